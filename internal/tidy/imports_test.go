@@ -53,9 +53,10 @@ var table = []layer{
 		libs: []string{"golang.org/x/sys"},
 	},
 	{
-		dir: "internal/wire", ours: []string{"internal/format", "internal/obs"},
+		dir: "internal/wire", ours: []string{"internal/format", "internal/obs", "internal/transport"},
 		libs: []string{kmsg, kbin, "golang.org/x/sys"},
 	},
+	{dir: "internal/transport", ours: []string{"internal/transport"}, libs: []string{}},
 	// ring 4: a sibling only where it says so; node composes them all
 	{dir: "internal/server", ours: rings123("internal/server/quorum"), libs: []string{"*"}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
@@ -76,7 +77,7 @@ var table = []layer{
 func rings123(more ...string) []string {
 	return append([]string{
 		"internal/format", "internal/core", "internal/disk", "internal/wire", "internal/config", "internal/obs",
-		"internal/console",
+		"internal/console", "internal/transport",
 	}, more...)
 }
 

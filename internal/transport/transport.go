@@ -1,0 +1,32 @@
+// Package transport is the seam between the servers and the network. Everything that listens or dials does
+// so through a Network, so that tests can run whole clusters on the in-memory network of package memnet.
+//
+// Users of a Network deal in net.Conn. They may use syscall.Conn for a fast path, but must work without it.
+package transport
+
+import (
+	"context"
+	"net"
+)
+
+// Network opens TCP-like connections. Addresses are "host:port"; listeners and connections report theirs as
+// *net.TCPAddr. Errors wrap the operating system's codes, such as syscall.ECONNREFUSED.
+type Network interface {
+	// Listen binds addr. An empty host means every interface, and port 0 picks a free port.
+	Listen(addr string) (net.Listener, error)
+	// Dial connects to addr, resolving its name on every call. ctx bounds only the attempt.
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// OS returns the operating system's TCP network, with TCP_NODELAY and keep-alive probes every 15 s.
+func OS() Network { return osNetwork{} }
+
+type osNetwork struct{}
+
+func (osNetwork) Listen(addr string) (net.Listener, error) {
+	return new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
+}
+
+func (osNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
