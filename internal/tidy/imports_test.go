@@ -77,7 +77,7 @@ var table = []layer{
 func rings123(more ...string) []string {
 	return append([]string{
 		"internal/format", "internal/core", "internal/disk", "internal/wire", "internal/config", "internal/obs",
-		"internal/console", "internal/transport",
+		"internal/console", "internal/transport", "internal/server/peer",
 	}, more...)
 }
 

@@ -1,0 +1,210 @@
+// Package peer is the client that a node uses to call other nodes: for Raft, for requests to the active
+// controller, for replication and for transaction markers.
+//
+// A Client holds at most one connection, dials it on demand, and negotiates API versions on it. It runs no
+// goroutine: a request is written and its response read by the caller. Concurrent callers take turns, so
+// traffic that must not wait behind other requests, such as heartbeats, needs a Client of its own.
+package peer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/transport"
+)
+
+var (
+	// ErrClosed is returned by calls that Close interrupted or preceded.
+	ErrClosed = errors.New("peer client is closed")
+	// ErrUnsupportedVersion means that the two nodes have no version of the request in common. The request
+	// was not sent.
+	ErrUnsupportedVersion = errors.New("no common API version")
+)
+
+const (
+	defaultMaxResponse = 128 << 20
+	minBackoff         = 10 * time.Millisecond
+	defaultMaxBackoff  = 500 * time.Millisecond
+	// connectTimeout bounds a dial and its handshake, however long the caller is prepared to wait.
+	connectTimeout = 10 * time.Second
+)
+
+// Config describes one peer. Only Addr is required.
+type Config struct {
+	// Addr returns the peer's current "host:port". It is asked before every request, and the client
+	// reconnects when the answer changes.
+	Addr     func() (string, error)
+	Network  transport.Network // nil: the operating system's
+	ClientID string
+
+	// MaxVersions caps the version of some APIs. The others use the highest that both sides know.
+	MaxVersions map[kmsg.Key]int16
+	// Adapt, if set, sees each request after its version was chosen. It may fill in fields that depend on
+	// the version, lower the version, or refuse to send the request.
+	Adapt func(req kmsg.Request) error
+	// Idempotent allows one immediate resend when a connection that worked before turns out to be closed.
+	// Without it a request is sent at most once.
+	Idempotent bool
+
+	MaxResponseBytes int           // default 128 MiB
+	MaxBackoff       time.Duration // longest pause between failed attempts, default 500 ms
+}
+
+// At returns a Config.Addr for a peer that never moves.
+func At(addr string) func() (string, error) {
+	return func() (string, error) { return addr, nil }
+}
+
+// Client calls one peer. It is safe for concurrent use.
+type Client struct {
+	cfg    Config
+	closed context.Context
+	close  context.CancelFunc
+
+	turn    chan struct{} // whoever put the token in owns the fields below
+	conn    *conn
+	addr    string
+	backoff time.Duration
+	retryAt time.Time
+}
+
+// New returns a Client that has not connected yet.
+func New(cfg Config) *Client {
+	if cfg.Network == nil {
+		cfg.Network = transport.OS()
+	}
+	cfg.MaxResponseBytes = cmp.Or(cfg.MaxResponseBytes, defaultMaxResponse)
+	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, defaultMaxBackoff)
+	c := &Client{cfg: cfg, turn: make(chan struct{}, 1)}
+	c.closed, c.close = context.WithCancel(context.Background())
+	return c
+}
+
+// Call sets the version of req, sends it and returns the response, which owns its memory. Only ctx limits
+// the wait for a response. After a failure the next call first waits out a backoff, so callers may retry in a
+// plain loop until ctx ends or the error is ErrClosed.
+func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp := req.ResponseKind()
+	if err := c.call(ctx, req, resp, false); err != nil {
+		return nil, err
+	}
+	return resp, nil
+}
+
+// CallInto is Call for hot paths. It decodes into resp from a buffer that the client reuses: byte slices in
+// resp are valid only until the next CallInto.
+func (c *Client) CallInto(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
+	return c.call(ctx, req, resp, true)
+}
+
+// Close interrupts the calls in progress and closes the connection.
+func (c *Client) Close() {
+	c.close()
+	c.turn <- struct{}{}
+	c.disconnect()
+	<-c.turn
+}
+
+func (c *Client) call(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	established := c.conn != nil
+	err := c.attempt(ctx, req, resp, reuse)
+	if established && c.cfg.Idempotent && IsDisconnect(err) {
+		err = c.attempt(ctx, req, resp, reuse)
+	}
+	switch {
+	case err == nil:
+		c.backoff = 0
+		return nil
+	case c.closed.Err() != nil:
+		return ErrClosed
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	default:
+		c.backoff = min(max(2*c.backoff, minBackoff), c.cfg.MaxBackoff)
+		c.retryAt = time.Now().Add(c.backoff)
+	}
+	return fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), cmp.Or(c.addr, "an unknown address"), err)
+}
+
+func (c *Client) attempt(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	limit := req.MaxVersion()
+	if v, ok := c.cfg.MaxVersions[kmsg.Key(req.Key())]; ok {
+		limit = min(limit, v)
+	}
+	version, err := c.conn.highestVersion(req.Key(), limit)
+	if err != nil {
+		return err
+	}
+	req.SetVersion(version)
+	if c.cfg.Adapt != nil {
+		if err := c.cfg.Adapt(req); err != nil {
+			return err
+		}
+	}
+	body, err := c.conn.roundTrip(ctx, req, reuse)
+	if err == nil {
+		resp.SetVersion(req.GetVersion())
+		err = DecodeResponse(resp, body)
+	}
+	if err != nil {
+		c.disconnect()
+	}
+	return err
+}
+
+// connect leaves c.conn connected to the peer's current address.
+func (c *Client) connect(ctx context.Context) error {
+	addr, addrErr := c.cfg.Addr()
+	if addrErr == nil && addr != c.addr {
+		c.disconnect()
+		c.addr, c.backoff = addr, 0
+	}
+	if c.backoff > 0 {
+		select {
+		case <-time.After(time.Until(c.retryAt)):
+		case <-ctx.Done():
+		case <-c.closed.Done():
+		}
+	}
+	if err := cmp.Or(ctx.Err(), c.closed.Err(), addrErr); err != nil || c.conn != nil {
+		return err
+	}
+	return c.dial(ctx)
+}
+
+func (c *Client) dial(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	defer context.AfterFunc(c.closed, cancel)()
+	socket, err := c.cfg.Network.Dial(ctx, c.addr)
+	if err != nil {
+		return err
+	}
+	c.conn = newConn(c.closed, socket, &c.cfg)
+	if err := c.conn.negotiate(ctx); err != nil {
+		c.disconnect()
+		return fmt.Errorf("negotiating versions: %w", err)
+	}
+	return nil
+}
+
+func (c *Client) disconnect() {
+	if c.conn != nil {
+		c.conn.close()
+		c.conn = nil
+	}
+}

@@ -1,0 +1,161 @@
+package peer
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+const (
+	readAhead = 8 << 10
+	// A reused buffer larger than keepBytes is released after shrinkAfter consecutive responses that would
+	// have fitted into keepBytes, so that one burst does not pin its memory.
+	keepBytes   = 64 << 10
+	shrinkAfter = 64
+)
+
+// conn is one connection and the versions negotiated on it.
+type conn struct {
+	socket      net.Conn
+	in          *bufio.Reader
+	format      *kmsg.RequestFormatter
+	interrupt   func()
+	detach      func() bool // from the client's Close
+	maxResponse int
+	versions    map[int16]kmsg.ApiVersionsResponseApiKey
+
+	correlationID     int32
+	header            [8]byte
+	request, response []byte
+	smallResponses    int
+}
+
+func newConn(closed context.Context, socket net.Conn, cfg *Config) *conn {
+	c := &conn{
+		socket: socket, in: bufio.NewReaderSize(socket, readAhead), maxResponse: cfg.MaxResponseBytes,
+		format:    kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
+		interrupt: func() { _ = socket.Close() },
+	}
+	c.detach = context.AfterFunc(closed, c.interrupt)
+	return c
+}
+
+func (c *conn) close() {
+	c.detach()
+	c.interrupt()
+}
+
+// negotiate asks for the peer's versions with ApiVersions v0, which every release serves.
+func (c *conn) negotiate(ctx context.Context) error {
+	body, err := c.roundTrip(ctx, kmsg.NewPtrApiVersionsRequest(), false)
+	if err != nil {
+		return err
+	}
+	resp := kmsg.NewPtrApiVersionsResponse()
+	if err := DecodeResponse(resp, body); err != nil {
+		return err
+	}
+	if resp.ErrorCode != 0 {
+		return kerr.Code(resp.ErrorCode)
+	}
+	c.versions = make(map[int16]kmsg.ApiVersionsResponseApiKey)
+	for _, api := range resp.ApiKeys {
+		c.versions[api.ApiKey] = api
+	}
+	return nil
+}
+
+func (c *conn) highestVersion(key, limit int16) (int16, error) {
+	api, ok := c.versions[key]
+	if !ok {
+		return 0, fmt.Errorf("%w: this listener does not serve the API", ErrUnsupportedVersion)
+	}
+	version := min(limit, api.MaxVersion)
+	if version < max(api.MinVersion, 0) {
+		return 0, fmt.Errorf("%w: the peer serves v%d to v%d, this node sends up to v%d",
+			ErrUnsupportedVersion, api.MinVersion, api.MaxVersion, limit)
+	}
+	return version, nil
+}
+
+// roundTrip returns what follows the correlation id in the response. After an error the connection is
+// unusable.
+func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (body []byte, err error) {
+	stop := context.AfterFunc(ctx, c.interrupt)
+	defer func() {
+		if !stop() {
+			body, err = nil, ctx.Err()
+		}
+	}()
+	c.correlationID++
+	frame := c.format.AppendRequest(c.request[:0], req, c.correlationID)
+	if cap(frame) <= keepBytes {
+		c.request = frame
+	}
+	if _, err := c.socket.Write(frame); err != nil {
+		return nil, err
+	}
+	if _, err := io.ReadFull(c.in, c.header[:]); err != nil {
+		return nil, err
+	}
+	size := int(int32(binary.BigEndian.Uint32(c.header[:])))
+	if size < 4 || size > c.maxResponse {
+		return nil, fmt.Errorf("response size %d is not between 4 and %d", size, c.maxResponse)
+	}
+	if id := int32(binary.BigEndian.Uint32(c.header[4:])); id != c.correlationID {
+		return nil, fmt.Errorf("response has correlation id %d, expected %d", id, c.correlationID)
+	}
+	if reuse {
+		body = c.responseBuffer(size - 4)
+	} else {
+		body = make([]byte, size-4)
+	}
+	_, err = io.ReadFull(c.in, body)
+	return body, err
+}
+
+func (c *conn) responseBuffer(size int) []byte {
+	c.smallResponses++
+	if size > keepBytes {
+		c.smallResponses = 0
+	}
+	if size > cap(c.response) || c.smallResponses == shrinkAfter && cap(c.response) > keepBytes {
+		c.response = make([]byte, size+size/4)
+	}
+	return c.response[:size]
+}
+
+// DecodeResponse reads what follows a response's correlation id into resp, whose version must be set.
+func DecodeResponse(resp kmsg.Response, b []byte) error {
+	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
+		header := kbin.Reader{Src: b}
+		for tags := header.Uvarint(); tags > 0 && header.Ok(); tags-- {
+			header.Uvarint()
+			header.Span(int(header.Uvarint()))
+		}
+		b = header.Src
+	}
+	if err := resp.ReadFrom(b); err != nil {
+		return fmt.Errorf("malformed response: %w", err)
+	}
+	return nil
+}
+
+// IsDisconnect reports whether err says that the other side closed or reset the connection.
+func IsDisconnect(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// IsRefused reports whether err says that the peer's host is up and nothing listens on the port.
+func IsRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
