@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/server/ensemble"
 	"github.com/kalda/kalda/internal/server/node"
 	"github.com/kalda/kalda/internal/tool"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 func main() {
-	os.Exit(tool.Main(os.Args, tool.Hooks{Server: node.Main, ZooKeeper: ensemble.Main, Dev: node.Dev}))
+	os.Exit(tool.Main(os.Args, cli.Hooks{Server: node.Main, ZooKeeper: ensemble.Main, Dev: node.Dev}))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/node"
+	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/test/compat/tools/transcript"
 )
 
@@ -121,7 +122,7 @@ func TestConsoleProducer_Interrupted(t *testing.T) {
 	at := aNode(t)
 	in, typed := io.Pipe()
 	var out, errs bytes.Buffer
-	env := &Env{In: in, Out: &out, Err: &errs, Getenv: os.Getenv}
+	env := &cli.Env{In: in, Out: &out, Err: &errs, Getenv: os.Getenv}
 	code := make(chan int, 1)
 	go func() {
 		code <- Dispatch(env, []string{"kalda", "console-producer", "--bootstrap-server", at, "--topic", "t"})
@@ -146,7 +147,7 @@ func TestConsoleProducer_Interrupted(t *testing.T) {
 // Consumers end at Ctrl-C with a JVM's exit code, too.
 func TestConsoleConsumers_Interrupted(t *testing.T) {
 	at := aNode(t)
-	call := func(env *Env, args ...string) int {
+	call := func(env *cli.Env, args ...string) int {
 		env.Getenv = os.Getenv
 		return Dispatch(env, append([]string{"kalda", args[0], "--bootstrap-server", at}, args[1:]...))
 	}
@@ -158,7 +159,7 @@ func TestConsoleConsumers_Interrupted(t *testing.T) {
 		},
 	} {
 		var out bytes.Buffer
-		if code := call(&Env{In: strings.NewReader("one\n"), Out: &out, Err: &out}, args...); code != 0 {
+		if code := call(&cli.Env{In: strings.NewReader("one\n"), Out: &out, Err: &out}, args...); code != 0 {
 			t.Fatalf("%s: %d: %s", args[0], code, &out)
 		}
 	}
@@ -169,7 +170,7 @@ func TestConsoleConsumers_Interrupted(t *testing.T) {
 		printed := &firstWord{said: make(chan struct{})}
 		var errs bytes.Buffer
 		code := make(chan int, 1)
-		go func() { code <- call(&Env{In: strings.NewReader(""), Out: printed, Err: &errs}, args...) }()
+		go func() { code <- call(&cli.Env{In: strings.NewReader(""), Out: printed, Err: &errs}, args...) }()
 		<-printed.said
 		pressCtrlC(t)
 		if c := <-code; c != 130 || !strings.Contains(errs.String(), "Processed a total of 1 messages") {
@@ -188,7 +189,7 @@ func TestTools_WaitForAServer(t *testing.T) {
 			at := freeAddress(t)
 			var out bytes.Buffer
 			refused := &firstWord{said: make(chan struct{})}
-			env := &Env{In: strings.NewReader("hello\n"), Out: &out, Err: refused, Getenv: os.Getenv}
+			env := &cli.Env{In: strings.NewReader("hello\n"), Out: &out, Err: refused, Getenv: os.Getenv}
 			code := make(chan int, 1)
 			go func() { code <- Dispatch(env, append([]string{"kalda"}, append(args, at)...)) }()
 			<-refused.said
@@ -198,4 +199,11 @@ func TestTools_WaitForAServer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asTool) != "" {
+		os.Exit(Main(append([]string{"kalda"}, os.Args[1:]...), cli.Hooks{}))
+	}
+	os.Exit(m.Run())
 }

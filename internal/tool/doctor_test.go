@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 func TestDoctor(t *testing.T) {
@@ -17,7 +19,7 @@ func TestDoctor(t *testing.T) {
 		code int
 	}{
 		"--help":                       {"--bootstrap-server", 0},
-		"--version":                    {KafkaVersion, 0},
+		"--version":                    {cli.KafkaVersion, 0},
 		"--bogus":                      {"bogus is not a recognized option", 2},
 		"a b":                          {"One file is expected", 2},
 		"-b nohost":                    {"Invalid url", 2},

@@ -3,10 +3,12 @@ package tool
 import (
 	"fmt"
 	"strings"
+
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // runClass is kafka-run-class for the classes of the tools that are built in: scripts call some of them so.
-func runClass(env *Env, args []string) int {
+func runClass(env *cli.Env, args []string) int {
 	if len(args) == 0 {
 		fmt.Fprintln(env.Err, "USAGE: kafka-run-class classname [opts]")
 		return 1

@@ -3,6 +3,8 @@ package tool
 import (
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 // The complaints are those of Apache Kafka 4.4.0's tool.
@@ -34,8 +36,8 @@ func TestTransactionRefusals(t *testing.T) {
 // Apache's tool tells its version for -v too, whatever else stands before the command; behind it neither is known.
 func TestTransactionsVersion(t *testing.T) {
 	for line, want := range map[string]string{
-		"-v": KafkaVersion + "\n", "--bootstrap-server x:1 -v": KafkaVersion + "\n", "--version list": KafkaVersion + "\n",
-		"-v nope": KafkaVersion + "\n", "--bootstrap-server x:1 list -v": "",
+		"-v": cli.KafkaVersion + "\n", "--bootstrap-server x:1 -v": cli.KafkaVersion + "\n", "--version list": cli.KafkaVersion + "\n",
+		"-v nope": cli.KafkaVersion + "\n", "--bootstrap-server x:1 list -v": "",
 	} {
 		out, errs, code := try(t, "", append([]string{"kafka-transactions.sh"}, strings.Fields(line)...)...)
 		if out != want || (code == 0) != (want != "") {

@@ -1,0 +1,103 @@
+package admin
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// featureNames returns the names of all features but metadata.version, in the order that Apache's tools print
+// them.
+func featureNames() []string {
+	return []string{
+		meta.FeatureKRaft, meta.FeatureTransaction, meta.FeatureGroup, meta.FeatureELR,
+		meta.FeatureShare,
+		meta.FeatureStreams,
+	}
+}
+
+// defaultLevel is the level of a feature that a metadata.version brings along.
+func defaultLevel(feature string, mv int16) int16 {
+	since := func(versions ...string) int16 {
+		level := int16(0)
+		for i, v := range versions {
+			if at, ok := meta.ParseMetadataVersion(v); ok && mv >= at {
+				level = int16(i + 1)
+			}
+		}
+		return level
+	}
+	switch feature {
+	case meta.FeatureKRaft:
+		return since("3.9-IV0")
+	case meta.FeatureTransaction:
+		return since("4.0-IV2", "4.0-IV2")
+	case meta.FeatureGroup:
+		return since("4.0-IV0")
+	case meta.FeatureELR:
+		return since("4.1-IV0")
+	case meta.FeatureShare:
+		return since("4.2-IV0", "4.4-IV0")
+	}
+	return since("4.2-IV1")
+}
+
+func VersionMapping(env *cli.Env, o *opt.Options) int {
+	name := o.Or("release-version", meta.MetadataVersionName(meta.LatestMetadataVersion))
+	mv, ok := meta.ParseMetadataVersion(name)
+	if !ok {
+		fmt.Fprintf(env.Err, "Unknown metadata.version '%s'. Supported metadata.version are: %s\n", name,
+			strings.Join(meta.MetadataVersionNames(), ", "))
+		return 1
+	}
+	fmt.Fprintf(env.Out, "metadata.version=%d (%s)\n", mv, name)
+	for _, f := range featureNames() {
+		fmt.Fprintf(env.Out, "%s=%d\n", f, defaultLevel(f, mv))
+	}
+	return 0
+}
+
+func FeatureDependencies(env *cli.Env, o *opt.Options) int {
+	for _, spec := range o.All("feature") {
+		if err := printDependencies(env, spec); err != nil {
+			fmt.Fprintln(env.Err, err)
+			return 1
+		}
+	}
+	return 0
+}
+
+// printDependencies prints what one name=level depends on.
+func printDependencies(env *cli.Env, spec string) error {
+	name, text, ok := strings.Cut(spec, "=")
+	n, err := strconv.ParseInt(text, 10, 16)
+	if !ok || err != nil {
+		return fmt.Errorf("Invalid feature format: %s. Expected format: 'feature=version' (e.g. "+
+			"'group.version=1')", spec)
+	}
+	level := int16(n)
+	r, known := meta.Supported()[name]
+	label := fmt.Sprintf("%s=%d", name, level)
+	switch {
+	case !known:
+		return fmt.Errorf("Unknown feature: %s", name)
+	case name == meta.FeatureMetadata:
+		if level < r.Min || level > r.Max {
+			return fmt.Errorf("Unknown metadata.version %d", level)
+		}
+		label += " (" + meta.MetadataVersionName(level) + ")"
+	case level < r.Min || level > r.Max:
+		return fmt.Errorf("Feature level %d is not supported for feature %s", level, name)
+	}
+	if needs := meta.FeatureNeeds(name, level); needs > 0 {
+		fmt.Fprintf(env.Out, "%s requires:\n    %s=%d (%s)\n", label, meta.FeatureMetadata, needs,
+			meta.MetadataVersionName(needs))
+		return nil
+	}
+	fmt.Fprintf(env.Out, "%s has no dependencies.\n", label)
+	return nil
+}

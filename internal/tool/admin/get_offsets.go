@@ -1,0 +1,249 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+func getOffsetsSpec() *opt.Spec {
+	return &opt.Spec{About: "An interactive shell for getting topic-partition offsets.", Flags: []opt.Flag{
+		{
+			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
+			Help: "REQUIRED: the brokers to ask.",
+		},
+		{
+			Name: "broker-list", Arity: opt.Required, Arg: "host:port,...",
+			Help: "The old name of --bootstrap-server.",
+		},
+		{
+			Name: "topic-partitions", Arity: opt.Required, Arg: "pattern[:range],...",
+			Help: "Topics by regular expression, with the partitions wanted: 0, 0-2, 1- or -2.",
+		},
+		{Name: "topic", Arity: opt.Required, Arg: "regex", Help: "Topics by regular expression."},
+		{Name: "partitions", Arity: opt.Required, Arg: "p,p,...", Help: "Partitions, with or without --topic."},
+		{
+			Name: "time", Arity: opt.Required, Arg: "time",
+			Help: "A timestamp in ms, or -1 latest (default), -2 earliest, -3 max-timestamp, -4 earliest-local, " +
+				"-5 latest-tiered, -6 earliest-pending-upload.",
+		},
+		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+		{Name: "exclude-internal-topics", Help: "Leave internal topics out."},
+	}}
+}
+
+func GetOffsets(env *cli.Env, args []string) int {
+	spec := getOffsetsSpec()
+	o, err := spec.Parse(args)
+	if err == nil {
+		if code := env.Preamble(spec, o, args); code >= 0 {
+			return code
+		}
+		err = printOffsets(env, o)
+	}
+	var bad *cli.UsageError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &bad):
+		return env.Usage(spec, bad.Text)
+	}
+	fmt.Fprintf(env.Err, "Error occurred: %s\n", java.Message(err, "listOffsets"))
+	return 1
+}
+
+func printOffsets(env *cli.Env, o *opt.Options) error {
+	if !o.Has("bootstrap-server", "broker-list") {
+		return cli.AsUsage(o.Need("bootstrap-server"))
+	}
+	at, err := timeSpec(o.Or("time", "latest"))
+	if err != nil {
+		return err
+	}
+	wanted, err := offsetsFilter(o)
+	if err != nil {
+		return err
+	}
+	p := make(kclient.Props)
+	if file := o.Or("command-config", ""); file != "" {
+		if p, err = kclient.LoadProps(file); err != nil {
+			return err
+		}
+	}
+	client, err := kclient.Connect(env, kclient.Admin, kclient.BootstrapOf(o), p)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := kclient.ApiContext(p)
+	defer cancel()
+	parts, err := kclient.MatchingPartitions(ctx, client, wanted, o.Has("exclude-internal-topics"))
+	if err != nil {
+		return err
+	}
+	if len(parts) == 0 {
+		return errors.New("Could not match any topic-partitions with the specified filters")
+	}
+	return writeOffsets(ctx, env, client, parts, at)
+}
+
+// timeSpec reads --time.
+func timeSpec(text string) (int64, error) {
+	switch text {
+	case "latest":
+		return -1, nil
+	case "earliest":
+		return -2, nil
+	case "max-timestamp":
+		return -3, nil
+	case "earliest-local":
+		return -4, nil
+	case "latest-tiered":
+		return -5, nil
+	case "earliest-pending-upload":
+		return -6, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("Malformed time argument %s. Please use -1 or latest / -2 or earliest / -3 or "+
+			"max-timestamp "+
+			"/ -4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload, or a specified long "+
+			"format "+
+			"timestamp", text)
+	}
+	return n, nil
+}
+
+// offsetsFilter tells which partitions are wanted.
+func offsetsFilter(o *opt.Options) (func(topic string, partition int32) bool, error) {
+	if rules := o.Or("topic-partitions", ""); rules != "" {
+		if o.Has("topic", "partitions") {
+			return nil, errors.New("--topic-partitions cannot be used with --topic or --partitions")
+		}
+		return rulesFilter(rules)
+	}
+	topics, err := includeList(o.Or("topic", ".*"))
+	if err != nil {
+		return nil, err
+	}
+	list := o.Or("partitions", "")
+	if list == "" {
+		return func(topic string, _ int32) bool { return topics.MatchString(topic) }, nil
+	}
+	ids := make(map[int32]bool)
+	for word := range strings.SplitSeq(list, ",") {
+		n, err := strconv.ParseInt(strings.TrimSpace(word), 10, 32)
+		if err != nil {
+			return nil, fmt.Errorf("--partitions expects a comma separated list of numeric partition ids, but "+
+				"received: %s",
+				list)
+		}
+		ids[int32(n)] = true
+	}
+	return func(topic string, p int32) bool { return ids[p] && topics.MatchString(topic) }, nil
+}
+
+// rulesFilter reads pattern:range,... where a range is n, n-m (m excluded), n- or -m.
+func rulesFilter(text string) (func(string, int32) bool, error) {
+	type rule struct {
+		topics   *regexp.Regexp
+		from, to int32
+	}
+	var rules []rule
+	form := regexp.MustCompile(`^([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?$`)
+	for word := range strings.SplitSeq(text, ",") {
+		m := form.FindStringSubmatch(word)
+		if m == nil {
+			return nil, fmt.Errorf("org.apache.kafka.tools.TerseException: Invalid rule specification: %s", word)
+		}
+		pattern := m[1]
+		if pattern == "" {
+			pattern = ".*"
+		}
+		topics, err := includeList(pattern)
+		if err != nil {
+			return nil, err
+		}
+		number := func(s string, def int32) int32 {
+			if n, err := strconv.ParseInt(s, 10, 32); err == nil {
+				return int32(n)
+			}
+			return def
+		}
+		r := rule{topics, 0, 1<<31 - 1}
+		if m[2] != "" {
+			r.from = number(m[2], 0)
+			r.to = r.from + 1
+		} else {
+			r.from, r.to = number(m[3], 0), number(m[4], 1<<31-1)
+		}
+		rules = append(rules, r)
+	}
+	return func(topic string, p int32) bool {
+		for _, r := range rules {
+			if p >= r.from && p < r.to && r.topics.MatchString(topic) {
+				return true
+			}
+		}
+		return false
+	}, nil
+}
+
+// writeOffsets asks every leader once. Partitions without such an offset are left out, as Apache's tool does.
+func writeOffsets(ctx context.Context, env *cli.Env, client *kgo.Client, parts []kclient.OffsetPartition,
+	at int64,
+) error {
+	type key struct {
+		topic     string
+		partition int32
+	}
+	found := make(map[key]int64)
+	failed := make(map[key]int16)
+	for leader, mine := range kclient.ByLeader(parts) {
+		if leader < 0 {
+			for _, p := range mine {
+				failed[key{p.Topic, p.Partition}] = kerr.LeaderNotAvailable.Code
+			}
+			continue
+		}
+		resp, err := kclient.ListOffsetsRequest(mine, at).RequestWith(ctx, client.Broker(int(leader)))
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				switch {
+				case p.ErrorCode != 0:
+					failed[key{t.Topic, p.Partition}] = p.ErrorCode
+				case p.Offset >= 0:
+					found[key{t.Topic, p.Partition}] = p.Offset
+				}
+			}
+		}
+	}
+	for _, p := range parts {
+		k := key{p.Topic, p.Partition}
+		if code, bad := failed[k]; bad {
+			fmt.Fprintf(env.Err, "Skip getting offsets for topic-partition %s-%d due to error: %v\n", p.Topic,
+				p.Partition,
+				java.Message(java.ErrorFor(code, nil), ""))
+		}
+	}
+	for _, p := range parts {
+		if offset, ok := found[key{p.Topic, p.Partition}]; ok {
+			fmt.Fprintf(env.Out, "%s:%d:%d\n", p.Topic, p.Partition, offset)
+		}
+	}
+	return nil
+}

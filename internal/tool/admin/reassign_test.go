@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func planned(t *testing.T, text string) (*assignment, error) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "plan.json")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o, err := reassignSpec().Parse([]string{"--reassignment-json-file", file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := (&reassign{Options: o}).readAssignment()
+	if err == nil {
+		err = a.check()
+	}
+	return a, err
+}
+
+// The complaints are those of Apache Kafka 4.4.0's tool.
+func TestReassignmentPlan(t *testing.T) {
+	one := func(text string) string {
+		return `{"version":1,"partitions":[{"topic":"foo","partition":0,` + text + `}]}`
+	}
+	for text, want := range map[string]string{
+		`{}`:                            "Partition reassignment list cannot be empty",
+		`{"version":2,"partitions":[]}`: "Not supported version field value 2",
+		one(`"replicas":[]`):            "Partition replica list cannot be empty",
+		one(`"replicas":[1,2],"log_dirs":["any"]`): "Size of replicas list [1, 2] is different from size of log " +
+			"dirs list [any] for partition foo-0",
+		one(`"replicas":[1,1]`): "Partition replica lists may not contain duplicate entries: foo-0 contains " +
+			"multiple entries for 1",
+		one(`"replicas":[1]},{"topic":"foo","partition":0,"replicas":[2]`): "Partition reassignment contains " +
+			"duplicate topic partitions: foo-0",
+		one(`"replicas":[2,1],"log_dirs":["/b","any"]`): "<nil>",
+	} {
+		if _, err := planned(t, text); fmt.Sprint(err) != want {
+			t.Errorf("%s: %v, want %s", text, err, want)
+		}
+	}
+	a, err := planned(t, one(`"replicas":[2,1],"log_dirs":["/b","any"]`))
+	if want := one(`"replicas":[2,1],"log_dirs":["/b","any"]`); err != nil || a.String() != want {
+		t.Errorf("written as %s, %v", a, err)
+	}
+	if got := fmt.Sprint(a.logDirs()); got != "map[foo-0-2:/b]" {
+		t.Errorf("directories: %s", got)
+	}
+}
+
+// The case is one that Apache Kafka 4.4.0's tool was seen to throttle so: foo-0 to foo-2 are moving, and foo-2
+// is sent elsewhere.
+func TestThrottledRoutes(t *testing.T) {
+	move := func(all string, adding ...int32) kmsg.ListPartitionReassignmentsResponseTopicPartition {
+		m := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
+		for c := range strings.SplitSeq(all, ",") {
+			m.Replicas = append(m.Replicas, int32(c[0]-'0'))
+		}
+		m.AddingReplicas = adding
+		return m
+	}
+	moving := movements{
+		{"foo", 0}: move("1,3,2", 1, 3), {"foo", 1}: move("3,1,2", 1), {"foo", 2}: move("1,2,3", 2),
+	}
+	want := &assignment{replicas: map[partition][]int32{{"foo", 2}: {2}, {"bar", 1}: {2}}}
+	now := &assignment{replicas: map[partition][]int32{{"foo", 2}: {1, 2, 3}, {"bar", 1}: {3}}}
+	got := map[string][]int32{}
+	for p, m := range routes(want, now, moving) {
+		got[p.String()+" from"], got[p.String()+" to"] = m.from, m.to
+	}
+	if diff := cmp.Diff(map[string][]int32{
+		"foo-0 from": {2}, "foo-0 to": {1, 3}, "foo-1 from": {3, 2}, "foo-1 to": {1}, "foo-2 from": {1, 3},
+		"foo-2 to": {2}, "bar-1 from": {3}, "bar-1 to": {2},
+	}, got); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -1,0 +1,194 @@
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// subscriptionKeys are the configurations of a client metrics subscription, by the options that set them.
+var subscriptionKeys = []struct{ flag, key string }{
+	{"interval", "interval.ms"}, {"match", "match"}, {"metrics", "metrics"},
+}
+
+func subscriptionsSpec() *opt.Spec {
+	return &opt.Spec{
+		About: "This tool helps to manipulate and describe client metrics configurations.",
+		Flags: []opt.Flag{
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
+			opt.Value("command-config", "file", "Properties for the admin client."),
+			{Name: "alter", Help: "Make or change a subscription."},
+			{Name: "delete", Help: "Delete one."},
+			{Name: "describe", Help: "Show one, or all."},
+			{Name: "list", Help: "List their names."},
+			opt.Value("name", "name", "The subscription."),
+			{Name: "generate-name", Help: "With --alter: think of a name."},
+			opt.Value("interval", "ms", "How often clients push; empty: the default."),
+			opt.Value("match", "k1=v1,k2=v2", "Which clients: expressions for client_id, client_instance_id, "+
+				"client_software_name, client_software_version, client_source_address, client_source_port."),
+			opt.Value("metrics", "m1,m2", "Which metrics: the beginnings of their names."),
+		},
+	}
+}
+
+// ClientMetrics is kafka-client-metrics.
+func ClientMetrics(env *cli.Env, args []string) int {
+	spec := subscriptionsSpec()
+	o, err := spec.Parse(args)
+	if err != nil {
+		return env.Usage(spec, err.Error())
+	}
+	if code := env.Preamble(spec, o, args); code >= 0 {
+		return code
+	}
+	if o.Count("alter", "delete", "describe", "list") != 1 {
+		return env.Usage(spec, "Command must include exactly one action: --alter, --delete, --describe or --list.")
+	}
+	for action, never := range map[string][]string{
+		"list": {"name", "generate-name", "interval", "match", "metrics"}, "alter": nil,
+		"delete":   {"generate-name", "interval", "match", "metrics"},
+		"describe": {"generate-name", "interval", "match", "metrics"},
+	} {
+		for _, name := range never {
+			if o.Has(action) && o.Has(name) {
+				return env.Usage(spec, fmt.Sprintf("Option \"[%s]\" can't be used with option \"[%s]\"", action, name))
+			}
+		}
+	}
+	if err := checkSubscription(o); err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	p, client, err := kclient.AdminFor(env, o)
+	if err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	defer client.Close()
+	ctx, cancel := kclient.ApiContext(p)
+	defer cancel()
+	run := &subscriptionsRun{configsRun{Env: env, Options: o, client: client}}
+	if err := run.run(ctx); err != nil {
+		fmt.Fprintf(env.Out, "Error while executing client metrics command : %s\n", java.Message(err, env.Name))
+		return 1
+	}
+	return 0
+}
+
+func checkSubscription(o *opt.Options) error {
+	switch {
+	case !o.Has("bootstrap-server"):
+		return errors.New("--bootstrap-server must be specified.")
+	case o.Has("alter") && o.Has("name") == o.Has("generate-name"):
+		return errors.New("One of --name or --generate-name must be specified with --alter.")
+	case o.Has("delete") && !o.Has("name"):
+		return errors.New("A client metrics resource name must be specified with --delete.")
+	}
+	if ms := o.Or("interval", ""); ms != "" {
+		if _, err := strconv.ParseInt(ms, 10, 32); err != nil {
+			return errors.New("Invalid interval value. Enter an integer, or leave empty to reset.")
+		}
+	}
+	return nil
+}
+
+// subscriptionsRun is one run of kafka-client-metrics.
+type subscriptionsRun struct{ configsRun }
+
+func (r *subscriptionsRun) run(ctx context.Context) error {
+	name := r.Or("name", "")
+	e := entity{kind: "client-metrics", name: name, named: true}
+	switch {
+	case r.Has("alter"):
+		return r.alter(ctx, e)
+	case r.Has("delete"):
+		var keys []string
+		for _, k := range subscriptionKeys {
+			keys = append(keys, k.key)
+		}
+		err := r.alterResource(ctx, e, nil, keys)
+		if err == nil {
+			fmt.Fprintf(r.Out, "Deleted client metrics config for %s.\n", name)
+		}
+		return err
+	}
+	names, err := r.named(ctx, e.kind)
+	switch {
+	case err != nil:
+		return err
+	case r.Has("list"):
+		fmt.Fprintln(r.Out, strings.Join(names, "\n"))
+		return nil
+	case r.Has("name"):
+		if !slices.Contains(names, name) {
+			fmt.Fprintf(r.Out, "The client metric resource %s doesn't exist and doesn't have dynamic config.\n", name)
+			return nil
+		}
+		names = []string{name}
+	}
+	for _, n := range names {
+		if err := r.show(ctx, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *subscriptionsRun) alter(ctx context.Context, e entity) error {
+	if r.Has("generate-name") {
+		var id [16]byte
+		_, _ = rand.Read(id[:]) // never fails
+		e.name = base64.RawURLEncoding.EncodeToString(id[:])
+	}
+	var add []setting
+	var remove []string
+	for _, k := range subscriptionKeys {
+		switch value := r.Or(k.flag, ""); {
+		case !r.Has(k.flag):
+		case value == "":
+			remove = append(remove, k.key)
+		default:
+			add = append(add, setting{k.key, value})
+		}
+	}
+	err := r.alterResource(ctx, e, add, remove)
+	if err == nil {
+		fmt.Fprintf(r.Out, "Altered client metrics config for %s.\n", e.name)
+	}
+	return err
+}
+
+func (r *subscriptionsRun) show(ctx context.Context, name string) error {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	res := kmsg.NewDescribeConfigsRequestResource()
+	res.ResourceType, res.ResourceName = resourceType("client-metrics"), name
+	req.Resources = append(req.Resources, res)
+	resp, err := req.RequestWith(ctx, r.client)
+	if err != nil {
+		return err
+	}
+	for _, res := range resp.Resources {
+		if err := java.ErrorFor(res.ErrorCode, res.ErrorMessage); err != nil {
+			return err
+		}
+		fmt.Fprintf(r.Out, "Client metrics configs for %s are:\n", name)
+		sort.Slice(res.Configs, func(i, j int) bool { return res.Configs[i].Name < res.Configs[j].Name })
+		for _, c := range res.Configs {
+			fmt.Fprintf(r.Out, "  %s=%s\n", c.Name, orNull(c.Value))
+		}
+	}
+	return nil
+}

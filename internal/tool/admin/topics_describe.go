@@ -1,0 +1,349 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+)
+
+// topicView is a topic as --describe shows it.
+type topicView struct {
+	name       string
+	id         [16]byte
+	partitions []partitionView
+	configs    []kmsg.DescribeConfigsResponseResourceConfig
+}
+
+type partitionView struct {
+	number, leader   int32
+	replicas, isr    []int32
+	adding, removing []int32
+	elr, lastELR     []int32
+	eligible         bool // the server told elr and lastELR
+}
+
+func (t *topicsRun) describe(ctx context.Context) error {
+	limit, err := t.Int("partition-size-limit-per-response", 2000)
+	if err != nil {
+		return err
+	}
+	var views []topicView
+	if t.Has("topic-id") {
+		views, err = t.describeByID(ctx, limit)
+	} else {
+		var names []string
+		if names, err = t.existing(ctx); err == nil && len(names) > 0 {
+			views, err = describeTopics(ctx, t.client, names, limit)
+		}
+	}
+	if err != nil || len(views) == 0 {
+		return err
+	}
+	if err := describeConfigsOf(ctx, t.client, views); err != nil {
+		return err
+	}
+	if err := addReassignments(ctx, t.client, views); err != nil {
+		return err
+	}
+	live, err := liveBrokers(ctx, t.client)
+	if err != nil {
+		return err
+	}
+	for i := range views {
+		t.show(&views[i], live)
+	}
+	return nil
+}
+
+func (t *topicsRun) describeByID(ctx context.Context, limit int) ([]topicView, error) {
+	text := t.Or("topic-id", "")
+	id, err := cli.ParseUUID(text)
+	if err != nil {
+		return nil, err
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	resp, err := req.RequestWith(ctx, t.client)
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range resp.Topics {
+		if topic.TopicID == id && topic.Topic != nil {
+			return describeTopics(ctx, t.client, []string{*topic.Topic}, limit)
+		}
+	}
+	if t.Has("if-exists") {
+		return nil, nil
+	}
+	return nil, fmt.Errorf("TopicId '%s' does not exist as expected", text)
+}
+
+// describeTopics asks page by page, and falls back to Metadata on servers that have no such pages.
+func describeTopics(ctx context.Context, client *kgo.Client, names []string, limit int) ([]topicView, error) {
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	req.ResponsePartitionLimit = int32(limit)
+	for _, n := range names {
+		topic := kmsg.NewDescribeTopicPartitionsRequestTopic()
+		topic.Topic = n
+		req.Topics = append(req.Topics, topic)
+	}
+	var views []topicView
+	for {
+		resp, err := req.RequestWith(ctx, client)
+		if errors.Is(err, kerr.UnsupportedVersion) || java.IsUnsupported(err) {
+			return describeByMetadata(ctx, client, names)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for i := range resp.Topics {
+			if err := java.ErrorFor(resp.Topics[i].ErrorCode, nil); err != nil {
+				return nil, err
+			}
+			views = appendPage(views, &resp.Topics[i])
+		}
+		next := resp.NextCursor
+		if next == nil {
+			break
+		}
+		cursor := kmsg.NewDescribeTopicPartitionsRequestCursor()
+		cursor.Topic, cursor.Partition = next.Topic, next.Partition
+		req.Cursor = &cursor
+	}
+	sort.Slice(views, func(i, j int) bool { return views[i].name < views[j].name })
+	return views, nil
+}
+
+// appendPage adds one topic of a page, which may continue the last topic of the page before.
+func appendPage(views []topicView, topic *kmsg.DescribeTopicPartitionsResponseTopic) []topicView {
+	name := ""
+	if topic.Topic != nil {
+		name = *topic.Topic
+	}
+	if len(views) == 0 || views[len(views)-1].name != name {
+		views = append(views, topicView{name: name, id: topic.TopicID})
+	}
+	v := &views[len(views)-1]
+	for _, p := range topic.Partitions {
+		v.partitions = append(v.partitions, partitionView{
+			number: p.Partition, leader: p.LeaderID,
+			replicas: p.Replicas, isr: p.ISR, elr: p.EligibleLeaderReplicas, lastELR: p.LastKnownELR,
+			eligible: true,
+		})
+	}
+	return views
+}
+
+func describeByMetadata(ctx context.Context, client *kgo.Client, names []string) ([]topicView, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, n := range names {
+		topic := kmsg.NewMetadataRequestTopic()
+		topic.Topic = new(n)
+		req.Topics = append(req.Topics, topic)
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	var views []topicView
+	for _, topic := range resp.Topics {
+		if err := java.ErrorFor(topic.ErrorCode, nil); err != nil {
+			return nil, err
+		}
+		v := topicView{name: *topic.Topic, id: topic.TopicID}
+		for _, p := range topic.Partitions {
+			v.partitions = append(v.partitions, partitionView{
+				number: p.Partition, leader: p.Leader,
+				replicas: p.Replicas, isr: p.ISR,
+			})
+		}
+		sort.Slice(v.partitions, func(i, j int) bool { return v.partitions[i].number < v.partitions[j].number })
+		views = append(views, v)
+	}
+	sort.Slice(views, func(i, j int) bool { return views[i].name < views[j].name })
+	return views, nil
+}
+
+// describeConfigsOf fills in the configurations, in the order that Apache's tool shows them.
+func describeConfigsOf(ctx context.Context, client *kgo.Client, views []topicView) error {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	byName := make(map[string]*topicView)
+	for i := range views {
+		r := kmsg.NewDescribeConfigsRequestResource()
+		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, views[i].name
+		req.Resources = append(req.Resources, r)
+		byName[views[i].name] = &views[i]
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		if err := java.ErrorFor(r.ErrorCode, r.ErrorMessage); err != nil {
+			return err
+		}
+		if v := byName[r.ResourceName]; v != nil {
+			v.configs = inHashOrder(r.Configs)
+		}
+	}
+	return nil
+}
+
+// inHashOrder has configurations in the order of a hash table of Java's, in which Apache's tool puts them:
+// scripts compare lines.
+func inHashOrder(
+	configs []kmsg.DescribeConfigsResponseResourceConfig,
+) []kmsg.DescribeConfigsResponseResourceConfig {
+	size := uint32(16)
+	for len(configs) > int(size*3/4) {
+		size *= 2
+	}
+	slot := func(name string) uint32 {
+		var h uint32
+		for _, b := range []byte(name) {
+			h = 31*h + uint32(b)
+		}
+		return (h ^ h>>16) & (size - 1)
+	}
+	slices.SortStableFunc(configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
+		return cmp.Compare(slot(a.Name), slot(b.Name))
+	})
+	return configs
+}
+
+// addReassignments marks partitions on the move; servers without that request have none.
+func addReassignments(ctx context.Context, client *kgo.Client, views []topicView) error {
+	req := kmsg.NewPtrListPartitionReassignmentsRequest()
+	req.TimeoutMillis = 30000
+	byName := make(map[string]*topicView)
+	for i := range views {
+		topic := kmsg.NewListPartitionReassignmentsRequestTopic()
+		topic.Topic = views[i].name
+		for _, p := range views[i].partitions {
+			topic.Partitions = append(topic.Partitions, p.number)
+		}
+		req.Topics = append(req.Topics, topic)
+		byName[views[i].name] = &views[i]
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if java.IsUnsupported(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			v := byName[topic.Topic]
+			for i := range v.partitions {
+				if v.partitions[i].number == p.Partition {
+					v.partitions[i].adding, v.partitions[i].removing = p.AddingReplicas, p.RemovingReplicas
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func liveBrokers(ctx context.Context, client *kgo.Client) (map[int32]bool, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	live := make(map[int32]bool)
+	for _, b := range resp.Brokers {
+		live[b.NodeID] = true
+	}
+	return live, nil
+}
+
+// show prints the header, the partitions, or both, as the filters ask.
+func (t *topicsRun) show(v *topicView, live map[int32]bool) {
+	filtered := t.Has("under-replicated-partitions", "unavailable-partitions",
+		"under-min-isr-partitions", "at-min-isr-partitions")
+	overrides := v.overrides()
+	only := t.Has("topics-with-overrides")
+	if !filtered && (!only || overrides != "") {
+		writeTopic(t.Out, v, overrides)
+	}
+	if only {
+		return
+	}
+	for i := range v.partitions {
+		p := &v.partitions[i]
+		if !filtered || t.wanted(v, p, live) {
+			writePartition(t.Out, v.name, p)
+		}
+	}
+}
+
+func (t *topicsRun) wanted(v *topicView, p *partitionView, live map[int32]bool) bool {
+	return t.Has("under-replicated-partitions") && len(p.isr) < len(p.replicas)-len(p.adding) ||
+		t.Has("unavailable-partitions") && !live[p.leader] ||
+		t.Has("under-min-isr-partitions") && len(p.isr) < v.minISR() ||
+		t.Has("at-min-isr-partitions") && len(p.isr) == v.minISR()
+}
+
+func (v *topicView) minISR() int {
+	for _, c := range v.configs {
+		if c.Name == "min.insync.replicas" && c.Value != nil {
+			n, _ := strconv.Atoi(*c.Value)
+			return n
+		}
+	}
+	return 1
+}
+
+func (v *topicView) overrides() string {
+	var words []string
+	for _, c := range v.configs {
+		if c.Source != kmsg.ConfigSourceDefaultConfig && c.Value != nil {
+			words = append(words, c.Name+"="+*c.Value)
+		}
+	}
+	return strings.Join(words, ",")
+}
+
+func writeTopic(w io.Writer, v *topicView, overrides string) {
+	fmt.Fprintf(w, "Topic: %s", v.name)
+	if v.id != [16]byte{} {
+		fmt.Fprintf(w, "\tTopicId: %s", cli.FormatUUID(v.id))
+	}
+	replicas := 0
+	if len(v.partitions) > 0 {
+		replicas = len(v.partitions[0].replicas)
+	}
+	fmt.Fprintf(w, "\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n", len(v.partitions), replicas,
+		overrides)
+}
+
+func writePartition(w io.Writer, topic string, p *partitionView) {
+	leader := "none"
+	if p.leader >= 0 {
+		leader = strconv.Itoa(int(p.leader))
+	}
+	fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s",
+		topic, p.number, leader, cli.Commas(p.replicas), cli.Commas(p.isr))
+	if len(p.adding) > 0 || len(p.removing) > 0 {
+		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.Commas(p.adding), cli.Commas(p.removing))
+	}
+	if p.eligible {
+		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: %s\n", cli.Commas(p.elr), cli.Commas(p.lastELR))
+		return
+	}
+	fmt.Fprint(w, "\tElr: N/A\tLastKnownElr: N/A\n")
+}

@@ -1,0 +1,262 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// Transactions is kafka-transactions.
+func Transactions(env *cli.Env, args []string) int {
+	env.Name = "kafka-transactions.sh" // as Apache's calls itself in its complaints
+	global := &opt.Spec{
+		About: "This tool is used to analyze the transactional state of producers in the cluster. It can be used " +
+			"to detect and recover from hanging transactions.",
+		Flags: []opt.Flag{
+			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
+			{
+				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
+				Help: "REQUIRED: the brokers to ask.",
+			},
+		},
+	}
+	code := env.RunSubcommands(args, global, txnCommands())
+	if code == 0 && slices.ContainsFunc(args, func(a string) bool { return a == "-h" || a == "--help" }) {
+		return 1 // unlike Apache's other tools of this kind
+	}
+	return code
+}
+
+func txnCommands() []cli.Command {
+	topic := opt.Value("topic", "topic", "The topic.")
+	partition := opt.Value("partition", "number", "The partition.")
+	broker := opt.Value("broker-id", "id", "The broker to ask, instead of leaders.")
+	sub := func(name, about string, do txnCommand, need []string, flags ...opt.Flag) cli.Command {
+		return cli.Command{
+			Name: name, Spec: &opt.Spec{About: about, Flags: flags},
+			Required: append([]string{"bootstrap-server"}, need...),
+			Run:      func(env *cli.Env, o *opt.Options) int { return onTransactions(env, o, do) },
+		}
+	}
+	return []cli.Command{
+		sub("list", "List transactions.", (*txnRun).list, nil,
+			opt.Value("duration-filter", "ms", "Only those that began longer ago; all if negative."),
+			opt.Value("transactional-id-pattern", "regex", "Only those whose transactional id matches.")),
+		sub("describe", "Describe the state of an active transactional-id.", (*txnRun).describe,
+			[]string{"transactional-id"}, opt.Value("transactional-id", "id", "The transactional id.")),
+		sub("describe-producers", "Describe the producers of a partition.", (*txnRun).describeProducers,
+			[]string{"partition", "topic"}, broker, topic, partition),
+		sub("abort", "Abort a hanging transaction.", (*txnRun).abort, []string{"partition", "topic"},
+			topic, partition,
+			opt.Value("start-offset", "offset", "Where the transaction begins: all that brokers since 3.0 need."),
+			opt.Value("producer-id", "id", "Its producer; for brokers before 3.0, as are the next two."),
+			opt.Value("producer-epoch", "epoch", "The producer's epoch."),
+			opt.Value("coordinator-epoch", "epoch", "The epoch of its coordinator.")),
+		sub("find-hanging", "Find hanging transactions.", (*txnRun).findHanging, nil, broker,
+			opt.Value("max-transaction-timeout", "minutes", "Only those that are quiet for longer (15)."),
+			topic, partition),
+		sub("forceTerminateTransaction", "Force abort an ongoing transaction on transactionalId",
+			(*txnRun).terminate, []string{"transactionalId"},
+			opt.Value("transactionalId", "id", "The transactional id.")),
+	}
+}
+
+// txnState is a transactional id as its coordinator describes it, txnListed as it lists it.
+type (
+	txnState  = kmsg.DescribeTransactionsResponseTransactionState
+	txnListed = kmsg.ListTransactionsResponseTransactionState
+)
+
+// txnRun is a command of kafka-transactions.
+type txnRun struct {
+	*cli.Env
+	*opt.Options
+	client *kgo.Client
+}
+
+type txnCommand func(*txnRun, context.Context) error
+
+func onTransactions(env *cli.Env, o *opt.Options, do txnCommand) int {
+	err := func() error {
+		p := make(kclient.Props)
+		if file := o.Or("command-config", ""); file != "" {
+			var err error
+			if p, err = kclient.LoadProps(file); err != nil {
+				return txnFailure(err, "load admin client properties")
+			}
+		}
+		client, err := kclient.Connect(env, kclient.Admin, o.Or("bootstrap-server", ""), p)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		ctx, cancel := kclient.ApiContext(p)
+		defer cancel()
+		return do(&txnRun{env, o, client}, ctx)
+	}()
+	var mistake *opt.Error
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &mistake):
+		return env.ArgumentError(err.Error())
+	}
+	fmt.Fprintln(env.Err, java.Message(err, env.Name))
+	return 1
+}
+
+// txnFailure says what failed in the words of Apache's tool.
+func txnFailure(err error, format string, args ...any) error {
+	return fmt.Errorf("Failed to %s: %s. Enable debug logging for additional detail.",
+		fmt.Sprintf(format, args...), java.Message(err, "kafka-transactions"))
+}
+
+// listed asks all brokers, each of which coordinates some.
+func (t *txnRun) listed(ctx context.Context, req *kmsg.ListTransactionsRequest,
+	each func(broker int32, x *txnListed),
+) error {
+	for _, s := range t.client.RequestSharded(ctx, req) {
+		if s.Err != nil {
+			return s.Err
+		}
+		resp := s.Resp.(*kmsg.ListTransactionsResponse)
+		if resp.ErrorCode != 0 {
+			return fmt.Errorf("ListTransactions request sent to broker %d failed with an unexpected exception",
+				s.Meta.NodeID)
+		}
+		for i := range resp.TransactionStates {
+			each(s.Meta.NodeID, &resp.TransactionStates[i])
+		}
+	}
+	return nil
+}
+
+func (t *txnRun) list(ctx context.Context) error {
+	req := kmsg.NewPtrListTransactionsRequest()
+	var err error
+	if req.DurationFilterMillis, err = t.Int64("duration-filter", -1); err != nil {
+		return err
+	}
+	if pattern := t.Or("transactional-id-pattern", ""); pattern != "" {
+		req.TransactionalIDPattern = &pattern
+	}
+	rows := [][]any{{"TransactionalId", "Coordinator", "ProducerId", "TransactionState"}}
+	err = t.listed(ctx, req, func(broker int32, x *txnListed) {
+		rows = append(rows, []any{x.TransactionalID, broker, x.ProducerID, x.TransactionState})
+	})
+	if err != nil {
+		return txnFailure(err, "list transactions")
+	}
+	printTable(t.Env, rows)
+	return nil
+}
+
+// described asks the coordinators of transactional ids.
+func (t *txnRun) described(ctx context.Context, ids []string,
+	each func(broker int32, x *txnState) error,
+) error {
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	req.TransactionalIDs = ids
+	for _, s := range t.client.RequestSharded(ctx, req) {
+		if s.Err != nil {
+			return s.Err
+		}
+		resp := s.Resp.(*kmsg.DescribeTransactionsResponse)
+		for i := range resp.TransactionStates {
+			if err := each(s.Meta.NodeID, &resp.TransactionStates[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *txnRun) describe(ctx context.Context) error {
+	id := t.Or("transactional-id", "")
+	rows := [][]any{{
+		"CoordinatorId", "TransactionalId", "ProducerId", "ProducerEpoch", "TransactionState",
+		"TransactionTimeoutMs", "CurrentTransactionStartTimeMs", "TransactionDurationMs", "TopicPartitions",
+	}}
+	err := t.described(ctx, []string{id}, func(at int32, x *txnState) error {
+		switch {
+		case x.ErrorCode == kerr.TransactionalIDNotFound.Code:
+			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed because the ID could not "+
+				"be found", id)
+		case x.ErrorCode != 0:
+			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed due to unexpected "+
+				"error", id)
+		}
+		start, duration := any("None"), any("None")
+		if x.StartTimestamp >= 0 {
+			start, duration = x.StartTimestamp, time.Now().UnixMilli()-x.StartTimestamp
+		}
+		var parts []string
+		for _, topic := range x.Topics {
+			for _, p := range topic.Partitions {
+				parts = append(parts, fmt.Sprintf("%s-%d", topic.Topic, p))
+			}
+		}
+		rows = append(rows, []any{
+			at, id, x.ProducerID, x.ProducerEpoch, x.State, x.TimeoutMillis, start,
+			duration, strings.Join(parts, ","),
+		})
+		return nil
+	})
+	if err != nil {
+		return txnFailure(err, "describe transaction state of transactional-id `%s`", id)
+	}
+	printTable(t.Env, rows)
+	return nil
+}
+
+// terminate takes the transactional id over, which aborts what its producer had open.
+func (t *txnRun) terminate(ctx context.Context) error {
+	id := t.Or("transactionalId", "")
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, 30_000
+	for {
+		resp, err := req.RequestWith(ctx, t.client)
+		if err == nil {
+			err = java.ErrorFor(resp.ErrorCode, nil)
+		}
+		switch {
+		case err == nil:
+			return nil
+		case resp == nil || resp.ErrorCode != kerr.ConcurrentTransactions.Code:
+			return txnFailure(err, "force terminate transactionalId `%s`", id)
+		}
+		select { // the abort is under way
+		case <-ctx.Done():
+			return txnFailure(ctx.Err(), "force terminate transactionalId `%s`", id)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// printTable pads columns to their widest cell, each followed by a tab.
+func printTable(env *cli.Env, rows [][]any) {
+	widths := make([]int, len(rows[0]))
+	for _, r := range rows {
+		for i, cell := range r {
+			widths[i] = max(widths[i], len(fmt.Sprint(cell)))
+		}
+	}
+	for _, r := range rows {
+		for i, cell := range r {
+			fmt.Fprintf(env.Out, "%-*v	", widths[i], cell)
+		}
+		fmt.Fprintln(env.Out)
+	}
+}

@@ -1,0 +1,325 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+)
+
+// activeProducer is a producer as a partition knows it.
+type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+
+// openTxn is a transaction that holds a partition's last stable offset back.
+type openTxn struct {
+	topic     string
+	partition int32
+	activeProducer
+}
+
+// producers asks the leaders of partitions, or one broker, for the producers they know.
+func (t *txnRun) producers(
+	ctx context.Context, parts kclient.TopicPartitions, each func(string, int32, []activeProducer),
+) error {
+	req := kmsg.NewPtrDescribeProducersRequest()
+	for _, topic := range parts.Topics() {
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: parts[topic]})
+	}
+	take := func(resp *kmsg.DescribeProducersResponse) error {
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if err := java.ErrorFor(p.ErrorCode, p.ErrorMessage); err != nil {
+					return err
+				}
+				each(topic.Topic, p.Partition, p.ActiveProducers)
+			}
+		}
+		return nil
+	}
+	if t.Has("broker-id") {
+		id, err := t.Int("broker-id", -1)
+		if err != nil {
+			return err
+		}
+		resp, err := req.RequestWith(ctx, t.client.Broker(id))
+		if err != nil {
+			return err
+		}
+		return take(resp)
+	}
+	for _, s := range t.client.RequestSharded(ctx, req) {
+		if s.Err != nil {
+			return s.Err
+		}
+		if err := take(s.Resp.(*kmsg.DescribeProducersResponse)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partition is what --topic and --partition name.
+func (t *txnRun) partition() (string, int32, error) {
+	n, err := t.Int("partition", 0)
+	return t.Or("topic", ""), int32(n), err
+}
+
+func (t *txnRun) describeProducers(ctx context.Context) error {
+	topic, n, err := t.partition()
+	if err != nil {
+		return err
+	}
+	rows := [][]any{{
+		"ProducerId", "ProducerEpoch", "LatestCoordinatorEpoch", "LastSequence", "LastTimestamp",
+		"CurrentTransactionStartOffset",
+	}}
+	err = t.producers(ctx, kclient.TopicPartitions{topic: {n}}, func(_ string, _ int32, all []activeProducer) {
+		for _, p := range all {
+			start := any("None")
+			if p.CurrentTxnStartOffset >= 0 {
+				start = p.CurrentTxnStartOffset
+			}
+			rows = append(rows, []any{
+				p.ProducerID, p.ProducerEpoch, p.CoordinatorEpoch, p.LastSequence,
+				p.LastTimestamp, start,
+			})
+		}
+	})
+	if err != nil {
+		asked := "leader"
+		if t.Has("broker-id") {
+			asked = "broker " + t.Or("broker-id", "")
+		}
+		return txnFailure(err, "describe producers for partition %s-%d on %s", topic, n, asked)
+	}
+	printTable(t.Env, rows)
+	return nil
+}
+
+// findHanging looks for transactions that partitions hold open and no coordinator knows: nobody will end
+// them.
+func (t *txnRun) findHanging(ctx context.Context) error {
+	switch {
+	case !t.Has("topic") && !t.Has("broker-id"):
+		return errors.New("The `find-hanging` command requires either --topic or --broker-id to limit the scope " +
+			"of the search")
+	case t.Has("partition") && !t.Has("topic"):
+		return errors.New("The --partition argument requires --topic to be provided")
+	}
+	minutes, err := t.Int("max-transaction-timeout", 15)
+	if err != nil {
+		return err
+	}
+	parts, err := t.searched(ctx)
+	if err != nil {
+		return err
+	}
+	open, err := t.quiet(ctx, parts, time.Duration(minutes)*time.Minute)
+	if err == nil {
+		open, err = t.unknown(ctx, open)
+	}
+	if err != nil {
+		return err
+	}
+	rows := [][]any{{
+		"Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset", "LastTimestamp",
+		"Duration(min)",
+	}}
+	for _, x := range open {
+		rows = append(rows, []any{
+			x.topic, x.partition, x.ProducerID, x.ProducerEpoch, x.CoordinatorEpoch,
+			x.CurrentTxnStartOffset, x.LastTimestamp,
+			int64(time.Since(time.UnixMilli(x.LastTimestamp)) / time.Minute),
+		})
+	}
+	printTable(t.Env, rows)
+	return nil
+}
+
+// searched is the partitions that the options name: those of a topic, or of all that a broker has.
+func (t *txnRun) searched(ctx context.Context) (kclient.TopicPartitions, error) {
+	if t.Has("partition") {
+		topic, n, err := t.partition()
+		return kclient.TopicPartitions{topic: {n}}, err
+	}
+	names, err := []string{t.Or("topic", "")}, error(nil)
+	if !t.Has("topic") {
+		if names, err = topicNames(ctx, t.client); err != nil {
+			return nil, txnFailure(err, "list topics")
+		}
+	}
+	parts := kclient.TopicPartitions{}
+	if len(names) == 0 {
+		return parts, nil
+	}
+	views, err := describeTopics(ctx, t.client, names, 2000)
+	if err != nil {
+		return nil, txnFailure(err, "describe %d topics", len(names))
+	}
+	broker, err := t.Int("broker-id", -1)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range views {
+		for _, p := range v.partitions {
+			if broker < 0 || slices.Contains(p.replicas, int32(broker)) {
+				parts[v.name] = append(parts[v.name], p.number)
+			}
+		}
+	}
+	return parts, nil
+}
+
+// quiet is the transactions that are open and got nothing for that long.
+func (t *txnRun) quiet(ctx context.Context, parts kclient.TopicPartitions, limit time.Duration) (
+	open []openTxn, err error,
+) {
+	if len(parts) == 0 {
+		return nil, nil
+	}
+	n := 0
+	for _, p := range parts {
+		n += len(p)
+	}
+	err = t.producers(ctx, parts, func(topic string, partition int32, all []activeProducer) {
+		for _, p := range all {
+			if p.CurrentTxnStartOffset >= 0 && time.Since(time.UnixMilli(p.LastTimestamp)) > limit {
+				open = append(open, openTxn{topic, partition, p})
+			}
+		}
+	})
+	if err != nil {
+		asked := "Optional.empty"
+		if t.Has("broker-id") {
+			asked = "Optional[" + t.Or("broker-id", "") + "]"
+		}
+		return nil, txnFailure(err, "describe producers for %d partitions on broker %s", n, asked)
+	}
+	return open, nil
+}
+
+// unknown leaves out the transactions that a coordinator knows to have their partition: it will end them.
+func (t *txnRun) unknown(ctx context.Context, open []openTxn) ([]openTxn, error) {
+	if len(open) == 0 {
+		return nil, nil
+	}
+	req := kmsg.NewPtrListTransactionsRequest()
+	for _, x := range open {
+		if !slices.Contains(req.ProducerIDFilters, x.ProducerID) {
+			req.ProducerIDFilters = append(req.ProducerIDFilters, x.ProducerID)
+		}
+	}
+	var ids []string
+	err := t.listed(ctx, req, func(_ int32, x *txnListed) {
+		ids = append(ids, x.TransactionalID)
+	})
+	if err != nil {
+		return nil, txnFailure(err, "list transactions for %d producers", len(req.ProducerIDFilters))
+	}
+	if len(ids) == 0 {
+		return open, nil
+	}
+	err = t.described(ctx, ids, func(_ int32, x *txnState) error {
+		if x.ErrorCode != 0 && x.ErrorCode != kerr.TransactionalIDNotFound.Code {
+			return java.ErrorFor(x.ErrorCode, nil)
+		}
+		open = slices.DeleteFunc(open, func(o openTxn) bool { return o.ProducerID == x.ProducerID && has(x, &o) })
+		return nil
+	})
+	if err != nil {
+		return nil, txnFailure(err, "describe %d transactions", len(ids))
+	}
+	return open, nil
+}
+
+func has(x *txnState, o *openTxn) bool {
+	for _, topic := range x.Topics {
+		if topic.Topic == o.topic && slices.Contains(topic.Partitions, o.partition) {
+			return true
+		}
+	}
+	return false
+}
+
+// abort writes the marker that a hanging transaction lacks.
+func (t *txnRun) abort(ctx context.Context) error {
+	topic, n, err := t.partition()
+	if err != nil {
+		return err
+	}
+	m := kmsg.NewWriteTxnMarkersRequestMarker()
+	if t.Has("start-offset") {
+		err = t.startingAt(ctx, topic, n, &m)
+	} else {
+		err = t.spelledOut(&m)
+	}
+	if err != nil {
+		return err
+	}
+	m.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic, Partitions: []int32{n}}}
+	req := kmsg.NewPtrWriteTxnMarkersRequest()
+	req.Markers = append(req.Markers, m)
+	resp, err := req.RequestWith(ctx, t.client)
+	if err == nil && len(resp.Markers) == 1 && len(resp.Markers[0].Topics) == 1 {
+		err = java.ErrorFor(resp.Markers[0].Topics[0].Partitions[0].ErrorCode, nil)
+	}
+	if err != nil {
+		return txnFailure(err, "abort transaction AbortTransactionSpec(topicPartition=%s-%d, producerId=%d, "+
+			"producerEpoch=%d, coordinatorEpoch=%d)", topic, n, m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch)
+	}
+	return nil
+}
+
+// startingAt finds the transaction that --start-offset names.
+func (t *txnRun) startingAt(
+	ctx context.Context, topic string, n int32, m *kmsg.WriteTxnMarkersRequestMarker,
+) error {
+	start, err := t.Int64("start-offset", 0)
+	if err != nil {
+		return err
+	}
+	found := false
+	err = t.producers(ctx, kclient.TopicPartitions{topic: {n}}, func(_ string, _ int32, all []activeProducer) {
+		for _, p := range all {
+			if p.CurrentTxnStartOffset == start && start >= 0 {
+				found = true
+				m.ProducerID, m.ProducerEpoch = p.ProducerID, int16(p.ProducerEpoch)
+				m.CoordinatorEpoch = max(p.CoordinatorEpoch, 0) // none yet: the first transaction here
+			}
+		}
+	})
+	switch {
+	case err != nil:
+		return txnFailure(err, "validate producer state for partition %s-%d", topic, n)
+	case !found:
+		return fmt.Errorf("Could not find any open transactions starting at offset %d on partition %s-%d", start,
+			topic, n)
+	}
+	return nil
+}
+
+// spelledOut is how transactions are named to brokers that don't tell of their producers.
+func (t *txnRun) spelledOut(m *kmsg.WriteTxnMarkersRequestMarker) error {
+	if !t.Has("producer-id") {
+		return errors.New("The transaction to abort must be identified either with --start-offset (for brokers " +
+			"on 3.0 or above) or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)")
+	}
+	for _, name := range []string{"producer-epoch", "coordinator-epoch"} {
+		if !t.Has(name) {
+			return fmt.Errorf("Missing required argument --%s", name)
+		}
+	}
+	id, err1 := t.Int64("producer-id", 0)
+	epoch, err2 := t.Int("producer-epoch", 0)
+	coordinator, err3 := t.Int("coordinator-epoch", 0)
+	m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch = id, int16(epoch), int32(coordinator)
+	return cli.FirstError(err1, err2, err3)
+}

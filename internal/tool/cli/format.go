@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+func Sorted(p []int32) []int32 {
+	slices.Sort(p)
+	return p
+}
+
+func Commas(ids []int32) string {
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(words, ",")
+}
+
+// ParseUUID reads Kafka's 22 characters.
+func ParseUUID(text string) (id [16]byte, err error) {
+	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
+	if err != nil && len(raw) == 0 {
+		return id, fmt.Errorf("Illegal base64 character in `%s`", text)
+	}
+	if len(text) > 24 {
+		return id, fmt.Errorf("Input string with prefix `%s` is too long to be decoded as a base64 UUID", text[:24])
+	}
+	if len(raw) != len(id) {
+		return id, fmt.Errorf("Input string `%s` decoded as %d bytes, which is not equal to the expected 16 "+
+			"bytes of"+
+			" a base64-encoded UUID", text, len(raw))
+	}
+	return [16]byte(raw), nil
+}
+
+func FormatUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }

@@ -1,0 +1,2 @@
+// Package console holds the console and verifiable producers and consumers.
+package console

@@ -1,0 +1,136 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// shareConsumerSpec has those flags of the console consumer that a share group has a use for, and its own.
+func shareConsumerSpec() *opt.Spec {
+	spec := &opt.Spec{
+		About: "This tool helps to read data from Kafka topics using share groups and outputs it to standard " +
+			"output.",
+	}
+	common := []string{
+		"bootstrap-server", "command-config", "command-property", "consumer-property",
+		"enable-systest-events", "formatter", "formatter-config", "formatter-property", "key-deserializer",
+		"max-messages", "property", "timeout-ms", "topic", "value-deserializer",
+	}
+	for _, f := range consumerSpec().Flags {
+		if slices.Contains(common, f.Name) {
+			spec.Flags = append(spec.Flags, f)
+		}
+	}
+	spec.Flags = append(spec.Flags,
+		opt.Flag{
+			Name: "consumer-config", Arity: opt.Required, Arg: "file",
+			Help: "The old name of --command-config.",
+		},
+		opt.Flag{
+			Name: "group", Arity: opt.Required, Arg: "id",
+			Help: "The share group (default: console-share-consumer).",
+		},
+		opt.Flag{Name: "reject", Help: "Reject records once they are printed: nobody gets them again."},
+		opt.Flag{Name: "release", Help: "Release records once they are printed: others may have them."},
+		opt.Flag{Name: "reject-message-on-error", Help: "Reject a record that cannot be printed, and go on."},
+	)
+	return spec
+}
+
+func ShareConsumer(env *cli.Env, args []string) int {
+	return runConsole(env, shareConsumerSpec(), args, shareLines)
+}
+
+func shareLines(env *cli.Env, o *opt.Options) (int, error) {
+	p, err := checkShareConsumer(env, o)
+	if err != nil {
+		return 1, err
+	}
+	f, err := formatterOf(o)
+	if err != nil {
+		return 1, err
+	}
+	c := &consumption{Env: env, formatter: f, lenient: o.Has("reject-message-on-error"), status: kgo.AckAccept}
+	switch {
+	case o.Has("reject"):
+		c.status = kgo.AckReject
+	case o.Has("release"):
+		c.status = kgo.AckRelease
+	}
+	most, err := p.Number("max.poll.records", 500)
+	if err != nil {
+		return 1, crashed(err)
+	}
+	return c.consume(o, p, []kgo.Opt{
+		kgo.ShareGroup(p["group.id"]), kgo.ConsumeTopics(o.Or("topic", "")),
+		kgo.ShareMaxRecords(int32(min(max(most, 1), math.MaxInt32))),
+	})
+}
+
+// notForShares are the settings that Apache's share consumer refuses.
+var notForShares = []string{
+	"auto.offset.reset", "enable.auto.commit", "group.instance.id", "isolation.level",
+	"partition.assignment.strategy", "interceptor.classes", "session.timeout.ms", "heartbeat.interval.ms",
+	"group.protocol", "group.remote.assignor",
+}
+
+// checkShareConsumer checks the options in Apache's order and gathers the consumer's settings.
+func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
+	if !o.Has("topic") {
+		return nil, cli.Usagef("--topic is a required argument")
+	}
+	err := env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s "+
+		"instead.",
+		"consumer-property", "command-property", "property", "formatter-property", "consumer-config",
+		"command-config")
+	if err != nil {
+		return nil, err
+	}
+	if err := o.Need("bootstrap-server"); err != nil {
+		return nil, cli.AsUsage(err)
+	}
+	if o.Has("reject") && o.Has("release") {
+		return nil, cli.Usagef("At most one of --reject and --release may be specified.")
+	}
+	p := kclient.Props{}
+	for _, file := range cli.Either(o, "command-config", "consumer-config") {
+		if p, err = kclient.LoadProps(file); err != nil {
+			return nil, errors.New(java.Throwable(err, ""))
+		}
+	}
+	delete(p, "bootstrap.servers")
+	extra := make(kclient.Props)
+	extra.AddPairs(cli.Either(o, "command-property", "consumer-property"))
+	group, err := groupOf(o.All("group"), extra, p)
+	if err != nil {
+		if bad, ok := errors.AsType[*cli.UsageError](err); ok {
+			bad.Text = strings.ReplaceAll(bad.Text, "--consumer.config", "--consumer-config")
+		}
+		return nil, err
+	}
+	maps.Copy(p, extra)
+	for _, key := range notForShares {
+		if _, set := p[key]; set {
+			return nil, crashed(fmt.Errorf("org.apache.kafka.common.config.ConfigException: %s cannot be set when "+
+				"using a share group.", key))
+		}
+	}
+	if p["group.id"] = group; group == "" {
+		p["group.id"] = "console-share-consumer"
+	}
+	if _, set := p["client.id"]; !set {
+		p["client.id"] = "console-share-consumer"
+	}
+	return p, nil
+}

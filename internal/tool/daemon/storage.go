@@ -1,0 +1,145 @@
+package daemon
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/tool/admin"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// Storage is kafka-storage.
+func Storage(env *cli.Env, args []string) int {
+	config := opt.Flag{
+		Name: "config", Short: "c", Arity: opt.Required, Arg: "file",
+		Help: "The node's properties file.",
+	}
+	release := opt.Flag{
+		Name: "release-version", Short: "r", Arity: opt.Required, Arg: "version",
+		Help: "The release whose features are meant, such as 4.4 or 4.0-IV3; default: the newest.",
+	}
+	feature := opt.Flag{
+		Name: "feature", Short: "f", Arity: opt.Required, Arg: "name=level",
+		Help: "A feature's level; repeatable.",
+	}
+	return env.RunSubcommands(args, &opt.Spec{About: "The Kafka storage tool."}, []cli.Command{
+		{
+			Name: "info", Spec: &opt.Spec{
+				About: "Get information about the Kafka log directories on this node.",
+				Flags: []opt.Flag{config},
+			},
+			Required: []string{"config"},
+			Run:      storageInfo,
+		},
+		{Name: "format", Spec: &opt.Spec{About: "Format the Kafka log directories on this node.", Flags: []opt.Flag{
+			config,
+			{
+				Name: "cluster-id", Short: "t", Arity: opt.Required, Arg: "id",
+				Help: "The cluster's id: see random-uuid.",
+			},
+			{
+				Name: "add-scram", Short: "S", Arity: opt.Required, Arg: "credential",
+				Help: "A first user, such as 'SCRAM-SHA-256=[name=alice,password=secret]'; repeatable.",
+			},
+			{Name: "ignore-formatted", Short: "g", Help: "Pass over directories that are formatted already."},
+			release, feature,
+			{Name: "standalone", Short: "s", Help: "This controller is the only voter of a quorum that can grow."},
+			{Name: "no-initial-controllers", Short: "N", Help: "This controller joins a quorum that exists."},
+			{
+				Name: "initial-controllers", Short: "I", Arity: opt.Required, Arg: "id@host:port:dir,...",
+				Help: "The first voters; the same list on each of them.",
+			},
+		}}, Required: []string{"cluster-id", "config"}, Run: storageFormat},
+		{
+			Name: "version-mapping", Spec: &opt.Spec{
+				About: "Show the features that belong to a release.",
+				Flags: []opt.Flag{release},
+			},
+			Run: admin.VersionMapping,
+		},
+		{
+			Name: "feature-dependencies", Spec: &opt.Spec{
+				About: "Show what feature levels depend on.",
+				Flags: []opt.Flag{feature},
+			},
+			Required: []string{"feature"},
+			Run:      admin.FeatureDependencies,
+		},
+		{
+			Name: "random-uuid", Spec: &opt.Spec{About: "Print a random UUID."},
+			Run: func(*cli.Env, *opt.Options) int {
+				fmt.Fprintln(env.Out, storage.RandomUUID())
+				return 0
+			},
+		},
+	})
+}
+
+// storageNode reads the properties file as far as formatting needs it.
+func storageNode(o *opt.Options, action string) (*config.Server, storage.Node, error) {
+	var none storage.Node
+	path, err := o.One("config")
+	if err != nil {
+		return nil, none, err
+	}
+	raw, err := kclient.LoadProps(path)
+	if err != nil {
+		return nil, none, fmt.Errorf("%s", java.Throwable(err, ""))
+	}
+	if strings.TrimSpace(raw["process.roles"]) == "" && action == "format" {
+		return nil, none, fmt.Errorf("The kafka configuration file appears to be for a legacy cluster. " +
+			"Formatting is only supported for clusters in KRaft mode.")
+	}
+	c, _, err := config.Load(path, nil)
+	if err != nil {
+		return nil, none, err
+	}
+	n := storage.Node{
+		ID: c.NodeID, Controller: c.Controller, LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir,
+		StaticVoters: len(c.Voters) > 0,
+	}
+	if len(c.AdvertisedControllers) > 0 {
+		l := c.AdvertisedControllers[0]
+		n.Listener, n.Host, n.Port = l.Name, l.Host, uint16(l.Port)
+	}
+	return c, n, nil
+}
+
+func storageInfo(env *cli.Env, o *opt.Options) int {
+	_, n, err := storageNode(o, "info")
+	if err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	if !storage.Info(vfs.OS(), &n, env.Out) {
+		return 1
+	}
+	return 0
+}
+
+func storageFormat(env *cli.Env, o *opt.Options) int {
+	c, n, err := storageNode(o, "format")
+	if err == nil && o.Count("standalone", "no-initial-controllers", "initial-controllers") > 1 {
+		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be " +
+			"given.")
+	}
+	if err == nil {
+		err = storage.Format(vfs.OS(), &storage.Options{
+			Node: n, ClusterID: o.Or("cluster-id", ""), Ignore: o.Has("ignore-formatted"),
+			Release: o.Or("release-version", ""), Features: o.All("feature"), Scram: o.All("add-scram"),
+			Standalone: o.Has("standalone"), NoInitial: o.Has("no-initial-controllers"),
+			Initial: o.Or("initial-controllers", ""), Unstable: c.Bool("unstable.feature.versions.enable"),
+		}, env.Out)
+	}
+	if err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,558 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp/syntax"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+func groupsSpec() *opt.Spec { return groupsSpecOf("consumer") }
+
+// groupsSpecOf is the options that the tools for groups of each kind have in common, without those named.
+func groupsSpecOf(kind string, without ...string) *opt.Spec {
+	const resets = "With --reset-offsets: "
+	flags := []opt.Flag{
+		opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
+		opt.Value("command-config", "file", "Properties for the admin client."),
+		opt.Value("timeout", "ms", "How long the command may take (default 30000)."),
+		{Name: "list", Help: "List the " + kind + " groups."},
+		{Name: "describe", Help: "Show offsets and lag, members or state of groups."},
+		{Name: "delete", Help: "Delete groups without members."},
+		{Name: "delete-offsets", Help: "Delete a group's offsets of topics."},
+		{Name: "reset-offsets", Help: "Move the offsets of groups without members."},
+		opt.Value("validate-regex", "regex", "Check an RE2 expression."),
+		opt.Value("group", "id", "A "+kind+" group; repeatable."),
+		{Name: "all-groups", Help: "Every " + kind + " group."},
+		opt.Value("topic", "topic[:p,p]", "A topic, or with --reset-offsets some of its partitions; repeatable."),
+		{Name: "all-topics", Help: resets + "every topic that the group has offsets for."},
+		{Name: "offsets", Help: "With --describe: offsets and lag (the default)."},
+		{Name: "members", Help: "With --describe: the members."},
+		{
+			Name: "state", Arity: opt.Optional, Arg: "states",
+			Help: "With --describe: the group's state. With --list: show states, only these if any are named.",
+		},
+		{
+			Name: "type", Arity: opt.Optional, Arg: "types",
+			Help: "With --list: show types, only these if any are named.",
+		},
+		{Name: "verbose", Help: "With --describe: more columns."},
+		{Name: "dry-run", Help: resets + "only show what would change."},
+		{Name: "execute", Help: resets + "do it; nothing changes without."},
+		{Name: "export", Help: resets + "print the plan as CSV."},
+		opt.Value("to-offset", "offset", resets+"to this offset."),
+		opt.Value("to-datetime", "datetime", resets+"to the first record since YYYY-MM-DDThh:mm:ss.sss, with or "+
+			"without a zone."),
+		opt.Value("by-duration", "PnDTnHnMnS", resets+"to the first record since so long ago."),
+		{Name: "to-earliest", Help: resets + "to the oldest record."},
+		{Name: "to-latest", Help: resets + "to the end."},
+		{Name: "to-current", Help: resets + "to where the group is."},
+		opt.Value("shift-by", "number", resets+"by so many records, back if negative."),
+		opt.Value("from-file", "file", resets+"as a CSV file says."),
+	}
+	return &opt.Spec{
+		About: "This tool helps to list, describe, delete and manage the offsets of " + kind + " groups.",
+		Flags: slices.DeleteFunc(flags, func(f opt.Flag) bool { return slices.Contains(without, f.Name) }),
+	}
+}
+
+// groupsRun is one run of kafka-consumer-groups.
+type groupsRun struct {
+	*cli.Env
+	*opt.Options
+	client *kgo.Client
+	admin  *kadm.Client
+}
+
+func ConsumerGroups(env *cli.Env, args []string) int {
+	return manageGroups(env, args, groupsSpec(), checkGroups, (*groupsRun).run)
+}
+
+// manageGroups runs a tool for groups of one kind.
+func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.Env, *opt.Options) error,
+	run func(*groupsRun, context.Context) (call string, err error),
+) int {
+	kind := strings.TrimSuffix(strings.TrimPrefix(env.Name, "kafka-"), "-groups")
+	o, err := spec.Parse(args)
+	if err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	if code := env.Preamble(spec, o, args); code >= 0 {
+		return code
+	}
+	var bad *cli.UsageError
+	if err := check(env, o); errors.As(err, &bad) {
+		return env.Usage(spec, bad.Text)
+	} else if err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	if o.Has("validate-regex") {
+		validateRegex(env, o.Or("validate-regex", ""))
+		return 0
+	}
+	_, client, err := kclient.AdminFor(env, o)
+	if err != nil {
+		groupError(env, "Executing %s group command failed due to %v", kind, err)
+		return 0
+	}
+	defer client.Close()
+	limit, err := o.Int64("timeout", 30000)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(limit)*time.Millisecond)
+	defer cancel()
+	call := ""
+	if err == nil {
+		call, err = run(&groupsRun{env, o, client, kadm.NewClient(client)}, ctx)
+	}
+	switch {
+	case errors.As(err, &bad):
+		return env.Usage(spec, bad.Text)
+	case err != nil:
+		// Apache's tools answer 0 here: scripts tell failure from the line that begins with Error.
+		groupError(env, "Executing %s group command failed due to %s", kind, java.Throwable(err, call))
+		fmt.Fprintln(env.Err, java.Throwable(err, call))
+	}
+	return 0
+}
+
+// groupError prints to standard output, where Apache's tool prints its errors.
+func groupError(env *cli.Env, format string, args ...any) {
+	fmt.Fprintf(env.Out, "\nError: "+format+"\n", args...)
+}
+
+func (g *groupsRun) run(ctx context.Context) (call string, err error) {
+	switch {
+	case g.Has("list"):
+		return "listGroups", g.list(ctx)
+	case g.Has("describe"):
+		return "describeGroups", g.describe(ctx)
+	case g.Has("delete"):
+		return "deleteConsumerGroups", g.delete(ctx)
+	case g.Has("reset-offsets"):
+		return "describeGroups", g.reset(ctx)
+	}
+	return "deleteConsumerGroupOffsets", g.deleteOffsets(ctx)
+}
+
+const executeWarning = "WARN: No action will be performed as the --execute option is missing. In version " +
+	"5.0, this " +
+	"command will require either --dry-run or --execute to be specified. You should add the --dry-run option " +
+	"explicitly if you are scripting this command and want to keep the current default behavior without " +
+	"prompting."
+
+// scenarios are the ways to reset; Apache names them in this order.
+func scenarios() []string {
+	return []string{
+		"to-latest", "by-duration", "to-datetime", "from-file", "shift-by", "to-offset",
+		"to-earliest",
+		"to-current",
+	}
+}
+
+// checkViews refuses the options that say what to show where nothing is shown.
+func checkViews(o *opt.Options) error {
+	const wrong = "Option(s) [%s] are unavailable given other options on the command line"
+	for _, name := range []string{"verbose", "members", "offsets"} {
+		if o.Has(name) && !o.Has("describe") {
+			return opt.Errorf(wrong, name)
+		}
+	}
+	if o.Has("state") && !o.Has("describe", "list") {
+		return opt.Errorf(wrong, "state")
+	}
+	return nil
+}
+
+// checkDescribe checks that --describe knows its groups, and what to show of them.
+func checkDescribe(o *opt.Options) error {
+	switch {
+	case !o.Has("group", "all-groups"):
+		return cli.Usagef("Option [describe] takes one of these options: [all-groups], [group]")
+	case o.Count("members", "offsets", "state") > 1:
+		return cli.Usagef("Option [describe] takes at most one of these options: [members], [offsets], [state]")
+	case len(o.All("state")) > 0:
+		return cli.Usagef("Option [describe] does not take a value for [state]")
+	}
+	return nil
+}
+
+func checkGroups(env *cli.Env, o *opt.Options) error {
+	if err := checkViews(o); err != nil {
+		return err
+	}
+	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex") == 0 {
+		return cli.Usagef(
+			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, " +
+				"--delete-offsets, --validate-regex")
+	}
+	if !o.Has("validate-regex") {
+		if err := o.Need("bootstrap-server"); err != nil {
+			return cli.AsUsage(err)
+		}
+	}
+	if err := checkScopes(o); err != nil {
+		return err
+	}
+	if o.Has("reset-offsets") {
+		if err := checkReset(env, o); err != nil {
+			return err
+		}
+	}
+	if o.Has("list") {
+		if _, err := statesOf(o); err != nil {
+			return err
+		}
+		if _, err := typesOf(o); err != nil {
+			return err
+		}
+	}
+	return cli.AsUsage(cli.FirstError(
+		o.Exclude("group", "all-groups"),
+		o.Exclude("topic", "all-topics"),
+	))
+}
+
+// checkScopes checks that an action knows its groups and topics.
+func checkScopes(o *opt.Options) error {
+	switch {
+	case o.Has("describe"):
+		return checkDescribe(o)
+	case o.Has("delete"):
+		if !o.Has("group", "all-groups") {
+			return cli.Usagef("Option [delete] takes one of these options: [all-groups], [group]")
+		}
+		if o.Has("topic") {
+			return cli.Usagef("The consumer does not support topic-specific offset deletion from a consumer group.")
+		}
+	case o.Has("delete-offsets"):
+		if !o.Has("group") || !o.Has("topic") {
+			return cli.Usagef("Option [delete-offsets] takes the following options: [topic], [group]")
+		}
+	}
+	return nil
+}
+
+func checkReset(env *cli.Env, o *opt.Options) error {
+	if o.Has("dry-run") && o.Has("execute") {
+		return cli.Usagef("Option [reset-offsets] only accepts one of [execute] and [dry-run]")
+	}
+	if !o.Has("dry-run") && !o.Has("execute") {
+		fmt.Fprintln(env.Err, executeWarning)
+	}
+	if !o.Has("group", "all-groups") {
+		return cli.Usagef("Option [reset-offsets] takes one of these options: [all-groups], [group]")
+	}
+	if !o.Has("topic", "all-topics", "from-file") {
+		return cli.Usagef("One of the reset scopes should be defined: --all-topics, --topic.")
+	}
+	all := scenarios()
+	if o.Count(all...) == 0 {
+		return cli.Usagef("Option '[reset-offsets]' requires one of the following scenarios: [[%s]]",
+			strings.Join(all, "], ["))
+	}
+	for _, s := range []string{
+		"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest",
+		"to-current",
+		"shift-by", "from-file",
+	} {
+		if err := o.Exclude(s, all...); err != nil {
+			return cli.AsUsage(err)
+		}
+	}
+	return nil
+}
+
+// validateRegex checks an expression with the engine that Kafka's brokers use too.
+func validateRegex(env *cli.Env, expr string) {
+	_, err := syntax.Parse(expr, syntax.Perl)
+	var bad *syntax.Error
+	switch {
+	case errors.As(err, &bad):
+		fmt.Fprintf(env.Out, "The regular expression `%s` is invalid: %s.\n", expr, bad.Code)
+	case err != nil:
+		fmt.Fprintf(env.Out, "The regular expression `%s` is invalid: %v.\n", expr, err)
+	default:
+		fmt.Fprintf(env.Out, "The regular expression `%s` is valid.\n", expr)
+	}
+}
+
+// pickWords matches a comma list against known words, whatever their case.
+func pickWords(text string, known []string) ([]string, bool) {
+	var picked []string
+	for word := range strings.SplitSeq(text, ",") {
+		found := false
+		for _, k := range known {
+			if strings.EqualFold(strings.TrimSpace(word), k) {
+				picked, found = append(picked, k), true
+			}
+		}
+		if !found {
+			return nil, false
+		}
+	}
+	return picked, true
+}
+
+func statesOf(o *opt.Options) ([]string, error) {
+	known := []string{
+		"CompletingRebalance", "PreparingRebalance", "Stable", "Assigning", "Dead", "Reconciling",
+		"Empty",
+	}
+	text := o.Or("state", "")
+	if text == "" {
+		return nil, nil
+	}
+	states, ok := pickWords(text, known)
+	if !ok {
+		return nil, cli.Usagef("Invalid state list '%s'. Valid states are: %s", text, strings.Join(known, ", "))
+	}
+	return states, nil
+}
+
+func typesOf(o *opt.Options) ([]string, error) {
+	known := []string{"Consumer", "Classic"}
+	text := o.Or("type", "")
+	if text == "" {
+		return nil, nil
+	}
+	types, ok := pickWords(text, known)
+	if !ok {
+		return nil, cli.Usagef("Invalid types list '%s'. Valid types are: %s", text, strings.Join(known, ", "))
+	}
+	return types, nil
+}
+
+// listed returns the consumer groups, sorted.
+func (g *groupsRun) listed(ctx context.Context, types, states []string) ([]kadm.ListedGroup, error) {
+	all, err := g.admin.ListGroupsByType(ctx, types, states...)
+	if err != nil {
+		return nil, err
+	}
+	var groups []kadm.ListedGroup
+	for _, l := range all.Sorted() {
+		consumer := l.ProtocolType == "consumer" || l.ProtocolType == ""
+		if consumer && !strings.EqualFold(l.GroupType, "share") && !strings.EqualFold(l.GroupType, "streams") {
+			groups = append(groups, l)
+		}
+	}
+	return groups, nil
+}
+
+func (g *groupsRun) list(ctx context.Context) error {
+	states, err := statesOf(g.Options)
+	if err != nil {
+		return err
+	}
+	types, err := typesOf(g.Options)
+	if err != nil {
+		return err
+	}
+	groups, err := g.listed(ctx, types, states)
+	if err != nil {
+		return err
+	}
+	showType, showState := g.Has("type"), g.Has("state")
+	if !showType && !showState {
+		for _, l := range groups {
+			fmt.Fprintln(g.Out, l.Group)
+		}
+		return nil
+	}
+	width := 15
+	for _, l := range groups {
+		width = max(width, len(l.Group))
+	}
+	row := func(group, kind, state string) {
+		fmt.Fprintf(g.Out, "%-*s", width+10, group)
+		if showType {
+			fmt.Fprintf(g.Out, " %-20s", kind)
+		}
+		if showState {
+			fmt.Fprintf(g.Out, " %-20s", state)
+		}
+		fmt.Fprintln(g.Out)
+	}
+	row("GROUP", "TYPE", "STATE")
+	for _, l := range groups {
+		row(l.Group, groupType(l.GroupType), l.State)
+	}
+	return nil
+}
+
+// groupType is a type's printed name; brokers that do not tell have classic groups only.
+func groupType(name string) string {
+	if name == "" {
+		return "Classic"
+	}
+	return strings.ToUpper(name[:1]) + strings.ToLower(name[1:])
+}
+
+// ids returns the groups that the command is about, sorted.
+func (g *groupsRun) ids(ctx context.Context) ([]string, error) {
+	if !g.Has("all-groups") {
+		var ids []string
+		seen := make(map[string]bool)
+		for _, id := range g.All("group") {
+			if !seen[id] {
+				ids = append(ids, id)
+			}
+			seen[id] = true
+		}
+		return ids, nil
+	}
+	groups, err := g.listed(ctx, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]string, len(groups))
+	for i, l := range groups {
+		ids[i] = l.Group
+	}
+	return ids, nil
+}
+
+func (g *groupsRun) delete(ctx context.Context) error {
+	ids, err := g.ids(ctx)
+	if err != nil {
+		return err
+	}
+	var gone, kept []string
+	for _, id := range ids {
+		if err := g.deleteGroup(ctx, id); err != nil {
+			kept = append(kept, fmt.Sprintf("* Group '%s' could not be deleted due to: %s", id, java.Throwable(err,
+				"deleteGroups")))
+		} else {
+			gone = append(gone, "'"+id+"'")
+		}
+	}
+	if len(kept) == 0 {
+		fmt.Fprintf(g.Out, "Deletion of requested consumer groups (%s) was successful.\n", strings.Join(gone, ", "))
+		return nil
+	}
+	groupError(g.Env, "Deletion of some consumer groups failed:\n%s", strings.Join(kept, "\n"))
+	if len(gone) > 0 {
+		fmt.Fprintf(g.Out, "\nThese consumer groups were deleted successfully: %s\n", strings.Join(gone, ", "))
+	}
+	return nil
+}
+
+func (g *groupsRun) deleteGroup(ctx context.Context, id string) error {
+	req := kmsg.NewPtrDeleteGroupsRequest()
+	req.Groups = []string{id}
+	resp, err := req.RequestWith(ctx, g.client)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Groups {
+		if err := java.ErrorFor(r.ErrorCode, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteOffsets deletes the offsets of topics or partitions and shows each one's outcome.
+func (g *groupsRun) deleteOffsets(ctx context.Context) error {
+	group, err := g.One("group")
+	if err != nil {
+		return err
+	}
+	wanted, unknown, err := g.deletable(ctx)
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrOffsetDeleteRequest()
+	req.Group = group
+	for _, name := range wanted.Topics() {
+		topic := kmsg.NewOffsetDeleteRequestTopic()
+		topic.Topic = name
+		for _, p := range wanted[name] {
+			partition := kmsg.NewOffsetDeleteRequestTopicPartition()
+			partition.Partition = p
+			topic.Partitions = append(topic.Partitions, partition)
+		}
+		req.Topics = append(req.Topics, topic)
+	}
+	resp, err := req.RequestWith(ctx, g.client)
+	if err != nil {
+		return err
+	}
+	whole := java.ErrorFor(resp.ErrorCode, nil)
+	outcome, first := deleteOutcome(resp)
+	switch {
+	case whole != nil:
+		groupError(g.Env, "%s", java.Message(whole, ""))
+	case first != nil:
+		groupError(g.Env, "Encountered some partition-level error, see the follow-up details.")
+	default:
+		fmt.Fprintf(g.Out, "Request succeeded for deleting offsets from group %s.\n", group)
+	}
+	row := func(topic, partition string, err error) {
+		status := "Successful"
+		if err != nil {
+			status = "Error: " + java.Throwable(err, "")
+		}
+		fmt.Fprintf(g.Out, "%-15s %-10s %-15s\n", topic, partition, status)
+	}
+	fmt.Fprintf(g.Out, "\n%-15s %-10s %-15s\n", "TOPIC", "PARTITION", "STATUS")
+	for _, name := range wanted.Topics() {
+		for _, p := range wanted[name] {
+			row(name, strconv.Itoa(int(p)), cli.FirstError(whole, outcome[name][p]))
+		}
+	}
+	for _, name := range unknown {
+		row(name, "-", &java.APIError{Code: kerr.UnknownTopicOrPartition.Code})
+	}
+	return nil
+}
+
+// deletable returns the partitions that --topic names, and the topics that do not exist.
+func (g *groupsRun) deletable(ctx context.Context) (
+	wanted kclient.TopicPartitions, unknown []string, err error,
+) {
+	wanted = make(kclient.TopicPartitions)
+	for _, word := range g.All("topic") {
+		one, err := g.partitionsOf(ctx, []string{word})
+		if errors.Is(err, errUnknownTopic) {
+			unknown = append(unknown, word)
+			continue
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		for t, parts := range one {
+			wanted[t] = append(wanted[t], parts...)
+		}
+	}
+	return wanted, unknown, nil
+}
+
+// deleteOutcome sorts an answer by partition and returns its first error.
+func deleteOutcome(resp *kmsg.OffsetDeleteResponse) (map[string]map[int32]error, error) {
+	outcome := make(map[string]map[int32]error)
+	var first error
+	for _, t := range resp.Topics {
+		outcome[t.Topic] = make(map[int32]error)
+		for _, p := range t.Partitions {
+			err := java.ErrorFor(p.ErrorCode, nil)
+			outcome[t.Topic][p.Partition] = err
+			first = cli.FirstError(first, err)
+		}
+	}
+	return outcome, first
+}

@@ -1,0 +1,8 @@
+package java
+
+import (
+	"github.com/kalda/kalda/internal/tool/layout"
+)
+
+// FormatDouble prints a number as Java does.
+func FormatDouble(v float64, bits int) string { return layout.Float(v, bits) }

@@ -1,0 +1,142 @@
+package java
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var ErrNotServed = errors.New("the controller doesn't serve this request")
+
+// APIError is a server's answer: its code and, when it gave one, its message.
+type APIError struct {
+	Code    int16
+	Message string
+}
+
+// Error is the message that Apache's tools print: the server's own, else the code's usual text.
+func (f *APIError) Error() string {
+	if f.Message != "" {
+		return f.Message
+	}
+	if e, ok := errors.AsType[*kerr.Error](kerr.ErrorForCode(f.Code)); ok {
+		return e.Description
+	}
+	return fmt.Sprintf("error code %d", f.Code)
+}
+
+// ErrorFor is nil for code 0.
+func ErrorFor(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	f := &APIError{Code: code}
+	if message != nil {
+		f.Message = *message
+	}
+	return f
+}
+
+// Message is an error's message without its class.
+func Message(err error, call string) string {
+	var k *kerr.Error
+	var path *fs.PathError
+	switch {
+	case IsTimeout(err):
+		return "Timed out waiting for a node assignment. Call: " + call
+	case errors.As(err, &k):
+		return k.Description
+	case IsUnsupported(err):
+		return "The node does not support this request."
+	case errors.As(err, &path):
+		return path.Path
+	}
+	return err.Error()
+}
+
+// IsTimeout says that no server was found in time: see reach.
+func IsTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kgo.ErrClientClosed)
+}
+
+// Throwable is an error's message after the name of Apache's exception, as Java prints a throwable.
+func Throwable(err error, call string) string {
+	var f *APIError
+	var k *kerr.Error
+	var path *fs.PathError
+	text := Message(err, call)
+	switch {
+	case IsTimeout(err):
+		return "org.apache.kafka.common.errors.TimeoutException: " + text
+	case IsUnsupported(err):
+		return "org.apache.kafka.common.errors.UnsupportedVersionException: " + text
+	case errors.As(err, &f):
+		return ExceptionClass(f.Code) + ": " + text
+	case errors.As(err, &k):
+		return ExceptionClass(k.Code) + ": " + text
+	case errors.As(err, &path):
+		return "java.nio.file.NoSuchFileException: " + text
+	}
+	return text
+}
+
+// ExceptionClass names Apache's exception for an error code.
+func ExceptionClass(code int16) string {
+	const prefix = "org.apache.kafka.common.errors."
+	switch code {
+	case -1:
+		return prefix + "UnknownServerException"
+	case 2:
+		return prefix + "CorruptRecordException"
+	case 7:
+		return prefix + "TimeoutException"
+	case 10:
+		return prefix + "RecordTooLargeException"
+	case 12:
+		return prefix + "OffsetMetadataTooLarge"
+	case 13:
+		return prefix + "NetworkException"
+	case 14:
+		return prefix + "CoordinatorLoadInProgressException"
+	case 17:
+		return prefix + "InvalidTopicException"
+	case 36:
+		return prefix + "TopicExistsException"
+	case 37:
+		return prefix + "InvalidPartitionsException"
+	case 40:
+		return prefix + "InvalidConfigurationException"
+	case 43:
+		return prefix + "UnsupportedForMessageFormatException"
+	case 44:
+		return prefix + "PolicyViolationException"
+	case 56:
+		return prefix + "KafkaStorageException"
+	case 87:
+		return "org.apache.kafka.common.InvalidRecordException"
+	case 68:
+		return prefix + "GroupNotEmptyException"
+	}
+	e := kerr.TypedErrorForCode(code)
+	if e == nil {
+		return prefix + "UnknownServerException"
+	}
+	var b strings.Builder
+	for word := range strings.SplitSeq(e.Message, "_") {
+		if word != "" {
+			b.WriteString(word[:1] + strings.ToLower(word[1:]))
+		}
+	}
+	return prefix + b.String() + "Exception"
+}
+
+// IsUnsupported says whether the broker does not know the request at all.
+func IsUnsupported(err error) bool {
+	return err != nil && (errors.Is(err, ErrNotServed) || strings.Contains(err.Error(), "unknown request key") ||
+		strings.Contains(err.Error(), "broker is too old"))
+}

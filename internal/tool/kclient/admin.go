@@ -1,0 +1,127 @@
+package kclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// TopicPartitions are partitions by topic.
+type TopicPartitions map[string][]int32
+
+func (t TopicPartitions) Topics() []string {
+	names := make([]string, 0, len(t))
+	for n := range t {
+		names = append(names, n)
+	}
+	sort.Strings(names)
+	return names
+}
+
+// RunAdmin runs a tool of one action over an admin client. Mistakes on the command line are answered with
+// the
+// help text.
+func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
+	do func(context.Context, *cli.Env, *kgo.Client, *opt.Options) error,
+) int {
+	o, err := spec.Parse(args)
+	if err == nil {
+		if code := env.Preamble(spec, o, args); code >= 0 {
+			return code
+		}
+		err = o.Need(required...)
+	}
+	if err != nil {
+		return env.Usage(spec, err.Error())
+	}
+	p := make(Props)
+	env.Renamed(o, "admin.config", "command-config") // of kafka-leader-election alone
+	for _, file := range cli.Either(o, "command-config", "admin.config") {
+		if p, err = LoadProps(file); err != nil {
+			fmt.Fprintln(env.Err, java.Message(err, ""))
+			return 1
+		}
+	}
+	client, err := Connect(env, Admin, o.Or("bootstrap-server", ""), p)
+	if err == nil {
+		defer client.Close()
+		ctx, cancel := ApiContext(p)
+		defer cancel()
+		err = do(ctx, env, client, o)
+	}
+	var mistake *cli.UsageError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &mistake):
+		return env.Usage(spec, err.Error())
+	case !errors.Is(err, cli.ErrHandled):
+		fmt.Fprintln(env.Err, java.Message(err, env.Name))
+	}
+	return 1
+}
+
+// BrokerIDs are the live brokers.
+func BrokerIDs(ctx context.Context, client *kgo.Client) ([]int32, error) {
+	nodes, err := ClusterNodes(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int32
+	for _, n := range nodes.Brokers {
+		ids = append(ids, n.NodeID)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+func ClusterNodes(ctx context.Context, client *kgo.Client) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	return req.RequestWith(ctx, client)
+}
+
+func BootstrapOf(o *opt.Options) string {
+	return strings.Join(append(append([]string(nil), o.All("bootstrap-server")...), o.All("broker-list")...),
+		",")
+}
+
+// AdminFor makes an admin client from --bootstrap-server and --command-config.
+func AdminFor(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
+	bootstrap, err := o.One("bootstrap-server")
+	if err != nil {
+		return nil, nil, err
+	}
+	p := make(Props)
+	if file := o.Or("command-config", ""); file != "" {
+		if p, err = LoadProps(file); err != nil {
+			return nil, nil, errors.New(java.Throwable(err, ""))
+		}
+	}
+	if bootstrap == "" {
+		bootstrap = p["bootstrap.servers"]
+	}
+	client, err := Connect(env, Admin, bootstrap, p)
+	if err != nil {
+		return nil, nil, fmt.Errorf("Failed to create new KafkaAdminClient\n%w", err)
+	}
+	return p, client, nil
+}
+
+func IsInternal(topic string) bool {
+	switch topic {
+	case "__consumer_offsets", "__transaction_state", "__share_group_state":
+		return true
+	}
+	return false
+}

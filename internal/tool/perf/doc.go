@@ -1,0 +1,2 @@
+// Package perf holds the tools that measure throughput and latency.
+package perf
