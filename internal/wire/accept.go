@@ -9,12 +9,12 @@ import (
 // accept takes a listener's connections until the server stops.
 func (s *Server) accept(l *listener, table *Table) {
 	for s.slot(l) {
-		nc, err := l.tcp.AcceptTCP()
+		nc, err := l.socket.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil { // out of descriptors, most likely: Accept would fail again at once
-			s.cfg.Log.Error("can't accept", "listener", l.Name, "error", err)
+			s.refusals.Error("can't accept", "listener", l.Name, "error", err)
 			select {
 			case <-s.stop:
 				return
@@ -78,18 +78,17 @@ func (s *Server) Limit(c *Config) {
 	s.change.Broadcast()
 }
 
-func (s *Server) newConn(l *listener, nc *net.TCPConn, table *Table) *Conn {
-	_ = nc.SetNoDelay(true)
-	if s.cfg.SendBuffer > 0 {
-		_ = nc.SetWriteBuffer(s.cfg.SendBuffer)
+func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
+	if tcp, ok := nc.(*net.TCPConn); ok && s.cfg.SendBuffer > 0 {
+		_ = tcp.SetWriteBuffer(s.cfg.SendBuffer)
 	}
 	c := &Conn{
 		ID: s.nextID.Add(1), Listener: l.Name, Principal: "User:ANONYMOUS", srv: s, table: table, nc: nc,
 		wake: make(chan struct{}, 1), req: new(Request),
 	}
-	c.Local = nc.LocalAddr().(*net.TCPAddr).AddrPort()
-	c.Remote = nc.RemoteAddr().(*net.TCPAddr).AddrPort()
-	c.last.Store(ticks(time.Now()))
+	c.Local = addrPort(nc.LocalAddr())
+	c.Remote = addrPort(nc.RemoteAddr())
+	c.last.Store(s.ticks(time.Now()))
 	return c
 }
 
@@ -106,7 +105,7 @@ func (s *Server) admit(c *Conn) bool {
 		limit = s.cfg.MaxConnsPerIP
 	}
 	if (limit > 0 || over) && s.perIP[ip] >= limit {
-		s.cfg.Log.Info("too many connections from one address", "remote", c.Remote, "limit", limit)
+		s.refusals.Info("too many connections from one address", "remote", c.Remote, "limit", limit)
 		return false
 	}
 	s.conns[c] = struct{}{}

@@ -72,6 +72,18 @@ func (t *Table) find(key, version int16) *API {
 	return nil
 }
 
+// whyUnsupported explains why find returned nil for a valid key.
+func (t *Table) whyUnsupported(key, version int16) string {
+	name, a := kmsg.NameForKey(key), t.apis[key]
+	switch {
+	case a == nil:
+		return fmt.Sprintf("%s (API %d) is not supported on this listener", name, key)
+	case version < a.Min:
+		return fmt.Sprintf("%s v%d is not supported (oldest: v%d); upgrade the client", name, version, a.Min)
+	}
+	return fmt.Sprintf("%s v%d is not supported (newest: v%d)", name, version, a.Max)
+}
+
 // Rows is what ApiVersions tells about the table, in order of key.
 func (t *Table) Rows() []kmsg.ApiVersionsResponseApiKey {
 	rows := make([]kmsg.ApiVersionsResponseApiKey, 0, maxKey+1)
@@ -94,7 +106,7 @@ func (a *API) row() kmsg.ApiVersionsResponseApiKey {
 // never marks APIs that have no flexible version.
 const never = 127
 
-// flexibleFrom is the first version with tagged fields in the header, by key (broker.md 2, column F).
+// flexibleFrom is the first version with tagged fields in the header, by key.
 var flexibleFrom = [maxKey + 1]int8{
 	0: 9, 1: 12, 2: 6, 3: 9, 4: 4, 5: 2, 6: 6, 7: 3, 8: 8, 9: 6, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 5, 16: 3,
 	17: never, 18: 3, 19: 5, 20: 4, 21: 2, 22: 2, 23: 4, 24: 3, 25: 3, 26: 3, 27: 1, 28: 3, 29: 2, 30: 2, 31: 2,

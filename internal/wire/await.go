@@ -66,7 +66,7 @@ func (c *Conn) resume(r *Request) {
 
 // idle waits until something happened: to r, or to the connection.
 func (c *Conn) idle(r *Request) {
-	if c.r == c.w && !c.deaf && c.raw != nil {
+	if c.r == c.w && !c.readClosed {
 		c.listening.Store(true)
 		state := r.state.Load()
 		if state == pending && !c.woken.Load() && !c.dead.Load() {
@@ -89,7 +89,7 @@ func (c *Conn) listen() {
 	switch err := c.fill(); {
 	case err == nil:
 	case errors.Is(err, io.EOF): // it may still be waiting for the answer
-		c.deaf = true
+		c.readClosed = true
 	default:
 		c.dead.Store(true)
 	}
@@ -142,7 +142,7 @@ func (c *Conn) Offer(what any) {
 // kick gets the goroutine to look again, wherever it waits.
 func (c *Conn) kick() {
 	if c.listening.Load() {
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // see kicked
+		c.interruptRead()
 	}
 	c.signal()
 }
@@ -153,7 +153,7 @@ func (c *Conn) kicked(err error) bool {
 		return false
 	}
 	_ = c.nc.SetReadDeadline(time.Time{})
-	return true
+	return !c.draining.Load()
 }
 
 // signal is kick for a goroutine that doesn't listen.

@@ -119,7 +119,7 @@ func (m *memory) take(c *Conn, n int) bool {
 	if c.doubted.Load() == 0 && m.try(n) {
 		return true
 	}
-	asked := ticks(time.Now())
+	asked := c.srv.ticks(time.Now())
 	w := &c.wait
 	if w.ready == nil {
 		w.ready = make(chan bool, 1)
@@ -137,7 +137,7 @@ func (m *memory) take(c *Conn, n int) bool {
 	m.grant()
 	m.mu.Unlock()
 	ok := <-w.ready
-	c.last.Store(ticks(time.Now())) // it was the node that took its time
+	c.last.Store(c.srv.ticks(time.Now())) // it was the node that took its time
 	c.frameAt.Add(c.last.Load() - asked)
 	c.waited.Add(c.last.Load() - asked)
 	c.queued.Store(false)

@@ -2,9 +2,6 @@ package wire
 
 import "time"
 
-// The machine's clock may be set while the node runs, an hour back or forth. How long a connection was silent
-// is told by a clock that only goes on.
-var began = time.Now()
-
-// ticks is how many ms went by until t, a time that this process took.
-func ticks(t time.Time) int64 { return t.Sub(began).Milliseconds() }
+// ticks is the number of milliseconds from the server's start to t. It uses the monotonic clock, so setting
+// the machine's time does not make connections look idle.
+func (s *Server) ticks(t time.Time) int64 { return t.Sub(s.started).Milliseconds() }

@@ -48,14 +48,15 @@ func TestACrawlingFrameIsClosedUnderPressure(t *testing.T) {
 		log := new(bytes.Buffer)
 		s := &Server{cfg: Config{Log: slog.New(slog.NewTextHandler(log, nil)), MaxIdle: -1}}
 		s.cfg.fill()
+		s.started, s.refusals = time.Now(), s.cfg.Log
 		nc, _ := tcp(t)
 		x := &Conn{srv: s, nc: nc, wake: make(chan struct{}, 1)}
 		s.conns = map[*Conn]struct{}{x: {}}
 		now := time.Now().Add(1000 * time.Second)
 		x.partly.Store(true)
-		x.frameAt.Store(ticks(now.Add(-c.age)))
+		x.frameAt.Store(s.ticks(now.Add(-c.age)))
 		x.frameGot.Store(c.got)
-		x.last.Store(ticks(now))
+		x.last.Store(s.ticks(now))
 		s.mem.waiting.Store(c.short)
 		s.reapOnce(now)
 		if x.dead.Load() != c.closed || strings.Contains(log.String(), "too slowly") != c.closed {

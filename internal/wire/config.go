@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // Config is what a Server needs to know. Zero values mean the defaults told beside them.
 type Config struct {
 	Listeners []Listener
+	Network   transport.Network // the operating system's
 
 	MaxFrame        int32          // socket.request.max.bytes; 100 MiB
 	MaxBody         int            // longest body that is decoded into structures; 16 MiB. See API.MaxBody
@@ -68,6 +70,9 @@ func (c *Config) fill() {
 	}
 	if c.SlowFrame <= 0 {
 		c.SlowFrame = 30 * time.Second
+	}
+	if c.Network == nil {
+		c.Network = transport.OS()
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()

@@ -21,7 +21,7 @@ type Conn struct {
 
 	srv   *Server
 	table *Table
-	nc    *net.TCPConn
+	nc    net.Conn
 	raw   syscall.RawConn // nil: only nc's own Read and Write
 
 	// The goroutine's own.
@@ -47,16 +47,17 @@ type Conn struct {
 
 	onClose func() // of a handler that keeps something for this client
 
-	offered any      // to the waiting request's resume, while it runs
-	deaf    bool     // the client sends no more
-	gone    bool     // the waiting request is given up
-	held    *Request // the waiting one
+	offered    any      // to the waiting request's resume, while it runs
+	readClosed bool     // the client sends no more
+	gone       bool     // the waiting request is given up
+	held       *Request // the waiting one
 
 	wake      chan struct{}
 	turn      atomic.Int32
 	listening atomic.Bool // blocks in a read although a request waits
 	waiting   atomic.Bool // a request waits for its answer
 	parked    atomic.Bool // the goroutine waits for wake
+	draining  atomic.Bool // a read that times out was ended by stopReading
 	woken     atomic.Bool
 	dead      atomic.Bool
 	last      atomic.Int64 // ticks at the last bytes in or out
@@ -70,7 +71,7 @@ type Conn struct {
 	queuedAt  atomic.Int64 // when it last began to wait for memory
 	waited    atomic.Int64 // for how long it did, since the frame began, which is added to frameAt
 	doubted   atomic.Int64 // size of the buffer if the frame is doubtful, else 0; see makeRoom
-	muted     atomic.Int64 // ns since the process began until when nothing is handled; 0: not muted
+	muted     atomic.Int64 // ns since the server started until when nothing is handled; 0: not muted
 
 	arrived   int64 // unread bytes of who waits for memory, as reap last saw them
 	arrivedAt int64 // since when, in ticks
@@ -94,8 +95,8 @@ func (c *Conn) kill() {
 // end is kill for one of many, after which the memory is to be poked once.
 func (c *Conn) end() {
 	if !c.dead.Swap(true) {
-		_ = c.nc.CloseRead()
-		_ = c.nc.CloseWrite()
+		c.stopReading()
+		c.stopWriting()
 	}
 	c.signal() // a read has ended by now
 }
@@ -134,17 +135,17 @@ func (c *Conn) ended(err error) {
 	switch {
 	case c.failure != "":
 		c.failed()
-	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
+	case c.draining.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
 		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		c.srv.cfg.Log.Debug("connection ended", "remote", c.Remote, "listener", c.Listener)
 	default:
-		c.srv.cfg.Log.Info("connection failed", "remote", c.Remote, "listener", c.Listener, "error", err)
+		c.srv.refusals.Info("connection failed", "remote", c.Remote, "listener", c.Listener, "error", err)
 	}
 }
 
 func (c *Conn) failed() {
 	if c.failure != "" {
-		c.srv.cfg.Log.Warn("closing connection", "remote", c.Remote, "listener", c.Listener, "client", c.clientID,
+		c.srv.refusals.Warn("closing connection", "remote", c.Remote, "listener", c.Listener, "client", c.clientID,
 			"reason", c.failure)
 	}
 }
@@ -190,7 +191,7 @@ func (c *Conn) fill() error {
 	c.w += n
 	c.partly.Store(false) // until it waits again: a handler that takes long is no half request
 	c.now = time.Now()
-	c.last.Store(ticks(c.now))
+	c.last.Store(c.srv.ticks(c.now))
 	c.srv.cfg.Metrics.RequestBytes.Add(int64(n))
 	return nil
 }
@@ -309,10 +310,11 @@ func (c *Conn) move(n int) {
 	c.in, c.r, c.w = in, 0, have
 }
 
-// shrink puts them into the smallest buffer that they fit.
+// shrink puts them into the smallest buffer that leaves room to read: a read of no bytes would look like the
+// end of the stream.
 func (c *Conn) shrink() {
 	old := c.in
-	c.in = newBuffer(c.w - c.r)
+	c.in = newBuffer(c.w - c.r + 1)
 	c.r, c.w = 0, copy(c.in.b, old.b[c.r:c.w])
 	c.give(len(old.b) - len(c.in.b))
 	old.free()

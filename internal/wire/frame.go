@@ -47,7 +47,7 @@ func (c *Conn) process() bool {
 func (c *Conn) partial(n int, begins bool) {
 	c.fresh = begins
 	if begins {
-		c.frameAt.Store(ticks(c.now))
+		c.frameAt.Store(c.srv.ticks(c.now))
 		c.waited.Store(0)
 	}
 	c.frameGot.Store(int64(n))
@@ -70,7 +70,7 @@ func (c *Conn) handle(frame []byte) bool {
 	}
 	if r.api == nil {
 		if r.Key != keyApiVersions || c.table.apis[keyApiVersions] == nil {
-			return c.bad(fmt.Sprintf("no API %d of version %d here", r.Key, r.Version))
+			return c.bad(c.table.whyUnsupported(r.Key, r.Version))
 		}
 		c.refuseApiVersions(r)
 		return true
@@ -152,7 +152,7 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 }
 
 // refuseApiVersions answers a version of ApiVersions that isn't served: in version 0, with just the row of
-// ApiVersions, so that the client can choose again (broker.md 1.2).
+// ApiVersions, so that the client can choose again.
 func (c *Conn) refuseApiVersions(r *Request) {
 	row := c.table.apis[keyApiVersions].row()
 	r.Version = 0

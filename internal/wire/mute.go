@@ -22,7 +22,7 @@ type Quotas interface {
 // has been told to wait, and whoever doesn't is not read (KIP-219). It is called before the reply is ended.
 func (r *Request) Mute(d time.Duration) {
 	if d > 0 {
-		r.Conn.muted.Store(int64(time.Since(began) + d))
+		r.Conn.muted.Store(int64(time.Since(r.Conn.srv.started) + d))
 	}
 }
 
@@ -71,7 +71,7 @@ func (c *Conn) pause() bool {
 	c.settle()
 	c.paused.Store(true)
 	defer c.paused.Store(false)
-	timer := time.NewTimer(time.Until(began.Add(time.Duration(until))))
+	timer := time.NewTimer(time.Until(c.srv.started.Add(time.Duration(until))))
 	defer timer.Stop()
 	for !c.dead.Load() {
 		c.parked.Store(true)
@@ -84,7 +84,7 @@ func (c *Conn) pause() bool {
 			c.parked.Store(false)
 		case <-timer.C:
 			c.parked.Store(false)
-			c.last.Store(ticks(time.Now()))
+			c.last.Store(c.srv.ticks(time.Now()))
 			return true
 		}
 	}

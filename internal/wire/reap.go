@@ -86,7 +86,7 @@ func (s *Server) reap() {
 }
 
 func (s *Server) reapOnce(now time.Time) {
-	short, at := s.mem.waiting.Load() > 0, ticks(now)
+	short, at := s.mem.waiting.Load() > 0, s.ticks(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
@@ -110,7 +110,7 @@ func (s *Server) reapOnce(now time.Time) {
 			reason = c.hogs(at, silent)
 		}
 		if reason != "" {
-			s.cfg.Log.Warn("closing connection: "+reason, "remote", c.Remote, "bytes", c.frameGot.Load())
+			s.refusals.Warn("closing connection: "+reason, "remote", c.Remote, "bytes", c.frameGot.Load())
 			c.end()
 		}
 	}

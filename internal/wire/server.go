@@ -3,17 +3,22 @@ package wire
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalda/kalda/internal/obs"
 )
 
 // Server owns the listeners and their connections.
 type Server struct {
 	cfg       Config
+	started   time.Time
+	refusals  *slog.Logger // rate-limited, for what clients can provoke
 	mem       memory
 	typical   [maxKey + 1]atomic.Int64 // length of long replies, by API
 	listeners map[string]*listener
@@ -32,7 +37,7 @@ type Server struct {
 
 type listener struct {
 	Listener
-	tcp *net.TCPListener
+	socket net.Listener
 }
 
 // Listen binds every listener. Nothing is accepted before Serve; clients that come earlier wait in the
@@ -42,28 +47,31 @@ func Listen(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, listeners: map[string]*listener{}, conns: map[*Conn]struct{}{},
 		perIP: map[netip.Addr]int{}, perName: map[string]int{}, stop: make(chan struct{}),
+		started: time.Now(), refusals: obs.RateLimited(cfg.Log),
 	}
 	s.change.L = &s.mu
 	s.mem.limit = cfg.MaxRequestBytes
 	for _, l := range cfg.Listeners {
-		tcp, err := s.bind(l)
+		socket, err := s.bind(l)
 		if err != nil {
 			s.closeListeners()
 			return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		s.listeners[l.Name] = &listener{l, tcp}
+		s.listeners[l.Name] = &listener{l, socket}
 	}
 	s.wg.Go(s.reap)
 	return s, nil
 }
 
-func (s *Server) bind(l Listener) (*net.TCPListener, error) {
-	lc := net.ListenConfig{KeepAlive: 15 * time.Second}
-	nl, err := lc.Listen(context.Background(), "tcp", net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
+func (s *Server) bind(l Listener) (net.Listener, error) {
+	nl, err := s.cfg.Network.Listen(net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 	if err != nil {
 		return nil, err
 	}
-	tcp := nl.(*net.TCPListener)
+	tcp, ok := nl.(*net.TCPListener)
+	if !ok {
+		return nl, nil
+	}
 	if s.cfg.Backlog > 0 {
 		err = setBacklog(tcp, s.cfg.Backlog)
 	}
@@ -83,7 +91,7 @@ func (s *Server) bind(l Listener) (*net.TCPListener, error) {
 // Addr is where a listener listens, nil if there is none of that name.
 func (s *Server) Addr(name string) *net.TCPAddr {
 	if l := s.listeners[name]; l != nil {
-		return l.tcp.Addr().(*net.TCPAddr)
+		return l.socket.Addr().(*net.TCPAddr)
 	}
 	return nil
 }
@@ -147,11 +155,11 @@ func (c *Conn) drain() {
 		c.kill()
 		return
 	}
-	_ = c.nc.CloseRead()
+	c.stopReading()
 }
 
 func (s *Server) closeListeners() {
 	for _, l := range s.listeners {
-		_ = l.tcp.Close()
+		_ = l.socket.Close()
 	}
 }

@@ -13,22 +13,9 @@ type ioState struct{}
 
 func (c *Conn) initIO() error { return nil }
 
-func (c *Conn) read() (int, error) {
-	c.rest()
-	b := c.space()
-	n, err := c.nc.Read(b)
-	if n > 0 {
-		c.adapt(n, len(b))
-		return n, nil
-	}
-	return 0, err
-}
+func (c *Conn) readRaw() (int, error) { return 0, errors.ErrUnsupported }
 
-func (c *Conn) write(b []byte, _ bool) error {
-	_, err := c.nc.Write(b)
-	c.progress()
-	return err
-}
+func (c *Conn) writeRaw([]byte, bool) error { return errors.ErrUnsupported }
 
 func (c *Conn) tryWrite(_, _, _ []byte) int { return 0 }
 

@@ -27,7 +27,11 @@ type ioState struct {
 }
 
 func (c *Conn) initIO() error {
-	raw, err := c.nc.SyscallConn()
+	socket, ok := c.nc.(syscall.Conn)
+	if !ok {
+		return nil
+	}
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}
@@ -38,8 +42,8 @@ func (c *Conn) initIO() error {
 	return nil
 }
 
-// read reads what is there into space, waiting for something without holding a buffer.
-func (c *Conn) read() (int, error) {
+// readRaw reads what is there into space, waiting for something without holding a buffer.
+func (c *Conn) readRaw() (int, error) {
 	c.io.n, c.io.err = 0, nil
 	if err := c.raw.Read(c.io.onRead); err != nil {
 		return 0, err
@@ -69,8 +73,8 @@ func (c *Conn) readReady(fd uintptr) bool {
 	}
 }
 
-// write writes all of b.
-func (c *Conn) write(b []byte, more bool) error {
+// writeRaw writes all of b.
+func (c *Conn) writeRaw(b []byte, more bool) error {
 	c.io.b, c.io.more, c.io.file, c.io.err = b, more, nil, nil
 	err := c.raw.Write(c.io.onWrite)
 	c.io.b = nil
@@ -102,6 +106,9 @@ func (c *Conn) writeReady(fd uintptr) bool {
 
 // tryWrite writes what the socket takes at once of a, b and z.
 func (c *Conn) tryWrite(a, b, z []byte) int {
+	if c.raw == nil {
+		return 0
+	}
 	c.io.try, c.io.tried = [3][]byte{a, b, z}, 0
 	_ = c.raw.Write(c.io.onTry) // if it fails, so will the goroutine's own write
 	c.io.try = [3][]byte{}

@@ -140,7 +140,7 @@ func (r *fileRange) Release()                                {}
 
 func (f *fixture) dial() *client {
 	f.t.Helper()
-	c, err := net.Dial("tcp", f.Addr("L").String())
+	c, err := f.cfg.Network.Dial(f.t.Context(), f.Addr("L").String())
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -311,9 +311,9 @@ func TestBadInputCloses(t *testing.T) {
 		"short header":    {append(size(9), 0, 3, 0, 0, 0, 0, 0, 0, 0), "cut off after 9 bytes"},
 		"unknown key":     {frame(95, 0, 1, nil), "unknown API 95"},
 		"negative key":    {frame(-1, 0, 1, nil), "unknown API -1"},
-		"key not here":    {frame(4, 0, 1, nil), "no API 4 of version 0"},
-		"unknown version": {frame(3, 14, 1, nil), "no API 3 of version 14"},
-		"Produce below 3": {frame(0, 2, 1, nil), "no API 0 of version 2"},
+		"key not here":    {frame(4, 0, 1, nil), "(API 4) is not supported on this listener"},
+		"unknown version": {frame(3, 14, 1, nil), "Metadata v14 is not supported (newest: v13)"},
+		"Produce below 3": {frame(0, 2, 1, nil), "Produce v2 is not supported (oldest: v3); upgrade the client"},
 		"client id lies": {
 			append(size(12), 0, 3, 0, 0, 0, 0, 0, 1, 1, 0, 'x', 'x'),
 			"client id of 256 bytes",

@@ -88,4 +88,4 @@ func (c *Conn) copyFile(f FileRange, off int) error {
 }
 
 // progress notes that bytes left.
-func (c *Conn) progress() { c.last.Store(ticks(time.Now())) }
+func (c *Conn) progress() { c.last.Store(c.srv.ticks(time.Now())) }

@@ -176,7 +176,7 @@ func TestTxn_NoTwoPhases(t *testing.T) {
 	if _, err := ask[*kmsg.InitProducerIDResponse](r, req); !errors.Is(err, io.EOF) {
 		t.Errorf("%v, want the end of the connection", err)
 	}
-	if said := "no API 22 of version 6"; !strings.Contains(r.log.String(), said) {
+	if said := "InitProducerID v6 is not supported"; !strings.Contains(r.log.String(), said) {
 		t.Errorf("the log doesn't say %q", said)
 	}
 }

@@ -1,0 +1,77 @@
+package wire
+
+import (
+	"net"
+	"net/netip"
+	"time"
+)
+
+// This file is the I/O that works on any net.Conn. A connection with a descriptor (Conn.raw) takes the fast
+// paths of socket_unix.go and socket_linux.go instead.
+
+// read waits for bytes and reads them into space.
+func (c *Conn) read() (int, error) {
+	if c.raw != nil {
+		return c.readRaw()
+	}
+	if c.r == c.w {
+		c.rest() // Read holds its buffer while it waits, so an idle connection gets the smallest
+	}
+	c.partly.Store(c.r < c.w)
+	n, err := c.nc.Read(c.space())
+	if n > 0 {
+		return n, nil
+	}
+	return 0, err
+}
+
+// write writes all of b. more hints that another write follows at once.
+func (c *Conn) write(b []byte, more bool) error {
+	if c.raw != nil {
+		return c.writeRaw(b, more)
+	}
+	return c.writeConn(b)
+}
+
+// writeConn writes in pieces, so that a slow reader of a long reply is seen to make progress.
+func (c *Conn) writeConn(b []byte) error {
+	for len(b) > 0 {
+		n, err := c.nc.Write(b[:min(len(b), smallReply)])
+		if err != nil {
+			return err
+		}
+		b = b[n:]
+		c.progress()
+	}
+	return nil
+}
+
+// halfCloser is a connection whose directions close separately, as those of TCP do.
+type halfCloser interface {
+	CloseRead() error
+	CloseWrite() error
+}
+
+// stopReading ends the current read and all later ones. Replies can still be written.
+func (c *Conn) stopReading() {
+	if half, ok := c.nc.(halfCloser); ok {
+		_ = half.CloseRead()
+		return
+	}
+	c.draining.Store(true)
+	c.interruptRead()
+}
+
+// interruptRead makes the current or next read time out. See kicked.
+func (c *Conn) interruptRead() { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }
+
+// stopWriting makes the current write and all later ones fail.
+func (c *Conn) stopWriting() {
+	if half, ok := c.nc.(halfCloser); ok {
+		_ = half.CloseWrite()
+		return
+	}
+	_ = c.nc.SetWriteDeadline(time.Unix(1, 0))
+}
+
+func addrPort(addr net.Addr) netip.AddrPort { return addr.(*net.TCPAddr).AddrPort() }

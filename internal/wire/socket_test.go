@@ -1,0 +1,99 @@
+package wire
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/transport/memnet"
+)
+
+// plainNetwork accepts connections that have the methods of net.Conn and no others.
+type plainNetwork struct{ transport.Network }
+
+type plainListener struct{ net.Listener }
+
+func (n plainNetwork) Listen(addr string) (net.Listener, error) {
+	l, err := n.Network.Listen(addr)
+	return plainListener{l}, err
+}
+
+func (l plainListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return struct{ net.Conn }{c}, err
+}
+
+func onEveryNetwork(t *testing.T, test func(*testing.T, *fixture)) {
+	t.Run("descriptor", func(t *testing.T) { test(t, start(t, Config{})) })
+	t.Run("plain", func(t *testing.T) { test(t, start(t, Config{Network: plainNetwork{transport.OS()}})) })
+	t.Run("memory", func(t *testing.T) { inMemory(t, test) })
+}
+
+func inMemory(t *testing.T, test func(*testing.T, *fixture)) {
+	synctest.Test(t, func(t *testing.T) { test(t, start(t, Config{Network: memnet.New().Host("h")})) })
+}
+
+func TestEveryKindOfReplyOnEveryNetwork(t *testing.T) {
+	long, path := bytes.Repeat([]byte("0123456"), 100_000), filepath.Join(t.TempDir(), "log")
+	if err := os.WriteFile(path, long, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	onEveryNetwork(t, func(t *testing.T, f *fixture) {
+		f.file = file
+		c := f.dial()
+		for _, x := range []struct {
+			key  int16
+			body []byte
+			want string
+		}{
+			{keyEcho, long, string(long)},
+			{keyAlarm, nil, "late"},
+			{keyFile, binary.BigEndian.AppendUint32(nil, 300_000), "head" + string(long[10:300_010]) + "tail"},
+		} {
+			c.send(frame(x.key, 0, 1, x.body))
+			if got := c.reply(1); string(got) != x.want {
+				t.Errorf("API %d: got %.20q (%d bytes), want %.20q (%d)", x.key, got, len(got), x.want, len(x.want))
+			}
+		}
+		f.Shutdown(context.Background())
+		f.closed(c, "")
+	})
+}
+
+func TestShrinkLeavesRoomToRead(t *testing.T) {
+	c := &Conn{srv: new(Server), in: newBuffer(busyBuffer), w: smallBuffer}
+	if c.shrink(); len(c.space()) == 0 {
+		t.Error("the buffer is full")
+	}
+}
+
+func TestRepeatedRefusalsAreRateLimited(t *testing.T) {
+	inMemory(t, func(t *testing.T, f *fixture) {
+		refuse := func(logged string) {
+			c := f.dial()
+			c.send(frame(0, 2, 1, nil))
+			f.closed(c, logged)
+		}
+		for range 100 {
+			refuse("Produce v2")
+		}
+		if n := strings.Count(f.logs.String(), "\n"); n != 20 {
+			t.Errorf("%d lines for 100 refusals, want 20", n)
+		}
+		time.Sleep(10 * time.Second)
+		refuse("suppressed=80")
+	})
+}
