@@ -27,6 +27,8 @@ type API struct {
 	// Others get a Request of their own each time, so that a second answer, given in error, can't reach a later
 	// request.
 	Reuse bool
+	// Pipelined requests are served while the replies to earlier ones are still deferred. See Request.Defer.
+	Pipelined bool
 	// Hidden rows are served but not told by ApiVersions.
 	Hidden bool
 }

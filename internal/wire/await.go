@@ -193,7 +193,7 @@ const maxDirect = smallReply
 func (c *Conn) direct() bool {
 	o := &c.out
 	size := len(o.B) + len(o.lent)
-	if len(o.files) > 0 || size > maxDirect {
+	if len(o.files) > 0 || size > maxDirect || c.HasDeferred() {
 		return false
 	}
 	n := c.tryWrite(o.B[:o.lentAt], o.lent, o.B[o.lentAt:])

@@ -45,6 +45,8 @@ type Conn struct {
 	timer    *time.Timer
 	io       ioState
 
+	pipeline pipeline
+
 	onClose func() // of a handler that keeps something for this client
 
 	offered    any      // to the waiting request's resume, while it runs
@@ -116,6 +118,9 @@ func (c *Conn) serve() {
 	defer c.cleanup()
 	for {
 		if err := c.fill(); err != nil {
+			if errors.Is(err, io.EOF) { // a client that has closed its half may still read
+				c.awaitDeferred(0)
+			}
 			c.ended(err)
 			return
 		}
@@ -126,6 +131,7 @@ func (c *Conn) serve() {
 		}
 		if !ok {
 			c.failed()
+			c.awaitDeferred(0)
 			return
 		}
 	}
@@ -153,6 +159,7 @@ func (c *Conn) failed() {
 // cleanup gives back everything and closes the socket.
 func (c *Conn) cleanup() {
 	c.dead.Store(true)
+	c.closePipeline()
 	if c.timer != nil {
 		c.timer.Stop()
 	}

@@ -27,6 +27,12 @@ func (c *Conn) process() bool {
 			c.partial(len(b), begins)
 			return true
 		}
+		if !c.mayServe(b[4 : 4+size]) {
+			if c.awaitDeferred(max(c.pipeline.count.Load()-1, 0)); c.dead.Load() {
+				return false
+			}
+			continue
+		}
 		c.r += int(size) + 4
 		if int(size) > c.most {
 			c.proved(int(size))

@@ -91,7 +91,7 @@ func (s *Server) reapOnce(now time.Time) {
 	defer s.mu.Unlock()
 	for c := range s.conns {
 		silent := time.Duration(at-c.last.Load()) * time.Millisecond
-		reason := ""
+		reason, blocked := "", c.pipeline.blocked.Load()
 		switch {
 		case c.queued.Load():
 			switch {
@@ -101,8 +101,8 @@ func (s *Server) reapOnce(now time.Time) {
 			case c.late(at):
 				reason = "a request larger than any before waits for memory for too long"
 			}
-		case c.waiting.Load(), c.paused.Load():
-		case s.cfg.MaxIdle > 0 && silent > s.cfg.MaxIdle:
+		case c.waiting.Load() && !blocked, c.paused.Load():
+		case s.cfg.MaxIdle > 0 && silent > s.cfg.MaxIdle && (blocked || !c.HasDeferred()):
 			s.cfg.Metrics.IdleClosed.Inc()
 			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "silent", silent)
 			c.end()
@@ -124,7 +124,7 @@ func (c *Conn) hogs(at int64, silent time.Duration) string {
 		return "half a request stands still while memory is short"
 	case c.partly.Load() && c.crawls(at-c.frameAt.Load()):
 		return "a request comes too slowly while memory is short"
-	case c.owing.Load() && silent > stalledAfter:
+	case (c.owing.Load() || c.pipeline.blocked.Load()) && silent > stalledAfter:
 		return "it doesn't read its replies while memory is short"
 	}
 	return ""

@@ -139,12 +139,17 @@ func (r *Request) Begin() *Out {
 		return new(Out) // abandoned, or answered twice: a scratch that goes nowhere
 	}
 	o.start, o.bytes, o.real = len(o.B), 0, true
-	o.B = append(o.B, 0, 0, 0, 0)
-	o.B = binary.BigEndian.AppendUint32(o.B, uint32(r.CorrelationID))
-	if flexible(r.Key, r.Version) && r.Key != keyApiVersions {
-		o.B = append(o.B, 0)
-	}
+	o.B = appendReplyHeader(o.B, r.Key, r.Version, r.CorrelationID)
 	return o
+}
+
+// appendReplyHeader appends room for the frame's size, and the response header.
+func appendReplyHeader(b []byte, key, version int16, correlationID int32) []byte {
+	b = binary.BigEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(correlationID))
+	if flexible(key, version) && key != keyApiVersions {
+		b = append(b, 0)
+	}
+	return b
 }
 
 // End finishes what Begin began.

@@ -151,7 +151,7 @@ func (s *Server) Shutdown(ctx context.Context) {
 // drain makes the connection end after the requests that have arrived. A request that waits for something to
 // happen is given up.
 func (c *Conn) drain() {
-	if c.waiting.Load() || c.paused.Load() {
+	if c.waiting.Load() || c.paused.Load() || c.HasDeferred() {
 		c.kill()
 		return
 	}

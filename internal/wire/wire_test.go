@@ -42,6 +42,7 @@ const (
 	keyPark  = 12 // answers when the test says so
 	keyFile  = 13 // answers with a range of a file
 	keyQuiet = 14 // never answers
+	keyDefer = 11 // defers its reply, unless it has a body to echo
 	keyAlarm = 16 // parks with a deadline
 )
 
@@ -51,12 +52,15 @@ type fixture struct {
 	logs   *logBuffer
 	parked chan *Request
 	file   *os.File
+
+	deferred chan *testReply
 }
 
 func start(t testing.TB, cfg Config) *fixture {
 	t.Helper()
 	f := &fixture{t: t, logs: new(logBuffer), parked: make(chan *Request, 100)}
 	cfg.Log = slog.New(slog.NewTextHandler(f.logs, nil))
+	f.deferred = make(chan *testReply, 2*maxDeferred)
 	cfg.Metrics = new(Metrics)
 	cfg.Listeners = []Listener{{Name: "L", Host: "127.0.0.1"}}
 	s, err := Listen(cfg)
@@ -102,6 +106,7 @@ func (f *fixture) table() *Table {
 			o.B = append(o.B, "tail"...)
 			r.End(o)
 		}},
+		API{Key: keyDefer, Reuse: true, Pipelined: true, Serve: f.serveDeferred},
 		API{Key: keyQuiet, Min: 0, Max: 0, Serve: func(r *Request) { r.NoReply() }},
 		API{Key: keyAlarm, Min: 0, Max: 0, Reuse: true, Serve: func(r *Request) {
 			until := time.Now().Add(5 * time.Millisecond)

@@ -35,6 +35,7 @@ func (c *Conn) flush() error {
 		c.repay()
 		return nil
 	}
+	c.awaitDeferred(0)
 	c.charge(len(o.B))
 	err := c.send(o)
 	o.drop()
