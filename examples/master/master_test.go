@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/server/ensemble"
 )
 
@@ -25,7 +25,7 @@ func startZooKeeper(t *testing.T) string {
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	z, _, err := config.LoadZooKeeper(file, "")
+	z, _, err := zoocfg.Load(file, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,15 +18,12 @@ type Origin struct {
 	Source Source
 }
 
-// Sensitive reports whether values of the key are kept secret: passwords, and whatever is not known.
-func (k *Key) Sensitive() bool { return k.Type == Password || k.Type == 0 }
-
 // visible is a value as it may be shown.
-func (k *Key) visible(value string) *string {
+func visible(k *Key, value string) *string {
 	if k.Sensitive() || value == Null || value == Required {
 		return nil
 	}
-	value = k.canonical(value)
+	value = k.Canonical(value)
 	return &value
 }
 
@@ -75,7 +72,7 @@ func (s *Server) origins(name string, dyn Dynamic) []Origin {
 				}
 			}
 			if ok {
-				list = append(list, Origin{syn, k.visible(v), layer.source})
+				list = append(list, Origin{syn, visible(k, v), layer.source})
 			}
 		}
 	}
@@ -134,7 +131,7 @@ func (s *Server) brokerEntry(scope Scope, name string, dyn Dynamic) Entry {
 	case plain == nil && len(e.Synonyms) > 0:
 		e.Value = e.Synonyms[0].Value
 	case ok:
-		e.Value = k.visible(v)
+		e.Value = visible(k, v)
 	}
 	if len(e.Synonyms) > 0 {
 		e.Source = e.Synonyms[0].Source
@@ -147,7 +144,7 @@ func (s *Server) DescribeDefaultBroker(dyn Dynamic) []Entry {
 	list := make([]Entry, 0, len(dyn.Default))
 	for name, v := range dyn.Default {
 		k := keyOrUnknown(name)
-		shown := k.visible(v)
+		shown := visible(k, v)
 		list = append(list, Entry{
 			Key: k, Value: shown, Source: SourceDynamicDefault,
 			ReadOnly: k.Type == 0 || k.Mode == ReadOnly,
@@ -181,16 +178,16 @@ func (s *Server) describe(table []Key, overrides map[string]string, dyn Dynamic,
 		if k.Internal && !set {
 			continue
 		}
-		e := Entry{Key: k, Value: k.visible(v.raw(k.Name)), Source: SourceDefault}
+		e := Entry{Key: k, Value: visible(k, v.raw(k.Name)), Source: SourceDefault}
 		if set {
-			e.Synonyms = append(e.Synonyms, Origin{k.Name, k.visible(own), source})
+			e.Synonyms = append(e.Synonyms, Origin{k.Name, visible(k, own), source})
 		}
 		if len(k.Synonyms) > 0 {
 			first := k.Synonyms[0].Name
 			if plainKey(first) != nil {
 				e.Synonyms = append(e.Synonyms, s.origins(first, dyn)...)
 			} else if k.Default != Null {
-				e.Synonyms = append(e.Synonyms, Origin{k.Name, k.visible(k.Default), SourceDefault})
+				e.Synonyms = append(e.Synonyms, Origin{k.Name, visible(k, k.Default), SourceDefault})
 			}
 		}
 		if len(e.Synonyms) > 0 {

@@ -68,85 +68,13 @@ func Markdown() string {
 			"|\n|---|---|---|---|---|---|---|\n", last)
 		for i := range *s.table {
 			k := &(*s.table)[i]
-			cell := k.changeCell()
+			cell := k.ChangeCell()
 			if last == "broker key" {
-				cell = k.synonymCell()
+				cell = k.SynonymCell()
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s | %s |\n", k.Name, strings.ToLower(typeName(k.Type)),
-				k.defaultCell(), k.rangeCell(), cell, k.actCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s | %s |\n", k.Name, strings.ToLower(k.Type.String()),
+				k.DefaultCell(), k.RangeCell(), cell, k.ActCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
 		}
 	}
 	return b.String()
-}
-
-func (k *Key) defaultCell() string {
-	switch k.Default {
-	case Null:
-		return "unset"
-	case Required:
-		return "**required**"
-	case "":
-		return "empty"
-	}
-	return "`" + strings.ReplaceAll(k.Default, "|", `\|`) + "`"
-}
-
-func (k *Key) rangeCell() string {
-	kind, names, some := strings.Cut(k.Valid, ":")
-	switch {
-	case some:
-		return strings.ReplaceAll(names, ",", ", ")
-	case kind == "list" || kind == "nonempty" || kind == "":
-		return ""
-	case kind == "list+":
-		return "not empty"
-	case kind == "replicas":
-		return `\*, or partition:broker, …`
-	case kind == "reset":
-		return "latest, earliest, by_duration:PnDTnHnMn.nS"
-	}
-	also, spec, either := strings.Cut(kind, "|")
-	if !either {
-		also, spec = "", kind
-	} else {
-		also += " or "
-	}
-	lo, hi, _ := strings.Cut(spec, "..")
-	if hi == "" {
-		return also + "≥ " + lo
-	}
-	return also + lo + " … " + hi
-}
-
-func (k *Key) changeCell() string {
-	switch k.Mode {
-	case PerBroker:
-		return "broker"
-	case ClusterWide:
-		return "cluster"
-	case DynamicOnly:
-		return "only so"
-	}
-	return "-"
-}
-
-func (k *Key) synonymCell() string {
-	names := make([]string, len(k.Synonyms))
-	for i, s := range k.Synonyms {
-		names[i] = "`" + s.Name + "`"
-	}
-	return strings.Join(names, ", ")
-}
-
-func (k *Key) actCell() string {
-	switch k.Status {
-	case Later:
-		return "later"
-	case Nothing:
-		return "none"
-	}
-	if k.Bound {
-		return "at the start"
-	}
-	return "yes"
 }

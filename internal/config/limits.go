@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // retention checks the families of keys of which the finest unit that is set wins.
@@ -148,7 +150,7 @@ type IPLimit struct {
 // ParseIPOverrides reads host:count pairs.
 func ParseIPOverrides(s string) ([]IPLimit, error) {
 	var list []IPLimit
-	for _, e := range parseList(s) {
+	for _, e := range schema.ParseList(s) {
 		at := strings.LastIndexByte(e, ':')
 		n, err := strconv.ParseUint(e[at+1:], 10, 31)
 		if at < 1 || err != nil {

@@ -3,32 +3,19 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sort"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Warnings are remarks about a file that loads all the same, one line each.
-type Warnings []string
+type Warnings = []string
 
 // Error is a property that can't be used. Line is 0 when it came from --override or is missing.
-type Error struct {
-	Path   string // or --override
-	Line   int
-	Reason string // names the key and its value
-}
-
-// Error gives path:line: reason.
-func (e *Error) Error() string {
-	switch {
-	case e.Path == "":
-		return e.Reason
-	case e.Line == 0:
-		return e.Path + ": " + e.Reason
-	}
-	return fmt.Sprintf("%s:%d: %s", e.Path, e.Line, e.Reason)
-}
+type Error = textfile.Error
 
 // loader builds a Server.
 type loader struct {
@@ -42,7 +29,7 @@ type loader struct {
 // whole. An error names the file, the line, the key, the value and the reason; all that are found are
 // joined.
 func Load(path string, overrides []string) (*Server, Warnings, error) {
-	text, err := os.ReadFile(path)
+	text, err := schema.ReadFile(path)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,17 +56,20 @@ func Embedded(dataDir string, overrides []string) (*Server, Warnings, error) {
 }
 
 func parse(path, text string, overrides []string) (*Server, Warnings, error) {
-	list, err := parseProperties(text)
+	list, err := textfile.ParseProperties([]byte(text))
 	if err != nil {
-		return nil, nil, &Error{Path: path, Reason: err.Error()}
+		return nil, nil, textfile.InFile(path, err)
 	}
 	l := &loader{Server: &Server{Path: path}, lines: map[string]int{}}
 	l.values = make(map[string]string, len(list)+len(overrides))
 	for _, p := range list {
-		if first, twice := l.lines[p.key]; twice {
-			l.warn(p.key, fmt.Sprintf("%s is set again; line %d is ignored", p.key, first))
+		if first, twice := l.lines[p.Key]; twice {
+			l.warn(p.Key, fmt.Sprintf("%s is set again; line %d is ignored", p.Key, first))
 		}
-		l.values[p.key], l.lines[p.key] = p.value, p.line
+		l.values[p.Key], l.lines[p.Key] = p.Value, p.Line
+	}
+	if path == "" {
+		clear(l.lines) // the built-in text has no lines that a user could look at
 	}
 	for _, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
@@ -125,11 +115,11 @@ func (l *loader) checkValues() {
 			l.warn(name, name+" can only be set while the node runs (kafka-configs); it is ignored here")
 			continue
 		}
-		if err := k.check(l.values[name]); err != nil {
+		if err := k.Check(l.values[name]); err != nil {
 			l.fail(name, err.Error())
 			continue
 		}
-		if k.canonical(l.values[name]) == k.Default {
+		if k.Canonical(l.values[name]) == k.Default {
 			continue // asks for what happens anyway
 		}
 		switch k.Status {

@@ -1,23 +1,15 @@
 package config
 
 import (
-	"sort"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // brokerTables are the keys of server.properties, in the order of the documentation.
 var brokerTables = [...]*[]Key{
 	&kraftKeys, &networkKeys, &logKeys, &replicationKeys, &coordinatorKeys, &transactionKeys,
 	&securityKeys, &metricsKeys, &remoteKeys, &authorizerKeys, &kaldaKeys,
-}
-
-// find looks a name up in a table that is sorted by name.
-func find(table []Key, name string) *Key {
-	i := sort.Search(len(table), func(i int) bool { return table[i].Name >= name })
-	if i < len(table) && table[i].Name == name {
-		return &table[i]
-	}
-	return nil
 }
 
 // BrokerKey returns the row of a key of server.properties, or nil. A per-listener name such as
@@ -46,7 +38,7 @@ func BrokerKey(name string) *Key {
 
 func plainKey(name string) *Key {
 	for _, t := range brokerTables {
-		if k := find(*t, name); k != nil {
+		if k := schema.Find(*t, name); k != nil {
 			return k
 		}
 	}
@@ -64,13 +56,13 @@ func cutListener(name string) (listener, rest string) {
 }
 
 // TopicKey returns the row of a key of topics, or nil.
-func TopicKey(name string) *Key { return find(topicKeys, name) }
+func TopicKey(name string) *Key { return schema.Find(topicKeys, name) }
 
 // GroupKey returns the row of a key of groups, or nil.
-func GroupKey(name string) *Key { return find(groupKeys, name) }
+func GroupKey(name string) *Key { return schema.Find(groupKeys, name) }
 
 // ClientMetricsKey returns the row of a key of client metrics subscriptions, or nil.
-func ClientMetricsKey(name string) *Key { return find(clientMetricsKeys, name) }
+func ClientMetricsKey(name string) *Key { return schema.Find(clientMetricsKeys, name) }
 
 // resourceKey returns the row of a key of a kind of resource, or nil.
 func resourceKey(r Resource, name string) *Key {
@@ -105,45 +97,7 @@ func (s *Server) ListDefault(r Resource, name string, dyn Dynamic) (value string
 }
 
 // nearest returns the known broker key that a misspelt one most likely means, or "".
-func nearest(name string) string {
-	best, bestDist := "", len(name)/4+2 // a quarter of the name may be wrong
-	for _, t := range brokerTables {
-		for i := range *t {
-			if d := distance(name, (*t)[i].Name, bestDist); d < bestDist {
-				best, bestDist = (*t)[i].Name, d
-			}
-		}
-	}
-	return best
-}
-
-// distance is the edit distance of two names, or anything from limit up once it can't be less.
-func distance(a, b string, limit int) int {
-	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
-		return limit
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal, least := row[0], i+1
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-			least = min(least, row[j+1])
-		}
-		if least >= limit {
-			return limit
-		}
-	}
-	return row[len(b)]
-}
+func nearest(name string) string { return schema.Nearest(name, brokerTables[:]) }
 
 // Idle reports whether a key that is set at run time has no effect in this release: it has none at all, or
 // it is a broker's that is only read at the start.

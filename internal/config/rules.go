@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // derive fills the typed fields and checks what concerns several keys. The texts are close to Apache's:
@@ -116,7 +118,7 @@ var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"
 
 func (l *loader) protocols() {
 	const key = "listener.security.protocol.map"
-	for _, e := range parseList(l.String(key)) {
+	for _, e := range schema.ParseList(l.String(key)) {
 		at := strings.LastIndexByte(e, ':')
 		if at < 0 {
 			l.fail(key, "each entry should be in the form NAME:PROTOCOL: "+e)

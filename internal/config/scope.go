@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // Scope reads typed values: of a whole node, of one of its listeners, or with the dynamic values laid over
@@ -39,7 +41,7 @@ func (s Scope) get(name string, types ...Type) (string, bool) {
 	if slices.Contains(types, k.Type) {
 		return s.raw(k, name)
 	}
-	panic(fmt.Sprintf("config: %s is a %s", name, typeName(k.Type)))
+	panic(fmt.Sprintf("config: %s is a %s", name, k.Type.String()))
 }
 
 // IsSet reports whether a value is set, by a file, an override or at run time.
@@ -54,28 +56,28 @@ func (s Scope) IsSet(key string) bool {
 // Int returns the value of an int or a short; 0 for null.
 func (s Scope) Int(key string) int {
 	v, _ := s.get(key, Int, Short)
-	n, _ := parseInt(Int, v)
+	n, _ := schema.ParseInt(Int, v)
 	return int(n)
 }
 
 // Int64 returns the value of a long, an int or a short; 0 for null.
 func (s Scope) Int64(key string) int64 {
 	v, _ := s.get(key, Long, Int, Short)
-	n, _ := parseInt(Long, v)
+	n, _ := schema.ParseInt(Long, v)
 	return n
 }
 
 // Float returns the value of a double.
 func (s Scope) Float(key string) float64 {
 	v, _ := s.get(key, Double)
-	f, _ := parseFloat(v)
+	f, _ := schema.ParseFloat(v)
 	return f
 }
 
 // Bool returns the value of a boolean.
 func (s Scope) Bool(key string) bool {
 	v, _ := s.get(key, Boolean)
-	b, _ := parseBool(v)
+	b, _ := schema.ParseBool(v)
 	return b
 }
 
@@ -88,7 +90,7 @@ func (s Scope) String(key string) string {
 // List returns the elements of a list; nil for null.
 func (s Scope) List(key string) []string {
 	v, _ := s.get(key, List)
-	return parseList(v)
+	return schema.ParseList(v)
 }
 
 // OnListener is the scope of one listener: its listener.name.<name>. values first.
@@ -105,7 +107,7 @@ func (s Scope) With(dyn Dynamic) Scope {
 	values := maps.Clone(s.values)
 	for _, layer := range []map[string]string{dyn.Default, dyn.Broker} {
 		for name, v := range layer {
-			if k := BrokerKey(name); k != nil && k.Mode != ReadOnly && k.check(v) == nil {
+			if k := BrokerKey(name); k != nil && k.Mode != ReadOnly && k.Check(v) == nil {
 				values[name] = v
 			}
 		}

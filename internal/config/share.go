@@ -1,10 +1,9 @@
 package config
 
 import (
-	"math"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // ShareConfig is the effective configuration of a share group, as the leaders of its partitions need it.
@@ -46,7 +45,7 @@ func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 		Renew:         v.bool("share.renew.acknowledge.enable"),
 		Reset:         v.raw("share.auto.offset.reset"),
 	}
-	if back, ok := parseBack(c.Reset); ok {
+	if back, ok := schema.ParseResetDuration(c.Reset); ok {
 		c.Reset, c.Back = "by_duration", back
 	}
 	if s.String("group.share.dlq.manager.class.name") == letterClass {
@@ -62,37 +61,3 @@ func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 
 // letterClass is what writes dead letters; the other classes that Apache has write none.
 const letterClass = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"
-
-// parseBack reads by_duration: and an ISO 8601 duration of days and smaller units that is not negative.
-func parseBack(s string) (time.Duration, bool) {
-	s, ok := strings.CutPrefix(s, "by_duration:P")
-	if !ok || s == "" {
-		return 0, false
-	}
-	units, inTime, number, seconds := "D", false, "", 0.0
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c >= '0' && c <= '9' || (c == '.' && inTime):
-			number += string(c)
-		case c == 'T' && number == "" && !inTime:
-			units, inTime = "HMS", true
-		default:
-			at := strings.IndexByte(units, c)
-			n, err := strconv.ParseFloat(number, 64)
-			if at < 0 || err != nil || c != 'S' && strings.Contains(number, ".") {
-				return 0, false
-			}
-			seconds += n * secondsOf[c]
-			units, number = units[at+1:], ""
-		}
-	}
-	if number != "" || s[len(s)-1] == 'T' {
-		return 0, false
-	}
-	if seconds > math.MaxInt64/float64(time.Second)/2 {
-		return math.MaxInt64 / 2, true
-	}
-	return time.Duration(seconds * float64(time.Second)), true
-}
-
-var secondsOf = map[byte]float64{'D': 86400, 'H': 3600, 'M': 60, 'S': 1}

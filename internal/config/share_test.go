@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // A group's own values hold, then the broker's; neither beyond what the broker allows.
@@ -39,7 +41,7 @@ func TestShare_OwnValuesThenTheBrokers(t *testing.T) {
 		t.Error(d)
 	}
 	for _, bad := range []string{"", "by_duration:", "by_duration:P", "by_duration:PT", "by_duration:PT1.5H", "by_duration:-PT1S", "P1D"} {
-		if _, ok := parseBack(bad); ok {
+		if _, ok := schema.ParseResetDuration(bad); ok {
 			t.Errorf("%q is a duration", bad)
 		}
 	}

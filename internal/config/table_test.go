@@ -29,10 +29,10 @@ func TestTable(t *testing.T) {
 				t.Errorf("%s: the text is no sentence", k.Name)
 			}
 			if k.Default != Null && k.Default != Required {
-				if err := k.check(k.Default); err != nil && !strings.Contains(err.Error(), "must not be empty") {
+				if err := k.Check(k.Default); err != nil && !strings.Contains(err.Error(), "must not be empty") {
 					t.Errorf("default: %v", err)
 				}
-				if c := k.canonical(k.Default); c != k.Default {
+				if c := k.Canonical(k.Default); c != k.Default {
 					t.Errorf("%s: default %s is not canonical: %s", k.Name, k.Default, c)
 				}
 			}

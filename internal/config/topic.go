@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // TopicConfig is the effective configuration of a topic on this broker.
@@ -62,15 +64,15 @@ func (s *Server) synonym(scope Scope, k *Key) (name, value string) {
 
 func scale(k *Key, value string, factor int64) string {
 	if factor == 1 {
-		return k.canonical(value)
+		return k.Canonical(value)
 	}
-	n, _ := parseInt(Long, value)
+	n, _ := schema.ParseInt(Long, value)
 	return strconv.FormatInt(n*factor, 10)
 }
 
 // retention is scale for a time of which every negative value means for ever.
 func retention(k *Key, value string, factor int64) string {
-	if n, _ := parseInt(Long, value); n < 0 {
+	if n, _ := schema.ParseInt(Long, value); n < 0 {
 		return "-1"
 	}
 	return scale(k, value, factor)
@@ -85,12 +87,12 @@ type values struct {
 }
 
 func (v *values) raw(name string) string {
-	k := find(v.table, name)
+	k := schema.Find(v.table, name)
 	if k == nil {
 		panic("config: no key " + name)
 	}
-	if o, ok := v.overrides[name]; ok && k.check(o) == nil {
-		return k.canonical(o)
+	if o, ok := v.overrides[name]; ok && k.Check(o) == nil {
+		return k.Canonical(o)
 	}
 	_, value := v.server.synonym(v.scope, k)
 	return value
@@ -107,13 +109,13 @@ func (v *values) int64(name string) int64 {
 }
 
 func (v *values) float(name string) float64 {
-	f, _ := parseFloat(v.raw(name))
+	f, _ := schema.ParseFloat(v.raw(name))
 	return f
 }
 
 func (v *values) bool(name string) bool { return v.raw(name) == "true" }
 
-func (v *values) list(name string) []string { return parseList(v.raw(name)) }
+func (v *values) list(name string) []string { return schema.ParseList(v.raw(name)) }
 
 // Topic returns the effective configuration of a topic with these overrides. Overrides that are not valid
 // are passed over, and reported: another release may have written them, and a topic has to work all the
@@ -123,7 +125,7 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 	for name, value := range overrides {
 		if k := TopicKey(name); k == nil {
 			bad = append(bad, fmt.Errorf("Unknown topic config name: %s", name))
-		} else if err := k.check(value); err != nil {
+		} else if err := k.Check(value); err != nil {
 			bad = append(bad, err)
 		}
 	}

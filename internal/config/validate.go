@@ -5,6 +5,8 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 // Refusal is an altered configuration that can't be accepted, with the error code and the text of the answer.
@@ -74,7 +76,7 @@ func (s *Server) validateTopic(changed []string, after map[string]string) *Refus
 		if k == nil {
 			return &Refusal{invalidConfig, "Unknown topic config name: " + name}
 		}
-		if err := k.check(after[name]); err != nil {
+		if err := k.Check(after[name]); err != nil {
 			return &Refusal{invalidConfig, err.Error()}
 		}
 	}
@@ -127,7 +129,7 @@ func (s *Server) validateBroker(name string, changed []string, before, after map
 		if k == nil {
 			continue
 		}
-		if err := k.check(after[key]); err != nil {
+		if err := k.Check(after[key]); err != nil {
 			return &Refusal{invalidRequest, err.Error()}
 		}
 		if k.Name == "max.connections.per.ip.overrides" {
@@ -165,7 +167,7 @@ func (s *Server) validateGroup(changed []string, after map[string]string) *Refus
 		if k == nil {
 			return &Refusal{invalidConfig, "Unknown group config name: " + name}
 		}
-		if err := k.check(after[name]); err != nil {
+		if err := k.Check(after[name]); err != nil {
 			return &Refusal{invalidConfig, err.Error()}
 		}
 		if f := s.groupBounds(k, after[name]); f != nil {
@@ -191,7 +193,7 @@ func (s *Server) groupBounds(k *Key, value string) *Refusal {
 	if k.Type != Int && k.Type != Long {
 		return nil
 	}
-	n, _ := parseInt(k.Type, value)
+	n, _ := schema.ParseInt(k.Type, value)
 	if protocol == "streams" && (rest == "num.standby.replicas" || rest == "num.warmup.replicas") {
 		hi := s.Int64("group.streams.max." + strings.TrimPrefix(rest, "num."))
 		if n > hi {
@@ -216,17 +218,17 @@ func validateClientMetrics(changed []string, after map[string]string) *Refusal {
 		if k == nil {
 			return &Refusal{invalidRequest, "Unknown client metrics configuration: " + name}
 		}
-		if err := k.check(after[name]); err != nil {
+		if err := k.Check(after[name]); err != nil {
 			return &Refusal{invalidConfig, err.Error()}
 		}
 		switch name {
 		case "interval.ms":
-			if n, _ := parseInt(Int, after[name]); n < 100 || n > 3600000 {
+			if n, _ := schema.ParseInt(Int, after[name]); n < 100 || n > 3600000 {
 				return &Refusal{invalidRequest, fmt.Sprintf(
 					"Invalid value %d for interval.ms, interval must be between 100 and 3600000 (1 hour)", n)}
 			}
 		case "match":
-			for _, m := range parseList(after[name]) {
+			for _, m := range schema.ParseList(after[name]) {
 				if !isClientMatch(m) {
 					return &Refusal{invalidConfig, "Illegal client matching pattern: " + m}
 				}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // loadConfig reads the configuration. Without one there is nothing else to examine offline.
@@ -57,7 +58,7 @@ func isZooKeepers(file string) bool {
 	if err != nil {
 		return false
 	}
-	p, err := config.Properties(string(text))
+	p, err := textfile.Properties(text)
 	return err == nil && p["dataDir"] != ""
 }
 

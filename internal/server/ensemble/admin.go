@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
 )
@@ -125,7 +125,7 @@ type admin struct {
 	config any // the file's text as it was at the start, or nil
 }
 
-func readConfig(z *config.ZooKeeper) any {
+func readConfig(z *zoocfg.Config) any {
 	if z.Path == "" {
 		return nil
 	}

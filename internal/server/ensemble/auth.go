@@ -1,13 +1,11 @@
 package ensemble
 
 import (
-	"crypto/sha1"
-	"crypto/sha256"
-	"crypto/sha512"
 	"encoding/base64"
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -65,19 +63,9 @@ func (s *Server) authenticate(p *jute.AuthPacket) (ids []jute.ID, ok bool) {
 // digestOf is the id of user:password in ACLs: user:base64(hash(user:password)).
 func digestOf(secret, alg string) string {
 	user, _, _ := strings.Cut(secret, ":")
-	var sum []byte
-	switch alg {
-	case "SHA256":
-		h := sha256.Sum256([]byte(secret))
-		sum = h[:]
-	case "SHA512":
-		h := sha512.Sum512([]byte(secret))
-		sum = h[:]
-	default:
-		h := sha1.Sum([]byte(secret))
-		sum = h[:]
-	}
-	return user + ":" + base64.StdEncoding.EncodeToString(sum)
+	h := zoocfg.NewDigest(alg)
+	h.Write([]byte(secret))
+	return user + ":" + base64.StdEncoding.EncodeToString(h.Sum(nil))
 }
 
 // onSASL refuses: no login context is configured here. It is the one error reply with a body, a null token.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -24,7 +24,7 @@ import (
 // onDisk starts a server in this process on a disk in memory; flags are -D settings.
 func onDisk(t *testing.T, fsys vfs.FS, flags string) *ensemble.Server {
 	t.Helper()
-	cfg, _, err := config.ZooKeeperArgs([]string{"1", "/zk"}, "-Dzookeeper.preAllocSize=64 "+flags)
+	cfg, _, err := zoocfg.FromArgs([]string{"1", "/zk"}, "-Dzookeeper.preAllocSize=64 "+flags)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -116,7 +116,7 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
-func startOn(fs vfs.FS, cfg *config.ZooKeeper) (*Server, error) {
+func startOn(fs vfs.FS, cfg *zoocfg.Config) (*Server, error) {
 	return Start(context.Background(), Options{Config: cfg, Log: logTo(io.Discard), FS: fs})
 }
 

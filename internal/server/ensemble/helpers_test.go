@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
@@ -23,7 +23,7 @@ import (
 const patience = 20 * time.Second
 
 // testConfig is a configuration with these lines added; the directory is dir, or one of the test's.
-func testConfig(t testing.TB, dir string, lines ...string) *config.ZooKeeper {
+func testConfig(t testing.TB, dir string, lines ...string) *zoocfg.Config {
 	t.Helper()
 	if dir == "" {
 		dir = t.TempDir()
@@ -36,7 +36,7 @@ func testConfig(t testing.TB, dir string, lines ...string) *config.ZooKeeper {
 	if err := os.WriteFile(path, []byte(strings.Join(text, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cfg, _, err := config.LoadZooKeeper(path, "")
+	cfg, _, err := zoocfg.Load(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func serve(t testing.TB, lines ...string) *Server {
 	return serveOn(t, nil, testConfig(t, "", append(lines, "forceSync=no")...))
 }
 
-func serveOn(t testing.TB, fs vfs.FS, cfg *config.ZooKeeper) *Server {
+func serveOn(t testing.TB, fs vfs.FS, cfg *zoocfg.Config) *Server {
 	t.Helper()
 	s, err := Start(context.Background(), Options{Config: cfg, Log: logTo(io.Discard), FS: fs})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/server/ensemble"
@@ -280,7 +280,7 @@ type powerCut struct {
 }
 
 func (p *powerCut) start() (string, error) {
-	cfg, _, err := config.ZooKeeperArgs([]string{"1", "/zk"}, "-Dzookeeper.snapCount=300 -Dzookeeper.preAllocSize=64")
+	cfg, _, err := zoocfg.FromArgs([]string{"1", "/zk"}, "-Dzookeeper.snapCount=300 -Dzookeeper.preAllocSize=64")
 	if err != nil {
 		return "", err
 	}

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/obs"
 )
 
@@ -85,7 +85,7 @@ func (s *Server) Banner() string {
 // Load reads the configuration that arguments and environment give, as Apache's scripts and server do. One
 // that describes an ensemble is refused: its servers would each serve alone, and know nothing of the others'
 // writes.
-func Load(args []string, getenv func(string) string) (*config.ZooKeeper, config.Warnings, error) {
+func Load(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
 	cfg, warnings, err := read(args, getenv)
 	if err == nil && !cfg.Standalone {
 		err = fmt.Errorf("%s: its %d server lines describe an ensemble; Kalda serves ZooKeeper on one machine "+
@@ -94,7 +94,7 @@ func Load(args []string, getenv func(string) string) (*config.ZooKeeper, config.
 	return cfg, warnings, err
 }
 
-func read(args []string, getenv func(string) string) (*config.ZooKeeper, config.Warnings, error) {
+func read(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
 	flags := strings.TrimSpace(getenv("SERVER_JVMFLAGS") + " " + getenv("JVMFLAGS"))
 	switch len(args) {
 	case 0:
@@ -102,9 +102,9 @@ func read(args []string, getenv func(string) string) (*config.ZooKeeper, config.
 		if err != nil {
 			return nil, nil, err
 		}
-		return config.EmbeddedZooKeeper(dir, flags)
+		return zoocfg.Embedded(dir, flags)
 	case 1:
-		return config.LoadZooKeeper(args[0], flags)
+		return zoocfg.Load(args[0], flags)
 	}
-	return config.ZooKeeperArgs(args, flags)
+	return zoocfg.FromArgs(args, flags)
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/server/ensemble"
 	"github.com/kalda/kalda/internal/tool/zk"
@@ -33,7 +33,7 @@ func serve(t *testing.T, more string) (*ensemble.Server, *ensemble.Operating) {
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	z, _, err := config.LoadZooKeeper(file, "")
+	z, _, err := zoocfg.Load(file, "")
 	if err != nil {
 		t.Fatal(err)
 	}

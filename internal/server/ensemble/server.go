@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -18,7 +18,7 @@ import (
 
 // Server is one ZooKeeper server.
 type Server struct {
-	zoo     *config.ZooKeeper
+	zoo     *zoocfg.Config
 	opts    settings
 	log     *slog.Logger
 	store   *zklog.Store

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/zklog"
@@ -14,7 +14,7 @@ import (
 
 // Options are what a server is started with.
 type Options struct {
-	Config *config.ZooKeeper
+	Config *zoocfg.Config
 	Log    *slog.Logger
 	FS     vfs.FS // nil: the operating system's
 }
@@ -82,7 +82,7 @@ func newSettings(o Options) settings {
 	}
 }
 
-func allowedWords(z *config.ZooKeeper) []string {
+func allowedWords(z *zoocfg.Config) []string {
 	words := z.List("4lw.commands.whitelist")
 	if slices.Contains(words, "*") {
 		return []string{"*"}
@@ -90,7 +90,7 @@ func allowedWords(z *config.ZooKeeper) []string {
 	return words
 }
 
-func treeConfig(z *config.ZooKeeper) ztree.Config {
+func treeConfig(z *zoocfg.Config) ztree.Config {
 	return ztree.Config{
 		ExtendedTypes:     z.Bool("extendedTypesEnabled"),
 		Emulate353TTL:     z.Bool("emulate353TTLNodes"),
@@ -104,7 +104,7 @@ func treeConfig(z *config.ZooKeeper) ztree.Config {
 	}
 }
 
-func storeOptions(z *config.ZooKeeper, fs vfs.FS) zklog.Options {
+func storeOptions(z *zoocfg.Config, fs vfs.FS) zklog.Options {
 	prealloc := z.Long("preAllocSize") * 1024
 	if prealloc <= 0 {
 		prealloc = -1

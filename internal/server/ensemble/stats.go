@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
@@ -244,7 +244,7 @@ func (s *Server) Metrics() *Metrics { return &s.metrics }
 func (s *Server) View() *ztree.View { return s.view.Load() }
 
 // Config is what the server was started with.
-func (s *Server) Config() *config.ZooKeeper { return s.zoo }
+func (s *Server) Config() *zoocfg.Config { return s.zoo }
 
 // ResetStats is srst.
 func (s *Server) ResetStats() {

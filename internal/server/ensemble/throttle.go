@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"sync"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -30,7 +30,7 @@ type door struct {
 	refuse float64
 }
 
-func (d *door) init(z *config.ZooKeeper) {
+func (d *door) init(z *zoocfg.Config) {
 	d.tokens, d.fill = z.Int("connection_throttle_tokens"), z.Int("connection_throttle_fill_count")
 	d.fillMs = int64(z.Int("connection_throttle_fill_time"))
 	d.freezeMs = int64(z.Int("connection_throttle_freeze_time"))
@@ -98,7 +98,7 @@ type patienceOf struct {
 	late      bool  // or when they waited longer than the session's timeout
 }
 
-func newPatience(z *config.ZooKeeper) patienceOf {
+func newPatience(z *zoocfg.Config) patienceOf {
 	return patienceOf{
 		inProcess: z.Int("request_throttle_max_requests"), refuseMs: int64(z.Int("throttled_op_wait_time")),
 		drop: z.Bool("request_throttle_drop_stale"), ended: z.Bool("request_stale_connection_check"),

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/ensemble"
 )
@@ -12,12 +12,12 @@ import (
 // Dev runs Kafka and ZooKeeper in one process until SIGTERM or SIGINT: what Main and a ZooKeeper server do
 // without a file, with their data in ./data and ./data-zookeeper. Overrides are of server.properties.
 func Dev(overrides []string) int {
-	builtIn := func() (*config.ZooKeeper, config.Warnings, error) { return ensemble.Load(nil, os.Getenv) }
+	builtIn := func() (*zoocfg.Config, []string, error) { return ensemble.Load(nil, os.Getenv) }
 	return run("", overrides, zooKeeper(builtIn), os.Stdout, os.Stderr)
 }
 
 // zooKeeper starts a ZooKeeper server.
-func zooKeeper(load func() (*config.ZooKeeper, config.Warnings, error)) beside {
+func zooKeeper(load func() (*zoocfg.Config, []string, error)) beside {
 	return func(ctx context.Context, logs *obs.Logs) (companion, error) {
 		log := logs.Named("zookeeper")
 		cfg, warnings, err := load()

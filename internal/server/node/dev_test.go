@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/ensemble"
 )
@@ -21,9 +22,9 @@ import (
 func TestDev(t *testing.T) {
 	dir := t.TempDir()
 	ports := [3]int{freePort(t), freePort(t), freePort(t)}
-	zk := zooKeeper(func() (*config.ZooKeeper, config.Warnings, error) {
+	zk := zooKeeper(func() (*zoocfg.Config, []string, error) {
 		flags := "-Dzookeeper.admin.enableServer=false -Dzookeeper.4lw.commands.whitelist=*"
-		return config.ZooKeeperArgs([]string{strconv.Itoa(ports[2]), filepath.Join(dir, "zookeeper")}, flags)
+		return zoocfg.FromArgs([]string{strconv.Itoa(ports[2]), filepath.Join(dir, "zookeeper")}, flags)
 	})
 	cfg, _, err := config.Embedded(dir, []string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", ports[0], ports[1]),

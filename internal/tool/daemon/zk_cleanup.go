@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -26,7 +26,7 @@ func ZKCleanup(env *cli.Env, args []string) int {
 		dirs, args = append(dirs, args[0]), args[1:]
 	}
 	if len(dirs) == 0 && len(args) == 2 {
-		z, _, err := config.LoadZooKeeper(zooFile(env), "")
+		z, _, err := zoocfg.Load(zooFile(env), "")
 		if err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 1

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
@@ -117,9 +117,9 @@ func self() string {
 	return exe
 }
 
-func (z *zkServerRun) load() (*config.ZooKeeper, error) {
+func (z *zkServerRun) load() (*zoocfg.Config, error) {
 	flags := z.env.Getenv("SERVER_JVMFLAGS") + " " + z.env.Getenv("JVMFLAGS")
-	zoo, _, err := config.LoadZooKeeper(z.file, strings.TrimSpace(flags))
+	zoo, _, err := zoocfg.Load(z.file, strings.TrimSpace(flags))
 	return zoo, err
 }
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Props are key=value settings in the order they were given; a later one wins.
@@ -17,7 +17,7 @@ func LoadProps(path string) (Props, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := config.Properties(string(data))
+	p, err := textfile.Properties(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

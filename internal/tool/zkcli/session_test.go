@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/server/ensemble"
 )
 
@@ -26,7 +26,7 @@ func startServer(t *testing.T) string {
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	z, _, err := config.LoadZooKeeper(file, "")
+	z, _, err := zoocfg.Load(file, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/server/ensemble"
 )
 
@@ -74,7 +74,7 @@ func serve(t *testing.T) string {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	cfg, _, err := config.LoadZooKeeper(path, "")
+	cfg, _, err := zoocfg.Load(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,34 +1,38 @@
-package config
+package zoocfg
 
 import (
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// zooTables are the keys of zoo.cfg, in the order of the documentation.
-var zooTables = [...]*[]Key{
-	&zooBasicKeys, &zooDataKeys, &zooClientKeys, &zooAdminKeys, &zooEnsembleKeys, &zooSecurityKeys, &zooTLSKeys,
+// tables are the keys of zoo.cfg, in the order of the documentation.
+var tables = [...]*[]schema.Key{
+	&basicKeys, &dataKeys, &clientKeys, &adminKeys, &ensembleKeys, &securityKeys, &tlsKeys,
 }
 
-// ZooKey returns the row of a key of zoo.cfg, or nil. superUser.1 and the like have the row of superUser.
-func ZooKey(name string) *Key {
-	for _, t := range zooTables {
-		if k := find(*t, name); k != nil {
+// Lookup returns the row of a key of zoo.cfg, or nil. superUser.1 and the like have the row of superUser.
+func Lookup(name string) *schema.Key {
+	for _, t := range tables {
+		if k := schema.Find(*t, name); k != nil {
 			return k
 		}
 	}
 	if strings.HasPrefix(name, "superUser.") {
-		return ZooKey("superUser")
+		return Lookup("superUser")
 	}
 	return nil
 }
 
-// zooName is the name in the table of what a file or a property calls a key.
-func zooName(name string) string {
+// canonicalName is the name in the table of what a file or a property calls a key.
+func canonicalName(name string) string {
 	name = strings.TrimPrefix(name, "zookeeper.")
 	switch name {
 	case "serializeLastProcessedZxid.enabled":
 		return "serializeLastProcessedZxidEnabled"
+	case "observer.syncEnabled":
+		return "syncEnabled"
 	case "requestThrottleLimit":
 		return "request_throttle_max_requests"
 	case "requestThrottleStallTime":
@@ -57,9 +61,9 @@ func zooName(name string) string {
 	return name
 }
 
-// zooBare reports whether a key's Java property has no "zookeeper." before it, so that Apache's servers
+// isUnprefixed reports whether a key's Java property has no "zookeeper." before it, so that Apache's servers
 // ignore it in the file.
-func zooBare(name string) bool {
+func isUnprefixed(name string) bool {
 	switch name {
 	case "jute.maxbuffer", "readonlymode.enabled", "znode.container.checkIntervalMs",
 		"znode.container.maxNeverUsedIntervalMs", "znode.container.maxPerMinute":
@@ -68,26 +72,27 @@ func zooBare(name string) bool {
 	return false
 }
 
-// zooForJava are properties that are about Java's logging and the like: not worth a word.
-func zooForJava(name string) bool {
+// isJVMOnly are properties that are about Java's logging and the like: not worth a word.
+func isJVMOnly(name string) bool {
 	for _, p := range []string{
 		"log.", "root.logger", "console.", "tracelog.", "auditlog.", "jmx.", "client.",
 		"sasl.client", "server.principal", "disableAutoWatchReset", "clientCnxnSocket",
 	} {
-		if strings.HasPrefix(name, p) && ZooKey(name) == nil {
+		if strings.HasPrefix(name, p) && Lookup(name) == nil {
 			return true
 		}
 	}
 	return false
 }
 
-// zooParsed reports whether Apache's parser knows a key itself. What a wrong value of such a key gets is an
+// isFileKey reports whether Apache's parser knows a key itself. What a wrong value of such a key gets is an
 // error; the others are properties, whose wrong values Java takes for the default.
-func zooParsed(name string) bool {
-	if find(zooBasicKeys, name) != nil || name == "sslQuorum" || name == "portUnification" {
+func isFileKey(name string) bool {
+	if schema.Find(basicKeys, name) != nil && name != "maxCnxns" ||
+		name == "sslQuorum" || name == "portUnification" {
 		return true
 	}
-	for _, p := range []string{"autopurge.", "quorum.", "multiAddress.", "jvm.pause."} {
+	for _, p := range []string{"autopurge.", "quorum.", "multiAddress.", "jvm.pause.", "metricsProvider."} {
 		if strings.HasPrefix(name, p) {
 			return true
 		}
@@ -95,85 +100,72 @@ func zooParsed(name string) bool {
 	return false
 }
 
-// zooNearest returns the known key that a misspelt one most likely means, or "".
-func zooNearest(name string) string {
-	best, bestDist := "", len(name)/4+2
-	for _, t := range zooTables {
-		for i := range *t {
-			if d := distance(name, (*t)[i].Name, bestDist); d < bestDist {
-				best, bestDist = (*t)[i].Name, d
-			}
-		}
-	}
-	return best
-}
-
-func (z *ZooKeeper) get(name string, types ...Type) (string, bool) {
-	k := ZooKey(name)
+func (z *Config) get(name string, types ...schema.Type) (string, bool) {
+	k := Lookup(name)
 	if k == nil || !slices.Contains(types, k.Type) {
 		panic("config: zoo.cfg has no key " + name + " of that type")
 	}
 	if v, ok := z.values[name]; ok {
 		return v, true
 	}
-	if k.Default == Null || k.Default == Required {
+	if k.Default == schema.Null || k.Default == schema.Required {
 		return "", false
 	}
 	return k.Default, true
 }
 
 // IsSet reports whether the file or a -D sets a key.
-func (z *ZooKeeper) IsSet(name string) bool {
+func (z *Config) IsSet(name string) bool {
 	_, ok := z.values[name]
 	return ok
 }
 
 // Int returns the value of an int, 0 where it has none. Like the other getters it panics on a key that the
 // table doesn't have.
-func (z *ZooKeeper) Int(name string) int {
-	v, _ := z.get(name, Int)
-	n, _ := parseInt(Int, v)
+func (z *Config) Int(name string) int {
+	v, _ := z.get(name, schema.Int)
+	n, _ := schema.ParseInt(schema.Int, v)
 	return int(n)
 }
 
 // Long returns the value of a long.
-func (z *ZooKeeper) Long(name string) int64 {
-	v, _ := z.get(name, Long)
-	n, _ := parseInt(Long, v)
+func (z *Config) Long(name string) int64 {
+	v, _ := z.get(name, schema.Long)
+	n, _ := schema.ParseInt(schema.Long, v)
 	return n
 }
 
 // Float returns the value of a double.
-func (z *ZooKeeper) Float(name string) float64 {
-	v, _ := z.get(name, Double)
-	f, _ := parseFloat(v)
+func (z *Config) Float(name string) float64 {
+	v, _ := z.get(name, schema.Double)
+	f, _ := schema.ParseFloat(v)
 	return f
 }
 
 // Bool returns the value of a boolean.
-func (z *ZooKeeper) Bool(name string) bool {
-	v, _ := z.get(name, Boolean)
-	b, _ := parseBool(v)
+func (z *Config) Bool(name string) bool {
+	v, _ := z.get(name, schema.Boolean)
+	b, _ := schema.ParseBool(v)
 	return b
 }
 
 // String returns the value of a string or a password, and whether there is one.
-func (z *ZooKeeper) String(name string) (string, bool) { return z.get(name, Str, Password) }
+func (z *Config) String(name string) (string, bool) { return z.get(name, schema.Str, schema.Password) }
 
 // Text is String without telling "" from nothing.
-func (z *ZooKeeper) Text(name string) string {
-	v, _ := z.get(name, Str, Password)
+func (z *Config) Text(name string) string {
+	v, _ := z.get(name, schema.Str, schema.Password)
 	return v
 }
 
 // List returns the elements of a list.
-func (z *ZooKeeper) List(name string) []string {
-	v, _ := z.get(name, List)
-	return parseList(v)
+func (z *Config) List(name string) []string {
+	v, _ := z.get(name, schema.List)
+	return schema.ParseList(v)
 }
 
 // Indexed returns the values of prefix, prefix.1 and so on, by name: superUser, authProvider.
-func (z *ZooKeeper) Indexed(prefix string) (out []string) {
+func (z *Config) Indexed(prefix string) (out []string) {
 	var names []string
 	for name := range z.values {
 		if name == prefix || strings.HasPrefix(name, prefix+".") {
@@ -191,10 +183,10 @@ func (z *ZooKeeper) Indexed(prefix string) (out []string) {
 type Setting struct{ Name, Value string }
 
 // Settings are all that were set, by name, but for passwords.
-func (z *ZooKeeper) Settings() []Setting {
+func (z *Config) Settings() []Setting {
 	out := make([]Setting, 0, len(z.values))
 	for name, value := range z.values {
-		if k := ZooKey(name); k == nil || k.Type != Password {
+		if k := Lookup(name); k == nil || k.Type != schema.Password {
 			out = append(out, Setting{name, value})
 		}
 	}

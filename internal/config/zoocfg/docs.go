@@ -1,27 +1,29 @@
-package config
+package zoocfg
 
 import (
 	"fmt"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
-// zooSections are the parts of docs/zoo-configuration.md.
-var zooSections = [...]struct {
+// sections are the parts of docs/zoo-configuration.md.
+var sections = [...]struct {
 	title string
-	table *[]Key
+	table *[]schema.Key
 }{
-	{"Server", &zooBasicKeys},
-	{"Tree and disk", &zooDataKeys},
-	{"Clients and requests", &zooClientKeys},
-	{"Commands and metrics", &zooAdminKeys},
-	{"Ensemble", &zooEnsembleKeys},
-	{"Security", &zooSecurityKeys},
-	{"TLS", &zooTLSKeys},
+	{"Server", &basicKeys},
+	{"Tree and disk", &dataKeys},
+	{"Clients and requests", &clientKeys},
+	{"Commands and metrics", &adminKeys},
+	{"Ensemble", &ensembleKeys},
+	{"Security", &securityKeys},
+	{"TLS", &tlsKeys},
 }
 
-const zooIntro = `# ZooKeeper configuration
+const intro = `# ZooKeeper configuration
 
-<!-- Made from the table in internal/config by "go test ./internal/config -update". Change it there. -->
+<!-- Made from the table by "go test ./internal/config/zoocfg -update". Change it there. -->
 
 Kalda reads Apache ZooKeeper's ` + "`zoo.cfg`" + `: all keys of 3.9 are known, with its types and defaults.
 The column *act* says what a key does in this release:
@@ -43,17 +45,17 @@ The ensemble's lines are ` + "`server.N`, `group.N` and `weight.N`" + `; ` + "`s
 ` + "`authProvider.N`" + ` may be set for any N.
 `
 
-// ZooMarkdown renders docs/zoo-configuration.md.
-func ZooMarkdown() string {
+// Markdown renders docs/zoo-configuration.md.
+func Markdown() string {
 	var b strings.Builder
-	b.WriteString(zooIntro)
-	for _, s := range zooSections {
+	b.WriteString(intro)
+	for _, s := range sections {
 		fmt.Fprintf(&b, "\n## %s\n\n", s.title)
 		b.WriteString("| key | type | default | range | act | what it does |\n|---|---|---|---|---|---|\n")
 		for i := range *s.table {
 			k := &(*s.table)[i]
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", k.Name, strings.ToLower(typeName(k.Type)),
-				k.defaultCell(), k.rangeCell(), k.actCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", k.Name, strings.ToLower(k.Type.String()),
+				k.DefaultCell(), k.RangeCell(), k.ActCell(), strings.ReplaceAll(k.Doc, "|", `\|`))
 		}
 	}
 	return b.String()

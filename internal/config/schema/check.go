@@ -1,11 +1,13 @@
-package config
+package schema
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Key.Valid is a small notation, read only when a value is checked:
@@ -19,6 +21,9 @@ import (
 //	list+         the same, with at least one element
 //	list:a,b      a list of a and b; list+:a,b likewise
 //	nonempty      a string that is not empty
+//	word          a string that cannot contain "#" or quotes
+//	host          a word that is a host name or an address
+//	path          a file or directory, or a list of them
 //	replicas      * or a list of partition:broker
 //	reset         where a share group starts
 
@@ -27,47 +32,37 @@ func invalid(k *Key, value, reason string) error {
 	return fmt.Errorf("Invalid value %s for configuration %s: %s", value, k.Name, reason)
 }
 
-// check parses a value and holds it against its row.
-func (k *Key) check(value string) error {
+// Check parses a value and holds it against its row.
+func (k *Key) Check(value string) error {
 	switch k.Type {
 	case Boolean:
-		if _, ok := parseBool(value); !ok {
+		if _, ok := ParseBool(value); !ok {
 			return invalid(k, value, "Expected value to be either true or false")
 		}
 	case Int, Short, Long:
-		n, ok := parseInt(k.Type, value)
+		n, ok := ParseInt(k.Type, value)
 		if !ok {
-			return invalid(k, value, "Not a number of type "+typeName(k.Type))
+			return invalid(k, value, "Not a number of type "+k.Type.String())
 		}
 		return k.checkRange(strconv.FormatInt(n, 10), func(bound string) int {
 			b, _ := strconv.ParseInt(bound, 10, 64)
-			return compare(n, b)
+			return cmp.Compare(n, b)
 		})
 	case Double:
-		f, ok := parseFloat(value)
+		f, ok := ParseFloat(value)
 		if !ok {
 			return invalid(k, value, "Not a number of type DOUBLE")
 		}
 		return k.checkRange(value, func(bound string) int {
 			b, _ := strconv.ParseFloat(bound, 64)
-			return compare(f, b)
+			return cmp.Compare(f, b)
 		})
 	case List:
-		return k.checkList(parseList(value))
+		return k.checkList(ParseList(value))
 	case Str:
 		return k.checkString(strings.TrimSpace(value))
 	}
 	return nil
-}
-
-func compare[T int64 | float64](a, b T) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // checkRange holds a number against Valid; versus compares the number with a bound.
@@ -112,7 +107,7 @@ func (k *Key) checkString(value string) error {
 			return invalid(k, value, "String must be non-empty")
 		}
 	case "reset":
-		if _, back := parseBack(value); value != "latest" && value != "earliest" && !back {
+		if _, back := ParseResetDuration(value); value != "latest" && value != "earliest" && !back {
 			return invalid(k, value, "Invalid value `"+value+"` for configuration "+k.Name+". The value must be "+
 				"either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.")
 		}
@@ -176,7 +171,8 @@ func oneOf(names, value string, anyCase bool) bool {
 	return false
 }
 
-func parseBool(s string) (value, ok bool) {
+// ParseBool accepts true and false in any case.
+func ParseBool(s string) (value, ok bool) {
 	s = strings.TrimSpace(s)
 	switch {
 	case strings.EqualFold(s, "true"):
@@ -187,7 +183,8 @@ func parseBool(s string) (value, ok bool) {
 	return false, false
 }
 
-func parseInt(t Type, s string) (int64, bool) {
+// ParseInt parses a decimal number that fits the type.
+func ParseInt(t Type, s string) (int64, bool) {
 	size := 64
 	switch t {
 	case Int:
@@ -199,50 +196,47 @@ func parseInt(t Type, s string) (int64, bool) {
 	return n, err == nil
 }
 
-// parseFloat reads what Java does, but for NaN and hexadecimal, which no key has a use for.
-func parseFloat(s string) (float64, bool) {
+// ParseFloat accepts what Java's Double.parseDouble does, except NaN. An infinity becomes the largest finite
+// value, which is how the keys' defaults say "no limit".
+func ParseFloat(s string) (float64, bool) {
 	s = strings.TrimSpace(s)
-	if strings.ContainsAny(s, "xXpP_iIN") {
+	if strings.TrimLeft(s, "+-") != "Infinity" && strings.ContainsAny(s, "_iInN") {
 		return 0, false
 	}
 	if s != "" && strings.ContainsRune("fFdD", rune(s[len(s)-1])) {
 		s = s[:len(s)-1]
 	}
 	f, err := strconv.ParseFloat(s, 64)
-	if errors.Is(err, strconv.ErrRange) || math.IsInf(f, 0) {
-		return 0, false
-	}
-	return f, err == nil
+	return max(-math.MaxFloat64, min(f, math.MaxFloat64)), err == nil || errors.Is(err, strconv.ErrRange)
 }
 
-// parseList splits at commas and takes the spaces around them away. No text is no elements.
-func parseList(s string) []string {
-	s = strings.TrimSpace(s)
-	if s == "" {
+// ParseList splits at commas and takes the spaces around them away. No text is no elements.
+func ParseList(s string) []string {
+	if strings.TrimFunc(s, isJavaSpace) == "" {
 		return nil
 	}
 	list := strings.Split(s, ",")
 	for i := range list {
-		list[i] = strings.TrimSpace(list[i])
+		list[i] = strings.TrimFunc(list[i], isJavaSpace)
 	}
 	return list
 }
 
-// canonical is a valid value as DescribeConfigs shows it.
-func (k *Key) canonical(value string) string {
+// Canonical is a valid value as DescribeConfigs shows it.
+func (k *Key) Canonical(value string) string {
 	switch k.Type {
 	case Boolean:
 		return strings.ToLower(strings.TrimSpace(value))
 	case Int, Short, Long:
-		if n, ok := parseInt(k.Type, value); ok {
+		if n, ok := ParseInt(k.Type, value); ok {
 			return strconv.FormatInt(n, 10)
 		}
 	case Double:
-		if f, ok := parseFloat(value); ok {
+		if f, ok := ParseFloat(value); ok {
 			return formatDouble(f)
 		}
 	case List:
-		return strings.Join(parseList(value), ",")
+		return strings.Join(ParseList(value), ",")
 	}
 	return strings.TrimSpace(value)
 }
@@ -264,6 +258,44 @@ func formatDouble(f float64) string {
 	return mantissa + "E" + strconv.Itoa(n)
 }
 
-func typeName(t Type) string {
+// String returns the name that Apache Kafka gives the type.
+func (t Type) String() string {
 	return [...]string{"", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD"}[t]
 }
+
+// ParseResetDuration reads by_duration: and an ISO 8601 duration of days and smaller units that is not negative.
+func ParseResetDuration(s string) (time.Duration, bool) {
+	s, ok := strings.CutPrefix(s, "by_duration:P")
+	if !ok || s == "" {
+		return 0, false
+	}
+	units, inTime, number, seconds := "D", false, "", 0.0
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c >= '0' && c <= '9' || (c == '.' && inTime):
+			number += string(c)
+		case c == 'T' && number == "" && !inTime:
+			units, inTime = "HMS", true
+		default:
+			at := strings.IndexByte(units, c)
+			n, err := strconv.ParseFloat(number, 64)
+			if at < 0 || err != nil || c != 'S' && strings.Contains(number, ".") {
+				return 0, false
+			}
+			seconds += n * secondsOf[c]
+			units, number = units[at+1:], ""
+		}
+	}
+	if number != "" || s[len(s)-1] == 'T' {
+		return 0, false
+	}
+	if seconds > math.MaxInt64/float64(time.Second)/2 {
+		return math.MaxInt64 / 2, true
+	}
+	return time.Duration(seconds * float64(time.Second)), true
+}
+
+var secondsOf = map[byte]float64{'D': 86400, 'H': 3600, 'M': 60, 'S': 1}
+
+// isJavaSpace reports whether Java's String.trim removes a character.
+func isJavaSpace(r rune) bool { return r <= ' ' }

@@ -1,6 +1,8 @@
-package config
+package zoocfg
 
 import (
+	"errors"
+	"flag"
 	"os"
 	"path/filepath"
 	"sort"
@@ -8,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kalda/kalda/internal/config/schema"
 )
 
 func TestZooTable(t *testing.T) {
 	seen := map[string]bool{}
-	for _, table := range zooTables {
+	for _, table := range tables {
 		if !sort.SliceIsSorted(*table, func(i, j int) bool { return (*table)[i].Name < (*table)[j].Name }) {
 			t.Errorf("not sorted by name: %s ...", (*table)[0].Name)
 		}
@@ -25,29 +29,43 @@ func TestZooTable(t *testing.T) {
 			if k.Doc == "" || !strings.HasSuffix(k.Doc, ".") {
 				t.Errorf("%s: the text is no sentence", k.Name)
 			}
-			if k.Default != Null && k.Default != Required {
-				if err := k.check(k.Default); err != nil {
+			if k.Default != schema.Null && k.Default != schema.Required {
+				if err := k.Check(k.Default); err != nil {
 					t.Errorf("default: %v", err)
 				}
 			}
-			if zooName(k.Name) != k.Name || ZooKey(k.Name) != k {
+			if canonicalName(k.Name) != k.Name || Lookup(k.Name) != k {
 				t.Errorf("%s isn't found", k.Name)
 			}
 		}
 	}
 }
 
-func TestZooMarkdownIsFresh(t *testing.T) {
-	compareFile(t, "../../docs/zoo-configuration.md", ZooMarkdown())
+func TestMarkdownIsFresh(t *testing.T) {
+	const path = "../../../docs/zoo-configuration.md"
+	if *update {
+		writeFile(t, path, Markdown())
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != Markdown() {
+		t.Errorf("%s is stale (go test ./internal/config/zoocfg -update): %v", path, err)
+	}
 }
 
-func loadZoo(t *testing.T, text, flags string) (*ZooKeeper, Warnings, error) {
+var update = flag.Bool("update", false, "rewrite the manual's page")
+
+func writeFile(t *testing.T, path, text string) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "zoo.cfg")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	z, w, err := LoadZooKeeper(path, flags)
+}
+
+func loadZoo(t *testing.T, text, flags string) (*Config, []string, error) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "zoo.cfg")
+	writeFile(t, path, strings.ReplaceAll(text, "$DIR", filepath.Dir(path)))
+	writeFile(t, filepath.Join(filepath.Dir(path), "myid"), "1\n")
+	z, w, err := Load(path, flags)
 	for i := range w {
 		w[i] = strings.TrimPrefix(w[i], filepath.Dir(path)+"/")
 	}
@@ -81,21 +99,22 @@ func TestZoo_Seed(t *testing.T) {
 }
 
 func TestZoo_Ensemble(t *testing.T) {
-	z, w, err := loadZoo(t, zooSeed+`server.2=[::1]:2888:3888:participant;127.0.0.1:2182
+	z, w, err := loadZoo(t, strings.Replace(zooSeed, "/var/lib/zookeeper", "$DIR", 1)+`server.2=[::1]:2888:3888:participant;127.0.0.1:2182
 server.1=zk1:2888:3888;2181
 server.3=zk3:2888:3888|zk3b:2889:3889:observer;;2281
 server.4=zk4:2888:3888
 group.1=1:2
+group.2=4
 weight.2=3
 `, "")
 	if err != nil || len(w) > 0 {
 		t.Fatal(w, err)
 	}
-	want := []ZooServer{
-		{ID: 1, Addrs: []ZooAddr{{"zk1", 2888, 3888}}, ClientAddr: "0.0.0.0:2181"},
-		{ID: 2, Addrs: []ZooAddr{{"::1", 2888, 3888}}, ClientAddr: "127.0.0.1:2182"},
-		{ID: 3, Addrs: []ZooAddr{{"zk3", 2888, 3888}, {"zk3b", 2889, 3889}}, Observer: true, SecureAddr: "0.0.0.0:2281"},
-		{ID: 4, Addrs: []ZooAddr{{"zk4", 2888, 3888}}},
+	want := []Server{
+		{ID: 1, Addrs: []Address{{"zk1", 2888, 3888}}, ClientAddr: "0.0.0.0:2181"},
+		{ID: 2, Addrs: []Address{{"::1", 2888, 3888}}, ClientAddr: "127.0.0.1:2182"},
+		{ID: 3, Addrs: []Address{{"zk3", 2888, 3888}, {"zk3b", 2889, 3889}}, Observer: true, SecureAddr: "0.0.0.0:2281"},
+		{ID: 4, Addrs: []Address{{"zk4", 2888, 3888}}},
 	}
 	if diff := cmp.Diff(want, z.Servers); diff != "" || z.Standalone || z.Weights[2] != 3 || len(z.Groups[1]) != 2 {
 		t.Error(diff, z)
@@ -103,7 +122,7 @@ weight.2=3
 }
 
 func TestZoo_Complaints(t *testing.T) {
-	base := "dataDir=/d\nclientPort=2181\n"
+	base := "dataDir=$DIR\nclientPort=2181\n"
 	for _, c := range []struct{ text, flags, warn, err string }{
 		{"clientPort=2181", "", "", "zoo.cfg: dataDir is not set"},
 		{base + "tickTime=x", "", "", "zoo.cfg:3: Invalid value x for configuration tickTime: Not a number"},
@@ -125,7 +144,7 @@ func TestZoo_Complaints(t *testing.T) {
 		{base + "initLimit=1\nsyncLimit=1\nserver.1=a:1:2\nserver.2=b:1:2", "", "2 voters", ""},
 		{base + "server.1=a:1:1", "", "", "must be different"},
 		{base + "server.1=a:1", "", "", "is expected"},
-		{base + "server.1=a:1:2:chief", "", "", "is no role"},
+		{base + "server.1=a:1:2:chief", "", "", "is not a valid role"},
 		{base + "server.1=a:1:2\nserver.2=b:1:2:observer", "", "", "one voter only"},
 		{base + "a=\\uzz", "", "", "malformed"},
 		{base + "enforce.auth.enabled=true", "", "", "zoo.cfg:3: enforce.auth.enabled: this release lets every"},
@@ -145,14 +164,14 @@ func TestZoo_Complaints(t *testing.T) {
 }
 
 func TestZoo_OtherForms(t *testing.T) {
-	z, _, err := ZooKeeperArgs([]string{"2185", "/d", "500"}, "")
+	z, _, err := FromArgs([]string{"2185", "/d", "500"}, "")
 	if err != nil || z.ClientAddr != ":2185" || z.TickTime != 500 || z.DataDir != "/d" {
 		t.Error(z, err)
 	}
-	if _, _, err := ZooKeeperArgs([]string{"2185"}, ""); err == nil {
+	if _, _, err := FromArgs([]string{"2185"}, ""); err == nil {
 		t.Error("one argument is enough")
 	}
-	if z, w, err := EmbeddedZooKeeper("/x", ""); err != nil || len(w) > 0 || z.ClientAddr != ":2181" || !z.Standalone {
+	if z, w, err := Embedded("/x", ""); err != nil || len(w) > 0 || z.ClientAddr != ":2181" || !z.Standalone {
 		t.Error(z, w, err)
 	}
 }
@@ -164,6 +183,6 @@ func FuzzZooCfg(f *testing.F) {
 		if strings.Contains(text, "dynamicConfigFile") {
 			return
 		}
-		_, _, _ = parseZooKeeper("zoo.cfg", text, flags)
+		_, _, _ = parse("zoo.cfg", text, flags)
 	})
 }

@@ -1,0 +1,158 @@
+package schema
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// maxFileSize bounds a configuration file, so that naming a log segment or a device by mistake is an error.
+const maxFileSize = 16 << 20
+
+// ReadFile returns the bytes of a configuration file.
+func ReadFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if len(data) > maxFileSize {
+		return nil, fmt.Errorf("%s: over %d MiB, too large for a configuration file", path, maxFileSize>>20)
+	}
+	return data, err
+}
+
+// Clean removes a trailing comment and enclosing quotes from a value that can contain neither. Java takes
+// both for part of the value, so there is a warning. Free text stays as it is, with a warning if it seems
+// to end in a comment. Paths are left to ChoosePaths.
+func (k *Key) Clean(value string) (cleaned, warning string) {
+	if k.Valid == "path" {
+		return value, ""
+	}
+	if k.isFreeText() {
+		if _, found := textfile.CutComment(value); found {
+			warning = k.Name + `: "#" and the text after it are part of the value; put a comment on its own line`
+		}
+		return value, warning
+	}
+	before, _, comment := strings.Cut(value, "#")
+	before = textfile.Trim(before)
+	cleaned = textfile.Unquote(before)
+	switch {
+	case comment:
+		warning = k.Name + ": ignoring the comment after the value; Apache's software needs it on its own line"
+	case cleaned != before:
+		warning = k.Name + ": ignoring the quotes around the value; Apache's software does not accept them"
+	}
+	return cleaned, warning
+}
+
+func (k *Key) isFreeText() bool {
+	return k.Type == Password || k.Type == Str && (k.Valid == "" || k.Valid == "nonempty") ||
+		k.Type == List && strings.HasSuffix(k.Name, ".rules")
+}
+
+// ChoosePaths decides which paths a setting names. A value with a trailing comment, quotes or non-ASCII
+// characters has several readings, and a server may have stored data under any of them. The result is the
+// most natural reading that includes every path with data; if there is none, that is an error.
+func (k *Key) ChoosePaths(p textfile.Property, holdsData func(path string) bool) (value, warning string, err error) {
+	readings := k.pathReadings(p)
+	if len(readings) == 1 {
+		return p.Value, "", nil
+	}
+	var used []string
+	for _, path := range slices.Concat(readings...) {
+		if path != "" && !includesFile(used, path) && holdsData(path) {
+			used = append(used, path)
+		}
+	}
+	const ambiguous = " has more than one reading because of a comment, quotes or its encoding"
+	for _, paths := range readings {
+		if slices.ContainsFunc(used, func(path string) bool { return !includesFile(paths, path) }) {
+			continue
+		}
+		value = strings.Join(paths, ",")
+		warning = fmt.Sprintf("%s%s; using %q", k.Name, ambiguous, value)
+		if len(used) > 0 {
+			warning += ", which holds data"
+		}
+		return value, warning + ". Apache's software reads the same from " + k.Name + "=" + textfile.Escape(value), nil
+	}
+	return "", "", fmt.Errorf("%s%s, and each of %q holds data; move the one that is not wanted away",
+		k.Name, ambiguous, used)
+}
+
+// pathReadings returns the distinct readings of a value, the most natural one first.
+func (k *Key) pathReadings(p textfile.Property) [][]string {
+	split := func(s string) []string {
+		if k.Type == List {
+			return ParseList(s)
+		}
+		return []string{s}
+	}
+	var readings [][]string
+	for _, text := range []string{p.Value, cmp.Or(p.Alternate, p.Value)} {
+		literal := strings.Trim(text, " \t\f")
+		uncommented, _ := textfile.CutComment(textfile.Trim(text))
+		if inner := textfile.Unquote(literal); inner != literal {
+			uncommented = inner
+		}
+		natural := split(textfile.Unquote(uncommented))
+		for i := range natural {
+			natural[i] = textfile.Unquote(textfile.Trim(natural[i]))
+		}
+		for _, paths := range [][]string{natural, split(uncommented), split(literal)} {
+			if !slices.ContainsFunc(readings, func(r []string) bool { return slices.Equal(r, paths) }) {
+				readings = append(readings, paths)
+			}
+		}
+	}
+	return readings
+}
+
+func includesFile(paths []string, path string) bool {
+	return slices.ContainsFunc(paths, func(other string) bool { return SameFile(other, path) })
+}
+
+// SameFile reports whether two paths are equal or lead to the same file.
+func SameFile(a, b string) bool {
+	if a == b {
+		return true
+	}
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(x, y)
+}
+
+// NormalizeHost rewrites the address forms that Java accepts and Go does not: IPv6 in brackets, and IPv4
+// with leading zeros (decimal all the same) or fewer than four parts, as in "127.1" and "0".
+func NormalizeHost(host string) string {
+	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") && len(host) > 2 {
+		return host[1 : len(host)-1]
+	}
+	parts := strings.Split(host, ".")
+	if len(parts) > 4 {
+		return host
+	}
+	var ip uint64
+	for i, part := range parts {
+		bits := 8
+		if i == len(parts)-1 {
+			bits = 32 - 8*i // the last part fills the remaining bytes
+		}
+		n, err := strconv.ParseUint(part, 10, bits)
+		if err != nil {
+			return host
+		}
+		ip = ip<<bits | n
+	}
+	return netip.AddrFrom4([4]byte{byte(ip >> 24), byte(ip >> 16), byte(ip >> 8), byte(ip)}).String()
+}

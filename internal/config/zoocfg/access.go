@@ -1,0 +1,86 @@
+package zoocfg
+
+import (
+	"crypto/md5"  //nolint:gosec // existing ACLs may have been hashed with it
+	"crypto/sha1" //nolint:gosec // ZooKeeper's default
+	"crypto/sha256"
+	"crypto/sha3"
+	"crypto/sha512"
+	"hash"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+)
+
+const digestAlgKey = "DigestAuthenticationProvider.digestAlg"
+
+// isSafeguard reports whether setting a key can widen access or weaken durability. Such a key acts only
+// where Apache ZooKeeper reads it too.
+func isSafeguard(name string) bool {
+	switch name {
+	case "skipACL", "4lw.commands.whitelist", "DigestAuthenticationProvider.superDigest", digestAlgKey,
+		"IPAuthenticationProvider.usexforwardedfor", "allowSaslFailedClients", "letAnySaslUserDoX",
+		"maxClientCnxns", "quorumListenOnAllIPs", "reconfigEnabled", "forceSync", "snapshot.trust.empty":
+		return true
+	}
+	return strings.Contains(name, "superUser")
+}
+
+// checkAccess makes sure that nothing is served with less protection than the configuration asks for.
+func (l *loader) checkAccess() {
+	unenforced := func(key string) bool { return l.Bool(key) && Lookup(key).Status != schema.Acts }
+	for _, key := range []string{"enforce.auth.enabled", "sessionRequireClientSASLAuth"} {
+		if unenforced(key) {
+			l.fail(key, "%s: this release lets every client in. To start all the same, remove the key", key)
+		}
+	}
+	for _, key := range []string{"sslQuorum", "quorum.auth.serverRequireSasl", "quorum.auth.learnerRequireSasl"} {
+		if unenforced(key) && !l.Standalone {
+			l.fail(key, "%s: this release does not authenticate peers. To start all the same, remove the key", key)
+		}
+	}
+	for _, key := range []string{"admin.forceHttps", "admin.needClientAuth"} {
+		if unenforced(key) && l.Bool("admin.enableServer") {
+			l.warn(key, "%s: this release has no HTTPS, so the AdminServer stays off", key)
+			l.values["admin.enableServer"] = "false"
+		}
+	}
+	if key := "metricsProvider.httpsPort"; l.IsSet(key) && !l.IsSet("metricsProvider.httpPort") {
+		l.warn(key, "%s: this release has no HTTPS, so metrics stay off until httpPort is set", key)
+		delete(l.values, "metricsProvider.className")
+	}
+	if name := l.Text(digestAlgKey); NewDigest(name) == nil {
+		l.fail(digestAlgKey, "%s: %q is not MD5, SHA-1 or of the SHA-2 or SHA-3 family", digestAlgKey, name)
+	}
+}
+
+// NewDigest returns the hash that Java's MessageDigest knows by a name, or nil.
+func NewDigest(name string) hash.Hash {
+	switch strings.ToUpper(strings.ReplaceAll(name, "-", "")) {
+	case "MD5":
+		return md5.New() //nolint:gosec // the operator's choice
+	case "SHA", "SHA1":
+		return sha1.New() //nolint:gosec // ZooKeeper's default
+	case "SHA224":
+		return sha256.New224()
+	case "SHA256":
+		return sha256.New()
+	case "SHA384":
+		return sha512.New384()
+	case "SHA512":
+		return sha512.New()
+	case "SHA512/224":
+		return sha512.New512_224()
+	case "SHA512/256":
+		return sha512.New512_256()
+	case "SHA3224":
+		return sha3.New224()
+	case "SHA3256":
+		return sha3.New256()
+	case "SHA3384":
+		return sha3.New384()
+	case "SHA3512":
+		return sha3.New512()
+	}
+	return nil
+}

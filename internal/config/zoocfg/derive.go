@@ -1,0 +1,198 @@
+package zoocfg
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// failMissing reports a required key, and points at an unknown one that may be its misspelling.
+func (l *loader) failMissing(key string) {
+	for _, name := range l.keys() {
+		if Lookup(name) == nil && schema.Nearest(name, tables[:]) == key {
+			l.fail(name, "%s is not set; is %s a misspelling of it?", key, name)
+			return
+		}
+	}
+	l.fail(key, "%s is not set", key)
+}
+
+func (l *loader) deriveDirs() {
+	dir := l.Text("dataDir")
+	if dir == "" {
+		l.failMissing("dataDir")
+		return
+	}
+	var dataErr, logErr error
+	l.DataDir, dataErr = filepath.Abs(dir)
+	l.DataLogDir, logErr = filepath.Abs(cmp.Or(l.Text("dataLogDir"), dir))
+	if err := cmp.Or(dataErr, logErr); err != nil {
+		l.fail("dataDir", "resolving the data directories: %v", err)
+	}
+	if schema.SameFile(l.DataDir, l.DataLogDir) {
+		l.DataLogDir = l.DataDir
+	}
+}
+
+func (l *loader) deriveTimeouts() {
+	l.TickTime = l.Int("tickTime")
+	if l.MinSessionTimeout = l.Int("minSessionTimeout"); l.MinSessionTimeout == -1 {
+		l.MinSessionTimeout = 2 * min(l.TickTime, math.MaxInt32/20)
+	}
+	if l.MaxSessionTimeout = l.Int("maxSessionTimeout"); l.MaxSessionTimeout == -1 {
+		l.MaxSessionTimeout = 20 * min(l.TickTime, math.MaxInt32/20)
+	}
+	if l.MinSessionTimeout > l.MaxSessionTimeout {
+		l.fail("minSessionTimeout", "minSessionTimeout %d must not be longer than maxSessionTimeout %d",
+			l.MinSessionTimeout, l.MaxSessionTimeout)
+	}
+}
+
+// deriveMembers reads the ensemble from zoo.cfg, or from dynamicConfigFile.
+func (l *loader) deriveMembers() {
+	var list []textfile.Property
+	for _, name := range l.keys() {
+		if isMemberKey(name) {
+			list = append(list, textfile.Property{Key: name, Value: l.values[name], Line: l.entries[name].Line})
+		}
+	}
+	path := l.Text("dynamicConfigFile")
+	if path == "" {
+		l.setMembers(l.Path, list)
+		return
+	}
+	if i := slices.IndexFunc(list, func(p textfile.Property) bool { return p.Key != "version" }); i >= 0 {
+		l.fail(list[i].Key, "%s must be in %s, because dynamicConfigFile is set", list[i].Key, path)
+		return
+	}
+	data, err := schema.ReadFile(path)
+	if err != nil {
+		l.fail("dynamicConfigFile", "dynamicConfigFile: %v", err)
+		return
+	}
+	if list, err = textfile.ParseProperties(data); err != nil {
+		l.errs = append(l.errs, textfile.InFile(path, err))
+		return
+	}
+	l.setMembers(path, list)
+	// A file that a reconfiguration wrote is named zoo.cfg.dynamic.<version in hexadecimal>.
+	if version, err := parseNumber(strings.TrimPrefix(filepath.Ext(path), "."), 16); err == nil {
+		l.Version = version
+	}
+}
+
+func (l *loader) setMembers(path string, list []textfile.Property) {
+	lines := map[string]int{}
+	for i, p := range list {
+		k := schema.Key{Name: p.Key, Type: schema.Str, Valid: "word"}
+		value, warning := k.Clean(p.Value)
+		if earlier, repeated := lines[p.Key]; repeated {
+			warning = fmt.Sprintf("%s is set again; line %d is ignored", p.Key, earlier)
+		}
+		if warning != "" {
+			l.warnings = append(l.warnings, (&textfile.Error{Path: path, Line: p.Line, Reason: warning}).Error())
+		}
+		list[i].Value, lines[p.Key] = value, p.Line
+	}
+	var err error
+	if l.Members, err = newMembers(list); err != nil {
+		l.errs = append(l.errs, textfile.InFile(path, err))
+	}
+}
+
+// deriveMode decides between a standalone server and a member of an ensemble.
+func (l *loader) deriveMode() {
+	voters := 0
+	for _, s := range l.Servers {
+		if !s.Observer {
+			voters++
+		}
+	}
+	l.Standalone = len(l.Servers) == 0 || voters == 1 && l.Bool("standaloneEnabled")
+	switch {
+	case l.Standalone && len(l.Servers) > 1:
+		l.fail("standaloneEnabled", "with one voter only, observers need standaloneEnabled=false")
+	case l.Standalone && !l.Bool("standaloneEnabled"):
+		l.warn("standaloneEnabled", "standaloneEnabled=false has no effect without server lines")
+	case l.Standalone:
+	case !l.IsSet("initLimit"):
+		l.failMissing("initLimit")
+	case !l.IsSet("syncLimit"):
+		l.failMissing("syncLimit")
+	case voters == 0:
+		l.fail("", "the ensemble has no voter")
+	case voters%2 == 0:
+		l.warnAt(0, "%d voters tolerate no more failures than %d: an odd number is better", voters, voters-1)
+	}
+}
+
+// deriveIdentity reads myid, which a standalone server does not need.
+func (l *loader) deriveIdentity() {
+	path := filepath.Join(l.DataDir, "myid")
+	id, err := readMyID(path)
+	self, listed := l.Server(id)
+	l.MyID, l.Observer = id, self.Observer
+	switch {
+	case l.Standalone:
+	case errors.Is(err, os.ErrNotExist):
+		l.fail("dataDir", "myid file is missing: write the N of this server's server.N line to %s", path)
+	case err != nil:
+		l.errs = append(l.errs, textfile.InFile(path, err))
+	case !listed:
+		l.fail("", "%s says that this is server %d, but there is no server.%[2]d line", path, id)
+	case l.IsSet("peerType") && l.Observer != (l.Text("peerType") == "observer"):
+		l.warn("peerType", "peerType is ignored: it contradicts the role in server.%d", id)
+	}
+}
+
+func readMyID(path string) (int64, error) {
+	data, err := schema.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return 0, err
+	}
+	first, _, _ := strings.Cut(textfile.Trim(text), "\n")
+	first, _ = textfile.CutComment(first)
+	return parseNumber(textfile.Unquote(textfile.Trim(first)), 10)
+}
+
+// deriveClientAddr combines clientPort and clientPortAddress with the client address of this server's line.
+// If only one of them names a host, that host is bound.
+func (l *loader) deriveClientAddr() {
+	host, port := l.Text("clientPortAddress"), strconv.Itoa(l.Int("clientPort"))
+	self := l.Self()
+	if len(l.Servers) == 1 {
+		self = l.Servers[0]
+	}
+	lineHost, linePort, _ := net.SplitHostPort(self.ClientAddr)
+	switch {
+	case !l.IsSet("clientPort") && host != "":
+		l.fail("clientPortAddress", "clientPortAddress is set but clientPort is not set")
+	case !l.IsSet("clientPort"):
+		if l.ClientAddr = self.ClientAddr; l.ClientAddr == "" {
+			l.warnAt(0, "clientPort is not set: no client can connect")
+		}
+	case linePort == port && (host == "" || net.ParseIP(host).IsUnspecified()):
+		l.ClientAddr = self.ClientAddr
+	case linePort != "" && linePort != port && !l.Standalone:
+		l.fail("clientPort", "clientPort=%s differs from %s in server.%d", port, self.ClientAddr, self.ID)
+	default:
+		l.ClientAddr = net.JoinHostPort(cmp.Or(host, lineHost), port)
+		if linePort != "" && l.ClientAddr != self.ClientAddr {
+			l.warn("clientPort", "listening on %s, although server.%d says %s", l.ClientAddr, self.ID, self.ClientAddr)
+		}
+	}
+}

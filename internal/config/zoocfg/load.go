@@ -1,0 +1,201 @@
+// Package zoocfg loads a ZooKeeper server's configuration: zoo.cfg, the -D flags that Apache's scripts pass
+// to Java, the dynamic configuration file and myid. One table of keys checks the values and generates
+// docs/zoo-configuration.md.
+package zoocfg
+
+import (
+	"errors"
+	"fmt"
+	"sort"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// Config is one server's configuration. It is immutable. The getters return the keys that have no field.
+type Config struct {
+	Members // the ensemble; empty without server lines
+
+	Path   string // of zoo.cfg; empty without a file
+	values map[string]string
+
+	DataDir, DataLogDir string // absolute; equal if they lead to the same directory
+	ClientAddr          string // host:port to bind for clients, an empty host for all; empty for none
+	TickTime            int    // milliseconds, as are the next two
+	MinSessionTimeout   int
+	MaxSessionTimeout   int
+
+	Standalone bool  // runs without an ensemble
+	MyID       int64 // from the myid file; 0 for a standalone server without one
+	Observer   bool  // this server's line has the observer role
+}
+
+// Self returns this server's line. A standalone server may have none, and gets the zero value.
+func (z *Config) Self() Server {
+	s, _ := z.Server(z.MyID)
+	return s
+}
+
+// loader builds a Config.
+type loader struct {
+	*Config
+	entries  map[string]textfile.Property // the file's entries that are in force, by canonical name
+	warnings []string
+	errs     []error
+}
+
+// Load reads zoo.cfg, and returns the configuration and warnings about it. jvmFlags are the flags that
+// Apache's scripts would give to Java: their -D settings count where the file sets nothing.
+func Load(path, jvmFlags string) (*Config, []string, error) {
+	text, err := schema.ReadFile(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	return parse(path, string(text), jvmFlags)
+}
+
+// Embedded is the configuration of a server started without a file: clients on 2181.
+func Embedded(dataDir, jvmFlags string) (*Config, []string, error) {
+	return FromArgs([]string{"2181", dataDir, "2000"}, jvmFlags)
+}
+
+// FromArgs is the configuration given on the command line: port, dataDir [, tickTime [, maxClientCnxns]].
+func FromArgs(args []string, jvmFlags string) (*Config, []string, error) {
+	if len(args) < 2 || len(args) > 4 {
+		return nil, nil, errors.New("invalid number of arguments: port, dataDir, tickTime, maxClientCnxns")
+	}
+	var list []textfile.Property
+	for i, key := range []string{"clientPort", "dataDir", "tickTime", "maxClientCnxns"}[:len(args)] {
+		list = append(list, textfile.Property{Key: key, Value: args[i]})
+	}
+	return build("", list, jvmFlags)
+}
+
+func parse(path, text, jvmFlags string) (*Config, []string, error) {
+	list, err := textfile.ParseProperties([]byte(text))
+	if err != nil {
+		return nil, nil, textfile.InFile(path, err)
+	}
+	return build(path, list, jvmFlags)
+}
+
+func build(path string, list []textfile.Property, jvmFlags string) (*Config, []string, error) {
+	l := &loader{Config: &Config{Path: path, values: map[string]string{}}, entries: map[string]textfile.Property{}}
+	for _, p := range list {
+		l.addEntry(p)
+	}
+	l.addFlags(jvmFlags)
+	for _, step := range []func(){
+		l.checkValues, l.deriveDirs, l.deriveTimeouts, l.deriveMembers, l.deriveMode, l.deriveIdentity,
+		l.deriveClientAddr, l.checkAccess,
+	} {
+		if step(); len(l.errs) > 0 {
+			return nil, nil, errors.Join(l.errs...)
+		}
+	}
+	return l.Config, l.warnings, nil
+}
+
+func (l *loader) errorAt(line int, format string, args ...any) error {
+	return &textfile.Error{Path: l.Path, Line: line, Reason: fmt.Sprintf(format, args...)}
+}
+
+func (l *loader) warnAt(line int, format string, args ...any) {
+	l.warnings = append(l.warnings, l.errorAt(line, format, args...).Error())
+}
+
+func (l *loader) warn(key, format string, args ...any) {
+	l.warnAt(l.entries[key].Line, format, args...)
+}
+
+func (l *loader) fail(key, format string, args ...any) {
+	l.errs = append(l.errs, l.errorAt(l.entries[key].Line, format, args...))
+}
+
+// addEntry adds an entry of the file. Apache ZooKeeper ignores a key that is written like its system
+// property, with "zookeeper." in front. Here it acts, unless that could weaken the server.
+func (l *loader) addEntry(p textfile.Property) {
+	name := canonicalName(p.Key)
+	earlier, repeated := l.entries[name]
+	if strings.HasPrefix(p.Key, "zookeeper.") && Lookup(name) != nil {
+		if isSafeguard(name) || repeated && earlier.Key != p.Key {
+			l.warnAt(p.Line, "%s is ignored, as Apache ZooKeeper does; in this file the key is %s", p.Key, name)
+			return
+		}
+		l.warnAt(p.Line, "%s acts here, but Apache ZooKeeper ignores it; write %s", p.Key, name)
+	}
+	if repeated {
+		l.warnAt(p.Line, "%s is set again; line %d is ignored", p.Key, earlier.Line)
+	}
+	l.values[name], l.entries[name] = strings.TrimSpace(p.Value), p
+}
+
+// addFlags adds the -D settings, of which the last wins. The file overrides them, except for the keys that
+// Apache ZooKeeper never reads from it.
+func (l *loader) addFlags(flags string) {
+	for _, f := range splitFlags(flags) {
+		setting, ok := strings.CutPrefix(f, "-D")
+		property, value, _ := strings.Cut(setting, "=")
+		name, prefixed := strings.CutPrefix(property, "zookeeper.")
+		ours := prefixed && !isJVMOnly(name) || isUnprefixed(name) || name == "fsync.warningthresholdms"
+		if !ok || !ours {
+			continue
+		}
+		fileOnly := l.Path != "" && isFileKey(name) && !strings.HasPrefix(name, "multiAddress.")
+		name = canonicalName(name)
+		if _, inFile := l.entries[name]; inFile && !isUnprefixed(name) {
+			continue
+		}
+		if fileOnly && isSafeguard(name) {
+			l.warnAt(0, "-D%s is ignored, as Apache ZooKeeper does; set %s in the file", property, name)
+			continue
+		}
+		if fileOnly {
+			l.warnAt(0, "-D%s acts here, but Apache ZooKeeper reads %s from the file only", property, name)
+		}
+		l.values[name] = strings.TrimSpace(value)
+		delete(l.entries, name)
+	}
+}
+
+// splitFlags splits a line as a shell does: at blanks that are not within quotes.
+func splitFlags(s string) (out []string) {
+	var b strings.Builder
+	quote, some := rune(0), false
+	for _, c := range s {
+		switch {
+		case quote != 0 && c == quote:
+			quote = 0
+		case quote != 0:
+			b.WriteRune(c)
+		case c == '"' || c == '\'':
+			quote, some = c, true
+		case c == ' ' || c == '\t' || c == '\n':
+			if b.Len() > 0 || some {
+				out = append(out, b.String())
+			}
+			b.Reset()
+			some = false
+		default:
+			b.WriteRune(c)
+		}
+	}
+	if b.Len() > 0 || some {
+		out = append(out, b.String())
+	}
+	return out
+}
+
+// keys are the names that are set, by their place.
+func (l *loader) keys() []string {
+	keys := make([]string, 0, len(l.values))
+	for k := range l.values {
+		keys = append(keys, k)
+	}
+	sort.Slice(keys, func(i, j int) bool {
+		a, b := l.entries[keys[i]].Line, l.entries[keys[j]].Line
+		return a < b || a == b && keys[i] < keys[j]
+	})
+	return keys
+}

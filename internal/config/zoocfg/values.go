@@ -1,0 +1,164 @@
+package zoocfg
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+)
+
+// checkValues brings every value into its canonical form, and reports the keys that have no effect.
+func (l *loader) checkValues() {
+	idle := map[schema.Status][]string{}
+	for _, name := range l.keys() {
+		k := Lookup(name)
+		if k == nil {
+			l.warnUnknown(name)
+			continue
+		}
+		l.checkValue(k, name)
+		if l.entries[name].Line > 0 && isUnprefixed(name) {
+			l.warn(name, "%s acts here; Apache ZooKeeper takes it from -D%s alone", name, name)
+		}
+		if value, set := l.values[name]; set && k.Canonical(value) != k.Default {
+			idle[k.Status] = append(idle[k.Status], name)
+		}
+	}
+	if names := strings.Join(idle[schema.Later], ", "); names != "" {
+		l.warnAt(0, "not supported in this release, no effect: %s", names)
+	}
+	if names := strings.Join(idle[schema.Nothing], ", "); names != "" {
+		l.warnAt(0, "nothing to tune here, no effect (docs/zoo-configuration.md says why): %s", names)
+	}
+}
+
+func (l *loader) warnUnknown(name string) {
+	if isMemberKey(name) || strings.HasPrefix(name, "authProvider.") {
+		return
+	}
+	hint := ""
+	if near := schema.Nearest(name, tables[:]); near != "" {
+		hint = "; did you mean " + near + "?"
+	}
+	l.warn(name, "unknown key %s%s", name, hint)
+}
+
+func (l *loader) checkValue(k *schema.Key, name string) {
+	value, err := l.readValue(k, name)
+	if err != nil {
+		l.fail(name, "%v", err)
+		return
+	}
+	l.values[name] = value
+	if err = k.Check(value); err == nil {
+		return
+	}
+	if value == "" && (isFileKey(name) || k.Type != schema.Boolean) {
+		l.warn(name, "%s is empty and is ignored", name)
+		delete(l.values, name)
+		return
+	}
+	switch meant, ok := substitute(k, value); {
+	case !ok:
+		l.fail(name, "%v", err)
+	case meant == schema.Null:
+		l.warn(name, "%v; ignoring it", err)
+		delete(l.values, name)
+	default:
+		l.warn(name, "%v; using %q", err, meant)
+		l.values[name] = meant
+	}
+}
+
+// readValue returns a value without comment and quotes, with numbers and addresses in their usual form.
+func (l *loader) readValue(k *schema.Key, name string) (value string, err error) {
+	value, warning := k.Clean(decodeInteger(k, l.values[name]))
+	if entry := l.entries[name]; k.Valid == "path" && entry.Line > 0 {
+		value, warning, err = k.ChoosePaths(entry, holdsData)
+		value = strings.Trim(value, " \t\f")
+	}
+	if warning != "" {
+		l.warn(name, "%s", warning)
+	}
+	switch {
+	case k.Valid == "host":
+		value = cmp.Or(schema.NormalizeHost(value), "127.0.0.1") // to Java, an empty name is loopback
+	case strings.HasPrefix(k.Valid, "anycase:"):
+		value = strings.ToLower(value)
+	case k.Type == schema.List:
+		value = strings.Join(slices.DeleteFunc(schema.ParseList(value), func(s string) bool { return s == "" }), ",")
+	case name == "largeRequestThreshold" && value == "0":
+		value = "-1"
+	case (name == "skipACL" || name == "forceSync") && value != "yes" && value != "no":
+		l.warn(name, "%s=%s is neither yes nor no; using %q, as Apache ZooKeeper does", name, value, k.Default)
+	}
+	return decodeInteger(k, value), err
+}
+
+// holdsData reports whether a path is a data directory in use, or a file.
+func holdsData(path string) bool {
+	if files, _ := os.ReadDir(filepath.Join(path, "version-2")); len(files) > 0 {
+		return true
+	}
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// decodeInteger rewrites an integer system property in decimal. Java reads most of them with
+// Integer.decode, for which 0x400000 and #400000 are hexadecimal and 010 is octal.
+func decodeInteger(k *schema.Key, value string) string {
+	switch k.Name {
+	case "preAllocSize", "commitLogCount", "cnxTimeout", "admin.rateLimiterIntervalInMS":
+		return value
+	}
+	if k.Type != schema.Int && k.Type != schema.Long || isFileKey(k.Name) {
+		return value
+	}
+	goOnly := strings.ContainsAny(value, "_oO") || strings.HasPrefix(strings.ToLower(value), "0b")
+	if n, err := strconv.ParseInt(strings.Replace(value, "#", "0x", 1), 0, 64); err == nil && !goOnly {
+		return strconv.FormatInt(n, 10)
+	}
+	return value
+}
+
+// substitute returns the valid value that behaves as an invalid one does in Apache ZooKeeper, or false if
+// that would not start with it.
+func substitute(k *schema.Key, value string) (string, bool) {
+	if _, isNumber := schema.ParseInt(k.Type, value); isNumber && (k.Type == schema.Int || k.Type == schema.Long) {
+		return substituteOutOfRange(k)
+	}
+	if f, isNumber := schema.ParseFloat(value); isNumber && k.Valid == "0..1" {
+		return fmt.Sprint(max(0, min(f, 1))), true
+	}
+	switch {
+	case isFileKey(k.Name), strings.HasSuffix(k.Name, ".clientAuth"):
+		return "", false
+	case k.Type == schema.Boolean && k.Name != "admin.enableServer":
+		return "false", true // to Java, whatever is not "true"
+	}
+	return k.Default, true
+}
+
+func substituteOutOfRange(k *schema.Key) (string, bool) {
+	least, most, _ := strings.Cut(k.Valid, "..")
+	switch k.Name {
+	case "tickTime":
+		return "", false
+	case "maxBatchSize", "admin.idleTimeout": // zero or less is no limit
+		return strconv.Itoa(math.MaxInt32), true
+	case "snapCount", "globalOutstandingLimit", "observerMasterPort":
+		return least, true
+	case "electionPortBindRetry", "commitLogCount":
+		return k.Default, true
+	}
+	if least == "0" || least == "-1" { // the bound means "off", and so does anything below it
+		return least, most == ""
+	}
+	return k.Default, most == ""
+}

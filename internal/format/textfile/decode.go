@@ -1,0 +1,160 @@
+// Package textfile parses the files that people write: Java properties (which includes zoo.cfg), JSON and
+// CSV. All of them share one decoder, which accepts what editors and spreadsheets save, and one error type,
+// which names the line and the cause. The package does no I/O.
+package textfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Error is a fault at a place in a file. The parsers leave Path empty; see InFile.
+type Error struct {
+	Path   string
+	Line   int // from 1; 0 if no single line is at fault
+	Reason string
+}
+
+// Error returns "path:line: reason", without the parts that are unknown.
+func (e *Error) Error() string {
+	switch {
+	case e.Path == "" && e.Line == 0:
+		return e.Reason
+	case e.Path == "":
+		return fmt.Sprintf("line %d: %s", e.Line, e.Reason)
+	case e.Line == 0:
+		return e.Path + ": " + e.Reason
+	}
+	return fmt.Sprintf("%s:%d: %s", e.Path, e.Line, e.Reason)
+}
+
+// InFile adds a file's name to an error of a parser. It returns nil for nil.
+func InFile(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*Error](err); ok {
+		return &Error{Path: path, Line: e.Line, Reason: e.Reason}
+	}
+	return fmt.Errorf("%s: %w", path, err)
+}
+
+const byteOrderMark = "\ufeff"
+
+// Decode returns a file's text as UTF-8, with "\n" line ends and without byte order marks. It accepts
+// UTF-8, UTF-16 and UTF-32, and takes any other 8-bit text for Latin-1.
+func Decode(data []byte) (string, error) {
+	text, err := normalize(data)
+	if !utf8.ValidString(text) {
+		text = fromLatin1(text)
+	}
+	return text, err
+}
+
+// normalize is Decode, except that it leaves the bytes of 8-bit text alone.
+func normalize(data []byte) (string, error) {
+	text := string(data)
+	if strings.HasPrefix(text, "PK\x03\x04") || strings.HasPrefix(text, "\xd0\xcf\x11\xe0") ||
+		strings.HasPrefix(text, `{\rtf`) {
+		return "", &Error{Reason: "this is an office document or an archive; save it as plain text"}
+	}
+	if width, order := wideEncoding(text); width > 1 {
+		if len(data)%width != 0 {
+			return "", &Error{Reason: fmt.Sprintf("the UTF-%d text is cut short, or mixed with another encoding", 8*width)}
+		}
+		text = fromWide(data, width, order)
+		if looksNarrow(text, order) {
+			return "", &Error{Reason: "8-bit text was appended to UTF-16 text; save the file in one encoding"}
+		}
+	}
+	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+	// Concatenated files have a mark at the start of each part. DOS tools end a file with Ctrl-Z.
+	text = strings.TrimLeft(strings.ReplaceAll(text, "\n"+byteOrderMark, "\n"), byteOrderMark)
+	text = strings.TrimRight(text, "\x1a\x00")
+	if at := strings.IndexByte(text, 0); at >= 0 {
+		return "", &Error{Line: lineAt(text, at), Reason: "NUL byte: not text, or UTF-16 mixed with another encoding"}
+	}
+	return text, nil
+}
+
+// wideEncoding returns the width of a code unit in bytes. Without a byte order mark, UTF-16 shows in the
+// zero half of the first character, which is ASCII in all our formats.
+func wideEncoding(s string) (width int, order binary.ByteOrder) {
+	switch {
+	case len(s) < 2:
+	case strings.HasPrefix(s, "\xff\xfe\x00\x00"):
+		return 4, binary.LittleEndian
+	case strings.HasPrefix(s, "\x00\x00\xfe\xff"):
+		return 4, binary.BigEndian
+	case s[:2] == "\xff\xfe", s[0] != 0 && s[1] == 0:
+		return 2, binary.LittleEndian
+	case s[:2] == "\xfe\xff", s[0] == 0 && s[1] != 0:
+		return 2, binary.BigEndian
+	}
+	return 1, nil
+}
+
+func fromWide(data []byte, width int, order binary.ByteOrder) string {
+	units := make([]uint16, 0, len(data)/width)
+	for unit := range slices.Chunk(data, width) {
+		if width == 2 {
+			units = append(units, order.Uint16(unit))
+		} else {
+			units = utf16.AppendRune(units, rune(order.Uint32(unit)))
+		}
+	}
+	return string(utf16.Decode(units))
+}
+
+// looksNarrow reports whether decoded UTF-16 ends in two bytes that are really a character and a line feed,
+// as it does after "echo key=value >> file".
+func looksNarrow(text string, order binary.ByteOrder) bool {
+	last, _ := utf8.DecodeLastRuneInString(text)
+	var b [2]byte
+	order.PutUint16(b[:], uint16(last))
+	return b[0] != 0 && b[1] == '\n'
+}
+
+func fromLatin1(s string) string {
+	runes := make([]rune, len(s))
+	for i := range len(s) {
+		runes[i] = rune(s[i])
+	}
+	return string(runes)
+}
+
+func lineAt(text string, offset int) int { return 1 + strings.Count(text[:offset], "\n") }
+
+// Trim removes white space and invisible characters, such as those pasted from a web page, from both ends.
+func Trim(s string) string { return strings.TrimFunc(s, isInvisible) }
+
+func isInvisible(r rune) bool { return r <= ' ' || unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+
+// CutComment removes what looks like a trailing comment: white space, "#" and the rest.
+func CutComment(value string) (before string, found bool) {
+	previous := 'x'
+	for i, r := range value {
+		if r == '#' && unicode.IsSpace(previous) {
+			return Trim(value[:i]), true
+		}
+		previous = r
+	}
+	return value, false
+}
+
+// Unquote removes one pair of straight or typographic quotes that encloses the whole value.
+func Unquote(value string) string {
+	for _, pair := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {
+		rest, opens := strings.CutPrefix(value, pair[0])
+		if inner, after, closes := strings.Cut(rest, pair[1]); opens && closes && after == "" {
+			return inner
+		}
+	}
+	return value
+}

@@ -1,0 +1,195 @@
+package textfile
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Property is one entry of a properties file.
+type Property struct {
+	Key, Value string
+	Line       int // where the entry starts, from 1
+
+	// Alternate is the other reading of a value that is not ASCII, or else empty. If the bytes are valid
+	// UTF-8, it is their Latin-1 reading, which Java uses. Otherwise Value is that, and this is the bytes.
+	Alternate string
+}
+
+// ParseProperties parses Java's properties format: comment lines start with # or !, a backslash continues
+// a line, a key ends at =, : or white space, and \t \n \r \f \uXXXX are escapes.
+func ParseProperties(data []byte) ([]Property, error) {
+	text, err := normalize(data)
+	if err != nil {
+		return nil, err
+	}
+	var list []Property
+	var logical strings.Builder
+	number, first := 0, 0
+	for line := range strings.SplitSeq(text+"\n", "\n") {
+		number++
+		line = strings.TrimLeftFunc(line, isInvisible)
+		if logical.Len() == 0 {
+			if line == "" || line[0] == '#' || line[0] == '!' {
+				continue
+			}
+			first = number
+		}
+		if continued(line) {
+			logical.WriteString(line[:len(line)-1])
+			continue
+		}
+		p, err := parseProperty(logical.String() + line)
+		if err != nil {
+			return nil, &Error{Line: first, Reason: err.Error()}
+		}
+		p.Line = first
+		list = append(list, p)
+		logical.Reset()
+	}
+	return list, nil
+}
+
+func parseProperty(line string) (Property, error) {
+	other := fromLatin1(line)
+	if !utf8.ValidString(line) {
+		line, other = other, line
+	}
+	rawKey, rawValue := splitProperty(line)
+	key, err := unescape(rawKey)
+	if err != nil {
+		return Property{}, err
+	}
+	p := Property{Key: Trim(key)}
+	if p.Value, err = unescape(rawValue); err != nil {
+		return Property{}, fmt.Errorf("%s: %w", key, err)
+	}
+	if _, rawOther := splitProperty(other); rawOther != rawValue {
+		p.Alternate, err = unescape(rawOther)
+	}
+	return p, err
+}
+
+// Properties parses a properties file into a map. The last value of a repeated key wins.
+func Properties(data []byte) (map[string]string, error) {
+	list, err := ParseProperties(data)
+	if err != nil {
+		return nil, err
+	}
+	m := make(map[string]string, len(list))
+	for _, p := range list {
+		m[p.Key] = p.Value
+	}
+	return m, nil
+}
+
+// Escape writes a value for a properties file in ASCII, so that it reads the same in every encoding.
+func Escape(value string) string {
+	var b strings.Builder
+	for i, unit := range utf16.Encode([]rune(value)) {
+		switch {
+		case unit == '\\', unit == ' ' && i == 0:
+			b.Write([]byte{'\\', byte(unit)})
+		case unit < ' ' || unit > '~':
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		default:
+			b.WriteByte(byte(unit))
+		}
+	}
+	return b.String()
+}
+
+// continued reports whether a natural line ends in an odd number of backslashes.
+func continued(line string) bool {
+	n := len(line) - len(strings.TrimRight(line, `\`))
+	return n%2 == 1
+}
+
+// splitProperty finds the end of the key: the first separator that is not escaped.
+func splitProperty(s string) (key, value string) {
+	i := 0
+	for ; i < len(s) && !strings.ContainsRune("=: \t\f", rune(s[i])); i++ {
+		if s[i] == '\\' {
+			i++
+		}
+	}
+	i = min(i, len(s))
+	key, value = s[:i], strings.TrimLeft(s[i:], " \t\f")
+	if value != "" && (value[0] == '=' || value[0] == ':') {
+		value = strings.TrimLeft(value[1:], " \t\f")
+	}
+	return key, value
+}
+
+func unescape(s string) (string, error) {
+	if !strings.Contains(s, `\`) {
+		return s, nil
+	}
+	var b strings.Builder
+	for i := 0; i < len(s); i++ {
+		if s[i] != '\\' {
+			b.WriteByte(s[i])
+			continue
+		}
+		if i++; i == len(s) {
+			break
+		}
+		switch c := s[i]; c {
+		case 't':
+			b.WriteByte('\t')
+		case 'n':
+			b.WriteByte('\n')
+		case 'r':
+			b.WriteByte('\r')
+		case 'f':
+			b.WriteByte('\f')
+		case 'u':
+			r, n, err := unicodeEscape(s[i-1:])
+			if err != nil {
+				return "", err
+			}
+			b.WriteRune(r)
+			i += n - 2
+		default:
+			b.WriteByte(c)
+		}
+	}
+	return b.String(), nil
+}
+
+// unicodeEscape reads \uXXXX at the start of s, or two of them that form one character, and says how long
+// it was.
+func unicodeEscape(s string) (rune, int, error) {
+	r, ok := hex4(s)
+	if !ok {
+		return 0, 0, fmt.Errorf(`malformed \uxxxx encoding %q`, s[:min(len(s), 6)])
+	}
+	if utf16.IsSurrogate(r) {
+		if low, ok := hex4(s[6:]); ok {
+			if pair := utf16.DecodeRune(r, low); pair != utf8.RuneError {
+				return pair, 12, nil
+			}
+		}
+		return utf8.RuneError, 6, nil
+	}
+	return r, 6, nil
+}
+
+func hex4(s string) (rune, bool) {
+	if len(s) < 6 || s[0] != '\\' || s[1] != 'u' {
+		return 0, false
+	}
+	var r rune
+	for _, c := range []byte(s[2:6]) {
+		switch {
+		case c >= '0' && c <= '9':
+			r = r<<4 | rune(c-'0')
+		case c|0x20 >= 'a' && c|0x20 <= 'f':
+			r = r<<4 | rune(c|0x20-'a'+10)
+		default:
+			return 0, false
+		}
+	}
+	return r, true
+}
