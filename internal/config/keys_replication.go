@@ -3,7 +3,7 @@ package config
 // replicationKeys are the keys about replicas and reading from them, by name.
 var replicationKeys = []Key{
 	{
-		Name: "auto.leader.rebalance.enable", Type: Boolean, Default: "true", Status: Later,
+		Name: "auto.leader.rebalance.enable", Type: Boolean, Default: "true",
 		Doc: "Give leadership back to preferred replicas from time to time.",
 	},
 	{
@@ -39,8 +39,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "leader.imbalance.check.interval.seconds", Type: Long, Default: "300", Valid: "1..",
-		Status: Later,
-		Doc:    "How often the imbalance of leaders is checked.",
+		Doc: "How often the imbalance of leaders is checked.",
 	},
 	{
 		Name: "leader.replication.throttled.rate", Type: Long, Default: "9223372036854775807",
@@ -116,8 +115,7 @@ var replicationKeys = []Key{
 		Doc:    "How often a purgatory is purged. Waiting requests are kept with their partition here.",
 	},
 	{
-		Name: "unclean.leader.election.interval.ms", Type: Long, Default: "300000", Valid: "1..",
-		Status: Later, Internal: true,
+		Name: "unclean.leader.election.interval.ms", Type: Long, Default: "300000", Valid: "1..", Internal: true,
 		Doc: "How often partitions that allow an unclean leader are looked at.",
 	},
 }

@@ -91,6 +91,8 @@ func (b *builder) finish(last int64, epoch int32, ms int64) (*Image, *Delta, err
 		tx := *img.tx
 		tx.pending = b.delta
 		img.tx = &tx
+	} else if err := b.checkPartitionGaps(); err != nil {
+		return nil, nil, fmt.Errorf("offset %d: %w", last, err)
 	}
 	return &img, b.delta, nil
 }
@@ -170,6 +172,9 @@ func (b *builder) applyBegin() error {
 	if b.img.tx != nil {
 		return fmt.Errorf("%w: transaction inside a transaction", ErrReplay)
 	}
+	if err := b.checkPartitionGaps(); err != nil {
+		return err
+	}
 	base := b.img
 	base.Offset = b.offset - 1
 	b.img.tx = &transaction{base: &base, delta: b.delta.clone()}
@@ -191,7 +196,7 @@ func (b *builder) applyAbort() error {
 	}
 	tx := b.img.tx
 	b.img = *tx.base
-	b.delta = tx.delta
+	b.delta = tx.delta.clone()
 	b.reset()
 	return nil
 }

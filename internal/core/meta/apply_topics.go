@@ -2,6 +2,8 @@ package meta
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -31,7 +33,7 @@ func (b *builder) topic(id UUID) (*Topic, error) {
 		return nil, fmt.Errorf("%w: no topic %s", ErrReplay, id)
 	}
 	if _, ok := b.ownTopics[id]; !ok {
-		t = &Topic{Name: t.Name, ID: t.ID, Partitions: append([]*Partition(nil), t.Partitions...)}
+		t = &Topic{Name: t.Name, ID: t.ID, Partitions: slices.Clone(t.Partitions), early: maps.Clone(t.early)}
 		b.putTopic(t)
 		b.ownTopics[id] = struct{}{}
 	}
@@ -60,9 +62,8 @@ func (b *builder) applyPartition(r *record.Partition) error {
 	if err != nil {
 		return err
 	}
-	if r.PartitionID < 0 || int(r.PartitionID) > len(t.Partitions) {
-		return fmt.Errorf("%w: partition %s-%d after %d partitions",
-			ErrReplay, t.Name, r.PartitionID, len(t.Partitions))
+	if r.PartitionID < 0 {
+		return fmt.Errorf("%w: topic %s has the negative partition %d", ErrReplay, t.Name, r.PartitionID)
 	}
 	p := &Partition{
 		Replicas: r.Replicas, ISR: r.ISR, Adding: r.Adding, Removing: r.Removing,
@@ -73,10 +74,40 @@ func (b *builder) applyPartition(r *record.Partition) error {
 	if err := p.fillDirs(); err != nil {
 		return err
 	}
-	if int(r.PartitionID) == len(t.Partitions) {
-		t.Partitions = append(t.Partitions, p)
-	} else {
-		t.Partitions[r.PartitionID] = p
+	t.putPartition(r.PartitionID, p)
+	return nil
+}
+
+// putPartition stores a partition. A migration from ZooKeeper writes a topic's partitions in hash order, so
+// one that comes before its predecessors waits in t.early until they arrive.
+func (t *Topic) putPartition(index int32, p *Partition) {
+	switch {
+	case int(index) < len(t.Partitions):
+		t.Partitions[index] = p
+	case int(index) > len(t.Partitions):
+		if t.early == nil {
+			t.early = map[int32]*Partition{}
+		}
+		t.early[index] = p
+	default:
+		for ; p != nil; p = t.early[index] {
+			t.Partitions = append(t.Partitions, p)
+			delete(t.early, index)
+			index++
+		}
+		if len(t.early) == 0 {
+			t.early = nil
+		}
+	}
+}
+
+// checkPartitionGaps fails if a changed topic still lacks a partition below its highest one.
+func (b *builder) checkPartitionGaps() error {
+	for id := range b.delta.Topics {
+		if t := b.img.TopicByID(id); t != nil && len(t.early) > 0 {
+			return fmt.Errorf("%w: topic %s lacks partition %d but has higher ones",
+				ErrReplay, t.Name, len(t.Partitions))
+		}
 	}
 	return nil
 }
@@ -114,7 +145,7 @@ func (b *builder) applyPartitionChange(r *record.PartitionChange) error {
 	return nil
 }
 
-// merge gives the partition after a change (kraft.md 3.3). The partition epoch always rises, the leader
+// merge gives the partition after a change. The partition epoch always rises, the leader
 // epoch whenever the record names a leader, even the present one.
 func (p *Partition) merge(r *record.PartitionChange) (*Partition, error) {
 	q := *p
@@ -183,6 +214,7 @@ func (b *builder) clearELR(t *Topic) error {
 		}
 		q := *p
 		q.ELR, q.LastELR = nil, nil
+		q.PartitionEpoch++ // Apache's nodes count this as a partition change
 		w.Partitions[n] = &q
 	}
 	return nil

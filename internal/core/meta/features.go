@@ -17,7 +17,7 @@ const (
 	FeatureStreams     = "streams.version"
 )
 
-// Levels of metadata.version that change what this code does (kraft.md 3.7).
+// Levels of metadata.version that change what this code does.
 const (
 	MinMetadataVersion    int16 = 7  // 3.3-IV3, the oldest that Kafka 4 accepts
 	LatestMetadataVersion int16 = 33 // 4.4-IV2, latest production of 4.4

@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -66,33 +65,6 @@ func TestPlacement(t *testing.T) {
 		}
 		if !some && (slices.Max(leaders) > 10 || slices.Min(leaders) < 10) {
 			t.Fatal("leaders", leaders)
-		}
-	})
-}
-
-// TestPlacement_Limit: where brokers don't copy from each other, a second replica would count as in sync without
-// a record.
-func TestPlacement_Limit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		p := &meta.Planner{
-			Image: cluster(t, make([]bool, 3), make([]bool, 3)), Rules: &meta.Rules{MaxReplicas: 1},
-			Rand: rand.New(rand.NewPCG(1, 1)),
-		}
-		for _, c := range []struct {
-			topic meta.NewTopic
-			want  kerr.Code
-		}{
-			{meta.NewTopic{Partitions: 3, ReplicationFactor: 1}, kerr.None},
-			{meta.NewTopic{Partitions: 3, ReplicationFactor: 2}, kerr.InvalidReplicationFactor},
-			{meta.NewTopic{
-				Partitions: -1, ReplicationFactor: -1, Assignments: []meta.Assignment{{Replicas: []meta.NodeID{0, 2}}},
-			}, kerr.InvalidReplicationFactor},
-		} {
-			c.topic.Name = "t"
-			if recs, res := p.CreateTopics([]meta.NewTopic{c.topic}); res[0].Code != c.want ||
-				(len(recs) > 0) != (c.want == kerr.None) {
-				t.Errorf("%+v: %v with %d records, want %v", c.topic, res[0].Failure, len(recs), c.want)
-			}
 		}
 	})
 }

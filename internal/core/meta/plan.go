@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -25,7 +26,6 @@ type Rules struct {
 	Self              NodeID // the controller that plans
 	Partitions        int32  // num.partitions
 	ReplicationFactor int16  // default.replication.factor
-	MaxReplicas       int    // of a new partition; 0: as many as there are brokers
 	MinISR            int    // min.insync.replicas
 	Unclean           bool   // unclean.leader.election.enable
 	KeepTopics        bool   // delete.topic.enable=false
@@ -76,8 +76,7 @@ func refused(err error) Failure {
 	return Failure{kerr.InvalidConfig, err.Error()}
 }
 
-// output collects encoded records, each at the version that the finalized metadata.version writes (kraft.md
-// 3.5).
+// output collects encoded records, each at the version that the finalized metadata.version writes.
 type output struct {
 	mv   int16
 	recs [][]byte
@@ -118,32 +117,43 @@ func NewUUID(r *rand.Rand) UUID {
 	}
 }
 
-// topicConfig is a topic's effective value of a key that brokers also have, under the same name: the
-// topic's own, else the cluster's default, else what the configuration file says.
+// topicConfig returns a topic's effective value for a key that brokers also have. The topic's own value wins,
+// then this controller's dynamic value, then the cluster default, then the static one.
 func (p *Planner) topicConfig(topic, key, static string) string {
-	if v, ok := p.Image.Config(ConfigTopic, topic)[key]; ok {
-		return v
-	}
-	if v, ok := p.Image.Config(ConfigBroker, "")[key]; ok {
-		return v
+	self := strconv.Itoa(int(p.Rules.Self))
+	for _, r := range [...]ConfigResource{{ConfigTopic, topic}, {ConfigBroker, self}, {ConfigBroker, ""}} {
+		if v, ok := p.Image.Config(r.Kind, r.Name)[key]; ok {
+			return strings.TrimSpace(v)
+		}
 	}
 	return static
 }
 
-// minISR is the number of in-sync replicas that a topic wants, never more than it has replicas.
+// minISR returns a topic's configured min.insync.replicas.
 func (p *Planner) minISR(t *Topic) int {
-	n, err := strconv.Atoi(p.topicConfig(t.Name, "min.insync.replicas", strconv.Itoa(p.Rules.MinISR)))
+	n, err := strconv.Atoi(p.topicConfig(t.Name, keyMinISR, strconv.Itoa(p.Rules.MinISR)))
 	if err != nil || n < 1 {
 		n = max(p.Rules.MinISR, 1)
-	}
-	if len(t.Partitions) > 0 {
-		n = min(n, len(t.Partitions[0].Replicas))
 	}
 	return n
 }
 
 func (p *Planner) unclean(topic string) bool {
-	return p.topicConfig(topic, "unclean.leader.election.enable", strconv.FormatBool(p.Rules.Unclean)) == "true"
+	return strings.EqualFold(p.topicConfig(topic, keyUnclean, strconv.FormatBool(p.Rules.Unclean)), "true")
+}
+
+// after returns a planner that sees the effect of recs, which p planned.
+func (p *Planner) after(recs [][]byte) *Planner {
+	if len(recs) == 0 {
+		return p
+	}
+	img, _, err := p.Image.Apply(p.Next, p.Image.Epoch, p.Image.Timestamp, recs)
+	if err != nil {
+		panic(fmt.Sprintf("meta: planned records do not apply: %v", err))
+	}
+	next := *p
+	next.Image, next.Next = img, p.Next+int64(len(recs))
+	return &next
 }
 
 func (p *Planner) elr() bool { return p.Image.Feature(FeatureELR) > 0 }

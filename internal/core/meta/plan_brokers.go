@@ -16,7 +16,7 @@ type Registration struct {
 	Fresh         bool  // the session of the incarnation before is over: its id may be taken
 }
 
-// RegisterBroker plans a registration; the broker's epoch is the offset of the first record (kraft.md 4.3).
+// RegisterBroker plans a registration; the broker's epoch is the offset of the first record.
 func (p *Planner) RegisterBroker(in *Registration) (recs [][]byte, epoch int64, f Failure) {
 	old := p.Image.Broker(in.Broker.ID)
 	if f = p.checkRegistration(in, old); !f.OK() {
@@ -30,9 +30,9 @@ func (p *Planner) RegisterBroker(in *Registration) (recs [][]byte, epoch int64, 
 		b.Fenced, b.InControlledShutdown, b.Epoch = old.Fenced, old.InControlledShutdown, old.Epoch
 		b.CordonedLogDirs = old.CordonedLogDirs
 	case old != nil && p.elr() && in.PreviousEpoch != old.Epoch:
-		p.moveAway(o, b.ID, b.ID)
+		p.removeAfterUncleanShutdown(o, &b)
 	case old != nil:
-		p.moveAway(o, b.ID, NoNode)
+		p.removeFromISRs(o, b.ID)
 	}
 	o.put(b.record())
 	return o.recs, b.Epoch, Failure{}
@@ -97,28 +97,43 @@ func (p *Planner) checkFeatures(supported map[string]FeatureRange) Failure {
 	return Failure{}
 }
 
-// moveAway takes a broker out of every ISR and leadership. unclean names it if it also can't be an eligible
-// leader any more.
-func (p *Planner) moveAway(o *output, id, unclean NodeID) {
+// removeFromISRs takes a broker out of every ISR and leadership. It may stay an eligible leader.
+func (p *Planner) removeFromISRs(o *output, id NodeID) {
 	for t := range p.Image.Topics() {
 		for n, part := range t.Partitions {
-			if !slices.Contains(part.ISR, id) && (unclean != id || !slices.Contains(part.ELR, id)) {
-				continue
-			}
-			c := p.change(t, int32(n))
-			c.isr = without(part.ISR, id)
-			c.uncleanShutdown = unclean
-			acceptable := c.acceptable
-			c.acceptable = func(r NodeID) bool { return r != id && acceptable(r) }
-			if r := c.build(); r != nil {
-				o.put(r)
+			if slices.Contains(part.ISR, id) {
+				c := p.change(t, int32(n))
+				c.exclude(id)
+				c.put(o)
 			}
 		}
 	}
 }
 
-// moveIn elects a broker that becomes usable where nobody leads.
-func (p *Planner) moveIn(o *output, id NodeID) {
+// removeAfterUncleanShutdown takes a broker that may have lost records out of every ISR and ELR (KIP-966).
+//
+// If the replica's directory is gone too, the disk was replaced. The broker then also stops being the last
+// known leader: electing its empty log would make the other replicas truncate everything they still have.
+func (p *Planner) removeAfterUncleanShutdown(o *output, b *Broker) {
+	for t := range p.Image.Topics() {
+		for n, part := range t.Partitions {
+			if !slices.Contains(part.ISR, b.ID) && !slices.Contains(part.ELR, b.ID) &&
+				!slices.Contains(part.LastELR, b.ID) {
+				continue
+			}
+			c := p.change(t, int32(n))
+			c.exclude(b.ID)
+			c.uncleanShutdown = b.ID
+			if len(part.Replicas) > 1 && !b.dirOnline(part.dirOf(b.ID)) {
+				c.wiped = b.ID
+			}
+			c.put(o)
+		}
+	}
+}
+
+// electUnfenced elects a broker that becomes usable where nobody leads.
+func (p *Planner) electUnfenced(o *output, id NodeID) {
 	b := p.Image.Broker(id)
 	for t := range p.Image.Topics() {
 		for n, part := range t.Partitions {
@@ -128,9 +143,7 @@ func (p *Planner) moveIn(o *output, id NodeID) {
 			c := p.change(t, int32(n))
 			acceptable := c.acceptable
 			c.acceptable = func(r NodeID) bool { return r == id && b.dirOnline(part.dirOf(id)) || acceptable(r) }
-			if r := c.build(); r != nil {
-				o.put(r)
-			}
+			c.put(o)
 		}
 	}
 }
@@ -145,7 +158,7 @@ func (p *Planner) Fence(id NodeID) [][]byte {
 }
 
 func (p *Planner) fence(o *output, b *Broker) {
-	p.moveAway(o, b.ID, NoNode)
+	p.removeFromISRs(o, b.ID)
 	o.put(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
 }
 
@@ -156,7 +169,7 @@ func (p *Planner) UnregisterBroker(id NodeID) (recs [][]byte, f Failure) {
 		return nil, failf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 	}
 	o := p.output()
-	p.moveAway(o, id, id)
+	p.removeAfterUncleanShutdown(o, b)
 	o.put(&record.UnregisterBroker{BrokerID: id, BrokerEpoch: b.Epoch})
 	return o.recs, Failure{}
 }

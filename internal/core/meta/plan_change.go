@@ -14,7 +14,7 @@ const (
 	electUnclean                   // if nobody may, any live replica: acknowledged records can be lost
 )
 
-// change plans what happens to one partition (kraft.md 4.6). Set the targets, then build. The order of
+// change plans what happens to one partition. Set the targets, then build. The order of
 // build's steps decides results: the ISR settles before the leader, the leader before what is recorded
 // about leaders.
 type change struct {
@@ -29,6 +29,7 @@ type change struct {
 	election                        election
 	acceptable                      func(NodeID) bool // may lead, as far as its node is concerned
 	uncleanShutdown                 NodeID            // lost its page cache: can't be an eligible leader
+	wiped                           NodeID            // lost its log: can't be the last known leader either
 
 	elr, lastELR []NodeID
 }
@@ -39,7 +40,7 @@ func (p *Planner) change(t *Topic, index int32) *change {
 		p: p, topic: t, index: index, old: old,
 		isr: old.ISR, replicas: old.Replicas, adding: old.Adding, removing: old.Removing,
 		dirs: map[NodeID]UUID{}, recovering: old.Recovering,
-		elr: old.ELR, lastELR: old.LastELR, uncleanShutdown: NoNode,
+		elr: old.ELR, lastELR: old.LastELR, uncleanShutdown: NoNode, wiped: NoNode,
 	}
 	if p.unclean(t.Name) {
 		c.election = electUnclean
@@ -106,10 +107,7 @@ func (c *change) completeReassignment() {
 // planELR: who leaves an ISR that is too small stays eligible, for it has everything that was acknowledged
 // (KIP-966).
 func (c *change) planELR() {
-	if !c.p.elr() {
-		return
-	}
-	if len(c.isr) >= c.p.minISR(c.topic) {
+	if !c.p.elr() || c.hasMinISR() {
 		c.elr = nil
 		return
 	}
@@ -119,7 +117,27 @@ func (c *change) planELR() {
 			candidates = append(candidates, n)
 		}
 	}
-	c.elr = without(without(candidates, c.isr...), c.uncleanShutdown)
+	c.elr = slices.DeleteFunc(candidates, func(n NodeID) bool {
+		return n == c.uncleanShutdown || slices.Contains(c.isr, n) || !slices.Contains(c.replicas, n)
+	})
+}
+
+// hasMinISR reports whether the leader may advance the high watermark with the target ISR, which leaves
+// every other replica behind. Like the leader, it caps the minimum at this partition's replica count.
+func (c *change) hasMinISR() bool { return len(c.isr) >= min(c.p.minISR(c.topic), len(c.replicas)) }
+
+// exclude takes a replica out of the ISR and out of this change's election.
+func (c *change) exclude(id NodeID) {
+	c.isr = without(c.isr, id)
+	acceptable := c.acceptable
+	c.acceptable = func(n NodeID) bool { return n != id && acceptable(n) }
+}
+
+// put adds the change's record to o, unless nothing changes.
+func (c *change) put(o *output) {
+	if r := c.build(); r != nil {
+		o.put(r)
+	}
 }
 
 func (c *change) valid(n NodeID) bool {
@@ -142,6 +160,9 @@ func (c *change) planLeader(r *record.PartitionChange) {
 	} else if !slices.Contains(c.isr, leader) {
 		c.isr = []NodeID{leader}
 		c.elr = without(c.elr, leader)
+		if c.hasMinISR() {
+			c.elr = nil
+		}
 	}
 }
 
@@ -155,7 +176,8 @@ func (c *change) elect() (leader NodeID, unclean bool) {
 	if i := slices.IndexFunc(c.replicas, c.valid); i >= 0 {
 		return c.replicas[i], false
 	}
-	if len(c.elr) == 0 && len(c.isr) == 0 && len(c.lastELR) == 1 && c.acceptable(c.lastELR[0]) {
+	if len(c.elr) == 0 && len(c.isr) == 0 && len(c.lastELR) == 1 &&
+		slices.Contains(c.replicas, c.lastELR[0]) && c.acceptable(c.lastELR[0]) {
 		return c.lastELR[0], true
 	}
 	if c.election == electUnclean {
@@ -175,7 +197,7 @@ func (c *change) putISR(r *record.PartitionChange) {
 	if !slices.Equal(c.isr, c.old.ISR) {
 		r.ISR = list(c.isr)
 	}
-	shrank := len(c.isr) < len(c.old.ISR)
+	shrank := len(without(c.old.ISR, c.isr...)) > 0
 	if shrank && c.p.Image.MetadataVersion() < mvNoEpochBump && r.Leader == record.NoLeaderChange {
 		r.Leader = c.old.Leader
 	}
@@ -185,9 +207,9 @@ func (c *change) putISR(r *record.PartitionChange) {
 func (c *change) putLastKnown(r *record.PartitionChange) {
 	switch {
 	case !c.p.elr():
-	case r.Leader == NoNode && c.old.Leader != NoNode && len(c.old.LastELR) == 0:
+	case r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped && len(c.old.LastELR) == 0:
 		r.LastKnownELR = []NodeID{c.old.Leader}
-	case r.Leader >= 0 && len(c.old.LastELR) > 0:
+	case r.Leader >= 0 && len(c.old.LastELR) > 0, slices.Contains(c.old.LastELR, c.wiped):
 		r.LastKnownELR = []NodeID{}
 	}
 }

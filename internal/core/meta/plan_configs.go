@@ -38,6 +38,7 @@ type ResourceChange struct {
 
 const (
 	keyMinISR      = "min.insync.replicas"
+	keyUnclean     = "unclean.leader.election.enable"
 	keyCordoned    = "cordoned.log.dirs"
 	maxConfigValue = 32767
 )
@@ -69,15 +70,37 @@ func (p *Planner) AlterConfigs(in []ResourceChange) (recs [][]byte, results []Fa
 	return o.recs, results
 }
 
-// clearELR: who is eligible was decided under another min.insync.replicas.
+// clearELR drops the eligible leaders that were chosen under another min.insync.replicas.
 func (p *Planner) clearELR(o *output, changed []ConfigResource) {
 	if !p.elr() {
 		return
 	}
 	for _, r := range changed {
-		if r.Kind == ConfigTopic || r.Kind == ConfigBroker && r.Name == "" {
+		switch {
+		case r.Kind == ConfigTopic:
 			o.put(&record.ClearELR{TopicName: r.Name})
+			keepOfflineCandidates(o, p.Image.Topic(r.Name))
+		case r.Kind == ConfigBroker && r.Name == "":
+			o.put(&record.ClearELR{})
+			for t := range p.Image.Topics() {
+				keepOfflineCandidates(o, t)
+			}
 		}
+	}
+}
+
+// keepOfflineCandidates restores one eligible leader for each offline partition after a ClearELR record.
+// Without it, lowering min.insync.replicas during an outage would leave only an unclean election. A single
+// candidate is safe under any minimum, because the high watermark cannot move before it is elected.
+func keepOfflineCandidates(o *output, t *Topic) {
+	for n, part := range t.Partitions {
+		if len(part.ISR) > 0 || len(part.ELR)+len(part.LastELR) == 0 {
+			continue
+		}
+		r := record.NewPartitionChange()
+		r.TopicID, r.PartitionID = t.ID, int32(n)
+		r.ELR, r.LastKnownELR = part.ELR[max(len(part.ELR)-1, 0):], part.LastELR
+		o.put(r)
 	}
 }
 
@@ -238,7 +261,7 @@ func (p *Planner) checkResource(r ConfigResource) Failure {
 		if err != nil {
 			return failf(kerr.InvalidRequest, "Invalid broker name %s", r.Name)
 		}
-		if p.Image.Broker(NodeID(id)) == nil {
+		if p.Image.Broker(NodeID(id)) == nil && p.Image.Controller(NodeID(id)) == nil {
 			return failf(kerr.BrokerIDNotRegistered, "No broker with id %d found.", id)
 		}
 	case ConfigGroup, ConfigClientMetrics:

@@ -27,7 +27,7 @@ type HeartbeatResult struct {
 	Moved                            bool // the records put it into controlled shutdown: note their last offset
 }
 
-// Heartbeat plans a broker's next state (kraft.md 4.4, 4.5).
+// Heartbeat plans a broker's next state.
 func (p *Planner) Heartbeat(in *Heartbeat) (recs [][]byte, res HeartbeatResult) {
 	if res.Failure = p.CheckEpoch(in.Broker, in.Epoch); !res.OK() {
 		return nil, res
@@ -36,12 +36,21 @@ func (p *Planner) Heartbeat(in *Heartbeat) (recs [][]byte, res HeartbeatResult) 
 	o := p.output()
 	res.CaughtUp = in.Offset >= b.RegisterOffset
 	res.Fenced = b.Fenced
+	if len(b.LogDirs) > 0 && len(onlineDirs(b, in.Offline)) == 0 {
+		// A registration cannot record an empty list of directories, so the broker is kept fenced instead.
+		res.Fenced, res.ShouldShutDown = true, in.WantShutDown
+		return p.Fence(b.ID), res
+	}
 	p.directories(o, b, in)
+	p = p.after(o.recs) // an election below must not pick a replica whose directory just failed
 	switch {
 	case b.Fenced:
 		p.heartbeatFenced(o, b, in, &res)
 	case b.InControlledShutdown:
-		if !p.Image.Leads(b.ID) && in.ShutdownOffset <= in.LowestActive {
+		if p.Image.Leads(b.ID) { // the previous controller committed only some of the batches
+			p.removeFromISRs(o, b.ID)
+			res.Moved = true
+		} else if in.ShutdownOffset <= in.LowestActive {
 			p.shutDown(o, b, &res)
 		}
 	case in.WantFence && in.WantShutDown, in.WantShutDown && !p.Image.Leads(b.ID):
@@ -51,7 +60,7 @@ func (p *Planner) Heartbeat(in *Heartbeat) (recs [][]byte, res HeartbeatResult) 
 		res.Fenced = true
 	case in.WantShutDown:
 		o.put(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: 1})
-		p.moveAway(o, b.ID, NoNode)
+		p.removeFromISRs(o, b.ID)
 		res.Moved = true
 	}
 	return o.recs, res
@@ -63,7 +72,7 @@ func (p *Planner) heartbeatFenced(o *output, b *Broker, in *Heartbeat, res *Hear
 		res.ShouldShutDown = true
 	case !in.WantFence && res.CaughtUp:
 		o.put(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1})
-		p.moveIn(o, b.ID)
+		p.electUnfenced(o, b.ID)
 		res.Fenced = false
 	}
 }
@@ -76,15 +85,8 @@ func (p *Planner) shutDown(o *output, b *Broker, res *HeartbeatResult) {
 // directories: replicas in directories that just failed lose their place in ISRs before the directories
 // leave the registration.
 func (p *Planner) directories(o *output, b *Broker, in *Heartbeat) {
-	var failed []UUID
-	for _, d := range in.Offline {
-		if slices.Contains(b.LogDirs, d) {
-			failed = append(failed, d)
-		}
-	}
-	if len(failed) > 0 {
-		p.leaveDirectories(o, b, failed)
-		left := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d UUID) bool { return slices.Contains(failed, d) })
+	if left := onlineDirs(b, in.Offline); len(left) < len(b.LogDirs) {
+		p.leaveDirectories(o, b, in.Offline)
 		o.put(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: left})
 	}
 	if in.Cordoned == nil || p.Image.MetadataVersion() < mvCordoned {
@@ -102,12 +104,8 @@ func (p *Planner) leaveDirectories(o *output, b *Broker, failed []UUID) {
 				continue
 			}
 			c := p.change(t, int32(n))
-			c.isr = without(part.ISR, b.ID)
-			acceptable := c.acceptable
-			c.acceptable = func(r NodeID) bool { return r != b.ID && acceptable(r) }
-			if r := c.build(); r != nil {
-				o.put(r)
-			}
+			c.exclude(b.ID)
+			c.put(o)
 		}
 	}
 }
@@ -117,4 +115,8 @@ func sameSet(a, b []UUID) bool {
 		return !slices.ContainsFunc(t, func(u UUID) bool { return !slices.Contains(s, u) })
 	}
 	return has(a, b) && has(b, a)
+}
+
+func onlineDirs(b *Broker, offline []UUID) []UUID {
+	return slices.DeleteFunc(slices.Clone(b.LogDirs), func(d UUID) bool { return slices.Contains(offline, d) })
 }

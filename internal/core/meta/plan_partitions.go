@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/record"
 )
 
 // MorePartitions asks for a topic to have Count partitions. Assignments, if given, place the new ones in
@@ -113,7 +112,7 @@ type ISRResult struct {
 	Partition *Partition
 }
 
-// AlterPartition plans one ISR change proposed by a broker (kraft.md 4.8).
+// AlterPartition plans one ISR change proposed by a broker.
 func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, res ISRResult) {
 	t := p.Image.TopicByID(in.Topic)
 	if t == nil {
@@ -173,7 +172,7 @@ func (p *Planner) checkISR(broker NodeID, part *Partition, in *ISRChange) kerr.C
 	return kerr.None
 }
 
-// ElectLeader plans an election of one partition, preferred or unclean (kraft.md 4.9).
+// ElectLeader plans an election of one partition, preferred or unclean.
 func (p *Planner) ElectLeader(name string, index int32, unclean bool) (recs [][]byte, f Failure) {
 	t := p.Image.Topic(name)
 	if t == nil {
@@ -183,7 +182,7 @@ func (p *Planner) ElectLeader(name string, index int32, unclean bool) (recs [][]
 	if part == nil {
 		return nil, failf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", name, index)
 	}
-	if unclean && part.Leader != NoNode || !unclean && part.Leader == part.Replicas[0] {
+	if unclean && part.Leader != NoNode || !unclean && part.Leader == part.PreferredLeader() {
 		return nil, failf(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
 	c := p.change(t, index)
@@ -220,15 +219,13 @@ func (p *Planner) AssignDirectory(
 	}
 	c := p.change(t, index)
 	c.dirs[broker] = dir
-	if !p.Image.Broker(broker).dirOnline(dir) {
-		c.isr = without(part.ISR, broker)
-		acceptable := c.acceptable
-		c.acceptable = func(n NodeID) bool { return n != broker && acceptable(n) }
+	switch b := p.Image.Broker(broker); {
+	case !b.dirOnline(dir):
+		c.exclude(broker)
+	case !b.dirOnline(part.dirOf(broker)) && len(part.Replicas) > 1:
+		c.uncleanShutdown = broker // its old directory is gone, so the new one may hold an empty log
 	}
 	o := p.output()
-	var r *record.PartitionChange
-	if r = c.build(); r != nil {
-		o.put(r)
-	}
+	c.put(o)
 	return o.recs, kerr.None
 }

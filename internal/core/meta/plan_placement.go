@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// placer spreads replicas over racks and brokers as Apache's striped placement does (kraft.md 4.7):
+// placer spreads replicas over racks and brokers as Apache's striped placement does:
 // partition n starts one rack and one broker further than partition n-1, from a random start, so that
 // leaders and replicas are balanced and no rack holds two replicas while another has none.
 type placer struct {

@@ -36,9 +36,7 @@ func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 		return nil, f
 	}
 	o := p.output()
-	if r := c.build(); r != nil {
-		o.put(r)
-	}
+	c.put(o)
 	return o.recs, Failure{}
 }
 
@@ -69,7 +67,7 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
 	c.adding, c.removing = nil, nil
-	if len(c.isr) > 0 {
+	if len(c.isr) > 0 || len(without(c.old.ELR, c.old.Adding...)) > 0 {
 		return Failure{}
 	}
 	if !c.p.unclean(c.topic.Name) || len(c.replicas) == 0 {

@@ -107,12 +107,6 @@ func (p *Planner) createTopic(o *output, t *NewTopic, place *placer, r *TopicRes
 		r.Failure = f
 		return
 	}
-	if limit := p.Rules.MaxReplicas; limit > 0 && len(placement[0]) > limit {
-		r.Failure = failf(kerr.InvalidReplicationFactor,
-			"This release doesn't copy records between brokers yet: the replication factor can't be larger than %d.",
-			limit)
-		return
-	}
 	if r.Failure = p.mutate(len(placement)); !r.OK() {
 		return
 	}

@@ -97,6 +97,19 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 
 func (s *scenario) brokersAndControllers(t *testing.T, d *datadriven.TestData, a args, p *meta.Planner) string {
 	switch d.Cmd {
+	case "cluster": // a new one, with three active brokers
+		s.img, s.next = meta.Empty(), 1
+		s.run(t, &datadriven.TestData{Cmd: "bootstrap"})
+		for _, id := range []string{"1", "2", "3"} {
+			of := args{&datadriven.TestData{CmdArgs: append(d.CmdArgs, datadriven.CmdArg{Key: "id", Vals: []string{id}})}}
+			s.register(t, of)
+			s.heartbeat(t, of)
+		}
+		return ""
+	case "elect-preferred":
+		return s.apply(t, p.ElectPreferredLeaders(a.int("limit", 1000)), "")
+	case "elect-offline":
+		return s.apply(t, p.ElectOfflineLeaders(1000), "")
 	case "directory":
 		topic := s.img.Topic(a.text("name", ""))
 		id := meta.UUID{9}
@@ -180,7 +193,7 @@ func (s *scenario) register(t *testing.T, a args) string {
 		},
 	}
 	for n := range a.int("dirs", 1) {
-		in.Broker.LogDirs = append(in.Broker.LogDirs, dirOf(id, n))
+		in.Broker.LogDirs = append(in.Broker.LogDirs, dirOf(id, n+a.int("first-dir", 0)))
 	}
 	if a.has("old") {
 		in.Broker.Features[meta.FeatureMetadata] = meta.FeatureRange{Min: 7, Max: 25}

@@ -23,7 +23,7 @@ func quotaKey(r *record.ClientQuota) string {
 }
 
 // Snapshot is the records that build this image, in the order of Apache's snapshots: metadata.version is
-// the first, for a reader decides from it whether it can read the rest (kraft.md 3.6). Inside a metadata
+// the first, for a reader decides from it whether it can read the rest. Inside a metadata
 // transaction it is the image before it.
 func (i *Image) Snapshot() iter.Seq[[]byte] {
 	if i.tx != nil {

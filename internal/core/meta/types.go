@@ -11,7 +11,7 @@ const NoNode NodeID = -1
 // UUID is a topic, directory or incarnation id.
 type UUID = record.UUID
 
-// Directory ids that name no directory (kraft.md 0.4).
+// Directory ids that name no directory.
 var (
 	DirMigrating  = UUID{}      // not yet known
 	DirUnassigned = UUID{15: 1} // the broker has yet to choose
@@ -74,6 +74,8 @@ type Topic struct {
 	Name       string
 	ID         UUID
 	Partitions []*Partition
+
+	early map[int32]*Partition // replayed before their predecessors; empty in a published image
 }
 
 // Partition is the partition with that index, nil if there is none.

@@ -108,6 +108,9 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	resp := kmsg.NewPtrBrokerHeartbeatResponse()
 	resp.Version = q.Version
 	resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = res.CaughtUp, res.Fenced, res.ShouldShutDown
+	if res.ShouldShutDown {
+		delete(c.lead.sessions, in.Broker) // its next incarnation may register at once
+	}
 	c.writeInternal(r, recs, resp)
 	if res.Moved && c.lead != nil && len(c.lead.steps) > 0 {
 		s.shutdown = c.lead.pending.Offset

@@ -21,7 +21,9 @@ type Config struct {
 	MaxIdle           time.Duration // metadata.max.idle.interval.ms, 500 ms; negative: no NoOp records
 	Partitions        int32         // num.partitions, 1
 	ReplicationFactor int16         // default.replication.factor, 1
-	MaxReplicas       int           // of a new partition; 0: as many as there are brokers
+	RebalanceInterval time.Duration // leader.imbalance.check.interval.seconds, 300 s
+	KeepLeaders       bool          // auto.leader.rebalance.enable=false
+	UncleanInterval   time.Duration // unclean.leader.election.interval.ms, 300 s
 	MinISR            int           // min.insync.replicas, 1
 	Unclean           bool          // unclean.leader.election.enable
 	KeepTopics        bool          // delete.topic.enable=false
@@ -53,6 +55,8 @@ type Config struct {
 func (c *Config) setDefaults() {
 	orDefault(&c.SessionTimeout, 9*time.Second)
 	orDefault(&c.MaxIdle, 500*time.Millisecond)
+	orDefault(&c.RebalanceInterval, 5*time.Minute)
+	orDefault(&c.UncleanInterval, 5*time.Minute)
 	orDefault(&c.Partitions, 1)
 	orDefault(&c.ReplicationFactor, 1)
 	orDefault(&c.MinISR, 1)

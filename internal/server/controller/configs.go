@@ -19,6 +19,7 @@ func (c *Controller) alterConfigs(r *request, q *kmsg.AlterConfigsRequest) {
 	if q.ValidateOnly {
 		recs = nil
 	}
+	c.lead.configChanged(recs)
 	c.write(r, recs, alterConfigsResponse(q, func(i int) meta.Failure { return results[i] }))
 }
 
@@ -53,6 +54,7 @@ func (c *Controller) incrementalAlterConfigs(r *request, q *kmsg.IncrementalAlte
 	if q.ValidateOnly {
 		recs = nil
 	}
+	c.lead.configChanged(recs)
 	c.write(r, recs, incrementalAlterConfigsResponse(q, func(i int) meta.Failure { return results[i] }))
 }
 

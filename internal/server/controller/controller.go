@@ -48,10 +48,10 @@ func New(cfg Config, publish Publish) *Controller {
 	c.rules = meta.Rules{
 		ClusterID: cfg.ClusterID, Self: cfg.NodeID,
 		Partitions: cfg.Partitions, ReplicationFactor: cfg.ReplicationFactor,
-		MaxReplicas: cfg.MaxReplicas, MinISR: cfg.MinISR, Unclean: cfg.Unclean, KeepTopics: cfg.KeepTopics,
+		MinISR: cfg.MinISR, Unclean: cfg.Unclean, KeepTopics: cfg.KeepTopics,
 		Validate: cfg.Validate, ListKeys: cfg.ListKeys,
 	}
-	c.visible.init(publish)
+	c.visible.init(publish, cfg.Logger)
 	return c
 }
 

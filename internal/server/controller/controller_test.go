@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"bytes"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -65,6 +66,7 @@ type fixture struct {
 	*log
 	t         *testing.T
 	published []*meta.Image
+	logged    bytes.Buffer
 }
 
 const clusterID = "MkU3OEVBNTcwNTJENDM2Qg"
@@ -80,6 +82,7 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) controller() *controller.Controller {
 	c := controller.New(controller.Config{
 		NodeID: 1, ClusterID: clusterID, Broker: true, Alone: true, Rand: rand.New(rand.NewPCG(1, 2)),
+		Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	}, func(img *meta.Image, _ *meta.Delta) { f.published = append(f.published, img) })
 	c.Attach(f.log)
 	c.CaughtUp()
@@ -272,6 +275,7 @@ func TestControlledShutdown(t *testing.T) {
 	if r := f.beat(1, epoch, true); !r.ShouldShutdown || !f.c.Image().Broker(1).Fenced {
 		t.Fatal("it may go now", r)
 	}
+	f.register(1, 2) // without waiting for the old session to expire
 }
 
 func TestAllocateProducerIDs(t *testing.T) {

@@ -19,6 +19,9 @@ type leadership struct {
 	lastOut time.Time   // of the newest append
 
 	sessions map[meta.NodeID]*session
+
+	nextRebalance    time.Time // when preferred leaders are elected next
+	nextOfflineCheck time.Time // when partitions without a leader are retried next; zero: at once
 }
 
 // step is one appended batch and the image that it makes.

@@ -14,7 +14,7 @@ func (c *Controller) Lead(w quorum.Writer) {
 	now := w.Now()
 	l := &leadership{
 		epoch: w.Epoch(), start: w.EndOffset(), pending: c.committed, lastOut: now,
-		sessions: map[meta.NodeID]*session{},
+		sessions: map[meta.NodeID]*session{}, nextRebalance: now.Add(c.cfg.RebalanceInterval),
 	}
 	c.lead = l
 	for b := range c.committed.Brokers() {
@@ -54,12 +54,12 @@ func (c *Controller) activate(w quorum.Writer) error {
 // tick does the periodic work: fences brokers that weren't heard of, keeps offsets moving.
 func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Time {
 	next := now.Add(c.cfg.SessionTimeout / 8)
-	for id, s := range l.sessions {
+	for b := range l.pending.Brokers() { // in order of id, so that a simulation repeats
+		id, s := b.ID, l.sessions[b.ID]
 		if c.cfg.Alone && c.cfg.Broker && id == c.cfg.NodeID {
 			continue // it shares this process: fencing it could only make a living node unavailable
 		}
-		b := l.pending.Broker(id)
-		if b == nil || b.Epoch != s.epoch || b.Fenced {
+		if s == nil || b.Epoch != s.epoch || b.Fenced {
 			continue
 		}
 		if now.Sub(s.heard) >= c.cfg.SessionTimeout {
@@ -67,6 +67,9 @@ func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Ti
 		} else if at := s.heard.Add(c.cfg.SessionTimeout); at.Before(next) {
 			next = at
 		}
+	}
+	if at := c.runElections(now, w); at.Before(next) {
+		next = at
 	}
 	if c.cfg.MaxIdle < 0 {
 		return next

@@ -23,7 +23,7 @@ type Loader struct {
 // NewLoader makes a Loader. fault is told of a record that can't be applied: the node can't go on.
 func NewLoader(publish Publish, fault func(error), log *slog.Logger) *Loader {
 	l := &Loader{fault: fault, log: log, img: meta.Empty()}
-	l.visible.init(publish)
+	l.visible.init(publish, log)
 	return l
 }
 

@@ -19,12 +19,16 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	resp.Version = q.Version
 	var recs [][]byte
+	seen := partitionSet[meta.UUID]{}
 	for i := range q.Topics {
 		t := kmsg.NewAlterPartitionResponseTopic()
 		t.TopidID = q.Topics[i].TopicID // sic: the library's spelling
 		for j := range q.Topics[i].Partitions {
 			in := isrChange(q, t.TopidID, &q.Topics[i].Partitions[j])
 			more, res := p.AlterPartition(broker, in)
+			if !seen.add(in.Topic, in.Partition) {
+				more, res = nil, meta.ISRResult{Code: kerr.InvalidRequest}
+			}
 			recs = append(recs, more...)
 			t.Partitions = append(t.Partitions, alteredPartition(in.Partition, &res))
 		}
@@ -72,6 +76,10 @@ func alteredPartition(index int32, res *meta.ISRResult) kmsg.AlterPartitionRespo
 
 func (c *Controller) assignDirectories(r *request, q *kmsg.AssignReplicasToDirsRequest) {
 	p := c.planner(r.w)
+	if !p.Image.Directories() {
+		r.reply(Refuse(q, kerr.UnsupportedVersion, ""))
+		return
+	}
 	broker := meta.NodeID(q.BrokerID)
 	if f := p.CheckEpoch(broker, q.BrokerEpoch); !f.OK() {
 		r.reply(Refuse(q, f.Code, f.Message))
@@ -80,6 +88,7 @@ func (c *Controller) assignDirectories(r *request, q *kmsg.AssignReplicasToDirsR
 	resp := kmsg.NewPtrAssignReplicasToDirsResponse()
 	resp.Version = q.Version
 	var recs [][]byte
+	seen := partitionSet[meta.UUID]{}
 	for _, d := range q.Directories {
 		dir := kmsg.NewAssignReplicasToDirsResponseDirectory()
 		dir.ID = d.ID
@@ -88,6 +97,9 @@ func (c *Controller) assignDirectories(r *request, q *kmsg.AssignReplicasToDirsR
 			topic.TopicID = t.TopicID
 			for _, part := range t.Partitions {
 				more, code := p.AssignDirectory(broker, t.TopicID, part.Partition, d.ID)
+				if !seen.add(t.TopicID, part.Partition) {
+					more, code = nil, kerr.InvalidRequest
+				}
 				recs = append(recs, more...)
 				out := kmsg.NewAssignReplicasToDirsResponseDirectoryTopicPartition()
 				out.Partition, out.ErrorCode = part.Partition, int16(code)
@@ -111,9 +123,12 @@ func (c *Controller) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 		topics = everyPartition(p.Image)
 	}
 	var recs [][]byte
+	seen := partitionSet[string]{}
 	resp := elected(q.Version, topics, func(topic string, index int32) (f meta.Failure, told bool) {
 		more, f := p.ElectLeader(topic, index, q.ElectionType == 1)
-		recs = append(recs, more...)
+		if seen.add(topic, index) {
+			recs = append(recs, more...)
+		}
 		return f, !all || f.Code != kerr.ElectionNotNeeded
 	})
 	c.writeInternal(r, recs, resp)
@@ -159,4 +174,20 @@ func everyPartition(img *meta.Image) (out []kmsg.ElectLeadersRequestTopic) {
 		out = append(out, e)
 	}
 	return out
+}
+
+// partitionSet finds partitions that a request names twice. All of a request is planned on one image, so a
+// second change would be checked against a state that the first has already replaced.
+type partitionSet[T comparable] map[partitionKey[T]]bool
+
+type partitionKey[T comparable] struct {
+	topic T
+	index int32
+}
+
+// add reports whether the partition is new to the set.
+func (s partitionSet[T]) add(topic T, index int32) bool {
+	before := len(s)
+	s[partitionKey[T]{topic, index}] = true
+	return len(s) > before
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 type wantedReplicas = kmsg.AlterPartitionAssignmentsRequestTopicPartition
@@ -13,7 +14,11 @@ type wantedReplicas = kmsg.AlterPartitionAssignmentsRequestTopicPartition
 func (c *Controller) reassign(r *request, q *kmsg.AlterPartitionAssignmentsRequest) {
 	p := c.planner(r.w)
 	var recs [][]byte
+	seen := partitionSet[string]{}
 	resp := reassigned(q, func(topic string, want *wantedReplicas) meta.Failure {
+		if !seen.add(topic, want.Partition) {
+			return meta.Failure{Code: kerr.InvalidRequest, Message: "The request names this partition twice."}
+		}
 		more, f := p.Reassign(&meta.Reassignment{
 			Topic: topic, Partition: want.Partition, Replicas: nodes(want.Replicas), Cancel: want.Replicas == nil,
 			KeepSize: q.Version >= 1 && !q.AllowReplicationFactorChange,
@@ -77,7 +82,11 @@ func (c *Controller) listReassignments(r *request, q *kmsg.ListPartitionReassign
 	}
 	for _, ask := range q.Topics {
 		if t := img.Topic(ask.Topic); t != nil {
-			add(t, func(n int32) bool { return slices.Contains(ask.Partitions, n) })
+			sorted := slices.Sorted(slices.Values(ask.Partitions))
+			add(t, func(n int32) bool {
+				_, found := slices.BinarySearch(sorted, n)
+				return found
+			})
 		}
 	}
 	c.lead.park(parked{req: r.req, reply: r.reply, resp: resp}) // as far as it was seen here it must hold

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -11,12 +12,13 @@ import (
 // its directory under the second one would be taken for somebody else's.
 type visible struct {
 	publish Publish
-	current bool // what comes from now on isn't history
+	log     *slog.Logger // may be nil
+	current bool         // what comes from now on isn't history
 	img     atomic.Pointer[meta.Image]
 }
 
-func (v *visible) init(publish Publish) {
-	v.publish = publish
+func (v *visible) init(publish Publish, log *slog.Logger) {
+	v.publish, v.log = publish, log
 	v.img.Store(meta.Empty())
 }
 
@@ -27,6 +29,8 @@ func (v *visible) show(img *meta.Image, d *meta.Delta) {
 	}
 	if v.img.Load().Offset < 0 {
 		d = img.Whole() // nobody saw the one that d begins with
+	} else if v.log != nil {
+		logChanges(v.log, v.img.Load(), img, d)
 	}
 	v.publish(img, d)
 	v.img.Store(img)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"net"
 	"os"
 	"strconv"
@@ -86,13 +87,16 @@ func controllerConfig(c *config.Server, id identity) controller.Config {
 		MaxIdle:           orNever(millis(c.Scope, "metadata.max.idle.interval.ms")),
 		Partitions:        int32(c.Int("num.partitions")),
 		ReplicationFactor: int16(c.Int("default.replication.factor")),
-		MaxReplicas:       broker.MaxReplicas,
-		MinISR:            c.Int("min.insync.replicas"),
-		Unclean:           c.Bool("unclean.leader.election.enable"),
-		KeepTopics:        !c.Bool("delete.topic.enable"),
-		QuotaSamples:      c.Int("controller.quota.window.num"),
-		QuotaWindow:       time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
-		QuotaClients:      c.Int("kalda.max.quota.clients"),
+		RebalanceInterval: time.Duration(min(c.Int64("leader.imbalance.check.interval.seconds"), math.MaxInt32)) *
+			time.Second,
+		KeepLeaders:     !c.Bool("auto.leader.rebalance.enable"),
+		UncleanInterval: millis(c.Scope, "unclean.leader.election.interval.ms"),
+		MinISR:          c.Int("min.insync.replicas"),
+		Unclean:         c.Bool("unclean.leader.election.enable"),
+		KeepTopics:      !c.Bool("delete.topic.enable"),
+		QuotaSamples:    c.Int("controller.quota.window.num"),
+		QuotaWindow:     time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
+		QuotaClients:    c.Int("kalda.max.quota.clients"),
 	}
 }
 
