@@ -27,7 +27,7 @@ func openDirect(name string, flag int, perm fs.FileMode) (File, error) {
 }
 
 func (f directFile) WriteAt(b []byte, at int64) (int, error) {
-	n, err := f.File.WriteAt(b, at) // which tells the scheduler: it waits for the disk
+	n, err := f.File.WriteAt(b, at)
 	if f.refused(err) {
 		return f.File.WriteAt(b, at)
 	}

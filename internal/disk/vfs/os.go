@@ -1,13 +1,10 @@
 package vfs
 
 import (
-	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -33,7 +30,6 @@ func (osFS) Rename(from, to string) error                 { return os.Rename(fro
 func (osFS) Remove(name string) error                     { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error                  { return os.RemoveAll(name) }
 func (osFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(name, perm) }
-func (osFS) ReadDir(name string) ([]fs.DirEntry, error)   { return os.ReadDir(name) }
 func (osFS) Stat(name string) (fs.FileInfo, error)        { return os.Stat(name) }
 func (osFS) Chmod(name string, perm fs.FileMode) error    { return os.Chmod(name, perm) }
 
@@ -50,27 +46,30 @@ func (osFS) SyncDir(name string) error {
 	return d.Sync()
 }
 
-// Lock takes a flock on name, which goes away with the process however it ends. Java's locks are POSIX ones,
-// which a flock doesn't see: so that the two exclude each other, both kinds are taken.
-func (osFS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		return nil, err
+func (osFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(name)
+	for i, e := range entries {
+		if e.Type()&fs.ModeSymlink == 0 {
+			continue
+		}
+		if target, err := os.Stat(filepath.Join(name, e.Name())); err == nil {
+			entries[i] = followedLink{fs.FileInfoToDirEntry(target)}
+		}
 	}
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	if err == nil {
-		lk := syscall.Flock_t{Type: syscall.F_WRLCK, Whence: io.SeekStart}
-		err = syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &lk)
-	}
-	if err == nil {
-		return f, nil
-	}
-	f.Close()
-	if errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, syscall.EACCES) {
-		err = ErrLocked
-	}
-	return nil, fmt.Errorf("%s: %w", name, err)
+	return entries, err
 }
+
+// followedLink has the name of a symbolic link and describes its target.
+type followedLink struct{ fs.DirEntry }
+
+// IsLink reports whether an entry from FS.ReadDir is a symbolic link.
+func IsLink(e fs.DirEntry) bool {
+	_, followed := e.(followedLink)
+	return followed || IsBrokenLink(e)
+}
+
+// IsBrokenLink reports whether an entry from FS.ReadDir is a symbolic link whose target cannot be reached.
+func IsBrokenLink(e fs.DirEntry) bool { return e.Type()&fs.ModeSymlink != 0 }
 
 // Boot is Linux's boot id.
 func (osFS) Boot() string {

@@ -126,3 +126,43 @@ func TestWriteAt(t *testing.T) {
 		}
 	}
 }
+
+func TestReadDirFollowsLinks(t *testing.T) {
+	dir := t.TempDir()
+	err := errors.Join(os.Symlink(t.TempDir(), dir+"/a"), os.Symlink(dir+"/gone", dir+"/b"),
+		os.Mkdir(dir+"/c", 0o755))
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := OS().ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range [][3]bool{{true, true, false}, {false, true, true}, {true, false, false}} {
+		e := entries[i]
+		if got := [3]bool{e.IsDir(), IsLink(e), IsBrokenLink(e)}; got != want {
+			t.Errorf("%s: directory, link, broken = %v, want %v", e.Name(), got, want)
+		}
+	}
+}
+
+func TestCreateNeverTruncates(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "f")
+	for _, content := range []string{"", "data"} {
+		f, err := Create(OS(), name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte(content), 0)
+		DropCache(f)
+		if err := errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := Create(OS(), name); !errors.Is(err, os.ErrExist) {
+		t.Errorf("creating over data: %v", err)
+	}
+	if b, _ := os.ReadFile(name); string(b) != "data" {
+		t.Errorf("the file holds %q", b)
+	}
+}

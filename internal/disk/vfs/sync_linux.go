@@ -1,46 +1,33 @@
 package vfs
 
 import (
+	"errors"
 	"io"
 	"runtime"
-	"sync/atomic"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
+// Every file operation goes through the scheduler. A raw system call is cheaper, but one that waits for a
+// stalled disk blocks the next garbage collection, and with it the whole process.
+
 func (f osFile) Datasync() error {
 	for {
-		if err := syscall.Fdatasync(int(f.Fd())); err != syscall.EINTR {
+		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
 			return err
 		}
 	}
 }
 
-// A disk that syncs a few pages within a moment is waited for without telling the scheduler: that would wake
-// its monitor thread, which costs as much as the sync. The price is that a processor of the runtime's, and
-// whoever stops all of them, waits too; so it isn't done for much data, nor after a call that took long.
-const (
-	fewBytes = 64 << 10
-	moment   = time.Millisecond
-)
-
-var slowDisk atomic.Bool
-
 // writeSync is a write that returns when it is durable: one call instead of two.
 func (f osFile) writeSync(b []byte, at int64) error {
 	defer runtime.KeepAlive(f.File)
 	for len(b) > 0 {
-		call := syscall.Syscall6
-		if len(b) <= fewBytes && !slowDisk.Load() && runtime.GOMAXPROCS(0) > 1 {
-			call = syscall.RawSyscall6
-		}
 		iov := unix.Iovec{Base: unsafe.SliceData(b)}
 		iov.SetLen(len(b))
-		began := time.Now()
-		n, _, errno := call(unix.SYS_PWRITEV2, f.Fd(), uintptr(unsafe.Pointer(&iov)), 1, uintptr(at),
+		n, _, errno := syscall.Syscall6(unix.SYS_PWRITEV2, f.Fd(), uintptr(unsafe.Pointer(&iov)), 1, uintptr(at),
 			uintptr(uint64(at)>>32), unix.RWF_DSYNC)
 		switch {
 		case errno == syscall.EINTR:
@@ -55,10 +42,15 @@ func (f osFile) writeSync(b []byte, at int64) error {
 		case n == 0:
 			return io.ErrShortWrite
 		}
-		if slow := time.Since(began) > moment; slow != slowDisk.Load() {
-			slowDisk.Store(slow)
-		}
 		b, at = b[n:], at+int64(n)
 	}
 	return nil
+}
+
+// DropCache evicts a file's clean pages. After a failed sync Linux marks the pages it could not write as
+// clean, so later reads would return data that is not on the disk.
+func DropCache(f File) {
+	if o := f.OS(); o != nil {
+		_ = unix.Fadvise(int(o.Fd()), 0, 0, unix.FADV_DONTNEED) // only advice
+	}
 }

@@ -19,3 +19,6 @@ func (f osFile) writeSync(b []byte, at int64) error {
 	}
 	return f.Sync()
 }
+
+// DropCache evicts a file's clean pages on Linux, and does nothing elsewhere.
+func DropCache(File) {}

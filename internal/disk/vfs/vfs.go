@@ -16,8 +16,11 @@ import (
 // ErrLocked says that another process holds a lock file.
 var ErrLocked = errors.New("locked by another process")
 
-// Passing says that a refusal is one that ends by itself: for want of space, of descriptors, of memory.
-func Passing(err error) bool {
+// Passing is the former name of IsTransient.
+func Passing(err error) bool { return IsTransient(err) }
+
+// IsTransient reports whether err is a lack of space, descriptors or memory, and so no fault of the disk.
+func IsTransient(err error) bool {
 	var e syscall.Errno
 	if !errors.As(err, &e) {
 		return false
@@ -38,7 +41,7 @@ type FS interface {
 	Remove(name string) error
 	RemoveAll(name string) error
 	MkdirAll(name string, perm fs.FileMode) error
-	ReadDir(name string) ([]fs.DirEntry, error) // sorted by name
+	ReadDir(name string) ([]fs.DirEntry, error) // sorted by name; follows symbolic links
 	Stat(name string) (fs.FileInfo, error)
 	Chmod(name string, perm fs.FileMode) error
 	Chtime(name string, modified time.Time) error
@@ -90,6 +93,23 @@ func Aligned(size int) []byte {
 func IsAligned(b []byte) bool { return address(b)%Block == 0 }
 
 func address(b []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(b))) }
+
+// Create opens a new file for reading and writing. It accepts an empty file, which an earlier attempt may
+// have left, and fails with fs.ErrExist on one that holds data.
+func Create(fsys FS, name string) (File, error) {
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err == nil && info.Size() > 0 {
+		err = &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
 
 // ReadFile reads a whole file.
 func ReadFile(fsys FS, name string) ([]byte, error) {

@@ -1,0 +1,60 @@
+package vfs
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+)
+
+// heldLocks lists this process's locks. A POSIX lock belongs to the process: the kernel would grant it to a
+// second server embedded here, and would release it when that server closed the file.
+var heldLocks struct {
+	sync.Mutex
+	list []*fileLock
+}
+
+type fileLock struct {
+	file *os.File
+	info fs.FileInfo
+}
+
+// Lock takes a POSIX record lock, the kind that Java takes, so Kalda and Apache's servers exclude each other.
+// It takes no flock as well, because on the BSDs, macOS and NFS the two kinds conflict.
+func (osFS) Lock(name string) (io.Closer, error) {
+	heldLocks.Lock()
+	defer heldLocks.Unlock()
+	info, err := os.Stat(name)
+	same := func(l *fileLock) bool { return os.SameFile(l.info, info) }
+	if err == nil && slices.ContainsFunc(heldLocks.list, same) {
+		return nil, fmt.Errorf("%s: %w", name, ErrLocked)
+	}
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if info, err = f.Stat(); err == nil {
+		err = syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK})
+	}
+	if err != nil {
+		f.Close()
+		if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) {
+			err = ErrLocked
+		}
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	l := &fileLock{f, info}
+	heldLocks.list = append(heldLocks.list, l)
+	return l, nil
+}
+
+func (l *fileLock) Close() error {
+	heldLocks.Lock()
+	defer heldLocks.Unlock()
+	heldLocks.list = slices.DeleteFunc(heldLocks.list, func(x *fileLock) bool { return x == l })
+	return l.file.Close()
+}
