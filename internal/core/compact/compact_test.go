@@ -278,11 +278,11 @@ func (b *bed) clean(memory int64) (kept []Aborted, upTo batch.Offset) {
 func (b *bed) show() (lines []string) {
 	b.t.Helper()
 	for rest := b.log; len(rest) > 0; {
-		if magic(rest) < 2 {
-			list, ok := messages(rest[:int(binary.BigEndian.Uint32(rest[8:]))+batch.LogOverhead], &b.codec)
-			line := fmt.Sprint("legacy ", ok)
+		if batch.IsLegacy(rest) {
+			list, err := batch.Messages(rest[:int(binary.BigEndian.Uint32(rest[8:]))+batch.LogOverhead], &b.codec)
+			line := fmt.Sprint("legacy ", err == nil)
 			for _, m := range list {
-				line += fmt.Sprintf(" %d:%s=%s", m.offset, m.key, m.value)
+				line += fmt.Sprintf(" %d:%s=%s", m.Offset, m.Key, m.Value)
 			}
 			lines = append(lines, line)
 			rest = rest[int(binary.BigEndian.Uint32(rest[8:]))+batch.LogOverhead:]
@@ -468,8 +468,8 @@ func TestLegacyMessages(t *testing.T) {
 	b.end = 5
 	b.add(batch.NoProducer(0, 0, 1000), rec("a", "3", 0))
 	b.clean(1 << 20)
-	// The wrapper stays for the sake of one message in it; what can't be read stays as well.
-	b.want("legacy", "legacy true 2:a=2 3:c=2", "legacy false", "5-5 5:a=3@1000")
+	// The wrapper loses its outdated message, which could otherwise outlive a tombstone. The unreadable stays.
+	b.want("legacy", "legacy true 3:c=2", "legacy false", "5-5 5:a=3@1000")
 	b.add(batch.NoProducer(0, 0, 1000), rec("c", "3", 0))
 	b.clean(1 << 20)
 	b.want("later", "legacy false", "5-5 5:a=3@1000", "6-6 6:c=3@1000")

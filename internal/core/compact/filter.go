@@ -16,7 +16,7 @@ type Mapper struct {
 
 // Add takes the next batch, of any magic. Full: the table is, and the pass is over.
 func (m *Mapper) Add(b []byte) (full bool, err error) {
-	if magic(b) < 2 {
+	if batch.IsLegacy(b) {
 		return m.addLegacy(b)
 	}
 	v := batch.View(b)
@@ -87,7 +87,7 @@ type Stats struct {
 func (f *Filter) Append(dst, b []byte) ([]byte, error) {
 	start := len(dst)
 	var err error
-	if magic(b) < 2 {
+	if batch.IsLegacy(b) {
 		dst, err = f.appendLegacy(dst, b)
 	} else {
 		dst, err = f.append(dst, batch.View(b))

@@ -54,15 +54,14 @@ func FuzzClean(f *testing.F) {
 
 // cut gives the batches of a log, their checksums made good, and the offset after the last.
 func cut(log []byte) (out [][]byte, end batch.Offset) {
-	for len(log) >= legacyOverhead {
-		n := int64(int32(binary.BigEndian.Uint32(log[8:]))) + batch.LogOverhead
-		if n < legacyOverhead || n > int64(len(log)) || magic(log) > 2 || magic(log) == 2 && n < batch.HeaderSize {
+	for {
+		b, rest, err := batch.NextEntry(log)
+		if err != nil || !batch.IsLegacy(b) && batch.View(b).Magic() != 2 {
 			break
 		}
-		b := log[:n:n]
-		log = log[n:]
+		log = rest
 		last := batch.Offset(binary.BigEndian.Uint64(b))
-		if magic(b) == 2 {
+		if !batch.IsLegacy(b) {
 			batch.View(b).SetCRC()
 			last = batch.View(b).LastOffset()
 		}

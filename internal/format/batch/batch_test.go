@@ -290,7 +290,7 @@ func TestForeignCompression(t *testing.T) {
 	}
 	_, _ = w.Write(raw)
 	_ = w.Close()
-	got, err := unlz4(nil, linked.Bytes(), 1<<30)
+	got, err := unlz4(nil, linked.Bytes(), 1<<30, strict)
 	if err != nil || !bytes.Equal(got, raw) {
 		t.Fatalf("lz4 with checksums and size: %v", err)
 	}
@@ -303,7 +303,7 @@ func TestForeignCompression(t *testing.T) {
 		t.Fatalf("the library reads our frame: %v", err)
 	}
 	bare := snappyTo(nil, raw[:1000])[len(xerialHeader)+4:]
-	if got, err := unsnappy(nil, bare, 1<<20); err != nil || !bytes.Equal(got, raw[:1000]) {
+	if got, err := unsnappy(nil, bare, 1<<20, strict); err != nil || !bytes.Equal(got, raw[:1000]) {
 		t.Fatalf("bare snappy: %v", err)
 	}
 }

@@ -65,7 +65,7 @@ func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {
 	raw := v.RecordBytes()
 	codec := v.Codec()
 	if codec != None {
-		u, err := d.decompress(codec, raw)
+		u, err := d.decompress(codec, raw, strict)
 		if err != nil {
 			return Checked{}, rejectDecoding(err)
 		}
@@ -177,28 +177,28 @@ func (l *limits) scan(b []byte, count int32) (t tally, ok bool) {
 	t = tally{maxTimestamp: math.MinInt64, consecutive: true}
 	p := 0
 	for i := range int64(count) {
-		n, q := varint(b, p)
+		n, q := varint32(b, p)
 		if q < 0 || n < 6 || n > int64(len(b)-q) {
 			return t, false
 		}
 		end := q + int(n)
 		delta, q := varint(b[:end], q+1)
-		offset, q := varint(b[:end], q)
-		key, q := varint(b[:end], q)
+		offset, q := varint32(b[:end], q)
+		key, q := varint32(b[:end], q)
 		if q < 0 || key < -1 || key > n {
 			return t, false
 		}
 		if key > 0 {
 			q += int(key)
 		}
-		value, q := varint(b[:end], q)
+		value, q := varint32(b[:end], q)
 		if q < 0 || value < -1 || value > n {
 			return t, false
 		}
 		if value > 0 {
 			q += int(value)
 		}
-		headers, q := varint(b[:end], q)
+		headers, q := varint32(b[:end], q)
 		if headers != 0 {
 			q = skipHeaders(b[:end], q, headers)
 		}
@@ -227,11 +227,11 @@ func skipHeaders(b []byte, p int, n int64) int {
 		return -1
 	}
 	for range n {
-		k, q := varint(b, p)
+		k, q := varint32(b, p)
 		if q < 0 || k < 0 || k > int64(len(b)-q) {
 			return -1
 		}
-		v, q := varint(b, q+int(k))
+		v, q := varint32(b, q+int(k))
 		if q < 0 || v < -1 || v > int64(len(b)-q) {
 			return -1
 		}

@@ -26,9 +26,19 @@ var ErrTooBig = fmt.Errorf("%w: decompresses to more than allowed", ErrCorrupt)
 type Decompressor struct {
 	MaxBytes int // of one decompressed batch; 0: DefaultMaxBytes. Set before use
 
-	once sync.Once
-	zstd *zstd.Decoder
+	once             sync.Once
+	zstd             *zstd.Decoder
+	window           uint64 // the largest that the zstd decoder accepts
+	windowDescriptor byte   // how a frame declares it
 }
+
+// strictness says which encodings to accept.
+type strictness bool
+
+const (
+	lenient strictness = false // for stored data: whatever can be decoded
+	strict  strictness = true  // for new data: only what Java's consumer can decode
+)
 
 var shared Decompressor
 
@@ -80,7 +90,7 @@ func putBuffer(b *[]byte) {
 }
 
 // decompress decodes src into a pooled buffer, which the caller frees.
-func (d *Decompressor) decompress(c Codec, src []byte) (unpacked, error) {
+func (d *Decompressor) decompress(c Codec, src []byte, mode strictness) (unpacked, error) {
 	if d == nil {
 		d = &shared
 	}
@@ -89,11 +99,11 @@ func (d *Decompressor) decompress(c Codec, src []byte) (unpacked, error) {
 	if d.limit() > quickBytes {
 		first = &quick
 	}
-	out, err := first.Decompress((*u.buf)[:0], c, src)
+	out, err := first.decode((*u.buf)[:0], c, src, mode)
 	if errors.Is(err, ErrTooBig) && first != d {
 		turn.Lock()
 		u.large = true
-		out, err = d.Decompress((*u.buf)[:0], c, src)
+		out, err = d.decode((*u.buf)[:0], c, src, mode)
 	}
 	if err != nil {
 		u.free()
@@ -112,6 +122,13 @@ func (d *Decompressor) limit() int {
 
 // Decompress appends src decoded to dst. ErrTooBig if that would add more than the bound.
 func (d *Decompressor) Decompress(dst []byte, c Codec, src []byte) ([]byte, error) {
+	if d == nil {
+		d = &shared
+	}
+	return d.decode(dst, c, src, lenient)
+}
+
+func (d *Decompressor) decode(dst []byte, c Codec, src []byte, mode strictness) ([]byte, error) {
 	limit := d.limit()
 	switch c {
 	case None:
@@ -119,32 +136,13 @@ func (d *Decompressor) Decompress(dst []byte, c Codec, src []byte) ([]byte, erro
 	case Gzip:
 		return gunzip(dst, src, limit)
 	case Snappy:
-		return unsnappy(dst, src, limit)
+		return unsnappy(dst, src, limit, mode)
 	case LZ4:
-		return unlz4(dst, src, limit)
+		return unlz4(dst, src, limit, mode)
 	case Zstd:
-		return d.unzstd(dst, src, limit)
+		return d.unzstd(dst, src, limit, mode)
 	}
 	return dst, fmt.Errorf("%w: codec %d", ErrCorrupt, c)
-}
-
-func (d *Decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
-	d.once.Do(func() {
-		// The options are constants: there is no error to get.
-		d.zstd, _ = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(uint64(limit)),
-			zstd.WithDecoderMaxWindow(1<<31), // the window is the output itself
-			zstd.WithDecoderLowmem(true), zstd.IgnoreChecksum(true), zstd.WithDecoderConcurrency(0))
-	})
-	n := len(dst)
-	out, err := d.zstd.DecodeAll(src, dst)
-	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) ||
-		len(out)-n > limit {
-		return dst, ErrTooBig
-	}
-	if err != nil {
-		return dst, fmt.Errorf("%w: zstd: %w", ErrCorrupt, err)
-	}
-	return out, nil
 }
 
 // gzipIn is a pooled gzip decoder with the reader it is fed by.
@@ -171,12 +169,17 @@ func gunzip(dst, src []byte, limit int) ([]byte, error) {
 		if len(dst) == cap(dst) {
 			dst = append(dst, 0)[:len(dst)]
 		}
+		g.z.Multistream(false)
 		n, err := g.z.Read(dst[len(dst):cap(dst)])
 		dst = dst[:len(dst)+n]
 		if len(dst)-start > limit {
 			return dst[:start], ErrTooBig
 		}
 		if errors.Is(err, io.EOF) {
+			// Like Java, read on if another member follows, and ignore anything else.
+			if another := g.src.Len() > 0 && g.z.Reset(&g.src) == nil; another {
+				continue
+			}
 			return dst, nil
 		}
 		if err != nil {

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
@@ -19,6 +20,7 @@ const (
 	lz4Dictionary = 64 << 10
 
 	lz4FlagDictID       = 0x01
+	lz4FlagReserved     = 0x02
 	lz4FlagContentSum   = 0x04
 	lz4FlagContentSize  = 0x08
 	lz4FlagBlockSum     = 0x10
@@ -26,6 +28,8 @@ const (
 	lz4FlagVersion      = 0x40
 	lz4FlagVersionMask  = 0xC0
 	lz4DescriptorLength = 2
+	lz4SizeReserved     = 0x8F
+	lz4LastLiterals     = 5
 )
 
 var lz4Fast, lz4High sync.Pool
@@ -77,15 +81,16 @@ func lz4Compressor(level int) (compress func(src, dst []byte) (int, error), done
 
 // lz4Frame is what a frame's header says.
 type lz4Frame struct {
+	mode  strictness
 	flags byte
 	block int // largest decoded block
 }
 
-func readLZ4Header(src []byte) (f lz4Frame, rest []byte, err error) {
+func readLZ4Header(src []byte, mode strictness) (f lz4Frame, rest []byte, err error) {
 	if len(src) < 7 || binary.LittleEndian.Uint32(src) != lz4Magic {
 		return f, src, fmt.Errorf("%w: not an lz4 frame", ErrCorrupt)
 	}
-	f.flags = src[4]
+	f.mode, f.flags = mode, src[4]
 	n := lz4DescriptorLength
 	if f.flags&lz4FlagContentSize != 0 {
 		n += 8
@@ -95,7 +100,13 @@ func readLZ4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 	if !known || len(src) < 4+n+1 {
 		return f, src, fmt.Errorf("%w: lz4 frame descriptor", ErrCorrupt)
 	}
-	if byte(xxh32(src[4:4+n])>>8) != src[4+n] {
+	switch {
+	case mode == lenient: // message format 0 has a wrong header checksum (KIP-57)
+	case f.flags&lz4FlagIndependent == 0:
+		return f, src, fmt.Errorf("%w: lz4 blocks are linked; Kafka requires independent blocks", ErrCorrupt)
+	case f.flags&lz4FlagReserved != 0 || src[5]&lz4SizeReserved != 0:
+		return f, src, fmt.Errorf("%w: lz4 frame descriptor has reserved bits set", ErrCorrupt)
+	case byte(xxh32(src[4:4+n])>>8) != src[4+n]:
 		return f, src, fmt.Errorf("%w: lz4 header checksum", ErrCorrupt)
 	}
 	f.block = 1 << (8 + 2*size)
@@ -104,8 +115,8 @@ func readLZ4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 
 // unlz4 appends the first frame's content. Its content checksum is not compared: the batch's own covers the
 // same bytes.
-func unlz4(dst, src []byte, limit int) ([]byte, error) {
-	f, src, err := readLZ4Header(src)
+func unlz4(dst, src []byte, limit int, mode strictness) ([]byte, error) {
+	f, src, err := readLZ4Header(src, mode)
 	if err != nil {
 		return dst, err
 	}
@@ -115,7 +126,10 @@ func unlz4(dst, src []byte, limit int) ([]byte, error) {
 			return dst[:start], fmt.Errorf("%w: lz4 frame ends early", ErrCorrupt)
 		}
 		word := binary.LittleEndian.Uint32(src)
-		if src = src[4:]; word == 0 {
+		if src = src[4:]; word == 0 || mode == strict && word == lz4Raw {
+			if mode == strict && f.flags&lz4FlagContentSum != 0 && len(src) < 4 {
+				return dst[:start], fmt.Errorf("%w: lz4 content checksum is missing", ErrCorrupt)
+			}
 			return dst, nil
 		}
 		n := int(word &^ lz4Raw)
@@ -154,6 +168,11 @@ func (f *lz4Frame) decode(dst []byte, start int, block []byte, raw bool) ([]byte
 	n, err := lz4.UncompressBlockWithDict(block, dst[at:at+room], dict)
 	if err != nil {
 		return dst[:at], fmt.Errorf("%w: lz4: %w", ErrCorrupt, err)
+	}
+	// liblz4 requires a block to end in five literals, and the library here does not. Comparing the ends of
+	// input and output checks that without parsing the block a second time.
+	if f.mode == strict && (n == 0 || !bytes.HasSuffix(block, dst[at+max(n-lz4LastLiterals, 0):at+n])) {
+		return dst[:at], fmt.Errorf("%w: lz4 block does not end in literals", ErrCorrupt)
 	}
 	return dst[:at+n], nil
 }

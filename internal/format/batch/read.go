@@ -25,7 +25,7 @@ func (v View) Records(d *Decompressor) (Reader, error) {
 	if c == None {
 		return Reader{b: v[HeaderSize:], left: n}, nil
 	}
-	u, err := d.decompress(c, v[HeaderSize:])
+	u, err := d.decompress(c, v[HeaderSize:], lenient)
 	if err != nil {
 		return Reader{}, err
 	}

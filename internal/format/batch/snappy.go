@@ -32,25 +32,30 @@ func snappyTo(dst, src []byte) []byte {
 	return dst
 }
 
-func unsnappy(dst, src []byte, limit int) ([]byte, error) {
+func unsnappy(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	end := len(dst) + limit
 	if !bytes.HasPrefix(src, []byte(xerialMagic)) {
-		return unsnappyBlock(dst, src, end)
-	}
-	if len(src) < len(xerialHeader) {
-		return dst, fmt.Errorf("%w: snappy header", ErrCorrupt)
+		return unsnappyBlock(dst, src, end, mode)
 	}
 	start := len(dst)
-	for src = src[len(xerialHeader):]; len(src) > 0; {
+	for len(src) > 0 {
+		if bytes.HasPrefix(src, []byte(xerialMagic)) { // streams may be concatenated
+			if len(src) < len(xerialHeader) ||
+				mode == strict && int32(binary.BigEndian.Uint32(src[len(xerialMagic):])) < 1 {
+				return dst[:start], fmt.Errorf("%w: snappy header", ErrCorrupt)
+			}
+			src = src[len(xerialHeader):]
+			continue
+		}
 		if len(src) < 4 {
-			return dst[:start], fmt.Errorf("%w: snappy block length", ErrCorrupt)
+			break // Java ignores padding that is too short to be a length
 		}
 		n := binary.BigEndian.Uint32(src)
 		if src = src[4:]; uint64(n) > uint64(len(src)) {
 			return dst[:start], fmt.Errorf("%w: snappy block of %d bytes", ErrCorrupt, n)
 		}
 		var err error
-		if dst, err = unsnappyBlock(dst, src[:n], end); err != nil {
+		if dst, err = unsnappyBlock(dst, src[:n], end, mode); err != nil {
 			return dst[:start], err
 		}
 		src = src[n:]
@@ -59,7 +64,7 @@ func unsnappy(dst, src []byte, limit int) ([]byte, error) {
 }
 
 // unsnappyBlock appends one decoded block, up to a length of end.
-func unsnappyBlock(dst, src []byte, end int) ([]byte, error) {
+func unsnappyBlock(dst, src []byte, end int, mode strictness) ([]byte, error) {
 	n, err := snappy.DecodedLen(src)
 	if err != nil {
 		return dst, fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
@@ -73,7 +78,11 @@ func unsnappyBlock(dst, src []byte, end int) ([]byte, error) {
 	}
 	at := len(dst)
 	dst = slices.Grow(dst, n)
-	if _, err = snappy.Decode(dst[at:at+n], src); err != nil {
+	decode := snappy.Decode // also accepts the S2 extensions
+	if mode == strict {
+		decode = snappy.DecodeStrict
+	}
+	if _, err = decode(dst[at:at+n], src); err != nil {
 		return dst[:at], fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
 	}
 	return dst[:at+n], nil

@@ -11,6 +11,17 @@ func varint(b []byte, p int) (v int64, next int) {
 	return longVarint(b, p)
 }
 
+// varint32 is varint for a 32-bit field, of which Java reads at most five bytes.
+func varint32(b []byte, p int) (v int64, next int) {
+	if uint(p) < uint(len(b)) && b[p] < 0x80 {
+		return int64(b[p]>>1) ^ -int64(b[p]&1), p + 1
+	}
+	if v, next = longVarint(b, p); next-p > 5 {
+		return 0, -1
+	}
+	return v, next
+}
+
 func longVarint(b []byte, p int) (v int64, next int) {
 	if p < 0 {
 		return 0, -1

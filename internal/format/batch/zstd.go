@@ -1,0 +1,101 @@
+package batch
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	// zstdMaxWindow is the largest window that libzstd, and so Java's consumer, accepts by default. Level 22
+	// declares it for any input.
+	zstdMaxWindow = 128 << 20
+	zstdMaxBlock  = 128 << 10
+	zstdWindowPos = 5 // of the window descriptor in a frame
+)
+
+// zstdWindow returns the smallest window of at least n bytes that a frame can declare (RFC 8878, 3.1.1.1.2).
+func zstdWindow(n int) (descriptor byte, size uint64) {
+	for descriptor = 7 << 3; ; descriptor++ { // from zstdMaxBlock up
+		base := uint64(1) << (10 + descriptor>>3)
+		size = base + base/8*uint64(descriptor&7)
+		if size >= uint64(n) || descriptor == 0xff {
+			return descriptor, size
+		}
+	}
+}
+
+func (d *Decompressor) unzstd(dst, src []byte, limit int, mode strictness) ([]byte, error) {
+	d.once.Do(func() {
+		d.windowDescriptor, d.window = zstdWindow(max(limit, zstdMaxBlock))
+		// The options are in range, so there is no error.
+		d.zstd, _ = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(d.window), zstd.WithDecoderMaxWindow(d.window),
+			zstd.WithDecoderLowmem(true), zstd.WithDecoderConcurrency(0))
+	})
+	src, err := d.narrowWindows(src, mode)
+	if err != nil {
+		return dst, fmt.Errorf("%w: zstd: %w", ErrCorrupt, err)
+	}
+	out, err := d.zstd.DecodeAll(src, dst)
+	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || len(out)-len(dst) > limit {
+		return dst, ErrTooBig
+	}
+	if err != nil {
+		return dst, fmt.Errorf("%w: zstd: %w", ErrCorrupt, err)
+	}
+	return out, nil
+}
+
+// narrowWindows returns src, or a copy in which no frame declares a window above the decoder's. The library
+// refuses such frames, although output within the limit cannot refer further back than the limit.
+func (d *Decompressor) narrowWindows(src []byte, mode strictness) ([]byte, error) {
+	copied := false
+	for pos := 0; pos < len(src); {
+		var h zstd.Header
+		if err := h.Decode(src[pos:]); err != nil {
+			return nil, err
+		}
+		if mode == strict && h.WindowSize > zstdMaxWindow {
+			return nil, fmt.Errorf("the window of %d bytes is above the %d that consumers accept",
+				h.WindowSize, zstdMaxWindow)
+		}
+		if !h.SingleSegment && h.WindowSize > d.window {
+			if !copied {
+				src, copied = slices.Clone(src), true
+			}
+			src[pos+zstdWindowPos] = d.windowDescriptor
+		}
+		size := zstdFrameSize(&h, src[pos:])
+		if size > int64(len(src)-pos) {
+			return nil, errors.New("the frame ends early")
+		}
+		pos += int(size)
+	}
+	return src, nil
+}
+
+// zstdFrameSize adds up the blocks of the frame that starts b. The result exceeds len(b) if it is incomplete.
+func zstdFrameSize(h *zstd.Header, b []byte) int64 {
+	const blockHeader, runLengthBlock, checksum = 3, 1, 4
+	size := int64(h.HeaderSize)
+	if h.Skippable {
+		return size + int64(h.SkippableSize)
+	}
+	for last := false; !last; {
+		if size+blockHeader > int64(len(b)) {
+			return size + blockHeader
+		}
+		word := int64(b[size]) | int64(b[size+1])<<8 | int64(b[size+2])<<16
+		content := word >> 3
+		if word>>1&3 == runLengthBlock {
+			content = 1
+		}
+		size, last = size+blockHeader+content, word&1 != 0
+	}
+	if h.HasCheckSum {
+		size += checksum
+	}
+	return size
+}
