@@ -18,7 +18,8 @@ type directFile struct{ osFile }
 func openDirect(name string, flag int, perm fs.FileMode) (File, error) {
 	f, err := os.OpenFile(name, flag, perm)
 	if errors.Is(err, syscall.EINVAL) {
-		f, err = os.OpenFile(name, flag&^Direct, perm)
+		// Linux creates the file before it refuses O_DIRECT.
+		f, err = os.OpenFile(name, flag&^(Direct|os.O_EXCL), perm)
 	}
 	if err != nil {
 		return nil, err

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
+	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/adler"
@@ -22,21 +24,21 @@ import (
 // durable. Writes go past the page cache (vfs.Direct), so they are of whole blocks: the last one's records
 // are written again, and zeros behind the note.
 type appender struct {
-	store *Store
-	f     vfs.File // nil: the next append starts a file
-	name  string
-	fresh bool // the file's name isn't durable yet
+	store  *Store
+	f      vfs.File // nil: the next append starts a file
+	name   string
+	rolled bool // the next append starts a file; f stays open in case that is impossible
 
 	end    int64 // of the records
 	synced int64 // up to here they are durable
 	zeroed int64 // up to here the file has been written
 	size   int64
 
-	closing []vfs.File // rolled, to be synced and closed by the next Sync
-	failed  error
-	last    atomic.Int64
-	tail    []byte // the records in the last block, if that isn't full
-	batch   Batch  // Append's
+	unrecorded []jute.Zxid // for the manifest, once they are durable
+	failed     error
+	last       atomic.Int64
+	tail       []byte // the records in the last block, if that isn't full
+	batch      Batch  // Append's
 
 	mu     sync.Mutex // of what readers look at
 	active string
@@ -96,7 +98,9 @@ func (s *Store) append(b *Batch, durable bool) error {
 	if err := a.write(b, durable); err != nil {
 		return a.fail("write", err)
 	}
-	a.last.Store(int64(b.last))
+	if last := jute.Zxid(a.last.Swap(int64(b.last))); b.from == headerSize || last.Epoch() != b.last.Epoch() {
+		a.unrecorded = append(a.unrecorded, last, b.last)
+	}
 	return nil
 }
 
@@ -107,10 +111,14 @@ func (a *appender) fail(what string, err error) error {
 
 // write writes a batch, and syncs it at once if asked to and if there is nothing else to be synced.
 func (a *appender) write(batch *Batch, durable bool) error {
-	if a.f == nil {
-		if err := a.create(batch.first); err != nil {
+	if a.f == nil || a.rolled {
+		if err := a.startFile(batch.first); err != nil {
 			return err
 		}
+	}
+	// With two unsynced writes, a power cut could leave valid records after a torn one and no note.
+	if err := a.sync(); err != nil {
+		return err
 	}
 	a.store.Place(batch)
 	b, at, end := a.finish(batch.buf, a.synced), batch.from-int64(batch.skip), batch.from+int64(batch.Size())
@@ -118,7 +126,7 @@ func (a *appender) write(batch *Batch, durable bool) error {
 	if err != nil {
 		return err
 	}
-	if durable = durable && !zeros && a.clean() && !a.store.opts.NoSync; durable {
+	if durable = durable && !zeros && a.synced == a.end && !a.store.opts.NoSync; durable {
 		err = vfs.WriteSync(a.f, b, at)
 	} else {
 		_, err = a.f.WriteAt(b, at)
@@ -137,7 +145,7 @@ func (a *appender) write(batch *Batch, durable bool) error {
 
 // next is where the next batch's records go, and what is before them in their block.
 func (a *appender) next() (end int64, tail []byte) {
-	if a.f == nil {
+	if a.f == nil || a.rolled {
 		return headerSize, appendHeader(nil)
 	}
 	return a.end, a.tail
@@ -155,14 +163,42 @@ func (a *appender) finish(b []byte, synced int64) []byte {
 	return b
 }
 
-// clean says that all that was written is durable.
-func (a *appender) clean() bool { return a.synced == a.end && !a.fresh && len(a.closing) == 0 }
+// descriptorWait bounds how long a write waits for a file descriptor.
+const descriptorWait = time.Minute
 
-// create starts the file that is named by its first transaction. One of that name holds nothing: Recover has
-// cut whatever it held.
+func outOfDescriptors(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
+// awaitDescriptor repeats try while it fails for lack of file descriptors, which says nothing about the disk.
+func awaitDescriptor(try func() error) error {
+	for deadline := time.Now().Add(descriptorWait); ; time.Sleep(10 * time.Millisecond) {
+		if err := try(); !outOfDescriptors(err) || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// startFile switches to a new file. Without a descriptor for it, the log stays in the old one until the next
+// roll.
+func (a *appender) startFile(zxid jute.Zxid) error {
+	old := a.f
+	a.rolled = false
+	if old == nil {
+		return awaitDescriptor(func() error { return a.create(zxid) })
+	}
+	if err := a.create(zxid); outOfDescriptors(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return old.Close()
+}
+
+// create makes the file that is named by its first transaction.
 func (a *appender) create(zxid jute.Zxid) error {
 	path := filepath.Join(a.store.logDir, logName(zxid))
-	flag := os.O_RDWR | os.O_CREATE | os.O_TRUNC
+	flag := os.O_RDWR | os.O_CREATE | os.O_EXCL
 	if a.store.opts.PreAlloc > 0 {
 		flag |= vfs.Direct
 	}
@@ -170,8 +206,12 @@ func (a *appender) create(zxid jute.Zxid) error {
 	if err != nil {
 		return err
 	}
-	a.end, a.tail = a.next()
-	a.f, a.name, a.fresh = f, path, true
+	if !a.store.opts.NoSync {
+		if err := a.store.fs.SyncDir(a.store.logDir); err != nil {
+			return errors.Join(err, f.Close(), a.store.fs.Remove(path))
+		}
+	}
+	a.f, a.name, a.end, a.tail = f, path, headerSize, appendHeader(nil)
 	a.synced, a.zeroed, a.size = 0, 0, 0
 	return nil
 }
@@ -242,58 +282,52 @@ func (s *Store) Sync() error {
 }
 
 func (a *appender) sync() error {
-	dir := a.fresh
-	for len(a.closing) > 0 {
-		if err := a.datasync(a.closing[0]); err != nil {
-			return err
-		}
-		if err := a.closing[0].Close(); err != nil {
-			return err
-		}
-		a.closing = a.closing[1:]
-	}
-	if a.f != nil && a.synced < a.end {
-		if err := a.datasync(a.f); err != nil {
+	if a.f != nil && a.synced < a.end && a.end > headerSize && !a.store.opts.NoSync {
+		if err := a.f.Datasync(); err != nil {
 			return err
 		}
 		a.synced = a.end
 	}
-	if dir && !a.store.opts.NoSync {
-		if err := a.store.fs.SyncDir(a.store.logDir); err != nil {
-			return err
-		}
+	if len(a.unrecorded) > 0 {
+		a.store.updateManifest(func(m *manifest) {
+			for _, zxid := range a.unrecorded {
+				m.add(zxid)
+			}
+		})
+		a.unrecorded = nil
 	}
-	a.fresh = false
 	return nil
 }
 
-func (a *appender) datasync(f vfs.File) error {
-	if a.store.opts.NoSync {
-		return nil
-	}
-	return f.Datasync()
-}
-
-// Roll ends the newest file: the next Append starts one. What was appended is made durable by the next Sync.
+// Roll syncs and ends the newest file: the next Append starts one.
 func (s *Store) Roll() error {
 	a := &s.log
-	switch {
-	case a.failed != nil:
-		return a.failed
-	case a.f == nil:
-		return nil
+	if err := s.Sync(); err != nil || a.f == nil || a.rolled {
+		return err
 	}
-	if a.synced == a.end { // else the last batch's note stays, and is right
-		var b Batch
-		b.place(a.end, a.tail)
-		if _, err := a.f.WriteAt(a.finish(b.buf, a.end), a.end-int64(b.skip)); err != nil {
-			return a.fail("write", err)
-		}
+	var b Batch // empty, for a note that covers the last batch too
+	b.place(a.end, a.tail)
+	if _, err := a.f.WriteAt(a.finish(b.buf, a.end), a.end-int64(b.skip)); err != nil {
+		return a.fail("write", err)
 	}
-	a.closing, a.f, a.name = append(a.closing, a.f), nil, ""
+	a.rolled = true
 	a.publish()
 	return nil
 }
+
+// release syncs and closes the newest file.
+func (a *appender) release() error {
+	if a.f == nil {
+		return a.failed
+	}
+	a.unrecorded = append(a.unrecorded, jute.Zxid(a.last.Load()))
+	err := errors.Join(a.store.Roll(), a.f.Close())
+	a.f = nil
+	return err
+}
+
+// reset makes the log continue after last.
+func (a *appender) reset(last jute.Zxid) { a.last.Store(int64(last)) }
 
 // FileSize is how many bytes of records the newest file holds: txnLogSizeLimitInKb is about them.
 func (s *Store) FileSize() int64 {
@@ -307,32 +341,17 @@ func (a *appender) publish() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.active, a.bound = a.name, a.end
-	if a.f == nil {
-		a.bound = 0
+	if a.rolled {
+		a.active, a.bound = "", 0
 	}
 }
 
 func (a *appender) close() error {
-	var err error
-	if a.store == nil {
+	reported := a.failed != nil
+	err := a.release()
+	if reported {
 		return nil
 	}
-	if a.failed == nil {
-		if err = a.sync(); err == nil {
-			err = a.store.Roll()
-		}
-		if err == nil {
-			err = a.sync()
-		}
-	}
-	for _, f := range append(a.closing, a.f) {
-		if f != nil {
-			err = errors.Join(err, f.Close())
-		}
-	}
-	a.f, a.closing = nil, nil
-	if a.failed == nil {
-		a.failed = errors.New("the data directory is closed")
-	}
+	a.failed = errors.New("the data directory is closed")
 	return err
 }

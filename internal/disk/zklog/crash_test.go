@@ -222,7 +222,7 @@ func newestNoteCoversAll(t *testing.T, fsys vfs.FS) bool {
 		t.Fatal(err)
 	}
 	defer w.f.Close()
-	data, err := w.lastData()
+	data, err := w.dataEnd(0)
 	if err != nil {
 		t.Fatal(err)
 	}

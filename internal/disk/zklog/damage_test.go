@@ -14,6 +14,7 @@ import (
 )
 
 // histories makes a directory with three logs, transactions 1 to 30, and snapshots at 0, 10 and 20.
+// Like Apache's, it has no manifest.
 func histories(t *testing.T) *vfs.Mem {
 	t.Helper()
 	mem := vfs.NewMem()
@@ -38,7 +39,7 @@ func histories(t *testing.T) *vfs.Mem {
 			}
 		}
 	}
-	if err := s.Close(); err != nil {
+	if err := errors.Join(s.Close(), mem.Remove(s.manifestPath())); err != nil {
 		t.Fatal(err)
 	}
 	return mem.Kill()
@@ -104,11 +105,19 @@ func TestDamage(t *testing.T) {
 		{"the file cut within a record's header", "log.15", func(t *testing.T, b []byte) []byte {
 			return b[:at(t, b, 30)+5]
 		}, 29, 30},
-		{"a hole, as pages come in any order, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
+		{"a hole before valid records, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
 			from := at(t, b, 27)
 			clear(b[from+15 : from+frameHead+txnHeader+20+27+1])
 			return bare(b)
-		}, 26, 27},
+		}, 0, 27},
+		{"a whole record zeroed, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
+			clear(b[at(t, b, 27):at(t, b, 28)])
+			return bare(b)
+		}, 0, 27},
+		{"the beginning zeroed, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
+			clear(b[:at(t, b, 28)])
+			return bare(b)
+		}, 0, 0},
 		{"the end of an older log cut, and the next goes on behind it", "log.b", func(t *testing.T, b []byte) []byte {
 			return b[:at(t, b, 20)+20]
 		}, 0, 20},
@@ -203,7 +212,7 @@ func TestDamage_LargeRecords(t *testing.T) {
 		want   jute.Zxid
 	}{
 		{"a bit", 400 << 10, func(b []byte, r []int64) []byte { b[r[1]+200<<10] ^= 1; return b }, 0},
-		{"a page of zeros", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[1]+100<<10:][:8<<10]); return b }, 1},
+		{"a page of zeros", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[1]+100<<10:][:8<<10]); return b }, 0},
 		{"the last one's end", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[2]+300<<10:]); return b }, 2},
 		{"a length too long", 300, func(b []byte, r []int64) []byte { b[r[1]+9] = 0x40; return b }, 0},
 		{"a length too short", 300, func(b []byte, r []int64) []byte { b[r[1]+10] = 0; return b }, 0},
@@ -440,8 +449,8 @@ func TestTruncateTo(t *testing.T) {
 	if _, err := s.Recover(new(tree)); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.TruncateTo(30); !errors.Is(err, ErrNotFound) || s.LastLogged() != 30 {
-		t.Errorf("nothing to cut: %v", err)
+	if err := s.TruncateTo(31); !errors.Is(err, ErrNotFound) || s.LastLogged() != 30 {
+		t.Errorf("beyond the end: %v", err)
 	}
 }
 

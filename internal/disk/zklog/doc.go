@@ -9,5 +9,8 @@
 // digest if there is one, exactly what was proposed. What was synced is either read back or reported: see
 // tail.go for what is a torn tail, which is cut, and what is damage, which is refused with file and offset.
 //
+// A start reads everything before it changes anything (inspect.go). Beside Apache's files it may leave a
+// manifest (manifest.go), a history that a leader's snapshot replaced (install.go), and a saved torn tail.
+//
 // One goroutine appends, syncs, rolls and truncates; snapshots, purges and readers may run beside it.
 package zklog

@@ -54,6 +54,8 @@ func FuzzLog(f *testing.F) {
 		if err := vfs.WriteNew(fsys, "/d/version-2/log.24", b, false); err != nil {
 			t.Fatal(err)
 		}
+		_, _, err = s.SaveSnapshot((&tree{last: 0x23}).snapshot())
+		must(t, err)
 		k := &kept{}
 		rec, err := s.Recover(k)
 		if err != nil {

@@ -1,79 +1,250 @@
 package zklog
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
-	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/format/adler"
+	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Record is a record of a log file, as tools see it.
-type Record struct {
-	Entry
-	At    int64 // in the file
-	Valid bool  // its checksum matches
+// Inspect runs the checks of Open and Recover without locking, creating or changing anything.
+func Inspect(o Options) (*Recovery, error) {
+	s, err := newStore(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkLayout(); err != nil {
+		return nil, err
+	}
+	found, err := s.inspect(discard{})
+	if err != nil {
+		return nil, err
+	}
+	return &found.Recovery, nil
 }
 
-// Scan shows the records of one log file, also those whose checksum is wrong; what has no end mark ends the
-// file. Data is valid during the call only.
-func Scan(path string, visit func(Record) error) error {
-	w, err := openWindow(vfs.OS(), path)
+// discard is a Restorer that keeps nothing.
+type discard struct{}
+
+func (discard) Begin() SnapshotVisitor            { return discard{} }
+func (discard) Loaded(*SnapshotInfo) error        { return nil }
+func (discard) Txn(Entry) error                   { return nil }
+func (discard) Session(jute.SessionID, int32)     {}
+func (discard) ACL(int64, []jute.ACL)             {}
+func (discard) Node(string, *jute.DataNode) error { return nil }
+
+// checkLayout refuses files in the wrong directory, which a start would not see.
+func (s *Store) checkLayout() error {
+	for _, kind := range []struct{ prefix, key, home, other string }{
+		{snapPrefix, "dataDir", s.snapDir, s.logDir},
+		{logPrefix, "dataLogDir", s.logDir, s.snapDir},
+	} {
+		files, err := list(s.fs, kind.home, kind.prefix)
+		if err != nil {
+			return err
+		}
+		var wrong []string
+		if kind.other != kind.home {
+			wrong = append(wrong, kind.other)
+		}
+		if len(files) == 0 { // They may have been copied one level too high or too low.
+			wrong = append(wrong, filepath.Dir(kind.home), filepath.Join(kind.home, versionDir))
+		}
+		for _, dir := range wrong {
+			if files, err = list(s.fs, dir, kind.prefix); err != nil {
+				return err
+			}
+			if len(files) > 0 {
+				return fmt.Errorf("%s is misplaced: by %s, the %s* files belong in %s; move them there, or "+
+					"correct dataDir and dataLogDir", files[0].path, kind.key, kind.prefix, kind.home)
+			}
+		}
+	}
+	return nil
+}
+
+// inspection is one read-only pass over the data directory.
+type inspection struct {
+	Recovery
+	store    *Store
+	required []requirement // not yet seen in the logs, ascending
+	manifest manifest      // of what was found
+
+	// What Recover has to do afterwards.
+	incoming *file // a snapshot whose installation was interrupted
+	cuts     []cut
+	newest   string // the log that holds the last transaction
+}
+
+// requirement is a transaction that the history must contain, and the file that proves it.
+type requirement struct {
+	zxid    jute.Zxid
+	witness string
+}
+
+func (in *inspection) warn(format string, args ...any) {
+	in.Warnings = append(in.Warnings, fmt.Sprintf(format, args...))
+}
+
+// inspect reads the newest valid snapshot and the transactions after it into r.
+func (s *Store) inspect(r Restorer) (*inspection, error) {
+	epochs, err := s.readEpochs()
+	if err != nil {
+		return nil, err
+	}
+	in := &inspection{store: s, manifest: manifest{Epochs: epochs}}
+	incoming, err := list(s.fs, s.snapDir, incomingPrefix(epochs)+snapPrefix)
+	if err != nil {
+		return nil, err
+	}
+	if len(incoming) > 0 {
+		in.incoming = &incoming[0]
+		return in, in.loadSnapshot(r, incoming[:1], false)
+	}
+	snapshots, err := list(s.fs, s.snapDir, snapPrefix)
+	if err != nil {
+		return nil, err
+	}
+	if err := in.loadSnapshot(r, snapshots, s.opts.TrustEmpty); err != nil {
+		return nil, err
+	}
+	if err := in.loadRequirements(); err != nil {
+		return nil, err
+	}
+	if err := in.replay(r); err != nil {
+		return nil, err
+	}
+	in.Empty = in.Info == nil && in.Txns == 0
+	if in.Empty && epochs.Current > 0 && !s.opts.TrustEmpty {
+		// Its epoch could win this server an election, and the others would adopt its empty tree.
+		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: put those back, or empty "+
+			"the directory so that the server copies the leader's data", s.snapDir)
+	}
+	return in, nil
+}
+
+// loadSnapshot tries the files from the newest on. The logs have to make up for those that are damaged.
+func (in *inspection) loadSnapshot(r Restorer, files []file, optional bool) error {
+	var damaged error
+	for _, f := range slices.Backward(files[max(0, len(files)-maxSnapshots):]) {
+		info, err := in.store.readSnapshot(f, r.Begin())
+		if err == nil {
+			in.Snapshot, in.Info, in.Last = f.path, info, info.Zxid
+			return r.Loaded(info)
+		}
+		if !errors.Is(err, ErrCorrupt) {
+			return err
+		}
+		if damaged == nil {
+			damaged = err
+		}
+		in.required = append(in.required, requirement{f.zxid, f.path})
+		in.warn("skipping a damaged snapshot: %v", err)
+	}
+	if damaged != nil && !optional {
+		return fmt.Errorf("no snapshot in %s can be read: %w; %s; if the logs go back to the first transaction, "+
+			"snapshot.trust.empty=true starts from them alone", in.store.snapDir, damaged, restoreAdvice)
+	}
+	r.Begin()
+	return r.Loaded(nil)
+}
+
+// loadRequirements adds the manifest's requirements, and drops all that the snapshot satisfies.
+func (in *inspection) loadRequirements() error {
+	durable, err := in.store.loadManifest(in.manifest.Epochs)
+	for _, zxid := range durable {
+		if zxid <= in.Last {
+			in.manifest.add(zxid)
+		}
+		in.required = append(in.required, requirement{zxid, in.store.manifestPath()})
+	}
+	in.required = slices.DeleteFunc(in.required, func(r requirement) bool { return r.zxid <= in.Last })
+	slices.SortStableFunc(in.required, func(a, b requirement) int { return cmp.Compare(a.zxid, b.zxid) })
+	return err
+}
+
+const restoreAdvice = "put the original files back or, on one member of a healthy ensemble, move the " +
+	"version-2 directories away so that it copies the leader's data"
+
+// contiguous reports whether next can directly follow prev in a history.
+func contiguous(prev, next jute.Zxid) bool {
+	return next <= prev+1 || next.Epoch() > prev.Epoch() && next.Counter() <= 1
+}
+
+func (in *inspection) replay(r Restorer) error {
+	reader, err := in.store.Read(in.Last + 1)
 	if err != nil {
 		return err
 	}
-	defer w.f.Close()
-	if err := w.header(); err != nil {
-		if d, ok := errors.AsType[*damage](err); ok {
-			return corrupt(path, d.at, "%s", d.reason)
+	defer reader.closeFile()
+	if len(reader.files) == 0 && in.Last > 0 && len(in.manifest.Durable) == 0 {
+		in.warn("%s has no transaction log: any write after %s is missing", in.store.logDir, in.Snapshot)
+	}
+	for e := (Entry{}); reader.Next(&e); {
+		in.cuts, in.newest = reader.cuts, reader.cur.path
+		if err := in.checkNext(e.Zxid); err != nil {
+			return err
 		}
+		if err := r.Txn(e); err != nil {
+			at := reader.pos - frameSize(e.Data)
+			return fmt.Errorf("%s: offset %d: transaction %v: %w", reader.cur.path, at, e.Zxid, err)
+		}
+		in.Txns++
+		in.Last = max(in.Last, e.Zxid)
+		in.manifest.add(e.Zxid)
+	}
+	in.cuts = reader.cuts
+	switch err := reader.Err(); {
+	case errors.Is(err, ErrCorrupt):
+		return fmt.Errorf("%w; %s; zkTxnLogToolkit can repair or chop a log", err, restoreAdvice)
+	case err != nil:
 		return err
+	case len(in.required) > 0:
+		return in.unmet()
 	}
-	for pos := int64(headerSize); ; {
-		head, err := w.at(pos, frameHead)
-		if err != nil || len(head) < frameHead {
-			return err
-		}
-		sum, n := binary.BigEndian.Uint64(head), int64(int32(binary.BigEndian.Uint32(head[8:])))
-		if n < txnHeader || n > w.size-pos-frameHead-frameEnd {
-			return nil
-		}
-		b, err := w.at(pos, frameHead+int(n)+frameEnd)
-		if err != nil || b[frameHead+n] != endMark {
-			return err
-		}
-		data := b[frameHead : frameHead+n]
-		r := Record{Entry{EntryZxid(data), data}, pos, uint64(adler.Checksum(data)) == sum}
-		pos += frameSize(data)
-		if err := visit(r); err != nil {
-			return err
-		}
+	for _, c := range in.cuts {
+		in.warn("%s: offset %d: torn tail, not replayed (%s)", c.file.path, c.at, c.reason)
 	}
+	return nil
 }
 
-// Rewrite copies a log file to a new one with right checksums and nothing after its records.
-func Rewrite(path, to string) (err error) {
-	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
+// checkNext verifies that nothing is missing before the transaction with this zxid.
+func (in *inspection) checkNext(zxid jute.Zxid) error {
+	if s := in.store; in.Info == nil && !s.opts.TrustEmpty {
+		return fmt.Errorf("%s holds transactions, but there is no snapshot in %s: its snapshots were lost, "+
+			"or dataDir is wrong (zookeeper.snapshot.trust.empty=true starts from the logs alone)",
+			s.logDir, s.snapDir)
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if _, err := f.Write(appendHeader(nil)); err != nil {
-		return err
+	if !contiguous(in.Last, zxid) {
+		return in.missing(fmt.Sprintf("%s continues at %v", in.newest, zxid))
 	}
-	var buf []byte
-	err = Scan(path, func(r Record) error {
-		buf = appendFrame(buf[:0], r.Data)
-		_, err := f.Write(buf)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("%s: %w", to, err)
+	for ; len(in.required) > 0 && in.required[0].zxid <= zxid; in.required = in.required[1:] {
+		if in.required[0].zxid < zxid {
+			return in.unmet()
+		}
 	}
-	return f.Sync()
+	return nil
 }
 
-// End is where the next record begins.
-func (r *Record) End() int64 { return r.At + frameSize(r.Data) }
+// unmet is the error for the first requirement.
+func (in *inspection) unmet() error {
+	r := in.required[0]
+	return fmt.Errorf("%w; to accept the loss instead, move %s away",
+		in.missing(fmt.Sprintf("%s shows that the history reached %v", r.witness, r.zxid)), r.witness)
+}
+
+// missing is the error for a history that breaks off after in.Last.
+func (in *inspection) missing(evidence string) error {
+	where := in.store.logDir
+	if n := len(in.cuts); n > 0 {
+		c := in.cuts[n-1]
+		where = fmt.Sprintf("%s: offset %d: %s", c.file.path, c.at, c.reason)
+	}
+	return fmt.Errorf("%s: transactions from %v on are missing (%s): %w; check dataDir and dataLogDir, and %s",
+		where, in.Last+1, strings.Join(append([]string{evidence}, in.Warnings...), "; "), ErrCorrupt,
+		restoreAdvice)
+}

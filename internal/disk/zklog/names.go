@@ -43,7 +43,7 @@ func parseName(name, prefix string) (zxid jute.Zxid, suffix string, ok bool) {
 	if some {
 		suffix = "." + suffix
 	}
-	if suffix != "" && (prefix != snapPrefix || suffix != ".gz" && suffix != ".snappy") {
+	if suffix != "" && (prefix == logPrefix || suffix != ".gz" && suffix != ".snappy") {
 		return 0, "", false
 	}
 	u, err := strconv.ParseUint(hex, 16, 64)
@@ -70,21 +70,24 @@ func list(fsys vfs.FS, dir, prefix string) ([]file, error) {
 		if !ok || e.IsDir() {
 			continue
 		}
-		info, err := e.Info()
+		path := filepath.Join(dir, e.Name())
+		info, err := fsys.Stat(path)
+		if err != nil && e.Type()&fs.ModeSymlink != 0 {
+			return nil, fmt.Errorf("%s is a broken link: restore its target: %w", path, err)
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // purged meanwhile
 		}
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, file{
-			name: e.Name(), path: filepath.Join(dir, e.Name()), zxid: zxid, suffix: suffix,
-			size: info.Size(),
-		})
+		out = append(out, file{name: e.Name(), path: path, zxid: zxid, suffix: suffix, size: info.Size()})
 	}
-	slices.SortStableFunc(out, func(a, b file) int { return cmp.Compare(a.zxid, b.zxid) })
+	slices.SortStableFunc(out, byZxid)
 	return out, nil
 }
+
+func byZxid(a, b file) int { return cmp.Compare(a.zxid, b.zxid) }
 
 func logName(zxid jute.Zxid) string { return logPrefix + strconv.FormatUint(uint64(zxid), 16) }
 

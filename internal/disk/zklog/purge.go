@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -31,7 +33,7 @@ func PurgeDirs(dataDir, logDir string, keep int, removing func(path string)) err
 	}
 	for _, path := range victims {
 		removing(path)
-		if err := fsys.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := fsys.RemoveAll(path); err != nil {
 			return err
 		}
 	}
@@ -44,15 +46,15 @@ func purge(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 		return nil, err
 	}
 	for i, path := range paths {
-		if err := fsys.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := fsys.RemoveAll(path); err != nil {
 			return paths[:i], err
 		}
 	}
 	return paths, nil
 }
 
-// victims lists what a purge removes: logs, then snapshots, each from the oldest on. With less than keep
-// valid snapshots it is nothing.
+// victims lists what a purge removes: logs, then snapshots, each from the oldest on, then superseded
+// histories. A snapshot counts only if its checksums are right.
 func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	if keep < MinRetain {
 		return nil, fmt.Errorf("%d snapshots are to be kept: at least %d must be", keep, MinRetain)
@@ -62,12 +64,11 @@ func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 		return nil, err
 	}
 	oldest, found := len(snaps), 0
-	for oldest > 0 && found < keep {
-		oldest--
-		if whole, err := looksWhole(fsys, snaps[oldest]); err != nil {
+	for i := len(snaps) - 1; i >= 0 && found < keep; i-- {
+		if _, err := readSnapshotFile(fsys, snaps[i], discard{}); err == nil {
+			oldest, found = i, found+1
+		} else if !errors.Is(err, ErrCorrupt) {
 			return nil, err
-		} else if whole {
-			found++
 		}
 	}
 	if found == 0 {
@@ -80,6 +81,26 @@ func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	for _, f := range snaps[:oldest] {
 		if f.zxid < snaps[oldest].zxid {
 			paths = append(paths, f.path)
+		}
+	}
+	if found < keep {
+		return paths, nil
+	}
+	superseded, err := supersededDirs(fsys, slices.Compact([]string{snapDir, logDir}))
+	return append(paths, superseded...), err
+}
+
+// supersededDirs lists what InstallSnapshot has moved aside.
+func supersededDirs(fsys vfs.FS, dirs []string) (paths []string, err error) {
+	for _, dir := range dirs {
+		entries, err := fsys.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, e := range entries {
+			if e.IsDir() && strings.HasPrefix(e.Name(), supersededPrefix) {
+				paths = append(paths, filepath.Join(dir, e.Name()))
+			}
 		}
 	}
 	return paths, nil

@@ -2,7 +2,6 @@ package zklog
 
 import (
 	"errors"
-	"io/fs"
 	"sort"
 
 	"github.com/kalda/kalda/internal/format/jute"
@@ -20,7 +19,6 @@ type Reader struct {
 	active string // the file being written, and how far it may be read
 	bound  int64
 
-	last jute.Zxid // of all records seen, those before from too
 	cuts []cut
 	err  error
 }
@@ -29,6 +27,7 @@ type Reader struct {
 type cut struct {
 	file file
 	damage
+	recordsEnd int64 // if valid records follow the damage, where the data of the file ends
 }
 
 // Read begins at the first transaction with zxid from or a later one. It sees what was appended before the
@@ -52,20 +51,16 @@ func (r *Reader) Next(e *Entry) bool {
 			return false
 		}
 		data, err := r.w.frame(r.pos)
-		switch {
-		case err != nil:
-			r.ends(err)
-			continue
-		case data == nil:
-			r.closeFile()
+		if data == nil {
+			r.endFile(err)
 			continue
 		}
 		zxid := EntryZxid(data)
-		if r.err = r.follows(zxid); r.err != nil {
+		if r.pos == headerSize && zxid != r.cur.zxid {
+			r.err = corrupt(r.cur.path, r.pos, "it begins at %v and was renamed from %s", zxid, logName(zxid))
 			break
 		}
 		r.pos += frameSize(data)
-		r.last = max(r.last, zxid)
 		if zxid >= r.from {
 			e.Zxid, e.Data = zxid, data
 			return true
@@ -81,9 +76,6 @@ func (r *Reader) open() bool {
 	}
 	r.cur, r.files = r.files[0], r.files[1:]
 	w, err := openWindow(r.s.fs, r.cur.path)
-	if errors.Is(err, fs.ErrNotExist) { // purged meanwhile: it held nothing that is needed
-		return r.open()
-	}
 	if err != nil {
 		r.err = err
 		return false
@@ -93,39 +85,29 @@ func (r *Reader) open() bool {
 		w.size = min(w.size, r.bound)
 	}
 	if err := w.header(); err != nil {
-		r.ends(err)
+		r.endFile(err)
 		return r.err == nil && (r.w != nil || r.open())
 	}
 	return true
 }
 
-// ends stops at what can't be read: a torn tail, or an error.
-func (r *Reader) ends(err error) {
-	var d *damage
-	if !errors.As(err, &d) {
-		r.err = err
+// endFile leaves a file whose records have ended: at zeros if cause is nil, else at damage or a failed read.
+func (r *Reader) endFile(cause error) {
+	defer r.closeFile()
+	d := &damage{r.pos, "zeros in place of a record"}
+	if cause == nil && r.pos > headerSize {
+		var clean bool
+		if clean, r.err = r.w.endsAt(r.pos); clean || r.err != nil {
+			return
+		}
+	} else if cause != nil && !errors.As(cause, &d) {
+		r.err = cause
 		return
 	}
-	torn, err := r.w.torn(d)
-	switch {
-	case err != nil:
-		r.err = err
-	case !torn:
-		r.err = corrupt(r.cur.path, d.at, "%s", d.reason)
-	default:
-		r.cuts = append(r.cuts, cut{r.cur, *d})
-		r.closeFile()
+	c := cut{file: r.cur, damage: *d}
+	if r.err = r.w.checkTorn(&c); r.err == nil {
+		r.cuts = append(r.cuts, c)
 	}
-}
-
-// follows holds a record that comes after a torn tail to be the one that was torn, written again, or a later
-// leader's: else what was cut was needed.
-func (r *Reader) follows(zxid jute.Zxid) error {
-	if len(r.cuts) == 0 || zxid <= r.last+1 || zxid.Epoch() > r.last.Epoch() || r.last == 0 {
-		return nil
-	}
-	c := r.cuts[len(r.cuts)-1]
-	return corrupt(c.file.path, c.at, "%s, and the next transaction in the logs is %v", c.reason, zxid)
 }
 
 func (r *Reader) closeFile() {

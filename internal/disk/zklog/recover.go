@@ -2,11 +2,11 @@ package zklog
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -28,111 +28,93 @@ type Recovery struct {
 	Info     *SnapshotInfo // and what it says; nil without one
 	Last     jute.Zxid     // the newest transaction
 	Txns     int           // how many were replayed
-	Warnings []string      // what was wrong and is mended: name, offset and reason
+	Warnings []string      // what was wrong but does not prevent a start: file, offset and reason
 }
 
-// Recover restores the newest valid snapshot and all transactions after it. Torn tails are cut off the logs.
-// Bytes that were synced and can't be read are an error (ErrCorrupt) that names file and offset, unless an
-// older snapshot and the logs after it make up for them.
+// Recover restores the newest valid snapshot and all transactions after it. If anything durable is damaged or
+// missing, it changes nothing, and the error names the file and the remedy. Only when the whole history has
+// been read does it clear away what a crash left behind.
 func (s *Store) Recover(r Restorer) (*Recovery, error) {
-	rec := &Recovery{}
-	skipped, err := s.loadSnapshot(r, rec)
+	if err := s.log.release(); err != nil {
+		return nil, err
+	}
+	found, err := s.inspect(r)
 	if err != nil {
 		return nil, err
 	}
-	from := jute.Zxid(0)
-	if rec.Info != nil {
-		from = rec.Info.Zxid
-	}
-	rec.Last = from
-	if err := s.replay(r, rec, skipped); err != nil {
+	if err := s.repair(found); err != nil {
 		return nil, err
 	}
-	s.log.last.Store(int64(rec.Last))
-	rec.Empty = rec.Info == nil && rec.Txns == 0
-	return rec, nil
+	if found.Info != nil {
+		s.verifiedFrom.Store(int64(found.Info.Zxid))
+	}
+	s.log.reset(found.Last)
+	found.manifest.add(found.Last)
+	s.updateManifest(func(m *manifest) { *m = found.manifest })
+	return &found.Recovery, nil
 }
 
-// loadSnapshot tries the snapshots from the newest on; skipped is the newest, if that is bad.
-func (s *Store) loadSnapshot(r Restorer, rec *Recovery) (skipped jute.Zxid, err error) {
-	files, err := list(s.fs, s.snapDir, snapPrefix)
-	if err != nil {
-		return 0, err
-	}
-	var bad error
-	tried := 0
-	for i := len(files) - 1; i >= 0 && tried < maxSnapshots; i-- {
-		tried++
-		info, err := s.readSnapshot(files[i], r.Begin())
-		if err == nil {
-			rec.Snapshot, rec.Info = files[i].path, info
-			return skipped, r.Loaded(info)
+// repair finishes or undoes what a crash interrupted.
+func (s *Store) repair(found *inspection) (err error) {
+	s.snapshots.Lock()
+	defer s.snapshots.Unlock()
+	if found.incoming != nil {
+		if found.Snapshot, err = s.finishInstall(*found.incoming); err != nil {
+			return err
 		}
-		if !errors.Is(err, ErrCorrupt) {
-			return 0, err
-		}
-		if bad == nil {
-			bad, skipped = err, files[i].zxid
-		}
-		rec.Warnings = append(rec.Warnings, fmt.Sprintf("snapshot passed over: %v", err))
 	}
-	if bad != nil {
-		return 0, fmt.Errorf("no snapshot in %s can be read: %w", s.snapDir, bad)
-	}
-	r.Begin()
-	return 0, r.Loaded(nil)
-}
-
-func (s *Store) replay(r Restorer, rec *Recovery, skipped jute.Zxid) error {
-	reader, err := s.Read(rec.Last + 1)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = reader.Close() }()
-	var e Entry
-	for reader.Next(&e) {
-		if rec.Info == nil && !s.opts.TrustEmpty {
-			return fmt.Errorf("%s holds transactions, but there is no snapshot in %s: its snapshots were lost, "+
-				"or dataDir is wrong (zookeeper.snapshot.trust.empty=true starts from the logs alone)",
-				s.logDir, s.snapDir)
-		}
-		begins := e.Zxid.Epoch() > rec.Last.Epoch() && e.Zxid.Counter() <= 1 // a later leader's first one
-		if gap := e.Zxid > rec.Last+1 && !begins; gap {
-			if rec.Last < skipped { // which had them, or was of another tree that took this one's place
-				return fmt.Errorf("%s: transactions from %v on are missing after %s: %w",
-					reader.cur.path, rec.Last+1, rec.Snapshot, ErrCorrupt)
+	for _, c := range found.cuts {
+		if c.recordsEnd > 0 {
+			path, err := s.saveTail(c)
+			if err != nil {
+				return err
 			}
-			rec.Warnings = append(rec.Warnings,
-				fmt.Sprintf("%s: no transaction between %v and %v", reader.cur.path, rec.Last, e.Zxid))
+			found.warn("the unsynced records after the torn one are kept in %s", path)
 		}
-		if err := r.Txn(e); err != nil {
-			at := reader.pos - frameSize(e.Data)
-			return fmt.Errorf("%s: offset %d: transaction %v: %w", reader.cur.path, at, e.Zxid, err)
-		}
-		rec.Txns++
-		rec.Last = max(rec.Last, e.Zxid)
-	}
-	if err := reader.Err(); err != nil {
-		return err
-	}
-	rec.Last = max(rec.Last, reader.last)
-	for _, c := range reader.cuts {
-		rec.Warnings = append(rec.Warnings,
-			fmt.Sprintf("%s: offset %d: torn tail cut off (%s)", c.file.path, c.at, c.reason))
 		if err := s.cutTail(c.file, c.at); err != nil {
 			return err
 		}
 	}
-	return errors.Join(s.dropEmpty(), s.dropTmp())
-}
-
-// cutTail ends a log file at an offset; a file without a record goes.
-func (s *Store) cutTail(f file, at int64) error {
-	if at <= headerSize {
-		if err := s.fs.Remove(f.path); err != nil {
+	if found.newest != "" && !s.opts.NoSync {
+		// A killed process may have left records in the page cache, and from now on they count as durable.
+		f, err := s.fs.OpenFile(found.newest, os.O_RDONLY, 0)
+		if err != nil {
 			return err
 		}
-		return s.fs.SyncDir(s.logDir)
+		if err := errors.Join(f.Sync(), f.Close()); err != nil {
+			return err
+		}
+	}
+	return s.dropTmp()
+}
+
+// saveTail copies a torn tail, which is at most one batch, to a new file.
+func (s *Store) saveTail(c cut) (string, error) {
+	w, err := openWindow(s.fs, c.file.path)
+	if err != nil {
+		return "", err
+	}
+	defer w.f.Close()
+	tail, readErr := w.at(c.at, int(c.recordsEnd-c.at))
+	path, err := s.unusedPath(filepath.Join(s.logDir, "torn."+c.file.name+"."))
+	if err := errors.Join(readErr, err); err != nil {
+		return "", err
+	}
+	return path, vfs.WriteFile(s.fs, path, tail)
+}
+
+// remove deletes a file durably.
+func (s *Store) remove(f file) error {
+	if err := s.fs.Remove(f.path); err != nil {
+		return err
+	}
+	return s.fs.SyncDir(filepath.Dir(f.path))
+}
+
+// cutTail ends a log file at an offset. A file without a record is removed: the next one may need its name.
+func (s *Store) cutTail(f file, at int64) error {
+	if at <= headerSize {
+		return s.remove(f)
 	}
 	w, err := s.fs.OpenFile(f.path, os.O_RDWR, 0)
 	if err != nil {
@@ -143,25 +125,6 @@ func (s *Store) cutTail(f file, at int64) error {
 		err = w.Sync()
 	}
 	return errors.Join(err, w.Close())
-}
-
-// dropEmpty removes the newest log file if it holds no record: the next one may have its name.
-func (s *Store) dropEmpty() error {
-	files, err := list(s.fs, s.logDir, logPrefix)
-	if err != nil || len(files) == 0 {
-		return err
-	}
-	f := files[len(files)-1]
-	w, err := openWindow(s.fs, f.path)
-	if err != nil {
-		return err
-	}
-	data, err := w.frame(headerSize)
-	empty := data == nil && err == nil // what is wrong with a file was found by the reader, if it matters
-	if err := w.f.Close(); err != nil || !empty {
-		return err
-	}
-	return s.cutTail(f, 0)
 }
 
 // dropTmp removes snapshots that were being written when the last run ended.

@@ -23,14 +23,21 @@ const maxSnapshots = 100
 func (s *Store) SaveSnapshot(snap *Snapshot) (path string, size int64, err error) {
 	s.snapshots.Lock()
 	defer s.snapshots.Unlock()
-	path = filepath.Join(s.snapDir, snapName(snap.Zxid))
+	f, err := s.writeSnapshot("", snap)
+	return f.path, f.size, err
+}
+
+// writeSnapshot writes snap through a temporary file, with prefix before its usual name.
+func (s *Store) writeSnapshot(prefix string, snap *Snapshot) (file, error) {
+	suffix := ""
 	if s.opts.Compression != "" {
-		path += "." + s.opts.Compression
+		suffix = "." + s.opts.Compression
 	}
-	tmp := path + tmpSuffix
-	f, err := s.fs.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	name := snapName(snap.Zxid) + suffix
+	path, tmp := filepath.Join(s.snapDir, prefix+name), filepath.Join(s.snapDir, name+tmpSuffix)
+	f, err := s.fs.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
-		return "", 0, err
+		return file{}, err
 	}
 	w := &atWriter{f: f}
 	err = compress(w, s.opts.Compression, snap)
@@ -49,9 +56,9 @@ func (s *Store) SaveSnapshot(snap *Snapshot) (path string, size int64, err error
 		err = s.fs.SyncDir(s.snapDir)
 	}
 	if err != nil {
-		return "", 0, errors.Join(fmt.Errorf("snapshot %v: %w", snap.Zxid, err), s.fs.Remove(left))
+		return file{}, errors.Join(fmt.Errorf("snapshot %v: %w", snap.Zxid, err), s.fs.Remove(left))
 	}
-	return path, w.pos, nil
+	return file{name: prefix + name, path: path, zxid: snap.Zxid, suffix: suffix, size: w.pos}, nil
 }
 
 const tmpSuffix = ".tmp"
@@ -139,7 +146,11 @@ func looksWhole(fsys vfs.FS, f file) (bool, error) {
 }
 
 func (s *Store) readSnapshot(f file, v SnapshotVisitor) (*SnapshotInfo, error) {
-	return readSnapshotFile(s.fs, f, v)
+	info, err := readSnapshotFile(s.fs, f, v)
+	if err == nil && info.Last != nil && *info.Last < f.zxid {
+		return nil, corrupt(f.path, 0, "it ends at %v and was renamed from %s", *info.Last, snapName(*info.Last))
+	}
+	return info, err
 }
 
 // ReadSnapshotFile reads the snapshot at a path; its name tells zxid and compression.

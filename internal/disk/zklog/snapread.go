@@ -31,18 +31,13 @@ type SnapshotInfo struct {
 // ReadSnapshot reads a snapshot, uncompressed, to its end. An error about its bytes is ErrCorrupt; the
 // visitor has got a part of it then.
 func ReadSnapshot(r io.Reader, v SnapshotVisitor) (*SnapshotInfo, error) {
-	s := &snapReader{r: r, sum: adler.Empty, buf: make([]byte, 64<<10)}
+	s := newSnapReader(r)
 	info := &SnapshotInfo{}
 	s.all(v, info)
-	switch {
-	case s.err == nil:
-		return info, nil
-	case s.bad != "":
-		return nil, fmt.Errorf("offset %d: %s: %w", s.pos(), s.bad, ErrCorrupt)
-	case errors.Is(s.err, io.ErrUnexpectedEOF), errors.Is(s.err, io.EOF):
-		return nil, fmt.Errorf("offset %d: the snapshot ends too early: %w", s.pos(), ErrCorrupt)
+	if err := s.result(); err != nil {
+		return nil, err
 	}
-	return nil, s.err
+	return info, nil
 }
 
 // snapReader takes fields off a stream, through a buffer that grows only as far as bytes come.
@@ -55,6 +50,21 @@ type snapReader struct {
 	base       int64 // of buf[0] in the stream
 	err        error
 	bad        string // what is wrong, when the bytes are
+}
+
+func newSnapReader(r io.Reader) *snapReader {
+	return &snapReader{r: r, sum: adler.Empty, buf: make([]byte, 64<<10)}
+}
+
+// result is the error that reading ended with.
+func (s *snapReader) result() error {
+	switch {
+	case s.bad != "":
+		return fmt.Errorf("offset %d: %s: %w", s.pos(), s.bad, ErrCorrupt)
+	case errors.Is(s.err, io.ErrUnexpectedEOF), errors.Is(s.err, io.EOF):
+		return fmt.Errorf("offset %d: the snapshot ends too early: %w", s.pos(), ErrCorrupt)
+	}
+	return s.err
 }
 
 func (s *snapReader) pos() int64 { return s.base + int64(s.start) }
@@ -153,6 +163,13 @@ func (s *snapReader) all(v SnapshotVisitor, info *SnapshotInfo) {
 		s.fail("no snapshot: its magic number is wrong")
 	}
 	s.take(12) // version and database id, which nobody verifies
+	s.tree(v, info)
+	s.checkSeal()
+	s.trailer(info)
+}
+
+// tree reads the sessions, the ACLs and the nodes.
+func (s *snapReader) tree(v SnapshotVisitor, info *SnapshotInfo) {
 	for n := s.count("sessions"); n > 0 && s.err == nil; n-- {
 		if id, timeout := s.long(), s.int(); s.err == nil {
 			v.Session(jute.SessionID(id), timeout)
@@ -165,8 +182,6 @@ func (s *snapReader) all(v SnapshotVisitor, info *SnapshotInfo) {
 		}
 	}
 	s.nodes(v, info)
-	s.checkSeal()
-	s.trailer(info)
 }
 
 func (s *snapReader) acl() []jute.ACL {

@@ -41,6 +41,10 @@ type sealed struct {
 
 const flushAt = 64 << 10
 
+func newSealed(w io.Writer) *sealed {
+	return &sealed{w: w, sum: adler.Empty, buf: make([]byte, 0, flushAt+4096)}
+}
+
 func (s *sealed) flush() {
 	if s.err == nil && len(s.buf) > 0 {
 		s.sum = adler.Update(s.sum, s.buf)
@@ -57,29 +61,10 @@ func (s *sealed) seal() {
 
 // Encode writes the snapshot, uncompressed.
 func (s *Snapshot) Encode(w io.Writer) error {
-	o := &sealed{w: w, sum: adler.Empty, buf: make([]byte, 0, flushAt+4096)}
+	o := newSealed(w)
 	o.buf = jute.AppendInt(jute.AppendInt(o.buf, snapMagic), fileVersion)
 	o.buf = jute.AppendLong(o.buf, snapDBID)
-	var table []byte // written after the number of its rows
-	n := int32(0)
-	for id, timeout := range s.Sessions {
-		table = jute.AppendInt(jute.AppendLong(table, int64(id)), timeout)
-		n++
-	}
-	o.buf = append(jute.AppendInt(o.buf, n), table...)
-	table, n = table[:0], 0
-	for key, acl := range s.ACLs {
-		table = jute.AppendACLs(jute.AppendLong(table, key), acl)
-		n++
-	}
-	o.buf = append(jute.AppendInt(o.buf, n), table...)
-	for path, node := range s.Nodes {
-		o.buf = node.Append(jute.AppendString(o.buf, path))
-		if o.step(); o.err != nil {
-			return o.err
-		}
-	}
-	o.buf = jute.AppendString(o.buf, "/")
+	s.encodeTree(o)
 	o.seal()
 	if d := s.Digest; d != nil {
 		o.buf = jute.AppendInt(jute.AppendLong(o.buf, int64(d.Zxid)), digestVersion)
@@ -98,4 +83,28 @@ func (s *sealed) step() {
 	if len(s.buf) >= flushAt {
 		s.flush()
 	}
+}
+
+// encodeTree writes the sessions, the ACLs and the nodes.
+func (s *Snapshot) encodeTree(o *sealed) {
+	var table []byte // written after the number of its rows
+	n := int32(0)
+	for id, timeout := range s.Sessions {
+		table = jute.AppendInt(jute.AppendLong(table, int64(id)), timeout)
+		n++
+	}
+	o.buf = append(jute.AppendInt(o.buf, n), table...)
+	table, n = table[:0], 0
+	for key, acl := range s.ACLs {
+		table = jute.AppendACLs(jute.AppendLong(table, key), acl)
+		n++
+	}
+	o.buf = append(jute.AppendInt(o.buf, n), table...)
+	for path, node := range s.Nodes {
+		o.buf = node.Append(jute.AppendString(o.buf, path))
+		if o.step(); o.err != nil {
+			return
+		}
+	}
+	o.buf = jute.AppendString(o.buf, "/")
 }

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -40,10 +43,25 @@ type Store struct {
 	locks     []io.Closer
 	log       appender
 	snapshots sync.Mutex // one is written, or a purge runs, at a time
+
+	verifiedFrom atomic.Int64 // from this zxid on, the logs are known to be one history without gaps
+	manifestMu   sync.Mutex
+	manifest     manifest
 }
 
 // Open takes hold of a data directory, making it unless told otherwise. Recover has to come next.
 func Open(o Options) (*Store, error) {
+	s, err := newStore(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.prepare(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func newStore(o Options) (*Store, error) {
 	s := &Store{fs: o.FS, opts: o}
 	if s.fs == nil {
 		s.fs = vfs.OS()
@@ -63,14 +81,23 @@ func Open(o Options) (*Store, error) {
 	s.snapDir = filepath.Join(o.DataDir, versionDir)
 	s.logDir = filepath.Join(s.opts.LogDir, versionDir)
 	s.log.store = s
-	if err := s.prepare(); err != nil {
-		return nil, errors.Join(err, s.Close())
+	if s.sameDir(o.DataDir, s.opts.LogDir) || s.sameDir(s.snapDir, s.logDir) {
+		s.logDir = s.snapDir
 	}
 	return s, nil
 }
 
 // prepare makes, checks and locks the directories.
 func (s *Store) prepare() error {
+	if err := s.checkLayout(); err != nil {
+		return err
+	}
+	// A missing directory may be a volume that is not mounted. Creating it must not hide that.
+	if slices.ContainsFunc(s.dirs(), s.isMissing) {
+		if _, err := s.inspect(discard{}); err != nil {
+			return err
+		}
+	}
 	for _, dir := range s.dirs() {
 		if err := s.makeDir(dir); err != nil {
 			return err
@@ -81,10 +108,19 @@ func (s *Store) prepare() error {
 		}
 		s.locks = append(s.locks, lock)
 	}
-	if s.snapDir == s.logDir {
-		return nil
-	}
-	return errors.Join(s.refuse(s.logDir, snapPrefix, "dataLogDir"), s.refuse(s.snapDir, logPrefix, "dataDir"))
+	return nil
+}
+
+func (s *Store) isMissing(dir string) bool {
+	_, err := s.fs.Stat(dir)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// sameDir reports whether two paths lead to one directory.
+func (s *Store) sameDir(a, b string) bool {
+	infoA, errA := s.fs.Stat(a)
+	infoB, errB := s.fs.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 func (s *Store) dirs() []string {
@@ -118,17 +154,6 @@ func (s *Store) makeDir(dir string) error {
 		}
 	}
 	return nil
-}
-
-// refuse rejects a directory with the other kind of file in it: the two were swapped, or split after the
-// fact.
-func (s *Store) refuse(dir, prefix, key string) error {
-	files, err := list(s.fs, dir, prefix)
-	if err != nil || len(files) == 0 {
-		return err
-	}
-	return fmt.Errorf("%s has %s, which belongs into the other directory: %s or the other key is wrong, "+
-		"or its files have to move", dir, files[0].name, key)
 }
 
 // Close syncs what was appended and lets go of the directory.

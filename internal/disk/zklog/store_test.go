@@ -53,42 +53,15 @@ func TestOpen_Refuses(t *testing.T) {
 	}
 }
 
-// TestSmallFiles: epochs, the server's id, the mark of an empty start.
+// TestSmallFiles: the server's id, the mark of an empty start.
 func TestSmallFiles(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := open(t, fsys)
-	for _, e := range []Epoch{AcceptedEpoch, CurrentEpoch} {
-		if n, ok, err := s.LoadEpoch(e); n != 0 || ok || err != nil {
-			t.Errorf("%s of a new server: %d %v %v", e, n, ok, err)
-		}
-		for _, n := range []int64{7, 1 << 30} {
-			if err := s.StoreEpoch(e, n); err != nil {
-				t.Fatal(err)
-			}
-			if got, ok, err := s.LoadEpoch(e); got != n || !ok || err != nil {
-				t.Errorf("%s: %d %v %v", e, got, ok, err)
-			}
-		}
-	}
 	write := func(name, text string) {
 		t.Helper()
 		if err := vfs.WriteNew(fsys, "/d/"+name, []byte(text), true); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if b, err := vfs.ReadFile(fsys, "/d/version-2/currentEpoch"); string(b) != "1073741824" || err != nil {
-		t.Errorf("%q %v", b, err)
-	}
-	if n, ok, err := s.LoadPendingEpoch(); n != 0 || ok || err != nil {
-		t.Errorf("%d %v %v", n, ok, err)
-	}
-	write("version-2/currentEpoch.tmp", "12\n")
-	if n, ok, err := s.LoadPendingEpoch(); n != 12 || !ok || err != nil {
-		t.Errorf("%d %v %v", n, ok, err)
-	}
-	write("version-2/acceptedEpoch", "many")
-	if _, _, err := s.LoadEpoch(AcceptedEpoch); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "acceptedEpoch") {
-		t.Error(err)
 	}
 	if id, ok, err := s.MyID(); id != 0 || ok || err != nil {
 		t.Errorf("%d %v %v", id, ok, err)
@@ -119,7 +92,7 @@ func TestFailed(t *testing.T) {
 		{vfs.OpWrite, 30, syscall.ENOSPC},
 		{vfs.OpSync, 0, syscall.EIO},
 		{vfs.OpTruncate, 0, syscall.ENOSPC},
-		{vfs.OpOpen, 0, syscall.EMFILE},
+		{vfs.OpOpen, 0, syscall.EIO},
 	} {
 		mem := vfs.NewMem()
 		faults := vfs.NewFaults(mem)
@@ -217,8 +190,8 @@ func TestNoSync(t *testing.T) {
 	}
 }
 
-// TestNoSync_PowerCut: with forceSync=no the system writes the log when it likes, and in any order. What a power
-// cut leaves of it is a torn tail, not damage: the server starts.
+// TestNoSync_PowerCut: with forceSync=no the system writes the log when it likes, and in any order. A hole that a
+// power cut leaves cannot be told from damage, so the records after it are not cut off.
 func TestNoSync_PowerCut(t *testing.T) {
 	const path = "/d/version-2/log.1"
 	fsys := vfs.NewMem()
@@ -247,7 +220,7 @@ func TestNoSync_PowerCut(t *testing.T) {
 	if s, err = Open(Options{FS: disk, DataDir: "/d", NoSync: true, TrustEmpty: true}); err != nil {
 		t.Fatal(err)
 	}
-	if rec, err := s.Recover(&got); err != nil || got != want(6) || len(rec.Warnings) != 1 {
+	if rec, err := s.Recover(&got); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "valid records follow") {
 		t.Errorf("%+v %+v: %v", rec, got, err)
 	}
 }
@@ -261,6 +234,7 @@ func TestCompressed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		must(t, s.Append(txn(1, 5), txn(2, 5)))
 		var paths []string
 		for zxid := jute.Zxid(1); zxid <= 2; zxid++ {
 			path, size, err := s.SaveSnapshot(largeSnapshot(zxid))

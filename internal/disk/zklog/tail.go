@@ -4,47 +4,48 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+
+	"golang.org/x/sys/unix"
 )
 
-// The end of a log file after a crash, and how to tell it from damage.
-//
-// A record that can't be read is a torn tail when it was never synced, so that nobody was told of it; then
-// it and all behind it go. It is damage when it was: then a server must not start, since it would lose or
-// invent data.
-//
-//   - The file ends in a note (see appendNote): torn if the note says that the file was not synced up to the
-//     record. Pages of one batch reach the disk in any order, so there may be valid records behind.
-//   - No note, as Apache writes none and the page with ours may not have made it, and nothing valid behind
-//     the record: torn. (A bad byte in the very last record looks the same. What is cut is reported.)
-//   - No note, and something valid behind it: torn if the record has a hole in it, a sector of zeros or zeros
-//     up to what is valid; else damage.
-//
-// Zeros where a record should begin end the file, whatever is behind them: a sync covers all that was
-// written before it, so what follows was not synced either.
+// endsAt reports whether the zeros at pos are the regular end of the file. A note there settles it, because a
+// later batch that was synced would have overwritten the note.
+func (w *window) endsAt(pos int64) (bool, error) {
+	b, err := w.at(pos, noteZeros+noteSize)
+	if _, ok := parseNote(b); ok || err != nil {
+		return ok, err
+	}
+	end, err := w.dataEnd(pos)
+	return end == pos, err
+}
 
-const (
-	sector   = 512
-	minZeros = 8 // at the end of a record's place, to believe that the rest of it never came
-)
-
-// torn decides about a record, or a header, that can't be read.
-func (w *window) torn(d *damage) (bool, error) {
-	end, err := w.lastData()
+// checkTorn returns an error unless an unreadable record is a torn tail: a write that was never synced, and
+// so never acknowledged.
+//
+//   - If the file ends in a note (see appendNote), the record is torn if it lies beyond what was synced.
+//     The pages of that last batch reach the disk in any order, so valid records may follow; they are saved.
+//   - Otherwise (Apache writes no notes) it is torn only if no valid record follows it.
+func (w *window) checkTorn(c *cut) error {
+	end, err := w.dataEnd(c.at)
 	if err != nil || end <= headerSize {
-		return err == nil, err
+		return err
 	}
-	synced, ok, err := w.note(end)
-	if err != nil || ok {
-		return ok && d.at >= synced, err
+	synced, noted, err := w.note(end)
+	if err != nil {
+		return err
 	}
-	next, err := w.findFrame(max(d.at+1, headerSize), end)
+	next, err := w.findFrame(max(c.at+1, headerSize), end)
 	switch {
 	case err != nil:
-		return false, err
-	case next < 0:
-		return d.at >= headerSize, nil // else it may be no log at all
+		return err
+	case noted && c.at < synced, !noted && c.at < headerSize:
+		return corrupt(c.file.path, c.at, "%s", c.reason)
+	case !noted && next >= 0:
+		return corrupt(c.file.path, c.at, "%s, and valid records follow at offset %d", c.reason, next)
+	case next >= 0:
+		c.recordsEnd = end
 	}
-	return w.hole(d.at, next)
+	return nil
 }
 
 // note looks for the note that the file's last data is. Its checksum may end in zeros.
@@ -59,26 +60,6 @@ func (w *window) note(end int64) (synced int64, ok bool, err error) {
 		}
 	}
 	return 0, false, nil
-}
-
-// hole reports whether zeros explain the bytes from a record to the next that is valid.
-func (w *window) hole(from, to int64) (bool, error) {
-	if to-from > 1<<30 {
-		return false, nil
-	}
-	b, err := w.at(from, int(to-from))
-	if err != nil {
-		return false, err
-	}
-	if n := len(b); n >= minZeros && allZero(b[n-minZeros:]) {
-		return true, nil
-	}
-	for at := (from+sector-1)/sector*sector - from; at+sector <= int64(len(b)); at += sector {
-		if allZero(b[at : at+sector]) {
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // findFrame looks for a valid record between pos and end, at any byte; -1 when there is none.
@@ -117,30 +98,42 @@ func plausible(b []byte, left int64) int64 {
 	return n
 }
 
-// byteAt reads one byte without moving the window; 0 where there is none.
+// byteAt reads one byte without moving the window. If that fails it returns the end mark, so that the caller
+// reads the whole record and meets the error.
 func (w *window) byteAt(pos int64) byte {
 	if pos >= w.base && pos < w.base+int64(len(w.buf)) {
 		return w.buf[pos-w.base]
 	}
 	var one [1]byte
 	if n, _ := w.f.ReadAt(one[:], pos); n == 0 {
-		return 0
+		return endMark
 	}
 	return one[0]
 }
 
-// lastData is where the zeros at the file's end begin.
-func (w *window) lastData() (int64, error) {
-	for end := w.size; end > 0; {
-		from := max(0, end-windowSize)
-		b, err := w.at(from, int(end-from))
+// dataEnd returns where the zeros at the end of the file begin, at pos or later.
+func (w *window) dataEnd(pos int64) (int64, error) {
+	end := pos
+	for ; pos < w.size; pos = w.skipHole(pos + windowSize) {
+		b, err := w.at(pos, windowSize)
 		if err != nil {
 			return 0, err
 		}
-		if n := len(bytes.TrimRight(b, "\x00")); n > 0 {
-			return from + int64(n), nil
+		if bytes.Count(b, []byte{0}) < len(b) {
+			end = pos + int64(len(bytes.TrimRight(b, "\x00")))
 		}
-		end = from
 	}
-	return 0, nil
+	return end, nil
+}
+
+// skipHole returns the first offset from pos on that may hold data. Most of a preallocated log is a hole.
+func (w *window) skipHole(pos int64) int64 {
+	if f := w.f.OS(); f != nil {
+		if next, err := f.Seek(pos, unix.SEEK_DATA); err == nil {
+			return max(next, pos)
+		} else if errors.Is(err, unix.ENXIO) {
+			return w.size
+		}
+	}
+	return pos
 }

@@ -3,74 +3,101 @@ package zklog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// ErrNotFound says that the logs hold no transaction past the one to truncate to.
-var ErrNotFound = errors.New("no such transaction in the logs")
+// ErrNotFound says that the snapshots and logs do not cover the requested part of the history.
+var ErrNotFound = errors.New("not in this server's history")
 
-// TruncateTo makes zxid the last transaction: what is later is cut off the logs, and snapshots that know of
-// more are removed, newest first, so that nothing comes back after a crash in between. Recover has to come
-// next.
+// TruncateTo makes zxid the last transaction (Zab's TRUNC). It removes later snapshots and records,
+// newest first, so that a crash leaves a prefix of the history. If the state at zxid could not be rebuilt
+// afterwards, it changes nothing and returns ErrNotFound. Recover has to come next.
 func (s *Store) TruncateTo(zxid jute.Zxid) error {
-	if err := s.log.rest(); err != nil {
+	s.snapshots.Lock()
+	defer s.snapshots.Unlock()
+	if err := s.log.release(); err != nil || zxid == s.LastLogged() {
 		return err
 	}
-	r, err := s.Read(zxid + 1)
+	snapshots, err := list(s.fs, s.snapDir, snapPrefix)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = r.Close() }()
-	var e Entry
-	if !r.Next(&e) {
-		return errors.Join(r.Err(), fmt.Errorf("truncate to %v: %w", zxid, ErrNotFound))
+	tail, err := s.findTruncation(snapshots, zxid)
+	if err != nil {
+		return fmt.Errorf("truncate to %v: %w", zxid, err)
 	}
-	keep, at := r.cur, r.pos-frameSize(e.Data)
-	_ = r.Close()
-	if err := s.dropSnapshots(zxid); err != nil {
+	if err := s.truncate(snapshots, tail, zxid); err != nil {
+		return s.log.fail("truncate", err)
+	}
+	s.log.reset(min(zxid, s.LastLogged()))
+	return nil
+}
+
+// findTruncation verifies that a snapshot and the logs lead up to zxid. It returns the position of the first
+// later record, or nil if there is none.
+func (s *Store) findTruncation(snapshots []file, zxid jute.Zxid) (*cut, error) {
+	last, err := s.newestValid(snapshots, zxid)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.Read(last + 1)
+	if err != nil {
+		return nil, err
+	}
+	defer r.closeFile()
+	var tail *cut
+	for e := (Entry{}); r.Next(&e); last = max(last, e.Zxid) {
+		if e.Zxid > zxid {
+			tail = &cut{file: r.cur, damage: damage{at: r.pos - frameSize(e.Data)}}
+			break
+		}
+		if !contiguous(last, e.Zxid) {
+			return nil, ErrNotFound
+		}
+	}
+	// A zxid with counter 0 marks the start of an epoch, and is in no log.
+	if r.Err() == nil && last != zxid && (zxid.Counter() != 0 || tail == nil) {
+		return nil, ErrNotFound
+	}
+	return tail, r.Err()
+}
+
+// newestValid returns the zxid of the newest readable snapshot at or below limit.
+func (s *Store) newestValid(snapshots []file, limit jute.Zxid) (jute.Zxid, error) {
+	for _, f := range slices.Backward(snapshots) {
+		if f.zxid > limit {
+			continue
+		}
+		if _, err := s.readSnapshot(f, discard{}); !errors.Is(err, ErrCorrupt) {
+			return f.zxid, err
+		}
+	}
+	return 0, ErrNotFound
+}
+
+func (s *Store) truncate(snapshots []file, tail *cut, zxid jute.Zxid) error {
+	if err := s.retractManifest(zxid); err != nil {
 		return err
 	}
 	logs, err := list(s.fs, s.logDir, logPrefix)
 	if err != nil {
 		return err
 	}
-	for i := len(logs) - 1; i >= 0 && logs[i].zxid > keep.zxid; i-- {
-		if err := s.fs.Remove(logs[i].path); err != nil {
-			return err
+	// Going backwards through both kinds at once never leaves a log without the snapshot that it builds on.
+	files := slices.Concat(logs, snapshots)
+	slices.SortStableFunc(files, byZxid)
+	for _, f := range slices.Backward(files) {
+		if f.zxid <= zxid {
+			break
 		}
-		if err := s.fs.SyncDir(s.logDir); err != nil {
-			return err
-		}
-	}
-	if err := s.cutTail(keep, at); err != nil {
-		return err
-	}
-	s.log.last.Store(int64(zxid))
-	return nil
-}
-
-// dropSnapshots removes those newer than zxid.
-func (s *Store) dropSnapshots(zxid jute.Zxid) error {
-	snaps, err := list(s.fs, s.snapDir, snapPrefix)
-	if err != nil {
-		return err
-	}
-	for i := len(snaps) - 1; i >= 0 && snaps[i].zxid > zxid; i-- {
-		if err := s.fs.Remove(snaps[i].path); err != nil {
+		if err := s.remove(f); err != nil {
 			return err
 		}
 	}
-	return s.fs.SyncDir(s.snapDir)
-}
-
-// rest syncs and closes the files being written.
-func (a *appender) rest() error {
-	if err := a.store.Sync(); err != nil {
-		return err
+	if tail == nil || tail.file.zxid > zxid {
+		return nil
 	}
-	if err := a.store.Roll(); err != nil {
-		return err
-	}
-	return a.store.Sync()
+	return s.cutTail(tail.file, tail.at)
 }

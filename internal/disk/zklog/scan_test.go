@@ -223,7 +223,9 @@ func TestSnapshots(t *testing.T) {
 	if err != nil || len(list) != 3 {
 		t.Fatal(list, err)
 	}
-	sum := int64(len("half of one"))
+	manifest, err := fsys.Stat(s.manifestPath())
+	must(t, err)
+	sum := int64(len("half of one")) + manifest.Size()
 	for i, f := range list {
 		if f.Zxid != jute.Zxid(3-i) || f.Size != sizes[f.Path] {
 			t.Errorf("%+v", f)

@@ -1,0 +1,56 @@
+package zklog
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// ReadDiff reads what a learner whose last zxid is after needs to reach through (Zab's DIFF). base is the
+// newest zxid of this history at or below after: if it is lower, the learner has to truncate. The entries
+// follow base and belong to the caller.
+//
+// It returns ErrNotFound if they take more than maxBytes, or if the logs cannot be shown to hold them all.
+// Below the snapshot that this run started from, an earlier SNAP may have left gaps and proposals that were
+// never committed, so only consecutive zxids are trusted there.
+func (s *Store) ReadDiff(after, through jute.Zxid, maxBytes int64) (jute.Zxid, []Entry, error) {
+	after = min(after, through)
+	r, err := s.Read(after)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer r.closeFile()
+	r.from = 0
+	verified := jute.Zxid(s.verifiedFrom.Load())
+	base := jute.Zxid(-1)
+	if after >= verified {
+		base = verified
+	}
+	var entries []Entry
+	last, logged := base, false // logged: last was read from a log, so no purged file lies after it
+	for e := (Entry{}); last < max(through, verified) && r.Next(&e); {
+		switch {
+		case e.Zxid < last:
+			continue
+		case e.Zxid <= after:
+			base = e.Zxid
+		case e.Zxid != last+1 && (!logged || last < verified || e.Zxid == last || !contiguous(last, e.Zxid)):
+			return 0, nil, ErrNotFound
+		case e.Zxid <= through:
+			if maxBytes -= frameSize(e.Data); maxBytes < 0 {
+				return 0, nil, ErrNotFound
+			}
+			entries = append(entries, Entry{e.Zxid, bytes.Clone(e.Data)})
+		}
+		last, logged = e.Zxid, true
+	}
+	if err := r.Err(); err != nil && !errors.Is(err, fs.ErrNotExist) { // A purge may run meanwhile.
+		return 0, nil, err
+	}
+	if last < max(through, verified) {
+		return 0, nil, ErrNotFound
+	}
+	return base, entries, nil
+}

@@ -1,0 +1,125 @@
+package zklog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// Epoch names one of the two epoch files of an ensemble's member.
+type Epoch string
+
+// The epoch files: the promise made, and the history adopted.
+const (
+	AcceptedEpoch Epoch = "acceptedEpoch"
+	CurrentEpoch  Epoch = "currentEpoch"
+)
+
+// Epochs are the values of the two epoch files.
+type Epochs struct {
+	Accepted int64 `json:"accepted"`
+	Current  int64 `json:"current"`
+}
+
+// noEpoch stands for a missing epoch file.
+const noEpoch = -1
+
+// LoadEpochs returns the epochs of an ensemble's member, after Recover. A file that is missing or behind the
+// last transaction is brought up to that transaction's epoch: the server was standalone, or crashed between
+// storing a leader's history and its epoch. That is safe because a history with a transaction of an epoch
+// includes everything that the epoch's leader started with.
+func (s *Store) LoadEpochs() (Epochs, error) {
+	stored, err := s.readEpochs()
+	if err != nil {
+		return Epochs{}, err
+	}
+	current := max(stored.Current, int64(s.LastLogged().Epoch()))
+	e := Epochs{Accepted: max(stored.Accepted, current), Current: current}
+	if e.Accepted != stored.Accepted {
+		err = s.StoreEpoch(AcceptedEpoch, e.Accepted)
+	}
+	if err == nil && e.Current != stored.Current {
+		err = s.StoreEpoch(CurrentEpoch, e.Current)
+	}
+	return e, err
+}
+
+// readEpochs reads both files. It ignores temporary ones: nobody was told of an unfinished change.
+func (s *Store) readEpochs() (Epochs, error) {
+	accepted, acceptedErr := s.readEpoch(AcceptedEpoch)
+	current, err := s.readEpoch(CurrentEpoch)
+	if err = errors.Join(acceptedErr, err); err == nil && accepted != noEpoch && accepted < current {
+		err = fmt.Errorf("%s: acceptedEpoch %d is below currentEpoch %d: %w; %s",
+			s.snapDir, accepted, current, ErrCorrupt, restoreAdvice)
+	}
+	return Epochs{accepted, current}, err
+}
+
+func (s *Store) readEpoch(e Epoch) (int64, error) {
+	path := filepath.Join(s.snapDir, string(e))
+	b, err := vfs.ReadFile(s.fs, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return noEpoch, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	text, _, _ := strings.Cut(string(b), "\n")
+	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %.20q is not an epoch: %w; while the other servers have a leader, remove the "+
+			"file to have it rebuilt", path, text, ErrCorrupt)
+	}
+	return int64(n), nil
+}
+
+// StoreEpoch replaces an epoch file, atomically and durably.
+func (s *Store) StoreEpoch(e Epoch, n int64) error {
+	err := awaitDescriptor(func() error {
+		return vfs.WriteFile(s.fs, filepath.Join(s.snapDir, string(e)), strconv.AppendInt(nil, n, 10))
+	})
+	if err != nil {
+		return err
+	}
+	s.updateManifest(func(m *manifest) {
+		if e == AcceptedEpoch {
+			m.Epochs.Accepted = n
+		} else {
+			m.Epochs.Current = n
+		}
+	})
+	return nil
+}
+
+// MyID reads the server's id; ok is false if there is no such file.
+func (s *Store) MyID() (id int64, ok bool, err error) {
+	path := filepath.Join(s.opts.DataDir, "myid")
+	b, err := vfs.ReadFile(s.fs, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, false, nil
+	}
+	if err != nil {
+		return 0, false, err
+	}
+	text, _, _ := strings.Cut(string(b), "\n")
+	id, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil || id < 0 || id > 255 {
+		return 0, false, fmt.Errorf("%s: %q is no server id: a number from 0 to 255 is expected", path, text)
+	}
+	return id, true, nil
+}
+
+// TakeInitialize reports whether the directory holds the mark that an empty database is meant, and removes
+// it.
+func (s *Store) TakeInitialize() (bool, error) {
+	err := s.fs.Remove(filepath.Join(s.opts.DataDir, "initialize"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}

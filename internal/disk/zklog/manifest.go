@@ -1,0 +1,94 @@
+package zklog
+
+import (
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// ManifestName is the file beside the snapshots that records how far the history reaches. Apache's servers
+// ignore it.
+const ManifestName = "kalda.manifest"
+
+// maxManifestEpochs bounds the manifest: older epochs are forgotten.
+const maxManifestEpochs = 256
+
+// manifest lists transactions that are known to be durable. Zxids reveal a gap within an epoch, but not the
+// loss of an epoch's end: without the manifest, a folder that lost its newest log would look complete.
+//
+// It is a lower bound, updated when a log file or an epoch begins and at shutdown. An old, torn or missing
+// manifest therefore does no harm, and it is written without a sync.
+type manifest struct {
+	// Epochs are the epoch files at the time of writing. If they differ now, an Apache server has used the
+	// folder since and may have truncated the log, so the manifest no longer applies.
+	Epochs Epochs `json:"epochs"`
+	// Durable holds the newest known zxid of each epoch, ascending.
+	Durable  []jute.Zxid `json:"durable"`
+	Checksum uint32      `json:"checksum"`
+}
+
+func (m *manifest) checksum() uint32 {
+	b := jute.AppendLong(jute.AppendLong(nil, m.Epochs.Accepted), m.Epochs.Current)
+	for _, zxid := range m.Durable {
+		b = jute.AppendLong(b, int64(zxid))
+	}
+	return crc32.ChecksumIEEE(b)
+}
+
+// add records zxid, unless a later one is recorded.
+func (m *manifest) add(zxid jute.Zxid) {
+	switch n := len(m.Durable); {
+	case n > 0 && m.Durable[n-1] >= zxid:
+	case n > 0 && m.Durable[n-1].Epoch() == zxid.Epoch():
+		m.Durable[n-1] = zxid
+	case zxid > 0:
+		m.Durable = append(m.Durable[max(0, n+1-maxManifestEpochs):], zxid)
+	}
+}
+
+func (s *Store) manifestPath() string { return filepath.Join(s.snapDir, ManifestName) }
+
+// loadManifest returns the zxids that the history must contain.
+func (s *Store) loadManifest(epochs Epochs) ([]jute.Zxid, error) {
+	b, err := vfs.ReadFile(s.fs, s.manifestPath())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var m manifest
+	if valid := json.Unmarshal(b, &m) == nil && m.Checksum == m.checksum() && m.Epochs == epochs; !valid {
+		return nil, nil
+	}
+	return m.Durable, nil
+}
+
+// updateManifest changes the manifest and writes it. A failed write leaves the previous lower bound in place.
+func (s *Store) updateManifest(change func(*manifest)) {
+	s.manifestMu.Lock()
+	defer s.manifestMu.Unlock()
+	change(&s.manifest)
+	if s.opts.NoSync || len(s.manifest.Durable) == 0 {
+		return
+	}
+	s.manifest.Checksum = s.manifest.checksum()
+	tmp := s.manifestPath() + tmpSuffix
+	if b, err := json.Marshal(&s.manifest); err == nil && vfs.WriteNew(s.fs, tmp, b, false) == nil {
+		_ = s.fs.Rename(tmp, s.manifestPath())
+	}
+}
+
+// retractManifest durably withdraws the claims above zxid. It precedes every deliberate loss of history.
+func (s *Store) retractManifest(zxid jute.Zxid) error {
+	s.manifestMu.Lock()
+	defer s.manifestMu.Unlock()
+	s.manifest.Durable = slices.DeleteFunc(s.manifest.Durable, func(z jute.Zxid) bool { return z > zxid })
+	if err := s.fs.Remove(s.manifestPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return s.fs.SyncDir(s.snapDir)
+}

@@ -1,0 +1,54 @@
+package zklog
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// streamSignature ends the body of a SNAP packet.
+const streamSignature = "BenWasHere"
+
+// EncodeStream writes the body of a SNAP packet: the snapshot without header and checksums, then a signature.
+func (s *Snapshot) EncodeStream(w io.Writer) error {
+	o := newSealed(w)
+	s.encodeTree(o)
+	o.buf = jute.AppendString(o.buf, streamSignature)
+	o.flush()
+	return o.err
+}
+
+// ReadStream reads the body of a SNAP packet, and leaves what follows it in r.
+func ReadStream(r *bufio.Reader, v SnapshotVisitor) error {
+	in := &peeker{r: r}
+	s := newSnapReader(in)
+	s.tree(v, &SnapshotInfo{})
+	if string(s.text("the signature")) != streamSignature {
+		s.fail("the signature is missing")
+	}
+	if err := s.result(); err != nil {
+		return fmt.Errorf("the leader's snapshot: %w", err)
+	}
+	_, err := r.Discard(in.peeked - (s.end - s.start))
+	return err
+}
+
+// peeker consumes the bytes of one Read only at the next. The body has no length prefix, so the last Read may
+// reach into the following packets.
+type peeker struct {
+	r      *bufio.Reader
+	peeked int
+}
+
+func (p *peeker) Read(dst []byte) (int, error) {
+	_, _ = p.r.Discard(p.peeked) // These bytes are buffered.
+	p.peeked = 0
+	if _, err := p.r.Peek(1); err != nil {
+		return 0, err
+	}
+	b, err := p.r.Peek(p.r.Buffered())
+	p.peeked = copy(dst, b)
+	return p.peeked, err
+}
