@@ -156,7 +156,7 @@ func TestARunningNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := new(bytes.Buffer)
-	n, err := node.Start(t.Context(), cfg, obs.NewLogs(log, 0))
+	n, err := node.Start(t.Context(), node.Options{Config: cfg, Logs: obs.NewLogs(log, 0)})
 	if err != nil {
 		t.Fatalf("%v\n%s", err, log)
 	}

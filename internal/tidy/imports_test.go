@@ -59,6 +59,8 @@ var table = []layer{
 	{dir: "internal/transport", ours: []string{"internal/transport"}, libs: []string{}},
 	// ring 4: a sibling only where it says so; node composes them all
 	{dir: "internal/server", ours: rings123("internal/server/quorum"), libs: []string{"*"}},
+	{dir: "internal/server/controllerapi", ours: rings123("internal/server/quorum", "internal/server/controller"), libs: []string{kmsg, kbin}},
+	{dir: "internal/server/controllerclient", ours: rings123("internal/server/quorum", "internal/server/controller", "internal/server/controllerapi"), libs: []string{kmsg}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/doctor", ours: []string{"internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},

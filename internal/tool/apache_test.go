@@ -81,7 +81,7 @@ func startNode(t *testing.T, clients string) *node.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := node.Start(t.Context(), cfg, obs.NewLogs(io.Discard, 8))
+	n, err := node.Start(t.Context(), node.Options{Config: cfg, Logs: obs.NewLogs(io.Discard, 8)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,3 +108,12 @@ func FeatureNeeds(name string, level int16) int16 {
 	}
 	return 0
 }
+
+// FinalizedFeatures returns the levels that ApiVersions reports: the image's, and the quorum's kraft.version.
+func (i *Image) FinalizedFeatures(kraftVersion int16) map[string]int16 {
+	levels := maps.Clone(i.features)
+	if kraftVersion > 0 {
+		levels[FeatureKRaft] = kraftVersion
+	}
+	return levels
+}

@@ -115,7 +115,7 @@ func startBoth(
 			return nil, other, err
 		}
 	}
-	n, err := Start(ctx, cfg, logs)
+	n, err := Start(ctx, Options{Config: cfg, Logs: logs})
 	if err != nil {
 		return nil, other, errors.Join(err, other.stop())
 	}

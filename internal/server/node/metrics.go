@@ -139,7 +139,7 @@ func (n *Node) registerBroker() {
 		"Share sessions whose connection ended first."), &b.ShareSessionEvictions)
 	n.reg.Func(gauge("kafka_server_kafkaserver_brokerstate",
 		"1 starting, 2 recovery, 3 running, 6 and 7 stopping."),
-		func() float64 { return float64(n.life.state.Load()) })
+		func() float64 { return float64(n.life.State()) })
 	n.registerCleaner()
 	info := gauge("kafka_server_kafkaserver_clusterid", "Always 1; which cluster and node this is.",
 		"cluster", "node")
@@ -159,7 +159,7 @@ func (n *Node) underReplicated() (count float64) {
 
 func (n *Node) registerController() {
 	n.reg.Func(gauge(controllerName+"activecontrollercount", "1 on the active controller."), func() float64 {
-		if n.channel.leading() {
+		if n.quorum.Status().Active {
 			return 1
 		}
 		return 0

@@ -51,7 +51,7 @@ func embedded(t testing.TB, dir string, more ...string) *config.Server {
 func started(t *testing.T, cfg *config.Server) (*Node, *bytes.Buffer) {
 	t.Helper()
 	log := new(bytes.Buffer)
-	n, err := Start(t.Context(), cfg, obs.NewLogs(log, -4))
+	n, err := Start(t.Context(), Options{Config: cfg, Logs: obs.NewLogs(log, -4)})
 	if err != nil {
 		t.Fatalf("%v\n%s", err, log)
 	}
@@ -134,7 +134,7 @@ func TestNode_RefusesADirectoryInUse(t *testing.T) {
 	dir := t.TempDir()
 	n, _ := started(t, embedded(t, dir))
 	defer stop(t, n)
-	_, err := Start(t.Context(), embedded(t, dir), obs.NewLogs(new(bytes.Buffer), 8))
+	_, err := Start(t.Context(), Options{Config: embedded(t, dir), Logs: obs.NewLogs(new(bytes.Buffer), 8)})
 	if err == nil || !strings.Contains(err.Error(), filepath.Join(dir, ".lock")) {
 		t.Errorf("a second node on the directory: %v, want the lock's name", err)
 	}
@@ -180,7 +180,7 @@ func TestNode_RefusesDirectoriesThatAreNotItsOwn(t *testing.T) {
 		{"never formatted", "", []string{"format"}},
 		{"garbage", "version=99\n", []string{"meta.properties"}},
 	} {
-		n, err := Start(t.Context(), formatted(t, c.meta), obs.NewLogs(new(bytes.Buffer), 8))
+		n, err := Start(t.Context(), Options{Config: formatted(t, c.meta), Logs: obs.NewLogs(new(bytes.Buffer), 8)})
 		if err == nil {
 			stop(t, n)
 			t.Errorf("%s: starts", c.name)

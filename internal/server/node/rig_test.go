@@ -69,7 +69,7 @@ func (r *rig) start(t testing.TB, fsys vfs.FS, more []string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	var err error
-	if r.n, err = startOn(ctx, fsys, cfg, obs.NewLogs(r.log, -4)); err != nil {
+	if r.n, err = Start(ctx, Options{Config: cfg, Logs: obs.NewLogs(r.log, -4), FS: fsys}); err != nil {
 		return err
 	}
 	r.conn, err = dialRPC(ctx, r.n.Addr("PLAINTEXT").String(), "rig")

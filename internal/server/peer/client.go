@@ -90,7 +90,7 @@ func New(cfg Config) *Client {
 // plain loop until ctx ends or the error is ErrClosed.
 func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	if err := c.call(ctx, req, resp, false); err != nil {
+	if err := c.do(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, false) }); err != nil {
 		return nil, err
 	}
 	return resp, nil
@@ -99,7 +99,18 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 // CallInto is Call for hot paths. It decodes into resp from a buffer that the client reuses: byte slices in
 // resp are valid only until the next CallInto.
 func (c *Client) CallInto(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
-	return c.call(ctx, req, resp, true)
+	return c.do(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, true) })
+}
+
+// Version returns the highest version of an API, up to limit, that the peer serves.
+func (c *Client) Version(ctx context.Context, key kmsg.Key, limit int16) (version int16, err error) {
+	err = c.do(ctx, int16(key), func() (err error) {
+		if err = c.connect(ctx); err == nil {
+			version, err = c.conn.highestVersion(int16(key), limit)
+		}
+		return err
+	})
+	return version, err
 }
 
 // Close interrupts the calls in progress and closes the connection.
@@ -110,7 +121,8 @@ func (c *Client) Close() {
 	<-c.turn
 }
 
-func (c *Client) call(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
+// do runs attempt in its turn, and keeps the backoff.
+func (c *Client) do(ctx context.Context, key int16, attempt func() error) error {
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
@@ -118,9 +130,9 @@ func (c *Client) call(ctx context.Context, req kmsg.Request, resp kmsg.Response,
 		return ctx.Err()
 	}
 	established := c.conn != nil
-	err := c.attempt(ctx, req, resp, reuse)
+	err := attempt()
 	if established && c.cfg.Idempotent && IsDisconnect(err) {
-		err = c.attempt(ctx, req, resp, reuse)
+		err = attempt()
 	}
 	switch {
 	case err == nil:
@@ -134,10 +146,10 @@ func (c *Client) call(ctx context.Context, req kmsg.Request, resp kmsg.Response,
 		c.backoff = min(max(2*c.backoff, minBackoff), c.cfg.MaxBackoff)
 		c.retryAt = time.Now().Add(c.backoff)
 	}
-	return fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), cmp.Or(c.addr, "an unknown address"), err)
+	return fmt.Errorf("%s to %s: %w", kmsg.NameForKey(key), cmp.Or(c.addr, "an unknown address"), err)
 }
 
-func (c *Client) attempt(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
+func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
@@ -155,6 +167,7 @@ func (c *Client) attempt(ctx context.Context, req kmsg.Request, resp kmsg.Respon
 			return err
 		}
 	}
+	dropNewerTags(req)
 	body, err := c.conn.roundTrip(ctx, req, reuse)
 	if err == nil {
 		resp.SetVersion(req.GetVersion())

@@ -1,12 +1,11 @@
 package quorum
 
 import (
-	"context"
 	"log/slog"
-	"net"
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // Voter is one entry of controller.quorum.voters.
@@ -55,12 +54,9 @@ type Config struct {
 
 	QueueSize int // submitted functions and requests that may wait, default 4096
 
-	FS vfs.FS // nil: the operating system's
-
-	// Dial connects to a peer's controller listener; nil is plain TCP. Authentication and encryption belong
-	// here.
-	Dial   func(ctx context.Context, address string) (net.Conn, error)
-	Logger *slog.Logger
+	FS      vfs.FS            // nil: the operating system's
+	Network transport.Network // nil: the operating system's
+	Logger  *slog.Logger
 }
 
 func (c *Config) setDefaults() {
@@ -85,12 +81,6 @@ func (c *Config) setDefaults() {
 	orDefault(&c.QueueSize, 4096)
 	if c.FS == nil {
 		c.FS = vfs.OS()
-	}
-	if c.Dial == nil {
-		var d net.Dialer
-		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return d.DialContext(ctx, "tcp", address)
-		}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

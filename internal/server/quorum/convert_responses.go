@@ -4,7 +4,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
+
+// Refuse answers the whole of a quorum request with one error. Not every API has room for the message.
+func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
+	resp := errorResponse(req, kraft.Code(code))
+	if message == "" {
+		return resp
+	}
+	switch r := resp.(type) {
+	case *kmsg.DescribeQuorumResponse:
+		r.ErrorMessage = &message
+	case *kmsg.AddRaftVoterResponse:
+		r.ErrorMessage = &message
+	case *kmsg.RemoveRaftVoterResponse:
+		r.ErrorMessage = &message
+	}
+	return resp
+}
 
 // errorResponse refuses a whole request.
 func errorResponse(req kmsg.Request, code kraft.Code) kmsg.Response {
@@ -19,6 +37,12 @@ func errorResponse(req kmsg.Request, code kraft.Code) kmsg.Response {
 	case *kmsg.FetchResponse:
 		r.ErrorCode = int16(code)
 	case *kmsg.FetchSnapshotResponse:
+		r.ErrorCode = int16(code)
+	case *kmsg.AddRaftVoterResponse:
+		r.ErrorCode = int16(code)
+	case *kmsg.RemoveRaftVoterResponse:
+		r.ErrorCode = int16(code)
+	case *kmsg.UpdateRaftVoterResponse:
 		r.ErrorCode = int16(code)
 	case *kmsg.DescribeQuorumResponse:
 		r.ErrorCode = int16(code)

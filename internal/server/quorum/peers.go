@@ -1,228 +1,114 @@
 package quorum
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/server/peer"
 )
 
-// maxResponse bounds what a peer may answer: two snapshots' or fetches' worth.
-const maxResponse = 20 << 20
+const (
+	// maxResponse bounds a response: the largest fetch plus one batch, with room to spare.
+	maxResponse = 20 << 20
+	// maxReconnectBackoff is short because an election waits for it.
+	maxReconnectBackoff = 100 * time.Millisecond
+)
 
-// peers is the connections to the other nodes: one a node, one request at a time, made when needed. A new
-// request to a node abandons the one before, and its connection with it: whoever waits in a long fetch must
-// not delay a vote.
+// peers sends the core's requests, one at a time to each destination. A new request abandons the previous
+// one and its connection, so that a parked Fetch never delays a Vote.
 type peers struct {
-	ctx      context.Context
-	stop     context.CancelFunc
-	dial     func(ctx context.Context, address string) (net.Conn, error)
-	timeout  time.Duration
-	clientID string
-	encoder  encoder
-	listener string
-	deliver  func(kraft.Input)
-
-	wg sync.WaitGroup
-	mu sync.Mutex
-	to map[kraft.ID]*peerConn
+	cfg     *Config
+	ctx     context.Context
+	stop    context.CancelFunc
+	encoder encoder
+	deliver func(kraft.Input)
+	calls   sync.WaitGroup
+	links   map[kraft.ID]*link // owned by the quorum's goroutine
 }
 
-// peerConn is one node's. current and next are guarded by peers.mu; the rest belongs to the goroutine that
-// runs.
-type peerConn struct {
-	cancel  context.CancelFunc // of the request that runs; nil: none
-	next    *kraft.Send
-	addr    string
-	conn    net.Conn
-	in      *bufio.Reader
-	correl  int32
-	running bool
+// link is the connection to one destination.
+type link struct {
+	client  *peer.Client
+	addr    atomic.Pointer[string]
+	abandon context.CancelFunc // cancels the latest request
+	failing atomic.Bool        // the latest request failed, and that was logged
 }
 
 func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
-	ctx, stop := context.WithCancel(context.Background())
-	p := &peers{
-		ctx: ctx, stop: stop, dial: cfg.Dial, timeout: cfg.RequestTimeout,
-		clientID: "raft-client-" + strconv.Itoa(int(cfg.NodeID)), deliver: deliver, to: map[kraft.ID]*peerConn{},
-	}
+	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}}
+	p.ctx, p.stop = context.WithCancel(context.Background())
 	if cfg.ClusterID != "" {
 		p.encoder.clusterID = &cfg.ClusterID
 	}
-	p.listener = cfg.listener()
 	return p
 }
 
-// send never blocks.
-func (p *peers) send(s kraft.Send) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	c := p.to[s.To]
-	if c == nil {
-		c = &peerConn{}
-		p.to[s.To] = c
-	}
-	c.next = &s
-	if c.running {
-		if c.cancel != nil {
-			c.cancel()
-		}
-		return
-	}
-	c.running = true
-	p.wg.Add(1)
-	go p.run(c)
+func (p *peers) newLink() *link {
+	l := &link{abandon: func() {}}
+	l.client = peer.New(peer.Config{
+		Addr: func() (string, error) { return *l.addr.Load(), nil }, Network: p.cfg.Network,
+		ClientID: "raft-client-" + strconv.Itoa(int(p.cfg.NodeID)), Adapt: requirePreVoteSupport,
+		Idempotent: true, MaxResponseBytes: maxResponse, MaxBackoff: maxReconnectBackoff,
+	})
+	return l
 }
 
-// run serves a node's requests as long as there are any, so that an idle peer costs no goroutine.
-func (p *peers) run(c *peerConn) {
-	defer p.wg.Done()
-	for {
-		p.mu.Lock()
-		s := c.next
-		c.next = nil
-		if s == nil || p.ctx.Err() != nil {
-			c.running, c.cancel = false, nil
-			closed := p.ctx.Err() != nil
-			p.mu.Unlock()
-			if closed {
-				c.drop()
-			}
-			return
-		}
-		ctx, cancel := context.WithTimeout(p.ctx, p.timeout)
-		c.cancel = cancel
-		p.mu.Unlock()
-		in, err := p.exchange(ctx, c, s)
-		cancel()
-		if err != nil {
-			c.drop()
-			in = kraft.Failed{Tag: s.Tag}
-		}
-		p.deliver(in)
+// requirePreVoteSupport keeps a pre-vote from a peer older than Kafka 4.0, which would take it for a vote.
+func requirePreVoteSupport(req kmsg.Request) error {
+	if r, ok := req.(*kmsg.VoteRequest); ok && r.Version < 2 && r.Topics[0].Partitions[0].PreVote {
+		return fmt.Errorf("%w: a pre-vote needs Vote v2", peer.ErrUnsupportedVersion)
 	}
-}
-
-func (c *peerConn) drop() {
-	if c.conn != nil {
-		c.conn.Close()
-		c.conn, c.in = nil, nil
-	}
-}
-
-func (p *peers) exchange(ctx context.Context, c *peerConn, s *kraft.Send) (kraft.Input, error) {
-	addr := net.JoinHostPort(s.At.Host, strconv.Itoa(int(s.At.Port)))
-	reused := c.conn != nil && c.addr == addr
-	if !reused {
-		if err := p.connect(ctx, c, addr); err != nil {
-			return nil, err
-		}
-	}
-	req := p.encoder.request(s.Body)
-	resp, err := p.roundTrip(ctx, c, req)
-	if err != nil && reused && ctx.Err() == nil {
-		// The other side may have closed an idle connection, or restarted: that says nothing about it now.
-		if err = p.connect(ctx, c, addr); err == nil {
-			resp, err = p.roundTrip(ctx, c, req)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	body, err := p.encoder.answer(resp, p.listener)
-	if err != nil {
-		return nil, err
-	}
-	return kraft.Answered{Tag: s.Tag, Body: body}, nil
-}
-
-// connect resolves anew each time: a name may not resolve yet, or move.
-func (p *peers) connect(ctx context.Context, c *peerConn, addr string) error {
-	c.drop()
-	conn, err := p.dial(ctx, addr)
-	if err != nil {
-		return err
-	}
-	c.addr, c.conn, c.in = addr, conn, bufio.NewReaderSize(conn, 16<<10)
 	return nil
 }
 
-func (p *peers) roundTrip(ctx context.Context, c *peerConn, req kmsg.Request) (kmsg.Response, error) {
-	conn := c.conn
-	deadline, _ := ctx.Deadline()
-	if err := conn.SetDeadline(deadline); err != nil {
-		return nil, err
+// send never blocks. The outcome goes to deliver.
+func (p *peers) send(s kraft.Send) {
+	l := p.links[s.To]
+	if l == nil {
+		l = p.newLink()
+		p.links[s.To] = l
 	}
-	// An abandoned request ends at once.
-	undo := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	defer undo()
-	c.correl++
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(p.clientID)).AppendRequest(nil, req, c.correl)
-	if _, err := conn.Write(frame); err != nil {
-		return nil, err
-	}
-	var head [8]byte
-	if _, err := io.ReadFull(c.in, head[:]); err != nil {
-		return nil, err
-	}
-	size := int32(binary.BigEndian.Uint32(head[:]))
-	if size < 4 || size > maxResponse {
-		return nil, fmt.Errorf("a response of %d bytes", size)
-	}
-	if id := int32(binary.BigEndian.Uint32(head[4:])); id != c.correl {
-		return nil, fmt.Errorf("a response to request %d, not %d", id, c.correl)
-	}
-	body := make([]byte, size-4)
-	if _, err := io.ReadFull(c.in, body); err != nil {
-		return nil, err
-	}
-	resp := req.ResponseKind()
-	if req.IsFlexible() {
-		var err error
-		if body, err = skipTags(body); err != nil {
-			return nil, err
-		}
-	}
-	return resp, resp.ReadFrom(body)
+	l.abandon()
+	l.addr.Store(new(net.JoinHostPort(s.At.Host, strconv.Itoa(int(s.At.Port)))))
+	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.RequestTimeout)
+	l.abandon = cancel
+	p.calls.Go(func() {
+		defer cancel()
+		p.deliver(p.call(ctx, l, &s))
+	})
 }
 
-// skipTags leaves out a flexible response header's tagged fields.
-func skipTags(b []byte) ([]byte, error) {
-	n, w := binary.Uvarint(b)
-	if w <= 0 {
-		return nil, io.ErrUnexpectedEOF
+func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
+	var body kraft.Response
+	resp, err := l.client.Call(ctx, p.encoder.request(s.Body))
+	if err == nil {
+		body, err = p.encoder.answer(resp, p.cfg.listener())
 	}
-	b = b[w:]
-	for ; n > 0; n-- {
-		_, w := binary.Uvarint(b)
-		if w <= 0 {
-			return nil, io.ErrUnexpectedEOF
-		}
-		size, v := binary.Uvarint(b[w:])
-		if v <= 0 || size > uint64(len(b)-w-v) {
-			return nil, io.ErrUnexpectedEOF
-		}
-		b = b[w+v+int(size):]
+	if err == nil {
+		l.failing.Store(false)
+		return kraft.Answered{Tag: s.Tag, Body: body}
 	}
-	return b, nil
+	unsupported := errors.Is(err, peer.ErrUnsupportedVersion)
+	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
+		p.cfg.Logger.Warn("cannot reach a controller; retrying", "error", err)
+	}
+	return kraft.Failed{Tag: s.Tag, Unsupported: unsupported}
 }
 
-// close abandons everything and waits.
+// close abandons all requests and waits for their goroutines.
 func (p *peers) close() {
 	p.stop()
-	p.wg.Wait()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, c := range p.to {
-		c.drop()
+	p.calls.Wait()
+	for _, l := range p.links {
+		l.client.Close()
 	}
 }

@@ -28,6 +28,9 @@ type Quorum struct {
 	pending map[uint64]pendingAnswer // the loop's: requests that the core holds
 	seen    atomic.Pointer[view]
 
+	roundBegan atomic.Pointer[time.Time] // nil between rounds
+	resigned   atomic.Bool
+
 	wake    chan struct{} // holds one: there is something in the inbox
 	done    chan struct{} // closed when the loop has ended
 	quit    chan struct{} // closed when the loop shall wait for nothing any more
@@ -45,28 +48,6 @@ type Quorum struct {
 type pendingAnswer struct {
 	req   kmsg.Request
 	reply func(kmsg.Response)
-}
-
-// view is what other goroutines may know.
-type view struct {
-	leader NodeID
-	epoch  int32
-	at     Endpoint
-	known  bool
-	status Status
-}
-
-// Status is what monitoring wants to know of a quorum.
-type Status struct {
-	Role          string // unattached, prospective, candidate, leader, follower, resigned
-	Observer      bool   // not a voter now
-	Leader        NodeID
-	Epoch         int32
-	LogStart      int64
-	LogEnd        int64
-	HighWatermark int64 // -1: not known
-	Applied       int64 // the Machine has everything below
-	KRaftVersion  int16
 }
 
 // Open reads and validates what is on disk. Nothing runs yet, and the Machine hasn't been called.
@@ -186,6 +167,7 @@ func (q *Quorum) loop() {
 			return
 		}
 		now := time.Now()
+		q.roundBegan.Store(&now)
 		for _, fn := range work {
 			fn(now)
 		}
@@ -195,6 +177,7 @@ func (q *Quorum) loop() {
 			return
 		}
 		q.publish()
+		q.roundBegan.Store(nil)
 		q.wait(timer)
 	}
 }
@@ -298,45 +281,9 @@ func (q *Quorum) spawn(work func() func()) {
 	})
 }
 
-func (q *Quorum) publish() {
-	s := q.engine.Core().State()
-	v := &view{leader: NodeID(s.Leader), epoch: int32(s.Epoch)}
-	if s.Role == kraft.Resigned {
-		v.leader = -1
-	}
-	v.status = Status{
-		Role: s.Role.String(), Observer: s.Observer, Leader: v.leader, Epoch: v.epoch, LogStart: int64(s.Log.Start),
-		LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark), Applied: int64(q.engine.Applied()),
-		KRaftVersion: s.Version,
-	}
-	if v.leader >= 0 && len(s.LeaderAt) > 0 {
-		at := s.LeaderAt[0]
-		v.at, v.known = Endpoint{Listener: at.Name, Host: at.Host, Port: at.Port}, true
-	}
-	q.seen.Store(v)
-}
-
-// Leader is the leader known now, -1 if none, and the epoch. Safe from any goroutine.
-func (q *Quorum) Leader() (id NodeID, epoch int32) {
-	v := q.seen.Load()
-	return v.leader, v.epoch
-}
-
-// LeaderEndpoint is where the leader's controller listener is, if known. Safe from any goroutine.
-func (q *Quorum) LeaderEndpoint() (Endpoint, bool) {
-	v := q.seen.Load()
-	return v.at, v.known
-}
-
 // Bootstrap is the data records of the 0-0 snapshot or, without one, of bootstrap.checkpoint: what the first
 // leader of an empty log must write. Empty when there is neither, or the log isn't empty.
 func (q *Quorum) Bootstrap() [][]byte { return q.bootstrap }
-
-// HighWatermark is the first offset not known to be committed, -1 when unknown. Safe from any goroutine.
-func (q *Quorum) HighWatermark() int64 { return q.seen.Load().status.HighWatermark }
-
-// Status is the state after the last round. Safe from any goroutine.
-func (q *Quorum) Status() Status { return q.seen.Load().status }
 
 // Done is closed when the quorum has ended, by Close or because of a fault; Err tells which.
 func (q *Quorum) Done() <-chan struct{} { return q.done }
@@ -364,7 +311,7 @@ func (q *Quorum) Close(ctx context.Context) error {
 	q.closed = true
 	q.mu.Unlock()
 	if q.started.Load() {
-		q.resign(ctx)
+		q.Resign(ctx)
 		q.mu.Lock()
 		q.stop = true
 		q.mu.Unlock()
@@ -389,8 +336,12 @@ func (q *Quorum) Close(ctx context.Context) error {
 	return q.store.Close()
 }
 
-// resign asks the core to end gracefully and waits until the others know, or ctx ends.
-func (q *Quorum) resign(ctx context.Context) {
+// Resign gives up leadership for good and waits until the other voters know, or ctx ends. The node keeps
+// voting and replicating until Close.
+func (q *Quorum) Resign(ctx context.Context) {
+	if q.resigned.Swap(true) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, maxFarewell)
 	defer cancel()
 	quiet := make(chan struct{})

@@ -190,7 +190,14 @@ func serveOne(c net.Conn, q *Quorum) error {
 		return err
 	}
 	reply := make(chan kmsg.Response, 1)
-	q.Handle(RaftRequest{Request: req, Listener: "CONTROLLER", Reply: func(r kmsg.Response) { reply <- r }})
+	if versions, ok := req.ResponseKind().(*kmsg.ApiVersionsResponse); ok {
+		for key := range int16(kmsg.MaxKey) {
+			versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: 18})
+		}
+		reply <- versions
+	} else {
+		q.Handle(RaftRequest{Request: req, Listener: "CONTROLLER", Reply: func(r kmsg.Response) { reply <- r }})
+	}
 	out = (<-reply).AppendTo(out)
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 	_, err := c.Write(out)

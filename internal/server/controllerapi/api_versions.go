@@ -1,4 +1,4 @@
-package node
+package controllerapi
 
 import (
 	"maps"
@@ -10,29 +10,29 @@ import (
 	"github.com/kalda/kalda/internal/wire"
 )
 
-// controllerVersions answers ApiVersions on a controller listener.
-func (n *Node) controllerVersions(r *wire.Request) {
+func (s *Server) serveAPIVersions(r *wire.Request) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	if !r.Decode(req) {
 		return
 	}
-	img := n.image.Load()
+	img := s.Controller.Image()
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ApiKeys = r.Conn.Table().Rows()
 	supported := meta.Supported()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
-		s := supported[name]
-		if s.Min == 0 && r.Version < 4 {
+		levels := supported[name]
+		if levels.Min == 0 && r.Version < 4 {
 			continue // KAFKA-17011: such clients refuse a minimum of zero
 		}
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
-		f.Name, f.MinVersion, f.MaxVersion = name, s.Min, s.Max
+		f.Name, f.MinVersion, f.MaxVersion = name, levels.Min, levels.Max
 		resp.SupportedFeatures = append(resp.SupportedFeatures, f)
 	}
 	resp.FinalizedFeaturesEpoch = img.Offset
-	for _, name := range slices.Sorted(maps.Keys(img.Features())) {
+	finalized := img.FinalizedFeatures(s.Quorum.Status().KRaftVersion)
+	for _, name := range slices.Sorted(maps.Keys(finalized)) {
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, img.Feature(name), img.Feature(name)
+		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, finalized[name], finalized[name]
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
 	}
 	r.Reply(resp)

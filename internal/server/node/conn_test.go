@@ -10,16 +10,17 @@ import (
 	"net"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/server/peer"
 )
 
-// maxAnswer bounds what a controller may send back.
+// maxAnswer bounds what a node may send back.
 const maxAnswer = 100 << 20
 
-var errConnClosed = errors.New("connection to the controller closed")
+var errConnClosed = errors.New("connection closed")
 
-// rpcConn is one pipelined connection to a controller: requests go out in order, answers come back by
+// rpcConn is a test's pipelined connection to a node: requests go out in order, answers come back by
 // correlation id.
 type rpcConn struct {
 	conn net.Conn
@@ -100,21 +101,9 @@ func (c *rpcConn) readOne(r *bufio.Reader) error {
 	if !ok {
 		return fmt.Errorf("answer to no request: correlation id %d", id)
 	}
-	resp, err := decodeAnswer(call.resp, body[4:])
-	call.done(resp, err)
+	err := peer.DecodeResponse(call.resp, body[4:])
+	call.done(call.resp, err)
 	return err
-}
-
-func decodeAnswer(resp kmsg.Response, b []byte) (kmsg.Response, error) {
-	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
-		r := kbin.Reader{Src: b}
-		kmsg.SkipTags(&r)
-		b = r.Src
-	}
-	if err := resp.ReadFrom(b); err != nil {
-		return nil, fmt.Errorf("answer to %s: %w", kmsg.NameForKey(resp.Key()), err)
-	}
-	return resp, nil
 }
 
 // fail ends the connection and every call that still waits.

@@ -1,4 +1,4 @@
-package node
+package controllerapi
 
 import (
 	"slices"
@@ -21,9 +21,9 @@ const (
 	mvControllers int16 = 15 // 3.7-IV0: controllers register
 )
 
-// describeControllers answers DescribeCluster on a controller's listener (KIP-919): with the controllers,
+// serveDescribeCluster answers DescribeCluster on a controller's listener (KIP-919): with the controllers,
 // and which of them is active.
-func (n *Node) describeControllers(r *wire.Request) {
+func (s *Server) serveDescribeCluster(r *wire.Request) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if !r.Decode(req) {
 		return
@@ -31,7 +31,7 @@ func (n *Node) describeControllers(r *wire.Request) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, notRequested
 	resp.EndpointType = endpointControllers
-	img := n.image.Load()
+	img := s.Controller.Image()
 	fail := func(code kerr.Code, text string) {
 		resp.ErrorCode, resp.ErrorMessage = int16(code), &text
 		r.Reply(resp)
@@ -60,8 +60,8 @@ func (n *Node) describeControllers(r *wire.Request) {
 			resp.Brokers = append(resp.Brokers, row)
 		}
 	}
-	leader, _ := n.quorum.Leader()
-	resp.ClusterID, resp.ControllerID = n.id.cluster, int32(leader)
+	leader, _ := s.Quorum.Leader()
+	resp.ClusterID, resp.ControllerID = s.ClusterID, int32(leader)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}

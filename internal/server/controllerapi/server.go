@@ -1,0 +1,123 @@
+// Package controllerapi is what a controller listener serves. It routes each request to the metadata quorum
+// or the controller, opens the Envelopes in which brokers forward their clients' requests (KIP-590), and
+// answers what any controller can tell from its own copy of the metadata.
+package controllerapi
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/controller"
+	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/wire"
+)
+
+// route says who handles an API and who may send it.
+type route uint8
+
+const (
+	toController route = 0
+	toQuorum     route = 1
+	forwardable  route = 2 // clients may send it, so it may arrive in an Envelope
+)
+
+type api struct {
+	min, max int16
+	route    route
+}
+
+var apis = map[kmsg.Key]api{
+	kmsg.Fetch:            {4, 18, toQuorum},
+	kmsg.Vote:             {0, 2, toQuorum},
+	kmsg.BeginQuorumEpoch: {0, 1, toQuorum},
+	kmsg.EndQuorumEpoch:   {0, 1, toQuorum},
+	kmsg.FetchSnapshot:    {0, 1, toQuorum},
+	kmsg.DescribeQuorum:   {0, 2, toQuorum | forwardable},
+
+	kmsg.CreateTopics:               {2, 7, toController | forwardable},
+	kmsg.DeleteTopics:               {1, 6, toController | forwardable},
+	kmsg.AlterConfigs:               {0, 2, toController | forwardable},
+	kmsg.CreatePartitions:           {0, 3, toController | forwardable},
+	kmsg.ElectLeaders:               {0, 2, toController | forwardable},
+	kmsg.IncrementalAlterConfigs:    {0, 1, toController | forwardable},
+	kmsg.AlterPartitionAssignments:  {0, 1, toController | forwardable},
+	kmsg.ListPartitionReassignments: {0, 0, toController | forwardable},
+	kmsg.UpdateFeatures:             {0, 2, toController | forwardable},
+	kmsg.UnregisterBroker:           {0, 0, toController | forwardable},
+	kmsg.UnregisterController:       {0, 0, toController | forwardable},
+	kmsg.AlterClientQuotas:          {0, 1, toController | forwardable},
+	kmsg.AlterUserSCRAMCredentials:  {0, 0, toController | forwardable},
+
+	kmsg.AlterPartition:         {2, 3, toController},
+	kmsg.BrokerRegistration:     {0, 4, toController},
+	kmsg.BrokerHeartbeat:        {0, 2, toController},
+	kmsg.AllocateProducerIDs:    {0, 0, toController},
+	kmsg.ControllerRegistration: {0, 0, toController},
+	kmsg.AssignReplicasToDirs:   {0, 0, toController},
+}
+
+func hasRoute(req kmsg.Request, r route) bool { return apis[kmsg.Key(req.Key())].route&r != 0 }
+
+// Forwardable reports whether req is a client's request, which travels to the controller in an Envelope.
+func Forwardable(req kmsg.Request) bool { return hasRoute(req, forwardable) }
+
+// Server serves the controller APIs of one node.
+type Server struct {
+	ClusterID  string
+	Quorum     *quorum.Quorum
+	Controller *controller.Controller
+}
+
+// Table returns a controller listener's APIs, and the extra ones that it shares with brokers.
+func (s *Server) Table(extra ...wire.API) *wire.Table {
+	rows := []wire.API{
+		{Key: int16(kmsg.ApiVersions), Max: 5, Serve: s.serveAPIVersions},
+		{Key: int16(kmsg.DescribeCluster), Max: 2, Serve: s.serveDescribeCluster},
+		{Key: int16(kmsg.Envelope), Serve: s.serveEnvelope},
+	}
+	for key, a := range apis {
+		rows = append(rows, wire.API{Key: int16(key), Min: a.min, Max: a.max, Serve: s.serve})
+	}
+	return wire.NewTable(append(rows, extra...)...).Vital()
+}
+
+func (s *Server) serve(r *wire.Request) {
+	if req := kmsg.RequestForKey(r.Key); r.Decode(req) {
+		s.Handle(req, controller.Origin{
+			Principal: r.Conn.Principal, ClientID: r.ClientID,
+			Host: r.Conn.Remote.Addr().Unmap().AsSlice(), Listener: r.Conn.Listener,
+		}, r.Reply)
+	}
+}
+
+// Handle routes a decoded request. reply is called once, on any goroutine, and must not block.
+func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kmsg.Response)) {
+	if hasRoute(req, toQuorum) {
+		s.Quorum.Handle(quorum.RaftRequest{Request: req, Listener: from.Listener, Reply: reply})
+		return
+	}
+	s.Controller.Handle(req, from, reply)
+}
+
+// Refuse answers the whole of req with one error.
+func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
+	if hasRoute(req, toQuorum) {
+		return quorum.Refuse(req, code, message)
+	}
+	return controller.Refuse(req, code, message)
+}
+
+// Misdirected reports whether resp came from a node that is not the active controller.
+func Misdirected(resp kmsg.Response) bool {
+	const notLeader = int16(kerr.NotLeaderOrFollower)
+	switch r := resp.(type) {
+	case *kmsg.DescribeQuorumResponse:
+		return len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 &&
+			r.Topics[0].Partitions[0].ErrorCode == notLeader
+	case *kmsg.AddRaftVoterResponse:
+		return r.ErrorCode == notLeader
+	case *kmsg.RemoveRaftVoterResponse:
+		return r.ErrorCode == notLeader
+	}
+	return controller.NotController(resp)
+}

@@ -1,0 +1,65 @@
+package node
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+)
+
+// applyImage brings the node up to an image. It runs on the applier's goroutine.
+func (n *Node) applyImage(img *meta.Image, d *meta.Delta) error {
+	n.image.Store(img)
+	if d.Snapshot || len(d.Configs) > 0 {
+		n.applySettings(n.cfg.With(n.dynamic()))
+	}
+	if n.broker == nil {
+		return nil
+	}
+	first := n.broker.Image().Offset < 0
+	switch other := img.Broker(meta.NodeID(n.cfg.NodeID)); {
+	case first && !n.isRegistered(img):
+		// The broker's first image is one that holds this run's registration. That proves it newer than
+		// anything an earlier run acted on, even if it came from a deposed leader, so an outdated assignment
+		// never deletes a log. It also holds none of the earlier run's leaderships, which the logs may no
+		// longer be able to back after a power loss.
+		return nil
+	case first:
+		d = img.Whole()
+	case other != nil && !n.isRegistered(img):
+		return fmt.Errorf("another process has registered as broker %d; node.id must be unique", other.ID)
+	}
+	n.broker.ApplyImage(img, d)
+	if !first && len(d.Brokers) > 0 {
+		n.life.HeartbeatNow() // A broker that is shutting down waits until all others report this offset.
+	}
+	return nil
+}
+
+func (n *Node) applySettings(now config.Scope) {
+	n.verifyTxns.Store(now.Bool("transaction.partition.verification.enable"))
+	n.groupBuffer.Store(int64(now.Int("group.coordinator.cached.buffer.max.bytes")))
+	n.shareBuffer.Store(int64(now.Int("share.coordinator.cached.buffer.max.bytes")))
+	n.limitConnections(now)
+}
+
+// isRegistered reports whether img holds the registration of this run of the broker.
+func (n *Node) isRegistered(img *meta.Image) bool {
+	b := img.Broker(meta.NodeID(n.cfg.NodeID))
+	return b != nil && b.Incarnation == n.incarnation
+}
+
+func (n *Node) isUnfenced(img *meta.Image) bool {
+	return n.isRegistered(img) && !img.Broker(meta.NodeID(n.cfg.NodeID)).Fenced
+}
+
+// dynamic returns the broker settings that were changed at run time.
+func (n *Node) dynamic() config.Dynamic { return n.dynamicIn(n.image.Load()) }
+
+func (n *Node) dynamicIn(img *meta.Image) config.Dynamic {
+	return config.Dynamic{
+		Broker:  img.Config(meta.ConfigBroker, strconv.Itoa(int(n.cfg.NodeID))),
+		Default: img.Config(meta.ConfigBroker, ""),
+	}
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/controller"
+	"github.com/kalda/kalda/internal/server/controllerapi"
+	"github.com/kalda/kalda/internal/server/controllerclient"
+	"github.com/kalda/kalda/internal/server/lifecycle"
+	"github.com/kalda/kalda/internal/wire"
+)
+
+// buildMembership connects the node to the active controller. The sockets are bound and the quorum is open.
+func (n *Node) buildMembership() {
+	if n.ctl != nil {
+		n.ctl.Attach(n.quorum)
+		n.ctlAPI = &controllerapi.Server{ClusterID: n.id.cluster, Quorum: n.quorum, Controller: n.ctl}
+	}
+	n.channel = controllerclient.New(controllerclient.Config{
+		NodeID: meta.NodeID(n.cfg.NodeID), Network: n.network, Quorum: n.quorum, Local: n.ctlAPI,
+		Timeout: millis(n.cfg.Scope, "request.timeout.ms"), AwaitApplied: n.applier.flush,
+	})
+	if n.broker == nil {
+		return
+	}
+	n.life = lifecycle.NewBroker(lifecycle.BrokerConfig{
+		Identity: n.advertise(n.cfg.Advertised), ClusterID: n.id.cluster, Rack: n.cfg.String("broker.rack"),
+		Call: n.channel.Call, Replicas: n.broker, Stalled: n.quorum.Stalled, Log: n.logs.Named("lifecycle"),
+		HeartbeatInterval:   millis(n.cfg.Scope, "broker.heartbeat.interval.ms"),
+		SessionTimeout:      millis(n.cfg.Scope, "broker.session.timeout.ms"),
+		RegistrationTimeout: millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"),
+	})
+}
+
+// advertise returns what this node registers for the given listeners.
+func (n *Node) advertise(listeners []config.Listener) lifecycle.Identity {
+	id := lifecycle.Identity{NodeID: meta.NodeID(n.cfg.NodeID), Incarnation: n.incarnation}
+	for _, l := range listeners {
+		if bound := n.wire.Addr(l.Name); l.Port == 0 && bound != nil {
+			l.Port = bound.Port
+		}
+		id.Endpoints = append(id.Endpoints,
+			meta.Endpoint{Name: l.Name, Host: hostOf(l.Host), Port: uint16(l.Port), Protocol: l.Protocol})
+	}
+	return id
+}
+
+// brokerEpoch returns this run's broker epoch, -1 before the registration.
+func (n *Node) brokerEpoch() int64 {
+	if n.life == nil {
+		return -1
+	}
+	return n.life.Epoch()
+}
+
+func (n *Node) controllerTable() *wire.Table {
+	return n.ctlAPI.Table(wire.API{
+		Key:   int16(kmsg.DescribeUserSCRAMCredentials),
+		Serve: func(r *wire.Request) { broker.DescribeUserScram(n.ctl.Image(), r) },
+	})
+}
+
+// forwarder gives the broker the controller client, which is built after it.
+type forwarder struct{ n *Node }
+
+// Forward implements broker.Forward.
+func (f forwarder) Forward(req kmsg.Request, from broker.Origin, reply func(kmsg.Response)) {
+	f.n.channel.Forward(req, controller.Origin(from), reply)
+}

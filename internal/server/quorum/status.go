@@ -1,0 +1,97 @@
+package quorum
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+)
+
+// Status is the quorum's state at the end of a round. Everything in this file is safe from any goroutine.
+type Status struct {
+	Role          string // unattached, prospective, candidate, leader, follower, resigned
+	Observer      bool   // not in the current voter set
+	Leader        NodeID // -1: not known
+	LeaderAddr    string // "host:port" of the leader's controller listener; empty if not known
+	Active        bool   // this node leads, and its Machine has been told so
+	Epoch         int32
+	Voted         NodeID
+	Voters        int
+	LogStart      int64
+	LogEnd        int64
+	HighWatermark int64 // -1: not known
+	Applied       int64 // the Machine has everything below
+	KRaftVersion  int16
+}
+
+// view is a Status and a channel that is closed when it has been replaced.
+type view struct {
+	status   Status
+	replaced chan struct{}
+}
+
+func (q *Quorum) publish() {
+	s := q.engine.Core().State()
+	status := Status{
+		Role: s.Role.String(), Observer: s.Observer, Leader: NodeID(s.Leader), Epoch: int32(s.Epoch),
+		Active: (*writer)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), Voters: len(q.engine.Core().Voters()),
+		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
+		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version,
+	}
+	if status.Leader == q.cfg.NodeID && s.Role != kraft.Leader {
+		status.Leader = -1
+	}
+	for i, at := range s.LeaderAt {
+		if status.Leader >= 0 && (i == 0 || at.Name == q.cfg.listener()) {
+			status.LeaderAddr = net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
+		}
+	}
+	old := q.seen.Load()
+	if old != nil && old.status == status {
+		return
+	}
+	q.seen.Store(&view{status: status, replaced: make(chan struct{})})
+	if old != nil {
+		close(old.replaced)
+	}
+}
+
+// Status returns the state after the latest round.
+func (q *Quorum) Status() Status { return q.seen.Load().status }
+
+// Await waits until the status satisfies ok, and returns that status.
+func (q *Quorum) Await(ctx context.Context, ok func(Status) bool) (Status, error) {
+	for {
+		v := q.seen.Load()
+		if ok(v.status) {
+			return v.status, nil
+		}
+		select {
+		case <-v.replaced:
+		case <-ctx.Done():
+			return v.status, ctx.Err()
+		case <-q.done:
+			return v.status, ErrClosed
+		}
+	}
+}
+
+// Leader returns the current leader, -1 if none is known, and the epoch.
+func (q *Quorum) Leader() (id NodeID, epoch int32) {
+	s := q.Status()
+	return s.Leader, s.Epoch
+}
+
+// HighWatermark is the first offset not known to be committed, -1 when unknown.
+func (q *Quorum) HighWatermark() int64 { return q.Status().HighWatermark }
+
+// Stalled returns how long the current round has lasted, zero between rounds. A round takes long only when
+// the metadata disk is stalled or full, and Status is out of date meanwhile.
+func (q *Quorum) Stalled() time.Duration {
+	if began := q.roundBegan.Load(); began != nil {
+		return time.Since(*began)
+	}
+	return 0
+}
