@@ -1,6 +1,10 @@
 package node
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
@@ -46,6 +50,26 @@ func (n *Node) advertise(listeners []config.Listener) lifecycle.Identity {
 			meta.Endpoint{Name: l.Name, Host: hostOf(l.Host), Port: uint16(l.Port), Protocol: l.Protocol})
 	}
 	return id
+}
+
+// warnOfUnknownDirs compares the log directories with the previous run's registration, before this run
+// replaces it. The metadata places replicas by directory.id.
+func (n *Node) warnOfUnknownDirs() {
+	previous := n.image.Load().Broker(meta.NodeID(n.cfg.NodeID))
+	if previous == nil || len(previous.LogDirs) == 0 {
+		return
+	}
+	isPartition := func(e os.DirEntry) bool { return e.IsDir() && e.Name() != "__cluster_metadata-0" }
+	for i, dir := range n.id.logDirs {
+		if slices.Contains(previous.LogDirs, n.id.dirs[i]) {
+			continue
+		}
+		if entries, _ := n.fs.ReadDir(dir); slices.ContainsFunc(entries, isPartition) {
+			n.log.Warn("a log directory with data has a directory.id that this node never registered: "+
+				"was its meta.properties changed, or the folder copied from elsewhere?",
+				"file", filepath.Join(dir, "meta.properties"), "directory.id", n.id.dirs[i].String())
+		}
+	}
 }
 
 // brokerEpoch returns this run's broker epoch, -1 before the registration.

@@ -58,6 +58,7 @@ func (n *Node) runBroker(ctx context.Context) error {
 	if err := n.wait(ctx, caughtUp, "the first metadata from a controller of controller.quorum.*"); err != nil {
 		return err
 	}
+	n.warnOfUnknownDirs()
 	n.spawn(n.life.Run)
 	if err := n.wait(ctx, n.whenApplied(n.isRegistered), "the broker to register and open its logs"); err != nil {
 		return err
