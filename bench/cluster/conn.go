@@ -1,0 +1,136 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// conn speaks the bare protocol. The load shares the processors with the servers, so it sends requests that
+// were encoded beforehand: a client library would be the bottleneck.
+type conn struct {
+	net.Conn
+	reader *bufio.Reader
+	frame  []byte
+}
+
+// dial opens a connection that closes when ctx ends.
+func (n *node) dial(ctx context.Context) (*conn, error) {
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", n.addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { c.Close() })
+	return &conn{Conn: c, reader: bufio.NewReader(c)}, nil
+}
+
+// call makes one request on a connection of its own.
+func (n *node) call(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	c, err := n.dial(ctx)
+	if err != nil {
+		return err
+	}
+	return c.call(req, resp)
+}
+
+func (c *conn) call(req kmsg.Request, resp kmsg.Response) error {
+	if _, err := c.Write(encode(req)); err != nil {
+		return err
+	}
+	body, err := c.readReply()
+	if err != nil {
+		return err
+	}
+	if req.IsFlexible() {
+		kmsg.SkipTags(&body)
+	}
+	resp.SetVersion(req.GetVersion())
+	return resp.ReadFrom(body.Src)
+}
+
+// readReply returns what follows the correlation id. It is valid until the next call.
+func (c *conn) readReply() (kbin.Reader, error) {
+	head, err := c.reader.Peek(4)
+	if err != nil {
+		return kbin.Reader{}, err
+	}
+	size := 4 + int(binary.BigEndian.Uint32(head))
+	if size < 8 || size > 100<<20 {
+		return kbin.Reader{}, fmt.Errorf("reply of %d bytes", size)
+	}
+	c.frame = slices.Grow(c.frame[:0], size)[:size]
+	_, err = io.ReadFull(c.reader, c.frame)
+	return kbin.Reader{Src: c.frame[8:]}, err
+}
+
+// produce sends an encoded produceRequest for one partition and reads the oldest outstanding reply.
+func (c *conn) produce(request []byte) error {
+	if _, err := c.Write(request); err != nil {
+		return err
+	}
+	r, err := c.readReply()
+	if err != nil {
+		return err
+	}
+	r.Int32()        // topics
+	r.UnsafeString() // name
+	r.Int32()        // partitions
+	r.Int32()        // index
+	if err := kerr.ErrorForCode(r.Int16()); err != nil {
+		return err
+	}
+	return r.Complete()
+}
+
+func encode(req kmsg.Request) []byte {
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, 0)
+}
+
+// produceRequest writes the same batch to each of the partitions, with acks=all.
+func produceRequest(topic string, batch []byte, partitions ...int32) *kmsg.ProduceRequest {
+	t := kmsg.ProduceRequestTopic{Topic: topic}
+	for _, p := range partitions {
+		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+	}
+	return &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{t}}
+}
+
+// encodeBatch makes an uncompressed batch of count records with the same value.
+func encodeBatch(count int, value []byte) []byte {
+	const lengthAt, crcAt = 8, 17
+	now := time.Now().UnixMilli()
+	batch := kmsg.RecordBatch{
+		Magic: 2, PartitionLeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
+		FirstTimestamp: now, MaxTimestamp: now, NumRecords: int32(count), LastOffsetDelta: int32(count - 1),
+	}
+	for i := range int32(count) {
+		r := kmsg.Record{OffsetDelta: i, Value: value}
+		r.Length = int32(len(r.AppendTo(nil)) - 1)
+		batch.Records = r.AppendTo(batch.Records)
+	}
+	b := batch.AppendTo(nil)
+	binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(b)-lengthAt-4))
+	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	return b
+}
+
+func randomValue(size int) []byte {
+	value := make([]byte, size)
+	_, _ = rand.Read(value) // it never fails
+	return value
+}

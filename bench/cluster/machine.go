@@ -1,0 +1,101 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// procNumber reads a number from a file of /proc: the field with that index after the label.
+func procNumber(path, label string, index int) (n int64, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(text), label)
+	fields := strings.Fields(rest)
+	if index >= len(fields) {
+		return 0, fmt.Errorf("%s has no field %d after %q", path, index, label)
+	}
+	_, err = fmt.Sscan(fields[index], &n)
+	return n, err
+}
+
+// sumProc adds up fields of a file in each node's folder of /proc.
+func (c *cluster) sumProc(file, label string, indexes ...int) (sum int64, err error) {
+	for _, n := range c.nodes {
+		for _, index := range indexes {
+			value, err := procNumber(fmt.Sprintf("/proc/%d/%s", n.process.Pid, file), label, index)
+			if err != nil {
+				return 0, err
+			}
+			sum += value
+		}
+	}
+	return sum, nil
+}
+
+// cpu is the user and system time of all nodes so far.
+func (c *cluster) cpu() (time.Duration, error) {
+	const utime, stime, tick = 11, 12, 10 * time.Millisecond
+	ticks, err := c.sumProc("stat", ") ", utime, stime)
+	return time.Duration(ticks) * tick, err
+}
+
+// residentMiB is the resident memory of all nodes.
+func (c *cluster) residentMiB() (float64, error) {
+	kB, err := c.sumProc("status", "VmRSS:", 0)
+	return float64(kB) / 1024, err
+}
+
+// checkApacheLimits reports whether this machine lets an Apache node hold that many replicas. Each takes an
+// open file and two memory maps.
+func checkApacheLimits(replicas int) error {
+	const spare = 1000
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		return err
+	}
+	if need := uint64(replicas + spare); files.Max < need {
+		return fmt.Errorf("it needs %d open files, and ulimit -Hn is %d", need, files.Max)
+	}
+	maps, err := procNumber("/proc/sys/vm/max_map_count", "", 0)
+	if need := int64(2*replicas + spare); err == nil && maps < need {
+		return fmt.Errorf("it needs %d memory maps, and vm.max_map_count is %d", need, maps)
+	}
+	return err
+}
+
+// pageCache fills free memory with the pages of a sparse file, as on a machine that has run for a while. On a
+// virtual machine, the first touch of a free page can cost more than all that a server does with it.
+type pageCache struct {
+	dir  string
+	file *os.File // unlinked: its pages go when this process ends
+	size int64
+}
+
+func (p *pageCache) fill() error {
+	freeKB, err := procNumber("/proc/meminfo", "MemFree:", 0)
+	if err != nil {
+		return err
+	}
+	if p.file == nil {
+		if p.file, err = os.CreateTemp(p.dir, "sparse"); err != nil {
+			return err
+		}
+		if err := os.Remove(p.file.Name()); err != nil {
+			return err
+		}
+	}
+	p.size += freeKB << 10
+	if err := p.file.Truncate(p.size); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, p.file)
+	return err
+}

@@ -1,0 +1,180 @@
+//go:build linux
+
+// Command cluster measures replicated clusters of Kalda and of Apache Kafka on this machine, in turns, and
+// prints the ratios. bench/cluster.sh runs it with both; without -apache it measures Kalda alone.
+// bench/README.md defines the rows.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// The sides of a comparison. The control is Apache's cluster measured a second time in each round.
+const (
+	kalda   = "kalda"
+	apache  = "apache"
+	control = "control"
+)
+
+type options struct {
+	kalda, apache    string
+	properties       string
+	dir              string
+	port, rounds     int
+	duration, warmup time.Duration
+	fillCache        bool
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.kalda, "kalda", "bin/kalda", "Kalda's `binary`")
+	flag.StringVar(&o.apache, "apache", "", "`script` that runs Apache's server and tools (default: Kalda alone)")
+	flag.IntVar(&o.port, "port", 27600, "first of 20 free ports")
+	flag.IntVar(&o.rounds, "rounds", 0, "measurements of each side (default: the row's own)")
+	flag.DurationVar(&o.duration, "duration", 0, "length of a measurement (default: the row's own)")
+	flag.DurationVar(&o.warmup, "warmup", 15*time.Second, "unmeasured load before a row, for the JVM's compiler")
+	flag.BoolVar(&o.fillCache, "fill-cache", true, "fill free memory with page cache before bulk writes")
+	flag.Func("set", "`key=value` for every server.properties; may be repeated", func(line string) error {
+		o.properties += line + "\n"
+		return nil
+	})
+	flag.Usage = func() {
+		fmt.Fprintf(os.Stderr, "usage: cluster [FLAGS] [ROW...]\nrows: %s\n", strings.Join(defaultRows, " "))
+		flag.PrintDefaults()
+	}
+	flag.Parse()
+	if err := run(&o, flag.Args()); err != nil {
+		fmt.Fprintln(os.Stderr, "cluster:", err)
+		os.Exit(1)
+	}
+}
+
+func run(o *options, names []string) error {
+	rows, err := selectRows(names)
+	if err != nil {
+		return err
+	}
+	if o.dir, err = os.MkdirTemp("", "kalda-bench-"); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	b := &benchmark{options: o, clusters: map[string]*cluster{}, cache: pageCache{dir: o.dir}}
+	var failures []error
+	for _, r := range rows {
+		if err := b.runRow(ctx, r); err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", r.name, err))
+			b.stopClusters()
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	b.stopClusters()
+	b.results.print(os.Stdout)
+	if len(failures) > 0 {
+		return fmt.Errorf("%w\nthe servers' logs are in %s", errors.Join(failures...), o.dir)
+	}
+	return os.RemoveAll(o.dir)
+}
+
+// benchmark is one run. Clusters stay up from row to row, so that Apache's stays warm.
+type benchmark struct {
+	*options
+	clusters map[string]*cluster // by kalda and apache
+	cache    pageCache
+	results  results
+}
+
+func (b *benchmark) runRow(ctx context.Context, r row) error {
+	sides := b.sides(r)
+	if r.steadyLoad && len(sides) > 1 && b.warmup > 0 {
+		if _, err := b.measure(ctx, r, apache, b.warmup); err != nil {
+			return fmt.Errorf("warming up: %w", err)
+		}
+	}
+	for round := range cmp.Or(b.rounds, r.rounds) {
+		for turn := range sides {
+			side := sides[(round+turn)%len(sides)]
+			figures, err := b.measure(ctx, r, side, cmp.Or(b.duration, r.duration))
+			if err != nil {
+				return fmt.Errorf("%s: %w", side, err)
+			}
+			for _, f := range figures {
+				fmt.Printf("%d %s %s %.2f %s\n", round+1, side, r.name, f.value, f.name)
+				b.results.add(r.name, side, f)
+			}
+		}
+	}
+	return nil
+}
+
+func (b *benchmark) sides(r row) []string {
+	if b.apache == "" {
+		return []string{kalda}
+	}
+	if err := checkApacheLimits(r.partitions); err != nil {
+		fmt.Printf("# %s: Apache is not run: %v\n", r.name, err)
+		return []string{kalda}
+	}
+	if r.steadyLoad {
+		return []string{kalda, apache, control}
+	}
+	return []string{kalda, apache}
+}
+
+func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Duration) ([]figure, error) {
+	ctx, cancel := context.WithTimeout(ctx, d+10*time.Minute)
+	defer cancel()
+	if side == control {
+		side = apache
+	}
+	if r.partitions > 0 { // memory is measured on nodes that have done nothing else
+		b.stopClusters()
+		defer b.stopClusters()
+	}
+	c, err := b.cluster(ctx, side, r.nodes)
+	if err != nil {
+		return nil, err
+	}
+	syscall.Sync() // nobody waits for the writeback of an earlier measurement
+	if r.bulk && b.fillCache {
+		if err := b.cache.fill(); err != nil {
+			return nil, err
+		}
+	}
+	return r.measure(ctx, c, d)
+}
+
+// cluster returns a running cluster of that kind and size.
+func (b *benchmark) cluster(ctx context.Context, kind string, nodes int) (*cluster, error) {
+	for _, c := range b.clusters {
+		if len(c.nodes) != nodes {
+			b.stopClusters()
+		}
+	}
+	if b.clusters[kind] == nil {
+		c, err := newCluster(ctx, b.options, kind, nodes)
+		if err != nil {
+			return nil, err
+		}
+		b.clusters[kind] = c
+	}
+	return b.clusters[kind], b.clusters[kind].start(ctx)
+}
+
+func (b *benchmark) stopClusters() {
+	for _, c := range b.clusters {
+		c.remove()
+	}
+	clear(b.clusters)
+}

@@ -1,0 +1,45 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"time"
+)
+
+const partitionsPerTopic = 100
+
+// manyPartitions measures what that many partitions cost when each holds a record and is idle.
+type manyPartitions int
+
+func (n manyPartitions) measure(ctx context.Context, c *cluster, d time.Duration) (_ []figure, err error) {
+	topics := make([]*topic, n/partitionsPerTopic)
+	for i := range topics {
+		if topics[i], err = c.createTopic(ctx, partitionsPerTopic); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range topics {
+		if err := c.awaitReplicated(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.awaitQuiet(ctx, time.Second); err != nil {
+		return nil, err
+	}
+	cpu, err := c.cpuDuring(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	memory, err := c.residentMiB()
+	if err != nil {
+		return nil, err
+	}
+	const probedTopics = 5
+	var probed []*topic
+	for i := range probedTopics {
+		probed = append(probed, topics[i*(len(topics)-1)/(probedTopics-1)])
+	}
+	silence, err := failover{}.silence(ctx, c, probed...)
+	return []figure{{"resident MiB", memory}, {"idle CPU ms/s", milliseconds(cpu) / d.Seconds()}, silence}, err
+}

@@ -1,0 +1,57 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+// produceLoad produces as fast as the cluster acknowledges.
+type produceLoad struct {
+	conns         int // to each leader
+	inFlight      int // requests on each connection
+	records, size int // of a request's one batch
+}
+
+func (p produceLoad) measure(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
+	return c.withTopic(ctx, func(l *load) ([]figure, error) {
+		var acked atomic.Int64
+		batch := encodeBatch(p.records, randomValue(p.size))
+		for leader, partitions := range l.led {
+			for i := range p.conns {
+				request := encode(produceRequest(l.name, batch, partitions[i%len(partitions)]))
+				l.connect(leader, func(c *conn) error { return p.produce(c, request, &acked) })
+			}
+		}
+		if err := sleep(l.ctx, rampUp); err != nil {
+			return nil, err
+		}
+		start, before := time.Now(), acked.Load()
+		cpu, err := c.cpuDuring(l.ctx, d)
+		records := float64(acked.Load()-before) * float64(p.records)
+		if records == 0 && err == nil {
+			return nil, errors.New("nothing was acknowledged")
+		}
+		return []figure{
+			{"records/s", records / time.Since(start).Seconds()},
+			{"CPU µs/record", float64(cpu.Microseconds()) / records},
+		}, err
+	})
+}
+
+func (p produceLoad) produce(c *conn, request []byte, acked *atomic.Int64) error {
+	for range p.inFlight - 1 {
+		if _, err := c.Write(request); err != nil {
+			return err
+		}
+	}
+	for {
+		if err := c.produce(request); err != nil {
+			return err
+		}
+		acked.Add(1)
+	}
+}

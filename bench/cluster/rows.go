@@ -1,0 +1,65 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// row is one case of the benchmark.
+type row struct {
+	name          string
+	nodes, rounds int
+	duration      time.Duration
+	steadyLoad    bool // gets a warm-up and a control
+	bulk          bool // writes gigabytes
+	partitions    int  // of a row that measures their cost
+	measure       func(ctx context.Context, c *cluster, d time.Duration) ([]figure, error)
+}
+
+var defaultRows = []string{
+	"produce-64k", "produce-sync", "latency", "kill-broker", "kill-controller",
+	"partitions-3000", "partitions-30000", "sustained",
+}
+
+func selectRows(names []string) ([]row, error) {
+	if len(names) == 0 {
+		names = defaultRows
+	}
+	rows := make([]row, len(names))
+	for i, name := range names {
+		if rows[i] = rowNamed(name); rows[i].measure == nil {
+			return nil, fmt.Errorf("unknown row %q: the rows are %s, and partitions-N for a multiple of %d",
+				name, strings.Join(defaultRows, ", "), partitionsPerTopic)
+		}
+	}
+	return rows, nil
+}
+
+func rowNamed(name string) row {
+	bulk := produceLoad{conns: 4, inFlight: 5, records: 63, size: 1024}
+	r := row{name: name, nodes: 3, rounds: 3, duration: 4 * time.Second, steadyLoad: true}
+	switch name {
+	case "produce-64k":
+		r.measure, r.bulk = bulk.measure, true
+	case "sustained":
+		r.measure, r.bulk, r.nodes, r.rounds, r.duration = bulk.measure, true, 1, 2, 20*time.Second
+	case "produce-sync":
+		r.measure = produceLoad{conns: 64, inFlight: 1, records: 1, size: 100}.measure
+	case "latency":
+		r.measure = measureLatency
+	case "kill-broker", "kill-controller":
+		r.measure, r.steadyLoad, r.rounds = failover{controller: name == "kill-controller"}.measure, false, 2
+	default:
+		count, ok := strings.CutPrefix(name, "partitions-")
+		if n, err := strconv.Atoi(count); ok && err == nil && n > 0 && n%partitionsPerTopic == 0 {
+			r.measure, r.partitions = manyPartitions(n).measure, n
+			r.steadyLoad, r.rounds, r.duration = false, 1, 10*time.Second
+		}
+	}
+	return r
+}

@@ -1,0 +1,118 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// loadPartitions is the size of a topic that is put under load.
+const loadPartitions = 4
+
+// topic has a replica of every partition on every node.
+type topic struct {
+	name string
+	led  map[*node][]int32 // partitions by leader
+}
+
+// withTopic runs a measurement on a new topic, and then deletes the topic.
+func (c *cluster) withTopic(ctx context.Context, measure func(*load) ([]figure, error)) ([]figure, error) {
+	t, err := c.createTopic(ctx, loadPartitions)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.awaitReplicated(ctx, t); err != nil {
+		return nil, err
+	}
+	l := newLoad(ctx, t)
+	figures, err := measure(l)
+	l.stop()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkInSync(ctx, t); err != nil { // the figures would be those of fewer replicas
+		return nil, err
+	}
+	var resp kmsg.DeleteTopicsResponse
+	req := &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{t.name}, TimeoutMillis: 60_000}
+	if err := c.nodes[0].call(ctx, req, &resp); err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+		return nil, fmt.Errorf("deleting %s: %w", t.name, err)
+	}
+	return figures, c.awaitQuiet(ctx, 250*time.Millisecond)
+}
+
+func (c *cluster) createTopic(ctx context.Context, partitions int32) (*topic, error) {
+	c.topics++
+	t := &topic{name: fmt.Sprint("bench-", c.topics)}
+	req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: t.name, NumPartitions: partitions, ReplicationFactor: int16(len(c.nodes)),
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "min.insync.replicas", Value: new(fmt.Sprint(len(c.nodes)/2 + 1))},
+			{Name: "retention.bytes", Value: new("2000000000")},
+			{Name: "segment.bytes", Value: new("500000000")},
+		},
+	}}}
+	var resp kmsg.CreateTopicsResponse
+	if err := c.nodes[0].call(ctx, req, &resp); err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+		return nil, fmt.Errorf("creating %s: %w", t.name, err)
+	}
+	return t, nil
+}
+
+// awaitReplicated waits until every replica of the topic holds a record.
+func (c *cluster) awaitReplicated(ctx context.Context, t *topic) error {
+	batch := encodeBatch(1, make([]byte, 100))
+	return c.retry(ctx, func() error {
+		if err := c.checkInSync(ctx, t); err != nil {
+			return err
+		}
+		for leader, partitions := range t.led {
+			var resp kmsg.ProduceResponse
+			if err := leader.call(ctx, produceRequest(t.name, batch, partitions...), &resp); err != nil {
+				return err
+			}
+			for _, p := range resp.Topics[0].Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					return fmt.Errorf("producing to %s-%d: %w", t.name, p.Partition, err)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// checkInSync checks that all replicas are in sync, and updates t.led.
+func (c *cluster) checkInSync(ctx context.Context, t *topic) error {
+	m, err := c.nodes[0].metadata(ctx, t.name)
+	if err != nil {
+		return err
+	}
+	t.led = map[*node][]int32{}
+	for _, p := range m.Topics[0].Partitions {
+		if p.Leader < 0 || len(p.ISR) < len(c.nodes) {
+			return fmt.Errorf("%s-%d has leader %d and ISR %v", t.name, p.Partition, p.Leader, p.ISR)
+		}
+		t.led[c.nodes[p.Leader]] = append(t.led[c.nodes[p.Leader]], p.Partition)
+	}
+	return kerr.ErrorForCode(m.Topics[0].ErrorCode)
+}
+
+func (n *node) metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
+	req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}}
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp := new(kmsg.MetadataResponse)
+	return resp, n.call(ctx, req, resp)
+}
