@@ -61,6 +61,11 @@ var table = []layer{
 	{dir: "internal/server", ours: rings123("internal/server/quorum"), libs: []string{"*"}},
 	{dir: "internal/server/controllerapi", ours: rings123("internal/server/quorum", "internal/server/controller"), libs: []string{kmsg, kbin}},
 	{dir: "internal/server/controllerclient", ours: rings123("internal/server/quorum", "internal/server/controller", "internal/server/controllerapi"), libs: []string{kmsg}},
+	{dir: "internal/server/hosting", ours: rings123("internal/server/logdirs", "internal/server/fetcher"), libs: []string{kmsg}},
+	{
+		dir: "internal/server/broker", libs: []string{"*"},
+		ours: rings123("internal/server/hosting", "internal/server/logdirs", "internal/server/fetcher"),
+	},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/doctor", ours: []string{"internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},
@@ -79,7 +84,7 @@ var table = []layer{
 func rings123(more ...string) []string {
 	return append([]string{
 		"internal/format", "internal/core", "internal/disk", "internal/wire", "internal/config", "internal/obs",
-		"internal/console", "internal/transport", "internal/server/peer",
+		"internal/console", "internal/transport", "internal/server/peer", "internal/server/partition",
 	}, more...)
 }
 

@@ -1,12 +1,13 @@
-// Package replica is the state of one partition's replica, decided without I/O: its producers and their
-// transactions, and the sessions of those who fetch from it.
+// Package replica makes the decisions of one partition's replica, without I/O.
 //
-// Role: Producers answers "may this batch be appended, or is it one that is here already?" and knows the last
-// stable offset. Sessions remembers what a fetching client asked for, so that it need not say it again
-// (KIP-227).
+// Leader tracks the followers of a partition and decides the high watermark and changes of the ISR.
+// PlanTruncation and PlanReset decide how a follower reconciles its log with the leader's. Producers decides
+// whether a batch may be appended or is a duplicate, and knows the last stable offset. Sessions remembers
+// what a fetching client asked for (KIP-227).
 //
-// Invariants: a producer's remembered batches have consecutive sequences of one epoch; open transactions are
-// ordered by first offset; the last stable offset never exceeds the high watermark it was asked with.
+// Invariants: every replica that the controller may consider in sync holds all records below the high
+// watermark; at most one ISR change is in flight; a producer's remembered batches have consecutive sequences
+// of one epoch; the last stable offset never exceeds the high watermark it was asked with.
 //
-// Neither type locks: the partition's owner calls Producers, the cache's owner calls Sessions.
+// No type locks: its owner serializes the calls.
 package replica

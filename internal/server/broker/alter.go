@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/logdirs"
 )
 
 // change is what a request asks to alter on one resource, and what becomes of it.
@@ -121,7 +122,7 @@ func (b *Broker) judgeBroker(c *change) {
 		return
 	}
 	for _, k := range c.keys {
-		if k.name == keyCordoned && k.op != kmsg.IncrementalAlterConfigOpDelete {
+		if k.name == logdirs.KeyCordoned && k.op != kmsg.IncrementalAlterConfigOpDelete {
 			b.judgeCordoned(c, *k.value)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -42,7 +43,7 @@ type produceTopic struct {
 type producePart struct {
 	n       int32
 	records []byte
-	appended
+	partition.AppendResult
 	part   *Partition
 	guard  replica.Guard // of a transaction's first batch
 	unsure bool          // waits for the transaction's verification
@@ -88,7 +89,7 @@ func (q *produce) free() {
 	clear(q.topics)
 	for i := range q.parts {
 		p := &q.parts[i]
-		p.records, p.part, p.guard, p.unsure, p.appended = nil, nil, 0, false, appended{}
+		p.records, p.part, p.guard, p.unsure, p.AppendResult = nil, nil, 0, false, partition.AppendResult{}
 	}
 	q.topics, q.parts, q.txn, q.verify, q.b = q.topics[:0], q.parts[:0], nil, nil, nil
 	produces.Put(q)
@@ -137,7 +138,7 @@ func (q *produce) decodePart(c *cursor) {
 
 // appendAll appends everything that can be.
 func (q *produce) appendAll(r *wire.Request) {
-	h := q.b.hosting.Load()
+	h := q.b.host.Table()
 	now := r.Received.UnixMilli()
 	whole := q.check()
 	for i := range q.topics {
@@ -150,11 +151,11 @@ func (q *produce) appendAll(r *wire.Request) {
 				code = q.find(p, t, host, r.ClientID)
 			}
 			if code != kerr.None {
-				p.appended = refused(code)
+				p.AppendResult = partition.Refused(code)
 			} else {
 				q.append(p, now)
 			}
-			if p.code != kerr.None {
+			if p.Code != kerr.None {
 				q.count(p)
 			}
 		}
@@ -172,19 +173,19 @@ func (q *produce) check() kerr.Code {
 	return kerr.None
 }
 
-func (q *produce) host(h *hosting, t *produceTopic) *hosted {
+func (q *produce) host(h *partition.Table, t *produceTopic) *partition.Topic {
 	if q.version >= 13 {
-		return h.topicByID(&t.id)
+		return h.TopicByID(t.id)
 	}
-	return h.topic(t.name)
+	return h.Topic(borrow(t.name))
 }
 
 // find finds the partition to append to.
-func (q *produce) find(p *producePart, t *produceTopic, host *hosted, client string) kerr.Code {
-	if p.part = host.partition(p.n); p.part == nil {
+func (q *produce) find(p *producePart, t *produceTopic, host *partition.Topic, client string) kerr.Code {
+	if p.part = host.Partition(p.n); p.part == nil {
 		return q.missing(p.n, t)
 	}
-	if isInternal(host.name) && client != "__admin_client" {
+	if isInternal(host.Name) && client != "__admin_client" {
 		return kerr.InvalidTopicException
 	}
 	return kerr.None
@@ -218,16 +219,16 @@ func (q *produce) append(p *producePart, now int64) {
 	v, rest, err := batch.Next(p.records)
 	switch {
 	case errors.Is(err, batch.ErrCorrupt):
-		p.appended = refused(kerr.CorruptMessage)
-		p.message = err.Error()
+		p.AppendResult = partition.Refused(kerr.CorruptMessage)
+		p.Message = err.Error()
 		return
 	case err != nil || len(rest) > 0 && !isTail(rest):
-		p.appended = refused(kerr.InvalidRecord)
-		p.message = fmt.Sprintf("Produce requests with version %d must have exactly one record batch per partition",
+		p.AppendResult = partition.Refused(kerr.InvalidRecord)
+		p.Message = fmt.Sprintf("Produce requests with version %d must have exactly one record batch per partition",
 			q.version)
 		return
 	case v.Codec() == batch.Zstd && q.version < 7:
-		p.appended = refused(kerr.UnsupportedCompressionType)
+		p.AppendResult = partition.Refused(kerr.UnsupportedCompressionType)
 		return
 	}
 	if v.Transactional() && q.mustVerify(p, v) {
@@ -239,16 +240,17 @@ func (q *produce) append(p *producePart, now int64) {
 // put appends a batch, and notes whether its commit is to be waited for.
 func (q *produce) put(p *producePart, v batch.View, now int64) {
 	all := q.acks == -1
-	p.appended = p.part.AppendClient(v, source{all: all, now: now, guard: p.guard})
-	p.readers.resume()
-	p.readers = nil
+	var n partition.Notifications
+	p.AppendResult = p.part.AppendClient(v, partition.AppendOptions{AcksAll: all, NowMs: now, Guard: p.guard},
+		&n)
+	n.Resume()
 	p.records = nil
-	if p.code != kerr.None {
+	if p.Code != kerr.None {
 		return
 	}
 	q.b.m.BytesIn.Add(int64(len(v)))
 	q.b.m.MessagesIn.Add(int64(v.Count()))
-	if all && p.part.HW() < p.end {
+	if all && !p.part.Committed(p.Epoch, p.End) {
 		p.late.Store(notYet)
 		q.waiting.Add(1)
 	}
@@ -262,7 +264,7 @@ func isTail(b []byte) bool {
 
 func (q *produce) count(p *producePart) {
 	q.b.m.BytesRejected.Add(int64(len(p.records)))
-	if p.code == kerr.UnknownServerError || p.code == kerr.KafkaStorageError {
+	if p.Code == kerr.UnknownServerError || p.Code == kerr.KafkaStorageError {
 		q.b.m.FailedProduce.Inc()
 	}
 }
@@ -276,8 +278,8 @@ func (q *produce) park(r *wire.Request) {
 	q.until = time.Now().Add(time.Duration(max(q.timeout, 0)) * time.Millisecond)
 	for i := range q.parts {
 		p := &q.parts[i]
-		if p.code == kerr.None && p.late.Load() == notYet {
-			p.part.Await(p.end, func(code kerr.Code) {
+		if p.Code == kerr.None && p.late.Load() == notYet {
+			p.part.Await(p.Epoch, p.End, func(code kerr.Code) {
 				if p.late.CompareAndSwap(notYet, int32(code)) && q.waiting.Add(-1) == 0 {
 					conn.Wake()
 				}
@@ -314,16 +316,16 @@ func (q *produce) keepNames() {
 func (q *produce) settle() {
 	for i := range q.parts {
 		p := &q.parts[i]
-		if p.code != kerr.None {
+		if p.Code != kerr.None {
 			continue
 		}
 		if p.late.CompareAndSwap(notYet, int32(kerr.RequestTimedOut)) {
 			q.b.m.ProduceExpired.Inc()
 		}
-		if p.code = kerr.Code(p.late.Swap(0)); p.code != kerr.None {
-			p.base, p.logStart = -1, -1
-		} else if role := p.part.role.Load(); len(role.ISR) < p.part.minISR(role) {
-			p.code = kerr.NotEnoughReplicasAfterAppend
+		if p.Code = kerr.Code(p.late.Swap(0)); p.Code != kerr.None {
+			p.Base, p.LogStart = -1, -1
+		} else if p.part.UnderMinISR() {
+			p.Code = kerr.NotEnoughReplicasAfterAppend
 		}
 	}
 }
@@ -348,7 +350,7 @@ func (q *produce) answer(r *wire.Request) {
 		b = appendCount(b, t.n, flex)
 		for j := t.first; j < t.first+t.n; j++ {
 			b = q.appendAnswer(b, t, &q.parts[j])
-			moved = moved || q.parts[j].code == kerr.NotLeaderOrFollower
+			moved = moved || q.parts[j].Code == kerr.NotLeaderOrFollower
 		}
 		b = appendTags(b, flex)
 	}
@@ -366,8 +368,8 @@ func (q *produce) answer(r *wire.Request) {
 // answerNothing ends a request that wants no answer: errors are told by closing the connection.
 func (q *produce) answerNothing(r *wire.Request) {
 	for i := range q.parts {
-		if p := &q.parts[i]; p.code != kerr.None {
-			r.Close(fmt.Sprintf("Produce with acks=0 failed with %s (partition %d): %s", p.code, p.n, p.message))
+		if p := &q.parts[i]; p.Code != kerr.None {
+			r.Close(fmt.Sprintf("Produce with acks=0 failed with %s (partition %d): %s", p.Code, p.n, p.Message))
 			q.free()
 			return
 		}
@@ -379,22 +381,22 @@ func (q *produce) answerNothing(r *wire.Request) {
 func (q *produce) appendAnswer(b []byte, t *produceTopic, p *producePart) []byte {
 	flex := q.version >= 9
 	b = append32(b, p.n)
-	b = append16(b, int16(p.code))
-	b = append64(b, int64(p.base))
-	b = append64(b, p.time)
+	b = append16(b, int16(p.Code))
+	b = append64(b, int64(p.Base))
+	b = append64(b, p.Time)
 	if q.version >= 5 {
-		b = append64(b, int64(p.logStart))
+		b = append64(b, int64(p.LogStart))
 	}
 	if q.version >= 8 {
-		b = appendCount(b, len(p.faults), flex)
-		for _, e := range p.faults {
+		b = appendCount(b, len(p.Faults), flex)
+		for _, e := range p.Faults {
 			b = append32(b, e.Index)
 			b = appendText(b, e.Message, flex)
 			b = appendTags(b, flex)
 		}
-		b = appendText(b, p.message, flex)
+		b = appendText(b, p.Message, flex)
 	}
-	if q.version >= 10 && p.code == kerr.NotLeaderOrFollower {
+	if q.version >= 10 && p.Code == kerr.NotLeaderOrFollower {
 		if id, epoch := q.b.leaderOf(borrow(t.name), t.id, p.n); id >= 0 {
 			return appendLeaderTag(append(b, 1), 0, id, epoch)
 		}
@@ -408,7 +410,7 @@ func (q *produce) leaders() (ids []int32) {
 		t := &q.topics[i]
 		for j := range t.n {
 			p := &q.parts[t.first+j]
-			if p.code != kerr.NotLeaderOrFollower {
+			if p.Code != kerr.NotLeaderOrFollower {
 				continue
 			}
 			if id, _ := q.b.leaderOf(borrow(t.name), t.id, p.n); id >= 0 && !slices.Contains(ids, id) {

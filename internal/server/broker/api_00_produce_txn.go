@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -20,12 +21,12 @@ const (
 // can't be appended at all, its code is set.
 func (q *produce) mustVerify(p *producePart, v batch.View) bool {
 	if q.txn == nil {
-		p.appended = refused(kerr.TransactionalIDAuthorizationFailed)
+		p.AppendResult = partition.Refused(kerr.TransactionalIDAuthorizationFailed)
 		return true
 	}
-	g, needed, code := p.part.verify(v.ProducerID(), v.ProducerEpoch(), q.version >= produceAdds, v)
+	g, needed, code := p.part.BeginVerification(v.ProducerID(), v.ProducerEpoch(), q.version >= produceAdds, v)
 	if code != kerr.None {
-		p.appended = refused(code)
+		p.AppendResult = partition.Refused(code)
 		return true
 	}
 	p.guard = g
@@ -38,7 +39,7 @@ func (q *produce) mustVerify(p *producePart, v batch.View) bool {
 		}
 	}
 	if q.verify.producer != v.ProducerID() || q.verify.epoch != v.ProducerEpoch() {
-		p.appended = refused(kerr.InvalidProducerIDMapping) // a request is one producer's
+		p.AppendResult = partition.Refused(kerr.InvalidProducerIDMapping) // a request is one producer's
 		return true
 	}
 	q.verify.parts = append(q.verify.parts, unverified{p.part, g})
@@ -91,9 +92,9 @@ func (q *produce) appendVerified(codes []kerr.Code) {
 			v, _, _ := batch.Next(p.records) // as append did
 			q.put(p, v, now)
 		} else {
-			p.appended = refused(code)
+			p.AppendResult = partition.Refused(code)
 		}
-		if p.code != kerr.None {
+		if p.Code != kerr.None {
 			q.count(p)
 		}
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -34,11 +34,11 @@ type fetch struct {
 	until   time.Time
 	total   int // bytes read
 	failed  bool
-	start   int      // of the reply, in what the connection writes
-	fresh   *readers // has the batch that this fetch waited for, while who appended it answers
+	start   int                   // of the reply, in what the connection writes
+	fresh   *partition.FreshBatch // has the batch that this fetch waited for, while who appended it answers
 
-	parked   parkedFetch
-	waits    []waiter
+	parked   partition.ParkedFetch
+	waits    []partition.Waiter
 	onResume func(*wire.Request)
 }
 
@@ -102,7 +102,7 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	}
 	b.m.FetchPartitions.Add(int64(len(q.list)))
 	q.until = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
-	q.parked.conn = r.Waker()
+	q.parked.Conn = r.Waker()
 	q.serve(r)
 }
 
@@ -141,16 +141,16 @@ func (q *fetch) enough() bool {
 func (q *fetch) park() bool {
 	q.release()
 	q.fresh = nil
-	q.parked.missing.Store(int64(q.minBytes - q.total))
+	q.parked.Missing.Store(int64(q.minBytes - q.total))
 	q.waits = slices.Grow(q.waits[:0], len(q.list))[:len(q.list)]
 	for i := range q.list {
 		w := &q.waits[i]
-		w.fetch = &q.parked
-		q.list[i].p.waits.add(w)
+		w.Fetch = &q.parked
+		q.list[i].p.Waiters(q.isolation()).Add(w)
 	}
 	for i := range q.list {
 		f := &q.list[i]
-		if f.p.bound(q) != f.bound || !f.p.role.Load().leading {
+		if f.p.Bound(q.isolation()) != f.bound || !f.p.Role().Leading {
 			q.leave()
 			return false
 		}
@@ -161,7 +161,7 @@ func (q *fetch) park() bool {
 
 func (q *fetch) leave() {
 	for i := range q.waits {
-		q.waits[i].leave()
+		q.waits[i].Leave()
 	}
 	q.waits = q.waits[:0]
 }
@@ -169,7 +169,7 @@ func (q *fetch) leave() {
 // resume runs when there may be enough, when the time is up, or when the client is gone.
 func (q *fetch) resume(r *wire.Request) {
 	late := !time.Now().Before(q.until)
-	if !r.Gone() && !late && q.parked.missing.Load() > 0 {
+	if !r.Gone() && !late && q.parked.Missing.Load() > 0 {
 		return
 	}
 	q.leave()
@@ -181,14 +181,14 @@ func (q *fetch) resume(r *wire.Request) {
 	if late {
 		q.b.m.FetchExpired.Inc()
 	}
-	q.fresh, _ = r.Offered().(*readers)
+	q.fresh, _ = r.Offered().(*partition.FreshBatch)
 	q.serve(r)
 }
 
 // read reads all partitions in their order, within the request's bounds.
 func (q *fetch) read() {
 	q.release()
-	h := q.b.hosting.Load()
+	h := q.b.host.Table()
 	q.total, q.failed = 0, false
 	left := q.maxBytes
 	for i := range q.list {
@@ -196,7 +196,7 @@ func (q *fetch) read() {
 		f.got = fetched{hw: -1, lso: -1, start: -1}
 		q.resolve(h, f)
 		if f.p != nil {
-			f.p.fetch(q, f, left, q.total == 0)
+			q.readPartition(f, left, q.total == 0)
 		}
 		n := f.got.size()
 		q.total += n
@@ -217,37 +217,46 @@ func (q *fetch) release() {
 func (g *fetched) size() int { return g.slice.Len() + len(g.fresh) }
 
 // resolve finds the partition, or the code that tells why there is none.
-func (q *fetch) resolve(h *hosting, f *fetchPart) {
-	var t *hosted
+func (q *fetch) resolve(h *partition.Table, f *fetchPart) {
+	var t *partition.Topic
 	var known *meta.Topic
 	unknown := kerr.UnknownTopicOrPartition
 	if q.version >= 13 {
-		if t = h.topicByID(&f.id); t == nil {
+		if t = h.TopicByID(f.id); t == nil {
 			known, unknown = q.b.Image().TopicByID(f.id), kerr.UnknownTopicID
 		}
-	} else if t, _ = h.byName.Get(f.topic); t == nil {
+	} else if t = h.Topic(f.topic); t == nil {
 		known = q.b.Image().Topic(f.topic)
 	}
-	if f.p = t.partition(f.n); f.p != nil {
+	if f.p = t.Partition(f.n); f.p != nil {
 		return
 	}
 	f.got.code = unknown
 	if t != nil {
-		f.got.code = notHosted(len(t.parts), f.n)
+		f.got.code = notHosted(len(t.Partitions), f.n)
 	} else if known != nil {
 		f.got.code = notHosted(len(known.Partitions), f.n)
 	}
 }
 
-// bound is up to where a fetch may read.
-func (p *Partition) bound(q *fetch) batch.Offset {
-	switch {
-	case q.replica >= 0:
-		return p.LEO()
-	case q.committed:
-		return p.LSO()
+// isolation is how far the request may read.
+func (q *fetch) isolation() partition.Isolation {
+	if q.replica >= 0 {
+		return partition.ReadLogEnd
 	}
-	return p.HW()
+	return partition.ConsumerIsolation(q.committed)
+}
+
+// freshBatch returns the batch whose append woke this fetch, if it is what f asks for and fits into limit.
+func (q *fetch) freshBatch(f *fetchPart, limit int) batch.View {
+	if q.fresh == nil || q.fresh.Partition != f.p {
+		return nil
+	}
+	v := q.fresh.Batch
+	if len(v) > min(limit, copyLimit) || v.BaseOffset() != f.offset || v.LastOffset() >= f.bound {
+		return nil
+	}
+	return v
 }
 
 // onePacket is as much as goes into the largest packet there is, with what is around it in a reply.
@@ -262,31 +271,33 @@ func (q *fetch) fit(limit int, first bool) int {
 	return limit
 }
 
-// fetch reads for one partition of a request: at most left bytes, or one batch however big if one is set.
-func (p *Partition) fetch(q *fetch, f *fetchPart, left int, one bool) {
-	r := p.role.Load()
+// readPartition reads for one partition of a request: at most left bytes, or one batch however big if one is
+// set.
+func (q *fetch) readPartition(f *fetchPart, left int, one bool) {
+	p := f.p
+	r := p.Role()
 	got := &f.got
 	switch {
-	case p.offline():
+	case p.Offline():
 		got.code = kerr.KafkaStorageError
-	case !r.leading, q.replica >= 0 && !slices.Contains(r.Replicas, meta.NodeID(q.replica)):
+	case !r.Leading, q.replica >= 0 && !slices.Contains(r.Replicas, meta.NodeID(q.replica)):
 		got.code = kerr.NotLeaderOrFollower
 	default:
-		got.code = r.fence(max(f.leaderEpoch, -1)) // here, any negative one is none
+		got.code = r.CheckEpoch(max(f.leaderEpoch, -1)) // here, any negative one is none
 	}
 	if got.code != kerr.None {
 		return
 	}
 	if q.committed {
-		if err := p.ensureProducers(); err != nil {
+		if err := p.LoadProducers(); err != nil {
 			q.storageError(f, err)
 			return
 		}
 	}
-	if f.lastFetched >= 0 && f.lastFetched != r.LeaderEpoch && p.diverges(q, f) {
+	if f.lastFetched >= 0 && f.lastFetched != r.LeaderEpoch && q.diverges(f) {
 		return
 	}
-	f.bound = p.bound(q)
+	f.bound = p.Bound(q.isolation())
 	hw, lso, start, end := p.HW(), p.LSO(), p.LogStart(), p.LEO()
 	if f.offset < start || f.offset > end {
 		got.code = kerr.OffsetOutOfRange
@@ -294,15 +305,21 @@ func (p *Partition) fetch(q *fetch, f *fetchPart, left int, one bool) {
 	}
 	got.hw, got.lso, got.start = hw, lso, start
 	if q.replica >= 0 {
-		p.followed(meta.NodeID(q.replica), follower{start: f.logStart, end: f.offset})
+		var n partition.Notifications
+		p.UpdateFollowerState(r.LeaderEpoch, replica.FollowerFetch{
+			Replica: meta.NodeID(q.replica), BrokerEpoch: replica.NoBrokerEpoch, LogStart: f.logStart,
+			LogEnd: f.offset,
+		}, &n)
+		n.Wake()
 	}
 	if f.offset < f.bound && (left > 0 || one) {
-		p.readSlice(q, f, q.fit(min(left, int(f.maxBytes)), one), one)
+		q.readSlice(f, q.fit(min(left, int(f.maxBytes)), one), one)
 	}
 }
 
-func (p *Partition) readSlice(q *fetch, f *fetchPart, limit int, one bool) {
-	fresh := q.fresh.at(f, limit)
+func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
+	p := f.p
+	fresh := q.freshBatch(f, limit)
 	var s seglog.Slice
 	var err error
 	if fresh == nil {
@@ -320,24 +337,12 @@ func (p *Partition) readSlice(q *fetch, f *fetchPart, limit int, one bool) {
 }
 
 func (q *fetch) storageError(f *fetchPart, err error) {
-	f.got = fetched{hw: -1, lso: -1, start: -1, code: kerr.KafkaStorageError}
-	if isOutOfRange(err) {
-		f.got.code = kerr.OffsetOutOfRange
-		return
-	}
-	q.b.m.FailedFetch.Inc()
-	if errors.Is(err, seglog.ErrCorrupt) {
-		f.got.code = kerr.CorruptMessage
-		if errors.As(err, new(*seglog.HoleError)) {
-			return // said when it was found: whoever reads there asks again and again
-		}
-	}
-	q.b.log.Error("fetch failed", "partition", f.p.String(), "offset", f.offset, "error", err)
-	q.b.ioFailed(f.p.dir(), err)
+	f.got = fetched{hw: -1, lso: -1, start: -1, code: f.p.ReadError(f.offset, err)}
 }
 
 // diverges tells where the client's log and this one part, if they do (KIP-595).
-func (p *Partition) diverges(q *fetch, f *fetchPart) bool {
+func (q *fetch) diverges(f *fetchPart) bool {
+	p := f.p
 	e, end, err := p.Log().EndOffsetForEpoch(batch.Epoch(f.lastFetched))
 	switch {
 	case err != nil:

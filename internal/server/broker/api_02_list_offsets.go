@@ -3,24 +3,16 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/seglog"
-	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
-// The timestamps of ListOffsets with a meaning of their own (broker.md 3.12).
-const (
-	tsLatest                = -1
-	tsEarliest              = -2
-	tsMax                   = -3
-	tsEarliestLocal         = -4
-	tsLatestTiered          = -5
-	tsEarliestPendingUpload = -6
-)
-
 // tsSince is the first version that knows a special timestamp, by its negative.
-var tsSince = [...]int16{-tsMax: 7, -tsEarliestLocal: 8, -tsLatestTiered: 9, -tsEarliestPendingUpload: 11}
+var tsSince = [...]int16{
+	-partition.MaxTimestamp: 7, -partition.EarliestLocal: 8, -partition.LatestTiered: 9,
+	-partition.EarliestPendingUpload: 11,
+}
 
 // debugReplica is a client that looks at any replica.
 const debugReplica = -2
@@ -75,22 +67,25 @@ func (b *Broker) listOffset(
 		}
 		return kerr.UnknownTopicOrPartition
 	}
-	role := p.role.Load()
+	role := p.Role()
 	epoch := ask.CurrentLeaderEpoch
 	if req.Version < 4 {
 		epoch = -1
 	}
 	switch {
-	case p.offline():
+	case p.Offline():
 		return kerr.KafkaStorageError
-	case !role.leading && req.ReplicaID != debugReplica:
+	case !role.Leading && req.ReplicaID != debugReplica:
 		return kerr.NotLeaderOrFollower
 	}
-	if code := role.fence(epoch); code != kerr.None {
+	if code := role.CheckEpoch(epoch); code != kerr.None {
 		return code
 	}
-	q := &fetch{replica: req.ReplicaID, committed: req.IsolationLevel == 1 && req.Version >= 2}
-	found, code := p.offsetFor(role, ask.Timestamp, q)
+	isolation := partition.ReadLogEnd
+	if req.ReplicaID == -1 {
+		isolation = partition.ConsumerIsolation(req.IsolationLevel == 1 && req.Version >= 2)
+	}
+	found, code := p.OffsetForTimestamp(ask.Timestamp, isolation)
 	if code == kerr.OffsetNotAvailable && req.Version < 5 {
 		code = kerr.LeaderNotAvailable
 	}
@@ -98,54 +93,4 @@ func (b *Broker) listOffset(
 		out.Offset, out.Timestamp, out.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.Epoch)
 	}
 	return code
-}
-
-var nowhere = seglog.TimedOffset{Offset: -1, Timestamp: -1, Epoch: seglog.NoEpoch}
-
-// offsetFor answers one timestamp.
-func (p *Partition) offsetFor(role *role, ts int64, q *fetch) (seglog.TimedOffset, kerr.Code) {
-	if q.committed {
-		if err := p.ensureProducers(); err != nil {
-			return nowhere, p.failed("loading producers", err).code
-		}
-	}
-	bound := p.bound(q)
-	consumer := q.replica == -1
-	settled := !consumer || p.HW() >= role.epochStart
-	switch ts {
-	case tsLatest:
-		if !settled {
-			return nowhere, kerr.OffsetNotAvailable
-		}
-		return seglog.TimedOffset{Offset: bound, Timestamp: -1, Epoch: batch.Epoch(role.LeaderEpoch)}, kerr.None
-	case tsEarliest, tsEarliestLocal:
-		start := p.LogStart()
-		epoch, err := p.Log().EpochAt(start)
-		if err != nil {
-			return nowhere, p.failed("list offsets", err).code
-		}
-		return seglog.TimedOffset{Offset: start, Timestamp: -1, Epoch: epoch}, kerr.None
-	case tsLatestTiered, tsEarliestPendingUpload:
-		return nowhere, kerr.None // nothing is tiered
-	}
-	var t seglog.TimedOffset
-	var ok bool
-	var err error
-	codec := &p.rules.Load().codec
-	if ts == tsMax {
-		t, ok, err = p.Log().MaxTimestamp(codec)
-	} else {
-		t, ok, err = p.Log().OffsetForTime(ts, codec)
-	}
-	switch {
-	case err != nil:
-		return nowhere, p.failed("list offsets", err).code
-	case !ok:
-		return nowhere, kerr.None
-	case consumer && t.Offset >= bound && !settled:
-		return nowhere, kerr.OffsetNotAvailable
-	case consumer && t.Offset >= bound:
-		return nowhere, kerr.None
-	}
-	return t, kerr.None
 }

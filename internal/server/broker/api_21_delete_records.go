@@ -8,11 +8,9 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/wire"
 )
-
-// toHighWatermark asks DeleteRecords for everything that is committed.
-const toHighWatermark batch.Offset = -1
 
 // deletion is a DeleteRecords request. It is parked until the live replicas have forgotten the records, too.
 type deletion struct {
@@ -75,47 +73,26 @@ func (b *Broker) deleteRecords(topic string, n int32, o batch.Offset) (*Partitio
 		return nil, 0, kerr.UnknownTopicOrPartition
 	case isInternal(topic):
 		return nil, 0, kerr.InvalidTopicException
-	case p.offline():
+	case p.Offline():
 		return nil, 0, kerr.KafkaStorageError
 	}
-	o, code := p.deleteRecords(o)
+	o, code := p.DeleteRecords(o)
 	return p, o, code
-}
-
-func (p *Partition) deleteRecords(o batch.Offset) (batch.Offset, kerr.Code) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if o == toHighWatermark {
-		o = p.HW()
-	}
-	cfg := &p.rules.Load().log
-	switch {
-	case !p.role.Load().leading:
-		return 0, kerr.NotLeaderOrFollower
-	case cfg.Compact && !cfg.Delete: // with neither, what isn't deleted by hand is kept for ever
-		return 0, kerr.PolicyViolation
-	case o < 0 || o > p.HW():
-		return 0, kerr.OffsetOutOfRange
-	}
-	if err := p.Log().SetStart(o); err != nil {
-		return 0, p.failed("moving the log's start", err).code
-	}
-	p.stable()
-	return o, kerr.None
 }
 
 // save writes the starts down, once for each log directory.
 func (d *deletion) save() {
-	saved := map[*logDir]error{}
+	saved := map[*logdirs.Dir]error{}
 	for i := range d.parts {
 		p := &d.parts[i]
-		err, done := saved[p.p.dir()]
+		dir := logdirs.DirOf(p.p)
+		err, done := saved[dir]
 		if !done {
-			err = p.p.dir().SaveStarts()
-			saved[p.p.dir()] = err
+			err = dir.SaveLogStarts()
+			saved[dir] = err
 		}
 		if err != nil {
-			d.b.log.Error("writing the logs' starts failed", "path", p.p.dir().path, "error", err)
+			d.b.log.Error("writing the logs' starts failed", "path", dir.Path(), "error", err)
 			p.late.Store(int32(kerr.KafkaStorageError))
 		}
 	}
@@ -131,7 +108,7 @@ func (d *deletion) park(r *wire.Request, timeoutMs int32) {
 			continue
 		}
 		d.waiting.Add(1)
-		p.leave = p.p.awaitLow(p.start, func(code kerr.Code) {
+		p.leave = p.p.AwaitLowWatermark(p.start, func(code kerr.Code) {
 			if p.late.CompareAndSwap(notYet, int32(code)) && d.waiting.Add(-1) == 0 {
 				conn.Wake()
 			}

@@ -6,8 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 func deleteTo(topic string, offset int64) *kmsg.DeleteRecordsRequest {
@@ -99,17 +102,20 @@ func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	p := f.Partition("t", 0)
-	if len(p.lows) != 0 {
-		t.Errorf("%d still wait for the low watermark", len(p.lows))
+	if p.LowWatermarkWaiters() != 0 {
+		t.Errorf("%d still wait for the low watermark", p.LowWatermarkWaiters())
 	}
-	p.followed(2, follower{start: 6, end: 10})
+	followerStartsAt := func(start batch.Offset) {
+		var n partition.Notifications
+		p.UpdateFollowerState(0, replica.FollowerFetch{Replica: 2, BrokerEpoch: 8, LogStart: start, LogEnd: 10}, &n)
+		n.Wake()
+	}
+	followerStartsAt(6)
 	req := deleteTo("t", 7)
 	req.TimeoutMillis = 20_000
 	c.send(req, 2)
 	waits := func() bool {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return len(p.lows) > 0
+		return p.LowWatermarkWaiters() > 0
 	}
 	for range 5000 {
 		if waits() {
@@ -117,7 +123,7 @@ func TestDeleteRecordsWaitsForLiveFollowers(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	p.followed(2, follower{start: 8, end: 10})
+	followerStartsAt(8)
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	resp.SetVersion(2)
 	if err := resp.ReadFrom(c.body(true)); err != nil {

@@ -45,19 +45,19 @@ func (b *Broker) epochEnd(
 		}
 		return kerr.UnknownTopicOrPartition
 	}
-	role := p.role.Load()
+	role := p.Role()
 	switch {
-	case p.offline():
+	case p.Offline():
 		return kerr.KafkaStorageError
-	case !role.leading:
+	case !role.Leading:
 		return kerr.NotLeaderOrFollower
 	}
-	if code := role.fence(ask.CurrentLeaderEpoch); code != kerr.None {
+	if code := role.CheckEpoch(ask.CurrentLeaderEpoch); code != kerr.None {
 		return code
 	}
 	epoch, end, err := p.Log().EndOffsetForEpoch(batch.Epoch(ask.LeaderEpoch))
 	if err != nil {
-		return p.failed("offset for leader epoch", err).code
+		return p.StorageError("offset for leader epoch", err)
 	}
 	out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
 	return kerr.None

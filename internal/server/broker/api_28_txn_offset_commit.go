@@ -41,7 +41,7 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		fail(kerr.NotCoordinator)
 		return
 	}
-	g, needed, code := p.verify(in.ProducerID, in.ProducerEpoch, req.Version >= offsetsAdd, nil)
+	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, req.Version >= offsetsAdd, nil)
 	if code != kerr.None {
 		fail(coordinatorCode(code))
 		return

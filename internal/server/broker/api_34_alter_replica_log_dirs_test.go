@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/logdirs"
 )
 
 // twoDirs is a broker with two log directories.
@@ -62,15 +64,14 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 	}
 	f.topic("late", 3)
 	for n := range int32(3) {
-		if p := f.Partition("late", n); p.dir().path != two {
-			t.Errorf("%s was wished for in %s and is in %s", p, two, p.dir().path)
+		if p := f.Partition("late", n); logdirs.DirOf(p).Path() != two {
+			t.Errorf("%s was wished for in %s and is in %s", p, two, logdirs.DirOf(p).Path())
 		}
 	}
-	f.Broker.logs.dirs[0].failed.Store(true)
+	f.Broker.LogDirs().Dirs()[0].TakeOffline(syscall.EIO)
 	if got := f.alterDirs(c, "late-0="+one); got[0] != "late-0=KAFKA_STORAGE_ERROR" {
 		t.Error(got)
 	}
-	f.Broker.logs.dirs[0].failed.Store(false)
 }
 
 // While a replica moves, slowly at first, it is written and read, and DescribeLogDirs tells how far it is.
@@ -79,7 +80,7 @@ func TestMovedWhileUsed(t *testing.T) {
 	f.topic("t", 1)
 	p := f.Partition("t", 0)
 	to := f.dirs[0]
-	if p.dir().path == to {
+	if logdirs.DirOf(p).Path() == to {
 		to = f.dirs[1]
 	}
 	cl := f.client(kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"),
@@ -143,8 +144,8 @@ func TestCordonedDirectory(t *testing.T) {
 	f.apply(setConfig(meta.ConfigBroker, "1", "cordoned.log.dirs", one))
 	f.topic("t", 5)
 	for n := range int32(5) {
-		if p := f.Partition("t", n); p.dir().path != two {
-			t.Errorf("%s is in %s", p, p.dir().path)
+		if p := f.Partition("t", n); logdirs.DirOf(p).Path() != two {
+			t.Errorf("%s is in %s", p, logdirs.DirOf(p).Path())
 		}
 	}
 	c := f.raw()

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -19,15 +19,14 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	found := b.replicasByDir(logDirFilter(req.Topics))
-	cordoned := b.cordoned()
-	for _, d := range b.logs.dirs {
+	found := b.LogDirs().Replicas(logDirFilter(req.Topics))
+	for _, d := range b.LogDirs().Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.IsCordoned = d.path, d.in(cordoned)
-		if d.failed.Load() {
+		dir.Dir, dir.IsCordoned = d.Path(), d.Cordoned()
+		if d.Failed() {
 			dir.ErrorCode = int16(kerr.KafkaStorageError)
 		} else {
-			dir.TotalBytes, dir.UsableBytes = diskSpace(d.path)
+			dir.TotalBytes, dir.UsableBytes = d.Space()
 			dir.Topics = logDirTopics(found[d])
 		}
 		resp.Dirs = append(resp.Dirs, dir)
@@ -50,54 +49,30 @@ func logDirFilter(topics []kmsg.DescribeLogDirsRequestTopic) func(*Partition) bo
 			wanted[key{t.Topic, n}] = true
 		}
 	}
-	return func(p *Partition) bool { return wanted[key{p.topic, p.n}] }
-}
-
-// stored is a log, or the copy of one that is being moved.
-type stored struct {
-	*Partition
-	log    *seglog.Log
-	lag    int64 // offsets
-	future bool
-}
-
-func (b *Broker) replicasByDir(wanted func(*Partition) bool) map[*logDir][]stored {
-	found := make(map[*logDir][]stored)
-	b.each(func(p *Partition) {
-		if !wanted(p) {
-			return
-		}
-		m, h := p.move.Load(), p.home.Load()
-		lag := max(p.hw.Load()-int64(h.log.EndOffset()), 0)
-		found[h.dir] = append(found[h.dir], stored{p, h.log, lag, false})
-		if m != nil && m.to != h.dir {
-			found[m.to] = append(found[m.to], stored{p, m.seg.Target(), int64(m.seg.Lag()), true})
-		}
-	})
-	return found
+	return func(p *Partition) bool { return wanted[key{p.Topic(), p.Number()}] }
 }
 
 // logDirTopics lists partitions by topic. One whose log can't be read any more is left out.
-func logDirTopics(parts []stored) []kmsg.DescribeLogDirsResponseDirTopic {
-	slices.SortFunc(parts, func(a, b stored) int {
-		if c := strings.Compare(a.topic, b.topic); c != 0 {
+func logDirTopics(parts []logdirs.Replica) []kmsg.DescribeLogDirsResponseDirTopic {
+	slices.SortFunc(parts, func(a, b logdirs.Replica) int {
+		if c := strings.Compare(a.Topic(), b.Topic()); c != 0 {
 			return c
 		}
-		return int(a.n) - int(b.n)
+		return int(a.Number()) - int(b.Number())
 	})
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, p := range parts {
-		size, err := p.log.Size()
+		size, err := p.Stored.Size()
 		if err != nil {
 			continue
 		}
-		if len(topics) == 0 || topics[len(topics)-1].Topic != p.topic {
+		if len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic() {
 			t := kmsg.NewDescribeLogDirsResponseDirTopic()
-			t.Topic = p.topic
+			t.Topic = p.Topic()
 			topics = append(topics, t)
 		}
 		k := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		k.Partition, k.Size, k.OffsetLag, k.IsFuture = p.n, size, p.lag, p.future
+		k.Partition, k.Size, k.OffsetLag, k.IsFuture = p.Number(), size, p.Lag, p.Future
 		t := &topics[len(topics)-1]
 		t.Partitions = append(t.Partitions, k)
 	}

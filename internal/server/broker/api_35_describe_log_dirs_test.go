@@ -2,6 +2,7 @@ package broker
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -68,9 +69,9 @@ func TestDescribeLogDirs(t *testing.T) {
 	if one := logDirsOf(t, f, cl, "b", "nothing"); len(one) != 1 || one["b"] != all["b"] {
 		t.Errorf("one topic: %v", one)
 	}
-	for _, d := range f.Broker.logs.dirs {
-		if d.path == all["a"] {
-			d.failed.Store(true)
+	for _, d := range f.Broker.LogDirs().Dirs() {
+		if d.Path() == all["a"] {
+			d.TakeOffline(syscall.EIO)
 		}
 	}
 	if left := logDirsOf(t, f, cl); left["b"] != all["b"] || left["a"] != "" ||

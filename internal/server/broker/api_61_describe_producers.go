@@ -1,12 +1,8 @@
 package broker
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
 )
@@ -58,7 +54,7 @@ func (b *Broker) activeProducers(topic string, n int32) (
 		}
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	entries, code := p.activeProducers()
+	entries, code := p.ActiveProducers()
 	out := make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(entries))
 	for i, e := range entries {
 		out[i] = kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
@@ -68,19 +64,4 @@ func (b *Broker) activeProducers(topic string, n int32) (
 		}
 	}
 	return out, code
-}
-
-// activeProducers lists the producers that the partition knows, by id.
-func (p *Partition) activeProducers() ([]batch.ProducerEntry, kerr.Code) {
-	if p.offline() {
-		return nil, kerr.KafkaStorageError
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.loadProducers(); err != nil {
-		return nil, p.failed("loading producers", err).code
-	}
-	all := p.producers.Active()
-	slices.SortFunc(all, func(a, b batch.ProducerEntry) int { return cmp.Compare(a.ID, b.ID) })
-	return all, kerr.None
 }

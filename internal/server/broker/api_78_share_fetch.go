@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -27,8 +28,8 @@ type shareFetch struct {
 	total   int // bytes there are
 
 	pending atomic.Int32 // acknowledgements that aren't remembered yet
-	parked  parkedFetch
-	waits   []waiter
+	parked  partition.ParkedFetch
+	waits   []partition.Waiter
 	left    []*sharedPartition // that it doesn't wait on any more; others may
 }
 
@@ -59,7 +60,7 @@ func (b *Broker) serveShareFetch(r *wire.Request) {
 		return
 	}
 	f.until = r.Received.Add(time.Duration(f.req.MaxWaitMillis) * time.Millisecond)
-	f.parked.conn = r.Waker()
+	f.parked.Conn = r.Waker()
 	if most, ok := b.quotas.windowBytes(r); ok {
 		f.req.MaxBytes = min(f.req.MaxBytes, int32(most))
 	}
@@ -153,7 +154,7 @@ func (f *shareFetch) parting() func(partID) *sharePart {
 // acknowledge tells what the member says about its records. False: not all of it is remembered yet, and the
 // connection will be woken when it is.
 func (f *shareFetch) acknowledge() bool {
-	conn := f.parked.conn
+	conn := f.parked.Conn
 	var part func(partID) *sharePart
 	f.pending.Store(1) // so that nobody finishes before all is told
 	for i := range f.req.Topics {
@@ -244,12 +245,12 @@ func (f *shareFetch) look() {
 func (f *shareFetch) read(p *sharePart, left int) {
 	log := p.s.p
 	if f.rules.ReadCommitted {
-		if err := log.ensureProducers(); err != nil {
-			p.code = log.failed("loading producers", err).code
+		if err := log.LoadProducers(); err != nil {
+			p.code = log.StorageError("loading producers", err)
 			return
 		}
 	}
-	p.bound = log.bound(&fetch{replica: -1, committed: f.rules.ReadCommitted})
+	p.bound = log.Bound(partition.ConsumerIsolation(f.rules.ReadCommitted))
 	var ok bool
 	p.from, ok, p.code = p.s.next(&f.rules)
 	file := log.Log()
@@ -260,31 +261,28 @@ func (f *shareFetch) read(p *sharePart, left int) {
 	var err error
 	p.slice, err = file.Read(batch.Offset(p.from), p.bound, max(left, 0), f.total == 0)
 	if err != nil && !isOutOfRange(err) {
-		q := &fetch{b: f.b}
-		part := &fetchPart{p: log, offset: batch.Offset(p.from)}
-		q.storageError(part, err)
-		p.code = part.got.code
+		p.code = log.ReadError(batch.Offset(p.from), err)
 	}
 }
 
 // park puts the fetch where its condition will come true: on its partitions, where records may come, and on
 // what the group has of them, which may be given back. False: it may have come true meanwhile.
 func (f *shareFetch) park() bool {
-	f.parked.missing.Store(int64(max(f.req.MinBytes, 1)) - int64(f.total))
-	f.waits = make([]waiter, 0, 2*len(f.parts)) // none moves: partitions point to them
-	wait := func(on *waiters, s *sharedPartition) {
-		f.waits = append(f.waits, waiter{fetch: &f.parked, shared: s})
-		on.add(&f.waits[len(f.waits)-1])
+	f.parked.Missing.Store(int64(max(f.req.MinBytes, 1)) - int64(f.total))
+	f.waits = make([]partition.Waiter, 0, 2*len(f.parts)) // none moves: partitions point to them
+	wait := func(on *partition.Waiters, s *sharedPartition) {
+		f.waits = append(f.waits, partition.Waiter{Fetch: &f.parked, Turn: &s.calling})
+		on.Add(&f.waits[len(f.waits)-1])
 	}
 	for _, p := range f.parts {
 		if p.slice.Release(); p.fetch && p.s != nil {
-			wait(&p.s.p.waits, p.s)
+			wait(p.s.p.Waiters(partition.ReadUncommitted), p.s)
 			wait(&p.s.waits, p.s)
 		}
 	}
-	q := &fetch{replica: -1, committed: f.rules.ReadCommitted}
+	q := partition.ConsumerIsolation(f.rules.ReadCommitted)
 	for _, p := range f.parts {
-		if p.fetch && p.s != nil && (p.s.changes.Load() != p.seen || p.s.p.bound(q) != p.bound) {
+		if p.fetch && p.s != nil && (p.s.changes.Load() != p.seen || p.s.p.Bound(q) != p.bound) {
 			f.leave()
 			return false
 		}
@@ -295,17 +293,19 @@ func (f *shareFetch) park() bool {
 
 func (f *shareFetch) leave() {
 	for i := range f.waits {
-		if s := f.waits[i].shared; i%2 == 0 {
-			f.left = append(f.left, s)
-		}
-		f.waits[i].leave()
+		f.waits[i].Leave()
 	}
 	f.waits = nil
+	for _, p := range f.parts {
+		if p.fetch && p.s != nil {
+			f.left = append(f.left, p.s)
+		}
+	}
 }
 
 // pass lets the next member have what is there for it.
 func (f *shareFetch) pass() {
-	q := &fetch{replica: -1, committed: f.rules.ReadCommitted}
+	q := partition.ConsumerIsolation(f.rules.ReadCommitted)
 	for _, s := range f.left {
 		s.pass(q)
 	}
@@ -315,7 +315,7 @@ func (f *shareFetch) pass() {
 // resume runs when there may be enough, when the time is up, or when the client is gone.
 func (f *shareFetch) resume(r *wire.Request) {
 	late := !time.Now().Before(f.until)
-	if !r.Gone() && !late && f.parked.missing.Load() > 0 {
+	if !r.Gone() && !late && f.parked.Missing.Load() > 0 {
 		return
 	}
 	f.leave()

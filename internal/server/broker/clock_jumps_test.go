@@ -27,11 +27,10 @@ func TestClockJumps(t *testing.T) {
 				t.Fatalf("at %v: %v", to, err)
 			}
 			n++
-			now := f.Config().Now()
-			f.CheckpointNow()
-			f.retain(now)
-			f.expireProducers(now)
-			f.saveHighWatermarks()
+			f.LogDirs().Checkpoint()
+			f.LogDirs().ApplyRetention()
+			f.LogDirs().ExpireProducers()
+			f.LogDirs().SaveHighWatermarks()
 		}
 	}
 	c := f.client(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

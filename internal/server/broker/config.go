@@ -15,6 +15,8 @@ type Config struct {
 	NodeID    meta.NodeID
 	ClusterID string
 	Rack      string
+	// Incarnation identifies this run in the broker's registration.
+	Incarnation meta.UUID
 	// Announced tells that advertised.listeners (or listeners with a real host) says where clients find this
 	// node. If it is false and this is the only node, a client is told the address it dialled.
 	Announced bool

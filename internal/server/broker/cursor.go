@@ -2,6 +2,7 @@ package broker
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"github.com/kalda/kalda/internal/wire"
 )
@@ -174,3 +175,6 @@ func appendTags(b []byte, flex bool) []byte {
 func append16(b []byte, v int16) []byte { return binary.BigEndian.AppendUint16(b, uint16(v)) }
 func append32(b []byte, v int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(v)) }
 func append64(b []byte, v int64) []byte { return binary.BigEndian.AppendUint64(b, uint64(v)) }
+
+// borrow returns b as a string without copying. It is valid while b is unchanged.
+func borrow(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

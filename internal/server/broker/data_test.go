@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 func TestProduceAndConsumeEachCodec(t *testing.T) {
@@ -67,11 +69,11 @@ func TestRestartKeepsRecordsAndProducers(t *testing.T) {
 		if part.LEO() != 10 || part.HW() != 10 || part.LogStart() != 0 {
 			t.Errorf("partition %d: end %d, high watermark %d, start %d", n, part.LEO(), part.HW(), part.LogStart())
 		}
-		if err := part.ensureProducers(); err != nil {
+		if err := part.LoadProducers(); err != nil {
 			t.Fatal(err)
 		}
-		if part.producers.Len() != 1 {
-			t.Errorf("partition %d knows %d producers", n, part.producers.Len())
+		if producerCount(part) != 1 {
+			t.Errorf("partition %d knows %d producers", n, producerCount(part))
 		}
 	}
 }
@@ -82,7 +84,7 @@ func TestReplayIsWrittenDown(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
 	p := f.client(kgo.DefaultProduceTopic("t"))
-	rs := make([]*kgo.Record, replayed+1)
+	rs := make([]*kgo.Record, partition.MaxReplay+1)
 	for i := range rs {
 		rs[i] = &kgo.Record{Value: []byte("v")}
 	}
@@ -90,14 +92,19 @@ func TestReplayIsWrittenDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	part := f.Partition("t", 0)
-	part.mu.Lock()
-	part.known.Store(false) // as after a kill: nothing is known, and no snapshot was written
-	part.mu.Unlock()
-	if err := part.ensureProducers(); err != nil {
+	f.crash()
+	f.run()
+	part = f.Partition(part.Topic(), 0)
+	if err := part.LoadProducers(); err != nil {
 		t.Fatal(err)
 	}
 	from, _, err := part.Log().LatestProducers(part.LEO())
-	if err != nil || from != part.LEO() || part.producers.Len() != 1 {
+	if err != nil || from != part.LEO() || producerCount(part) != 1 {
 		t.Errorf("snapshot at %d of %d, %v", from, part.LEO(), err)
 	}
+}
+
+func producerCount(p *Partition) int {
+	all, _ := p.ActiveProducers()
+	return len(all)
 }

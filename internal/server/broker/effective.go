@@ -50,7 +50,7 @@ func (b *Broker) applySettings(img *meta.Image, d *meta.Delta) {
 		return
 	}
 	now := b.cfg.Node.With(b.dynamic(img))
-	b.producerExpiry.Store(int64(now.Int("producer.id.expiration.ms")))
+	b.env.ProducerExpiryMs.Store(int64(now.Int("producer.id.expiration.ms")))
 	b.recoveryThreads = now.Int("num.recovery.threads.per.data.dir")
 }
 

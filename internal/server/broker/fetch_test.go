@@ -13,6 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // moved makes a node the leader of partition 0.
@@ -150,7 +151,7 @@ func TestFetchWaits(t *testing.T) {
 		}
 	}
 	for n := range int32(3) {
-		if left := f.Partition("t", n).waits.n.Load(); left != 0 {
+		if left := f.Partition("t", n).Waiters(partition.ReadUncommitted).Len(); left != 0 {
 			t.Errorf("%d still parked on partition %d", left, n)
 		}
 	}
@@ -452,7 +453,7 @@ func TestTopicOfTheSameNameIsAnother(t *testing.T) {
 	f.stop()
 	f.img = nil
 	f.run()
-	f.PutStraysAside()
+	f.LogDirs().SetStraysAside()
 	var names []string
 	entries, err := os.ReadDir(f.dirs[0])
 	if err != nil {
@@ -478,9 +479,9 @@ func TestSeveralLogDirs(t *testing.T) {
 	for n := range int32(9) {
 		do[*kmsg.ProduceResponse](c, produceTo("t", n, -1, records(1)), 9)
 	}
-	for _, d := range f.Broker.logs.dirs {
-		if d.count.Load() != 3 {
-			t.Errorf("%d partitions in %s", d.count.Load(), d.path)
+	for d, replicas := range f.LogDirs().Replicas(logDirFilter(nil)) {
+		if len(replicas) != 3 {
+			t.Errorf("%d partitions in %s", len(replicas), d.Path())
 		}
 	}
 	f.stop()
@@ -497,7 +498,7 @@ func TestSeveralLogDirs(t *testing.T) {
 func TestTailingConsumersGetWhatIsStored(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)
-	const consumers, rounds = mostReaders + 4, 60
+	const consumers, rounds = partition.MaxInlineFetches + 4, 60
 	var wg sync.WaitGroup
 	got := make([][]byte, consumers)
 	for i := range consumers {

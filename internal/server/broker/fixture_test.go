@@ -135,12 +135,10 @@ func (f *fixture) crash() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	f.srv.Shutdown(ctx)
-	close(f.Broker.logs.stop)
-	f.Broker.logs.wg.Wait()
-	for _, d := range f.Broker.logs.dirs {
-		if err := d.Abandon(); err != nil {
-			f.t.Fatal(err)
-		}
+	close(f.Broker.stop)
+	f.Broker.wg.Wait()
+	if err := f.LogDirs().Abandon(); err != nil {
+		f.t.Fatal(err)
 	}
 }
 

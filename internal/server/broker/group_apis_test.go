@@ -19,12 +19,15 @@ import (
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/server/coordinator"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // testGroups is the real coordinator, as a node hands it to the broker.
 type testGroups struct{ *coordinator.Groups }
 
-func (g testGroups) Lead(partition, epoch int32, p *Partition) { g.Groups.Lead(partition, epoch, p) }
+func (g testGroups) Lead(number, epoch int32, log partition.Leadership) {
+	g.Groups.Lead(number, epoch, log)
+}
 
 func startWithGroups(t *testing.T) *fixture {
 	cfg := group.Defaults()

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -39,7 +40,7 @@ type Groups interface {
 	// List asks all shards here for their groups.
 	List(in *group.List, reply func(*group.Listed))
 	// Lead tells that this node now leads a partition of __consumer_offsets in an epoch.
-	Lead(partition, epoch int32, p *Partition)
+	Lead(number, epoch int32, log partition.Leadership)
 	// Resign tells that it doesn't lead it any more.
 	Resign(partition, epoch int32)
 	// Deleted tells which topics are gone, so that their offsets go too.
@@ -54,7 +55,7 @@ type Transactions interface {
 	// Each asks all shards here that may hold something.
 	Each(in txn.Input, patient bool, reply func([]txn.Output))
 	// Lead tells that this node now leads a partition of __transaction_state in an epoch.
-	Lead(partition, epoch int32, p *Partition)
+	Lead(number, epoch int32, log partition.Leadership)
 	// Resign tells that it doesn't lead it any more.
 	Resign(partition, epoch int32)
 }
@@ -67,14 +68,14 @@ type Shares interface {
 	// Each asks all shards here that may hold something.
 	Each(in share.Input, patient bool, reply func([]*share.Answer))
 	// Lead tells that this node now leads a partition of __share_group_state in an epoch.
-	Lead(partition, epoch int32, p *Partition)
+	Lead(number, epoch int32, log partition.Leadership)
 	// Resign tells that it doesn't lead it any more.
 	Resign(partition, epoch int32)
 }
 
 // leader is told which partitions of a coordinator's topic this node leads.
 type leader interface {
-	Lead(partition, epoch int32, p *Partition)
+	Lead(number, epoch int32, log partition.Leadership)
 	Resign(partition, epoch int32)
 }
 

@@ -15,12 +15,15 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/server/coordinator"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // testShares is the real share coordinator, as a node hands it to the broker.
 type testShares struct{ *coordinator.Shares }
 
-func (s testShares) Lead(partition, epoch int32, p *Partition) { s.Shares.Lead(partition, epoch, p) }
+func (s testShares) Lead(number, epoch int32, log partition.Leadership) {
+	s.Shares.Lead(number, epoch, log)
+}
 
 // handClock is time that passes when a test says so.
 type handClock struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -259,13 +260,13 @@ func (g *shareGroups) drop(group string, id partID) {
 }
 
 // removed lets go of partitions of topics that are gone. Sessions that fetch them are told so.
-func (g *shareGroups) removed(topics []*hosted) {
+func (g *shareGroups) removed(topics []*partition.Topic) {
 	if len(topics) == 0 {
 		return
 	}
 	gone := map[meta.UUID]bool{}
 	for _, t := range topics {
-		gone[t.id] = true
+		gone[t.ID] = true
 	}
 	var over []*sharedPartition
 	g.mu.Lock()
@@ -305,7 +306,7 @@ func (b *Broker) shareable(id partID) (*Partition, kerr.Code) {
 			return nil, notHosted(len(t.Partitions), id.n)
 		}
 		return nil, kerr.UnknownTopicID
-	case p.offline():
+	case p.Offline():
 		return nil, kerr.KafkaStorageError
 	case !p.IsLeader():
 		return nil, kerr.NotLeaderOrFollower

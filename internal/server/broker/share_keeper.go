@@ -48,7 +48,7 @@ func passes(code kerr.Code) bool {
 
 func (b *Broker) stopping() bool {
 	select {
-	case <-b.logs.stop:
+	case <-b.stop:
 		return true
 	default:
 		return false

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // A share group may have a dead-letter topic (KIP-1191): a record that it gives up is archived only after a
@@ -52,7 +54,7 @@ func (s *sharedPartition) post(letters []share.Letter) {
 	if p == nil {
 		p = &post{}
 		all.of[s.key] = p
-		s.g.b.logs.wg.Go(func() { s.g.deliver(s.key, p) })
+		s.g.b.wg.Go(func() { s.g.deliver(s.key, p) })
 	}
 	p.s = s
 	for _, l := range letters {
@@ -99,7 +101,7 @@ func (g *shareGroups) deliver(key share.Key, p *post) {
 			return
 		}
 		g.posts.mu.Unlock()
-		w := letterWriter{b: g.b, s: s, log: originals{p: s.p}}
+		w := letterWriter{b: g.b, s: s, log: originals{logger: g.b.log, p: s.p}}
 		err := w.write(letters)
 		w.log.close()
 		if err != nil && g.b.stopping() {
@@ -148,7 +150,7 @@ func (s *sharedPartition) bury(letters []share.Letter) {
 // pause waits; false: the node stops.
 func (b *Broker) pause(d time.Duration) bool {
 	select {
-	case <-b.logs.stop:
+	case <-b.stop:
 		return false
 	case <-time.After(d):
 		return true
@@ -222,7 +224,7 @@ func (w *letterWriter) find() kerr.Code {
 		n = partitionsOf(w.b.Image(), topic)
 	}
 	if n > 0 {
-		w.to = w.b.Partition(topic, w.s.p.n%n)
+		w.to = w.b.Partition(topic, w.s.p.Number()%n)
 	}
 	if w.to == nil || !w.to.IsLeader() {
 		return kerr.NotLeaderOrFollower
@@ -278,7 +280,7 @@ func (b *Broker) makeLetterTopic(name string) kerr.Code {
 	select {
 	case code := <-told:
 		return code
-	case <-b.logs.stop:
+	case <-b.stop:
 		return kerr.RequestTimedOut
 	}
 }
@@ -286,7 +288,7 @@ func (b *Broker) makeLetterTopic(name string) kerr.Code {
 // add puts a letter about the record at an offset into the batch, which is sent if it is full.
 func (w *letterWriter) add(l *share.Letter, at int64) error {
 	r := batch.Record{Headers: w.headers(l, at)}
-	most := w.to.rules.Load().batch.MaxBytes
+	most := w.to.Config().Batch.MaxBytes
 	if w.rules.Copy {
 		r.Key, r.Value = w.log.at(batch.Offset(at))
 		if batch.HeaderSize+w.measure(&r) > most {
@@ -322,7 +324,8 @@ func (w *letterWriter) headers(l *share.Letter, at int64) []batch.Header {
 		return batch.Header{Key: "__dlq.errors." + key, Value: fmt.Append(nil, value)}
 	}
 	return []batch.Header{
-		text("topic", w.s.p.topic), text("partition", w.s.p.n), text("offset", at), text("group", w.s.key.Group),
+		text("topic", w.s.p.Topic()), text("partition", w.s.p.Number()), text("offset", at), text("group",
+			w.s.key.Group),
 		text("delivery.count", l.Deliveries), text("message", why),
 	}
 }
@@ -353,28 +356,30 @@ func (w *letterWriter) flush() error {
 }
 
 func (w *letterWriter) append(raw []byte) kerr.Code {
-	a := w.to.AppendClient(batch.View(raw), source{all: true, now: w.b.cfg.Now().UnixMilli()})
-	a.readers.wake()
-	if a.code != kerr.None {
-		return a.code
+	var n partition.Notifications
+	a := w.to.AppendClient(raw, partition.AppendOptions{AcksAll: true, NowMs: w.b.cfg.Now().UnixMilli()}, &n)
+	n.Wake()
+	if a.Code != kerr.None {
+		return a.Code
 	}
 	told := make(chan kerr.Code, 1)
-	w.to.Await(a.end, func(code kerr.Code) { told <- code })
+	w.to.Await(a.Epoch, a.End, func(code kerr.Code) { told <- code })
 	select {
 	case code := <-told:
 		return code
-	case <-w.b.logs.stop:
+	case <-w.b.stop:
 		return kerr.RequestTimedOut
 	}
 }
 
 // originals reads records of a partition one after the other.
 type originals struct {
-	p    *Partition
-	v    batch.View // the batch that was read last
-	r    batch.Reader
-	rec  batch.Record
-	have bool // rec is one of it
+	logger *slog.Logger
+	p      *Partition
+	v      batch.View // the batch that was read last
+	r      batch.Reader
+	rec    batch.Record
+	have   bool // rec is one of it
 }
 
 // at is the key and the value of the record at an offset, which must grow from call to call. Both are nil if
@@ -382,7 +387,7 @@ type originals struct {
 func (o *originals) at(offset batch.Offset) (key, value []byte) {
 	if o.v == nil || o.v.LastOffset() < offset {
 		if err := o.load(offset); err != nil {
-			o.p.b.log.Warn("a letter comes without its record", "partition", o.p.String(), "offset", offset,
+			o.logger.Warn("a letter comes without its record", "partition", o.p.String(), "offset", offset,
 				"error", err)
 		}
 	}
@@ -408,7 +413,7 @@ func (o *originals) load(offset batch.Offset) error {
 	}
 	defer s.Release()
 	if o.v, err = s.AppendTo(nil); err == nil {
-		o.r, err = o.v.Records(&o.p.rules.Load().codec)
+		o.r, err = o.v.Records(&o.p.Config().Codec)
 	}
 	if err != nil {
 		o.v = nil

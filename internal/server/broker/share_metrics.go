@@ -186,7 +186,7 @@ func (s *sharedPartition) emit(emit func(obs.Sample)) {
 		offsets, ranges = s.core.InFlight()
 	}
 	s.mu.Unlock()
-	of := []string{label(s.key.Group), s.p.topic, strconv.Itoa(int(s.p.n))}
+	of := []string{label(s.key.Group), s.p.Topic(), strconv.Itoa(int(s.p.Number()))}
 	emit(obs.Sample{Desc: descShareInFlight, Values: of, Value: float64(offsets)})
 	emit(obs.Sample{Desc: descShareBatches, Values: of, Value: float64(ranges)})
 	emit(obs.Sample{Desc: descShareTimeouts, Values: of, Value: float64(s.metrics.TimedOut.Load())})

@@ -139,18 +139,18 @@ func (b *Broker) pruneShares(time.Time) {
 		}
 		b.cfg.Shares.Submit(n, &share.Needed{}, func(out *share.Answer) {
 			if out.Code == kerr.None {
-				p.prune(batch.Offset(out.Offset))
+				b.pruneShareState(p, batch.Offset(out.Offset))
 			}
 		})
 	}
 }
 
-// prune moves the log's start to an offset, as far as it is committed.
-func (p *Partition) prune(to batch.Offset) {
+// pruneShareState moves the log's start to an offset, as far as it is committed.
+func (b *Broker) pruneShareState(p *Partition, to batch.Offset) {
 	if to = min(to, p.HW()); to <= p.LogStart() {
 		return
 	}
-	if _, code := p.deleteRecords(to); code != kerr.None {
-		p.b.log.Warn("old share state can't be deleted", "partition", p.String(), "offset", to, "error", code)
+	if _, code := p.DeleteRecords(to); code != kerr.None {
+		b.log.Warn("old share state can't be deleted", "partition", p.String(), "offset", to, "error", code)
 	}
 }

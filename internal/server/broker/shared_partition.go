@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // sharedPartition is a partition as one share group sees it, at the partition's leader: which records are
@@ -31,9 +32,9 @@ type sharedPartition struct {
 	timer  *time.Timer // for locks that are over
 	due    time.Time   // when it fires; zero: it won't
 
-	waits   waiters       // fetches that want records that others have
-	changes atomic.Uint64 // counts what they may have waited for
-	calling atomic.Bool   // one of them was called, and will call the next
+	waits   partition.Waiters // fetches that want records that others have
+	changes atomic.Uint64     // counts what they may have waited for
+	calling atomic.Bool       // one of them was called, and will call the next
 
 	metrics SharePartitionMetrics
 }
@@ -43,7 +44,7 @@ const shareRetry = time.Second
 
 func newSharedPartition(g *shareGroups, group string, p *Partition) *sharedPartition {
 	return &sharedPartition{
-		g: g, p: p, epoch: p.LeaderEpoch(), key: share.Key{Group: group, TopicID: p.id, Partition: p.n},
+		g: g, p: p, epoch: p.LeaderEpoch(), key: share.Key{Group: group, TopicID: p.ID(), Partition: p.Number()},
 	}
 }
 
@@ -111,32 +112,32 @@ func (s *sharedPartition) retire() {
 // wake makes all members that wait look again.
 func (s *sharedPartition) wake() {
 	s.changes.Add(1)
-	s.waits.wakeAll()
+	s.waits.WakeAll()
 }
 
 // offer calls one of them: there is something to be had.
 func (s *sharedPartition) offer() {
 	s.changes.Add(1)
-	s.waits.wake(math.MaxInt32).wake()
+	s.waits.Wake(math.MaxInt32)
 }
 
 // pass is for who waited and doesn't any more, whether it was called or not: the next is called if there is
 // something left. An append that finds somebody called leaves the others alone, so this looks after the call
 // has ended.
-func (s *sharedPartition) pass(q *fetch) {
+func (s *sharedPartition) pass(q partition.Isolation) {
 	s.calling.Store(false)
-	if s.waits.n.Load() == 0 {
+	if s.waits.Len() == 0 {
 		return
 	}
 	s.mu.Lock()
 	left := false
 	if !s.gone && s.core != nil {
 		from, ok := s.core.Next()
-		left = ok && batch.Offset(from) < s.p.bound(q)
+		left = ok && batch.Offset(from) < s.p.Bound(q)
 	}
 	s.mu.Unlock()
 	if left {
-		s.waits.wake(0).wake()
+		s.waits.Wake(0)
 	}
 }
 
@@ -171,7 +172,7 @@ func (s *sharedPartition) begin(rules *config.ShareConfig) bool {
 	x := &s.read.State
 	start := x.StartOffset
 	if start < 0 {
-		if start, s.code = s.p.shareStart(rules); s.code != kerr.None {
+		if start, s.code = s.shareStart(rules); s.code != kerr.None {
 			s.failed = time.Now()
 			return false
 		}
@@ -186,19 +187,19 @@ func (s *sharedPartition) begin(rules *config.ShareConfig) bool {
 }
 
 // shareStart is where a new group starts (share.auto.offset.reset).
-func (p *Partition) shareStart(rules *config.ShareConfig) (int64, kerr.Code) {
-	q := &fetch{replica: -1, committed: rules.ReadCommitted}
-	ts := int64(tsLatest)
+func (s *sharedPartition) shareStart(rules *config.ShareConfig) (int64, kerr.Code) {
+	q := partition.ConsumerIsolation(rules.ReadCommitted)
+	ts := int64(partition.Latest)
 	switch rules.Reset {
 	case "earliest":
-		ts = tsEarliest
+		ts = partition.Earliest
 	case "by_duration":
-		at, code := p.offsetFor(p.role.Load(), p.b.cfg.Now().Add(-rules.Back).UnixMilli(), q)
+		at, code := s.p.OffsetForTimestamp(s.g.b.cfg.Now().Add(-rules.Back).UnixMilli(), q)
 		if code != kerr.None || at.Offset >= 0 {
 			return int64(at.Offset), code
 		} // else nothing is that new: the next record will be
 	}
-	at, code := p.offsetFor(p.role.Load(), ts, q)
+	at, code := s.p.OffsetForTimestamp(ts, q)
 	return int64(at.Offset), code
 }
 

@@ -111,7 +111,7 @@ func (j *markers) part() {
 // done tells the coordinator. If it is too busy to hear, again: nobody else would.
 func (j *markers) done() {
 	in := &txn.MarkersDone{ID: j.txn.ID, ProducerID: j.txn.ProducerID, ProducerEpoch: j.txn.ProducerEpoch}
-	j.b.cfg.Transactions.Submit(j.shard.n, in, func(out txn.Output) {
+	j.b.cfg.Transactions.Submit(j.shard.Number(), in, func(out txn.Output) {
 		code := out.(*txn.Done).Code
 		if code == kerr.CoordinatorNotAvailable || code == kerr.CoordinatorLoadInProgress {
 			time.AfterFunc(markerRetry, j.done)
@@ -141,12 +141,13 @@ func (b *Broker) writeMarker(m *marker, topic string, partition int32, done func
 		done(kerr.UnknownServerError)
 		return
 	}
-	base, code := p.AppendMarker(raw, m.version)
+	leadership := p.Leadership()
+	base, code := leadership.AppendMarker(raw, m.version)
 	if code != kerr.None {
 		done(code)
 		return
 	}
-	p.Await(base+batch.Offset(1), done)
+	leadership.Await(base+batch.Offset(1), done)
 }
 
 // endInGroups writes the marker through the group coordinator, whose offsets it decides about.
@@ -163,4 +164,20 @@ func (b *Broker) endInGroups(m *marker, partition int32, done func(kerr.Code)) {
 			done(code)
 		}
 	})
+}
+
+// marker is what ends a producer's transaction on one partition after another.
+type marker struct {
+	producer    int64
+	epoch       int16
+	commit      bool
+	coordinator int32 // its epoch
+	version     int8  // transaction.version
+}
+
+// build makes the marker's batch.
+func (m *marker) build(now int64) ([]byte, error) {
+	h := batch.NoProducer(0, 0, now)
+	h.ProducerID, h.ProducerEpoch, h.Transactional, h.Control = m.producer, m.epoch, true, true
+	return batch.Build(nil, h, []batch.Record{record.TxnMarker(m.commit, m.coordinator)})
 }

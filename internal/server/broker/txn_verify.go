@@ -33,7 +33,7 @@ func (b *Broker) verify(v *verification, done func([]kerr.Code)) {
 		in.Client = 2
 	}
 	for _, u := range v.parts {
-		in.Topics = append(in.Topics, record.TxnTopic{Topic: u.p.topic, Partitions: []int32{u.p.n}})
+		in.Topics = append(in.Topics, record.TxnTopic{Topic: u.p.Topic(), Partitions: []int32{u.p.Number()}})
 	}
 	until := time.Now().Add(b.cfg.TxnRetryMax)
 	var ask func()
@@ -41,7 +41,7 @@ func (b *Broker) verify(v *verification, done func([]kerr.Code)) {
 		b.addPartitions(in, func(codes func(string, int32) kerr.Code) {
 			out := make([]kerr.Code, len(v.parts))
 			for i, u := range v.parts {
-				out[i] = codes(u.p.topic, u.p.n)
+				out[i] = codes(u.p.Topic(), u.p.Number())
 			}
 			if v.add && out[0] == kerr.ConcurrentTransactions && time.Now().Before(until) {
 				time.AfterFunc(b.cfg.TxnRetry, ask) // the last transaction is completing
@@ -50,7 +50,7 @@ func (b *Broker) verify(v *verification, done func([]kerr.Code)) {
 			for i, u := range v.parts {
 				if out[i] != kerr.None {
 					out[i] = verifyCode(out[i])
-					u.p.unverified(v.producer, u.guard)
+					u.p.CancelVerification(v.producer, u.guard)
 				}
 			}
 			done(out)

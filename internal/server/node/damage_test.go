@@ -206,7 +206,7 @@ func TestFaults_DeletedInUse(t *testing.T) {
 	meta.ProducerID, meta.ProducerEpoch, meta.BaseSequence = -1, -1, -1
 	loop(func() { _, err := r.put("t", 0, meta, value(1, 400_000)); check(err) })
 	loop(func() { _, err := r.read("t", 0); check(err) })
-	loop(func() { r.n.broker.CheckpointNow(); time.Sleep(time.Millisecond) })
+	loop(func() { r.n.broker.LogDirs().Checkpoint(); time.Sleep(time.Millisecond) })
 	for range 12 * thorough() {
 		if err := r.create("t", 1, "segment.bytes", "1048576", "retention.bytes", "1"); err != nil {
 			t.Fatal(err)

@@ -135,13 +135,13 @@ func (l *ledger) play(r *rig) error {
 		func() error { return l.put(r, "plain", 0, 10) },
 		func() error { return l.create(r, "gone", 1) },
 		func() error { return l.put(r, "gone", 0, 10) },
-		func() error { r.n.broker.CheckpointNow(); return nil },
+		func() error { r.n.broker.LogDirs().Checkpoint(); return nil },
 		func() error { return l.roll(r) },
 		func() error { return l.put(r, "sync", 0, 10) },
 		func() error { return l.drop(r, "gone") },
 		func() error { return l.put(r, "plain", 0, 10) },
 		func() error { return l.producer(r) },
-		func() error { r.n.broker.CheckpointNow(); return nil },
+		func() error { r.n.broker.LogDirs().Checkpoint(); return nil },
 		func() error { return l.create(r, "late", 1) },
 		func() error { return l.put(r, "sync", 2, 10) },
 		func() error { return l.put(r, "plain", 1, 10) },
@@ -297,7 +297,7 @@ func TestFaults_DiskFull(t *testing.T) {
 				t.Fatalf("%q: %v, want a retriable error", part, err)
 			}
 		}
-		r.n.broker.CheckpointNow()
+		r.n.broker.LogDirs().Checkpoint()
 		time.Sleep(20 * time.Millisecond) // the metadata log meets it too
 		if got, err := r.read("sync", 0); err != nil || len(got) == 0 {
 			t.Fatalf("%q: reading: %d records, %v", part, len(got), err)

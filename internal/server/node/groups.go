@@ -9,15 +9,17 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/coordinator"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // groups lends the coordinator to the broker: each has a name of its own for the log under a shard.
 type groups struct{ *coordinator.Groups }
 
 // Lead implements broker.Groups.
-func (g groups) Lead(partition, epoch int32, p *broker.Partition) { g.Groups.Lead(partition, epoch, p) }
+func (g groups) Lead(number, epoch int32, log partition.Leadership) {
+	g.Groups.Lead(number, epoch, log)
+}
 
 func (n *Node) buildGroups() groups {
 	c := n.cfg

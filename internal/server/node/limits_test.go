@@ -20,7 +20,7 @@ func TestFaults_NoDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 { // closes what isn't in use
-		r.n.broker.CheckpointNow()
+		r.n.broker.LogDirs().Checkpoint()
 	}
 	f.Fail(vfs.OpOpen, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
 	refused := 0
@@ -33,7 +33,7 @@ func TestFaults_NoDescriptors(t *testing.T) {
 		}
 	}
 	for range 3 {
-		r.n.broker.CheckpointNow()
+		r.n.broker.LogDirs().Checkpoint()
 	}
 	if refused == 0 {
 		t.Fatal("nothing failed")

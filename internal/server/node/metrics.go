@@ -104,12 +104,15 @@ func (n *Node) registerBroker() {
 			"failedproducerequests_total", "Produce requests that failed unexpectedly, by partition.",
 			&b.FailedProduce,
 		},
-		{"failedfetchrequests_total", "Fetch requests that failed unexpectedly, by partition.", &b.FailedFetch},
+		{
+			"failedfetchrequests_total",
+			"Fetch requests that failed unexpectedly, by partition.", &b.Partition.FailedFetch,
+		},
 		{"invalidmagicnumberrecords_total", "Batches of an unknown format.", &b.InvalidMagic},
-		{"invalidmessagecrcrecords_total", "Batches whose checksum is wrong.", &b.InvalidCRC},
+		{"invalidmessagecrcrecords_total", "Batches whose checksum is wrong.", &b.Partition.InvalidCRC},
 		{
 			"invalidoffsetorsequencerecords_total", "Batches with wrong offsets or sequences.",
-			&b.InvalidOffsetOrSequence,
+			&b.Partition.InvalidOffsetOrSequence,
 		},
 		{"nokeycompactedtopicrecords_total", "Records without a key for compacted topics.", &b.NoKey},
 		{"totalsharefetchrequests_total", "Topics in ShareFetch requests.", &b.ShareFetchTopics},
@@ -119,14 +122,9 @@ func (n *Node) registerBroker() {
 	} {
 		n.reg.Counter(counter(topicMetrics+c.name, c.help), c.count)
 	}
-	n.reg.Gauge(gauge(replicaManager+"partitioncount", "Partitions hosted."), &b.Partitions)
-	n.reg.Gauge(gauge(replicaManager+"leadercount", "Partitions led."), &b.Leaders)
-	n.reg.Gauge(gauge(replicaManager+"underminisrpartitioncount", "Partitions below min.insync.replicas."),
-		&b.UnderMinISR)
-	n.reg.Func(gauge(replicaManager+"underreplicatedpartitions", "Partitions led with replicas out of sync."),
-		n.underReplicated)
+	n.registerReplication()
 	n.reg.Gauge(gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that failed."),
-		&b.OfflineLogDirs)
+		&b.LogDirs.OfflineLogDirs)
 	n.reg.Gauge(gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Fetch sessions."),
 		&b.FetchSessions)
 	parked := gauge("kafka_server_delayedoperationpurgatory_purgatorysize", "Requests that wait.",
@@ -144,17 +142,6 @@ func (n *Node) registerBroker() {
 	info := gauge("kafka_server_kafkaserver_clusterid", "Always 1; which cluster and node this is.",
 		"cluster", "node")
 	n.reg.Func(info, func() float64 { return 1 }, n.id.cluster, strconv.Itoa(int(n.cfg.NodeID)))
-}
-
-func (n *Node) underReplicated() (count float64) {
-	for t := range n.image.Load().Topics() {
-		for _, p := range t.Partitions {
-			if int32(p.Leader) == n.cfg.NodeID && len(p.ISR) < len(p.Replicas)-len(p.Adding) {
-				count++
-			}
-		}
-	}
-	return count
 }
 
 func (n *Node) registerController() {

@@ -9,7 +9,7 @@ const (
 
 // registerCleaner shows what compaction does.
 func (n *Node) registerCleaner() {
-	b := &n.metrics.broker
+	b := &n.metrics.broker.LogDirs
 	for _, g := range []struct {
 		name, help string
 		value      *obs.Gauge
@@ -35,14 +35,14 @@ func (n *Node) registerCleaner() {
 	n.reg.Counter(counter(cleanerMetrics+"cleanedbytes_total", "Bytes of logs that were compacted."),
 		&b.CleanedBytes)
 	n.reg.Func(gauge(cleanerMetrics+"deadthreadcount", "Workers of the cleaner that there should be."),
-		func() float64 { return float64(n.broker.CleanersMissing()) })
+		func() float64 { return float64(n.broker.LogDirs().CleanersMissing()) })
 	n.reg.Func(gauge(cleanerManager+"time_since_last_run_ms", "Since a log to compact was looked for."),
-		func() float64 { return float64(n.broker.SinceCleanerRan().Milliseconds()) })
+		func() float64 { return float64(n.broker.LogDirs().SinceCleanerRan().Milliseconds()) })
 	const dirLabel = "logDirectory"
 	count := gauge(cleanerManager+"uncleanable_partitions_count", "Logs that couldn't be compacted.", dirLabel)
 	bytes := gauge(cleanerManager+"uncleanable_bytes", "Bytes of logs that couldn't be compacted.", dirLabel)
 	n.reg.OnScrape(func(emit func(obs.Sample)) {
-		for dir, un := range n.broker.Uncleanable() {
+		for dir, un := range n.broker.LogDirs().Uncleanable() {
 			emit(obs.Sample{Desc: count, Values: []string{dir}, Value: float64(un[0])})
 			emit(obs.Sample{Desc: bytes, Values: []string{dir}, Value: float64(un[1])})
 		}

@@ -69,7 +69,7 @@ func (n *Node) runBroker(ctx context.Context) error {
 			return err
 		}
 	}
-	n.broker.PutStraysAside()
+	n.broker.LogDirs().SetStraysAside()
 	return n.serve(n.cfg.BrokerListeners, n.broker.Table())
 }
 

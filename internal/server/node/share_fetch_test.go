@@ -317,7 +317,7 @@ func TestShareFetch_CoordinatorGone(t *testing.T) {
 	if err := a.tell(0, 0, 1); !errors.Is(err, kerr.CoordinatorNotAvailable) {
 		t.Fatal(err)
 	}
-	r.n.shares.Lead(0, log.LeaderEpoch()+1, log)
+	r.n.shares.Lead(0, log.LeaderEpoch()+1, log.Leadership())
 	if err := a.tell(0, 1, 1, 2); err != nil {
 		t.Fatal(err)
 	}
@@ -471,7 +471,7 @@ func TestShareFetch_WakesWhoGetsSomething(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, code := r.n.broker.Partition("s", 0).AppendLocal(raw); code != 0 {
+	if _, code := r.n.broker.Partition("s", 0).Leadership().AppendLocal(raw); code != 0 {
 		t.Fatal(code)
 	}
 	var all []string

@@ -2,15 +2,17 @@ package node
 
 import (
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/coordinator"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // shares lends the coordinator to the broker, as groups does.
 type shares struct{ *coordinator.Shares }
 
 // Lead implements broker.Shares.
-func (s shares) Lead(partition, epoch int32, p *broker.Partition) { s.Shares.Lead(partition, epoch, p) }
+func (s shares) Lead(number, epoch int32, log partition.Leadership) {
+	s.Shares.Lead(number, epoch, log)
+}
 
 func (n *Node) buildShares() shares {
 	c := n.cfg

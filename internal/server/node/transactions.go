@@ -3,16 +3,16 @@ package node
 import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
-	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/coordinator"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // transactions lends the coordinator to the broker, as groups does.
 type transactions struct{ *coordinator.Transactions }
 
 // Lead implements broker.Transactions.
-func (t transactions) Lead(partition, epoch int32, p *broker.Partition) {
-	t.Transactions.Lead(partition, epoch, p)
+func (t transactions) Lead(number, epoch int32, log partition.Leadership) {
+	t.Transactions.Lead(number, epoch, log)
 }
 
 func (n *Node) buildTransactions() transactions {

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"errors"
@@ -12,12 +12,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // mover is a broker with two log directories in memory and no sockets, and the controller that it tells where
@@ -25,7 +25,7 @@ import (
 type mover struct {
 	t     testing.TB
 	img   *meta.Image
-	b     *Broker
+	set   *Set
 	acked batch.Offset
 	now   time.Time
 }
@@ -59,38 +59,32 @@ func (m *mover) commit(recs ...record.Metadata) *meta.Delta {
 	return d
 }
 
-// Forward implements Forward.
-func (m *mover) Forward(req kmsg.Request, _ Origin, reply func(kmsg.Response)) {
+func (m *mover) toController(req kmsg.Request, reply func(kmsg.Response)) {
 	for _, d := range req.(*kmsg.AssignReplicasToDirsRequest).Directories {
 		c := record.NewPartitionChange()
 		c.TopicID, c.Directories = topicID("t"), []record.UUID{d.ID}
-		delta := m.commit(c)
-		m.b.ApplyImage(m.img, delta)
+		m.commit(c)
+		m.part().SetRole(m.img.Topic("t").Partitions[0], true)
 	}
 	reply(kmsg.NewPtrAssignReplicasToDirsResponse())
 }
 
-// start starts the broker on a file system; an error is that of a machine that is off.
+// start opens the directories on a file system. An error is that of a machine that is off.
 func (m *mover) start(fsys vfs.FS) error {
-	b, err := New(Config{
-		NodeID: 1, LogDirs: []string{"/one", "/two"}, DirIDs: moverDirs, FS: fsys, Forward: m,
+	s, err := openSet(Config{
+		Paths: []string{"/one", "/two"}, IDs: moverDirs, FS: fsys, ToController: m.toController,
 		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return m.now },
-		Topic: func(map[string]string) config.TopicConfig {
-			c := defaultTopic(nil)
-			c.SegmentBytes = 600
-			return c
-		},
-	})
+		Image: func() *meta.Image { return m.img },
+	}, func(string) *partition.Config { return smallSegments(m.t, 600) })
 	if err != nil {
 		return err
 	}
-	m.b = b
-	b.ApplyImage(m.img, &meta.Delta{Snapshot: true})
-	b.PutStraysAside()
+	m.set = s
+	s.SetStraysAside()
 	return nil
 }
 
-func (m *mover) part() *Partition { return m.b.Partition("t", 0) }
+func (m *mover) part() *partition.Partition { return m.set.cfg.Table().Topic("t").Partition(0) }
 
 // append appends batches of an idempotent producer, as long as that goes.
 func (m *mover) append(n int) bool {
@@ -102,12 +96,12 @@ func (m *mover) append(n int) bool {
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		a := m.part().AppendClient(b, source{all: true, now: m.now.UnixMilli()})
-		if a.code != kerr.None {
+		a := m.part().AppendClient(b, partition.AppendOptions{AcksAll: true, NowMs: m.now.UnixMilli()}, new(partition.Notifications))
+		if a.Code != kerr.None {
 			return false
 		}
-		if a.base != m.acked {
-			m.t.Fatalf("record %d got offset %d", m.acked, a.base)
+		if a.Base != m.acked {
+			m.t.Fatalf("record %d got offset %d", m.acked, a.Base)
 		}
 		m.acked++
 	}
@@ -117,11 +111,11 @@ func (m *mover) append(n int) bool {
 // finish takes turns at the move, and writes meanwhile, until it is over or nothing goes any more.
 func (m *mover) finish() bool {
 	for range 100 {
-		mv := m.part().move.Load()
+		mv := m.set.moves.of(m.part())
 		if mv == nil {
 			return true
 		}
-		if _, over := mv.turn(); !over && !m.append(1) {
+		if _, over := mv.advance(); !over && !m.append(1) {
 			return false
 		}
 	}
@@ -131,7 +125,7 @@ func (m *mover) finish() bool {
 // left lists the directories that are there once everything is removed that was deleted.
 func (m *mover) left(fsys vfs.FS) (places []string) {
 	m.now = m.now.Add(time.Hour)
-	m.b.CheckpointNow()
+	m.set.Checkpoint()
 	for _, dir := range []string{"/one", "/two"} {
 		list, _ := fsys.ReadDir(dir)
 		for _, e := range list {
@@ -146,7 +140,7 @@ func (m *mover) left(fsys vfs.FS) (places []string) {
 // check reads the log and looks for others.
 func (m *mover) check(fsys vfs.FS) error {
 	p := m.part()
-	if p.offline() || p.LEO() < m.acked || p.HW() < m.acked {
+	if p.Offline() || p.LEO() < m.acked || p.HW() < m.acked {
 		return fmt.Errorf("ends at %d of %d", p.LEO(), m.acked)
 	}
 	next := batch.Offset(0)
@@ -183,10 +177,10 @@ func killWhileMoving(t *testing.T, keepsAll bool, kill func(*vfs.Mem) *vfs.Mem) 
 		err := m.start(f)
 		began, over, synced := false, false, batch.Offset(0)
 		if err == nil && m.append(30) {
-			if m.b.CheckpointNow(); m.part().Log().RecoveryPoint() == 30 {
+			if m.set.Checkpoint(); m.part().Log().RecoveryPoint() == 30 {
 				synced = 30
 			}
-			began = m.b.moveTo(m.part(), m.b.logs.dirs[1]) == kerr.None
+			began = m.set.startMove(m.part(), m.set.dirs[1]) == kerr.None
 			over = began && m.finish() && m.append(1)
 		}
 		disk = kill(disk)
@@ -204,7 +198,7 @@ func killWhileMoving(t *testing.T, keepsAll bool, kill func(*vfs.Mem) *vfs.Mem) 
 		if err := m.check(disk); err != nil {
 			t.Fatalf("killed after operation %d: %v", n, err)
 		}
-		if began && keepsAll && m.part().dir() != m.b.logs.dirs[1] {
+		if began && keepsAll && DirOf(m.part()) != m.set.dirs[1] {
 			t.Fatalf("killed after operation %d: the move was forgotten", n)
 		}
 		if over {
@@ -220,10 +214,10 @@ func TestDeletedWhileMoving(t *testing.T) {
 	if err := m.start(disk); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	if code := m.b.moveTo(m.part(), m.b.logs.dirs[1]); code != kerr.None {
+	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
-	m.part().move.Load().turn()
+	m.set.moves.of(m.part()).advance()
 	m.commit(&record.RemoveTopic{TopicID: topicID("t")})
 	disk = disk.Kill()
 	if err := m.start(disk); err != nil {
@@ -242,7 +236,7 @@ func TestFullDiskIsToldOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	m.b.log = slog.New(slog.NewTextHandler(&said, nil))
+	m.set.log = slog.New(slog.NewTextHandler(&said, nil))
 	f.Fail(vfs.OpWrite, "/one/t-0/", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
 	for minute := range 3 {
 		for range 20 {
@@ -267,20 +261,20 @@ func TestMoveReadyBeforeRegistration(t *testing.T) {
 	if err := m.start(vfs.NewMem()); err != nil || !m.append(3) {
 		t.Fatal(err)
 	}
-	m.b.logs.current.Store(false)
-	if code := m.b.moveTo(m.part(), m.b.logs.dirs[1]); code != kerr.None {
+	m.set.caughtUp.Store(false)
+	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
 	for range 5 {
-		if mv := m.part().move.Load(); mv != nil {
-			mv.turn()
+		if mv := m.set.moves.of(m.part()); mv != nil {
+			mv.advance()
 		}
 	}
-	if at := m.part().assignedDir(1); at != moverDirs[0] {
+	if at, _ := m.set.assignedDirID(m.part()); at != moverDirs[0] {
 		t.Errorf("the controller was told %s", at)
 	}
-	m.b.PutStraysAside()
-	if !m.finish() || m.part().dir() != m.b.logs.dirs[1] {
+	m.set.SetStraysAside()
+	if !m.finish() || DirOf(m.part()) != m.set.dirs[1] {
 		t.Error("the move doesn't end")
 	}
 }
@@ -291,11 +285,11 @@ func TestMoveWaitsForSpace(t *testing.T) {
 	if err := m.start(f); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	if code := m.b.moveTo(m.part(), m.b.logs.dirs[1]); code != kerr.None {
+	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.None {
 		t.Fatal(code)
 	}
 	f.Fail(vfs.OpWrite, "-future/", 3, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-	if m.finish() || m.part().move.Load() == nil || m.b.logs.dirs[1].failed.Load() || !m.append(10) {
+	if m.finish() || m.set.moves.of(m.part()) == nil || m.set.dirs[1].Failed() || !m.append(10) {
 		t.Fatal("a full directory should hold up the move, and nothing else")
 	}
 	f.Clear()
@@ -314,12 +308,12 @@ func TestMoveToAFailingDirectory(t *testing.T) {
 	if err := m.start(f); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	m.b.moveTo(m.part(), m.b.logs.dirs[1])
+	m.set.startMove(m.part(), m.set.dirs[1])
 	f.Fail(vfs.OpWrite, "-future/", 3, vfs.Fault{Err: syscall.EIO, Forever: true})
-	if !m.finish() || !m.b.logs.dirs[1].failed.Load() || m.part().dir() != m.b.logs.dirs[0] || !m.append(10) {
+	if !m.finish() || !m.set.dirs[1].Failed() || DirOf(m.part()) != m.set.dirs[0] || !m.append(10) {
 		t.Fatal("the directory should be offline, and the log where it was")
 	}
-	if code := m.b.moveTo(m.part(), m.b.logs.dirs[1]); code != kerr.KafkaStorageError {
+	if code := m.set.startMove(m.part(), m.set.dirs[1]); code != kerr.KafkaStorageError {
 		t.Error(code)
 	}
 }
@@ -332,26 +326,26 @@ func TestNoCompactionWhileMoving(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := m.part()
-	rules := *p.rules.Load()
-	rules.log.Compact, rules.compact.MinDirty = true, 0
-	p.setRules(&rules)
+	rules := *p.Config()
+	rules.Log.Compact, rules.Compact.MinDirty = true, 0
+	p.SetConfig(&rules)
 	clean := func() bool {
-		s := m.b.cleaner.settings()
-		return m.b.cleaner.cleanOne(&s)
+		s := m.set.cleaner.settings()
+		return m.set.cleaner.cleanOne(&s)
 	}
 	for i := range 60 {
-		p.mustAppend(t, keyed(t, batch.NoProducer(0, 0, 1), "key", fmt.Sprint(i)))
+		mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, 1), "key", fmt.Sprint(i)))
 	}
-	if code := m.b.moveTo(p, m.b.logs.dirs[1]); code != kerr.None || clean() {
+	if code := m.set.startMove(p, m.set.dirs[1]); code != kerr.None || clean() {
 		t.Fatal("compacted while it is moved", code)
 	}
 	for over := false; !over; {
-		_, over = p.move.Load().turn()
+		_, over = m.set.moves.of(p).advance()
 	}
 	if !clean() || p.Log().Cleaned() <= 0 {
 		t.Error("not compacted after the move")
 	}
-	if values, n := p.fold(t); values["key"] != "59" || n > 30 {
+	if values, n := fold(t, p); values["key"] != "59" || n > 30 {
 		t.Errorf("%v of %d records", values, n)
 	}
 }
@@ -360,13 +354,13 @@ func TestNoCompactionWhileMoving(t *testing.T) {
 // and compacts the log then.
 func TestKilledWhileCompacting(t *testing.T) {
 	compacting := func(m *mover) {
-		rules := *m.part().rules.Load()
-		rules.log.Compact, rules.compact.MinDirty = true, 0
-		m.part().setRules(&rules)
+		rules := *m.part().Config()
+		rules.Log.Compact, rules.Compact.MinDirty = true, 0
+		m.part().SetConfig(&rules)
 	}
 	clean := func(m *mover) bool {
-		s := m.b.cleaner.settings()
-		return m.b.cleaner.cleanOne(&s)
+		s := m.set.cleaner.settings()
+		return m.set.cleaner.cleanOne(&s)
 	}
 	for n := 0; ; n++ {
 		m, disk := newMover(t), vfs.NewMem()
@@ -380,9 +374,9 @@ func TestKilledWhileCompacting(t *testing.T) {
 			if i%9 == 0 {
 				value = "-"
 			}
-			m.part().mustAppend(t, keyed(t, batch.NoProducer(0, 0, 1), fmt.Sprint("key ", i%7), value))
+			mustAppend(t, m.part(), keyed(t, batch.NoProducer(0, 0, 1), fmt.Sprint("key ", i%7), value))
 		}
-		want, _ := m.part().fold(t)
+		want, _ := fold(t, m.part())
 		end := m.part().LEO()
 		f.HaltAfter(n)
 		over := clean(m)
@@ -391,7 +385,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 		}
 		compacting(m)
 		for _, when := range []string{"after the restart", "compacted again"} {
-			if got, _ := m.part().fold(t); !maps.Equal(got, want) || m.part().LEO() != end {
+			if got, _ := fold(t, m.part()); !maps.Equal(got, want) || m.part().LEO() != end {
 				t.Fatalf("killed after operation %d, %s: %v up to %d, want %v up to %d", n, when, got, m.part().LEO(),
 					want, end)
 			}
@@ -409,17 +403,17 @@ func TestMoveIsCancelled(t *testing.T) {
 	if err := m.start(disk); err != nil || !m.append(30) {
 		t.Fatal(err)
 	}
-	m.b.moveTo(m.part(), m.b.logs.dirs[1])
-	mv := m.part().move.Load()
-	for !mv.ready.Load() {
-		mv.turn()
+	m.set.startMove(m.part(), m.set.dirs[1])
+	mv := m.set.moves.of(m.part())
+	for !mv.caughtUp.Load() {
+		mv.advance()
 	}
 	if at := m.img.Topic("t").Partition(0).Dirs[0]; at != moverDirs[1] {
 		t.Fatalf("the controller thinks that the log is about to be in %s", at)
 	}
-	m.b.moveTo(m.part(), m.b.logs.dirs[0])
-	m.b.assignDirs()
-	if _, over := mv.turn(); !over || m.part().move.Load() != nil || !m.append(10) {
+	m.set.startMove(m.part(), m.set.dirs[0])
+	m.set.ReportAssignments()
+	if _, over := mv.advance(); !over || m.set.moves.of(m.part()) != nil || !m.append(10) {
 		t.Error("the move goes on")
 	}
 	if at := m.img.Topic("t").Partition(0).Dirs[0]; at != moverDirs[0] {

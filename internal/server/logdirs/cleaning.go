@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // errStopped ends a cleaning that isn't wanted any more.
@@ -16,21 +17,21 @@ var errStopped = errors.New("cleaning stopped")
 
 // cleanOne cleans the log that needs it most. False: there was none, or it failed.
 func (c *cleaner) cleanOne(s *cleanerSettings) bool {
-	now := c.b.cfg.Now()
+	now := c.set.cfg.Now()
 	j := c.choose(now.UnixMilli(), s.buffer)
 	if j == nil {
 		return false
 	}
-	defer c.done(j.p)
+	defer c.release(j.p)
 	start := time.Now()
-	r := round{c: c, set: s, job: j, now: now.UnixMilli()}
+	r := round{c: c, settings: s, job: j, now: now.UnixMilli()}
 	if err := r.run(); err != nil {
-		c.failed(j.p, err)
+		c.onError(j.p, err)
 		return false
 	}
 	took := time.Since(start)
 	stats := &r.filter.Stats
-	m := c.b.m
+	m := c.set.cfg.Metrics
 	m.CleanerTime.Set(int64(took.Seconds()))
 	m.CleanerBuffer.Set(int64(100 * r.keys.Load()))
 	if stats.BytesRead > 0 {
@@ -38,69 +39,70 @@ func (c *cleaner) cleanOne(s *cleanerSettings) bool {
 	}
 	m.CleanedLogs.Inc()
 	m.CleanedBytes.Add(stats.BytesRead)
-	c.b.log.Info("log compacted", "partition", j.p.String(), "from", j.First, "to", r.end, "keys", r.keys.Len(),
+	c.set.log.Info("log compacted", "partition", j.p.String(), "from", j.First, "to", r.end,
+		"keys", r.keys.Len(),
 		"bytes", stats.BytesRead, "kept", stats.BytesKept, "records", stats.RecordsRead,
 		"recordsKept", stats.RecordsKept, "took", took.Round(time.Millisecond))
 	if stats.Keyless > 0 {
-		c.b.log.Warn("records without a key went from a compacted log", "partition", j.p.String(),
+		c.set.log.Warn("records without a key went from a compacted log", "partition", j.p.String(),
 			"records", stats.Keyless)
 	}
 	return true
 }
 
-// failed tells of a cleaning that didn't succeed. Unless it was stopped, or for want of what may come
-// back, the log isn't tried again: it would fail again, and it grows until somebody looks.
-func (c *cleaner) failed(p *Partition, err error) {
+// onError logs a failed cleaning. Unless it was stopped or the error is transient, the log is marked
+// uncleanable, because it would fail again.
+func (c *cleaner) onError(p *partition.Partition, err error) {
 	switch {
 	case errors.Is(err, errStopped), errors.Is(err, seglog.ErrChanged), errors.Is(err, seglog.ErrClosed):
 		return
 	case vfs.Passing(err):
-		c.b.log.Error("cleaning a log failed and is tried again", "partition", p.String(), "error", err)
+		c.set.log.Error("cleaning a log failed and is tried again", "partition", p.String(), "error", err)
 		return
 	}
 	bytes, _ := p.Log().Size()
 	c.mu.Lock()
-	c.unfit[p] = bytes
+	c.uncleanable[p] = bytes
 	c.mu.Unlock()
-	c.b.log.Error("a log can't be cleaned: it isn't compacted any more, until the next start",
+	c.set.log.Error("a log can't be cleaned: it isn't compacted any more, until the next start",
 		"partition", p.String(), "error", err)
 }
 
-// forget lets go of a partition that is gone.
-func (c *cleaner) forget(p *Partition) {
+// forget drops a removed partition.
+func (c *cleaner) forget(p *partition.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.unfit, p)
+	delete(c.uncleanable, p)
 }
 
 // round is one cleaning of one log.
 type round struct {
 	*job
-	c      *cleaner
-	set    *cleanerSettings
-	now    int64
-	keys   *compact.Keys
-	end    batch.Offset // up to where it is clean then
-	filter compact.Filter
-	gone   []compact.Aborted // aborted transactions whose markers stay, to be noted
-	out    []byte
+	c          *cleaner
+	settings   *cleanerSettings
+	now        int64
+	keys       *compact.Keys
+	end        batch.Offset // up to where it is clean then
+	filter     compact.Filter
+	keptAborts []compact.Aborted // aborted transactions whose markers stay, to be noted
+	out        []byte
 }
 
 func (r *round) run() error {
 	if r.Reset {
-		r.c.b.log.Warn("what was noted as compacted isn't in the log: compacting all of it",
+		r.c.set.log.Warn("what was noted as compacted isn't in the log: compacting all of it",
 			"partition", r.p.String(), "noted", r.state.Cleaned, "start", r.state.Start, "end", r.state.End)
 	}
 	if err := r.fillKeys(); err != nil {
 		return err
 	}
 	r.filter = compact.Filter{
-		Keys: r.keys, Codec: &r.rules.codec, Now: r.now, DeleteRetentionMs: r.rules.compact.DeleteRetentionMs,
-		End: r.Range.End, LastOf: r.p.lastOf,
+		Keys: r.keys, Codec: &r.rules.Codec, Now: r.now, DeleteRetentionMs: r.rules.Compact.DeleteRetentionMs,
+		End: r.Range.End, LastOf: r.p.LastOfProducer,
 	}
-	r.filter.Txns.Keep = func(a compact.Aborted) { r.gone = append(r.gone, a) }
+	r.filter.Txns.Keep = func(a compact.Aborted) { r.keptAborts = append(r.keptAborts, a) }
 	at := 0
-	for _, n := range compact.Groups(r.state.Segments, r.end, r.Range.End, &r.rules.compact) {
+	for _, n := range compact.Groups(r.state.Segments, r.end, r.Range.End, &r.rules.Compact) {
 		if err := r.rewrite(at, n); err != nil {
 			return err
 		}
@@ -111,8 +113,8 @@ func (r *round) run() error {
 
 // step counts bytes that were read or written, and says whether to go on.
 func (r *round) step(n int) error {
-	if rest := r.c.pace.take(n, r.set.rate, time.Now()); rest > 0 && !r.c.sleep(rest) || r.c.stopped() ||
-		!r.p.rules.Load().log.Compact || r.p.move.Load() != nil {
+	if pause := r.c.limiter.delay(n, r.settings.rate, time.Now()); pause > 0 && !r.c.set.sleep(pause) ||
+		r.c.set.stopped() || !r.p.Config().Log.Compact || r.c.set.moves.of(r.p) != nil {
 		return errStopped
 	}
 	return nil
@@ -123,9 +125,9 @@ func (r *round) next(i int) batch.Offset { return r.state.Segments[i+1].Base }
 
 // fillKeys is the first pass.
 func (r *round) fillKeys() error {
-	set := r.set
+	set := r.settings
 	r.keys = compact.NewKeys(set.memory, set.load, int64(r.Range.End-r.First), r.c.seed)
-	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: &r.rules.codec}
+	m := compact.Mapper{Keys: r.keys, From: r.First, Codec: &r.rules.Codec}
 	aborted, err := r.aborted(r.First, r.Range.End)
 	if err != nil {
 		return err
@@ -150,7 +152,7 @@ func (r *round) fillKeys() error {
 			return err
 		})
 		if err != nil {
-			return r.unless(i, err)
+			return r.errorAt(i, err)
 		}
 		if full {
 			break
@@ -161,8 +163,8 @@ func (r *round) fillKeys() error {
 	return nil
 }
 
-// unless is an error met at segment i, or ErrChanged if the log isn't what it was.
-func (r *round) unless(i int, err error) error {
+// errorAt returns err, or ErrChanged if segment i was replaced or truncated meanwhile.
+func (r *round) errorAt(i int, err error) error {
 	if r.segs.Changed(i) {
 		return seglog.ErrChanged
 	}
@@ -184,12 +186,12 @@ func (r *round) aborted(from, to batch.Offset) ([]compact.Aborted, error) {
 func (r *round) rewrite(i, n int) error {
 	w, err := r.segs.Rewrite(i, n)
 	if err != nil {
-		return r.unless(i, err)
+		return r.errorAt(i, err)
 	}
 	for j := i; j < i+n; j++ {
 		if err := r.rewriteOne(w, j); err != nil {
 			w.Discard()
-			return r.unless(i, err)
+			return r.errorAt(i, err)
 		}
 	}
 	return w.Finish()
@@ -212,14 +214,14 @@ func (r *round) rewriteOne(w *seglog.Rewriting, i int) error {
 		if err := w.Append(r.out); err != nil {
 			return err
 		}
-		for _, a := range r.gone {
+		for _, a := range r.keptAborts {
 			if err := w.Aborted(seglog.AbortedTxn{
 				ProducerID: a.ProducerID, First: a.First, Last: a.Last, LastStable: a.LastStableOffset,
 			}); err != nil {
 				return err
 			}
 		}
-		r.gone = r.gone[:0]
+		r.keptAborts = r.keptAborts[:0]
 		return r.step(len(b) + len(r.out))
 	})
 }
@@ -241,16 +243,5 @@ func (r *round) keepLegacyDeletes(i int) (bool, error) {
 		return false, err
 	}
 	mine, err := r.segs.Modified(i)
-	return mine > newest-r.rules.compact.DeleteRetentionMs, err
-}
-
-// lastOf tells the cleaner what is still to be known of a producer.
-func (p *Partition) lastOf(id int64) (compact.LastOf, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.known.Load() {
-		return compact.LastOf{Data: -1}, true // who knows
-	}
-	data, epoch, ok := p.producers.Last(id)
-	return compact.LastOf{Data: data, Epoch: epoch}, ok
+	return mine > newest-r.rules.Compact.DeleteRetentionMs, err
 }

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // A transaction that is open while its partition is compacted, over a crash in between, is ended afterwards
@@ -23,50 +24,41 @@ func compactOpen(t *testing.T, committed bool) {
 	fill := func(value string) {
 		for i := range 100 {
 			m := batch.NoProducer(0, 0, time.Now().UnixMilli())
-			f.Partition("c", 0).mustAppend(t, keyed(t, m, fmt.Sprint("k", i%3), value))
+			mustAppend(t, f.Partition("c", 0), keyed(t, m, fmt.Sprint("k", i%3), value))
 		}
 	}
 	fill("before")
 	p := f.Partition("c", 0)
 	own := batch.NoProducer(0, 0, time.Now().UnixMilli())
 	own.ProducerID, own.ProducerEpoch, own.BaseSequence, own.Transactional = 7, 3, 0, true
-	first := p.mustAppend(t, keyed(t, own, "own", "1", "other", "1"))
+	first := mustAppend(t, p, keyed(t, own, "own", "1", "other", "1"))
 	fill("behind")
 	for i := range 2 {
 		if !f.clean() && i == 0 || p.LSO() != first {
 			t.Fatalf("nothing was cleaned, or the last stable offset is %d, not %d", p.LSO(), first)
 		}
-		if got, n := p.fold(t); got["own"] != "1" || got["other"] != "1" || n < 100 || n > 150 {
+		if got, n := fold(t, p); got["own"] != "1" || got["other"] != "1" || n < 100 || n > 150 {
 			t.Fatalf("%d records, %v", n, got)
 		}
 		f.crash()
 		f.run()
 		p = f.Partition("c", 0)
-		if err := p.ensureProducers(); err != nil {
+		if err := p.LoadProducers(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	end := marker{producer: 7, epoch: 4, commit: committed, version: 2}
-	raw, err := end.build(time.Now().UnixMilli())
+	own.ProducerEpoch, own.BaseSequence, own.Control = 4, -1, true
+	raw, err := batch.Build(nil, own, []batch.Record{record.TxnMarker(committed, 0)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, code := p.AppendMarker(raw, 2); code != kerr.None || p.LSO() != p.HW() {
+	if _, code := p.Leadership().AppendMarker(raw, 2); code != kerr.None || p.LSO() != p.HW() {
 		t.Fatalf("the end: %v, stable up to %d of %d", code, p.LSO(), p.HW())
 	}
-	p.rules.Load().log.SegmentBytes = 2000 // as small made it before the crashes
-	p.Log().SetConfig(p.rules.Load().log)
 	fill("after")
 	want := map[bool]string{true: "1"}[committed]
-	for try := 0; ; try++ { // the node's own cleaner may be at it
-		f.clean()
-		got, n := p.fold(t)
-		if n <= 60 && got["own"] == want && got["other"] == want {
-			return
-		}
-		if try == 200 {
-			t.Fatalf("%d records, %v\n%s", n, got, f.logs)
-		}
-		time.Sleep(10 * time.Millisecond)
+	f.clean()
+	if got, n := fold(t, p); n > 60 || got["own"] != want || got["other"] != want {
+		t.Fatalf("%d records, %v\n%s", n, got, f.logs)
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // keyed is a batch with these keys and values; a value of "-" is a tombstone.
@@ -30,17 +30,17 @@ func keyed(t testing.TB, m batch.Meta, pairs ...string) batch.View {
 	return b
 }
 
-func (p *Partition) mustAppend(t testing.TB, v batch.View) batch.Offset {
+func mustAppend(t testing.TB, p *partition.Partition, v batch.View) batch.Offset {
 	t.Helper()
-	a := p.AppendClient(v, source{all: true, now: time.Now().UnixMilli(), guard: replica.Trusted})
-	if a.code != 0 {
-		t.Fatalf("append: %v %s", a.code, a.message)
+	a := p.AppendClient(v, partition.AppendOptions{AcksAll: true, NowMs: time.Now().UnixMilli(), Guard: replica.Trusted}, new(partition.Notifications))
+	if a.Code != 0 {
+		t.Fatalf("append: %v %s", a.Code, a.Message)
 	}
-	return a.base
+	return a.Base
 }
 
 // fold is what a reader of the whole log knows: each key's newest value.
-func (p *Partition) fold(t testing.TB) (values map[string]string, records int) {
+func fold(t testing.TB, p *partition.Partition) (values map[string]string, records int) {
 	t.Helper()
 	values = map[string]string{}
 	err := p.Log().Visit(p.Log().StartOffset(), func(v batch.View) error {
@@ -65,15 +65,6 @@ func (p *Partition) fold(t testing.TB) (values map[string]string, records int) {
 	return values, records
 }
 
-// small makes a topic with segments as small as tests want them, which no configuration allows.
-func (f *fixture) small(topic string, segmentBytes int64, configs ...string) {
-	f.topic(topic, 1, configs...)
-	p := f.Partition(topic, 0)
-	r := p.rules.Load()
-	r.log.SegmentBytes, r.compact.SegmentBytes = segmentBytes, segmentBytes
-	p.Log().SetConfig(r.log)
-}
-
 func (f *fixture) clean() bool {
 	s := f.cleaner.settings()
 	return f.cleaner.cleanOne(&s)
@@ -90,16 +81,16 @@ func TestCompaction(t *testing.T) {
 				m := batch.NoProducer(0, 0, time.Now().UnixMilli())
 				m.Codec = codec
 				k := func(n int) string { return fmt.Sprintf("key %d", n%17) }
-				p.mustAppend(t, keyed(t, m, k(i), fmt.Sprint("value ", i), k(i*i), fmt.Sprint("square ", i)))
+				mustAppend(t, p, keyed(t, m, k(i), fmt.Sprint("value ", i), k(i*i), fmt.Sprint("square ", i)))
 			}
 			for range 100 {
-				f.Partition("d", 0).mustAppend(t, keyed(t, batch.NoProducer(0, 0, 1), "k", "v"))
+				mustAppend(t, f.Partition("d", 0), keyed(t, batch.NoProducer(0, 0, 1), "k", "v"))
 			}
-			want, before := p.fold(t)
+			want, before := fold(t, p)
 			if !f.clean() {
 				t.Fatalf("nothing was cleaned\n%s", f.logs)
 			}
-			got, after := p.fold(t)
+			got, after := fold(t, p)
 			if !maps.Equal(got, want) || after > before/4 {
 				t.Errorf("%d records became %d: %v; want %v", before, after, got, want)
 			}
@@ -110,7 +101,7 @@ func TestCompaction(t *testing.T) {
 			f.crash()
 			f.run()
 			p = f.Partition("c", 0)
-			if got, _ := p.fold(t); !maps.Equal(got, want) || p.LEO() != end {
+			if got, _ := fold(t, p); !maps.Equal(got, want) || p.LEO() != end {
 				t.Errorf("after a crash %v up to %d; want %v up to %d", got, p.LEO(), want, end)
 			}
 		})
@@ -126,7 +117,7 @@ func TestTombstonesGoAfterTheirHorizon(t *testing.T) {
 	p := f.Partition("c", 0)
 	add := func(n int) {
 		for i := range n {
-			p.mustAppend(t, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), fmt.Sprint("filler ", i%3), "value"))
+			mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), fmt.Sprint("filler ", i%3), "value"))
 		}
 	}
 	tombstones := func() (n int) {
@@ -142,8 +133,8 @@ func TestTombstonesGoAfterTheirHorizon(t *testing.T) {
 		})
 		return n
 	}
-	p.mustAppend(t, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "value", "here", "value"))
-	p.mustAppend(t, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "-", "other", "value"))
+	mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "value", "here", "value"))
+	mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, now.UnixMilli()), "gone", "-", "other", "value"))
 	add(50)
 	if !f.clean() || tombstones() != 1 {
 		t.Fatalf("%d tombstones after the first cleaning", tombstones())
@@ -158,7 +149,7 @@ func TestTombstonesGoAfterTheirHorizon(t *testing.T) {
 	if !f.clean() || tombstones() != 0 {
 		t.Fatalf("%d tombstones after the horizon", tombstones())
 	}
-	if got, _ := p.fold(t); got["here"] != "value" || got["other"] != "value" || got["gone"] != "" {
+	if got, _ := fold(t, p); got["here"] != "value" || got["other"] != "value" || got["gone"] != "" {
 		t.Error(got)
 	}
 }
@@ -174,7 +165,7 @@ func TestCompactionLags(t *testing.T) {
 	fill := func(topic string) {
 		for i := range 50 {
 			m := batch.NoProducer(0, 0, now.UnixMilli())
-			f.Partition(topic, 0).mustAppend(t, keyed(t, m, fmt.Sprint("k", i%3), "v"))
+			mustAppend(t, f.Partition(topic, 0), keyed(t, m, fmt.Sprint("k", i%3), "v"))
 		}
 	}
 	fill("min")
@@ -190,7 +181,7 @@ func TestCompactionLags(t *testing.T) {
 	if !f.clean() || f.clean() {
 		t.Fatal("what is too old wasn't cleaned, or something else was")
 	}
-	if _, n := f.Partition("max", 0).fold(t); n > 30 {
+	if _, n := fold(t, f.Partition("max", 0)); n > 30 {
 		t.Errorf("%d records are left", n)
 	}
 }
@@ -201,7 +192,7 @@ func TestUncleanable(t *testing.T) {
 	f.small("c", 1000, "cleanup.policy=compact")
 	p := f.Partition("c", 0)
 	for i := range 50 {
-		p.mustAppend(t, keyed(t, batch.NoProducer(0, 0, 1), fmt.Sprint("k", i%3), "v"))
+		mustAppend(t, p, keyed(t, batch.NoProducer(0, 0, 1), fmt.Sprint("k", i%3), "v"))
 	}
 	file := p.Log().Path() + "/00000000000000000000.log"
 	b, err := os.ReadFile(file)
@@ -217,24 +208,24 @@ func TestUncleanable(t *testing.T) {
 			t.Error("cleaned")
 		}
 	}
-	if n := f.Uncleanable()[f.dirs[0]]; n[0] != 1 || n[1] == 0 {
+	if n := f.Uncleanable()[f.config.Paths[0]]; n[0] != 1 || n[1] == 0 {
 		t.Errorf("uncleanable: %v", f.Uncleanable())
 	}
-	f.apply(&record.RemoveTopic{TopicID: topicID("c")})
-	if n := f.Uncleanable()[f.dirs[0]]; n[0] != 0 {
+	f.DeleteLog(p)
+	if n := f.Uncleanable()[f.config.Paths[0]]; n[0] != 0 {
 		t.Errorf("uncleanable after the topic's end: %v", f.Uncleanable())
 	}
 }
 
-func TestPace(t *testing.T) {
-	var p pace
+func TestRateLimiter(t *testing.T) {
+	var p rateLimiter
 	now := time.Now()
-	if rest := p.take(1<<30, 1.7976931348623157e308, now); rest != 0 {
+	if rest := p.delay(1<<30, 1.7976931348623157e308, now); rest != 0 {
 		t.Errorf("no limit: rest %v", rest)
 	}
 	var rest time.Duration
 	for range 10 { // ten times a tenth of what a second may have: it is over after about a second
-		rest = p.take(100, 1000, now)
+		rest = p.delay(100, 1000, now)
 		now = now.Add(max(rest, 0))
 	}
 	if end := now.Sub(p.start); end < 900*time.Millisecond || end > 1100*time.Millisecond {

@@ -1,0 +1,214 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// NoBrokerEpoch is the broker epoch of a follower whose Fetch version (below 15) does not carry one.
+const NoBrokerEpoch int64 = -1
+
+// Brokers looks up broker registrations. A *meta.Image implements it.
+type Brokers interface {
+	// Broker returns nil if the broker is not registered.
+	Broker(id meta.NodeID) *meta.Broker
+}
+
+// View is what a Leader needs to know about its surroundings for one decision.
+type View struct {
+	Now           time.Time
+	LogEnd        batch.Offset
+	HighWatermark batch.Offset
+	MinISR        int           // min.insync.replicas
+	MaxLag        time.Duration // replica.lag.time.max.ms
+	Brokers       Brokers
+}
+
+// FollowerFetch is the position that a follower reports in a Fetch request. The caller has checked that the
+// follower's log does not diverge from the leader's.
+type FollowerFetch struct {
+	Replica     meta.NodeID
+	BrokerEpoch int64
+	LogStart    batch.Offset
+	LogEnd      batch.Offset // the fetch offset
+}
+
+// follower is what the leader knows about another replica. Offsets are -1 before its first fetch.
+type follower struct {
+	FollowerFetch
+	caughtUpAt       time.Time // the last time at which it is known to have had the whole log
+	fetchedAt        time.Time
+	leaderEndAtFetch batch.Offset
+}
+
+func newFollower(id meta.NodeID) follower {
+	return follower{
+		FollowerFetch: FollowerFetch{Replica: id, BrokerEpoch: NoBrokerEpoch, LogStart: -1, LogEnd: -1},
+	}
+}
+
+func (f *follower) caughtUp(v *View) bool {
+	return f.LogEnd == v.LogEnd || !f.caughtUpAt.IsZero() && v.Now.Sub(f.caughtUpAt) <= v.MaxLag
+}
+
+// eligible reports whether the follower may join the ISR. The broker epoch proves that the position came
+// from the broker's current incarnation, not from one that has since lost its disk (KIP-903).
+func (f *follower) eligible(v *View) bool {
+	b := v.Brokers.Broker(f.Replica)
+	return b.Active() && (f.BrokerEpoch == NoBrokerEpoch || f.BrokerEpoch == b.Epoch)
+}
+
+// Leader is the state of a partition's leader during one leader epoch.
+type Leader struct {
+	self       meta.NodeID
+	state      *meta.Partition // as committed by the controller
+	epochStart batch.Offset
+	followers  []follower
+	pending    *ISRChange
+	retryAt    time.Time // no change is proposed earlier
+}
+
+// NewLeader starts a leader epoch at logEnd. The members of the ISR have MaxLag from now to fetch.
+func NewLeader(now time.Time, state *meta.Partition, logEnd batch.Offset) *Leader {
+	l := &Leader{self: state.Leader, epochStart: logEnd, state: &meta.Partition{PartitionEpoch: -1}}
+	l.Update(now, state)
+	return l
+}
+
+// State is the newest committed state. It may be ahead of the broker's metadata.
+func (l *Leader) State() *meta.Partition { return l.state }
+
+// EpochStart is the log end offset at the start of the leader epoch.
+func (l *Leader) EpochStart() batch.Offset { return l.epochStart }
+
+// Update takes a committed state of the same leader epoch, and ignores an older one than it has.
+func (l *Leader) Update(now time.Time, state *meta.Partition) {
+	if state.PartitionEpoch < l.state.PartitionEpoch {
+		return
+	}
+	if l.pending != nil && state.PartitionEpoch > l.pending.PartitionEpoch {
+		l.pending = nil // The controller has applied the change or will reject it.
+	}
+	followers := make([]follower, 0, max(len(state.Replicas)-1, 0))
+	for _, id := range state.Replicas {
+		if id == l.self {
+			continue
+		}
+		was, is := l.InISR(id), slices.Contains(state.ISR, id)
+		f := newFollower(id)
+		// A replica that left the ISR has to report its position again before it can return.
+		if known := l.follower(id); known != nil && (is || !was) {
+			f = *known
+		}
+		if is && !was {
+			f.caughtUpAt = now
+		}
+		followers = append(followers, f)
+	}
+	l.state, l.followers = state, followers
+}
+
+func (l *Leader) follower(id meta.NodeID) *follower {
+	for i := range l.followers {
+		if l.followers[i].Replica == id {
+			return &l.followers[i]
+		}
+	}
+	return nil
+}
+
+// InISR reports whether a replica is in the committed ISR.
+func (l *Leader) InISR(id meta.NodeID) bool { return slices.Contains(l.state.ISR, id) }
+
+// UnderMinISR reports whether the ISR is too small to commit. A min.insync.replicas above the replication
+// factor counts as the replication factor (KIP-966).
+func UnderMinISR(state *meta.Partition, minISR int) bool {
+	return len(state.ISR) < min(minISR, len(state.Replicas))
+}
+
+// OnAppend notes that the log grew from previousEnd. Followers at that offset were caught up until now,
+// however long ago they last mentioned the partition.
+func (l *Leader) OnAppend(now time.Time, previousEnd batch.Offset) {
+	for i := range l.followers {
+		if f := &l.followers[i]; f.LogEnd == previousEnd {
+			f.caughtUpAt = now
+		}
+	}
+}
+
+// OnFetch records a follower's position, or returns the error for its fetch.
+func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
+	f := l.follower(fetch.Replica)
+	if f == nil {
+		return kerr.NotLeaderOrFollower
+	}
+	if fetch.BrokerEpoch != NoBrokerEpoch {
+		b := v.Brokers.Broker(fetch.Replica)
+		if fetch.BrokerEpoch < f.BrokerEpoch || b != nil && fetch.BrokerEpoch < b.Epoch {
+			return kerr.NotLeaderOrFollower // A delayed request of an earlier incarnation.
+		}
+	}
+	switch {
+	case fetch.LogEnd >= v.LogEnd:
+		f.caughtUpAt = v.Now
+	case fetch.LogEnd >= f.leaderEndAtFetch && f.fetchedAt.After(f.caughtUpAt):
+		f.caughtUpAt = f.fetchedAt // Under steady load a healthy follower is always one fetch behind.
+	}
+	f.FollowerFetch, f.fetchedAt, f.leaderEndAtFetch = fetch, v.Now, v.LogEnd
+	return kerr.None
+}
+
+// HighWatermark returns the offset below which the log is committed, at least v.HighWatermark.
+//
+// It waits for every replica that the controller may consider in sync, which includes both sides of a
+// pending change. It also waits for replicas that are about to join: under load they could otherwise never
+// reach it. It stands still below min.insync.replicas, so that eligible leader replicas hold all committed
+// records (KIP-966).
+func (l *Leader) HighWatermark(v *View) batch.Offset {
+	if UnderMinISR(l.state, v.MinISR) {
+		return v.HighWatermark
+	}
+	end := v.LogEnd
+	for i := range l.followers {
+		f := &l.followers[i]
+		if f.LogEnd < end && (l.InISR(f.Replica) || l.pending.has(f.Replica) || f.caughtUp(v) && f.eligible(v)) {
+			end = f.LogEnd
+		}
+	}
+	return max(end, v.HighWatermark)
+}
+
+// LowWatermark returns the smallest log start offset among the live replicas (KIP-107), or -1 while one of
+// them has not fetched.
+func (l *Leader) LowWatermark(brokers Brokers, logStart batch.Offset) batch.Offset {
+	for i := range l.followers {
+		if f := &l.followers[i]; brokers.Broker(f.Replica).Active() {
+			logStart = min(logStart, f.LogStart)
+		}
+	}
+	return logStart
+}
+
+// ReadReplica returns the in-sync follower in a consumer's rack that should serve offset, or meta.NoNode if
+// the leader should (KIP-392).
+func (l *Leader) ReadReplica(brokers Brokers, rack string, offset batch.Offset) meta.NodeID {
+	inRack := func(id meta.NodeID) bool {
+		b := brokers.Broker(id)
+		return b.Active() && b.Rack == rack
+	}
+	best, bestEnd := meta.NoNode, offset-1
+	if rack == "" || inRack(l.self) {
+		return best
+	}
+	for i := range l.followers {
+		f := &l.followers[i]
+		if f.LogStart <= offset && f.LogEnd > bestEnd && l.InISR(f.Replica) && inRack(f.Replica) {
+			best, bestEnd = f.Replica, f.LogEnd
+		}
+	}
+	return best
+}

@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// rejectedBackoff is the pause after the controller rejected a member. The leader's metadata is behind then.
+const rejectedBackoff = 100 * time.Millisecond
+
+// ISRChange is one partition of an AlterPartition request. It always reports the leader as recovered.
+type ISRChange struct {
+	LeaderEpoch    int32
+	PartitionEpoch int32 // of the state that it changes
+	ISR            []meta.NodeID
+	BrokerEpochs   []int64 // by position in ISR
+}
+
+func (c *ISRChange) has(id meta.NodeID) bool { return c != nil && slices.Contains(c.ISR, id) }
+
+// ISRResult is the controller's answer to an ISRChange.
+type ISRResult struct {
+	Code           kerr.Code
+	LeaderEpoch    int32
+	PartitionEpoch int32
+	ISR            []meta.NodeID
+}
+
+// PlanISR returns the change to send to the controller, or nil if the ISR is right or a change is pending.
+// The change stays pending until OnISRResult or Update settles it.
+func (l *Leader) PlanISR(v *View) *ISRChange {
+	if l.pending != nil || v.Now.Before(l.retryAt) {
+		return nil
+	}
+	changed := l.state.Recovering
+	for i := range l.followers {
+		f := &l.followers[i]
+		changed = changed || l.InISR(f.Replica) != l.belongsInISR(v, f)
+	}
+	if !changed {
+		return nil
+	}
+	c := &ISRChange{LeaderEpoch: l.state.LeaderEpoch, PartitionEpoch: l.state.PartitionEpoch}
+	add := func(id meta.NodeID, epoch int64) {
+		if b := v.Brokers.Broker(id); b != nil && epoch == NoBrokerEpoch {
+			epoch = b.Epoch
+		}
+		c.ISR, c.BrokerEpochs = append(c.ISR, id), append(c.BrokerEpochs, epoch)
+	}
+	for _, id := range l.state.ISR {
+		if f := l.follower(id); f == nil || l.belongsInISR(v, f) {
+			add(id, NoBrokerEpoch)
+		}
+	}
+	for i := range l.followers {
+		if f := &l.followers[i]; !l.InISR(f.Replica) && l.belongsInISR(v, f) {
+			add(f.Replica, f.BrokerEpoch)
+		}
+	}
+	l.pending = c
+	return c
+}
+
+func (l *Leader) belongsInISR(v *View, f *follower) bool {
+	if l.InISR(f.Replica) {
+		lostRecords := f.LogEnd >= 0 && f.LogEnd < v.HighWatermark
+		return f.caughtUp(v) && !lostRecords
+	}
+	// A new leader's high watermark may be behind what its predecessor committed. The start of the epoch is not.
+	return !l.state.Recovering && f.LogEnd >= max(v.HighWatermark, l.epochStart) && f.caughtUp(v) &&
+		f.eligible(v)
+}
+
+// OnISRResult takes the controller's answer to c and reports whether c must be sent again.
+func (l *Leader) OnISRResult(now time.Time, c *ISRChange, r ISRResult) (retry bool) {
+	if l.pending != c {
+		return false
+	}
+	switch r.Code {
+	case kerr.None:
+		// An answer that skips an epoch includes changes that only the metadata log describes.
+		if r.LeaderEpoch == l.state.LeaderEpoch && r.PartitionEpoch <= c.PartitionEpoch+1 {
+			next := *l.state
+			next.ISR, next.PartitionEpoch, next.Recovering = r.ISR, r.PartitionEpoch, false
+			l.pending = nil
+			l.Update(now, &next)
+		}
+	case kerr.IneligibleReplica, kerr.OperationNotAttempted:
+		l.pending, l.retryAt = nil, now.Add(rejectedBackoff)
+	case kerr.FencedLeaderEpoch, kerr.InvalidUpdateVersion, kerr.NewLeaderElected, kerr.UnknownTopicID,
+		kerr.UnknownTopicOrPartition:
+		// The controller has a newer state, perhaps from an earlier attempt of c. Metadata will bring it.
+	default:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,131 @@
+package hosting
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// Update is a change of what the controller assigns.
+type Update struct {
+	Brokers replica.Brokers
+	Topics  []*meta.Topic      // created or changed
+	Deleted []*partition.Topic // from Table
+	// Config returns the configuration for a topic's new partitions.
+	Config func(topic string) *partition.Config
+	// RecoveryThreads is num.recovery.threads.per.data.dir.
+	RecoveryThreads int
+}
+
+// Apply creates, removes and updates partitions. One goroutine at a time calls it.
+//
+// Replicas neither lead nor follow until u.Brokers shows this run's registration. Older metadata may name
+// this broker as the leader of a log that a crash has shortened. Appending to it in the same leader epoch
+// would give the replicas different records at one offset, which truncation by epoch cannot detect.
+func (h *Host) Apply(u Update) {
+	h.brokers.Store(new(u.Brokers))
+	self := u.Brokers.Broker(h.cfg.Env.NodeID)
+	wasActive := h.active
+	if h.active = self != nil && self.Incarnation == h.cfg.Incarnation; h.active {
+		h.epoch.Store(self.Epoch)
+	}
+	if len(u.Topics) > 0 || len(u.Deleted) > 0 {
+		h.dirs.WithPlacement(func() { h.updateTable(&u) })
+	}
+	table := h.Table()
+	for _, t := range u.Topics {
+		hosted := table.TopicByID(t.ID)
+		for n, state := range t.Partitions {
+			if p := hosted.Partition(int32(n)); p != nil {
+				h.setRole(p, state)
+			}
+		}
+	}
+	if h.active != wasActive {
+		for p := range table.Partitions() {
+			h.setRole(p, p.Role().Partition)
+		}
+	}
+}
+
+func (h *Host) updateTable(u *Update) {
+	table := h.Table().Clone()
+	for _, t := range u.Deleted {
+		table.Remove(t)
+		for _, p := range t.Partitions {
+			if p != nil {
+				h.remove(p)
+			}
+		}
+	}
+	var created []*partition.Partition
+	for _, t := range u.Topics {
+		created = append(created, h.updateTopic(table, t, u)...)
+	}
+	h.dirs.OpenLogs(created, u.RecoveryThreads)
+	h.table.Store(table)
+}
+
+// updateTopic adds and removes the partitions of one topic, and returns the new ones, which have no log yet.
+func (h *Host) updateTopic(
+	table *partition.Table, t *meta.Topic, u *Update,
+) (created []*partition.Partition) {
+	old := table.TopicByID(t.ID)
+	next := &partition.Topic{Name: t.Name, ID: t.ID, Partitions: make([]*partition.Partition, len(t.Partitions))}
+	var cfg *partition.Config
+	hosted := false
+	for n, state := range t.Partitions {
+		p := old.Partition(int32(n))
+		if state == nil || !slices.Contains(state.Replicas, h.cfg.Env.NodeID) {
+			if p != nil {
+				h.remove(p)
+			}
+			continue
+		}
+		if p == nil {
+			if cfg == nil {
+				cfg = u.Config(t.Name)
+			}
+			p = partition.New(h.cfg.Env, t, int32(n), cfg)
+			created = append(created, p)
+		}
+		next.Partitions[n], hosted = p, true
+	}
+	switch {
+	case hosted:
+		table.Set(next)
+	case old != nil:
+		table.Remove(old)
+	}
+	return created
+}
+
+// remove deletes a replica whose topic was deleted or that was reassigned to another broker.
+func (h *Host) remove(p *partition.Partition) {
+	old := p.Role()
+	p.Remove()
+	h.onRoleChange(p, old)
+	h.dirs.DeleteLog(p)
+}
+
+func (h *Host) setRole(p *partition.Partition, state *meta.Partition) {
+	old := p.Role()
+	if old.Partition == state && h.active == (old.Leading || old.Following) {
+		return
+	}
+	p.SetRole(state, h.active)
+	h.onRoleChange(p, old)
+}
+
+func (h *Host) onRoleChange(p *partition.Partition, old *partition.Role) {
+	role := p.Role()
+	newEpoch := role.LeaderEpoch != old.LeaderEpoch
+	switch {
+	case role.Leading && (newEpoch || !old.Leading):
+		h.cfg.OnLead(p.Leadership())
+	case old.Leading && !role.Leading:
+		h.cfg.OnResign(partition.Leadership{Partition: p, Epoch: old.LeaderEpoch})
+	}
+}

@@ -1,0 +1,186 @@
+package logdirs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// progressInterval is how often a long recovery logs its progress.
+const progressInterval = 5 * time.Second
+
+// WithPlacement calls fn, which may call OpenLogs and DeleteLog and publish a new table, while no move starts
+// and no log is set aside.
+func (s *Set) WithPlacement(fn func()) {
+	s.placement.Lock()
+	defer s.placement.Unlock()
+	fn()
+}
+
+// OpenLogs opens or creates the logs of newly hosted partitions, on threads goroutines for each directory. A
+// partition whose log cannot be opened stays offline.
+func (s *Set) OpenLogs(parts []*partition.Partition, threads int) {
+	if len(parts) == 0 {
+		return
+	}
+	byDir := map[*Dir][]*partition.Partition{}
+	open := slices.DeleteFunc(s.online(), (*Dir).Cordoned)
+	if len(open) == 0 {
+		open = s.online()
+	}
+	for _, p := range parts {
+		d := s.place(p, open)
+		if d == nil {
+			s.log.Error("a partition is offline with its log directory", "partition", p.String())
+			continue
+		}
+		d.count.Add(1)
+		byDir[d] = append(byDir[d], p)
+	}
+	var wg sync.WaitGroup
+	for d, parts := range byDir {
+		wg.Go(func() { d.openLogs(parts, threads) })
+	}
+	wg.Wait()
+	s.resumeMoves(parts)
+	select {
+	case s.created <- parts:
+	default:
+		s.createdOverflow.Store(true)
+	}
+}
+
+// place chooses a partition's directory: where its log is, else where an administrator or the metadata wants
+// it, else the emptiest of open. It returns nil if the log may be in a failed directory.
+func (s *Set) place(p *partition.Partition, open []*Dir) *Dir {
+	name := nameOf(p)
+	assignedID, _ := s.assignedDirID(p)
+	var existing, assigned *Dir
+	for _, d := range s.online() {
+		if d.id == assignedID && d.id != (meta.UUID{}) {
+			assigned = d
+		}
+		if d.disk.Has(name.Topic, name.Partition) && (existing == nil || d == assigned) {
+			existing = d // SetStraysAside deals with a second copy.
+		}
+	}
+	if existing != nil {
+		return existing
+	}
+	if len(open) == 0 || s.anyFailed.Load() && !s.caughtUp.Load() {
+		return nil
+	}
+	if d := s.preferredDirs[name]; d != nil && !d.Failed() {
+		delete(s.preferredDirs, name)
+		return d
+	}
+	if assigned == nil {
+		return slices.MinFunc(open, func(a, b *Dir) int { return cmp.Compare(a.count.Load(), b.count.Load()) })
+	}
+	if slices.Contains(assigned.disk.Futures(), name) { // A move was interrupted in its last step.
+		if err := assigned.disk.Adopt(name.Topic, name.Partition); err != nil {
+			s.log.Error("a moved log can't be used", "partition", p.String(), "path", assigned.path, "error", err)
+			return nil
+		}
+		s.log.Warn("the original of a moved log is gone: using the copy", "partition", p.String(),
+			"path", assigned.path)
+	}
+	return assigned
+}
+
+func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
+	specs := make([]seglog.Spec, len(parts))
+	for i, p := range parts {
+		specs[i] = p.LogSpec()
+	}
+	last := time.Now()
+	clean, _ := d.disk.Clean()
+	logs := d.disk.OpenAll(specs, threads, func(done, total int, _ *seglog.Log, err error) {
+		if err != nil && !errors.Is(err, seglog.ErrTopicID) {
+			d.set.log.Error("a log can't be opened: its partition is offline", "path", d.path, "error", err)
+		}
+		if now := time.Now(); !clean && now.Sub(last) > progressInterval {
+			last = now
+			d.set.log.Info("recovering logs after an unclean stop", "path", d.path, "done", done, "of", total)
+		}
+	})
+	for i, p := range parts {
+		l := logs[i]
+		if l == nil {
+			l = d.replaceOlderTopic(specs[i])
+		}
+		if l != nil {
+			p.SetLog(d, l, d.loadedHW[nameOf(p)])
+			delete(d.loadedHW, nameOf(p))
+		}
+	}
+}
+
+// replaceOlderTopic sets aside a log that belongs to another topic of the same name and starts a new one. It
+// returns nil if that is not why the log failed to open.
+func (d *Dir) replaceOlderTopic(spec seglog.Spec) *seglog.Log {
+	id, err := d.disk.FoundID(spec.Topic, spec.Partition)
+	if err != nil || id == spec.ID || id == [16]byte{} {
+		return nil
+	}
+	log := d.set.log.With("path", d.path, "log", fmt.Sprintf("%s-%d", spec.Topic, spec.Partition))
+	to, err := d.disk.SetAside(spec.Topic, spec.Partition)
+	if err != nil {
+		log.Error("a log can't be put aside", "error", err)
+		return nil
+	}
+	log.Warn("put a log aside whose partition.metadata names another topic of that name",
+		"itsID", meta.UUID(id).String(), "metadataHasID", meta.UUID(spec.ID).String(), "now", to)
+	l, err := d.disk.Open(spec)
+	if err != nil {
+		log.Error("a log can't be opened", "error", err)
+		return nil
+	}
+	return l
+}
+
+// DeleteLog deletes the log of a partition that was removed from this broker.
+func (s *Set) DeleteLog(p *partition.Partition) {
+	if m := s.moves.of(p); m != nil {
+		m.cancel()
+	}
+	s.cleaner.forget(p)
+	if p.Log() == nil {
+		return
+	}
+	DirOf(p).count.Add(-1)
+	if err := p.Log().Delete(); err != nil {
+		s.log.Error("a log can't be removed", "partition", p.String(), "error", err)
+	}
+}
+
+// Replica is a log in a directory, or the copy that a move is making of it.
+type Replica struct {
+	*partition.Partition
+	Stored *seglog.Log
+	Lag    int64 // offsets
+	Future bool
+}
+
+// Replicas lists the logs of the wanted partitions by directory.
+func (s *Set) Replicas(wanted func(*partition.Partition) bool) map[*Dir][]Replica {
+	found := make(map[*Dir][]Replica)
+	s.each(func(p *partition.Partition) {
+		if !wanted(p) {
+			return
+		}
+		m, d := s.moves.of(p), DirOf(p)
+		found[d] = append(found[d], Replica{p, p.Log(), int64(max(p.HW()-p.LEO(), 0)), false})
+		if m != nil && m.to != d {
+			found[m.to] = append(found[m.to], Replica{p, m.copy.Target(), int64(m.copy.Lag()), true})
+		}
+	})
+	return found
+}

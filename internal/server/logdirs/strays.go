@@ -1,0 +1,87 @@
+package logdirs
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// SetStraysAside renames the logs that the metadata does not place on this broker, and cleans up after
+// interrupted moves. Call it once, when the metadata is current: older metadata would make strays of newer
+// logs. Only an administrator deletes a stray, because it may be the only copy.
+func (s *Set) SetStraysAside() {
+	defer s.ReportAssignments() // After the unlock: the controller's answer may change the placement.
+	s.placement.Lock()
+	defer s.placement.Unlock()
+	s.caughtUp.Store(true)
+	s.setFuturesAside()
+	for _, d := range s.online() {
+		for _, name := range d.disk.Found() {
+			switch p := s.hosted(name); {
+			case p == nil:
+				d.setAside(name, "put a log aside that metadata doesn't place here", d.disk.SetAside)
+			case p.Log() != nil:
+				d.dropSecondCopy(p)
+			}
+		}
+	}
+}
+
+func (s *Set) hosted(name seglog.TopicPartition) *partition.Partition {
+	return s.cfg.Table().Topic(name.Topic).Partition(name.Partition)
+}
+
+// setFuturesAside handles the copies that moves left of partitions that are no longer hosted.
+func (s *Set) setFuturesAside() {
+	for _, d := range s.online() {
+		for _, name := range d.disk.Futures() {
+			if s.hosted(name) != nil {
+				continue
+			}
+			if !s.hasOriginal(d, name) {
+				d.setAside(name, "put the copy of a log aside that metadata doesn't place here", d.disk.SetFutureAside)
+			} else if err := d.disk.DiscardFuture(name.Topic, name.Partition); err != nil {
+				s.log.Error("the copy of a log can't be removed", "path", d.path, "log", name.String(), "error", err)
+			}
+		}
+	}
+}
+
+// hasOriginal reports whether the log that a copy in d was made from still exists.
+func (s *Set) hasOriginal(d *Dir, name seglog.TopicPartition) bool {
+	id, err := d.disk.FutureID(name.Topic, name.Partition)
+	return err == nil && slices.ContainsFunc(s.online(), func(other *Dir) bool {
+		if !other.disk.Has(name.Topic, name.Partition) {
+			return false
+		}
+		found, err := other.disk.FoundID(name.Topic, name.Partition)
+		return err == nil && found == id
+	})
+}
+
+// dropSecondCopy handles a log of p in d while the one in use is in another directory. A crash in the last
+// step of a move leaves both.
+func (d *Dir) dropSecondCopy(p *partition.Partition) {
+	log := d.set.log.With("partition", p.String())
+	switch aside, err := d.disk.Drop(p.Log()); {
+	case err != nil:
+		log.Error("a second copy of a log can't be removed", "path", d.path, "error", err)
+	case aside != "":
+		log.Warn("put a log aside that lies in another log directory, too, and may have more than the one there",
+			"used", p.Log().Path(), "now", aside)
+	default:
+		log.Info("deleted the original that an interrupted move left behind", "from", d.path, "to", DirOf(p).path)
+	}
+}
+
+func (d *Dir) setAside(
+	name seglog.TopicPartition, message string, rename func(string, int32) (string, error),
+) {
+	to, err := rename(name.Topic, name.Partition)
+	if err != nil {
+		d.set.log.Error("a log can't be put aside", "path", d.path, "log", name.String(), "error", err)
+		return
+	}
+	d.set.log.Warn(message, "path", d.path, "log", name.String(), "now", to)
+}

@@ -1,0 +1,172 @@
+package logdirs
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// maxCheckpointInterval is how often appends are made durable in the background. It is shorter than Apache's
+// 60 s, because a start after a crash verifies everything appended since.
+const maxCheckpointInterval = 5 * time.Second
+
+// Start starts the background tasks: creating folders, checkpoints, retention, compaction and moves.
+func (s *Set) Start() {
+	s.warnOfUnregisteredDirs()
+	s.wg.Go(s.createFolders)
+	s.wg.Go(s.runTasks)
+	s.wg.Go(s.cleaner.run)
+	s.wg.Go(s.moves.run)
+}
+
+type task struct {
+	interval time.Duration
+	run      func()
+	due      time.Time
+}
+
+// runTasks runs the periodic tasks one after another. None of them is urgent.
+func (s *Set) runTasks() {
+	start := time.Now()
+	tasks := []*task{
+		{interval: min(s.cfg.RecoveryCheckpoint, maxCheckpointInterval), run: s.Checkpoint},
+		{interval: s.cfg.HWCheckpoint, run: s.SaveHighWatermarks},
+		{interval: s.cfg.RetentionCheck, run: s.ApplyRetention, due: start.Add(s.cfg.InitialTaskDelay)},
+		{interval: s.cfg.ProducerExpiryCheck, run: s.ExpireProducers},
+		{interval: assignmentInterval, run: s.ReportAssignments, due: start.Add(firstAssignmentDelay)},
+	}
+	if s.cfg.FlushCheck > 0 {
+		tasks = append(tasks, &task{interval: s.cfg.FlushCheck, run: s.flushTimedLogs})
+	}
+	for _, t := range tasks {
+		if t.due.IsZero() {
+			t.due = start.Add(t.interval)
+		}
+	}
+	for {
+		next := slices.MinFunc(tasks, func(a, b *task) int { return a.due.Compare(b.due) })
+		if !s.sleep(time.Until(next.due)) {
+			return
+		}
+		next.run()
+		next.due = time.Now().Add(next.interval)
+	}
+}
+
+// sleep returns false if the Set stops first.
+func (s *Set) sleep(d time.Duration) bool {
+	select {
+	case <-s.stop:
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// Checkpoint syncs all logs and records their recovery points.
+func (s *Set) Checkpoint() {
+	s.each((*partition.Partition).SnapshotProducers)
+	for _, d := range s.online() {
+		if err := d.disk.Checkpoint(s.cfg.Now().UnixMilli()); err != nil {
+			d.onCheckpointError(err)
+		}
+	}
+}
+
+// SaveHighWatermarks writes the high watermarks that have changed. Calls must not overlap.
+func (s *Set) SaveHighWatermarks() {
+	for _, d := range s.online() {
+		next := map[seglog.TopicPartition]batch.Offset{}
+		for p := range s.cfg.Table().Partitions() {
+			if p.HW() > 0 && DirOf(p) == d {
+				next[nameOf(p)] = p.HW()
+			}
+		}
+		if maps.Equal(next, d.savedHW) {
+			continue
+		}
+		entries := make([]seglog.PartitionOffset, 0, len(next))
+		for name, o := range next {
+			entries = append(entries, seglog.PartitionOffset{TopicPartition: name, Offset: o})
+		}
+		if err := d.disk.SaveHighWatermarks(entries); err != nil {
+			s.log.Error("writing high watermarks failed", "path", d.path, "error", err)
+			continue
+		}
+		d.savedHW = next
+	}
+}
+
+// ApplyRetention deletes the segments that are past retention.
+func (s *Set) ApplyRetention() {
+	now := s.cfg.Now().UnixMilli()
+	s.each(func(p *partition.Partition) {
+		if n, err := p.Retain(now); err != nil {
+			s.log.Error("retention failed", "partition", p.String(), "error", err)
+		} else if n > 0 {
+			s.log.Info("retention deleted segments", "partition", p.String(), "segments", n, "start", p.LogStart())
+		}
+	})
+}
+
+// ExpireProducers forgets idle producers.
+func (s *Set) ExpireProducers() {
+	now := s.cfg.Now().UnixMilli()
+	s.each(func(p *partition.Partition) { p.ExpireProducers(now) })
+}
+
+// flushTimedLogs flushes the logs that have a flush.ms. Without it only the next append would.
+func (s *Set) flushTimedLogs() {
+	s.each(func(p *partition.Partition) {
+		if l := p.Log(); l.Config().FlushMs < 1<<62 && l.RecoveryPoint() < l.EndOffset() {
+			if err := l.Flush(); err != nil {
+				s.log.Error("flush failed", "partition", p.String(), "error", err)
+			}
+		}
+	})
+}
+
+// createFolders puts new logs on disk. They are usable before that: the first append would do it too.
+func (s *Set) createFolders() {
+	s.recordLogs()
+	for {
+		select {
+		case <-s.stop:
+			return
+		case parts := <-s.created:
+			for _, p := range parts {
+				s.createFolder(p)
+			}
+			s.ReportAssignments()
+			if len(s.created) == 0 {
+				s.recordLogs()
+			}
+			if s.createdOverflow.Swap(false) {
+				s.each(s.createFolder)
+			}
+		}
+	}
+}
+
+func (s *Set) createFolder(p *partition.Partition) {
+	if s.stopped() || p.Log() == nil {
+		return
+	}
+	if err := p.Log().Materialize(); err != nil && !errors.Is(err, seglog.ErrClosed) {
+		s.log.Error("a log can't be put on disk", "partition", p.String(), "error", err)
+	}
+}
+
+// recordLogs records which logs exist, for a start after a crash.
+func (s *Set) recordLogs() {
+	for _, d := range s.online() {
+		if err := d.disk.Note(); err != nil {
+			d.onCheckpointError(err)
+		}
+	}
+}

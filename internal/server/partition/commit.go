@@ -1,0 +1,75 @@
+package partition
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// anyBytes satisfies any fetch.min.bytes. A fetch that is woken too early counts again and goes on waiting.
+const anyBytes = 1 << 30
+
+// offsetWaiter waits for a watermark to reach an offset.
+type offsetWaiter struct {
+	offset batch.Offset
+	fn     func(kerr.Code)
+}
+
+func (w offsetWaiter) compare(o batch.Offset) int { return cmp.Compare(w.offset, o) }
+
+// advanceHighWatermark raises the high watermark and collects those who waited for it. The caller holds mu.
+func (p *Partition) advanceHighWatermark(hw batch.Offset, n *Notifications) {
+	oldHW, oldLSO := p.HW(), p.LSO()
+	if hw <= oldHW {
+		return
+	}
+	p.hw.Store(int64(hw))
+	p.updateLastStable()
+	done := 0
+	for ; done < len(p.commitWaiters) && p.commitWaiters[done].offset <= hw; done++ {
+		n.complete(p.commitWaiters[done].fn, kerr.None)
+	}
+	p.commitWaiters = slices.Delete(p.commitWaiters, 0, done)
+	readable := p.uncommittedBytes
+	if p.leader == nil || oldLSO < oldHW && p.LSO() > oldLSO { // A marker releases its whole transaction.
+		readable = anyBytes
+	}
+	if hw == p.LEO() {
+		p.uncommittedBytes = 0
+	}
+	p.consumers.Credit(readable, n)
+	if p.env.FollowerReads {
+		p.followers.Credit(anyBytes, n)
+	}
+}
+
+// Committed reports whether what this broker appended below offset in a leader epoch is committed. The high
+// watermark alone does not tell: after a change of leader, other records may have these offsets.
+func (p *Partition) Committed(epoch int32, offset batch.Offset) bool {
+	return p.HW() >= offset && p.Role().LeadsSince(epoch) // The role is read last, so it covers the first read.
+}
+
+// Await calls fn once: with None when Committed holds, or with an error when the leadership ends. fn may run
+// before Await returns or on any goroutine, without the partition's mutex. It must not block. Calls for
+// different offsets may overtake each other.
+func (p *Partition) Await(epoch int32, offset batch.Offset, fn func(kerr.Code)) {
+	if p.Committed(epoch, offset) {
+		fn(kerr.None)
+		return
+	}
+	var n Notifications
+	defer n.Wake()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !p.Role().LeadsSince(epoch):
+		n.complete(fn, kerr.NotLeaderOrFollower)
+	case p.HW() >= offset:
+		n.complete(fn, kerr.None)
+	default:
+		i, _ := slices.BinarySearchFunc(p.commitWaiters, offset+1, offsetWaiter.compare)
+		p.commitWaiters = slices.Insert(p.commitWaiters, i, offsetWaiter{offset, fn})
+	}
+}

@@ -1,0 +1,63 @@
+package partition
+
+import (
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/compact"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Config is a topic's configuration in the form that its partitions use. It is immutable, except for the
+// decompressor's own state.
+type Config struct {
+	Batch   batch.Rules
+	Codec   batch.Decompressor
+	Log     seglog.Config
+	Compact compact.Config
+	MinISR  int
+}
+
+// NewConfig converts a topic's effective configuration.
+func NewConfig(c config.TopicConfig) *Config {
+	r := &Config{MinISR: c.MinInsyncReplicas}
+	r.Batch = batch.Rules{
+		MaxBytes: c.MaxMessageBytes, Compacted: c.CleanupCompact, LogAppendTime: c.LogAppendTime,
+		BeforeMaxMs: c.TimestampBeforeMaxMs, AfterMaxMs: c.TimestampAfterMaxMs, Level: batch.DefaultLevel,
+	}
+	r.Batch.Target, r.Batch.Level = codecOf(&c)
+	r.Codec.MaxBytes = c.MaxDecompressedBytes
+	r.Log = seglog.Config{
+		SegmentBytes: int64(c.SegmentBytes), SegmentMs: c.SegmentMs, SegmentJitterMs: c.SegmentJitterMs,
+		IndexBytes: int64(c.SegmentIndexBytes), IndexIntervalBytes: int64(c.IndexIntervalBytes),
+		FlushMessages: c.FlushMessages, FlushMs: c.FlushMs,
+		RetentionBytes: c.RetentionBytes, RetentionMs: c.RetentionMs, FileDeleteDelayMs: c.FileDeleteDelayMs,
+		Delete: c.CleanupDelete, Compact: c.CleanupCompact, MaxCompactionLagMs: c.MaxCompactionLagMs,
+	}
+	r.Compact = compact.Config{
+		MinLagMs: c.MinCompactionLagMs, MaxLagMs: c.MaxCompactionLagMs, MinDirty: c.MinCleanableDirtyRatio,
+		DeleteRetentionMs: c.DeleteRetentionMs, SegmentBytes: r.Log.SegmentBytes, IndexBytes: r.Log.IndexBytes,
+	}
+	return r
+}
+
+// codecOf is the codec that compression.type asks for, nil for the producer's, and its level.
+func codecOf(c *config.TopicConfig) (*batch.Codec, int) {
+	codec, level := batch.None, batch.DefaultLevel
+	switch c.CompressionType {
+	case "gzip":
+		codec, level = batch.Gzip, c.GzipLevel
+		if level == -1 {
+			level = batch.DefaultLevel
+		}
+	case "snappy":
+		codec = batch.Snappy
+	case "lz4":
+		codec, level = batch.LZ4, c.LZ4Level
+	case "zstd":
+		codec, level = batch.Zstd, c.ZstdLevel
+	case "uncompressed":
+	default:
+		return nil, level
+	}
+	return &codec, level
+}

@@ -1,0 +1,50 @@
+package partition
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Env is what all partitions of a broker share.
+type Env struct {
+	NodeID  meta.NodeID
+	Log     *slog.Logger
+	Metrics *Metrics
+	// Now is the wall clock, for timestamps and expiry. Replica lag is measured on the monotonic clock.
+	Now func() time.Time
+	// Brokers returns the broker registrations, at least as new as any partition's role.
+	Brokers func() replica.Brokers
+	// ProposeISR queues a change for the controller. It is called with the partition's mutex held.
+	ProposeISR func(*Partition, *replica.ISRChange)
+	// VerifyTransactions is transaction.partition.verification.enable.
+	VerifyTransactions func() bool
+
+	MaxLag           time.Duration // replica.lag.time.max.ms
+	MaxProducers     int           // remembered per partition; 0 is no limit
+	ProducerExpiryMs atomic.Int64  // producer.id.expiration.ms
+	// FollowerReads says that consumers are sent to followers in their rack (KIP-392). Followers then learn a
+	// new high watermark at once, not with their next records.
+	FollowerReads bool
+}
+
+// Metrics is what partitions count. The zero value is ready.
+type Metrics struct {
+	InvalidCRC, InvalidOffsetOrSequence      obs.Counter
+	FailedFetch                              obs.Counter
+	ISRShrinks, ISRExpands, FailedISRUpdates obs.Counter
+	Truncations                              obs.Counter
+}
+
+// Dir is the log directory that holds a partition.
+type Dir interface {
+	// Failed reports whether the directory is offline.
+	Failed() bool
+	// ReportError logs a failed operation and takes the directory offline if the disk is at fault. It may be
+	// called with the partition's mutex held.
+	ReportError(p *Partition, operation string, err error)
+}

@@ -1,0 +1,145 @@
+package partition
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// view collects the inputs of the leader's decisions. The caller holds mu.
+func (p *Partition) view() replica.View {
+	v := replica.View{
+		LogEnd: p.LEO(), HighWatermark: p.HW(), MinISR: p.Config().MinISR, MaxLag: p.env.MaxLag,
+		Brokers: p.env.Brokers(),
+	}
+	if r := p.Role(); len(r.Replicas) > 1 || r.Recovering { // Otherwise no decision depends on the time.
+		v.Now = time.Now()
+	}
+	return v
+}
+
+// reconcile proposes an ISR change if one is due and advances both watermarks. The caller holds mu and leads.
+func (p *Partition) reconcile(v replica.View, n *Notifications) {
+	if change := p.leader.PlanISR(&v); change != nil {
+		p.env.ProposeISR(p, change)
+	}
+	p.advanceHighWatermark(p.leader.HighWatermark(&v), n)
+	p.completeLowWaiters(n)
+}
+
+// publishLeaderState shows the leader's committed state to readers and acts on it. The caller holds mu.
+func (p *Partition) publishLeaderState(n *Notifications) {
+	if old, state := p.Role(), p.leader.State(); old.Partition != state {
+		r := *old
+		r.Partition = state
+		p.role.Store(&r)
+		switch {
+		case len(state.ISR) < len(old.ISR):
+			p.env.Metrics.ISRShrinks.Inc()
+		case len(state.ISR) > len(old.ISR):
+			p.env.Metrics.ISRExpands.Inc()
+		}
+		p.wakeFollowers()
+	}
+	p.reconcile(p.view(), n)
+}
+
+// CheckISR re-evaluates the ISR and the watermarks after time has passed or brokers have changed.
+func (p *Partition) CheckISR() {
+	var n Notifications
+	defer n.Wake()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader != nil && !p.Offline() {
+		p.reconcile(p.view(), &n)
+	}
+}
+
+// OnISRResult takes the controller's answer to a proposed change, and reports whether to send it again.
+func (p *Partition) OnISRResult(change *replica.ISRChange, result replica.ISRResult) (retry bool) {
+	if result.Code != kerr.None {
+		p.env.Metrics.FailedISRUpdates.Inc()
+	}
+	var n Notifications
+	defer n.Wake()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return false
+	}
+	retry = p.leader.OnISRResult(time.Now(), change, result)
+	p.publishLeaderState(&n)
+	return retry
+}
+
+// UpdateFollowerState records the position of a follower whose log was checked against this one in
+// leaderEpoch. The caller delivers n.
+func (p *Partition) UpdateFollowerState(
+	leaderEpoch int32, f replica.FollowerFetch, n *Notifications,
+) kerr.Code {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil || p.LeaderEpoch() != leaderEpoch {
+		return kerr.NotLeaderOrFollower
+	}
+	v := p.view()
+	code := p.leader.OnFetch(&v, f)
+	if code == kerr.None {
+		p.reconcile(v, n)
+	}
+	return code
+}
+
+// ReadReplica returns the follower that a consumer in a rack should fetch from, or meta.NoNode.
+func (p *Partition) ReadReplica(rack string, offset batch.Offset) meta.NodeID {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return meta.NoNode
+	}
+	return p.leader.ReadReplica(p.env.Brokers(), rack, offset)
+}
+
+// idleFollower is a follower whose fetch session skips this partition until resume is called.
+type idleFollower struct {
+	id     meta.NodeID
+	resume func()
+}
+
+// SuspendFollower arranges for resume to be called once, at the next change that concerns an in-sync follower
+// which has seen the log from start to end, all of it committed, under the role seen. It returns false if
+// there is such a change already. resume is called with the partition's mutex held.
+func (p *Partition) SuspendFollower(id meta.NodeID, seen *Role, start, end batch.Offset, resume func()) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end {
+		return false
+	}
+	for i, f := range p.idleFollowers {
+		if f.id == id { // One entry for each follower bounds what abandoned sessions leave behind.
+			f.resume()
+			p.idleFollowers[i].resume = resume
+			return true
+		}
+	}
+	p.idleFollowers = append(p.idleFollowers, idleFollower{id, resume})
+	return true
+}
+
+// resumeIdleFollowers ends all suspensions. The caller holds mu.
+func (p *Partition) resumeIdleFollowers() {
+	for _, f := range p.idleFollowers {
+		f.resume()
+	}
+	clear(p.idleFollowers)
+	p.idleFollowers = p.idleFollowers[:0]
+}
+
+// wakeFollowers makes all followers' fetches read the partition again. The caller holds mu.
+func (p *Partition) wakeFollowers() {
+	p.resumeIdleFollowers()
+	p.followers.WakeAll()
+}

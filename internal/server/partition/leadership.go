@@ -1,0 +1,68 @@
+package partition
+
+import (
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// Leadership is a partition during one leader epoch. Coordinators write through it: once the epoch is over, a
+// write that was decided from its state is refused, even if this broker leads again.
+type Leadership struct {
+	*Partition
+	Epoch int32
+}
+
+// Leadership binds the partition to its current leader epoch.
+func (p *Partition) Leadership() Leadership { return Leadership{p, p.LeaderEpoch()} }
+
+// Await is Partition.Await for what was appended through l.
+func (l Leadership) Await(offset batch.Offset, fn func(kerr.Code)) {
+	l.Partition.Await(l.Epoch, offset, fn)
+}
+
+// AppendLocal appends one batch that a coordinator built, on the terms of acks=all. It does not keep b.
+func (l Leadership) AppendLocal(b []byte) (base batch.Offset, code kerr.Code) {
+	return l.AppendTxn(b, 0)
+}
+
+// AppendTxn is AppendLocal for a batch of a transaction. guard comes from BeginVerification.
+func (l Leadership) AppendTxn(b []byte, guard replica.Guard) (base batch.Offset, code kerr.Code) {
+	if len(b) > l.Config().Batch.MaxBytes {
+		return -1, kerr.MessageTooLarge
+	}
+	var n Notifications
+	defer n.Wake()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.LeaderEpoch() != l.Epoch {
+		return -1, kerr.NotLeaderOrFollower
+	}
+	o := AppendOptions{AcksAll: true, NowMs: l.env.Now().UnixMilli(), Guard: guard, coordinator: true}
+	a := l.appendLocked(b, o, &n)
+	return a.Base, a.Code
+}
+
+// AppendMarker appends the marker that ends a producer's transaction. version is its transaction.version.
+func (l Leadership) AppendMarker(b []byte, version int8) (base batch.Offset, code kerr.Code) {
+	v := batch.View(b)
+	_, coordinatorEpoch, ok := replica.Marker(v)
+	if !ok {
+		return -1, kerr.CorruptMessage
+	}
+	var n Notifications
+	defer n.Wake()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.LeaderEpoch() != l.Epoch {
+		return -1, kerr.NotLeaderOrFollower
+	}
+	if code = l.prepareAppend(true); code == kerr.None {
+		code = l.producers.CheckMarker(v.ProducerID(), v.ProducerEpoch(), coordinatorEpoch, version)
+	}
+	if code != kerr.None {
+		return -1, code
+	}
+	a := l.write(v, l.env.Now().UnixMilli(), &n)
+	return a.Base, a.Code
+}

@@ -1,0 +1,87 @@
+package partition
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// MaxInlineFetches is how many fetches one goroutine answers. Further ones are woken on their own goroutines.
+const MaxInlineFetches = 8
+
+// Notifications collects, under a partition's mutex, the requests that can go on. Its holder calls Resume or
+// Wake once the mutex is released. The zero value is empty.
+type Notifications struct{ pending *pending }
+
+type pending struct {
+	fetches     []Waker
+	completions []completion
+	fresh       FreshBatch
+}
+
+type completion struct {
+	fn   func(kerr.Code)
+	code kerr.Code
+}
+
+// FreshBatch is the batch whose append woke a fetch. Resume offers it, so that the fetch need not read it
+// back from the log. It is valid only during that call.
+type FreshBatch struct {
+	Partition *Partition
+	Batch     batch.View
+}
+
+var pendingPool = sync.Pool{New: func() any { return new(pending) }}
+
+func (n *Notifications) get() *pending {
+	if n.pending == nil {
+		n.pending = pendingPool.Get().(*pending)
+	}
+	return n.pending
+}
+
+func (n *Notifications) complete(fn func(kerr.Code), code kerr.Code) {
+	p := n.get()
+	p.completions = append(p.completions, completion{fn, code})
+}
+
+func (n *Notifications) resume(conn Waker) {
+	switch p := n.get(); {
+	case slices.Contains(p.fetches, conn):
+	case len(p.fetches) == MaxInlineFetches:
+		conn.Wake()
+	default:
+		p.fetches = append(p.fetches, conn)
+	}
+}
+
+// Resume delivers the notifications and answers the fetches on the caller's goroutine, which is quicker than
+// a switch to theirs. The caller must hold no lock.
+func (n *Notifications) Resume() { n.deliver(true) }
+
+// Wake delivers the notifications and leaves the fetches to their own goroutines.
+func (n *Notifications) Wake() { n.deliver(false) }
+
+func (n *Notifications) deliver(inline bool) {
+	p := n.pending
+	if p == nil {
+		return
+	}
+	n.pending = nil
+	for _, conn := range p.fetches {
+		if inline {
+			conn.Offer(&p.fresh)
+		} else {
+			conn.Wake()
+		}
+	}
+	for _, c := range p.completions {
+		c.fn(c.code)
+	}
+	clear(p.fetches)
+	clear(p.completions)
+	*p = pending{fetches: p.fetches[:0], completions: p.completions[:0]}
+	pendingPool.Put(p)
+}

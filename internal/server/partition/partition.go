@@ -1,0 +1,150 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// ErrOffline is returned for a partition whose log directory has failed.
+var ErrOffline = errors.New("the log's directory is offline")
+
+// Partition is this broker's replica of one partition. Lock order: mu, then the log's locks, then Waiters'.
+type Partition struct {
+	env    *Env
+	topic  string
+	id     meta.UUID
+	number int32
+
+	storage         atomic.Pointer[storage]
+	role            atomic.Pointer[Role]
+	config          atomic.Pointer[Config]
+	hw              atomic.Int64
+	lso             atomic.Int64 // valid while producersLoaded
+	producersLoaded atomic.Bool
+
+	mu               sync.Mutex
+	removed          bool
+	leader           *replica.Leader // nil unless leading
+	producers        *replica.Producers
+	snapshotOffset   batch.Offset    // of the newest producer snapshot
+	uncommittedBytes int             // at least the bytes above the high watermark
+	commitWaiters    []offsetWaiter  // sorted by offset
+	lowWaiters       []*offsetWaiter // for the low watermark
+	idleFollowers    []idleFollower
+
+	consumers Waiters // woken when the high watermark moves
+	followers Waiters // woken by appends
+}
+
+// storage is where the log is. A move to another directory replaces it.
+type storage struct {
+	dir Dir
+	log *seglog.Log
+}
+
+// New returns partition n of a topic. It is offline until SetLog, and neither leads nor follows until
+// SetRole.
+func New(env *Env, t *meta.Topic, n int32, config *Config) *Partition {
+	p := &Partition{env: env, topic: t.Name, id: t.ID, number: n}
+	p.storage.Store(&storage{})
+	p.config.Store(config)
+	p.role.Store(&Role{Partition: t.Partitions[n]})
+	return p
+}
+
+// Topic is the topic's name.
+func (p *Partition) Topic() string { return p.topic }
+
+// ID is the topic's id.
+func (p *Partition) ID() meta.UUID { return p.id }
+
+// Number is the partition's number in its topic.
+func (p *Partition) Number() int32 { return p.number }
+
+func (p *Partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.number) }
+
+// Log is the partition's log, or nil if it could not be opened.
+func (p *Partition) Log() *seglog.Log { return p.storage.Load().log }
+
+// Dir is the directory of the log, or nil if the log could not be opened.
+func (p *Partition) Dir() Dir { return p.storage.Load().dir }
+
+// Offline reports whether the log is missing or its directory has failed.
+func (p *Partition) Offline() bool {
+	s := p.storage.Load()
+	return s.log == nil || s.dir.Failed()
+}
+
+// LogSpec describes the log to open for the partition.
+func (p *Partition) LogSpec() seglog.Spec {
+	return seglog.Spec{
+		Topic: p.topic, ID: p.id, Partition: p.number, Config: p.Config().Log, Producers: p.encodeProducers,
+	}
+}
+
+// SetLog attaches a log, with the last known high watermark. A move replaces the log inside Exclusive.
+func (p *Partition) SetLog(dir Dir, log *seglog.Log, highWatermark batch.Offset) {
+	p.hw.Store(int64(max(min(highWatermark, log.EndOffset()), log.StartOffset())))
+	p.storage.Store(&storage{dir, log})
+}
+
+// Exclusive calls fn while nothing is appended or truncated. producers encodes the producer state at the end
+// of the log.
+func (p *Partition) Exclusive(fn func(producers func() []byte) error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.removed {
+		return seglog.ErrClosed
+	}
+	if err := p.loadProducers(); err != nil {
+		return err
+	}
+	return fn(p.producers.Snapshot)
+}
+
+// LEO is the log end offset, which the next record gets. It is -1 without a log.
+func (p *Partition) LEO() batch.Offset {
+	if l := p.Log(); l != nil {
+		return l.EndOffset()
+	}
+	return -1
+}
+
+// HW is the high watermark: everything below it is committed.
+func (p *Partition) HW() batch.Offset { return batch.Offset(p.hw.Load()) }
+
+// LogStart is the first offset. It is -1 without a log.
+func (p *Partition) LogStart() batch.Offset {
+	if l := p.Log(); l != nil {
+		return l.StartOffset()
+	}
+	return -1
+}
+
+// Config is the topic's current configuration.
+func (p *Partition) Config() *Config { return p.config.Load() }
+
+// SetConfig changes the configuration.
+func (p *Partition) SetConfig(c *Config) {
+	p.config.Store(c)
+	if l := p.Log(); l != nil {
+		l.SetConfig(c.Log)
+	}
+	p.CheckISR() // A lower min.insync.replicas may let the high watermark advance.
+}
+
+// StorageError reports a failed operation on the log and returns the code for the client.
+func (p *Partition) StorageError(operation string, err error) kerr.Code {
+	if dir := p.Dir(); dir != nil {
+		dir.ReportError(p, operation, err)
+	}
+	return kerr.KafkaStorageError
+}

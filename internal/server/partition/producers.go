@@ -1,0 +1,201 @@
+package partition
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/compact"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// MaxReplay is how many offsets may be replayed without writing a snapshot right away. Without one, a broker
+// that crashes again before its next checkpoint would replay them once more.
+const MaxReplay = 1000
+
+// loadProducers builds the producer state from the newest snapshot and the log after it. It runs on first
+// use, so that an idle partition costs nothing at start. The caller holds mu.
+func (p *Partition) loadProducers() error {
+	if p.producersLoaded.Load() {
+		return nil
+	}
+	log := p.Log()
+	from, snapshot, err := log.LatestProducers(log.EndOffset())
+	if err != nil {
+		return err
+	}
+	state := replica.NewProducers(p.env.MaxProducers)
+	if from == seglog.NoOffset {
+		from = log.StartOffset()
+	} else if err := state.Load(snapshot); err != nil {
+		p.env.Log.Warn("unreadable producer snapshot: reading the log instead", "partition", p.String(),
+			"error", err)
+		from = log.StartOffset()
+	}
+	if from < log.EndOffset() {
+		err = log.VisitHeaders(from, func(v batch.View) error {
+			if v.BaseOffset() < from {
+				return nil
+			}
+			return p.indexAborted(state.Append(v))
+		})
+	}
+	if err != nil && !errors.Is(err, seglog.ErrOffsetOutOfRange) {
+		return err
+	}
+	state.Expire(p.env.Now().UnixMilli(), p.env.ProducerExpiryMs.Load())
+	p.producers, p.snapshotOffset = state, from
+	p.lso.Store(int64(state.LastStable(p.HW(), log.StartOffset())))
+	p.producersLoaded.Store(true)
+	if log.EndOffset()-from > MaxReplay {
+		p.storeProducers()
+	}
+	return nil
+}
+
+// LoadProducers loads the producer state, which makes LSO exact.
+func (p *Partition) LoadProducers() error {
+	if p.producersLoaded.Load() {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.loadProducers()
+}
+
+// recordProducer applies an appended batch to the producer state. If an abort cannot be indexed, the state is
+// dropped: loading it again repairs the index before anybody reads past the marker. The caller holds mu.
+func (p *Partition) recordProducer(v batch.View) error {
+	err := p.indexAborted(p.producers.Append(v))
+	if err != nil {
+		p.producersLoaded.Store(false)
+	}
+	return err
+}
+
+// indexAborted adds a, if it is not nil, to the transaction index, which ignores repetitions.
+func (p *Partition) indexAborted(a *replica.Aborted) error {
+	if a == nil {
+		return nil
+	}
+	return p.Log().AppendAborted(seglog.AbortedTxn{
+		ProducerID: a.ProducerID, First: a.First, Last: a.Last, LastStable: a.LastStableOffset,
+	})
+}
+
+// updateLastStable recomputes the last stable offset. The caller holds mu.
+func (p *Partition) updateLastStable() {
+	if p.producersLoaded.Load() {
+		p.lso.Store(int64(p.producers.LastStable(p.HW(), p.LogStart())))
+	}
+}
+
+// LSO is the last stable offset to report. It is the high watermark until the producers are loaded, so reads
+// use Bound instead.
+func (p *Partition) LSO() batch.Offset {
+	if !p.producersLoaded.Load() {
+		return p.HW()
+	}
+	return batch.Offset(p.lso.Load())
+}
+
+// encodeProducers is called by the log when it rolls, with mu held, and when it closes. It returns nil if the
+// producers are not loaded: the snapshot on disk is still right then.
+func (p *Partition) encodeProducers(upTo batch.Offset) []byte {
+	if !p.producersLoaded.Load() {
+		return nil
+	}
+	p.snapshotOffset = upTo
+	return p.producers.Snapshot()
+}
+
+// SnapshotProducers writes a snapshot if the log has grown, so that a start after a crash replays little.
+func (p *Partition) SnapshotProducers() {
+	if !p.producersLoaded.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.removed && p.producersLoaded.Load() && p.snapshotOffset != p.LEO() {
+		p.storeProducers()
+	}
+}
+
+// storeProducers writes a snapshot at the log end. The caller holds mu.
+func (p *Partition) storeProducers() {
+	if err := p.Log().PutProducers(p.LEO(), p.producers.Snapshot()); err != nil {
+		p.env.Log.Warn("writing a producer snapshot failed", "partition", p.String(), "error", err)
+		return
+	}
+	p.snapshotOffset = p.LEO()
+}
+
+// ExpireProducers forgets the producers that have been idle for producer.id.expiration.ms.
+func (p *Partition) ExpireProducers(nowMs int64) {
+	if !p.producersLoaded.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.producers.Expire(nowMs, p.env.ProducerExpiryMs.Load())
+}
+
+// ActiveProducers lists the known producers by id.
+func (p *Partition) ActiveProducers() ([]batch.ProducerEntry, kerr.Code) {
+	if p.Offline() {
+		return nil, kerr.KafkaStorageError
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.loadProducers(); err != nil {
+		return nil, p.StorageError("loading producers", err)
+	}
+	all := p.producers.Active()
+	slices.SortFunc(all, func(a, b batch.ProducerEntry) int { return cmp.Compare(a.ID, b.ID) })
+	return all, kerr.None
+}
+
+// LastOfProducer tells the cleaner which batch of a producer it must keep.
+func (p *Partition) LastOfProducer(id int64) (compact.LastOf, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.producersLoaded.Load() {
+		return compact.LastOf{Data: -1}, true // The producer may be active.
+	}
+	data, epoch, ok := p.producers.Last(id)
+	return compact.LastOf{Data: data, Epoch: epoch}, ok
+}
+
+// BeginVerification reports whether the transaction coordinator must be asked before an append that may open
+// a transaction here (KIP-890), and returns the guard to append with. v is the batch, if there is one yet: a
+// duplicate needs no verification. If asking also adds the partition to the transaction, it cannot be turned
+// off, because no marker would ever arrive.
+func (p *Partition) BeginVerification(producer int64, epoch int16, adds bool, v batch.View) (
+	g replica.Guard, needed bool, code kerr.Code,
+) {
+	if !adds && !p.env.VerifyTransactions() {
+		return replica.Trusted, false, p.checkWritable(true)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if code := p.prepareAppend(true); code != kerr.None {
+		return 0, false, code
+	}
+	if v != nil && p.producers.Check(v, 0).Duplicate {
+		return 0, false, kerr.None
+	}
+	g, needed = p.producers.Verify(producer, epoch, adds, p.env.Now().UnixMilli())
+	return g, needed, kerr.None
+}
+
+// CancelVerification drops the guard of a verification that failed.
+func (p *Partition) CancelVerification(producer int64, g replica.Guard) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.producersLoaded.Load() {
+		p.producers.Unverified(producer, g)
+	}
+}

@@ -1,0 +1,136 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// Isolation is how far a reader may see.
+type Isolation int8
+
+// The isolation levels of consumers, and that of replicas.
+const (
+	ReadUncommitted Isolation = iota // up to the high watermark
+	ReadCommitted                    // up to the last stable offset
+	ReadLogEnd
+)
+
+// ConsumerIsolation returns the isolation level of a consumer.
+func ConsumerIsolation(readCommitted bool) Isolation {
+	if readCommitted {
+		return ReadCommitted
+	}
+	return ReadUncommitted
+}
+
+// Bound is the offset up to which a reader may read. ReadCommitted advances only after LoadProducers.
+func (p *Partition) Bound(isolation Isolation) batch.Offset {
+	switch isolation {
+	case ReadLogEnd:
+		return p.LEO()
+	case ReadCommitted:
+		return batch.Offset(p.lso.Load())
+	}
+	return p.HW()
+}
+
+// ReadError reports a failed read and returns the code for the client.
+func (p *Partition) ReadError(offset batch.Offset, err error) kerr.Code {
+	if errors.Is(err, seglog.ErrOffsetOutOfRange) {
+		return kerr.OffsetOutOfRange
+	}
+	p.env.Metrics.FailedFetch.Inc()
+	if !errors.As(err, new(*seglog.HoleError)) { // A damaged range was logged when it was found.
+		p.StorageError("fetch", fmt.Errorf("offset %d: %w", offset, err))
+	}
+	if errors.Is(err, seglog.ErrCorrupt) {
+		return kerr.CorruptMessage
+	}
+	return kerr.KafkaStorageError
+}
+
+// ReadLocal appends whole batches to dst, starting with the one that holds from: about maxBytes, and at least
+// one batch if there is one. It reads past the high watermark.
+func (p *Partition) ReadLocal(from batch.Offset, maxBytes int, dst []byte) ([]byte, error) {
+	log := p.Log()
+	if log == nil {
+		return dst, ErrOffline
+	}
+	s, err := log.Read(from, log.EndOffset(), maxBytes, true)
+	if err != nil {
+		return dst, err
+	}
+	defer s.Release()
+	at := len(dst)
+	if dst, err = s.AppendTo(dst); err != nil {
+		return dst, err
+	}
+	rest := dst[at:]
+	for len(rest) > 0 {
+		_, next, err := batch.Next(rest)
+		if err != nil {
+			break // maxBytes ends inside this batch.
+		}
+		rest = next
+	}
+	return slices.Delete(dst, len(dst)-len(rest), len(dst)), nil
+}
+
+// The timestamps that have a special meaning in ListOffsets.
+const (
+	Latest                = -1
+	Earliest              = -2
+	MaxTimestamp          = -3
+	EarliestLocal         = -4
+	LatestTiered          = -5
+	EarliestPendingUpload = -6
+)
+
+var noOffset = seglog.TimedOffset{Offset: -1, Timestamp: -1, Epoch: seglog.NoEpoch}
+
+// OffsetForTimestamp answers ListOffsets. Until a new leader's high watermark reaches the start of its epoch,
+// consumers get OFFSET_NOT_AVAILABLE, so that they never see the end of the log go back (KIP-207).
+func (p *Partition) OffsetForTimestamp(ts int64, isolation Isolation) (seglog.TimedOffset, kerr.Code) {
+	if isolation == ReadCommitted {
+		if err := p.LoadProducers(); err != nil {
+			return noOffset, p.StorageError("loading producers", err)
+		}
+	}
+	role := p.Role()
+	available := isolation == ReadLogEnd || p.HW() >= role.epochStart
+	bound := p.Bound(isolation)
+	var t seglog.TimedOffset
+	var found bool
+	var err error
+	switch ts {
+	case Latest:
+		if !available {
+			return noOffset, kerr.OffsetNotAvailable
+		}
+		return seglog.TimedOffset{Offset: bound, Timestamp: -1, Epoch: batch.Epoch(role.LeaderEpoch)}, kerr.None
+	case Earliest, EarliestLocal:
+		t = seglog.TimedOffset{Offset: p.LogStart(), Timestamp: -1}
+		if t.Epoch, err = p.Log().EpochAt(t.Offset); err == nil {
+			return t, kerr.None
+		}
+	case LatestTiered, EarliestPendingUpload: // Nothing is tiered.
+	case MaxTimestamp:
+		t, found, err = p.Log().MaxTimestamp(&p.Config().Codec)
+	default:
+		t, found, err = p.Log().OffsetForTime(ts, &p.Config().Codec)
+	}
+	switch {
+	case err != nil:
+		return noOffset, p.StorageError("list offsets", err)
+	case found && t.Offset < bound:
+		return t, kerr.None
+	case found && !available:
+		return noOffset, kerr.OffsetNotAvailable
+	}
+	return noOffset, kerr.None
+}

@@ -1,0 +1,121 @@
+package partition
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// Role is the partition's committed state and this replica's part in it. It is immutable.
+type Role struct {
+	*meta.Partition
+	Leading, Following bool
+
+	epochStart batch.Offset // the log end when the leader epoch began
+	// leaderSince is the first of the consecutive epochs that this replica has led. It has not truncated since.
+	leaderSince int32
+}
+
+// CheckEpoch compares a request's leader epoch with the current one (KIP-320). -1 skips the check.
+func (r *Role) CheckEpoch(epoch int32) kerr.Code {
+	switch {
+	case epoch == -1 || epoch == r.LeaderEpoch:
+		return kerr.None
+	case epoch < r.LeaderEpoch:
+		return kerr.FencedLeaderEpoch
+	}
+	return kerr.UnknownLeaderEpoch
+}
+
+// LeadsSince reports whether this replica has led without interruption since epoch.
+func (r *Role) LeadsSince(epoch int32) bool { return r.Leading && r.leaderSince <= epoch }
+
+// Role is the current role.
+func (p *Partition) Role() *Role { return p.role.Load() }
+
+// IsLeader reports whether this broker leads the partition.
+func (p *Partition) IsLeader() bool { return p.Role().Leading }
+
+// LeaderEpoch is the newest leader epoch known here.
+func (p *Partition) LeaderEpoch() int32 { return p.Role().LeaderEpoch }
+
+// UnderMinISR reports whether the ISR is too small for acks=all.
+func (p *Partition) UnderMinISR() bool {
+	return replica.UnderMinISR(p.Role().Partition, p.Config().MinISR)
+}
+
+// SetRole applies a state from the controller. The replica neither leads nor follows unless active is set.
+func (p *Partition) SetRole(state *meta.Partition, active bool) {
+	var n Notifications
+	defer n.Wake()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	active = active && p.Log() != nil && !p.removed
+	if active && state.Leader == p.env.NodeID {
+		p.lead(state, &n)
+		return
+	}
+	old := p.Role()
+	p.role.Store(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
+	if old.Leading || old.LeaderEpoch != state.LeaderEpoch || !active {
+		p.leader = nil
+		p.failWaiters(kerr.NotLeaderOrFollower, &n)
+	}
+}
+
+// lead starts or continues a leadership. The caller holds mu.
+func (p *Partition) lead(state *meta.Partition, n *Notifications) {
+	old := p.Role()
+	if old.Leading && old.LeaderEpoch == state.LeaderEpoch {
+		p.leader.Update(time.Now(), state)
+		p.publishLeaderState(n)
+		return
+	}
+	r := &Role{Partition: state, Leading: true, epochStart: p.LEO(), leaderSince: state.LeaderEpoch}
+	if old.Leading {
+		r.leaderSince = old.leaderSince
+	}
+	p.leader = replica.NewLeader(time.Now(), state, r.epochStart)
+	p.uncommittedBytes = 0
+	if p.HW() < r.epochStart {
+		p.uncommittedBytes = anyBytes
+	}
+	p.Log().AssignEpoch(batch.Epoch(state.LeaderEpoch), r.epochStart)
+	p.role.Store(r)
+	p.consumers.WakeAll()
+	p.wakeFollowers()
+	p.reconcile(p.view(), n)
+}
+
+// Remove ends the replica for good and fails the requests that wait on it. The caller deletes the log.
+func (p *Partition) Remove() {
+	p.mu.Lock()
+	p.removed = true
+	p.mu.Unlock()
+	p.SetRole(p.Role().Partition, false)
+}
+
+// FailWaiters ends the requests that wait on a partition whose directory has failed.
+func (p *Partition) FailWaiters() {
+	var n Notifications
+	defer n.Wake()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failWaiters(kerr.KafkaStorageError, &n)
+}
+
+// failWaiters completes all waits with an error and wakes all fetches. The caller holds mu.
+func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
+	for _, w := range p.commitWaiters {
+		n.complete(w.fn, code)
+	}
+	for _, w := range p.lowWaiters {
+		n.complete(w.fn, code)
+	}
+	p.commitWaiters, p.lowWaiters = nil, nil
+	p.consumers.WakeAll()
+	p.wakeFollowers()
+}

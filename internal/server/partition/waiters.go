@@ -1,0 +1,106 @@
+package partition
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Waker resumes a parked request. A *wire.Conn implements it.
+type Waker interface {
+	// Wake resumes the request on its own goroutine.
+	Wake()
+	// Offer resumes it on the caller's goroutine if possible, and passes it a value.
+	Offer(any)
+}
+
+// ParkedFetch is a fetch that waits for data, on any number of partitions.
+type ParkedFetch struct {
+	Conn    Waker
+	Missing atomic.Int64 // bytes until fetch.min.bytes
+}
+
+// Waiter is the entry of one parked fetch in one list.
+type Waiter struct {
+	Fetch *ParkedFetch
+	// Turn, if set, is shared by waiters that compete for the same records, as the members of a share group do.
+	// Credit wakes only the one that sets it. That one clears it and wakes the next if records are left.
+	Turn *atomic.Bool
+
+	list  *Waiters
+	index int
+}
+
+// Waiters is a list of parked fetches. The zero value is empty.
+type Waiters struct {
+	count   atomic.Int32 // lets an append skip the mutex when nobody waits
+	mu      sync.Mutex
+	entries []*Waiter
+}
+
+// Waiters returns the list that is woken when Bound(isolation) moves.
+func (p *Partition) Waiters(isolation Isolation) *Waiters {
+	if isolation == ReadLogEnd {
+		return &p.followers
+	}
+	return &p.consumers
+}
+
+// Len is the number of parked fetches.
+func (l *Waiters) Len() int { return int(l.count.Load()) }
+
+// Add parks w. The caller then checks its condition again, in case it became true in between.
+func (l *Waiters) Add(w *Waiter) {
+	l.mu.Lock()
+	w.list, w.index = l, len(l.entries)
+	l.entries = append(l.entries, w)
+	l.count.Store(int32(len(l.entries)))
+	l.mu.Unlock()
+}
+
+// Leave removes w from the list that it was added to.
+func (w *Waiter) Leave() {
+	l := w.list
+	l.mu.Lock()
+	last := len(l.entries) - 1
+	l.entries[w.index] = l.entries[last]
+	l.entries[w.index].index = w.index
+	l.entries[last] = nil
+	l.entries = l.entries[:last]
+	l.count.Store(int32(last))
+	l.mu.Unlock()
+	*w = Waiter{}
+}
+
+// Credit announces that more bytes can be read, and collects the fetches that now have enough.
+func (l *Waiters) Credit(bytes int, n *Notifications) {
+	if l.Len() == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, w := range l.entries {
+		if w.Fetch.Missing.Add(-int64(bytes)) <= 0 && (w.Turn == nil || w.Turn.CompareAndSwap(false, true)) {
+			n.resume(w.Fetch.Conn)
+		}
+	}
+}
+
+// Wake is Credit that wakes the fetches on their own goroutines.
+func (l *Waiters) Wake(bytes int) {
+	var n Notifications
+	l.Credit(bytes, &n)
+	n.Wake()
+}
+
+// WakeAll makes every parked fetch read again.
+func (l *Waiters) WakeAll() {
+	if l.Len() == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, w := range l.entries {
+		w.Fetch.Missing.Store(0)
+		w.Fetch.Conn.Wake()
+	}
+}
