@@ -73,6 +73,7 @@ var table = []layer{
 	{dir: "internal/console", ours: []string{"internal/obs", "internal/config"}, libs: []string{"*"}},
 	{dir: "internal/tool", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/sim", ours: []string{"*"}, noStd: []string{"net"}, libs: []string{"*"}},
+	{dir: "internal/clustertest", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/tidy", ours: []string{}, libs: []string{}},
 	{dir: "internal/deps", libs: []string{"*"}},
 	{dir: "examples", ours: []string{}, libs: []string{"github.com/go-zookeeper/zk"}},
