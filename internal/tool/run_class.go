@@ -47,6 +47,14 @@ func toolOfClass(class string) string {
 		return "kafka-consumer-perf-test"
 	case "EndToEndLatency":
 		return "kafka-e2e-latency"
+	case "VerifiableProducer":
+		return "kafka-verifiable-producer"
+	case "VerifiableConsumer":
+		return "kafka-verifiable-consumer"
+	case "StreamsResetter":
+		return "kafka-streams-application-reset"
+	case "TransactionsCommand":
+		return "kafka-transactions"
 	case "DumpLogSegments":
 		return "kafka-dump-log"
 	case "ClusterTool":

@@ -139,13 +139,13 @@ func clusterProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 func withCluster(env *cli.Env, o *opt.Options, p kclient.Props,
 	do func(context.Context, *cluster) error,
 ) error {
-	client, err := kclient.Connect(env, kclient.Admin,
+	client, err := kclient.ConnectAdmin(env,
 		o.Or("bootstrap-server", o.Or("bootstrap-controller", "")), p)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	return do(ctx, &cluster{client, o.Has("bootstrap-controller")})
 }

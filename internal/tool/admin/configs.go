@@ -96,7 +96,7 @@ func Configs(env *cli.Env, args []string) int {
 		return 1
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	c := &configsRun{Env: env, Options: o, client: client, entities: entities}
 	if o.Has("bootstrap-controller") {
@@ -134,7 +134,7 @@ func configsClient(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client, er
 			return nil, nil, errors.New(java.Message(err, ""))
 		}
 	}
-	client, err := kclient.Connect(env, kclient.Admin, o.Or("bootstrap-controller", ""), p)
+	client, err := kclient.ConnectAdmin(env, o.Or("bootstrap-controller", ""), p)
 	if err != nil {
 		return nil, nil, fmt.Errorf("Failed to create new KafkaAdminClient\n%w", err)
 	}

@@ -2,12 +2,15 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
@@ -53,30 +56,42 @@ func runDeleteRecords(ctx context.Context, env *cli.Env, client *kgo.Client, o *
 	}
 	fmt.Fprintln(env.Out, "Executing records delete operation")
 	results, err := kadm.NewClient(client).DeleteRecords(ctx, offsets)
-	if java.IsTimeout(err) && len(results) == 0 { // each is answered, also by nobody
-		results = kadm.DeleteRecordsResponses{}
-		offsets.Each(func(at kadm.Offset) {
-			if results[at.Topic] == nil {
-				results[at.Topic] = map[int32]kadm.DeleteRecordsResponse{}
-			}
-			results[at.Topic][at.Partition] = kadm.DeleteRecordsResponse{
-				Topic: at.Topic, Partition: at.Partition, Err: err,
-			}
-		})
-	}
-	if err != nil && len(results) == 0 {
-		return err
-	}
 	fmt.Fprintln(env.Out, "Records delete operation completed:")
-	for _, r := range results.Sorted() {
-		if r.Err != nil {
-			fault := java.Throwable(r.Err, "deleteRecords")
-			fmt.Fprintf(env.Out, "partition: %s-%d\terror: %s\n", r.Topic, r.Partition, fault)
-		} else {
-			fmt.Fprintf(env.Out, "partition: %s-%d\tlow_watermark: %d\n", r.Topic, r.Partition, r.LowWatermark)
+	for _, at := range offsets.Sorted() {
+		r, answered := results.Lookup(at.Topic, at.Partition)
+		if !answered {
+			r.Err = deletionError(err, at)
 		}
+		outcome := fmt.Sprint("low_watermark: ", r.LowWatermark)
+		if r.Err != nil {
+			outcome = "error: " + java.Throwable(r.Err, "deleteRecords")
+		}
+		fmt.Fprintf(env.Out, "partition: %s-%d\t%s\n", at.Topic, at.Partition, outcome)
 	}
 	return nil
+}
+
+// deletionError finds why no broker answered for a partition.
+func deletionError(err error, at kadm.Offset) error {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		for _, shard := range shards.Errs {
+			if req, ok := shard.Req.(*kmsg.DeleteRecordsRequest); ok && deletesFrom(req, at) {
+				return shard.Err
+			}
+		}
+	}
+	return cli.FirstError(err, kerr.UnknownTopicOrPartition)
+}
+
+func deletesFrom(req *kmsg.DeleteRecordsRequest, at kadm.Offset) bool {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic == at.Topic && p.Partition == at.Partition {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // deletionPlan reads the offsets before which records are to go.

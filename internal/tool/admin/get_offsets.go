@@ -81,12 +81,12 @@ func printOffsets(env *cli.Env, o *opt.Options) error {
 			return err
 		}
 	}
-	client, err := kclient.Connect(env, kclient.Admin, kclient.BootstrapOf(o), p)
+	client, err := kclient.ConnectAdmin(env, kclient.BootstrapOf(o), p)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	parts, err := kclient.MatchingPartitions(ctx, client, wanted, o.Has("exclude-internal-topics"))
 	if err != nil {
@@ -126,7 +126,7 @@ func timeSpec(text string) (int64, error) {
 }
 
 // offsetsFilter tells which partitions are wanted.
-func offsetsFilter(o *opt.Options) (func(topic string, partition int32) bool, error) {
+func offsetsFilter(o *opt.Options) (kclient.PartitionFilter, error) {
 	if rules := o.Or("topic-partitions", ""); rules != "" {
 		if o.Has("topic", "partitions") {
 			return nil, errors.New("--topic-partitions cannot be used with --topic or --partitions")
@@ -139,7 +139,7 @@ func offsetsFilter(o *opt.Options) (func(topic string, partition int32) bool, er
 	}
 	list := o.Or("partitions", "")
 	if list == "" {
-		return func(topic string, _ int32) bool { return topics.MatchString(topic) }, nil
+		return func(topic string, _ int32) (bool, error) { return topics.Matches(topic) }, nil
 	}
 	ids := make(map[int32]bool)
 	for word := range strings.SplitSeq(list, ",") {
@@ -151,13 +151,16 @@ func offsetsFilter(o *opt.Options) (func(topic string, partition int32) bool, er
 		}
 		ids[int32(n)] = true
 	}
-	return func(topic string, p int32) bool { return ids[p] && topics.MatchString(topic) }, nil
+	return func(topic string, p int32) (bool, error) {
+		ok, err := topics.Matches(topic)
+		return ok && ids[p], err
+	}, nil
 }
 
 // rulesFilter reads pattern:range,... where a range is n, n-m (m excluded), n- or -m.
-func rulesFilter(text string) (func(string, int32) bool, error) {
+func rulesFilter(text string) (kclient.PartitionFilter, error) {
 	type rule struct {
-		topics   *regexp.Regexp
+		topics   *java.Pattern
 		from, to int32
 	}
 	var rules []rule
@@ -190,13 +193,13 @@ func rulesFilter(text string) (func(string, int32) bool, error) {
 		}
 		rules = append(rules, r)
 	}
-	return func(topic string, p int32) bool {
+	return func(topic string, p int32) (bool, error) {
 		for _, r := range rules {
-			if p >= r.from && p < r.to && r.topics.MatchString(topic) {
-				return true
+			if ok, err := r.topics.Matches(topic); err != nil || ok && p >= r.from && p < r.to {
+				return ok, err
 			}
 		}
-		return false
+		return false, nil
 	}, nil
 }
 
@@ -217,7 +220,7 @@ func writeOffsets(ctx context.Context, env *cli.Env, client *kgo.Client, parts [
 			}
 			continue
 		}
-		resp, err := kclient.ListOffsetsRequest(mine, at).RequestWith(ctx, client.Broker(int(leader)))
+		resp, err := kclient.ListOffsetsRequest(mine, at).RequestWith(ctx, client) // follows a leader that moves
 		if err != nil {
 			return err
 		}

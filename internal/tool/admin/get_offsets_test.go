@@ -24,7 +24,7 @@ func TestRules(t *testing.T) {
 		{"y", 2, false},
 		{"t", 0, false},
 	} {
-		if got := f(c.topic, c.p); got != c.want {
+		if got, err := f(c.topic, c.p); err != nil || got != c.want {
 			t.Errorf("%s-%d: %t", c.topic, c.p, got)
 		}
 	}

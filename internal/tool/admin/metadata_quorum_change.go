@@ -74,15 +74,12 @@ func addController(env *cli.Env, o *opt.Options) int {
 			return nil
 		}
 		for key := range p { // it is a server's configuration
-			if _, known, _ := p.Common(key); !known {
+			if !kclient.Admin.Reads(key) {
 				delete(p, key)
 			}
 		}
 		return withCluster(env, o, p, func(ctx context.Context, c *cluster) error {
-			wait, err := p.Millis("request.timeout.ms", 30*time.Second)
-			if err != nil {
-				return err
-			}
+			wait := p.AdminTimeout("request.timeout.ms")
 			at, err := c.node(ctx)
 			if err != nil {
 				return err

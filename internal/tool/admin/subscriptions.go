@@ -78,7 +78,7 @@ func ClientMetrics(env *cli.Env, args []string) int {
 		return 1
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	run := &subscriptionsRun{configsRun{Env: env, Options: o, client: client}}
 	if err := run.run(ctx); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"sort"
 	"strconv"
 	"strings"
@@ -101,7 +100,7 @@ func Topics(env *cli.Env, args []string) int {
 		return 1
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	run := &topicsRun{env, o, client}
 	call, err := run.run(ctx)
@@ -335,7 +334,11 @@ func filterTopics(all []string, pattern string, matching, noInternal bool) ([]st
 	}
 	var names []string
 	for _, name := range all {
-		if matching && !re.MatchString(name) || noInternal && kclient.IsInternal(name) {
+		matches, err := re.Matches(name)
+		if err != nil {
+			return nil, err
+		}
+		if matching && !matches || noInternal && kclient.IsInternal(name) {
 			continue
 		}
 		names = append(names, name)
@@ -344,10 +347,10 @@ func filterTopics(all []string, pattern string, matching, noInternal bool) ([]st
 }
 
 // includeList compiles a list of topic patterns; it must match a whole name.
-func includeList(list string) (*regexp.Regexp, error) {
+func includeList(list string) (*java.Pattern, error) {
 	list = strings.NewReplacer(",", "|", " ", "").Replace(strings.TrimSpace(list))
 	list = strings.Trim(list, `"'`)
-	re, err := regexp.Compile("^(?:" + list + ")$")
+	re, err := java.CompilePattern(list)
 	if err != nil {
 		return nil, fmt.Errorf("%s is an invalid regex.", list)
 	}

@@ -97,12 +97,12 @@ func onTransactions(env *cli.Env, o *opt.Options, do txnCommand) int {
 				return txnFailure(err, "load admin client properties")
 			}
 		}
-		client, err := kclient.Connect(env, kclient.Admin, o.Or("bootstrap-server", ""), p)
+		client, err := kclient.ConnectAdmin(env, o.Or("bootstrap-server", ""), p)
 		if err != nil {
 			return err
 		}
 		defer client.Close()
-		ctx, cancel := kclient.ApiContext(p)
+		ctx, cancel := kclient.APIContext(p)
 		defer cancel()
 		return do(&txnRun{env, o, client}, ctx)
 	}()

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,13 +105,12 @@ func runConsole(env *cli.Env, spec *opt.Spec, args []string,
 // consumption is one run of the console consumer.
 type consumption struct {
 	*cli.Env
-	client    *kgo.Client
+	reader    *kclient.Reader
 	out       *bufio.Writer
 	formatter formatter
 	lenient   bool
 	limit     int           // records; -1 without limit
-	most      int           // records a poll: max.poll.records
-	timeout   time.Duration // 0 without
+	timeout   time.Duration // negative without
 	count     int
 	status    kgo.AckStatus // what a share group hears of records that were printed; 0: it is no share group
 }
@@ -122,16 +120,20 @@ func consumeLines(env *cli.Env, o *opt.Options) (int, error) {
 	if err != nil {
 		return 1, err
 	}
+	if group == "" { // nobody will resume this group, so its offsets are not kept
+		p["group.id"] = "console-consumer-" + strconv.Itoa(rand.IntN(100000))
+		p["enable.auto.commit"] = p.Get("enable.auto.commit", "false")
+	}
 	f, err := formatterOf(o)
 	if err != nil {
 		return 1, err
 	}
-	own, err := whereFrom(o, p, group)
+	sub, err := subscriptionOf(o)
 	if err != nil {
 		return 1, crashed(err)
 	}
 	c := &consumption{Env: env, formatter: f, lenient: o.Has("skip-message-on-error")}
-	return c.consume(o, p, own)
+	return c.consume(o, p, sub)
 }
 
 // crashed is an error that ends Apache's consumers for the console once their command line is read.
@@ -143,22 +145,18 @@ func crashed(err error) error {
 }
 
 // consume reads what the console consumers have in common of the command line, and prints.
-func (c *consumption) consume(o *opt.Options, p kclient.Props, own []kgo.Opt) (code int, err error) {
+func (c *consumption) consume(o *opt.Options, p kclient.Props,
+	sub kclient.Subscription) (code int, err error) {
 	limit, err1 := o.Int("max-messages", -1)
-	timeout, err2 := o.Int64("timeout-ms", 0)
+	timeout, err2 := o.Int64("timeout-ms", -1)
 	if err := cli.FirstError(err1, err2); err != nil {
 		fmt.Fprintln(c.Err, "Processed a total of 0 messages")
 		return 1, crashed(err)
 	}
-	most, err := p.Number("max.poll.records", 500)
-	if err != nil {
-		return 1, crashed(err)
-	}
-	c.limit, c.timeout = limit, time.Duration(timeout)*time.Millisecond
-	c.most = int(min(max(most, 1), math.MaxInt32))
+	c.limit, c.timeout = limit, time.Duration(min(timeout, math.MaxInt32))*time.Millisecond
 	c.out = bufio.NewWriterSize(c.Out, 64<<10)
 	p["bootstrap.servers"] = strings.Join(o.All("bootstrap-server"), ",")
-	if c.client, err = construct(c.Env, kclient.Consumer, p, own); err != nil {
+	if c.reader, err = kclient.NewReader(c.Env, p, sub); err != nil {
 		return 1, crashed(err)
 	}
 	code, err = c.run()
@@ -216,9 +214,6 @@ func consumerProps(o *opt.Options) (p kclient.Props, group string, err error) {
 		p["group.id"] = group
 	}
 	if level := o.Or("isolation-level", ""); level != "" {
-		if level != "read_committed" && level != "read_uncommitted" {
-			return nil, "", crashed(kclient.OneOf("isolation.level", level, "read_committed", "read_uncommitted"))
-		}
 		p["isolation.level"] = level
 	}
 	if o.Has("from-beginning") {
@@ -263,55 +258,26 @@ func groupOf(flags []string, property, file kclient.Props) (string, error) {
 	return ids[0], nil
 }
 
-// whereFrom decides what the client consumes: a partition of its own choice, or topics through a group.
-func whereFrom(o *opt.Options, p kclient.Props, group string) ([]kgo.Opt, error) {
-	if o.Has("partition") {
-		partition, err := o.Int("partition", 0)
-		if err != nil {
-			return nil, cli.AsUsage(err)
-		}
-		at, err := startOffset(o, p)
-		if err != nil {
-			return nil, err
-		}
-		reset, err := p.ResetOpt()
-		topic := o.Or("topic", "")
-		return []kgo.Opt{
-			reset, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {int32(partition): at}}),
-		}, err
+// subscriptionOf decides what to consume: one partition, or topics through a group.
+func subscriptionOf(o *opt.Options) (sub kclient.Subscription, err error) {
+	switch {
+	case o.Has("partition"):
+		partition, err1 := o.Int("partition", 0)
+		at, err2 := startOffset(o)
+		sub.Partitions = map[string]map[int32]kgo.Offset{o.Or("topic", ""): {int32(partition): at}}
+		err = cli.FirstError(cli.AsUsage(err1), err2)
+	case o.Has("include"):
+		sub.Pattern, err = java.CompilePattern(strings.TrimSpace(o.Or("include", "")))
+	default:
+		sub.Topic, err = o.One("topic")
 	}
-	named := group != ""
-	if !named {
-		group = "console-consumer-" + strconv.Itoa(rand.IntN(100000))
-	}
-	commit, err := p.Bool("enable.auto.commit", named)
-	if err != nil {
-		return nil, err
-	}
-	opts, err := p.Membership(group, commit)
-	if err != nil {
-		return nil, err
-	}
-	if o.Has("include") {
-		pattern := strings.TrimSpace(o.Or("include", ""))
-		if _, err := regexp.Compile(pattern); err != nil {
-			return nil, fmt.Errorf("java.util.regex.PatternSyntaxException: %w", err)
-		}
-		return append(opts, kgo.ConsumeRegex(), kgo.ConsumeTopics("^(?:"+pattern+")$")), nil
-	}
-	topic, err := o.One("topic")
-	if create, wrong := p.Bool("allow.auto.create.topics", true); wrong != nil {
-		return nil, wrong
-	} else if create {
-		opts = append(opts, kgo.AllowAutoTopicCreation())
-	}
-	return append(opts, kgo.ConsumeTopics(topic)), err
+	return sub, err
 }
 
-func startOffset(o *opt.Options, p kclient.Props) (kgo.Offset, error) {
-	text := o.Or("offset", "")
-	if !o.Has("offset") {
-		text = p.Get("auto.offset.reset", "latest")
+func startOffset(o *opt.Options) (kgo.Offset, error) {
+	text := o.Or("offset", "latest")
+	if o.Has("from-beginning") {
+		text = "earliest"
 	}
 	switch strings.ToLower(text) {
 	case "earliest":
@@ -343,106 +309,83 @@ func (c *consumption) run() (code int, err error) {
 		case <-ctx.Done():
 		}
 	}()
-	if c.limit != 0 {
-		err = c.loop(ctx)
-	}
+	err = c.loop(ctx)
 	if code = int(ended.Load()); err != nil {
 		code = 1
 	}
-	if err := c.out.Flush(); err != nil {
-		fmt.Fprintln(c.Err, "Unable to write to standard out, closing consumer.")
-	}
 	fmt.Fprintf(c.Err, "Processed a total of %d messages\n", c.count)
-	c.leave()
+	c.reader.Close(10 * time.Second)
 	return code, err
 }
 
-// leave commits what was printed and leaves the group. It is given little time: the records have been
-// printed.
-func (c *consumption) leave() {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	if c.status != 0 {
-		if err := c.client.FlushAcks(ctx); err != nil {
-			fmt.Fprintln(c.Err, "ERROR Not all records that were printed could be acknowledged:", err)
-		}
-	}
-	if group, _ := c.client.GroupMetadata(); group != "" {
-		_ = c.client.CommitMarkedOffsets(ctx)
-		kclient.LeaveGroup(ctx, c.client)
-	}
-	c.client.CloseAllowingRebalance()
-}
-
+// loop prints records. As in Apache's tool, a record that cannot be formatted is an error, while a failure
+// to read or write only ends the run.
 func (c *consumption) loop(ctx context.Context) error {
-	for c.out.Flush() == nil { // run says when it can't be written
-		poll, cancel := ctx, context.CancelFunc(func() {})
-		if c.timeout > 0 {
-			poll, cancel = context.WithTimeout(ctx, c.timeout)
+	for ctx.Err() == nil && (c.limit < 0 || c.count < c.limit) {
+		records, readErr := c.poll(ctx)
+		outcomes, err := c.print(records)
+		if c.out.Flush() != nil {
+			c.settle(records, nil)
+			fmt.Fprintln(c.Err, "Unable to write to standard out, closing consumer.")
+			break
 		}
-		most := c.most
-		if c.limit > 0 {
-			most = min(most, c.limit-c.count)
-		}
-		fetches := c.client.PollRecords(poll, most)
-		cancel()
-		select {
-		case <-ctx.Done():
-			return nil
-		default:
-		}
-		if end, err := c.handle(fetches); end || err != nil {
+		if c.settle(records, outcomes); err != nil {
 			return err
+		}
+		if readErr != nil {
+			fmt.Fprintf(c.Err, "ERROR Error processing message, terminating consumer process: \n%s\n",
+				java.Throwable(readErr, "fetch"))
+			break
 		}
 	}
 	return nil
 }
 
-// settle tells the group that a record was printed.
-func (c *consumption) settle(rec *kgo.Record) {
-	if c.status != 0 {
-		rec.Ack(c.status)
-		return
+func (c *consumption) poll(ctx context.Context) ([]*kgo.Record, error) {
+	if c.timeout >= 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
 	}
-	c.client.MarkCommitRecords(rec)
+	records, err := c.reader.Poll(ctx, c.limit-c.count)
+	if len(records) == 0 && err == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = errors.New("org.apache.kafka.common.errors.TimeoutException")
+	}
+	return records, err
 }
 
-// handle prints one poll's records and says whether to end. What can't be read ends Apache's consumers
-// without an error, what can't be printed with one.
-func (c *consumption) handle(fetches kgo.Fetches) (end bool, err error) {
-	for iter := fetches.RecordIter(); !iter.Done(); {
-		rec := iter.Next()
-		err := c.formatter.write(c.out, rec)
+// print formats records until one fails, and returns an outcome for each one before that.
+func (c *consumption) print(records []*kgo.Record) (outcomes []kgo.AckStatus, _ error) {
+	action := "skipping"
+	if c.status != 0 {
+		action = "rejecting"
+	}
+	for _, rec := range records {
 		c.count++
-		switch {
+		switch err := c.formatter.write(c.out, rec); {
 		case err == nil:
-			c.settle(rec)
-		case !c.lenient:
-			return true, err
-		case c.status != 0:
-			fmt.Fprintf(c.Err, "ERROR Error processing message, rejecting this message: \n%s\n",
+			outcomes = append(outcomes, c.status)
+		case c.lenient:
+			fmt.Fprintf(c.Err, "ERROR Error processing message, %s this message: \n%s\n", action,
 				java.Throwable(err, ""))
-			rec.Ack(kgo.AckReject)
+			outcomes = append(outcomes, kgo.AckReject)
 		default:
-			fmt.Fprintf(c.Err, "ERROR Error processing message, skipping this message: \n%s\n",
-				java.Throwable(err, ""))
-			c.settle(rec)
-		}
-		if c.count == c.limit {
-			return true, nil
+			return outcomes, err
 		}
 	}
-	fault := ""
-	if fetches.NumRecords() == 0 && c.timeout > 0 {
-		fault = "org.apache.kafka.common.errors.TimeoutException"
+	return outcomes, nil
+}
+
+// settle leaves the records that have no outcome to the group's next consumer.
+func (c *consumption) settle(records []*kgo.Record, outcomes []kgo.AckStatus) {
+	if c.status == 0 {
+		c.reader.Unread(records[len(outcomes):])
+		return
 	}
-	fetches.EachError(func(topic string, partition int32, err error) {
-		if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
-			fault = java.Throwable(kclient.FetchError(topic, partition, err), "fetch")
-		}
-	})
-	if fault != "" {
-		fmt.Fprintf(c.Err, "ERROR Error processing message, terminating consumer process: \n%s\n", fault)
+	for i, outcome := range outcomes {
+		records[i].Ack(outcome)
 	}
-	return fault != "", nil
+	for _, rec := range records[len(outcomes):] {
+		rec.Ack(kgo.AckRelease)
+	}
 }

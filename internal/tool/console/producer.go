@@ -1,15 +1,12 @@
 package console
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
-	"strings"
-	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -116,20 +113,11 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	s, err := kclient.NewSender(p)
+	s, err := kclient.NewSender(env, p, 0)
 	if err != nil {
 		return 0, err
 	}
-	own, err := s.Options(p, 0)
-	if err != nil {
-		return 0, err
-	}
-	// A missing topic is waited for: the broker makes it.
-	own = append(own, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(60))
-	if s.Client, err = kclient.Connect(env, kclient.Producer, kclient.BootstrapOf(o), p, own...); err != nil {
-		return 0, err
-	}
-	defer s.Client.Close()
+	defer s.Close()
 	return pumpOn(env, s, reader, o.Has("sync"))
 }
 
@@ -144,8 +132,11 @@ func pumpOn(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) (int, err
 		return 0, err
 	case sig := <-stop:
 		done()
+		// A record that is waiting for metadata gets a moment, in case the broker is just creating the topic.
+		defer time.AfterFunc(5*time.Second, s.Interrupt).Stop()
 		r.sending.Lock()
-		return signalled(sig), s.Flush()
+		s.Flush()
+		return signalled(sig), nil
 	}
 }
 
@@ -172,8 +163,8 @@ func producerProps(o *opt.Options) (kclient.Props, error) {
 		}
 		p = loaded
 	}
-	delete(p, "bootstrap.servers")
 	p.AddPairs(cli.Either(o, "command-property", "producer-property"))
+	p["bootstrap.servers"] = kclient.BootstrapOf(o)
 	flags := []struct {
 		flag, key string
 		def       int64
@@ -212,143 +203,13 @@ func producerProps(o *opt.Options) (kclient.Props, error) {
 	return p, nil
 }
 
-// lineReader turns lines into records.
-type lineReader struct {
-	in                              *bufio.Reader
-	topic                           string
-	parseKey, parseHeaders, lenient bool
-	keySep, headersDelim            string
-	headersSep, headerKeySep        string
-	null                            string
-	hasNull                         bool
-	line                            int
-	sending                         sync.Mutex // who takes it ends the sending
-}
-
-func readerOf(o *opt.Options, in io.Reader) (*lineReader, error) {
-	class := o.Or("line-reader", "LineMessageReader")
-	if class[strings.LastIndex(class, ".")+1:] != "LineMessageReader" {
-		return nil, fmt.Errorf("java.lang.ClassNotFoundException: %s", class)
-	}
-	p := make(kclient.Props)
-	if file := o.Or("reader-config", ""); file != "" {
-		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
-			return nil, errors.New(java.Throwable(err, ""))
-		}
-	}
-	p.AddPairs(cli.Either(o, "reader-property", "property"))
-	topic, err := o.One("topic")
-	if err != nil {
-		return nil, err
-	}
-	yes := func(key string) bool { return strings.EqualFold(strings.TrimSpace(p[key]), "true") }
-	r := &lineReader{
-		in: bufio.NewReaderSize(in, 64<<10), topic: topic,
-		parseKey: yes("parse.key"), parseHeaders: yes("parse.headers"), lenient: yes("ignore.error"),
-		keySep: p.Get("key.separator", "\t"), headersDelim: p.Get("headers.delimiter", "\t"),
-		headersSep: p.Get("headers.separator", ","), headerKeySep: p.Get("headers.key.separator", ":"),
-	}
-	r.null, r.hasNull = p["null.marker"]
-	if r.headersDelim == r.headersSep {
-		return nil, errors.New("headers.delimiter and headers.separator may not be equal")
-	}
-	if r.headersSep == r.headerKeySep {
-		return nil, errors.New("headers.separator and headers.key.separator may not be equal")
-	}
-	return r, nil
-}
-
-// next returns the next record; io.EOF at the end.
-func (r *lineReader) next() (*kgo.Record, error) {
-	line, err := r.in.ReadBytes('\n')
-	if len(line) == 0 && err != nil {
-		return nil, io.EOF
-	}
-	r.line++
-	line = bytes.TrimSuffix(line, []byte("\n"))
-	line = bytes.TrimSuffix(line, []byte("\r"))
-	rec := &kgo.Record{Topic: r.topic}
-	rest := line
-	if r.parseHeaders {
-		head, after, ok, err := r.cut(rest, r.headersDelim, "headers delimiter")
-		if err != nil {
-			return nil, err
-		}
-		if ok && !r.isNull(head) {
-			if rec.Headers, err = r.headers(head); err != nil {
-				return nil, err
-			}
-		}
-		rest = after
-	}
-	if r.parseKey {
-		key, after, ok, err := r.cut(rest, r.keySep, "key separator")
-		if err != nil {
-			return nil, err
-		}
-		if ok && !r.isNull(key) {
-			rec.Key = nonNil(key)
-		}
-		rest = after
-	}
-	if !r.isNull(rest) {
-		rec.Value = nonNil(rest)
-	}
-	return rec, nil
-}
-
-func nonNil(b []byte) []byte {
-	if b == nil {
-		return []byte{}
-	}
-	return b
-}
-
-func (r *lineReader) isNull(b []byte) bool { return r.hasNull && string(b) == r.null }
-
-func (r *lineReader) cut(b []byte, sep, what string) (head, after []byte, ok bool, err error) {
-	head, after, ok = bytes.Cut(b, []byte(sep))
-	if ok {
-		return head, after, true, nil
-	}
-	if r.lenient {
-		return nil, b, false, nil
-	}
-	return nil, nil, false, fmt.Errorf("No %s found on line number %d: '%s'", what, r.line, b)
-}
-
-func (r *lineReader) headers(text []byte) ([]kgo.RecordHeader, error) {
-	var all []kgo.RecordHeader
-	for pair := range strings.SplitSeq(string(text), r.headersSep) {
-		key, value, ok := strings.Cut(pair, r.headerKeySep)
-		if !ok {
-			if r.lenient {
-				all = append(all, kgo.RecordHeader{Key: pair})
-				continue
-			}
-			return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", pair, r.line)
-		}
-		if r.hasNull && key == r.null {
-			return nil, fmt.Errorf("Header keys should not be equal to the null marker '%s' as they can't be null",
-				r.null)
-		}
-		h := kgo.RecordHeader{Key: key}
-		if !r.hasNull || value != r.null {
-			h.Value = []byte(value)
-		}
-		all = append(all, h)
-	}
-	return all, nil
-}
-
 // pump sends every line. A terminal gets a prompt.
 func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
 	done := func(rec *kgo.Record, err error) {
 		if err != nil {
 			fmt.Fprintf(env.Err, "ERROR Error when sending message to topic %s with key: %s, value: %s with "+
 				"error:\n%s\n",
-				r.topic, sizeText(rec.Key), sizeText(rec.Value), s.Refusal(rec, err))
+				r.topic, sizeText(rec.Key), sizeText(rec.Value), java.Throwable(err, "produce"))
 		}
 	}
 	prompt := isTerminal(env.In)
@@ -375,9 +236,7 @@ func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
 			break
 		}
 	}
-	if err := s.Flush(); wrong == nil {
-		wrong = err
-	}
+	s.Flush()
 	return wrong
 }
 

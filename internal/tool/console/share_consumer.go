@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -68,14 +67,8 @@ func shareLines(env *cli.Env, o *opt.Options) (int, error) {
 	case o.Has("release"):
 		c.status = kgo.AckRelease
 	}
-	most, err := p.Number("max.poll.records", 500)
-	if err != nil {
-		return 1, crashed(err)
-	}
-	return c.consume(o, p, []kgo.Opt{
-		kgo.ShareGroup(p["group.id"]), kgo.ConsumeTopics(o.Or("topic", "")),
-		kgo.ShareMaxRecords(int32(min(max(most, 1), math.MaxInt32))),
-	})
+	p["share.acknowledgement.mode"] = "explicit"
+	return c.consume(o, p, kclient.Subscription{Topic: o.Or("topic", ""), Share: true})
 }
 
 // notForShares are the settings that Apache's share consumer refuses.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
@@ -68,9 +67,8 @@ func VerifiableConsumer(env *cli.Env, args []string) int {
 type watchedRun struct {
 	*cli.Env
 	*journal
-	client       *kgo.Client
+	reader       *kclient.Reader
 	limit, taken int64
-	most         int // records a poll: max.poll.records
 	verbose      bool
 	auto         bool // commits are the client's business
 	closing      time.Duration
@@ -93,7 +91,7 @@ func verifiableConsumerOf(env *cli.Env, o *opt.Options) (*watchedRun, kclient.Pr
 	}
 	p["bootstrap.servers"], p["group.id"] = o.Or("bootstrap-server", ""), o.Or("group-id", "")
 	p["group.protocol"] = strings.ToUpper(o.Or("group-protocol", "classic"))
-	if kclient.OneOf("", p["group.protocol"], "CLASSIC", "CONSUMER") != nil {
+	if p["group.protocol"] != "CLASSIC" && p["group.protocol"] != "CONSUMER" {
 		return nil, nil, uncaught(fmt.Errorf("java.lang.IllegalArgumentException: No enum constant "+
 			"org.apache.kafka.clients.consumer.GroupProtocol.%s", p["group.protocol"]))
 	}
@@ -102,7 +100,8 @@ func verifiableConsumerOf(env *cli.Env, o *opt.Options) (*watchedRun, kclient.Pr
 			p["group.remote.assignor"] = name
 		}
 	} else {
-		p["partition.assignment.strategy"] = o.Or("assignment-strategy", "range")
+		p["partition.assignment.strategy"] = o.Or("assignment-strategy",
+			"org.apache.kafka.clients.consumer.RangeAssignor")
 	}
 	if o.Has("session-timeout") {
 		p["session.timeout.ms"] = strconv.FormatInt(session, 10)
@@ -112,36 +111,16 @@ func verifiableConsumerOf(env *cli.Env, o *opt.Options) (*watchedRun, kclient.Pr
 	}
 	p["enable.auto.commit"] = strconv.FormatBool(v.auto)
 	p["auto.offset.reset"] = o.Or("reset-policy", "earliest")
-	if p["client.id"] == "" {
-		p["client.id"] = "consumer-" + p["group.id"] + "-" + p.Get("group.instance.id", "1")
-	}
 	return v, p, nil
 }
 
-// open makes the client, which joins the group once it is polled.
-func (v *watchedRun) open(p kclient.Props, topic string) error {
-	most, err := p.Number("max.poll.records", 500)
-	if err != nil {
-		return err
-	}
-	v.most = int(max(most, 1))
-	own, err := p.Membership(p["group.id"], v.auto)
-	if err != nil {
-		return uncaught(err)
-	}
-	own = append(own, kgo.ConsumeTopics(topic), kgo.AllowAutoTopicCreation(), kgo.BlockRebalanceOnPoll(),
-		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, has map[string][]int32) {
-			v.turned("partitions_assigned", has)
-		}),
-		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, had map[string][]int32) {
-			if len(had) > 0 {
-				v.turned("partitions_revoked", had)
-			}
-		}))
+// open makes the consumer, which joins the group unless there is nothing to read.
+func (v *watchedRun) open(p kclient.Props, topic string) (err error) {
+	sub := kclient.Subscription{Topic: topic, OnRebalance: v.printRebalance}
 	if v.limit == 0 {
-		own = nil // nothing is read: the group never hears of it
+		sub = kclient.Subscription{Partitions: map[string]map[int32]kgo.Offset{}}
 	}
-	if v.client, err = construct(v.Env, kclient.Consumer, p, own); err != nil {
+	if v.reader, err = kclient.NewReader(v.Env, p, sub); err != nil {
 		return uncaught(err)
 	}
 	return nil
@@ -153,8 +132,11 @@ type placed struct {
 	Partition int32  `json:"partition"`
 }
 
-// turned prints an assignment, or what is gone of one.
-func (v *watchedRun) turned(name string, parts map[string][]int32) {
+func (v *watchedRun) printRebalance(assigned bool, parts map[string][]int32) {
+	name := "partitions_revoked"
+	if assigned {
+		name = "partitions_assigned"
+	}
 	all := []placed{}
 	for _, topic := range slices.Sorted(maps.Keys(parts)) {
 		for _, p := range cli.Sorted(parts[topic]) {
@@ -187,14 +169,7 @@ func (v *watchedRun) run(stop <-chan os.Signal) (code int) {
 		fmt.Fprintf(v.Err, "ERROR Error during processing, terminating consumer process: \n%s\n",
 			java.Throwable(err, "fetch"))
 	}
-	end, done := context.WithTimeout(context.Background(), v.closing)
-	defer done()
-	if v.auto {
-		_ = v.client.CommitMarkedOffsets(end)
-	}
-	v.client.AllowRebalance()
-	kclient.LeaveGroup(end, v.client)
-	v.client.CloseAllowingRebalance()
+	v.reader.Close(v.closing)
 	v.print(happened("shutdown_complete"))
 	cancel()
 	if code = <-left; code == 0 {
@@ -204,21 +179,15 @@ func (v *watchedRun) run(stop <-chan os.Signal) (code int) {
 }
 
 func (v *watchedRun) loop(ctx context.Context) error {
-	for v.limit < 0 || v.taken < v.limit {
-		fetches := v.client.PollRecords(ctx, v.most)
-		var fault error
-		fetches.EachError(func(topic string, partition int32, err error) {
-			fault = cli.FirstError(fault, kclient.FetchError(topic, partition, err))
-		})
-		if fetches.NumRecords() > 0 {
-			offsets := v.take(fetches)
-			if !v.auto {
+	for ctx.Err() == nil && (v.limit < 0 || v.taken < v.limit) {
+		records, err := v.reader.Poll(ctx, 0)
+		if len(records) > 0 {
+			if offsets := v.take(records); !v.auto {
 				v.commit(ctx, offsets)
 			}
 		}
-		v.client.AllowRebalance()
-		if fault != nil {
-			return fault
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -233,31 +202,26 @@ type summary struct {
 }
 
 // take prints the records of a poll up to the limit, and returns where to go on.
-func (v *watchedRun) take(fetches kgo.Fetches) []summary {
+func (v *watchedRun) take(records []*kgo.Record) []summary {
 	all := []summary{}
-	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		v.client.MarkCommitRecords(p.Records...) // those past the limit too, as Apache's
-		records := p.Records
-		if v.limit >= 0 {
-			records = records[:min(int64(len(records)), v.limit-v.taken)]
+	for _, r := range records {
+		if v.taken == v.limit {
+			break // auto-commit covers the rest too, as in Apache's tool
 		}
-		if len(records) == 0 {
-			return
+		if v.taken++; v.verbose {
+			v.print(recordEvent(r))
 		}
-		for _, r := range records {
-			if v.verbose {
-				v.print(recordEvent(r))
-			}
+		if at := (placed{r.Topic, r.Partition}); len(all) == 0 || all[len(all)-1].placed != at {
+			all = append(all, summary{placed: at, Min: r.Offset})
 		}
-		n := int64(len(records))
-		v.taken += n
-		all = append(all, summary{placed{p.Topic, p.Partition}, n, records[0].Offset, records[n-1].Offset})
-	})
+		last := &all[len(all)-1]
+		last.Count, last.Max = last.Count+1, r.Offset
+	}
 	v.print(struct {
 		event
 		Count      int64     `json:"count"`
 		Partitions []summary `json:"partitions"`
-	}{happened("records_consumed"), int64(fetches.NumRecords()), all})
+	}{happened("records_consumed"), int64(len(records)), all})
 	return all
 }
 
@@ -294,20 +258,7 @@ func (v *watchedRun) commit(ctx context.Context, taken []summary) {
 		next[s.Topic][s.Partition] = kgo.EpochOffset{Epoch: -1, Offset: s.Max + 1}
 		all = append(all, offset{s.placed, s.Max + 1})
 	}
-	var fault error
-	v.client.CommitOffsetsSync(context.WithoutCancel(ctx), next, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest,
-		resp *kmsg.OffsetCommitResponse, err error,
-	) {
-		fault = err
-		if resp == nil {
-			return
-		}
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				fault = cli.FirstError(fault, java.ErrorFor(p.ErrorCode, nil))
-			}
-		}
-	})
+	fault := v.reader.Commit(context.WithoutCancel(ctx), next)
 	var text *string
 	if fault != nil {
 		message := java.Message(fault, "commitSync")

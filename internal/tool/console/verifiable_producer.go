@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -98,31 +97,22 @@ func verifiableProducerOf(env *cli.Env, o *opt.Options) (*numberedRun, kclient.P
 	}
 	p := kclient.Props{
 		"bootstrap.servers": o.Or("bootstrap-server", ""), "acks": strconv.FormatInt(acks, 10), "retries": "0",
-		"client.id": "producer-1",
 	}
 	return v, p, verifiableConfig(env, o, p, "producer.config")
 }
 
 func (v *numberedRun) run(p kclient.Props, stop <-chan os.Signal) (code int, err error) {
-	if v.Sender, err = kclient.NewSender(p); err != nil {
-		return 1, err
-	}
-	own, err := v.Options(p, 0)
-	if err != nil {
-		return 1, err
-	}
-	own = append(own, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(60))
-	if v.Client, err = construct(v.Env, kclient.Producer, p, own); err != nil {
+	if v.Sender, err = kclient.NewSender(v.Env, p, 0); err != nil {
 		return 1, uncaught(err)
 	}
-	defer v.Client.Close()
-	v.blind = p["acks"] == "0"
+	defer v.Close()
+	v.blind = strings.TrimSpace(p["acks"]) == "0"
 	start := time.Now()
 	v.print(happened("startup_complete"))
 	if ended := v.loop(start, stop); ended != nil {
 		code = signalled(ended)
 	}
-	err = v.Client.Flush(context.Background()) // bounded: each record has its time
+	v.Flush()
 	v.print(happened("shutdown_complete"))
 	took := max(time.Since(start).Milliseconds(), 1)
 	v.print(struct {
@@ -153,7 +143,7 @@ func (v *numberedRun) loop(start time.Time, stop <-chan os.Signal) os.Signal {
 		select {
 		case s := <-stop:
 			return s
-		case <-time.After(kclient.ThrottleDelay(start, i, v.throughput)):
+		case <-time.After(kclient.ThrottleDelay(start, i, float64(v.throughput))):
 		}
 	}
 	return nil
@@ -202,21 +192,6 @@ func (v *numberedRun) sendOne(i int64, start time.Time) {
 			Partition int32   `json:"partition"`
 		}{happened("producer_send_success"), key, value, rec.Offset, rec.Topic, rec.Partition})
 	})
-}
-
-// construct makes a client. What is wrong is told as Apache's constructors do.
-func construct(env *cli.Env, k kclient.Kind, p kclient.Props, own []kgo.Opt) (*kgo.Client, error) {
-	const config = "org.apache.kafka.common.config.ConfigException: "
-	name := map[kclient.Kind]string{kclient.Producer: "producer", kclient.Consumer: "consumer"}[k]
-	if _, err := kclient.SeedBrokers(p["bootstrap.servers"]); err != nil {
-		return nil, fmt.Errorf("org.apache.kafka.common.KafkaException: Failed to construct kafka %s\n"+
-			"Caused by: "+config+"%w", name, err)
-	}
-	client, err := kclient.Connect(env, k, p["bootstrap.servers"], p, own...)
-	if err != nil {
-		return nil, fmt.Errorf(config+"%w", err)
-	}
-	return client, nil
 }
 
 // uncaught is an error that ends a JVM.

@@ -309,6 +309,9 @@ func (g *groupsRun) committed(ctx context.Context, group string) (map[string]map
 	all := make(map[string]map[int32]mark)
 	for topic, parts := range fetched {
 		for p, o := range parts {
+			if o.Err != nil {
+				fmt.Fprintf(g.Err, "WARN Skipping return offset for %s-%d due to error %v\n", topic, p, o.Err)
+			}
 			if o.Err != nil || o.At < 0 {
 				continue
 			}

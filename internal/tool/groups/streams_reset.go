@@ -104,12 +104,12 @@ func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
 			return 1, err
 		}
 	}
-	client, err := kclient.Connect(env, kclient.Admin, o.Or("bootstrap-server", "localhost:9092"), p)
+	client, err := kclient.ConnectAdmin(env, o.Or("bootstrap-server", "localhost:9092"), p)
 	if err != nil {
 		return 1, err
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	s := &streamsReset{
 		groupsRun: &groupsRun{env, o, client, kadm.NewClient(client)}, group: o.Or("application-id", ""),

@@ -52,10 +52,10 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 			return 1
 		}
 	}
-	client, err := Connect(env, Admin, o.Or("bootstrap-server", ""), p)
+	client, err := ConnectAdmin(env, o.Or("bootstrap-server", ""), p)
 	if err == nil {
 		defer client.Close()
-		ctx, cancel := ApiContext(p)
+		ctx, cancel := APIContext(p)
 		defer cancel()
 		err = do(ctx, env, client, o)
 	}
@@ -111,7 +111,7 @@ func AdminFor(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
 	if bootstrap == "" {
 		bootstrap = p["bootstrap.servers"]
 	}
-	client, err := Connect(env, Admin, bootstrap, p)
+	client, err := ConnectAdmin(env, bootstrap, p)
 	if err != nil {
 		return nil, nil, fmt.Errorf("Failed to create new KafkaAdminClient\n%w", err)
 	}

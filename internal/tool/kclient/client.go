@@ -1,6 +1,7 @@
 package kclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,94 +22,114 @@ import (
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// Kind says which of Apache's clients a tool's settings are for: each knows other keys.
-type Kind uint8
-
-const (
-	Admin Kind = iota
-	Producer
-	Consumer
-)
-
-// Connect makes a client from bootstrap servers, settings in Apache's spelling and options of the tool's own,
-// which win. It has waited for a server, as long as Apache's first request or record would, unless it
-// consumes.
-func Connect(env *cli.Env, k Kind, bootstrap string, p Props, own ...kgo.Opt) (*kgo.Client, error) {
-	seeds, err := SeedBrokers(bootstrap)
+// ConnectAdmin makes an admin client, and waits for a server as long as Apache's first request would. It adds
+// the bootstrap servers and the running tool's defaults to p.
+func ConnectAdmin(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) {
+	p["bootstrap.servers"] = bootstrap
+	for name, value := range adminDefaults(env.Name) {
+		p[name] = p.Get(name, value)
+	}
+	s, err := loadSettings(env, Admin, p)
 	if err != nil {
 		return nil, err
 	}
-	limit, err := p.Millis("default.api.timeout.ms", time.Minute)
-	if err != nil {
-		return nil, err
+	client, err := newClient(env, s)
+	if err == nil {
+		awaitServer(env, s, client)
 	}
-	backoff, err := backoffOf(p)
-	if err != nil {
-		return nil, err
-	}
-	hook, err := onConnect(env, p)
-	if err != nil {
-		return nil, err
-	}
-	opts := []kgo.Opt{
-		kgo.SeedBrokers(seeds...),
-		kgo.DisableClientMetrics(),
-		kgo.RetryTimeout(limit),
-		kgo.RequestRetries(1 << 20),
-		kgo.RetryBackoffFn(backoff),
-		kgo.SoftwareNameAndVersion("kalda", cli.KafkaVersion),
-		kgo.WithHooks(hook),
-	}
-	secure, err := securityOpts(p)
-	if err != nil {
-		return nil, err
-	}
-	opts = append(opts, secure...)
-	mapped, err := mapProps(env, k, p)
-	if err != nil {
-		return nil, err
-	}
-	opts = append(append(opts, mapped...), own...)
-	client, err := kgo.NewClient(opts...)
-	if err != nil || k == Consumer {
-		return client, err
-	}
-	if k == Producer {
-		if limit, err = p.Millis("max.block.ms", time.Minute); err != nil {
-			return nil, err
-		}
-	}
-	if !reach(env, client, limit, backoff) {
-		client.Close() // its requests fail at once, each saying that it found no node
-	}
-	return client, nil
+	return client, err
 }
 
-// reach waits until a server answers, and says whether one did in time. Scripts that start a server run a
-// tool to wait for it; the client's own requests fail at the first refusal.
-func reach(env *cli.Env, client *kgo.Client, limit time.Duration, backoff func(int) time.Duration) bool {
-	told := false
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+// adminDefaults are the settings in which one of Apache's tools departs from the admin client's defaults.
+func adminDefaults(tool string) Props {
+	return map[string]Props{
+		"kafka-get-offsets":         {"client.id": "GetOffsetShell"},
+		"kafka-leader-election":     {"default.api.timeout.ms": "30000", "request.timeout.ms": "15000"},
+		"kafka-log-dirs":            {"client.id": "log-dirs-tool"},
+		"kafka-reassign-partitions": {"client.id": "reassign-partitions-tool"},
+	}[tool]
+}
+
+// AdminTimeout is the effective value of an admin client's timeout. ConnectAdmin has validated p.
+func (p Props) AdminTimeout(name string) time.Duration {
+	s, err := resolve(Admin, p)
+	if err != nil {
+		panic(err)
+	}
+	return s.duration(name)
+}
+
+// APIContext bounds one command by default.api.timeout.ms. ConnectAdmin has validated p.
+func APIContext(p Props) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), p.AdminTimeout("default.api.timeout.ms"))
+}
+
+func newClient(env *cli.Env, s *settings, own ...kgo.Opt) (*kgo.Client, error) {
+	seeds, err := SeedBrokers(s.values["bootstrap.servers"])
+	if errors.Is(err, errUnresolvable) && len(seeds) > 0 && s.number("bootstrap.resolve.timeout.ms") > 0 {
+		err = nil // each dial resolves the names again (KIP-909)
+	}
+	if err != nil && s.kind != Admin {
+		err = fmt.Errorf("org.apache.kafka.common.KafkaException: Failed to construct kafka %s\nCaused by: %w",
+			s.kind, configError("%w", err))
+	}
+	if err != nil {
+		return nil, err
+	}
+	security, err := securityOpts(s.values)
+	if err != nil {
+		return nil, err
+	}
+	// Buffers that nobody set are left to the kernel, which sizes them better than Java's defaults do.
+	hook := &connectHook{env: env}
+	if s.isSet("send.buffer.bytes") {
+		hook.written = int(s.number("send.buffer.bytes"))
+	}
+	if s.isSet("receive.buffer.bytes") {
+		hook.read = int(s.number("receive.buffer.bytes"))
+	}
+	opts := append(s.options(), kgo.SeedBrokers(seeds...), kgo.WithHooks(hook))
+	return kgo.NewClient(slices.Concat(opts, security, own)...)
+}
+
+// awaitServer waits until a server answers: scripts that start one count on the tools to wait for it. If none
+// does, it closes the client, whose requests then fail at once as timed out.
+func awaitServer(env *cli.Env, s *settings, client *kgo.Client) {
+	err := retry(context.Background(), env, s, func(ctx context.Context) error { return ping(ctx, client) })
+	if java.IsTimeout(err) {
+		client.Close()
+	}
+}
+
+// retry repeats a call while it fails transiently. It gives up with context.DeadlineExceeded.
+func retry(ctx context.Context, env *cli.Env, s *settings, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, s.callTimeout())
 	defer cancel()
-	for tries := 1; ; tries++ {
-		err := ping(ctx, client)
-		if err == nil || !isAway(err) && ctx.Err() == nil {
-			return true // what else is wrong, a request says better
+	warned := false
+	for attempt := 1; ctx.Err() == nil; attempt++ {
+		err := call(ctx)
+		if !isTransient(err) {
+			return err
 		}
-		if isClosed(err) && !told {
+		if isClosed(err) && !warned {
 			fmt.Fprintln(env.Err, "WARN The server closes connections at once. It may be about to start, or want "+
 				"TLS or SASL: see security.protocol.")
-			told = true
+			warned = true
 		}
-		if env.NoWait {
-			return false
+		if env.NoWait && isUnreachable(err) {
+			break
 		}
 		select {
 		case <-ctx.Done():
-			return false
-		case <-time.After(backoff(tries)):
+		case <-time.After(s.backoff(attempt)):
 		}
 	}
+	return context.DeadlineExceeded
+}
+
+func isTransient(err error) bool {
+	return isUnreachable(err) || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
 // ping asks what brokers and controllers answer: a controller closes the connection on the client's own Ping.
@@ -131,9 +153,9 @@ func AskVersions(ctx context.Context, at kmsg.Requestor) (*kmsg.ApiVersionsRespo
 	return resp, java.ErrorFor(resp.ErrorCode, nil)
 }
 
-// isAway says that nobody listens yet: the connection was refused, or closed as the proxy of a container does
-// whose server is still to come.
-func isAway(err error) bool {
+// isUnreachable says that nobody listens yet: the connection was refused, or closed as the proxy of a
+// container does whose server is still to come.
+func isUnreachable(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
 	return ok && dial.Op != "remote error" || isClosed(err)
 }
@@ -143,70 +165,44 @@ func isClosed(err error) bool {
 	return first || errors.Is(err, io.EOF)
 }
 
-// backoffOf is how long to wait before a request is repeated: longer each time.
-func backoffOf(p Props) (func(tries int) time.Duration, error) {
-	first, err1 := p.Millis("retry.backoff.ms", 100*time.Millisecond)
-	most, err2 := p.Millis("retry.backoff.max.ms", time.Second)
-	return func(tries int) time.Duration {
-		return min(max(most, first), first<<min(max(tries-1, 0), 10))
-	}, cli.FirstError(err1, err2)
-}
+var errUnresolvable = errors.New("No resolvable bootstrap urls given in bootstrap.servers")
 
-// ApiContext bounds one command by default.api.timeout.ms.
-func ApiContext(p Props) (context.Context, context.CancelFunc) {
-	limit, err := p.Millis("default.api.timeout.ms", time.Minute)
-	if err != nil {
-		limit = time.Minute
-	}
-	return context.WithTimeout(context.Background(), limit)
-}
-
-// SeedBrokers checks bootstrap servers: each is host:port, and at least one name must resolve.
-func SeedBrokers(bootstrap string) ([]string, error) {
-	var seeds []string
-	for s := range strings.SplitSeq(bootstrap, ",") {
-		if s = strings.TrimSpace(s); s == "" {
+// SeedBrokers parses bootstrap servers, of which at least one must resolve. As in Java, the port follows the
+// last colon, so an IPv6 address needs no brackets.
+func SeedBrokers(bootstrap string) (seeds []string, err error) {
+	err = errUnresolvable
+	for _, url := range strings.Fields(strings.ReplaceAll(bootstrap, ",", " ")) {
+		address := url
+		if _, after, ok := strings.Cut(url, "://"); ok {
+			address = after
+		}
+		colon := strings.LastIndex(address, ":")
+		port := address[colon+1:]
+		if _, bad := strconv.ParseUint(port, 10, 16); bad != nil || colon < 0 {
+			return nil, fmt.Errorf("Invalid url in bootstrap.servers: %s", url)
+		}
+		host := cmp.Or(strings.Trim(address[:colon], "[]"), "localhost")
+		seeds = append(seeds, net.JoinHostPort(host, port))
+		if err == nil {
 			continue
 		}
-		s = s[strings.LastIndex(s, "://")+1:]
-		s = strings.TrimPrefix(s, "//")
-		host, port, err := net.SplitHostPort(s)
-		if err == nil {
-			_, err = strconv.ParseUint(port, 10, 16)
-		}
-		if err != nil || host == "" {
-			return nil, fmt.Errorf("Invalid url in bootstrap.servers: %s", s)
-		}
-		seeds = append(seeds, s)
-	}
-	if len(seeds) == 0 {
-		return nil, fmt.Errorf("No resolvable bootstrap urls given in bootstrap.servers")
-	}
-	for _, s := range seeds {
-		host, _, _ := net.SplitHostPort(s)
-		if _, err := net.DefaultResolver.LookupHost(context.Background(), host); err == nil {
-			return seeds, nil
+		if _, unknown := net.DefaultResolver.LookupHost(context.Background(), host); unknown == nil {
+			err = nil
 		}
 	}
-	return nil, fmt.Errorf("No resolvable bootstrap urls given in bootstrap.servers")
+	return seeds, err
 }
 
-// dialed looks at connections: it says once a second that a broker does not answer, and sizes the buffers of
-// the sockets of those that do.
-type dialed struct {
+// connectHook looks at connections: it says once a second that a broker does not answer, and sizes the
+// buffers of the sockets of those that do.
+type connectHook struct {
 	env           *cli.Env
 	last          atomic.Int64
 	read, written int // bytes; 0: as the system has them
 }
 
-func onConnect(env *cli.Env, p Props) (*dialed, error) {
-	written, err1 := p.Number("send.buffer.bytes", 0)
-	read, err2 := p.Number("receive.buffer.bytes", 0)
-	return &dialed{env: env, read: int(max(read, 0)), written: int(max(written, 0))}, cli.FirstError(err1, err2)
-}
-
 // size sets the buffers of a socket. A system that refuses keeps its own.
-func (d *dialed) size(conn net.Conn) {
+func (d *connectHook) size(conn net.Conn) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
@@ -223,7 +219,7 @@ func (d *dialed) size(conn net.Conn) {
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (d *dialed) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
+func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	now := time.Now().Unix()
 	if err == nil {
 		d.size(conn)
@@ -240,45 +236,6 @@ func (d *dialed) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn net
 	}
 	fmt.Fprintf(d.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be "+
 		"available.\n", id, addr)
-}
-
-func (p Props) Millis(key string, def time.Duration) (time.Duration, error) {
-	n, err := p.Number(key, def.Milliseconds())
-	return time.Duration(n) * time.Millisecond, err
-}
-
-func (p Props) Number(key string, def int64) (int64, error) {
-	v, ok := p[key]
-	if !ok {
-		return def, nil
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(v), 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("Invalid value %s for configuration %s: Not a number of type LONG", v, key)
-	}
-	return n, nil
-}
-
-func (p Props) Bool(key string, def bool) (bool, error) {
-	switch v, ok := p[key]; {
-	case !ok:
-		return def, nil
-	case strings.EqualFold(v, "true"):
-		return true, nil
-	case strings.EqualFold(v, "false"):
-		return false, nil
-	default:
-		return false, fmt.Errorf("Invalid value %s for configuration %s: Expected value to be either true or "+
-			"false", v, key)
-	}
-}
-
-func OneOf(key, value string, allowed ...string) error {
-	if slices.Contains(allowed, value) {
-		return nil
-	}
-	return fmt.Errorf("Invalid value %s for configuration %s: String must be one of: %s",
-		value, key, strings.Join(allowed, ", "))
 }
 
 // Controller is asked only what it serves: else it closes the connection. The client sees to that with

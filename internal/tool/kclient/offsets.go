@@ -16,10 +16,12 @@ type OffsetPartition struct {
 	leader    int32
 }
 
-func MatchingPartitions(ctx context.Context, client *kgo.Client, wanted func(string, int32) bool,
-	noInternal bool) (
-	[]OffsetPartition, error,
-) {
+// PartitionFilter reports whether a partition is wanted.
+type PartitionFilter func(topic string, partition int32) (bool, error)
+
+// MatchingPartitions lists the wanted partitions in the order in which kafka-get-offsets prints them.
+func MatchingPartitions(ctx context.Context, client *kgo.Client, wanted PartitionFilter, noInternal bool,
+) ([]OffsetPartition, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
@@ -31,7 +33,9 @@ func MatchingPartitions(ctx context.Context, client *kgo.Client, wanted func(str
 			continue
 		}
 		for _, p := range t.Partitions {
-			if wanted(*t.Topic, p.Partition) {
+			if ok, err := wanted(*t.Topic, p.Partition); err != nil {
+				return nil, err
+			} else if ok {
 				parts = append(parts, OffsetPartition{*t.Topic, p.Partition, p.Leader})
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,10 +18,6 @@ import (
 // securityOpts maps security.protocol and the ssl. and sasl. keys.
 func securityOpts(p Props) ([]kgo.Opt, error) {
 	protocol := strings.ToUpper(p.Get("security.protocol", "PLAINTEXT"))
-	if err := OneOf("security.protocol", protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT",
-		"SASL_SSL"); err != nil {
-		return nil, err
-	}
 	var opts []kgo.Opt
 	if strings.HasSuffix(protocol, "SSL") {
 		c, err := tlsConfig(p)
@@ -116,35 +113,15 @@ func saslMechanism(p Props) (sasl.Mechanism, error) {
 	return nil, fmt.Errorf("SASL mechanism %s is not supported by this tool", name)
 }
 
-// jaasOptions reads the key="value" words of a login module's line.
+// jaasOptions reads the key=value options of a login module. A value may be in single or double quotes.
 func jaasOptions(line string) map[string]string {
-	m := make(map[string]string)
-	for i := 0; i < len(line); {
-		eq := strings.IndexByte(line[i:], '=')
-		if eq < 0 {
-			break
-		}
-		words := strings.Fields(line[i : i+eq])
-		i += eq + 1
-		var value strings.Builder
-		quoted := i < len(line) && line[i] == '"'
-		if quoted {
-			i++
-		}
-		for ; i < len(line); i++ {
-			if quoted && line[i] == '\\' && i+1 < len(line) {
-				i++
-			} else if quoted && line[i] == '"' || !quoted && (line[i] == ' ' || line[i] == ';') {
-				i++
-				break
-			}
-			value.WriteByte(line[i])
-		}
-		if len(words) > 0 {
-			m[words[len(words)-1]] = value.String()
-		}
+	option := regexp.MustCompile(`([\w.$-]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\s;]+))`)
+	escape := regexp.MustCompile(`\\(.)`)
+	options := make(map[string]string)
+	for _, m := range option.FindAllStringSubmatch(line, -1) {
+		options[m[1]] = escape.ReplaceAllString(m[2]+m[3], "$1") + m[4]
 	}
-	return m
+	return options
 }
 
 // unsecuredToken takes a ready token from the login module's options.

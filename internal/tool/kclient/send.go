@@ -5,161 +5,257 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// Refusal is why a record wasn't taken. The client hands on the broker's code without its words; of what a
-// line can make, a record without a key in a compacted topic is alone in being invalid.
-func (s *Sender) Refusal(rec *kgo.Record, err error) string {
-	if errors.Is(err, kgo.ErrClientClosed) {
-		return fmt.Sprintf("%s: Topic %s not present in metadata after %d ms.",
-			java.ExceptionClass(kerr.RequestTimedOut.Code), rec.Topic, s.maxBlock.Milliseconds())
-	}
-	if errors.Is(err, kerr.InvalidRecord) && rec.Key == nil {
-		return fmt.Sprintf("%s: Compacted topic cannot accept message without key in topic partition %s-%d.",
-			java.ExceptionClass(kerr.InvalidRecord.Code), rec.Topic, rec.Partition)
-	}
-	return java.Throwable(err, "produce")
-}
-
-// SendAndWait fails as Apache's tool ends with --sync: at the first record that isn't taken.
-func (s *Sender) SendAndWait(rec *kgo.Record) error {
-	acked := make(chan error, 1)
-	s.Send(rec, func(rec *kgo.Record, err error) {
-		if err != nil {
-			err = errors.New("java.util.concurrent.ExecutionException: " + s.Refusal(rec, err))
-		}
-		acked <- err
-	})
-	return <-acked
-}
-
-// Flush waits until all is sent.
-func (s *Sender) Flush() error {
-	limit, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	return s.Client.Flush(limit)
-}
-
-// Sender gives records to a client as Apache's producer takes them: a record that is larger than
-// max.request.size is refused, and one that finds buffer.memory full waits at most max.block.ms.
+// Sender produces records to one topic as Java's producer does. Only Interrupt may be called concurrently.
+//
+// Java closes a batch at batch.size, gives a larger record a batch of its own, and fails only the batch that
+// a broker rejects. franz-go has one limit for records and batches, and fails everything queued behind a
+// rejected batch. So at the first record that needs it, the Sender changes to a client with a high limit and
+// from then on ends each batch itself, by flushing.
 type Sender struct {
-	Client   *kgo.Client
-	largest  int64         // max.request.size
-	memory   int64         // buffer.memory
-	maxBlock time.Duration // max.block.ms
-	patience time.Duration // delivery.timeout.ms
-	buffered atomic.Int64
+	Client *kgo.Client
+	// Interrupt ends the wait for the topic's metadata, now and in later calls of Send.
+	Interrupt context.CancelFunc
+
+	env         *cli.Env
+	settings    *settings
+	hooks       []kgo.Hook
+	interrupted context.Context
+
+	maxRequest, memory int64
+	maxBlock           time.Duration
+
+	topicFound, compacted bool
+	recordBytes           int64         // see NewSender
+	batchBytes            atomic.Int64  // where a batch ends
+	backdated             time.Duration // franz-go counts the delivery timeout from a record's timestamp
+	manualBatches         bool
+	unflushed             int64 // bytes of the current manual batch
+	buffered              atomic.Int64
 }
 
-// NewSender reads its limits from the producer's settings.
-func NewSender(p Props) (*Sender, error) {
-	largest, err1 := p.Number("max.request.size", 1<<20)
-	memory, err2 := p.Number("buffer.memory", 32<<20)
-	block, err3 := p.Millis("max.block.ms", time.Minute)
-	patience, err4 := p.Millis("delivery.timeout.ms", 2*time.Minute)
-	return &Sender{largest: largest, memory: memory, maxBlock: block, patience: patience},
-		cli.FirstError(err1, err2, err3, err4)
-}
-
-// Options are the client's, for a sender. The client cuts batches at batch.size, but takes no record that is
-// larger: where records of the given size must pass (0: any that max.request.size allows), batches may be as
-// large.
-func (s *Sender) Options(p Props, size int64) ([]kgo.Opt, error) {
-	batch, err := p.Number("batch.size", 16384)
+// NewSender makes a producer. A caller that knows the RecordBound of its largest record passes it as
+// recordBytes, and Client is then never replaced; others pass 0.
+func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Sender, error) {
+	set, err := loadSettings(env, Producer, p)
 	if err != nil {
 		return nil, err
 	}
-	linger, err := p.Millis("linger.ms", 5*time.Millisecond)
-	if err != nil {
+	s := &Sender{
+		env: env, settings: set, hooks: hooks, recordBytes: recordBytes, maxBlock: set.duration("max.block.ms"),
+		maxRequest: set.number("max.request.size"), memory: set.number("buffer.memory"),
+		// Without acknowledgements, records on a second connection could overtake those on the first.
+		manualBatches: recordBytes == 0 && set.values["acks"] == "0",
+	}
+	s.batchBytes.Store(set.number("batch.size"))
+	if err := s.openClient(); err != nil {
 		return nil, err
 	}
-	if size <= 0 || size > s.largest {
-		size = s.largest
+	s.interrupted, s.Interrupt = context.WithCancel(context.Background())
+	if set.isSet("transactional.id") {
+		awaitServer(env, set, s.Client)
 	}
-	limit := min(max(batch, size, 1024), 1<<30)
-	opts := []kgo.Opt{
-		kgo.ProducerBatchMaxBytes(int32(limit)),
-		kgo.BrokerMaxWriteBytes(int32(max(limit+1<<20, 100<<20))),
-		kgo.ProducerLinger(linger),
-		kgo.MaxBufferedBytes(int(s.memory)),
-		kgo.MaxBufferedRecords(1 << 30),
-		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(int(max(batch, 1)), true, true, nil)),
-	}
-	if _, set := p["delivery.timeout.ms"]; !set {
-		opts = append(opts, kgo.RecordDeliveryTimeout(s.patience))
-	}
-	return opts, nil
+	return s, nil
 }
 
-// Send hands a record over; done is called once.
+func (s *Sender) openClient() error {
+	largest := min(s.recordBytes, s.maxRequest)
+	if s.manualBatches {
+		largest = s.maxRequest
+	}
+	client, err := newClient(s.env, s.settings, kgo.WithHooks(s.hooks...),
+		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.backdated),
+		kgo.ProducerBatchMaxBytesFn(func(string) int32 {
+			return int32(clamp(max(s.batchBytes.Load(), largest), minBatchBytes, maxFrameBytes))
+		}))
+	if err != nil {
+		return err
+	}
+	if s.Client != nil {
+		s.Flush()
+		s.Client.Close()
+	}
+	s.Client = client
+	return nil
+}
+
+// Close drops the records that were not flushed.
+func (s *Sender) Close() {
+	s.Interrupt()
+	s.Client.Close()
+}
+
+// Flush waits until every record has an outcome, which delivery.timeout.ms bounds.
+func (s *Sender) Flush() {
+	_ = s.Client.Flush(context.Background()) // fails only with the context
+}
+
+// SendAndWait sends a record and returns its outcome.
+func (s *Sender) SendAndWait(rec *kgo.Record) error {
+	outcome := make(chan error, 1)
+	s.Send(rec, func(_ *kgo.Record, err error) { outcome <- err })
+	s.Flush()
+	if err := <-outcome; err != nil {
+		return errors.New("java.util.concurrent.ExecutionException: " + java.Throwable(err, "produce"))
+	}
+	return nil
+}
+
+// Send queues a record, waiting up to max.block.ms for metadata and for memory. It calls done once.
 func (s *Sender) Send(rec *kgo.Record, done func(*kgo.Record, error)) {
-	size := sizeOf(rec)
-	if bound := RecordBound(rec); bound > s.largest {
-		done(rec, tooLarge(bound, s.largest))
+	if err := s.prepare(rec); err != nil {
+		done(rec, s.javaError(rec, err))
 		return
 	}
+	size := sizeOf(rec)
 	finish := func(r *kgo.Record, err error) {
 		s.buffered.Add(-size)
-		done(r, s.fault(r, err))
+		done(r, s.javaError(r, err))
 	}
 	if s.buffered.Add(size) <= s.memory {
 		s.Client.Produce(context.Background(), rec, finish)
 		return
 	}
-	// The client may block: its context bounds that, and must live on when it doesn't.
-	ctx, cancel := context.WithCancelCause(context.Background())
-	timer := time.AfterFunc(s.maxBlock, func() { cancel(errBlocked) })
-	s.Client.Produce(ctx, rec, func(r *kgo.Record, err error) {
-		if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), errBlocked) {
-			err = fmt.Errorf("org.apache.kafka.clients.producer.BufferExhaustedException: Failed to allocate %d "+
-				"bytes within the configured max blocking time %d ms.", size, s.maxBlock.Milliseconds())
-		}
-		cancel(nil)
-		finish(r, err)
-	})
+	// Produce may block. Its context must outlive the call, because it also governs the queued record.
+	ctx, cancel := context.WithCancel(context.Background())
+	timer := time.AfterFunc(s.maxBlock, cancel)
+	s.Client.Produce(ctx, rec, finish)
 	timer.Stop()
 }
 
-// ThrottleDelay is how long to wait after a record that so many came before, to send no more than so many a
-// second. Less than 0 stands for any number; at 0, nothing follows the second record, as with Apache's tools.
-func ThrottleDelay(start time.Time, before, perSecond int64) time.Duration {
+// prepare checks a record's size, and ends the current batch if the record does not fit into it.
+func (s *Sender) prepare(rec *kgo.Record) error {
+	if !s.topicFound {
+		if err := s.awaitTopic(rec.Topic); err != nil {
+			return err
+		}
+		s.topicFound = true
+		s.loadTopicConfig(rec.Topic)
+		if s.recordBytes == 0 && !rec.Timestamp.IsZero() {
+			s.backdated = max(time.Since(rec.Timestamp), 0)
+			if err := s.openClient(); err != nil {
+				return err
+			}
+		}
+	}
+	bound, batch := RecordBound(rec), s.batchBytes.Load()
+	switch {
+	case bound > s.maxRequest:
+		return tooLarge(bound, fmt.Sprintf("%d, which is the value of the max.request.size", s.maxRequest))
+	case bound > s.memory:
+		return tooLarge(bound, "the total memory buffer you have configured with the buffer.memory")
+	case s.manualBatches:
+	case s.recordBytes == 0 && (bound > batch || batch < minBatchBytes || s.compacted && rec.Key == nil):
+		s.manualBatches = true
+		if err := s.openClient(); err != nil {
+			s.manualBatches = false
+			return err
+		}
+	default:
+		return nil
+	}
+	if s.unflushed+bound > batch {
+		s.Flush()
+		s.unflushed = 0
+	}
+	s.unflushed += bound - batchHeaderBytes
+	return nil
+}
+
+func (s *Sender) awaitTopic(topic string) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
+	return retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, s.Client)
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) == 0 {
+			return kerr.UnknownTopicOrPartition
+		}
+		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	})
+}
+
+// loadTopicConfig keeps batches within the topic's max.message.bytes. Java gets there by splitting rejected
+// batches, which franz-go cannot do. If the config cannot be read, batch.size alone applies.
+func (s *Sender) loadTopicConfig(topic string) {
+	ctx, cancel := context.WithTimeout(s.interrupted, min(s.maxBlock, 10*time.Second))
+	defer cancel()
+	described, _ := kadm.NewClient(s.Client).DescribeTopicConfigs(ctx, topic)
+	for _, resource := range described {
+		for _, c := range resource.Configs {
+			switch c.Key {
+			case "cleanup.policy":
+				s.compacted = strings.Contains(c.MaybeValue(), "compact")
+			case "max.message.bytes":
+				if n, err := strconv.ParseInt(c.MaybeValue(), 10, 64); err == nil {
+					s.batchBytes.Store(min(s.batchBytes.Load(), n))
+				}
+			}
+		}
+	}
+}
+
+// javaError words a record's error as Java's producer does.
+func (s *Sender) javaError(r *kgo.Record, err error) error {
+	as := func(e *kerr.Error, format string, args ...any) error {
+		return &java.APIError{Code: e.Code, Message: fmt.Sprintf(format, args...)}
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kerr.InvalidTopicException):
+		return as(kerr.InvalidTopicException, "Invalid topics: [%s]", r.Topic)
+	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
+		return as(kerr.InvalidRecord, "Compacted topic cannot accept message without key in topic partition %s-%d.",
+			r.Topic, r.Partition)
+	case errors.Is(err, kgo.ErrRecordTimeout):
+		return as(kerr.RequestTimedOut, "Expiring 1 record(s) for %s-%d:%d ms has passed since batch creation",
+			r.Topic, r.Partition, s.settings.number("delivery.timeout.ms"))
+	case java.IsTimeout(err):
+		return as(kerr.RequestTimedOut, "Topic %s not present in metadata after %d ms.", r.Topic,
+			s.maxBlock.Milliseconds())
+	case errors.Is(err, context.Canceled):
+		return fmt.Errorf("org.apache.kafka.clients.producer.BufferExhaustedException: Failed to allocate %d "+
+			"bytes within the configured max blocking time %d ms.", sizeOf(r), s.maxBlock.Milliseconds())
+	}
+	return err
+}
+
+func tooLarge(size int64, limit string) error {
+	return fmt.Errorf("org.apache.kafka.common.errors.RecordTooLargeException: The message is %d bytes when "+
+		"serialized which is larger than %s configuration.", size, limit)
+}
+
+// ThrottleDelay is the pause after a record that keeps the rate at perSecond. A negative rate is unlimited.
+// At 0 nothing follows the second record, as in Apache's tools.
+func ThrottleDelay(start time.Time, before int64, perSecond float64) time.Duration {
 	switch {
 	case perSecond < 0 || before == 0:
 		return 0
 	case perSecond == 0:
 		return math.MaxInt64
 	}
-	due := start.Add(time.Duration(float64(before) / float64(perSecond) * float64(time.Second)))
+	due := start.Add(time.Duration(float64(before) / perSecond * float64(time.Second)))
 	if d := time.Until(due); d > 2*time.Millisecond {
 		return d
 	}
 	return 0
 }
-
-// fault is a record's error in Apache's words.
-func (s *Sender) fault(r *kgo.Record, err error) error {
-	const late = "org.apache.kafka.common.errors.TimeoutException: "
-	switch {
-	case errors.Is(err, kerr.InvalidTopicException):
-		return &java.APIError{Code: kerr.InvalidTopicException.Code, Message: "Invalid topics: [" + r.Topic + "]"}
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf(late+"Topic %s not present in metadata after %d ms.", r.Topic, s.maxBlock.Milliseconds())
-	case errors.Is(err, kgo.ErrRecordTimeout):
-		return fmt.Errorf(late+"Expiring 1 record(s) for %s-%d:%d ms has passed since batch creation", r.Topic,
-			r.Partition, s.patience.Milliseconds())
-	}
-	return err
-}
-
-var errBlocked = errors.New("blocked for max.block.ms")
 
 // sizeOf is what the client counts against its memory.
 func sizeOf(r *kgo.Record) int64 {
@@ -170,11 +266,12 @@ func sizeOf(r *kgo.Record) int64 {
 	return int64(n)
 }
 
+const batchHeaderBytes, maxRecordHeaderBytes = 61, 21
+
 // RecordBound is the most that a record takes as the only one of a batch, as Apache's producer reckons it:
 // the batch's head, the longest head of a record, and its fields with their lengths.
 func RecordBound(r *kgo.Record) int64 {
-	const batchHead, recordHead = 61, 21
-	n := int64(batchHead + recordHead)
+	n := int64(batchHeaderBytes + maxRecordHeaderBytes)
 	field := func(b []byte, null bool) {
 		if null {
 			n++
@@ -199,10 +296,4 @@ func varintSize(v int) int64 {
 		n++
 	}
 	return n
-}
-
-func tooLarge(size, limit int64) error {
-	return fmt.Errorf("org.apache.kafka.common.errors.RecordTooLargeException: The message is %d bytes when "+
-		"serialized which is larger than %d, which is the value of the max.request.size configuration.", size,
-		limit)
 }

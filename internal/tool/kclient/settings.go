@@ -1,384 +1,189 @@
 package kclient
 
 import (
-	"context"
-	"errors"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
-	"sort"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/java"
 )
 
-// mapProps turns settings into the client's options. Settings that cannot act are named in one warning.
-func mapProps(env *cli.Env, k Kind, p Props) ([]kgo.Opt, error) {
-	keys := make([]string, 0, len(p))
-	for key := range p {
-		keys = append(keys, key)
+// settings are a client's effective settings: validated, with defaults and with the values that Apache's
+// clients derive from others.
+type settings struct {
+	kind    Kind
+	values  Props
+	given   Props    // what the user or the tool set
+	ignored []string // given keys that have no effect
+}
+
+func configError(format string, args ...any) error {
+	return fmt.Errorf("org.apache.kafka.common.config.ConfigException: "+format, args...)
+}
+
+func (k key) validate(value string) error {
+	if problem := k.check(value); problem != "" {
+		return configError("Invalid value %s for configuration %s: %s", value, k.name, problem)
 	}
-	sort.Strings(keys)
-	var opts []kgo.Opt
-	var idle []string
-	for _, key := range keys {
-		o, known, err := p.Common(key)
-		if err == nil && !known && k == Producer {
-			o, known, err = p.producer(key)
+	return nil
+}
+
+func resolve(kind Kind, given Props) (*settings, error) {
+	s := &settings{kind: kind, values: Props{}, given: given}
+	for name, value := range given {
+		s.values[name] = strings.TrimSpace(value)
+		if !kind.Reads(name) {
+			s.ignored = append(s.ignored, name)
 		}
-		if err == nil && !known && k == Consumer {
-			o, known, err = p.consumer(key)
-		}
-		switch {
-		case err != nil:
+	}
+	for _, k := range keysOf(kind) {
+		if !s.isSet(k.name) {
+			s.values[k.name] = k.def
+		} else if err := k.validate(s.values[k.name]); err != nil {
 			return nil, err
-		case !known:
-			idle = append(idle, key)
-		case o != nil:
-			opts = append(opts, o)
+		}
+		if hasNoEffect(k.name) && s.values[k.name] != k.def {
+			s.ignored = append(s.ignored, k.name)
 		}
 	}
-	once := p["acks"] == "0" || p["acks"] == "1" || p["retries"] == "0"
-	if k == Producer && once && p["enable.idempotence"] != "false" {
-		opts = append(opts, kgo.DisableIdempotentWrite())
-	}
-	if len(idle) > 0 {
-		fmt.Fprintf(env.Err, "WARN These configurations do nothing here: %s\n", strings.Join(idle, ", "))
-	}
-	return opts, nil
-}
-
-// duration maps a key in milliseconds.
-func duration[O kgo.Opt](p Props, key string, make func(time.Duration) O) (kgo.Opt, bool, error) {
-	d, err := p.Millis(key, 0)
-	if err != nil {
-		return nil, true, err
-	}
-	return make(d), true, nil
-}
-
-// number maps a key that is a whole number of at most 32 bits.
-func number[O kgo.Opt](p Props, key string, make func(int32) O) (kgo.Opt, bool, error) {
-	n, err := p.Number(key, 0)
-	if err == nil && n != int64(int32(n)) {
-		err = fmt.Errorf("Invalid value %s for configuration %s: Not a number of type INT", p[key], key)
-	}
-	if err != nil {
-		return nil, true, err
-	}
-	return make(int32(n)), true, nil
-}
-
-// Common maps the keys that every client has. Keys that something else reads are known but give no option.
-func (p Props) Common(key string) (o kgo.Opt, known bool, err error) {
-	switch key {
-	case "client.id":
-		return kgo.ClientID(p[key]), true, nil
-	case "metadata.max.age.ms":
-		return duration(p, key, func(d time.Duration) kgo.Opt {
-			return kgo.MetadataMaxAge(max(d, 3*time.Second))
-		})
-	case "connections.max.idle.ms":
-		return duration(p, key, func(d time.Duration) kgo.Opt { return kgo.ConnIdleTimeout(max(d, 2*time.Second)) })
-	case "socket.connection.setup.timeout.ms":
-		return duration(p, key, kgo.DialTimeout)
-	case "request.timeout.ms":
-		return duration(p, key, func(d time.Duration) kgo.Opt {
-			return kgo.RequestTimeoutOverhead(min(max(d, 100*time.Millisecond), 15*time.Minute))
-		})
-	case "bootstrap.servers", "security.protocol", "default.api.timeout.ms", "retry.backoff.ms",
-		"retry.backoff.max.ms", "send.buffer.bytes", "receive.buffer.bytes":
-		return nil, true, nil // connect reads them
-	}
-	return nil, strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl."), nil
-}
-
-// producer maps the keys that a producer has on top.
-func (p Props) producer(key string) (o kgo.Opt, known bool, err error) {
-	v := p[key]
-	switch key {
-	case "acks":
-		return p.acks(v)
-	case "compression.type":
-		codec, err := codecOf(v)
-		return kgo.ProducerBatchCompression(codec), true, err
-	case "enable.idempotence":
-		on, err := p.Bool(key, true)
-		if err != nil || on {
-			return nil, true, err
-		}
-		return kgo.DisableIdempotentWrite(), true, nil
-	case "transactional.id":
-		return kgo.TransactionalID(v), true, nil
-	case "max.in.flight.requests.per.connection":
-		return number(p, key,
-			func(n int32) kgo.ProducerOpt { return kgo.MaxProduceRequestsInflightPerBroker(int(n)) })
-	case "batch.size":
-		return number(p, key, func(n int32) kgo.ProducerOpt { return kgo.ProducerBatchMaxBytes(max(n, 1024)) })
-	case "buffer.memory":
-		return number(p, key, func(n int32) kgo.ProducerOpt { return kgo.MaxBufferedBytes(int(n)) })
-	case "retries":
-		return number(p, key, func(n int32) kgo.ProducerOpt { return kgo.RecordRetries(int(n)) })
-	case "linger.ms":
-		return duration(p, key, kgo.ProducerLinger)
-	case "delivery.timeout.ms":
-		return duration(p, key, kgo.RecordDeliveryTimeout)
-	case "transaction.timeout.ms":
-		return duration(p, key, kgo.TransactionTimeout)
-	case "max.block.ms", "max.request.size":
-		return nil, true, nil // sender reads them
-	case "key.serializer", "value.serializer":
-		return nil, isOne(v, "StringSerializer", "ByteArraySerializer"), nil // what is sent are the line's bytes
-	}
-	return nil, false, nil
-}
-
-// acks maps acks. mapProps switches idempotence off for all but acks=all, since the client would refuse the
-// mix.
-func (p Props) acks(v string) (kgo.Opt, bool, error) {
-	switch v {
-	case "0":
-		return kgo.RequiredAcks(kgo.NoAck()), true, nil
-	case "1":
-		return kgo.RequiredAcks(kgo.LeaderAck()), true, nil
-	case "all", "-1":
-		return kgo.RequiredAcks(kgo.AllISRAcks()), true, nil
-	}
-	return nil, true, OneOf("acks", v, "all", "-1", "0", "1")
-}
-
-func codecOf(name string) (kgo.CompressionCodec, error) {
-	switch name {
-	case "none", "":
-		return kgo.NoCompression(), nil
-	case "gzip":
-		return kgo.GzipCompression(), nil
-	case "snappy":
-		return kgo.SnappyCompression(), nil
-	case "lz4":
-		return kgo.Lz4Compression(), nil
-	case "zstd":
-		return kgo.ZstdCompression(), nil
-	}
-	return kgo.NoCompression(), OneOf("compression.type", name, "none", "gzip", "snappy", "lz4", "zstd")
-}
-
-// consumer maps the keys that a consumer has on top.
-func (p Props) consumer(key string) (o kgo.Opt, known bool, err error) {
-	switch key {
-	case "isolation.level":
-		if err := OneOf(key, p[key], "read_committed", "read_uncommitted"); err != nil {
-			return nil, true, err
-		}
-		if p[key] == "read_committed" {
-			return kgo.FetchIsolationLevel(kgo.ReadCommitted()), true, nil
-		}
-		return kgo.FetchIsolationLevel(kgo.ReadUncommitted()), true, nil
-	case "fetch.max.wait.ms":
-		return duration(p, key, kgo.FetchMaxWait)
-	case "fetch.min.bytes":
-		return number(p, key, kgo.FetchMinBytes)
-	case "fetch.max.bytes":
-		return number(p, key, kgo.FetchMaxBytes)
-	case "max.partition.fetch.bytes":
-		return number(p, key, kgo.FetchMaxPartitionBytes)
-	case "client.rack":
-		return kgo.Rack(p[key]), true, nil
-	case "check.crcs":
-		on, err := p.Bool(key, true)
-		if err != nil || on {
-			return nil, true, err
-		}
-		return kgo.DisableFetchCRCValidation(), true, nil
-	case "group.id", "auto.offset.reset", "enable.auto.commit", "auto.commit.interval.ms", "session.timeout.ms",
-		"heartbeat.interval.ms", "max.poll.interval.ms", "group.instance.id", "partition.assignment.strategy",
-		"max.poll.records", "allow.auto.create.topics", "group.protocol", "group.remote.assignor":
-		return nil, true, nil // groupOpts and the tools read them
-	case "exclude.internal.topics":
-		return nil, p[key] == "true", nil
-	case "key.deserializer", "value.deserializer":
-		return nil, isOne(p[key], "StringDeserializer", "ByteArrayDeserializer"), nil // formatters decode
-	}
-	return nil, false, nil
-}
-
-// isOne says whether a class, its package left out, is among the names.
-func isOne(class string, names ...string) bool {
-	return slices.Contains(names, class[strings.LastIndex(class, ".")+1:])
-}
-
-// ResetOpt maps auto.offset.reset: where to start in a partition without an offset.
-func (p Props) ResetOpt() (kgo.Opt, error) {
-	reset := kgo.NewOffset()
-	v := p.Get("auto.offset.reset", "latest")
-	age, timed := strings.CutPrefix(v, "by_duration:")
-	d, err := time.Duration(0), error(nil)
-	if timed {
-		d, err = java.ParseDuration(age)
-	}
-	switch {
-	case v == "earliest":
-		reset = reset.AtStart()
-	case v == "latest":
-		reset = reset.AtEnd()
-	case v == "none":
-		reset = kgo.NoResetOffset()
-	case timed && err == nil && d >= 0:
-		reset = reset.AfterMilli(time.Now().Add(-d).UnixMilli())
+	// The tools pass bytes through, which is also what these serializers do.
+	s.ignored = slices.DeleteFunc(s.ignored, func(name string) bool {
+		class := simpleName(s.values[name])
+		return strings.HasSuffix(name, "serializer") &&
+			(strings.HasPrefix(class, "String") || strings.HasPrefix(class, "ByteArray"))
+	})
+	slices.Sort(s.ignored)
+	switch kind {
+	case Producer:
+		return s, cli.FirstError(s.deriveIdempotence(), s.deriveProducer())
+	case Consumer:
+		return s, s.deriveConsumer()
 	default:
-		return nil, fmt.Errorf("org.apache.kafka.common.config.ConfigException: Invalid value %[1]s for "+
-			"configuration auto.offset.reset: Invalid value `%[1]s` for configuration auto.offset.reset. The value "+
-			"must be either 'earliest', 'latest', 'none' or of the format 'by_duration:<PnDTnHnMn.nS.>'.", v)
+		s.raiseDefault("default.api.timeout.ms", s.duration("request.timeout.ms"))
+		return s, nil
 	}
-	return kgo.ConsumeResetOffset(reset), nil
 }
 
-// Membership is what makes a client a member of a group, and whether it commits what the tool marks.
-func (p Props) Membership(group string, commit bool) ([]kgo.Opt, error) {
-	reset, err1 := p.ResetOpt()
-	opts, err2 := p.groupOpts(group)
-	if err := cli.FirstError(err1, err2); err != nil {
+// Reads reports whether this kind of client has the key.
+func (k Kind) Reads(name string) bool {
+	return name == "bootstrap.servers" || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
+		strings.HasPrefix(name, "config.providers.") ||
+		slices.ContainsFunc(keysOf(k), func(known key) bool { return known.name == name })
+}
+
+// deriveIdempotence turns idempotence off where acks or retries rule it out, unless it was asked for.
+func (s *settings) deriveIdempotence() error {
+	if s.values["acks"] == "all" {
+		s.values["acks"] = "-1"
+	}
+	conflict := cmp.Or(
+		unless(s.number("retries") > 0, "Must set retries to non-zero when using the idempotent producer."),
+		unless(s.values["acks"] == "-1", "Must set acks to all in order to use the idempotent producer. "+
+			"Otherwise we cannot guarantee idempotence."))
+	switch inFlight := s.number("max.in.flight.requests.per.connection"); {
+	case !s.enabled("enable.idempotence"):
+	case conflict != "" && s.isSet("enable.idempotence"):
+		return configError("%s", conflict)
+	case conflict != "":
+		s.values["enable.idempotence"] = "false"
+	case inFlight > 5:
+		return configError("To use the idempotent producer, max.in.flight.requests.per.connection must be set "+
+			"to at most 5. Current value is %d.", inFlight)
+	}
+	if s.isSet("transactional.id") && !s.enabled("enable.idempotence") {
+		return configError("Cannot set a transactional.id without also enabling idempotence.")
+	}
+	return nil
+}
+
+func (s *settings) deriveProducer() error {
+	s.values["client.id"] = cmp.Or(s.values["client.id"], "producer-"+cmp.Or(s.values["transactional.id"], "1"))
+	oneAttempt := min(s.duration("linger.ms")+s.duration("request.timeout.ms"), maxDuration)
+	if s.raiseDefault("delivery.timeout.ms", oneAttempt); s.duration("delivery.timeout.ms") < oneAttempt {
+		return configError("delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms")
+	}
+	return nil
+}
+
+func (s *settings) deriveConsumer() error {
+	s.values["client.id"] = cmp.Or(s.values["client.id"],
+		"consumer-"+s.values["group.id"]+"-"+cmp.Or(s.values["group.instance.id"], "1"))
+	protocol := strings.ToUpper(s.values["group.protocol"])
+	unsupported := []string{"group.remote.assignor"}
+	if protocol == "CONSUMER" {
+		unsupported = []string{"partition.assignment.strategy", "heartbeat.interval.ms", "session.timeout.ms"}
+	}
+	unsupported = slices.DeleteFunc(unsupported, func(name string) bool { return s.given[name] == "" })
+	if len(unsupported) > 0 {
+		return configError("%s cannot be set when group.protocol=%s", strings.Join(unsupported, ", "), protocol)
+	}
+	if s.number("heartbeat.interval.ms") >= s.number("session.timeout.ms") {
+		return configError("heartbeat.interval.ms must be lower than session.timeout.ms")
+	}
+	return nil
+}
+
+// raiseDefault raises a timeout that was not set to at least d.
+func (s *settings) raiseDefault(name string, d time.Duration) {
+	if !s.isSet(name) {
+		s.values[name] = strconv.FormatInt(max(s.number(name), d.Milliseconds()), 10)
+	}
+}
+
+func (s *settings) isSet(name string) bool {
+	_, ok := s.given[name]
+	return ok
+}
+
+func (s *settings) enabled(name string) bool { return strings.EqualFold(s.values[name], "true") }
+
+func (s *settings) number(name string) int64 {
+	n, err := strconv.ParseInt(s.values[name], 10, 64)
+	if err != nil {
+		panic(fmt.Sprintf("%s is not a numeric key of the %s client", name, s.kind))
+	}
+	return n
+}
+
+// maxDuration, about 25 days, is the longest timeout that the protocol can carry. It stands for "never".
+const maxDuration = math.MaxInt32 * time.Millisecond
+
+// duration reads milliseconds. A negative number disables a timeout.
+func (s *settings) duration(name string) time.Duration {
+	if ms := s.number(name); 0 <= ms && ms < math.MaxInt32 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return maxDuration
+}
+
+// backoff is the pause before a retry. It doubles with each attempt.
+func (s *settings) backoff(attempt int) time.Duration {
+	pause := s.duration("retry.backoff.ms") << clamp(attempt-1, 0, 10)
+	return max(min(pause, s.duration("retry.backoff.max.ms")), time.Millisecond)
+}
+
+func clamp[T cmp.Ordered](v, low, high T) T { return min(max(v, low), high) }
+
+// loadSettings resolves the settings and warns of those without effect. With KALDA_PRINT_CLIENT_SETTINGS set,
+// it also prints those that differ from the defaults, which never include credentials.
+func loadSettings(env *cli.Env, kind Kind, given Props) (*settings, error) {
+	s, err := resolve(kind, given)
+	if err != nil {
 		return nil, err
 	}
-	if p["auto.offset.reset"] == "none" {
-		opts = append(opts, kgo.AdjustFetchOffsetsFn(refuseUndecided))
+	if len(s.ignored) > 0 {
+		fmt.Fprintf(env.Err, "WARN These configurations do nothing here: %s\n", strings.Join(s.ignored, ", "))
 	}
-	if commit {
-		return append(opts, reset, kgo.AutoCommitMarks()), nil
-	}
-	return append(opts, reset, kgo.DisableAutoCommit()), nil
-}
-
-// refuseUndecided sends the client to where no record is in partitions without an offset: with the policy
-// none it would start somewhere else, without a word.
-func refuseUndecided(_ context.Context, offsets map[string]map[int32]kgo.Offset) (
-	map[string]map[int32]kgo.Offset, error,
-) {
-	for _, parts := range offsets {
-		for p, at := range parts {
-			if at.EpochOffset().Offset < 0 {
-				parts[p] = kgo.NoResetOffset().At(math.MaxInt64)
+	if env.Getenv("KALDA_PRINT_CLIENT_SETTINGS") != "" {
+		for _, k := range keysOf(kind) {
+			if v := s.values[k.name]; v != k.def {
+				fmt.Fprintf(env.Err, "INFO %s %s=%s\n", kind, k.name, v)
 			}
 		}
 	}
-	return offsets, nil
-}
-
-// FetchError is a partition's error in Apache's words.
-func FetchError(topic string, partition int32, err error) error {
-	if errors.Is(err, kerr.OffsetOutOfRange) { // the client goes elsewhere unless the policy is none
-		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset with "+
-			"no reset policy for partitions: [%s-%d]", topic, partition)
-	}
-	return err
-}
-
-// LeaveGroup leaves the client's group, if there is one. The client doesn't say which static member of the
-// new protocol it is: we do, or its place would be kept from the next one until its session ends.
-func LeaveGroup(ctx context.Context, client *kgo.Client) {
-	_ = client.LeaveGroupContext(ctx) // who goes without a word is missed after a while
-	instance, static := client.OptValue(kgo.InstanceID).(string)
-	if modern, _ := client.OptValue(kgo.ServerSideBalancer).(bool); !modern || !static || instance == "" {
-		return
-	}
-	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Group, _ = client.OptValue(kgo.ConsumerGroup).(string)
-	req.MemberID, _ = client.GroupMetadata()
-	req.InstanceID, req.MemberEpoch = &instance, -2
-	_, _ = req.RequestWith(ctx, client)
-}
-
-// groupOpts maps the keys that only act for a consumer in a group: the client refuses them without one.
-func (p Props) groupOpts(group string) ([]kgo.Opt, error) {
-	opts := []kgo.Opt{kgo.ConsumerGroup(group)}
-	assigned, err := p.protocolOpts()
-	if err != nil {
-		return nil, err
-	}
-	opts = append(opts, assigned...)
-	for key := range p {
-		var o kgo.Opt
-		var err error
-		switch key {
-		case "auto.commit.interval.ms":
-			o, _, err = duration(p, key, func(d time.Duration) kgo.GroupOpt {
-				return kgo.AutoCommitInterval(max(d, 100*time.Millisecond))
-			})
-		case "session.timeout.ms":
-			o, _, err = duration(p, key, kgo.SessionTimeout)
-		case "heartbeat.interval.ms":
-			o, _, err = duration(p, key, kgo.HeartbeatInterval)
-		case "max.poll.interval.ms":
-			o, _, err = duration(p, key, kgo.RebalanceTimeout)
-		case "group.instance.id":
-			o = kgo.InstanceID(p[key])
-		}
-		if err != nil {
-			return nil, err
-		}
-		if o != nil {
-			opts = append(opts, o)
-		}
-	}
-	return opts, nil
-}
-
-// protocolOpts maps group.protocol, and who assigns partitions in it: a member, or the broker.
-func (p Props) protocolOpts() ([]kgo.Opt, error) {
-	protocol := strings.ToUpper(p.Get("group.protocol", "classic"))
-	never := []string{"group.remote.assignor"}
-	if protocol == "CONSUMER" {
-		never = []string{"partition.assignment.strategy", "heartbeat.interval.ms", "session.timeout.ms"}
-	}
-	for _, key := range never {
-		if _, set := p[key]; set {
-			return nil, fmt.Errorf("org.apache.kafka.common.config.ConfigException: %s cannot be set when "+
-				"group.protocol=%s", key, protocol)
-		}
-	}
-	if protocol != "CONSUMER" {
-		list, set := p["partition.assignment.strategy"]
-		if !set {
-			return nil, OneOf("group.protocol", protocol, "CLASSIC")
-		}
-		balancers, err := balancersOf(list)
-		return []kgo.Opt{balancers}, err
-	}
-	balancer := kgo.StickyBalancer() // the client's word for uniform
-	switch name := p.Get("group.remote.assignor", "uniform"); name {
-	case "uniform":
-	case "range":
-		balancer = kgo.RangeBalancer()
-	default:
-		return nil, OneOf("group.remote.assignor", name, "uniform", "range")
-	}
-	return []kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(balancer)}, nil
-}
-
-// balancersOf maps Apache's assignor class names.
-func balancersOf(list string) (kgo.Opt, error) {
-	var all []kgo.GroupBalancer
-	for class := range strings.SplitSeq(list, ",") {
-		class = strings.TrimSpace(class)
-		switch class[strings.LastIndex(class, ".")+1:] {
-		case "RangeAssignor", "range":
-			all = append(all, kgo.RangeBalancer())
-		case "RoundRobinAssignor", "roundrobin":
-			all = append(all, kgo.RoundRobinBalancer())
-		case "StickyAssignor", "sticky":
-			all = append(all, kgo.StickyBalancer())
-		case "CooperativeStickyAssignor", "cooperative-sticky":
-			all = append(all, kgo.CooperativeStickyBalancer())
-		default:
-			return nil, fmt.Errorf("org.apache.kafka.common.KafkaException: Failed to construct kafka consumer\n"+
-				"Caused by: org.apache.kafka.common.KafkaException: %s ClassNotFoundException exception occurred", class)
-		}
-	}
-	return kgo.Balancers(all...), nil
+	return s, nil
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -97,11 +95,10 @@ func checkConsumePerf(env *cli.Env, o *opt.Options) error {
 // consumeTest is one run of the consumer's load test.
 type consumeTest struct {
 	*cli.Env
-	client   *kgo.Client
+	reader   *kclient.Reader
 	limit    int64
 	timeout  time.Duration
 	interval time.Duration
-	most     int // records a poll: max.poll.records
 	date     java.DateFormat
 	detailed bool
 	metrics  clientMetrics
@@ -115,7 +112,7 @@ type consumeTest struct {
 }
 
 func (t *consumeTest) run(o *opt.Options) error {
-	p, own, err := t.settings(o)
+	p, err := consumePerfProps(o)
 	if err != nil {
 		return err
 	}
@@ -128,20 +125,25 @@ func (t *consumeTest) run(o *opt.Options) error {
 		fmt.Fprintln(t.Out, head+"data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, "+
 			"rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
 	}
-	if err := t.numbers(o, p); err != nil {
+	if err := t.numbers(o); err != nil {
 		return err
 	}
-	own = append(own, kgo.WithHooks(&t.metrics),
-		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { t.turn(false) }),
-		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { t.turn(true) }))
+	sub := kclient.Subscription{Topic: o.Or("topic", ""), OnRebalance: t.onRebalance,
+		Hooks: []kgo.Hook{&t.metrics}}
+	if o.Has("include") {
+		if sub.Pattern, err = java.CompilePattern(o.Or("include", "")); err != nil {
+			return err
+		}
+	}
 	t.start = time.Now()
 	t.joining = t.start
-	t.client, err = kclient.Connect(t.Env, kclient.Consumer, strings.Join(o.All("bootstrap-server"), ","), p,
-		own...)
-	if err != nil {
+	if t.reader, err = kclient.NewReader(t.Env, p, sub); err != nil {
 		return err
 	}
-	t.loop()
+	defer t.reader.Close(10 * time.Second)
+	if err := t.loop(); err != nil {
+		return err
+	}
 	end := time.Now()
 	if !t.detailed {
 		t.total(end)
@@ -149,27 +151,19 @@ func (t *consumeTest) run(o *opt.Options) error {
 	if o.Has("print-metrics") {
 		t.metrics.print(t.Out, "consumer", p["client.id"])
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	if p["enable.auto.commit"] != "false" {
-		_ = t.client.CommitMarkedOffsets(ctx)
-	}
-	kclient.LeaveGroup(ctx, t.client)
-	t.client.CloseAllowingRebalance()
 	return nil
 }
 
-// settings gathers the consumer's settings and what follows from them for the client.
-func (t *consumeTest) settings(o *opt.Options) (kclient.Props, []kgo.Opt, error) {
+func consumePerfProps(o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "consumer.config") {
 		var err error
 		if p, err = kclient.LoadProps(file); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	p.AddPairs(o.All("command-property"))
-	delete(p, "bootstrap.servers")
+	p["bootstrap.servers"], p["check.crcs"] = kclient.BootstrapOf(o), "false"
 	p["group.id"] = o.Or("group", "perf-consumer-"+strconv.Itoa(rand.IntN(100000)))
 	p["receive.buffer.bytes"] = o.Or("socket-buffer-size", "2097152")
 	p["max.partition.fetch.bytes"] = o.Or("fetch-size", "1048576")
@@ -180,47 +174,35 @@ func (t *consumeTest) settings(o *opt.Options) (kclient.Props, []kgo.Opt, error)
 	if p["client.id"] == "" {
 		p["client.id"] = "perf-consumer-client"
 	}
-	own, err := p.Membership(p["group.id"], p["enable.auto.commit"] != "false")
-	if err != nil {
-		return nil, nil, err
-	}
-	if o.Has("include") {
-		pattern := o.Or("include", "")
-		if _, err := regexp.Compile(pattern); err != nil {
-			return nil, nil, err
-		}
-		return p, append(own, kgo.ConsumeRegex(), kgo.ConsumeTopics("^(?:"+pattern+")$")), nil
-	}
-	return p, append(own, kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics(o.Or("topic", ""))), nil
+	return p, nil
 }
 
 // numbers reads what Apache's tool reads after its first line.
-func (t *consumeTest) numbers(o *opt.Options, p kclient.Props) error {
+func (t *consumeTest) numbers(o *opt.Options) error {
 	limit, err := o.Int64("num-records", 0)
 	if err == nil && o.Has("messages") {
 		limit, err = o.Int64("messages", 0)
 	}
 	timeout, err2 := o.Int64("timeout", 10000)
 	interval, err3 := o.Int64("reporting-interval", 5000)
-	most, err4 := p.Number("max.poll.records", 500)
-	if err := cli.FirstError(err, err2, err3, err4); err != nil {
+	if err := cli.FirstError(err, err2, err3); err != nil {
 		return err
 	}
 	if interval <= 0 {
 		return errors.New("Reporting interval must be greater than 0.")
 	}
-	t.limit, t.most = limit, int(max(most, 1))
+	t.limit = limit
 	t.timeout, t.interval = time.Duration(timeout)*time.Millisecond, time.Duration(interval)*time.Millisecond
 	t.date, err = java.DateFormatOf(o.Or("date-format", "yyyy-MM-dd HH:mm:ss:SSS"))
 	return err
 }
 
-// turn notes that an assignment is gone, or has come.
-func (t *consumeTest) turn(gone bool) {
+// onRebalance notes that an assignment is gone, or has come.
+func (t *consumeTest) onRebalance(assigned bool, _ map[string][]int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch now := time.Now(); {
-	case gone:
+	case !assigned:
 		t.joining = now
 	case !t.joining.IsZero():
 		t.joined += now.Sub(t.joining)
@@ -242,41 +224,32 @@ type instant struct {
 	joined         time.Duration
 }
 
-func (t *consumeTest) loop() {
+func (t *consumeTest) loop() error {
 	report := instant{at: t.start}
 	last := t.start
 	for t.records < t.limit {
 		if now := time.Now(); now.Sub(last) > t.timeout {
 			fmt.Fprintf(t.Out, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) "+
 				"exceeded. You can use the --timeout option to increase the timeout.\n", t.timeout.Milliseconds())
-			return
+			return nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-		fetches := t.client.PollRecords(ctx, t.most)
+		records, err := t.reader.Poll(ctx, 0)
 		cancel()
-		if t.take(fetches) {
+		if err != nil {
+			return err
+		}
+		for _, r := range records {
+			t.bytes += int64(len(r.Key) + len(r.Value))
+		}
+		if t.records += int64(len(records)); len(records) > 0 {
 			last = time.Now()
 		}
 		if now := time.Now(); t.detailed && now.Sub(report.at) >= t.interval && t.records > 0 {
 			report = t.progress(report, now)
 		}
 	}
-}
-
-// take counts a poll's records, prints its faults, and says whether there were records.
-func (t *consumeTest) take(fetches kgo.Fetches) bool {
-	before := t.records
-	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		if p.Err != nil && !errors.Is(p.Err, context.DeadlineExceeded) {
-			fmt.Fprintf(t.Err, "WARN %s\n", java.Throwable(p.Err, "fetch"))
-		}
-		for _, r := range p.Records {
-			t.bytes += int64(len(r.Key) + len(r.Value))
-		}
-		t.records += int64(len(p.Records))
-		t.client.MarkCommitRecords(p.Records...)
-	})
-	return t.records > before
+	return nil
 }
 
 // progress prints the line of one interval and begins the next.

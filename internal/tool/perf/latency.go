@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -162,24 +164,22 @@ func (t *latencyTest) run(o *opt.Options) error {
 			return err
 		}
 	}
-	delete(p, "bootstrap.servers")
 	at := o.Or("bootstrap-server", "")
 	starts, err := t.ends(at, p)
 	if err != nil {
 		return err
 	}
-	consumer, err := kclient.Connect(t.Env, kclient.Consumer, at, p, kgo.ConsumePartitions(starts),
-		kgo.FetchMaxWait(time.Second))
+	reading := maps.Clone(p)
+	reading["group.id"] = fmt.Sprint("test-group-", time.Now().UnixMilli())
+	reading["enable.auto.commit"], reading["auto.offset.reset"], reading["fetch.max.wait.ms"] = "false",
+		"latest", "0"
+	consumer, err := kclient.NewReader(t.Env, reading, kclient.Subscription{Partitions: starts})
 	if err != nil {
 		return err
 	}
-	defer consumer.Close()
-	sending := make(kclient.Props)
-	maps.Copy(sending, p)
-	sending["acks"], sending["linger.ms"] = t.acks, "0"
-	producer, err := kclient.Connect(t.Env, kclient.Producer, at, sending,
-		kgo.ProducerBatchMaxBytes(int32(max(1<<20,
-			2*t.size))))
+	defer consumer.Close(time.Second)
+	p["acks"], p["linger.ms"], p["max.block.ms"] = t.acks, "0", strconv.FormatInt(math.MaxInt64, 10)
+	producer, err := kclient.NewSender(t.Env, p, kclient.RecordBound(t.record(rand.New(rand.NewPCG(0, 0)))))
 	if err != nil {
 		return err
 	}
@@ -188,17 +188,16 @@ func (t *latencyTest) run(o *opt.Options) error {
 }
 
 // ends makes the topic where it is missing, and returns the ends of its partitions: what is there already
-// must
-// not be taken for what comes.
+// must not be taken for what comes.
 func (t *latencyTest) ends(at string, p kclient.Props) (map[string]map[int32]kgo.Offset, error) {
-	client, err := kclient.Connect(t.Env, kclient.Admin, at, p)
+	client, err := kclient.ConnectAdmin(t.Env, at, p)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := kclient.ApiContext(p)
+	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
-	wanted := func(topic string, _ int32) bool { return topic == t.topic }
+	wanted := func(topic string, _ int32) (bool, error) { return topic == t.topic, nil }
 	parts, err := kclient.MatchingPartitions(ctx, client, wanted, false)
 	if err != nil {
 		return nil, err
@@ -247,15 +246,15 @@ func createPlain(ctx context.Context, client *kgo.Client, name string) error {
 	return nil
 }
 
-func (t *latencyTest) loop(producer, consumer *kgo.Client) error {
+func (t *latencyTest) loop(producer *kclient.Sender, consumer *kclient.Reader) error {
 	random := rand.New(rand.NewPCG(0, 0))
 	took := make([]int64, 0, t.records)
 	total := 0.0
 	for i := range t.records {
 		rec := t.record(random)
 		start := time.Now()
-		if err := producer.ProduceSync(context.Background(), rec).FirstErr(); err != nil {
-			return errors.New(java.Throwable(err, "produce"))
+		if err := producer.SendAndWait(rec); err != nil {
+			return err
 		}
 		got, err := nextRecord(consumer)
 		elapsed := time.Since(start)
@@ -297,23 +296,18 @@ func (t *latencyTest) record(random *rand.Rand) *kgo.Record {
 }
 
 // nextRecord waits for the record that was sent.
-func nextRecord(consumer *kgo.Client) (*kgo.Record, error) {
+func nextRecord(consumer *kclient.Reader) (*kgo.Record, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	for {
-		fetches := consumer.PollRecords(ctx, 2)
-		records := fetches.Records()
-		switch {
-		case len(records) == 1:
-			return records[0], nil
-		case len(records) > 1:
-			return nil, fmt.Errorf("Only one result was expected during this test. We found [%d]", len(records))
-		case ctx.Err() != nil:
-			return nil, errors.New("poll() timed out before finding a result (timeout:[60000ms])")
-		}
-		if err := fetches.Err(); err != nil {
-			return nil, errors.New(java.Throwable(err, "fetch"))
-		}
+	switch records, err := consumer.Poll(ctx, 2); {
+	case err != nil:
+		return nil, errors.New(java.Throwable(err, "fetch"))
+	case len(records) == 0:
+		return nil, errors.New("poll() timed out before finding a result (timeout:[60000ms])")
+	case len(records) > 1:
+		return nil, fmt.Errorf("Only one result was expected during this test. We found [%d]", len(records))
+	default:
+		return records[0], nil
 	}
 }
 

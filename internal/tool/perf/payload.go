@@ -7,10 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"github.com/kalda/kalda/internal/tool/cli"
-	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
@@ -39,7 +38,7 @@ func payloadsOf(env *cli.Env, o *opt.Options) (*payloads, error) {
 		return nil, err
 	}
 	if file := o.Or("payload-file", ""); file != "" {
-		return g, payloadFile(env, g, file, delimiterOf(o.Or("payload-delimiter", "\n")))
+		return g, payloadFile(env, g, file, o.Or("payload-delimiter", "\n"))
 	}
 	if !o.Has("record-size") {
 		return g, nil
@@ -65,7 +64,7 @@ func payloadsOf(env *cli.Env, o *opt.Options) (*payloads, error) {
 
 func (g *payloads) keysOf(o *opt.Options) error {
 	how := o.Or("key-distribution", "none")
-	if kclient.OneOf("", how, "none", "range", "random") != nil {
+	if how != "none" && how != "range" && how != "random" {
 		return cli.Usagef("argument --key-distribution: invalid choice: '%s' (choose from {none,range,random})",
 			how)
 	}
@@ -97,9 +96,15 @@ func payloadFile(env *cli.Env, g *payloads, file, delimiter string) error {
 	if err != nil || len(data) == 0 {
 		return errors.New("java.lang.IllegalArgumentException: File does not exist or empty file provided.")
 	}
-	g.lines = strings.Split(string(data), delimiter)
-	for len(g.lines) > 1 && g.lines[len(g.lines)-1] == "" {
-		g.lines = g.lines[:len(g.lines)-1]
+	pattern, err := java.CompilePattern(delimiter)
+	if err != nil {
+		return err
+	}
+	if g.lines, err = pattern.Split(string(data)); err != nil {
+		return err
+	}
+	if len(g.lines) == 0 {
+		return errors.New("java.lang.IllegalArgumentException: The payload file holds only delimiters.")
 	}
 	fmt.Fprintf(env.Out, "Number of records read: %d\n", len(g.lines))
 	for _, l := range g.lines {

@@ -3,7 +3,7 @@ package perf
 import (
 	"context"
 	"fmt"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,7 +21,7 @@ func producePerfSpec() *opt.Spec {
 		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "Produce records to this topic."},
 		{Name: "num-records", Arity: opt.Required, Arg: "number", Help: "How many records to produce."},
 		{
-			Name: "payload-delimiter", Arity: opt.Required, Arg: "text",
+			Name: "payload-delimiter", Arity: opt.Required, Arg: "regex",
 			Help: `What separates the payloads of --payload-file (default \n).`,
 		},
 		{
@@ -77,7 +77,7 @@ type produceTest struct {
 	*kclient.Sender
 	topic       string
 	records     int64
-	throughput  int64
+	throughput  float64
 	source      *payloads
 	warmup      int64
 	interval    time.Duration
@@ -99,7 +99,6 @@ func producePerfOf(env *cli.Env, o *opt.Options) (*produceTest, kclient.Props, e
 		to   *int64
 	}{
 		{"num-records", 0, &t.records},
-		{"throughput", -1, &t.throughput},
 		{"warmup-records", 0, &t.warmup},
 		{"reporting-interval", 5000, &interval},
 	} {
@@ -108,6 +107,11 @@ func producePerfOf(env *cli.Env, o *opt.Options) (*produceTest, kclient.Props, e
 			return nil, nil, err
 		}
 	}
+	rate, err := strconv.ParseFloat(o.Or("throughput", ""), 64)
+	if err != nil {
+		return nil, nil, cli.NotANumber("throughput", o.Or("throughput", ""), "Double")
+	}
+	t.throughput = rate
 	t.interval = time.Duration(interval) * time.Millisecond
 	if err := t.check(o); err != nil {
 		return nil, nil, err
@@ -199,23 +203,13 @@ func transactionOf(o *opt.Options, p kclient.Props) (time.Duration, error) {
 }
 
 func (t *produceTest) run(p kclient.Props) error {
+	const maxKeyBytes = 20 // a decimal number
+	largest := &kgo.Record{Key: make([]byte, maxKeyBytes), Value: make([]byte, t.source.largest)}
 	var err error
-	if t.Sender, err = kclient.NewSender(p); err != nil {
+	if t.Sender, err = kclient.NewSender(t.Env, p, kclient.RecordBound(largest), t.metrics); err != nil {
 		return err
 	}
-	own, err := t.Options(p, kclient.RecordBound(&kgo.Record{
-		Value: make([]byte, t.source.largest),
-		Key: make([]byte,
-			20),
-	}))
-	if err != nil {
-		return err
-	}
-	own = append(own, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(60), kgo.WithHooks(t.metrics))
-	if t.Client, err = kclient.Connect(t.Env, kclient.Producer, p["bootstrap.servers"], p, own...); err != nil {
-		return err
-	}
-	defer t.Client.Close()
+	defer t.Close()
 	if t.warmup > 0 {
 		fmt.Fprintf(t.Out, "Warmup first %d records. Steady state results will print after the complete test "+
 			"summary.\n", t.warmup)
@@ -282,9 +276,4 @@ func (t *produceTest) commit() error {
 		return err
 	}
 	return t.Client.EndTransaction(ctx, kgo.TryCommit)
-}
-
-// delimiterOf reads a delimiter in which backslash escapes stand for what can't be typed.
-func delimiterOf(text string) string {
-	return strings.NewReplacer(`\n`, "\n", `\t`, "\t", `\r`, "\r").Replace(text)
 }

@@ -1,0 +1,194 @@
+package console
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// lineReader turns lines into records.
+type lineReader struct {
+	in                              *bufio.Reader
+	topic                           string
+	parseKey, parseHeaders, lenient bool
+	keySep, headersDelim            string
+	headersSep                      *java.Pattern
+	headerKeySep                    string
+	afterCR                         bool // the last line ended with a carriage return
+	null                            string
+	hasNull                         bool
+	line                            int
+	sending                         sync.Mutex // who takes it ends the sending
+}
+
+func readerOf(o *opt.Options, in io.Reader) (*lineReader, error) {
+	class := o.Or("line-reader", "LineMessageReader")
+	if class[strings.LastIndex(class, ".")+1:] != "LineMessageReader" {
+		return nil, fmt.Errorf("java.lang.ClassNotFoundException: %s", class)
+	}
+	p := make(kclient.Props)
+	if file := o.Or("reader-config", ""); file != "" {
+		var err error
+		if p, err = kclient.LoadProps(file); err != nil {
+			return nil, errors.New(java.Throwable(err, ""))
+		}
+	}
+	p.AddPairs(cli.Either(o, "reader-property", "property"))
+	topic, err := o.One("topic")
+	if err != nil {
+		return nil, err
+	}
+	yes := func(key string) bool { return strings.EqualFold(strings.TrimSpace(p[key]), "true") }
+	r := &lineReader{
+		in: bufio.NewReaderSize(in, 64<<10), topic: topic,
+		parseKey: yes("parse.key"), parseHeaders: yes("parse.headers"), lenient: yes("ignore.error"),
+		keySep: p.Get("key.separator", "\t"), headersDelim: p.Get("headers.delimiter", "\t"),
+		headerKeySep: p.Get("headers.key.separator", ":"),
+	}
+	r.null, r.hasNull = p["null.marker"]
+	headersSep := p.Get("headers.separator", ",")
+	values := map[string]string{
+		"key.separator": r.keySep, "headers.delimiter": r.headersDelim, "headers.separator": headersSep,
+		"headers.key.separator": r.headerKeySep, "null.marker": r.null,
+	}
+	for _, pair := range [][2]string{
+		{"headers.delimiter", "headers.separator"},
+		{"headers.delimiter", "headers.key.separator"},
+		{"headers.separator", "headers.key.separator"},
+		{"null.marker", "key.separator"},
+		{"null.marker", "headers.separator"},
+		{"null.marker", "headers.delimiter"},
+		{"null.marker", "headers.key.separator"},
+	} {
+		if values[pair[0]] == values[pair[1]] && (r.hasNull || pair[0] != "null.marker") {
+			return nil, fmt.Errorf("%s and %s may not be equal", pair[0], pair[1])
+		}
+	}
+	r.headersSep, err = java.CompilePattern(headersSep)
+	return r, err
+}
+
+// maxLineBytes is the size of the largest request that the client can send.
+const maxLineBytes = 1 << 30
+
+// readLine reads a line that ends with \n, \r or both, as Java's BufferedReader does.
+func (r *lineReader) readLine() (line []byte, _ error) {
+	for len(line) <= maxLineBytes {
+		switch b, err := r.in.ReadByte(); {
+		case errors.Is(err, io.EOF) && len(line) > 0:
+			return line, nil
+		case err != nil:
+			return nil, err
+		case b == '\n' && r.afterCR:
+			r.afterCR = false
+		case b == '\n' || b == '\r':
+			r.afterCR = b == '\r'
+			return line, nil
+		default:
+			r.afterCR = false
+			chunk, _ := r.in.Peek(r.in.Buffered())
+			chunk, _, _ = bytes.Cut(chunk, []byte("\n"))
+			chunk, _, _ = bytes.Cut(chunk, []byte("\r"))
+			line = append(append(slices.Grow(line, 1+len(chunk)), b), chunk...)
+			_, _ = r.in.Discard(len(chunk)) // buffered, so this cannot fail
+		}
+	}
+	return nil, fmt.Errorf("Line number %d is longer than %d bytes", r.line+1, maxLineBytes)
+}
+
+// next returns the next record; io.EOF at the end.
+func (r *lineReader) next() (*kgo.Record, error) {
+	line, err := r.readLine()
+	if err != nil {
+		return nil, err
+	}
+	r.line++
+	rec := &kgo.Record{Topic: r.topic}
+	rest := line
+	if r.parseHeaders {
+		head, after, ok, err := r.cut(rest, r.headersDelim, "headers delimiter")
+		if err != nil {
+			return nil, err
+		}
+		if ok && !r.isNull(head) {
+			if rec.Headers, err = r.headers(head); err != nil {
+				return nil, err
+			}
+		}
+		rest = after
+	}
+	if r.parseKey {
+		key, after, ok, err := r.cut(rest, r.keySep, "key separator")
+		if err != nil {
+			return nil, err
+		}
+		if ok && !r.isNull(key) {
+			rec.Key = nonNil(key)
+		}
+		rest = after
+	}
+	if !r.isNull(rest) {
+		rec.Value = nonNil(rest)
+	}
+	return rec, nil
+}
+
+func nonNil(b []byte) []byte {
+	if b == nil {
+		return []byte{}
+	}
+	return b
+}
+
+func (r *lineReader) isNull(b []byte) bool { return r.hasNull && string(b) == r.null }
+
+func (r *lineReader) cut(b []byte, sep, what string) (head, after []byte, ok bool, err error) {
+	head, after, ok = bytes.Cut(b, []byte(sep))
+	if ok {
+		return head, after, true, nil
+	}
+	if r.lenient {
+		return nil, b, false, nil
+	}
+	return nil, nil, false, fmt.Errorf("No %s found on line number %d: '%s'", what, r.line, b)
+}
+
+func (r *lineReader) headers(text []byte) ([]kgo.RecordHeader, error) {
+	var all []kgo.RecordHeader
+	pairs, err := r.headersSep.Split(string(text))
+	if err != nil {
+		return nil, err
+	}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, r.headerKeySep)
+		if !ok {
+			if r.lenient {
+				all = append(all, kgo.RecordHeader{Key: pair})
+				continue
+			}
+			return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", pair, r.line)
+		}
+		if r.hasNull && key == r.null {
+			return nil, fmt.Errorf("Header keys should not be equal to the null marker '%s' as they can't be null",
+				r.null)
+		}
+		h := kgo.RecordHeader{Key: key}
+		if !r.hasNull || value != r.null {
+			h.Value = []byte(value)
+		}
+		all = append(all, h)
+	}
+	return all, nil
+}

@@ -1,0 +1,237 @@
+package kclient
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/tool/java"
+)
+
+// Kind is one of Apache's three clients. Each has its own keys.
+type Kind string
+
+// The kinds of client.
+const (
+	Admin    Kind = "admin"
+	Producer Kind = "producer"
+	Consumer Kind = "consumer"
+)
+
+// key is a client setting with Apache Kafka 4.4's default and range.
+type key struct {
+	name, def string
+	check     validator
+}
+
+// validator returns what is wrong with a value, or "".
+type validator func(value string) string
+
+func keysOf(k Kind) []key {
+	switch k {
+	case Producer:
+		return append(commonKeys(), producerKeys()...)
+	case Consumer:
+		return append(commonKeys(), consumerKeys()...)
+	default:
+		return append(commonKeys(), adminKeys()...)
+	}
+}
+
+func commonKeys() []key {
+	return []key{
+		{"bootstrap.resolve.timeout.ms", "0", longFrom(0)},
+		{
+			"client.dns.lookup", "use_all_dns_ips",
+			oneOf("use_all_dns_ips", "resolve_canonical_bootstrap_servers_only"),
+		},
+		{"client.id", "", anyText},
+		{"config.providers", "", anyText},
+		{"metadata.cluster.check.enable", "true", boolean},
+		{"metadata.max.age.ms", "300000", longFrom(0)},
+		{"metadata.recovery.rebootstrap.trigger.ms", "300000", longFrom(0)},
+		{"metadata.recovery.strategy", "rebootstrap", oneOfAnyCase("REBOOTSTRAP", "NONE")},
+		{"metric.reporters", "org.apache.kafka.common.metrics.JmxReporter", anyText},
+		{"metrics.num.samples", "2", intFrom(1)},
+		{"metrics.recording.level", "INFO", oneOf("INFO", "DEBUG", "TRACE")},
+		{"metrics.sample.window.ms", "30000", longFrom(0)},
+		{"reconnect.backoff.max.ms", "1000", longFrom(0)},
+		{"reconnect.backoff.ms", "50", longFrom(0)},
+		{"request.timeout.ms", "30000", intFrom(0)},
+		{"retry.backoff.max.ms", "1000", longFrom(0)},
+		{"retry.backoff.ms", "100", longFrom(0)},
+		{"security.protocol", "PLAINTEXT", oneOfAnyCase("SASL_SSL", "PLAINTEXT", "SSL", "SASL_PLAINTEXT")},
+		{"security.providers", "", anyText},
+		{"send.buffer.bytes", "131072", intFrom(-1)},
+		{"socket.connection.setup.timeout.max.ms", "30000", longFrom(math.MinInt64)},
+		{"socket.connection.setup.timeout.ms", "10000", longFrom(math.MinInt64)},
+	}
+}
+
+func adminKeys() []key {
+	return []key{
+		{"connections.max.idle.ms", "300000", longFrom(math.MinInt64)},
+		{"default.api.timeout.ms", "60000", intFrom(0)},
+		{"enable.metrics.push", "false", boolean},
+		{"receive.buffer.bytes", "65536", intFrom(-1)},
+		{"retries", "2147483647", intFrom(0)},
+	}
+}
+
+func producerKeys() []key {
+	return []key{
+		{"acks", "all", oneOf("all", "-1", "0", "1")},
+		{"batch.size", "16384", intFrom(0)},
+		{"buffer.memory", "33554432", longFrom(0)},
+		{"buffer.memory.allocation.strategy", "full", oneOfAnyCase("FULL", "INCREMENTAL")},
+		{"client.rack", "", anyText},
+		{"compression.gzip.level", "-1", gzipLevel},
+		{"compression.lz4.level", "9", between(32, 1, 17)},
+		{"compression.type", "none", oneOf("none", "gzip", "snappy", "lz4", "zstd")},
+		{"compression.zstd.level", "3", between(32, -131072, 22)},
+		{"connections.max.idle.ms", "540000", longFrom(math.MinInt64)},
+		{"delivery.timeout.ms", "120000", intFrom(0)},
+		{"enable.idempotence", "true", boolean},
+		{"enable.metrics.push", "true", boolean},
+		{"interceptor.classes", "", anyText},
+		{"linger.ms", "5", longFrom(0)},
+		{"max.block.ms", "60000", longFrom(0)},
+		{"max.in.flight.requests.per.connection", "5", intFrom(1)},
+		{"max.request.size", "1048576", intFrom(0)},
+		{"metadata.max.idle.ms", "300000", longFrom(5000)},
+		{"partitioner.adaptive.partitioning.enable", "true", boolean},
+		{"partitioner.availability.timeout.ms", "0", longFrom(0)},
+		{"partitioner.class", "", partitionerClass},
+		{"partitioner.ignore.keys", "false", boolean},
+		{"partitioner.rack.aware", "false", boolean},
+		{"receive.buffer.bytes", "32768", intFrom(-1)},
+		{"retries", "2147483647", intFrom(0)},
+		{"transaction.timeout.ms", "60000", intFrom(math.MinInt32)},
+		{"transaction.two.phase.commit.enable", "false", boolean},
+		{"transactional.id", "", nonEmpty},
+	}
+}
+
+func consumerKeys() []key {
+	const pkg = "org.apache.kafka.clients.consumer."
+	return []key{
+		{"allow.auto.create.topics", "true", boolean},
+		{"auto.commit.interval.ms", "5000", intFrom(0)},
+		{"auto.offset.reset", "latest", resetPolicy},
+		{"check.crcs", "true", boolean},
+		{"client.rack", "", anyText},
+		{"connections.max.idle.ms", "540000", longFrom(math.MinInt64)},
+		{"default.api.timeout.ms", "60000", intFrom(0)},
+		{"enable.auto.commit", "true", boolean},
+		{"enable.metrics.push", "true", boolean},
+		{"exclude.internal.topics", "true", boolean},
+		{"fetch.max.bytes", "52428800", intFrom(0)},
+		{"fetch.max.wait.ms", "500", intFrom(0)},
+		{"fetch.min.bytes", "1", intFrom(0)},
+		{"group.id", "", anyText},
+		{"group.instance.id", "", nonEmpty},
+		{"group.protocol", "classic", oneOfAnyCase("CONSUMER", "CLASSIC")},
+		{"group.remote.assignor", "", anyText},
+		{"heartbeat.interval.ms", "3000", intFrom(math.MinInt32)},
+		{"interceptor.classes", "", anyText},
+		{"isolation.level", "read_uncommitted", oneOf("read_committed", "read_uncommitted")},
+		{"max.partition.fetch.bytes", "1048576", intFrom(0)},
+		{"max.poll.interval.ms", "300000", intFrom(1)},
+		{"max.poll.records", "500", intFrom(1)},
+		{"partition.assignment.strategy", pkg + "RangeAssignor," + pkg + "CooperativeStickyAssignor", anyText},
+		{"receive.buffer.bytes", "65536", intFrom(-1)},
+		{"session.timeout.ms", "45000", intFrom(math.MinInt32)},
+		{"share.acknowledgement.mode", "implicit", oneOf("implicit", "explicit")},
+		{"share.acquire.mode", "BATCH_OPTIMIZED", oneOfAnyCase("BATCH_OPTIMIZED", "RECORD_LIMIT")},
+	}
+}
+
+// hasNoEffect reports whether a key is validated but has no counterpart in franz-go.
+func hasNoEffect(name string) bool {
+	switch name {
+	case "buffer.memory.allocation.strategy", "client.dns.lookup", "interceptor.classes",
+		"metadata.cluster.check.enable", "metadata.max.idle.ms", "metadata.recovery.rebootstrap.trigger.ms",
+		"metadata.recovery.strategy", "metric.reporters", "metrics.num.samples", "metrics.recording.level",
+		"metrics.sample.window.ms", "partitioner.availability.timeout.ms", "reconnect.backoff.max.ms",
+		"reconnect.backoff.ms", "security.providers", "transaction.two.phase.commit.enable":
+		return true
+	}
+	return false
+}
+
+func unless(ok bool, problem string) string {
+	if ok {
+		return ""
+	}
+	return problem
+}
+
+func anyText(string) string { return "" }
+
+func nonEmpty(v string) string { return unless(v != "", "String must be non-empty") }
+
+func boolean(v string) string {
+	return unless(strings.EqualFold(v, "true") || strings.EqualFold(v, "false"),
+		"Expected value to be either true or false")
+}
+
+func intFrom(low int64) validator  { return between(32, low, math.MaxInt32) }
+func longFrom(low int64) validator { return between(64, low, math.MaxInt64) }
+
+func between(bits int, low, high int64) validator {
+	return func(v string) string {
+		n, err := strconv.ParseInt(v, 10, bits)
+		if err != nil {
+			return "Not a number of type " + map[int]string{32: "INT", 64: "LONG"}[bits]
+		}
+		return cmp.Or(unless(n >= low, fmt.Sprint("Value must be at least ", low)),
+			unless(n <= high, fmt.Sprint("Value must be no more than ", high)))
+	}
+}
+
+func oneOf(allowed ...string) validator {
+	return func(v string) string {
+		return unless(slices.Contains(allowed, v), "String must be one of: "+strings.Join(allowed, ", "))
+	}
+}
+
+func oneOfAnyCase(allowed ...string) validator {
+	return func(v string) string {
+		return unless(slices.Contains(allowed, strings.ToUpper(v)),
+			"String must be one of (case insensitive): "+strings.Join(allowed, ", "))
+	}
+}
+
+func gzipLevel(v string) string {
+	return unless(v == "-1" || between(32, 1, 9)(v) == "", "Value must be between 1 and 9 or equal to -1")
+}
+
+// partitionerClass rejects a custom partitioner, because ignoring it would put keys in the wrong partitions.
+func partitionerClass(v string) string {
+	builtIn := []string{"RoundRobinPartitioner", "DefaultPartitioner", "UniformStickyPartitioner"}
+	return unless(slices.Contains(builtIn, simpleName(v)), "Class "+v+" could not be found.")
+}
+
+func resetPolicy(v string) string {
+	_, timed := lookback(v)
+	return unless(timed || v == "earliest" || v == "latest" || v == "none",
+		"Invalid value `"+v+"` for configuration auto.offset.reset. The value must be either 'earliest', "+
+			"'latest', 'none' or of the format 'by_duration:<PnDTnHnMn.nS.>'.")
+}
+
+// lookback parses a reset policy of the form by_duration:PT1H (KIP-1106).
+func lookback(policy string) (time.Duration, bool) {
+	text, ok := strings.CutPrefix(policy, "by_duration:")
+	if !ok {
+		return 0, false
+	}
+	d, err := java.ParseDuration(text)
+	return d, err == nil && d >= 0
+}
+
+// simpleName is a Java class's name without its package.
+func simpleName(class string) string { return class[strings.LastIndex(class, ".")+1:] }

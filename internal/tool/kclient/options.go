@@ -1,0 +1,219 @@
+package kclient
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+// This file maps settings to franz-go's options. Every option is set, since franz-go's defaults differ from
+// Java's. Its ranges are narrower too, so a value outside them becomes the nearest one that it accepts.
+
+const (
+	minTimeout    = 100 * time.Millisecond
+	minInterval   = 10 * time.Millisecond
+	maxConnTime   = 15 * time.Minute
+	minBatchBytes = 512
+	maxFrameBytes = 1 << 30
+)
+
+func (s *settings) options() []kgo.Opt {
+	maxAge := clamp(s.duration("metadata.max.age.ms"), minInterval, time.Hour)
+	opts := []kgo.Opt{
+		kgo.ClientID(cmp.Or(s.values["client.id"], "adminclient-1")),
+		kgo.SoftwareNameAndVersion("kalda", cli.KafkaVersion),
+		kgo.MetadataMaxAge(maxAge),
+		kgo.MetadataMinAge(clamp(s.duration("retry.backoff.ms"), minInterval, maxAge)),
+		kgo.ConnIdleTimeout(clamp(s.duration("connections.max.idle.ms"), time.Second, maxConnTime)),
+		kgo.DialTimeout(max(minTimeout, min(s.duration("socket.connection.setup.timeout.ms"),
+			s.duration("socket.connection.setup.timeout.max.ms")))),
+		kgo.RequestTimeoutOverhead(clamp(s.duration("request.timeout.ms"), minTimeout, maxConnTime)),
+		kgo.RequestRetries(math.MaxInt32),
+		kgo.RetryTimeout(s.callTimeout()),
+		kgo.RetryBackoffFn(s.backoff),
+		kgo.BrokerMaxReadBytes(maxFrameBytes),
+	}
+	if !s.enabled("enable.metrics.push") {
+		opts = append(opts, kgo.DisableClientMetrics())
+	}
+	switch s.kind {
+	case Producer:
+		return append(opts, s.producerOptions()...)
+	case Consumer:
+		return append(opts, s.consumerOptions()...)
+	default:
+		return append(opts, kgo.RequestRetries(int(s.number("retries"))))
+	}
+}
+
+// callTimeout bounds a blocking call with all its retries.
+func (s *settings) callTimeout() time.Duration {
+	if s.kind == Producer {
+		return s.duration("max.block.ms")
+	}
+	return s.duration("default.api.timeout.ms")
+}
+
+// producerOptions leaves the batch size and the delivery timeout to Sender.
+func (s *settings) producerOptions() []kgo.Opt {
+	const requestOverhead, smallestRecord = 1 << 10, 8
+	acks := map[string]kgo.Acks{"-1": kgo.AllISRAcks(), "0": kgo.NoAck(), "1": kgo.LeaderAck()}
+	memory := min(s.number("buffer.memory"), math.MaxInt)
+	request := max(s.number("max.request.size"), s.number("batch.size")) + requestOverhead
+	opts := []kgo.Opt{
+		kgo.RequiredAcks(acks[s.values["acks"]]),
+		kgo.ProducerBatchCompression(s.codec()),
+		kgo.BrokerMaxWriteBytes(int32(min(request, maxFrameBytes))),
+		kgo.ProducerLinger(min(s.duration("linger.ms"), time.Minute)),
+		kgo.MaxBufferedBytes(int(memory)),
+		kgo.MaxBufferedRecords(int(memory/smallestRecord + 1)),
+		kgo.ProduceRequestTimeout(max(s.duration("request.timeout.ms"), minTimeout)),
+		kgo.TransactionTimeout(s.duration("transaction.timeout.ms")),
+		kgo.RecordPartitioner(s.partitioner()),
+		kgo.Rack(s.values["client.rack"]),
+		kgo.AllowAutoTopicCreation(),
+		kgo.UnknownTopicRetries(-1),
+	}
+	if s.enabled("partitioner.rack.aware") {
+		opts = append(opts, kgo.RackAwarePartitioning())
+	}
+	// franz-go counts failed connection attempts as retries, which Java does not, so a broker's restart would
+	// use them up. Where a retry cannot duplicate a record, only delivery.timeout.ms bounds the retries.
+	switch {
+	case s.isSet("transactional.id"):
+		return append(opts, kgo.TransactionalID(s.values["transactional.id"]))
+	case s.enabled("enable.idempotence"):
+		return append(opts, kgo.AllowIdempotentProduceCancellation())
+	}
+	const maxInFlight = 1024 // franz-go allocates by this number
+	inFlight := min(s.number("max.in.flight.requests.per.connection"), maxInFlight)
+	return append(opts, kgo.DisableIdempotentWrite(), kgo.RecordRetries(int(s.number("retries"))),
+		kgo.MaxProduceRequestsInflightPerBroker(int(inFlight)))
+}
+
+func (s *settings) codec() kgo.CompressionCodec {
+	switch s.values["compression.type"] {
+	case "gzip":
+		return kgo.GzipCompression().WithLevel(int(s.number("compression.gzip.level")))
+	case "snappy":
+		return kgo.SnappyCompression()
+	case "lz4":
+		// Java uses the fast compressor at the default level. Its other 16 levels map onto 9 here.
+		if level := s.number("compression.lz4.level"); level != 9 {
+			return kgo.Lz4Compression().WithLevel(int(lz4.Level1) << (level / 2))
+		}
+		return kgo.Lz4Compression()
+	case "zstd":
+		level := zstd.EncoderLevelFromZstd(int(s.number("compression.zstd.level")))
+		return kgo.ZstdCompression().WithLevel(int(level))
+	}
+	return kgo.NoCompression()
+}
+
+func (s *settings) partitioner() kgo.Partitioner {
+	class := simpleName(s.values["partitioner.class"])
+	if class == "RoundRobinPartitioner" {
+		return kgo.RoundRobinPartitioner()
+	}
+	byKey := !s.enabled("partitioner.ignore.keys") && class != "UniformStickyPartitioner"
+	return kgo.UniformBytesPartitioner(int(max(s.number("batch.size"), 1)),
+		s.enabled("partitioner.adaptive.partitioning.enable"), byKey, nil)
+}
+
+func (s *settings) consumerOptions() []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.FetchMaxWait(max(s.duration("fetch.max.wait.ms"), minInterval)),
+		kgo.FetchMinBytes(int32(s.number("fetch.min.bytes"))),
+		kgo.FetchMaxBytes(int32(clamp(s.number("fetch.max.bytes"), 1, maxFrameBytes/2))),
+		kgo.FetchMaxPartitionBytes(int32(max(s.number("max.partition.fetch.bytes"), 1))),
+		kgo.ConsumeResetOffset(s.resetOffset()),
+		kgo.Rack(s.values["client.rack"]),
+		kgo.RecheckPreferredReplicaInterval(clamp(s.duration("metadata.max.age.ms"), time.Second, time.Hour)),
+	}
+	if s.values["isolation.level"] == "read_committed" {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	if !s.enabled("check.crcs") {
+		opts = append(opts, kgo.DisableFetchCRCValidation())
+	}
+	return opts
+}
+
+func (s *settings) resetOffset() kgo.Offset {
+	switch policy := s.values["auto.offset.reset"]; policy {
+	case "earliest":
+		return kgo.NewOffset().AtStart()
+	case "latest":
+		return kgo.NewOffset().AtEnd()
+	case "none":
+		return kgo.NoResetOffset()
+	default:
+		age, _ := lookback(policy)
+		return kgo.LookbackOffset(age)
+	}
+}
+
+func (s *settings) shareOptions() []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.ShareGroup(s.values["group.id"]), kgo.ShareMaxRecords(int32(s.number("max.poll.records"))),
+	}
+	if strings.EqualFold(s.values["share.acquire.mode"], "record_limit") {
+		opts = append(opts, kgo.ShareMaxRecordsStrict())
+	}
+	return opts
+}
+
+func (s *settings) groupOptions() ([]kgo.Opt, error) {
+	session := max(s.duration("session.timeout.ms"), minTimeout)
+	opts := []kgo.Opt{
+		kgo.ConsumerGroup(s.values["group.id"]),
+		kgo.SessionTimeout(session),
+		kgo.HeartbeatInterval(clamp(time.Duration(s.number("heartbeat.interval.ms"))*time.Millisecond,
+			minInterval, session)),
+		kgo.RebalanceTimeout(max(s.duration("max.poll.interval.ms"), minTimeout)),
+	}
+	if s.isSet("group.instance.id") {
+		opts = append(opts, kgo.InstanceID(s.values["group.instance.id"]))
+	}
+	assignors := s.values["partition.assignment.strategy"]
+	if strings.EqualFold(s.values["group.protocol"], "consumer") {
+		assignors = cmp.Or(s.values["group.remote.assignor"], "uniform")
+		remote := key{name: "group.remote.assignor", check: oneOf("uniform", "range")}
+		if err := remote.validate(assignors); err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	balancers, err := balancersOf(assignors)
+	return append(opts, balancers), err
+}
+
+// balancersOf maps Apache's assignor class names.
+func balancersOf(list string) (kgo.Opt, error) {
+	var all []kgo.GroupBalancer
+	for class := range strings.SplitSeq(list, ",") {
+		class = strings.TrimSpace(class)
+		switch simpleName(class) {
+		case "RangeAssignor", "range":
+			all = append(all, kgo.RangeBalancer())
+		case "RoundRobinAssignor", "roundrobin":
+			all = append(all, kgo.RoundRobinBalancer())
+		case "StickyAssignor", "sticky", "uniform":
+			all = append(all, kgo.StickyBalancer())
+		case "CooperativeStickyAssignor", "cooperative-sticky":
+			all = append(all, kgo.CooperativeStickyBalancer())
+		default:
+			return nil, fmt.Errorf("org.apache.kafka.common.KafkaException: Failed to construct kafka consumer\n"+
+				"Caused by: org.apache.kafka.common.KafkaException: %s ClassNotFoundException exception occurred", class)
+		}
+	}
+	return kgo.Balancers(all...), nil
+}

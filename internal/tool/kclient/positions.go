@@ -1,0 +1,178 @@
+package kclient
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// positions holds the next offset to consume in each assigned partition.
+type positions struct {
+	mu   sync.Mutex
+	next map[topicPartition]kgo.EpochOffset
+}
+
+func (p *positions) set(tp topicPartition, at kgo.EpochOffset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.next == nil {
+		p.next = make(map[topicPartition]kgo.EpochOffset)
+	}
+	p.next[tp] = at
+}
+
+func (p *positions) advance(rec *kgo.Record) {
+	p.set(topicPartition{rec.Topic, rec.Partition},
+		kgo.EpochOffset{Epoch: rec.LeaderEpoch, Offset: rec.Offset + 1})
+}
+
+func (p *positions) offsetOf(rec *kgo.Record) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.next[topicPartition{rec.Topic, rec.Partition}].Offset
+}
+
+func (p *positions) rewind(rec *kgo.Record) {
+	if rec.Offset < p.offsetOf(rec) {
+		p.set(topicPartition{rec.Topic, rec.Partition}, kgo.EpochOffset{Epoch: -1, Offset: rec.Offset})
+	}
+}
+
+func (p *positions) skipMarker(rec *kgo.Record) {
+	if rec.Attrs.IsControl() && rec.Offset == p.offsetOf(rec) {
+		p.advance(rec)
+	}
+}
+
+func (p *positions) removeIf(match func(topicPartition) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.next, func(tp topicPartition, _ kgo.EpochOffset) bool { return match(tp) })
+}
+
+func (p *positions) remove(partitions map[string][]int32) {
+	p.removeIf(func(tp topicPartition) bool { return slices.Contains(partitions[tp.topic], tp.partition) })
+}
+
+func (p *positions) removeTopic(topic string) {
+	p.removeIf(func(tp topicPartition) bool { return tp.topic == topic })
+}
+
+func (p *positions) clear() { p.removeIf(func(topicPartition) bool { return true }) }
+
+func (p *positions) snapshot() map[string]map[int32]kgo.EpochOffset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := make(map[string]map[int32]kgo.EpochOffset)
+	for tp, at := range p.next {
+		if all[tp.topic] == nil {
+			all[tp.topic] = make(map[int32]kgo.EpochOffset)
+		}
+		all[tp.topic][tp.partition] = at
+	}
+	return all
+}
+
+type startOffsets = map[string]map[int32]kgo.Offset
+
+// The timestamps that ListOffsets takes for the two ends of a log.
+const latestTimestamp, earliestTimestamp = -1, -2
+
+// initPositions applies auto.offset.reset to newly assigned partitions whose committed offset is missing or
+// out of range. franz-go would do that too, but without telling the result, which auto-commit needs.
+func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (startOffsets, error) {
+	<-r.opened
+	policy := r.settings.values["auto.offset.reset"]
+	var starts, ends, resets map[topicPartition]int64
+	if r.autoCommit && policy != "none" {
+		var lists sync.WaitGroup
+		lists.Go(func() { starts = r.listOffsets(ctx, offsets, earliestTimestamp, false) })
+		lists.Go(func() { ends = r.listOffsets(ctx, offsets, latestTimestamp, false) })
+		resets = r.listResetOffsets(ctx, offsets, policy)
+		lists.Wait()
+	}
+	for topic, partitions := range offsets {
+		for partition, offset := range partitions {
+			tp, at := topicPartition{topic, partition}, offset.EpochOffset()
+			committed := offset != r.settings.resetOffset()
+			end, endKnown := ends[tp]
+			reset, resetKnown := resets[tp]
+			switch {
+			case committed && at.Offset >= starts[tp] && (!endKnown || at.Offset <= end):
+				r.positions.set(tp, at)
+			case resetKnown:
+				partitions[partition] = kgo.NewOffset().At(reset)
+				r.positions.set(tp, kgo.EpochOffset{Epoch: -1, Offset: reset})
+			case policy == "none":
+				// franz-go would pick a start silently. This offset makes the first fetch fail instead.
+				partitions[partition] = kgo.NoResetOffset().At(math.MaxInt64)
+			}
+		}
+	}
+	return offsets, nil
+}
+
+func (r *Reader) listResetOffsets(ctx context.Context, of startOffsets,
+	policy string) map[topicPartition]int64 {
+	if policy == "earliest" {
+		return r.listOffsets(ctx, of, earliestTimestamp, false)
+	}
+	stable := r.settings.values["isolation.level"] == "read_committed"
+	offsets := r.listOffsets(ctx, of, latestTimestamp, stable)
+	age, timed := lookback(policy)
+	if !timed {
+		return offsets
+	}
+	recent := r.listOffsets(ctx, of, max(time.Now().Add(-age).UnixMilli(), 0), stable)
+	for tp, offset := range recent {
+		if end, ok := offsets[tp]; offset < 0 && ok { // no record is that recent
+			recent[tp] = end
+		} else if offset < 0 {
+			delete(recent, tp)
+		}
+	}
+	return recent
+}
+
+// listOffsets leaves out partitions whose leader does not answer soon, so that they don't hold up the others.
+func (r *Reader) listOffsets(ctx context.Context, of startOffsets, timestamp int64, stable bool,
+) map[topicPartition]int64 {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var wanted []OffsetPartition
+	for topic, partitions := range of {
+		for partition := range partitions {
+			wanted = append(wanted, OffsetPartition{Topic: topic, Partition: partition})
+		}
+	}
+	req := ListOffsetsRequest(wanted, timestamp)
+	if stable {
+		req.IsolationLevel = 1
+	}
+	offsets := make(map[topicPartition]int64)
+	for _, shard := range r.Client.RequestSharded(ctx, req) {
+		resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
+		if !ok {
+			continue
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					offsets[topicPartition{t.Topic, p.Partition}] = p.Offset
+				}
+			}
+		}
+	}
+	return offsets
+}

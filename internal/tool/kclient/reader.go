@@ -1,0 +1,248 @@
+package kclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+)
+
+// Subscription says what a Reader consumes. Exactly one of Topic, Pattern and Partitions is set.
+type Subscription struct {
+	Topic      string
+	Pattern    *java.Pattern
+	Partitions map[string]map[int32]kgo.Offset // consumed without a group
+	Share      bool                            // group.id names a share group
+	// OnRebalance, if set, is called on another goroutine, never between a Poll and the next.
+	OnRebalance func(assigned bool, partitions map[string][]int32)
+	Hooks       []kgo.Hook
+}
+
+// Reader consumes records as Java's consumer does. Auto-commit covers the position of every assigned
+// partition, even one that delivered nothing, and happens only during Poll or Close, when the caller has
+// handled all earlier records.
+type Reader struct {
+	Client *kgo.Client
+
+	env        *cli.Env
+	settings   *settings
+	sub        Subscription
+	autoCommit bool
+	positions  positions
+	opened     chan struct{} // closed once Client is set; the group's callbacks may start earlier
+
+	nextCommit, nextMatch time.Time
+}
+
+// NewReader makes a consumer. It does not wait for a server.
+func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
+	s, err := loadSettings(env, Consumer, p)
+	if err != nil {
+		return nil, err
+	}
+	r := &Reader{env: env, settings: s, sub: sub, opened: make(chan struct{})}
+	defer close(r.opened)
+	var opts []kgo.Opt
+	switch {
+	case sub.Partitions != nil:
+		opts = []kgo.Opt{kgo.ConsumePartitions(sub.Partitions)}
+	case sub.Share:
+		opts = s.shareOptions()
+	default:
+		if opts, err = s.groupOptions(); err != nil {
+			return nil, err
+		}
+		r.autoCommit = s.enabled("enable.auto.commit")
+		opts = append(opts, kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.KeepControlRecords(),
+			kgo.AdjustFetchOffsetsFn(r.initPositions), kgo.OnPartitionsAssigned(r.onAssigned),
+			kgo.OnPartitionsRevoked(r.onRevoked), kgo.OnPartitionsLost(r.onLost))
+	}
+	if sub.Pattern == nil && sub.Partitions == nil {
+		opts = append(opts, kgo.ConsumeTopics(sub.Topic))
+	}
+	if sub.Pattern == nil && s.enabled("allow.auto.create.topics") {
+		opts = append(opts, kgo.AllowAutoTopicCreation())
+	}
+	r.Client, err = newClient(env, s, append(opts, kgo.WithHooks(sub.Hooks...))...)
+	return r, err
+}
+
+// Poll waits for records and returns at most max.poll.records of them, and at most limit if that is
+// positive. It may return records with an error. When ctx ends, it returns neither.
+func (r *Reader) Poll(ctx context.Context, limit int) (records []*kgo.Record, err error) {
+	const timerResolution = 250 * time.Millisecond
+	if most := int(r.settings.number("max.poll.records")); limit <= 0 || limit > most {
+		limit = most
+	}
+	for len(records) == 0 && err == nil && ctx.Err() == nil {
+		r.commitIfDue()
+		r.Client.AllowRebalance()
+		if err := r.matchTopicsIfDue(ctx); err != nil {
+			return nil, err
+		}
+		wait, cancel := context.WithTimeout(ctx, timerResolution)
+		fetches := r.Client.PollRecords(wait, limit)
+		cancel()
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if n := len(p.Records); n > 0 {
+				r.positions.advance(p.Records[n-1])
+			}
+			if p.Err != nil {
+				err = cli.FirstError(err, r.handleFetchError(p.Topic, p.Partition, p.Err))
+			}
+		})
+		records = slices.DeleteFunc(fetches.Records(), func(rec *kgo.Record) bool { return rec.Attrs.IsControl() })
+	}
+	return records, err
+}
+
+// handleFetchError returns nil for the errors that franz-go reports but Java's consumer recovers from.
+func (r *Reader) handleFetchError(topic string, partition int32, err error) error {
+	_, truncated := errors.AsType[*kgo.ErrDataLoss](err)
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange) && !truncated:
+		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset "+
+			"with no reset policy for partitions: [%s-%d]", topic, partition)
+	case errors.Is(err, kerr.UnknownTopicID) && topic != "" && r.sub.Partitions == nil:
+		// franz-go does not follow a topic that was deleted and created again.
+		r.positions.removeTopic(topic)
+		r.Client.PurgeTopicsFromConsuming(topic)
+		r.Client.AddConsumeTopics(topic)
+	case truncated, errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration),
+		errors.Is(err, kerr.FencedMemberEpoch), errors.Is(err, kerr.StaleMemberEpoch):
+		fmt.Fprintln(r.env.Err, "WARN", err)
+	case errors.Is(err, kerr.CorruptMessage), !isTransient(err):
+		return err
+	}
+	return nil
+}
+
+// matchTopicsIfDue subscribes to the topics that match the pattern. franz-go's own matching knows only RE2.
+func (r *Reader) matchTopicsIfDue(ctx context.Context) error {
+	if r.sub.Pattern == nil || time.Now().Before(r.nextMatch) {
+		return nil
+	}
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.Client)
+	if err != nil {
+		return r.handleFetchError("", -1, err)
+	}
+	var topics []string
+	for _, t := range resp.Topics {
+		if t.Topic == nil || t.IsInternal && r.settings.enabled("exclude.internal.topics") {
+			continue
+		}
+		if ok, err := r.sub.Pattern.Matches(*t.Topic); err != nil {
+			return err
+		} else if ok {
+			topics = append(topics, *t.Topic)
+		}
+	}
+	r.Client.AddConsumeTopics(topics...)
+	r.nextMatch = time.Now().Add(r.settings.duration("metadata.max.age.ms"))
+	return nil
+}
+
+// Unread takes back records of the last Poll, so that Close does not commit them. Only Close may follow.
+func (r *Reader) Unread(records []*kgo.Record) {
+	for _, rec := range records {
+		r.positions.rewind(rec)
+	}
+}
+
+// Close commits or acknowledges what was consumed, and leaves the group.
+func (r *Reader) Close(timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if r.sub.Share {
+		if err := r.Client.FlushAcks(ctx); err != nil {
+			fmt.Fprintln(r.env.Err, "ERROR Not all records that were printed could be acknowledged:", err)
+		}
+	}
+	if r.autoCommit {
+		// Step over transaction markers right behind the last record, or they would show as lag.
+		r.Client.PollFetches(nil).EachRecord(r.positions.skipMarker) //nolint:staticcheck // nil: do not wait
+	}
+	r.commitPositions(ctx)
+	r.positions.clear()
+	r.Client.AllowRebalance()
+	if member, _ := r.Client.GroupMetadata(); member != "" {
+		r.leaveGroup(ctx)
+	}
+	r.Client.CloseAllowingRebalance()
+}
+
+// leaveGroup is best effort: a member that fails to leave is removed when its session expires.
+func (r *Reader) leaveGroup(ctx context.Context) {
+	_ = r.Client.LeaveGroupContext(ctx)
+	instance := r.settings.values["group.instance.id"]
+	if instance == "" || !strings.EqualFold(r.settings.values["group.protocol"], "consumer") {
+		return
+	}
+	// franz-go leaves without the instance id, which would stay reserved until the session expires (KIP-848).
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Group, req.InstanceID, req.MemberEpoch = r.settings.values["group.id"], &instance, -2
+	req.MemberID, _ = r.Client.GroupMetadata()
+	_, _ = req.RequestWith(ctx, r.Client)
+}
+
+func (r *Reader) onAssigned(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+	if r.sub.OnRebalance != nil {
+		r.sub.OnRebalance(true, partitions)
+	}
+}
+
+func (r *Reader) onRevoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
+	r.commitPositions(ctx)
+	r.onLost(ctx, client, partitions)
+}
+
+func (r *Reader) onLost(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+	r.positions.remove(partitions)
+	if r.sub.OnRebalance != nil && len(partitions) > 0 {
+		r.sub.OnRebalance(false, partitions)
+	}
+}
+
+// commitIfDue commits in the background. The next commit makes up for one that fails.
+func (r *Reader) commitIfDue() {
+	if !r.autoCommit || time.Now().Before(r.nextCommit) {
+		return
+	}
+	r.nextCommit = time.Now().Add(max(r.settings.duration("auto.commit.interval.ms"), minTimeout))
+	if offsets := r.positions.snapshot(); len(offsets) > 0 {
+		r.Client.CommitOffsets(context.Background(), offsets, nil)
+	}
+}
+
+func (r *Reader) commitPositions(ctx context.Context) {
+	if offsets := r.positions.snapshot(); r.autoCommit && len(offsets) > 0 {
+		if err := r.Commit(ctx, offsets); err != nil {
+			fmt.Fprintln(r.env.Err, "WARN Synchronous auto-commit of offsets failed:", err)
+		}
+	}
+}
+
+// Commit stores offsets for the group and returns the first error.
+func (r *Reader) Commit(ctx context.Context, offsets map[string]map[int32]kgo.EpochOffset) (first error) {
+	r.Client.CommitOffsetsSync(ctx, offsets,
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			if first = err; err != nil {
+				return
+			}
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					first = cli.FirstError(first, java.ErrorFor(p.ErrorCode, nil))
+				}
+			}
+		})
+	return first
+}
