@@ -79,6 +79,15 @@ func (s *Sample) metric(d *prometheus.Desc) (prometheus.Metric, error) {
 	switch s.Desc.Kind {
 	case KindCounter:
 		return prometheus.NewConstMetric(d, prometheus.CounterValue, s.Value, s.Values...)
+	case KindSummary:
+		quantiles := make(map[float64]float64, len(s.Desc.Quantiles))
+		for _, q := range s.Desc.Quantiles {
+			quantiles[q] = math.NaN()
+			if s.Summary.Count > 0 && s.Summary.quantile != nil {
+				quantiles[q] = float64(s.Summary.Quantile(q))
+			}
+		}
+		return prometheus.NewConstSummary(d, uint64(s.Summary.Count), float64(s.Summary.Sum), quantiles, s.Values...)
 	case KindGauge:
 		return prometheus.NewConstMetric(d, prometheus.GaugeValue, s.Value, s.Values...)
 	}

@@ -16,6 +16,7 @@ const (
 	KindGauge
 	KindHistogram // plain values
 	KindTimer     // a histogram of durations, rendered in milliseconds as Apache's *TimeMs are
+	KindSummary   // count, sum and quantiles
 )
 
 // Desc names a metric. Labels are the label names, in the order in which values are given.
@@ -24,14 +25,17 @@ type Desc struct {
 	Help   string
 	Kind   Kind
 	Labels []string
+
+	Quantiles []float64 // of a KindSummary
 }
 
-// Sample is one value given by a scrape function. Exactly one of Value and Hist is used, by the kind of Desc.
+// Sample is one value given by a scrape function. The kind of Desc selects Value, Hist or Summary.
 type Sample struct {
-	Desc   *Desc
-	Values []string // of Desc.Labels
-	Value  float64
-	Hist   *Histogram
+	Desc    *Desc
+	Values  []string // of Desc.Labels
+	Value   float64
+	Hist    *Histogram
+	Summary *SummaryValues
 }
 
 // Registry knows the metrics of a process. The zero value is ready.

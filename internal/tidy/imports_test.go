@@ -66,6 +66,7 @@ var table = []layer{
 		dir: "internal/server/broker", libs: []string{"*"},
 		ours: rings123("internal/server/hosting", "internal/server/logdirs", "internal/server/fetcher"),
 	},
+	{dir: "internal/server/ensemble/admin", ours: rings123("internal/server/ensemble/metrics")},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/doctor", ours: []string{"internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},

@@ -21,8 +21,7 @@ var securityKeys = []schema.Key{
 	},
 	{
 		Name: "IPAuthenticationProvider.usexforwardedfor", Type: schema.Boolean, Default: "false",
-		Status: schema.Later,
-		Doc:    "Take the address from X-Forwarded-For, for commands over HTTP.",
+		Doc: "Take the address from X-Forwarded-For, for commands over HTTP.",
 	},
 	{
 		Name: "X509AuthenticationProvider.superUser", Type: schema.Str, Default: schema.Null,

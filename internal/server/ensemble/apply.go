@@ -53,7 +53,7 @@ func (h *head) applyOne(o *op) (gone bool) {
 	}
 	for i := range r.Changes {
 		c := &r.Changes[i]
-		h.s.passed(&h.written, c.Path, len(c.Path)+c.Size)
+		h.s.metrics.Namespaces.Count(&h.written, c.Path, len(c.Path)+c.Size)
 		for _, n := range h.s.watches.Trigger(zxid, &r.Changes[i]) {
 			h.notify(&n)
 		}
@@ -118,21 +118,8 @@ func (h *head) notify(n *ztree.Notice) {
 		}
 		c.mu.Unlock()
 	}
-	h.s.metrics.notified(n.Event.Type, int64(len(h.told)))
+	h.s.metrics.CountNotifications(n.Event.Type, int64(len(h.told)))
 	clear(h.told)
-}
-
-func (m *Metrics) notified(e jute.EventType, n int64) {
-	switch e {
-	case jute.EventNodeCreated:
-		m.NodesCreated.Add(n)
-	case jute.EventNodeDeleted:
-		m.NodesDeleted.Add(n)
-	case jute.EventNodeDataChanged:
-		m.NodesChanged.Add(n)
-	case jute.EventNodeChildrenChanged:
-		m.ChildrenChanged.Add(n)
-	}
 }
 
 // stage prepares c.next for something about a transaction; false: nobody is there any more. The caller holds
@@ -163,7 +150,7 @@ func (h *head) answer(o *op, r *ztree.Result) {
 	if c.next == nil {
 		c.next = takeBuf()
 	}
-	h.updates.note(&h.s.metrics.UpdateLatency, now-o.at)
+	h.updates.Observe(&h.s.metrics.UpdateLatency, now-o.at)
 	switch {
 	case o.req.Op == jute.OpCreateSession:
 		c.next = c.connected(c.next, o.req.Session, o.req.Body.(*jute.CreateSessionTxn).Timeout)
@@ -175,7 +162,7 @@ func (h *head) answer(o *op, r *ztree.Result) {
 		c.next = beginReply(c.next, o.req.Cxid, r.Header.Zxid, r.Code)
 		c.next = endFrame(r.Response(c.next), at)
 	}
-	h.rd.sizes.note(int64(len(c.next) - before - 4))
+	h.rd.sizes.Observe(int64(len(c.next) - before - 4))
 	h.answered(c, o.req.Op, replied{o.req.Cxid, r.Header.Zxid, now - o.at})
 	if o.req.Op == jute.OpCloseSession {
 		c.closing = true
@@ -195,7 +182,7 @@ type replied struct {
 func (h *head) answered(c *conn, op jute.OpCode, r replied) {
 	c.stats.answered(op, r.xid, r.zxid)
 	c.stats.took(h.s.clock.wall(h.now), 1, r.ms)
-	h.latency.note(&h.s.metrics.Latency, r.ms)
+	h.latency.Observe(&h.s.metrics.Latency, r.ms)
 	if op != h.op {
 		h.count()
 		h.op = op
@@ -207,9 +194,8 @@ func (h *head) answered(c *conn, op jute.OpCode, r replied) {
 func (h *head) count() {
 	m := &h.s.metrics
 	h.rd.count(m)
-	h.latency.flush(&m.Latency)
-	h.updates.flush(&m.UpdateLatency)
-	m.countOp(h.op, h.ops)
+	h.latency.Flush(&m.Latency)
+	h.updates.Flush(&m.UpdateLatency)
 	m.Sent.Add(h.ops)
 	h.ops = 0
 }
@@ -237,7 +223,7 @@ func (h *head) catchUp(o *op) {
 // release lets go of what is staged, now that the View has it. To send it takes no head.
 func (h *head) release(to *answers) {
 	h.count() // whoever has an answer finds it counted
-	h.written.flush()
+	h.written.Flush()
 	for _, c := range h.touched {
 		h.free(c)
 	}

@@ -18,7 +18,7 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 		c.why = "an authentication packet that is malformed"
 		return false
 	}
-	proved, ok := c.s.authenticate(&p)
+	proved, ok := c.s.Authenticate(&p)
 	if !ok {
 		c.s.metrics.AuthFailed.Inc()
 		c.why = "authentication failed for scheme " + printable(p.Scheme)
@@ -41,9 +41,9 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 	return true
 }
 
-// authenticate gives the identities a packet proves; none for schemes that need no packet. Who may do
+// Authenticate gives the identities a packet proves; none for schemes that need no packet. Who may do
 // everything is somebody as well: "auth" in an ACL stands for that one.
-func (s *Server) authenticate(p *jute.AuthPacket) (ids []jute.ID, ok bool) {
+func (s *Server) Authenticate(p *jute.AuthPacket) (ids []jute.ID, ok bool) {
 	switch p.Scheme {
 	case "ip":
 		return nil, true

@@ -63,7 +63,6 @@ func (s *Server) reap() {
 		s.every(between, func() bool {
 			s.log.Debug("deleting an idle node", "path", paths[i])
 			s.outstanding.Add(1)
-			s.metrics.ContainersDeleted.Inc()
 			s.head.post(false, &op{
 				req: ztree.Request{Op: jute.OpDeleteContainer, Body: &jute.PathOnly{Path: paths[i]}},
 				at:  s.clock.now(),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/ensemble/admin"
 )
 
 // greet reads what a client says first: a four-letter word, or the handshake. No error and no session: the
@@ -25,7 +26,7 @@ func (c *conn) greet() (err error) {
 			return err
 		}
 	}
-	if word := string(c.in[c.r : c.r+4]); isWord(word) {
+	if word := string(c.in[c.r : c.r+4]); admin.IsWord(word) {
 		c.r += 4
 		c.s.metrics.Received.Add(1)
 		return c.onWord(word)

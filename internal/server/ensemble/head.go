@@ -7,6 +7,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/ensemble/metrics"
 )
 
 // op is one request on its way.
@@ -80,9 +82,9 @@ type applier struct {
 	digests digestLog
 
 	rd      reader
-	written tally
-	latency streak // of replies
-	updates streak
+	written metrics.Tally
+	latency obs.Streak // of replies
+	updates obs.Streak
 	op      jute.OpCode // that was answered last, and how often in a row
 	ops     int64
 	now     int64   // by the server's clock, when the chunk at hand began
@@ -94,7 +96,7 @@ type applier struct {
 
 func newHead(s *Server, tree *ztree.Tree) *head {
 	h := &head{s: s, called: make(chan struct{}, 1)}
-	h.written.writes = true
+	h.written.Writes = true
 	h.settled = sync.NewCond(&h.own)
 	h.adopt(tree)
 	h.log.init(s, h.relent)
@@ -365,7 +367,7 @@ func (h *head) prep(o *op) {
 	o.txn = h.planner.Prep(&o.req, h.zxid, h.wall)
 	o.kept = h.planner.Kept()
 	if b := h.planner.Breach(); b != nil {
-		h.s.breach(b)
+		h.s.reportQuotaBreach(b)
 	}
 	h.log.add(o)
 }

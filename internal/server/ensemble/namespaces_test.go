@@ -102,17 +102,6 @@ nsx_quota_exceeded_error 2` {
 	}
 }
 
-// TestNamespaces_AreBounded: nodes with numbers at the root don't fill the memory with counters.
-func TestNamespaces_AreBounded(t *testing.T) {
-	var n namespaces
-	for i := range 3 * maxNamespaces {
-		n.find(fmt.Sprint("job", i))
-	}
-	if len(n.byName) != maxNamespaces || n.find("job5") == nil || n.find("late") != nil || n.find("") != nil {
-		t.Errorf("%d are counted", len(n.byName))
-	}
-}
-
 // TestSuperIsSomebody: "auth" in an ACL stands for the user that a super user logged in as.
 func TestSuperIsSomebody(t *testing.T) {
 	s := serve(t, "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=")

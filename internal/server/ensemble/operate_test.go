@@ -20,11 +20,12 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/server/ensemble"
+	"github.com/kalda/kalda/internal/server/ensemble/admin"
 	"github.com/kalda/kalda/internal/tool/zk"
 )
 
 // serve starts a server with its HTTP side on free ports.
-func serve(t *testing.T, more string) (*ensemble.Server, *ensemble.Operating) {
+func serve(t *testing.T, more string) (*ensemble.Server, *admin.Endpoints) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "zoo.cfg")
 	text := "tickTime=2000\nclientPort=0\nclientPortAddress=127.0.0.1\nadmin.serverPort=0\n" +
@@ -288,7 +289,7 @@ func TestMetrics_HaveMntrsNames(t *testing.T) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(line, "zk_"), "\t")
 		if prefix, rest, ok := strings.Cut(name, "_"); ok && slices.Contains([]string{"avg", "cnt", "sum"}, prefix) &&
 			!strings.HasSuffix(rest, "latency") {
-			name = rest + map[string]string{"avg": "{quantile=\"0.5\",}", "cnt": "_count", "sum": "_sum"}[prefix]
+			name = rest + map[string]string{"avg": "{quantile=\"0.5\"}", "cnt": "_count", "sum": "_sum"}[prefix]
 		} else if ok && strings.Contains("min max p50 p95 p99 p999", prefix) || name == "version" ||
 			name == "server_state" || strings.HasSuffix(name, "latency") {
 			continue
@@ -299,7 +300,7 @@ func TestMetrics_HaveMntrsNames(t *testing.T) {
 			if base, quantile, ok := strings.Cut(name, "{"); ok {
 				name = base + `{key="` + space + `",` + quantile
 			} else {
-				name += `{key="` + space + `",}`
+				name += `{key="` + space + `"}`
 			}
 		}
 		if !strings.Contains(body, "\n"+name+" ") {
@@ -353,7 +354,47 @@ func TestWords_Whitelist(t *testing.T) {
 	if got := ask(t, s, "ruok"); got != "imok" {
 		t.Errorf("ruok: %q", got)
 	}
-	if got := ask(t, s, "srvr"); got != "srvr is not executed because it is not in the whitelist.\n" {
+	if got := ask(t, s, "mntr"); got != "mntr is not executed because it is not in the whitelist.\n" {
+		t.Errorf("mntr: %q", got)
+	}
+	if got := ask(t, s, "srvr"); !strings.Contains(got, "Mode: standalone") {
 		t.Errorf("srvr: %q", got)
+	}
+}
+
+// Only the scheme in the Authorization header counts, and a forwarded address only where it is trusted.
+func TestCommands_AuthenticateByAddress(t *testing.T) {
+	for _, trusted := range []bool{false, true} {
+		s, o := serve(t, "admin.rateLimiterIntervalInMS=0\nIPAuthenticationProvider.usexforwardedfor="+strconv.FormatBool(trusted))
+		c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+		t.Cleanup(c.Close)
+		if _, err := c.SetACL("/", []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "ip", ID: "127.0.0.1"}}}, -1); err != nil {
+			t.Fatal(err)
+		}
+		url := "http://" + o.Admin.String() + "/commands/snapshot?streaming=false"
+		for header, want := range map[string]int{"ip": 200, "digest no:body": 403, "digest": 401} {
+			if status, _, _ := fetch(t, url, "Authorization", header); status != want {
+				t.Errorf("%q: status %d, want %d", header, status, want)
+			}
+		}
+		status, _, _ := fetch(t, url, "Authorization", "ip", "X-Forwarded-For", "127.0.0.9, 127.0.0.1")
+		if (status == http.StatusForbidden) != trusted {
+			t.Errorf("forwarded for another address, trusted %v: status %d", trusted, status)
+		}
+	}
+}
+
+func TestMetrics_EscapeLabels(t *testing.T) {
+	s, o := serve(t, prometheus)
+	c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+	t.Cleanup(c.Close)
+	for _, path := range []string{"/my\u00a0" + `"app\`, "/next"} {
+		if _, err := c.Create(zk.Node{Path: path, ACL: jute.OpenACL()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := `write_per_namespace_count{key="my` + "\u00a0" + `\"app\\"} 1`
+	if _, _, body := fetch(t, "http://"+o.Metrics.String()+"/metrics"); !strings.Contains(body, want) {
+		t.Errorf("no line %s", want)
 	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/ensemble/metrics"
 )
 
 // query is a request that changes nothing.
@@ -38,17 +40,14 @@ type reader struct {
 	pw  jute.PathWatch
 	po  jute.PathOnly
 
-	tally tally // of what was read with it
-	sizes burst // of the replies
+	tally metrics.Tally // of what was read with it
+	sizes obs.Batch     // of the replies
 }
 
 // count adds to the shared counters what was counted here.
-func (rd *reader) count(m *Metrics) {
-	rd.tally.flush()
-	if rd.sizes.n > 0 {
-		m.LastReplySize.Set(rd.sizes.last)
-		rd.sizes.flush(&m.ReplySize)
-	}
+func (rd *reader) count(m *metrics.Set) {
+	rd.tally.Flush()
+	rd.sizes.Flush(&m.ReplySize)
 }
 
 // answer adds the reply to a query. The lock of the watches is held if it is about them.
@@ -72,7 +71,7 @@ func (s *Server) answer(rd *reader, dst []byte, c *conn, q *query, v *ztree.View
 			dst = beginReply(dst[:at], xid, v.Zxid(), code)
 		}
 	}
-	rd.sizes.note(int64(len(dst) - at - 4))
+	rd.sizes.Observe(int64(len(dst) - at - 4))
 	return endFrame(dst, at)
 }
 
@@ -159,7 +158,7 @@ func (a *asked) counted(path string, op jute.OpCode, n ztree.Node, reply int) {
 	case jute.OpGetChildren2:
 		size += reply - jute.StatSize - 4 - 4*n.NumChildren()
 	}
-	a.s.passed(&a.rd.tally, path, size)
+	a.s.metrics.Namespaces.Count(&a.rd.tally, path, size)
 }
 
 // full says that n more watches are too many.

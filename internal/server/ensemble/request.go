@@ -139,7 +139,6 @@ func (c *conn) onRead(q query) {
 	c.mine = c.s.answer(&c.rd, c.mine, c, &q, v)
 	c.mineView, c.mineOp, c.mineXid = v, q.op, q.xid
 	c.mineN++
-	c.s.metrics.countOp(q.op, 1)
 	if q.watching() {
 		c.merge() // before the lock goes, that is: before the watch can fire
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/ensemble/admin"
+	"github.com/kalda/kalda/internal/server/ensemble/metrics"
 )
 
 // Server is one ZooKeeper server.
@@ -24,7 +27,7 @@ type Server struct {
 	store   *zklog.Store
 	clock   clock
 	started time.Time
-	metrics Metrics
+	metrics metrics.Set
 
 	view    atomic.Pointer[ztree.View]
 	watchMu sync.Mutex // guards watches, and that no change slips between a read and its watch
@@ -35,11 +38,10 @@ type Server struct {
 	outstanding atomic.Int64 // requests in the pipeline
 	large       atomic.Int64 // bytes of the large ones among them
 	door        door
-	spaces      namespaces
 	table       table
 	snaps       snapshots
-	traceMask   atomic.Int64 // what gtmk tells; nothing here is traced by it
-	ops         operations
+	admin       *admin.Admin
+	limitedLog  *slog.Logger // for messages that clients can provoke
 
 	ln     *net.TCPListener
 	stop   chan struct{}
@@ -62,7 +64,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	}
 	s.table.init()
 	s.door.init(o.Config)
-	s.traceMask.Store(defaultTraceMask)
+	s.admin, s.limitedLog = admin.New(s, &s.metrics, o.Config, o.Log), obs.RateLimited(o.Log)
 	store, err := zklog.Open(storeOptions(o.Config, o.FS))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errDataDir, err)

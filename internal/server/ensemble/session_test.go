@@ -61,7 +61,7 @@ func TestSessionStorm(t *testing.T) {
 	wg.Wait()
 	eventually(t, "nothing is left", func() bool {
 		st := s.Stats()
-		return st.Connections == 0 && st.Sessions == 0 && st.Ephemerals == 0 && st.Outstanding == 0
+		return st.Connections == 0 && st.Sessions == 0 && s.View().EphemeralCount() == 0 && st.Outstanding == 0
 	})
 }
 

@@ -2,7 +2,6 @@ package ensemble
 
 import (
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +20,6 @@ type Options struct {
 
 // settings are the values of zoo.cfg that are looked at often.
 type settings struct {
-	allowed     []string // four-letter words; * is all
 	maxFrame    int
 	maxPerIP    int
 	maxConns    int
@@ -39,7 +37,6 @@ type settings struct {
 	maxTimeout  int32
 	tick        int64
 	keepAlive   bool
-	prometheus  bool // where metrics go
 
 	snapCount    int
 	snapBytes    int64
@@ -59,7 +56,7 @@ func newSettings(o Options) settings {
 	z := o.Config
 	super, _ := z.String("DigestAuthenticationProvider.superDigest")
 	return settings{
-		allowed: allowedWords(z), maxFrame: z.Int("jute.maxbuffer"), maxPerIP: z.Int("maxClientCnxns"),
+		maxFrame: z.Int("jute.maxbuffer"), maxPerIP: z.Int("maxClientCnxns"),
 		maxConns: z.Int("maxCnxns"), maxWatches: z.Int("kalda.maxWatchesPerConnection"),
 		maxIDs: z.Int("kalda.maxIdentitiesPerConnection"),
 		maxOut: z.Int("kalda.maxOutgoingBytes"), outstanding: int64(z.Int("globalOutstandingLimit")),
@@ -68,9 +65,8 @@ func newSettings(o Options) settings {
 		sessionless: time.Duration(z.Int("nio.sessionlessCnxnTimeout")) * time.Millisecond,
 		slowSync:    time.Duration(z.Long("fsync.warningthresholdms")) * time.Millisecond,
 		minTimeout:  int32(z.MinSessionTimeout), maxTimeout: int32(z.MaxSessionTimeout), tick: int64(z.TickTime),
-		keepAlive:  z.Bool("clientTcpKeepAlive"),
-		prometheus: strings.HasSuffix(z.Text("metricsProvider.className"), "PrometheusMetricsProvider"),
-		snapCount:  z.Int("snapCount"), snapBytes: z.Long("snapSizeLimitInKb") * 1024,
+		keepAlive: z.Bool("clientTcpKeepAlive"),
+		snapCount: z.Int("snapCount"), snapBytes: z.Long("snapSizeLimitInKb") * 1024,
 		logSize: z.Long("txnLogSizeLimitInKb") * 1024, digest: z.Bool("digest.enabled"),
 		lastInSnap:  z.Bool("serializeLastProcessedZxidEnabled"),
 		retain:      max(zklog.MinRetain, z.Int("autopurge.snapRetainCount")),
@@ -80,14 +76,6 @@ func newSettings(o Options) settings {
 		superDigest: super, digestAlg: hashName(z.Text("DigestAuthenticationProvider.digestAlg")),
 		digestScheme: z.Bool("DigestAuthenticationProvider.enabled"),
 	}
-}
-
-func allowedWords(z *zoocfg.Config) []string {
-	words := z.List("4lw.commands.whitelist")
-	if slices.Contains(words, "*") {
-		return []string{"*"}
-	}
-	return words
 }
 
 func treeConfig(z *zoocfg.Config) ztree.Config {

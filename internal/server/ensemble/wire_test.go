@@ -273,7 +273,7 @@ func TestConnectionLimits(t *testing.T) {
 func TestWords(t *testing.T) {
 	s := serve(t, "4lw.commands.whitelist=ruok")
 	for word, want := range map[string]string{
-		"ruok": "imok", "srvr": "srvr is not executed because it is not in the whitelist.\n",
+		"ruok": "imok", "cons": "cons is not executed because it is not in the whitelist.\n",
 	} {
 		nc, err := net.Dial("tcp", s.Addr().String())
 		if err != nil {

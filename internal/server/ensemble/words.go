@@ -1,37 +1,16 @@
 package ensemble
 
 import (
-	"fmt"
-	"slices"
 	"time"
 )
-
-// isWord says whether a connection that begins so is a four-letter word.
-func isWord(w string) bool {
-	switch w {
-	case "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst", "srvr",
-		"stat", "stmk", "wchc", "wchp", "wchs":
-		return true
-	}
-	return false
-}
 
 // onWord answers a four-letter word and ends the connection.
 func (c *conn) onWord(word string) error {
 	out := &wordWriter{c: c}
-	switch {
-	case !c.s.allows(word):
-		fmt.Fprintf(out, "%s is not executed because it is not in the whitelist.\n", word)
-	default:
-		c.s.answerWord(word, wordReader{c}, out)
-	}
+	c.s.admin.AnswerWord(word, wordReader{c}, out)
 	out.flush()
 	c.leave()
 	return nil
-}
-
-func (s *Server) allows(word string) bool {
-	return slices.Contains(s.opts.allowed, word) || slices.Contains(s.opts.allowed, "*")
 }
 
 // wordReader reads what a client sends after its word.
@@ -63,7 +42,7 @@ func (w *wordWriter) Write(p []byte) (int, error) {
 
 func (w *wordWriter) flush() {
 	if len(w.buf) > 0 && !w.c.dead.Load() {
-		_ = w.c.nc.SetWriteDeadline(time.Now().Add(wordPatience))
+		_ = w.c.nc.SetWriteDeadline(time.Now().Add(wordWriteTimeout))
 		if _, err := w.c.nc.Write(w.buf); err != nil {
 			w.c.kill()
 		}
@@ -71,5 +50,5 @@ func (w *wordWriter) flush() {
 	w.buf = w.buf[:0]
 }
 
-// wordPatience is how long a client may take to read a part of an answer.
-const wordPatience = 10 * time.Second
+// wordWriteTimeout is how long a client may take to read a part of an answer.
+const wordWriteTimeout = 10 * time.Second

@@ -1,4 +1,4 @@
-package ensemble
+package admin
 
 import (
 	"encoding/json"
@@ -82,7 +82,7 @@ func appendJSON(b []byte, v any, depth int) []byte {
 	case float64:
 		return append(b, decimal(v)...)
 	default:
-		panic("ensemble: a command answers with a type that has no form in JSON")
+		panic("admin: a command answers with a type that has no form in JSON")
 	}
 }
 

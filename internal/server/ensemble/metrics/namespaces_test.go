@@ -1,0 +1,17 @@
+package metrics
+
+import (
+	"fmt"
+	"testing"
+)
+
+// TestNamespaces_AreBounded: nodes with numbers at the root don't fill the memory with counters.
+func TestNamespaces_AreBounded(t *testing.T) {
+	var n Namespaces
+	for i := range 3 * maxNamespaces {
+		n.Of(fmt.Sprint("/job", i))
+	}
+	if len(n.byName) != maxNamespaces || n.Of("/job5") == nil || n.Of("/late") != nil || n.Of("") != nil {
+		t.Errorf("%d are counted", len(n.byName))
+	}
+}
