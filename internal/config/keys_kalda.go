@@ -3,7 +3,7 @@ package config
 // kaldaKeys are the keys of our own, by name. Apache's broker would only warn that it does not know them.
 var kaldaKeys = []Key{
 	{
-		Name: "kalda.http.listener", Type: Str, Default: "",
+		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
 		Doc: "Address of metrics (/metrics) and health (/health/live, /health/ready), as host:port; empty is off.",
 	},
 	{

@@ -93,7 +93,7 @@ var kraftKeys = []Key{
 		Doc:      "Largest batch of the metadata log; for tests.",
 	},
 	{
-		Name: "metadata.log.dir", Type: Str, Default: Null,
+		Name: "metadata.log.dir", Type: Str, Valid: "path", Default: Null,
 		Doc: "Where the metadata log is kept; the first of log.dirs if not set.",
 	},
 	{

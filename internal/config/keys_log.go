@@ -28,7 +28,7 @@ var logKeys = []Key{
 		Doc: "Level of zstd when the broker compresses.",
 	},
 	{
-		Name: "cordoned.log.dirs", Type: List, Default: "", Valid: "list", Mode: PerBroker,
+		Name: "cordoned.log.dirs", Type: List, Default: "", Valid: "path", Mode: PerBroker,
 		Doc: "Log directories that get no new partitions; * is all.",
 	},
 	{
@@ -98,7 +98,7 @@ var logKeys = []Key{
 		Doc:  "What happens to old segments: delete, compact, or both.",
 	},
 	{
-		Name: "log.dir", Type: List, Default: "/tmp/kafka-logs", Valid: "list+",
+		Name: "log.dir", Type: List, Default: "/tmp/kafka-logs", Valid: "path+",
 		Doc: "Where logs are kept, if log.dirs is not set.",
 	},
 	{
@@ -106,7 +106,7 @@ var logKeys = []Key{
 		Doc: "A broker that can't tell the controller about a failed directory for this long stops.",
 	},
 	{
-		Name: "log.dirs", Type: List, Default: Null, Valid: "list+",
+		Name: "log.dirs", Type: List, Default: Null, Valid: "path+",
 		Doc: "Where logs are kept: one directory or several, separated by commas.",
 	},
 	{

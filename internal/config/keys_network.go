@@ -14,8 +14,8 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "config.providers", Type: List, Default: "", Valid: "list", Mode: ClusterWide,
-		Status: Later,
-		Doc:    "Names of providers that replace ${name:path:key} in values.",
+		Bound: true,
+		Doc:   "Names of providers that replace ${name:path:key} in the values of this file.",
 	},
 	{
 		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Valid: "0..",
@@ -40,11 +40,11 @@ var networkKeys = []Key{
 			"controllers.",
 	},
 	{
-		Name: "inter.broker.listener.name", Type: Str, Default: Null,
+		Name: "inter.broker.listener.name", Type: Str, Valid: "word", Default: Null,
 		Doc: "The listener that brokers use among themselves. Excludes security.inter.broker.protocol.",
 	},
 	{
-		Name: "listener.security.protocol.map", Type: Str,
+		Name: "listener.security.protocol.map", Type: Str, Valid: "word",
 		Default: "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
 		Mode:    PerBroker, Bound: true,
 		Doc: "Security protocol of each listener name, as NAME:PROTOCOL pairs.",
@@ -70,7 +70,7 @@ var networkKeys = []Key{
 		Doc: "Most open connections from one address.",
 	},
 	{
-		Name: "max.connections.per.ip.overrides", Type: Str, Default: "", Mode: ClusterWide,
+		Name: "max.connections.per.ip.overrides", Type: Str, Valid: "word", Default: "", Mode: ClusterWide,
 		Doc: "Exceptions to max.connections.per.ip, as host:count pairs.",
 	},
 	{

@@ -3,7 +3,7 @@ package config
 // securityKeys are the keys about authentication and authorization, by name.
 var securityKeys = []Key{
 	{
-		Name: "authorizer.class.name", Type: Str, Default: "", Status: Later,
+		Name: "authorizer.class.name", Type: Str, Valid: "word", Default: "", Status: Later,
 		Doc: "The authorizer: empty is off; org.apache.kafka.metadata.authorizer.StandardAuthorizer keeps " +
 			"ACLs in the metadata log.",
 	},

@@ -72,20 +72,17 @@ func (l *loader) limits() {
 			"offsets.topic.compression.codec", "Unknown compression type id",
 		},
 		{
-			l.Int64("group.min.session.timeout.ms") > l.Int64("group.max.session.timeout.ms"),
-			"group.max.session.timeout.ms", "must not be less than group.min.session.timeout.ms",
-		},
-		{
 			!strings.Contains(","+strings.Join(l.List("group.coordinator.rebalance.protocols"), ",")+",", ",classic,"),
 			"group.coordinator.rebalance.protocols", "Disabling the 'classic' protocol is not supported.",
-		},
-		{
-			l.Int64("log.cleaner.min.compaction.lag.ms") > l.Int64("log.cleaner.max.compaction.lag.ms"),
-			"log.cleaner.min.compaction.lag.ms", "must not be more than log.cleaner.max.compaction.lag.ms",
 		},
 	} {
 		if r.bad {
 			l.fail(r.key, r.reason)
+		}
+	}
+	for _, least := range []string{"group.min.session.timeout.ms", "log.cleaner.min.compaction.lag.ms"} {
+		if most := strings.Replace(least, ".min.", ".max.", 1); l.Int64(least) > l.Int64(most) {
+			l.warn(least, least+" is greater than "+most) // Apache Kafka starts all the same
 		}
 	}
 	for _, name := range l.List("group.consumer.assignors") {
@@ -150,13 +147,13 @@ type IPLimit struct {
 // ParseIPOverrides reads host:count pairs.
 func ParseIPOverrides(s string) ([]IPLimit, error) {
 	var list []IPLimit
-	for _, e := range schema.ParseList(s) {
+	for _, e := range parsePairs(s) {
 		at := strings.LastIndexByte(e, ':')
-		n, err := strconv.ParseUint(e[at+1:], 10, 31)
+		n, err := strconv.ParseInt(strings.TrimSpace(e[at+1:]), 10, 32)
 		if at < 1 || err != nil {
 			return nil, fmt.Errorf("%s: host:count is expected", e)
 		}
-		list = append(list, IPLimit{strings.Trim(e[:at], "[]"), int(n)})
+		list = append(list, IPLimit{schema.NormalizeHost(strings.TrimSpace(e[:at])), int(max(n, 0))})
 	}
 	return list, nil
 }

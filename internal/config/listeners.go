@@ -86,7 +86,9 @@ func (l *loader) advertised() {
 	}
 	l.Advertised = nil
 	for _, e := range all {
-		if isUnspecified(e.Host) {
+		if isUnspecified(e.Host) && strings.Contains(e.Host, ":") { // Apache Kafka refuses only 0.0.0.0
+			l.warn(key, key+": other machines cannot connect to "+e.Host)
+		} else if isUnspecified(e.Host) {
 			l.fail(key, key+" cannot use the nonroutable meta-address "+e.Host+". Use a routable IP address.")
 			return
 		}

@@ -62,11 +62,13 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	}
 	l := &loader{Server: &Server{Path: path}, lines: map[string]int{}}
 	l.values = make(map[string]string, len(list)+len(overrides))
+	entries := map[string]textfile.Property{}
 	for _, p := range list {
-		if first, twice := l.lines[p.Key]; twice {
+		first, twice := l.lines[p.Key]
+		l.values[p.Key], l.lines[p.Key], entries[p.Key] = p.Value, p.Line, p
+		if twice {
 			l.warn(p.Key, fmt.Sprintf("%s is set again; line %d is ignored", p.Key, first))
 		}
-		l.values[p.Key], l.lines[p.Key] = p.Value, p.Line
 	}
 	if path == "" {
 		clear(l.lines) // the built-in text has no lines that a user could look at
@@ -79,8 +81,11 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 		key = strings.TrimSpace(key)
 		l.values[key] = value
 		delete(l.lines, key)
+		delete(entries, key)
 	}
-	l.checkValues()
+	if l.readValues(entries); len(l.errs) == 0 {
+		l.checkValues()
+	}
 	if len(l.errs) == 0 {
 		l.derive()
 	}
@@ -116,7 +121,11 @@ func (l *loader) checkValues() {
 			continue
 		}
 		if err := k.Check(l.values[name]); err != nil {
-			l.fail(name, err.Error())
+			if l.isUnusedOverride(name) {
+				l.warn(name, err.Error()+"; ignored, because there is no such listener")
+			} else {
+				l.fail(name, err.Error())
+			}
 			continue
 		}
 		if k.Canonical(l.values[name]) == k.Default {
@@ -154,9 +163,12 @@ func (l *loader) places(keys []string) string {
 }
 
 // pluginPrefixes are of keys that plugins read, which no table can know.
-var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "config.providers.", "confluent."}
+var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "confluent."}
 
 func (l *loader) unknown(name string) {
+	if strings.HasPrefix(name, "config.providers.") {
+		return
+	}
 	for _, r := range removedKeys {
 		if r.name == name {
 			l.warn(name, name+" was removed in Kafka 4.0 and has no effect: "+r.advice)
@@ -201,6 +213,11 @@ func (l *loader) fail(key, reason string) {
 		reason = key + "=" + v + ": " + reason
 	case !strings.Contains(reason, key):
 		reason = key + ": " + reason
+	}
+	for _, other := range l.keys() {
+		if !set && BrokerKey(other) == nil && nearest(other) == key {
+			reason += " Is " + l.places([]string{other}) + " a misspelling of it?"
+		}
 	}
 	path := l.Path
 	if set && l.lines[key] == 0 && path != "" {

@@ -22,8 +22,6 @@ var stricter = map[string]bool{
 	"listeners=PLAINTEXT://:99999,CONTROLLER://:9093":                                       true,
 	"listeners=PLAINTEXT://:-1,CONTROLLER://:9093":                                          true,
 	"controller.quorum.voters=1@h:1,1@g:2":                                                  true,
-	"group.min.session.timeout.ms=10;group.max.session.timeout.ms=5":                        true,
-	"log.cleaner.min.compaction.lag.ms=10;log.cleaner.max.compaction.lag.ms=5":              true,
 	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,PLAINTEXT:SSL,CONTROLLER:PLAINTEXT": true,
 }
 

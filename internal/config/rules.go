@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,9 +24,13 @@ func (l *loader) derive() {
 	}
 }
 
-// access refuses a file that asks for ACLs: were they ignored, every client could do everything, and only a
-// warning would tell.
+// access refuses a file that asks for protection that this release cannot give.
 func (l *loader) access() {
+	name := l.ControllerListenerNames[0]
+	if protocol, _ := l.protocolOf(name); protocol != Plaintext {
+		l.fail("controller.listener.names",
+			"listener "+name+" is "+protocolNames[protocol]+", and this release only speaks PLAINTEXT")
+	}
 	if l.String("authorizer.class.name") != "" {
 		l.fail("authorizer.class.name", "this release checks no ACLs: every client could do everything. "+
 			"To start all the same, remove the key")
@@ -118,7 +124,7 @@ var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"
 
 func (l *loader) protocols() {
 	const key = "listener.security.protocol.map"
-	for _, e := range schema.ParseList(l.String(key)) {
+	for _, e := range parsePairs(l.String(key)) {
 		at := strings.LastIndexByte(e, ':')
 		if at < 0 {
 			l.fail(key, "each entry should be in the form NAME:PROTOCOL: "+e)
@@ -189,27 +195,30 @@ func (l *loader) http() {
 	if l.HTTPListener = l.String(key); l.HTTPListener == "" {
 		return
 	}
-	if _, _, ok := splitHostPort(l.HTTPListener); !ok {
+	host, port, ok := splitHostPort(l.HTTPListener)
+	if !ok {
 		l.fail(key, "host:port is expected")
 	}
+	l.HTTPListener = net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// splitHostPort splits host:port or [v6]:port. The host may be empty.
+// splitHostPort splits [scheme://]host:port at the last colon, as Java's clients do, so that an IPv6 address
+// needs no brackets. The host may be empty.
 func splitHostPort(s string) (host string, port int, ok bool) {
+	if _, rest, found := strings.Cut(s, "://"); found {
+		s = rest
+	}
 	at := strings.LastIndexByte(s, ':')
 	if at < 0 {
 		return "", 0, false
 	}
-	host = s[:at]
-	n, err := strconv.ParseUint(s[at+1:], 10, 16)
-	if err != nil {
+	host = schema.NormalizeHost(s[:at])
+	if _, err := netip.ParseAddr(host); err != nil && strings.ContainsAny(host, "[]:/@ \t\"'") {
 		return "", 0, false
 	}
-	if v6, found := strings.CutPrefix(host, "["); found {
-		if host, found = strings.CutSuffix(v6, "]"); !found || host == "" {
-			return "", 0, false
-		}
-		return host, int(n), strings.Trim(host, "0123456789abcdefABCDEF:.%") == "" || strings.Contains(host, "%")
-	}
-	return host, int(n), !strings.ContainsAny(host, "[]:/@ ")
+	n, err := strconv.ParseUint(s[at+1:], 10, 16)
+	return host, int(n), err == nil
 }
+
+// parsePairs splits a list of key:value pairs, which may end in a comma.
+func parsePairs(s string) []string { return schema.ParseList(strings.TrimRight(s, ", \t")) }

@@ -44,7 +44,7 @@ func (x *examination) loadConfig() {
 		if isList(text) {
 			continue // keys tells each of them
 		}
-		do := "Remove it."
+		do := "Correct it, or remove it."
 		if _, guess, ok := strings.Cut(text, "Did you mean "); ok {
 			do = "Write " + strings.TrimSuffix(guess, "?") + ", or remove it."
 		}
@@ -127,7 +127,7 @@ func (x *examination) keys() {
 // isJava tells keys whose values are names of classes, whatever their type.
 func isJava(k *config.Key) bool {
 	return k.Status != config.Acts && (k.Type == config.Class ||
-		slices.Contains([]string{"metric.reporters", "security.providers", "config.providers"}, k.Name))
+		slices.Contains([]string{"metric.reporters", "security.providers"}, k.Name))
 }
 
 func (x *examination) overridden(key string) bool {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Key.Valid is a small notation, read only when a value is checked:
@@ -23,7 +24,7 @@ import (
 //	nonempty      a string that is not empty
 //	word          a string that cannot contain "#" or quotes
 //	host          a word that is a host name or an address
-//	path          a file or directory, or a list of them
+//	path          a file or directory, or a list of them; path+ has at least one
 //	replicas      * or a list of partition:broker
 //	reset         where a share group starts
 
@@ -120,7 +121,7 @@ func (k *Key) checkList(values []string) error {
 	if kind == "replicas" {
 		return k.checkReplicas(values)
 	}
-	if kind == "list+" && len(values) == 0 {
+	if strings.HasSuffix(kind, "+") && len(values) == 0 {
 		valid := "any non-empty value"
 		if some {
 			valid = "[" + strings.ReplaceAll(names, ",", ", ") + "]"
@@ -192,8 +193,21 @@ func ParseInt(t Type, s string) (int64, bool) {
 	case Short:
 		size = 16
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(s), 10, size)
+	n, err := strconv.ParseInt(strings.Map(asciiDigit, strings.TrimSpace(s)), 10, size)
 	return n, err == nil
+}
+
+// asciiDigit converts a digit of any script, such as the full-width ones of East Asian keyboards, which Java
+// accepts in numbers. Unicode keeps each script's ten digits in order.
+func asciiDigit(r rune) rune {
+	if r <= unicode.MaxASCII || !unicode.IsDigit(r) {
+		return r
+	}
+	zero := r
+	for unicode.IsDigit(zero - 1) {
+		zero--
+	}
+	return '0' + (r-zero)%10
 }
 
 // ParseFloat accepts what Java's Double.parseDouble does, except NaN. An infinity becomes the largest finite
@@ -263,7 +277,8 @@ func (t Type) String() string {
 	return [...]string{"", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD"}[t]
 }
 
-// ParseResetDuration reads by_duration: and an ISO 8601 duration of days and smaller units that is not negative.
+// ParseResetDuration reads by_duration: and an ISO 8601 duration of days and smaller units that is not
+// negative.
 func ParseResetDuration(s string) (time.Duration, bool) {
 	s, ok := strings.CutPrefix(s, "by_duration:P")
 	if !ok || s == "" {

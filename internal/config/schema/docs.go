@@ -23,9 +23,10 @@ func (k *Key) RangeCell() string {
 	switch {
 	case some:
 		return strings.ReplaceAll(names, ",", ", ")
-	case kind == "list" || kind == "nonempty" || kind == "word" || kind == "host" || kind == "path" || kind == "":
+	case kind == "list" || kind == "nonempty" || kind == "word" || kind == "host" || kind == "path" ||
+		kind == "":
 		return ""
-	case kind == "list+":
+	case kind == "list+" || kind == "path+":
 		return "not empty"
 	case kind == "replicas":
 		return `\*, or partition:broker, …`

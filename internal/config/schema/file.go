@@ -34,7 +34,7 @@ func ReadFile(path string) ([]byte, error) {
 // both for part of the value, so there is a warning. Free text stays as it is, with a warning if it seems
 // to end in a comment. Paths are left to ChoosePaths.
 func (k *Key) Clean(value string) (cleaned, warning string) {
-	if k.Valid == "path" {
+	if k.IsPath() {
 		return value, ""
 	}
 	if k.isFreeText() {
@@ -55,6 +55,9 @@ func (k *Key) Clean(value string) (cleaned, warning string) {
 	return cleaned, warning
 }
 
+// IsPath reports whether a key's value is a path or a list of paths.
+func (k *Key) IsPath() bool { return k.Valid == "path" || k.Valid == "path+" }
+
 func (k *Key) isFreeText() bool {
 	return k.Type == Password || k.Type == Str && (k.Valid == "" || k.Valid == "nonempty") ||
 		k.Type == List && strings.HasSuffix(k.Name, ".rules")
@@ -63,10 +66,12 @@ func (k *Key) isFreeText() bool {
 // ChoosePaths decides which paths a setting names. A value with a trailing comment, quotes or non-ASCII
 // characters has several readings, and a server may have stored data under any of them. The result is the
 // most natural reading that includes every path with data; if there is none, that is an error.
-func (k *Key) ChoosePaths(p textfile.Property, holdsData func(path string) bool) (value, warning string, err error) {
+func (k *Key) ChoosePaths(
+	p textfile.Property, holdsData func(path string) bool,
+) (value, warning string, err error) {
 	readings := k.pathReadings(p)
 	if len(readings) == 1 {
-		return p.Value, "", nil
+		return strings.Join(readings[0], ","), "", nil
 	}
 	var used []string
 	for _, path := range slices.Concat(readings...) {
@@ -74,7 +79,7 @@ func (k *Key) ChoosePaths(p textfile.Property, holdsData func(path string) bool)
 			used = append(used, path)
 		}
 	}
-	const ambiguous = " has more than one reading because of a comment, quotes or its encoding"
+	const ambiguous = " has more than one reading (comment, quotes, encoding or provider)"
 	for _, paths := range readings {
 		if slices.ContainsFunc(used, func(path string) bool { return !includesFile(paths, path) }) {
 			continue
@@ -84,7 +89,8 @@ func (k *Key) ChoosePaths(p textfile.Property, holdsData func(path string) bool)
 		if len(used) > 0 {
 			warning += ", which holds data"
 		}
-		return value, warning + ". Apache's software reads the same from " + k.Name + "=" + textfile.Escape(value), nil
+		return value, warning + ". Apache's software reads the same from " + k.Name + "=" + textfile.Escape(value),
+			nil
 	}
 	return "", "", fmt.Errorf("%s%s, and each of %q holds data; move the one that is not wanted away",
 		k.Name, ambiguous, used)
@@ -100,7 +106,7 @@ func (k *Key) pathReadings(p textfile.Property) [][]string {
 	}
 	var readings [][]string
 	for _, text := range []string{p.Value, cmp.Or(p.Alternate, p.Value)} {
-		literal := strings.Trim(text, " \t\f")
+		literal := strings.TrimFunc(text, isJavaSpace)
 		uncommented, _ := textfile.CutComment(textfile.Trim(text))
 		if inner := textfile.Unquote(literal); inner != literal {
 			uncommented = inner

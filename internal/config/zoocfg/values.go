@@ -79,9 +79,8 @@ func (l *loader) checkValue(k *schema.Key, name string) {
 // readValue returns a value without comment and quotes, with numbers and addresses in their usual form.
 func (l *loader) readValue(k *schema.Key, name string) (value string, err error) {
 	value, warning := k.Clean(decodeInteger(k, l.values[name]))
-	if entry := l.entries[name]; k.Valid == "path" && entry.Line > 0 {
+	if entry := l.entries[name]; k.IsPath() && entry.Line > 0 {
 		value, warning, err = k.ChoosePaths(entry, holdsData)
-		value = strings.Trim(value, " \t\f")
 	}
 	if warning != "" {
 		l.warn(name, "%s", warning)
@@ -92,7 +91,8 @@ func (l *loader) readValue(k *schema.Key, name string) (value string, err error)
 	case strings.HasPrefix(k.Valid, "anycase:"):
 		value = strings.ToLower(value)
 	case k.Type == schema.List:
-		value = strings.Join(slices.DeleteFunc(schema.ParseList(value), func(s string) bool { return s == "" }), ",")
+		value = strings.Join(slices.DeleteFunc(schema.ParseList(value), func(s string) bool { return s == "" }),
+			",")
 	case name == "largeRequestThreshold" && value == "0":
 		value = "-1"
 	case (name == "skipACL" || name == "forceSync") && value != "yes" && value != "no":
@@ -130,7 +130,8 @@ func decodeInteger(k *schema.Key, value string) string {
 // substitute returns the valid value that behaves as an invalid one does in Apache ZooKeeper, or false if
 // that would not start with it.
 func substitute(k *schema.Key, value string) (string, bool) {
-	if _, isNumber := schema.ParseInt(k.Type, value); isNumber && (k.Type == schema.Int || k.Type == schema.Long) {
+	if _, isNumber := schema.ParseInt(k.Type, value); isNumber && (k.Type == schema.Int ||
+		k.Type == schema.Long) {
 		return substituteOutOfRange(k)
 	}
 	if f, isNumber := schema.ParseFloat(value); isNumber && k.Valid == "0..1" {

@@ -1,0 +1,126 @@
+package schema
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// Providers resolves ${provider:[path:]key} references in values (KIP-297, KIP-421). It is the whole
+// configuration, in which config.providers and config.providers.NAME.* declare the providers.
+type Providers map[string]string
+
+// Resolve replaces the references in a value. As in Apache Kafka, the result is not searched again, and a
+// reference that cannot be resolved stays as it is; the error says why.
+func (p Providers) Resolve(value string) (string, error) {
+	var out strings.Builder
+	var firstErr error
+	for {
+		before, rest, _ := strings.Cut(value, "${")
+		reference, after, closed := strings.Cut(rest, "}")
+		if !closed {
+			return out.String() + value, firstErr
+		}
+		text, err := p.lookup(reference)
+		if err != nil {
+			text = "${" + reference + "}"
+			firstErr = cmp.Or(firstErr, fmt.Errorf("cannot resolve %s: %w", text, err))
+		}
+		out.WriteString(before + text)
+		value = after
+	}
+}
+
+// word returns a setting that is a name or a list of names, without a trailing comment.
+func (p Providers) word(key string) string {
+	value, _ := (&Key{Type: Class}).Clean(p[key])
+	return value
+}
+
+func (p Providers) lookup(reference string) (string, error) {
+	name, rest, _ := strings.Cut(reference, ":")
+	path, key, hasPath := strings.Cut(rest, ":")
+	if !hasPath {
+		path, key = "", rest
+	}
+	if !slices.Contains(ParseList(p.word("config.providers")), name) {
+		return "", fmt.Errorf("%s is not in config.providers", name)
+	}
+	prefix := "config.providers." + name
+	class, allowed := p.word(prefix+".class"), ParseList(p[prefix+".param.allowed.paths"])
+	switch class {
+	case "org.apache.kafka.common.config.provider.EnvVarConfigProvider", "io.strimzi.kafka.EnvVarConfigProvider":
+		pattern, restricted := p[prefix+".param.allowlist.pattern"]
+		if !restricted {
+			pattern = ".*"
+		}
+		return fromEnvironment(strings.TrimPrefix(rest, ":"), pattern)
+	case "org.apache.kafka.common.config.provider.FileConfigProvider":
+		return fromProperties(path, key, allowed)
+	case "org.apache.kafka.common.config.provider.DirectoryConfigProvider":
+		if path == "" || key != filepath.Base(key) {
+			return "", errors.New("a directory and the name of a file in it are expected")
+		}
+		data, err := readAllowed(filepath.Join(path, key), allowed)
+		if err == nil && (!utf8.Valid(data) || bytes.HasPrefix(data, []byte("\ufeff"))) {
+			return textfile.Decode(data)
+		}
+		return string(data), err
+	}
+	return "", fmt.Errorf("%s.class=%s is not Apache's EnvVar, File or DirectoryConfigProvider", prefix, class)
+}
+
+func fromEnvironment(name, pattern string) (string, error) {
+	allowed, err := regexp.MatchString("^(?:"+pattern+")$", name)
+	value, set := os.LookupEnv(name)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("allowlist.pattern: %w", err)
+	case !allowed:
+		return "", fmt.Errorf("%s does not match the provider's allowlist.pattern", name)
+	case !set:
+		return "", fmt.Errorf("the environment variable %s is not set", name)
+	}
+	return value, nil
+}
+
+func fromProperties(path, key string, allowed []string) (string, error) {
+	data, err := readAllowed(path, allowed)
+	if err != nil {
+		return "", err
+	}
+	values, err := textfile.Properties(data)
+	if err != nil {
+		return "", textfile.InFile(path, err)
+	}
+	value, ok := values[key]
+	if !ok {
+		return "", fmt.Errorf("%s has no key %s", path, key)
+	}
+	return value, nil
+}
+
+// readAllowed reads a file if it is within one of the allowed paths, or if there are none (KIP-993).
+func readAllowed(path string, allowed []string) ([]byte, error) {
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return nil, err
+	}
+	if len(allowed) > 0 && !slices.ContainsFunc(allowed, func(root string) bool {
+		resolved, linkErr := filepath.EvalSymlinks(root)
+		relative, relErr := filepath.Rel(resolved, target)
+		return filepath.IsAbs(root) && linkErr == nil && relErr == nil && filepath.IsLocal(relative)
+	}) {
+		return nil, fmt.Errorf("%s is outside the provider's allowed.paths", path)
+	}
+	return ReadFile(target)
+}

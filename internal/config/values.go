@@ -1,0 +1,106 @@
+package config
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// readValues turns what was written into what is meant: it removes trailing comments and quotes, resolves
+// references to config providers, and chooses among the readings of a path.
+func (l *loader) readValues(entries map[string]textfile.Property) {
+	providers := schema.Providers(maps.Clone(l.values))
+	for _, name := range l.keys() {
+		k := BrokerKey(name)
+		if k == nil {
+			continue
+		}
+		written, warning := k.Clean(l.values[name])
+		if warning != "" {
+			l.warn(name, warning)
+		}
+		value, err := providers.Resolve(written)
+		if k.Type == List && strings.HasPrefix(k.Valid, "list") {
+			value = l.withoutDuplicates(name, value)
+		}
+		l.values[name] = value
+		switch {
+		case k.IsPath():
+			l.readPaths(k, entries[name], written, err)
+		case err == nil:
+		case k.Sensitive():
+			l.warn(name, name+": a ${...} in the value was not resolved by config.providers")
+		case k.Check(value) != nil || k.Status == Acts && k.Type == List:
+			l.fail(name, err.Error())
+		default:
+			l.warn(name, name+": "+err.Error())
+		}
+	}
+}
+
+// readPaths decides which directories a key names. The entry is empty for an override. An unresolved
+// reference is an error, unless a server has already stored data under that very name.
+func (l *loader) readPaths(k *Key, entry textfile.Property, written string, unresolved error) {
+	if entry.Value = l.values[k.Name]; entry.Value != written {
+		entry.Alternate = written
+	} else if entry.Line == 0 && unresolved == nil {
+		return // the shell has dealt with quotes and comments
+	}
+	value, warning, err := k.ChoosePaths(entry, isFormatted)
+	if err == nil && slices.ContainsFunc(schema.ParseList(value), func(dir string) bool {
+		return strings.Contains(dir, "${") && !isFormatted(dir)
+	}) {
+		err = unresolved
+	}
+	if err != nil {
+		l.fail(k.Name, err.Error())
+		return
+	}
+	justResolved := entry.Value != written &&
+		slices.Equal(schema.ParseList(value), schema.ParseList(entry.Value))
+	if warning != "" && !justResolved {
+		l.warn(k.Name, warning)
+	}
+	l.values[k.Name] = value
+}
+
+// isFormatted reports whether a directory has a meta.properties, or a partition with a segment.
+func isFormatted(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	if err == nil {
+		return true
+	}
+	segments, _ := fs.Glob(os.DirFS(dir), "*-[0-9]*/00000*.log")
+	return len(segments) > 0
+}
+
+// withoutDuplicates keeps the first of equal elements of a list, as Apache Kafka does (KIP-1161).
+func (l *loader) withoutDuplicates(name, value string) string {
+	seen := map[string]bool{}
+	all := schema.ParseList(value)
+	distinct := slices.DeleteFunc(all, func(element string) bool {
+		repeated := seen[element] && element != ""
+		seen[element] = true
+		return repeated
+	})
+	if len(distinct) == len(all) {
+		return value
+	}
+	l.warn(name, name+": ignoring repeated elements")
+	return strings.Join(distinct, ",")
+}
+
+// isUnusedOverride reports whether a key belongs to a listener that this node does not have. Apache Kafka
+// never parses such a value.
+func (l *loader) isUnusedOverride(name string) bool {
+	listener, _ := cutListener(name)
+	return listener != "" && !slices.ContainsFunc(l.List("listeners"), func(endpoint string) bool {
+		return strings.HasPrefix(strings.ToLower(endpoint), listener+"://")
+	})
+}
