@@ -13,14 +13,14 @@ mkdir -p "$to/bin" "$to/config" "$to/conf"
 cp "$binary" "$to/bin/kalda"
 cp -R "$root/packaging/config/." "$to/config/"
 cp -R "$root/packaging/conf/." "$to/conf/"
-cp "$root/packaging/zkEnv.sh" "$to/bin/zkEnv.sh"
+cp "$root/internal/tool/daemon/zkEnv.sh" "$to/bin/zkEnv.sh"
 chmod 755 "$to/bin/zkEnv.sh"
 cp "$root/packaging/README.txt" "$to/README.txt"
 for f in LICENSE NOTICE; do
   if [ -e "$root/$f" ]; then cp "$root/$f" "$to/"; fi
 done
 
-script() { # NAME: bin/NAME.sh; what is on standard input stands before the call
+script() { # NAME: bin/NAME.sh
   cat >"$to/bin/$1.sh" <<'SCRIPT'
 #!/bin/sh
 # Runs the binary beside this script as the tool that the script is named after. Links are followed.
@@ -33,20 +33,13 @@ while [ -h "$self" ]; do
   esac
 done
 bin=$(cd "$(dirname "$self")" && pwd)
-SCRIPT
-  cat >>"$to/bin/$1.sh"
-  cat >>"$to/bin/$1.sh" <<'SCRIPT'
 exec "$bin/kalda" "$(basename "$self" .sh)" "$@"
 SCRIPT
   chmod 755 "$to/bin/$1.sh"
 }
 
 for tool in $("$binary" help --names); do
-  case $tool in
-    zk*) echo 'ZOOBINDIR=$bin
-. "$bin/zkEnv.sh"' | script "$tool" ;;
-    *) script "$tool" </dev/null ;;
-  esac
+  script "$tool"
 done
 
 if [ $# -lt 2 ]; then

@@ -5,12 +5,11 @@ package main
 import (
 	"os"
 
-	"github.com/kalda/kalda/internal/server/ensemble"
-	"github.com/kalda/kalda/internal/server/node"
 	"github.com/kalda/kalda/internal/tool"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
 )
 
 func main() {
-	os.Exit(tool.Main(os.Args, cli.Hooks{Server: node.Main, ZooKeeper: ensemble.Main, Dev: node.Dev}))
+	os.Exit(tool.Main(os.Args, cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper, Dev: serve.Dev}))
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 )
 
 // Advice is what to do about an error that the operating system gave to a server that starts, or nothing.
@@ -16,16 +15,13 @@ func Advice(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return "Another process has this port: `ss -ltnp` names it. End it, or choose another port."
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return "This machine has no such address: listen on one of its own, and advertise the public one."
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return "This user can't write there: choose another folder, or have its owner changed."
 	}
 	return ""
 }
-
-// Impatient has a second signal end a server that is stopping: stop ends its own handling of signals. It
-// counts a second after the first: timeout(1) and supervisors that signal a process and its group send that
-// one twice.
-func Impatient(stop func()) { time.AfterFunc(time.Second, stop) }
 
 // Command is how a shell in this folder calls this program, for texts that say what to try next.
 func Command() string {

@@ -165,3 +165,23 @@ func TestCommandOf(t *testing.T) {
 		}
 	}
 }
+
+func TestLabelsHoldAnyText(t *testing.T) {
+	var r Registry
+	d := &Desc{Name: "lag", Help: "Lag.", Kind: KindGauge, Labels: []string{"group"}}
+	cases := map[string]string{
+		"a\"b\\c\nd": `a\"b\\c\nd`, "my\u00a0app\t": "my\u00a0app\t", "caf\xe9": `caf\\xe9`, "caf\xe8": `caf\\xe8`,
+	}
+	for label := range cases {
+		r.Func(d, func() float64 { return 1 }, label)
+	}
+	var out strings.Builder
+	if err := r.Write(&out); err != nil {
+		t.Fatal(err)
+	}
+	for label, want := range cases {
+		if !strings.Contains(out.String(), `lag{group="`+want+"\"} 1\n") {
+			t.Errorf("%q is not written as %s", label, want)
+		}
+	}
+}

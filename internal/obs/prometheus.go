@@ -5,6 +5,9 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"slices"
+	"strconv"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -67,6 +70,7 @@ func (b *bridge) Collect(out chan<- prometheus.Metric) {
 			d = prometheus.NewDesc(s.Desc.Name, s.Desc.Help, s.Desc.Labels, nil)
 			descs[s.Desc] = d
 		}
+		s.Values = validLabels(s.Values)
 		m, err := s.metric(d)
 		if err != nil {
 			m = prometheus.NewInvalidMetric(d, err)
@@ -104,4 +108,17 @@ func (s *Sample) metric(d *prometheus.Desc) (prometheus.Metric, error) {
 		}
 	}
 	return prometheus.NewConstHistogram(d, total, float64(s.Hist.Sum())*scale, bounds, s.Values...)
+}
+
+// validLabels spells out label values that are not UTF-8, such as a client's id in Latin-1: Prometheus would
+// drop their samples. Replacing the bad bytes with U+FFFD could give two series the same name.
+func validLabels(values []string) []string {
+	for i, v := range values {
+		if !utf8.ValidString(v) {
+			quoted := strconv.Quote(v)
+			values = slices.Clone(values)
+			values[i] = quoted[1 : len(quoted)-1]
+		}
+	}
+	return values
 }

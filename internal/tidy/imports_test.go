@@ -80,7 +80,7 @@ var table = []layer{
 	{dir: "examples", ours: []string{}, libs: []string{"github.com/go-zookeeper/zk"}},
 	{dir: "bench", ours: []string{}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "test/faults", ours: []string{"internal/format"}, libs: []string{"github.com/twmb/franz-go"}},
-	{dir: "cmd", ours: []string{"internal/tool", "internal/server/node", "internal/server/ensemble", "internal/config", "internal/obs"}, libs: []string{}},
+	{dir: "cmd", ours: []string{"internal/tool"}, libs: []string{}},
 }
 
 func rings123(more ...string) []string {

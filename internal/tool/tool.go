@@ -110,7 +110,7 @@ func Tools() []Tool {
 	return []Tool{
 		{"server", "start a node: kalda server [server.properties] [--override key=value]...", daemon.Serve},
 		{"zookeeper", "start a ZooKeeper server: kalda zookeeper [zoo.cfg]", daemon.ServeZooKeeper},
-		{"dev", "start Kafka and ZooKeeper in one process, for a first try", daemon.Dev},
+		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 makes each a cluster", daemon.Dev},
 		{"kafka-storage", "format log directories and say what is in them", daemon.Storage},
 		{
 			"kafka-server-start", "start a node, as Apache's script does (-daemon puts it in the background)",
@@ -156,11 +156,26 @@ func Tools() []Tool {
 		{"kafka-verifiable-consumer", "read a topic and print what happens, as JSON", console.VerifiableConsumer},
 		{"kafka-streams-application-reset", "have a Kafka Streams application start anew", groups.ResetStreams},
 		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
-		{"zkCli", "ZooKeeper's shell: zkCli [-server host:port] [command]", zkCli},
-		{"zkServer", "start, stop and ask a ZooKeeper server, as Apache's script does", daemon.ZKServer},
-		{"zkCleanup", "remove old ZooKeeper snapshots and logs: zkCleanup [dirs] -n count", daemon.ZKCleanup},
-		{"zkSnapShotToolkit", "show what is in a ZooKeeper snapshot", dump.ZKSnapshot},
-		{"zkTxnLogToolkit", "show a ZooKeeper transaction log, mend its checksums, cut it", dump.ZKTxnLog},
+		{
+			"zkCli", "ZooKeeper's shell: zkCli [-server host:port] [command]",
+			daemon.WithZKEnv(zkCli),
+		},
+		{
+			"zkServer", "start, stop and ask a ZooKeeper server, as Apache's script does",
+			daemon.WithZKEnv(daemon.ZKServer),
+		},
+		{
+			"zkCleanup", "remove old ZooKeeper snapshots and logs: zkCleanup [dirs] -n count",
+			daemon.WithZKEnv(daemon.ZKCleanup),
+		},
+		{
+			"zkSnapShotToolkit", "show what is in a ZooKeeper snapshot",
+			daemon.WithZKEnv(dump.ZKSnapshot),
+		},
+		{
+			"zkTxnLogToolkit", "show a ZooKeeper transaction log, mend its checksums, cut it",
+			daemon.WithZKEnv(dump.ZKTxnLog),
+		},
 		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
 		{"version", "print the version", version},
 		{"help", "list the tools", help},

@@ -287,7 +287,15 @@ const childEnv = "KALDA_TEST_ZOOKEEPER"
 // TestMain lets the test's program be the server that TestKill kills.
 func TestMain(m *testing.M) {
 	if path := os.Getenv(childEnv); path != "" {
-		os.Exit(Main([]string{path}))
+		cfg, _, err := zoocfg.Load(path, "")
+		if err != nil {
+			panic(err)
+		}
+		s, err := startOn(nil, cfg)
+		if err != nil {
+			panic(err)
+		}
+		panic(<-s.Fatal())
 	}
 	os.Exit(m.Run())
 }

@@ -53,8 +53,8 @@ type Server struct {
 	failed atomic.Bool
 }
 
-// errDataDir says that the data directory can't be used.
-var errDataDir = errors.New("unable to access datadir")
+// ErrDataDir says that the data directory can't be used.
+var ErrDataDir = errors.New("unable to access datadir")
 
 // Start loads the data directory and serves clients.
 func Start(ctx context.Context, o Options) (*Server, error) {
@@ -67,7 +67,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	s.admin, s.limitedLog = admin.New(s, &s.metrics, o.Config, o.Log), obs.RateLimited(o.Log)
 	store, err := zklog.Open(storeOptions(o.Config, o.FS))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errDataDir, err)
+		return nil, fmt.Errorf("%w: %w", ErrDataDir, err)
 	}
 	s.store = store
 	if err := s.begin(ctx); err != nil {

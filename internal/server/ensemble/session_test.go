@@ -2,10 +2,6 @@ package ensemble
 
 import (
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -258,36 +254,5 @@ func TestThrottle(t *testing.T) {
 	close(stop)
 	if n := s.outstanding.Load(); n != 0 {
 		t.Errorf("%d left", n)
-	}
-}
-
-// TestExitCodes are Apache's: 2 for a configuration, 3 for a directory that can't be used.
-func TestExitCodes(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	many := filepath.Join(dir, "ensemble.cfg") // each server would serve alone, and their data would part
-	text := "dataDir=" + dir + "\nclientPort=0\ninitLimit=10\nsyncLimit=5\n" +
-		"server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n"
-	if err := os.WriteFile(many, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	none := func(string) string { return "" }
-	for _, c := range []struct {
-		want int
-		says string
-		args []string
-	}{
-		{invalid, "no.cfg", []string{filepath.Join(dir, "no.cfg")}},
-		{invalid, "ensemble.cfg: its 3 server lines", []string{many}},
-		{noDataDir, "data", []string{"0", filepath.Join(file, "data")}},
-	} {
-		var errs strings.Builder
-		code := run(c.args, none, io.Discard, &errs)
-		if code != c.want || !strings.Contains(errs.String(), c.says) {
-			t.Errorf("%v: %d, expected %d with %q:\n%s", c.args, code, c.want, c.says, &errs)
-		}
 	}
 }

@@ -2,91 +2,20 @@ package node
 
 import (
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math"
-	"path"
-	"runtime/debug"
-	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/wire"
 )
 
-// memory is how much the process may use, and who says so; zero is no limit.
-type memory struct {
-	limit  int64
-	source string
-}
-
-// memoryLimit finds the limit: the key's, else GOMEMLIMIT's, which the runtime has taken already, else the
-// container's.
-func memoryLimit(key int64, runtime int64, root fs.FS) memory {
-	switch {
-	case key >= 0:
-		return memory{key, "kalda.memory.limit"}
-	case runtime < math.MaxInt64:
-		return memory{runtime, "GOMEMLIMIT"}
-	}
-	if n := cgroupLimit(root); n > 0 {
-		return memory{n, "the container"}
-	}
-	return memory{}
-}
-
-// cgroupLimit is the least memory limit of this process's control groups; 0 if there is none. Both versions
-// are looked at: v2's memory.max, and memory.limit_in_bytes of v1, which says no limit by a huge number.
-func cgroupLimit(root fs.FS) int64 {
-	const unlimited = 1 << 60
-	text, err := fs.ReadFile(root, "proc/self/cgroup")
-	if err != nil {
-		return 0
-	}
-	least := int64(unlimited)
-	for line := range strings.Lines(string(text)) {
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) != 3 {
-			continue
-		}
-		base, file := "sys/fs/cgroup", "memory.max"
-		switch {
-		case f[0] == "0" && f[1] == "":
-		case strings.Contains(","+f[1]+",", ",memory,"):
-			base, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		default:
-			continue
-		}
-		// In a container the path may be the host's, which isn't there: then only the top is seen.
-		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
-			b, err := fs.ReadFile(root, path.Join(base, dir, file))
-			if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil && n > 0 {
-				least = min(least, n)
-			}
-			if dir == "/" {
-				break
-			}
-		}
-	}
-	if least == unlimited {
-		return 0
-	}
-	return least
-}
-
-// apply tells the runtime: it collects more often near the limit. What isn't the runtime's, as the program
-// itself, is left out. GOMEMLIMIT stays as it is.
-func (m memory) apply() {
-	if m.limit > 0 && m.source != "GOMEMLIMIT" {
-		debug.SetMemoryLimit(max(m.limit-m.limit/10-16<<20, m.limit/2))
-	}
-}
+// memory is how many bytes the node may use; zero is no limit.
+type memory struct{ limit int64 }
 
 // bound fits the sockets' bounds into the memory that this process may use.
 func (n *Node) bound(w *wire.Config) {
 	m, files := n.memory, openFiles()
-	m.apply()
 	m.bound(n.cfg, w, files, n.log)
 	n.conns.most, n.conns.text = m.connections(files), limitsText(n.cfg.Scope)
 }
@@ -127,7 +56,6 @@ const (
 func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.Logger) {
 	w.MaxRequestBytes = c.Int64("queued.max.request.bytes")
 	if m.limit > 0 {
-		log.Info(fmt.Sprintf("memory is limited to %d MiB by %s", m.limit>>20, m.source))
 		if w.MaxRequestBytes <= 0 {
 			w.MaxRequestBytes = m.limit / requestShare
 		}

@@ -8,9 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -78,6 +76,12 @@ type Options struct {
 	Logs    *obs.Logs
 	FS      vfs.FS            // nil: the operating system's
 	Network transport.Network // nil: the operating system's
+
+	// MemoryLimit is the number of bytes that the node fits its buffers into; 0: kalda.memory.limit.
+	MemoryLimit int64
+	// Opened, if set, is called when the ports are bound and the directories checked and locked, before the
+	// node waits for the controllers.
+	Opened func()
 }
 
 // Start makes a node and returns when it serves. On an error nothing is left running.
@@ -88,6 +92,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		applier: newApplier(), incarnation: storage.NewID(), fatal: make(chan error, 1),
 	}
 	n.running, n.cancel = context.WithCancel(context.Background())
+	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
 	n.image.Store(meta.Empty())
 	var err error
 	if n.id, err = identify(n.fs, n.cfg); err != nil {
@@ -97,6 +102,9 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		err = n.startConsole()
 	}
 	if err == nil {
+		if o.Opened != nil {
+			o.Opened()
+		}
 		err = n.run(ctx)
 	}
 	if err != nil {
@@ -156,7 +164,6 @@ func (n *Node) fail(err error) {
 
 // build makes the parts. Sockets are bound, nothing runs yet.
 func (n *Node) build() error {
-	n.memory = memoryLimit(n.cfg.Int64("kalda.memory.limit"), debug.SetMemoryLimit(-1), os.DirFS("/"))
 	var m quorum.Machine
 	if n.cfg.Controller {
 		n.ctl = controller.New(n.controllerConfig(), n.applier.submit)
@@ -253,3 +260,11 @@ func (n *Node) topicConfig(overrides map[string]string) config.TopicConfig {
 
 // Addr is where a listener listens, nil if there is none of that name.
 func (n *Node) Addr(listener string) *net.TCPAddr { return n.wire.Addr(listener) }
+
+// HTTPAddr is where metrics and health are served, or nil.
+func (n *Node) HTTPAddr() net.Addr {
+	if n.console == nil {
+		return nil
+	}
+	return n.console.Addr()
+}

@@ -3,14 +3,11 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -191,81 +188,6 @@ func TestNode_RefusesDirectoriesThatAreNotItsOwn(t *testing.T) {
 				t.Errorf("%s: %q doesn't say %q", c.name, err, w)
 			}
 		}
-	}
-}
-
-func TestMain_NamesWhatIsWrongInTheFile(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "server.properties")
-	text := "process.roles=broker,controller\nnode.id=one\n"
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	var out, errs bytes.Buffer
-	if code := run(file, nil, nil, &out, &errs); code != 1 {
-		t.Errorf("exit code %d, want 1", code)
-	}
-	for _, w := range []string{file, "2", "node.id", "one"} {
-		if !strings.Contains(errs.String(), w) {
-			t.Errorf("%q doesn't say %q", errs.String(), w)
-		}
-	}
-}
-
-// What to do comes with the error.
-func TestMain_SaysWhatToDo(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "server.properties")
-	text := "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n" +
-		"listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:9093\nlog.dirs=" + filepath.Join(dir, "logs")
-	for quorum, want := range map[string]string{
-		"controller.quorum.bootstrap.servers=127.0.0.1:9093": "storage format --standalone -t ",
-		"controller.quorum.voters=1@127.0.0.1:9093":          "storage format -t ",
-	} {
-		if err := os.WriteFile(file, []byte(text+"\n"+quorum+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		var out, errs bytes.Buffer
-		code := run(file, nil, nil, &out, &errs)
-		if code != 1 || !strings.Contains(errs.String(), want) || !strings.Contains(errs.String(), file) {
-			t.Errorf("%d, %q doesn't say %q and the file", code, &errs, want)
-		}
-	}
-	var out, errs bytes.Buffer
-	none := filepath.Join(file, "data") // below a file
-	if code := run("", []string{"log.dirs=" + none}, nil, &out, &errs); code != 1 ||
-		!strings.Contains(errs.String(), "doctor` looks for the cause") {
-		t.Errorf("%d, %q", code, &errs)
-	}
-}
-
-// TestMain_SignalledTwiceAtOnce: timeout(1) signals a process and then its group. The stop that has begun goes
-// on; if it didn't, the test's process would end here.
-func TestMain_SignalledTwiceAtOnce(t *testing.T) {
-	stopped := false
-	with := func(context.Context, *obs.Logs) (companion, error) {
-		after := make(chan os.Signal, 1) // signals come in the order of their numbers
-		signal.Notify(after, syscall.SIGCONT)
-		fatal, sent := make(chan error), make(chan error, 1)
-		go func() {
-			fatal <- errors.New("what makes the node stop")
-			sent <- errors.Join(syscall.Kill(os.Getpid(), syscall.SIGTERM), syscall.Kill(os.Getpid(), syscall.SIGCONT))
-		}()
-		return companion{fatal: fatal, stop: func() error {
-			defer signal.Stop(after)
-			<-after
-			stopped = true
-			return <-sent
-		}}, nil
-	}
-	ctl := freePort(t)
-	var out, errs bytes.Buffer
-	code := run("", []string{
-		"log.dirs=" + t.TempDir(), "kalda.http.listener=127.0.0.1:0",
-		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%d", ctl),
-		fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d", ctl),
-	}, with, &out, &errs)
-	if code != 1 || !stopped || !strings.Contains(out.String(), "shut down") {
-		t.Errorf("exit code %d\n%s%s", code, &out, &errs)
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// errNoVoters says that no controller can ever lead.
-var errNoVoters = errors.New("nobody may vote")
+// ErrNoVoters says that no controller can ever lead.
+var ErrNoVoters = errors.New("nobody may vote")
 
 // checkVoters refuses a controller that would wait for itself for ever. Data that was made with
 // controller.quorum.voters, as that of a node without a file is, has no voters in its log (kraft.version 0):
@@ -21,7 +21,7 @@ func (n *Node) checkVoters() error {
 		n.cfg.MetadataLogDir)
 	if n.cfg.AsksItself() {
 		return fmt.Errorf("%s, and controller.quorum.bootstrap.servers=%s is this node itself: %w", what,
-			strings.Join(n.cfg.List("controller.quorum.bootstrap.servers"), ","), errNoVoters)
+			strings.Join(n.cfg.List("controller.quorum.bootstrap.servers"), ","), ErrNoVoters)
 	}
 	n.log.Warn(what + ": this controller has no vote, and follows the others")
 	return nil

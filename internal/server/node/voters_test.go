@@ -16,12 +16,8 @@ func TestNode_RefusesToWaitForItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := boot(t, disk, "controller.quorum.voters=")
-	if !errors.Is(err, errNoVoters) || !strings.Contains(err.Error(), "controller.quorum.voters, which isn't set") {
+	if !errors.Is(err, ErrNoVoters) || !strings.Contains(err.Error(), "controller.quorum.voters, which isn't set") {
 		t.Fatalf("%v\n%s", err, r.log)
-	}
-	cfg := embedded(t, "/data", "listeners=PLAINTEXT://:0,CONTROLLER://:9193", "controller.quorum.voters=")
-	if got := remedy(cfg, "x.properties", err); !strings.Contains(got, "voters=1@localhost:9193 into x.properties") {
-		t.Error(got)
 	}
 	mustBoot(t, disk).end()
 }

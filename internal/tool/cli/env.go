@@ -23,6 +23,6 @@ type Hooks struct {
 	// ZooKeeper runs a ZooKeeper server until it is told to stop, and returns its exit code. The arguments are
 	// those of Apache's: a zoo.cfg, or a port and a directory; none means port 2181 and ./data-zookeeper.
 	ZooKeeper func(args []string) int
-	// Dev runs a node and a ZooKeeper server in one process, both with the built-in configuration.
-	Dev func(overrides []string) int
+	// Dev runs that many nodes and ZooKeeper servers in one process, with the built-in configuration.
+	Dev func(nodes int, overrides []string) int
 }

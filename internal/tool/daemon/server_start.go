@@ -1,14 +1,13 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
 )
 
 const serverUsage = `USAGE: kalda server [server.properties] [--override property=value]*
@@ -22,7 +21,7 @@ A second node on this machine, in another folder, needs ports of its own:
 `
 
 const serverStartUsage = `USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*
-  -daemon                     run in the background, output to logs/kafkaServer.out
+  -daemon                     run in the background, and log to logs/server.log
                               (LOG_DIR names another folder)
   --override property=value   replaces one property of the file; repeatable
   --version                   print the version
@@ -79,7 +78,7 @@ func Serve(env *cli.Env, args []string) int {
 		return code
 	}
 	if s.daemon {
-		return daemon(env, s)
+		return startInBackground(env, s)
 	}
 	return startHere(env, s)
 }
@@ -99,7 +98,7 @@ func ServerStart(env *cli.Env, args []string) int {
 		return 1
 	}
 	if s.daemon {
-		return daemon(env, s)
+		return startInBackground(env, s)
 	}
 	return startHere(env, s)
 }
@@ -129,41 +128,8 @@ func startHere(env *cli.Env, s startArgs) int {
 	return env.Hooks.Server(s.file, s.overrides)
 }
 
-// daemon starts this binary again in a session of its own, without a terminal, and returns at once.
-func daemon(env *cli.Env, s startArgs) int {
-	if s.file != "" {
-		if _, err := os.Stat(s.file); err != nil {
-			fmt.Fprintln(env.Err, err)
-			return 1
-		}
-	}
-	pid, out, err := spawn(env, s)
-	if err != nil {
-		fmt.Fprintf(env.Err, "kalda: cannot start in the background: %v\n", err)
-		return 1
-	}
-	fmt.Fprintf(env.Err, "Started with process id %d, output in %s\n", pid, out)
-	return 0
-}
-
-func spawn(env *cli.Env, s startArgs) (pid int, out string, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return 0, "", err
-	}
-	dir := env.Getenv("LOG_DIR")
-	if dir == "" {
-		dir = filepath.Join(filepath.Dir(filepath.Dir(self)), "logs")
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return 0, "", err
-	}
-	out = filepath.Join(dir, "kafkaServer.out")
-	file, err := os.OpenFile(out, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o644)
-	if err != nil {
-		return 0, "", err
-	}
-	defer file.Close()
+// startInBackground starts a node without a terminal, and reports whether that worked.
+func startInBackground(env *cli.Env, s startArgs) int {
 	args := []string{"server"}
 	if s.file != "" {
 		args = append(args, s.file)
@@ -171,12 +137,16 @@ func spawn(env *cli.Env, s startArgs) (pid int, out string, err error) {
 	for _, o := range s.overrides {
 		args = append(args, "--override", o)
 	}
-	cmd := exec.Command(self, args...) //nolint:noctx // it outlives this process
-	cmd.Stdout, cmd.Stderr = file, file
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return 0, "", err
+	dir := cmp.Or(env.Getenv("LOG_DIR"), installed("logs"))
+	files := serve.LogFiles{Out: filepath.Join(dir, "kafkaServer.out"), Log: filepath.Join(dir, "server.log")}
+	pid, started, err := serve.Spawn(files, args...)
+	if err != nil {
+		fmt.Fprintf(env.Err, "kalda: %v\n", err)
+		return 1
 	}
-	pid = cmd.Process.Pid
-	return pid, out, cmd.Process.Release()
+	fmt.Fprintf(env.Err, "Started with process id %d, output in %s\n", pid, files.Out)
+	if !started {
+		fmt.Fprintln(env.Err, "It does not serve yet: it is waiting for the controllers or recovering its logs.")
+	}
+	return 0
 }

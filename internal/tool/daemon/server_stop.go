@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -167,6 +168,8 @@ func serverArgs(words []string) ([]string, bool) {
 		return words[1:], true
 	case len(words) == 1:
 		return nil, name == "kalda"
+	case name == "kalda" && strings.HasPrefix(words[1], "--override"):
+		return words[1:], true
 	case starts(words[1]):
 		return words[2:], true
 	}
@@ -182,12 +185,12 @@ func choose(all []process, role, id string) []process {
 	for _, p := range all {
 		settings := p.settings()
 		if id != "" {
-			if settings.Get("node.id", settings.Get("broker.id", "")) == id {
+			if token(settings.Get("node.id", settings.Get("broker.id", ""))) == id {
 				chosen = append(chosen, p)
 			}
 			continue
 		}
-		for r := range strings.SplitSeq(settings["process.roles"], ",") {
+		for r := range strings.SplitSeq(token(settings["process.roles"]), ",") {
 			if strings.TrimSpace(r) == role {
 				chosen = append(chosen, p)
 				break
@@ -209,4 +212,10 @@ func (p process) settings() kclient.Props {
 	}
 	settings.AddPairs(p.overrides)
 	return settings
+}
+
+// token is a value as the node reads it: without blanks, quotes and a trailing comment.
+func token(value string) string {
+	value, _ = config.BrokerKey("node.id").Clean(value)
+	return value
 }

@@ -82,7 +82,7 @@ func Storage(env *cli.Env, args []string) int {
 }
 
 // storageNode reads the properties file as far as formatting needs it.
-func storageNode(o *opt.Options, action string) (*config.Server, storage.Node, error) {
+func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, storage.Node, error) {
 	var none storage.Node
 	path, err := o.One("config")
 	if err != nil {
@@ -96,9 +96,14 @@ func storageNode(o *opt.Options, action string) (*config.Server, storage.Node, e
 		return nil, none, fmt.Errorf("The kafka configuration file appears to be for a legacy cluster. " +
 			"Formatting is only supported for clusters in KRaft mode.")
 	}
-	c, _, err := config.Load(path, nil)
+	c, warnings, err := config.Load(path, nil)
 	if err != nil {
 		return nil, none, err
+	}
+	for _, w := range warnings {
+		if strings.Contains(w, "log.dir") { // the node reports the others when it starts
+			fmt.Fprintln(env.Err, "WARN", w)
+		}
 	}
 	n := storage.Node{
 		ID: c.NodeID, Controller: c.Controller, LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir,
@@ -112,7 +117,7 @@ func storageNode(o *opt.Options, action string) (*config.Server, storage.Node, e
 }
 
 func storageInfo(env *cli.Env, o *opt.Options) int {
-	_, n, err := storageNode(o, "info")
+	_, n, err := storageNode(env, o, "info")
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -124,7 +129,7 @@ func storageInfo(env *cli.Env, o *opt.Options) int {
 }
 
 func storageFormat(env *cli.Env, o *opt.Options) int {
-	c, n, err := storageNode(o, "format")
+	c, n, err := storageNode(env, o, "format")
 	if err == nil && o.Count("standalone", "no-initial-controllers", "initial-controllers") > 1 {
 		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be " +
 			"given.")

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
 )
 
 const zkCleanupUsage = `Usage:
@@ -26,7 +26,7 @@ func ZKCleanup(env *cli.Env, args []string) int {
 		dirs, args = append(dirs, args[0]), args[1:]
 	}
 	if len(dirs) == 0 && len(args) == 2 {
-		z, _, err := zoocfg.Load(zooFile(env), "")
+		z, _, err := serve.LoadZooKeeper([]string{zooFile(env, "")}, env.Getenv)
 		if err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 1
@@ -65,15 +65,4 @@ func ZKCleanup(env *cli.Env, args []string) int {
 		return 1
 	}
 	return 0
-}
-
-// zooFile is where Apache's scripts look for zoo.cfg.
-func zooFile(env *cli.Env) string {
-	if file := env.Getenv("ZOOCFG"); file != "" {
-		return file
-	}
-	if dir := env.Getenv("ZOOCFGDIR"); dir != "" {
-		return dir + "/zoo.cfg"
-	}
-	return "conf/zoo.cfg"
 }

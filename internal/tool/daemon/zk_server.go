@@ -2,13 +2,13 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
@@ -16,18 +16,20 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
 )
 
 const zkServerActions = "{start|start-foreground|stop|version|restart|status|print-cmd}"
 
-// How long zkServer waits: for a new process to be through its start, for an old one to end, for an answer.
+// How long zkServer waits: for a server to stop, and for its answer.
 const (
-	zkStartPatience  = time.Second
-	zkStopPatience   = 30 * time.Second
-	zkStatusPatience = 10 * time.Second
+	zkStopTimeout   = 30 * time.Second
+	zkStatusTimeout = 10 * time.Second
 )
 
 // zkServerRun is one run of zkServer.
@@ -39,10 +41,6 @@ type zkServerRun struct {
 // ZKServer starts and stops a ZooKeeper server in the background, as Apache's script does: the process id
 // is in the data directory, the output in ZOO_LOG_DIR.
 func ZKServer(env *cli.Env, args []string) int {
-	dir := env.Getenv("ZOOCFGDIR")
-	if len(args) > 1 && args[0] == "--config" {
-		dir, args = args[1], args[2:]
-	}
 	action, file := "", ""
 	if len(args) > 0 {
 		action = args[0]
@@ -50,7 +48,7 @@ func ZKServer(env *cli.Env, args []string) int {
 	if len(args) > 1 {
 		file = args[1]
 	}
-	z := &zkServerRun{env: env, file: zkServerFile(env, dir, file)}
+	z := &zkServerRun{env: env, file: zooFile(env, file)}
 	fmt.Fprintln(env.Err, "ZooKeeper JMX enabled by default")
 	if action != "version" && action != "" {
 		fmt.Fprintf(env.Err, "Using config: %s\n", z.file)
@@ -63,6 +61,10 @@ func ZKServer(env *cli.Env, args []string) int {
 	case "stop":
 		return z.stop()
 	case "restart":
+		if _, err := z.load(); err != nil { // rather keep the server that runs
+			fmt.Fprintln(env.Err, err)
+			return 1
+		}
 		z.stop()
 		return z.start()
 	case "status":
@@ -75,38 +77,11 @@ func ZKServer(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, "Nothing to upgrade: a data directory of any 3.x release is read as it is.")
 		return 0
 	case "print-cmd":
-		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", self(), z.file, z.outFile())
+		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", self(), z.file, z.logFiles().Out)
 		return 0
 	}
 	fmt.Fprintf(env.Err, "Usage: %s [--config <conf-dir>] %s\n", env.Name, zkServerActions)
 	return 1
-}
-
-// zkServerFile is where zoo.cfg is: a bare name is in the folder of configurations, a path is what it says.
-func zkServerFile(env *cli.Env, dir, file string) string {
-	if dir == "" {
-		dir = "conf"
-		if exe, err := os.Executable(); err == nil {
-			if beside := filepath.Join(filepath.Dir(filepath.Dir(exe)), "conf"); isDir(beside) {
-				dir = beside
-			}
-		}
-	}
-	if file == "" {
-		file = env.Getenv("ZOOCFG")
-	}
-	if file == "" {
-		file = "zoo.cfg"
-	}
-	if filepath.Base(file) == file {
-		return filepath.Join(dir, file)
-	}
-	return file
-}
-
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
 }
 
 func self() string {
@@ -118,23 +93,23 @@ func self() string {
 }
 
 func (z *zkServerRun) load() (*zoocfg.Config, error) {
-	flags := z.env.Getenv("SERVER_JVMFLAGS") + " " + z.env.Getenv("JVMFLAGS")
-	zoo, _, err := zoocfg.Load(z.file, strings.TrimSpace(flags))
+	zoo, _, err := serve.LoadZooKeeper([]string{z.file}, z.env.Getenv)
 	return zoo, err
 }
 
-// outFile is where the server's output goes.
-func (z *zkServerRun) outFile() string {
-	dir := z.env.Getenv("ZOO_LOG_DIR")
-	if dir == "" {
-		dir = filepath.Join(filepath.Dir(filepath.Dir(self())), "logs")
-	}
-	name := "unknown"
+// logFiles are named as by Apache's script.
+func (z *zkServerRun) logFiles() serve.LogFiles {
+	dir := cmp.Or(z.env.Getenv("ZOO_LOG_DIR"), installed("logs"))
+	account := "unknown"
 	if u, err := user.Current(); err == nil {
-		name = u.Username
+		account = u.Username
 	}
 	host, _ := os.Hostname()
-	return filepath.Join(dir, "zookeeper-"+name+"-server-"+host+".out")
+	name := "zookeeper-" + account + "-server-" + host
+	return serve.LogFiles{
+		Out: filepath.Join(dir, name+".out"),
+		Log: filepath.Join(dir, cmp.Or(z.env.Getenv("ZOO_LOG_FILE"), name+".log")),
+	}
 }
 
 // pidFile is ZOOPIDFILE, or in the data directory.
@@ -142,11 +117,20 @@ func (z *zkServerRun) pidFile() (string, error) {
 	if file := z.env.Getenv("ZOOPIDFILE"); file != "" {
 		return file, nil
 	}
+	const name = "zookeeper_server.pid"
 	zoo, err := z.load()
-	if err != nil {
-		return "", err
+	if err == nil {
+		return filepath.Join(zoo.DataDir, name), nil
 	}
-	return filepath.Join(zoo.DataDir, "zookeeper_server.pid"), nil
+	// A mistake elsewhere in the file must not keep a running server from being stopped.
+	text, _ := schema.ReadFile(z.file)
+	if values, _ := textfile.Properties(text); values["dataDir"] != "" {
+		file := filepath.Join(strings.TrimSpace(values["dataDir"]), name)
+		if _, alive := running(file); alive {
+			return file, nil
+		}
+	}
+	return "", err
 }
 
 // running reads the process id of a file; alive says whether there is such a process that has not ended.
@@ -183,47 +167,19 @@ func (z *zkServerRun) start() int {
 		fmt.Fprintf(z.env.Out, "already running as process %d.\n", pid)
 		return 1
 	}
-	cmd, err := z.spawn()
+	pid, _, err := serve.Spawn(z.logFiles(), "zookeeper", z.file)
 	if err != nil {
-		fmt.Fprintln(z.env.Out, "SERVER DID NOT START")
-		fmt.Fprintln(z.env.Err, err)
-		return 1
-	}
-	if err := writePid(file, cmd.Process.Pid); err != nil {
-		fmt.Fprintln(z.env.Out, "FAILED TO WRITE PID")
-		fmt.Fprintln(z.env.Err, err)
-		return 1
-	}
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
 		fmt.Fprintln(z.env.Out, "FAILED TO START")
-		fmt.Fprintf(z.env.Err, "The server's output is in %s\n", z.outFile())
+		fmt.Fprintln(z.env.Err, err)
 		return 1
-	case <-time.After(zkStartPatience):
-		fmt.Fprintln(z.env.Out, "STARTED")
-		return 0
 	}
-}
-
-// spawn starts the server in a session of its own.
-func (z *zkServerRun) spawn() (*exec.Cmd, error) {
-	if err := os.MkdirAll(filepath.Dir(z.outFile()), 0o755); err != nil {
-		return nil, err
+	if err := writePid(file, pid); err != nil {
+		fmt.Fprintln(z.env.Out, "FAILED TO WRITE PID")
+		fmt.Fprintf(z.env.Err, "%v; the server runs as process %d\n", err, pid)
+		return 1
 	}
-	out, err := os.OpenFile(z.outFile(), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	defer out.Close()
-	cmd := exec.Command(self(), "zookeeper", z.file) //nolint:noctx // it outlives this process
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return cmd, cmd.Start()
+	fmt.Fprintln(z.env.Out, "STARTED")
+	return 0
 }
 
 func writePid(file string, pid int) error {
@@ -253,7 +209,7 @@ func (z *zkServerRun) stop() int {
 			return 1
 		}
 	}
-	for deadline := time.Now().Add(zkStopPatience); alive && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(zkStopTimeout); alive && time.Now().Before(deadline); {
 		time.Sleep(20 * time.Millisecond)
 		_, alive = running(file)
 	}
@@ -297,14 +253,14 @@ func (z *zkServerRun) status() int {
 
 // fourLetters asks a server with one of the words that it answers outside of sessions.
 func fourLetters(addr, word string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), zkStatusPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), zkStatusTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(zkStatusPatience))
+	_ = conn.SetDeadline(time.Now().Add(zkStatusTimeout))
 	if _, err := conn.Write([]byte(word)); err != nil {
 		return "", err
 	}

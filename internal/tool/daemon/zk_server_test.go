@@ -8,18 +8,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/internal/server/ensemble"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
 )
 
-// asServer makes the test's binary a ZooKeeper server when zkServer starts it again.
+// asServer makes the test's binary the kalda command when a test starts it again.
 const asServer = "KALDA_TEST_AS_SERVER"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asServer) != "" && len(os.Args) > 2 && os.Args[1] == "zookeeper" {
-		os.Exit(ensemble.Main(os.Args[2:]))
+	if os.Getenv(asServer) == "" {
+		os.Exit(m.Run())
 	}
-	os.Exit(m.Run())
+	env := &cli.Env{
+		Name: os.Args[1], Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
+		Hooks: cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper},
+	}
+	os.Exit(map[string]func(*cli.Env, []string) int{
+		"server": Serve, "zookeeper": ServeZooKeeper, "printenv": WithZKEnv(printenv),
+	}[env.Name](env, os.Args[2:]))
 }
 
 // zkServerEnv is a folder of configurations with one for a server on a free port.
@@ -42,7 +48,7 @@ func zkServerEnv(t *testing.T) (vars map[string]string, data string) {
 func runZkServer(vars map[string]string, args ...string) (code int, out, errs string) {
 	var o, e strings.Builder
 	env := &cli.Env{Name: "zkServer", Out: &o, Err: &e, Getenv: func(name string) string { return vars[name] }}
-	code = ZKServer(env, args)
+	code = WithZKEnv(ZKServer)(env, args)
 	return code, o.String(), e.String()
 }
 

@@ -1,0 +1,54 @@
+package daemon
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
+)
+
+const devUsage = `Usage: dev [--nodes N] [--override property=value]...
+
+Starts Kafka (clients on 9092, data in ./data) and ZooKeeper (port 2181, data in ./data-zookeeper) in one
+process, and runs until it is told to stop.
+  --nodes N                   a cluster of N Kafka nodes (9092, 9192, ...) and an ensemble of N ZooKeeper
+                              servers (2181, 2182, ...) on 127.0.0.1, with data in ./data-cluster
+  --override property=value   replaces one property of every Kafka node; repeatable
+`
+
+// Dev starts Kafka and ZooKeeper in this process.
+func Dev(env *cli.Env, args []string) int {
+	count, args := cutNodesFlag(args)
+	nodes, err := strconv.Atoi(count)
+	if err != nil || nodes < 1 || nodes > serve.MaxDevNodes {
+		fmt.Fprintf(env.Err, "--nodes takes a number from 1 to %d, not %q\n", serve.MaxDevNodes, count)
+		return 1
+	}
+	s, code := startOptions(env, args, devUsage)
+	switch {
+	case code >= 0:
+		return code
+	case s.file != "" || s.daemon:
+		fmt.Fprint(env.Err, devUsage)
+		return 1
+	}
+	return env.Hooks.Dev(nodes, s.overrides)
+}
+
+func cutNodesFlag(args []string) (count string, rest []string) {
+	count = "1"
+	for i := 0; i < len(args); i++ {
+		switch name, value, joined := strings.Cut(args[i], "="); {
+		case name != "--nodes" && name != "-nodes":
+			rest = append(rest, args[i])
+		case joined || i+1 == len(args):
+			count = value
+		default:
+			i++
+			count = args[i]
+		}
+	}
+	return count, rest
+}

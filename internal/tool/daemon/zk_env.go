@@ -1,0 +1,112 @@
+package daemon
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+//go:embed zkEnv.sh
+var zkEnvScript string
+
+// zkEnvRead is set in the environment once the files have been read.
+const zkEnvRead = "KALDA_ZKENV_READ"
+
+// WithZKEnv gives a ZooKeeper tool what Apache's scripts share: a leading "--config DIR", and the settings
+// in zookeeper-env.sh and java.env. Those are shell scripts, and may call ulimit or umask. So if one exists,
+// this process becomes a shell that reads them and then becomes the tool again, under the same process id.
+func WithZKEnv(tool func(*cli.Env, []string) int) func(*cli.Env, []string) int {
+	return func(env *cli.Env, args []string) int {
+		dir := cmp.Or(env.Getenv("ZOOCFGDIR"), installedConfDir())
+		if len(args) > 1 && args[0] == "--config" {
+			dir, args = args[1], args[2:]
+		}
+		if dir != "" && env.Getenv(zkEnvRead) == "" {
+			if err := execWithZKEnv(dir, append([]string{env.Name}, args...)); err != nil {
+				fmt.Fprintln(env.Err, err)
+				return 1
+			}
+		}
+		inner := *env
+		inner.Getenv = func(name string) string {
+			if name == "ZOOCFGDIR" {
+				return dir
+			}
+			return env.Getenv(name)
+		}
+		return tool(&inner, args)
+	}
+}
+
+// execWithZKEnv returns only if the folder has no such files, or on an error.
+func execWithZKEnv(dir string, args []string) error {
+	files := slices.DeleteFunc([]string{filepath.Join(dir, "zookeeper-env.sh"), filepath.Join(dir, "java.env")},
+		func(file string) bool {
+			info, err := os.Stat(file)
+			return err != nil || info.IsDir()
+		})
+	if len(files) == 0 {
+		return nil
+	}
+	shell, err := exec.LookPath("bash")
+	if err != nil {
+		shell = "/bin/sh"
+	}
+	for _, file := range files {
+		if err := checkScript(shell, file); err != nil {
+			return err
+		}
+	}
+	script := "ZOOCFGDIR=$1; shift\n" + zkEnvScript + `exec "$0" "$@"`
+	argv := append([]string{shell, "-c", script, self(), dir}, args...)
+	return fmt.Errorf("running %s: %w", shell, syscall.Exec(shell, argv, append(os.Environ(), zkEnvRead+"=1")))
+}
+
+// checkScript refuses a file that the shell would skip in part. A server that starts without its flags can
+// lose data: without extendedTypesEnabled it deletes the TTL nodes.
+func checkScript(shell, file string) error {
+	data, err := schema.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	marked := bytes.HasPrefix(data, []byte("\ufeff")) && !bytes.HasPrefix(data, []byte("\ufeff#"))
+	if marked || bytes.IndexByte(data, 0) >= 0 {
+		return fmt.Errorf("%s: a shell cannot read UTF-16 or a byte order mark; save it as plain UTF-8", file)
+	}
+	if out, err := exec.CommandContext(context.Background(), shell, "-n", file).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s cannot read %s (%w): %s", shell, file, err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// installedConfDir is the configuration folder of the installation that this binary is in, or "".
+func installedConfDir() string {
+	for _, dir := range []string{installed("conf"), installed("etc/zookeeper")} {
+		if info, err := os.Stat(dir); err == nil && info.IsDir() {
+			return dir
+		}
+	}
+	return ""
+}
+
+// installed is the path of a folder beside the bin folder that this binary is in.
+func installed(name string) string { return filepath.Join(filepath.Dir(filepath.Dir(self())), name) }
+
+// zooFile is where zoo.cfg is. A bare name is in the configuration folder.
+func zooFile(env *cli.Env, name string) string {
+	name = cmp.Or(name, env.Getenv("ZOOCFG"), "zoo.cfg")
+	if filepath.Base(name) != name {
+		return name
+	}
+	return filepath.Join(cmp.Or(env.Getenv("ZOOCFGDIR"), "conf"), name)
+}

@@ -1,0 +1,121 @@
+package serve
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// Spawn tells its child where to log in these variables, and waits on the pipe at parentPipe.
+const (
+	outVariable = "KALDA_DAEMON_OUT"
+	logVariable = "KALDA_DAEMON_LOG"
+	parentPipe  = 3
+)
+
+// What the child writes to the pipe.
+const (
+	stateStarted = 's'
+	stateWaiting = 'w' // nothing local is left to fail, but the server needs its peers
+)
+
+const (
+	// startTimeout is how long Spawn waits for a server that is still recovering its data.
+	startTimeout = time.Minute
+	// peerGrace is how long it waits for a server that needs its peers, which the caller may start next.
+	peerGrace = time.Second
+	// maxFailureText bounds what it quotes from the output of a failed start.
+	maxFailureText = 4 << 10
+)
+
+// LogFiles are where a server in the background writes its log. Both files rotate by size.
+type LogFiles struct {
+	Out string // also gets standard error, and is rotated at each start
+	Log string // continues across restarts
+}
+
+// Spawn runs this program with the arguments in a session of its own, and waits until the server has started
+// or failed. If it is still starting when the wait ends, started is false.
+func Spawn(files LogFiles, args ...string) (pid int, started bool, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return 0, false, err
+	}
+	if err := rotate(files.Out); err != nil {
+		return 0, false, err
+	}
+	out, err := openLog(files.Out)
+	if err != nil {
+		return 0, false, err
+	}
+	defer out.Close()
+	states, childEnd, err := os.Pipe()
+	if err != nil {
+		return 0, false, err
+	}
+	defer states.Close()
+	cmd := exec.Command(self, args...) //nolint:noctx // it outlives this process
+	cmd.Env = append(os.Environ(), outVariable+"="+files.Out, logVariable+"="+files.Log)
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{childEnd}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := errors.Join(cmd.Start(), childEnd.Close()); err != nil {
+		return 0, false, err
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	if err = awaitStarted(states); errors.Is(err, io.EOF) {
+		status := cmp.Or(<-exited, err)
+		return 0, false, fmt.Errorf("the server failed to start (%w); %s ends with:\n%s", status, files.Out,
+			tail(out))
+	}
+	return cmd.Process.Pid, err == nil, nil
+}
+
+// awaitStarted returns nil when the child has started, and io.EOF if it exited first.
+func awaitStarted(states *os.File) error {
+	for timeout := startTimeout; ; timeout = peerGrace {
+		if err := states.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+			return err
+		}
+		var state [1]byte
+		if _, err := states.Read(state[:]); err != nil || state[0] == stateStarted {
+			return err
+		}
+	}
+}
+
+func tail(f *os.File) []byte {
+	size, _ := f.Seek(0, io.SeekEnd)
+	text := make([]byte, min(size, maxFailureText))
+	n, _ := f.ReadAt(text, size-int64(len(text)))
+	return bytes.TrimSpace(text[:n])
+}
+
+// attachToParent sets up a process that Spawn started.
+func (p *process) attachToParent() {
+	out, log := p.getenv(outVariable), p.getenv(logVariable)
+	if out == "" {
+		return
+	}
+	signal.Ignore(syscall.SIGHUP) // Apache's scripts use nohup
+	p.parent = os.NewFile(parentPipe, "parent")
+	p.out = &logFile{path: out, maxSize: maxLogSize, stderr: true}
+	if log != out {
+		p.out = io.MultiWriter(p.out, &logFile{path: log, maxSize: maxLogSize})
+	}
+	p.errs = p.out
+}
+
+// report tells Spawn, if it still waits, how far the start has come.
+func (p *process) report(state byte) {
+	if p.parent != nil {
+		_, _ = p.parent.Write([]byte{state})
+	}
+}

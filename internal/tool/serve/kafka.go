@@ -1,0 +1,130 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/node"
+	"github.com/kalda/kalda/internal/server/storage"
+)
+
+// Kafka runs a node and returns the exit code. Without a file it runs the built-in configuration in ./data,
+// which is formatted if it is new.
+func Kafka(file string, overrides []string) int { return newProcess().runKafka(file, overrides) }
+
+// runKafka runs a node, and other servers beside it.
+func (p *process) runKafka(file string, overrides []string, others ...starter) int {
+	cfg, warnings, err := loadKafka(file, overrides)
+	if err != nil {
+		fmt.Fprintln(p.errs, err)
+		return 1
+	}
+	logs := kafkaLogs(p.out, cfg)
+	log := logs.Named("node")
+	logWarnings(log, warnings)
+	start := p.kafkaStarter(node.Options{Config: cfg, Logs: logs, MemoryLimit: limitMemory(cfg, log)})
+	return p.run(log, append([]starter{start}, others...)...)
+}
+
+func loadKafka(file string, overrides []string) (*config.Server, config.Warnings, error) {
+	if file != "" {
+		return config.Load(file, overrides)
+	}
+	return config.Embedded("data", overrides)
+}
+
+func kafkaLogs(out io.Writer, cfg *config.Server) *obs.Logs {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(cfg.String("kalda.log.level"))); err != nil {
+		level = slog.LevelInfo
+	}
+	return obs.NewLogs(out, level)
+}
+
+func (p *process) kafkaStarter(o node.Options) starter {
+	return func(ctx context.Context) (*server, error) {
+		if !isSoleVoter(o.Config) {
+			o.Opened = func() { p.report(stateWaiting) }
+		}
+		n, err := node.Start(ctx, o)
+		if err != nil {
+			return nil, &startError{cause: err, advice: kafkaAdvice(o.Config, err), code: 1}
+		}
+		var bound []any
+		for _, l := range slices.Concat(o.Config.BrokerListeners, o.Config.ControllerListeners) {
+			bound = append(bound, l.Name, n.Addr(l.Name))
+		}
+		took := time.Since(p.began).Milliseconds()
+		o.Logs.Named("node").Info(fmt.Sprintf("Kafka Server started in %d ms", took), bound...)
+		s := &server{fatal: n.Fatal(), stop: n.Stop}
+		if o.Config.Path == "" && o.Config.Broker {
+			s.banner = kafkaBanner(n, o.Config)
+		}
+		return s, nil
+	}
+}
+
+// isSoleVoter reports whether the configuration names no controller but this node.
+func isSoleVoter(cfg *config.Server) bool {
+	return cfg.AsksItself() || cfg.Controller && len(cfg.Voters) == 1
+}
+
+// kafkaAdvice says what to do about a node that failed to start.
+func kafkaAdvice(cfg *config.Server, err error) string {
+	switch advice := obs.Advice(err); {
+	case advice != "":
+		return advice
+	case errors.Is(err, node.ErrNoVoters):
+		return cfg.NameVoter(cmp.Or(cfg.Path, "the configuration"))
+	case !errors.Is(err, storage.ErrNotFormatted):
+		return fmt.Sprintf("`%s` looks for the cause, and says what to do.",
+			strings.TrimSpace(obs.Command()+" doctor "+cfg.Path))
+	}
+	voter := ""
+	dynamic := cfg.Controller && len(cfg.Voters) == 0
+	if isSoleVoter(cfg) {
+		if dynamic {
+			voter = "--standalone "
+		}
+		return fmt.Sprintf(`Format it first: %[1]s storage format %[2]s-t "$(%[1]s storage random-uuid)" -c %[3]s`,
+			obs.Command(), voter, cfg.Path)
+	}
+	if dynamic {
+		voter = "\nAdd --no-initial-controllers to join a quorum, or --standalone for the first controller."
+	}
+	return fmt.Sprintf("Format it first, with the id that all nodes share: %s storage format -t ID -c %s%s",
+		obs.Command(), cfg.Path, voter)
+}
+
+func kafkaBanner(n *node.Node, cfg *config.Server) string {
+	text := fmt.Sprintf("\nKalda is running. Data is in %s.\n", strings.Join(cfg.LogDirs, ", "))
+	bootstrap := ""
+	for _, l := range cfg.BrokerListeners {
+		bound, dial := describeAddr(n.Addr(l.Name))
+		text += fmt.Sprintf("Kafka listens on %s.\n", bound)
+		bootstrap = cmp.Or(bootstrap, dial)
+	}
+	if addr := n.HTTPAddr(); addr != nil {
+		bound, dial := describeAddr(addr)
+		text += fmt.Sprintf("HTTP listens on %s: http://%s/metrics, http://%[2]s/health/ready\n", bound, dial)
+	}
+	return text + kafkaExamples(bootstrap)
+}
+
+func kafkaExamples(bootstrap string) string {
+	return fmt.Sprintf(`Try, in another terminal:
+  %[2]s topics --bootstrap-server %[1]s --create --topic hello --partitions 3
+  echo 'hello, world' | %[2]s console-producer --bootstrap-server %[1]s --topic hello
+  %[2]s console-consumer --bootstrap-server %[1]s --topic hello --from-beginning
+
+`, bootstrap, obs.Command())
+}

@@ -1,0 +1,95 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// A log is rotated at maxLogSize, into NAME.1 (the newest) to NAME.9.
+const (
+	maxLogSize = 32 << 20
+	keptLogs   = 9
+)
+
+// logFile appends to a file and rotates it by size. Several servers may share one, as the nodes that are
+// started from one installation do, and logrotate may rename it.
+type logFile struct {
+	path    string
+	maxSize int64
+	stderr  bool // keep standard error pointed at the current file, for panics
+
+	mu   sync.Mutex
+	file *os.File
+}
+
+func (l *logFile) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	size, current := l.stat()
+	if current && size >= l.maxSize {
+		// Of the processes that find the file full, the first to get the lock rotates it. If locking or
+		// renaming fails, a file that grows is better than a line that is lost.
+		_ = unix.Flock(int(l.file.Fd()), unix.LOCK_EX)
+		if _, current = l.stat(); current {
+			current = rotate(l.path) != nil
+		}
+		_ = unix.Flock(int(l.file.Fd()), unix.LOCK_UN)
+	}
+	if !current {
+		if err := l.reopen(); err != nil && l.file == nil {
+			return 0, err
+		}
+	}
+	return l.file.Write(line)
+}
+
+// stat returns the size of the open file, if that still is the file at the path.
+func (l *logFile) stat() (size int64, current bool) {
+	open, openErr := l.file.Stat()
+	named, namedErr := os.Stat(l.path)
+	if openErr != nil || namedErr != nil {
+		return 0, false
+	}
+	return open.Size(), os.SameFile(open, named)
+}
+
+func (l *logFile) reopen() error {
+	f, err := openLog(l.path)
+	if err != nil {
+		return err
+	}
+	if l.file != nil {
+		_ = l.file.Close() // nothing is buffered
+	}
+	l.file = f
+	if l.stderr {
+		return errors.Join(unix.Dup2(int(f.Fd()), unix.Stdout), unix.Dup2(int(f.Fd()), unix.Stderr))
+	}
+	return nil
+}
+
+func openLog(path string) (*os.File, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
+}
+
+// rotate renames a log to NAME.1, and the older ones onwards. An operator's link, as to /dev/null, stays.
+func rotate(path string) error {
+	if info, _ := os.Lstat(path); info == nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil
+	}
+	for n := keptLogs - 1; n > 0; n-- {
+		err := os.Rename(fmt.Sprintf("%s.%d", path, n), fmt.Sprintf("%s.%d", path, n+1))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return os.Rename(path, path+".1")
+}

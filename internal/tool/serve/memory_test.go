@@ -1,0 +1,53 @@
+package serve
+
+import (
+	"math"
+	"testing"
+	"testing/fstest"
+)
+
+func TestMemoryLimit_KeyThenEnvironmentThenContainer(t *testing.T) {
+	file := func(s string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(s)} }
+	v2 := fstest.MapFS{
+		"proc/self/cgroup":                file("0::/a/b\n"),
+		"sys/fs/cgroup/a/memory.max":      file("1000\n"),
+		"sys/fs/cgroup/a/b/memory.max":    file("max\n"),
+		"sys/fs/cgroup/unrelated/nothing": file(""),
+	}
+	inside := fstest.MapFS{"proc/self/cgroup": file("0::/\n"), "sys/fs/cgroup/memory.max": file("2000\n")}
+	v1 := fstest.MapFS{
+		"proc/self/cgroup":                           file("5:cpu:/x\n4:hugetlb,memory:/docker/1\n"),
+		"sys/fs/cgroup/memory/memory.limit_in_bytes": file("3000\n"),
+	}
+	none := fstest.MapFS{
+		"proc/self/cgroup":                           file("4:memory:/\n"),
+		"sys/fs/cgroup/memory/memory.limit_in_bytes": file("9223372036854771712\n"),
+	}
+	for _, c := range []struct {
+		key, runtime int64
+		root         fstest.MapFS
+		want         memory
+	}{
+		{7, 8, v2, memory{7, "kalda.memory.limit"}},
+		{0, 8, v2, memory{0, "kalda.memory.limit"}},
+		{-1, 8, v2, memory{8, "GOMEMLIMIT"}},
+		{-1, math.MaxInt64, v2, memory{1000, "the container"}},
+		{-1, math.MaxInt64, inside, memory{2000, "the container"}},
+		{-1, math.MaxInt64, v1, memory{3000, "the container"}},
+		{-1, math.MaxInt64, none, memory{}},
+		{-1, math.MaxInt64, fstest.MapFS{}, memory{}},
+	} {
+		if got := memoryLimit(c.key, c.runtime, c.root); got != c.want {
+			t.Errorf("%d, %d: %+v, want %+v", c.key, c.runtime, got, c.want)
+		}
+	}
+}
+
+// A small heap may grow by its slack, a large one by what it holds.
+func TestGCPercent(t *testing.T) {
+	for live, want := range map[uint64]int{0: 800, 4 << 20: 800, 9 << 20: 400, 30 << 20: 200, 1 << 30: 100} {
+		if got := gcPercent(live); got != want {
+			t.Errorf("a heap of %d MiB: GOGC=%d, not %d", live>>20, got, want)
+		}
+	}
+}

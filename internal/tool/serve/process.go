@@ -1,0 +1,153 @@
+// Package serve runs servers in this process until it is told to stop. It owns all that is process-wide:
+// signals, the memory limit, the garbage collector's settings and the log files. The server packages touch
+// none of these, so that one process can hold several servers.
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// stopTimeout bounds a clean stop. Apache Kafka waits as long for a controlled shutdown.
+const stopTimeout = 5 * time.Minute
+
+// server is a Kafka node or a ZooKeeper server that has started.
+type server struct {
+	banner string // says where it listens and what to try
+	fatal  <-chan error
+	stop   func(context.Context) error
+}
+
+// starter starts one server. The context is cancelled to interrupt the start.
+type starter func(context.Context) (*server, error)
+
+// startError is a failed start, with advice for the operator and the process's exit code.
+type startError struct {
+	cause  error
+	advice string
+	code   int
+}
+
+func (e *startError) Error() string { return e.cause.Error() }
+
+// process is the running command.
+type process struct {
+	out, errs io.Writer
+	getenv    func(string) string
+	began     time.Time
+	banner    string    // printed when all servers have started, after their own
+	parent    io.Writer // in the background, the pipe on which Spawn waits; else nil
+}
+
+func newProcess() *process {
+	p := &process{out: os.Stdout, errs: os.Stderr, getenv: os.Getenv, began: time.Now()}
+	// A write to a closed standard output then fails, instead of killing the process.
+	signal.Ignore(syscall.SIGPIPE)
+	p.attachToParent()
+	return p
+}
+
+// run starts the servers, waits for a signal or a fatal error, stops them and returns the exit code.
+func (p *process) run(log *slog.Logger, starters ...starter) int {
+	ctx, release := p.handleSignals()
+	defer release()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	servers, err := startAll(ctx, cancel, starters)
+	if err != nil {
+		log.Error("the server failed to start", "error", errors.Join(err, stopAll(servers)))
+		if e, ok := errors.AsType[*startError](err); ok {
+			fmt.Fprintln(p.errs, e.advice)
+			return e.code
+		}
+		return 1
+	}
+	for _, s := range servers {
+		fmt.Fprint(p.out, s.banner)
+	}
+	fmt.Fprint(p.out, p.banner)
+	p.report(stateStarted)
+	code := 0
+	if err := awaitStop(ctx, servers); err != nil {
+		cancel(err)
+		code = 1
+	}
+	log.Info("shutting down", "cause", context.Cause(ctx))
+	if err := stopAll(servers); err != nil {
+		log.Error("the shutdown was not clean", "error", err)
+		return 1
+	}
+	log.Info("shut down")
+	return code
+}
+
+// startAll starts the servers concurrently, because the members of a cluster wait for each other. The first
+// failure cancels the other starts. The servers that did start are returned in either case.
+func startAll(ctx context.Context, cancel context.CancelCauseFunc, starters []starter) ([]*server, error) {
+	servers, failures := make([]*server, len(starters)), make(chan error, len(starters))
+	var wg sync.WaitGroup
+	for i, start := range starters {
+		wg.Go(func() {
+			var err error
+			if servers[i], err = start(ctx); err != nil {
+				failures <- err
+				cancel(err)
+			}
+		})
+	}
+	wg.Wait()
+	close(failures)
+	return slices.DeleteFunc(servers, func(s *server) bool { return s == nil }), <-failures
+}
+
+// awaitStop returns the first fatal error of a server, or nil when the context ends.
+func awaitStop(ctx context.Context, servers []*server) error {
+	outcomes := make(chan error, len(servers))
+	for _, s := range servers {
+		go func() {
+			select {
+			case err := <-s.fatal:
+				outcomes <- err
+			case <-ctx.Done():
+				outcomes <- nil
+			}
+		}()
+	}
+	return <-outcomes
+}
+
+func stopAll(servers []*server) error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	errs := make([]error, len(servers))
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		wg.Go(func() { errs[i] = s.stop(ctx) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func logWarnings(log *slog.Logger, warnings []string) {
+	for _, w := range warnings {
+		log.Warn(w)
+	}
+}
+
+// describeAddr says where a socket is bound, and returns the address that a local client dials.
+func describeAddr(addr net.Addr) (bound, dial string) {
+	if a, ok := addr.(*net.TCPAddr); ok && a.IP.IsUnspecified() {
+		return fmt.Sprintf("%s (all interfaces)", a), fmt.Sprintf("localhost:%d", a.Port)
+	}
+	return addr.String(), addr.String()
+}

@@ -1,0 +1,50 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime/pprof"
+	"syscall"
+	"time"
+)
+
+// repeatGrace is how long a repeated signal counts as the same request: timeout(1) and many supervisors
+// signal a process and then its group.
+const repeatGrace = time.Second
+
+// handleSignals treats signals as a JVM does. SIGTERM, SIGINT and SIGHUP cancel the returned context, and
+// SIGQUIT prints the stacks and carries on. In addition, a later SIGTERM or SIGINT kills the process.
+func (p *process) handleSignals() (ctx context.Context, release func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	stop, hangup, quit := make(chan os.Signal, 1), make(chan os.Signal, 1), make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(quit, syscall.SIGQUIT)
+	if !signal.Ignored(syscall.SIGHUP) { // Notify would undo nohup
+		signal.Notify(hangup, syscall.SIGHUP)
+	}
+	released := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case s := <-stop:
+				cancel(fmt.Errorf("signal: %s", s))
+				time.AfterFunc(repeatGrace, func() { signal.Stop(stop) })
+			case s := <-hangup:
+				cancel(fmt.Errorf("signal: %s", s))
+			case <-quit:
+				_ = pprof.Lookup("goroutine").WriteTo(p.out, 2) // the log is where a failure would be reported
+			case <-released:
+				return
+			}
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(stop)
+		signal.Stop(hangup)
+		signal.Stop(quit)
+		close(released)
+		cancel(nil)
+	}
+}

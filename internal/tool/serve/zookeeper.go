@@ -1,0 +1,105 @@
+package serve
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/ensemble"
+)
+
+// Apache ZooKeeper's exit codes.
+const (
+	exitFailure       = 1
+	exitInvalidConfig = 2
+	exitNoDataDir     = 3
+)
+
+// ZooKeeper runs a ZooKeeper server and returns the exit code. The arguments are a zoo.cfg, or a port, a
+// directory and so on. Without any it serves port 2181 from ./data-zookeeper.
+func ZooKeeper(args []string) int {
+	paceCollector()
+	return newProcess().runZooKeeper(args)
+}
+
+func (p *process) runZooKeeper(args []string) int {
+	cfg, warnings, err := LoadZooKeeper(args, p.getenv)
+	if err != nil {
+		fmt.Fprintf(p.errs, "Invalid config, exiting abnormally\n%v\n", err)
+		return exitInvalidConfig
+	}
+	log := zooKeeperLog(p.out, warnings)
+	return p.run(log, p.zooKeeperStarter(cfg, log))
+}
+
+// LoadZooKeeper reads the configuration that arguments and environment give, as Apache's zkServer.sh does.
+func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
+	flags := strings.TrimSpace(getenv("SERVER_JVMFLAGS") + " " + getenv("JVMFLAGS"))
+	if getenv("ZOO_DATADIR_AUTOCREATE_DISABLE") != "" {
+		flags = "-Dzookeeper.datadir.autocreate=false " + flags
+	}
+	if len(args) == 0 {
+		// Not inside ./data: Apache's broker refuses a log directory that holds other folders.
+		return zoocfg.Embedded("data-zookeeper", flags)
+	}
+	if len(args) > 1 {
+		return zoocfg.FromArgs(args, flags)
+	}
+	cfg, warnings, err := zoocfg.Load(args[0], flags)
+	javaEnv := filepath.Join(filepath.Dir(args[0]), "java.env")
+	if text, _ := schema.ReadFile(javaEnv); flags == "" && bytes.Contains(text, []byte("-D")) {
+		warnings = append(warnings, javaEnv+": its flags are not in force; only zkServer reads it, from --config")
+	}
+	return cfg, warnings, err
+}
+
+func zooKeeperLog(out io.Writer, warnings []string) *slog.Logger {
+	log := obs.NewLogs(out, slog.LevelInfo).Named("zookeeper")
+	logWarnings(log, warnings)
+	return log
+}
+
+func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter {
+	return func(ctx context.Context) (*server, error) {
+		zk, err := ensemble.Start(ctx, ensemble.Options{Config: cfg, Log: log})
+		if err != nil {
+			e := &startError{cause: err, advice: strings.TrimSpace(err.Error() + "\n" + obs.Advice(err)), code: exitFailure}
+			if errors.Is(err, ensemble.ErrDataDir) {
+				e.code = exitNoDataDir
+			}
+			return nil, e
+		}
+		web := ensemble.Operate(ctx, zk)
+		took := time.Since(p.began).Milliseconds()
+		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took), "address", zk.Addr())
+		s := &server{fatal: zk.Fatal(), stop: func(context.Context) error {
+			web.Close()
+			return zk.Stop()
+		}}
+		if cfg.Path == "" {
+			s.banner = zooKeeperBanner(cfg.DataDir, zk.Addr(), web.Admin)
+		}
+		return s, nil
+	}
+}
+
+func zooKeeperBanner(dir string, clients, admin net.Addr) string {
+	bound, dial := describeAddr(clients)
+	text := fmt.Sprintf("\nZooKeeper listens on %s. Data is in %s.\n", bound, dir)
+	if admin != nil {
+		bound, _ = describeAddr(admin)
+		text += fmt.Sprintf("Its AdminServer listens on %s.\n", bound)
+	}
+	return fmt.Sprintf("%sTry, in another terminal:\n  %s zkCli -server %s create /hello world\n\n",
+		text, obs.Command(), dial)
+}
