@@ -59,13 +59,12 @@ var metricsKeys = []Key{
 		Doc: "Length of one such sample.",
 	},
 	{
-		Name: "replication.quota.window.num", Type: Int, Default: "11", Valid: "1..", Status: Later,
+		Name: "replication.quota.window.num", Type: Int, Default: "11", Valid: "1..",
 		Doc: "Samples kept for replication quotas.",
 	},
 	{
 		Name: "replication.quota.window.size.seconds", Type: Int, Default: "1", Valid: "1..",
-		Status: Later,
-		Doc:    "Length of one such sample.",
+		Doc: "Length of one such sample.",
 	},
 	{
 		Name: "telemetry.max.bytes", Type: Int, Default: "1048576", Valid: "1..",

@@ -34,7 +34,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "follower.replication.throttled.rate", Type: Long, Default: "9223372036854775807",
-		Valid: "0..", Mode: DynamicOnly, Status: Later,
+		Valid: "0..", Mode: DynamicOnly,
 		Doc: "Bytes a second that throttled replicas of this broker fetch.",
 	},
 	{
@@ -43,7 +43,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "leader.replication.throttled.rate", Type: Long, Default: "9223372036854775807",
-		Valid: "0..", Mode: DynamicOnly, Status: Later,
+		Valid: "0..", Mode: DynamicOnly,
 		Doc: "Bytes a second that throttled replicas are sent by this broker.",
 	},
 	{
@@ -56,8 +56,7 @@ var replicationKeys = []Key{
 	},
 	{
 		Name: "num.replica.fetchers", Type: Int, Default: "1", Valid: "1..", Mode: ClusterWide,
-		Status: Later,
-		Doc:    "Connections to each leader that replicas are fetched over.",
+		Doc: "Connections to each leader that replicas are fetched over.",
 	},
 	{
 		Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: "1000", Status: Nothing,
@@ -69,24 +68,23 @@ var replicationKeys = []Key{
 		Doc: "Bytes a second that moving replicas between directories may take.",
 	},
 	{
-		Name: "replica.fetch.backoff.ms", Type: Int, Default: "1000", Valid: "0..", Status: Later,
-		Doc: "How long a follower waits after a failed fetch.",
+		Name: "replica.fetch.backoff.ms", Type: Int, Default: "1000", Valid: "0..",
+		Doc: "Longest time a follower waits after a failed fetch.",
 	},
 	{
-		Name: "replica.fetch.max.bytes", Type: Int, Default: "1048576", Valid: "0..", Status: Later,
+		Name: "replica.fetch.max.bytes", Type: Int, Default: "1048576", Valid: "0..",
 		Doc: "Bytes of a partition that a follower asks for at a time.",
 	},
 	{
-		Name: "replica.fetch.min.bytes", Type: Int, Default: "1", Status: Later,
+		Name: "replica.fetch.min.bytes", Type: Int, Default: "1",
 		Doc: "Least bytes that a follower waits for.",
 	},
 	{
 		Name: "replica.fetch.response.max.bytes", Type: Int, Default: "10485760", Valid: "0..",
-		Status: Later,
-		Doc:    "Bytes that a follower asks for at a time.",
+		Doc: "Bytes that a follower asks for at a time.",
 	},
 	{
-		Name: "replica.fetch.wait.max.ms", Type: Int, Default: "500", Status: Later,
+		Name: "replica.fetch.wait.max.ms", Type: Int, Default: "500",
 		Doc: "Longest time a follower's fetch waits for data.",
 	},
 	{
@@ -94,19 +92,19 @@ var replicationKeys = []Key{
 		Doc: "How often high watermarks are written.",
 	},
 	{
-		Name: "replica.lag.time.max.ms", Type: Long, Default: "30000", Status: Later,
+		Name: "replica.lag.time.max.ms", Type: Long, Default: "30000",
 		Doc: "A follower that is behind for this long leaves the in-sync replicas.",
 	},
 	{
-		Name: "replica.selector.class", Type: Str, Default: Null, Status: Later,
-		Doc: "Chooses the replica that a consumer reads from.",
+		Name: "replica.selector.class", Type: Str, Default: Null,
+		Doc: "Set to Apache's RackAwareReplicaSelector to let consumers read from a replica in their rack.",
 	},
 	{
-		Name: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536", Status: Later,
-		Doc: "Receive buffer of a follower's connection.",
+		Name: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536", Status: Nothing,
+		Doc: "Receive buffer of a follower's connection. The operating system sizes it here.",
 	},
 	{
-		Name: "replica.socket.timeout.ms", Type: Int, Default: "30000", Status: Later,
+		Name: "replica.socket.timeout.ms", Type: Int, Default: "30000",
 		Doc: "Socket timeout of a follower's connection.",
 	},
 	{

@@ -54,8 +54,7 @@ var topicKeys = []Key{
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: List, Default: "", Valid: "replicas",
-		Status: Later,
-		Doc:    "Replicas whose fetching is throttled, as partition:broker pairs, or *.",
+		Doc: "Replicas whose fetching is throttled, as partition:broker pairs, or *.",
 	},
 	{
 		Name: "index.interval.bytes", Type: Int, Default: "4096", Valid: "0..",
@@ -68,8 +67,7 @@ var topicKeys = []Key{
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: List, Default: "", Valid: "replicas",
-		Status: Later,
-		Doc:    "Replicas that are served throttled, as partition:broker pairs, or *.",
+		Doc: "Replicas that are served throttled, as partition:broker pairs, or *.",
 	},
 	{
 		Name: "local.retention.bytes", Type: Long, Default: "-2", Valid: "-2..", Status: Later,

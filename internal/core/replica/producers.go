@@ -24,6 +24,13 @@ type entry struct {
 	timestamp  int64
 }
 
+func entryOf(v batch.View) entry {
+	return entry{
+		lastSeq: addSequence(v.BaseSequence(), v.LastOffsetDelta()), delta: v.LastOffsetDelta(),
+		lastOffset: v.LastOffset(), timestamp: v.MaxTimestamp(),
+	}
+}
+
 func (e *entry) firstSeq() int32          { return backSequence(e.lastSeq, e.delta) }
 func (e *entry) baseOffset() batch.Offset { return e.lastOffset - batch.Offset(e.delta) }
 
@@ -34,6 +41,7 @@ type producer struct {
 	timestamp        int64        // of the last batch or marker
 	txnFirst         batch.Offset // first offset of the open transaction, -1 for none
 	n                int8         // batches remembered
+	fromSnapshot     bool         // earlier batches may be in the log; see Restore
 	batches          [window]entry
 	older, newer     *producer // by last append, for the bound
 }
@@ -193,10 +201,7 @@ func (p *Producers) Append(v batch.View) *Aborted {
 	if epoch := v.ProducerEpoch(); epoch != known.epoch {
 		known.epoch, known.n = epoch, 0
 	}
-	known.remember(entry{
-		lastSeq: addSequence(v.BaseSequence(), v.LastOffsetDelta()), delta: v.LastOffsetDelta(),
-		lastOffset: v.LastOffset(), timestamp: v.MaxTimestamp(),
-	})
+	known.remember(entryOf(v))
 	delete(p.guards, id)
 	if v.Transactional() && known.txnFirst < 0 {
 		known.txnFirst = v.BaseOffset()

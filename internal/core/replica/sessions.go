@@ -35,6 +35,8 @@ type Part struct {
 	MaxBytes     int32
 	LeaderEpoch  int32 // -1: not checked
 	LastFetched  int32 // epoch of the last fetched record, -1: not checked
+	idleRounds   int32
+	suspended    bool
 	highWater    batch.Offset
 	sentLogStart batch.Offset
 	prev, next   *Part
@@ -43,6 +45,9 @@ type Part struct {
 // Session is what one client fetches, in the order of its turns. The zero value is an empty one without a
 // cache.
 type Session struct {
+	// Attachment is for the owner of the cache.
+	Attachment any
+
 	id          int32
 	epoch       int32 // the one that the next request must carry
 	byID        bool
@@ -71,6 +76,7 @@ func (s *Session) Put(p Part) {
 	if old := s.parts[p.PartKey]; old != nil {
 		old.FetchOffset, old.LogStart, old.MaxBytes = p.FetchOffset, p.LogStart, p.MaxBytes
 		old.LeaderEpoch, old.LastFetched = p.LeaderEpoch, p.LastFetched
+		s.Resume(old)
 		return
 	}
 	if s.parts == nil {
@@ -86,10 +92,33 @@ func (s *Session) Put(p Part) {
 // Forget takes a partition out.
 func (s *Session) Forget(k PartKey) {
 	if p := s.parts[k]; p != nil {
+		s.Resume(p)
 		delete(s.parts, k)
 		s.unlink(p)
 	}
 }
+
+// Suspend keeps a partition in the session but out of the list that First and Next walk, until Resume or Put.
+func (s *Session) Suspend(p *Part) {
+	s.unlink(p)
+	p.suspended = true
+}
+
+// Resume puts a partition back at the end of the list, and reports whether it was suspended.
+func (s *Session) Resume(p *Part) bool {
+	if !p.suspended {
+		return false
+	}
+	p.suspended, p.idleRounds = false, 0
+	s.link(p)
+	return true
+}
+
+// IdleRounds is the number of consecutive responses that did not hold the partition.
+func (p *Part) IdleRounds() int32 { return p.idleRounds }
+
+// LastTold returns the offsets of the last response that held the partition, or -1.
+func (p *Part) LastTold() (highWatermark, logStart batch.Offset) { return p.highWater, p.sentLogStart }
 
 // Answer is what a read of a partition gave.
 type Answer struct {
@@ -104,6 +133,9 @@ type Answer struct {
 func (s *Session) Tell(p *Part, a Answer) bool {
 	tell := a.Data || a.Failed || a.Always || a.HighWatermark != p.highWater || a.LogStart != p.sentLogStart
 	p.highWater, p.sentLogStart = a.HighWatermark, a.LogStart
+	if p.idleRounds++; tell {
+		p.idleRounds = 0
+	}
 	if a.Failed {
 		p.highWater = -1 // so that the next answer is told whatever it is
 	}
@@ -181,7 +213,7 @@ func (c *Sessions) Begin(now time.Time, id, epoch int32, byID bool) (*Session, k
 		return nil, kerr.FetchSessionTopicIDError
 	}
 	s.busy, s.used = true, now
-	s.epoch = nextEpoch(s.epoch)
+	s.epoch = NextSessionEpoch(s.epoch)
 	return s, kerr.None
 }
 
@@ -261,7 +293,8 @@ func (c *Sessions) newID() int32 {
 	}
 }
 
-func nextEpoch(e int32) int32 {
+// NextSessionEpoch is the epoch of the request after one of epoch e.
+func NextSessionEpoch(e int32) int32 {
 	if e == math.MaxInt32 {
 		return 1
 	}

@@ -49,8 +49,12 @@ func (c *epochCache) assign(e batch.Epoch, o batch.Offset) {
 	if n > 0 && es[n-1].Epoch == e && es[n-1].Start <= o || e < 0 {
 		return
 	}
-	for n > 0 && (es[n-1].Epoch >= e || es[n-1].Start >= o) {
+	for n > 0 && (es[n-1].Epoch > e || es[n-1].Start >= o) {
 		n--
+	}
+	if n > 0 && es[n-1].Epoch == e { // The epoch goes on after a leader that wrote nothing.
+		n--
+		o = es[n].Start
 	}
 	c.set(append(slices.Clone(es[:n]), EpochEntry{e, o}))
 }

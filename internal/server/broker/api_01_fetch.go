@@ -16,30 +16,35 @@ import (
 
 // fetch is one Fetch request: what was asked, and what there is. Pooled; a connection's goroutine owns it.
 type fetch struct {
-	b         *Broker
-	version   int16
-	replica   int32 // a follower's node id, negative for consumers
-	maxWait   int32
-	minBytes  int
-	maxBytes  int
-	committed bool
-	sessionID int32
-	epoch     int32
-	names     []byte // what topic names are copied to: the request's bytes don't outlive its parking
-	list      []fetchPart
-	forgotten []replica.PartKey
+	b           *Broker
+	version     int16
+	replica     int32  // a follower's node id, negative for consumers
+	brokerEpoch int64  // a follower's
+	rack        string // a consumer's
+	maxWait     int32
+	minBytes    int
+	maxBytes    int
+	committed   bool
+	sessionID   int32
+	epoch       int32
+	names       []byte // what topic names are copied to: the request's bytes don't outlive its parking
+	list        []fetchPart
+	forgotten   []replica.PartKey
 
 	session *replica.Session // nil without one
 	full    bool             // every partition is told, changed or not
 	until   time.Time
-	total   int // bytes read
-	failed  bool
+	total   int  // bytes read
+	urgent  bool // A partition has an answer that does not wait for minBytes.
+	reread  bool // This is not the first read.
+	expired bool
 	start   int                   // of the reply, in what the connection writes
 	fresh   *partition.FreshBatch // has the batch that this fetch waited for, while who appended it answers
 
-	parked   partition.ParkedFetch
-	waits    []partition.Waiter
-	onResume func(*wire.Request)
+	parked       partition.ParkedFetch
+	waits        []partition.Waiter
+	committedNow partition.Notifications // the requests that a follower's position completes
+	onResume     func(*wire.Request)
 }
 
 // fetchPart is one partition of a request, or of its session.
@@ -55,7 +60,8 @@ type fetchPart struct {
 	part        *replica.Part
 
 	p     *Partition
-	bound batch.Offset // up to where was read
+	role  *partition.Role // under which it was read
+	bound batch.Offset    // up to where was read
 	got   fetched
 	tell  bool
 }
@@ -67,9 +73,14 @@ type fetched struct {
 	slice          seglog.Slice
 	fresh          batch.View // instead of slice
 	aborted        []seglog.AbortedTxn
+	readReplica    meta.NodeID // where the consumer should go instead
 	diverging      bool
 	divEpoch       int32
 	divEnd         batch.Offset
+}
+
+func noRecords(code kerr.Code) fetched {
+	return fetched{code: code, hw: -1, lso: -1, start: -1, readReplica: meta.NoNode}
 }
 
 var fetches sync.Pool
@@ -106,10 +117,17 @@ func (b *Broker) serveFetch(r *wire.Request) {
 	q.serve(r)
 }
 
-func (q *fetch) free() {
+// endSession releases the session. That precedes the response, which the next request may follow at once.
+func (q *fetch) endSession() {
 	if q.session != nil {
 		q.b.sessions.end(q.session)
+		q.session = nil
 	}
+}
+
+func (q *fetch) free() {
+	q.endSession()
+	q.reread, q.expired = false, false
 	clear(q.list)
 	clear(q.forgotten)
 	q.b, q.session, q.sessionID, q.full, q.committed, q.fresh = nil, nil, 0, false, false, nil
@@ -131,9 +149,10 @@ func (q *fetch) serve(r *wire.Request) {
 	q.free()
 }
 
-// enough tells whether to answer now (broker.md 5.7).
+// enough tells whether to answer now.
 func (q *fetch) enough() bool {
-	return q.maxWait <= 0 || q.total >= q.minBytes || q.failed || len(q.list) == 0
+	return q.maxWait <= 0 || q.total >= q.minBytes || q.urgent ||
+		len(q.list) == 0 && (q.session == nil || q.session.Len() == 0)
 }
 
 // park puts the fetch where its condition will come true: on its partitions. False: it may have come true
@@ -142,18 +161,26 @@ func (q *fetch) park() bool {
 	q.release()
 	q.fresh = nil
 	q.parked.Missing.Store(int64(q.minBytes - q.total))
-	q.waits = slices.Grow(q.waits[:0], len(q.list))[:len(q.list)]
+	q.waits = slices.Grow(q.waits[:0], len(q.list)+1)[:len(q.list)]
 	for i := range q.list {
 		w := &q.waits[i]
 		w.Fetch = &q.parked
 		q.list[i].p.Waiters(q.isolation()).Add(w)
 	}
+	changed := false
+	if resumed := q.resumed(); resumed != nil {
+		q.waits = append(q.waits, partition.Waiter{Fetch: &q.parked})
+		resumed.waiters.Add(&q.waits[len(q.list)])
+		changed = !resumed.empty()
+	}
 	for i := range q.list {
 		f := &q.list[i]
-		if f.p.Bound(q.isolation()) != f.bound || !f.p.Role().Leading {
-			q.leave()
-			return false
-		}
+		changed = changed || f.p.Bound(q.isolation()) != f.bound || f.p.Role() != f.role ||
+			f.p.LogStart() != f.got.start || q.b.env.FollowerReads && f.p.HW() != f.got.hw
+	}
+	if changed {
+		q.leave()
+		return false
 	}
 	q.b.m.ParkedFetch.Add(1)
 	return true
@@ -178,7 +205,7 @@ func (q *fetch) resume(r *wire.Request) {
 		q.free()
 		return
 	}
-	if late {
+	if q.expired = late; late {
 		q.b.m.FetchExpired.Inc()
 	}
 	q.fresh, _ = r.Offered().(*partition.FreshBatch)
@@ -189,11 +216,12 @@ func (q *fetch) resume(r *wire.Request) {
 func (q *fetch) read() {
 	q.release()
 	h := q.b.host.Table()
-	q.total, q.failed = 0, false
+	q.addResumed()
+	q.total, q.urgent = 0, false
 	left := q.maxBytes
 	for i := range q.list {
 		f := &q.list[i]
-		f.got = fetched{hw: -1, lso: -1, start: -1}
+		f.got = noRecords(kerr.None)
 		q.resolve(h, f)
 		if f.p != nil {
 			q.readPartition(f, left, q.total == 0)
@@ -201,8 +229,11 @@ func (q *fetch) read() {
 		n := f.got.size()
 		q.total += n
 		left -= n
-		q.failed = q.failed || f.got.code != kerr.None || f.got.diverging
+		q.urgent = q.urgent || f.got.code != kerr.None || f.got.diverging || f.got.readReplica >= 0 ||
+			q.hasNewsForFollower(f)
 	}
+	q.reread = true
+	q.committedNow.Resume()
 }
 
 // release lets go of the files of the last read.
@@ -271,50 +302,76 @@ func (q *fetch) fit(limit int, first bool) int {
 	return limit
 }
 
-// readPartition reads for one partition of a request: at most left bytes, or one batch however big if one is
-// set.
-func (q *fetch) readPartition(f *fetchPart, left int, one bool) {
-	p := f.p
-	r := p.Role()
-	got := &f.got
-	switch {
-	case p.Offline():
-		got.code = kerr.KafkaStorageError
-	case !r.Leading, q.replica >= 0 && !slices.Contains(r.Replicas, meta.NodeID(q.replica)):
-		got.code = kerr.NotLeaderOrFollower
-	default:
-		got.code = r.CheckEpoch(max(f.leaderEpoch, -1)) // here, any negative one is none
+// followerReadsSince is the first version whose consumers may read from a follower (KIP-392).
+const followerReadsSince = 11
+
+// checkRole returns the error if this replica may not serve the request.
+func (q *fetch) checkRole(f *fetchPart) kerr.Code {
+	r := f.role
+	if f.p.Offline() {
+		return kerr.KafkaStorageError
 	}
-	if got.code != kerr.None {
+	if code := r.CheckEpoch(max(f.leaderEpoch, -1)); code != kerr.None {
+		return code
+	}
+	var allowed bool
+	switch {
+	case q.replica >= 0:
+		allowed = r.Leading && slices.Contains(r.Replicas, meta.NodeID(q.replica))
+	case r.Leading, q.replica == debugReplica:
+		allowed = true
+	default: // A follower that lags sends consumers back: OFFSET_OUT_OF_RANGE could make them reset.
+		allowed = q.version >= followerReadsSince && r.Following && r.InISR(q.b.cfg.NodeID) && f.offset <= f.p.LEO()
+	}
+	if !allowed {
+		return kerr.NotLeaderOrFollower
+	}
+	return kerr.None
+}
+
+// readPartition reads at most left bytes, or one batch however big if one is set.
+func (q *fetch) readPartition(f *fetchPart, left int, one bool) {
+	f.role = f.p.Role()
+	if f.got.code = q.checkRole(f); f.got.code != kerr.None {
 		return
 	}
+	if q.checkPosition(f) && f.offset < f.bound && (left > 0 || one) && !q.throttled(f) {
+		q.readSlice(f, q.fit(min(left, int(f.maxBytes)), one), one)
+	}
+	// Reads take no lock. In a later epoch the log may have been truncated under this one.
+	if f.p.LeaderEpoch() != f.role.LeaderEpoch {
+		f.got.slice.Release()
+		f.got = noRecords(kerr.NotLeaderOrFollower)
+	}
+}
+
+// checkPosition checks the fetch offset and fills in the partition's offsets. It reports whether to read.
+func (q *fetch) checkPosition(f *fetchPart) bool {
+	p, got := f.p, &f.got
 	if q.committed {
 		if err := p.LoadProducers(); err != nil {
 			q.storageError(f, err)
-			return
+			return false
 		}
 	}
-	if f.lastFetched >= 0 && f.lastFetched != r.LeaderEpoch && q.diverges(f) {
-		return
+	if f.role.Leading && f.lastFetched >= 0 && f.lastFetched != f.role.LeaderEpoch && q.diverges(f) {
+		return false
+	}
+	start := p.LogStart()
+	if f.offset < start || f.offset > p.LEO() {
+		got.code = kerr.OffsetOutOfRange
+	} else if q.replica >= 0 {
+		got.code = q.updateFollowerState(f)
+	}
+	if got.code != kerr.None {
+		return false
 	}
 	f.bound = p.Bound(q.isolation())
-	hw, lso, start, end := p.HW(), p.LSO(), p.LogStart(), p.LEO()
-	if f.offset < start || f.offset > end {
-		got.code = kerr.OffsetOutOfRange
-		return
+	got.lso, got.hw, got.start = p.LSO(), p.HW(), start
+	if q.b.env.FollowerReads && q.replica == -1 && q.rack != "" {
+		got.readReplica = p.ReadReplica(q.rack, f.offset)
 	}
-	got.hw, got.lso, got.start = hw, lso, start
-	if q.replica >= 0 {
-		var n partition.Notifications
-		p.UpdateFollowerState(r.LeaderEpoch, replica.FollowerFetch{
-			Replica: meta.NodeID(q.replica), BrokerEpoch: replica.NoBrokerEpoch, LogStart: f.logStart,
-			LogEnd: f.offset,
-		}, &n)
-		n.Wake()
-	}
-	if f.offset < f.bound && (left > 0 || one) {
-		q.readSlice(f, q.fit(min(left, int(f.maxBytes)), one), one)
-	}
+	return got.readReplica == meta.NoNode
 }
 
 func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
@@ -337,7 +394,7 @@ func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
 }
 
 func (q *fetch) storageError(f *fetchPart, err error) {
-	f.got = fetched{hw: -1, lso: -1, start: -1, code: f.p.ReadError(f.offset, err)}
+	f.got = noRecords(f.p.ReadError(f.offset, err))
 }
 
 // diverges tells where the client's log and this one part, if they do (KIP-595).
@@ -348,10 +405,10 @@ func (q *fetch) diverges(f *fetchPart) bool {
 	case err != nil:
 		q.storageError(f, err)
 		return true
-	case end == seglog.NoOffset:
+	case end == seglog.NoOffset, f.offset < p.LogStart():
 		f.got.code = kerr.OffsetOutOfRange
 		return true
-	case int32(e) < f.lastFetched || end < f.offset:
+	case replica.Diverges(replica.EpochEnd{Epoch: e, End: end}, batch.Epoch(f.lastFetched), f.offset):
 		f.got.diverging, f.got.divEpoch, f.got.divEnd = true, int32(e), end
 		f.got.hw, f.got.lso, f.got.start = p.HW(), p.LSO(), p.LogStart()
 		return true

@@ -42,6 +42,10 @@ func (q *fetch) answer(r *wire.Request) {
 		}
 	}
 	q.choose()
+	if q.replica >= 0 {
+		q.countReplicated()
+		q.suspendIdle()
+	}
 	flex := q.version >= 12
 	o := r.Begin()
 	q.start = len(o.B)
@@ -56,6 +60,7 @@ func (q *fetch) answer(r *wire.Request) {
 	} else {
 		o.B = appendTags(o.B, flex)
 	}
+	q.endSession()
 	r.End(o)
 	if q.replica < 0 {
 		q.b.m.BytesOut.Add(int64(q.total))
@@ -82,6 +87,7 @@ func (q *fetch) answerEmpty(r *wire.Request, throttle int32) {
 	b := q.appendHead(o.B, throttle)
 	b = appendCount(b, 0, flex)
 	o.B = appendTags(b, flex)
+	q.endSession()
 	r.End(o)
 }
 
@@ -98,7 +104,7 @@ func (q *fetch) choose() {
 		}
 		changed := q.session.Tell(f.part, replica.Answer{
 			HighWatermark: f.got.hw, LogStart: f.got.start, Data: f.got.size() > 0,
-			Failed: f.got.code != kerr.None, Always: f.got.diverging,
+			Failed: f.got.code != kerr.None, Always: f.got.diverging || f.got.readReplica >= 0,
 		})
 		f.tell = changed || q.full
 	}
@@ -167,7 +173,7 @@ func (q *fetch) appendPart(o *wire.Out, f *fetchPart) {
 	}
 	b = q.appendAborted(b, f)
 	if q.version >= 11 {
-		b = append32(b, -1) // preferred read replica
+		b = append32(b, int32(f.got.readReplica))
 	}
 	n := f.got.size()
 	b = appendCount(b, n, flex)

@@ -14,7 +14,7 @@ import (
 func (q *fetch) decode(body []byte) error {
 	v := q.version
 	c := cursor{b: body, flex: v >= 12}
-	q.replica = -1
+	q.replica, q.brokerEpoch, q.rack = -1, replica.NoBrokerEpoch, ""
 	if v <= 14 {
 		q.replica = c.i32()
 	}
@@ -44,11 +44,11 @@ func (q *fetch) decode(body []byte) error {
 		}
 	}
 	if v >= 11 {
-		c.str() // rack
+		q.rack = q.keep(c.str())
 	}
 	c.tagged(func(tag uint64, t *cursor) {
 		if tag == 1 && v >= 15 {
-			q.replica = t.i32()
+			q.replica, q.brokerEpoch = t.i32(), t.i64()
 		}
 	})
 	if c.bad {
@@ -63,10 +63,14 @@ func (q *fetch) topicOf(c *cursor) (name string, id [16]byte) {
 	if q.version >= 13 {
 		return "", c.uuid()
 	}
-	raw := c.str()
+	return q.keep(c.str()), id
+}
+
+// keep copies a string out of the request, whose bytes do not outlive its parking.
+func (q *fetch) keep(raw []byte) string {
 	at := len(q.names)
 	q.names = append(q.names, raw...)
-	return borrow(q.names[at:]), id
+	return borrow(q.names[at:])
 }
 
 func (q *fetch) decodePart(c *cursor, topic string, id [16]byte) {
@@ -87,7 +91,7 @@ func (q *fetch) decodePart(c *cursor, topic string, id [16]byte) {
 	q.list = append(q.list, f)
 }
 
-// begin finds or makes the session (broker.md 5.6); the code is that of the whole response.
+// begin finds or makes the session (KIP-227); the code is that of the whole response.
 func (q *fetch) begin(now time.Time) kerr.Code {
 	byID := q.version >= 13
 	if q.epoch <= replica.InitialEpoch {
@@ -97,6 +101,9 @@ func (q *fetch) begin(now time.Time) kerr.Code {
 		q.full = true
 		if q.epoch == replica.InitialEpoch && q.version >= 7 && len(q.list) > 0 {
 			s := new(replica.Session)
+			if q.replica >= 0 {
+				s.Attachment = new(resumedParts)
+			}
 			q.putAll(s)
 			if q.b.sessions.create(now, s, byID, q.replica >= 0) {
 				q.session = s
@@ -133,11 +140,15 @@ func (q *fetch) putAll(s *replica.Session) {
 func (q *fetch) fromSession() {
 	q.list = q.list[:0]
 	for p := q.session.First(); p != nil; p = p.Next() {
-		q.list = append(q.list, fetchPart{
-			topic: p.Topic, id: p.ID, n: p.Partition, leaderEpoch: p.LeaderEpoch, lastFetched: p.LastFetched,
-			maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, part: p,
-		})
+		q.addSessionPart(p)
 	}
+}
+
+func (q *fetch) addSessionPart(p *replica.Part) {
+	q.list = append(q.list, fetchPart{
+		topic: p.Topic, id: p.ID, n: p.Partition, leaderEpoch: p.LeaderEpoch, lastFetched: p.LastFetched,
+		maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, part: p,
+	})
 }
 
 func isOutOfRange(err error) bool { return errors.Is(err, seglog.ErrOffsetOutOfRange) }

@@ -21,7 +21,7 @@ func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 	b.applySettings(img, d)
 	b.applyConfigs(img, d)
 	u := hosting.Update{
-		Brokers: img, RecoveryThreads: b.recoveryThreads,
+		Brokers: img, BrokersChanged: len(d.Brokers) > 0, RecoveryThreads: b.recoveryThreads,
 		Config: func(topic string) *partition.Config { return b.rulesOf(img, topic) },
 	}
 	table := b.host.Table()

@@ -27,6 +27,8 @@ type Broker struct {
 	clients  clientMetrics
 	shares   shareGroups
 
+	leaderThrottle, followerThrottle *partition.Throttle
+
 	creating creations       // topics made on demand
 	idle     map[string]bool // keys of configs that were warned about
 

@@ -8,6 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // Config is what a Broker needs to know. Zero values mean the defaults told beside them.
@@ -21,6 +22,8 @@ type Config struct {
 	// node. If it is false and this is the only node, a client is told the address it dialled.
 	Announced bool
 
+	Network transport.Network // to other brokers; default: the OS's
+
 	FS      vfs.FS   // default: the OS's
 	LogDirs []string // log.dirs, formatted
 	// DirIDs are the directory ids by position in LogDirs; used to find out which dirs a partition is assigned
@@ -29,8 +32,7 @@ type Config struct {
 	// FailedDirs are those of log.dirs that can't even be identified, and why.
 	FailedDirs map[string]error
 
-	// Node is this node's static configuration, which DescribeConfigs and the like answer from; nil: they aren't
-	// served.
+	// Node is this node's static configuration. It is required.
 	Node *config.Server
 	// Logs are the levels of loggers, which configs of kind BROKER_LOGGER read and change; nil: there are none.
 	Logs *obs.Logs

@@ -51,6 +51,7 @@ func (b *Broker) applySettings(img *meta.Image, d *meta.Delta) {
 	}
 	now := b.cfg.Node.With(b.dynamic(img))
 	b.env.ProducerExpiryMs.Store(int64(now.Int("producer.id.expiration.ms")))
+	b.applyReplicationSettings(now)
 	b.recoveryThreads = now.Int("num.recovery.threads.per.data.dir")
 }
 

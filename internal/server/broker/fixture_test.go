@@ -137,7 +137,7 @@ func (f *fixture) crash() {
 	f.srv.Shutdown(ctx)
 	close(f.Broker.stop)
 	f.Broker.wg.Wait()
-	if err := f.LogDirs().Abandon(); err != nil {
+	if err := f.Host().Abandon(); err != nil {
 		f.t.Fatal(err)
 	}
 }

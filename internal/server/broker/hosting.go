@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
@@ -20,7 +18,7 @@ func (b *Broker) openHost() (err error) {
 	c := &b.cfg
 	b.env = &partition.Env{
 		NodeID: c.NodeID, Log: c.Log, Metrics: &b.m.Partition, Now: c.Now, MaxProducers: c.MaxProducers,
-		VerifyTransactions: c.VerifyTransactions, MaxLag: 30 * time.Second,
+		VerifyTransactions: c.VerifyTransactions,
 	}
 	b.env.ProducerExpiryMs.Store(c.ProducerExpiry.Milliseconds())
 	dirs := logdirs.Config{
@@ -34,6 +32,7 @@ func (b *Broker) openHost() (err error) {
 	}
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
+		Fetchers: b.configureReplication(),
 	})
 	return err
 }

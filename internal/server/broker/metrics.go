@@ -11,6 +11,8 @@ type Metrics struct {
 	Partition partition.Metrics
 	LogDirs   logdirs.Metrics
 
+	ReplicationBytesIn, ReplicationBytesOut obs.Counter
+
 	BytesIn, BytesOut, BytesRejected   obs.Counter
 	MessagesIn                         obs.Counter
 	ProducePartitions, FetchPartitions obs.Counter // Total…RequestsPerSec: per partition

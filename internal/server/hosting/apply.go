@@ -10,9 +10,10 @@ import (
 
 // Update is a change of what the controller assigns.
 type Update struct {
-	Brokers replica.Brokers
-	Topics  []*meta.Topic      // created or changed
-	Deleted []*partition.Topic // from Table
+	Brokers        replica.Brokers
+	BrokersChanged bool
+	Topics         []*meta.Topic      // created or changed
+	Deleted        []*partition.Topic // from Table
 	// Config returns the configuration for a topic's new partitions.
 	Config func(topic string) *partition.Config
 	// RecoveryThreads is num.recovery.threads.per.data.dir.
@@ -42,6 +43,9 @@ func (h *Host) Apply(u Update) {
 				h.setRole(p, state)
 			}
 		}
+	}
+	if u.BrokersChanged {
+		signal(h.brokersChanged)
 	}
 	if h.active != wasActive {
 		for p := range table.Partitions() {
@@ -120,6 +124,7 @@ func (h *Host) setRole(p *partition.Partition, state *meta.Partition) {
 }
 
 func (h *Host) onRoleChange(p *partition.Partition, old *partition.Role) {
+	h.fetchers.Update(p)
 	role := p.Role()
 	newEpoch := role.LeaderEpoch != old.LeaderEpoch
 	switch {

@@ -1,10 +1,17 @@
 package hosting
 
 import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/fetcher"
 	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/server/partition"
 )
@@ -15,6 +22,8 @@ type Config struct {
 	Env *partition.Env
 	// Dirs configures the log directories. Open sets its Table.
 	Dirs logdirs.Config
+	// Fetchers configures the followers. Open sets its BrokerEpoch.
+	Fetchers fetcher.Config
 	// Incarnation identifies this run of the broker in its registration.
 	Incarnation meta.UUID
 	// OnLead is called when a partition enters a leader epoch that this broker leads.
@@ -30,18 +39,31 @@ type Host struct {
 	table   atomic.Pointer[partition.Table]
 	brokers atomic.Pointer[replica.Brokers]
 	epoch   atomic.Int64 // of this run's registration; -1 before it
+	inSync  atomic.Bool  // All replicas have been in their ISRs since the start.
+
+	fetchers       *fetcher.Pool
+	isr            isrQueue
+	isrLog         *slog.Logger
+	brokersChanged chan struct{}
+	stop           chan struct{}
+	wg             sync.WaitGroup
 
 	active bool // Replicas take their roles. Owned by Apply.
 }
 
 // Open opens the log directories and returns a Host without partitions.
 func Open(cfg Config) (*Host, error) {
-	h := &Host{cfg: cfg}
+	h := &Host{
+		cfg: cfg, stop: make(chan struct{}), brokersChanged: make(chan struct{}, 1),
+		isr: isrQueue{ready: make(chan struct{}, 1), changes: isrChanges{}}, isrLog: obs.RateLimited(cfg.Env.Log),
+	}
+	cfg.Fetchers.BrokerEpoch = h.epoch.Load
+	h.fetchers = fetcher.NewPool(cfg.Fetchers)
 	h.table.Store(partition.NewTable())
 	h.brokers.Store(new(replica.Brokers(meta.Empty())))
 	h.epoch.Store(-1)
 	cfg.Env.Brokers = func() replica.Brokers { return *h.brokers.Load() }
-	cfg.Env.ProposeISR = func(*partition.Partition, *replica.ISRChange) {}
+	cfg.Env.ProposeISR = func(p *partition.Partition, c *replica.ISRChange) { h.isr.put(p, c, false) }
 	cfg.Dirs.Table = h.Table
 	var err error
 	if h.dirs, err = logdirs.Open(cfg.Dirs); err != nil {
@@ -56,9 +78,38 @@ func (h *Host) Table() *partition.Table { return h.table.Load() }
 // Dirs returns the log directories.
 func (h *Host) Dirs() *logdirs.Set { return h.dirs }
 
+// Fetchers returns the fetchers of the followers.
+func (h *Host) Fetchers() *fetcher.Pool { return h.fetchers }
+
+// Ready returns an error until all replicas have rejoined their ISRs after the start, so that a rolling
+// restart can move on to the next broker. It does not wait for replicas that a reassignment adds or that have
+// no leader, and a replica that falls behind later does not make the broker unready.
+func (h *Host) Ready() error {
+	if h.inSync.Load() {
+		return nil
+	}
+	if h.epoch.Load() < 0 {
+		return errors.New("the broker is not registered")
+	}
+	self, behind := h.cfg.Env.NodeID, 0
+	var example *partition.Partition
+	for p := range h.Table().Partitions() {
+		if r := p.Role(); r.Leader != meta.NoNode && !r.InISR(self) && !slices.Contains(r.Adding, self) {
+			behind, example = behind+1, p
+		}
+	}
+	if behind > 0 {
+		return fmt.Errorf("%d replicas are not in sync yet, such as %s", behind, example)
+	}
+	h.inSync.Store(true)
+	return nil
+}
+
 // Start starts the background work.
 func (h *Host) Start() {
 	h.dirs.Start()
+	h.wg.Go(h.sendISRChanges)
+	h.wg.Go(h.checkISRs)
 }
 
 // Close stops the background work and closes the logs.
@@ -66,9 +117,22 @@ func (h *Host) Start() {
 // A run that never registered passes on the previous run's marker. If it claimed the epoch in the metadata,
 // the controller would not learn that the previous run crashed, and could elect a replica that lost records.
 func (h *Host) Close() error {
+	h.stopReplication()
 	epoch := h.epoch.Load()
 	if epoch < 0 {
 		epoch = h.dirs.PreviousEpoch()
 	}
 	return h.dirs.Close(epoch)
+}
+
+// Abandon stops the background work and releases the logs without writing anything, as a crash does.
+func (h *Host) Abandon() error {
+	h.stopReplication()
+	return h.dirs.Abandon()
+}
+
+func (h *Host) stopReplication() {
+	close(h.stop)
+	h.fetchers.Close()
+	h.wg.Wait()
 }

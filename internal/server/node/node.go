@@ -222,7 +222,7 @@ func (n *Node) controllerConfig() controller.Config {
 
 func (n *Node) buildBroker() error {
 	c := brokerConfig(n.cfg, n.id)
-	c.Incarnation = n.incarnation
+	c.Incarnation, c.Network = n.incarnation, n.network
 	c.Announced = true
 	for _, l := range n.cfg.BrokerListeners {
 		c.Announced = c.Announced && n.cfg.Registers(l.Name)

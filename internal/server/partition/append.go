@@ -137,7 +137,14 @@ func (p *Partition) checkSequence(v batch.View, o AppendOptions) replica.Verdict
 	if o.coordinator {
 		return replica.Verdict{Code: p.producers.CheckOwn(v, o.Guard)}
 	}
-	return p.producers.Check(v, o.Guard)
+	verdict := p.producers.Check(v, o.Guard)
+	if verdict.Code == kerr.OutOfOrderSequenceNumber {
+		if err := p.restoreRecentBatches(v.ProducerID()); err != nil {
+			return replica.Verdict{Code: p.StorageError("reading a producer's recent batches", err)}
+		}
+		verdict = p.producers.Check(v, o.Guard)
+	}
+	return verdict
 }
 
 // write assigns the batch its offsets and appends it. The caller holds mu and leads.

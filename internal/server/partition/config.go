@@ -15,11 +15,15 @@ type Config struct {
 	Log     seglog.Config
 	Compact compact.Config
 	MinISR  int
+
+	leaderThrottled, followerThrottled throttledReplicas
 }
 
 // NewConfig converts a topic's effective configuration.
 func NewConfig(c config.TopicConfig) *Config {
 	r := &Config{MinISR: c.MinInsyncReplicas}
+	r.leaderThrottled = parseThrottledReplicas(c.LeaderThrottledReplicas)
+	r.followerThrottled = parseThrottledReplicas(c.FollowerThrottledReplicas)
 	r.Batch = batch.Rules{
 		MaxBytes: c.MaxMessageBytes, Compacted: c.CleanupCompact, LogAppendTime: c.LogAppendTime,
 		BeforeMaxMs: c.TimestampBeforeMaxMs, AfterMaxMs: c.TimestampAfterMaxMs, Level: batch.DefaultLevel,

@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"errors"
+	"io"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/compact"
@@ -53,6 +54,29 @@ func (p *Partition) loadProducers() error {
 	if log.EndOffset()-from > MaxReplay {
 		p.storeProducers()
 	}
+	return nil
+}
+
+// restoreSpan is how many offsets before a producer's last batch restoreRecentBatches searches.
+const restoreSpan = 1 << 20
+
+// restoreRecentBatches reads the batches that a snapshot omitted of a producer, at most once. A snapshot has
+// only the last batch, but a producer may retry its last five. The caller holds mu.
+func (p *Partition) restoreRecentBatches(producer int64) error {
+	restore := p.producers.BeginRestore(producer)
+	if restore == nil {
+		return nil
+	}
+	err := p.Log().VisitHeaders(max(restore.Before-restoreSpan, p.LogStart()), func(v batch.View) error {
+		if !restore.Add(v) {
+			return io.EOF
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	restore.Finish()
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -29,6 +30,9 @@ func (r *Role) CheckEpoch(epoch int32) kerr.Code {
 	}
 	return kerr.UnknownLeaderEpoch
 }
+
+// InISR reports whether a replica is in sync.
+func (r *Role) InISR(id meta.NodeID) bool { return slices.Contains(r.ISR, id) }
 
 // LeadsSince reports whether this replica has led without interruption since epoch.
 func (r *Role) LeadsSince(epoch int32) bool { return r.Leading && r.leaderSince <= epoch }

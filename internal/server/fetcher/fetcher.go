@@ -1,0 +1,287 @@
+package fetcher
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/partition"
+	"github.com/kalda/kalda/internal/server/peer"
+)
+
+const (
+	// A new partition interrupts a long poll, which costs a connection and a full request. More changes tend to
+	// follow, so for settleTime the fetcher polls for at most shortWait and is not interrupted again.
+	settleTime = time.Second
+	shortWait  = 20 * time.Millisecond
+
+	// minBackoff is the first pause after a partition's error. Most errors only mean that the leader has not
+	// yet seen the metadata that the follower has.
+	minBackoff = 4 * time.Millisecond
+	// persistentFailures is after how many consecutive errors a partition is logged and counted as failing.
+	persistentFailures = 10
+	throttlePause      = 100 * time.Millisecond
+)
+
+type partitionKey struct {
+	topic  meta.UUID
+	number int32
+}
+
+// hash spreads partitions over fetchers. The numbers that one broker leads have a regular stride, so the
+// number itself would not do.
+func (k partitionKey) hash() int {
+	return int((binary.BigEndian.Uint32(k.topic[12:]) + uint32(k.number)) * 2654435761 >> 16)
+}
+
+// follower is one partition in one leader epoch. Apart from the atomics, its fetcher's goroutine owns it.
+type follower struct {
+	p           *partition.Partition
+	key         partitionKey
+	fetcher     *fetcher
+	leaderEpoch int32
+
+	sent      partition.Position // as the leader's session has it
+	inSession bool
+	changed   bool // It is in fetcher.changed.
+
+	leaderHW atomic.Int64
+	failures atomic.Int32
+}
+
+// fetcher fetches from one leader.
+type fetcher struct {
+	cfg      *Config
+	id       fetcherID
+	log      *slog.Logger
+	client   *peer.Client
+	ctx      context.Context
+	stop     context.CancelFunc
+	assigned int // guarded by the pool's mutex
+
+	mu        sync.Mutex
+	updates   map[partitionKey]*follower // nil removes the partition
+	interrupt context.CancelFunc         // of the long poll or pause in progress
+
+	followers   map[partitionKey]*follower
+	changed     []*follower             // to be looked at for the next request
+	paused      map[*follower]time.Time // until when
+	resumeAt    time.Time               // the earliest of those
+	settledAt   time.Time
+	session     session
+	response    kmsg.FetchResponse
+	unreachable bool
+}
+
+func newFetcher(cfg *Config, id fetcherID) *fetcher {
+	f := &fetcher{
+		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
+		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
+	}
+	f.ctx, f.stop = context.WithCancel(context.Background())
+	f.client = peer.New(peer.Config{
+		Addr: func() (string, error) { return cfg.Addr(id.leader) }, Network: cfg.Network,
+		ClientID: fmt.Sprintf("broker-%d-fetcher-%d", cfg.NodeID, id.index),
+		// One batch may exceed the limits of the request, and only the leader knows how large batches get.
+		MaxResponseBytes: math.MaxInt32, Adapt: requireTopicIDs,
+	})
+	return f
+}
+
+// requireTopicIDs refuses leaders older than Kafka 3.1, whose Fetch names topics only by name.
+func requireTopicIDs(req kmsg.Request) error {
+	if req.Key() == int16(kmsg.Fetch) && req.GetVersion() < 13 {
+		return fmt.Errorf("%w: replication needs Fetch v13", peer.ErrUnsupportedVersion)
+	}
+	return nil
+}
+
+// assign adds, replaces or, if fo is nil, removes a partition. It does not wait for the fetcher: the
+// partition itself refuses responses of an earlier leader epoch.
+func (f *fetcher) assign(key partitionKey, fo *follower) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.updates == nil {
+		f.updates = map[partitionKey]*follower{}
+	}
+	f.updates[key] = fo
+	if fo != nil && f.interrupt != nil {
+		f.interrupt()
+	}
+}
+
+func (f *fetcher) run() {
+	defer f.client.Close()
+	for f.ctx.Err() == nil {
+		f.round()
+	}
+}
+
+// round sends one request and applies its response.
+func (f *fetcher) round() {
+	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.Timeout+f.cfg.MaxWait)
+	defer cancel()
+	now := time.Now()
+	f.applyUpdates(now, cancel)
+	f.resumePaused(now)
+	f.collectChanges()
+	wait := f.cfg.MaxWait
+	if now.Before(f.settledAt) {
+		wait = min(wait, shortWait)
+	}
+	if len(f.paused) > 0 {
+		wait = min(wait, max(f.resumeAt.Sub(now), time.Millisecond))
+	}
+	if f.session.size == 0 {
+		f.resetSession()
+		sleep(ctx, max(wait, minBackoff))
+		return
+	}
+	err := f.client.CallInto(ctx, f.session.request(f.cfg, wait), &f.response)
+	if err == nil && f.response.ErrorCode != 0 {
+		err = kerr.Code(f.response.ErrorCode)
+		sleep(ctx, shortWait)
+	}
+	if err != nil {
+		if !f.unreachable && !errors.Is(err, context.Canceled) {
+			f.unreachable = true
+			f.log.Warn("fetching from the leader failed; retrying", "error", err)
+		}
+		f.resetSession()
+		return
+	}
+	if f.unreachable {
+		f.unreachable = false
+		f.log.Info("fetching from the leader again")
+	}
+	f.applyResponse()
+	if !f.session.advance(f.response.SessionID) {
+		f.resetSession()
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// applyUpdates takes over the pool's assignments. cancel interrupts the round that is starting.
+func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
+	f.mu.Lock()
+	updates := f.updates
+	f.updates, f.interrupt = nil, nil
+	if len(updates) > 0 {
+		f.settledAt = now.Add(settleTime)
+	} else if !now.Before(f.settledAt) {
+		f.interrupt = cancel
+	}
+	f.mu.Unlock()
+	for key, fo := range updates {
+		old := f.followers[key]
+		delete(f.paused, old)
+		delete(f.followers, key)
+		switch {
+		case fo != nil:
+			fo.inSession, fo.sent.LogEnd = old != nil && old.inSession, -1
+			f.followers[key] = fo
+			f.markChanged(fo)
+		case old != nil:
+			f.session.forget(old)
+		}
+	}
+}
+
+func (f *fetcher) markChanged(fo *follower) {
+	if !fo.changed {
+		fo.changed = true
+		f.changed = append(f.changed, fo)
+	}
+}
+
+// collectChanges enters the changed partitions into the next request.
+func (f *fetcher) collectChanges() {
+	for _, fo := range f.changed {
+		if f.followers[fo.key] != fo {
+			continue
+		}
+		if pos, ok := f.position(fo); ok {
+			f.session.put(fo, pos, f.cfg.PartitionMaxBytes)
+		} else {
+			f.session.forget(fo)
+		}
+		fo.changed = false
+	}
+	clear(f.changed)
+	f.changed = f.changed[:0]
+}
+
+// position returns where to fetch a partition, or false if it is paused.
+func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
+	if _, paused := f.paused[fo]; paused {
+		return pos, false
+	}
+	if fo.p.FollowerThrottled() && !fo.p.Role().InISR(f.cfg.NodeID) && f.cfg.Throttle.Record(0) {
+		f.pause(fo, throttlePause)
+		return pos, false
+	}
+	pos, err := fo.p.FetchPosition(fo.leaderEpoch)
+	if err != nil {
+		f.backOff(fo, err)
+	}
+	return pos, err == nil
+}
+
+// resetSession makes the next request a full one.
+func (f *fetcher) resetSession() {
+	f.session.reset()
+	for _, fo := range f.followers {
+		fo.inSession = false
+		f.markChanged(fo)
+	}
+}
+
+// backOff pauses a partition after an error, twice as long each time.
+func (f *fetcher) backOff(fo *follower, err error) {
+	failures := fo.failures.Add(1)
+	if failures == persistentFailures {
+		f.log.Warn("replicating a partition keeps failing; retrying", "partition", fo.p.String(),
+			"offset", fo.p.LEO(), "error", err)
+	}
+	f.pause(fo, min(minBackoff<<min(failures-1, 20), max(f.cfg.MaxBackoff, minBackoff)))
+}
+
+func (f *fetcher) pause(fo *follower, d time.Duration) {
+	until := time.Now().Add(d)
+	if len(f.paused) == 0 || until.Before(f.resumeAt) {
+		f.resumeAt = until
+	}
+	f.paused[fo] = until
+}
+
+func (f *fetcher) resumePaused(now time.Time) {
+	if len(f.paused) == 0 || now.Before(f.resumeAt) {
+		return
+	}
+	f.resumeAt = time.Time{}
+	for fo, until := range f.paused {
+		if !now.Before(until) {
+			delete(f.paused, fo)
+			f.markChanged(fo)
+		} else if f.resumeAt.IsZero() || until.Before(f.resumeAt) {
+			f.resumeAt = until
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package fetcher
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// session is the follower's side of a fetch session (KIP-227). It builds the next request, which names only
+// what differs from the leader's copy. The zero value starts with a full request.
+type session struct {
+	id, epoch int32
+	size      int // partitions that the leader's copy has after the next request
+	req       kmsg.FetchRequest
+}
+
+// put asks for a partition at a position.
+func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
+	if !fo.inSession {
+		s.size++
+	} else if pos == fo.sent {
+		return
+	}
+	fo.inSession, fo.sent = true, pos
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.number, fo.leaderEpoch, maxBytes
+	p.FetchOffset, p.LogStartOffset, p.LastFetchedEpoch = int64(pos.LogEnd), int64(pos.LogStart),
+		int32(pos.LastEpoch)
+	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.topic {
+		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{TopicID: fo.key.topic})
+	}
+	t := &s.req.Topics[len(s.req.Topics)-1]
+	t.Partitions = append(t.Partitions, p)
+}
+
+// forget takes a partition out of the session.
+func (s *session) forget(fo *follower) {
+	if !fo.inSession {
+		return
+	}
+	fo.inSession = false
+	s.size--
+	s.req.ForgottenTopics = append(s.req.ForgottenTopics,
+		kmsg.FetchRequestForgottenTopic{TopicID: fo.key.topic, Partitions: []int32{fo.key.number}})
+}
+
+// request completes the next request.
+func (s *session) request(cfg *Config, wait time.Duration) *kmsg.FetchRequest {
+	r := &s.req
+	r.ReplicaID = int32(cfg.NodeID)
+	r.ReplicaState = kmsg.FetchRequestReplicaState{ID: r.ReplicaID, Epoch: cfg.BrokerEpoch()}
+	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(wait.Milliseconds()), cfg.MinBytes, cfg.MaxBytes
+	r.SessionID, r.SessionEpoch = s.id, s.epoch
+	return r
+}
+
+// advance moves on after a response. It returns false if the leader keeps no session for this fetcher.
+func (s *session) advance(id int32) bool {
+	s.id, s.epoch, s.req = id, replica.NextSessionEpoch(s.epoch), kmsg.FetchRequest{}
+	return id != 0
+}
+
+// reset empties the session. It keeps the id, so that the next request closes the leader's copy.
+func (s *session) reset() { *s = session{id: s.id, epoch: replica.InitialEpoch} }

@@ -1,0 +1,172 @@
+package hosting
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+const (
+	maxISRChanges = 2000 // partitions in one AlterPartition request
+	isrRetry      = 100 * time.Millisecond
+)
+
+// isrChanges holds at most one change for each partition.
+type isrChanges map[*partition.Partition]*replica.ISRChange
+
+// isrQueue holds the changes that wait for the next AlterPartition request.
+type isrQueue struct {
+	ready chan struct{}
+
+	mu      sync.Mutex
+	changes isrChanges
+}
+
+// put queues a change. A retry does not replace a newer change.
+func (q *isrQueue) put(p *partition.Partition, c *replica.ISRChange, retry bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !retry || q.changes[p] == nil {
+		q.changes[p] = c
+	}
+	signal(q.ready)
+}
+
+func (q *isrQueue) nextBatch() isrChanges {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	next := isrChanges{}
+	for p, c := range q.changes {
+		if len(next) == maxISRChanges {
+			signal(q.ready)
+			break
+		}
+		next[p] = c
+		delete(q.changes, p)
+	}
+	return next
+}
+
+func signal(ch chan struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}
+
+// sendISRChanges sends the queued changes to the controller, one request at a time, until the Host closes.
+func (h *Host) sendISRChanges() {
+	for {
+		select {
+		case <-h.stop:
+			return
+		case <-h.isr.ready:
+		}
+		changes := h.isr.nextBatch()
+		if len(changes) == 0 {
+			continue
+		}
+		replies := make(chan kmsg.Response, 1)
+		h.cfg.Dirs.ToController(h.alterPartitionRequest(changes), func(r kmsg.Response) { replies <- r })
+		select {
+		case <-h.stop:
+			return
+		case resp := <-replies:
+			if retry := h.onAlterPartition(changes, resp); !retry {
+				continue
+			}
+		}
+		select {
+		case <-h.stop:
+			return
+		case <-time.After(isrRetry):
+		}
+	}
+}
+
+// alterPartitionRequest fills in the fields of all versions, since the version is negotiated later.
+func (h *Host) alterPartitionRequest(changes isrChanges) *kmsg.AlterPartitionRequest {
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = req.MaxVersion(), int32(h.cfg.Env.NodeID), h.epoch.Load()
+	topics := map[meta.UUID]int{}
+	for p, c := range changes {
+		part := kmsg.AlterPartitionRequestTopicPartition{
+			Partition: p.Number(), LeaderEpoch: c.LeaderEpoch, PartitionEpoch: c.PartitionEpoch,
+		}
+		for i, id := range c.ISR {
+			part.NewISR = append(part.NewISR, int32(id))
+			part.NewEpochISR = append(part.NewEpochISR,
+				kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: int32(id), BrokerEpoch: c.BrokerEpochs[i]})
+		}
+		i, known := topics[p.ID()]
+		if !known {
+			i, topics[p.ID()] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{Topic: p.Topic(), TopicID: p.ID()})
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+	}
+	return req
+}
+
+// onAlterPartition hands the partitions their results and queues again the changes whose outcome is unknown.
+func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (retry bool) {
+	results := map[*partition.Partition]replica.ISRResult{}
+	unanswered := kerr.UnknownServerError
+	if resp, ok := response.(*kmsg.AlterPartitionResponse); ok {
+		unanswered = cmp.Or(kerr.Code(resp.ErrorCode), unanswered)
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				r := replica.ISRResult{
+					Code: kerr.Code(cmp.Or(resp.ErrorCode, p.ErrorCode)), LeaderEpoch: p.LeaderEpoch,
+					PartitionEpoch: p.PartitionEpoch,
+				}
+				for _, id := range p.ISR {
+					r.ISR = append(r.ISR, meta.NodeID(id))
+				}
+				results[h.Table().TopicByID(t.TopidID).Partition(p.Partition)] = r
+			}
+		}
+	}
+	for p, c := range changes {
+		r, answered := results[p]
+		if !answered {
+			r.Code = unanswered
+		}
+		if r.Code == kerr.None {
+			h.isrLog.Info("changed the ISR", "partition", p.String(), "isr", r.ISR, "replicas", p.Role().Replicas)
+		}
+		if p.OnISRResult(c, r) {
+			h.isrLog.Warn("changing the ISR failed; retrying", "partition", p.String(), "error", r.Code)
+			h.isr.put(p, c, true)
+			retry = true
+		}
+	}
+	return retry
+}
+
+// checkISRs looks for lagging followers four times per replica.lag.time.max.ms, and for followers that may
+// join whenever the brokers change, until the Host closes.
+func (h *Host) checkISRs() {
+	ticker := time.NewTicker(max(h.cfg.Env.MaxLag/4, isrRetry))
+	defer ticker.Stop()
+	for {
+		select {
+		case <-h.stop:
+			return
+		case <-ticker.C:
+		case <-h.brokersChanged:
+		}
+		for p := range h.Table().Partitions() {
+			if p.IsLeader() && !p.Offline() {
+				p.CheckISR()
+			}
+		}
+	}
+}

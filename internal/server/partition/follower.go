@@ -1,0 +1,231 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// ErrRoleChanged means that a fetch was answered for a leader epoch that this replica no longer follows.
+var ErrRoleChanged = errors.New("the replica no longer follows this leader epoch")
+
+// Position is where a follower's log stands.
+type Position struct {
+	LogStart, LogEnd batch.Offset
+	LastEpoch        batch.Epoch // of the last batch; -1 if there is none
+}
+
+// Fetched is a leader's answer for one partition.
+type Fetched struct {
+	Records                 []byte // The last batch may be cut off.
+	HighWatermark, LogStart batch.Offset
+}
+
+// asFollower runs fn under the mutex if the replica still follows leaderEpoch.
+func (p *Partition) asFollower(leaderEpoch int32, fn func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r := p.Role(); !r.Following || r.LeaderEpoch != leaderEpoch || p.removed {
+		return ErrRoleChanged
+	}
+	if p.Offline() {
+		return ErrOffline
+	}
+	return fn()
+}
+
+// FetchPosition returns what the follower reports in its next fetch.
+func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
+	err = p.asFollower(leaderEpoch, func() error {
+		pos.LastEpoch = seglog.NoEpoch
+		if p.LEO() > p.LogStart() { // An empty log stays unread.
+			if _, err := p.Log().LatestEpoch(); err != nil { // Loading the log may move its end.
+				return p.reported("reading leader epochs", err)
+			}
+			pos.LastEpoch, err = p.Log().EpochAt(p.LEO() - 1)
+		}
+		pos.LogStart, pos.LogEnd = p.LogStart(), p.LEO()
+		return err
+	})
+	return pos, err
+}
+
+// reported passes an error of the log, if there is one, to the directory and returns it.
+func (p *Partition) reported(operation string, err error) error {
+	if err != nil {
+		p.StorageError(operation, err)
+	}
+	return err
+}
+
+// AppendFetched appends what the leader sent for a fetch at offset, and adopts its watermarks. If a batch is
+// damaged, the ones before it are appended and the error is returned.
+func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetched) error {
+	records, damage := validPrefix(f.Records, batch.Epoch(leaderEpoch))
+	var n Notifications
+	defer n.Resume()
+	return p.asFollower(leaderEpoch, func() error {
+		if offset != p.LEO() {
+			return fmt.Errorf("fetched offset %d, but the log ends at %d", offset, p.LEO())
+		}
+		if err := p.appendReplicated(records); err != nil {
+			return p.reported("append", err)
+		}
+		p.advanceHighWatermark(replica.FollowerHighWatermark(p.HW(), f.HighWatermark, p.LEO()), &n)
+		if start := min(f.LogStart, p.HW()); start > p.LogStart() {
+			if err := p.Log().SetStart(start); err != nil {
+				return p.reported("moving the log's start", err)
+			}
+			p.updateLastStable()
+		}
+		return damage
+	})
+}
+
+// validPrefix returns the leading batches that are whole and pass their checksums.
+//
+// It also stops at a batch of a later epoch than the one followed. A leader sends from its file without a
+// lock; if it is deposed meanwhile, the file may already hold its successor's records (KAFKA-18723).
+func validPrefix(records []byte, leaderEpoch batch.Epoch) ([]byte, error) {
+	size := 0
+	for size < len(records) {
+		entry, _, err := batch.NextEntry(records[size:])
+		if errors.Is(err, batch.ErrShort) {
+			break
+		}
+		if err == nil {
+			err = batch.VerifyEntry(entry)
+		}
+		if err == nil && !batch.IsLegacy(entry) && batch.View(entry).LeaderEpoch() > leaderEpoch {
+			err = fmt.Errorf("batch of leader epoch %d in epoch %d", batch.View(entry).LeaderEpoch(), leaderEpoch)
+		}
+		if err != nil {
+			return records[:size], fmt.Errorf("the leader sent an invalid batch: %w", err)
+		}
+		size += len(entry)
+	}
+	return records[:size], nil
+}
+
+// appendReplicated appends valid batches with as few writes as segments allow. The caller holds mu.
+func (p *Partition) appendReplicated(records []byte) error {
+	if len(records) == 0 {
+		return nil
+	}
+	// After DeleteRecords the leader's log, and so an empty follower's, can start in the middle of a batch.
+	if base := batch.View(records).BaseOffset(); base < p.LEO() && p.LogStart() == p.LEO() {
+		if err := p.truncate(base, true); err != nil {
+			return err
+		}
+	}
+	if err := p.loadProducers(); err != nil {
+		return err
+	}
+	for len(records) > 0 {
+		size := segmentPrefix(records, p.Config().Log.SegmentBytes)
+		if err := p.appendRun(records[:size]); err != nil {
+			return err
+		}
+		records = records[size:]
+	}
+	return nil
+}
+
+// segmentPrefix returns the size of the leading batches that fit into one segment, at least one batch.
+func segmentPrefix(records []byte, segmentBytes int64) (size int) {
+	const maxOffsetSpan = 1 << 30 // Indexes hold 32-bit offsets, and compaction leaves gaps.
+	first := batch.View(records).BaseOffset()
+	for size < len(records) {
+		entry, _, _ := batch.NextEntry(records[size:])
+		if size > 0 && (int64(size+len(entry)) > segmentBytes ||
+			batch.View(entry).BaseOffset()-first > maxOffsetSpan) {
+			break
+		}
+		size += len(entry)
+	}
+	return size
+}
+
+// appendRun appends batches with one write and applies them to the producer state. The caller holds mu.
+func (p *Partition) appendRun(records []byte) error {
+	log := p.Log()
+	if cfg := p.Config().Log; int64(len(records)) > cfg.SegmentBytes { // segment.bytes was lowered since.
+		cfg.SegmentBytes = int64(len(records))
+		log.SetConfig(cfg)
+		defer func() { log.SetConfig(p.Config().Log) }()
+	}
+	end := p.LEO()
+	err := log.Append(p.env.Now().UnixMilli(), records)
+	if p.LEO() == end {
+		return err
+	}
+	for len(records) > 0 {
+		var entry []byte
+		if entry, records, _ = batch.NextEntry(records); batch.IsLegacy(entry) {
+			continue
+		}
+		if err := p.recordProducer(entry); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// TruncateDiverged removes the records that the leader's answer shows it does not have.
+func (p *Partition) TruncateDiverged(leaderEpoch int32, leader replica.EpochEnd) error {
+	return p.asFollower(leaderEpoch, func() error {
+		epoch, end, err := p.Log().EndOffsetForEpoch(leader.Epoch)
+		if err != nil {
+			return p.reported("reading leader epochs", err)
+		}
+		offset := replica.PlanTruncation(leader, replica.EpochEnd{Epoch: epoch, End: end}, p.LEO())
+		return p.truncateTail(offset)
+	})
+}
+
+// ResetToLeader brings a log that ends outside the leader's offsets back into them.
+func (p *Partition) ResetToLeader(leaderEpoch int32, leaderStart, leaderEnd batch.Offset) error {
+	return p.asFollower(leaderEpoch, func() error {
+		offset, discard := replica.PlanReset(leaderStart, leaderEnd, p.LEO())
+		if !discard {
+			return p.truncateTail(offset)
+		}
+		p.env.Log.Info("the leader has deleted all offsets of this replica: starting at its log start",
+			"partition", p.String(), "logEnd", p.LEO(), "leaderLogStart", offset)
+		return p.reported("truncate", p.truncate(offset, true))
+	})
+}
+
+// truncateTail logs and carries out a truncation that the leader asked for. The caller holds mu.
+func (p *Partition) truncateTail(offset batch.Offset) error {
+	if offset < 0 || offset >= p.LEO() {
+		return fmt.Errorf("the leader rejects offset %d, but its answer leads to offset %d", p.LEO(), offset)
+	}
+	log := p.env.Log.With("partition", p.String(), "from", p.LEO(), "to", offset, "leader", p.Role().Leader)
+	if offset < p.HW() {
+		log.Warn("truncating committed records: the leader was elected without them", "highWatermark", p.HW())
+	} else {
+		log.Info("truncating records that the leader does not have")
+	}
+	p.env.Metrics.Truncations.Inc()
+	return p.reported("truncate", p.truncate(offset, false))
+}
+
+// truncate makes offset the end of the log, or of a new empty log, and drops the state that was derived from
+// the removed records. The caller holds mu.
+func (p *Partition) truncate(offset batch.Offset, discard bool) (err error) {
+	p.producersLoaded.Store(false)
+	p.lso.Store(0)
+	p.hw.Store(int64(min(p.HW(), offset)))
+	if discard {
+		err = p.Log().TruncateFully(offset)
+	} else {
+		err = p.Log().TruncateTo(offset)
+	}
+	p.hw.Store(int64(max(p.HW(), p.LogStart())))
+	p.consumers.WakeAll()
+	return err
+}
