@@ -57,7 +57,7 @@ func (p *pipeline) hasRoom() bool {
 
 // Defer answers with a reply that is sent once it is ready, or at the deadline. Meanwhile the connection goes
 // on to serve requests of Pipelined APIs. retained is about how many bytes reply holds. Whoever makes the
-// reply ready calls SendReady or SendReadyAsync.
+// reply ready calls SendReady.
 //
 // Only Serve and a parked request's resume may call Defer. It ends the life of Body.
 func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
@@ -89,13 +89,6 @@ func (c *Conn) HasDeferred() bool { return !c.pipeline.empty() }
 func (c *Conn) SendReady() {
 	if c.becomeSender() {
 		c.sendDeferred()
-	}
-}
-
-// SendReadyAsync is SendReady on another goroutine, for callers that hold locks.
-func (c *Conn) SendReadyAsync() {
-	if c.becomeSender() {
-		c.srv.wg.Go(c.sendDeferred)
 	}
 }
 

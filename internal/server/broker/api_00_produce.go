@@ -15,8 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/wire"
 )
 
-// produce is one Produce request: what was asked, and what became of it. Pooled; a connection's goroutine
-// owns it.
+// produce is one Produce request and its results. It is pooled. The connection's goroutine owns it until the
+// reply is deferred.
 type produce struct {
 	b       *Broker
 	version int16
@@ -27,10 +27,13 @@ type produce struct {
 	parts   []producePart
 	keys    []uint64 // room for repeats
 
-	parked  bool          // somebody else may still hold its parts: not to be used again
-	verify  *verification // of a transaction, before parts of the request can be appended
-	waiting atomic.Int32  // partitions whose high watermark isn't there yet
-	until   time.Time
+	names []byte // the topics' names, once copyNames has run
+
+	conn     *wire.Conn
+	throttle time.Duration
+	wakeups  partition.Notifications // delivered after all appends, so that one fetch carries them all
+	verify   *verification           // of a transaction, before parts of the request can be appended
+	waiting  atomic.Int32            // partitions whose high watermark isn't there yet
 }
 
 type produceTopic struct {
@@ -44,14 +47,12 @@ type producePart struct {
 	n       int32
 	records []byte
 	partition.AppendResult
-	part   *Partition
-	guard  replica.Guard // of a transaction's first batch
-	unsure bool          // waits for the transaction's verification
-	late   atomic.Int32  // the code that the wait for the high watermark ended with; notYet until it has
+	part    *Partition
+	guard   replica.Guard // of a transaction's first batch
+	unsure  bool          // waits for the transaction's verification
+	awaited bool          // waits for the high watermark
+	commit  atomic.Int32  // the code that this wait ended with
 }
-
-// notYet is no code of the protocol.
-const notYet = 1 << 16
 
 var produces = sync.Pool{New: func() any { return new(produce) }}
 
@@ -59,7 +60,7 @@ var errCut = errors.New("the body is cut off or holds impossible lengths")
 
 func (b *Broker) serveProduce(r *wire.Request) {
 	q := produces.Get().(*produce)
-	q.b, q.version = b, r.Version
+	q.b, q.conn, q.version = b, r.Conn, r.Version
 	if err := q.decode(r.Body); err != nil {
 		r.Close("body of Produce can't be read: " + err.Error())
 		q.free()
@@ -67,31 +68,32 @@ func (b *Broker) serveProduce(r *wire.Request) {
 	}
 	b.m.ProducePartitions.Add(int64(len(q.parts)))
 	q.appendAll(r)
-	q.goOn(r)
+	q.afterAppend(r)
 }
 
-// goOn answers, or waits for what is missing.
-func (q *produce) goOn(r *wire.Request) {
-	switch {
-	case q.verify != nil:
+// afterAppend wakes the readers, and then replies or waits for what is missing.
+func (q *produce) afterAppend(r *wire.Request) {
+	q.wakeups.Resume()
+	if q.verify != nil {
 		q.parkVerify(r)
-	case q.waiting.Load() > 0:
-		q.park(r)
+		return
+	}
+	q.throttle = q.b.quotas.throttleProduce(r, q.acks)
+	switch {
+	case q.acks == 0:
+		q.finishWithoutReply(r)
+	case !q.Ready() || q.conn.HasDeferred():
+		q.deferReply(r)
 	default:
-		q.answer(r)
+		r.ReplyRaw(q.appendResponse)
+		q.free()
 	}
 }
 
 func (q *produce) free() {
-	if q.parked {
-		return
-	}
 	clear(q.topics)
-	for i := range q.parts {
-		p := &q.parts[i]
-		p.records, p.part, p.guard, p.unsure, p.AppendResult = nil, nil, 0, false, partition.AppendResult{}
-	}
-	q.topics, q.parts, q.txn, q.verify, q.b = q.topics[:0], q.parts[:0], nil, nil, nil
+	clear(q.parts)
+	*q = produce{topics: q.topics[:0], parts: q.parts[:0], keys: q.keys, names: q.names[:0]}
 	produces.Put(q)
 }
 
@@ -157,6 +159,7 @@ func (q *produce) appendAll(r *wire.Request) {
 			}
 			if p.Code != kerr.None {
 				q.count(p)
+				p.records = nil // a deferred reply must not pin the read buffer
 			}
 		}
 	}
@@ -240,10 +243,8 @@ func (q *produce) append(p *producePart, now int64) {
 // put appends a batch, and notes whether its commit is to be waited for.
 func (q *produce) put(p *producePart, v batch.View, now int64) {
 	all := q.acks == -1
-	var n partition.Notifications
-	p.AppendResult = p.part.AppendClient(v, partition.AppendOptions{AcksAll: all, NowMs: now, Guard: p.guard},
-		&n)
-	n.Resume()
+	options := partition.AppendOptions{AcksAll: all, NowMs: now, Guard: p.guard}
+	p.AppendResult = p.part.AppendClient(v, options, &q.wakeups)
 	p.records = nil
 	if p.Code != kerr.None {
 		return
@@ -251,7 +252,7 @@ func (q *produce) put(p *producePart, v batch.View, now int64) {
 	q.b.m.BytesIn.Add(int64(len(v)))
 	q.b.m.MessagesIn.Add(int64(v.Count()))
 	if all && !p.part.Committed(p.Epoch, p.End) {
-		p.late.Store(notYet)
+		p.awaited = true
 		q.waiting.Add(1)
 	}
 }
@@ -269,77 +270,10 @@ func (q *produce) count(p *producePart) {
 	}
 }
 
-// park waits until the high watermark has passed everything that was appended, or the time is up.
-func (q *produce) park(r *wire.Request) {
-	m := q.b.m
-	m.ParkedProduce.Add(1)
-	q.keepNames()
-	conn := r.Waker()
-	q.until = time.Now().Add(time.Duration(max(q.timeout, 0)) * time.Millisecond)
-	for i := range q.parts {
-		p := &q.parts[i]
-		if p.Code == kerr.None && p.late.Load() == notYet {
-			p.part.Await(p.Epoch, p.End, func(code kerr.Code) {
-				if p.late.CompareAndSwap(notYet, int32(code)) && q.waiting.Add(-1) == 0 {
-					conn.Wake()
-				}
-			})
-		}
-	}
-	resume := func(r *wire.Request) {
-		if q.waiting.Load() > 0 && !r.Gone() && time.Now().Before(q.until) {
-			return
-		}
-		m.ParkedProduce.Add(-1)
-		q.settle()
-		q.answer(r)
-	}
-	if q.waiting.Load() == 0 {
-		resume(r)
-		return
-	}
-	r.Park(q.until, resume)
-}
-
-// keepNames readies the request for a wait: its bytes end with this call.
-func (q *produce) keepNames() {
-	if q.parked {
-		return
-	}
-	q.parked = true
-	for i := range q.topics {
-		q.topics[i].name = slices.Clone(q.topics[i].name)
-	}
-}
-
-// settle takes over how the waits ended.
-func (q *produce) settle() {
-	for i := range q.parts {
-		p := &q.parts[i]
-		if p.Code != kerr.None {
-			continue
-		}
-		if p.late.CompareAndSwap(notYet, int32(kerr.RequestTimedOut)) {
-			q.b.m.ProduceExpired.Inc()
-		}
-		if p.Code = kerr.Code(p.late.Swap(0)); p.Code != kerr.None {
-			p.Base, p.LogStart = -1, -1
-		} else if p.part.UnderMinISR() {
-			p.Code = kerr.NotEnoughReplicasAfterAppend
-		}
-	}
-}
-
-func (q *produce) answer(r *wire.Request) {
-	throttle := q.b.quotas.throttleProduce(r, q.acks)
-	if q.acks == 0 {
-		q.answerNothing(r)
-		return
-	}
-	o := r.Begin()
+func (q *produce) appendResponse(b []byte) []byte {
 	flex := q.version >= 9
 	moved := false
-	b := appendCount(o.B, len(q.topics), flex)
+	b = appendCount(b, len(q.topics), flex)
 	for i := range q.topics {
 		t := &q.topics[i]
 		if q.version >= 13 {
@@ -349,24 +283,20 @@ func (q *produce) answer(r *wire.Request) {
 		}
 		b = appendCount(b, t.n, flex)
 		for j := t.first; j < t.first+t.n; j++ {
-			b = q.appendAnswer(b, t, &q.parts[j])
+			b = q.appendPartition(b, t, &q.parts[j])
 			moved = moved || q.parts[j].Code == kerr.NotLeaderOrFollower
 		}
 		b = appendTags(b, flex)
 	}
-	b = append32(b, int32(throttle.Milliseconds()))
+	b = append32(b, int32(q.throttle.Milliseconds()))
 	if q.version >= 10 && moved {
-		b = q.b.appendEndpoints(b, r, q.leaders())
-	} else {
-		b = appendTags(b, flex)
+		return q.b.appendEndpoints(b, q.conn, q.leaders())
 	}
-	o.B = b
-	r.End(o)
-	q.free()
+	return appendTags(b, flex)
 }
 
-// answerNothing ends a request that wants no answer: errors are told by closing the connection.
-func (q *produce) answerNothing(r *wire.Request) {
+// finishWithoutReply ends a request that wants no answer: errors are told by closing the connection.
+func (q *produce) finishWithoutReply(r *wire.Request) {
 	for i := range q.parts {
 		if p := &q.parts[i]; p.Code != kerr.None {
 			r.Close(fmt.Sprintf("Produce with acks=0 failed with %s (partition %d): %s", p.Code, p.n, p.Message))
@@ -378,7 +308,7 @@ func (q *produce) answerNothing(r *wire.Request) {
 	q.free()
 }
 
-func (q *produce) appendAnswer(b []byte, t *produceTopic, p *producePart) []byte {
+func (q *produce) appendPartition(b []byte, t *produceTopic, p *producePart) []byte {
 	flex := q.version >= 9
 	b = append32(b, p.n)
 	b = append16(b, int16(p.Code))

@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -50,7 +51,7 @@ func (q *produce) mustVerify(p *producePart, v batch.View) bool {
 
 // parkVerify waits for the coordinator, and then appends what waited for it.
 func (q *produce) parkVerify(r *wire.Request) {
-	q.keepNames()
+	q.copyNames()
 	v := q.verify
 	var codes atomic.Pointer[[]kerr.Code]
 	conn := r.Waker()
@@ -65,13 +66,13 @@ func (q *produce) parkVerify(r *wire.Request) {
 		}
 		q.verify = nil
 		q.appendVerified(*c)
-		q.goOn(r)
+		q.afterAppend(r)
 	}
 	if codes.Load() != nil {
 		resume(r)
 		return
 	}
-	r.Park(q.until, resume)
+	r.Park(time.Time{}, resume)
 }
 
 // appendVerified appends what the coordinator knows of. codes are by the order of the parts that waited.

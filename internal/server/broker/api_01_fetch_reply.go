@@ -56,7 +56,7 @@ func (q *fetch) answer(r *wire.Request) {
 		i = q.appendTopic(o, i, &moved)
 	}
 	if q.version >= 16 && len(moved) > 0 {
-		o.B = q.b.appendEndpoints(o.B, r, moved)
+		o.B = q.b.appendEndpoints(o.B, r.Conn, moved)
 	} else {
 		o.B = appendTags(o.B, flex)
 	}

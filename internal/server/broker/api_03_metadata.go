@@ -77,7 +77,7 @@ func (b *Broker) creatable(req *kmsg.MetadataRequest) []string {
 func (b *Broker) metadata(r *wire.Request, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	img := b.Image()
 	resp := kmsg.NewPtrMetadataResponse()
-	list := b.nodes(img, r, false)
+	list := b.nodes(img, r.Conn, false)
 	for _, n := range list {
 		k := kmsg.NewMetadataResponseBroker()
 		k.NodeID, k.Host, k.Port, k.Rack = int32(n.id), n.host, n.port, n.rack

@@ -92,7 +92,7 @@ func (b *Broker) coordinators(
 	r *wire.Request, req *kmsg.FindCoordinatorRequest, keys []string,
 ) *kmsg.FindCoordinatorResponse {
 	img := b.Image()
-	nodes := b.nodes(img, r, false)
+	nodes := b.nodes(img, r.Conn, false)
 	topic := b.coordinatorTopic(req.CoordinatorType)
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	for _, k := range keys {

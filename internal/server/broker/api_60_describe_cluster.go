@@ -39,7 +39,7 @@ func (b *Broker) serveDescribeCluster(r *wire.Request) {
 			return
 		}
 	}
-	list := b.nodes(b.Image(), r, r.Version >= 2 && req.IncludeFencedBrokers)
+	list := b.nodes(b.Image(), r.Conn, r.Version >= 2 && req.IncludeFencedBrokers)
 	for _, n := range list {
 		k := kmsg.NewDescribeClusterResponseBroker()
 		k.NodeID, k.Host, k.Port, k.Rack, k.IsFenced = int32(n.id), n.host, n.port, n.rack, n.fenced

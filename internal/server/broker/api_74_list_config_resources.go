@@ -60,7 +60,7 @@ func (b *Broker) resourcesOf(img *meta.Image, r *wire.Request, kind meta.ConfigK
 			names = append(names, t.Name)
 		}
 	case meta.ConfigBroker, meta.ConfigBrokerLogger:
-		for _, n := range b.nodes(img, r, false) {
+		for _, n := range b.nodes(img, r.Conn, false) {
 			names = append(names, strconv.Itoa(int(n.id)))
 		}
 	default:

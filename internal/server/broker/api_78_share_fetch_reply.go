@@ -40,7 +40,7 @@ func (f *shareFetch) answer(r *wire.Request) {
 		}
 		o.B = append(o.B, 0)
 	}
-	o.B = append(f.b.appendNodes(o.B, r, moved), 0)
+	o.B = append(f.b.appendNodes(o.B, r.Conn, moved), 0)
 	r.End(o)
 	f.b.m.BytesOut.Add(int64(bytes))
 }

@@ -97,7 +97,7 @@ func (b *Broker) shareNodes(r *wire.Request, resp *kmsg.ShareAcknowledgeResponse
 	if moved == nil {
 		return
 	}
-	for _, k := range b.nodes(b.Image(), r, false) {
+	for _, k := range b.nodes(b.Image(), r.Conn, false) {
 		if slices.Contains(moved, int32(k.id)) {
 			e := kmsg.NewShareAcknowledgeResponseNodeEndpoint()
 			e.NodeID, e.Host, e.Port, e.Rack = int32(k.id), k.host, k.port, k.rack

@@ -10,7 +10,10 @@ import (
 func (b *Broker) dataAPIs() []wire.API {
 	zero := int16(0)
 	return []wire.API{
-		{Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: math.MaxInt, Reuse: true, Serve: b.serveProduce},
+		{
+			Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: math.MaxInt, Reuse: true, Pipelined: true,
+			Serve: b.serveProduce,
+		},
 		{Key: 1, Min: 4, Max: 18, Reuse: true, Serve: b.serveFetch},
 		{Key: 2, Min: 1, Max: 11, Serve: b.serveListOffsets},
 		{Key: 21, Min: 0, Max: 2, Serve: b.serveDeleteRecords},

@@ -18,7 +18,7 @@ type node struct {
 
 // nodes are the brokers that can be reached under the listener that r came in on, by id; fenced ones only
 // if asked for.
-func (b *Broker) nodes(img *meta.Image, r *wire.Request, fenced bool) []node {
+func (b *Broker) nodes(img *meta.Image, conn *wire.Conn, fenced bool) []node {
 	var list []node
 	alone := true
 	for k := range img.Brokers() {
@@ -26,14 +26,14 @@ func (b *Broker) nodes(img *meta.Image, r *wire.Request, fenced bool) []node {
 		if k.Fenced && !fenced {
 			continue
 		}
-		if e := endpoint(k, r.Conn.Listener); e != nil {
+		if e := endpoint(k, conn.Listener); e != nil {
 			list = append(list, node{k.ID, e.Host, int32(e.Port), strOrNil(k.Rack), k.Fenced})
 		}
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
 	if len(list) == 1 && alone && !b.cfg.Announced {
 		// Nobody said where clients find this node, but this one found it.
-		local := r.Conn.Local
+		local := conn.Local
 		list[0].host, list[0].port = local.Addr().Unmap().WithZone("").String(), int32(local.Port())
 	}
 	return list

@@ -31,8 +31,8 @@ func appendLeaderTag(b []byte, tag byte, leader, epoch int32) []byte {
 }
 
 // appendEndpoints appends the tagged fields of a response that tells where nodes are.
-func (b *Broker) appendEndpoints(dst []byte, r *wire.Request, ids []int32) []byte {
-	list := b.appendNodes(nil, r, ids)
+func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byte {
+	list := b.appendNodes(nil, conn, ids)
 	if len(list) == 1 {
 		return append(dst, 0)
 	}
@@ -42,10 +42,10 @@ func (b *Broker) appendEndpoints(dst []byte, r *wire.Request, ids []int32) []byt
 }
 
 // appendNodes appends the list of those of the nodes that there are.
-func (b *Broker) appendNodes(dst []byte, r *wire.Request, ids []int32) []byte {
+func (b *Broker) appendNodes(dst []byte, conn *wire.Conn, ids []int32) []byte {
 	var body []byte
 	n := 0
-	for _, k := range b.nodes(b.Image(), r, false) {
+	for _, k := range b.nodes(b.Image(), conn, false) {
 		if !slices.Contains(ids, int32(k.id)) {
 			continue
 		}

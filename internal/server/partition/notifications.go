@@ -77,7 +77,8 @@ func (n *Notifications) deliver(inline bool) {
 			conn.Wake()
 		}
 	}
-	for _, c := range p.completions {
+	// Newest first: a connection's replies leave in order, so they share one write if the oldest is ready last.
+	for _, c := range slices.Backward(p.completions) {
 		c.fn(c.code)
 	}
 	clear(p.fetches)
