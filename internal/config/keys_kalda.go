@@ -4,6 +4,14 @@ package config
 var kaldaKeys = []Key{
 	{
 		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
+	},
+	{
+		Name: "kalda.fast.failover.enable", Type: Boolean, Default: "true",
+		Doc: "Fence a broker, or elect a new active controller, as soon as its connection is closed and its port " +
+			"refuses new ones. When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",
+	},
+	{
+		Name: "kalda.http.listener", Type: Str, Default: "",
 		Doc: "Address of metrics (/metrics) and health (/health/live, /health/ready), as host:port; empty is off.",
 	},
 	{

@@ -34,7 +34,7 @@ var kraftKeys = []Key{
 			"Here all that has come is written at once, with one sync.",
 	},
 	{
-		Name: "controller.quorum.auto.join.enable", Type: Boolean, Default: "false", Status: Later,
+		Name: "controller.quorum.auto.join.enable", Type: Boolean, Default: "false",
 		Doc: "Let a controller that is not a voter add itself to the voters.",
 	},
 	{

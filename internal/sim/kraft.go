@@ -14,20 +14,23 @@ import (
 
 // KRaft is one simulated metadata quorum.
 type KRaft struct {
-	Seed      uint64
-	Voters    int
-	Observers int
-	Dynamic   bool          // kraft.version 1, voters from the 0-0 snapshot
-	Faults    bool          // crashes, partitions, loss, duplicates
-	Time      time.Duration // how long there are faults; then the cluster must heal
-	Canary    kraft.Canary
+	Seed         uint64
+	Voters       int
+	Observers    int
+	Dynamic      bool          // kraft.version 1, voters from the 0-0 snapshot
+	Reconfigure  bool          // voters come and go, kraft.version is raised, and disks are replaced
+	FastFailover bool          // with refused connections, some of them from nodes that are alive
+	Faults       bool          // crashes, partitions, loss, duplicates
+	Time         time.Duration // how long there are faults; then the cluster must heal
+	Canary       kraft.Canary
 
 	*world
-	nodes   []*kraftNode
-	blocked map[[2]kraft.ID]bool
-	written uint64
-	check   checker
-	failure error
+	nodes    []*kraftNode
+	blocked  map[[2]kraft.ID]bool
+	written  uint64
+	lostDisk kraft.Key // of the one voter whose disk was replaced
+	check    checker
+	failure  error
 }
 
 // Run plays the whole scenario and returns the first violation.
@@ -42,6 +45,9 @@ func (k *KRaft) Run() error {
 	k.after(50*time.Millisecond, k.work)
 	if k.Faults {
 		k.after(k.between(0, time.Second), k.trouble)
+	}
+	if k.Reconfigure {
+		k.after(time.Second, k.reconfigure)
 	}
 	end := k.now.Add(k.Time)
 	if err := k.until(end, func() bool { return false }); err != nil {
@@ -119,7 +125,7 @@ func (k *KRaft) build() {
 	for i := range k.Voters + k.Observers {
 		n := &kraftNode{k: k, id: kraft.ID(i + 1), store: quorum.NewMemStore()}
 		n.cfg = k.coreConfig(n.id, voters)
-		if k.Dynamic && n.cfg.CanVote {
+		if k.Dynamic && i < k.Voters {
 			n.store.Put(kraft.SnapshotID{}, bootstrapSnapshot(voters))
 		}
 		k.nodes = append(k.nodes, n)
@@ -132,7 +138,8 @@ func endpoint(id kraft.ID) kraft.Endpoint {
 
 func (k *KRaft) coreConfig(id kraft.ID, voters []kraft.Voter) kraft.Config {
 	c := kraft.Config{
-		Self: kraft.Key{ID: id, Dir: [16]byte{15: byte(id + 100)}}, CanVote: int(id) <= k.Voters,
+		Self: kraft.Key{ID: id, Dir: [16]byte{15: byte(id + 100)}}, CanVote: int(id) <= k.Voters || k.Reconfigure,
+		AutoJoin: k.Reconfigure && id%2 == 0, FastFailover: k.FastFailover,
 		Listener:        "CONTROLLER",
 		Endpoints:       []kraft.Endpoint{endpoint(id)},
 		ElectionTimeout: time.Second, BackoffMax: time.Second, FetchTimeout: 2 * time.Second,
@@ -141,10 +148,11 @@ func (k *KRaft) coreConfig(id kraft.ID, voters []kraft.Voter) kraft.Config {
 	}
 	if !k.Dynamic {
 		c.Static = voters
-		return c
 	}
-	for _, v := range voters {
-		c.Bootstrap = append(c.Bootstrap, v.Endpoints[0])
+	for i := range k.Voters + k.Observers {
+		if k.Reconfigure || k.Dynamic && i < k.Voters {
+			c.Bootstrap = append(c.Bootstrap, endpoint(kraft.ID(i+1)))
+		}
 	}
 	return c
 }

@@ -17,6 +17,7 @@ type checker struct {
 	leaders map[kraft.Epoch]kraft.ID
 	epochs  map[kraft.ID]kraft.Epoch // durable, by node
 	hw      kraft.Offset             // the largest high watermark that any leader had
+	voters  []kraft.Voter            // those who committed it
 	states  map[kraft.Offset]uint64  // the machine's state at each end of a batch
 }
 
@@ -70,7 +71,9 @@ func (c *checker) node(n *kraftNode) {
 			if s.HighWatermark < c.hw && s.Epoch == c.lastEpoch() {
 				c.k.fail("the high watermark fell from %d to %d under leader %d", c.hw, s.HighWatermark, n.id)
 			}
-			c.hw = max(c.hw, s.HighWatermark)
+			if s.HighWatermark > c.hw {
+				c.hw, c.voters = s.HighWatermark, n.engine.Core().Voters()
+			}
 		}
 	}
 	if s.HighWatermark > s.Log.End && s.Log.End >= s.Log.Start {
@@ -88,16 +91,22 @@ func (c *checker) lastEpoch() (e kraft.Epoch) {
 	return e
 }
 
-// majority: what is committed survives if all power fails now.
+// majority: what is committed survives if all power fails now. Every majority of the voters must include one
+// that has it on disk.
 func (c *checker) majority() {
-	n := 0
-	for _, node := range c.k.nodes[:c.k.Voters] {
-		if node.store.DurableEnd() >= c.hw {
-			n++
+	missing := 0
+	for _, v := range c.voters {
+		if c.k.nodes[v.ID-1].durableEnd(v.ReplicaKey) < c.hw {
+			missing++
 		}
 	}
-	if n <= c.k.Voters/2 {
-		c.k.fail("only %d of %d voters have everything below the high watermark %d on disk", n, c.k.Voters, c.hw)
+	// A voter set that was appended in the same round as the commit differs by one from the one that counted.
+	allowed := (len(c.voters) - 1) / 2
+	if c.k.Reconfigure {
+		allowed = len(c.voters) / 2
+	}
+	if missing > allowed {
+		c.k.fail("%d of %d voters lack records below the high watermark %d on disk", missing, len(c.voters), c.hw)
 	}
 }
 

@@ -12,18 +12,19 @@ import (
 
 // kraftNode is one replica: a disk that outlives its engines.
 type kraftNode struct {
-	k       *KRaft
-	id      kraft.ID
-	cfg     kraft.Config
-	store   *quorum.MemStore
-	engine  *quorum.Engine // nil: down
-	m       *machine
-	boots   int
-	applied int64 // the most that a machine of this node ever had
-	doomed  int   // disk operations until the power fails; 0: it doesn't
-	pending map[uint64]func(kraft.Response)
-	tags    uint64
-	timer   time.Time
+	k        *KRaft
+	id       kraft.ID
+	cfg      kraft.Config
+	store    *quorum.MemStore
+	replaced *quorum.MemStore // the disk it had before replaceDisk
+	engine   *quorum.Engine   // nil: down
+	m        *machine
+	boots    int
+	applied  int64 // the most that a machine of this node ever had
+	doomed   int   // disk operations until the power fails; 0: it doesn't
+	pending  map[uint64]func(kraft.Response)
+	tags     uint64
+	timer    time.Time
 }
 
 var errPower = errors.New("the power failed")
@@ -133,11 +134,11 @@ func (n *kraftNode) Send(s kraft.Send) {
 		})
 	}
 	n.k.carry(n.id, to.id, func() {
-		if to.engine == nil {
+		if to.engine == nil || n.k.FastFailover && n.k.Faults && n.k.chance(0.5) {
 			if n.k.chance(70) {
 				n.k.carry(to.id, n.id, func() {
 					if n.boots == boot {
-						n.step(kraft.Failed{Tag: s.Tag})
+						n.step(kraft.Failed{Tag: s.Tag, Refused: true})
 					}
 				})
 			}

@@ -59,6 +59,7 @@ var table = []layer{
 	{dir: "internal/transport", ours: []string{"internal/transport"}, libs: []string{}},
 	// ring 4: a sibling only where it says so; node composes them all
 	{dir: "internal/server", ours: rings123("internal/server/quorum"), libs: []string{"*"}},
+	{dir: "internal/server/controller", ours: rings123("internal/server/quorum", "internal/server/liveness"), libs: []string{kmsg}},
 	{dir: "internal/server/controllerapi", ours: rings123("internal/server/quorum", "internal/server/controller"), libs: []string{kmsg, kbin}},
 	{dir: "internal/server/controllerclient", ours: rings123("internal/server/quorum", "internal/server/controller", "internal/server/controllerapi"), libs: []string{kmsg}},
 	{dir: "internal/server/hosting", ours: rings123("internal/server/logdirs", "internal/server/fetcher"), libs: []string{kmsg}},

@@ -3,6 +3,7 @@ package kraft
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -28,6 +29,7 @@ type Core struct {
 	electionAt time.Time // Unattached, Prospective, Candidate, Resigned; zero: never
 	fetchAt    time.Time // Follower
 	heard      bool      // Follower: a fetch from this epoch's leader has succeeded
+	leaderGone bool      // Follower, Prospective: the leader resigned, or seems to have died
 	votes      map[ID]bool
 	lead       *leadership // Leader
 	ended      map[ID]bool // Resigned: voters that know
@@ -37,7 +39,14 @@ type Core struct {
 	lastTag  uint64
 	fetching uint64 // tag of the Fetch or FetchSnapshot in flight, 0: none
 	download *download
-	bootNext int // the bootstrap server that is tried next
+
+	nextContact int        // the contact that is asked next for the leader
+	unanswered  Endpoint   // where the latest Fetch went, if it failed
+	foreign     []Endpoint // controllers that have another cluster id
+	lastWarning string
+
+	membership membership
+	wasVoter   bool // a committed voter set has named this node since it caught up
 
 	out Effects
 }
@@ -58,7 +67,7 @@ func New(cfg Config, disk Loaded, now time.Time) (*Core, error) {
 	if v := c.voterIDs(); len(v) == 0 && len(cfg.Bootstrap) == 0 {
 		return nil, fmt.Errorf("no voters: neither static ones, nor in the log, nor servers to ask")
 	}
-	c.bootNext = c.rng.IntN(1 << 16)
+	c.nextContact = c.rng.IntN(1 << 16)
 	c.start(disk.Election)
 	return c, nil
 }
@@ -140,6 +149,14 @@ func (c *Core) onRequest(in Received) {
 		c.onFetchSnapshot(in, r)
 	case DescribeRequest:
 		c.onDescribe(in)
+	case *AddVoterRequest:
+		c.onAddVoter(in, r)
+	case *RemoveVoterRequest:
+		c.onRemoveVoter(in, r)
+	case *UpdateVoterRequest:
+		c.onUpdateVoter(in, r)
+	case VersionsRequest:
+		c.reply(in, &VersionsResponse{Max: MaxVersion})
 	}
 }
 
@@ -163,6 +180,10 @@ func (c *Core) onAnswer(in Answered) {
 		c.onFetchResponse(p, r)
 	case *SnapshotResponse:
 		c.onSnapshotResponse(p, r)
+	case *VoterResponse:
+		c.onVoterResponse(p, r)
+	case *VersionsResponse:
+		c.onVersionsResponse(r)
 	}
 }
 
@@ -178,12 +199,19 @@ func (c *Core) onFailure(in Failed) {
 		return
 	}
 	c.giveUp(p)
+	if in.Refused {
+		c.onRefused(p)
+	}
+	if in.Unsupported && p.id == sideChannel {
+		c.onVoterResponse(p, &VoterResponse{Status: Status{Error: UnsupportedVersion}})
+	}
 }
 
 // poll does what the time, or what was just learned, calls for. A sole voter goes from Unattached to Leader
 // in one call.
 func (c *Core) poll() {
 	c.expireRequests()
+	c.wasVoter = c.wasVoter || c.isVoter() && c.caughtUp() && c.votersCommitted()
 	for range roles {
 		role, epoch := c.role, c.epoch
 		switch c.role {
@@ -251,6 +279,9 @@ func (c *Core) Deadline() time.Time {
 	case Leader:
 		want(c.lead.beginAt)
 		want(c.lead.checkAt)
+		if c.lead.change != nil {
+			want(c.lead.change.deadline)
+		}
 		for i := range c.lead.parked {
 			want(c.lead.parked[i].until)
 		}
@@ -260,15 +291,12 @@ func (c *Core) Deadline() time.Time {
 	return next
 }
 
-// Quiet says that a shutdown need not wait any longer for the others.
+// Quiet says that a shutdown need not wait any longer: only a leader has something to tell the other voters.
 func (c *Core) Quiet() bool {
-	switch {
-	case c.role == Follower, !c.isVoter(), len(c.voters()) == 1:
-		return true
-	case c.role == Resigned:
-		return len(c.ended) >= len(c.voters())-1
+	if c.role != Resigned {
+		return c.role != Leader
 	}
-	return c.leader != NoID && c.leader != c.cfg.Self.ID
+	return !slices.ContainsFunc(c.voters(), func(v Voter) bool { return v.ID != c.cfg.Self.ID && !c.ended[v.ID] })
 }
 
 // State is what the outside may want to know.
@@ -335,6 +363,14 @@ func (c *Core) fatal(format string, args ...any) {
 
 func (c *Core) note(format string, args ...any) {
 	c.out.Notes = append(c.out.Notes, fmt.Sprintf(format, args...))
+}
+
+// warn logs a message unless it repeats the previous warning.
+func (c *Core) warn(format string, args ...any) {
+	if message := fmt.Sprintf(format, args...); message != c.lastWarning {
+		c.lastWarning = message
+		c.out.Warnings = append(c.out.Warnings, message)
+	}
 }
 
 func (c *Core) reply(in Received, body Response) {

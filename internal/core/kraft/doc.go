@@ -1,6 +1,6 @@
 // Package kraft decides for one replica of a KRaft quorum: elections with pre-votes, epochs, log
-// reconciliation, the high watermark, snapshot transfer, voter sets. KIP-595, KIP-630, KIP-996, KIP-853's
-// reading side.
+// reconciliation, the high watermark, snapshot transfer, changes of the voter set. See KIP-595, KIP-630,
+// KIP-853 and KIP-996.
 //
 // It is a pure state machine. Time comes in with every Step, chance is seeded, and what must happen outside
 // leaves through Drain, in this order: make the election durable, do the disk operations in order, send
@@ -11,7 +11,7 @@
 //
 // States are Unattached, Prospective, Candidate, Leader, Follower and Resigned; see states.go for the moves.
 // "Voted" is an Unattached with a vote, an observer is any replica that the newest voter set doesn't name:
-// Unattached or Follower only.
+// Unattached or Follower only, once its removal is committed.
 //
 // Invariants: an epoch never falls; a vote given or a leader known in an epoch is kept within it; the high
 // watermark never falls; nothing below it is truncated; two leaders in one epoch stop the node

@@ -1,6 +1,7 @@
 package kraft
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -10,6 +11,9 @@ import (
 
 // observerSession is how long DescribeQuorum lists an observer that doesn't fetch.
 const observerSession = 300 * time.Second
+
+// maxObservers bounds the observers that a leader tracks. Further ones are served but not listed.
+const maxObservers = 10000
 
 // leadership is what a leader knows.
 type leadership struct {
@@ -21,6 +25,8 @@ type leadership struct {
 	checkAt   time.Time   // when to resign unless a majority has fetched; zero with a sole voter
 	active    map[ID]bool // voters that have fetched since checkAt was set
 	parked    []parkedFetch
+	change    *voterChange
+	reported  map[ID]Voter // kraft.version 0: what each voter has said of itself
 }
 
 // replica is what a leader knows of one voter or observer.
@@ -48,10 +54,9 @@ func (c *Core) becomeLeader() {
 	c.leader, c.at = c.cfg.Self.ID, c.cfg.Endpoints
 	c.lead = &leadership{
 		start: c.log.End, observers: map[Key]*replica{}, beginAt: c.now, active: map[ID]bool{},
+		reported: map[ID]Voter{},
 	}
-	for _, v := range c.voters() {
-		c.lead.replicas = append(c.lead.replicas, &replica{key: v.ReplicaKey, end: NoOffset})
-	}
+	c.lead.trackVoters(c.voters())
 	c.restartCheck()
 	c.appendControl(c.openingRecords(granted))
 }
@@ -154,7 +159,8 @@ func (c *Core) sendBegin() {
 
 func (c *Core) restartCheck() {
 	clear(c.lead.active)
-	if len(c.voters()) > 1 {
+	c.lead.checkAt = time.Time{}
+	if len(c.voters()) > 1 || !c.isVoter() {
 		c.lead.checkAt = c.now.Add(c.cfg.FetchTimeout * 3 / 2)
 	}
 }
@@ -178,7 +184,12 @@ func (c *Core) sign(k Key) {
 // settle moves the high watermark and answers the fetches that waited for something.
 func (c *Core) settle() {
 	c.commit()
+	c.advanceChange()
 	c.unpark()
+	if !c.isVoter() && c.lead.known && c.votersCommitted() {
+		c.becomeResigned("removed from the voters")
+		c.poll()
+	}
 }
 
 // commit is the commit rule: kraft.md 1.10. This node counts with what is on its disk.
@@ -223,12 +234,17 @@ func (c *Core) reportedHW() Offset {
 
 // progress records where a replica is: its fetch position acknowledges everything below.
 func (c *Core) progress(k Key, offset Offset) {
-	var r *replica
-	if v := findVoter(c.voters(), k); v != nil {
+	r := c.lead.observers[k]
+	if findVoter(c.voters(), k) != nil && !c.isDuplicate(k) {
 		r = c.lead.replica(k.ID)
-	} else if r = c.lead.observers[k]; r == nil {
+		r.key = k
+		delete(c.lead.observers, k)
+		c.sign(k)
+	} else if r == nil {
 		r = &replica{key: k}
-		c.lead.observers[k] = r
+		if c.expireObservers(); len(c.lead.observers) < maxObservers {
+			c.lead.observers[k] = r
+		}
 	}
 	if offset >= c.log.End {
 		r.caughtUp = c.now
@@ -236,4 +252,19 @@ func (c *Core) progress(k Key, offset Offset) {
 		r.caughtUp = r.fetched
 	}
 	r.end, r.fetched, r.sawEnd = offset, c.now, c.log.End
+}
+
+// isDuplicate reports whether a second node fetches under the id of a static voter. Only the first counts
+// while it keeps fetching, or one voter's acknowledgements would be spread over two disks.
+func (c *Core) isDuplicate(k Key) bool {
+	r := c.lead.replica(k.ID)
+	if r.key == k || c.now.Sub(r.fetched) >= c.cfg.FetchTimeout {
+		return false
+	}
+	c.warn("node.id %d fetches with a second directory id: its disk was replaced, or two nodes share it", k.ID)
+	return true
+}
+
+func (c *Core) expireObservers() {
+	maps.DeleteFunc(c.lead.observers, func(_ Key, o *replica) bool { return c.now.Sub(o.fetched) > observerSession })
 }

@@ -22,6 +22,7 @@ type Answered struct {
 type Failed struct {
 	Tag         uint64
 	Unsupported bool // the peer doesn't know this version of the request
+	Refused     bool // nothing listens on its port
 }
 
 // Synced says that the log is durable below End.
@@ -174,21 +175,56 @@ type Replica struct {
 	LastCaughtUp int64
 }
 
-func (Received) input()           {}
-func (Answered) input()           {}
-func (Failed) input()             {}
-func (Synced) input()             {}
-func (Installed) input()          {}
-func (Taken) input()              {}
-func (Trimmed) input()            {}
-func (Resign) input()             {}
-func (Shutdown) input()           {}
-func (*VoteRequest) request()     {}
-func (*BeginRequest) request()    {}
-func (*EndRequest) request()      {}
-func (*FetchRequest) request()    {}
-func (*SnapshotRequest) request() {}
-func (DescribeRequest) request()  {}
+// AddVoterRequest asks the leader to make an observer a voter. The leader finds out its versions itself.
+type AddVoterRequest struct {
+	Voter            Voter
+	Timeout          time.Duration
+	AckWhenCommitted bool // false: answer once the new voter set is appended
+}
+
+// RemoveVoterRequest asks the leader to make a voter an observer.
+type RemoveVoterRequest struct{ Voter Key }
+
+// UpdateVoterRequest tells the leader of Epoch a voter's current endpoints and versions.
+type UpdateVoterRequest struct {
+	Voter Voter
+	Epoch Epoch
+}
+
+// VoterResponse answers a request to add, remove or update a voter.
+type VoterResponse struct {
+	Status
+	Message string
+}
+
+// VersionsRequest asks which levels of kraft.version a node supports. On the wire it is ApiVersions.
+type VersionsRequest struct{}
+
+// VersionsResponse answers a VersionsRequest.
+type VersionsResponse struct {
+	Status
+	Min, Max int16
+}
+
+func (Received) input()              {}
+func (Answered) input()              {}
+func (Failed) input()                {}
+func (Synced) input()                {}
+func (Installed) input()             {}
+func (Taken) input()                 {}
+func (Trimmed) input()               {}
+func (Resign) input()                {}
+func (Shutdown) input()              {}
+func (*VoteRequest) request()        {}
+func (*BeginRequest) request()       {}
+func (*EndRequest) request()         {}
+func (*FetchRequest) request()       {}
+func (*SnapshotRequest) request()    {}
+func (DescribeRequest) request()     {}
+func (*AddVoterRequest) request()    {}
+func (*RemoveVoterRequest) request() {}
+func (*UpdateVoterRequest) request() {}
+func (VersionsRequest) request()     {}
 
 // Effects is what must happen now: Election made durable, then Disk in order, then Replies and Sends in any
 // order.
@@ -198,12 +234,14 @@ type Effects struct {
 	Replies  []Reply
 	Sends    []Send
 	Notes    []string // for the log
+	Warnings []string // likewise: an operator should look into these
 	Fatal    error    // the node must stop: going on would be unsafe
 }
 
 // Empty says that there is nothing to do.
 func (e *Effects) Empty() bool {
-	return e.Election == nil && e.Fatal == nil && len(e.Disk)+len(e.Replies)+len(e.Sends)+len(e.Notes) == 0
+	return e.Election == nil && e.Fatal == nil &&
+		len(e.Disk)+len(e.Replies)+len(e.Sends)+len(e.Notes)+len(e.Warnings) == 0
 }
 
 // DiskOp is one of Append, Truncate, WritePart, Install, Discard.

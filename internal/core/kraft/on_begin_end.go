@@ -27,13 +27,16 @@ func (c *Core) hearLeader(leader ID, e Epoch, at []Endpoint) Code {
 func (c *Core) onEnd(in Received, r *EndRequest) {
 	code := c.hearLeader(r.Leader, r.Epoch, r.At)
 	if code == None && c.role == Follower && c.leader == r.Leader {
-		c.fetchAt = c.now.Add(c.successorDelay(r.Successors))
+		c.suspectLeader(c.successorDelay(r.Successors))
 	}
 	c.reply(in, &EndResponse{c.status(in, code)})
 }
 
 // successorDelay lets the first successor start at once and spaces the others out.
 func (c *Core) successorDelay(s []Key) time.Duration {
+	if len(s) == 0 && c.cfg.FastFailover { // The leader crashed and is back already.
+		return c.failoverDelay()
+	}
 	p, n, limit := 0, len(s), c.cfg.BackoffMax
 	for p < n && !matches(&Voter{ReplicaKey: s[p]}, c.cfg.Self) {
 		p++

@@ -22,11 +22,8 @@ func (c *Core) onDescribe(in Received) {
 		}
 		r.Voters = append(r.Voters, line)
 	}
-	for k, o := range c.lead.observers {
-		if c.now.Sub(o.fetched) > observerSession {
-			delete(c.lead.observers, k)
-			continue
-		}
+	c.expireObservers()
+	for _, o := range c.lead.observers {
 		r.Observers = append(r.Observers, describe(o))
 	}
 	slices.SortFunc(r.Observers, func(a, b Replica) int { return cmp.Compare(a.ID, b.ID) })

@@ -27,7 +27,6 @@ func (c *Core) onFetch(in Received, r *FetchRequest) {
 	diverging, snapshot := c.log.position(r.Offset, r.LastEpoch)
 	if diverging == nil && snapshot == nil && r.From.ID != NoID {
 		c.progress(r.From, r.Offset)
-		c.sign(r.From)
 		c.commit()
 	}
 	wait := diverging == nil && snapshot == nil && r.MaxWait > 0 && !c.news(r)
@@ -43,6 +42,9 @@ func (c *Core) checkFetch(r *FetchRequest) Code {
 	case r.MaxWait < 0 || r.Offset < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch && r.From.ID != NoID:
 		return InvalidRequest
 	case r.From.ID == c.cfg.Self.ID:
+		if r.From.Dir != c.cfg.Self.Dir {
+			c.warn("another node fetches under this node's id; node.id must be unique")
+		}
 		return InvalidRequest
 	}
 	return c.checkLeader(r.Epoch)
@@ -112,12 +114,8 @@ func (c *Core) fetchFromLeader() {
 		c.fetchSnapshot()
 		return
 	}
-	at, ok := endpointOf(c.at, c.cfg.Listener)
-	if !ok && len(c.at) > 0 {
-		at, ok = c.at[0], true
-	}
-	if ok && c.ready(c.leader) {
-		c.sendFetch(c.leader, at)
+	if c.ready(c.leader) {
+		c.sendFetch(c.leader, c.leaderEndpoint())
 		return
 	}
 	c.fetchFromAnybody()
@@ -127,47 +125,12 @@ func (c *Core) mayFetch() bool {
 	return c.fetching == 0 && (c.synced >= c.log.End || c.cfg.Canary == CanaryEarlyFetch) && !c.installing()
 }
 
-// fetchFromAnybody asks a bootstrap server, or another voter when none is configured: whoever isn't the
-// leader says who is.
-func (c *Core) fetchFromAnybody() {
-	if !c.mayFetch() || c.download != nil {
-		return
-	}
-	if n := len(c.cfg.Bootstrap); n > 0 {
-		for range n {
-			i := c.bootNext % n
-			c.bootNext++
-			if at := c.cfg.Bootstrap[i]; !c.isOwn(at) && c.ready(NoID-1-ID(i)) {
-				c.sendFetch(NoID-1-ID(i), at)
-				return
-			}
-		}
-		return
-	}
-	voters := c.voters()
-	for range voters {
-		v := &voters[c.bootNext%len(voters)]
-		c.bootNext++
-		at, ok := endpointOf(v.Endpoints, c.cfg.Listener)
-		if ok && v.ID != c.cfg.Self.ID && c.ready(v.ID) {
-			c.sendFetch(v.ID, at)
-			return
-		}
-	}
-}
-
-func (c *Core) isOwn(at Endpoint) bool {
-	return slices.ContainsFunc(c.cfg.Endpoints, func(e Endpoint) bool {
-		return e.Host == at.Host && e.Port == at.Port
-	})
-}
-
 func (c *Core) sendFetch(to ID, at Endpoint) {
 	sent := c.send(to, at, &FetchRequest{
 		From: c.cfg.Self, Epoch: c.epoch, Offset: c.log.End, LastEpoch: c.log.lastEpoch(), HighWatermark: c.hw,
 		MaxWait: c.cfg.FetchWait, MaxBytes: c.cfg.FetchMaxBytes,
 	})
 	if sent {
-		c.fetching = c.lastTag
+		c.fetching, c.unanswered = c.lastTag, Endpoint{}
 	}
 }

@@ -18,7 +18,7 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 		c.take(p, r)
 	}
 	c.fetchAt = c.now.Add(c.cfg.FetchTimeout)
-	c.heard = true
+	c.heard, c.leaderGone = true, false
 }
 
 // cut truncates to where the log agrees with the leader's.

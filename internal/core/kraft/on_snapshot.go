@@ -44,14 +44,7 @@ func (c *Core) dropDownload() {
 }
 
 func (c *Core) fetchSnapshot() {
-	at, ok := endpointOf(c.at, c.cfg.Listener)
-	if !ok && len(c.at) > 0 {
-		at, ok = c.at[0], true
-	}
-	if !ok {
-		return
-	}
-	sent := c.send(c.leader, at, &SnapshotRequest{
+	sent := c.send(c.leader, c.leaderEndpoint(), &SnapshotRequest{
 		From: c.cfg.Self, Epoch: c.epoch, ID: c.download.id, Position: c.download.position,
 		MaxBytes: c.cfg.SnapshotMaxBytes,
 	})

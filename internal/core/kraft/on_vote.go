@@ -70,7 +70,12 @@ func (c *Core) askForVotes(pre bool) {
 }
 
 func (c *Core) onVoteResponse(p *peer, r *VoteResponse) {
-	if c.usable(p, r) && c.votes != nil {
-		c.votes[p.id] = r.Granted
+	if !c.usable(p, r) || c.votes == nil {
+		return
 	}
+	if !r.Granted && c.leaderGone && p.id != c.leader {
+		c.backOff(p) // It may be about to notice too, so it is asked again.
+		return
+	}
+	c.votes[p.id] = r.Granted
 }

@@ -6,6 +6,7 @@ import "time"
 // every move.
 type peer struct {
 	id    ID
+	at    Endpoint
 	tag   uint64    // in flight; 0: none
 	until time.Time // in flight: when to give up; else: when the next may leave
 }
@@ -35,7 +36,7 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 		c.peers[id] = p
 	}
 	c.lastTag++
-	p.tag, p.until = c.lastTag, c.now.Add(c.cfg.RequestTimeout)
+	p.at, p.tag, p.until = at, c.lastTag, c.now.Add(c.cfg.RequestTimeout)
 	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, At: at, Body: body})
 	return true
 }
@@ -48,7 +49,7 @@ func (c *Core) sendToVoter(v *Voter, body Request) bool {
 
 func (c *Core) giveUp(p *peer) {
 	if p.tag == c.fetching {
-		c.fetching = 0
+		c.fetching, c.unanswered = 0, p.at
 	}
 	c.backOff(p)
 }
@@ -74,6 +75,9 @@ func (c *Core) usable(p *peer, r Response) bool {
 		if s.Top == ClusterAuthFailed {
 			c.fatal("not authorized to take part in the cluster")
 		}
+		if s.Top == WrongClusterID {
+			c.onForeignCluster(p.at)
+		}
 		c.backOff(p)
 		return false
 	}
@@ -89,7 +93,7 @@ func (c *Core) usable(p *peer, r Response) bool {
 			return c.out.Fatal == nil
 		}
 	}
-	if s.Error != None && s.Error != InvalidVoterKey && role == c.role && epoch == c.epoch {
+	if s.Error != None && role == c.role && epoch == c.epoch {
 		// The answer changed nothing: asking again at once would only spin.
 		c.backOff(p)
 	}

@@ -27,10 +27,11 @@ func (c *Core) move(to Role, why string) {
 	}
 	if c.lead != nil {
 		c.failParked()
+		c.finishChange(refuse(NotLeader, "The leader changed before the new voter set was committed."))
 	}
 	c.note("%v to %v in epoch %d: %s", c.role, to, c.epoch, why)
 	c.role, c.lead, c.votes, c.ended, c.successors, c.heard = to, nil, nil, nil, nil, false
-	c.fetching = 0
+	c.fetching, c.membership, c.leaderGone = 0, membership{}, c.leaderGone && to == Prospective
 	c.peers = map[ID]*peer{}
 	c.dropDownload()
 }
@@ -106,7 +107,10 @@ func (c *Core) learn(leader ID, e Epoch, at []Endpoint) {
 		at = c.endpointsOf(leader)
 	}
 	if leader == c.cfg.Self.ID {
-		at = nil // not that we knew: the quorum-state file is lost, or somebody errs
+		at = nil
+		if e > c.epoch {
+			c.warn("epoch %d is led under this node's id: its disk was replaced, or two nodes share the id", e)
+		}
 	}
 	switch {
 	case e > c.epoch && len(at) > 0:
@@ -125,7 +129,7 @@ func (c *Core) learn(leader ID, e Epoch, at []Endpoint) {
 }
 
 func (c *Core) pollUnattached() {
-	if c.isVoter() && !c.stopped && !c.now.Before(c.electionAt) {
+	if c.mayCampaign() && !c.now.Before(c.electionAt) {
 		c.becomeProspective("no leader was heard of")
 		return
 	}
@@ -166,9 +170,10 @@ func (c *Core) pollCandidate() {
 func (c *Core) pollFollower() {
 	if c.now.Before(c.fetchAt) {
 		c.fetchFromLeader()
+		c.pollMembership()
 		return
 	}
-	if c.isVoter() && !c.stopped {
+	if c.mayCampaign() {
 		c.becomeProspective("the leader is silent")
 		return
 	}

@@ -40,6 +40,7 @@ const (
 	Unknown            Code = -1
 	None               Code = 0
 	NotLeader          Code = 6
+	RequestTimedOut    Code = 7
 	BrokerNotAvailable Code = 8
 	ClusterAuthFailed  Code = 31
 	UnsupportedVersion Code = 35
@@ -48,7 +49,10 @@ const (
 	UnknownEpoch       Code = 75
 	SnapshotNotFound   Code = 98
 	PositionOutOfRange Code = 99
+	WrongClusterID     Code = 104
 	InvalidVoterKey    Code = 125
+	DuplicateVoter     Code = 126
+	VoterNotFound      Code = 127
 )
 
 // Role is the state that a replica is in.
@@ -119,10 +123,11 @@ type Canary uint8
 
 // The bugs. Only the simulation's own test sets one.
 const (
-	NoCanary         Canary = iota
-	CanaryOldEpochs         // a leader counts replicas for records of earlier epochs (Raft's figure 8)
-	CanaryForgetVote        // a vote given is no reason not to give another
-	CanaryEarlyFetch        // a follower acknowledges what it hasn't synced
+	NoCanary                Canary = iota
+	CanaryOldEpochs                // a leader counts replicas for records of earlier epochs (Raft's figure 8)
+	CanaryForgetVote               // a vote given is no reason not to give another
+	CanaryEarlyFetch               // a follower acknowledges what it hasn't synced
+	CanaryConcurrentChanges        // a voter set is appended before the previous one is committed
 )
 
 // Config is a replica's identity and settings. All durations must be positive.
@@ -133,6 +138,9 @@ type Config struct {
 	Endpoints []Endpoint // own, for the voter set
 	Static    []Voter    // controller.quorum.voters
 	Bootstrap []Endpoint // controller.quorum.bootstrap.servers; Name is ignored
+
+	AutoJoin     bool // controller.quorum.auto.join.enable
+	FastFailover bool // see failover.go
 
 	ElectionTimeout time.Duration
 	BackoffMax      time.Duration

@@ -69,6 +69,14 @@ func (h *voterHistory) latest() ([]Voter, Offset) {
 	return h.static, NoOffset
 }
 
+// previous is the voter set that the latest one replaced, nil if the log holds none.
+func (h *voterHistory) previous() []Voter {
+	if n := len(h.sets); n > 1 {
+		return h.sets[n-2].voters
+	}
+	return nil
+}
+
 // at is what the log below end says.
 func (h *voterHistory) at(end Offset) (voters []Voter, version int16) {
 	for _, s := range h.sets {

@@ -117,3 +117,6 @@ func (i *Image) FinalizedFeatures(kraftVersion int16) map[string]int16 {
 	}
 	return levels
 }
+
+// RegistersControllers reports whether metadata.version is one in which controllers register (KIP-919).
+func (i *Image) RegistersControllers() bool { return i.MetadataVersion() >= mvControllers }

@@ -54,7 +54,9 @@ func (p *Planner) UpdateFeatures(in []FeatureUpdate) (recs [][]byte, fault strin
 		if u.Name == FeatureELR && u.Level > 0 && !p.elr() {
 			p.settleMinISR(o)
 		}
-		o.put(&record.FeatureLevel{Name: u.Name, Level: u.Level})
+		if u.Name != FeatureKRaft { // The quorum records that one itself.
+			o.put(&record.FeatureLevel{Name: u.Name, Level: u.Level})
+		}
 	}
 	return o.recs, "", Failure{}
 }
@@ -80,8 +82,6 @@ func (p *Planner) refuseFeature(u *FeatureUpdate, levels map[string]int16) strin
 			"unsafe downgrade."
 	case u.Level > now && u.Kind != UpgradeOnly:
 		return "Can't downgrade to a newer version."
-	case u.Name == FeatureKRaft: // no record of the metadata log, but one of the quorum's own
-		return "The quorum's version is changed only by formatting."
 	}
 	if needs := FeatureNeeds(u.Name, u.Level); levels[FeatureMetadata] < needs {
 		return fmt.Sprintf("%s could not be set to %d because it depends on %s level %d",

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,10 +13,11 @@ import (
 
 // session is what is known of a broker beside the log: when it was last heard of, and how far it has read.
 type session struct {
-	epoch    int64
-	heard    time.Time
-	offset   int64 // newest offset it has published to itself, -1 unknown
-	shutdown int64 // offset of the records that moved its leaders away, -1 if none did
+	epoch     int64
+	heard     time.Time
+	offset    int64 // newest offset it has published to itself, -1 unknown
+	shutdown  int64 // offset of the records that moved its leaders away, -1 if none did
+	confirmed bool  // by a heartbeat; a new controller assumes a session for every unfenced broker
 }
 
 // touch notes a sign of life.
@@ -27,12 +29,6 @@ func (l *leadership) touch(id meta.NodeID, epoch int64, now time.Time) *session 
 	}
 	s.heard = now
 	return s
-}
-
-// valid says that a broker's registration is in use.
-func (c *Controller) valid(b *meta.Broker, now time.Time) bool {
-	s := c.lead.sessions[b.ID]
-	return s != nil && s.epoch == b.Epoch && now.Sub(s.heard) < c.cfg.SessionTimeout
 }
 
 func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationRequest) {
@@ -61,7 +57,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	}
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
-	in.Fresh = old == nil || !c.valid(old, r.w.Now()) || c.successor(old)
+	in.Fresh = old == nil || c.mayReplace(old, b, r.w.Now())
 	recs, epoch, f := p.RegisterBroker(in)
 	if !f.OK() {
 		c.cfg.Logger.Warn("refused to register a broker", "broker", b.ID, "code", f.Code, "why", f.Message)
@@ -72,13 +68,6 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	resp.Version, resp.BrokerEpoch = q.Version, epoch
 	c.lead.registered(b.ID, epoch)
 	c.writeInternal(r, recs, resp) // all its partitions may change
-}
-
-// successor says that a registered incarnation is one of this very process's predecessors, which are all
-// dead: the only voter holds the log, registered nobody by this id since it started to lead, and is asked
-// to do so now. Apache would wait for the session to run out.
-func (c *Controller) successor(old *meta.Broker) bool {
-	return c.cfg.Alone && c.cfg.Broker && old.ID == c.cfg.NodeID && old.Epoch < c.lead.start
 }
 
 func (l *leadership) registered(id meta.NodeID, epoch int64) {
@@ -97,7 +86,8 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	var s *session
 	if b := p.Image.Broker(in.Broker); b != nil && b.Epoch == in.Epoch {
 		s = c.lead.touch(in.Broker, in.Epoch, r.w.Now())
-		s.offset = in.Offset
+		s.offset, s.confirmed = in.Offset, true
+		delete(c.lost, in.Broker)
 		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)
 	}
 	recs, res := p.Heartbeat(in)
@@ -187,6 +177,10 @@ func (c *Controller) unregisterController(r *request, q *kmsg.UnregisterControll
 	id := meta.NodeID(q.ControllerID)
 	if id == c.cfg.NodeID {
 		r.reply(Refuse(q, kerr.InvalidRequest, "Controller cannot unregister itself while it is active."))
+		return
+	}
+	if slices.Contains(r.w.Voters(), id) {
+		r.reply(Refuse(q, kerr.InvalidRequest, "Remove the controller from the voters before unregistering it."))
 		return
 	}
 	recs, f := c.planner(r.w).UnregisterController(id)

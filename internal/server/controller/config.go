@@ -12,10 +12,10 @@ import (
 
 // Config is what a Controller needs to know. Zero values take Apache's defaults.
 type Config struct {
-	NodeID    meta.NodeID
-	ClusterID string
-	Broker    bool // this process has the broker role too
-	Alone     bool // this node is the only voter
+	NodeID       meta.NodeID
+	ClusterID    string
+	Broker       bool // this process has the broker role too
+	FastFailover bool // kalda.fast.failover.enable
 
 	SessionTimeout    time.Duration // broker.session.timeout.ms, 9 s
 	MaxIdle           time.Duration // metadata.max.idle.interval.ms, 500 ms; negative: no NoOp records

@@ -28,6 +28,8 @@ type Quorum interface {
 // Controller is the quorum.Machine of a node with the controller role. Make it with New, give it to
 // quorum.Open, Attach that quorum, then start it.
 type Controller struct {
+	Metrics Metrics
+
 	cfg     Config
 	rules   meta.Rules
 	quorum  Quorum
@@ -36,6 +38,7 @@ type Controller struct {
 	// The rest belongs to the quorum's goroutine.
 	committed *meta.Image // everything applied, perhaps inside a metadata transaction
 	lead      *leadership // nil unless leading
+	lost      map[meta.NodeID]connectionLoss
 	limits    *quota.Limits
 	tokens    *quota.Tokens
 }
@@ -43,7 +46,7 @@ type Controller struct {
 // New makes a Controller that isn't part of a quorum yet.
 func New(cfg Config, publish Publish) *Controller {
 	cfg.setDefaults()
-	c := &Controller{cfg: cfg, committed: meta.Empty()}
+	c := &Controller{cfg: cfg, committed: meta.Empty(), lost: map[meta.NodeID]connectionLoss{}}
 	c.tokens = quota.NewTokens(quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients)
 	c.rules = meta.Rules{
 		ClusterID: cfg.ClusterID, Self: cfg.NodeID,

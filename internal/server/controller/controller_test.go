@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -33,6 +34,9 @@ func (l *log) Now() time.Time                        { return l.now }
 func (l *log) Epoch() int32                          { return l.epoch }
 func (l *log) Leading() bool                         { return l.leading }
 func (l *log) EndOffset() int64                      { return l.next }
+func (l *log) Voters() []quorum.NodeID               { return []quorum.NodeID{1} }
+func (l *log) KRaftVersion() int16                   { return 0 }
+func (l *log) UpgradeKRaftVersion(bool) error        { return errors.ErrUnsupported }
 func (l *log) HighWatermark() int64                  { return l.next }
 func (l *log) Resign()                               { l.leading = false }
 
@@ -81,7 +85,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) controller() *controller.Controller {
 	c := controller.New(controller.Config{
-		NodeID: 1, ClusterID: clusterID, Broker: true, Alone: true, Rand: rand.New(rand.NewPCG(1, 2)),
+		NodeID: 1, ClusterID: clusterID, Broker: true, Rand: rand.New(rand.NewPCG(1, 2)),
 		Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	}, func(img *meta.Image, _ *meta.Delta) { f.published = append(f.published, img) })
 	c.Attach(f.log)

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -19,6 +21,12 @@ func (c *Controller) updateFeatures(r *request, q *kmsg.UpdateFeaturesRequest) {
 		}
 	}
 	recs, _, f := c.planner(r.w).UpdateFeatures(in)
+	if f = cmp.Or(f, c.checkVotersRegistered(r.w, in)); f.OK() {
+		var raised bool
+		if raised, f = updateKRaftVersion(r.w, in, q.ValidateOnly); raised {
+			recs = append(recs, c.planner(r.w).NoOp()...) // The reply waits for its commit.
+		}
+	}
 	if !f.OK() {
 		f.Message = "The update failed for all features since the following feature had an error: " + f.Message
 		r.reply(Refuse(q, f.Code, f.Message))

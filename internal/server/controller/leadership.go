@@ -19,6 +19,7 @@ type leadership struct {
 	lastOut time.Time   // of the newest append
 
 	sessions map[meta.NodeID]*session
+	lastTick time.Time
 
 	nextRebalance    time.Time // when preferred leaders are elected next
 	nextOfflineCheck time.Time // when partitions without a leader are retried next; zero: at once

@@ -13,7 +13,7 @@ import (
 func (c *Controller) Lead(w quorum.Writer) {
 	now := w.Now()
 	l := &leadership{
-		epoch: w.Epoch(), start: w.EndOffset(), pending: c.committed, lastOut: now,
+		epoch: w.Epoch(), start: w.EndOffset(), pending: c.committed, lastOut: now, lastTick: now,
 		sessions: map[meta.NodeID]*session{}, nextRebalance: now.Add(c.cfg.RebalanceInterval),
 	}
 	c.lead = l
@@ -27,6 +27,7 @@ func (c *Controller) Lead(w quorum.Writer) {
 		w.Resign()
 		return
 	}
+	c.Metrics.Activations.Inc()
 	c.cfg.Logger.Info("active controller", "epoch", l.epoch, "offset", l.start)
 }
 
@@ -53,21 +54,7 @@ func (c *Controller) activate(w quorum.Writer) error {
 
 // tick does the periodic work: fences brokers that weren't heard of, keeps offsets moving.
 func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Time {
-	next := now.Add(c.cfg.SessionTimeout / 8)
-	for b := range l.pending.Brokers() { // in order of id, so that a simulation repeats
-		id, s := b.ID, l.sessions[b.ID]
-		if c.cfg.Alone && c.cfg.Broker && id == c.cfg.NodeID {
-			continue // it shares this process: fencing it could only make a living node unavailable
-		}
-		if s == nil || b.Epoch != s.epoch || b.Fenced {
-			continue
-		}
-		if now.Sub(s.heard) >= c.cfg.SessionTimeout {
-			c.fence(w, id)
-		} else if at := s.heard.Add(c.cfg.SessionTimeout); at.Before(next) {
-			next = at
-		}
-	}
+	next := c.expireSessions(now, w)
 	if at := c.runElections(now, w); at.Before(next) {
 		next = at
 	}
@@ -84,11 +71,4 @@ func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Ti
 		next = at
 	}
 	return next
-}
-
-func (c *Controller) fence(w quorum.Writer, id meta.NodeID) {
-	c.cfg.Logger.Info("fencing a broker: its session timed out", "broker", id)
-	if err := c.append(w, c.planner(w).Fence(id)); err != nil {
-		c.cfg.Logger.Error("can't fence a broker", "broker", id, "error", err)
-	}
 }

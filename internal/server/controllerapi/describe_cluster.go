@@ -17,8 +17,6 @@ const (
 	notRequested        int32 = -1 << 31
 	// describe, alter, cluster action, and so on; there is no authorizer yet.
 	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
-
-	mvControllers int16 = 15 // 3.7-IV0: controllers register
 )
 
 // serveDescribeCluster answers DescribeCluster on a controller's listener (KIP-919): with the controllers,
@@ -48,7 +46,7 @@ func (s *Server) serveDescribeCluster(r *wire.Request) {
 	case kind != endpointControllers:
 		fail(kerr.UnsupportedEndpointType, "Unsupported endpoint type "+strconv.Itoa(int(kind)))
 		return
-	case img.MetadataVersion() < mvControllers:
+	case !img.RegistersControllers():
 		fail(kerr.UnsupportedVersion, "Direct-to-controller communication is not supported with the current "+
 			"MetadataVersion.")
 		return

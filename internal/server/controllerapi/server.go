@@ -33,6 +33,9 @@ var apis = map[kmsg.Key]api{
 	kmsg.EndQuorumEpoch:   {0, 1, toQuorum},
 	kmsg.FetchSnapshot:    {0, 1, toQuorum},
 	kmsg.DescribeQuorum:   {0, 2, toQuorum | forwardable},
+	kmsg.AddRaftVoter:     {0, 1, toQuorum | forwardable},
+	kmsg.RemoveRaftVoter:  {0, 0, toQuorum | forwardable},
+	kmsg.UpdateRaftVoter:  {0, 0, toQuorum},
 
 	kmsg.CreateTopics:               {2, 7, toController | forwardable},
 	kmsg.DeleteTopics:               {1, 6, toController | forwardable},

@@ -14,6 +14,9 @@ func (n *Node) applyImage(img *meta.Image, d *meta.Delta) error {
 	if d.Snapshot || len(d.Configs) > 0 {
 		n.applySettings(n.cfg.With(n.dynamic()))
 	}
+	if n.watcher != nil && len(d.Brokers) > 0 {
+		n.watcher.Update(n.running, img)
+	}
 	if n.broker == nil {
 		return nil
 	}

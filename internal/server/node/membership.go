@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/server/controllerapi"
 	"github.com/kalda/kalda/internal/server/controllerclient"
 	"github.com/kalda/kalda/internal/server/lifecycle"
+	"github.com/kalda/kalda/internal/server/liveness"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -22,6 +24,12 @@ func (n *Node) buildMembership() {
 	if n.ctl != nil {
 		n.ctl.Attach(n.quorum)
 		n.ctlAPI = &controllerapi.Server{ClusterID: n.id.cluster, Quorum: n.quorum, Controller: n.ctl}
+	}
+	if n.ctl != nil && n.cfg.Bool(fastFailoverKey) {
+		n.watcher = liveness.New(liveness.Config{
+			Self: meta.NodeID(n.cfg.NodeID), Network: n.network, Report: n.ctl.OnConnection,
+			Listener: strings.ToUpper(n.cfg.String("inter.broker.listener.name")),
+		})
 	}
 	n.channel = controllerclient.New(controllerclient.Config{
 		NodeID: meta.NodeID(n.cfg.NodeID), Network: n.network, Quorum: n.quorum, Local: n.ctlAPI,

@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/server/controllerapi"
 	"github.com/kalda/kalda/internal/server/controllerclient"
 	"github.com/kalda/kalda/internal/server/lifecycle"
+	"github.com/kalda/kalda/internal/server/liveness"
 	"github.com/kalda/kalda/internal/server/quorum"
 	"github.com/kalda/kalda/internal/server/storage"
 	"github.com/kalda/kalda/internal/transport"
@@ -51,6 +52,7 @@ type Node struct {
 	shares  shares
 	channel *controllerclient.Client
 	life    *lifecycle.Broker
+	watcher *liveness.Watcher // nil without the controller role or fast failover
 	applier *applier
 	console *console.Server // nil when off
 	metrics metrics

@@ -46,7 +46,7 @@ func (n *Node) run(ctx context.Context) error {
 
 func (n *Node) runController() error {
 	n.spawn(func(ctx context.Context) error {
-		id := n.advertise(n.cfg.AdvertisedControllers)
+		id := n.advertise(advertisedControllers(n.cfg))
 		lifecycle.RunController(ctx, id, n.channel.Call, n.ctl.Image, n.log)
 		return nil
 	})
@@ -156,6 +156,9 @@ func (n *Node) close(ctx context.Context) (err error) {
 		n.channel.Close()
 	}
 	n.wg.Wait()
+	if n.watcher != nil {
+		n.watcher.Wait()
+	}
 	if n.broker != nil {
 		err = n.broker.Close(ctx)
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/server/quorum"
 	"github.com/kalda/kalda/internal/wire"
 )
+
+const fastFailoverKey = "kalda.fast.failover.enable"
 
 func millis(s config.Scope, key string) time.Duration {
 	switch k := config.BrokerKey(key); k.Type {
@@ -39,6 +42,7 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 	q := quorum.Config{
 		NodeID: quorum.NodeID(c.NodeID), ClusterID: id.cluster, DirectoryID: id.metadataDir,
 		Dir: c.MetadataLogDir, Controller: c.Controller,
+		AutoJoin: c.Bool("controller.quorum.auto.join.enable"), FastFailover: c.Bool(fastFailoverKey),
 		ElectionTimeout:       millis(c.Scope, "controller.quorum.election.timeout.ms"),
 		ElectionBackoffMax:    millis(c.Scope, "controller.quorum.election.backoff.max.ms"),
 		FetchTimeout:          millis(c.Scope, "controller.quorum.fetch.timeout.ms"),
@@ -62,7 +66,7 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 	if len(c.ControllerListenerNames) > 0 {
 		q.ControllerListener = c.ControllerListenerNames[0]
 	}
-	for _, l := range c.AdvertisedControllers {
+	for _, l := range advertisedControllers(c) {
 		at := quorum.Endpoint{Listener: l.Name, Host: hostOf(l.Host), Port: uint16(l.Port)}
 		q.Endpoints = append(q.Endpoints, at)
 	}
@@ -82,7 +86,8 @@ func hostOf(host string) string {
 
 func controllerConfig(c *config.Server, id identity) controller.Config {
 	return controller.Config{
-		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Broker: c.Broker, Alone: alone(c),
+		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Broker: c.Broker,
+		FastFailover:      c.Bool(fastFailoverKey),
 		SessionTimeout:    millis(c.Scope, "broker.session.timeout.ms"),
 		MaxIdle:           orNever(millis(c.Scope, "metadata.max.idle.interval.ms")),
 		Partitions:        int32(c.Int("num.partitions")),
@@ -100,24 +105,23 @@ func controllerConfig(c *config.Server, id identity) controller.Config {
 	}
 }
 
-// alone tells that this node is the only voter, as far as its configuration says.
-func alone(c *config.Server) bool {
-	if !c.Controller {
-		return false
-	}
-	if len(c.Voters) > 0 {
-		return len(c.Voters) == 1 && c.Voters[0].ID == c.NodeID
-	}
-	for _, b := range c.BootstrapServers {
-		own := false
-		for _, l := range c.ControllerListeners {
-			own = own || l.Port == b.Port
-		}
-		if !own {
-			return false
+// advertisedControllers returns where others reach this controller, the quorum's own listener first. A static
+// voter that names no host there is reached at its entry in controller.quorum.voters.
+func advertisedControllers(c *config.Server) []config.Listener {
+	all := slices.SortedFunc(slices.Values(c.AdvertisedControllers), func(a, b config.Listener) int {
+		return slices.Index(c.ControllerListenerNames, a.Name) - slices.Index(c.ControllerListenerNames, b.Name)
+	})
+	for i := range all {
+		if net.ParseIP(all[i].Host).IsUnspecified() {
+			all[i].Host = ""
 		}
 	}
-	return true
+	for _, v := range c.Voters {
+		if v.ID == c.NodeID && len(all) > 0 && all[0].Host == "" {
+			all[0].Host, all[0].Port = v.Host, v.Port
+		}
+	}
+	return all
 }
 
 func brokerConfig(c *config.Server, id identity) broker.Config {

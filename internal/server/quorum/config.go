@@ -36,6 +36,9 @@ type Config struct {
 	// ControllerListener is the first of controller.listener.names, for nodes that have no Endpoints.
 	ControllerListener string
 
+	AutoJoin     bool // controller.quorum.auto.join.enable
+	FastFailover bool // kalda.fast.failover.enable
+
 	ElectionTimeout    time.Duration // controller.quorum.election.timeout.ms
 	ElectionBackoffMax time.Duration // controller.quorum.election.backoff.max.ms
 	FetchTimeout       time.Duration // controller.quorum.fetch.timeout.ms

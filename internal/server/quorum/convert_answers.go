@@ -83,7 +83,7 @@ func (a answerer) answer(resp kmsg.Response) kraft.Response {
 	case *kmsg.FetchSnapshotResponse:
 		return a.snapshot(r)
 	}
-	return nil
+	return decodeVoterResponse(resp)
 }
 
 func (a answerer) fetch(r *kmsg.FetchResponse) kraft.Response {

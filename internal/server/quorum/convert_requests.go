@@ -55,7 +55,7 @@ func (d *decoder) request(req kmsg.Request) kraft.Request {
 		}
 		d.err = codeUnknownTopic
 	default:
-		d.err = codeInvalidRequest
+		return d.voterRequest(req)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (e encoder) request(body kraft.Request) kmsg.Request {
 	case *kraft.SnapshotRequest:
 		return e.fetchSnapshot(r)
 	}
-	return nil
+	return e.voterRequest(body)
 }
 
 func (e encoder) vote(r *kraft.VoteRequest) kmsg.Request {
@@ -222,6 +222,7 @@ func (e encoder) end(r *kraft.EndRequest) kmsg.Request {
 		c := kmsg.NewEndQuorumEpochRequestTopicPartitionPreferredCandidate()
 		c.CandidateID, c.CandidateDirectoryID = k.ID, k.Dir
 		p.PreferredCandidates = append(p.PreferredCandidates, c)
+		p.PreferredSuccessors = append(p.PreferredSuccessors, k.ID)
 	}
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)

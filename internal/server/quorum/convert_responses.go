@@ -65,8 +65,18 @@ func response(req kmsg.Request, body kraft.Response) kmsg.Response {
 		return snapshotResponse(req, b)
 	case *kraft.DescribeResponse:
 		return describeResponse(req, b)
+	case *kraft.VoterResponse:
+		return voterResponse(req, b)
 	}
 	return errorResponse(req, kraft.Unknown)
+}
+
+// leaderEndpoints returns at if the version of req has that tagged field. kmsg would encode it in any.
+func leaderEndpoints(req kmsg.Request, since int16, at []kraft.Endpoint) []kraft.Endpoint {
+	if req.GetVersion() < since {
+		return nil
+	}
+	return at
 }
 
 func voteResponse(req kmsg.Request, b *kraft.VoteResponse) kmsg.Response {
@@ -75,7 +85,7 @@ func voteResponse(req kmsg.Request, b *kraft.VoteResponse) kmsg.Response {
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch, p.VoteGranted = int16(b.Error), b.Leader, int32(b.Epoch), b.Granted
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range b.At {
+	for _, at := range leaderEndpoints(req, 1, b.At) {
 		e := kmsg.NewVoteResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
@@ -89,7 +99,7 @@ func beginResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range b.At {
+	for _, at := range leaderEndpoints(req, 1, b.At) {
 		e := kmsg.NewBeginQuorumEpochResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
@@ -103,7 +113,7 @@ func endResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range b.At {
+	for _, at := range leaderEndpoints(req, 1, b.At) {
 		e := kmsg.NewEndQuorumEpochResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)
@@ -129,10 +139,7 @@ func fetchResponse(req *kmsg.FetchRequest, b *kraft.FetchResponse) kmsg.Response
 	}
 	t.Topic, t.TopicID, t.Partitions = topicName, topicID, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range b.At {
-		if req.Version < 16 {
-			break
-		}
+	for _, at := range leaderEndpoints(req, 16, b.At) {
 		e := kmsg.NewFetchResponseBroker()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, int32(at.Port)
 		resp.Brokers = append(resp.Brokers, e)
@@ -151,7 +158,7 @@ func snapshotResponse(req kmsg.Request, b *kraft.SnapshotResponse) kmsg.Response
 	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = b.Leader, int32(b.Epoch)
 	t.Topic, t.Partitions = topicName, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-	for _, at := range b.At {
+	for _, at := range leaderEndpoints(req, 1, b.At) {
 		e := kmsg.NewFetchSnapshotResponseNodeEndpoint()
 		e.NodeID, e.Host, e.Port = b.Leader, at.Host, at.Port
 		resp.NodeEndpoints = append(resp.NodeEndpoints, e)

@@ -163,6 +163,9 @@ func (e *Engine) perform() error {
 		for _, n := range eff.Notes {
 			e.cfg.Logger.Info(n)
 		}
+		for _, w := range eff.Warnings {
+			e.cfg.Logger.Warn(w)
+		}
 		if eff.Election != nil {
 			if err := e.store.SaveElection(*eff.Election); err != nil {
 				return fmt.Errorf("saving the quorum state: %w", err)

@@ -73,6 +73,12 @@ type Writer interface {
 	HighWatermark() int64
 	// Resign gives up leadership of the current epoch; Follow is called before anything else of a later epoch.
 	Resign()
+	// Voters returns the ids of the current voters.
+	Voters() []NodeID
+	// KRaftVersion returns the level of kraft.version.
+	KRaftVersion() int16
+	// UpgradeKRaftVersion makes a static quorum dynamic. It is committed with the next batch appended.
+	UpgradeKRaftVersion(validateOnly bool) error
 }
 
 // Errors of Submit and Append.

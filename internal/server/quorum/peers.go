@@ -101,7 +101,7 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
 		p.cfg.Logger.Warn("cannot reach a controller; retrying", "error", err)
 	}
-	return kraft.Failed{Tag: s.Tag, Unsupported: unsupported}
+	return kraft.Failed{Tag: s.Tag, Unsupported: unsupported, Refused: peer.IsRefused(err)}
 }
 
 // close abandons all requests and waits for their goroutines.

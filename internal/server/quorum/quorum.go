@@ -62,8 +62,9 @@ func Open(cfg Config, m Machine) (*Quorum, error) {
 		_ = store.Close()
 		return nil, fmt.Errorf("opening the metadata log in %s: %w", cfg.Dir, err)
 	}
-	if q.engine.Core().State().Log.End == 0 {
-		if q.bootstrap, err = store.bootstrapRecords(); err != nil {
+	// A log that is not empty may hold nothing but the LeaderChange of a leader that died at once.
+	if log := q.engine.Core().State().Log; len(log.Snapshots) == 0 {
+		if q.bootstrap, err = store.bootstrapRecords(); err != nil && log.End == 0 {
 			_ = store.Close()
 			return nil, err
 		}
@@ -110,8 +111,10 @@ func (c *Config) core() (kraft.Config, error) {
 	k := kraft.Config{
 		Self: kraft.Key{ID: kraft.ID(c.NodeID), Dir: c.DirectoryID}, CanVote: c.Controller, Listener: c.listener(),
 		ElectionTimeout: c.ElectionTimeout, BackoffMax: c.ElectionBackoffMax, FetchTimeout: c.FetchTimeout,
-		FetchWait: 500 * time.Millisecond, RequestTimeout: c.RequestTimeout, RetryBackoff: c.RetryBackoff,
+		FetchWait:      min(500*time.Millisecond, c.FetchTimeout/4, c.RequestTimeout/2),
+		RequestTimeout: c.RequestTimeout, RetryBackoff: c.RetryBackoff,
 		FetchMaxBytes: c.FetchMaxBytes, SnapshotMaxBytes: c.FetchSnapshotMaxBytes, Seed: rand.Uint64(),
+		AutoJoin: c.AutoJoin, FastFailover: c.FastFailover,
 	}
 	for _, e := range c.Endpoints {
 		k.Endpoints = append(k.Endpoints, kraft.Endpoint{Name: e.Listener, Host: e.Host, Port: e.Port})
@@ -282,7 +285,7 @@ func (q *Quorum) spawn(work func() func()) {
 }
 
 // Bootstrap is the data records of the 0-0 snapshot or, without one, of bootstrap.checkpoint: what the first
-// leader of an empty log must write. Empty when there is neither, or the log isn't empty.
+// leader of an empty log must write. Empty when there is neither, or the log has a snapshot.
 func (q *Quorum) Bootstrap() [][]byte { return q.bootstrap }
 
 // Done is closed when the quorum has ended, by Close or because of a fault; Err tells which.

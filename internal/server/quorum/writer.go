@@ -45,3 +45,16 @@ func (w *writer) HighWatermark() int64 { return int64(w.core.State().HighWaterma
 func (w *writer) Resign() {
 	w.core.Step(w.now, kraft.Resign{Epoch: w.core.State().Epoch})
 }
+
+func (w *writer) Voters() (ids []NodeID) {
+	for _, v := range w.core.Voters() {
+		ids = append(ids, NodeID(v.ID))
+	}
+	return ids
+}
+
+func (w *writer) KRaftVersion() int16 { return w.core.State().Version }
+
+func (w *writer) UpgradeKRaftVersion(validateOnly bool) error {
+	return w.core.UpgradeVersion(w.now, validateOnly)
+}

@@ -1,0 +1,81 @@
+package kraft
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// This file is a follower's side of KIP-853: it keeps its own entry in the voter set up to date and, with
+// AutoJoin, asks to become a voter.
+
+// sideChannel is the destination of requests about voters. It is no node's id, so those requests get a
+// connection of their own and neither wait for a Fetch nor delay one (KAFKA-19255).
+const sideChannel ID = math.MinInt32
+
+// membership is a follower's progress in those requests. It starts over with every leader.
+type membership struct {
+	reported bool // the leader has this voter's current endpoints and versions
+	backoff  time.Duration
+}
+
+// self is this node's entry for a voter set.
+func (c *Core) self() Voter {
+	return Voter{ReplicaKey: c.cfg.Self, Endpoints: c.cfg.Endpoints, MaxVersion: MaxVersion}
+}
+
+// sameAdvertisement compares versions and endpoints, in any order.
+func sameAdvertisement(a, b *Voter) bool {
+	return a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion && len(a.Endpoints) == len(b.Endpoints) &&
+		!slices.ContainsFunc(a.Endpoints, func(e Endpoint) bool { return !slices.Contains(b.Endpoints, e) })
+}
+
+func (c *Core) caughtUp() bool { return c.learned != NoOffset && c.hw >= c.learned }
+
+func (c *Core) pollMembership() {
+	if !c.cfg.CanVote || c.stopped || !c.heard || !c.caughtUp() || !c.ready(sideChannel) {
+		return
+	}
+	if req := c.membershipRequest(); req != nil {
+		c.send(sideChannel, c.leaderEndpoint(), req)
+	}
+}
+
+func (c *Core) membershipRequest() Request {
+	self, entry, dynamic := c.self(), voterByID(c.voters(), c.cfg.Self.ID), c.history.version() >= 1
+	switch {
+	case c.isVoter():
+		if c.membership.reported || dynamic && sameAdvertisement(entry, &self) {
+			return nil
+		}
+		return &UpdateVoterRequest{Voter: self, Epoch: c.epoch}
+	case !c.cfg.AutoJoin || !dynamic || c.wasVoter:
+		// A voter that an operator removed stays out until it is restarted (KAFKA-19850).
+		return nil
+	case entry != nil: // This node's disk was replaced.
+		return &RemoveVoterRequest{Voter: entry.ReplicaKey}
+	}
+	return &AddVoterRequest{Voter: self, Timeout: c.cfg.RequestTimeout}
+}
+
+// onVoterResponse only paces the requests. Their effect, like a change of leader, shows in the next Fetch.
+func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
+	m := &c.membership
+	if r.Error == None || r.Error == UnsupportedVersion {
+		m.reported = c.isVoter()
+	} else if r.Message != "" {
+		c.note("the leader refused to change the voters: %s", r.Message)
+	}
+	m.backoff = min(max(2*m.backoff, c.cfg.FetchTimeout/16), 3*c.cfg.FetchTimeout)
+	p.until = c.now.Add(m.backoff)
+}
+
+// mayCampaign reports whether this node may stand for election. A removed voter still does until it knows that
+// its removal is committed: it may hold the only copy of that record, and then nobody else can win (section
+// 4.2.2 of Ongaro's dissertation). Its own vote does not count.
+func (c *Core) mayCampaign() bool {
+	if c.stopped || !c.cfg.CanVote {
+		return false
+	}
+	return c.isVoter() || !c.votersCommitted() && findVoter(c.history.previous(), c.cfg.Self) != nil
+}

@@ -1,0 +1,268 @@
+package kraft
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// This file is the leader's side of KIP-853. A voter set is in force as soon as it is appended. That is safe
+// because each set differs from the previous one by at most one voter, so their majorities overlap, and
+// because a leader appends one only after the previous set and a record of its own epoch are committed.
+
+// MaxVersion is the highest kraft.version that this implementation supports.
+const MaxVersion int16 = 1
+
+// maxChangeTimeout bounds how long a reply waits for a voter set to commit, whatever the request asks.
+const maxChangeTimeout = time.Minute
+
+type changePhase uint8
+
+const (
+	probing    changePhase = iota // waiting for the voter to answer at the endpoint it named
+	catchingUp                    // waiting for a new voter to replicate the log
+	committing                    // appended; the reply waits for the commit
+)
+
+// voterChange is the one request to change the voter set that has not been answered yet.
+type voterChange struct {
+	in       Received
+	voter    Voter
+	phase    changePhase
+	deadline time.Time // of the phase
+}
+
+// refusal is why a change cannot be made. The zero value accepts it.
+type refusal struct {
+	code    Code
+	message string
+}
+
+func refuse(code Code, format string, args ...any) refusal {
+	return refusal{code, fmt.Sprintf(format, args...)}
+}
+
+func (c *Core) replyVoter(in Received, r refusal) {
+	c.reply(in, &VoterResponse{Status: c.status(in, r.code), Message: r.message})
+}
+
+// checkChange is what every change of the voter with key k requires.
+func (c *Core) checkChange(k Key, minVersion int16) refusal {
+	switch {
+	case c.role != Leader:
+		return refuse(NotLeader, "Node %d is not the leader of the quorum.", c.cfg.Self.ID)
+	case k.ID < 0 || k.Dir == [16]byte{}:
+		return refuse(InvalidRequest, "A voter needs a node id and a directory id.")
+	case c.history.version() < minVersion:
+		return refuse(UnsupportedVersion, "The voters are static. Upgrade the feature kraft.version to 1 first.")
+	case c.cfg.Canary == CanaryConcurrentChanges:
+	case !c.lead.known:
+		return refuse(RequestTimedOut, "The leader has not committed a record of its epoch yet.")
+	case c.lead.change != nil || !c.votersCommitted():
+		return refuse(RequestTimedOut, "Another change of the voters is in progress.")
+	}
+	return refusal{}
+}
+
+func (c *Core) votersCommitted() bool {
+	_, offset := c.history.latest()
+	return offset < c.hw
+}
+
+func (c *Core) checkListener(v *Voter) refusal {
+	if _, ok := endpointOf(v.Endpoints, c.cfg.Listener); !ok {
+		return refuse(InvalidRequest, "Node %d has no endpoint for the listener %s.", v.ID, c.cfg.Listener)
+	}
+	return refusal{}
+}
+
+func checkVersion(v *Voter, version int16) refusal {
+	if v.MinVersion < 0 || version < v.MinVersion || version > v.MaxVersion {
+		return refuse(InvalidRequest, "Node %d supports kraft.version %d to %d, not %d.",
+			v.ID, v.MinVersion, v.MaxVersion, version)
+	}
+	return refusal{}
+}
+
+func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
+	no := cmp.Or(c.checkChange(r.Voter.ReplicaKey, 1), c.checkListener(&r.Voter))
+	if no.code == None && voterByID(c.voters(), r.Voter.ID) != nil {
+		no = refuse(DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter "+
+			"with the old directory id first.", r.Voter.ID)
+	}
+	if no.code != None {
+		c.replyVoter(in, no)
+		return
+	}
+	c.probe(in, r.Voter)
+}
+
+func (c *Core) onRemoveVoter(in Received, r *RemoveVoterRequest) {
+	switch no := c.checkChange(r.Voter, 1); {
+	case no.code != None:
+		c.replyVoter(in, no)
+	case findVoter(c.voters(), r.Voter) == nil:
+		c.replyVoter(in, refuse(VoterNotFound, "No voter has node id %d and that directory id.", r.Voter.ID))
+	case len(c.voters()) == 1:
+		c.replyVoter(in, refuse(VoterNotFound, "The last voter cannot be removed."))
+	default:
+		c.appendVoters(slices.DeleteFunc(slices.Clone(c.voters()), func(v Voter) bool { return v.ID == r.Voter.ID }))
+		c.lead.change = &voterChange{in: in, phase: committing, deadline: c.now.Add(c.cfg.RequestTimeout)}
+	}
+}
+
+func (c *Core) onUpdateVoter(in Received, r *UpdateVoterRequest) {
+	old := findVoter(c.voters(), r.Voter.ReplicaKey)
+	no := cmp.Or(refusal{code: c.checkLeader(r.Epoch)}, c.checkChange(r.Voter.ReplicaKey, 0),
+		c.checkListener(&r.Voter), checkVersion(&r.Voter, c.history.version()))
+	at, _ := endpointOf(r.Voter.Endpoints, c.cfg.Listener)
+	switch {
+	case no.code != None:
+		c.replyVoter(in, no)
+	case old == nil || old.ID == c.cfg.Self.ID:
+		c.replyVoter(in, refusal{code: VoterNotFound})
+	case slices.Contains(old.Endpoints, at):
+		c.updateVoter(r.Voter)
+		c.replyVoter(in, refusal{})
+	default:
+		c.probe(in, r.Voter) // An endpoint that cannot be reached would cut the voter off (KAFKA-20661).
+	}
+}
+
+// updateVoter replaces a voter's entry. A static quorum only remembers it, for UpgradeVersion.
+func (c *Core) updateVoter(v Voter) {
+	if c.history.version() < 1 {
+		c.lead.reported[v.ID] = v
+		return
+	}
+	voters := slices.Clone(c.voters())
+	if old := voterByID(voters, v.ID); old != nil && !sameAdvertisement(old, &v) {
+		*old = v
+		c.appendVoters(voters)
+	}
+}
+
+func (c *Core) probe(in Received, v Voter) {
+	c.lead.change = &voterChange{in: in, voter: v, deadline: c.now.Add(c.cfg.RequestTimeout)}
+	at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
+	delete(c.peers, sideChannel)
+	c.send(sideChannel, at, VersionsRequest{})
+}
+
+func (c *Core) onVersionsResponse(r *VersionsResponse) {
+	change := c.lead.change
+	if change == nil || change.phase != probing || r.Top != None {
+		return
+	}
+	change.voter.MinVersion, change.voter.MaxVersion = r.Min, r.Max
+	if no := checkVersion(&change.voter, c.history.version()); no.code != None {
+		c.finishChange(no)
+	} else if _, adding := change.in.Body.(*AddVoterRequest); adding {
+		change.phase, change.deadline = catchingUp, c.now.Add(c.cfg.FetchTimeout)
+	} else {
+		c.updateVoter(change.voter)
+		c.finishChange(refusal{})
+	}
+}
+
+// advanceChange takes the pending change to its next phase, or fails it when the phase has run out of time.
+func (c *Core) advanceChange() {
+	change := c.lead.change
+	if change == nil {
+		return
+	}
+	v, expired := &change.voter, !c.now.Before(change.deadline)
+	switch {
+	case change.phase == probing && c.peers[sideChannel].tag == 0:
+		at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
+		c.finishChange(refuse(RequestTimedOut, "The leader cannot reach node %d at %s:%d.", v.ID, at.Host, at.Port))
+	case change.phase == catchingUp && c.observerCaughtUp(v.ReplicaKey):
+		c.appendVoters(append(slices.Clone(c.voters()), *v))
+		add := change.in.Body.(*AddVoterRequest)
+		change.phase = committing
+		change.deadline = c.now.Add(min(max(add.Timeout, time.Millisecond), maxChangeTimeout))
+		if !add.AckWhenCommitted {
+			c.finishChange(refusal{})
+		}
+	case change.phase == catchingUp && expired:
+		c.finishChange(refuse(RequestTimedOut, "Node %d with that directory id has not caught up.", v.ID))
+	case change.phase == committing && c.votersCommitted():
+		c.finishChange(refusal{})
+	case change.phase == committing && expired:
+		c.finishChange(refuse(RequestTimedOut, "The new voter set is not committed yet, but may still be."))
+	}
+}
+
+func (c *Core) observerCaughtUp(k Key) bool {
+	o := c.lead.observers[k]
+	return o != nil && c.now.Sub(o.caughtUp) < c.cfg.FetchTimeout
+}
+
+func (c *Core) finishChange(r refusal) {
+	if c.lead.change != nil {
+		c.replyVoter(c.lead.change.in, r)
+		c.lead.change = nil
+	}
+}
+
+// appendVoters puts a voter set in force. The first one of a static quorum also raises kraft.version.
+func (c *Core) appendVoters(voters []Voter) {
+	var recs []batch.Record
+	var control []Control
+	if c.history.version() < 1 {
+		recs = append(recs, controlRecord(record.ControlKRaftVersion, record.EncodeKRaftVersion(1)))
+		control = append(control, Control{Offset: c.log.End, Version: 1})
+	}
+	control = append(control, Control{Offset: c.log.End + Offset(len(recs)), Voters: voters, Version: -1})
+	c.appendControl(append(recs, controlRecord(record.ControlKRaftVoters, record.EncodeKRaftVoters(voters))), control)
+	c.note("the voters are now %v", c.voterIDs())
+	c.lead.trackVoters(voters)
+	c.restartCheck()
+}
+
+// trackVoters keeps the progress of the replicas that stay or become voters.
+func (l *leadership) trackVoters(voters []Voter) {
+	var replicas []*replica
+	for _, v := range voters {
+		r := cmp.Or(l.observers[v.ReplicaKey], l.replica(v.ID))
+		r.key = v.ReplicaKey
+		replicas = append(replicas, r)
+		delete(l.observers, v.ReplicaKey)
+	}
+	l.replicas = replicas
+}
+
+// UpgradeVersion raises kraft.version from 0 to 1 by writing the static voters, with their directory ids, to
+// the log. Every voter must have reported to this leader. It does nothing if the version is 1 already.
+func (c *Core) UpgradeVersion(now time.Time, validateOnly bool) error {
+	c.now = now
+	if c.history.version() >= 1 {
+		return nil
+	}
+	if no := c.checkChange(c.cfg.Self, 0); no.code != None {
+		return errors.New(no.message)
+	}
+	c.lead.reported[c.cfg.Self.ID] = c.self()
+	var voters []Voter
+	for _, id := range c.voterIDs() {
+		v, ok := c.lead.reported[id]
+		no := checkVersion(&v, 1)
+		if !ok {
+			no = refuse(InvalidRequest, "Voter %d has not reported to the leader. It must be running, "+
+				"reachable at its advertised listener, and of Kafka 4.1 or later.", id)
+		}
+		if no.code != None {
+			return errors.New(no.message)
+		}
+		voters = append(voters, v)
+	}
+	if !validateOnly {
+		c.appendVoters(voters)
+	}
+	return nil
+}

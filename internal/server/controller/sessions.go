@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/liveness"
+	"github.com/kalda/kalda/internal/server/quorum"
+)
+
+// This file decides when a broker counts as gone. A wrong decision costs only availability: leader and broker
+// epochs keep a fenced broker from committing anything, and its next heartbeat unfences it.
+
+// connectionLoss is what this controller saw of a broker since that broker's last sign of life.
+type connectionLoss struct {
+	epoch   int64
+	refused bool // the port refuses connections now
+}
+
+// OnConnection takes a liveness.Watcher's report, on standby controllers too. A report that finds the queue
+// full is dropped, and the session timeout applies.
+func (c *Controller) OnConnection(id meta.NodeID, epoch int64, e liveness.Event) {
+	_ = c.quorum.Submit(func(quorum.Writer) {
+		if _, lost := c.lost[id]; lost || e != liveness.Connected {
+			c.lost[id] = connectionLoss{epoch: epoch, refused: e == liveness.Refused}
+		}
+	})
+}
+
+func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
+	loss, ok = c.lost[b.ID]
+	return loss, ok && loss.epoch == b.Epoch
+}
+
+// expireSessions fences the brokers that died or were silent for a whole session, and returns when to look
+// again.
+func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
+	next := now.Add(c.cfg.SessionTimeout / 8)
+	c.forgiveOwnPause(now)
+	for b := range c.lead.pending.Brokers() { // in order of id, so that a simulation repeats
+		s := c.lead.sessions[b.ID]
+		if s == nil || b.Epoch != s.epoch || b.Fenced {
+			continue
+		}
+		loss, lost := c.lossOf(b)
+		switch expiry := s.heard.Add(c.cfg.SessionTimeout); {
+		case lost && loss.refused:
+			c.fence(w, b.ID, "its connection was closed and its port refuses new ones")
+			c.Metrics.FastFailovers.Inc()
+		case c.isLocal(b) && len(c.lead.sessions) == 1:
+			// It is alive if this code runs, and nobody could take over from it.
+		case !now.Before(expiry):
+			c.fence(w, b.ID, "its session timed out")
+			c.Metrics.SessionTimeouts.Inc()
+		case expiry.Before(next):
+			next = expiry
+		}
+	}
+	return next
+}
+
+// forgiveOwnPause restarts all sessions after this controller did not run for half of one, because its process
+// was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets.
+func (c *Controller) forgiveOwnPause(now time.Time) {
+	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
+		for _, s := range c.lead.sessions {
+			s.heard = now
+		}
+	}
+	c.lead.lastTick = now
+}
+
+func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {
+	c.cfg.Logger.Info("fencing a broker: "+reason, "broker", id)
+	if err := c.append(w, c.planner(w).Fence(id)); err != nil {
+		c.cfg.Logger.Error("cannot fence a broker", "broker", id, "error", err)
+		return
+	}
+	delete(c.lead.sessions, id)
+}
+
+func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID == c.cfg.NodeID }
+
+// mayReplace reports whether the incarnation next may take over the registration old. Apache always waits for
+// the old session to expire, which keeps a restarted broker out for that long.
+func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
+	s := c.lead.sessions[old.ID]
+	if s == nil || s.epoch != old.Epoch || now.Sub(s.heard) >= c.cfg.SessionTimeout {
+		return true
+	}
+	if c.isLocal(old) && !s.confirmed {
+		return true // This process leads the quorum under that node id, so old was its predecessor.
+	}
+	// A process that has locked the same directories and bound the same addresses is a restart, unless the
+	// machine was cloned. So a broker that is known to be serving keeps its registration.
+	_, lost := c.lossOf(old)
+	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next)
+}
+
+func sameInstallation(a, b *meta.Broker) bool {
+	return slices.ContainsFunc(a.LogDirs, func(d meta.UUID) bool { return slices.Contains(b.LogDirs, d) }) &&
+		slices.ContainsFunc(a.Endpoints, func(e meta.Endpoint) bool { return slices.Contains(b.Endpoints, e) })
+}
+
+// Metrics counts a controller's decisions about sessions and its own elections.
+type Metrics struct {
+	FastFailovers, SessionTimeouts, Activations obs.Counter
+}
