@@ -258,7 +258,7 @@ func (c *Core) progress(k Key, offset Offset) {
 // while it keeps fetching, or one voter's acknowledgements would be spread over two disks.
 func (c *Core) isDuplicate(k Key) bool {
 	r := c.lead.replica(k.ID)
-	if r.key == k || c.now.Sub(r.fetched) >= c.cfg.FetchTimeout {
+	if matches(&Voter{ReplicaKey: r.key}, k) || c.now.Sub(r.fetched) >= c.cfg.FetchTimeout {
 		return false
 	}
 	c.warn("node.id %d fetches with a second directory id: its disk was replaced, or two nodes share it", k.ID)

@@ -1,7 +1,9 @@
 package kraft
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,10 @@ import (
 //	restart N [port=P] [stateless]     keeps the disk alone, or not even the election; listens on P from now on
 //	describe N                         asks N how the replicas are
 //	state
+//
+// new also takes controllers=(4), observers that could vote, and the flags auto-join and fast-failover; fail
+// takes refused and foreign (another cluster id). With brief, a command prints only notes and what an operator
+// is told. For changes of the voters see operate.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if !strings.HasSuffix(path, ".txt") {
@@ -37,6 +43,9 @@ func TestScenarios(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			s.out.Reset()
 			s.run(d)
+			if d.HasArg("brief") {
+				return regexp.MustCompile(`(?m)^\d+:   ([^=]|=> \d).*\n`).ReplaceAllString(s.out.String(), "")
+			}
 			return s.out.String()
 		})
 	})
@@ -92,7 +101,7 @@ func (s *scenario) run(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		if n, err := strconv.Atoi(a.Key); err == nil {
 			ids = append(ids, ID(n))
-		} else {
+		} else if a.Key != "brief" {
 			words = append(words, a.Key)
 		}
 	}
@@ -150,12 +159,12 @@ func (s *scenario) run(d *datadriven.TestData) {
 	case "state":
 		s.state()
 	default:
-		s.trouble(d, ids, words)
+		s.trouble(d, ids)
 	}
 }
 
 // trouble runs the commands for what goes wrong or ends.
-func (s *scenario) trouble(d *datadriven.TestData, ids []ID, words []string) {
+func (s *scenario) trouble(d *datadriven.TestData, ids []ID) {
 	n := s.node(ids[0])
 	switch d.Cmd {
 	case "lose-snapshots":
@@ -165,7 +174,7 @@ func (s *scenario) trouble(d *datadriven.TestData, ids []ID, words []string) {
 	case "fail":
 		for _, w := range s.wires {
 			if between(ids)(w) && w.req != nil {
-				s.step(n, Failed{Tag: w.tag, Unsupported: len(words) > 0})
+				s.step(n, failure(d, w.tag))
 			}
 		}
 		s.wires = slices.DeleteFunc(s.wires, between(ids))
@@ -176,18 +185,52 @@ func (s *scenario) trouble(d *datadriven.TestData, ids []ID, words []string) {
 		fmt.Fprintf(&s.out, "quiet: %t\n", n.core.Quiet())
 	case "quiet":
 		fmt.Fprintln(&s.out, n.core.Quiet())
-	case "describe":
+	default:
+		s.operate(d, ids)
+	}
+}
+
+func failure(d *datadriven.TestData, tag uint64) Input {
+	if d.HasArg("foreign") {
+		return Answered{Tag: tag, Body: &FetchResponse{Status: Status{Top: WrongClusterID}}}
+	}
+	return Failed{Tag: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
+}
+
+// operate runs an operator's commands.
+//
+//	add-voter N M, remove-voter N M   asks N to add or remove M
+//	upgrade N                         asks N to raise kraft.version
+//	wipe N                            restarts N with an empty disk and a new directory id
+func (s *scenario) operate(d *datadriven.TestData, ids []ID) {
+	n, subject := s.node(ids[0]), s.node(ids[len(ids)-1]).core.self()
+	ask := func(r Request) {
 		n.tag++
 		n.held[n.tag] = wire{from: NoID}
-		s.step(n, Received{Tag: n.tag, Body: DescribeRequest{}})
-		s.wires = slices.DeleteFunc(s.wires, func(w wire) bool { return w.to == NoID })
+		s.step(n, Received{Tag: n.tag, Body: r})
+	}
+	switch d.Cmd {
+	case "describe":
+		ask(DescribeRequest{})
+	case "add-voter":
+		ask(&AddVoterRequest{Voter: subject, Timeout: time.Second, AckWhenCommitted: true})
+	case "remove-voter":
+		ask(&RemoveVoterRequest{Voter: subject.ReplicaKey})
+	case "upgrade":
+		s.say(n, "error: %v", n.core.UpgradeVersion(s.now, false))
+		s.flush(n)
+	case "wipe":
+		*n = scNode{cfg: n.cfg, disk: Loaded{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}}
+		n.cfg.Self.Dir[1]++
+		s.restart(n)
 	default:
 		d.Fatalf(s.t, "unknown command")
 	}
 }
 
 func (s *scenario) create(d *datadriven.TestData) {
-	var voters, observers []int
+	var voters, observers, controllers []int
+	d.MaybeScanArgs(s.t, "controllers", &controllers)
 	d.ScanArgs(s.t, "voters", &voters)
 	if d.HasArg("observers") {
 		d.ScanArgs(s.t, "observers", &observers)
@@ -195,13 +238,18 @@ func (s *scenario) create(d *datadriven.TestData) {
 	var set []Voter
 	at := func(id int) Endpoint { return Endpoint{Name: "CONTROLLER", Host: fmt.Sprint("host", id), Port: 9093} }
 	for _, id := range voters {
-		set = append(set, Voter{ReplicaKey: Key{ID: ID(id)}, Endpoints: []Endpoint{at(id)}})
+		v := Voter{ReplicaKey: Key{ID: ID(id)}, Endpoints: []Endpoint{at(id)}}
+		if d.HasArg("logged") {
+			v.Dir[0], v.MaxVersion = byte(id), MaxVersion
+		}
+		set = append(set, v)
 	}
 	s.nodes, s.wires = nil, nil
-	for _, id := range append(voters, observers...) {
+	for _, id := range slices.Concat(voters, controllers, observers) {
 		n := &scNode{snap: map[SnapshotID][]byte{}}
 		n.cfg = Config{
-			Self: Key{ID: ID(id), Dir: [16]byte{byte(id)}}, CanVote: slices.Contains(voters, id),
+			Self: Key{ID: ID(id), Dir: [16]byte{byte(id)}}, CanVote: !slices.Contains(observers, id),
+			AutoJoin: d.HasArg("auto-join"), FastFailover: d.HasArg("fast-failover"),
 			Listener:  "CONTROLLER",
 			Endpoints: []Endpoint{at(id)}, Static: set, ElectionTimeout: time.Second, BackoffMax: time.Second,
 			FetchTimeout: 2 * time.Second, FetchWait: 500 * time.Millisecond, RequestTimeout: 2 * time.Second,
@@ -210,7 +258,7 @@ func (s *scenario) create(d *datadriven.TestData) {
 		n.disk.Election = Election{Leader: NoID, Voted: Key{ID: NoID}}
 		if d.HasArg("logged") { // as kafka-storage format writes it
 			n.cfg.Static, n.cfg.Bootstrap = nil, []Endpoint{at(voters[0])}
-			if n.cfg.CanVote {
+			if slices.Contains(voters, id) {
 				n.told = []Control{{Offset: -1, Version: 1}, {Offset: -1, Voters: set, Version: -1}}
 			}
 		}
@@ -308,7 +356,7 @@ func (s *scenario) flush(n *scNode) {
 		if e.Empty() {
 			return
 		}
-		for _, note := range e.Notes {
+		for _, note := range append(e.Notes, e.Warnings...) {
 			s.say(n, "%s", note)
 		}
 		if e.Election != nil {
@@ -381,7 +429,9 @@ func (s *scenario) reply(n *scNode, r Reply) {
 		}
 	}
 	s.say(n, "  => %d %s", w.from, show(r.Body))
-	s.wires = append(s.wires, wire{from: n.cfg.Self.ID, to: w.from, resp: r.Body, tag: w.tag})
+	if w.from != NoID {
+		s.wires = append(s.wires, wire{from: n.cfg.Self.ID, to: w.from, resp: r.Body, tag: w.tag})
+	}
 }
 
 func (s *scenario) state() {
@@ -425,6 +475,18 @@ func show(body any) string {
 	case *SnapshotResponse:
 		return fmt.Sprintf("snapshot %v, %d of %d bytes at %d%s", m.ID, len(m.Data), m.Size, m.Position,
 			m.Status.show())
+	case *AddVoterRequest:
+		return fmt.Sprint("add voter? ", m.Voter.ID)
+	case *RemoveVoterRequest:
+		return fmt.Sprint("remove voter? ", m.Voter.ID)
+	case *UpdateVoterRequest:
+		return fmt.Sprint("update voter? ", m.Voter.Endpoints)
+	case *VoterResponse:
+		return cmp.Or(m.Message, "voter change") + m.Status.show()
+	case VersionsRequest:
+		return "versions?"
+	case *VersionsResponse:
+		return fmt.Sprintf("versions %d to %d", m.Min, m.Max)
 	case *DescribeResponse:
 		out := fmt.Sprintf("hw %d, voters%s, observers%s, at", m.HighWatermark, showReplicas(m.Voters),
 			showReplicas(m.Observers))

@@ -24,6 +24,8 @@ func (b *Broker) adminAPIs() []wire.API {
 		{Key: int16(kmsg.DescribeUserSCRAMCredentials), Min: 0, Max: 0, Serve: b.serveDescribeUserScram},
 		{Key: int16(kmsg.AlterUserSCRAMCredentials), Min: 0, Max: 0, Serve: b.serveAlterUserScram},
 		{Key: int16(kmsg.DescribeQuorum), Min: 0, Max: 2, Serve: b.serveDescribeQuorum},
+		{Key: int16(kmsg.AddRaftVoter), Min: 0, Max: 1, Serve: b.serveAddRaftVoter},
+		{Key: int16(kmsg.RemoveRaftVoter), Min: 0, Max: 0, Serve: b.serveRemoveRaftVoter},
 		{Key: int16(kmsg.DescribeCluster), Min: 0, Max: 2, Serve: b.serveDescribeCluster},
 		{Key: int16(kmsg.ElectLeaders), Min: 0, Max: 2, Serve: b.serveElectLeaders},
 		{Key: int16(kmsg.AlterPartitionAssignments), Min: 0, Max: 1, Serve: b.serveAlterPartitionReassignments},

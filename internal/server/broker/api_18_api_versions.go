@@ -108,8 +108,12 @@ func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	}
 	img := b.Image()
 	resp.FinalizedFeaturesEpoch = img.Offset
-	for _, name := range sortedNames(img.Features()) {
-		level := img.Features()[name]
+	finalized := img.Features()
+	if b.cfg.KRaftVersion != nil {
+		finalized = img.FinalizedFeatures(b.cfg.KRaftVersion())
+	}
+	for _, name := range sortedNames(finalized) {
+		level := finalized[name]
 		if level == 0 || !promised(name, resp.ApiKeys) {
 			continue
 		}

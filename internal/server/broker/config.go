@@ -16,6 +16,8 @@ type Config struct {
 	NodeID    meta.NodeID
 	ClusterID string
 	Rack      string
+	// KRaftVersion returns the quorum's level of kraft.version; nil means 0.
+	KRaftVersion func() int16
 	// Incarnation identifies this run in the broker's registration.
 	Incarnation meta.UUID
 	// Announced tells that advertised.listeners (or listeners with a real host) says where clients find this

@@ -245,12 +245,7 @@ func TestFencing(t *testing.T) {
 	if got := f.create("t", 2, 2); got.ErrorCode != 0 {
 		t.Fatal(*got.ErrorMessage)
 	}
-	f.now = f.now.Add(8 * time.Second)
-	f.beat(1, one, false)
-	f.c.Tick(f.now, f)
-	f.now = f.now.Add(2 * time.Second)
-	f.c.Tick(f.now, f)
-	f.commit()
+	f.advance(10*time.Second, 1)
 	img := f.c.Image()
 	if !img.Broker(2).Fenced || img.Broker(1).Fenced {
 		t.Fatal("broker 2 must be fenced")
@@ -260,9 +255,7 @@ func TestFencing(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 	}
-	f.now = f.now.Add(time.Hour)
-	f.c.Tick(f.now, f)
-	f.commit()
+	f.advance(time.Minute)
 	if f.c.Image().Broker(1).Fenced {
 		t.Error("the only node fenced itself")
 	}

@@ -18,8 +18,12 @@ func newTwoBrokers(t *testing.T) *fixture {
 	return f
 }
 
-// advance lets time pass, with a heartbeat of each live broker at its end.
+// advance lets time pass, with regular heartbeats of the live brokers.
 func (f *fixture) advance(d time.Duration, live ...int32) {
+	const step = 4 * time.Second // The controller takes a longer gap for a pause of its own.
+	for ; d > step; d -= step {
+		f.advance(step, live...)
+	}
 	f.now = f.now.Add(d)
 	for _, id := range live {
 		f.beat(id, f.c.Image().Broker(meta.NodeID(id)).Epoch, false)

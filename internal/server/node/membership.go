@@ -80,14 +80,6 @@ func (n *Node) warnOfUnknownDirs() {
 	}
 }
 
-// brokerEpoch returns this run's broker epoch, -1 before the registration.
-func (n *Node) brokerEpoch() int64 {
-	if n.life == nil {
-		return -1
-	}
-	return n.life.Epoch()
-}
-
 func (n *Node) controllerTable() *wire.Table {
 	return n.ctlAPI.Table(wire.API{
 		Key:   int16(kmsg.DescribeUserSCRAMCredentials),

@@ -231,6 +231,7 @@ func (n *Node) buildBroker() error {
 	}
 	c.Topic, c.FS, c.UnpackBytes = n.topicConfig, n.fs, n.memory.unpacked()
 	c.Forward = forwarder{n}
+	c.KRaftVersion = func() int16 { return n.quorum.Status().KRaftVersion }
 	n.groups = n.buildGroups()
 	c.Groups = n.groups
 	n.txns = n.buildTransactions()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/server/peer"
 )
 
 func FuzzSnapshot(f *testing.F) {
@@ -50,6 +51,9 @@ func FuzzAnswers(f *testing.F) {
 		{&kraft.EndRequest{}, &kraft.EndResponse{}},
 		{&kraft.FetchRequest{}, &kraft.FetchResponse{Diverging: &kraft.EpochEnd{Epoch: 1, End: 2}}},
 		{&kraft.SnapshotRequest{}, &kraft.SnapshotResponse{Size: 3, Data: []byte("abc")}},
+		{&kraft.AddVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
+		{&kraft.RemoveVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
+		{&kraft.UpdateVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
 	}
 	for i, a := range asked {
 		req := encoder{}.request(a.body)
@@ -60,8 +64,7 @@ func FuzzAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, i uint8, b []byte) {
 		req := encoder{}.request(asked[int(i)%len(asked)].body)
 		resp := req.ResponseKind()
-		b, err := skipTags(b)
-		if err != nil || resp.ReadFrom(b) != nil {
+		if peer.DecodeResponse(resp, b) != nil {
 			return
 		}
 		body, err := encoder{}.answer(resp, "C")
