@@ -3,15 +3,12 @@ package config
 // kaldaKeys are the keys of our own, by name. Apache's broker would only warn that it does not know them.
 var kaldaKeys = []Key{
 	{
-		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
-	},
-	{
 		Name: "kalda.fast.failover.enable", Type: Boolean, Default: "true",
 		Doc: "Fence a broker, or elect a new active controller, as soon as its connection is closed and its port " +
 			"refuses new ones. When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",
 	},
 	{
-		Name: "kalda.http.listener", Type: Str, Default: "",
+		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
 		Doc: "Address of metrics (/metrics) and health (/health/live, /health/ready), as host:port; empty is off.",
 	},
 	{

@@ -183,7 +183,11 @@ func (c *Core) onAnswer(in Answered) {
 	case *VoterResponse:
 		c.onVoterResponse(p, r)
 	case *VersionsResponse:
-		c.onVersionsResponse(r)
+		if c.role == Leader {
+			c.onVersionsResponse(r)
+		} else {
+			c.onNamesakeAlive(p)
+		}
 	}
 }
 
@@ -311,6 +315,7 @@ type State struct {
 	Version       int16  // kraft.version
 	EpochStart    Offset // Leader: of its LeaderChange record
 	Established   bool   // Leader: the high watermark is this epoch's own
+	InSync        bool   // an established leader, or a follower that has caught up and hears its leader
 	Learned       Offset // the first high watermark that a leader knew since the start; NoOffset before
 	Log           Log    // shared: not to be changed
 }
@@ -324,6 +329,7 @@ func (c *Core) State() State {
 	if c.lead != nil {
 		s.EpochStart, s.Established = c.lead.start, c.lead.known
 	}
+	s.InSync = s.Established || c.heard && c.caughtUp() && c.now.Before(c.fetchAt)
 	return s
 }
 

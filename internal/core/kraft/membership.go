@@ -15,8 +15,9 @@ const sideChannel ID = math.MinInt32
 
 // membership is a follower's progress in those requests. It starts over with every leader.
 type membership struct {
-	reported bool // the leader has this voter's current endpoints and versions
-	backoff  time.Duration
+	reported       bool // the leader has this voter's current endpoints and versions
+	namesakeSilent bool // replaceNamesake has asked, and had no answer
+	backoff        time.Duration
 }
 
 // self is this node's entry for a voter set.
@@ -36,26 +37,35 @@ func (c *Core) pollMembership() {
 	if !c.cfg.CanVote || c.stopped || !c.heard || !c.caughtUp() || !c.ready(sideChannel) {
 		return
 	}
-	if req := c.membershipRequest(); req != nil {
-		c.send(sideChannel, c.leaderEndpoint(), req)
-	}
-}
-
-func (c *Core) membershipRequest() Request {
 	self, entry, dynamic := c.self(), voterByID(c.voters(), c.cfg.Self.ID), c.history.version() >= 1
 	switch {
 	case c.isVoter():
-		if c.membership.reported || dynamic && sameAdvertisement(entry, &self) {
-			return nil
+		if !c.membership.reported && (!dynamic || !sameAdvertisement(entry, &self)) {
+			c.send(sideChannel, c.leaderEndpoint(), &UpdateVoterRequest{Voter: self, Epoch: c.epoch})
 		}
-		return &UpdateVoterRequest{Voter: self, Epoch: c.epoch}
 	case !c.cfg.AutoJoin || !dynamic || c.wasVoter:
-		// A voter that an operator removed stays out until it is restarted (KAFKA-19850).
-		return nil
-	case entry != nil: // This node's disk was replaced.
-		return &RemoveVoterRequest{Voter: entry.ReplicaKey}
+	// A voter that an operator removed stays out until it is restarted (KAFKA-19850).
+	case entry != nil:
+		c.replaceNamesake(entry)
+	default:
+		c.send(sideChannel, c.leaderEndpoint(), &AddVoterRequest{Voter: self, Timeout: c.cfg.RequestTimeout})
 	}
-	return &AddVoterRequest{Voter: self, Timeout: c.cfg.RequestTimeout}
+}
+
+// replaceNamesake removes the voter that has this node's id and another directory id, which normally means
+// that this node's disk was replaced. If it is at another address, it must first fail to answer there.
+func (c *Core) replaceNamesake(v *Voter) {
+	at, ok := endpointOf(v.Endpoints, c.cfg.Listener)
+	if ok && !slices.Contains(c.cfg.Endpoints, at) && !c.membership.namesakeSilent {
+		c.membership.namesakeSilent = c.send(sideChannel, at, VersionsRequest{})
+		return
+	}
+	c.send(sideChannel, c.leaderEndpoint(), &RemoveVoterRequest{Voter: v.ReplicaKey})
+}
+
+func (c *Core) onNamesakeAlive(p *peer) {
+	c.warn("not joining the voters: the voter at %s:%d has this node's id and is running", p.at.Host, p.at.Port)
+	c.membership.namesakeSilent, p.until = false, c.now.Add(3*c.cfg.FetchTimeout)
 }
 
 // onVoterResponse only paces the requests. Their effect, like a change of leader, shows in the next Fetch.

@@ -20,8 +20,9 @@ func newTwoBrokers(t *testing.T) *fixture {
 
 // advance lets time pass, with regular heartbeats of the live brokers.
 func (f *fixture) advance(d time.Duration, live ...int32) {
-	const step = 4 * time.Second // The controller takes a longer gap for a pause of its own.
-	for ; d > step; d -= step {
+	const step = 4 * time.Second         // The controller takes a longer gap for a pause of its own.
+	for i := 0; i < 3 && d > step; i++ { // long enough for a session to expire
+		d -= step
 		f.advance(step, live...)
 	}
 	f.now = f.now.Add(d)

@@ -71,7 +71,6 @@ func (id somebody) take(v reflect.Value) {
 // notFor are APIs whose purpose is to stop the node, or to change how it answers.
 var notFor = map[kmsg.Key]bool{
 	kmsg.UnregisterBroker: true, kmsg.ControlledShutdown: true, kmsg.AlterClientQuotas: true,
-	kmsg.AddRaftVoter:    true, // the leader would dial the random host
 	kmsg.RemoveRaftVoter: true, kmsg.IncrementalAlterConfigs: true, kmsg.AlterConfigs: true,
 }
 

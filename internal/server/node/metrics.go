@@ -38,6 +38,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 func (n *Node) register() {
 	n.registerSockets()
 	n.registerRequests()
+	n.registerQuorum()
 	if n.cfg.Broker {
 		n.registerBroker()
 		n.registerGroups()

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -138,12 +137,7 @@ func (n *Node) startConsole() error {
 	var err error
 	n.console, err = console.Start(console.Config{
 		Addr: n.cfg.HTTPListener, Metrics: n.reg.Handler(), Log: n.logs.Named("console"),
-		Ready: func() error {
-			if !n.ready.Load() {
-				return errors.New("starting or stopping")
-			}
-			return nil
-		},
+		Ready: n.Ready,
 	})
 	if err != nil && n.cfg.Path == "" { // nobody asked for it: a second node on the machine is no reason to stop
 		n.log.Warn("no metrics and health over HTTP", "error", err)

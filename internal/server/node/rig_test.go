@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // lockedBuffer keeps what was logged.
@@ -47,6 +49,16 @@ type rig struct {
 	conn *rpcConn
 }
 
+// loopbackOnly keeps a node from dialing the hosts that random requests register.
+type loopbackOnly struct{ transport.Network }
+
+func (l loopbackOnly) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if host, _, _ := net.SplitHostPort(addr); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return nil, syscall.EHOSTUNREACH
+	}
+	return l.Network.Dial(ctx, addr)
+}
+
 const threeDirs = "log.dirs=/a,/b,/c"
 
 // boot starts a node on fsys.
@@ -69,7 +81,7 @@ func (r *rig) start(t testing.TB, fsys vfs.FS, more []string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	var err error
-	if r.n, err = Start(ctx, Options{Config: cfg, Logs: obs.NewLogs(r.log, -4), FS: fsys}); err != nil {
+	if r.n, err = Start(ctx, Options{Config: cfg, Logs: obs.NewLogs(r.log, -4), FS: fsys, Network: loopbackOnly{transport.OS()}}); err != nil {
 		return err
 	}
 	r.conn, err = dialRPC(ctx, r.n.Addr("PLAINTEXT").String(), "rig")

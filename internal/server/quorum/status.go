@@ -16,6 +16,7 @@ type Status struct {
 	Leader        NodeID // -1: not known
 	LeaderAddr    string // "host:port" of the leader's controller listener; empty if not known
 	Active        bool   // this node leads, and its Machine has been told so
+	InSync        bool   // see kraft.State
 	Epoch         int32
 	Voted         NodeID
 	Voters        int
@@ -38,7 +39,7 @@ func (q *Quorum) publish() {
 		Role: s.Role.String(), Observer: s.Observer, Leader: NodeID(s.Leader), Epoch: int32(s.Epoch),
 		Active: (*writer)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), Voters: len(q.engine.Core().Voters()),
 		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
-		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version,
+		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, InSync: s.InSync,
 	}
 	if status.Leader == q.cfg.NodeID && s.Role != kraft.Leader {
 		status.Leader = -1
