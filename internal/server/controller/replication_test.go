@@ -87,9 +87,10 @@ func TestFenceAndRebalance30000Partitions(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "d"} {
 		f.create(name, 7500, 2)
 	}
+	f.advance(8*time.Second, 1)
 	first := len(f.batches)
 	f.logged.Reset()
-	f.advance(10*time.Second, 1)
+	f.advance(2*time.Second, 1)
 	f.wantLeaderships(1, 30000)
 	records := 0
 	for _, b := range f.batches[first:] {
