@@ -2,7 +2,6 @@ package seglog
 
 import (
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -19,18 +18,19 @@ type span struct {
 func spanOf(batches []byte, end batch.Offset) (s span, err error) {
 	s = span{first: -1, last: end - 1, maxTime: -1}
 	for rest := batches; len(rest) > 0; {
-		var v batch.View
-		if v, rest, err = batch.Next(rest); err != nil {
+		var entry []byte
+		if entry, rest, err = batch.NextEntry(rest); err != nil {
 			return s, err
 		}
-		if v.BaseOffset() <= s.last || v.LastOffsetDelta() < 0 {
-			return s, fmt.Errorf("%w: batch at %d after %d", ErrOutOfOrder, v.BaseOffset(), s.last)
+		h, ok := parseHeader(entry, 0, int64(len(entry)))
+		if !ok || h.base <= s.last {
+			return s, fmt.Errorf("%w: batch at %d after %d", ErrOutOfOrder, h.base, s.last)
 		}
 		if s.first < 0 {
-			s.first = v.BaseOffset()
+			s.first = h.segmentBase(end)
 		}
-		s.last = v.LastOffset()
-		s.maxTime = max(s.maxTime, v.MaxTimestamp())
+		s.last = h.last
+		s.maxTime = max(s.maxTime, h.maxTimestamp)
 	}
 	return s, nil
 }
@@ -180,7 +180,7 @@ func (l *Log) writePartition() error {
 // addSegment creates a segment and makes it the active one.
 func (l *Log) addSegment(now int64, base batch.Offset) error {
 	s := newSegment(l, base)
-	f, err := l.dir.fs.OpenFile(s.name(suffixLog), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := vfs.Create(l.dir.fs, s.name(suffixLog))
 	if err != nil {
 		return err
 	}

@@ -26,20 +26,44 @@ const adoptVerify = 4 << 20
 
 // loadBoot says whether this is the boot that the last run knew the directory to be good on.
 func (d *Dir) loadBoot() error {
-	boot := d.fs.Boot()
 	b, err := vfs.ReadFile(d.fs, filepath.Join(d.path, fileBoot))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d.sameBoot = boot != "" && string(b) == boot+"\n"
+	d.sameBoot = isThisBoot(d.fs, b)
 	d.bootSaved = d.sameBoot
 	return d.saveBoot()
 }
 
+func isThisBoot(fsys vfs.FS, content []byte) bool {
+	boot := fsys.Boot()
+	return boot != "" && string(content) == boot+"\n"
+}
+
+// MarkFailed records an I/O error in the directory: the next start verifies everything after the recovery
+// points, even on this boot. It may be called again, in case the disk did not take the mark.
+func (d *Dir) MarkFailed() {
+	if d.standalone {
+		return
+	}
+	d.failed.Store(true)
+	d.bootMu.Lock()
+	defer d.bootMu.Unlock()
+	name := filepath.Join(d.path, fileBoot)
+	if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.warn("delete this file before the next start, so that the logs are verified", "file", name, "error", err)
+	}
+}
+
 // saveBoot notes the boot once nothing is left whose last stop wasn't clean and that nobody looked at yet.
 func (d *Dir) saveBoot() error {
+	if d.unknown() {
+		return nil
+	}
+	d.bootMu.Lock()
+	defer d.bootMu.Unlock()
 	boot := d.fs.Boot()
-	if d.bootSaved || boot == "" || d.unknown() {
+	if d.bootSaved || boot == "" || d.failed.Load() {
 		return nil
 	}
 	if err := vfs.WriteFile(d.fs, filepath.Join(d.path, fileBoot), []byte(boot+"\n")); err != nil {

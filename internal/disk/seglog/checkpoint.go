@@ -122,6 +122,7 @@ func (d *Dir) save(early bool) error {
 	if d.doubted.Swap(false) {
 		d.saved, early = [3]string{}, false // to see whether it can be written
 	}
+	early = early && len(d.gone) == 0 // an entry without a folder would look like lost data
 	var points, starts, cleaned []PartitionOffset
 	unopened := func(tp TopicPartition) {
 		if o, ok := d.recovery[tp]; ok {
@@ -223,7 +224,7 @@ func (d *Dir) recoveryLowered(l *Log) error {
 func (d *Dir) Close(brokerEpoch int64) error {
 	err := forEach(d.Logs(), (*Log).Close)
 	err = errors.Join(err, d.saveCheckpoints())
-	if err == nil && !d.unknown() {
+	if err == nil && !d.unknown() && !d.failed.Load() {
 		err = vfs.WriteFile(d.fs, filepath.Join(d.path, fileClean), encodeClean(brokerEpoch))
 	}
 	return errors.Join(err, d.lock.Close())

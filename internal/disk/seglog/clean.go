@@ -128,7 +128,7 @@ func (c *Cleaning) Walk(i int, from batch.Offset, fn func(b []byte) error) error
 	}
 	var stop error
 	at, err := walkChunks(h, pos, size, c.chunk, func(hd *header, b []byte) bool {
-		if stop = verify(hd, b); stop == nil {
+		if stop = batch.VerifyEntry(b); stop == nil {
 			stop = fn(b)
 		}
 		return stop == nil

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// suffixDamaged ends the names of files that CutOff put aside. No broker reads them.
+// suffixDamaged ends the names of files that recovery or CutOff put aside. No broker reads them.
 const suffixDamaged = ".damaged"
 
 // Cut is what CutOff did.
@@ -71,7 +71,7 @@ func (c *Cut) take(fsys vfs.FS, dir string, later []string) error {
 	}
 	to, err := damagedName(fsys, c.File)
 	if err == nil {
-		err = copyFile(fsys, c.File, to)
+		err = copyFile(fsys, c.File, to, 0)
 	}
 	if err != nil {
 		return fmt.Errorf("put %s aside: %w", c.File, err)
@@ -105,20 +105,59 @@ func damagedName(fsys vfs.FS, file string) (string, error) {
 	}
 }
 
-func copyFile(fsys vfs.FS, from, to string) (err error) {
+// keepTail saves a segment's bytes from pos on before they are cut off, if a valid batch is among them.
+func (l *Log) keepTail(h *handle, s *segment, pos int64) error {
+	if at, err := nextWhole(h, pos, s.size.Load()); at < 0 || err != nil {
+		return err
+	}
+	to, err := damagedName(s.fs(), s.name(suffixLog))
+	if err != nil {
+		return err
+	}
+	if err := copyFile(s.fs(), s.name(suffixLog), to, pos); err != nil {
+		_ = s.fs().Remove(to) // the segment is still whole
+		return err
+	}
+	return s.fs().SyncDir(l.Path())
+}
+
+// setAside takes segments out of a log that is being recovered, and keeps their records under another name.
+func (l *Log) setAside(segs []*segment) error {
+	for _, s := range slices.Backward(segs) {
+		info, err := s.fs().Stat(s.name(suffixLog))
+		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+			continue
+		}
+		to, err := damagedName(s.fs(), s.name(suffixLog))
+		if err == nil {
+			err = s.fs().Rename(s.name(suffixLog), to)
+		}
+		if err != nil {
+			return err
+		}
+		l.dir.warn("took a segment out of the log; delete it if its records are not needed", "file", to)
+	}
+	if err := l.removeAll(segs); err != nil {
+		return err
+	}
+	return l.dir.fs.SyncDir(l.Path())
+}
+
+// copyFile copies a file from position start on.
+func copyFile(fsys vfs.FS, from, to string, start int64) (err error) {
 	src, err := fsys.OpenFile(from, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
-	dst, err := fsys.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	dst, err := vfs.Create(fsys, to)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, dst.Close()) }()
 	buf := make([]byte, readAhead)
 	for at := int64(0); ; {
-		n, err := src.ReadAt(buf, at)
+		n, err := src.ReadAt(buf, start+at)
 		if _, werr := dst.WriteAt(buf[:n], at); werr != nil {
 			return werr
 		}

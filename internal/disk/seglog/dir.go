@@ -39,6 +39,8 @@ type Dir struct {
 	cleanEpoch int64 // and the broker's epoch then
 	dirty      atomic.Bool
 	doubted    atomic.Bool // an append failed: is it the directory?
+	failed     atomic.Bool // see MarkFailed
+	bootMu     sync.Mutex  // held while the boot file changes
 	standalone bool        // one log outside any log directory: no checkpoints, no delays
 
 	mu       sync.Mutex
@@ -140,20 +142,20 @@ func (d *Dir) load() error {
 	if err := d.list(); err != nil {
 		return err
 	}
+	for tp := range d.recovery {
+		if !d.found[tp] && d.futures[tp] == "" { // a new log of this name must not inherit the entries
+			d.unlist(tp)
+		}
+	}
 	return d.loadBoot()
 }
 
-// loadCheckpoint reads an offset checkpoint; one that can't be understood counts as empty, for which logs
-// are verified whole.
+// loadCheckpoint reads an offset checkpoint. An unreadable one counts as empty, so logs are verified whole.
 func (d *Dir) loadCheckpoint(name string) (map[TopicPartition]batch.Offset, error) {
-	entries, err := LoadOffsets(d.fs, filepath.Join(d.path, name))
+	m, err := loadOffsetMap(d.fs, filepath.Join(d.path, name))
 	if errors.Is(err, ErrCorrupt) {
 		d.warn("unreadable checkpoint: going without", "error", err)
-		entries, err = nil, nil
-	}
-	m := make(map[TopicPartition]batch.Offset, len(entries))
-	for _, e := range entries {
-		m[e.TopicPartition] = e.Offset
+		return map[TopicPartition]batch.Offset{}, nil
 	}
 	return m, err
 }
@@ -184,7 +186,7 @@ func (d *Dir) list() error {
 	}
 	for tp := range d.found {
 		if name, ok := d.futures[tp]; ok { // a log isn't moved to where it is
-			d.trash = append(d.trash, trash{filepath.Join(d.path, name), math.MinInt64})
+			d.leaveFuture(name)
 			delete(d.futures, tp)
 		}
 	}
@@ -211,12 +213,12 @@ func (d *Dir) Has(topic string, partition int32) bool {
 
 // FoundID is the topic id of a log on disk; zero if it has none.
 func (d *Dir) FoundID(topic string, partition int32) ([16]byte, error) {
-	return d.idIn(filepath.Join(d.path, logName(topic, partition)))
+	return readTopicID(d.fs, filepath.Join(d.path, logName(topic, partition)))
 }
 
-func (d *Dir) idIn(path string) ([16]byte, error) {
+func readTopicID(fsys vfs.FS, path string) ([16]byte, error) {
 	name := filepath.Join(path, filePartition)
-	b, err := vfs.ReadFile(d.fs, name)
+	b, err := vfs.ReadFile(fsys, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return [16]byte{}, nil
 	}
@@ -281,7 +283,7 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 // openFound opens a log that is on disk. rp is its recovery point, if known.
 func (l *Log) openFound(rp batch.Offset, known bool) error {
 	d := l.dir
-	id, err := d.idIn(l.Path())
+	id, err := readTopicID(d.fs, l.Path())
 	if err != nil {
 		return err
 	}
@@ -306,7 +308,8 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 		l.end.Store(int64(rp))
 		l.recovery.Store(int64(rp))
 		return nil
-	case d.clean:
+	case d.clean && known:
+		l.recovery.Store(math.MaxInt64) // all of it is durable
 		err = l.wakeLocked()
 		l.recovery.Store(l.end.Load())
 		l.closeIdle()
@@ -319,6 +322,9 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 	}
 	l.recovery.Store(int64(l.verifyFrom))
 	l.adopt = d.sameBoot && known
+	if !d.clean && !d.sameBoot {
+		l.unsyncedFrom = l.verifyFrom
+	}
 	d.dirty.Store(true)
 	return l.wakeLocked()
 }

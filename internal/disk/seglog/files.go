@@ -16,7 +16,11 @@ var segmentSuffixes = [...]string{suffixLog, suffixIndex, suffixTime, suffixTxn}
 func (l *Log) removeFiles(s *segment, now bool) error {
 	l.namesDirty = true
 	fsys := l.dir.fs
-	for _, suffix := range segmentSuffixes {
+	suffixes := segmentSuffixes
+	if now { // the time index first: one without its segment is taken as a sign of lost data
+		suffixes = [...]string{suffixTime, suffixLog, suffixIndex, suffixTxn}
+	}
+	for _, suffix := range suffixes {
 		name := l.file(segmentName(s.base) + suffix)
 		if now {
 			if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -66,6 +70,9 @@ func (l *Log) writeProducers(o batch.Offset) error {
 func (l *Log) putProducers(o batch.Offset, b []byte) error {
 	if slices.Contains(l.snapshots, o) {
 		return nil
+	}
+	if err := l.writeTxnIndexes(); err != nil {
+		return err
 	}
 	l.namesDirty = true
 	if err := vfs.WriteNew(l.dir.fs, l.file(segmentName(o)+suffixSnapshot), b, false); err != nil {

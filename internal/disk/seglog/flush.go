@@ -121,7 +121,7 @@ func (l *Log) planFlush(all bool) (flushJob, error) {
 func (l *Log) runFlush(j *flushJob) error {
 	for _, s := range j.segs {
 		if err := s.sync(s.sealed); err != nil {
-			return fmt.Errorf("%s: %w: %s: %w", l, ErrSync, s.name(suffixLog), err)
+			return l.fault("flush "+s.name(suffixLog), err)
 		}
 	}
 	if j.epochs != nil {
@@ -147,8 +147,8 @@ func (l *Log) finishFlush(now int64, j *flushJob, err error) {
 		l.newDir = l.newDir || j.newDir
 		l.epochs.dirty = l.epochs.dirty || j.epochs != nil
 		if errors.Is(err, ErrSync) {
-			// The kernel may have dropped what it couldn't write: another sync would succeed and mean nothing.
 			l.failed = err
+			l.dir.MarkFailed()
 		}
 		return
 	}

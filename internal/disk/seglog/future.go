@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,9 +22,16 @@ func parseFuture(name string) (tp TopicPartition, ok bool) {
 // foundFuture notes a copy that a move left. There is one of a log at a time; another is of no use.
 func (d *Dir) foundFuture(tp TopicPartition, name string) {
 	if old, ok := d.futures[tp]; ok {
-		d.trash = append(d.trash, trash{filepath.Join(d.path, old), math.MinInt64})
+		d.leaveFuture(old)
 	}
 	d.futures[tp] = name
+}
+
+// leaveFuture reports a copy that no move can continue. Only folders moved by hand lead to one, so it may hold
+// more than the log does and is not deleted.
+func (d *Dir) leaveFuture(name string) {
+	d.warn("ignoring a copy of a log that this directory already holds; delete it if it is not needed",
+		"path", filepath.Join(d.path, name))
 }
 
 // Futures lists the logs of which there are copies here that moves left and that nobody opened yet, in order.
@@ -58,7 +64,7 @@ func (d *Dir) FutureID(topic string, partition int32) ([16]byte, error) {
 	if !ok {
 		return [16]byte{}, nil
 	}
-	return d.idIn(filepath.Join(d.path, name))
+	return readTopicID(d.fs, filepath.Join(d.path, name))
 }
 
 // Adopt makes the log of a copy that a move left, and that nobody opened: what it was made from is gone.

@@ -357,11 +357,7 @@ func (x *index) truncate(from int, all []byte, disk, size int) error {
 
 // sync makes what was written durable.
 func (x *index) sync() error {
-	x.mu.Lock()
-	dirty := x.dirty
-	x.dirty = false
-	x.mu.Unlock()
-	if !dirty {
+	if !x.isDirty() {
 		return nil
 	}
 	h, err := x.open()
@@ -369,7 +365,10 @@ func (x *index) sync() error {
 		return err
 	}
 	defer h.release()
-	return h.Datasync()
+	x.mu.Lock()
+	x.dirty = false
+	x.mu.Unlock()
+	return syncFailure(h.Datasync())
 }
 
 // missing says that a file isn't there.

@@ -201,7 +201,7 @@ func (in *inspector) small(file, name string) {
 
 // snapshot verifies a snapshot of the metadata log, which is a file of batches too.
 func (in *inspector) snapshot(file string) {
-	size, pos, err := in.walkFile(file, func(h *header, b []byte) bool { return verify(h, b) == nil })
+	size, pos, err := in.walkFile(file, func(h *header, b []byte) bool { return batch.VerifyEntry(b) == nil })
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -323,7 +323,7 @@ func (s *inspected) walk(fsys vfs.FS) error {
 	}
 	s.why = nil
 	s.pos, err = walkBatches(f, s.pos, s.size, func(h *header, b []byte) bool {
-		s.why = verify(h, b)
+		s.why = batch.VerifyEntry(b)
 		return s.why == nil && s.follows(h)
 	})
 	if err == nil && s.pos < s.size && s.why == nil {

@@ -43,6 +43,9 @@ func (l *Log) list() error {
 }
 
 func unfinished(name string) bool {
+	if _, _, ok := parseSegmentName(name); !ok {
+		return false // somebody else's file
+	}
 	return strings.HasSuffix(name, suffixDeleted) || strings.HasSuffix(name, suffixCleaned) ||
 		strings.HasSuffix(name, suffixSwap)
 }
@@ -190,7 +193,7 @@ func (l *Log) wakeLocked() error {
 		l.epochs.assign(e.Epoch, e.Start)
 	}
 	l.early = nil
-	l.verifyFrom = math.MaxInt64
+	l.verifyFrom, l.unsyncedFrom = math.MaxInt64, math.MaxInt64
 	l.awake.Store(true)
 	return nil
 }
@@ -203,6 +206,9 @@ func (l *Log) load() error {
 	if err := l.loadEpochs(); err != nil {
 		return err
 	}
+	if err := l.checkTxnIndexes(); err != nil {
+		return err
+	}
 	end, err := l.loadSegments()
 	if err != nil {
 		return err
@@ -210,6 +216,9 @@ func (l *Log) load() error {
 	if end < l.StartOffset() {
 		l.dir.warn("log ends before its start offset: starting anew there", "log", l.String(),
 			"end", end, "start", l.StartOffset())
+		if err := l.setAside(l.segments()); err != nil {
+			return err
+		}
 		return l.reset(l.StartOffset())
 	}
 	if claimed := l.EndOffset(); l.verifyFrom == math.MaxInt64 && claimed != end {
@@ -234,6 +243,30 @@ func (l *Log) load() error {
 	return nil
 }
 
+// checkTxnIndexes has the owner replay from the first segment whose transaction index is unreadable, or may
+// have been deleted with its other indexes. It does so by removing the producer snapshots after that segment.
+func (l *Log) checkTxnIndexes() error {
+	for _, s := range l.segments() {
+		// The index files of a segment exist once it has been sealed or closed.
+		lost := !s.txn.exists && s.hasIndex&1 == 0 && (s != l.active() || l.dir.clean)
+		_, err := s.txn.load(s)
+		s.txn.all, s.txn.loaded = nil, false
+		if err != nil && !errors.Is(err, ErrCorrupt) {
+			return err
+		}
+		if l.spec.Producers == nil || err == nil && !lost {
+			continue
+		}
+		if err := l.dropSnapshots(func(o batch.Offset) bool { return o > s.base }); err != nil {
+			return err
+		}
+		if err := s.txn.keep(s, s.base); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // loadEpochs reads the file of epochs. A log of its own, which is read whole anyway, makes them from its
 // batches: so that no sync of it has to wait for that file, which is written when the log is closed.
 func (l *Log) loadEpochs() error {
@@ -247,9 +280,33 @@ func (l *Log) loadEpochs() error {
 	es, err := decodeEpochs(b)
 	if err != nil {
 		l.dir.warn("unreadable leader epochs: making them again", "file", l.file(fileEpochs), "error", err)
-		l.verifyFrom = min(l.verifyFrom, l.StartOffset())
 	}
 	l.epochs.p.Store(&es)
+	if len(es) == 0 && l.RecoveryPoint() > l.StartOffset() {
+		return l.rebuildEpochs()
+	}
+	return nil
+}
+
+// rebuildEpochs reads the epochs from the batch headers below the recovery point. Recovery adds the others.
+func (l *Log) rebuildEpochs() error {
+	for _, s := range l.segments() {
+		h, err := s.open()
+		if err != nil {
+			return err
+		}
+		_, err = walk(h, 0, math.MaxInt32, func(b *header) bool {
+			durable := b.last < l.RecoveryPoint()
+			if durable && b.epoch > l.epochs.latest() {
+				l.epochs.assign(b.epoch, b.base)
+			}
+			return durable
+		})
+		h.release()
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -278,15 +335,14 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if !whole && sealed {
-			l.dir.warn("dropping the segments after the damage", "log", l.String(),
-				"segments", len(segs)-i-1, "end", end)
+		// A power cut can also end a segment early at a batch boundary. Only compaction explains such a gap.
+		gap := end < next && (!whole || !l.cfg.Load().Compact && l.Cleaned() < 0 && !l.dir.standalone)
+		if sealed && gap && l.unsynced(end) {
+			l.dir.o.Logger.Error("the machine stopped before a segment was synced: the log ends there",
+				"log", l.String(), "laterSegments", len(segs)-i-1, "end", end)
 			kept := segs[: i+1 : i+1]
 			l.segs.Store(&kept)
-			if err := l.removeAll(segs[i+1:]); err != nil {
-				return 0, err
-			}
-			return end, l.dir.fs.SyncDir(l.Path())
+			return end, l.setAside(segs[i+1:])
 		}
 		if sealed {
 			if err := s.seal(); err != nil {

@@ -55,24 +55,25 @@ type Log struct {
 	flushing sync.Mutex   // held around syncs; before mu
 	naming   sync.RWMutex // held while the directory is renamed: those who open files wait; after mu
 
-	mu         sync.Mutex
-	made       bool         // the directory is there
-	newDir     bool         // and its own name isn't durable yet
-	namesDirty bool         // names in it aren't
-	verifyFrom batch.Offset // what waking has to verify; MaxInt64 after a clean stop
-	adopt      bool         // only its tail: what is there is what was written
-	early      []EpochEntry // assigned while asleep
-	snapshots  []batch.Offset
-	cut        int64 // bytes that a failed write left after the end and that are still there
-	truncated  int   // how often the end went back: a flush that was overtaken must not move the recovery point
-	lastFlush  int64
-	closed     bool
-	failed     error        // a sync failed: what is on the disk is unknown from here on
-	rest       func() error // of a change that the disk refused halfway; see finish
+	mu           sync.Mutex
+	made         bool         // the directory is there
+	newDir       bool         // and its own name isn't durable yet
+	namesDirty   bool         // names in it aren't
+	verifyFrom   batch.Offset // what waking has to verify; MaxInt64 after a clean stop
+	unsyncedFrom batch.Offset // from where a power cut may have lost writes; MaxInt64 if there was none
+	adopt        bool         // only its tail: what is there is what was written
+	early        []EpochEntry // assigned while asleep
+	snapshots    []batch.Offset
+	cut          int64 // bytes that a failed write left after the end and that are still there
+	truncated    int   // how often the end went back: a flush that was overtaken must not move the recovery point
+	lastFlush    int64
+	closed       bool
+	failed       error        // a sync failed: what is on the disk is unknown from here on
+	rest         func() error // of a change that the disk refused halfway; see finish
 }
 
 func newLog(d *Dir, s Spec, name string) *Log {
-	l := &Log{dir: d, spec: s, verifyFrom: math.MaxInt64}
+	l := &Log{dir: d, spec: s, verifyFrom: math.MaxInt64, unsyncedFrom: math.MaxInt64}
 	path := filepath.Join(d.path, name)
 	l.path.Store(&path)
 	l.cfg.Store(&s.Config)

@@ -83,14 +83,14 @@ func (s *segment) forTime(
 func firstRecord(
 	h *handle, b *header, ts int64, start batch.Offset, d *batch.Decompressor,
 ) (t TimedOffset, ok bool, err error) {
-	if b.magic < 2 {
-		return TimedOffset{b.last, b.maxTimestamp, b.epoch}, true, nil
-	}
 	raw := make([]byte, b.size)
 	if err := readFull(h.File, raw, b.pos); err != nil {
 		return t, false, err
 	}
-	v := batch.View(raw)
+	v, err := batch.Upconvert(raw, d)
+	if err != nil {
+		return t, false, err
+	}
 	r, err := v.Records(d)
 	if err != nil {
 		return t, false, err

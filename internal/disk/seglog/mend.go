@@ -99,7 +99,9 @@ func (l *Log) mend(h *handle, c *scan, pos int64) (int64, error) {
 		return l.correct(h, c, pos)
 	}
 	if at < 0 {
-		at = c.s.size.Load()
+		if at = c.s.size.Load(); at-pos < batch.HeaderSize {
+			return nothing, nil // too little to be framed as a batch
+		}
 	}
 	return l.fillHole(h, c, HoleError{File: c.s.name(suffixLog), Pos: pos, End: at, First: c.end, Next: next})
 }
@@ -107,7 +109,7 @@ func (l *Log) mend(h *handle, c *scan, pos int64) (int64, error) {
 // blame finds the damaged batch of a place where a walk stopped: the one there, or the one before it, whose
 // length may have led astray if it was believed by its header.
 func (c *scan) blame(h *handle, pos int64) (int64, error) {
-	if c.prev.size > 0 && c.prev.magic == 2 && c.prev.pos+c.prev.size == pos {
+	if c.prev.size > 0 && c.prev.pos+c.prev.size == pos {
 		good, err := whole(h, &c.prev)
 		if err != nil {
 			return pos, err
@@ -135,13 +137,23 @@ func whole(h *handle, hd *header) (bool, error) {
 	if err := readFull(h.File, raw, hd.pos); err != nil {
 		return false, err
 	}
-	return verify(hd, raw) == nil, nil
+	return batch.VerifyEntry(raw) == nil, nil
+}
+
+// isIntactLegacy tells a message of format 0 or 1 from a batch with a damaged magic byte. Old formats can
+// follow the current one after a format downgrade, or where a cleaner converted only some entries.
+func isIntactLegacy(h *handle, hd *header) bool {
+	if hd.magic == 2 || !hasLegacyLengths(h, hd) {
+		return false
+	}
+	ok, err := whole(h, hd)
+	return ok && err == nil
 }
 
 // unsynced says that the machine may have stopped before what is at offset o was on the disk: damage there is
 // what a power cut leaves.
 func (l *Log) unsynced(o batch.Offset) bool {
-	return l.verifyFrom < math.MaxInt64 && !l.dir.sameBoot && o >= l.verifyFrom
+	return o >= l.unsyncedFrom
 }
 
 // behind finds what shows that the damage at pos isn't the log's torn end: the position and the base offset
@@ -224,8 +236,7 @@ func (l *Log) knownEnd() batch.Offset {
 // goodAt reads the batch at pos if it is a whole one that can follow what c has.
 func (l *Log) goodAt(h *handle, c *scan, pos int64) (hd header, ok bool, err error) {
 	hd, ok, err = headerAt(h, pos, c.s.size.Load())
-	if !ok || err != nil || hd.base <= c.end || hd.last >= c.next || hd.magic != 2 ||
-		hd.last-c.s.base > math.MaxInt32 {
+	if !ok || err != nil || hd.base <= c.end || hd.last >= c.next || hd.last-c.s.base > math.MaxInt32 {
 		return hd, false, err
 	}
 	ok, err = whole(h, &hd)
@@ -253,6 +264,9 @@ func likelyRecords(h *handle, pos, size int64) batch.Offset {
 // fillHole makes one batch of the damaged bytes: a good one, if only fields outside the checksum were wrong.
 func (l *Log) fillHole(h *handle, c *scan, hole HoleError) (int64, error) {
 	size, n := hole.End-hole.Pos, int64(hole.Next-hole.First)
+	if size < batch.HeaderSize && size >= batch.LogOverhead+legacyMin && n > 0 {
+		return l.fillLegacyHole(h, c, &hole)
+	}
 	if size < batch.HeaderSize || size > math.MaxInt32 || n < 1 || n > math.MaxInt32 {
 		return 0, fmt.Errorf("%s: %w: %d bytes that are no batch at position %d, where offsets %d to %d belong",
 			hole.File, ErrCorrupt, size, hole.Pos, hole.First, hole.Next-1)
@@ -287,6 +301,23 @@ func (l *Log) fillHole(h *handle, c *scan, hole HoleError) (int64, error) {
 		return 0, fmt.Errorf("%s: %w: batch at position %d", hole.File, ErrCorrupt, hole.Pos)
 	}
 	return hole.End, nil
+}
+
+// fillLegacyHole frames damage that is too short for a batch as one message of format 0 or 1.
+func (l *Log) fillLegacyHole(h *handle, c *scan, hole *HoleError) (int64, error) {
+	raw := make([]byte, hole.End-hole.Pos)
+	if err := readFull(h.File, raw, hole.Pos); err != nil {
+		return 0, err
+	}
+	was := slices.Clone(raw)
+	binary.BigEndian.PutUint64(raw, uint64(hole.Next-1))
+	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-batch.LogOverhead))
+	raw[16] &= 1
+	if batch.VerifyEntry(raw) != nil {
+		l.addHole(hole)
+	}
+	c.back, c.end, c.prev = false, hole.Next, header{}
+	return hole.End, l.rewrite(h, hole.Pos, was, raw)
 }
 
 // blank makes the header of a batch that nobody may take for good. One whose offsets are right stays: the
@@ -377,8 +408,8 @@ func (l *Log) countLost(h *handle, c *scan, pos int64) error {
 	}
 	if n > 0 || c.next < math.MaxInt64 {
 		l.dir.o.Logger.Error("the machine stopped and left damage in what wasn't synced yet: acknowledged "+
-			"records behind it go with it", "file", c.s.name(suffixLog), "firstOffset", c.end, "lastOffset", last,
-			"batches", n, "laterSegments", c.next < math.MaxInt64)
+			"records behind it are taken out of the log and kept in *.damaged files", "file", c.s.name(suffixLog),
+			"firstOffset", c.end, "lastOffset", last, "batches", n, "laterSegments", c.next < math.MaxInt64)
 	}
 	return nil
 }

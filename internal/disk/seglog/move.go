@@ -115,7 +115,7 @@ func (m *Move) Copy(now int64, limit int) (int, error) {
 func wholeBatches(b []byte) []byte {
 	n := 0
 	for {
-		v, _, err := batch.Next(b[n:])
+		v, _, err := batch.NextEntry(b[n:])
 		if err != nil || len(v) == 0 {
 			return b[:n]
 		}

@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Properties is meta.properties: whose a log directory is.
 type Properties struct {
-	Version     int // 1 in KRaft, 0 before
+	Version     int // 1, or 0 if it was formatted in ZooKeeper mode; a migration leaves that
 	ClusterID   string
 	NodeID      int32  // -1 for none
 	DirectoryID string // base64 UUID, empty for none
@@ -66,35 +67,31 @@ func (p *Properties) encode() []byte {
 	return b
 }
 
-// decodeProperties reads the plain part of Java's properties format, which is all that Kafka writes there.
+// decodeProperties parses meta.properties. As in Apache Kafka, a file without a version is of version 0.
 func decodeProperties(b []byte) (*Properties, error) {
-	p := &Properties{NodeID: -1}
-	for line := range strings.Lines(string(b)) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		i := strings.IndexAny(line, "=:")
-		if i < 0 {
-			return nil, fmt.Errorf("%w: line %q", ErrCorrupt, line)
-		}
-		key, value := strings.TrimSpace(line[:i]), strings.ReplaceAll(strings.TrimSpace(line[i+1:]), `\`, "")
-		var err error
-		switch key {
-		case "version":
-			p.Version, err = strconv.Atoi(value)
-		case "node.id", "broker.id":
-			var n int64
-			n, err = strconv.ParseInt(value, 10, 32)
+	values, err := textfile.Properties(b)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	p := &Properties{
+		NodeID: -1, ClusterID: strings.TrimSpace(values["cluster.id"]),
+		DirectoryID: strings.TrimSpace(values["directory.id"]),
+	}
+	for _, key := range []string{"version", "broker.id", "node.id"} {
+		text, ok := values[key]
+		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
+		switch {
+		case !ok:
+		case err != nil, key == "version" && n != 0 && n != 1:
+			return nil, fmt.Errorf("%w: %s=%q", ErrCorrupt, key, text)
+		case key == "version":
+			p.Version = int(n)
+		default:
 			p.NodeID = int32(n)
-		case "cluster.id":
-			p.ClusterID = value
-		case "directory.id":
-			p.DirectoryID = value
 		}
-		if err != nil || p.Version < 0 || p.Version > 1 {
-			return nil, fmt.Errorf("%w: line %q", ErrCorrupt, line)
-		}
+	}
+	if *p == (Properties{NodeID: -1}) {
+		return nil, fmt.Errorf("%w: it names neither a cluster nor a node", ErrCorrupt)
 	}
 	return p, nil
 }

@@ -79,10 +79,55 @@ func (s *Slice) Headers(fn func(v batch.View, end int) bool) error {
 	if s.n == 0 {
 		return nil
 	}
+	var failed error
 	_, err := walkHeaders(s.h, s.pos, s.pos+int64(s.n), func(hd *header, b []byte) bool {
-		return hd.magic != 2 || fn(b, int(hd.pos+hd.size-s.pos))
+		if hd.magic < 2 {
+			b, failed = readUpconverted(s.h, hd)
+		}
+		return failed == nil && fn(b, int(hd.pos+hd.size-s.pos))
 	})
-	return err
+	return errors.Join(failed, err)
+}
+
+// readUpconverted reads an entry of format 0 or 1 as a batch of format 2.
+func readUpconverted(h *handle, hd *header) (batch.View, error) {
+	entry := make([]byte, hd.size)
+	if err := readFull(h.File, entry, hd.pos); err != nil {
+		return nil, err
+	}
+	return batch.Upconvert(entry, nil)
+}
+
+// AppendBatches appends the slice's whole batches to dst, all in format 2, for a caller that reads records.
+// It ends before a legacy entry that cannot be decoded, or returns a HoleError if that is the first.
+func (s *Slice) AppendBatches(dst []byte) ([]byte, error) {
+	start := len(dst)
+	dst, err := s.AppendTo(dst)
+	if err != nil {
+		return dst, err
+	}
+	rest := dst[start:]
+	for !batch.IsLegacy(rest) {
+		if _, rest, err = batch.Next(rest); err != nil {
+			break
+		}
+	}
+	dst, rest = dst[:len(dst)-len(rest)], slices.Clone(wholeBatches(rest))
+	for len(rest) > 0 && len(dst)-start < s.n { // decompression must not multiply the caller's bound
+		var entry []byte
+		entry, rest, _ = batch.NextEntry(rest)
+		v, err := batch.Upconvert(entry, nil)
+		if err == nil {
+			dst = append(dst, v...)
+			continue
+		}
+		if last := batch.View(entry).BaseOffset(); len(dst) == start {
+			hole := &HoleError{File: "segment", Pos: s.pos, End: s.pos + int64(len(entry)), First: last, Next: last + 1}
+			return dst, errors.Join(hole, err)
+		}
+		break
+	}
+	return dst, nil
 }
 
 // Release gives the file back.
@@ -230,6 +275,7 @@ func (l *Log) Visit(from batch.Offset, fn func(v batch.View) error) error {
 }
 
 // VisitHeaders is Visit, but what fn gets of a batch is its header alone, unless it is a control batch.
+// It skips entries of formats 0 and 1, which have no producer.
 func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error {
 	if err := l.wake(); err != nil {
 		return err
@@ -285,8 +331,8 @@ func (s *segment) visit(pos int64, fn func(v batch.View) error) error {
 	}
 	defer h.release()
 	var stop error
-	_, err = walkBatches(h, pos, size, func(hd *header, b []byte) bool {
-		if hd.magic == 2 {
+	_, err = walkBatches(h, pos, size, func(_ *header, b []byte) bool {
+		if b, stop = batch.Upconvert(b, nil); stop == nil {
 			stop = fn(b)
 		}
 		return stop == nil

@@ -17,7 +17,7 @@ type scan struct {
 	gapPos  int64        // of the last batch that didn't follow its predecessor without a gap; -1 for none
 	gapEnd  batch.Offset // and the end before it
 	back    bool         // a batch was refused that starts before the end
-	modern  bool         // there was a batch of the current format: none of those before it follows
+	modern  bool         // the last batch was of the current format, so an older one is suspect
 	prev    header       // the last batch taken
 	before  batch.Offset // the end before it
 	excused int64        // position of a batch that may be odd
@@ -35,9 +35,11 @@ func (c *scan) take(b *header) bool {
 		c.back = true
 		return false
 	}
-	if b.pos == 0 && b.base > c.end { // as after compaction; if a later batch goes back, it was damage
+	switch {
+	case b.magic < 2: // a wrapper does not tell its first offset
+	case b.pos == 0 && b.base > c.end: // as after compaction; if a later batch goes back, it was damage
 		c.gapPos, c.gapEnd = 0, c.end
-	} else if b.base > c.end && c.end > 0 {
+	case b.base > c.end && c.end > 0:
 		c.gapPos, c.gapEnd = b.pos, c.end
 		if !c.l.cfg.Load().Compact {
 			c.l.dir.warn("offsets jump in the log: a batch's base offset may be damaged, which no checksum covers",
@@ -128,7 +130,10 @@ func (l *Log) scanFrom(h *handle, s *segment, next batch.Offset, pos int64, r sc
 // walk takes batches from pos on, up to the first that isn't to be taken.
 func (c *scan) walk(h *handle, pos int64, r scanRules) (int64, error) {
 	size := c.s.size.Load()
-	pos, err := walk(h, pos, size, func(b *header) bool { return r.believe(b) && c.take(b) })
+	pos, err := walk(h, pos, size, func(b *header) bool {
+		c.modern = c.modern && !isIntactLegacy(h, b)
+		return r.believe(b) && c.take(b)
+	})
 	if err != nil || pos == size || !r.verify {
 		return pos, err
 	}
@@ -136,10 +141,10 @@ func (c *scan) walk(h *handle, pos int64, r scanRules) (int64, error) {
 		c.s.synced = min(c.s.synced, pos)
 	}
 	return walkBatches(h, pos, size, func(b *header, raw []byte) bool {
-		if verify(b, raw) != nil {
+		if batch.VerifyEntry(raw) != nil {
 			return false
 		}
-		b.odd = false // so it was compacted once
+		b.odd, c.modern = false, false // the checksum vouches for its count and its format
 		return c.take(b)
 	})
 }
@@ -154,6 +159,9 @@ func (l *Log) cutSegment(h *handle, c *scan, pos int64) (batch.Offset, bool, err
 	jumped := c.back && c.gapPos >= 0
 	if jumped {
 		pos, c.end = c.gapPos, c.gapEnd
+	}
+	if err := l.keepTail(h, s, pos); err != nil {
+		return 0, false, err
 	}
 	l.dir.warn("cutting what is no whole batch off the log", "file", s.name(suffixLog),
 		"position", pos, "bytes", s.size.Load()-pos)

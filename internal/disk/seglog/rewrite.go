@@ -21,8 +21,9 @@ type Rewriting struct {
 	c    *Cleaning
 	old  []*segment
 	made []*segment
-	buf  []byte // batches not yet written
-	pos  int64  // where they go in the last one made
+	next batch.Offset // after the last batch appended
+	buf  []byte       // batches not yet written
+	pos  int64        // where they go in the last one made
 }
 
 // Rewrite begins to replace n segments from the ith on; none of them is being written to.
@@ -71,10 +72,11 @@ func (w *Rewriting) Append(b []byte) error {
 			if err := w.end(); err != nil {
 				return err
 			}
-			if err := w.add(h.base); err != nil {
+			if err := w.add(h.segmentBase(w.next)); err != nil {
 				return w.c.l.fault("clean", err)
 			}
 		}
+		w.next = h.last + 1
 		h.pos = w.pos + int64(len(w.buf))
 		w.last().note(&h, cfg.IndexIntervalBytes)
 		w.buf = append(w.buf, b[:h.size]...)

@@ -3,9 +3,8 @@ package seglog
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"io"
+	"math"
 	"sync"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -23,6 +22,15 @@ type header struct {
 	magic        int8
 	producer     bool // has a producer id
 	odd          bool // has another number of records than offsets: compacted, or damaged
+}
+
+// segmentBase is the base for a segment that starts with h, in a log that ends at end. A legacy wrapper only
+// tells its last offset, so the base must leave room for the others.
+func (h *header) segmentBase(end batch.Offset) batch.Offset {
+	if h.magic < 2 {
+		return max(end, h.last-math.MaxInt32/2)
+	}
+	return h.base
 }
 
 const (
@@ -181,17 +189,6 @@ func walkChunks(
 		have = have[h.size:]
 	}
 	return pos, nil
-}
-
-// verify checks a batch's checksum.
-func verify(h *header, b []byte) error {
-	if h.magic == 2 {
-		return batch.Verify(b)
-	}
-	if sum := crc32.ChecksumIEEE(b[16:]); sum != binary.BigEndian.Uint32(b[12:]) {
-		return fmt.Errorf("%w: checksum of message at offset %d", batch.ErrCorrupt, h.base)
-	}
-	return nil
 }
 
 // readFull reads exactly len(b) bytes.

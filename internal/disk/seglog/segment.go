@@ -207,7 +207,8 @@ func (s *segment) sync(sealed bool) error {
 	}
 	defer h.release()
 	if err := h.Datasync(); err != nil {
-		return err
+		vfs.DropCache(h.File)
+		return syncFailure(err)
 	}
 	if err := s.txn.sync(s); err != nil || !sealed {
 		return err
@@ -216,6 +217,15 @@ func (s *segment) sync(sealed bool) error {
 		return err
 	}
 	return s.times.sync()
+}
+
+// syncFailure marks the error of a sync call, as opposed to one from opening the file for it. Whatever the
+// cause, the kernel may have dropped the pages, so a second sync would succeed and prove nothing.
+func syncFailure(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrSync, err)
 }
 
 // largest is the segment's largest timestamp and the last offset of the batch that has it; -1 if none is
@@ -308,6 +318,7 @@ func (s *segment) locate(o batch.Offset) (pos, first int64, err error) {
 	}
 	seen := order{even: !s.stepped.Load() && !s.log.cfg.Load().Compact}
 	stop := func(b *header) bool {
+		seen.modern = seen.modern && !isIntactLegacy(h, b)
 		if !seen.next(b) {
 			return false
 		}

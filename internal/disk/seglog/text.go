@@ -83,6 +83,7 @@ func checkpointLines(b []byte) ([][]byte, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
+	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")) // as written on Windows
 	lines := bytes.Split(bytes.TrimSuffix(b, []byte("\n")), []byte("\n"))
 	if len(lines) < 2 || string(lines[0]) != "0" {
 		return nil, fmt.Errorf("%w: checkpoint version %.20q", ErrCorrupt, lines[0])

@@ -50,6 +50,9 @@ func (l *Log) finish(rest func() error) error {
 
 // cutAt cuts the log at pos of the ith of segs, where offset o would be.
 func (l *Log) cutAt(segs []*segment, i int, pos int64, o batch.Offset) error {
+	if err := l.writeTxnIndexes(); err != nil {
+		return err
+	}
 	old := segs[i]
 	s := newSegment(l, old.base)
 	s.txn.exists = old.txn.exists

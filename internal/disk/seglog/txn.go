@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -49,17 +50,24 @@ func decodeTxns(b []byte) ([]AbortedTxn, error) {
 
 // txnIndex is a segment's aborted transactions. Most segments have none, and no file.
 type txnIndex struct {
-	mu     sync.Mutex
-	exists bool // the file does
-	loaded bool
-	dirty  bool
-	all    []AbortedTxn
+	mu      sync.Mutex
+	exists  bool // the file does
+	loaded  bool
+	dirty   bool
+	all     []AbortedTxn
+	pending []AbortedTxn // not in the file yet
 }
 
 func (x *txnIndex) load(s *segment) ([]AbortedTxn, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.loadLocked(s)
+	all, err := x.loadLocked(s)
+	for _, t := range x.pending {
+		if len(all) == 0 || all[len(all)-1].Last < t.Last {
+			all = append(slices.Clip(all), t)
+		}
+	}
+	return all, err
 }
 
 func (x *txnIndex) loadLocked(s *segment) ([]AbortedTxn, error) {
@@ -80,26 +88,36 @@ func (x *txnIndex) loadLocked(s *segment) ([]AbortedTxn, error) {
 	return all, nil
 }
 
-// add appends a transaction unless it is known, as on a replay.
+// add appends a transaction unless it is known, as on a replay. Its marker is already in the log, so the
+// entry is kept in memory if it cannot be written: without it, readers would take the records for committed.
 func (x *txnIndex) add(s *segment, t AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if _, err := x.loadLocked(s); err != nil {
-		return err
+	x.pending, x.dirty = append(x.pending, t), true
+	return x.writePending(s)
+}
+
+// writePending moves the pending entries to the file. Under mu.
+func (x *txnIndex) writePending(s *segment) error {
+	for ; len(x.pending) > 0; x.pending = x.pending[1:] {
+		if _, err := x.loadLocked(s); err != nil {
+			return err
+		}
+		t := x.pending[0]
+		if n := len(x.all); n > 0 && x.all[n-1].Last >= t.Last {
+			continue
+		}
+		f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR|os.O_CREATE, 0o644)
+		if err != nil {
+			return err
+		}
+		x.exists, x.loaded = true, true
+		_, err = f.WriteAt(appendTxn(nil, t), int64(len(x.all)*txnWidth))
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+		x.all = append(x.all, t)
 	}
-	if n := len(x.all); n > 0 && x.all[n-1].Last >= t.Last {
-		return nil
-	}
-	f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	x.exists, x.loaded, x.dirty = true, true, true
-	if _, err := f.WriteAt(appendTxn(nil, t), int64(len(x.all)*txnWidth)); err != nil {
-		return err
-	}
-	x.all = append(x.all, t)
 	return nil
 }
 
@@ -125,20 +143,38 @@ func (x *txnIndex) keep(s *segment, o batch.Offset) error {
 	return f.Truncate(int64(len(all) * txnWidth))
 }
 
+// sync writes the entries that add could not, and makes the file durable.
 func (x *txnIndex) sync(s *segment) error {
-	x.mu.Lock()
-	dirty := x.dirty
-	x.dirty = false
-	x.mu.Unlock()
-	if !dirty {
+	if !x.isDirty() {
 		return nil
 	}
-	f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR, 0)
+	f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return f.Sync()
+	x.mu.Lock()
+	err = x.writePending(s)
+	x.dirty = err != nil
+	x.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return syncFailure(f.Sync())
+}
+
+// writeTxnIndexes writes the entries that AppendAborted could not. It must succeed before a producer
+// snapshot is written, because a restart only finds the aborts after the newest snapshot again.
+func (l *Log) writeTxnIndexes() error {
+	for _, s := range l.segments() {
+		s.txn.mu.Lock()
+		err := s.txn.writePending(s)
+		s.txn.mu.Unlock()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AppendAborted records that a transaction was aborted by the marker at t.Last, which is the newest batch of

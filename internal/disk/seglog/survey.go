@@ -1,0 +1,152 @@
+package seglog
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Survey is a read-only picture of a log directory, cheap enough to take before every start: it reads the
+// listings, the checkpoints and the last few batch headers of each segment.
+type Survey struct {
+	Path        string
+	Clean       bool  // the last shutdown was clean
+	BrokerEpoch int64 // of that shutdown; -1 if unknown
+	SameBoot    bool  // the machine has not restarted since, so unsynced writes survived
+
+	// The checkpoints. A map is nil if its file is absent or unreadable.
+	RecoveryPoints, StartOffsets, CleanedOffsets map[TopicPartition]batch.Offset
+
+	Folders     []*Folder // of partitions, in any state
+	MetadataLog *Folder   // nil if there is none
+}
+
+// FolderState is what a partition folder's name says about it.
+type FolderState int8
+
+// The states of a folder.
+const (
+	FolderLive    FolderState = iota
+	FolderFuture              // a copy that is being moved in
+	FolderStray               // set aside
+	FolderDeleted             // waiting to be removed
+)
+
+// surveyors is how many folders are read at once. On a cold cache they mostly wait for the disk.
+const surveyors = 8
+
+// SurveyDir surveys a log directory. One that does not exist is empty.
+func SurveyDir(fsys vfs.FS, path string) (*Survey, error) {
+	s := &Survey{Path: path, BrokerEpoch: -1}
+	entries, err := fsys.ReadDir(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		if err := s.addEntry(fsys, e); err != nil {
+			return nil, err
+		}
+	}
+	var wg sync.WaitGroup
+	var next atomic.Int64
+	for range min(surveyors, len(s.Folders)) {
+		wg.Go(func() {
+			for i := next.Add(1); i <= int64(len(s.Folders)); i = next.Add(1) {
+				s.Folders[i-1].read(fsys)
+			}
+		})
+	}
+	wg.Wait()
+	return s, nil
+}
+
+func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
+	path := filepath.Join(s.Path, e.Name())
+	var content []byte
+	switch e.Name() {
+	case fileClean:
+		content, err = vfs.ReadFile(fsys, path)
+		s.Clean, s.BrokerEpoch = true, decodeClean(content)
+	case fileBoot:
+		content, err = vfs.ReadFile(fsys, path)
+		s.SameBoot = isThisBoot(fsys, content)
+	case fileRecovery:
+		s.RecoveryPoints, err = loadOffsetMap(fsys, path)
+	case fileStart:
+		s.StartOffsets, err = loadOffsetMap(fsys, path)
+	case fileCleaned:
+		s.CleanedOffsets, err = loadOffsetMap(fsys, path)
+	case metadataLogName:
+		s.MetadataLog = newFolder(path, e)
+		s.MetadataLog.read(fsys)
+	default:
+		if f := newFolder(path, e); f != nil && (e.IsDir() || vfs.IsBrokenLink(e)) {
+			s.Folders = append(s.Folders, f)
+		}
+	}
+	if errors.Is(err, ErrCorrupt) { // OpenDir reports it, and verifies the logs instead
+		return nil
+	}
+	return err
+}
+
+// newFolder returns nil if the entry is not named like a partition.
+func newFolder(path string, e fs.DirEntry) *Folder {
+	name, state := e.Name(), FolderLive
+	switch {
+	case isAside(name, suffixDirFuture):
+		state = FolderFuture
+	case isAside(name, suffixDirStray):
+		state = FolderStray
+	case isAside(name, suffixDirDelete):
+		state = FolderDeleted
+	}
+	if state != FolderLive {
+		name = name[:strings.LastIndexByte(name, '.')]
+	}
+	topic, partition, ok := parseLogName(name)
+	if !ok {
+		return nil
+	}
+	f := &Folder{TopicPartition: TopicPartition{topic, partition}, Path: path, State: state, Link: vfs.IsLink(e)}
+	if vfs.IsBrokenLink(e) {
+		f.BrokenLink = path
+	}
+	return f
+}
+
+func loadOffsetMap(fsys vfs.FS, path string) (map[TopicPartition]batch.Offset, error) {
+	entries, err := LoadOffsets(fsys, path)
+	if err != nil {
+		return nil, err
+	}
+	m := make(map[TopicPartition]batch.Offset, len(entries))
+	for _, e := range entries {
+		m[e.TopicPartition] = e.Offset
+	}
+	return m, nil
+}
+
+// Save writes back BrokerEpoch, RecoveryPoints and StartOffsets, after the caller has corrected them and
+// before the directory is opened. A log without a recovery point is verified from its start.
+func (s *Survey) Save(fsys vfs.FS) error {
+	if s.Clean { // first, because the checkpoints may be the only evidence of a loss
+		if err := vfs.WriteFile(fsys, filepath.Join(s.Path, fileClean), encodeClean(s.BrokerEpoch)); err != nil {
+			return err
+		}
+	}
+	save := func(name string, m map[TopicPartition]batch.Offset) error {
+		entries := make([]PartitionOffset, 0, len(m))
+		for tp, o := range m {
+			entries = append(entries, PartitionOffset{tp, o})
+		}
+		return SaveOffsets(fsys, filepath.Join(s.Path, name), entries)
+	}
+	return errors.Join(save(fileStart, s.StartOffsets), save(fileRecovery, s.RecoveryPoints))
+}
