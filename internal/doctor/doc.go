@@ -48,13 +48,14 @@ type Finding struct {
 
 // Options say what to examine.
 type Options struct {
-	File      string   // server.properties; empty: what a node without a file runs with
-	Overrides []string // key=value
-	Bootstrap string   // host:port of a running node; empty: offline checks only
-	Offline   bool     // examine configuration and folders
-	Deep      bool     // verify all of the logs
-	Repair    bool     // cut a damaged metadata log, without which no node starts
-	Host      *Host    // nil: this machine
+	File       string   // server.properties; empty: what a node without a file runs with
+	Overrides  []string // key=value
+	Bootstrap  string   // host:port of a running node; empty: offline checks only
+	Offline    bool     // examine configuration and folders
+	Deep       bool     // verify all of the logs
+	Repair     bool     // cut a damaged metadata log, without which no node starts
+	AcceptLoss bool     // let the node start without the data that is missing now
+	Host       *Host    // nil: this machine
 }
 
 // Report is the outcome.

@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // patient is a node to examine: healthy until a test makes it ill.
@@ -111,6 +112,13 @@ var data = sync.OnceValue(func() map[string][]byte {
 			}
 		}
 	}
+	topic, self := record.UUID{1}, []record.NodeID{1}
+	files["__cluster_metadata-0/00000000000000000000.log"], err = batch.Build(nil, batch.NoProducer(0, 1, 1000),
+		[]batch.Record{
+			{Value: record.AppendMetadata(nil, &record.Topic{Name: "t", TopicID: topic}, 0)},
+			{OffsetDelta: 1, Value: record.AppendMetadata(nil, &record.Partition{TopicID: topic, Replicas: self, ISR: self}, 0)},
+		})
+	check(err)
 	return files
 })
 
@@ -521,6 +529,17 @@ func contents(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	return b.String()
+}
+
+func TestAcceptLoss(t *testing.T) {
+	p := healthy(t)
+	p.must(os.RemoveAll(p.path("t-0")))
+	for i, want := range []Severity{Error, Warning, Warning} {
+		p.o.AcceptLoss = i == 1
+		if r := p.examine(); r.Worst() != want || !r.has(want, "data", "folder is missing", "t-0") {
+			t.Errorf("run %d: %+v", i, r.Findings)
+		}
+	}
 }
 
 func TestThePortsOfARunningNodeAreNoFinding(t *testing.T) {

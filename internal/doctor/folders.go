@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/server/storage"
 )
 
 // locks finds folders that a process holds.
@@ -77,6 +78,33 @@ func (x *examination) folders() {
 	}
 	x.unformatted(bare, len(formatted))
 	x.quorumState()
+	x.consistency()
+}
+
+// consistency runs the inspection that precedes a start. It cannot judge the files of a running node.
+func (x *examination) consistency() {
+	if len(x.busy) > 0 {
+		return
+	}
+	node := storage.NodeOf(x.cfg)
+	in, err := storage.Inspect(x.host.FS, node)
+	if err == nil && x.o.AcceptLoss {
+		if err = in.AcceptLosses(); err == nil {
+			in, err = storage.Inspect(x.host.FS, node)
+		}
+	}
+	if err != nil {
+		x.add(Error, "data", x.cfg.MetadataLogDir, err.Error(), "Check the disk and the permissions.")
+		return
+	}
+	x.checked("the data directories against their checkpoints and the metadata log")
+	for _, f := range in.Findings {
+		if f.Severity == storage.Warning {
+			x.add(Warning, "data", f.Path, f.Problem, f.Remedy)
+		} else {
+			x.add(Error, "data", f.Path, f.Problem+": the node does not start", f.Remedy)
+		}
+	}
 }
 
 // usable checks that a folder is one, and that it can be written to.
@@ -119,7 +147,7 @@ func (x *examination) unformatted(bare []string, formatted int) {
 					"--standalone for "+
 					"a first controller without controller.quorum.voters")
 		default:
-			x.add(Info, "data", dir, "it isn't formatted, and others are", "Nothing: the next start adds it.")
+			x.add(Info, "data", dir, "it isn't formatted, and others are", "Nothing if it is new and empty: the next start adds it.")
 		}
 	}
 }
@@ -127,8 +155,9 @@ func (x *examination) unformatted(bare []string, formatted int) {
 // identity holds a meta.properties against the configuration and the other folders.
 func (x *examination) identity(file string, p *seglog.Properties, ids map[string]string) {
 	switch {
-	case p.Version == 0:
-		x.add(Error, "data", file, "it is of ZooKeeper mode (version=0)",
+	case p.Version == 0 && p.ClusterID == "" && x.cluster != "": // optional in that version
+	case p.Version == 0 && p.ClusterID == "":
+		x.add(Error, "data", file, "it is of ZooKeeper mode (version=0), and has no cluster.id",
 			"Migrate the cluster with Apache Kafka 3.9 first; this node only speaks KRaft.")
 		return
 	case p.ClusterID == "":
@@ -140,7 +169,7 @@ func (x *examination) identity(file string, p *seglog.Properties, ids map[string
 			"folder", p.ClusterID, x.cluster),
 			"One of the folders belongs to another cluster: correct log.dirs or the mounts.")
 	}
-	if p.NodeID != x.cfg.NodeID {
+	if p.NodeID != x.cfg.NodeID && (p.Version > 0 || p.NodeID >= 0) {
 		x.add(Error, "data", file, fmt.Sprintf("node.id is %d, and %d in the "+
 			"configuration", p.NodeID, x.cfg.NodeID),
 			"Set node.id to the number that the data has, or mount the right data.")
@@ -229,6 +258,11 @@ func (x *examination) cutOff(dir string, log seglog.TopicPartition) (c seglog.Cu
 }
 
 func (x *examination) aside(path string) {
+	if strings.Contains(filepath.Base(path), ".log.damaged") {
+		x.add(Warning, "data", path, "it holds batches that followed damage and were taken out of the log",
+			"Delete it when it is no longer needed: nothing else will.")
+		return
+	}
 	if strings.HasSuffix(path, "-stray") {
 		x.add(Warning, "data", path, "it is the log of a partition that isn't this node's any more, put aside",
 			"If nobody misses its records, delete it: nothing else will.")
@@ -264,7 +298,7 @@ func (x *examination) damage(d *seglog.Damage, clean bool) {
 	case seglog.DamageEnd:
 		x.add(Error, "data", d.File, why, "Somebody changed the file since the stop, or it was restored in "+
 			"part: restore "+
-			"it, or delete .kafka_cleanshutdown to have everything verified.")
+			"it.")
 	case seglog.DamageCheckpoint:
 		x.add(Warning, "data", d.File, "it can't be understood: "+why,
 			"Nothing: the next start makes it again, and takes longer.")

@@ -69,7 +69,7 @@ var table = []layer{
 	},
 	{dir: "internal/server/ensemble/admin", ours: rings123("internal/server/ensemble/metrics")},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
-	{dir: "internal/doctor", ours: []string{"internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
+	{dir: "internal/doctor", ours: []string{"internal/server/storage", "internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},
 	{dir: "internal/obs", ours: []string{}, libs: []string{"github.com/prometheus"}},
 	{dir: "internal/console", ours: []string{"internal/obs", "internal/config"}, libs: []string{"*"}},

@@ -303,7 +303,7 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 		l.end.Store(l.start.Load())
 		l.recovery.Store(l.start.Load())
 		l.awake.Store(true)
-		return nil
+		return l.dropSnapshots(func(o batch.Offset) bool { return o > l.EndOffset() })
 	case d.clean && known && rp >= s.base && rp >= l.StartOffset():
 		l.end.Store(int64(rp))
 		l.recovery.Store(int64(rp))
@@ -326,7 +326,10 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 		l.unsyncedFrom = l.verifyFrom
 	}
 	d.dirty.Store(true)
-	return l.wakeLocked()
+	if err = l.wakeLocked(); err == nil && d.clean {
+		l.recovery.Store(l.end.Load())
+	}
+	return err
 }
 
 // closeIdle closes all files: of thousands of logs that were recovered, few may be used.

@@ -140,7 +140,7 @@ func TestUnreadableCheckpoints(t *testing.T) {
 		if got := contents(t, l); !bytes.Equal(got, want) || l.RecoveryPoint() != 60 {
 			t.Fatalf("%q: %d bytes of %d", bad, len(got), len(want))
 		}
-		if e, _ := l.EpochAt(45); bad != "" && e != 1 {
+		if e, _ := l.EpochAt(45); e != 1 {
 			t.Fatalf("%q: epochs %v", bad, e)
 		}
 	}

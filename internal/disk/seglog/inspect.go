@@ -151,6 +151,8 @@ func (in *inspector) log(tp TopicPartition) error {
 		switch {
 		case ok && suffix == suffixLog:
 			segs = append(segs, base)
+		case ok && strings.HasPrefix(suffix, suffixLog+suffixDamaged):
+			in.Aside = append(in.Aside, filepath.Join(tp.String(), e.Name()))
 		case ok && suffix == suffixIndex:
 			in.index(file, e, offsetWidth)
 		case ok && suffix == suffixTime:

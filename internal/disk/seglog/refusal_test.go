@@ -15,13 +15,14 @@ import (
 
 // tried is a log one of whose file operations fails, and what it must hold all the same.
 type tried struct {
-	t     *testing.T
-	why   error
-	fsys  *vfs.Faults
-	under *vfs.Mem
-	d     *Dir
-	l     *Log
-	kept  [][]byte // acknowledged, and neither cut off nor retained
+	t      *testing.T
+	why    error
+	fsys   *vfs.Faults
+	under  *vfs.Mem
+	d      *Dir
+	l      *Log
+	replay func() error // what an owner does again after the log was verified
+	kept   [][]byte     // acknowledged, and neither cut off nor retained
 }
 
 func (r *tried) fail(format string, args ...any) {
@@ -44,6 +45,9 @@ func (r *tried) try(what string, fn func() error) {
 			_ = r.d.Abandon()
 			r.d, r.l = nil, nil
 			r.open()
+			if r.replay != nil {
+				r.try("replay", r.replay)
+			}
 		}
 	}
 	r.fail("%s fails for good", what)
@@ -116,7 +120,8 @@ func (r *tried) live() {
 	r.append(15, 4)
 	last := r.l.EndOffset() - 1
 	aborted := AbortedTxn{ProducerID: 1, First: last - 1, Last: last, LastStable: last}
-	r.try("note an aborted transaction", func() error { return r.l.AppendAborted(aborted) })
+	r.replay = func() error { return r.l.AppendAborted(aborted) }
+	r.try("note an aborted transaction", r.replay)
 	r.append(20, 5)
 	r.try("retain", func() error { _, err := r.l.Retain(1, r.l.EndOffset()); return err })
 	r.check("retention")
@@ -129,6 +134,7 @@ func (r *tried) live() {
 	if len(txns) != 1 || txns[0] != aborted {
 		r.fail("aborted %v", txns)
 	}
+	r.replay = nil
 	if err := r.d.Close(3); err != nil && !errors.Is(err, r.why) {
 		r.fail("close: %v", err)
 	}
@@ -139,7 +145,7 @@ func (r *tried) live() {
 	r.append(3, 7)
 	r.check("a truncation of everything")
 	r.kill("a kill")
-	if err := r.under.Remove("/data/" + fileBoot); err != nil {
+	if err := r.under.RemoveAll("/data/" + fileBoot); err != nil {
 		r.t.Fatal(err)
 	}
 	r.kill("a start that verifies what it finds")

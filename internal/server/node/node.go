@@ -96,7 +96,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
 	n.image.Store(meta.Empty())
 	var err error
-	if n.id, err = identify(n.fs, n.cfg); err != nil {
+	if n.id, err = identify(n.fs, n.cfg, n.log); err != nil {
 		return nil, err
 	}
 	if err = n.build(); err == nil {

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -62,7 +61,7 @@ func writeBootstrap(fsys vfs.FS, dir string, content []byte) error {
 	}
 	name := filepath.Join(dir, bootstrapSnapshot)
 	part := name + ".part"
-	if err := writeSynced(fsys, part, content); err != nil {
+	if err := vfs.WriteNew(fsys, part, content, true); err != nil {
 		return fmt.Errorf("write %s: %w", part, err)
 	}
 	if err := fsys.Chmod(part, 0o400); err != nil {
@@ -72,20 +71,4 @@ func writeBootstrap(fsys vfs.FS, dir string, content []byte) error {
 		return err
 	}
 	return fsys.SyncDir(dir)
-}
-
-func writeSynced(fsys vfs.FS, name string, content []byte) (err error) {
-	f, err := fsys.OpenFile(name, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o644)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if e := f.Close(); err == nil {
-			err = e
-		}
-	}()
-	if _, err = f.WriteAt(content, 0); err != nil {
-		return err
-	}
-	return f.Sync()
 }

@@ -1,14 +1,18 @@
 package storage
 
 import (
+	"cmp"
 	crand "crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -31,37 +35,88 @@ type Checked struct {
 	Dirs      []Directory // in the order of log.dirs, then the metadata directory if it is another one
 	Metadata  Directory
 	Failed    map[string]error // directories that can't be read, by path; never the metadata directory
+	Warnings  []Finding
 }
 
-// Check reads every directory's meta.properties and makes sure that they're all of this node and of one
-// cluster. A directory that was added later, or formatted before directories had ids, gets what it lacks.
-// clusterID, if not empty, must be theirs.
-func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
-	c := &Checked{ClusterID: clusterID, Failed: map[string]error{}}
-	var missing []string
-	byID := map[string]string{}
-	for _, dir := range n.ordered() {
-		p, err := seglog.LoadProperties(fsys, dir)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			missing = append(missing, dir)
-			continue
-		case err != nil && dir == filepath.Clean(n.metadataDir()):
-			return nil, refuse("Encountered I/O error in metadata log directory %s. Cannot continue: %v", dir, err)
-		case err != nil:
-			c.Failed[dir] = err
-			continue
+// LogWarnings logs the first findings that did not stop the start.
+func (c *Checked) LogWarnings(log *slog.Logger) {
+	for i, f := range c.Warnings {
+		if i == maxListed {
+			log.Warn("more findings in the data directories are not shown", "count", len(c.Warnings)-i)
+			return
 		}
-		if err := c.add(fsys, n, dir, p); err != nil {
-			return nil, err
-		}
-		if other, ok := byID[p.DirectoryID]; ok {
-			return nil, refuse("Duplicate directory ID %s found. It was the ID of %s, but also of %s",
-				p.DirectoryID, other, dir)
-		}
-		byID[p.DirectoryID] = dir
+		log.Warn(f.Problem, "path", f.Path, "advice", f.Remedy)
 	}
-	return c, c.complete(fsys, n, missing)
+}
+
+// Check inspects the directories, and refuses unless they belong to this node and to one cluster (clusterID,
+// if not empty) and hold what they should. Only then does it write: it formats directories that were added,
+// gives ids to those without one, and corrects checkpoints.
+func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
+	unlock, err := lockAll(fsys, n)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	in, err := Inspect(fsys, n)
+	if err != nil {
+		return nil, err
+	}
+	c := &Checked{ClusterID: clusterID, Failed: in.failed}
+	if err := c.checkIdentities(in); err != nil {
+		return nil, err
+	}
+	if err := in.refusal(); err != nil {
+		return nil, err
+	}
+	if in.metadataDirectory().props == nil {
+		return nil, in.notFormatted()
+	}
+	if c.ClusterID == "" {
+		return nil, refuse("No cluster.id found in %s: migrate the cluster from ZooKeeper mode with Apache "+
+			"Kafka 3.9 first.", filepath.Join(n.metadataDir(), "meta.properties"))
+	}
+	c.Warnings = in.Findings
+	for _, d := range in.dirs {
+		isMetadata := d.Path == n.metadataDir()
+		if err := in.prepare(d, c.ClusterID); err != nil && isMetadata {
+			return nil, fmt.Errorf("prepare %s: %w", d.Path, err)
+		} else if err != nil {
+			c.Failed[d.Path] = err
+			continue
+		}
+		if c.Dirs = append(c.Dirs, Directory{d.Path, d.id}); isMetadata {
+			c.Metadata = Directory{d.Path, d.id}
+		}
+	}
+	return c, in.AcceptLosses() // there are no new ones, so this only forgets those that are over
+}
+
+// lockAll locks the directories that a node has used before, so that the files of a running node are neither
+// judged nor changed. It creates nothing. A directory that fails otherwise is left to the inspection.
+func lockAll(fsys vfs.FS, n *Node) (unlock func(), err error) {
+	var locks []io.Closer
+	var seen []fs.FileInfo
+	unlock = func() {
+		for _, l := range locks {
+			_ = l.Close()
+		}
+	}
+	for _, dir := range n.ordered() {
+		name := filepath.Join(dir, ".lock")
+		info, err := fsys.Stat(name)
+		if err != nil || slices.ContainsFunc(seen, func(s fs.FileInfo) bool { return os.SameFile(s, info) }) {
+			continue
+		}
+		switch lock, err := fsys.Lock(name); {
+		case err == nil:
+			locks, seen = append(locks, lock), append(seen, info)
+		case errors.Is(err, vfs.ErrLocked):
+			unlock()
+			return nil, fmt.Errorf("another process uses this log directory: %w", err)
+		}
+	}
+	return unlock, nil
 }
 
 // ordered are the directories in the order of the configuration.
@@ -76,67 +131,89 @@ func (n *Node) ordered() (out []string) {
 	return out
 }
 
-func (c *Checked) add(fsys vfs.FS, n *Node, dir string, p *seglog.Properties) error {
-	file := filepath.Join(dir, "meta.properties")
+func (c *Checked) checkIdentities(in *Inspection) error {
+	byID := map[string]string{}
+	for _, d := range in.dirs {
+		if d.props == nil {
+			continue
+		}
+		if err := c.checkIdentity(in.node, d); err != nil {
+			return err
+		}
+		id := d.props.DirectoryID
+		if other, ok := byID[id]; ok && id != "" {
+			return refuse("Duplicate directory ID %s found. It was the ID of %s, but also of %s", id, other, d.Path)
+		}
+		byID[id] = d.Path
+	}
+	return nil
+}
+
+// checkIdentity accepts version 0, which a migration from ZooKeeper leaves and whose ids are optional.
+func (c *Checked) checkIdentity(n *Node, d *directory) error {
+	p, file := d.props, filepath.Join(d.Path, "meta.properties")
 	switch {
-	case p.Version == 0:
-		return refuse("Found unexpected version in %s: it was formatted for ZooKeeper mode", file)
-	case p.ClusterID == "":
+	case p.Version > 0 && p.ClusterID == "":
 		return fmt.Errorf("cluster.id was not specified in the v1 file: %s", file)
-	case p.NodeID < 0:
+	case p.Version > 0 && p.NodeID < 0:
 		return fmt.Errorf("node.id was not specified in %s", file)
-	case c.ClusterID != "" && p.ClusterID != c.ClusterID:
+	case c.ClusterID != "" && p.ClusterID != "" && p.ClusterID != c.ClusterID:
 		return refuse("Invalid cluster.id in: %s. Expected %s, but read %s", file, c.ClusterID, p.ClusterID)
-	case p.NodeID != n.ID:
+	case p.NodeID >= 0 && p.NodeID != n.ID:
 		return refuse("Stored node id %d doesn't match previous node id %d in %s. If you moved your data, make "+
 			"sure your configured node id matches. If you intend to create a new node, you should remove all data "+
 			"in your data directories.", p.NodeID, n.ID, file)
+	case p.DirectoryID != "" && d.id.Reserved():
+		return refuse("Invalid reserved directory ID %s found in %s", p.DirectoryID, file)
 	}
-	c.ClusterID = p.ClusterID
-	if p.DirectoryID == "" {
-		p.DirectoryID = NewID().String()
-		if err := seglog.SaveProperties(fsys, dir, p); err != nil {
+	c.ClusterID = cmp.Or(c.ClusterID, p.ClusterID)
+	return nil
+}
+
+func (in *Inspection) notFormatted() error {
+	if len(in.failed) == 0 && !slices.ContainsFunc(in.dirs, func(d *directory) bool { return d.props != nil }) {
+		return fmt.Errorf("%w: No readable meta.properties files found in %s", ErrNotFormatted, in.dirs[0].Path)
+	}
+	return fmt.Errorf("%w: No `meta.properties` found in %s "+
+		"(have you run `kafka-storage.sh` to format the directory?)", ErrNotFormatted, in.node.metadataDir())
+}
+
+// prepare writes what the inspection decided for a directory.
+func (in *Inspection) prepare(d *directory, clusterID string) error {
+	if d.props == nil {
+		if err := makeDirectory(in.fs, d.Path); err != nil {
+			return err
+		}
+		d.props = &seglog.Properties{Version: 1, ClusterID: clusterID, NodeID: in.node.ID}
+	}
+	if d.props.DirectoryID == "" {
+		d.id = NewID()
+		d.props.DirectoryID = d.id.String()
+		if err := seglog.SaveProperties(in.fs, d.Path, d.props); err != nil {
 			return err
 		}
 	}
-	id, err := record.ParseUUID(p.DirectoryID)
-	if err != nil || id.Reserved() {
-		return refuse("Invalid reserved directory ID %s found in %s", p.DirectoryID, file)
+	if in.unclean && d.Clean {
+		d.BrokerEpoch, d.amended = -1, true // the controller takes that for an unclean shutdown (KIP-966)
 	}
-	c.keep(n, Directory{dir, id})
+	if d.amended {
+		return d.Save(in.fs)
+	}
 	return nil
 }
 
-func (c *Checked) keep(n *Node, d Directory) {
-	c.Dirs = append(c.Dirs, d)
-	if d.Path == filepath.Clean(n.metadataDir()) {
-		c.Metadata = d
+// makeDirectory creates a directory and its parents durably, unless it exists.
+func makeDirectory(fsys vfs.FS, path string) error {
+	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+		return err
 	}
-}
-
-// complete makes directories that were added to the configuration after the node was formatted.
-func (c *Checked) complete(fsys vfs.FS, n *Node, missing []string) error {
-	if len(c.Dirs) == 0 || c.Metadata.Path == "" {
-		if len(c.Dirs) == 0 && len(c.Failed) == 0 {
-			return fmt.Errorf("%w: No readable meta.properties files found in %s", ErrNotFormatted, missing[0])
-		}
-		return fmt.Errorf("%w: No `meta.properties` found in %s "+
-			"(have you run `kafka-storage.sh` to format the directory?)", ErrNotFormatted, n.metadataDir())
+	if err := makeDirectory(fsys, filepath.Dir(path)); err != nil {
+		return err
 	}
-	for _, dir := range missing {
-		id := NewID()
-		if err := fsys.MkdirAll(dir, 0o755); err != nil {
-			c.Failed[dir] = err
-			continue
-		}
-		p := &seglog.Properties{Version: 1, ClusterID: c.ClusterID, NodeID: n.ID, DirectoryID: id.String()}
-		if err := seglog.SaveProperties(fsys, dir, p); err != nil {
-			c.Failed[dir] = err
-			continue
-		}
-		c.keep(n, Directory{dir, id})
+	if err := fsys.MkdirAll(path, 0o755); err != nil {
+		return err
 	}
-	return nil
+	return fsys.SyncDir(filepath.Dir(path))
 }
 
 // Ready is Check, after formatting a node that was never formatted and needs no decision for it: a combined
@@ -147,6 +224,11 @@ func Ready(fsys vfs.FS, n *Node) (c *Checked, formatted bool, err error) {
 		return c, false, err
 	}
 	o := &Options{Node: *n, ClusterID: RandomUUID(), Ignore: true, NoInitial: false}
+	for _, dir := range n.dirs() {
+		if p, err := seglog.LoadProperties(fsys, dir); err == nil { // an earlier format was interrupted
+			o.ClusterID = cmp.Or(p.ClusterID, o.ClusterID)
+		}
+	}
 	if !n.StaticVoters {
 		o.Standalone = true
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -22,17 +23,42 @@ type Node struct {
 	LogDirs     []string // log.dirs
 	MetadataDir string   // metadata.log.dir; empty: the first of LogDirs
 
+	ControllerOnly bool   // process.roles lacks "broker"
+	CleanupPolicy  string // log.cleanup.policy
+
+	SoleVoter    bool   // the configuration names no other controller
 	StaticVoters bool   // controller.quorum.voters is set
 	Listener     string // first of controller.listener.names
 	Host         string // where that listener is reached; empty: localhost
 	Port         uint16
 }
 
+// NodeOf takes a Node from a server's configuration.
+func NodeOf(c *config.Server) *Node {
+	n := &Node{
+		ID: c.NodeID, Controller: c.Controller, ControllerOnly: !c.Broker,
+		LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir, StaticVoters: len(c.Voters) > 0,
+		SoleVoter:     c.Controller && len(c.Voters) == 1 || c.AsksItself(),
+		CleanupPolicy: strings.Join(c.List("log.cleanup.policy"), ","),
+	}
+	if len(c.AdvertisedControllers) > 0 {
+		l := c.AdvertisedControllers[0]
+		n.Listener, n.Host, n.Port = l.Name, l.Host, uint16(l.Port)
+	}
+	return n
+}
+
 func (n *Node) metadataDir() string {
 	if n.MetadataDir != "" {
-		return n.MetadataDir
+		return filepath.Clean(n.MetadataDir)
 	}
-	return n.LogDirs[0]
+	return filepath.Clean(n.LogDirs[0])
+}
+
+// holdsPartitions reports whether a broker serves the partitions in dir.
+func (n *Node) holdsPartitions(dir string) bool {
+	return !n.ControllerOnly &&
+		slices.ContainsFunc(n.LogDirs, func(d string) bool { return filepath.Clean(d) == dir })
 }
 
 // dirs are all directories, each once, sorted.
@@ -79,9 +105,12 @@ func Format(fsys vfs.FS, o *Options, out io.Writer) error {
 		fmt.Fprintln(out, "All of the log directories are already formatted.")
 		return nil
 	}
+	if err := checkSiblings(fsys, o); err != nil {
+		return err
+	}
 	fmt.Fprintf(out, "Bootstrap metadata: %s\n", p.describe())
 	// Data directories come first: without the metadata directory the node isn't formatted.
-	meta0 := filepath.Clean(o.metadataDir())
+	meta0 := o.metadataDir()
 	slices.SortStableFunc(todo, func(a, b string) int { return rank(a == meta0) - rank(b == meta0) })
 	for _, dir := range todo {
 		if err := formatDir(fsys, o, p, dir, out); err != nil {
@@ -89,6 +118,34 @@ func Format(fsys vfs.FS, o *Options, out io.Writer) error {
 		}
 	}
 	return nil
+}
+
+// checkSiblings refuses a format that would contradict the directories that are already in use.
+func checkSiblings(fsys vfs.FS, o *Options) error {
+	for _, dir := range o.dirs() {
+		if p, err := seglog.LoadProperties(fsys, dir); err == nil && p.ClusterID != "" && p.ClusterID != o.ClusterID {
+			return refuse("Invalid cluster.id in: %s. Expected %s, but read %s",
+				filepath.Join(dir, "meta.properties"), o.ClusterID, p.ClusterID)
+		}
+		if _, err := fsys.Stat(filepath.Join(dir, metadataDir)); err == nil && dir != o.metadataDir() {
+			return refuse("The metadata log is in %s, not in %s. Put that directory first in log.dirs, or set "+
+				"metadata.log.dir to it.", dir, o.metadataDir())
+		}
+	}
+	return nil
+}
+
+// existingMetadata replays the metadata log in a directory that has lost its meta.properties.
+func existingMetadata(fsys vfs.FS, dir string) (*localMetadata, error) {
+	m := newLocalMetadata()
+	s, err := seglog.SurveyDir(fsys, dir)
+	if err != nil || s.MetadataLog == nil {
+		return m, err
+	}
+	if file, err := m.replay(fsys, s.MetadataLog); err != nil {
+		return nil, refuse("Not formatting over a metadata log that cannot be read: %s: %v", file, err)
+	}
+	return m, nil
 }
 
 func rank(last bool) int {
@@ -122,12 +179,21 @@ func unformatted(fsys vfs.FS, o *Options, out io.Writer) (todo []string, err err
 
 func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) error {
 	kind, id := "data directory", NewID()
-	isMeta := dir == filepath.Clean(o.metadataDir())
+	isMeta := dir == o.metadataDir()
+	bootstrap := isMeta && o.Controller
 	if isMeta {
+		old, err := existingMetadata(fsys, dir)
+		if err != nil {
+			return err
+		}
+		voters := p.voters
+		if old.end > 0 { // the log stays as it is, and this node stays the voter that it names
+			voters, bootstrap = old.voters, false
+		}
 		kind = "metadata directory"
-		if len(p.voters) > 0 {
+		if len(voters) > 0 {
 			kind = "dynamic metadata voter directory"
-			for _, v := range p.voters {
+			for _, v := range voters {
 				if v.ID == o.ID {
 					id = v.Dir
 				}
@@ -136,10 +202,10 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 	}
 	fmt.Fprintf(out, "Formatting %s %s with metadata.version %s.\n", kind, dir,
 		meta.MetadataVersionName(p.levels[meta.FeatureMetadata]))
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+	if err := makeDirectory(fsys, dir); err != nil {
 		return refuse("Error while creating %s: %v", dir, err)
 	}
-	if isMeta && o.Controller {
+	if bootstrap {
 		content, err := p.bootstrapBytes(time.Now().UnixMilli())
 		if err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 )
 
 const doctorAbout = `Looks for what will go wrong, in a configuration and its data folders (the node may run
-or not) and in a running cluster. Changes nothing without --repair.
+or not) and in a running cluster. Changes nothing without --repair or --accept-loss.
 Usage: kalda doctor [server.properties] [options]
 Exit code: 0 all is well (there may be remarks), 1 warnings, 2 errors or a wrong command line.`
 
@@ -33,6 +33,10 @@ func Doctor(env *cli.Env, args []string) int {
 			Name: "repair",
 			Help: "Cut a metadata log that is damaged before its end, with which the node doesn't start. What is " +
 				"cut off is kept beside it.",
+		},
+		{
+			Name: "accept-loss",
+			Help: "Let a stopped Kafka node start without the data that is reported as missing now. Deletes nothing.",
 		},
 		{Name: "json", Help: "Write the findings as JSON."},
 		{Name: "verbose", Short: "v", Help: "Tell what was found to be in order, too."},
@@ -55,7 +59,7 @@ func Doctor(env *cli.Env, args []string) int {
 	}
 	in := &doctor.Options{
 		Overrides: o.All("override"), Bootstrap: o.Or("bootstrap-server", ""),
-		Deep: o.Has("deep"), Repair: o.Has("repair"),
+		Deep: o.Has("deep"), Repair: o.Has("repair"), AcceptLoss: o.Has("accept-loss"),
 	}
 	if len(o.Rest) == 1 {
 		in.File = o.Rest[0]

@@ -105,15 +105,7 @@ func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, s
 			fmt.Fprintln(env.Err, "WARN", w)
 		}
 	}
-	n := storage.Node{
-		ID: c.NodeID, Controller: c.Controller, LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir,
-		StaticVoters: len(c.Voters) > 0,
-	}
-	if len(c.AdvertisedControllers) > 0 {
-		l := c.AdvertisedControllers[0]
-		n.Listener, n.Host, n.Port = l.Name, l.Host, uint16(l.Port)
-	}
-	return c, n, nil
+	return c, *storage.NodeOf(c), nil
 }
 
 func storageInfo(env *cli.Env, o *opt.Options) int {

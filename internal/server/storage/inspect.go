@@ -1,0 +1,150 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// Inspection compares a node's directories with each other, with their checkpoints and with the node's copy
+// of the metadata log. The start and `kalda doctor` both use it.
+type Inspection struct {
+	Findings []Finding
+
+	fs       vfs.FS
+	node     *Node
+	dirs     []*directory     // those that can be read, in the order of the configuration
+	failed   map[string]error // the others
+	metadata *localMetadata
+	folders  map[seglog.TopicPartition][]folder
+	accepted map[string]bool // keys of findings
+	unclean  bool            // a replica may lack records, so the broker must leave the ISR and the ELR
+}
+
+// directory is a log directory or the metadata directory.
+type directory struct {
+	*seglog.Survey
+	props   *seglog.Properties // nil if it is not formatted
+	id      record.UUID        // zero if it has none
+	amended bool               // the survey was corrected and is to be saved
+}
+
+// folder is a partition's folder and the directory that holds it.
+type folder struct {
+	*seglog.Folder
+	dir *directory
+}
+
+// Inspect reads the directories of a node that is not running, and changes nothing.
+func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
+	in := &Inspection{
+		fs: fsys, node: n, failed: map[string]error{}, folders: map[seglog.TopicPartition][]folder{},
+	}
+	for _, path := range n.ordered() {
+		switch err := in.readDirectory(path); {
+		case err == nil:
+		case path == n.metadataDir():
+			return nil, refuse("Encountered I/O error in metadata log directory %s. Cannot continue: %v", path, err)
+		case vfs.IsTransient(err):
+			return nil, fmt.Errorf("inspect %s: %w", path, err)
+		default:
+			in.failed[path] = err
+		}
+	}
+	if err := in.loadAccepted(); err != nil {
+		return nil, err
+	}
+	// A stage runs only if the earlier ones passed: it would bury the cause under its consequences.
+	for _, stage := range []func(){in.checkLayout, in.checkMetadataLog, in.checkPartitions} {
+		if stage(); slices.ContainsFunc(in.Findings, func(f Finding) bool { return f.Severity == Conflict }) {
+			break
+		}
+	}
+	return in, nil
+}
+
+func (in *Inspection) readDirectory(path string) (err error) {
+	d := new(directory)
+	if d.props, err = seglog.LoadProperties(in.fs, path); err == nil {
+		d.id, _ = record.ParseUUID(d.props.DirectoryID) // checkIdentity reports a bad one
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if d.Survey, err = seglog.SurveyDir(in.fs, path); err != nil {
+		return err
+	}
+	if !in.node.holdsPartitions(path) {
+		d.Folders = nil
+	}
+	in.dirs = append(in.dirs, d)
+	for _, f := range d.Folders {
+		if vfs.IsTransient(f.Err) {
+			return f.Err
+		}
+		in.folders[f.TopicPartition] = append(in.folders[f.TopicPartition], folder{f, d})
+	}
+	return nil
+}
+
+func (in *Inspection) metadataDirectory() *directory {
+	return in.dirs[slices.IndexFunc(in.dirs, func(d *directory) bool { return d.Path == in.node.metadataDir() })]
+}
+
+func (d *directory) hasData() bool {
+	return d.MetadataLog != nil && d.MetadataLog.HasData() || d.hasPartitions()
+}
+
+// checkLayout finds what is wrong whatever the metadata says.
+func (in *Inspection) checkLayout() {
+	for _, d := range in.dirs {
+		if d.MetadataLog != nil && d.Path != in.node.metadataDir() {
+			in.report(Conflict, d.MetadataLog.Path,
+				"a metadata log lies outside the metadata directory "+in.node.metadataDir(),
+				fmt.Sprintf("Put %s first in log.dirs again, or set metadata.log.dir to it. "+
+					"If this is an unwanted copy, move it out of the log directories.", d.Path))
+		}
+		if d.props == nil && d.hasData() {
+			in.report(Conflict, filepath.Join(d.Path, "meta.properties"),
+				"the file is missing, but its directory holds data",
+				"Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` with "+
+					"the cluster's id writes a new one and keeps the data.")
+		}
+		for _, f := range append(slices.Clip(d.Folders), d.MetadataLog) {
+			if f != nil && f.BrokenLink != "" && f.State == seglog.FolderLive {
+				in.report(Conflict, f.BrokenLink, "the target of this symbolic link cannot be reached",
+					"Mount or restore the target, or remove the link.")
+			}
+		}
+	}
+	in.checkAliases()
+}
+
+// checkAliases finds a folder that is reached under two names. Deleting one of them would delete both.
+func (in *Inspection) checkAliases() {
+	var all []*seglog.Folder
+	for _, d := range in.dirs {
+		all = append(all, d.Folders...)
+	}
+	if !slices.ContainsFunc(all, func(f *seglog.Folder) bool { return f.Link }) {
+		return
+	}
+	infos := make([]fs.FileInfo, len(all))
+	for i, f := range all {
+		infos[i], _ = in.fs.Stat(f.Path) // nil for a broken link, which equals nothing
+	}
+	for i, link := range all {
+		for j := 0; link.Link && link.State == seglog.FolderLive && j < len(all); j++ {
+			if i != j && all[j].TopicID == link.TopicID && os.SameFile(infos[i], infos[j]) {
+				in.report(Conflict, link.Path, "this symbolic link leads to the same folder as "+all[j].Path,
+					"Remove the link: a partition is found in any of log.dirs.")
+			}
+		}
+	}
+}

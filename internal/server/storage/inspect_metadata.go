@@ -1,0 +1,185 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// localMetadata is the result of replaying the node's own copy of the metadata log.
+type localMetadata struct {
+	image    *meta.Image
+	end      batch.Offset
+	deleted  map[meta.UUID]bool // topics deleted since the snapshot
+	voters   []record.Voter     // nil in a static quorum
+	complete bool               // no other node can know more: a topic that is not here does not exist
+}
+
+func newLocalMetadata() *localMetadata {
+	return &localMetadata{image: meta.Empty(), deleted: map[meta.UUID]bool{}}
+}
+
+const (
+	restoreMetadata = "This node is the only controller, so restore the metadata log, or correct " +
+		"metadata.log.dir, log.dirs or the mounts."
+	refetchMetadata = "Restore it. If other controllers hold the log, move " + metadataDir + " away instead, " +
+		"and it is fetched again. Otherwise `kalda doctor --repair` cuts a damaged log and keeps what it cuts."
+)
+
+// checkMetadataLog replays the metadata log. If there is no other copy, it must also be whole.
+func (in *Inspection) checkMetadataLog() {
+	in.metadata = newLocalMetadata()
+	m, d := in.metadata, in.metadataDirectory()
+	log, path := d.MetadataLog, filepath.Join(d.Path, metadataDir)
+	if log != nil {
+		if file, err := m.replay(in.fs, log); err != nil {
+			in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), refetchMetadata)
+			return
+		}
+	}
+	sole := in.node.SoleVoter
+	if m.voters != nil {
+		sole = len(m.voters) == 1 && m.voters[0].ID == in.node.ID
+	}
+	if !sole || log != nil && log.WasCut { // an operator who cut the log has accepted the loss
+		return
+	}
+	m.complete = true
+	var reached batch.Offset
+	if log != nil {
+		reached = log.SnapshotEnd // written at the end of the log when it is closed
+	}
+	for _, d := range in.dirs {
+		reached = max(reached, batch.Offset(d.BrokerEpoch)) // the offset of a registration record
+	}
+	switch {
+	case m.end == 0 && slices.ContainsFunc(in.dirs, (*directory).hasPartitions):
+		in.report(Conflict, path, "the metadata log is missing or empty, but there are partitions with records",
+			restoreMetadata+" Folders from ZooKeeper mode must first be migrated with Apache Kafka 3.9. "+
+				"To start a new cluster, move the partitions away.")
+	case m.end < reached:
+		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d", m.end, reached),
+			restoreMetadata)
+	case m.end == 0 && d.props != nil && in.has(".lock") &&
+		!in.has(filepath.Join(metadataDir, bootstrapSnapshot), "bootstrap.checkpoint"):
+		in.report(Loss, path, "a node has run in this directory, but the metadata log is missing", restoreMetadata)
+	}
+}
+
+func (d *directory) hasPartitions() bool {
+	return slices.ContainsFunc(d.Folders, (*seglog.Folder).HasData)
+}
+
+// has reports whether the metadata directory holds any of these files.
+func (in *Inspection) has(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, err := in.fs.Stat(filepath.Join(in.node.metadataDir(), name))
+		return err == nil
+	})
+}
+
+// replay applies the newest snapshot and the batches after it. With an error it returns the file at fault.
+func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, err error) {
+	file, m.end, err = newestSnapshot(fsys, log.Path)
+	if err := errors.Join(log.Err, err); err != nil {
+		return log.Path, err
+	}
+	if file != "" {
+		if err := m.loadSnapshot(fsys, file); err != nil {
+			return file, err
+		}
+	}
+	start := m.end
+	for i, s := range log.Segments {
+		if i+1 < len(log.Segments) && log.Segments[i+1].Base <= start {
+			continue
+		}
+		file = log.SegmentPath(s.Base)
+		if _, err := seglog.ReadBatches(fsys, file, func(v batch.View) error { return m.apply(v, start) }); err != nil {
+			return file, err
+		}
+	}
+	return "", nil
+}
+
+// newestSnapshot returns the path and end offset of the last OFFSET-EPOCH.checkpoint in dir, if any.
+func newestSnapshot(fsys vfs.FS, dir string) (path string, end batch.Offset, err error) {
+	entries, err := fsys.ReadDir(dir)
+	for _, e := range slices.Backward(entries) {
+		digits, _, _ := strings.Cut(e.Name(), "-")
+		offset, err := strconv.ParseInt(digits, 10, 64)
+		if err == nil && len(e.Name()) == len(bootstrapSnapshot) && filepath.Ext(e.Name()) == ".checkpoint" {
+			return filepath.Join(dir, e.Name()), batch.Offset(offset), nil
+		}
+	}
+	return "", 0, err
+}
+
+func (m *localMetadata) loadSnapshot(fsys vfs.FS, file string) error {
+	var all [][]byte
+	torn, err := seglog.ReadBatches(fsys, file, func(v batch.View) error {
+		records, err := m.records(v)
+		all = append(all, records...)
+		return err
+	})
+	if torn {
+		return fmt.Errorf("%w: the snapshot is incomplete", seglog.ErrCorrupt)
+	}
+	if err == nil && m.end > 0 { // the bootstrap snapshot only proposes records
+		m.image, _, err = m.image.FromSnapshot(int64(m.end)-1, 0, 0, slices.Values(all))
+	}
+	return err
+}
+
+// apply takes the next batch of the log, unless it lies before start, where the snapshot ends.
+func (m *localMetadata) apply(v batch.View, start batch.Offset) error {
+	if m.end == start && v.LastOffset() < start {
+		return nil
+	}
+	if v.BaseOffset() > m.end || v.BaseOffset() < m.end && m.end > start {
+		return fmt.Errorf("%w: offset %d where %d belongs: a segment or snapshot is missing or damaged",
+			seglog.ErrCorrupt, v.BaseOffset(), m.end)
+	}
+	records, err := m.records(v)
+	first := m.end
+	records = records[min(len(records), int(first-v.BaseOffset())):]
+	if m.end = v.LastOffset() + 1; err != nil || len(records) == 0 {
+		return err
+	}
+	image, delta, err := m.image.Apply(int64(first), int32(v.LeaderEpoch()), v.MaxTimestamp(), records)
+	if err != nil {
+		return err
+	}
+	m.image = image
+	for _, t := range delta.Deleted {
+		m.deleted[t.ID] = true
+	}
+	return nil
+}
+
+// records returns copies of a batch's metadata records. From a control batch it takes the voters.
+func (m *localMetadata) records(v batch.View) (values [][]byte, err error) {
+	r, err := v.Records(nil)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	var rec batch.Record
+	for err == nil && r.Next(&rec) {
+		if !v.Control() {
+			values = append(values, slices.Clone(rec.Value))
+		} else if kind, _ := record.DecodeControlKey(rec.Key); kind == record.ControlKRaftVoters {
+			m.voters, err = record.DecodeKRaftVoters(rec.Value)
+		}
+	}
+	return values, errors.Join(err, r.Err())
+}

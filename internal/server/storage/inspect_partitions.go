@@ -1,0 +1,233 @@
+package storage
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// replica is a partition that the metadata places on this node.
+type replica struct {
+	seglog.TopicPartition
+	topicID     meta.UUID
+	dirID       meta.UUID // where the metadata places it
+	compacted   bool
+	refetchable bool // another replica has everything that was committed
+}
+
+// checkPartitions compares the partitions' folders with the metadata, in both directions.
+func (in *Inspection) checkPartitions() {
+	image, self := in.metadata.image, meta.NodeID(in.node.ID)
+	for _, d := range in.dirs {
+		for _, f := range d.Folders {
+			if f.State == seglog.FolderLive && f.HasData() {
+				in.checkExpected(f)
+			}
+		}
+	}
+	if in.node.ControllerOnly {
+		return
+	}
+	for t := range image.Topics() {
+		compacted := strings.Contains(in.cleanupPolicy(t.Name), "compact")
+		for n, p := range t.Partitions {
+			if p == nil || !slices.Contains(p.Replicas, self) {
+				continue
+			}
+			r := replica{topicID: t.ID, compacted: compacted, refetchable: isRefetchable(p, self)}
+			r.Topic, r.Partition = t.Name, int32(n)
+			if i := slices.Index(p.Replicas, self); i < len(p.Dirs) {
+				r.dirID = p.Dirs[i]
+			}
+			in.checkReplica(&r)
+		}
+	}
+	// Without the metadata of the last run, nothing says which replicas should be here.
+	in.unclean = in.unclean || slices.ContainsFunc(in.dirs, func(d *directory) bool {
+		return d.BrokerEpoch > int64(in.metadata.end)
+	})
+}
+
+// isRefetchable is false for the last replica that may lead. It would be elected with whatever it has left,
+// and the others would truncate their logs to match.
+func isRefetchable(p *meta.Partition, self meta.NodeID) bool {
+	candidates := slices.Concat(p.ISR, p.ELR)
+	if len(candidates) == 0 {
+		candidates = p.Replicas
+	}
+	return slices.ContainsFunc(candidates, func(id meta.NodeID) bool { return id != self })
+}
+
+func (in *Inspection) cleanupPolicy(topic string) string {
+	image := in.metadata.image
+	if policy, ok := image.Config(meta.ConfigTopic, topic)["cleanup.policy"]; ok {
+		return policy
+	}
+	for _, broker := range []string{strconv.Itoa(int(in.node.ID)), ""} {
+		if policy, ok := image.Config(meta.ConfigBroker, broker)["log.cleanup.policy"]; ok {
+			return policy
+		}
+	}
+	return in.node.CleanupPolicy
+}
+
+// checkExpected reports a folder with records that the metadata cannot account for.
+func (in *Inspection) checkExpected(f *seglog.Folder) {
+	m, id := in.metadata, meta.UUID(f.TopicID)
+	topic := m.image.TopicByID(id)
+	if id == (meta.UUID{}) {
+		topic = m.image.Topic(f.Topic)
+	}
+	switch {
+	case topic != nil && topic.Name != f.Topic:
+		in.report(Conflict, f.Path, "its partition.metadata says that it belongs to the topic "+topic.Name,
+			"Give the folder its former name, or move it out of the log directories.")
+	case topic.Partition(f.Partition) != nil, m.deleted[id]:
+	case m.complete:
+		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know "+
+			"(topic id "+id.String()+"), and would be renamed to -stray",
+			"If the metadata log is older than the data, restore the newer one. Otherwise correct the folder's "+
+				"partition.metadata, or move the folder out of the log directories.")
+	case m.image.Topic(f.Topic) != nil: // it may have replaced this node's replica
+		in.unclean = true
+	}
+}
+
+func (in *Inspection) checkReplica(r *replica) {
+	var live []folder
+	moving := false
+	for _, f := range in.folders[r.TopicPartition] {
+		switch {
+		case f.TopicID != r.topicID && f.TopicID != [16]byte{}:
+		case f.State == seglog.FolderFuture:
+			moving = moving || f.dir.id == r.dirID // the move lacks only its last step
+		case f.State == seglog.FolderLive && f.dir.id == r.dirID:
+			live = slices.Insert(live, 0, f)
+		case f.State == seglog.FolderLive:
+			live = append(live, f)
+		}
+	}
+	if len(live) == 0 {
+		if !moving {
+			in.checkAbsent(r)
+		}
+		return
+	}
+	used := live[0]
+	for _, other := range live[1:] {
+		// A move that is interrupted in its last step leaves the source behind, but never with more records.
+		_, listed := other.dir.RecoveryPoints[r.TopicPartition]
+		if other.dir.Clean && !listed || other.End() > used.End() {
+			in.report(Conflict, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, "+
+				"where it ends at %d", used.End(), other.Path, other.End()),
+				"Move one of the two out of the log directories.")
+			return
+		}
+	}
+	if used.Err != nil {
+		in.unclean = true
+		in.report(Warning, used.Path, "the partition cannot be read: "+used.Err.Error(),
+			"Check the disk and the permissions.")
+		return
+	}
+	in.checkRecords(r, used, in.checkpointsOf(r, used))
+}
+
+// checkpointsOf returns the directory whose checkpoints describe f. If f was moved by hand that is the one
+// it came from, and its start offset is carried over so that deleted records stay deleted.
+func (in *Inspection) checkpointsOf(r *replica, f folder) *directory {
+	tp := r.TopicPartition
+	if _, ok := f.dir.RecoveryPoints[tp]; ok {
+		return f.dir
+	}
+	for _, d := range in.dirs {
+		_, listed := d.RecoveryPoints[tp]
+		if !listed || !d.Clean && d.id != r.dirID || d.explainsEntry(r) {
+			continue
+		}
+		if start, ok := d.StartOffsets[tp]; ok {
+			if f.dir.StartOffsets == nil {
+				f.dir.StartOffsets = map[seglog.TopicPartition]batch.Offset{}
+			}
+			f.dir.StartOffsets[tp], f.dir.amended = start, true
+		}
+		return d
+	}
+	return f.dir
+}
+
+// explainsEntry reports whether d's checkpoint entry under r's name may describe another folder: one of an
+// earlier topic, or one that was deleted just before a crash.
+func (d *directory) explainsEntry(r *replica) bool {
+	return slices.ContainsFunc(d.Folders, func(f *seglog.Folder) bool {
+		switch {
+		case !f.Names(r.TopicPartition):
+			return false
+		case f.State == seglog.FolderLive, f.State == seglog.FolderFuture:
+			return f.TopicID != r.topicID
+		}
+		return !d.Clean && (f.State == seglog.FolderDeleted || f.TopicID != r.topicID)
+	})
+}
+
+// checkAbsent judges a replica without a folder. A new partition has none yet, so a loss needs evidence.
+func (in *Inspection) checkAbsent(r *replica) {
+	const remedy = "Restore the folder in any of log.dirs, or correct log.dirs or the mounts."
+	for _, f := range in.folders[r.TopicPartition] {
+		if f.State == seglog.FolderStray && f.TopicID == r.topicID {
+			in.reportLoss(r, f.Path, "the partition was set aside, but the metadata places it on this node",
+				"Rename the folder to "+r.String()+".")
+			return
+		}
+	}
+	var assigned *directory
+	for _, d := range in.dirs {
+		end, listed := d.RecoveryPoints[r.TopicPartition]
+		// A folder is listed before it is synced, so a power cut may take one that had no durable records.
+		if listed && (end > 0 || !d.Clean && d.SameBoot) && !d.explainsEntry(r) {
+			in.reportLoss(r, filepath.Join(d.Path, r.String()), "the partition's folder is missing", remedy)
+			return
+		} else if listed {
+			return
+		}
+		if d.id == r.dirID && !d.id.Reserved() && in.node.holdsPartitions(d.Path) {
+			assigned = d
+		}
+	}
+	switch {
+	case assigned == nil && len(in.failed) > 0: // it stays offline with its directory
+	case assigned == nil && (!r.dirID.Reserved() || r.dirID == meta.DirLost || in.lacksRegisteredDir()):
+		in.reportLoss(r, r.String(), "the partition is in none of "+strings.Join(in.node.LogDirs, ", ")+
+			", and a log directory of the last run is missing or was emptied", remedy)
+	case assigned != nil && assigned.RecoveryPoints == nil && assigned.Clean:
+		in.reportLoss(r, filepath.Join(assigned.Path, r.String()),
+			"the partition's folder is missing, and so is the directory's checkpoint", remedy)
+	default:
+		in.report(Warning, r.String(), "the partition has no folder, and starts empty",
+			"This is expected only if it was created just before the node stopped.")
+	}
+}
+
+// lacksRegisteredDir reports whether a directory that the broker last registered with is not there.
+func (in *Inspection) lacksRegisteredDir() bool {
+	self := in.metadata.image.Broker(meta.NodeID(in.node.ID))
+	return self != nil && slices.ContainsFunc(self.LogDirs, func(id meta.UUID) bool {
+		return !slices.ContainsFunc(in.dirs, func(d *directory) bool { return d.id == id })
+	})
+}
+
+// reportLoss reports that a replica lacks its newest records, or all of them.
+func (in *Inspection) reportLoss(r *replica, path, problem, remedy string) {
+	in.unclean = true
+	if r.refetchable {
+		in.report(Warning, path, problem, "The replica leaves the ISR and fetches the records from the leader.")
+		return
+	}
+	in.report(Loss, path, problem, "No other replica is known to be complete. "+remedy)
+}

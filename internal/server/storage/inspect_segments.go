@@ -1,0 +1,110 @@
+package storage
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// checkRecords compares the segments of a replica with each other and with the checkpoints in source.
+func (in *Inspection) checkRecords(r *replica, f folder, source *directory) {
+	if !f.Swapping && len(f.Segments) > 0 {
+		in.checkHead(r, f, source)
+		for i := range f.Segments {
+			in.checkSegment(r, f, source, i)
+		}
+	}
+	in.checkEnd(r, f, source)
+}
+
+// checkHead looks for missing oldest segments.
+func (in *Inspection) checkHead(r *replica, f folder, source *directory) {
+	first, start := f.Segments[0].Base, f.EpochStart
+	certain := source.Clean // after a crash the epochs may not yet show what retention deleted
+	if len(f.OrphanIndexes) > 0 && f.OrphanIndexes[0] < first {
+		start, certain = min(start, f.OrphanIndexes[0]), source.Clean || source.SameBoot
+	}
+	if start = max(start, source.StartOffsets[r.TopicPartition]); start >= first {
+		return
+	}
+	severity := Warning
+	if certain && !r.refetchable {
+		severity = Loss
+	}
+	in.report(severity, f.Path, fmt.Sprintf("the segments with offsets %d to %d are missing", start, first-1),
+		"Restore them, unless retention or an operator was meant to delete them.")
+}
+
+// checkSegment looks for a segment that is out of place, and for missing records before the next one.
+func (in *Inspection) checkSegment(r *replica, f folder, source *directory, i int) {
+	s, tp := f.Segments[i], r.TopicPartition
+	if s.Misplaced {
+		in.report(Conflict, f.SegmentPath(s.Base), fmt.Sprintf("the segment ends at offset %d, which contradicts "+
+			"its name or the name of the next one", s.End-1),
+			"Move the segment that was copied or renamed out of the folder, or give it its former name.")
+		return
+	}
+	if !source.Clean && !source.SameBoot && s.End >= source.RecoveryPoints[tp] {
+		return // it was not synced when the machine stopped: recovery handles that
+	}
+	if s.Damaged {
+		in.unclean = true
+		in.report(Warning, f.SegmentPath(s.Base), fmt.Sprintf("the segment is damaged at offset %d", s.End),
+			"The intact batches are served. `kalda doctor --deep` verifies all of them.")
+	}
+	if s.Damaged || i+1 == len(f.Segments) {
+		return
+	}
+	next := f.Segments[i+1].Base
+	_, cleaned := source.CleanedOffsets[tp]
+	mayHaveGaps := r.compacted || cleaned || f.Sparse
+	traces := s.Torn || s.IndexedEnd > s.End ||
+		slices.ContainsFunc(f.OrphanIndexes, func(o batch.Offset) bool { return o >= s.End && o < next })
+	if s.End >= next || next <= source.StartOffsets[tp] || mayHaveGaps && !traces {
+		return
+	}
+	remedy := "Restore the segment that held them."
+	if r.refetchable {
+		remedy += " Or move the whole folder out of the log directories, and it is fetched from the leader."
+	}
+	in.report(Loss, f.Path, fmt.Sprintf("offsets %d to %d are missing before %s", s.End, next-1,
+		filepath.Base(f.SegmentPath(next))), remedy)
+}
+
+// checkEnd looks for missing newest records.
+func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
+	tp, end := r.TopicPartition, f.End()
+	var last seglog.SegmentExtent
+	if n := len(f.Segments); n > 0 {
+		last = f.Segments[n-1]
+	}
+	if last.Damaged {
+		return // recovery keeps the damage and the offsets that it held
+	}
+	reached, witness := source.RecoveryPoints[tp], filepath.Join(source.Path, "recovery-point-offset-checkpoint")
+	if start := source.StartOffsets[tp]; source.Clean && start > reached {
+		reached, witness = start, filepath.Join(source.Path, "log-start-offset-checkpoint")
+	}
+	if (source.Clean || source.SameBoot && !last.Torn) && f.SnapshotEnd > reached {
+		reached, witness = f.SnapshotEnd, "its producer snapshot"
+	}
+	_, listed := source.RecoveryPoints[tp]
+	switch {
+	case end < reached:
+		in.reportLoss(r, f.Path, fmt.Sprintf("offsets %d to %d are missing from the end of the log, according to %s",
+			end, reached-1, witness), "Restore the partition's files.")
+	case len(f.Segments) == 0 && listed && !source.Clean && source.SameBoot:
+		in.reportLoss(r, f.Path, "the partition's segments are missing", "Restore the partition's files.")
+	}
+	// After a clean shutdown the recovery point is taken for the end of the log, so a wrong one must go.
+	if point, ok := f.dir.RecoveryPoints[tp]; ok && (point > end || point < end && f.dir.Clean) {
+		delete(f.dir.RecoveryPoints, tp)
+		if !f.dir.Clean {
+			f.dir.RecoveryPoints[tp] = end
+		}
+		f.dir.amended = true
+	}
+}
