@@ -93,8 +93,8 @@ func (d *dump) offsetIndex(file string) error {
 			return errors.New("java.util.NoSuchElementException")
 		case err != nil:
 			return err
-		case int64(v.LastOffset()) != offset:
-			d.mismatches.add(x.path, "  Index offset: %d, log offset: %d", offset, int64(v.LastOffset()))
+		case lastOffsetOf(v) != offset:
+			d.mismatches.add(x.path, "  Index offset: %d, log offset: %d", offset, lastOffsetOf(v))
 		}
 		if !d.verify {
 			fmt.Fprintf(d.out, "offset: %d position: %d\n", offset, pos)
@@ -159,7 +159,7 @@ func (d *dump) checkTime(x *indexFile, pos int64, stamp, offset, before int64) e
 			return err
 		}
 		pos += int64(v.Size())
-		last := int64(v.LastOffset())
+		last := lastOffsetOf(v)
 		if last < offset {
 			continue
 		}
@@ -183,6 +183,10 @@ func (d *dump) checkTime(x *indexFile, pos int64, stamp, offset, before int64) e
 
 // latestOf is the largest timestamp among a batch's records.
 func latestOf(v batch.View) (int64, error) {
+	v, err := batch.Upconvert(v, nil)
+	if err != nil {
+		return 0, err
+	}
 	if v.LogAppendTime() {
 		return v.MaxTimestamp(), nil
 	}

@@ -54,10 +54,8 @@ func (s *segmentFile) at(pos int64) (batch.View, error) {
 	if size > s.size-pos {
 		return nil, io.EOF
 	}
-	if magic := s.head[16]; magic != 2 || size < batch.HeaderSize {
-		return nil, fmt.Errorf("the batch at position %d of %s has the format %d of before Kafka 0.11, which "+
-			"is not "+
-			"shown", pos, s.f.Name(), int8(magic))
+	if magic := s.head[16]; magic > 2 || magic == 2 && size < batch.HeaderSize {
+		return nil, fmt.Errorf("no batch at position %d of %s: magic %d, %d bytes", pos, s.f.Name(), int8(magic), size)
 	}
 	if int64(cap(s.buf)) < size {
 		s.buf = make([]byte, size)
@@ -89,11 +87,8 @@ func (d *dump) segment(file, suffix string) error {
 		if err != nil {
 			return err
 		}
-		d.batch(v, pos)
-		if d.deep {
-			if last, err = d.records(v, file, last); err != nil {
-				return err
-			}
+		if last, err = d.entry(v, file, pos, last); err != nil {
+			return err
 		}
 		pos += int64(v.Size())
 	}
@@ -110,6 +105,37 @@ func timestampName(v batch.View) string {
 	return "CreateTime"
 }
 
+// entry prints an entry of any format and returns the last offset seen.
+func (d *dump) entry(v batch.View, file string, pos, last int64) (int64, error) {
+	if batch.IsLegacy(v) {
+		return d.legacyEntry(v, file, pos, last)
+	}
+	d.batch(v, pos)
+	if !d.deep {
+		return last, nil
+	}
+	return d.records(v, file, last)
+}
+
+func codecName(c batch.Codec) string {
+	if names := []string{"none", "gzip", "snappy", "lz4", "zstd"}; int(c) < len(names) {
+		return names[c]
+	}
+	return fmt.Sprint(c)
+}
+
+// noteGap remembers for the summary that an offset does not follow the last one.
+func (d *dump) noteGap(file string, last, offset int64) error {
+	if offset == last+1 {
+		return nil
+	}
+	path, err := filepath.Abs(file)
+	if err == nil {
+		d.gaps.add(path, "  %d is followed by %d", last, offset)
+	}
+	return err
+}
+
 // batch prints the line of one batch.
 func (d *dump) batch(v batch.View, pos int64) {
 	horizon := "OptionalLong.empty"
@@ -120,18 +146,13 @@ func (d *dump) batch(v batch.View, pos int64) {
 	if v.BaseSequence() >= 0 {
 		last = sequence(v.BaseSequence(), v.LastOffsetDelta())
 	}
-	codecs := []string{"none", "gzip", "snappy", "lz4", "zstd"}
-	codec := fmt.Sprint(v.Codec())
-	if int(v.Codec()) < len(codecs) {
-		codec = codecs[v.Codec()]
-	}
 	fmt.Fprintf(d.out, "baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d "+
 		"producerId: %d "+
 		"producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %t isControl: %t deleteHorizonMs: %s "+
 		"position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
 		v.BaseOffset(), v.LastOffset(), v.Count(), v.BaseSequence(), last, v.ProducerID(), v.ProducerEpoch(),
 		v.LeaderEpoch(), v.Transactional(), v.Control(), horizon, pos, timestampName(v), v.MaxTimestamp(), v.Size(),
-		v.Magic(), codec, v.CRC(), v.CRC() == v.Checksum())
+		v.Magic(), codecName(v.Codec()), v.CRC(), v.CRC() == v.Checksum())
 }
 
 // sequence adds to a sequence number, which wraps.
@@ -149,12 +170,8 @@ func (d *dump) records(v batch.View, file string, last int64) (int64, error) {
 	var rec batch.Record
 	for r.Next(&rec) {
 		offset := int64(v.BaseOffset()) + int64(rec.OffsetDelta)
-		if offset != last+1 {
-			path, err := filepath.Abs(file)
-			if err != nil {
-				return last, err
-			}
-			d.gaps.add(path, "  %d is followed by %d", last, offset)
+		if err := d.noteGap(file, last, offset); err != nil {
+			return last, err
 		}
 		last = offset
 		if err := d.record(v, &rec, offset); err != nil {
@@ -195,7 +212,15 @@ func (d *dump) record(v batch.View, rec *batch.Record, offset int64) error {
 			}
 		}
 	}
-	if d.print && !v.Control() {
+	if v.Control() {
+		return d.out.WriteByte('\n')
+	}
+	return d.payload(rec, offset, prefix)
+}
+
+// payload ends a record's line, with its key and value if they were asked for.
+func (d *dump) payload(rec *batch.Record, offset int64, prefix string) error {
+	if d.print {
 		key, payload, err := d.decode(rec, offset)
 		if err != nil {
 			return err

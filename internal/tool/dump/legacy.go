@@ -1,0 +1,57 @@
+package dump
+
+import (
+	"fmt"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// lastOffsetOf returns the last offset of an entry of any format.
+func lastOffsetOf(v batch.View) int64 {
+	if batch.IsLegacy(v) {
+		return int64(v.BaseOffset())
+	}
+	return int64(v.LastOffset())
+}
+
+func legacyTimestampName(m *batch.Message) string {
+	switch {
+	case m.Magic == 0:
+		return "NoTimestampType"
+	case m.LogAppendTime:
+		return "LogAppendTime"
+	}
+	return "CreateTime"
+}
+
+// legacyEntry prints an entry of format 0 or 1 and returns the last offset seen.
+func (d *dump) legacyEntry(entry []byte, file string, pos, last int64) (int64, error) {
+	outer, err := batch.ParseMessage(entry)
+	if err != nil {
+		return last, err
+	}
+	fmt.Fprintf(d.out, "offset: %d position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
+		outer.Offset, pos, legacyTimestampName(&outer), outer.Timestamp, len(entry), outer.Magic,
+		codecName(outer.Codec), outer.CRC, batch.VerifyEntry(entry) == nil)
+	if !d.deep {
+		return last, nil
+	}
+	messages, err := batch.Messages(entry, nil)
+	for i := range messages {
+		m := &messages[i]
+		if err := d.noteGap(file, last, int64(m.Offset)); err != nil {
+			return last, err
+		}
+		last = int64(m.Offset)
+		prefix := "| "
+		if !d.skip {
+			fmt.Fprintf(d.out, "| offset: %d %s: %d keySize: %d valueSize: %d isValid: %t crc: %d", m.Offset,
+				legacyTimestampName(m), m.Timestamp, length(m.Key), length(m.Value), batch.VerifyEntry(m.Raw) == nil, m.CRC)
+			prefix = " "
+		}
+		if err := d.payload(&batch.Record{Key: m.Key, Value: m.Value}, last, prefix); err != nil {
+			return last, err
+		}
+	}
+	return last, err
+}
