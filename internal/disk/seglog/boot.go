@@ -32,7 +32,10 @@ func (d *Dir) loadBoot() error {
 	}
 	d.sameBoot = isThisBoot(d.fs, b)
 	d.bootSaved = d.sameBoot
-	return d.saveBoot()
+	if err := d.saveBoot(); !vfs.IsTransient(err) { // a full disk must still open; checkpoints try again
+		return err
+	}
+	return nil
 }
 
 func isThisBoot(fsys vfs.FS, content []byte) bool {

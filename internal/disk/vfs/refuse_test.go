@@ -103,16 +103,16 @@ func TestBoot(t *testing.T) {
 	}
 }
 
-// TestPassing tells what ends by itself from what is broken.
-func TestPassing(t *testing.T) {
+// TestIsTransient tells what ends by itself from what is broken.
+func TestIsTransient(t *testing.T) {
 	wrap := func(err error) error { return &fs.PathError{Op: "write", Path: "f", Err: err} }
 	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
-		if !Passing(wrap(err)) {
+		if !IsTransient(wrap(err)) {
 			t.Errorf("%v passes", err)
 		}
 	}
 	for _, err := range []error{syscall.EIO, syscall.EROFS, fs.ErrNotExist, nil} {
-		if Passing(wrap(err)) {
+		if IsTransient(wrap(err)) {
 			t.Errorf("%v doesn't pass", err)
 		}
 	}

@@ -16,9 +16,6 @@ import (
 // ErrLocked says that another process holds a lock file.
 var ErrLocked = errors.New("locked by another process")
 
-// Passing is the former name of IsTransient.
-func Passing(err error) bool { return IsTransient(err) }
-
 // IsTransient reports whether err is a lack of space, descriptors or memory, and so no fault of the disk.
 func IsTransient(err error) bool {
 	var e syscall.Errno

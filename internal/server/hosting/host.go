@@ -83,10 +83,11 @@ func (h *Host) Fetchers() *fetcher.Pool { return h.fetchers }
 
 // Ready returns an error until all replicas have rejoined their ISRs after the start, so that a rolling
 // restart can move on to the next broker. It does not wait for replicas that a reassignment adds or that have
-// no leader, and a replica that falls behind later does not make the broker unready.
+// no leader, and a replica that falls behind later does not make the broker unready. A log directory
+// that is offline, stalled or full does.
 func (h *Host) Ready() error {
-	if h.inSync.Load() {
-		return nil
+	if err := h.dirs.Health(); err != nil || h.inSync.Load() {
+		return err
 	}
 	if h.epoch.Load() < 0 {
 		return errors.New("the broker is not registered")

@@ -188,6 +188,8 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 	req.WantFence, req.WantShutdown = b.State() == Starting, b.State() == PendingControlledShutdown
 	if b.State() != Starting { // Until then the broker may be busy opening its logs.
 		req.OfflineLogDirs = wireIDs(b.cfg.Replicas.OfflineDirs())
+		// A registration without directories counts as having any, so only fencing keeps leaderships away.
+		req.WantFence = len(req.OfflineLogDirs) > 0 && len(b.cfg.Replicas.OnlineDirs()) == 0
 		req.CordonedLogDirs = wireIDs(b.cfg.Replicas.CordonedDirs())
 	}
 	resp, err := b.call(ctx, req)

@@ -1,7 +1,6 @@
 package logdirs
 
 import (
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -12,40 +11,43 @@ import (
 )
 
 const (
-	firstAssignmentDelay = 500 * time.Millisecond // soon after the registration
-	assignmentInterval   = 10 * time.Second
-	maxAssignments       = 2000 // partitions in one request
+	assignmentInterval = 10 * time.Second
+	maxAssignments     = 2000 // partitions in one request
 )
 
-// warnOfUnregisteredDirs compares the directories with those of the last registration. Metadata locates
-// partitions by directory.id, so a changed id hides them.
-func (s *Set) warnOfUnregisteredDirs() {
-	self := s.cfg.Image().Broker(s.cfg.NodeID)
-	if self == nil || len(self.LogDirs) == 0 {
-		return
-	}
-	for _, d := range s.online() {
-		if !slices.Contains(self.LogDirs, d.id) && len(d.disk.Logs()) > 0 {
-			s.log.Warn("a log directory that isn't new has a directory.id that this node never registered: was "+
-				"its meta.properties changed, or the folder copied from elsewhere?", "file",
-				filepath.Join(d.path, "meta.properties"), "directory.id", d.id.String())
-		}
-	}
-}
-
 // ReportAssignments tells the controller of the partitions that are not where its metadata says (KIP-858).
-// With one directory it knows already.
 func (s *Set) ReportAssignments() {
-	if len(s.dirs) < 2 {
+	if !s.cfg.Image().Directories() {
 		return
 	}
 	var parts []*partition.Partition
-	s.each(func(p *partition.Partition) {
-		if len(parts) < maxAssignments && !p.Offline() && !s.assignmentCurrent(p) {
+	for p := range s.cfg.Table().Partitions() {
+		if len(parts) < maxAssignments && !s.assignmentCurrent(p) {
 			parts = append(parts, p)
 		}
-	})
+	}
+	s.assignmentsPending.Store(len(parts) > 0)
 	s.sendAssignments(parts)
+}
+
+// shouldHandOver reports whether p cannot be written here and another replica can lead it. It is then reported
+// as lying in a lost directory, which makes the controller elect another leader for that partition alone.
+// Only a leader starts this, so one replica remains to serve reads even if all disks fill up at once.
+func (s *Set) shouldHandOver(p *partition.Partition) bool {
+	if d := DirOf(p); d != nil && !d.degraded() {
+		return false
+	}
+	r := p.Role()
+	if r.Leader != s.cfg.NodeID {
+		assigned, _ := s.assignedDirID(p)
+		return assigned == meta.DirLost && r.Leader != meta.NoNode
+	}
+	for i, id := range r.Replicas {
+		if id != s.cfg.NodeID && slices.Contains(r.ISR, id) && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {
+			return true
+		}
+	}
+	return false
 }
 
 // sendAssignments sends AssignReplicasToDirs. It does nothing before the metadata has this run's
@@ -70,11 +72,16 @@ func (s *Set) sendAssignments(parts []*partition.Partition) {
 	})
 }
 
-// actualDirID is the directory to report. A copy that has caught up is reported before it replaces the log,
-// so that the log is never in a directory that the metadata does not name.
+// actualDirID is the directory to report, or zero for none. A copy that has caught up is reported before it
+// replaces the log, so that the log is never in a directory that the metadata does not name.
 func (s *Set) actualDirID(p *partition.Partition) meta.UUID {
-	if m := s.moves.of(p); m != nil && m.caughtUp.Load() {
+	switch m := s.moves.of(p); {
+	case m != nil && m.caughtUp.Load():
 		return m.to.id
+	case s.shouldHandOver(p):
+		return meta.DirLost
+	case p.Log() == nil:
+		return meta.UUID{}
 	}
 	return DirOf(p).id
 }
@@ -90,7 +97,9 @@ func (s *Set) assignedDirID(p *partition.Partition) (id meta.UUID, ok bool) {
 
 func (s *Set) assignmentCurrent(p *partition.Partition) bool {
 	id, ok := s.assignedDirID(p)
-	return !ok || id == s.actualDirID(p)
+	actual := s.actualDirID(p)
+	implied := len(s.dirs) == 1 && actual != meta.DirLost && (id == meta.DirUnassigned || id == meta.DirMigrating)
+	return !ok || id == actual || actual == meta.UUID{} || implied
 }
 
 func addAssignment(req *kmsg.AssignReplicasToDirsRequest, p *partition.Partition, id meta.UUID) {

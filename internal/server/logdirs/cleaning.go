@@ -56,7 +56,7 @@ func (c *cleaner) onError(p *partition.Partition, err error) {
 	switch {
 	case errors.Is(err, errStopped), errors.Is(err, seglog.ErrChanged), errors.Is(err, seglog.ErrClosed):
 		return
-	case vfs.Passing(err):
+	case vfs.IsTransient(err):
 		c.set.log.Error("cleaning a log failed and is tried again", "partition", p.String(), "error", err)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -23,13 +24,16 @@ const transientLogIntervalMs = 60_000
 
 // Dir is one entry of log.dirs.
 type Dir struct {
-	set  *Set
-	disk *seglog.Dir // nil if it could not be opened
-	path string
-	id   meta.UUID
+	set   *Set
+	disk  *seglog.Dir // nil if it could not be opened
+	watch *diskwatch.FS
+	path  string
+	id    meta.UUID
 
 	count             atomic.Int32 // partitions placed here
 	failed            atomic.Bool
+	stalled, probing  atomic.Bool
+	fullChecks        atomic.Int32 // good checks still needed before it no longer counts as full
 	transientLoggedMs atomic.Int64
 	loadedHW          map[seglog.TopicPartition]batch.Offset // as the previous run left them
 	savedHW           map[seglog.TopicPartition]batch.Offset // as last written; owned by the task goroutine
@@ -47,14 +51,14 @@ func nameOf(p *partition.Partition) seglog.TopicPartition {
 
 func (d *Dir) open() error {
 	cfg := &d.set.cfg
-	disk, err := seglog.OpenDir(cfg.FS, d.path, seglog.DirOptions{
+	disk, err := seglog.OpenDir(d.watch, d.path, seglog.DirOptions{
 		Logger: cfg.Log, Now: func() int64 { return cfg.Now().UnixMilli() },
 	})
 	if err != nil {
 		return err
 	}
 	if d.loadedHW, err = disk.LoadHighWatermarks(); err != nil {
-		return err
+		return errors.Join(err, disk.Abandon())
 	}
 	d.disk = disk
 	if clean, _ := disk.Clean(); !clean && len(disk.Found()) > 0 {
@@ -86,7 +90,7 @@ func (d *Dir) Cordoned() bool {
 
 // ReportError implements partition.Dir.
 func (d *Dir) ReportError(p *partition.Partition, operation string, err error) {
-	if !vfs.Passing(err) || d.shouldLogTransient() {
+	if !isTransient(err) || d.shouldLogTransient() {
 		d.set.log.Error(operation+" failed", "partition", p.String(), "error", err)
 	}
 	d.failOnIOError(err)
@@ -100,29 +104,38 @@ func (d *Dir) shouldLogTransient() bool {
 
 // failOnIOError takes the directory offline if err is a fault of the disk. A closed or damaged log is not.
 func (d *Dir) failOnIOError(err error) {
-	if errors.As(err, new(syscall.Errno)) && !vfs.Passing(err) && !errors.Is(err, fs.ErrNotExist) {
+	if errors.As(err, new(syscall.Errno)) && !isTransient(err) && !errors.Is(err, fs.ErrNotExist) {
 		d.TakeOffline(err)
 	}
 }
 
 func (d *Dir) onCheckpointError(err error) {
-	d.set.log.Error("checkpoint failed", "path", d.path, "error", err)
-	if !vfs.Passing(err) {
+	if !isTransient(err) || d.shouldLogTransient() {
+		d.set.log.Error("checkpoint failed", "path", d.path, "error", err)
+	}
+	if !isTransient(err) {
 		d.TakeOffline(err)
 	}
 }
 
-// TakeOffline fails the directory until the next start, unless it is the last one.
+// isTransient is false for a failed sync, whatever its cause: the log has to be verified by a restart.
+func isTransient(err error) bool { return vfs.IsTransient(err) && !errors.Is(err, seglog.ErrSync) }
+
+// TakeOffline fails the directory until the next start, which verifies its logs. The next heartbeat reports
+// it, and asks for the broker to be fenced if it was the last one.
 func (d *Dir) TakeOffline(cause error) {
-	if len(d.set.online()) < 2 || d.failed.Swap(true) {
+	if d.failed.Swap(true) {
 		return
 	}
 	d.set.reportOffline(d.path, cause)
-	go d.set.each(func(p *partition.Partition) { // The caller may hold a partition's mutex.
-		if DirOf(p) == d {
-			p.FailWaiters()
+	go d.disk.MarkFailed() // The disk may hang.
+	go func() {            // The caller may hold a partition's mutex.
+		for p := range d.set.cfg.Table().Partitions() {
+			if DirOf(p) == d {
+				p.FailWaiters()
+			}
 		}
-	})
+	}()
 }
 
 func (s *Set) reportOffline(path string, cause error) {

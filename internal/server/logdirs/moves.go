@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/disk/seglog"
-	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/partition"
@@ -234,7 +233,7 @@ func (m *move) onError(err error) (pause time.Duration, done bool) {
 		m.end()
 		return 0, true
 	}
-	if vfs.Passing(err) {
+	if isTransient(err) {
 		s.log.Error("moving a replica failed and is tried again", "partition", m.p.String(), "to", m.to.path,
 			"error", err)
 		return moveRetry, false

@@ -74,7 +74,7 @@ func (s *Set) place(p *partition.Partition, open []*Dir) *Dir {
 	if existing != nil {
 		return existing
 	}
-	if len(open) == 0 || s.anyFailed.Load() && !s.caughtUp.Load() {
+	if len(open) == 0 || assigned == nil && s.anyFailed.Load() && !s.caughtUp.Load() {
 		return nil
 	}
 	if d := s.preferredDirs[name]; d != nil && !d.Failed() {
@@ -82,6 +82,10 @@ func (s *Set) place(p *partition.Partition, open []*Dir) *Dir {
 		return d
 	}
 	if assigned == nil {
+		if !assignedID.Reserved() && len(p.Role().Replicas) == 1 && !s.caughtUp.Load() {
+			s.log.Error("the only replica was in a log directory that this node no longer has: it starts empty",
+				"partition", p.String(), "directory.id", assignedID.String())
+		}
 		return slices.MinFunc(open, func(a, b *Dir) int { return cmp.Compare(a.count.Load(), b.count.Load()) })
 	}
 	if slices.Contains(assigned.disk.Futures(), name) { // A move was interrupted in its last step.
@@ -103,7 +107,7 @@ func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
 	last := time.Now()
 	clean, _ := d.disk.Clean()
 	logs := d.disk.OpenAll(specs, threads, func(done, total int, _ *seglog.Log, err error) {
-		if err != nil && !errors.Is(err, seglog.ErrTopicID) {
+		if err != nil && !errors.Is(err, seglog.ErrTopicID) && !isTransient(err) {
 			d.set.log.Error("a log can't be opened: its partition is offline", "path", d.path, "error", err)
 		}
 		if now := time.Now(); !clean && now.Sub(last) > progressInterval {
@@ -111,14 +115,34 @@ func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
 			d.set.log.Info("recovering logs after an unclean stop", "path", d.path, "done", done, "of", total)
 		}
 	})
+	deadline := time.Now().Add(reopenTimeout)
 	for i, p := range parts {
 		l := logs[i]
 		if l == nil {
-			l = d.replaceOlderTopic(specs[i])
+			l = d.reopen(specs[i], deadline)
 		}
 		if l != nil {
 			p.SetLog(d, l, d.loadedHW[nameOf(p)])
 			delete(d.loadedHW, nameOf(p))
+		}
+	}
+}
+
+// reopenTimeout is how long a start waits for descriptors or space before it leaves a partition offline.
+const reopenTimeout = 30 * time.Second
+
+// reopen tries again to open a log, and returns nil if that fails.
+func (d *Dir) reopen(spec seglog.Spec, deadline time.Time) *seglog.Log {
+	for {
+		l, err := d.disk.Open(spec)
+		switch {
+		case errors.Is(err, seglog.ErrTopicID):
+			return d.replaceOlderTopic(spec)
+		case !isTransient(err):
+			return l
+		case time.Now().After(deadline) || !d.set.sleep(healthInterval):
+			d.set.log.Error("a log can't be opened: its partition is offline", "path", d.path, "error", err)
+			return nil
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
@@ -67,12 +68,13 @@ type Set struct {
 	cleaner cleaner
 	moves   moves
 
-	stop            chan struct{}
-	wg              sync.WaitGroup
-	created         chan []*partition.Partition // whose folders are still to be made
-	createdOverflow atomic.Bool                 // created was full
-	anyFailed       atomic.Bool                 // a directory failed, now or before the start
-	caughtUp        atomic.Bool                 // metadata has been current, so later partitions are new
+	stop               chan struct{}
+	wg                 sync.WaitGroup
+	created            chan []*partition.Partition // whose folders are still to be made
+	createdOverflow    atomic.Bool                 // created was full
+	anyFailed          atomic.Bool                 // a directory failed, now or before the start
+	assignmentsPending atomic.Bool                 // the metadata does not show the last report yet
+	caughtUp           atomic.Bool                 // metadata has been current, so later partitions are new
 
 	placement sync.Mutex // held while logs are opened, deleted or set aside, and while a move starts
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
@@ -94,13 +96,13 @@ func Open(cfg Config) (*Set, error) {
 		faults = append(faults, err)
 	}
 	for i, path := range cfg.Paths {
-		d := &Dir{set: s, path: path}
+		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
 		if i < len(cfg.IDs) {
 			d.id = cfg.IDs[i]
 		}
 		switch err := d.open(); {
 		case errors.Is(err, vfs.ErrLocked):
-			return nil, fmt.Errorf("another process uses this log directory: %w", err)
+			return nil, errors.Join(fmt.Errorf("another process uses this log directory: %w", err), s.Abandon())
 		case err != nil:
 			faults = append(faults, err)
 			d.failed.Store(true)
@@ -167,13 +169,13 @@ func (s *Set) PreviousEpoch() int64 {
 	return epoch
 }
 
-// each calls fn for every hosted partition that has a log, until the Set stops.
+// each calls fn for every hosted partition that is online, until the Set stops.
 func (s *Set) each(fn func(p *partition.Partition)) {
 	for p := range s.cfg.Table().Partitions() {
 		if s.stopped() {
 			return
 		}
-		if p.Log() != nil {
+		if !p.Offline() {
 			fn(p)
 		}
 	}
@@ -194,8 +196,15 @@ func (s *Set) Close(brokerEpoch int64) error {
 	s.wg.Wait()
 	s.SaveHighWatermarks()
 	var faults []error
-	for _, d := range s.online() {
-		faults = append(faults, d.disk.Close(brokerEpoch))
+	for _, d := range s.dirs {
+		switch {
+		case d.disk == nil:
+		case d.Failed() || d.watch.Poll(0).Fault != nil:
+			d.disk.MarkFailed()
+			faults = append(faults, d.disk.Abandon())
+		default:
+			faults = append(faults, d.disk.Close(brokerEpoch))
+		}
 	}
 	return errors.Join(faults...)
 }

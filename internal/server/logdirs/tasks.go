@@ -17,8 +17,8 @@ const maxCheckpointInterval = 5 * time.Second
 
 // Start starts the background tasks: creating folders, checkpoints, retention, compaction and moves.
 func (s *Set) Start() {
-	s.warnOfUnregisteredDirs()
 	s.wg.Go(s.createFolders)
+	s.wg.Go(s.watchHealth)
 	s.wg.Go(s.runTasks)
 	s.wg.Go(s.cleaner.run)
 	s.wg.Go(s.moves.run)
@@ -38,7 +38,6 @@ func (s *Set) runTasks() {
 		{interval: s.cfg.HWCheckpoint, run: s.SaveHighWatermarks},
 		{interval: s.cfg.RetentionCheck, run: s.ApplyRetention, due: start.Add(s.cfg.InitialTaskDelay)},
 		{interval: s.cfg.ProducerExpiryCheck, run: s.ExpireProducers},
-		{interval: assignmentInterval, run: s.ReportAssignments, due: start.Add(firstAssignmentDelay)},
 	}
 	if s.cfg.FlushCheck > 0 {
 		tasks = append(tasks, &task{interval: s.cfg.FlushCheck, run: s.flushTimedLogs})
@@ -125,7 +124,7 @@ func (s *Set) flushTimedLogs() {
 	s.each(func(p *partition.Partition) {
 		if l := p.Log(); l.Config().FlushMs < 1<<62 && l.RecoveryPoint() < l.EndOffset() {
 			if err := l.Flush(); err != nil {
-				s.log.Error("flush failed", "partition", p.String(), "error", err)
+				p.StorageError("flush", err)
 			}
 		}
 	})
@@ -142,7 +141,9 @@ func (s *Set) createFolders() {
 			for _, p := range parts {
 				s.createFolder(p)
 			}
-			s.ReportAssignments()
+			if len(s.dirs) > 1 { // with one, the controller knows where new logs are
+				s.ReportAssignments()
+			}
 			if len(s.created) == 0 {
 				s.recordLogs()
 			}

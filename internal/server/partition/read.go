@@ -3,7 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -66,19 +65,7 @@ func (p *Partition) ReadLocal(from batch.Offset, maxBytes int, dst []byte) ([]by
 		return dst, err
 	}
 	defer s.Release()
-	at := len(dst)
-	if dst, err = s.AppendTo(dst); err != nil {
-		return dst, err
-	}
-	rest := dst[at:]
-	for len(rest) > 0 {
-		_, next, err := batch.Next(rest)
-		if err != nil {
-			break // maxBytes ends inside this batch.
-		}
-		rest = next
-	}
-	return slices.Delete(dst, len(dst)-len(rest), len(dst)), nil
+	return s.AppendBatches(dst)
 }
 
 // The timestamps that have a special meaning in ListOffsets.

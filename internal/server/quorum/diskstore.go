@@ -285,7 +285,7 @@ func (s *diskStore) patiently(fn func() error) error {
 		if err == nil && n > 0 {
 			s.logger.Info("the metadata log goes on")
 		}
-		if err == nil || errors.Is(err, seglog.ErrSync) || !vfs.Passing(err) {
+		if err == nil || errors.Is(err, seglog.ErrSync) || !vfs.IsTransient(err) {
 			return err
 		}
 		if n == 0 {

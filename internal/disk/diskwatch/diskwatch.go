@@ -1,0 +1,138 @@
+// Package diskwatch observes the operations on one disk, and tells whether it is stalled, full or failing.
+// It sits on the file-system seam, so the verdict does not depend on which caller met the problem.
+package diskwatch
+
+import (
+	"errors"
+	"io/fs"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// How long an operation may take before the disk counts as stalled. A sync may have gigabytes to write.
+const (
+	OperationLimit = 10 * time.Second
+	SyncLimit      = 30 * time.Second
+)
+
+// FS is a file system under observation.
+type FS struct {
+	vfs.FS
+	operations, syncs inFlight
+	noSpace           atomic.Bool
+	fault             atomic.Pointer[error]
+}
+
+// New observes the operations that go through the result.
+func New(fsys vfs.FS) *FS { return &FS{FS: fsys} }
+
+// Status is the state of a disk.
+type Status struct {
+	Stalled bool  // an operation is overdue
+	NoSpace bool  // one has failed for lack of space since the previous Poll
+	Fault   error // the first error of the device or file system, if any
+}
+
+// Poll returns the state, given the time since the previous call. One goroutine calls it, and it never blocks.
+func (w *FS) Poll(elapsed time.Duration) Status {
+	operation, sync := w.operations.oldest(elapsed), w.syncs.oldest(elapsed)
+	s := Status{Stalled: operation >= OperationLimit || sync >= SyncLimit, NoSpace: w.noSpace.Swap(false)}
+	if fault := w.fault.Load(); fault != nil {
+		s.Fault = *fault
+	}
+	return s
+}
+
+// inFlight ages running operations without reading a clock for each. New ones count in the current
+// generation, and the generations swap whenever the other one has drained.
+type inFlight struct {
+	current atomic.Uint32
+	counts  [2]atomic.Int32
+	age     time.Duration // of the other generation; owned by Poll
+}
+
+func (f *inFlight) begin() *atomic.Int32 {
+	count := &f.counts[f.current.Load()]
+	count.Add(1)
+	return count
+}
+
+func (f *inFlight) oldest(elapsed time.Duration) time.Duration {
+	f.age += elapsed
+	if other := f.current.Load() ^ 1; f.counts[other].Load() == 0 {
+		f.current.Store(other)
+		f.age = 0
+	}
+	return f.age
+}
+
+// end finishes an operation and returns its error.
+func (w *FS) end(count *atomic.Int32, err error) error {
+	count.Add(-1)
+	switch {
+	case err == nil:
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		w.noSpace.Store(true)
+	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.EROFS):
+		w.fault.CompareAndSwap(nil, new(err))
+	}
+	return err
+}
+
+// OpenFile implements vfs.FS.
+func (w *FS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	op := w.operations.begin()
+	f, err := w.FS.OpenFile(name, flag, perm)
+	if err := w.end(op, err); err != nil {
+		return nil, err
+	}
+	return &file{f, w}, nil
+}
+
+// Rename implements vfs.FS.
+func (w *FS) Rename(from, to string) error {
+	op := w.operations.begin()
+	return w.end(op, w.FS.Rename(from, to))
+}
+
+// MkdirAll implements vfs.FS.
+func (w *FS) MkdirAll(name string, perm fs.FileMode) error {
+	op := w.operations.begin()
+	return w.end(op, w.FS.MkdirAll(name, perm))
+}
+
+// SyncDir implements vfs.FS.
+func (w *FS) SyncDir(name string) error {
+	op := w.syncs.begin()
+	return w.end(op, w.FS.SyncDir(name))
+}
+
+type file struct {
+	vfs.File
+	w *FS
+}
+
+func (f *file) ReadAt(b []byte, at int64) (int, error) {
+	op := f.w.operations.begin()
+	n, err := f.File.ReadAt(b, at)
+	return n, f.w.end(op, err)
+}
+
+func (f *file) WriteAt(b []byte, at int64) (int, error) {
+	op := f.w.operations.begin()
+	n, err := f.File.WriteAt(b, at)
+	return n, f.w.end(op, err)
+}
+
+func (f *file) Sync() error {
+	op := f.w.syncs.begin()
+	return f.w.end(op, f.File.Sync())
+}
+
+func (f *file) Datasync() error {
+	op := f.w.syncs.begin()
+	return f.w.end(op, f.File.Datasync())
+}

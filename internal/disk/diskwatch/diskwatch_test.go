@@ -1,0 +1,48 @@
+package diskwatch
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+func TestErrorsAreClassified(t *testing.T) {
+	ops := []vfs.Op{vfs.OpMkdir, vfs.OpOpen, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpRead}
+	for _, op := range ops {
+		for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC, syscall.EMFILE} {
+			faults := vfs.NewFaults(vfs.NewMem())
+			faults.Fail(op, "", 1, vfs.Fault{Err: errno})
+			w := New(faults)
+			err := errors.Join(w.MkdirAll("/d", 0o755), vfs.WriteFile(w, "/f", []byte("x")))
+			if _, readErr := vfs.ReadFile(w, "/f"); !errors.Is(errors.Join(err, readErr), errno) {
+				t.Errorf("%s: %v was swallowed", op, errno)
+			}
+			first, second := w.Poll(time.Hour), w.Poll(time.Hour)
+			if first.NoSpace != (errno == syscall.ENOSPC) || second.NoSpace || second.Stalled ||
+				(second.Fault != nil) != (errno == syscall.EIO) {
+				t.Errorf("%s, %v: %+v, then %+v", op, errno, first, second)
+			}
+		}
+	}
+}
+
+func TestBusyIsNotStalled(t *testing.T) {
+	w := New(vfs.NewMem())
+	running := w.operations.begin()
+	for range 100 { // some operation is always in flight, but none for long
+		next := w.operations.begin()
+		_ = w.end(running, nil)
+		if running = next; w.Poll(time.Second).Stalled {
+			t.Fatal("a busy disk counts as stalled")
+		}
+	}
+	if !w.Poll(OperationLimit).Stalled {
+		t.Error("an overdue operation goes unnoticed")
+	}
+	if _ = w.end(running, nil); w.Poll(time.Second).Stalled {
+		t.Error("still stalled after the operation ended")
+	}
+}
