@@ -112,9 +112,10 @@ func (p *Planner) removeFromISRs(o *output, id NodeID) {
 
 // removeAfterUncleanShutdown takes a broker that may have lost records out of every ISR and ELR (KIP-966).
 //
-// If the replica's directory is gone too, the disk was replaced. The broker then also stops being the last
+// If it has none of its old directories, its disks were replaced. The broker then also stops being the last
 // known leader: electing its empty log would make the other replicas truncate everything they still have.
 func (p *Planner) removeAfterUncleanShutdown(o *output, b *Broker) {
+	wiped := len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, p.Image.Broker(b.ID).dirOnline)
 	for t := range p.Image.Topics() {
 		for n, part := range t.Partitions {
 			if !slices.Contains(part.ISR, b.ID) && !slices.Contains(part.ELR, b.ID) &&
@@ -124,7 +125,7 @@ func (p *Planner) removeAfterUncleanShutdown(o *output, b *Broker) {
 			c := p.change(t, int32(n))
 			c.exclude(b.ID)
 			c.uncleanShutdown = b.ID
-			if len(part.Replicas) > 1 && !b.dirOnline(part.dirOf(b.ID)) {
+			if wiped && len(part.Replicas) > 1 && !slices.Contains(b.LogDirs, part.dirOf(b.ID)) {
 				c.wiped = b.ID
 			}
 			c.put(o)

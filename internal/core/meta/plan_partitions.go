@@ -219,11 +219,17 @@ func (p *Planner) AssignDirectory(
 	}
 	c := p.change(t, index)
 	c.dirs[broker] = dir
-	switch b := p.Image.Broker(broker); {
+	switch b, old := p.Image.Broker(broker), part.dirOf(broker); {
 	case !b.dirOnline(dir):
 		c.exclude(broker)
-	case !b.dirOnline(part.dirOf(broker)) && len(part.Replicas) > 1:
-		c.uncleanShutdown = broker // its old directory is gone, so the new one may hold an empty log
+	case old == DirLost || b.dirOnline(old) || len(part.Replicas) == 1:
+	case slices.Contains(part.ELR, broker):
+		// The old directory is gone. After a clean shutdown the log was probably moved by hand, but any
+		// other eligible replica is a safer choice.
+		c.uncleanShutdown = broker
+	case !slices.Contains(part.ISR, broker):
+		c.exclude(broker)
+		c.wiped = broker
 	}
 	o := p.output()
 	c.put(o)

@@ -117,7 +117,11 @@ func (s *scenario) brokersAndControllers(t *testing.T, d *datadriven.TestData, a
 			id = topic.ID
 		}
 		broker := a.node("broker")
-		recs, code := p.AssignDirectory(broker, id, int32(a.int("partition", 0)), dirOf(broker, a.int("dir", 0)))
+		dir := dirOf(broker, a.int("dir", 0))
+		if a.has("lost") {
+			dir = meta.DirLost
+		}
+		recs, code := p.AssignDirectory(broker, id, int32(a.int("partition", 0)), dir)
 		return s.apply(t, recs, code.String())
 	case "producer-ids":
 		epoch := int64(a.int("epoch", -1))
