@@ -65,9 +65,12 @@ var table = []layer{
 	{dir: "internal/server/hosting", ours: rings123("internal/server/logdirs", "internal/server/fetcher"), libs: []string{kmsg}},
 	{
 		dir: "internal/server/broker", libs: []string{"*"},
-		ours: rings123("internal/server/hosting", "internal/server/logdirs", "internal/server/fetcher"),
+		ours: rings123("internal/server/interbroker", "internal/server/txnclient", "internal/server/sharepartition",
+			"internal/server/hosting", "internal/server/logdirs", "internal/server/fetcher"),
 	},
 	{dir: "internal/server/ensemble/admin", ours: rings123("internal/server/ensemble/metrics")},
+	{dir: "internal/server/txnclient", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
+	{dir: "internal/server/sharepartition", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/doctor", ours: []string{"internal/server/storage", "internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},

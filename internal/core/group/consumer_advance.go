@@ -119,6 +119,7 @@ func (c *Core) bump(g *group) {
 		hash = metadataHash(c.image, s.subscribed())
 	}
 	c.setEpochs(s, s.epoch+1, s.assignmentEpoch, hash, s.assignedAt)
+	c.info(g, "new group epoch", "epoch", s.epoch, "members", s.members.Len())
 	s.seen = c.image
 	c.writeConsumerGroup(g)
 }
@@ -270,6 +271,9 @@ func (c *Core) setRegex(g *group, re string, r *regex) {
 
 // removeConsumers takes members out of the group, and makes it a classic one again if only such are left.
 func (c *Core) removeConsumers(g *group, ids ...string) {
+	for _, id := range ids {
+		c.info(g, "member removed", "member", id)
+	}
 	if c.downgrade(g, ids) {
 		return
 	}

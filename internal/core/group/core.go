@@ -39,10 +39,20 @@ func New(cfg Config, seed [32]byte) *Core {
 	return c
 }
 
+// info logs a change of a group's membership.
+func (c *Core) info(g *group, msg string, args ...any) {
+	if c.cfg.Info != nil {
+		c.cfg.Info(msg, append([]any{"group", g.id}, args...)...)
+	}
+}
+
 // SetConfig replaces the configuration; running timers keep their times.
 func (c *Core) SetConfig(cfg Config) {
 	if cfg.Warn == nil {
 		cfg.Warn = c.cfg.Warn
+	}
+	if cfg.Info == nil {
+		cfg.Info = c.cfg.Info
 	}
 	c.cfg = cfg
 }

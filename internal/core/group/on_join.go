@@ -324,6 +324,7 @@ func (c *Core) removeMember(g *group, m *member, code kerr.Code) {
 	c.finishSync(m, &Synced{Code: code})
 	c.timers.cancel(m.session)
 	g.remove(m)
+	c.info(g, "member removed", "member", m.id)
 }
 
 // rebalance starts a rebalance, or looks whether the one that runs can be completed.
@@ -343,6 +344,7 @@ func (c *Core) prepare(g *group) {
 	c.timers.cancel(g.syncTimer)
 	g.initial = g.state == empty
 	g.become(preparing, c.millis())
+	c.info(g, "rebalance started", "generation", g.generation, "members", len(g.members))
 	if !g.initial {
 		c.maybeCompleteJoin(g)
 		return
@@ -403,6 +405,7 @@ func (c *Core) completeJoin(g *group) {
 		return
 	}
 	g.nextGeneration(c.millis())
+	c.info(g, "new generation", "generation", g.generation, "members", len(g.members))
 	if g.state == empty {
 		c.writeGroup(g)
 		return
@@ -421,6 +424,7 @@ func (c *Core) onSession(g *group, m *member) {
 	if !m.fresh && (m.join != 0 || m.sync != 0) {
 		return
 	}
+	c.info(g, "session timed out", "member", m.id)
 	c.removeMember(g, m, kerr.UnknownMemberID)
 	c.shrunk(g)
 }

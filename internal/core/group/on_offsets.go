@@ -311,6 +311,7 @@ func (c *Core) onSweep() {
 
 // removeGroup buries a group that has no members.
 func (c *Core) removeGroup(g *group) {
+	c.info(g, "deleted group")
 	switch {
 	case g.consumers != nil:
 		c.buryConsumers(g)

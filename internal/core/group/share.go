@@ -108,6 +108,7 @@ func (c *Core) putSharer(s *sharing, m *sharer) {
 // removeSharer ends a membership. Nobody waits for what the member had: its partitions are shared, and its
 // records come back when their locks end.
 func (c *Core) removeSharer(g *group, id string) {
+	c.info(g, "member removed", "member", id)
 	s := g.shares
 	for _, k := range []record.GroupKind{
 		record.KindShareCurrent, record.KindShareTargetOf, record.KindShareMember,
@@ -171,6 +172,7 @@ func (c *Core) bumpShares(g *group) {
 		hash = metadataHash(c.image, s.subscribed())
 	}
 	c.setShareEpochs(s, s.epoch+1, s.assignmentEpoch, hash, s.assignedAt)
+	c.info(g, "new group epoch", "epoch", s.epoch, "members", s.members.Len())
 	s.seen = c.image
 	v := record.ShareGroup{Epoch: s.epoch, MetadataHash: s.hash}
 	c.writeConsumer(g, record.KindShareGroup, "", v.Encode())

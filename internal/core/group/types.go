@@ -33,7 +33,7 @@ type Config struct {
 	ShareAssignment        Interval      // group.share.assignment.interval.ms
 	ShareMaxSize           int           // group.share.max.size
 	ShareRetry             time.Duration // group.share.initialize.retry.interval.ms
-	Warn                   func(msg string, args ...any)
+	Warn, Info             func(msg string, args ...any)
 }
 
 // Bounds is a setting that a group may have a value of its own for.

@@ -18,7 +18,8 @@ type Core struct {
 	ids     btree.Map[string, *state]
 	ongoing btree.Set[string]
 	parked  map[string]parked // requests that wait for a producer id, by transactional id
-	resend  time.Time         // when to send the markers of all that is prepared; zero: they are under way
+	sending map[string]bool   // ids whose markers were handed to the driver, until MarkersDone
+	resend  time.Time         // when to send the markers of prepared ids that are not in sending; zero: none
 	abortAt time.Time         // the next look for transactions that take too long; zero: none is open
 	expire  time.Time         // the next look for what is unused; zero: there is nothing
 	effects Effects
@@ -42,8 +43,9 @@ type state struct {
 
 // undo is what was before a change; nil was is nothing.
 type undo struct {
-	id  string
-	was *state
+	id   string
+	was  *state
+	sent bool // the change was that markers were sent
 }
 
 type parked struct {
@@ -71,7 +73,7 @@ func New(cfg Config) *Core {
 	if cfg.Level == nil {
 		cfg.Level = func() int16 { return 2 }
 	}
-	return &Core{cfg: cfg, parked: map[string]parked{}}
+	return &Core{cfg: cfg, parked: map[string]parked{}, sending: map[string]bool{}}
 }
 
 // Step takes one input. ref comes back with its reply, now or after a later Step.
@@ -105,7 +107,7 @@ func (c *Core) Tick(now time.Time) {
 	if due(c.resend, now) {
 		c.resend = time.Time{}
 		c.ids.Scan(func(id string, s *state) bool {
-			if s.preparing() {
+			if s.preparing() && !c.sending[id] {
 				c.send(id, s)
 			}
 			return true
@@ -161,7 +163,10 @@ func (c *Core) Rollback(now time.Time, mark int) {
 	for i := len(c.undo) - 1; i >= mark; i-- {
 		u := c.undo[i]
 		c.set(u.id, u.was)
-		if u.was != nil && u.was.preparing() { // its markers are written, but nobody will say so again
+		if u.sent {
+			delete(c.sending, u.id) // the driver drops markers together with the records
+		}
+		if u.was != nil && u.was.preparing() { // no MarkersDone will come for it
 			c.resend = now.Add(resendAfter)
 		}
 	}
@@ -207,7 +212,7 @@ func (c *Core) set(id string, s *state) {
 
 // change makes s the id's state and writes it; nil buries the id.
 func (c *Core) change(id string, s *state) {
-	c.undo = append(c.undo, undo{id, c.get(id)})
+	c.undo = append(c.undo, undo{id: id, was: c.get(id)})
 	c.set(id, s)
 	var value []byte
 	if s != nil {
@@ -232,7 +237,11 @@ func (s *state) record(level int16) []byte {
 	return v.Encode()
 }
 
+// send hands a transaction's markers to the driver. They must not be under way twice: before
+// transaction.version 2, a late duplicate would end the producer's next transaction.
 func (c *Core) send(id string, s *state) {
+	c.sending[id] = true
+	c.undo = append(c.undo, undo{id: id, was: s, sent: true})
 	c.effects.Send = append(c.effects.Send, Markers{
 		ID: id, ProducerID: s.producer, ProducerEpoch: s.epoch,
 		Commit: s.status == record.TxnPrepareCommit, Client: s.client, Topics: s.topics,

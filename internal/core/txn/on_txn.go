@@ -166,6 +166,7 @@ func (c *Core) onMarkersDone(in *MarkersDone) {
 	if s == nil || !s.preparing() || s.producer != in.ProducerID || s.epoch != in.ProducerEpoch {
 		return
 	}
+	delete(c.sending, in.ID)
 	n := *s
 	n.status = record.TxnCompleteAbort
 	if s.status == record.TxnPrepareCommit {

@@ -117,6 +117,11 @@ func (p *producerIDs) wantsMore() bool { return p.after == p.afterEnd && p.end-p
 
 // ask asks the controller for a block.
 func (p *producerIDs) ask() {
+	select {
+	case <-p.b.stop:
+		return
+	default:
+	}
 	req := kmsg.NewPtrAllocateProducerIDsRequest()
 	req.BrokerID = int32(p.b.cfg.NodeID)
 	req.BrokerEpoch = -1

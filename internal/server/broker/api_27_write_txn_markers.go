@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/txnclient"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -31,9 +32,9 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 func (b *Broker) writeMarkers(
 	in *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker, part func(),
 ) {
-	m := &marker{
-		producer: in.ProducerID, epoch: in.ProducerEpoch, commit: in.Committed,
-		coordinator: in.CoordinatorEpoch, version: in.TransactionVersion,
+	m := &txnclient.Marker{
+		ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Commit: in.Committed,
+		CoordinatorEpoch: in.CoordinatorEpoch, Version: in.TransactionVersion,
 	}
 	out.ProducerID = in.ProducerID
 	out.Topics = make([]kmsg.WriteTxnMarkersResponseMarkerTopic, len(in.Topics))

@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/partition"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -21,7 +22,7 @@ import (
 type shareFetch struct {
 	b       *Broker
 	req     *kmsg.ShareFetchRequest
-	session *shareSession
+	session *sharepartition.Session
 	rules   config.ShareConfig
 	parts   []*sharePart
 	until   time.Time
@@ -29,23 +30,24 @@ type shareFetch struct {
 
 	pending atomic.Int32 // acknowledgements that aren't remembered yet
 	parked  partition.ParkedFetch
-	waits   []partition.Waiter
-	left    []*sharedPartition // that it doesn't wait on any more; others may
+	left    []*sharepartition.Partition // that it doesn't wait on any more; others may
 }
 
 // sharePart is one partition of it.
 type sharePart struct {
-	id    partID
+	id    sharepartition.ID
 	acked bool
-	ack   shareOutcome
+	ack   sharepartition.Result
 	fetch bool
 	code  kerr.Code
-	s     *sharedPartition
+	s     *sharepartition.Partition
 	seen  uint64       // what s had gone through when it was looked at
 	bound batch.Offset // up to where was read
 	from  int64
 	slice seglog.Slice
 	got   []share.Acquired
+
+	waiters [2]partition.Waiter
 }
 
 func (b *Broker) serveShareFetch(r *wire.Request) {
@@ -88,35 +90,35 @@ func (f *shareFetch) begin(conn *wire.Conn) kerr.Code {
 	if q.IsRenewAck && limits != 0 || q.ShareAcquireMode < 0 || q.ShareAcquireMode > 1 {
 		return kerr.InvalidRequest
 	}
-	var named, forget []partID
+	var named, forget []sharepartition.ID
 	acks := false
 	for i := range q.Topics {
 		for j := range q.Topics[i].Partitions {
 			p := &q.Topics[i].Partitions[j]
-			named = append(named, partID{q.Topics[i].TopicID, p.Partition})
+			named = append(named, sharepartition.ID{Topic: q.Topics[i].TopicID, Partition: p.Partition})
 			acks = acks || len(p.AcknowledgementBatches) > 0
 		}
 	}
 	for _, t := range q.ForgottenTopicsData {
 		for _, n := range t.Partitions {
-			forget = append(forget, partID{t.TopicID, n})
+			forget = append(forget, sharepartition.ID{Topic: t.TopicID, Partition: n})
 		}
 	}
-	g := &f.b.shares
-	if q.ShareSessionEpoch == shareInitial {
+	g := f.b.shares
+	if q.ShareSessionEpoch == sharepartition.InitialEpoch {
 		if acks {
 			return kerr.InvalidRequest // there is no session that it could have got records in
 		}
-		f.session, code = g.begin(conn, m, named)
+		f.session, code = g.OpenSession(conn, m, named)
 	} else {
-		f.session, code = g.next(m, q.ShareSessionEpoch)
+		f.session, code = g.ContinueSession(m, q.ShareSessionEpoch)
 	}
 	if code != kerr.None {
 		return code
 	}
-	f.rules = g.rules(m.group)
-	if q.ShareSessionEpoch != shareFinal {
-		for _, id := range g.change(f.session, named, forget) {
+	f.rules = g.GroupConfig(m.Group)
+	if q.ShareSessionEpoch != sharepartition.FinalEpoch {
+		for _, id := range g.UpdateSession(f.session, named, forget) {
 			f.parts = append(f.parts, &sharePart{id: id, fetch: !q.IsRenewAck})
 		}
 	}
@@ -124,24 +126,24 @@ func (f *shareFetch) begin(conn *wire.Conn) kerr.Code {
 }
 
 // shareMember is who asks, if share groups are on and it can be one.
-func (b *Broker) shareMember(group, id *string) (m shareMember, code kerr.Code) {
+func (b *Broker) shareMember(group, id *string) (m sharepartition.Member, code kerr.Code) {
 	switch {
 	case !b.shareGroupsOn():
 		return m, kerr.UnsupportedVersion
 	case group == nil || *group == "" || id == nil || *id == "" || len(*id) > 36:
 		return m, kerr.InvalidRequest
 	}
-	return shareMember{*group, *id}, kerr.None
+	return sharepartition.Member{Group: *group, ID: *id}, kerr.None
 }
 
 // parting finds the part of each partition, made if the session doesn't fetch it. One that is asked for twice
 // has two: outcomes come on any goroutine.
-func (f *shareFetch) parting() func(partID) *sharePart {
-	free := make(map[partID]*sharePart, len(f.parts))
+func (f *shareFetch) parting() func(sharepartition.ID) *sharePart {
+	free := make(map[sharepartition.ID]*sharePart, len(f.parts))
 	for _, p := range f.parts {
 		free[p.id] = p
 	}
-	return func(id partID) *sharePart {
+	return func(id sharepartition.ID) *sharePart {
 		p := free[id]
 		if delete(free, id); p == nil {
 			p = &sharePart{id: id}
@@ -155,7 +157,7 @@ func (f *shareFetch) parting() func(partID) *sharePart {
 // connection will be woken when it is.
 func (f *shareFetch) acknowledge() bool {
 	conn := f.parked.Conn
-	var part func(partID) *sharePart
+	var part func(sharepartition.ID) *sharePart
 	f.pending.Store(1) // so that nobody finishes before all is told
 	for i := range f.req.Topics {
 		t := &f.req.Topics[i]
@@ -167,16 +169,16 @@ func (f *shareFetch) acknowledge() bool {
 			if part == nil {
 				part = f.parting()
 			}
-			p := part(partID{t.TopicID, t.Partitions[j].Partition})
+			p := part(sharepartition.ID{Topic: t.TopicID, Partition: t.Partitions[j].Partition})
 			p.acked = true
 			f.pending.Add(1)
-			done := func(o shareOutcome) {
+			done := func(o sharepartition.Result) {
 				p.ack = o
 				if f.pending.Add(-1) == 0 {
 					conn.Wake()
 				}
 			}
-			f.b.acknowledgeShare(f.session, p.id, acks, f.req.IsRenewAck, done)
+			f.b.shares.Acknowledge(f.session.Member, p.id, acks, f.req.IsRenewAck, done)
 		}
 	}
 	return f.pending.Add(-1) == 0
@@ -208,8 +210,8 @@ func (f *shareFetch) serve(r *wire.Request) {
 	f.pass()
 	f.tally(r.Received)
 	f.answer(r)
-	if f.req.ShareSessionEpoch == shareFinal {
-		f.b.shares.end(f.session)
+	if f.req.ShareSessionEpoch == sharepartition.FinalEpoch {
+		f.b.shares.EndSession(f.session)
 	}
 }
 
@@ -231,11 +233,11 @@ func (f *shareFetch) look() {
 			continue
 		}
 		p.slice.Release()
-		p.s, p.code = f.b.shares.partition(f.session.group, p.id)
+		p.s, p.code = f.b.shares.Partition(f.session.Group, p.id)
 		if p.s == nil {
 			continue
 		}
-		p.seen = p.s.changes.Load()
+		p.seen = p.s.Version()
 		f.read(p, left)
 		f.total += p.slice.Len()
 		left -= p.slice.Len()
@@ -243,7 +245,7 @@ func (f *shareFetch) look() {
 }
 
 func (f *shareFetch) read(p *sharePart, left int) {
-	log := p.s.p
+	log := p.s.Replica()
 	if f.rules.ReadCommitted {
 		if err := log.LoadProducers(); err != nil {
 			p.code = log.StorageError("loading producers", err)
@@ -252,7 +254,7 @@ func (f *shareFetch) read(p *sharePart, left int) {
 	}
 	p.bound = log.Bound(partition.ConsumerIsolation(f.rules.ReadCommitted))
 	var ok bool
-	p.from, ok, p.code = p.s.next(&f.rules)
+	p.from, ok, p.code = p.s.NextOffset(&f.rules)
 	file := log.Log()
 	full := f.req.MaxRecords <= 0 || left <= 0 && f.total > 0
 	if !ok || full || file == nil || batch.Offset(p.from) >= p.bound {
@@ -269,20 +271,14 @@ func (f *shareFetch) read(p *sharePart, left int) {
 // what the group has of them, which may be given back. False: it may have come true meanwhile.
 func (f *shareFetch) park() bool {
 	f.parked.Missing.Store(int64(max(f.req.MinBytes, 1)) - int64(f.total))
-	f.waits = make([]partition.Waiter, 0, 2*len(f.parts)) // none moves: partitions point to them
-	wait := func(on *partition.Waiters, s *sharedPartition) {
-		f.waits = append(f.waits, partition.Waiter{Fetch: &f.parked, Turn: &s.calling})
-		on.Add(&f.waits[len(f.waits)-1])
-	}
 	for _, p := range f.parts {
 		if p.slice.Release(); p.fetch && p.s != nil {
-			wait(p.s.p.Waiters(partition.ReadUncommitted), p.s)
-			wait(&p.s.waits, p.s)
+			p.s.Park(&f.parked, &p.waiters)
 		}
 	}
 	q := partition.ConsumerIsolation(f.rules.ReadCommitted)
 	for _, p := range f.parts {
-		if p.fetch && p.s != nil && (p.s.changes.Load() != p.seen || p.s.p.Bound(q) != p.bound) {
+		if p.fetch && p.s != nil && (p.s.Version() != p.seen || p.s.Replica().Bound(q) != p.bound) {
 			f.leave()
 			return false
 		}
@@ -292,12 +288,10 @@ func (f *shareFetch) park() bool {
 }
 
 func (f *shareFetch) leave() {
-	for i := range f.waits {
-		f.waits[i].Leave()
-	}
-	f.waits = nil
 	for _, p := range f.parts {
 		if p.fetch && p.s != nil {
+			p.waiters[0].Leave()
+			p.waiters[1].Leave()
 			f.left = append(f.left, p.s)
 		}
 	}
@@ -307,7 +301,7 @@ func (f *shareFetch) leave() {
 func (f *shareFetch) pass() {
 	q := partition.ConsumerIsolation(f.rules.ReadCommitted)
 	for _, s := range f.left {
-		s.pass(q)
+		s.PassTurn(q)
 	}
 	f.left = nil
 }
@@ -337,10 +331,10 @@ func (f *shareFetch) take() {
 		}
 		found, ends, err := p.found(left+f.rules.Locks, f.rules.ReadCommitted)
 		if err != nil {
-			f.b.log.Error("share fetch failed", "partition", p.s.p.String(), "offset", p.from, "error", err)
+			f.b.log.Error("share fetch failed", "partition", p.s.Replica().String(), "offset", p.from, "error", err)
 			p.code = kerr.KafkaStorageError
 		} else if left > 0 {
-			p.got = p.s.acquire(f.session, found, left, f.req.ShareAcquireMode == 1)
+			p.got = p.s.Acquire(f.session, found, left, f.req.ShareAcquireMode == 1)
 		}
 		if len(p.got) == 0 {
 			p.slice.Release()
@@ -362,7 +356,7 @@ func (f *shareFetch) take() {
 // found is what the slice holds, up to about most offsets, and where each batch of it ends.
 func (p *sharePart) found(most int, committed bool) (f share.Found, ends []int, err error) {
 	var aborted []seglog.AbortedTxn
-	if file := p.s.p.Log(); committed && file != nil {
+	if file := p.s.Replica().Log(); committed && file != nil {
 		if aborted, err = file.Aborted(batch.Offset(p.from), p.bound); err != nil {
 			return f, nil, err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -30,10 +31,10 @@ func (f *shareFetch) answer(r *wire.Request) {
 	var moved []int32
 	for i := 0; i < len(told); {
 		end := i
-		for end < len(told) && told[end].id.topic == told[i].id.topic {
+		for end < len(told) && told[end].id.Topic == told[i].id.Topic {
 			end++
 		}
-		o.B = append(o.B, told[i].id.topic[:]...)
+		o.B = append(o.B, told[i].id.Topic[:]...)
 		o.B = appendCount(o.B, end-i, true)
 		for ; i < end; i++ {
 			f.appendPart(o, told[i], len(o.B)-start <= copyTotal, &moved)
@@ -50,17 +51,17 @@ func (f *shareFetch) answer(r *wire.Request) {
 func (f *shareFetch) told() []*sharePart {
 	var told []*sharePart
 	for _, p := range f.parts {
-		if p.acked || p.code != kerr.None || len(p.got) > 0 || p.fetch && f.req.ShareSessionEpoch == shareInitial {
+		if p.acked || p.code != kerr.None || len(p.got) > 0 || p.fetch && f.req.ShareSessionEpoch == sharepartition.InitialEpoch {
 			told = append(told, p)
 		}
 	}
-	slices.SortStableFunc(told, func(a, b *sharePart) int { return bytes.Compare(a.id.topic[:], b.id.topic[:]) })
+	slices.SortStableFunc(told, func(a, b *sharePart) int { return bytes.Compare(a.id.Topic[:], b.id.Topic[:]) })
 	return told
 }
 
 func topicsOf(parts []*sharePart) (n int) {
 	for i, p := range parts {
-		if i == 0 || p.id.topic != parts[i-1].id.topic {
+		if i == 0 || p.id.Topic != parts[i-1].id.Topic {
 			n++
 		}
 	}
@@ -68,14 +69,14 @@ func topicsOf(parts []*sharePart) (n int) {
 }
 
 func (f *shareFetch) appendPart(o *wire.Out, p *sharePart, room bool, moved *[]int32) {
-	b := append32(o.B, p.id.n)
+	b := append32(o.B, p.id.Partition)
 	b = append16(b, int16(p.code))
 	b = appendText(b, "", true)
-	b = append16(b, int16(p.ack.code))
-	b = appendText(b, p.ack.message, true)
+	b = append16(b, int16(p.ack.Code))
+	b = appendText(b, p.ack.Message, true)
 	leader, epoch := int32(0), int32(0)
-	if p.code == kerr.NotLeaderOrFollower || p.ack.code == kerr.NotLeaderOrFollower {
-		leader, epoch = f.b.leaderOf("", p.id.topic, p.id.n)
+	if p.code == kerr.NotLeaderOrFollower || p.ack.Code == kerr.NotLeaderOrFollower {
+		leader, epoch = f.b.leaderOf("", p.id.Topic, p.id.Partition)
 		*moved = append(*moved, leader)
 	}
 	b = append32(b, leader)
@@ -103,7 +104,7 @@ func (f *shareFetch) copy(o *wire.Out, p *sharePart) {
 	at, n := len(o.B), p.slice.Len()
 	b, err := p.slice.AppendTo(o.B)
 	if err != nil {
-		f.b.log.Error("reading the log failed", "partition", p.s.p.String(), "error", err)
+		f.b.log.Error("reading the log failed", "partition", p.s.Replica().String(), "error", err)
 		b = append(b[:at], make([]byte, n)...) // zeros are no batch: the client sees that they are broken
 	}
 	o.B = b

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -17,20 +18,20 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 	}
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	m, code := b.shareMember(req.GroupID, req.MemberID)
-	var s *shareSession
+	var s *sharepartition.Session
 	switch {
 	case code != kerr.None:
-	case req.ShareSessionEpoch == shareInitial:
+	case req.ShareSessionEpoch == sharepartition.InitialEpoch:
 		code = kerr.InvalidShareSessionEpoch
 	default:
-		s, code = b.shares.next(m, req.ShareSessionEpoch)
+		s, code = b.shares.ContinueSession(m, req.ShareSessionEpoch)
 	}
 	if code != kerr.None {
 		resp.ErrorCode = int16(code)
 		r.Reply(resp)
 		return
 	}
-	rules := b.shares.rules(m.group)
+	rules := b.shares.GroupConfig(m.Group)
 	resp.AcquisitionLockTimeoutMillis = int32(rules.Lock.Milliseconds())
 	n := 1 // so that nobody finishes before all is told
 	for i := range req.Topics {
@@ -40,8 +41,8 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 		b.m.tally(resp)
 		b.shareNodes(r, resp)
 		r.Reply(resp)
-		if req.ShareSessionEpoch == shareFinal {
-			b.shares.end(s)
+		if req.ShareSessionEpoch == sharepartition.FinalEpoch {
+			b.shares.EndSession(s)
 		}
 	})
 	for i := range req.Topics {
@@ -56,8 +57,9 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 			answers = append(answers, kmsg.NewShareAcknowledgeResponseTopicPartition())
 			p := &answers[len(answers)-1]
 			p.Partition = t.Partitions[j].Partition
-			b.acknowledgeShare(s, partID{t.TopicID, p.Partition}, acks, req.IsRenewAck, func(o shareOutcome) {
-				p.ErrorCode, p.ErrorMessage = int16(o.code), strOrNil(o.message)
+			id := sharepartition.ID{Topic: t.TopicID, Partition: p.Partition}
+			b.shares.Acknowledge(m, id, acks, req.IsRenewAck, func(o sharepartition.Result) {
+				p.ErrorCode, p.ErrorMessage = int16(o.Code), strOrNil(o.Message)
 				part()
 			})
 		}
@@ -117,33 +119,4 @@ func shareAcks(batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgeme
 		}
 	}
 	return acks
-}
-
-// shareOutcome is what became of a member's acknowledgements of one partition, in Apache's words.
-type shareOutcome struct {
-	code    kerr.Code
-	message string
-}
-
-// acknowledgeShare tells the partition what a member says. done is called once, perhaps before it returns, on
-// any goroutine, maybe while locks are held: it only takes note.
-func (b *Broker) acknowledgeShare(
-	s *shareSession, id partID, acks []share.Ack, renew bool, done func(shareOutcome),
-) {
-	renews := slices.ContainsFunc(acks, func(a share.Ack) bool { return slices.Contains(a.Types, share.Renew) })
-	if w := find(b.Image(), true, "", id.topic); w.has(id.n) != kerr.None {
-		done(shareOutcome{w.has(id.n), ""})
-		return
-	}
-	p := b.shares.known(s.group, id)
-	switch {
-	case renews && !renew:
-		done(shareOutcome{kerr.InvalidRequest, ""})
-	case renews && !b.shares.rules(s.group).Renew:
-		done(shareOutcome{kerr.InvalidRecordState, "Renewing acquisition locks is not enabled for the group."})
-	case p == nil:
-		done(shareOutcome{kerr.UnknownTopicOrPartition, noSuchPartition})
-	default:
-		p.acknowledge(s.id, acks, done)
-	}
 }

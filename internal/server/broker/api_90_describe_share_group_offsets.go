@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -93,23 +94,21 @@ func (b *Broker) summarize(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []
 		return
 	}
 	b.cfg.SharePersister.Summary(g.GroupID, known, func(outs []ShareOutcome) {
+		ids := make([]sharepartition.ID, len(known))
 		for i := range outs {
 			out, p := &outs[i], at[i]
+			ids[i] = sharepartition.ID(known[i])
 			if p.ErrorCode, p.ErrorMessage = int16(out.Code), words(out.Message); out.Code == kerr.None {
 				p.StartOffset, p.LeaderEpoch = out.Start, out.LeaderEpoch
-				p.Lag = b.shareLag(known[i], out)
 			}
 		}
-		done()
+		b.shares.HighWatermarks(ids, func(ends map[sharepartition.ID]int64) {
+			for i, out := range outs {
+				if end, ok := ends[ids[i]]; ok && out.Code == kerr.None && out.Start != -1 && out.Complete >= 0 {
+					at[i].Lag = end - out.Start - int64(out.Complete)
+				}
+			}
+			done()
+		})
 	})
-}
-
-// shareLag is how many records are before the group still: -1 if that isn't known, as for partitions whose
-// leader is another node.
-func (b *Broker) shareLag(p SharePartition, at *ShareOutcome) int64 {
-	log := b.PartitionByID(p.Topic, p.Partition)
-	if at.Start == -1 || at.Complete < 0 || log == nil || !log.IsLeader() {
-		return -1
-	}
-	return int64(log.HW()) - at.Start - int64(at.Complete)
 }

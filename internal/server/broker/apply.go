@@ -45,7 +45,7 @@ func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 		}
 	}
 	b.host.Apply(u)
-	b.shares.removed(u.Deleted)
+	b.shares.RemoveTopics(u.Deleted)
 }
 
 // Publish makes img the metadata that requests are answered from.
@@ -63,7 +63,10 @@ func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
 		b.forgetShares()
 	}
 	if !b.shareGroupsOn() {
-		b.shares.stop()
+		b.shares.EndSessions()
+	}
+	if len(d.Topics)+len(d.Brokers) > 0 {
+		b.scheduleGrowth()
 	}
 }
 

@@ -1,13 +1,13 @@
 package broker
 
 import (
-	"strconv"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // autoCreateWait bounds how long a request waits for a topic that it caused to be made. Past it the client
@@ -16,6 +16,7 @@ const autoCreateWait = time.Second
 
 // creations are the topics that are being made on somebody's demand, each with those who wait for it.
 type creations struct {
+	log    *slog.Logger // rate-limited
 	mu     sync.Mutex
 	topics map[string][]func()
 }
@@ -75,75 +76,37 @@ func (b *Broker) autoCreate(topics []string, from Origin, done func()) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(7)
 	req.TimeoutMillis = 30_000
-	live := liveBrokers(b.Image())
 	for _, name := range fresh {
-		req.Topics = append(req.Topics, b.newTopic(name, live))
+		req.Topics = append(req.Topics, b.newTopic(name))
 	}
-	b.cfg.Forward.Forward(req, from, func(kmsg.Response) { b.creating.made(fresh) })
+	b.cfg.Forward.Forward(req, from, func(resp kmsg.Response) {
+		b.logRefusals(resp)
+		b.creating.made(fresh)
+	})
 }
 
-func liveBrokers(img *meta.Image) int {
-	n := 0
-	for k := range img.Brokers() {
-		if k.Active() {
-			n++
-		}
-	}
-	return n
-}
-
-// MaxReplicas is how many replicas a new partition may have: nothing copies records between brokers yet, and
-// a replica that counts as in sync without having them would lose them when it leads.
-const MaxReplicas = 1
-
-// newTopic is a topic made on demand. A coordinator's topic takes as many replicas as there are brokers, if
-// fewer than configured: a first node has to work before the others come.
-func (b *Broker) newTopic(name string, live int) kmsg.CreateTopicsRequestTopic {
-	live = min(live, MaxReplicas)
+// newTopic describes a topic that is created on demand.
+func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, b.cfg.DefaultPartitions, b.cfg.DefaultReplication
-	set := func(key, value string) {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = key, &value
-		t.Configs = append(t.Configs, c)
-	}
-	segment := func(key string) {
-		if b.cfg.Node != nil {
-			set("segment.bytes", strconv.Itoa(b.cfg.Node.Int(key)))
+	for _, internal := range b.internalTopics() {
+		if internal.name == name {
+			return internal.creation(b.isLoneNode())
 		}
-	}
-	switch name {
-	case offsetsTopic:
-		t.NumPartitions, t.ReplicationFactor = b.cfg.OffsetsPartitions, fits(b.cfg.OffsetsReplication, live)
-		set("cleanup.policy", "compact")
-		set("compression.type", "producer")
-		segment("offsets.topic.segment.bytes")
-	case transactionsTopic:
-		replicas := 3
-		if b.cfg.Node != nil {
-			replicas = b.cfg.Node.Int("transaction.state.log.replication.factor")
-			least := min(b.cfg.Node.Int("transaction.state.log.min.isr"), max(live, 1))
-			set("min.insync.replicas", strconv.Itoa(least))
-		}
-		t.NumPartitions, t.ReplicationFactor = b.cfg.TransactionPartitions, fits(int16(replicas), live)
-		set("cleanup.policy", "compact")
-		set("compression.type", "uncompressed")
-		set("unclean.leader.election.enable", "false")
-		segment("transaction.state.log.segment.bytes")
-	case shareTopic:
-		t.NumPartitions, t.ReplicationFactor = 50, fits(3, live)
-		if c := b.cfg.Node; c != nil {
-			t.NumPartitions = int32(c.Int("share.coordinator.state.topic.num.partitions"))
-			t.ReplicationFactor = fits(int16(c.Int("share.coordinator.state.topic.replication.factor")), live)
-			least := min(c.Int("share.coordinator.state.topic.min.isr"), max(live, 1))
-			set("min.insync.replicas", strconv.Itoa(least))
-		}
-		set("cleanup.policy", "delete") // of what pruneShares lets go
-		set("retention.ms", "-1")
-		set("compression.type", "producer")
-		segment("share.coordinator.state.topic.segment.bytes")
 	}
 	return t
 }
 
-func fits(replicas int16, live int) int16 { return int16(max(min(int(replicas), live), 1)) }
+// logRefusals explains why clients keep being told that a topic or a coordinator is not available.
+func (b *Broker) logRefusals(resp kmsg.Response) {
+	r, ok := resp.(*kmsg.CreateTopicsResponse)
+	if !ok {
+		return
+	}
+	for _, t := range r.Topics {
+		if code := kerr.Code(t.ErrorCode); code == kerr.InvalidReplicationFactor && t.ErrorMessage != nil {
+			b.creating.log.Warn("cannot create a topic on demand; start more brokers or lower its replication factor",
+				"topic", t.Topic, "error", *t.ErrorMessage)
+		}
+	}
+}

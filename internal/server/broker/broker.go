@@ -8,6 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/server/hosting"
 	"github.com/kalda/kalda/internal/server/partition"
+	"github.com/kalda/kalda/internal/server/sharepartition"
+	"github.com/kalda/kalda/internal/server/txnclient"
 )
 
 // Broker is the broker role of a node. Make it with New, feed it images with ApplyImage, serve Table.
@@ -25,7 +27,11 @@ type Broker struct {
 	ids      producerIDs
 	quotas   quotas
 	clients  clientMetrics
-	shares   shareGroups
+
+	txns        *txnclient.Client
+	shares      *sharepartition.Cache
+	persister   *sharepartition.Persister
+	checkGrowth chan struct{} // wakes growInternalTopics
 
 	leaderThrottle, followerThrottle *partition.Throttle
 
@@ -44,12 +50,9 @@ func New(cfg Config) (*Broker, error) {
 	b.stop = make(chan struct{})
 	b.sessions.init(&b.cfg)
 	b.ids.b = b
-	if cfg.Shares != nil && cfg.SharePersister == nil {
-		b.cfg.SharePersister = persister{b}
-	}
 	b.quotas.init(&b.cfg)
 	b.clients.init(&b.cfg)
-	b.shares.init(b)
+	b.initCoordination()
 	if err := b.openHost(); err != nil {
 		return nil, err
 	}

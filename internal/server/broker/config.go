@@ -60,7 +60,7 @@ type Config struct {
 	DefaultPartitions     int32         // num.partitions; 1
 	DefaultReplication    int16         // default.replication.factor; 1
 	OffsetsPartitions     int32         // offsets.topic.num.partitions; 50
-	OffsetsReplication    int16         // offsets.topic.replication.factor; 3, as far as there are live brokers
+	OffsetsReplication    int16         // offsets.topic.replication.factor; 3
 	TransactionPartitions int32         // transaction.state.log.num.partitions; 50
 	TelemetryMaxBytes     int           // telemetry.max.bytes; 1 MiB
 	TelemetryClients      int           // kalda.max.telemetry.clients; 1000. Negative: clients aren't asked

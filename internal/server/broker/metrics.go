@@ -4,12 +4,14 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/server/partition"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 )
 
 // Metrics is what the broker counts; Apache's BrokerTopicMetrics and ReplicaManager. The zero value is ready.
 type Metrics struct {
 	Partition partition.Metrics
 	LogDirs   logdirs.Metrics
+	Share     sharepartition.Metrics
 
 	ReplicationBytesIn, ReplicationBytesOut obs.Counter
 
@@ -23,13 +25,10 @@ type Metrics struct {
 	ParkedFetch, ParkedProduce         obs.Gauge
 	FetchSessions, FetchSessionParts   obs.Gauge
 	FetchSessionEvictions              obs.Counter
-	ShareSessions, ParkedShareFetch    obs.Gauge
-	ShareSessionEvictions              obs.Counter
-	ShareFetchResumes                  obs.Counter    // parked ones that looked again
-	ShareFetchTopics, ShareAckTopics   obs.Counter    // Total…RequestsPerSec: per topic
-	FailedShareFetch, FailedShareAck   obs.Counter    // likewise
-	ShareAcks                          [5]obs.Counter // records, by share.AckType
-	ShareLoad                          obs.Histogram
+	ParkedShareFetch                   obs.Gauge
+	ShareFetchResumes                  obs.Counter   // parked ones that looked again
+	ShareFetchTopics, ShareAckTopics   obs.Counter   // Total…RequestsPerSec: per topic
+	FailedShareFetch, FailedShareAck   obs.Counter   // likewise
 	ShareWrites                        obs.Histogram // to the share coordinators here
 	RecoveredLogs, RecoveredBytes      obs.Counter
 	LogFlush                           obs.Histogram

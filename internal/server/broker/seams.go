@@ -43,6 +43,8 @@ type Groups interface {
 	Lead(number, epoch int32, log partition.Leadership)
 	// Resign tells that it doesn't lead it any more.
 	Resign(partition, epoch int32)
+	// Close resigns from all partitions and waits until no timer or write is left.
+	Close()
 	// Deleted tells which topics are gone, so that their offsets go too.
 	Deleted(in *group.TopicsDeleted)
 }
@@ -58,6 +60,8 @@ type Transactions interface {
 	Lead(number, epoch int32, log partition.Leadership)
 	// Resign tells that it doesn't lead it any more.
 	Resign(partition, epoch int32)
+	// Close resigns from all partitions and waits until no timer or write is left.
+	Close()
 }
 
 // Shares is the share coordinator, as far as the broker calls it.
@@ -71,6 +75,8 @@ type Shares interface {
 	Lead(number, epoch int32, log partition.Leadership)
 	// Resign tells that it doesn't lead it any more.
 	Resign(partition, epoch int32)
+	// Close resigns from all partitions and waits until no timer or write is left.
+	Close()
 }
 
 // leader is told which partitions of a coordinator's topic this node leads.

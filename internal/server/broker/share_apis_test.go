@@ -286,12 +286,8 @@ func TestShareSession_KeepsNothingOfWhatIsGone(t *testing.T) {
 	}
 	keeps := func(known, parts int) {
 		t.Helper()
-		f.shares.mu.Lock()
-		defer f.shares.mu.Unlock()
-		s, g := f.shares.sessions[shareMember{group, member}], f.shares.groups[group]
-		if len(s.known) != known || len(g.parts) != parts {
-			t.Errorf("%d partitions in the session, %d in the group; want %d, %d", len(s.known), len(g.parts), known,
-				parts)
+		if s, g := f.shares.Size(); s != known || g != parts {
+			t.Errorf("%d partitions in the session, %d in the group; want %d, %d", s, g, known, parts)
 		}
 	}
 	fetch(topicID("t"), []int32{0, 1}, nil)

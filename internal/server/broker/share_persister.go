@@ -2,7 +2,9 @@ package broker
 
 import (
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 )
 
 // SharePersister is the share coordinator as the group coordinator needs it: who keeps what share groups are
@@ -41,4 +43,51 @@ type ShareOutcome struct {
 	StateEpoch, LeaderEpoch int32
 	Start                   int64 // the share-partition start offset
 	Complete                int32 // records past it that are done with; -1 unknown
+}
+
+// persister is the share coordinator as the group coordinator sees it.
+type persister struct{ *sharepartition.Persister }
+
+// Initialize implements SharePersister.
+func (p persister) Initialize(group string, parts []ShareInit, done func([]ShareOutcome)) {
+	p.all(len(parts), done, func(i int) (share.Key, share.Input) {
+		key := parts[i].key(group)
+		return key, &share.Initialize{Key: key, StateEpoch: parts[i].StateEpoch, Start: parts[i].Start}
+	})
+}
+
+// Delete implements SharePersister.
+func (p persister) Delete(group string, parts []SharePartition, done func([]ShareOutcome)) {
+	p.all(len(parts), done, func(i int) (share.Key, share.Input) {
+		key := parts[i].key(group)
+		return key, &share.Delete{Key: key}
+	})
+}
+
+// Summary implements SharePersister.
+func (p persister) Summary(group string, parts []SharePartition, done func([]ShareOutcome)) {
+	p.all(len(parts), done, func(i int) (share.Key, share.Input) {
+		key := parts[i].key(group)
+		return key, &share.Summary{Key: key}
+	})
+}
+
+func (s SharePartition) key(group string) share.Key {
+	return share.Key{Group: group, TopicID: s.Topic, Partition: s.Partition}
+}
+
+// all asks about n partitions at a time.
+func (p persister) all(n int, done func([]ShareOutcome), ask func(i int) (share.Key, share.Input)) {
+	outs := make([]ShareOutcome, n)
+	part := gather(n, func() { done(outs) })
+	for i := range n {
+		key, in := ask(i)
+		p.Submit(key, in, func(a *share.Answer) {
+			outs[i] = ShareOutcome{
+				Code: a.Code, Message: a.Message, StateEpoch: a.State.StateEpoch, LeaderEpoch: a.State.LeaderEpoch,
+				Start: a.State.StartOffset, Complete: a.State.DeliveryComplete,
+			}
+			part()
+		})
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -68,7 +69,7 @@ func (b *Broker) answerState(r *wire.Request, resp kmsg.Response, what string, p
 		q := &parts[i]
 		b.askState(q, func(out *share.Answer) {
 			if out.Message == "" {
-				out.Message = stateMessage(what, out.Code)
+				out.Message = sharepartition.StateMessage(what, out.Code)
 			}
 			q.done(out)
 			part()
@@ -88,26 +89,6 @@ func (b *Broker) askState(q *shareRequest, done func(*share.Answer)) {
 	default:
 		b.shareState(&q.key, q.in, done)
 	}
-}
-
-// stateMessage is what went wrong, in Apache's words.
-func stateMessage(what string, code kerr.Code) string {
-	unable := "Unable to " + what + ": "
-	switch code {
-	case kerr.None:
-		return ""
-	case kerr.FencedStateEpoch:
-		return "The coordinator rejected the request because the state epoch did not match."
-	case kerr.FencedLeaderEpoch:
-		return "The leader epoch in the request is older than the epoch on the broker."
-	case kerr.NotCoordinator:
-		return unable + "This is not the correct coordinator."
-	case kerr.CoordinatorLoadInProgress:
-		return unable + "The coordinator is loading and hence can't process requests."
-	case kerr.CoordinatorNotAvailable:
-		return unable + "The coordinator is not available."
-	}
-	return unable + code.String()
 }
 
 // negative names an epoch if it is.

@@ -8,6 +8,7 @@ import (
 // Start starts the background work.
 func (b *Broker) Start() {
 	b.host.Start()
+	b.wg.Go(b.growInternalTopics)
 	if b.cfg.Shares != nil {
 		b.every(b.cfg.ShareRefresh, b.refreshShares)
 		b.every(b.cfg.SharePrune, b.pruneShares)
@@ -32,7 +33,7 @@ func (b *Broker) every(interval time.Duration, task func(now time.Time)) {
 // may be served any more.
 func (b *Broker) Close(context.Context) error {
 	close(b.stop)
-	b.shares.posts.close()
+	b.closeCoordination()
 	b.wg.Wait()
 	return b.host.Close()
 }

@@ -2,13 +2,15 @@ package broker
 
 import (
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/server/sharepartition"
+	"github.com/kalda/kalda/internal/server/txnclient"
 )
 
 // The topics that coordinators keep their state in.
 const (
 	offsetsTopic      = "__consumer_offsets"
-	transactionsTopic = "__transaction_state"
-	shareTopic        = "__share_group_state"
+	transactionsTopic = txnclient.StateTopic
+	shareTopic        = sharepartition.StateTopic
 )
 
 // isInternal tells whether a topic belongs to a coordinator.

@@ -36,13 +36,13 @@ func transact[T txn.Output](b *Broker, id string, in txn.Input, reply func(T)) {
 	b.cfg.Transactions.Submit(record.Coordinator(id, n), in, func(out txn.Output) { reply(out.(T)) })
 }
 
-// NeedID gets a producer id for a transactional id. It is part of coordinator.Outbox.
-func (b *Broker) NeedID(id string) {
+// NewProducerID implements coordinator.Outbox.
+func (b *Broker) NewProducerID(done func(int64, kerr.Code)) {
 	b.ids.take(func(producer int64, code kerr.Code) {
 		if code == kerr.None {
 			b.m.ProducerIDs.Inc()
 		}
-		transact(b, id, &txn.GotID{ID: id, ProducerID: producer, Code: code}, func(*txn.Done) {})
+		done(producer, code)
 	})
 }
 

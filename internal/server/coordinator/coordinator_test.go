@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,7 +32,11 @@ type memLog struct {
 	code    kerr.Code
 	waiting []func(kerr.Code)
 	slow    chan struct{} // reads wait for it
+
+	replicated atomic.Bool // another replica could repair damage
 }
+
+func (l *memLog) ReportDamage(batch.Offset) bool { return l.replicated.Load() }
 
 func (l *memLog) AppendLocal(b []byte) (batch.Offset, kerr.Code) {
 	l.mu.Lock()

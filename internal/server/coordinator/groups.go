@@ -50,9 +50,9 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 	cfg.Name = "__consumer_offsets"
 	cfg.fill()
-	groups.Warn = cfg.Log.Warn
+	groups.Warn, groups.Info = cfg.Log.Warn, cfg.Log.Info
 	m := new(GroupMetrics)
-	return &Groups{New(cfg, func() Core[group.Input, group.Output] {
+	return &Groups{newRuntime(cfg, func(*shard[group.Input, group.Output]) Core[group.Input, group.Output] {
 		return &groupCore{group.New(groups, seed()), m}
 	}), m}
 }

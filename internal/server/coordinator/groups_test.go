@@ -1,7 +1,10 @@
 package coordinator
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/group"
@@ -29,4 +32,29 @@ func TestGroupMetrics_LeavingIsNoRebalance(t *testing.T) {
 	if a, b := c.wrote.ConsumerRebalances.Load(), c.wrote.ShareRebalances.Load(); a != 3 || b != 3 {
 		t.Errorf("3 members joined each group, and left: %d and %d rebalances", a, b)
 	}
+}
+
+func TestGroupChangesAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		g := NewGroups(Config{Log: slog.New(slog.NewTextHandler(&logged, nil))}, group.Defaults(),
+			func() [32]byte { return [32]byte{} })
+		g.Lead(0, 0, &memLog{})
+		do[group.Output](t, g, 0, &group.ShareHeartbeat{Group: "s", Member: "m", Topics: []string{"t"}})
+		do[group.Output](t, g, 0, &group.Join{
+			Group: "g", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
+			ProtocolType: "consumer", Protocols: []group.Protocol{{Name: "range"}},
+		})
+		time.Sleep(time.Hour)
+		g.Close()
+		for _, want := range []string{
+			`"rebalance started" group=g`, `"new generation" group=g generation=1 members=1`,
+			`"session timed out" group=g`, `"deleted group" group=g`, `"new group epoch" group=s`,
+			`"member removed" group=s member=m`,
+		} {
+			if !strings.Contains(logged.String(), "level=INFO msg="+want) {
+				t.Errorf("%s is not in:\n%s", want, &logged)
+			}
+		}
+	})
 }

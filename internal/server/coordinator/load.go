@@ -3,45 +3,74 @@ package coordinator
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
+// loadRetryPause is how long a shard stays failed before its log is read again.
+const loadRetryPause = 5 * time.Second
+
 // load rebuilds the core from the log, and then lets requests in. It runs as the shard's goroutine.
+//
+// A new leader's log may end with records that no other replica has. They are replayed, but no reply and no
+// transaction marker leaves before the high watermark has passed them.
 func (s *shard[In, Out]) load() {
 	defer s.rt.wg.Done()
-	clock, m := s.rt.cfg.Clock, &s.rt.Metrics
+	clock := s.rt.cfg.Clock
 	start := clock.Now()
 	end := s.log.LEO()
 	core, err := s.replay(s.log.LogStart(), end)
 	now := clock.Now()
-	s.committed.Store(int64(end)) // what was there before us is no reply's condition
-	s.end = end
-	if core != nil && err == nil {
+	s.rt.Metrics.LoadTime.ObserveDuration(now.Sub(start))
+	if err != nil && !s.isClosed() {
+		s.rt.limitedLog.Error("cannot load the coordinator's partition; will retry", "topic", s.rt.cfg.Name,
+			"partition", s.n, "error", err)
+	}
+	if core != nil {
+		s.awaitCommit(end)
 		core.Loaded(now)
 		s.core = core
 	}
-	m.LoadTime.ObserveDuration(now.Sub(start))
-	if err != nil {
-		s.rt.cfg.Log.Error("partition not loaded", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
-	}
 	s.mu.Lock()
-	s.busy = core != nil
-	if s.state == loading {
-		s.count(-1)
-		if s.state = active; err != nil {
-			s.state = failed
-		}
-		s.count(1)
+	defer s.mu.Unlock()
+	s.busy, s.running = core != nil, false
+	switch {
+	case s.state == closed:
+	case err != nil:
+		s.setState(failed) // queued calls keep waiting for a load that succeeds
+		s.timer = clock.AfterFunc(loadRetryPause, s.retryLoad)
+		return
+	default:
+		s.setState(active)
 	}
-	s.wake = s.wake || s.core != nil
-	if s.running = false; s.wake || len(s.queue) > 0 {
-		s.running = true
+	s.wake = s.wake || core != nil
+	s.startLocked(s.wake || len(s.queue) > 0)
+}
+
+func (s *shard[In, Out]) setState(to status) {
+	s.count(-1)
+	s.state = to
+	s.count(1)
+}
+
+// loadInTurn loads once fewer than maxLoads other shards do.
+func (s *shard[In, Out]) loadInTurn() {
+	s.rt.loads <- struct{}{}
+	defer func() { <-s.rt.loads }()
+	s.load()
+}
+
+func (s *shard[In, Out]) retryLoad() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == failed {
+		s.setState(loading)
+		s.timer, s.running = nil, true
 		s.rt.wg.Add(1)
-		go s.run()
+		go s.loadInTurn()
 	}
-	s.mu.Unlock()
 }
 
 // replay reads [from, end) into a new core; none if there is nothing.
@@ -49,14 +78,16 @@ func (s *shard[In, Out]) replay(from, end batch.Offset) (Core[In, Out], error) {
 	if from >= end {
 		return nil, nil
 	}
-	core := s.rt.newCore()
+	core := s.rt.newCore(s)
 	var buf []byte
 	for from < end && !s.isClosed() {
 		var err error
 		// The buffer grows to what the log really holds, up to the configured chunk.
 		var damage damaged
 		if buf, err = s.log.ReadLocal(from, s.rt.cfg.LoadBuffer, buf[:0]); errors.As(err, &damage) {
-			s.skip(from, damage)
+			if err := s.skipDamage(from, damage); err != nil {
+				return nil, err
+			}
 			from = max(from+1, damage.Behind())
 			continue
 		} else if err != nil {
@@ -80,19 +111,20 @@ type damaged interface {
 	Behind() batch.Offset
 }
 
-// skip tells of records that are lost. What a group is then taken for is older than what it was: it consumes
-// again what it had committed last. Refusing the partition would stop all groups on it instead.
-func (s *shard[In, Out]) skip(at batch.Offset, err error) {
+// skipDamage decides about records that cannot be read. If another replica has them, the load fails and that
+// replica takes over. Otherwise they are lost and skipped: a group then consumes again from its previous
+// commit, whereas refusing the partition would stop every group on it.
+func (s *shard[In, Out]) skipDamage(at batch.Offset, err error) error {
+	if s.log.ReportDamage(at) {
+		return fmt.Errorf("offset %d must be fetched again from another replica: %w", at, err)
+	}
 	s.rt.Metrics.Skipped.Inc()
 	s.rt.cfg.Log.Error("damaged records: what they changed is lost, and older state stands", "partition",
 		fmt.Sprintf("%s-%d", s.rt.cfg.Name, s.n), "offset", at, "error", err)
+	return nil
 }
 
-func (s *shard[In, Out]) isClosed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.state == closed
-}
+func (s *shard[In, Out]) isClosed() bool { return s.term.Err() != nil }
 
 // replayChunk applies whole batches and returns the offset after them.
 func (s *shard[In, Out]) replayChunk(core Core[In, Out], b []byte, from batch.Offset) (batch.Offset, error) {
@@ -106,7 +138,9 @@ func (s *shard[In, Out]) replayChunk(core Core[In, Out], b []byte, from batch.Of
 		}
 		b = rest
 		if err := batch.Verify(v); err != nil {
-			s.skip(from, err)
+			if err := s.skipDamage(from, err); err != nil {
+				return from, err
+			}
 			if len(rest) == 0 { // else the next batch tells where to go on: this one's header may lie
 				from += batch.Offset(max(min(v.LastOffsetDelta()+1, v.Count()), 1))
 			}

@@ -1,21 +1,27 @@
 package coordinator
 
 import (
+	"context"
+	"log/slog"
 	"slices"
 	"sync"
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/obs"
 )
 
 // Runtime runs a core for every partition of an internal topic that this node leads. Its methods may be
 // called from any goroutine.
 type Runtime[In Input[Out], Out any] struct {
 	cfg     Config
-	newCore func() Core[In, Out]
+	newCore func(*shard[In, Out]) Core[In, Out]
 	Metrics Metrics
 
+	limitedLog *slog.Logger // for failures that repeat with every request
+
 	mu     sync.RWMutex
+	closed bool
 	shards map[int32]*shard[In, Out]
 	wg     sync.WaitGroup // of shards' goroutines
 	loads  chan struct{}  // bounds how many logs are read at the same time, and their buffers
@@ -29,23 +35,30 @@ const maxLoads = 4
 // COORDINATOR_LOAD_IN_PROGRESS.
 const inlineLoad = 2000
 
-// New makes a Runtime that leads nothing yet.
-func New[In Input[Out], Out any](cfg Config, newCore func() Core[In, Out]) *Runtime[In, Out] {
+// newRuntime makes a Runtime that leads nothing yet.
+func newRuntime[In Input[Out], Out any](
+	cfg Config, newCore func(*shard[In, Out]) Core[In, Out],
+) *Runtime[In, Out] {
 	cfg.fill()
 	return &Runtime[In, Out]{
 		cfg: cfg, newCore: newCore, shards: map[int32]*shard[In, Out]{},
-		loads: make(chan struct{}, maxLoads),
+		loads: make(chan struct{}, maxLoads), limitedLog: obs.RateLimited(cfg.Log),
 	}
 }
 
-// Lead tells that this node leads partition n in an epoch. The shard is loaded from log and then serves. A
-// newer epoch of a shard that is there already changes nothing: nobody else can have written meanwhile.
+// Lead tells that this node leads partition n in an epoch. The shard is loaded from log and then serves.
+//
+// Every new epoch loads the shard again, even without a Resign in between: a metadata snapshot can hide that
+// another node led and wrote meanwhile.
 func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
 	r.mu.Lock()
-	if s := r.shards[n]; s != nil {
-		s.epoch = max(s.epoch, epoch)
+	old := r.shards[n]
+	if r.closed || old != nil && old.epoch >= epoch {
 		r.mu.Unlock()
 		return
+	}
+	if old != nil {
+		old.close()
 	}
 	s := &shard[In, Out]{
 		rt:      r,
@@ -56,7 +69,7 @@ func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
 		state:   loading,
 		refs:    map[uint64]call[In, Out]{},
 	}
-	s.lost.Store(int32(kerr.None))
+	s.term, s.endTerm = context.WithCancel(context.Background())
 	r.shards[n] = s
 	r.wg.Add(1) // s is running: it loads
 	r.mu.Unlock()
@@ -65,11 +78,7 @@ func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
 		s.load()
 		return
 	}
-	go func() {
-		r.loads <- struct{}{}
-		defer func() { <-r.loads }()
-		s.load()
-	}()
+	go s.loadInTurn()
 }
 
 // Resign tells that this node doesn't lead partition n any more since an epoch. Everything that waits is
@@ -82,8 +91,8 @@ func (r *Runtime[In, Out]) Resign(n, epoch int32) {
 		return
 	}
 	delete(r.shards, n)
-	r.mu.Unlock()
 	s.close()
+	r.mu.Unlock()
 }
 
 // Submit gives in to partition n's shard. done gets the reply, perhaps before Submit returns, on any
@@ -147,6 +156,7 @@ func (r *Runtime[In, Out]) Close() {
 		shards = append(shards, s)
 	}
 	clear(r.shards)
+	r.closed = true
 	r.mu.Unlock()
 	for _, s := range shards {
 		s.close()
@@ -154,7 +164,7 @@ func (r *Runtime[In, Out]) Close() {
 	r.wg.Wait()
 }
 
-// outcome is what a failed append means to whoever asked for it (broker.md 6.1).
+// outcome is what a failed append means to whoever asked for it.
 func outcome(code kerr.Code) kerr.Code {
 	switch code {
 	case kerr.None:
@@ -162,7 +172,7 @@ func outcome(code kerr.Code) kerr.Code {
 	case kerr.UnknownTopicOrPartition, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend,
 		kerr.RequestTimedOut:
 		return kerr.CoordinatorNotAvailable
-	case kerr.NotLeaderOrFollower, kerr.KafkaStorageError:
+	case kerr.NotLeaderOrFollower, kerr.FencedLeaderEpoch, kerr.KafkaStorageError:
 		return kerr.NotCoordinator
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidFetchSize:
 		return kerr.MessageTooLarge

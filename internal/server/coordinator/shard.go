@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -40,10 +41,12 @@ const (
 type shard[In Input[Out], Out any] struct {
 	rt        *Runtime[In, Out]
 	n         int32
-	epoch     int32 // guarded by rt.mu
+	epoch     int32           // of the partition's leader
+	term      context.Context // ends when the shard is closed
+	endTerm   context.CancelFunc
 	log       Log
 	committed atomic.Int64 // everything below is
-	lost      atomic.Int32 // why what isn't committed yet won't be known to be; None normally
+	lost      atomic.Int32 // why nothing more will commit in this epoch; None normally
 
 	mu      sync.Mutex
 	queue   []call[In, Out]
@@ -99,6 +102,17 @@ func (s *shard[In, Out]) submit(in In, patient bool, done func(Out)) kerr.Code {
 	return code
 }
 
+// notify queues the result of work that this shard's core started. The core bounds that work and relies on
+// the result, so the queue's limit does not apply.
+func (s *shard[In, Out]) notify(in In) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == active {
+		s.queue = append(s.queue, call[In, Out]{in, func(Out) {}})
+		s.startLocked(true)
+	}
+}
+
 // startLocked makes sure that a goroutine looks after the shard, if there is something to look at.
 func (s *shard[In, Out]) startLocked(work bool) {
 	if work && !s.running {
@@ -121,6 +135,7 @@ func (s *shard[In, Out]) close() {
 	if s.state != closed {
 		s.count(-1)
 		s.state, s.wake = closed, true
+		s.endTerm()
 		s.startLocked(true)
 	}
 	s.mu.Unlock()
@@ -172,7 +187,7 @@ func (s *shard[In, Out]) run() {
 func (s *shard[In, Out]) turn(q []call[In, Out]) {
 	now := s.rt.cfg.Clock.Now()
 	if s.core == nil && len(q) > 0 {
-		s.core = s.rt.newCore()
+		s.core = s.rt.newCore(s)
 		s.core.Loaded(now)
 	}
 	if s.core != nil {
@@ -185,7 +200,7 @@ func (s *shard[In, Out]) turn(q []call[In, Out]) {
 			s.take(now, mark)
 		}
 		s.tick(now)
-		if !now.Before(s.ripe()) {
+		if !now.Before(s.lingerDeadline()) {
 			_ = s.flush(now) // a failure has been told to whom it concerns
 			_ = s.flush(now) // what a failure left to be written
 			s.core.Forget()
@@ -195,8 +210,8 @@ func (s *shard[In, Out]) turn(q []call[In, Out]) {
 	s.alarm(now)
 }
 
-// ripe is until when the batch being gathered waits for more; zero if there is none, or nothing to wait for.
-func (s *shard[In, Out]) ripe() time.Time {
+// lingerDeadline is when the batch being gathered stops waiting for more; zero if none waits.
+func (s *shard[In, Out]) lingerDeadline() time.Time {
 	if len(s.recs) == 0 || s.rt.cfg.Linger <= 0 {
 		return time.Time{}
 	}
@@ -227,7 +242,8 @@ func (s *shard[In, Out]) take(now time.Time, mark int) {
 			return
 		}
 	}
-	if len(s.recs) == 0 {
+	if len(s.recs) == 0 && n > 0 {
+		_ = s.flush(now) // earlier steps wrote nothing, and must not fail with this one
 		s.mark, s.since = mark, now
 	}
 	for i := range e.Append {
@@ -277,7 +293,7 @@ func (s *shard[In, Out]) flush(now time.Time) kerr.Code {
 		return kerr.None
 	}
 	s.rt.Metrics.AppendFailures.Inc()
-	s.rt.cfg.Log.Warn("append failed", "topic", s.rt.cfg.Name, "partition", s.n, "error", code)
+	s.rt.limitedLog.Warn("append failed", "topic", s.rt.cfg.Name, "partition", s.n, "error", code)
 	s.core.Rollback(now, s.mark)
 	code = outcome(code)
 	s.reject(replies, code)
@@ -316,10 +332,14 @@ func (s *shard[In, Out]) append(now time.Time) kerr.Code {
 	if core, ok := s.core.(placer); ok {
 		core.Placed(int64(base), len(s.recs))
 	}
-	s.end = base + batch.Offset(len(s.recs))
-	end := s.end
-	s.log.Await(end, func(code kerr.Code) { s.onCommit(end, code) })
+	s.awaitCommit(base + batch.Offset(len(s.recs)))
 	return kerr.None
+}
+
+// awaitCommit makes everything that the core does from now on wait until the log is committed up to end.
+func (s *shard[In, Out]) awaitCommit(end batch.Offset) {
+	s.end = end
+	s.log.Await(end, func(code kerr.Code) { s.onCommit(end, code) })
 }
 
 func (s *shard[In, Out]) put(b []byte) (batch.Offset, kerr.Code) {
@@ -373,10 +393,7 @@ func (s *shard[In, Out]) goOn(then []func(), replies []Reply[Out]) {
 // release gives out what has been committed, and gives up on what wasn't in time. Its records may be
 // committed later: the state stays, and so does what follows from it; the client asks again.
 func (s *shard[In, Out]) release(now time.Time) {
-	code := kerr.Code(s.lost.Swap(int32(kerr.None)))
-	if code != kerr.None {
-		defer s.committed.Store(int64(s.end)) // later replies have nothing to wait for
-	}
+	code := kerr.Code(s.lost.Load())
 	committed := batch.Offset(s.committed.Load())
 	kept := s.held[:0]
 	for _, h := range s.held {
@@ -400,8 +417,8 @@ func (s *shard[In, Out]) release(now time.Time) {
 	s.held = kept
 }
 
-// patience is when the first reply has waited for too long, zero if none waits.
-func (s *shard[In, Out]) patience() time.Time {
+// replyDeadline is when the first reply has waited for too long, zero if none waits.
+func (s *shard[In, Out]) replyDeadline() time.Time {
 	for i := range s.held {
 		if len(s.held[i].replies) > 0 {
 			return s.held[i].deadline
@@ -435,7 +452,7 @@ func (s *shard[In, Out]) alarm(now time.Time) {
 	if s.core != nil {
 		at = s.core.Deadline()
 	}
-	for _, t := range []time.Time{s.patience(), s.ripe()} {
+	for _, t := range []time.Time{s.replyDeadline(), s.lingerDeadline()} {
 		if !t.IsZero() && (at.IsZero() || t.Before(at)) {
 			at = t
 		}

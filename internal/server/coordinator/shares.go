@@ -14,7 +14,7 @@ type Shares struct {
 // NewShares makes the share coordinator, which writes a snapshot after so many updates.
 func NewShares(cfg Config, perSnapshot int) *Shares {
 	cfg.Name = "__share_group_state"
-	return &Shares{New(cfg, func() Core[share.Input, *share.Answer] {
+	return &Shares{newRuntime(cfg, func(*shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
 		return &shareCore{share.NewStates(perSnapshot)}
 	})}
 }

@@ -1,19 +1,21 @@
 package coordinator
 
 import (
+	"context"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Outbox is what a transaction coordinator needs of its node. The methods don't block, and answer through
-// Submit.
+// Outbox is what a transaction coordinator needs from its node. The methods do not block, and call done at
+// most once, on any goroutine.
 type Outbox interface {
-	// WriteMarkers writes m to all its partitions, however long it takes; then comes txn.MarkersDone.
-	WriteMarkers(m *txn.Markers)
-	// NeedID has txn.GotID come for a transactional id.
-	NeedID(id string)
+	// WriteMarkers writes m to all its partitions and then calls done. It keeps trying until ctx ends.
+	WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func())
+	// NewProducerID allocates a producer id.
+	NewProducerID(done func(id int64, code kerr.Code))
 }
 
 // Transactions is the runtime of __transaction_state.
@@ -28,17 +30,20 @@ func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 	cfg.fill()
 	txns.Warn = cfg.Log.Warn
 	t := &Transactions{}
-	t.Runtime = New(cfg, func() Core[txn.Input, txn.Output] { return &txnCore{txn.New(txns), t} })
+	t.Runtime = newRuntime(cfg, func(s *shard[txn.Input, txn.Output]) Core[txn.Input, txn.Output] {
+		return &txnCore{txn.New(txns), t.out, s}
+	})
 	return t
 }
 
-// Attach says where markers and wishes for producer ids go.
+// Attach says where markers and requests for producer ids go.
 func (t *Transactions) Attach(out Outbox) { t.out = out }
 
 // txnCore fits the pure core to the runtime.
 type txnCore struct {
 	*txn.Core
-	t *Transactions
+	out   Outbox
+	shard *shard[txn.Input, txn.Output]
 }
 
 func (c *txnCore) Step(now time.Time, ref uint64, in txn.Input) { c.Core.Step(now, txn.Ref(ref), in) }
@@ -48,10 +53,16 @@ func (c *txnCore) Drain() Effects[txn.Output] {
 	out := Effects[txn.Output]{Append: e.Append}
 	for i := range e.Send {
 		m := &e.Send[i]
-		out.Then = append(out.Then, func() { c.t.out.WriteMarkers(m) })
+		out.Then = append(out.Then, func() {
+			c.out.WriteMarkers(c.shard.term, m, c.shard.epoch, func() {
+				c.shard.notify(&txn.MarkersDone{ID: m.ID, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch})
+			})
+		})
 	}
 	for _, id := range e.NeedIDs {
-		c.t.out.NeedID(id)
+		c.out.NewProducerID(func(producer int64, code kerr.Code) {
+			c.shard.notify(&txn.GotID{ID: id, ProducerID: producer, Code: code})
+		})
 	}
 	for _, r := range e.Replies {
 		out.Replies = append(out.Replies, Reply[txn.Output]{uint64(r.Ref), r.Out})

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -16,28 +17,27 @@ import (
 
 // outbox gives out producer ids, and completes or keeps markers.
 type outbox struct {
-	t    *Transactions
 	mu   sync.Mutex
 	keep bool
 	sent []txn.Markers
 	next int64
 }
 
-func (o *outbox) WriteMarkers(m *txn.Markers) {
+func (o *outbox) WriteMarkers(_ context.Context, m *txn.Markers, _ int32, done func()) {
 	o.mu.Lock()
 	o.sent = append(o.sent, *m)
 	keep := o.keep
 	o.mu.Unlock()
 	if !keep {
-		o.t.Submit(0, &txn.MarkersDone{ID: m.ID, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch}, func(txn.Output) {})
+		done()
 	}
 }
 
-func (o *outbox) NeedID(id string) {
+func (o *outbox) NewProducerID(done func(int64, kerr.Code)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.next++
-	o.t.Submit(0, &txn.GotID{ID: id, ProducerID: o.next}, func(txn.Output) {})
+	done(o.next, kerr.None)
 }
 
 func (o *outbox) markers() int {
@@ -49,7 +49,7 @@ func (o *outbox) markers() int {
 func newTransactions(t *testing.T) (*Transactions, *outbox) {
 	t.Helper()
 	x := NewTransactions(Config{Log: slog.New(slog.DiscardHandler), WriteTimeout: 50 * time.Millisecond}, txn.Defaults())
-	o := &outbox{t: x}
+	o := &outbox{}
 	x.Attach(o)
 	t.Cleanup(x.Close)
 	return x, o

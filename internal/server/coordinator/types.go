@@ -10,8 +10,8 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// Log is the partition under a shard. The broker's Partition is one. Every method may be called from any
-// goroutine.
+// Log is the partition under a shard, during one leader epoch: after it, appends and Await fail. Every method
+// may be called from any goroutine.
 type Log interface {
 	// AppendLocal appends one batch, stamping offsets and leader epoch, if this node leads and enough replicas
 	// are in sync. It doesn't keep the slice.
@@ -26,12 +26,14 @@ type Log interface {
 	// ReadLocal appends whole batches from the one that holds from to dst: about max bytes, at least one batch
 	// if there is one.
 	ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, error)
+	// ReportDamage says that the batch at an offset is corrupt. It returns whether another replica has a copy.
+	ReportDamage(at batch.Offset) (repairable bool)
 	LogStart() batch.Offset
 	LEO() batch.Offset
 }
 
 // Input is a request that a core understands. Reject is its reply when the runtime or the log can't serve it;
-// codes of failed appends come as coordinator outcomes (broker.md 6.1), MessageTooLarge for whatever didn't
+// codes of failed appends come as coordinator outcomes, MessageTooLarge for whatever didn't
 // fit.
 type Input[Out any] interface{ Reject(kerr.Code) Out }
 

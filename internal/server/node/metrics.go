@@ -133,9 +133,9 @@ func (n *Node) registerBroker() {
 	n.reg.Gauge(parked, &b.ParkedFetch, "Fetch")
 	n.reg.Gauge(parked, &b.ParkedProduce, "Produce")
 	n.reg.Gauge(parked, &b.ParkedShareFetch, "ShareFetch")
-	n.reg.Gauge(gauge("kafka_server_sharesessioncache_sharesessionscount", "Share sessions."), &b.ShareSessions)
+	n.reg.Gauge(gauge("kafka_server_sharesessioncache_sharesessionscount", "Share sessions."), &b.Share.Sessions)
 	n.reg.Counter(counter("kafka_server_sharesessioncache_sharesessionevictions_total",
-		"Share sessions whose connection ended first."), &b.ShareSessionEvictions)
+		"Share sessions whose connection ended first."), &b.Share.SessionEvictions)
 	n.reg.Func(gauge("kafka_server_kafkaserver_brokerstate",
 		"1 starting, 2 recovery, 3 running, 6 and 7 stopping."),
 		func() float64 { return float64(n.life.State()) })

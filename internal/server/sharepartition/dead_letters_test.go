@@ -1,4 +1,4 @@
-package broker
+package sharepartition
 
 import (
 	"testing"
@@ -9,11 +9,11 @@ import (
 )
 
 // A new view of a partition finds letters that are under way, perhaps joined or cut: what isn't is added.
-func TestPost_AddsWhatIsNotUnderWay(t *testing.T) {
+func TestDeadLetterQueue_AddsWhatIsNotUnderWay(t *testing.T) {
 	letter := func(first, last int64) share.Letter {
 		return share.Letter{Range: share.Range{First: first, Last: last}, Deliveries: 1}
 	}
-	p := &post{letters: []share.Letter{letter(10, 14), letter(3, 4)}}
+	p := &deadLetterQueue{letters: []share.Letter{letter(10, 14), letter(3, 4)}}
 	for _, l := range []share.Letter{letter(0, 20), letter(11, 13), letter(30, 30), letter(3, 4)} {
 		p.add(l)
 	}

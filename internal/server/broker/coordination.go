@@ -1,0 +1,55 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/interbroker"
+	"github.com/kalda/kalda/internal/server/sharepartition"
+	"github.com/kalda/kalda/internal/server/txnclient"
+)
+
+// initCoordination builds the clients through which transactions and share groups span brokers.
+func (b *Broker) initCoordination() {
+	c := &b.cfg
+	b.creating.log, b.checkGrowth = obs.RateLimited(c.Log), make(chan struct{}, 1)
+	peers := interbroker.Config{Self: c.NodeID, Image: b.Image, Network: c.Network, Log: c.Log}
+	if c.Node != nil {
+		peers.Listener = c.Node.InterBrokerListener
+		peers.Timeout = time.Duration(c.Node.Int("request.timeout.ms")) * time.Millisecond
+	}
+	b.txns = txnclient.New(txnclient.Config{
+		Config: peers, WriteLocal: b.writeMarker, AddLocal: b.addPartitions,
+		RetryBackoff: c.TxnRetry, RetryTimeout: c.TxnRetryMax,
+	})
+	b.persister = sharepartition.NewPersister(sharepartition.PersisterConfig{
+		Config: peers, RetryTimeout: c.ShareWait, SubmitLocal: b.shareState,
+		CreateTopic: func(done func()) {
+			b.autoCreate([]string{shareTopic}, Origin{Principal: "User:ANONYMOUS"}, done)
+		},
+	})
+	if c.Shares != nil && c.SharePersister == nil {
+		c.SharePersister = persister{b.persister}
+	}
+	b.shares = sharepartition.NewCache(sharepartition.Config{
+		Config: peers, MaxSessions: c.ShareSessions, Persister: b.persister, Metrics: &b.m.Share, Now: c.Now,
+		Hosted: b.PartitionByID, TopicConfig: b.topicConfig, Forward: b.toController,
+		GroupConfig: func(img *meta.Image, id string) config.ShareConfig {
+			return c.ShareGroup(img.Config(meta.ConfigGroup, id), b.dynamic(img))
+		},
+	})
+}
+
+// closeCoordination stops everything that writes to partitions on its own, before the logs are closed.
+func (b *Broker) closeCoordination() {
+	b.persister.Close()
+	b.shares.Close()
+	for _, coordinator := range []interface{ Close() }{b.cfg.Transactions, b.cfg.Groups, b.cfg.Shares} {
+		if coordinator != nil {
+			coordinator.Close()
+		}
+	}
+	b.txns.Close()
+}

@@ -1,0 +1,114 @@
+package coordinator
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// preparedLog ends with a PrepareCommit of the transactional id x.
+func preparedLog(t *testing.T) *memLog {
+	x, o := newTransactions(t)
+	o.keep = true
+	log := &memLog{}
+	x.Lead(0, 1, log)
+	submit[*txn.Ended](t, x, begin(t, x))
+	x.Close()
+	return log
+}
+
+func TestNewLeaderSendsNoMarkersForAnUnreplicatedDecision(t *testing.T) {
+	for outcome, want := range map[kerr.Code]int{kerr.None: 1, kerr.NotLeaderOrFollower: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			log := preparedLog(t)
+			log.hold = true
+			x, o := newTransactions(t)
+			x.Lead(0, 2, log)
+			d := submit[*txn.Described](t, x, &txn.Describe{ID: "x"})
+			if d.Code != kerr.CoordinatorNotAvailable || o.markers() != 0 {
+				t.Fatalf("before the commit: %v, %d markers", d.Code, o.markers())
+			}
+			log.commit(outcome)
+			synctest.Wait()
+			d = submit[*txn.Described](t, x, &txn.Describe{ID: "x"})
+			if o.markers() != want || (d.Code == kerr.None) != (outcome == kerr.None) {
+				t.Errorf("after %v: %v, %d markers", outcome, d.Code, o.markers())
+			}
+		})
+	}
+}
+
+func TestMarkersAreNeverUnderWayTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := preparedLog(t)
+		x, o := newTransactions(t)
+		o.keep = true
+		x.Lead(0, 2, log)
+		y := submit[*txn.Inited](t, x, &txn.Init{ID: "y", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
+		end := submit[*txn.Ended](t, x, &txn.End{ID: "y", ProducerID: y.ProducerID, Epoch: y.Epoch, Client: 2})
+		log.fail(kerr.NotEnoughReplicas)
+		submit[*txn.Done](t, x, &txn.MarkersDone{ID: "y", ProducerID: y.ProducerID, ProducerEpoch: end.Epoch})
+		time.Sleep(time.Minute)
+		x.Close()
+		var ids []string
+		for _, m := range o.sent {
+			ids = append(ids, m.ID)
+		}
+		if !slices.Equal(ids, []string{"x", "y", "y"}) {
+			t.Errorf("markers were sent for %v; only y's completion failed", ids)
+		}
+	})
+}
+
+func TestLeadershipReturnsWithoutAResign(t *testing.T) {
+	a, b, log := newGroups(t, Config{}), newGroups(t, Config{}), &memLog{}
+	a.Lead(0, 1, log)
+	do[*group.Codes](t, a, 0, commit("g", 1))
+	b.Lead(0, 2, log)
+	do[*group.Codes](t, b, 0, commit("g", 2))
+	a.Lead(0, 3, log)
+	if got := offsets(t, a, "g"); !slices.Equal(got, []int64{2}) {
+		t.Errorf("offsets %v, want the other leader's commit", got)
+	}
+}
+
+func TestDamageIsSkippedOnlyWithoutAnotherReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, log := newGroups(t, Config{}), &memLog{}
+		g.Lead(0, 1, log)
+		do[*group.Codes](t, g, 0, commit("g", 1))
+		do[*group.Codes](t, g, 0, commit("g", 2))
+		log.batches[1][70] ^= 1
+		log.replicated.Store(true)
+		g.Lead(0, 2, log)
+		if got := do[*group.Fetched](t, g, 0, fetch("g")); got.Code != kerr.CoordinatorNotAvailable {
+			t.Fatalf("served %+v although another replica has the newer commit", got)
+		}
+		log.replicated.Store(false)
+		time.Sleep(2 * loadRetryPause)
+		if got := offsets(t, g, "g"); !slices.Equal(got, []int64{1}) {
+			t.Errorf("offsets %v as the last replica", got)
+		}
+	})
+}
+
+func TestNothingRunsAfterClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, o := newTransactions(t)
+		log := &memLog{}
+		x.Lead(0, 1, log)
+		begin(t, x)
+		x.Close()
+		x.Lead(0, 2, log)
+		before := log.appends()
+		time.Sleep(time.Hour) // the open transaction would time out
+		if log.appends() != before || o.markers() != 0 {
+			t.Errorf("%d appends and %d markers after Close", log.appends()-before, o.markers())
+		}
+	})
+}

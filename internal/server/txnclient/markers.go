@@ -1,0 +1,197 @@
+package txnclient
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/interbroker"
+)
+
+// markerRetryPause separates two attempts at the partitions that did not take their marker.
+const markerRetryPause = 100 * time.Millisecond
+
+// Marker ends a producer's transaction on one partition.
+type Marker struct {
+	ProducerID       int64
+	ProducerEpoch    int16
+	Commit           bool
+	CoordinatorEpoch int32
+	Version          int8 // transaction.version
+}
+
+// Batch encodes the marker as a control batch.
+func (m *Marker) Batch(timestamp int64) ([]byte, error) {
+	h := batch.NoProducer(0, 0, timestamp)
+	h.ProducerID, h.ProducerEpoch, h.Transactional, h.Control = m.ProducerID, m.ProducerEpoch, true, true
+	return batch.Build(nil, h, []batch.Record{record.TxnMarker(m.Commit, m.CoordinatorEpoch)})
+}
+
+// markerJob writes one transaction's markers in rounds. Each round tries the partitions that remain.
+type markerJob struct {
+	client *Client
+	ctx    context.Context
+	id     string
+	marker Marker
+	done   func()
+
+	mu      sync.Mutex
+	pending int // results that this round still expects
+	failed  []record.TxnTopic
+	fenced  bool
+}
+
+// WriteMarkers writes a decided transaction's markers and calls done when all are committed. It gives up
+// without calling done if ctx ends, or if a partition knows a higher producer or coordinator epoch.
+func (c *Client) WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func()) {
+	j := &markerJob{client: c, ctx: ctx, id: m.ID, done: done, marker: Marker{
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Commit: m.Commit,
+		CoordinatorEpoch: coordinatorEpoch, Version: int8(m.Client),
+	}}
+	j.startRound(m.Topics)
+}
+
+func (j *markerJob) startRound(topics []record.TxnTopic) {
+	if j.ctx.Err() != nil {
+		return
+	}
+	cfg := &j.client.cfg
+	img := cfg.Image()
+	// A coordinator starts just before the image that elected it is published. An older image may lack
+	// topics of the transaction, which would be mistaken for deleted ones.
+	if p := statePartition(img, j.id); p == nil || p.LeaderEpoch < j.marker.CoordinatorEpoch {
+		j.retryLater(topics)
+		return
+	}
+	j.pending = 1 // so that the round cannot end before everything is sent
+	for _, t := range topics {
+		j.pending += len(t.Partitions)
+	}
+	remote := map[meta.NodeID][]record.TxnTopic{}
+	for _, t := range topics {
+		topic := img.Topic(t.Topic)
+		for _, n := range t.Partitions {
+			switch p := topic.Partition(n); {
+			case p == nil: // deleted
+				j.countResult()
+			case p.Leader == meta.NoNode:
+				j.onResult(t.Topic, n, kerr.LeaderNotAvailable)
+			case p.Leader == cfg.Self:
+				cfg.WriteLocal(&j.marker, t.Topic, n, func(code kerr.Code) { j.onResult(t.Topic, n, code) })
+			default:
+				remote[p.Leader] = appendPartition(remote[p.Leader], t.Topic, n)
+			}
+		}
+	}
+	for leader, led := range remote {
+		j.client.markers.Add(leader, markerItem{j, led})
+	}
+	j.countResult()
+}
+
+// onResult may run under a partition's lock.
+func (j *markerJob) onResult(topic string, partition int32, code kerr.Code) {
+	j.mu.Lock()
+	switch code {
+	case kerr.None, kerr.UnsupportedForMessageFormat:
+	case kerr.InvalidProducerEpoch, kerr.TransactionCoordinatorFenced:
+		j.fenced = true
+		j.client.cfg.Log.Info("transaction marker was fenced by a higher epoch", "transactional.id", j.id,
+			"producer.id", j.marker.ProducerID, "epoch", j.marker.ProducerEpoch, "topic", topic,
+			"partition", partition, "error", code)
+	default:
+		j.failed = appendPartition(j.failed, topic, partition)
+	}
+	j.mu.Unlock()
+	j.countResult()
+}
+
+func (j *markerJob) countResult() {
+	j.mu.Lock()
+	j.pending--
+	if j.pending > 0 || j.fenced {
+		j.mu.Unlock()
+		return
+	}
+	failed := j.failed
+	j.failed = nil
+	j.mu.Unlock()
+	if len(failed) > 0 {
+		j.retryLater(groupByTopic(failed))
+	} else {
+		j.done()
+	}
+}
+
+func (j *markerJob) retryLater(topics []record.TxnTopic) {
+	time.AfterFunc(markerRetryPause, func() { j.startRound(topics) })
+}
+
+// markerItem is the part of a round that goes to one broker.
+type markerItem struct {
+	job    *markerJob
+	topics []record.TxnTopic
+}
+
+// sendMarkers puts each producer into a request once, because the response is keyed by producer id.
+func sendMarkers(call interbroker.Call, items []markerItem) (deferred []markerItem) {
+	req := kmsg.NewPtrWriteTxnMarkersRequest()
+	byProducer := map[int64]results{}
+	var sent []markerItem
+	for _, item := range items {
+		switch id := item.job.marker.ProducerID; {
+		case item.job.ctx.Err() != nil:
+		case byProducer[id] != nil:
+			deferred = append(deferred, item)
+		default:
+			byProducer[id], sent = results{}, append(sent, item)
+			req.Markers = append(req.Markers, item.encode())
+		}
+	}
+	if len(sent) == 0 {
+		return nil
+	}
+	if resp, err := call(req); err == nil {
+		for _, m := range resp.(*kmsg.WriteTxnMarkersResponse).Markers {
+			if r := byProducer[m.ProducerID]; r != nil {
+				r.readMarkers(m.Topics)
+			}
+		}
+	}
+	for _, item := range sent {
+		for _, t := range item.topics {
+			for _, n := range t.Partitions {
+				item.job.onResult(t.Topic, n, byProducer[item.job.marker.ProducerID].code(t.Topic, n))
+			}
+		}
+	}
+	return deferred
+}
+
+func (item markerItem) encode() kmsg.WriteTxnMarkersRequestMarker {
+	m := &item.job.marker
+	out := kmsg.WriteTxnMarkersRequestMarker{
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Committed: m.Commit,
+		CoordinatorEpoch: m.CoordinatorEpoch, TransactionVersion: m.Version,
+	}
+	for _, t := range item.topics {
+		out.Topics = append(out.Topics,
+			kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return out
+}
+
+func (r results) readMarkers(topics []kmsg.WriteTxnMarkersResponseMarkerTopic) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			r[topicPartition{t.Topic, p.Partition}] = kerr.Code(p.ErrorCode)
+		}
+	}
+}
