@@ -1,0 +1,243 @@
+package zab
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// finalizeWait is how long a server that has a quorum for its vote waits for a better one.
+const finalizeWait = 200 * time.Millisecond
+
+// election is the state of a server that is looking for a leader.
+type election struct {
+	*Node
+	latest     map[ServerID]jute.Notification // from each voter
+	lostLeader ServerID                       // its vote is not worth waiting for
+	began      Time
+	notBefore  Time // no decision before this, so that a role that fails at once is not retried in a loop
+	interval   time.Duration
+	resendAt   Time
+	decideAt   Time // when finalizeWait ends; Never without a quorum
+}
+
+// startElection gives up the present role.
+func (n *Node) startElection(reason string) {
+	previous := n.status
+	n.endRole(reason, func() {
+		e := &election{Node: n, lostLeader: previous.Leader, began: n.now}
+		if previous.Phase == Discovery || previous.Phase == Synchronization {
+			e.notBefore = n.now + n.cfg.MinResend
+		}
+		n.election = e
+		e.beginRound()
+	})
+}
+
+func (e *election) beginRound() {
+	e.round++
+	e.latest = map[ServerID]jute.Notification{}
+	e.interval, e.resendAt = e.cfg.MinResend, e.now+e.cfg.MinResend
+	e.changeVote(e.ownVote())
+	e.tally()
+}
+
+// ownVote returns the vote that a server begins each round with.
+func (n *Node) ownVote() jute.Vote {
+	switch {
+	case !n.active.IsVoter(n.cfg.ID):
+		return jute.Vote{Leader: math.MinInt64, Zxid: math.MinInt64, Epoch: math.MinInt64}
+	case n.blank:
+		return jute.Vote{Leader: n.cfg.ID, Zxid: -1}
+	}
+	return jute.Vote{Leader: n.cfg.ID, Zxid: n.lastZxid(), Epoch: n.currentEpoch}
+}
+
+func compareHistories(a, b jute.Vote) int {
+	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Zxid, b.Zxid))
+}
+
+// prefers orders votes by epoch, zxid and id. A server without weight loses to any other.
+func (n *Node) prefers(a, b jute.Vote) bool {
+	if !n.active.canLead(a.Leader) || a.Zxid < 0 {
+		return false
+	}
+	return !n.active.canLead(b.Leader) || cmp.Or(compareHistories(a, b), cmp.Compare(a.Leader, b.Leader)) > 0
+}
+
+func (n *Node) notify(to ...ServerID) {
+	m := jute.Notification{State: n.status.State, Vote: n.vote, Round: n.round, Config: n.active.Text()}
+	for _, id := range to {
+		n.net.Notify(id, m)
+	}
+}
+
+func (e *election) changeVote(v jute.Vote) {
+	e.vote, e.decideAt = v, Never
+	e.notify(e.otherVoters()...)
+}
+
+// beginBroadcast starts service, and tells those who were looking so that they need not ask again.
+func (n *Node) beginBroadcast() {
+	n.vote.Epoch = n.currentEpoch // Apache's servers join only a quorum whose votes name one epoch.
+	n.notify(slices.Sorted(maps.Keys(n.seekers))...)
+	n.enterPhase(Broadcast)
+}
+
+// Notified handles an election message.
+func (n *Node) Notified(now Time, from ServerID, m jute.Notification) {
+	n.now = now
+	if _, member := n.lastSeen().Member(from); member && m.State == jute.Looking {
+		n.seekers[from] = m.Vote
+	}
+	theirs := n.senderMembership(from, m.Config)
+	switch {
+	case n.election != nil:
+		n.election.onNotification(from, m, theirs)
+	case n.status.State == jute.Looking || m.State != jute.Looking:
+	case n.leader != nil && n.leader.step == stepConnected && m.Round >= n.round && n.prefers(m.Vote, n.vote):
+		n.startElection("a better candidate appeared before a quorum connected")
+	default:
+		n.notify(from)
+	}
+}
+
+// senderMembership returns the membership in a notification, or our own if that one is of no use.
+func (n *Node) senderMembership(from ServerID, text string) *Membership {
+	if text == "" || text == n.active.Text() {
+		return n.active
+	}
+	theirs, err := n.cfg.ParseMembership(text)
+	if err != nil {
+		n.warnf("server %d sent an invalid configuration: %v", from, err)
+		return n.active
+	}
+	sameRole := func(a, b Member) bool { return a.ID == b.ID && a.Observer == b.Observer }
+	if theirs.Version == n.active.Version && !slices.EqualFunc(theirs.Members, n.active.Members, sameRole) {
+		n.warnf("server %d has a different server list: %q", from, theirs.Lines)
+	}
+	if !n.cfg.Reconfig {
+		return n.active
+	}
+	return theirs
+}
+
+func (e *election) onNotification(from ServerID, m jute.Notification, theirs *Membership) {
+	if theirs.Version > e.active.Version {
+		e.activate(theirs)
+		e.beginRound()
+		if e.election != e {
+			return
+		}
+	}
+	if m.State == jute.Looking {
+		if behind := e.considerVote(from, m); behind || theirs.Version < e.active.Version {
+			e.notify(from)
+		}
+	}
+	if e.isVoter(from) {
+		e.latest[from] = m
+		e.tally()
+	}
+}
+
+// considerVote adopts a later round or a better vote. It reports whether the sender should hear ours.
+func (e *election) considerVote(from ServerID, m jute.Notification) (senderIsBehind bool) {
+	switch {
+	case e.blank || m.Vote.Zxid == -1 || !e.isVoter(from):
+	case m.Round > e.round:
+		e.round = m.Round
+		if own := e.ownVote(); e.prefers(m.Vote, own) {
+			e.changeVote(m.Vote)
+		} else {
+			e.changeVote(own)
+		}
+	case m.Round == e.round && e.prefers(m.Vote, e.vote):
+		e.changeVote(m.Vote)
+	default:
+		// A repeated message gets no answer, or two servers that cannot agree would answer each other forever.
+		return (m.Round < e.round || m.Vote != e.vote) && m != e.latest[from]
+	}
+	return false
+}
+
+func (e *election) agrees(id ServerID) bool {
+	m, ok := e.latest[id]
+	return id == e.cfg.ID || ok && m.Round == e.round && m.Vote == e.vote
+}
+
+// tally ends the election if there is a leader to join or the vote has won.
+func (e *election) tally() {
+	if e.now < e.notBefore {
+		return
+	}
+	if m, ok := e.sittingLeader(); ok {
+		if !e.wouldLoseStandaloneData(m.Vote) {
+			e.round = m.Round
+			e.assumeRole(m.Vote)
+		}
+		return
+	}
+	if e.blank || !e.active.canLead(e.vote.Leader) || !e.isQuorum(e.agrees) {
+		e.decideAt = Never
+		return
+	}
+	e.decideAt = min(e.decideAt, e.now+finalizeWait)
+	awaited := func(id ServerID) bool {
+		_, heard := e.latest[id]
+		return !e.agrees(id) && (heard || id != e.lostLeader)
+	}
+	if e.now >= e.decideAt || !slices.ContainsFunc(e.otherVoters(), awaited) {
+		e.assumeRole(e.vote)
+	}
+}
+
+// sittingLeader finds a server that says it leads and has a quorum behind it. Once the others have had time
+// to answer, this server counts itself, since the leader may be waiting for it to complete the quorum.
+func (e *election) sittingLeader() (jute.Notification, bool) {
+	for _, leader := range e.otherVoters() {
+		supports := func(id ServerID) bool {
+			if id == e.cfg.ID {
+				return e.now >= e.began+e.cfg.MinResend
+			}
+			return e.latest[id].State != jute.Looking && e.latest[id].Vote.Leader == leader
+		}
+		if m := e.latest[leader]; m.State == jute.Leading && supports(leader) && e.active.IsQuorum(supports) {
+			return m, true
+		}
+	}
+	return jute.Notification{}, false
+}
+
+// wouldLoseStandaloneData guards a standalone server that is grown into an ensemble. If the new, empty
+// servers elected a leader among themselves, following it would erase acknowledged writes.
+func (e *election) wouldLoseStandaloneData(elected jute.Vote) bool {
+	if e.acceptedEpoch > 0 || elected.Zxid >= e.lastZxid() {
+		return false
+	}
+	e.decideAt = Never
+	e.warnf("not following server %d: it was elected at zxid %v, and this server holds standalone data up to "+
+		"%v. To keep that data, stop the other servers, empty their version-2 directories and start them again",
+		elected.Leader, elected.Zxid, e.lastZxid())
+	return true
+}
+
+func (e *election) tick() {
+	if e.now < min(e.resendAt, e.decideAt) {
+		return
+	}
+	if e.tally(); e.election != e || e.now < e.resendAt {
+		return
+	}
+	if e.interval >= e.cfg.MaxResend {
+		e.warnf("no quorum, so writes are refused: of the other voters %v, this server has heard from %v",
+			e.otherVoters(), slices.Sorted(maps.Keys(e.latest)))
+	}
+	e.interval = min(2*e.interval, e.cfg.MaxResend)
+	e.resendAt = e.now + e.interval
+	e.notify(e.otherVoters()...)
+}

@@ -1,0 +1,343 @@
+package zab
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// step is how far a leader and one learner have come in their handshake. A leader's own step is the furthest
+// to which it may take a learner.
+type step uint8
+
+const (
+	stepConnected    step = iota // FOLLOWERINFO or OBSERVERINFO was sent
+	stepEpochOffered             // LEADERINFO
+	stepEpochAcked               // ACKEPOCH
+	stepSyncing                  // the history and NEWLEADER
+	stepSynced                   // the ACK of NEWLEADER
+	stepServing                  // UPTODATE
+)
+
+// leader is the state of an elected server.
+type leader struct {
+	*Node
+	step     step
+	stepAt   Time
+	epoch    int64
+	peers    []*peer
+	nextPing Time
+	deferred []deferredPacket
+}
+
+// peer is a leader's record of a connected learner. Its acknowledgements end with its link, because a
+// learner that reconnects may be told to truncate what it acknowledged.
+type peer struct {
+	id       ServerID
+	link     LinkID
+	observer bool
+	step     step
+	heardAt  Time
+
+	acceptedEpoch int64
+	promised      bool      // it accepted the epoch from this leader first
+	summary       jute.Vote // its currentEpoch and last zxid
+
+	acked     Zxid
+	awaited   Zxid // a proposal that it must acknowledge within syncLimit of awaitedAt
+	awaitedAt Time
+}
+
+func (n *Node) lead() {
+	l := &leader{Node: n, stepAt: n.now, nextPing: n.now + n.cfg.Tick/2}
+	n.leader = l
+	n.status = Status{State: jute.Leading, Leader: n.cfg.ID}
+	n.enterPhase(Discovery)
+	for len(n.early) > 0 && n.leader == l {
+		e := popFront(&n.early)
+		l.receive(e.link, e.info)
+	}
+	l.advance()
+}
+
+// Learners lists the learners connected to a leader.
+func (n *Node) Learners() (out []LearnerStatus) {
+	if n.leader == nil {
+		return nil
+	}
+	for _, p := range n.leader.peers {
+		out = append(out, LearnerStatus{p.id, p.link, p.observer, p.step == stepServing})
+	}
+	return out
+}
+
+func (l *leader) peerOn(link LinkID) *peer {
+	for _, p := range l.peers {
+		if p.link == link {
+			return p
+		}
+	}
+	return nil
+}
+
+func (l *leader) peerWithID(id ServerID) *peer {
+	for _, p := range l.peers {
+		if p.id == id {
+			return p
+		}
+	}
+	return nil
+}
+
+// selfAnd returns the set of this server and the followers that meet a condition.
+func (l *leader) selfAnd(condition func(*peer) bool) func(ServerID) bool {
+	return func(id ServerID) bool {
+		p := l.peerWithID(id)
+		return id == l.cfg.ID || p != nil && !p.observer && condition(p)
+	}
+}
+
+func (l *leader) reached(s step) func(ServerID) bool {
+	return l.selfAnd(func(p *peer) bool { return p.step >= s })
+}
+
+func (l *leader) drop(p *peer, cause error) {
+	l.warnf("dropping learner %d: %v", p.id, cause)
+	l.net.Close(p.link)
+	l.peers = slices.DeleteFunc(l.peers, func(other *peer) bool { return other == p })
+}
+
+func (l *leader) receive(link LinkID, packet jute.Packet) {
+	if p := l.peerOn(link); p != nil {
+		p.heardAt = l.now
+		if err := l.onPacket(p, packet); err != nil {
+			l.drop(p, err)
+		}
+	} else if err := l.onLearnerInfo(link, packet); err != nil {
+		l.warnf("rejecting a learner: %v", err)
+		l.net.Close(link)
+	}
+}
+
+func (l *leader) onPacket(p *peer, packet jute.Packet) error {
+	switch t := packet.Type; {
+	case p.step >= stepSynced && t == jute.PacketAck:
+		return l.onAck(p, packet.Zxid)
+	case p.step == stepServing && (t == jute.PacketRequest || t == jute.PacketPing || t == jute.PacketRevalidate):
+		return l.app.SessionPacket(p.link, packet)
+	case p.step == stepEpochOffered && t == jute.PacketAckEpoch:
+		return l.onAckEpoch(p, packet)
+	case p.step == stepSyncing && t == jute.PacketAck && packet.Zxid == epochStart(l.epoch):
+		p.step = stepSynced
+		l.advance()
+		return nil
+	}
+	return unexpected(packet)
+}
+
+func unexpected(p jute.Packet) error { return fmt.Errorf("unexpected %v with zxid %v", p.Type, p.Zxid) }
+
+func (l *leader) onLearnerInfo(link LinkID, packet jute.Packet) error {
+	var info jute.LearnerInfo
+	d := jute.NewDecoder(packet.Data, 0)
+	info.Decode(d)
+	switch {
+	case packet.Type != jute.PacketFollowerInfo && packet.Type != jute.PacketObserverInfo,
+		packet.Zxid.Epoch() >= math.MaxInt32:
+		return unexpected(packet)
+	case d.Err() != nil || info.Protocol < jute.QuorumProtocol:
+		return fmt.Errorf("its %v is malformed or predates ZooKeeper 3.4", packet.Type)
+	case info.Server == l.cfg.ID:
+		return fmt.Errorf("it has this server's id %d; check the myid files", info.Server)
+	case l.cfg.Reconfig && info.ConfigVersion > l.lastSeen().Version:
+		return fmt.Errorf("server %d has the newer configuration %v", info.Server, info.ConfigVersion)
+	}
+	if old := l.peerWithID(info.Server); old != nil {
+		if old.step >= stepSyncing {
+			// Two servers with one id must not take turns acknowledging. If the old link is merely left over
+			// from a reboot, the ping breaks it and the next attempt succeeds.
+			l.ping(old)
+			return fmt.Errorf("server %d is already connected; if this repeats, check the myid files", old.id)
+		}
+		l.drop(old, errors.New("it connected again"))
+	}
+	l.peers = append(l.peers, &peer{
+		id: info.Server, link: link, observer: packet.Type == jute.PacketObserverInfo, heardAt: l.now,
+		acceptedEpoch: packet.Zxid.Epoch(),
+	})
+	l.advance()
+	return nil
+}
+
+func (l *leader) onAckEpoch(p *peer, packet jute.Packet) error {
+	d := jute.NewDecoder(packet.Data, 0)
+	p.summary = jute.Vote{Epoch: int64(d.Int()), Zxid: packet.Zxid}
+	if d.Err() != nil {
+		return fmt.Errorf("ACKEPOCH: %w", d.Err())
+	}
+	ahead := compareHistories(p.summary, jute.Vote{Epoch: l.currentEpoch, Zxid: l.lastZxid()}) > 0
+	if ahead && l.currentEpoch < l.epoch && l.active.canLead(p.id) {
+		l.startElection(fmt.Sprintf("server %d has a more recent history (epoch %d, zxid %v)",
+			p.id, p.summary.Epoch, p.summary.Zxid))
+		return nil
+	}
+	p.step, p.promised = stepEpochAcked, p.summary.Epoch != -1 && p.summary.Zxid != -1 && !ahead
+	l.advance()
+	return nil
+}
+
+// advance takes each learner as far as the leader has come, then the leader as far as a quorum allows.
+func (l *leader) advance() {
+	for _, p := range l.peers {
+		if l.leader == l {
+			l.advancePeer(p)
+		}
+	}
+	switch {
+	case l.leader != l || l.afterFlush != nil:
+	case l.step == stepConnected && l.isQuorum(l.reached(stepConnected)):
+		l.chooseEpoch()
+	case l.step == stepEpochOffered && l.isQuorum(l.selfAnd(func(p *peer) bool { return p.promised })):
+		l.beginSynchronization()
+	case l.step == stepSyncing && l.isQuorum(l.reached(stepSynced)):
+		l.establish()
+	}
+}
+
+func (l *leader) moveTo(s step) {
+	l.step, l.stepAt = s, l.now
+	l.advance()
+}
+
+func (l *leader) advancePeer(p *peer) {
+	switch {
+	case p.step >= l.step:
+	case p.step == stepConnected:
+		l.offerEpoch(p)
+	case p.step == stepEpochAcked:
+		l.synchronize(p)
+	case p.step == stepSynced:
+		p.step, p.heardAt = stepServing, l.now
+		l.net.Send(p.link, jute.Packet{Type: jute.PacketUpToDate, Zxid: -1})
+	}
+}
+
+func (l *leader) chooseEpoch() {
+	l.epoch = l.acceptedEpoch + 1
+	for _, p := range l.peers {
+		l.epoch = max(l.epoch, p.acceptedEpoch+1)
+	}
+	l.storeAcceptedEpoch(l.epoch)
+	l.whenDurable(func() { l.moveTo(stepEpochOffered) })
+}
+
+func (l *leader) offerEpoch(p *peer) {
+	// A member that promised a later epoch to a failed candidate can never follow this one, so the ensemble
+	// moves past that epoch. One whose history is from a later epoch has foreign data, and is left to refuse.
+	if vote, ok := l.seekers[p.id]; ok && p.acceptedEpoch > l.epoch && vote.Epoch <= l.epoch {
+		l.storeAcceptedEpoch(p.acceptedEpoch)
+		l.startElection(fmt.Sprintf("server %d has accepted the later epoch %d", p.id, p.acceptedEpoch))
+		return
+	}
+	p.step, p.heardAt = stepEpochOffered, l.now
+	l.net.Send(p.link, jute.Packet{
+		Type: jute.PacketLeaderInfo, Zxid: epochStart(l.epoch), Data: jute.AppendInt(nil, jute.QuorumProtocol),
+	})
+}
+
+// beginSynchronization makes the leader's whole log the initial history of the epoch.
+func (l *leader) beginSynchronization() {
+	l.deliverAll()
+	if l.cfg.Reconfig && l.lastSeen().Version == 0 {
+		// The first leader gives the configuration a version, so that it outranks a joining server's.
+		first := *l.active
+		first.Version = epochStart(l.epoch)
+		l.setProposed(&first)
+	}
+	l.storeCurrentEpoch(l.epoch)
+	l.enterPhase(Synchronization)
+	l.whenDurable(func() { l.moveTo(stepSyncing) })
+}
+
+// synchronize sends a learner the history. From here on it gets every proposal and commit.
+func (l *leader) synchronize(p *peer) {
+	p.step, p.heardAt, p.acked = stepSyncing, l.now, l.history.Last()
+	l.net.SendCatchUp(p.link, l.planCatchUp(p.id, p.summary.Zxid))
+	// The learner activates this membership at UPTODATE, so it has to be committed by then.
+	membership := l.lastSeen()
+	if l.step == stepServing {
+		membership = l.active
+	}
+	l.net.Send(p.link, jute.Packet{
+		Type: jute.PacketNewLeader, Zxid: epochStart(l.epoch), Data: []byte(membership.Text()),
+	})
+	if !p.observer {
+		for i := range l.uncommitted {
+			l.net.Send(p.link, l.uncommitted[i].packet())
+		}
+	}
+}
+
+// establish commits the initial history, which completes any reconfiguration that was interrupted.
+func (l *leader) establish() {
+	stays := keepsLeader(l.active, l.lastSeen(), l.cfg.ID)
+	l.activate(l.lastSeen())
+	l.moveTo(stepServing)
+	if stays {
+		l.beginBroadcast()
+	} else {
+		l.startElection("the membership changed")
+	}
+}
+
+func (l *leader) tick() {
+	if l.now < l.nextPing {
+		return
+	}
+	l.nextPing = l.now + l.cfg.Tick/2
+	for _, p := range slices.Clone(l.peers) {
+		if err := l.checkPeer(p); err != nil {
+			l.drop(p, err)
+		} else if p.step >= stepSyncing && l.step == stepServing {
+			l.ping(p)
+		}
+	}
+	if err := l.checkLeadership(); err != nil {
+		l.startElection(err.Error())
+	}
+}
+
+func (l *leader) ping(p *peer) {
+	l.net.Send(p.link, jute.Packet{Type: jute.PacketPing, Zxid: l.NextZxid() - 1})
+}
+
+func (l *leader) checkPeer(p *peer) error {
+	switch silence := l.now - p.heardAt; {
+	case p.step < stepServing:
+		if silence > l.cfg.InitTimeout {
+			return fmt.Errorf("it did not synchronize within %v (initLimit)", l.cfg.InitTimeout)
+		}
+	case silence > l.cfg.SyncTimeout:
+		return fmt.Errorf("it was silent for %v (syncLimit)", l.cfg.SyncTimeout)
+	case p.observer || p.acked >= p.awaited:
+		p.awaited, p.awaitedAt = l.lastZxid(), l.now
+	case l.now-p.awaitedAt > l.cfg.SyncTimeout:
+		return fmt.Errorf("it did not acknowledge %v within %v (syncLimit)", p.awaited, l.cfg.SyncTimeout)
+	}
+	return nil
+}
+
+func (l *leader) checkLeadership() error {
+	switch {
+	case l.step < stepServing && l.now-l.stepAt > l.cfg.InitTimeout:
+		return fmt.Errorf("no quorum completed %v within %v (initLimit)", l.status.Phase, l.cfg.InitTimeout)
+	case l.step == stepServing && !l.isQuorum(l.reached(stepSyncing)):
+		return errors.New("the leader lost its quorum")
+	case l.epochExhausted():
+		return errors.New("the epoch has run out of zxids")
+	}
+	return l.checkDisk()
+}
