@@ -92,11 +92,12 @@ func (l *leader) peerWithID(id ServerID) *peer {
 	return nil
 }
 
-// selfAnd returns the set of this server and the followers that meet a condition.
+// selfAnd returns the set of this server and the followers that meet a condition. Until the epoch is
+// established it includes observers, since one may not know yet that the proposed membership promotes it.
 func (l *leader) selfAnd(condition func(*peer) bool) func(ServerID) bool {
 	return func(id ServerID) bool {
 		p := l.peerWithID(id)
-		return id == l.cfg.ID || p != nil && !p.observer && condition(p)
+		return id == l.cfg.ID || p != nil && (!p.observer || l.step < stepServing) && condition(p)
 	}
 }
 
@@ -105,8 +106,12 @@ func (l *leader) reached(s step) func(ServerID) bool {
 }
 
 func (l *leader) drop(p *peer, cause error) {
-	l.warnf("dropping learner %d: %v", p.id, cause)
 	l.net.Close(p.link)
+	l.forget(p, cause)
+}
+
+func (l *leader) forget(p *peer, cause error) {
+	l.warnf("dropping learner %d: %v", p.id, cause)
 	l.peers = slices.DeleteFunc(l.peers, func(other *peer) bool { return other == p })
 }
 

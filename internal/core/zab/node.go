@@ -156,7 +156,7 @@ func (n *Node) LinkClosed(now Time, link LinkID, cause error) {
 	switch {
 	case n.leader != nil:
 		if p := n.leader.peerOn(link); p != nil {
-			n.leader.drop(p, cause)
+			n.leader.forget(p, cause)
 		}
 	case n.learner != nil && n.learner.link == link:
 		n.learner.onLinkClosed(cause)
