@@ -44,11 +44,11 @@ var basicKeys = []schema.Key{
 		Doc: "Ticks that a follower may take to connect and synchronise. Required in an ensemble.",
 	},
 	{
-		Name: "localSessionsEnabled", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "localSessionsEnabled", Type: schema.Boolean, Default: "false",
 		Doc: "Sessions that only their server knows, until they need more.",
 	},
 	{
-		Name: "localSessionsUpgradingEnabled", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "localSessionsUpgradingEnabled", Type: schema.Boolean, Default: "false",
 		Doc: "Let a local session become a global one when it makes an ephemeral node.",
 	},
 	{
@@ -73,15 +73,15 @@ var basicKeys = []schema.Key{
 	},
 	{
 		Name: "peerType", Type: schema.Str, Default: "participant",
-		Valid: "anycase:participant,observer", Status: schema.Later,
-		Doc: "Whether this server votes.",
+		Valid: "anycase:participant,observer",
+		Doc:   "Whether this server votes.",
 	},
 	{
-		Name: "quorumListenOnAllIPs", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "quorumListenOnAllIPs", Type: schema.Boolean, Default: "false",
 		Doc: "Listen to the other servers on all addresses, not only on that of the server line.",
 	},
 	{
-		Name: "reconfigEnabled", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "reconfigEnabled", Type: schema.Boolean, Default: "false",
 		Doc: "Allow the ensemble to be changed while it runs.",
 	},
 	{
@@ -127,7 +127,7 @@ var dataKeys = []schema.Key{
 		Doc: "Log which nodes go when a session ends.",
 	},
 	{
-		Name: "commitLogCount", Type: schema.Int, Default: "500", Valid: "0..", Status: schema.Later,
+		Name: "commitLogCount", Type: schema.Int, Default: "500", Valid: "0..",
 		Doc: "Transactions kept in memory for followers that are behind.",
 	},
 	{
@@ -135,7 +135,7 @@ var dataKeys = []schema.Key{
 		Doc: "Make the data directories if they are missing.",
 	},
 	{
-		Name: "db.autocreate", Type: schema.Boolean, Default: "true", Status: schema.Later,
+		Name: "db.autocreate", Type: schema.Boolean, Default: "true",
 		Doc: "Start with an empty database if there is none, and vote with it.",
 	},
 	{
@@ -160,7 +160,7 @@ var dataKeys = []schema.Key{
 			"while the last one ran.",
 	},
 	{
-		Name: "forceSnapshotSync", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "forceSnapshotSync", Type: schema.Boolean, Default: "false",
 		Doc: "Always send learners a whole snapshot.",
 	},
 	{
@@ -208,7 +208,7 @@ var dataKeys = []schema.Key{
 		Doc: "Start from logs alone when there is no snapshot.",
 	},
 	{
-		Name: "snapshotSizeFactor", Type: schema.Double, Default: "0.33", Status: schema.Later,
+		Name: "snapshotSizeFactor", Type: schema.Double, Default: "0.33",
 		Doc: "Share of the snapshot's size up to which a learner gets logs rather than the snapshot.",
 	},
 	{
@@ -232,7 +232,7 @@ var dataKeys = []schema.Key{
 // ensembleKeys are about the other servers.
 var ensembleKeys = []schema.Key{
 	{
-		Name: "cnxTimeout", Type: schema.Int, Default: "5000", Valid: "1..", Status: schema.Later,
+		Name: "cnxTimeout", Type: schema.Int, Default: "5000", Valid: "1..",
 		Doc: "Milliseconds to connect to a server for election.",
 	},
 	{
@@ -241,13 +241,18 @@ var ensembleKeys = []schema.Key{
 	},
 	{
 		Name: "fastleader.maxNotificationInterval", Type: schema.Int, Default: "60000",
-		Valid: "1..", Status: schema.Later,
-		Doc: "Longest wait between two votes, in milliseconds.",
+		Valid: "1..",
+		Doc:   "Longest wait between two votes, in milliseconds.",
 	},
 	{
 		Name: "fastleader.minNotificationInterval", Type: schema.Int, Default: "200",
-		Valid: "1..", Status: schema.Later,
-		Doc: "Shortest wait between two votes, in milliseconds.",
+		Valid: "1..",
+		Doc:   "Shortest wait between two votes, in milliseconds.",
+	},
+	{
+		Name: "kalda.maxQuorumQueueBytes", Type: schema.Int, Default: "268435456", Valid: "4194304..",
+		Doc: "Bytes that may wait for one learner's connection or disk; beyond that it is dropped and " +
+			"synchronizes again.",
 	},
 	{
 		Name: "leader.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Nothing,
@@ -255,13 +260,13 @@ var ensembleKeys = []schema.Key{
 	},
 	{
 		Name: "leader.maxConcurrentDiffSyncs", Type: schema.Int, Default: "100",
-		Valid: "1..", Status: schema.Later,
-		Doc: "Learners that get logs at a time.",
+		Valid: "1..",
+		Doc:   "Learners that get logs at a time.",
 	},
 	{
 		Name: "leader.maxConcurrentSnapSyncs", Type: schema.Int, Default: "10",
-		Valid: "1..", Status: schema.Later,
-		Doc: "Learners that get a snapshot at a time.",
+		Valid: "1..",
+		Doc:   "Learners that get a snapshot at a time.",
 	},
 	{
 		Name: "leader.maxTimeToWaitForEpoch", Type: schema.Int, Default: "-1",
@@ -273,7 +278,7 @@ var ensembleKeys = []schema.Key{
 		Doc: "Seconds between two snapshots that all servers take together; -1 is off.",
 	},
 	{
-		Name: "leaderServes", Type: schema.Str, Default: "yes", Valid: "one:yes,no", Status: schema.Later,
+		Name: "leaderServes", Type: schema.Str, Default: "yes", Valid: "one:yes,no",
 		Doc: "Whether the leader has clients.",
 	},
 	{
@@ -285,7 +290,7 @@ var ensembleKeys = []schema.Key{
 		Doc: "Java's threads.",
 	},
 	{
-		Name: "multiAddress.enabled", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "multiAddress.enabled", Type: schema.Boolean, Default: "false",
 		Doc: "Allow several addresses of a server, separated by |.",
 	},
 	{
@@ -348,7 +353,7 @@ var ensembleKeys = []schema.Key{
 		Doc: "Java's threads.",
 	},
 	{
-		Name: "quorumCnxnTimeoutMs", Type: schema.Int, Default: "-1", Valid: "-1..", Status: schema.Later,
+		Name: "quorumCnxnTimeoutMs", Type: schema.Int, Default: "-1", Valid: "-1..",
 		Doc: "Milliseconds of silence after which an election connection is closed; -1 is by syncLimit.",
 	},
 	{

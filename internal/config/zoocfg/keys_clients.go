@@ -143,7 +143,7 @@ var clientKeys = []schema.Key{
 		Doc: "Java's threads.",
 	},
 	{
-		Name: "readonlymode.enabled", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "readonlymode.enabled", Type: schema.Boolean, Default: "false",
 		Doc: "Serve reads to clients that ask for it while there is no quorum.",
 	},
 	{

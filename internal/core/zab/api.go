@@ -136,4 +136,5 @@ type LearnerStatus struct {
 	Link     LinkID
 	Observer bool
 	Synced   bool
+	Acked    Zxid
 }

@@ -69,7 +69,7 @@ func (n *Node) Learners() (out []LearnerStatus) {
 		return nil
 	}
 	for _, p := range n.leader.peers {
-		out = append(out, LearnerStatus{p.id, p.link, p.observer, p.step == stepServing})
+		out = append(out, LearnerStatus{p.id, p.link, p.observer, p.step == stepServing, p.acked})
 	}
 	return out
 }

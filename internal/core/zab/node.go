@@ -22,6 +22,7 @@ type Node struct {
 
 	acceptedEpoch, currentEpoch int64
 	active, proposed            *Membership
+	staleProposed               bool // the disk has a proposed membership that Start removes
 	blank                       bool
 
 	history     History    // delivered
@@ -66,8 +67,12 @@ func New(cfg Config, r Recovered, net Network, disk Storage, app StateMachine) *
 	if cfg.Standalone {
 		n.active = &Membership{Members: []Member{{ID: cfg.ID, Weight: 1}}}
 	}
-	if r.Proposed != nil && r.Proposed.Version > n.active.Version {
-		n.proposed = r.Proposed
+	if m := r.Proposed; m != nil && m.Version > n.active.Version {
+		// A crash between storing a membership and logging its proposal left the proposal unacknowledged.
+		unlogged := m.Version > max(n.lastZxid(), epochStart(n.currentEpoch))
+		if n.staleProposed = unlogged; !unlogged {
+			n.proposed = m
+		}
 	}
 	return n
 }
@@ -75,6 +80,9 @@ func New(cfg Config, r Recovered, net Network, disk Storage, app StateMachine) *
 // Start begins the first election. A standalone server is serving when it returns.
 func (n *Node) Start(now Time) {
 	n.now = now
+	if n.staleProposed {
+		n.disk.SetMembership(n.active, nil)
+	}
 	if !n.cfg.Standalone {
 		n.startElection("the server started")
 		return

@@ -224,7 +224,9 @@ func (pl *plan) one(op jute.OpCode, body jute.Record) (jute.Record, jute.Code) {
 	case *jute.SetACLRequest:
 		return pl.setACL(b)
 	case *jute.ReconfigRequest:
-		return pl.reconfig()
+		return pl.reconfig(&Reconfig{Code: jute.Unimplemented}) // There is no ensemble to change.
+	case *Reconfig:
+		return pl.reconfig(b)
 	case *jute.PathOnly:
 		return pl.deleteContainer(b.Path)
 	case *jute.CreateSessionTxn:
@@ -414,13 +416,30 @@ func (pl *plan) check(b *jute.PathVersion) (jute.Record, jute.Code) {
 	return &jute.CheckVersionTxn{Path: b.Path, Version: next}, jute.OK
 }
 
-// reconfig has no ensemble to change here: the ensemble's driver decides it before it gets to the planner.
-func (pl *plan) reconfig() (jute.Record, jute.Code) {
+// Reconfig is the body of a reconfig request that the leader of an ensemble has evaluated.
+type Reconfig struct {
+	jute.ReconfigRequest
+	Code   jute.Code
+	Config []byte // the new configuration, if Code is OK
+}
+
+func (pl *plan) reconfig(b *Reconfig) (jute.Record, jute.Code) {
 	if !pl.p.v.cfg.ReconfigEnabled {
 		return nil, jute.ReconfigDisabled
 	}
 	if code := pl.session(); code != jute.OK {
 		return nil, code
 	}
-	return nil, jute.Unimplemented
+	if b.Code != jute.OK {
+		return nil, b.Code
+	}
+	n, kids := pl.p.head(configPath)
+	if !pl.may(n, jute.PermWrite) {
+		return nil, jute.NoAuth
+	}
+	c := *n
+	c.borrowData(b.Config)
+	c.version, c.mzxid, c.mtime = -1, pl.zxid, pl.now
+	pl.p.put(pl.zxid, configPath, n, &c, kids)
+	return &jute.SetDataTxn{Path: configPath, Data: b.Config, Version: -1}, jute.OK
 }

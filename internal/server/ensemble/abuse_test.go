@@ -76,7 +76,7 @@ func TestSmallRequestsLargeReplies(t *testing.T) {
 	}
 }
 
-// TestLargeRepliesBehindAWrite: the same behind a write, where the head answers. Beyond what may wait the client goes.
+// TestLargeRepliesBehindAWrite: the same behind a write, where the engine answers.
 func TestLargeRepliesBehindAWrite(t *testing.T) {
 	s := onDisk(t, vfs.NewMem(), "-Dzookeeper.kalda.maxOutgoingBytes=20000000")
 	c := session(t, s)
@@ -97,6 +97,12 @@ func TestLargeRepliesBehindAWrite(t *testing.T) {
 	}
 	if _, code, err := session(t, s).create("/next", 0, ""); err != nil || code != jute.OK {
 		t.Error("others are not served:", code, err)
+	}
+	_ = c.nc.SetDeadline(time.Now().Add(patience))
+	for xid := uint32(1); xid <= 100; xid++ {
+		if b, err := c.receive(); err != nil || binary.BigEndian.Uint32(b) != xid {
+			t.Fatalf("reply %d: %d bytes, %v", xid, len(b), err)
+		}
 	}
 }
 

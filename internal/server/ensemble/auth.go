@@ -15,13 +15,13 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 	c.rd.dec.Reset(body)
 	c.rd.dec.Alias(false)
 	if p.Decode(&c.rd.dec); c.rd.dec.Err() != nil {
-		c.why = "an authentication packet that is malformed"
+		c.closeReason = "an authentication packet that is malformed"
 		return false
 	}
 	proved, ok := c.s.Authenticate(&p)
 	if !ok {
 		c.s.metrics.AuthFailed.Inc()
-		c.why = "authentication failed for scheme " + printable(p.Scheme)
+		c.closeReason = "authentication failed for scheme " + printable(p.Scheme)
 		c.reply(h.Xid, 0, jute.AuthFailed, nil)
 		return false
 	}
@@ -32,7 +32,7 @@ func (c *conn) onAuth(h jute.RequestHeader, body []byte) bool {
 		}
 	}
 	if len(ids) > c.s.opts.maxIDs {
-		c.why = "more identities than kalda.maxIdentitiesPerConnection allows"
+		c.closeReason = "more identities than kalda.maxIdentitiesPerConnection allows"
 		c.reply(h.Xid, 0, jute.AuthFailed, nil)
 		return false
 	}
@@ -70,7 +70,7 @@ func digestOf(secret, alg string) string {
 
 // onSASL refuses: no login context is configured here. It is the one error reply with a body, a null token.
 func (c *conn) onSASL(h jute.RequestHeader) bool {
-	c.why = "SASL is not configured"
+	c.closeReason = "SASL is not configured"
 	c.s.metrics.AuthFailed.Inc()
 	c.reply(h.Xid, 0, jute.AuthFailed, jute.AppendNull(nil))
 	return false

@@ -19,58 +19,65 @@ import (
 type conn struct {
 	s      *Server
 	id     int64
-	nc     *net.TCPConn
+	nc     net.Conn
 	remote netip.AddrPort
 	since  time.Time
 	sock   socket
 
-	// Its goroutine's own.
-	in       []byte // nil while nothing is in it
-	r, w     int    // the bytes not handled
-	want     int    // size of the next buffer
-	rd       reader
-	mine     []byte      // replies to reads that nobody else knows of yet
-	mineView *ztree.View // what they were read from
-	mineN    int64       // how many they are
-	mineOp   jute.OpCode
-	mineXid  int32
-	ops      []*op // to be posted
-	frames   int64 // since the last note of them
-	large    int   // size of the last frame, if that is a large one
-	now      int64 // when the bytes at hand came, by the server's clock
-	readOnly bool  // the handshake had the byte
-	why      string
-	alone    bool // nobody else was heard since the last bytes
+	// Set by the handshake, before the engine hears of the connection.
+	service     *service
+	hasReadOnly bool // the handshake had the readOnly byte, so the answer has it too
+
+	// Owned by the connection's goroutine.
+	in          []byte // nil while it is empty
+	r, w        int    // in[r:w] is not handled yet
+	want        int    // size of the next buffer
+	rd          reader
+	direct      []byte      // replies to reads, not yet merged into out
+	directView  *ztree.View // what they were read from
+	directCount int64
+	directOp    jute.OpCode // of the last one
+	directXid   int32
+	ops         []*op // to be submitted
+	frames      int64 // received and not yet counted
+	large       int   // size of the present frame, if it counts against largeRequestMaxBytes
+	maxWrite    int   // size of the largest write since fifo was last empty
+	now         int64 // when the present bytes arrived, on the clock of sessions
+	closeReason string
+
+	reported int64 // owned by the engine: the last activity that the leader was told of
 
 	auth    atomic.Pointer[[]jute.ID] // its identities; a new list for each change
 	heard   atomic.Int64
 	dead    atomic.Bool
-	parked  atomic.Bool  // isn't read
-	pending atomic.Int32 // len(fifo) and what was popped and isn't released; changes under mu
+	parked  atomic.Bool  // its goroutine waits and does not read
+	pending atomic.Int32 // len(fifo) + popped; changes under mu
 	wake    chan struct{}
 
-	mu       sync.Mutex
-	session  jute.SessionID
-	timeout  int32
-	fifo     []*op // unanswered requests from the oldest write on
-	popped   int
-	next     []byte // staged by the head: not to be sent before the View has it
-	nextZxid jute.Zxid
-	touched  bool
-	out      []byte // to be sent
-	writing  bool   // somebody does
-	closing  bool   // the session is closed: the connection goes when all is sent
-	gone     bool   // sets no more watches
-	stats    connCounters
+	mu         sync.Mutex
+	session    jute.SessionID
+	timeout    int32
+	fifo       []*op  // unanswered requests, from the oldest write on
+	popped     int    // answered and not yet released
+	expected   int    // estimated size of the replies to the reads in fifo
+	staged     []byte // the engine's output, held until the View shows it
+	stagedZxid jute.Zxid
+	listed     bool   // in applier.staged
+	out        []byte // to be sent
+	writing    bool   // a goroutine is sending out
+	closing    bool   // the connection ends once out is sent
+	gone       bool   // sets no more watches; guarded by watchMu
+	stats      connCounters
 }
 
-func newConn(s *Server, nc *net.TCPConn) *conn {
+func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{s: s, nc: nc, since: time.Now(), wake: make(chan struct{}, 1), want: smallBuf}
 	addr := nc.RemoteAddr().(*net.TCPAddr).AddrPort()
 	c.remote = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	c.auth.Store(&[]jute.ID{{Scheme: "ip", ID: c.remote.Addr().WithZone("").String()}})
 	c.heard.Store(s.clock.now())
 	c.stats.reset()
+	c.sock = newSocket(c)
 	return c
 }
 
@@ -82,26 +89,46 @@ func (c *conn) sessionID() jute.SessionID {
 	return c.session
 }
 
-// kill ends the connection from any goroutine.
+// halfCloser is a connection that can be shut down without waiting for its reader and writer.
+type halfCloser interface {
+	CloseRead() error
+	CloseWrite() error
+}
+
+// kill ends the connection at once, from any goroutine.
 func (c *conn) kill() {
 	if !c.dead.Swap(true) {
-		_ = c.nc.CloseRead()
-		_ = c.nc.CloseWrite()
+		if half, ok := c.nc.(halfCloser); ok {
+			_ = half.CloseRead()
+			_ = half.CloseWrite()
+		} else {
+			_ = c.nc.Close()
+		}
 	}
-	c.signal()
+	signal(c.wake)
 }
 
-func (c *conn) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
+// lingerTimeout is how long a connection that is closing waits for its client.
+const lingerTimeout = time.Second
+
+// disconnect ends the connection once the replies that are already released have been sent.
+func (c *conn) disconnect() {
+	c.mu.Lock()
+	idle, again := !c.writing && len(c.out) == 0, c.closing
+	c.closing = true
+	c.mu.Unlock()
+	switch {
+	case idle:
+		c.kill()
+	case !again:
+		_ = c.nc.SetWriteDeadline(time.Now().Add(lingerTimeout))
 	}
 }
 
-// rouse lets a connection that is parked look again.
-func (c *conn) rouse() {
+// unpark lets a connection that is parked look again.
+func (c *conn) unpark() {
 	if c.parked.Load() {
-		c.signal()
+		signal(c.wake)
 	}
 }
 
@@ -121,14 +148,11 @@ func (c *conn) park(until func() bool) bool {
 // serve is the connection's goroutine.
 func (c *conn) serve() {
 	defer c.cleanup()
-	if err := c.sock.init(c); err != nil {
-		return
-	}
 	err := c.loop()
 	session := c.sessionID()
 	switch {
-	case c.why != "":
-		c.s.log.Warn("closing connection", "remote", c.remote, "session", session, "reason", c.why)
+	case c.closeReason != "":
+		c.s.limitedLog.Warn("closing connection", "remote", c.remote, "session", session, "reason", c.closeReason)
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, syscall.ECONNRESET),
 		errors.Is(err, syscall.EPIPE):
 		c.s.log.Debug("connection ended", "remote", c.remote, "session", session)
@@ -138,7 +162,7 @@ func (c *conn) serve() {
 }
 
 func (c *conn) loop() error {
-	if err := c.greet(); err != nil || c.session == 0 {
+	if err := c.handshake(); err != nil || c.session == 0 {
 		return err
 	}
 	for {
@@ -150,7 +174,7 @@ func (c *conn) loop() error {
 		ok := c.process()
 		c.send()
 		if !ok {
-			c.leave()
+			c.linger()
 			return nil
 		}
 	}
@@ -175,9 +199,9 @@ func (c *conn) cleanup() {
 		}
 	}
 	c.s.large.Add(-int64(c.large))
-	c.fifo, c.next = nil, nil
+	c.fifo, c.staged = nil, nil
 	c.mu.Unlock()
-	c.drop()
+	c.releaseBuffer()
 	c.s.table.remove(c)
 	c.s.metrics.Drops.Inc()
 	_ = c.nc.Close()
@@ -199,11 +223,11 @@ func (c *conn) frame() (b []byte, ok bool) {
 	}
 	n := int(int32(binary.BigEndian.Uint32(c.in[c.r:])))
 	if n < 0 || n > c.s.opts.maxFrame {
-		c.why = "a frame of " + itoa(n) + " bytes; jute.maxbuffer is " + itoa(c.s.opts.maxFrame)
+		c.closeReason = "a frame of " + itoa(n) + " bytes; jute.maxbuffer is " + itoa(c.s.opts.maxFrame)
 		return nil, false
 	}
-	if !c.load(n) {
-		c.why = "a request of " + itoa(n) + " bytes, and largeRequestMaxBytes are in process"
+	if !c.reserveLarge(n) {
+		c.closeReason = "a request of " + itoa(n) + " bytes, and largeRequestMaxBytes are in process"
 		return nil, false
 	}
 	if c.w-c.r-4 < n {
@@ -229,9 +253,6 @@ func (c *conn) fill() error {
 	}
 	c.w += n
 	c.now = c.s.clock.now()
-	if c.alone = c.s.heard.Load() == c.id; !c.alone {
-		c.s.heard.Store(c.id)
-	}
 	c.s.metrics.BytesReceived.Add(int64(n))
 	return nil
 }
@@ -256,7 +277,7 @@ func (c *conn) room() {
 			in = make([]byte, n)
 		}
 		copy(in, c.in[c.r:c.w])
-		c.drop()
+		c.releaseBuffer()
 		c.in, c.r, c.w = in, 0, have
 	}
 }
@@ -283,21 +304,20 @@ func (c *conn) adapt(n, size int) {
 	}
 }
 
-// rest is called before the goroutine waits for bytes.
-func (c *conn) rest() {
+// releaseIdleBuffer is called before the goroutine waits for bytes.
+func (c *conn) releaseIdleBuffer() {
 	if c.r == c.w {
-		c.drop()
+		c.releaseBuffer()
 	}
 }
 
-func (c *conn) drop() {
+func (c *conn) releaseBuffer() {
 	giveIn(c.in)
 	c.in, c.r, c.w = nil, 0, 0
 }
 
-// leave lets the client have what was sent before the socket is closed: closing it with unread bytes would
-// take that away.
-func (c *conn) leave() {
+// linger lets the client read the last replies. Closing a socket with unread input would reset it.
+func (c *conn) linger() {
 	if c.dead.Load() {
 		return
 	}
@@ -306,8 +326,10 @@ func (c *conn) leave() {
 		defer c.mu.Unlock()
 		return !c.writing && len(c.out) == 0
 	})
-	_ = c.nc.CloseWrite()
-	_ = c.nc.SetReadDeadline(time.Now().Add(time.Second))
+	if half, ok := c.nc.(halfCloser); ok {
+		_ = half.CloseWrite()
+	}
+	_ = c.nc.SetReadDeadline(time.Now().Add(lingerTimeout))
 	var b [512]byte
 	for range 1 << 12 {
 		if _, err := c.nc.Read(b[:]); err != nil {
@@ -316,51 +338,51 @@ func (c *conn) leave() {
 	}
 }
 
-// moveNext lets what is staged go. The caller holds mu.
-func (c *conn) moveNext() {
+// releaseStaged lets what is staged go. The caller holds mu.
+func (c *conn) releaseStaged() {
 	switch {
-	case len(c.next) == 0:
+	case len(c.staged) == 0:
 		return
 	case len(c.out) == 0 && c.out == nil:
-		c.out, c.next = c.next, nil
+		c.out, c.staged = c.staged, nil
 		return
 	}
-	c.out = append(c.out, c.next...)
-	giveBuf(c.next)
-	c.next = nil
+	c.out = append(c.out, c.staged...)
+	giveBuf(c.staged)
+	c.staged = nil
 }
 
 // merge puts the goroutine's own replies among what is to be sent: behind what is staged, if they show it.
 func (c *conn) merge() {
-	if c.mineN == 0 && c.frames == 0 {
+	if c.directCount == 0 && c.frames == 0 {
 		return
 	}
 	now := c.s.clock.now()
 	m := &c.s.metrics
 	ms := now - c.now
 	c.mu.Lock()
-	if len(c.next) > 0 && c.mineView != nil && c.mineView.Zxid() >= c.nextZxid {
-		c.moveNext()
+	if len(c.staged) > 0 && c.directView != nil && c.directView.Zxid() >= c.stagedZxid {
+		c.releaseStaged()
 	}
 	if c.out == nil {
-		c.out, c.mine = c.mine, nil
+		c.out, c.direct = c.direct, nil
 	} else {
-		c.out = append(c.out, c.mine...)
-		c.mine = c.mine[:0]
+		c.out = append(c.out, c.direct...)
+		c.direct = c.direct[:0]
 	}
 	c.stats.received += c.frames
-	if c.mineN > 0 {
-		c.stats.answered(c.mineOp, c.mineXid, c.mineView.Zxid())
-		c.stats.took(c.s.clock.wall(now), c.mineN, ms)
+	if c.directCount > 0 {
+		c.stats.answered(c.directOp, c.directXid, c.directView.Zxid())
+		c.stats.took(c.s.clock.wall(now), c.directCount, ms)
 	}
 	c.mu.Unlock()
 	m.Received.Add(c.frames)
-	if c.mineN > 0 {
-		m.Sent.Add(c.mineN)
-		m.Latency.ObserveN(ms, c.mineN)
-		m.ReadLatency.ObserveN(ms, c.mineN)
+	if c.directCount > 0 {
+		m.Sent.Add(c.directCount)
+		m.Latency.ObserveN(ms, c.directCount)
+		m.ReadLatency.ObserveN(ms, c.directCount)
 	}
-	c.mineN, c.frames, c.mineView = 0, 0, nil
+	c.directCount, c.frames, c.directView = 0, 0, nil
 	c.rd.count(m)
 }
 
@@ -368,70 +390,66 @@ func (c *conn) merge() {
 func (c *conn) send() {
 	c.merge()
 	if len(c.ops) > 0 {
-		c.s.head.post(c.alone && len(c.ops) == 1, c.ops...)
+		c.s.engine.submit(c.ops...)
 		clear(c.ops)
 		c.ops = c.ops[:0]
 	}
 	c.flush(true)
 }
 
-// flush sends what is in out. Only one does so at a time: who adds to it meanwhile leaves it to that one.
-// Without block, what the socket doesn't take at once is left to another goroutine.
+// flush sends out, unless another goroutine is doing so. Without block, what the socket does not take at once
+// is left to a new goroutine.
 func (c *conn) flush(block bool) {
 	c.mu.Lock()
 	if c.writing || len(c.out) == 0 {
 		c.mu.Unlock()
 		return
 	}
-	c.writing = true
-	for len(c.out) > 0 {
-		b := c.out
-		c.out = nil
-		c.mu.Unlock()
-		n, err := c.sock.tryWrite(b)
-		if err == nil && n < len(b) {
-			if !block {
-				c.s.wg.Go(func() { c.drain(b, n) })
-				return
-			}
-			err = c.sock.write(b[n:])
+	b := c.out
+	c.out, c.writing = nil, true
+	c.mu.Unlock()
+	c.writeOut(b, 0, block)
+}
+
+// writeOut sends b from an offset on, then whatever has been added to out, and gives up the writing flag.
+func (c *conn) writeOut(b []byte, sent int, block bool) {
+	closing := false
+	for ; len(b) > 0; sent = 0 {
+		var err error
+		if block {
+			err = c.sock.write(b[sent:])
+		} else if sent, err = c.sock.tryWrite(b); err == nil && sent < len(b) {
+			go c.writeOut(b, sent, true)
+			return
 		}
-		giveBuf(b)
-		if err != nil {
+		if giveBuf(b); err != nil {
 			c.kill()
 		}
 		c.mu.Lock()
-		if c.dead.Load() {
-			c.out = nil
+		if b, c.out = c.out, nil; c.dead.Load() {
+			b = nil
 		}
+		c.writing, closing = len(b) > 0, c.closing
+		c.mu.Unlock()
 	}
-	c.writing = false
-	c.mu.Unlock()
-	c.rouse() // it may wait for this
-}
-
-// drain waits for the client to take b from n on, then sends the rest of what there is.
-func (c *conn) drain(b []byte, n int) {
-	err := c.sock.write(b[n:])
-	giveBuf(b)
-	if err != nil {
+	if closing {
 		c.kill()
 	}
-	c.mu.Lock()
-	c.writing = false
-	c.mu.Unlock()
-	c.flush(true)
-	c.signal()
+	c.unpark()
 }
+
+// readIsNext reports whether the oldest unanswered request can be answered now. The caller holds mu.
+func (c *conn) readIsNext() bool { return len(c.fifo) > 0 && c.fifo[0].kind == opQuery }
 
 // pop takes the oldest unanswered request. The caller holds mu.
 func (c *conn) pop() *op {
-	o := c.fifo[0]
-	c.fifo[0] = nil
-	if c.fifo = c.fifo[1:]; len(c.fifo) == 0 {
+	o := popFront(&c.fifo)
+	if len(c.fifo) == 0 {
 		c.fifo = nil
 	}
+	c.popped++
 	if o.kind == opQuery {
+		c.expected -= o.q.expected
 		c.s.outstanding.Add(-1)
 	}
 	return o

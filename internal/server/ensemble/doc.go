@@ -1,28 +1,34 @@
-// Package ensemble drives core/ztree: it is a ZooKeeper server.
+// Package ensemble is a ZooKeeper server: standalone, or a leader, follower or observer. It drives core/zab
+// and core/ztree.
 //
-// A write goes through five stages, and a server that is alone has them all in itself:
+// # Writes
 //
-//	prep    who brings the request takes the head (Planner, Tree, Sessions) and makes a transaction of it
-//	log     a writer writes and syncs a batch of them, while the next one is prepared
-//	commit  the journal says so; alone, a synced batch is a committed one
-//	apply   the writer takes the head, changes the Tree, collects who is to be notified, publishes the View
-//	reply   and lets go of it; then notices and replies are sent to the connections, each with one write
+// One goroutine, the engine, orders all writes. Each connection, each link to another server and the disk
+// have goroutines of their own, so the engine never waits for them.
 //
-// Reads never get there: a connection's goroutine answers them from the newest View, unless requests of the
-// same session that came before are still unanswered. Then the read joins their queue, and is answered at its
-// place by who applies the write before it, from the tree as that left it.
+//	request.go    a connection decodes a write and submits it
+//	forwarder.go  a learner passes it to the leader
+//	proposer.go   the leader makes a transaction of it and proposes that
+//	storage.go    every server logs it, with one sync for all that have queued up
+//	apply.go      once a quorum has, every server applies it, publishes a View, and notifies and replies
+//
+// A standalone server is the leader of a quorum of one.
+//
+// # Reads
+//
+// A connection's goroutine answers reads from the newest View, without a lock. A read behind an unanswered
+// write of the same connection waits in conn.fifo, and the engine answers it right after that write.
 //
 // # Order
 //
-// What a client sees follows three rules (reference, section 1.8). A notification comes before any reply that
-// shows the change, and not before the View has it; a reply that sets a watch comes before the watch's
-// notification; a session's replies come in the order of its requests. So what the head has to say to a
-// connection is staged (conn.next) before the View is published, and released after it; a connection that
-// answers a read from a View with staged changes releases them first (conn.merge); and a reply that sets a
-// watch is put into the outgoing bytes under the lock of the watches.
+// A client gets its replies in the order of its requests. It gets a notification before any reply that shows
+// the change, and not before the View has the change. It gets a reply that sets a watch before that watch's
+// notification. So the engine stages its output (conn.staged) before it publishes a View and releases it
+// afterwards; a connection that has read from that View releases it first (conn.merge); and a reply that sets
+// a watch is queued under watchMu.
 //
 // # Locks
 //
-// head.works, then head.own, then Server.watchMu, then table.mu or conn.mu, never both of these. None is held
-// across I/O that may block, but for the snapshot of a tree that replaces the head's.
+// Server.watchMu comes before table.mu or conn.mu, which are never held together. None is held across I/O
+// that may block.
 package ensemble

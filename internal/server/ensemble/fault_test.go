@@ -178,7 +178,9 @@ func written(t *testing.T) (dir string, digest uint64) {
 	s := serveOn(t, nil, testConfig(t, dir, "snapCount=8", "forceSync=no"))
 	for n := 0; n < 40; n += 5 { // a snapshot is left out while the last one is being written
 		attempt(s.Addr(), n, 5)
-		s.Digests() // which waits until all is applied: that may begin one
+		flushed := make(chan struct{})
+		s.engine.post(func() { s.engine.disk.afterWrites(func() { close(flushed) }) })
+		<-flushed
 		s.snaps.wg.Wait()
 	}
 	digest = s.View().Digest()

@@ -17,6 +17,8 @@ type query struct {
 	body []byte
 	auth []jute.ID
 	code jute.Code // not OK: the answer, whatever the rest
+
+	expected int // estimated size of the reply, while it waits behind a write
 }
 
 // watching says that the query is about watches, so that it is answered under their lock.
@@ -86,7 +88,7 @@ type asked struct {
 
 func (a *asked) answer(dst []byte) ([]byte, jute.Code) {
 	switch a.q.op {
-	case jute.OpPing:
+	case jute.OpPing, jute.OpCloseSession: // Closing a local session needs no transaction.
 		return dst, jute.OK
 	case jute.OpExists, jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
 		return a.node(dst)

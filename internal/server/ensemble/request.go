@@ -23,7 +23,7 @@ func (c *conn) process() bool {
 			heard = true
 		}
 		if len(b) < jute.RequestHeaderSize {
-			c.why = "a frame of " + itoa(len(b)) + " bytes is no request"
+			c.closeReason = "a frame of " + itoa(len(b)) + " bytes is no request"
 			return false
 		}
 		c.rd.dec.Reset(b)
@@ -49,13 +49,13 @@ func (c *conn) handle(h jute.RequestHeader, body []byte) bool {
 		return c.onAuth(h, body)
 	case h.Type == jute.OpSASL:
 		return c.onSASL(h)
-	case isWrite(h.Type):
+	case isWrite(h.Type), h.Type == jute.OpSync && !c.s.zoo.Standalone:
 		return c.onWrite(h, body)
 	case isRead(h.Type):
 		c.onRead(query{xid: h.Xid, op: h.Type, body: body})
 		return true
 	}
-	c.why = "a request of unknown type " + itoa(int(h.Type))
+	c.closeReason = "a request of unknown type " + itoa(int(h.Type))
 	c.reply(h.Xid, -1, jute.Unimplemented, nil)
 	return false
 }
@@ -83,9 +83,9 @@ func isRead(op jute.OpCode) bool {
 // it never gets a zxid.
 func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 	d := &c.rd.dec
-	d.Reset(bytes.Clone(body))
+	o := &op{body: bytes.Clone(body)}
+	d.Reset(o.body)
 	d.Alias(false)
-	o := &op{}
 	record, err := o.decode(h.Type, d)
 	if d.Reset(nil); err != nil {
 		c.onRead(query{xid: h.Xid, op: h.Type, code: jute.MarshallingError})
@@ -97,11 +97,14 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 		Session: c.session, Cxid: h.Xid, Op: h.Type, Body: record, Auth: c.identities(),
 		Owner: ztree.Owner(c.id),
 	}
-	if c.mineN > 0 { // replies that come before this one's
+	if c.directCount > 0 { // replies that come before this one's
 		c.merge()
 	}
 	c.mu.Lock()
-	c.fifo = append(c.fifo, o)
+	if len(c.fifo) == 0 {
+		c.maxWrite = 0
+	}
+	c.fifo, c.maxWrite = append(c.fifo, o), max(c.maxWrite, len(body))
 	c.pending.Add(1)
 	c.mu.Unlock()
 	c.s.outstanding.Add(1)
@@ -109,20 +112,15 @@ func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 	if h.Type != jute.OpCloseSession {
 		return true
 	}
-	// What may come after this is for nobody.
-	c.send()
-	c.park(func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.closing && c.pending.Load() == 0
-	})
+	c.send() // Requests after closeSession are not read.
+	c.park(func() bool { return c.pending.Load() == 0 })
 	return false
 }
 
 // onRead answers a read, unless others are to be answered before it.
 func (c *conn) onRead(q query) {
 	q.auth = c.identities()
-	if c.pending.Load() > 0 && c.queue(&q) {
+	if c.pending.Load() > 0 && c.queue(q) {
 		return
 	}
 	if q.watching() {
@@ -130,32 +128,55 @@ func (c *conn) onRead(q query) {
 		defer c.s.watchMu.Unlock()
 	}
 	v := c.s.View()
-	if c.mineView != nil && c.mineView != v || len(c.mine) > largeBuf {
+	if c.directView != nil && c.directView != v || len(c.direct) > largeBuf {
 		c.merge()
 	}
-	if c.mine == nil {
-		c.mine = takeBuf()
+	if c.direct == nil {
+		c.direct = takeBuf()
 	}
-	c.mine = c.s.answer(&c.rd, c.mine, c, &q, v)
-	c.mineView, c.mineOp, c.mineXid = v, q.op, q.xid
-	c.mineN++
+	c.direct = c.s.answer(&c.rd, c.direct, c, &q, v)
+	c.directView, c.directOp, c.directXid = v, q.op, q.xid
+	c.directCount++
 	if q.watching() {
 		c.merge() // before the lock goes, that is: before the watch can fire
 	}
 }
 
-// queue puts a read into the line behind the writes; false: there is none any more.
-func (c *conn) queue(q *query) bool {
+// queue puts a read behind the connection's unanswered writes. It reports false if there are none any more.
+func (c *conn) queue(q query) bool {
+	q.body, q.expected = bytes.Clone(q.body), c.estimateReply(&q)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pending.Load() == 0 {
 		return false
 	}
-	q.body = bytes.Clone(q.body)
-	c.fifo = append(c.fifo, &op{kind: opQuery, conn: c, q: *q, at: c.now})
+	c.fifo = append(c.fifo, &op{kind: opQuery, conn: c, q: &q, at: c.now})
+	c.expected += q.expected
 	c.pending.Add(1)
 	c.s.outstanding.Add(1)
 	return true
+}
+
+// estimateReply guesses the size of a queued read's reply. The engine answers such reads without waiting for
+// the client, so backpressure has to come before they are queued.
+func (c *conn) estimateReply(q *query) int {
+	const entrySize = 128 // of a small reply, or a child's name
+	switch q.op {
+	case jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
+	case jute.OpMultiRead, jute.OpGetEphemerals, jute.OpGetACL:
+		return maxUnsent / 8 * max(1, len(q.body)/entrySize)
+	default:
+		return entrySize + len(q.body)
+	}
+	c.rd.dec.Reset(q.body)
+	c.rd.dec.Alias(true)
+	size := 0
+	if n, ok := c.s.View().Lookup(c.rd.dec.String()); ok && q.op == jute.OpGetData {
+		size = n.DataLen()
+	} else if ok {
+		size = n.NumChildren() * entrySize
+	}
+	return entrySize + max(size, c.maxWrite)
 }
 
 // reply answers out of line what isn't about the tree, behind the reads that are answered.
@@ -174,31 +195,30 @@ func (c *conn) reply(xid int32, zxid jute.Zxid, code jute.Code, body []byte) {
 // admit waits while the server has too many requests in process and this connection has one of them. What has
 // no number of the client's (pings, authentication, watches) is let through.
 func (c *conn) admit(h jute.RequestHeader) bool {
-	exempt := h.Xid <= 0 && !isWrite(h.Type)
+	exempt := h.Xid <= 0 && !isWrite(h.Type) && h.Type != jute.OpSync
 	if c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.outstanding || exempt {
-		return c.room4replies()
+		return c.awaitReplyRoom()
 	}
 	c.send()
 	c.s.table.throttle(c)
 	return c.park(func() bool {
 		return c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.outstanding
-	}) && c.room4replies()
+	}) && c.awaitReplyRoom()
 }
 
-// room4replies waits until the client has taken most of what it was sent: a few bytes can ask for many.
-func (c *conn) room4replies() bool {
-	c.mu.Lock()
-	full := len(c.out)+len(c.mine) > maxUnsent
-	c.mu.Unlock()
-	if !full {
+// awaitReplyRoom waits until the client has taken most of what it asked for: a few bytes can ask for many.
+func (c *conn) awaitReplyRoom() bool {
+	if c.hasReplyRoom() {
 		return true
 	}
-	c.send() // and that waits for the client, unless another goroutine does
-	return c.park(func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return len(c.out) <= maxUnsent || !c.writing
-	})
+	c.send()
+	return c.park(c.hasReplyRoom)
+}
+
+func (c *conn) hasReplyRoom() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.out)+len(c.direct)+len(c.staged)+c.expected <= maxUnsent
 }
 
 // maxUnsent is how much may wait for a client before its next request is looked at.

@@ -85,10 +85,7 @@ func TestMovedSession_ClosedByOld(t *testing.T) {
 	queued := func(n int) {
 		t.Helper()
 		eventually(t, "the next batch is full, and others wait", func() bool {
-			s.head.mu.Lock()
-			defer s.head.mu.Unlock()
-			next, _ := s.head.log.load()
-			return next == 1 && len(s.head.queue) == n
+			return pipelineHolds(s, 2, n)
 		})
 	}
 	queued(0)
@@ -122,7 +119,7 @@ func TestExpiry_WhoComesBack(t *testing.T) {
 	x.send(jute.OpCreate, createOf("/x", "", 0))
 	<-disk.began
 	y.send(jute.OpCreate, createOf("/y", "", 0))
-	eventually(t, "the next batch is full", func() bool { n, _ := s.head.log.load(); return n == 1 })
+	eventually(t, "the next batch is full", func() bool { return pipelineHolds(s, 2, 0) })
 	n := dial(t, s)
 	back := jute.ConnectRequest{Timeout: 300, SessionID: r.SessionID, Password: r.Password}
 	n.write(frameOf(back.Append(nil)))
@@ -140,25 +137,31 @@ func TestExpiry_AfterWait(t *testing.T) {
 	c := dial(t, s)
 	c.connect(&jute.ConnectRequest{Timeout: 300})
 	for i := range 4 {
-		s.head.works.Lock()
+		resume := pauseEngine(s)
 		c.send(jute.OpCreate, createOf(fmt.Sprintf("/%d", i), "", 0))
 		time.Sleep(time.Duration(600+50*i) * time.Millisecond)
-		s.head.works.Unlock()
+		resume()
 		c.reply()
 		time.Sleep(200 * time.Millisecond)
 	}
 	c.get("/1", false)
 }
 
-// TestForget_Restored: a session that was closed just before a tree that has it was restored is there again,
-// also for who applied its end and comes to forget it.
-func TestForget_Restored(t *testing.T) {
-	s := serve(t)
-	c := open(t, s)
-	s.head.do(func() {
-		s.head.forget([]*op{{txn: &jute.Txn{Header: jute.TxnHeader{ClientID: c.session}}}})
+func pipelineHolds(s *Server, proposed, queued int) (ok bool) {
+	e := s.engine
+	e.call(func() { ok = len(e.leader.proposed) == proposed && len(e.queue) == queued })
+	return ok
+}
+
+// pauseEngine blocks the engine's goroutine until resume is called.
+func pauseEngine(s *Server) (resume func()) {
+	gate := make(chan struct{})
+	s.engine.post(func() {
+		gate <- struct{}{}
+		<-gate
 	})
-	c.again(s)
+	<-gate
+	return func() { close(gate) }
 }
 
 // TestRestart: sessions, ephemerals and watches of a client that comes back to a restarted server.

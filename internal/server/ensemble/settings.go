@@ -1,21 +1,25 @@
 package ensemble
 
 import (
+	"cmp"
 	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/zklog"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // Options are what a server is started with.
 type Options struct {
-	Config *zoocfg.Config
-	Log    *slog.Logger
-	FS     vfs.FS // nil: the operating system's
+	Config  *zoocfg.Config
+	Log     *slog.Logger
+	FS      vfs.FS            // nil: the operating system's
+	Network transport.Network // nil: the operating system's
 }
 
 // settings are the values of zoo.cfg that are looked at often.
@@ -29,7 +33,9 @@ type settings struct {
 	outstanding int64
 	large       int // bytes from which on a request is large; -1: none is
 	largeSum    int64
-	patience    patienceOf
+	throttle    requestThrottle
+	maxInFlight int // requests that are proposed or forwarded and not applied
+	maxQueued   int // bytes that wait for another server
 	batch       int
 	sessionless time.Duration
 	slowSync    time.Duration
@@ -37,6 +43,10 @@ type settings struct {
 	maxTimeout  int32
 	tick        int64
 	keepAlive   bool
+
+	sessionPrefix   uint8 // the top byte of session ids
+	localSessions   bool
+	upgradeSessions bool
 
 	snapCount    int
 	snapBytes    int64
@@ -55,13 +65,21 @@ type settings struct {
 func newSettings(o Options) settings {
 	z := o.Config
 	super, _ := z.String("DigestAuthenticationProvider.superDigest")
+	prefix := uint8(z.MyID)
+	if z.Standalone {
+		prefix = 1
+	}
 	return settings{
-		maxFrame: z.Int("jute.maxbuffer"), maxPerIP: z.Int("maxClientCnxns"),
+		sessionPrefix: prefix, localSessions: z.Bool("localSessionsEnabled") && !z.Standalone,
+		upgradeSessions: z.Bool("localSessionsUpgradingEnabled"),
+		maxInFlight:     cmp.Or(z.Int("request_throttle_max_requests"), 2*z.Int("maxBatchSize")),
+		maxQueued:       z.Int("kalda.maxQuorumQueueBytes"),
+		maxFrame:        z.Int("jute.maxbuffer"), maxPerIP: z.Int("maxClientCnxns"),
 		maxConns: z.Int("maxCnxns"), maxWatches: z.Int("kalda.maxWatchesPerConnection"),
 		maxIDs: z.Int("kalda.maxIdentitiesPerConnection"),
 		maxOut: z.Int("kalda.maxOutgoingBytes"), outstanding: int64(z.Int("globalOutstandingLimit")),
 		batch: z.Int("maxBatchSize"), large: z.Int("largeRequestThreshold"),
-		largeSum: int64(z.Int("largeRequestMaxBytes")), patience: newPatience(z),
+		largeSum: int64(z.Int("largeRequestMaxBytes")), throttle: newRequestThrottle(z),
 		sessionless: time.Duration(z.Int("nio.sessionlessCnxnTimeout")) * time.Millisecond,
 		slowSync:    time.Duration(z.Long("fsync.warningthresholdms")) * time.Millisecond,
 		minTimeout:  int32(z.MinSessionTimeout), maxTimeout: int32(z.MaxSessionTimeout), tick: int64(z.TickTime),
@@ -75,6 +93,26 @@ func newSettings(o Options) settings {
 		reapMinute:  z.Int("znode.container.maxPerMinute"),
 		superDigest: super, digestAlg: hashName(z.Text("DigestAuthenticationProvider.digestAlg")),
 		digestScheme: z.Bool("DigestAuthenticationProvider.enabled"),
+	}
+}
+
+func milliseconds(z *zoocfg.Config, key string) time.Duration {
+	return time.Duration(z.Int(key)) * time.Millisecond
+}
+
+func zabConfig(z *zoocfg.Config) zab.Config {
+	if z.Standalone {
+		return zab.Config{Standalone: true}
+	}
+	tick, minResend := milliseconds(z, "tickTime"), milliseconds(z, "fastleader.minNotificationInterval")
+	return zab.Config{
+		ID: z.MyID, Tick: tick,
+		InitTimeout:   tick * time.Duration(z.Int("initLimit")),
+		SyncTimeout:   tick * time.Duration(z.Int("syncLimit")),
+		MinResend:     minResend,
+		MaxResend:     max(minResend, min(tick, milliseconds(z, "fastleader.maxNotificationInterval"))),
+		HistoryLength: z.Int("commitLogCount"), ForceSnapshot: z.Bool("forceSnapshotSync"),
+		Reconfig: z.Bool("reconfigEnabled"), ParseMembership: parseMembership,
 	}
 }
 
@@ -109,7 +147,11 @@ func storeOptions(z *zoocfg.Config, fs vfs.FS) zklog.Options {
 // clock is that of sessions: it starts as the wall clock and goes on with the machine's steady one, in ms.
 type clock struct{ base time.Time }
 
-func (c clock) now() int64 { return c.base.UnixMilli() + time.Since(c.base).Milliseconds() }
+func (c clock) elapsed() time.Duration { return time.Since(c.base) }
+
+func (c clock) at(elapsed time.Duration) int64 { return c.base.UnixMilli() + elapsed.Milliseconds() }
+
+func (c clock) now() int64 { return c.at(c.elapsed()) }
 
 // wall is a moment of the clock as the wall clock would have had it.
 func (c clock) wall(ms int64) time.Time {

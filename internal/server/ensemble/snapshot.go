@@ -1,11 +1,13 @@
 package ensemble
 
 import (
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -17,38 +19,14 @@ type snapshots struct {
 	s       *Server
 	wg      sync.WaitGroup
 	running atomic.Bool
-	first   firstSnapshot
 
-	// The journal's: when the next one is due.
+	// Owned by the engine: when the next one is due.
 	txns  int
 	bytes int64
 
 	mu     sync.Mutex
 	last   jute.Zxid
 	lastAt time.Time
-}
-
-// firstSnapshot is what a start has to write.
-type firstSnapshot int
-
-const (
-	notNeeded firstSnapshot = iota
-	laterOn                 // there is one, and logs after it
-	atOnce                  // there is none: without one, logs aren't believed
-)
-
-func (p *snapshots) init(s *Server, rec *zklog.Recovery, changed bool) {
-	p.s = s
-	p.draw()
-	switch {
-	case rec.Info == nil:
-		p.first = atOnce
-	case rec.Txns > 0 || changed:
-		p.first = laterOn
-	}
-	if rec.Info != nil {
-		p.last = rec.Info.Zxid
-	}
 }
 
 // draw decides by chance when the next one is due, so that not all servers of an ensemble write at a time.
@@ -84,9 +62,14 @@ func (p *snapshots) begin(v *ztree.View) {
 	})
 }
 
-// save writes a snapshot of a View.
-func (s *Server) save(v *ztree.View) (path string, err error) {
-	began := time.Now()
+func (p *snapshots) record(zxid jute.Zxid, began time.Time) {
+	p.s.metrics.SnapshotTime.ObserveMs(time.Since(began))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last, p.lastAt = zxid, time.Now()
+}
+
+func (s *Server) snapshotOf(v *ztree.View) *zklog.Snapshot {
 	zxid := v.Zxid()
 	snap := &zklog.Snapshot{Zxid: zxid, Sessions: v.Sessions(), ACLs: v.ACLs(), Nodes: v.Nodes()}
 	if s.opts.digest {
@@ -95,28 +78,63 @@ func (s *Server) save(v *ztree.View) (path string, err error) {
 	if s.opts.lastInSnap {
 		snap.Last = &zxid
 	}
-	path, size, err := s.store.SaveSnapshot(snap)
+	return snap
+}
+
+// save writes a snapshot of a View.
+func (s *Server) save(v *ztree.View) (path string, err error) {
+	began := time.Now()
+	path, size, err := s.store.SaveSnapshot(s.snapshotOf(v))
 	if err != nil {
 		return "", err
 	}
-	took := time.Since(began)
 	s.metrics.Snapshots.Inc()
-	s.metrics.SnapshotTime.ObserveMs(took)
-	s.snaps.mu.Lock()
-	s.snaps.last, s.snaps.lastAt = zxid, time.Now()
-	s.snaps.mu.Unlock()
-	s.log.Info("snapshot written", "file", path, "bytes", size, "ms", took.Milliseconds())
+	s.snaps.record(v.Zxid(), began)
+	s.log.Info("snapshot written", "file", path, "bytes", size, "ms", time.Since(began).Milliseconds())
 	return path, nil
 }
 
-// firstSnapshot writes the one that a start needs.
-func (s *Server) firstSnapshot() error {
-	switch s.snaps.first {
-	case atOnce:
-		_, err := s.save(s.View())
+// firstSnapshot writes the snapshot that a start needs. A log without any snapshot would not be trusted.
+// Otherwise a member of an ensemble writes none, because the end of its log may never commit.
+func (s *Server) firstSnapshot(db *database) error {
+	s.snaps.s = s
+	s.snaps.draw()
+	outdated := s.zoo.Standalone && (dropOrphans(db.tree) || db.recovery.Txns > 0)
+	switch {
+	case db.blank:
+	case db.recovery.Info == nil:
+		_, err := s.save(db.tree.View())
 		return err
-	case laterOn:
-		s.snaps.begin(s.View())
+	default:
+		if s.snaps.last = db.recovery.Info.Zxid; outdated {
+			s.snaps.begin(db.tree.View())
+		}
 	}
 	return nil
+}
+
+// TakeSnapshot writes a snapshot of the committed state, once the log has caught up with it.
+func (s *Server) TakeSnapshot() (path string, zxid jute.Zxid, err error) {
+	var view *ztree.View
+	var saved string
+	var saveErr error
+	e, done := s.engine, make(chan struct{})
+	e.post(func() {
+		if view = s.View(); e.status.Phase != zab.Broadcast {
+			saveErr = errors.New(noQuorum)
+			close(done)
+			return
+		}
+		e.disk.enqueue(func() error {
+			s.snaps.wg.Go(func() {
+				saved, saveErr = s.save(view)
+				close(done)
+			})
+			return nil
+		})
+	})
+	if !e.await(done) {
+		return "", 0, errStopped
+	}
+	return saved, view.Zxid(), saveErr
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/kalda/kalda/internal/wire"
 )
 
-// socket reads and writes without holding a buffer while it waits. The callbacks are made once, so that
+// rawSocket reads and writes without holding a buffer while it waits. The callbacks are made once, so that
 // nothing is allocated.
-type socket struct {
+type rawSocket struct {
 	raw     syscall.RawConn
 	onRead  func(fd uintptr) bool
 	onWrite func(fd uintptr) bool
@@ -25,14 +25,23 @@ type socket struct {
 	werr error
 }
 
-func (k *socket) init(c *conn) (err error) {
-	k.raw, err = c.nc.SyscallConn()
+// newSocket uses the connection's descriptor, if it has one.
+func newSocket(c *conn) socket {
+	withDescriptor, ok := c.nc.(syscall.Conn)
+	if !ok {
+		return plainSocket{c}
+	}
+	raw, err := withDescriptor.SyscallConn()
+	if err != nil {
+		return plainSocket{c}
+	}
+	k := &rawSocket{raw: raw}
 	k.onRead = func(fd uintptr) bool { return k.readReady(c, int(fd)) }
 	k.onWrite = func(fd uintptr) bool { return k.writeReady(int(fd)) }
-	return err
+	return k
 }
 
-func (k *socket) read(c *conn) (int, error) {
+func (k *rawSocket) read(c *conn) (int, error) {
 	k.n, k.err = 0, nil
 	if err := k.raw.Read(k.onRead); err != nil {
 		return 0, err
@@ -40,7 +49,7 @@ func (k *socket) read(c *conn) (int, error) {
 	return k.n, k.err
 }
 
-func (k *socket) readReady(c *conn, fd int) bool {
+func (k *rawSocket) readReady(c *conn, fd int) bool {
 	for {
 		b := c.space()
 		n, err := wire.ReadNow(fd, b)
@@ -53,7 +62,7 @@ func (k *socket) readReady(c *conn, fd int) bool {
 			k.err = io.EOF
 			return true
 		case errors.Is(err, syscall.EAGAIN):
-			c.rest()
+			c.releaseIdleBuffer()
 			return false
 		case !errors.Is(err, syscall.EINTR):
 			k.err = err
@@ -63,15 +72,15 @@ func (k *socket) readReady(c *conn, fd int) bool {
 }
 
 // tryWrite writes what the socket takes at once.
-func (k *socket) tryWrite(b []byte) (int, error) { return k.put(b, false) }
+func (k *rawSocket) tryWrite(b []byte) (int, error) { return k.put(b, false) }
 
 // write writes all of b.
-func (k *socket) write(b []byte) error {
+func (k *rawSocket) write(b []byte) error {
 	_, err := k.put(b, true)
 	return err
 }
 
-func (k *socket) put(b []byte, wait bool) (int, error) {
+func (k *rawSocket) put(b []byte, wait bool) (int, error) {
 	k.b, k.wait, k.sent, k.werr = b, wait, 0, nil
 	err := k.raw.Write(k.onWrite)
 	k.b = nil
@@ -81,7 +90,7 @@ func (k *socket) put(b []byte, wait bool) (int, error) {
 	return k.sent, err
 }
 
-func (k *socket) writeReady(fd int) bool {
+func (k *rawSocket) writeReady(fd int) bool {
 	for k.sent < len(k.b) {
 		n, err := wire.WriteNow(fd, k.b[k.sent:])
 		switch {

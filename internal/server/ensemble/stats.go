@@ -21,7 +21,33 @@ func Operate(ctx context.Context, s *Server) *admin.Endpoints { return s.admin.L
 
 // Role returns the server's place in its ensemble.
 func (s *Server) Role() admin.Role {
-	return admin.Role{Mode: admin.Standalone, Serving: !s.failed.Load(), Since: s.started}
+	if s.zoo.Standalone {
+		return admin.Role{Mode: admin.Standalone, Serving: !s.failed.Load(), Since: s.started}
+	}
+	role := admin.Role{Mode: admin.Looking, ID: s.zoo.MyID}
+	s.engine.call(func() { s.engine.describeRole(&role) })
+	return role
+}
+
+func (e *engine) describeRole(r *admin.Role) {
+	service := e.s.service.Load()
+	r.Mode = map[jute.PeerState]admin.Mode{
+		jute.Looking: admin.Looking, jute.Leading: admin.Leader, jute.Following: admin.Follower,
+		jute.Observing: admin.Observer,
+	}[e.status.State]
+	if service.readOnly {
+		r.Mode = admin.ReadOnly
+	}
+	r.Serving, r.Since = service.refusal != noQuorum, service.since
+	r.Phase, r.Leader = e.status.Phase.String(), e.status.Leader
+	r.Members, r.PendingSyncs = membersOf(e.node.Membership()), e.node.PendingSyncs()
+	for _, l := range e.node.Learners() {
+		remote, established, queued := e.peers.link(l.Link).Stats()
+		r.Learners = append(r.Learners, admin.Learner{
+			ID: l.ID, Observer: l.Observer, Synced: l.Synced, LastZxid: l.Acked,
+			Remote: remote.String(), Established: established, QueuedBytes: int64(queued),
+		})
+	}
 }
 
 // Stats returns the current totals.
@@ -33,7 +59,10 @@ func (s *Server) Stats() admin.Stats {
 	if addr := s.Addr(); addr != nil {
 		st.ClientPort = addr.Port
 	}
-	_, st.DropProbability = s.door.state()
+	if !s.zoo.Standalone {
+		s.engine.call(func() { st.LocalSessions = s.engine.local.Len() })
+	}
+	_, st.DropProbability = s.admission.state()
 	s.snaps.mu.Lock()
 	st.SnapshotZxid, st.SnapshotTime = s.snaps.last, s.snaps.lastAt
 	s.snaps.mu.Unlock()
@@ -149,8 +178,12 @@ func (s *Server) WatchesBySession() []admin.SessionPaths {
 // SessionBuckets groups the sessions by expiry time.
 func (s *Server) SessionBuckets() []admin.Bucket {
 	out := []admin.Bucket{}
-	s.head.do(func() {
-		s.head.sessions.ByDeadline(func(at int64, ids []jute.SessionID) {
+	s.engine.call(func() {
+		table := s.engine.local
+		if s.engine.leader != nil {
+			table = s.engine.leader.sessions
+		}
+		table.ByDeadline(func(at int64, ids []jute.SessionID) {
 			out = append(out, admin.Bucket{At: s.clock.wall(at), Sessions: ids})
 		})
 	})
@@ -176,21 +209,13 @@ func (l *digestLog) note(zxid jute.Zxid, t *ztree.Tree) {
 }
 
 // Digests returns the tree's recent digests.
-func (s *Server) Digests() []admin.DigestEntry {
-	s.head.works.Lock()
-	defer s.head.works.Unlock()
-	return slices.Clone(s.head.digests)
+func (s *Server) Digests() (digests []admin.DigestEntry) {
+	s.engine.call(func() { digests = slices.Clone(s.engine.digests) })
+	return digests
 }
 
 // DirSizes returns the bytes of snapshots and of logs.
 func (s *Server) DirSizes() (data, logs int64, err error) { return s.store.Sizes() }
-
-// TakeSnapshot writes a snapshot of the current tree.
-func (s *Server) TakeSnapshot() (path string, zxid jute.Zxid, err error) {
-	v := s.View()
-	path, err = s.save(v)
-	return path, v.Zxid(), err
-}
 
 // reportQuotaBreach counts and logs a request that exceeded a quota.
 func (s *Server) reportQuotaBreach(b *ztree.Breach) {

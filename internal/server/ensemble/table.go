@@ -103,7 +103,7 @@ func (t *table) unthrottle(s *Server) {
 	t.slow.Lock()
 	defer t.slow.Unlock()
 	for i, c := range t.throttled {
-		c.signal()
+		signal(c.wake)
 		t.throttled[i] = nil
 	}
 	t.throttled = t.throttled[:0]

@@ -9,10 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// door lets connections have a session as long as there are tokens, which come back with time. Beyond that it
-// may refuse some by chance, before none is left: the chance grows while there is no token, and shrinks while
-// most are there. Both are off by default.
-type door struct {
+// connectionThrottle is a token bucket for handshakes. It can also drop some at random, with a probability
+// that grows while the bucket is empty and shrinks while it is nearly full. Both are off by default.
+type connectionThrottle struct {
 	tokens     int // at most; 0: everybody passes
 	fill       int // tokens that come back after each fillMs
 	fillMs     int64
@@ -23,14 +22,14 @@ type door struct {
 	fresh      int     // and a new one
 	roll       func() float64
 
-	mu     sync.Mutex
-	left   int
-	filled int64
-	judged int64
-	refuse float64
+	mu       sync.Mutex
+	left     int
+	filled   int64
+	adjusted int64
+	refuse   float64
 }
 
-func (d *door) init(z *zoocfg.Config) {
+func (d *connectionThrottle) init(z *zoocfg.Config) {
 	d.tokens, d.fill = z.Int("connection_throttle_tokens"), z.Int("connection_throttle_fill_count")
 	d.fillMs = int64(z.Int("connection_throttle_fill_time"))
 	d.freezeMs = int64(z.Int("connection_throttle_freeze_time"))
@@ -44,7 +43,7 @@ func (d *door) init(z *zoocfg.Config) {
 }
 
 // pass says whether a session may begin, or come back, now.
-func (d *door) pass(now int64, comesBack bool) bool {
+func (d *connectionThrottle) pass(now int64, comesBack bool) bool {
 	if d.tokens == 0 {
 		return true
 	}
@@ -54,7 +53,7 @@ func (d *door) pass(now int64, comesBack bool) bool {
 		d.left = int(min(int64(d.tokens), int64(d.left)+times*int64(d.fill)))
 		d.filled += times * d.fillMs
 	}
-	if d.freezeMs >= 0 && d.roll() < d.judge(now) {
+	if d.freezeMs >= 0 && d.roll() < d.dropProbability(now) {
 		return false
 	}
 	cost := d.fresh
@@ -68,10 +67,10 @@ func (d *door) pass(now int64, comesBack bool) bool {
 	return true
 }
 
-// judge gives the chance to be refused, after it may have changed.
-func (d *door) judge(now int64) float64 {
-	if now-d.judged > d.freezeMs {
-		d.judged = now
+// dropProbability adjusts the probability if that is due, and returns it.
+func (d *connectionThrottle) dropProbability(now int64) float64 {
+	if now-d.adjusted > d.freezeMs {
+		d.adjusted = now
 		switch gone := d.tokens - d.left; {
 		case gone == d.tokens:
 			d.refuse = min(1, d.refuse+d.more)
@@ -83,14 +82,14 @@ func (d *door) judge(now int64) float64 {
 }
 
 // state is for the metrics: tokens that are gone, and the chance to be refused.
-func (d *door) state() (gone int, refuse float64) {
+func (d *connectionThrottle) state() (gone int, refuse float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.tokens - d.left, d.refuse
 }
 
-// patienceOf is how long a request may wait for the head, and what is done about it.
-type patienceOf struct {
+// requestThrottle is how long a request may wait for the engine, and what is done about it.
+type requestThrottle struct {
 	inProcess int   // requests that may be prepared and not applied; 0: no limit
 	refuseMs  int64 // one that waited longer is refused; 0: none is
 	drop      bool  // with a limit: requests that nobody waits for any more are dropped
@@ -98,99 +97,54 @@ type patienceOf struct {
 	late      bool  // or when they waited longer than the session's timeout
 }
 
-func newPatience(z *zoocfg.Config) patienceOf {
-	return patienceOf{
+func newRequestThrottle(z *zoocfg.Config) requestThrottle {
+	return requestThrottle{
 		inProcess: z.Int("request_throttle_max_requests"), refuseMs: int64(z.Int("throttled_op_wait_time")),
 		drop: z.Bool("request_throttle_drop_stale"), ended: z.Bool("request_stale_connection_check"),
 		late: z.Bool("request_stale_latency_check"),
 	}
 }
 
-// room is how many more requests may be prepared now.
-func (h *head) room() int {
-	if h.shut {
-		return 0
-	}
-	next, all := h.log.load()
-	room := h.s.opts.batch - next
-	if limit := h.s.opts.patience.inProcess; limit > 0 {
-		room = min(room, limit-all)
-	}
-	return max(0, room)
-}
-
-// overdue deals with a request that waited too long to be done; false: it is to be done.
-func (h *head) overdue(o *op) bool {
-	p := &h.s.opts.patience
+// shed drops or refuses a request that has waited too long, and reports whether it did.
+func (e *engine) shed(o *op) bool {
+	p := &e.s.opts.throttle
 	if p.inProcess == 0 && p.refuseMs == 0 {
 		return false
 	}
-	if o.conn == nil || o.kind != opWrite || o.req.Op == jute.OpCloseSession {
+	if o.kind != opWrite || o.req.Op == jute.OpCloseSession {
 		return false
 	}
-	c, waited := o.conn, h.s.clock.now()-o.at
+	c, waited := o.conn, e.s.clock.now()-o.at
 	if p.inProcess > 0 {
-		h.s.metrics.QueueTime.Observe(waited)
+		e.s.metrics.QueueTime.Observe(waited)
 		c.mu.Lock()
 		stale := p.ended && c.dead.Load() || p.late && waited > int64(c.timeout)
 		c.mu.Unlock()
 		if stale {
-			h.s.metrics.Stale.Inc()
+			e.s.metrics.Stale.Inc()
 		}
 		if stale && p.drop {
-			h.s.metrics.StaleDropped.Inc()
-			h.s.leaves(o)
-			c.kill()
+			e.s.metrics.StaleDropped.Inc()
+			e.discard(o)
 			return true
 		}
 	}
 	if p.refuseMs == 0 || waited <= p.refuseMs || o.req.Op == jute.OpCreateSession {
 		return false
 	}
-	h.s.metrics.ThrottledOps.Inc()
-	h.refuse(o, jute.ThrottledOp)
+	e.s.metrics.ThrottledOps.Inc()
+	e.reply(o, jute.ThrottledOp)
 	return true
 }
 
-// refuse answers a request with an error at its place in its connection's line, as a read that fails.
-func (h *head) refuse(o *op, code jute.Code) {
-	c := o.conn
-	c.mu.Lock()
-	if len(c.fifo) == 0 { // the connection has ended
-		c.mu.Unlock()
-		h.s.leaves(o)
-		return
-	}
-	h.s.unload(o)
-	o.kind, o.q = opQuery, query{xid: o.req.Cxid, op: o.req.Op, code: code}
-	c.mu.Unlock()
-	h.mu.Lock()
-	h.refused = append(h.refused, c)
-	h.mu.Unlock()
-	h.callFollower()
-}
-
-// pardon answers what was refused and is first in its line now.
-func (h *head) pardon() []*conn {
-	h.mu.Lock()
-	refused := h.refused
-	h.refused = nil
-	h.mu.Unlock()
-	for _, c := range refused {
-		h.free(c)
-	}
-	h.count()
-	return refused
-}
-
-// leaves counts out a request that is no more.
-func (s *Server) leaves(o *op) {
+// retire takes a client's request out of the pipeline's counts.
+func (s *Server) retire(o *op) {
 	s.outstanding.Add(-1)
-	s.unload(o)
+	s.releaseLarge(o)
 }
 
-// load counts a frame in that is large; false: there are too many such bytes in process.
-func (c *conn) load(n int) bool {
+// reserveLarge counts a large frame against largeRequestMaxBytes, or reports false if it does not fit.
+func (c *conn) reserveLarge(n int) bool {
 	limit := c.s.opts.large
 	if limit < 0 || n <= limit {
 		return true
@@ -206,8 +160,8 @@ func (c *conn) load(n int) bool {
 	return true
 }
 
-// unload counts the bytes of a large request out.
-func (s *Server) unload(o *op) {
+// releaseLarge undoes reserveLarge.
+func (s *Server) releaseLarge(o *op) {
 	if o.large > 0 {
 		s.large.Add(-int64(o.large))
 		o.large = 0

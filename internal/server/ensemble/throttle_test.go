@@ -15,7 +15,7 @@ import (
 // and it shrinks when enough are there again.
 func TestDoor(t *testing.T) {
 	chance := 0.5
-	d := door{
+	d := connectionThrottle{
 		tokens: 4, left: 4, fill: 2, fillMs: 10, freezeMs: -1, fresh: 3, renewed: 1, more: 0.3, less: 0.2, ratio: 0.5,
 		roll: func() float64 { return chance },
 	}
@@ -161,32 +161,24 @@ func TestThrottledOps(t *testing.T) {
 // was written by then; a read between them doesn't see it.
 func TestThrottledOps_BeforeOthers(t *testing.T) {
 	s := serve(t, "throttled_op_wait_time=30000")
-	c, h := open(t, s), s.head
+	c, in := open(t, s), &s.engine.inbox
 	c.create("/n", "", 0)
-	c.get("/n", false) // its goroutine is done with the head
-	h.works.Lock()
-	h.own.Lock()
+	resume := pauseEngine(s)
 	c.write(slices.Concat(
 		bytesOf(11, jute.OpSetData, setOf("/n", 1)),
 		bytesOf(12, jute.OpExists, &jute.PathWatch{Path: "/new"}),
 		bytesOf(13, jute.OpCreate, createOf("/new", "", 0)),
 	))
 	eventually(t, "the first one is old", func() bool {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if len(h.queue) < 2 {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		if len(in.ops) < 2 {
 			return false
 		}
-		h.queue[0].at -= 40000
+		in.ops[0].at -= 40000
 		return true
 	})
-	h.own.Unlock()
-	eventually(t, "the other one is written", func() bool {
-		h.log.mu.Lock()
-		defer h.log.mu.Unlock()
-		return len(h.log.durable) > 0
-	})
-	h.works.Unlock()
+	resume()
 	for i, want := range []jute.Code{jute.ThrottledOp, jute.NoNode, jute.OK} {
 		if h, _ := c.reply(); h.Xid != int32(i)+11 || h.Err != want {
 			t.Errorf("%d: %+v, not %v", i, h, want)

@@ -9,7 +9,7 @@ func (c *conn) onWord(word string) error {
 	out := &wordWriter{c: c}
 	c.s.admin.AnswerWord(word, wordReader{c}, out)
 	out.flush()
-	c.leave()
+	c.linger()
 	return nil
 }
 

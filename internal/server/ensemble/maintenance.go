@@ -7,8 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// chores starts what happens now and then.
-func (s *Server) chores() {
+// startMaintenance starts the periodic tasks.
+func (s *Server) startMaintenance() {
 	s.wg.Go(s.reap)
 	if s.opts.purgeEvery > 0 {
 		s.wg.Go(s.purge)
@@ -54,27 +54,23 @@ func (s *Server) purge() {
 func (s *Server) reap() {
 	between := max(time.Minute/time.Duration(s.opts.reapMinute), time.Millisecond)
 	s.every(s.opts.reapEvery, func() bool {
+		if !s.service.Load().leading {
+			return true
+		}
 		paths := s.View().Idle(time.Now().UnixMilli(), s.opts.reapMinute)
 		if len(paths) == 0 {
 			return true
 		}
-		running := true
 		i := 0
 		s.every(between, func() bool {
 			s.log.Debug("deleting an idle node", "path", paths[i])
-			s.outstanding.Add(1)
-			s.head.post(false, &op{
+			s.engine.submit(&op{
 				req: ztree.Request{Op: jute.OpDeleteContainer, Body: &jute.PathOnly{Path: paths[i]}},
 				at:  s.clock.now(),
 			})
 			i++
 			return i < len(paths)
 		})
-		select {
-		case <-s.stop:
-			running = false
-		default:
-		}
-		return running
+		return true
 	})
 }

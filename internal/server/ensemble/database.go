@@ -1,0 +1,122 @@
+package ensemble
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/disk/zklog"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// database is the state that the data directory holds.
+type database struct {
+	tree     *ztree.Tree
+	digests  digestLog
+	history  zab.History
+	recovery *zklog.Recovery
+	blank    bool // see zab.Recovered
+}
+
+// loadDatabase reads the newest snapshot and replays the log after it.
+func (s *Server) loadDatabase() (*database, error) {
+	r := &replayer{s: s, began: time.Now(), historyLength: zabConfig(s.zoo).HistoryLength}
+	rec, err := s.store.Recover(r)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range rec.Warnings {
+		s.log.Warn(w)
+	}
+	s.metrics.ReplayTime.ObserveMs(time.Since(r.loaded))
+	s.metrics.ReplayTxns.Observe(int64(rec.Txns))
+	if rec.Last > r.tree.Zxid() {
+		r.tree.SetZxid(rec.Last)
+	}
+	if r.history.Last() != r.tree.Zxid() {
+		r.history = zab.History{Base: r.tree.Zxid()}
+	}
+	r.recovery = rec
+	view := r.tree.View()
+	s.log.Info("data loaded", "snapshot", rec.Snapshot, "transactions", rec.Txns, "zxid", view.Zxid(),
+		"nodes", view.NodeCount(), "sessions", view.SessionCount(), "ms", time.Since(r.began).Milliseconds())
+	return &r.database, nil
+}
+
+// dropOrphans deletes, without a transaction, the ephemerals whose session is gone.
+func dropOrphans(t *ztree.Tree) (changed bool) {
+	dead := t.View().DeadSessions()
+	for _, id := range dead {
+		t.DropSession(id, t.Zxid())
+	}
+	return len(dead) > 0
+}
+
+// replayer builds a database from what the store reads.
+type replayer struct {
+	database
+	s             *Server
+	loader        *ztree.Loader
+	historyLength int
+	fuzzyUntil    jute.Zxid // digests are compared after this transaction
+	began, loaded time.Time
+}
+
+// Begin implements zklog.Restorer.
+func (r *replayer) Begin() zklog.SnapshotVisitor {
+	r.loader = ztree.NewLoader(treeConfig(r.s.zoo))
+	return r.loader
+}
+
+// Loaded implements zklog.Restorer.
+func (r *replayer) Loaded(info *zklog.SnapshotInfo) (err error) {
+	if info == nil {
+		r.tree = ztree.New(treeConfig(r.s.zoo))
+	} else {
+		if r.tree, err = r.loader.Finish(info.Zxid); err != nil {
+			return err
+		}
+		r.fuzzyUntil, r.history.Base = info.Zxid, info.Zxid
+		if info.Digest != nil {
+			r.fuzzyUntil = max(info.Zxid, info.Digest.Zxid)
+		}
+	}
+	r.loader, r.loaded = nil, time.Now()
+	r.s.metrics.LoadTime.ObserveMs(r.loaded.Sub(r.began))
+	return nil
+}
+
+// Txn implements zklog.Restorer.
+func (r *replayer) Txn(e zklog.Entry) error {
+	txn, err := jute.DecodeTxn(e.Data)
+	if err != nil {
+		return err
+	}
+	r.tree.Apply(txn)
+	if e.Zxid > r.fuzzyUntil {
+		r.s.checkDigest(r.tree, txn, &r.digests)
+	}
+	if r.historyLength > 0 && e.Zxid > r.history.Last() {
+		r.history.Add(e.Zxid, append([]byte(nil), e.Data...), r.historyLength)
+	}
+	return nil
+}
+
+// maxMismatchReports bounds the log lines about digests: after one mismatch, every transaction has one.
+const maxMismatchReports = 10
+
+// checkDigest records the tree's digest after a transaction and compares it with the leader's.
+func (s *Server) checkDigest(t *ztree.Tree, txn *jute.Txn, recent *digestLog) {
+	if !s.opts.digest {
+		return
+	}
+	recent.note(txn.Header.Zxid, t)
+	d := txn.Digest
+	if d == nil || d.Version != jute.DigestVersion || d.Tree == t.Digest() {
+		return
+	}
+	if s.metrics.DigestMismatches.Inc(); s.metrics.DigestMismatches.Load() <= maxMismatchReports {
+		s.log.Error("digest mismatch: the tree differs from the one that the transaction was made for",
+			"zxid", txn.Header.Zxid, "expected", d.Tree, "digest", t.Digest())
+	}
+}

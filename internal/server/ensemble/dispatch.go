@@ -1,0 +1,145 @@
+package ensemble
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// op is one request in the pipeline. It came from a client, from a learner, or from the server itself.
+type op struct {
+	kind opKind
+	conn *conn      // the client's
+	link zab.LinkID // the learner's
+	req  ztree.Request
+	body []byte // req.Body as the client sent it
+	kept ztree.Kept
+	q    *query // of an opQuery
+	at   int64  // when it arrived, on the clock of sessions
+
+	timeout int32 // that a new or resumed session asks for
+	large   int   // its size, if it counts against largeRequestMaxBytes
+
+	set jute.SetDataRequest // req.Body of the most frequent request, to save an allocation
+}
+
+type opKind uint8
+
+const (
+	opWrite  opKind = iota // a write or a sync
+	opResume               // a client reconnects to its session
+	opQuery                // waits only for the earlier requests of its connection
+)
+
+func (o *op) decode(t jute.OpCode, d *jute.Decoder) (jute.Record, error) {
+	if t != jute.OpSetData {
+		return jute.DecodeRequest(t, d)
+	}
+	o.set.Decode(d)
+	return &o.set, d.Err()
+}
+
+func createSessionOp(id jute.SessionID, timeout int32, owner ztree.Owner) *op {
+	body := &jute.CreateSessionTxn{Timeout: timeout}
+	return &op{
+		req:  ztree.Request{Session: id, Op: jute.OpCreateSession, Body: body, Owner: owner},
+		body: body.Append(nil), timeout: timeout,
+	}
+}
+
+// maxInFlightBytes bounds the requests that are proposed or forwarded and not yet applied.
+const maxInFlightBytes = 16 << 20
+
+// hasRoom reports whether the next request can leave the queue.
+func (e *engine) hasRoom() bool {
+	switch limit := min(maxInFlightBytes, e.s.opts.maxQueued/4); {
+	case e.restoring:
+		return false
+	case e.leader != nil:
+		return len(e.leader.proposed) < e.s.opts.maxInFlight && e.leader.bytes < limit &&
+			e.disk.backlog < 2*limit && e.node.CanPropose()
+	case e.learner != nil:
+		return e.learner.count < e.s.opts.maxInFlight && e.learner.bytes < limit
+	}
+	return true
+}
+
+// dispatchQueue proposes or forwards the waiting requests, as far as there is room.
+func (e *engine) dispatchQueue() {
+	if len(e.queue) == 0 {
+		return
+	}
+	n := 0
+	for ; n < len(e.queue) && e.hasRoom(); n++ {
+		e.dispatch(e.queue[n])
+	}
+	if e.queue = slices.Delete(e.queue, 0, n); len(e.queue) > 0 && e.s.opts.throttle.inProcess > 0 {
+		e.s.metrics.ThrottleWaits.Inc()
+	}
+	if n > 0 {
+		e.s.metrics.PrepTime.ObserveMs(e.s.clock.elapsed() - e.now)
+	}
+}
+
+func (e *engine) dispatch(o *op) {
+	switch {
+	case o.conn == nil:
+		if e.leader != nil {
+			e.leader.handle(o)
+		}
+	case o.conn.service != e.s.service.Load():
+		e.discard(o)
+	case e.shed(o) || e.handleLocally(o):
+	default:
+		e.replicate(o)
+	}
+}
+
+func (e *engine) replicate(o *op) {
+	if e.leader != nil {
+		e.leader.handle(o)
+	} else {
+		e.learner.forward(o)
+	}
+}
+
+// discard drops a request unanswered and disconnects its client, to whom the outcome is unknown.
+func (e *engine) discard(o *op) {
+	if o.conn != nil {
+		e.s.retire(o)
+		o.conn.disconnect()
+	}
+}
+
+// reply answers a request that has no transaction, once the earlier ones of its connection are answered.
+func (e *engine) reply(o *op, code jute.Code) {
+	c := o.conn
+	c.mu.Lock()
+	if len(c.fifo) == 0 { // The connection has ended.
+		c.mu.Unlock()
+		e.s.retire(o)
+		return
+	}
+	e.s.releaseLarge(o)
+	o.kind, o.q = opQuery, &query{xid: o.req.Cxid, op: o.req.Op, body: o.body, code: code}
+	e.stage(c, e.tree.Zxid())
+	c.mu.Unlock()
+	e.appliedAt = e.nowMs()
+	e.release()
+}
+
+// completeSync answers a sync, after applying all that is known to be committed.
+func (e *engine) completeSync(o *op) {
+	e.applyCommitted()
+	e.reply(o, jute.OK)
+}
+
+// SessionPacket implements zab.StateMachine.
+func (e *engine) SessionPacket(link zab.LinkID, p jute.Packet) error {
+	if e.leader != nil {
+		return e.leader.onPacket(link, p)
+	}
+	return e.learner.onPacket(p)
+}

@@ -1,0 +1,252 @@
+package ensemble
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// engine is the write path of every role. One goroutine owns it, and never waits for a disk or a socket.
+// It is its node's zab.StateMachine.
+type engine struct {
+	applier
+	node  *zab.Node
+	disk  *storage
+	peers *network // nil on a standalone server
+
+	inbox inbox
+	done  chan struct{} // closed when the goroutine has ended
+	now   zab.Time      // when this turn began
+
+	queue     []*op          // waiting to be proposed or forwarded
+	committed []zab.Proposal // waiting to be applied
+	restoring bool           // the queue is held while the tree is replaced
+
+	// While the server is in a quorum, one of the two is set.
+	leader  *proposer
+	learner *forwarder
+
+	local  *ztree.Sessions          // the sessions that only this server knows; also the source of ids
+	owners map[jute.SessionID]*conn // the connection that serves each session here, or did last
+
+	status       zab.Status
+	statusAt     zab.Time
+	readOnlyAt   zab.Time
+	recentWarned map[string]zab.Time
+}
+
+// inbox is how other goroutines reach the engine. Requests are bounded by globalOutstandingLimit plus one for
+// each connection, and each goroutine has a bounded number of events in it.
+type inbox struct {
+	mu     sync.Mutex
+	ops    []*op
+	events []func()
+	wake   chan struct{}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// submit queues requests, in order.
+func (e *engine) submit(ops ...*op) {
+	e.inbox.mu.Lock()
+	e.inbox.ops = append(e.inbox.ops, ops...)
+	e.inbox.mu.Unlock()
+	signal(e.inbox.wake)
+}
+
+// post has fn run on the engine's goroutine.
+func (e *engine) post(fn func()) {
+	e.inbox.mu.Lock()
+	e.inbox.events = append(e.inbox.events, fn)
+	e.inbox.mu.Unlock()
+	signal(e.inbox.wake)
+}
+
+// call posts fn and waits for it. It reports false if the engine has stopped.
+func (e *engine) call(fn func()) bool {
+	ran := make(chan struct{})
+	e.post(func() {
+		fn()
+		close(ran)
+	})
+	return e.await(ran)
+}
+
+func (e *engine) await(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	case <-e.done:
+		return false
+	}
+}
+
+func newEngine(s *Server, db *database) (*engine, error) {
+	e := &engine{
+		applier: newApplier(s), inbox: inbox{wake: make(chan struct{}, 1)}, done: make(chan struct{}),
+		owners: map[jute.SessionID]*conn{}, readOnlyAt: zab.Never, recentWarned: map[string]zab.Time{},
+		local: ztree.NewSessions(s.opts.sessionPrefix, s.clock.now(), s.opts.tick),
+	}
+	e.disk = newStorage(e)
+	if !s.zoo.Standalone { // A standalone server takes a snapshot at its start.
+		e.disk.sinceSnapshot.txns = db.recovery.Txns
+	}
+	e.replaceTree(db.tree, db.digests)
+	recovered := zab.Recovered{History: db.history, Blank: db.blank}
+	if !s.zoo.Standalone {
+		if err := e.joinEnsemble(&recovered); err != nil {
+			return nil, err
+		}
+	}
+	e.startNode(recovered)
+	return e, nil
+}
+
+func (e *engine) startNode(r zab.Recovered) {
+	e.now = e.s.clock.elapsed()
+	e.node = zab.New(zabConfig(e.s.zoo), r, e.peers, e.disk, e)
+	e.node.Start(e.now)
+}
+
+// run is the engine's goroutine. Whatever arrives during one turn is handled together in the next, so batches
+// grow with the load and nothing waits for a timer.
+func (e *engine) run() {
+	timer := time.AfterFunc(time.Hour, func() { signal(e.inbox.wake) })
+	timerAt := zab.Never
+	for !e.s.stopping() {
+		e.turn()
+		// Deadlines mostly move away. Waking early now and then is cheaper than resetting the timer each turn.
+		if at := e.deadline(); at < timerAt || timerAt <= e.now {
+			timerAt = at
+			timer.Reset(at - e.now)
+		}
+		select {
+		case <-e.inbox.wake:
+		case <-e.s.stop:
+		}
+	}
+	timer.Stop()
+	close(e.done)
+	e.disk.close()
+	if e.peers != nil {
+		e.peers.sockets.Close()
+	}
+}
+
+func (e *engine) turn() {
+	in := &e.inbox
+	in.mu.Lock()
+	events := in.events
+	e.queue = append(e.queue, in.ops...)
+	clear(in.ops)
+	in.ops, in.events = in.ops[:0], nil
+	in.mu.Unlock()
+
+	e.now = e.s.clock.elapsed()
+	for _, event := range events {
+		event()
+	}
+	e.node.Tick(e.now)
+	if e.now >= e.readOnlyAt {
+		e.serveReadOnly()
+	}
+	e.expireSessions()
+	e.dispatchQueue()
+	e.flush() // The disk and the other servers work while this one applies.
+	e.applyCommitted()
+	if len(e.queue) > 0 && e.hasRoom() {
+		signal(in.wake)
+	}
+}
+
+func (e *engine) flush() {
+	e.disk.submit()
+	if e.peers != nil {
+		e.peers.flush()
+	}
+}
+
+func (e *engine) deadline() zab.Time {
+	at := min(e.node.Deadline(), e.readOnlyAt, e.expiryDeadline(e.local))
+	if e.leader != nil {
+		at = min(at, e.expiryDeadline(e.leader.sessions))
+	}
+	return at
+}
+
+// nowMs is the start of this turn on the clock of sessions.
+func (e *engine) nowMs() int64 { return e.s.clock.at(e.now) }
+
+// Deliver implements zab.StateMachine.
+func (e *engine) Deliver(p zab.Proposal) { e.committed = append(e.committed, p) }
+
+// applyChunk is how many transactions are applied between two Views. It bounds the wait to set a watch.
+const applyChunk = 256
+
+// applyCommitted applies what has been delivered, and answers the requests that it came from.
+func (e *engine) applyCommitted() {
+	if len(e.committed) == 0 {
+		return
+	}
+	for rest := e.committed; len(rest) > 0; {
+		n := min(len(rest), applyChunk)
+		e.applyChunk(rest[:n])
+		rest = rest[n:]
+	}
+	if e.status.Phase == zab.Broadcast { // Before that, the tree may hold what never commits.
+		e.disk.snapshotIfDue()
+	}
+	if e.leader != nil {
+		e.leader.planner.Rebase(e.s.View())
+	}
+	clear(e.committed)
+	e.committed = e.committed[:0]
+}
+
+func (e *engine) applyChunk(proposals []zab.Proposal) {
+	answered := int64(0)
+	e.appliedAt = e.s.clock.now()
+	e.s.watchMu.Lock()
+	for _, p := range proposals {
+		var o *op
+		switch {
+		case e.leader != nil:
+			o = e.leader.takeProposed(p)
+		case e.learner != nil:
+			o = e.learner.takeForwarded(&p.Txn.Header)
+		}
+		e.apply(p.Txn, o)
+		if p.Txn.Header.Type == jute.OpCloseSession {
+			e.forgetSession(p.Txn.Header.ClientID, o)
+		}
+		if o != nil && o.conn != nil {
+			e.s.releaseLarge(o)
+			answered++
+		}
+	}
+	e.s.view.Store(e.tree.View())
+	e.s.watchMu.Unlock()
+	e.s.outstanding.Add(-answered)
+	e.s.metrics.Commits.Add(int64(len(proposals)))
+	if e.learner != nil {
+		e.s.metrics.LearnerCommits.Add(int64(len(proposals)))
+	} else if e.leader != nil {
+		e.leader.flushProposalMetrics()
+	}
+	e.release()
+}
+
+func popFront[T any](queue *[]T) T {
+	first := (*queue)[0]
+	clear((*queue)[:1])
+	*queue = (*queue)[1:]
+	return first
+}

@@ -1,0 +1,147 @@
+package ensemble
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+func newMembership(m zoocfg.Members) *zab.Membership {
+	out := &zab.Membership{Version: jute.Zxid(m.Version), Lines: m.Lines()}
+	for _, s := range m.Servers {
+		member := zab.Member{
+			ID: s.ID, Observer: s.Observer, QuorumAddr: strings.Join(s.QuorumAddrs(), "|"), Weight: 1,
+		}
+		for group, ids := range m.Groups {
+			if slices.Contains(ids, s.ID) {
+				member.Group, member.Weight = group, m.Weights[s.ID]
+			}
+		}
+		out.Members = append(out.Members, member)
+	}
+	return out
+}
+
+// parseMembership accepts only what membersOf can read again.
+func parseMembership(text string) (*zab.Membership, error) {
+	m, err := zoocfg.ParseMembers(text)
+	if err != nil {
+		return nil, err
+	}
+	if again, err := zoocfg.ParseMembers(m.String()); err != nil || again.String() != m.String() {
+		return nil, fmt.Errorf("%q has an invalid host name", text)
+	}
+	return newMembership(m), nil
+}
+
+// membersOf returns the server lines of a membership that parseMembership made.
+func membersOf(m *zab.Membership) zoocfg.Members {
+	members, err := zoocfg.ParseMembers(m.Text())
+	if err != nil {
+		panic(fmt.Sprintf("ensemble: membership %q: %v", m.Text(), err))
+	}
+	return members
+}
+
+// joinEnsemble loads the epochs and memberships, and opens the ports for the other servers.
+func (e *engine) joinEnsemble(r *zab.Recovered) error {
+	epochs, err := e.s.store.LoadEpochs()
+	if err != nil {
+		return err
+	}
+	r.AcceptedEpoch, r.CurrentEpoch = epochs.Accepted, epochs.Current
+	if r.Active, err = parseMembership(e.s.zoo.Members.String()); err != nil {
+		return err
+	}
+	e.disk.config = configFiles{zoo: e.s.zoo, stored: r.Active}
+	if r.Proposed, err = e.disk.config.loadProposed(); err != nil {
+		return err
+	}
+	e.peers = newNetwork(e)
+	e.peers.setAddresses(r.Active, r.Proposed)
+	if err := e.peers.sockets.Listen(); err != nil {
+		close(e.done)
+		e.peers.sockets.Close()
+		return err
+	}
+	return nil
+}
+
+// setAddresses prefers the active membership: a server moves its ports only when a change commits.
+func (n *network) setAddresses(active, proposed *zab.Membership) {
+	servers := membersOf(active).Servers
+	if proposed != nil {
+		servers = append(membersOf(proposed).Servers, servers...)
+	}
+	n.sockets.SetAddresses(servers)
+}
+
+// SetMembership implements zab.Storage. It also moves this server's ports, which may have to resolve names.
+func (d *storage) SetMembership(active, proposed *zab.Membership) {
+	d.e.peers.setAddresses(active, proposed)
+	d.enqueue(func() error {
+		previous := d.config.stored
+		if err := d.config.store(active, proposed); err != nil {
+			if active.Lines != previous.Lines || proposed != nil && proposed.Lines != previous.Lines {
+				return fmt.Errorf("storing the new membership: %w", err)
+			}
+			d.s.log.Warn("cannot write the configuration; a reconfiguration would stop this server", "error", err)
+		}
+		if active.Lines == previous.Lines {
+			return nil
+		}
+		d.s.log.Info("the membership changed", "config", active.Text())
+		return d.movePorts(membersOf(previous), membersOf(active))
+	})
+}
+
+func (d *storage) movePorts(from, to zoocfg.Members) error {
+	before, _ := from.Server(d.s.zoo.MyID)
+	if self, _ := to.Server(d.s.zoo.MyID); self.ClientAddr != "" && self.ClientAddr != before.ClientAddr {
+		if err := d.s.clients.Bind(self.ClientAddr); err != nil {
+			d.s.log.Error("cannot listen on the new client port", "error", err)
+		}
+	}
+	return d.e.peers.sockets.Listen()
+}
+
+// publishMembership writes /zookeeper/config, which needs no transaction.
+func (e *engine) publishMembership() {
+	if m := e.node.Membership(); !e.s.zoo.Standalone {
+		e.tree.SetConfig([]byte(m.Text()), m.Version)
+		e.s.view.Store(e.tree.View())
+	}
+}
+
+// planReconfig decides a reconfig request as far as the ensemble is concerned. The planner then checks the
+// session and the ACL.
+func (p *proposer) planReconfig(r *jute.ReconfigRequest, zxid jute.Zxid) (jute.Record, *zab.Membership) {
+	current := p.node.Membership()
+	if p.s.zoo.Standalone || !p.s.zoo.Bool("reconfigEnabled") {
+		return r, nil
+	}
+	if r.CurConfigID != -1 && r.CurConfigID != int64(current.Version) {
+		return &ztree.Reconfig{Code: jute.BadVersion}, nil
+	}
+	var next *zab.Membership
+	change := zoocfg.Change{Members: r.Members.S, Joining: r.Joining.S, Leaving: r.Leaving.S}
+	members, err := p.s.zoo.Reconfigure(membersOf(current), change)
+	if err == nil {
+		members.Version = int64(zxid)
+		next, err = parseMembership(members.String())
+	}
+	switch {
+	case err != nil:
+		p.s.limitedLog.Warn("rejecting a reconfiguration", "error", err)
+		return &ztree.Reconfig{Code: jute.BadArguments}, nil
+	case !p.node.HasSyncedQuorum(next):
+		p.s.limitedLog.Warn("rejecting a reconfiguration: no quorum of the new voters is following this leader")
+		return &ztree.Reconfig{Code: jute.NewConfigNoQuorum}, nil
+	}
+	return &ztree.Reconfig{Config: []byte(next.Text())}, next
+}

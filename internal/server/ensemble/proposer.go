@@ -1,0 +1,195 @@
+package ensemble
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// maxQueuedRequests bounds a leader's queue. Learners stay far below it by their globalOutstandingLimit.
+const maxQueuedRequests = 1 << 18
+
+// proposer is the engine's part on a leader or a standalone server. It turns requests into transactions and
+// decides when sessions expire.
+type proposer struct {
+	*engine
+	planner  *ztree.Planner
+	sessions *ztree.Sessions
+	proposed []*op // not yet applied, in zxid order
+	bytes    int   // of their transactions
+
+	wall   int64    // the time in the last transaction
+	wallAt zab.Time // the turn in which it was read
+	arena  []byte   // free space that transactions are encoded into
+
+	sizes, ackLatency obs.Streak
+}
+
+// newProposer gives every session its full timeout, since its client needs time to find a server again.
+func newProposer(e *engine) *proposer {
+	view := e.s.View()
+	p := &proposer{engine: e, sessions: ztree.NewSessions(0, 0, e.s.opts.tick), wallAt: zab.Never}
+	p.planner = ztree.NewPlanner(view, p.sessions)
+	for id, timeout := range view.Sessions() {
+		p.sessions.Add(id, timeout, 0, e.nowMs())
+	}
+	for _, id := range view.DeadSessions() {
+		p.closeSession(id)
+	}
+	return p
+}
+
+func (p *proposer) closeSession(id jute.SessionID) {
+	p.sessions.Close(id)
+	p.queue = append(p.queue, &op{req: ztree.Request{Session: id, Op: jute.OpCloseSession}, at: p.nowMs()})
+}
+
+func (p *proposer) handle(o *op) {
+	switch {
+	case o.kind == opResume:
+		p.resume(o)
+	case o.req.Op == jute.OpSync && o.conn != nil:
+		p.completeSync(o)
+	case o.req.Op == jute.OpSync:
+		p.node.SendAfterCommit(o.link, jute.Packet{Type: jute.PacketSync})
+	case p.node.CanPropose():
+		p.propose(o)
+	default: // Upgrading its session took the epoch's last zxid.
+		p.discard(o)
+	}
+}
+
+// resume moves a session to a new connection or learner. Writes that still arrive by the old one fail.
+func (p *proposer) resume(o *op) {
+	id := o.req.Session
+	valid := p.sessions.Own(id, o.timeout, o.req.Owner, p.nowMs())
+	if o.conn != nil {
+		p.completeHandshake(o, valid)
+		return
+	}
+	if valid {
+		p.setOwner(id, nil)
+	}
+	p.s.metrics.Revalidations.Inc()
+	// The answer follows the session's earlier writes, which the learner could mistake for its own.
+	answer := jute.SessionValidity{Session: id, Valid: valid}
+	p.node.SendAfterCommit(o.link, jute.Packet{Type: jute.PacketRevalidate, Zxid: -1, Data: answer.Append(nil)})
+}
+
+func (p *proposer) propose(o *op) {
+	r, proposal := &o.req, zab.Proposal{Zxid: p.node.NextZxid()}
+	switch body := r.Body.(type) {
+	case *jute.CreateSessionTxn:
+		p.sessions.Add(r.Session, body.Timeout, r.Owner, p.nowMs())
+	case *jute.ReconfigRequest:
+		r.Body, proposal.Membership = p.planReconfig(body, proposal.Zxid)
+	}
+	if p.s.opts.localSessions && p.isOfLocalSession(o) {
+		r.Owner = 0 // The session's own server has checked it.
+	}
+	if p.wallAt != p.now {
+		p.wall, p.wallAt = max(p.wall, time.Now().UnixMilli()), p.now
+	}
+	proposal.Txn = p.planner.Prep(r, proposal.Zxid, p.wall)
+	proposal.Data, o.kept = p.encode(proposal.Txn), p.planner.Kept()
+	if proposal.Txn.Header.Type != jute.OpReconfig {
+		proposal.Membership = nil
+	}
+	if b := p.planner.Breach(); b != nil {
+		p.s.reportQuotaBreach(b)
+	}
+	p.proposed, p.bytes = append(p.proposed, o), p.bytes+len(proposal.Data)
+	if m := &p.s.metrics; p.peers != nil {
+		m.Proposals.Inc()
+		p.sizes.Observe(&m.ProposalSize, int64(len(proposal.Data)))
+	}
+	p.node.Propose(p.now, proposal)
+}
+
+// isOfLocalSession takes a session that a learner brings and the leader does not know to be local there.
+func (p *proposer) isOfLocalSession(o *op) bool {
+	id := o.req.Session
+	return !p.sessions.Has(id) && (o.link != 0 || p.local.Has(id)) && !createsEphemeral(o.req.Body)
+}
+
+// encode serializes a transaction once, for the log and all learners. Small ones share an allocation.
+func (p *proposer) encode(txn *jute.Txn) []byte {
+	if cap(p.arena) < smallBuf {
+		p.arena = make([]byte, 0, largeBuf)
+	}
+	data := txn.Append(p.arena)
+	if len(data) <= cap(p.arena) {
+		p.arena = data[len(data):]
+	}
+	return data[:len(data):len(data)]
+}
+
+// takeProposed returns the request of the next committed transaction.
+func (p *proposer) takeProposed(committed zab.Proposal) *op {
+	p.bytes -= len(committed.Data)
+	o := popFront(&p.proposed)
+	if p.peers != nil {
+		p.ackLatency.Observe(&p.s.metrics.QuorumAckLatency, p.appliedAt-o.at)
+	}
+	return o
+}
+
+func (p *proposer) flushProposalMetrics() {
+	p.sizes.Flush(&p.s.metrics.ProposalSize)
+	p.ackLatency.Flush(&p.s.metrics.QuorumAckLatency)
+}
+
+// onPacket handles a learner's PING, REVALIDATE or REQUEST.
+func (p *proposer) onPacket(link zab.LinkID, packet jute.Packet) error {
+	if len(p.queue) >= maxQueuedRequests {
+		return fmt.Errorf("%d requests are waiting; lower globalOutstandingLimit", len(p.queue))
+	}
+	d := jute.NewDecoder(packet.Data, 0)
+	var touch jute.SessionTouch
+	if packet.Type == jute.PacketPing {
+		for touch.Decode(d); d.Err() == nil; touch.Decode(d) {
+			p.sessions.Touch(touch.Session, p.nowMs())
+		}
+		return nil
+	}
+	// Connections own sessions by their positive ids, and learners by the negative of their link's.
+	o := &op{link: link, at: p.nowMs(), req: ztree.Request{Owner: ztree.Owner(-link), Auth: packet.Auth}}
+	if packet.Type == jute.PacketRevalidate {
+		touch.Decode(d)
+		o.kind, o.req.Session, o.timeout = opResume, touch.Session, touch.Timeout
+	} else {
+		var f jute.ForwardedRequest
+		f.Decode(d)
+		o.setForwarded(&f)
+	}
+	if d.Err() != nil {
+		return fmt.Errorf("%v: %w", packet.Type, d.Err())
+	}
+	p.queue = append(p.queue, o)
+	return nil
+}
+
+// setForwarded decodes a learner's request. Apache's learners forward without decoding and wait for a commit,
+// so an invalid request becomes an error transaction.
+func (o *op) setForwarded(f *jute.ForwardedRequest) {
+	r, d := &o.req, jute.NewDecoder(f.Body, 0)
+	r.Session, r.Cxid, r.Op = f.Session, f.Cxid, f.Op
+	var err error
+	switch {
+	case f.Op == jute.OpSync:
+	case f.Op == jute.OpCreateSession:
+		r.Body = &jute.CreateSessionTxn{Timeout: d.Int()}
+		err = d.Err()
+	case isWrite(f.Op):
+		r.Body, err = o.decode(f.Op, d)
+	default:
+		r.Op, r.Body = jute.OpError, &jute.ErrorTxn{Err: jute.Unimplemented}
+	}
+	if err != nil {
+		r.Op, r.Body = jute.OpError, &jute.ErrorTxn{Err: jute.MarshallingError}
+	}
+}

@@ -1,0 +1,160 @@
+package ensemble
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// handleLocally deals with local sessions and read-only mode. It reports false if the request has to go
+// through the leader.
+func (e *engine) handleLocally(o *op) bool {
+	c, r := o.conn, &o.req
+	local := e.local.Has(r.Session)
+	switch {
+	case r.Op == jute.OpCreateSession:
+		r.Session = e.local.NextID()
+		e.owners[r.Session] = c
+		if !e.s.opts.localSessions && !c.service.readOnly {
+			return false
+		}
+		e.local.Add(r.Session, o.timeout, r.Owner, e.nowMs())
+		e.completeHandshake(o, true)
+	case local && o.kind == opResume:
+		e.completeHandshake(o, e.local.Own(r.Session, o.timeout, r.Owner, e.nowMs()))
+	case local && r.Op == jute.OpCloseSession:
+		e.forgetSession(r.Session, o)
+		e.reply(o, jute.OK)
+	case c.service.readOnly && o.kind == opResume: // Only a leader knows whether a global session is alive.
+		e.discard(o)
+	case c.service.readOnly:
+		e.reply(o, jute.NotReadOnly)
+	case local && e.owners[r.Session] != c:
+		e.discard(o)
+	case !local || !createsEphemeral(r.Body):
+		return false
+	case !e.s.opts.upgradeSessions:
+		e.reply(o, jute.EphemeralOnLocalSession)
+	default:
+		e.local.Remove(r.Session)
+		upgrade := createSessionOp(r.Session, c.timeout, r.Owner)
+		upgrade.at = o.at
+		e.replicate(upgrade)
+		return false
+	}
+	return true
+}
+
+func createsEphemeral(body jute.Record) bool {
+	switch b := body.(type) {
+	case *jute.CreateRequest:
+		return b.Flags == jute.FlagEphemeral || b.Flags == jute.FlagEphemeralSequential
+	case *jute.MultiRequest:
+		return slices.ContainsFunc(b.Ops, func(o jute.Op) bool { return createsEphemeral(o.Body) })
+	}
+	return false
+}
+
+// completeHandshake answers a handshake that needed no transaction.
+func (e *engine) completeHandshake(o *op, valid bool) {
+	if valid {
+		e.setOwner(o.req.Session, o.conn)
+	}
+	if o.kind == opResume {
+		e.s.metrics.Revalidated.Inc()
+	}
+	e.s.retire(o)
+	o.conn.finishHandshake(o.req.Session, valid)
+}
+
+// setOwner closes the session's previous connection. A nil c says that the session has left this server.
+func (e *engine) setOwner(id jute.SessionID, c *conn) {
+	if old := e.owners[id]; old != nil && old != c {
+		old.kill()
+	}
+	if e.owners[id] = c; c == nil {
+		delete(e.owners, id)
+	}
+}
+
+// forgetSession removes a session that has ended. Its connection is closed, unless it asked for that with o
+// and is to get a reply.
+func (e *engine) forgetSession(id jute.SessionID, o *op) {
+	if c := e.owners[id]; c != nil && (o == nil || c != o.conn) {
+		e.toDisconnect = append(e.toDisconnect, c)
+	}
+	delete(e.owners, id)
+	e.local.Remove(id)
+	if e.leader != nil {
+		e.leader.sessions.Remove(id)
+	}
+}
+
+// lastHeard counts a client as active while it waits for the server, which may not be reading its pings.
+func (c *conn) lastHeard(now int64) int64 {
+	if c.pending.Load() > 0 && !c.dead.Load() {
+		return now
+	}
+	return c.heard.Load()
+}
+
+// TouchedSessions implements zab.StateMachine.
+func (e *engine) TouchedSessions() []byte {
+	now, data := e.nowMs(), []byte{}
+	for id, c := range e.owners {
+		if heard := c.lastHeard(now); heard > c.reported && !e.local.Has(id) {
+			c.reported = heard
+			data = (&jute.SessionTouch{Session: id, Timeout: c.timeout}).Append(data)
+		}
+	}
+	return data
+}
+
+func (e *engine) expiryDeadline(table *ztree.Sessions) zab.Time {
+	at, ok := table.Deadline()
+	if !ok {
+		return zab.Never
+	}
+	return time.Duration(at-e.s.clock.at(0)) * time.Millisecond
+}
+
+func (e *engine) expireSessions() {
+	for _, id := range e.expired(e.local) {
+		e.local.Remove(id)
+		e.setOwner(id, nil)
+	}
+	if e.leader != nil {
+		for _, id := range e.expired(e.leader.sessions) {
+			e.leader.closeSession(id)
+		}
+	}
+}
+
+// expired returns the sessions whose time is up. Reads do not pass through the engine, so a connection's
+// activity is looked at only here, when its session is due.
+func (e *engine) expired(table *ztree.Sessions) (ids []jute.SessionID) {
+	if e.expiryDeadline(table) > e.now {
+		return nil
+	}
+	now, tick := e.nowMs(), e.s.opts.tick
+	for _, o := range e.queue {
+		if o.kind == opResume {
+			table.Touch(o.req.Session, now)
+		}
+	}
+	for _, id := range table.Due(now) {
+		if c := e.owners[id]; c != nil {
+			if heard := c.lastHeard(now); ((heard+int64(c.timeout))/tick+1)*tick > now {
+				table.Touch(id, heard)
+				continue
+			}
+		}
+		e.s.log.Info("session expired", "session", id)
+		e.s.metrics.SessionsExpired.Inc()
+		ids = append(ids, id)
+	}
+	return ids
+}

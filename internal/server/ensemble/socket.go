@@ -1,0 +1,31 @@
+package ensemble
+
+// socket is how a connection's bytes are read and written.
+type socket interface {
+	// read waits for bytes and puts them into c.space().
+	read(c *conn) (int, error)
+	// tryWrite writes what can be written without waiting.
+	tryWrite(b []byte) (int, error)
+	write(b []byte) error
+}
+
+// plainSocket works with any net.Conn.
+type plainSocket struct{ c *conn }
+
+func (plainSocket) read(c *conn) (int, error) {
+	c.releaseIdleBuffer()
+	b := c.space()
+	n, err := c.nc.Read(b)
+	if n > 0 {
+		c.adapt(n, len(b))
+		return n, nil
+	}
+	return 0, err
+}
+
+func (plainSocket) tryWrite([]byte) (int, error) { return 0, nil }
+
+func (k plainSocket) write(b []byte) error {
+	_, err := k.c.nc.Write(b)
+	return err
+}

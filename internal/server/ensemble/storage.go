@@ -1,0 +1,213 @@
+package ensemble
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/disk/zklog"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// storage is the engine's zab.Storage: a queue of writes, and the goroutine that carries them out in order.
+// The transactions that queue up during one sync share the next. Any error stops the server, because only a
+// restart can tell what is on the disk then.
+type storage struct {
+	e *engine
+	s *Server
+
+	// Owned by the engine.
+	pending       []diskWrite // of this turn
+	backlog       int         // bytes of transactions that are not durable yet
+	sinceSnapshot struct {
+		txns  int
+		bytes int64
+	}
+
+	mu    sync.Mutex
+	queue []diskWrite
+	wake  chan struct{}
+
+	// Owned by the writer.
+	batch  zklog.Batch
+	config configFiles
+}
+
+// diskWrite is a transaction to log or, if run is set, any other write.
+type diskWrite struct {
+	txn []byte
+	run func() error
+}
+
+// Append adds the transaction to a zklog.Batch.
+func (w *diskWrite) Append(dst []byte) []byte { return append(dst, w.txn...) }
+
+func newStorage(e *engine) *storage { return &storage{e: e, s: e.s, wake: make(chan struct{}, 1)} }
+
+func (d *storage) enqueue(run func() error) { d.pending = append(d.pending, diskWrite{run: run}) }
+
+// afterWrites has fn run on the engine once all writes so far are durable.
+func (d *storage) afterWrites(fn func()) {
+	d.enqueue(func() error {
+		d.e.post(fn)
+		return nil
+	})
+}
+
+// submit hands this turn's writes to the writer.
+func (d *storage) submit() {
+	if len(d.pending) == 0 {
+		return
+	}
+	d.mu.Lock()
+	d.queue = append(d.queue, d.pending...)
+	d.mu.Unlock()
+	clear(d.pending)
+	d.pending = d.pending[:0]
+	signal(d.wake)
+}
+
+// Append implements zab.Storage.
+func (d *storage) Append(p zab.Proposal) {
+	d.pending = append(d.pending, diskWrite{txn: p.Data})
+	d.backlog += len(p.Data)
+	d.sinceSnapshot.txns++
+	d.sinceSnapshot.bytes += int64(len(p.Data))
+}
+
+// SetAcceptedEpoch implements zab.Storage.
+func (d *storage) SetAcceptedEpoch(epoch int64) {
+	d.enqueue(func() error { return d.s.store.StoreEpoch(zklog.AcceptedEpoch, epoch) })
+}
+
+// SetCurrentEpoch implements zab.Storage.
+func (d *storage) SetCurrentEpoch(epoch int64) {
+	d.enqueue(func() error { return d.s.store.StoreEpoch(zklog.CurrentEpoch, epoch) })
+}
+
+// Flush implements zab.Storage.
+func (d *storage) Flush(token uint64) { d.afterWrites(func() { d.e.node.Flushed(d.e.now, token) }) }
+
+// Truncate implements zab.Storage.
+func (d *storage) Truncate(zxid jute.Zxid) {
+	e := d.e
+	d.enqueue(func() error {
+		d.s.snaps.wg.Wait()
+		var db *database
+		err := d.s.store.TruncateTo(zxid)
+		if err == nil {
+			db, err = d.s.loadDatabase()
+		}
+		if err != nil && !errors.Is(err, zklog.ErrNotFound) {
+			return err
+		}
+		e.post(func() {
+			if db != nil {
+				d.s.log.Warn("dropped transactions that never committed", "after", zxid)
+				e.replaceTree(db.tree, db.digests)
+			}
+			e.node.Truncated(e.now, zxid, db != nil)
+		})
+		return nil
+	})
+}
+
+// InstallSnapshot implements zab.Storage.
+func (d *storage) InstallSnapshot(link zab.LinkID, committed []zab.Proposal) {
+	tree := d.e.peers.takeSnapshot(link)
+	for _, p := range committed {
+		tree.Apply(p.Txn)
+	}
+	d.e.replaceTree(tree, nil)
+	d.sinceSnapshot.txns, d.sinceSnapshot.bytes = 0, 0
+	view := tree.View()
+	d.enqueue(func() error {
+		d.s.snaps.wg.Wait()
+		began := time.Now()
+		if err := d.s.store.InstallSnapshot(d.s.snapshotOf(view)); err != nil {
+			return err
+		}
+		d.s.snaps.record(view.Zxid(), began)
+		return nil
+	})
+}
+
+// snapshotIfDue starts a new log file and a snapshot. It goes through the queue because a quorum can commit
+// what this server has not logged yet, and a snapshot that is ahead of the log would leave a gap in it.
+func (d *storage) snapshotIfDue() {
+	if !d.s.snaps.due(d.sinceSnapshot.txns, d.sinceSnapshot.bytes) {
+		return
+	}
+	d.sinceSnapshot.txns, d.sinceSnapshot.bytes = 0, 0
+	view := d.s.View()
+	d.enqueue(func() error {
+		d.s.snaps.begin(view)
+		return d.s.store.Roll()
+	})
+	d.submit()
+}
+
+// close lets the writer finish what has been submitted.
+func (d *storage) close() { close(d.wake) }
+
+// run is the writer's goroutine.
+func (d *storage) run() {
+	var writes []diskWrite
+	for range d.wake {
+		d.mu.Lock()
+		writes, d.queue = d.queue, writes[:0]
+		d.mu.Unlock()
+		for rest := writes; len(rest) > 0; {
+			n, err := d.writeSome(rest)
+			if err != nil {
+				d.s.fail(err)
+				return
+			}
+			rest = rest[n:]
+		}
+		clear(writes)
+	}
+}
+
+// writeSome carries out the first write, or logs the leading transactions with one sync.
+func (d *storage) writeSome(writes []diskWrite) (n int, err error) {
+	if writes[0].run != nil {
+		return 1, writes[0].run()
+	}
+	store, e := d.s.store, d.e
+	if limit := d.s.opts.logSize; limit > 0 && store.FileSize() > limit {
+		if err := store.Roll(); err != nil {
+			return 0, err
+		}
+	}
+	defer d.batch.Reset()
+	store.Place(&d.batch)
+	bytes := 0
+	for ; n < min(len(writes), d.s.opts.batch) && writes[n].run == nil; n++ {
+		d.batch.Add(&writes[n])
+		bytes += len(writes[n].txn)
+	}
+	began := time.Now()
+	if err := store.Commit(&d.batch); err != nil {
+		return 0, err
+	}
+	d.recordSync(n, time.Since(began))
+	last := store.LastLogged()
+	e.post(func() {
+		d.backlog -= bytes
+		e.node.Logged(e.now, last)
+	})
+	return n, nil
+}
+
+func (d *storage) recordSync(txns int, took time.Duration) {
+	m := &d.s.metrics
+	m.FsyncTime.ObserveMs(took)
+	m.BatchSize.Observe(int64(txns))
+	if limit := d.s.opts.slowSync; limit > 0 && took > limit {
+		m.SlowSyncs.Inc()
+		d.s.log.Warn("syncing the transaction log took long: writes wait for it", "ms", took.Milliseconds(),
+			"limit", limit.Milliseconds())
+	}
+}

@@ -1,0 +1,215 @@
+package zabnet
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zab"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+const (
+	readBufferSize = 128 << 10
+	maxSpareBuffer = 1 << 20
+	maxInfoPacket  = 1 << 10 // all that a connection may send before it has introduced itself
+	closeTimeout   = time.Second
+)
+
+// Link is a connection between a learner and a leader. One goroutine, its owner, calls its methods.
+type Link struct {
+	ID zab.LinkID
+
+	peers   *Peers
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	wake    chan struct{}
+	pending []byte // the owner's: sent and not flushed
+	closed  bool   // the owner's
+
+	mu          sync.Mutex
+	remote      net.Addr
+	established time.Time
+	queue       []segment
+	queued      int // bytes
+	spare       []byte
+}
+
+// segment is encoded packets, followed by what stream writes if it is set.
+type segment struct {
+	packets []byte
+	stream  func(io.Writer) error
+}
+
+func (p *Peers) newLink() *Link {
+	l := &Link{ID: zab.LinkID(p.lastLink.Add(1)), peers: p, wake: make(chan struct{}, 1)}
+	l.ctx, l.fail = context.WithCancelCause(p.ctx)
+	return l
+}
+
+// Dial opens a link to a leader in the background.
+func (p *Peers) Dial(leader int64) *Link {
+	l := p.newLink()
+	p.wg.Go(func() {
+		nc, err := p.dial(l.ctx, p.server(leader).QuorumAddrs())
+		if err == nil {
+			defer l.start(nc)()
+			r := &jute.PacketReader{R: bufio.NewReaderSize(nc, readBufferSize), Limit: p.cfg.MaxQueued}
+			err = l.readLoop(r, true)
+		}
+		l.finish(err)
+	})
+	return l
+}
+
+func (p *Peers) serveLearner(nc net.Conn) {
+	r := &jute.PacketReader{R: bufio.NewReaderSize(nc, maxInfoPacket), Limit: maxInfoPacket}
+	info, err := r.Read()
+	if err != nil {
+		if errors.Is(err, jute.ErrMalformed) {
+			p.reject(nc, err)
+		}
+		return
+	}
+	_ = nc.SetReadDeadline(time.Time{})
+	r.R, r.Limit = bufio.NewReaderSize(r.R, readBufferSize), p.cfg.MaxRequest
+	l := p.newLink()
+	defer l.start(nc)()
+	p.cfg.Handler.OnPackets(l, []jute.Packet{info})
+	l.finish(l.readLoop(r, false))
+}
+
+func (l *Link) start(nc net.Conn) (closeConn func()) {
+	l.mu.Lock()
+	l.remote, l.established = nc.RemoteAddr(), time.Now()
+	l.mu.Unlock()
+	l.peers.wg.Go(func() { l.fail(l.writeLoop(nc)) })
+	return closeWith(l.ctx, nc)
+}
+
+func (l *Link) finish(err error) {
+	l.fail(err)
+	l.peers.cfg.Handler.OnLinkClosed(l, context.Cause(l.ctx))
+}
+
+// readLoop hands over in one call all the packets that have arrived together.
+func (l *Link) readLoop(r *jute.PacketReader, fromLeader bool) error {
+	h := l.peers.cfg.Handler
+	var batch []jute.Packet
+	for {
+		p, err := r.Read()
+		if err != nil {
+			return err
+		}
+		snap := fromLeader && p.Type == jute.PacketSnap
+		if !snap {
+			batch = append(batch, p)
+		}
+		if len(batch) > 0 && (snap || !r.Ready()) {
+			h.OnPackets(l, batch)
+			clear(batch)
+			batch = batch[:0]
+		}
+		if snap {
+			if err := h.OnSnapshot(l, p, r.R); err != nil {
+				return fmt.Errorf("receiving a snapshot: %w", err)
+			}
+		}
+	}
+}
+
+func (l *Link) writeLoop(nc net.Conn) error {
+	var segments []segment
+	for {
+		select {
+		case <-l.ctx.Done():
+			return l.ctx.Err()
+		case <-l.wake:
+		}
+		l.mu.Lock()
+		segments, l.queue = l.queue, segments[:0]
+		l.mu.Unlock()
+		for i, s := range segments {
+			segments[i] = segment{}
+			if err := l.write(nc, s); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (l *Link) write(nc net.Conn, s segment) error {
+	_, err := nc.Write(s.packets)
+	l.mu.Lock()
+	l.queued -= len(s.packets)
+	if cap(s.packets) <= maxSpareBuffer {
+		l.spare = s.packets[:0]
+	}
+	l.mu.Unlock()
+	if err == nil && s.stream != nil {
+		err = s.stream(nc)
+	}
+	return err
+}
+
+// Stats describes a link that is connected.
+func (l *Link) Stats() (remote net.Addr, established time.Time, queuedBytes int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.remote, l.established, l.queued
+}
+
+// Send encodes a packet, which goes out with the next Flush.
+func (l *Link) Send(p *jute.Packet) { l.pending = p.Append(l.pending) }
+
+// Flush hands the packets sent so far to the link's writer.
+func (l *Link) Flush() {
+	if len(l.pending) > 0 {
+		l.Stream(nil)
+	}
+}
+
+// Stream has write run on the link's writer, behind the packets sent so far. Later packets queue meanwhile.
+func (l *Link) Stream(write func(io.Writer) error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued += len(l.pending)
+	switch last := len(l.queue) - 1; {
+	case l.queued > l.peers.cfg.MaxQueued:
+		l.fail(fmt.Errorf("it is too slow: more than %d bytes wait for it (kalda.maxQuorumQueueBytes)",
+			l.peers.cfg.MaxQueued))
+		l.pending = nil
+	case last >= 0 && l.queue[last].stream == nil && len(l.queue[last].packets) < maxSpareBuffer:
+		l.queue[last] = segment{append(l.queue[last].packets, l.pending...), write}
+		l.pending = l.pending[:0]
+	default:
+		l.queue = append(l.queue, segment{l.pending, write})
+		l.pending, l.spare = l.spare, nil
+	}
+	signal(l.wake)
+}
+
+// Abort breaks the link. The Handler hears of it with this cause.
+func (l *Link) Abort(cause error) { l.fail(cause) }
+
+// Close gives the queued packets a moment to go out, and then closes the link.
+func (l *Link) Close() {
+	l.closed = true
+	l.Stream(func(w io.Writer) error {
+		// Closing with unread input would reset the connection and could discard the last packets.
+		if half, ok := w.(interface{ CloseWrite() error }); ok {
+			return half.CloseWrite()
+		}
+		return net.ErrClosed
+	})
+	timer := time.AfterFunc(closeTimeout, func() { l.fail(net.ErrClosed) })
+	context.AfterFunc(l.ctx, func() { timer.Stop() })
+}
+
+// Closed reports whether the owner has called Close.
+func (l *Link) Closed() bool { return l.closed }
