@@ -1,8 +1,10 @@
 package zklog
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io/fs"
 	"path/filepath"
@@ -59,6 +61,9 @@ func (s *Store) loadManifest(epochs Epochs) ([]jute.Zxid, error) {
 	b, err := vfs.ReadFile(s.fs, s.manifestPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
+	}
+	if bytes.HasPrefix(b, []byte("ZK")) { // It must not be overwritten like a torn manifest.
+		return nil, fmt.Errorf("%s holds a snapshot or a log: give the file its own name back", s.manifestPath())
 	}
 	var m manifest
 	if valid := json.Unmarshal(b, &m) == nil && m.Checksum == m.checksum() && m.Epochs == epochs; !valid {

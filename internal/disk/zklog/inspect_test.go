@@ -1,0 +1,117 @@
+package zklog
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// threeEpochs is a member's folder with one snapshot and two logs for each of three epochs.
+func threeEpochs(t *testing.T) *vfs.Mem {
+	fsys := vfs.NewMem()
+	s := recovered(t, fsys)
+	_, _, err := s.SaveSnapshot(new(tree).snapshot())
+	must(t, err)
+	for n, epoch := range []jute.Zxid{epoch1, epoch2, epoch3} {
+		must(t, s.StoreEpoch(AcceptedEpoch, int64(n+1)), s.StoreEpoch(CurrentEpoch, int64(n+1)),
+			s.Append(txn(epoch+1, 5)), s.Roll(), s.Append(txn(epoch+2, 5)), s.Roll())
+	}
+	return fsys.Kill()
+}
+
+func TestInspect_FindsEveryMissingLog(t *testing.T) {
+	base := threeEpochs(t)
+	for _, zxid := range []jute.Zxid{epoch1 + 1, epoch1 + 2, epoch2 + 1, epoch2 + 2, epoch3 + 1, epoch3 + 2} {
+		fsys := base.Kill()
+		must(t, fsys.Remove("/d/version-2/"+logName(zxid)))
+		if _, err := Inspect(Options{FS: fsys, DataDir: "/d"}); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("without %s: %v", logName(zxid), err)
+		}
+	}
+}
+
+func TestInspect(t *testing.T) {
+	const dir = "/d/version-2/"
+	write := func(fsys vfs.FS, name, text string) error { return vfs.WriteFile(fsys, dir+name, []byte(text)) }
+	for name, c := range map[string]struct {
+		change  func(vfs.FS, *Options) error
+		refusal string
+	}{
+		"Apache has truncated the log": {func(fsys vfs.FS, _ *Options) error {
+			return errors.Join(write(fsys, "acceptedEpoch", "4"), fsys.Remove(dir+"log.300000002"))
+		}, ""},
+		"an empty snapshot": {func(fsys vfs.FS, _ *Options) error { return write(fsys, "snapshot.0", "") }, "trust.empty"},
+		"an empty snapshot, trusted": {func(fsys vfs.FS, o *Options) error {
+			o.TrustEmpty = true
+			return write(fsys, "snapshot.0", "")
+		}, ""},
+		"trusted logs that begin late": {func(fsys vfs.FS, o *Options) error {
+			o.TrustEmpty = true
+			return errors.Join(fsys.Remove(dir+"snapshot.0"), fsys.Remove(dir+"log.100000001"))
+		}, "missing"},
+		"a damaged snapshot beyond the logs": {func(fsys vfs.FS, _ *Options) error {
+			return write(fsys, "snapshot.300000009", "ZKSN")
+		}, "snapshot.300000009 shows"},
+		"a renamed snapshot": {func(fsys vfs.FS, _ *Options) error {
+			return fsys.Rename(dir+"snapshot.0", dir+"snapshot.300000002")
+		}, "renamed from snapshot.0"},
+		"a renamed log": {func(fsys vfs.FS, _ *Options) error {
+			return fsys.Rename(dir+"log.100000001", dir+"log.1")
+		}, "renamed from log.100000001"},
+		"dataDir one level too deep": {func(_ vfs.FS, o *Options) error { o.DataDir = dir; return nil }, "misplaced"},
+		"only the epoch is left": {func(fsys vfs.FS, _ *Options) error {
+			return errors.Join(fsys.RemoveAll(dir), fsys.MkdirAll(dir, 0o755), write(fsys, "currentEpoch", "3"))
+		}, "neither snapshots nor logs"},
+	} {
+		o := Options{FS: threeEpochs(t), DataDir: "/d"}
+		must(t, c.change(o.FS, &o))
+		if _, err := Inspect(o); (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// A power cut may lose one page of the last batch and keep the later ones.
+func TestRecover_SavesRecordsAfterATornOne(t *testing.T) {
+	const path = "/d/version-2/log.1f"
+	fsys := histories(t)
+	s := recovered(t, fsys)
+	must(t, s.Append(txn(31, 51)), s.Sync(), s.Append(txn(32, 52), txn(33, 53)))
+	b, err := vfs.ReadFile(fsys, path)
+	clear(b[at(t, b, 32):][:30])
+	fsys = fsys.Kill()
+	must(t, err, vfs.WriteFile(fsys, path, b))
+	last := recovered(t, fsys).LastLogged()
+	if saved, err := vfs.ReadFile(fsys, "/d/version-2/torn.log.1f.1"); last != 31 || !bytes.Contains(saved, txn(33, 53)) {
+		t.Errorf("ends at %v, saved %d bytes: %v", last, len(saved), err)
+	}
+}
+
+// Whichever operation fails, the next start finds the old history, the new one, or a step between them.
+func TestSynchronization_WithDiskErrors(t *testing.T) {
+	base := histories(t)
+	for nth := 1; ; nth++ {
+		disk := base.Kill()
+		faults := vfs.NewFaults(disk)
+		s := recovered(t, faults)
+		faults.Fail(vfs.OpAny, "", nth, vfs.Fault{Err: syscall.EIO})
+		leader := want(40)
+		_, epochErr := s.LoadEpochs()
+		_, _, diffErr := s.ReadDiff(25, 30, 1<<20)
+		_, purgeErr := s.Purge(MinRetain)
+		err := errors.Join(epochErr, diffErr, purgeErr, s.TruncateTo(15), s.InstallSnapshot(leader.snapshot()))
+		var got tree
+		last, startErr := restart(disk.Kill(), &got)
+		if startErr != nil || got != want(last) || last < 15 || !errors.Is(err, syscall.EIO) && last != 40 {
+			t.Fatalf("%q (%v): ends at %v, %v", faults.Hits(), err, last, startErr)
+		}
+		if len(faults.Hits()) == 0 {
+			return
+		}
+	}
+}
