@@ -7,7 +7,7 @@ SEED ?=
 RUNS ?= 200
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim compat compat-smoke compat-zk faults linear bench dist check clean
+.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim compat compat-smoke compat-zk compat-zab faults linear bench dist check clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
@@ -58,8 +58,14 @@ faults: build ## crashes after every file operation, damage everywhere; a node u
 	KALDA_FAULTS=12 $(GO) test -count=1 -timeout 5m -run Faults ./internal/server/node
 	$(GO) run ./test/faults/memory -kalda bin/kalda
 
-linear: ## a ZooKeeper server under kill -9, its clients' history checked: ROUNDS=200 (four minutes)
+ZAB := $(GO) test -count=1 -timeout 60m -v -tags processes ./test/zab
+
+linear: build ## 1, 3 and 5 ZooKeeper servers under faults, their clients' history checked: ROUNDS=200 (ten minutes; 20 take one)
 	KALDA_LINEAR=$(or $(ROUNDS),200) $(GO) test -count=1 -timeout 30m -v -run Linearizable_Kill ./internal/server/ensemble
+	$(ZAB) -run Linearizable -rounds $(or $(ROUNDS),200) $(if $(SEED),-seed $(SEED))
+
+compat-zab: build ## ensembles mixed with Apache ZooKeeper 3.9.5, and Kafka 3.9.2 on ours (needs java and mvn); SHORT=1: a minute
+	$(ZAB) -run '$(if $(SHORT),Mixed_Rolling,Mixed|Kafka)'
 
 bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-side.sh
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./...

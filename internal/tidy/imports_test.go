@@ -72,7 +72,7 @@ var table = []layer{
 	{dir: "internal/server/txnclient", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/sharepartition", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
-	{dir: "internal/doctor", ours: []string{"internal/server/storage", "internal/config", "internal/format/textfile", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
+	{dir: "internal/doctor", ours: []string{"internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},
 	{dir: "internal/obs", ours: []string{}, libs: []string{"github.com/prometheus"}},
 	{dir: "internal/console", ours: []string{"internal/obs", "internal/config"}, libs: []string{"*"}},
@@ -83,6 +83,7 @@ var table = []layer{
 	{dir: "internal/deps", libs: []string{"*"}},
 	{dir: "examples", ours: []string{}, libs: []string{"github.com/go-zookeeper/zk"}},
 	{dir: "bench", ours: []string{}, libs: []string{"github.com/twmb/franz-go"}},
+	{dir: "test/zab"},
 	{dir: "test/faults", ours: []string{"internal/format"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "cmd", ours: []string{"internal/tool"}, libs: []string{}},
 }

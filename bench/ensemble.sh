@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# ensemble.sh [-passes 2] [-duration 6s] [-znodes 1000000] [-only kalda]: three ZooKeeper servers of Kalda and
+# of Apache 3.9.5 under the same load. Needs java, mvn, go, Linux, and 15 GB in the temporary folder.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+make -s build
+echo "# $(date -u +%F) $(git rev-parse --short HEAD), $(nproc) cores," \
+  "$(awk '/MemTotal/ {print $2}' /proc/meminfo) kB, $(uname -sr): bench/ensemble.sh $*"
+go test -tags processes ./test/zab -timeout 0 -run '^$' -bench Ensemble -benchtime 1x "$@"
