@@ -48,7 +48,8 @@ types, defaults and ranges. The column *act* says what a key does in this releas
 **cluster** for one or for all (` + "`kafka-configs --entity-type brokers`" + `).
 
 An unknown key is warned about, with the nearest known name. A value that can't be is an error that names
-file, line, key, value and reason.
+file, line, key, value and reason. [Input files](input-files.md) describes encodings, comments after values,
+paths and config providers.
 `
 
 // Markdown renders docs/configuration.md.

@@ -17,15 +17,18 @@ import (
 const maxFileSize = 16 << 20
 
 // ReadFile returns the bytes of a configuration file.
-func ReadFile(path string) ([]byte, error) {
+func ReadFile(path string) ([]byte, error) { return ReadUpTo(path, maxFileSize) }
+
+// ReadUpTo returns the bytes of a file, or an error if there are more than limit.
+func ReadUpTo(path string, limit int) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
-	if len(data) > maxFileSize {
-		return nil, fmt.Errorf("%s: over %d MiB, too large for a configuration file", path, maxFileSize>>20)
+	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if len(data) > limit {
+		return nil, fmt.Errorf("%s: larger than the limit of %d MiB", path, limit>>20)
 	}
 	return data, err
 }

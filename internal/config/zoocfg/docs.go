@@ -38,8 +38,8 @@ doesn't. A few have no ` + "`zookeeper.`" + ` before them (` + "`-Djute.maxbuffe
 taken from the file as well here, though Apache ZooKeeper doesn't. Other flags for Java are left alone.
 
 An unknown key is warned about, with the nearest known name. A value that can't be is an error that names
-file, line, key, value and reason; of keys that Apache's servers take for properties it is a warning, and the
-default is taken, as they do.
+file, line, key, value and reason. Where Apache ZooKeeper starts with such a value, Kalda warns and uses its
+equivalent. [Input files](input-files.md) has those rules, and describes encodings, comments and java.env.
 
 The ensemble's lines are ` + "`server.N`, `group.N` and `weight.N`" + `; ` + "`superUser.N`" + ` and
 ` + "`authProvider.N`" + ` may be set for any N.

@@ -134,7 +134,7 @@ func (l *loader) addEntry(p textfile.Property) {
 // addFlags adds the -D settings, of which the last wins. The file overrides them, except for the keys that
 // Apache ZooKeeper never reads from it.
 func (l *loader) addFlags(flags string) {
-	for _, f := range splitFlags(flags) {
+	for _, f := range textfile.SplitWords(flags) {
 		setting, ok := strings.CutPrefix(f, "-D")
 		property, value, _ := strings.Cut(setting, "=")
 		name, prefixed := strings.CutPrefix(property, "zookeeper.")
@@ -157,34 +157,6 @@ func (l *loader) addFlags(flags string) {
 		l.values[name] = strings.TrimSpace(value)
 		delete(l.entries, name)
 	}
-}
-
-// splitFlags splits a line as a shell does: at blanks that are not within quotes.
-func splitFlags(s string) (out []string) {
-	var b strings.Builder
-	quote, some := rune(0), false
-	for _, c := range s {
-		switch {
-		case quote != 0 && c == quote:
-			quote = 0
-		case quote != 0:
-			b.WriteRune(c)
-		case c == '"' || c == '\'':
-			quote, some = c, true
-		case c == ' ' || c == '\t' || c == '\n':
-			if b.Len() > 0 || some {
-				out = append(out, b.String())
-			}
-			b.Reset()
-			some = false
-		default:
-			b.WriteRune(c)
-		}
-	}
-	if b.Len() > 0 || some {
-		out = append(out, b.String())
-	}
-	return out
 }
 
 // keys are the names that are set, by their place.

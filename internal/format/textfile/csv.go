@@ -24,12 +24,12 @@ func ParseCSV(data []byte) ([]Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	separators := ",;\t|"
+	separators := "\t;,|"
 	if first, rest, _ := strings.Cut(text, "\n"); len(Unquote(first)) == 5 &&
 		strings.EqualFold(Unquote(first)[:4], "sep=") {
 		separators, text = Unquote(first)[4:], "\n"+rest
 	}
-	// The right separator splits the most rows; a decimal comma splits as many, but into fewer cells.
+	// The separator that splits the most rows wins, and the earlier of two: a comma may be a decimal comma.
 	var best []Row
 	bestScore := -1
 	for _, separator := range separators {
@@ -38,7 +38,7 @@ func ParseCSV(data []byte) ([]Row, error) {
 		for _, row := range rows {
 			score += min(len(row.Cells)-1, 2)
 		}
-		if score > bestScore || score == bestScore && score > 0 && splitErr == nil {
+		if score > bestScore {
 			best, bestScore, err = rows, score, splitErr
 		}
 	}

@@ -158,3 +158,31 @@ func Unquote(value string) string {
 	}
 	return value
 }
+
+// SplitWords splits a line as a shell does: at blanks that are not within quotes.
+func SplitWords(s string) (out []string) {
+	var b strings.Builder
+	quote, quoted := rune(0), false
+	for _, c := range s {
+		switch {
+		case quote != 0 && c == quote:
+			quote = 0
+		case quote != 0:
+			b.WriteRune(c)
+		case c == '"' || c == '\'':
+			quote, quoted = c, true
+		case unicode.IsSpace(c):
+			if b.Len() > 0 || quoted {
+				out = append(out, b.String())
+			}
+			b.Reset()
+			quoted = false
+		default:
+			b.WriteRune(c)
+		}
+	}
+	if b.Len() > 0 || quoted {
+		out = append(out, b.String())
+	}
+	return out
+}

@@ -130,7 +130,7 @@ func clusterProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 		return nil, errors.New("--config and --command-config cannot be specified together.")
 	case 1:
 		env.Renamed(o, "config", "command-config")
-		return kclient.LoadProps(o.Or("command-config", o.Or("config", "")))
+		return kclient.LoadProps(env.Err, o.Or("command-config", o.Or("config", "")))
 	}
 	return make(kclient.Props), nil
 }

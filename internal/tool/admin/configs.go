@@ -130,7 +130,7 @@ func configsClient(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client, er
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, nil, errors.New(java.Message(err, ""))
 		}
 	}
@@ -263,7 +263,7 @@ type setting struct{ key, value string }
 func (c *configsRun) added() ([]setting, error) {
 	var list []setting
 	if file := c.Or("add-config-file", ""); file != "" {
-		p, err := kclient.LoadProps(file)
+		p, err := kclient.ReadProps(c.Err, file)
 		if err != nil {
 			return nil, err
 		}

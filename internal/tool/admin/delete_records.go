@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,11 +44,11 @@ func DeleteRecords(env *cli.Env, args []string) int {
 }
 
 func runDeleteRecords(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
-	text, err := readPlanFile(o.Or("offset-json-file", ""))
+	file, err := readPlan(env.Err, o.Or("offset-json-file", ""))
 	if err != nil {
 		return err
 	}
-	offsets, err := deletionPlan(text)
+	offsets, err := deletionPlan(file)
 	if err != nil {
 		return err
 	}
@@ -94,31 +92,20 @@ func deletesFrom(req *kmsg.DeleteRecordsRequest, at kadm.Offset) bool {
 	return false
 }
 
-// deletionPlan reads the offsets before which records are to go.
-func deletionPlan(text []byte) (kadm.Offsets, error) {
-	plan, err := parsePlan(text)
-	if err != nil {
-		return nil, err
+// deletionPlan reads the offsets before which records are to be deleted.
+func deletionPlan(file *plan) (kadm.Offsets, error) {
+	file.checkVersion()
+	entries := file.entries("partitions", "topic", "partition", "offset")
+	if entries == nil {
+		file.fail(file.root, "Missing partitions field")
 	}
 	offsets := make(kadm.Offsets)
-	var twice []string
-	for _, e := range plan {
-		topic, n, err := e.partition()
-		if err != nil {
-			return nil, err
+	for _, e := range entries {
+		p := file.partition(e)
+		if _, ok := offsets.Lookup(p.topic, p.number); ok {
+			file.fail(e, "Offset json file contains duplicate topic partitions: %s", p)
 		}
-		at, err := e.long("offset")
-		if err != nil {
-			return nil, err
-		}
-		name := fmt.Sprintf("%s-%d", topic, n)
-		if _, ok := offsets.Lookup(topic, n); ok && !slices.Contains(twice, name) {
-			twice = append(twice, name)
-		}
-		offsets.AddOffset(topic, n, at, -1)
+		offsets.AddOffset(p.topic, p.number, file.long(file.field(e, "offset")), -1)
 	}
-	if len(twice) > 0 {
-		return nil, fmt.Errorf("Offset json file contains duplicate topic partitions: %s", strings.Join(twice, ","))
-	}
-	return offsets, nil
+	return offsets, file.err
 }

@@ -1,23 +1,28 @@
 package admin
 
 import (
+	"io"
+	"os"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // The complaints are those of Apache Kafka 4.4.0's tool.
 func TestDeletionPlan(t *testing.T) {
 	for text, want := range map[string]string{
-		`nope`:                          "The input string is not a valid JSON",
-		`{"version":1}`:                 "Missing partitions field",
-		`{"version":2,"partitions":[]}`: "Not supported version field value 2",
-		`{"partitions":[{"topic":"foo","offset":3}]}`:                        "No such field exists: `partition`",
-		`{"partitions":[{"topic":"foo","partition": "x","offset":3}]}`:       "Expected `Integer` value, received \"x\"",
-		`{"partitions":[{"topic":"foo","partition":3000000000,"offset":3}]}`: "Expected `Integer` value, received 3000000000",
-		`{"partitions":[{"topic":"a","partition":0,"offset":3},{"topic":"a","partition":0,"offset":5}]}`: "Offset json " +
+		`[1,]`:                          "The input string is not a valid JSON: plan.json:1: trailing comma before ']'",
+		`{"version":1}`:                 "plan.json:1: Missing partitions field",
+		`{"version":2,"partitions":[]}`: "plan.json:1: Not supported version field value 2",
+		`{"partitions":[{"topic":"foo","offset":3}]}`:                        "plan.json:1: No such field exists: `partition`",
+		`{"partitions":[{"topic":"foo","partition": "x","offset":3}]}`:       "plan.json:1: Expected `Integer` value, received \"x\"",
+		`{"partitions":[{"topic":"foo","partition":3000000000,"offset":3}]}`: "plan.json:1: Expected `Integer` value, received 3000000000",
+		`{"partitions":[{"topic":"a","partition":0,"offset":3},{"topic":"a","partition":0,"offset":5}]}`: "plan.json:1: Offset json " +
 			"file contains duplicate topic partitions: a-0",
 		`{"version":1,"partitions":[]}`: "",
 	} {
-		_, err := deletionPlan([]byte(text))
+		_, err := readDeletions(t, io.Discard, text)
 		if got := ""; err != nil {
 			got = err.Error()
 			if got != want {
@@ -27,8 +32,29 @@ func TestDeletionPlan(t *testing.T) {
 			t.Errorf("%s: taken", text)
 		}
 	}
-	got, err := deletionPlan([]byte(`{"partitions":[{"topic":"a","partition":2,"offset":-1}]}`))
+	got, err := readDeletions(t, io.Discard, `{"partitions":[{"topic":"a","partition":2,"offset":-1}]}`)
 	if o, ok := got.Lookup("a", 2); err != nil || !ok || o.At != -1 {
 		t.Errorf("%v, %v", got, err)
+	}
+}
+
+func readDeletions(t *testing.T, warnings io.Writer, text string) (kadm.Offsets, error) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("plan.json", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := readPlan(warnings, "plan.json")
+	if err != nil {
+		return nil, err
+	}
+	return deletionPlan(file)
+}
+
+func TestPlan_WarnsOfUnknownFields(t *testing.T) {
+	var warnings strings.Builder
+	_, err := readDeletions(t, &warnings, "\ufeff{\"partitions\":[],\r\n\"Partitions\":[]}")
+	if err != nil || !strings.HasPrefix(warnings.String(), `WARN plan.json:2: ignoring the field "Partitions"`) {
+		t.Errorf("%v, %q", err, &warnings)
 	}
 }

@@ -77,7 +77,7 @@ func printOffsets(env *cli.Env, o *opt.Options) error {
 	}
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -60,7 +59,7 @@ func LeaderElection(env *cli.Env, args []string) int {
 }
 
 // wantedElection is the request that the command line asks for.
-func wantedElection(o *opt.Options) (*kmsg.ElectLeadersRequest, error) {
+func wantedElection(env *cli.Env, o *opt.Options) (*kmsg.ElectLeadersRequest, error) {
 	var missing []string
 	for _, name := range []string{"bootstrap-server", "election-type"} {
 		if !o.Has(name) {
@@ -86,16 +85,13 @@ func wantedElection(o *opt.Options) (*kmsg.ElectLeadersRequest, error) {
 	default:
 		return nil, cli.Usagef("Cannot parse argument '%s' of option election-type", kind)
 	}
-	var parts planFile
 	switch {
 	case o.Has("path-to-json-file"):
-		text, err := readPlanFile(o.Or("path-to-json-file", ""))
+		file, err := readPlan(env.Err, o.Or("path-to-json-file", ""))
 		if err != nil {
 			return nil, fmt.Errorf("java.io.IOException: %w", err)
 		}
-		if parts, err = electionPlan(text); err != nil {
-			return nil, err
-		}
+		return req, addPlannedElections(req, file)
 	case o.Has("topic"):
 		n, err := o.Int("partition", 0)
 		if err != nil {
@@ -105,30 +101,22 @@ func wantedElection(o *opt.Options) (*kmsg.ElectLeadersRequest, error) {
 	default:
 		return req, nil
 	}
-	req.Topics = []kmsg.ElectLeadersRequestTopic{}
-	for _, e := range parts {
-		topic, n, err := e.partition()
-		if err == nil {
-			err = addElection(req, topic, n)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return req, nil
 }
 
-// electionPlan reads the partitions of a plan without a version.
-func electionPlan(text []byte) (planFile, error) {
-	var all planEntry
-	if json.Unmarshal(text, &all) != nil || all == nil {
-		return nil, errors.New("Replica election data is empty")
+func addPlannedElections(req *kmsg.ElectLeadersRequest, file *plan) error {
+	// A reassignment plan is often used again for the election that follows it.
+	entries := file.entries("partitions", "topic", "partition", "replicas", "log_dirs")
+	if entries == nil {
+		file.fail(file.root, `Replica election data is missing "partitions" field`)
 	}
-	if _, ok := all["partitions"]; !ok {
-		return nil, errors.New("Replica election data is missing \"partitions\" field")
+	req.Topics = []kmsg.ElectLeadersRequestTopic{} // nil would mean every partition
+	for _, e := range entries {
+		p := file.partition(e)
+		if err := addElection(req, p.topic, p.number); err != nil {
+			file.fail(e, "%v", err)
+		}
 	}
-	delete(all, "version")
-	return parsePlanEntry(all)
+	return file.err
 }
 
 func addElection(req *kmsg.ElectLeadersRequest, topic string, n int32) error {
@@ -148,7 +136,7 @@ func addElection(req *kmsg.ElectLeadersRequest, topic string, n int32) error {
 }
 
 func elect(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options) error {
-	req, err := wantedElection(o)
+	req, err := wantedElection(env, o)
 	if err != nil {
 		return err
 	}

@@ -1,120 +1,112 @@
 package admin
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"math"
-	"os"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// A plan file is the JSON file that tells a tool on which partitions to act. Complaints are Apache's.
+// plan is a JSON file that tells a tool which topics or partitions to act on. Its getters return a zero value
+// on a fault and keep the first one in err: Apache's text for it, after the file and the line.
+type plan struct {
+	path     string
+	root     *textfile.JSON
+	warnings io.Writer
+	err      error
+}
 
-// planFile is a plan file's partitions, each with its fields.
-type planFile []planEntry
-
-type planEntry map[string]json.RawMessage
-
-var (
-	errNotJSON      = errors.New("The input string is not a valid JSON")
-	errNoPartitions = errors.New("Missing partitions field")
-)
-
-func readPlanFile(name string) ([]byte, error) {
-	text, err := os.ReadFile(name)
+func readPlan(warnings io.Writer, path string) (*plan, error) {
+	data, err := cli.ReadInput(path)
 	if err != nil {
-		return nil, fmt.Errorf("Unable to read file %s", name)
+		return nil, err
 	}
-	return text, nil
+	root, err := textfile.ParseJSON(data)
+	if err != nil {
+		return nil, fmt.Errorf("The input string is not a valid JSON: %w", textfile.InFile(path, err))
+	}
+	return &plan{path: path, root: root, warnings: warnings}, nil
 }
 
-// parsePlan reads the partitions of version 1, the only one.
-func parsePlan(text []byte) (planFile, error) {
-	var all planEntry
-	if json.Unmarshal(text, &all) != nil || all == nil {
-		return nil, errNotJSON
+func (p *plan) fail(at *textfile.JSON, format string, args ...any) {
+	if p.err == nil {
+		p.err = &textfile.Error{Path: p.path, Line: at.Line, Reason: fmt.Sprintf(format, args...)}
 	}
-	return parsePlanEntry(all)
 }
 
-func parsePlanEntry(all planEntry) (planFile, error) {
-	if raw, ok := all["version"]; ok {
-		if version, err := planInt(raw); err != nil {
-			return nil, err
-		} else if version != 1 {
-			return nil, fmt.Errorf("Not supported version field value %d", version)
+// checkVersion accepts version 1, the only one, or none.
+func (p *plan) checkVersion() {
+	if v := p.root.Fields["version"]; v != nil && p.integer(v) != 1 {
+		p.fail(v, "Not supported version field value %s", v.Text)
+	}
+}
+
+// entries returns the objects of the top-level list, which may be absent. They have the given fields.
+func (p *plan) entries(list string, fields ...string) []*textfile.JSON {
+	p.checkObject(p.root, []string{"version", list})
+	if p.root.Fields[list] == nil {
+		return nil
+	}
+	entries := p.array(p.root.Fields[list])
+	for _, e := range entries {
+		p.checkObject(e, fields)
+	}
+	return entries
+}
+
+// checkObject warns of unknown fields, which Apache's tools skip silently.
+func (p *plan) checkObject(v *textfile.JSON, known []string) {
+	if v.Fields == nil {
+		p.fail(v, "Expected JSON object, received %.200s", v.Compact())
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.Fields)) {
+		if !slices.Contains(known, name) {
+			fmt.Fprintf(p.warnings, "WARN %s:%d: ignoring the field %q; the known ones are %s\n",
+				p.path, v.Fields[name].Line, name, strings.Join(known, ", "))
 		}
 	}
-	raw, ok := all["partitions"]
+}
+
+func (p *plan) field(object *textfile.JSON, name string) *textfile.JSON {
+	if v := object.Fields[name]; v != nil {
+		return v
+	}
+	p.fail(object, "No such field exists: `%s`", name)
+	return &textfile.JSON{Text: "null"}
+}
+
+func (p *plan) array(v *textfile.JSON) []*textfile.JSON {
+	if v.Items == nil {
+		p.fail(v, "Expected JSON array, received %.200s", v.Compact())
+	}
+	return v.Items
+}
+
+func (p *plan) text(v *textfile.JSON) string {
+	s, ok := v.AsString()
 	if !ok {
-		return nil, errNoPartitions
+		p.fail(v, "Expected `String` value, received %.200s", v.Compact())
 	}
-	var entries planFile
-	if err := json.Unmarshal(raw, &entries); err != nil {
-		return nil, fmt.Errorf("Expected JSON array, received %s", compact(raw))
-	}
-	return entries, nil
+	return s
 }
 
-func (e planEntry) field(name string) (json.RawMessage, error) {
-	raw, ok := e[name]
-	if !ok {
-		return nil, fmt.Errorf("No such field exists: `%s`", name)
-	}
-	return raw, nil
-}
+func (p *plan) integer(v *textfile.JSON) int32 { return int32(p.number(v, "Integer", 32)) }
 
-func (e planEntry) text(name string) (string, error) {
-	raw, err := e.field(name)
+func (p *plan) long(v *textfile.JSON) int64 { return p.number(v, "Long", 64) }
+
+func (p *plan) number(v *textfile.JSON, javaType string, bits int) int64 {
+	n, err := strconv.ParseInt(v.Text, 10, bits)
 	if err != nil {
-		return "", err
+		p.fail(v, "Expected `%s` value, received %.200s", javaType, v.Compact())
 	}
-	var s *string
-	if json.Unmarshal(raw, &s) != nil || s == nil {
-		return "", fmt.Errorf("Expected `String` value, received %s", compact(raw))
-	}
-	return *s, nil
+	return n
 }
 
-// partition is what all plans have.
-func (e planEntry) partition() (string, int32, error) {
-	topic, err := e.text("topic")
-	if err != nil {
-		return "", 0, err
-	}
-	raw, err := e.field("partition")
-	if err != nil {
-		return "", 0, err
-	}
-	n, err := planInt(raw)
-	return topic, n, err
-}
-
-func (e planEntry) long(name string) (int64, error) {
-	raw, err := e.field(name)
-	if err != nil {
-		return 0, err
-	}
-	var n *int64
-	if json.Unmarshal(raw, &n) != nil || n == nil {
-		return 0, fmt.Errorf("Expected `Long` value, received %s", compact(raw))
-	}
-	return *n, nil
-}
-
-func planInt(raw json.RawMessage) (int32, error) {
-	var n *int64
-	if json.Unmarshal(raw, &n) != nil || n == nil || *n > math.MaxInt32 || *n < math.MinInt32 {
-		return 0, fmt.Errorf("Expected `Integer` value, received %s", compact(raw))
-	}
-	return int32(*n), nil
-}
-
-func compact(raw json.RawMessage) string {
-	var b bytes.Buffer
-	if json.Compact(&b, raw) != nil {
-		return string(raw)
-	}
-	return b.String()
+func (p *plan) partition(entry *textfile.JSON) partition {
+	return partition{p.text(p.field(entry, "topic")), p.integer(p.field(entry, "partition"))}
 }

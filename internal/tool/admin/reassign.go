@@ -166,7 +166,7 @@ func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -75,40 +74,30 @@ func (a *assignment) String() string {
 
 // readAssignment reads --reassignment-json-file.
 func (r *reassign) readAssignment() (*assignment, error) {
-	text, err := readPlanFile(r.Or("reassignment-json-file", ""))
+	file, err := readPlan(r.Err, r.Or("reassignment-json-file", ""))
 	if err != nil {
 		return nil, err
 	}
-	entries, err := parsePlan(text)
-	if err != nil && !errors.Is(err, errNoPartitions) {
-		return nil, err
-	}
+	file.checkVersion()
 	a := &assignment{replicas: map[partition][]int32{}, dirs: map[partition][]string{}}
-	for _, e := range entries {
-		topic, n, err := e.partition()
-		if err != nil {
-			return nil, err
+	for _, e := range file.entries("partitions", "topic", "partition", "replicas", "log_dirs") {
+		p, replicas, dirs := file.partition(e), []int32{}, []string(nil)
+		for _, id := range file.array(file.field(e, "replicas")) {
+			replicas = append(replicas, file.integer(id))
 		}
-		p := partition{topic, n}
-		raw, err := e.field("replicas")
-		if err != nil {
-			return nil, err
-		}
-		replicas, dirs := []int32{}, []string(nil)
-		if json.Unmarshal(raw, &replicas) != nil {
-			return nil, fmt.Errorf("Expected `Integer` values, received %s", compact(raw))
-		}
-		if raw, ok := e["log_dirs"]; ok && json.Unmarshal(raw, &dirs) != nil {
-			return nil, fmt.Errorf("Expected `String` values, received %s", compact(raw))
-		}
-		if dirs != nil && len(dirs) != len(replicas) {
-			return nil, fmt.Errorf("Size of replicas list [%s] is different from size of log dirs list [%s] for "+
-				"partition %s", join(replicas, ", "), strings.Join(dirs, ", "), p)
+		if list := e.Fields["log_dirs"]; list != nil && list.Text != "null" {
+			for _, dir := range file.array(list) {
+				dirs = append(dirs, file.text(dir))
+			}
+			if len(dirs) != len(replicas) {
+				file.fail(list, "Size of replicas list [%s] is different from size of log dirs list [%s] for "+
+					"partition %s", join(replicas, ", "), strings.Join(dirs, ", "), p)
+			}
 		}
 		a.order = append(a.order, p)
 		a.replicas[p], a.dirs[p] = replicas, dirs
 	}
-	return a, nil
+	return a, file.err
 }
 
 // check refuses what can't be executed.
@@ -328,27 +317,16 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 	if twice := duplicates(ids); len(twice) > 0 {
 		return nil, nil, fmt.Errorf("Broker list contains duplicate entries: [%s]", join(twice, ", "))
 	}
-	text, err := readPlanFile(r.Or("topics-to-move-json-file", ""))
+	file, err := readPlan(r.Err, r.Or("topics-to-move-json-file", ""))
 	if err != nil {
 		return nil, nil, err
 	}
-	var all planEntry
-	if json.Unmarshal(text, &all) != nil || all == nil {
-		return nil, nil, errNotJSON
+	file.checkVersion()
+	for _, e := range file.entries("topics", "topic") {
+		topics = append(topics, file.text(file.field(e, "topic")))
 	}
-	if all["partitions"] = json.RawMessage("[]"); all["topics"] != nil {
-		all["partitions"] = all["topics"]
-	}
-	entries, err := parsePlanEntry(all)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, e := range entries {
-		name, err := e.text("topic")
-		if err != nil {
-			return nil, nil, err
-		}
-		topics = append(topics, name)
+	if file.err != nil {
+		return nil, nil, file.err
 	}
 	if twice := duplicates(topics); len(twice) > 0 {
 		return nil, nil, fmt.Errorf("List of topics to reassign contains duplicate entries: [%s]",

@@ -2,18 +2,21 @@ package admin
 
 import (
 	"fmt"
+	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 func planned(t *testing.T, text string) (*assignment, error) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "plan.json")
+	t.Chdir(t.TempDir())
+	const file = "plan.json"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +24,7 @@ func planned(t *testing.T, text string) (*assignment, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := (&reassign{Options: o}).readAssignment()
+	a, err := (&reassign{Env: &cli.Env{Err: io.Discard}, Options: o}).readAssignment()
 	if err == nil {
 		err = a.check()
 	}
@@ -34,10 +37,11 @@ func TestReassignmentPlan(t *testing.T) {
 		return `{"version":1,"partitions":[{"topic":"foo","partition":0,` + text + `}]}`
 	}
 	for text, want := range map[string]string{
-		`{}`:                            "Partition reassignment list cannot be empty",
-		`{"version":2,"partitions":[]}`: "Not supported version field value 2",
-		one(`"replicas":[]`):            "Partition replica list cannot be empty",
-		one(`"replicas":[1,2],"log_dirs":["any"]`): "Size of replicas list [1, 2] is different from size of log " +
+		`{}`:                              "Partition reassignment list cannot be empty",
+		`{"version":2,"partitions":[]}`:   "plan.json:1: Not supported version field value 2",
+		one("\n" + `"replicas":[1,null]`): "plan.json:2: Expected `Integer` value, received null",
+		one(`"replicas":[]`):              "Partition replica list cannot be empty",
+		one(`"replicas":[1,2],"log_dirs":["any"]`): "plan.json:1: Size of replicas list [1, 2] is different from size of log " +
 			"dirs list [any] for partition foo-0",
 		one(`"replicas":[1,1]`): "Partition replica lists may not contain duplicate entries: foo-0 contains " +
 			"multiple entries for 1",

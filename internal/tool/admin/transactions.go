@@ -93,7 +93,7 @@ func onTransactions(env *cli.Env, o *opt.Options, do txnCommand) int {
 		p := make(kclient.Props)
 		if file := o.Or("command-config", ""); file != "" {
 			var err error
-			if p, err = kclient.LoadProps(file); err != nil {
+			if p, err = kclient.LoadProps(env.Err, file); err != nil {
 				return txnFailure(err, "load admin client properties")
 			}
 		}

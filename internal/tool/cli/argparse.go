@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
@@ -197,11 +198,15 @@ func expandFiles(args []string) ([]string, error) {
 			all = append(all, a)
 			continue
 		}
-		data, err := os.ReadFile(file)
+		data, err := schema.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, strings.Split(strings.TrimRight(string(data), "\n"), "\n")...)
+		text, err := textfile.Decode(data)
+		if err != nil {
+			return nil, textfile.InFile(file, err)
+		}
+		all = append(all, strings.Split(strings.TrimRight(text, "\n"), "\n")...)
 	}
 	return all, nil
 }

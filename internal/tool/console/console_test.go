@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
 
@@ -19,7 +21,7 @@ func TestLineReader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := readerOf(o,
+	r, err := readerOf(&cli.Env{Err: io.Discard}, o,
 		strings.NewReader("h1:v1,h2:v2\tk\tval\r\nh1:NULL\tNULL\tNULL\nNULL\tk\t\nbad\tk\tv\n"))
 	if err != nil {
 		t.Fatal(err)

@@ -124,7 +124,7 @@ func consumeLines(env *cli.Env, o *opt.Options) (int, error) {
 		p["group.id"] = "console-consumer-" + strconv.Itoa(rand.IntN(100000))
 		p["enable.auto.commit"] = p.Get("enable.auto.commit", "false")
 	}
-	f, err := formatterOf(o)
+	f, err := formatterOf(env, o)
 	if err != nil {
 		return 1, err
 	}
@@ -189,13 +189,13 @@ func checkConsumer(env *cli.Env, o *opt.Options) (p kclient.Props, group string,
 			return nil, "", cli.Usagef("Options from-beginning and offset cannot be specified together.")
 		}
 	}
-	return consumerProps(o)
+	return consumerProps(env, o)
 }
 
-func consumerProps(o *opt.Options) (p kclient.Props, group string, err error) {
+func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string, err error) {
 	p = make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "consumer.config") {
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, "", errors.New(java.Throwable(err, ""))
 		}
 	}

@@ -24,11 +24,11 @@ type formatter interface {
 }
 
 // formatterOf picks the formatter by Apache's class name, the package left out.
-func formatterOf(o *opt.Options) (formatter, error) {
+func formatterOf(env *cli.Env, o *opt.Options) (formatter, error) {
 	p := make(kclient.Props)
 	if file := o.Or("formatter-config", ""); file != "" {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 	}

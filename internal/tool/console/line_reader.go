@@ -33,7 +33,7 @@ type lineReader struct {
 	sending                         sync.Mutex // who takes it ends the sending
 }
 
-func readerOf(o *opt.Options, in io.Reader) (*lineReader, error) {
+func readerOf(env *cli.Env, o *opt.Options, in io.Reader) (*lineReader, error) {
 	class := o.Or("line-reader", "LineMessageReader")
 	if class[strings.LastIndex(class, ".")+1:] != "LineMessageReader" {
 		return nil, fmt.Errorf("java.lang.ClassNotFoundException: %s", class)
@@ -41,7 +41,7 @@ func readerOf(o *opt.Options, in io.Reader) (*lineReader, error) {
 	p := make(kclient.Props)
 	if file := o.Or("reader-config", ""); file != "" {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 	}

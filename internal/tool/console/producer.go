@@ -105,11 +105,11 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 	if err := checkProducer(env, o); err != nil {
 		return 0, err
 	}
-	reader, err := readerOf(o, env.In)
+	reader, err := readerOf(env, o, env.In)
 	if err != nil {
 		return 0, err
 	}
-	p, err := producerProps(o)
+	p, err := producerProps(env, o)
 	if err != nil {
 		return 0, err
 	}
@@ -154,10 +154,10 @@ func checkProducer(env *cli.Env, o *opt.Options) error {
 
 // producerProps gathers the producer's settings: defaults, then the file, then the tool's flags, then
 // properties.
-func producerProps(o *opt.Options) (kclient.Props, error) {
+func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "producer.config") {
-		loaded, err := kclient.LoadProps(file)
+		loaded, err := kclient.LoadProps(env.Err, file)
 		if err != nil {
 			return nil, errors.New(java.Throwable(err, ""))
 		}

@@ -56,7 +56,7 @@ func shareLines(env *cli.Env, o *opt.Options) (int, error) {
 	if err != nil {
 		return 1, err
 	}
-	f, err := formatterOf(o)
+	f, err := formatterOf(env, o)
 	if err != nil {
 		return 1, err
 	}
@@ -98,7 +98,7 @@ func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	}
 	p := kclient.Props{}
 	for _, file := range cli.Either(o, "command-config", "consumer-config") {
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, errors.New(java.Throwable(err, ""))
 		}
 	}

@@ -216,7 +216,7 @@ func verifiableConfig(env *cli.Env, o *opt.Options, p kclient.Props, old string)
 	}
 	env.Renamed(o, old, "command-config")
 	for _, file := range cli.Either(o, "command-config", old) {
-		loaded, err := kclient.LoadProps(file)
+		loaded, err := kclient.LoadProps(env.Err, file)
 		if err != nil {
 			return cli.Usagef("%s", java.Message(err, ""))
 		}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -204,7 +205,7 @@ func choose(all []process, role, id string) []process {
 func (p process) settings() kclient.Props {
 	settings := kclient.Props{"process.roles": "broker,controller", "node.id": "1"}
 	if p.file != "" {
-		loaded, err := kclient.LoadProps(p.file)
+		loaded, err := kclient.ReadProps(io.Discard, p.file)
 		if err != nil {
 			loaded = make(kclient.Props)
 		}

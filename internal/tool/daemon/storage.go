@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
@@ -88,7 +89,7 @@ func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, s
 	if err != nil {
 		return nil, none, err
 	}
-	raw, err := kclient.LoadProps(path)
+	raw, err := kclient.ReadProps(io.Discard, path)
 	if err != nil {
 		return nil, none, fmt.Errorf("%s", java.Throwable(err, ""))
 	}

@@ -76,6 +76,8 @@ type groupsRun struct {
 	*opt.Options
 	client *kgo.Client
 	admin  *kadm.Client
+
+	planned []plannedOffset // of --from-file
 }
 
 func ConsumerGroups(env *cli.Env, args []string) int {
@@ -117,7 +119,7 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 	defer cancel()
 	call := ""
 	if err == nil {
-		call, err = run(&groupsRun{env, o, client, kadm.NewClient(client)}, ctx)
+		call, err = run(&groupsRun{Env: env, Options: o, client: client, admin: kadm.NewClient(client)}, ctx)
 	}
 	switch {
 	case errors.As(err, &bad):

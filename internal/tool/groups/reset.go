@@ -2,11 +2,9 @@ package groups
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"sort"
 	"strconv"
 	"strings"
@@ -30,6 +28,9 @@ type resetRow struct {
 func (g *groupsRun) reset(ctx context.Context) error {
 	ids, err := g.ids(ctx)
 	if err != nil {
+		return err
+	}
+	if err := g.loadOffsetFile(ids); err != nil {
 		return err
 	}
 	var rows []resetRow
@@ -72,8 +73,8 @@ func (g *groupsRun) resetGroup(ctx context.Context, id string) ([]resetRow, erro
 	if err != nil {
 		return nil, err
 	}
-	if file := g.Or("from-file", ""); file != "" {
-		return g.fromFile(ctx, file, id)
+	if g.Or("from-file", "") != "" {
+		return g.fromFile(ctx, id)
 	}
 	var scope kclient.TopicPartitions
 	if g.Has("all-topics") {
@@ -343,45 +344,21 @@ func timedOffsets(ctx context.Context, admin *kadm.Client, scope kclient.TopicPa
 	return found, nil
 }
 
-// fromFile reads topic,partition,offset lines, or group,topic,partition,offset ones when there are several
-// groups.
-func (g *groupsRun) fromFile(ctx context.Context, file, id string) ([]resetRow, error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, fmt.Errorf("java.io.IOException: Unable to read file %s", file)
-	}
-	r := csv.NewReader(strings.NewReader(string(data)))
-	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
-	lines, err := r.ReadAll()
-	if err != nil {
-		return nil, fmt.Errorf("The CSV file %s is malformed: %w", file, err)
-	}
+// fromFile plans a group's offsets from the rows of --from-file.
+func (g *groupsRun) fromFile(ctx context.Context, id string) ([]resetRow, error) {
 	scope := make(kclient.TopicPartitions)
 	wanted := make(map[string]map[int32]int64)
-	for n, line := range lines {
-		if len(line) == 4 {
-			if line[0] != id {
-				continue
-			}
-			line = line[1:]
+	for _, r := range g.planned {
+		if r.group != "" && r.group != id {
+			continue
 		}
-		if len(line) != 3 {
-			return nil, fmt.Errorf("Line %d of %s has %d fields: topic,partition,offset are expected", n+1, file,
-				len(line))
+		if wanted[r.topic] == nil {
+			wanted[r.topic] = make(map[int32]int64)
 		}
-		p, err1 := strconv.ParseInt(strings.TrimSpace(line[1]), 10, 32)
-		offset, err2 := strconv.ParseInt(strings.TrimSpace(line[2]), 10, 64)
-		if err := cli.FirstError(err1, err2); err != nil {
-			return nil, fmt.Errorf("Line %d of %s: %w", n+1, file, err)
+		if _, again := wanted[r.topic][r.partition]; !again {
+			scope[r.topic] = append(scope[r.topic], r.partition)
 		}
-		t := line[0]
-		if wanted[t] == nil {
-			wanted[t] = make(map[int32]int64)
-		}
-		if _, again := wanted[t][int32(p)]; !again {
-			scope[t] = append(scope[t], int32(p))
-		}
-		wanted[t][int32(p)] = offset
+		wanted[r.topic][r.partition] = r.offset
 	}
 	if len(scope) == 0 {
 		return nil, nil

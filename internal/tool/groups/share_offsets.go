@@ -208,8 +208,11 @@ func (g *shareRun) reset(ctx context.Context) error {
 }
 
 func (g *shareRun) planReset(ctx context.Context, id string) ([]resetRow, error) {
-	if file := g.Or("from-file", ""); file != "" {
-		return g.fromFile(ctx, file, id)
+	if g.Or("from-file", "") != "" {
+		if err := g.loadOffsetFile([]string{id}); err != nil {
+			return nil, err
+		}
+		return g.fromFile(ctx, id)
 	}
 	all, err := g.starts(ctx, id)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -100,7 +100,7 @@ func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
 	env.Renamed(o, "config-file", "command-config")
 	p := kclient.Props{}
 	for _, file := range cli.Either(o, "command-config", "config-file") {
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return 1, err
 		}
 	}
@@ -112,8 +112,9 @@ func resetApplication(env *cli.Env, o *opt.Options) (code int, err error) {
 	ctx, cancel := kclient.APIContext(p)
 	defer cancel()
 	s := &streamsReset{
-		groupsRun: &groupsRun{env, o, client, kadm.NewClient(client)}, group: o.Or("application-id", ""),
-		input: listOf(o, "input-topics"), inner: listOf(o, "intermediate-topics"),
+		groupsRun: &groupsRun{Env: env, Options: o, client: client, admin: kadm.NewClient(client)},
+		group:     o.Or("application-id", ""),
+		input:     listOf(o, "input-topics"), inner: listOf(o, "intermediate-topics"),
 	}
 	return s.run(ctx)
 }
@@ -390,30 +391,23 @@ func (s *streamsReset) timed(ctx context.Context, scope kclient.TopicPartitions)
 // planned goes where a file says; it must speak of every partition.
 func (s *streamsReset) planned() (func(string, int32, bound) (int64, error), error) {
 	file := s.Or("from-file", "")
-	data, err := os.ReadFile(file)
+	rows, err := readOffsetFile(s.Err, file)
 	if err != nil {
-		return nil, fmt.Errorf("java.io.IOException: Unable to read file %s", file)
+		return nil, err
 	}
 	const wrong = "java.text.ParseException: "
-	if len(data) == 0 {
+	if len(rows) == 0 {
 		return nil, errors.New(wrong + "Error parsing reset plan CSV file. It is empty,")
 	}
+	if rows[0].group != "" {
+		return nil, errors.New(wrong + "Reset plan CSV file is not following the format `TOPIC,PARTITION,OFFSET`.")
+	}
 	plan := make(map[string]int64)
-	for line := range strings.SplitSeq(strings.TrimRight(string(data), "\n"), "\n") {
-		words := strings.Split(line, ",")
-		if len(words) != 3 {
-			return nil, errors.New(wrong + "Reset plan CSV file is not following the format `TOPIC,PARTITION,OFFSET`.")
+	for _, r := range rows {
+		if r.group != "" {
+			return nil, &textfile.Error{Path: file, Line: r.line, Reason: "this tool takes no group column"}
 		}
-		_, err := strconv.ParseInt(words[1], 10, 32)
-		bad, offset := words[1], int64(0)
-		if err == nil {
-			bad = words[2]
-			offset, err = strconv.ParseInt(bad, 10, 64)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("java.lang.NumberFormatException: For input string: \"%s\"", bad)
-		}
-		plan[words[0]+"-"+words[1]] = offset
+		plan[fmt.Sprintf("%s-%d", r.topic, r.partition)] = r.offset
 	}
 	return func(t string, p int32, b bound) (int64, error) {
 		name := fmt.Sprintf("%s-%d", t, p)

@@ -47,7 +47,7 @@ func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 	p := make(Props)
 	env.Renamed(o, "admin.config", "command-config") // of kafka-leader-election alone
 	for _, file := range cli.Either(o, "command-config", "admin.config") {
-		if p, err = LoadProps(file); err != nil {
+		if p, err = LoadProps(env.Err, file); err != nil {
 			fmt.Fprintln(env.Err, java.Message(err, ""))
 			return 1
 		}
@@ -104,7 +104,7 @@ func AdminFor(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
 	}
 	p := make(Props)
 	if file := o.Or("command-config", ""); file != "" {
-		if p, err = LoadProps(file); err != nil {
+		if p, err = LoadProps(env.Err, file); err != nil {
 			return nil, nil, errors.New(java.Throwable(err, ""))
 		}
 	}

@@ -3,6 +3,7 @@ package kclient
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -39,7 +40,7 @@ func TestProperties(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := LoadProps(file)
+		got, err := LoadProps(io.Discard, file)
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
 		}

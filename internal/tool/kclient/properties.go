@@ -1,27 +1,100 @@
 package kclient
 
 import (
+	"cmp"
 	"fmt"
+	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Props are key=value settings in the order they were given; a later one wins.
 type Props map[string]string
 
-// LoadProps reads a Java properties file.
-func LoadProps(path string) (Props, error) {
-	data, err := os.ReadFile(path)
+// LoadProps reads a client's properties file, and resolves its references to config providers.
+func LoadProps(warnings io.Writer, path string) (Props, error) {
+	p, err := ReadProps(warnings, path)
+	if err != nil || p["config.providers"] == "" {
+		return p, err
+	}
+	providers := schema.Providers(maps.Clone(p))
+	for _, name := range slices.Sorted(maps.Keys(p)) {
+		if p[name], err = providers.Resolve(p[name]); err != nil {
+			fmt.Fprintf(warnings, "WARN %s: %s: %v\n", path, name, err)
+		}
+	}
+	return p, nil
+}
+
+// ReadProps reads a properties file. It warns, with the line, of trailing comments, repeated keys and values
+// that no client accepts.
+func ReadProps(warnings io.Writer, path string) (Props, error) {
+	data, err := schema.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	p, err := textfile.Properties(data)
+	list, err := textfile.ParseProperties(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, textfile.InFile(path, err)
+	}
+	p, lines := Props{}, map[string]int{}
+	for _, entry := range list {
+		value, warning := cleanValue(entry.Key, entry.Value)
+		if warning != "" {
+			fmt.Fprintf(warnings, "WARN %s:%d: %s\n", path, entry.Line, warning)
+		}
+		if earlier, repeated := lines[entry.Key]; repeated {
+			fmt.Fprintf(warnings, "WARN %s:%d: %s is set again; line %d is ignored\n",
+				path, entry.Line, entry.Key, earlier)
+		}
+		p[entry.Key], lines[entry.Key] = value, entry.Line
 	}
 	return p, nil
+}
+
+// cleanValue removes a trailing comment and quotes from a value, if its key rules them out.
+func cleanValue(name, value string) (cleaned, warning string) {
+	word := &schema.Key{Name: name, Type: schema.Str, Valid: "word"}
+	if strings.HasPrefix(name, "ssl.") && strings.HasSuffix(name, ".location") {
+		if _, err := os.Stat(strings.TrimSpace(value)); err != nil && !strings.Contains(value, "${") {
+			return word.Clean(value)
+		}
+	}
+	if k := cmp.Or(config.TopicKey(name), config.BrokerKey(name), config.GroupKey(name)); k != nil &&
+		!isWord(name) {
+		return k.Clean(value)
+	}
+	for _, k := range slices.Concat(keysOf(Producer), consumerKeys(), adminKeys()) {
+		if k.name == name && k.check("#") != "" {
+			cleaned, warning = word.Clean(value)
+			if problem := k.check(cleaned); problem != "" && !strings.Contains(cleaned, "${") {
+				warning = name + ": " + problem
+			}
+			return cleaned, warning
+		}
+	}
+	if isWord(name) {
+		return word.Clean(value)
+	}
+	return (&schema.Key{Name: name, Type: schema.Str}).Clean(value)
+}
+
+// isWord reports whether a key without a range holds addresses, class names, a number or a switch.
+func isWord(name string) bool {
+	first, _, _ := strings.Cut(name, ".")
+	switch name[strings.LastIndexAny(name, "._")+1:] {
+	case "servers", "controllers", "serializer", "deserializer", "strategy", "assignor", "mechanism",
+		"protocol", "algorithm", "rate", "percentage":
+		return true
+	}
+	return first == "print" || first == "parse" || name == "ignore.error" ||
+		strings.HasSuffix(name, "store.type")
 }
 
 // AddPairs adds key=value words as given to --command-property and its kin. A word without a value gets an

@@ -112,7 +112,7 @@ type consumeTest struct {
 }
 
 func (t *consumeTest) run(o *opt.Options) error {
-	p, err := consumePerfProps(o)
+	p, err := consumePerfProps(t.Env, o)
 	if err != nil {
 		return err
 	}
@@ -154,11 +154,11 @@ func (t *consumeTest) run(o *opt.Options) error {
 	return nil
 }
 
-func consumePerfProps(o *opt.Options) (kclient.Props, error) {
+func consumePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "consumer.config") {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, err
 		}
 	}

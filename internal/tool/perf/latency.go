@@ -160,7 +160,7 @@ func (t *latencyTest) run(o *opt.Options) error {
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(t.Err, file); err != nil {
 			return err
 		}
 	}

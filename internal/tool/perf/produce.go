@@ -167,7 +167,7 @@ func producePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "producer.config") {
 		var err error
-		if p, err = kclient.LoadProps(file); err != nil {
+		if p, err = kclient.LoadProps(env.Err, file); err != nil {
 			return nil, err
 		}
 	}

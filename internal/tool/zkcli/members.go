@@ -6,7 +6,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 func doConfig(s *shell, p *parsed) error {
@@ -86,15 +88,20 @@ func newMembers(p *parsed) (members jute.Text, whole bool, err error) {
 	case list:
 		return jute.TextOf(p.opts["members"]), true, nil
 	case file:
-		text, err := os.ReadFile(p.opts["file"])
+		text, err := schema.ReadFile(p.opts["file"])
 		if err != nil {
 			name := p.opts["file"] // Apache's words have it twice
 			return members, false, problem("Error processing " + name + name + " (" + reason(err) + ")")
 		}
+		list, err := textfile.ParseProperties(text)
+		if err != nil {
+			return members, false, problem("Error processing " + textfile.InFile(p.opts["file"], err).Error())
+		}
 		var lines []string
-		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); strings.HasPrefix(line, "server.") {
-				lines = append(lines, line)
+		for _, entry := range list { // the file may be a whole zoo.cfg
+			if kind, _, _ := strings.Cut(entry.Key, "."); kind == "server" || kind == "group" || kind == "weight" {
+				value, _ := textfile.CutComment(entry.Value)
+				lines = append(lines, entry.Key+"="+textfile.Trim(value))
 			}
 		}
 		return jute.TextOf(strings.Join(lines, ",")), true, nil

@@ -1,0 +1,102 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const providers = "config.providers=env,file,dir;" +
+	"config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider;" +
+	"config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider;" +
+	"config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider;"
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// expect loads a case, and checks the value of its last key ("" for a refusal) and what is said about it.
+func expect(t *testing.T, spec, want, says string) {
+	t.Helper()
+	key, _, _ := strings.Cut(spec[strings.LastIndexByte(spec, ';')+1:], "=")
+	s, warnings, err := parse("f", applyCase(spec), nil)
+	got, said := "", fmt.Sprint(err)
+	if err == nil {
+		got, said = s.values[key], strings.Join(warnings, "\n")
+	}
+	if got != want || !strings.Contains(said, says) || says == "" && said != "" {
+		t.Errorf("%s: %q, saying %q; want %q, saying %q", strings.TrimPrefix(spec, providers), got, said, want, says)
+	}
+}
+
+func TestCommentsAndQuotes(t *testing.T) {
+	expect(t, "num.partitions=3  # more", "3", "f:7: num.partitions: ignoring the comment")
+	expect(t, `process.roles="broker,controller"`, "broker,controller", "ignoring the quotes")
+	expect(t, "inter.broker.listener.name=PLAINTEXT#x", "PLAINTEXT", "comment")
+	expect(t, "broker.rack=row #2", "row #2", "part of the value")
+	expect(t, "ssl.key.password='a #b'", "'a #b'", "part of the value")
+	expect(t, "-node.id;node.ID=1", "", "node.ID (line 6) a misspelling")
+	expect(t, "process.roles=broker;node.id=2;listeners=PLAINTEXT://:1;"+
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "", "CONTROLLER is SSL")
+}
+
+func TestProviders(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("RACK", "r1")
+	writeFile(t, "secrets/rack", "r2")
+	writeFile(t, "values", "rack=${env:RACK}\nn=4")
+	expect(t, providers+"broker.rack=${env:RACK}-${dir:secrets:rack}-${file:values:rack}", "r1-r2-${env:RACK}", "")
+	expect(t, providers+"num.partitions=${file:values:n} # four", "4", "comment")
+	expect(t, providers+"num.partitions=${file:values:m}", "", "values has no key m")
+	expect(t, providers+"log.dirs=${dir:secrets:../values}", "", "a file in it")
+	expect(t, "log.dirs=${env:RACK}", "", "env is not in config.providers")
+	expect(t, providers+"config.providers.env.param.allowlist.pattern=R;log.dirs=${env:RACK}", "", "allowlist.pattern")
+	restricted := providers + "config.providers.dir.param.allowed.paths=" + dir + "/secrets;log.dirs=${dir:" + dir
+	expect(t, restricted+"/secrets:rack}", "r2", "")
+	expect(t, restricted+"/secrets/..:values}", "", "allowed.paths")
+}
+
+func TestPathReadings(t *testing.T) {
+	t.Setenv("DISK", "real")
+	for _, c := range []struct{ value, formatted, want, says string }{
+		{"a#b", "", "a#b", ""},
+		{"a # big, fast", "", "a", `using "a"`},
+		{"a # big, fast", "a # big|fast", "a # big,fast", "holds data"},
+		{"a,b # new", "a", "a,b", "holds data"},
+		{"a # big", "a|a # big", "", `each of ["a" "a # big"] holds data`},
+		{`"a", "b"`, "", "a,b", "quotes"},
+		{`"a"`, `"a"`, `"a"`, "holds data"},
+		{"café", "", "café", `log.dirs=caf\u00e9`},
+		{"café", "cafÃ©", "cafÃ©", "holds data"},
+		{"café", "café|cafÃ©", "", "each of"},
+		{"caf\xe9", "café", "café", "holds data"},
+		{`caf\u00e9`, "", "café", ""},
+		{"${env:DISK}", "", "real", ""},
+		{"${env:DISK}", "${env:DISK}", "${env:DISK}", "holds data"},
+		{"${env:NO_SUCH_DISK}", "", "", "NO_SUCH_DISK is not set"},
+	} {
+		t.Chdir(t.TempDir())
+		for dir := range strings.SplitSeq(c.formatted, "|") {
+			writeFile(t, filepath.Join(dir, "meta.properties"), "")
+		}
+		expect(t, providers+"log.dirs="+c.value, c.want, c.says)
+	}
+}
+
+func TestAddressForms(t *testing.T) {
+	for addr, want := range map[string]string{
+		"::1:9092": "::1", "[::1]:9092": "::1", "X://h:09092": "h", "127.1:9092": "127.0.0.1", "0:9092": "0.0.0.0",
+		"010.0.0.08:9092": "10.0.0.8", "1.example:9092": "1.example",
+	} {
+		if host, port, ok := splitHostPort(addr); host != want || port != 9092 || !ok {
+			t.Errorf("%s: %q, %d, %v", addr, host, port, ok)
+		}
+	}
+}

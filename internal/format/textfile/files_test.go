@@ -1,0 +1,110 @@
+package textfile
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+func asUTF16(order binary.AppendByteOrder, text string) string {
+	var b []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		b = order.AppendUint16(b, unit)
+	}
+	return string(b)
+}
+
+func TestEncodings(t *testing.T) {
+	const text = "a=é\nb=2\n"
+	for name, data := range map[string]string{
+		"marked": "\ufeff" + text, "concatenated": "\ufeffa=é\r\n\ufeffb=2\r\n\x1a", "Latin-1": "a=\xe9\rb=2\r",
+		"UTF-16LE": asUTF16(binary.LittleEndian, "\ufeff"+text), "unmarked LE": asUTF16(binary.LittleEndian, text),
+		"UTF-16BE": asUTF16(binary.BigEndian, "\ufeff"+text), "unmarked BE": asUTF16(binary.BigEndian, text),
+		"UTF-32LE": asUTF16(binary.LittleEndian, strings.Join(strings.Split("\ufeff"+text, ""), "\x00")+"\x00"),
+	} {
+		got, err := Decode([]byte(data))
+		if values, _ := Properties([]byte(data)); err != nil || got != text || values["a"] != "é" || values["b"] != "2" {
+			t.Errorf("%s: %q, %q, %v", name, got, values, err)
+		}
+	}
+	wide := asUTF16(binary.LittleEndian, "\ufeff"+text)
+	for data, want := range map[string]string{
+		wide + "c=3\n": "f: 8-bit text was appended", wide + "c=34\n": "f: the UTF-16 text is cut short",
+		text + wide: "f:3: NUL byte", "PK\x03\x04": "f: this is an office document",
+	} {
+		if _, err := Decode([]byte(data)); !strings.HasPrefix(fmt.Sprint(InFile("f", err)), want) {
+			t.Errorf("%q: %v, want %s", data, err, want)
+		}
+	}
+}
+
+func TestParseJSON(t *testing.T) {
+	v, err := ParseJSON([]byte("\ufeff{\"a\":\r\n[1e999,\r\n{\"b\": \"x\"}]}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if item := v.Fields["a"].Items[1]; item.Line != 3 || item.Compact() != `{"b":"x"}` {
+		t.Errorf("%+v", item)
+	}
+	for text, want := range map[string]string{
+		" ": "the file is empty", "[\n1,\n]": "line 2: trailing comma", "[\n// a\n]": "line 2: JSON does not allow comments",
+		"{“a”:1}": "straight double quotes", "[\u00a0]": "U+00A0", "[\n[1]": "line 2: the file ends before",
+		"{}\n{}": "line 2: invalid character '{' after", "{\"a\":1,\n\"a\":2}": `line 2: field "a" is already set on line 1`,
+	} {
+		if _, err := ParseJSON([]byte(text)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestParseCSV(t *testing.T) {
+	for text, want := range map[string]string{
+		"t,0,1\n\n,,\n u , \"1\",2,,": "[{1 [t 0 1]} {4 [u 1 2]}]", "t;0,0;1,0": "[{1 [t 0,0 1,0]}]",
+		"sep=:\r\nt:0:1": "[{2 [t 0 1]}]", "\tt\t0\t=\"1\"": "[{1 [t 0 1]}]", "a;b,t,0,1": "[{1 [a;b t 0 1]}]",
+		"a|b|c,t,0,1": "[{1 [a|b|c t 0 1]}]", "t,0,1\nt,\"1,1\nt,2,1": "line 2: a quote is not closed",
+	} {
+		if rows, err := ParseCSV([]byte(text)); !strings.Contains(fmt.Sprint(rows, err), want) {
+			t.Errorf("%q: %v, %v; want %s", text, rows, err, want)
+		}
+	}
+}
+
+func TestParseInteger(t *testing.T) {
+	for cell, want := range map[string]int64{
+		"12": 12, "'012": 12, "12.0": 12, "12,00": 12, "1,234": 1234, "1.000.000": 1e6, "1,000.00": 1000,
+		"1\u00a0000": 1000, "−1": -1, "1234.000": 1234,
+	} {
+		if got, err := ParseInteger(cell, 32); got != want || err != nil {
+			t.Errorf("%q: %d, %v", cell, got, err)
+		}
+	}
+	for cell, want := range map[string]string{
+		"1.000": "ambiguous", "1.2E+11": "rounded", "1.5": "whole", "0.123": "whole", "": "whole", "3000000000": "range",
+	} {
+		if got, err := ParseInteger(cell, 32); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: %d, %v", cell, got, err)
+		}
+	}
+}
+
+func FuzzReaders(f *testing.F) {
+	for _, seed := range []string{`{"a":[1,{"b":null}]}`, "sep=;\n;a;\"b\"\n", "\xff\xfea\x00", "1,234.00", " é\\😀"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if v, err := ParseJSON([]byte(text)); err == nil && !json.Valid([]byte(v.Text)) {
+			t.Errorf("the value's text is %q", v.Text)
+		}
+		rows, _ := ParseCSV([]byte(text))
+		for _, row := range rows {
+			_, _ = ParseInteger(row.Cells[0], 64)
+		}
+		if values, err := Properties([]byte("k=" + Escape(text))); err != nil || utf8.ValidString(text) && values["k"] != text {
+			t.Errorf("escaped and parsed: %q, %v", values, err)
+		}
+	})
+}

@@ -1,0 +1,24 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/kalda/kalda/internal/config/schema"
+)
+
+// maxInputSize bounds a plan or a list of arguments. A plan for a million partitions fits.
+const maxInputSize = 256 << 20
+
+// ReadInput reads a file that is named on the command line. The error for a missing file is Apache's.
+func ReadInput(path string) ([]byte, error) {
+	data, err := schema.ReadUpTo(path, maxInputSize)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("Unable to read file %s", path)
+	case err != nil:
+		return nil, fmt.Errorf("Unable to read file %s: %w", path, err)
+	}
+	return data, nil
+}

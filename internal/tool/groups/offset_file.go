@@ -1,0 +1,136 @@
+package groups
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+// offsetFile reads the CSV file of --from-file. Without a header its rows are [group,]topic,partition,offset.
+type offsetFile struct {
+	path     string
+	warnings io.Writer
+	columns  map[string]int // by name, if there is a header
+	width    int            // of the header
+}
+
+// plannedOffset is a row of the file. An empty group means every group.
+type plannedOffset struct {
+	resetRow
+	line int
+}
+
+func readOffsetFile(warnings io.Writer, path string) ([]plannedOffset, error) {
+	data, err := cli.ReadInput(path)
+	if err != nil {
+		return nil, fmt.Errorf("java.io.IOException: %w", err)
+	}
+	rows, err := textfile.ParseCSV(data)
+	if err != nil {
+		return nil, textfile.InFile(path, err)
+	}
+	f := offsetFile{path: path, warnings: warnings}
+	header := slices.IndexFunc(rows, func(r textfile.Row) bool { return headerColumns(r.Cells) != nil })
+	var plan []plannedOffset
+	lines := map[resetRow]int{}
+	for i, row := range rows {
+		if columns := headerColumns(row.Cells); columns != nil {
+			f.columns, f.width = columns, len(row.Cells)
+			continue
+		}
+		r, err := f.parseRow(row.Cells)
+		comment := strings.HasPrefix(row.Cells[0], "#") && (err != nil || r.group == "")
+		if comment || err != nil && i < header {
+			f.warn(row.Line, "skipping a title or comment")
+			continue
+		}
+		if err != nil {
+			return nil, &textfile.Error{Path: path, Line: row.Line, Reason: err.Error()}
+		}
+		key := resetRow{group: r.group, topic: r.topic, partition: r.partition}
+		if earlier, repeated := lines[key]; repeated {
+			f.warn(row.Line, "%s-%d is set again; line %d is ignored", r.topic, r.partition, earlier)
+		}
+		plan, lines[key] = append(plan, plannedOffset{r, row.Line}), row.Line
+	}
+	return plan, nil
+}
+
+func (f *offsetFile) warn(line int, format string, args ...any) {
+	fmt.Fprintf(f.warnings, "WARN %s:%d: %s\n", f.path, line, fmt.Sprintf(format, args...))
+}
+
+// headerColumns returns the position of each column that we need, or nil if the cells are not a header.
+func headerColumns(cells []string) map[string]int {
+	columns := map[string]int{}
+	for i, cell := range cells {
+		name := strings.NewReplacer("#", "", " ", "", "-", "", "_", "").Replace(strings.ToLower(cell))
+		name = strings.TrimPrefix(strings.TrimPrefix(name, "new"), "consumer")
+		name = strings.TrimSuffix(strings.TrimSuffix(name, "name"), "id")
+		if _, repeated := columns[name]; repeated {
+			return nil
+		}
+		if name == "group" || name == "topic" || name == "partition" || name == "offset" {
+			columns[name] = i
+		}
+	}
+	if _, grouped := columns["group"]; len(columns) < 3 || len(columns) == 3 && grouped {
+		return nil
+	}
+	return columns
+}
+
+func (f *offsetFile) parseRow(cells []string) (resetRow, error) {
+	columns := f.columns
+	switch {
+	case columns != nil && len(cells) > f.width:
+		return resetRow{}, fmt.Errorf("%d fields, but the header has %d", len(cells), f.width)
+	case columns != nil:
+	case len(cells) == 3:
+		columns = map[string]int{"topic": 0, "partition": 1, "offset": 2}
+	case len(cells) == 4:
+		columns = map[string]int{"group": 0, "topic": 1, "partition": 2, "offset": 3}
+	default:
+		return resetRow{}, fmt.Errorf("expected [group,]topic,partition,offset, but found %.80q", cells)
+	}
+	values := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(columns)) {
+		if columns[name] >= len(cells) || cells[columns[name]] == "" {
+			return resetRow{}, fmt.Errorf("the %s is empty", name)
+		}
+		values[name] = cells[columns[name]]
+	}
+	partition, err := textfile.ParseInteger(values["partition"], 32)
+	if err != nil {
+		return resetRow{}, fmt.Errorf("partition %w", err)
+	}
+	text, _ := textfile.CutComment(values["offset"])
+	offset, err := textfile.ParseInteger(text, 64)
+	if err != nil {
+		return resetRow{}, fmt.Errorf("offset %w", err)
+	}
+	return resetRow{values["group"], values["topic"], int32(partition), offset}, nil
+}
+
+// loadOffsetFile reads --from-file once for all groups, since it may be a pipe, and warns of the groups in it
+// that are not being reset.
+func (g *groupsRun) loadOffsetFile(ids []string) (err error) {
+	f := offsetFile{path: g.Or("from-file", ""), warnings: g.Err}
+	if f.path == "" {
+		return nil
+	}
+	g.planned, err = readOffsetFile(g.Err, f.path)
+	mentioned := map[string]bool{"": true}
+	for _, r := range g.planned {
+		if !mentioned[r.group] && !slices.Contains(ids, r.group) {
+			f.warn(r.line, "skipping the rows of group %q, which is not being reset", r.group)
+		}
+		mentioned[r.group] = true
+	}
+	return err
+}
