@@ -57,6 +57,10 @@ func toolOfClass(class string) string {
 		return "kafka-transactions"
 	case "DumpLogSegments":
 		return "kafka-dump-log"
+	case "MetadataShell":
+		return "kafka-metadata-shell"
+	case "ReplicaVerificationTool":
+		return "kafka-replica-verification"
 	case "ClusterTool":
 		return "kafka-cluster"
 	case "FeatureCommand":

@@ -12,7 +12,9 @@ import (
 	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/dump"
 	"github.com/kalda/kalda/internal/tool/groups"
+	"github.com/kalda/kalda/internal/tool/metashell"
 	"github.com/kalda/kalda/internal/tool/perf"
+	"github.com/kalda/kalda/internal/tool/replicacheck"
 )
 
 // Tool is one command.
@@ -156,6 +158,8 @@ func Tools() []Tool {
 		{"kafka-verifiable-consumer", "read a topic and print what happens, as JSON", console.VerifiableConsumer},
 		{"kafka-streams-application-reset", "have a Kafka Streams application start anew", groups.ResetStreams},
 		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
+		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
+		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
 		{
 			"zkCli", "ZooKeeper's shell: zkCli [-server host:port] [command]",
 			daemon.WithZKEnv(zkCli),

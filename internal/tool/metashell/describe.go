@@ -1,0 +1,101 @@
+package metashell
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// The texts in this file are those that Apache Kafka's shell prints, because scripts search them.
+
+func describePartition(p *meta.Partition) entry {
+	state := "RECOVERED"
+	if p.Recovering {
+		state = "RECOVERING"
+	}
+	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, "+
+		"addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, "+
+		"partitionEpoch=%d)", list(p.Replicas), list(p.Dirs), list(p.ISR), list(p.Removing), list(p.Adding),
+		list(p.ELR), list(p.LastELR), p.Leader, state, p.LeaderEpoch, p.PartitionEpoch))
+}
+
+func describeBroker(b *meta.Broker) (string, entry) {
+	return fmt.Sprint(b.ID), file(fmt.Sprintf("BrokerRegistration(id=%d, epoch=%d, incarnationId=%s, "+
+		"listeners=%s, supportedFeatures=%s, rack=%s, fenced=%t, inControlledShutdown=%t, "+
+		"isMigratingZkBroker=false, directories=%s, cordonedDirectories=%s)",
+		b.ID, b.Epoch, b.Incarnation, endpoints(b.Endpoints), ranges(b.Features), optional(b.Rack), b.Fenced,
+		b.InControlledShutdown, list(b.LogDirs), list(b.CordonedLogDirs)))
+}
+
+func describeController(c *meta.Controller) (string, entry) {
+	return fmt.Sprint(c.ID), file(fmt.Sprintf(
+		"ControllerRegistration(id=%d, incarnationId=%s, zkMigrationReady=%t, listeners=%s, supportedFeatures=%s)",
+		c.ID, c.Incarnation, c.ZkReady, endpoints(c.Endpoints), ranges(c.Features)))
+}
+
+func describeACL(a *record.AccessControlEntry) (string, entry) {
+	const (
+		resources  = "UNKNOWN ANY TOPIC GROUP CLUSTER TRANSACTIONAL_ID DELEGATION_TOKEN USER"
+		operations = "UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION DESCRIBE_CONFIGS " +
+			"ALTER_CONFIGS IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT"
+	)
+	return a.ID.String(), file(fmt.Sprintf("StandardAcl[resourceType=%s, resourceName=%s, patternType=%s, "+
+		"principal=%s, host=%s, operation=%s, permissionType=%s]", nameOf(a.ResourceType, resources),
+		a.ResourceName, nameOf(a.PatternType, "UNKNOWN ANY MATCH LITERAL PREFIXED"), a.Principal, a.Host,
+		nameOf(a.Operation, operations), nameOf(a.PermissionType, "UNKNOWN ANY DENY ALLOW")))
+}
+
+func describeToken(t *record.DelegationToken) (string, entry) {
+	return t.TokenID, file(fmt.Sprintf("DelegationTokenData(tokenId=%s, owner=%s, tokenRequester=%s, "+
+		"renewers=%s, issueTimestamp=%d, maxTimestamp=%d, expiryTimestamp=%d)",
+		t.TokenID, t.Owner, t.Requester, list(t.Renewers), t.IssueTime, t.MaxTime, t.ExpirationTime))
+}
+
+func endpoints(all []meta.Endpoint) string {
+	var texts []string
+	for _, e := range all {
+		texts = append(texts, fmt.Sprintf("Endpoint(listenerName='%s', securityProtocol=%s, host='%s', port=%d)",
+			e.Name, nameOf(e.Protocol, "PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL"), e.Host, e.Port))
+	}
+	slices.Sort(texts)
+	return list(texts)
+}
+
+func ranges(supported map[string]meta.FeatureRange) string {
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(supported)) {
+		text := fmt.Sprintf("%s: %d", name, supported[name].Min)
+		if r := supported[name]; r.Max != r.Min {
+			text += fmt.Sprintf("-%d", r.Max)
+		}
+		texts = append(texts, text)
+	}
+	return "{" + strings.Join(texts, ", ") + "}"
+}
+
+// nameOf returns the name of a protocol code, given the names from code 0 on.
+func nameOf[T int8 | int16](code T, names string) string {
+	if all := strings.Fields(names); code >= 0 && int(code) < len(all) {
+		return all[code]
+	}
+	return "UNKNOWN"
+}
+
+func list[T any](items []T) string {
+	texts := make([]string, len(items))
+	for i, item := range items {
+		texts[i] = fmt.Sprint(item)
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+func optional(s string) string {
+	if s == "" {
+		return "Optional.empty"
+	}
+	return "Optional[" + s + "]"
+}

@@ -1,0 +1,170 @@
+package metashell
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// maxBatchSize bounds what a damaged length can make us allocate. Controllers write at most 8 MiB.
+const maxBatchSize = 64 << 20
+
+// loader replays metadata files. It takes no lock, so it can read those of a running node.
+type loader struct {
+	warnings io.Writer
+	image    *meta.Image // the newest, perhaps inside a metadata transaction
+	visible  *meta.Image // the newest outside one
+}
+
+// load returns the metadata as of a snapshot, or of the end of a log segment.
+func load(warnings io.Writer, file string) (*meta.Image, error) {
+	if info, err := os.Stat(file); err != nil {
+		return nil, err
+	} else if info.IsDir() {
+		return nil, fmt.Errorf("%s is a directory; name a .log or .checkpoint file of __cluster_metadata-0", file)
+	}
+	files, err := historyOf(file)
+	if err != nil {
+		return nil, err
+	}
+	l := loader{warnings: warnings, image: meta.Empty(), visible: meta.Empty()}
+	for _, file := range files {
+		if err := l.replay(file); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return l.visible, nil
+}
+
+// offsetInName returns a segment's base offset or a snapshot's end offset, or -1 for another name.
+func offsetInName(file string) int64 {
+	name := filepath.Base(file)
+	n, err := strconv.ParseInt(name[:min(len(name), 20)], 10, 64)
+	if err != nil {
+		return -1
+	}
+	return n
+}
+
+// historyOf lists the files to replay, ending with the given one. A later segment only holds changes, so it
+// needs the segments before it, back to offset 0 or to a snapshot.
+func historyOf(file string) ([]string, error) {
+	base := offsetInName(file)
+	if base <= 0 || filepath.Ext(file) != ".log" {
+		return []string{file}, nil
+	}
+	entries, err := os.ReadDir(filepath.Dir(file))
+	if err != nil {
+		return nil, err
+	}
+	var snapshot, segments []string
+	for _, e := range entries { // by offset; at the same offset a snapshot sorts first
+		path, offset := filepath.Join(filepath.Dir(file), e.Name()), offsetInName(e.Name())
+		switch ext := filepath.Ext(path); {
+		case ext == ".log" && offset > base:
+			return append(snapshot, segments...), nil
+		case ext == ".log" && offset >= 0:
+			segments = append(segments, path)
+		case ext == ".checkpoint" && offset > 0:
+			snapshot, segments = []string{path}, segments[max(len(segments)-1, 0):]
+		}
+	}
+	return append(snapshot, segments...), nil
+}
+
+func (l *loader) replay(file string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in, isSnapshot, complete := bufio.NewReader(f), strings.Contains(filepath.Base(file), ".checkpoint"), false
+	for position := 0; ; {
+		b, err := readBatch(in)
+		if errors.Is(err, io.ErrUnexpectedEOF) && position > 0 {
+			fmt.Fprintf(l.warnings, "WARN %s: ignoring an incomplete batch at byte %d\n", file, position)
+			break
+		}
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil {
+			complete, err = l.apply(b)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot replay the batch at byte %d: %w", position, err)
+		}
+		position += len(b)
+	}
+	if isSnapshot && !complete {
+		return errors.New("the snapshot is incomplete: it has no footer")
+	}
+	if isSnapshot { // its batches are numbered from 0
+		l.image.Offset = max(offsetInName(file)-1, -1)
+	}
+	return nil
+}
+
+func readBatch(in io.Reader) (batch.View, error) {
+	b := make([]byte, batch.LogOverhead)
+	if _, err := io.ReadFull(in, b); err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(b[8:])
+	if size < batch.HeaderSize-batch.LogOverhead || size > maxBatchSize {
+		return nil, fmt.Errorf("its length is %d; the file is damaged, or not a metadata log or snapshot", size)
+	}
+	b = append(b, make([]byte, size)...)
+	if _, err := io.ReadFull(in, b[batch.LogOverhead:]); errors.Is(err, io.EOF) {
+		return nil, io.ErrUnexpectedEOF
+	} else if err != nil {
+		return nil, err
+	}
+	return b, batch.Verify(b)
+}
+
+// apply replays a batch, and reports whether it is a snapshot's footer.
+func (l *loader) apply(b batch.View) (footer bool, err error) {
+	base, next := int64(b.BaseOffset()), l.image.Offset+1
+	if base > next {
+		return false, fmt.Errorf("offsets %d to %d are in no segment or snapshot beside it", next, base-1)
+	}
+	if int64(b.LastOffset()) < next {
+		return false, nil // the snapshot covers it
+	}
+	records, err := b.Records(&batch.Decompressor{})
+	if err != nil {
+		return false, err
+	}
+	defer records.Close()
+	var values [][]byte
+	var r batch.Record
+	for offset := base; records.Next(&r); offset++ {
+		if b.Control() {
+			footer = bytes.Equal(r.Key, record.ControlKey(record.ControlSnapshotFooter))
+		} else if offset >= next {
+			values = append(values, bytes.Clone(r.Value))
+		}
+	}
+	image, _, err := l.image.Apply(next, int32(b.LeaderEpoch()), b.MaxTimestamp(), values)
+	if err = cmp.Or(records.Err(), err); err != nil {
+		return false, fmt.Errorf("invalid metadata record: %w", err)
+	}
+	image.Offset = int64(b.LastOffset())
+	if l.image = image; !image.InTransaction() {
+		l.visible = image
+	}
+	return footer, nil
+}

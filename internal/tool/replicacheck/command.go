@@ -1,0 +1,96 @@
+// Package replicacheck is kafka-replica-verification: it reads every replica of some partitions, and reports
+// where they differ below the high watermark.
+package replicacheck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+func spec() *opt.Spec {
+	option := func(name, arg, help string) opt.Flag {
+		return opt.Flag{Name: name, Arity: opt.Required, Arg: arg, Help: help}
+	}
+	return &opt.Spec{
+		About: "Checks that all replicas of a set of topics hold the same data, until it is interrupted.",
+		Flags: []opt.Flag{
+			option("broker-list", "host:port,...", "REQUIRED: The brokers to connect to."),
+			option("bootstrap-server", "host:port,...", "The same as --broker-list."),
+			option("fetch-size", "bytes", "How much of a partition one request reads. (default: 1048576)"),
+			option("max-wait-ms", "ms", "How long a request waits for new records. (default: 1000)"),
+			option("report-interval-ms", "ms", "How often the largest lag is printed. (default: 30000)"),
+			option("time", "timestamp",
+				"Where to start: -1 is the end, -2 the beginning. (default: -1; -2 with --once)"),
+			option("topics-include", "Java regex", "The topics to verify. (default: .*)"),
+			option("topic-white-list", "Java regex", "The old name of --topics-include."),
+			{Name: "once", Help: "Stop at the present end of the partitions; exit with 1 unless all of it matched."},
+		},
+	}
+}
+
+// Run is kafka-replica-verification.
+func Run(env *cli.Env, args []string) int {
+	o, err := spec().Parse(args)
+	if err != nil {
+		return env.Usage(spec(), err.Error())
+	}
+	if code := env.Preamble(spec(), o, args); code >= 0 {
+		return code
+	}
+	v, err := newVerifier(env, o)
+	if err != nil {
+		return env.Usage(spec(), err.Error())
+	}
+	client, err := kclient.ConnectAdmin(env, kclient.BootstrapOf(o), kclient.Props{})
+	if err == nil {
+		defer client.Close()
+		v.admin = kadm.NewClient(client)
+		err = v.run(context.Background())
+	}
+	if err != nil {
+		fmt.Fprintln(env.Err, java.Message(err, env.Name))
+		return 1
+	}
+	return 0
+}
+
+func newVerifier(env *cli.Env, o *opt.Options) (*verifier, error) {
+	if kclient.BootstrapOf(o) == "" {
+		return nil, cmp.Or(o.Need("broker-list"), errors.New("--broker-list is empty"))
+	}
+	v := &verifier{env: env, once: o.Has("once"), links: map[string]*peer.Client{}}
+	start := int64(-1)
+	if v.once { // from the end there would be nothing to check
+		start = -2
+	}
+	var errs [4]error
+	v.fetchSize, errs[0] = o.Int("fetch-size", 1<<20)
+	v.maxWaitMs, errs[1] = o.Int("max-wait-ms", 1000)
+	v.reportMs, errs[2] = o.Int64("report-interval-ms", 30000)
+	v.startTime, errs[3] = o.Int64("time", start)
+	if err := errors.Join(errs[:]...); err != nil {
+		return nil, err
+	}
+	if v.fetchSize < 1 || v.maxWaitMs < 0 || v.startTime < -2 {
+		return nil, errors.New("--fetch-size must be at least 1, --max-wait-ms at least 0 and --time at least -2")
+	}
+	// As in Apache's topic filters, a comma separates alternatives.
+	expr := o.Or("topics-include", o.Or("topic-white-list", ".*"))
+	topics, err := java.CompilePattern(strings.Trim(strings.NewReplacer(",", "|", " ", "").Replace(expr), `"'`))
+	if err != nil {
+		return nil, fmt.Errorf("%s is an invalid regex: %w", expr, err)
+	}
+	v.topics = topics
+	return v, nil
+}

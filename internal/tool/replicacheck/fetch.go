@@ -1,0 +1,105 @@
+package replicacheck
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/server/peer"
+)
+
+const (
+	// debuggingReplica is the replica id that may fetch from followers.
+	debuggingReplica = -2
+	// fetchVersion is the newest version that names topics. Every broker since Kafka 2.7 has it.
+	fetchVersion = 12
+	// maxFetchBytes bounds one broker's response.
+	maxFetchBytes = 32 << 20
+)
+
+type partitionKey struct {
+	topic  string
+	number int32
+}
+
+// fetch is one request to a broker, and the replicas that its answer is for.
+type fetch struct {
+	request  *kmsg.FetchRequest
+	replicas map[partitionKey]*replica
+}
+
+// fetchAll replaces the answers of all replicas.
+func (v *verifier) fetchAll(ctx context.Context) {
+	fetches := map[int32]*fetch{}
+	// Only the first partition with data is sure to fit into a response, so the order changes each round.
+	for _, i := range rand.Perm(len(v.partitions)) {
+		p := v.partitions[i]
+		if v.once && p.next >= p.goal {
+			p.replicas = nil
+		}
+		for _, r := range p.replicas {
+			*r = replica{broker: r.broker, err: kerr.BrokerNotAvailable}
+			if fetches[r.broker] == nil {
+				fetches[r.broker] = v.newFetch()
+			}
+			f, wanted := fetches[r.broker], kmsg.NewFetchRequestTopicPartition()
+			wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.number, p.next, int32(v.fetchSize)
+			f.request.Topics = append(f.request.Topics,
+				kmsg.FetchRequestTopic{Topic: p.topic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}})
+			f.replicas[partitionKey{p.topic, p.number}] = r
+		}
+	}
+	var wg sync.WaitGroup
+	for id, f := range fetches {
+		if addr, live := v.addrs[id]; live {
+			link := v.link(addr)
+			wg.Go(func() { f.send(ctx, link) })
+		}
+	}
+	wg.Wait()
+}
+
+func (v *verifier) newFetch() *fetch {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.MinBytes, req.MaxBytes = debuggingReplica, 1, maxFetchBytes
+	req.MaxWaitMillis = int32(v.maxWaitMs)
+	return &fetch{req, map[partitionKey]*replica{}}
+}
+
+func (f *fetch) send(ctx context.Context, link *peer.Client) {
+	resp, err := link.Call(ctx, f.request)
+	if err != nil {
+		for _, r := range f.replicas {
+			r.err = err
+		}
+		return
+	}
+	for _, t := range resp.(*kmsg.FetchResponse).Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if r := f.replicas[partitionKey{t.Topic, p.Partition}]; r != nil {
+				r.err, r.batches = kerr.ErrorForCode(p.ErrorCode), p.RecordBatches
+				r.logStart, r.highWatermark = p.LogStartOffset, p.HighWatermark
+			}
+		}
+	}
+}
+
+func (v *verifier) link(addr string) *peer.Client {
+	if v.links[addr] == nil {
+		v.links[addr] = peer.New(peer.Config{
+			Addr: peer.At(addr), ClientID: "replica-verification", Idempotent: true,
+			MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: fetchVersion},
+		})
+	}
+	return v.links[addr]
+}
+
+func (v *verifier) closeLinks() {
+	for _, link := range v.links {
+		link.Close()
+	}
+}
