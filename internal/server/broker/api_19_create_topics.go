@@ -3,12 +3,13 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/wire"
 )
 
 // serveCreateTopics has the controller make the topics: it answers once their records are committed and, on
 // this node, visible, or when the request's time is up. From version 5 on the answer shows each topic's
-// effective configs, which the controller, knowing only what is set on the topic, leaves to this broker.
+// effective configs, with this broker's defaults in place of the controller's.
 func (b *Broker) serveCreateTopics(r *wire.Request) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	if !r.Decode(req) {
@@ -36,14 +37,20 @@ func (b *Broker) showConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTop
 	dyn := b.dynamic(b.Image())
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.ErrorCode != 0 || len(t.Configs) > 0 {
+		if t.ErrorCode != 0 {
 			continue
 		}
-		for _, e := range b.cfg.Node.DescribeTopic(own[t.Topic], dyn) {
-			c := kmsg.NewCreateTopicsResponseTopicConfig()
-			c.Name, c.Value, c.ReadOnly = e.Key.Name, e.Value, e.ReadOnly
-			c.Source, c.IsSensitive = int8(e.Source), e.Key.Sensitive()
-			t.Configs = append(t.Configs, c)
-		}
+		t.Configs = CreatedTopicConfigs(b.cfg.Node.DescribeTopic(own[t.Topic], dyn))
 	}
+}
+
+// CreatedTopicConfigs converts a topic's effective configuration for a CreateTopics response.
+func CreatedTopicConfigs(entries []config.Entry) (configs []kmsg.CreateTopicsResponseTopicConfig) {
+	for _, e := range entries {
+		configs = append(configs, kmsg.CreateTopicsResponseTopicConfig{
+			Name: e.Key.Name, Value: e.Value, ReadOnly: e.ReadOnly,
+			Source: int8(e.Source), IsSensitive: e.Key.Sensitive(),
+		})
+	}
+	return configs
 }

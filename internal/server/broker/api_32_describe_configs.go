@@ -10,22 +10,34 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/wire"
 )
 
 // serveDescribeConfigs tells effective values and where they come from.
 func (b *Broker) serveDescribeConfigs(r *wire.Request) {
+	ConfigDescriber{NodeID: b.cfg.NodeID, Node: b.cfg.Node, Logs: b.cfg.Logs}.Serve(b.Image(), r)
+}
+
+// ConfigDescriber describes configurations as one node sees them. Controller listeners use it too.
+type ConfigDescriber struct {
+	NodeID meta.NodeID
+	Node   *config.Server
+	Logs   *obs.Logs
+}
+
+// Serve answers a DescribeConfigs request from img.
+func (d ConfigDescriber) Serve(img *meta.Image, r *wire.Request) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	if !r.Decode(req) {
 		return
 	}
-	img := b.Image()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = q.ResourceType, q.ResourceName
-		entries, code, text := b.describe(img, q)
+		entries, code, text := d.describe(img, q)
 		out.ErrorCode = int16(code)
 		out.ErrorMessage = &text // empty, not null, when there is nothing to say: as Apache
 		if code == kerr.None {
@@ -37,14 +49,14 @@ func (b *Broker) serveDescribeConfigs(r *wire.Request) {
 }
 
 // describe lists the values of one resource, or says why not.
-func (b *Broker) describe(
+func (d ConfigDescriber) describe(
 	img *meta.Image, q *kmsg.DescribeConfigsRequestResource,
 ) ([]config.Entry, kerr.Code, string) {
-	node, name := b.cfg.Node, q.ResourceName
+	node, name := d.Node, q.ResourceName
 	if node == nil {
 		return nil, kerr.UnknownServerError, "this broker was made without a configuration"
 	}
-	dyn := b.dynamic(img)
+	dyn := dynamicSettings(img, d.NodeID)
 	switch config.Resource(q.ResourceType) {
 	case config.ResourceTopic:
 		if text := badName(name); text != "" {
@@ -58,7 +70,7 @@ func (b *Broker) describe(
 		if name == "" {
 			return node.DescribeDefaultBroker(dyn), kerr.None, ""
 		}
-		if text := b.notMe(name, "or empty string, "); text != "" {
+		if text := checkNodeID(d.NodeID, name, "or empty string, "); text != "" {
 			return nil, kerr.InvalidRequest, text
 		}
 		return node.DescribeBroker(dyn), kerr.None, ""
@@ -66,10 +78,10 @@ func (b *Broker) describe(
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Broker id must not be empty"
 		}
-		if text := b.notMe(name, ""); text != "" {
+		if text := checkNodeID(d.NodeID, name, ""); text != "" {
 			return nil, kerr.InvalidRequest, text
 		}
-		return b.describeLoggers(), kerr.None, ""
+		return d.describeLoggers(), kerr.None, ""
 	case config.ResourceClientMetrics:
 		if name == "" {
 			return nil, kerr.InvalidRequest, "Client metrics subscription name must not be empty"
@@ -84,14 +96,14 @@ func (b *Broker) describe(
 	return nil, kerr.InvalidRequest, "Unsupported resource type: " + strconv.Itoa(int(q.ResourceType))
 }
 
-// notMe says what is wrong with a broker's id that should be this node's, "" if nothing is.
-func (b *Broker) notMe(name, or string) string {
+// checkNodeID says what is wrong with a broker's id that should be this node's, "" if nothing is.
+func checkNodeID(self meta.NodeID, name, or string) string {
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
 		return "Broker id must be an integer, but it is: " + name
 	}
-	if meta.NodeID(id) != b.cfg.NodeID {
-		return "Unexpected broker id, expected " + strconv.Itoa(int(b.cfg.NodeID)) + " " + or + "but received " +
+	if meta.NodeID(id) != self {
+		return "Unexpected broker id, expected " + strconv.Itoa(int(self)) + " " + or + "but received " +
 			"" + name
 	}
 	return ""
@@ -100,11 +112,11 @@ func (b *Broker) notMe(name, or string) string {
 // loggerKey is the row of every logger's level.
 var loggerKey = config.Key{Type: config.Str, Doc: "Least level of what this part of the broker logs."}
 
-func (b *Broker) describeLoggers() []config.Entry {
-	if b.cfg.Logs == nil {
+func (d ConfigDescriber) describeLoggers() []config.Entry {
+	if d.Logs == nil {
 		return nil
 	}
-	levels := b.cfg.Logs.Levels()
+	levels := d.Logs.Levels()
 	list := make([]config.Entry, 0, len(levels))
 	for _, name := range sortedNames(levels) {
 		k := loggerKey

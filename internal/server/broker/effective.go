@@ -9,8 +9,12 @@ import (
 
 // dynamic is what an image holds for this broker and for all brokers.
 func (b *Broker) dynamic(img *meta.Image) config.Dynamic {
+	return dynamicSettings(img, b.cfg.NodeID)
+}
+
+func dynamicSettings(img *meta.Image, id meta.NodeID) config.Dynamic {
 	return config.Dynamic{
-		Broker:  img.Config(meta.ConfigBroker, strconv.Itoa(int(b.cfg.NodeID))),
+		Broker:  img.Config(meta.ConfigBroker, strconv.Itoa(int(id))),
 		Default: img.Config(meta.ConfigBroker, ""),
 	}
 }

@@ -81,7 +81,11 @@ func (n *Node) warnOfUnknownDirs() {
 }
 
 func (n *Node) controllerTable() *wire.Table {
+	configs := broker.ConfigDescriber{NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs}
 	return n.ctlAPI.Table(wire.API{
+		Key: int16(kmsg.DescribeConfigs), Min: 1, Max: 4,
+		Serve: func(r *wire.Request) { configs.Serve(n.ctl.Image(), r) },
+	}, wire.API{
 		Key:   int16(kmsg.DescribeUserSCRAMCredentials),
 		Serve: func(r *wire.Request) { broker.DescribeUserScram(n.ctl.Image(), r) },
 	})

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/console"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -209,6 +211,9 @@ func (n *Node) controllerConfig() controller.Config {
 			return f
 		}
 		return nil
+	}
+	c.DescribeTopic = func(overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
+		return broker.CreatedTopicConfigs(n.cfg.DescribeTopic(overrides, n.dynamicIn(n.ctl.Image())))
 	}
 	c.ListKeys = func(kind meta.ConfigKind, name string) (string, bool) {
 		return n.cfg.ListDefault(config.Resource(kind), name, n.dynamicIn(n.ctl.Image()))

@@ -123,14 +123,15 @@ func (s *diskStore) Load() (kraft.Loaded, error) {
 	if out.Log.Snapshots, err = s.list(); err != nil {
 		return out, err
 	}
+	// The snapshot is verified first, because align drops what it replaces.
+	if err := loadHead(s, &out); err != nil {
+		return out, fmt.Errorf("%s: %w", s.path(newest(out.Log.Snapshots)), err)
+	}
 	if err := s.align(&out.Log); err != nil {
 		return out, err
 	}
 	if err := s.visit(&out); err != nil {
 		return out, fmt.Errorf("%s: %w", s.dir, err)
-	}
-	if err := loadHead(s, &out); err != nil {
-		return out, fmt.Errorf("%s: %w", s.path(newest(out.Log.Snapshots)), err)
 	}
 	return out, nil
 }
@@ -163,9 +164,14 @@ func parseSnapshotName(name string) (id kraft.SnapshotID, ok bool) {
 
 // align makes log and snapshots fit: kraft.md 2.9.
 func (s *diskStore) align(l *kraft.Log) error {
-	if n := len(l.Snapshots); n > 0 && l.Snapshots[n-1].Offset > s.log.EndOffset() {
+	latest := newest(l.Snapshots)
+	superseded, err := s.supersededBy(latest)
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.dir, err)
+	}
+	if superseded {
 		// The node stopped between a snapshot's arrival and the truncation that goes with it.
-		if err := s.log.TruncateFully(l.Snapshots[n-1].Offset); err != nil {
+		if err := s.log.TruncateFully(latest.Offset); err != nil {
 			return err
 		}
 	}
@@ -188,6 +194,21 @@ func (s *diskStore) align(l *kraft.Log) error {
 	}
 	l.Start, l.End = start, s.log.EndOffset()
 	return nil
+}
+
+// supersededBy reports whether the log ends before a snapshot, by offset or by epoch. It reads the batches
+// themselves, so that a wrong epoch checkpoint cannot cause a truncation.
+func (s *diskStore) supersededBy(id kraft.SnapshotID) (superseded bool, err error) {
+	end := s.log.EndOffset()
+	if id.Offset > end || id.Offset == 0 || s.log.StartOffset() == end {
+		return id.Offset > end, nil
+	}
+	superseded = true
+	err = s.log.Visit(max(id.Offset-1, s.log.StartOffset()), func(v batch.View) error {
+		superseded = superseded && v.LeaderEpoch() < id.Epoch
+		return nil
+	})
+	return superseded, err
 }
 
 func (s *diskStore) dropBelow(ids []kraft.SnapshotID) error {

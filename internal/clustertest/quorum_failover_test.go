@@ -1,0 +1,141 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// topicLedBy creates topic t with one record, on a cluster of three, and returns the followers.
+func (c *Cluster) topicLedBy(n *Node) (followers []int32) {
+	for _, other := range c.Except(n) {
+		followers = append(followers, other.ID)
+	}
+	c.CreateTopicOn("t", append([]int32{n.ID}, followers...), "min.insync.replicas=2")
+	c.Produce("t", 0, "a")
+	return followers
+}
+
+// Times are on the virtual clock. A session lasts 9 s from a heartbeat that is at most 2 s old.
+func TestFailoverWaitsForTheSessionOnlyAfterSilence(t *testing.T) {
+	powerOff := func(n *Node) { n.cluster.PowerOff(KeepUnsynced, n) }
+	restart := func(n *Node) { n.Kill(); n.Start() }
+	for name, tc := range map[string]struct {
+		fault         func(*Node)
+		enabled, fast bool
+	}{
+		"kill":             {(*Node).Kill, true, true},
+		"kill and start":   {restart, true, true},
+		"stop and start":   {func(n *Node) { n.Stop(); n.Start() }, false, true},
+		"kill, turned off": {(*Node).Kill, false, false},
+		"power off":        {powerOff, true, false},
+	} {
+		for _, active := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", active controller ", active), func(t *testing.T) {
+				cfg := Config{Combined: 3, Properties: []string{fmt.Sprint("kalda.fast.failover.enable=", tc.enabled)}}
+				Run(t, cfg, func(t *testing.T, c *Cluster) {
+					victim := c.ActiveController()
+					if !active {
+						victim = c.Except(victim)[0]
+					}
+					c.topicLedBy(victim)
+					began := time.Now()
+					tc.fault(victim)
+					c.AwaitPartition("t", 0, func(p Partition) bool { return p.LeaderID >= 0 && p.LeaderID != victim.ID })
+					if took := time.Since(began); tc.fast && took > time.Second || !tc.fast && took < 7*time.Second {
+						t.Errorf("the failover took %v", took)
+					}
+					c.Produce("t", 0, "b")
+					wantValues(t, c.Consume("t", 0), "a", "b")
+				})
+			})
+		}
+	}
+}
+
+func TestAWholeClusterRestartsWithoutWaitingForOldSessions(t *testing.T) {
+	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+		c.PowerOff(KeepUnsynced, c.Nodes...)
+		c.Start()
+		if strings.Contains(c.log.text(""), "has a live session") {
+			t.Error("a restarted broker was taken for a duplicate")
+		}
+	})
+}
+
+func TestLiveBrokersAreNotFenced(t *testing.T) {
+	Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		c.Add(5, Broker, "advertised.listeners=PLAINTEXT://node5:1").Start() // always refuses the controllers
+		c.Net.Reset(c.ActiveController().Host, "node4")
+		time.Sleep(time.Second)
+		c.PowerOff(KeepUnsynced, c.ActiveController())
+		time.Sleep(20 * time.Second)
+		if strings.Contains(c.log.text(""), "fencing") {
+			t.Error("a live broker was fenced")
+		}
+	})
+}
+
+func TestTheOthersTakeOverFromAnImpairedActiveController(t *testing.T) {
+	for name, tc := range map[string]struct {
+		impair func(n, other *Node)
+		reason string
+	}{
+		"cannot send":    {func(n, other *Node) { n.cluster.Net.Block(n.Host, other.Host) }, "no controller"},
+		"cannot receive": {func(n, other *Node) { n.cluster.Net.Block(other.Host, n.Host) }, "no controller"},
+		"full metadata disk": {func(n, _ *Node) {
+			n.Faults().Fail(vfs.OpWrite, quorumLogDir, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+		}, "stalled or full"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+				n := c.ActiveController()
+				followers := c.topicLedBy(n)
+				for _, other := range c.Except(n) {
+					tc.impair(n, other)
+				}
+				c.AwaitISR("t", 0, followers...)
+				n.awaitReadiness(tc.reason)
+				c.Net.Heal()
+				n.Faults().Clear()
+				c.AwaitConverged("t", 0)
+				n.awaitReadiness("")
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
+}
+
+func TestAMinorityRefusesChangesAndStillStops(t *testing.T) {
+	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+		last := c.Except(c.ActiveController())[0]
+		c.PowerOff(KeepUnsynced, c.Except(last)...)
+		wantOutcome(t, last.setKRaftVersion(1, meta.UpgradeOnly), kerr.RequestTimedOut)
+		began := time.Now()
+		if last.Stop(); time.Since(began) > 5*time.Second {
+			t.Errorf("stopping took %v on the virtual clock", time.Since(began))
+		}
+	})
+}
+
+func TestARollingRestartThatWaitsForReadinessKeepsTheISRFull(t *testing.T) {
+	Run(t, Config{Controllers: 3, Brokers: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 1, 3, "min.insync.replicas=2")
+		for _, n := range c.Nodes {
+			n.Stop()
+			c.Produce("t", 0, n.Host)
+			n.Start()
+			n.awaitReadiness("")
+			if p := c.AwaitPartition("t", 0, func(Partition) bool { return true }); len(p.ISR) != 3 {
+				t.Fatalf("%s is ready with the ISR %v", n.Host, p.ISR)
+			}
+		}
+		wantValues(t, c.Consume("t", 0), "node1", "node2", "node3", "node4", "node5", "node6")
+	})
+}
