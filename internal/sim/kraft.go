@@ -20,7 +20,7 @@ type KRaft struct {
 	Dynamic      bool          // kraft.version 1, voters from the 0-0 snapshot
 	Reconfigure  bool          // voters come and go, kraft.version is raised, and disks are replaced
 	FastFailover bool          // with refused connections, some of them from nodes that are alive
-	Faults       bool          // crashes, partitions, loss, duplicates
+	Faults       bool          // crashes, partitions, loss, duplicates, clock jumps
 	Time         time.Duration // how long there are faults; then the cluster must heal
 	Canary       kraft.Canary
 
@@ -189,7 +189,7 @@ func (k *KRaft) work() {
 		if n.engine == nil || !n.m.leading {
 			continue
 		}
-		n.engine.Do(k.now, func(w quorum.Writer) {
+		n.engine.Do(n.now(), func(w quorum.Writer) {
 			for range 1 + k.rng.IntN(3) {
 				k.written++
 				rec := fmt.Appendf(nil, "%d from %d in epoch %d", k.written, n.id, w.Epoch())
@@ -210,7 +210,7 @@ func (k *KRaft) trouble() {
 		return
 	}
 	n := k.nodes[k.rng.IntN(len(k.nodes))]
-	switch k.rng.IntN(6) {
+	switch k.rng.IntN(7) {
 	case 0:
 		n.crash()
 		k.after(k.between(0, 4*time.Second), n.boot)
@@ -231,6 +231,10 @@ func (k *KRaft) trouble() {
 				}
 			}
 		}
+	case 4:
+		n.skew += k.between(0, time.Minute)
+		n.timer = time.Time{}
+		n.flush()
 	default:
 		clear(k.blocked)
 	}

@@ -24,8 +24,11 @@ type kraftNode struct {
 	doomed   int   // disk operations until the power fails; 0: it doesn't
 	pending  map[uint64]func(kraft.Response)
 	tags     uint64
+	skew     time.Duration // how far its clock has jumped ahead
 	timer    time.Time
 }
+
+func (n *kraftNode) now() time.Time { return n.k.now.Add(n.skew) }
 
 var errPower = errors.New("the power failed")
 
@@ -41,13 +44,13 @@ func (n *kraftNode) boot() {
 		Logger: slog.New(slog.DiscardHandler), Spawn: n.spawn,
 	}
 	cfg.Core.Seed += uint64(n.boots)
-	e, err := quorum.NewEngine(cfg, &riskyStore{n.store, n}, n.m, n, n.k.now)
+	e, err := quorum.NewEngine(cfg, &riskyStore{n.store, n}, n.m, n, n.now())
 	if err != nil {
 		n.k.fail("node %d doesn't start: %v", n.id, err)
 		return
 	}
 	n.engine = e
-	if err := e.Begin(n.k.now); err != nil {
+	if err := e.Begin(n.now()); err != nil {
 		n.k.fail("node %d doesn't start: %v", n.id, err)
 		return
 	}
@@ -83,7 +86,7 @@ func (n *kraftNode) flush() {
 	if n.engine == nil {
 		return
 	}
-	if err := n.engine.Flush(n.k.now); err != nil {
+	if err := n.engine.Flush(n.now()); err != nil {
 		if !errors.Is(err, errPower) {
 			n.k.fail("node %d stops: %v", n.id, err)
 		}
@@ -102,7 +105,7 @@ func (n *kraftNode) arm() {
 	}
 	n.timer = at
 	boot := n.boots
-	n.k.after(max(0, at.Sub(n.k.now)), func() {
+	n.k.after(max(0, at.Sub(n.now())), func() {
 		if n.engine != nil && n.boots == boot && n.timer.Equal(at) {
 			n.timer = time.Time{}
 			n.flush()
@@ -114,7 +117,7 @@ func (n *kraftNode) step(in kraft.Input) {
 	if n.engine == nil {
 		return
 	}
-	n.engine.Step(n.k.now, in)
+	n.engine.Step(n.now(), in)
 	if n.k.chance(80) {
 		n.flush()
 		return

@@ -30,7 +30,7 @@ func (k *KRaft) changeVoters(leader, subject *kraftNode) {
 	}
 	switch {
 	case core.State().Version == 0:
-		_ = core.UpgradeVersion(k.now, false) // refused until every voter has reported
+		_ = core.UpgradeVersion(leader.now(), false) // refused until every voter has reported
 		leader.flush()
 	case slices.ContainsFunc(core.Voters(), func(v kraft.Voter) bool { return v.ReplicaKey == k.lostDisk }):
 		ask(&kraft.RemoveVoterRequest{Voter: k.lostDisk})

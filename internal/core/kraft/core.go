@@ -72,7 +72,7 @@ func New(cfg Config, disk Loaded, now time.Time) (*Core, error) {
 	return c, nil
 }
 
-// start picks the first state: kraft.md 1.6.
+// start picks the first state.
 func (c *Core) start(e Election) {
 	c.epoch, c.leader, c.voted = e.Epoch, e.Leader, e.Voted
 	if last := c.log.lastEpoch(); last > c.epoch {

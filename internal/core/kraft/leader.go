@@ -47,7 +47,7 @@ func (l *leadership) replica(id ID) *replica {
 	return &replica{end: NoOffset}
 }
 
-// becomeLeader opens the epoch with a LeaderChange record: kraft.md 1.9.
+// becomeLeader opens the epoch with a LeaderChange record.
 func (c *Core) becomeLeader() {
 	granted := c.votes
 	c.move(Leader, "elected")
@@ -192,7 +192,8 @@ func (c *Core) settle() {
 	}
 }
 
-// commit is the commit rule: kraft.md 1.10. This node counts with what is on its disk.
+// commit moves the high watermark to what a majority holds, once that includes a record of this epoch.
+// This node counts with what is on its disk.
 func (c *Core) commit() {
 	voters := c.voters()
 	ends := make([]Offset, 0, 8)

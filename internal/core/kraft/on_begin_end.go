@@ -2,7 +2,7 @@ package kraft
 
 import "time"
 
-// onBegin hears of a leader: kraft.md 1.13.
+// onBegin hears of a leader.
 func (c *Core) onBegin(in Received, r *BeginRequest) {
 	code := c.hearLeader(r.Leader, r.Epoch, r.At)
 	if code == None && !c.addressed(r.Voter) {

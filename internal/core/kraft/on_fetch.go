@@ -18,7 +18,7 @@ type parkedFetch struct {
 	until time.Time
 }
 
-// onFetch serves the log to a replica: kraft.md 1.11.
+// onFetch serves the log to a replica.
 func (c *Core) onFetch(in Received, r *FetchRequest) {
 	if code := c.checkFetch(r); code != None {
 		c.reply(in, &FetchResponse{Status: c.status(in, code), HighWatermark: NoOffset, LogStart: NoOffset})

@@ -9,7 +9,7 @@ type download struct {
 
 func (c *Core) installing() bool { return c.download != nil && c.download.done }
 
-// onFetchSnapshot serves bytes of a snapshot: kraft.md 1.12. The driver finds out whether they exist.
+// onFetchSnapshot serves bytes of a snapshot. The driver finds out whether they exist.
 func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 	code := c.checkLeader(r.Epoch)
 	if code == None && r.ID.Offset == 0 && r.ID.Epoch == 0 {

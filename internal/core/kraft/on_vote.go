@@ -1,6 +1,6 @@
 package kraft
 
-// onVote answers a candidate: kraft.md 1.8.
+// onVote answers a candidate.
 func (c *Core) onVote(in Received, r *VoteRequest) {
 	code := c.checkVote(r)
 	if code != None {

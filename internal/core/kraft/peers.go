@@ -66,7 +66,7 @@ func (c *Core) expireRequests() {
 	}
 }
 
-// usable applies what every response means and says whether its own content counts: kraft.md 1.15.
+// usable applies what every response means and says whether its own content counts.
 func (c *Core) usable(p *peer, r Response) bool {
 	s := r.status()
 	p.until = time.Time{}

@@ -98,7 +98,7 @@ func (c *Core) becomeResigned(why string) {
 	c.electionAt = c.randomElection()
 }
 
-// learn is what any message's claim of an epoch and a leader means: kraft.md 1.5, 1.15.
+// learn is what any message's claim of an epoch and a leader means.
 func (c *Core) learn(leader ID, e Epoch, at []Endpoint) {
 	if e < c.epoch {
 		return

@@ -58,7 +58,7 @@ const (
 // Role is the state that a replica is in.
 type Role uint8
 
-// The states of kraft.md 1.4.
+// The states of KIP-595 and KIP-996.
 const (
 	Unattached Role = iota
 	Prospective

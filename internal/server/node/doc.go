@@ -1,12 +1,11 @@
-// Package node is the composition root: it makes the parts of a node from a configuration, joins them,
+// Package node is the composition root: it builds the parts of a node from a configuration, connects them,
 // starts them in order and stops them in the opposite one.
 //
-// A node has the broker role, the controller role, or both. With the controller role its state machine in
-// the metadata quorum is a controller.Controller, else a controller.Loader; either publishes images to the
-// broker. The broker sends what the controller must decide to the controller in this process while that
-// leads, and over the network otherwise.
+// A node has the broker role, the controller role, or both. Its state machine in the metadata quorum is a
+// controller.Controller with the controller role and a controller.Loader without. Either hands images to the
+// applier, which gives them to the broker on a goroutine of its own.
 //
-// Start: identity of the directories, logs, sockets bound, quorum, controller listeners, registration,
-// client listeners. Stop: controlled shutdown, client listeners, coordinators, logs, controller listeners,
-// quorum.
+// Start: inspect the directories, bind the sockets, join the quorum, serve the controller listeners, register
+// the broker, apply its first image, get unfenced, serve clients. Stop: controlled shutdown, resign from the
+// quorum's leadership, close the listeners, the broker and the quorum.
 package node

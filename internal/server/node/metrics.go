@@ -16,8 +16,7 @@ type metrics struct {
 	broker broker.Metrics
 }
 
-// The names are those of Apache's JMX objects as the usual exporter rules render them (reference broker.md
-// 10).
+// The names are those of Apache's JMX objects as the usual exporter rules render them.
 const (
 	topicMetrics   = "kafka_server_brokertopicmetrics_"
 	replicaManager = "kafka_server_replicamanager_"

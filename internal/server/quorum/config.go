@@ -22,7 +22,7 @@ type Endpoint struct {
 	Port     uint16
 }
 
-// Config is what a quorum needs to know. Zero durations and sizes take Apache's defaults (kraft.md 1.2, 2.4).
+// Config is what a quorum needs to know. Zero durations and sizes take Apache's defaults.
 type Config struct {
 	NodeID      NodeID
 	ClusterID   string

@@ -229,7 +229,7 @@ func (e *Engine) writeSnapshot(h snapshotHead, now int64, records func(func([]by
 	return w.Commit()
 }
 
-// maybeClean removes old snapshots and the log below the oldest that stays: kraft.md 2.9.
+// maybeClean removes old snapshots and the log below the oldest that stays.
 func (e *Engine) maybeClean() error {
 	if e.now.Before(e.cleanAt) {
 		return nil

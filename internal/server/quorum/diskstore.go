@@ -162,7 +162,7 @@ func parseSnapshotName(name string) (id kraft.SnapshotID, ok bool) {
 	return kraft.SnapshotID{Offset: kraft.Offset(offset), Epoch: kraft.Epoch(epoch)}, err == nil
 }
 
-// align makes log and snapshots fit: kraft.md 2.9.
+// align makes log and snapshots fit.
 func (s *diskStore) align(l *kraft.Log) error {
 	latest := newest(l.Snapshots)
 	superseded, err := s.supersededBy(latest)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -48,4 +49,24 @@ func TestASnapshotOfALaterEpochReplacesTheLog(t *testing.T) {
 	if err != nil || disk.Log.Start != 3 || disk.Log.End != 3 {
 		t.Fatalf("%+v, %v", disk.Log, err)
 	}
+}
+
+func TestAStalledDiskIsReportedAndDoesNotBlockClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaults(vfs.NewMem())
+		q, err := Open(Config{NodeID: 1, Controller: true, Voters: []Voter{{ID: 1}}, Dir: "/d", FS: disk}, newList())
+		if err != nil || q.Start() != nil {
+			t.Fatal("the quorum did not start", err)
+		}
+		resume := make(chan struct{})
+		disk.Watch(func(int, vfs.Op, string) { <-resume })
+		_ = q.Submit(func(w Writer) { _, _ = w.Append([][]byte{{1}}) })
+		synctest.Wait()
+		if err := q.Close(t.Context()); err == nil || q.Stalled() < maxStall {
+			t.Errorf("closed after a stall of %v: %v", q.Stalled(), err)
+		}
+		close(resume)
+		<-q.Done()
+		_ = q.store.Close()
+	})
 }

@@ -305,8 +305,11 @@ func (q *Quorum) fail(err error) {
 	q.err, q.closed = err, true
 }
 
-// maxFarewell bounds how long Close waits for the others to hear of a resignation, whatever its context says.
-const maxFarewell = 5 * time.Second
+// resignTimeout bounds how long Resign waits for the others to hear of a resignation, whatever its context says.
+const resignTimeout = 5 * time.Second
+
+// maxStall bounds how long Close waits for a disk operation.
+const maxStall = 30 * time.Second
 
 // Close resigns if leading, stops, and closes the files. ctx bounds how long it waits for another leader.
 func (q *Quorum) Close(ctx context.Context) error {
@@ -320,7 +323,11 @@ func (q *Quorum) Close(ctx context.Context) error {
 		q.mu.Unlock()
 		q.signal()
 		close(q.quit)
-		<-q.done
+		select {
+		case <-q.done:
+		case <-time.After(maxStall):
+			return fmt.Errorf("the metadata log in %s was not closed: its disk is stalled", q.cfg.Dir)
+		}
 	}
 	q.peers.close()
 	q.spawned.Wait()
@@ -345,7 +352,7 @@ func (q *Quorum) Resign(ctx context.Context) {
 	if q.resigned.Swap(true) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxFarewell)
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
 	quiet := make(chan struct{})
 	var check func(now time.Time)

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// encodeElection is the quorum-state file: kraft.md 1.3. Its form follows the finalized kraft.version.
+// encodeElection is the quorum-state file. Its form follows the finalized kraft.version.
 func encodeElection(e *kraft.Election) []byte {
 	var b []byte
 	number := func(key string, v int64) {

@@ -31,7 +31,7 @@ type snapshotHead struct {
 	voters   []kraft.Voter
 }
 
-// writeSnapshot writes a whole snapshot: header, data, footer (kraft.md 2.5). Offsets count from 0 within it.
+// writeSnapshot writes a whole snapshot: header, data, footer. Offsets count from 0 within it.
 func writeSnapshot(w io.Writer, h snapshotHead, now int64, records iter.Seq[[]byte]) error {
 	b := snapshotBatches{w: bufio.NewWriterSize(w, 64<<10), epoch: h.id.Epoch, now: now}
 	b.add(batch.Record{
