@@ -300,7 +300,9 @@ func (c *Core) Quiet() bool {
 	if c.role != Resigned {
 		return c.role != Leader
 	}
-	return !slices.ContainsFunc(c.voters(), func(v Voter) bool { return v.ID != c.cfg.Self.ID && !c.ended[v.ID] })
+	return !slices.ContainsFunc(c.voters(), func(v Voter) bool {
+		return v.ID != c.cfg.Self.ID && !c.ended[v.ID]
+	})
 }
 
 // State is what the outside may want to know.

@@ -6,7 +6,8 @@ import "time"
 // most likely died, and the follower does not wait out the fetch timeout. Only timers change. If the guess is
 // wrong, the voters that still hear the leader reject the pre-vote and the leader stays.
 
-// suspectLeader stops protecting the leader from pre-votes, and stands for election after delay at the latest.
+// suspectLeader stops protecting the leader from pre-votes, and stands for election after delay at the
+// latest.
 func (c *Core) suspectLeader(delay time.Duration) {
 	c.heard, c.leaderGone = false, true
 	if at := c.now.Add(delay); at.Before(c.fetchAt) {

@@ -267,5 +267,7 @@ func (c *Core) isDuplicate(k Key) bool {
 }
 
 func (c *Core) expireObservers() {
-	maps.DeleteFunc(c.lead.observers, func(_ Key, o *replica) bool { return c.now.Sub(o.fetched) > observerSession })
+	maps.DeleteFunc(c.lead.observers, func(_ Key, o *replica) bool {
+		return c.now.Sub(o.fetched) > observerSession
+	})
 }

@@ -86,8 +86,8 @@ func (l *Log) trim(start Offset) {
 	l.Snapshots = slices.DeleteFunc(l.Snapshots, func(s SnapshotID) bool { return s.Offset < start })
 }
 
-// position is how a fetch position relates to this log: it diverges, needs a snapshot, or fits. At most one result is
-// set.
+// position is how a fetch position relates to this log: it diverges, needs a snapshot, or fits. At most one
+// result is set.
 func (l *Log) position(offset Offset, last Epoch) (*EpochEnd, *SnapshotID) {
 	latest, some := l.latest()
 	if offset == 0 && some {

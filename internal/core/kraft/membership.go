@@ -27,7 +27,8 @@ func (c *Core) self() Voter {
 
 // sameAdvertisement compares versions and endpoints, in any order.
 func sameAdvertisement(a, b *Voter) bool {
-	return a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion && len(a.Endpoints) == len(b.Endpoints) &&
+	return a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion &&
+		len(a.Endpoints) == len(b.Endpoints) &&
 		!slices.ContainsFunc(a.Endpoints, func(e Endpoint) bool { return !slices.Contains(b.Endpoints, e) })
 }
 
@@ -80,9 +81,9 @@ func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 	p.until = c.now.Add(m.backoff)
 }
 
-// mayCampaign reports whether this node may stand for election. A removed voter still does until it knows that
-// its removal is committed: it may hold the only copy of that record, and then nobody else can win (section
-// 4.2.2 of Ongaro's dissertation). Its own vote does not count.
+// mayCampaign reports whether this node may stand for election. A removed voter still does until it knows
+// that its removal is committed: it may hold the only copy of that record, and then nobody else can win
+// (section 4.2.2 of Ongaro's dissertation). Its own vote does not count.
 func (c *Core) mayCampaign() bool {
 	if c.stopped || !c.cfg.CanVote {
 		return false

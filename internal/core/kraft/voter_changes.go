@@ -111,7 +111,8 @@ func (c *Core) onRemoveVoter(in Received, r *RemoveVoterRequest) {
 	case len(c.voters()) == 1:
 		c.replyVoter(in, refuse(VoterNotFound, "The last voter cannot be removed."))
 	default:
-		c.appendVoters(slices.DeleteFunc(slices.Clone(c.voters()), func(v Voter) bool { return v.ID == r.Voter.ID }))
+		c.appendVoters(slices.DeleteFunc(slices.Clone(c.voters()),
+			func(v Voter) bool { return v.ID == r.Voter.ID }))
 		c.lead.change = &voterChange{in: in, phase: committing, deadline: c.now.Add(c.cfg.RequestTimeout)}
 	}
 }
@@ -219,7 +220,8 @@ func (c *Core) appendVoters(voters []Voter) {
 		control = append(control, Control{Offset: c.log.End, Version: 1})
 	}
 	control = append(control, Control{Offset: c.log.End + Offset(len(recs)), Voters: voters, Version: -1})
-	c.appendControl(append(recs, controlRecord(record.ControlKRaftVoters, record.EncodeKRaftVoters(voters))), control)
+	recs = append(recs, controlRecord(record.ControlKRaftVoters, record.EncodeKRaftVoters(voters)))
+	c.appendControl(recs, control)
 	c.note("the voters are now %v", c.voterIDs())
 	c.lead.trackVoters(voters)
 	c.restartCheck()

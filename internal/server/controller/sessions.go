@@ -61,8 +61,8 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 	return next
 }
 
-// forgiveOwnPause restarts all sessions after this controller did not run for half of one, because its process
-// was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets.
+// forgiveOwnPause restarts all sessions after this controller did not run for half of one, because its
+// process was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets.
 func (c *Controller) forgiveOwnPause(now time.Time) {
 	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
 		for _, s := range c.lead.sessions {

@@ -3,7 +3,8 @@
 // time is up.
 //
 // A server answers the requests of one connection in order. Heartbeats, the broker's other requests and its
-// clients' requests therefore use separate connections, so that a slow one cannot cost the broker its session.
+// clients' requests therefore use separate connections, so that a slow one cannot cost the broker its
+// session.
 package controllerclient
 
 import (

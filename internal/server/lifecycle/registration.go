@@ -89,7 +89,9 @@ const controllerCheckInterval = 10 * time.Second
 
 // RunController keeps a controller registered until ctx ends. Admin clients find controllers by their
 // registrations, and a feature can be raised only to a level that all of them support.
-func RunController(ctx context.Context, id Identity, call Caller, image func() *meta.Image, log *slog.Logger) {
+func RunController(
+	ctx context.Context, id Identity, call Caller, image func() *meta.Image, log *slog.Logger,
+) {
 	for {
 		pause := controllerCheckInterval
 		if own := image().Controller(id.NodeID); own == nil || own.Incarnation != id.Incarnation {

@@ -65,7 +65,8 @@ func (n *Node) registerFailovers() {
 	fencings := counter(controllerName+"brokerfencings_total", "Brokers fenced as dead.", "reason")
 	n.reg.Counter(fencings, &m.FastFailovers, "refused")
 	n.reg.Counter(fencings, &m.SessionTimeouts, "timeout")
-	imbalance := gauge(controllerName+"preferredreplicaimbalancecount", "Partitions not led by their first replica.")
+	imbalance := gauge(controllerName+"preferredreplicaimbalancecount",
+		"Partitions not led by their first replica.")
 	n.reg.Func(imbalance, func() (count float64) {
 		for t := range n.ctl.Image().Topics() {
 			for _, p := range t.Partitions {

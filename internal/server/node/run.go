@@ -60,7 +60,7 @@ func (n *Node) runBroker(ctx context.Context) error {
 	}
 	n.warnOfUnknownDirs()
 	n.spawn(n.life.Run)
-	if err := n.wait(ctx, n.whenApplied(n.isRegistered), "the broker to register and open its logs"); err != nil {
+	if err := n.wait(ctx, n.whenApplied(n.isRegistered), "registration and log recovery"); err != nil {
 		return err
 	}
 	n.broker.Start()

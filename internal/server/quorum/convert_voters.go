@@ -76,7 +76,9 @@ func (e encoder) voterRequest(body kraft.Request) kmsg.Request {
 			Listeners: encodeListeners[kmsg.AddRaftVoterRequestListener](&r.Voter),
 		}
 	case *kraft.RemoveVoterRequest:
-		return &kmsg.RemoveRaftVoterRequest{ClusterID: e.clusterID, VoterID: r.Voter.ID, VoterDirectoryID: r.Voter.Dir}
+		return &kmsg.RemoveRaftVoterRequest{
+			ClusterID: e.clusterID, VoterID: r.Voter.ID, VoterDirectoryID: r.Voter.Dir,
+		}
 	case *kraft.UpdateVoterRequest:
 		return &kmsg.UpdateRaftVoterRequest{
 			ClusterID: e.clusterID, VoterID: r.Voter.ID, VoterDirectoryID: r.Voter.Dir,
@@ -108,7 +110,8 @@ func voterResponse(req kmsg.Request, b *kraft.VoterResponse) kmsg.Response {
 // decodeVoterResponse returns nil for a response of any other API.
 func decodeVoterResponse(resp kmsg.Response) kraft.Response {
 	outcome := func(code int16, message *string) kraft.Response {
-		return &kraft.VoterResponse{Status: kraft.Status{Error: kraft.Code(code)}, Message: *cmp.Or(message, new(""))}
+		status := kraft.Status{Error: kraft.Code(code)}
+		return &kraft.VoterResponse{Status: status, Message: *cmp.Or(message, new(""))}
 	}
 	switch r := resp.(type) {
 	case *kmsg.AddRaftVoterResponse:

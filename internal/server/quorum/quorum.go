@@ -305,7 +305,8 @@ func (q *Quorum) fail(err error) {
 	q.err, q.closed = err, true
 }
 
-// resignTimeout bounds how long Resign waits for the others to hear of a resignation, whatever its context says.
+// resignTimeout bounds how long Resign waits for the others to hear of a resignation, whatever its context
+// says.
 const resignTimeout = 5 * time.Second
 
 // maxStall bounds how long Close waits for a disk operation.
