@@ -1,0 +1,266 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// threeBrokers has brokers 2, 3 and 4, so that faults of brokers leave the quorum alone.
+var threeBrokers = Config{Controllers: 1, Brokers: 3}
+
+// produceOnce sends one value for partition 0 of topic t to one node, without retries.
+func produceOnce(t *testing.T, n *Node, acks int16, value string) kerr.Code {
+	t.Helper()
+	records, _ := batch.Build(nil, batch.NoProducer(0, 0, time.Now().UnixMilli()), []batch.Record{{Value: []byte(value)}})
+	req := &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
+		{TopicID: idOfTopic(t, n, "t"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+	}}
+	resp, err := req.RequestWith(t.Context(), n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return kerr.Code(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+func idOfTopic(t *testing.T, n *Node, topic string) [16]byte {
+	t.Helper()
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(t.Context(), n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.Topics[0].TopicID
+}
+
+func awaitLeader(c *Cluster, id int32) Partition {
+	return c.AwaitPartition("t", 0, func(p Partition) bool { return p.LeaderID == id })
+}
+
+func TestAcknowledgedRecordsSurviveTheLeader(t *testing.T) {
+	for name, end := range map[string]func(*Cluster, *Node){
+		"stopped":    func(_ *Cluster, n *Node) { n.Stop() },
+		"killed":     func(_ *Cluster, n *Node) { n.Kill() },
+		"wiped":      func(_ *Cluster, n *Node) { n.Wipe() },
+		"power loss": func(c *Cluster, n *Node) { c.PowerOff(LoseUnsynced, n) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+				c.CreateTopic("t", 1, 3, "min.insync.replicas=2")
+				for _, value := range []string{"a", "b", "c"} {
+					c.Produce("t", 0, value)
+					leader := c.Leader("t", 0)
+					end(c, leader)
+					leader.Start()
+					c.AwaitConverged("t", 0)
+				}
+				wantValues(t, c.Consume("t", 0), "a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestIsolatedLeaderCommitsNothingAndTruncates(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3, 4})
+		c.Produce("t", 0, "a")
+		c.Isolate(c.Node(2))
+		awaitLeader(c, 3)
+		for range 2 { // also after it has tried to shrink the ISR
+			if code := produceOnce(t, c.Node(2), -1, "lost"); code != kerr.RequestTimedOut && code != kerr.NotLeaderOrFollower {
+				t.Fatalf("the isolated leader answered %v", code)
+			}
+			time.Sleep(time.Minute)
+		}
+		if code := produceOnce(t, c.Node(3), -1, "b"); code != kerr.None {
+			t.Fatal(code)
+		}
+		c.Net.Heal()
+		c.AwaitConverged("t", 0)
+		time.Sleep(5 * time.Minute) // leader.imbalance.check.interval.seconds
+		awaitLeader(c, 2)
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
+
+func TestLaggingFollowersLeaveAndRejoinTheISR(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
+		c.Net.Block("node4", "node2")
+		c.Produce("t", 0, "a")
+		c.AwaitISR("t", 0, 2, 3)
+		c.Net.Block("node2", "node3")
+		produceOnce(t, c.Node(2), 1, "b")
+		c.AwaitISR("t", 0, 2)
+		if code := produceOnce(t, c.Node(2), -1, "refused"); code != kerr.NotEnoughReplicas {
+			t.Fatal(code)
+		}
+		wantValues(t, c.Consume("t", 0), "a")
+		c.Net.Heal()
+		c.AwaitConverged("t", 0)
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
+
+// The last in-sync replica loses its unsynced records. The eligible leader replica has them (KIP-966).
+func TestEligibleReplicaLeadsAfterTheLastISRMemberLosesPower(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+		c.Produce("t", 0, "a")
+		c.Node(3).Stop()
+		c.PowerOff(LoseUnsynced, c.Node(2))
+		c.Node(2).Start()
+		awaitLeader(c, -1)
+		c.Node(3).Start()
+		c.AwaitConverged("t", 0)
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
+
+func TestUncleanElectionOnlyWhenEnabled(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3})
+		c.Produce("t", 0, "a")
+		c.Node(3).Stop()
+		c.Produce("t", 0, "given up")
+		c.Node(2).Stop()
+		c.Node(3).Start()
+		time.Sleep(time.Minute)
+		awaitLeader(c, -1)
+		c.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "unclean.leader.election.enable", Value: new("true")}}, "t")
+		awaitLeader(c, 3)
+		c.Produce("t", 0, "b")
+		c.Node(2).Start()
+		c.AwaitConverged("t", 0)
+		wantValues(t, c.Consume("t", 0), "a", "b")
+		if !strings.Contains(c.Node(2).Log(), "truncating committed records") {
+			t.Error("the loss was not logged")
+		}
+	})
+}
+
+func TestThrottledReassignment(t *testing.T) {
+	for _, side := range []string{"leader", "follower"} {
+		t.Run(side, func(t *testing.T) {
+			config := threeBrokers
+			config.Properties = []string{"replica.fetch.max.bytes=1000", "num.replica.fetchers=3"}
+			Run(t, config, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{2}, side+".replication.throttled.replicas=0:2,0:3,0:4")
+				for range 60 {
+					produceOnce(t, c.Node(2), 1, strings.Repeat("x", 930))
+				}
+				admin := c.Admin()
+				admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: side + ".replication.throttled.rate", Value: new("1000")}}, 2, 3, 4)
+				reassign := func(replicas ...int32) {
+					admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: replicas}})
+				}
+				reassign(2, 3)
+				time.Sleep(30 * time.Second)
+				if copied, _ := c.Node(3).Segments("t", 0); len(copied) < 20_000 || len(copied) > 40_000 {
+					t.Fatalf("%d bytes in 30 virtual seconds at 1000 a second", len(copied))
+				}
+				reassign() // cancels
+				c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.Replicas) == 1 })
+				reassign(3, 4)
+				time.Sleep(time.Minute)
+				c.AwaitISR("t", 0, 3, 4)
+				c.AwaitConverged("t", 0)
+				if got := len(c.Consume("t", 0)); got != 60 {
+					t.Errorf("%d records", got)
+				}
+				if left, _ := c.Node(2).Segments("t", 0); len(left) > 0 {
+					t.Error("the old replica is still there")
+				}
+			})
+		})
+	}
+}
+
+func TestDeletedRecordsStayDeletedOnEveryReplica(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3, 4})
+		c.Produce("t", 0, "a")
+		c.Node(4).Stop()
+		c.Produce("t", 0, "b", "c", "d")
+		time.Sleep(5 * time.Second) // The partition is idle in the follower's session.
+		resp, err := c.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 3}}})
+		if got := resp["t"][0]; err != nil || got.Err != nil || got.LowWatermark != 3 {
+			t.Fatalf("%+v, %v", got, err)
+		}
+		c.Node(4).Start()
+		c.AwaitISR("t", 0, 2, 3, 4)
+		for _, id := range []int32{2, 3} {
+			c.Node(id).Kill()
+			awaitLeader(c, id+1)
+			wantValues(t, c.Consume("t", 0), "d")
+		}
+	})
+}
+
+func TestNewReplicaCopiesACompactedLog(t *testing.T) {
+	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+		producer := c.Producer()
+		for i, key := range "abbbcad" {
+			r := &kgo.Record{Topic: "t", Key: []byte{byte(key)}, Value: fmt.Appendf(nil, "%c%d", key, i)}
+			if err := producer.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+		}
+		time.Sleep(time.Minute)
+		for _, id := range []int32{2, 3} { // first the follower's own compaction, then a copy of it
+			c.Node(id).Wipe()
+			c.Node(id).Start()
+			c.AwaitISR("t", 0, 2, 3)
+			wantValues(t, c.Consume("t", 0), "b3", "c4", "a5", "d6")
+		}
+	})
+}
+
+func TestConsumerReadsFromTheFollowerInItsRack(t *testing.T) {
+	config := threeBrokers
+	config.Stopped = true
+	config.Properties = []string{"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		for _, n := range c.Nodes {
+			n.Properties = append(n.Properties, "broker.rack="+n.Host)
+		}
+		c.Start()
+		c.CreateTopicOn("t", []int32{2, 3, 4})
+		c.Produce("t", 0, "a")
+		fetch := func(n *Node) kmsg.FetchResponseTopicPartition {
+			req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+			req.Rack, req.MinBytes, req.MaxWaitMillis, p.PartitionMaxBytes = "node4", 1, 100, 1000
+			req.Topics = []kmsg.FetchRequestTopic{{TopicID: idOfTopic(t, n, "t"), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			resp, err := req.RequestWith(t.Context(), n)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return resp.Topics[0].Partitions[0]
+		}
+		if got := fetch(c.Node(2)); got.PreferredReadReplica != 4 || len(got.RecordBatches) > 0 {
+			t.Errorf("leader: %+v", got)
+		}
+		if got := fetch(c.Node(4)); got.PreferredReadReplica != -1 || got.HighWatermark != 1 || len(got.RecordBatches) == 0 {
+			t.Errorf("follower: %+v", got)
+		}
+	})
+}
+
+func TestReplicationWithoutFetchSessions(t *testing.T) {
+	Run(t, Config{Combined: 3, Properties: []string{"max.incremental.fetch.session.cache.slots=0"}}, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 6, 3, "min.insync.replicas=3")
+		for n := range int32(6) {
+			c.Produce("t", n, "a")
+			c.AwaitConverged("t", n)
+		}
+	})
+}
