@@ -7,7 +7,7 @@ SEED ?=
 RUNS ?= 200
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim compat compat-smoke compat-zk compat-zab faults linear bench dist check clean
+.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear bench dist check clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
@@ -50,6 +50,12 @@ compat: ## every client, Apache's tools, and the disk both ways (needs java, mvn
 
 compat-smoke: ## Apache's own tools alone, under three minutes (needs java and mvn)
 	test/compat/run smoke
+
+compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, under load (needs a JDK, mvn, gcc); SHORT=1
+	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
+
+chaos: ## three nodes under ROUNDS=200 faults, and a planted bug (needs root, a JDK, mvn, gcc, ip, nft); SHORT=1: each fault once
+	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),21,200)) $(if $(SEED),-seed $(SEED)) chaos chaos-canary
 
 compat-zk: ## other people's ZooKeeper clients and Apache's words (needs java, mvn, python3, node, npm, gcc); NODE=apache: on Apache's server
 	test/compat/run $(if $(NODE),-node $(NODE)) zk

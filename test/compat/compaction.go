@@ -26,7 +26,7 @@ func (n *node) twin(kind, dir string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &node{e: n.e, kind: kind, dir: dir, port: ports[0]}
+	t := &node{e: n.e, kind: kind, dir: dir, host: n.host, port: ports[0]}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}

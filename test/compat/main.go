@@ -30,8 +30,10 @@ type env struct {
 	at    string // a broker that runs already, instead
 	show  bool   // every check, not just failures
 
-	rounds int   // of faults, where a suite has rounds
-	seed   int64 // of their timing
+	rounds int    // of faults, where a suite has rounds
+	seed   int64  // of their timing
+	faults string // of the chaos suite, separated by commas; empty for all
+	short  bool   // the short form of the mixed suites
 }
 
 func main() {
@@ -41,9 +43,11 @@ func main() {
 	flag.StringVar(&e.node, "node", "kalda", "whose broker to test: kalda or apache (do the suites pass where they must?)")
 	flag.StringVar(&e.at, "bootstrap", "", "test the broker at host:port instead of starting one; no disk suites")
 	flag.BoolVar(&e.show, "v", false, "show every check")
-	flag.IntVar(&e.rounds, "rounds", 3, "rounds of faults in exactly-once and streams")
+	flag.IntVar(&e.rounds, "rounds", 3, "rounds of faults in chaos, exactly-once and streams")
 	flag.Int64Var(&e.seed, "seed", time.Now().UnixNano(), "the timing of those faults")
 	flag.StringVar(&e.cache, "cache", defaultCache(), "where fetched things are kept")
+	flag.StringVar(&e.faults, "faults", "", "the faults of chaos, separated by commas (default: all)")
+	flag.BoolVar(&e.short, "short", false, "the short form of the mixed suites")
 	flag.Parse()
 	if *list {
 		for _, s := range suites() {
@@ -78,6 +82,11 @@ func (e *env) main(names []string, keep bool) (ok bool, err error) {
 	}
 	if e.root, err = repositoryRoot(); err != nil {
 		return false, err
+	}
+	if insideNamespaces() {
+		e.work = os.Getenv(innerWorkVariable)
+		e.kalda = filepath.Join(e.work, "kalda")
+		return true, chosen[0].own(e, os.Stdout)
 	}
 	if e.work, err = os.MkdirTemp("", "kalda-compat-"); err != nil {
 		return false, err

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,7 +21,14 @@ type node struct {
 	e    *env
 	kind string // "kalda" or "apache"
 	dir  string
+	host string
 	port int
+
+	// For a member of a cluster:
+	id      int
+	jars    string   // of an older Apache release: see env.jars
+	wrapper []string // the command that runs the server on its host
+	stopped bool     // an exit is expected
 
 	cmd  *exec.Cmd
 	log  *os.File
@@ -54,7 +62,7 @@ func (e *env) newNode(kind, dir string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{e: e, kind: kind, dir: dir, port: ports[0]}
+	n := &node{e: e, kind: kind, dir: dir, host: "127.0.0.1", port: ports[0]}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -62,11 +70,15 @@ func (e *env) newNode(kind, dir string) (*node, error) {
 	if err := os.WriteFile(n.properties(), []byte(text), 0o644); err != nil {
 		return nil, err
 	}
-	args, env, err := n.command("kafka-storage", "format", "-t", clusterID, "-c", n.properties())
+	return n, n.format(clusterID)
+}
+
+func (n *node) format(cluster string, flags ...string) error {
+	args, env, err := n.command("kafka-storage", "format", "-t", cluster, "-c", n.properties())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return n, e.sh(dir, env, args...)
+	return n.e.sh(n.dir, env, append(args, flags...)...)
 }
 
 func freePorts(n int) (ports []int, err error) {
@@ -83,7 +95,7 @@ func freePorts(n int) (ports []int, err error) {
 
 func (n *node) data() string       { return filepath.Join(n.dir, "data") }
 func (n *node) properties() string { return filepath.Join(n.dir, "server.properties") }
-func (n *node) address() string    { return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.port)) }
+func (n *node) address() string    { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
 
 // command is the node's kind's way to run a tool, or its server.
 func (n *node) command(tool string, args ...string) (all, env []string, err error) {
@@ -91,15 +103,18 @@ func (n *node) command(tool string, args ...string) (all, env []string, err erro
 		return append([]string{n.e.kalda, tool}, args...), nil, nil
 	}
 	libs, err := n.e.apache()
+	if n.jars != "" {
+		libs, err = n.e.jars(n.jars)
+	}
 	env = []string{"LIBS=" + libs}
 	if tool == "server" {
-		env = append(env, "HEAP=-Xms256m -Xmx512m -XX:+UseG1GC")
+		env = append(env, "HEAP=-Xms256m -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 	}
 	return append([]string{n.e.here("java", "tool"), tool}, args...), env, err
 }
 
-// start starts it and waits until it takes connections.
-func (n *node) start() error {
+// launch starts the process.
+func (n *node) launch() error {
 	args, env, err := n.command("server", n.properties())
 	if err != nil {
 		return err
@@ -108,15 +123,23 @@ func (n *node) start() error {
 		return err
 	}
 	// Not bound to the run's context: the node is stopped in order, after its clients.
-	n.cmd = start(context.WithoutCancel(n.e.ctx), n.dir, env, n.log, args...)
+	n.cmd = start(context.WithoutCancel(n.e.ctx), n.dir, env, n.log, slices.Concat(n.wrapper, args)...)
 	if err := n.cmd.Start(); err != nil {
 		return err
 	}
-	n.done = make(chan struct{})
+	n.done, n.stopped = make(chan struct{}), false
 	go func() {
 		n.err = n.cmd.Wait()
 		close(n.done)
 	}()
+	return nil
+}
+
+// start starts it and waits until it takes connections.
+func (n *node) start() error {
+	if err := n.launch(); err != nil {
+		return err
+	}
 	for end := time.Now().Add(4 * time.Minute); ; {
 		c, err := net.DialTimeout("tcp", n.address(), time.Second)
 		if err == nil {
@@ -138,6 +161,7 @@ func (n *node) start() error {
 // stop sends the signal and waits for the end. SIGTERM has to end it cleanly.
 func (n *node) stop(signal syscall.Signal) error {
 	defer n.log.Close()
+	n.stopped = true
 	select {
 	case <-n.done:
 		return fmt.Errorf("%s ended by itself: %w\n%s", n.kind, n.err, n.lastLog())

@@ -21,6 +21,7 @@ type suite struct {
 	name  string
 	what  string
 	smoke bool
+	extra bool // not part of "all": it has a make target of its own
 	// prepare fetches what it needs, and gives the command and its environment.
 	prepare func(e *env) (command, error)
 	// own suites start their nodes themselves, but for those with zk.
@@ -74,6 +75,10 @@ func suites() []suite {
 		{name: "exactly-once", what: "transactions of three clients while everything is killed; a hanging one", own: (*env).exactlyOnce},
 		{name: "streams", what: "Kafka Streams counts words exactly once while everything is killed", own: (*env).streams},
 		{name: "compaction", what: "one folder, compacted by Apache and by Kalda: the same is left", own: (*env).compaction},
+		{name: "mixed-44", what: "three nodes of Apache 4.4.0 become Kalda and back, under load", extra: true, own: (*env).mixed44},
+		{name: "mixed-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).mixed39},
+		{name: "chaos", what: "three nodes under faults, and their clients' history checked", extra: true, own: (*env).chaos},
+		{name: "chaos-canary", what: "the chaos suite catches a planted bug", extra: true, own: (*env).chaosCanary},
 	}
 }
 
@@ -87,7 +92,7 @@ func choose(names []string, given bool) ([]suite, error) {
 	for _, name := range names {
 		switch name {
 		case "all":
-			out = append(out, all[1:]...)
+			out = append(out, slices.DeleteFunc(slices.Clone(all[1:]), func(s suite) bool { return s.extra })...)
 		case "smoke":
 			out = append(out, slices.DeleteFunc(slices.Clone(all), func(s suite) bool { return !s.smoke })...)
 		case "zk":
