@@ -16,6 +16,11 @@ var kaldaKeys = []Key{
 		Doc: "Least level of what is logged.",
 	},
 	{
+		Name: "kalda.log.scrub.bytes.per.second", Type: Long, Default: "8388608", Valid: "0..",
+		Doc: "Rate at which the checksums of replicated logs are verified in the background, so that damage is " +
+			"repaired from another replica. The scrub runs at most a tenth of the time. 0 turns it off.",
+	},
+	{
 		Name: "kalda.max.producer.ids.per.partition", Type: Int, Default: "20000", Valid: "0..",
 		Doc: "Most producers that a partition remembers, about 400 bytes each; of more, those that were idle " +
 			"longest are forgotten, as after producer.id.expiration.ms. 0 is no bound.",

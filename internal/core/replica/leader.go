@@ -212,3 +212,11 @@ func (l *Leader) ReadReplica(brokers Brokers, rack string, offset batch.Offset) 
 	}
 	return best
 }
+
+// FollowerEnds returns the log end offset of each follower, or -1 for one that has not fetched yet.
+func (l *Leader) FollowerEnds() (ends []batch.Offset) {
+	for i := range l.followers {
+		ends = append(ends, l.followers[i].LogEnd)
+	}
+	return ends
+}

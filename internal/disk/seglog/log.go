@@ -50,6 +50,7 @@ type Log struct {
 	future     atomic.Bool  // a copy that is to take a log's place: see Move
 	epochs     epochCache
 	awake      atomic.Bool
+	rewriting  atomic.Pointer[Rewriting]    // at most one at a time, since they share file names
 	holes      atomic.Pointer[[]*HoleError] // damage that was kept, by offset
 
 	flushing sync.Mutex   // held around syncs; before mu

@@ -278,10 +278,17 @@ func (s *segment) forgetIndexes() error {
 
 // repair makes the indexes of a segment again from its batches, and steps over damage among those, after one
 // was found to be wrong.
-func (l *Log) repair(s *segment) error {
+func (l *Log) repair(s *segment) error { return l.rescan(s, math.MaxInt64) }
+
+// rescan is repair that also verifies the batches from a position on.
+func (l *Log) rescan(s *segment, verifyFrom int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if segs, i := l.segments(), floorSegment(l.segments(), s.base); i < 0 || segs[i] != s {
+	return l.rescanLocked(s, verifyFrom)
+}
+
+func (l *Log) rescanLocked(s *segment, verifyFrom int64) error {
+	if segs, i := l.segments(), floorSegment(l.segments(), s.base); i < 0 || segs[i] != s || l.closed {
 		return nil // truncated or deleted meanwhile
 	}
 	h, err := s.open()
@@ -295,7 +302,7 @@ func (l *Log) repair(s *segment) error {
 	if err != nil {
 		return err
 	}
-	if err := l.walkAgain(h, s); err != nil {
+	if err := l.walkAgain(h, s, verifyFrom); err != nil {
 		return err
 	}
 	if s == l.active() {
@@ -305,13 +312,13 @@ func (l *Log) repair(s *segment) error {
 }
 
 // walkAgain notes all batches of a segment that is in use. Nothing of it is cut.
-func (l *Log) walkAgain(h *handle, s *segment) error {
+func (l *Log) walkAgain(h *handle, s *segment, verifyFrom int64) error {
 	size, segs := s.size.Load(), l.segments()
 	c := scan{l: l, s: s, next: l.EndOffset(), end: s.base, gapPos: -1, excused: -1}
 	if i := floorSegment(segs, s.base) + 1; i < len(segs) {
 		c.next = segs[i].base
 	}
-	r := scanRules{believe: func(*header) bool { return true }}
+	r := scanRules{believe: func(b *header) bool { return b.pos < verifyFrom }, verify: verifyFrom < size}
 	for pos, corrected := int64(0), 0; pos < size; {
 		at, err := c.walk(h, pos, r)
 		if err != nil || at == size {

@@ -29,6 +29,9 @@ type Rewriting struct {
 // Rewrite begins to replace n segments from the ith on; none of them is being written to.
 func (c *Cleaning) Rewrite(i, n int) (*Rewriting, error) {
 	w := &Rewriting{c: c, old: c.segs[i : i+n]}
+	if !c.l.rewriting.CompareAndSwap(nil, w) {
+		return nil, c.l.fault("rewrite", ErrChanged)
+	}
 	if err := w.add(w.old[0].base); err != nil {
 		w.Discard()
 		return nil, c.l.fault("clean", err)
@@ -156,12 +159,14 @@ func (w *Rewriting) Discard() {
 		}
 	}
 	w.made = nil
+	w.c.l.rewriting.CompareAndSwap(w, nil)
 }
 
 // Finish puts what was made in the place of the old segments. ErrChanged: they aren't there any more, and
 // nothing happened.
 func (w *Rewriting) Finish() error {
 	l := w.c.l
+	defer l.rewriting.CompareAndSwap(w, nil)
 	made := w.end() // the file that it looks at may be gone with its segment, so whether it is comes first
 	l.flushing.Lock()
 	defer l.flushing.Unlock()

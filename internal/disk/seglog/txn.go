@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -55,6 +56,7 @@ type txnIndex struct {
 	loaded  bool
 	dirty   bool
 	all     []AbortedTxn
+	suspect bool         // entries may stem from damaged batches, so a replay corrects them
 	pending []AbortedTxn // not in the file yet
 }
 
@@ -105,6 +107,9 @@ func (x *txnIndex) writePending(s *segment) error {
 		}
 		t := x.pending[0]
 		if n := len(x.all); n > 0 && x.all[n-1].Last >= t.Last {
+			if err := x.correct(s, t); err != nil {
+				return err
+			}
 			continue
 		}
 		f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR|os.O_CREATE, 0o644)
@@ -118,6 +123,28 @@ func (x *txnIndex) writePending(s *segment) error {
 		}
 		x.all = append(x.all, t)
 	}
+	return nil
+}
+
+// correct inserts or replaces an entry in the middle of a suspect index. Under mu.
+func (x *txnIndex) correct(s *segment, t AbortedTxn) error {
+	i := sort.Search(len(x.all), func(i int) bool { return x.all[i].Last >= t.Last })
+	if !x.suspect || x.all[i].Last == t.Last && x.all[i].First == t.First {
+		return nil
+	}
+	rest := x.all[i:]
+	if rest[0].Last == t.Last {
+		rest = rest[1:]
+	}
+	all := slices.Concat(x.all[:i], []AbortedTxn{t}, rest)
+	var b []byte
+	for _, t := range all {
+		b = appendTxn(b, t)
+	}
+	if err := vfs.WriteFile(s.fs(), s.name(suffixTxn), b); err != nil {
+		return err
+	}
+	x.all = all
 	return nil
 }
 

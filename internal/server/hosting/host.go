@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/server/fetcher"
 	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/server/partition"
+	"github.com/kalda/kalda/internal/server/repair"
 )
 
 // Config is what a Host needs.
@@ -24,6 +25,8 @@ type Config struct {
 	Dirs logdirs.Config
 	// Fetchers configures the followers. Open sets its BrokerEpoch.
 	Fetchers fetcher.Config
+	// ScrubRate is kalda.log.scrub.bytes.per.second.
+	ScrubRate int64
 	// Incarnation identifies this run of the broker in its registration.
 	Incarnation meta.UUID
 	// OnLead is called when a partition enters a leader epoch that this broker leads.
@@ -111,6 +114,12 @@ func (h *Host) Start() {
 	h.dirs.Start()
 	h.wg.Go(h.sendISRChanges)
 	h.wg.Go(h.checkISRs)
+	h.wg.Go(func() {
+		repair.Run(h.stop, repair.Config{
+			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,
+			OnRepaired: h.dirs.ResumeCleaning, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
+		})
+	})
 }
 
 // Close stops the background work and closes the logs.

@@ -263,3 +263,6 @@ func (p *rateLimiter) delay(n int, rate float64, now time.Time) time.Duration {
 	p.bytes += float64(n)
 	return max(time.Duration(min(p.bytes/max(rate, 1)*float64(time.Second), math.MaxInt64/2))-elapsed, 0)
 }
+
+// ResumeCleaning lets the cleaner try a log again that it gave up on, after the damage has been repaired.
+func (s *Set) ResumeCleaning(p *partition.Partition) { s.cleaner.forget(p) }

@@ -45,6 +45,9 @@ func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
 			if _, err := p.Log().LatestEpoch(); err != nil { // Loading the log may move its end.
 				return p.reported("reading leader epochs", err)
 			}
+			if err := p.dropDamagedTail(); err != nil {
+				return err
+			}
 			pos.LastEpoch, err = p.Log().EpochAt(p.LEO() - 1)
 		}
 		pos.LogStart, pos.LogEnd = p.LogStart(), p.LEO()

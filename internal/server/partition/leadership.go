@@ -66,6 +66,3 @@ func (l Leadership) AppendMarker(b []byte, version int8) (base batch.Offset, cod
 	a := l.write(v, l.env.Now().UnixMilli(), &n)
 	return a.Base, a.Code
 }
-
-// ReportDamage tells a coordinator that found a corrupt batch whether another in-sync replica has a copy.
-func (l Leadership) ReportDamage(batch.Offset) (repairable bool) { return len(l.Role().ISR) > 1 }

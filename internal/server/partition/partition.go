@@ -29,6 +29,7 @@ type Partition struct {
 	hw              atomic.Int64
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
+	unrepairable    atomic.Pointer[seglog.HoleError] // see MarkUnrepairable
 
 	mu               sync.Mutex
 	removed          bool

@@ -1,0 +1,152 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+const firstSegment = "/data/t-0/00000000000000000000.log"
+
+// fillReplicas creates t on nodes 1 to 3 with one batch for each value that it returns.
+func fillReplicas(c *Cluster) (values []string) {
+	c.CreateTopicOn("t", []int32{1, 2, 3}, "min.insync.replicas=2")
+	for i := range 9 {
+		values = append(values, fmt.Sprint("value-", i))
+		c.Produce("t", 0, values[i])
+	}
+	c.AwaitConverged("t", 0)
+	return values
+}
+
+func editSegment(t *testing.T, n *Node, name string, edit func([]byte) []byte) {
+	t.Helper()
+	b, err := vfs.ReadFile(n.Disk, name)
+	if err == nil {
+		err = vfs.WriteNew(n.Disk, name, edit(b), true)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func corruptText(text string) func([]byte) []byte {
+	return func(b []byte) []byte { b[bytes.LastIndex(b, []byte(text))] ^= 1; return b }
+}
+
+func awaitAllReplicasHold(t *testing.T, c *Cluster, values []string) {
+	t.Helper()
+	c.AwaitConverged("t", 0)
+	if got := c.Consume("t", 0); !slices.Equal(got, values) {
+		t.Fatalf("read %q, want %q", got, values)
+	}
+}
+
+func TestDisk_ReplicasRepairEachOther(t *testing.T) {
+	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+		values := fillReplicas(c)
+		editSegment(t, c.Node(1), firstSegment, corruptText("value-1"))
+		editSegment(t, c.Node(2), firstSegment, func(b []byte) []byte { clear(b[100:400]); return b })
+		editSegment(t, c.Node(3), firstSegment, corruptText("value-8"))
+		awaitAllReplicasHold(t, c, values)
+	})
+}
+
+func TestDisk_StuckFollowerRevealsDamage(t *testing.T) {
+	config := Config{Combined: 3, Properties: []string{"kalda.log.scrub.bytes.per.second=0"}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		values := fillReplicas(c)
+		editSegment(t, c.Node(1), firstSegment, corruptText("value-4"))
+		c.Node(3).Wipe()
+		c.Node(3).Start()
+		awaitAllReplicasHold(t, c, values)
+	})
+}
+
+// A coordinator waits for the repair. Skipping the batch would take a commit back.
+func TestDisk_DamagedCommitSurvives(t *testing.T) {
+	config := Config{Combined: 3, Properties: []string{
+		"kalda.log.scrub.bytes.per.second=0", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
+	}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		fillReplicas(c)
+		var offsets kadm.Offsets
+		offsets.Add(kadm.Offset{Topic: "t", At: 7, Metadata: "the commit"})
+		c.Eventually(func(ctx context.Context) error { return c.Admin().CommitAllOffsets(ctx, "g", offsets) })
+		c.AwaitConverged("__consumer_offsets", 0)
+		replicas := c.AwaitPartition("__consumer_offsets", 0, func(Partition) bool { return true }).Replicas
+		editSegment(t, c.Node(replicas[1]), strings.Replace(firstSegment, "t-0", "__consumer_offsets-0", 1),
+			corruptText("the commit"))
+		c.Node(replicas[0]).Stop()
+		c.Eventually(func(ctx context.Context) error {
+			got, err := c.Admin().FetchOffsets(ctx, "g")
+			if err == nil && got["t"][0].At != 7 {
+				t.Fatalf("committed offsets: %v", got)
+			}
+			return err
+		})
+	})
+}
+
+// A replica that lost records after a clean stop must not be elected from the ELR.
+func TestDisk_ShortenedReplicaIsNotEligible(t *testing.T) {
+	for name, edit := range map[string]func([]byte) []byte{
+		"removed":   nil,
+		"emptied":   func([]byte) []byte { return nil },
+		"shortened": func(b []byte) []byte { return b[:len(b)/2] },
+		"zeroed":    func(b []byte) []byte { clear(b[len(b)/2:]); return b },
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+				values := []string{"a", "b", "c"}
+				for _, v := range values {
+					c.Produce("t", 0, v)
+				}
+				c.Node(3).Stop()
+				n := c.Node(2)
+				if n.Stop(); edit != nil {
+					editSegment(t, n, firstSegment, edit)
+				} else if err := n.Disk.RemoveAll("/data/t-0"); err != nil {
+					t.Fatal(err)
+				}
+				n.Start()
+				c.AwaitPartition("t", 0, func(p Partition) bool {
+					return p.LeaderID == -1 && slices.Equal(p.EligibleLeaderReplicas, []int32{3})
+				})
+				c.Node(3).Start()
+				awaitAllReplicasHold(t, c, values)
+			})
+		})
+	}
+}
+
+func TestDisk_FullOrFailedLeaderHandsOver(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EIO} {
+		t.Run(errno.Error(), func(t *testing.T) {
+			Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+				values, n := append(fillReplicas(c), "during"), c.Node(1)
+				n.Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: errno, Forever: true})
+				c.Produce("t", 0, "during")
+				if time.Sleep(time.Minute); c.Leader("t", 0) == n {
+					t.Fatal("the node still leads")
+				}
+				if n.Faults().Clear(); errno == syscall.EIO {
+					n.Stop()
+					n.Start()
+				}
+				awaitAllReplicasHold(t, c, values)
+				c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.OfflineReplicas) == 0 })
+			})
+		})
+	}
+}

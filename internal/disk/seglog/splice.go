@@ -1,0 +1,191 @@
+package seglog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Holes returns the known damaged ranges after the start of the log, in order. They are read-only.
+func (l *Log) Holes() []*HoleError {
+	p := l.holes.Load()
+	if p == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(*p), func(h *HoleError) bool { return h.Next <= l.StartOffset() })
+}
+
+// Scrub verifies about maxBytes of batches from an offset on, and adds any damage to Holes. It returns where
+// to continue, also after an error, and how many bytes it read.
+func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read int64, err error) {
+	err = l.wake()
+	end, segs := l.EndOffset(), l.segments()
+	from = max(from, l.StartOffset())
+	i := floorSegment(segs, from)
+	if err != nil || from >= end || i < 0 {
+		return max(from, end), 0, err
+	}
+	if hole := l.hole(from); hole != nil && hole.First <= from {
+		return hole.Next, 0, nil
+	}
+	s := segs[i]
+	if i+1 < len(segs) {
+		end = segs[i+1].base
+	}
+	h, err := s.open()
+	if err != nil {
+		return end, 0, l.fault("scrub", err)
+	}
+	defer h.release()
+	size := s.size.Load()
+	pos, err := s.position(from)
+	if next = from; err == nil {
+		pos, err = walkChunks(h, pos, size, min(maxBytes, scrubChunk), func(hd *header, b []byte) bool {
+			if read >= maxBytes || hd.last < next || hd.last >= end || batch.VerifyEntry(b) != nil {
+				return false
+			}
+			next, read = hd.last+1, read+hd.size
+			return true
+		})
+	}
+	switch {
+	case err != nil && !errors.Is(err, ErrCorrupt):
+		return end, read, l.fault("scrub", err)
+	case err == nil && (pos >= size || next == end):
+		return end, read, nil
+	case read > 0: // if damage stopped the walk, the next call begins with it
+		return next, read, nil
+	}
+	return end, size - pos, l.fault("scrub", l.rescan(s, pos))
+}
+
+// scrubChunk is how much Scrub reads at once.
+const scrubChunk = 128 << 10
+
+// Splice replaces a hole with the entries that another replica holds for its offsets. If replay is set, the
+// owner must build its producer state again, because it may stem from the damaged bytes. Splice may roll the
+// log, so the caller holds the same locks as for Append.
+func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, err error) {
+	if l.hole(hole.First) != hole {
+		return false, l.fault("splice", ErrChanged)
+	}
+	if replay, err = l.checkSplice(hole, entries); err != nil {
+		return false, l.fault("splice", err)
+	}
+	done, err := l.spliceInPlace(hole, entries, replay)
+	if err == nil && !done {
+		err = l.spliceByRewrite(now, hole, entries)
+	}
+	if err != nil {
+		return false, l.fault("splice", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.holes.Store(new(slices.DeleteFunc(l.Holes(), func(h *HoleError) bool { return h == hole })))
+	for _, s := range l.segments() {
+		s.txn.mu.Lock()
+		s.txn.suspect = s.txn.suspect || replay
+		s.txn.mu.Unlock()
+	}
+	return replay, nil
+}
+
+// checkSplice verifies that the entries fit the hole, and reports whether they can affect producer state.
+func (l *Log) checkSplice(hole *HoleError, entries []byte) (replay bool, err error) {
+	next, recent := hole.First, hole.First >= l.active().base
+	for len(entries) > 0 {
+		h, ok := parseHeader(entries, 0, int64(len(entries)))
+		if !ok || h.base < next || h.last >= hole.Next || batch.VerifyEntry(entries[:h.size]) != nil {
+			return false, fmt.Errorf("%w: the copy has no valid batch within offsets %d to %d", ErrCorrupt,
+				next, hole.Next-1)
+		}
+		replay = replay || h.producer && (recent || batch.View(entries).Transactional())
+		next, entries = h.last+1, entries[h.size:]
+	}
+	return replay, nil
+}
+
+// spliceInPlace overwrites the damaged bytes if the copy has their size, as it has unless the replicas were
+// compacted differently. A crash in the middle leaves a smaller hole.
+func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	segs := l.segments()
+	i := floorSegment(segs, hole.First)
+	if err := l.usable(); err != nil || i < 0 {
+		return false, errors.Join(ErrChanged, err)
+	}
+	if err := l.dropSnapshots(func(o batch.Offset) bool { return replay && o > hole.First }); err != nil {
+		return false, err
+	}
+	s := segs[i]
+	h, err := s.open()
+	if err != nil {
+		return false, err
+	}
+	defer h.release()
+	// Rewriting the segment for another hole may have moved this one.
+	hd, ok, err := headerAt(h, hole.Pos, s.size.Load())
+	if err != nil || !ok || hd.last != hole.Next-1 || hd.size != int64(len(entries)) {
+		return false, err
+	}
+	if _, err := h.WriteAt(entries, hole.Pos); err != nil {
+		return false, err
+	}
+	if err := h.Datasync(); err != nil {
+		return false, err
+	}
+	return true, l.rescanLocked(s, s.size.Load())
+}
+
+// spliceByRewrite replaces the hole's segment as a compaction would.
+func (l *Log) spliceByRewrite(now int64, hole *HoleError, entries []byte) error {
+	if hole.First >= l.active().base {
+		if err := l.Roll(now); err != nil {
+			return err
+		}
+	}
+	c, err := l.StartCleaning(readAhead)
+	if err != nil {
+		return err
+	}
+	w, err := c.Rewrite(max(floorSegment(c.segs, hole.First), 0), 1)
+	if err != nil {
+		return err
+	}
+	if err := w.copyAround(hole, entries); err != nil {
+		w.Discard()
+		return err
+	}
+	return w.Finish()
+}
+
+// copyAround copies the one old segment and its aborted transactions, with entries in place of the hole.
+func (w *Rewriting) copyAround(hole *HoleError, entries []byte) error {
+	s := w.old[0]
+	aborted, err := s.txn.load(s)
+	if err != nil {
+		return err
+	}
+	h, err := s.open()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	var failed error
+	pos, err := walkBatches(h, 0, s.size.Load(), func(hd *header, b []byte) bool {
+		if hd.last >= hole.First && hd.last < hole.Next {
+			b, entries = entries, nil
+		}
+		for failed = w.Append(b); failed == nil && len(aborted) > 0 && aborted[0].Last <= hd.last; {
+			failed, aborted = w.Aborted(aborted[0]), aborted[1:]
+		}
+		return failed == nil
+	})
+	if err = errors.Join(err, failed); err == nil && (pos < s.size.Load() || len(entries) > 0) {
+		err = fmt.Errorf("%s: %w: new damage at position %d", s.name(suffixLog), ErrCorrupt, pos)
+	}
+	return err
+}

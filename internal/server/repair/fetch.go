@@ -1,0 +1,117 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/partition"
+	"github.com/kalda/kalda/internal/server/peer"
+)
+
+const (
+	// debugReplica is the replica id that leaders and followers both serve, without taking it for a follower.
+	debugReplica = -2
+	fetchBytes   = 1 << 20
+	fetchTimeout = 30 * time.Second
+	// maxRangeBytes bounds the copy of one hole, which is held in memory.
+	maxRangeBytes = 128 << 20
+)
+
+var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker and move the partition's folder "+
+	"away to have all of it fetched again", maxRangeBytes>>20)
+
+// fetchRange returns a replica's verified entries for the offsets of a hole. If its copy is damaged too, the
+// error is batch.ErrCorrupt.
+func (r *repairer) fetchRange(
+	ctx context.Context, from meta.NodeID, p *partition.Partition, leaderEpoch int32, hole *seglog.HoleError,
+) (entries []byte, err error) {
+	client := peer.New(peer.Config{
+		Addr: func() (string, error) { return r.Addr(from) }, Network: r.Network,
+		ClientID: fmt.Sprintf("broker-%d-repair", r.NodeID), MaxResponseBytes: maxRangeBytes,
+	})
+	defer client.Close()
+	for at := max(hole.First, p.LogStart()); at < hole.Next; {
+		if max(hole.End-hole.Pos, int64(len(entries))) > maxRangeBytes {
+			return nil, errTooLarge
+		}
+		records, err := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at))
+		if err == nil {
+			records, at, err = entriesBefore(records, at, hole.Next)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("replica %d: %w", from, err)
+		}
+		entries = append(entries, records...)
+	}
+	return entries, nil
+}
+
+// entriesBefore returns the whole entries of a response that lie before end, and the next offset to fetch.
+func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next batch.Offset, err error) {
+	size := 0
+	for next = at; next < end; {
+		entry, _, err := batch.NextEntry(records[size:])
+		if errors.Is(err, batch.ErrShort) {
+			break
+		}
+		if err == nil {
+			err = batch.VerifyEntry(entry)
+		}
+		if err != nil {
+			return nil, at, err
+		}
+		last := batch.View(entry).BaseOffset()
+		if last >= end { // Compaction has removed the rest of the range.
+			return records[:size], end, nil
+		}
+		if !batch.IsLegacy(entry) {
+			last = batch.View(entry).LastOffset()
+		}
+		size, next = size+len(entry), last+1
+	}
+	if next <= at {
+		return nil, at, fmt.Errorf("no committed records at offset %d", at)
+	}
+	return records[:size], next, nil
+}
+
+func newFetchRequest(p *partition.Partition, leaderEpoch int32, offset batch.Offset) *kmsg.FetchRequest {
+	part := kmsg.NewFetchRequestTopicPartition()
+	part.Partition, part.CurrentLeaderEpoch = p.Number(), leaderEpoch
+	part.FetchOffset, part.PartitionMaxBytes = int64(offset), fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.ReplicaState.ID, req.MaxBytes, req.SessionEpoch = debugReplica, debugReplica, fetchBytes, -1
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: p.Topic(), TopicID: p.ID(), Partitions: []kmsg.FetchRequestTopicPartition{part}},
+	}
+	return req
+}
+
+func fetch(ctx context.Context, client *peer.Client, req *kmsg.FetchRequest) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	resp, err := client.Call(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*kmsg.FetchResponse)
+	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+		return nil, fmt.Errorf("the response lacks the partition: %w", kerr.Code(r.ErrorCode))
+	}
+	switch part := &r.Topics[0].Partitions[0]; kerr.Code(part.ErrorCode) {
+	case kerr.None:
+		return part.RecordBatches, nil
+	case kerr.CorruptMessage:
+		return nil, batch.ErrCorrupt
+	default:
+		return nil, kerr.Code(part.ErrorCode)
+	}
+}

@@ -1,0 +1,66 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+const (
+	scrubStep = 1 << 20  // bytes between pauses
+	seekCost  = 64 << 10 // the least that a step counts for, so that many small logs are paced too
+	// Between two passes the scrub rests for restFactor times as long as the last one took, at least minRest.
+	restFactor = 10
+	minRest    = time.Minute
+)
+
+// scrubLoop verifies all replicated logs again and again. Fetches are sent straight from the file, so without
+// it only a consumer would notice damage, perhaps after the last good copy has gone.
+func (r *repairer) scrubLoop(ctx context.Context) {
+	for rest := checkInterval / 2; sleep(ctx, rest); {
+		began := time.Now()
+		parts := slices.Collect(r.replicated)
+		for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
+			p := parts[i]
+			for at, end := p.LogStart(), p.LEO(); at < min(end, p.LEO()) && !p.Offline(); {
+				var read int64
+				at, read = r.scrub(p, at)
+				if !sleep(ctx, time.Duration(min(max(read, seekCost), scrubStep))*time.Second/time.Duration(r.ScrubRate)) {
+					return
+				}
+			}
+		}
+		rest = max(minRest, restFactor*time.Since(began))
+	}
+}
+
+// scrub verifies one step of a log. The log reports the damage that it finds.
+func (r *repairer) scrub(p *partition.Partition, from batch.Offset) (next batch.Offset, read int64) {
+	next, read, err := p.Log().Scrub(from, scrubStep)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, seglog.ErrClosed) { // else deleted
+		r.limitedLog.Error("cannot verify a log", "partition", p.String(), "offset", from, "error", err)
+	}
+	return next, read
+}
+
+// checkStuckFollowers verifies, once, a batch that a follower has not got past since the previous round.
+// Followers refuse a bad checksum, and the protocol gives them no way to say so.
+func (r *repairer) checkStuckFollowers() {
+	lagging := map[position]int{}
+	for p := range r.replicated {
+		for _, offset := range p.LaggingOffsets() {
+			at := position{p, offset}
+			if lagging[at] = r.lagging[at] + 1; lagging[at] == 2 {
+				_, _, _ = p.Log().Scrub(offset, 1) // The follower's own fetch reports an I/O error.
+			}
+		}
+	}
+	r.lagging = lagging
+}
