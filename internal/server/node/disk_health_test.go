@@ -1,0 +1,37 @@
+package node
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// A failed sync takes even the only directory offline, and the next start does not trust its logs.
+func TestFaults_OnlyDirFails(t *testing.T) {
+	disk := vfs.NewFaults(emptyDisk(t))
+	r, l := mustBoot(t, disk, "log.dirs=/a"), newLedger()
+	err := errors.Join(l.create(r, "sync", 1, "flush.messages", "1"), l.producer(r), l.put(r, "sync", 0, 10))
+	if err = errors.Join(err, r.n.Ready()); err != nil {
+		t.Fatal(err)
+	}
+	disk.Fail(vfs.OpSync, "sync-0/00000000000000000000.log", 1, vfs.Fault{Err: eio})
+	if l.put(r, "sync", 0, 10) == nil {
+		t.Fatal("acknowledged despite the failed sync")
+	}
+	if err := r.n.broker.Ready(); err == nil || !strings.Contains(err.Error(), "/a is offline") || r.n.Ready() == nil {
+		t.Errorf("readiness: %v", err)
+	}
+	_ = r.end()
+	for _, marker := range []string{"/a/.kalda_boot", "/a/.kafka_cleanshutdown"} {
+		if _, err := disk.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s vouches for the logs: %v", marker, err)
+		}
+	}
+	r = mustBoot(t, disk, "log.dirs=/a")
+	if err := errors.Join(l.check(r, true), r.end()); err != nil {
+		t.Fatal(err)
+	}
+}
