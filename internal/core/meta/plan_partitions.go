@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // MorePartitions asks for a topic to have Count partitions. Assignments, if given, place the new ones in
@@ -123,7 +124,10 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 		return nil, ISRResult{Code: kerr.UnknownTopicOrPartition}
 	}
 	if code := p.checkISR(broker, part, in); code != kerr.None {
-		return nil, ISRResult{Code: code}
+		if code == kerr.IneligibleReplica && len(without(in.ISR, part.ISR...)) > 0 {
+			recs = p.bumpPartitionEpoch(t, in.Partition)
+		}
+		return recs, ISRResult{Code: code}
 	}
 	c := p.change(t, in.Partition)
 	c.isr, c.recovering = in.ISR, in.Recovering
@@ -141,6 +145,16 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 		return o.recs, ISRResult{Code: kerr.NewLeaderElected}
 	}
 	return o.recs, ISRResult{Partition: after}
+}
+
+// bumpPartitionEpoch makes the rejection of an ISR expansion final. The leader stops waiting for the rejected
+// replica, so a delayed copy of the same request must not succeed once that replica is unfenced again: it
+// would enter the ISR without the records committed in between.
+func (p *Planner) bumpPartitionEpoch(t *Topic, index int32) [][]byte {
+	r, o := record.NewPartitionChange(), p.output()
+	r.TopicID, r.PartitionID, r.ISR = t.ID, index, t.Partitions[index].ISR
+	o.put(r)
+	return o.recs
 }
 
 func (p *Planner) checkISR(broker NodeID, part *Partition, in *ISRChange) kerr.Code {

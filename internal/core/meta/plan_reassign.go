@@ -67,7 +67,8 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
 	c.adding, c.removing = nil, nil
-	if len(c.isr) > 0 || len(without(c.old.ELR, c.old.Adding...)) > 0 {
+	// An eligible replica is down and may have lost records, so it is no reason to delete an in-sync one.
+	if len(c.isr) > 0 || len(c.old.ISR) == 0 && len(without(c.old.ELR, c.old.Adding...)) > 0 {
 		return Failure{}
 	}
 	if !c.p.unclean(c.topic.Name) || len(c.replicas) == 0 {
