@@ -94,12 +94,23 @@ func (k *Kafka) blockLinks(id meta.NodeID, percent float64) {
 func (k *Kafka) reassign() {
 	in := &meta.Reassignment{Topic: kafkaTopic, Partition: k.rng.Int32N(kafkaPartitions)}
 	in.Cancel = k.partition(in.Partition).Reassigning() && k.chance(70)
+	if in.Cancel && k.regime == oneDiskFails && !k.keepsTwoCopies(in.Partition) {
+		return
+	}
 	for _, id := range k.rng.Perm(len(k.hosts))[:2+k.rng.IntN(len(k.hosts)-1)] {
 		in.Replicas = append(in.Replicas, meta.NodeID(id))
 	}
 	records, failure := k.controller.planner().Reassign(in)
 	k.tracef("%+v: %v", in, failure.Code)
 	k.controller.append(records)
+}
+
+// keepsTwoCopies reports whether two complete replicas remain if a reassignment is cancelled. The controller,
+// like Apache's, demands only one, and nothing protects that one from a disk failure.
+func (k *Kafka) keepsTwoCopies(index int32) bool {
+	p := k.controller.planner().Image.Topic(kafkaTopic).Partition(index)
+	adding := func(id meta.NodeID) bool { return slices.Contains(p.Adding, id) }
+	return len(slices.DeleteFunc(slices.Concat(p.ISR, p.ELR), adding)) >= 2
 }
 
 // crash ends the broker as badly as the regime allows.
