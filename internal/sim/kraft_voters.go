@@ -9,13 +9,13 @@ import (
 	"github.com/kalda/kalda/internal/server/quorum"
 )
 
-// reconfigure plays an impatient operator, who asks every node that believes it leads for some change.
+// reconfigure plays an impatient operator, who asks every node that believes it leads for changes.
 func (k *KRaft) reconfigure() {
 	if !k.Faults {
 		return
 	}
 	for _, n := range k.nodes {
-		if n.engine != nil && n.engine.Core().State().Role == kraft.Leader {
+		for n.engine != nil && n.engine.Core().State().Role == kraft.Leader && k.chance(70) {
 			k.changeVoters(n, k.nodes[k.rng.IntN(len(k.nodes))])
 		}
 	}

@@ -331,7 +331,7 @@ func (c *Core) State() State {
 	if c.lead != nil {
 		s.EpochStart, s.Established = c.lead.start, c.lead.known
 	}
-	s.InSync = s.Established || c.heard && c.caughtUp() && c.now.Before(c.fetchAt)
+	s.InSync = s.Established || c.heard && c.caughtUp()
 	return s
 }
 

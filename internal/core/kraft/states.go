@@ -177,6 +177,8 @@ func (c *Core) pollFollower() {
 		c.becomeProspective("the leader is silent")
 		return
 	}
+	// An observer may be a voter in a set that it has not fetched, and must then grant pre-votes.
+	c.heard = false
 	c.dropDownload()
 	c.fetchFromAnybody()
 }
