@@ -26,7 +26,7 @@ func running(t *testing.T) (*patient, *examination) {
 	p.save()
 	p.o.Bootstrap = "10.0.0.1:40011"
 	x := &examination{o: &p.o, host: &p.host, busy: map[string]int{}, cluster: "c"}
-	x.loadConfig()
+	x.loadConfig(t.Context())
 	return p, x
 }
 
@@ -101,19 +101,19 @@ func TestEveryIllnessOfAClusterIsFound(t *testing.T) {
 		"a factor over the brokers": {func(p *patient, x *examination) {
 			p.conf["default.replication.factor"] = "3"
 			p.save()
-			x.loadConfig()
+			x.loadConfig(t.Context())
 			x.clusterFactors(1)
 		}, Error, "replication", "1 brokers are alive"},
 		"an internal factor over the brokers": {func(p *patient, x *examination) {
 			p.conf["offsets.topic.replication.factor"] = "3"
 			p.save()
-			x.loadConfig()
+			x.loadConfig(t.Context())
 			x.clusterFactors(1)
 		}, Warning, "replication", "internal topic"},
 		"set at run time": {func(p *patient, x *examination) {
 			p.conf["log.retention.ms"] = "1000"
 			p.save()
-			x.loadConfig()
+			x.loadConfig(t.Context())
 			x.drift(configs("1", "log.retention.ms", "2000", kmsg.ConfigSourceDynamicBrokerConfig), nil)
 		}, Info, "config", "the file says 1000"},
 		"a clock that differs": {func(p *patient, x *examination) {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,7 +14,7 @@ import (
 )
 
 // loadConfig reads the configuration. Without one there is nothing else to examine offline.
-func (x *examination) loadConfig() {
+func (x *examination) loadConfig(ctx context.Context) {
 	var warnings config.Warnings
 	var err error
 	if x.o.File == "" {
@@ -25,10 +26,9 @@ func (x *examination) loadConfig() {
 	} else {
 		x.cfg, warnings, err = config.Load(x.o.File, x.o.Overrides)
 	}
-	if err != nil && isZooKeepers(x.o.File) {
-		x.add(Error, "config", x.o.File, "this is the configuration of a ZooKeeper server",
-			"Name that of a Kafka node: only those are examined. What is wrong with this one kalda zookeeper says "+
-				"when it starts.")
+	if err != nil && isZooKeeperConfig(x.o.File) {
+		x.cfg = nil
+		x.examineZooKeeper(ctx)
 		return
 	}
 	for _, e := range flatten(err) {
@@ -52,14 +52,14 @@ func (x *examination) loadConfig() {
 	}
 }
 
-// isZooKeepers tells a zoo.cfg by the one key that it can't do without.
-func isZooKeepers(file string) bool {
+// isZooKeeperConfig recognizes a zoo.cfg by its keys.
+func isZooKeeperConfig(file string) bool {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return false
 	}
 	p, err := textfile.Properties(text)
-	return err == nil && p["dataDir"] != ""
+	return err == nil && p["dataDir"]+p["clientPort"]+p["tickTime"] != ""
 }
 
 // isList tells the warnings that gather keys without effect.

@@ -108,7 +108,7 @@ func Run(ctx context.Context, o *Options) *Report {
 		x.host = ThisHost()
 	}
 	if o.Offline {
-		x.loadConfig()
+		x.loadConfig(ctx)
 	}
 	if x.cfg != nil {
 		x.keys()

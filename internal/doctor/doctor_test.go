@@ -236,10 +236,6 @@ func lookups(addrs ...string) func(context.Context, string) ([]string, error) {
 var configIllnesses = map[string]illness{
 	"a bad value": {conf("num.partitions", "many"), Error, "config", "Not a number", "server.properties:"},
 	"no file":     {func(p *patient) { p.conf = nil }, Error, "config", "process.roles", "server.properties"},
-	"a zoo.cfg": {
-		func(p *patient) { p.conf = map[string]string{"dataDir": "/d", "clientPort": "2181"} }, Error, "config",
-		"ZooKeeper", "server.properties",
-	},
 	"an unknown key": {
 		conf("num.partition", "1"), Warning, "config", "unknown key num.partition",
 		"server.properties:",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/jute"
 )
 
 // Volume is the file system that a folder is on.
@@ -28,7 +29,8 @@ type Host struct {
 	Lookup   func(ctx context.Context, name string) ([]string, error)
 	Dial     func(ctx context.Context, addr string) error
 	Listen   func(addr string) error
-	Date     func(ctx context.Context, addr string) (time.Time, error) // by an HTTP server's clock
+	Date     func(ctx context.Context, addr string) (time.Time, error)         // by an HTTP server's clock
+	AskVote  func(ctx context.Context, addr string) (jute.Notification, error) // at an election port
 
 	Descriptors func() (uint64, error)                            // how many files a process may have open
 	Synced      func() (bool, error)                              // the clock is kept by a time service
@@ -46,7 +48,7 @@ func ThisHost() *Host {
 		FS: vfs.OS(), Now: time.Now, Getenv: os.Getenv, Hostname: os.Hostname,
 		Lookup: net.DefaultResolver.LookupHost, Dial: dial, Listen: listen, Date: date,
 		Descriptors: descriptors, Synced: synced, Volume: volume, Writable: writable, Holder: holder,
-		Process: process,
+		Process: process, AskVote: askVote,
 	}
 }
 

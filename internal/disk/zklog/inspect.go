@@ -199,6 +199,9 @@ func (in *inspection) replay(r Restorer) error {
 	}
 	in.cuts = reader.cuts
 	switch err := reader.Err(); {
+	case in.store.opts.Live && len(reader.files) == 0 && len(in.required) == 0 &&
+		(err == nil || errors.Is(err, ErrCorrupt)):
+		return nil
 	case errors.Is(err, ErrCorrupt):
 		return fmt.Errorf("%w; %s; zkTxnLogToolkit can repair or chop a log", err, restoreAdvice)
 	case err != nil:

@@ -14,7 +14,7 @@ import (
 
 const doctorAbout = `Looks for what will go wrong, in a configuration and its data folders (the node may run
 or not) and in a running cluster. Changes nothing without --repair or --accept-loss.
-Usage: kalda doctor [server.properties] [options]
+Usage: kalda doctor [server.properties | zoo.cfg] [options]
 Exit code: 0 all is well (there may be remarks), 1 warnings, 2 errors or a wrong command line.`
 
 // Doctor is `kalda doctor`.
