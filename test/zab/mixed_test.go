@@ -115,7 +115,9 @@ func TestMixed_Reconfiguration(t *testing.T) {
 	settings := []string{"reconfigEnabled=true", "standaloneEnabled=false", "skipACL=yes"}
 	bothWays(t, 3, settings, func(t *testing.T, e ensemble, leader *server) {
 		text := func(lines ...string) jute.Text { return jute.TextOf(strings.Join(lines, ",")) }
+		e[3].role = "participant" // Until it is a member, it follows without a vote.
 		e.serve()
+		e[3].role = "observer"
 		w := startWorkload(t, e[:3], "/reconfig", steady)
 		reconfigure(w, e, jute.ReconfigRequest{Joining: text(e[3].line())})
 

@@ -63,14 +63,14 @@ func member(t *testing.T, role Role) func(string) string {
 }
 
 func TestRoles_AnswerAsApache(t *testing.T) {
-	for _, role := range []Role{
-		{Mode: Follower, ID: 1},
-		{Mode: Leader, ID: 2, Learners: []Learner{{ID: 1, Synced: true}, {ID: 3, Observer: true, Synced: true}}},
-		{Mode: Observer, ID: 3},
+	for file, role := range map[string]Role{
+		"follower-3.9.5.txt": {Mode: Follower, ID: 1},
+		"leader-3.9.5.txt":   {Mode: Leader, ID: 2, Learners: []Learner{{ID: 1, Synced: true}, {ID: 3, Observer: true, Synced: true}}},
+		"observer-3.9.5.txt": {Mode: Observer, ID: 3},
 	} {
 		role.Serving, role.Phase, role.Leader = true, "broadcast", 2
 		ask := member(t, role)
-		recorded, err := os.ReadFile(fmt.Sprintf("testdata/%s-3.9.5.txt", role.Mode))
+		recorded, err := os.ReadFile("testdata/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
