@@ -74,7 +74,9 @@ func (n *Node) read(ctx context.Context, topic string, partition int32) (records
 	return records, nil
 }
 
-func (n *Node) listOffset(ctx context.Context, topic string, partition int32, timestamp int64) (int64, error) {
+func (n *Node) listOffset(
+	ctx context.Context, topic string, partition int32, timestamp int64,
+) (int64, error) {
 	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition, p.Timestamp, req.IsolationLevel = partition, timestamp, 1
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic}}

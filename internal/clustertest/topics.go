@@ -53,7 +53,9 @@ func (c *Cluster) create(t kmsg.CreateTopicsRequestTopic, configs []string) {
 type Partition = kmsg.DescribeTopicPartitionsResponseTopicPartition
 
 // describe returns a topic as this broker sees it.
-func (n *Node) describe(ctx context.Context, topic string) (*kmsg.DescribeTopicPartitionsResponseTopic, error) {
+func (n *Node) describe(
+	ctx context.Context, topic string,
+) (*kmsg.DescribeTopicPartitionsResponseTopic, error) {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}
 	resp, err := req.RequestWith(ctx, n)
@@ -109,8 +111,8 @@ func (c *Cluster) AwaitISR(topic string, partition int32, ids ...int32) {
 	})
 }
 
-// AwaitConverged waits until all replicas of the partition are in sync and their segments hold the same bytes.
-// It does not suit logs that retention or compaction has shortened, which replicas do independently.
+// AwaitConverged waits until all replicas of the partition are in sync and their segments hold the same
+// bytes. It does not suit logs that retention or compaction has shortened, which replicas do independently.
 func (c *Cluster) AwaitConverged(topic string, partition int32) {
 	c.t.Helper()
 	p := c.AwaitPartition(topic, partition, func(p Partition) bool { return len(p.ISR) == len(p.Replicas) })

@@ -126,9 +126,10 @@ func (k *Kafka) checkTransactions() {
 }
 
 func (k *Kafka) fullyReplicated() bool {
-	return !slices.ContainsFunc(k.controller.committed.Topic(kafkaTopic).Partitions, func(p *meta.Partition) bool {
-		return p.Leader == meta.NoNode || len(p.ISR) < len(p.Replicas) || p.Reassigning()
-	})
+	return !slices.ContainsFunc(k.controller.committed.Topic(kafkaTopic).Partitions,
+		func(p *meta.Partition) bool {
+			return p.Leader == meta.NoNode || len(p.ISR) < len(p.Replicas) || p.Reassigning()
+		})
 }
 
 // converged reports whether the clients are done and all replicas have committed the same log.

@@ -8,7 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// replicaEntry is a batch that takes one offset. Replicas share entries, so equal pointers mean equal records.
+// replicaEntry is a batch that takes one offset. Replicas share entries, so equal pointers mean equal
+// records.
 type replicaEntry struct {
 	epoch   batch.Epoch
 	batch   batch.View     // of a client, or a marker; nil in the coordinator's partition

@@ -68,7 +68,8 @@ func (r *kafkaReplica) serveMarker(m txn.Markers, coordinatorEpoch int32, reply 
 		key[3] = 1
 	}
 	r.append(&replicaEntry{batch: buildBatch(batch.Meta{
-		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, BaseSequence: -1, Transactional: true, Control: true,
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, BaseSequence: -1, Transactional: true,
+		Control: true,
 	}, batch.Record{Key: key, Value: value})})
 	r.awaitCommit(r.log.end(), reply)
 }
