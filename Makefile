@@ -1,7 +1,7 @@
 # Kalda: every command a developer needs. `make check` is what CI runs.
 GO   ?= go
 LINT := $(GO) tool -modfile=tools/go.mod golangci-lint
-RACE := ./internal/wire/... ./internal/server/... ./internal/disk/... ./internal/sim/...
+RACE := ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/... ./internal/sim/...
 T    ?= 60s
 SEED ?=
 RUNS ?= 200
@@ -43,7 +43,7 @@ cover: ## what tests reach of cores and disk, no less than tools/coverage.txt; R
 	tools/cover.sh $(RAISE)
 
 sim: ## the seeded cluster: RUNS=200 seeds, or one: SEED=7
-	$(GO) test -count=1 ./internal/sim -sim.seeds=$(RUNS) $(if $(SEED),-run TestKRaft -sim.seed=$(SEED))
+	$(GO) test -count=1 -timeout 0 ./internal/sim -sim.seeds=$(RUNS) $(if $(SEED),-run 'TestKRaft|TestKafka$$' -sim.seed=$(SEED))
 
 compat: ## every client, Apache's tools, and the disk both ways (needs java, mvn, python3, node, npm)
 	test/compat/run

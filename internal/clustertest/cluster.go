@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/server/storage"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
@@ -127,12 +128,34 @@ const (
 // PowerOff cuts the power of the nodes at the same instant. Their peers notice only silence.
 func (c *Cluster) PowerOff(seed uint64, nodes ...*Node) {
 	for _, n := range nodes {
-		c.Net.Host(n.Host).PowerOff()
+		n.network.PowerOff()
 		n.freeze("power off")
 	}
 	for _, n := range nodes {
 		n.reap()
 		n.Disk = n.Disk.Crash(seed)
+	}
+}
+
+// PowerOffMidWrite is PowerOff in the middle of the first node's work: after that many more of its disk
+// operations, or after a second if it makes too few. On the virtual clock, PowerOff alone finds every node
+// at rest, never between a write and its sync.
+func (c *Cluster) PowerOffMidWrite(seed uint64, operations int, nodes ...*Node) {
+	ctx, reached := context.WithTimeout(c.t.Context(), time.Second)
+	defer reached()
+	p, crashed := nodes[0].process, make(chan *vfs.Mem, 1)
+	disk := nodes[0].Disk
+	p.disk.Watch(func(int, vfs.Op, string) {
+		if operations--; operations == -1 {
+			p.host.PowerOff()
+			crashed <- disk.Crash(seed)
+			reached()
+		}
+	})
+	<-ctx.Done()
+	p.disk.Watch(nil)
+	if c.PowerOff(seed, nodes...); len(crashed) > 0 {
+		nodes[0].Disk = <-crashed
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
 // Roles is a value of process.roles.
@@ -34,6 +35,7 @@ type Node struct {
 	Format     storage.Options // how a start formats an empty Disk
 
 	cluster *Cluster
+	network *memnet.Host   // of the latest boot
 	config  *config.Server // of the latest start
 	process *process       // the latest; nil before the first start
 }
@@ -44,7 +46,7 @@ func (c *Cluster) Add(id int32, roles Roles, properties ...string) *Node {
 		ID: id, Roles: roles, Host: fmt.Sprint("node", len(c.Nodes)+1), Properties: properties,
 		Disk: vfs.NewMem(), Format: storage.Options{ClusterID: ClusterID}, cluster: c,
 	}
-	c.Net.Host(n.Host)
+	n.network = c.Net.Host(n.Host)
 	c.Nodes = append(c.Nodes, n)
 	return n
 }

@@ -56,7 +56,7 @@ func (n *Node) Launch() {
 	var running context.Context
 	p.alive, p.crash = context.WithCancel(context.Background())
 	running, p.stop = context.WithCancel(p.alive)
-	n.process = p
+	n.process, n.network = p, p.host
 	go p.run(running, node.Options{
 		Config: n.config, Logs: obs.NewLogs(processLog{n, p.alive}, slog.LevelInfo), FS: p.disk, Network: p.host,
 	})

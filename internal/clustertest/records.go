@@ -54,7 +54,8 @@ func (n *Node) read(ctx context.Context, topic string, partition int32) (records
 	for next < end {
 		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes, req.IsolationLevel = partition, next, 1<<20, 1
-		req.Topics = []kmsg.FetchRequestTopic{{TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		req.Topics = []kmsg.FetchRequestTopic{{TopicID: t.TopicID}}
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 		resp, err := req.RequestWith(ctx, n)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)

@@ -22,7 +22,6 @@ type Workload struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	clients    sync.WaitGroup
-	writing    chan struct{} // see AwaitWrite
 
 	mu       sync.Mutex
 	writes   []*workloadWrite // a record's value is its index here
@@ -39,7 +38,7 @@ type workloadWrite struct {
 // StartWorkload starts the clients on an existing, empty topic.
 func (c *Cluster) StartWorkload(topic string, partitions int32) *Workload {
 	c.t.Helper()
-	w := &Workload{cluster: c, topic: topic, partitions: partitions, writing: make(chan struct{})}
+	w := &Workload{cluster: c, topic: topic, partitions: partitions}
 	w.ctx, w.cancel = context.WithCancel(c.t.Context())
 	producer := c.Producer()
 	consumer := c.Client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -80,15 +79,8 @@ func (w *Workload) newWrite(write *workloadWrite) (records []*kgo.Record) {
 		}
 		w.writes = append(w.writes, write)
 	})
-	select {
-	case w.writing <- struct{}{}:
-	default:
-	}
 	return records
 }
-
-// AwaitWrite waits until a producer begins a write.
-func (w *Workload) AwaitWrite() { <-w.writing }
 
 func (w *Workload) produce(client *kgo.Client) {
 	defer client.Close()

@@ -42,7 +42,7 @@ func (h *Host) PowerOff() { h.halt(poweredOff) }
 
 func (h *Host) halt(state hostState) {
 	h.net.update(func() {
-		if h.state != running {
+		if h.state == poweredOff || h.net.hosts[h.name] != h {
 			return
 		}
 		h.state = state
