@@ -360,7 +360,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "offsets.topic.replication.factor", Type: Short, Default: "3", Valid: "1..",
-		Doc: "Replicas of __consumer_offsets when it is created, as far as there are brokers.",
+		Doc: "Replicas of __consumer_offsets. A lone node starts with one and adds more as brokers join.",
 	},
 	{
 		Name: "offsets.topic.segment.bytes", Type: Int, Default: "104857600", Valid: "1..",

@@ -53,7 +53,7 @@ var transactionKeys = []Key{
 	},
 	{
 		Name: "share.coordinator.state.topic.replication.factor", Type: Short, Default: "3", Valid: "1..",
-		Doc: "Replicas of __share_group_state when it is created.",
+		Doc: "Replicas of __share_group_state. A lone node starts with one and adds more as brokers join.",
 	},
 	{
 		Name: "share.coordinator.state.topic.segment.bytes", Type: Int, Default: "104857600",
@@ -101,7 +101,7 @@ var transactionKeys = []Key{
 	},
 	{
 		Name: "transaction.state.log.replication.factor", Type: Short, Default: "3", Valid: "1..",
-		Doc: "Replicas of __transaction_state when it is created, as far as there are brokers.",
+		Doc: "Replicas of __transaction_state. A lone node starts with one and adds more as brokers join.",
 	},
 	{
 		Name: "transaction.state.log.segment.bytes", Type: Int, Default: "104857600", Valid: "1..",

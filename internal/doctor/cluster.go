@@ -196,7 +196,7 @@ func (x *examination) clusterFactors(brokers int) {
 		}
 		what := "topics can't be made with it"
 		if c.s == Warning {
-			what = "the internal topic gets fewer replicas"
+			what = "only a lone node creates the internal topic with fewer replicas; a cluster waits for brokers"
 		}
 		x.add(c.s, "replication", x.file(c.key), fmt.Sprintf("%s=%d, and %d brokers are alive: "+
 			"%s", c.key, n, brokers, what),
