@@ -172,3 +172,21 @@ func TestRemoteCoordinatorRefusesAWrite(t *testing.T) {
 		refused(p, kerr.NotEnoughReplicas)
 	})
 }
+
+// The next transaction's first batch reaches the leader before the previous transaction's marker.
+func TestNextTransactionOvertakesTheMarker(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn(txnStateTopic, []int32{3})
+		c.CreateTopicOn(offsetsTopic, []int32{3})
+		c.CreateTopicOn("t", []int32{5})
+		p := newTxnProducer(t, c, true)
+		p.write(1)
+		c.Net.Partition("node3", "node5")
+		p.end(true)
+		time.AfterFunc(50*time.Millisecond, c.Net.Heal)
+		resp := askLeader(c, "t", p.produceRequest(2), func(*kmsg.ProduceResponse) int16 { return 0 })
+		if code := kerr.Code(resp.Topics[0].Partitions[0].ErrorCode); code != kerr.None {
+			t.Fatal(code)
+		}
+	})
+}

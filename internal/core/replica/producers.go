@@ -116,11 +116,14 @@ func (p *Producers) Check(v batch.View, g Guard) Verdict {
 		if e := known.find(v); e != nil {
 			return Verdict{Duplicate: true, Base: e.baseOffset(), Timestamp: e.timestamp}
 		}
+		if v.ProducerEpoch() < known.epoch { // Clients recover from this, unlike from INVALID_TXN_STATE.
+			return Verdict{Code: kerr.InvalidProducerEpoch}
+		}
 	}
 	if v.Transactional() && !known.inTxn(v.ProducerEpoch()) && !p.verified(id, g) {
 		return Verdict{Code: kerr.InvalidTxnState}
 	}
-	if v.Transactional() && known == nil && v.BaseSequence() != 0 && p.guards[id].fresh {
+	if v.Transactional() && known == nil && p.overtakes(v) {
 		return Verdict{Code: kerr.OutOfOrderSequenceNumber} // one before it was refused, and will come again
 	}
 	return Verdict{Code: known.check(v)}
@@ -132,10 +135,10 @@ func (p *Producers) CheckOwn(v batch.View, g Guard) kerr.Code {
 	switch {
 	case v.ProducerID() < 0:
 		return kerr.None
-	case v.Transactional() && !known.inTxn(v.ProducerEpoch()) && !p.verified(v.ProducerID(), g):
-		return kerr.InvalidTxnState
 	case known != nil && v.ProducerEpoch() < known.epoch:
 		return kerr.InvalidProducerEpoch
+	case v.Transactional() && !known.inTxn(v.ProducerEpoch()) && !p.verified(v.ProducerID(), g):
+		return kerr.InvalidTxnState
 	}
 	return kerr.None
 }
@@ -161,8 +164,6 @@ func (p *producer) check(v batch.View) kerr.Code {
 	}
 	epoch := v.ProducerEpoch()
 	switch {
-	case epoch < p.epoch:
-		return kerr.InvalidProducerEpoch
 	case epoch > p.epoch:
 		if v.BaseSequence() != 0 && p.epoch != noEpoch {
 			return kerr.OutOfOrderSequenceNumber
@@ -202,7 +203,7 @@ func (p *Producers) Append(v batch.View) *Aborted {
 		known.epoch, known.n = epoch, 0
 	}
 	known.remember(entryOf(v))
-	delete(p.guards, id)
+	p.dropGuard(v)
 	if v.Transactional() && known.txnFirst < 0 {
 		known.txnFirst = v.BaseOffset()
 		p.open = insert(p.open, txn{id: id, first: known.txnFirst, last: -1})
@@ -234,7 +235,7 @@ func (p *Producers) end(known *producer, v batch.View) *Aborted {
 		known.epoch, known.n = epoch, 0
 	}
 	known.coordinatorEpoch = coordinatorEpoch
-	delete(p.guards, known.id)
+	p.dropGuard(v)
 	first := known.txnFirst
 	if first < 0 {
 		return nil

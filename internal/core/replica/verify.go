@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"math"
+
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
@@ -14,10 +16,23 @@ type Guard uint64
 // Trusted is the guard of batches that need none: verification is off.
 const Trusted Guard = 1<<64 - 1
 
+// maxFailedGuards bounds the entries that are kept after a failed verification.
+const maxFailedGuards = 1000
+
 type guard struct {
-	id    Guard
-	since int64 // ms
-	fresh bool  // the producer has a new epoch for each transaction: its first sequence is 0
+	id     Guard // 0 once every verification that used it has failed
+	users  int   // those verifications
+	since  int64 // ms
+	epoch  int16 // the highest that was verified
+	fresh  bool  // the producer has a new epoch for each transaction: its first sequence is 0
+	lowest int32 // of the sequences seen in epoch
+}
+
+// outlives reports whether a batch or marker of an epoch belongs to an earlier transaction than the guard.
+// Under transaction.version 2 a marker carries the next transaction's epoch, and may arrive after that
+// transaction's first batch.
+func (g guard) outlives(epoch int16, marker bool) bool {
+	return g.epoch > epoch || marker && g.fresh && g.epoch == epoch
 }
 
 // Verify says whether the producer's transaction must be verified before its next batch is appended, and the
@@ -26,20 +41,58 @@ func (p *Producers) Verify(id int64, epoch int16, fresh bool, now int64) (g Guar
 	if p.byID[id].inTxn(epoch) {
 		return 0, false
 	}
-	if old, pending := p.guards[id]; pending {
-		return old.id, true
-	}
 	if p.guards == nil {
 		p.guards = map[int64]guard{}
 	}
-	p.lastGuard++
-	p.guards[id] = guard{p.lastGuard, now, fresh}
-	return p.lastGuard, true
+	entry, found := p.guards[id]
+	if !found || epoch > entry.epoch || entry.id == 0 && epoch != entry.epoch {
+		entry.epoch, entry.lowest = epoch, math.MaxInt32
+	}
+	if epoch == entry.epoch {
+		entry.fresh, entry.since = fresh, now
+	}
+	if entry.id == 0 {
+		p.lastGuard++
+		entry.id = p.lastGuard
+	}
+	entry.users++
+	p.guards[id] = entry
+	return entry.id, true
 }
 
-// Unverified ends a verification that failed.
+// NoteSequence records the batch that Verify was called for. If its verification fails, the batches that the
+// producer sent behind it must not overtake its retry, although the producer is unknown here.
+func (p *Producers) NoteSequence(v batch.View) {
+	if g, found := p.guards[v.ProducerID()]; found && g.epoch == v.ProducerEpoch() {
+		g.lowest = min(g.lowest, v.BaseSequence())
+		p.guards[v.ProducerID()] = g
+	}
+}
+
+// overtakes reports whether an unknown producer has an earlier batch than v outstanding.
+func (p *Producers) overtakes(v batch.View) bool {
+	g, found := p.guards[v.ProducerID()]
+	return found && (g.fresh && v.BaseSequence() != 0 || v.BaseSequence() > g.lowest)
+}
+
+// dropGuard ends the verifications of the transaction that an appended batch or marker belongs to.
+func (p *Producers) dropGuard(v batch.View) {
+	if g, found := p.guards[v.ProducerID()]; found && !g.outlives(v.ProducerEpoch(), v.Control()) {
+		delete(p.guards, v.ProducerID())
+	}
+}
+
+// Unverified ends a verification that failed. The guard stays valid for a retry that is being verified too.
 func (p *Producers) Unverified(id int64, g Guard) {
-	if p.guards[id].id == g {
+	entry, found := p.guards[id]
+	if !found || entry.id != g {
+		return
+	}
+	if entry.users--; entry.users == 0 {
+		entry.id = 0
+	}
+	p.guards[id] = entry
+	if entry.id == 0 && (entry.lowest == math.MaxInt32 || len(p.guards) > maxFailedGuards) {
 		delete(p.guards, id)
 	}
 }

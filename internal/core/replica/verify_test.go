@@ -133,3 +133,43 @@ func TestProducers_CheckOwn(t *testing.T) {
 		t.Errorf("of an older epoch: %v", got)
 	}
 }
+
+func TestProducers_GuardOutlivesThePreviousMarker(t *testing.T) {
+	p := NewProducers(0)
+	p.Append(made(t, 1, 0, 0, 1, 0, inTxn))
+	next := made(t, 1, 1, 0, 1, 2, inTxn)
+	g, _ := p.Verify(1, 1, true, 0)
+	p.Append(made(t, 1, 1, commit, 1, 1, marker))
+	if got := p.Check(next, g); got.Code != kerr.None {
+		t.Errorf("after the previous transaction's marker: %v", got.Code)
+	}
+	p.Append(made(t, 1, 2, abort, 1, 2, marker))
+	if got := p.Check(next, g); got.Code != kerr.InvalidProducerEpoch || len(p.guards) > 0 {
+		t.Errorf("after its own marker: %v, %d guards", got.Code, len(p.guards))
+	}
+}
+
+func TestProducers_UnreachableCoordinator(t *testing.T) {
+	p := NewProducers(0)
+	verify := func(v batch.View) Guard {
+		g, _ := p.Verify(v.ProducerID(), 0, false, 0)
+		p.NoteSequence(v)
+		return g
+	}
+	first, second := made(t, 1, 0, 5, 1, 0, inTxn), made(t, 1, 0, 6, 1, 0, inTxn)
+	p.Unverified(1, verify(first))
+	if got := p.Check(second, verify(second)); got.Code != kerr.OutOfOrderSequenceNumber {
+		t.Errorf("the second batch overtook the first: %v", got.Code)
+	}
+	timedOut, retry := verify(first), verify(first)
+	p.Unverified(1, timedOut)
+	if got := p.Check(first, retry); got.Code != kerr.None {
+		t.Errorf("the retry failed with the attempt before it: %v", got.Code)
+	}
+	for id := range int64(2 * maxFailedGuards) {
+		p.Unverified(id, verify(made(t, id, 0, 0, 1, 0, inTxn)))
+	}
+	if len(p.guards) > maxFailedGuards {
+		t.Errorf("%d failed verifications are remembered", len(p.guards))
+	}
+}

@@ -51,7 +51,8 @@ func (f *shareFetch) answer(r *wire.Request) {
 func (f *shareFetch) told() []*sharePart {
 	var told []*sharePart
 	for _, p := range f.parts {
-		if p.acked || p.code != kerr.None || len(p.got) > 0 || p.fetch && f.req.ShareSessionEpoch == sharepartition.InitialEpoch {
+		if p.acked || p.code != kerr.None || len(p.got) > 0 || p.fetch &&
+			f.req.ShareSessionEpoch == sharepartition.InitialEpoch {
 			told = append(told, p)
 		}
 	}

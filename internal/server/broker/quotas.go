@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/wire"
@@ -96,12 +98,16 @@ func (b *Broker) Quotas() wire.Quotas { return &b.quotas }
 // On tells whether any quota on requests is set.
 func (q *quotas) On() bool { return q.limits.Load().Any(quota.Request) }
 
-// keyWriteTxnMarkers is of brokers among themselves: no client's quota is for it.
-const keyWriteTxnMarkers = 27
+// isInterBroker reports whether only brokers send a request. Client quotas do not apply to those.
+func isInterBroker(r *wire.Request) bool {
+	key := kmsg.Key(r.Key)
+	return key == kmsg.WriteTxnMarkers || key == kmsg.AddPartitionsToTxn && r.Version >= batchedAdds ||
+		key >= kmsg.InitializeShareGroupState && key <= kmsg.ReadShareGroupStateSummary
+}
 
 // Busy charges a request's time, as percents of one thread's.
 func (q *quotas) Busy(r *wire.Request, busy time.Duration) time.Duration {
-	if r.Key == keyWriteTxnMarkers || !q.On() {
+	if isInterBroker(r) || !q.On() {
 		return 0
 	}
 	return q.charge(quota.Request, r, busy.Seconds()*100)

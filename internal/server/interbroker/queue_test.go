@@ -22,7 +22,7 @@ import (
 func silentBroker(t *testing.T) (cfg Config, fence func()) {
 	network := memnet.New()
 	server, err := wire.Listen(wire.Config{
-		Network: network.Host("b"), Listeners: []wire.Listener{{Name: "INTERNAL", Addr: "b:9092"}},
+		Network: network.Host("b"), Listeners: []wire.Listener{{Name: "INTERNAL", Host: "b", Port: 9092}},
 	})
 	if err != nil {
 		t.Fatal(err)

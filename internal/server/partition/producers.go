@@ -212,6 +212,9 @@ func (p *Partition) BeginVerification(producer int64, epoch int16, adds bool, v 
 		return 0, false, kerr.None
 	}
 	g, needed = p.producers.Verify(producer, epoch, adds, p.env.Now().UnixMilli())
+	if needed && v != nil {
+		p.producers.NoteSequence(v)
+	}
 	return g, needed, kerr.None
 }
 

@@ -14,7 +14,8 @@ import (
 //
 // A dead letter can be written twice, if a response is lost or the leader fails before it has archived.
 
-// deadLetterQueues holds the dead letters in flight. group.share.partition.max.record.locks bounds each queue.
+// deadLetterQueues holds the dead letters in flight. group.share.partition.max.record.locks bounds each
+// queue.
 type deadLetterQueues struct {
 	mu      sync.Mutex
 	byKey   map[share.Key]*deadLetterQueue
