@@ -298,14 +298,18 @@ func (e ensemble) checkDigests() {
 	c := connect(t, e, waitLimit)
 	defer c.closeSession()
 	// Servers remember the digest after every 128th transaction.
-	for first := true; first || c.zxid%128 != 0; first = false {
+	for range 128 {
 		c.retry(jute.OpSetData, &jute.SetDataRequest{Path: "/", Version: -1}, nil)
 	}
-	at := fmt.Sprintf("%x:", int64(c.zxid))
+	at := fmt.Sprintf("%x:", int64(c.zxid-c.zxid%128))
+	leader := e.serve()
 	for _, s := range e {
+		// Between two of Apache's servers, replaying over a fuzzy SNAP counts as a mismatch although it converges.
+		fuzzy := (*control || s.kind == apache && leader.kind == apache) && syncMessages["SNAP"].MatchString(s.log())
 		eventually(t, func() error {
 			got, want := field(s.word("hash"), at), field(e[0].word("hash"), at)
-			if mismatches := field(s.word("mntr"), "zk_digest_mismatches_count"); got == "" || got != want || mismatches != "0" {
+			mismatches := field(s.word("mntr"), "zk_digest_mismatches_count")
+			if got == "" || got != want || mismatches != "0" && !fuzzy {
 				return fmt.Errorf("server %d at %s digest %q, want %q; %q mismatches", s.id, at, got, want, mismatches)
 			}
 			return nil
