@@ -61,7 +61,7 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 	}
 	found, err := zklog.Inspect(zklog.Options{
 		FS: x.host.FS, DataDir: z.DataDir, LogDir: z.DataLogDir, TrustEmpty: z.Bool("snapshot.trust.empty"),
-		Live: running,
+		NoAutoCreate: !z.Bool("datadir.autocreate"), Live: running,
 	})
 	switch {
 	case err != nil:

@@ -86,7 +86,10 @@ func TestZKTxnLog_RecoverAndChop(t *testing.T) {
 	if _, errs, code := runZK(t, "", dump.ZKTxnLog, "-c", file, "-z", "0x25"); code != 0 {
 		t.Errorf("%d %s", code, errs)
 	}
-	if out, _, _ := runZK(t, "", dump.ZKTxnLog, file); !strings.Contains(out, "EOF reached after 2 txns.") {
+	if after, _ := os.ReadFile(file); !bytes.Equal(after, whole) {
+		t.Error("chopping changed the original")
+	}
+	if out, _, _ := runZK(t, "", dump.ZKTxnLog, file+".chopped37"); !strings.Contains(out, "EOF reached after 2 txns.") {
 		t.Error(out)
 	}
 	if _, errs, code := runZK(t, "", dump.ZKTxnLog, file+"x"); code != 1 || !strings.HasPrefix(errs, "File doesn't exist") {

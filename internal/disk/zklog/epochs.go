@@ -96,24 +96,6 @@ func (s *Store) StoreEpoch(e Epoch, n int64) error {
 	return nil
 }
 
-// MyID reads the server's id; ok is false if there is no such file.
-func (s *Store) MyID() (id int64, ok bool, err error) {
-	path := filepath.Join(s.opts.DataDir, "myid")
-	b, err := vfs.ReadFile(s.fs, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, false, nil
-	}
-	if err != nil {
-		return 0, false, err
-	}
-	text, _, _ := strings.Cut(string(b), "\n")
-	id, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-	if err != nil || id < 0 || id > 255 {
-		return 0, false, fmt.Errorf("%s: %q is no server id: a number from 0 to 255 is expected", path, text)
-	}
-	return id, true, nil
-}
-
 // TakeInitialize reports whether the directory holds the mark that an empty database is meant, and removes
 // it.
 func (s *Store) TakeInitialize() (bool, error) {

@@ -43,6 +43,9 @@ func (s *Store) checkLayout() error {
 		{snapPrefix, "dataDir", s.snapDir, s.logDir},
 		{logPrefix, "dataLogDir", s.logDir, s.snapDir},
 	} {
+		if s.opts.NoAutoCreate && s.isMissing(kind.home) {
+			return fmt.Errorf("missing data directory %s, and datadir.autocreate is false: create it", kind.home)
+		}
 		files, err := list(s.fs, kind.home, kind.prefix)
 		if err != nil {
 			return err
@@ -65,6 +68,24 @@ func (s *Store) checkLayout() error {
 		}
 	}
 	return nil
+}
+
+// checkLogSuffixes refuses a newest log that exists only as, say, log.1f.fixed. Apache's server would read
+// that file, and without a manifest nothing else shows that it is needed.
+func (s *Store) checkLogSuffixes() error {
+	logs, err := list(s.fs, s.logDir, logPrefix)
+	if err != nil || s.isMissing(s.logDir) {
+		return err
+	}
+	entries, err := s.fs.ReadDir(s.logDir)
+	for _, e := range entries {
+		zxid, _, ok := parseName(strings.TrimSuffix(e.Name(), filepath.Ext(e.Name())), logPrefix)
+		if ok && (len(logs) == 0 || zxid > logs[len(logs)-1].zxid) {
+			return fmt.Errorf("%s seems to be the newest log: restore it as %s, or move it to another directory",
+				filepath.Join(s.logDir, e.Name()), logName(zxid))
+		}
+	}
+	return err
 }
 
 // inspection is one read-only pass over the data directory.
@@ -131,7 +152,7 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 func (in *inspection) loadSnapshot(r Restorer, files []file, optional bool) error {
 	var damaged error
 	for _, f := range slices.Backward(files[max(0, len(files)-maxSnapshots):]) {
-		info, err := in.store.readSnapshot(f, r.Begin())
+		info, err := readNamedSnapshot(in.store.fs, f, r.Begin())
 		if err == nil {
 			in.Snapshot, in.Info, in.Last = f.path, info, info.Zxid
 			return r.Loaded(info)
@@ -156,6 +177,9 @@ func (in *inspection) loadSnapshot(r Restorer, files []file, optional bool) erro
 // loadRequirements adds the manifest's requirements, and drops all that the snapshot satisfies.
 func (in *inspection) loadRequirements() error {
 	durable, err := in.store.loadManifest(in.manifest.Epochs)
+	if err == nil && len(durable) == 0 {
+		err = in.store.checkLogSuffixes()
+	}
 	for _, zxid := range durable {
 		if zxid <= in.Last {
 			in.manifest.add(zxid)

@@ -60,6 +60,9 @@ func TestInspect(t *testing.T) {
 		"a renamed snapshot": {func(fsys vfs.FS, _ *Options) error {
 			return fsys.Rename(dir+"snapshot.0", dir+"snapshot.300000002")
 		}, "renamed from snapshot.0"},
+		"a suffix on Apache's newest log": {func(fsys vfs.FS, _ *Options) error {
+			return errors.Join(fsys.Remove(dir+ManifestName), fsys.Rename(dir+"log.300000002", dir+"log.300000002.fixed"))
+		}, "restore it as log.300000002"},
 		"a renamed log": {func(fsys vfs.FS, _ *Options) error {
 			return fsys.Rename(dir+"log.100000001", dir+"log.1")
 		}, "renamed from log.100000001"},

@@ -65,7 +65,7 @@ func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	}
 	oldest, found := len(snaps), 0
 	for i := len(snaps) - 1; i >= 0 && found < keep; i-- {
-		if _, err := readSnapshotFile(fsys, snaps[i], discard{}); err == nil {
+		if _, err := readNamedSnapshot(fsys, snaps[i], discard{}); err == nil {
 			oldest, found = i, found+1
 		} else if !errors.Is(err, ErrCorrupt) {
 			return nil, err

@@ -142,7 +142,7 @@ func TestPurgeDirs(t *testing.T) {
 		}
 	}
 	var whole bytes.Buffer
-	if err := new(tree).snapshot().Encode(&whole); err != nil {
+	if err := (&tree{last: 0x50}).snapshot().Encode(&whole); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"snapshot.5", "snapshot.20", "snapshot.30", "snapshot.50"} {
@@ -150,6 +150,8 @@ func TestPurgeDirs(t *testing.T) {
 	}
 	write(snaps, "snapshot.60", whole.Bytes()[:whole.Len()-3]) // torn
 	write(snaps, "snapshot.70", nil)
+	write(snaps, "snapshot.80", whole.Bytes()) // renamed
+	write(snaps, "snapshot.40", append(make([]byte, 8), whole.Bytes()[8:]...))
 	write(snaps, "snapshot.35.gz", []byte("no such compression"))
 	write(snaps, "snapshot.xyz", whole.Bytes())
 	for _, name := range []string{"log.1", "log.6", "log.1f", "log.21", "log.51"} {
@@ -244,5 +246,24 @@ func TestSnapshots(t *testing.T) {
 	}
 	if err := errors.Join(s.Roll(), s.Sync(), s.Roll(), s.Sync()); err != nil || s.FileSize() != 0 {
 		t.Errorf("%d bytes after a roll: %v", s.FileSize(), err)
+	}
+}
+
+func TestChop_CopiesWhatPrecedesDamage(t *testing.T) {
+	path := logFile(t, 5)
+	records, scanErr := scanAll(path)
+	b, err := os.ReadFile(path)
+	must(t, scanErr, err)
+	clear(b[records[2].At:records[3].At])
+	must(t, os.WriteFile(path, b, 0o600))
+	if _, err := Chop(path, path+".new", 5); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("beyond the damage: %v", err)
+	}
+	n, err := Chop(path, path+".new", 2)
+	if chopped, _ := os.ReadFile(path + ".new"); err != nil || n != 2 || !bytes.Equal(chopped, b[:records[2].At]) {
+		t.Errorf("%d records in %d bytes: %v", n, len(chopped), err)
+	}
+	if _, err := Chop(path, path+".new", 1); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("over an existing file: %v", err)
 	}
 }

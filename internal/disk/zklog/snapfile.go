@@ -145,8 +145,9 @@ func looksWhole(fsys vfs.FS, f file) (bool, error) {
 	return bytes.Equal(got, want), nil
 }
 
-func (s *Store) readSnapshot(f file, v SnapshotVisitor) (*SnapshotInfo, error) {
-	info, err := readSnapshotFile(s.fs, f, v)
+// readNamedSnapshot also verifies that the file holds all that its name promises.
+func readNamedSnapshot(fsys vfs.FS, f file, v SnapshotVisitor) (*SnapshotInfo, error) {
+	info, err := readSnapshotFile(fsys, f, v)
 	if err == nil && info.Last != nil && *info.Last < f.zxid {
 		return nil, corrupt(f.path, 0, "it ends at %v and was renamed from %s", *info.Last, snapName(*info.Last))
 	}

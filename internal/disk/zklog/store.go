@@ -136,9 +136,6 @@ func (s *Store) makeDir(dir string) error {
 	if _, err := s.fs.Stat(dir); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if s.opts.NoAutoCreate {
-		return fmt.Errorf("missing data directory %s, and zookeeper.datadir.autocreate is false: create it", dir)
-	}
 	// What holds a new directory has to be synced, up to what was there already.
 	holders := []string{dir}
 	for d := filepath.Dir(dir); ; d = filepath.Dir(d) {

@@ -53,23 +53,14 @@ func TestOpen_Refuses(t *testing.T) {
 	}
 }
 
-// TestSmallFiles: the server's id, the mark of an empty start.
-func TestSmallFiles(t *testing.T) {
+// The mark of an intended empty start counts once.
+func TestTakeInitialize(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := open(t, fsys)
 	write := func(name, text string) {
 		t.Helper()
 		if err := vfs.WriteNew(fsys, "/d/"+name, []byte(text), true); err != nil {
 			t.Fatal(err)
-		}
-	}
-	if id, ok, err := s.MyID(); id != 0 || ok || err != nil {
-		t.Errorf("%d %v %v", id, ok, err)
-	}
-	for text, want := range map[string]int64{"3": 3, " 17 \nmore": 17, "255\n": 255, "256": -1, "-1": -1, "": -1, "x": -1} {
-		write("myid", text)
-		if id, ok, err := s.MyID(); want >= 0 && (id != want || !ok || err != nil) || want < 0 && err == nil {
-			t.Errorf("%q: %d %v %v", text, id, ok, err)
 		}
 	}
 	write("initialize", "")

@@ -70,7 +70,7 @@ func (s *Store) newestValid(snapshots []file, limit jute.Zxid) (jute.Zxid, error
 		if f.zxid > limit {
 			continue
 		}
-		if _, err := s.readSnapshot(f, discard{}); !errors.Is(err, ErrCorrupt) {
+		if _, err := readNamedSnapshot(s.fs, f, discard{}); !errors.Is(err, ErrCorrupt) {
 			return f.zxid, err
 		}
 	}

@@ -26,6 +26,8 @@ const zkTxnLogUsage = `usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zx
  -z,--zxid <arg>   Used with chop. Zxid to which to chop.
 `
 
+const txnLogHeading = "ZooKeeper Transactional Log File with dbid 0 txnlog format version 2"
+
 // txnLogTool is a command line of zkTxnLogToolkit.
 type txnLogTool struct {
 	env                         *cli.Env
@@ -87,7 +89,7 @@ func (t *txnLogTool) run() error {
 			return fmt.Errorf("Recovery file %s already exists or not writable", fixed)
 		}
 	}
-	fmt.Fprintln(t.env.Out, "ZooKeeper Transactional Log File with dbid 0 txnlog format version 2")
+	fmt.Fprintln(t.env.Out, txnLogHeading)
 	if err := zklog.Scan(t.file, t.show); err != nil {
 		return err
 	}
@@ -138,26 +140,17 @@ func (t *txnLogTool) fix(line string) error {
 	return nil
 }
 
-// cut drops what is after a transaction.
+// cut writes a copy of the log that ends with a transaction.
 func (t *txnLogTool) cut() error {
 	zxid, err := strconv.ParseUint(t.zxid, 0, 64)
 	if err != nil {
 		return fmt.Errorf("%q is no zxid", t.zxid)
 	}
-	end := int64(-1)
-	err = zklog.Scan(t.file, func(r zklog.Record) error {
-		if r.Zxid == jute.Zxid(zxid) {
-			end = r.End()
-		}
-		return nil
-	})
-	if err != nil {
-		return err
+	records, err := zklog.Chop(t.file, fmt.Sprintf("%s.chopped%d", t.file, zxid), jute.Zxid(zxid))
+	if err == nil {
+		fmt.Fprintf(t.env.Out, "%s\nChopping at %x new log has %d records\n", txnLogHeading, zxid, records)
 	}
-	if end < 0 {
-		return fmt.Errorf("transaction 0x%x is not in %s: nothing was cut off", zxid, t.file)
-	}
-	return os.Truncate(t.file, end)
+	return err
 }
 
 // txnLine is one transaction as Apache's tool prints it.
