@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -60,7 +61,8 @@ func TestAReleasedFolderGrowsToThreeNodesAndOutlivesTheFirst(t *testing.T) {
 				first.Wipe()
 				c.Produce("orders", 0, "d")
 				wantValues(t, c.Consume("orders", 0), "a", "b", "c", "d")
-				offsets, err := c.Admin().FetchOffsets(t.Context(), "billing")
+				survivor := kadm.NewClient(c.Client(kgo.SeedBrokers(c.Node(2).Addr())))
+				offsets, err := survivor.FetchOffsets(t.Context(), "billing")
 				if o, _ := offsets.Lookup("orders", 0); err != nil || o.At != 3 {
 					t.Fatalf("the group's offsets: %v, %v", offsets, err)
 				}
