@@ -66,6 +66,7 @@ func TestProviders(t *testing.T) {
 func TestPathReadings(t *testing.T) {
 	t.Setenv("DISK", "real")
 	for _, c := range []struct{ value, formatted, want, says string }{
+		{" # to do", "", "", "must not be empty"},
 		{"a#b", "", "a#b", ""},
 		{"a # big, fast", "", "a", `using "a"`},
 		{"a # big, fast", "a # big|fast", "a # big,fast", "holds data"},

@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // Key.Valid is a small notation, read only when a value is checked:
@@ -193,21 +194,8 @@ func ParseInt(t Type, s string) (int64, bool) {
 	case Short:
 		size = 16
 	}
-	n, err := strconv.ParseInt(strings.Map(asciiDigit, strings.TrimSpace(s)), 10, size)
+	n, err := strconv.ParseInt(strings.Map(textfile.ASCIIDigit, strings.TrimSpace(s)), 10, size)
 	return n, err == nil
-}
-
-// asciiDigit converts a digit of any script, such as the full-width ones of East Asian keyboards, which Java
-// accepts in numbers. Unicode keeps each script's ten digits in order.
-func asciiDigit(r rune) rune {
-	if r <= unicode.MaxASCII || !unicode.IsDigit(r) {
-		return r
-	}
-	zero := r
-	for unicode.IsDigit(zero - 1) {
-		zero--
-	}
-	return '0' + (r-zero)%10
 }
 
 // ParseFloat accepts what Java's Double.parseDouble does, except NaN. An infinity becomes the largest finite

@@ -111,6 +111,9 @@ func (k *Key) pathReadings(p textfile.Property) [][]string {
 	for _, text := range []string{p.Value, cmp.Or(p.Alternate, p.Value)} {
 		literal := strings.TrimFunc(text, isJavaSpace)
 		uncommented, _ := textfile.CutComment(textfile.Trim(text))
+		if strings.HasPrefix(literal, "# ") { // a comment after an empty value
+			uncommented = ""
+		}
 		if inner := textfile.Unquote(literal); inner != literal {
 			uncommented = inner
 		}

@@ -88,7 +88,7 @@ func splitRows(text string, separator rune) ([]Row, error) {
 // ParseInteger reads a whole number as spreadsheets write it: 1234, '1234, 1234.00, 1,234 or 1 234. It
 // refuses 1.000, which is one or a thousand, and 1.23E+11, which has lost digits.
 func ParseInteger(cell string, bits int) (int64, error) {
-	s := strings.Replace(strings.TrimPrefix(cell, "'"), "−", "-", 1)
+	s := strings.Replace(strings.TrimPrefix(strings.Map(ASCIIDigit, cell), "'"), "−", "-", 1)
 	if at := strings.LastIndexAny(s, ".,"); at > 0 && strings.Trim(s[at+1:], "0") == "" &&
 		strings.IndexByte(s, s[at]) == at {
 		if whole := strings.TrimLeft(s[:at], "+-"); len(s)-at == 4 && len(whole) <= 3 && whole != "0" {

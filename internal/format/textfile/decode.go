@@ -186,3 +186,16 @@ func SplitWords(s string) (out []string) {
 	}
 	return out
 }
+
+// ASCIIDigit converts a digit of any script, such as the full-width ones of East Asian keyboards, which Java
+// accepts in numbers. Unicode keeps each script's ten digits in order.
+func ASCIIDigit(r rune) rune {
+	if r <= unicode.MaxASCII || !unicode.IsDigit(r) {
+		return r
+	}
+	zero := r
+	for unicode.IsDigit(zero - 1) {
+		zero--
+	}
+	return '0' + (r-zero)%10
+}

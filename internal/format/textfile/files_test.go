@@ -75,7 +75,7 @@ func TestParseCSV(t *testing.T) {
 
 func TestParseInteger(t *testing.T) {
 	for cell, want := range map[string]int64{
-		"12": 12, "'012": 12, "12.0": 12, "12,00": 12, "1,234": 1234, "1.000.000": 1e6, "1,000.00": 1000,
+		"12": 12, "１２": 12, "'012": 12, "12.0": 12, "12,00": 12, "1,234": 1234, "1.000.000": 1e6, "1,000.00": 1000,
 		"1\u00a0000": 1000, "−1": -1, "1234.000": 1234,
 	} {
 		if got, err := ParseInteger(cell, 32); got != want || err != nil {

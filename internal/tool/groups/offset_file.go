@@ -35,7 +35,7 @@ func readOffsetFile(warnings io.Writer, path string) ([]plannedOffset, error) {
 		return nil, textfile.InFile(path, err)
 	}
 	f := offsetFile{path: path, warnings: warnings}
-	header := slices.IndexFunc(rows, func(r textfile.Row) bool { return headerColumns(r.Cells) != nil })
+	start := tableStart(rows)
 	var plan []plannedOffset
 	lines := map[resetRow]int{}
 	for i, row := range rows {
@@ -45,7 +45,7 @@ func readOffsetFile(warnings io.Writer, path string) ([]plannedOffset, error) {
 		}
 		r, err := f.parseRow(row.Cells)
 		comment := strings.HasPrefix(row.Cells[0], "#") && (err != nil || r.group == "")
-		if comment || err != nil && i < header {
+		if comment || row.Cells[0] == "```" || err != nil && i < start {
 			f.warn(row.Line, "skipping a title or comment")
 			continue
 		}
@@ -63,6 +63,12 @@ func readOffsetFile(warnings io.Writer, path string) ([]plannedOffset, error) {
 
 func (f *offsetFile) warn(line int, format string, args ...any) {
 	fmt.Fprintf(f.warnings, "WARN %s:%d: %s\n", f.path, line, fmt.Sprintf(format, args...))
+}
+
+// tableStart is the index of the header or, without one, of the first row that has several cells.
+func tableStart(rows []textfile.Row) int {
+	return max(slices.IndexFunc(rows, func(r textfile.Row) bool { return headerColumns(r.Cells) != nil }),
+		slices.IndexFunc(rows, func(r textfile.Row) bool { return len(r.Cells) > 1 }))
 }
 
 // headerColumns returns the position of each column that we need, or nil if the cells are not a header.
@@ -125,6 +131,9 @@ func (g *groupsRun) loadOffsetFile(ids []string) (err error) {
 		return nil
 	}
 	g.planned, err = readOffsetFile(g.Err, f.path)
+	if err == nil && len(g.planned) == 0 {
+		f.warn(1, "the file has no offsets")
+	}
 	mentioned := map[string]bool{"": true}
 	for _, r := range g.planned {
 		if !mentioned[r.group] && !slices.Contains(ids, r.group) {

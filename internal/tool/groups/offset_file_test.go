@@ -13,6 +13,7 @@ func TestReadOffsetFile(t *testing.T) {
 		"\ufefft,0,12\r\ng,t,1,13":                                      "[{{ t 0 12} 1} {{g t 1 13} 2}]",
 		"My plan;;\n;;\nNew offset;Note;Topic;Partition\n1 200;x;t;0,0": "[{{ t 0 1200} 4}] <nil> WARN p:1: skipping a title",
 		"#t,0,1\nt,1,2 # late":                                          "[{{ t 1 2} 2}] <nil> WARN p:1: skipping",
+		"Plan\n```csv\nt,0,1\n```":                                      "[{{ t 0 1} 3}] <nil> WARN p:1: skipping a title",
 		"t,0,1\nt,0,2":                                                  "WARN p:2: t-0 is set again; line 1 is ignored",
 		"t,O,1\nt,1,1":                                                  `p:1: partition "O" is not a whole number`,
 		"t,0,1\n\nt,1":                                                  "p:3: expected [group,]topic,partition,offset",

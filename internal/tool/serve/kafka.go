@@ -45,7 +45,7 @@ func loadKafka(file string, overrides []string) (*config.Server, config.Warnings
 func kafkaLogs(out io.Writer, cfg *config.Server) *obs.Logs {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(cfg.String("kalda.log.level"))); err != nil {
-		level = slog.LevelInfo
+		level = slog.LevelDebug - 4 // TRACE is the one valid name that slog does not know
 	}
 	return obs.NewLogs(out, level)
 }

@@ -1,0 +1,90 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/replicacheck"
+)
+
+func freePorts(t *testing.T, nodes int) []devPorts {
+	var held []net.Listener
+	free := func() int {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		held = append(held, l)
+		return l.Addr().(*net.TCPAddr).Port
+	}
+	ports := make([]devPorts, nodes)
+	for i := range ports {
+		ports[i] = devPorts{free(), free(), free(), free(), free(), free(), free()}
+	}
+	for _, l := range held {
+		check(t, l.Close())
+	}
+	return ports
+}
+
+// The cluster replicates, the ensemble elects, and both come back after a restart. Then one replica's record
+// is changed on disk, and kafka-replica-verification finds it.
+func TestDev_Cluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := &devCluster{dir: "cluster", ports: freePorts(t, 3)}
+	addr := fmt.Sprintf("127.0.0.1:%d", c.ports[0].broker)
+	verify := func(wantCode int, want string) {
+		var out lockedBuffer
+		env := &cli.Env{Out: &out, Err: &out, Getenv: os.Getenv}
+		code := replicacheck.Run(env, []string{"--broker-list", addr, "--once", "--max-wait-ms", "10"})
+		if code != wantCode || !strings.Contains(out.String(), want) {
+			t.Errorf("verification: exit code %d: %s", code, &out)
+		}
+	}
+	for run := 1; run <= 2; run++ {
+		whileServing(t, func(p *process) int { return p.runCluster(c) }, func(string) {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(),
+				kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(50*time.Millisecond))
+			check(t, err)
+			defer client.Close()
+			check(t, client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr())
+			verify(0, fmt.Sprintf("max lag is 0 for partition t-0 at offset %d", run))
+			for i := 0; !strings.Contains(srvr(t, strconv.Itoa(c.ports[i%3].zkClient)), "Mode: leader"); i++ {
+				check(t, ctx.Err())
+				time.Sleep(10 * time.Millisecond)
+			}
+			if run == 2 {
+				alterFirstBatch(t, "cluster/kafka-3/t-0/00000000000000000000.log")
+				verify(1, "t-0 has unmatched checksum at offset 0")
+			}
+		})
+	}
+	c.ports = c.ports[:2]
+	if err := c.open(); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
+		t.Errorf("with another size: %v", err)
+	}
+}
+
+func alterFirstBatch(t *testing.T, segment string) {
+	data, err := os.ReadFile(segment)
+	check(t, err)
+	first, _, err := batch.Next(data)
+	check(t, err)
+	first[len(first)-2]++
+	first.SetCRC()
+	f, err := os.OpenFile(segment, os.O_WRONLY, 0)
+	check(t, err)
+	_, err = f.Write(first)
+	check(t, errors.Join(err, f.Close()))
+}
