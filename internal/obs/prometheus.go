@@ -110,7 +110,7 @@ func (s *Sample) metric(d *prometheus.Desc) (prometheus.Metric, error) {
 	return prometheus.NewConstHistogram(d, total, float64(s.Hist.Sum())*scale, bounds, s.Values...)
 }
 
-// validLabels spells out label values that are not UTF-8, such as a client's id in Latin-1: Prometheus would
+// validLabels spells out label values that are not UTF-8, such as a client id in Latin-1: Prometheus would
 // drop their samples. Replacing the bad bytes with U+FFFD could give two series the same name.
 func validLabels(values []string) []string {
 	for i, v := range values {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/admin"
@@ -109,7 +110,7 @@ func commonPrefix(a, b string) int {
 
 // Tools lists every tool in the order `kalda help` shows them.
 func Tools() []Tool {
-	return []Tool{
+	return slices.Concat([]Tool{
 		{"server", "start a node: kalda server [server.properties] [--override key=value]...", daemon.Serve},
 		{"zookeeper", "start a ZooKeeper server: kalda zookeeper [zoo.cfg]", daemon.ServeZooKeeper},
 		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 makes each a cluster", daemon.Dev},
@@ -160,30 +161,25 @@ func Tools() []Tool {
 		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
-		{
-			"zkCli", "ZooKeeper's shell: zkCli [-server host:port] [command]",
-			daemon.WithZKEnv(zkCli),
-		},
-		{
-			"zkServer", "start, stop and ask a ZooKeeper server, as Apache's script does",
-			daemon.WithZKEnv(daemon.ZKServer),
-		},
-		{
-			"zkCleanup", "remove old ZooKeeper snapshots and logs: zkCleanup [dirs] -n count",
-			daemon.WithZKEnv(daemon.ZKCleanup),
-		},
-		{
-			"zkSnapShotToolkit", "show what is in a ZooKeeper snapshot",
-			daemon.WithZKEnv(dump.ZKSnapshot),
-		},
-		{
-			"zkTxnLogToolkit", "show a ZooKeeper transaction log, mend its checksums, cut it",
-			daemon.WithZKEnv(dump.ZKTxnLog),
-		},
+	}, zooKeeperTools(), []Tool{
 		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
 		{"version", "print the version", version},
 		{"help", "list the tools", help},
+	})
+}
+
+func zooKeeperTools() []Tool {
+	tools := []Tool{
+		{"zkCli", "ZooKeeper's shell: zkCli [-server host:port] [command]", zkCli},
+		{"zkServer", "start, stop and ask a ZooKeeper server, as Apache's script does", daemon.ZKServer},
+		{"zkCleanup", "remove old ZooKeeper snapshots and logs: zkCleanup [dirs] -n count", daemon.ZKCleanup},
+		{"zkSnapShotToolkit", "show what is in a ZooKeeper snapshot", dump.ZKSnapshot},
+		{"zkTxnLogToolkit", "show a ZooKeeper transaction log, mend its checksums, cut it", dump.ZKTxnLog},
 	}
+	for i := range tools {
+		tools[i].Run = daemon.WithZKEnv(tools[i].Run)
+	}
+	return tools
 }
 
 // help lists the tools, or shows one tool's flags. --names gives the bare names of Apache's, one a line,

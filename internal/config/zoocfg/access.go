@@ -34,7 +34,9 @@ func (l *loader) checkAccess() {
 			l.fail(key, "%s: this release lets every client in. To start all the same, remove the key", key)
 		}
 	}
-	for _, key := range []string{"sslQuorum", "quorum.auth.serverRequireSasl", "quorum.auth.learnerRequireSasl"} {
+	for _, key := range []string{
+		"sslQuorum", "quorum.auth.serverRequireSasl", "quorum.auth.learnerRequireSasl",
+	} {
 		if unenforced(key) && !l.Standalone {
 			l.fail(key, "%s: this release does not authenticate peers. To start all the same, remove the key", key)
 		}

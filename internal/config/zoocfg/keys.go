@@ -216,7 +216,7 @@ var dataKeys = []schema.Key{
 		Doc: "KiB at which a new log file begins; 0 or less is no limit.",
 	},
 	{
-		Name: "znode.container.checkIntervalMs", Type: schema.Long, Default: "60000", Valid: "1..",
+		Name: "znode.container.checkIntervalMs", Type: schema.Long, Default: "60000", Valid: "1..2147483647",
 		Doc: "How often containers and nodes past their time to live are looked for.",
 	},
 	{

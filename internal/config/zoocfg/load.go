@@ -81,7 +81,10 @@ func parse(path, text, jvmFlags string) (*Config, []string, error) {
 }
 
 func build(path string, list []textfile.Property, jvmFlags string) (*Config, []string, error) {
-	l := &loader{Config: &Config{Path: path, values: map[string]string{}}, entries: map[string]textfile.Property{}}
+	l := &loader{
+		Config:  &Config{Path: path, values: map[string]string{}},
+		entries: map[string]textfile.Property{},
+	}
 	for _, p := range list {
 		l.addEntry(p)
 	}

@@ -155,7 +155,7 @@ func substituteOutOfRange(k *schema.Key) (string, bool) {
 		return strconv.Itoa(math.MaxInt32), true
 	case "snapCount", "globalOutstandingLimit", "observerMasterPort":
 		return least, true
-	case "electionPortBindRetry", "commitLogCount":
+	case "electionPortBindRetry", "commitLogCount", "znode.container.checkIntervalMs":
 		return k.Default, true
 	}
 	if least == "0" || least == "-1" { // the bound means "off", and so does anything below it

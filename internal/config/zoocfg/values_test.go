@@ -25,6 +25,7 @@ func TestValuesMeanWhatTheyDoInJava(t *testing.T) {
 		{"", "-Dzookeeper.maxClientCnxns=0", "maxClientCnxns", "60"},
 		{"maxClientCnxns=-1", "", "maxClientCnxns", "0"},
 		{"autopurge.purgeInterval=-1", "", "autopurge.purgeInterval", "0"},
+		{"", "-Dznode.container.checkIntervalMs=9223372036854775807", "znode.container.checkIntervalMs", "60000"},
 		{"maxBatchSize=0", "", "maxBatchSize", "2147483647"},
 		{"syncLimit=0\npeerType=PARTICIPANT", "", "peerType", "participant"},
 		{"snapshot.compression.method=GZ", "", "snapshot.compression.method", "gz"},

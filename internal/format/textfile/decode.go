@@ -78,7 +78,7 @@ func normalize(data []byte) (string, error) {
 	text = strings.TrimLeft(strings.ReplaceAll(text, "\n"+byteOrderMark, "\n"), byteOrderMark)
 	text = strings.TrimRight(text, "\x1a\x00")
 	if at := strings.IndexByte(text, 0); at >= 0 {
-		return "", &Error{Line: lineAt(text, at), Reason: "NUL byte: not text, or UTF-16 mixed with another encoding"}
+		return "", &Error{Line: lineAt(text, at), Reason: "NUL byte: not text, or only partly in UTF-16"}
 	}
 	return text, nil
 }

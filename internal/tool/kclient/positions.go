@@ -124,7 +124,8 @@ func (r *Reader) initPositions(ctx context.Context, offsets startOffsets) (start
 }
 
 func (r *Reader) listResetOffsets(ctx context.Context, of startOffsets,
-	policy string) map[topicPartition]int64 {
+	policy string,
+) map[topicPartition]int64 {
 	if policy == "earliest" {
 		return r.listOffsets(ctx, of, earliestTimestamp, false)
 	}

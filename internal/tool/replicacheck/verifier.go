@@ -123,7 +123,8 @@ func (v *verifier) report() {
 		fmt.Fprintln(v.env.Err, "WARN", failure)
 	}
 	p := slices.MaxFunc(v.partitions, func(a,
-		b *partition) int {
+		b *partition,
+	) int {
 		return cmp.Compare(a.end-a.next, b.end-b.next)
 	})
 	v.say(fmt.Sprintf("max lag is %d for partition %s at offset %d among %d partitions",

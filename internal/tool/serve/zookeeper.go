@@ -73,7 +73,8 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 	return func(ctx context.Context) (*server, error) {
 		zk, err := ensemble.Start(ctx, ensemble.Options{Config: cfg, Log: log})
 		if err != nil {
-			e := &startError{cause: err, advice: strings.TrimSpace(err.Error() + "\n" + obs.Advice(err)), code: exitFailure}
+			advice := strings.TrimSpace(err.Error() + "\n" + obs.Advice(err))
+			e := &startError{cause: err, advice: advice, code: exitFailure}
 			if errors.Is(err, ensemble.ErrDataDir) {
 				e.code = exitNoDataDir
 			}
