@@ -106,6 +106,9 @@ func (p *Partition) prepareAppend(acksAll bool) kerr.Code {
 	if code := p.checkWritable(acksAll); code != kerr.None {
 		return code
 	}
+	if acksAll && len(p.commitWaiters) >= maxCommitWaiters {
+		return kerr.NotEnoughReplicas
+	}
 	if err := p.loadProducers(); err != nil {
 		return p.StorageError("loading producers", err)
 	}

@@ -11,6 +11,10 @@ import (
 // anyBytes satisfies any fetch.min.bytes. A fetch that is woken too early counts again and goes on waiting.
 const anyBytes = 1 << 30
 
+// maxCommitWaiters bounds the appends that wait for one partition's high watermark. A leader that is cut off
+// can neither commit nor shrink its ISR, while producers keep retrying.
+const maxCommitWaiters = 1 << 15
+
 // offsetWaiter waits for a watermark to reach an offset.
 type offsetWaiter struct {
 	offset batch.Offset

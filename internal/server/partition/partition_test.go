@@ -185,3 +185,16 @@ func TestLeadershipWithoutAppendsLeavesNoEpochBehind(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestWaitsForACommitAreBounded(t *testing.T) {
+	p := open(t, ledBy(1, 0))
+	a := produce(p, 0)
+	for range maxCommitWaiters {
+		p.Await(a.Epoch, a.End, func(kerr.Code) {})
+	}
+	full := produce(p, 2).Code
+	followerAt(p, 2)
+	if drained := produce(p, 2).Code; full != kerr.NotEnoughReplicas || drained != kerr.None {
+		t.Errorf("%v, then %v", full, drained)
+	}
+}
