@@ -184,8 +184,7 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	s.data.h = &handle{File: f}
-	s.data.h.refs.Store(1)
+	s.data.adopt(l.dir.o.Files, f).release()
 	s.size.Store(0)
 	s.topLoaded, s.offsets.loaded, s.times.loaded = true, true, true
 	l.namesDirty = true

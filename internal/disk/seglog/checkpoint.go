@@ -3,9 +3,11 @@ package seglog
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -20,7 +22,9 @@ const flushers = 8
 // was appended since is what a start after a crash reads again. A log's failure doesn't keep the others from
 // being flushed.
 func (d *Dir) Checkpoint(now int64) error {
-	logs := d.Logs()
+	d.mu.Lock()
+	logs := slices.AppendSeq(make([]*Log, 0, len(d.logs)), maps.Values(d.logs))
+	d.mu.Unlock()
 	var errs []error
 	if d.dirty.Swap(false) {
 		errs = append(errs, forEach(logs, func(l *Log) error { return l.flushInTurn(now) }))
@@ -77,12 +81,12 @@ func (d *Dir) Note() error {
 func forEach(logs []*Log, fn func(*Log) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(logs))
-	slots := make(chan struct{}, flushers)
-	for i, l := range logs {
-		slots <- struct{}{}
+	var next atomic.Int64
+	for range min(flushers, len(logs)) {
 		wg.Go(func() {
-			errs[i] = fn(l)
-			<-slots
+			for i := next.Add(1) - 1; i < int64(len(logs)); i = next.Add(1) - 1 {
+				errs[i] = fn(logs[i])
+			}
 		})
 	}
 	wg.Wait()
@@ -123,7 +127,8 @@ func (d *Dir) save(early bool) error {
 		d.saved, early = [3]string{}, false // to see whether it can be written
 	}
 	early = early && len(d.gone) == 0 // an entry without a folder would look like lost data
-	var points, starts, cleaned []PartitionOffset
+	var starts, cleaned []PartitionOffset
+	points := make([]PartitionOffset, 0, len(d.logs))
 	unopened := func(tp TopicPartition) {
 		if o, ok := d.recovery[tp]; ok {
 			points = append(points, PartitionOffset{tp, o})

@@ -24,6 +24,7 @@ import (
 type DirOptions struct {
 	Logger *slog.Logger // nil: slog's default
 	Now    func() int64 // ms; nil: the clock
+	Files  *FileBudget
 }
 
 // Dir is one entry of log.dirs, locked by this process.

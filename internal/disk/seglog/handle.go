@@ -7,16 +7,43 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
+// FileBudget bounds the files that logs keep open between uses. Past it, a file is opened for each use until
+// a checkpoint has closed idle ones. Several directories may share one. A nil budget has no bound.
+type FileBudget struct{ left atomic.Int64 }
+
+// NewFileBudget returns a budget of n files.
+func NewFileBudget(n int64) *FileBudget {
+	b := new(FileBudget)
+	b.left.Store(n)
+	return b
+}
+
+func (b *FileBudget) reserve() bool {
+	if b == nil || b.left.Add(-1) >= 0 {
+		return true
+	}
+	b.release()
+	return false
+}
+
+func (b *FileBudget) release() {
+	if b != nil {
+		b.left.Add(1)
+	}
+}
+
 // handle is an open file that closes when its last holder lets go.
 type handle struct {
 	vfs.File
-	refs atomic.Int32
+	refs   atomic.Int32
+	budget *FileBudget // that counts it, if any
 }
 
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
 		// Everything that matters was synced or reported before: there is nobody left to tell.
 		_ = h.Close()
+		h.budget.release()
 	}
 }
 
@@ -28,7 +55,7 @@ type slot struct {
 }
 
 // acquire returns the file, opened if need be, for the caller to release.
-func (s *slot) acquire(open func() (vfs.File, error)) (*handle, error) {
+func (s *slot) acquire(budget *FileBudget, open func() (vfs.File, error)) (*handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.used = true
@@ -37,11 +64,21 @@ func (s *slot) acquire(open func() (vfs.File, error)) (*handle, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.h = &handle{File: f}
-		s.h.refs.Store(1)
+		return s.adopt(budget, f), nil
 	}
 	s.h.refs.Add(1)
 	return s.h, nil
+}
+
+// adopt returns a handle of f for the caller to release, and keeps it in the empty slot if the budget allows.
+func (s *slot) adopt(budget *FileBudget, f vfs.File) *handle {
+	h := &handle{File: f}
+	h.refs.Store(1)
+	if budget.reserve() {
+		h.refs.Add(1)
+		h.budget, s.h = budget, h
+	}
+	return h
 }
 
 // drop closes the file once nobody uses it. The slot stays usable.

@@ -75,7 +75,7 @@ func (x *index) load() error {
 }
 
 func (x *index) open() (*handle, error) {
-	return x.slot.acquire(func() (vfs.File, error) {
+	return x.slot.acquire(x.seg.log.dir.o.Files, func() (vfs.File, error) {
 		return x.seg.openFile(x.suffix, os.O_RDWR|os.O_CREATE)
 	})
 }

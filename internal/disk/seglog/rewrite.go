@@ -47,8 +47,7 @@ func (w *Rewriting) add(base batch.Offset) error {
 	if err != nil {
 		return err
 	}
-	s.data.h = &handle{File: f}
-	s.data.h.refs.Store(1)
+	s.data.adopt(nil, f).release()
 	s.size.Store(0)
 	s.topLoaded, s.offsets.loaded, s.times.loaded = true, true, true
 	w.made = append(w.made, s)

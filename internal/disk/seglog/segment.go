@@ -77,7 +77,9 @@ func (s *segment) fs() vfs.FS { return s.log.dir.fs }
 
 // open returns the batches' file, for the caller to release.
 func (s *segment) open() (*handle, error) {
-	return s.data.acquire(func() (vfs.File, error) { return s.openFile(suffixLog, os.O_RDWR) })
+	return s.data.acquire(s.log.dir.o.Files, func() (vfs.File, error) {
+		return s.openFile(suffixLog, os.O_RDWR)
+	})
 }
 
 // openFile opens one of the segment's files, wherever the log's directory is just being renamed to.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
@@ -33,6 +34,8 @@ type Config struct {
 	DirIDs []meta.UUID
 	// FailedDirs are those of log.dirs that can't even be identified, and why.
 	FailedDirs map[string]error
+	// LogFiles bounds the files that logs keep open; nil is no bound.
+	LogFiles *seglog.FileBudget
 
 	// Node is this node's static configuration. It is required.
 	Node *config.Server

@@ -22,7 +22,7 @@ func (b *Broker) openHost() (err error) {
 	}
 	b.env.ProducerExpiryMs.Store(c.ProducerExpiry.Milliseconds())
 	dirs := logdirs.Config{
-		NodeID: c.NodeID, FS: c.FS, Paths: c.LogDirs, IDs: c.DirIDs, Unidentified: c.FailedDirs,
+		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs, Unidentified: c.FailedDirs,
 		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.m.LogDirs, Now: c.Now,
 		RecoveryCheckpoint: c.RecoveryCheckpoint, HWCheckpoint: c.HWCheckpoint, RetentionCheck: c.RetentionCheck,
 		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,

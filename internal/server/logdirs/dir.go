@@ -52,7 +52,7 @@ func nameOf(p *partition.Partition) seglog.TopicPartition {
 func (d *Dir) open() error {
 	cfg := &d.set.cfg
 	disk, err := seglog.OpenDir(d.watch, d.path, seglog.DirOptions{
-		Logger: cfg.Log, Now: func() int64 { return cfg.Now().UnixMilli() },
+		Logger: cfg.Log, Files: cfg.Files, Now: func() int64 { return cfg.Now().UnixMilli() },
 	})
 	if err != nil {
 		return err

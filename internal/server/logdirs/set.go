@@ -25,6 +25,7 @@ import (
 type Config struct {
 	NodeID meta.NodeID
 	FS     vfs.FS
+	Files  *seglog.FileBudget
 	Paths  []string    // log.dirs, formatted
 	IDs    []meta.UUID // by position in Paths
 	// Unidentified are the entries of log.dirs whose meta.properties could not be read, with the reason.

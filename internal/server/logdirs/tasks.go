@@ -2,7 +2,6 @@ package logdirs
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -80,14 +79,14 @@ func (s *Set) Checkpoint() {
 // SaveHighWatermarks writes the high watermarks that have changed. Calls must not overlap.
 func (s *Set) SaveHighWatermarks() {
 	for _, d := range s.online() {
+		if !s.highWatermarksMoved(d) {
+			continue
+		}
 		next := map[seglog.TopicPartition]batch.Offset{}
 		for p := range s.cfg.Table().Partitions() {
 			if p.HW() > 0 && DirOf(p) == d {
 				next[nameOf(p)] = p.HW()
 			}
-		}
-		if maps.Equal(next, d.savedHW) {
-			continue
 		}
 		entries := make([]seglog.PartitionOffset, 0, len(next))
 		for name, o := range next {
@@ -99,6 +98,19 @@ func (s *Set) SaveHighWatermarks() {
 		}
 		d.savedHW = next
 	}
+}
+
+func (s *Set) highWatermarksMoved(d *Dir) bool {
+	unchanged := 0
+	for p := range s.cfg.Table().Partitions() {
+		if p.HW() > 0 && DirOf(p) == d {
+			if d.savedHW[nameOf(p)] != p.HW() {
+				return true
+			}
+			unchanged++
+		}
+	}
+	return unchanged != len(d.savedHW)
 }
 
 // ApplyRetention deletes the segments that are past retention.

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/console"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/broker"
@@ -224,6 +225,9 @@ func (n *Node) controllerConfig() controller.Config {
 func (n *Node) buildBroker() error {
 	c := brokerConfig(n.cfg, n.id)
 	c.Incarnation, c.Network = n.incarnation, n.network
+	if files := openFiles(); files > 0 {
+		c.LogFiles = seglog.NewFileBudget(int64(files / 2))
+	}
 	c.Announced = true
 	for _, l := range n.cfg.BrokerListeners {
 		c.Announced = c.Announced && n.cfg.Registers(l.Name)

@@ -25,14 +25,17 @@ const (
 // it only a consumer would notice damage, perhaps after the last good copy has gone.
 func (r *repairer) scrubLoop(ctx context.Context) {
 	for rest := checkInterval / 2; sleep(ctx, rest); {
-		began := time.Now()
+		began, unpaced := time.Now(), int64(0)
 		parts := slices.Collect(r.replicated)
 		for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
 			p := parts[i]
 			for at, end := p.LogStart(), p.LEO(); at < min(end, p.LEO()) && !p.Offline(); {
 				var read int64
 				at, read = r.scrub(p, at)
-				if !sleep(ctx, time.Duration(min(max(read, seekCost), scrubStep))*time.Second/time.Duration(r.ScrubRate)) {
+				if unpaced += max(read, seekCost); unpaced < scrubStep {
+					continue
+				}
+				if unpaced = 0; !sleep(ctx, scrubStep*time.Second/time.Duration(r.ScrubRate)) {
 					return
 				}
 			}
