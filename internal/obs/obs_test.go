@@ -31,12 +31,12 @@ func TestRegistryRendersPrometheusText(t *testing.T) {
 		h.ObserveDuration(d)
 	}
 	r.Counter(&Desc{
-		"kafka_server_brokertopicmetrics_messagesin_total", "Records.", KindCounter,
-		[]string{"topic"},
+		Name: "kafka_server_brokertopicmetrics_messagesin_total", Help: "Records.", Kind: KindCounter,
+		Labels: []string{"topic"},
 	}, &c, "a\"b")
-	r.Gauge(&Desc{"kafka_server_replicamanager_partitioncount", "Partitions.", KindGauge, nil}, &g)
-	r.Func(&Desc{"kafka_f", "F.", KindGauge, nil}, func() float64 { return 0.5 })
-	r.Histogram(&Desc{"kafka_network_requestmetrics_totaltimems", "Times.", KindTimer, []string{"request"}},
+	r.Gauge(&Desc{Name: "kafka_server_replicamanager_partitioncount", Help: "Partitions.", Kind: KindGauge}, &g)
+	r.Func(&Desc{Name: "kafka_f", Help: "F.", Kind: KindGauge}, func() float64 { return 0.5 })
+	r.Histogram(&Desc{Name: "kafka_network_requestmetrics_totaltimems", Help: "Times.", Kind: KindTimer, Labels: []string{"request"}},
 		&h, "Fetch")
 	var b bytes.Buffer
 	if err := r.Write(&b); err != nil {

@@ -48,7 +48,7 @@ func (m *Members) Server(id int64) (Server, bool) {
 }
 
 // String returns the membership as servers exchange it, and as /zookeeper/config holds it.
-func (m Members) String() string {
+func (m *Members) String() string {
 	var b strings.Builder
 	for _, s := range m.Servers {
 		fmt.Fprintf(&b, "server.%d=%s\n", s.ID, s.String())
@@ -68,7 +68,7 @@ func (m Members) String() string {
 }
 
 // String returns the value of the server's line, with the role spelled out.
-func (s Server) String() string {
+func (s *Server) String() string {
 	var addrs []string
 	for _, a := range s.Addrs {
 		addrs = append(addrs, net.JoinHostPort(a.Host, strconv.Itoa(a.QuorumPort))+":"+strconv.Itoa(a.ElectionPort))

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -126,7 +127,7 @@ func readBatch(in io.Reader) (batch.View, error) {
 	if size < batch.HeaderSize-batch.LogOverhead || size > maxBatchSize {
 		return nil, fmt.Errorf("its length is %d; the file is damaged, or not a metadata log or snapshot", size)
 	}
-	b = append(b, make([]byte, size)...)
+	b = slices.Grow(b, int(size))[:len(b)+int(size)]
 	if _, err := io.ReadFull(in, b[batch.LogOverhead:]); errors.Is(err, io.EOF) {
 		return nil, io.ErrUnexpectedEOF
 	} else if err != nil {

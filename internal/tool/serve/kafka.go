@@ -106,18 +106,19 @@ func kafkaAdvice(cfg *config.Server, err error) string {
 }
 
 func kafkaBanner(n *node.Node, cfg *config.Server) string {
-	text := fmt.Sprintf("\nKalda is running. Data is in %s.\n", strings.Join(cfg.LogDirs, ", "))
+	var text strings.Builder
+	fmt.Fprintf(&text, "\nKalda is running. Data is in %s.\n", strings.Join(cfg.LogDirs, ", "))
 	bootstrap := ""
 	for _, l := range cfg.BrokerListeners {
 		bound, dial := describeAddr(n.Addr(l.Name))
-		text += fmt.Sprintf("Kafka listens on %s.\n", bound)
+		fmt.Fprintf(&text, "Kafka listens on %s.\n", bound)
 		bootstrap = cmp.Or(bootstrap, dial)
 	}
 	if addr := n.HTTPAddr(); addr != nil {
 		bound, dial := describeAddr(addr)
-		text += fmt.Sprintf("HTTP listens on %s: http://%s/metrics, http://%[2]s/health/ready\n", bound, dial)
+		fmt.Fprintf(&text, "HTTP listens on %s: http://%s/metrics, http://%[2]s/health/ready\n", bound, dial)
 	}
-	return text + kafkaExamples(bootstrap)
+	return text.String() + kafkaExamples(bootstrap)
 }
 
 func kafkaExamples(bootstrap string) string {
