@@ -68,7 +68,7 @@ func (m *Members) String() string {
 }
 
 // String returns the value of the server's line, with the role spelled out.
-func (s *Server) String() string {
+func (s Server) String() string {
 	var addrs []string
 	for _, a := range s.Addrs {
 		addrs = append(addrs, net.JoinHostPort(a.Host, strconv.Itoa(a.QuorumPort))+":"+strconv.Itoa(a.ElectionPort))
@@ -202,14 +202,14 @@ func ParseServer(id int64, text string) (Server, error) {
 		*to = net.JoinHostPort(host, strconv.Itoa(port))
 	}
 	for a := range strings.SplitSeq(parts[0], "|") {
-		if err := s.addAddr(strings.TrimSpace(a)); err != nil {
+		if err := addAddr(&s, strings.TrimSpace(a)); err != nil {
 			return s, err
 		}
 	}
 	return s, nil
 }
 
-func (s *Server) addAddr(text string) error {
+func addAddr(s *Server, text string) error {
 	fields, err := splitAddr(strings.TrimRight(text, ":"))
 	if err != nil || len(fields) < 3 || len(fields) > 4 || fields[0] == "" {
 		return fmt.Errorf("host:port:port[:role] is expected, not %q", text)
