@@ -118,5 +118,5 @@ func PointToDynamicFile(static []byte, dynamicPath string, self Server) ([]byte,
 			drop, lines[i] = strings.HasSuffix(lines[i], "\\\n"), ""
 		}
 	}
-	return fmt.Appendf(nil, "%sdynamicConfigFile=%s\n", strings.Join(lines, ""), textfile.Escape(dynamicPath)), nil
+	return []byte(strings.Join(lines, "") + "dynamicConfigFile=" + textfile.Escape(dynamicPath) + "\n"), nil
 }

@@ -128,10 +128,12 @@ func (l *leader) receive(link LinkID, packet jute.Packet) {
 }
 
 func (l *leader) onPacket(p *peer, packet jute.Packet) error {
-	switch t := packet.Type; {
+	t := packet.Type
+	aboutSessions := t == jute.PacketRequest || t == jute.PacketPing || t == jute.PacketRevalidate
+	switch {
 	case p.step >= stepSynced && t == jute.PacketAck:
 		return l.onAck(p, packet.Zxid)
-	case p.step == stepServing && (t == jute.PacketRequest || t == jute.PacketPing || t == jute.PacketRevalidate):
+	case p.step == stepServing && aboutSessions:
 		return l.app.SessionPacket(p.link, packet)
 	case p.step == stepEpochOffered && t == jute.PacketAckEpoch:
 		return l.onAckEpoch(p, packet)
