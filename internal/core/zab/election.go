@@ -148,6 +148,8 @@ func (e *election) onNotification(from ServerID, m jute.Notification, theirs *Me
 // considerVote adopts a later round or a better vote. It reports whether the sender should hear ours.
 func (e *election) considerVote(from ServerID, m jute.Notification) (senderIsBehind bool) {
 	switch {
+	case m.Round == 0: // Rounds begin at 1, so this is a tool that asks for the state.
+		return true
 	case e.blank || m.Vote.Zxid == -1 || !e.isVoter(from):
 	case m.Round > e.round:
 		e.round = m.Round

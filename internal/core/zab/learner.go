@@ -23,7 +23,7 @@ type learner struct {
 	deadline    Time
 	redialUntil Time
 
-	needsSnapshot bool        // this leader's TRUNC could not be carried out
+	needsSnapshot bool        // this leader's DIFF or TRUNC could not be carried out
 	incoming      *incoming   // set from DIFF, TRUNC or SNAP until the history is adopted
 	leaderConfig  *Membership // to activate at UPTODATE
 	acked         Zxid
@@ -64,6 +64,14 @@ func (l *learner) onLinkClosed(cause error) {
 		return
 	}
 	l.startElection(fmt.Sprintf("the connection to leader %d failed: %v", l.status.Leader, cause))
+}
+
+func (l *learner) onError(cause error) {
+	if l.incoming != nil && l.status.SyncMode == jute.PacketDiff { // The next DIFF would have the same flaw.
+		l.requestSnapshot(cause)
+		return
+	}
+	l.startElection(fmt.Sprintf("cannot follow server %d: %v", l.status.Leader, cause))
 }
 
 func (l *learner) timeout() (limit time.Duration, key string) {

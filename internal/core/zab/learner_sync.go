@@ -71,8 +71,13 @@ func (l *learner) onTruncated(ok bool) {
 		l.adoptHistory()
 		return
 	}
-	// The protocol has no request for a snapshot, but a learner that claims no history is sent one.
-	l.warnf("cannot truncate the log to %v; asking the leader for a snapshot", l.incoming.base)
+	l.requestSnapshot(fmt.Errorf("cannot truncate the log to %v", l.incoming.base))
+}
+
+// requestSnapshot connects again. The protocol has no such request, but a learner that claims to have no
+// history is sent a snapshot.
+func (l *learner) requestSnapshot(cause error) {
+	l.warnf("%v; asking the leader for a snapshot", cause)
 	l.net.Close(l.link)
 	l.follow()
 	l.learner.needsSnapshot = true

@@ -143,7 +143,7 @@ func (n *Node) Receive(now Time, link LinkID, p jute.Packet) {
 		n.leader.receive(link, p)
 	case n.learner != nil && n.learner.link == link:
 		if err := n.learner.receive(p); err != nil {
-			n.startElection(fmt.Sprintf("cannot follow server %d: %v", n.status.Leader, err))
+			n.learner.onError(err)
 		}
 	case n.forgetEarlyLearner(link): // a learner sends one packet and then waits
 		n.net.Close(link)

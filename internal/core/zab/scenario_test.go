@@ -233,6 +233,23 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
+func TestEpochRunsOut(t *testing.T) {
+	s := &script{}
+	for _, line := range []string{"start members=1", "flushed", "flushed", "flushed"} {
+		s.step(line)
+	}
+	s.node.resetHistory(parseZxid("1.4294967293"))
+	if s.step("propose"); s.node.CanPropose() {
+		t.Fatal("the next zxid would be", s.node.NextZxid())
+	}
+	for _, line := range []string{"wait 500", "flushed", "flushed", "flushed"} {
+		s.step(line)
+	}
+	if !s.node.CanPropose() || show(s.node.NextZxid()) != "2.1" {
+		t.Error(s.out.String())
+	}
+}
+
 // FuzzInputs checks that no order of inputs makes a Node panic or break its promise.
 func FuzzInputs(f *testing.F) {
 	paths, _ := filepath.Glob("testdata/*.txt")
