@@ -7,7 +7,7 @@ SEED ?=
 RUNS ?= 200
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear bench dist check clean
+.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim sim-zab compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear bench dist check clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
@@ -44,6 +44,9 @@ cover: ## what tests reach of cores and disk, no less than tools/coverage.txt; R
 
 sim: ## the seeded cluster: RUNS=200 seeds, or one: SEED=7
 	$(GO) test -count=1 -timeout 0 ./internal/sim -sim.seeds=$(RUNS) $(if $(SEED),-run 'TestKRaft|TestKafka$$' -sim.seed=$(SEED))
+
+sim-zab: ## the seeded ZooKeeper ensemble: RUNS=200 seeds, or one with a trace: SEED=7
+	$(GO) test -count=1 ./internal/sim/zabsim -sim.seeds=$(RUNS) $(if $(SEED),-v -run TestZab -sim.seed=$(SEED))
 
 compat: ## every client, Apache's tools, and the disk both ways (needs java, mvn, python3, node, npm)
 	test/compat/run

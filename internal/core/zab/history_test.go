@@ -50,9 +50,14 @@ func TestCatchUp(t *testing.T) {
 
 func TestHierarchicalQuorum(t *testing.T) {
 	m := Membership{Members: []Member{
-		{ID: 1, Group: 1, Weight: 3}, {ID: 2, Group: 1, Weight: 1}, {ID: 3, Group: 1, Weight: 1},
-		{ID: 4, Group: 2, Weight: 1}, {ID: 5, Group: 2, Weight: 1},
-		{ID: 6, Group: 3, Weight: 1}, {ID: 7, Group: 4}, {ID: 8, Weight: 1, Observer: true},
+		{ID: 1, Group: 1, Weight: 3},
+		{ID: 2, Group: 1, Weight: 1},
+		{ID: 3, Group: 1, Weight: 1},
+		{ID: 4, Group: 2, Weight: 1},
+		{ID: 5, Group: 2, Weight: 1},
+		{ID: 6, Group: 3, Weight: 1},
+		{ID: 7, Group: 4},
+		{ID: 8, Weight: 1, Observer: true},
 	}}
 	for set, want := range map[string]bool{"16": true, "456": true, "234678": false, "1234": false, "": false} {
 		if got := m.IsQuorum(members(set).IsVoter); got != want {
