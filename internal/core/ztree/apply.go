@@ -225,7 +225,7 @@ func (a *applier) delete(path string) {
 func (a *applier) setData(path string, data []byte, version int32) {
 	t := a.t
 	var n *node
-	if a.kept.planned {
+	if a.kept.planned || a.kept.shared {
 		n = t.renew(path)
 	} else {
 		n = t.own(path)

@@ -183,6 +183,21 @@ type Kept struct {
 	data    text
 }
 
+// Adopt lets the tree keep the data of a setData instead of copying it. The transaction must have been
+// decoded from a buffer of its own that never changes.
+func Adopt(txn *jute.Txn) Kept {
+	if b, ok := txn.Body.(*jute.SetDataTxn); ok && worthSharing(b.Path, b.Data) {
+		return Kept{shared: true, data: newText(jute.AsText(b.Data))}
+	}
+	return Kept{}
+}
+
+// worthSharing reports whether data is most of the buffer that it would keep alive.
+func worthSharing(path string, data []byte) bool {
+	const overhead = 32
+	return len(data) >= 8*(len(path)+overhead)
+}
+
 // Kept is that of the last request.
 func (p *Planner) Kept() Kept { return p.kept }
 
@@ -353,7 +368,7 @@ func (pl *plan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) {
 	before := pl.p.digest
 	pl.p.put(pl.zxid, b.Path, n, &c, kids)
 	if pl.r.Op == jute.OpSetData {
-		shared := len(b.Data) >= 8*len(b.Path) && len(b.Data) > 0
+		shared := worthSharing(b.Path, b.Data)
 		pl.p.kept = Kept{planned: true, shared: shared, digest: pl.p.digest - before, data: c.data}
 	}
 	set := pl.set

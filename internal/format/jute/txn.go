@@ -40,7 +40,11 @@ func (t *TxnDigest) Append(dst []byte) []byte {
 // Decode reads the digest.
 func (t *TxnDigest) Decode(d *Decoder) { t.Version, t.Tree = d.Int(), uint64(d.Long()) }
 
-const digestSize = 12
+// The encoded sizes of a TxnHeader and a TxnDigest.
+const (
+	TxnHeaderSize = 32
+	TxnDigestSize = 12
+)
 
 // CreateSessionTxn makes a session.
 type CreateSessionTxn struct{ Timeout int32 }
@@ -310,13 +314,13 @@ func DecodeTxn(b []byte) (*Txn, error) {
 	start := *d
 	if body.Decode(d); d.bad {
 		// Writers before 3.6, and later ones when told so, leave out what closeSession deletes.
-		if n := start.Remaining(); t.Header.Type != OpCloseSession || n != 0 && n != digestSize {
+		if n := start.Remaining(); t.Header.Type != OpCloseSession || n != 0 && n != TxnDigestSize {
 			return nil, fmt.Errorf("transaction %v, body of %v: %w", t.Header.Zxid, t.Header.Type, ErrMalformed)
 		}
 		*d, body = start, nil
 	}
 	t.Body = body
-	if d.Remaining() >= digestSize {
+	if d.Remaining() >= TxnDigestSize {
 		t.Digest = &TxnDigest{}
 		t.Digest.Decode(d)
 	}

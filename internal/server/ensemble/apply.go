@@ -33,11 +33,7 @@ type applier struct {
 func newApplier(s *Server) applier { return applier{s: s, written: metrics.Tally{Writes: true}} }
 
 // apply changes the tree. o is the request, if this server has it. The caller holds watchMu.
-func (a *applier) apply(txn *jute.Txn, o *op) {
-	var kept ztree.Kept
-	if o != nil {
-		kept = o.kept
-	}
+func (a *applier) apply(txn *jute.Txn, kept ztree.Kept, o *op) {
 	r := a.tree.ApplyPlanned(txn, kept)
 	a.s.checkDigest(a.tree, txn, &a.digests)
 	for i := range r.Changes {

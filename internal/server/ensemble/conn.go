@@ -125,14 +125,14 @@ func (c *conn) disconnect() {
 	}
 }
 
-// unpark lets a connection that is parked look again.
+// unpark has a parked connection check its condition again.
 func (c *conn) unpark() {
 	if c.parked.Load() {
 		signal(c.wake)
 	}
 }
 
-// park waits until it is told to look at until again, and that says so, or the connection ends.
+// park stops reading until the condition holds. It reports false if the connection ends first.
 func (c *conn) park(until func() bool) bool {
 	c.parked.Store(true)
 	defer c.parked.Store(false)
@@ -180,7 +180,7 @@ func (c *conn) loop() error {
 	}
 }
 
-// dropAtOnce is how many watched paths of a connection that ended are forgotten while others wait.
+// dropAtOnce is how many watches of a closed connection are removed under one hold of watchMu.
 const dropAtOnce = 2000
 
 // cleanup takes the connection out of everything.
@@ -207,7 +207,7 @@ func (c *conn) cleanup() {
 	_ = c.nc.Close()
 }
 
-// wholeFrame says that the bytes at hand have a whole frame, or what can't begin one.
+// wholeFrame reports whether the buffer holds a whole frame or an invalid length.
 func (c *conn) wholeFrame() bool {
 	if c.w-c.r < 4 {
 		return false
@@ -216,7 +216,7 @@ func (c *conn) wholeFrame() bool {
 	return n < 0 || int(n) > c.s.opts.maxFrame || c.w-c.r-4 >= int(n)
 }
 
-// frame takes the next frame off the buffer; nil: it isn't all there. It is valid until the next fill.
+// frame takes the next frame, which is valid until the next fill. It is nil if the frame is incomplete.
 func (c *conn) frame() (b []byte, ok bool) {
 	if c.w-c.r < 4 {
 		return nil, true
@@ -294,7 +294,7 @@ func (c *conn) space() []byte {
 	return c.in[c.w:]
 }
 
-// adapt learns from a read of n bytes into a space of size.
+// adapt sizes the next buffer after a read of n bytes into a space of the given size.
 func (c *conn) adapt(n, size int) {
 	switch {
 	case n == size:
@@ -338,7 +338,7 @@ func (c *conn) linger() {
 	}
 }
 
-// releaseStaged lets what is staged go. The caller holds mu.
+// releaseStaged moves the staged bytes to out. The caller holds mu.
 func (c *conn) releaseStaged() {
 	switch {
 	case len(c.staged) == 0:
@@ -352,7 +352,7 @@ func (c *conn) releaseStaged() {
 	c.staged = nil
 }
 
-// merge puts the goroutine's own replies among what is to be sent: behind what is staged, if they show it.
+// merge moves the direct replies to out. Staged notifications go first if the replies show their changes.
 func (c *conn) merge() {
 	if c.directCount == 0 && c.frames == 0 {
 		return
@@ -386,7 +386,7 @@ func (c *conn) merge() {
 	c.rd.count(m)
 }
 
-// send posts the writes that were read, and sends what is to be sent.
+// send submits the writes that were read, and flushes the replies.
 func (c *conn) send() {
 	c.merge()
 	if len(c.ops) > 0 {

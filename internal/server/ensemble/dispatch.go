@@ -1,6 +1,7 @@
 package ensemble
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/zab"
@@ -10,14 +11,15 @@ import (
 
 // op is one request in the pipeline. It came from a client, from a learner, or from the server itself.
 type op struct {
-	kind opKind
-	conn *conn      // the client's
-	link zab.LinkID // the learner's
-	req  ztree.Request
-	body []byte // req.Body as the client sent it
-	kept ztree.Kept
-	q    *query // of an opQuery
-	at   int64  // when it arrived, on the clock of sessions
+	kind   opKind
+	conn   *conn      // the client's
+	link   zab.LinkID // the learner's
+	req    ztree.Request
+	body   []byte // req.Body as the client sent it
+	buffer []byte // empty, with body inside its capacity; see newWriteOp
+	kept   ztree.Kept
+	q      *query // of an opQuery
+	at     int64  // when it arrived, on the clock of sessions
 
 	timeout int32 // that a new or resumed session asks for
 	large   int   // its size, if it counts against largeRequestMaxBytes
@@ -32,6 +34,15 @@ const (
 	opResume               // a client reconnects to its session
 	opQuery                // waits only for the earlier requests of its connection
 )
+
+// newWriteOp copies a client's request. A setData transaction is its request between a header and a digest,
+// so the copy leaves room for those, and the transaction is encoded in place.
+func newWriteOp(body []byte) *op {
+	var header [jute.TxnHeaderSize]byte
+	var digest [jute.TxnDigestSize]byte
+	buffer := bytes.Join([][]byte{header[:], body, digest[:]}, nil)
+	return &op{buffer: buffer[:0], body: buffer[len(header):][:len(body)]}
+}
 
 func (o *op) decode(t jute.OpCode, d *jute.Decoder) (jute.Record, error) {
 	if t != jute.OpSetData {

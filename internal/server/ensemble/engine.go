@@ -217,13 +217,15 @@ func (e *engine) applyChunk(proposals []zab.Proposal) {
 	e.s.watchMu.Lock()
 	for _, p := range proposals {
 		var o *op
+		var kept ztree.Kept
 		switch {
 		case e.leader != nil:
 			o = e.leader.takeProposed(p)
+			kept = o.kept
 		case e.learner != nil:
-			o = e.learner.takeForwarded(&p.Txn.Header)
+			o, kept = e.learner.takeForwarded(&p.Txn.Header), ztree.Adopt(p.Txn)
 		}
-		e.apply(p.Txn, o)
+		e.apply(p.Txn, kept, o)
 		if p.Txn.Header.Type == jute.OpCloseSession {
 			e.forgetSession(p.Txn.Header.ClientID, o)
 		}

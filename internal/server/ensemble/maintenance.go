@@ -49,8 +49,7 @@ func (s *Server) purge() {
 	s.every(s.opts.purgeEvery, once)
 }
 
-// reap deletes containers that are empty and nodes that outlived their time, one after another so that no
-// more than the allowed number goes in a minute.
+// reap has the leader delete empty containers and expired TTL nodes, at znode.container.maxPerMinute.
 func (s *Server) reap() {
 	between := max(time.Minute/time.Duration(s.opts.reapMinute), time.Millisecond)
 	s.every(s.opts.reapEvery, func() bool {

@@ -2,6 +2,7 @@ package ensemble
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/zab"
@@ -95,7 +96,7 @@ func (p *proposer) propose(o *op) {
 		p.wall, p.wallAt = max(p.wall, time.Now().UnixMilli()), p.now
 	}
 	proposal.Txn = p.planner.Prep(r, proposal.Zxid, p.wall)
-	proposal.Data, o.kept = p.encode(proposal.Txn), p.planner.Kept()
+	proposal.Data, o.kept = p.encode(proposal.Txn, o), p.planner.Kept()
 	if proposal.Txn.Header.Type != jute.OpReconfig {
 		proposal.Membership = nil
 	}
@@ -117,7 +118,10 @@ func (p *proposer) isOfLocalSession(o *op) bool {
 }
 
 // encode serializes a transaction once, for the log and all learners. Small ones share an allocation.
-func (p *proposer) encode(txn *jute.Txn) []byte {
+func (p *proposer) encode(txn *jute.Txn, o *op) []byte {
+	if txn.Header.Type == jute.OpSetData && o.buffer != nil {
+		return txn.Append(o.buffer) // A valid path encodes as it came, so the data stays where it is.
+	}
 	if cap(p.arena) < smallBuf {
 		p.arena = make([]byte, 0, largeBuf)
 	}
@@ -125,7 +129,7 @@ func (p *proposer) encode(txn *jute.Txn) []byte {
 	if len(data) <= cap(p.arena) {
 		p.arena = data[len(data):]
 	}
-	return data[:len(data):len(data)]
+	return slices.Clip(data)
 }
 
 // takeProposed returns the request of the next committed transaction.

@@ -220,3 +220,27 @@ func TestForwardedRequest_Invalid(t *testing.T) {
 		}
 	}
 }
+
+// The trees share memory with requests and proposals, which must not be reused.
+func TestEnsemble_SetDataKeepsBytes(t *testing.T) {
+	withCluster(t, 3, "", func(t *testing.T, c *cluster) {
+		c.settle()
+		want := map[string]string{}
+		for _, m := range c.members {
+			s := m.session()
+			for _, n := range []int{0, 1, 100, 20000} {
+				path := s.create("/é", "old", jute.FlagPersistentSequential)
+				want[path] = strings.Repeat(path, n)
+				s.must(jute.OpSetData, &jute.SetDataRequest{Path: path, Data: []byte(want[path])}, nil)
+			}
+		}
+		c.settle()
+		for _, m := range c.members {
+			for path, data := range want {
+				if n, _ := m.View().Lookup(path); string(n.Data()) != data {
+					t.Errorf("%s has other data in %s", m.name, path)
+				}
+			}
+		}
+	})
+}

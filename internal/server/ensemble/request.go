@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// process handles the frames at hand; false ends the connection.
+// process handles the buffered frames. It reports false to end the connection.
 func (c *conn) process() bool {
 	heard := false
 	for {
@@ -79,11 +79,10 @@ func isRead(op jute.OpCode) bool {
 	return false
 }
 
-// onWrite puts a write into the line. One that is malformed becomes a read that is answered with the error:
-// it never gets a zxid.
+// onWrite queues a request for the engine. A malformed one is answered like a read, and gets no zxid.
 func (c *conn) onWrite(h jute.RequestHeader, body []byte) bool {
 	d := &c.rd.dec
-	o := &op{body: bytes.Clone(body)}
+	o := newWriteOp(body)
 	d.Reset(o.body)
 	d.Alias(false)
 	record, err := o.decode(h.Type, d)
@@ -179,7 +178,7 @@ func (c *conn) estimateReply(q *query) int {
 	return entrySize + max(size, c.maxWrite)
 }
 
-// reply answers out of line what isn't about the tree, behind the reads that are answered.
+// reply answers a request that does not wait for earlier writes, such as authentication.
 func (c *conn) reply(xid int32, zxid jute.Zxid, code jute.Code, body []byte) {
 	c.merge()
 	b := beginReply(takeBuf(), xid, zxid, code)
@@ -192,8 +191,8 @@ func (c *conn) reply(xid int32, zxid jute.Zxid, code jute.Code, body []byte) {
 	giveBuf(b)
 }
 
-// admit waits while the server has too many requests in process and this connection has one of them. What has
-// no number of the client's (pings, authentication, watches) is let through.
+// admit waits while the server is at globalOutstandingLimit and this connection has a request in process.
+// Pings, authentication and setWatches are exempt.
 func (c *conn) admit(h jute.RequestHeader) bool {
 	exempt := h.Xid <= 0 && !isWrite(h.Type) && h.Type != jute.OpSync
 	if c.pending.Load() == 0 || c.s.outstanding.Load() < c.s.opts.outstanding || exempt {

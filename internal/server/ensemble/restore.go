@@ -14,9 +14,8 @@ import (
 
 var errStopped = errors.New("the server has stopped")
 
-// Restore replaces the tree by a snapshot's, with its sessions, and says which transaction it now stands at:
-// one after all that were and after the snapshot's last one, so that no client has seen more. The new tree is
-// on disk before anybody sees it. All clients are disconnected; who has a session in it comes back to that.
+// Restore replaces a standalone server's tree and sessions by a snapshot's, durably, and disconnects all
+// clients. It returns the new zxid, which is above any that a client may have seen.
 func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 	if !s.zoo.Standalone {
 		return 0, errors.New("restoring one member would make it differ from the others: " +

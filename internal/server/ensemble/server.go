@@ -128,7 +128,7 @@ func (s *Server) stopping() bool {
 // Addr is where clients connect, nil without a client port.
 func (s *Server) Addr() *net.TCPAddr { return s.clients.Addr() }
 
-// Fatal gives the error that the server can't go on after: it has stopped serving by then.
+// Fatal delivers the error that made the server stop serving.
 func (s *Server) Fatal() <-chan error { return s.fatal }
 
 // fail ends service: nothing that isn't on disk may be acknowledged.
@@ -141,7 +141,7 @@ func (s *Server) fail(err error) {
 	s.fatal <- err
 }
 
-// quit stops accepting and disconnects everybody. Sessions stay: clients come back to them.
+// quit closes the ports and connections. The sessions stay, for their clients to resume.
 func (s *Server) quit() {
 	s.once.Do(func() {
 		close(s.stop)
@@ -152,7 +152,7 @@ func (s *Server) quit() {
 	})
 }
 
-// Stop disconnects clients, lets what is in the pipeline reach the disk, and lets go of the directory.
+// Stop disconnects the clients, finishes the queued disk writes and unlocks the data directory.
 func (s *Server) Stop() error {
 	s.ended.Do(func() {
 		s.quit()

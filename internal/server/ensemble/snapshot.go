@@ -13,8 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// snapshots decides when the tree is written to a file, and does it beside everything else: a View doesn't
-// change.
+// snapshots schedules snapshots and writes them in the background, from immutable Views.
 type snapshots struct {
 	s       *Server
 	wg      sync.WaitGroup
@@ -29,7 +28,7 @@ type snapshots struct {
 	lastAt time.Time
 }
 
-// draw decides by chance when the next one is due, so that not all servers of an ensemble write at a time.
+// draw picks the next thresholds at random, so that the servers do not all write snapshots at once.
 func (p *snapshots) draw() {
 	half := p.s.opts.snapCount / 2
 	p.txns = half + rand.IntN(max(1, half))
@@ -39,7 +38,7 @@ func (p *snapshots) draw() {
 	}
 }
 
-// due says whether, with so much in the log since the last roll, a new log file and a snapshot are to begin.
+// due reports whether this much log since the last snapshot calls for a new one.
 func (p *snapshots) due(txns int, bytes int64) bool {
 	if txns <= p.txns && (p.bytes == 0 || bytes <= p.bytes) {
 		return false

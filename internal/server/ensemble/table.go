@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// table knows the connections.
+// table holds the open connections.
 type table struct {
 	mu    sync.RWMutex
 	byID  map[int64]*conn
@@ -26,7 +26,7 @@ func (t *table) init() {
 	t.byID, t.perIP = map[int64]*conn{}, map[netip.Addr]int{}
 }
 
-// admit counts c in, and numbers it; else it says why not.
+// admit adds c and gives it an id, or returns why it is refused.
 func (t *table) admit(c *conn, perIP, all int) (why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,7 +46,7 @@ func (t *table) admit(c *conn, perIP, all int) (why string) {
 	return ""
 }
 
-// remove counts c out.
+// remove undoes admit.
 func (t *table) remove(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,7 +57,7 @@ func (t *table) remove(c *conn) {
 	}
 }
 
-// close gives all connections, and lets no more in.
+// close returns all connections and admits no more.
 func (t *table) close() []*conn {
 	t.mu.Lock()
 	t.closed = true

@@ -16,6 +16,7 @@ import (
 
 const (
 	readBufferSize = 128 << 10
+	maxDirectWrite = 64 << 10
 	maxSpareBuffer = 1 << 20
 	maxInfoPacket  = 1 << 10 // all that a connection may send before it has introduced itself
 	closeTimeout   = time.Second
@@ -37,6 +38,8 @@ type Link struct {
 	established time.Time
 	queue       []segment
 	queued      int // bytes
+	unwritten   int // segments that are queued or being written
+	tryWrite    func([]byte) int
 	spare       []byte
 }
 
@@ -86,7 +89,7 @@ func (p *Peers) serveLearner(nc net.Conn) {
 
 func (l *Link) start(nc net.Conn) (closeConn func()) {
 	l.mu.Lock()
-	l.remote, l.established = nc.RemoteAddr(), time.Now()
+	l.remote, l.established, l.tryWrite = nc.RemoteAddr(), time.Now(), nonBlockingWriter(nc)
 	l.mu.Unlock()
 	l.peers.wg.Go(func() { l.fail(l.writeLoop(nc)) })
 	return closeWith(l.ctx, nc)
@@ -145,16 +148,19 @@ func (l *Link) writeLoop(nc net.Conn) error {
 
 func (l *Link) write(nc net.Conn, s segment) error {
 	_, err := nc.Write(s.packets)
-	l.mu.Lock()
-	l.queued -= len(s.packets)
-	if cap(s.packets) <= maxSpareBuffer {
-		l.spare = s.packets[:0]
-	}
-	l.mu.Unlock()
 	if err == nil && s.stream != nil {
 		err = s.stream(nc)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued, l.unwritten = l.queued-len(s.packets), l.unwritten-1
+	if cap(s.packets) <= maxSpareBuffer {
+		l.spare = s.packets[:0]
+	}
+	return nil
 }
 
 // Stats describes a link that is connected.
@@ -167,8 +173,18 @@ func (l *Link) Stats() (remote net.Addr, established time.Time, queuedBytes int)
 // Send encodes a packet, which goes out with the next Flush.
 func (l *Link) Send(p *jute.Packet) { l.pending = p.Append(l.pending) }
 
-// Flush hands the packets sent so far to the link's writer.
+// Flush sends the packets encoded so far. A few bytes go straight to an idle socket, which is cheaper than
+// waking the link's writer.
 func (l *Link) Flush() {
+	if len(l.pending) == 0 {
+		return
+	}
+	l.mu.Lock()
+	idle := l.unwritten == 0 && l.queued == 0 && l.tryWrite != nil
+	l.mu.Unlock()
+	if idle && len(l.pending) <= maxDirectWrite {
+		l.pending = l.pending[:copy(l.pending, l.pending[l.tryWrite(l.pending):])]
+	}
 	if len(l.pending) > 0 {
 		l.Stream(nil)
 	}
@@ -178,6 +194,10 @@ func (l *Link) Flush() {
 func (l *Link) Stream(write func(io.Writer) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		l.pending = nil
+		return
+	}
 	l.queued += len(l.pending)
 	switch last := len(l.queue) - 1; {
 	case l.queued > l.peers.cfg.MaxQueued:
@@ -190,6 +210,7 @@ func (l *Link) Stream(write func(io.Writer) error) {
 	default:
 		l.queue = append(l.queue, segment{l.pending, write})
 		l.pending, l.spare = l.spare, nil
+		l.unwritten++
 	}
 	signal(l.wake)
 }
