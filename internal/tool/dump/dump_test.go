@@ -1,9 +1,13 @@
 package dump
 
 import (
+	"bufio"
+	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/tool/layout"
 )
 
@@ -20,5 +24,18 @@ func TestDecodersRefuse(t *testing.T) {
 		if _, err := metadataJSON([]byte(value)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", value, err, want)
 		}
+	}
+}
+
+func TestLegacyEntry(t *testing.T) {
+	var out strings.Builder
+	d := &dump{out: bufio.NewWriter(&out), deep: true}
+	entry := batch.AppendMessage(nil, &batch.Message{Magic: 1, Timestamp: 5, Value: []byte("v")})
+	_, err := d.entry(entry, "f", 0, -1)
+	want := fmt.Sprintf("offset: 0 position: 0 CreateTime: 5 size: 35 magic: 1 compresscodec: none crc: %[1]d "+
+		"isvalid: true\n| offset: 0 CreateTime: 5 keySize: -1 valueSize: 1 isValid: true crc: %[1]d\n",
+		crc32.ChecksumIEEE(entry[16:]))
+	if d.out.Flush() != nil || err != nil || out.String() != want {
+		t.Errorf("%s%v", &out, err)
 	}
 }

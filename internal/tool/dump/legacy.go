@@ -46,7 +46,8 @@ func (d *dump) legacyEntry(entry []byte, file string, pos, last int64) (int64, e
 		prefix := "| "
 		if !d.skip {
 			fmt.Fprintf(d.out, "| offset: %d %s: %d keySize: %d valueSize: %d isValid: %t crc: %d", m.Offset,
-				legacyTimestampName(m), m.Timestamp, length(m.Key), length(m.Value), batch.VerifyEntry(m.Raw) == nil, m.CRC)
+				legacyTimestampName(m), m.Timestamp, length(m.Key), length(m.Value), batch.VerifyEntry(m.Raw) == nil,
+				m.CRC)
 			prefix = " "
 		}
 		if err := d.payload(&batch.Record{Key: m.Key, Value: m.Value}, last, prefix); err != nil {

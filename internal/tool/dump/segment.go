@@ -55,7 +55,8 @@ func (s *segmentFile) at(pos int64) (batch.View, error) {
 		return nil, io.EOF
 	}
 	if magic := s.head[16]; magic > 2 || magic == 2 && size < batch.HeaderSize {
-		return nil, fmt.Errorf("no batch at position %d of %s: magic %d, %d bytes", pos, s.f.Name(), int8(magic), size)
+		return nil, fmt.Errorf("no batch at position %d of %s: magic %d, %d bytes", pos, s.f.Name(), int8(magic),
+			size)
 	}
 	if int64(cap(s.buf)) < size {
 		s.buf = make([]byte, size)

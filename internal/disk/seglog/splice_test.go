@@ -1,0 +1,58 @@
+package seglog
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+func scrubAll(t *testing.T, l *Log) []*HoleError {
+	t.Helper()
+	for at := l.StartOffset(); at < l.EndOffset(); {
+		var err error
+		at, _, err = l.Scrub(at, 250)
+		noErrors(t, err)
+	}
+	return l.Holes()
+}
+
+func TestScrubAndSplice(t *testing.T) {
+	original := oneBatch(t, 6, 3, 1020, 0)
+	transactional, err := batch.Build(nil, batch.Meta{BaseOffset: 6, Transactional: true}, []batch.Record{{}})
+	noErrors(t, err)
+	// The other replica may have compacted the batch, or removed it.
+	for i, replacement := range [][]byte{original, transactional, nil} {
+		m := vfs.NewMem()
+		d := openDir(t, m)
+		l := openLog(t, d)
+		fill(t, l, 10)
+		noErrors(t, l.AppendAborted(AbortedTxn{First: 20, Last: 29, LastStable: 30}))
+		want := bytes.Replace(contents(t, l), original, replacement, 1)
+		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("value 7"))]++; return b })
+		holes := scrubAll(t, l)
+		if len(holes) != 1 || holes[0].First != 6 || holes[0].Next != 9 {
+			t.Fatalf("holes %v", holes)
+		}
+		if _, err := l.Splice(1, holes[0], oneBatch(t, 6, 4, 1020, 0)); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("a copy that does not fit: %v", err)
+		}
+		replay, err := l.Splice(1, holes[0], replacement)
+		if err != nil || replay != (i == 1) || len(scrubAll(t, l)) > 0 {
+			t.Fatalf("copy %d: replay %t, holes %v, %v", i, replay, l.Holes(), err)
+		}
+		aborted := []AbortedTxn{{First: 20, Last: 29, LastStable: 30}}
+		if replay { // it finds an abort that the damage had hidden
+			aborted = slices.Insert(aborted, 0, AbortedTxn{First: 6, Last: 11})
+			noErrors(t, l.AppendAborted(aborted[0]), l.AppendAborted(aborted[1]))
+		}
+		noErrors(t, d.Close(1))
+		l = openLog(t, openDir(t, m))
+		if got, err := l.Aborted(0, 30); !slices.Equal(got, aborted) || !bytes.Equal(contents(t, l), want) {
+			t.Errorf("copy %d: wrong records, or aborted %v, %v", i, got, err)
+		}
+	}
+}
