@@ -150,3 +150,16 @@ func TestDisk_FullOrFailedLeaderHandsOver(t *testing.T) {
 		})
 	}
 }
+
+func TestDisk_BrokerRefetchesDamagedMetadata(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		c.Produce("t", 0, "a")
+		n := c.Node(2)
+		n.Stop()
+		editSegment(t, n, strings.Replace(firstSegment, "t-0", "__cluster_metadata-0", 1),
+			func(b []byte) []byte { clear(b[:100]); return b })
+		n.Start()
+		awaitAllReplicasHold(t, c, []string{"a"})
+	})
+}

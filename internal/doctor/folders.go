@@ -147,7 +147,8 @@ func (x *examination) unformatted(bare []string, formatted int) {
 					"--standalone for "+
 					"a first controller without controller.quorum.voters")
 		default:
-			x.add(Info, "data", dir, "it isn't formatted, and others are", "Nothing if it is new and empty: the next start adds it.")
+			x.add(Info, "data", dir, "it isn't formatted, and others are",
+				"Nothing if it is new and empty: the next start adds it.")
 		}
 	}
 }

@@ -36,7 +36,8 @@ type Status struct {
 	Fault   error // the first error of the device or file system, if any
 }
 
-// Poll returns the state, given the time since the previous call. One goroutine calls it, and it never blocks.
+// Poll returns the state, given the time since the previous call. One goroutine calls it, and it never
+// blocks.
 func (w *FS) Poll(elapsed time.Duration) Status {
 	operation, sync := w.operations.oldest(elapsed), w.syncs.oldest(elapsed)
 	s := Status{Stalled: operation >= OperationLimit || sync >= SyncLimit, NoSpace: w.noSpace.Swap(false)}

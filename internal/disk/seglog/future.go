@@ -27,8 +27,8 @@ func (d *Dir) foundFuture(tp TopicPartition, name string) {
 	d.futures[tp] = name
 }
 
-// leaveFuture reports a copy that no move can continue. Only folders moved by hand lead to one, so it may hold
-// more than the log does and is not deleted.
+// leaveFuture reports a copy that no move can continue. Only folders moved by hand lead to one, so it may
+// hold more than the log does and is not deleted.
 func (d *Dir) leaveFuture(name string) {
 	d.warn("ignoring a copy of a log that this directory already holds; delete it if it is not needed",
 		"path", filepath.Join(d.path, name))

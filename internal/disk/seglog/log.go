@@ -66,11 +66,12 @@ type Log struct {
 	early        []EpochEntry // assigned while asleep
 	snapshots    []batch.Offset
 	cut          int64 // bytes that a failed write left after the end and that are still there
-	truncated    int   // how often the end went back: a flush that was overtaken must not move the recovery point
-	lastFlush    int64
-	closed       bool
-	failed       error        // a sync failed: what is on the disk is unknown from here on
-	rest         func() error // of a change that the disk refused halfway; see finish
+	// how often the end went back: a flush that was overtaken must not move the recovery point
+	truncated int
+	lastFlush int64
+	closed    bool
+	failed    error        // a sync failed: what is on the disk is unknown from here on
+	rest      func() error // of a change that the disk refused halfway; see finish
 }
 
 func newLog(d *Dir, s Spec, name string) *Log {

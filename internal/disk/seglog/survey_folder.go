@@ -67,6 +67,16 @@ func (f *Folder) Names(tp TopicPartition) bool {
 		(f.Topic == tp.Topic || shortened && strings.HasPrefix(tp.Topic, f.Topic))
 }
 
+// SetAside renames a folder that nobody has opened to a stray.
+func (f *Folder) SetAside(fsys vfs.FS) error {
+	dir := filepath.Dir(f.Path)
+	if err := fsys.Rename(f.Path, filepath.Join(dir, asideName(f.Topic, f.Partition,
+		suffixDirStray))); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
 func (f *Folder) read(fsys vfs.FS) {
 	if f.BrokenLink != "" {
 		return

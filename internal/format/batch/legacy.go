@@ -184,7 +184,8 @@ func AppendRetainedMessages(dst, entry []byte, kept []Message) ([]byte, error) {
 }
 
 // Upconvert returns an entry of any format as a batch of format 2, for code that reads records. A legacy
-// entry is verified and copied into an uncompressed batch without a leader epoch; any other is returned as is.
+// entry is verified and copied into an uncompressed batch without a leader epoch; any other is returned as
+// is.
 func Upconvert(entry []byte, d *Decompressor) (View, error) {
 	if !IsLegacy(entry) {
 		return entry, nil

@@ -30,9 +30,9 @@ func (s *Set) ReportAssignments() {
 	s.sendAssignments(parts)
 }
 
-// shouldHandOver reports whether p cannot be written here and another replica can lead it. It is then reported
-// as lying in a lost directory, which makes the controller elect another leader for that partition alone.
-// Only a leader starts this, so one replica remains to serve reads even if all disks fill up at once.
+// shouldHandOver reports whether p cannot be written here and another replica can lead it. It is then
+// reported as lying in a lost directory, which makes the controller elect another leader for that partition
+// alone. Only a leader starts this, so one replica remains to serve reads even if all disks fill up at once.
 func (s *Set) shouldHandOver(p *partition.Partition) bool {
 	if d := DirOf(p); d != nil && !d.degraded() {
 		return false
@@ -98,7 +98,8 @@ func (s *Set) assignedDirID(p *partition.Partition) (id meta.UUID, ok bool) {
 func (s *Set) assignmentCurrent(p *partition.Partition) bool {
 	id, ok := s.assignedDirID(p)
 	actual := s.actualDirID(p)
-	implied := len(s.dirs) == 1 && actual != meta.DirLost && (id == meta.DirUnassigned || id == meta.DirMigrating)
+	implied := len(s.dirs) == 1 && actual != meta.DirLost && (id == meta.DirUnassigned ||
+		id == meta.DirMigrating)
 	return !ok || id == actual || actual == meta.UUID{} || implied
 }
 

@@ -88,7 +88,8 @@ func newFetchRequest(p *partition.Partition, leaderEpoch int32, offset batch.Off
 	part.Partition, part.CurrentLeaderEpoch = p.Number(), leaderEpoch
 	part.FetchOffset, part.PartitionMaxBytes = int64(offset), fetchBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.ReplicaState.ID, req.MaxBytes, req.SessionEpoch = debugReplica, debugReplica, fetchBytes, -1
+	req.ReplicaID, req.ReplicaState.ID, req.MaxBytes, req.SessionEpoch = debugReplica, debugReplica, fetchBytes,
+		-1
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: p.Topic(), TopicID: p.ID(), Partitions: []kmsg.FetchRequestTopicPartition{part}},
 	}

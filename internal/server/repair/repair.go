@@ -1,8 +1,8 @@
 // Package repair finds damaged batches in replicated logs and replaces them with another replica's copy.
 //
-// Only the damaged range is fetched, and nothing intact is truncated. So a leader repairs itself as a follower
-// does, and replicas that are damaged in different places all become whole again. Damage is found by recovery,
-// by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
+// Only the damaged range is fetched, and nothing intact is truncated. So a leader repairs itself as a
+// follower does, and replicas that are damaged in different places all become whole again. Damage is found by
+// recovery, by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
 package repair
 
 import (

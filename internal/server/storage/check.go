@@ -196,6 +196,11 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 	if in.unclean && d.Clean {
 		d.BrokerEpoch, d.amended = -1, true // the controller takes that for an unclean shutdown (KIP-966)
 	}
+	if d.refetchMetadata {
+		if err := d.MetadataLog.SetAside(in.fs); err != nil {
+			return err
+		}
+	}
 	if d.amended {
 		return d.Save(in.fs)
 	}

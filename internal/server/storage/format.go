@@ -123,7 +123,8 @@ func Format(fsys vfs.FS, o *Options, out io.Writer) error {
 // checkSiblings refuses a format that would contradict the directories that are already in use.
 func checkSiblings(fsys vfs.FS, o *Options) error {
 	for _, dir := range o.dirs() {
-		if p, err := seglog.LoadProperties(fsys, dir); err == nil && p.ClusterID != "" && p.ClusterID != o.ClusterID {
+		if p, err := seglog.LoadProperties(fsys, dir); err == nil && p.ClusterID != "" &&
+			p.ClusterID != o.ClusterID {
 			return refuse("Invalid cluster.id in: %s. Expected %s, but read %s",
 				filepath.Join(dir, "meta.properties"), o.ClusterID, p.ClusterID)
 		}

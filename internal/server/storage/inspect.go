@@ -31,9 +31,10 @@ type Inspection struct {
 // directory is a log directory or the metadata directory.
 type directory struct {
 	*seglog.Survey
-	props   *seglog.Properties // nil if it is not formatted
-	id      record.UUID        // zero if it has none
-	amended bool               // the survey was corrected and is to be saved
+	props           *seglog.Properties // nil if it is not formatted
+	id              record.UUID        // zero if it has none
+	refetchMetadata bool               // its metadata log is to be set aside
+	amended         bool               // the survey was corrected and is to be saved
 }
 
 // folder is a partition's folder and the directory that holds it.

@@ -17,11 +17,12 @@ import (
 
 // localMetadata is the result of replaying the node's own copy of the metadata log.
 type localMetadata struct {
-	image    *meta.Image
-	end      batch.Offset
-	deleted  map[meta.UUID]bool // topics deleted since the snapshot
-	voters   []record.Voter     // nil in a static quorum
-	complete bool               // no other node can know more: a topic that is not here does not exist
+	image       *meta.Image
+	end         batch.Offset
+	deleted     map[meta.UUID]bool // topics deleted since the snapshot
+	voters      []record.Voter     // nil in a static quorum
+	lastControl record.ControlType
+	complete    bool // no other node can know more: a topic that is not here does not exist
 }
 
 func newLocalMetadata() *localMetadata {
@@ -41,7 +42,14 @@ func (in *Inspection) checkMetadataLog() {
 	m, d := in.metadata, in.metadataDirectory()
 	log, path := d.MetadataLog, filepath.Join(d.Path, metadataDir)
 	if log != nil {
-		if file, err := m.replay(in.fs, log); err != nil {
+		switch file, err := m.replay(in.fs, log); {
+		case errors.Is(err, seglog.ErrCorrupt) && !in.node.Controller:
+			// A broker's copy is only a cache. It is not synced, so a power cut can leave holes in it.
+			in.report(Warning, file, "the broker's copy of the metadata log is damaged: "+err.Error(),
+				"It is renamed to -stray and fetched again from the controllers.")
+			d.refetchMetadata, in.unclean = true, true
+			return
+		case err != nil:
 			in.report(Conflict, file, "the metadata log cannot be read: "+err.Error(), refetchMetadata)
 			return
 		}
@@ -98,13 +106,23 @@ func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, er
 			return file, err
 		}
 	}
-	start := m.end
-	for i, s := range log.Segments {
-		if i+1 < len(log.Segments) && log.Segments[i+1].Base <= start {
-			continue
-		}
+	start, next := m.end, seglog.NoOffset
+	for _, s := range log.Segments {
 		file = log.SegmentPath(s.Base)
-		if _, err := seglog.ReadBatches(fsys, file, func(v batch.View) error { return m.apply(v, start) }); err != nil {
+		if next < 0 {
+			next = s.Base
+		}
+		_, err := seglog.ReadBatches(fsys, file, func(v batch.View) error {
+			if v.BaseOffset() != next || next > m.end {
+				return fmt.Errorf("%w: offset %d where %d belongs: a segment or snapshot is missing or damaged",
+					seglog.ErrCorrupt, v.BaseOffset(), min(next, m.end))
+			}
+			if next = v.LastOffset() + 1; next <= start {
+				return nil
+			}
+			return m.apply(v)
+		})
+		if err != nil {
 			return file, err
 		}
 	}
@@ -131,7 +149,7 @@ func (m *localMetadata) loadSnapshot(fsys vfs.FS, file string) error {
 		all = append(all, records...)
 		return err
 	})
-	if torn {
+	if torn || err == nil && m.end > 0 && m.lastControl != record.ControlSnapshotFooter {
 		return fmt.Errorf("%w: the snapshot is incomplete", seglog.ErrCorrupt)
 	}
 	if err == nil && m.end > 0 { // the bootstrap snapshot only proposes records
@@ -140,15 +158,8 @@ func (m *localMetadata) loadSnapshot(fsys vfs.FS, file string) error {
 	return err
 }
 
-// apply takes the next batch of the log, unless it lies before start, where the snapshot ends.
-func (m *localMetadata) apply(v batch.View, start batch.Offset) error {
-	if m.end == start && v.LastOffset() < start {
-		return nil
-	}
-	if v.BaseOffset() > m.end || v.BaseOffset() < m.end && m.end > start {
-		return fmt.Errorf("%w: offset %d where %d belongs: a segment or snapshot is missing or damaged",
-			seglog.ErrCorrupt, v.BaseOffset(), m.end)
-	}
+// apply takes the next batch of the log, without the records that the snapshot covers.
+func (m *localMetadata) apply(v batch.View) error {
 	records, err := m.records(v)
 	first := m.end
 	records = records[min(len(records), int(first-v.BaseOffset())):]
@@ -177,7 +188,7 @@ func (m *localMetadata) records(v batch.View) (values [][]byte, err error) {
 	for err == nil && r.Next(&rec) {
 		if !v.Control() {
 			values = append(values, slices.Clone(rec.Value))
-		} else if kind, _ := record.DecodeControlKey(rec.Key); kind == record.ControlKRaftVoters {
+		} else if m.lastControl, _ = record.DecodeControlKey(rec.Key); m.lastControl == record.ControlKRaftVoters {
 			m.voters, err = record.DecodeKRaftVoters(rec.Value)
 		}
 	}

@@ -48,10 +48,24 @@ func (in *Inspection) checkPartitions() {
 			in.checkReplica(&r)
 		}
 	}
-	// Without the metadata of the last run, nothing says which replicas should be here.
-	in.unclean = in.unclean || slices.ContainsFunc(in.dirs, func(d *directory) bool {
-		return d.BrokerEpoch > int64(in.metadata.end)
-	})
+	for _, d := range in.dirs {
+		in.checkUnaccounted(d)
+	}
+}
+
+// checkUnaccounted covers a node whose copy of the metadata is older than its data, or gone. Then only the
+// checkpoint says which replicas should be here, and nothing says whether they have other copies.
+func (in *Inspection) checkUnaccounted(d *directory) {
+	in.unclean = in.unclean || d.BrokerEpoch > int64(in.metadata.end)
+	for tp, end := range d.RecoveryPoints {
+		intact := func(f folder) bool { return f.State != seglog.FolderLive || f.End() >= end }
+		if end > 0 && in.metadata.image.Topic(tp.Topic) == nil && !slices.ContainsFunc(in.folders[tp], intact) {
+			in.unclean = true
+			in.report(Warning, filepath.Join(d.Path, tp.String()),
+				fmt.Sprintf("the partition had reached offset %d, but is missing or shorter now", end),
+				"Its records are lost unless another replica has them.")
+		}
+	}
 }
 
 // isRefetchable is false for the last replica that may lead. It would be elected with whatever it has left,

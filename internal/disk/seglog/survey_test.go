@@ -1,0 +1,83 @@
+package seglog
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// threeSegments is a cleanly closed log with segments at 0, 300 and 600, large enough to be read by index.
+func threeSegments(t *testing.T) *vfs.Mem {
+	m := vfs.NewMem()
+	d := openDir(t, m)
+	l := openLog(t, d)
+	l.SetConfig(DefaultConfig())
+	for range 3 {
+		noErrors(t, l.Roll(1))
+		fill(t, l, 100)
+	}
+	noErrors(t, d.Close(7))
+	return m
+}
+
+func TestSurveyTellsLossFromDamage(t *testing.T) {
+	disk, size := threeSegments(t), len(oneBatch(t, 597, 3, 0, 0))
+	for name, c := range map[string]struct {
+		edit func([]byte) []byte
+		want SegmentExtent
+	}{
+		"intact":  {func(b []byte) []byte { return b }, SegmentExtent{End: 600}},
+		"emptied": {func([]byte) []byte { return nil }, SegmentExtent{End: 300, IndexedEnd: 600}},
+		"cut":     {func(b []byte) []byte { return b[:len(b)-1] }, SegmentExtent{End: 597, IndexedEnd: 600, Torn: true}},
+		"wrong length": {
+			func(b []byte) []byte { b[len(b)-size+10]++; return b },
+			SegmentExtent{End: 597, IndexedEnd: 600, Damaged: true},
+		},
+		"overlapping": {
+			func(b []byte) []byte { return append(b, oneBatch(t, 600, 1, 0, 0)...) },
+			SegmentExtent{End: 601, Misplaced: true},
+		},
+	} {
+		m := disk.Kill()
+		editFile(t, m, segmentFile(300), c.edit)
+		s, err := SurveyDir(m, "/data")
+		noErrors(t, err)
+		got := s.Folders[0].Segments[1]
+		if got.Base, got.Size = 0, 0; got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestSurveyOfAMissingSegment(t *testing.T) {
+	m, tp := threeSegments(t), TopicPartition{Topic: "t"}
+	noErrors(t, m.Remove(segmentFile(0)))
+	s, err := SurveyDir(m, "/data")
+	noErrors(t, err)
+	f := s.Folders[0]
+	if !s.Clean || s.BrokerEpoch != 7 || s.RecoveryPoints[tp] != 900 || !f.Names(tp) || !f.HasData() ||
+		f.End() != 900 || f.EpochStart != 0 || len(f.OrphanIndexes) != 1 || f.TopicID != testID {
+		t.Fatalf("%+v\n%+v", s, f)
+	}
+	s.BrokerEpoch = -1
+	noErrors(t, s.Save(m), f.SetAside(m))
+	d := openDir(t, m)
+	if clean, epoch := d.Clean(); !clean || epoch != -1 || len(d.Aside()) != 1 {
+		t.Errorf("clean %t, epoch %d, aside %v", clean, epoch, d.Aside())
+	}
+}
+
+func TestReadBatchesTellsATornTailFromDamage(t *testing.T) {
+	m, count := threeSegments(t), 0
+	editFile(t, m, segmentFile(0), func(b []byte) []byte { return b[:len(b)-1] })
+	editFile(t, m, segmentFile(300), func(b []byte) []byte { b[200]++; return b })
+	each := func(batch.View) error { count++; return nil }
+	if torn, err := ReadBatches(m, segmentFile(0), each); !torn || err != nil || count != 99 {
+		t.Errorf("torn %t after %d batches, %v", torn, count, err)
+	}
+	if _, err := ReadBatches(m, segmentFile(300), each); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("damage in the middle: %v", err)
+	}
+}
