@@ -21,6 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/storage"
 )
 
 // patient is a node to examine: healthy until a test makes it ill.
@@ -185,8 +186,8 @@ func TestAHealthyNodeHasNoFindings(t *testing.T) {
 func TestAFolderThatWasOnlyFormattedHasNoFindings(t *testing.T) {
 	p := healthy(t)
 	p.must(os.RemoveAll(p.data(0)))
-	p.format(0, "c", 1, "AAAAAAAAAAAAAAAAAAAAAQ")
-	p.write(p.path("__cluster_metadata-0", "00000000000000000000-0000000000.checkpoint"), "")
+	node := storage.Node{ID: 1, Controller: true, StaticVoters: true, LogDirs: []string{p.data(0)}}
+	p.must(storage.Format(vfs.OS(), &storage.Options{Node: node, ClusterID: "c"}, new(bytes.Buffer)))
 	if r := p.examine(); len(r.Findings) > 0 {
 		t.Errorf("%+v", r.Findings)
 	}

@@ -21,6 +21,7 @@ type Folder struct {
 	Link       bool     // the folder is a symbolic link
 	BrokenLink string   // the folder or a segment in it, if that is a link to nowhere
 	TopicID    [16]byte // zero if partition.metadata is absent or unreadable
+	TopicIDErr error    // why it is unreadable
 	Err        error    // why the folder could not be read to the end
 
 	Segments      []SegmentExtent // in order
@@ -82,7 +83,7 @@ func (f *Folder) read(fsys vfs.FS) {
 		return
 	}
 	if f.TopicID, f.Err = readTopicID(fsys, f.Path); errors.Is(f.Err, ErrCorrupt) {
-		f.Err = nil // opening the log reports it
+		f.TopicIDErr, f.Err = f.Err, nil
 	}
 	if f.Err != nil || f.State != FolderLive {
 		return

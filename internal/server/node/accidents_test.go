@@ -210,10 +210,13 @@ func TestFaults_ConflictsAreRefused(t *testing.T) {
 		"outside the metadata directory": func(s *site) { s.configure("b", "a") },
 		"metadata log is missing":        func(s *site) { s.remove("a/__cluster_metadata-0") },
 		"its directory holds data":       func(s *site) { s.remove("b/meta.properties") },
-		"is also in":                     func(s *site) { s.copy("a/txn-0", "b/txn-0") },
-		"the same folder":                func(s *site) { s.link("a/txn-0", "b/txn-0") },
-		"belongs to the topic txn":       func(s *site) { s.move("a/txn-0", "a/other-0") },
-		"contradicts its name":           func(s *site) { s.copy(segment5+".log", "b/sync-1/00000000000000000099.log") },
+		"not valid JSON": func(s *site) {
+			s.edit("a/__cluster_metadata-0/quorum-state", func(b []byte) []byte { return b[:9] })
+		},
+		"is also in":               func(s *site) { s.copy("a/txn-0", "b/txn-0") },
+		"the same folder":          func(s *site) { s.link("a/txn-0", "b/txn-0") },
+		"belongs to the topic txn": func(s *site) { s.move("a/txn-0", "a/other-0") },
+		"contradicts its name":     func(s *site) { s.copy(segment5+".log", "b/sync-1/00000000000000000099.log") },
 	} {
 		t.Run(want, func(t *testing.T) {
 			s := newSite(t, "stopped")

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -98,8 +99,12 @@ func (in *Inspection) has(names ...string) bool {
 // replay applies the newest snapshot and the batches after it. With an error it returns the file at fault.
 func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, err error) {
 	file, m.end, err = newestSnapshot(fsys, log.Path)
-	if err := errors.Join(log.Err, err); err != nil {
+	if err := errors.Join(log.Err, log.TopicIDErr, err); err != nil {
 		return log.Path, err
+	}
+	state := filepath.Join(log.Path, "quorum-state")
+	if b, err := vfs.ReadFile(fsys, state); err == nil && !json.Valid(b) {
+		return state, fmt.Errorf("%w: the record of this node's vote is not valid JSON", seglog.ErrCorrupt)
 	}
 	if file != "" {
 		if err := m.loadSnapshot(fsys, file); err != nil {
@@ -149,7 +154,7 @@ func (m *localMetadata) loadSnapshot(fsys vfs.FS, file string) error {
 		all = append(all, records...)
 		return err
 	})
-	if torn || err == nil && m.end > 0 && m.lastControl != record.ControlSnapshotFooter {
+	if torn || err == nil && m.lastControl != record.ControlSnapshotFooter {
 		return fmt.Errorf("%w: the snapshot is incomplete", seglog.ErrCorrupt)
 	}
 	if err == nil && m.end > 0 { // the bootstrap snapshot only proposes records

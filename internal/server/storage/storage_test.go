@@ -253,3 +253,23 @@ func TestMetadataVersionNames(t *testing.T) {
 		t.Error("names")
 	}
 }
+
+func TestFormatRespectsDirectoriesInUse(t *testing.T) {
+	fsys, n := vfs.NewMem(), node("/a")
+	c, _, err := Ready(fsys, &n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, o := range map[string]Options{
+		"Invalid cluster.id":        {Node: node("/a", "/b"), ClusterID: "other"},
+		"The metadata log is in /a": {Node: node("/b", "/a"), ClusterID: c.ClusterID},
+	} {
+		o.Ignore, o.Standalone = true, !o.StaticVoters
+		if err := Format(fsys, &o, new(strings.Builder)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+	if _, err := Check(fsys.Crash(0), &n, c.ClusterID); err != nil {
+		t.Errorf("a power cut undid the format: %v", err)
+	}
+}
