@@ -32,7 +32,7 @@ func TestCheckAcceptsWhatJavaDecodes(t *testing.T) {
 		"gzip members":         {Gzip, join(pack(Gzip, rec[:9]), pack(Gzip, rec[9:])), true},
 		"gzip padded":          {Gzip, join(pack(Gzip, rec), make([]byte, 40)), true},
 		"snappy streams":       {Snappy, join(pack(Snappy, rec[:9]), pack(Snappy, rec[9:])), true},
-		"snappy version 0":     {Snappy, join([]byte(xerialMagic), make([]byte, 8), pack(Snappy, rec)[16:]), false},
+		"snappy version 0":     {Snappy, join([]byte(xerialMagic), make([]byte, 8), pack(Snappy, rec)[16:]), true},
 		"snappy S2 repeat":     {Snappy, join([]byte{size, 6 << 2}, rec[:7], []byte{29, 1, 17, 0, 0, 0}), false},
 		"lz4":                  {LZ4, lz4Frame(0x60, 0x40, stored), true},
 		"lz4 linked":           {LZ4, lz4Frame(0x40, 0x40, stored), false},

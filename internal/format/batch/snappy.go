@@ -40,8 +40,7 @@ func unsnappy(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	start := len(dst)
 	for len(src) > 0 {
 		if bytes.HasPrefix(src, []byte(xerialMagic)) { // streams may be concatenated
-			if len(src) < len(xerialHeader) ||
-				mode == strict && int32(binary.BigEndian.Uint32(src[len(xerialMagic):])) < 1 {
+			if len(src) < len(xerialHeader) {
 				return dst[:start], fmt.Errorf("%w: snappy header", ErrCorrupt)
 			}
 			src = src[len(xerialHeader):]
