@@ -122,7 +122,8 @@ func (s *Slice) AppendBatches(dst []byte) ([]byte, error) {
 			continue
 		}
 		if last := batch.View(entry).BaseOffset(); len(dst) == start {
-			hole := &HoleError{File: "segment", Pos: s.pos, End: s.pos + int64(len(entry)), First: last, Next: last + 1}
+			hole := &HoleError{File: "segment", Pos: s.pos, End: s.pos + int64(len(entry))}
+			hole.First, hole.Next = last, last+1
 			return dst, errors.Join(hole, err)
 		}
 		break

@@ -25,8 +25,8 @@ const (
 	maxRangeBytes = 128 << 20
 )
 
-var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker and move the partition's folder "+
-	"away to have all of it fetched again", maxRangeBytes>>20)
+var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker and move the "+
+	"partition's folder away to have all of it fetched again", maxRangeBytes>>20)
 
 // fetchRange returns a replica's verified entries for the offsets of a hole. If its copy is damaged too, the
 // error is batch.ErrCorrupt.

@@ -94,7 +94,7 @@ func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
 	_, listed := source.RecoveryPoints[tp]
 	switch {
 	case end < reached:
-		in.reportLoss(r, f.Path, fmt.Sprintf("offsets %d to %d are missing from the end of the log, according to %s",
+		in.reportLoss(r, f.Path, fmt.Sprintf("offsets %d to %d are missing at the end, according to %s",
 			end, reached-1, witness), "Restore the partition's files.")
 	case len(f.Segments) == 0 && listed && !source.Clean && source.SameBoot:
 		in.reportLoss(r, f.Path, "the partition's segments are missing", "Restore the partition's files.")

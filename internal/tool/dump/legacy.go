@@ -30,7 +30,8 @@ func (d *dump) legacyEntry(entry []byte, file string, pos, last int64) (int64, e
 	if err != nil {
 		return last, err
 	}
-	fmt.Fprintf(d.out, "offset: %d position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
+	fmt.Fprintf(d.out,
+		"offset: %d position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
 		outer.Offset, pos, legacyTimestampName(&outer), outer.Timestamp, len(entry), outer.Magic,
 		codecName(outer.Codec), outer.CRC, batch.VerifyEntry(entry) == nil)
 	if !d.deep {
