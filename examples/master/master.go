@@ -88,7 +88,7 @@ func (m *master) session(ctx context.Context) error {
 			return err
 		case before == "":
 			m.tell(m.name + " leads")
-			return m.lead(ctx, events)
+			return m.lead(ctx, conn, mine)
 		}
 		m.tell(fmt.Sprintf("%s waits for %s", m.name, before))
 		if err := m.wait(ctx, gone, events); err != nil || ctx.Err() != nil {
@@ -135,21 +135,34 @@ func (m *master) ahead(conn *zk.Conn, mine string) (before string, gone <-chan z
 // number is the ten digits at the end of a sequential node's name.
 func number(node string) string { return node[max(0, len(node)-10):] }
 
-// lead holds the lead until the context ends or the session may be lost. A leader that cannot reach ZooKeeper
-// has to stop working before its session expires, since the next one leads then.
-func (m *master) lead(ctx context.Context, events <-chan zk.Event) error {
-	for {
-		select {
-		case <-ctx.Done():
-			m.tell(m.name + " steps down")
-			return nil
-		case e := <-events:
-			if e.State == zk.StateDisconnected || e.State == zk.StateExpired {
-				m.tell(m.name + " no longer leads")
-				return errors.New("ZooKeeper is out of reach")
+// lead holds the lead until the context ends or the session may be lost. A broken connection alone does not
+// end it: every client loses its connection when ZooKeeper elects a new leader, and keeps its session. But
+// the master has to stop before that session can expire, so it holds a lease of two thirds of the timeout.
+func (m *master) lead(ctx context.Context, conn *zk.Conn, mine string) error {
+	term := m.timeout * 2 / 3
+	leased, lose := context.WithCancelCause(ctx)
+	defer lose(nil)
+	lease := time.AfterFunc(term, func() { lose(errors.New("ZooKeeper is out of reach")) })
+	defer lease.Stop()
+	go func() {
+		for ; leased.Err() == nil; time.Sleep(term / 8) {
+			// A multi needs a quorum. A read would also be answered by a server that is cut off.
+			asked := time.Now()
+			switch _, err := conn.Multi(&zk.CheckVersionRequest{Path: m.path + "/" + mine, Version: -1}); {
+			case err == nil:
+				lease.Reset(term - time.Since(asked))
+			case errors.Is(err, zk.ErrNoNode), errors.Is(err, zk.ErrSessionExpired):
+				lose(err)
 			}
 		}
+	}()
+	<-leased.Done()
+	if ctx.Err() == nil {
+		m.tell(m.name + " no longer leads")
+		return context.Cause(leased)
 	}
+	m.tell(m.name + " steps down")
+	return nil
 }
 
 // wait waits until the master before this one may be gone.

@@ -21,7 +21,7 @@ import (
 func startZooKeeper(t *testing.T) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "zoo.cfg")
-	text := "tickTime=100\nclientPort=0\nclientPortAddress=127.0.0.1\ndataDir=" + t.TempDir() + "\n"
+	text := "tickTime=100\nmaxSessionTimeout=60000\nclientPort=0\nclientPortAddress=127.0.0.1\ndataDir=" + t.TempDir() + "\n"
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -44,20 +44,21 @@ func startZooKeeper(t *testing.T) string {
 // process is a master whose network can be cut, which is what its death looks like from outside.
 type process struct {
 	*master
-	t     *testing.T
-	heard chan string
-	stop  context.CancelFunc
-	done  chan struct{}
+	t        *testing.T
+	heard    chan string
+	answered chan struct{} // once for each connection that the server answers
+	stop     context.CancelFunc
+	done     chan struct{}
 
 	mu    sync.Mutex
 	cut   bool
 	conns []net.Conn
 }
 
-func start(t *testing.T, server, name string) *process {
-	p := &process{t: t, heard: make(chan string, 100), done: make(chan struct{})}
+func start(t *testing.T, server, name string, timeout time.Duration) *process {
+	p := &process{t: t, heard: make(chan string, 100), answered: make(chan struct{}, 100), done: make(chan struct{})}
 	p.master = &master{
-		servers: []string{server}, path: "/masters", name: name, timeout: time.Second,
+		servers: []string{server}, path: "/masters", name: name, timeout: timeout,
 		tell: func(text string) { p.heard <- text }, dial: p.connect,
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -81,7 +82,17 @@ func (p *process) connect(network, address string, timeout time.Duration) (net.C
 	}
 	conn, err := net.DialTimeout(network, address, timeout)
 	p.conns = append(p.conns, conn)
-	return conn, err
+	return reportingConn{conn, sync.OnceFunc(func() { p.answered <- struct{}{} })}, err
+}
+
+type reportingConn struct {
+	net.Conn
+	onRead func()
+}
+
+func (c reportingConn) Read(b []byte) (int, error) {
+	defer c.onRead()
+	return c.Conn.Read(b)
 }
 
 // die cuts the network; live gives it back.
@@ -121,10 +132,10 @@ func (p *process) hears(start string) string {
 
 func TestMasters(t *testing.T) {
 	server := startZooKeeper(t)
-	one := start(t, server, "one")
+	one := start(t, server, "one", 2*time.Second)
 	place := strings.TrimPrefix(one.hears("one registers as "), "one registers as ")
 	one.hears("one leads")
-	two := start(t, server, "two")
+	two := start(t, server, "two", time.Minute)
 	if got := two.hears("two waits for "); got != "two waits for "+place {
 		t.Error(got)
 	}
@@ -133,6 +144,13 @@ func TestMasters(t *testing.T) {
 	one.hears("one no longer leads")
 	two.hears("two leads")
 
+	// A connection that breaks and comes back, as when ZooKeeper changes its leader, does not end the lead.
+	two.die()
+	for len(two.answered) > 0 {
+		<-two.answered
+	}
+	two.live()
+	<-two.answered
 	one.live()
 	one.hears("one registers as ")
 	one.hears("one waits for ")
