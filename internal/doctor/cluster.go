@@ -45,6 +45,8 @@ func (x *examination) online(ctx context.Context) {
 	x.brokers(ctx, md.Brokers)
 	x.sameCluster(&md)
 	x.partitions(&md)
+	x.internalFactors(&md)
+	x.voters(ctx, cl)
 	if names := md.Topics.Names(); len(names) > 0 {
 		all, err := adm.DescribeTopicConfigs(ctx, names...)
 		x.topicFactors(all, err, &md)
@@ -141,6 +143,17 @@ func (x *examination) partitions(md *kadm.Metadata) {
 	}
 }
 
+// internalFactors finds internal topics that make a cluster depend on every one of its brokers.
+func (x *examination) internalFactors(md *kadm.Metadata) {
+	for _, t := range md.Topics.Sorted() {
+		if t.IsInternal && len(md.Brokers) > 1 && t.Partitions.NumReplicas() == 1 {
+			x.add(Warning, "replication", "topic "+t.Topic,
+				"it has one replica: when any broker is down, some groups or transactions stop",
+				"Raise its replication factor in the brokers' files and restart them.")
+		}
+	}
+}
+
 // few names some of many.
 func few(names []string) string {
 	const show = 5
@@ -150,7 +163,7 @@ func few(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:show], ", "), len(names)-show)
 }
 
-// topicFactors looks for topics that can never be written with acks=all.
+// topicFactors looks for topics that have fewer replicas than min.insync.replicas asks for.
 func (x *examination) topicFactors(all kadm.ResourceConfigs, err error, md *kadm.Metadata) {
 	if err != nil {
 		x.add(Info, "cluster", x.o.Bootstrap, "configurations of topics can't be read: "+err.Error(), "Look "+
@@ -170,7 +183,7 @@ func (x *examination) topicFactors(all kadm.ResourceConfigs, err error, md *kadm
 			if n := t.Partitions.NumReplicas(); least > n {
 				x.add(Error, "replication", "topic "+c.Name, fmt.Sprintf("min.insync.replicas=%d, and it has %d "+
 					"replicas: "+
-					"no record is ever acknowledged with acks=all", least, n),
+					"acks=all is acknowledged with fewer copies than that", least, n),
 					"Lower min.insync.replicas of the topic (kafka-configs), or give it more replicas.")
 			}
 		}

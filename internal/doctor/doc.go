@@ -117,6 +117,7 @@ func Run(ctx context.Context, o *Options) *Report {
 		x.locks()
 		x.ports()
 		x.folders()
+		x.controllers(ctx)
 		x.volumes()
 		x.limits()
 		x.memory()

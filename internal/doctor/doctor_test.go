@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -49,6 +51,7 @@ func healthy(t *testing.T) *patient {
 		}
 		return []string{"10.0.0.1"}, nil
 	}
+	p.host.Ask = func(context.Context, string, kmsg.Request) (kmsg.Response, error) { return nil, errors.ErrUnsupported }
 	p.host.Listen = func(string) error { return nil }
 	p.host.Dial = func(context.Context, string) error { return nil }
 	p.host.Date = func(context.Context, string) (time.Time, error) { return time.Time{}, errors.ErrUnsupported }

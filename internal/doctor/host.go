@@ -7,8 +7,11 @@ import (
 	"os"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/peer"
 )
 
 // Volume is the file system that a folder is on.
@@ -31,6 +34,8 @@ type Host struct {
 	Listen   func(addr string) error
 	Date     func(ctx context.Context, addr string) (time.Time, error)         // by an HTTP server's clock
 	AskVote  func(ctx context.Context, addr string) (jute.Notification, error) // at an election port
+	// Ask sends one Kafka request.
+	Ask func(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error)
 
 	Descriptors func() (uint64, error)                            // how many files a process may have open
 	Synced      func() (bool, error)                              // the clock is kept by a time service
@@ -48,7 +53,7 @@ func ThisHost() *Host {
 		FS: vfs.OS(), Now: time.Now, Getenv: os.Getenv, Hostname: os.Hostname,
 		Lookup: net.DefaultResolver.LookupHost, Dial: dial, Listen: listen, Date: date,
 		Descriptors: descriptors, Synced: synced, Volume: volume, Writable: writable, Holder: holder,
-		Process: process, AskVote: askVote,
+		Process: process, AskVote: askVote, Ask: ask,
 	}
 }
 
@@ -84,4 +89,12 @@ func date(ctx context.Context, addr string) (time.Time, error) {
 	}
 	defer resp.Body.Close()
 	return http.ParseTime(resp.Header.Get("Date"))
+}
+
+func ask(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	client := peer.New(peer.Config{Addr: func() (string, error) { return addr, nil }, ClientID: "doctor"})
+	defer client.Close()
+	return client.Call(ctx, req)
 }

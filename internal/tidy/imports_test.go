@@ -72,7 +72,7 @@ var table = []layer{
 	{dir: "internal/server/txnclient", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/sharepartition", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
-	{dir: "internal/doctor", ours: []string{"internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
+	{dir: "internal/doctor", ours: []string{"internal/server/peer", "internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},
 	{dir: "internal/obs", ours: []string{}, libs: []string{"github.com/prometheus"}},
 	{dir: "internal/console", ours: []string{"internal/obs", "internal/config"}, libs: []string{"*"}},

@@ -1,0 +1,127 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+const (
+	controllerEndpoints = 2 // DescribeCluster's endpoint type
+	maxVoterLag         = 10 * time.Second
+)
+
+// controllerAddrs returns the controllers that the configuration names, unless that is only this node.
+func (x *examination) controllerAddrs() (addrs []string) {
+	for _, v := range x.cfg.Voters {
+		addrs = append(addrs, net.JoinHostPort(v.Host, strconv.Itoa(v.Port)))
+	}
+	for _, b := range x.cfg.BootstrapServers {
+		addrs = append(addrs, net.JoinHostPort(b.Host, strconv.Itoa(b.Port)))
+	}
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	if len(addrs) == 1 && x.cfg.Controller && (len(x.cfg.Voters) == 1 || x.cfg.AsksItself()) {
+		return nil
+	}
+	return addrs
+}
+
+// controllers checks that the configured controllers form one quorum of this node's cluster.
+func (x *examination) controllers(ctx context.Context) {
+	addrs := x.controllerAddrs()
+	var leaders []int32
+	for _, addr := range addrs {
+		if leader := x.askLeader(ctx, addr); leader >= 0 && !slices.Contains(leaders, leader) {
+			leaders = append(leaders, leader)
+		}
+	}
+	switch {
+	case len(leaders) > 1:
+		x.add(Error, "quorum", few(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
+			"If this lasts, they are separate clusters. Only one node may be formatted with --standalone.")
+	case len(leaders) == 0 && len(addrs) > 0 && len(x.busy) > 0:
+		x.add(Error, "quorum", few(addrs), "this node runs, but no controller names a leader",
+			"Start a majority of the voters, or correct controller.quorum.*.")
+	}
+}
+
+// askLeader returns the leader that a controller of this cluster knows, or -1.
+func (x *examination) askLeader(ctx context.Context, addr string) int32 {
+	resp, err := x.host.Ask(ctx, addr, &kmsg.DescribeClusterRequest{EndpointType: controllerEndpoints})
+	if err != nil {
+		severity := Warning
+		if len(x.busy) == 0 { // The whole cluster may be stopped on purpose.
+			severity = Info
+		}
+		x.add(severity, "quorum", addr, "the controller does not answer: "+reason(err).Error(),
+			"Start it, or correct controller.quorum.*.")
+		return -1
+	}
+	switch r := resp.(*kmsg.DescribeClusterResponse); {
+	case kerr.Code(r.ErrorCode) == kerr.MismatchedEndpointType:
+		x.add(Error, "quorum", addr, "this is a broker's listener",
+			"In controller.quorum.*, use the port of the listener in controller.listener.names.")
+	case r.ErrorCode != 0: // It has no metadata yet, or a metadata.version before KIP-919.
+		if quorum := describeQuorum(x.host.Ask(ctx, addr, quorumRequest())); quorum != nil {
+			return quorum.LeaderID
+		}
+	case x.cluster != "" && r.ClusterID != x.cluster:
+		x.add(Error, "quorum", addr, fmt.Sprintf("its cluster.id is %s, and this node's is %s", r.ClusterID,
+			x.cluster), "Correct controller.quorum.*, or format all nodes of a new cluster with the same id.")
+	default:
+		return r.ControllerID
+	}
+	return -1
+}
+
+func quorumRequest() kmsg.Request {
+	return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+	}}
+}
+
+// describeQuorum unpacks the answer to quorumRequest. It returns nil unless the leader gave it.
+func describeQuorum(resp kmsg.Response, err error) *kmsg.DescribeQuorumResponseTopicPartition {
+	if err != nil {
+		return nil
+	}
+	for _, t := range resp.(*kmsg.DescribeQuorumResponse).Topics {
+		if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == 0 {
+			return &t.Partitions[0]
+		}
+	}
+	return nil
+}
+
+// voters asks a running cluster for the voters that do not follow the leader.
+func (x *examination) voters(ctx context.Context, cluster kmsg.Requestor) {
+	ctx, cancel := context.WithTimeout(ctx, onlineTimeout/2)
+	defer cancel()
+	quorum := describeQuorum(cluster.Request(ctx, quorumRequest()))
+	if quorum == nil {
+		x.add(Warning, "quorum", x.o.Bootstrap, "no active controller describes the quorum",
+			"Check that a majority of the voters runs.")
+		return
+	}
+	var newest int64 // by the leader's clock
+	for _, v := range quorum.CurrentVoters {
+		newest = max(newest, v.LastCaughtUpTimestamp)
+	}
+	for _, v := range quorum.CurrentVoters {
+		if newest-v.LastCaughtUpTimestamp > maxVoterLag.Milliseconds() {
+			where := fmt.Sprintf("voter %d, directory %s", v.ReplicaID, record.UUID(v.ReplicaDirectoryID))
+			x.add(Warning, "quorum", where,
+				"it does not keep up with the leader, so the quorum tolerates one failure less",
+				"Start it. If its disk was replaced, remove the voter and add it again.")
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+func TestQuorum_ConfiguredControllers(t *testing.T) {
+	good := &kmsg.DescribeClusterResponse{ClusterID: "c", ControllerID: 1}
+	leaderless := &kmsg.DescribeClusterResponse{ClusterID: "c", ControllerID: -1}
+	for want, answers := range map[string]map[string]*kmsg.DescribeClusterResponse{
+		"":                  {"a:1": good, "b:1": good},
+		"does not answer":   {"a:1": good},
+		"different leaders": {"a:1": good, "b:1": {ClusterID: "c", ControllerID: 2}},
+		"cluster.id is d":   {"a:1": good, "b:1": {ClusterID: "d", ControllerID: 2}},
+		"broker's listener": {"a:1": good, "b:1": {ErrorCode: int16(kerr.MismatchedEndpointType)}},
+		"names a leader":    {"a:1": leaderless, "b:1": leaderless},
+	} {
+		p, x := running(t)
+		x.Findings, x.busy["/d"] = nil, 1
+		x.cfg.Voters = []config.Voter{{ID: 1, Host: "a", Port: 1}, {ID: 2, Host: "b", Port: 1}}
+		p.host.Ask = func(_ context.Context, addr string, _ kmsg.Request) (kmsg.Response, error) {
+			if answers[addr] == nil {
+				return nil, syscall.ECONNREFUSED
+			}
+			return answers[addr], nil
+		}
+		x.controllers(t.Context())
+		if len(x.Findings) != min(len(want), 1) || want != "" && !strings.Contains(x.Findings[0].What, want) {
+			t.Errorf("want %q, found %+v", want, x.Findings)
+		}
+	}
+}
+
+type fixedVoters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+
+func (v fixedVoters) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	return &kmsg.DescribeQuorumResponse{Topics: []kmsg.DescribeQuorumResponseTopic{
+		{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{CurrentVoters: v}}},
+	}}, nil
+}
+
+func TestQuorum_VoterThatDoesNotFollow(t *testing.T) {
+	x := new(examination)
+	x.voters(t.Context(), fixedVoters{
+		{ReplicaID: 1, LastCaughtUpTimestamp: 50_000},
+		{ReplicaID: 2, LastCaughtUpTimestamp: -1},
+		{ReplicaID: 3, LastCaughtUpTimestamp: 49_500},
+	})
+	if len(x.Findings) != 1 || !strings.HasPrefix(x.Findings[0].Where, "voter 2") {
+		t.Errorf("%+v", x.Findings)
+	}
+}
+
+func TestUnreplicatedInternalTopic(t *testing.T) {
+	topics := kadm.TopicDetails{"o": {IsInternal: true, Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1}}}}}
+	for want, list := range []kadm.BrokerDetails{brokers("a"), brokers("a", "b")} {
+		x := new(examination)
+		if x.internalFactors(&kadm.Metadata{Brokers: list, Topics: topics}); len(x.Findings) != want {
+			t.Errorf("%d brokers: %+v", len(list), x.Findings)
+		}
+	}
+}
