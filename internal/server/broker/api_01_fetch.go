@@ -381,6 +381,9 @@ func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
 	var err error
 	if fresh == nil {
 		s, err = p.Log().Read(f.offset, f.bound, max(limit, 0), one)
+		if q.replica < 0 {
+			p.NoteRead(f.offset)
+		}
 	}
 	if err == nil && q.committed && s.Len()+len(fresh) > 0 {
 		f.got.aborted, err = p.Log().Aborted(f.offset, f.bound)

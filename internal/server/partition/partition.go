@@ -30,6 +30,7 @@ type Partition struct {
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
 	unrepairable    atomic.Pointer[seglog.HoleError] // see MarkUnrepairable
+	lowestRead      atomic.Int64                     // see NoteRead; the offset plus one, or 0
 
 	mu               sync.Mutex
 	removed          bool

@@ -50,6 +50,19 @@ func (p *Partition) LaggingOffsets() []batch.Offset {
 	return slices.DeleteFunc(p.leader.FollowerEnds(), func(o batch.Offset) bool { return o < 0 || o >= p.LEO() })
 }
 
+// NoteRead remembers the lowest offset that consumers have fetched. It is a hint, so a race may lose one.
+func (p *Partition) NoteRead(offset batch.Offset) {
+	if lowest := p.lowestRead.Load(); lowest == 0 || int64(offset)+1 < lowest {
+		p.lowestRead.Store(int64(offset) + 1)
+	}
+}
+
+// LowestRead returns the lowest offset that NoteRead has seen since ForgetReads, or -1.
+func (p *Partition) LowestRead() batch.Offset { return batch.Offset(p.lowestRead.Load() - 1) }
+
+// ForgetReads resets LowestRead.
+func (p *Partition) ForgetReads() { p.lowestRead.Store(0) }
+
 // dropDamagedTail cuts a hole off the end of a follower that is out of sync. How many offsets such a hole
 // held is an estimate, so the next fetch might begin in the middle of a batch. The caller holds mu.
 func (p *Partition) dropDamagedTail() error {

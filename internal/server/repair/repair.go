@@ -88,6 +88,7 @@ func (r *repairer) repairLoop(ctx context.Context) {
 	for pause := checkInterval; sleep(ctx, pause); {
 		pause = checkInterval
 		r.checkStuckFollowers()
+		r.checkSlowestConsumers()
 		for p := range r.replicated {
 			for _, hole := range p.Log().Holes() {
 				if err := r.repair(ctx, p, hole); err != nil && ctx.Err() == nil {

@@ -67,3 +67,25 @@ func (r *repairer) checkStuckFollowers() {
 	}
 	r.lagging = lagging
 }
+
+// maxConsumerChecks is how many partitions checkSlowestConsumers picks in one round.
+const maxConsumerChecks = 4
+
+// checkSlowestConsumers verifies one step from the lowest offset that was fetched. A consumer cannot get past
+// a bad checksum and cannot report it, and the scrub of a large disk may take days to get there.
+func (r *repairer) checkSlowestConsumers() {
+	var fetched []*partition.Partition
+	for p := range r.replicated {
+		if p.LowestRead() >= 0 {
+			fetched = append(fetched, p)
+		}
+	}
+	for _, i := range rand.Perm(len(fetched))[:min(len(fetched), maxConsumerChecks)] {
+		p := fetched[i]
+		from := p.LowestRead()
+		p.ForgetReads()
+		if next, read := r.scrub(p, from); read < scrubStep {
+			r.scrub(p, next) // A step ends before damage, and the next one reports it.
+		}
+	}
+}
