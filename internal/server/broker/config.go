@@ -60,8 +60,8 @@ type Config struct {
 	RecoveryThreads       int           // num.recovery.threads.per.data.dir; 2
 	ProducerIDWait        time.Duration // how long InitProducerId waits for ids; request.timeout.ms; 30 s
 	AutoCreateTopics      bool          // auto.create.topics.enable
-	DefaultPartitions     int32         // num.partitions; 1
-	DefaultReplication    int16         // default.replication.factor; 1
+	DefaultPartitions     int32         // num.partitions, or -1 for the controller's; 1
+	DefaultReplication    int16         // default.replication.factor, likewise; 1
 	OffsetsPartitions     int32         // offsets.topic.num.partitions; 50
 	OffsetsReplication    int16         // offsets.topic.replication.factor; 3
 	TransactionPartitions int32         // transaction.state.log.num.partitions; 50

@@ -80,6 +80,18 @@ func (n *Node) warnOfUnknownDirs() {
 	}
 }
 
+// warnOfIgnoredDefaults names the settings in this broker's file that promise more copies than topics get.
+func (n *Node) warnOfIgnoredDefaults() {
+	const minISR, factor = "min.insync.replicas", "default.replication.factor"
+	if inForce := n.cfg.With(n.dynamic()).Int(minISR); inForce < n.cfg.Int(minISR) {
+		n.log.Warn("the cluster overrides this node's "+minISR+"; change it with kafka-configs "+
+			"--entity-type brokers --entity-default", "configured", n.cfg.Int(minISR), "inForce", inForce)
+	}
+	if !n.cfg.Controller && n.cfg.Int(factor) > 1 {
+		n.log.Warn(factor + " on a broker applies only to automatically created topics; set it on the controllers")
+	}
+}
+
 func (n *Node) controllerTable() *wire.Table {
 	configs := broker.ConfigDescriber{NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs}
 	return n.ctlAPI.Table(wire.API{

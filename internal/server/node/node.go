@@ -58,7 +58,8 @@ type Node struct {
 	applier *applier
 	console *console.Server // nil when off
 	metrics metrics
-	ready   atomic.Bool
+
+	unready atomic.Pointer[string] // why the node does not serve yet or any more; nil while it does
 
 	image      atomic.Pointer[meta.Image] // the newest that the applier has taken
 	verifyTxns atomic.Bool                // transaction.partition.verification.enable
@@ -98,6 +99,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.running, n.cancel = context.WithCancel(context.Background())
 	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
 	n.image.Store(meta.Empty())
+	n.unready.Store(new("starting"))
 	var err error
 	if n.id, err = identify(n.fs, n.cfg, n.log); err != nil {
 		return nil, err
@@ -115,7 +117,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		n.abort()
 		return nil, err
 	}
-	n.ready.Store(true)
+	n.unready.Store(nil)
 	return n, nil
 }
 

@@ -55,7 +55,7 @@ func (n *Node) runController() error {
 
 func (n *Node) runBroker(ctx context.Context) error {
 	caughtUp := n.whenApplied(func(img *meta.Image) bool { return img.Offset >= 0 })
-	if err := n.wait(ctx, caughtUp, "the first metadata from a controller of controller.quorum.*"); err != nil {
+	if err := n.wait(ctx, caughtUp, "a leader among the controllers of controller.quorum.*"); err != nil {
 		return err
 	}
 	n.warnOfUnknownDirs()
@@ -63,6 +63,7 @@ func (n *Node) runBroker(ctx context.Context) error {
 	if err := n.wait(ctx, n.whenApplied(n.isRegistered), "registration and log recovery"); err != nil {
 		return err
 	}
+	n.warnOfIgnoredDefaults()
 	n.broker.Start()
 	for _, unfenced := range []<-chan struct{}{n.life.Unfence(), n.whenApplied(n.isUnfenced)} {
 		if err := n.wait(ctx, unfenced, "the controller to unfence this broker"); err != nil {
@@ -104,12 +105,13 @@ func (n *Node) whenApplied(ok func(*meta.Image) bool) <-chan struct{} {
 
 // wait waits for one step of the start.
 func (n *Node) wait(ctx context.Context, done <-chan struct{}, what string) error {
+	n.unready.Store(new("waiting for " + what))
 	for {
 		select {
 		case <-done:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("stopped while waiting for %s", what)
+			return fmt.Errorf("stopped while waiting for %s: %w", what, ctx.Err())
 		case err := <-n.fatal:
 			return err
 		case <-time.After(progressInterval):
@@ -120,7 +122,7 @@ func (n *Node) wait(ctx context.Context, done <-chan struct{}, what string) erro
 
 // Stop hands the node's leaderships over and closes it. ctx bounds the waits for other nodes and for clients.
 func (n *Node) Stop(ctx context.Context) error {
-	n.ready.Store(false)
+	n.unready.Store(new("stopping"))
 	if n.life != nil && n.cfg.Bool("controlled.shutdown.enable") && n.quorum.Err() == nil {
 		n.handOverPartitions(ctx)
 	}

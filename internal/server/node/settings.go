@@ -142,8 +142,8 @@ func brokerConfig(c *config.Server, id identity) broker.Config {
 		RecoveryThreads:       c.Int("num.recovery.threads.per.data.dir"),
 		ProducerIDWait:        millis(c.Scope, "request.timeout.ms"),
 		AutoCreateTopics:      c.Bool("auto.create.topics.enable"),
-		DefaultPartitions:     int32(c.Int("num.partitions")),
-		DefaultReplication:    int16(c.Int("default.replication.factor")),
+		DefaultPartitions:     int32(topicDefault(c, "num.partitions")),
+		DefaultReplication:    int16(topicDefault(c, "default.replication.factor")),
 		OffsetsPartitions:     int32(c.Int("offsets.topic.num.partitions")),
 		OffsetsReplication:    int16(c.Int("offsets.topic.replication.factor")),
 		TransactionPartitions: int32(c.Int("transaction.state.log.num.partitions")),
@@ -191,4 +191,13 @@ func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 		}
 	}
 	return w, limitConnections(&w, limits)
+}
+
+// topicDefault returns a broker's own setting for topics that it creates on demand, or -1, which leaves the
+// choice to the controller (KIP-1211).
+func topicDefault(c *config.Server, key string) int {
+	if !c.IsSet(key) {
+		return -1
+	}
+	return c.Int(key)
 }

@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 type Status struct {
 	Role          string // unattached, prospective, candidate, leader, follower, resigned
 	Observer      bool   // not in the current voter set
+	Displaced     bool   // an observer whose node id is in the voter set, with another directory id
 	Leader        NodeID // -1: not known
 	LeaderAddr    string // "host:port" of the leader's controller listener; empty if not known
 	Active        bool   // this node leads, and its Machine has been told so
@@ -41,6 +43,8 @@ func (q *Quorum) publish() {
 		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
 		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, InSync: s.InSync,
 	}
+	status.Displaced = s.Observer && slices.ContainsFunc(q.engine.Core().Voters(),
+		func(v kraft.Voter) bool { return NodeID(v.ID) == q.cfg.NodeID })
 	if status.Leader == q.cfg.NodeID && s.Role != kraft.Leader {
 		status.Leader = -1
 	}
