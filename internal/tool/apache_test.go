@@ -69,15 +69,15 @@ func nodeOn(t *testing.T, clients string) string {
 	return startNode(t, clients).Addr("PLAINTEXT").String()
 }
 
-func startNode(t *testing.T, clients string) *node.Node {
+func startNode(t *testing.T, clients string, overrides ...string) *node.Node {
 	t.Helper()
 	controller := freeAddress(t)
-	cfg, _, err := config.Embedded(t.TempDir(), []string{
+	cfg, _, err := config.Embedded(t.TempDir(), append([]string{
 		"listeners=PLAINTEXT://" + clients + ",CONTROLLER://" + controller,
 		"controller.quorum.bootstrap.servers=" + controller, "kalda.http.listener=",
 		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3",
 		"group.share.min.heartbeat.interval.ms=100", "group.share.heartbeat.interval.ms=200",
-	})
+	}, overrides...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,8 @@ type Reader struct {
 	sub        Subscription
 	autoCommit bool
 	positions  positions
-	opened     chan struct{} // closed once Client is set; the group's callbacks may start earlier
+	opened     chan struct{}      // closed once Client is set; the group's callbacks may start earlier
+	abort      context.CancelFunc // fails all of the client's requests
 
 	nextCommit, nextMatch time.Time
 }
@@ -72,7 +73,9 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 	if sub.Pattern == nil && s.enabled("allow.auto.create.topics") {
 		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
-	r.Client, err = newClient(env, s, append(opts, kgo.WithHooks(sub.Hooks...))...)
+	ctx, abort := context.WithCancel(context.Background())
+	r.abort = abort
+	r.Client, err = newClient(env, s, append(opts, kgo.WithContext(ctx), kgo.WithHooks(sub.Hooks...))...)
 	return r, err
 }
 
@@ -158,10 +161,11 @@ func (r *Reader) Unread(records []*kgo.Record) {
 	}
 }
 
-// Close commits or acknowledges what was consumed, and leaves the group.
+// Close commits or acknowledges what was consumed, and leaves the group. It gives up after timeout.
 func (r *Reader) Close(timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	context.AfterFunc(ctx, r.abort) // franz-go's Close waits for a join, even if there is no coordinator.
 	if r.sub.Share {
 		if err := r.Client.FlushAcks(ctx); err != nil {
 			fmt.Fprintln(r.env.Err, "ERROR Not all records that were printed could be acknowledged:", err)

@@ -154,6 +154,14 @@ func (v *verifier) selectPartitions(ctx context.Context) error {
 	ends, endErr := v.admin.ListEndOffsets(ctx, names...)
 	configs, configErr := v.admin.DescribeTopicConfigs(ctx, names...)
 	if err := cmp.Or(startErr, endErr, configErr); err != nil {
+		for _, name := range names {
+			for _, p := range cluster.Topics[name].Partitions.Sorted() {
+				if p.Leader < 0 {
+					return fmt.Errorf("Partition %s-%d has no leader. Start its brokers, or narrow --topics-include.",
+						name, p.Partition)
+				}
+			}
+		}
 		return err
 	}
 	for _, topic := range configs {

@@ -40,6 +40,8 @@ type startError struct {
 
 func (e *startError) Error() string { return e.cause.Error() }
 
+func (e *startError) Unwrap() error { return e.cause }
+
 // process is the running command.
 type process struct {
 	out, errs io.Writer
@@ -64,6 +66,9 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	servers, err := startAll(ctx, cancel, starters)
+	if errors.Is(err, context.Canceled) { // Only a signal cancels the start that fails first.
+		return shutDown(ctx, log, servers)
+	}
 	if err != nil {
 		log.Error("the server failed to start", "error", errors.Join(err, stopAll(servers)))
 		if e, ok := errors.AsType[*startError](err); ok {
@@ -82,13 +87,18 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 		cancel(err)
 		code = 1
 	}
+	return max(code, shutDown(ctx, log, servers))
+}
+
+// shutDown stops the servers after ctx has ended, and returns the exit code.
+func shutDown(ctx context.Context, log *slog.Logger, servers []*server) int {
 	log.Info("shutting down", "cause", context.Cause(ctx))
 	if err := stopAll(servers); err != nil {
 		log.Error("the shutdown was not clean", "error", err)
 		return 1
 	}
 	log.Info("shut down")
-	return code
+	return 0
 }
 
 // startAll starts the servers concurrently, because the members of a cluster wait for each other. The first

@@ -137,3 +137,14 @@ func TestLogFile_Rotates(t *testing.T) {
 		t.Errorf("%v hold %q", files, &kept)
 	}
 }
+
+func TestRun_SignalDuringTheStartIsACleanStop(t *testing.T) {
+	waiting := func(ctx context.Context) (*server, error) {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		<-ctx.Done()
+		return nil, &startError{cause: ctx.Err(), code: 1}
+	}
+	if code := testProcess(io.Discard, io.Discard).run(slog.New(slog.DiscardHandler), waiting); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+}
