@@ -191,6 +191,9 @@ func (b *Broker) dirOnline(dir UUID) bool {
 	}
 }
 
+// DirOnline reports whether the directory recorded for a broker's replica is one that the broker has.
+func (p *Partition) DirOnline(b *Broker) bool { return b != nil && b.dirOnline(p.dirOf(b.ID)) }
+
 // dirOf is the directory of a replica.
 func (p *Partition) dirOf(id NodeID) UUID {
 	if i := slices.Index(p.Replicas, id); i >= 0 && i < len(p.Dirs) {

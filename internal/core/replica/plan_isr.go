@@ -69,6 +69,11 @@ func (l *Leader) belongsInISR(v *View, f *follower) bool {
 		lostRecords := f.LogEnd >= 0 && f.LogEnd < v.HighWatermark
 		return f.caughtUp(v) && !lostRecords
 	}
+	// A replica on a new disk joins after the controller has recorded its directory. That assignment takes the
+	// log for empty: if it came later, it could remove the last complete replica from the ELR.
+	if !l.state.DirOnline(v.Brokers.Broker(f.Replica)) {
+		return false
+	}
 	// A new leader's high watermark may be behind what its predecessor committed. The start of the epoch is not.
 	return !l.state.Recovering && f.LogEnd >= max(v.HighWatermark, l.epochStart) && f.caughtUp(v) &&
 		f.eligible(v)
