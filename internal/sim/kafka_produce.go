@@ -18,7 +18,7 @@ func (r *kafkaReplica) serveProduce(w *clientWrite, reply replyFunc) {
 		return
 	}
 	guard, needed := r.log.producers.Verify(w.ProducerID, w.ProducerEpoch, true, r.k.now.UnixMilli())
-	if !needed {
+	if !needed || r.k.Canary == SkipVerification {
 		r.appendWrite(w, guard, reply)
 		return
 	}
@@ -26,7 +26,7 @@ func (r *kafkaReplica) serveProduce(w *clientWrite, reply replyFunc) {
 		ID: w.txn.id, ProducerID: w.ProducerID, Epoch: w.ProducerEpoch, Client: transactionVersion,
 		Topics: []record.TxnTopic{{Topic: kafkaTopic, Partitions: []int32{r.index}}},
 	}, func(out txn.Output) {
-		if code := out.(*txn.Added).Code; code != kerr.None && r.k.Canary != SkipVerification {
+		if code := out.(*txn.Added).Code; code != kerr.None {
 			r.log.producers.Unverified(w.ProducerID, guard)
 			reply(code)
 			return
