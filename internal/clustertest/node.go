@@ -111,8 +111,5 @@ func (n *Node) formatIfEmpty() error {
 		StaticVoters: len(cfg.Voters) > 0, Listener: "CONTROLLER", Host: n.Host, Port: controllerPort,
 	}
 	o.NoInitial = o.Controller && !o.StaticVoters && !o.Standalone && o.Initial == ""
-	if err := storage.Format(n.Disk, &o, io.Discard); err != nil {
-		return err
-	}
-	return n.Disk.SyncDir("/") // the directories are mount points
+	return storage.Format(n.Disk, &o, io.Discard)
 }
