@@ -274,3 +274,35 @@ func (s *site) acceptLosses() {
 	s.must(err)
 	s.must(in.AcceptLosses())
 }
+
+func TestFaults_SegmentNewerThanTheCheckpointIsMissed(t *testing.T) {
+	s := newSite(t, "killed")
+	s.copy(segment5+".timeindex", "b/sync-1/00000000000000000020.timeindex")
+	s.mustReport("20.log: the newest segment is missing")
+}
+
+func TestFaults_RestoredDirectoryIsReported(t *testing.T) {
+	s := newSite(t, "stopped")
+	s.copy("b", "backup")
+	s.must(s.mustServeAll().end())
+	s.remove("b")
+	s.move("backup", "b")
+	s.mustReport("b: the directory is older than the metadata log")
+}
+
+func TestFaults_MissingFolderOfRecreatedTopicIsReported(t *testing.T) {
+	s := newSite(t, "stopped")
+	s.removeAll("?/.kafka_cleanshutdown")
+	s.move("b/sync-1", "b/sync-1."+strings.Repeat("0", 32)+"-delete")
+	s.mustReport("sync-1: the partition has no folder")
+}
+
+func (s *site) mustReport(want string) {
+	s.t.Helper()
+	in, err := storage.Inspect(vfs.OS(), &storage.Node{ID: 1, LogDirs: s.paths(), SoleVoter: true})
+	s.must(err)
+	matches := func(f storage.Finding) bool { return strings.Contains(f.Path+": "+f.Problem, want) }
+	if !slices.ContainsFunc(in.Findings, matches) {
+		s.t.Errorf("findings: %+v, want %q", in.Findings, want)
+	}
+}

@@ -34,6 +34,7 @@ func (in *Inspection) checkPartitions() {
 	if in.node.ControllerOnly {
 		return
 	}
+	in.checkRestoredDirs()
 	for t := range image.Topics() {
 		compacted := strings.Contains(in.cleanupPolicy(t.Name), "compact")
 		for n, p := range t.Partitions {
@@ -208,6 +209,9 @@ func (in *Inspection) checkAbsent(r *replica) {
 			in.reportLoss(r, filepath.Join(d.Path, r.String()), "the partition's folder is missing", remedy)
 			return
 		} else if listed {
+			if !d.Clean { // the checkpoint may be older than the partition's first records
+				in.reportEmpty(r)
+			}
 			return
 		}
 		if d.id == r.dirID && !d.id.Reserved() && in.node.holdsPartitions(d.Path) {
@@ -223,8 +227,30 @@ func (in *Inspection) checkAbsent(r *replica) {
 		in.reportLoss(r, filepath.Join(assigned.Path, r.String()),
 			"the partition's folder is missing, and so is the directory's checkpoint", remedy)
 	default:
-		in.report(Warning, r.String(), "the partition has no folder, and starts empty",
-			"This is expected only if it was created just before the node stopped.")
+		in.reportEmpty(r)
+	}
+}
+
+func (in *Inspection) reportEmpty(r *replica) {
+	in.report(Warning, r.String(), "the partition has no folder, and starts empty",
+		"This is expected only if it was created just before the node stopped.")
+}
+
+// checkRestoredDirs finds a directory that was replaced by an older copy. Its checkpoints agree with its
+// logs, but it was last closed before the broker last registered with it. A start that failed before it
+// opened the directory can leave the same picture, so this is only a warning.
+func (in *Inspection) checkRestoredDirs() {
+	self := in.metadata.image.Broker(meta.NodeID(in.node.ID))
+	if self == nil {
+		return
+	}
+	for _, d := range in.dirs {
+		if d.BrokerEpoch >= 0 && d.BrokerEpoch < int64(self.Epoch) && slices.Contains(self.LogDirs, d.id) {
+			in.unclean = true
+			in.report(Warning, d.Path, fmt.Sprintf("the directory is older than the metadata log: it was closed in "+
+				"broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch),
+				"If it was restored from a backup, the records written since then are missing.")
+		}
 	}
 }
 

@@ -98,6 +98,8 @@ func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
 			end, reached-1, witness), "Restore the partition's files.")
 	case len(f.Segments) == 0 && listed && !source.Clean && source.SameBoot:
 		in.reportLoss(r, f.Path, "the partition's segments are missing", "Restore the partition's files.")
+	case !f.Swapping:
+		in.checkNewestSegment(r, f, source)
 	}
 	// After a clean shutdown the recovery point is taken for the end of the log, so a wrong one must go.
 	if point, ok := f.dir.RecoveryPoints[tp]; ok && (point > end || point < end && f.dir.Clean) {
@@ -106,5 +108,19 @@ func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
 			f.dir.RecoveryPoints[tp] = end
 		}
 		f.dir.amended = true
+	}
+}
+
+// checkNewestSegment looks for a missing segment that is newer than the checkpoints and has left its index.
+func (in *Inspection) checkNewestSegment(r *replica, f folder, source *directory) {
+	i, _ := slices.BinarySearch(f.OrphanIndexes, f.End())
+	if i == len(f.OrphanIndexes) {
+		return
+	}
+	const problem = "the newest segment is missing, but its index is there"
+	if path := f.SegmentPath(f.OrphanIndexes[i]); source.SameBoot && !source.Clean {
+		in.reportLoss(r, path, problem, "Restore the segment.")
+	} else {
+		in.report(Warning, path, problem, "Restore the segment, unless a power cut took it before it was synced.")
 	}
 }
