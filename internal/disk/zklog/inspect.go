@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -43,6 +45,9 @@ func (s *Store) checkLayout() error {
 		{snapPrefix, "dataDir", s.snapDir, s.logDir},
 		{logPrefix, "dataLogDir", s.logDir, s.snapDir},
 	} {
+		if link := s.brokenLink(kind.home); link != "" {
+			return fmt.Errorf("%s: %s is a broken link: mount or restore its target", kind.key, link)
+		}
 		if s.opts.NoAutoCreate && s.isMissing(kind.home) {
 			return fmt.Errorf("missing data directory %s, and datadir.autocreate is false: create it", kind.home)
 		}
@@ -68,6 +73,35 @@ func (s *Store) checkLayout() error {
 		}
 	}
 	return nil
+}
+
+// brokenLink returns the symbolic link that makes path unreachable, if there is one.
+func (s *Store) brokenLink(path string) string {
+	for ; s.isMissing(path) && path != filepath.Dir(path); path = filepath.Dir(path) {
+		entries, _ := s.fs.ReadDir(filepath.Dir(path)) // The parent may be missing too.
+		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+			return e.Name() == filepath.Base(path) && vfs.IsBrokenLink(e)
+		}) {
+			return path
+		}
+	}
+	return ""
+}
+
+// checkLogsExist refuses a standalone server's snapshots without any log. One snapshot besides snapshot.0
+// may be a restored backup, but only logged transactions lead to a second. (A member of an ensemble can get
+// several from its leader.)
+func (s *Store) checkLogsExist(snapshots []file) error {
+	logs, err := list(s.fs, s.logDir, logPrefix)
+	if err != nil || len(logs) > 0 || len(snapshots) == 0 {
+		return err
+	}
+	newest := snapshots[len(snapshots)-1]
+	if !slices.ContainsFunc(snapshots, func(f file) bool { return 0 < f.zxid && f.zxid < newest.zxid }) {
+		return nil
+	}
+	return fmt.Errorf("%s has no transaction log, so any write after %s is missing: correct dataLogDir or put "+
+		"the logs back; to start from one snapshot alone, move the others away", s.logDir, newest.path)
 }
 
 // checkLogSuffixes refuses a newest log that exists only as, say, log.1f.fixed. Apache's server would read
@@ -135,6 +169,12 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 	}
 	if err := in.loadRequirements(); err != nil {
 		return nil, err
+	}
+	hasManifest := len(in.manifest.Durable) > 0
+	if epochs.Current <= 0 && !hasManifest && len(in.required) == 0 {
+		if err := s.checkLogsExist(snapshots); err != nil {
+			return nil, err
+		}
 	}
 	if err := in.replay(r); err != nil {
 		return nil, err
