@@ -24,7 +24,7 @@ func TestClusterRefusals(t *testing.T) {
 	}
 }
 
-// Controllers answer tools as brokers do. This release's don't change who votes, and the tool says so.
+// Controllers answer tools as brokers do. A static quorum refuses to change its voters.
 func TestToolsAskControllers(t *testing.T) {
 	n := startNode(t, "127.0.0.1:0")
 	const dir = " -d AAAAAAAAAAAAAAAAAAAAAQ"
@@ -35,7 +35,7 @@ func TestToolsAskControllers(t *testing.T) {
 			"kafka-metadata-quorum" + at + " describe --status": "LeaderId:               1\n",
 			"kafka-cluster cluster-id" + at:                     "Cluster ID: ",
 			"kafka-metadata-quorum" + at + " remove-controller -i 1" + dir: "org.apache.kafka.common.errors." +
-				"UnsupportedVersionException: The node does not support REMOVE_RAFT_VOTER\n",
+				"UnsupportedVersionException: The voters are static. Upgrade the feature kraft.version to 1 first.\n",
 		} {
 			out, errs, _ := try(t, "", append([]string{"kalda"}, strings.Fields(line)...)...)
 			if !strings.Contains(out+errs, want) {

@@ -20,16 +20,23 @@ type Props map[string]string
 // LoadProps reads a client's properties file, and resolves its references to config providers.
 func LoadProps(warnings io.Writer, path string) (Props, error) {
 	p, err := ReadProps(warnings, path)
-	if err != nil || p["config.providers"] == "" {
-		return p, err
+	p.resolveReferences(warnings, path+": ")
+	return p, err
+}
+
+// resolveReferences replaces references to config providers. One that cannot be resolved stays, as in
+// Apache's clients, with a warning that begins with place.
+func (p Props) resolveReferences(warnings io.Writer, place string) {
+	if p["config.providers"] == "" {
+		return
 	}
 	providers := schema.Providers(maps.Clone(p))
 	for _, name := range slices.Sorted(maps.Keys(p)) {
+		var err error
 		if p[name], err = providers.Resolve(p[name]); err != nil {
-			fmt.Fprintf(warnings, "WARN %s: %s: %v\n", path, name, err)
+			fmt.Fprintf(warnings, "WARN %s%s: %v\n", place, name, err)
 		}
 	}
-	return p, nil
 }
 
 // ReadProps reads a properties file. It warns, with the line, of trailing comments, repeated keys and values

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
 func TestLoadProps_AsPeopleWriteThem(t *testing.T) {
@@ -30,5 +32,19 @@ func TestLoadProps_AsPeopleWriteThem(t *testing.T) {
 		if err != nil || p[c.key] != c.want || !strings.Contains(w.String(), c.warning) || c.warning == "" && w.Len() > 0 {
 			t.Errorf("%+v: %q, %v, %q", c, p[c.key], err, &w)
 		}
+	}
+}
+
+func TestLoadSettings_ResolvesProvidersOnTheCommandLine(t *testing.T) {
+	t.Setenv("LINGER", "7")
+	p := Props{}
+	p.AddPairs([]string{
+		"linger.ms=${env:LINGER}", "config.providers=env",
+		"config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+	})
+	var w strings.Builder
+	s, err := loadSettings(&cli.Env{Err: &w, Getenv: os.Getenv}, Producer, p)
+	if err != nil || s.number("linger.ms") != 7 || w.Len() > 0 {
+		t.Errorf("%v, %v, %q", p, err, &w)
 	}
 }

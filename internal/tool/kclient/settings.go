@@ -3,6 +3,7 @@ package kclient
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"strconv"
@@ -171,6 +172,9 @@ func clamp[T cmp.Ordered](v, low, high T) T { return min(max(v, low), high) }
 // loadSettings resolves the settings and warns of those without effect. With KALDA_PRINT_CLIENT_SETTINGS set,
 // it also prints those that differ from the defaults, which never include credentials.
 func loadSettings(env *cli.Env, kind Kind, given Props) (*settings, error) {
+	// The command line may add references or providers. LoadProps has warned of the file's, and a second
+	// warning could quote a resolved secret that looks like a reference.
+	given.resolveReferences(io.Discard, "")
 	s, err := resolve(kind, given)
 	if err != nil {
 		return nil, err
