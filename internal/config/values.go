@@ -31,6 +31,7 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 		}
 		l.values[name] = value
 		switch {
+		case name == "log.dir" && len(schema.ParseList(l.values["log.dirs"])) > 0: // it is not used
 		case k.IsPath():
 			l.readPaths(k, entries[name], written, err)
 		case err == nil:
