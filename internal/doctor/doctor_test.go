@@ -305,6 +305,10 @@ var machineIllnesses = map[string]illness{
 		Warning,
 		"limits", "1024 open files", "RLIMIT_NOFILE",
 	},
+	"no descriptors to spare for partitions": {
+		func(p *patient) { p.host.Descriptors = func() (uint64, error) { return baseFiles, nil } },
+		Warning, "limits", "logs are slower", "RLIMIT_NOFILE",
+	},
 	"too few descriptors": {
 		func(p *patient) {
 			p.host.Descriptors = func() (uint64, error) {

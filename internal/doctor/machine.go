@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// filesPerLog is how many files a busy partition keeps open: log, two indexes, and one to spare for a roll.
-const filesPerLog = 4
+// baseFiles are for listeners, locks, checkpoints and the metadata log.
+const baseFiles = 64
 
 // spareFiles are for connections, when their number isn't bounded.
 const spareFiles = 4096
@@ -30,19 +30,20 @@ func (x *examination) limits() {
 	if max := x.cfg.Int("max.connections"); max > 0 && max < 1<<31-1 {
 		conns = uint64(max)
 	}
-	need := uint64(x.logs)*filesPerLog + conns + 64
+	// A busy partition keeps a segment open. Logs take at most half of the limit, and reopen files beyond it.
+	need := uint64(x.logs) + max(uint64(x.logs), conns+baseFiles)
 	x.checked(fmt.Sprintf("open files: %d allowed, %d partitions", n, x.logs))
 	do := fmt.Sprintf("Allow at least %d: LimitNOFILE= in the systemd unit, nofile in "+
 		"/etc/security/limits.conf, or "+
 		"--ulimit nofile= of the container.", need)
 	switch {
-	case n < uint64(x.logs)*filesPerLog+64:
-		x.add(Error, "limits", "RLIMIT_NOFILE", fmt.Sprintf("%d open files are allowed, and %d partitions "+
-			"need up to %d",
-			n, x.logs, need), do)
+	case n < baseFiles:
+		x.add(Error, "limits", "RLIMIT_NOFILE",
+			fmt.Sprintf("%d open files are allowed, which is too few to run a node", n), do)
 	case n < need:
 		x.add(Warning, "limits", "RLIMIT_NOFILE", fmt.Sprintf("%d open files are allowed; %d partitions and %d "+
-			"connections need up to %d", n, x.logs, conns, need), do)
+			"connections need up to %d, or else logs are slower and connections are limited",
+			n, x.logs, conns, need), do)
 	}
 }
 
