@@ -64,6 +64,7 @@ var differs = map[string]string{
 		"run time",
 	"broker_1.txt kalda.http.listener":                    "ours",
 	"broker_1.txt kalda.log.level":                        "ours",
+	"broker_1.txt kalda.log.scrub.bytes.per.second":       "ours",
 	"broker_1.txt kalda.memory.limit":                     "ours",
 	"broker_1.txt kalda.max.quota.clients":                "ours",
 	"broker_1.txt kalda.max.telemetry.clients":            "ours",
