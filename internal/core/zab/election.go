@@ -151,6 +151,7 @@ func (e *election) considerVote(from ServerID, m jute.Notification) (senderIsBeh
 	case m.Round == 0: // Rounds begin at 1, so this is a tool that asks for the state.
 		return true
 	case e.blank || m.Vote.Zxid == -1 || !e.isVoter(from):
+	case e.prefers(m.Vote, e.ownVote()) && e.mayLoseStandaloneData(m.Vote):
 	case m.Round > e.round:
 		e.round = m.Round
 		if own := e.ownVote(); e.prefers(m.Vote, own) {
@@ -178,7 +179,8 @@ func (e *election) tally() {
 		return
 	}
 	if m, ok := e.sittingLeader(); ok {
-		if !e.wouldLoseStandaloneData(m.Vote) {
+		e.decideAt = Never
+		if !e.mayLoseStandaloneData(m.Vote) {
 			e.round = m.Round
 			e.assumeRole(m.Vote)
 		}
@@ -215,16 +217,20 @@ func (e *election) sittingLeader() (jute.Notification, bool) {
 	return jute.Notification{}, false
 }
 
-// wouldLoseStandaloneData guards a standalone server that is grown into an ensemble. If the new, empty
-// servers elected a leader among themselves, following it would erase acknowledged writes.
-func (e *election) wouldLoseStandaloneData(elected jute.Vote) bool {
-	if e.acceptedEpoch > 0 || elected.Zxid >= e.lastZxid() {
+// mayLoseStandaloneData guards a standalone server that is grown into an ensemble. If the new, empty
+// servers elected a leader among themselves, following any of them would erase acknowledged writes.
+//
+// Standalone data has zxids of epoch 0. A zxid of a later epoch does not tell whether its history began with
+// that data, so only a server that has been in the ensemble before trusts it.
+func (e *election) mayLoseStandaloneData(candidate jute.Vote) bool {
+	last := e.lastZxid()
+	includesOurs := candidate.Zxid >= last && (candidate.Zxid.Epoch() == 0 || e.acceptedEpoch > 0)
+	if last <= 0 || last.Epoch() > 0 || includesOurs {
 		return false
 	}
-	e.decideAt = Never
-	e.warnf("not following server %d: it was elected at zxid %v, and this server holds standalone data up to "+
-		"%v. To keep that data, stop the other servers, empty their version-2 directories and start them again",
-		elected.Leader, elected.Zxid, e.lastZxid())
+	e.warnf("not following server %d: this server holds standalone data up to zxid %v, and the ensemble formed "+
+		"without it. If the others lack that data, stop them, move their version-2 directories away and start "+
+		"them again. To take their data instead, do so with this server", candidate.Leader, last)
 	return true
 }
 
