@@ -13,13 +13,13 @@ import (
 )
 
 // configFiles keeps a changing membership beside zoo.cfg, in the files that Apache ZooKeeper uses:
-// zoo.cfg.dynamic.<version> for the active one and zoo.cfg.dynamic.staged for a proposed one.
+// zoo.cfg.dynamic.<version> for the active one and zoo.cfg.dynamic.next for a proposed one.
 type configFiles struct {
 	zoo    *zoocfg.Config
 	stored *zab.Membership // the one that zoo.cfg leads to
 }
 
-func (f *configFiles) proposedPath() string { return f.zoo.Path + ".dynamic.staged" }
+func (f *configFiles) proposedPath() string { return f.zoo.Path + ".dynamic.next" }
 
 func (f *configFiles) loadProposed() (m *zab.Membership, err error) {
 	text, err := os.ReadFile(f.proposedPath())

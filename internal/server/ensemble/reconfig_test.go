@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -87,6 +88,19 @@ func TestReconfig_MovesPorts(t *testing.T) {
 	})
 }
 
+// A server of the other kind may take over the folder while a reconfiguration is in flight.
+func TestReconfig_ProposedMembershipIsInApachesFile(t *testing.T) {
+	withCluster(t, 3, reconfigurable, func(t *testing.T, c *cluster) {
+		leader, _ := c.settle()
+		text := serverLines(4) + "version=100000001"
+		c.check(os.WriteFile(leader.zoo.Path+".dynamic.next", []byte(text), 0o600))
+		files := configFiles{zoo: leader.zoo}
+		if m, err := files.loadProposed(); m == nil || m.Text() != text {
+			t.Errorf("loaded %v, %v", m, err)
+		}
+	})
+}
+
 func TestReconfig_Refusals(t *testing.T) {
 	withCluster(t, 3, "reconfigEnabled=true", func(t *testing.T, c *cluster) {
 		_, followers := c.settle()
@@ -126,6 +140,16 @@ func TestEnsemble_GrowsFromStandalone(t *testing.T) {
 		c.settle()
 		first.start()
 		c.awaitLog("this server holds standalone data")
+
+		// Their next election, in which they have the higher zxids, changes nothing.
+		empty[0].session().fill(1)
+		empty[1].crash()
+		time.Sleep(10 * time.Second)
+		empty[1].start()
+		c.settle(empty...)
+		if time.Sleep(10 * time.Second); first.inQuorum() || !first.has("/e") {
+			t.Fatal("the server gave up its standalone data")
+		}
 
 		c.powerOff(empty...)
 		for _, m := range empty {
