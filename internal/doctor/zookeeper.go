@@ -108,7 +108,8 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 
 // checkEnsemble asks every server for its state and its server list.
 func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, running bool) {
-	answered, led := 0, false
+	var looking []int64
+	led := false
 	for _, s := range z.Servers {
 		if s.ID == z.MyID && !running {
 			continue
@@ -123,7 +124,9 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, runni
 					"Start it, or check the address, its myid and any firewall.")
 				continue
 			}
-			answered++
+			if vote.State == jute.Looking {
+				looking = append(looking, s.ID)
+			}
 			x.checked(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State))
 			x.compareServerLists(z, s.ID, vote.Config)
 			if led = led || vote.State != jute.Looking; vote.State == jute.Leading {
@@ -131,7 +134,15 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, runni
 			}
 		}
 	}
-	if answered > 0 && !led {
+	switch {
+	case len(looking) == 0:
+	case led:
+		for _, id := range slices.Compact(looking) {
+			x.add(Warning, "ensemble", x.file(fmt.Sprint("server.", id)),
+				fmt.Sprintf("server %d is running but has not joined the leader", id),
+				"Unless it has only just started, read the warnings in its log.")
+		}
+	default:
 		x.add(Error, "ensemble", x.o.File, "no server that answers has a leader, so none accepts writes",
 			"Start a quorum of the voters, and let them reach each other's two ports.")
 	}

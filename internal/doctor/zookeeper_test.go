@@ -56,6 +56,7 @@ func TestZooKeeper(t *testing.T) {
 		"has myid 2":           {Error, func(_ *patient, v votes) { v["c"].Vote.Leader = 2 }},
 		"2 is unreachable":     {Warning, func(_ *patient, v votes) { delete(v, "b") }},
 		"none accepts writes":  {Error, func(_ *patient, v votes) { v["b"].State, v["c"] = jute.Looking, nil }},
+		"has not joined":       {Warning, func(_ *patient, v votes) { v["b"].State = jute.Looking }},
 		"lacks server.1":       {Error, peerList("server.1", "#")},
 		"also has server.4":    {Error, peerList("\n", "\nserver.4=d:1:2\n")},
 		"another role":         {Error, peerList("\n", ":observer\n")},

@@ -148,10 +148,26 @@ func (l *loader) deriveIdentity() {
 		l.fail("dataDir", "myid file is missing: write the N of this server's server.N line to %s", path)
 	case err != nil:
 		l.errs = append(l.errs, textfile.InFile(path, err))
+	case !listed && l.Version != 0:
+		l.fail("dynamicConfigFile", "server %d (from %s) is not a member: it was removed, or not yet added. "+
+			"To let it join, replace dynamicConfigFile by the members' server lines and its own", id, path)
 	case !listed:
 		l.fail("", "%s says that this is server %d, but there is no server.%[2]d line", path, id)
 	case l.IsSet("peerType") && l.Observer != (l.Text("peerType") == "observer"):
 		l.warn("peerType", "peerType is ignored: it contradicts the role in server.%d", id)
+	}
+}
+
+// checkWildcards warns of an address that works only as long as each server keeps its own list.
+func (l *loader) checkWildcards() {
+	if l.Standalone || !l.Bool("reconfigEnabled") {
+		return
+	}
+	for _, s := range l.Servers {
+		if slices.ContainsFunc(s.Addrs, func(a Address) bool { return net.ParseIP(a.Host).IsUnspecified() }) {
+			l.warn("reconfigEnabled", "server.%d has a wildcard address, which other machines cannot reach once "+
+				"reconfigEnabled copies it to them; name the host and set quorumListenOnAllIPs=true", s.ID)
+		}
 	}
 }
 

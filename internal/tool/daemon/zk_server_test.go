@@ -126,3 +126,28 @@ func TestZkServer_SaysWhatIsWrong(t *testing.T) {
 		}
 	}
 }
+
+func TestZkServer_StatusWithoutQuorum(t *testing.T) {
+	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		if c, err := l.Accept(); err == nil {
+			_, _ = c.Read(make([]byte, 4))
+			_, _ = c.Write([]byte("This ZooKeeper instance is not currently serving requests\n"))
+			_ = c.Close()
+		}
+	}()
+	vars, data := zkServerEnv(t)
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	file := filepath.Join(vars["ZOOCFGDIR"], "looking.cfg")
+	if err := os.WriteFile(file, []byte("dataDir="+data+"\nclientPort="+port), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	code, _, stderr := runZkServer(vars, "status", file)
+	if code != 1 || !strings.Contains(stderr, "is not part of a quorum") {
+		t.Errorf("status: %d %s", code, stderr)
+	}
+}

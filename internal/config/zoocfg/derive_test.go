@@ -1,0 +1,34 @@
+package zoocfg
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestLoad_ExplainsReconfigurationMistakes(t *testing.T) {
+	for first, want := range map[string]string{
+		"server.1=0.0.0.0": "server.1 has a wildcard address",
+		"server.1=[::]":    "server.1 has a wildcard address",
+		"server.4=d":       "it was removed, or not yet added",
+		"server.1=a":       "[] <nil>",
+	} {
+		dir := t.TempDir()
+		dynamic := filepath.Join(dir, "zoo.cfg.dynamic.100000002")
+		for path, text := range map[string]string{
+			filepath.Join(dir, "myid"): "1",
+			dynamic:                    first + ":2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n",
+		} {
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const static = "initLimit=5\nsyncLimit=2\nclientPort=2181\nreconfigEnabled=true\n"
+		_, warnings, err := parse("zoo.cfg", static+"dataDir="+dir+"\ndynamicConfigFile="+dynamic, "")
+		if got := fmt.Sprint(warnings, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", first, got, want)
+		}
+	}
+}
