@@ -267,7 +267,7 @@ func (d *Dir) OpenAll(specs []Spec, threads int, progress Progress) []*Log {
 	done := 0
 	var wg sync.WaitGroup
 	next := make(chan int)
-	for range max(threads, 1) {
+	for range min(max(threads, 1), len(specs)) {
 		wg.Go(func() {
 			for i := range next {
 				l, err := d.Open(specs[i])
