@@ -136,7 +136,7 @@ func (s *Set) flushTimedLogs() {
 	s.each(func(p *partition.Partition) {
 		if l := p.Log(); l.Config().FlushMs < 1<<62 && l.RecoveryPoint() < l.EndOffset() {
 			if err := l.Flush(); err != nil {
-				p.StorageError("flush", err)
+				DirOf(p).ReportError(p, "flush", err)
 			}
 		}
 	})
