@@ -14,7 +14,9 @@ const noAuthorizer = "No Authorizer is configured on the broker"
 
 func serveDescribeACLs(r *wire.Request) {
 	if r.Decode(kmsg.NewPtrDescribeACLsRequest()) {
-		r.Reply(&kmsg.DescribeACLsResponse{ErrorCode: int16(kerr.SecurityDisabled), ErrorMessage: new(noAuthorizer)})
+		r.Reply(&kmsg.DescribeACLsResponse{
+			ErrorCode: int16(kerr.SecurityDisabled), ErrorMessage: new(noAuthorizer),
+		})
 	}
 }
 

@@ -53,7 +53,9 @@ func (b *Broker) internalTopics() []internalTopic {
 		minISR:       setting("share.coordinator.state.topic.min.isr", 0),
 		segmentBytes: setting("share.coordinator.state.topic.segment.bytes", 0),
 		// Only pruneShares deletes its records.
-		configs: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "compression.type": "producer"},
+		configs: map[string]string{
+			"cleanup.policy": "delete", "retention.ms": "-1", "compression.type": "producer",
+		},
 	}}
 }
 
