@@ -190,3 +190,25 @@ func TestNextTransactionOvertakesTheMarker(t *testing.T) {
 		}
 	})
 }
+
+// The transaction log goes back to an open transaction, while t-0 has seen later epochs of its producer.
+func TestTransactionalIDRecoversFromAShortenedLog(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn(txnStateTopic, []int32{3, 4}, "unclean.leader.election.enable=true")
+		c.CreateTopicOn(offsetsTopic, []int32{5})
+		c.CreateTopicOn("t", []int32{5})
+		old := newTxnProducer(t, c, true)
+		old.write(1)
+		c.Node(4).Stop()
+		old.end(true)
+		old.write(2)
+		old.end(true)
+		old.write(3)
+		c.Node(3).Kill()
+		c.Node(4).Start()
+		p := newTxnProducer(t, c, true)
+		p.write(4)
+		p.end(true)
+		p.wantOutcome(1, 2, 4)
+	})
+}

@@ -167,6 +167,10 @@ func (c *Core) onMarkersDone(in *MarkersDone) {
 		return
 	}
 	delete(c.sending, in.ID)
+	if in.StaleEpoch && s.epoch <= lastEpoch {
+		c.retireProducerID(in.ID, s)
+		return
+	}
 	n := *s
 	n.status = record.TxnCompleteAbort
 	if s.status == record.TxnPrepareCommit {
@@ -177,4 +181,18 @@ func (c *Core) onMarkersDone(in *MarkersDone) {
 		n.producer, n.epoch, n.next = s.next, 0, -1
 	}
 	c.change(in.ID, &n)
+}
+
+// retireProducerID handles partitions that know later epochs than the coordinator, whose log must have lost
+// its tail. Handing those epochs out again would mix new records with the forgotten transactions. An abort
+// with the highest epoch ends whatever they left open, and makes the next InitProducerId take a new id.
+//
+// A deposed coordinator gets here too, but cannot commit this record and so sends nothing.
+func (c *Core) retireProducerID(id string, s *state) {
+	c.cfg.Warn("a partition knows a higher producer epoch than the transaction log; fencing the producer id",
+		"transactional.id", id, "producer.id", s.producer, "epoch", s.epoch)
+	n := c.planFence(s)
+	n.epoch = lastEpoch + 1
+	c.change(id, n)
+	c.send(id, n)
 }

@@ -125,6 +125,7 @@ type MarkersDone struct {
 	ID            string
 	ProducerID    int64
 	ProducerEpoch int16
+	StaleEpoch    bool // some partition refused its marker because it knows a higher producer epoch
 }
 
 // Done is the reply to events: whether they were taken.

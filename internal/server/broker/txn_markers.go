@@ -11,7 +11,9 @@ import (
 )
 
 // WriteMarkers implements coordinator.Outbox.
-func (b *Broker) WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func()) {
+func (b *Broker) WriteMarkers(
+	ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone),
+) {
 	b.txns.WriteMarkers(ctx, m, coordinatorEpoch, done)
 }
 

@@ -13,7 +13,7 @@ import (
 // most once, on any goroutine.
 type Outbox interface {
 	// WriteMarkers writes m to all its partitions and then calls done. It keeps trying until ctx ends.
-	WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func())
+	WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone))
 	// NewProducerID allocates a producer id.
 	NewProducerID(done func(id int64, code kerr.Code))
 }
@@ -54,9 +54,7 @@ func (c *txnCore) Drain() Effects[txn.Output] {
 	for i := range e.Send {
 		m := &e.Send[i]
 		out.Then = append(out.Then, func() {
-			c.out.WriteMarkers(c.shard.term, m, c.shard.epoch, func() {
-				c.shard.notify(&txn.MarkersDone{ID: m.ID, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch})
-			})
+			c.out.WriteMarkers(c.shard.term, m, c.shard.epoch, func(done *txn.MarkersDone) { c.shard.notify(done) })
 		})
 	}
 	for _, id := range e.NeedIDs {

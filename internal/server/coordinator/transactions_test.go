@@ -23,13 +23,13 @@ type outbox struct {
 	next int64
 }
 
-func (o *outbox) WriteMarkers(_ context.Context, m *txn.Markers, _ int32, done func()) {
+func (o *outbox) WriteMarkers(_ context.Context, m *txn.Markers, _ int32, done func(*txn.MarkersDone)) {
 	o.mu.Lock()
 	o.sent = append(o.sent, *m)
 	keep := o.keep
 	o.mu.Unlock()
 	if !keep {
-		done()
+		done(&txn.MarkersDone{ID: m.ID, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch})
 	}
 }
 

@@ -66,7 +66,7 @@ func TestMarkersWaitForTheImageThatElectedTheCoordinator(t *testing.T) {
 		defer c.Close()
 		publish(StateTopic, 4)
 		m := &txn.Markers{ID: "x", Topics: appendPartition(appendPartition(nil, "deleted", 0), "t", 0)}
-		c.WriteMarkers(t.Context(), m, 5, func() { events <- "done" })
+		c.WriteMarkers(t.Context(), m, 5, func(*txn.MarkersDone) { events <- "done" })
 		time.Sleep(time.Second)
 		publish("t", 0)
 		publish(StateTopic, 5)

@@ -40,17 +40,20 @@ type markerJob struct {
 	ctx    context.Context
 	id     string
 	marker Marker
-	done   func()
+	done   func(*txn.MarkersDone)
 
 	mu      sync.Mutex
 	pending int // results that this round still expects
 	failed  []record.TxnTopic
-	fenced  bool
+	fenced  bool // by a higher coordinator epoch
+	stale   bool // a partition knows a higher producer epoch
 }
 
 // WriteMarkers writes a decided transaction's markers and calls done when all are committed. It gives up
-// without calling done if ctx ends, or if a partition knows a higher producer or coordinator epoch.
-func (c *Client) WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func()) {
+// without calling done if ctx ends, or if a partition knows a higher coordinator epoch.
+func (c *Client) WriteMarkers(
+	ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone),
+) {
 	j := &markerJob{client: c, ctx: ctx, id: m.ID, done: done, marker: Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Commit: m.Commit,
 		CoordinatorEpoch: coordinatorEpoch, Version: int8(m.Client),
@@ -101,7 +104,9 @@ func (j *markerJob) onResult(topic string, partition int32, code kerr.Code) {
 	j.mu.Lock()
 	switch code {
 	case kerr.None, kerr.UnsupportedForMessageFormat:
-	case kerr.InvalidProducerEpoch, kerr.TransactionCoordinatorFenced:
+	case kerr.InvalidProducerEpoch:
+		j.stale = true
+	case kerr.TransactionCoordinatorFenced:
 		j.fenced = true
 		j.client.cfg.Log.Info("transaction marker was fenced by a higher epoch", "transactional.id", j.id,
 			"producer.id", j.marker.ProducerID, "epoch", j.marker.ProducerEpoch, "topic", topic,
@@ -126,7 +131,9 @@ func (j *markerJob) countResult() {
 	if len(failed) > 0 {
 		j.retryLater(groupByTopic(failed))
 	} else {
-		j.done()
+		j.done(&txn.MarkersDone{
+			ID: j.id, ProducerID: j.marker.ProducerID, ProducerEpoch: j.marker.ProducerEpoch, StaleEpoch: j.stale,
+		})
 	}
 }
 
