@@ -78,3 +78,18 @@ func TestGrowReplicas(t *testing.T) {
 		t.Errorf("replicas by broker %v, preferred leaders %v", replicas, preferred)
 	}
 }
+
+func TestReplayApachesMigration(t *testing.T) {
+	img := meta.Empty()
+	for _, b := range readGolden(t, "migrated.log.bin") {
+		var err error
+		if img, _, err = img.Apply(b.base, 1, 0, b.recs); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, want := range map[string]int{"t": 20, "__consumer_offsets": 50} {
+		if got := len(img.Topic(name).Partitions); got != want {
+			t.Errorf("%s has %d partitions, want %d", name, got, want)
+		}
+	}
+}
