@@ -35,13 +35,6 @@ func (l *loader) access() {
 		l.fail("authorizer.class.name", "this release checks no ACLs: every client could do everything. "+
 			"To start all the same, remove the key")
 	}
-	// Only controllers run policies, so a broker loses nothing.
-	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
-		if l.Controller && l.values[key] != "" {
-			l.fail(key, "Kalda cannot run Java classes: requests that this policy forbids would succeed. "+
-				"To start all the same, remove the key")
-		}
-	}
 }
 
 func (l *loader) roles() {

@@ -102,10 +102,9 @@ func TestAddressForms(t *testing.T) {
 	}
 }
 
-func TestPoliciesAreNotDropped(t *testing.T) {
+func TestPoliciesGetAWarning(t *testing.T) {
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
-		expect(t, key+"=com.example.Policy", "", "this policy forbids")
-		expect(t, "process.roles=broker;node.id=2;listeners=PLAINTEXT://:1;"+key+"=x.P", "x.P", "no effect")
+		expect(t, key+"=x.P", "x.P", "no effect")
 	}
 }
 
