@@ -41,6 +41,7 @@ func chooseFaults(names string) ([]chaosFault, error) {
 		{"cut-link", (*chaos).cutLink},
 		{"one-way", (*chaos).oneWayPartition},
 		{"power-loss", (*chaos).powerLoss},
+		{"kill-all-power-loss", (*chaos).killAllWithPowerLoss},
 		{"stalled-disk", (*chaos).stalledDisk},
 		{"full-disk", (*chaos).fullDisk},
 		{"failed-disk", (*chaos).failedDisk},
@@ -142,6 +143,13 @@ func (c *chaos) powerLoss(n *node) error {
 	return errors.Join(partition(n, c.others(n)...), n.kill(), n.controlDisk(shutDownDisk), n.unmount(),
 		c.wait(),
 		n.boot(), c.heal(), n.launch())
+}
+
+// killAllWithPowerLoss kills every node, and one loses power too. It comes back last, as the last member of
+// each ISR, and must not be elected over the two that kept their data.
+func (c *chaos) killAllWithPowerLoss(n *node) error {
+	return errors.Join(each(c.nodes, (*node).kill), n.controlDisk(shutDownDisk), n.unmount(), n.boot(),
+		each(c.others(n), (*node).launch), c.wait(), n.launch())
 }
 
 func (c *chaos) stalledDisk(n *node) error {

@@ -26,7 +26,7 @@ const (
 	clusterSize = 3
 	metadataLog = "__cluster_metadata-0"
 	// awaitLimit is generous, for a machine that is busy with other work.
-	awaitLimit = 2 * time.Minute
+	awaitLimit = 4 * time.Minute
 )
 
 // clusterProperties keep the internal topics small, and make snapshots and new segments frequent.
