@@ -58,7 +58,7 @@ compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, und
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 
 chaos: ## three nodes under ROUNDS=200 faults, and a planted bug (needs root, a JDK, mvn, gcc, ip, nft); SHORT=1: each fault once
-	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),22,200)) $(if $(SEED),-seed $(SEED)) chaos chaos-canary
+	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),23,200)) $(if $(SEED),-seed $(SEED)) chaos chaos-canary
 
 compat-zk: ## other people's ZooKeeper clients and Apache's words (needs java, mvn, python3, node, npm, gcc); NODE=apache: on Apache's server
 	test/compat/run $(if $(NODE),-node $(NODE)) zk

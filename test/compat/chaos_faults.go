@@ -46,6 +46,7 @@ func chooseFaults(names string) ([]chaosFault, error) {
 		{"full-disk", (*chaos).fullDisk},
 		{"failed-disk", (*chaos).failedDisk},
 		{"wiped-disk", (*chaos).wipedDisk},
+		{"damaged-log", (*chaos).damagedLog},
 		{"metadata-tail", (*chaos).corruptMetadataTail},
 		{"metadata-snapshot", (*chaos).corruptSnapshot},
 		{"duplicate-id", func(c *chaos, n *node) error { return c.strayBroker(n.id, clusterID) }},
@@ -197,6 +198,30 @@ func (c *chaos) wipedDisk(n *node) error {
 	}
 	_, err := c.activeController(c.others(n)[0])
 	return errors.Join(err, n.launch())
+}
+
+// damagedLog flips a byte in a partition's first batch. The node must fetch a good copy after its restart.
+func (c *chaos) damagedLog(n *node) error {
+	const firstRecord = 61 // the size of a batch header
+	files, err := n.partitionFiles(fmt.Sprint(history.Plain, "-", c.random.IntN(clusterSize)), ".log")
+	if err := errors.Join(err, n.kill()); err != nil {
+		return err
+	}
+	data, err := os.ReadFile(files[0])
+	if err != nil || len(data) <= firstRecord {
+		return errors.Join(err, fmt.Errorf("%s has no batch", files[0]))
+	}
+	good := slices.Clone(data[:firstRecord+1])
+	data[firstRecord] ^= 0xff
+	if err := errors.Join(os.WriteFile(files[0], data, 0o644), n.launch()); err != nil {
+		return err
+	}
+	return c.await(func() error {
+		if data, err := os.ReadFile(files[0]); !bytes.HasPrefix(data, good) {
+			return errors.Join(err, fmt.Errorf("%s was not repaired", files[0]))
+		}
+		return nil
+	})
 }
 
 // corruptMetadata kills a node and changes the newest metadata file with a suffix. It returns how to undo
