@@ -175,7 +175,7 @@ func (q *fetch) park() bool {
 	}
 	for i := range q.list {
 		f := &q.list[i]
-		changed = changed || f.p.Bound(q.isolation()) != f.bound || f.p.Role() != f.role ||
+		changed = changed || q.bound(f) != f.bound || f.p.Role() != f.role ||
 			f.p.LogStart() != f.got.start || q.b.env.FollowerReads && f.p.HW() != f.got.hw
 	}
 	if changed {
@@ -278,6 +278,19 @@ func (q *fetch) isolation() partition.Isolation {
 	return partition.ConsumerIsolation(q.committed)
 }
 
+// fromRecoveringLeader reports whether an uncleanly elected leader copies from this follower.
+func (q *fetch) fromRecoveringLeader(f *fetchPart) bool {
+	return q.replica == debugReplica && f.role != nil && f.role.Recovering && f.leaderEpoch == f.role.LeaderEpoch
+}
+
+// bound is the offset up to which the request may read a partition.
+func (q *fetch) bound(f *fetchPart) batch.Offset {
+	if q.fromRecoveringLeader(f) { // A follower's high watermark is behind what was acknowledged.
+		return f.p.LEO()
+	}
+	return f.p.Bound(q.isolation())
+}
+
 // freshBatch returns the batch whose append woke this fetch, if it is what f asks for and fits into limit.
 func (q *fetch) freshBatch(f *fetchPart, limit int) batch.View {
 	if q.fresh == nil || q.fresh.Partition != f.p {
@@ -316,6 +329,9 @@ func (q *fetch) checkRole(f *fetchPart) kerr.Code {
 	}
 	var allowed bool
 	switch {
+	case q.replica >= 0 && r.CatchingUp:
+		f.p.RecordPosition(f.leaderEpoch, meta.NodeID(q.replica),
+			partition.Position{LogStart: f.logStart, LogEnd: f.offset, LastEpoch: batch.Epoch(f.lastFetched)})
 	case q.replica >= 0:
 		allowed = r.Leading && slices.Contains(r.Replicas, meta.NodeID(q.replica))
 	case r.Leading, q.replica == debugReplica:
@@ -354,7 +370,8 @@ func (q *fetch) checkPosition(f *fetchPart) bool {
 			return false
 		}
 	}
-	if f.role.Leading && f.lastFetched >= 0 && f.lastFetched != f.role.LeaderEpoch && q.diverges(f) {
+	isSource := f.role.Leading || q.fromRecoveringLeader(f)
+	if isSource && f.lastFetched >= 0 && f.lastFetched != f.role.LeaderEpoch && q.diverges(f) {
 		return false
 	}
 	start := p.LogStart()
@@ -366,7 +383,7 @@ func (q *fetch) checkPosition(f *fetchPart) bool {
 	if got.code != kerr.None {
 		return false
 	}
-	f.bound = p.Bound(q.isolation())
+	f.bound = q.bound(f)
 	got.lso, got.hw, got.start = p.LSO(), p.HW(), start
 	if q.b.env.FollowerReads && q.replica == -1 && q.rack != "" {
 		got.readReplica = p.ReadReplica(q.rack, f.offset)

@@ -108,6 +108,8 @@ func (h *Host) updateTopic(
 
 // remove deletes a replica whose topic was deleted or that was reassigned to another broker.
 func (h *Host) remove(p *partition.Partition) {
+	h.roleMu.Lock()
+	defer h.roleMu.Unlock()
 	old := p.Role()
 	p.Remove()
 	h.onRoleChange(p, old)
@@ -115,11 +117,21 @@ func (h *Host) remove(p *partition.Partition) {
 }
 
 func (h *Host) setRole(p *partition.Partition, state *meta.Partition) {
+	h.roleMu.Lock()
+	defer h.roleMu.Unlock()
 	old := p.Role()
-	if old.Partition == state && h.active == (old.Leading || old.Following) {
+	if old.Partition == state && h.active == (old.Leading || old.Following || old.CatchingUp) {
 		return
 	}
 	p.SetRole(state, h.active)
+	h.onRoleChange(p, old)
+}
+
+func (h *Host) finishCatchUp(p *partition.Partition, leaderEpoch int32) {
+	h.roleMu.Lock()
+	defer h.roleMu.Unlock()
+	old := p.Role()
+	p.FinishCatchUp(leaderEpoch)
 	h.onRoleChange(p, old)
 }
 
@@ -128,6 +140,8 @@ func (h *Host) onRoleChange(p *partition.Partition, old *partition.Role) {
 	role := p.Role()
 	newEpoch := role.LeaderEpoch != old.LeaderEpoch
 	switch {
+	case role.CatchingUp:
+		signal(h.elected)
 	case role.Leading && (newEpoch || !old.Leading):
 		h.cfg.OnLead(p.Leadership())
 	case old.Leading && !role.Leading:

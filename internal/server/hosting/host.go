@@ -48,6 +48,8 @@ type Host struct {
 	isr            isrQueue
 	isrLog         *slog.Logger
 	brokersChanged chan struct{}
+	elected        chan struct{} // A partition has begun to catch up.
+	roleMu         sync.Mutex    // orders changes of role with their callbacks
 	stop           chan struct{}
 	wg             sync.WaitGroup
 
@@ -60,6 +62,7 @@ func Open(cfg Config) (*Host, error) {
 		cfg: cfg, stop: make(chan struct{}), brokersChanged: make(chan struct{}, 1),
 		isr: isrQueue{ready: make(chan struct{}, 1), changes: isrChanges{}}, isrLog: obs.RateLimited(cfg.Env.Log),
 	}
+	h.elected = make(chan struct{}, 1)
 	cfg.Fetchers.BrokerEpoch = h.epoch.Load
 	h.fetchers = fetcher.NewPool(cfg.Fetchers)
 	h.table.Store(partition.NewTable())
@@ -117,6 +120,7 @@ func (h *Host) Start() {
 	h.wg.Go(func() {
 		repair.Run(h.stop, repair.Config{
 			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,
+			Elected: h.elected, OnCaughtUp: h.finishCatchUp,
 			OnRepaired: h.dirs.ResumeCleaning, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
 		})
 	})

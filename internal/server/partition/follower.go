@@ -13,10 +13,7 @@ import (
 var ErrRoleChanged = errors.New("the replica no longer follows this leader epoch")
 
 // Position is where a follower's log stands.
-type Position struct {
-	LogStart, LogEnd batch.Offset
-	LastEpoch        batch.Epoch // of the last batch; -1 if there is none
-}
+type Position = replica.Position
 
 // Fetched is a leader's answer for one partition.
 type Fetched struct {
@@ -24,11 +21,11 @@ type Fetched struct {
 	HighWatermark, LogStart batch.Offset
 }
 
-// asFollower runs fn under the mutex if the replica still follows leaderEpoch.
+// asFollower runs fn under the mutex if the replica still follows, or catches up, in leaderEpoch.
 func (p *Partition) asFollower(leaderEpoch int32, fn func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if r := p.Role(); !r.Following || r.LeaderEpoch != leaderEpoch || p.removed {
+	if r := p.Role(); !r.Following && !r.CatchingUp || r.LeaderEpoch != leaderEpoch || p.removed {
 		return ErrRoleChanged
 	}
 	if p.Offline() {

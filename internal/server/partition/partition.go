@@ -34,7 +34,8 @@ type Partition struct {
 
 	mu               sync.Mutex
 	removed          bool
-	leader           *replica.Leader // nil unless leading
+	leader           *replica.Leader   // nil unless leading
+	recovery         *replica.Recovery // while catching up
 	producers        *replica.Producers
 	snapshotOffset   batch.Offset    // of the newest producer snapshot
 	uncommittedBytes int             // at least the bytes above the high watermark

@@ -14,6 +14,8 @@ import (
 type Role struct {
 	*meta.Partition
 	Leading, Following bool
+	// CatchingUp is set while an uncleanly elected leader copies from the other replicas. It does not lead yet.
+	CatchingUp bool
 
 	epochStart batch.Offset // the log end when the leader epoch began
 	// leaderSince is the first of the consecutive epochs that this replica has led. It has not truncated since.
@@ -59,13 +61,13 @@ func (p *Partition) SetRole(state *meta.Partition, active bool) {
 	defer p.mu.Unlock()
 	active = active && p.Log() != nil && !p.removed
 	if active && state.Leader == p.env.NodeID {
-		p.lead(state, &n)
+		p.catchUpOrLead(state, &n)
 		return
 	}
 	old := p.Role()
 	p.role.Store(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
 	if old.Leading || old.LeaderEpoch != state.LeaderEpoch || !active {
-		p.leader = nil
+		p.leader, p.recovery = nil, nil
 		p.failWaiters(kerr.NotLeaderOrFollower, &n)
 	}
 }

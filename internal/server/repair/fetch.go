@@ -28,15 +28,19 @@ const (
 var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker and move the "+
 	"partition's folder away to have all of it fetched again", maxRangeBytes>>20)
 
+func (r *repairer) newClient(broker meta.NodeID) *peer.Client {
+	return peer.New(peer.Config{
+		Addr: func() (string, error) { return r.Addr(broker) }, Network: r.Network,
+		ClientID: fmt.Sprintf("broker-%d-repair", r.NodeID), MaxResponseBytes: maxRangeBytes,
+	})
+}
+
 // fetchRange returns a replica's verified entries for the offsets of a hole. If its copy is damaged too, the
 // error is batch.ErrCorrupt.
 func (r *repairer) fetchRange(
 	ctx context.Context, from meta.NodeID, p *partition.Partition, leaderEpoch int32, hole *seglog.HoleError,
 ) (entries []byte, err error) {
-	client := peer.New(peer.Config{
-		Addr: func() (string, error) { return r.Addr(from) }, Network: r.Network,
-		ClientID: fmt.Sprintf("broker-%d-repair", r.NodeID), MaxResponseBytes: maxRangeBytes,
-	})
+	client := r.newClient(from)
 	defer client.Close()
 	for at := max(hole.First, p.LogStart()); at < hole.Next; {
 		if max(hole.End-hole.Pos, int64(len(entries))) > maxRangeBytes {
@@ -96,7 +100,9 @@ func newFetchRequest(p *partition.Partition, leaderEpoch int32, offset batch.Off
 	return req
 }
 
-func fetch(ctx context.Context, client *peer.Client, req *kmsg.FetchRequest) ([]byte, error) {
+func fetchPartition(
+	ctx context.Context, client *peer.Client, req *kmsg.FetchRequest,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	resp, err := client.Call(ctx, req)
@@ -107,7 +113,15 @@ func fetch(ctx context.Context, client *peer.Client, req *kmsg.FetchRequest) ([]
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
 		return nil, fmt.Errorf("the response lacks the partition: %w", kerr.Code(r.ErrorCode))
 	}
-	switch part := &r.Topics[0].Partitions[0]; kerr.Code(part.ErrorCode) {
+	return &r.Topics[0].Partitions[0], nil
+}
+
+func fetch(ctx context.Context, client *peer.Client, req *kmsg.FetchRequest) ([]byte, error) {
+	part, err := fetchPartition(ctx, client, req)
+	if err != nil {
+		return nil, err
+	}
+	switch kerr.Code(part.ErrorCode) {
 	case kerr.None:
 		return part.RecordBatches, nil
 	case kerr.CorruptMessage:

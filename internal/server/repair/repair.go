@@ -3,6 +3,8 @@
 // Only the damaged range is fetched, and nothing intact is truncated. So a leader repairs itself as a
 // follower does, and replicas that are damaged in different places all become whole again. Damage is found by
 // recovery, by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
+//
+// It also restores the end of a log that a crash has shortened, when that replica is elected leader.
 package repair
 
 import (
@@ -31,6 +33,10 @@ type Config struct {
 	Table func() *partition.Table
 	// OnRepaired is called after a range has been replaced.
 	OnRepaired func(*partition.Partition)
+	// Elected signals that a partition has begun to catch up after an unclean election.
+	Elected <-chan struct{}
+	// OnCaughtUp is called when such a partition may lead.
+	OnCaughtUp func(p *partition.Partition, leaderEpoch int32)
 	// ScrubRate is kalda.log.scrub.bytes.per.second. 0 turns the scrub off.
 	ScrubRate int64
 	Log       *slog.Logger
@@ -58,6 +64,7 @@ func Run(stop <-chan struct{}, cfg Config) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { r.repairLoop(ctx) })
+	wg.Go(func() { r.catchUpLoop(ctx) })
 	if cfg.ScrubRate > 0 {
 		wg.Go(func() { r.scrubLoop(ctx) })
 	}
