@@ -132,7 +132,7 @@ func (a *Admin) writeMembership(w io.Writer, r *Role) {
 	}
 	fmt.Fprintf(w, "initLimit=%d\nsyncLimit=%d\n", a.config.Int("initLimit"), a.config.Int("syncLimit"))
 	fmt.Fprintf(w, "electionAlg=3\nelectionPort=%s\nquorumPort=%s\npeerType=%d\nmembership: \n%s",
-		strings.Join(election, "|"), strings.Join(quorum, "|"), peerType, r.Members)
+		strings.Join(election, "|"), strings.Join(quorum, "|"), peerType, r.Members.String())
 }
 
 func leaderCommand(q *request) {
@@ -166,6 +166,17 @@ func observersCommand(q *request) {
 	q.out = object{{"synced_observers", len(list)}, {"observers", list}}
 }
 
+// clientAddr returns the client address in a server's line. This server's own may come from clientPort.
+func (q *request) clientAddr(s zoocfg.Server) string {
+	if s.ClientAddr != "" || s.ID != q.role.ID {
+		return s.ClientAddr
+	}
+	if strings.HasPrefix(q.config.ClientAddr, ":") {
+		return "0.0.0.0" + q.config.ClientAddr
+	}
+	return q.config.ClientAddr
+}
+
 func votingViewCommand(q *request) {
 	view := object{}
 	for _, s := range q.role.Members.Servers {
@@ -173,7 +184,7 @@ func votingViewCommand(q *request) {
 			view.put(strconv.FormatInt(s.ID, 10), object{
 				{"server_addresses", hostPorts(s, quorumPort)},
 				{"election_addresses", hostPorts(s, electionPort)},
-				{"client_address", s.ClientAddr},
+				{"client_address", q.clientAddr(s)},
 				{"learner_type", "participant"},
 			})
 		}
@@ -190,8 +201,8 @@ func zabStateCommand(q *request) {
 		return
 	}
 	var client any
-	if self.ClientAddr != "" {
-		client = self.ClientAddr
+	if addr := q.clientAddr(self); addr != "" {
+		client = addr
 	}
 	zxid := q.server.View().Zxid()
 	q.out = object{

@@ -102,3 +102,13 @@ func TestRoles_WithoutAQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnClientAddressComesFromClientPort(t *testing.T) {
+	a := &Admin{config: &zoocfg.Config{ClientAddr: ":2181"}}
+	q := &request{handler: &handler{Admin: a}, role: Role{ID: 1}}
+	for id, want := range map[int64]string{1: "0.0.0.0:2181", 2: ""} {
+		if got := q.clientAddr(zoocfg.Server{ID: id}); got != want {
+			t.Errorf("server %d: got %q, want %q", id, got, want)
+		}
+	}
+}
