@@ -179,13 +179,13 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 		there, listedThere := theirs.Server(s.ID)
 		switch {
 		case !listedHere:
-			report(severity, fmt.Sprintf("it also has server.%d=%v", s.ID, there))
+			report(severity, fmt.Sprintf("it also has server.%d=%v", s.ID, there.String()))
 		case !listedThere:
 			report(severity, fmt.Sprintf("it lacks server.%d", s.ID))
 		case here.Observer != there.Observer:
-			report(severity, fmt.Sprintf("it has another role in server.%d=%v", s.ID, there))
+			report(severity, fmt.Sprintf("it has another role in server.%d=%v", s.ID, there.String()))
 		case !slices.EqualFunc(here.Addrs, there.Addrs, sameAddress): // Both may lead to the same server.
-			report(Warning, fmt.Sprintf("it has another address in server.%d=%v", s.ID, there))
+			report(Warning, fmt.Sprintf("it has another address in server.%d=%v", s.ID, there.String()))
 		}
 	}
 	sameSet := func(a, b []int64) bool {

@@ -58,7 +58,7 @@ func TestZooKeeper(t *testing.T) {
 		"none accepts writes":  {Error, func(_ *patient, v votes) { v["b"].State, v["c"] = jute.Looking, nil }},
 		"has not joined":       {Warning, func(_ *patient, v votes) { v["b"].State = jute.Looking }},
 		"lacks server.1":       {Error, peerList("server.1", "#")},
-		"also has server.4":    {Error, peerList("\n", "\nserver.4=d:1:2\n")},
+		"has server.4=d:1:2":   {Error, peerList("\n", "\nserver.4=d:1:2\n")},
 		"another role":         {Error, peerList("\n", ":observer\n")},
 		"another address":      {Warning, peerList("c:", "d:")},
 		"the groups":           {Error, peerList("\n", "\ngroup.1=1:2:3\n")},
