@@ -171,8 +171,8 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 		severity, advice = Warning, "The server with the older configuration adopts the newer one when it joins."
 	}
 	report := func(s Severity, difference string) {
-		x.once(s, "ensemble", x.o.File, fmt.Sprintf("the list of server %d disagrees: %s", peer, difference),
-			advice)
+		what := fmt.Sprintf("the list of server %d disagrees: %s", peer, difference)
+		x.once(s, "ensemble", x.o.File, what, advice)
 	}
 	for _, s := range slices.Concat(z.Servers, theirs.Servers) {
 		here, listedHere := z.Server(s.ID)

@@ -91,8 +91,8 @@ func (s *Sample) metric(d *prometheus.Desc) (prometheus.Metric, error) {
 				quantiles[q] = float64(s.Summary.Quantile(q))
 			}
 		}
-		return prometheus.NewConstSummary(d, uint64(s.Summary.Count), float64(s.Summary.Sum), quantiles,
-			s.Values...)
+		count, sum := uint64(s.Summary.Count), float64(s.Summary.Sum)
+		return prometheus.NewConstSummary(d, count, sum, quantiles, s.Values...)
 	case KindGauge:
 		return prometheus.NewConstMetric(d, prometheus.GaugeValue, s.Value, s.Values...)
 	}

@@ -102,7 +102,7 @@ type process struct {
 }
 
 func newProcess(t testing.TB, name string) *process {
-	dir, err := os.MkdirTemp("", "kalda-zab-"+name+"-")
+	dir, err := os.MkdirTemp("", "kalda-zab-"+name+"-") //nolint:usetesting // It outlives a failed test.
 	must(t, err)
 	p := &process{t: t, dir: dir}
 	t.Cleanup(func() {

@@ -346,12 +346,12 @@ func (a *appender) publish() {
 	}
 }
 
-func (a *appender) close() error {
-	reported := a.failed != nil
-	err := a.release()
-	if reported {
-		return nil
+func (a *appender) close() (err error) {
+	if a.failed == nil {
+		err = a.release()
+		a.failed = errors.New("the data directory is closed")
+	} else if a.f != nil {
+		err, a.f = a.f.Close(), nil
 	}
-	a.failed = errors.New("the data directory is closed")
 	return err
 }

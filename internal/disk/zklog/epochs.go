@@ -38,7 +38,7 @@ func (s *Store) LoadEpochs() (Epochs, error) {
 	if err != nil {
 		return Epochs{}, err
 	}
-	current := max(stored.Current, int64(s.LastLogged().Epoch()))
+	current := max(stored.Current, s.LastLogged().Epoch())
 	e := Epochs{Accepted: max(stored.Accepted, current), Current: current}
 	if e.Accepted != stored.Accepted {
 		err = s.StoreEpoch(AcceptedEpoch, e.Accepted)

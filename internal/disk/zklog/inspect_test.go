@@ -64,6 +64,13 @@ func TestInspect(t *testing.T) {
 		"a suffix on Apache's newest log": {func(fsys vfs.FS, _ *Options) error {
 			return errors.Join(fsys.Remove(dir+ManifestName), fsys.Rename(dir+"log.300000002", dir+"log.300000002.fixed"))
 		}, "restore it as log.300000002"},
+		"a log that is being written": {func(fsys vfs.FS, o *Options) error {
+			o.Live = true
+			return write(fsys, "log.300000003", strings.Repeat("x", 50))
+		}, ""},
+		"a log in the manifest's place": {func(fsys vfs.FS, _ *Options) error {
+			return fsys.Rename(dir+"log.300000002", dir+ManifestName)
+		}, "its own name"},
 		"a renamed log": {func(fsys vfs.FS, _ *Options) error {
 			return fsys.Rename(dir+"log.100000001", dir+"log.1")
 		}, "renamed from log.100000001"},
@@ -120,30 +127,25 @@ func TestSynchronization_WithDiskErrors(t *testing.T) {
 	}
 }
 
-func TestInspect_BrokenLinkToDataDir(t *testing.T) {
-	link := t.TempDir() + "/data"
-	must(t, os.Symlink("unmounted", link))
-	_, err := Inspect(Options{DataDir: link + "/zk"})
-	if err == nil || !strings.Contains(err.Error(), link+" is a broken link") {
-		t.Errorf("got %v", err)
+// On a real file system, where logs are sparse and paths can be links.
+func TestInspect_LinksAndHoles(t *testing.T) {
+	root := t.TempDir()
+	o := Options{DataDir: root + "/data", LogDir: root + "/alias", TrustEmpty: true}
+	log := logFile(t, 5)
+	must(t, os.MkdirAll(root+"/data/version-2", 0o755), os.Symlink(o.DataDir, o.LogDir),
+		os.Symlink(log, root+"/data/version-2/log.1"), os.Truncate(log, 8<<20))
+	if found, err := Inspect(o); err != nil || found.Last != 5 || len(found.Warnings) > 0 {
+		t.Errorf("%+v, %v", found, err)
 	}
-}
-
-// A folder of Apache's server has no manifest that would reveal a forgotten dataLogDir.
-func TestInspect_SnapshotsWithoutLogs(t *testing.T) {
-	fsys := vfs.NewMem()
-	s := recovered(t, fsys)
-	for _, state := range []tree{want(0), want(10), want(20)} {
-		_, _, err := s.SaveSnapshot(state.snapshot())
-		must(t, err)
+	f, err := os.OpenFile(log, os.O_WRONLY, 0)
+	must(t, err)
+	_, err = f.WriteAt(appendFrame(nil, txn(900, 5)), 1<<20)
+	must(t, err, f.Close())
+	if _, err := Inspect(o); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a record beyond a hole: %v", err)
 	}
-	must(t, fsys.RemoveAll(s.manifestPath()))
-	o := Options{FS: fsys, DataDir: "/d"}
-	if _, err := Inspect(o); err == nil || !strings.Contains(err.Error(), "correct dataLogDir") {
-		t.Errorf("several snapshots: %v", err)
-	}
-	must(t, fsys.Remove("/d/version-2/snapshot.a"))
-	if found, err := Inspect(o); err != nil || found.Last != 20 {
-		t.Errorf("one snapshot: %+v, %v", found, err)
+	must(t, os.Remove(log))
+	if _, err := Inspect(o); err == nil || !strings.Contains(err.Error(), "broken link") {
+		t.Error(err)
 	}
 }

@@ -213,8 +213,8 @@ func zabStateCommand(q *request) {
 		{"client_address", client},
 		{"voting", !self.Observer},
 		{"last_zxid", zxid.String()},
-		{"zab_epoch", int64(zxid.Epoch())},
-		{"zab_counter", int64(zxid.Counter())},
+		{"zab_epoch", zxid.Epoch()},
+		{"zab_counter", zxid.Counter()},
 		{"zabstate", r.Phase},
 	}
 }
