@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
@@ -162,4 +164,26 @@ func TestDisk_BrokerRefetchesDamagedMetadata(t *testing.T) {
 		n.Start()
 		awaitAllReplicasHold(t, c, []string{"a"})
 	})
+}
+
+// Whichever read of a fetch fails, the consumer gets an error that it retries, never bytes that look corrupt.
+func TestDisk_FailedReadIsRetriable(t *testing.T) {
+	for nth, failed := 1, true; failed && !t.Failed(); nth++ {
+		Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+			values, n := fillReplicas(c), c.Node(1)
+			req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+			p.PartitionMaxBytes = 1 << 20
+			req.Topics = []kmsg.FetchRequestTopic{{TopicID: idOfTopic(t, n, "t"), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			n.Faults().Fail(vfs.OpRead, firstSegment, nth, vfs.Fault{Err: syscall.EIO})
+			resp, err := req.RequestWith(t.Context(), n)
+			if n.Faults().Clear(); err != nil {
+				t.Fatal(err)
+			}
+			got := resp.Topics[0].Partitions[0]
+			failed = got.ErrorCode == kerr.KafkaStorageError.Code
+			if !failed && (nth == 1 || !bytes.Contains(got.RecordBatches, []byte(values[0]))) {
+				t.Fatalf("read %d failed: %+v", nth, got)
+			}
+		})
+	}
 }

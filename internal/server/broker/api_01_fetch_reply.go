@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -158,7 +160,24 @@ func (q *fetch) appendTopic(o *wire.Out, i int, moved *[]int32) int {
 	return end
 }
 
+// appendPart appends a partition. If its records cannot be read, it gets a retriable error in their place.
 func (q *fetch) appendPart(o *wire.Out, f *fetchPart) {
+	start := len(o.B)
+	err := q.tryAppendPart(o, f)
+	if err == nil {
+		return
+	}
+	if errors.Is(err, syscall.EIO) {
+		f.p.StorageError("fetch", err)
+	} else { // The log may only have been truncated since it was read.
+		q.b.log.Warn("reading the log failed", "partition", f.p.String(), "error", err)
+	}
+	f.got.slice.Release()
+	o.B, f.got = o.B[:start], noRecords(kerr.KafkaStorageError)
+	q.appendPart(o, f)
+}
+
+func (q *fetch) tryAppendPart(o *wire.Out, f *fetchPart) (err error) {
 	flex := q.version >= 12
 	code := f.got.code
 	if code == kerr.KafkaStorageError && q.version <= 5 {
@@ -184,39 +203,41 @@ func (q *fetch) appendPart(o *wire.Out, f *fetchPart) {
 		o.B = b
 		o.Lend(f.got.fresh)
 	case n <= copyLimit && few || f.got.slice.File() == nil:
-		o.B = q.appendRecords(b, f, 0, n)
-		f.got.slice.Release()
+		if b, err = f.got.slice.AppendRange(b, 0, n); err == nil {
+			o.B = b
+			f.got.slice.Release()
+		}
 	default:
 		o.B = b
-		q.leaveRecords(o, f, few)
+		err = q.leaveRecords(o, f, few)
 	}
-}
-
-// appendRecords copies a part of the records into the reply.
-func (q *fetch) appendRecords(b []byte, f *fetchPart, off, n int) []byte {
-	at := len(b)
-	b, err := f.got.slice.AppendRange(b, off, n)
-	if err != nil {
-		q.b.log.Error("reading the log failed", "partition", f.p.String(), "error", err)
-		b = append(b[:at], make([]byte, n)...) // zeros are no batch: the client sees that they are broken
-	}
-	return b
+	return err
 }
 
 // leaveRecords leaves the records in their file for sendfile, which moves 16 pages at a time: one that it
 // would begin or end inside costs another turn each time. So those at the edges are copied, if they may be.
-func (q *fetch) leaveRecords(o *wire.Out, f *fetchPart, edges bool) {
+func (q *fetch) leaveRecords(o *wire.Out, f *fetchPart, edges bool) error {
 	s := f.got.slice
 	from, to := 0, s.Len()
 	if edges {
 		from = int(-s.Pos() & (filePage - 1))
 		to -= int((s.Pos() + int64(to)) & (filePage - 1))
 	}
-	o.B = q.appendRecords(o.B, f, 0, from)
+	// Both edges are read first, because the file cannot be taken out of the reply again.
+	b, err := s.AppendRange(o.B, 0, from)
+	middle := len(b)
+	if err == nil {
+		b, err = s.AppendRange(b, to, s.Len()-to)
+	}
+	if err != nil {
+		return err
+	}
+	o.B = b[:middle]
 	s.Cut(from, to-from)
 	o.File(newFileRange(s)) // which lets go of the file when the reply is out
-	o.B = q.appendRecords(o.B, f, to, f.got.slice.Len()-to)
+	o.B = b
 	f.got.slice = seglog.Slice{}
+	return nil
 }
 
 func (q *fetch) appendAborted(b []byte, f *fetchPart) []byte {
