@@ -51,7 +51,8 @@ func chooseFaults(names string) ([]chaosFault, error) {
 		{"metadata-snapshot", (*chaos).corruptSnapshot},
 		{"duplicate-id", func(c *chaos, n *node) error { return c.strayBroker(n.id, clusterID) }},
 		{"wrong-cluster", func(c *chaos,
-			_ *node) error {
+			_ *node,
+		) error {
 			return c.strayBroker(clusterSize+1, "AAECAwQFBgcICQoLDA0ODw")
 		}},
 		{"reassign", (*chaos).reassign},
@@ -224,10 +225,10 @@ func (c *chaos) damagedLog(n *node) error {
 	})
 }
 
-// corruptMetadata kills a node and changes the newest metadata file with a suffix. It returns how to undo
-// that.
+// corruptMetadata kills a node, changes its newest metadata file with a suffix, and starts it again.
 func (c *chaos) corruptMetadata(n *node, suffix string,
-	change func([]byte) []byte) (file string, old []byte, err error) {
+	change func([]byte) []byte,
+) (file string, old []byte, err error) {
 	if err := n.kill(); err != nil {
 		return "", nil, err
 	}
@@ -302,8 +303,10 @@ func (c *chaos) reassign(n *node) error {
 			replicas = append(replicas, int32(replica.id))
 		}
 		var plan kadm.AlterPartitionAssignmentsReq
-		for _, topic := range []string{history.Plain, history.Transactional, "__consumer_offsets",
-			"__transaction_state"} {
+		for _, topic := range []string{
+			history.Plain, history.Transactional, "__consumer_offsets",
+			"__transaction_state",
+		} {
 			plan.Assign(topic, partition, replicas)
 		}
 		return c.await(func() error {

@@ -65,7 +65,8 @@ func (w *workload) start(consumerProtocol bool) error {
 	}{
 		{"java", []string{w.e.here("java", "tool"), "run", "Workload"}, java},
 		{
-			"rdkafka", []string{filepath.Join(w.e.work, "rdkafka")},
+			"rdkafka",
+			[]string{filepath.Join(w.e.work, "rdkafka")},
 			[]string{"rdkafka-producer", "rdkafka-transactor", "rdkafka-consumer"},
 		},
 	} {

@@ -82,7 +82,8 @@ func (r *repairer) catchUp(
 
 // copyTo moves the local log one fetch closer to the source's, as a follower of it would.
 func (s *source) copyTo(ctx context.Context, p *partition.Partition, epoch int32,
-	step replica.RecoveryStep) error {
+	step replica.RecoveryStep,
+) error {
 	end := step.Local.LogEnd
 	if end < step.Best.LogStart {
 		return p.ResetToLeader(epoch, step.Best.LogStart, step.Best.LogEnd)

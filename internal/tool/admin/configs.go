@@ -72,6 +72,7 @@ type configsRun struct {
 	entities   []entity
 }
 
+// Configs is kafka-configs.
 func Configs(env *cli.Env, args []string) int {
 	spec := configsSpec()
 	o, err := spec.Parse(args)

@@ -46,6 +46,7 @@ func defaultLevel(feature string, mv int16) int16 {
 	return since("4.2-IV1")
 }
 
+// VersionMapping prints the feature levels of a release, for kafka-features and kafka-storage.
 func VersionMapping(env *cli.Env, o *opt.Options) int {
 	name := o.Or("release-version", meta.MetadataVersionName(meta.LatestMetadataVersion))
 	mv, ok := meta.ParseMetadataVersion(name)
@@ -61,6 +62,7 @@ func VersionMapping(env *cli.Env, o *opt.Options) int {
 	return 0
 }
 
+// FeatureDependencies prints what feature levels depend on, for kafka-features and kafka-storage.
 func FeatureDependencies(env *cli.Env, o *opt.Options) int {
 	for _, spec := range o.All("feature") {
 		if err := printDependencies(env, spec); err != nil {

@@ -43,6 +43,7 @@ func getOffsetsSpec() *opt.Spec {
 	}}
 }
 
+// GetOffsets is kafka-get-offsets.
 func GetOffsets(env *cli.Env, args []string) int {
 	spec := getOffsetsSpec()
 	o, err := spec.Parse(args)

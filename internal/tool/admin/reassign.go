@@ -103,6 +103,7 @@ type terseError string
 
 func (e terseError) Error() string { return string(e) }
 
+// ReassignPartitions is kafka-reassign-partitions.
 func ReassignPartitions(env *cli.Env, args []string) int {
 	spec := reassignSpec()
 	o, err := spec.Parse(args)

@@ -77,6 +77,7 @@ type topicsRun struct {
 	client *kgo.Client
 }
 
+// Topics is kafka-topics.
 func Topics(env *cli.Env, args []string) int {
 	spec := topicsSpec()
 	o, err := spec.Parse(args)

@@ -56,6 +56,7 @@ func (env *Env) RunSubcommands(args []string, global *opt.Spec, all []Command) i
 			"', '")))
 }
 
+// ArgumentError prints a mistake as argparse4j does, and returns the exit code.
 func (env *Env) ArgumentError(what string) int {
 	fmt.Fprintf(env.Err, "%s: error: %s\n", env.Name, what)
 	return 1
@@ -184,6 +185,7 @@ func ArgNumber(o *opt.Options, name string, def int64, bits int) (int64, error) 
 	return n, nil
 }
 
+// NotANumber is argparse4j's error for a value that is not of the Java type kind.
 func NotANumber(name, text, kind string) error {
 	return Usagef("argument --%s: could not convert '%s' to %s (For input string: \"%s\")", name, text,
 		kind, text)

@@ -8,11 +8,13 @@ import (
 	"strings"
 )
 
+// Sorted returns the numbers in ascending order.
 func Sorted(p []int32) []int32 {
 	slices.Sort(p)
 	return p
 }
 
+// Commas joins the ids with commas.
 func Commas(ids []int32) string {
 	words := make([]string, len(ids))
 	for i, id := range ids {
@@ -38,4 +40,5 @@ func ParseUUID(text string) (id [16]byte, err error) {
 	return [16]byte(raw), nil
 }
 
+// FormatUUID prints an id as Kafka does, in URL-safe Base64.
 func FormatUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }

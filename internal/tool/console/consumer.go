@@ -75,6 +75,7 @@ func consumerSpec() *opt.Spec {
 	}
 }
 
+// Consumer is kafka-console-consumer.
 func Consumer(env *cli.Env, args []string) int {
 	return runConsole(env, consumerSpec(), args, consumeLines)
 }
@@ -146,7 +147,8 @@ func crashed(err error) error {
 
 // consume reads what the console consumers have in common of the command line, and prints.
 func (c *consumption) consume(o *opt.Options, p kclient.Props,
-	sub kclient.Subscription) (code int, err error) {
+	sub kclient.Subscription,
+) (code int, err error) {
 	limit, err1 := o.Int("max-messages", -1)
 	timeout, err2 := o.Int64("timeout-ms", -1)
 	if err := cli.FirstError(err1, err2); err != nil {

@@ -97,6 +97,7 @@ func producerReaderFlags() []opt.Flag {
 	}
 }
 
+// Producer is kafka-console-producer.
 func Producer(env *cli.Env, args []string) int {
 	return runConsole(env, producerSpec(), args, produceLines)
 }

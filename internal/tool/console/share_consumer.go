@@ -47,6 +47,7 @@ func shareConsumerSpec() *opt.Spec {
 	return spec
 }
 
+// ShareConsumer is kafka-console-share-consumer.
 func ShareConsumer(env *cli.Env, args []string) int {
 	return runConsole(env, shareConsumerSpec(), args, shareLines)
 }

@@ -80,6 +80,7 @@ type groupsRun struct {
 	planned []plannedOffset // of --from-file
 }
 
+// ConsumerGroups is kafka-consumer-groups.
 func ConsumerGroups(env *cli.Env, args []string) int {
 	return manageGroups(env, args, groupsSpec(), checkGroups, (*groupsRun).run)
 }

@@ -24,6 +24,7 @@ func shareGroupsSpec() *opt.Spec {
 // shareRun is one run of kafka-share-groups. What it has in common with kafka-consumer-groups, it borrows.
 type shareRun struct{ *groupsRun }
 
+// ShareGroups is kafka-share-groups.
 func ShareGroups(env *cli.Env, args []string) int {
 	return manageGroups(env, args, shareGroupsSpec(), checkShareGroups,
 		func(g *groupsRun, ctx context.Context) (string, error) { return (&shareRun{g}).run(ctx) })

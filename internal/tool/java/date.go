@@ -16,6 +16,7 @@ type datePart struct {
 	text   string
 }
 
+// DateFormatOf parses a pattern of SimpleDateFormat.
 func DateFormatOf(pattern string) (DateFormat, error) {
 	var f DateFormat
 	literal := func(s string) { f = append(f, datePart{text: s}) }
@@ -51,6 +52,7 @@ func DateFormatOf(pattern string) (DateFormat, error) {
 	return f, nil
 }
 
+// Format prints a time.
 func (f DateFormat) Format(t time.Time) string {
 	var b strings.Builder
 	for _, p := range f {

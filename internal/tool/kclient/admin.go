@@ -19,6 +19,7 @@ import (
 // TopicPartitions are partitions by topic.
 type TopicPartitions map[string][]int32
 
+// Topics returns the sorted topic names.
 func (t TopicPartitions) Topics() []string {
 	names := make([]string, 0, len(t))
 	for n := range t {
@@ -29,8 +30,7 @@ func (t TopicPartitions) Topics() []string {
 }
 
 // RunAdmin runs a tool of one action over an admin client. Mistakes on the command line are answered with
-// the
-// help text.
+// the help text.
 func RunAdmin(env *cli.Env, args []string, spec *opt.Spec, required []string,
 	do func(context.Context, *cli.Env, *kgo.Client, *opt.Options) error,
 ) int {
@@ -85,12 +85,14 @@ func BrokerIDs(ctx context.Context, client *kgo.Client) ([]int32, error) {
 	return ids, nil
 }
 
+// ClusterNodes asks for the metadata of the brokers, without topics.
 func ClusterNodes(ctx context.Context, client *kgo.Client) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	return req.RequestWith(ctx, client)
 }
 
+// BootstrapOf joins the values of --bootstrap-server and --broker-list.
 func BootstrapOf(o *opt.Options) string {
 	return strings.Join(append(append([]string(nil), o.All("bootstrap-server")...), o.All("broker-list")...),
 		",")
@@ -118,6 +120,7 @@ func AdminFor(env *cli.Env, o *opt.Options) (Props, *kgo.Client, error) {
 	return p, client, nil
 }
 
+// IsInternal reports whether a topic belongs to a coordinator.
 func IsInternal(topic string) bool {
 	switch topic {
 	case "__consumer_offsets", "__transaction_state", "__share_group_state":

@@ -281,6 +281,7 @@ func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, err
 	return nil, last
 }
 
+// DescribeControllers asks a controller for the endpoints of all controllers.
 func DescribeControllers(ctx context.Context, at kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType = 2

@@ -50,6 +50,7 @@ func MatchingPartitions(ctx context.Context, client *kgo.Client, wanted Partitio
 	return parts, nil
 }
 
+// ByLeader groups partitions by their leader's id.
 func ByLeader(parts []OffsetPartition) map[int32][]OffsetPartition {
 	m := make(map[int32][]OffsetPartition)
 	for _, p := range parts {
@@ -58,6 +59,7 @@ func ByLeader(parts []OffsetPartition) map[int32][]OffsetPartition {
 	return m
 }
 
+// ListOffsetsRequest asks for the offsets at a timestamp. A topic's partitions must be adjacent.
 func ListOffsetsRequest(parts []OffsetPartition, at int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1

@@ -128,8 +128,10 @@ func (t *consumeTest) run(o *opt.Options) error {
 	if err := t.numbers(o); err != nil {
 		return err
 	}
-	sub := kclient.Subscription{Topic: o.Or("topic", ""), OnRebalance: t.onRebalance,
-		Hooks: []kgo.Hook{&t.metrics}}
+	sub := kclient.Subscription{
+		Topic: o.Or("topic", ""), OnRebalance: t.onRebalance,
+		Hooks: []kgo.Hook{&t.metrics},
+	}
 	if o.Has("include") {
 		if sub.Pattern, err = java.CompilePattern(o.Or("include", "")); err != nil {
 			return err
