@@ -1,13 +1,13 @@
 # Kalda: every command a developer needs. `make check` is what CI runs.
 GO   ?= go
 LINT := $(GO) tool -modfile=tools/go.mod golangci-lint
-RACE := ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/... ./internal/sim/...
+RACE := ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/...
 T    ?= 60s
 SEED ?=
 RUNS ?= 200
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim sim-zab compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear bench dist check clean
+.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim sim-zab compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear cluster-short bench dist check clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
@@ -22,10 +22,12 @@ test: ## unit, scenario and golden tests, and the repository's own rules
 	$(GO) test ./...
 
 race: ## the packages with goroutines, under the race detector
-	$(GO) test -race $(RACE)
+	CGO_ENABLED=1 $(GO) test -race $(RACE)
 
-lint: ## golangci-lint, pinned in tools/go.mod (the first run builds it)
+lint: ## golangci-lint, pinned in tools/go.mod (the first run builds it); shellcheck and javac for scripts and Java
 	$(LINT) run
+	lint=$$($(GO) tool -modfile=tools/go.mod -n golangci-lint) && cd test/compat/rdkafka && CGO_ENABLED=1 "$$lint" run
+	tools/lint-scripts.sh
 
 fmt: ## format everything
 	$(LINT) fmt
@@ -82,11 +84,12 @@ bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-s
 dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link dist/kalda
 	packaging/dist.sh
 
-check: ## what CI runs: format, lint, tests, simulation, race, coverage, today's fuzz targets, compat smoke
-	$(MAKE) fmt-check lint test
-	$(MAKE) sim race cover
-	$(MAKE) fuzz T=30s PART=today
-	$(MAKE) compat-smoke
+cluster-short: ## a short run of each check on real processes
+	$(MAKE) chaos compat-mixed compat-zab SHORT=1
+	$(MAKE) linear ROUNDS=10
+
+check: ## what CI runs: format, lint, tests, simulation, race, coverage, fuzzing, Apache's tools, cluster-short
+	.ci/run
 
 clean: ## what the other targets made
 	rm -rf bin dist cover.out

@@ -66,7 +66,8 @@ func normalize(data []byte) (string, error) {
 	}
 	if width, order := wideEncoding(text); width > 1 {
 		if len(data)%width != 0 {
-			return "", &Error{Reason: fmt.Sprintf("the UTF-%d text is cut short, or mixed with another encoding", 8*width)}
+			reason := fmt.Sprintf("the UTF-%d text is cut short, or mixed with another encoding", 8*width)
+			return "", &Error{Reason: reason}
 		}
 		text = fromWide(data, width, order)
 		if looksNarrow(text, order) {

@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Runs shellcheck on the shell scripts and javac's lint on the Java sources. The files in tools/unlinted.txt are
+# older than these checks.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+checked() { grep -vxFf tools/unlinted.txt | grep -v /testdata/; }
+
+git grep -lE '^#!.*\b(ba)?sh$' -- ':!*.go' ':!*.md' | checked | xargs shellcheck
+
+# shellcheck source=/dev/null
+. bench/lib.sh # Apache's jars in $LIBS, and a temporary folder in $work
+git ls-files '*.java' | checked | xargs javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "${LIBS:?}/*" -d "${work:?}"
