@@ -1,16 +1,14 @@
 package broker
 
 import (
-	"fmt"
 	"math"
-	"net"
-	"strconv"
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/server/fetcher"
+	"github.com/kalda/kalda/internal/server/interbroker"
 	"github.com/kalda/kalda/internal/server/partition"
 )
 
@@ -55,15 +53,7 @@ func (b *Broker) applyReplicationSettings(s config.Scope) {
 
 // brokerAddr is the address of another broker's inter-broker listener.
 func (b *Broker) brokerAddr(id meta.NodeID) (string, error) {
-	other, listener := b.env.Brokers().Broker(id), b.cfg.Node.InterBrokerListener
-	if other == nil {
-		return "", fmt.Errorf("broker %d is not registered", id)
-	}
-	e := endpoint(other, listener)
-	if e == nil {
-		return "", fmt.Errorf("broker %d does not advertise the inter-broker listener %s", id, listener)
-	}
-	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), nil
+	return interbroker.Address(b.env.Brokers(), id, b.cfg.Node.InterBrokerListener)
 }
 
 // Ready returns an error until this broker's replicas have rejoined their ISRs after its start.

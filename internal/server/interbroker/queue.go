@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/transport"
@@ -107,7 +108,7 @@ func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
 	d := q.brokers[to]
 	if d == nil {
 		d = &destination[T]{id: to, client: peer.New(peer.Config{
-			Addr: func() (string, error) { return q.address(to) }, Network: q.cfg.Network,
+			Addr: func() (string, error) { return Address(q.cfg.Image(), to, q.cfg.Listener) }, Network: q.cfg.Network,
 			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
 		})}
 		q.brokers[to] = d
@@ -172,14 +173,15 @@ func (q *Queue[T]) awaitFence(ctx context.Context, b *meta.Broker) {
 	}
 }
 
-func (q *Queue[T]) address(id meta.NodeID) (string, error) {
-	if b := q.cfg.Image().Broker(id); b != nil {
+// Address returns where a broker advertises the inter-broker listener.
+func Address(brokers replica.Brokers, id meta.NodeID, listener string) (string, error) {
+	if b := brokers.Broker(id); b != nil {
 		for _, e := range b.Endpoints {
-			if strings.EqualFold(e.Name, q.cfg.Listener) {
+			if strings.EqualFold(e.Name, listener) {
 				return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), nil
 			}
 		}
 	}
 	return "", fmt.Errorf("broker %d advertises no listener %s; check inter.broker.listener.name",
-		id, q.cfg.Listener)
+		id, listener)
 }
