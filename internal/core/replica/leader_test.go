@@ -195,8 +195,10 @@ func TestFollowerPlans(t *testing.T) {
 		leader, local EpochEnd
 		want          batch.Offset
 	}{
-		{EpochEnd{3, 10}, EpochEnd{3, 20}, 10}, {EpochEnd{3, 30}, EpochEnd{3, 15}, 15},
-		{EpochEnd{3, 10}, EpochEnd{2, 12}, 12}, {EpochEnd{3, 10}, EpochEnd{-1, -1}, 10},
+		{EpochEnd{3, 10}, EpochEnd{3, 20}, 10},
+		{EpochEnd{3, 30}, EpochEnd{3, 15}, 15},
+		{EpochEnd{3, 10}, EpochEnd{2, 12}, 12},
+		{EpochEnd{3, 10}, EpochEnd{-1, -1}, 10},
 	} {
 		if got := PlanTruncation(c.leader, c.local, 20); got != c.want {
 			t.Errorf("%+v: %d", c, got)

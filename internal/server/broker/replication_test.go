@@ -92,6 +92,7 @@ type leadershipLog struct {
 func (l *leadershipLog) Lead(_, epoch int32, _ partition.Leadership) {
 	l.events = append(l.events, fmt.Sprint("lead ", epoch))
 }
+
 func (l *leadershipLog) Resign(_, epoch int32) {
 	l.events = append(l.events, fmt.Sprint("resign ", epoch))
 }
