@@ -149,3 +149,31 @@ func TestInspect_LinksAndHoles(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestInspect_BrokenLinkToDataDir(t *testing.T) {
+	link := t.TempDir() + "/data"
+	must(t, os.Symlink("unmounted", link))
+	_, err := Inspect(Options{DataDir: link + "/zk"})
+	if err == nil || !strings.Contains(err.Error(), link+" is a broken link") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// A folder of Apache's server has no manifest that would reveal a forgotten dataLogDir.
+func TestInspect_SnapshotsWithoutLogs(t *testing.T) {
+	fsys := vfs.NewMem()
+	s := recovered(t, fsys)
+	for _, state := range []tree{want(0), want(10), want(20)} {
+		_, _, err := s.SaveSnapshot(state.snapshot())
+		must(t, err)
+	}
+	must(t, fsys.RemoveAll(s.manifestPath()))
+	o := Options{FS: fsys, DataDir: "/d"}
+	if _, err := Inspect(o); err == nil || !strings.Contains(err.Error(), "correct dataLogDir") {
+		t.Errorf("several snapshots: %v", err)
+	}
+	must(t, fsys.Remove("/d/version-2/snapshot.a"))
+	if found, err := Inspect(o); err != nil || found.Last != 20 {
+		t.Errorf("one snapshot: %+v, %v", found, err)
+	}
+}
