@@ -18,7 +18,7 @@ func (r *kafkaReplica) serveProduce(w *clientWrite, reply replyFunc) {
 		return
 	}
 	guard, needed := r.log.producers.Verify(w.ProducerID, w.ProducerEpoch, true, r.k.now.UnixMilli())
-	if !needed || r.k.Canary == SkipVerification {
+	if !needed || r.k.Canary == SkipVerification && r.index == 0 {
 		r.appendWrite(w, guard, reply)
 		return
 	}

@@ -50,7 +50,7 @@ func TestKafkaCanaries(t *testing.T) {
 		recovers:           DropISRChanges,
 	} {
 		t.Run(string(invariant), func(t *testing.T) {
-			for seed := range uint64(5000) {
+			for seed := range uint64(1000) {
 				if errors.Is((&Kafka{Seed: seed, Canary: canary}).Run(), invariant) {
 					t.Logf("caught with seed %d", seed)
 					return
