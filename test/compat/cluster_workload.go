@@ -225,6 +225,7 @@ func (w *workload) drain() (found history.Anomalies, err error) {
 		if found = history.Check(w.events, final); len(found) == 1 && found[history.Stuck] != nil {
 			return behind
 		}
+		delete(found, history.Stuck) // the run has failed already, and the consumers were given no time
 		return nil
 	})
 	if errors.Is(err, behind) {

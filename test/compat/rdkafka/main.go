@@ -110,7 +110,10 @@ func (w *worker) send(p *kafka.Producer, topic, txn string) error {
 }
 
 func (w *worker) produce() error {
-	p, err := w.newProducer(kafka.ConfigMap{"enable.idempotence": true})
+	// With several requests in flight, a broker that is just becoming leader can refuse the first and answer a
+	// later one with OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then bumps its epoch and resends them all, even
+	// one that the old leader had replicated. No broker can recognize that duplicate.
+	p, err := w.newProducer(kafka.ConfigMap{"enable.idempotence": true, "max.in.flight": 1})
 	if err != nil {
 		return err
 	}
