@@ -36,15 +36,18 @@ func appendTxn(b []byte, t AbortedTxn) []byte {
 func decodeTxns(b []byte) ([]AbortedTxn, error) {
 	be := binary.BigEndian
 	out := make([]AbortedTxn, 0, len(b)/txnWidth)
+	// A marker follows a record, so none is at offset 0. The zeros that a power cut leaves must not pass for
+	// an abort of producer 0.
+	var previous batch.Offset
 	for ; len(b) >= txnWidth; b = b[txnWidth:] {
 		t := AbortedTxn{
 			ProducerID: int64(be.Uint64(b[2:])), First: batch.Offset(be.Uint64(b[10:])),
 			Last: batch.Offset(be.Uint64(b[18:])), LastStable: batch.Offset(be.Uint64(b[26:])),
 		}
-		if be.Uint16(b) != 0 || t.First < 0 || t.Last < t.First || len(out) > 0 && t.Last <= out[len(out)-1].Last {
+		if be.Uint16(b) != 0 || t.First < 0 || t.Last < t.First || t.Last <= previous {
 			return out, fmt.Errorf("%w: transaction index entry %d", ErrCorrupt, len(out))
 		}
-		out = append(out, t)
+		out, previous = append(out, t), t.Last
 	}
 	return out, nil
 }
