@@ -138,6 +138,10 @@ linters:
             - { pkg: github.com/kalda/kalda/internal/sim, desc: "the simulator is imported by nobody" }
         doctor:
           files: ["**/internal/doctor/**", "!$test"]
+          list-mode: lax
+          allow: # the inspection that a start runs, and the client for other nodes
+            - github.com/kalda/kalda/internal/server/storage
+            - github.com/kalda/kalda/internal/server/peer
           deny:
             - { pkg: github.com/kalda/kalda/internal/core, desc: "doctor reads what is there, it decides nothing" }
             - { pkg: github.com/kalda/kalda/internal/wire, desc: "doctor is a client like any other" }

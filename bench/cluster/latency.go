@@ -50,8 +50,8 @@ func measureLatency(ctx context.Context, c *cluster, d time.Duration) ([]figure,
 // produce sends a partition's share of 1,000 records a second: the partitions take turns.
 func (m *latency) produce(c *conn, partition int32) error {
 	value := randomValue(100)
-	for turn := time.Duration(partition); ; turn += loadPartitions {
-		time.Sleep(turn*time.Millisecond - time.Since(m.start))
+	for turn := int64(partition); ; turn += loadPartitions {
+		time.Sleep(time.Duration(turn)*time.Millisecond - time.Since(m.start))
 		binary.BigEndian.PutUint64(value, uint64(time.Since(m.start)))
 		if err := c.produce(encode(produceRequest(m.topic, encodeBatch(1, value), partition))); err != nil {
 			return err

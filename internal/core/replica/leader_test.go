@@ -46,7 +46,7 @@ func (l *leading) appendTo(end batch.Offset) {
 	l.v.LogEnd = end
 }
 
-func (l *leading) pass(seconds time.Duration) { l.v.Now = l.v.Now.Add(seconds * time.Second) }
+func (l *leading) pass(s int) { l.v.Now = l.v.Now.Add(time.Duration(s) * time.Second) }
 
 func (l *leading) wantHW(want batch.Offset) {
 	l.t.Helper()

@@ -168,7 +168,7 @@ func (q *fetch) appendPart(o *wire.Out, f *fetchPart) {
 		return
 	}
 	if errors.Is(err, syscall.EIO) {
-		f.p.StorageError("fetch", err)
+		_ = f.p.StorageError("fetch", err)
 	} else { // The log may only have been truncated since it was read.
 		q.b.log.Warn("reading the log failed", "partition", f.p.String(), "error", err)
 	}

@@ -56,7 +56,7 @@ func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
 // reported passes an error of the log, if there is one, to the directory and returns it.
 func (p *Partition) reported(operation string, err error) error {
 	if err != nil {
-		p.StorageError(operation, err)
+		_ = p.StorageError(operation, err)
 	}
 	return err
 }

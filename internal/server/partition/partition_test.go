@@ -170,7 +170,7 @@ func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
 		records = append(records, pair(offset, 1)...)
 	}
 	must(t, p.AppendFetched(1, 11, Fetched{Records: records, HighWatermark: 110, LogStart: 11}))
-	if pos, err := p.FetchPosition(1); pos != (Position{11, 110, 1}) || err != nil || p.Log().Segments() != 4 {
+	if pos, err := p.FetchPosition(1); pos != (Position{LogStart: 11, LogEnd: 110, LastEpoch: 1}) || err != nil || p.Log().Segments() != 4 {
 		t.Errorf("%+v in %d segments, %v", pos, p.Log().Segments(), err)
 	}
 }

@@ -45,7 +45,7 @@ func (p *Partition) ReadError(offset batch.Offset, err error) kerr.Code {
 	}
 	p.env.Metrics.FailedFetch.Inc()
 	if !errors.As(err, new(*seglog.HoleError)) { // A damaged range was logged when it was found.
-		p.StorageError("fetch", fmt.Errorf("offset %d: %w", offset, err))
+		_ = p.StorageError("fetch", fmt.Errorf("offset %d: %w", offset, err))
 	}
 	if errors.Is(err, seglog.ErrCorrupt) {
 		return kerr.CorruptMessage

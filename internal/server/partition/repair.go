@@ -14,7 +14,7 @@ func (p *Partition) ReportDamage(at batch.Offset) (repairable bool) {
 		return false
 	}
 	if _, _, err := p.Log().Scrub(at, 1); err != nil {
-		p.StorageError("verifying a batch", err)
+		_ = p.StorageError("verifying a batch", err)
 	}
 	hole := p.unrepairable.Load() // Holes are repaired in order, so the earlier ones have had their turn.
 	return hole == nil || at >= hole.Next

@@ -245,7 +245,7 @@ func (in *Inspection) checkRestoredDirs() {
 		return
 	}
 	for _, d := range in.dirs {
-		if d.BrokerEpoch >= 0 && d.BrokerEpoch < int64(self.Epoch) && slices.Contains(self.LogDirs, d.id) {
+		if d.BrokerEpoch >= 0 && d.BrokerEpoch < self.Epoch && slices.Contains(self.LogDirs, d.id) {
 			in.unclean = true
 			in.report(Warning, d.Path, fmt.Sprintf("the directory is older than the metadata log: it was closed in "+
 				"broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch),

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// ErrNotServed means that a request for brokers was sent to a controller.
 var ErrNotServed = errors.New("the controller doesn't serve this request")
 
 // APIError is a server's answer: its code and, when it gave one, its message.

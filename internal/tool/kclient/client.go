@@ -171,7 +171,7 @@ var errUnresolvable = errors.New("No resolvable bootstrap urls given in bootstra
 // last colon, so an IPv6 address needs no brackets.
 func SeedBrokers(bootstrap string) (seeds []string, err error) {
 	err = errUnresolvable
-	for _, url := range strings.Fields(strings.ReplaceAll(bootstrap, ",", " ")) {
+	for url := range strings.FieldsSeq(strings.ReplaceAll(bootstrap, ",", " ")) {
 		address := url
 		if _, after, ok := strings.Cut(url, "://"); ok {
 			address = after
