@@ -97,6 +97,8 @@ func (l *leadershipLog) Resign(_, epoch int32) {
 	l.events = append(l.events, fmt.Sprint("resign ", epoch))
 }
 
+func (*leadershipLog) Close() {}
+
 func TestCoordinatorResignsWhenItsPartitionIsReassigned(t *testing.T) {
 	groups := new(leadershipLog)
 	f := start(t, func(c *Config) { c.Groups = groups })
