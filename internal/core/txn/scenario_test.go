@@ -179,8 +179,8 @@ func (w *world) input(t *testing.T, p *words) Input {
 		}
 	case "commit", "abort":
 		return &End{ID: id, ProducerID: pid, Epoch: epoch, Client: client, Commit: p.args[0] == "commit"}
-	case "marked":
-		return &MarkersDone{ID: id, ProducerID: pid, ProducerEpoch: epoch}
+	case "marked", "stale":
+		return &MarkersDone{ID: id, ProducerID: pid, ProducerEpoch: epoch, StaleEpoch: p.args[0] == "stale"}
 	case "describe":
 		return &Describe{ID: id}
 	case "list":
