@@ -187,12 +187,20 @@ func (v *voter) added(env *cli.Env, what string) {
 		cli.FormatUUID(v.dir), strings.Join(at, ", "))
 }
 
+const addVoterRetry = 250 * time.Millisecond
+
 // addVoter asks for v to be added. The leader waits until v has caught up, and until its vote is committed.
 func addVoter(ctx context.Context, env *cli.Env, at kmsg.Requestor, v *voter, wait time.Duration) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.TimeoutMillis = int32(min(wait.Milliseconds(), math.MaxInt32))
 	req.VoterID, req.VoterDirectoryID, req.Listeners = v.id, v.dir, v.endpoints
+	deadline := time.Now().Add(wait)
 	resp, err := req.RequestWith(ctx, at)
+	// The leader answers so at once if v is still starting or another change is in progress.
+	for err == nil && resp.ErrorCode == kerr.RequestTimedOut.Code && time.Until(deadline) > addVoterRetry {
+		time.Sleep(addVoterRetry)
+		resp, err = req.RequestWith(ctx, at)
+	}
 	if err != nil {
 		return missing(err, "ADD_RAFT_VOTER")
 	}
