@@ -9,11 +9,8 @@ import (
 )
 
 // applyImage brings the node up to an image. It runs on the applier's goroutine.
-func (n *Node) applyImage(img *meta.Image, d *meta.Delta) error {
-	n.image.Store(img)
-	if d.Snapshot || len(d.Configs) > 0 {
-		n.applySettings(n.cfg.With(n.dynamic()))
-	}
+func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
+	n.setImage(img, d)
 	if n.watcher != nil && len(d.Brokers) > 0 {
 		n.watcher.Update(n.running, img)
 	}
@@ -38,6 +35,14 @@ func (n *Node) applyImage(img *meta.Image, d *meta.Delta) error {
 		n.life.HeartbeatNow() // A broker that is shutting down waits until all others report this offset.
 	}
 	return nil
+}
+
+// setImage applies what an image means to the node as a whole, whatever its source.
+func (n *Node) setImage(img *meta.Image, d *meta.Delta) {
+	n.image.Store(img)
+	if d.Snapshot || len(d.Configs) > 0 {
+		n.applySettings(n.cfg.With(n.dynamic()))
+	}
 }
 
 func (n *Node) applySettings(now config.Scope) {

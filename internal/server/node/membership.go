@@ -20,7 +20,7 @@ import (
 )
 
 // buildMembership connects the node to the active controller. The sockets are bound and the quorum is open.
-func (n *Node) buildMembership() {
+func (n *kraftNode) buildMembership() {
 	if n.ctl != nil {
 		n.ctl.Attach(n.quorum)
 		n.ctlAPI = &controllerapi.Server{ClusterID: n.id.cluster, Quorum: n.quorum, Controller: n.ctl}
@@ -92,7 +92,7 @@ func (n *Node) warnOfIgnoredDefaults() {
 	}
 }
 
-func (n *Node) controllerTable() *wire.Table {
+func (n *kraftNode) controllerTable() *wire.Table {
 	configs := broker.ConfigDescriber{NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs}
 	return n.ctlAPI.Table(wire.API{
 		Key: int16(kmsg.DescribeConfigs), Min: 1, Max: 4,
@@ -104,7 +104,7 @@ func (n *Node) controllerTable() *wire.Table {
 }
 
 // forwarder gives the broker the controller client, which is built after it.
-type forwarder struct{ n *Node }
+type forwarder struct{ n *kraftNode }
 
 // Forward implements broker.Forward.
 func (f forwarder) Forward(req kmsg.Request, from broker.Origin, reply func(kmsg.Response)) {

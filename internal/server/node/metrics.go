@@ -37,7 +37,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 func (n *Node) register() {
 	n.registerSockets()
 	n.registerRequests()
-	n.registerQuorum()
+	n.source.registerMetrics()
 	if n.cfg.Broker {
 		n.registerBroker()
 		n.registerGroups()
@@ -137,7 +137,7 @@ func (n *Node) registerBroker() {
 		"Share sessions whose connection ended first."), &b.Share.SessionEvictions)
 	n.reg.Func(gauge("kafka_server_kafkaserver_brokerstate",
 		"1 starting, 2 recovery, 3 running, 6 and 7 stopping."),
-		func() float64 { return float64(n.life.State()) })
+		func() float64 { return float64(n.source.brokerState()) })
 	n.registerCleaner()
 	info := gauge("kafka_server_kafkaserver_clusterid", "Always 1; which cluster and node this is.",
 		"cluster", "node")
@@ -146,7 +146,7 @@ func (n *Node) registerBroker() {
 
 func (n *Node) registerController() {
 	n.reg.Func(gauge(controllerName+"activecontrollercount", "1 on the active controller."), func() float64 {
-		if n.quorum.Status().Active {
+		if n.source.isActiveController() {
 			return 1
 		}
 		return 0

@@ -13,7 +13,7 @@ const (
 )
 
 // registerQuorum exposes this node's part in the metadata quorum, as a voter or an observer.
-func (n *Node) registerQuorum() {
+func (n *kraftNode) registerQuorum() {
 	status := n.quorum.Status
 	for _, g := range []struct {
 		name, help string

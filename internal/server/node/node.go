@@ -3,12 +3,8 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -22,11 +18,6 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/controller"
-	"github.com/kalda/kalda/internal/server/controllerapi"
-	"github.com/kalda/kalda/internal/server/controllerclient"
-	"github.com/kalda/kalda/internal/server/lifecycle"
-	"github.com/kalda/kalda/internal/server/liveness"
-	"github.com/kalda/kalda/internal/server/quorum"
 	"github.com/kalda/kalda/internal/server/storage"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/wire"
@@ -43,25 +34,19 @@ type Node struct {
 
 	network transport.Network
 
-	lock    io.Closer // of a metadata directory that isn't a log dir
+	source  metadataSource
 	wire    *wire.Server
-	quorum  *quorum.Quorum
 	ctl     *controller.Controller // nil without the controller role
-	ctlAPI  *controllerapi.Server  // likewise
 	broker  *broker.Broker         // nil without the broker role
 	groups  groups
 	txns    transactions
 	shares  shares
-	channel *controllerclient.Client
-	life    *lifecycle.Broker
-	watcher *liveness.Watcher // nil without the controller role or fast failover
-	applier *applier
 	console *console.Server // nil when off
 	metrics metrics
 
 	unready atomic.Pointer[string] // why the node does not serve yet or any more; nil while it does
 
-	image      atomic.Pointer[meta.Image] // the newest that the applier has taken
+	image      atomic.Pointer[meta.Image] // the newest that the source has delivered
 	verifyTxns atomic.Bool                // transaction.partition.verification.enable
 	// what quiet coordinators keep: group.coordinator.cached.buffer.max.bytes, and that of share groups
 	groupBuffer, shareBuffer atomic.Int64
@@ -94,24 +79,25 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{
 		fs: cmp.Or(o.FS, vfs.OS()), network: cmp.Or(o.Network, transport.OS()),
 		cfg: o.Config, logs: o.Logs, log: o.Logs.Named("node"), reg: new(obs.Registry),
-		applier: newApplier(), incarnation: storage.NewID(), fatal: make(chan error, 1),
+		incarnation: storage.NewID(), fatal: make(chan error, 1),
 	}
 	n.running, n.cancel = context.WithCancel(context.Background())
 	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
-	var err error
-	if n.id, err = identify(n.fs, n.cfg, n.log); err != nil {
-		return nil, err
+	n.source = newSource(n)
+	err := n.source.identify(ctx)
+	if err == nil {
+		err = n.build()
 	}
-	if err = n.build(); err == nil {
+	if err == nil {
 		err = n.startConsole()
 	}
 	if err == nil {
 		if o.Opened != nil {
 			o.Opened()
 		}
-		err = n.run(ctx)
+		err = n.source.run(ctx)
 	}
 	if err != nil {
 		n.abort()
@@ -119,19 +105,6 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	n.unready.Store(nil)
 	return n, nil
-}
-
-// lockMetadata locks the metadata directory unless the broker has it among its log dirs.
-func (n *Node) lockMetadata() error {
-	if n.broker != nil && slices.Contains(n.cfg.LogDirs, n.cfg.MetadataLogDir) {
-		return nil
-	}
-	lock, err := n.fs.Lock(filepath.Join(n.cfg.MetadataLogDir, ".lock"))
-	if err != nil {
-		return fmt.Errorf("another process uses the metadata directory: %w", err)
-	}
-	n.lock = lock
-	return nil
 }
 
 func (n *Node) startConsole() error {
@@ -165,13 +138,6 @@ func (n *Node) fail(err error) {
 
 // build makes the parts. Sockets are bound, nothing runs yet.
 func (n *Node) build() error {
-	var m quorum.Machine
-	if n.cfg.Controller {
-		n.ctl = controller.New(n.controllerConfig(), n.applier.submit)
-		m = n.ctl
-	} else {
-		m = controller.NewLoader(n.applier.submit, n.fail, n.logs.Named("metadata"))
-	}
 	if n.cfg.Broker {
 		if err := n.buildBroker(); err != nil {
 			return err
@@ -189,25 +155,12 @@ func (n *Node) build() error {
 	if n.wire, err = wire.Listen(w); err != nil {
 		return err
 	}
-	q := quorumConfig(n.cfg, n.id)
-	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.network
-	if err := n.lockMetadata(); err != nil {
-		return err
-	}
-	if n.quorum, err = quorum.Open(q, m); err != nil {
-		return err
-	}
-	if err := n.checkVoters(); err != nil {
-		return err
-	}
-	n.buildMembership()
-	return nil
+	return n.source.open()
 }
 
 func (n *Node) controllerConfig() controller.Config {
 	c := controllerConfig(n.cfg, n.id)
 	c.Fault, c.Logger = n.fail, n.logs.Named("controller")
-	c.Bootstrap = func() [][]byte { return n.quorum.Bootstrap() }
 	c.Validate = func(res meta.ConfigResource, values map[string]string) error {
 		before := n.ctl.Image().Config(res.Kind, res.Name)
 		if f := n.cfg.Validate(config.Resource(res.Kind), res.Name, before, values); f != nil {
@@ -235,8 +188,6 @@ func (n *Node) buildBroker() error {
 		c.Announced = c.Announced && n.cfg.Registers(l.Name)
 	}
 	c.Topic, c.FS, c.UnpackBytes = n.topicConfig, n.fs, n.memory.unpacked()
-	c.Forward = forwarder{n}
-	c.KRaftVersion = func() int16 { return n.quorum.Status().KRaftVersion }
 	n.groups = n.buildGroups()
 	c.Groups = n.groups
 	n.txns = n.buildTransactions()
@@ -249,6 +200,7 @@ func (n *Node) buildBroker() error {
 	c.TxnRetry = millis(n.cfg.Scope, "add.partitions.to.txn.retry.backoff.ms")
 	c.TxnRetryMax = orNever(millis(n.cfg.Scope, "add.partitions.to.txn.retry.backoff.max.ms"))
 	c.Logs, c.Log, c.Metrics = n.logs, n.logs.Named("broker"), &n.metrics.broker
+	n.source.configureBroker(&c)
 	var err error
 	if n.broker, err = broker.New(c); err != nil {
 		return err

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/server/lifecycle"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -18,61 +16,6 @@ const (
 	// handoverTimeout bounds the wait for the image that names a stopping broker's successors.
 	handoverTimeout = time.Second
 )
-
-// run starts the parts in order and returns when the node serves.
-func (n *Node) run(ctx context.Context) error {
-	n.spawn(func(ctx context.Context) error { return n.applier.run(ctx, n.applyImage) })
-	if err := n.quorum.Start(); err != nil {
-		return err
-	}
-	n.spawn(func(ctx context.Context) error {
-		select {
-		case <-n.quorum.Done():
-			return fmt.Errorf("metadata quorum: %w", n.quorum.Err())
-		case <-ctx.Done():
-			return nil
-		}
-	})
-	if n.ctl != nil {
-		if err := n.runController(); err != nil {
-			return err
-		}
-	}
-	if n.broker == nil {
-		return nil
-	}
-	return n.runBroker(ctx)
-}
-
-func (n *Node) runController() error {
-	n.spawn(func(ctx context.Context) error {
-		id := n.advertise(advertisedControllers(n.cfg))
-		lifecycle.RunController(ctx, id, n.channel.Call, n.ctl.Image, n.log)
-		return nil
-	})
-	return n.serve(n.cfg.ControllerListeners, n.controllerTable())
-}
-
-func (n *Node) runBroker(ctx context.Context) error {
-	caughtUp := n.whenApplied(func(img *meta.Image) bool { return img.Offset >= 0 })
-	if err := n.wait(ctx, caughtUp, "a leader among the controllers of controller.quorum.*"); err != nil {
-		return err
-	}
-	n.warnOfUnknownDirs()
-	n.spawn(n.life.Run)
-	if err := n.wait(ctx, n.whenApplied(n.isRegistered), "registration and log recovery"); err != nil {
-		return err
-	}
-	n.warnOfIgnoredDefaults()
-	n.broker.Start()
-	for _, unfenced := range []<-chan struct{}{n.life.Unfence(), n.whenApplied(n.isUnfenced)} {
-		if err := n.wait(ctx, unfenced, "the controller to unfence this broker"); err != nil {
-			return err
-		}
-	}
-	n.broker.LogDirs().SetStraysAside()
-	return n.serve(n.cfg.BrokerListeners, n.broker.Table())
-}
 
 func (n *Node) serve(listeners []config.Listener, table *wire.Table) error {
 	for _, l := range listeners {
@@ -90,17 +33,6 @@ func (n *Node) spawn(task func(ctx context.Context) error) {
 			n.fail(err)
 		}
 	})
-}
-
-// whenApplied returns a channel that is closed once an image that satisfies ok has been applied.
-func (n *Node) whenApplied(ok func(*meta.Image) bool) <-chan struct{} {
-	done := make(chan struct{})
-	n.wg.Go(func() {
-		if n.applier.await(n.running, ok) {
-			close(done)
-		}
-	})
-	return done
 }
 
 // wait waits for one step of the start.
@@ -123,22 +55,8 @@ func (n *Node) wait(ctx context.Context, done <-chan struct{}, what string) erro
 // Stop hands the node's leaderships over and closes it. ctx bounds the waits for other nodes and for clients.
 func (n *Node) Stop(ctx context.Context) error {
 	n.unready.Store(new("stopping"))
-	if n.life != nil && n.cfg.Bool("controlled.shutdown.enable") && n.quorum.Err() == nil {
-		n.handOverPartitions(ctx)
-	}
-	n.quorum.Resign(ctx) // while the controller listener is open: the successor may need this node's vote
+	n.source.handOver(ctx)
 	return n.close(ctx)
-}
-
-func (n *Node) handOverPartitions(ctx context.Context) {
-	if err := n.life.Shutdown(ctx); err != nil {
-		n.log.Warn("stopping without a controlled shutdown", "reason", err)
-		return
-	}
-	// With that image, requests that still wait here are redirected instead of being cut off.
-	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
-	defer cancel()
-	n.applier.await(ctx, func(img *meta.Image) bool { return !n.isUnfenced(img) })
 }
 
 // abort closes what a failed start has left.
@@ -154,24 +72,13 @@ func (n *Node) close(ctx context.Context) (err error) {
 	if n.wire != nil {
 		n.wire.Shutdown(ctx)
 	}
-	if n.channel != nil {
-		n.channel.Close()
-	}
-	n.wg.Wait()
-	if n.watcher != nil {
-		n.watcher.Wait()
-	}
+	n.source.stopTasks()
 	if n.broker != nil {
 		err = n.broker.Close(ctx)
 	}
-	if n.quorum != nil {
-		err = errors.Join(err, n.quorum.Close(ctx))
-	}
+	err = errors.Join(err, n.source.close(ctx))
 	if n.console != nil {
 		_ = n.console.Close(ctx)
-	}
-	if n.lock != nil {
-		_ = n.lock.Close()
 	}
 	return err
 }

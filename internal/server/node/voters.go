@@ -12,7 +12,7 @@ var ErrNoVoters = errors.New("nobody may vote")
 // checkVoters refuses a controller that would wait for itself for ever. Data that was made with
 // controller.quorum.voters, as that of a node without a file is, has no voters in its log (kraft.version 0):
 // the configuration must go on naming them. Apache's node says nothing, and waits.
-func (n *Node) checkVoters() error {
+func (n *kraftNode) checkVoters() error {
 	s := n.quorum.Status()
 	if !n.cfg.Controller || len(n.cfg.Voters) > 0 || s.KRaftVersion > 0 || s.LogEnd == 0 {
 		return nil

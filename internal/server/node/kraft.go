@@ -1,0 +1,210 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/controller"
+	"github.com/kalda/kalda/internal/server/controllerapi"
+	"github.com/kalda/kalda/internal/server/controllerclient"
+	"github.com/kalda/kalda/internal/server/lifecycle"
+	"github.com/kalda/kalda/internal/server/liveness"
+	"github.com/kalda/kalda/internal/server/quorum"
+)
+
+// kraftNode is the metadataSource of a node that votes in, or observes, a KRaft quorum.
+type kraftNode struct {
+	*Node
+
+	lock    io.Closer // of a metadata directory that isn't a log dir
+	quorum  *quorum.Quorum
+	applier *applier
+	channel *controllerclient.Client
+	ctlAPI  *controllerapi.Server // nil without the controller role
+	life    *lifecycle.Broker     // nil without the broker role
+	watcher *liveness.Watcher     // nil without the controller role or fast failover
+}
+
+func (n *kraftNode) identify(context.Context) (err error) {
+	n.id, err = identify(n.fs, n.cfg, n.log)
+	return err
+}
+
+func (n *kraftNode) configureBroker(c *broker.Config) {
+	c.Forward = forwarder{n}
+	c.KRaftVersion = func() int16 { return n.quorum.Status().KRaftVersion }
+}
+
+func (n *kraftNode) open() (err error) {
+	var m quorum.Machine
+	if n.cfg.Controller {
+		c := n.controllerConfig()
+		c.Bootstrap = func() [][]byte { return n.quorum.Bootstrap() }
+		n.ctl = controller.New(c, n.applier.submit)
+		m = n.ctl
+	} else {
+		m = controller.NewLoader(n.applier.submit, n.fail, n.logs.Named("metadata"))
+	}
+	q := quorumConfig(n.cfg, n.id)
+	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.network
+	if err := n.lockMetadata(); err != nil {
+		return err
+	}
+	if n.quorum, err = quorum.Open(q, m); err != nil {
+		return err
+	}
+	if err := n.checkVoters(); err != nil {
+		return err
+	}
+	n.buildMembership()
+	return nil
+}
+
+// lockMetadata locks the metadata directory unless the broker has it among its log dirs.
+func (n *kraftNode) lockMetadata() error {
+	if n.broker != nil && slices.Contains(n.cfg.LogDirs, n.cfg.MetadataLogDir) {
+		return nil
+	}
+	lock, err := n.fs.Lock(filepath.Join(n.cfg.MetadataLogDir, ".lock"))
+	if err != nil {
+		return fmt.Errorf("another process uses the metadata directory: %w", err)
+	}
+	n.lock = lock
+	return nil
+}
+
+// run starts the parts in order and returns when the node serves.
+func (n *kraftNode) run(ctx context.Context) error {
+	n.spawn(func(ctx context.Context) error { return n.applier.run(ctx, n.applyImage) })
+	if err := n.quorum.Start(); err != nil {
+		return err
+	}
+	n.spawn(func(ctx context.Context) error {
+		select {
+		case <-n.quorum.Done():
+			return fmt.Errorf("metadata quorum: %w", n.quorum.Err())
+		case <-ctx.Done():
+			return nil
+		}
+	})
+	if n.ctl != nil {
+		if err := n.runController(); err != nil {
+			return err
+		}
+	}
+	if n.broker == nil {
+		return nil
+	}
+	return n.runBroker(ctx)
+}
+
+func (n *kraftNode) runController() error {
+	n.spawn(func(ctx context.Context) error {
+		id := n.advertise(advertisedControllers(n.cfg))
+		lifecycle.RunController(ctx, id, n.channel.Call, n.ctl.Image, n.log)
+		return nil
+	})
+	return n.serve(n.cfg.ControllerListeners, n.controllerTable())
+}
+
+func (n *kraftNode) runBroker(ctx context.Context) error {
+	caughtUp := n.whenApplied(func(img *meta.Image) bool { return img.Offset >= 0 })
+	if err := n.wait(ctx, caughtUp, "a leader among the controllers of controller.quorum.*"); err != nil {
+		return err
+	}
+	n.warnOfUnknownDirs()
+	n.spawn(n.life.Run)
+	if err := n.wait(ctx, n.whenApplied(n.isRegistered), "registration and log recovery"); err != nil {
+		return err
+	}
+	n.warnOfIgnoredDefaults()
+	n.broker.Start()
+	for _, unfenced := range []<-chan struct{}{n.life.Unfence(), n.whenApplied(n.isUnfenced)} {
+		if err := n.wait(ctx, unfenced, "the controller to unfence this broker"); err != nil {
+			return err
+		}
+	}
+	n.broker.LogDirs().SetStraysAside()
+	return n.serve(n.cfg.BrokerListeners, n.broker.Table())
+}
+
+// whenApplied returns a channel that is closed once an image that satisfies ok has been applied.
+func (n *kraftNode) whenApplied(ok func(*meta.Image) bool) <-chan struct{} {
+	done := make(chan struct{})
+	n.wg.Go(func() {
+		if n.applier.await(n.running, ok) {
+			close(done)
+		}
+	})
+	return done
+}
+
+func (n *kraftNode) ready() error {
+	switch s := n.quorum.Status(); {
+	case n.quorum.Stalled() > millis(n.cfg.Scope, "controller.quorum.fetch.timeout.ms"):
+		return errors.New("the metadata disk is stalled or full")
+	case n.ctl != nil && s.Displaced:
+		return errors.New("the voter with this node's id has another directory id, so the quorum lacks a vote; " +
+			"run metadata-quorum remove-controller for it, then add-controller")
+	case n.broker == nil && !s.InSync:
+		return errors.New("not in sync with a leader of the metadata quorum")
+	case n.broker == nil:
+		return nil
+	case !n.isUnfenced(n.broker.Image()):
+		return errors.New("the controller has fenced this broker")
+	case n.life.SinceContact() > millis(n.cfg.Scope, "broker.session.timeout.ms"):
+		// A broker has caught up with the quorum before it is unfenced, and stays ready through an election.
+		return errors.New("no controller has accepted a heartbeat for a whole session")
+	}
+	return nil
+}
+
+func (n *kraftNode) isActiveController() bool { return n.quorum.Status().Active }
+
+func (n *kraftNode) brokerState() lifecycle.State { return n.life.State() }
+
+func (n *kraftNode) registerMetrics() { n.registerQuorum() }
+
+func (n *kraftNode) handOver(ctx context.Context) {
+	if n.life != nil && n.cfg.Bool("controlled.shutdown.enable") && n.quorum.Err() == nil {
+		n.handOverPartitions(ctx)
+	}
+	n.quorum.Resign(ctx) // while the controller listener is open: the successor may need this node's vote
+}
+
+func (n *kraftNode) handOverPartitions(ctx context.Context) {
+	if err := n.life.Shutdown(ctx); err != nil {
+		n.log.Warn("stopping without a controlled shutdown", "reason", err)
+		return
+	}
+	// With that image, requests that still wait here are redirected instead of being cut off.
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	n.applier.await(ctx, func(img *meta.Image) bool { return !n.isUnfenced(img) })
+}
+
+func (n *kraftNode) stopTasks() {
+	if n.channel != nil {
+		n.channel.Close()
+	}
+	n.wg.Wait()
+	if n.watcher != nil {
+		n.watcher.Wait()
+	}
+}
+
+func (n *kraftNode) close(ctx context.Context) (err error) {
+	if n.quorum != nil {
+		err = n.quorum.Close(ctx)
+	}
+	if n.lock != nil {
+		_ = n.lock.Close()
+	}
+	return err
+}

@@ -1,0 +1,37 @@
+package node
+
+import (
+	"context"
+
+	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/lifecycle"
+)
+
+// metadataSource is the part of a node that depends on where the cluster keeps its metadata. The node calls
+// the first four methods in order to start, and the last three to stop. After a failed start it calls only
+// stopTasks and close.
+type metadataSource interface {
+	// identify checks the directories, before anything opens them, and sets Node.id.
+	identify(ctx context.Context) error
+	// configureBroker adds the broker's way to the controller.
+	configureBroker(c *broker.Config)
+	// open builds the source's own parts. The broker exists and the sockets are bound.
+	open() error
+	// run joins the cluster and returns when the node serves.
+	run(ctx context.Context) error
+
+	// ready returns the reason, if any, why the node is not a full member of the cluster.
+	ready() error
+	isActiveController() bool
+	brokerState() lifecycle.State
+	registerMetrics()
+
+	// handOver moves the node's leaderships elsewhere while its listeners are still open.
+	handOver(ctx context.Context)
+	// stopTasks waits for the node's tasks, which have been canceled. Nothing calls the broker afterwards.
+	stopTasks()
+	// close releases the rest, after the broker has closed.
+	close(ctx context.Context) error
+}
+
+func newSource(n *Node) metadataSource { return &kraftNode{Node: n, applier: newApplier()} }
