@@ -42,6 +42,7 @@ var table = []layer{
 		dir: "internal/format/otlp", noStd: []string{"os", "net", "log", "context"},
 		libs: []string{"google.golang.org/protobuf/encoding/protowire"},
 	},
+	{dir: "internal/format/znode", noStd: []string{"os", "net", "log", "context"}, ours: []string{"internal/format/record"}},
 	// ring 2
 	{dir: "internal/core", ours: []string{"internal/format"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/group", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
