@@ -58,6 +58,8 @@ var table = []layer{
 		libs: []string{kmsg, kbin, "golang.org/x/sys"},
 	},
 	{dir: "internal/transport", ours: []string{"internal/transport"}, libs: []string{}},
+	{dir: "internal/zkclient", ours: []string{"internal/format", "internal/transport", "internal/security"}},
+	{dir: "internal/security", ours: []string{"internal/format", "internal/security"}, libs: []string{"*"}},
 	// ring 4: a sibling only where it says so; node composes them all
 	{dir: "internal/server", ours: rings123("internal/server/quorum"), libs: []string{"*"}},
 	{dir: "internal/server/controller", ours: rings123("internal/server/quorum", "internal/server/liveness"), libs: []string{kmsg}},
@@ -93,6 +95,7 @@ func rings123(more ...string) []string {
 	return append([]string{
 		"internal/format", "internal/core", "internal/disk", "internal/wire", "internal/config", "internal/obs",
 		"internal/console", "internal/transport", "internal/server/peer", "internal/server/partition",
+		"internal/zkclient", "internal/security",
 	}, more...)
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/server/ensemble"
 	"github.com/kalda/kalda/internal/server/ensemble/admin"
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // serve starts a server with its HTTP side on free ports.
@@ -55,35 +55,35 @@ func serve(t *testing.T, more string) (*ensemble.Server, *admin.Endpoints) {
 // visitors opens the two sessions that were open when Apache's answers were recorded.
 func visitors(t *testing.T, s *ensemble.Server) {
 	t.Helper()
-	open := func() *zk.Session {
-		c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+	open := func() *zkclient.Session {
+		c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
 		t.Cleanup(c.Close)
-		if !c.WaitConnected(20 * time.Second) {
+		if c.WaitConnected(t.Context()) != nil {
 			t.Fatal("no session")
 		}
 		return c
 	}
 	var errs []error
 	do := func(err error) { errs = append(errs, err) }
-	create := func(c *zk.Session, path string, flags int32) {
-		_, err := c.Create(zk.Node{Path: path, Data: []byte("hello"), ACL: jute.OpenACL(), Flags: flags})
+	create := func(c *zkclient.Session, path string, flags int32) {
+		_, err := c.Create(t.Context(), zkclient.Node{Path: path, Data: []byte("hello"), ACL: jute.OpenACL(), Flags: flags})
 		do(err)
 	}
-	get := func(c *zk.Session, path string) {
-		_, _, err := c.Get(path, true)
+	get := func(c *zkclient.Session, path string) {
+		_, _, err := c.Get(t.Context(), path, true)
 		do(err)
 	}
 	a, b := open(), open()
 	create(a, "/a", 0)
 	create(a, "/a/eph", jute.FlagEphemeral)
 	get(a, "/a")
-	do(a.AddWatch("/w", jute.AddPersistentRecursive))
-	_, _, err := a.Children("/a", true)
+	do(a.AddWatch(t.Context(), "/w", jute.AddPersistentRecursive))
+	_, _, err := a.Children(t.Context(), "/a", true)
 	do(err)
 	get(b, "/a")
 	create(b, "/e2", jute.FlagEphemeral)
 	get(b, "/a/eph")
-	do(b.AddWatch("/a", jute.AddPersistent))
+	do(b.AddWatch(t.Context(), "/a", jute.AddPersistent))
 	for _, err := range errs {
 		if err != nil {
 			t.Fatal(err)
@@ -235,10 +235,10 @@ func TestCommands_Snapshot(t *testing.T) {
 	if status != http.StatusOK || header.Get("snapshot_size") == "" || !strings.Contains(body, `"error" : null`) {
 		t.Errorf("%d %v %s", status, header, body)
 	}
-	c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+	c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
 	t.Cleanup(c.Close)
 	acl := []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "digest", ID: "x:y"}}}
-	if _, err := c.SetACL("/", acl, -1); err != nil {
+	if _, err := c.SetACL(t.Context(), "/", acl, -1); err != nil {
 		t.Fatal(err)
 	}
 	if status, _, body = fetch(t, url, "Authorization", "digest u:p"); status != http.StatusForbidden {
@@ -366,9 +366,9 @@ func TestWords_Whitelist(t *testing.T) {
 func TestCommands_AuthenticateByAddress(t *testing.T) {
 	for _, trusted := range []bool{false, true} {
 		s, o := serve(t, "admin.rateLimiterIntervalInMS=0\nIPAuthenticationProvider.usexforwardedfor="+strconv.FormatBool(trusted))
-		c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+		c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
 		t.Cleanup(c.Close)
-		if _, err := c.SetACL("/", []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "ip", ID: "127.0.0.1"}}}, -1); err != nil {
+		if _, err := c.SetACL(t.Context(), "/", []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "ip", ID: "127.0.0.1"}}}, -1); err != nil {
 			t.Fatal(err)
 		}
 		url := "http://" + o.Admin.String() + "/commands/snapshot?streaming=false"
@@ -386,10 +386,10 @@ func TestCommands_AuthenticateByAddress(t *testing.T) {
 
 func TestMetrics_EscapeLabels(t *testing.T) {
 	s, o := serve(t, prometheus)
-	c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+	c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
 	t.Cleanup(c.Close)
 	for _, path := range []string{"/my\u00a0" + `"app\`, "/next"} {
-		if _, err := c.Create(zk.Node{Path: path, ACL: jute.OpenACL()}); err != nil {
+		if _, err := c.Create(t.Context(), zkclient.Node{Path: path, ACL: jute.OpenACL()}); err != nil {
 			t.Fatal(err)
 		}
 	}

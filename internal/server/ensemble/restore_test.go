@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/server/ensemble"
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // post sends a body to a command, as a super user or as who the last argument says.
@@ -42,7 +42,7 @@ const superTest = "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbr
 // had a session then has it again, with what it owned.
 func TestRestore(t *testing.T) {
 	s, o := serve(t, superTest+"admin.rateLimiterIntervalInMS=0\n")
-	c := zk.Open(zk.Config{Servers: []string{s.Addr().String()}, Timeout: 30 * time.Second})
+	c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
 	t.Cleanup(c.Close)
 	must := func(err error) {
 		t.Helper()
@@ -52,16 +52,16 @@ func TestRestore(t *testing.T) {
 	}
 	create := func(path, data string, flags int32) {
 		t.Helper()
-		_, err := c.Create(zk.Node{Path: path, Data: []byte(data), ACL: jute.OpenACL(), Flags: flags})
+		_, err := c.Create(t.Context(), zkclient.Node{Path: path, Data: []byte(data), ACL: jute.OpenACL(), Flags: flags})
 		must(err)
 	}
 	create("/a", "then", 0)
 	create("/mine", "", jute.FlagEphemeral)
 	base := "http://" + o.Admin.String() + "/commands/"
 	_, _, snapshot := fetch(t, base+"snapshot", "Authorization", "digest super:test")
-	_, err := c.Set("/a", []byte("now"), -1)
+	_, err := c.Set(t.Context(), "/a", []byte("now"), -1)
 	must(err)
-	must(c.Delete("/mine", -1))
+	must(c.Delete(t.Context(), "/mine", -1))
 	create("/b", "", 0)
 	before := s.View().Zxid()
 
@@ -88,15 +88,15 @@ func TestRestore(t *testing.T) {
 	if z := s.View().Zxid(); z <= before {
 		t.Errorf("zxid %v, and %v was before", z, before)
 	}
-	data, _, err := c.Get("/a", false)
+	data, _, err := c.Get(t.Context(), "/a", false)
 	if must(err); string(data) != "then" {
 		t.Errorf("/a is %q", data)
 	}
-	if own, err := c.Ephemerals("/"); err != nil || len(own) != 1 {
+	if own, err := c.Ephemerals(t.Context(), "/"); err != nil || len(own) != 1 {
 		t.Errorf("the session has %v (%v)", own, err)
 	}
 	create("/c", "", 0)
-	if names, _, err := c.Children("/", false); err != nil || strings.Join(names, " ") != "a c mine zookeeper" {
+	if names, _, err := c.Children(t.Context(), "/", false); err != nil || strings.Join(names, " ") != "a c mine zookeeper" {
 		t.Errorf("%v %v", names, err)
 	}
 	if text := ask(t, s, "mntr"); !strings.Contains(text, "zk_restore_error_count\t3\n") ||

@@ -11,7 +11,7 @@ func doGetACL(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	acl, stat, err := s.session.ACL(p.args[1])
+	acl, stat, err := s.session.ACL(s.ctx, p.args[1])
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func doSetACL(s *shell, p *parsed) error {
 		if err := emptyACL(acl); err != nil {
 			return err
 		}
-		stat, err := s.session.SetACL(path, acl, version)
+		stat, err := s.session.SetACL(s.ctx, path, acl, version)
 		if err == nil {
 			s.showStat(p, stat)
 		}
@@ -62,7 +62,7 @@ func doAddAuth(s *shell, p *parsed) error {
 }
 
 func doWhoAmI(s *shell, _ *parsed) error {
-	all, err := s.session.WhoAmI()
+	all, err := s.session.WhoAmI(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func doAddWatch(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	return s.session.AddWatch(p.args[1], mode)
+	return s.session.AddWatch(s.ctx, p.args[1], mode)
 }
 
 func doRemoveWatches(s *shell, p *parsed) error {
@@ -117,5 +117,5 @@ func doRemoveWatches(s *shell, p *parsed) error {
 	case p.has("d"):
 		t = jute.WatcherData
 	}
-	return s.session.RemoveWatches(p.args[1], t, p.has("l"))
+	return s.session.RemoveWatches(s.ctx, p.args[1], t, p.has("l"))
 }

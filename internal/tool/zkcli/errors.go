@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // problem is a mistake that is told in these words.
@@ -23,7 +23,7 @@ var errUsage = errors.New("usage")
 
 // wrapped is a server's refusal in the words of Apache's shell.
 func wrapped(err error) string {
-	e, ok := errors.AsType[*zk.Error](err)
+	e, ok := errors.AsType[*zkclient.Error](err)
 	if !ok {
 		return err.Error()
 	}

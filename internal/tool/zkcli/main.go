@@ -2,6 +2,7 @@ package zkcli
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -9,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // Streams is where a shell reads and writes.
@@ -18,7 +19,7 @@ type Streams struct {
 	Out, Err io.Writer
 	Version  string // what the command `version` prints
 	// Configure reads the file of -client-configuration into the session's configuration; nil knows none.
-	Configure func(file string, cfg *zk.Config) error
+	Configure func(file string, cfg *zkclient.Config) error
 }
 
 // defaultTimeout is the session's when none is asked for.
@@ -81,13 +82,14 @@ func Main(io Streams, args []string) int {
 	}
 	var mu sync.Mutex
 	s := &shell{
+		ctx: context.Background(),
 		out: lockedWriter{&mu, io.Out}, err: lockedWriter{&mu, io.Err}, version: io.Version, watches: true,
 	}
 	if f.help {
 		s.usage()
 		return 0
 	}
-	s.cfg = zk.Config{Timeout: f.timeout, ReadOnly: f.readOnly, OnEvent: s.onEvent}
+	s.cfg = zkclient.Config{SessionTimeout: f.timeout, ReadOnly: f.readOnly, OnEvent: s.onEvent}
 	if f.configuration != "" && io.Configure != nil {
 		if err := io.Configure(f.configuration, &s.cfg); err != nil {
 			fmt.Fprintln(io.Err, err)
@@ -101,7 +103,7 @@ func Main(io Streams, args []string) int {
 	}
 	fmt.Fprintf(s.out, "Connecting to %s\n", f.server)
 	s.connect(f.server)
-	if f.wait && !s.session.WaitConnected(f.timeout) {
+	if f.wait && !s.waitConnected(f.timeout) {
 		s.session.Close()
 		fmt.Fprintln(s.err, "KeeperErrorCode = ConnectionLoss")
 		return exitFailed

@@ -12,7 +12,7 @@ import (
 )
 
 func doConfig(s *shell, p *parsed) error {
-	data, stat, err := s.session.Config(p.has("w"))
+	data, stat, err := s.session.Config(s.ctx, p.has("w"))
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func doReconfig(s *shell, p *parsed) error {
 		}
 		return jute.TextOf(strings.Join(p.multi[name], ","))
 	}
-	data, stat, err := s.session.Reconfig(joined("add"), joined("remove"), members, version)
+	data, stat, err := s.session.Reconfig(s.ctx, joined("add"), joined("remove"), members, version)
 	if err != nil {
 		return err
 	}

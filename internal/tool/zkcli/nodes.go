@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // oldWatch reads the form of old releases, where any word after the path asks for a watch.
@@ -26,7 +26,7 @@ func (s *shell) oldWatch(p *parsed, options string) bool {
 const maxTTL = 1<<40 - 1
 
 func doCreate(s *shell, p *parsed) error {
-	n := zk.Node{Path: p.args[1], ACL: jute.OpenACL()}
+	n := zkclient.Node{Path: p.args[1], ACL: jute.OpenACL()}
 	if err := createFlags(p, &n); err != nil {
 		return err
 	}
@@ -46,9 +46,9 @@ func doCreate(s *shell, p *parsed) error {
 	var path string
 	err := emptyACL(n.ACL)
 	if err == nil {
-		path, err = s.session.Create(n)
+		path, err = s.session.Create(s.ctx, n)
 	}
-	switch zk.CodeOf(err) {
+	switch zkclient.CodeOf(err) {
 	case jute.OK:
 		fmt.Fprintf(s.err, "Created %s\n", path)
 	case jute.InvalidACL:
@@ -62,12 +62,12 @@ func doCreate(s *shell, p *parsed) error {
 // emptyACL refuses no ACL at all, as Apache's client does without asking a server.
 func emptyACL(acl []jute.ACL) error {
 	if len(acl) == 0 {
-		return &zk.Error{Code: jute.InvalidACL}
+		return &zkclient.Error{Code: jute.InvalidACL}
 	}
 	return nil
 }
 
-func createFlags(p *parsed, n *zk.Node) error {
+func createFlags(p *parsed, n *zkclient.Node) error {
 	e, sequential, c, t := p.has("e"), p.has("s"), p.has("c"), p.has("t")
 	if c && (e || sequential) {
 		return problem("-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.")
@@ -107,7 +107,7 @@ func doGet(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	data, stat, err := s.session.Get(p.args[1], s.oldWatch(p, "[-s] [-w]"))
+	data, stat, err := s.session.Get(s.ctx, p.args[1], s.oldWatch(p, "[-s] [-w]"))
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func doSet(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	stat, err := s.session.Set(p.args[1], data, version)
+	stat, err := s.session.Set(s.ctx, p.args[1], data, version)
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func doDelete(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	return s.session.Delete(p.args[1], version)
+	return s.session.Delete(s.ctx, p.args[1], version)
 }
 
 // deleteBatch is how many nodes are deleted together when nothing else is asked for.
@@ -184,7 +184,7 @@ func doDeleteAll(s *shell, p *parsed) error {
 	}
 	tree := []string{root}
 	for i := 0; i < len(tree); i++ { // parents stand before their children
-		names, _, err := s.session.Children(tree[i], false)
+		names, _, err := s.session.Children(s.ctx, tree[i], false)
 		if err != nil {
 			return err
 		}
@@ -195,7 +195,7 @@ func doDeleteAll(s *shell, p *parsed) error {
 	slices.Reverse(tree)
 	failed := false
 	for some := range slices.Chunk(tree, batch) {
-		failed = s.session.DeleteAll(some) != nil || failed
+		failed = s.session.DeleteAll(s.ctx, some) != nil || failed
 	}
 	if failed {
 		return remark("Failed to delete some node(s) in the subtree!")
@@ -207,7 +207,7 @@ func doStat(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	stat, err := s.session.Exists(p.args[1], s.oldWatch(p, "[-w]"))
+	stat, err := s.session.Exists(s.ctx, p.args[1], s.oldWatch(p, "[-w]"))
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func doList(s *shell, p *parsed) error {
 	if p.has("R") {
 		return s.visit(path, watch, func(path string) { fmt.Fprintln(s.out, path) })
 	}
-	names, stat, err := s.session.Children(path, watch)
+	names, stat, err := s.session.Children(s.ctx, path, watch)
 	if err != nil {
 		return err
 	}
@@ -238,7 +238,7 @@ func doList(s *shell, p *parsed) error {
 
 // visit calls f for a node, its children by name, then what is below each of those.
 func (s *shell) visit(path string, watch bool, f func(string)) error {
-	if _, _, err := s.session.Get(path, watch); err != nil {
+	if _, _, err := s.session.Get(s.ctx, path, watch); err != nil {
 		return err
 	}
 	f(path)
@@ -246,8 +246,8 @@ func (s *shell) visit(path string, watch bool, f func(string)) error {
 }
 
 func (s *shell) visitBelow(path string, watch bool, f func(string)) error {
-	names, _, err := s.session.Children(path, watch)
-	if zk.CodeOf(err) == jute.NoNode {
+	names, _, err := s.session.Children(s.ctx, path, watch)
+	if zkclient.CodeOf(err) == jute.NoNode {
 		return nil // deleted meanwhile
 	}
 	if err != nil {
@@ -269,7 +269,7 @@ func doCount(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	n, err := s.session.AllChildrenNumber(p.args[1])
+	n, err := s.session.AllChildrenNumber(s.ctx, p.args[1])
 	if err != nil {
 		return err
 	}
@@ -285,7 +285,7 @@ func doEphemerals(s *shell, p *parsed) error {
 	if err := checkPath(path); err != nil {
 		return err
 	}
-	names, err := s.session.Ephemerals(path)
+	names, err := s.session.Ephemerals(s.ctx, path)
 	if err != nil {
 		return err
 	}
@@ -297,8 +297,8 @@ func doSync(s *shell, p *parsed) error {
 	if err := checkPath(p.args[1]); err != nil {
 		return err
 	}
-	err := s.session.Sync(p.args[1])
-	if e, ok := errors.AsType[*zk.Error](err); ok {
+	err := s.session.Sync(s.ctx, p.args[1])
+	if e, ok := errors.AsType[*zkclient.Error](err); ok {
 		fmt.Fprintf(s.out, "Sync has failed. rc=%d\n", e.Code)
 		return nil
 	}

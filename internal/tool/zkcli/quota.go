@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // Where quotas are kept: below quotaRoot a copy of the path, and in it the limits and what is used.
@@ -119,8 +119,8 @@ func (s *shell) quotaAllowed(path string) error {
 	if err := checkPath(quotaRoot + path); err != nil { // Apache's words for "/"
 		return err
 	}
-	_, err := s.session.Exists(path, false)
-	if zk.CodeOf(err) == jute.NoNode {
+	_, err := s.session.Exists(s.ctx, path, false)
+	if zkclient.CodeOf(err) == jute.NoNode {
 		return problem(path + " does not exist.")
 	}
 	if err != nil {
@@ -136,7 +136,7 @@ func (s *shell) quotaAllowed(path string) error {
 		if at = at[:strings.LastIndexByte(at, '/')]; at == "" {
 			return nil
 		}
-		if _, err := s.session.Exists(quotaRoot+at+limitsAt, false); err == nil {
+		if _, err := s.session.Exists(s.ctx, quotaRoot+at+limitsAt, false); err == nil {
 			return problem(path + " has a parent " + at + " which has a quota")
 		}
 	}
@@ -144,8 +144,8 @@ func (s *shell) quotaAllowed(path string) error {
 
 // quotaBelow finds a path under one that has a quota.
 func (s *shell) quotaBelow(at string) (string, error) {
-	names, _, err := s.session.Children(at, false)
-	if zk.CodeOf(err) == jute.NoNode {
+	names, _, err := s.session.Children(s.ctx, at, false)
+	if zkclient.CodeOf(err) == jute.NoNode {
 		return "", nil
 	}
 	if err != nil {
@@ -156,7 +156,7 @@ func (s *shell) quotaBelow(at string) (string, error) {
 		if strings.HasPrefix("/"+name, "/zookeeper_") {
 			continue
 		}
-		if _, err := s.session.Exists(child+limitsAt, false); err == nil {
+		if _, err := s.session.Exists(s.ctx, child+limitsAt, false); err == nil {
 			return strings.TrimPrefix(child, quotaRoot), nil
 		}
 		if below, err := s.quotaBelow(child); err != nil || below != "" {
@@ -179,13 +179,13 @@ func (s *shell) storeQuota(path string, q quota, option string) error {
 	if err := s.createIfMissing(at, nil); err != nil {
 		return err
 	}
-	data, _, err := s.session.Get(at+limitsAt, false)
-	switch zk.CodeOf(err) {
+	data, _, err := s.session.Get(s.ctx, at+limitsAt, false)
+	switch zkclient.CodeOf(err) {
 	case jute.OK:
 		limit := *q.field(option)
 		q = parseQuota(string(data))
 		*q.field(option) = limit
-		_, err = s.session.Set(at+limitsAt, []byte(q.String()), anyVersion)
+		_, err = s.session.Set(s.ctx, at+limitsAt, []byte(q.String()), anyVersion)
 	case jute.NoNode:
 		err = s.createIfMissing(at+limitsAt, []byte(q.String()))
 	}
@@ -196,7 +196,7 @@ func (s *shell) storeQuota(path string, q quota, option string) error {
 	if err := s.createIfMissing(at+statsAt, []byte((&quota{}).used())); err != nil {
 		return err
 	}
-	stats, _, err := s.session.Get(at+statsAt, false)
+	stats, _, err := s.session.Get(s.ctx, at+statsAt, false)
 	if err != nil {
 		return err
 	}
@@ -221,8 +221,8 @@ func (s *shell) warnOfQuota(limit, used quota) {
 }
 
 func (s *shell) createIfMissing(path string, data []byte) error {
-	_, err := s.session.Create(zk.Node{Path: path, Data: data, ACL: jute.OpenACL()})
-	if zk.CodeOf(err) == jute.NodeExists {
+	_, err := s.session.Create(s.ctx, zkclient.Node{Path: path, Data: data, ACL: jute.OpenACL()})
+	if zkclient.CodeOf(err) == jute.NodeExists {
 		return nil
 	}
 	return err
@@ -235,12 +235,12 @@ func doListQuota(s *shell, p *parsed) error {
 	if err := checkPath(at + limitsAt); err != nil {
 		return err
 	}
-	limits, _, err := s.session.Get(at+limitsAt, false)
+	limits, _, err := s.session.Get(s.ctx, at+limitsAt, false)
 	var stats []byte
 	if err == nil {
-		stats, _, err = s.session.Get(at+statsAt, false)
+		stats, _, err = s.session.Get(s.ctx, at+statsAt, false)
 	}
-	if zk.CodeOf(err) == jute.NoNode {
+	if zkclient.CodeOf(err) == jute.NoNode {
 		fmt.Fprintf(s.err, "quota for %s does not exist.\n", path)
 		return nil
 	}
@@ -259,8 +259,8 @@ func doDelQuota(s *shell, p *parsed) error {
 	if err := checkPath(at + limitsAt); err != nil {
 		return err
 	}
-	data, _, err := s.session.Get(at+limitsAt, false)
-	if zk.CodeOf(err) == jute.NoNode {
+	data, _, err := s.session.Get(s.ctx, at+limitsAt, false)
+	if zkclient.CodeOf(err) == jute.NoNode {
 		fmt.Fprintf(s.out, "Quota does not exist for %s\n", path)
 		return nil
 	}
@@ -270,16 +270,16 @@ func doDelQuota(s *shell, p *parsed) error {
 	if option != "" {
 		q := parseQuota(string(data))
 		*q.field(option) = -1
-		_, err = s.session.Set(at+limitsAt, []byte(q.String()), anyVersion)
+		_, err = s.session.Set(s.ctx, at+limitsAt, []byte(q.String()), anyVersion)
 		return err
 	}
 	for _, node := range []string{at + limitsAt, at + statsAt} {
-		if err := s.session.Delete(node, anyVersion); err != nil && zk.CodeOf(err) != jute.NoNode {
+		if err := s.session.Delete(s.ctx, node, anyVersion); err != nil && zkclient.CodeOf(err) != jute.NoNode {
 			return err
 		}
 	}
 	for at != quotaRoot { // and the parents that nobody needs
-		if err := s.session.Delete(at, anyVersion); err != nil {
+		if err := s.session.Delete(s.ctx, at, anyVersion); err != nil {
 			return nil //nolint:nilerr // another quota is below it
 		}
 		at = at[:strings.LastIndexByte(at, '/')]

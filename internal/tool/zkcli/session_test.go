@@ -226,11 +226,11 @@ func TestComplete(t *testing.T) {
 	once(t, "-server", host, "create", "/apple/pie")
 	once(t, "-server", host, "create", "/apricot")
 	var out strings.Builder
-	s := &shell{out: &out, err: &out}
+	s := &shell{ctx: t.Context(), out: &out, err: &out}
 	s.cfg.Timeout = 10 * time.Second
 	s.connect(host)
 	defer s.session.Close()
-	if !s.session.WaitConnected(10 * time.Second) {
+	if !s.waitConnected(10 * time.Second) {
 		t.Fatal("no session")
 	}
 	for line, want := range map[string]string{

@@ -1,6 +1,7 @@
 package zkcli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/tool/zk"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // Exit codes of a single command.
@@ -22,11 +23,12 @@ const (
 
 // shell is one run of zkCli.
 type shell struct {
+	ctx      context.Context
 	out, err io.Writer
 	version  string // what the command of that name prints
-	cfg      zk.Config
+	cfg      zkclient.Config
 	host     string // as it was given: the prompt shows it
-	session  *zk.Session
+	session  *zkclient.Session
 	watches  bool // print them
 	history  []string
 	quit     bool
@@ -46,7 +48,7 @@ func (l lockedWriter) Write(b []byte) (int, error) {
 }
 
 // onEvent prints an event.
-func (s *shell) onEvent(e zk.Event) {
+func (s *shell) onEvent(e zkclient.Event) {
 	if s.watches {
 		fmt.Fprintf(s.out, "\nWATCHER::\n\n%s\n", e)
 	}
@@ -58,8 +60,14 @@ func (s *shell) connect(host string) {
 		s.session.Close()
 	}
 	s.host = host
-	s.cfg.Servers, s.cfg.Chroot = zk.Servers(host)
-	s.session = zk.Open(s.cfg)
+	s.cfg.Servers, s.cfg.Chroot = zkclient.ParseConnectString(host)
+	s.session = zkclient.Open(s.cfg)
+}
+
+func (s *shell) waitConnected(limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(s.ctx, limit)
+	defer cancel()
+	return s.session.WaitConnected(ctx) == nil
 }
 
 // line runs a line of the interactive shell.
@@ -155,7 +163,7 @@ func doConnect(s *shell, w []string) error {
 		host = w[1]
 	}
 	s.connect(host)
-	s.session.WaitConnected(time.Second) // a prompt that says CONNECTED, when the server is near
+	s.waitConnected(time.Second) // a prompt that says CONNECTED, when the server is near
 	return nil
 }
 

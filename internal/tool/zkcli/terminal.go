@@ -100,7 +100,7 @@ func (s *shell) paths(word string) (out []string) {
 		return nil // nothing shall wait here
 	}
 	end := strings.LastIndexByte(word, '/')
-	names, _, err := s.session.Children(word[:max(end, 1)], false)
+	names, _, err := s.session.Children(s.ctx, word[:max(end, 1)], false)
 	if err != nil {
 		return nil
 	}

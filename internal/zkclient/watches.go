@@ -1,4 +1,4 @@
-package zk
+package zkclient
 
 import (
 	"slices"
@@ -7,11 +7,11 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// kinds are the ways in which a path is watched, as a set.
-type kinds uint8
+// watchKinds is the set of watch types on a path.
+type watchKinds uint8
 
 const (
-	watchData kinds = 1 << iota
+	watchData watchKinds = 1 << iota
 	watchExist
 	watchChild
 	watchPersistent
@@ -19,11 +19,11 @@ const (
 )
 
 // watchTable is the watches that the server has for this session, by the server's path.
-type watchTable map[string]kinds
+type watchTable map[string]watchKinds
 
-func (w watchTable) add(path string, k kinds) { w[path] |= k }
+func (w watchTable) add(path string, k watchKinds) { w[path] |= k }
 
-func (w watchTable) drop(path string, k kinds) (had kinds) {
+func (w watchTable) drop(path string, k watchKinds) (had watchKinds) {
 	had = w[path] & k
 	if left := w[path] &^ k; left != 0 {
 		w[path] = left
@@ -33,9 +33,9 @@ func (w watchTable) drop(path string, k kinds) (had kinds) {
 	return had
 }
 
-// onEvent says whether somebody waits for the event, and forgets the watches that it used up.
+// onEvent reports whether the event matches a watch, and removes the one-time watches that it triggers.
 func (w watchTable) onEvent(t jute.EventType, path string) bool {
-	var used kinds
+	var used watchKinds
 	switch t {
 	case jute.EventNodeCreated, jute.EventNodeDataChanged:
 		used = watchData | watchExist
@@ -69,7 +69,7 @@ func (w watchTable) recursive(path string) bool {
 // restoreBytes bounds the paths of one setWatches, so that it stays below the server's limit of a frame.
 const restoreBytes = 128 << 10
 
-// restore gives the requests that tell a server of these watches.
+// restore returns the requests that set these watches on a new connection.
 func (w watchTable) restore(zxid jute.Zxid) (out []*jute.SetWatches) {
 	paths := make([]string, 0, len(w))
 	for path := range w {
@@ -97,7 +97,7 @@ func (w watchTable) restore(zxid jute.Zxid) (out []*jute.SetWatches) {
 // addTo puts the path into the lists that it belongs to, and says how many those are.
 func (w watchTable) addTo(r *jute.SetWatches, path string) (n int) {
 	lists := []struct {
-		kind kinds
+		kind watchKinds
 		list *[]string
 	}{
 		{watchData, &r.Data},
@@ -113,4 +113,11 @@ func (w watchTable) addTo(r *jute.SetWatches, path string) (n int) {
 		}
 	}
 	return n
+}
+
+func watchIf(watch bool, k watchKinds) watchKinds {
+	if watch {
+		return k
+	}
+	return 0
 }

@@ -1,4 +1,4 @@
-package zk
+package zkclient
 
 import (
 	"strconv"
@@ -6,10 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// State is what a session's connection is like.
+// State is the state of a session and its connection.
 type State int32
 
-// The states, under the numbers that events have for them where they have one.
+// The states, numbered as in Apache's KeeperState.
 const (
 	Disconnected      State = 0
 	SyncConnected     State = 3
@@ -68,7 +68,7 @@ const (
 type Event struct {
 	Type  jute.EventType
 	State State
-	Path  string // as the caller knows it; empty for the connection's own
+	Path  string // without the chroot; empty for a state change
 	Zxid  jute.Zxid
 }
 

@@ -1,4 +1,4 @@
-package zk
+package zkclient
 
 import (
 	"errors"
@@ -6,13 +6,23 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// ConnectionLoss is the outcome of a request whose answer was lost; only clients make it.
+// ConnectionLoss is the code of a request that got no reply. Servers never send it.
 const ConnectionLoss jute.Code = -4
 
-// Error is a request that failed.
+// Error is a failed request.
 type Error struct {
-	Code jute.Code
-	Path string // as the caller knows it; empty when the request names none
+	Code  jute.Code
+	Path  string // without the chroot; empty if the request has none
+	Index int    // the operation of a multi that was refused, or -1 if the whole request failed
+	Cause error  // why no usable reply arrived; nil if the server sent Code
+}
+
+func (e *Error) Unwrap() error { return e.Cause }
+
+// IsUnknownOutcome reports whether the request that failed with err may have been applied nevertheless.
+func IsUnknownOutcome(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.Code == ConnectionLoss || errors.Is(e.Cause, jute.ErrMalformed))
 }
 
 func (e *Error) Error() string {
@@ -31,7 +41,7 @@ func CodeOf(err error) jute.Code {
 	return jute.OK
 }
 
-// codeText is a code in the words of Apache's exceptions.
+// codeText returns the text that a code has in Apache's exceptions.
 func codeText(c jute.Code) string {
 	if text, ok := codeTexts[c]; ok {
 		return text

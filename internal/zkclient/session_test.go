@@ -1,4 +1,4 @@
-package zk
+package zkclient
 
 import (
 	"bufio"
@@ -78,13 +78,18 @@ func (p *peer) reply(h jute.ReplyHeader, body jute.Record) {
 	p.write(b)
 }
 
+type dialFunc func(context.Context, string) (net.Conn, error)
+
+func (f dialFunc) Dial(ctx context.Context, addr string) (net.Conn, error) { return f(ctx, addr) }
+func (dialFunc) Listen(string) (net.Listener, error)                       { return nil, net.ErrClosed }
+
 // cluster hands the test the server's end of each connection that a session makes.
 func cluster(t *testing.T, cfg Config) (*Session, chan *peer, chan Event) {
 	peers, events := make(chan *peer), make(chan Event, 100)
 	cfg.Servers = []string{"one"}
-	cfg.Timeout = time.Minute
+	cfg.SessionTimeout = time.Minute
 	cfg.OnEvent = func(e Event) { events <- e }
-	cfg.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
+	cfg.Network = dialFunc(func(ctx context.Context, _ string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		select {
 		case peers <- &peer{t, theirs, bufio.NewReader(theirs)}:
@@ -92,7 +97,7 @@ func cluster(t *testing.T, cfg Config) (*Session, chan *peer, chan Event) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-	}
+	})
 	s := Open(cfg)
 	t.Cleanup(s.Close)
 	return s, peers, events
@@ -119,7 +124,7 @@ func TestSession_ComesBackWithIdentitiesAndWatches(t *testing.T) {
 	first.expect(jute.OpAuth, nil)
 	done := make(chan error)
 	go func() {
-		_, _, err := s.Get("/a", true)
+		_, _, err := s.Get(t.Context(), "/a", true)
 		done <- err
 	}()
 	var asked jute.PathWatch
@@ -131,14 +136,14 @@ func TestSession_ComesBackWithIdentitiesAndWatches(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	go func() { done <- s.AddWatch("/b", jute.AddPersistentRecursive) }()
+	go func() { done <- s.AddWatch(t.Context(), "/b", jute.AddPersistentRecursive) }()
 	h = first.expect(jute.OpAddWatch, nil)
 	first.reply(jute.ReplyHeader{Xid: h.Xid, Zxid: 41}, &jute.IntResponse{})
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
 
-	go func() { done <- s.Delete("/x", -1) }()
+	go func() { done <- s.Delete(t.Context(), "/x", -1) }()
 	first.expect(jute.OpDelete, nil)
 	first.conn.Close()
 	if err := <-done; CodeOf(err) != ConnectionLoss {
@@ -193,7 +198,7 @@ func TestSession_Expires(t *testing.T) {
 	if got := next(t, events); got != "WatchedEvent state:Expired type:None path:null zxid: -1" {
 		t.Error(got)
 	}
-	if _, err := s.Exists("/", false); CodeOf(err) != jute.SessionExpired {
+	if _, err := s.Exists(t.Context(), "/", false); CodeOf(err) != jute.SessionExpired {
 		t.Errorf("after the end: %v", err)
 	}
 }
@@ -218,7 +223,7 @@ func TestWatchTable(t *testing.T) {
 	const created, changed = jute.EventNodeCreated, jute.EventNodeDataChanged
 	const deleted, children = jute.EventNodeDeleted, jute.EventNodeChildrenChanged
 	for _, c := range []struct {
-		kinds  kinds
+		kinds  watchKinds
 		at     string
 		events []jute.EventType // about /a/b
 		want   []bool
@@ -269,8 +274,8 @@ func TestWatchTable_RestoresInPieces(t *testing.T) {
 	}
 }
 
-func TestServers(t *testing.T) {
-	servers, chroot := Servers("a:1, b,[::1]:3,::1/x/y/")
+func TestParseConnectString(t *testing.T) {
+	servers, chroot := ParseConnectString("a:1, b,[::1]:3,::1/x/y/")
 	want := []string{"a:1", "b:2181", "[::1]:3", "[::1]:2181"}
 	if !slices.Equal(servers, want) || chroot != "/x/y" {
 		t.Errorf("%v %q", servers, chroot)
