@@ -48,6 +48,7 @@ var table = []layer{
 	{dir: "internal/core/group", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/txn", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/replica", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
+	{dir: "internal/core/zkmeta", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd},
 	// ring 3
 	{
 		dir: "internal/disk", ours: []string{"internal/format", "internal/disk"}, noStd: []string{"net"},

@@ -62,6 +62,16 @@ func ParseEntity(text string) (Entity, error) {
 	return Entity{}, malformed("%q is not a config entity", text)
 }
 
+// EntityAt is the inverse of Entity.Path. It reports false for any other path.
+func EntityAt(path string) (Entity, bool) {
+	rest, ok := strings.CutPrefix(path, ConfigPath+"/")
+	if !ok {
+		return Entity{}, false
+	}
+	e, err := ParseEntity(rest)
+	return e, err == nil
+}
+
 // Sanitize percent-encodes a user name, client id or principal, so that it can be part of a path.
 func Sanitize(name string) string {
 	var b strings.Builder

@@ -1,7 +1,9 @@
 package znode
 
 import (
+	"bytes"
 	"slices"
+	"strconv"
 
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -102,14 +104,40 @@ func (s PartitionState) Encode() []byte {
 
 // DecodePartitionState reads the body of PartitionStatePath.
 func DecodePartitionState(data []byte) (PartitionState, error) {
-	j := partitionStateJSON{Leader: -2, LeaderEpoch: -1}
-	if err := decodeJSON(data, &j); err != nil {
-		return PartitionState{}, err
+	j, ok := scanPartitionState(data)
+	if !ok {
+		parsed := partitionStateJSON{Leader: -2, LeaderEpoch: -1}
+		if err := decodeJSON(data, &parsed); err != nil {
+			return PartitionState{}, err
+		}
+		j = parsed
 	}
 	if j.Leader < -1 || j.LeaderEpoch < 0 || j.ISR == nil || !distinctBrokers(j.ISR) {
 		return PartitionState{}, malformed("the leader, the leader epoch or the ISR is missing or invalid")
 	}
 	return PartitionState{j.ControllerEpoch, j.Leader, j.LeaderEpoch, j.ISR, j.RecoveryState == 1}, nil
+}
+
+// scanPartitionState parses the exact text that Apache and Encode write for a recovered partition, and reports
+// false for anything else. A new controller reads every state before it can act, and this is several times
+// faster than encoding/json.
+func scanPartitionState(data []byte) (j partitionStateJSON, ok bool) {
+	ok = true
+	numberAfter := func(prefix string) int32 {
+		rest, found := bytes.CutPrefix(data, []byte(prefix))
+		end := max(bytes.IndexAny(rest, ",]"), 0)
+		n, err := strconv.ParseInt(string(rest[:end]), 10, 32)
+		data, ok = rest[end:], ok && found && err == nil
+		return int32(n)
+	}
+	j.ControllerEpoch = numberAfter(`{"controller_epoch":`)
+	j.Leader = NodeID(numberAfter(`,"leader":`))
+	j.LeaderEpoch = numberAfter(`,"version":1,"leader_epoch":`)
+	j.ISR = append(make([]NodeID, 0, 3), NodeID(numberAfter(`,"isr":[`)))
+	for ok && string(data) != "]}" {
+		j.ISR = append(j.ISR, NodeID(numberAfter(",")))
+	}
+	return j, ok
 }
 
 // TopicPartition names a partition.
