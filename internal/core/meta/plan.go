@@ -31,6 +31,11 @@ type Rules struct {
 	KeepTopics        bool   // delete.topic.enable=false
 	Validate          ValidateConfig
 	ListKeys          ListKey
+
+	ZooKeeper        bool // ZooKeeper holds the metadata, and brokers obey control requests
+	NoLeaderRecovery bool // brokers predate the leader recovery state (KIP-704)
+	// Reserved returns why the name of a topic that is not in the image is taken, or "". It may be nil.
+	Reserved func(topic string) string
 }
 
 // Planner decides: each method reads the image and an input and gives records that carry it out, and what

@@ -30,12 +30,16 @@ type change struct {
 	acceptable                      func(NodeID) bool // may lead, as far as its node is concerned
 	uncleanShutdown                 NodeID            // lost its page cache: can't be an eligible leader
 	wiped                           NodeID            // lost its log: can't be the last known leader either
+	newLeaderEpoch                  bool              // raise the leader epoch even if nothing else changes
 
 	elr, lastELR []NodeID
 }
 
 func (p *Planner) change(t *Topic, index int32) *change {
-	old := t.Partitions[index]
+	return p.changeFrom(t, index, t.Partitions[index])
+}
+
+func (p *Planner) changeFrom(t *Topic, index int32, old *Partition) *change {
 	c := &change{
 		p: p, topic: t, index: index, old: old,
 		isr: old.ISR, replicas: old.Replicas, adding: old.Adding, removing: old.Removing,
@@ -57,6 +61,9 @@ func (p *Planner) change(t *Topic, index int32) *change {
 
 // build gives the record, nil if nothing changes.
 func (c *change) build() *record.PartitionChange {
+	if c.old.PartitionEpoch == UnreadableState {
+		return nil
+	}
 	r := record.NewPartitionChange()
 	r.PartitionID, r.TopicID = c.index, c.topic.ID
 	c.completeReassignment()
@@ -75,14 +82,17 @@ func (c *change) build() *record.PartitionChange {
 	c.putReplicas(r)
 	if c.recovering != c.old.Recovering {
 		r.RecoveryState = recovered
-		if c.recovering {
+		if c.recovering && !c.p.Rules.NoLeaderRecovery {
 			r.RecoveryState = recovering
 		}
 	}
 	if r.Leader == record.NoLeaderChange && r.RecoveryState == record.NoRecoveryChange && r.ISR == nil &&
 		r.Replicas == nil && r.Removing == nil && r.Adding == nil && r.ELR == nil && r.LastKnownELR == nil &&
-		r.Directories == nil {
+		r.Directories == nil && !c.newLeaderEpoch {
 		return nil
+	}
+	if c.p.Rules.ZooKeeper && r.Leader == record.NoLeaderChange {
+		r.Leader = c.old.Leader // Brokers ignore a LeaderAndIsr request that does not raise the leader epoch.
 	}
 	return r
 }
@@ -175,6 +185,9 @@ func (c *change) elect() (leader NodeID, unclean bool) {
 	}
 	if i := slices.IndexFunc(c.replicas, c.valid); i >= 0 {
 		return c.replicas[i], false
+	}
+	if c.leaderIsShuttingDown() && slices.Contains(c.isr, c.old.Leader) {
+		return c.old.Leader, false
 	}
 	if len(c.elr) == 0 && len(c.isr) == 0 && len(c.lastELR) == 1 &&
 		slices.Contains(c.replicas, c.lastELR[0]) && c.acceptable(c.lastELR[0]) {

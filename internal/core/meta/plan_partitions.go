@@ -123,6 +123,9 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 	if part == nil {
 		return nil, ISRResult{Code: kerr.UnknownTopicOrPartition}
 	}
+	if p.Rules.ZooKeeper {
+		return p.alterPartitionInZooKeeper(broker, t, in)
+	}
 	if code := p.checkISR(broker, part, in); code != kerr.None {
 		if code == kerr.IneligibleReplica && len(without(in.ISR, part.ISR...)) > 0 {
 			recs = p.bumpPartitionEpoch(t, in.Partition)
@@ -178,6 +181,9 @@ func (p *Planner) checkISR(broker NodeID, part *Partition, in *ISRChange) kerr.C
 		}
 	}
 	for i, n := range in.ISR {
+		if p.Rules.ZooKeeper && n == broker {
+			continue // It may still lead during its controlled shutdown.
+		}
 		b := p.Image.Broker(n)
 		if !b.Active() || in.Epochs[i] != -1 && in.Epochs[i] != b.Epoch {
 			return kerr.IneligibleReplica

@@ -23,7 +23,7 @@ func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 		return nil, failf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", in.Topic)
 	}
 	part := t.Partition(in.Partition)
-	if part == nil {
+	if part == nil || part.PartitionEpoch == UnreadableState {
 		return nil, failf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", in.Topic, in.Partition)
 	}
 	c := p.change(t, in.Partition)
@@ -44,7 +44,11 @@ func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
 func (c *change) reassign(in *Reassignment) Failure {
-	if f := c.p.checkAssignment(in.Replicas); !f.OK() {
+	var known []NodeID
+	if c.p.Rules.ZooKeeper {
+		known = c.old.Replicas // A broker that is down has no registration.
+	}
+	if f := c.p.checkAssignment(in.Replicas, known...); !f.OK() {
 		return f
 	}
 	size := len(c.old.Replicas) - len(c.old.Removing)

@@ -202,12 +202,13 @@ func (p *Planner) manual(in []Assignment) ([][]NodeID, Failure) {
 	return out, Failure{}
 }
 
-func (p *Planner) checkAssignment(replicas []NodeID) Failure {
+// checkAssignment checks a partition's replicas. Those in known need not be registered.
+func (p *Planner) checkAssignment(replicas []NodeID, known ...NodeID) Failure {
 	if len(replicas) == 0 {
 		return badAssignment("The manual partition assignment includes an empty replica list.")
 	}
 	for i, n := range replicas {
-		if p.Image.Broker(n) == nil {
+		if p.Image.Broker(n) == nil && !slices.Contains(known, n) {
 			return badAssignment("The manual partition assignment includes broker %d, "+
 				"but no such broker is registered.", n)
 		}
@@ -230,6 +231,11 @@ func (p *Planner) checkName(name string, made map[string]string) Failure {
 	}
 	if p.Image.Topic(name) != nil {
 		return failf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
+	}
+	if p.Rules.Reserved != nil {
+		if why := p.Rules.Reserved(name); why != "" {
+			return failf(kerr.TopicAlreadyExists, "Topic '%s' %s.", name, why)
+		}
 	}
 	if !hasFlatName(name) {
 		return Failure{}

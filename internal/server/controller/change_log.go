@@ -98,8 +98,11 @@ func (c *changeLog) topic(old, t *meta.Topic) {
 // with one replica goes offline and recovers at every restart, which deserves no warning.
 func partitionEvent(old, p *meta.Partition) (slog.Level, string) {
 	replicated := len(p.Replicas) > 1
+	// Old brokers in ZooKeeper mode have no recovery state that would mark an unclean election.
+	outsider := p.Leader != meta.NoNode && p.PartitionEpoch == old.PartitionEpoch+1 && !old.Reassigning() &&
+		!slices.Contains(old.ISR, p.Leader) && !slices.Contains(old.ELR, p.Leader)
 	switch {
-	case replicated && p.Recovering && !old.Recovering:
+	case replicated && (p.Recovering && !old.Recovering || outsider):
 		return slog.LevelWarn, "unclean leader election; acknowledged records may be lost"
 	case replicated && p.Leader == meta.NoNode && old.Leader != meta.NoNode:
 		return slog.LevelWarn, "partition has no leader"

@@ -32,6 +32,10 @@ type Config struct {
 	QuotaWindow       time.Duration // controller.quota.window.size.seconds, 1 s
 	QuotaClients      int           // kalda.max.quota.clients, 10000
 
+	// These three are for ZooKeeper mode; see meta.Rules.
+	ZooKeeper, NoLeaderRecovery bool
+	Reserved                    func(topic string) string
+
 	// Validate checks the whole resulting configuration of a resource; see meta.ValidateConfig. nil accepts
 	// everything.
 	Validate meta.ValidateConfig

@@ -53,6 +53,7 @@ func New(cfg Config, publish Publish) *Controller {
 		Partitions: cfg.Partitions, ReplicationFactor: cfg.ReplicationFactor,
 		MinISR: cfg.MinISR, Unclean: cfg.Unclean, KeepTopics: cfg.KeepTopics,
 		Validate: cfg.Validate, ListKeys: cfg.ListKeys,
+		ZooKeeper: cfg.ZooKeeper, NoLeaderRecovery: cfg.NoLeaderRecovery, Reserved: cfg.Reserved,
 	}
 	c.visible.init(publish, cfg.Logger)
 	return c
@@ -150,6 +151,9 @@ func (c *Controller) Snapshot() func(yield func(record []byte) bool) {
 func (c *Controller) Tick(now time.Time, w quorum.Writer) time.Time {
 	if c.lead == nil || !w.Leading() {
 		return time.Time{}
+	}
+	if c.cfg.ZooKeeper { // ZooKeeper keeps the sessions, and there is no log to keep moving.
+		return c.runElections(now, w)
 	}
 	return c.lead.tick(now, w, c)
 }

@@ -50,6 +50,8 @@ func errorCode(resp kmsg.Response) *int16 {
 		return &r.ErrorCode
 	case *kmsg.BrokerHeartbeatResponse:
 		return &r.ErrorCode
+	case *kmsg.ControlledShutdownResponse:
+		return &r.ErrorCode
 	case *kmsg.AllocateProducerIDsResponse:
 		return &r.ErrorCode
 	case *kmsg.AlterPartitionResponse:

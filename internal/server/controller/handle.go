@@ -25,7 +25,7 @@ func (c *Controller) handle(r *request) {
 		r.reply(c.notController(r.req))
 		return
 	}
-	if late(r.req) {
+	if late(r.req) && !c.cfg.ZooKeeper { // In ZooKeeper mode, no timeout means not to wait for the result.
 		r.reply(Refuse(r.req, kerr.RequestTimedOut, ""))
 		return
 	}
@@ -48,6 +48,8 @@ func (c *Controller) handle(r *request) {
 		c.registerBroker(r, q)
 	case *kmsg.BrokerHeartbeatRequest:
 		c.heartbeat(r, q)
+	case *kmsg.ControlledShutdownRequest:
+		c.controlledShutdown(r, q)
 	case *kmsg.AllocateProducerIDsRequest:
 		c.allocateProducerIDs(r, q)
 	case *kmsg.AlterPartitionRequest:
@@ -100,12 +102,18 @@ func (c *Controller) write(r *request, recs [][]byte, resp kmsg.Response) {
 
 // writeInternal is write for what the cluster itself needs: as large as it must be, in several batches then.
 func (c *Controller) writeInternal(r *request, recs [][]byte, resp kmsg.Response) {
-	if err := c.append(r.w, recs); err != nil {
+	if c.appendOrRefuse(r, recs) {
+		c.lead.park(parked{req: r.req, reply: r.reply, resp: resp})
+	}
+}
+
+func (c *Controller) appendOrRefuse(r *request, recs [][]byte) bool {
+	err := c.append(r.w, recs)
+	if err != nil {
 		c.cfg.Logger.Error("can't write metadata", "error", err)
 		r.reply(Refuse(r.req, kerr.UnknownServerError, ""))
-		return
 	}
-	c.lead.park(parked{req: r.req, reply: r.reply, resp: resp})
+	return err == nil
 }
 
 // append writes records in batches of bounded size and makes the pending image that they lead to. On an

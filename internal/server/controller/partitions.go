@@ -23,14 +23,18 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 	for i := range q.Topics {
 		t := kmsg.NewAlterPartitionResponseTopic()
 		t.TopidID = q.Topics[i].TopicID // sic: the library's spelling
+		t.Topic = q.Topics[i].Topic
+		if named := p.Image.Topic(t.Topic); q.Version < 2 && named != nil {
+			t.TopidID = named.ID
+		}
 		for j := range q.Topics[i].Partitions {
 			in := isrChange(q, t.TopidID, &q.Topics[i].Partitions[j])
 			more, res := p.AlterPartition(broker, in)
-			if !seen.add(in.Topic, in.Partition) {
+			if res.Code != kerr.UnknownTopicID && !seen.add(in.Topic, in.Partition) {
 				more, res = nil, meta.ISRResult{Code: kerr.InvalidRequest}
 			}
 			recs = append(recs, more...)
-			t.Partitions = append(t.Partitions, alteredPartition(in.Partition, &res))
+			t.Partitions = append(t.Partitions, alteredPartition(q.Version, in.Partition, &res))
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
@@ -57,7 +61,15 @@ func isrChange(
 	return in
 }
 
-func alteredPartition(index int32, res *meta.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
+func alteredPartition(
+	version int16, index int32, res *meta.ISRResult,
+) kmsg.AlterPartitionResponseTopicPartition {
+	switch {
+	case version < 2 && res.Code == kerr.UnknownTopicID:
+		res.Code = kerr.UnknownTopicOrPartition
+	case version < 2 && res.Code == kerr.IneligibleReplica:
+		res.Code = kerr.OperationNotAttempted
+	}
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition, out.ErrorCode = index, int16(res.Code)
 	if res.Partition == nil {
