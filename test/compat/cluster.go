@@ -53,6 +53,9 @@ type cluster struct {
 	e     *env
 	dir   string
 	nodes []*node
+
+	zkConnect  string // zookeeper.connect; empty in KRaft mode
+	zooKeepers []*zkNode
 }
 
 // newCluster describes nodes at the addresses subnet.11 and up. Each takes three ports from the given one:
@@ -98,7 +101,7 @@ func (n *node) writeProperties(extra string) error {
 }
 
 // each applies an action to the nodes at the same time.
-func each(nodes []*node, action func(*node) error) error {
+func each[N any](nodes []N, action func(N) error) error {
 	errs := make([]error, len(nodes))
 	var running sync.WaitGroup
 	for i, n := range nodes {
@@ -114,6 +117,11 @@ func (c *cluster) close() {
 	for _, n := range c.nodes {
 		if n.done != nil && !n.ended() {
 			_ = n.kill() // the suite has its verdict already
+		}
+	}
+	for _, server := range c.zooKeepers {
+		if server.running() {
+			_ = server.stop(syscall.SIGKILL)
 		}
 	}
 }
@@ -178,8 +186,11 @@ func (c *cluster) inSync() error {
 	})
 }
 
-// activeController waits until a node can name the leader of the metadata quorum.
+// activeController waits until a node can name the leader of the metadata quorum, or ZooKeeper a controller.
 func (c *cluster) activeController(asked *node) (leader *node, err error) {
+	if c.zkConnect != "" {
+		return c.electedController()
+	}
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
@@ -205,7 +216,10 @@ func (c *cluster) sameReplicas() error {
 	if err != nil {
 		return err
 	}
-	partitions := []string{metadataLog}
+	var partitions []string
+	if c.zkConnect == "" {
+		partitions = append(partitions, metadataLog)
+	}
 	for _, t := range view.Topics {
 		for _, p := range t.Partitions {
 			partitions = append(partitions, fmt.Sprint(*t.Topic, "-", p.Partition))

@@ -72,7 +72,7 @@ func (m *mixedCluster) restart(n *node, kind string, signal syscall.Signal) erro
 	if err := n.stop(signal); err != nil {
 		return err
 	}
-	if err := m.awaitProgress(); err != nil {
+	if err := errors.Join(m.awaitProgress(), m.awaitUnregistered(n)); err != nil {
 		return fmt.Errorf("while node %d is down: %w", n.id, err)
 	}
 	n.kind = kind

@@ -77,6 +77,8 @@ func suites() []suite {
 		{name: "compaction", what: "one folder, compacted by Apache and by Kalda: the same is left", own: (*env).compaction},
 		{name: "mixed-44", what: "three nodes of Apache 4.4.0 become Kalda and back, under load", extra: true, own: (*env).mixed44},
 		{name: "mixed-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).mixed39},
+		{name: "zkmode-28", what: "three brokers of Apache 2.8.2 on ZooKeeper become Kalda and back", extra: true, own: (*env).zkMode28},
+		{name: "zkmode-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).zkMode39},
 		{name: "chaos", what: "three nodes under faults, and their clients' history checked", extra: true, own: (*env).chaos},
 		{name: "chaos-canary", what: "the chaos suite catches a planted bug", extra: true, own: (*env).chaosCanary},
 	}
