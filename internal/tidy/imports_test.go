@@ -43,7 +43,10 @@ var table = []layer{
 		libs: []string{"google.golang.org/protobuf/encoding/protowire"},
 	},
 	{dir: "internal/format/znode", noStd: []string{"os", "net", "log", "context"}, ours: []string{"internal/format/record"}},
+	{dir: "internal/format/principal", std: pureStd, libs: []string{kbin}},
 	// ring 2
+	{dir: "internal/core/acl", ours: []string{"internal/format"}, std: append([]string{"net/netip"}, pureStd...), libs: []string{btree}},
+	{dir: "internal/core/meta", ours: []string{"internal/format", "internal/core/acl"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core", ours: []string{"internal/format"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/group", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/txn", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
@@ -97,6 +100,7 @@ func rings123(more ...string) []string {
 		"internal/format", "internal/core", "internal/disk", "internal/wire", "internal/config", "internal/obs",
 		"internal/console", "internal/transport", "internal/server/peer", "internal/server/partition",
 		"internal/zkclient", "internal/security",
+		"internal/server/authorizer",
 	}, more...)
 }
 

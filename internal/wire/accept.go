@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/principal"
 )
 
 // accept takes a listener's connections until the server stops.
@@ -83,7 +85,7 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 		_ = tcp.SetWriteBuffer(s.cfg.SendBuffer)
 	}
 	c := &Conn{
-		ID: s.nextID.Add(1), Listener: l.Name, Principal: "User:ANONYMOUS", srv: s, table: table, nc: nc,
+		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table, nc: nc,
 		wake: make(chan struct{}, 1), req: new(Request),
 	}
 	c.Local = addrPort(nc.LocalAddr())

@@ -16,6 +16,8 @@ const keyApiVersions = 18
 // API is one row of a listener's table: what serves a request kind, and in which versions.
 type API struct {
 	Key, Min, Max int16
+	// Access declares who may send the request. Package authorizer makes the values other than Public.
+	Access Access
 	// Serve handles one request on the connection's goroutine. See Request for how it answers.
 	Serve func(*Request)
 	// AdvertiseMin, if set, is the minimum that ApiVersions tells instead of Min (KAFKA-18659: librdkafka turns
@@ -31,6 +33,21 @@ type API struct {
 	Pipelined bool
 	// Hidden rows are served but not told by ApiVersions.
 	Hidden bool
+}
+
+// Access decides whether a request reaches its handler. If it returns false, it has answered the request.
+type Access func(*Request) bool
+
+// Public is the Access of an API that needs no permission.
+func Public(*Request) bool { return true }
+
+// guard returns serve behind the check.
+func (admit Access) guard(serve func(*Request)) func(*Request) {
+	return func(r *Request) {
+		if admit(r) {
+			serve(r)
+		}
+	}
 }
 
 // defaultMaxBody bounds bodies that are decoded into structures, which are larger than their bytes. Only
@@ -53,12 +70,14 @@ func (t *Table) Vital() *Table {
 // NewTable makes a table. A key given twice or out of range is a programming error.
 func NewTable(apis ...API) *Table {
 	t := new(Table)
-	for i := range apis {
-		a := &apis[i]
+	for _, a := range apis {
 		if a.Key < 0 || a.Key > maxKey || t.apis[a.Key] != nil || a.Serve == nil || a.Min > a.Max {
 			panic(fmt.Sprintf("wire: bad or repeated API %d", a.Key))
 		}
-		t.apis[a.Key] = a
+		if a.Access != nil {
+			a.Serve = a.Access.guard(a.Serve)
+		}
+		t.apis[a.Key] = &a
 	}
 	return t
 }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/principal"
 )
 
 // Conn is one client connection.
@@ -16,8 +18,8 @@ type Conn struct {
 	ID                     int64
 	Listener               string
 	Local, Remote          netip.AddrPort
-	Principal              string // "User:ANONYMOUS" until somebody authenticates
-	Software, SoftwareVers string // set by ApiVersions v3+
+	Principal              principal.Principal // anonymous until the client authenticates
+	Software, SoftwareVers string              // set by ApiVersions v3+
 
 	srv   *Server
 	table *Table

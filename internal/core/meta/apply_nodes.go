@@ -114,11 +114,9 @@ func (b *builder) applySecurity(m record.Metadata) error {
 			own(b, &b.img.quotas).Set(quotaKey(r), r)
 		}
 	case *record.AccessControlEntry:
-		b.delta.ACLs = true
-		own(b, &b.img.acls).Set(string(r.ID[:]), r)
+		b.addACL(r)
 	case *record.RemoveAccessControlEntry:
-		b.delta.ACLs = true
-		own(b, &b.img.acls).Delete(string(r.ID[:]))
+		b.removeACL(r.ID)
 	case *record.UserScramCredential:
 		b.delta.Scram = true
 		own(b, &b.img.scram).Set(scramKey(r.Name, r.Mechanism), r)

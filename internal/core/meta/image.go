@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -23,6 +24,7 @@ type Image struct {
 	configs     *btree.Map[string, *configs]
 	quotas      *btree.Map[string, *record.ClientQuota]
 	acls        *btree.Map[string, *record.AccessControlEntry]
+	aclIndex    *acl.Index
 	scram       *btree.Map[string, *record.UserScramCredential]
 	tokens      *btree.Map[string, *record.DelegationToken]
 
@@ -56,6 +58,7 @@ func Empty() *Image {
 		configs:     &btree.Map[string, *configs]{},
 		quotas:      &btree.Map[string, *record.ClientQuota]{},
 		acls:        &btree.Map[string, *record.AccessControlEntry]{},
+		aclIndex:    new(acl.Index),
 		scram:       &btree.Map[string, *record.UserScramCredential]{},
 		tokens:      &btree.Map[string, *record.DelegationToken]{},
 	}

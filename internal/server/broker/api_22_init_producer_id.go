@@ -128,7 +128,7 @@ func (p *producerIDs) ask() {
 	if me := p.b.Image().Broker(p.b.cfg.NodeID); me != nil {
 		req.BrokerEpoch = me.Epoch
 	}
-	p.b.cfg.Forward.Forward(req, Origin{Principal: "User:ANONYMOUS"}, func(resp kmsg.Response) {
+	p.b.cfg.Forward.Forward(req, Origin{Internal: true}, func(resp kmsg.Response) {
 		got, ok := resp.(*kmsg.AllocateProducerIDsResponse)
 		if !ok || got.ErrorCode != 0 || got.ProducerIDLen <= 0 {
 			p.failed(got)

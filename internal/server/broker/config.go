@@ -9,11 +9,14 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/transport"
 )
 
 // Config is what a Broker needs to know. Zero values mean the defaults told beside them.
 type Config struct {
+	Authorizer *authorizer.Authorizer // nil: everything is allowed
+
 	NodeID    meta.NodeID
 	ClusterID string
 	Rack      string

@@ -27,7 +27,7 @@ func (b *Broker) initCoordination() {
 	b.persister = sharepartition.NewPersister(sharepartition.PersisterConfig{
 		Config: peers, RetryTimeout: c.ShareWait, SubmitLocal: b.shareState,
 		CreateTopic: func(done func()) {
-			b.autoCreate([]string{shareTopic}, Origin{Principal: "User:ANONYMOUS"}, done)
+			b.autoCreate([]string{shareTopic}, Origin{Internal: true}, done)
 		},
 	})
 	if c.Shares != nil && c.SharePersister == nil {

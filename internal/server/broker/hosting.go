@@ -39,7 +39,7 @@ func (b *Broker) openHost() (err error) {
 
 // toController sends a request of the broker itself to the active controller.
 func (b *Broker) toController(req kmsg.Request, reply func(kmsg.Response)) {
-	b.cfg.Forward.Forward(req, Origin{Principal: "User:ANONYMOUS"}, reply)
+	b.cfg.Forward.Forward(req, Origin{Internal: true}, reply)
 }
 
 // Host holds the broker's replicas.

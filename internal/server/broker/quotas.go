@@ -2,7 +2,6 @@ package broker
 
 import (
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,18 +44,9 @@ func (q *quotas) apply(img *meta.Image, d *meta.Delta) {
 	}
 }
 
-// user is the name in a principal.
-func user(principal string) string {
-	_, name, ok := strings.Cut(principal, ":")
-	if !ok {
-		return principal
-	}
-	return name
-}
-
 // charge counts use against a client's quota.
 func (q *quotas) charge(kind quota.Kind, r *wire.Request, n float64) time.Duration {
-	limit, who, ok := q.limits.Load().Find(kind, user(r.Conn.Principal), r.ClientID)
+	limit, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID)
 	if !ok {
 		return 0
 	}
@@ -68,7 +58,7 @@ func (q *quotas) charge(kind quota.Kind, r *wire.Request, n float64) time.Durati
 
 // giveBack undoes charge.
 func (q *quotas) giveBack(kind quota.Kind, r *wire.Request, n float64) {
-	if _, who, ok := q.limits.Load().Find(kind, user(r.Conn.Principal), r.ClientID); ok {
+	if _, who, ok := q.limits.Load().Find(kind, r.Conn.Principal.Name, r.ClientID); ok {
 		m := &q.meters[kind]
 		m.mu.Lock()
 		m.Take(who, n, q.now())
@@ -83,7 +73,7 @@ func (q *quotas) windowBytes(r *wire.Request) (int, bool) {
 	if !l.Any(quota.Fetch) {
 		return 0, false
 	}
-	limit, _, ok := l.Find(quota.Fetch, user(r.Conn.Principal), r.ClientID)
+	limit, _, ok := l.Find(quota.Fetch, r.Conn.Principal.Name, r.ClientID)
 	if !ok {
 		return 0, false
 	}

@@ -1,30 +1,21 @@
 package broker
 
 import (
-	"net"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
 )
 
 // Origin is who sent a request, as far as the controller or a coordinator needs to know.
-type Origin struct {
-	Principal string // Type:name
-	ClientID  string
-	Host      net.IP
-	Listener  string
-}
+type Origin = authorizer.Origin
 
 // originOf is the origin of a client's request.
-func originOf(r *wire.Request) Origin {
-	host := r.Conn.Remote.Addr().Unmap().AsSlice()
-	return Origin{Principal: r.Conn.Principal, ClientID: r.ClientID, Host: host, Listener: r.Conn.Listener}
-}
+func originOf(r *wire.Request) Origin { return authorizer.OriginOf(r) }
 
 // Forward takes requests to the active controller, wherever it is. reply is called once, perhaps before
 // Forward returns, on any goroutine.

@@ -8,10 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/server/authorizer"
 )
 
 // Config is what a Controller needs to know. Zero values take Apache's defaults.
 type Config struct {
+	Authorizer *authorizer.Authorizer // nil: everything is allowed
+
 	NodeID       meta.NodeID
 	ClusterID    string
 	Broker       bool // this process has the broker role too

@@ -1,23 +1,18 @@
 package controller
 
 import (
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/quorum"
 )
 
 // Origin is who sent a request, as the node that took it from the socket knows.
-type Origin struct {
-	Principal string // Type:name
-	ClientID  string
-	Host      net.IP
-	Listener  string
-}
+type Origin = authorizer.Origin
 
 // Quorum is the part of the metadata quorum that a Controller uses.
 type Quorum interface {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -107,8 +106,7 @@ func unresolved(names []string) map[string]bool {
 // (KIP-599).
 func (c *Controller) limited(r *request, strict bool) (p *meta.Planner, wait func() int32) {
 	p = c.planner(r.w)
-	_, user, _ := strings.Cut(r.from.Principal, ":")
-	limit, who, ok := c.limits.Find(quota.Mutation, user, r.from.ClientID)
+	limit, who, ok := c.limits.Find(quota.Mutation, r.from.Principal.Name, r.from.ClientID)
 	if !ok {
 		return p, func() int32 { return 0 }
 	}

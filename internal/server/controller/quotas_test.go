@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/server/controller"
 )
 
@@ -47,7 +48,7 @@ func TestMutationQuota(t *testing.T) {
 		req.Topics = append(req.Topics, topic)
 		req.SetVersion(version)
 		var got *kmsg.CreateTopicsResponse
-		from := controller.Origin{Principal: "User:" + user, ClientID: "c"}
+		from := controller.Origin{Principal: principal.User(user), ClientID: "c"}
 		f.c.Handle(req, from, func(r kmsg.Response) { got = r.(*kmsg.CreateTopicsResponse) })
 		f.commit()
 		return kerr.Code(got.Topics[0].ErrorCode), got.ThrottleMillis
@@ -75,7 +76,7 @@ func TestMutationQuota(t *testing.T) {
 	a := "a"
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &a}}
 	req.SetVersion(6)
-	f.c.Handle(req, controller.Origin{Principal: "User:u"}, func(r kmsg.Response) {
+	f.c.Handle(req, controller.Origin{Principal: principal.User("u")}, func(r kmsg.Response) {
 		resp := r.(*kmsg.DeleteTopicsResponse)
 		if resp.Topics[0].ErrorCode != int16(kerr.ThrottlingQuotaExceeded) || resp.ThrottleMillis != 15000 {
 			t.Errorf("delete: %+v", resp)

@@ -3,12 +3,12 @@ package controllerapi
 import (
 	"errors"
 	"net"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/wire"
@@ -19,7 +19,7 @@ func Wrap(req kmsg.Request, from controller.Origin) *kmsg.EnvelopeRequest {
 	env := kmsg.NewPtrEnvelopeRequest()
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ClientID))
 	env.RequestData = format.AppendRequest(nil, req, 0)[4:]
-	env.RequestPrincipal = encodePrincipal(from.Principal)
+	env.RequestPrincipal = from.Principal.Encode()
 	switch {
 	case from.Host.To4() != nil:
 		env.ClientHostAddress = from.Host.To4()
@@ -70,11 +70,11 @@ func openEnvelope(env *kmsg.EnvelopeRequest) (in forwarded, code kerr.Code) {
 	if n := len(env.ClientHostAddress); n != net.IPv4len && n != net.IPv6len {
 		return in, kerr.InvalidRequest
 	}
-	principal, ok := decodePrincipal(env.RequestPrincipal)
+	who, ok := principal.Decode(env.RequestPrincipal)
 	if !ok {
 		return in, kerr.PrincipalDeserializationFailure
 	}
-	in.from = controller.Origin{Principal: principal, Host: env.ClientHostAddress}
+	in.from = controller.Origin{Principal: who, Host: env.ClientHostAddress}
 	header := kbin.Reader{Src: env.RequestData}
 	key, version := header.Int16(), header.Int16()
 	in.correlationID = header.Int32()
@@ -108,25 +108,4 @@ func (in *forwarded) wrapResponse(resp kmsg.Response) *kmsg.EnvelopeResponse {
 		b = append(b, 0)
 	}
 	return &kmsg.EnvelopeResponse{ResponseData: resp.AppendTo(b)}
-}
-
-// encodePrincipal encodes "Type:name" as DefaultPrincipalData v0.
-func encodePrincipal(principal string) []byte {
-	kind, name, ok := strings.Cut(principal, ":")
-	if !ok {
-		kind, name = "User", principal
-	}
-	b := kbin.AppendInt16(nil, 0)
-	b = kbin.AppendCompactString(b, kind)
-	b = kbin.AppendCompactString(b, name)
-	b = kbin.AppendBool(b, false) // not authenticated by a delegation token
-	return append(b, 0)           // no tags
-}
-
-func decodePrincipal(b []byte) (principal string, ok bool) {
-	r := kbin.Reader{Src: b}
-	version, kind, name := r.Int16(), r.CompactString(), r.CompactString()
-	r.Bool()
-	kmsg.SkipTags(&r)
-	return kind + ":" + name, version == 0 && r.Ok()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/server/quorum"
 	"github.com/kalda/kalda/internal/wire"
@@ -86,10 +87,7 @@ func (s *Server) Table(extra ...wire.API) *wire.Table {
 
 func (s *Server) serve(r *wire.Request) {
 	if req := kmsg.RequestForKey(r.Key); r.Decode(req) {
-		s.Handle(req, controller.Origin{
-			Principal: r.Conn.Principal, ClientID: r.ClientID,
-			Host: r.Conn.Remote.Addr().Unmap().AsSlice(), Listener: r.Conn.Listener,
-		}, r.Reply)
+		s.Handle(req, authorizer.OriginOf(r), r.Reply)
 	}
 }
 

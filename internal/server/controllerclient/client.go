@@ -110,7 +110,7 @@ func (c *Client) Close() {
 
 // Call sends a registration or a heartbeat until the active controller answers or ctx ends.
 func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return c.call(ctx, c.lifecycle, req, controller.Origin{Principal: "User:ANONYMOUS"})
+	return c.call(ctx, c.lifecycle, req, controller.Origin{Internal: true})
 }
 
 func (c *Client) call(

@@ -84,7 +84,7 @@ func (c *Client) catchUp(ctx context.Context) {
 	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
 	}}
-	resp, err := c.call(ctx, c.clients, req, controller.Origin{Principal: "User:ANONYMOUS"})
+	resp, err := c.call(ctx, c.clients, req, controller.Origin{Internal: true})
 	if err != nil {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/server/storage"
@@ -25,6 +26,8 @@ import (
 
 // Node is one running process. Start makes it, Stop ends it.
 type Node struct {
+	authorizer *authorizer.Authorizer // nil: none is configured
+
 	cfg  *config.Server
 	logs *obs.Logs
 	log  *slog.Logger

@@ -1,0 +1,46 @@
+package acl
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"strconv"
+	"strings"
+)
+
+// hostPattern is the set of addresses that an entry's host stands for. The zero value matches none.
+type hostPattern struct {
+	wildcard bool
+	block    netip.Prefix
+}
+
+// parseHostPattern reads the wildcard, a CIDR block or an address. Apache compares an address as text, so a
+// host name or an abbreviated IPv6 address matches no client.
+func parseHostPattern(host string) hostPattern {
+	if host == Wildcard {
+		return hostPattern{wildcard: true}
+	}
+	if block, err := netip.ParsePrefix(host); err == nil {
+		return hostPattern{block: block}
+	}
+	if addr, err := netip.ParseAddr(host); err == nil && HostText(addr) == host {
+		return hostPattern{block: netip.PrefixFrom(addr, addr.BitLen())}
+	}
+	return hostPattern{}
+}
+
+func (h hostPattern) contains(addr netip.Addr) bool {
+	return h.wildcard || h.block.Contains(addr.Unmap().WithZone(""))
+}
+
+// HostText returns an address as an ACL must spell it. That is Java's form, which has all eight groups of an
+// IPv6 address.
+func HostText(addr netip.Addr) string {
+	if addr = addr.Unmap(); !addr.Is6() {
+		return addr.String()
+	}
+	raw, groups := addr.As16(), make([]string, 8)
+	for i := range groups {
+		groups[i] = strconv.FormatUint(uint64(binary.BigEndian.Uint16(raw[2*i:])), 16)
+	}
+	return strings.Join(groups, ":")
+}
