@@ -64,10 +64,10 @@ func (s *Server) origins(name string, dyn Dynamic) []Origin {
 		{nil, SourceDefault},
 	} {
 		for _, syn := range brokerSynonyms(name) {
-			k := keyOrUnknown(syn)
+			k := s.keyOrUnknown(syn)
 			v, ok := layer.values[syn]
 			if layer.source == SourceDefault {
-				if p := plainKey(syn); p != nil && p.Default != Null && p.Default != Required && p.Mode != DynamicOnly {
+				if p := s.plainKey(syn); p != nil && p.Default != Null && p.Default != Required && p.Mode != DynamicOnly {
 					v, ok = p.Default, true
 				}
 			}
@@ -84,8 +84,8 @@ func (s *Server) origins(name string, dyn Dynamic) []Origin {
 	return nil
 }
 
-func keyOrUnknown(name string) *Key {
-	if k := BrokerKey(name); k != nil {
+func (s *Server) keyOrUnknown(name string) *Key {
+	if k := s.Key(name); k != nil {
 		return k
 	}
 	return &Key{Name: name}
@@ -105,10 +105,15 @@ func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 			}
 		}
 	}
+	for i := range zooKeeperKeys {
+		if name := zooKeeperKeys[i].Name; s.zooKeeper && plainKey(name) == nil {
+			list = append(list, s.brokerEntry(scope, name, dyn))
+		}
+	}
 	extra := map[string]bool{}
 	for _, layer := range []map[string]string{s.values, dyn.Default, dyn.Broker} {
 		for name := range layer {
-			if plainKey(name) == nil && !extra[name] {
+			if s.plainKey(name) == nil && !extra[name] {
 				extra[name] = true
 				list = append(list, s.brokerEntry(scope, name, dyn))
 			}
@@ -118,8 +123,8 @@ func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 }
 
 func (s *Server) brokerEntry(scope Scope, name string, dyn Dynamic) Entry {
-	k := keyOrUnknown(name)
-	plain := plainKey(name)
+	k := s.keyOrUnknown(name)
+	plain := s.plainKey(name)
 	e := Entry{Key: k, Source: SourceDefault, Synonyms: s.origins(name, dyn)}
 	if plain == nil && k.Type != 0 {
 		renamed := *k // a listener's own value
@@ -143,7 +148,7 @@ func (s *Server) brokerEntry(scope Scope, name string, dyn Dynamic) Entry {
 func (s *Server) DescribeDefaultBroker(dyn Dynamic) []Entry {
 	list := make([]Entry, 0, len(dyn.Default))
 	for name, v := range dyn.Default {
-		k := keyOrUnknown(name)
+		k := s.keyOrUnknown(name)
 		shown := visible(k, v)
 		list = append(list, Entry{
 			Key: k, Value: shown, Source: SourceDynamicDefault,
@@ -156,7 +161,7 @@ func (s *Server) DescribeDefaultBroker(dyn Dynamic) []Entry {
 
 // DescribeTopic returns the effective values of a topic.
 func (s *Server) DescribeTopic(overrides map[string]string, dyn Dynamic) []Entry {
-	return s.describe(topicKeys, overrides, dyn, SourceTopic)
+	return s.describe(s.topicTable(), overrides, dyn, SourceTopic)
 }
 
 // DescribeGroup returns the effective values of a group.
@@ -184,7 +189,7 @@ func (s *Server) describe(table []Key, overrides map[string]string, dyn Dynamic,
 		}
 		if len(k.Synonyms) > 0 {
 			first := k.Synonyms[0].Name
-			if plainKey(first) != nil {
+			if s.plainKey(first) != nil {
 				e.Synonyms = append(e.Synonyms, s.origins(first, dyn)...)
 			} else if k.Default != Null {
 				e.Synonyms = append(e.Synonyms, Origin{k.Name, visible(k, k.Default), SourceDefault})

@@ -26,6 +26,9 @@ var docSections = [...]struct {
 	{"Topics", "Set when a topic is created, or with `kafka-configs --entity-type topics`. A topic without a " +
 		"value of " +
 		"its own takes the broker's, from the first key under *broker key* that is set.", &topicKeys},
+	{"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md) these rows add to or replace those above.",
+		&zooKeeperKeys},
+	{"Topics in ZooKeeper mode", "", &zooKeeperTopicKeys},
 	{"Groups' own", "Set with `kafka-configs --entity-type groups`.", &groupKeys},
 	{"Client metrics subscriptions", "Set with `kafka-configs --entity-type " +
 		"client-metrics`.", &clientMetricsKeys},
@@ -62,7 +65,8 @@ func Markdown() string {
 			b.WriteString(s.intro + "\n\n")
 		}
 		last := "change"
-		if s.table == &topicKeys || s.table == &groupKeys || s.table == &clientMetricsKeys {
+		if s.table == &topicKeys || s.table == &groupKeys || s.table == &clientMetricsKeys ||
+			s.table == &zooKeeperTopicKeys {
 			last = "broker key"
 		}
 		fmt.Fprintf(&b, "| key | type | default | range | %s | act | what it does "+

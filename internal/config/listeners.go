@@ -10,7 +10,7 @@ import (
 
 // listeners reads listeners and advertised.listeners and divides them by role.
 func (l *loader) listeners() {
-	if len(l.ControllerListenerNames) == 0 {
+	if len(l.ControllerListenerNames) == 0 && !l.zooKeeper {
 		l.fail("controller.listener.names",
 			`Missing required configuration "controller.listener.names" which has no default value.`)
 		return

@@ -83,6 +83,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 		delete(l.lines, key)
 		delete(entries, key)
 	}
+	l.zooKeeper = isZooKeeperMode(l.values)
 	if l.readValues(entries); len(l.errs) == 0 {
 		l.checkValues()
 	}
@@ -111,7 +112,7 @@ func (l *loader) keys() []string {
 func (l *loader) checkValues() {
 	var later, nothing []string
 	for _, name := range l.keys() {
-		k := BrokerKey(name)
+		k := l.Key(name)
 		if k == nil {
 			l.unknown(name)
 			continue
@@ -175,7 +176,7 @@ func (l *loader) unknown(name string) {
 			return
 		}
 	}
-	if strings.HasPrefix(name, "zookeeper.") {
+	if strings.HasPrefix(name, "zookeeper.") && !l.zooKeeper {
 		l.warn(name, name+" has no effect: metadata is kept by controllers, not by ZooKeeper")
 		return
 	}
@@ -207,7 +208,7 @@ func (l *loader) warn(key, text string) { l.warnings = append(l.warnings, l.pref
 // fail notes that a key can't be used as it is set.
 func (l *loader) fail(key, reason string) {
 	v, set := l.values[key]
-	secret := BrokerKey(key).Type == Password
+	secret := l.Key(key).Type == Password
 	switch {
 	case set && !secret && !(strings.Contains(reason, v) && strings.Contains(reason, key)):
 		reason = key + "=" + v + ": " + reason
@@ -215,7 +216,7 @@ func (l *loader) fail(key, reason string) {
 		reason = key + ": " + reason
 	}
 	for _, other := range l.keys() {
-		if !set && BrokerKey(other) == nil && nearest(other) == key {
+		if !set && l.Key(other) == nil && nearest(other) == key {
 			reason += " Is " + l.places([]string{other}) + " a misspelling of it?"
 		}
 	}

@@ -14,10 +14,10 @@ import (
 // derive fills the typed fields and checks what concerns several keys. The texts are close to Apache's:
 // people look for them. It stops at the first part that fails, because the next ones build on it.
 func (l *loader) derive() {
-	for _, step := range []func(){
-		l.roles, l.quorum, l.protocols, l.listeners, l.access, l.interBroker, l.dirs, l.http, l.retention,
-		l.limits, l.bounds,
-	} {
+	for _, step := range append(l.metadataSteps(),
+		l.protocols, l.listeners, l.access, l.interBroker, l.dirs, l.http, l.retention,
+		l.limits, l.bounds, l.controlPlane,
+	) {
 		if step(); len(l.errs) > 0 {
 			return
 		}
@@ -26,7 +26,7 @@ func (l *loader) derive() {
 
 // access refuses a file that asks for protection that this release cannot give.
 func (l *loader) access() {
-	name := l.ControllerListenerNames[0]
+	name := append(l.ControllerListenerNames, "")[0]
 	if protocol, _ := l.protocolOf(name); protocol != Plaintext {
 		l.fail("controller.listener.names",
 			"listener "+name+" is "+protocolNames[protocol]+", and this release only speaks PLAINTEXT")
@@ -39,11 +39,7 @@ func (l *loader) access() {
 
 func (l *loader) roles() {
 	if !l.IsSet("process.roles") {
-		why := `Missing required configuration "process.roles" which has no default value.`
-		if _, old := l.values["zookeeper.connect"]; old {
-			why += " This file is for a broker of Kafka 3 that needs ZooKeeper."
-		}
-		l.fail("process.roles", why)
+		l.fail("process.roles", `Missing required configuration "process.roles" which has no default value.`)
 		return
 	}
 	roles := l.List("process.roles")
@@ -185,7 +181,7 @@ func (l *loader) dirs() {
 		}
 	}
 	l.MetadataLogDir = l.LogDirs[0]
-	if m := l.String("metadata.log.dir"); m != "" {
+	if m := l.String("metadata.log.dir"); m != "" && !l.zooKeeper {
 		l.MetadataLogDir = absolute(m)
 	}
 }

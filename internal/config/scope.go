@@ -15,6 +15,8 @@ import (
 type Scope struct {
 	values map[string]string
 	prefix string // listener.name.x. or empty
+
+	zooKeeper bool // The keys of ZooKeeper mode apply.
 }
 
 // raw returns what is set, or the default; ok is false for null.
@@ -34,7 +36,7 @@ func (s Scope) raw(k *Key, name string) (value string, ok bool) {
 }
 
 func (s Scope) get(name string, types ...Type) (string, bool) {
-	k := plainKey(name)
+	k := s.plainKey(name)
 	if k == nil {
 		panic("config: no key " + name)
 	}
@@ -95,7 +97,7 @@ func (s Scope) List(key string) []string {
 
 // OnListener is the scope of one listener: its listener.name.<name>. values first.
 func (s Scope) OnListener(name string) Scope {
-	return Scope{s.values, "listener.name." + strings.ToLower(name) + "."}
+	return Scope{s.values, "listener.name." + strings.ToLower(name) + ".", s.zooKeeper}
 }
 
 // With is the scope with this broker's dynamic values laid over it. Keys that can't change at run time are
@@ -107,12 +109,12 @@ func (s Scope) With(dyn Dynamic) Scope {
 	values := maps.Clone(s.values)
 	for _, layer := range []map[string]string{dyn.Default, dyn.Broker} {
 		for name, v := range layer {
-			if k := BrokerKey(name); k != nil && k.Mode != ReadOnly && k.Check(v) == nil {
+			if k := s.Key(name); k != nil && k.Mode != ReadOnly && k.Check(v) == nil {
 				values[name] = v
 			}
 		}
 	}
-	return Scope{values, s.prefix}
+	return Scope{values, s.prefix, s.zooKeeper}
 }
 
 // Keys are the names of all keys that are set, in order.
@@ -121,7 +123,7 @@ func (s Scope) Keys() []string { return slices.Sorted(maps.Keys(s.values)) }
 // Plain is the text of what is set, and whether it is. A password's is hidden.
 func (s Scope) Plain(key string) (value string, set bool) {
 	value, set = s.values[key]
-	if k := BrokerKey(key); set && (k == nil || k.Type == Password) {
+	if k := s.Key(key); set && (k == nil || k.Type == Password) {
 		value = "[hidden]"
 	}
 	return value, set

@@ -37,6 +37,8 @@ type Server struct {
 	NodeID     int32
 	Broker     bool // process.roles holds broker
 	Controller bool // process.roles holds controller
+	// ZooKeeper is nil in KRaft mode. Otherwise NodeID may be -1; see WithNodeID.
+	ZooKeeper *ZooKeeper
 
 	BrokerListeners         []Listener // to bind, for clients and brokers
 	ControllerListeners     []Listener // to bind, for controllers

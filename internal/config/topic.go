@@ -46,7 +46,7 @@ type TopicConfig struct {
 // loses to a log.roll.ms in the file.
 func (s *Server) synonym(scope Scope, k *Key) (name, value string) {
 	for _, y := range k.Synonyms {
-		b := plainKey(y.Name)
+		b := s.plainKey(y.Name)
 		if b == nil {
 			continue // a group key that is its own synonym
 		}
@@ -123,13 +123,13 @@ func (v *values) list(name string) []string { return schema.ParseList(v.raw(name
 func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, error) {
 	var bad []error
 	for name, value := range overrides {
-		if k := TopicKey(name); k == nil {
+		if k := schema.Find(s.topicTable(), name); k == nil {
 			bad = append(bad, fmt.Errorf("Unknown topic config name: %s", name))
 		} else if err := k.Check(value); err != nil {
 			bad = append(bad, err)
 		}
 	}
-	v := &values{topicKeys, overrides, s, s.With(dyn)}
+	v := &values{s.topicTable(), overrides, s, s.With(dyn)}
 	policy := v.list("cleanup.policy")
 	c := TopicConfig{
 		CleanupDelete:             slices.Contains(policy, "delete"),
@@ -169,6 +169,9 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 	}
 	if n := v.raw("internal.segment.bytes"); n != Null {
 		c.SegmentBytes = v.int("internal.segment.bytes")
+	}
+	if s.zooKeeper {
+		c.applyTimestampDifference(v.int64("message.timestamp.difference.max.ms"))
 	}
 	return c, errors.Join(bad...)
 }

@@ -34,6 +34,9 @@ func (s *Server) Validate(r Resource, name string, before, after map[string]stri
 	if f := checkName(r, name); f != nil {
 		return f
 	}
+	if s.zooKeeper && r != ResourceTopic && r != ResourceBroker {
+		return &Refusal{invalidRequest, "Only topics and brokers have configs in ZooKeeper mode."}
+	}
 	changed := make([]string, 0, len(after))
 	for k, v := range after {
 		if old, ok := before[k]; !ok || old != v {
@@ -72,7 +75,7 @@ func checkName(r Resource, name string) *Refusal {
 
 func (s *Server) validateTopic(changed []string, after map[string]string) *Refusal {
 	for _, name := range changed {
-		k := TopicKey(name)
+		k := schema.Find(s.topicTable(), name)
 		if k == nil {
 			return &Refusal{invalidConfig, "Unknown topic config name: " + name}
 		}
@@ -80,7 +83,7 @@ func (s *Server) validateTopic(changed []string, after map[string]string) *Refus
 			return &Refusal{invalidConfig, err.Error()}
 		}
 	}
-	v := &values{topicKeys, after, s, s.Scope}
+	v := &values{s.topicTable(), after, s, s.Scope}
 	if lo, hi := v.int64("min.compaction.lag.ms"), v.int64("max.compaction.lag.ms"); lo > hi {
 		return &Refusal{invalidConfig, fmt.Sprintf(
 			"conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", lo, hi)}
@@ -95,7 +98,7 @@ func (s *Server) validateTopic(changed []string, after map[string]string) *Refus
 func (s *Server) validateBroker(name string, changed []string, before, after map[string]string) *Refusal {
 	var fixed, perBroker, unscoped, notYet []string
 	for _, key := range changed {
-		k := BrokerKey(key)
+		k := s.Key(key)
 		if k == nil {
 			continue // custom keys are kept for whoever reads them
 		}
@@ -125,7 +128,7 @@ func (s *Server) validateBroker(name string, changed []string, before, after map
 		}
 	}
 	for _, key := range changed {
-		k := BrokerKey(key)
+		k := s.Key(key)
 		if k == nil {
 			continue
 		}
@@ -202,7 +205,7 @@ func (s *Server) groupBounds(k *Key, value string) *Refusal {
 		return nil
 	}
 	lo, hi := "group."+protocol+".min."+rest, "group."+protocol+".max."+rest
-	if plainKey(lo) == nil || plainKey(hi) == nil {
+	if s.plainKey(lo) == nil || s.plainKey(hi) == nil {
 		return nil
 	}
 	if least, most := s.Int64(lo), s.Int64(hi); n < least || n > most {

@@ -17,7 +17,7 @@ import (
 func (l *loader) readValues(entries map[string]textfile.Property) {
 	providers := schema.Providers(maps.Clone(l.values))
 	for _, name := range l.keys() {
-		k := BrokerKey(name)
+		k := l.Key(name)
 		if k == nil {
 			continue
 		}

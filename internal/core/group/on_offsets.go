@@ -111,6 +111,15 @@ func (c *Core) checkCommit(g *group, in *Commit) kerr.Code {
 	return kerr.None
 }
 
+// offsetVersion is the version in which committed offsets are written. Kafka 2.8 cannot read version 4, and
+// then forgets every group of the partition.
+func (c *Core) offsetVersion() int16 {
+	if c.cfg.LegacyRecords != nil && c.cfg.LegacyRecords() {
+		return 3
+	}
+	return 4
+}
+
 func (c *Core) putOffset(g *group, o *CommitOffset, retention time.Duration) {
 	c.order++
 	x := &offset{
@@ -123,7 +132,7 @@ func (c *Core) putOffset(g *group, o *CommitOffset, retention time.Duration) {
 		order:     c.order,
 	}
 	v := record.OffsetValue{
-		Version:         4,
+		Version:         c.offsetVersion(),
 		Offset:          x.at,
 		LeaderEpoch:     x.epoch,
 		Metadata:        x.metadata,

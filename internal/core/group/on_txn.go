@@ -123,8 +123,8 @@ func (c *Core) pendOffset(g *group, o *CommitOffset, producer int64) {
 		expires: record.NoExpiry, topicID: o.TopicID, order: c.order,
 	}
 	v := record.OffsetValue{
-		Version: 4, Offset: x.at, LeaderEpoch: x.epoch, Metadata: x.metadata, CommitTimestamp: x.committed,
-		TopicID: x.topicID,
+		Version: c.offsetVersion(), Offset: x.at, LeaderEpoch: x.epoch, Metadata: x.metadata,
+		CommitTimestamp: x.committed, TopicID: x.topicID,
 	}
 	c.pend(g, o.TopicPartition, producer, x)
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: o.Topic, Partition: o.Partition}

@@ -13,6 +13,9 @@ type UUID = [16]byte
 
 // Config is what the server's configuration says about groups.
 type Config struct {
+	// LegacyRecords reports whether a broker in ZooKeeper mode may have to load the records; nil means no.
+	LegacyRecords func() bool
+
 	MinSessionTimeout      time.Duration // group.min.session.timeout.ms
 	MaxSessionTimeout      time.Duration // group.max.session.timeout.ms
 	InitialRebalanceDelay  time.Duration // group.initial.rebalance.delay.ms

@@ -28,6 +28,7 @@ const (
 	mvTokens       int16 = 14 // 3.6-IV2
 	mvControllers  int16 = 15 // 3.7-IV0
 	mvDirectories  int16 = 17 // 3.7-IV2
+	mvKRaftOnly    int16 = 22 // 4.0-IV0
 	mvELR          int16 = 23 // 4.0-IV1
 	mvCordoned     int16 = 30 // 4.3-IV0
 	mvUnregister   int16 = 33 // 4.4-IV2: controllers can be unregistered
@@ -120,3 +121,6 @@ func (i *Image) FinalizedFeatures(kraftVersion int16) map[string]int16 {
 
 // RegistersControllers reports whether metadata.version is one in which controllers register (KIP-919).
 func (i *Image) RegistersControllers() bool { return i.MetadataVersion() >= mvControllers }
+
+// AllowsZooKeeper reports whether metadata.version is of a release that still had ZooKeeper mode.
+func (i *Image) AllowsZooKeeper() bool { return i.MetadataVersion() < mvKRaftOnly }

@@ -56,10 +56,11 @@ func (f *follower) caughtUp(v *View) bool {
 }
 
 // eligible reports whether the follower may join the ISR. The broker epoch proves that the position came
-// from the broker's current incarnation, not from one that has since lost its disk (KIP-903).
+// from the broker's current incarnation, not from one that has since lost its disk (KIP-903). In
+// ZooKeeper mode a leader does not know the epochs of other brokers.
 func (f *follower) eligible(v *View) bool {
 	b := v.Brokers.Broker(f.Replica)
-	return b.Active() && (f.BrokerEpoch == NoBrokerEpoch || f.BrokerEpoch == b.Epoch)
+	return b.Active() && (f.BrokerEpoch == NoBrokerEpoch || b.Epoch == NoBrokerEpoch || f.BrokerEpoch == b.Epoch)
 }
 
 // Leader is the state of a partition's leader during one leader epoch.

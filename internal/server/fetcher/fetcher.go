@@ -39,6 +39,14 @@ type partitionKey struct {
 	number int32
 }
 
+// firstFetchByID is the first version of Fetch that identifies topics by id instead of by name.
+const firstFetchByID = 13
+
+type partitionName struct {
+	topic  string
+	number int32
+}
+
 // hash spreads partitions over fetchers. The numbers that one broker leads have a regular stride, so the
 // number itself would not do.
 func (k partitionKey) hash() int {
@@ -75,9 +83,10 @@ type fetcher struct {
 	interrupt context.CancelFunc         // of the long poll or pause in progress
 
 	followers   map[partitionKey]*follower
-	changed     []*follower             // to be looked at for the next request
-	paused      map[*follower]time.Time // until when
-	resumeAt    time.Time               // the earliest of those
+	byName      map[partitionName]*follower // for leaders older than Kafka 3.1
+	changed     []*follower                 // to be looked at for the next request
+	paused      map[*follower]time.Time     // until when
+	resumeAt    time.Time                   // the earliest of those
 	settledAt   time.Time
 	session     session
 	response    kmsg.FetchResponse
@@ -88,23 +97,16 @@ func newFetcher(cfg *Config, id fetcherID) *fetcher {
 	f := &fetcher{
 		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
 		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
+		byName: map[partitionName]*follower{},
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.client = peer.New(peer.Config{
 		Addr: func() (string, error) { return cfg.Addr(id.leader) }, Network: cfg.Network,
 		ClientID: fmt.Sprintf("broker-%d-fetcher-%d", cfg.NodeID, id.index),
 		// One batch may exceed the limits of the request, and only the leader knows how large batches get.
-		MaxResponseBytes: math.MaxInt32, Adapt: requireTopicIDs,
+		MaxResponseBytes: math.MaxInt32,
 	})
 	return f
-}
-
-// requireTopicIDs refuses leaders older than Kafka 3.1, whose Fetch names topics only by name.
-func requireTopicIDs(req kmsg.Request) error {
-	if req.Key() == int16(kmsg.Fetch) && req.GetVersion() < 13 {
-		return fmt.Errorf("%w: replication needs Fetch v13", peer.ErrUnsupportedVersion)
-	}
-	return nil
 }
 
 // assign adds, replaces or, if fo is nil, removes a partition. It does not wait for the fetcher: the
@@ -200,6 +202,12 @@ func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
 			f.markChanged(fo)
 		case old != nil:
 			f.session.forget(old)
+		}
+	}
+	if len(updates) > 0 {
+		clear(f.byName)
+		if f.response.Version < firstFetchByID {
+			f.resetSession() // Forgetting a deleted topic by name would also forget its successor.
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (f *fetcher) applyResponse() {
 		count += len(t.Partitions)
 		for j := range t.Partitions {
 			answer := &t.Partitions[j]
-			fo := f.followers[partitionKey{t.TopicID, answer.Partition}]
+			fo := f.followerOf(t, answer.Partition)
 			if fo == nil || !fo.inSession {
 				continue
 			}
@@ -38,6 +38,18 @@ func (f *fetcher) applyResponse() {
 	if count > maxKeptPartitions {
 		f.response.Topics = nil
 	}
+}
+
+func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower {
+	if f.response.Version >= firstFetchByID {
+		return f.followers[partitionKey{t.TopicID, number}]
+	}
+	if len(f.byName) == 0 {
+		for _, fo := range f.followers {
+			f.byName[partitionName{fo.p.Topic(), fo.key.number}] = fo
+		}
+	}
+	return f.byName[partitionName{t.Topic, number}]
 }
 
 func (f *fetcher) applyPartition(fo *follower, answer *kmsg.FetchResponseTopicPartition) error {

@@ -30,7 +30,7 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
 	p.FetchOffset, p.LogStartOffset, p.LastFetchedEpoch = int64(pos.LogEnd), int64(pos.LogStart),
 		int32(pos.LastEpoch)
 	if n := len(s.req.Topics); n == 0 || s.req.Topics[n-1].TopicID != fo.key.topic {
-		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{TopicID: fo.key.topic})
+		s.req.Topics = append(s.req.Topics, kmsg.FetchRequestTopic{Topic: fo.p.Topic(), TopicID: fo.key.topic})
 	}
 	t := &s.req.Topics[len(s.req.Topics)-1]
 	t.Partitions = append(t.Partitions, p)
@@ -43,8 +43,9 @@ func (s *session) forget(fo *follower) {
 	}
 	fo.inSession = false
 	s.size--
-	s.req.ForgottenTopics = append(s.req.ForgottenTopics,
-		kmsg.FetchRequestForgottenTopic{TopicID: fo.key.topic, Partitions: []int32{fo.key.number}})
+	s.req.ForgottenTopics = append(s.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
+		Topic: fo.p.Topic(), TopicID: fo.key.topic, Partitions: []int32{fo.key.number},
+	})
 }
 
 // request completes the next request.

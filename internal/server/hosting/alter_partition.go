@@ -122,6 +122,10 @@ func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (ret
 	if resp, ok := response.(*kmsg.AlterPartitionResponse); ok {
 		unanswered = cmp.Or(kerr.Code(resp.ErrorCode), unanswered)
 		for _, t := range resp.Topics {
+			hosted := h.Table().TopicByID(t.TopidID)
+			if t.TopidID == (meta.UUID{}) { // Versions 0 and 1 name the topic.
+				hosted = h.Table().Topic(t.Topic)
+			}
 			for _, p := range t.Partitions {
 				r := replica.ISRResult{
 					Code: kerr.Code(cmp.Or(resp.ErrorCode, p.ErrorCode)), LeaderEpoch: p.LeaderEpoch,
@@ -130,7 +134,7 @@ func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (ret
 				for _, id := range p.ISR {
 					r.ISR = append(r.ISR, meta.NodeID(id))
 				}
-				results[h.Table().TopicByID(t.TopidID).Partition(p.Partition)] = r
+				results[hosted.Partition(p.Partition)] = r
 			}
 		}
 	}

@@ -16,6 +16,8 @@ type Update struct {
 	Deleted        []*partition.Topic // from Table
 	// Config returns the configuration for a topic's new partitions.
 	Config func(topic string) *partition.Config
+	// IsNew, if set, tells the partitions that cannot have a log in a failed directory.
+	IsNew func(*partition.Partition) bool
 	// RecoveryThreads is num.recovery.threads.per.data.dir.
 	RecoveryThreads int
 }
@@ -68,7 +70,7 @@ func (h *Host) updateTable(u *Update) {
 	for _, t := range u.Topics {
 		created = append(created, h.updateTopic(table, t, u)...)
 	}
-	h.dirs.OpenLogs(created, u.RecoveryThreads)
+	h.dirs.OpenLogs(created, u.RecoveryThreads, u.IsNew)
 	h.table.Store(table)
 }
 

@@ -29,6 +29,9 @@ type Config struct {
 	ScrubRate int64
 	// Incarnation identifies this run of the broker in its registration.
 	Incarnation meta.UUID
+	// ZooKeeper keeps the broker epoch out of the clean-shutdown marker. It is a zxid in that mode, and KRaft
+	// would take it for an offset of the metadata log after a conversion.
+	ZooKeeper bool
 	// OnLead is called when a partition enters a leader epoch that this broker leads.
 	OnLead func(partition.Leadership)
 	// OnResign is called when this broker stops leading a partition, with the epoch that it led.
@@ -133,7 +136,9 @@ func (h *Host) Start() {
 func (h *Host) Close() error {
 	h.stopReplication()
 	epoch := h.epoch.Load()
-	if epoch < 0 {
+	if h.cfg.ZooKeeper {
+		epoch = -1
+	} else if epoch < 0 {
 		epoch = h.dirs.PreviousEpoch()
 	}
 	return h.dirs.Close(epoch)

@@ -152,11 +152,28 @@ func (q *Queue[T]) call(d *destination[T], req kmsg.Request) (kmsg.Response, err
 		q.awaitFence(ctx, b)
 		cancel()
 	}).Stop()
+	if req.Key() == int16(kmsg.AddPartitionsToTxn) && d.servesOnlyClients(ctx) {
+		return nil, fmt.Errorf("%w: brokers send AddPartitionsToTxn from v4", peer.ErrUnsupportedVersion)
+	}
 	resp, err := d.client.Call(ctx, req)
 	if err != nil && !errors.Is(err, peer.ErrClosed) {
 		q.cfg.Log.Warn("request to another broker failed", "broker", d.id, "error", err)
 	}
 	return resp, err
+}
+
+// servesOnlyClients reports whether the broker lacks the versions of AddPartitionsToTxn that brokers send.
+func (d *destination[T]) servesOnlyClients(ctx context.Context) bool {
+	const firstForBrokers = 4
+	version, err := d.client.Version(ctx, kmsg.AddPartitionsToTxn, firstForBrokers)
+	if err != nil || version == firstForBrokers {
+		return false
+	}
+	// Nothing else uses this connection, so only a round trip notices that the broker has been replaced.
+	_, err = d.client.Call(ctx, &kmsg.ApiVersionsRequest{
+		ClientSoftwareName: "kalda", ClientSoftwareVersion: "1", NodeID: -1,
+	})
+	return err == nil
 }
 
 // awaitFence returns when this registration of the broker is fenced or replaced, or ctx ends.

@@ -37,7 +37,7 @@ func host(s *Set, t *meta.Topic, c *partition.Config) {
 	}
 	env.ProducerExpiryMs.Store(24 * 3600_000)
 	parts := []*partition.Partition{partition.New(env, t, 0, c)}
-	s.OpenLogs(parts, 1)
+	s.OpenLogs(parts, 1, nil)
 	parts[0].SetRole(t.Partitions[0], true)
 	s.cfg.Table().Set(&partition.Topic{Name: t.Name, ID: t.ID, Partitions: parts})
 }

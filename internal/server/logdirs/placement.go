@@ -25,8 +25,8 @@ func (s *Set) WithPlacement(fn func()) {
 }
 
 // OpenLogs opens or creates the logs of newly hosted partitions, on threads goroutines for each directory. A
-// partition whose log cannot be opened stays offline.
-func (s *Set) OpenLogs(parts []*partition.Partition, threads int) {
+// partition whose log cannot be opened stays offline. isNew may be nil.
+func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*partition.Partition) bool) {
 	if len(parts) == 0 {
 		return
 	}
@@ -36,7 +36,7 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int) {
 		open = s.online()
 	}
 	for _, p := range parts {
-		d := s.place(p, open)
+		d := s.place(p, open, s.caughtUp.Load() || isNew != nil && isNew(p))
 		if d == nil {
 			s.log.Error("a partition is offline with its log directory", "partition", p.String())
 			continue
@@ -59,7 +59,7 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int) {
 
 // place chooses a partition's directory: where its log is, else where an administrator or the metadata wants
 // it, else the emptiest of open. It returns nil if the log may be in a failed directory.
-func (s *Set) place(p *partition.Partition, open []*Dir) *Dir {
+func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool) *Dir {
 	name := nameOf(p)
 	assignedID, _ := s.assignedDirID(p)
 	var existing, assigned *Dir
@@ -74,7 +74,7 @@ func (s *Set) place(p *partition.Partition, open []*Dir) *Dir {
 	if existing != nil {
 		return existing
 	}
-	if len(open) == 0 || assigned == nil && s.anyFailed.Load() && !s.caughtUp.Load() {
+	if len(open) == 0 || assigned == nil && s.anyFailed.Load() && !isNew {
 		return nil
 	}
 	if d := s.preferredDirs[name]; d != nil && !d.Failed() {
@@ -82,7 +82,7 @@ func (s *Set) place(p *partition.Partition, open []*Dir) *Dir {
 		return d
 	}
 	if assigned == nil {
-		if !assignedID.Reserved() && len(p.Role().Replicas) == 1 && !s.caughtUp.Load() {
+		if !assignedID.Reserved() && len(p.Role().Replicas) == 1 && !isNew {
 			s.log.Error("the only replica was in a log directory that this node no longer has: it starts empty",
 				"partition", p.String(), "directory.id", assignedID.String())
 		}

@@ -92,7 +92,7 @@ func (s *Set) SaveHighWatermarks() {
 		for name, o := range next {
 			entries = append(entries, seglog.PartitionOffset{TopicPartition: name, Offset: o})
 		}
-		if err := d.disk.SaveHighWatermarks(entries); err != nil {
+		if err := d.disk.SaveHighWatermarks(append(entries, d.unopenedHighWatermarks()...)); err != nil {
 			s.log.Error("writing high watermarks failed", "path", d.path, "error", err)
 			continue
 		}

@@ -32,7 +32,9 @@ func (n *Node) buildGroups() groups {
 		Codec:        batch.Codec(c.Int("offsets.topic.compression.codec")),
 		Log:          n.logs.Named("group-coordinator"),
 	}
-	return groups{coordinator.NewGroups(cfg, groupConfig(c), func() (seed [32]byte) {
+	rules := groupConfig(c)
+	rules.LegacyRecords = func() bool { return n.image.Load().AllowsZooKeeper() }
+	return groups{coordinator.NewGroups(cfg, rules, func() (seed [32]byte) {
 		_, _ = rand.Read(seed[:]) // never fails (crypto/rand)
 		return seed
 	})}

@@ -19,15 +19,10 @@ import (
 const fastFailoverKey = "kalda.fast.failover.enable"
 
 func millis(s config.Scope, key string) time.Duration {
-	switch k := config.BrokerKey(key); k.Type {
-	case config.Int:
-		return time.Duration(s.Int(key)) * time.Millisecond
-	default:
-		if v := s.Int64(key); v < int64(1<<63-1)/int64(time.Millisecond) {
-			return time.Duration(v) * time.Millisecond
-		}
-		return 1<<63 - 1
+	if v := s.Int64(key); v < math.MaxInt64/int64(time.Millisecond) {
+		return time.Duration(v) * time.Millisecond
 	}
+	return math.MaxInt64
 }
 
 // orNever is d, or negative where zero turns something off.

@@ -69,16 +69,16 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 	if err := in.refusal(); err != nil {
 		return nil, err
 	}
-	if in.metadataDirectory().props == nil {
+	if !n.ZooKeeper && in.metadataDirectory().props == nil {
 		return nil, in.notFormatted()
 	}
 	if c.ClusterID == "" {
-		return nil, refuse("No cluster.id found in %s: migrate the cluster from ZooKeeper mode with Apache "+
-			"Kafka 3.9 first.", filepath.Join(n.metadataDir(), "meta.properties"))
+		return nil, refuse("No cluster.id found in %s: convert the cluster from ZooKeeper mode with `kalda migrate`.",
+			filepath.Join(n.metadataDir(), "meta.properties"))
 	}
 	c.Warnings = in.Findings
 	for _, d := range in.dirs {
-		isMetadata := d.Path == n.metadataDir()
+		isMetadata := d.Path == n.metadataDir() && !n.ZooKeeper
 		if err := in.prepare(d, c.ClusterID); err != nil && isMetadata {
 			return nil, fmt.Errorf("prepare %s: %w", d.Path, err)
 		} else if err != nil {
@@ -180,18 +180,8 @@ func (in *Inspection) notFormatted() error {
 
 // prepare writes what the inspection decided for a directory.
 func (in *Inspection) prepare(d *directory, clusterID string) error {
-	if d.props == nil {
-		if err := makeDirectory(in.fs, d.Path); err != nil {
-			return err
-		}
-		d.props = &seglog.Properties{Version: 1, ClusterID: clusterID, NodeID: in.node.ID}
-	}
-	if d.props.DirectoryID == "" {
-		d.id = NewID()
-		d.props.DirectoryID = d.id.String()
-		if err := seglog.SaveProperties(in.fs, d.Path, d.props); err != nil {
-			return err
-		}
+	if err := in.saveIdentity(d, clusterID); err != nil {
+		return err
 	}
 	if in.unclean && d.Clean {
 		d.BrokerEpoch, d.amended = -1, true // the controller takes that for an unclean shutdown (KIP-966)
@@ -255,3 +245,24 @@ func RandomUUID() string { return NewID().String() }
 
 // NewID is a random id for a directory or an incarnation.
 func NewID() record.UUID { return meta.NewUUID(seeded()) }
+
+// saveIdentity completes a directory's meta.properties.
+func (in *Inspection) saveIdentity(d *directory, clusterID string) error {
+	want := seglog.Properties{Version: 1, ClusterID: clusterID, NodeID: in.node.ID}
+	if d.props != nil {
+		want = *d.props
+	} else if err := makeDirectory(in.fs, d.Path); err != nil {
+		return err
+	}
+	if in.node.ZooKeeper {
+		want.Version, want.ClusterID, want.NodeID = 0, clusterID, in.node.ID
+	} else if want.DirectoryID == "" {
+		d.id = NewID()
+		want.DirectoryID = d.id.String()
+	}
+	if d.props != nil && *d.props == want {
+		return nil
+	}
+	d.props = &want
+	return seglog.SaveProperties(in.fs, d.Path, d.props)
+}

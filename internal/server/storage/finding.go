@@ -69,6 +69,9 @@ func (in *Inspection) refusal() error {
 }
 
 func (in *Inspection) acceptedPath() string {
+	if in.failed[in.node.metadataDir()] != nil { // Only ZooKeeper mode goes on without that directory.
+		return filepath.Join(in.dirs[0].Path, acceptedFile)
+	}
 	return filepath.Join(in.node.metadataDir(), acceptedFile)
 }
 
@@ -96,6 +99,9 @@ func (in *Inspection) AcceptLosses() error {
 	slices.Sort(lines)
 	switch {
 	case len(lines) > 0:
+		if err := makeDirectory(in.fs, filepath.Dir(in.acceptedPath())); err != nil {
+			return err
+		}
 		return vfs.WriteFile(in.fs, in.acceptedPath(), []byte(strings.Join(lines, "")))
 	case in.accepted != nil:
 		return in.fs.Remove(in.acceptedPath())

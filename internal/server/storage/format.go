@@ -26,6 +26,9 @@ type Node struct {
 	ControllerOnly bool   // process.roles lacks "broker"
 	CleanupPolicy  string // log.cleanup.policy
 
+	ZooKeeper bool        // ZooKeeper mode: there is no metadata log and no format step
+	Metadata  *meta.Image // what ZooKeeper holds; without it, partitions are not inspected in that mode
+
 	SoleVoter    bool   // the configuration names no other controller
 	StaticVoters bool   // controller.quorum.voters is set
 	Listener     string // first of controller.listener.names
@@ -36,7 +39,7 @@ type Node struct {
 // NodeOf takes a Node from a server's configuration.
 func NodeOf(c *config.Server) *Node {
 	n := &Node{
-		ID: c.NodeID, Controller: c.Controller, ControllerOnly: !c.Broker,
+		ID: c.NodeID, Controller: c.Controller, ControllerOnly: !c.Broker, ZooKeeper: c.ZooKeeper != nil,
 		LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir, StaticVoters: len(c.Voters) > 0,
 		SoleVoter:     c.Controller && len(c.Voters) == 1 || c.AsksItself(),
 		CleanupPolicy: strings.Join(c.List("log.cleanup.policy"), ","),

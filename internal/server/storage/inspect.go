@@ -51,7 +51,7 @@ func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 	for _, path := range n.ordered() {
 		switch err := in.readDirectory(path); {
 		case err == nil:
-		case path == n.metadataDir():
+		case path == n.metadataDir() && !n.ZooKeeper:
 			return nil, refuse("Encountered I/O error in metadata log directory %s. Cannot continue: %v", path, err)
 		case vfs.IsTransient(err):
 			return nil, fmt.Errorf("inspect %s: %w", path, err)
@@ -59,11 +59,14 @@ func Inspect(fsys vfs.FS, n *Node) (*Inspection, error) {
 			in.failed[path] = err
 		}
 	}
+	if len(in.dirs) == 0 {
+		return nil, fmt.Errorf("no usable log directory: %w", in.failed[n.metadataDir()])
+	}
 	if err := in.loadAccepted(); err != nil {
 		return nil, err
 	}
 	// A stage runs only if the earlier ones passed: it would bury the cause under its consequences.
-	for _, stage := range []func(){in.checkLayout, in.checkMetadataLog, in.checkPartitions} {
+	for _, stage := range in.stages() {
 		if stage(); slices.ContainsFunc(in.Findings, func(f Finding) bool { return f.Severity == Conflict }) {
 			break
 		}
@@ -104,6 +107,11 @@ func (d *directory) hasData() bool {
 
 // checkLayout finds what is wrong whatever the metadata says.
 func (in *Inspection) checkLayout() {
+	restore := "Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` with " +
+		"the cluster's id writes a new one and keeps the data."
+	if in.node.ZooKeeper {
+		restore = "Restore it. If the data is certainly this broker's, write one with version=0 and its broker.id."
+	}
 	for _, d := range in.dirs {
 		if d.MetadataLog != nil && d.Path != in.node.metadataDir() {
 			in.report(Conflict, d.MetadataLog.Path,
@@ -113,9 +121,7 @@ func (in *Inspection) checkLayout() {
 		}
 		if d.props == nil && d.hasData() {
 			in.report(Conflict, filepath.Join(d.Path, "meta.properties"),
-				"the file is missing, but its directory holds data",
-				"Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` with "+
-					"the cluster's id writes a new one and keeps the data.")
+				"the file is missing, but its directory holds data", restore)
 		}
 		for _, f := range append(slices.Clip(d.Folders), d.MetadataLog) {
 			if f != nil && f.BrokenLink != "" && f.State == seglog.FolderLive {
@@ -148,4 +154,14 @@ func (in *Inspection) checkAliases() {
 			}
 		}
 	}
+}
+
+func (in *Inspection) stages() []func() {
+	switch {
+	case !in.node.ZooKeeper:
+		return []func(){in.checkLayout, in.checkMigrated, in.checkMetadataLog, in.checkPartitions}
+	case in.node.Metadata == nil:
+		return []func(){in.checkNotKRaft, in.checkLayout}
+	}
+	return []func(){in.checkNotKRaft, in.checkLayout, in.checkAgainstZooKeeper, in.checkPartitions}
 }

@@ -73,7 +73,7 @@ func (in *Inspection) checkMetadataLog() {
 	switch {
 	case m.end == 0 && slices.ContainsFunc(in.dirs, (*directory).hasPartitions):
 		in.report(Conflict, path, "the metadata log is missing or empty, but there are partitions with records",
-			restoreMetadata+" Folders from ZooKeeper mode must first be migrated with Apache Kafka 3.9. "+
+			restoreMetadata+" Folders from ZooKeeper mode must first be converted with `kalda migrate`. "+
 				"To start a new cluster, move the partitions away.")
 	case m.end < reached:
 		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d", m.end, reached),

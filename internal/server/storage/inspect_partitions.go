@@ -42,6 +42,9 @@ func (in *Inspection) checkPartitions() {
 				continue
 			}
 			r := replica{topicID: t.ID, compacted: compacted, refetchable: isRefetchable(p, self)}
+			if in.node.ZooKeeper {
+				r.refetchable = hasLiveSuccessor(image, p, self)
+			}
 			r.Topic, r.Partition = t.Name, int32(n)
 			if i := slices.Index(p.Replicas, self); i < len(p.Dirs) {
 				r.dirID = p.Dirs[i]
@@ -220,7 +223,8 @@ func (in *Inspection) checkAbsent(r *replica) {
 	}
 	switch {
 	case assigned == nil && len(in.failed) > 0: // it stays offline with its directory
-	case assigned == nil && (!r.dirID.Reserved() || r.dirID == meta.DirLost || in.lacksRegisteredDir()):
+	case assigned == nil && (!r.dirID.Reserved() || r.dirID == meta.DirLost || in.lacksRegisteredDir()),
+		in.wouldEmptyOthers(r):
 		in.reportLoss(r, r.String(), "the partition is in none of "+strings.Join(in.node.LogDirs, ", ")+
 			", and a log directory of the last run is missing or was emptied", remedy)
 	case assigned != nil && assigned.RecoveryPoints == nil && assigned.Clean:

@@ -2,6 +2,7 @@ package txnclient
 
 import (
 	"cmp"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/interbroker"
+	"github.com/kalda/kalda/internal/server/peer"
 )
 
 // firstVerifyPause starts the retries while a producer's previous transaction completes. Its markers usually
@@ -75,7 +77,15 @@ func sendVerifications(call interbroker.Call, items []verifyItem) (deferred []ve
 		req.Transactions = append(req.Transactions, item.encode())
 	}
 	failure := kerr.NetworkException
-	if answer, err := call(req); err == nil {
+	answer, err := call(req)
+	if errors.Is(err, peer.ErrUnsupportedVersion) {
+		// A coordinator older than Kafka 3.6 cannot verify. Apache's leaders skip the check then, too.
+		for _, item := range sent {
+			item.done(item.unverified)
+		}
+		return deferred
+	}
+	if err == nil {
 		resp := answer.(*kmsg.AddPartitionsToTxnResponse)
 		failure = kerr.Code(resp.ErrorCode)
 		for _, t := range resp.Transactions {
@@ -89,6 +99,13 @@ func sendVerifications(call interbroker.Call, items []verifyItem) (deferred []ve
 		item.done(func(topic string, n int32) kerr.Code { return cmp.Or(failure, r.code(topic, n)) })
 	}
 	return deferred
+}
+
+func (item verifyItem) unverified(string, int32) kerr.Code {
+	if item.add.VerifyOnly {
+		return kerr.None
+	}
+	return kerr.UnsupportedVersion
 }
 
 func (item verifyItem) encode() kmsg.AddPartitionsToTxnRequestTransaction {

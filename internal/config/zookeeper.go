@@ -1,0 +1,160 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+)
+
+// ZooKeeper holds the derived settings of a broker in ZooKeeper mode.
+type ZooKeeper struct {
+	// Protocol is inter.broker.protocol.version without its dot: 28, or 30 to 39.
+	Protocol int
+	// ControlListener is the listener on which the controller and the brokers reach each other.
+	ControlListener string
+}
+
+// zooKeeperTopicTable is topicKeys with zooKeeperTopicKeys laid over it.
+var zooKeeperTopicTable = overlay(topicKeys, zooKeeperTopicKeys)
+
+func overlay(base, changes []Key) []Key {
+	all := slices.Concat(changes, base)
+	slices.SortStableFunc(all, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(all, func(a, b Key) bool { return a.Name == b.Name })
+}
+
+func isZooKeeperMode(values map[string]string) bool {
+	_, connect := values["zookeeper.connect"]
+	return connect && strings.TrimSpace(values["process.roles"]) == ""
+}
+
+// modeKey returns the row that replaces the usual one in this scope's mode, or nil.
+func (s Scope) modeKey(name string) *Key {
+	if !s.zooKeeper {
+		return nil
+	}
+	return schema.Find(zooKeeperKeys, name)
+}
+
+// Key is BrokerKey for this scope's mode.
+func (s Scope) Key(name string) *Key { return cmp.Or(s.modeKey(name), BrokerKey(name)) }
+
+func (s Scope) plainKey(name string) *Key { return cmp.Or(s.modeKey(name), plainKey(name)) }
+
+func (s Scope) topicTable() []Key {
+	if s.zooKeeper {
+		return zooKeeperTopicTable
+	}
+	return topicKeys
+}
+
+// WithNodeID returns the configuration of a broker whose id was generated or read from its directories.
+func (s *Server) WithNodeID(id int32) *Server {
+	c := *s
+	c.NodeID, c.values = id, maps.Clone(s.values)
+	c.values["broker.id"], c.values["node.id"] = fmt.Sprint(id), fmt.Sprint(id)
+	return &c
+}
+
+// metadataSteps are the first steps of derive, which depend on where the metadata is kept.
+func (l *loader) metadataSteps() []func() {
+	if l.zooKeeper {
+		return []func(){l.zooKeeperMode, l.brokerID, l.protocolVersion, l.legacyKeys}
+	}
+	return []func(){l.roles, l.quorum}
+}
+
+func (l *loader) zooKeeperMode() {
+	l.Broker, l.ZooKeeper = true, new(ZooKeeper)
+	if servers, _, _ := strings.Cut(l.String("zookeeper.connect"), "/"); strings.Trim(servers, ", ") == "" {
+		l.fail("zookeeper.connect", "host:port[,host:port...][/chroot] is expected")
+	}
+	if l.Bool("zookeeper.metadata.migration.enable") {
+		l.fail("zookeeper.metadata.migration.enable",
+			"online migration is not supported; stop the cluster and run `kalda migrate`")
+	} else if len(l.List("controller.listener.names")) > 0 {
+		l.fail("controller.listener.names", "must be empty in ZooKeeper mode; for KRaft, set process.roles")
+	}
+}
+
+func (l *loader) brokerID() {
+	id, alias, limit := l.Int("broker.id"), l.Int("node.id"), l.Int("reserved.broker.max.id")
+	if id == -1 {
+		id = alias
+	}
+	switch generate := l.Bool("broker.id.generation.enable"); {
+	case alias != -1 && alias != id:
+		l.fail("broker.id", "`node.id` and `broker.id` must be set to the same value.")
+	case generate && (id < -1 || id > limit):
+		l.fail("broker.id", fmt.Sprintf("must be between -1 and reserved.broker.max.id=%d", limit))
+	case !generate && id < 0:
+		l.fail("broker.id", "must be 0 or more, because broker.id.generation.enable is false")
+	}
+	l.NodeID = int32(id)
+}
+
+var supportedProtocol = regexp.MustCompile(`^(2\.8|3\.[0-9])(-IV[0-9]|(\.[0-9]+)*)$`)
+
+func (l *loader) protocolVersion() {
+	const key = "inter.broker.protocol.version"
+	version := l.String(key)
+	if !supportedProtocol.MatchString(version) || version == "2.8-IV0" { // 2.8-IV1 sends topic ids.
+		l.fail(key, "versions 2.8 to 3.9 are supported; raise an older one on Apache's brokers first")
+		return
+	}
+	l.ZooKeeper.Protocol, _ = strconv.Atoi(version[:1] + version[2:3])
+}
+
+// legacyKeys translates the keys that Kafka 2.8 still reads when their successors are not set.
+func (l *loader) legacyKeys() {
+	endpoint := func(host string, port int) string {
+		return "PLAINTEXT://" + net.JoinHostPort(schema.NormalizeHost(host), strconv.Itoa(port))
+	}
+	host, port := l.String("host.name"), l.Int("port")
+	for key, legacy := range map[string]struct {
+		set   bool
+		value string
+	}{
+		"listeners": {l.IsSet("host.name") || l.IsSet("port"), endpoint(host, port)},
+		"advertised.listeners": {
+			l.IsSet("advertised.host.name") || l.IsSet("advertised.port"),
+			endpoint(cmp.Or(l.String("advertised.host.name"), host), cmp.Or(l.Int("advertised.port"), port)),
+		},
+		"delegation.token.secret.key": {
+			l.IsSet("delegation.token.master.key"), l.String("delegation.token.master.key"),
+		},
+	} {
+		if legacy.set && !l.IsSet(key) {
+			l.values[key] = legacy.value
+		}
+	}
+}
+
+func (l *loader) controlPlane() {
+	if !l.zooKeeper {
+		return
+	}
+	const key = "control.plane.listener.name"
+	name := strings.ToUpper(l.String(key))
+	l.ZooKeeper.ControlListener = cmp.Or(name, l.InterBrokerListener)
+	if name != "" && !slices.ContainsFunc(l.Advertised, func(e Listener) bool { return e.Name == name }) {
+		l.fail(key, "must be one of the advertised listeners: "+names(l.Advertised))
+	}
+}
+
+// applyTimestampDifference lets the older key bound each direction whose own key is not set (KIP-937).
+func (c *TopicConfig) applyTimestampDifference(ms int64) {
+	for _, bound := range []*int64{&c.TimestampBeforeMaxMs, &c.TimestampAfterMaxMs} {
+		if *bound == math.MaxInt64 {
+			*bound = ms
+		}
+	}
+}

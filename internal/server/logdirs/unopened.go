@@ -1,0 +1,73 @@
+package logdirs
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// In ZooKeeper mode a broker never knows that it has heard of all its replicas. Logs that the controller has
+// not named stay unopened, and SetStraysAside is not called.
+
+// UnopenedTopicID returns the topic id of a log that is on disk but not hosted, or zero.
+func (s *Set) UnopenedTopicID(name seglog.TopicPartition) meta.UUID {
+	for _, d := range s.online() {
+		if d.disk.Has(name.Topic, name.Partition) {
+			id, _ := d.disk.FoundID(name.Topic, name.Partition) // Opening the log reports the error.
+			return id
+		}
+	}
+	return meta.UUID{}
+}
+
+// DeleteUnopened deletes what is on disk of a partition that is not hosted. It fails if it finds nothing
+// while a directory is offline, because the log may be there.
+func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
+	s.placement.Lock()
+	defer s.placement.Unlock()
+	found := false
+	for _, d := range s.online() {
+		if slices.Contains(d.disk.Futures(), name) {
+			err = errors.Join(err, d.disk.DiscardFuture(name.Topic, name.Partition))
+		}
+		if d.disk.Has(name.Topic, name.Partition) {
+			found, err = true, errors.Join(err, d.disk.Discard(name.Topic, name.Partition))
+			delete(d.loadedHW, name)
+		}
+	}
+	if !found && s.anyFailed.Load() {
+		return partition.ErrOffline
+	}
+	return err
+}
+
+// DropSecondCopies cleans up after the interrupted moves of hosted partitions.
+func (s *Set) DropSecondCopies() {
+	s.placement.Lock()
+	defer s.placement.Unlock()
+	for _, d := range s.online() {
+		for _, name := range d.disk.Found() {
+			if p := s.hosted(name); p != nil && p.Log() != nil {
+				d.dropSecondCopy(p)
+			}
+		}
+	}
+}
+
+// unopenedHighWatermarks returns the checkpoint entries of the logs that may still be opened.
+func (d *Dir) unopenedHighWatermarks() (entries []seglog.PartitionOffset) {
+	if d.set.caughtUp.Load() {
+		return nil
+	}
+	d.set.placement.Lock()
+	defer d.set.placement.Unlock()
+	for name, offset := range d.loadedHW {
+		if d.disk.Has(name.Topic, name.Partition) {
+			entries = append(entries, seglog.PartitionOffset{TopicPartition: name, Offset: offset})
+		}
+	}
+	return entries
+}

@@ -1,0 +1,113 @@
+package storage
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// Stored is what the directories of a broker in ZooKeeper mode say about it.
+type Stored struct {
+	ClusterID string // empty in new directories, and in those last used before Kafka 2.4
+	BrokerID  int32  // the configured id, else the stored one, else -1
+	HasData   bool
+}
+
+// ReadStored reads the identity of a broker in ZooKeeper mode. It changes nothing and needs no ZooKeeper, so
+// that a broker with the wrong directories leaves no trace there.
+func ReadStored(fsys vfs.FS, n Node) (Stored, error) {
+	unlock, err := lockAll(fsys, &n)
+	if err != nil {
+		return Stored{}, err
+	}
+	defer unlock()
+	in, err := Inspect(fsys, &n)
+	if err != nil {
+		return Stored{}, err
+	}
+	for _, d := range in.dirs {
+		if n.ID < 0 && d.props != nil {
+			n.ID = d.props.NodeID
+		}
+	}
+	var c Checked
+	err = cmp.Or(in.refusal(), c.checkIdentities(in))
+	return Stored{c.ClusterID, n.ID, slices.ContainsFunc(in.dirs, (*directory).hasPartitions)}, err
+}
+
+// CheckCluster refuses a ZooKeeper that is not the one these directories were used with. clusterID is empty
+// if ZooKeeper has none.
+func (s Stored) CheckCluster(connect, clusterID string) error {
+	const advice = "Check the servers and the chroot in zookeeper.connect, or restore ZooKeeper's data. " +
+		"Nothing was changed."
+	switch {
+	case clusterID == "" && (s.ClusterID != "" || s.HasData):
+		return refuse("ZooKeeper holds no Kafka cluster at %s, but the log directories belong to cluster %s. %s",
+			connect, cmp.Or(s.ClusterID, "(without an id)"), advice)
+	case s.ClusterID != "" && s.ClusterID != clusterID:
+		return refuse("ZooKeeper holds cluster %s at %s, but the log directories belong to cluster %s. %s",
+			clusterID, connect, s.ClusterID, advice)
+	}
+	return nil
+}
+
+func (in *Inspection) checkNotKRaft() {
+	for _, d := range in.dirs {
+		if d.props != nil && d.props.Version > 0 || d.MetadataLog != nil {
+			in.report(Conflict, d.Path, "the directory is in KRaft mode, but the configuration is for ZooKeeper mode",
+				"Start with the file that has process.roles, or convert the cluster back with `kalda migrate`.")
+		}
+	}
+}
+
+// checkMigrated finds directories of ZooKeeper mode under a KRaft configuration. Version 0 alone does not
+// show that: Apache's online migration leaves it, but also leaves a metadata log.
+func (in *Inspection) checkMigrated() {
+	for _, d := range in.dirs {
+		if d.props != nil && d.props.Version == 0 && d.props.DirectoryID == "" &&
+			in.metadataDirectory().MetadataLog == nil && !in.has("bootstrap.checkpoint") {
+			in.report(Conflict, filepath.Join(d.Path, "meta.properties"),
+				"the directory is in ZooKeeper mode, but the configuration is for KRaft",
+				"Start with zookeeper.connect and without process.roles, or convert the cluster with `kalda migrate`.")
+		}
+	}
+}
+
+// checkAgainstZooKeeper reports folders of unknown topics. They stay where they are: only the controller's
+// StopReplica request deletes a log in this mode.
+func (in *Inspection) checkAgainstZooKeeper() {
+	in.metadata = newLocalMetadata()
+	in.metadata.image = in.node.Metadata
+	for _, d := range in.dirs {
+		severity := Warning
+		if d.props != nil && d.props.ClusterID == "" { // Nothing else shows that this is the right cluster.
+			severity = Conflict
+		}
+		for _, f := range d.Folders {
+			if f.State == seglog.FolderLive && f.HasData() && in.node.Metadata.Topic(f.Topic) == nil {
+				in.report(severity, f.Path, "ZooKeeper does not know this topic, or it is being deleted",
+					"Check zookeeper.connect. If the topic is gone, move the folder out of the log directories.")
+			}
+		}
+	}
+}
+
+// hasLiveSuccessor is isRefetchable for ZooKeeper mode. A registration there cannot say that records were
+// lost, so the replica leaves the ISR only if another member is running to take over.
+func hasLiveSuccessor(image *meta.Image, p *meta.Partition, self meta.NodeID) bool {
+	return !slices.Contains(p.ISR, self) ||
+		slices.ContainsFunc(p.ISR, func(id meta.NodeID) bool { return id != self && image.Broker(id).Active() })
+}
+
+// wouldEmptyOthers reports whether r may have been on a disk that is empty now, and would still be elected.
+// The other replicas would then truncate their logs to nothing.
+func (in *Inspection) wouldEmptyOthers(r *replica) bool {
+	p := in.metadata.image.Topic(r.Topic).Partition(r.Partition)
+	hasBeenLed := p.Leader != meta.NoNode || p.LeaderEpoch > 0
+	return in.node.ZooKeeper && !r.refetchable && len(p.Replicas) > 1 && hasBeenLed &&
+		slices.ContainsFunc(in.dirs, func(d *directory) bool { return d.props == nil })
+}
