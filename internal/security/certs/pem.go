@@ -1,0 +1,99 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+type pemFile []*pem.Block
+
+// parsePEM differs from encoding/pem in two ways. It needs no line breaks, which a continued line of a
+// properties file loses. And it reports a damaged block instead of skipping it.
+func parsePEM(data []byte) (storeFile, error) {
+	text, err := textfile.Decode(data)
+	parts := strings.Split(text, "-----BEGIN ")[1:]
+	if err != nil || len(parts) == 0 {
+		return nil, errors.New("it is not JKS, PKCS12 or PEM")
+	}
+	if strings.Count(text, "-----END ") > len(parts) {
+		return nil, errors.New("a PEM block has no BEGIN line")
+	}
+	var f pemFile
+	for i, part := range parts {
+		label, rest, _ := strings.Cut(part, "-----")
+		body, _, complete := strings.Cut(rest, "-----END "+label+"-----")
+		if !complete {
+			return nil, fmt.Errorf("PEM block %d has no END line", i+1)
+		}
+		block, words := &pem.Block{Type: label, Headers: map[string]string{}}, strings.Fields(body)
+		for ; len(words) > 1 && strings.HasSuffix(words[0], ":"); words = words[2:] {
+			block.Headers[strings.TrimSuffix(words[0], ":")] = words[1]
+		}
+		if block.Bytes, err = base64.StdEncoding.DecodeString(strings.Join(words, "")); err != nil {
+			return nil, fmt.Errorf("PEM block %d is not valid base64", i+1)
+		}
+		f = append(f, block)
+	}
+	return f, nil
+}
+
+func (f pemFile) trusted() ([]*x509.Certificate, error) {
+	var all [][]byte
+	for _, block := range f {
+		if strings.HasSuffix(block.Type, "CERTIFICATE") {
+			all = append(all, block.Bytes)
+		}
+	}
+	return parseCertificates(all)
+}
+
+func (f pemFile) keyPairs(keyPassword string) (pairs []tls.Certificate, err error) {
+	certs, err := f.trusted()
+	if err != nil {
+		return nil, err
+	}
+	if len(certs) == 0 {
+		return nil, errors.New("it holds no certificate; a PEM key store needs the key and its chain")
+	}
+	for _, block := range f {
+		if !strings.HasSuffix(block.Type, "PRIVATE KEY") {
+			continue
+		}
+		key, err := parsePEMKey(block, certs[0], keyPassword)
+		if err != nil {
+			return nil, err
+		}
+		pair, _, err := buildChain(key, certs)
+		if err != nil {
+			return nil, err
+		}
+		pairs = append(pairs, pair)
+	}
+	return pairs, nil
+}
+
+func parsePEMKey(block *pem.Block, cert *x509.Certificate, password string) (any, error) {
+	legacy := block.Headers["DEK-Info"] != ""
+	switch {
+	case !legacy && block.Type != "ENCRYPTED PRIVATE KEY":
+		return parsePrivateKey(block.Bytes)
+	case password == "":
+		return nil, errors.New("the private key is encrypted, but no key password is configured")
+	case !legacy:
+		return decryptPKCS8(block.Bytes, cert, password)
+	}
+	der, err := x509.DecryptPEMBlock(block, []byte(password)) //nolint:staticcheck // OpenSSL 1 wrote these
+	if err == nil {
+		if key, err := parsePrivateKey(der); err == nil {
+			return key, nil
+		}
+	}
+	return nil, errKeyPassword
+}

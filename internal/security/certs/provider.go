@@ -1,0 +1,248 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// ClientAuth says whether a server asks for a client certificate. One that is presented must be trusted.
+type ClientAuth int
+
+// Kafka's none, requested and required; ZooKeeper's none, want and need.
+const (
+	ClientAuthNone ClientAuth = iota
+	ClientAuthRequested
+	ClientAuthRequired
+)
+
+// Options are the TLS settings of one listener or client.
+type Options struct {
+	KeyStore                 Store
+	TrustStore               Store    // default: the operating system's authorities
+	Protocols                []string // Java's names; default: TLSv1.2 and TLSv1.3
+	CipherSuites             []string // Java's names; default: Go's
+	ClientAuth               ClientAuth
+	SkipHostnameVerification bool         // a client still verifies the server's chain
+	Log                      *slog.Logger // receives reloads; may be nil
+}
+
+// reloadInterval is the least time between two looks at the stores' files.
+const reloadInterval = time.Second
+
+// Provider supplies TLS configurations from stores that may change. A handshake checks the files first, so a
+// Provider needs no goroutine. Established connections keep what they negotiated.
+type Provider struct {
+	current atomic.Pointer[material]
+
+	mu        sync.Mutex // serializes loading
+	checked   time.Time
+	lastError string // of a failed reload, so that it is logged once
+}
+
+// material is one immutable load of the stores.
+type material struct {
+	options Options
+	files   []os.FileInfo
+	policy  policy
+	pairs   []tls.Certificate
+	roots   *x509.CertPool
+	server  *tls.Config
+}
+
+// New loads the stores and checks the settings.
+func New(options Options) (*Provider, error) {
+	p := &Provider{}
+	if err := p.Update(options); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Update switches to new settings, or returns an error and keeps the old ones.
+func (p *Provider) Update(options Options) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.updateLocked(options)
+}
+
+// Reload reads the stores again, or returns an error and keeps what it has.
+func (p *Provider) Reload() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.updateLocked(p.current.Load().options)
+}
+
+func (p *Provider) updateLocked(options Options) error {
+	if options.Log == nil {
+		options.Log = slog.New(slog.DiscardHandler)
+	}
+	m, err := load(options)
+	if err != nil {
+		return err
+	}
+	if err := m.checkValidity(); err != nil {
+		if old := p.current.Load(); old != nil && old.checkValidity() == nil {
+			return err
+		}
+		options.Log.Error("peers will reject this certificate", "error", err)
+	}
+	p.current.Store(m)
+	p.lastError = ""
+	return nil
+}
+
+func load(options Options) (m *material, err error) {
+	// The files are examined before they are read, so that a write in between causes another reload.
+	m = &material{options: options, files: statFiles(&options)}
+	if m.policy, err = newPolicy(options.Protocols, options.CipherSuites); err != nil {
+		return nil, err
+	}
+	if !options.KeyStore.IsZero() {
+		if m.pairs, err = options.KeyStore.KeyPairs(); err != nil {
+			return nil, err
+		}
+	}
+	if !options.TrustStore.IsZero() {
+		trusted, err := options.TrustStore.Trusted()
+		if err != nil {
+			return nil, err
+		}
+		m.roots = poolOf(trusted)
+	}
+	m.server = m.policy.config()
+	m.server.Certificates, m.server.ClientCAs = m.pairs, m.roots
+	switch options.ClientAuth {
+	case ClientAuthNone:
+	case ClientAuthRequested:
+		m.server.ClientAuth = tls.VerifyClientCertIfGiven
+	default:
+		m.server.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	return m, nil
+}
+
+func (m *material) checkValidity() error {
+	if len(m.pairs) == 0 {
+		return nil
+	}
+	if err := checkDates(m.pairs[0].Leaf, time.Now()); err != nil {
+		return fmt.Errorf("key store %s: %w", m.options.KeyStore, err)
+	}
+	return nil
+}
+
+func statFiles(o *Options) (files []os.FileInfo) {
+	for _, path := range []string{o.KeyStore.Path, o.TrustStore.Path} {
+		if info, err := os.Stat(path); err == nil {
+			files = append(files, info)
+		}
+	}
+	return files
+}
+
+func unchanged(a, b os.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
+
+// refresh returns the current material, after reloading it if a file has changed.
+func (p *Provider) refresh() *material {
+	if !p.mu.TryLock() {
+		return p.current.Load() // a slow disk delays one handshake, not all
+	}
+	defer p.mu.Unlock()
+	m := p.current.Load()
+	if time.Since(p.checked) < reloadInterval {
+		return m
+	}
+	p.checked = time.Now()
+	o := &m.options
+	if slices.EqualFunc(m.files, statFiles(o), unchanged) {
+		return m
+	}
+	if err := p.updateLocked(*o); err == nil {
+		o.Log.Info("reloaded TLS stores", "keystore", o.KeyStore.Path, "truststore", o.TrustStore.Path)
+	} else if err.Error() != p.lastError {
+		p.lastError = err.Error()
+		o.Log.Error("cannot reload TLS stores; keeping the previous certificates", "error", err)
+	}
+	return p.current.Load()
+}
+
+// Leaf returns the certificate in use, or nil if there is no key store.
+func (p *Provider) Leaf() *x509.Certificate {
+	if m := p.refresh(); len(m.pairs) > 0 {
+		return m.pairs[0].Leaf
+	}
+	return nil
+}
+
+// ServerConfig returns a listener's configuration, which follows reloads and updates.
+func (p *Provider) ServerConfig() *tls.Config {
+	return &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return p.refresh().server, nil },
+	}
+}
+
+// ClientConfig returns the configuration for one connection to host, which has no port.
+func (p *Provider) ClientConfig(host string) *tls.Config {
+	m := p.refresh()
+	c := m.policy.config()
+	c.ServerName, c.Certificates = host, m.pairs
+	// VerifyConnection replaces Go's verification, whose host name rules differ from Java's.
+	c.InsecureSkipVerify = true
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		chain := state.PeerCertificates
+		_, err := verifyChain(chain, m.roots, x509.ExtKeyUsageServerAuth, time.Now())
+		if err == nil && !m.options.SkipHostnameVerification {
+			err = VerifyHostname(chain[0], host)
+		}
+		if err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+		}
+		return m.policy.verify(state)
+	}
+	return c
+}
+
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certs {
+		pool.AddCert(c)
+	}
+	return pool
+}
+
+// verifyChain returns the path from chain's first certificate to one of roots.
+func verifyChain(
+	chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, now time.Time,
+) ([]*x509.Certificate, error) {
+	if len(chain) == 0 {
+		return nil, errors.New("the peer presented no certificate")
+	}
+	paths, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return paths[0], nil
+}
+
+func checkDates(c *x509.Certificate, now time.Time) error {
+	switch {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("certificate %s expired at %s", SubjectName(c), c.NotAfter.Format(time.RFC3339))
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("certificate %s is not valid before %s", SubjectName(c), c.NotBefore.Format(time.RFC3339))
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+// Package jaas parses Java's login configuration: the file named by java.security.auth.login.config, and
+// Kafka's inline sasl.jaas.config.
+//
+// Syntax errors give a line and what was expected there. They never quote the input, because after a
+// misplaced quote any token may be part of a password.
+package jaas
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/security/secretfile"
+)
+
+// ConfigProperty is the Java system property that names the file.
+const ConfigProperty = "java.security.auth.login.config"
+
+// Module is one login module with its options.
+type Module struct {
+	Class   string
+	Flag    string // required, requisite, sufficient or optional, in lower case
+	Options map[string]string
+}
+
+// String leaves out the options, which hold passwords.
+func (m Module) String() string { return m.Class + " " + m.Flag }
+
+// Bool reports whether an option is "true", in any case.
+func (m Module) Bool(option string) bool { return strings.EqualFold(m.Options[option], "true") }
+
+// File maps each section's name, such as KafkaServer, to its modules.
+type File map[string][]Module
+
+// Load reads a file. Unlike FromProperties, it leaves ${property} as written.
+func Load(path string) (File, error) {
+	text, err := secretfile.ReadText(path)
+	if err != nil {
+		return nil, fmt.Errorf("JAAS file: %w", err)
+	}
+	f, err := Parse(text)
+	if err == nil && len(f) == 0 {
+		err = &textfile.Error{Reason: "the JAAS file has no section"}
+	}
+	return f, textfile.InFile(path, err)
+}
+
+// SystemProperties returns the -Dname=value flags of variables such as KAFKA_OPTS. The last one wins.
+func SystemProperties(jvmFlags ...string) map[string]string {
+	properties := map[string]string{}
+	for _, flags := range jvmFlags {
+		for _, word := range textfile.SplitWords(flags) {
+			if property, ok := strings.CutPrefix(word, "-D"); ok {
+				name, value, _ := strings.Cut(property, "=")
+				properties[name] = value
+			}
+		}
+	}
+	return properties
+}
+
+var propertyReference = regexp.MustCompile(`\$\{[^{}]*\}`)
+
+// FromProperties loads the file that the system properties name, and expands ${property} in its values.
+// It returns nil if they name none.
+func FromProperties(properties map[string]string) (File, error) {
+	// Java also takes a URL, and a second "=" to say that no other file applies.
+	path := strings.TrimPrefix(properties[ConfigProperty], "=")
+	path = strings.TrimPrefix(strings.TrimPrefix(path, "file://"), "file:")
+	if path == "" {
+		return nil, nil
+	}
+	f, err := Load(path)
+	for section, modules := range f {
+		for _, m := range modules {
+			for option, value := range m.Options {
+				m.Options[option] = propertyReference.ReplaceAllStringFunc(value, func(reference string) string {
+					expanded, ok := lookupProperty(properties, reference[2:len(reference)-1])
+					if !ok {
+						err = fmt.Errorf("%s: option %s of %s refers to an unset system property", path, option, section)
+					}
+					return expanded
+				})
+			}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func lookupProperty(properties map[string]string, name string) (string, bool) {
+	if value, ok := properties[name]; ok {
+		return value, true
+	}
+	switch name {
+	case "/", "file.separator":
+		return string(os.PathSeparator), true
+	case "user.home":
+		dir, err := os.UserHomeDir()
+		return dir, err == nil
+	case "user.dir":
+		dir, err := os.Getwd()
+		return dir, err == nil
+	case "user.name":
+		return os.LookupEnv("USER")
+	}
+	return "", false
+}

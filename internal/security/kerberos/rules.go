@@ -1,0 +1,169 @@
+package kerberos
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dlclark/regexp2"
+)
+
+// Name is a principal of the form primary[/host][@REALM].
+type Name struct{ Primary, Host, Realm string }
+
+// ParseName splits a principal.
+func ParseName(principal string) (n Name) {
+	principal, n.Realm, _ = strings.Cut(principal, "@")
+	n.Primary, n.Host, _ = strings.Cut(principal, "/")
+	return n
+}
+
+// String joins the parts that are present.
+func (n Name) String() string {
+	text := n.Primary
+	if n.Host != "" {
+		text += "/" + n.Host
+	}
+	if n.Realm != "" {
+		text += "@" + n.Realm
+	}
+	return text
+}
+
+// Rules map principals to user names, in the auth_to_local syntax of Kafka and ZooKeeper:
+// DEFAULT, or RULE:[components:format](regex)s/pattern/replacement/g/L.
+type Rules struct {
+	rules        []rule
+	defaultRealm string
+}
+
+type rule struct {
+	components     int // 0 for DEFAULT
+	format         string
+	match, pattern *regexp2.Regexp // either may be nil
+	replacement    string
+	count          int    // of replacements; -1 for all
+	letterCase     string // L, U or empty
+}
+
+var (
+	ruleSyntax = regexp.MustCompile(
+		`^(?:DEFAULT|RULE:\[([1-9]):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?([LU])?)(?:\s+|$)`)
+	formatParameter = regexp.MustCompile(`\$\d*`)
+	escapedChar     = regexp.MustCompile(`\\.`)
+)
+
+// ParseRules parses rules; an item may hold several, separated by white space. No rules means DEFAULT.
+func ParseRules(items []string, defaultRealm string) (*Rules, error) {
+	rules := &Rules{defaultRealm: defaultRealm}
+	for _, text := range items {
+		for text = strings.TrimSpace(text); text != ""; {
+			groups := ruleSyntax.FindStringSubmatch(text)
+			if groups == nil {
+				return nil, fmt.Errorf("invalid Kerberos name rule %q", text)
+			}
+			r, err := compileRule(groups)
+			if err != nil {
+				return nil, fmt.Errorf("invalid Kerberos name rule %q: %w", groups[0], err)
+			}
+			rules.rules, text = append(rules.rules, r), text[len(groups[0]):]
+		}
+	}
+	if len(rules.rules) == 0 {
+		rules.rules = []rule{{}}
+	}
+	return rules, nil
+}
+
+func compileRule(groups []string) (r rule, err error) {
+	r = rule{format: groups[2], count: 1, letterCase: groups[7]}
+	r.components, _ = strconv.Atoi(groups[1])
+	for _, parameter := range formatParameter.FindAllString(r.format, -1) {
+		if n, err := strconv.Atoi(parameter[1:]); err != nil || n > r.components {
+			return r, fmt.Errorf("%s is not between $0 and $%d", parameter, r.components)
+		}
+	}
+	// Java escapes a replacement's characters with a backslash; regexp2 doubles the dollar sign.
+	r.replacement = escapedChar.ReplaceAllStringFunc(groups[5], func(s string) string {
+		return strings.ReplaceAll(s[1:], "$", "$$")
+	})
+	if groups[6] == "g" {
+		r.count = -1
+	}
+	if groups[3] != "" {
+		r.match, err = compileJavaRegexp(`\A(?:` + groups[3] + `)\z`)
+	}
+	if groups[4] != "" && err == nil {
+		r.pattern, err = compileJavaRegexp(groups[4])
+	}
+	return r, err
+}
+
+var quotedLiteral = regexp.MustCompile(`\\Q.*?\\E`)
+
+func compileJavaRegexp(expr string) (*regexp2.Regexp, error) {
+	expr = quotedLiteral.ReplaceAllStringFunc(expr, func(s string) string {
+		return regexp2.Escape(s[2 : len(s)-2])
+	})
+	re, err := regexp2.Compile(expr, regexp2.None)
+	if err == nil {
+		re.MatchTimeout = 5 * time.Second
+	}
+	return re, err
+}
+
+// ShortName returns the result of the first rule that applies to the principal.
+func (r *Rules) ShortName(principal string) (string, error) {
+	name := ParseName(principal)
+	if name.Host == "" && name.Realm == "" {
+		return name.Primary, nil
+	}
+	parameters := []string{name.Realm, name.Primary}
+	if name.Host != "" {
+		parameters = append(parameters, strings.Split(name.Host, "/")...)
+	}
+	for i := range r.rules {
+		short, applies, err := r.rules[i].apply(parameters, r.defaultRealm)
+		switch {
+		case err != nil:
+			return "", fmt.Errorf("applying Kerberos name rule %d: %w", i+1, err)
+		case !applies:
+			continue
+		case short == "" || strings.ContainsAny(short, "/@"):
+			return "", fmt.Errorf("rule %d maps %s to %q, which is not a simple name", i+1, principal, short)
+		}
+		return short, nil
+	}
+	return "", fmt.Errorf("no Kerberos name rule applies to %s", principal)
+}
+
+// apply takes the realm followed by the principal's components.
+func (r *rule) apply(parameters []string, defaultRealm string) (name string, applies bool, err error) {
+	if r.components == 0 {
+		return parameters[1], parameters[0] == defaultRealm && len(parameters) <= 3, nil
+	}
+	if r.components != len(parameters)-1 {
+		return "", false, nil
+	}
+	name = formatParameter.ReplaceAllStringFunc(r.format, func(parameter string) string {
+		n, _ := strconv.Atoi(parameter[1:])
+		return parameters[n]
+	})
+	if r.match != nil {
+		if ok, err := r.match.MatchString(name); !ok {
+			return "", false, err
+		}
+	}
+	if r.pattern != nil {
+		name, err = r.pattern.Replace(name, r.replacement, -1, r.count)
+	}
+	switch r.letterCase {
+	case "L":
+		name = strings.ToLower(name)
+	case "U":
+		name = strings.ToUpper(name)
+	}
+	return name, true, err
+}
