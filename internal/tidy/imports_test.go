@@ -69,6 +69,7 @@ var table = []layer{
 	{dir: "internal/server/controller", ours: rings123("internal/server/quorum", "internal/server/liveness"), libs: []string{kmsg}},
 	{dir: "internal/server/controllerapi", ours: rings123("internal/server/quorum", "internal/server/controller"), libs: []string{kmsg, kbin}},
 	{dir: "internal/server/controllerclient", ours: rings123("internal/server/quorum", "internal/server/controller", "internal/server/controllerapi"), libs: []string{kmsg}},
+	{dir: "internal/server/zkcontroller", ours: rings123("internal/server/quorum", "internal/server/controller", "internal/zkclient"), libs: []string{kmsg}},
 	{dir: "internal/server/hosting", ours: rings123("internal/server/repair", "internal/server/logdirs", "internal/server/fetcher"), libs: []string{kmsg}},
 	{
 		dir: "internal/server/broker", libs: []string{"*"},

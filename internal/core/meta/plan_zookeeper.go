@@ -20,7 +20,7 @@ const (
 
 // Restarted reports whether a replica's broker has registered again since the partition last changed. Such a
 // broker may have lost the end of its log.
-type Restarted func(t *Topic, index int32, replica NodeID) bool
+type Restarted func(index int32, replica NodeID) bool
 
 // Reconcile plans the changes that make a topic's leaders and ISRs agree with the registered brokers.
 // restarted may be nil.
@@ -30,7 +30,7 @@ func (p *Planner) Reconcile(t *Topic, restarted Restarted) [][]byte {
 		var suspects []NodeID
 		settled := slices.Contains(part.ISR, part.Leader) && !part.Reassigning()
 		for _, id := range part.Replicas {
-			if restarted != nil && restarted(t, int32(n), id) {
+			if restarted != nil && restarted(int32(n), id) {
 				suspects = append(suspects, id)
 			}
 		}

@@ -10,6 +10,10 @@ import (
 )
 
 func (c *Controller) updateFeatures(r *request, q *kmsg.UpdateFeaturesRequest) {
+	if c.cfg.ZooKeeper {
+		r.reply(Refuse(q, kerr.InvalidRequest, "ZooKeeper mode has no features to update; migrate to KRaft first."))
+		return
+	}
 	in := make([]meta.FeatureUpdate, len(q.FeatureUpdates))
 	for i, u := range q.FeatureUpdates {
 		in[i] = meta.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Kind: u.UpgradeType}
