@@ -10,5 +10,6 @@ import (
 func zkCli(env *cli.Env, args []string) int {
 	return zkcli.Main(zkcli.Streams{
 		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(),
+		JVMFlags: env.Getenv("CLIENT_JVMFLAGS") + " " + env.Getenv("JVMFLAGS"),
 	}, args)
 }

@@ -10,21 +10,24 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/zkauth"
 )
 
-// Security says how connections are protected. The zero value is plaintext without SASL.
-type Security struct {
-	TLS  func(host string) *tls.Config
-	SASL func(host string) SASLExchange
-}
+var (
+	errTLS         = errors.New("TLS handshake failed")
+	errSASLFailed  = fmt.Errorf("SASL %w", errAuthFailed)
+	errCredentials = errors.New("no SASL credentials")
+)
 
-// SASLExchange is the client's side of one SASL authentication. The first challenge is nil.
-type SASLExchange interface {
-	Step(challenge []byte) (response []byte, done bool, err error)
+// SecurityCause returns the TLS or SASL failure behind a request's error, or nil if there is none.
+func SecurityCause(err error) error {
+	e, ok := errors.AsType[*Error](err)
+	if ok && (errors.Is(e, errTLS) || errors.Is(e, errCredentials) || errors.Is(e, errSASLFailed)) {
+		return e.Cause
+	}
+	return nil
 }
-
-// ErrTLS marks connection failures that are due to TLS, or to its use on one side only.
-var ErrTLS = errors.New("TLS handshake failed")
 
 // handshake sets up TLS, creates or resumes the session, and authenticates.
 func (s *Session) handshake(ctx context.Context, socket net.Conn, addr string) (*conn, State, error) {
@@ -33,14 +36,14 @@ func (s *Session) handshake(ctx context.Context, socket net.Conn, addr string) (
 	if security.TLS != nil {
 		secure := tls.Client(socket, security.TLS(host))
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return nil, 0, fmt.Errorf("%w: %w", ErrTLS, err)
+			return nil, 0, fmt.Errorf("%w: %w", errTLS, certs.ExplainHandshake(err))
 		}
 		socket = secure
 	}
 	c := &conn{socket: socket, in: bufio.NewReaderSize(socket, 64<<10), wake: make(chan struct{}, 1)}
 	state, err := s.connectSession(c)
 	if err == nil && security.SASL != nil {
-		err = c.authenticate(security.SASL(host))
+		err = c.authenticate(security.SASL(ctx, host))
 	}
 	return c, state, err
 }
@@ -52,6 +55,14 @@ func (s *Session) connectSession(c *conn) (State, error) {
 	}
 	if _, err := c.socket.Write(jute.AppendBuffer(nil, req.Append(nil))); err != nil {
 		return 0, err
+	}
+	switch first, err := c.in.Peek(4); {
+	case certs.LooksLikeTLS(first):
+		return 0, fmt.Errorf("%w: the server requires TLS on this port, but the client does not use it", errTLS)
+	case certs.IsAlert(err): // With TLS 1.3, a client learns only now that its certificate was rejected.
+		return 0, fmt.Errorf("%w: %w", errTLS, certs.ExplainHandshake(err))
+	case err != nil:
+		return 0, fmt.Errorf("no session; the server may lack a quorum or require TLS: %w", err)
 	}
 	b, err := readFrame(c.in)
 	if err != nil {
@@ -75,12 +86,16 @@ func (s *Session) connectSession(c *conn) (State, error) {
 }
 
 // authenticate runs a SASL exchange before any other request is sent.
-func (c *conn) authenticate(exchange SASLExchange) error {
+func (c *conn) authenticate(exchange zkauth.Exchange) error {
 	var challenge jute.Token
 	for {
 		response, done, err := exchange.Step(challenge.Token)
+		if err != nil && challenge.Token == nil {
+			// The KDC may be down for a moment, which must not end the session.
+			return fmt.Errorf("%w: %w", errCredentials, err)
+		}
 		if err != nil {
-			return fmt.Errorf("SASL %w: %w", errAuthFailed, err)
+			return fmt.Errorf("%w: %w", errSASLFailed, err)
 		}
 		if done && len(response) == 0 {
 			return nil
@@ -96,13 +111,13 @@ func (c *conn) authenticate(exchange SASLExchange) error {
 		var h jute.ReplyHeader
 		d := jute.NewDecoder(b, 0)
 		if h.Decode(d); h.Err != jute.OK {
-			return fmt.Errorf("SASL %w: the server rejected the credentials or the mechanism", errAuthFailed)
+			return fmt.Errorf("%w: the server rejected the credentials or the mechanism", errSASLFailed)
 		}
 		if challenge.Decode(d); d.Err() != nil || done {
 			return d.Err()
 		}
 		if challenge.Token == nil {
-			return fmt.Errorf("SASL %w: the server sent no challenge; is SASL enabled there?", errAuthFailed)
+			return fmt.Errorf("%w: the server sent no challenge; is SASL enabled there?", errSASLFailed)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package zkclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -143,7 +144,7 @@ func (s *Session) WaitConnected(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := &Error{Code: s.failureCode(), Cause: ctx.Err()}
+	err := &Error{Code: s.failureCode(), Index: -1, Cause: cmp.Or(s.lastErr, ctx.Err())}
 	if s.lastErr != nil {
 		return fmt.Errorf("%w: %w", err, s.lastErr)
 	}

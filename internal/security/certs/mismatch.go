@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"syscall"
 )
@@ -20,6 +21,12 @@ func LooksLikeTLS(first []byte) bool {
 // MismatchAlert is a fatal TLS alert (unexpected_message). A server sends it before closing a connection on
 // which only one side uses TLS, so that the client can tell this from a server that is shutting down.
 const MismatchAlert = "\x15\x03\x03\x00\x02\x02\x0a"
+
+// IsAlert reports whether err is a TLS alert that the peer sent.
+func IsAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
+}
 
 // ExplainHandshake adds the likely cause to an error of a TLS handshake, on either side.
 func ExplainHandshake(err error) error {

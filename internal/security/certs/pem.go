@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -66,7 +67,7 @@ func (f pemFile) keyPairs(keyPassword string) (pairs []tls.Certificate, err erro
 		if !strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			continue
 		}
-		key, err := parsePEMKey(block, certs[0], keyPassword)
+		key, err := parsePEMKey(block, keyPassword)
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +80,25 @@ func (f pemFile) keyPairs(keyPassword string) (pairs []tls.Certificate, err erro
 	return pairs, nil
 }
 
-func parsePEMKey(block *pem.Block, cert *x509.Certificate, password string) (any, error) {
+// LoadPrivateKey returns the first private key of a PEM file, which need not hold a certificate.
+func LoadPrivateKey(path, password string) (key crypto.PrivateKey, err error) {
+	err = Store{Path: path}.decode(func(f storeFile, _ string) (err error) {
+		blocks, _ := f.(pemFile)
+		for _, block := range blocks {
+			if strings.HasSuffix(block.Type, "PRIVATE KEY") {
+				key, err = parsePEMKey(block, password)
+				return err
+			}
+		}
+		return errNoKey
+	})
+	if err != nil {
+		return nil, fmt.Errorf("PEM file %s: %w", path, err)
+	}
+	return key, nil
+}
+
+func parsePEMKey(block *pem.Block, password string) (any, error) {
 	legacy := block.Headers["DEK-Info"] != ""
 	switch {
 	case !legacy && block.Type != "ENCRYPTED PRIVATE KEY":
@@ -87,7 +106,7 @@ func parsePEMKey(block *pem.Block, cert *x509.Certificate, password string) (any
 	case password == "":
 		return nil, errors.New("the private key is encrypted, but no key password is configured")
 	case !legacy:
-		return decryptPKCS8(block.Bytes, cert, password)
+		return decryptPKCS8(block.Bytes, password)
 	}
 	der, err := x509.DecryptPEMBlock(block, []byte(password)) //nolint:staticcheck // OpenSSL 1 wrote these
 	if err == nil {

@@ -1,8 +1,10 @@
 package certs
 
 import (
+	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/pbkdf2"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/asn1"
@@ -15,7 +17,13 @@ import (
 
 // decryptPKCS8 decrypts an ENCRYPTED PRIVATE KEY block. go-pkcs12 implements the schemes that Java accepts
 // (PBES2 with AES, and the PKCS #12 ones), but only for a key inside a PKCS #12 file, so this builds one.
-func decryptPKCS8(encrypted []byte, cert *x509.Certificate, password string) (any, error) {
+func decryptPKCS8(encrypted []byte, password string) (any, error) {
+	// The library also wants a certificate in the file, but any will do.
+	signer, template := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), &x509.Certificate{}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer)
+	if err != nil {
+		return nil, err
+	}
 	file, err := wrapInPKCS12(encrypted, cert, password)
 	if err != nil {
 		return nil, err
@@ -33,7 +41,7 @@ func decryptPKCS8(encrypted []byte, cert *x509.Certificate, password string) (an
 
 // wrapInPKCS12 encodes a PFX (RFC 7292) with the PBMAC1 checksum (RFC 9579) that the library insists on. The
 // result never leaves memory, so that checksum protects nothing and its parameters do not matter.
-func wrapInPKCS12(encryptedKey []byte, cert *x509.Certificate, password string) ([]byte, error) {
+func wrapInPKCS12(encryptedKey, cert []byte, password string) ([]byte, error) {
 	salt := make([]byte, 16)
 	macKey, err := pbkdf2.Key(sha256.New, password, salt, 1, sha256.Size)
 	type sequence = []any
@@ -54,7 +62,7 @@ func wrapInPKCS12(encryptedKey []byte, cert *x509.Certificate, password string) 
 		pbmac1                = sequence{oid(1, 5, 14), sequence{kdf, hmacSHA256}}
 	)
 	bags := encode(sequence{
-		typed(keyBag, encryptedKey), typed(certBag, encode(typed(x509Certificate, encode(cert.Raw)))),
+		typed(keyBag, encryptedKey), typed(certBag, encode(typed(x509Certificate, encode(cert)))),
 	})
 	content := encode(sequence{typed(data, encode(bags))})
 	mac := hmac.New(sha256.New, macKey)

@@ -184,6 +184,21 @@ func (p *Provider) Leaf() *x509.Certificate {
 	return nil
 }
 
+// Trusts checks that the certificates of other lead to p's trust store. It does not look at host names.
+func (p *Provider) Trusts(other *Provider) error {
+	pairs := other.current.Load().pairs
+	for i := range pairs {
+		chain, err := parseCertificates(pairs[i].Certificate)
+		if err == nil {
+			_, err = verifyChain(chain, p.current.Load().roots, x509.ExtKeyUsageAny, time.Now())
+		}
+		if err != nil {
+			return fmt.Errorf("certificate %s: %w", SubjectName(pairs[i].Leaf), err)
+		}
+	}
+	return nil
+}
+
 // ServerConfig returns a listener's configuration, which follows reloads and updates.
 func (p *Provider) ServerConfig() *tls.Config {
 	return &tls.Config{

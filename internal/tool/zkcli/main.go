@@ -18,8 +18,7 @@ type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
 	Version  string // what the command `version` prints
-	// Configure reads the file of -client-configuration into the session's configuration; nil knows none.
-	Configure func(file string, cfg *zkclient.Config) error
+	JVMFlags string // their -D properties configure TLS and SASL
 }
 
 // defaultTimeout is the session's when none is asked for.
@@ -47,7 +46,7 @@ func parseFlags(args []string) (f flags, err error) {
 		switch arg := args[i]; {
 		case arg == "-server":
 			f.server, err = value()
-		case arg == "-client-configuration":
+		case arg == "-client-configuration" || arg == "-zk-tls-config-file":
 			f.configuration, err = value()
 		case arg == "-timeout":
 			var text string
@@ -90,11 +89,9 @@ func Main(io Streams, args []string) int {
 		return 0
 	}
 	s.cfg = zkclient.Config{SessionTimeout: f.timeout, ReadOnly: f.readOnly, OnEvent: s.onEvent}
-	if f.configuration != "" && io.Configure != nil {
-		if err := io.Configure(f.configuration, &s.cfg); err != nil {
-			fmt.Fprintln(io.Err, err)
-			return exitConfiguration
-		}
+	if s.cfg.Security, err = zkclient.LoadToolSecurity(io.JVMFlags, f.configuration); err != nil {
+		fmt.Fprintln(io.Err, err)
+		return exitConfiguration
 	}
 	tty := newTerminal(io.In, f.command)
 	if tty != nil {

@@ -67,7 +67,9 @@ func (s *shell) connect(host string) {
 func (s *shell) waitConnected(limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
 	defer cancel()
-	return s.session.WaitConnected(ctx) == nil
+	err := s.session.WaitConnected(ctx)
+	s.reportSecurityCause(err)
+	return err == nil
 }
 
 // line runs a line of the interactive shell.
@@ -105,6 +107,14 @@ func (s *shell) run(w []string) {
 		fmt.Fprintf(s.err, "Command not found: Command not found %s\n", w[0])
 	default:
 		fmt.Fprintln(s.err, wrapped(err))
+		s.reportSecurityCause(err)
+	}
+}
+
+// reportSecurityCause explains a connection loss that is due to TLS or SASL.
+func (s *shell) reportSecurityCause(err error) {
+	if cause := zkclient.SecurityCause(err); cause != nil {
+		fmt.Fprintln(s.err, cause)
 	}
 }
 
@@ -122,7 +132,10 @@ func (s *shell) dispatch(w []string) error {
 	}
 	if s.session == nil || !s.session.State().Alive() {
 		fmt.Fprintln(s.out, "Not connected")
-		return nil
+		if s.session == nil {
+			return nil
+		}
+		return zkclient.SecurityCause(s.session.WaitConnected(s.ctx))
 	}
 	if c.run == nil {
 		return nil

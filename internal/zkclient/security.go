@@ -1,0 +1,128 @@
+package zkclient
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"maps"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/security/kerberos"
+	"github.com/kalda/kalda/internal/security/secretfile"
+	"github.com/kalda/kalda/internal/security/zkauth"
+)
+
+// Security says how connections are protected. The zero value is plaintext without SASL.
+type Security struct {
+	TLS  func(host string) *tls.Config
+	SASL func(ctx context.Context, host string) zkauth.Exchange
+
+	hasCertificate bool
+}
+
+// Authenticates reports whether the client has a sasl or x509 identity, which zookeeper.set.acl needs.
+func (s Security) Authenticates() bool { return s.SASL != nil || s.hasCertificate }
+
+// kafkaSpellings maps Kafka's names for the TLS settings (KIP-515) to ZooKeeper's.
+var kafkaSpellings = map[string]string{
+	"ssl.client.enable": "client.secure", "ssl.crl.enable": "ssl.crl", "ssl.ocsp.enable": "ssl.ocsp",
+	"ssl.cipher.suites": "ssl.ciphersuites", "ssl.enabled.protocols": "ssl.enabledProtocols",
+	"ssl.keystore.location": "ssl.keyStore.location", "ssl.truststore.location": "ssl.trustStore.location",
+	"ssl.keystore.password": "ssl.keyStore.password", "ssl.truststore.password": "ssl.trustStore.password",
+	"ssl.keystore.type": "ssl.keyStore.type", "ssl.truststore.type": "ssl.trustStore.type",
+}
+
+// LoadSecurity configures TLS and SASL from Java system properties, which may name a JAAS file, and from
+// settings that override them. Keys start with "zookeeper." and may have Kafka's or ZooKeeper's spelling.
+func LoadSecurity(systemProperties, settings map[string]string, log *slog.Logger) (s Security, err error) {
+	p := map[string]string{}
+	maps.Copy(p, systemProperties)
+	for key, value := range settings {
+		p[key] = strings.TrimSpace(value)
+	}
+	for kafka, zooKeeper := range kafkaSpellings {
+		if value, ok := p["zookeeper."+kafka]; ok {
+			p["zookeeper."+zooKeeper] = value
+		}
+	}
+	switch secure := p["zookeeper.client.secure"]; strings.ToLower(secure) {
+	case "", "false":
+	case "true":
+		err = s.loadTLS(p, log)
+	default:
+		err = fmt.Errorf("zookeeper.client.secure or zookeeper.ssl.client.enable is %q, not true or false", secure)
+	}
+	if err == nil && !strings.EqualFold(p["zookeeper.sasl.client"], "false") {
+		err = s.loadSASL(p)
+	}
+	return s, err
+}
+
+// LoadToolSecurity is LoadSecurity for a tool's JVM flags and its optional properties file.
+func LoadToolSecurity(jvmFlags, path string) (Security, error) {
+	var settings map[string]string
+	if path != "" {
+		data, err := secretfile.Read(path)
+		if err != nil {
+			return Security{}, err
+		}
+		if settings, err = textfile.Properties(data); err != nil {
+			return Security{}, textfile.InFile(path, err)
+		}
+	}
+	return LoadSecurity(jaas.SystemProperties(jvmFlags), settings, nil)
+}
+
+func (s *Security) loadTLS(p map[string]string, log *slog.Logger) error {
+	options, err := zkauth.TLSOptions("zookeeper.ssl.", func(key string) string { return p[key] })
+	if err != nil {
+		return err
+	}
+	if algorithm, ok := p["zookeeper.ssl.endpoint.identification.algorithm"]; ok {
+		options.SkipHostnameVerification = algorithm == ""
+	}
+	if path := p["javax.net.ssl.trustStore"]; options.TrustStore.IsZero() && path != "" {
+		options.TrustStore = certs.Store{Path: path, Password: p["javax.net.ssl.trustStorePassword"]}
+	}
+	options.Log = log
+	provider, err := certs.New(options)
+	if err != nil {
+		return fmt.Errorf("zookeeper.ssl.*: %w", err)
+	}
+	s.TLS, s.hasCertificate = provider.ClientConfig, !options.KeyStore.IsZero()
+	return nil
+}
+
+func (s *Security) loadSASL(p map[string]string) error {
+	file, err := jaas.FromProperties(p)
+	named := p["zookeeper.sasl.clientconfig"]
+	section := cmp.Or(named, "Client")
+	if err != nil || file[section] == nil && named == "" {
+		return err
+	}
+	client, err := zkauth.NewClient(file[section], p[kerberos.ConfigProperty])
+	if err != nil {
+		return fmt.Errorf("JAAS section %s: %w", section, err)
+	}
+	s.SASL = func(ctx context.Context, host string) zkauth.Exchange {
+		return client.Start(zkauth.ClientService(), func() kerberos.Name { return serverPrincipal(ctx, p, host) })
+	}
+	return nil
+}
+
+func serverPrincipal(ctx context.Context, p map[string]string, host string) kerberos.Name {
+	name := kerberos.ParseName(p["zookeeper.server.principal"])
+	if name.Primary == "" {
+		name.Primary, name.Host = cmp.Or(p["zookeeper.sasl.client.username"], "zookeeper"), host
+		if !strings.EqualFold(p["zookeeper.sasl.client.canonicalize.hostname"], "false") {
+			name.Host = zkauth.CanonicalHost(ctx, host)
+		}
+	}
+	name.Realm = cmp.Or(name.Realm, p["zookeeper.server.realm"])
+	return name
+}
