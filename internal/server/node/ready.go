@@ -1,6 +1,10 @@
 package node
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/kalda/kalda/internal/core/meta"
+)
 
 // Ready returns nil if the node does its full share of the cluster's work, and the reason otherwise. In a
 // rolling restart the next node may be stopped once the previous one is ready.
@@ -12,4 +16,13 @@ func (n *Node) Ready() error {
 		return err
 	}
 	return n.broker.Ready()
+}
+
+// IsActiveController reports whether this node is the cluster's active controller.
+func (n *Node) IsActiveController() bool { return n.source.isActiveController() }
+
+// SeesBroker reports whether this broker lists another in its replies to clients.
+func (n *Node) SeesBroker(id int32) bool {
+	b := n.broker.Image().Broker(meta.NodeID(id))
+	return b != nil && !b.Fenced
 }

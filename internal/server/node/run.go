@@ -59,12 +59,16 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.close(ctx)
 }
 
-// abort closes what a failed start has left.
-func (n *Node) abort() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = n.close(ctx) // The start's own error is the one to report.
+// Close closes the node without handing its leaderships over or waiting for its clients.
+func (n *Node) Close() error {
+	n.unready.Store(new("stopping"))
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return n.close(ctx)
 }
+
+// abort closes what a failed start has left. The start's own error is the one to report.
+func (n *Node) abort() { _ = n.Close() }
 
 // close ends the parts that exist, in the reverse order of their start.
 func (n *Node) close(ctx context.Context) (err error) {

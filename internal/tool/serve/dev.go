@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -9,12 +10,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/localcluster"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/node"
 )
 
 // MaxDevNodes is the largest cluster that Dev runs.
-const MaxDevNodes = 9
+const MaxDevNodes = localcluster.MaxNodes
 
 // Dev runs as many Kafka nodes as ZooKeeper servers in this process, and returns the exit code. The
 // overrides apply to every Kafka node.
@@ -23,14 +25,14 @@ func Dev(nodes int, overrides []string) int {
 	if nodes == 1 {
 		return p.runPair(nil, overrides)
 	}
-	c := devCluster{dir: "data-cluster", overrides: overrides}
+	c := localcluster.Folder{Dir: "data-cluster"}
 	for i := range nodes {
-		c.ports = append(c.ports, devPorts{
-			broker: 9092 + 100*i, controller: 9093 + 100*i, http: 9404 + i,
-			zkClient: 2181 + i, zkQuorum: 2888 + i, zkElection: 3888 + i, zkAdmin: 8080 + i,
+		c.Ports = append(c.Ports, localcluster.Ports{
+			Broker: 9092 + 100*i, Controller: 9093 + 100*i, HTTP: 9404 + i,
+			ZKClient: 2181 + i, ZKQuorum: 2888 + i, ZKElection: 3888 + i, ZKAdmin: 8080 + i,
 		})
 	}
-	return p.runCluster(&c)
+	return p.runCluster(&c, overrides)
 }
 
 // runPair runs one node and one standalone ZooKeeper server, both with their built-in configuration.
@@ -43,9 +45,9 @@ func (p *process) runPair(zkArgs, overrides []string) int {
 	return p.runKafka("", overrides, p.zooKeeperStarter(cfg, zooKeeperLog(p.out, warnings)))
 }
 
-func (p *process) runCluster(c *devCluster) int {
+func (p *process) runCluster(c *localcluster.Folder, overrides []string) int {
 	log := obs.NewLogs(p.out, slog.LevelInfo).Named("dev")
-	starters, err := p.clusterStarters(c, log)
+	starters, err := p.clusterStarters(c, overrides, log)
 	if err != nil {
 		fmt.Fprintln(p.errs, err)
 		return 1
@@ -53,27 +55,38 @@ func (p *process) runCluster(c *devCluster) int {
 	return p.run(log, starters...)
 }
 
-func (p *process) clusterStarters(c *devCluster, log *slog.Logger) ([]starter, error) {
-	if err := c.open(); err != nil {
+func (p *process) clusterStarters(
+	c *localcluster.Folder, overrides []string, log *slog.Logger,
+) ([]starter, error) {
+	if err := c.Open(); err != nil {
+		if size, ok := errors.AsType[*localcluster.SizeError](err); ok {
+			err = fmt.Errorf("%w; use --nodes %s, or run in another folder", err, size.Nodes)
+		}
 		return nil, err
 	}
+	// All nodes stop together, so there is nobody to hand leaderships to.
+	overrides = append([]string{"controlled.shutdown.enable=false"}, overrides...)
 	var starters []starter
 	var memoryShare int64
 	var brokerAddrs, zkAddrs []string
-	for id := 1; id <= len(c.ports); id++ {
-		kafka, warnings, err := c.prepareKafka(id)
+	for id := 1; id <= len(c.Ports); id++ {
+		kafka, warnings, err := c.PrepareKafka(id, overrides)
 		if err != nil {
 			return nil, err
 		}
 		logWarnings(log, warnings)
 		if id == 1 {
-			memoryShare = limitMemory(kafka, log) / int64(len(c.ports))
+			memoryShare = limitMemory(kafka, log) / int64(len(c.Ports))
 		}
-		zoo, warnings, err := c.prepareZooKeeper(id, p.getenv)
+		zooFile, err := c.PrepareZooKeeper(id, nil)
 		if err != nil {
 			return nil, err
 		}
-		logs := kafkaLogs(prefixWriter{p.out, fmt.Sprintf("kafka-%d", id)}, kafka)
+		zoo, warnings, err := LoadZooKeeper([]string{zooFile}, p.getenv)
+		if err != nil {
+			return nil, err
+		}
+		logs := obs.NewLogs(prefixWriter{p.out, fmt.Sprintf("kafka-%d", id)}, kafka.LogLevel())
 		zooLog := zooKeeperLog(prefixWriter{p.out, fmt.Sprintf("zookeeper-%d", id)}, warnings)
 		starters = append(starters,
 			p.kafkaStarter(node.Options{Config: kafka, Logs: logs, MemoryLimit: memoryShare}),
@@ -87,7 +100,7 @@ func (p *process) clusterStarters(c *devCluster, log *slog.Logger) ([]starter, e
 	first, _, _ := strings.Cut(brokers, ",")
 	p.banner = fmt.Sprintf("\nKalda is running %d nodes. Data and configuration are in %s.\n"+
 		"Kafka listens on %s.\nZooKeeper listens on %s.\n%s",
-		len(c.ports), c.dir, brokers, strings.Join(zkAddrs, ","), kafkaExamples(first))
+		len(c.Ports), c.Dir, brokers, strings.Join(zkAddrs, ","), kafkaExamples(first))
 	return starters, nil
 }
 

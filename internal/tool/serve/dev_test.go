@@ -14,11 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/localcluster"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 )
 
-func freePorts(t *testing.T, nodes int) []devPorts {
+func freePorts(t *testing.T, nodes int) []localcluster.Ports {
 	var held []net.Listener
 	free := func() int {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -26,9 +27,12 @@ func freePorts(t *testing.T, nodes int) []devPorts {
 		held = append(held, l)
 		return l.Addr().(*net.TCPAddr).Port
 	}
-	ports := make([]devPorts, nodes)
+	ports := make([]localcluster.Ports, nodes)
 	for i := range ports {
-		ports[i] = devPorts{free(), free(), free(), free(), free(), free(), free()}
+		ports[i] = localcluster.Ports{
+			Broker: free(), Controller: free(), HTTP: free(),
+			ZKClient: free(), ZKQuorum: free(), ZKElection: free(), ZKAdmin: free(),
+		}
 	}
 	for _, l := range held {
 		check(t, l.Close())
@@ -40,8 +44,8 @@ func freePorts(t *testing.T, nodes int) []devPorts {
 // is changed on disk, and kafka-replica-verification finds it.
 func TestDev_Cluster(t *testing.T) {
 	t.Chdir(t.TempDir())
-	c := &devCluster{dir: "cluster", ports: freePorts(t, 3)}
-	addr := fmt.Sprintf("127.0.0.1:%d", c.ports[0].broker)
+	c := &localcluster.Folder{Dir: "cluster", Ports: freePorts(t, 3)}
+	addr := fmt.Sprintf("127.0.0.1:%d", c.Ports[0].Broker)
 	verify := func(wantCode int, want string) {
 		var out lockedBuffer
 		env := &cli.Env{Out: &out, Err: &out, Getenv: os.Getenv}
@@ -51,7 +55,7 @@ func TestDev_Cluster(t *testing.T) {
 		}
 	}
 	for run := 1; run <= 2; run++ {
-		whileServing(t, func(p *process) int { return p.runCluster(c) }, func(string) {
+		whileServing(t, func(p *process) int { return p.runCluster(c, nil) }, func(string) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(),
@@ -60,7 +64,7 @@ func TestDev_Cluster(t *testing.T) {
 			defer client.Close()
 			check(t, client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr())
 			verify(0, fmt.Sprintf("max lag is 0 for partition t-0 at offset %d", run))
-			for i := 0; !strings.Contains(srvr(t, strconv.Itoa(c.ports[i%3].zkClient)), "Mode: leader"); i++ {
+			for i := 0; !strings.Contains(srvr(t, strconv.Itoa(c.Ports[i%3].ZKClient)), "Mode: leader"); i++ {
 				check(t, ctx.Err())
 				time.Sleep(10 * time.Millisecond)
 			}
@@ -70,8 +74,8 @@ func TestDev_Cluster(t *testing.T) {
 			}
 		})
 	}
-	c.ports = c.ports[:2]
-	if err := c.open(); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
+	c.Ports = c.Ports[:2]
+	if _, err := new(process).clusterStarters(c, nil, nil); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
 		t.Errorf("with another size: %v", err)
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +26,7 @@ func (p *process) runKafka(file string, overrides []string, others ...starter) i
 		fmt.Fprintln(p.errs, err)
 		return 1
 	}
-	logs := kafkaLogs(p.out, cfg)
+	logs := obs.NewLogs(p.out, cfg.LogLevel())
 	log := logs.Named("node")
 	logWarnings(log, warnings)
 	start := p.kafkaStarter(node.Options{Config: cfg, Logs: logs, MemoryLimit: limitMemory(cfg, log)})
@@ -40,14 +38,6 @@ func loadKafka(file string, overrides []string) (*config.Server, config.Warnings
 		return config.Load(file, overrides)
 	}
 	return config.Embedded("data", overrides)
-}
-
-func kafkaLogs(out io.Writer, cfg *config.Server) *obs.Logs {
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(cfg.String("kalda.log.level"))); err != nil {
-		level = slog.LevelDebug - 4 // TRACE is the one valid name that slog does not know
-	}
-	return obs.NewLogs(out, level)
 }
 
 func (p *process) kafkaStarter(o node.Options) starter {

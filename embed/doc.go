@@ -1,0 +1,24 @@
+// Package embed runs Kalda's Kafka and ZooKeeper servers inside a Go program, on free loopback ports.
+// They are the real servers, so any client library works with them. In a test:
+//
+//	kafka := embed.Kafka(t)                   // one node; it ends with the test
+//	kafka := embed.Kafka(t, embed.Nodes(3))   // a cluster
+//	zoo := embed.ZooKeeper(t, embed.Nodes(3)) // an ensemble
+//
+// Give [Cluster.Addrs] to the client. [Cluster.Stop], [Cluster.Kill] and [Cluster.Start] act on single nodes,
+// to test how an application handles failover. Outside a test use [StartKafka] or [StartZooKeeper].
+//
+// The package changes nothing process-wide: no signal handler, garbage collector setting, flag or default
+// logger. Any number of clusters can run side by side. Import it under another name in a file that also
+// uses the standard library's embed.
+//
+// # Defaults
+//
+// The servers have Apache's defaults, with these exceptions. [Set] changes them.
+//
+// Kafka topics have as many replicas as there are nodes, up to three, and min.insync.replicas is 2 in a
+// cluster. Internal topics have 3 partitions, and a group's first rebalance is not delayed.
+//
+// ZooKeeper has a tickTime of 200 ms and accepts session timeouts from 400 ms to an hour. It allows all
+// four-letter words and any number of connections, and runs no AdminServer.
+package embed

@@ -1,0 +1,74 @@
+package embed
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/kalda/kalda/internal/localcluster"
+)
+
+// Option configures a cluster.
+type Option func(*options)
+
+type options struct {
+	nodes    int
+	dir      string
+	settings []string // "key=value"
+	log      io.Writer
+}
+
+// Nodes sets the number of nodes, from 1 (the default) to 9. Their ids begin at 1. Every node votes, so a
+// majority must run for the cluster to work.
+func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
+
+// Dir keeps the data in a folder that outlives the cluster. A later cluster of the same size finds it there,
+// but listens on other ports. By default the data is in a temporary folder that Close removes.
+func Dir(path string) Option { return func(o *options) { o.dir = path } }
+
+// Set sets a key of server.properties or zoo.cfg on every node. The keys for ids, addresses and folders are
+// not allowed. Setting zookeeper.connect runs Kafka in ZooKeeper mode instead of KRaft.
+func Set(key, value string) Option {
+	return func(o *options) { o.settings = append(o.settings, key+"="+value) }
+}
+
+// Log sends the servers' logs to w, one line for each write. By default a test that fails shows their end,
+// and they are discarded otherwise.
+func Log(w io.Writer) Option { return func(o *options) { o.log = w } }
+
+func newOptions(list []Option) (options, error) {
+	o := options{nodes: 1}
+	for _, apply := range list {
+		apply(&o)
+	}
+	if o.nodes < 1 || o.nodes > localcluster.MaxNodes {
+		return o, fmt.Errorf("%d nodes: a cluster has 1 to %d", o.nodes, localcluster.MaxNodes)
+	}
+	for _, setting := range o.settings {
+		if key, _, _ := strings.Cut(setting, "="); isPerNodeKey(strings.TrimSpace(key)) {
+			return o, fmt.Errorf("%s cannot be set: each node gets its own id, addresses and folder", key)
+		}
+	}
+	return o, nil
+}
+
+func isPerNodeKey(key string) bool {
+	switch key {
+	case "node.id", "broker.id", "process.roles", "listeners", "advertised.listeners",
+		"controller.quorum.voters",
+		"log.dir", "log.dirs", "metadata.log.dir", "dataDir", "dataLogDir", "clientPort", "clientPortAddress":
+		return true
+	}
+	id, isServer := strings.CutPrefix(key, "server.")
+	return isServer && strings.Trim(id, "0123456789") == ""
+}
+
+// setting returns the last value that was set for a key.
+func (o *options) setting(key string) (value string) {
+	for _, setting := range o.settings {
+		if v, ok := strings.CutPrefix(setting, key+"="); ok {
+			value = v
+		}
+	}
+	return value
+}
