@@ -1,7 +1,7 @@
 # Kalda: every command a developer needs. `make check` is what CI runs.
 GO   ?= go
 LINT := $(GO) tool -modfile=tools/go.mod golangci-lint
-RACE := ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/...
+RACE := ./embed ./recipes ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/...
 T    ?= 60s
 SEED ?=
 RUNS ?= 200
@@ -77,6 +77,13 @@ linear: build ## 1, 3 and 5 ZooKeeper servers under faults, their clients' histo
 
 compat-zab: build ## ensembles mixed with Apache ZooKeeper 3.9.5, and Kafka 3.9.2 on ours (needs java and mvn); SHORT=1: a minute
 	$(ZAB) -run '$(if $(SHORT),Mixed_Rolling,Mixed|Kafka)'
+
+.PHONY: compat-recipes embed-leaks
+compat-recipes: build ## package recipes on Kalda's ensemble and Apache's, and beside Curator (needs a JDK and mvn); SHORT=1: Apache's
+	$(ZAB) -run 'Recipes$(if $(SHORT),/apache)'
+
+embed-leaks: ## 500 starts and stops of each embedded server leave no goroutine, descriptor or file
+	$(GO) test -count=1 -timeout 30m -run NoLeaks ./embed -starts 500
 
 bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-side.sh
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./...

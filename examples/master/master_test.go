@@ -3,10 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,32 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/config/zoocfg"
-	"github.com/kalda/kalda/internal/server/ensemble"
+	"github.com/kalda/kalda/embed"
+	"github.com/kalda/kalda/recipes"
 )
-
-func startZooKeeper(t *testing.T) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "zoo.cfg")
-	text := "tickTime=100\nmaxSessionTimeout=60000\nclientPort=0\nclientPortAddress=127.0.0.1\ndataDir=" + t.TempDir() + "\n"
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	z, _, err := zoocfg.Load(file, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := ensemble.Start(t.Context(), ensemble.Options{Config: z, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := s.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return s.Addr().String()
-}
 
 // process is a master whose network can be cut, which is what its death looks like from outside.
 type process struct {
@@ -58,8 +32,9 @@ type process struct {
 func start(t *testing.T, server, name string, timeout time.Duration) *process {
 	p := &process{t: t, heard: make(chan string, 100), answered: make(chan struct{}, 100), done: make(chan struct{})}
 	p.master = &master{
-		servers: []string{server}, path: "/masters", name: name, timeout: timeout,
-		tell: func(text string) { p.heard <- text }, dial: p.connect,
+		zookeeper: recipes.Config{Servers: []string{server}, SessionTimeout: timeout, Dial: p.connect},
+		path:      "/masters", name: name,
+		report: func(text string) { p.heard <- text },
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	p.stop = stop
@@ -74,13 +49,13 @@ func start(t *testing.T, server, name string, timeout time.Duration) *process {
 	return p
 }
 
-func (p *process) connect(network, address string, timeout time.Duration) (net.Conn, error) {
+func (p *process) connect(ctx context.Context, network, address string) (net.Conn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cut {
 		return nil, errors.New("no network")
 	}
-	conn, err := net.DialTimeout(network, address, timeout)
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	p.conns = append(p.conns, conn)
 	return reportingConn{conn, sync.OnceFunc(func() { p.answered <- struct{}{} })}, err
 }
@@ -131,7 +106,7 @@ func (p *process) hears(start string) string {
 }
 
 func TestMasters(t *testing.T) {
-	server := startZooKeeper(t)
+	server := embed.ZooKeeper(t).Addr()
 	one := start(t, server, "one", 2*time.Second)
 	place := strings.TrimPrefix(one.hears("one registers as "), "one registers as ")
 	one.hears("one leads")
@@ -172,12 +147,12 @@ func TestMaster_WaitsForZooKeeper(t *testing.T) {
 		var tries atomic.Int32
 		var heard []string
 		m := &master{
-			servers: []string{"127.0.0.1:2181"}, path: "/masters", name: "one", timeout: 10 * time.Second,
-			tell: func(text string) { heard = append(heard, text) },
-			dial: func(string, string, time.Duration) (net.Conn, error) {
+			path: "/masters", name: "one",
+			report: func(text string) { heard = append(heard, text) },
+			zookeeper: recipes.Config{Servers: []string{"127.0.0.1:2181"}, Dial: func(context.Context, string, string) (net.Conn, error) {
 				tries.Add(1)
 				return nil, errors.New("nobody listens")
-			},
+			}},
 		}
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()

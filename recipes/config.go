@@ -1,0 +1,50 @@
+package recipes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// SetConfig stores data in the persistent znode at path. The last write wins, and a write whose reply is lost
+// is repeated. If ctx ends meanwhile, the error matches [ErrUnknownOutcome].
+func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error {
+	data = bytes.Clone(data)
+	attempted := false
+	err := c.run(ctx, operation{name: "set configuration", path: path, data: data}, func(s *session) error {
+		attempted = true
+		return s.do(ctx, func() error {
+			for {
+				if _, err := s.conn.Set(path, data, -1); !errors.Is(err, zk.ErrNoNode) {
+					return err
+				}
+				if _, err := s.create(path, data, zk.FlagPersistent); !errors.Is(err, zk.ErrNodeExists) {
+					return err
+				}
+			}
+		})
+	})
+	if attempted {
+		return markUnknown(err)
+	}
+	return err
+}
+
+// WatchConfig yields the data of the znode at path, now and after each change. The value is nil exactly when
+// the znode does not exist. A slow reader skips to the latest. The sequence ends with an error when ctx ends.
+// Do not modify what it yields.
+func (c *Client) WatchConfig(ctx context.Context, path string) iter.Seq2[[]byte, error] {
+	op := operation{name: "watch configuration", path: path}
+	return observe(ctx, c, op, func(s *session) (data []byte, w watch, err error) {
+		if w, err = s.watchOrCreation(ctx, path, watchData); err == nil {
+			data, err = s.data(ctx, path)
+		}
+		if err != nil {
+			return nil, w, ignore(err, zk.ErrNoNode)
+		}
+		return append([]byte{}, data...), w, nil
+	})
+}

@@ -1,0 +1,29 @@
+// Package recipes coordinates processes through ZooKeeper: Kalda's, or Apache's from version 3.5.
+// It is built on github.com/go-zookeeper/zk. [Connect] returns a [Client], whose methods are the recipes:
+//
+//   - Lock: [Client.Lock], [Client.TryLock]
+//   - Read-write lock: [Client.ReadLock], [Client.WriteLock]
+//   - Leader election: [Client.Campaign], [Client.WatchLeader]
+//   - Barrier: [Client.Barrier]
+//   - Queue: [Client.Put], [Client.Take]
+//   - Group membership and service naming: [Client.Join], [Client.Members], [Client.WatchMembers]
+//   - Watched configuration: [Client.SetConfig], [Client.WatchConfig]
+//
+// Give each lock, election, barrier, queue and group a path of its own, and put nothing else below it.
+// Missing parents are created. A path has at most 512 bytes, and a value at most 1,000,000.
+//
+// # Failures
+//
+// A call waits through lost connections until its context ends. The context bounds only the call: a lock
+// stays held after the context of Lock has ended. A call that fails or is cancelled leaves no ephemeral
+// znode behind, even if the reply to its create was lost.
+//
+// A client that has had no answer for two thirds of the session timeout gives its session up and opens a new
+// one. Its locks, leaderships and claimed queue items end at that moment, before ZooKeeper can give them to
+// another client; see [Lease]. Waiting calls, watches and memberships continue in the new session.
+//
+// # Cost
+//
+// A waiter watches only the contender before it, so a release wakes only those who can proceed. A client
+// sends twelve heartbeats per session timeout. They are writes while it holds a lease, and reads otherwise.
+package recipes

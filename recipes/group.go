@@ -1,0 +1,171 @@
+package recipes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// Member is a member of a group, or the leader of an election.
+type Member struct {
+	Name string // of its znode
+	Data []byte
+}
+
+// Membership keeps a member in its group.
+type Membership struct {
+	op        operation
+	leave     context.CancelFunc
+	nameTaken atomic.Bool
+	done      chan struct{}
+	err       error // set before done is closed
+}
+
+// Join adds a member to the group at path, as the ephemeral znode path/Name. To name a service, use one group
+// for it and each instance's address as its data.
+//
+// The member drops out if its session expires, and joins again by itself. If another session holds the name,
+// as that of a process that has just crashed does, Join waits until it is free.
+func (c *Client) Join(ctx context.Context, path string, member Member) (*Membership, error) {
+	op := operation{name: "join", path: path + "/" + member.Name, data: bytes.Clone(member.Data)}
+	if member.Name == "" || strings.Contains(member.Name, "/") {
+		return nil, op.wrap(errors.New("a member needs a name without a slash"))
+	}
+	wanted, leave := context.WithCancel(context.Background())
+	m := &Membership{op: op, leave: leave, done: make(chan struct{})}
+	joined := make(chan struct{})
+	go func() {
+		defer close(m.done)
+		m.err = ignore(m.maintain(wanted, c, sync.OnceFunc(func() { close(joined) })), context.Canceled)
+	}()
+	select {
+	case <-joined:
+		return m, nil
+	case <-m.done:
+		return nil, m.err
+	case <-ctx.Done():
+		if leave(); m.nameTaken.Load() {
+			return nil, op.wrap(fmt.Errorf("another member has this name: %w", ctx.Err()))
+		}
+		return nil, op.wrap(ctx.Err())
+	}
+}
+
+// Done is closed when the membership has ended for good: after Leave, after the client was closed, or because
+// ZooKeeper refused to let the member join again. Leave then returns the reason.
+func (m *Membership) Done() <-chan struct{} { return m.done }
+
+// Leave removes the member from its group. If ctx ends first, that still completes in the background.
+func (m *Membership) Leave(ctx context.Context) error {
+	m.leave()
+	select {
+	case <-m.done:
+		return m.err
+	case <-ctx.Done():
+		return operation{name: "leave", path: m.op.path}.wrap(ctx.Err())
+	}
+}
+
+// maintain keeps the znode in existence until ctx ends, and then deletes it.
+func (m *Membership) maintain(ctx context.Context, c *Client, onJoined func()) error {
+	// A znode shows only which session owns it, so members of one client that have one name take turns here.
+	for other, taken := c.joined.LoadOrStore(m.op.path, m); taken; other,
+		taken = c.joined.LoadOrStore(m.op.path, m) {
+		m.nameTaken.Store(true)
+		select {
+		case <-other.(*Membership).done:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	defer c.joined.Delete(m.op.path)
+	return c.run(ctx, m.op, func(s *session) error {
+		err := m.register(ctx, s, onJoined)
+		if ctx.Err() == nil {
+			return err
+		}
+		return s.retry(s.ctx, func() error { return s.deleteIfOwned(m.op.path) })
+	})
+}
+
+// register creates the znode whenever it is missing, until ctx or the session ends.
+func (m *Membership) register(ctx context.Context, s *session, onJoined func()) error {
+	for {
+		var owned bool
+		err := s.retry(ctx, func() (err error) {
+			if _, err = s.create(m.op.path, m.op.data, zk.FlagEphemeral); ignore(err, zk.ErrNodeExists) == nil {
+				owned, err = s.owns(m.op.path)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if m.nameTaken.Store(!owned); owned {
+			onJoined()
+		}
+		if err := s.awaitDeletion(ctx, m.op.path); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *session) owns(path string) (bool, error) {
+	exists, stat, err := s.conn.Exists(path)
+	return err == nil && exists && stat.EphemeralOwner == s.conn.SessionID(), err
+}
+
+func (s *session) deleteIfOwned(path string) error {
+	if _, err := s.conn.Sync(path); err != nil { // The reply to its creation may have been lost.
+		return err
+	}
+	if owned, err := s.owns(path); !owned {
+		return err
+	}
+	return ignore(s.conn.Delete(path, -1), zk.ErrNoNode)
+}
+
+// Members returns the members of the group at path, sorted by name. It takes one request for each member.
+func (c *Client) Members(ctx context.Context, path string) (members []Member, err error) {
+	err = c.run(ctx, operation{name: "list members", path: path}, func(s *session) (err error) {
+		if _, err = fetch(ctx, s, func() (string, error) { return s.conn.Sync(path) }); err == nil {
+			members, err = s.readMembers(ctx, path)
+		}
+		return err
+	})
+	return members, err
+}
+
+// WatchMembers yields the members of the group at path, now and whenever one joins or leaves. A slow reader
+// skips to the latest. The sequence ends with an error when ctx ends. Do not modify what it yields.
+func (c *Client) WatchMembers(ctx context.Context, path string) iter.Seq2[[]Member, error] {
+	op := operation{name: "watch members", path: path}
+	return observe(ctx, c, op, func(s *session) (members []Member, w watch, err error) {
+		if w, err = s.watchOrCreation(ctx, path, watchChildren); err == nil {
+			members, err = s.readMembers(ctx, path)
+		}
+		return members, w, err
+	})
+}
+
+func (s *session) readMembers(ctx context.Context, dir string) (members []Member, err error) {
+	names, err := s.children(ctx, dir)
+	slices.Sort(names)
+	for _, name := range names {
+		switch data, err := s.data(ctx, dir+"/"+name); {
+		case err == nil:
+			members = append(members, Member{Name: name, Data: data})
+		case !errors.Is(err, zk.ErrNoNode):
+			return nil, err
+		}
+	}
+	return members, err
+}

@@ -1,0 +1,157 @@
+package recipes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// The znodes below a queue's path.
+const (
+	itemsDir     = "/items"     // persistent sequential znodes that hold the data
+	producersDir = "/producers" // a ticket for each Put in progress
+	consumersDir = "/consumers" // a lock, whose holder alone watches for an item and claims it
+	claimsDir    = "/claims"    // a ticket for each item in progress, labelled with the item's name
+	itemPrefix   = "item-"
+)
+
+// maxQueueItems bounds the listing that every Take reads. Concurrent producers can each exceed it by one.
+const maxQueueItems = 10_000
+
+// Put appends an item to the queue at path. The item is stored once even if the connection is lost meanwhile.
+// After an error it is not stored, unless the error matches [ErrUnknownOutcome].
+func (c *Client) Put(ctx context.Context, path string, data []byte) error {
+	return c.run(ctx, operation{name: "put", path: path, data: data}, func(s *session) error {
+		if err := s.do(ctx, func() error { return s.prepareQueue(path + itemsDir) }); err != nil {
+			return err
+		}
+		// After a lost reply, looking for the item would prove nothing: it may have been consumed. So the
+		// transaction also deletes a ticket, which it can do only once.
+		t, err := s.newTicket(ctx, path+producersDir, "put-", nil)
+		if err != nil {
+			return err
+		}
+		defer t.discard()
+		item := &zk.CreateRequest{
+			Path: path + itemsDir + "/" + itemPrefix, Data: bytes.Clone(data), Acl: c.cfg.ACL, Flags: zk.FlagSequence,
+		}
+		return markUnknown(t.redeem(ctx, item))
+	})
+}
+
+// prepareQueue creates the parent of the items, or checks that it has room for one more.
+func (s *session) prepareQueue(items string) error {
+	exists, stat, err := s.conn.Exists(items)
+	switch {
+	case err != nil:
+		return err
+	case !exists:
+		_, err = s.create(items, nil, zk.FlagPersistent)
+	case stat.NumChildren >= maxQueueItems:
+		return ErrQueueFull
+	}
+	return ignore(err, zk.ErrNodeExists)
+}
+
+// Item is a queue item that a consumer has claimed. If its lease is released or lost, the item returns to its
+// place in the queue, so every item is processed at least once.
+type Item struct {
+	*Lease
+	Data []byte
+
+	path string
+}
+
+// Take waits for the oldest unclaimed item of the queue at path and claims it. Consumers are served in the
+// order of their arrival. Call [Item.Ack] when the item has been processed.
+func (c *Client) Take(ctx context.Context, path string) (*Item, error) {
+	var item *Item
+	err := c.run(ctx, operation{name: "take", path: path}, func(s *session) error {
+		turn, err := s.contend(ctx, contender{operation: operation{path: path + consumersDir}, label: labelLock})
+		if err != nil {
+			return err
+		}
+		defer turn.discard()
+		name, err := s.awaitUnclaimed(ctx, path)
+		if err == nil {
+			item, err = s.claim(ctx, path, name)
+		}
+		return err
+	})
+	return item, err
+}
+
+func (s *session) awaitUnclaimed(ctx context.Context, queue string) (string, error) {
+	for {
+		claims, err := s.watchOrCreation(ctx, queue+claimsDir, watchChildren)
+		if err != nil {
+			return "", err
+		}
+		items, err := s.watchOrCreation(ctx, queue+itemsDir, watchChildren)
+		if err != nil {
+			return "", err
+		}
+		if name, err := s.firstUnclaimed(ctx, queue); name != "" || err != nil {
+			return name, err
+		}
+		if err := s.await(ctx, claims, items.fired); err != nil {
+			return "", err
+		}
+	}
+}
+
+// firstUnclaimed reads the claims before the items. In the other order an item that is acknowledged in
+// between would look unclaimed.
+func (s *session) firstUnclaimed(ctx context.Context, queue string) (string, error) {
+	claims, err := s.children(ctx, queue+claimsDir)
+	if err != nil {
+		return "", err
+	}
+	claimed := map[string]bool{}
+	for _, claim := range claims {
+		prefix, _ := splitSequence(claim)
+		_, number := splitSequence(strings.TrimSuffix(prefix, "-"))
+		claimed[number] = true
+	}
+	items, err := s.sequentialChildren(ctx, queue+itemsDir)
+	for _, name := range items {
+		if _, number := splitSequence(name); !claimed[number] {
+			return name, nil
+		}
+	}
+	return "", err
+}
+
+func (s *session) claim(ctx context.Context, queue, name string) (_ *Item, err error) {
+	item := &Item{path: queue + itemsDir + "/" + name}
+	if item.Data, err = s.data(ctx, item.path); errors.Is(err, zk.ErrNoNode) {
+		return nil, errDeleted
+	} else if err != nil {
+		return nil, err
+	}
+	t, err := s.newTicket(ctx, queue+claimsDir, name+"-", nil)
+	if err != nil {
+		return nil, err
+	}
+	if item.Lease, err = newLease(ctx, t); err != nil {
+		return nil, err
+	}
+	return item, nil
+}
+
+// Ack removes the item from the queue and ends its lease. After an error the item may be delivered again.
+func (i *Item) Ack(ctx context.Context) error {
+	op := operation{name: "acknowledge", path: path.Dir(path.Dir(i.path))}
+	if cause := context.Cause(i.ctx); errors.Is(cause, context.Canceled) {
+		return op.wrap(errors.New("the item was already acknowledged or released"))
+	} else if cause != nil {
+		return op.wrap(cause)
+	}
+	i.end(nil)
+	defer i.ticket.discard()
+	return op.wrap(markUnknown(i.ticket.redeem(ctx, &zk.DeleteRequest{Path: i.path, Version: -1})))
+}

@@ -1,0 +1,138 @@
+package recipes
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// sequenceDigits is the length of the number that ZooKeeper appends to the name of a sequential znode.
+const sequenceDigits = 10
+
+// ticket is an ephemeral sequential znode: a contender's place in line. As in Curator, its name is
+// _c_UUID-LABEL and the sequence number. The UUID finds it again if the reply to its creation is lost.
+type ticket struct {
+	session *session
+	path    string
+	discard context.CancelFunc // has the znode deleted in the background
+	deleted chan struct{}      // closed when that has finished
+	err     error              // why it failed
+}
+
+// newTicket creates a ticket below dir. One goroutine creates and later deletes the znode, whether or not
+// the caller still waits, so that it is never left without an owner.
+func (s *session) newTicket(ctx context.Context, dir, label string, data []byte) (*ticket, error) {
+	wanted, discard := context.WithCancel(s.ctx)
+	t := &ticket{session: s, discard: discard, deleted: make(chan struct{})}
+	created, data := make(chan error, 1), bytes.Clone(data)
+	go func() {
+		defer close(t.deleted)
+		created <- t.create(ctx, dir+"/_c_"+newUUID()+"-"+label, data)
+		if <-wanted.Done(); t.path != "" {
+			t.err = s.retry(s.ctx, func() error { return ignore(s.conn.Delete(t.path, -1), zk.ErrNoNode) })
+		}
+	}()
+	var err error
+	select {
+	case err = <-created:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		discard()
+		return nil, err
+	}
+	return t, nil
+}
+
+// create sets t.path if the znode was created. After ctx has ended it only finds out whether it was.
+func (t *ticket) create(ctx context.Context, prefix string, data []byte) error {
+	s, attempted := t.session, false
+	err := s.retry(s.ctx, func() (err error) {
+		if attempted {
+			if t.path, err = s.findByPrefix(prefix); t.path != "" || err != nil {
+				return err
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		attempted = true
+		t.path, err = s.create(prefix, data, zk.FlagEphemeralSequential)
+		return err
+	})
+	// The server's counter has 32 bits. Numbers from its maximum onwards repeat or are negative.
+	if n := strings.TrimPrefix(t.path, prefix); err == nil && (n == "2147483647" || n[0] == '-') {
+		return fmt.Errorf("the sequence numbers of %s are used up; delete that znode", path.Dir(prefix))
+	}
+	return err
+}
+
+func (s *session) findByPrefix(prefix string) (string, error) {
+	dir := path.Dir(prefix)
+	names, _, err := s.conn.Children(dir)
+	for _, name := range names {
+		if found := dir + "/" + name; strings.HasPrefix(found, prefix) {
+			return found, nil
+		}
+	}
+	return "", ignore(err, zk.ErrNoNode)
+}
+
+// remove discards the ticket and waits until its znode is deleted or ctx ends.
+func (t *ticket) remove(ctx context.Context) error {
+	t.discard()
+	select {
+	case <-t.deleted:
+		return t.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// redeem applies op exactly once, in a transaction that also deletes the ticket.
+func (t *ticket) redeem(ctx context.Context, op any) error {
+	attempts := 0
+	return t.session.do(ctx, func() error {
+		attempts++
+		results, err := t.session.conn.Multi(&zk.DeleteRequest{Path: t.path, Version: -1}, op)
+		if attempts > 1 && len(results) > 0 && errors.Is(results[0].Error, zk.ErrNoNode) {
+			return nil // The session is alive, so it was an earlier attempt that deleted the ticket.
+		}
+		return err
+	})
+}
+
+func newUUID() string {
+	var b [16]byte
+	rand.Read(b[:])
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// splitSequence splits a name before its sequence number. The number is empty if the name has none.
+func splitSequence(name string) (prefix, number string) {
+	at := len(name) - sequenceDigits
+	if at < 0 || strings.Trim(name[at:], "0123456789") != "" {
+		return name, ""
+	}
+	return name[:at], name[at:]
+}
+
+// sequentialChildren lists the sequential znodes below dir in the order of their creation.
+func (s *session) sequentialChildren(ctx context.Context, dir string) ([]string, error) {
+	number := func(name string) string {
+		_, n := splitSequence(name)
+		return n
+	}
+	names, err := s.children(ctx, dir)
+	names = slices.DeleteFunc(names, func(name string) bool { return number(name) == "" })
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(number(a), number(b)) })
+	return names, err
+}
