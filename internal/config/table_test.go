@@ -37,7 +37,7 @@ func TestTable(t *testing.T) {
 				}
 			}
 			for _, s := range k.Synonyms {
-				b := plainKey(s.Name)
+				b := Scope{zooKeeper: true}.plainKey(s.Name)
 				if b == nil && s.Name != k.Name {
 					t.Errorf("%s: no synonym %s", k.Name, s.Name)
 				}
