@@ -27,6 +27,7 @@ type Config struct {
 	Combined    int      // nodes with both roles
 	Controllers int      // nodes that are only controllers
 	Brokers     int      // nodes that are only brokers
+	ZooKeepers  int      // ZooKeeper servers; with any, the Brokers run in ZooKeeper mode
 	Dynamic     bool     // kraft.version 1: voters come from formatting, not from controller.quorum.voters
 	Properties  []string // key=value, for every node
 	Stopped     bool     // leave the nodes unstarted, so that the test can change their settings first
@@ -34,8 +35,9 @@ type Config struct {
 
 // Cluster is a set of nodes and their network. Methods that can fail the test belong on its goroutine.
 type Cluster struct {
-	Net   *memnet.Network
-	Nodes []*Node // in the order in which they were added
+	Net        *memnet.Network
+	Nodes      []*Node // in the order in which they were added
+	ZooKeepers []*ZooKeeper
 
 	t      testing.TB
 	config Config
@@ -57,6 +59,7 @@ func New(t testing.TB, config Config) *Cluster {
 	t.Helper()
 	c := &Cluster{Net: memnet.New(), t: t, config: config, log: new(sharedLog)}
 	t.Cleanup(c.close)
+	c.startZooKeepers()
 	for i, roles := range slices.Concat(
 		slices.Repeat([]Roles{Combined}, config.Combined),
 		slices.Repeat([]Roles{Controller}, config.Controllers),
@@ -203,4 +206,7 @@ func (c *Cluster) close() {
 		kills.Go(n.Kill)
 	}
 	kills.Wait()
+	for _, z := range c.ZooKeepers {
+		z.Stop()
+	}
 }

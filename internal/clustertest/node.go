@@ -92,6 +92,9 @@ func (n *Node) loadConfig() (err error) {
 	}
 	quorum := key + c.voterList(func(id int) string { return fmt.Sprintf(entry, id, controllerPort) })
 	text := fmt.Appendf(nil, baseProperties, n.ID, n.Roles, strings.Join(listeners, ","), quorum)
+	if c.config.ZooKeepers > 0 {
+		text = fmt.Appendf(nil, zooKeeperModeProperties, n.ID, n.Addr(), c.ZooKeeperConnect())
+	}
 	text = append(text, strings.Join(c.config.Properties, "\n")...)
 	path := filepath.Join(c.t.TempDir(), "server.properties")
 	if err := os.WriteFile(path, text, 0o600); err != nil {
@@ -102,7 +105,7 @@ func (n *Node) loadConfig() (err error) {
 }
 
 func (n *Node) formatIfEmpty() error {
-	if entries, err := n.Disk.ReadDir("/"); err != nil || len(entries) > 0 {
+	if entries, err := n.Disk.ReadDir("/"); err != nil || len(entries) > 0 || n.cluster.config.ZooKeepers > 0 {
 		return err
 	}
 	o, cfg := n.Format, n.config

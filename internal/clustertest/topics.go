@@ -56,6 +56,9 @@ type Partition = kmsg.DescribeTopicPartitionsResponseTopicPartition
 func (n *Node) describe(
 	ctx context.Context, topic string,
 ) (*kmsg.DescribeTopicPartitionsResponseTopic, error) {
+	if n.cluster.config.ZooKeepers > 0 {
+		return n.describeByMetadata(ctx, topic)
+	}
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}
 	resp, err := req.RequestWith(ctx, n)

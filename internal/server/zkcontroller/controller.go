@@ -42,11 +42,14 @@ type Controller struct {
 	machine *controller.Controller
 	inbox   inbox
 	leader  *leader // nil on a standby; belongs to Run
+
+	multiOps int // maxMultiOps, except in tests
 }
 
 // New returns a Controller that answers NOT_CONTROLLER until Run has won an election.
 func New(cfg Config) *Controller {
 	c := &Controller{cfg: cfg, log: cmp.Or(cfg.Controller.Logger, slog.New(slog.DiscardHandler))}
+	c.multiOps = maxMultiOps
 	c.cfg.InterBrokerListener = cmp.Or(cfg.InterBrokerListener, cfg.Listener)
 	c.cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, 30*time.Second)
 	c.inbox.wakeup, c.inbox.changed = make(chan struct{}, 1), pathSet{}

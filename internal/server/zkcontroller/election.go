@@ -65,7 +65,9 @@ func (c *Controller) elect(ctx context.Context, session *zkclient.Session) (*fen
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", znode.ControllerEpochPath, err)
 	}
-	zk := &fencedSession{session: session, epoch: epoch, version: counter.Stat.Version, acl: c.cfg.ACL}
+	zk := &fencedSession{
+		session: session, epoch: epoch, version: counter.Stat.Version, acl: c.cfg.ACL, multiOps: c.multiOps,
+	}
 	switch {
 	case holder.Err != nil:
 		c.inbox.controller.Store(int32(meta.NoNode))

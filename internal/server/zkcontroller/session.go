@@ -21,10 +21,11 @@ const (
 
 // fencedSession is the ZooKeeper session of an elected controller. Its writes fail once another is elected.
 type fencedSession struct {
-	session *zkclient.Session
-	epoch   int32
-	version int32 // of /controller_epoch
-	acl     func(path string) []jute.ACL
+	session  *zkclient.Session
+	epoch    int32
+	version  int32 // of /controller_epoch
+	multiOps int
+	acl      func(path string) []jute.ACL
 }
 
 func isAbsent(err error) bool { return zkclient.CodeOf(err) == jute.NoNode }
@@ -122,7 +123,7 @@ func (z *fencedSession) write(ctx context.Context, writes ...zkmeta.Write) error
 			continue
 		}
 		op := z.writeOp(w, existing[w.Path])
-		if !w.Joined && (len(ops) > maxMultiOps || size+op.Size() > maxMultiBytes) {
+		if !w.Joined && (len(ops) > z.multiOps || size+op.Size() > maxMultiBytes) {
 			if err := z.multi(ctx, ops); err != nil {
 				return err
 			}
