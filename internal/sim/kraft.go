@@ -20,17 +20,19 @@ type KRaft struct {
 	Dynamic      bool          // kraft.version 1, voters from the 0-0 snapshot
 	Reconfigure  bool          // voters come and go, kraft.version is raised, and disks are replaced
 	FastFailover bool          // with refused connections, some of them from nodes that are alive
+	Library      bool          // as package raft uses it: reads, leadership transfers, delayed commit notices
 	Faults       bool          // crashes, partitions, loss, duplicates, clock jumps
 	Time         time.Duration // how long there are faults; then the cluster must heal
 	Canary       kraft.Canary
 
 	*world
-	nodes    []*kraftNode
-	blocked  map[[2]kraft.ID]bool
-	written  uint64
-	lostDisk kraft.Key // of the one voter whose disk was replaced
-	check    checker
-	failure  error
+	nodes      []*kraftNode
+	blocked    map[[2]kraft.ID]bool
+	written    uint64
+	lostDisk   kraft.Key    // of the one voter whose disk was replaced
+	readOffset kraft.Offset // what the latest read was told
+	check      checker
+	failure    error
 }
 
 // Run plays the whole scenario and returns the first violation.
@@ -48,6 +50,9 @@ func (k *KRaft) Run() error {
 	}
 	if k.Reconfigure {
 		k.after(time.Second, k.reconfigure)
+	}
+	if k.Library {
+		k.after(time.Second, k.readAndTransfer)
 	}
 	end := k.now.Add(k.Time)
 	if err := k.until(end, func() bool { return false }); err != nil {
@@ -80,7 +85,7 @@ func (k *KRaft) heal() error {
 				return false
 			}
 		}
-		return true
+		return !k.Library || k.readOffset >= target
 	}
 	if err := k.until(k.now.Add(time.Minute), caughtUp); err != nil {
 		return err
@@ -145,6 +150,9 @@ func (k *KRaft) coreConfig(id kraft.ID, voters []kraft.Voter) kraft.Config {
 		ElectionTimeout: time.Second, BackoffMax: time.Second, FetchTimeout: 2 * time.Second,
 		FetchWait: 500 * time.Millisecond, RequestTimeout: 2 * time.Second, RetryBackoff: 20 * time.Millisecond,
 		FetchMaxBytes: 4096, SnapshotMaxBytes: 300, Seed: k.Seed, Canary: k.Canary,
+	}
+	if k.Library {
+		c.CommitNoticeDelay = 5 * time.Millisecond
 	}
 	if !k.Dynamic {
 		c.Static = voters

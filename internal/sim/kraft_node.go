@@ -26,6 +26,8 @@ type kraftNode struct {
 	tags     uint64
 	skew     time.Duration // how far its clock has jumped ahead
 	timer    time.Time
+
+	holdUntil time.Time // the network delays all its messages until then
 }
 
 func (n *kraftNode) now() time.Time { return n.k.now.Add(n.skew) }
@@ -179,7 +181,8 @@ func (k *KRaft) carry(from, to kraft.ID, deliver func()) {
 	if k.blocked[[2]kraft.ID{from, to}] || k.Faults && k.chance(2) {
 		return
 	}
-	k.after(k.between(time.Millisecond, 15*time.Millisecond), deliver)
+	held := max(0, k.nodes[from-1].holdUntil.Sub(k.now), k.nodes[to-1].holdUntil.Sub(k.now))
+	k.after(held+k.between(time.Millisecond, 15*time.Millisecond), deliver)
 	if k.Faults && k.chance(2) {
 		k.after(k.between(time.Millisecond, 3*time.Second), deliver)
 	}

@@ -17,7 +17,7 @@ var (
 func scenario(seed uint64) *KRaft {
 	return &KRaft{
 		Seed: seed, Voters: []int{1, 3, 3, 5, 3, 2}[seed%6], Observers: int(seed/6) % 3, Dynamic: seed/2%2 == 1,
-		Reconfigure: seed%5 < 3, FastFailover: seed%7 < 4, Faults: true, Time: 40 * time.Second,
+		Reconfigure: seed%5 < 3, FastFailover: seed%7 < 4, Library: seed%11 < 5, Faults: true, Time: 40 * time.Second,
 	}
 }
 
@@ -58,6 +58,7 @@ func TestCanary(t *testing.T) {
 		"a second vote is given in an epoch":           kraft.CanaryForgetVote,
 		"an old epoch's records count as a majority's": kraft.CanaryOldEpochs,
 		"two changes of the voters overlap":            kraft.CanaryConcurrentChanges,
+		"a delayed fetch confirms a read":              kraft.CanaryFetchConfirmsRead,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := uint64(1); seed <= 300; seed++ {

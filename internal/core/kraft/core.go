@@ -155,6 +155,10 @@ func (c *Core) onRequest(in Received) {
 		c.onRemoveVoter(in, r)
 	case *UpdateVoterRequest:
 		c.onUpdateVoter(in, r)
+	case ReadRequest:
+		c.onRead(in)
+	case TransferRequest:
+		c.onTransfer(in, r)
 	case VersionsRequest:
 		c.reply(in, &VersionsResponse{Max: MaxVersion})
 	}
@@ -173,7 +177,7 @@ func (c *Core) onAnswer(in Answered) {
 	case *VoteResponse:
 		c.onVoteResponse(p, r)
 	case *BeginResponse:
-		c.usable(p, r)
+		c.onBeginResponse(p, in.Tag, r)
 	case *EndResponse:
 		c.onEndResponse(p, r)
 	case *FetchResponse:
@@ -286,6 +290,9 @@ func (c *Core) Deadline() time.Time {
 		if c.lead.change != nil {
 			want(c.lead.change.deadline)
 		}
+		if c.lead.transfer != nil {
+			want(c.lead.transfer.deadline)
+		}
 		for i := range c.lead.parked {
 			want(c.lead.parked[i].until)
 		}
@@ -317,6 +324,7 @@ type State struct {
 	Version       int16  // kraft.version
 	EpochStart    Offset // Leader: of its LeaderChange record
 	Established   bool   // Leader: the high watermark is this epoch's own
+	Transferring  bool   // Leader: it is handing over, and takes no appends
 	InSync        bool   // an established leader, or a follower that has caught up and hears its leader
 	Learned       Offset // the first high watermark that a leader knew since the start; NoOffset before
 	Log           Log    // shared: not to be changed
@@ -329,7 +337,7 @@ func (c *Core) State() State {
 		HighWatermark: c.hw, Learned: c.learned, Version: c.history.version(), Log: c.log,
 	}
 	if c.lead != nil {
-		s.EpochStart, s.Established = c.lead.start, c.lead.known
+		s.EpochStart, s.Established, s.Transferring = c.lead.start, c.lead.known, c.lead.transfer != nil
 	}
 	s.InSync = s.Established || c.heard && c.caughtUp()
 	return s

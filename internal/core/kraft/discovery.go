@@ -1,6 +1,12 @@
 package kraft
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
+
+// ErrForeignCluster is the fatal error of a node whose contacts belong to another cluster.
+var ErrForeignCluster = errors.New("INCONSISTENT_CLUSTER_ID")
 
 // contact is a controller that can be asked who leads.
 type contact struct {
@@ -65,7 +71,7 @@ func (c *Core) onForeignCluster(at Endpoint) {
 	c.foreign = append(c.foreign, at)
 	c.warn("the controller at %s:%d has another cluster id than this node", at.Host, at.Port)
 	if c.learned == NoOffset && len(c.foreign) > len(c.contacts())/2 {
-		c.fatal("the controllers have another cluster id than this node's meta.properties " +
-			"(INCONSISTENT_CLUSTER_ID); check controller.quorum.* and the id that the node was formatted with")
+		c.fatal("the controllers have another cluster id than this node's meta.properties "+
+			"(%w); check controller.quorum.* and the id that the node was formatted with", ErrForeignCluster)
 	}
 }

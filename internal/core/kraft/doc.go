@@ -1,6 +1,6 @@
 // Package kraft decides for one replica of a KRaft quorum: elections with pre-votes, epochs, log
-// reconciliation, the high watermark, snapshot transfer, changes of the voter set. See KIP-595, KIP-630,
-// KIP-853 and KIP-996.
+// reconciliation, the high watermark, snapshot transfer, changes of the voter set, linearizable reads and
+// leadership transfer. See KIP-595, KIP-630, KIP-853 and KIP-996.
 //
 // It is a pure state machine. Time comes in with every Step, chance is seeded, and what must happen outside
 // leaves through Drain, in this order: make the election durable, do the disk operations in order, send

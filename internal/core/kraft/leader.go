@@ -15,6 +15,9 @@ const observerSession = 300 * time.Second
 // maxObservers bounds the observers that a leader tracks. Further ones are served but not listed.
 const maxObservers = 10000
 
+// recordOverhead is about how many bytes a record takes beside its value.
+const recordOverhead = 14
+
 // leadership is what a leader knows.
 type leadership struct {
 	start     Offset // of the LeaderChange record: committed is only what follows one of this epoch's own
@@ -27,6 +30,10 @@ type leadership struct {
 	parked    []parkedFetch
 	change    *voterChange
 	reported  map[ID]Voter // kraft.version 0: what each voter has said of itself
+
+	transfer   *transfer
+	reads      []pendingRead // oldest first
+	readOffset Offset        // the high watermark that the latest read was given
 }
 
 // replica is what a leader knows of one voter or observer.
@@ -36,6 +43,8 @@ type replica struct {
 	fetched  time.Time
 	caughtUp time.Time
 	sawEnd   Offset // the leader's end at the fetch before
+
+	confirmedTag uint64 // of the latest BeginQuorumEpoch that it accepted
 }
 
 func (l *leadership) replica(id ID) *replica {
@@ -104,7 +113,7 @@ func (c *Core) appendControl(recs []batch.Record, control []Control) {
 // Append adds one batch of data records to the leader's log and says where it ends; false when not leader.
 // The batch leaves with the next Drain.
 func (c *Core) Append(now time.Time, records [][]byte) (last Offset, ok bool) {
-	if c.role != Leader || len(records) == 0 || c.out.Fatal != nil {
+	if c.role != Leader || c.lead.transfer != nil || len(records) == 0 || c.out.Fatal != nil {
 		return NoOffset, false
 	}
 	c.now = now
@@ -117,12 +126,14 @@ func (c *Core) Append(now time.Time, records [][]byte) (last Offset, ok bool) {
 }
 
 func (c *Core) appendBatch(recs []batch.Record, control bool, ctl []Control) {
+	size := batch.HeaderSize
 	for i := range recs {
+		size += len(recs[i].Value) + recordOverhead
 		recs[i].OffsetDelta = int32(i)
 	}
 	m := batch.NoProducer(c.log.End, c.epoch, c.now.UnixMilli())
 	m.Control = control
-	data, err := batch.Build(nil, m, recs)
+	data, err := batch.Build(make([]byte, 0, size), m, recs)
 	if err != nil {
 		panic("kraft: an uncompressed batch can't fail: " + err.Error())
 	}
@@ -151,10 +162,14 @@ func (c *Core) sendBegin() {
 		if v.ID == c.cfg.Self.ID || c.now.Sub(c.lead.replica(v.ID).fetched) < c.cfg.FetchTimeout/2 {
 			continue
 		}
-		c.sendToVoter(v, &BeginRequest{
-			Voter: v.ReplicaKey, Leader: c.cfg.Self.ID, Epoch: c.epoch, At: c.cfg.Endpoints,
-		})
+		c.sendBeginTo(v)
 	}
+}
+
+func (c *Core) sendBeginTo(v *Voter) {
+	c.sendToVoter(v, &BeginRequest{
+		Voter: v.ReplicaKey, Leader: c.cfg.Self.ID, Epoch: c.epoch, At: c.cfg.Endpoints,
+	})
 }
 
 func (c *Core) restartCheck() {
@@ -185,11 +200,14 @@ func (c *Core) sign(k Key) {
 func (c *Core) settle() {
 	c.commit()
 	c.advanceChange()
+	c.advanceReads()
 	c.unpark()
 	if !c.isVoter() && c.lead.known && c.votersCommitted() {
 		c.becomeResigned("removed from the voters")
 		c.poll()
+		return
 	}
+	c.advanceTransfer()
 }
 
 // commit moves the high watermark to what a majority holds, once that includes a record of this epoch.
@@ -241,6 +259,10 @@ func (c *Core) progress(k Key, offset Offset) {
 		r.key = k
 		delete(c.lead.observers, k)
 		c.sign(k)
+		if c.cfg.Canary == CanaryFetchConfirmsRead {
+			c.lastTag++
+			r.confirmedTag = c.lastTag
+		}
 	} else if r == nil {
 		r = &replica{key: k}
 		if c.expireObservers(); len(c.lead.observers) < maxObservers {

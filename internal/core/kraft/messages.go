@@ -165,6 +165,8 @@ type DescribeResponse struct {
 	Voters        []Replica
 	Observers     []Replica
 	Nodes         []Voter
+
+	VotersCommitted bool // not on the wire
 }
 
 // Replica is one line of a DescribeResponse; -1 is unknown, times are ms.
@@ -194,7 +196,21 @@ type UpdateVoterRequest struct {
 // VoterResponse answers a request to add, remove or update a voter.
 type VoterResponse struct {
 	Status
-	Message string
+	Message  string
+	Appended bool // the new voter set is in the log, and may commit despite an error; not on the wire
+}
+
+// TransferRequest asks the leader to resign in favor of a voter, or of any if To is NoID. A VoterResponse
+// answers it. It is not on the wire.
+type TransferRequest struct{ To ID }
+
+// ReadRequest asks the leader where a linearizable read may be served. It is not on the wire.
+type ReadRequest struct{}
+
+// ReadResponse answers a ReadRequest: whatever was committed before the request lies below HighWatermark.
+type ReadResponse struct {
+	Status
+	HighWatermark Offset
 }
 
 // VersionsRequest asks which levels of kraft.version a node supports. On the wire it is ApiVersions.
@@ -224,6 +240,8 @@ func (DescribeRequest) request()     {}
 func (*AddVoterRequest) request()    {}
 func (*RemoveVoterRequest) request() {}
 func (*UpdateVoterRequest) request() {}
+func (TransferRequest) request()     {}
+func (ReadRequest) request()         {}
 func (VersionsRequest) request()     {}
 
 // Effects is what must happen now: Election made durable, then Disk in order, then Replies and Sends in any

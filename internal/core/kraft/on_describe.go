@@ -13,6 +13,7 @@ func (c *Core) onDescribe(in Received) {
 		return
 	}
 	r := &DescribeResponse{Status: c.status(in, None), HighWatermark: c.reportedHW(), Nodes: c.voters()}
+	r.VotersCommitted = c.lead.known && c.votersCommitted()
 	for i := range c.voters() {
 		v := &c.voters()[i]
 		line := describe(c.lead.replica(v.ID))

@@ -65,7 +65,12 @@ func (c *Core) checkLeader(e Epoch) Code {
 
 // news says that there is something to tell: records, or a high watermark that the follower doesn't have.
 func (c *Core) news(r *FetchRequest) bool {
-	return c.log.End > r.Offset || r.HighWatermark != NoHighWatermark && c.reportedHW() > r.HighWatermark
+	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.lead.readOffset // A read may wait for it.
+	return c.log.End > r.Offset || urgent && c.hasOldHighWatermark(r)
+}
+
+func (c *Core) hasOldHighWatermark(r *FetchRequest) bool {
+	return r.HighWatermark != NoHighWatermark && c.reportedHW() > r.HighWatermark
 }
 
 func (c *Core) answerFetch(in Received, r *FetchRequest) {
@@ -85,6 +90,12 @@ func (c *Core) answerFetch(in Received, r *FetchRequest) {
 
 // unpark answers those that waited long enough or for something that is there now.
 func (c *Core) unpark() {
+	noticeAt := c.now.Add(c.cfg.CommitNoticeDelay)
+	for i := range c.lead.parked {
+		if p := &c.lead.parked[i]; c.hasOldHighWatermark(p.req) && noticeAt.Before(p.until) {
+			p.until = noticeAt
+		}
+	}
 	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parkedFetch) bool {
 		if !c.news(p.req) && c.now.Before(p.until) {
 			return false

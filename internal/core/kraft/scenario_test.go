@@ -200,6 +200,7 @@ func failure(d *datadriven.TestData, tag uint64) Input {
 // operate runs an operator's commands.
 //
 //	add-voter N M, remove-voter N M   asks N to add or remove M
+//	read N, transfer N M              asks N for a linearizable read; to hand over to M
 //	upgrade N                         asks N to raise kraft.version
 //	wipe N                            restarts N with an empty disk and a new directory id
 func (s *scenario) operate(d *datadriven.TestData, ids []ID) {
@@ -212,6 +213,10 @@ func (s *scenario) operate(d *datadriven.TestData, ids []ID) {
 	switch d.Cmd {
 	case "describe":
 		ask(DescribeRequest{})
+	case "read":
+		ask(ReadRequest{})
+	case "transfer":
+		ask(TransferRequest{To: subject.ID})
 	case "add-voter":
 		ask(&AddVoterRequest{Voter: subject, Timeout: time.Second, AckWhenCommitted: true})
 	case "remove-voter":
@@ -483,6 +488,8 @@ func show(body any) string {
 		return fmt.Sprint("update voter? ", m.Voter.Endpoints)
 	case *VoterResponse:
 		return cmp.Or(m.Message, "voter change") + m.Status.show()
+	case *ReadResponse:
+		return fmt.Sprintf("read at %d%s", m.HighWatermark, m.Status.show())
 	case VersionsRequest:
 		return "versions?"
 	case *VersionsResponse:

@@ -27,6 +27,8 @@ func (c *Core) move(to Role, why string) {
 	}
 	if c.lead != nil {
 		c.failParked()
+		c.failReads()
+		c.finishTransfer(refuse(NotLeader, "The leader changed before the transfer."))
 		c.finishChange(refuse(NotLeader, "The leader changed before the new voter set was committed."))
 	}
 	c.note("%v to %v in epoch %d: %s", c.role, to, c.epoch, why)

@@ -128,9 +128,10 @@ const (
 	CanaryForgetVote               // a vote given is no reason not to give another
 	CanaryEarlyFetch               // a follower acknowledges what it hasn't synced
 	CanaryConcurrentChanges        // a voter set is appended before the previous one is committed
+	CanaryFetchConfirmsRead        // a fetch that arrives after a read counts as proof of leadership
 )
 
-// Config is a replica's identity and settings. All durations must be positive.
+// Config is a replica's identity and settings. All timeouts must be positive.
 type Config struct {
 	Self      Key
 	CanVote   bool       // a controller; a broker is always an observer
@@ -148,6 +149,10 @@ type Config struct {
 	FetchWait       time.Duration // MaxWait of fetches, 500 ms
 	RequestTimeout  time.Duration
 	RetryBackoff    time.Duration
+
+	// CommitNoticeDelay is how long a fetch may stay parked when the only news is a higher high watermark. The
+	// next append then finds the follower waiting, and both sync at the same time. Zero answers at once.
+	CommitNoticeDelay time.Duration
 
 	FetchMaxBytes    int32
 	SnapshotMaxBytes int32

@@ -63,6 +63,8 @@ func (c *Core) checkChange(k Key, minVersion int16) refusal {
 	case c.cfg.Canary == CanaryConcurrentChanges:
 	case !c.lead.known:
 		return refuse(RequestTimedOut, "The leader has not committed a record of its epoch yet.")
+	case c.lead.transfer != nil:
+		return refuse(RequestTimedOut, "A leadership transfer is in progress.")
 	case c.lead.change != nil || !c.votersCommitted():
 		return refuse(RequestTimedOut, "Another change of the voters is in progress.")
 	}
@@ -205,8 +207,10 @@ func (c *Core) observerCaughtUp(k Key) bool {
 }
 
 func (c *Core) finishChange(r refusal) {
-	if c.lead.change != nil {
-		c.replyVoter(c.lead.change.in, r)
+	if change := c.lead.change; change != nil {
+		c.reply(change.in, &VoterResponse{
+			Status: c.status(change.in, r.code), Message: r.message, Appended: change.phase == committing,
+		})
 		c.lead.change = nil
 	}
 }

@@ -55,6 +55,9 @@ type Config struct {
 	RetentionBytes   int64         // metadata.max.retention.bytes; negative: no bound
 	Retention        time.Duration // metadata.max.retention.ms; negative: no bound
 
+	KeepSnapshots     int           // see EngineConfig
+	CommitNoticeDelay time.Duration // see kraft.Config
+
 	QueueSize int // submitted functions and requests that may wait, default 4096
 
 	FS      vfs.FS            // nil: the operating system's

@@ -61,7 +61,7 @@ func (r *recent) take(from, bound kraft.Offset) []kraft.Batch {
 func (e *Engine) deliver() (again bool, err error) {
 	s := e.core.State()
 	again = e.tellFollow(&s)
-	for e.applied < s.HighWatermark {
+	for e.applied < s.HighWatermark && (e.async == nil || !e.async.Backlogged()) {
 		batches := e.recent.take(e.applied, s.HighWatermark)
 		if len(batches) == 0 {
 			if batches, err = e.readLog(s.HighWatermark); err != nil {
@@ -173,13 +173,20 @@ func (e *Engine) restore(id kraft.SnapshotID) error {
 		return err
 	}
 	defer f.Close()
-	e.m.Restore(&Snapshot{
-		Offset: int64(id.Offset), Epoch: int32(id.Epoch), Time: h.appended,
-		Records: func(yield func([]byte) bool) { _, err = readSnapshot(f, id, yield) },
-	})
+	s := &Snapshot{Offset: int64(id.Offset), Epoch: int32(id.Epoch), Time: h.appended}
+	s.Records = func(yield func([]byte) bool) { _, s.Err = readSnapshot(f, id, yield) }
+	e.m.Restore(s)
 	e.applied, e.lastEpoch, e.lastTime = id.Offset, id.Epoch, h.appended
 	e.sinceBytes, e.sinceTime, e.touched = 0, e.now, true
-	return err
+	return s.Err
+}
+
+// snapshotDeadline is when a snapshot becomes due by time; zero if none will.
+func (e *Engine) snapshotDeadline() time.Time {
+	if at := e.sinceTime.Add(e.cfg.SnapshotInterval); e.sinceBytes > 0 && at.After(e.now) {
+		return at
+	}
+	return time.Time{}
 }
 
 // maybeSnapshot starts a snapshot when enough was applied since the last one.
@@ -213,6 +220,9 @@ func (e *Engine) snapshot() {
 				return
 			}
 			e.core.Step(e.now, kraft.Taken{ID: id})
+			if e.cfg.KeepSnapshots > 0 {
+				e.cleanAt = e.now
+			}
 		}
 	})
 }
@@ -220,9 +230,13 @@ func (e *Engine) snapshot() {
 func (e *Engine) writeSnapshot(h snapshotHead, now int64, records func(func([]byte) bool)) error {
 	w, err := e.store.Create(h.id)
 	if err != nil {
+		records(func([]byte) bool { return false }) // lets the machine release what it holds
 		return err
 	}
-	if err := writeSnapshot(w, h, now, records); err != nil {
+	if err = writeSnapshot(w, h, now, records); err == nil && e.async != nil {
+		err = e.async.SnapshotErr()
+	}
+	if err != nil {
 		w.Abort()
 		return err
 	}
@@ -248,6 +262,9 @@ func (e *Engine) maybeClean() error {
 }
 
 func (e *Engine) expired(ids []kraft.SnapshotID) bool {
+	if keep := e.cfg.KeepSnapshots; keep > 0 {
+		return len(ids) > 2*keep || len(ids) > keep && e.now.Sub(e.servedAt) >= cleanPeriod
+	}
 	if e.cfg.RetentionBytes >= 0 {
 		total := e.store.Usage()
 		for _, id := range ids {

@@ -141,8 +141,15 @@ type diskWriter struct {
 	pos  int64
 }
 
+// snapshotSyncBytes is how much of a snapshot is written between syncs. On a journaling file system, one
+// large sync at the end would hold up the log's syncs.
+const snapshotSyncBytes = 8 << 20
+
 func (w *diskWriter) Write(b []byte) (int, error) {
 	n, err := w.f.WriteAt(b, w.pos)
+	if err == nil && w.pos%snapshotSyncBytes+int64(n) >= snapshotSyncBytes {
+		err = w.f.Datasync()
+	}
 	w.pos += int64(n)
 	return n, err
 }

@@ -42,6 +42,11 @@ type diskStore struct {
 	part   part
 	buf    []byte
 
+	// The log refuses a write that is larger than a segment. So segments smaller than the largest batch are
+	// rolled here, after the write that fills them.
+	smallSegment int64 // their size; 0: the log rolls by itself
+	sinceRoll    int64
+
 	renamed bool // the quorum-state file, since the directory was synced
 }
 
@@ -64,6 +69,9 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 	}
 	c := seglog.DefaultConfig()
 	c.SegmentBytes, c.SegmentMs = cfg.SegmentBytes, cfg.SegmentTime.Milliseconds()
+	if c.SegmentBytes < maxBatchBytes {
+		s.smallSegment, c.SegmentBytes = c.SegmentBytes, 2*maxBatchBytes
+	}
 	c.RetentionBytes, c.RetentionMs, c.Delete = -1, -1, false
 	log, err := seglog.OpenLog(s.fs, cfg.Dir, seglog.Spec{Topic: topicName, ID: topicID, Config: c},
 		seglog.DirOptions{Logger: cfg.Logger})
@@ -265,8 +273,15 @@ func (s *diskStore) SaveElection(e kraft.Election) error {
 // Append implements Store.
 func (s *diskStore) Append(batches []kraft.Batch) error {
 	now := s.now().UnixMilli()
+	if s.smallSegment > 0 && s.sinceRoll >= s.smallSegment {
+		if err := s.patiently(func() error { return s.log.Roll(now) }); err != nil {
+			return err
+		}
+		s.sinceRoll = 0
+	}
 	s.buf = s.buf[:0]
 	for i := range batches {
+		s.sinceRoll += int64(len(batches[i].Data))
 		if len(s.buf) > 0 && len(s.buf)+len(batches[i].Data) > maxAppendBytes {
 			if err := s.patiently(func() error { return s.log.Append(now, s.buf) }); err != nil {
 				return err

@@ -23,6 +23,9 @@ type EngineConfig struct {
 	RetentionBytes   int64
 	Retention        time.Duration
 	Logger           *slog.Logger
+	// KeepSnapshots, if positive, replaces retention by size and age: the log is trimmed to that many snapshots
+	// after each new one. Twice as many are kept while a follower is catching up from one.
+	KeepSnapshots int
 	// Spawn runs work elsewhere and then, on the engine's goroutine, what it returned.
 	Spawn func(work func() (done func()))
 }
@@ -34,6 +37,7 @@ type Engine struct {
 	core  *kraft.Core
 	store Store
 	m     Machine
+	async AsyncMachine // m, if it is one
 	out   Outbox
 	now   time.Time
 
@@ -52,6 +56,7 @@ type Engine struct {
 	sinceTime   time.Time
 	snapshoting bool
 	cleanAt     time.Time
+	servedAt    time.Time // when a follower last fetched part of a snapshot
 }
 
 // roleTold is what the machine was last told.
@@ -75,9 +80,10 @@ func NewEngine(cfg EngineConfig, store Store, m Machine, out Outbox, now time.Ti
 	if err != nil {
 		return nil, err
 	}
+	async, _ := m.(AsyncMachine)
 	return &Engine{
 		cfg: cfg, core: core, store: store, m: m, out: out, now: now, sinceTime: now, cleanAt: now.Add(cleanPeriod),
-		applied: disk.Log.Start, loose: cfg.Core.CanVote,
+		applied: disk.Log.Start, loose: cfg.Core.CanVote, async: async,
 	}, nil
 }
 
@@ -113,7 +119,7 @@ func (e *Engine) Do(now time.Time, fn func(w Writer)) {
 // Deadline is when Flush must be called at the latest; zero: no need.
 func (e *Engine) Deadline() time.Time {
 	next := e.core.Deadline()
-	for _, t := range [...]time.Time{e.tickAt, e.cleanAt} {
+	for _, t := range [...]time.Time{e.tickAt, e.cleanAt, e.snapshotDeadline()} {
 		if !t.IsZero() && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
@@ -320,6 +326,7 @@ func (e *Engine) fillSnapshot(b *kraft.SnapshotResponse) kraft.Code {
 	if b.Size = f.Size(); b.Position >= b.Size {
 		return kraft.PositionOutOfRange
 	}
+	e.servedAt = e.now
 	b.Data = make([]byte, min(int64(b.MaxBytes), b.Size-b.Position))
 	if _, err := f.ReadAt(b.Data, b.Position); err != nil {
 		e.cfg.Logger.Error("reading a snapshot for a follower", "snapshot", b.ID.String(), "error", err)

@@ -39,6 +39,16 @@ type Machine interface {
 	Snapshot() func(yield func(record []byte) bool)
 }
 
+// AsyncMachine is a Machine that queues batches and applies them on a goroutine of its own.
+type AsyncMachine interface {
+	Machine
+	// Backlogged reports that the queue is full. Committed batches then wait in the log while replication and
+	// elections go on. The machine calls Quorum.Wake when it has room again.
+	Backlogged() bool
+	// SnapshotErr is called after Snapshot's iterator, on the same goroutine. An error discards the snapshot.
+	SnapshotErr() error
+}
+
 // Batch is one committed data batch. Last is the offset of its last record.
 type Batch struct {
 	Base, Last int64
@@ -53,6 +63,7 @@ type Snapshot struct {
 	Epoch   int32 // of record Offset-1
 	Time    int64 // append time of the last contained batch, ms
 	Records iter.Seq[[]byte]
+	Err     error // why Records ended early; the quorum then stops
 }
 
 // Writer is the log as the Machine may write to it, valid during the call it was passed to only.

@@ -99,7 +99,7 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 	}
 	unsupported := errors.Is(err, peer.ErrUnsupportedVersion)
 	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
-		p.cfg.Logger.Warn("cannot reach a controller; retrying", "error", err)
+		p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
 	}
 	return kraft.Failed{Tag: s.Tag, Unsupported: unsupported, Refused: peer.IsRefused(err)}
 }

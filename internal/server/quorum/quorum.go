@@ -30,6 +30,7 @@ type Quorum struct {
 
 	roundBegan atomic.Pointer[time.Time] // nil between rounds
 	resigned   atomic.Bool
+	tickWanted atomic.Bool
 
 	wake    chan struct{} // holds one: there is something in the inbox
 	done    chan struct{} // closed when the loop has ended
@@ -48,6 +49,7 @@ type Quorum struct {
 type pendingAnswer struct {
 	req   kmsg.Request
 	reply func(kmsg.Response)
+	local chan<- kraft.Response // set instead of the others by Call
 }
 
 // Open reads and validates what is on disk. Nothing runs yet, and the Machine hasn't been called.
@@ -89,6 +91,7 @@ func open(cfg Config, m Machine, store Store) (*Quorum, error) {
 	q.engine, err = NewEngine(EngineConfig{
 		Core: core, SnapshotBytes: cfg.SnapshotBytes, SnapshotInterval: cfg.SnapshotInterval,
 		RetentionBytes: cfg.RetentionBytes, Retention: cfg.Retention, Logger: cfg.Logger, Spawn: q.spawn,
+		KeepSnapshots: cfg.KeepSnapshots,
 	}, store, m, (*outbox)(q), time.Now())
 	if err != nil {
 		return nil, err
@@ -114,7 +117,7 @@ func (c *Config) core() (kraft.Config, error) {
 		FetchWait:      min(500*time.Millisecond, c.FetchTimeout/4, c.RequestTimeout/2),
 		RequestTimeout: c.RequestTimeout, RetryBackoff: c.RetryBackoff,
 		FetchMaxBytes: c.FetchMaxBytes, SnapshotMaxBytes: c.FetchSnapshotMaxBytes, Seed: rand.Uint64(),
-		AutoJoin: c.AutoJoin, FastFailover: c.FastFailover,
+		AutoJoin: c.AutoJoin, FastFailover: c.FastFailover, CommitNoticeDelay: c.CommitNoticeDelay,
 	}
 	for _, e := range c.Endpoints {
 		k.Endpoints = append(k.Endpoints, kraft.Endpoint{Name: e.Listener, Host: e.Host, Port: e.Port})
@@ -173,6 +176,9 @@ func (q *Quorum) loop() {
 		q.roundBegan.Store(&now)
 		for _, fn := range work {
 			fn(now)
+		}
+		if q.tickWanted.Swap(false) {
+			q.engine.touched = true
 		}
 		if err := q.engine.Flush(now); err != nil {
 			q.cfg.Logger.Error("the metadata quorum stops", "error", err)
@@ -256,12 +262,40 @@ func (q *Quorum) Handle(r RaftRequest) {
 	}
 	err := q.offer(func(now time.Time) {
 		q.tags++
-		q.pending[q.tags] = pendingAnswer{r.Request, r.Reply}
+		q.pending[q.tags] = pendingAnswer{req: r.Request, reply: r.Reply}
 		q.engine.Step(now, kraft.Received{Tag: q.tags, Listener: r.Listener, Body: body})
 	})
 	if err != nil {
 		r.Reply(errorResponse(r.Request, codeBrokerNotAvailable))
 	}
+}
+
+// Call hands the core a request from this process and waits for the answer. After any error but ErrBusy,
+// the request may still take effect.
+func (q *Quorum) Call(ctx context.Context, req kraft.Request) (kraft.Response, error) {
+	answer := make(chan kraft.Response, 1)
+	err := q.offer(func(now time.Time) {
+		q.tags++
+		q.pending[q.tags] = pendingAnswer{local: answer}
+		q.engine.Step(now, kraft.Received{Tag: q.tags, Body: req})
+	})
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case resp := <-answer:
+		return resp, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-q.done:
+		return nil, ErrClosed
+	}
+}
+
+// Wake starts a round in which the Machine's Tick is called. It takes no room in the queue.
+func (q *Quorum) Wake() {
+	q.tickWanted.Store(true)
+	q.signal()
 }
 
 // outbox is where the engine's messages go.
@@ -272,6 +306,10 @@ func (o *outbox) Send(s kraft.Send) { o.peers.send(s) }
 func (o *outbox) Reply(r kraft.Reply) {
 	if p, ok := o.pending[r.Tag]; ok {
 		delete(o.pending, r.Tag)
+		if p.local != nil {
+			p.local <- r.Body
+			return
+		}
 		p.reply(response(p.req, r.Body))
 	}
 }
@@ -342,7 +380,9 @@ func (q *Quorum) Close(ctx context.Context) error {
 	}
 	for tag, p := range q.pending {
 		delete(q.pending, tag)
-		p.reply(errorResponse(p.req, codeBrokerNotAvailable))
+		if p.local == nil {
+			p.reply(errorResponse(p.req, codeBrokerNotAvailable))
+		}
 	}
 	return q.store.Close()
 }

@@ -26,12 +26,14 @@ type Status struct {
 	LogEnd        int64
 	HighWatermark int64 // -1: not known
 	Applied       int64 // the Machine has everything below
+	Snapshot      int64 // end offset of the newest snapshot; 0: none
 	KRaftVersion  int16
 }
 
 // view is a Status and a channel that is closed when it has been replaced.
 type view struct {
 	status   Status
+	voters   []kraft.Voter
 	replaced chan struct{}
 }
 
@@ -42,6 +44,7 @@ func (q *Quorum) publish() {
 		Active: (*writer)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), Voters: len(q.engine.Core().Voters()),
 		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
 		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, InSync: s.InSync,
+		Snapshot: int64(newest(s.Log.Snapshots).Offset),
 	}
 	status.Displaced = s.Observer && slices.ContainsFunc(q.engine.Core().Voters(),
 		func(v kraft.Voter) bool { return NodeID(v.ID) == q.cfg.NodeID })
@@ -57,7 +60,7 @@ func (q *Quorum) publish() {
 	if old != nil && old.status == status {
 		return
 	}
-	q.seen.Store(&view{status: status, replaced: make(chan struct{})})
+	q.seen.Store(&view{status: status, voters: q.engine.Core().Voters(), replaced: make(chan struct{})})
 	if old != nil {
 		close(old.replaced)
 	}
@@ -65,6 +68,9 @@ func (q *Quorum) publish() {
 
 // Status returns the state after the latest round.
 func (q *Quorum) Status() Status { return q.seen.Load().status }
+
+// Voters returns the voter set after the latest round. The caller must not change it.
+func (q *Quorum) Voters() []kraft.Voter { return q.seen.Load().voters }
 
 // Await waits until the status satisfies ok, and returns that status.
 func (q *Quorum) Await(ctx context.Context, ok func(Status) bool) (Status, error) {

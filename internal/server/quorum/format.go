@@ -1,0 +1,70 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// Format creates the empty log of a dynamic quorum in cfg.Dir. A founding voter passes the initial voters,
+// and a node that joins passes none. It may be repeated after a crash, until the quorum has run.
+func Format(cfg Config, voters []kraft.Voter) (err error) {
+	cfg.setDefaults()
+	s, err := openDiskStore(&cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	noRetry := make(chan struct{})
+	close(noRetry)
+	s.quit = noRetry
+	disk, err := s.Load()
+	if err != nil {
+		return err
+	}
+	if disk.Log.End > 0 || disk.Election.Epoch > 0 {
+		return fmt.Errorf("%s already holds a log", s.dir)
+	}
+	w, err := s.Create(kraft.SnapshotID{})
+	if err != nil {
+		return err
+	}
+	head := snapshotHead{version: 1, voters: voters}
+	if err := writeSnapshot(w, head, 0, slices.Values([][]byte{})); err != nil {
+		w.Abort()
+		return err
+	}
+	return errors.Join(w.Commit(), s.SaveElection(disk.Election), s.Sync())
+}
+
+// HasLog reports whether dir contains a quorum's log directory.
+func HasLog(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(filepath.Join(dir, partitionDir))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// CheckFormatted returns an error if dir has lost the vote or the log that Format created.
+func CheckFormatted(fsys vfs.FS, dir string) error {
+	dir = filepath.Join(dir, partitionDir)
+	if _, err := fsys.Stat(filepath.Join(dir, quorumStateFile)); err != nil {
+		return err
+	}
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	// A crash while a fetched snapshot replaces the log can leave that snapshot alone.
+	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		id, _ := parseSnapshotName(e.Name())
+		return id.Offset > 0 || strings.HasSuffix(e.Name(), ".log")
+	}) {
+		return fmt.Errorf("%s has no log segment", dir)
+	}
+	return nil
+}
