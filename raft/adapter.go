@@ -1,0 +1,77 @@
+package raft
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kalda/kalda/internal/server/quorum"
+)
+
+// adapter is the node as the engine sees it. Its methods run on the engine's goroutine.
+type adapter struct {
+	node      *Node
+	delivered int64 // the applier has been given everything below
+
+	abortSnapshot func() // fails the latest snapshot's writer and waits for the write function; nil at first
+	snapshotErr   error  // belongs to the goroutine that writes the snapshot
+}
+
+var _ quorum.AsyncMachine = (*adapter)(nil)
+
+func (a *adapter) Apply(b quorum.Batch) {
+	a.delivered = b.Last + 1
+	a.node.applier.enqueue(task{offset: b.Base, commands: b.Records, proposals: a.node.proposals.takeCommitted(&b)})
+}
+
+func (a *adapter) Backlogged() bool { return a.node.applier.backlogged() }
+
+// CaughtUp has nothing to do, because every read waits for its own offset.
+func (a *adapter) CaughtUp() {}
+
+func (a *adapter) Lead(w quorum.Writer) { a.Follow(quorum.NodeID(a.node.cfg.ID), w.Epoch()) }
+
+func (a *adapter) Follow(_ quorum.NodeID, epoch int32) { a.node.enterEpoch(epoch) }
+
+// Tick runs after a round's committed batches were delivered, so their callers do not wait for the next sync.
+func (a *adapter) Tick(_ time.Time, w quorum.Writer) time.Time {
+	a.node.proposals.flush(w)
+	return time.Time{}
+}
+
+func (a *adapter) Snapshot() func(yield func([]byte) bool) {
+	if a.node.ctx.Err() != nil {
+		return nil
+	}
+	var write writeFunc
+	captured := a.node.applier.schedule(a.delivered, func(m StateMachine) { write = m.Snapshot() })
+	ctx, cancel := context.WithCancelCause(a.node.ctx)
+	finished := make(chan struct{})
+	a.abortSnapshot = func() {
+		cancel(errors.New("a newer snapshot has arrived from the leader"))
+		<-finished
+	}
+	return func(yield func([]byte) bool) {
+		defer close(finished)
+		defer cancel(nil)
+		<-captured
+		a.snapshotErr = writeChunks(ctx, write, yield)
+	}
+}
+
+func (a *adapter) SnapshotErr() error { return a.snapshotErr }
+
+// Restore holds up the engine, which owns the file. That happens only at the start and on a follower that
+// was too far behind to count toward a majority.
+func (a *adapter) Restore(s *quorum.Snapshot) {
+	if a.abortSnapshot != nil {
+		a.abortSnapshot()
+	}
+	<-a.node.applier.schedule(a.delivered, func(m StateMachine) {
+		if err := readChunks(a.node.ctx, s, m.Restore); err != nil {
+			a.node.stop(fmt.Errorf("StateMachine.Restore of the snapshot at index %d: %w", s.Offset-1, err))
+		}
+	})
+	a.delivered = s.Offset
+}

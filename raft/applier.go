@@ -1,0 +1,219 @@
+package raft
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+)
+
+const (
+	// maxBacklogBytes is how much may wait for Apply before the engine leaves committed commands in the log.
+	maxBacklogBytes = 4 << 20
+	// commandOverhead is what a command counts toward that beside its bytes.
+	commandOverhead = 64
+)
+
+// applier calls the state machine on a goroutine of its own, so that a slow Apply delays neither elections
+// nor the log's syncs.
+type applier struct {
+	ctx        context.Context // once it has ended, the machine is not called again
+	fail       func(error)     // ends ctx
+	wakeEngine func()
+
+	stateMu sync.RWMutex // excludes readers from the machine's methods
+	machine StateMachine
+
+	ready chan struct{} // holds a token when the queue may have grown
+
+	mu       sync.Mutex
+	queue    []task // the first one may be running
+	bytes    int
+	stopped  bool
+	progress chan struct{} // closed when a task ends; nil if nobody waits
+}
+
+// task is a batch of committed commands, or another use of the machine at its place in the log.
+type task struct {
+	offset    int64 // the machine reflects the log below this offset when the task starts
+	commands  [][]byte
+	proposals []*proposal // one for each command, or nil
+	bytes     int
+
+	call func(StateMachine)
+	done chan struct{} // closed when call has returned or will never run
+}
+
+func (t *task) finish(applied int) {
+	if t.proposals != nil {
+		failProposals(t.proposals[applied:], unknown, "the leader stopped before it had applied the command")
+	}
+	if t.done != nil {
+		close(t.done)
+	}
+}
+
+func newApplier(ctx context.Context, machine StateMachine, fail func(error), wakeEngine func()) *applier {
+	return &applier{ctx: ctx, machine: machine, fail: fail, wakeEngine: wakeEngine, ready: make(chan struct{}, 1)}
+}
+
+func (a *applier) enqueue(t task) {
+	for _, c := range t.commands {
+		t.bytes += len(c) + commandOverhead
+	}
+	a.mu.Lock()
+	stopped := a.stopped
+	a.queue = append(a.queue, t)
+	a.bytes += t.bytes
+	a.mu.Unlock()
+	if stopped {
+		t.finish(0)
+	}
+	select {
+	case a.ready <- struct{}{}:
+	default:
+	}
+}
+
+// schedule queues a call. The channel is closed when it has returned or will never run.
+func (a *applier) schedule(offset int64, call func(StateMachine)) <-chan struct{} {
+	done := make(chan struct{})
+	a.enqueue(task{offset: offset, call: call, done: done})
+	return done
+}
+
+func (a *applier) backlogged() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.stopped || a.bytes >= maxBacklogBytes
+}
+
+func (a *applier) run() {
+	for a.ctx.Err() == nil {
+		if t, ok := a.peek(); ok {
+			t.finish(a.execute(&t))
+			a.pop()
+			continue
+		}
+		select {
+		case <-a.ready:
+		case <-a.ctx.Done():
+		}
+	}
+	a.mu.Lock()
+	a.stopped = true
+	abandoned := a.queue
+	a.mu.Unlock()
+	for i := range abandoned {
+		abandoned[i].finish(0)
+	}
+}
+
+func (a *applier) peek() (task, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.queue) == 0 {
+		return task{}, false
+	}
+	return a.queue[0], true
+}
+
+func (a *applier) pop() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.ctx.Err() != nil {
+		a.queue[0] = task{offset: a.queue[0].offset} // It may be incomplete, and does not count as applied.
+		return
+	}
+	wasBacklogged := a.bytes >= maxBacklogBytes
+	a.bytes -= a.queue[0].bytes
+	a.queue[0] = task{}
+	a.queue = a.queue[1:]
+	if a.progress != nil {
+		close(a.progress)
+		a.progress = nil
+	}
+	if wasBacklogged && a.bytes < maxBacklogBytes {
+		a.wakeEngine()
+	}
+}
+
+// execute runs a task, and returns how many of its commands it applied.
+func (a *applier) execute(t *task) int {
+	a.stateMu.Lock()
+	defer a.stateMu.Unlock()
+	if t.call != nil {
+		t.call(a.machine)
+	}
+	for i, command := range t.commands {
+		if a.ctx.Err() != nil {
+			return i
+		}
+		index := uint64(t.offset) + uint64(i)
+		result, err := a.machine.Apply(index, slices.Clip(command))
+		switch {
+		case err != nil:
+			a.fail(fmt.Errorf("StateMachine.Apply at index %d: %w", index, err))
+			return i
+		case t.proposals == nil:
+		case len(result) > MaxCommandSize:
+			t.proposals[i].done <- failure(oversized, "Apply returned %d bytes", len(result))
+		default:
+			// The copy keeps the caller from changing the machine's memory, as on any other member.
+			t.proposals[i].done <- response{Outcome: succeeded, Result: append([]byte(nil), result...)}
+		}
+	}
+	return len(t.commands)
+}
+
+// firstUnapplied returns the lowest offset that is queued and not yet applied.
+func (a *applier) firstUnapplied() int64 {
+	if t, ok := a.peek(); ok {
+		return t.offset
+	}
+	return math.MaxInt64
+}
+
+// await waits until all that is queued below end is applied. It returns false if ctx ends or the node stops.
+func (a *applier) await(ctx context.Context, end int64) bool {
+	for {
+		a.mu.Lock()
+		if len(a.queue) == 0 || a.queue[0].offset >= end {
+			a.mu.Unlock()
+			return true
+		}
+		if a.progress == nil {
+			a.progress = make(chan struct{})
+		}
+		progress := a.progress
+		a.mu.Unlock()
+		select {
+		case <-progress:
+		case <-ctx.Done():
+			return false
+		case <-a.ctx.Done():
+			return false
+		}
+	}
+}
+
+// view runs read between two tasks, unless the node is stopping: a failure may have left half a change.
+func (a *applier) view(read func()) bool {
+	if read == nil {
+		return a.ctx.Err() == nil
+	}
+	a.stateMu.RLock()
+	defer a.stateMu.RUnlock()
+	if a.ctx.Err() != nil {
+		return false
+	}
+	read()
+	return true
+}
+
+func (a *applier) waitForReaders() {
+	a.stateMu.Lock()
+	defer a.stateMu.Unlock()
+	a.machine = nil
+}

@@ -1,0 +1,38 @@
+// Package raft replicates a state machine across a few processes. It runs the consensus engine of Kalda's
+// Kafka controller, and brings its own storage and transport.
+//
+// Implement [StateMachine], and call [Open] on every member with a folder and the same list of peers:
+//
+//	node, err := raft.Open(raft.Config{
+//		ID:  1,
+//		Dir: "/var/lib/myapp/raft",
+//		Peers: []raft.Peer{
+//			{ID: 1, Addr: "host1:7000"}, {ID: 2, Addr: "host2:7000"}, {ID: 3, Addr: "host3:7000"},
+//		},
+//	}, machine)
+//
+// Then change the state with [Node.Propose] and read it with [Node.Read]. Every call works on every member:
+// it finds the leader, and waits through elections until its context ends, so give it a deadline. A command
+// is committed once a majority of the voters has synced it to disk. Safety does not depend on clocks.
+//
+// # Errors
+//
+// Every error of Propose, AddVoter, RemoveVoter and TransferLeadership matches, by [errors.Is], exactly one of
+// [ErrNotApplied] and [ErrOutcomeUnknown]. It also matches its cause, such as [ErrClosed] or
+// [context.DeadlineExceeded]. The package never repeats a command that may have been committed. To retry one
+// safely, put a request ID in it and let Apply skip duplicates.
+//
+// # Membership
+//
+// A new cluster forms once all its peers are running. From then on a majority suffices, and the list of
+// voters is part of the replicated log.
+//
+// A node that starts with an empty folder and finds a cluster among its peers joins as a non-voter: it
+// replicates the log and serves every call, but does not count toward a majority. [Node.AddVoter] promotes it.
+//
+// A vote belongs to a folder. A member that lost its folder has forgotten what it acknowledged, so it too
+// comes back as a non-voter; call [Node.RemoveVoter] and then [Node.AddVoter] for it. For the same reason,
+// never start a member from an older copy of its folder: start it empty.
+//
+// To move a member, restart it with its new address in [Config.Peers], one member at a time.
+package raft

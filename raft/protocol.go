@@ -1,0 +1,69 @@
+package raft
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/server/peer"
+)
+
+// Members replicate with KRaft's requests. The calls that KRaft lacks travel as JSON in an Envelope request.
+// Members of different releases exchange these messages, so fields may be added but not changed.
+
+// maxFrameBytes bounds a request, and the response to an Envelope. It fits the largest command in base64.
+const maxFrameBytes = 2 * MaxCommandSize
+
+type operation string
+
+const (
+	opIdentify    operation = "identify"
+	opPropose     operation = "propose"
+	opRead        operation = "read"
+	opAddVoter    operation = "addVoter"
+	opRemoveVoter operation = "removeVoter"
+	opTransfer    operation = "transfer"
+)
+
+type request struct {
+	Op        operation `json:"op"`
+	ClusterID string    `json:"clusterId,omitempty"`
+	Command   []byte    `json:"command,omitempty"`
+	Peer      Peer      `json:"peer,omitzero"`
+}
+
+type response struct {
+	Outcome      outcome       `json:"outcome"`
+	Reason       string        `json:"reason,omitempty"`
+	Result       []byte        `json:"result,omitempty"`
+	ReadOffset   int64         `json:"readOffset,omitempty"` // a read must see the log below it
+	Introduction *introduction `json:"introduction,omitempty"`
+}
+
+func (n *Node) newClient(addr string) *peer.Client {
+	return peer.New(peer.Config{
+		Addr: peer.At(addr), Network: n.network, MaxResponseBytes: maxFrameBytes,
+		MaxBackoff: n.cfg.ElectionTimeout / 20,
+	})
+}
+
+// exchange sends a request at most once.
+func exchange(ctx context.Context, client *peer.Client, req request) (resp response) {
+	data, err := json.Marshal(&req)
+	if err == nil {
+		// Connecting first tells a request that never left from one whose answer was lost.
+		_, err = client.Version(ctx, kmsg.Envelope, 0)
+	}
+	if err != nil {
+		return failure(retriable, "%v", err)
+	}
+	answer, err := client.Call(ctx, &kmsg.EnvelopeRequest{RequestData: data})
+	if err == nil {
+		err = json.Unmarshal(answer.(*kmsg.EnvelopeResponse).ResponseData, &resp)
+	}
+	if err != nil {
+		return failure(unknown, "the request was sent, and no answer came (%v)", err)
+	}
+	return resp
+}

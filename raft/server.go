@@ -1,0 +1,173 @@
+package raft
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/server/quorum"
+)
+
+const (
+	// maxConnections bounds the incoming connections. Forwarded calls in progress may hold only half of them,
+	// so that a stuck state machine cannot shut out replication.
+	maxConnections = 2048
+	// firstRequestTimeout closes a connection that never sends a request.
+	firstRequestTimeout = 30 * time.Second
+	// maxKeptBuffer is the largest response buffer that a connection keeps.
+	maxKeptBuffer = 128 << 10
+)
+
+// server answers the other members, with a goroutine for each connection and one request at a time on it.
+type server struct {
+	node     *Node
+	security *tls.Config // nil: plaintext
+	ctx      context.Context
+	cancel   context.CancelFunc
+	tasks    sync.WaitGroup
+
+	connections, calls atomic.Int32
+	lastWarning        atomic.Int64 // Unix seconds
+}
+
+func startServer(n *Node, security *tls.Config) *server {
+	s := &server{node: n, security: security}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.tasks.Go(s.accept)
+	return s
+}
+
+func (s *server) close() {
+	s.cancel()
+	s.node.cfg.Listener.Close()
+	s.tasks.Wait()
+}
+
+// warn logs at most once a second, because a misconfigured peer retries much more often.
+func (s *server) warn(message string, args ...any) {
+	if now := time.Now().Unix(); s.ctx.Err() == nil && s.lastWarning.Swap(now) != now {
+		s.node.cfg.Logger.Warn(message, args...)
+	}
+}
+
+func (s *server) accept() {
+	for failures := 0; ; {
+		conn, err := s.node.cfg.Listener.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			s.node.stop(fmt.Errorf("accepting connections: %w", err))
+			return
+		case err != nil:
+			s.warn("cannot accept a connection", "error", err)
+			if failures++; s.node.backOff(s.ctx, failures) != nil {
+				return
+			}
+		case s.connections.Load() == maxConnections:
+			s.warn("rejecting a connection: too many are open", "limit", maxConnections)
+			conn.Close()
+		default:
+			s.connections.Add(1)
+			s.tasks.Go(func() {
+				defer s.connections.Add(-1)
+				defer conn.Close()
+				defer context.AfterFunc(s.ctx, func() { conn.Close() })()
+				if err := s.serve(conn); !peer.IsDisconnect(err) {
+					s.warn("closing a connection", "remote", conn.RemoteAddr().String(), "error", err)
+				}
+			})
+		}
+	}
+}
+
+func (s *server) serve(conn net.Conn) error {
+	if s.security != nil {
+		conn = tls.Server(conn, s.security)
+	}
+	_ = conn.SetDeadline(time.Now().Add(firstRequestTimeout)) // If this fails, so does the read.
+	in := bufio.NewReader(conn)
+	answers := make(chan kmsg.Response, 1)
+	reply := func(r kmsg.Response) { answers <- r }
+	var out []byte
+	for first := true; ; first = false {
+		req, correlationID, err := readRequest(in)
+		if err != nil {
+			return err
+		}
+		if first {
+			_ = conn.SetDeadline(time.Time{})
+		}
+		if err := s.handle(req, reply); err != nil {
+			return err
+		}
+		select {
+		case resp := <-answers:
+			resp.SetVersion(req.GetVersion())
+			out = appendResponse(out[:0], correlationID, resp)
+		case <-s.ctx.Done():
+			return ErrClosed
+		}
+		if _, err := conn.Write(out); err != nil {
+			return err
+		}
+		if cap(out) > maxKeptBuffer {
+			out = nil
+		}
+	}
+}
+
+func (s *server) handle(req kmsg.Request, reply func(kmsg.Response)) error {
+	switch r := req.(type) {
+	case *kmsg.ApiVersionsRequest:
+		resp := kmsg.NewPtrApiVersionsResponse()
+		resp.ApiKeys = servedAPIs
+		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
+			{Name: meta.FeatureKRaft, MaxVersion: kraft.MaxVersion},
+		}
+		reply(resp)
+	case *kmsg.EnvelopeRequest:
+		data, err := json.Marshal(s.handleCall(r.RequestData))
+		if err != nil {
+			return err
+		}
+		reply(&kmsg.EnvelopeResponse{ResponseData: data})
+	default:
+		if q := s.node.quorum.Load(); q != nil {
+			q.Handle(quorum.RaftRequest{Request: req, Reply: reply})
+		} else {
+			reply(quorum.Refuse(req, kerr.Code(kraft.BrokerNotAvailable), ""))
+		}
+	}
+	return nil
+}
+
+func (s *server) handleCall(data []byte) response {
+	n, calls := s.node, s.calls.Add(1)
+	defer s.calls.Add(-1)
+	var req request
+	switch err := json.Unmarshal(data, &req); {
+	case err != nil:
+		return failure(rejected, "malformed request: %v", err)
+	case req.Op == opIdentify:
+		return response{Outcome: succeeded, Introduction: n.introduce()}
+	case n.quorum.Load() == nil || req.ClusterID != n.identity.Load().ClusterID:
+		return failure(retriable, "the node at the leader's address is starting, or is of another cluster")
+	case len(req.Command) > MaxCommandSize:
+		return failure(rejected, "command of %d bytes is too large", len(req.Command))
+	case calls > maxConnections/2:
+		return failure(retriable, "the leader is overloaded")
+	}
+	return n.execute(s.ctx, req)
+}

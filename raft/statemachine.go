@@ -1,0 +1,36 @@
+package raft
+
+import "io"
+
+// StateMachine is the state that a cluster replicates.
+//
+// It must be empty when it is passed to [Open]: the node rebuilds it from the newest snapshot and the commands
+// after that. So a machine that keeps its state on disk need not sync it.
+//
+// Its methods are called one at a time, and never while a function passed to [Node.Read] runs, so it needs
+// no lock of its own. They must not call any method of the Node but Status.
+type StateMachine interface {
+	// Apply executes a committed command. Every member gets the same commands in the same order and must
+	// reach the same state, so Apply must not depend on time, chance or the order of a map.
+	//
+	// index is the command's position in the log. It is the same on every member and grows, with gaps. command
+	// is valid only during the call, and must not be changed. result goes to the caller of Propose; it may be
+	// a part of command, and must not be changed afterwards.
+	//
+	// An error stops this node. It is for local failures, such as a broken disk. Report an invalid command in
+	// result instead, or it will stop every member.
+	Apply(index uint64, command []byte) (result []byte, err error)
+
+	// Snapshot captures the current state and returns a function that writes it. Commands wait for Snapshot,
+	// so it should only take a cheap copy or a read transaction.
+	//
+	// write is called exactly once, on another goroutine, while Apply goes on. It returns before the next
+	// Snapshot or Restore, and should give up as soon as w fails. w is buffered and streams to disk. If write
+	// fails, the node logs the error and keeps its log until a later snapshot succeeds.
+	Snapshot() (write func(w io.Writer) error)
+
+	// Restore replaces the whole state with what a write function wrote, on this member or on another. It is
+	// called by Open, and when the node has fallen behind the leader's log. r streams from disk, and its
+	// checksums have been verified. An error stops this node.
+	Restore(r io.Reader) error
+}
