@@ -64,6 +64,17 @@ func (s *Server) WithNodeID(id int32) *Server {
 	return &c
 }
 
+// ZooKeeperSettings returns the zookeeper.* keys that are set, passwords included.
+func (s *Server) ZooKeeperSettings() map[string]string {
+	settings := map[string]string{}
+	for key, value := range s.values {
+		if strings.HasPrefix(key, "zookeeper.") {
+			settings[key] = strings.TrimSpace(value)
+		}
+	}
+	return settings
+}
+
 // metadataSteps are the first steps of derive, which depend on where the metadata is kept.
 func (l *loader) metadataSteps() []func() {
 	if l.zooKeeper {

@@ -52,6 +52,7 @@ var table = []layer{
 	{dir: "internal/core/txn", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/replica", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd, libs: []string{btree}},
 	{dir: "internal/core/zkmeta", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd},
+	{dir: "internal/core/zkview", ours: []string{"internal/format", "internal/core/meta", "internal/core/zkmeta"}, std: pureStd},
 	// ring 3
 	{
 		dir: "internal/disk", ours: []string{"internal/format", "internal/disk"}, noStd: []string{"net"},
@@ -79,6 +80,7 @@ var table = []layer{
 	{dir: "internal/server/ensemble/admin", ours: rings123("internal/server/ensemble/metrics")},
 	{dir: "internal/server/txnclient", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/sharepartition", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
+	{dir: "internal/server/zkbroker", ours: rings123("internal/zkclient", "internal/server/broker", "internal/server/controller", "internal/server/interbroker", "internal/server/storage"), libs: []string{kmsg}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/doctor", ours: []string{"internal/server/peer", "internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},

@@ -84,7 +84,7 @@ func (b *Broker) metadata(r *wire.Request, req *kmsg.MetadataRequest) *kmsg.Meta
 		resp.Brokers = append(resp.Brokers, k)
 	}
 	resp.ClusterID = &b.cfg.ClusterID
-	resp.ControllerID = controllerFor(list, r)
+	resp.ControllerID = b.controllerFor(list, r)
 	resp.AuthorizedOperations = notRequested
 	if req.IncludeClusterAuthorizedOperations && r.Version >= 8 && r.Version <= 10 {
 		resp.AuthorizedOperations = clusterOperations

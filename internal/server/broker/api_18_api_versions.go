@@ -92,7 +92,7 @@ func promised(feature string, rows []kmsg.ApiVersionsResponseApiKey) bool {
 }
 
 func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
-	if version < 3 {
+	if version < 3 || b.cfg.ControlPlane != nil { // ZooKeeper mode has no features.
 		return
 	}
 	supported := meta.Supported()

@@ -45,7 +45,7 @@ func (b *Broker) serveDescribeCluster(r *wire.Request) {
 		k.NodeID, k.Host, k.Port, k.Rack, k.IsFenced = int32(n.id), n.host, n.port, n.rack, n.fenced
 		resp.Brokers = append(resp.Brokers, k)
 	}
-	resp.ClusterID, resp.ControllerID = b.cfg.ClusterID, controllerFor(list, r)
+	resp.ClusterID, resp.ControllerID = b.cfg.ClusterID, b.controllerFor(list, r)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}

@@ -11,5 +11,8 @@ func (b *Broker) Table() *wire.Table {
 	apis = append(apis, b.txnAPIs()...)
 	apis = append(apis, b.sharePartitionAPIs()...)
 	apis = append(apis, b.telemetryAPIs()...)
+	if b.cfg.ControlPlane != nil {
+		apis = b.zooKeeperAPIs(apis)
+	}
 	return wire.NewTable(apis...)
 }

@@ -18,12 +18,7 @@ func (b *Broker) ApplyImage(img *meta.Image, d *meta.Delta) {
 
 // HostPartitions creates, updates and removes the partitions that d names. Clients' metadata does not change.
 func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
-	b.applySettings(img, d)
-	b.applyConfigs(img, d)
-	u := hosting.Update{
-		Brokers: img, BrokersChanged: len(d.Brokers) > 0, RecoveryThreads: b.recoveryThreads,
-		Config: func(topic string) *partition.Config { return b.rulesOf(img, topic) },
-	}
+	u := b.beginUpdate(img, d)
 	table := b.host.Table()
 	if d.Snapshot {
 		u.Topics = slices.Collect(img.Topics())
@@ -46,6 +41,16 @@ func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 	}
 	b.host.Apply(u)
 	b.shares.RemoveTopics(u.Deleted)
+}
+
+// beginUpdate applies changed settings, and returns an update that changes no partition yet.
+func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
+	b.applySettings(img, d)
+	b.applyConfigs(img, d)
+	return hosting.Update{
+		Brokers: img, BrokersChanged: len(d.Brokers) > 0, RecoveryThreads: b.recoveryThreads,
+		Config: func(topic string) *partition.Config { return b.rulesOf(img, topic) },
+	}
 }
 
 // Publish makes img the metadata that requests are answered from.

@@ -79,7 +79,11 @@ func (b *Broker) autoCreate(topics []string, from Origin, done func()) {
 	for _, name := range fresh {
 		req.Topics = append(req.Topics, b.newTopic(name))
 	}
-	b.cfg.Forward.Forward(req, from, func(resp kmsg.Response) {
+	create := b.cfg.Forward.Forward
+	if b.cfg.ControlPlane != nil {
+		create = b.cfg.ControlPlane.AutoCreate
+	}
+	create(req, from, func(resp kmsg.Response) {
 		b.logRefusals(resp)
 		b.creating.made(fresh)
 	})

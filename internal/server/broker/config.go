@@ -76,6 +76,8 @@ type Config struct {
 	QuotaWindow           time.Duration // quota.window.size.seconds; 1 s
 	QuotaClients          int           // kalda.max.quota.clients; 10000
 
+	ControlPlane ControlPlane // nil in KRaft mode
+
 	Forward Forward // to the active controller
 	Groups  Groups  // nil: group requests aren't served
 	// Transactions coordinates transactions; nil: they aren't served.

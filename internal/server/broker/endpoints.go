@@ -50,11 +50,12 @@ func endpoint(k *meta.Broker, listener string) *meta.Endpoint {
 }
 
 // controllerFor is the id that clients are told as the controller's: of any live broker, which forwards
-// what is the controller's to answer (KIP-631). Different connections get different ones.
-func controllerFor(list []node, r *wire.Request) int32 {
+// what is the controller's to answer (KIP-631). Different connections get different ones. ZooKeeper mode
+// forwards nothing, so there it is the true controller.
+func (b *Broker) controllerFor(list []node, r *wire.Request) int32 {
 	var live []node
 	for _, n := range list {
-		if !n.fenced {
+		if !n.fenced && (b.cfg.ControlPlane == nil || n.id == b.cfg.ControlPlane.ControllerID()) {
 			live = append(live, n)
 		}
 	}

@@ -32,7 +32,8 @@ func (b *Broker) openHost() (err error) {
 	}
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
-		Fetchers: b.configureReplication(), ScrubRate: c.Node.Int64("kalda.log.scrub.bytes.per.second"),
+		ZooKeeper: c.ControlPlane != nil,
+		Fetchers:  b.configureReplication(), ScrubRate: c.Node.Int64("kalda.log.scrub.bytes.per.second"),
 	})
 	return err
 }

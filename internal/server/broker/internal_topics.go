@@ -83,7 +83,7 @@ func (t internalTopic) creation(lone bool) kmsg.CreateTopicsRequestTopic {
 // isLoneNode reports that neither metadata nor configuration shows a second broker or a second controller.
 // Fenced brokers count. The configuration matters because the first of several nodes may be up alone.
 func (b *Broker) isLoneNode() bool {
-	if c := b.cfg.Node; c != nil && (len(c.Voters) > 1 || len(c.BootstrapServers) > 1) {
+	if c := b.cfg.Node; c != nil && (len(c.Voters) > 1 || len(c.BootstrapServers) > 1 || c.ZooKeeper != nil) {
 		return false
 	}
 	img := b.Image()

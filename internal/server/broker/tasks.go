@@ -8,7 +8,9 @@ import (
 // Start starts the background work.
 func (b *Broker) Start() {
 	b.host.Start()
-	b.wg.Go(b.growInternalTopics)
+	if b.cfg.ControlPlane == nil { // No broker counts as a lone node in ZooKeeper mode.
+		b.wg.Go(b.growInternalTopics)
+	}
 	if b.cfg.Shares != nil {
 		b.every(b.cfg.ShareRefresh, b.refreshShares)
 		b.every(b.cfg.SharePrune, b.pruneShares)

@@ -32,6 +32,10 @@ func identify(fsys vfs.FS, c *config.Server, log *slog.Logger) (identity, error)
 	if err != nil {
 		return identity{}, err
 	}
+	return identityOf(found, c, log), nil
+}
+
+func identityOf(found *storage.Checked, c *config.Server, log *slog.Logger) identity {
 	found.LogWarnings(log)
 	id := identity{cluster: found.ClusterID, metadataDir: found.Metadata.ID, failed: found.Failed}
 	for _, d := range found.Dirs {
@@ -42,5 +46,5 @@ func identify(fsys vfs.FS, c *config.Server, log *slog.Logger) (identity, error)
 			}
 		}
 	}
-	return id, nil
+	return id
 }

@@ -44,7 +44,7 @@ func (n *kraftNode) configureBroker(c *broker.Config) {
 func (n *kraftNode) open() (err error) {
 	var m quorum.Machine
 	if n.cfg.Controller {
-		c := n.controllerConfig()
+		c := n.controllerConfig(func() *meta.Image { return n.ctl.Image() })
 		c.Bootstrap = func() [][]byte { return n.quorum.Bootstrap() }
 		n.ctl = controller.New(c, n.applier.submit)
 		m = n.ctl

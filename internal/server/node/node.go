@@ -161,21 +161,21 @@ func (n *Node) build() error {
 	return n.source.open()
 }
 
-func (n *Node) controllerConfig() controller.Config {
+func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 	c := controllerConfig(n.cfg, n.id)
 	c.Fault, c.Logger = n.fail, n.logs.Named("controller")
 	c.Validate = func(res meta.ConfigResource, values map[string]string) error {
-		before := n.ctl.Image().Config(res.Kind, res.Name)
+		before := image().Config(res.Kind, res.Name)
 		if f := n.cfg.Validate(config.Resource(res.Kind), res.Name, before, values); f != nil {
 			return f
 		}
 		return nil
 	}
 	c.DescribeTopic = func(overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
-		return broker.CreatedTopicConfigs(n.cfg.DescribeTopic(overrides, n.dynamicIn(n.ctl.Image())))
+		return broker.CreatedTopicConfigs(n.cfg.DescribeTopic(overrides, n.dynamicIn(image())))
 	}
 	c.ListKeys = func(kind meta.ConfigKind, name string) (string, bool) {
-		return n.cfg.ListDefault(config.Resource(kind), name, n.dynamicIn(n.ctl.Image()))
+		return n.cfg.ListDefault(config.Resource(kind), name, n.dynamicIn(image()))
 	}
 	return c
 }

@@ -34,4 +34,9 @@ type metadataSource interface {
 	close(ctx context.Context) error
 }
 
-func newSource(n *Node) metadataSource { return &kraftNode{Node: n, applier: newApplier()} }
+func newSource(n *Node) metadataSource {
+	if n.cfg.ZooKeeper != nil {
+		return &zooKeeperNode{Node: n}
+	}
+	return &kraftNode{Node: n, applier: newApplier()}
+}

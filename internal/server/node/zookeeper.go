@@ -1,0 +1,128 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/lifecycle"
+	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/server/zkbroker"
+	"github.com/kalda/kalda/internal/server/zkcontroller"
+)
+
+// zooKeeperNode is the metadataSource of a broker in ZooKeeper mode. Every such broker can be the controller.
+type zooKeeperNode struct {
+	*Node
+
+	member     *zkbroker.Member
+	controller *zkcontroller.Controller
+	state      atomic.Int32 // a lifecycle.State
+}
+
+func (n *zooKeeperNode) identify(ctx context.Context) error {
+	n.state.Store(int32(lifecycle.Starting))
+	session, err := zkbroker.SessionConfig(n.cfg, nil, n.log)
+	if err != nil {
+		return err
+	}
+	session.Network = n.network
+	n.member = zkbroker.New(zkbroker.Config{
+		Node: n.cfg, Session: session, Incarnation: n.incarnation, FS: n.fs, Log: n.logs.Named("zookeeper"),
+	})
+	cfg, found, err := n.member.Identify(ctx)
+	if err == nil {
+		n.cfg, n.id = cfg, identityOf(found, cfg, n.log)
+	}
+	return err
+}
+
+func (n *zooKeeperNode) configureBroker(c *broker.Config) {
+	c.Forward, c.ControlPlane, c.Shares = n.member, n.member, nil
+}
+
+func (n *zooKeeperNode) open() error {
+	network := n.network
+	rules := n.controllerConfig(n.image.Load)
+	rules.ZooKeeper = true
+	n.controller = zkcontroller.New(zkcontroller.Config{
+		Controller: rules, Protocol: n.cfg.ZooKeeper.Protocol, Listener: n.cfg.ZooKeeper.ControlListener,
+		InterBrokerListener: n.cfg.InterBrokerListener, ACL: n.member.ACL,
+		NewPeer: func(c peer.Config) *peer.Client {
+			c.Network = network
+			return peer.New(c)
+		},
+		RequestTimeout: millis(n.cfg.Scope, "controller.socket.timeout.ms"),
+	})
+	n.ctl = n.controller.Controller()
+	rules.Logger = nil // A plan may be discarded, so it is not logged.
+	n.member.Attach(zkbroker.Parts{
+		Broker: n.broker, Controller: n.controller, Planning: rules, Network: network, OnImage: n.setImage,
+		Endpoints: n.advertise(n.cfg.Advertised).Endpoints,
+	})
+	return nil
+}
+
+// run serves the listeners before the broker has any role, because its roles arrive through them.
+func (n *zooKeeperNode) run(ctx context.Context) error {
+	n.spawn(n.member.Run)
+	if err := n.wait(ctx, n.member.Registered(), "the registration in ZooKeeper"); err != nil {
+		return err
+	}
+	n.broker.Start()
+	if err := n.serve(n.cfg.BrokerListeners, n.broker.Table()); err != nil {
+		return err
+	}
+	what := "the controller to reach this broker's advertised listener " + n.cfg.ZooKeeper.ControlListener
+	if err := n.wait(ctx, n.member.Joined(), what); err != nil {
+		return err
+	}
+	n.state.Store(int32(lifecycle.Running))
+	n.log.Info(fmt.Sprintf("[KafkaServer id=%d] started", n.cfg.NodeID)) // Scripts wait for Apache's words.
+	return nil
+}
+
+func (n *zooKeeperNode) ready() error { return n.member.Ready() }
+
+func (n *zooKeeperNode) isActiveController() bool { return n.controller.Active() }
+
+func (n *zooKeeperNode) brokerState() lifecycle.State { return lifecycle.State(n.state.Load()) }
+
+func (n *zooKeeperNode) registerMetrics() {
+	const prefix = "kafka_server_sessionexpirelistener_zookeeper"
+	m := &n.member.Metrics
+	n.reg.Counter(counter(prefix+"syncconnects_total", "Connections made to ZooKeeper."), &m.Connects)
+	n.reg.Counter(counter(prefix+"disconnects_total", "Connections to ZooKeeper that were lost."), &m.Disconnects)
+	n.reg.Counter(counter(prefix+"expires_total", "ZooKeeper sessions that expired."), &m.Expirations)
+	n.reg.Counter(counter(prefix+"authfailures_total", "Failed logins to ZooKeeper."), &m.AuthFailures)
+	n.reg.Counter(counter("kalda_zookeeper_malformed_znodes_total", "Malformed znodes that the broker skipped."),
+		&m.MalformedZnodes)
+	n.reg.Func(gauge("kalda_zookeeper_connected", "1 while the broker is connected to ZooKeeper."), func() float64 {
+		if n.member.Connected() {
+			return 1
+		}
+		return 0
+	})
+	n.registerController()
+}
+
+func (n *zooKeeperNode) handOver(ctx context.Context) {
+	defer n.state.Store(int32(lifecycle.ShuttingDown))
+	if !n.cfg.Bool("controlled.shutdown.enable") {
+		return
+	}
+	n.state.Store(int32(lifecycle.PendingControlledShutdown))
+	if err := n.member.Shutdown(ctx); err != nil {
+		n.log.Warn("stopping without a controlled shutdown", "reason", err)
+	}
+}
+
+func (n *zooKeeperNode) stopTasks() {
+	n.wg.Wait()
+	if n.member != nil {
+		n.member.Close()
+	}
+}
+
+func (n *zooKeeperNode) close(context.Context) error { return nil }

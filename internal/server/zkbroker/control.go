@@ -1,0 +1,218 @@
+package zkbroker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkview"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// Control implements broker.ControlPlane. After an error the controller must send the request again.
+func (m *Member) Control(req kmsg.Request) (resp kmsg.Response, err error) {
+	if !m.requests.enter(true) {
+		return nil, context.Canceled
+	}
+	defer m.requests.leave()
+	ctx, cancel := context.WithTimeout(m.requests.ctx, millis(m.cfg.Node, "controller.socket.timeout.ms"))
+	defer cancel()
+	err = m.controlLock.with(ctx, func() (err error) {
+		switch q := req.(type) {
+		case *kmsg.LeaderAndISRRequest:
+			resp, err = m.leaderAndISR(ctx, q)
+		case *kmsg.UpdateMetadataRequest:
+			resp, err = m.updateMetadata(ctx, q)
+		case *kmsg.StopReplicaRequest:
+			resp, err = m.stopReplica(ctx, q)
+		}
+		return err
+	})
+	if code, ok := errors.AsType[kerr.Code](err); ok {
+		m.log.Warn("rejecting a controller's request", "request", kmsg.NameForKey(req.Key()), "error", code)
+		return broker.RefuseControl(req, code), nil
+	}
+	return resp, err
+}
+
+// checkEpochs returns a kerr.Code for a request that must not be applied.
+func (m *Member) checkEpochs(ctx context.Context, kraft bool, controllerEpoch int32, brokerEpoch int64) error {
+	if kraft { // only during Apache's online migration
+		return kerr.UnsupportedVersion
+	}
+	return m.viewLock.with(ctx, func() error {
+		if code := m.view.CheckEpochs(controllerEpoch, brokerEpoch); code != kerr.None {
+			return code
+		}
+		return nil
+	})
+}
+
+// readNewTopics loads the configs of the topics that are new to this broker, and returns their znodes.
+func (m *Member) readNewTopics(ctx context.Context, topics []zkview.Topic) (znode.Tree, error) {
+	var configs, assignments []string
+	err := m.update(ctx, func(v *zkview.View) {
+		for _, t := range topics {
+			if v.IsNew(t) {
+				configs = append(configs, zkview.TopicConfigPath(t.Name))
+				assignments = append(assignments, znode.TopicPath(t.Name))
+			}
+		}
+	})
+	if err != nil || len(configs) == 0 {
+		return nil, err
+	}
+	if err := m.store().sync(ctx); err != nil {
+		return nil, err
+	}
+	if err := m.settingsLock.with(ctx, func() error { return m.loadSettings(ctx, configs) }); err != nil {
+		return nil, err
+	}
+	return m.store().read(ctx, assignments...)
+}
+
+func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest) (kmsg.Response, error) {
+	if err := m.checkEpochs(ctx, req.IsKRaftController, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
+	topics, isNew := leaderAndISRTopics(req)
+	if _, err := m.readNewTopics(ctx, topics); err != nil {
+		return nil, err
+	}
+	b, resp := m.parts.Broker, kmsg.NewPtrLeaderAndISRResponse()
+	return resp, m.viewLock.with(ctx, func() error {
+		for _, t := range topics {
+			resp.Topics = append(resp.Topics, m.assignTopic(t))
+		}
+		m.publish(func(p *partition.Partition) bool {
+			return isNew[seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
+		})
+		b.LogDirs().DropSecondCopies()
+		for i, t := range resp.Topics {
+			for j, result := range t.Partitions {
+				if p := b.Partition(topics[i].Name, result.Partition); p != nil && p.Offline() {
+					t.Partitions[j].ErrorCode = int16(kerr.KafkaStorageError)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func (m *Member) assignTopic(t zkview.Topic) kmsg.LeaderAndISRResponseTopic {
+	result := kmsg.LeaderAndISRResponseTopic{TopicID: t.ID}
+	for _, p := range t.Partitions {
+		name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
+		var storedID meta.UUID
+		if !m.view.Hosts(t.Name, p.Number) {
+			storedID = m.parts.Broker.LogDirs().UnopenedTopicID(name)
+		}
+		code := m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
+		if code == kerr.InconsistentTopicID {
+			m.log.Error("a replica's log has another topic id than the controller sent; stop the broker, then delete "+
+				"its partition.metadata if it is this topic's log, or move its folder away if it is a deleted topic's",
+				"partition", name.String(), "topicID", t.ID.String())
+		}
+		result.Partitions = append(result.Partitions,
+			kmsg.LeaderAndISRResponseTopicPartition{Partition: p.Number, ErrorCode: int16(code)})
+	}
+	return result
+}
+
+func (m *Member) updateMetadata(ctx context.Context, req *kmsg.UpdateMetadataRequest) (kmsg.Response, error) {
+	if err := m.checkEpochs(ctx, req.IsKRaftController, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
+	// The request may overtake the reply to the registration, so its epoch can be the newer one.
+	epoch := max(req.BrokerEpoch, m.brokerEpoch.Load())
+	if epoch > m.recognized.Load() {
+		if err := m.forgetDeletedTopics(ctx); err != nil {
+			return nil, err
+		}
+	}
+	topics, live := metadataTopics(req), liveBrokers(req)
+	assignments, err := m.readNewTopics(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+	err = m.update(ctx, func(v *zkview.View) {
+		v.OnLiveBrokers(live)
+		for _, t := range topics {
+			var a znode.Assignment
+			if node, ok := assignments[znode.TopicPath(t.Name)]; ok {
+				a, _ = znode.DecodeAssignment(node.Data) // The request alone will do.
+			}
+			v.OnUpdateMetadata(t, a)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if m.active.set(meta.NodeID(req.ControllerID)) {
+		m.log.Info("following a new controller", "controller", req.ControllerID, "epoch", req.ControllerEpoch)
+	}
+	if _, listed := live[m.id]; listed && epoch > m.recognized.Load() && m.recognized.Swap(epoch) == 0 {
+		close(m.joined)
+	}
+	return kmsg.NewPtrUpdateMetadataResponse(), nil
+}
+
+// forgetDeletedTopics drops the topics that were deleted while the controller did not know this broker.
+func (m *Member) forgetDeletedTopics(ctx context.Context) error {
+	if err := m.store().sync(ctx); err != nil {
+		return err
+	}
+	exists, err := m.store().topicNames(ctx)
+	if err != nil {
+		return err
+	}
+	return m.update(ctx, func(v *zkview.View) {
+		for t := range v.Image().Topics() {
+			if !exists[t.Name] {
+				v.RemoveTopic(t.Name)
+			}
+		}
+	})
+}
+
+func (m *Member) stopReplica(ctx context.Context, req *kmsg.StopReplicaRequest) (kmsg.Response, error) {
+	if err := m.checkEpochs(ctx, req.IsKRaftController, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrStopReplicaResponse()
+	return resp, m.update(ctx, func(v *zkview.View) {
+		for _, t := range req.Topics {
+			for _, p := range t.PartitionStates {
+				code := m.stopPartition(v, seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p)
+				resp.Partitions = append(resp.Partitions,
+					kmsg.StopReplicaResponsePartition{Topic: t.Topic, Partition: p.Partition, ErrorCode: int16(code)})
+			}
+		}
+	})
+}
+
+func (m *Member) stopPartition(
+	v *zkview.View, name seglog.TopicPartition, p kmsg.StopReplicaRequestTopicPartitionState,
+) kerr.Code {
+	hosted := m.parts.Broker.Partition(name.Topic, name.Partition)
+	if hosted != nil && hosted.Offline() {
+		// The log cannot be deleted now. The controller asks again when the broker has restarted.
+		v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, false)
+		return kerr.KafkaStorageError
+	}
+	code := v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, p.Delete)
+	if code != kerr.None || !p.Delete || hosted != nil {
+		return code
+	}
+	if err := m.parts.Broker.LogDirs().DeleteUnopened(name); err != nil {
+		m.log.Error("deleting a log failed", "partition", name.String(), "error", err)
+		return kerr.KafkaStorageError
+	}
+	return kerr.None
+}

@@ -1,0 +1,75 @@
+package zkbroker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkview"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/znode"
+)
+
+func nodeIDs(ids []int32) []meta.NodeID {
+	out := make([]meta.NodeID, len(ids))
+	for i, id := range ids {
+		out[i] = meta.NodeID(id)
+	}
+	return out
+}
+
+func leaderAndISRTopics(
+	req *kmsg.LeaderAndISRRequest,
+) (topics []zkview.Topic, isNew map[seglog.TopicPartition]bool) {
+	isNew = map[seglog.TopicPartition]bool{}
+	for _, t := range req.TopicStates {
+		partitions := make([]zkview.Partition, len(t.PartitionStates))
+		for i := range t.PartitionStates {
+			p := &t.PartitionStates[i]
+			partitions[i] = zkview.Partition{Number: p.Partition, Partition: meta.Partition{
+				Replicas: nodeIDs(p.Replicas), Adding: nodeIDs(p.AddingReplicas), Removing: nodeIDs(p.RemovingReplicas),
+				ISR: nodeIDs(p.ISR), Leader: meta.NodeID(p.Leader), LeaderEpoch: p.LeaderEpoch,
+				PartitionEpoch: p.ZKVersion, Recovering: p.LeaderRecoveryState == 1,
+			}}
+			if p.IsNew {
+				isNew[seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = true
+			}
+		}
+		topics = append(topics, zkview.Topic{Name: t.Topic, ID: t.TopicID, Partitions: partitions})
+	}
+	return topics, isNew
+}
+
+func metadataTopics(req *kmsg.UpdateMetadataRequest) (topics []zkview.Topic) {
+	for _, t := range req.TopicStates {
+		partitions := make([]zkview.Partition, len(t.PartitionStates))
+		for i := range t.PartitionStates {
+			p := &t.PartitionStates[i]
+			partitions[i] = zkview.Partition{
+				Number: p.Partition, Offline: nodeIDs(p.OfflineReplicas),
+				Partition: meta.Partition{
+					Replicas: nodeIDs(p.Replicas), ISR: nodeIDs(p.ISR), Leader: meta.NodeID(p.Leader),
+					LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.ZKVersion,
+				},
+			}
+		}
+		topics = append(topics, zkview.Topic{Name: t.Topic, ID: t.TopicID, Partitions: partitions})
+	}
+	return topics
+}
+
+func liveBrokers(req *kmsg.UpdateMetadataRequest) map[meta.NodeID]znode.Broker {
+	live := map[meta.NodeID]znode.Broker{}
+	for _, in := range req.LiveBrokers {
+		var b znode.Broker
+		if in.Rack != nil {
+			b.Rack = *in.Rack
+		}
+		for _, e := range in.Endpoints {
+			b.Endpoints = append(b.Endpoints,
+				record.EndPoint{Name: e.ListenerName, Host: e.Host, Port: uint16(e.Port), Protocol: e.SecurityProtocol})
+		}
+		live[meta.NodeID(in.ID)] = b
+	}
+	return live
+}

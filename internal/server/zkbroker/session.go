@@ -1,0 +1,183 @@
+package zkbroker
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zkview"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+const (
+	// checkInterval is how often a session looks for failed log directories and retries what has failed.
+	checkInterval = time.Second
+	// purgeInterval is how often the active controller's broker deletes old notifications and tokens.
+	purgeInterval = time.Minute
+)
+
+func (m *Member) onEvent(e zkclient.Event) {
+	if m.attached.Load() {
+		m.parts.Controller.OnEvent(e)
+	}
+	if e.Type == jute.EventNone {
+		m.onSessionState(e.State)
+	}
+	if e.Type == jute.EventNone || slices.Contains(notificationParents(), e.Path) {
+		select {
+		case m.notified <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (m *Member) onSessionState(state zkclient.State) {
+	m.lostAt.CompareAndSwap(nil, new(time.Now()))
+	switch state {
+	case zkclient.SyncConnected:
+		m.lostAt.Store(nil)
+		m.Metrics.Connects.Inc()
+	case zkclient.Disconnected:
+		m.Metrics.Disconnects.Inc()
+	case zkclient.Expired:
+		m.Metrics.Expirations.Inc()
+	case zkclient.AuthFailed:
+		m.Metrics.AuthFailures.Inc()
+	}
+}
+
+// Run keeps the broker registered, in one session after another, until ctx ends. After an error the node
+// must stop.
+func (m *Member) Run(ctx context.Context) error {
+	log := obs.RateLimited(m.log)
+	for first := true; ctx.Err() == nil; {
+		err := m.register(ctx)
+		switch {
+		case err == nil:
+			if first {
+				first = false
+				close(m.registered)
+			}
+			m.runSession(ctx)
+		case errors.Is(err, errDuplicateID), first && !isTransient(err):
+			return explainAccess(err)
+		case ctx.Err() == nil:
+			log.Warn("registering in ZooKeeper failed; replicas keep their roles meanwhile", "error", err)
+			sleep(ctx, checkInterval)
+		}
+	}
+	return nil
+}
+
+// register creates the ephemeral znode, whose czxid is the broker epoch.
+func (m *Member) register(ctx context.Context) error {
+	if err := m.connect(ctx); err != nil {
+		return err
+	}
+	// ZooKeeper may have lost its data since the last session. A new cluster must not adopt these logs.
+	id, err := m.store().ClusterID(ctx)
+	if err != nil {
+		return err
+	}
+	stored := storage.Stored{ClusterID: m.clusterID}
+	if err := stored.CheckCluster(m.cfg.Node.String("zookeeper.connect"), id); err != nil {
+		return err
+	}
+	if err := m.settingsLock.with(ctx, func() error { return m.loadAllSettings(ctx) }); err != nil {
+		return err
+	}
+	epoch, err := m.createRegistration(ctx)
+	if err != nil {
+		return err
+	}
+	m.log.Info("registered in ZooKeeper", "path", znode.BrokerPath(m.id), "brokerEpoch", epoch)
+	return m.update(ctx, func(v *zkview.View) {
+		v.OnRegistered(m.registration, epoch)
+		m.brokerEpoch.Store(epoch)
+	})
+}
+
+func (m *Member) createRegistration(ctx context.Context) (epoch int64, err error) {
+	s, node := m.store(), m.newNode(znode.BrokerPath(m.id), m.registration.Encode())
+	node.Flags = jute.FlagEphemeral
+	for {
+		data, stat, err := s.Get(ctx, node.Path, false)
+		switch {
+		case isAbsent(err):
+			_, err = s.Create(ctx, node)
+		case err != nil:
+		case stat.EphemeralOwner == s.ID():
+			return int64(stat.Czxid), nil
+		case !bytes.Equal(data, node.Data):
+			return 0, m.duplicateError(data)
+		default: // It has this run's timestamp, so it is left from an earlier session of this process.
+			err = s.Delete(ctx, node.Path, stat.Version)
+		}
+		if err != nil && zkclient.CodeOf(err) != jute.NodeExists {
+			return 0, err
+		}
+	}
+}
+
+// runSession does the work of a registered broker until the session or ctx ends.
+func (m *Member) runSession(ctx context.Context) {
+	s, log := m.store(), obs.RateLimited(m.log)
+	var election sync.WaitGroup
+	defer election.Wait()
+	election.Go(func() { m.parts.Controller.Run(ctx, s.Session) })
+	if err := m.reencryptPasswords(ctx); err != nil {
+		log.Warn("passwords are still encrypted with password.encoder.old.secret", "error", err)
+	}
+	check, purge := time.NewTicker(checkInterval), time.NewTicker(purgeInterval)
+	defer check.Stop()
+	defer purge.Stop()
+	for stale, reportedDirs := false, 0; ; {
+		var err error
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.Done():
+			m.brokerEpoch.Store(zkview.NoEpoch)
+			m.log.Warn("the ZooKeeper session has ended; registering again", "state", s.State().String())
+			return
+		case <-m.notified:
+			stale = true
+		case <-check.C:
+			reportedDirs, err = m.reportFailedDirs(ctx, reportedDirs)
+		case <-purge.C:
+			err = m.purge(ctx)
+		}
+		if stale && m.Connected() {
+			loadErr := m.settingsLock.with(ctx, func() error { return m.loadChangedSettings(ctx) })
+			stale, err = loadErr != nil, errors.Join(err, loadErr)
+		}
+		if err != nil && ctx.Err() == nil {
+			log.Warn("a request to ZooKeeper failed; retrying", "error", err)
+		}
+	}
+}
+
+// reportFailedDirs makes the controller send LeaderAndIsr, whose response names the offline replicas
+// (KIP-112). It returns the number of failed directories that the controller has been told about.
+func (m *Member) reportFailedDirs(ctx context.Context, reported int) (int, error) {
+	failed := 0
+	for _, d := range m.parts.Broker.LogDirs().Dirs() {
+		if d.Failed() {
+			failed++
+		}
+	}
+	if failed == reported {
+		return reported, nil
+	}
+	if r := m.store().Do(ctx, m.notifyOp(znode.LogDirEventPrefix, znode.EncodeLogDirEvent(m.id))); r.Err != nil {
+		return reported, r.Err
+	}
+	return failed, nil
+}

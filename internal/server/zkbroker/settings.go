@@ -1,0 +1,212 @@
+package zkbroker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/core/zkview"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// notificationLifetime is Apache's. A broker that is away for longer has lost its session, and reads all.
+const notificationLifetime = 15 * time.Minute
+
+func notificationParents() []string {
+	return []string{
+		znode.ConfigChangesPath, znode.LiteralACLChangesPath, znode.PrefixedACLChangesPath, znode.TokenChangesPath,
+	}
+}
+
+func (m *Member) notifyOp(prefix string, data []byte) zkclient.Op {
+	node := m.newNode(prefix, data)
+	node.Flags = jute.FlagPersistentSequential
+	return zkclient.CreateOp(node)
+}
+
+// loadSettings reads znodes of settings into the view. The caller holds settingsLock.
+func (m *Member) loadSettings(ctx context.Context, paths []string) error {
+	found, err := m.store().read(ctx, paths...)
+	if err != nil || len(paths) == 0 {
+		return err
+	}
+	return m.update(ctx, func(v *zkview.View) { m.reportMalformed(v.OnSettings(paths, found)...) })
+}
+
+// loadAllSettings sets the watches first, so that it misses no change. The caller holds settingsLock.
+func (m *Member) loadAllSettings(ctx context.Context) error {
+	notifications, err := m.store().list(ctx, true, notificationParents()...)
+	if err != nil {
+		return err
+	}
+	paths, err := m.store().settingPaths(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.update(ctx, func(v *zkview.View) { paths = append(paths, v.SettingPaths()...) }); err != nil {
+		return err
+	}
+	return m.loadNotified(ctx, notifications, paths)
+}
+
+// loadChangedSettings reads what new notifications name. The caller holds settingsLock.
+func (m *Member) loadChangedSettings(ctx context.Context) error {
+	notifications, err := m.store().list(ctx, true, notificationParents()...)
+	if err != nil {
+		return err
+	}
+	unseen := slices.DeleteFunc(slices.Clone(notifications), func(at string) bool { return !m.seen[at].IsZero() })
+	bodies, err := m.store().read(ctx, unseen...)
+	if err != nil {
+		return err
+	}
+	if len(bodies) < len(unseen) {
+		return m.loadAllSettings(ctx)
+	}
+	var paths []string
+	for at, node := range bodies {
+		if changed, err := changedPath(at, node.Data); err != nil {
+			m.reportMalformed(&zkmeta.TreeError{Path: at, Err: err})
+		} else {
+			paths = append(paths, changed)
+		}
+	}
+	return m.loadNotified(ctx, notifications, paths)
+}
+
+// loadNotified loads paths, and then counts the notifications as handled.
+func (m *Member) loadNotified(ctx context.Context, notifications, paths []string) error {
+	slices.Sort(paths)
+	if err := m.loadSettings(ctx, slices.Compact(paths)); err != nil {
+		return err
+	}
+	seen, now := make(map[string]time.Time, len(notifications)), time.Now()
+	for _, at := range notifications {
+		seen[at] = cmp.Or(m.seen[at], now)
+	}
+	m.seen = seen
+	return nil
+}
+
+func changedPath(notification string, data []byte) (string, error) {
+	switch path.Dir(notification) {
+	case znode.ConfigChangesPath:
+		entity, err := znode.DecodeConfigChange(data)
+		return entity.Path(), err
+	case znode.TokenChangesPath:
+		return znode.TokenPath(string(data)), nil
+	}
+	resource, err := znode.DecodeACLChange(data)
+	return resource.Path(), err
+}
+
+// purge deletes old notifications and expired tokens, if this broker is the controller.
+func (m *Member) purge(ctx context.Context) error {
+	if !m.parts.Controller.Active() || !m.Connected() {
+		return nil
+	}
+	err := m.settingsLock.with(ctx, func() error {
+		var ops []zkclient.Op
+		for at, handled := range m.seen {
+			if time.Since(handled) > notificationLifetime {
+				ops = append(ops, zkclient.DeleteOp(at, zkclient.AnyVersion))
+			}
+		}
+		m.store().Pipeline(ctx, ops) // What fails is tried again, unless an Apache broker was faster.
+		return nil
+	})
+	return cmp.Or(err, m.changeSettings(ctx, func(v *zkview.View) ([]zkview.Write, error) {
+		var expired []record.Metadata
+		for t := range v.Image().Tokens() {
+			if min(t.ExpirationTime, t.MaxTime) < time.Now().UnixMilli() {
+				expired = append(expired, &record.RemoveDelegationToken{TokenID: t.TokenID})
+			}
+		}
+		return v.PlanWrites(zkmeta.EncodeRecords(expired))
+	}))
+}
+
+func (m *Member) reencryptPasswords(ctx context.Context) error {
+	return m.changeSettings(ctx, (*zkview.View).PlanReencryption)
+}
+
+// changeSettings brings the view up to date, stores what plan returns and reads it back. It plans again if
+// another writer came first.
+func (m *Member) changeSettings(ctx context.Context, plan func(*zkview.View) ([]zkview.Write, error)) error {
+	return m.settingsLock.with(ctx, func() error {
+		if err := m.store().sync(ctx); err != nil {
+			return err
+		}
+		if err := m.loadChangedSettings(ctx); err != nil {
+			return err
+		}
+		for {
+			var writes []zkview.Write
+			err := m.viewLock.with(ctx, func() (err error) {
+				writes, err = plan(m.view)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			paths := make([]string, len(writes))
+			for i, w := range writes {
+				paths[i] = w.Path
+			}
+			err = m.storeWrites(ctx, writes)
+			if loadErr := m.loadSettings(ctx, paths); loadErr != nil || !isConflict(err) {
+				return cmp.Or(err, loadErr)
+			}
+			sleep(ctx, rand.N(retryPause/10))
+		}
+	})
+}
+
+func isConflict(err error) bool {
+	code := zkclient.CodeOf(err)
+	return code == jute.BadVersion || code == jute.NodeExists || code == jute.NoNode
+}
+
+// maxMultiBytes stays below the default of jute.maxbuffer, at which a server closes the connection.
+const maxMultiBytes = 1_000_000
+
+// storeWrites uses one transaction, or as few as their size allows.
+func (m *Member) storeWrites(ctx context.Context, writes []zkview.Write) error {
+	var ops []zkclient.Op
+	size := 0
+	for _, w := range writes {
+		op, notify := zkclient.SetOp(w.Path, w.Data, w.Version), m.notifyOp(w.NotificationPrefix, w.Notification)
+		if w.Data == nil {
+			op = zkclient.DeleteOp(w.Path, w.Version)
+		} else if !w.Exists {
+			if err := m.store().EnsurePath(ctx, path.Dir(w.Path), m.ACL(w.Path)); err != nil {
+				return err
+			}
+			op = zkclient.CreateOp(m.newNode(w.Path, w.Data))
+		}
+		added := op.Size() + notify.Size() + 2*len(m.cfg.Session.Chroot)
+		if added > maxMultiBytes {
+			return fmt.Errorf("%s would be larger than the %d bytes that ZooKeeper takes", w.Path, maxMultiBytes)
+		}
+		if size+added > maxMultiBytes {
+			if _, err := m.store().Multi(ctx, ops...); err != nil {
+				return err
+			}
+			ops, size = nil, 0
+		}
+		ops, size = append(ops, op, notify), size+added
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	_, err := m.store().Multi(ctx, ops...)
+	return err
+}
