@@ -39,6 +39,15 @@ type Store struct {
 	Topics          map[string]*StoredTopic
 	NextProducerID  int64
 	ProducerVersion int32 // of the znode with the latest block of producer ids
+
+	leaving map[string]*leavingReplicas // by topic
+}
+
+// leavingReplicas have left the image, but stay in the topic's znode as removing replicas until their brokers
+// know. If the controller died before it told them, its successor would otherwise never stop them.
+type leavingReplicas struct {
+	byPartition map[int32][]meta.NodeID
+	sequence    int64 // of the announcement that stops the last of them
 }
 
 // StoredTopic is a topic that has a znode.
@@ -50,17 +59,18 @@ type StoredTopic struct {
 }
 
 // Writes returns the writes that make ZooKeeper hold img, and assumes that they succeed. If one fails, the
-// Store must be read again.
+// Store must be read again. sequence numbers the announcement that will carry img to the brokers.
 //
 // A request to ZooKeeper is limited to 1 MB, so the list may be cut before any write that is not Joined. Any
 // controller, Apache's included, can take over after any such prefix.
-func (s *Store) Writes(img *meta.Image) []Write {
+func (s *Store) Writes(img *meta.Image, sequence int64) []Write {
 	var out []Write
 	for t := range img.Topics() {
 		switch old := s.Topics[t.Name]; {
 		case old == nil:
 			out = s.appendNewTopic(out, t, img.Config(meta.ConfigTopic, t.Name))
 		case old.Topic != t || old.LacksID:
+			s.noteLeaving(old.Topic, t, sequence)
 			out = s.appendChangedTopic(out, old, t)
 		}
 	}
@@ -102,14 +112,62 @@ func (s *Store) appendChangedTopic(out []Write, old *StoredTopic, t *meta.Topic)
 		}
 	}
 	if reassigned {
-		out = append(out, Write{
-			Kind: Set, Path: znode.TopicPath(t.Name), Data: TopicAssignment(t).Encode(), Version: old.Version,
-		})
-		old.Version++
+		out = append(out, s.assignmentWrite(t))
 	}
 	out = s.appendNewStates(out, old.Topic, t, Ensure)
 	old.Topic, old.LacksID = t, false
 	return out
+}
+
+func (s *Store) noteLeaving(old, t *meta.Topic, sequence int64) {
+	if s.leaving == nil {
+		s.leaving = map[string]*leavingReplicas{}
+	}
+	for i, was := range old.Partitions {
+		for _, id := range was.Replicas {
+			if hosts(t.Partitions[i], id) {
+				continue
+			}
+			if s.leaving[t.Name] == nil {
+				s.leaving[t.Name] = &leavingReplicas{byPartition: map[int32][]meta.NodeID{}}
+			}
+			l := s.leaving[t.Name]
+			l.byPartition[int32(i)], l.sequence = append(l.byPartition[int32(i)], id), sequence
+		}
+	}
+}
+
+func (s *Store) assignmentWrite(t *meta.Topic) Write {
+	a, stored := TopicAssignment(t), s.Topics[t.Name]
+	if l := s.leaving[t.Name]; l != nil {
+		for i, ids := range l.byPartition {
+			for _, id := range ids {
+				if !slices.Contains(a.Partitions[i], id) {
+					a.Partitions[i] = append(slices.Clip(a.Partitions[i]), id)
+					a.Removing[i] = append(slices.Clip(a.Removing[i]), id)
+				}
+			}
+		}
+	}
+	stored.Version++
+	return Write{Kind: Set, Path: znode.TopicPath(t.Name), Data: a.Encode(), Version: stored.Version - 1}
+}
+
+// FinalAssignments returns the writes that end reassignments, given the last announcement that the brokers
+// have acknowledged. Like Writes, it assumes that they succeed.
+func (s *Store) FinalAssignments(delivered int64) (out []Write) {
+	for _, name := range slices.Sorted(maps.Keys(s.leaving)) {
+		if s.leaving[name].sequence <= delivered {
+			delete(s.leaving, name)
+			out = append(out, s.assignmentWrite(s.Topics[name].Topic))
+		}
+	}
+	return out
+}
+
+// IsLeaving reports whether a partition's final assignment has yet to be written.
+func (s *Store) IsLeaving(topic string, index int32) bool {
+	return s.leaving[topic] != nil && s.leaving[topic].byPartition[index] != nil
 }
 
 func sameAssignment(a, b *meta.Partition) bool {
@@ -152,6 +210,7 @@ func (s *Store) appendDeletionMarkers(out []Write, img *meta.Image) []Write {
 	for name, t := range s.Topics {
 		if !t.Deleting && img.Topic(name) == nil {
 			t.Deleting, names = true, append(names, name)
+			delete(s.leaving, name)
 		}
 	}
 	if len(names) > 0 {
@@ -167,7 +226,7 @@ func (s *Store) appendDeletionMarkers(out []Write, img *meta.Image) []Write {
 // Deleting returns the topics that are being deleted, in a new map.
 func (s *Store) Deleting() map[string]*meta.Topic {
 	out := map[string]*meta.Topic{}
-	for t := range maps.Values(s.Topics) {
+	for _, t := range s.Topics {
 		if t.Deleting {
 			out[t.Name] = t.Topic
 		}

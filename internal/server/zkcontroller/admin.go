@@ -113,7 +113,9 @@ func isUnderway(img *meta.Image, want znode.Reassignment) bool {
 func (l *leader) trimReassignments(ctx context.Context) error {
 	r, img := &l.reassignments, l.image()
 	before := len(r.list)
-	r.list = slices.DeleteFunc(r.list, func(want znode.Reassignment) bool { return !isUnderway(img, want) })
+	r.list = slices.DeleteFunc(r.list, func(want znode.Reassignment) bool {
+		return !isUnderway(img, want) && !l.store.IsLeaving(want.Topic, want.Partition)
+	})
 	switch {
 	case r.exists && len(r.list) == 0:
 		r.exists = false

@@ -144,6 +144,11 @@ func (l *leader) round(ctx context.Context) (nextTick time.Time, err error) {
 	}
 	// Sampled first, so that the reply to DeleteTopics finds the topic's name free again.
 	delivered := l.brokers.delivered()
+	if writes := l.store.FinalAssignments(delivered); len(writes) > 0 {
+		if err := l.zk.write(ctx, writes...); err != nil {
+			return nextTick, err
+		}
+	}
 	err = errors.Join(l.removeHandledRequests(ctx), l.trimReassignments(ctx), l.finishDeletions(ctx))
 	l.inbox.release(l.brokers.sequence, delivered)
 	return nextTick, err
@@ -238,11 +243,11 @@ func (l *leader) reconcile() error {
 // commit stores the pending image, and only then lets brokers and clients see it.
 func (l *leader) commit(ctx context.Context, full bool) error {
 	img := l.image()
-	if err := l.zk.write(ctx, l.store.Writes(img)...); err != nil {
+	if err := l.zk.write(ctx, l.store.Writes(img, l.brokers.sequence+1)...); err != nil {
 		return err
 	}
 	deleting := l.store.Deleting()
-	l.brokers.announce(ctx, zkmeta.Announcement{Image: img, Deleting: deleting}, full)
+	l.brokers.announce(ctx, l.machine.Image(), zkmeta.Announcement{Image: img, Deleting: deleting}, full)
 	for _, b := range l.buffer.Batches {
 		l.machine.Apply(b)
 	}

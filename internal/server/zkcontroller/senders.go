@@ -1,6 +1,7 @@
 package zkcontroller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -21,8 +22,9 @@ type senders struct {
 	departed []*sender
 }
 
-// announce hands a state to every registered broker. With full, it is sent whole.
-func (all *senders) announce(ctx context.Context, a zkmeta.Announcement, full bool) {
+// announce hands a state to every registered broker. With full, it is sent whole. A broker of which
+// nothing is known is assumed to have the replicas of the previous image.
+func (all *senders) announce(ctx context.Context, previous *meta.Image, a zkmeta.Announcement, full bool) {
 	all.sequence++
 	for id, s := range all.live {
 		if b := a.Image.Broker(id); b == nil || b.Epoch != s.brokerEpoch {
@@ -34,7 +36,7 @@ func (all *senders) announce(ctx context.Context, a zkmeta.Announcement, full bo
 	for b := range a.Image.Brokers() {
 		isNew := all.live[b.ID] == nil
 		if isNew {
-			all.live[b.ID] = startSender(ctx, all.owner, all.epoch, b, all.takeLastKnown(b.ID))
+			all.live[b.ID] = startSender(ctx, all.owner, all.epoch, b, cmp.Or(all.takeLastKnown(b.ID), previous))
 		}
 		all.live[b.ID].setTarget(announcement{a, all.sequence}, full || isNew)
 	}
@@ -47,7 +49,7 @@ func (all *senders) takeLastKnown(id meta.NodeID) *meta.Image {
 			return s.acknowledged.Image
 		}
 	}
-	return meta.Empty()
+	return nil
 }
 
 // resend repeats the whole state to one broker.

@@ -1,0 +1,102 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// zooKeeperPlanner has the brokers 1 to 3, at epoch 10, and the topic t with one partition.
+func zooKeeperPlanner(part Partition) *Planner {
+	p := &Planner{Image: Empty(), Rules: &Rules{ZooKeeper: true, NoLeaderRecovery: true}}
+	o := &output{mv: mvDirectories}
+	o.put(&record.FeatureLevel{Name: FeatureMetadata, Level: mvDirectories})
+	for id := range NodeID(3) {
+		o.put(&record.RegisterBroker{BrokerID: id + 1, BrokerEpoch: 10})
+	}
+	o.put(&record.Topic{Name: "t", TopicID: UUID{1}})
+	o.put(part.record(UUID{1}, 0))
+	return p.after(o.recs)
+}
+
+// zooKeeperState prints the leader, the ISR, the leader epoch and the partition epoch.
+func zooKeeperState(p *Planner) string {
+	part := p.Image.Topic("t").Partitions[0]
+	return fmt.Sprint(part.Leader, part.ISR, part.LeaderEpoch, part.PartitionEpoch)
+}
+
+func TestReconcile(t *testing.T) {
+	type ids = []NodeID
+	for name, tc := range map[string]struct {
+		part      Partition
+		restarted ids
+		unclean   bool
+		want      string
+	}{
+		"healthy":          {part: Partition{Leader: 2, ISR: ids{1, 2}}, want: "2 [1 2] 0 0"},
+		"dead follower":    {part: Partition{Leader: 2, ISR: ids{2, 9}}, want: "2 [2] 1 1"},
+		"dead leader":      {part: Partition{Leader: 9, ISR: ids{9, 2}}, want: "2 [2] 1 1"},
+		"last member":      {part: Partition{Leader: 9, ISR: ids{9}}, want: "-1 [9] 1 1"},
+		"unclean":          {part: Partition{Leader: 9, ISR: ids{9}}, unclean: true, want: "1 [1] 1 1"},
+		"not a replica":    {part: Partition{Leader: 3, ISR: ids{3, 2}}, want: "2 [2] 1 1"},
+		"restarted leader": {part: Partition{Leader: 1, ISR: ids{1, 2}}, restarted: ids{1}, want: "2 [2] 1 1"},
+		"all restarted":    {part: Partition{Leader: 1, ISR: ids{1, 2}}, restarted: ids{1, 2}, want: "1 [1 2] 1 1"},
+		"no state": {
+			part: Partition{Leader: -1, ISR: ids{1, 2, 9}, LeaderEpoch: -1, PartitionEpoch: NoState},
+			want: "1 [1 2] 0 0",
+		},
+		"unreadable state": {
+			part: Partition{Leader: -1, PartitionEpoch: UnreadableState}, unclean: true, want: "-1 [] 0 -2",
+		},
+	} {
+		tc.part.Replicas = ids{1, 2, 9}
+		p := zooKeeperPlanner(tc.part)
+		p.Rules.Unclean = tc.unclean
+		restarted := func(_ int32, id NodeID) bool { return slices.Contains(tc.restarted, id) }
+		p = p.after(p.Reconcile(p.Image.Topic("t"), restarted))
+		if got := zooKeeperState(p); got != tc.want || p.Reconcile(p.Image.Topic("t"), nil) != nil {
+			t.Errorf("%s: got %s, want %s and no further change", name, got, tc.want)
+		}
+	}
+}
+
+func TestLeaderEpochsInZooKeeperMode(t *testing.T) {
+	p := zooKeeperPlanner(Partition{Replicas: []NodeID{1, 2, 9}, ISR: []NodeID{1, 2}, Leader: 1})
+	apply := func(recs [][]byte, want string) {
+		t.Helper()
+		if p = p.after(recs); zooKeeperState(p) != want {
+			t.Fatalf("got %s, want %s", zooKeeperState(p), want)
+		}
+	}
+	alter := func(leaderEpoch, partitionEpoch int32, want kerr.Code, isr ...NodeID) [][]byte {
+		t.Helper()
+		recs, res := p.AlterPartition(1, &ISRChange{
+			Topic: UUID{1}, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch,
+			ISR: isr, Epochs: []int64{-1, -1},
+		})
+		if res.Code != want || want == kerr.None && res.Partition.LeaderEpoch != leaderEpoch {
+			t.Fatalf("got %v and %+v, want %v in leader epoch %d", res.Code, res.Partition, want, leaderEpoch)
+		}
+		return recs
+	}
+	apply(alter(0, 0, kerr.None, 1), "1 [1] 0 1")
+	apply(alter(0, 0, kerr.None, 1), "1 [1] 0 1") // a retry
+	apply(alter(0, 0, kerr.InvalidUpdateVersion, 1, 2), "1 [1] 1 2")
+	apply(alter(1, 2, kerr.IneligibleReplica, 1, 9), "1 [1] 2 3")
+	apply(alter(1, 2, kerr.FencedLeaderEpoch, 1, 9), "1 [1] 2 3")
+	apply(p.ResumeReassignments(), "1 [1] 2 3")
+	recs, _ := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{3}})
+	apply(recs, "1 [1] 3 4")
+	apply(p.ResumeReassignments(), "1 [1] 4 5")
+	recs, _ = p.ControlledShutdown(1, 10)
+	apply(recs, "1 [1] 4 5")
+	apply(alter(4, 5, kerr.None, 1, 3), "3 [3] 5 7")
+	for id, want := range map[NodeID]kerr.Code{2: kerr.StaleBrokerEpoch, 9: kerr.BrokerNotAvailable} {
+		if _, f := p.ControlledShutdown(id, 9); f.Code != want {
+			t.Errorf("shutting down broker %d: got %v, want %v", id, f.Code, want)
+		}
+	}
+}
