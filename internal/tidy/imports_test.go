@@ -59,11 +59,12 @@ var table = []layer{
 		libs: []string{"golang.org/x/sys"},
 	},
 	{
-		dir: "internal/wire", ours: []string{"internal/format", "internal/obs", "internal/transport"},
+		dir: "internal/wire", ours: []string{"internal/security/certs", "internal/security/sasl", "internal/format", "internal/obs", "internal/transport"},
 		libs: []string{kmsg, kbin, "golang.org/x/sys"},
 	},
 	{dir: "internal/transport", ours: []string{"internal/transport"}, libs: []string{}},
 	{dir: "internal/zkclient", ours: []string{"internal/format", "internal/transport", "internal/security"}},
+	{dir: "internal/security/authn", ours: rings123(), libs: []string{"*"}}, // ring 4: it reads the configuration
 	{dir: "internal/security", ours: []string{"internal/format", "internal/security"}, libs: []string{"*"}},
 	// ring 4: a sibling only where it says so; node composes them all
 	{dir: "internal/server", ours: rings123("internal/server/quorum"), libs: []string{"*"}},
@@ -82,7 +83,7 @@ var table = []layer{
 	{dir: "internal/server/sharepartition", ours: rings123("internal/server/interbroker"), libs: []string{kmsg}},
 	{dir: "internal/server/zkbroker", ours: rings123("internal/zkclient", "internal/server/broker", "internal/server/controller", "internal/server/interbroker", "internal/server/storage"), libs: []string{kmsg}},
 	{dir: "internal/server/node", ours: []string{"*"}, libs: []string{"*"}},
-	{dir: "internal/doctor", ours: []string{"internal/server/peer", "internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
+	{dir: "internal/doctor", ours: []string{"internal/security", "internal/transport", "internal/core/meta", "internal/server/peer", "internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},
 	{dir: "internal/obs", ours: []string{}, libs: []string{"github.com/prometheus"}},
 	{dir: "internal/console", ours: []string{"internal/obs", "internal/config"}, libs: []string{"*"}},

@@ -91,6 +91,7 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	c.Local = addrPort(nc.LocalAddr())
 	c.Remote = addrPort(nc.RemoteAddr())
 	c.last.Store(s.ticks(time.Now()))
+	c.secure(l)
 	return c
 }
 

@@ -37,6 +37,10 @@ type Listener struct {
 	Host     string // empty: all interfaces
 	Port     int    // 0: an ephemeral one
 	MaxConns int    // listener.name.<l>.max.connections; 0: no limit
+
+	Protocol int16 // the number of its security protocol
+	// Security is asked at each new connection, so its answer may change. nil: PLAINTEXT.
+	Security func() *Security
 }
 
 // Metrics is what the sockets count. The zero value is ready.

@@ -17,6 +17,7 @@ import (
 type Conn struct {
 	ID                     int64
 	Listener               string
+	Protocol               int16 // the listener's security protocol
 	Local, Remote          netip.AddrPort
 	Principal              principal.Principal // anonymous until the client authenticates
 	Software, SoftwareVers string              // set by ApiVersions v3+
@@ -25,6 +26,12 @@ type Conn struct {
 	table *Table
 	nc    net.Conn
 	raw   syscall.RawConn // nil: only nc's own Read and Write
+
+	security     *Security    // nil on a PLAINTEXT listener
+	tls          *tlsStream   // nil without TLS
+	sasl         *saslSession // nil without SASL
+	maxFrame     int32
+	authDeadline atomic.Int64 // in ticks; 0 unless the client is authenticating
 
 	// The goroutine's own.
 	in       *buffer // nil while there is nothing in it
@@ -118,6 +125,9 @@ func (c *Conn) alarm(d time.Duration) {
 func (c *Conn) serve() {
 	defer c.srv.forget(c)
 	defer c.cleanup()
+	if c.tls != nil && !c.startTLS() {
+		return
+	}
 	for {
 		if err := c.fill(); err != nil {
 			if errors.Is(err, io.EOF) { // a client that has closed its half may still read
@@ -173,6 +183,9 @@ func (c *Conn) cleanup() {
 	c.repay()
 	c.returned()
 	c.settle()
+	if c.tls != nil {
+		c.closeTLS()
+	}
 	_ = c.nc.Close()
 	if c.onClose != nil {
 		c.onClose()

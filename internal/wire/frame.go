@@ -19,8 +19,8 @@ func (c *Conn) process() bool {
 			return true
 		}
 		size := int32(binary.BigEndian.Uint32(b))
-		if size <= 0 || size > c.srv.cfg.MaxFrame {
-			return c.bad(fmt.Sprintf("frame of %d bytes (socket.request.max.bytes is %d)", size, c.srv.cfg.MaxFrame))
+		if size < 0 || size > c.maxFrame || size == 0 && !c.awaitsBareToken() {
+			return c.refuseSize(size, b)
 		}
 		if len(b)-4 < int(size) {
 			c.need = int(size) + 4
@@ -70,9 +70,15 @@ func (c *Conn) bad(reason string) bool {
 
 // handle serves one frame.
 func (c *Conn) handle(frame []byte) bool {
+	if c.awaitsBareToken() {
+		return c.serveBareToken(frame)
+	}
 	r := c.req
 	if reason := c.parseHeader(r, frame); reason != "" {
 		return c.bad(reason)
+	}
+	if c.sasl != nil && !c.sessionAdmits(r) {
+		return false
 	}
 	if r.api == nil {
 		if r.Key != keyApiVersions || c.table.apis[keyApiVersions] == nil {

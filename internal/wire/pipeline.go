@@ -148,7 +148,7 @@ func (c *Conn) sendDeferred() {
 		if rest := out[c.tryWrite(nil, nil, out):]; len(rest) > 0 {
 			c.srv.wg.Go(func() {
 				c.pipeline.blocked.Store(true)
-				if c.writeConn(rest) != nil {
+				if c.writeAside(rest) != nil {
 					c.kill()
 				}
 				c.pipeline.blocked.Store(false)

@@ -63,7 +63,11 @@ func (c *Conn) halted(at int64) bool {
 	if c.refusedAt > c.arrivedAt { // its next try comes after twice the time
 		still -= 2 * (c.refusedAt - c.arrivedAt)
 	}
-	return n < c.frameLeft.Load() && still > 2*stalledAfter.Milliseconds() && c.open(n)
+	missing := c.frameLeft.Load()
+	if c.tls != nil {
+		missing -= tlsReadAhead
+	}
+	return n < missing && still > 2*stalledAfter.Milliseconds() && c.open(n)
 }
 
 // reap closes connections that have been silent for too long. It looks at all of them now and then, instead
@@ -90,6 +94,7 @@ func (s *Server) reapOnce(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
+		c.expireAuthentication(at)
 		silent := time.Duration(at-c.last.Load()) * time.Millisecond
 		reason, blocked := "", c.pipeline.blocked.Load()
 		switch {

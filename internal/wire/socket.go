@@ -18,7 +18,11 @@ func (c *Conn) read() (int, error) {
 		c.rest() // Read holds its buffer while it waits, so an idle connection gets the smallest
 	}
 	c.partly.Store(c.r < c.w)
-	n, err := c.nc.Read(c.space())
+	stream := c.nc
+	if c.tls != nil {
+		stream = c.tls.conn
+	}
+	n, err := stream.Read(c.space())
 	if n > 0 {
 		return n, nil
 	}
@@ -27,8 +31,27 @@ func (c *Conn) read() (int, error) {
 
 // write writes all of b. more hints that another write follows at once.
 func (c *Conn) write(b []byte, more bool) error {
+	if c.tls != nil {
+		return c.writeTLS(b, more)
+	}
 	if c.raw != nil {
 		return c.writeRaw(b, more)
+	}
+	return c.writeConn(b)
+}
+
+// tryWrite writes what the socket takes at once of a, b and z.
+func (c *Conn) tryWrite(a, b, z []byte) int {
+	if c.tls != nil {
+		return c.tryWriteTLS(a, b, z)
+	}
+	return c.tryWriteRaw(a, b, z)
+}
+
+// writeAside is write for a goroutine other than the connection's, which may be reading.
+func (c *Conn) writeAside(b []byte) error {
+	if c.tls != nil {
+		return c.writeTLS(b, false)
 	}
 	return c.writeConn(b)
 }

@@ -25,7 +25,7 @@ const maxSendfile = 0x7ffff000
 
 // sendFile sends a range from the page cache to the socket.
 func (c *Conn) sendFile(f FileRange) error {
-	if _, _, ok := f.Descriptor(); !ok || c.raw == nil || f.Len() == 0 {
+	if _, _, ok := f.Descriptor(); !ok || c.raw == nil || c.tls != nil || f.Len() == 0 {
 		return c.copyFile(f, 0)
 	}
 	c.io.file, c.io.off, c.io.err = f, 0, nil

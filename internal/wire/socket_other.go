@@ -17,7 +17,7 @@ func (c *Conn) readRaw() (int, error) { return 0, errors.ErrUnsupported }
 
 func (c *Conn) writeRaw([]byte, bool) error { return errors.ErrUnsupported }
 
-func (c *Conn) tryWrite(_, _, _ []byte) int { return 0 }
+func (c *Conn) tryWriteRaw(_, _, _ []byte) int { return 0 }
 
 func (c *Conn) sendFile(f FileRange) error { return c.copyFile(f, 0) }
 

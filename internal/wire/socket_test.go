@@ -34,6 +34,8 @@ func (l plainListener) Accept() (net.Conn, error) {
 func onEveryNetwork(t *testing.T, test func(*testing.T, *fixture)) {
 	t.Run("descriptor", func(t *testing.T) { test(t, start(t, Config{})) })
 	t.Run("plain", func(t *testing.T) { test(t, start(t, Config{Network: plainNetwork{transport.OS()}})) })
+	t.Run("tls", func(t *testing.T) { test(t, startWithTLS(t, Config{})) })
+	t.Run("tls-plain", func(t *testing.T) { test(t, startWithTLS(t, Config{Network: plainNetwork{transport.OS()}})) })
 	t.Run("memory", func(t *testing.T) { inMemory(t, test) })
 }
 

@@ -54,7 +54,7 @@ func (c *Conn) readRaw() (int, error) {
 func (c *Conn) readReady(fd uintptr) bool {
 	for {
 		b := c.space()
-		n, err := readNow(int(fd), b)
+		n, err := c.readAvailable(int(fd), b)
 		switch {
 		case n > 0:
 			c.adapt(n, len(b))
@@ -71,6 +71,13 @@ func (c *Conn) readReady(fd uintptr) bool {
 			return true
 		}
 	}
+}
+
+func (c *Conn) readAvailable(fd int, b []byte) (int, error) {
+	if c.tls != nil {
+		return c.tls.readAvailable(fd, b, readNow)
+	}
+	return readNow(fd, b)
 }
 
 // writeRaw writes all of b.
@@ -104,8 +111,8 @@ func (c *Conn) writeReady(fd uintptr) bool {
 	return true
 }
 
-// tryWrite writes what the socket takes at once of a, b and z.
-func (c *Conn) tryWrite(a, b, z []byte) int {
+// tryWriteRaw writes what the socket takes at once of a, b and z.
+func (c *Conn) tryWriteRaw(a, b, z []byte) int {
 	if c.raw == nil {
 		return 0
 	}

@@ -54,6 +54,8 @@ type fixture struct {
 	file   *os.File
 
 	deferred chan *testReply
+	auth     *AuthMetrics
+	wrap     func(net.Conn) net.Conn // adds the client's TLS
 }
 
 func start(t testing.TB, cfg Config) *fixture {
@@ -62,7 +64,9 @@ func start(t testing.TB, cfg Config) *fixture {
 	cfg.Log = slog.New(slog.NewTextHandler(f.logs, nil))
 	f.deferred = make(chan *testReply, 2*maxDeferred)
 	cfg.Metrics = new(Metrics)
-	cfg.Listeners = []Listener{{Name: "L", Host: "127.0.0.1"}}
+	if cfg.Listeners == nil {
+		cfg.Listeners = []Listener{{Name: "L", Host: "127.0.0.1"}}
+	}
 	s, err := Listen(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -88,6 +92,7 @@ func start(t testing.TB, cfg Config) *fixture {
 func (f *fixture) table() *Table {
 	zero := int16(0)
 	return NewTable(
+		SASLAPIs()[0], SASLAPIs()[1],
 		API{Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: 1 << 30, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = binary.BigEndian.AppendUint32(o.B, uint32(len(r.Body)))
@@ -151,6 +156,9 @@ func (f *fixture) dial() *client {
 	}
 	f.t.Cleanup(func() { c.Close() })
 	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	if f.wrap != nil {
+		return &client{f.wrap(c), f.t}
+	}
 	return &client{c, f.t}
 }
 

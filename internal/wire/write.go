@@ -36,7 +36,11 @@ func (c *Conn) flush() error {
 		return nil
 	}
 	c.awaitDeferred(0)
-	c.charge(len(o.B))
+	held := len(o.B)
+	if c.tls != nil && len(o.files) > 0 {
+		held += 2 * busyBuffer // for a piece of a file, and for its records
+	}
+	c.charge(held)
 	err := c.send(o)
 	o.drop()
 	c.repay()
@@ -48,7 +52,7 @@ func (c *Conn) send(o *Out) error {
 	for i := range o.files {
 		f := &o.files[i]
 		if f.at > at {
-			if err := c.write(o.B[at:f.at], true); err != nil {
+			if err := c.write(o.B[at:f.at], f.f.Len() > 0); err != nil {
 				return err
 			}
 			at = f.at

@@ -1,0 +1,228 @@
+package wire
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/security/sasl"
+)
+
+const (
+	keySaslHandshake    = 17
+	keySaslAuthenticate = 36
+
+	// minReauthInterval keeps a client from spending the server's time on nothing but authentication.
+	minReauthInterval = time.Second
+	// maxVersionRequests lets a client retry ApiVersions at lower versions before it authenticates.
+	maxVersionRequests = 4
+)
+
+type saslState uint8
+
+const (
+	awaitHandshake    saslState = iota // ApiVersions or SaslHandshake
+	awaitAuthenticate                  // SaslAuthenticate, after SaslHandshake v1
+	awaitBareToken                     // frames without a request header, after SaslHandshake v0
+	authenticated
+)
+
+// saslSession is a connection's authentication. Only the connection's goroutine uses it.
+type saslSession struct {
+	current         func() *Security // re-authentication uses the credentials of its own time
+	state           saslState
+	versionRequests int
+	mechanism       sasl.Mechanism
+	exchange        sasl.Exchange
+	expires         time.Time // zero: never
+	reauthBegan     time.Time // zero before the first re-authentication
+}
+
+func (s *saslSession) isReauth() bool { return !s.reauthBegan.IsZero() }
+
+// SASLAPIs are the rows of SaslHandshake and SaslAuthenticate. Every listener has them, so that a client that
+// uses SASL by mistake gets an error that says so.
+func SASLAPIs() []API {
+	return []API{
+		{Key: keySaslHandshake, Max: 1, Access: Public, Serve: serveSaslHandshake, MaxBody: smallBody},
+		{Key: keySaslAuthenticate, Max: 2, Access: Public, Serve: serveSaslAuthenticate},
+	}
+}
+
+// sessionAdmits reports whether a request of a SASL listener may reach its handler. If not, the connection
+// closes.
+func (c *Conn) sessionAdmits(r *Request) bool {
+	s := c.sasl
+	switch {
+	case r.Key == keySaslHandshake, r.Key == keySaslAuthenticate && s.state == awaitAuthenticate:
+		return true
+	case s.state == authenticated && (s.expires.IsZero() || !c.now.After(s.expires)):
+		return true
+	case s.state == authenticated:
+		c.security.Metrics.Expired.Inc()
+		c.failure = "the SASL session of " + c.Principal.String() + " expired without re-authentication"
+		return false
+	case r.Key == keyApiVersions && s.state == awaitHandshake && s.versionRequests < maxVersionRequests &&
+		len(r.Body) <= smallBody:
+		s.versionRequests++
+		return true
+	}
+	c.failSASL(fmt.Errorf("unexpected %s request before authentication; this listener requires SASL, "+
+		"so check the client's security.protocol", kmsg.NameForKey(r.Key)))
+	return false
+}
+
+// failSASL makes the connection close after the current request.
+func (c *Conn) failSASL(err error) {
+	if c.sasl.isReauth() {
+		c.security.Metrics.ReauthFailed.Inc()
+	} else {
+		c.security.Metrics.Failed.Inc()
+	}
+	c.failure = "SASL authentication failed: " + err.Error()
+	c.delayFailure()
+}
+
+func serveSaslHandshake(r *Request) {
+	c, req, resp := r.Conn, kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLHandshakeResponse()
+	if !r.Decode(req) {
+		return
+	}
+	resp.ErrorCode = int16(kerr.IllegalSaslState)
+	switch s := c.sasl; {
+	case s == nil && req.Mechanism == "": // a probe, which only asks whether the listener uses SASL
+	case s == nil:
+		c.srv.refusals.Warn("the client uses SASL, and this listener does not; check its security.protocol",
+			"remote", c.Remote, "listener", c.Listener, "client", c.clientID)
+	case s.state == awaitHandshake:
+		c.beginExchange(req, resp)
+	case s.state != authenticated:
+		c.failSASL(errors.New("unexpected SaslHandshake request during authentication"))
+	case !s.expires.IsZero() && c.now.Sub(s.reauthBegan) >= minReauthInterval:
+		s.reauthBegan, c.maxFrame = c.now, min(c.maxFrame, c.security.MaxFrame)
+		c.authDeadline.Store(c.srv.ticks(time.Now().Add(c.security.Timeout)))
+		c.beginExchange(req, resp)
+	}
+	r.Reply(resp)
+}
+
+func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHandshakeResponse) {
+	s, offered := c.sasl, c.sasl.current().Mechanisms
+	for _, m := range offered {
+		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
+	}
+	switch i := slices.Index(resp.SupportedMechanisms, req.Mechanism); {
+	case i < 0:
+		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
+		c.failSASL(fmt.Errorf("the mechanism '%.20s' is not in sasl.enabled.mechanisms %v",
+			req.Mechanism, resp.SupportedMechanisms))
+		return
+	case s.isReauth() && req.Mechanism != s.mechanism.Name:
+		s.exchange = func([]byte) ([]byte, *sasl.Identity, error) {
+			return nil, nil, sasl.Rejectf("SASL mechanism '%s' requested by client is not supported for "+
+				"re-authentication of mechanism '%s'", req.Mechanism, s.mechanism.Name)
+		}
+	default:
+		s.mechanism, s.exchange = offered[i], offered[i].Start()
+	}
+	resp.ErrorCode, s.state = 0, awaitAuthenticate
+	if req.Version == 0 {
+		s.state = awaitBareToken
+	}
+}
+
+func serveSaslAuthenticate(r *Request) {
+	c, resp := r.Conn, kmsg.NewPtrSASLAuthenticateResponse()
+	// Request.Decode would reserve many times the body's size, for a client that is not known yet.
+	body := kbin.Reader{Src: r.Body}
+	readMessage := body.Bytes
+	if flexible(r.Key, r.Version) {
+		readMessage = body.CompactBytes
+	}
+	message := readMessage()
+	if !body.Ok() {
+		r.Close("malformed SaslAuthenticate request")
+		return
+	}
+	var err error
+	if c.sasl == nil || c.sasl.state != awaitAuthenticate {
+		resp.ErrorCode = int16(kerr.IllegalSaslState)
+		resp.ErrorMessage = new("SaslAuthenticate request received after successful authentication")
+	} else if resp.SASLAuthBytes, err = c.stepExchange(message, r.Version > 0); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SaslAuthenticationFailed), new(c.sasl.publicReason(err))
+	} else if c.sasl.state == authenticated && !c.sasl.expires.IsZero() {
+		resp.SessionLifetimeMillis = max(time.Until(c.sasl.expires).Round(time.Millisecond).Milliseconds(), 1)
+	}
+	r.Reply(resp)
+}
+
+// serveBareToken is SaslAuthenticate before KIP-152, which had no way to report an error.
+func (c *Conn) serveBareToken(message []byte) bool {
+	reply, err := c.stepExchange(message, false)
+	if reply != nil {
+		if c.box == nil {
+			c.takeOut()
+		}
+		c.out.B = append(binary.BigEndian.AppendUint32(c.out.B, uint32(len(reply))), reply...)
+	}
+	return err == nil
+}
+
+func (c *Conn) awaitsBareToken() bool { return c.sasl != nil && c.sasl.state == awaitBareToken }
+
+// stepExchange gives the mechanism a message, and ends the authentication if that decides it.
+func (c *Conn) stepExchange(message []byte, knowsLifetime bool) ([]byte, error) {
+	s := c.sasl
+	reply, id, err := s.exchange(slices.Clone(message))
+	if err == nil && id != nil && s.isReauth() && id.User != c.Principal.Name {
+		err = sasl.Rejectf("Cannot change principals during re-authentication from User.%s: User.%s",
+			c.Principal.Name, id.User)
+	}
+	if err != nil {
+		c.failSASL(fmt.Errorf("%s: %w", s.mechanism.Name, err))
+		return nil, err
+	}
+	if id != nil {
+		c.establishSession(id, knowsLifetime)
+	}
+	return reply, nil
+}
+
+func (c *Conn) establishSession(id *sasl.Identity, knowsLifetime bool) {
+	s, metrics := c.sasl, c.security.Metrics
+	c.Principal, c.maxFrame = principal.User(id.User), c.srv.cfg.MaxFrame
+	c.Principal.TokenAuthenticated = id.DelegationToken
+	c.authDeadline.Store(0)
+	s.state, s.exchange, s.expires = authenticated, nil, id.Expires
+	if limit := s.mechanism.MaxSession; limit > 0 && (s.expires.IsZero() || limit < time.Until(s.expires)) {
+		s.expires = time.Now().Add(limit)
+	}
+	if s.isReauth() {
+		metrics.Reauthenticated.Inc()
+	} else {
+		metrics.Succeeded.Inc()
+	}
+	if !knowsLifetime {
+		metrics.WithoutReauth.Inc()
+	}
+}
+
+// publicReason is what the client may know of a failure.
+func (s *saslSession) publicReason(err error) string {
+	if rejection, ok := errors.AsType[sasl.Rejection](err); ok {
+		return string(rejection)
+	}
+	phase := "authentication"
+	if s.isReauth() {
+		phase = "re-authentication"
+	}
+	return "Authentication failed during " + phase + " due to invalid credentials with SASL mechanism " +
+		s.mechanism.Name
+}

@@ -1,0 +1,208 @@
+package wire
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/transport/memnet"
+)
+
+const sessionLifetime = time.Minute
+
+func startSecured(t testing.TB, cfg Config, s *Security) *fixture {
+	s.MaxFrame, s.Timeout, s.Metrics = 1000, 15*time.Second, new(AuthMetrics)
+	cfg.Listeners = []Listener{{Name: "L", Host: "127.0.0.1", Security: func() *Security { return s }}}
+	f := start(t, cfg)
+	f.auth = s.Metrics
+	return f
+}
+
+func startWithTLS(t testing.TB, cfg Config) *fixture {
+	ca := certtest.NewCA(t)
+	p, err := certs.New(certs.Options{KeyStore: ca.Issue("server", "localhost"), TrustStore: ca.TrustStore()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := startSecured(t, cfg, &Security{TLS: p.ServerConfig()})
+	f.wrap = func(c net.Conn) net.Conn { return tls.Client(c, p.ClientConfig("localhost")) }
+	return f
+}
+
+func withSASL(t *testing.T, test func(*testing.T, *fixture)) {
+	users := sasl.Passwords{"alice": "a", "bob": "b"}
+	synctest.Test(t, func(t *testing.T) {
+		test(t, startSecured(t, Config{Network: memnet.New().Host("h")}, &Security{
+			FailureDelay: time.Second, Mechanisms: []sasl.Mechanism{
+				{Name: "PLAIN", Start: users.Start, MaxSession: sessionLifetime}, {Name: "OTHER", Start: users.Start},
+			},
+		}))
+	})
+}
+
+func requestFrame(req kmsg.Request) []byte {
+	return frame(req.Key(), req.GetVersion(), 1, req.AppendTo(nil))
+}
+
+func (c *client) handshake(version int16, mechanism string) kerr.Code {
+	_ = c.SetDeadline(time.Now().Add(time.Hour))
+	c.send(requestFrame(&kmsg.SASLHandshakeRequest{Version: version, Mechanism: mechanism}))
+	return kerr.Code(binary.BigEndian.Uint16(c.reply(1)))
+}
+
+func (c *client) login(mechanism, message string) *kmsg.SASLAuthenticateResponse {
+	c.t.Helper()
+	if code := c.handshake(1, mechanism); code != kerr.None {
+		c.t.Fatal(code)
+	}
+	c.send(requestFrame(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(message)}))
+	resp := &kmsg.SASLAuthenticateResponse{Version: 1}
+	if err := resp.ReadFrom(c.reply(1)); err != nil {
+		c.t.Fatal(err)
+	}
+	return resp
+}
+
+func (c *client) echo(size int) {
+	c.t.Helper()
+	if c.send(frame(keyEcho, 0, 2, make([]byte, size))); len(c.reply(2)) != size {
+		c.t.Error("wrong echo")
+	}
+}
+
+func TestNothingIsServedBeforeAuthentication(t *testing.T) {
+	withSASL(t, func(t *testing.T, f *fixture) {
+		handshake := requestFrame(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+		wrong := requestFrame(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00alice\x00b")})
+		for logged, before := range map[string][]byte{
+			"requires SASL":                  nil,
+			"unexpected Heartbeat":           handshake,
+			"unexpected SaslHandshake":       slices.Concat(handshake, handshake),
+			"unexpected SASLAuthenticate":    wrong,
+			"unexpected ApiVersions":         bytes.Repeat(frame(keyApiVersions, 0, 1, nil), maxVersionRequests+1),
+			"wrong password for alice":       slices.Concat(handshake, wrong),
+			"sasl.server.max.receive.size":   frame(keyApiVersions, 0, 1, make([]byte, 1000)),
+			"not in sasl.enabled.mechanisms": requestFrame(&kmsg.SASLHandshakeRequest{Mechanism: "GSSAPI"}),
+		} {
+			c := f.dial()
+			c.send(slices.Concat(before, frame(keyPark, 0, 2, nil)))
+			_, _ = io.ReadAll(c)
+			if f.closed(c, logged); len(f.parked) > 0 {
+				t.Fatalf("%s: the request was served", logged)
+			}
+		}
+		if f.closed(f.dial(), ""); f.auth.TimedOut.Load() != 1 || f.auth.Failed.Load() != 7 {
+			t.Errorf("%d timeouts, %d failures", f.auth.TimedOut.Load(), f.auth.Failed.Load())
+		}
+	})
+}
+
+func TestHandshakeV0CarriesBareTokens(t *testing.T) {
+	withSASL(t, func(t *testing.T, f *fixture) {
+		c := f.dial()
+		c.handshake(0, "PLAIN")
+		c.send([]byte("\x00\x00\x00\x08\x00alice\x00a"))
+		if size, _ := io.ReadAll(io.LimitReader(c, 4)); string(size) != "\x00\x00\x00\x00" {
+			t.Fatalf("got %q, want an empty token", size)
+		}
+		c.echo(5000)
+	})
+}
+
+func TestSessionsExpireUnlessRenewed(t *testing.T) {
+	withSASL(t, func(t *testing.T, f *fixture) {
+		c := f.dial()
+		for range 3 {
+			if resp := c.login("PLAIN", "\x00alice\x00a"); resp.SessionLifetimeMillis != 60_000 {
+				t.Fatalf("%+v", resp)
+			}
+			time.Sleep(sessionLifetime - time.Second)
+			c.echo(5000)
+		}
+		if c.login("PLAIN", "\x00alice\x00a"); c.handshake(1, "PLAIN") != kerr.IllegalSaslState {
+			t.Error("a second re-authentication began within a second")
+		}
+		time.Sleep(sessionLifetime + time.Second)
+		c.send(frame(keyEcho, 0, 2, nil))
+		f.closed(c, "User:alice expired")
+		if m := f.auth; m.Succeeded.Load() != 1 || m.Reauthenticated.Load() != 3 || m.Expired.Load() != 1 {
+			t.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestFailedReauthenticationClosesAfterTheDelay(t *testing.T) {
+	withSASL(t, func(t *testing.T, f *fixture) {
+		for want, second := range map[string][2]string{
+			"Cannot change principals":            {"PLAIN", "\x00bob\x00b"},
+			"not supported for re-authentication": {"OTHER", "\x00alice\x00a"},
+			"Invalid username or password":        {"PLAIN", "\x00alice\x00b"},
+		} {
+			c, began := f.dial(), time.Now()
+			c.login("PLAIN", "\x00alice\x00a")
+			resp := c.login(second[0], second[1])
+			if kerr.Code(resp.ErrorCode) != kerr.SaslAuthenticationFailed ||
+				!strings.Contains(*resp.ErrorMessage, want) || time.Since(began) != time.Second {
+				t.Errorf("got %+v after %v, want %q", resp, time.Since(began), want)
+			}
+			f.closed(c, want)
+		}
+	})
+}
+
+// Replies that other goroutines encrypt must arrive whole and once, although the socket is full.
+func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
+	f := startWithTLS(t, Config{SendBuffer: 4 << 10})
+	c := f.dial()
+	body := func(i int32) []byte { return bytes.Repeat([]byte{byte(i)}, 60_000) }
+	for i := range int32(8) {
+		c.send(frame(keyDefer, 0, i, nil))
+		(<-f.deferred).complete(body(i))
+	}
+	for i := range int32(16) {
+		if i >= 8 {
+			c.send(frame(keyPark, 0, i, nil))
+			r := <-f.parked
+			for !r.Conn.listening.Load() {
+				time.Sleep(time.Millisecond)
+			}
+			o := r.Begin()
+			o.Lend(body(i))
+			r.End(o)
+		}
+		if !bytes.Equal(c.reply(i), body(i)) {
+			t.Fatalf("reply %d is damaged", i)
+		}
+	}
+}
+
+func FuzzBeforeAuthentication(f *testing.F) {
+	for version := range int16(2) {
+		f.Add(slices.Concat(frame(keyApiVersions, 3, 1, nil),
+			requestFrame(&kmsg.SASLHandshakeRequest{Version: version, Mechanism: "PLAIN"}),
+			requestFrame(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00eve\x00e")})))
+	}
+	f.Fuzz(func(t *testing.T, input []byte) {
+		withSASL(t, func(t *testing.T, f *fixture) {
+			c := f.dial()
+			_, _ = c.Write(slices.Concat(input, frame(keyPark, 0, 2, nil)))
+			_, _ = io.ReadAll(c)
+			if synctest.Wait(); f.auth.Succeeded.Load() == 0 && len(f.parked)+f.Connections() > 0 {
+				t.Error("an unauthenticated connection was served or kept")
+			}
+		})
+	})
+}
