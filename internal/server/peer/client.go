@@ -71,6 +71,9 @@ type Client struct {
 	addr    string
 	backoff time.Duration
 	retryAt time.Time
+	// probeSASL makes the next connection ask whether the listener requires SASL. One that does closes a
+	// connection at its first request, without saying why.
+	probeSASL bool
 }
 
 // New returns a Client that has not connected yet.
@@ -169,7 +172,9 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 	}
 	dropNewerTags(req)
 	body, err := c.conn.roundTrip(ctx, req, reuse)
+	c.probeSASL = err != nil && !c.conn.answered && IsDisconnect(err)
 	if err == nil {
+		c.conn.answered = true
 		resp.SetVersion(req.GetVersion())
 		err = DecodeResponse(resp, body)
 	}
@@ -185,6 +190,9 @@ func (c *Client) connect(ctx context.Context) error {
 	if addrErr == nil && addr != c.addr {
 		c.disconnect()
 		c.addr, c.backoff = addr, 0
+	}
+	if c.conn != nil && c.conn.sessionEnds() {
+		c.disconnect()
 	}
 	if c.backoff > 0 {
 		select {
@@ -204,15 +212,16 @@ func (c *Client) dial(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(c.closed, cancel)()
 	socket, err := c.cfg.Network.Dial(ctx, c.addr)
-	if err != nil {
-		return err
+	if err == nil {
+		c.conn = newConn(c.closed, socket, &c.cfg)
+		if err = c.setUp(ctx); err != nil {
+			c.disconnect()
+		}
 	}
-	c.conn = newConn(c.closed, socket, &c.cfg)
-	if err := c.conn.negotiate(ctx); err != nil {
-		c.disconnect()
-		return fmt.Errorf("negotiating versions: %w", err)
+	if secure, ok := c.cfg.Network.(SecureNetwork); ok && IsRejected(err) {
+		secure.Rejected(c.addr, err)
 	}
-	return nil
+	return err
 }
 
 func (c *Client) disconnect() {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +34,8 @@ type conn struct {
 	detach      func() bool // from the client's Close
 	maxResponse int
 	versions    map[int16]kmsg.ApiVersionsResponseApiKey
+	renewAt     time.Time // shortly before the SASL session expires; zero if it never does
+	answered    bool      // a caller's request got its response
 
 	correlationID     int32
 	header            [8]byte
@@ -105,7 +108,9 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 	if _, err := c.socket.Write(frame); err != nil {
 		return nil, err
 	}
-	if _, err := io.ReadFull(c.in, c.header[:]); err != nil {
+	if _, err := io.ReadFull(c.in, c.header[:]); c.isTLSAlert() {
+		return nil, fmt.Errorf("%w: the listener requires TLS; check the security protocol", ErrTLS)
+	} else if err != nil {
 		return nil, err
 	}
 	size := int(int32(binary.BigEndian.Uint32(c.header[:])))
@@ -123,6 +128,9 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 	_, err = io.ReadFull(c.in, body)
 	return body, err
 }
+
+// isTLSAlert reports whether the response to the connection's first request begins like a TLS alert.
+func (c *conn) isTLSAlert() bool { return c.correlationID == 1 && string(c.header[:2]) == "\x15\x03" }
 
 func (c *conn) responseBuffer(size int) []byte {
 	c.smallResponses++
