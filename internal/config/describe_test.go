@@ -62,6 +62,7 @@ var differs = map[string]string{
 	"broker_1.txt leader.replication.throttled.rate": "we document it",
 	"broker_1.txt log.retention.hours": "Apache shows the default when a finer unit is set at " +
 		"run time",
+	"broker_1.txt kalda.authentication.timeout.ms":        "ours",
 	"broker_1.txt kalda.http.listener":                    "ours",
 	"broker_1.txt kalda.log.level":                        "ours",
 	"broker_1.txt kalda.log.scrub.bytes.per.second":       "ours",

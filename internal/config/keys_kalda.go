@@ -3,6 +3,10 @@ package config
 // kaldaKeys are the keys of our own, by name. Apache's broker would only warn that it does not know them.
 var kaldaKeys = []Key{
 	{
+		Name: "kalda.authentication.timeout.ms", Type: Int, Default: "30000", Valid: "1..",
+		Doc: "A connection is closed if its TLS handshake and SASL login together take longer than this.",
+	},
+	{
 		Name: "kalda.fast.failover.enable", Type: Boolean, Default: "true",
 		Doc: "Fence a broker, or elect a new active controller, as soon as its connection is closed and its port " +
 			"refuses new ones. When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",

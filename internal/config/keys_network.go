@@ -19,15 +19,14 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Valid: "0..",
-		Status: Later,
-		Doc:    "How long a failed authentication is left unanswered, to slow down guessing.",
+		Doc: "How long a failed authentication is left unanswered, to slow down guessing.",
 	},
 	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",
 		Doc: "A connection without traffic for this long is closed.",
 	},
 	{
-		Name: "connections.max.reauth.ms", Type: Long, Default: "0", Status: Later,
+		Name: "connections.max.reauth.ms", Type: Long, Default: "0",
 		Doc: "After this long a SASL client has to authenticate again; 0 never asks.",
 	},
 	{

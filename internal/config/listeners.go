@@ -137,10 +137,6 @@ func (l *loader) endpoints(key string, entries []string, bound bool) ([]Listener
 			l.fail(key, "No security protocol defined for listener "+name)
 			return nil, false
 		}
-		if protocol != Plaintext {
-			l.fail(key, "listener "+name+" is "+protocolNames[protocol]+", and this release only speaks PLAINTEXT")
-			return nil, false
-		}
 		for _, o := range list {
 			switch {
 			case o.Name == name:

@@ -167,6 +167,11 @@ func (l *loader) places(keys []string) string {
 var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "confluent."}
 
 func (l *loader) unknown(name string) {
+	if looksLikeKeyMaterial(name) {
+		l.warn(name, "this line looks like part of a key or certificate; end the line before it with a backslash")
+		delete(l.values, name) // DescribeConfigs shows the names of unknown keys.
+		return
+	}
 	if strings.HasPrefix(name, "config.providers.") {
 		return
 	}

@@ -18,11 +18,10 @@ const combined = "process.roles=broker,controller;node.id=1;controller.quorum.vo
 
 // stricter are cases that Apache lets pass and that can only be mistakes, or that this release can't do.
 var stricter = map[string]bool{
-	"authorizer.class.name=foo":                                                             true,
-	"listeners=PLAINTEXT://:99999,CONTROLLER://:9093":                                       true,
-	"listeners=PLAINTEXT://:-1,CONTROLLER://:9093":                                          true,
-	"controller.quorum.voters=1@h:1,1@g:2":                                                  true,
-	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,PLAINTEXT:SSL,CONTROLLER:PLAINTEXT": true,
+	"authorizer.class.name=foo":                       true,
+	"listeners=PLAINTEXT://:99999,CONTROLLER://:9093": true,
+	"listeners=PLAINTEXT://:-1,CONTROLLER://:9093":    true,
+	"controller.quorum.voters=1@h:1,1@g:2":            true,
 }
 
 // looser are cases that Apache refuses, about keys that have no effect yet: they are warned about.
@@ -128,7 +127,7 @@ num.network.threads=3
 log.retentoin.ms=5
 zookeeper.connect=localhost:2181
 inter.broker.protocol.version=2.8
-ssl.keystore.location=/x
+remote.fetch.max.wait.ms=1
 `, "num.partitions=4", "log.dirs=/c,/b")
 	if err != nil {
 		t.Fatal(err)
@@ -164,7 +163,7 @@ ssl.keystore.location=/x
 		"server.properties:17: zookeeper.connect has no effect: metadata is kept by controllers, not by ZooKeeper",
 		"server.properties:18: inter.broker.protocol.version was removed in Kafka 4.0 and has no effect: " +
 			"metadata.version took its place; see kafka-features",
-		"server.properties: not supported in this release, no effect: ssl.keystore.location (line 19)",
+		"server.properties: not supported in this release, no effect: remote.fetch.max.wait.ms (line 19)",
 		"server.properties: nothing to tune here, no effect (docs/configuration.md says why): num.io.threads " +
 			"(line 14)",
 	}

@@ -26,12 +26,9 @@ func BrokerKey(name string) *Key {
 		return k
 	}
 	// SASL keys may have the mechanism in between.
-	if _, key, ok := strings.Cut(rest, "."); ok {
-		switch key {
-		case "sasl.jaas.config", "sasl.login.class", "sasl.login.callback.handler.class",
-			"sasl.server.callback.handler.class", "connections.max.reauth.ms":
-			return plainKey(key)
-		}
+	_, key, _ := strings.Cut(rest, ".")
+	if strings.HasPrefix(key, "sasl.") || key == "connections.max.reauth.ms" {
+		return plainKey(key)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 func (l *loader) derive() {
 	for _, step := range append(l.metadataSteps(),
 		l.protocols, l.listeners, l.access, l.interBroker, l.dirs, l.http, l.retention,
-		l.limits, l.bounds, l.controlPlane,
+		l.limits, l.bounds, l.controlPlane, l.authentication,
 	) {
 		if step(); len(l.errs) > 0 {
 			return
@@ -26,11 +26,6 @@ func (l *loader) derive() {
 
 // access refuses a file that asks for protection that this release cannot give.
 func (l *loader) access() {
-	name := append(l.ControllerListenerNames, "")[0]
-	if protocol, _ := l.protocolOf(name); protocol != Plaintext {
-		l.fail("controller.listener.names",
-			"listener "+name+" is "+protocolNames[protocol]+", and this release only speaks PLAINTEXT")
-	}
 	if l.String("authorizer.class.name") != "" {
 		l.fail("authorizer.class.name", "this release checks no ACLs: every client could do everything. "+
 			"To start all the same, remove the key")

@@ -13,20 +13,16 @@ import (
 // them. The getters look a row of the table up on every call and panic when it does not exist or has
 // another type, which is a mistake of the caller; keep what is needed often.
 type Scope struct {
-	values map[string]string
-	prefix string // listener.name.x. or empty
+	values    map[string]string
+	prefix    string // listener.name.x. or empty
+	mechanism string // what follows prefix for one SASL mechanism, such as "plain."
 
 	zooKeeper bool // The keys of ZooKeeper mode apply.
 }
 
 // raw returns what is set, or the default; ok is false for null.
 func (s Scope) raw(k *Key, name string) (value string, ok bool) {
-	if s.prefix != "" {
-		if v, ok := s.values[s.prefix+name]; ok {
-			return v, true
-		}
-	}
-	if v, ok := s.values[name]; ok {
+	if v, ok := s.values[s.Spelling(name)]; ok {
 		return v, true
 	}
 	if k.Default == Null || k.Default == Required {
@@ -97,7 +93,8 @@ func (s Scope) List(key string) []string {
 
 // OnListener is the scope of one listener: its listener.name.<name>. values first.
 func (s Scope) OnListener(name string) Scope {
-	return Scope{s.values, "listener.name." + strings.ToLower(name) + ".", s.zooKeeper}
+	s.prefix, s.mechanism = "listener.name."+strings.ToLower(name)+".", ""
+	return s
 }
 
 // With is the scope with this broker's dynamic values laid over it. Keys that can't change at run time are
@@ -114,7 +111,8 @@ func (s Scope) With(dyn Dynamic) Scope {
 			}
 		}
 	}
-	return Scope{values, s.prefix, s.zooKeeper}
+	s.values = values
+	return s
 }
 
 // Keys are the names of all keys that are set, in order.

@@ -42,8 +42,8 @@ func TestCommentsAndQuotes(t *testing.T) {
 	expect(t, "broker.rack=row #2", "row #2", "part of the value")
 	expect(t, "ssl.key.password='a #b'", "'a #b'", "part of the value")
 	expect(t, "-node.id;node.ID=1", "", "node.ID (line 6) a misspelling")
-	expect(t, "process.roles=broker;node.id=2;listeners=PLAINTEXT://:1;"+
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "", "CONTROLLER is SSL")
+	expect(t, "process.roles=broker;node.id=2;listeners=SSL://:1;listener.security.protocol.map=SSL:SSL",
+		"", "CONTROLLER defined in controller.listener.names not found")
 }
 
 func TestProviders(t *testing.T) {

@@ -2,11 +2,15 @@ package broker
 
 import (
 	"log/slog"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/logdirs"
@@ -14,9 +18,10 @@ import (
 
 // change is what a request asks to alter on one resource, and what becomes of it.
 type change struct {
-	kind kmsg.ConfigResourceType
-	name string
-	keys []keyChange
+	replaces bool // keys that are not named are reset
+	kind     kmsg.ConfigResourceType
+	name     string
+	keys     []keyChange
 
 	done bool // settled here, or answered by the controller
 	code kerr.Code
@@ -126,6 +131,38 @@ func (b *Broker) judgeBroker(c *change) {
 			b.judgeCordoned(c, *k.value)
 		}
 	}
+	if validate := b.cfg.ValidateSecurity; validate != nil && !c.done {
+		if err := validate(b.valuesAfter(c)); err != nil {
+			c.refuse(kerr.InvalidRequest, "Invalid dynamic configuration: "+err.Error())
+		}
+	}
+}
+
+// valuesAfter returns this broker's dynamic settings as a change would leave them.
+func (b *Broker) valuesAfter(c *change) map[string]string {
+	values := map[string]string{}
+	if !c.replaces {
+		maps.Copy(values, b.Image().Config(meta.ConfigBroker, c.name))
+	}
+	for _, k := range c.keys {
+		switch k.op {
+		case kmsg.IncrementalAlterConfigOpSet:
+			values[k.name] = *k.value
+		case kmsg.IncrementalAlterConfigOpDelete:
+			delete(values, k.name)
+		default:
+			current, _ := b.cfg.Node.ListDefault(config.ResourceBroker, k.name, config.Dynamic{Broker: values})
+			given := schema.ParseList(*k.value)
+			list := slices.DeleteFunc(schema.ParseList(current), func(v string) bool {
+				return slices.Contains(given, v)
+			})
+			if k.op == kmsg.IncrementalAlterConfigOpAppend {
+				list = append(list, given...)
+			}
+			values[k.name] = strings.Join(list, ",")
+		}
+	}
+	return values
 }
 
 // otherNode says what is wrong with an altered node's id, "" if it is this one's.

@@ -18,7 +18,7 @@ func (b *Broker) serveAlterConfigs(r *wire.Request) {
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		c := &changes[i]
-		c.kind, c.name = q.ResourceType, q.ResourceName
+		c.kind, c.name, c.replaces = q.ResourceType, q.ResourceName, true
 		for _, k := range q.Configs {
 			c.keys = append(c.keys, keyChange{name: k.Name, op: kmsg.IncrementalAlterConfigOpSet, value: k.Value})
 		}

@@ -11,6 +11,7 @@ func (b *Broker) Table() *wire.Table {
 	apis = append(apis, b.txnAPIs()...)
 	apis = append(apis, b.sharePartitionAPIs()...)
 	apis = append(apis, b.telemetryAPIs()...)
+	apis = append(apis, wire.SASLAPIs()...)
 	if b.cfg.ControlPlane != nil {
 		apis = b.zooKeeperAPIs(apis)
 	}

@@ -98,6 +98,8 @@ type Config struct {
 	// older than all of it is deleted: share.coordinator.cold.partition.snapshot.interval.ms and
 	// share.coordinator.state.topic.prune.interval.ms; 5 min.
 	ShareRefresh, SharePrune time.Duration
+	// ValidateSecurity, if set, checks the dynamic settings that this broker is about to get.
+	ValidateSecurity func(values map[string]string) error
 	// VerifyTransactions is transaction.partition.verification.enable, which may change; nil: yes.
 	VerifyTransactions func() bool
 	// TxnRetry and TxnRetryMax are how often and how long adding partitions to a transaction is tried again

@@ -82,6 +82,7 @@ func (s *Server) Table(extra ...wire.API) *wire.Table {
 	for key, a := range apis {
 		rows = append(rows, wire.API{Key: int16(key), Min: a.min, Max: a.max, Serve: s.serve})
 	}
+	rows = append(rows, wire.SASLAPIs()...)
 	return wire.NewTable(append(rows, extra...)...).Vital()
 }
 

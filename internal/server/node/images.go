@@ -50,6 +50,7 @@ func (n *Node) applySettings(now config.Scope) {
 	n.groupBuffer.Store(int64(now.Int("group.coordinator.cached.buffer.max.bytes")))
 	n.shareBuffer.Store(int64(now.Int("share.coordinator.cached.buffer.max.bytes")))
 	n.limitConnections(now)
+	n.reconfigureSecurity()
 }
 
 // isRegistered reports whether img holds the registration of this run of the broker.

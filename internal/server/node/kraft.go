@@ -52,7 +52,7 @@ func (n *kraftNode) open() (err error) {
 		m = controller.NewLoader(n.applier.submit, n.fail, n.logs.Named("metadata"))
 	}
 	q := quorumConfig(n.cfg, n.id)
-	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.network
+	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.controllerNetwork()
 	if err := n.lockMetadata(); err != nil {
 		return err
 	}

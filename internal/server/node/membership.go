@@ -32,7 +32,7 @@ func (n *kraftNode) buildMembership() {
 		})
 	}
 	n.channel = controllerclient.New(controllerclient.Config{
-		NodeID: meta.NodeID(n.cfg.NodeID), Network: n.network, Quorum: n.quorum, Local: n.ctlAPI,
+		NodeID: meta.NodeID(n.cfg.NodeID), Network: n.controllerNetwork(), Quorum: n.quorum, Local: n.ctlAPI,
 		Timeout: millis(n.cfg.Scope, "request.timeout.ms"), AwaitApplied: n.applier.flush,
 	})
 	if n.broker == nil {

@@ -36,6 +36,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 // register shows everything; nothing is computed before the first scrape.
 func (n *Node) register() {
 	n.registerSockets()
+	n.registerAuthentication()
 	n.registerRequests()
 	n.source.registerMetrics()
 	if n.cfg.Broker {

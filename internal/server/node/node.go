@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/controller"
@@ -35,7 +36,9 @@ type Node struct {
 	id   identity
 	fs   vfs.FS
 
-	network transport.Network
+	network    transport.Network // without security; calls to other nodes use security.Client
+	security   *authn.Node
+	properties map[string]string
 
 	source  metadataSource
 	wire    *wire.Server
@@ -70,6 +73,8 @@ type Options struct {
 	FS      vfs.FS            // nil: the operating system's
 	Network transport.Network // nil: the operating system's
 
+	// Properties are Java's system properties, which name the JAAS and Kerberos files.
+	Properties map[string]string
 	// MemoryLimit is the number of bytes that the node fits its buffers into; 0: kalda.memory.limit.
 	MemoryLimit int64
 	// Opened, if set, is called when the ports are bound and the directories checked and locked, before the
@@ -82,14 +87,17 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{
 		fs: cmp.Or(o.FS, vfs.OS()), network: cmp.Or(o.Network, transport.OS()),
 		cfg: o.Config, logs: o.Logs, log: o.Logs.Named("node"), reg: new(obs.Registry),
-		incarnation: storage.NewID(), fatal: make(chan error, 1),
+		incarnation: storage.NewID(), fatal: make(chan error, 1), properties: o.Properties,
 	}
 	n.running, n.cancel = context.WithCancel(context.Background())
 	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
 	n.source = newSource(n)
-	err := n.source.identify(ctx)
+	err := n.loadSecurity(ctx)
+	if err == nil {
+		err = n.source.identify(ctx)
+	}
 	if err == nil {
 		err = n.build()
 	}
@@ -151,6 +159,9 @@ func (n *Node) build() error {
 		return err
 	}
 	n.bound(&w)
+	for i := range w.Listeners {
+		n.security.Secure(&w.Listeners[i])
+	}
 	w.Log, w.Metrics, w.Network = n.logs.Named("network"), &n.metrics.wire, n.network
 	if n.broker != nil {
 		w.Quotas = n.broker.Quotas()
@@ -182,7 +193,7 @@ func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 
 func (n *Node) buildBroker() error {
 	c := brokerConfig(n.cfg, n.id)
-	c.Incarnation, c.Network = n.incarnation, n.network
+	c.Incarnation, c.Network = n.incarnation, n.security.Client(n.cfg.InterBrokerListener)
 	if files := openFiles(); files > 0 {
 		c.LogFiles = seglog.NewFileBudget(int64(files / 2))
 	}
@@ -191,6 +202,7 @@ func (n *Node) buildBroker() error {
 		c.Announced = c.Announced && n.cfg.Registers(l.Name)
 	}
 	c.Topic, c.FS, c.UnpackBytes = n.topicConfig, n.fs, n.memory.unpacked()
+	c.ValidateSecurity = n.validateSecurity
 	n.groups = n.buildGroups()
 	c.Groups = n.groups
 	n.txns = n.buildTransactions()

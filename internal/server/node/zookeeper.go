@@ -23,7 +23,7 @@ type zooKeeperNode struct {
 
 func (n *zooKeeperNode) identify(ctx context.Context) error {
 	n.state.Store(int32(lifecycle.Starting))
-	session, err := zkbroker.SessionConfig(n.cfg, nil, n.log)
+	session, err := zkbroker.SessionConfig(n.cfg, n.properties, n.log)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (n *zooKeeperNode) configureBroker(c *broker.Config) {
 }
 
 func (n *zooKeeperNode) open() error {
-	network := n.network
+	network := n.security.Client(n.cfg.ZooKeeper.ControlListener)
 	rules := n.controllerConfig(n.image.Load)
 	rules.ZooKeeper = true
 	n.controller = zkcontroller.New(zkcontroller.Config{

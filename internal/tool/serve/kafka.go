@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/server/node"
 	"github.com/kalda/kalda/internal/server/storage"
 )
@@ -45,6 +47,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 		if !isSoleVoter(o.Config) {
 			o.Opened = func() { p.report(stateWaiting) }
 		}
+		o.Properties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
 		n, err := node.Start(ctx, o)
 		if err != nil {
 			return nil, &startError{cause: err, advice: kafkaAdvice(o.Config, err), code: 1}

@@ -1,0 +1,262 @@
+package authn
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/oauth"
+	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/wire"
+)
+
+const (
+	brokerMechanismKey     = "sasl.mechanism.inter.broker.protocol"
+	controllerMechanismKey = "sasl.mechanism.controller.protocol"
+)
+
+// NodeConfig is what a Node needs.
+type NodeConfig struct {
+	Server     *config.Server
+	Properties map[string]string  // Java's system properties, from KAFKA_OPTS
+	Image      func() *meta.Image // the newest metadata, for SCRAM credentials and delegation tokens
+	Network    transport.Network
+	Log        *slog.Logger
+}
+
+// Node is the security of a server's listeners and of its connections to other nodes.
+type Node struct {
+	cfg       NodeConfig
+	listeners []*listener
+
+	mu      sync.Mutex               // serializes changes of the configuration
+	keySets map[string]*oauth.KeySet // by listener; they outlive changes, which must not wait for a provider
+}
+
+// listener is a listener name that the node binds, dials or both. Both directions share its settings.
+type listener struct {
+	name         string
+	protocol     int16
+	bound        bool
+	mechanismKey string  // chooses the login of outgoing connections
+	client       *Client // nil if there are none
+	metrics      wire.AuthMetrics
+	state        atomic.Pointer[listenerState]
+}
+
+// listenerState is what one version of a listener's settings gives.
+type listenerState struct {
+	scope  config.Scope
+	tls    *certs.Provider // nil without TLS
+	server *serverSecurity // nil unless the listener is bound and secured
+	client *clientSecurity
+}
+
+// NewNode reads every key store, JAAS entry and key set that the node needs.
+func NewNode(ctx context.Context, cfg NodeConfig) (*Node, error) {
+	n, c := &Node{cfg: cfg, keySets: map[string]*oauth.KeySet{}}, cfg.Server
+	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
+		n.listeners = append(n.listeners, &listener{name: l.Name, protocol: l.Protocol, bound: true})
+	}
+	if c.Broker {
+		n.addLink(c.InterBrokerListener, brokerMechanismKey)
+	}
+	if c.ZooKeeper != nil {
+		n.addLink(c.ZooKeeper.ControlListener, brokerMechanismKey)
+	}
+	if len(c.ControllerListenerNames) > 0 {
+		n.addLink(c.ControllerListenerNames[0], controllerMechanismKey)
+	}
+	for _, l := range n.listeners {
+		state, err := n.load(ctx, l, c.Scope)
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", l.name, err)
+		}
+		l.publish(state)
+	}
+	return n, nil
+}
+
+func (n *Node) addLink(name, mechanismKey string) {
+	l := n.find(name)
+	if l == nil {
+		l = &listener{name: name, protocol: n.cfg.Server.ProtocolOf(name)}
+		n.listeners = append(n.listeners, l)
+	}
+	l.mechanismKey = mechanismKey
+	l.client = &Client{Network: n.cfg.Network, log: obs.RateLimited(n.cfg.Log.With("listener", name))}
+}
+
+func (n *Node) find(name string) *listener {
+	if i := slices.IndexFunc(n.listeners, func(l *listener) bool { return l.name == name }); i >= 0 {
+		return n.listeners[i]
+	}
+	return nil
+}
+
+func (l *listener) publish(state *listenerState) {
+	l.state.Store(state)
+	if l.client != nil {
+		l.client.current.Store(state.client)
+	}
+}
+
+func (n *Node) settings(l *listener, scope config.Scope) settings {
+	return settings{scope.OnListener(l.name), l.name, n.cfg.Properties, n.cfg.Log.With("listener", l.name)}
+}
+
+func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*listenerState, error) {
+	s := n.settings(l, scope)
+	state := &listenerState{scope: s.Scope, client: new(clientSecurity)}
+	err := s.oneOf("principal.builder.class", kafkaSecurity+"authenticator.DefaultKafkaPrincipalBuilder",
+		kafkaSecurity+"auth.DefaultPrincipalBuilder")
+	if err != nil || l.protocol == config.Plaintext {
+		return state, err
+	}
+	if err = s.oneOf("security.providers"); err == nil && usesTLS(l.protocol) {
+		state.tls, err = s.loadTLS(l.protocol)
+	}
+	if err == nil && l.bound {
+		state.server, err = n.server(ctx, s, l, state.tls)
+	}
+	if err == nil && l.client != nil {
+		state.client, err = n.link(s, l, state.tls)
+	}
+	return state, err
+}
+
+// link returns the security of connections to other nodes' listeners of this name.
+func (n *Node) link(s settings, l *listener, p *certs.Provider) (*clientSecurity, error) {
+	mechanism, enabled := s.String(l.mechanismKey), s.List("sasl.enabled.mechanisms")
+	if usesSASL(l.protocol) && l.bound {
+		if !slices.Contains(enabled, mechanism) {
+			return nil, fmt.Errorf("%s=%s must be included in sasl.enabled.mechanisms %v",
+				l.mechanismKey, mechanism, enabled)
+		}
+		if l.mechanismKey == controllerMechanismKey && strings.HasPrefix(mechanism, "SCRAM") {
+			s.log.Warn("several controllers cannot elect their first leader over SCRAM, whose credentials are in " +
+				"the metadata log; choose another " + controllerMechanismKey)
+		}
+	}
+	return s.client(l.protocol, p, mechanism)
+}
+
+// Secure sets a listener's protocol and security.
+func (n *Node) Secure(w *wire.Listener) {
+	l := n.find(w.Name)
+	if w.Protocol = l.protocol; l.protocol != config.Plaintext {
+		w.Security = func() *wire.Security { return &l.state.Load().server.Security }
+	}
+}
+
+// Client returns the network for calls to other nodes. listener is the inter-broker, the control plane or the
+// first controller listener.
+func (n *Node) Client(listener string) *Client { return n.find(listener).client }
+
+// Metrics yields the counters of each secured listener.
+func (n *Node) Metrics() iter.Seq2[string, *wire.AuthMetrics] {
+	return func(yield func(string, *wire.AuthMetrics) bool) {
+		for _, l := range n.listeners {
+			if l.state.Load().server != nil && !yield(l.name, &l.metrics) {
+				return
+			}
+		}
+	}
+}
+
+// Certificate returns the certificate that a listener presents, or nil.
+func (n *Node) Certificate(listener string) *x509.Certificate {
+	if p := n.find(listener).state.Load().tls; p != nil {
+		return p.Leaf()
+	}
+	return nil
+}
+
+// HasPasswords reports whether CheckPassword can succeed: whether a listener offers PLAIN or SCRAM.
+func (n *Node) HasPasswords() bool { return len(n.passwordChecks()) > 0 }
+
+// CheckPassword returns nil if a listener would accept the user with PLAIN or SCRAM. It takes milliseconds of
+// CPU, and the caller limits the rate of guesses.
+func (n *Node) CheckPassword(user, password string) error {
+	for _, matches := range n.passwordChecks() {
+		if matches(user, password) {
+			return nil
+		}
+	}
+	return sasl.ErrInvalidPassword
+}
+
+// passwordChecks leaves out listeners on which a password is not enough, because they require a certificate.
+func (n *Node) passwordChecks() (checks []func(user, password string) bool) {
+	for _, l := range n.listeners {
+		s := l.state.Load()
+		needsCertificate := s.tls != nil &&
+			TLSOptions(s.scope, l.protocol, nil).ClientAuth == certs.ClientAuthRequired
+		if s.server != nil && !needsCertificate {
+			checks = append(checks, s.server.passwords...)
+		}
+	}
+	return checks
+}
+
+// Reconfigure applies the dynamic configuration (KIP-226) to new connections. A listener whose new settings
+// cannot be loaded keeps its old ones.
+func (n *Node) Reconfigure(ctx context.Context, scope config.Scope) error {
+	return n.forChanged(ctx, scope, func(l *listener, next *listenerState) error {
+		l.publish(next)
+		n.cfg.Log.Info("applied new security settings", "listener", l.name)
+		return nil
+	})
+}
+
+// Validate checks a dynamic configuration before it is stored.
+func (n *Node) Validate(ctx context.Context, scope config.Scope) error {
+	return n.forChanged(ctx, scope, func(l *listener, next *listenerState) error {
+		old := l.state.Load()
+		if old.tls == nil {
+			return nil
+		}
+		err := n.settings(l, scope).checkReplacement(old.tls.Leaf(), next.tls.Leaf())
+		if err == nil && l.bound && l.client != nil {
+			// Nodes change one at a time, so the old stores and the new must work together.
+			if err = cmp.Or(old.tls.Trusts(next.tls), next.tls.Trusts(old.tls)); err != nil {
+				err = fmt.Errorf("nodes with the old and the new stores would not trust each other: %w", err)
+			}
+		}
+		return err
+	})
+}
+
+func (n *Node) forChanged(
+	ctx context.Context, scope config.Scope, use func(*listener, *listenerState) error,
+) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var errs []error
+	for _, l := range n.listeners {
+		if l.state.Load().scope.SameSecurity(scope) {
+			continue
+		}
+		next, err := n.load(ctx, l, scope)
+		if err == nil {
+			err = use(l, next)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("listener %s: %w", l.name, err))
+		}
+	}
+	return errors.Join(errs...)
+}

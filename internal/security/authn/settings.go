@@ -1,0 +1,166 @@
+package authn
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/security/sasl"
+)
+
+const (
+	kafkaSecurity = "org.apache.kafka.common.security."
+	oauthPackage  = kafkaSecurity + "oauthbearer."
+
+	jaasFileProperty = "java.security.auth.login.config"
+	krb5Property     = "java.security.krb5.conf"
+)
+
+// settings are those of a listener or a tool.
+type settings struct {
+	config.Scope
+	listener   string            // empty for a tool
+	properties map[string]string // Java's system properties
+	log        *slog.Logger
+}
+
+func (s settings) onMechanism(name string) settings {
+	s.Scope = s.OnMechanism(name)
+	return s
+}
+
+func (s settings) millis(key string) time.Duration {
+	const most = math.MaxInt64 / int64(2*time.Millisecond) // leaves room to add it to a time
+	return time.Duration(min(s.Int64(key), most)) * time.Millisecond
+}
+
+func (s settings) seconds(key string) time.Duration { return time.Duration(s.Int(key)) * time.Second }
+
+// oneOf fails unless a key is empty or has one of the values that Kalda can honour.
+func (s settings) oneOf(key string, supported ...string) error {
+	value := s.String(key)
+	matches := func(v string) bool { return strings.EqualFold(v, value) }
+	if value == "" || slices.ContainsFunc(supported, matches) {
+		return nil
+	}
+	advice := "remove the key"
+	if len(supported) > 0 {
+		advice = "the supported values are " + strings.Join(supported, ", ")
+	}
+	if config.BrokerKey(key).Type == config.Class {
+		advice = "Kalda cannot load Java classes; " + advice
+	}
+	return fmt.Errorf("%s=%s is not supported: %s", s.Spelling(key), value, advice)
+}
+
+// builtIn are Apache's classes for one mechanism.
+type builtIn struct {
+	module                                                string
+	serverHandlers, clientHandlers, loginHandlers, logins []string
+}
+
+func builtInFor(mechanism string) (builtIn, error) {
+	b := builtIn{
+		clientHandlers: []string{kafkaSecurity + "authenticator.SaslClientCallbackHandler"},
+		loginHandlers:  []string{kafkaSecurity + "authenticator.AbstractLogin$DefaultLoginCallbackHandler"},
+		logins:         []string{kafkaSecurity + "authenticator.DefaultLogin"},
+	}
+	switch mechanism {
+	case sasl.Plain:
+		b.module = kafkaSecurity + "plain.PlainLoginModule"
+		b.serverHandlers = []string{kafkaSecurity + "plain.internals.PlainServerCallbackHandler"}
+	case sasl.ScramSHA256, sasl.ScramSHA512:
+		b.module = kafkaSecurity + "scram.ScramLoginModule"
+		b.serverHandlers = []string{kafkaSecurity + "scram.internals.ScramServerCallbackHandler"}
+	case sasl.GSSAPI:
+		b.module = "com.sun.security.auth.module.Krb5LoginModule"
+		b.serverHandlers = []string{kafkaSecurity + "authenticator.SaslServerCallbackHandler"}
+		b.clientHandlers = []string{kafkaSecurity + "kerberos.KerberosClientCallbackHandler"}
+		b.logins = []string{kafkaSecurity + "kerberos.KerberosLogin"}
+	case sasl.OAuthBearer:
+		b.module = oauthPackage + "OAuthBearerLoginModule"
+		b.serverHandlers, b.loginHandlers = oauthHandlers("Validator"), oauthHandlers("Login")
+		b.clientHandlers = []string{oauthPackage + "internals.OAuthBearerSaslClientCallbackHandler"}
+		b.logins = []string{oauthPackage + "internals.OAuthBearerRefreshingLogin"}
+	default:
+		return b, fmt.Errorf("the SASL mechanism %q is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, "+
+			"OAUTHBEARER or GSSAPI", mechanism)
+	}
+	return b, nil
+}
+
+func oauthHandlers(role string) []string {
+	return []string{
+		oauthPackage + "OAuthBearer" + role + "CallbackHandler",
+		oauthPackage + "secured.OAuthBearer" + role + "CallbackHandler", // its name in Kafka 3.1 to 3.3
+		oauthPackage + "internals.unsecured.OAuthBearerUnsecured" + role + "CallbackHandler",
+	}
+}
+
+// loginModules returns the JAAS entry of a mechanism, in Apache's order: sasl.jaas.config, the listener's
+// section of the JAAS file, the general section. A server ignores sasl.jaas.config without both prefixes.
+func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
+	key, sections := "sasl.jaas.config", []string{"KafkaClient"}
+	if listener := strings.ToLower(s.listener); listener != "" {
+		key = "listener.name." + listener + "." + strings.ToLower(mechanism) + "." + key
+		sections = []string{listener + ".KafkaServer", "KafkaServer"}
+	}
+	if text := s.String("sasl.jaas.config"); text != "" && s.Spelling("sasl.jaas.config") == key {
+		modules, err := jaas.ParseInline(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		return modules, checkModules(key, modules)
+	}
+	file, err := jaas.FromProperties(s.properties)
+	if err != nil {
+		return nil, err
+	}
+	for _, section := range sections {
+		if modules := file[section]; len(modules) > 0 {
+			return modules, checkModules(s.properties[jaasFileProperty]+": "+section, modules)
+		}
+	}
+	return nil, fmt.Errorf("could not find a '%s' entry in the JAAS configuration: set %s, or name a file "+
+		"that has the entry with -D%s in KAFKA_OPTS", strings.Join(sections, "' or '"), key, jaasFileProperty)
+}
+
+func checkModules(where string, modules []jaas.Module) error {
+	if len(modules) == 0 {
+		return fmt.Errorf("%s has no login module", where)
+	}
+	for _, m := range modules {
+		if !slices.ContainsFunc([]string{sasl.Plain, sasl.ScramSHA256, sasl.OAuthBearer, sasl.GSSAPI},
+			func(mechanism string) bool { return isModuleOf(mechanism, m) }) {
+			return fmt.Errorf("%s: the login module %s is not supported: Kalda cannot load Java classes",
+				where, m.Class)
+		}
+	}
+	return nil
+}
+
+func isModuleOf(mechanism string, m jaas.Module) bool {
+	b, _ := builtInFor(mechanism)
+	return b.module == m.Class
+}
+
+// loginModule returns the mechanism's own module of its JAAS entry. PLAIN and SCRAM take each other's, as
+// they do in Java.
+func (s settings) loginModule(mechanism string) (jaas.Module, error) {
+	modules, err := s.loginModules(mechanism)
+	if err != nil {
+		return jaas.Module{}, err
+	}
+	if i := slices.IndexFunc(modules, func(m jaas.Module) bool { return isModuleOf(mechanism, m) }); i >= 0 {
+		return modules[i], nil
+	}
+	if b, _ := builtInFor(mechanism); mechanism == sasl.GSSAPI || mechanism == sasl.OAuthBearer {
+		return jaas.Module{}, fmt.Errorf("the JAAS entry has no %s", b.module)
+	}
+	return modules[0], nil
+}
