@@ -25,9 +25,13 @@ func (x *examination) online(ctx context.Context) {
 	if !x.reachable(ctx) {
 		return
 	}
+	security, ok := x.clientSecurity(ctx)
+	if !ok {
+		return
+	}
 	seeds := strings.Split(x.o.Bootstrap, ",")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(),
-		kgo.RetryTimeout(5*time.Second))
+	cl, err := kgo.NewClient(append(security, kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(),
+		kgo.RetryTimeout(5*time.Second))...)
 	if err != nil {
 		x.add(Error, "cluster", x.o.Bootstrap, err.Error(), "Correct --bootstrap-server.")
 		return

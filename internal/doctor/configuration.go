@@ -180,7 +180,7 @@ var jvmVariables = [...]struct{ name, do string }{
 	{"KAFKA_GC_LOG_OPTS", "Nothing takes its place."},
 	{"KAFKA_JMX_OPTS", "Metrics are at kalda.http.listener, under /metrics."},
 	{"JMX_PORT", "Metrics are at kalda.http.listener, under /metrics."},
-	{"KAFKA_OPTS", "System properties and agents have no effect; use configuration keys."},
+	{"KAFKA_OPTS", "Only the system properties in docs/security.md have an effect; agents have none."},
 	{"KAFKA_LOG4J_OPTS", "The level of logging is kalda.log.level."},
 }
 

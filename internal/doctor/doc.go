@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/security/authn"
 )
 
 // Severity says how bad a finding is.
@@ -56,6 +57,8 @@ type Options struct {
 	Repair     bool     // cut a damaged metadata log, without which no node starts
 	AcceptLoss bool     // let the node start without the data that is missing now
 	Host       *Host    // nil: this machine
+
+	Client map[string]string // a client's security settings for Bootstrap; nil: none, or the node's own
 }
 
 // Report is the outcome.
@@ -86,6 +89,8 @@ func (r *Report) count(s Severity) (n int) {
 }
 
 type examination struct {
+	security *authn.Node // nil if the configuration's security was not loaded
+
 	Report
 	o       *Options
 	host    *Host
@@ -117,6 +122,7 @@ func Run(ctx context.Context, o *Options) *Report {
 		x.locks()
 		x.ports()
 		x.folders()
+		x.authentication(ctx)
 		x.controllers(ctx)
 		x.volumes()
 		x.limits()

@@ -24,6 +24,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // patient is a node to examine: healthy until a test makes it ill.
@@ -51,7 +52,9 @@ func healthy(t *testing.T) *patient {
 		}
 		return []string{"10.0.0.1"}, nil
 	}
-	p.host.Ask = func(context.Context, string, kmsg.Request) (kmsg.Response, error) { return nil, errors.ErrUnsupported }
+	p.host.Ask = func(context.Context, transport.Network, string, kmsg.Request) (kmsg.Response, error) {
+		return nil, errors.ErrUnsupported
+	}
 	p.host.Listen = func(string) error { return nil }
 	p.host.Dial = func(context.Context, string) error { return nil }
 	p.host.Date = func(context.Context, string) (time.Time, error) { return time.Time{}, errors.ErrUnsupported }

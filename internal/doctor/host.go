@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // Volume is the file system that a folder is on.
@@ -35,7 +36,7 @@ type Host struct {
 	Date     func(ctx context.Context, addr string) (time.Time, error)         // by an HTTP server's clock
 	AskVote  func(ctx context.Context, addr string) (jute.Notification, error) // at an election port
 	// Ask sends one Kafka request.
-	Ask func(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error)
+	Ask func(ctx context.Context, via transport.Network, addr string, req kmsg.Request) (kmsg.Response, error)
 
 	Descriptors func() (uint64, error)                            // how many files a process may have open
 	Synced      func() (bool, error)                              // the clock is kept by a time service
@@ -91,10 +92,10 @@ func date(ctx context.Context, addr string) (time.Time, error) {
 	return http.ParseTime(resp.Header.Get("Date"))
 }
 
-func ask(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
+func ask(ctx context.Context, via transport.Network, addr string, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	client := peer.New(peer.Config{Addr: func() (string, error) { return addr, nil }, ClientID: "doctor"})
+	client := peer.New(peer.Config{Addr: peer.At(addr), Network: via, ClientID: "doctor"})
 	defer client.Close()
 	return client.Call(ctx, req)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/peer"
 )
 
 const (
@@ -56,10 +57,11 @@ func (x *examination) controllers(ctx context.Context) {
 
 // askLeader returns the leader that a controller of this cluster knows, or -1.
 func (x *examination) askLeader(ctx context.Context, addr string) int32 {
-	resp, err := x.host.Ask(ctx, addr, &kmsg.DescribeClusterRequest{EndpointType: controllerEndpoints})
+	via := x.controllerNetwork()
+	resp, err := x.host.Ask(ctx, via, addr, &kmsg.DescribeClusterRequest{EndpointType: controllerEndpoints})
 	if err != nil {
 		severity := Warning
-		if len(x.busy) == 0 { // The whole cluster may be stopped on purpose.
+		if len(x.busy) == 0 && !peer.IsRejected(err) { // The whole cluster may be stopped on purpose.
 			severity = Info
 		}
 		x.add(severity, "quorum", addr, "the controller does not answer: "+reason(err).Error(),
@@ -71,7 +73,7 @@ func (x *examination) askLeader(ctx context.Context, addr string) int32 {
 		x.add(Error, "quorum", addr, "this is a broker's listener",
 			"In controller.quorum.*, use the port of the listener in controller.listener.names.")
 	case r.ErrorCode != 0: // It has no metadata yet, or a metadata.version before KIP-919.
-		if quorum := describeQuorum(x.host.Ask(ctx, addr, quorumRequest())); quorum != nil {
+		if quorum := describeQuorum(x.host.Ask(ctx, via, addr, quorumRequest())); quorum != nil {
 			return quorum.LeaderID
 		}
 	case x.cluster != "" && r.ClusterID != x.cluster:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 func TestQuorum_ConfiguredControllers(t *testing.T) {
@@ -27,7 +28,7 @@ func TestQuorum_ConfiguredControllers(t *testing.T) {
 		p, x := running(t)
 		x.Findings, x.busy["/d"] = nil, 1
 		x.cfg.Voters = []config.Voter{{ID: 1, Host: "a", Port: 1}, {ID: 2, Host: "b", Port: 1}}
-		p.host.Ask = func(_ context.Context, addr string, _ kmsg.Request) (kmsg.Response, error) {
+		p.host.Ask = func(_ context.Context, _ transport.Network, addr string, _ kmsg.Request) (kmsg.Response, error) {
 			if answers[addr] == nil {
 				return nil, syscall.ECONNREFUSED
 			}

@@ -17,12 +17,15 @@ or not) and in a running cluster. Changes nothing without --repair or --accept-l
 Usage: kalda doctor [server.properties | zoo.cfg] [options]
 Exit code: 0 all is well (there may be remarks), 1 warnings, 2 errors or a wrong command line.`
 
-// Doctor is `kalda doctor`.
-func Doctor(env *cli.Env, args []string) int {
-	spec := &opt.Spec{About: doctorAbout, Flags: []opt.Flag{
+func doctorSpec() *opt.Spec {
+	return &opt.Spec{About: doctorAbout, Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Short: "b", Arity: opt.Required, Arg: "host:port",
 			Help: "A running node to examine too; without a file, examine it alone.",
+		},
+		{
+			Name: "command-config", Arity: opt.Required, Arg: "file",
+			Help: "A client's TLS and SASL settings for --bootstrap-server. The default is the node's own.",
 		},
 		{
 			Name: "override", Arity: opt.Required, Arg: "key=value",
@@ -41,6 +44,11 @@ func Doctor(env *cli.Env, args []string) int {
 		{Name: "json", Help: "Write the findings as JSON."},
 		{Name: "verbose", Short: "v", Help: "Tell what was found to be in order, too."},
 	}}
+}
+
+// Doctor is `kalda doctor`.
+func Doctor(env *cli.Env, args []string) int {
+	spec := doctorSpec()
 	o, err := spec.Parse(args)
 	if err == nil && len(o.Rest) > 1 {
 		err = opt.Errorf("One file is expected, not %d", len(o.Rest))
@@ -67,6 +75,12 @@ func Doctor(env *cli.Env, args []string) int {
 	in.Offline = in.File != "" || in.Bootstrap == "" || len(in.Overrides) > 0
 	if in.Bootstrap != "" {
 		if _, err := kclient.SeedBrokers(in.Bootstrap); err != nil {
+			fmt.Fprintln(env.Err, err)
+			return 2
+		}
+	}
+	if file := o.Or("command-config", ""); file != "" {
+		if in.Client, err = kclient.LoadProps(env.Err, file); err != nil {
 			fmt.Fprintln(env.Err, err)
 			return 2
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 )
@@ -76,7 +77,7 @@ func newClient(env *cli.Env, s *settings, own ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	security, err := securityOpts(s.values)
+	security, err := securityOptions(env, s, seeds[0])
 	if err != nil {
 		return nil, err
 	}
@@ -229,6 +230,10 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 		return
 	}
 	id, addr := max(b.NodeID, -1), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	if peer.IsRejected(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {
+		fmt.Fprintf(d.env.Err, "ERROR Connection to node %d (%s) failed authentication due to: %v\n", id, addr, err)
+		return
+	}
 	if _, unknown := errors.AsType[*net.DNSError](err); unknown && id >= 0 {
 		fmt.Fprintf(d.env.Err, "WARN Error connecting to node %s (id: %d): java.net.UnknownHostException: %s. The "+
 			"broker says that clients reach it there: see its advertised.listeners.\n", addr, id, b.Host)

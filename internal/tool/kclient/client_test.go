@@ -51,10 +51,16 @@ func TestProperties(t *testing.T) {
 }
 
 func TestJaas(t *testing.T) {
-	got := jaasOptions(`org.apache.kafka.common.security.plain.PlainLoginModule required username = 'al ice' password="s\"=;x";`)
-	want := map[string]string{"username": "al ice", "password": `s"=;x`}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+	security, err := Security(quietEnv(), Props{
+		"security.protocol": "sasl_plaintext", "sasl.mechanism": "PLAIN",
+		"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required ` +
+			`username = 'al ice' password="s\"=;x";`,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, got, _ := security.Mechanism().Authenticate(t.Context(), ""); string(got) != "\x00al ice\x00s\"=;x" {
+		t.Errorf("the client sends %q", got)
 	}
 }
 

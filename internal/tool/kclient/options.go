@@ -25,6 +25,11 @@ const (
 	maxFrameBytes = 1 << 30
 )
 
+func (s *settings) dialTimeout() time.Duration {
+	return max(minTimeout, min(s.duration("socket.connection.setup.timeout.ms"),
+		s.duration("socket.connection.setup.timeout.max.ms")))
+}
+
 func (s *settings) options() []kgo.Opt {
 	maxAge := clamp(s.duration("metadata.max.age.ms"), minInterval, time.Hour)
 	opts := []kgo.Opt{
@@ -33,8 +38,7 @@ func (s *settings) options() []kgo.Opt {
 		kgo.MetadataMaxAge(maxAge),
 		kgo.MetadataMinAge(clamp(s.duration("retry.backoff.ms"), minInterval, maxAge)),
 		kgo.ConnIdleTimeout(clamp(s.duration("connections.max.idle.ms"), time.Second, maxConnTime)),
-		kgo.DialTimeout(max(minTimeout, min(s.duration("socket.connection.setup.timeout.ms"),
-			s.duration("socket.connection.setup.timeout.max.ms")))),
+		kgo.DialTimeout(s.dialTimeout()),
 		kgo.RequestTimeoutOverhead(clamp(s.duration("request.timeout.ms"), minTimeout, maxConnTime)),
 		kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryTimeout(s.callTimeout()),

@@ -1,128 +1,84 @@
 package kclient
 
 import (
-	"crypto/tls"
-	"crypto/x509"
+	"context"
+	"errors"
 	"fmt"
-	"os"
-	"regexp"
+	"net"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-// securityOpts maps security.protocol and the ssl. and sasl. keys.
-func securityOpts(p Props) ([]kgo.Opt, error) {
-	protocol := strings.ToUpper(p.Get("security.protocol", "PLAINTEXT"))
-	var opts []kgo.Opt
-	if strings.HasSuffix(protocol, "SSL") {
-		c, err := tlsConfig(p)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, kgo.DialTLSConfig(c))
+// Security reads security.protocol, the ssl. and sasl. keys, and the JAAS file that KAFKA_OPTS names.
+func Security(env *cli.Env, p Props) (*authn.Client, error) {
+	client, err := authn.NewClient(p, jaas.SystemProperties(env.Getenv("KAFKA_OPTS")))
+	if err != nil {
+		return nil, configError("%s", err)
 	}
-	if strings.HasPrefix(protocol, "SASL") {
-		m, err := saslMechanism(p)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, kgo.SASL(m))
-	}
-	return opts, nil
+	return client, nil
 }
 
-// tlsConfig reads PEM stores, inline or from files. Java's own store formats need Java.
-func tlsConfig(p Props) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	trust, err := pem(p, "ssl.truststore", "ssl.truststore.certificates")
+// securityOptions also tries a secured client's login, because franz-go would retry a wrong password for as
+// long as a consumer runs.
+func securityOptions(env *cli.Env, s *settings, seed string) ([]kgo.Opt, error) {
+	security, err := Security(env, s.values)
 	if err != nil {
 		return nil, err
 	}
-	if trust != nil {
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(trust) {
-			return nil, fmt.Errorf("No certificate found in the PEM trust store")
+	d := &dialer{security: security, timeout: s.dialTimeout()}
+	if !strings.EqualFold(s.values["security.protocol"], "PLAINTEXT") {
+		// A closed connection may also be a container's proxy whose server is still starting.
+		if err := d.verify(context.Background(), seed); err != nil && !peer.IsDisconnect(err) {
+			return nil, err
 		}
 	}
-	chain, err := pem(p, "ssl.keystore", "ssl.keystore.certificate.chain")
-	if err != nil {
-		return nil, err
-	}
-	if chain != nil {
-		key := []byte(p.Get("ssl.keystore.key", string(chain)))
-		pair, err := tls.X509KeyPair(chain, key)
-		if err != nil {
-			return nil, fmt.Errorf("Invalid PEM key store: %w", err)
+	return append(security.Options(d.timeout), kgo.Dialer(d.dial), kgo.WithHooks(d)), nil
+}
+
+// dialer finds out why a server hung up. A server that wants TLS or SASL does not say so to an ordinary
+// request, so after a failure the next dial asks it.
+type dialer struct {
+	security *authn.Client
+	timeout  time.Duration
+	suspect  atomic.Bool
+}
+
+func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	if d.suspect.Load() {
+		if err := d.verify(ctx, addr); err != nil {
+			return nil, err
 		}
-		c.Certificates = []tls.Certificate{pair}
 	}
-	if p.Get("ssl.endpoint.identification.algorithm", "https") == "" {
-		anyName(c)
-	}
-	return c, nil
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	return d.security.Dial(ctx, addr)
 }
 
-// anyName keeps checking the chain but not the name in it, which is what an empty identification algorithm
-// means.
-func anyName(c *tls.Config) {
-	c.InsecureSkipVerify = true
-	c.VerifyConnection = func(s tls.ConnectionState) error {
-		o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, cert := range s.PeerCertificates[1:] {
-			o.Intermediates.AddCert(cert)
-		}
-		_, err := s.PeerCertificates[0].Verify(o)
-		return err
+func (d *dialer) verify(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	switch err := d.security.Verify(ctx, addr); {
+	case errors.Is(err, peer.ErrTLS):
+		return fmt.Errorf("org.apache.kafka.common.errors.SslAuthenticationException: %s: %w", addr, err)
+	case err != nil:
+		return fmt.Errorf("org.apache.kafka.common.errors.SaslAuthenticationException: %s: %w", addr, err)
 	}
+	return nil
 }
 
-func pem(p Props, store, inline string) ([]byte, error) {
-	if v, ok := p[inline]; ok {
-		return []byte(v), nil
+// OnBrokerE2E implements kgo.HookBrokerE2E.
+func (d *dialer) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, call kgo.BrokerE2E) {
+	err := call.Err()
+	if failed := err != nil && !errors.Is(err, context.Canceled); failed || key != int16(kmsg.ApiVersions) {
+		d.suspect.Store(failed)
 	}
-	file, ok := p[store+".location"]
-	if !ok {
-		return nil, nil
-	}
-	if t := p.Get(store+".type", "JKS"); !strings.EqualFold(t, "PEM") {
-		return nil, fmt.Errorf("%s.type=%s is not supported by this tool: convert the store to PEM", store, t)
-	}
-	return os.ReadFile(file)
 }
-
-// saslMechanism reads sasl.mechanism and the login module's options in sasl.jaas.config.
-func saslMechanism(p Props) (sasl.Mechanism, error) {
-	name := p.Get("sasl.mechanism", "GSSAPI")
-	jaas := jaasOptions(p["sasl.jaas.config"])
-	user, password := jaas["username"], jaas["password"]
-	switch name {
-	case "PLAIN":
-		return plain.Auth{User: user, Pass: password}.AsMechanism(), nil
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: user, Pass: password, IsToken: jaas["tokenauth"] == "true"}.AsSha256Mechanism(), nil
-	case "SCRAM-SHA-512":
-		return scram.Auth{User: user, Pass: password, IsToken: jaas["tokenauth"] == "true"}.AsSha512Mechanism(), nil
-	case "OAUTHBEARER":
-		return oauth.Auth{Token: unsecuredToken(jaas)}.AsMechanism(), nil
-	}
-	return nil, fmt.Errorf("SASL mechanism %s is not supported by this tool", name)
-}
-
-// jaasOptions reads the key=value options of a login module. A value may be in single or double quotes.
-func jaasOptions(line string) map[string]string {
-	option := regexp.MustCompile(`([\w.$-]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\s;]+))`)
-	escape := regexp.MustCompile(`\\(.)`)
-	options := make(map[string]string)
-	for _, m := range option.FindAllStringSubmatch(line, -1) {
-		options[m[1]] = escape.ReplaceAllString(m[2]+m[3], "$1") + m[4]
-	}
-	return options
-}
-
-// unsecuredToken takes a ready token from the login module's options.
-func unsecuredToken(jaas map[string]string) string { return jaas["token"] }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -27,6 +28,7 @@ func spec() *opt.Spec {
 		Flags: []opt.Flag{
 			option("broker-list", "host:port,...", "REQUIRED: The brokers to connect to."),
 			option("bootstrap-server", "host:port,...", "The same as --broker-list."),
+			option("command-config", "file", "The client's TLS and SASL settings."),
 			option("fetch-size", "bytes", "How much of a partition one request reads. (default: 1048576)"),
 			option("max-wait-ms", "ms", "How long a request waits for new records. (default: 1000)"),
 			option("report-interval-ms", "ms", "How often the largest lag is printed. (default: 30000)"),
@@ -52,7 +54,7 @@ func Run(env *cli.Env, args []string) int {
 	if err != nil {
 		return env.Usage(spec(), err.Error())
 	}
-	client, err := kclient.ConnectAdmin(env, kclient.BootstrapOf(o), kclient.Props{})
+	client, err := v.connect(o)
 	if err == nil {
 		defer client.Close()
 		v.admin = kadm.NewClient(client)
@@ -63,6 +65,19 @@ func Run(env *cli.Env, args []string) int {
 		return 1
 	}
 	return 0
+}
+
+func (v *verifier) connect(o *opt.Options) (client *kgo.Client, err error) {
+	props := kclient.Props{}
+	if file := o.Or("command-config", ""); file != "" {
+		if props, err = kclient.LoadProps(v.env.Err, file); err != nil {
+			return nil, err
+		}
+	}
+	if v.network, err = kclient.Security(v.env, props); err != nil {
+		return nil, err
+	}
+	return kclient.ConnectAdmin(v.env, kclient.BootstrapOf(o), props)
 }
 
 func newVerifier(env *cli.Env, o *opt.Options) (*verifier, error) {

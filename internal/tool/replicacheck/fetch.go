@@ -91,7 +91,7 @@ func (f *fetch) send(ctx context.Context, link *peer.Client) {
 func (v *verifier) link(addr string) *peer.Client {
 	if v.links[addr] == nil {
 		v.links[addr] = peer.New(peer.Config{
-			Addr: peer.At(addr), ClientID: "replica-verification", Idempotent: true,
+			Addr: peer.At(addr), Network: v.network, ClientID: "replica-verification", Idempotent: true,
 			MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: fetchVersion},
 		})
 	}

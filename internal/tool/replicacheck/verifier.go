@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 const (
@@ -34,7 +35,8 @@ type verifier struct {
 	once                 bool
 
 	admin       *kadm.Client
-	addrs       map[int32]string        // of the live brokers
+	addrs       map[int32]string // of the live brokers
+	network     transport.Network
 	links       map[string]*peer.Client // by address
 	partitions  []*partition
 	differences int

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// authentication loads the node's TLS and SASL settings, as its start does.
+func (x *examination) authentication(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	var err error
+	x.security, err = authn.NewNode(ctx, authn.NodeConfig{
+		Server: x.cfg, Properties: jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS")), Image: meta.Empty,
+		Network: transport.OS(), Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		x.add(Error, "security", x.o.File, err.Error(),
+			"Correct it, or run the doctor with the node's user and KAFKA_OPTS.")
+	}
+}
+
+// controllerNetwork connects to controllers with the node's own credentials.
+func (x *examination) controllerNetwork() transport.Network {
+	if x.security == nil {
+		return transport.OS()
+	}
+	return x.security.Client(x.cfg.ControllerListenerNames[0])
+}
+
+// clientSecurity returns the options with which the bootstrap servers accept a client: those of
+// --command-config, or else the node's own credentials.
+func (x *examination) clientSecurity(ctx context.Context) ([]kgo.Opt, bool) {
+	first, _, _ := strings.Cut(x.o.Bootstrap, ",")
+	client, err := authn.NewClient(x.o.Client, jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS")))
+	if err == nil {
+		err = client.Verify(ctx, first)
+	}
+	if err != nil && x.o.Client == nil && x.security != nil && x.cfg.Broker {
+		client = x.security.Client(x.cfg.InterBrokerListener)
+		err = client.Verify(ctx, first)
+	}
+	if err != nil {
+		x.add(Error, "security", first, err.Error(), "Give a client's settings for it with --command-config.")
+		return nil, false
+	}
+	return client.Options(dialTimeout), true
+}
