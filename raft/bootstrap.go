@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -64,22 +63,43 @@ func (n *Node) identifyPeers(ctx context.Context) []*introduction {
 	return all
 }
 
-// checkCluster fails if most peers are in another cluster. The engine finds that out too, but only after
-// Open has returned, and not if the folder is that of a sole voter, which calls nobody.
-func (n *Node) checkCluster() error {
+// checkCluster fails if most peers are in another cluster. confirmed says that a peer is in this
+// one, or that there is nobody to ask.
+func (n *Node) checkCluster() (confirmed bool, err error) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ElectionTimeout/4)
 	defer cancel()
 	own := n.identity.Load().ClusterID
 	var foreign []string
 	for i, in := range n.identifyPeers(ctx) {
-		if in.Identity != nil && cmp.Or(in.Identity.ClusterID, own) != own {
+		switch {
+		case in.Identity == nil || in.Identity.ClusterID == "" || n.cfg.Peers[i].ID == n.cfg.ID:
+		case in.Identity.ClusterID == own:
+			confirmed = true
+		default:
 			foreign = append(foreign, n.cfg.Peers[i].Addr)
 		}
 	}
 	if len(foreign) > len(n.cfg.Peers)/2 {
-		return fmt.Errorf("%w: %s is of cluster %s, and the peers %v are not", ErrWrongCluster, n.cfg.Dir, own, foreign)
+		return false, fmt.Errorf("%w: %s is of cluster %s, and the peers %v are not",
+			ErrWrongCluster, n.cfg.Dir, own, foreign)
 	}
-	return nil
+	return confirmed || len(n.cfg.Peers) == 1, nil
+}
+
+// recheckCluster asks the peers that were down at the start. The engine does not always notice a folder of
+// another cluster: a sole voter, for one, calls nobody.
+func (n *Node) recheckCluster() {
+	for confirmed := false; !confirmed; {
+		select {
+		case <-time.After(n.cfg.ElectionTimeout):
+		case <-n.ctx.Done():
+			return
+		}
+		var err error
+		if confirmed, err = n.checkCluster(); err != nil {
+			n.stop(err)
+		}
+	}
 }
 
 // planFounders returns the founders of the cluster that the peers are in, or of the one that they can found.

@@ -57,9 +57,9 @@ func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 }
 
 // RemoveVoter demotes a voter, which goes on as a non-voter until it is closed. If it is the leader, it first
-// hands over. RemoveVoter waits until a majority of the remaining voters is reachable and the change is
-// committed. Removing an ID that is no voter succeeds, so the call is safe to repeat. The last voter cannot be
-// removed.
+// hands over. RemoveVoter returns when the change is committed. It refuses to remove the last voter, or to
+// leave voters of which no majority is reachable. Removing an ID that is no voter succeeds, so the call is
+// safe to repeat.
 func (n *Node) RemoveVoter(ctx context.Context, id int) error {
 	return n.changeMember(ctx, opRemoveVoter, id)
 }
@@ -111,6 +111,9 @@ func (n *Node) callLeader(ctx context.Context, req request) (resp response, unce
 			}
 		default:
 			uncertain = true
+			if previous.Outcome == retriable && req.Op != opPropose && ctx.Err() != nil {
+				resp = previous
+			}
 			if req.Op == opPropose && n.interrupted(ctx) == nil {
 				return resp, true, errors.New(resp.Reason)
 			}

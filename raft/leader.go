@@ -125,7 +125,10 @@ func (n *Node) removeVoter(ctx context.Context, id int) response {
 	case len(voters) == 1:
 		return failure(rejected, "member %d is the last voter", id)
 	case !n.awaitMajorityWithout(ctx, id, began):
-		return failure(retriable, "a majority of the voters other than %d is not reachable", id)
+		if _, _, ok := n.findVoter(ctx, id); !ok || n.interrupted(ctx) != nil {
+			return changeInProgress()
+		}
+		return failure(rejected, "a majority of the voters other than %d is not reachable", id)
 	case id == n.cfg.ID:
 		// A leader that removed itself would leave its last proposals with an unknown outcome.
 		resp := n.callEngine(ctx, kraft.TransferRequest{To: kraft.NoID})

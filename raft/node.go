@@ -86,7 +86,10 @@ func (n *Node) start() (err error) {
 	n.tasks.Go(n.applier.run)
 	switch {
 	case n.identity.Load().ClusterID != "":
-		err = n.checkCluster()
+		var confirmed bool
+		if confirmed, err = n.checkCluster(); !confirmed {
+			n.tasks.Go(n.recheckCluster)
+		}
 	case len(n.cfg.Peers) == 1:
 		err = n.bootstrap()
 	default:
