@@ -18,6 +18,9 @@ const maxObservers = 10000
 // recordOverhead is about how many bytes a record takes beside its value.
 const recordOverhead = 14
 
+// maxScratchRecords bounds the memory that Append keeps between calls.
+const maxScratchRecords = 1024
+
 // leadership is what a leader knows.
 type leadership struct {
 	start     Offset // of the LeaderChange record: committed is only what follows one of this epoch's own
@@ -29,7 +32,8 @@ type leadership struct {
 	active    map[ID]bool // voters that have fetched since checkAt was set
 	parked    []parkedFetch
 	change    *voterChange
-	reported  map[ID]Voter // kraft.version 0: what each voter has said of itself
+	reported  map[ID]Voter   // kraft.version 0: what each voter has said of itself
+	scratch   []batch.Record // reused by Append
 
 	transfer   *transfer
 	reads      []pendingRead // oldest first
@@ -117,11 +121,15 @@ func (c *Core) Append(now time.Time, records [][]byte) (last Offset, ok bool) {
 		return NoOffset, false
 	}
 	c.now = now
-	recs := make([]batch.Record, len(records))
+	recs := slices.Grow(c.lead.scratch, len(records))[:len(records)]
 	for i, r := range records {
 		recs[i] = batch.Record{Value: r}
 	}
 	c.appendBatch(recs, false, nil)
+	if cap(recs) <= maxScratchRecords {
+		clear(recs)
+		c.lead.scratch = recs[:0]
+	}
 	return c.log.End - 1, true
 }
 

@@ -34,6 +34,14 @@ func (r *recent) truncate(to kraft.Offset) {
 	r.batches = slices.Clip(r.batches)
 }
 
+// newest returns the log's last batch if it starts at base. That is what a follower that keeps up asks for.
+func (r *recent) newest(base kraft.Offset) []byte {
+	if n := len(r.batches); n > 0 && r.batches[n-1].Base == base {
+		return r.batches[n-1].Data
+	}
+	return nil
+}
+
 // take cuts off what starts at from and ends below bound. nil: not here.
 func (r *recent) take(from, bound kraft.Offset) []kraft.Batch {
 	i := 0

@@ -305,6 +305,9 @@ func (e *Engine) fill(r *kraft.Reply) {
 		if !b.Read {
 			return
 		}
+		if b.Records = e.recent.newest(b.ReadFrom); b.Records != nil {
+			return
+		}
 		var err error
 		if b.Records, err = e.store.Read(b.ReadFrom, e.core.State().Log.End, int(b.MaxBytes)); err != nil {
 			e.cfg.Logger.Error("reading the metadata log for a follower", "offset", b.ReadFrom, "error", err)

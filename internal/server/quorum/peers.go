@@ -32,6 +32,7 @@ type peers struct {
 	encoder encoder
 	deliver func(kraft.Input)
 	calls   sync.WaitGroup
+	idle    chan func()        // received from by workers that have no request
 	links   map[kraft.ID]*link // owned by the quorum's goroutine
 }
 
@@ -44,7 +45,7 @@ type link struct {
 }
 
 func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
-	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}}
+	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}, idle: make(chan func())}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	if cfg.ClusterID != "" {
 		p.encoder.clusterID = &cfg.ClusterID
@@ -81,10 +82,28 @@ func (p *peers) send(s kraft.Send) {
 	l.addr.Store(new(net.JoinHostPort(s.At.Host, strconv.Itoa(int(s.At.Port)))))
 	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.RequestTimeout)
 	l.abandon = cancel
-	p.calls.Go(func() {
+	request := func() {
 		defer cancel()
 		p.deliver(p.call(ctx, l, &s))
-	})
+	}
+	select {
+	case p.idle <- request:
+	default:
+		p.calls.Go(func() { p.work(request) })
+	}
+}
+
+// work runs requests until close. A new goroutine for each would grow its stack on the way of every commit.
+// There are as many workers as requests were ever in flight at once.
+func (p *peers) work(request func()) {
+	for {
+		request()
+		select {
+		case request = <-p.idle:
+		case <-p.ctx.Done():
+			return
+		}
+	}
 }
 
 func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
