@@ -1,13 +1,13 @@
 # Kalda: every command a developer needs. `make check` is what CI runs.
 GO   ?= go
 LINT := $(GO) tool -modfile=tools/go.mod golangci-lint
-RACE := ./embed ./recipes ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/...
+RACE := ./raft ./embed ./recipes ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/...
 T    ?= 60s
 SEED ?=
 RUNS ?= 200
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim sim-zab compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear cluster-short bench dist check clean
+.PHONY: help build run test race lint fmt fmt-check tidy fuzz cover sim sim-zab compat compat-smoke compat-mixed chaos compat-zk compat-zab faults linear raftkv bench-raft cluster-short bench dist check clean
 
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
@@ -27,6 +27,7 @@ race: ## the packages with goroutines, under the race detector
 lint: ## golangci-lint, pinned in tools/go.mod (the first run builds it); shellcheck and javac for scripts and Java
 	$(LINT) run
 	lint=$$($(GO) tool -modfile=tools/go.mod -n golangci-lint) && cd test/compat/rdkafka && CGO_ENABLED=1 "$$lint" run
+	lint=$$($(GO) tool -modfile=tools/go.mod -n golangci-lint) && for m in examples/raftkv bench/raft; do (cd $$m && "$$lint" run) || exit; done
 	tools/lint-scripts.sh
 
 fmt: ## format everything
@@ -85,6 +86,12 @@ compat-recipes: build ## package recipes on Kalda's ensemble and Apache's, and b
 embed-leaks: ## 500 starts and stops of each embedded server leave no goroutine, descriptor or file
 	$(GO) test -count=1 -timeout 30m -run NoLeaks ./embed -starts 500
 
+raftkv: ## three raftkv processes under ROUNDS=100 kills and pauses, their clients' history checked; SHORT=1: ten
+	$(GO) -C examples/raftkv test -count=1 -timeout 30m -v -rounds $(or $(ROUNDS),$(if $(SHORT),10,100)) $(if $(SEED),-seed $(SEED))
+
+bench-raft: ## package raft beside hashicorp/raft with raft-wal (three minutes)
+	$(GO) -C bench/raft run .
+
 bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-side.sh
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./...
 
@@ -92,7 +99,7 @@ dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link d
 	packaging/dist.sh
 
 cluster-short: ## a short run of each check on real processes
-	$(MAKE) chaos compat-mixed compat-zab SHORT=1
+	$(MAKE) raftkv chaos compat-mixed compat-zab SHORT=1
 	$(MAKE) linear ROUNDS=10
 
 check: ## what CI runs: format, lint, tests, simulation, race, coverage, fuzzing, Apache's tools, cluster-short

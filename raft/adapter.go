@@ -22,7 +22,8 @@ var _ quorum.AsyncMachine = (*adapter)(nil)
 
 func (a *adapter) Apply(b quorum.Batch) {
 	a.delivered = b.Last + 1
-	a.node.applier.enqueue(task{offset: b.Base, commands: b.Records, proposals: a.node.proposals.takeCommitted(&b)})
+	proposals := a.node.proposals.takeCommitted(&b)
+	a.node.applier.enqueue(task{offset: b.Base, commands: b.Records, proposals: proposals})
 }
 
 func (a *adapter) Backlogged() bool { return a.node.applier.backlogged() }

@@ -54,8 +54,8 @@ func (t *task) finish(applied int) {
 	}
 }
 
-func newApplier(ctx context.Context, machine StateMachine, fail func(error), wakeEngine func()) *applier {
-	return &applier{ctx: ctx, machine: machine, fail: fail, wakeEngine: wakeEngine, ready: make(chan struct{}, 1)}
+func newApplier(ctx context.Context, machine StateMachine, fail func(error), wake func()) *applier {
+	return &applier{ctx: ctx, machine: machine, fail: fail, wakeEngine: wake, ready: make(chan struct{}, 1)}
 }
 
 func (a *applier) enqueue(t task) {

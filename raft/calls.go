@@ -24,8 +24,8 @@ func (n *Node) Propose(ctx context.Context, command []byte) (result []byte, err 
 }
 
 // Read is a linearizable read. It waits until this node's state machine reflects every command that was
-// committed before the call, and then runs read, on the caller's goroutine. It costs a round trip to a majority
-// and no disk write. If it returns an error, read has not run.
+// committed before the call, and then runs read, on the caller's goroutine. It costs a round trip to a
+// majority and no disk write. If it returns an error, read has not run.
 //
 // Several read functions may run at once, but the machine's methods wait for them. So read must be brief, and
 // must neither change the state nor call the Node. A machine that has its own locking may pass nil, and be
@@ -45,9 +45,9 @@ func (n *Node) Read(ctx context.Context, read func()) error {
 	return nil
 }
 
-// AddVoter promotes a non-voter. First [Open] it with an empty folder, and with itself and the current members
-// as its peers. AddVoter waits until it has caught up and the change is committed. Adding a current voter
-// succeeds, so the call is safe to repeat.
+// AddVoter promotes a non-voter. First [Open] it with an empty folder, and with itself and the current
+// members as its peers. AddVoter waits until it has caught up and the change is committed. Adding a current
+// voter succeeds, so the call is safe to repeat.
 func (n *Node) AddVoter(ctx context.Context, p Peer) error {
 	if err := p.validate(false); err != nil {
 		return notApplied(err)

@@ -17,8 +17,8 @@
 //
 // # Errors
 //
-// Every error of Propose, AddVoter, RemoveVoter and TransferLeadership matches, by [errors.Is], exactly one of
-// [ErrNotApplied] and [ErrOutcomeUnknown]. It also matches its cause, such as [ErrClosed] or
+// Every error of Propose, AddVoter, RemoveVoter and TransferLeadership matches, by [errors.Is], exactly one
+// of [ErrNotApplied] and [ErrOutcomeUnknown]. It also matches its cause, such as [ErrClosed] or
 // [context.DeadlineExceeded]. The package never repeats a command that may have been committed. To retry one
 // safely, put a request ID in it and let Apply skip duplicates.
 //
@@ -28,11 +28,13 @@
 // voters is part of the replicated log.
 //
 // A node that starts with an empty folder and finds a cluster among its peers joins as a non-voter: it
-// replicates the log and serves every call, but does not count toward a majority. [Node.AddVoter] promotes it.
+// replicates the log and serves every call, but does not count toward a majority. [Node.AddVoter] promotes
+// it.
 //
 // A vote belongs to a folder. A member that lost its folder has forgotten what it acknowledged, so it too
 // comes back as a non-voter; call [Node.RemoveVoter] and then [Node.AddVoter] for it. For the same reason,
-// never start a member from an older copy of its folder: start it empty.
+// never start a member from an older copy of its folder: start it empty. Keep [Config.Peers] current, because
+// an empty node whose only peer is itself founds a new cluster.
 //
 // To move a member, restart it with its new address in [Config.Peers], one member at a time.
 package raft

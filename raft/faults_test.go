@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -82,6 +83,7 @@ func runFaults(c *cluster, rng *rand.Rand) {
 			c.faults[id].HaltAfter(1 + rng.IntN(40))
 			time.Sleep(time.Second)
 			c.net.Host(host(id)).PowerOff()
+			synctest.Wait() // The node must acknowledge nothing after its disk is copied.
 			c.disks[id] = c.disks[id].Crash(rng.Uint64())
 			c.nodes[id].Close()
 			c.start(id)

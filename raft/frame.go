@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// servedAPIs are the requests that members send each other. It is never changed.
+// servedAPIs are the requests that members send each other.
 var servedAPIs = []kmsg.ApiVersionsResponseApiKey{
 	{ApiKey: int16(kmsg.Fetch), MinVersion: 18, MaxVersion: 18},
 	{ApiKey: int16(kmsg.ApiVersions), MaxVersion: 4},

@@ -42,8 +42,8 @@ type Node struct {
 	closeErr error // valid once done is closed
 }
 
-// Open starts a member, and restores machine from the newest snapshot in its folder. It does not wait for
-// the other members or for a leader. The commands after the snapshot are applied once the node learns that
+// Open starts a member, and restores machine from the newest snapshot in its folder. It needs neither the
+// other members nor a leader to be up. The commands after the snapshot are applied once the node learns that
 // they are committed; [Node.Read] waits for that.
 //
 // If the folder is of another cluster, Open returns [ErrWrongCluster]. If that shows only when the peers come
@@ -202,8 +202,8 @@ func (n *Node) shutdown() {
 }
 
 // Close stops the node and releases its folder and port. A leader first asks the others to elect a successor.
-// Calls in progress fail with [ErrClosed]. When Close returns, the state machine is no longer in use. Close may
-// be called more than once.
+// Calls in progress fail with [ErrClosed]. When Close returns, the state machine is no longer in use. Close
+// may be called more than once.
 func (n *Node) Close() error {
 	n.stop(ErrClosed)
 	<-n.done

@@ -4,8 +4,8 @@ import "io"
 
 // StateMachine is the state that a cluster replicates.
 //
-// It must be empty when it is passed to [Open]: the node rebuilds it from the newest snapshot and the commands
-// after that. So a machine that keeps its state on disk need not sync it.
+// It must be empty when it is passed to [Open]: the node rebuilds it from the newest snapshot and the
+// commands after that. So a machine that keeps its state on disk need not sync it.
 //
 // Its methods are called one at a time, and never while a function passed to [Node.Read] runs, so it needs
 // no lock of its own. They must not call any method of the Node but Status.

@@ -22,7 +22,7 @@ ended_late() { # only the deadline's words stand under the FAIL line, and no inp
 }
 
 echo "fuzz: part $part of the targets, $time each; to repeat it: make fuzz T=$time PART=$part"
-grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd | sort | sed -n "$from~${step}p" |
+grep -rHoE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' internal cmd raft | sort | sed -n "$from~${step}p" |
   while IFS=: read -r file decl; do
     target=${decl#func }
     echo "fuzz $(dirname "$file") $target"

@@ -91,6 +91,10 @@ var table = []layer{
 	{dir: "internal/sim", ours: []string{"*"}, noStd: []string{"net"}, libs: []string{"*"}},
 	{dir: "internal/clustertest", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/localcluster", ours: rings123("internal/server/storage")},
+	{
+		dir: "raft", libs: []string{kmsg, kbin},
+		ours: []string{"internal/format", "internal/core", "internal/disk/vfs", "internal/transport", "internal/server/peer", "internal/server/quorum"},
+	},
 	{dir: "embed", ours: []string{"internal"}},
 	{dir: "recipes", libs: []string{"github.com/go-zookeeper/zk"}},
 	{dir: "internal/tidy", ours: []string{}, libs: []string{}},

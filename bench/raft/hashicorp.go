@@ -1,0 +1,90 @@
+//go:build unix
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+)
+
+type fsm struct{ state counter }
+
+func (f *fsm) Apply(entry *raft.Log) any {
+	f.state.bytes += len(entry.Data)
+	return nil
+}
+
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return fsmSnapshot(f.state.Snapshot()), nil }
+
+func (f *fsm) Restore(r io.ReadCloser) error { return f.state.Restore(r) }
+
+type fsmSnapshot func(io.Writer) error
+
+func (write fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	return errors.Join(write(sink), sink.Close())
+}
+
+func (fsmSnapshot) Release() {}
+
+// startHashicorp uses the default settings and a log cache. tuned allows the library's largest batches.
+func (c *cluster) startHashicorp(dir string, tuned bool) (err error) {
+	var members raft.Configuration
+	var transports [nodes]*raft.NetworkTransport
+	for i := range transports {
+		transports[i], err = raft.NewTCPTransport("127.0.0.1:0", nil, 3, 10*time.Second, io.Discard)
+		if err != nil {
+			return err
+		}
+		server := raft.Server{ID: raft.ServerID(fmt.Sprint(i)), Address: transports[i].LocalAddr()}
+		members.Servers = append(members.Servers, server)
+	}
+	var all [nodes]*raft.Raft
+	for i := range all {
+		cfg := raft.DefaultConfig()
+		cfg.LocalID, cfg.LogOutput = members.Servers[i].ID, io.Discard
+		if tuned {
+			cfg.MaxAppendEntries, cfg.BatchApplyCh = 1024, true
+		}
+		if all[i], err = c.openHashicorp(cfg, filepath.Join(dir, fmt.Sprint(i)), transports[i]); err != nil {
+			return err
+		}
+	}
+	if err := all[0].BootstrapCluster(members).Error(); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		for _, node := range all {
+			if node.State() == raft.Leader {
+				c.propose = func(command []byte) error { return node.Apply(command, 0).Error() }
+				return nil
+			}
+		}
+	}
+	return errors.New("no leader was elected")
+}
+
+func (c *cluster) openHashicorp(cfg *raft.Config, dir string, transport raft.Transport) (*raft.Raft, error) {
+	snapshots, err := raft.NewFileSnapshotStore(dir, 2, io.Discard)
+	if err != nil {
+		return nil, err
+	}
+	store, err := wal.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	cache, err := raft.NewLogCache(512, store)
+	if err != nil {
+		return nil, err
+	}
+	node, err := raft.NewRaft(cfg, &fsm{}, cache, store, snapshots, transport)
+	if err == nil {
+		c.closers = append(c.closers, func() error { return node.Shutdown().Error() }, store.Close)
+	}
+	return node, err
+}

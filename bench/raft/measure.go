@@ -1,0 +1,133 @@
+//go:build unix
+
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/pprof"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+const (
+	nodes       = 3
+	commandSize = 128
+)
+
+// result holds the columns of one run.
+type result map[string]float64
+
+// cluster is three running nodes with a leader.
+type cluster struct {
+	propose func(command []byte) error
+	closers []func() error
+}
+
+func runOne() (err error) {
+	dir, err := os.MkdirTemp(*parent, "raft-bench")
+	if err != nil {
+		return err
+	}
+	var c cluster
+	defer func() {
+		for _, stop := range c.closers {
+			err = errors.Join(err, stop())
+		}
+		err = errors.Join(err, os.RemoveAll(dir))
+	}()
+	switch *only {
+	case "kalda":
+		err = c.startKalda(dir)
+	case "hashicorp", "hashicorp-tuned":
+		err = c.startHashicorp(dir, *only == "hashicorp-tuned")
+	default:
+		err = fmt.Errorf("unknown library %q", *only)
+	}
+	if err == nil {
+		_, err = c.measure(*duration / 5)
+	}
+	if err != nil {
+		return err
+	}
+	if *profile != "" {
+		f, err := os.Create(*profile)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if err := pprof.StartCPUProfile(f); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+	}
+	r, err := c.measure(*duration)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(r)
+}
+
+func (c *cluster) measure(length time.Duration) (result, error) {
+	var latencies histogram
+	var running sync.WaitGroup
+	errs := make([]error, *proposers)
+	cpuBefore, _ := usage()
+	began := time.Now()
+	for i := range errs {
+		running.Go(func() {
+			command := make([]byte, commandSize)
+			for sent := time.Since(began); sent < length && errs[i] == nil; {
+				errs[i] = c.propose(command)
+				now := time.Since(began)
+				latencies.add(now - sent)
+				sent = now
+			}
+		})
+	}
+	running.Wait()
+	count := float64(latencies.count.Load())
+	cpu, rss := usage()
+	return result{
+		"rate": count / time.Since(began).Seconds(),
+		"p50":  latencies.quantile(0.5).Seconds() * 1e3, "p99": latencies.quantile(0.99).Seconds() * 1e3,
+		"cpu": float64((cpu - cpuBefore).Microseconds()) / count, "rss": rss / (1 << 20),
+	}, cmp.Or(errs...)
+}
+
+// usage returns the process's CPU time, and its peak resident memory in bytes.
+func usage() (cpu time.Duration, rss float64) {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // It fails only on invalid arguments.
+	if rss = float64(u.Maxrss); runtime.GOOS != "darwin" {
+		rss *= 1024
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), rss
+}
+
+// histogram has a fixed size, so that the faster library is not charged for more samples.
+type histogram struct {
+	count   atomic.Int64
+	buckets [50_000]atomic.Int32
+}
+
+const bucketWidth = 5 * time.Microsecond
+
+func (h *histogram) add(d time.Duration) {
+	h.count.Add(1)
+	h.buckets[min(int(d/bucketWidth), len(h.buckets)-1)].Add(1)
+}
+
+func (h *histogram) quantile(q float64) time.Duration {
+	i := 0
+	for rest := q * float64(h.count.Load()); rest > 0; i++ {
+		rest -= float64(h.buckets[i].Load())
+	}
+	return time.Duration(i) * bucketWidth
+}
