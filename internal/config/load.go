@@ -36,6 +36,11 @@ func Load(path string, overrides []string) (*Server, Warnings, error) {
 	return parse(path, string(text), overrides)
 }
 
+// Parse is Load for the text of a file.
+func Parse(path, text string, overrides []string) (*Server, Warnings, error) {
+	return parse(path, text, overrides)
+}
+
 // embeddedFile is what a node without a file runs with. 9404 is the port that Prometheus' JMX exporter made
 // usual.
 const embeddedFile = `process.roles=broker,controller

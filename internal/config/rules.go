@@ -113,6 +113,9 @@ func (l *loader) voterIDs() string {
 // protocolNames are the security protocols by number.
 var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
+// ProtocolName returns the name of a security protocol.
+func ProtocolName(protocol int16) string { return protocolNames[protocol] }
+
 func (l *loader) protocols() {
 	const key = "listener.security.protocol.map"
 	for _, e := range parsePairs(l.String(key)) {

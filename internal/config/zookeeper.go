@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/format/znode"
 )
 
 // ZooKeeper holds the derived settings of a broker in ZooKeeper mode.
@@ -73,6 +74,16 @@ func (s *Server) ZooKeeperSettings() map[string]string {
 		}
 	}
 	return settings
+}
+
+// PasswordEncoder returns the password.encoder.* settings of a broker in ZooKeeper mode.
+func (s *Server) PasswordEncoder() znode.PasswordEncoder {
+	const prefix = "password.encoder."
+	return znode.PasswordEncoder{
+		Secret: s.String(prefix + "secret"), OldSecret: s.String(prefix + "old.secret"),
+		KeyFactory: s.String(prefix + "keyfactory.algorithm"), Cipher: s.String(prefix + "cipher.algorithm"),
+		KeyLength: s.Int(prefix + "key.length"), Iterations: s.Int(prefix + "iterations"),
+	}
 }
 
 // metadataSteps are the first steps of derive, which depend on where the metadata is kept.

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/dump"
 	"github.com/kalda/kalda/internal/tool/groups"
 	"github.com/kalda/kalda/internal/tool/metashell"
+	"github.com/kalda/kalda/internal/tool/migrate"
 	"github.com/kalda/kalda/internal/tool/perf"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 )
@@ -162,6 +163,7 @@ func Tools() []Tool {
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
 	}, zooKeeperTools(), []Tool{
+		{"migrate", "convert a stopped cluster from ZooKeeper mode to KRaft, or back", migrate.Command},
 		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
 		{"version", "print the version", version},
 		{"help", "list the tools", help},

@@ -25,10 +25,11 @@ type node struct {
 	port int
 
 	// For a member of a cluster:
-	id      int
-	jars    string   // of an older Apache release: see env.jars
-	wrapper []string // the command that runs the server on its host
-	stopped bool     // an exit is expected
+	id        int
+	jars      string   // of an older Apache release: see env.jars
+	wrapper   []string // the command that runs the server on its host
+	stopped   bool     // an exit is expected
+	converted bool     // it runs with the file that kalda migrate wrote
 
 	cmd  *exec.Cmd
 	log  *os.File
@@ -93,9 +94,15 @@ func freePorts(n int) (ports []int, err error) {
 	return ports, nil
 }
 
-func (n *node) data() string       { return filepath.Join(n.dir, "data") }
-func (n *node) properties() string { return filepath.Join(n.dir, "server.properties") }
-func (n *node) address() string    { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
+func (n *node) data() string    { return filepath.Join(n.dir, "data") }
+func (n *node) address() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
+
+func (n *node) properties() string {
+	if n.converted {
+		return filepath.Join(n.dir, "server.kraft.properties")
+	}
+	return filepath.Join(n.dir, "server.properties")
+}
 
 // command is the node's kind's way to run a tool, or its server.
 func (n *node) command(tool string, args ...string) (all, env []string, err error) {

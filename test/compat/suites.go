@@ -79,6 +79,8 @@ func suites() []suite {
 		{name: "mixed-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).mixed39},
 		{name: "zkmode-28", what: "three brokers of Apache 2.8.2 on ZooKeeper become Kalda and back", extra: true, own: (*env).zkMode28},
 		{name: "zkmode-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).zkMode39},
+		{name: "migrate-28", what: "a cluster of Apache 2.8.2 is converted to KRaft and back", extra: true, own: (*env).migrateApache},
+		{name: "migrate-kalda", what: "the same for a cluster of Kalda", extra: true, own: (*env).migrateKalda},
 		{name: "chaos", what: "three nodes under faults, and their clients' history checked", extra: true, own: (*env).chaos},
 		{name: "chaos-canary", what: "the chaos suite catches a planted bug", extra: true, own: (*env).chaosCanary},
 	}

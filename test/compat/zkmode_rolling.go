@@ -9,7 +9,7 @@ import (
 
 // newZKModeCluster starts a ZooKeeper server and describes three brokers at the given inter-broker version,
 // which also selects Apache's release.
-func (e *env) newZKModeCluster(name, kind, version string) (*mixedCluster, error) {
+func (e *env) newZKModeCluster(name, kind, version, properties string) (*mixedCluster, error) {
 	ports, err := freePorts(1)
 	_, fetchErr := e.jars("kafka-" + version)
 	if err := errors.Join(err, fetchErr, e.buildClients()); err != nil {
@@ -18,7 +18,7 @@ func (e *env) newZKModeCluster(name, kind, version string) (*mixedCluster, error
 	m := &mixedCluster{workload{cluster: e.newCluster(name, kind, "127.0.0", ports[0])}}
 	err = errors.Join(m.startZooKeeper("kalda", 1), each(m.nodes, func(n *node) error {
 		n.jars = "kafka-" + version
-		return n.writeZKModeProperties(m.zkConnect, "inter.broker.protocol.version="+version+"\n")
+		return n.writeZKModeProperties(m.zkConnect, "inter.broker.protocol.version="+version+"\n"+properties)
 	}))
 	if err != nil {
 		m.close()
@@ -33,7 +33,7 @@ func (e *env) zkMode39(out io.Writer) error { return e.zkModeRolling(out, "zkmod
 // zkModeRolling replaces Apache's brokers by Kalda and back, under load. The controllers are chosen so that
 // each kind sees a broker of the other kind leave and join.
 func (e *env) zkModeRolling(out io.Writer, name, version string) error {
-	m, err := e.newZKModeCluster(name, "apache", version)
+	m, err := e.newZKModeCluster(name, "apache", version, "")
 	if err != nil {
 		return err
 	}

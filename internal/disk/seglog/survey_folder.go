@@ -78,6 +78,11 @@ func (f *Folder) SetAside(fsys vfs.FS) error {
 	return fsys.SyncDir(dir)
 }
 
+// SaveTopicID writes the folder's partition.metadata durably.
+func (f *Folder) SaveTopicID(fsys vfs.FS, id [16]byte) error {
+	return vfs.WriteFile(fsys, filepath.Join(f.Path, filePartition), encodePartition(id))
+}
+
 func (f *Folder) read(fsys vfs.FS) {
 	if f.BrokenLink != "" {
 		return

@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -11,13 +12,27 @@ func EncodeClusterID(id string) []byte {
 	return encodeJSON(map[string]string{"version": "1", "id": id})
 }
 
+// ErrConverted is what DecodeClusterID returns for the body of EncodeConvertedClusterID.
+var ErrConverted = errors.New("the cluster was converted to KRaft; start the broker with the file that " +
+	"`kalda migrate` writes for it, or go back with `kalda migrate --to zookeeper`")
+
+// EncodeConvertedClusterID returns a body for ClusterIDPath that has no "id". A broker of any release fails
+// on it before it opens a log.
+func EncodeConvertedClusterID(id string) []byte {
+	return encodeJSON(map[string]string{"version": "1", "converted_to_kraft": id})
+}
+
 // DecodeClusterID reads the body of ClusterIDPath.
 func DecodeClusterID(data []byte) (string, error) {
 	var j struct {
-		ID string `json:"id"`
+		ID        string `json:"id"`
+		Converted string `json:"converted_to_kraft"`
 	}
 	if err := decodeJSON(data, &j); err != nil {
 		return "", err
+	}
+	if j.ID == "" && j.Converted != "" {
+		return "", ErrConverted
 	}
 	if j.ID == "" {
 		return "", malformed("there is no cluster id")

@@ -17,7 +17,8 @@ const (
 	ProducerIDBlockPath   = "/latest_producer_id_block"
 	ReassignmentsPath     = "/admin/reassign_partitions"
 	PreferredElectionPath = "/admin/preferred_replica_election"
-	MigrationPath         = "/migration" // the progress of Apache's online migration (KIP-866)
+	MigrationPath         = "/migration"     // the progress of Apache's online migration (KIP-866)
+	ConversionPath        = "/kalda_migrate" // the progress of kalda migrate
 )
 
 // Znodes whose children are the entries.
@@ -91,7 +92,7 @@ func SecureRoots() []string {
 	return []string{
 		"/admin", "/brokers", "/cluster", ConfigPath, ControllerPath, ControllerEpochPath, ISRChangesPath,
 		ProducerIDBlockPath, LogDirEventsPath, "/delegation_token", LiteralACLsPath, LiteralACLChangesPath,
-		"/kafka-acl-extended", PrefixedACLChangesPath, FeaturesPath, MigrationPath,
+		"/kafka-acl-extended", PrefixedACLChangesPath, FeaturesPath, MigrationPath, ConversionPath,
 	}
 }
 

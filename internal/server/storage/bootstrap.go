@@ -12,9 +12,12 @@ import (
 const (
 	metadataDir       = "__cluster_metadata-0"
 	bootstrapSnapshot = "00000000000000000000-0000000000.checkpoint"
+	snapshotName      = "%020d-%010d.checkpoint" // end offset and epoch
+	// snapshotBatchBytes keeps batches far below the 8 MiB that readers of a snapshot accept.
+	snapshotBatchBytes = 1 << 20
 )
 
-// bootstrapBytes is the 0-0 snapshot: a header, the records, a footer. A dynamic quorum has its version in
+// bootstrapBytes is the first snapshot: a header, the records, a footer. A dynamic quorum has its version in
 // the header's batch, and its voters if they are known.
 func (p *plan) bootstrapBytes(ms int64) ([]byte, error) {
 	head := []batch.Record{control(record.ControlSnapshotHeader, record.EncodeSnapshotHeader(ms))}
@@ -24,18 +27,18 @@ func (p *plan) bootstrapBytes(ms int64) ([]byte, error) {
 	if len(p.voters) > 0 {
 		head = append(head, control(record.ControlKRaftVoters, record.EncodeKRaftVoters(p.voters)))
 	}
-	data := make([]batch.Record, len(p.records))
-	for i, r := range p.records {
-		data[i].Value = r
+	parts, size := [][]batch.Record{head}, snapshotBatchBytes
+	for _, r := range p.records {
+		if size >= snapshotBatchBytes {
+			parts, size = append(parts, nil), 0
+		}
+		parts[len(parts)-1], size = append(parts[len(parts)-1], batch.Record{Value: r}), size+len(r)
 	}
 	foot := []batch.Record{control(record.ControlSnapshotFooter, record.EncodeSnapshotFooter())}
 	var out []byte
 	next := batch.Offset(0)
-	for _, part := range [][]batch.Record{head, data, foot} {
-		if len(part) == 0 {
-			continue
-		}
-		m := batch.NoProducer(next, 0, ms)
+	for _, part := range append(parts, foot) {
+		m := batch.NoProducer(next, batch.Epoch(p.epoch), ms)
 		m.Control = part[0].Key != nil
 		for i := range part {
 			part[i].OffsetDelta = int32(i)
@@ -53,13 +56,13 @@ func control(t record.ControlType, value []byte) batch.Record {
 	return batch.Record{Key: record.ControlKey(t), Value: value}
 }
 
-// writeBootstrap puts the 0-0 snapshot into a metadata directory, whole or not at all.
-func writeBootstrap(fsys vfs.FS, dir string, content []byte) error {
+// writeSnapshot puts a snapshot into a metadata directory, whole or not at all.
+func writeSnapshot(fsys vfs.FS, dir, file string, content []byte) error {
 	dir = filepath.Join(dir, metadataDir)
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	name := filepath.Join(dir, bootstrapSnapshot)
+	name := filepath.Join(dir, file)
 	part := name + ".part"
 	if err := vfs.WriteNew(fsys, part, content, true); err != nil {
 		return fmt.Errorf("write %s: %w", part, err)

@@ -197,12 +197,12 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 	return nil
 }
 
-// makeDirectory creates a directory and its parents durably, unless it exists.
-func makeDirectory(fsys vfs.FS, path string) error {
+// MakeDirectory creates a directory and its parents durably, unless it exists.
+func MakeDirectory(fsys vfs.FS, path string) error {
 	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
 		return err
 	}
-	if err := makeDirectory(fsys, filepath.Dir(path)); err != nil {
+	if err := MakeDirectory(fsys, filepath.Dir(path)); err != nil {
 		return err
 	}
 	if err := fsys.MkdirAll(path, 0o755); err != nil {
@@ -251,7 +251,7 @@ func (in *Inspection) saveIdentity(d *directory, clusterID string) error {
 	want := seglog.Properties{Version: 1, ClusterID: clusterID, NodeID: in.node.ID}
 	if d.props != nil {
 		want = *d.props
-	} else if err := makeDirectory(in.fs, d.Path); err != nil {
+	} else if err := MakeDirectory(in.fs, d.Path); err != nil {
 		return err
 	}
 	if in.node.ZooKeeper {

@@ -99,7 +99,7 @@ func (in *Inspection) AcceptLosses() error {
 	slices.Sort(lines)
 	switch {
 	case len(lines) > 0:
-		if err := makeDirectory(in.fs, filepath.Dir(in.acceptedPath())); err != nil {
+		if err := MakeDirectory(in.fs, filepath.Dir(in.acceptedPath())); err != nil {
 			return err
 		}
 		return vfs.WriteFile(in.fs, in.acceptedPath(), []byte(strings.Join(lines, "")))

@@ -206,7 +206,7 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 	}
 	fmt.Fprintf(out, "Formatting %s %s with metadata.version %s.\n", kind, dir,
 		meta.MetadataVersionName(p.levels[meta.FeatureMetadata]))
-	if err := makeDirectory(fsys, dir); err != nil {
+	if err := MakeDirectory(fsys, dir); err != nil {
 		return refuse("Error while creating %s: %v", dir, err)
 	}
 	if bootstrap {
@@ -214,7 +214,7 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 		if err != nil {
 			return err
 		}
-		if err := writeBootstrap(fsys, dir, content); err != nil {
+		if err := writeSnapshot(fsys, dir, bootstrapSnapshot, content); err != nil {
 			return err
 		}
 	}
@@ -231,6 +231,7 @@ type plan struct {
 	dynamic bool // kraft.version 1
 	voters  []record.Voter
 	records [][]byte
+	epoch   int32    // of the snapshot; 0 unless the cluster comes from ZooKeeper mode
 	scram   []string // described
 }
 

@@ -20,6 +20,7 @@ import (
 type localMetadata struct {
 	image       *meta.Image
 	end         batch.Offset
+	epoch       int32              // of the record before end
 	deleted     map[meta.UUID]bool // topics deleted since the snapshot
 	voters      []record.Voter     // nil in a static quorum
 	lastControl record.ControlType
@@ -107,6 +108,7 @@ func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, er
 		return state, fmt.Errorf("%w: the record of this node's vote is not valid JSON", seglog.ErrCorrupt)
 	}
 	if file != "" {
+		_, _ = fmt.Sscanf(filepath.Base(file), snapshotName, new(int64), &m.epoch) // A bad name leaves epoch 0.
 		if err := m.loadSnapshot(fsys, file); err != nil {
 			return file, err
 		}
@@ -167,6 +169,7 @@ func (m *localMetadata) loadSnapshot(fsys vfs.FS, file string) error {
 func (m *localMetadata) apply(v batch.View) error {
 	records, err := m.records(v)
 	first := m.end
+	m.epoch = int32(v.LeaderEpoch())
 	records = records[min(len(records), int(first-v.BaseOffset())):]
 	if m.end = v.LastOffset() + 1; err != nil || len(records) == 0 {
 		return err

@@ -1,0 +1,48 @@
+package storage
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// MetadataFolder is the name of the metadata log's folder.
+const MetadataFolder = metadataDir
+
+// MetadataLog is the content of a stopped node's metadata log, including records that may be uncommitted.
+type MetadataLog struct {
+	Image         *meta.Image
+	End           int64
+	Epoch         int32 // of the last record
+	DynamicQuorum bool  // kraft.version is above 0
+}
+
+// ReadMetadataLog replays a metadata log. It leaves out a metadata transaction that was not finished.
+func ReadMetadataLog(fsys vfs.FS, log *seglog.Folder) (*MetadataLog, error) {
+	m := newLocalMetadata()
+	if file, err := m.replay(fsys, log); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	image, _, err := meta.Empty().FromSnapshot(int64(m.end)-1, m.epoch, 0, m.image.Snapshot())
+	return &MetadataLog{Image: image, End: int64(m.end), Epoch: m.epoch, DynamicQuorum: m.voters != nil}, err
+}
+
+// WriteSnapshot creates a metadata log for a static quorum in dir, which consists of a snapshot of the image.
+func WriteSnapshot(fsys vfs.FS, dir string, image *meta.Image) error {
+	p := plan{epoch: image.Epoch}
+	for r := range image.Snapshot() {
+		p.records = append(p.records, r)
+	}
+	content, err := p.bootstrapBytes(time.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	if err := MakeDirectory(fsys, filepath.Join(dir, metadataDir)); err != nil {
+		return err
+	}
+	return writeSnapshot(fsys, dir, fmt.Sprintf(snapshotName, image.Offset+1, image.Epoch), content)
+}

@@ -1,0 +1,203 @@
+package migrate
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/server/storage"
+)
+
+// configFile is a node's configuration for KRaft.
+type configFile struct {
+	text   []byte
+	config *config.Server
+}
+
+// kraftConfig derives a node's new file from its old one, and checks it as a start would.
+func (m *migration) kraftConfig(n *node) (*configFile, error) {
+	p, err := parseProperties(n.text)
+	if err != nil {
+		return nil, err
+	}
+	m.setRoles(p, n)
+	m.setControllerListener(p, n)
+	m.replaceRemovedKeys(p, n.config)
+	for _, override := range m.overrides {
+		key, value, _ := strings.Cut(override, "=")
+		p.set(strings.TrimSpace(key), value)
+	}
+	path := strings.TrimSuffix(n.config.Path, ".properties") + ".kraft.properties"
+	if m.outputDir != "" {
+		path = filepath.Join(m.outputDir, fmt.Sprintf("node-%d.properties", n.id))
+	}
+	f := &configFile{text: p.encode()}
+	if f.config, _, err = config.Parse(path, string(f.text), nil); err != nil {
+		return nil, fmt.Errorf("KRaft rejects a setting of %s. Change it there, or with --override: %w",
+			n.config.Path, err)
+	}
+	m.checkQuorumSecurity(n, f.config)
+	return f, nil
+}
+
+func (m *migration) setRoles(p *properties, n *node) {
+	var roles []string
+	if m.state.isBroker(n.id) {
+		roles = append(roles, "broker")
+	}
+	if m.state.isController(n.id) {
+		roles = append(roles, "controller")
+	}
+	p.set("process.roles", strings.Join(roles, ","))
+	p.set("node.id", strconv.Itoa(int(n.id)))
+	p.set("controller.quorum.voters", formatControllers(m.state.Controllers))
+	p.remove("broker.id")
+}
+
+// setControllerListener adds a listener with the security of the one that the old controller used.
+func (m *migration) setControllerListener(p *properties, n *node) {
+	old, name := n.config, "CONTROLLER"
+	if findListener(old.BrokerListeners, name).Name != "" { // a usual control.plane.listener.name
+		name = "KRAFT_CONTROLLER"
+	}
+	model := findListener(old.BrokerListeners, old.ZooKeeper.ControlListener)
+	p.set("controller.listener.names", name)
+
+	var bound, advertised []config.Listener
+	if m.state.isBroker(n.id) {
+		bound, advertised = slices.Clone(old.BrokerListeners), slices.Clone(old.Advertised)
+	}
+	if v, ok := m.state.controller(n.id); ok {
+		own := config.Listener{Name: name, Host: v.Host, Port: v.Port}
+		advertised = append(advertised, own)
+		if m.state.isBroker(n.id) { // Its advertised host may not be an address of this machine.
+			own.Host = model.Host
+		}
+		bound = append(bound, own)
+	}
+	p.set("listeners", formatListeners(bound))
+	p.set("advertised.listeners", formatListeners(advertised))
+
+	var protocols []string
+	for _, entry := range old.Protocols {
+		if entry.Listener != name {
+			protocols = append(protocols, entry.Listener+":"+config.ProtocolName(entry.Protocol))
+		}
+	}
+	protocols = append(protocols, name+":"+config.ProtocolName(model.Protocol))
+	p.set("listener.security.protocol.map", strings.Join(protocols, ","))
+	if model.Protocol >= config.SASLPlaintext && !old.IsSet("sasl.mechanism.controller.protocol") {
+		p.set("sasl.mechanism.controller.protocol", old.String("sasl.mechanism.inter.broker.protocol"))
+	}
+	prefix := func(listener string) string { return "listener.name." + strings.ToLower(listener) + "." }
+	for _, entry := range p.entries {
+		if key, ok := strings.CutPrefix(entry.Key, prefix(model.Name)); ok && !old.IsSet(prefix(name)+key) {
+			p.copy(entry, prefix(name)+key)
+		}
+	}
+}
+
+// findListener returns the zero value if there is no listener of that name.
+func findListener(listeners []config.Listener, name string) config.Listener {
+	for _, l := range listeners {
+		if l.Name == name {
+			return l
+		}
+	}
+	return config.Listener{}
+}
+
+func formatListeners(listeners []config.Listener) string {
+	entries := make([]string, len(listeners))
+	for i, l := range listeners {
+		entries[i] = l.Name + "://" + address(l.Host, l.Port)
+	}
+	return strings.Join(entries, ",")
+}
+
+// replaceRemovedKeys keeps the broker's behavior where Kafka 4 has another key or default for it.
+func (m *migration) replaceRemovedKeys(p *properties, old *config.Server) {
+	for _, entry := range p.entries {
+		if strings.HasPrefix(entry.Key, "zookeeper.") || old.Key(entry.Key) != nil && config.BrokerKey(entry.Key) == nil {
+			p.remove(entry.Key)
+		}
+		if entry.Key == "delegation.token.master.key" && !p.has("delegation.token.secret.key") {
+			p.copy(entry, "delegation.token.secret.key")
+		}
+	}
+	for _, key := range []string{"log." + timestampBefore, "log." + timestampAfter} {
+		if limit := strconv.FormatInt(old.Int64("log."+timestampDifference), 10); !old.IsSet(key) &&
+			limit != config.BrokerKey(key).Default {
+			p.set(key, limit)
+		}
+	}
+	if old.String("authorizer.class.name") != "" {
+		p.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	}
+	for _, key := range []string{"quota.producer.default", "quota.consumer.default"} {
+		if old.Int64(key) != math.MaxInt64 {
+			m.refuse("%s: KRaft has no %s. Remove it, and set a quota for the default client with kafka-configs",
+				old.Path, key)
+		}
+	}
+}
+
+// checkQuorumSecurity refuses settings under which no controller can be elected. ACLs and SCRAM credentials
+// are in the metadata log, so they take effect only after an election.
+func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
+	if target.String("authorizer.class.name") != "" && target.String("super.users") == "" {
+		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, "+
+			"or with --override", n.config.Path)
+	}
+	usesSASL := slices.ContainsFunc(target.Protocols, func(p config.Protocol) bool {
+		return p.Listener == target.ControllerListenerNames[0] && p.Protocol >= config.SASLPlaintext
+	})
+	if usesSASL && len(m.state.Controllers) > 1 &&
+		strings.HasPrefix(target.String("sasl.mechanism.controller.protocol"), "SCRAM") {
+		m.refuse("%s: controllers cannot use SCRAM with each other. Configure another "+
+			"sasl.mechanism.controller.protocol there, or with --override", n.config.Path)
+	}
+}
+
+// planConfigFile adds the step that writes a new file. It never replaces one.
+func (m *migration) planConfigFile(n *node, f *configFile) {
+	path := f.config.Path
+	switch existing, err := vfs.ReadFile(m.fs, path); {
+	case ignoreMissing(err) != nil:
+		m.refuse("%v", err)
+	case err != nil:
+		m.addFileStep(func() error { return m.writeConfigFile(n, f) }, "write %s", path)
+	case bytes.Equal(existing, f.text):
+	case n.hasDirIn(kraftMode) || n.log.blockerEpoch == m.state.Epoch:
+		m.note("%s differs from what this run would write, and is kept", path)
+	default:
+		m.refuse("%s exists and has other content; move it away, or use --output-dir", path)
+	}
+}
+
+// writeConfigFile gives the new file the permissions of the old one, because it has the same passwords.
+func (m *migration) writeConfigFile(n *node, f *configFile) error {
+	dir, temporary := filepath.Dir(f.config.Path), f.config.Path+".kalda_migrate"
+	old, err := m.fs.Stat(n.config.Path)
+	if err := cmp.Or(err, storage.MakeDirectory(m.fs, dir), ignoreMissing(m.fs.Remove(temporary))); err != nil {
+		return err
+	}
+	file, err := m.fs.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_WRONLY, old.Mode().Perm())
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt(f.text, 0)
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	return cmp.Or(m.fs.Rename(temporary, f.config.Path), m.fs.SyncDir(dir))
+}

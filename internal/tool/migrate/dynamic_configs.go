@@ -1,0 +1,112 @@
+package migrate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/znode"
+)
+
+// Kafka 3.6 split the first of these topic keys into the other two (KIP-937), and 4.0 removed it. The brokers'
+// keys have the prefix "log.".
+const (
+	timestampDifference = "message.timestamp.difference.max.ms"
+	timestampBefore     = "message.timestamp.before.max.ms"
+	timestampAfter      = "message.timestamp.after.max.ms"
+)
+
+// editConfigs rewrites the well-formed config znodes of topics and brokers.
+func editConfigs(tree znode.Tree, edit func(znode.Entity, znode.Config)) {
+	for _, kind := range []znode.EntityType{znode.Topics, znode.Brokers} {
+		for _, name := range tree.Children(kind.Path()) {
+			e := znode.Entity{Type: kind, Name: name}
+			if values, err := znode.DecodeConfig(tree[e.Path()].Data); err == nil {
+				edit(e, values)
+				tree[e.Path()] = znode.Node{Data: values.Encode()}
+			}
+		}
+	}
+}
+
+func keyPrefix(e znode.Entity) string {
+	if e.Type == znode.Brokers {
+		return "log."
+	}
+	return ""
+}
+
+// modernizeConfig translates or drops the keys that Kafka 4.0 removed.
+func (m *migration) modernizeConfig(e znode.Entity, values znode.Config) {
+	prefix := keyPrefix(e)
+	if limit, set := values[prefix+timestampDifference]; set {
+		for _, key := range []string{prefix + timestampBefore, prefix + timestampAfter} {
+			values[key] = cmp.Or(values[key], limit)
+		}
+		delete(values, prefix+timestampDifference)
+	}
+	for _, key := range []string{prefix + "message.format.version", prefix + "message.downconversion.enable"} {
+		if _, set := values[key]; set {
+			m.note("%s: %s is dropped, because Kafka 4 has one record format", e, key)
+			delete(values, key)
+		}
+	}
+}
+
+// restoreConfig is the inverse of modernizeConfig and decryptPassword. It keeps keys that are newer than the
+// old brokers, which ignore them.
+func (m *migration) restoreConfig(e znode.Entity, values znode.Config) {
+	prefix := keyPrefix(e)
+	if limit, set := values[prefix+timestampBefore]; set && limit == values[prefix+timestampAfter] {
+		values[prefix+timestampDifference] = limit
+		if m.mayRunOldRelease() {
+			delete(values, prefix+timestampBefore)
+			delete(values, prefix+timestampAfter)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if k := config.BrokerKey(key); e.Type == znode.Brokers && k != nil && k.Type == config.Password {
+			var err error
+			if values[key], err = m.encoderFor(e).Encode(values[key]); err != nil {
+				m.refuse("cannot encrypt %s of broker %s: %v. %s", key, e.Name, err, secretAdvice)
+			}
+		}
+	}
+}
+
+const secretAdvice = "If the broker is on another host, name its file with --secret-from"
+
+func (m *migration) decryptPassword(r *record.Config) {
+	var last error
+	for _, cfg := range m.configs {
+		password, err := cfg.PasswordEncoder().Decode(*r.Value)
+		if last = err; err == nil {
+			r.Value = &password
+			return
+		}
+	}
+	m.refuse("cannot decrypt %s of broker %s: %v. %s", r.Name, r.ResourceName, last, secretAdvice)
+}
+
+// encoderFor finds a broker's secret by the id in its file, or by the passwords that it stored before.
+func (m *migration) encoderFor(broker znode.Entity) znode.PasswordEncoder {
+	for _, cfg := range m.configs {
+		if strconv.Itoa(int(cfg.NodeID)) == broker.Name {
+			return cfg.PasswordEncoder()
+		}
+	}
+	stored, _ := znode.DecodeConfig(m.tree[broker.Path()].Data) // A malformed znode gives no hint.
+	for _, cfg := range m.configs {
+		encoder := cfg.PasswordEncoder()
+		encoder.OldSecret = ""
+		for _, value := range stored {
+			if _, err := encoder.Decode(value); err == nil {
+				return encoder
+			}
+		}
+	}
+	return znode.PasswordEncoder{}
+}

@@ -1,0 +1,156 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/server/storage"
+)
+
+// Names in the metadata directory.
+const (
+	stagingFolder = "kalda_migrate.new" // holds a new log until it is complete
+	retiredFolder = "kalda_migrate.old" // holds the log while its controller reports it
+	archivePrefix = "kraft_backup."     // of the log's files afterwards
+)
+
+const blockerText = "epoch=%d\nThis node went back to ZooKeeper mode. This file keeps it from starting in KRaft mode.\n"
+
+// metadataLog moves a node's metadata log into and out of service.
+//
+// A KRaft node without a log would help to start an empty cluster, which takes all partitions for strays. So
+// a retired log is replaced by a regular file of the same name, the blocker. The log itself ends up as loose
+// files, because Apache's brokers do not start beside a folder that is not a partition, and the parent of a
+// log directory may be another file system.
+type metadataLog struct {
+	fs  vfs.FS
+	dir string // the metadata directory
+
+	live, retired *seglog.Folder // nil if absent
+	blockerEpoch  int32          // state.Epoch when the blocker was written; 0 if there is none
+	archived      bool           // there are files with archivePrefix
+	unfinished    bool           // there is a staging or retired folder
+}
+
+func findMetadataLog(fsys vfs.FS, dir *seglog.Survey) (*metadataLog, error) {
+	l := &metadataLog{fs: fsys, dir: dir.Path, live: dir.MetadataLog}
+	entries, err := fsys.ReadDir(l.dir)
+	if err != nil {
+		return l, ignoreMissing(err)
+	}
+	for _, e := range entries {
+		l.archived = l.archived || strings.HasPrefix(e.Name(), archivePrefix)
+		l.unfinished = l.unfinished || e.Name() == stagingFolder || e.Name() == retiredFolder
+		if e.Name() == storage.MetadataFolder && l.live == nil {
+			text, err := vfs.ReadFile(fsys, l.in(""))
+			if _, scanErr := fmt.Sscanf(string(text), "epoch=%d", &l.blockerEpoch); scanErr != nil {
+				return nil, cmp.Or(err, fmt.Errorf("%s is a file that this command did not write", l.in("")))
+			}
+		}
+	}
+	retired, err := seglog.SurveyDir(fsys, filepath.Join(l.dir, retiredFolder))
+	if err != nil {
+		return nil, err
+	}
+	if l.retired = retired.MetadataLog; l.retired != nil && l.live != nil {
+		return nil, fmt.Errorf("the node was started after an interrupted conversion, and has a second metadata "+
+			"log; move the older one, %s, out of the log directories", l.retired.Path)
+	}
+	return l, nil
+}
+
+// in returns the log's path within a folder of the metadata directory.
+func (l *metadataLog) in(folder string) string {
+	return filepath.Join(l.dir, folder, storage.MetadataFolder)
+}
+
+// install creates the log from an image, whole or not at all.
+func (l *metadataLog) install(image *meta.Image) error {
+	if err := l.remove(stagingFolder); err != nil {
+		return err
+	}
+	if err := storage.WriteSnapshot(l.fs, filepath.Join(l.dir, stagingFolder), image); err != nil {
+		return err
+	}
+	return l.move(l.in(stagingFolder), l.in(""))
+}
+
+// retire puts the blocker in the log's place. The log can still be read.
+func (l *metadataLog) retire(epoch int32) error {
+	if l.live != nil {
+		if err := l.move(l.in(""), l.in(retiredFolder)); err != nil {
+			return err
+		}
+	}
+	return vfs.WriteFile(l.fs, l.in(""), fmt.Appendf(nil, blockerText, epoch))
+}
+
+// archive turns a retired log into loose files.
+func (l *metadataLog) archive() error {
+	err := l.eachFile(l.in(retiredFolder), "", func(path, name string) error {
+		return l.move(path, filepath.Join(l.dir, archivePrefix+name))
+	})
+	if err != nil {
+		return err
+	}
+	return l.removeFolders()
+}
+
+// restore undoes retire and archive, however far they got.
+func (l *metadataLog) restore() error {
+	err := l.eachFile(l.dir, archivePrefix, func(path, name string) error {
+		return l.move(path, filepath.Join(l.in(retiredFolder), name))
+	})
+	if err == nil {
+		err = l.remove(storage.MetadataFolder)
+	}
+	if err != nil || l.retired == nil && !l.archived {
+		return err
+	}
+	return l.move(l.in(retiredFolder), l.in(""))
+}
+
+// discard deletes the archived log of an earlier conversion, and then its blocker.
+func (l *metadataLog) discard() error {
+	err := l.eachFile(l.dir, archivePrefix, func(_, name string) error { return l.remove(archivePrefix + name) })
+	if err == nil {
+		err = l.removeFolders()
+	}
+	if err != nil {
+		return err
+	}
+	return l.remove(storage.MetadataFolder)
+}
+
+func (l *metadataLog) removeFolders() error {
+	return cmp.Or(l.remove(stagingFolder), l.remove(retiredFolder))
+}
+
+func (l *metadataLog) remove(name string) error {
+	return ignoreMissing(cmp.Or(l.fs.RemoveAll(filepath.Join(l.dir, name)), l.fs.SyncDir(l.dir)))
+}
+
+func (l *metadataLog) move(from, to string) error {
+	if err := storage.MakeDirectory(l.fs, filepath.Dir(to)); err != nil {
+		return err
+	}
+	return cmp.Or(l.fs.Rename(from, to), l.fs.SyncDir(filepath.Dir(to)), l.fs.SyncDir(filepath.Dir(from)))
+}
+
+// eachFile calls do with the path, and the name after the prefix, of each entry that has the prefix.
+func (l *metadataLog) eachFile(dir, prefix string, do func(path, name string) error) error {
+	entries, err := l.fs.ReadDir(dir)
+	for _, e := range entries {
+		if name, ok := strings.CutPrefix(e.Name(), prefix); ok {
+			if err := do(filepath.Join(dir, e.Name()), name); err != nil {
+				return err
+			}
+		}
+	}
+	return ignoreMissing(err)
+}

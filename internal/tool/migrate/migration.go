@@ -1,0 +1,176 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/tool/kafkazk"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// maxListed bounds the problems, and the notes, that one run prints.
+const maxListed = 50
+
+type options struct {
+	files, secretFiles []string
+	back, dryRun       bool
+	controllers        string
+	dedicated          bool
+	overrides          []string
+	outputDir          string
+
+	fs       vfs.FS
+	network  transport.Network
+	jvmFlags string
+	out      io.Writer
+}
+
+// migration is one run on one host.
+type migration struct {
+	options
+	nodes   []*node          // on this host, by id
+	configs []*config.Server // of those nodes and of --secret-from
+	locks   map[string]io.Closer
+
+	zk           *kafkazk.Client
+	tree         znode.Tree // as it was read at the start
+	state        state
+	stateVersion int32 // of the state's znode; -1 if there is none
+
+	problems, notes []string
+	steps           []step
+	advice          string // what to do after this run
+}
+
+type step struct {
+	description string
+	run         func(context.Context) error
+}
+
+// refuse records a reason not to change anything. Checking goes on, so that one run reports all of them.
+func (m *migration) refuse(format string, args ...any) {
+	m.problems = append(m.problems, fmt.Sprintf(format, args...))
+}
+
+func (m *migration) note(format string, args ...any) {
+	m.notes = append(m.notes, fmt.Sprintf(format, args...))
+}
+
+func (m *migration) addStep(run func(context.Context) error, format string, args ...any) {
+	m.steps = append(m.steps, step{fmt.Sprintf(format, args...), run})
+}
+
+func (m *migration) addFileStep(run func() error, format string, args ...any) {
+	m.addStep(func(context.Context) error { return run() }, format, args...)
+}
+
+func run(ctx context.Context, o options) error {
+	m := &migration{options: o, locks: map[string]io.Closer{}}
+	defer m.close()
+	if err := m.plan(ctx); err != nil {
+		m.refuse("%v", err)
+	}
+	if len(m.problems) > 0 {
+		return errors.New("refused; nothing was changed.\n" + strings.TrimSuffix(list("- ", m.problems), "\n"))
+	}
+	fmt.Fprint(m.out, list("Note: ", m.notes))
+	if m.dryRun {
+		for _, s := range m.steps {
+			fmt.Fprintln(m.out, "Would", s.description)
+		}
+		fmt.Fprintln(m.out, "The dry run found no problem. Nothing was changed.")
+		return nil
+	}
+	if err := m.lockAll(); err != nil {
+		return err
+	}
+	for i, s := range m.steps {
+		fmt.Fprintf(m.out, "[%d/%d] %s\n", i+1, len(m.steps), s.description)
+		if err := s.run(ctx); err != nil {
+			return fmt.Errorf("cannot %s: %w\nRemove the cause and run the same command again", s.description, err)
+		}
+	}
+	fmt.Fprintln(m.out, m.advice)
+	return nil
+}
+
+func list(prefix string, lines []string) string {
+	var b strings.Builder
+	for _, line := range lines[:min(len(lines), maxListed)] {
+		b.WriteString(prefix + line + "\n")
+	}
+	if len(lines) > maxListed {
+		fmt.Fprintf(&b, "%sand %d more\n", prefix, len(lines)-maxListed)
+	}
+	return b.String()
+}
+
+func (m *migration) close() {
+	for _, lock := range m.locks {
+		_ = lock.Close() // The file has no content to lose.
+	}
+	if m.zk != nil {
+		m.zk.Close()
+	}
+}
+
+func (m *migration) plan(ctx context.Context) error {
+	if err := m.loadNodes(); err != nil {
+		return err
+	}
+	if err := m.readZooKeeper(ctx); err != nil {
+		return err
+	}
+	for _, n := range m.nodes {
+		for _, d := range n.dirs {
+			if d.props != nil && d.props.ClusterID != "" && d.props.ClusterID != m.state.ClusterID {
+				return fmt.Errorf("%s belongs to cluster %s, but ZooKeeper holds cluster %s; check zookeeper.connect",
+					d.Path, d.props.ClusterID, m.state.ClusterID)
+			}
+		}
+	}
+	// After the way back is complete, brokers may run while the last hosts are converted.
+	if live := m.tree.Children(znode.BrokersPath); len(live) > 0 && (!m.back || m.state.Fenced) {
+		return fmt.Errorf("brokers are running: %s. Stop them; one that was killed stays registered until its "+
+			"ZooKeeper session expires", strings.Join(live, ", "))
+	}
+	if m.back {
+		return m.planToZooKeeper(ctx)
+	}
+	return m.planToKRaft()
+}
+
+func (m *migration) readZooKeeper(ctx context.Context) error {
+	cfg := m.nodes[0].config
+	connect := cfg.String("zookeeper.connect")
+	security, err := zkclient.LoadSecurity(jaas.SystemProperties(m.jvmFlags), cfg.ZooKeeperSettings(), nil)
+	if err != nil {
+		return err
+	}
+	if cfg.Bool("zookeeper.set.acl") && !security.Authenticates() {
+		return errors.New("zookeeper.set.acl is true, so this command needs the brokers' ZooKeeper identity; " +
+			"set KAFKA_OPTS as for a broker")
+	}
+	m.zk, err = kafkazk.Connect(ctx, connect, zkclient.Config{Network: m.network, Security: security})
+	if err != nil {
+		return err
+	}
+	m.zk.Secure = cfg.Bool("zookeeper.set.acl")
+	// The roots are read before their descendants, so the versions of the state and of the controller epoch
+	// show whether another run or a controller was active during the rest.
+	if m.tree, err = m.zk.ReadTree(ctx, append(znode.SecureRoots(), znode.ConsumersPath)...); err != nil {
+		return fmt.Errorf("cannot read ZooKeeper: %w", err)
+	}
+	if _, exists := m.tree[znode.ClusterIDPath]; !exists {
+		return fmt.Errorf("ZooKeeper holds no Kafka cluster at %s; check the servers and the chroot", connect)
+	}
+	return m.loadState()
+}

@@ -1,0 +1,85 @@
+package migrate
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// properties edits the text of a properties file. Comments and untouched entries keep their bytes and their
+// line numbers: Java and Kalda read some bytes differently, and errors name lines.
+type properties struct {
+	lines   []string
+	entries []textfile.Property // of the original text
+	removed map[string]bool
+	added   []addition
+}
+
+type addition struct{ key, text string }
+
+func parseProperties(data []byte) (*properties, error) {
+	entries, err := textfile.ParseProperties(data)
+	if err != nil {
+		return nil, err
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	if isLatin1 := !utf8.Valid(data) && !bytes.Contains(data, []byte{0}); !isLatin1 {
+		text, err = textfile.Decode(data)
+	}
+	return &properties{lines: strings.Split(text, "\n"), entries: entries, removed: map[string]bool{}}, err
+}
+
+func (p *properties) has(key string) bool {
+	return slices.ContainsFunc(p.entries, func(e textfile.Property) bool { return e.Key == key })
+}
+
+func (p *properties) remove(key string) {
+	p.removed[key] = true
+	p.added = slices.DeleteFunc(p.added, func(a addition) bool { return a.key == key })
+}
+
+func (p *properties) set(key, value string) {
+	p.remove(key)
+	p.added = append(p.added, addition{key, key + "=" + textfile.Escape(value)})
+}
+
+// copy repeats an entry under another key.
+func (p *properties) copy(e textfile.Property, key string) {
+	p.set(key, e.Value)
+	if _, rest, ok := strings.Cut(strings.Join(p.lines[e.Line-1:p.lastLine(e)], "\n"), e.Key); ok {
+		p.added[len(p.added)-1].text = key + rest
+	}
+}
+
+// lastLine follows an entry's continuations: lines that end in an odd number of backslashes.
+func (p *properties) lastLine(e textfile.Property) int {
+	last := e.Line
+	for ; last < len(p.lines); last++ {
+		if line := p.lines[last-1]; (len(line)-len(strings.TrimRight(line, `\`)))%2 == 0 {
+			break
+		}
+	}
+	return last
+}
+
+func (p *properties) encode() []byte {
+	lines := slices.Clone(p.lines)
+	for _, e := range p.entries {
+		if !p.removed[e.Key] {
+			continue
+		}
+		clear(lines[e.Line:p.lastLine(e)])
+		lines[e.Line-1] = "# " + textfile.Escape(e.Key) + " is not used in KRaft mode."
+		if slices.ContainsFunc(p.added, func(a addition) bool { return a.key == e.Key }) {
+			lines[e.Line-1] = "# " + textfile.Escape(e.Key) + " is set at the end of this file."
+		}
+	}
+	lines = append(lines, "", "# Written by kalda migrate.")
+	for _, a := range p.added {
+		lines = append(lines, a.text)
+	}
+	return []byte(strings.Join(lines, "\n") + "\n")
+}

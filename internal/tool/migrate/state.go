@@ -1,0 +1,147 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// state is the body of znode.ConversionPath. Every write to ZooKeeper checks that znode's version, so of two
+// concurrent runs one fails and has to be repeated.
+type state struct {
+	Version   int    `json:"version"`
+	ClusterID string `json:"cluster_id"`
+	Fenced    bool   `json:"fenced"` // the metadata belongs to KRaft
+	// Epoch is the controller epoch of the fence, and the Raft epoch of the first snapshot. It is higher for
+	// each conversion of a cluster.
+	Epoch       int32          `json:"epoch"`
+	Digest      string         `json:"digest"` // of the converted metadata
+	Controllers []config.Voter `json:"controllers"`
+	Dedicated   bool           `json:"dedicated"`
+	Converted   []int32        `json:"converted"` // the controllers that have received the snapshot
+
+	Reported []int32  `json:"reported"` // the controllers that have gone back
+	Copied   position `json:"copied"`   // of the metadata log to which the znodes correspond
+	Partial  bool     `json:"partial"`  // the copy of that log is not complete
+}
+
+// position is the end of a metadata log.
+type position struct {
+	Epoch int32 `json:"epoch"`
+	End   int64 `json:"end"`
+}
+
+func (p position) compare(q position) int {
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.End, q.End))
+}
+
+func (s *state) controller(id int32) (config.Voter, bool) {
+	i := slices.IndexFunc(s.Controllers, func(v config.Voter) bool { return v.ID == id })
+	if i < 0 {
+		return config.Voter{}, false
+	}
+	return s.Controllers[i], true
+}
+
+func (s *state) isController(id int32) bool {
+	_, ok := s.controller(id)
+	return ok
+}
+
+func (s *state) isBroker(id int32) bool { return !s.Dedicated || !s.isController(id) }
+
+func (m *migration) loadState() (err error) {
+	m.stateVersion = -1
+	if n, exists := m.tree[znode.ConversionPath]; exists {
+		m.stateVersion = n.Version
+		if json.Unmarshal(n.Data, &m.state) != nil || m.state.Version != 1 || len(m.state.Controllers) == 0 {
+			return fmt.Errorf("%s is damaged, or was written by a newer release", znode.ConversionPath)
+		}
+	}
+	id, err := znode.DecodeClusterID(m.tree[znode.ClusterIDPath].Data)
+	switch {
+	case m.state.Fenced && errors.Is(err, znode.ErrConverted):
+		return nil
+	case err != nil:
+		return fmt.Errorf("%s: %w", znode.ClusterIDPath, err)
+	case m.state.Fenced:
+		return fmt.Errorf("%s was edited after the conversion to KRaft, so the cluster may have run in both modes",
+			znode.ClusterIDPath)
+	}
+	m.state.ClusterID = id
+	return nil
+}
+
+// commit stores the state together with other changes.
+func (m *migration) commit(ctx context.Context, s state, ops ...zkclient.Op) error {
+	data, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	store := zkclient.SetOp(znode.ConversionPath, data, m.stateVersion)
+	if m.stateVersion < 0 {
+		store = m.zk.CreateOp(znode.ConversionPath, data)
+	}
+	m.state = s
+	m.stateVersion++
+	return m.multi(ctx, append([]zkclient.Op{store}, ops...))
+}
+
+// write applies any number of changes in order, in transactions that stay well below jute.maxbuffer.
+func (m *migration) write(ctx context.Context, ops []zkclient.Op) error {
+	const maxBytes, maxOps = 256 << 10, 500
+	for len(ops) > 0 {
+		count, size := 1, ops[0].Size()
+		for ; count < min(len(ops), maxOps) && size+ops[count].Size() <= maxBytes; count++ {
+			size += ops[count].Size()
+		}
+		guard := zkclient.CheckOp(znode.ConversionPath, m.stateVersion)
+		if err := m.multi(ctx, append([]zkclient.Op{guard}, ops[:count]...)); err != nil {
+			return err
+		}
+		ops = ops[count:]
+	}
+	return nil
+}
+
+func (m *migration) multi(ctx context.Context, ops []zkclient.Op) error {
+	_, err := m.zk.Multi(ctx, ops...)
+	if code := zkclient.CodeOf(err); code == jute.BadVersion || code == jute.NodeExists {
+		return fmt.Errorf("a broker, a tool or another run of this command has changed ZooKeeper meanwhile: %w", err)
+	}
+	return err
+}
+
+// fence keeps ZooKeeper-mode brokers of every release out. It fails if one has become the controller since
+// the tree was read.
+func (m *migration) fence(ctx context.Context) error {
+	// A broker that found its own id here would act as the controller, and -1 would start an election.
+	nobody := znode.Controller{BrokerID: math.MaxInt32, Timestamp: time.Now().UnixMilli(), KRaftEpoch: m.state.Epoch}
+	return m.commit(ctx, m.state,
+		m.zk.CreateOp(znode.ControllerPath, nobody.Encode()),
+		m.zk.PutOp(m.tree, znode.ControllerEpochPath, znode.EncodeControllerEpoch(m.state.Epoch)),
+		m.zk.PutOp(m.tree, znode.ClusterIDPath, znode.EncodeConvertedClusterID(m.state.ClusterID)))
+}
+
+// unfenceOps undo fence. The controller epoch passes the Raft epoch, so that after another conversion a
+// forgotten metadata log of this one loses every election.
+func (m *migration) unfenceOps(s state) []zkclient.Op {
+	ops := []zkclient.Op{
+		m.zk.PutOp(m.tree, znode.ControllerEpochPath, znode.EncodeControllerEpoch(s.Copied.Epoch+1)),
+		m.zk.PutOp(m.tree, znode.ClusterIDPath, znode.EncodeClusterID(s.ClusterID)),
+	}
+	if n, exists := m.tree[znode.ControllerPath]; exists {
+		ops = append(ops, zkclient.DeleteOp(znode.ControllerPath, n.Version))
+	}
+	return ops
+}

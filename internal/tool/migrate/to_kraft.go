@@ -1,0 +1,192 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/server/storage"
+)
+
+func (m *migration) planToKRaft() error {
+	first := !m.state.Fenced
+	if first {
+		if err := m.newState(); err != nil {
+			return err
+		}
+		m.addStep(m.fence, "fence ZooKeeper, so that no broker starts in ZooKeeper mode")
+	}
+	c, err := m.convertTree()
+	if err != nil {
+		return err
+	}
+	if first {
+		m.state.Digest = c.digest
+	}
+	if err := m.chooseControllers(c.image); err != nil {
+		return err
+	}
+	if len(c.topicIDWrites) > 0 {
+		m.addStep(func(ctx context.Context) error { return m.write(ctx, c.topicIDWrites) },
+			"give ids to the %d topics that have none", len(c.topicIDWrites))
+	}
+	m.planWithdrawReports()
+	m.advice = "This host is converted. When all hosts are, start every node:"
+	for i, n := range m.nodes {
+		file, err := m.kraftConfig(n)
+		if err != nil {
+			return err
+		}
+		if i == 0 {
+			m.checkDynamicSettings(c.image, file.config)
+		}
+		if err := m.checkDirectories(n, first); err != nil {
+			return err
+		}
+		m.planNodeToKRaft(n, c)
+		m.planConfigFile(n, file) // last: a node that has this file is ready
+		m.advice += "\n  kalda server " + file.config.Path
+	}
+	m.note("cluster %s has %s", m.state.ClusterID, summary(c.image))
+	return nil
+}
+
+func (m *migration) newState() error {
+	if _, exists := m.tree[znode.MigrationPath]; exists {
+		return errors.New("Apache's online migration has begun (/migration exists); finish or revert it")
+	}
+	if _, exists := m.tree[znode.ControllerPath]; exists {
+		return errors.New("a controller is running (/controller exists); stop it")
+	}
+	epoch, err := znode.DecodeControllerEpoch(m.tree[znode.ControllerEpochPath].Data)
+	if err != nil {
+		return fmt.Errorf("%s: %w", znode.ControllerEpochPath, err)
+	}
+	epoch = max(epoch, m.state.Epoch) + 1
+	m.state = state{
+		Version: 1, ClusterID: m.state.ClusterID, Fenced: true, Epoch: epoch, Copied: position{epoch, snapshotEnd},
+	}
+	return nil
+}
+
+// planWithdrawReports abandons a way back that has not reached a majority, for this host's controllers.
+func (m *migration) planWithdrawReports() {
+	s := m.state
+	s.Reported = slices.DeleteFunc(slices.Clone(s.Reported), m.isLocal)
+	if len(s.Reported) < len(m.state.Reported) {
+		m.addStep(func(ctx context.Context) error { return m.commit(ctx, s) }, "abandon the way back to ZooKeeper")
+	}
+}
+
+// checkDirectories refuses directories that are not a broker's, or that belong to another KRaft quorum.
+func (m *migration) checkDirectories(n *node, first bool) error {
+	log, dir := n.log, n.dirs[0].Path
+	switch isBroker := m.state.isBroker(n.id); {
+	case isBroker && !n.hasDirIn(zooKeeperMode) && !n.hasDirIn(kraftMode):
+		return fmt.Errorf("no broker has used %s; check log.dirs in %s, and the mounts", dir, n.config.Path)
+	case !isBroker && len(n.folders()) > 0:
+		return fmt.Errorf("node %d is to be a dedicated controller, but has the partition %s", n.id, n.folders()[0].Path)
+	case first && (n.hasDirIn(kraftMode) || log.unfinished):
+		return fmt.Errorf("%s is in KRaft mode, but the cluster is not; run with --to zookeeper first", dir)
+	case slices.Contains(m.state.Converted, n.id) && !n.hasDirIn(kraftMode) && log.blockerEpoch != m.state.Epoch:
+		return fmt.Errorf("controller %d was converted already, but not in %s; check log.dirs and the mounts", n.id, dir)
+	case log.live == nil:
+		return nil
+	}
+	content, err := storage.ReadMetadataLog(m.fs, log.live)
+	if err != nil {
+		return err
+	}
+	if first || content.End > 0 && content.Epoch < m.state.Epoch || log.live.HasData() && !n.hasDirIn(kraftMode) {
+		return fmt.Errorf("%s is left from an earlier migration; move it out of the log directories", log.live.Path)
+	}
+	return nil
+}
+
+func (m *migration) planNodeToKRaft(n *node, c *conversion) {
+	log := n.log
+	resumes := log.blockerEpoch == m.state.Epoch || log.blockerEpoch == 0 && log.retired != nil
+	if log.blockerEpoch != 0 && !resumes {
+		m.addFileStep(log.discard, "delete the backup of an earlier metadata log in %s", log.dir)
+	}
+	cleanUp := log.unfinished || resumes
+	// A node that may have run in KRaft mode is ahead of the znodes.
+	if !resumes && !n.hasDirIn(kraftMode) {
+		m.planTopicIDs(n, c.image)
+		if m.state.isController(n.id) && log.live == nil {
+			if c.digest != m.state.Digest {
+				m.refuse("the metadata in ZooKeeper has changed since the first host was converted; run with " +
+					"--to zookeeper on every host, and begin again")
+			}
+			m.addFileStep(func() error { return log.install(c.image) }, "write the metadata to %s", log.in(""))
+			cleanUp = true
+		}
+	}
+	m.planMode(n, kraftMode)
+	if resumes {
+		m.addFileStep(log.restore, "put the metadata log back in %s", log.in(""))
+	}
+	if cleanUp {
+		m.addFileStep(log.removeFolders, "remove the temporary folder in %s", log.dir)
+	}
+	if m.state.isController(n.id) && !slices.Contains(m.state.Converted, n.id) {
+		m.addStep(func(ctx context.Context) error {
+			m.state.Converted = append(m.state.Converted, n.id)
+			return m.commit(ctx, m.state)
+		}, "record in ZooKeeper that controller %d is converted", n.id)
+	}
+}
+
+// planTopicIDs makes sure that every replica's folder has its topic's id. A KRaft broker sets the others aside.
+func (m *migration) planTopicIDs(n *node, image *meta.Image) {
+	var lacking []*seglog.Folder
+	present := map[seglog.TopicPartition]bool{}
+	for _, f := range n.folders() {
+		topic := image.Topic(f.Topic)
+		switch p, id := topic.Partition(f.Partition), meta.UUID(f.TopicID); {
+		case f.State != seglog.FolderLive && f.State != seglog.FolderFuture:
+			continue
+		case p == nil || !slices.Contains(p.Replicas, meta.NodeID(n.id)):
+			m.note("%s is not assigned to broker %d and will not be served; move it out of the log directories",
+				f.Path, n.id)
+		case f.Err != nil:
+			m.refuse("%s: %v", f.Path, f.Err)
+		case id == meta.UUID{}:
+			lacking = append(lacking, f)
+		case id != topic.ID:
+			m.refuse("%s has the topic id %s, which is not the one in ZooKeeper. If its records belong to the "+
+				"present topic, delete its partition.metadata; otherwise move the folder away", f.Path, id)
+		}
+		present[f.TopicPartition] = true
+	}
+	m.checkInSyncReplicas(n, image, present)
+	if len(lacking) == 0 {
+		return
+	}
+	m.addFileStep(func() error {
+		for _, f := range lacking {
+			if err := f.SaveTopicID(m.fs, image.Topic(f.Topic).ID); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, "write partition.metadata in %d folders of broker %d", len(lacking), n.id)
+}
+
+// checkInSyncReplicas finds a disk that is not mounted. The broker would lead its partitions with empty logs,
+// and the other replicas would truncate theirs.
+func (m *migration) checkInSyncReplicas(n *node, image *meta.Image, present map[seglog.TopicPartition]bool) {
+	for t := range image.Topics() {
+		for i, p := range t.Partitions {
+			tp := seglog.TopicPartition{Topic: t.Name, Partition: int32(i)}
+			if p.LeaderEpoch > 0 && slices.Contains(p.ISR, meta.NodeID(n.id)) && !present[tp] {
+				m.refuse("broker %d is in the ISR of %s, but has no folder for it; check log.dirs and the mounts. "+
+					"If the partition never had a record, create the empty folder", n.id, tp)
+			}
+		}
+	}
+}

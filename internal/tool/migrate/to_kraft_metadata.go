@@ -1,0 +1,137 @@
+package migrate
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+const (
+	// metadataVersion is 3.9-IV0, the last level at which a cluster holds nothing that ZooKeeper mode lacks.
+	metadataVersion int16 = 21
+	// snapshotEnd is the end offset of the first snapshot. A bootstrap snapshot, at offset 0, would have to fit
+	// in one batch, and a controller that was formatted by mistake could win the first election against it.
+	snapshotEnd = 1
+)
+
+// conversion is the cluster's metadata in the form for KRaft. Every host arrives at the same.
+type conversion struct {
+	image         *meta.Image
+	digest        string
+	topicIDWrites []zkclient.Op
+}
+
+func (m *migration) convertTree() (*conversion, error) {
+	tree := maps.Clone(m.tree)
+	m.settleAdminRequests(tree)
+	c := &conversion{topicIDWrites: m.assignTopicIDs(tree)}
+	editConfigs(tree, m.modernizeConfig)
+	recs, errs := zkmeta.FromTree(tree)
+	for _, err := range errs {
+		m.refuse("%v; correct or delete this znode", err)
+	}
+	digest := sha256.New()
+	for _, rec := range recs {
+		digest.Write(record.AppendMetadata(nil, rec, 0)) // before decryption, because anybody may read it
+		switch r := rec.(type) {
+		case *record.Partition:
+			// The controller elects a leader from the ISR when one of its members registers.
+			r.Leader, r.LeaderEpoch, r.PartitionEpoch = meta.NoNode, r.LeaderEpoch+1, r.PartitionEpoch+1
+		case *record.Config:
+			if meta.ConfigKind(r.ResourceType) == meta.ConfigBroker && znode.IsEncodedPassword(*r.Value) {
+				m.decryptPassword(r)
+			}
+		}
+	}
+	c.digest = fmt.Sprintf("%x", digest.Sum(nil))
+	recs = append(recs, &record.FeatureLevel{Name: meta.FeatureMetadata, Level: metadataVersion})
+	encoded := slices.Values(zkmeta.EncodeRecords(recs))
+	var err error
+	if c.image, _, err = meta.Empty().FromSnapshot(snapshotEnd-1, m.state.Epoch, 0, encoded); err != nil {
+		return nil, err
+	}
+	for t := range c.image.Topics() {
+		if i := slices.IndexFunc(t.Partitions, func(p *meta.Partition) bool { return len(p.Replicas) == 0 }); i >= 0 {
+			m.refuse("%s lacks partition %d, and KRaft allows no gaps", znode.TopicPath(t.Name), i)
+		}
+	}
+	return c, nil
+}
+
+// settleAdminRequests deals with the requests that the last controller did not finish.
+func (m *migration) settleAdminRequests(tree znode.Tree) {
+	if _, exists := tree[znode.ReassignmentsPath]; exists {
+		m.refuse("a reassignment is in progress (%s exists); start the brokers and let it finish",
+			znode.ReassignmentsPath)
+	}
+	if _, exists := tree[znode.PreferredElectionPath]; exists {
+		m.note("the pending preferred leader election is dropped")
+	}
+	if groups := tree.Children(znode.ConsumersPath); len(groups) > 0 {
+		m.note("%d groups of consumers older than Kafka 0.9 stay in %s", len(groups), znode.ConsumersPath)
+	}
+	for _, topic := range tree.Children(znode.DeleteTopicsPath) {
+		if m.nodes[0].config.Bool("delete.topic.enable") {
+			m.note("topic %s is marked for deletion and is left out", topic)
+			delete(tree, znode.TopicPath(topic))
+		}
+	}
+}
+
+// assignTopicIDs gives an id to each topic that no controller of Kafka 2.8 or later has seen, and returns the
+// writes that store them. The ids are derived from the znodes, so a repeated run chooses the same.
+func (m *migration) assignTopicIDs(tree znode.Tree) (writes []zkclient.Op) {
+	for _, topic := range tree.Children(znode.TopicsPath) {
+		path := znode.TopicPath(topic)
+		a, err := znode.DecodeAssignment(tree[path].Data)
+		if err != nil || a.TopicID != (meta.UUID{}) {
+			continue // FromTree reports a malformed one.
+		}
+		seed := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", m.state.ClusterID, topic, tree[path].Czxid))
+		a.TopicID = meta.NewUUID(rand.New(rand.NewChaCha8(seed)))
+		writes = append(writes, m.zk.PutOp(tree, path, a.Encode()))
+		tree[path] = znode.Node{Data: a.Encode()}
+	}
+	return writes
+}
+
+// checkDynamicSettings applies the target's rules. Apache Kafka 4 does not start on a config that breaks them.
+func (m *migration) checkDynamicSettings(image *meta.Image, target *config.Server) {
+	const problem = "KRaft rejects a setting of %s: %s. Change it with kafka-configs --zookeeper"
+	for resource, values := range image.Configs() {
+		if refusal := target.Validate(config.Resource(resource.Kind), resource.Name, nil, values); refusal != nil {
+			entity, _ := zkmeta.ConfigEntity(resource)
+			m.refuse(problem, entity, refusal.Message)
+		}
+	}
+	planner := meta.Planner{Image: meta.Empty(), Rules: new(meta.Rules)}
+	for q := range image.Quotas() {
+		change := meta.QuotaChange{Entity: q.Entity, Ops: []meta.QuotaOp{{Key: q.Name, Value: q.Value}}}
+		if _, results := planner.AlterQuotas([]meta.QuotaChange{change}); !results[0].OK() {
+			entity, _ := zkmeta.QuotaEntity(q.Entity)
+			m.refuse(problem, entity, results[0].Message)
+		}
+	}
+}
+
+func summary(image *meta.Image) string {
+	partitions := 0
+	for t := range image.Topics() {
+		partitions += len(t.Partitions)
+	}
+	return fmt.Sprintf("%d topics, %d partitions, %d quotas, %d ACLs, %d SCRAM credentials and %d tokens",
+		image.TopicCount(), partitions, count(image.Quotas()), count(image.ACLs()), count(image.Scrams()),
+		count(image.Tokens()))
+}
+
+func count[T any](all iter.Seq[T]) int { return len(slices.Collect(all)) }

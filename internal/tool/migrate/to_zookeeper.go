@@ -1,0 +1,217 @@
+package migrate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+const (
+	// maxZnodeBytes leaves room for the rest of a request within the default jute.maxbuffer.
+	maxZnodeBytes = 1<<20 - 4096
+	// maxSequenceWrites bounds how far /brokers/seqid is advanced. Generated ids never get further ahead.
+	maxSequenceWrites = 10_000
+)
+
+func (m *migration) planToZooKeeper(ctx context.Context) error {
+	if m.stateVersion < 0 {
+		return errors.New("this cluster was not converted by kalda migrate")
+	}
+	m.advice = "This host is converted, and ZooKeeper holds the metadata. When all hosts are converted, start " +
+		"the brokers with their ZooKeeper-mode files."
+	for _, n := range m.nodes {
+		m.checkFoldersForOldRelease(n)
+		if log := n.log; log.blockerEpoch == 0 && (n.hasDirIn(kraftMode) || cmp.Or(log.live, log.retired) != nil) {
+			m.addFileStep(func() error { return log.retire(m.state.Epoch) },
+				"keep node %d from starting in KRaft mode", n.id)
+		}
+	}
+	if m.state.Fenced {
+		if err := m.planReport(ctx); err != nil {
+			return err
+		}
+	}
+	for _, n := range m.nodes {
+		if n.log.live != nil || n.log.unfinished {
+			m.addFileStep(n.log.archive, "keep the metadata log as %s* in %s", archivePrefix, n.log.dir)
+		}
+		m.planMode(n, zooKeeperMode)
+	}
+	return nil
+}
+
+// planReport adds the steps that report this host's controllers, copy the best of their logs if it is ahead
+// of the znodes, and unfence ZooKeeper if they complete a majority.
+func (m *migration) planReport(ctx context.Context) error {
+	next := m.state
+	var newest *meta.Image
+	var images []*meta.Image
+	for _, n := range m.nodes {
+		if slices.Contains(next.Reported, n.id) {
+			continue
+		}
+		log, err := m.readLog(n)
+		if err != nil {
+			return err
+		}
+		if log == nil {
+			continue
+		}
+		images = append(images, log.Image)
+		if !m.state.isController(n.id) {
+			continue
+		}
+		next.Reported = append(slices.Clip(next.Reported), n.id)
+		at := position{log.Epoch, log.End}
+		if order := at.compare(next.Copied); order > 0 || order == 0 && next.Partial {
+			newest, next.Copied, next.Partial = log.Image, at, false
+		}
+	}
+	m.checkStopped(ctx, images)
+	if newest != nil {
+		m.planCopy(newest, next.Copied)
+	}
+	missing := len(next.Controllers)/2 + 1 - len(next.Reported)
+	if next.Fenced = missing > 0 || next.Partial; !next.Fenced {
+		m.addStep(func(ctx context.Context) error { return m.commit(ctx, next, m.unfenceOps(next)...) },
+			"unfence ZooKeeper, so that brokers can start in ZooKeeper mode")
+		return nil
+	}
+	if len(next.Reported) > len(m.state.Reported) {
+		m.addStep(func(ctx context.Context) error { return m.commit(ctx, next) }, "report this host's controllers")
+	}
+	m.advice = fmt.Sprintf("This host is converted. No broker can start until this command has also completed for "+
+		"%d more of the controllers %s.", max(missing, 1), formatControllers(next.Controllers))
+	return nil
+}
+
+// readLog reads and checks a node's metadata log. A node that was never converted has an empty one. The
+// result is nil if the node may have had records that it has no longer, so that it must not count as a voter.
+func (m *migration) readLog(n *node) (*storage.MetadataLog, error) {
+	folder, retired := cmp.Or(n.log.live, n.log.retired), n.log.blockerEpoch == m.state.Epoch
+	switch isController := m.state.isController(n.id); {
+	case retired && n.log.archived && isController:
+		return nil, fmt.Errorf("the conversion of node %d to KRaft was interrupted; complete that first", n.id)
+	case retired && n.log.archived:
+		return nil, nil
+	case folder == nil && !retired && !n.hasDirIn(kraftMode):
+		return m.unconvertedLog(n)
+	case folder != nil:
+		log, err := storage.ReadMetadataLog(m.fs, folder)
+		if err != nil {
+			return nil, fmt.Errorf("%w. If a majority of the controllers have theirs, convert those first", err)
+		}
+		if log.Epoch >= m.state.Epoch {
+			m.checkLog(n, log)
+			return log, nil
+		}
+	}
+	if m.state.isController(n.id) {
+		m.note("controller %d has lost its metadata log, and does not count towards the majority", n.id)
+	}
+	return nil, nil
+}
+
+// unconvertedLog tells a node that was never converted from one whose disk is missing. A dedicated controller
+// has no directories before its conversion, so the state has to say.
+func (m *migration) unconvertedLog(n *node) (*storage.MetadataLog, error) {
+	if slices.Contains(m.state.Converted, n.id) || m.state.isBroker(n.id) && !n.hasDirIn(zooKeeperMode) {
+		return nil, fmt.Errorf("%s is not the directory that node %d has used; check log.dirs and the mounts",
+			n.log.dir, n.id)
+	}
+	return &storage.MetadataLog{Image: meta.Empty()}, nil
+}
+
+func (m *migration) planCopy(image *meta.Image, at position) {
+	m.checkStorable(image)
+	ops := append(m.treeOps(m.wantedTree(image)), m.brokerSequenceOps(image)...)
+	copying := m.state
+	copying.Copied, copying.Partial = at, true
+	m.addStep(func(ctx context.Context) error {
+		if err := m.commit(ctx, copying); err != nil {
+			return err
+		}
+		return m.write(ctx, ops)
+	}, "write %s to ZooKeeper", summary(image))
+}
+
+// wantedTree returns the znodes for an image, with all their parents.
+func (m *migration) wantedTree(image *meta.Image) znode.Tree {
+	tree := zkmeta.ToTree(image, m.state.Epoch)
+	for t := range image.Topics() {
+		for i, p := range t.Partitions {
+			// The first controller then holds an election for every partition, at an epoch that no log has.
+			s := zkmeta.PartitionState(p, m.state.Epoch)
+			s.Leader, s.LeaderEpoch = meta.NoNode, s.LeaderEpoch+1
+			tree[znode.PartitionStatePath(t.Name, int32(i))] = znode.Node{Data: s.Encode()}
+		}
+	}
+	editConfigs(tree, m.restoreConfig)
+	for _, at := range tree.Paths() {
+		if !ztree.CheckPath(at) || len(tree[at].Data) > maxZnodeBytes {
+			m.refuse("ZooKeeper cannot store %q: the path is not valid, or the body exceeds 1 MB", at)
+		}
+		for parent := path.Dir(at); parent != "/"; parent = path.Dir(parent) {
+			if _, exists := tree[parent]; !exists {
+				tree[parent] = znode.Node{}
+			}
+		}
+	}
+	return tree
+}
+
+// treeOps returns the writes that turn the tree that was read into the wanted one.
+func (m *migration) treeOps(wanted znode.Tree) (ops []zkclient.Op) {
+	for _, at := range slices.Backward(m.tree.Paths()) {
+		if _, stays := wanted[at]; !stays && isEntry(at) {
+			ops = append(ops, zkclient.DeleteOp(at, m.tree[at].Version))
+		}
+	}
+	for _, at := range wanted.Paths() {
+		if n, exists := m.tree[at]; !exists || isEntry(at) && !bytes.Equal(n.Data, wanted[at].Data) {
+			ops = append(ops, m.zk.PutOp(m.tree, at, wanted[at].Data))
+		}
+	}
+	return ops
+}
+
+// isEntry reports whether the metadata log supersedes a znode: it is metadata, a request or a notification.
+// The fixed parents, and what other software keeps beside them, are left alone.
+func isEntry(at string) bool {
+	if _, isACL := znode.ParseResource(at); isACL {
+		return true
+	}
+	parents := []string{
+		znode.TopicsPath, znode.DeleteTopicsPath, znode.TokensPath, znode.ConfigChangesPath, znode.ISRChangesPath,
+		znode.LogDirEventsPath, znode.LiteralACLChangesPath, znode.PrefixedACLChangesPath, znode.TokenChangesPath,
+	}
+	for _, kind := range znode.EntityTypes() {
+		parents = append(parents, kind.Path())
+	}
+	return at == znode.ProducerIDBlockPath || at == znode.ReassignmentsPath || at == znode.PreferredElectionPath ||
+		slices.ContainsFunc(parents, func(parent string) bool { return at != parent && znode.Within(at, parent) })
+}
+
+// brokerSequenceOps keeps ZooKeeper from generating the id of a broker that was added under KRaft. The next
+// generated id is reserved.broker.max.id plus the next version of the znode.
+func (m *migration) brokerSequenceOps(image *meta.Image) []zkclient.Op {
+	sequence, exists := m.tree[znode.BrokerSequencePath]
+	generated, writes := m.nodes[0].config.Int("reserved.broker.max.id")+int(sequence.Version), 0
+	for b := range image.Brokers() {
+		if ahead := int(b.ID) - generated; exists && ahead <= maxSequenceWrites {
+			writes = max(writes, ahead)
+		}
+	}
+	return slices.Repeat([]zkclient.Op{zkclient.SetOp(znode.BrokerSequencePath, nil, zkclient.AnyVersion)}, writes)
+}

@@ -1,0 +1,178 @@
+package migrate
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/server/storage"
+)
+
+const (
+	probeTimeout = 5 * time.Second
+	// oldReleaseAdvice ends the refusals that do not apply to every broker.
+	oldReleaseAdvice = "If only Kalda or Apache Kafka 3.7 to 3.9 will run, say so with " +
+		"inter.broker.protocol.version in the ZooKeeper-mode files"
+)
+
+// mayRunOldRelease reports whether the files leave open that Kafka 2.8 to 3.6 will run. Without the key, every
+// release takes its own version.
+func (m *migration) mayRunOldRelease() bool {
+	return slices.ContainsFunc(m.nodes, func(n *node) bool {
+		return !n.config.IsSet("inter.broker.protocol.version") || n.config.ZooKeeper.Protocol < 37
+	})
+}
+
+// checkLog refuses a cluster that has changed in a way that rules out going back.
+func (m *migration) checkLog(n *node, log *storage.MetadataLog) {
+	features := maps.Clone(log.Image.Features())
+	if log.DynamicQuorum {
+		features[meta.FeatureKRaft] = 1
+	}
+	for _, name := range slices.Sorted(maps.Keys(features)) {
+		if name != meta.FeatureMetadata || features[name] > metadataVersion {
+			m.refuse("%s was raised to level %d, which ZooKeeper mode does not support", name, features[name])
+		}
+	}
+	for c := range log.Image.Controllers() {
+		if !m.state.isController(int32(c.ID)) {
+			m.refuse("controller %d was added to the quorum %s after the conversion", c.ID,
+				formatControllers(m.state.Controllers))
+		}
+	}
+	registration := log.Image.Broker(meta.NodeID(n.id))
+	if registration == nil {
+		return
+	}
+	for _, id := range registration.LogDirs {
+		if !slices.ContainsFunc(n.dirs, func(d *directory) bool {
+			return d.props != nil && d.props.DirectoryID == id.String()
+		}) {
+			m.refuse("broker %d last ran with a directory (id %s) that is not in log.dirs of %s", n.id, id, n.config.Path)
+		}
+	}
+}
+
+// checkStopped looks for running nodes on other hosts, whose locks this host cannot see. Brokers that have
+// shut down in order are fenced and are not tried, because a proxy may answer at their addresses.
+func (m *migration) checkStopped(ctx context.Context, images []*meta.Image) {
+	nodes := map[string]int32{}
+	for _, v := range m.state.Controllers {
+		nodes[address(v.Host, v.Port)] = v.ID
+	}
+	for _, image := range images {
+		for b := range image.Brokers() {
+			for _, e := range b.Endpoints {
+				if !b.Fenced && e.Name == m.nodes[0].config.InterBrokerListener {
+					nodes[address(e.Host, int(e.Port))] = int32(b.ID)
+				}
+			}
+		}
+	}
+	maps.DeleteFunc(nodes, func(_ string, id int32) bool { return m.isLocal(id) })
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	addresses := slices.Sorted(maps.Keys(nodes))
+	answers := make([]bool, len(addresses))
+	var probes sync.WaitGroup
+	for i, addr := range addresses {
+		probes.Go(func() {
+			if conn, err := m.network.Dial(ctx, addr); err == nil {
+				answers[i] = true
+				_ = conn.Close() // Nothing was sent.
+			}
+		})
+	}
+	probes.Wait()
+	for i, addr := range addresses {
+		if answers[i] {
+			m.refuse("node %d is running at %s; stop it", nodes[addr], addr)
+		}
+	}
+}
+
+// checkStorable refuses ACLs, quotas and tokens that would be lost or would stop a broker.
+func (m *migration) checkStorable(image *meta.Image) {
+	const userResource, createTokens = 7, 13 // Kafka 3.3 added both (KIP-373).
+	for entry := range image.ACLs() {
+		switch resource, acl := zkmeta.SplitACL(entry); {
+		case !acl.Storable():
+			m.refuse("ZooKeeper mode lacks the operation or host range of an ACL of %s on %s; delete it",
+				acl.Principal, resource.Name)
+		case m.mayRunOldRelease() && (resource.Type >= userResource || acl.Operation >= createTokens):
+			m.refuse("Kafka 2.8 cannot read an ACL of %s on %s; delete it. %s", acl.Principal, resource.Name,
+				oldReleaseAdvice)
+		}
+	}
+	for token := range image.Tokens() {
+		if m.mayRunOldRelease() && token.Requester != token.Owner {
+			m.refuse("Kafka 2.8 cannot read the token that %s requested for %s; expire it. %s", token.Requester,
+				token.Owner, oldReleaseAdvice)
+		}
+	}
+	for q := range image.Quotas() {
+		if _, ok := zkmeta.QuotaEntity(q.Entity); !ok {
+			m.refuse("ZooKeeper cannot store the %s of an entity with an empty name; delete it", q.Name)
+		}
+	}
+	for resource := range image.Configs() {
+		if _, ok := zkmeta.ConfigEntity(resource); !ok {
+			m.note("the configs of the group or client metrics subscription %s are dropped", resource.Name)
+		}
+	}
+}
+
+// checkFoldersForOldRelease refuses what Kafka 2.8 cannot load. On a record that it does not know, it logs one
+// error and then serves the partition without its groups or transactions.
+func (m *migration) checkFoldersForOldRelease(n *node) {
+	if !m.mayRunOldRelease() || !n.hasDirIn(kraftMode) {
+		return
+	}
+	newest := map[string]recordVersions{"__consumer_offsets": {key: 2, value: 3}, "__transaction_state": {}}
+	for _, f := range n.folders() {
+		if f.State == seglog.FolderStray {
+			m.refuse("Kafka 2.8 does not start beside %s; move it out of the log directories. %s", f.Path,
+				oldReleaseAdvice)
+		}
+		limit, internal := newest[f.Topic]
+		err := f.Err
+		for i := 0; internal && err == nil && i < len(f.Segments); i++ {
+			_, err = seglog.ReadBatches(m.fs, f.SegmentPath(f.Segments[i].Base), limit.check)
+		}
+		if internal && err != nil {
+			m.refuse("Kafka 2.8 cannot load %s: %v. %s", f.Path, err, oldReleaseAdvice)
+		}
+	}
+}
+
+// recordVersions are the versions with which the key and the value of a coordinator's record begin.
+type recordVersions struct{ key, value uint16 }
+
+// check fails if a record of the batch has a higher version.
+func (limit recordVersions) check(b batch.View) error {
+	if b.Control() {
+		return nil
+	}
+	records, err := b.Records(nil)
+	if err != nil {
+		return err
+	}
+	defer records.Close()
+	exceeds := func(field []byte, version uint16) bool {
+		return len(field) >= 2 && binary.BigEndian.Uint16(field) > version
+	}
+	for r := new(batch.Record); records.Next(r); {
+		if exceeds(r.Key, limit.key) || exceeds(r.Value, limit.value) {
+			return fmt.Errorf("the batch at offset %d has a record in a format of Kafka 4", b.BaseOffset())
+		}
+	}
+	return records.Err()
+}
