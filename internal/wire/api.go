@@ -35,16 +35,27 @@ type API struct {
 	Hidden bool
 }
 
-// Access decides whether a request reaches its handler. If it returns false, it has answered the request.
-type Access func(*Request) bool
+// Access is the authorization that an API declares.
+type Access interface {
+	// Admit reports whether the request goes on to its handler. If not, Admit has answered it.
+	Admit(*Request) bool
+}
 
 // Public is the Access of an API that needs no permission.
-func Public(*Request) bool { return true }
+const Public = public(0)
 
-// guard returns serve behind the check.
-func (admit Access) guard(serve func(*Request)) func(*Request) {
+type public int
+
+// Admit admits everybody.
+func (public) Admit(*Request) bool { return true }
+
+// Access returns what the request's API declared.
+func (r *Request) Access() Access { return r.api.Access }
+
+// guard returns serve behind the API's access check.
+func guard(access Access, serve func(*Request)) func(*Request) {
 	return func(r *Request) {
-		if admit(r) {
+		if access.Admit(r) {
 			serve(r)
 		}
 	}
@@ -75,7 +86,7 @@ func NewTable(apis ...API) *Table {
 			panic(fmt.Sprintf("wire: bad or repeated API %d", a.Key))
 		}
 		if a.Access != nil {
-			a.Serve = a.Access.guard(a.Serve)
+			a.Serve = guard(a.Access, a.Serve)
 		}
 		t.apis[a.Key] = &a
 	}

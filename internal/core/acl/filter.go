@@ -12,6 +12,9 @@ type Filter struct {
 	Permission            Permission
 }
 
+// UnknownFilterMessage explains the refusal of a filter that IsUnknown.
+const UnknownFilterMessage = "The filter has an unknown resource type, pattern type, operation or permission."
+
 // IsUnknown reports whether the filter has a value that the protocol does not define.
 func (f Filter) IsUnknown() bool {
 	return f.Resource < AnyResource || f.Resource > User ||

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"encoding/binary"
+	"errors"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -43,4 +44,16 @@ func HostText(addr netip.Addr) string {
 		groups[i] = strconv.FormatUint(uint64(binary.BigEndian.Uint16(raw[2*i:])), 16)
 	}
 	return strings.Join(groups, ":")
+}
+
+// CheckCIDR returns what is wrong with a host that is written as a CIDR block.
+func CheckCIDR(host string) error {
+	block, err := netip.ParsePrefix(host)
+	switch {
+	case err != nil:
+		return errors.New("expected an IP address and a prefix length that fits it")
+	case block.Addr().Is4In6():
+		return errors.New("write an IPv4-mapped block in IPv4 notation")
+	}
+	return nil
 }

@@ -69,7 +69,8 @@ func (c *Core) advance(g *group, old, n *consumer, r *reconciling) *consumer {
 		c.writeMember(g, n)
 	}
 	r.changed = !slices.Equal(was.topics, n.topics) || was.regex != n.regex
-	if c.resolve(g, was.regex, n.regex) || r.changed || before != "" && s.preferred(&c.cfg) != before {
+	rematched := c.resolve(g, was.regex, n.regex, r.mayDescribe)
+	if rematched || r.changed || before != "" && s.preferred(&c.cfg) != before {
 		c.bump(g)
 	} else {
 		c.refreshHash(g)
@@ -202,7 +203,7 @@ func (s *consumers) spec(img *meta.Image) (*assignSpec, []string) {
 
 // resolve brings the group's expressions up to date: a new one at once, all of them when the metadata has
 // changed and a while has passed, or after a long time in any case. True: they stand for other topics now.
-func (c *Core) resolve(g *group, was, is string) (changed bool) {
+func (c *Core) resolve(g *group, was, is string, mayDescribe func(string) bool) (changed bool) {
 	s := g.consumers
 	if was != is && s.regexes[was] != nil && !s.uses(was) {
 		c.setRegex(g, was, nil)
@@ -224,7 +225,7 @@ func (c *Core) resolve(g *group, was, is string) (changed bool) {
 		}
 	}
 	for _, re := range due {
-		topics, r := matching(c.image, re), s.regexes[re]
+		topics, r := matching(c.image, re, mayDescribe), s.regexes[re]
 		if r == nil || !slices.Equal(topics, r.topics) {
 			c.setRegex(g, re, &regex{topics: topics, version: c.image.Offset, at: c.millis()})
 			changed = true
@@ -236,13 +237,13 @@ func (c *Core) resolve(g *group, was, is string) (changed bool) {
 // regexMinRefresh bounds how often metadata that keeps changing makes us match all names anew.
 const regexMinRefresh = 10 * time.Second
 
-func matching(img *meta.Image, re string) (names []string) {
+func matching(img *meta.Image, re string, mayDescribe func(string) bool) (names []string) {
 	x, err := compileRegex(re)
 	if err != nil {
 		return nil // another node took it: it stands for nothing here
 	}
 	for t := range img.Topics() {
-		if x.MatchString(t.Name) {
+		if x.MatchString(t.Name) && (mayDescribe == nil || mayDescribe(t.Name)) {
 			names = append(names, t.Name)
 		}
 	}

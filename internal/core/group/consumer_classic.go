@@ -40,6 +40,7 @@ func (c *Core) joinConsumers(g *group, ref Ref, in *Join) {
 	}
 	n.classic = &classicConsumer{in.SessionTimeout, cloneProtocols(in.Protocols)}
 	r := reconciling{told: true, owned: byID(c.image, sub.owned)}
+	r.mayDescribe = in.MayDescribe
 	now := c.advance(g, old, &n, &r)
 	k := c.clock(g, now.id)
 	c.timers.cancel(k.rebalance)

@@ -11,6 +11,8 @@ type reconciling struct {
 	others  func(part) bool // somebody else has it still
 	changed bool            // it subscribes to other topics now
 	wants   func(UUID) bool // it subscribes to that topic
+
+	mayDescribe func(topic string) bool // of the request
 }
 
 // next is where m goes (broker.md 6.5). What isn't in the target any more must be given up, and that must be

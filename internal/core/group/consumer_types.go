@@ -19,6 +19,8 @@ type ConsumerHeartbeat struct {
 	Regex, Assignor      *string
 	Owned                []Partition
 	Image                *meta.Image
+	// MayDescribe filters the topics that regular expressions match; nil allows all.
+	MayDescribe func(topic string) bool
 }
 
 // Partition names a partition by its topic's id.

@@ -115,6 +115,7 @@ func (c *Core) consumerBeats(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
 	in.update(&n)
 	r := reconciling{told: in.Owned != nil, owned: slices.Clone(in.Owned)}
 	slices.SortFunc(r.owned, compareParts)
+	r.mayDescribe = in.MayDescribe
 	now := c.advance(g, old, &n, &r)
 	out := &ConsumerBeat{Member: n.id, Epoch: now.epoch, Interval: c.heartbeatInterval(g.id)}
 	if in.Epoch == 0 || full || !slices.Equal(now.assigned.parts(), m.assigned.parts()) {

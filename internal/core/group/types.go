@@ -127,6 +127,8 @@ type Join struct {
 	RequireMember    bool // v4+: the member must come back with the id that MEMBER_ID_REQUIRED told it (KIP-394)
 	CanSkip          bool // v9+: understands SkipAssignment (KIP-814)
 	Image            *meta.Image
+	// MayDescribe filters the topics that regular expressions match; nil allows all.
+	MayDescribe func(topic string) bool
 }
 
 // Joined is the reply to Join.

@@ -31,6 +31,7 @@ const (
 	mvKRaftOnly    int16 = 22 // 4.0-IV0
 	mvELR          int16 = 23 // 4.0-IV1
 	mvCordoned     int16 = 30 // 4.3-IV0
+	mvCIDR         int16 = 32 // 4.4-IV1: an ACL's host may be a CIDR block
 	mvUnregister   int16 = 33 // 4.4-IV2: controllers can be unregistered
 )
 

@@ -30,6 +30,7 @@ type Rules struct {
 	Unclean           bool   // unclean.leader.election.enable
 	KeepTopics        bool   // delete.topic.enable=false
 	Validate          ValidateConfig
+	Tokens            TokenRules
 	ListKeys          ListKey
 
 	ZooKeeper        bool // ZooKeeper holds the metadata, and brokers obey control requests
@@ -48,6 +49,8 @@ type Planner struct {
 	// Mutations is asked before partitions are created or deleted, how many; false: the client has to wait
 	// (KIP-599). nil allows everything.
 	Mutations func(partitions int) bool
+	// Client has the permissions of the request's sender; nil allows everything.
+	Client Permissions
 }
 
 // mutate asks for the right to create or delete n partitions.

@@ -53,6 +53,10 @@ func (p *Planner) AlterConfigs(in []ResourceChange) (recs [][]byte, results []Fa
 	}
 	var minISR []ConfigResource
 	for i := range in {
+		if f := p.authorize(in[i].Resource.ACLResource()); !f.OK() {
+			results = append(results, f)
+			continue
+		}
 		if count[in[i].Resource] > 1 {
 			results = append(results, failf(kerr.InvalidRequest, "Duplicate resource."))
 			continue

@@ -62,6 +62,8 @@ func (p *Planner) CreateTopics(topics []NewTopic) (recs [][]byte, results []Topi
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
 		case t.Name == "__cluster_metadata":
 			r.Failure = failf(kerr.InvalidRequest, "Creation of internal topic __cluster_metadata is prohibited.")
+		case !p.mayCreate(t.Name):
+			r.Failure = failf(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		case total > maxPartitions:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of partitions per request.")
 		default:
@@ -305,6 +307,7 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
 		case ref.Name == "" && ids[ref.ID] > 1:
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic id.")
+		case !p.authorizeDeletion(t, &r):
 		case t == nil:
 			r.Failure = missing
 		case ways[t.ID] == 3:

@@ -1,12 +1,15 @@
 // Package authorizer applies a node's ACLs to its requests and logs the denials.
 //
+// Each API declares its wire.Access where it is registered. Cluster guards a whole request. Needs names the
+// operation that the handler's Session then checks on each resource. ByController leaves both to the
+// controller, which has such a declaration for every request that it handles.
+//
 // A nil *Authorizer is the one of a node without authorizer.class.name: it allows everything.
 package authorizer
 
 import (
 	"log/slog"
 	"net"
-	"net/netip"
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/acl"
@@ -52,46 +55,4 @@ type Origin struct {
 func OriginOf(r *wire.Request) Origin {
 	host := r.Conn.Remote.Addr().Unmap().AsSlice()
 	return Origin{Principal: r.Conn.Principal, ClientID: r.ClientID, Host: host, Listener: r.Conn.Listener}
-}
-
-// Session answers authorization questions about one client. It is a small value that needs no cleanup.
-type Session struct {
-	authorizer *Authorizer
-	principal  principal.Principal
-	host       netip.Addr
-}
-
-// Session returns the session of a principal at a host.
-func (a *Authorizer) Session(who principal.Principal, host netip.Addr) Session {
-	return Session{a, who, host}
-}
-
-// For returns the session of a request's client.
-func (a *Authorizer) For(r *wire.Request) Session {
-	return a.Session(r.Conn.Principal, r.Conn.Remote.Addr())
-}
-
-// ForOrigin returns the session of a forwarded request's client.
-func (a *Authorizer) ForOrigin(from Origin) Session {
-	if from.Internal {
-		return Session{}
-	}
-	host, _ := netip.AddrFromSlice(from.Host)
-	return a.Session(from.Principal, host)
-}
-
-// Authorize reports whether the client may do what it asked for, and logs a denial.
-func (s Session) Authorize(op acl.Operation, resource acl.ResourceType, name string) bool {
-	return s.authorizer == nil || s.decide(op, resource, name, true)
-}
-
-// Allows is Authorize without the log, for filtering a listing or trying one of several permissions.
-func (s Session) Allows(op acl.Operation, resource acl.ResourceType, name string) bool {
-	return s.authorizer == nil || s.decide(op, resource, name, false)
-}
-
-func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string, audit bool) bool {
-	a := s.authorizer
-	q := acl.Request{Principal: s.principal, Host: s.host, Operation: op, Resource: resource, Name: name}
-	return a.policy.Decide(a.index.Load(), &q).Allowed()
 }

@@ -13,7 +13,9 @@ import (
 
 // Config is what a Controller needs to know. Zero values take Apache's defaults.
 type Config struct {
-	Authorizer *authorizer.Authorizer // nil: everything is allowed
+	Authorizer         *authorizer.Authorizer // nil: everything is allowed
+	Tokens             meta.TokenRules
+	TokenCheckInterval time.Duration // delegation.token.expiry.check.interval.ms, 1 h
 
 	NodeID       meta.NodeID
 	ClusterID    string
@@ -64,6 +66,7 @@ func (c *Config) setDefaults() {
 	orDefault(&c.MaxIdle, 500*time.Millisecond)
 	orDefault(&c.RebalanceInterval, 5*time.Minute)
 	orDefault(&c.UncleanInterval, 5*time.Minute)
+	orDefault(&c.TokenCheckInterval, time.Hour)
 	orDefault(&c.Partitions, 1)
 	orDefault(&c.ReplicationFactor, 1)
 	orDefault(&c.MinISR, 1)

@@ -15,7 +15,7 @@ func (c *Controller) alterConfigs(r *request, q *kmsg.AlterConfigsRequest) {
 			in[i].Changes = append(in[i].Changes, meta.ConfigChange{Name: e.Name, Value: e.Value})
 		}
 	}
-	recs, results := c.planner(r.w).AlterConfigs(in)
+	recs, results := c.clientPlanner(r).AlterConfigs(in)
 	if q.ValidateOnly {
 		recs = nil
 	}
@@ -50,7 +50,7 @@ func (c *Controller) incrementalAlterConfigs(r *request, q *kmsg.IncrementalAlte
 				meta.ConfigChange{Name: e.Name, Op: meta.ConfigOp(e.Op), Value: e.Value})
 		}
 	}
-	recs, results := c.planner(r.w).AlterConfigs(in)
+	recs, results := c.clientPlanner(r).AlterConfigs(in)
 	if q.ValidateOnly {
 		recs = nil
 	}

@@ -44,7 +44,7 @@ func New(cfg Config, publish Publish) *Controller {
 	c := &Controller{cfg: cfg, committed: meta.Empty(), lost: map[meta.NodeID]connectionLoss{}}
 	c.tokens = quota.NewTokens(quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients)
 	c.rules = meta.Rules{
-		ClusterID: cfg.ClusterID, Self: cfg.NodeID,
+		ClusterID: cfg.ClusterID, Self: cfg.NodeID, Tokens: cfg.Tokens,
 		Partitions: cfg.Partitions, ReplicationFactor: cfg.ReplicationFactor,
 		MinISR: cfg.MinISR, Unclean: cfg.Unclean, KeepTopics: cfg.KeepTopics,
 		Validate: cfg.Validate, ListKeys: cfg.ListKeys,

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,6 +37,10 @@ func NotController(resp kmsg.Response) bool {
 		return len(r.Resources) > 0 && r.Resources[0].ErrorCode == code
 	case *kmsg.AlterClientQuotasResponse:
 		return len(r.Entries) > 0 && r.Entries[0].ErrorCode == code
+	case *kmsg.CreateACLsResponse:
+		return len(r.Results) > 0 && r.Results[0].ErrorCode == code
+	case *kmsg.DeleteACLsResponse:
+		return len(r.Results) > 0 && r.Results[0].ErrorCode == code
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
 		return len(r.Results) > 0 && r.Results[0].ErrorCode == code
 	}
@@ -63,6 +68,12 @@ func errorCode(resp kmsg.Response) *int16 {
 	case *kmsg.AlterPartitionAssignmentsResponse:
 		return &r.ErrorCode
 	case *kmsg.ListPartitionReassignmentsResponse:
+		return &r.ErrorCode
+	case *kmsg.CreateDelegationTokenResponse:
+		return &r.ErrorCode
+	case *kmsg.RenewDelegationTokenResponse:
+		return &r.ErrorCode
+	case *kmsg.ExpireDelegationTokenResponse:
 		return &r.ErrorCode
 	case *kmsg.UpdateFeaturesResponse:
 		return &r.ErrorCode
@@ -96,6 +107,10 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 		return failedQuotas(q, f)
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		return failedScram(q, f)
+	case *kmsg.CreateACLsRequest:
+		return createACLsResponse(q, slices.Repeat([]meta.Failure{f}, len(q.Creations)))
+	case *kmsg.DeleteACLsRequest:
+		return deleteACLsResponse(q, slices.Repeat([]meta.ACLDeletion{{Failure: f}}, len(q.Filters)))
 	case *kmsg.UpdateFeaturesRequest:
 		return updateFeaturesResponse(q, f)
 	case *kmsg.ElectLeadersRequest:

@@ -7,20 +7,25 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/quorum"
 )
 
 // request is one request being handled on the quorum's goroutine.
 type request struct {
-	w     quorum.Writer
-	req   kmsg.Request
-	from  Origin
-	reply func(kmsg.Response)
+	w      quorum.Writer
+	req    kmsg.Request
+	from   Origin
+	client authorizer.Session
+	reply  func(kmsg.Response)
 	// unresolved are the hosts of an AlterClientQuotas that don't resolve.
 	unresolved map[string]bool
 }
 
 func (c *Controller) handle(r *request) {
+	if !c.authorize(r) {
+		return
+	}
 	if c.lead == nil || !r.w.Leading() {
 		r.reply(c.notController(r.req))
 		return
@@ -71,7 +76,7 @@ func (c *Controller) handle(r *request) {
 	case *kmsg.UnregisterControllerRequest:
 		c.unregisterController(r, q)
 	default:
-		r.reply(Refuse(r.req, kerr.UnsupportedVersion, "Unsupported ApiKey"))
+		c.handleSecurity(r)
 	}
 }
 

@@ -21,6 +21,7 @@ type leadership struct {
 	sessions map[meta.NodeID]*session
 	lastTick time.Time
 
+	nextTokenCheck   time.Time // when expired delegation tokens are removed next
 	nextRebalance    time.Time // when preferred leaders are elected next
 	nextOfflineCheck time.Time // when partitions without a leader are retried next; zero: at once
 }

@@ -58,6 +58,9 @@ func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Ti
 	if at := c.runElections(now, w); at.Before(next) {
 		next = at
 	}
+	if at := c.removeExpiredTokens(now, w); at.Before(next) {
+		next = at
+	}
 	if c.cfg.MaxIdle < 0 {
 		return next
 	}

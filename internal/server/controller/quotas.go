@@ -105,7 +105,7 @@ func unresolved(names []string) map[string]bool {
 // many ms the client is to be quiet. Requests of versions that can't be told so are only slowed down
 // (KIP-599).
 func (c *Controller) limited(r *request, strict bool) (p *meta.Planner, wait func() int32) {
-	p = c.planner(r.w)
+	p = c.clientPlanner(r)
 	limit, who, ok := c.limits.Find(quota.Mutation, r.from.Principal.Name, r.from.ClientID)
 	if !ok {
 		return p, func() int32 { return 0 }

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 func (c *Controller) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
@@ -18,7 +20,7 @@ func (c *Controller) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	resp.Version, resp.ThrottleMillis = q.Version, wait()
 	for i := range results {
-		resp.Topics = append(resp.Topics, c.createdTopic(&results[i]))
+		resp.Topics = append(resp.Topics, c.createdTopic(r, &results[i]))
 	}
 	resp.Topics = firsts(resp.Topics, func(t *kmsg.CreateTopicsResponseTopic) string { return t.Topic })
 	if q.ValidateOnly {
@@ -57,11 +59,15 @@ func nodes(in []int32) []meta.NodeID {
 	return out
 }
 
-func (c *Controller) createdTopic(res *meta.TopicResult) kmsg.CreateTopicsResponseTopic {
+func (c *Controller) createdTopic(r *request, res *meta.TopicResult) kmsg.CreateTopicsResponseTopic {
 	t := kmsg.NewCreateTopicsResponseTopic()
 	t.Topic, t.ErrorCode, t.ErrorMessage = res.Name, int16(res.Code), text(res.Message)
 	t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 	if !res.OK() {
+		return t
+	}
+	if !r.client.Allows(acl.DescribeConfigs, acl.Topic, res.Name) {
+		t.TopicID, t.ConfigErrorCode = res.ID, int16(kerr.TopicAuthorizationFailed)
 		return t
 	}
 	t.TopicID, t.NumPartitions, t.ReplicationFactor = res.ID, res.Partitions, res.ReplicationFactor

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -15,8 +16,6 @@ const (
 	endpointBrokers     int8  = 1
 	endpointControllers int8  = 2
 	notRequested        int32 = -1 << 31
-	// describe, alter, cluster action, and so on; there is no authorizer yet.
-	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 )
 
 // serveDescribeCluster answers DescribeCluster on a controller's listener (KIP-919): with the controllers,
@@ -61,7 +60,7 @@ func (s *Server) serveDescribeCluster(r *wire.Request) {
 	leader, _ := s.Quorum.Leader()
 	resp.ClusterID, resp.ControllerID = s.ClusterID, int32(leader)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = s.Authorizer.For(r).ClusterOperations()
 	}
 	r.Reply(resp)
 }
@@ -73,4 +72,10 @@ func controllerAt(c *meta.Controller, listener string) *meta.Endpoint {
 		return nil
 	}
 	return &c.Endpoints[i]
+}
+
+func refuseDescribeCluster(_ kmsg.Request, code kerr.Code) kmsg.Response {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	resp.ErrorCode, resp.ErrorMessage = int16(code), new(acl.DenialMessage(code))
+	return resp
 }

@@ -36,6 +36,8 @@ func Unwrap(req kmsg.Request, env *kmsg.EnvelopeResponse) (kmsg.Response, error)
 	switch code := kerr.Code(env.ErrorCode); {
 	case code == kerr.NotController:
 		return nil, code
+	case code == kerr.ClusterAuthorizationFailed: // The broker was denied, not its client.
+		return Refuse(req, kerr.UnknownServerError, "The broker needs CLUSTER_ACTION to forward requests."), nil
 	case code != kerr.None:
 		return Refuse(req, code, "The active controller rejected the forwarded request."), nil
 	case len(env.ResponseData) < 4:
@@ -50,7 +52,14 @@ func (s *Server) serveEnvelope(r *wire.Request) {
 	if !r.Decode(env) {
 		return
 	}
-	in, code := openEnvelope(env)
+	var in forwarded
+	code := kerr.NotController // until the ACLs are loaded, so that the broker retries
+	if sender := s.Authorizer.For(r); sender.Ready() {
+		code = sender.CheckCluster()
+	}
+	if code == kerr.None {
+		in, code = openEnvelope(env)
+	}
 	if code != kerr.None {
 		r.Reply(&kmsg.EnvelopeResponse{ErrorCode: int16(code)})
 		return

@@ -6,6 +6,7 @@ package controllerapi
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/controller"
@@ -51,6 +52,11 @@ var apis = map[kmsg.Key]api{
 	kmsg.UnregisterController:       {0, 0, toController | forwardable},
 	kmsg.AlterClientQuotas:          {0, 1, toController | forwardable},
 	kmsg.AlterUserSCRAMCredentials:  {0, 0, toController | forwardable},
+	kmsg.CreateACLs:                 {1, 3, toController | forwardable},
+	kmsg.DeleteACLs:                 {1, 3, toController | forwardable},
+	kmsg.CreateDelegationToken:      {1, 3, toController | forwardable},
+	kmsg.RenewDelegationToken:       {1, 2, toController | forwardable},
+	kmsg.ExpireDelegationToken:      {1, 2, toController | forwardable},
 
 	kmsg.AlterPartition:         {2, 3, toController},
 	kmsg.BrokerRegistration:     {0, 4, toController},
@@ -58,6 +64,20 @@ var apis = map[kmsg.Key]api{
 	kmsg.AllocateProducerIDs:    {0, 0, toController},
 	kmsg.ControllerRegistration: {0, 0, toController},
 	kmsg.AssignReplicasToDirs:   {0, 0, toController},
+}
+
+// quorumNeeds lists the operation on the cluster that each request to the quorum needs. One that is missing
+// here is denied to every client. The controller has a table of its own.
+var quorumNeeds = map[kmsg.Key]acl.Operation{
+	kmsg.Fetch:            acl.ClusterAction,
+	kmsg.Vote:             acl.ClusterAction,
+	kmsg.BeginQuorumEpoch: acl.ClusterAction,
+	kmsg.EndQuorumEpoch:   acl.ClusterAction,
+	kmsg.FetchSnapshot:    acl.ClusterAction,
+	kmsg.UpdateRaftVoter:  acl.ClusterAction,
+	kmsg.DescribeQuorum:   acl.Describe,
+	kmsg.AddRaftVoter:     acl.Alter,
+	kmsg.RemoveRaftVoter:  acl.Alter,
 }
 
 func hasRoute(req kmsg.Request, r route) bool { return apis[kmsg.Key(req.Key())].route&r != 0 }
@@ -68,6 +88,7 @@ func Forwardable(req kmsg.Request) bool { return hasRoute(req, forwardable) }
 // Server serves the controller APIs of one node.
 type Server struct {
 	ClusterID  string
+	Authorizer *authorizer.Authorizer // nil: everything is allowed
 	Quorum     *quorum.Quorum
 	Controller *controller.Controller
 }
@@ -75,12 +96,16 @@ type Server struct {
 // Table returns a controller listener's APIs, and the extra ones that it shares with brokers.
 func (s *Server) Table(extra ...wire.API) *wire.Table {
 	rows := []wire.API{
-		{Key: int16(kmsg.ApiVersions), Max: 5, Serve: s.serveAPIVersions},
-		{Key: int16(kmsg.DescribeCluster), Max: 2, Serve: s.serveDescribeCluster},
-		{Key: int16(kmsg.Envelope), Serve: s.serveEnvelope},
+		{Key: int16(kmsg.ApiVersions), Max: 5, Access: wire.Public, Serve: s.serveAPIVersions},
+		{
+			Key: int16(kmsg.DescribeCluster), Max: 2, Serve: s.serveDescribeCluster,
+			Access: s.Authorizer.Cluster(acl.Alter, refuseDescribeCluster),
+		},
+		{Key: int16(kmsg.Envelope), Access: authorizer.Needs{Cluster: acl.ClusterAction}, Serve: s.serveEnvelope},
 	}
 	for key, a := range apis {
-		rows = append(rows, wire.API{Key: int16(key), Min: a.min, Max: a.max, Serve: s.serve})
+		rows = append(rows,
+			wire.API{Key: int16(key), Min: a.min, Max: a.max, Access: authorizer.ByController, Serve: s.serve})
 	}
 	rows = append(rows, wire.SASLAPIs()...)
 	return wire.NewTable(append(rows, extra...)...).Vital()
@@ -94,11 +119,20 @@ func (s *Server) serve(r *wire.Request) {
 
 // Handle routes a decoded request. reply is called once, on any goroutine, and must not block.
 func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kmsg.Response)) {
-	if hasRoute(req, toQuorum) {
-		s.Quorum.Handle(quorum.RaftRequest{Request: req, Listener: from.Listener, Reply: reply})
+	if !hasRoute(req, toQuorum) {
+		s.Controller.Handle(req, from, reply)
 		return
 	}
-	s.Controller.Handle(req, from, reply)
+	client := s.Authorizer.ForOrigin(from, req, authorizer.Needs{Cluster: quorumNeeds[kmsg.Key(req.Key())]})
+	ready := client.Ready()
+	switch code := client.CheckCluster(); {
+	case code == kerr.None:
+		s.Quorum.Handle(quorum.RaftRequest{Request: req, Listener: from.Listener, Reply: reply})
+	case ready:
+		reply(Refuse(req, code, acl.DenialMessage(code)))
+	default:
+		reply(Refuse(req, kerr.UnknownServerError, "The controller has not loaded the ACLs yet."))
+	}
 }
 
 // Refuse answers the whole of req with one error.

@@ -154,7 +154,7 @@ func (c *Client) attempt(
 	select {
 	case conn := <-l.idle:
 		defer func() { l.idle <- conn }()
-		if controllerapi.Forwardable(req) {
+		if controllerapi.Forwardable(req) && !from.Internal {
 			return callInEnvelope(ctx, conn, req, from)
 		}
 		return conn.Call(ctx, req)

@@ -1,0 +1,184 @@
+package meta
+
+import (
+	"crypto/hmac"
+	"crypto/sha512"
+	"math"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// Any authenticated client can create tokens, so their number and size are bounded.
+const (
+	maxTokens     = 50000
+	maxTokenBytes = 8 << 10 // of the owner's and the renewers' names together
+)
+
+// TokenRules configures delegation tokens (KIP-48). Times are in milliseconds.
+type TokenRules struct {
+	Secret      []byte // delegation.token.secret.key; empty turns tokens off
+	MaxLifetime int64  // delegation.token.max.lifetime.ms
+	RenewPeriod int64  // delegation.token.expiry.time.ms
+}
+
+// HMAC returns a token's password. It is derived from the id, so no record holds it.
+func (r *TokenRules) HMAC(tokenID string) []byte {
+	mac := hmac.New(sha512.New, r.Secret)
+	mac.Write([]byte(tokenID))
+	return mac.Sum(nil)
+}
+
+// CheckClient returns why a client cannot use the token APIs, if it cannot. It must have authenticated, and
+// not with a token, or a token could outlive its maximum lifetime by creating its successor.
+func (r *TokenRules) CheckClient(who principal.Principal) kerr.Code {
+	switch {
+	case who.TokenAuthenticated || who.Is(principal.Anonymous()):
+		return kerr.DelegationTokenRequestNotAllowed
+	case len(r.Secret) == 0:
+		return kerr.DelegationTokenAuthDisabled
+	}
+	return kerr.None
+}
+
+func (p *Planner) checkTokenClient(who principal.Principal) kerr.Code {
+	code := p.Rules.Tokens.CheckClient(who)
+	if code == kerr.None && !p.Rules.ZooKeeper && p.Image.MetadataVersion() < mvTokens {
+		return kerr.UnsupportedVersion
+	}
+	return code
+}
+
+// NewToken is a request for a delegation token.
+type NewToken struct {
+	Owner, Requester principal.Principal
+	Renewers         []principal.Principal
+	MaxLifetime      int64 // not positive: the configured one
+}
+
+// CreateToken plans a token that is issued at now.
+func (p *Planner) CreateToken(now int64, in NewToken) ([][]byte, *record.DelegationToken, kerr.Code) {
+	if code := p.checkTokenClient(in.Requester); code != kerr.None {
+		return nil, nil, code
+	}
+	if !in.Owner.Is(in.Requester) && !p.authorize(acl.User, in.Owner.String()).OK() {
+		return nil, nil, kerr.DelegationTokenAuthorizationFailed
+	}
+	t := &record.DelegationToken{
+		Owner: in.Owner.String(), Requester: in.Requester.String(), TokenID: NewUUID(p.Rand).String(),
+		IssueTime: now, MaxTime: addSaturating(now, capPeriod(in.MaxLifetime, p.Rules.Tokens.MaxLifetime)),
+	}
+	t.ExpirationTime = min(t.MaxTime, addSaturating(now, p.Rules.Tokens.RenewPeriod))
+	size := len(t.Owner)
+	for _, renewer := range in.Renewers {
+		if renewer.Type != principal.UserType {
+			return nil, nil, kerr.InvalidPrincipalType
+		}
+		t.Renewers = append(t.Renewers, renewer.String())
+		size += len(renewer.String())
+	}
+	if size > maxTokenBytes || p.Image.tokens.Len() >= maxTokens {
+		return nil, nil, kerr.PolicyViolation
+	}
+	o := p.output()
+	o.put(t)
+	return o.recs, t, kerr.None
+}
+
+// TokenChange is a request to move the expiry of the token that has an HMAC to Period after now.
+type TokenChange struct {
+	Requester principal.Principal
+	HMAC      []byte
+	Period    int64
+}
+
+// RenewToken plans a renewal, by at most the configured period.
+func (p *Planner) RenewToken(now int64, in TokenChange) (recs [][]byte, expiry int64, code kerr.Code) {
+	t, code := p.findToken(in)
+	switch {
+	case code != kerr.None:
+		return nil, 0, code
+	case isExpired(t, now):
+		return nil, 0, kerr.DelegationTokenExpired
+	case !mayRenew(t, in.Requester):
+		return nil, 0, kerr.DelegationTokenOwnerMismatch
+	}
+	recs, expiry = p.setExpiry(*t, addSaturating(now, capPeriod(in.Period, p.Rules.Tokens.RenewPeriod)))
+	return recs, expiry, kerr.None
+}
+
+// ExpireToken plans a new expiry or, for a negative period, the token's removal.
+func (p *Planner) ExpireToken(now int64, in TokenChange) (recs [][]byte, expiry int64, code kerr.Code) {
+	t, code := p.findToken(in)
+	switch {
+	case code != kerr.None:
+		return nil, 0, code
+	case !mayRenew(t, in.Requester):
+		return nil, 0, kerr.DelegationTokenOwnerMismatch
+	case in.Period < 0:
+		o := p.output()
+		o.put(&record.RemoveDelegationToken{TokenID: t.TokenID})
+		return o.recs, now, kerr.None
+	case isExpired(t, now):
+		return nil, 0, kerr.DelegationTokenExpired
+	}
+	recs, expiry = p.setExpiry(*t, addSaturating(now, in.Period))
+	return recs, expiry, kerr.None
+}
+
+// ExpiredTokens plans the removal of the tokens that have expired by now.
+func (p *Planner) ExpiredTokens(now int64) [][]byte {
+	o := p.output()
+	for t := range p.Image.Tokens() {
+		if isExpired(t, now) {
+			o.put(&record.RemoveDelegationToken{TokenID: t.TokenID})
+		}
+	}
+	return o.recs
+}
+
+func (p *Planner) findToken(in TokenChange) (*record.DelegationToken, kerr.Code) {
+	if code := p.checkTokenClient(in.Requester); code != kerr.None {
+		return nil, code
+	}
+	for t := range p.Image.Tokens() {
+		if hmac.Equal(p.Rules.Tokens.HMAC(t.TokenID), in.HMAC) {
+			return t, kerr.None
+		}
+	}
+	return nil, kerr.DelegationTokenNotFound
+}
+
+func (p *Planner) setExpiry(t record.DelegationToken, wanted int64) (recs [][]byte, expiry int64) {
+	t.ExpirationTime = min(wanted, t.MaxTime)
+	o := p.output()
+	o.put(&t)
+	return o.recs, t.ExpirationTime
+}
+
+func isExpired(t *record.DelegationToken, now int64) bool {
+	return min(t.ExpirationTime, t.MaxTime) < now
+}
+
+func mayRenew(t *record.DelegationToken, who principal.Principal) bool {
+	return t.Owner == who.String() || slices.Contains(t.Renewers, who.String())
+}
+
+// TokenInvolves reports whether a principal is a token's owner, its requester or one of its renewers.
+func TokenInvolves(t *record.DelegationToken, who principal.Principal) bool {
+	return mayRenew(t, who) || t.Requester == who.String()
+}
+
+// capPeriod returns the period that a client asked for, within the limit. One that is not positive asks for
+// the limit.
+func capPeriod(asked, limit int64) int64 {
+	if asked <= 0 {
+		return limit
+	}
+	return min(asked, limit)
+}
+
+func addSaturating(now, period int64) int64 { return now + min(period, math.MaxInt64-now) }
