@@ -59,11 +59,11 @@ var kaldaKeys = []Key{
 // authorizerKeys are keys that Apache's authorizer owns and its broker does not know, by name.
 var authorizerKeys = []Key{
 	{
-		Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false", Status: Later,
-		Doc: "Allow everybody what no ACL speaks of.",
+		Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false",
+		Doc: "Open a resource to everybody if no ACL applies to it.",
 	},
 	{
-		Name: "super.users", Type: Str, Default: "", Status: Later,
+		Name: "super.users", Type: Str, Default: "",
 		Doc: "Principals that may do everything, separated by semicolons.",
 	},
 }

@@ -34,7 +34,7 @@ var networkKeys = []Key{
 		Doc: "Hand leadership to other brokers before stopping.",
 	},
 	{
-		Name: "early.start.listeners", Type: List, Default: Null, Valid: "list", Status: Later,
+		Name: "early.start.listeners", Type: List, Default: Null, Valid: "list",
 		Doc: "Listeners that open before the authorizer has loaded its ACLs; by default those of " +
 			"controllers.",
 	},

@@ -3,27 +3,24 @@ package config
 // securityKeys are the keys about authentication and authorization, by name.
 var securityKeys = []Key{
 	{
-		Name: "authorizer.class.name", Type: Str, Valid: "word", Default: "", Status: Later,
+		Name: "authorizer.class.name", Type: Str, Valid: "word", Default: "",
 		Doc: "The authorizer: empty is off; org.apache.kafka.metadata.authorizer.StandardAuthorizer keeps " +
-			"ACLs in the metadata log.",
+			"ACLs in the metadata log, and kafka.security.authorizer.AclAuthorizer in ZooKeeper.",
 	},
 	{
 		Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000", Valid: "1..",
-		Status: Later,
-		Doc:    "How often expired delegation tokens are removed.",
+		Doc: "How often expired delegation tokens are removed.",
 	},
 	{
 		Name: "delegation.token.expiry.time.ms", Type: Long, Default: "86400000", Valid: "1..",
-		Status: Later,
-		Doc:    "A delegation token is valid this long unless renewed.",
+		Doc: "A delegation token is valid this long unless renewed.",
 	},
 	{
 		Name: "delegation.token.max.lifetime.ms", Type: Long, Default: "604800000", Valid: "1..",
-		Status: Later,
-		Doc:    "A delegation token can't be renewed past this age.",
+		Doc: "A delegation token can't be renewed past this age.",
 	},
 	{
-		Name: "delegation.token.secret.key", Type: Password, Default: Null, Status: Later,
+		Name: "delegation.token.secret.key", Type: Password, Default: Null,
 		Doc: "Secret that signs delegation tokens, the same on every node; none turns tokens off.",
 	},
 	{

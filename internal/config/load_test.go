@@ -28,7 +28,6 @@ var stricter = map[string]bool{
 var looser = map[string]bool{
 	"group.consumer.assignors=foo": true,
 	"principal.builder.class=foo":  true,
-	"early.start.listeners=FOO":    true,
 	"cordoned.log.dirs=/nope":      true,
 }
 

@@ -15,20 +15,12 @@ import (
 // people look for them. It stops at the first part that fails, because the next ones build on it.
 func (l *loader) derive() {
 	for _, step := range append(l.metadataSteps(),
-		l.protocols, l.listeners, l.access, l.interBroker, l.dirs, l.http, l.retention,
-		l.limits, l.bounds, l.controlPlane, l.authentication,
+		l.protocols, l.listeners, l.interBroker, l.dirs, l.http, l.retention,
+		l.limits, l.bounds, l.controlPlane, l.authentication, l.authorization,
 	) {
 		if step(); len(l.errs) > 0 {
 			return
 		}
-	}
-}
-
-// access refuses a file that asks for protection that this release cannot give.
-func (l *loader) access() {
-	if l.String("authorizer.class.name") != "" {
-		l.fail("authorizer.class.name", "this release checks no ACLs: every client could do everything. "+
-			"To start all the same, remove the key")
 	}
 }
 

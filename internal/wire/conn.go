@@ -56,6 +56,8 @@ type Conn struct {
 
 	pipeline pipeline
 
+	Grants any // the authorizer's cache
+
 	onClose func() // of a handler that keeps something for this client
 
 	offered    any      // to the waiting request's resume, while it runs

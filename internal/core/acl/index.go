@@ -19,7 +19,7 @@ type Index struct {
 // patterns maps a resource name or prefix to its rules, which are never empty.
 type patterns = btree.Map[string, *rules]
 
-// rules maps a principal's name to its rules for one pattern. Clones share it, so it is replaced, not changed.
+// rules maps a principal's name to its rules for one pattern. Clones share it, so it is never changed.
 type rules = btree.Map[string, []rule]
 
 // rule is an Entry that is parsed for matching.

@@ -3,6 +3,7 @@ package meta
 import (
 	"slices"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -32,6 +33,8 @@ func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results 
 		switch {
 		case count[in[i].Name] > 1:
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
+		case !p.authorize(acl.Topic, r.Name).OK():
+			r.Code = kerr.TopicAuthorizationFailed
 		case total > maxPartitions:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 		default:

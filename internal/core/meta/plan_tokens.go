@@ -32,11 +32,16 @@ func (r *TokenRules) HMAC(tokenID string) []byte {
 	return mac.Sum(nil)
 }
 
-// CheckClient returns why a client cannot use the token APIs, if it cannot. It must have authenticated, and
-// not with a token, or a token could outlive its maximum lifetime by creating its successor.
+// MayUseTokenAPIs reports whether a client has authenticated, and not with a token. Otherwise a token could
+// outlive its maximum lifetime by creating its successor.
+func MayUseTokenAPIs(who principal.Principal) bool {
+	return !who.TokenAuthenticated && !who.Is(principal.Anonymous())
+}
+
+// CheckClient returns why a client cannot use the token APIs, if it cannot.
 func (r *TokenRules) CheckClient(who principal.Principal) kerr.Code {
 	switch {
-	case who.TokenAuthenticated || who.Is(principal.Anonymous()):
+	case !MayUseTokenAPIs(who):
 		return kerr.DelegationTokenRequestNotAllowed
 	case len(r.Secret) == 0:
 		return kerr.DelegationTokenAuthDisabled
@@ -165,11 +170,6 @@ func isExpired(t *record.DelegationToken, now int64) bool {
 
 func mayRenew(t *record.DelegationToken, who principal.Principal) bool {
 	return t.Owner == who.String() || slices.Contains(t.Renewers, who.String())
-}
-
-// TokenInvolves reports whether a principal is a token's owner, its requester or one of its renewers.
-func TokenInvolves(t *record.DelegationToken, who principal.Principal) bool {
-	return mayRenew(t, who) || t.Requester == who.String()
 }
 
 // capPeriod returns the period that a client asked for, within the limit. One that is not positive asks for

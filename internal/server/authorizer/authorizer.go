@@ -23,9 +23,10 @@ type Authorizer struct {
 	// Denials counts the denials, including those that the log's rate limit dropped.
 	Denials obs.Counter
 
-	policy acl.Policy
-	index  atomic.Pointer[acl.Index]
-	log    *slog.Logger
+	policy     acl.Policy
+	index      atomic.Pointer[acl.Index]
+	generation atomic.Uint64 // counts the changes of index
+	log        *slog.Logger
 }
 
 // New returns an authorizer that admits only super users until the first Update.
@@ -35,8 +36,8 @@ func New(policy acl.Policy, log *slog.Logger) *Authorizer {
 
 // Update replaces the ACLs. The first call must have all that the cluster has committed.
 func (a *Authorizer) Update(index *acl.Index) {
-	if a != nil {
-		a.index.Store(index)
+	if a != nil && a.index.Swap(index) != index {
+		a.generation.Add(1)
 	}
 }
 

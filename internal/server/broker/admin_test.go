@@ -432,3 +432,9 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 		t.Error(s)
 	}
 }
+
+// The authorized operations of a broker without an authorizer.
+const (
+	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
+	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
+)

@@ -11,8 +11,10 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/logdirs"
 )
 
@@ -62,7 +64,7 @@ func settle(changes []change, kind kmsg.ConfigResourceType, name string, code in
 
 // judge settles the changes that need no controller: malformed ones, those of another broker, and levels of
 // loggers.
-func (b *Broker) judge(changes []change, validateOnly bool) {
+func (b *Broker) judge(client authorizer.Session, changes []change, validateOnly bool) {
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
@@ -80,6 +82,13 @@ func (b *Broker) judge(changes []change, validateOnly bool) {
 		if code, text := c.malformed(); code != kerr.None {
 			c.refuse(code, text)
 			continue
+		}
+		// The controller authorizes what it is sent, but these two are examined or applied here.
+		if c.kind == kmsg.ConfigResourceTypeBroker || c.kind == kmsg.ConfigResourceTypeBrokerLogger {
+			if code := client.CheckCluster(); code != kerr.None {
+				c.refuse(code, acl.DenialMessage(code))
+				continue
+			}
 		}
 		switch c.kind {
 		case kmsg.ConfigResourceTypeBrokerLogger:

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -142,13 +143,17 @@ func (q *produce) decodePart(c *cursor) {
 func (q *produce) appendAll(r *wire.Request) {
 	h := q.b.host.Table()
 	now := r.Received.UnixMilli()
-	whole := q.check()
+	whole, txnDenial := q.check(), q.authorizeTransaction(r)
 	for i := range q.topics {
 		t := &q.topics[i]
 		host := q.host(h, t)
+		denied := txnDenial
+		if denied == kerr.None && q.b.cfg.Authorizer != nil {
+			denied = q.b.authorizeRecords(r, host, borrow(t.name), t.id)
+		}
 		for j := t.first; j < t.first+t.n; j++ {
 			p := &q.parts[j]
-			code := whole
+			code := cmp.Or(denied, whole)
 			if code == kerr.None {
 				code = q.find(p, t, host, r.ClientID)
 			}

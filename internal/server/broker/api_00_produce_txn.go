@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/partition"
@@ -99,4 +100,18 @@ func (q *produce) appendVerified(codes []kerr.Code) {
 			q.count(p)
 		}
 	}
+}
+
+// authorizeTransaction fails the whole request if it has a transactional batch and the client may not use its
+// transactional id.
+func (q *produce) authorizeTransaction(r *wire.Request) kerr.Code {
+	if q.txn == nil || q.b.cfg.Authorizer == nil {
+		return kerr.None
+	}
+	for i := range q.parts {
+		if v, _, err := batch.Next(q.parts[i].records); err == nil && v.Transactional() {
+			return q.b.client(r).Check(acl.TransactionalID, borrow(q.txn))
+		}
+	}
+	return kerr.None
 }

@@ -21,6 +21,7 @@ type fetch struct {
 	replica     int32  // a follower's node id, negative for consumers
 	brokerEpoch int64  // a follower's
 	rack        string // a consumer's
+	access      fetchAccess
 	maxWait     int32
 	minBytes    int
 	maxBytes    int
@@ -58,6 +59,7 @@ type fetchPart struct {
 	offset      batch.Offset
 	logStart    batch.Offset // the follower's
 	part        *replica.Part
+	denied      kerr.Code
 
 	p     *Partition
 	role  *partition.Role // under which it was read
@@ -102,6 +104,7 @@ func (b *Broker) serveFetch(r *wire.Request) {
 		q.free()
 		return
 	}
+	q.authorizeReplica(r)
 	if code := q.begin(r.Received); code != kerr.None {
 		q.refuse(r, code)
 		q.free()
@@ -111,6 +114,7 @@ func (b *Broker) serveFetch(r *wire.Request) {
 		q.maxBytes = min(q.maxBytes, most)
 		q.minBytes = min(q.minBytes, q.maxBytes)
 	}
+	q.authorizeTopics(r)
 	b.m.FetchPartitions.Add(int64(len(q.list)))
 	q.until = r.Received.Add(time.Duration(q.maxWait) * time.Millisecond)
 	q.parked.Conn = r.Waker()
@@ -221,8 +225,10 @@ func (q *fetch) read() {
 	left := q.maxBytes
 	for i := range q.list {
 		f := &q.list[i]
-		f.got = noRecords(kerr.None)
-		q.resolve(h, f)
+		f.got = noRecords(f.denied)
+		if f.denied == kerr.None {
+			q.resolve(h, f)
+		}
 		if f.p != nil {
 			q.readPartition(f, left, q.total == 0)
 		}
@@ -280,7 +286,8 @@ func (q *fetch) isolation() partition.Isolation {
 
 // fromRecoveringLeader reports whether an uncleanly elected leader copies from this follower.
 func (q *fetch) fromRecoveringLeader(f *fetchPart) bool {
-	return q.replica == debugReplica && f.role != nil && f.role.Recovering && f.leaderEpoch == f.role.LeaderEpoch
+	return q.replica == debugReplica && q.access == fetchAll &&
+		f.role != nil && f.role.Recovering && f.leaderEpoch == f.role.LeaderEpoch
 }
 
 // bound is the offset up to which the request may read a partition.

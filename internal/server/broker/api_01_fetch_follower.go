@@ -50,7 +50,7 @@ func (r *resumedParts) drain() (parts []*replica.Part) {
 
 // resumed is nil unless the request has a follower's session.
 func (q *fetch) resumed() *resumedParts {
-	if q.session == nil {
+	if q.session == nil || q.access != fetchAll { // Resumed partitions are not authorized one by one.
 		return nil
 	}
 	r, _ := q.session.Attachment.(*resumedParts)

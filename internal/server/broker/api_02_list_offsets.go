@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/wire"
@@ -22,6 +25,7 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrListOffsetsResponse()
 	seen := map[string]map[int32]int{}
 	for i := range req.Topics {
@@ -37,12 +41,13 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 		t := &req.Topics[i]
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = t.Topic
+		denied := client.Check(acl.Topic, t.Topic)
 		for j := range t.Partitions {
 			ask := &t.Partitions[j]
 			p := kmsg.NewListOffsetsResponseTopicPartition()
 			p.Partition, p.Offset, p.Timestamp = ask.Partition, -1, -1
-			code := kerr.InvalidRequest
-			if seen[t.Topic][ask.Partition] == 1 {
+			code := cmp.Or(denied, kerr.InvalidRequest)
+			if denied == kerr.None && seen[t.Topic][ask.Partition] == 1 {
 				code = b.listOffset(req, t.Topic, ask, &p)
 			}
 			p.ErrorCode = int16(code)

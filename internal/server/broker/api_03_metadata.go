@@ -5,8 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -20,11 +22,12 @@ func (b *Broker) serveMetadata(r *wire.Request) {
 		r.Reply(refuseMetadata(req))
 		return
 	}
-	if missing := b.creatable(req); len(missing) > 0 {
-		b.autoCreate(missing, originOf(r), func() { r.Reply(b.metadata(r, req)) })
+	missing, denied := b.creatable(b.client(r), req)
+	if len(missing) > 0 {
+		b.autoCreate(missing, originOf(r), func() { r.Reply(b.metadata(r, req, denied)) })
 		return
 	}
-	r.Reply(b.metadata(r, req))
+	r.Reply(b.metadata(r, req, denied))
 }
 
 // wellNamed tells whether every topic of a request has a name and no id, or from version 12 on one of the
@@ -54,27 +57,33 @@ func refuseMetadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
-// creatable are the topics that a request names, that don't exist and that may be made now.
-func (b *Broker) creatable(req *kmsg.MetadataRequest) []string {
+// creatable returns the missing topics that a request would create: those to create now, and those that the
+// client may describe but not create.
+func (b *Broker) creatable(
+	client authorizer.Session, req *kmsg.MetadataRequest,
+) (names []string, denied map[string]bool) {
 	if !b.cfg.AutoCreateTopics || len(req.Topics) == 0 || req.Version >= 4 && !req.AllowAutoTopicCreation {
-		return nil
+		return nil, nil
 	}
 	img := b.Image()
-	var names []string
-	seen := map[string]bool{}
+	denied = map[string]bool{}
 	for i := range req.Topics {
-		name := req.Topics[i].Topic
-		if name == nil || req.Topics[i].TopicID != noID || img.Topic(*name) != nil || badName(*name) != "" ||
-			seen[*name] {
-			continue
+		switch name := req.Topics[i].Topic; {
+		case name == nil, req.Topics[i].TopicID != noID, img.Topic(*name) != nil, !client.Permits(acl.Topic, *name):
+		case !client.Allows(acl.Create, acl.Cluster, acl.ClusterName) &&
+			!client.Authorize(acl.Create, acl.Topic, *name):
+			denied[*name] = true
+		case badName(*name) == "":
+			names = append(names, *name)
 		}
-		seen[*name] = true
-		names = append(names, *name)
 	}
-	return names
+	return distinct(names), denied
 }
 
-func (b *Broker) metadata(r *wire.Request, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (b *Broker) metadata(
+	r *wire.Request, req *kmsg.MetadataRequest, uncreatable map[string]bool,
+) *kmsg.MetadataResponse {
+	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrMetadataResponse()
 	list := b.nodes(img, r.Conn, false)
@@ -87,14 +96,14 @@ func (b *Broker) metadata(r *wire.Request, req *kmsg.MetadataRequest) *kmsg.Meta
 	resp.ControllerID = b.controllerFor(list, r)
 	resp.AuthorizedOperations = notRequested
 	if req.IncludeClusterAuthorizedOperations && r.Version >= 8 && r.Version <= 10 {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = client.ClusterOperations()
 	}
-	v := &view{img: img, listener: r.Conn.Listener, version: r.Version}
+	v := &view{img: img, listener: r.Conn.Listener, version: r.Version, client: client, uncreatable: uncreatable}
 	resp.Topics = v.topics(req)
 	if req.IncludeTopicAuthorizedOperations {
 		for i := range resp.Topics {
-			if resp.Topics[i].Topic != nil {
-				resp.Topics[i].AuthorizedOperations = topicOperations
+			if t := &resp.Topics[i]; t.Topic != nil && t.ErrorCode != int16(kerr.TopicAuthorizationFailed) {
+				t.AuthorizedOperations = client.Operations(acl.Topic, *t.Topic)
 			}
 		}
 	}
@@ -106,13 +115,18 @@ type view struct {
 	img      *meta.Image
 	listener string
 	version  int16
+
+	client      authorizer.Session
+	uncreatable map[string]bool // missing topics that the client wanted created, and may not create
 }
 
 func (v *view) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 	if req.Topics == nil || v.version == 0 && len(req.Topics) == 0 {
 		list := make([]kmsg.MetadataResponseTopic, 0, v.img.TopicCount())
 		for t := range v.img.Topics() {
-			list = append(list, v.topic(t))
+			if v.client.Permits(acl.Topic, t.Name) {
+				list = append(list, v.topic(t))
+			}
 		}
 		return list
 	}
@@ -145,24 +159,31 @@ func (v *view) topics(req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
 }
 
 func (v *view) topicByID(id meta.UUID) kmsg.MetadataResponseTopic {
-	if t := v.img.TopicByID(id); t != nil {
-		return v.topic(t)
+	w := findFor(v.client, v.img, true, "", id)
+	if w.topic != nil {
+		return v.topic(w.topic)
 	}
 	e := kmsg.NewMetadataResponseTopic()
-	e.ErrorCode, e.TopicID = int16(kerr.UnknownTopicID), id
+	e.ErrorCode, e.TopicID = int16(w.code), id
 	return e
 }
 
 func (v *view) topicByName(name string) kmsg.MetadataResponseTopic {
-	if t := v.img.Topic(name); t != nil {
-		return v.topic(t)
+	w := findFor(v.client, v.img, false, name, noID)
+	if w.topic != nil {
+		return v.topic(w.topic)
 	}
 	e := kmsg.NewMetadataResponseTopic()
 	e.Topic, e.IsInternal = &name, isInternal(name)
-	e.ErrorCode = int16(kerr.UnknownTopicOrPartition)
-	if badName(name) != "" {
-		e.ErrorCode = int16(kerr.InvalidTopicException)
+	switch {
+	case w.code == kerr.TopicAuthorizationFailed:
+		e.IsInternal = false
+	case v.uncreatable[name]:
+		w.code = kerr.TopicAuthorizationFailed
+	case badName(name) != "":
+		w.code = kerr.InvalidTopicException
 	}
+	e.ErrorCode = int16(w.code)
 	return e
 }
 

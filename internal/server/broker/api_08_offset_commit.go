@@ -5,8 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -15,7 +17,7 @@ func (b *Broker) serveOffsetCommit(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	in, resp, at := b.planCommit(req)
+	in, resp, at := b.planCommit(b.client(r), req)
 	if len(in.Offsets) == 0 {
 		r.Reply(resp)
 		return
@@ -28,7 +30,7 @@ func (b *Broker) serveOffsetCommit(r *wire.Request) {
 
 // planCommit is the request without the partitions that don't exist, the reply, and where in it each offset's
 // code goes.
-func (b *Broker) planCommit(req *kmsg.OffsetCommitRequest) (
+func (b *Broker) planCommit(client authorizer.Session, req *kmsg.OffsetCommitRequest) (
 	*group.Commit, *kmsg.OffsetCommitResponse, []*int16,
 ) {
 	img := b.Image()
@@ -46,11 +48,15 @@ func (b *Broker) planCommit(req *kmsg.OffsetCommitRequest) (
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	var at []*int16
+	denied := client.Check(acl.Group, req.Group)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		w := find(img, req.Version >= 10, t.Topic, t.TopicID)
+		w := wanted{code: denied}
+		if denied == kerr.None {
+			w = findFor(client, img, req.Version >= 10, t.Topic, t.TopicID)
+		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]
 			out.Partition = p.Partition

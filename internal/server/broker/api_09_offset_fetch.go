@@ -1,11 +1,15 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -14,10 +18,11 @@ func (b *Broker) serveOffsetFetch(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < 8 {
 		g := oldFetch(req)
-		b.fetchOffsets(req, &g, func(out kmsg.OffsetFetchResponseGroup) {
+		b.fetchOffsets(client, req, &g, func(out kmsg.OffsetFetchResponseGroup) {
 			fillOldFetch(resp, &g, &out, req.Version)
 			r.Reply(resp)
 		})
@@ -26,7 +31,7 @@ func (b *Broker) serveOffsetFetch(r *wire.Request) {
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	part := gather(len(req.Groups), func() { r.Reply(resp) })
 	for i := range req.Groups {
-		b.fetchOffsets(req, &req.Groups[i], func(out kmsg.OffsetFetchResponseGroup) {
+		b.fetchOffsets(client, req, &req.Groups[i], func(out kmsg.OffsetFetchResponseGroup) {
 			resp.Groups[i] = out
 			part()
 		})
@@ -84,9 +89,14 @@ func noOffset(partition int32, code kerr.Code) kmsg.OffsetFetchResponseGroupTopi
 }
 
 // fetchOffsets asks for one group.
-func (b *Broker) fetchOffsets(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup,
+func (b *Broker) fetchOffsets(
+	client authorizer.Session, req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchRequestGroup,
 	reply func(kmsg.OffsetFetchResponseGroup),
 ) {
+	if code := client.Check(acl.Group, g.Group); code != kerr.None {
+		reply(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: int16(code)})
+		return
+	}
 	img := b.Image()
 	in := &group.Fetch{Group: g.Group, MemberEpoch: -1, All: g.Topics == nil, RequireStable: req.RequireStable}
 	if g.MemberID != nil && req.Version >= 9 {
@@ -95,13 +105,11 @@ func (b *Broker) fetchOffsets(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchR
 	var unknown []kmsg.OffsetFetchResponseGroupTopic
 	for _, t := range g.Topics {
 		name := t.Topic
-		if req.Version >= 10 {
-			w := find(img, true, "", t.TopicID)
-			if w.topic == nil {
-				unknown = append(unknown, unknownTopic(&t, w.code))
-				continue
-			}
+		if w := findFor(client, img, req.Version >= 10, name, t.TopicID); w.topic != nil {
 			name = w.topic.Name
+		} else if w.code != kerr.UnknownTopicOrPartition { // An unknown name just has no offsets.
+			unknown = append(unknown, unknownTopic(&t, w.code))
+			continue
 		}
 		for _, p := range t.Partitions {
 			in.Partitions = append(in.Partitions, group.TopicPartition{Topic: name, Partition: p})
@@ -111,7 +119,9 @@ func (b *Broker) fetchOffsets(req *kmsg.OffsetFetchRequest, g *kmsg.OffsetFetchR
 		x := kmsg.NewOffsetFetchResponseGroup()
 		x.Group, x.ErrorCode = g.Group, int16(out.Code)
 		if out.Code == kerr.None {
-			x.Topics = append(fetchedTopics(img, out.Offsets, req.Version >= 10), unknown...)
+			x.Topics = slices.DeleteFunc(fetchedTopics(img, out.Offsets, req.Version >= 10),
+				func(t kmsg.OffsetFetchResponseGroupTopic) bool { return in.All && !client.Permits(acl.Topic, t.Topic) })
+			x.Topics = append(x.Topics, unknown...)
 		}
 		reply(x)
 	})

@@ -7,10 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -44,10 +46,13 @@ func (b *Broker) serveFindCoordinator(r *wire.Request) {
 		keys = []string{req.CoordinatorKey}
 	}
 	answer := func() { r.Reply(b.coordinators(r, req, keys)) }
-	placed := func(key string) bool { _, ok := placeOf(req, key, 1); return ok }
+	placed := func(key string) bool {
+		_, ok := placeOf(req, key, 1)
+		return ok && authorizeCoordinator(b.client(r).Quiet(), req, key) == kerr.None
+	}
 	t := b.coordinatorTopic(req.CoordinatorType)
 	if t != "" && slices.ContainsFunc(keys, placed) {
-		b.withTopic(t, r, answer)
+		b.withTopic(t, answer)
 		return
 	}
 	answer()
@@ -55,12 +60,12 @@ func (b *Broker) serveFindCoordinator(r *wire.Request) {
 
 // withTopic makes a coordinator's topic on demand, then answers. Kafka answers COORDINATOR_NOT_AVAILABLE
 // meanwhile and clients back off; a moment's wait is less.
-func (b *Broker) withTopic(topic string, r *wire.Request, answer func()) {
+func (b *Broker) withTopic(topic string, answer func()) {
 	if b.Image().Topic(topic) != nil {
 		answer()
 		return
 	}
-	b.autoCreate([]string{topic}, originOf(r), answer)
+	b.autoCreate([]string{topic}, Origin{Internal: true}, answer)
 }
 
 // placeOf is the partition, of n, whose leader coordinates for a key; false if there can't be one. Keys of
@@ -98,7 +103,11 @@ func (b *Broker) coordinators(
 	for _, k := range keys {
 		c := kmsg.NewFindCoordinatorResponseCoordinator()
 		c.Key, c.NodeID, c.Port = k, -1, -1
-		code, message := findCoordinator(img, nodes, topic, req, &c)
+		code := authorizeCoordinator(b.client(r), req, k)
+		message := acl.DenialMessage(code)
+		if code == kerr.None {
+			code, message = findCoordinator(img, nodes, topic, req, &c)
+		}
 		if topic != "" && req.Version >= 4 {
 			message = "" // as Kafka's
 		}
@@ -130,4 +139,16 @@ func findCoordinator(
 		}
 	}
 	return kerr.CoordinatorNotAvailable, "The coordinator is not available."
+}
+
+func authorizeCoordinator(client authorizer.Session, req *kmsg.FindCoordinatorRequest, key string) kerr.Code {
+	switch {
+	case req.CoordinatorType == groupCoordinator:
+		return client.Check(acl.Group, key)
+	case req.CoordinatorType == txnCoordinator:
+		return client.Check(acl.TransactionalID, key)
+	case req.CoordinatorType == shareCoordinator && req.Version >= 6:
+		return client.CheckCluster()
+	}
+	return kerr.None // findCoordinator rejects the request as invalid.
 }

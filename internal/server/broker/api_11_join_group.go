@@ -26,6 +26,7 @@ func (b *Broker) serveJoinGroup(r *wire.Request) {
 		RequireMember:    req.Version >= 4,
 		CanSkip:          req.Version >= 9,
 		Image:            b.Image(),
+		MayDescribe:      topicFilter(b.client(r)),
 	}
 	if req.Version < 1 {
 		in.RebalanceTimeout = -1 // as the session's
@@ -33,7 +34,7 @@ func (b *Broker) serveJoinGroup(r *wire.Request) {
 	for _, p := range req.Protocols {
 		in.Protocols = append(in.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
-	coordinate(b, in.Group, in, func(out *group.Joined) {
+	coordinateFor(b, b.client(r), in.Group, in, func(out *group.Joined) {
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.Generation = int16(out.Code), out.Generation
 		resp.ProtocolType, resp.Protocol = out.ProtocolType, out.Protocol

@@ -5,30 +5,28 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
 )
-
-// groupOperations are the bits of all operations that exist on a group: READ, DELETE, DESCRIBE,
-// DESCRIBE_CONFIGS and ALTER_CONFIGS. Without an authorizer everybody may do everything.
-const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 func (b *Broker) serveDescribeGroups(r *wire.Request) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	part := gather(len(req.Groups), func() { r.Reply(resp) })
 	for i, id := range req.Groups {
-		coordinate(b, id, &group.Describe{Group: id}, func(out *group.Described) {
+		coordinateFor(b, client, id, &group.Describe{Group: id}, func(out *group.Described) {
 			g := &resp.Groups[i]
 			fillDescribed(g, out, req.Version)
 			g.Group, g.AuthorizedOperations = id, math.MinInt32
 			if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = client.Operations(acl.Group, id)
 			}
 			part()
 		})

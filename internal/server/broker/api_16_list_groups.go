@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -15,12 +16,17 @@ func (b *Broker) serveListGroups(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
+	all := client.Permits(acl.Cluster, acl.ClusterName)
 	in := &group.List{States: lowered(req.StatesFilter), Types: lowered(req.TypesFilter)}
 	b.cfg.Groups.List(in, func(out *group.Listed) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode = int16(out.Code)
 		if out.Code == kerr.None {
 			for _, g := range out.Groups {
+				if !all && !client.Permits(acl.Group, g.Group) {
+					continue
+				}
 				resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
 					Group:        g.Group,
 					ProtocolType: g.ProtocolType,

@@ -37,7 +37,7 @@ func (b *Broker) showConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTop
 	dyn := b.dynamic(b.Image())
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.ErrorCode != 0 {
+		if t.ErrorCode != 0 || t.ConfigErrorCode != 0 {
 			continue
 		}
 		t.Configs = CreatedTopicConfigs(b.cfg.Node.DescribeTopic(own[t.Topic], dyn))

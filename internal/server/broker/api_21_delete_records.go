@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/logdirs"
@@ -37,6 +38,7 @@ func (b *Broker) serveDeleteRecords(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	d := &deletion{b: b, resp: kmsg.NewPtrDeleteRecordsResponse()}
 	n := 0
 	for i := range req.Topics {
@@ -47,9 +49,14 @@ func (b *Broker) serveDeleteRecords(r *wire.Request) {
 		t := &req.Topics[i]
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic = t.Topic
+		denied := client.Check(acl.Topic, t.Topic)
 		for j, ask := range t.Partitions {
 			p := kmsg.NewDeleteRecordsResponseTopicPartition()
 			p.Partition, p.LowWatermark = ask.Partition, -1
+			if p.ErrorCode = int16(denied); denied != kerr.None {
+				out.Partitions = append(out.Partitions, p)
+				continue
+			}
 			part, start, code := b.deleteRecords(t.Topic, ask.Partition, batch.Offset(ask.Offset))
 			if p.ErrorCode = int16(code); code == kerr.None {
 				d.parts = append(d.parts, deletedPart{p: part, start: start, at: [2]int{i, j}})

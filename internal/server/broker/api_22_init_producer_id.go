@@ -6,8 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -21,7 +23,9 @@ func (b *Broker) serveInitProducerID(r *wire.Request) {
 		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = id, epoch, int16(code)
 		r.Reply(resp)
 	}
-	switch {
+	switch denied := authorizeProducerID(b.client(r), req.TransactionalID); {
+	case denied != kerr.None:
+		reply(-1, -1, denied)
 	case req.TransactionalID != nil && *req.TransactionalID == "":
 		reply(-1, -1, kerr.InvalidRequest)
 	case (req.ProducerID == -1) != (req.ProducerEpoch == -1):
@@ -44,6 +48,18 @@ func (b *Broker) serveInitProducerID(r *wire.Request) {
 			reply(id, 0, kerr.None)
 		})
 	}
+}
+
+// authorizeProducerID checks the transactional id if there is one. An idempotent producer needs
+// IDEMPOTENT_WRITE, or the permission to write to some topic (KIP-679).
+func authorizeProducerID(client authorizer.Session, transactionalID *string) kerr.Code {
+	switch {
+	case transactionalID != nil:
+		return client.Check(acl.TransactionalID, *transactionalID)
+	case client.Permits(acl.Cluster, acl.ClusterName), client.PermitsAny(acl.Topic):
+		return kerr.None
+	}
+	return client.CheckCluster()
 }
 
 // initTransactional asks the coordinator of the transactional id.

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -15,16 +16,24 @@ func (b *Broker) serveOffsetForLeaderEpoch(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
+	isBroker := client.Permits(acl.Cluster, acl.ClusterName)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = t.Topic
+		denied := kerr.None
+		if !isBroker {
+			denied = client.Check(acl.Topic, t.Topic)
+		}
 		for j := range t.Partitions {
 			ask := &t.Partitions[j]
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			p.Partition, p.LeaderEpoch, p.EndOffset = ask.Partition, -1, -1
-			p.ErrorCode = int16(b.epochEnd(t.Topic, ask, &p))
+			if p.ErrorCode = int16(denied); denied == kerr.None {
+				p.ErrorCode = int16(b.epochEnd(t.Topic, ask, &p))
+			}
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -1,11 +1,15 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -17,8 +21,13 @@ func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.Version >= batchedAdds {
+		if resp.ErrorCode = int16(client.CheckCluster()); resp.ErrorCode != 0 {
+			r.Reply(resp)
+			return
+		}
 		b.addBatch(req, resp, func() { r.Reply(resp) })
 		return
 	}
@@ -26,7 +35,7 @@ func (b *Broker) serveAddPartitionsToTxn(r *wire.Request) {
 	for _, t := range req.Topics {
 		in.Topics = append(in.Topics, record.TxnTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	b.addPartitions(in, func(codes func(string, int32) kerr.Code) {
+	b.addClientPartitions(client, in, func(codes func(string, int32) kerr.Code) {
 		for _, t := range req.Topics {
 			x := kmsg.NewAddPartitionsToTxnResponseTopic()
 			x.Topic = t.Topic
@@ -97,5 +106,29 @@ func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, 
 			}
 			return out.Code
 		})
+	})
+}
+
+// addClientPartitions is addPartitions for a producer, which must be allowed to write to every topic.
+func (b *Broker) addClientPartitions(
+	client authorizer.Session, in *txn.Add, reply func(codes func(topic string, partition int32) kerr.Code),
+) {
+	if code := client.Check(acl.TransactionalID, in.ID); code != kerr.None {
+		reply(func(string, int32) kerr.Code { return code })
+		return
+	}
+	denied := map[string]kerr.Code{}
+	for _, t := range in.Topics {
+		if isInternal(t.Topic) || client.Check(acl.Topic, t.Topic) != kerr.None {
+			denied[t.Topic] = kerr.TopicAuthorizationFailed
+		}
+	}
+	if len(denied) == 0 {
+		b.addPartitions(in, reply)
+		return
+	}
+	img := b.Image()
+	reply(func(topic string, partition int32) kerr.Code {
+		return cmp.Or(denied[topic], find(img, false, topic, noID).has(partition), kerr.OperationNotAttempted)
 	})
 }

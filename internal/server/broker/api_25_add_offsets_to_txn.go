@@ -16,7 +16,11 @@ func (b *Broker) serveAddOffsetsToTxn(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	b.withTopic(offsetsTopic, r, func() { b.addOffsets(r, req) })
+	if code := checkTxnAndGroup(b.client(r), req.TransactionalID, req.Group); code != kerr.None {
+		r.Reply(&kmsg.AddOffsetsToTxnResponse{ErrorCode: int16(code)})
+		return
+	}
+	b.withTopic(offsetsTopic, func() { b.addOffsets(r, req) })
 }
 
 func (b *Broker) addOffsets(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -27,6 +28,10 @@ func (b *Broker) serveEndTxn(r *wire.Request) {
 	}
 	if r.Version >= endBumps {
 		in.Client = 2
+	}
+	if code := b.client(r).Check(acl.TransactionalID, in.ID); code != kerr.None {
+		reply(in.Reject(code).(*txn.Ended))
+		return
 	}
 	if in.ID == "" {
 		reply(in.Reject(kerr.InvalidRequest).(*txn.Ended))

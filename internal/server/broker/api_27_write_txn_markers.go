@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/txnclient"
 	"github.com/kalda/kalda/internal/wire"
@@ -14,6 +15,11 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
+	denied := kerr.None
+	if !client.Allows(acl.Alter, acl.Cluster, acl.ClusterName) { // an administrator's permission (KIP-1037)
+		denied = client.CheckCluster()
+	}
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	resp.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(req.Markers))
 	n := 1
@@ -24,13 +30,14 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 	}
 	part := gather(n, func() { r.Reply(resp) })
 	for i := range req.Markers {
-		b.writeMarkers(&req.Markers[i], &resp.Markers[i], part)
+		b.writeMarkers(&req.Markers[i], &resp.Markers[i], denied, part)
 	}
 	part()
 }
 
 func (b *Broker) writeMarkers(
-	in *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker, part func(),
+	in *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker, denied kerr.Code,
+	part func(),
 ) {
 	m := &txnclient.Marker{
 		ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Commit: in.Committed,
@@ -45,6 +52,10 @@ func (b *Broker) writeMarkers(
 		for j, p := range t.Partitions {
 			x := &out.Topics[i].Partitions[j]
 			x.Partition = p
+			if x.ErrorCode = int16(denied); denied != kerr.None {
+				part()
+				continue
+			}
 			b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
 				x.ErrorCode = int16(code)
 				part()

@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -17,7 +18,7 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
-	in, resp, at := b.planTxnCommit(req)
+	in, resp, at := b.planTxnCommit(b.client(r), req)
 	answer := func(out *group.Codes) {
 		tellCodes(at, out)
 		r.Reply(resp)
@@ -78,7 +79,7 @@ func coordinatorCode(code kerr.Code) kerr.Code {
 
 // planTxnCommit is the request without the partitions that don't exist, the reply, and where in it each
 // offset's code goes.
-func (b *Broker) planTxnCommit(req *kmsg.TxnOffsetCommitRequest) (
+func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCommitRequest) (
 	*group.TxnCommit, *kmsg.TxnOffsetCommitResponse, []*int16,
 ) {
 	img := b.Image()
@@ -88,11 +89,15 @@ func (b *Broker) planTxnCommit(req *kmsg.TxnOffsetCommitRequest) (
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	var at []*int16
+	denied := checkTxnAndGroup(client, req.TransactionalID, req.Group)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		w := find(img, req.Version >= 6, t.Topic, t.TopicID)
+		w := wanted{code: denied}
+		if denied == kerr.None {
+			w = findFor(client, img, req.Version >= 6, t.Topic, t.TopicID)
+		}
 		for j := range t.Partitions {
 			p, out := &t.Partitions[j], &out.Partitions[j]
 			out.Partition = p.Partition

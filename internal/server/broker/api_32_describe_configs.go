@@ -8,36 +8,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
 // serveDescribeConfigs tells effective values and where they come from.
-func (b *Broker) serveDescribeConfigs(r *wire.Request) {
-	ConfigDescriber{NodeID: b.cfg.NodeID, Node: b.cfg.Node, Logs: b.cfg.Logs}.Serve(b.Image(), r)
-}
-
-// ConfigDescriber describes configurations as one node sees them. Controller listeners use it too.
-type ConfigDescriber struct {
-	NodeID meta.NodeID
-	Node   *config.Server
-	Logs   *obs.Logs
-}
-
-// Serve answers a DescribeConfigs request from img.
-func (d ConfigDescriber) Serve(img *meta.Image, r *wire.Request) {
+func (d *Describer) serveDescribeConfigs(r *wire.Request) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	if !r.Decode(req) {
 		return
 	}
+	img, client := d.Image(), d.Authorizer.For(r)
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = q.ResourceType, q.ResourceName
-		entries, code, text := d.describe(img, q)
+		entries, code, text := d.describe(client, img, q)
 		out.ErrorCode = int16(code)
 		out.ErrorMessage = &text // empty, not null, when there is nothing to say: as Apache
 		if code == kerr.None {
@@ -49,10 +39,14 @@ func (d ConfigDescriber) Serve(img *meta.Image, r *wire.Request) {
 }
 
 // describe lists the values of one resource, or says why not.
-func (d ConfigDescriber) describe(
-	img *meta.Image, q *kmsg.DescribeConfigsRequestResource,
+func (d *Describer) describe(
+	client authorizer.Session, img *meta.Image, q *kmsg.DescribeConfigsRequestResource,
 ) ([]config.Entry, kerr.Code, string) {
 	node, name := d.Node, q.ResourceName
+	resource := meta.ConfigResource{Kind: meta.ConfigKind(q.ResourceType), Name: name}
+	if code := client.Check(resource.ACLResource()); code != kerr.None {
+		return nil, code, acl.DenialMessage(code)
+	}
 	if node == nil {
 		return nil, kerr.UnknownServerError, "this broker was made without a configuration"
 	}
@@ -112,7 +106,7 @@ func checkNodeID(self meta.NodeID, name, or string) string {
 // loggerKey is the row of every logger's level.
 var loggerKey = config.Key{Type: config.Str, Doc: "Least level of what this part of the broker logs."}
 
-func (d ConfigDescriber) describeLoggers() []config.Entry {
+func (d *Describer) describeLoggers() []config.Entry {
 	if d.Logs == nil {
 		return nil
 	}

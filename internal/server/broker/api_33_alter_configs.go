@@ -26,7 +26,7 @@ func (b *Broker) serveAlterConfigs(r *wire.Request) {
 			c.refuse(kerr.InvalidRequest, "Unexpected resource type BROKER_LOGGER.")
 		}
 	}
-	b.judge(changes, req.ValidateOnly)
+	b.judge(b.client(r), changes, req.ValidateOnly)
 	pass := kmsg.NewPtrAlterConfigsRequest()
 	pass.SetVersion(r.Version)
 	pass.ValidateOnly = req.ValidateOnly

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -49,4 +50,19 @@ func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
 		b.LogDirs().ReportAssignments() // the controller may think that a copy is the log
 	}
 	r.Reply(resp)
+}
+
+func refuseLogDirMoves(req *kmsg.AlterReplicaLogDirsRequest, code kerr.Code) kmsg.Response {
+	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	for _, d := range req.Dirs {
+		for _, t := range d.Topics {
+			out := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
+			for _, n := range t.Partitions {
+				out.Partitions = append(out.Partitions,
+					kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: n, ErrorCode: int16(code)})
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+	}
+	return resp
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -14,12 +15,13 @@ func (b *Broker) serveDeleteGroups(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	req.Groups = distinct(req.Groups)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
 	part := gather(len(req.Groups), func() { r.Reply(resp) })
 	for i, id := range req.Groups {
-		b.deleteGroup(&group.Delete{Group: id}, func(code kerr.Code, message string) {
+		b.deleteGroup(client, &group.Delete{Group: id}, func(code kerr.Code, message string) {
 			g := &resp.Groups[i]
 			g.Group, g.ErrorCode, g.ErrorMessage = id, int16(code), words(message)
 			if code == kerr.GroupDeletionFailed && req.Version < 3 {
@@ -32,8 +34,8 @@ func (b *Broker) serveDeleteGroups(r *wire.Request) {
 
 // deleteGroup deletes a group. What the share coordinator knows of a share group goes first: a failure leaves
 // a group that can be deleted again.
-func (b *Broker) deleteGroup(in *group.Delete, done func(kerr.Code, string)) {
-	coordinate(b, in.Group, in, func(out *group.Deleted) {
+func (b *Broker) deleteGroup(client authorizer.Session, in *group.Delete, done func(kerr.Code, string)) {
+	coordinateFor(b, client, in.Group, in, func(out *group.Deleted) {
 		switch {
 		case len(out.Forget) == 0:
 			done(out.Code, out.Message)
@@ -45,7 +47,7 @@ func (b *Broker) deleteGroup(in *group.Delete, done func(kerr.Code, string)) {
 					done(no.Code, no.Message)
 					return
 				}
-				b.deleteGroup(&group.Delete{Group: in.Group, Forgotten: true}, done)
+				b.deleteGroup(client, &group.Delete{Group: in.Group, Forgotten: true}, done)
 			})
 		}
 	})

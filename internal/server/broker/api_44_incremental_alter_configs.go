@@ -22,7 +22,7 @@ func (b *Broker) serveIncrementalAlterConfigs(r *wire.Request) {
 			c.keys = append(c.keys, keyChange{name: k.Name, op: k.Op, value: k.Value})
 		}
 	}
-	b.judge(changes, req.ValidateOnly)
+	b.judge(b.client(r), changes, req.ValidateOnly)
 	pass := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	pass.SetVersion(r.Version)
 	pass.ValidateOnly = req.ValidateOnly

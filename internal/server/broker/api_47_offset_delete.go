@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -13,6 +14,11 @@ func (b *Broker) serveOffsetDelete(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
+	if code := client.Check(acl.Group, req.Group); code != kerr.None {
+		r.Reply(&kmsg.OffsetDeleteResponse{ErrorCode: int16(code)})
+		return
+	}
 	img := b.Image()
 	in := &group.DeleteOffsets{Group: req.Group}
 	resp := kmsg.NewPtrOffsetDeleteResponse()
@@ -21,7 +27,7 @@ func (b *Broker) serveOffsetDelete(r *wire.Request) {
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
-		w := find(img, false, t.Topic, noID)
+		w := findFor(client, img, false, t.Topic, noID)
 		for j, p := range t.Partitions {
 			out := &out.Partitions[j]
 			out.Partition = p.Partition

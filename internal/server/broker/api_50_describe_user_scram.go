@@ -8,18 +8,16 @@ import (
 	"github.com/kalda/kalda/internal/wire"
 )
 
-func (b *Broker) serveDescribeUserScram(r *wire.Request) { DescribeUserScram(b.Image(), r) }
-
-// DescribeUserScram tells for which mechanisms users have credentials, and never those: of all users if the
-// request names none. Controllers answer it too: Apache's 4.4.0 only say in ApiVersions that they do.
-func DescribeUserScram(img *meta.Image, r *wire.Request) {
+// serveDescribeUserScram lists the mechanisms for which users have credentials, for all users if the request
+// names none. It never returns a credential.
+func (d *Describer) serveDescribeUserScram(r *wire.Request) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	if !r.Decode(req) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string) // as Apache's has it
-	resp.Results = describeScram(img, req)
+	resp.Results = describeScram(d.Image(), req)
 	r.Reply(resp)
 }
 

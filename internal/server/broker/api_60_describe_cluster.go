@@ -47,7 +47,7 @@ func (b *Broker) serveDescribeCluster(r *wire.Request) {
 	}
 	resp.ClusterID, resp.ControllerID = b.cfg.ClusterID, b.controllerFor(list, r)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = b.client(r).ClusterOperations()
 	}
 	r.Reply(resp)
 }

@@ -3,7 +3,9 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -19,7 +21,7 @@ func (b *Broker) serveDescribeProducers(r *wire.Request) {
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
-		code, message := b.describable(t.Topic)
+		code, message := b.describable(b.client(r), t.Topic)
 		for j, n := range t.Partitions {
 			p := &out.Partitions[j]
 			if p.Partition = n; code != kerr.None {
@@ -34,9 +36,12 @@ func (b *Broker) serveDescribeProducers(r *wire.Request) {
 }
 
 // describable says what is wrong with a topic as a whole, if anything.
-func (b *Broker) describable(topic string) (kerr.Code, string) {
+func (b *Broker) describable(client authorizer.Session, topic string) (kerr.Code, string) {
 	if why := badName(topic); why != "" {
 		return kerr.InvalidTopicException, why
+	}
+	if code := client.Check(acl.Topic, topic); code != kerr.None {
+		return code, acl.DenialMessage(code)
 	}
 	if b.Image().Topic(topic) == nil {
 		return kerr.UnknownTopicOrPartition, noSuchPartition

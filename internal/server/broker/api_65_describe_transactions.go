@@ -1,8 +1,12 @@
 package broker
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -13,18 +17,24 @@ func (b *Broker) serveDescribeTransactions(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
 	part := gather(len(req.TransactionalIDs), func() { r.Reply(resp) })
 	for i, id := range req.TransactionalIDs {
 		x := &resp.TransactionStates[i]
-		if x.TransactionalID = id; id == "" {
-			x.ErrorCode = int16(kerr.InvalidRequest)
+		x.TransactionalID = id
+		if denied := client.Check(acl.TransactionalID, id); denied != kerr.None || id == "" {
+			x.ErrorCode = int16(cmp.Or(denied, kerr.InvalidRequest))
 			part()
 			continue
 		}
 		transact(b, id, &txn.Describe{ID: id}, func(out *txn.Described) {
 			fillTransaction(x, out)
+			x.Topics = slices.DeleteFunc(x.Topics,
+				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+					return !client.Permits(acl.Topic, t.Topic)
+				})
 			part()
 		})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -20,6 +21,7 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrListTransactionsResponse()
 	in, unknown, code := planListing(req)
 	if code != kerr.None {
@@ -36,6 +38,9 @@ func (b *Broker) serveListTransactions(r *wire.Request) {
 				return
 			}
 			for _, x := range l.IDs {
+				if !client.Permits(acl.TransactionalID, x.ID) {
+					continue
+				}
 				resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
 					TransactionalID: x.ID, ProducerID: x.ProducerID, TransactionState: x.Status.String(),
 				})

@@ -25,8 +25,14 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
+	if code := checkSubscription(b.client(r), req.Group, req.SubscribedTopicNames); code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
 	in := planConsumerHeartbeat(req)
 	in.ClientID, in.ClientHost, in.Image = r.ClientID, clientHost(r), img
+	in.MayDescribe = topicFilter(b.client(r))
 	coordinate(b, in.Group, in, func(out *group.ConsumerBeat) {
 		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
 		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -16,6 +17,7 @@ func (b *Broker) serveConsumerGroupDescribe(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
@@ -29,10 +31,17 @@ func (b *Broker) serveConsumerGroupDescribe(r *wire.Request) {
 			part()
 			continue
 		}
-		coordinate(b, id, &group.DescribeConsumers{Group: id, Image: img}, func(out *group.ConsumersDescribed) {
+		in := &group.DescribeConsumers{Group: id, Image: img}
+		coordinateFor(b, client, id, in, func(out *group.ConsumersDescribed) {
+			for i := range out.Members {
+				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) || hasHiddenTopic(client, img, m.Target) {
+					out = &group.ConsumersDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
+					break
+				}
+			}
 			fillConsumers(g, out, img)
 			if req.IncludeAuthorizedOperations && out.Code == kerr.None {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = client.Operations(acl.Group, id)
 			}
 			part()
 		})

@@ -16,8 +16,11 @@ func (b *Broker) telemetryAPIs() []wire.API {
 		return nil
 	}
 	return []wire.API{
-		{Key: int16(kmsg.GetTelemetrySubscriptions), Min: 0, Max: 0, Serve: b.serveGetTelemetrySubscriptions},
-		{Key: int16(kmsg.PushTelemetry), Min: 0, Max: 0, Serve: b.servePushTelemetry},
+		{
+			Key: int16(kmsg.GetTelemetrySubscriptions), Min: 0, Max: 0, Serve: b.serveGetTelemetrySubscriptions,
+			Access: wire.Public,
+		},
+		{Key: int16(kmsg.PushTelemetry), Min: 0, Max: 0, Serve: b.servePushTelemetry, Access: wire.Public},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/wire"
@@ -29,7 +30,7 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
 		return
 	}
 	pg := &page{
-		view: view{img: b.Image(), listener: r.Conn.Listener, version: 13},
+		view: view{img: b.Image(), listener: r.Conn.Listener, version: 13, client: b.client(r)},
 		left: int(max(min(b.cfg.MaxRequestPartitions, req.ResponsePartitionLimit), 1)),
 		resp: resp,
 	}
@@ -43,6 +44,7 @@ func (b *Broker) serveDescribeTopicPartitions(r *wire.Request) {
 			break
 		}
 	}
+	resp.Topics = append(resp.Topics, pg.denied...)
 	r.Reply(resp)
 }
 
@@ -60,6 +62,7 @@ type page struct {
 	left       int    // partitions that still fit
 	firstTopic string // where the cursor points
 	first      int32
+	denied     []kmsg.DescribeTopicPartitionsResponseTopic // they follow the page, however full it is
 	resp       *kmsg.DescribeTopicPartitionsResponse
 }
 
@@ -70,7 +73,7 @@ func (p *page) wanted(
 	return func(yield func(string, *meta.Topic) bool) {
 		if len(asked) == 0 {
 			for t := range p.img.TopicsFrom(from) {
-				if !yield(t.Name, t) {
+				if p.client.Permits(acl.Topic, t.Name) && !yield(t.Name, t) {
 					return
 				}
 			}
@@ -81,12 +84,26 @@ func (p *page) wanted(
 			names[i] = asked[i].Topic
 		}
 		slices.Sort(names)
-		for _, name := range slices.Compact(names) {
-			if name >= from && !yield(name, p.img.Topic(name)) {
+		names = slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+			return name < from || !p.authorize(name)
+		})
+		for _, name := range names {
+			if !yield(name, p.img.Topic(name)) {
 				return
 			}
 		}
 	}
+}
+
+// authorize reports whether the client may see a topic that it named, and otherwise notes the error.
+func (p *page) authorize(name string) bool {
+	code := p.client.Check(acl.Topic, name)
+	if code != kerr.None {
+		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
+		out.Topic, out.ErrorCode = &name, int16(code)
+		p.denied = append(p.denied, out)
+	}
+	return code == kerr.None
 }
 
 // add describes a topic as far as it fits. False: the page is full and the cursor is set.
@@ -97,7 +114,7 @@ func (p *page) add(name string, t *meta.Topic) bool {
 	}
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.IsInternal = &name, isInternal(name)
-	out.AuthorizedOperations = topicOperations
+	out.AuthorizedOperations = p.client.Operations(acl.Topic, name)
 	if t == nil {
 		out.ErrorCode = int16(kerr.UnknownTopicOrPartition)
 		if badName(name) != "" {

@@ -21,6 +21,11 @@ func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
+	if code := checkSubscription(b.client(r), req.GroupID, req.SubscribedTopicNames); code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
 	in := &group.ShareHeartbeat{
 		Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Image: img,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -16,6 +17,7 @@ func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
@@ -29,10 +31,16 @@ func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
 			part()
 			continue
 		}
-		coordinate(b, id, &group.DescribeShare{Group: id}, func(out *group.ShareDescribed) {
+		coordinateFor(b, client, id, &group.DescribeShare{Group: id}, func(out *group.ShareDescribed) {
+			for i := range out.Members {
+				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) {
+					out = &group.ShareDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
+					break
+				}
+			}
 			fillSharers(g, out, img)
 			if req.IncludeAuthorizedOperations && out.Code == kerr.None {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = client.Operations(acl.Group, id)
 			}
 			part()
 		})

@@ -7,10 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
@@ -21,6 +23,7 @@ import (
 // it.
 type shareFetch struct {
 	b       *Broker
+	client  authorizer.Session
 	req     *kmsg.ShareFetchRequest
 	session *sharepartition.Session
 	rules   config.ShareConfig
@@ -51,7 +54,7 @@ type sharePart struct {
 }
 
 func (b *Broker) serveShareFetch(r *wire.Request) {
-	f := &shareFetch{b: b, req: kmsg.NewPtrShareFetchRequest()}
+	f := &shareFetch{b: b, client: b.client(r), req: kmsg.NewPtrShareFetchRequest()}
 	if !r.Decode(f.req) {
 		return
 	}
@@ -82,7 +85,7 @@ func (b *Broker) serveShareFetch(r *wire.Request) {
 // begin checks the request and finds or makes its session. The code is that of the whole response.
 func (f *shareFetch) begin(conn *wire.Conn) kerr.Code {
 	q := f.req
-	m, code := f.b.shareMember(q.GroupID, q.MemberID)
+	m, code := f.b.shareMember(f.client, q.GroupID, q.MemberID)
 	if code != kerr.None {
 		return code
 	}
@@ -119,17 +122,26 @@ func (f *shareFetch) begin(conn *wire.Conn) kerr.Code {
 	f.rules = g.GroupConfig(m.Group)
 	if q.ShareSessionEpoch != sharepartition.FinalEpoch {
 		for _, id := range g.UpdateSession(f.session, named, forget) {
-			f.parts = append(f.parts, &sharePart{id: id, fetch: !q.IsRenewAck})
+			p := &sharePart{id: id}
+			if !q.IsRenewAck {
+				p.code = f.b.checkTopicID(f.client, id.Topic)
+				p.fetch = p.code == kerr.None
+			}
+			f.parts = append(f.parts, p)
 		}
 	}
 	return kerr.None
 }
 
 // shareMember is who asks, if share groups are on and it can be one.
-func (b *Broker) shareMember(group, id *string) (m sharepartition.Member, code kerr.Code) {
+func (b *Broker) shareMember(
+	client authorizer.Session, group, id *string,
+) (m sharepartition.Member, code kerr.Code) {
 	switch {
 	case !b.shareGroupsOn():
 		return m, kerr.UnsupportedVersion
+	case group != nil && client.Check(acl.Group, *group) != kerr.None:
+		return m, kerr.GroupAuthorizationFailed
 	case group == nil || *group == "" || id == nil || *id == "" || len(*id) > 36:
 		return m, kerr.InvalidRequest
 	}
@@ -177,6 +189,10 @@ func (f *shareFetch) acknowledge() bool {
 				if f.pending.Add(-1) == 0 {
 					conn.Wake()
 				}
+			}
+			if code := f.b.checkTopicID(f.client, p.id.Topic); code != kerr.None {
+				done(sharepartition.Result{Code: code})
+				continue
 			}
 			f.b.shares.Acknowledge(f.session.Member, p.id, acks, f.req.IsRenewAck, done)
 		}

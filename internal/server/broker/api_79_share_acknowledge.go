@@ -16,8 +16,9 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
-	m, code := b.shareMember(req.GroupID, req.MemberID)
+	m, code := b.shareMember(client, req.GroupID, req.MemberID)
 	var s *sharepartition.Session
 	switch {
 	case code != kerr.None:
@@ -47,6 +48,7 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 	})
 	for i := range req.Topics {
 		t := &req.Topics[i]
+		denied := b.checkTopicID(client, t.TopicID)
 		answers := make([]kmsg.ShareAcknowledgeResponseTopicPartition, 0, len(t.Partitions))
 		for j := range t.Partitions {
 			acks := shareAcks(t.Partitions[j].AcknowledgementBatches)
@@ -57,6 +59,10 @@ func (b *Broker) serveShareAcknowledge(r *wire.Request) {
 			answers = append(answers, kmsg.NewShareAcknowledgeResponseTopicPartition())
 			p := &answers[len(answers)-1]
 			p.Partition = t.Partitions[j].Partition
+			if p.ErrorCode = int16(denied); denied != kerr.None {
+				part()
+				continue
+			}
 			id := sharepartition.ID{Topic: t.TopicID, Partition: p.Partition}
 			b.shares.Acknowledge(m, id, acks, req.IsRenewAck, func(o sharepartition.Result) {
 				p.ErrorCode, p.ErrorMessage = int16(o.Code), strOrNil(o.Message)

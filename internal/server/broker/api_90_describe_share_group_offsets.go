@@ -3,9 +3,11 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/sharepartition"
 	"github.com/kalda/kalda/internal/wire"
 )
@@ -15,6 +17,7 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
@@ -27,14 +30,17 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
 		case img.Feature(meta.FeatureShare) < 1:
 			g.ErrorCode = int16(kerr.UnsupportedVersion)
 			part()
+		case client.Check(acl.Group, ask.GroupID) != kerr.None:
+			g.ErrorCode = int16(kerr.GroupAuthorizationFailed)
+			part()
 		case ask.Topics != nil:
-			b.summarizeNamed(img, ask, g, part)
+			b.summarizeNamed(client, img, ask, g, part)
 		default:
 			coordinate(b, ask.GroupID, &group.ShareStates{Group: ask.GroupID}, func(out *group.ShareParts) {
 				g.ErrorCode = int16(out.Code)
 				var ps []SharePartition
 				for id, ns := range byTopic(out.Parts) {
-					if t := img.TopicByID(id); t != nil {
+					if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
 						ps = append(ps, summaryOf(g, t.Name, id, ns)...)
 					}
 				}
@@ -47,16 +53,23 @@ func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
 // summarizeNamed is about the topics that the request names. There's no error in one that doesn't exist: it
 // has no offset.
 func (b *Broker) summarizeNamed(
-	img *meta.Image, ask *kmsg.DescribeShareGroupOffsetsRequestGroup,
+	client authorizer.Session, img *meta.Image, ask *kmsg.DescribeShareGroupOffsetsRequestGroup,
 	g *kmsg.DescribeShareGroupOffsetsResponseGroup, done func(),
 ) {
 	var ps []SharePartition
 	for i := range ask.Topics {
 		id := noID
-		if t := img.Topic(ask.Topics[i].Topic); t != nil {
-			id = t.ID
+		w := findFor(client, img, false, ask.Topics[i].Topic, noID)
+		if w.topic != nil {
+			id = w.topic.ID
 		}
 		ps = append(ps, summaryOf(g, ask.Topics[i].Topic, id, ask.Topics[i].Partitions)...)
+		if w.code == kerr.TopicAuthorizationFailed {
+			for j := range g.Topics[i].Partitions {
+				p := &g.Topics[i].Partitions[j]
+				p.ErrorCode, p.ErrorMessage = denial(w.code)
+			}
+		}
 	}
 	b.summarize(g, ps, done)
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -16,10 +17,16 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
 		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupported)
+		r.Reply(resp)
+		return
+	}
+	if code := client.Check(acl.Group, req.GroupID); code != kerr.None {
+		resp.ErrorCode, resp.ErrorMessage = denial(code)
 		r.Reply(resp)
 		return
 	}
@@ -29,12 +36,17 @@ func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
 		out.Default()
-		if out.Topic = t.Topic; img.Topic(t.Topic) != nil {
-			out.TopicID = img.Topic(t.Topic).ID
+		w := findFor(client, img, false, t.Topic, noID)
+		if out.Topic = t.Topic; w.topic != nil {
+			out.TopicID = w.topic.ID
 		}
 		out.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
 			out.Partitions[j].Partition = p.Partition
+			if w.code == kerr.TopicAuthorizationFailed {
+				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denial(w.code)
+				continue
+			}
 			at = append(at, &out.Partitions[j])
 			in.Each = append(in.Each, group.ShareStart{
 				TopicPartition: group.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Start: p.StartOffset,

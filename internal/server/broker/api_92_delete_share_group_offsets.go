@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -14,6 +17,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 	if !r.Decode(req) {
 		return
 	}
+	client := b.client(r)
 	img := b.Image()
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if img.Feature(meta.FeatureShare) < 1 {
@@ -21,9 +25,20 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 		r.Reply(resp)
 		return
 	}
+	if code := client.Check(acl.Group, req.GroupID); code != kerr.None {
+		resp.ErrorCode, resp.ErrorMessage = denial(code)
+		r.Reply(resp)
+		return
+	}
 	in := &group.ForgetShare{Group: req.GroupID, Image: img}
-	for i := range req.Topics {
-		in.Topics = append(in.Topics, req.Topics[i].Topic)
+	var denied []kmsg.DeleteShareGroupOffsetsResponseTopic
+	for _, t := range req.Topics {
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
+		if out.ErrorCode, out.ErrorMessage = denial(client.Check(acl.Topic, t.Topic)); out.ErrorCode != 0 {
+			denied = append(denied, out)
+			continue
+		}
+		in.Topics = append(in.Topics, t.Topic)
 	}
 	coordinate(b, req.GroupID, in, func(out *group.ShareForgetting) {
 		if out.Code != kerr.None {
@@ -32,7 +47,7 @@ func (b *Broker) serveDeleteShareGroupOffsets(r *wire.Request) {
 			return
 		}
 		b.eraseShares(req.GroupID, out.Parts, func(failed map[meta.UUID]ShareOutcome) {
-			resp.Topics = forgotten(in.Topics, out.Each, failed)
+			resp.Topics = slices.Concat(denied, forgotten(in.Topics, out.Each, failed))
 			done := &group.ShareForgotten{Group: req.GroupID}
 			for i := range resp.Topics {
 				if resp.Topics[i].ErrorCode == 0 {

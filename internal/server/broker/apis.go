@@ -6,6 +6,9 @@ import "github.com/kalda/kalda/internal/wire"
 func (b *Broker) Table() *wire.Table {
 	apis := b.dataAPIs()
 	apis = append(apis, b.adminAPIs()...)
+	apis = append(apis, b.forwardedAPIs()...)
+	apis = append(apis, b.describer().APIs()...)
+	apis = append(apis, b.securityAPIs()...)
 	apis = append(apis, b.groupAPIs()...)
 	apis = append(apis, b.shareAPIs()...)
 	apis = append(apis, b.txnAPIs()...)

@@ -16,6 +16,7 @@ import (
 // Config is what a Broker needs to know. Zero values mean the defaults told beside them.
 type Config struct {
 	Authorizer *authorizer.Authorizer // nil: everything is allowed
+	Tokens     meta.TokenRules
 
 	NodeID    meta.NodeID
 	ClusterID string

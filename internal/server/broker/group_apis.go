@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -17,18 +18,30 @@ func (b *Broker) groupAPIs() []wire.API {
 		return nil
 	}
 	return []wire.API{
-		{Key: 8, Min: 2, Max: 10, Serve: b.serveOffsetCommit},
-		{Key: 9, Min: 1, Max: 10, Serve: b.serveOffsetFetch},
-		{Key: 11, Min: 0, Max: 9, Serve: b.serveJoinGroup},
-		{Key: 12, Min: 0, Max: 4, Serve: b.serveHeartbeat},
-		{Key: 13, Min: 0, Max: 5, Serve: b.serveLeaveGroup},
-		{Key: 14, Min: 0, Max: 5, Serve: b.serveSyncGroup},
-		{Key: 15, Min: 0, Max: 6, Serve: b.serveDescribeGroups},
-		{Key: 16, Min: 0, Max: 5, Serve: b.serveListGroups},
-		{Key: 42, Min: 0, Max: 3, Serve: b.serveDeleteGroups},
-		{Key: 47, Min: 0, Max: 0, Serve: b.serveOffsetDelete},
-		{Key: 68, Min: 0, Max: 1, Serve: b.serveConsumerGroupHeartbeat},
-		{Key: 69, Min: 0, Max: 1, Serve: b.serveConsumerGroupDescribe},
+		{Key: 8, Min: 2, Max: 10, Serve: b.serveOffsetCommit, Access: needs{Group: acl.Read, Topic: acl.Read}},
+		{
+			Key: 9, Min: 1, Max: 10, Serve: b.serveOffsetFetch,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{Key: 11, Min: 0, Max: 9, Serve: b.serveJoinGroup, Access: needs{Group: acl.Read, Topic: acl.Describe}},
+		{Key: 12, Min: 0, Max: 4, Serve: b.serveHeartbeat, Access: needs{Group: acl.Read}},
+		{Key: 13, Min: 0, Max: 5, Serve: b.serveLeaveGroup, Access: needs{Group: acl.Read}},
+		{Key: 14, Min: 0, Max: 5, Serve: b.serveSyncGroup, Access: needs{Group: acl.Read}},
+		{Key: 15, Min: 0, Max: 6, Serve: b.serveDescribeGroups, Access: needs{Group: acl.Describe}},
+		{
+			Key: 16, Min: 0, Max: 5, Serve: b.serveListGroups,
+			Access: needs{Cluster: acl.Describe, Group: acl.Describe},
+		},
+		{Key: 42, Min: 0, Max: 3, Serve: b.serveDeleteGroups, Access: needs{Group: acl.Delete}},
+		{Key: 47, Min: 0, Max: 0, Serve: b.serveOffsetDelete, Access: needs{Group: acl.Delete, Topic: acl.Read}},
+		{
+			Key: 68, Min: 0, Max: 1, Serve: b.serveConsumerGroupHeartbeat,
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{
+			Key: 69, Min: 0, Max: 1, Serve: b.serveConsumerGroupDescribe,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
 	}
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -13,11 +14,26 @@ func (b *Broker) shareAPIs() []wire.API {
 		return nil
 	}
 	return []wire.API{
-		{Key: 76, Min: 1, Max: 1, Serve: b.serveShareGroupHeartbeat},
-		{Key: 77, Min: 1, Max: 1, Serve: b.serveShareGroupDescribe},
-		{Key: 90, Min: 0, Max: 1, Serve: b.serveDescribeShareGroupOffsets},
-		{Key: 91, Min: 0, Max: 0, Serve: b.serveAlterShareGroupOffsets},
-		{Key: 92, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupOffsets},
+		{
+			Key: 76, Min: 1, Max: 1, Serve: b.serveShareGroupHeartbeat,
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{
+			Key: 77, Min: 1, Max: 1, Serve: b.serveShareGroupDescribe,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{
+			Key: 90, Min: 0, Max: 1, Serve: b.serveDescribeShareGroupOffsets,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{
+			Key: 91, Min: 0, Max: 0, Serve: b.serveAlterShareGroupOffsets,
+			Access: needs{Group: acl.Read, Topic: acl.Read},
+		},
+		{
+			Key: 92, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupOffsets,
+			Access: needs{Group: acl.Delete, Topic: acl.Read},
+		},
 	}
 }
 

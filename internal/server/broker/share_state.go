@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/share"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -21,13 +22,22 @@ func (b *Broker) sharePartitionAPIs() []wire.API {
 		return nil
 	}
 	return []wire.API{
-		{Key: 78, Min: 1, Max: 2, Serve: b.serveShareFetch},
-		{Key: 79, Min: 1, Max: 2, Serve: b.serveShareAcknowledge},
-		{Key: 83, Min: 0, Max: 0, Serve: b.serveInitializeShareGroupState},
-		{Key: 84, Min: 0, Max: 0, Serve: b.serveReadShareGroupState},
-		{Key: 85, Min: 0, Max: 1, Serve: b.serveWriteShareGroupState},
-		{Key: 86, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupState},
-		{Key: 87, Min: 0, Max: 1, Serve: b.serveReadShareGroupStateSummary},
+		{Key: 78, Min: 1, Max: 2, Serve: b.serveShareFetch, Access: needs{Group: acl.Read, Topic: acl.Read}},
+		{
+			Key: 79, Min: 1, Max: 2, Serve: b.serveShareAcknowledge,
+			Access: needs{Group: acl.Read, Topic: acl.Read},
+		},
+		{
+			Key: 83, Min: 0, Max: 0, Serve: b.serveInitializeShareGroupState,
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		{Key: 84, Min: 0, Max: 0, Serve: b.serveReadShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
+		{Key: 85, Min: 0, Max: 1, Serve: b.serveWriteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
+		{Key: 86, Min: 0, Max: 0, Serve: b.serveDeleteShareGroupState, Access: needs{Cluster: acl.ClusterAction}},
+		{
+			Key: 87, Min: 0, Max: 1, Serve: b.serveReadShareGroupStateSummary,
+			Access: needs{Cluster: acl.ClusterAction},
+		},
 	}
 }
 
@@ -64,6 +74,13 @@ type shareRequest struct {
 // answerState asks the coordinators about parts, and replies when all are answered. what is to be done, as
 // the messages of failures say it.
 func (b *Broker) answerState(r *wire.Request, resp kmsg.Response, what string, parts []shareRequest) {
+	if code := b.client(r).CheckCluster(); code != kerr.None {
+		for i := range parts {
+			parts[i].done(&share.Answer{Code: code, Message: acl.DenialMessage(code)})
+		}
+		r.Reply(resp)
+		return
+	}
 	part := gather(len(parts), func() { r.Reply(resp) })
 	for i := range parts {
 		q := &parts[i]

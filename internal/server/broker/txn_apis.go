@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -10,19 +11,37 @@ import (
 // txnAPIs are the rows about coordinators and transactions.
 func (b *Broker) txnAPIs() (apis []wire.API) {
 	if b.cfg.Groups != nil || b.cfg.Transactions != nil {
-		apis = append(apis, wire.API{Key: 10, Min: 0, Max: 6, Serve: b.serveFindCoordinator})
+		apis = append(apis, wire.API{
+			Key: 10, Min: 0, Max: 6, Serve: b.serveFindCoordinator,
+			Access: needs{Group: acl.Describe, Txn: acl.Describe, Cluster: acl.ClusterAction},
+		})
 	}
 	if b.cfg.Transactions == nil || b.cfg.Groups == nil {
 		return apis
 	}
 	return append(apis,
-		wire.API{Key: 24, Min: 0, Max: 5, Serve: b.serveAddPartitionsToTxn},
-		wire.API{Key: 25, Min: 0, Max: 4, Serve: b.serveAddOffsetsToTxn},
-		wire.API{Key: 26, Min: 0, Max: 5, Serve: b.serveEndTxn},
-		wire.API{Key: 27, Min: 1, Max: 2, Serve: b.serveWriteTxnMarkers},
-		wire.API{Key: 28, Min: 0, Max: 6, Serve: b.serveTxnOffsetCommit},
-		wire.API{Key: 65, Min: 0, Max: 0, Serve: b.serveDescribeTransactions},
-		wire.API{Key: 66, Min: 0, Max: 2, Serve: b.serveListTransactions},
+		wire.API{
+			Key: 24, Min: 0, Max: 5, Serve: b.serveAddPartitionsToTxn,
+			Access: needs{Txn: acl.Write, Topic: acl.Write, Cluster: acl.ClusterAction},
+		},
+		wire.API{
+			Key: 25, Min: 0, Max: 4, Serve: b.serveAddOffsetsToTxn,
+			Access: needs{Txn: acl.Write, Group: acl.Read},
+		},
+		wire.API{Key: 26, Min: 0, Max: 5, Serve: b.serveEndTxn, Access: needs{Txn: acl.Write}},
+		wire.API{
+			Key: 27, Min: 1, Max: 2, Serve: b.serveWriteTxnMarkers,
+			Access: needs{Cluster: acl.ClusterAction},
+		},
+		wire.API{
+			Key: 28, Min: 0, Max: 6, Serve: b.serveTxnOffsetCommit,
+			Access: needs{Txn: acl.Write, Group: acl.Read, Topic: acl.Read},
+		},
+		wire.API{
+			Key: 65, Min: 0, Max: 0, Serve: b.serveDescribeTransactions,
+			Access: needs{Txn: acl.Describe, Topic: acl.Describe},
+		},
+		wire.API{Key: 66, Min: 0, Max: 2, Serve: b.serveListTransactions, Access: needs{Txn: acl.Describe}},
 	)
 }
 

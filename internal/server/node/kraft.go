@@ -46,10 +46,10 @@ func (n *kraftNode) open() (err error) {
 	if n.cfg.Controller {
 		c := n.controllerConfig(func() *meta.Image { return n.ctl.Image() })
 		c.Bootstrap = func() [][]byte { return n.quorum.Bootstrap() }
-		n.ctl = controller.New(c, n.applier.submit)
+		n.ctl = controller.New(c, n.publish)
 		m = n.ctl
 	} else {
-		m = controller.NewLoader(n.applier.submit, n.fail, n.logs.Named("metadata"))
+		m = controller.NewLoader(n.publish, n.fail, n.logs.Named("metadata"))
 	}
 	q := quorumConfig(n.cfg, n.id)
 	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.controllerNetwork()
@@ -110,7 +110,7 @@ func (n *kraftNode) runController() error {
 		lifecycle.RunController(ctx, id, n.channel.Call, n.ctl.Image, n.log)
 		return nil
 	})
-	return n.serve(n.cfg.ControllerListeners, n.controllerTable())
+	return n.serveControllerListeners()
 }
 
 func (n *kraftNode) runBroker(ctx context.Context) error {

@@ -11,7 +11,6 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/server/broker"
-	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/server/controllerapi"
 	"github.com/kalda/kalda/internal/server/controllerclient"
 	"github.com/kalda/kalda/internal/server/lifecycle"
@@ -23,7 +22,9 @@ import (
 func (n *kraftNode) buildMembership() {
 	if n.ctl != nil {
 		n.ctl.Attach(n.quorum)
-		n.ctlAPI = &controllerapi.Server{ClusterID: n.id.cluster, Quorum: n.quorum, Controller: n.ctl}
+		n.ctlAPI = &controllerapi.Server{
+			ClusterID: n.id.cluster, Quorum: n.quorum, Controller: n.ctl, Authorizer: n.authorizer,
+		}
 	}
 	if n.ctl != nil && n.cfg.Bool(fastFailoverKey) {
 		n.watcher = liveness.New(liveness.Config{
@@ -93,14 +94,11 @@ func (n *Node) warnOfIgnoredDefaults() {
 }
 
 func (n *kraftNode) controllerTable() *wire.Table {
-	configs := broker.ConfigDescriber{NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs}
-	return n.ctlAPI.Table(wire.API{
-		Key: int16(kmsg.DescribeConfigs), Min: 1, Max: 4,
-		Serve: func(r *wire.Request) { configs.Serve(n.ctl.Image(), r) },
-	}, wire.API{
-		Key:   int16(kmsg.DescribeUserSCRAMCredentials),
-		Serve: func(r *wire.Request) { broker.DescribeUserScram(n.ctl.Image(), r) },
-	})
+	describer := &broker.Describer{
+		NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs, Image: n.ctl.Image,
+		Authorizer: n.authorizer, Tokens: tokenRules(n.cfg),
+	}
+	return n.ctlAPI.Table(describer.APIs()...)
 }
 
 // forwarder gives the broker the controller client, which is built after it.
@@ -108,5 +106,5 @@ type forwarder struct{ n *kraftNode }
 
 // Forward implements broker.Forward.
 func (f forwarder) Forward(req kmsg.Request, from broker.Origin, reply func(kmsg.Response)) {
-	f.n.channel.Forward(req, controller.Origin(from), reply)
+	f.n.channel.Forward(req, from, reply)
 }

@@ -93,6 +93,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
+	n.authorizer = newAuthorizer(n.cfg, n.logs)
 	n.source = newSource(n)
 	err := n.loadSecurity(ctx)
 	if err == nil {
@@ -174,6 +175,8 @@ func (n *Node) build() error {
 
 func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 	c := controllerConfig(n.cfg, n.id)
+	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
+	c.TokenCheckInterval = millis(n.cfg.Scope, "delegation.token.expiry.check.interval.ms")
 	c.Fault, c.Logger = n.fail, n.logs.Named("controller")
 	c.Validate = func(res meta.ConfigResource, values map[string]string) error {
 		before := image().Config(res.Kind, res.Name)
@@ -197,6 +200,7 @@ func (n *Node) buildBroker() error {
 	if files := openFiles(); files > 0 {
 		c.LogFiles = seglog.NewFileBudget(int64(files / 2))
 	}
+	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
 	c.Announced = true
 	for _, l := range n.cfg.BrokerListeners {
 		c.Announced = c.Announced && n.cfg.Registers(l.Name)

@@ -58,7 +58,7 @@ func (n *zooKeeperNode) open() error {
 	n.ctl = n.controller.Controller()
 	rules.Logger = nil // A plan may be discarded, so it is not logged.
 	n.member.Attach(zkbroker.Parts{
-		Broker: n.broker, Controller: n.controller, Planning: rules, Network: network, OnImage: n.setImage,
+		Broker: n.broker, Controller: n.controller, Planning: rules, Network: network, OnImage: n.publish,
 		Endpoints: n.advertise(n.cfg.Advertised).Endpoints,
 	})
 	return nil

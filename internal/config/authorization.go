@@ -1,0 +1,72 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/principal"
+)
+
+const (
+	authorizerKey = "authorizer.class.name"
+	earlyStartKey = "early.start.listeners"
+)
+
+// HasAuthorizer reports whether the node checks ACLs.
+func (s *Server) HasAuthorizer() bool { return s.String(authorizerKey) != "" }
+
+// SuperUsers returns the principals of super.users.
+func (s *Server) SuperUsers() []principal.Principal {
+	users, _ := parseSuperUsers(s.String("super.users"))
+	return users
+}
+
+// parseSuperUsers splits at semicolons, because a certificate's subject contains commas.
+func parseSuperUsers(list string) (users []principal.Principal, malformed string) {
+	for text := range strings.SplitSeq(list, ";") {
+		text = strings.TrimSpace(text)
+		if p, ok := principal.Parse(text); ok {
+			users = append(users, p)
+		} else if text != "" {
+			return nil, text
+		}
+	}
+	return users, ""
+}
+
+// StartsEarly reports whether a controller listener is served before the ACLs are loaded.
+func (s *Server) StartsEarly(listener string) bool {
+	return !s.HasAuthorizer() || !s.IsSet(earlyStartKey) ||
+		slices.ContainsFunc(s.List(earlyStartKey), func(l string) bool { return strings.EqualFold(l, listener) })
+}
+
+// authorization refuses an authorizer whose decisions Kalda could not reproduce.
+func (l *loader) authorization() {
+	listeners := slices.Concat(l.BrokerListeners, l.ControllerListeners)
+	for _, name := range l.List(earlyStartKey) {
+		name = strings.ToUpper(name)
+		if !slices.Contains(l.ControllerListenerNames, name) &&
+			!slices.ContainsFunc(listeners, func(x Listener) bool { return x.Name == name }) {
+			l.fail(earlyStartKey, "listener "+name+" is in neither listeners nor controller.listener.names")
+		}
+	}
+	if !l.HasAuthorizer() {
+		return
+	}
+	mode, classes := "KRaft", []string{"org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+	if l.zooKeeper {
+		mode = "ZooKeeper"
+		classes = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
+	}
+	if !slices.Contains(classes, l.String(authorizerKey)) {
+		l.fail(authorizerKey, "Kalda cannot load Java classes; its authorizer in "+mode+" mode is "+classes[0])
+	}
+	if _, malformed := parseSuperUsers(l.String("super.users")); malformed != "" {
+		l.fail("super.users", "expected a string in format principalType:principalName but got "+malformed)
+	}
+	// Reading the ACLs from another ensemble than the one that has them could open every resource.
+	const ensembleKey = "authorizer.zookeeper.url"
+	if url, set := l.values[ensembleKey]; set && l.zooKeeper && url != l.String("zookeeper.connect") {
+		l.fail(authorizerKey, "Kalda reads ACLs only from zookeeper.connect, and "+ensembleKey+" differs from it")
+	}
+}
