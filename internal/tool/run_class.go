@@ -79,6 +79,10 @@ func toolOfClass(class string) string {
 		return "kafka-leader-election"
 	case "ReassignPartitionsCommand":
 		return "kafka-reassign-partitions"
+	case "AclCommand":
+		return "kafka-acls"
+	case "DelegationTokenCommand":
+		return "kafka-delegation-tokens"
 	case "ClientMetricsCommand":
 		return "kafka-client-metrics"
 	case "BrokerApiVersionsCommand":

@@ -133,6 +133,8 @@ func Tools() []Tool {
 			"kafka-configs", "show and change configurations of topics, brokers, groups, users, clients",
 			admin.Configs,
 		},
+		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
+		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
 		{"kafka-client-metrics", "say which metrics clients are asked for", admin.ClientMetrics},
 		{"kafka-producer-perf-test", "measure how fast records are sent", perf.Producer},
 		{"kafka-consumer-perf-test", "measure how fast records are consumed", perf.Consumer},

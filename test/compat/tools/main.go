@@ -129,6 +129,8 @@ func wipe(broker string) error {
 // classes are the main classes of Apache's tools.
 var classes = map[string]string{
 	"kafka-topics":              "TopicCommand",
+	"kafka-acls":                "AclCommand",
+	"kafka-delegation-tokens":   "DelegationTokenCommand",
 	"kafka-configs":             "ConfigCommand",
 	"kafka-consumer-groups":     "consumer.group.ConsumerGroupCommand",
 	"kafka-groups":              "GroupsCommand",

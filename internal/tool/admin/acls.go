@@ -1,0 +1,261 @@
+package admin
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+// ACLs is kafka-acls.
+func ACLs(env *cli.Env, args []string) int {
+	spec := aclSpec()
+	o, err := spec.Parse(args)
+	if err != nil {
+		return env.Usage(spec, err.Error())
+	}
+	if code := env.Preamble(spec, o, args); code >= 0 {
+		return code
+	}
+	if err = runACLs(env, o); err == nil {
+		return 0
+	}
+	if _, ok := errors.AsType[*cli.UsageError](err); ok {
+		return env.Usage(spec, err.Error())
+	}
+	fmt.Fprintln(env.Out, "Error while executing ACL command:", java.Throwable(err, env.Name))
+	return 1
+}
+
+func runACLs(env *cli.Env, o *opt.Options) error {
+	if err := checkACLOptions(o); err != nil {
+		return err
+	}
+	targets, err := aclTargets(o)
+	if err != nil {
+		return err
+	}
+	// Ask before connecting, so that the user's time does not count against the request's timeout.
+	if o.Has("remove") && !o.Has("force") {
+		if targets, err = confirmRemovals(env, targets); err != nil {
+			return err
+		}
+	}
+	return withACLStore(env, o, func(ctx context.Context, at kmsg.Requestor) error {
+		c := &aclClient{at: at, out: env.Out}
+		switch {
+		case o.Has("add"):
+			return c.add(ctx, targets)
+		case o.Has("remove"):
+			return c.remove(ctx, targets)
+		}
+		principals, err := principalsOf(o, "principal")
+		if err != nil {
+			return err
+		}
+		return c.list(ctx, targets, principals)
+	})
+}
+
+// withACLStore calls do with what answers ACL requests for the cluster that the options name.
+func withACLStore(env *cli.Env, o *opt.Options, do func(context.Context, kmsg.Requestor) error) error {
+	props, err := clusterProps(env, o)
+	if err != nil {
+		return err
+	}
+	return withCluster(env, o, props, func(ctx context.Context, c *cluster) error {
+		at, err := c.node(ctx)
+		if err != nil {
+			return err
+		}
+		return do(ctx, at)
+	})
+}
+
+func confirmRemovals(env *cli.Env, targets []resourceACLs) (confirmed []resourceACLs, err error) {
+	answers := bufio.NewScanner(env.In)
+	for _, t := range targets {
+		what := "delete all ACLs for"
+		if len(t.entries) > 0 {
+			what = "remove ACLs: \n " + entryLines(t.entries) + "\n from"
+		}
+		fmt.Fprintf(env.Out, "Are you sure you want to %s resource filter `%s`? (y/n)\n", what,
+			patternText(t.pattern))
+		if !answers.Scan() {
+			return nil, errors.New("no answer on standard input; use --force to remove without asking")
+		}
+		if strings.EqualFold(strings.TrimSpace(answers.Text()), "y") {
+			confirmed = append(confirmed, t)
+		}
+	}
+	return confirmed, nil
+}
+
+type aclClient struct {
+	at  kmsg.Requestor
+	out io.Writer
+}
+
+func (c *aclClient) add(ctx context.Context, targets []resourceACLs) error {
+	for _, t := range targets {
+		existing, err := c.describe(ctx, t.pattern)
+		if err != nil {
+			return err
+		}
+		var added []acl.Entry
+		for _, e := range t.entries {
+			if slices.Contains(existing[t.pattern], e) {
+				fmt.Fprintf(c.out, "Acl (pattern=%s, entry=%s) already exists.\n", patternText(t.pattern), entryText(e))
+			} else {
+				added = append(added, e)
+			}
+		}
+		if len(added) == 0 {
+			continue
+		}
+		fmt.Fprintf(c.out, "Adding ACLs for resource `%s`: \n %s\n\n", patternText(t.pattern), entryLines(added))
+		if err := c.create(ctx, t.pattern, added); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *aclClient) create(ctx context.Context, p acl.Pattern, entries []acl.Entry) error {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, e := range entries {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceType(p.Resource), ResourceName: p.Name,
+			ResourcePatternType: kmsg.ACLResourcePatternType(p.Type), Principal: e.Principal, Host: e.Host,
+			Operation: kmsg.ACLOperation(e.Operation), PermissionType: kmsg.ACLPermissionType(e.Permission),
+		})
+	}
+	resp, err := req.RequestWith(ctx, c.at)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Results {
+		err = cli.FirstError(err, java.ErrorFor(r.ErrorCode, r.ErrorMessage))
+	}
+	return err
+}
+
+func (c *aclClient) remove(ctx context.Context, targets []resourceACLs) error {
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, t := range targets {
+		f := kmsg.DeleteACLsRequestFilter{
+			ResourceType: kmsg.ACLResourceType(t.pattern.Resource), ResourceName: &t.pattern.Name,
+			ResourcePatternType: kmsg.ACLResourcePatternType(t.pattern.Type),
+			Operation:           kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}
+		if len(t.entries) == 0 {
+			req.Filters = append(req.Filters, f)
+		}
+		for _, e := range t.entries {
+			f.Principal, f.Host = &e.Principal, &e.Host
+			f.Operation, f.PermissionType = kmsg.ACLOperation(e.Operation), kmsg.ACLPermissionType(e.Permission)
+			req.Filters = append(req.Filters, f)
+		}
+	}
+	resp, err := req.RequestWith(ctx, c.at)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Results {
+		err = cli.FirstError(err, java.ErrorFor(r.ErrorCode, r.ErrorMessage))
+		for _, m := range r.MatchingACLs {
+			err = cli.FirstError(err, java.ErrorFor(m.ErrorCode, m.ErrorMessage))
+		}
+	}
+	return err
+}
+
+func (c *aclClient) describe(ctx context.Context, filter acl.Pattern) (map[acl.Pattern][]acl.Entry, error) {
+	req := &kmsg.DescribeACLsRequest{
+		ResourceType:        kmsg.ACLResourceType(filter.Resource),
+		ResourcePatternType: kmsg.ACLResourcePatternType(filter.Type),
+		Operation:           kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}
+	if filter.Resource != acl.AnyResource {
+		req.ResourceName = &filter.Name
+	}
+	resp, err := req.RequestWith(ctx, c.at)
+	if err != nil {
+		return nil, err
+	}
+	found := map[acl.Pattern][]acl.Entry{}
+	for _, r := range resp.Resources {
+		p := acl.Pattern{
+			Resource: acl.ResourceType(r.ResourceType), Name: r.ResourceName,
+			Type: acl.PatternType(r.ResourcePatternType),
+		}
+		for _, a := range r.ACLs {
+			found[p] = append(found[p], acl.Entry{
+				Principal: a.Principal, Host: a.Host,
+				Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+			})
+		}
+	}
+	return found, java.ErrorFor(resp.ErrorCode, resp.ErrorMessage)
+}
+
+func (c *aclClient) list(ctx context.Context, targets []resourceACLs, only []principal.Principal) error {
+	if len(targets) == 0 {
+		targets = []resourceACLs{{pattern: acl.Pattern{Resource: acl.AnyResource, Type: acl.AnyPattern}}}
+	}
+	all := map[string][]acl.Entry{}
+	for _, t := range targets {
+		found, err := c.describe(ctx, t.pattern)
+		if err != nil {
+			return err
+		}
+		for p, entries := range found {
+			all[patternText(p)] = entries
+		}
+	}
+	printExcept := func(hide func(acl.Entry) bool) {
+		for _, pattern := range slices.Sorted(maps.Keys(all)) {
+			if entries := slices.DeleteFunc(slices.Clone(all[pattern]), hide); len(entries) > 0 {
+				fmt.Fprintf(c.out, "Current ACLs for resource `%s`:\n%s\n\n", pattern, entryLines(entries))
+			}
+		}
+	}
+	if len(only) == 0 {
+		printExcept(func(acl.Entry) bool { return false })
+	}
+	for _, who := range only {
+		fmt.Fprintf(c.out, "ACLs for principal `%s`\n", who)
+		printExcept(func(e acl.Entry) bool { return e.Principal != who.String() })
+	}
+	return nil
+}
+
+func patternText(p acl.Pattern) string {
+	return fmt.Sprintf("ResourcePattern(resourceType=%s, name=%s, patternType=%s)", p.Resource, p.Name, p.Type)
+}
+
+func entryText(e acl.Entry) string {
+	return fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)",
+		e.Principal, e.Host, e.Operation, e.Permission)
+}
+
+func entryLines(entries []acl.Entry) string {
+	lines := make([]string, len(entries))
+	for i, e := range entries {
+		lines[i] = "\t" + entryText(e)
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,210 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+func tokenSpec() *opt.Spec {
+	return &opt.Spec{
+		About: "This tool helps to create, renew, expire, or describe delegation tokens.",
+		Flags: []opt.Flag{
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
+			opt.Value("command-config", "file", "REQUIRED: properties for the admin client, which must authenticate."),
+			{Name: "create", Help: "Create a token. Needs --max-life-time-period."},
+			{Name: "renew", Help: "Renew a token. Needs --hmac and --renew-time-period."},
+			{Name: "expire", Help: "Expire a token. Needs --hmac and --expiry-time-period."},
+			{Name: "describe", Help: "List the tokens that you may see."},
+			opt.Value("owner-principal", "principal", "The owner of the new token, or of those to list."),
+			opt.Value("renewer-principal", "principal", "Who else may renew the new token. Repeatable."),
+			opt.Value("max-life-time-period", "ms", "The new token's longest life; -1 is the server's limit."),
+			opt.Value("renew-time-period", "ms", "For how long to renew it; -1 is the server's period."),
+			opt.Value("expiry-time-period", "ms", "How soon it expires; -1 removes it now."),
+			opt.Value("hmac", "base64", "The token's HMAC."),
+		},
+	}
+}
+
+// DelegationTokens is kafka-delegation-tokens.
+func DelegationTokens(env *cli.Env, args []string) int {
+	spec := tokenSpec()
+	o, err := spec.Parse(args)
+	if err == nil {
+		if code := env.Preamble(spec, o, args); code >= 0 {
+			return code
+		}
+		err = checkTokenOptions(o)
+	}
+	if err != nil {
+		return env.Usage(spec, err.Error())
+	}
+	switch {
+	case o.Has("create"):
+		return onCluster(env, o, createToken)
+	case o.Has("renew"):
+		return onCluster(env, o, renewToken)
+	case o.Has("expire"):
+		return onCluster(env, o, expireToken)
+	}
+	return onCluster(env, o, describeTokens)
+}
+
+func checkTokenOptions(o *opt.Options) error {
+	const life, renew, expiry = "max-life-time-period", "renew-time-period", "expiry-time-period"
+	required := []string{"bootstrap-server", "command-config"}
+	switch {
+	case o.Count("create", "renew", "expire", "describe") != 1:
+		return errors.New("Command must include exactly one action: --create, --renew, --expire or --describe")
+	case o.Has("create"):
+		required = append(required, life)
+	case o.Has("renew"):
+		required = append(required, "hmac", renew)
+	case o.Has("expire"):
+		required = append(required, "hmac", expiry)
+	}
+	return cli.FirstError(o.Need(required...),
+		o.Exclude("create", "hmac", renew, expiry),
+		o.Exclude("renew", "renewer-principal", life, expiry, "owner-principal"),
+		o.Exclude("expire", life, renew, "owner-principal"),
+		o.Exclude("describe", renew, life, "hmac", expiry))
+}
+
+func createToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+	renewers, renewersErr := principalsOf(o, "renewer-principal")
+	owners, ownersErr := principalsOf(o, "owner-principal")
+	life, err := o.Int64("max-life-time-period", -1)
+	if err = cli.FirstError(renewersErr, ownersErr, err); err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Out, "Calling create token operation with renewers :%s , max-life-time-period :%d\n",
+		bracketList(renewers), life)
+	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: life}
+	if len(owners) > 0 {
+		req.OwnerPrincipalType, req.OwnerPrincipalName = &owners[0].Type, &owners[0].Name
+	}
+	for _, p := range renewers {
+		req.Renewers = append(req.Renewers,
+			kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: p.Type, PrincipalName: p.Name})
+	}
+	t, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := java.ErrorFor(t.ErrorCode, nil); err != nil {
+		return err
+	}
+	detail := kmsg.DescribeDelegationTokenResponseTokenDetail{
+		TokenID: t.TokenID, HMAC: t.HMAC, PrincipalType: t.PrincipalType, PrincipalName: t.PrincipalName,
+		TokenRequesterPrincipalType: t.TokenRequesterPrincipalType,
+		TokenRequesterPrincipalName: t.TokenRequesterPrincipalName,
+		IssueTimestamp:              t.IssueTimestamp, ExpiryTimestamp: t.ExpiryTimestamp, MaxTimestamp: t.MaxTimestamp,
+	}
+	for _, r := range req.Renewers {
+		detail.Renewers = append(detail.Renewers, kmsg.DescribeDelegationTokenResponseTokenDetailRenewer(r))
+	}
+	fmt.Fprintln(env.Out, "Created delegation token with tokenId :", t.TokenID)
+	printTokens(env.Out, detail)
+	return nil
+}
+
+// announceTokenChange reads the options of a renewal or an expiry, and prints what is about to happen.
+func announceTokenChange(
+	out io.Writer, o *opt.Options, action, periodOption string,
+) (hmac []byte, period int64, err error) {
+	if period, err = o.Int64(periodOption, -1); err != nil {
+		return nil, 0, err
+	}
+	text := o.Or("hmac", "")
+	fmt.Fprintf(out, "Calling %s token operation with hmac :%s , %s-time-period :%d\n",
+		action, text, action, period)
+	if hmac, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "=")); err != nil {
+		return nil, 0, fmt.Errorf("--hmac: %w", err)
+	}
+	return hmac, period, nil
+}
+
+func renewToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+	hmac, period, err := announceTokenChange(env.Out, o, "renew", "renew-time-period")
+	if err != nil {
+		return err
+	}
+	resp, err := (&kmsg.RenewDelegationTokenRequest{HMAC: hmac, RenewTimeMillis: period}).RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	return reportTokenChange(env.Out, "renew", resp.ErrorCode, resp.ExpiryTimestamp)
+}
+
+func expireToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+	hmac, period, err := announceTokenChange(env.Out, o, "expire", "expiry-time-period")
+	if err != nil {
+		return err
+	}
+	resp, err := (&kmsg.ExpireDelegationTokenRequest{HMAC: hmac, ExpiryPeriodMillis: period}).RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	return reportTokenChange(env.Out, "expire", resp.ErrorCode, resp.ExpiryTimestamp)
+}
+
+func reportTokenChange(out io.Writer, action string, code int16, expiry int64) error {
+	if code == 0 {
+		fmt.Fprintf(out, "Completed %s operation. New expiry date : %s\n", action, tokenDate(expiry))
+	}
+	return java.ErrorFor(code, nil)
+}
+
+func describeTokens(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) error {
+	owners, err := principalsOf(o, "owner-principal")
+	if err != nil {
+		return err
+	}
+	req, whose := kmsg.NewPtrDescribeDelegationTokenRequest(), "current user."
+	if len(owners) > 0 {
+		whose = "owners: " + bracketList(owners)
+	}
+	for _, p := range owners {
+		req.Owners = append(req.Owners,
+			kmsg.DescribeDelegationTokenRequestOwner{PrincipalType: p.Type, PrincipalName: p.Name})
+	}
+	fmt.Fprintln(env.Out, "Calling describe token operation for", whose)
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	if resp.ErrorCode == 0 {
+		fmt.Fprintf(env.Out, "Total number of tokens : %d", len(resp.TokenDetails))
+		printTokens(env.Out, resp.TokenDetails...)
+	}
+	return java.ErrorFor(resp.ErrorCode, nil)
+}
+
+func printTokens(out io.Writer, tokens ...kmsg.DescribeDelegationTokenResponseTokenDetail) {
+	const row = "\n%-15s %-30s %-15s %-15s %-25s %-15s %-15s %-15s\n"
+	fmt.Fprintf(out, row, "TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS",
+		"ISSUEDATE", "EXPIRYDATE", "MAXDATE")
+	for _, t := range tokens {
+		var renewers []principal.Principal
+		for _, r := range t.Renewers {
+			renewers = append(renewers, principal.Principal{Type: r.PrincipalType, Name: r.PrincipalName})
+		}
+		fmt.Fprintf(out, row, t.TokenID, base64.StdEncoding.EncodeToString(t.HMAC),
+			t.PrincipalType+":"+t.PrincipalName, t.TokenRequesterPrincipalType+":"+t.TokenRequesterPrincipalName,
+			bracketList(renewers), tokenDate(t.IssueTimestamp), tokenDate(t.ExpiryTimestamp),
+			tokenDate(t.MaxTimestamp))
+	}
+}
+
+func tokenDate(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02T15:04") }
