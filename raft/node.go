@@ -191,7 +191,7 @@ func (n *Node) shutdown() {
 	if n.server != nil {
 		n.server.close()
 	} else if n.cfg.Listener != nil {
-		n.cfg.Listener.Close()
+		_ = n.cfg.Listener.Close() // The user may have closed it.
 	}
 	n.forwarder.close()
 	n.tasks.Wait()

@@ -52,7 +52,7 @@ func startServer(n *Node, security *tls.Config) *server {
 
 func (s *server) close() {
 	s.cancel()
-	s.node.cfg.Listener.Close()
+	_ = s.node.cfg.Listener.Close() // The user may have closed it.
 	s.tasks.Wait()
 }
 

@@ -57,11 +57,11 @@ func runServer(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	members, clients := splitListener(listener)
 	cfg.Listener = members
 
-	kv, err := openStore(filepath.Join(cfg.Dir, "pebble"))
+	kv, err := openStore(filepath.Join(cfg.Dir, "raftkv.pebble"))
 	if err != nil {
 		return err
 	}
