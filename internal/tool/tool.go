@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/admin"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/console"
+	"github.com/kalda/kalda/internal/tool/container"
 	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/dump"
 	"github.com/kalda/kalda/internal/tool/groups"
@@ -115,6 +116,7 @@ func Tools() []Tool {
 		{"server", "start a node: kalda server [server.properties] [--override key=value]...", daemon.Serve},
 		{"zookeeper", "start a ZooKeeper server: kalda zookeeper [zoo.cfg]", daemon.ServeZooKeeper},
 		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 makes each a cluster", daemon.Dev},
+		{"container", "start a server from the KAFKA_* or ZOO_* variables of Apache's images", container.Run},
 		{"kafka-storage", "format log directories and say what is in them", daemon.Storage},
 		{
 			"kafka-server-start", "start a node, as Apache's script does (-daemon puts it in the background)",

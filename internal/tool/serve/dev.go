@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 
@@ -47,6 +48,7 @@ func (p *process) runPair(zkArgs, overrides []string) int {
 
 func (p *process) runCluster(c *localcluster.Folder, overrides []string) int {
 	log := obs.NewLogs(p.out, slog.LevelInfo).Named("dev")
+	logWarnings(log, ignoredKafkaVariables(os.Environ()))
 	starters, err := p.clusterStarters(c, overrides, log)
 	if err != nil {
 		fmt.Fprintln(p.errs, err)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -65,7 +66,7 @@ func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, [
 
 func zooKeeperLog(out io.Writer, warnings []string) *slog.Logger {
 	log := obs.NewLogs(out, slog.LevelInfo).Named("zookeeper")
-	logWarnings(log, warnings)
+	logWarnings(log, append(warnings, ignoredZooKeeperVariables(os.Environ())...))
 	return log
 }
 
