@@ -98,6 +98,10 @@ bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-s
 dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link dist/kalda
 	packaging/dist.sh
 
+.PHONY: release
+release: build ## archives and checksums in dist/release-VERSION; VERSION=1.2.3, PLATFORMS="linux/arm64" (needs GNU tar and zip)
+	packaging/release.sh $(PLATFORMS)
+
 cluster-short: ## a short run of each check on real processes
 	$(MAKE) raftkv chaos compat-mixed compat-zab SHORT=1
 	$(MAKE) linear ROUNDS=10

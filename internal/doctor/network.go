@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
@@ -143,12 +144,12 @@ func (x *examination) bind(key, name, addr string) {
 	err := x.host.Listen(addr)
 	switch {
 	case err == nil:
-	case errors.Is(err, syscall.EADDRINUSE) && len(x.busy) > 0:
+	case errors.Is(err, platform.ErrAddrInUse) && len(x.busy) > 0:
 		// by the node that runs on this data, which locks has told already
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errors.Is(err, platform.ErrAddrInUse):
 		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: the port is taken", name, addr),
 			"Find who has it (ss -ltnp), stop it, or choose another port.")
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errors.Is(err, platform.ErrAddrNotAvail):
 		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: no interface of this machine "+
 			"has that "+
 			"address", name, addr), "Listen on 0.0.0.0 or on an address of this machine; tell clients another "+

@@ -9,12 +9,12 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
@@ -81,7 +81,7 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 // this machine, and no other server may be using it.
 func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 	inUse := Error
-	if err := x.host.Listen(z.ClientAddr); errors.Is(err, syscall.EADDRINUSE) {
+	if err := x.host.Listen(z.ClientAddr); errors.Is(err, platform.ErrAddrInUse) {
 		inUse = Warning // Apache's server does not lock its folder, so it may be the one.
 		x.add(inUse, "ports", x.file("clientPort"), z.ClientAddr+" is in use",
 			"Unless Apache's server is running on this folder, stop what holds the port (ss -ltnp).")
@@ -95,7 +95,7 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 	for _, a := range z.Self().Addrs {
 		addr := hostPort(a.Host, a.ElectionPort)
 		switch err := x.host.Listen(addr); {
-		case errors.Is(err, syscall.EADDRINUSE):
+		case errors.Is(err, platform.ErrAddrInUse):
 			x.add(inUse, "ensemble", myid, fmt.Sprintf("myid is %d, but %s is already in use", z.MyID, addr),
 				"Check that no other server has this id.")
 		case err != nil && !z.Bool("quorumListenOnAllIPs"):

@@ -8,14 +8,16 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // Advice is what to do about an error that the operating system gave to a server that starts, or nothing.
 func Advice(err error) string {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errors.Is(err, platform.ErrAddrInUse):
 		return "Another process has this port: `ss -ltnp` names it. End it, or choose another port."
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errors.Is(err, platform.ErrAddrNotAvail):
 		return "This machine has no such address: listen on one of its own, and advertise the public one."
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return "This user can't write there: choose another folder, or have its owner changed."

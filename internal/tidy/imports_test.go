@@ -54,6 +54,7 @@ var table = []layer{
 	{dir: "internal/core/zkmeta", ours: []string{"internal/format", "internal/core/meta"}, std: pureStd},
 	{dir: "internal/core/zkview", ours: []string{"internal/format", "internal/core/meta", "internal/core/zkmeta"}, std: pureStd},
 	// ring 3
+	{dir: "internal/platform", libs: []string{"golang.org/x/sys"}},
 	{
 		dir: "internal/disk", ours: []string{"internal/format", "internal/disk"}, noStd: []string{"net"},
 		libs: []string{"golang.org/x/sys"},
@@ -176,6 +177,9 @@ func (l *layer) refuses(from, to string) string {
 	if ours, ok := strings.CutPrefix(to, module+"/"); ok {
 		if why := never(ours); why != "" {
 			return why
+		}
+		if ours == "internal/platform" && l.refuses(from, "os") == "" { // It extends that package.
+			return ""
 		}
 		if ours == from || within(ours, from) || anyWithin(ours, l.ours) {
 			return ""

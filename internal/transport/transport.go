@@ -10,7 +10,7 @@ import (
 )
 
 // Network opens TCP-like connections. Addresses are "host:port"; listeners and connections report theirs as
-// *net.TCPAddr. Errors wrap the operating system's codes, such as syscall.ECONNREFUSED.
+// *net.TCPAddr. Errors wrap the operating system's codes, such as platform.ErrConnRefused.
 type Network interface {
 	// Listen binds addr. An empty host means every interface, and port 0 picks a free port.
 	Listen(addr string) (net.Listener, error)

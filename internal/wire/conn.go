@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // Conn is one client connection.
@@ -156,7 +157,7 @@ func (c *Conn) ended(err error) {
 	case c.failure != "":
 		c.failed()
 	case c.draining.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		errors.Is(err, platform.ErrConnReset), errors.Is(err, platform.ErrBrokenPipe):
 		c.srv.cfg.Log.Debug("connection ended", "remote", c.Remote, "listener", c.Listener)
 	default:
 		c.srv.refusals.Info("connection failed", "remote", c.Remote, "listener", c.Listener, "error", err)

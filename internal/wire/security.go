@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"syscall"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/sasl"
 )
@@ -62,7 +62,7 @@ func (c *Conn) startTLS() bool {
 	case err == nil:
 		return true
 	case c.dead.Load(), c.draining.Load(),
-		!c.tls.socket.answered && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+		!c.tls.socket.answered && (errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset)):
 		c.ended(io.EOF) // Health checks connect and leave.
 	default:
 		c.security.Metrics.Failed.Inc()

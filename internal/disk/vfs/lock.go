@@ -1,14 +1,12 @@
 package vfs
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 )
 
 // heldLocks lists this process's locks. A POSIX lock belongs to the process: the kernel would grant it to a
@@ -23,8 +21,7 @@ type fileLock struct {
 	info fs.FileInfo
 }
 
-// Lock takes a POSIX record lock, the kind that Java takes, so Kalda and Apache's servers exclude each other.
-// It takes no flock as well, because on the BSDs, macOS and NFS the two kinds conflict.
+// Lock takes the kind of lock that Java takes, so Kalda and Apache's servers exclude each other.
 func (osFS) Lock(name string) (io.Closer, error) {
 	heldLocks.Lock()
 	defer heldLocks.Unlock()
@@ -38,13 +35,10 @@ func (osFS) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	if info, err = f.Stat(); err == nil {
-		err = syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK})
+		err = lockFile(f)
 	}
 	if err != nil {
 		f.Close()
-		if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) {
-			err = ErrLocked
-		}
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	l := &fileLock{f, info}

@@ -19,14 +19,13 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&Direct != 0 {
 		return openDirect(name, flag, perm)
 	}
-	f, err := os.OpenFile(name, flag, perm)
+	f, err := openFile(name, flag, perm)
 	if err != nil {
 		return nil, err
 	}
 	return osFile{f}, nil
 }
 
-func (osFS) Rename(from, to string) error                 { return os.Rename(from, to) }
 func (osFS) Remove(name string) error                     { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error                  { return os.RemoveAll(name) }
 func (osFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(name, perm) }
@@ -35,15 +34,6 @@ func (osFS) Chmod(name string, perm fs.FileMode) error    { return os.Chmod(name
 
 func (osFS) Chtime(name string, modified time.Time) error {
 	return os.Chtimes(name, time.Time{}, modified)
-}
-
-func (osFS) SyncDir(name string) error {
-	d, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 func (osFS) ReadDir(name string) ([]fs.DirEntry, error) {

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // ErrLocked says that another process holds a lock file.
@@ -23,7 +25,7 @@ func IsTransient(err error) bool {
 		return false
 	}
 	switch e {
-	case syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM:
+	case platform.ErrNoSpace, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM:
 		return true
 	}
 	return false

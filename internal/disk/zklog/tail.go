@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"golang.org/x/sys/unix"
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 // endsAt reports whether the zeros at pos are the regular end of the file. A note there settles it, because a
@@ -127,13 +127,4 @@ func (w *window) dataEnd(pos int64) (int64, error) {
 }
 
 // skipHole returns the first offset from pos on that may hold data. Most of a preallocated log is a hole.
-func (w *window) skipHole(pos int64) int64 {
-	if f := w.f.OS(); f != nil {
-		if next, err := f.Seek(pos, unix.SEEK_DATA); err == nil {
-			return max(next, pos)
-		} else if errors.Is(err, unix.ENXIO) {
-			return w.size
-		}
-	}
-	return pos
-}
+func (w *window) skipHole(pos int64) int64 { return vfs.SkipHole(w.f, pos, w.size) }

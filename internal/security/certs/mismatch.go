@@ -8,7 +8,8 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // LooksLikeTLS reports whether a stream's first bytes (three or more) start a TLS handshake or alert. As the
@@ -43,7 +44,7 @@ func ExplainHandshake(err error) error {
 		return fmt.Errorf("the peer's certificate does not lead to the trust store: %w", err)
 	case strings.Contains(alert, "certificate"):
 		return fmt.Errorf("the peer did not get a certificate that it accepts: %w", err)
-	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):
+	case errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset):
 		return fmt.Errorf("the peer closed the connection; it may not use TLS on this port: %w", err)
 	}
 	return err

@@ -8,11 +8,11 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // conn is one client's connection.
@@ -153,8 +153,9 @@ func (c *conn) serve() {
 	switch {
 	case c.closeReason != "":
 		c.s.limitedLog.Warn("closing connection", "remote", c.remote, "session", session, "reason", c.closeReason)
-	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, syscall.ECONNRESET),
-		errors.Is(err, syscall.EPIPE):
+	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err,
+		platform.ErrConnReset),
+		errors.Is(err, platform.ErrBrokenPipe):
 		c.s.log.Debug("connection ended", "remote", c.remote, "session", session)
 	default:
 		c.s.log.Info("connection failed", "remote", c.remote, "session", session, "error", err)

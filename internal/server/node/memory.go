@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"syscall"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -15,7 +15,7 @@ type memory struct{ limit int64 }
 
 // bound fits the sockets' bounds into the memory that this process may use.
 func (n *Node) bound(w *wire.Config) {
-	m, files := n.memory, openFiles()
+	m, files := n.memory, platform.MaxOpenFiles()
 	m.bound(n.cfg, w, files, n.log)
 	n.conns.most, n.conns.text = m.connections(files), limitsText(n.cfg.Scope)
 }
@@ -27,15 +27,6 @@ func (m memory) unpacked() int {
 		return 0
 	}
 	return int(max(min(m.limit/unpackShare, math.MaxInt32), minUnpacked))
-}
-
-// openFiles is how many files the process may have open; 0 if that can't be told.
-func openFiles() uint64 {
-	var r syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
-		return 0
-	}
-	return r.Cur
 }
 
 // Shares of the limit, and what a connection is reckoned to take when it has nothing to do.

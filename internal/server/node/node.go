@@ -16,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/broker"
@@ -197,7 +198,7 @@ func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 func (n *Node) buildBroker() error {
 	c := brokerConfig(n.cfg, n.id)
 	c.Incarnation, c.Network = n.incarnation, n.security.Client(n.cfg.InterBrokerListener)
-	if files := openFiles(); files > 0 {
+	if files := platform.MaxOpenFiles(); files > 0 {
 		c.LogFiles = seglog.NewFileBudget(int64(files / 2))
 	}
 	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)

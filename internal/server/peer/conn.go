@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 const (
@@ -162,8 +162,8 @@ func DecodeResponse(resp kmsg.Response, b []byte) error {
 // IsDisconnect reports whether err says that the other side closed or reset the connection.
 func IsDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		errors.Is(err, platform.ErrConnReset) || errors.Is(err, platform.ErrBrokenPipe)
 }
 
 // IsRefused reports whether err says that the peer's host is up and nothing listens on the port.
-func IsRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
+func IsRefused(err error) bool { return errors.Is(err, platform.ErrConnRefused) }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -74,7 +75,7 @@ func ServerStop(env *cli.Env, args []string) int {
 	}
 	code := 0
 	for _, p := range chosen {
-		if err := syscall.Kill(p.pid, sig); err != nil {
+		if err := platform.Signal(p.pid, sig); err != nil {
 			fmt.Fprintf(env.Err, "Cannot signal process %d: %v\n", p.pid, err)
 			code = 1
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
 )
@@ -143,7 +144,7 @@ func running(file string) (pid int, alive bool) {
 	if err != nil || pid <= 1 {
 		return 0, false
 	}
-	return pid, syscall.Kill(pid, 0) == nil && !defunct(pid)
+	return pid, platform.Signal(pid, 0) == nil && !defunct(pid)
 }
 
 // defunct says whether a process has ended and is only kept for its parent to hear of it; signals still
@@ -204,7 +205,7 @@ func (z *zkServerRun) stop() int {
 	}
 	pid, alive := running(file)
 	if alive {
-		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+		if err := platform.Signal(pid, syscall.SIGTERM); err != nil {
 			fmt.Fprintf(z.env.Out, "FAILED: %v\n", err)
 			return 1
 		}

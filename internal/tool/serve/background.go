@@ -11,6 +11,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // Spawn tells its child where to log in these variables, and waits on the pipe at parentPipe.
@@ -64,8 +66,7 @@ func Spawn(files LogFiles, args ...string) (pid int, started bool, err error) {
 	cmd := exec.Command(self, args...) //nolint:noctx // it outlives this process
 	cmd.Env = append(os.Environ(), outVariable+"="+files.Out, logVariable+"="+files.Log)
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{childEnd}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := errors.Join(cmd.Start(), childEnd.Close()); err != nil {
+	if err := errors.Join(platform.StartDetached(cmd), childEnd.Close()); err != nil {
 		return 0, false, err
 	}
 	exited := make(chan error, 1)

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"golang.org/x/sys/unix"
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // A log is rotated at maxLogSize, into NAME.1 (the newest) to NAME.9.
@@ -34,11 +34,11 @@ func (l *logFile) Write(line []byte) (int, error) {
 	if current && size >= l.maxSize {
 		// Of the processes that find the file full, the first to get the lock rotates it. If locking or
 		// renaming fails, a file that grows is better than a line that is lost.
-		_ = unix.Flock(int(l.file.Fd()), unix.LOCK_EX)
-		if _, current = l.stat(); current {
-			current = rotate(l.path) != nil
-		}
-		_ = unix.Flock(int(l.file.Fd()), unix.LOCK_UN)
+		platform.WithFileLock(l.file, func() {
+			if _, current = l.stat(); current {
+				current = rotate(l.path) != nil
+			}
+		})
 	}
 	if !current {
 		if err := l.reopen(); err != nil && l.file == nil {
@@ -68,7 +68,7 @@ func (l *logFile) reopen() error {
 	}
 	l.file = f
 	if l.stderr {
-		return errors.Join(unix.Dup2(int(f.Fd()), unix.Stdout), unix.Dup2(int(f.Fd()), unix.Stderr))
+		return platform.RedirectOutput(f)
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 // window is how many unread bytes a connection holds in each direction before Write blocks.
@@ -101,7 +103,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 			return n, err
 		}
 		if peer.end != nil || peer.closed && c.hearsPeer() {
-			return n, c.opError("write", syscall.EPIPE)
+			return n, c.opError("write", platform.ErrBrokenPipe)
 		}
 		if size := min(len(b)-n, window-peer.buffered); size > 0 {
 			peer.inbox = append(peer.inbox, segment{slices.Clone(b[n : n+size]), time.Now().Add(c.host.net.latency)})
@@ -123,7 +125,7 @@ func (c *conn) check(op string, deadline time.Time) error {
 	case c.closed:
 		return c.opError(op, net.ErrClosed)
 	case c.aborted:
-		return c.opError(op, syscall.ECONNRESET)
+		return c.opError(op, platform.ErrConnReset)
 	case !deadline.IsZero() && passed(deadline):
 		return c.opError(op, os.ErrDeadlineExceeded)
 	}

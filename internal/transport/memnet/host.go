@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+
+	"github.com/kalda/kalda/internal/platform"
 )
 
 const (
@@ -53,7 +55,7 @@ func (h *Host) halt(state hostState) {
 			if c.host != h {
 				continue
 			}
-			c.close(syscall.ECONNRESET)
+			c.close(platform.ErrConnReset)
 			if state == poweredOff {
 				c.peer.discardInbox()
 			}
@@ -69,9 +71,9 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	switch {
 	case err != nil:
 	case target != h:
-		err = syscall.EADDRNOTAVAIL
+		err = platform.ErrAddrNotAvail
 	case h.listeners[port] != nil:
-		err = syscall.EADDRINUSE
+		err = platform.ErrAddrInUse
 	}
 	if err != nil {
 		return nil, opError("listen", nil, err)
@@ -105,7 +107,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		case l != nil && len(l.pending) < backlog:
 			return l.connect(h), nil
 		case n.delivers(target, h):
-			return nil, opError("dial", target.addr(port), syscall.ECONNREFUSED)
+			return nil, opError("dial", target.addr(port), platform.ErrConnRefused)
 		}
 		n.changed.Wait()
 	}
@@ -194,7 +196,7 @@ func (l *listener) close() {
 		return
 	}
 	for _, c := range l.pending {
-		c.close(syscall.ECONNRESET)
+		c.close(platform.ErrConnReset)
 	}
 	l.closed, l.pending = true, nil
 	delete(l.host.listeners, l.port)

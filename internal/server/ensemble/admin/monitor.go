@@ -4,15 +4,14 @@ import (
 	"maps"
 	"math"
 	"os"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/server/ensemble/metrics"
 )
 
@@ -160,9 +159,8 @@ func descriptors() (open, limit int64) {
 			open = int64(len(names)) - 1
 		}
 	}
-	var r syscall.Rlimit
-	if runtime.GOOS != "windows" && syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r) == nil {
-		limit = int64(r.Cur)
+	if files := platform.MaxOpenFiles(); files > 0 {
+		limit = int64(files)
 	}
 	return open, limit
 }

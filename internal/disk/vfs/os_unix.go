@@ -1,0 +1,50 @@
+//go:build unix
+
+package vfs
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	return os.OpenFile(name, flag, perm)
+}
+
+func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
+
+func (osFS) SyncDir(name string) error {
+	d, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return d.Sync()
+}
+
+// lockFile takes a POSIX record lock. It takes no flock as well, because on the BSDs, macOS and NFS the two
+// kinds conflict.
+func lockFile(f *os.File) error {
+	err := syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK})
+	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) {
+		return ErrLocked
+	}
+	return err
+}
+
+// SkipHole returns the first offset from pos on that may hold data, or size if the rest of the file is a
+// hole.
+func SkipHole(file File, pos, size int64) int64 {
+	if f := file.OS(); f != nil {
+		if next, err := f.Seek(pos, unix.SEEK_DATA); err == nil {
+			return max(next, pos)
+		} else if errors.Is(err, unix.ENXIO) {
+			return size
+		}
+	}
+	return pos
+}

@@ -1,0 +1,3 @@
+// Package platform hides how Unix and Windows differ in error codes, resource limits and process control.
+// Their differences in handling files are in package vfs.
+package platform

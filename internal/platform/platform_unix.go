@@ -1,0 +1,52 @@
+//go:build unix
+
+package platform
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// The system's codes for errors that the servers act on.
+const (
+	ErrConnRefused  = syscall.ECONNREFUSED
+	ErrConnReset    = syscall.ECONNRESET
+	ErrBrokenPipe   = syscall.EPIPE
+	ErrAddrInUse    = syscall.EADDRINUSE
+	ErrAddrNotAvail = syscall.EADDRNOTAVAIL
+	ErrNoSpace      = syscall.ENOSPC
+)
+
+// MaxOpenFiles returns how many files the process may have open, or 0 if that is unknown.
+func MaxOpenFiles() uint64 {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return 0
+	}
+	return uint64(limit.Cur) //nolint:unconvert // It is signed on FreeBSD.
+}
+
+// Signal sends a signal to a process. Signal 0 only checks that the process exists.
+func Signal(pid int, signal syscall.Signal) error { return syscall.Kill(pid, signal) }
+
+// StartDetached starts a command in a session of its own.
+func StartDetached(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return cmd.Start()
+}
+
+// RedirectOutput points standard output and standard error at a file.
+func RedirectOutput(f *os.File) error {
+	return errors.Join(unix.Dup2(int(f.Fd()), unix.Stdout), unix.Dup2(int(f.Fd()), unix.Stderr))
+}
+
+// WithFileLock runs fn under an advisory lock on a file, or without one if the file cannot be locked.
+func WithFileLock(f *os.File, fn func()) {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_EX)
+	fn()
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
+}
