@@ -60,8 +60,15 @@ compat-smoke: ## Apache's own tools alone, under three minutes (needs java and m
 compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, under load (needs a JDK, mvn, gcc); SHORT=1
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 
-chaos: ## three nodes under ROUNDS=200 faults, and a planted bug (needs root, a JDK, mvn, gcc, ip, nft); SHORT=1: each fault once
+ZKMODE_SHORT_FAULTS := restart,power-loss,zk-kill-leader,zk-outage,session-expiry,pause-controller,force-election
+
+.PHONY: chaos-zkmode
+chaos: chaos-zkmode ## three nodes under faults in ZooKeeper mode, then ROUNDS=200 in KRaft mode, and a planted bug (needs root, a JDK, mvn, gcc, ip, nft); SHORT=1: each fault once
 	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),23,200)) $(if $(SEED),-seed $(SEED)) chaos chaos-canary
+
+chaos-zkmode: ## the same in ZooKeeper mode, with faults of ZooKeeper too: ROUNDS=100; SHORT=1: seven faults once
+	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),7,100)) $(if $(SEED),-seed $(SEED)) \
+		$(if $(SHORT),-faults $(ZKMODE_SHORT_FAULTS)) chaos-zkmode
 
 compat-zk: ## other people's ZooKeeper clients and Apache's words (needs java, mvn, python3, node, npm, gcc); NODE=apache: on Apache's server
 	test/compat/run $(if $(NODE),-node $(NODE)) zk

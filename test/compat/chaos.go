@@ -68,29 +68,58 @@ func (e *env) withChaos(name string, out io.Writer, run func(*chaos, *checks)) e
 	if err := c.createNetwork(); err != nil {
 		return err
 	}
+	if name == chaosZKMode {
+		c.zkHost = chaosBridge
+		if err := c.startZooKeeper(e.node, clusterSize); err != nil {
+			return err
+		}
+	}
 	for _, n := range c.nodes {
-		if err := errors.Join(n.writeProperties(c.staticQuorum()+chaosTimeouts), n.createHost(),
-			n.createDisk()); err != nil {
+		if err := errors.Join(c.configure(n), n.createHost(), c.newDisk(n)); err != nil {
 			return err
 		}
 	}
 	results := &checks{out: out}
 	if results.check(fmt.Sprint("the cluster serves the workload; seed ", e.seed),
-		func() error { return c.start(true) }) {
+		func() error { return c.start(c.zkConnect == "") }) {
 		run(c, results)
 	}
 	return results.finish()
 }
 
-func (e *env) chaos(out io.Writer) error {
-	faults, err := chooseFaults(e.faults)
+func (c *chaos) configure(n *node) error {
+	if c.zkConnect != "" {
+		return n.writeZKModeProperties(c.zkConnect, chaosTimeouts+chaosZooKeeperMode)
+	}
+	return n.writeProperties(c.staticQuorum() + chaosTimeouts)
+}
+
+// newDisk gives a node an empty disk, formatted if its mode needs that.
+func (c *chaos) newDisk(n *node) error {
+	if err := n.createDisk(); err != nil || c.zkConnect != "" {
+		return err
+	}
+	return n.format(clusterID)
+}
+
+// chaosZKMode names the suite that runs in ZooKeeper mode.
+const chaosZKMode = "chaos-zkmode"
+
+func (e *env) chaos(out io.Writer) error { return e.runChaos("chaos", kraftFaults(), out) }
+
+func (e *env) chaosZKMode(out io.Writer) error {
+	return e.runChaos(chaosZKMode, zooKeeperFaults(), out)
+}
+
+func (e *env) runChaos(suite string, ofMode []chaosFault, out io.Writer) error {
+	faults, err := chooseFaults(e.faults, ofMode)
 	if err != nil {
 		return err
 	}
 	if !insideNamespaces() {
-		return e.inNamespaces("chaos", out)
+		return e.inNamespaces(suite, out)
 	}
-	return e.withChaos("chaos", out, func(c *chaos, results *checks) {
+	return e.withChaos(suite, out, func(c *chaos, results *checks) {
 		for round := range e.rounds {
 			if round%len(faults) == 0 {
 				c.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })

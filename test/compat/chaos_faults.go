@@ -26,8 +26,15 @@ type chaosFault struct {
 	inject func(*chaos, *node) error
 }
 
+func kraftFaults() []chaosFault {
+	return []chaosFault{
+		{"metadata-tail", (*chaos).corruptMetadataTail},
+		{"metadata-snapshot", (*chaos).corruptSnapshot},
+	}
+}
+
 // chooseFaults returns the faults in a comma-separated list, or all of them.
-func chooseFaults(names string) ([]chaosFault, error) {
+func chooseFaults(names string, ofMode []chaosFault) ([]chaosFault, error) {
 	all := []chaosFault{
 		{"kill", func(c *chaos, n *node) error { return c.kill(n) }},
 		{"kill-majority", func(c *chaos, n *node) error { return c.kill(c.others(n)...) }},
@@ -47,8 +54,6 @@ func chooseFaults(names string) ([]chaosFault, error) {
 		{"failed-disk", (*chaos).failedDisk},
 		{"wiped-disk", (*chaos).wipedDisk},
 		{"damaged-log", (*chaos).damagedLog},
-		{"metadata-tail", (*chaos).corruptMetadataTail},
-		{"metadata-snapshot", (*chaos).corruptSnapshot},
 		{"duplicate-id", func(c *chaos, n *node) error { return c.strayBroker(n.id, clusterID) }},
 		{"wrong-cluster", func(c *chaos,
 			_ *node,
@@ -57,7 +62,7 @@ func chooseFaults(names string) ([]chaosFault, error) {
 		}},
 		{"reassign", (*chaos).reassign},
 	}
-	if names == "" {
+	if all = append(all, ofMode...); names == "" {
 		return all, nil
 	}
 	var chosen []chaosFault
@@ -194,7 +199,7 @@ func (c *chaos) failedDisk(n *node) error {
 
 // wipedDisk waits for the others to have a leader: Raft is not safe if a voter that forgot its log votes.
 func (c *chaos) wipedDisk(n *node) error {
-	if err := errors.Join(n.kill(), n.unmount(), n.createDisk()); err != nil {
+	if err := errors.Join(n.kill(), n.unmount(), c.newDisk(n)); err != nil {
 		return err
 	}
 	_, err := c.activeController(c.others(n)[0])
@@ -279,9 +284,7 @@ func (c *chaos) strayBroker(id int, cluster string) error {
 		e: c.e, kind: c.e.node, id: id, dir: filepath.Join(c.dir, "stray"), host: chaosSubnet + ".1",
 		port: chaosPort,
 	}
-	properties := c.dynamicQuorum() + chaosTimeouts + "process.roles=broker\nlisteners=PLAINTEXT://" + n.address()
-	if err := errors.Join(os.RemoveAll(n.data()), n.writeProperties(properties), n.format(cluster),
-		n.launch()); err != nil {
+	if err := errors.Join(os.RemoveAll(n.data()), c.prepareStray(n, cluster), n.launch()); err != nil {
 		return err
 	}
 	time.Sleep(c.hold)
@@ -292,6 +295,14 @@ func (c *chaos) strayBroker(id int, cluster string) error {
 		err = fmt.Errorf("the stray broker was admitted as node %d", id)
 	}
 	return err
+}
+
+func (c *chaos) prepareStray(n *node, cluster string) error {
+	if c.zkConnect != "" {
+		return c.prepareZooKeeperStray(n, cluster)
+	}
+	properties := c.dynamicQuorum() + chaosTimeouts + "process.roles=broker\nlisteners=PLAINTEXT://" + n.address()
+	return errors.Join(n.writeProperties(properties), n.format(cluster))
 }
 
 // reassign takes a partition of each topic away from a node, and gives it back as the preferred leader.

@@ -58,14 +58,14 @@ func (n *node) dropNothing() error {
 	return n.e.script(n.dir, "ip netns exec %s nft flush chain ip chaos input", n.host)
 }
 
-// createDisk gives the node an empty, formatted disk.
+// createDisk gives the node an empty file system.
 func (n *node) createDisk() error {
 	err := n.e.script(n.dir,
 		"mkdir -p data; rm -f disk.img; truncate -s %d disk.img; mkfs.ext4 -q -m 0 -b 4096 disk.img", diskBytes)
 	if err != nil {
 		return err
 	}
-	return errors.Join(n.boot(), os.Remove(filepath.Join(n.data(), "lost+found")), n.format(clusterID))
+	return errors.Join(n.boot(), os.Remove(filepath.Join(n.data(), "lost+found")))
 }
 
 func (n *node) boot() error {

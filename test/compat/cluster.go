@@ -55,6 +55,7 @@ type cluster struct {
 	nodes []*node
 
 	zkConnect  string // zookeeper.connect; empty in KRaft mode
+	zkHost     string // where the ensemble serves clients, if not on the loopback
 	zooKeepers []*zkNode
 }
 

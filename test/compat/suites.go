@@ -82,6 +82,7 @@ func suites() []suite {
 		{name: "migrate-28", what: "a cluster of Apache 2.8.2 is converted to KRaft and back", extra: true, own: (*env).migrateApache},
 		{name: "migrate-kalda", what: "the same for a cluster of Kalda", extra: true, own: (*env).migrateKalda},
 		{name: "chaos", what: "three nodes under faults, and their clients' history checked", extra: true, own: (*env).chaos},
+		{name: chaosZKMode, what: "the same in ZooKeeper mode", extra: true, own: (*env).chaosZKMode},
 		{name: "chaos-canary", what: "the chaos suite catches a planted bug", extra: true, own: (*env).chaosCanary},
 	}
 }

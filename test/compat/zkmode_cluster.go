@@ -38,6 +38,9 @@ func (c *cluster) startZooKeeper(kind string, size int) error {
 		return err
 	}
 	members := "initLimit=30\nsyncLimit=10\n"
+	if c.zkHost != "" { // The chaos suite also needs sessions of a few seconds.
+		members += "tickTime=200\nclientPortAddress=" + c.zkHost + "\n"
+	}
 	for i := 0; size > 1 && i < size; i++ {
 		members += fmt.Sprintf("server.%d=127.0.0.1:%d:%d\n", i+1, ports[2*i], ports[2*i+1])
 	}
@@ -49,6 +52,9 @@ func (c *cluster) startZooKeeper(kind string, size int) error {
 		}
 		if err := c.e.script(server.dir, "mkdir data; echo %d >data/myid; echo '%s' >>zoo.cfg", id, members); err != nil {
 			return err
+		}
+		if c.zkHost != "" {
+			server.address = strings.Replace(server.address, "127.0.0.1", c.zkHost, 1)
 		}
 		c.zooKeepers, addresses = append(c.zooKeepers, server), append(addresses, server.address)
 	}
