@@ -50,7 +50,11 @@ func (x *examination) online(ctx context.Context) {
 	x.sameCluster(&md)
 	x.partitions(&md)
 	x.internalFactors(&md)
-	x.voters(ctx, cl)
+	if hasQuorum(ctx, cl) {
+		x.voters(ctx, cl)
+	} else if md.Controller < 0 {
+		x.add(Error, "zookeeper", x.o.Bootstrap, "no broker is the controller", "Check ZooKeeper and the brokers' logs.")
+	}
 	if names := md.Topics.Names(); len(names) > 0 {
 		all, err := adm.DescribeTopicConfigs(ctx, names...)
 		x.topicFactors(all, err, &md)

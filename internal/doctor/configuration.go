@@ -106,7 +106,7 @@ func (x *examination) split(w string) (where, text string) {
 // keys tells the keys that are set and do nothing.
 func (x *examination) keys() {
 	for _, name := range x.cfg.Keys() {
-		k := config.BrokerKey(name)
+		k := x.cfg.Key(name)
 		value, _ := x.cfg.Plain(name)
 		if k == nil || value == k.Default || x.o.File == "" && !x.overridden(name) {
 			continue

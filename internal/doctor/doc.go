@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/security/authn"
 )
 
@@ -92,12 +93,13 @@ type examination struct {
 	security *authn.Node // nil if the configuration's security was not loaded
 
 	Report
-	o       *Options
-	host    *Host
-	cfg     *config.Server // nil if it can't be loaded
-	busy    map[string]int // log directories that a process holds, and its id
-	logs    int            // partitions found
-	cluster string         // id in meta.properties
+	o        *Options
+	host     *Host
+	cfg      *config.Server // nil if it can't be loaded
+	busy     map[string]int // log directories that a process holds, and its id
+	logs     int            // partitions found
+	cluster  string         // id in meta.properties
+	metadata *meta.Image    // in ZooKeeper mode, if it could be read
 }
 
 func (x *examination) add(s Severity, check, where, what, do string) {
@@ -121,6 +123,7 @@ func Run(ctx context.Context, o *Options) *Report {
 		x.names(ctx)
 		x.locks()
 		x.ports()
+		x.zooKeeperMode(ctx)
 		x.folders()
 		x.authentication(ctx)
 		x.controllers(ctx)

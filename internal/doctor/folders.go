@@ -87,6 +87,7 @@ func (x *examination) consistency() {
 		return
 	}
 	node := storage.NodeOf(x.cfg)
+	node.Metadata = x.metadata
 	in, err := storage.Inspect(x.host.FS, node)
 	if err == nil && x.o.AcceptLoss {
 		if err = in.AcceptLosses(); err == nil {
@@ -139,7 +140,7 @@ func (x *examination) usable(dir string) bool {
 func (x *examination) unformatted(bare []string, formatted int) {
 	for _, dir := range bare {
 		switch {
-		case x.o.File == "":
+		case x.o.File == "", x.cfg.ZooKeeper != nil:
 			x.add(Info, "data", dir, "it isn't formatted", "Nothing: the first start does that.")
 		case formatted == 0 || dir == x.cfg.MetadataLogDir:
 			x.add(Error, "data", dir, "it isn't formatted: there is no meta.properties",
@@ -156,10 +157,10 @@ func (x *examination) unformatted(bare []string, formatted int) {
 // identity holds a meta.properties against the configuration and the other folders.
 func (x *examination) identity(file string, p *seglog.Properties, ids map[string]string) {
 	switch {
-	case p.Version == 0 && p.ClusterID == "" && x.cluster != "": // optional in that version
+	case p.Version == 0 && p.ClusterID == "" && (x.cluster != "" || x.cfg.ZooKeeper != nil): // optional in that version
 	case p.Version == 0 && p.ClusterID == "":
 		x.add(Error, "data", file, "it is of ZooKeeper mode (version=0), and has no cluster.id",
-			"Migrate the cluster with Apache Kafka 3.9 first; this node only speaks KRaft.")
+			"Convert the cluster with kalda migrate, or start it with zookeeper.connect.")
 		return
 	case p.ClusterID == "":
 		x.add(Error, "data", file, "it has no cluster.id", "Restore it from another folder or node.")
@@ -176,6 +177,7 @@ func (x *examination) identity(file string, p *seglog.Properties, ids map[string
 			"Set node.id to the number that the data has, or mount the right data.")
 	}
 	switch other := ids[p.DirectoryID]; {
+	case x.cfg.ZooKeeper != nil: // It has no directory ids.
 	case p.DirectoryID == "":
 		x.add(Info, "data", file, "it has no directory.id", "Nothing: the next start adds it.")
 	case other != "":

@@ -26,6 +26,7 @@ type Volume struct {
 
 // Host is what checks ask of the machine and the network.
 type Host struct {
+	Network  transport.Network // to ZooKeeper; nil: the operating system's
 	FS       vfs.FS
 	Now      func() time.Time
 	Getenv   func(string) string

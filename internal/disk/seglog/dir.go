@@ -194,6 +194,9 @@ func (d *Dir) list() error {
 	return nil
 }
 
+// MayHaveLostWrites reports whether the machine may have stopped while the last run had unsynced writes.
+func (d *Dir) MayHaveLostWrites() bool { return !d.clean && !d.sameBoot }
+
 // Found lists the logs that are on disk and weren't opened yet, in order.
 func (d *Dir) Found() []TopicPartition {
 	d.mu.Lock()

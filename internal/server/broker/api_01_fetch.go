@@ -286,8 +286,10 @@ func (q *fetch) isolation() partition.Isolation {
 
 // fromRecoveringLeader reports whether an uncleanly elected leader copies from this follower.
 func (q *fetch) fromRecoveringLeader(f *fetchPart) bool {
+	// In ZooKeeper mode a leader also catches up after a power loss, which its followers are not told.
 	return q.replica == debugReplica && q.access == fetchAll &&
-		f.role != nil && f.role.Recovering && f.leaderEpoch == f.role.LeaderEpoch
+		f.role != nil && (f.role.Recovering || q.b.cfg.ControlPlane != nil) &&
+		f.leaderEpoch == f.role.LeaderEpoch
 }
 
 // bound is the offset up to which the request may read a partition.

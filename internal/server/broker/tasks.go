@@ -3,13 +3,17 @@ package broker
 import (
 	"context"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Start starts the background work.
 func (b *Broker) Start() {
 	b.host.Start()
-	if b.cfg.ControlPlane == nil { // No broker counts as a lone node in ZooKeeper mode.
-		b.wg.Go(b.growInternalTopics)
+	if b.cfg.ControlPlane == nil {
+		b.wg.Go(b.growInternalTopics) // Only KRaft mode has lone nodes.
+	} else {
+		b.ids.take(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
 	}
 	if b.cfg.Shares != nil {
 		b.every(b.cfg.ShareRefresh, b.refreshShares)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/server/partition"
 )
 
@@ -16,7 +17,7 @@ type Update struct {
 	Deleted        []*partition.Topic // from Table
 	// Config returns the configuration for a topic's new partitions.
 	Config func(topic string) *partition.Config
-	// IsNew, if set, tells the partitions that cannot have a log in a failed directory.
+	// IsNew, set in ZooKeeper mode, tells the replicas that cannot have had a log before.
 	IsNew func(*partition.Partition) bool
 	// RecoveryThreads is num.recovery.threads.per.data.dir.
 	RecoveryThreads int
@@ -71,6 +72,11 @@ func (h *Host) updateTable(u *Update) {
 		created = append(created, h.updateTopic(table, t, u)...)
 	}
 	h.dirs.OpenLogs(created, u.RecoveryThreads, u.IsNew)
+	for _, p := range created {
+		if u.IsNew != nil && !u.IsNew(p) && !p.Offline() && logdirs.DirOf(p).MayHaveLostWrites() {
+			p.SuspectLoss()
+		}
+	}
 	h.table.Store(table)
 }
 

@@ -74,6 +74,9 @@ func (d *Dir) Path() string { return d.path }
 // Failed reports whether the directory is offline.
 func (d *Dir) Failed() bool { return d.failed.Load() }
 
+// MayHaveLostWrites reports whether the last run may have ended with a power loss.
+func (d *Dir) MayHaveLostWrites() bool { return d.disk.MayHaveLostWrites() }
+
 // Space returns the size of the directory's file system and its usable bytes, or -1 if they are unknown.
 func (d *Dir) Space() (total, usable int64) { return diskSpace(d.path) }
 

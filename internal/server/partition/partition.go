@@ -33,6 +33,7 @@ type Partition struct {
 	lowestRead      atomic.Int64                     // see NoteRead; the offset plus one, or 0
 
 	mu               sync.Mutex
+	mayLackRecords   bool // see SuspectLoss
 	removed          bool
 	leader           *replica.Leader   // nil unless leading
 	recovery         *replica.Recovery // while catching up

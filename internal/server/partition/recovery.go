@@ -8,17 +8,26 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 )
 
+// SuspectLoss makes the replica catch up before it leads, unless it has been out of the ISR by then. A
+// controller in ZooKeeper mode does not learn that a broker lost power, and elects it as if it were complete.
+func (p *Partition) SuspectLoss() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mayLackRecords = true
+}
+
 // catchUpOrLead takes a state that names this broker as the leader. After an unclean election the replica
 // first catches up with the others: see replica.Recovery. The caller holds mu.
 func (p *Partition) catchUpOrLead(state *meta.Partition, n *Notifications) {
 	old := p.Role()
-	if !state.Recovering || len(state.Replicas) == 1 || old.Leading {
+	if !state.Recovering && !p.mayLackRecords || len(state.Replicas) == 1 || old.Leading {
 		p.recovery = nil
 		p.lead(state, n)
 		return
 	}
 	if !old.CatchingUp || old.LeaderEpoch != state.LeaderEpoch {
-		p.recovery = replica.NewRecovery(time.Now(), old.CatchingUp || slices.Contains(old.LastELR, state.Leader))
+		wasLastLeader := old.CatchingUp || p.mayLackRecords || slices.Contains(old.LastELR, state.Leader)
+		p.recovery = replica.NewRecovery(time.Now(), wasLastLeader)
 		p.consumers.WakeAll()
 	}
 	p.role.Store(&Role{Partition: state, CatchingUp: true})

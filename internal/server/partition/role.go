@@ -59,6 +59,7 @@ func (p *Partition) SetRole(state *meta.Partition, active bool) {
 	defer n.Wake()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.mayLackRecords = p.mayLackRecords && slices.Contains(state.ISR, p.env.NodeID)
 	active = active && p.Log() != nil && !p.removed
 	if active && state.Leader == p.env.NodeID {
 		p.catchUpOrLead(state, &n)
@@ -85,7 +86,7 @@ func (p *Partition) lead(state *meta.Partition, n *Notifications) {
 		r.leaderSince = old.leaderSince
 	}
 	p.leader = replica.NewLeader(time.Now(), state, r.epochStart)
-	p.uncommittedBytes = 0
+	p.uncommittedBytes, p.mayLackRecords = 0, false
 	if p.HW() < r.epochStart {
 		p.uncommittedBytes = anyBytes
 	}

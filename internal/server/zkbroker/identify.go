@@ -100,14 +100,7 @@ func (m *Member) readCluster(ctx context.Context, stored storage.Stored) (err er
 
 // ACL returns the ACL for a new znode.
 func (m *Member) ACL(path string) []jute.ACL {
-	if !m.cfg.Node.Bool("zookeeper.set.acl") || znode.Within(path, znode.ConsumersPath) {
-		return jute.OpenACL()
-	}
-	acl := []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "auth"}}}
-	if !znode.IsSensitive(path) {
-		acl = append(acl, jute.ACL{Perms: jute.PermRead, ID: jute.ID{Scheme: "world", ID: "anyone"}})
-	}
-	return acl
+	return znode.DefaultACL(path, m.cfg.Node.Bool("zookeeper.set.acl"))
 }
 
 func (m *Member) newNode(path string, data []byte) zkclient.Node {

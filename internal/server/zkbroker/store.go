@@ -182,12 +182,7 @@ func (s Store) ReadView(
 	v, malformed = zkview.New(zkview.Config{
 		Self: meta.NodeID(c.NodeID), Incarnation: incarnation,
 		IsPassword: func(key string) bool { return c.Key(key) != nil && c.Key(key).Type == config.Password },
-		Passwords: znode.PasswordEncoder{
-			Secret: c.String("password.encoder.secret"), OldSecret: c.String("password.encoder.old.secret"),
-			KeyFactory: c.String("password.encoder.keyfactory.algorithm"),
-			Cipher:     c.String("password.encoder.cipher.algorithm"),
-			KeyLength:  c.Int("password.encoder.key.length"), Iterations: c.Int("password.encoder.iterations"),
-		},
+		Passwords:  c.PasswordEncoder(),
 	}, tree)
 	return v, append(malformed, v.OnSettings(paths, settings)...), nil
 }
