@@ -11,10 +11,10 @@ cleanup() {
 trap cleanup EXIT
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/kalda-compat
-pom=test/compat/java/pom.xml
-export LIBS=$cache/apache-$(sha256sum $pom | cut -c1-8)/libs
+pom=test/compat/java/${JARS:-pom}.xml # JARS=kafka-3.9 picks that release
+export LIBS=$cache/${JARS:-apache}-$(sha256sum "$pom" | cut -c1-8)/libs
 [ -e "$LIBS/../.complete" ] || {
-  mvn -q -B -f $pom dependency:copy-dependencies -DoutputDirectory="$LIBS"
+  mvn -q -B -f "$pom" dependency:copy-dependencies -DoutputDirectory="$LIBS"
   touch "$LIBS/../.complete"
 }
 tool=$PWD/test/compat/java/tool

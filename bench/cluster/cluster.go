@@ -20,6 +20,8 @@ type cluster struct {
 	command string
 	nodes   []*node // by node id
 	topics  int     // created so far
+
+	zooKeeper *node // only in ZooKeeper mode
 }
 
 type node struct {
@@ -42,6 +44,9 @@ log.segment.delete.delay.ms=100
 
 // newCluster configures and formats the nodes.
 func newCluster(ctx context.Context, o *options, kind string, size int) (*cluster, error) {
+	if kind == kaldaZK || kind == apacheZK {
+		return newZooKeeperCluster(ctx, o, kind, size)
+	}
 	c, port := &cluster{kind: kind, command: o.kalda}, o.port
 	if kind == apache {
 		c.command, port = o.apache, port+10
@@ -74,7 +79,7 @@ func (c *cluster) start(ctx context.Context) error {
 		if n.process != nil {
 			continue
 		}
-		if err := n.start(ctx, c.command); err != nil {
+		if err := n.start(ctx, c.command, "server"); err != nil {
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "# %s node %d: %s, process %d\n", c.kind, id, n.addr, n.process.Pid)
@@ -93,13 +98,13 @@ func (c *cluster) start(ctx context.Context) error {
 	})
 }
 
-func (n *node) start(ctx context.Context, command string) error {
+func (n *node) start(ctx context.Context, command, role string) error {
 	log, err := os.OpenFile(n.path+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.CommandContext(context.WithoutCancel(ctx), command, "server", n.path+".properties")
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), command, role, n.path+".properties")
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -123,6 +128,9 @@ func (n *node) kill() {
 
 // remove kills the nodes and deletes their data.
 func (c *cluster) remove() {
+	if c.zooKeeper != nil {
+		c.nodes = append(c.nodes, c.zooKeeper)
+	}
 	for _, n := range c.nodes {
 		n.kill()
 	}

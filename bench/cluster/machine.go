@@ -26,9 +26,12 @@ func procNumber(path, label string, index int) (n int64, err error) {
 	return n, err
 }
 
-// sumProc adds up fields of a file in each node's folder of /proc.
+// sumProc adds up fields of a file in each running node's folder of /proc.
 func (c *cluster) sumProc(file, label string, indexes ...int) (sum int64, err error) {
 	for _, n := range c.nodes {
+		if n.process == nil {
+			continue
+		}
 		for _, index := range indexes {
 			value, err := procNumber(fmt.Sprintf("/proc/%d/%s", n.process.Pid, file), label, index)
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -23,6 +24,10 @@ const (
 	kalda   = "kalda"
 	apache  = "apache"
 	control = "control"
+
+	// In ZooKeeper mode.
+	kaldaZK  = "kalda-zk"
+	apacheZK = "apache-zk"
 )
 
 type options struct {
@@ -97,7 +102,7 @@ type benchmark struct {
 
 func (b *benchmark) runRow(ctx context.Context, r row) error {
 	sides := b.sides(r)
-	if r.steadyLoad && len(sides) > 1 && b.warmup > 0 {
+	if r.steadyLoad && slices.Contains(sides, apache) && b.warmup > 0 {
 		if _, err := b.measure(ctx, r, apache, b.warmup); err != nil {
 			return fmt.Errorf("warming up: %w", err)
 		}
@@ -119,17 +124,24 @@ func (b *benchmark) runRow(ctx context.Context, r row) error {
 }
 
 func (b *benchmark) sides(r row) []string {
+	ours, theirs := kalda, apache
+	if r.zooKeeper {
+		ours, theirs = kaldaZK, apacheZK
+	}
+	if r.zooKeeper && r.steadyLoad {
+		return []string{kaldaZK, kalda}
+	}
 	if b.apache == "" {
-		return []string{kalda}
+		return []string{ours}
 	}
 	if err := checkApacheLimits(r.partitions); err != nil {
 		fmt.Printf("# %s: Apache is not run: %v\n", r.name, err)
-		return []string{kalda}
+		return []string{ours}
 	}
 	if r.steadyLoad {
 		return []string{kalda, apache, control}
 	}
-	return []string{kalda, apache}
+	return []string{ours, theirs}
 }
 
 func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Duration) ([]figure, error) {

@@ -12,8 +12,9 @@ const partitionsPerTopic = 100
 // manyPartitions measures what that many partitions cost when each holds a record and is idle.
 type manyPartitions int
 
-func (n manyPartitions) measure(ctx context.Context, c *cluster, d time.Duration) (_ []figure, err error) {
-	topics := make([]*topic, n/partitionsPerTopic)
+// createPartitions creates topics with n partitions in all, writes a record to each, and lets the nodes settle.
+func (c *cluster) createPartitions(ctx context.Context, n int) (topics []*topic, err error) {
+	topics = make([]*topic, n/partitionsPerTopic)
 	for i := range topics {
 		if topics[i], err = c.createTopic(ctx, partitionsPerTopic); err != nil {
 			return nil, err
@@ -24,7 +25,12 @@ func (n manyPartitions) measure(ctx context.Context, c *cluster, d time.Duration
 			return nil, err
 		}
 	}
-	if err := c.awaitQuiet(ctx, time.Second); err != nil {
+	return topics, c.awaitQuiet(ctx, time.Second)
+}
+
+func (n manyPartitions) measure(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
+	topics, err := c.createPartitions(ctx, int(n))
+	if err != nil {
 		return nil, err
 	}
 	cpu, err := c.cpuDuring(ctx, d)

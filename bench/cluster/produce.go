@@ -26,20 +26,25 @@ func (p produceLoad) measure(ctx context.Context, c *cluster, d time.Duration) (
 				l.connect(leader, func(c *conn) error { return p.produce(c, request, &acked) })
 			}
 		}
-		if err := sleep(l.ctx, rampUp); err != nil {
-			return nil, err
-		}
-		start, before := time.Now(), acked.Load()
-		cpu, err := c.cpuDuring(l.ctx, d)
-		records := float64(acked.Load()-before) * float64(p.records)
-		if records == 0 && err == nil {
-			return nil, errors.New("nothing was acknowledged")
-		}
-		return []figure{
-			{"records/s", records / time.Since(start).Seconds()},
-			{"CPU µs/record", float64(cpu.Microseconds()) / records},
-		}, err
+		return c.throughput(l, d, &acked, p.records)
 	})
+}
+
+// throughput measures a running load that counts its batches.
+func (c *cluster) throughput(l *load, d time.Duration, batches *atomic.Int64, perBatch int) ([]figure, error) {
+	if err := sleep(l.ctx, rampUp); err != nil {
+		return nil, err
+	}
+	start, before := time.Now(), batches.Load()
+	cpu, err := c.cpuDuring(l.ctx, d)
+	records := float64(batches.Load()-before) * float64(perBatch)
+	if records == 0 && err == nil {
+		return nil, errors.New("no batch was completed")
+	}
+	return []figure{
+		{"records/s", records / time.Since(start).Seconds()},
+		{"CPU µs/record", float64(cpu.Microseconds()) / records},
+	}, err
 }
 
 func (p produceLoad) produce(c *conn, request []byte, acked *atomic.Int64) error {

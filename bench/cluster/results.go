@@ -35,12 +35,30 @@ func (r *results) add(row, side string, f figure) {
 
 // print writes a Markdown table of medians.
 func (r *results) print(w io.Writer) {
+	r.printZooKeeperMode(w, kalda, "Kalda in KRaft mode")
+	r.printZooKeeperMode(w, apacheZK, "Apache in ZooKeeper mode")
+	series := slices.DeleteFunc(slices.Clone(r.series), func(s series) bool { return s.values[kaldaZK] != nil })
+	if len(series) == 0 {
+		return
+	}
 	fmt.Fprintln(w, "\n| row | figure | Kalda | Apache | Kalda / Apache | Apache / Apache |")
 	fmt.Fprintln(w, "|---|---|--:|--:|--:|--:|")
-	for _, s := range r.series {
+	for _, s := range series {
 		k, a := s.values[kalda], s.values[apache]
 		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s |\n",
 			s.row, s.figure, formatMedian(k), formatMedian(a), formatRatio(k, a), formatRatio(s.values[control], a))
+	}
+}
+
+// printZooKeeperMode writes a table of the rows that compare Kalda's ZooKeeper mode with one other side.
+func (r *results) printZooKeeperMode(w io.Writer, side, title string) {
+	header := "\n| row | figure | Kalda in ZooKeeper mode | " + title + " | ratio |\n|---|---|--:|--:|--:|\n"
+	for _, s := range r.series {
+		if ours, other := s.values[kaldaZK], s.values[side]; ours != nil && other != nil {
+			fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s |\n",
+				header, s.row, s.figure, formatMedian(ours), formatMedian(other), formatRatio(ours, other))
+			header = ""
+		}
 	}
 }
 

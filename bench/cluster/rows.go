@@ -17,6 +17,7 @@ type row struct {
 	duration      time.Duration
 	steadyLoad    bool // gets a warm-up and a control
 	bulk          bool // writes gigabytes
+	zooKeeper     bool // measures ZooKeeper mode
 	partitions    int  // of a row that measures their cost
 	measure       func(ctx context.Context, c *cluster, d time.Duration) ([]figure, error)
 }
@@ -50,15 +51,26 @@ func rowNamed(name string) row {
 		r.measure, r.bulk, r.nodes, r.rounds, r.duration = bulk.measure, true, 1, 2, 20*time.Second
 	case "produce-sync":
 		r.measure = produceLoad{conns: 64, inFlight: 1, records: 1, size: 100}.measure
+	case "consume":
+		r.measure = measureConsume
+	case "zk-produce-64k", "zk-produce-sync", "zk-consume", "zk-latency":
+		r = rowNamed(strings.TrimPrefix(name, "zk-"))
+		r.name, r.zooKeeper = name, true
 	case "latency":
 		r.measure = measureLatency
 	case "kill-broker", "kill-controller":
 		r.measure, r.steadyLoad, r.rounds = failover{controller: name == "kill-controller"}.measure, false, 2
 	default:
 		count, ok := strings.CutPrefix(name, "partitions-")
-		if n, err := strconv.Atoi(count); ok && err == nil && n > 0 && n%partitionsPerTopic == 0 {
+		if !ok {
+			count, r.zooKeeper = strings.CutPrefix(name, "zk-takeover-")
+		}
+		if n, err := strconv.Atoi(count); (ok || r.zooKeeper) && err == nil && n > 0 && n%partitionsPerTopic == 0 {
 			r.measure, r.partitions = manyPartitions(n).measure, n
 			r.steadyLoad, r.rounds, r.duration = false, 1, 10*time.Second
+			if r.zooKeeper {
+				r.measure = takeover(n).measure
+			}
 		}
 	}
 	return r

@@ -40,7 +40,7 @@ func (c *cluster) withTopic(ctx context.Context, measure func(*load) ([]figure, 
 	}
 	var resp kmsg.DeleteTopicsResponse
 	req := &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{t.name}, TimeoutMillis: 60_000}
-	if err := c.nodes[0].call(ctx, req, &resp); err != nil {
+	if err := c.callAdmin(ctx, req, &resp); err != nil {
 		return nil, err
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
@@ -61,7 +61,7 @@ func (c *cluster) createTopic(ctx context.Context, partitions int32) (*topic, er
 		},
 	}}}
 	var resp kmsg.CreateTopicsResponse
-	if err := c.nodes[0].call(ctx, req, &resp); err != nil {
+	if err := c.callAdmin(ctx, req, &resp); err != nil {
 		return nil, err
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {

@@ -101,7 +101,7 @@ var table = []layer{
 	{dir: "internal/tidy", ours: []string{}, libs: []string{}},
 	{dir: "internal/deps", libs: []string{"*"}},
 	{dir: "examples", ours: []string{"recipes"}, libs: []string{"github.com/go-zookeeper/zk"}},
-	{dir: "bench", ours: []string{}, libs: []string{"github.com/twmb/franz-go"}},
+	{dir: "bench", ours: []string{"internal/zkclient"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "test/zab"},
 	{dir: "test/faults", ours: []string{"internal/format"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "cmd", ours: []string{"internal/tool"}, libs: []string{}},
