@@ -172,7 +172,7 @@ func (l *leader) readLogDirEvents(ctx context.Context) error {
 		case err != nil:
 			l.skip(path, cmp.Or(r.Err, err))
 		default:
-			l.log.Warn("broker lost a log directory", "broker", id)
+			l.log.Warn("broker reported a log directory event", "broker", id)
 			l.brokers.resend(id)
 			l.handled = append(l.handled, deleteWrite(path, zkmeta.AnyVersion))
 		}

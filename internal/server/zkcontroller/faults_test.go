@@ -158,6 +158,17 @@ func TestFailedLogDirectory(t *testing.T) {
 	})
 }
 
+func TestLogDirectoryRecoversWithoutRestart(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1})
+		for i, want := range []string{"leader -1 isr [1] of [1]", "leader 1 isr [1] of [1]"} {
+			r.brokers[1].locked(func() { r.brokers[1].diskFailed = i == 0 })
+			r.put(znode.LogDirEventPrefix+"0", string(znode.EncodeLogDirEvent(1)))
+			r.want("t-0", want)
+		}
+	})
+}
+
 func TestReplicaMovedWhileDownIsDeleted(t *testing.T) {
 	run(t, func(r *rig) {
 		r.create("t", []int32{1, 2})

@@ -71,7 +71,7 @@ func (l *leader) readProducerIDs(ctx context.Context) error {
 }
 
 // markOfflineReplicas takes the replicas for which LeaderAndIsr reported a storage error out of service,
-// until their broker registers again.
+// until their broker accepts a role for them or registers again.
 func (l *leader) markOfflineReplicas() error {
 	for id, s := range l.brokers.live {
 		p, offline := l.planner(), s.takeOffline()
@@ -79,8 +79,12 @@ func (l *leader) markOfflineReplicas() error {
 			continue
 		}
 		var recs [][]byte
-		for replica := range offline {
-			more, _ := p.AssignDirectory(id, replica.topic, replica.index, meta.DirLost) // It may be gone by now.
+		for replica, lost := range offline {
+			dir := meta.DirMigrating // any directory that works
+			if lost {
+				dir = meta.DirLost
+			}
+			more, _ := p.AssignDirectory(id, replica.topic, replica.index, dir) // It may be gone by now.
 			recs = append(recs, more...)
 		}
 		if err := l.append(recs); err != nil {

@@ -45,8 +45,8 @@ type sender struct {
 	full         bool
 	acknowledged announcement // written only by the sender's goroutine
 	failing      bool
-	offline      map[partitionID]bool
-	undeleted    map[string]bool // topics with a replica that the broker failed to delete
+	offline      map[partitionID]bool // false: the replica is back
+	undeleted    map[string]bool      // topics with a replica that the broker failed to delete
 }
 
 func startSender(ctx context.Context, c *Controller, epoch int32, b *meta.Broker, known *meta.Image) *sender {
@@ -178,18 +178,22 @@ func (s *sender) onResponse(resp kmsg.Response) error {
 }
 
 func (s *sender) onRoles(r *kmsg.LeaderAndISRResponse) {
-	logged := map[kerr.Code]bool{}
+	broker, logged := s.target.Image.Broker(s.broker), map[kerr.Code]bool{}
 	for _, t := range r.Topics {
+		topic := s.target.Image.TopicByID(t.TopicID)
 		for _, p := range t.Partitions {
-			code := kerr.Code(p.ErrorCode)
-			if code == kerr.None || code == kerr.StaleControllerEpoch {
-				continue // The second means that the broker had this leader epoch already.
+			code, state := kerr.Code(p.ErrorCode), topic.Partition(p.Partition)
+			if state == nil {
+				continue
 			}
+			// STALE_CONTROLLER_EPOCH means that the broker had this leader epoch already.
+			hosted := code == kerr.None || code == kerr.StaleControllerEpoch
 			// A replica whose log belongs to an earlier topic of that name cannot serve either.
-			if code == kerr.KafkaStorageError || code == kerr.InconsistentTopicID {
-				s.offline[partitionID{t.TopicID, p.Partition}] = true
+			offline := code == kerr.KafkaStorageError || code == kerr.InconsistentTopicID
+			if offline || hosted && !state.DirOnline(broker) {
+				s.offline[partitionID{t.TopicID, p.Partition}] = offline
 			}
-			if topic := s.target.Image.TopicByID(t.TopicID); topic != nil && !logged[code] {
+			if !hosted && !logged[code] {
 				logged[code] = true
 				s.owner.log.Warn("a broker cannot host some of its replicas", "broker", s.broker, "error", code,
 					"topic", topic.Name, "partition", p.Partition)
