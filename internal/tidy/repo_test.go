@@ -72,10 +72,10 @@ func (r *repo) add(name, text string) error {
 	return nil
 }
 
-// goFiles are the Go files of the main module, tests too.
+// goFiles are the Go files of the binary and the public packages, tests too.
 func (r *repo) goFiles() []*source {
 	return slices.DeleteFunc(slices.Clone(r.files), func(s *source) bool {
-		return s.ast == nil || !strings.HasPrefix(s.path, "internal/") && !strings.HasPrefix(s.path, "cmd/")
+		return s.ast == nil || !anyWithin(s.path, []string{"internal", "cmd"}) && !anyWithin(s.path, publicPackages)
 	})
 }
 

@@ -20,6 +20,7 @@ func made(t *testing.T, files map[string]string) *repo {
 // TestRules_CatchWhatTheyAreFor breaks each rule once: a rule that can't fail guards nothing.
 func TestRules_CatchWhatTheyAreFor(t *testing.T) {
 	ours := func(p string) string { return "package x\nimport _ \"" + module + "/" + p + "\"\n" }
+	const public = "package x\nimport (\"" + module + "/internal/wire\"; \"" + kmsg + "\")\n"
 	for _, c := range []struct {
 		name  string
 		check func(*repo) []complaint
@@ -37,6 +38,12 @@ func TestRules_CatchWhatTheyAreFor(t *testing.T) {
 		{"server imports a sibling", checkImports, "internal/server/broker/a.go", ours("internal/server/node"), "allows"},
 		{"tool imports sim", checkImports, "internal/tool/a.go", ours("internal/sim"), "imported by nobody"},
 		{"unknown package", checkImports, "internal/util/a.go", "package util\n", "no row"},
+		{"public package imports", checkImports, "recipes/a.go", ours("internal/wire"), "allows recipes"},
+		{"internal parameter", checkPublicAPI, "raft/a.go", public + "func (*N) F(c []*wire.Conn) {}", "wire.Conn"},
+		{"internal alias", checkPublicAPI, "embed/a.go", public + "type C = wire.Conn", "wire.Conn"},
+		{"internal constant", checkPublicAPI, "raft/a.go", public + "const a, B = 1, wire.B; var c wire.C", "wire.B"},
+		{"embedded field", checkPublicAPI, "raft/a.go", public + "type T struct{ a wire.A; wire.B }", "wire.B"},
+		{"kmsg result", checkPublicAPI, "raft/a.go", public + "func F() kmsg.A { kmsg.B() }; func (n) G(kmsg.C)", "kmsg.A"},
 		{"goroutine", checkCores, "internal/core/a/a.go", "package a\nfunc f() { go f() }\n", "a goroutine"},
 		{"channel", checkCores, "internal/core/a/a.go", "package a\nvar c chan int\n", "a channel"},
 		{"clock", checkCores, "internal/core/a/a.go", "package a\nimport \"time\"\nvar t = time.Now\n", "time.Now"},

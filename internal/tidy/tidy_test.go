@@ -13,6 +13,7 @@ var rules = []struct {
 	check func(*repo) []complaint
 }{
 	{"Imports", checkImports},
+	{"PublicAPI", checkPublicAPI},
 	{"CoresArePure", checkCores},
 	{"NoWorkAtStart", checkStart},
 	{"PackageComments", checkPackageComments},
