@@ -26,6 +26,9 @@ var (
 	duration = flag.Duration("duration", 6*time.Second, "of one load; the warm-up takes five times that in all")
 	znodes   = flag.Int("znodes", 1_000_000, "size of the tree that a server rejoins with")
 	only     = flag.String("only", "", "measure only this kind: kalda or apache")
+
+	standalone   = flag.Bool("standalone", false, "measure one standalone server instead of three members")
+	baselinePath = flag.String("baseline", "", "absolute path of a Kalda binary to compare with, in place of Apache")
 )
 
 // load is a closed loop of requests on 1 KiB nodes, with the connections spread over all servers.
@@ -47,9 +50,19 @@ type recorder func(row string, value float64)
 // BenchmarkEnsemble prints medians and their ratios. Both kinds get the same zoo.cfg and sync every write.
 func BenchmarkEnsemble(b *testing.B) {
 	var rows []string
-	values := map[kind]map[string][]float64{kalda: {}, apache: {}}
-	order := []kind{apache, kalda}
+	other, measure := apache, measureEnsemble
+	if *baselinePath != "" {
+		other = baseline
+	}
+	if *standalone {
+		measure = measureStandalone
+	}
+	values := map[kind]map[string][]float64{kalda: {}, other: {}}
+	order := []kind{other, kalda}
 	if *only != "" {
+		if !slices.Contains(order, kind(*only)) {
+			b.Fatalf("-only %s: want one of %v", *only, order)
+		}
 		order = []kind{kind(*only)}
 	}
 	for range *passes {
@@ -64,9 +77,9 @@ func BenchmarkEnsemble(b *testing.B) {
 		slices.Reverse(order)
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\tKalda\tApache\tratio\tKalda's runs\tApache's runs")
+	fmt.Fprintf(table, "\t%s\t%s\tratio\t%[1]s's runs\t%[2]s's runs\n", kalda, other)
 	for _, row := range rows {
-		ours, theirs := values[kalda][row], values[apache][row]
+		ours, theirs := values[kalda][row], values[other][row]
 		fmt.Fprintf(table, "%s\t%.1f\t%.1f\t%.2f\t%.1f\t%.1f\n",
 			row, median(ours), median(theirs), median(ours)/median(theirs), ours, theirs)
 	}
@@ -81,16 +94,29 @@ func median(values []float64) float64 {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-func measure(b *testing.B, k kind, record recorder) {
-	e := newEnsemble(b, k, k, k)
+func newBenchEnsemble(b *testing.B, kinds ...kind) ensemble {
+	if kinds[0] == apache {
+		jars(b, "zookeeper") // The download must not count as start time.
+	}
+	e := newEnsemble(b, kinds...)
 	for _, s := range e {
 		s.jvm = "-Xmx1000m -XX:+UseG1GC" // zkServer.sh's heap
 	}
-	e.configure("initLimit=60")
-	e.serve()
-	for _, l := range slices.Concat(loads[:2], loads) { // for the JIT compiler
+	return e
+}
+
+// warmUp runs unmeasured load, for the JIT compiler.
+func warmUp(b *testing.B, e ensemble) {
+	for _, l := range slices.Concat(loads[:2], loads) {
 		l.run(b, e, func(string, float64) {})
 	}
+}
+
+func measureEnsemble(b *testing.B, k kind, record recorder) {
+	e := newBenchEnsemble(b, k, k, k)
+	e.configure("initLimit=60")
+	e.serve()
+	warmUp(b, e)
 	for _, l := range loads {
 		l.run(b, e, record)
 	}
@@ -134,11 +160,19 @@ func (l load) run(b *testing.B, e ensemble, record recorder) {
 	var answered atomic.Int64
 	var stop atomic.Bool
 	var clients sync.WaitGroup
+	var mu sync.Mutex
+	var latencies []time.Duration
 	cpuBefore, _ := e.usage()
 	began := time.Now()
 	time.AfterFunc(*duration, func() { stop.Store(true) })
 	for c, request := range requests {
-		clients.Go(func() { answered.Add(l.pipeline(c, request, &stop)) })
+		clients.Go(func() {
+			n, samples := l.pipeline(c, request, &stop)
+			answered.Add(n)
+			mu.Lock()
+			defer mu.Unlock()
+			latencies = append(latencies, samples...)
+		})
 	}
 	clients.Wait()
 	n := float64(answered.Load())
@@ -146,20 +180,27 @@ func (l load) run(b *testing.B, e ensemble, record recorder) {
 	cpu, memory := e.usage()
 	record(l.name+", CPU us/request", (cpu-cpuBefore)*1e6/n)
 	record(l.name+", memory MiB", memory)
+	if slices.Sort(latencies); len(latencies) > 0 {
+		record(l.name+", p99 us", latencies[len(latencies)*99/100].Seconds()*1e6)
+	}
 }
 
-// pipeline keeps l.depth requests in flight until stop is set.
-func (l load) pipeline(c *client, request jute.Record, stop *atomic.Bool) (answered int64) {
-	for ; ; answered++ {
+// pipeline keeps l.depth requests in flight until stop is set. At depth 1 it also times each.
+func (l load) pipeline(c *client, request jute.Record, stop *atomic.Bool) (answered int64, latencies []time.Duration) {
+	for last := time.Now(); ; answered++ {
 		for int(c.sent-c.received) < l.depth && !stop.Load() {
 			c.send(l.op, request)
 		}
 		if c.sent == c.received {
-			return answered
+			return answered, latencies
 		}
 		if code, err := c.receive(nil); err != nil || code != jute.OK {
 			c.t.Errorf("%s: %v, %v", l.name, code, err)
-			return answered
+			return answered, latencies
+		}
+		if l.depth == 1 {
+			now := time.Now()
+			latencies, last = append(latencies, now.Sub(last)), now
 		}
 	}
 }
@@ -178,12 +219,10 @@ func failoverGap(b *testing.B, e ensemble) time.Duration {
 	return time.Since(killed)
 }
 
-// measureRejoin fills the tree with 100-byte nodes and restarts a follower, first wiped and then with the
-// snapshot that this gave it.
-func measureRejoin(b *testing.B, e ensemble, record recorder) {
+// fillTree creates -znodes nodes of 100 bytes, and returns the session that it used.
+func fillTree(b *testing.B, s *server) *client {
 	const perParent = 1000
-	leader := e.serve()
-	c := connect(b, ensemble{leader}, 10*time.Minute)
+	c := connect(b, ensemble{s}, 10*time.Minute)
 	for i := range *znodes / perParent {
 		parent := fmt.Sprint("/load-0/", i)
 		ops := []jute.Op{{Type: jute.OpCreate, Body: newNode(parent, jute.FlagPersistent)}}
@@ -197,21 +236,27 @@ func measureRejoin(b *testing.B, e ensemble, record recorder) {
 	for range 1000 { // Servers keep their last transactions in memory: let those be small ones.
 		c.catchUp()
 	}
+	return c
+}
+
+func checkTreeSize(b *testing.B, s *server) {
+	if n, _ := strconv.Atoi(field(s.word("srvr"), "Node count:")); n < *znodes {
+		b.Fatalf("server %d has %d nodes", s.id, n)
+	}
+}
+
+// measureRejoin fills the tree and restarts a follower, first wiped and then with the snapshot that this
+// gave it.
+func measureRejoin(b *testing.B, e ensemble, record recorder) {
+	leader := e.serve()
+	c := fillTree(b, leader)
 	follower := e.without(leader)[:1]
 	for i, row := range []string{"rejoin wiped", "rejoin with its data"} {
 		if follower.kill(); i == 0 {
 			must(b, os.RemoveAll(follower[0].dataDir()))
 		}
 		c.catchUp()
-		began := time.Now()
-		follower[0].start()
-		connect(b, follower, waitLimit).closeSession()
-		record(row+", ms", time.Since(began).Seconds()*1e3)
-		cpu, memory := follower.usage()
-		record(row+", CPU ms", cpu*1e3)
-		record(row+", memory MiB", memory)
-		if n, _ := strconv.Atoi(field(follower[0].word("srvr"), "Node count:")); n < *znodes {
-			b.Fatalf("the follower has %d nodes", n)
-		}
+		measureStart(b, follower[0], row, record)
+		checkTreeSize(b, follower[0])
 	}
 }

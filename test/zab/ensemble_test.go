@@ -33,6 +33,8 @@ type kind string
 const (
 	kalda  kind = "kalda"
 	apache kind = "apache"
+
+	baseline kind = "baseline" // another Kalda binary, in benchmarks
 )
 
 // waitLimit bounds every wait. It allows for JVMs that start on an overloaded machine.
@@ -189,6 +191,10 @@ func (s *server) configure(members ensemble, settings ...string) {
 }
 
 func (s *server) start() {
+	if s.kind == baseline {
+		s.run(nil, *baselinePath, "zookeeper", s.dir+"/zoo.cfg")
+		return
+	}
 	if s.kind == kalda && !*control {
 		s.run(nil, *kaldaPath, "zookeeper", s.dir+"/zoo.cfg")
 		return
