@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// OS is the operating system's file system.
-func OS() FS { return osFS{} }
-
 type osFS struct{}
 
 type osFile struct{ *os.File }

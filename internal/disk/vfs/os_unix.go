@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// OS is the operating system's file system.
+func OS() FS { return osFS{} }
+
 func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	return os.OpenFile(name, flag, perm)
 }

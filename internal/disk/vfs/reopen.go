@@ -1,0 +1,138 @@
+package vfs
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+)
+
+// ReopenOnRename wraps a file system that cannot rename a folder while a file in it is open, as on Windows.
+// Deleting or moving a partition needs that. The wrapper closes such files and opens them again afterwards.
+func ReopenOnRename(fsys FS) FS { return &reopeningFS{FS: fsys} }
+
+type reopeningFS struct {
+	FS
+	naming sync.RWMutex // held exclusively while a name changes
+	files  sync.Map     // from each open *reopeningFile that still has a name, to that name
+}
+
+type reopeningFile struct {
+	fsys *reopeningFS
+	flag int
+
+	mu   sync.RWMutex // held exclusively while file is replaced
+	file File
+}
+
+func (r *reopeningFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	r.naming.RLock()
+	defer r.naming.RUnlock()
+	file, err := r.FS.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	f := &reopeningFile{fsys: r, file: file, flag: flag &^ (os.O_CREATE | os.O_EXCL | os.O_TRUNC)}
+	r.files.Store(f, filepath.Clean(name))
+	return f, nil
+}
+
+// openAt returns the open files at or below a path, each with the rest of its name.
+func (r *reopeningFS) openAt(path string) map[*reopeningFile]string {
+	found, path := map[*reopeningFile]string{}, filepath.Clean(path)
+	for f, name := range r.files.Range {
+		if rest, ok := strings.CutPrefix(name.(string), path); ok && (rest == "" || os.IsPathSeparator(rest[0])) {
+			found[f.(*reopeningFile)] = rest
+		}
+	}
+	return found
+}
+
+// forget stops tracking files that have lost their name, so that they are never reopened as its next owner.
+func (r *reopeningFS) forget(path string) {
+	for f := range r.openAt(path) {
+		r.files.Delete(f)
+	}
+}
+
+func (r *reopeningFS) Rename(from, to string) error {
+	r.naming.Lock()
+	defer r.naming.Unlock()
+	moved := r.openAt(from)
+	for f, rest := range moved {
+		if rest != "" {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			_ = f.file.Close() // Unsynced data stays in the system's cache, and the next Sync covers it.
+		}
+	}
+	at, err := from, r.FS.Rename(from, to)
+	if err == nil {
+		at = to
+		r.forget(to)
+	}
+	for f, rest := range moved {
+		name := filepath.Join(at, rest)
+		if r.files.Store(f, name); rest == "" {
+			continue
+		}
+		// If this fails, the closed file stays in place, and its users get errors.
+		if file, err := r.FS.OpenFile(name, f.flag, 0); err == nil {
+			f.file = file
+		}
+	}
+	return err
+}
+
+func (r *reopeningFS) Remove(name string) error    { return r.remove(name, r.FS.Remove) }
+func (r *reopeningFS) RemoveAll(name string) error { return r.remove(name, r.FS.RemoveAll) }
+
+func (r *reopeningFS) remove(name string, remove func(string) error) error {
+	r.naming.Lock()
+	defer r.naming.Unlock()
+	r.forget(name)
+	return remove(name)
+}
+
+func (f *reopeningFile) Close() error {
+	f.fsys.naming.RLock()
+	defer f.fsys.naming.RUnlock()
+	f.fsys.files.Delete(f)
+	return f.file.Close()
+}
+
+// use calls a method of the current file.
+func (f *reopeningFile) use(method func(File) error) error {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return method(f.file)
+}
+
+func (f *reopeningFile) Sync() error     { return f.use(File.Sync) }
+func (f *reopeningFile) Datasync() error { return f.use(File.Datasync) }
+
+func (f *reopeningFile) Truncate(size int64) error {
+	return f.use(func(file File) error { return file.Truncate(size) })
+}
+
+func (f *reopeningFile) ReadAt(b []byte, at int64) (int, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.file.ReadAt(b, at)
+}
+
+func (f *reopeningFile) WriteAt(b []byte, at int64) (int, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.file.WriteAt(b, at)
+}
+
+func (f *reopeningFile) Stat() (fs.FileInfo, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.file.Stat()
+}
+
+// OS returns nil, because the descriptor may change at any time.
+func (f *reopeningFile) OS() *os.File { return nil }
