@@ -230,3 +230,8 @@ func BenchmarkStart(b *testing.B) {
 		}
 	}
 }
+
+func TestKafka_FailoverInZooKeeperMode(t *testing.T) {
+	t.Parallel()
+	testFailover(t, embed.Set("zookeeper.connect", embed.ZooKeeper(t).Addr()+"/kafka"))
+}
