@@ -8,8 +8,6 @@ import (
 	"crypto/sha512"
 	"hash"
 	"strings"
-
-	"github.com/kalda/kalda/internal/config/schema"
 )
 
 const digestAlgKey = "DigestAuthenticationProvider.digestAlg"
@@ -20,7 +18,11 @@ func isSafeguard(name string) bool {
 	switch name {
 	case "skipACL", "4lw.commands.whitelist", "DigestAuthenticationProvider.superDigest", digestAlgKey,
 		"IPAuthenticationProvider.usexforwardedfor", "allowSaslFailedClients", "letAnySaslUserDoX",
-		"maxClientCnxns", "quorumListenOnAllIPs", "reconfigEnabled", "forceSync", "snapshot.trust.empty":
+		"maxClientCnxns", "quorumListenOnAllIPs", "reconfigEnabled", "forceSync", "snapshot.trust.empty",
+		"portUnification", "ssl.clientAuth", "ssl.quorum.clientAuth", "ssl.hostnameVerification",
+		"ssl.quorum.hostnameVerification", "ssl.quorum.clientHostnameVerification", "security.auth_to_local",
+		"kerberos.removeHostFromPrincipal", "kerberos.removeRealmFromPrincipal",
+		"SASLAuthenticationProvider.superPassword":
 		return true
 	}
 	return strings.Contains(name, "superUser")
@@ -28,29 +30,8 @@ func isSafeguard(name string) bool {
 
 // checkAccess makes sure that nothing is served with less protection than the configuration asks for.
 func (l *loader) checkAccess() {
-	unenforced := func(key string) bool { return l.Bool(key) && Lookup(key).Status != schema.Acts }
-	for _, key := range []string{"enforce.auth.enabled", "sessionRequireClientSASLAuth"} {
-		if unenforced(key) {
-			l.fail(key, "%s: this release lets every client in. To start all the same, remove the key", key)
-		}
-	}
-	for _, key := range []string{
-		"sslQuorum", "quorum.auth.serverRequireSasl", "quorum.auth.learnerRequireSasl",
-	} {
-		if unenforced(key) && !l.Standalone {
-			l.fail(key, "%s: this release does not authenticate peers. To start all the same, remove the key", key)
-		}
-	}
-	for _, key := range []string{"admin.forceHttps", "admin.needClientAuth"} {
-		if unenforced(key) && l.Bool("admin.enableServer") {
-			l.warn(key, "%s: this release has no HTTPS, so the AdminServer stays off", key)
-			l.values["admin.enableServer"] = "false"
-		}
-	}
-	if key := "metricsProvider.httpsPort"; l.IsSet(key) && !l.IsSet("metricsProvider.httpPort") {
-		l.warn(key, "%s: this release has no HTTPS, so metrics stay off until httpPort is set", key)
-		delete(l.values, "metricsProvider.className")
-	}
+	l.checkJavaSecurity()
+	l.checkAuthentication()
 	if name := l.Text(digestAlgKey); NewDigest(name) == nil {
 		l.fail(digestAlgKey, "%s: %q is not MD5, SHA-1 or of the SHA-2 or SHA-3 family", digestAlgKey, name)
 	}

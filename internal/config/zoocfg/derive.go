@@ -185,30 +185,34 @@ func readMyID(path string) (int64, error) {
 	return parseNumber(textfile.Unquote(textfile.Trim(first)), 10)
 }
 
-// deriveClientAddr combines clientPort and clientPortAddress with the client address of this server's line.
-// If only one of them names a host, that host is bound.
 func (l *loader) deriveClientAddr() {
-	host, port := l.Text("clientPortAddress"), strconv.Itoa(l.Int("clientPort"))
 	self := l.Self()
 	if len(l.Servers) == 1 {
 		self = l.Servers[0]
 	}
-	lineHost, linePort, _ := net.SplitHostPort(self.ClientAddr)
-	switch {
-	case !l.IsSet("clientPort") && host != "":
-		l.fail("clientPortAddress", "clientPortAddress is set but clientPort is not set")
-	case !l.IsSet("clientPort"):
-		if l.ClientAddr = self.ClientAddr; l.ClientAddr == "" {
-			l.warnAt(0, "clientPort is not set: no client can connect")
-		}
-	case linePort == port && (host == "" || net.ParseIP(host).IsUnspecified()):
-		l.ClientAddr = self.ClientAddr
-	case linePort != "" && linePort != port && !l.Standalone:
-		l.fail("clientPort", "clientPort=%s differs from %s in server.%d", port, self.ClientAddr, self.ID)
-	default:
-		l.ClientAddr = net.JoinHostPort(cmp.Or(host, lineHost), port)
-		if linePort != "" && l.ClientAddr != self.ClientAddr {
-			l.warn("clientPort", "listening on %s, although server.%d says %s", l.ClientAddr, self.ID, self.ClientAddr)
-		}
+	l.ClientAddr = l.listenAddr("clientPort", self.ID, self.ClientAddr)
+	l.SecureAddr = l.listenAddr("secureClientPort", self.ID, self.SecureAddr)
+	if l.ClientAddr == "" && l.SecureAddr == "" {
+		l.warnAt(0, "clientPort is not set: no client can connect")
 	}
+}
+
+// listenAddr combines a port's key and its address key with the address in this server's line.
+// If only one of them names a host, that host is bound.
+func (l *loader) listenAddr(key string, id int64, inLine string) string {
+	host, port := l.Text(key+"Address"), strconv.Itoa(l.Int(key))
+	lineHost, linePort, _ := net.SplitHostPort(inLine)
+	switch {
+	case !l.IsSet(key) && host != "":
+		l.fail(key+"Address", "%sAddress is set but %[1]s is not set", key)
+	case !l.IsSet(key), linePort == port && (host == "" || net.ParseIP(host).IsUnspecified()):
+		return inLine
+	case linePort != "" && linePort != port && !l.Standalone:
+		l.fail(key, "%s=%s differs from %s in server.%d", key, port, inLine, id)
+	}
+	addr := net.JoinHostPort(cmp.Or(host, lineHost), port)
+	if linePort != "" && addr != inLine {
+		l.warn(key, "listening on %s, although server.%d says %s", addr, id, inLine)
+	}
+	return addr
 }

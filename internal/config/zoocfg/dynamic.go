@@ -113,7 +113,8 @@ func PointToDynamicFile(static []byte, dynamicPath string, self Server) ([]byte,
 	lines := strings.SplitAfter(strings.TrimSuffix(text, "\n")+"\n", "\n")
 	for _, p := range properties {
 		drop := isMemberKey(p.Key) || p.Key == "peerType" || p.Key == "dynamicConfigFile" ||
-			self.ClientAddr != "" && (p.Key == "clientPort" || p.Key == "clientPortAddress")
+			self.ClientAddr != "" && (p.Key == "clientPort" || p.Key == "clientPortAddress") ||
+			self.SecureAddr != "" && (p.Key == "secureClientPort" || p.Key == "secureClientPortAddress")
 		for i := p.Line - 1; drop && i < len(lines); i++ {
 			drop, lines[i] = strings.HasSuffix(lines[i], "\\\n"), ""
 		}

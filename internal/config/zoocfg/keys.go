@@ -86,13 +86,13 @@ var basicKeys = []schema.Key{
 	},
 	{
 		Name: "secureClientPort", Type: schema.Int, Default: schema.Null,
-		Valid: "0..65535", Status: schema.Later,
-		Doc: "Port for clients that use TLS.",
+		Valid: "0..65535",
+		Doc:   "Port for clients that use TLS.",
 	},
 	{
 		Name: "secureClientPortAddress", Type: schema.Str, Default: schema.Null,
-		Valid: "host", Status: schema.Later,
-		Doc: "Address to listen on for clients that use TLS; unset is all.",
+		Valid: "host",
+		Doc:   "Address to listen on for clients that use TLS; unset is all.",
 	},
 	{
 		Name: "standaloneEnabled", Type: schema.Boolean, Default: "true",
@@ -318,35 +318,32 @@ var ensembleKeys = []schema.Key{
 		Doc: "File that decides between two servers.",
 	},
 	{
-		Name: "portUnification", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "portUnification", Type: schema.Boolean, Default: "false",
 		Doc: "Accept TLS and plain connections of other servers on one port.",
 	},
 	{
-		Name: "quorum.auth.enableSasl", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "quorum.auth.enableSasl", Type: schema.Boolean, Default: "false",
 		Doc: "SASL between servers.",
 	},
 	{
 		Name: "quorum.auth.kerberos.servicePrincipal", Type: schema.Str, Default: "zkquorum/localhost",
-		Status: schema.Later,
-		Doc:    "Kerberos principal of the other servers.",
+		Doc: "Kerberos principal of the other servers.",
 	},
 	{
 		Name: "quorum.auth.learner.saslLoginContext", Type: schema.Str, Default: "QuorumLearner",
-		Status: schema.Later,
-		Doc:    "JAAS section of a learner.",
+		Doc: "JAAS section of a learner.",
 	},
 	{
-		Name: "quorum.auth.learnerRequireSasl", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "Learners insist on SASL.",
+		Name: "quorum.auth.learnerRequireSasl", Type: schema.Boolean, Default: "false",
+		Doc: "Log in when connecting to another server.",
 	},
 	{
 		Name: "quorum.auth.server.saslLoginContext", Type: schema.Str, Default: "QuorumServer",
-		Status: schema.Later,
-		Doc:    "JAAS section of a leader.",
+		Doc: "JAAS section of a leader.",
 	},
 	{
-		Name: "quorum.auth.serverRequireSasl", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "Leaders insist on SASL.",
+		Name: "quorum.auth.serverRequireSasl", Type: schema.Boolean, Default: "false",
+		Doc: "Refuse servers that do not log in.",
 	},
 	{
 		Name: "quorum.cnxn.threads.size", Type: schema.Int, Default: "20", Status: schema.Nothing,
@@ -357,12 +354,12 @@ var ensembleKeys = []schema.Key{
 		Doc: "Milliseconds of silence after which an election connection is closed; -1 is by syncLimit.",
 	},
 	{
-		Name: "sslQuorum", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "sslQuorum", Type: schema.Boolean, Default: "false",
 		Doc: "TLS between servers.",
 	},
 	{
-		Name: "sslQuorumReloadCertFiles", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "Read their certificates again when the files change.",
+		Name: "sslQuorumReloadCertFiles", Type: schema.Boolean, Default: "false",
+		Doc: "Kalda reloads changed stores whether this is set or not.",
 	},
 	{
 		Name: "tcpKeepAlive", Type: schema.Boolean, Default: "false", Status: schema.Later,

@@ -199,19 +199,19 @@ var adminKeys = []schema.Key{
 		Doc: "Serve commands over HTTP.",
 	},
 	{
-		Name: "admin.forceHttps", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "Refuse plain HTTP.",
+		Name: "admin.forceHttps", Type: schema.Boolean, Default: "false",
+		Doc: "Serve HTTPS only, with the stores of ssl.quorum.*.",
 	},
 	{
 		Name: "admin.idleTimeout", Type: schema.Int, Default: "30000", Valid: "1..",
 		Doc: "Milliseconds after which an idle HTTP connection is closed.",
 	},
 	{
-		Name: "admin.needClientAuth", Type: schema.Boolean, Default: "false", Status: schema.Later,
-		Doc: "Ask HTTP clients for certificates.",
+		Name: "admin.needClientAuth", Type: schema.Boolean, Default: "false",
+		Doc: "Require a certificate from HTTPS clients.",
 	},
 	{
-		Name: "admin.portUnification", Type: schema.Boolean, Default: "false", Status: schema.Later,
+		Name: "admin.portUnification", Type: schema.Boolean, Default: "false",
 		Doc: "HTTP and HTTPS on one port.",
 	},
 	{
@@ -269,8 +269,8 @@ var adminKeys = []schema.Key{
 	},
 	{
 		Name: "metricsProvider.httpsPort", Type: schema.Int, Default: schema.Null,
-		Valid: "0..65535", Status: schema.Later,
-		Doc: "Port of the metrics over HTTPS.",
+		Valid: "0..65535",
+		Doc:   "Port of the metrics over HTTPS.",
 	},
 	{
 		Name: "metricsProvider.maxQueueSize", Type: schema.Int, Default: "1000000", Status: schema.Nothing,
@@ -279,6 +279,46 @@ var adminKeys = []schema.Key{
 	{
 		Name: "metricsProvider.numWorkerThreads", Type: schema.Int, Default: "1", Status: schema.Nothing,
 		Doc: "Java's threads.",
+	},
+	{
+		Name: "metricsProvider.ssl.ciphersuites", Type: schema.List, Default: schema.Null, Valid: "list",
+		Doc: "Cipher suites of httpsPort.",
+	},
+	{
+		Name: "metricsProvider.ssl.enabledProtocols", Type: schema.List, Default: schema.Null, Valid: "list",
+		Doc: "TLS versions of httpsPort.",
+	},
+	{
+		Name: "metricsProvider.ssl.keyStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
+		Doc: "Key store of httpsPort.",
+	},
+	{
+		Name: "metricsProvider.ssl.keyStore.password", Type: schema.Password, Default: schema.Null,
+		Doc: "Its password.",
+	},
+	{
+		Name: "metricsProvider.ssl.keyStore.type", Type: schema.Str, Default: schema.Null, Valid: "word",
+		Doc: "JKS, PKCS12 or PEM.",
+	},
+	{
+		Name: "metricsProvider.ssl.need.client.auth", Type: schema.Boolean, Default: "true",
+		Doc: "Require a client certificate on httpsPort.",
+	},
+	{
+		Name: "metricsProvider.ssl.trustStore.location", Type: schema.Str, Default: schema.Null, Valid: "path",
+		Doc: "Trust store of httpsPort.",
+	},
+	{
+		Name: "metricsProvider.ssl.trustStore.password", Type: schema.Password, Default: schema.Null,
+		Doc: "Its password.",
+	},
+	{
+		Name: "metricsProvider.ssl.trustStore.type", Type: schema.Str, Default: schema.Null, Valid: "word",
+		Doc: "JKS, PKCS12 or PEM.",
+	},
+	{
+		Name: "metricsProvider.ssl.want.client.auth", Type: schema.Boolean, Default: "true",
+		Doc: "Ask for a client certificate on httpsPort.",
 	},
 	{
 		Name: "metricsProvider.workerShutdownTimeoutMs", Type: schema.Long, Default: "1000",

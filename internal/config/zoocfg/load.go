@@ -20,8 +20,11 @@ type Config struct {
 	Path   string // of zoo.cfg; empty without a file
 	values map[string]string
 
+	Properties map[string]string // all -D flags, which name the JAAS file and krb5.conf
+
 	DataDir, DataLogDir string // absolute; equal if they lead to the same directory
 	ClientAddr          string // host:port to bind for clients, an empty host for all; empty for none
+	SecureAddr          string // the same for clients that use TLS
 	TickTime            int    // milliseconds, as are the next two
 	MinSessionTimeout   int
 	MaxSessionTimeout   int
@@ -82,7 +85,7 @@ func parse(path, text, jvmFlags string) (*Config, []string, error) {
 
 func build(path string, list []textfile.Property, jvmFlags string) (*Config, []string, error) {
 	l := &loader{
-		Config:  &Config{Path: path, values: map[string]string{}},
+		Config:  &Config{Path: path, values: map[string]string{}, Properties: map[string]string{}},
 		entries: map[string]textfile.Property{},
 	}
 	for _, p := range list {
@@ -140,6 +143,9 @@ func (l *loader) addFlags(flags string) {
 	for _, f := range textfile.SplitWords(flags) {
 		setting, ok := strings.CutPrefix(f, "-D")
 		property, value, _ := strings.Cut(setting, "=")
+		if ok {
+			l.Properties[property] = value
+		}
 		name, prefixed := strings.CutPrefix(property, "zookeeper.")
 		ours := prefixed && !isJVMOnly(name) || isUnprefixed(name) || name == "fsync.warningthresholdms"
 		if !ok || !ours {

@@ -134,7 +134,7 @@ func TestZoo_Complaints(t *testing.T) {
 		{base, "-Dzookeeper.log.dir=/x -Dcom.sun=1 '-Dzookeeper.snapCount=9'", "", ""},
 		{base + "snapCount=5", "-Dzookeeper.snapCount=9", "", ""},
 		{base + "jute.maxbuffer=5", "", "Apache ZooKeeper takes it from -Djute.maxbuffer alone", ""},
-		{base + "sslQuorum=true", "", "not supported in this release, no effect: sslQuorum", ""},
+		{base + "observerMasterPort=1", "", "not supported in this release, no effect: observerMasterPort", ""},
 		{base + "nio.numWorkerThreads=3", "", "nothing to tune here", ""},
 		{base + "tickTime=2\ntickTime=3", "", "zoo.cfg:4: tickTime is set again; line 3 is ignored", ""},
 		{"dataDir=/d\nclientPortAddress=::1", "", "", "clientPort is not set"},
@@ -147,8 +147,8 @@ func TestZoo_Complaints(t *testing.T) {
 		{base + "server.1=a:1:2:chief", "", "", "is not a valid role"},
 		{base + "server.1=a:1:2\nserver.2=b:1:2:observer", "", "", "one voter only"},
 		{base + "a=\\uzz", "", "", "malformed"},
-		{base + "enforce.auth.enabled=true", "", "", "zoo.cfg:3: enforce.auth.enabled: this release lets every"},
-		{base, "-Dzookeeper.sessionRequireClientSASLAuth=true", "", "lets every client in"},
+		{base + "enforce.auth.enabled=true", "", "", "zoo.cfg:3: enforce.auth.enabled needs enforce.auth.schemes"},
+		{base, "-Dzookeeper.sessionRequireClientSASLAuth=true", "", "the scheme sasl is not available"},
 	} {
 		z, w, err := loadZoo(t, c.text, c.flags)
 		all := strings.Join(w, "\n")

@@ -158,6 +158,9 @@ func (z *Config) Text(name string) string {
 	return v
 }
 
+// Raw returns the text that a key of any type is set to, or "". It does not apply defaults.
+func (z *Config) Raw(name string) string { return z.values[name] }
+
 // List returns the elements of a list.
 func (z *Config) List(name string) []string {
 	v, _ := z.get(name, schema.List)
@@ -182,11 +185,11 @@ func (z *Config) Indexed(prefix string) (out []string) {
 // Setting is one value that was set.
 type Setting struct{ Name, Value string }
 
-// Settings are all that were set, by name, but for passwords.
+// Settings are all that were set, by name, except for passwords and what may be misspelled ones.
 func (z *Config) Settings() []Setting {
 	out := make([]Setting, 0, len(z.values))
 	for name, value := range z.values {
-		if k := Lookup(name); k == nil || k.Type != schema.Password {
+		if k := Lookup(name); k == nil && !secretName.MatchString(name) || k != nil && k.Type != schema.Password {
 			out = append(out, Setting{name, value})
 		}
 	}

@@ -42,6 +42,10 @@ func (l *loader) warnUnknown(name string) {
 	if isMemberKey(name) || strings.HasPrefix(name, "authProvider.") {
 		return
 	}
+	if at := secretName.FindStringIndex(name); at != nil && l.values[name] == "" {
+		l.warn(name, "unknown key %s...; is a = missing?", name[:at[0]]) // The password may be part of the name.
+		return
+	}
 	hint := ""
 	if near := schema.Nearest(name, tables[:]); near != "" {
 		hint = "; did you mean " + near + "?"
@@ -138,7 +142,7 @@ func substitute(k *schema.Key, value string) (string, bool) {
 		return fmt.Sprint(max(0, min(f, 1))), true
 	}
 	switch {
-	case isFileKey(k.Name), strings.HasSuffix(k.Name, ".clientAuth"):
+	case isFileKey(k.Name), isProtection(k.Name):
 		return "", false
 	case k.Type == schema.Boolean && k.Name != "admin.enableServer":
 		return "false", true // to Java, whatever is not "true"

@@ -30,7 +30,7 @@ func TestValuesMeanWhatTheyDoInJava(t *testing.T) {
 		{"syncLimit=0\npeerType=PARTICIPANT", "", "peerType", "participant"},
 		{"snapshot.compression.method=GZ", "", "snapshot.compression.method", "gz"},
 		{"admin.restore.enabled=no", "", "admin.restore.enabled", "false"},
-		{"admin.forceHttps=true", "", "admin.enableServer", "false"},
+		{"admin.needClientAuth=true", "", "admin.enableServer", "false"},
 		{"admin.serverAddress=[::1]", "", "admin.serverAddress", "::1"},
 		{"4lw.commands.whitelist=ruok, ,mntr,", "", "4lw.commands.whitelist", "ruok,mntr"},
 		{digestAlgKey + "=SHA3-256", "", digestAlgKey, "SHA3-256"},
@@ -49,14 +49,20 @@ func TestValuesMeanWhatTheyDoInJava(t *testing.T) {
 func TestRefusalsNameTheCause(t *testing.T) {
 	const pair = standalone + "initLimit=1\nsyncLimit=1\nserver.2=b:1:2\n"
 	for text, want := range map[string]string{
-		"datadir=d":                             "zoo.cfg:1: dataDir is not set; is datadir a misspelling",
-		standalone + digestAlgKey + "=CRC":      `"CRC" is not MD5`,
-		pair + "server.3=c:1:2":                 "there is no server.1 line",
-		pair + "server.one=a:1:2":               `"one" is not a number`,
-		pair + "server.1=a:1:2;2182":            "differs from 0.0.0.0:2182",
-		pair + "server.1=a:1:2\ngroup.1=1":      "server 2 is in 0 groups",
-		pair + "server.1=a:1:2\nsslQuorum=true": "does not authenticate peers",
-		pair + "dynamicConfigFile=d":            "zoo.cfg:5: server.2 must be in d",
+		"datadir=d":                                                 "zoo.cfg:1: dataDir is not set; is datadir a misspelling",
+		standalone + digestAlgKey + "=CRC":                          `"CRC" is not MD5`,
+		pair + "server.3=c:1:2":                                     "there is no server.1 line",
+		pair + "server.one=a:1:2":                                   `"one" is not a number`,
+		pair + "server.1=a:1:2;2182":                                "differs from 0.0.0.0:2182",
+		pair + "server.1=a:1:2\ngroup.1=1":                          "server 2 is in 0 groups",
+		pair + "server.1=a:1:2\nquorum.auth.serverRequireSasl=true": "needs quorum.auth.learnerRequireSasl",
+		standalone + "authProvider.1=com.example.Ldap":              "authProvider.1: Kalda cannot load the Java class com.example.Ldap",
+		standalone + "ssl.authProvider=mine":                        "only x509",
+		standalone + "enforce.auth.enabled=yes":                     "either true or false",
+		standalone + "ssl.hostnameVerification=on":                  "either true or false",
+		standalone + "secureClientPortAddress=a":                    "secureClientPort is not set",
+		standalone + "audit.enable=true\naudit.impl.class=a.B":      "Java class a.B",
+		pair + "dynamicConfigFile=d":                                "zoo.cfg:5: server.2 must be in d",
 	} {
 		if _, _, err := loadZoo(t, text, ""); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)

@@ -159,7 +159,10 @@ func mask(acl []jute.ACL) []jute.ACL {
 }
 
 // Builtin are Apache's schemes. The zero value has those that every server has: digest and ip.
-type Builtin struct{ NoDigest, X509, SASL bool }
+type Builtin struct {
+	NoDigest, X509, SASL bool
+	AnySASLUser          string // letAnySaslUserDoX: an entry with this name matches every SASL user
+}
 
 // Valid says whether id is well-formed in an ACL.
 func (b Builtin) Valid(id jute.ID) bool {
@@ -171,9 +174,9 @@ func (b Builtin) Valid(id jute.ID) bool {
 		_, _, ok := parsePrefix(id.ID)
 		return ok
 	case "x509":
-		return b.X509 && id.ID != ""
+		return b.X509 && strings.Index(id.ID, "=") > 0
 	case "sasl":
-		return b.SASL && id.ID != ""
+		return b.SASL && id.ID != "" && strings.Count(id.ID, "@") <= 1
 	}
 	return false
 }
@@ -188,7 +191,9 @@ func (b Builtin) Matches(who, entry jute.ID) bool {
 	case "x509":
 		return b.X509 && who.ID == entry.ID
 	case "sasl":
-		return b.SASL && who.ID == entry.ID
+		// As in Apache ZooKeeper, the SASL user "super" matches every sasl entry.
+		anyUser := b.AnySASLUser != "" && entry.ID == b.AnySASLUser
+		return b.SASL && (who.ID == entry.ID || who.ID == "super" || anyUser)
 	}
 	return false
 }

@@ -207,6 +207,9 @@ func (p *Provider) ServerConfig() *tls.Config {
 	}
 }
 
+// AcceptConfig returns the configuration for one accepted connection. The caller may change it.
+func (p *Provider) AcceptConfig() *tls.Config { return p.refresh().server.Clone() }
+
 // ClientConfig returns the configuration for one connection to host, which has no port.
 func (p *Provider) ClientConfig(host string) *tls.Config {
 	m := p.refresh()

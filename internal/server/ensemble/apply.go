@@ -44,6 +44,9 @@ func (a *applier) apply(txn *jute.Txn, kept ztree.Kept, o *op) {
 		}
 	}
 	if o != nil && o.conn != nil {
+		if a.s.opts.audit {
+			a.s.auditWrite(o, r)
+		}
 		a.stageReply(o, r)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/security/zkauth"
 )
 
 // conn is one client's connection.
@@ -22,9 +24,12 @@ type conn struct {
 	nc     net.Conn
 	remote netip.AddrPort
 	since  time.Time
-	sock   socket
+
+	securePort bool // accepted on secureClientPort
 
 	// Set by the handshake, before the engine hears of the connection.
+	stream      net.Conn // nc, or TLS on top of it
+	sock        socket
 	service     *service
 	hasReadOnly bool // the handshake had the readOnly byte, so the answer has it too
 
@@ -44,6 +49,9 @@ type conn struct {
 	maxWrite    int   // size of the largest write since fifo was last empty
 	now         int64 // when the present bytes arrived, on the clock of sessions
 	closeReason string
+	maxFrame    int  // small until the connection is admitted
+	admitted    bool // it has a session and any identity that the server requires
+	sasl        zkauth.ServerExchange
 
 	reported int64 // owned by the engine: the last activity that the leader was told of
 
@@ -77,7 +85,8 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.auth.Store(&[]jute.ID{{Scheme: "ip", ID: c.remote.Addr().WithZone("").String()}})
 	c.heard.Store(s.clock.now())
 	c.stats.reset()
-	c.sock = newSocket(c)
+	c.stream, c.sock = nc, newSocket(c)
+	c.maxFrame = min(s.opts.maxFrame, maxUnauthenticatedFrame)
 	return c
 }
 
@@ -150,6 +159,9 @@ func (c *conn) serve() {
 	defer c.cleanup()
 	err := c.loop()
 	session := c.sessionID()
+	if session != 0 && !c.admitted && errors.Is(err, os.ErrDeadlineExceeded) {
+		c.closeReason = "it did not authenticate within nio.sessionlessCnxnTimeout"
+	}
 	switch {
 	case c.closeReason != "":
 		c.s.limitedLog.Warn("closing connection", "remote", c.remote, "session", session, "reason", c.closeReason)
@@ -166,6 +178,7 @@ func (c *conn) loop() error {
 	if err := c.handshake(); err != nil || c.session == 0 {
 		return err
 	}
+	c.updateAdmission()
 	for {
 		if c.r == c.w || !c.wholeFrame() {
 			if err := c.fill(); err != nil {
@@ -214,7 +227,7 @@ func (c *conn) wholeFrame() bool {
 		return false
 	}
 	n := int32(binary.BigEndian.Uint32(c.in[c.r:]))
-	return n < 0 || int(n) > c.s.opts.maxFrame || c.w-c.r-4 >= int(n)
+	return n < 0 || int(n) > c.maxFrame || c.w-c.r-4 >= int(n)
 }
 
 // frame takes the next frame, which is valid until the next fill. It is nil if the frame is incomplete.
@@ -225,6 +238,10 @@ func (c *conn) frame() (b []byte, ok bool) {
 	n := int(int32(binary.BigEndian.Uint32(c.in[c.r:])))
 	if n < 0 || n > c.s.opts.maxFrame {
 		c.closeReason = "a frame of " + itoa(n) + " bytes; jute.maxbuffer is " + itoa(c.s.opts.maxFrame)
+		return nil, false
+	}
+	if n > c.maxFrame {
+		c.closeReason = "a frame of " + itoa(n) + " bytes before authentication; the limit is " + itoa(c.maxFrame)
 		return nil, false
 	}
 	if !c.reserveLarge(n) {
@@ -327,7 +344,7 @@ func (c *conn) linger() {
 		defer c.mu.Unlock()
 		return !c.writing && len(c.out) == 0
 	})
-	if half, ok := c.nc.(halfCloser); ok {
+	if half, ok := c.stream.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
 	}
 	_ = c.nc.SetReadDeadline(time.Now().Add(lingerTimeout))

@@ -14,16 +14,17 @@ import (
 
 // handshake reads a four-letter word or a ConnectRequest. The connection goes on only if it gets a session.
 func (c *conn) handshake() (err error) {
-	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.opts.sessionless))
+	_ = c.nc.SetDeadline(time.Now().Add(c.s.opts.sessionless))
 	defer func() {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			c.s.metrics.Sessionless.Inc()
 		}
 	}()
-	for c.w-c.r < 4 {
-		if err := c.fill(); err != nil {
-			return err
-		}
+	if err := c.awaitFirstBytes(); err != nil || !c.negotiateTLS() {
+		return err
+	}
+	if err := c.awaitFirstBytes(); err != nil { // inside TLS, if that has just started
+		return err
 	}
 	if word := string(c.in[c.r : c.r+4]); admin.IsWord(word) {
 		c.r += 4
@@ -46,8 +47,18 @@ func (c *conn) handshake() (err error) {
 		c.closeReason = "a first frame that is no handshake"
 		return io.EOF
 	}
-	_ = c.nc.SetReadDeadline(time.Time{})
+	_ = c.nc.SetWriteDeadline(time.Time{})
 	return c.connect(r)
+}
+
+// awaitFirstBytes reads enough to tell TLS, a four-letter word and a frame apart.
+func (c *conn) awaitFirstBytes() error {
+	for c.w-c.r < 4 {
+		if err := c.fill(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // electionGrace is how long after losing its quorum a server holds new connections instead of closing them.

@@ -102,9 +102,17 @@ func (d *storage) SetMembership(active, proposed *zab.Membership) {
 
 func (d *storage) movePorts(from, to zoocfg.Members) error {
 	before, _ := from.Server(d.s.zoo.MyID)
-	if self, _ := to.Server(d.s.zoo.MyID); self.ClientAddr != "" && self.ClientAddr != before.ClientAddr {
+	self, _ := to.Server(d.s.zoo.MyID)
+	if self.ClientAddr != "" && self.ClientAddr != before.ClientAddr {
 		if err := d.s.clients.Bind(self.ClientAddr); err != nil {
 			d.s.log.Error("cannot listen on the new client port", "error", err)
+		}
+	}
+	if self.SecureAddr != "" && self.SecureAddr != before.SecureAddr {
+		if d.s.security.Clients.TLS == nil {
+			d.s.log.Error("the new secure client port needs the ssl.* settings and a restart")
+		} else if err := d.s.secureClients.Bind(self.SecureAddr); err != nil {
+			d.s.log.Error("cannot listen on the new secure client port", "error", err)
 		}
 	}
 	return d.e.peers.sockets.Listen()

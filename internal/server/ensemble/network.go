@@ -50,7 +50,7 @@ func newNetwork(e *engine) *network {
 		replyTimeout = zabConfig(z).SyncTimeout
 	}
 	n.sockets = zabnet.New(zabnet.Config{
-		ID: z.MyID, Network: s.clients.Network, Log: s.limitedLog, Handler: n,
+		ID: z.MyID, Network: s.clients.Network, Log: s.limitedLog, Handler: n, Security: s.security.Quorum,
 		ListenOnAllIPs: z.Bool("quorumListenOnAllIPs"), DialTimeout: milliseconds(z, "cnxTimeout"),
 		ReplyTimeout: replyTimeout, MaxRequest: max(minPeerPacket, 2*s.opts.maxFrame), MaxQueued: s.opts.maxQueued,
 	})

@@ -228,11 +228,7 @@ func (a *asked) multi(dst []byte) ([]byte, jute.Code) {
 func (a *asked) whoAmI(dst []byte) []byte {
 	var r jute.WhoAmIResponse
 	for _, id := range a.q.auth {
-		user := id.ID
-		if id.Scheme == "digest" {
-			user, _, _ = strings.Cut(user, ":")
-		}
-		r.Clients = append(r.Clients, jute.ClientInfo{Scheme: id.Scheme, User: user})
+		r.Clients = append(r.Clients, jute.ClientInfo{Scheme: id.Scheme, User: userOf(id)})
 	}
 	return r.Append(dst)
 }

@@ -233,6 +233,10 @@ func TestEnsemble_ForeignProtocols(t *testing.T) {
 				stranger := leader.dial(port)
 				stranger.write([]byte(bytes))
 				stranger.closed()
+				if got == "a TLS handshake" {
+					c.awaitLog("the other server uses TLS, but sslQuorum is off here")
+					continue
+				}
 				c.awaitLog("expected " + expected + ", got " + name)
 			}
 			leader.dial(port).closed() // It says nothing.

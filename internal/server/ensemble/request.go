@@ -48,7 +48,9 @@ func (c *conn) handle(h jute.RequestHeader, body []byte) bool {
 	case h.Type == jute.OpAuth:
 		return c.onAuth(h, body)
 	case h.Type == jute.OpSASL:
-		return c.onSASL(h)
+		return c.onSASL(h, body)
+	case !c.admitted:
+		return c.rejectUnauthenticated(h)
 	case isWrite(h.Type), h.Type == jute.OpSync && !c.s.zoo.Standalone:
 		return c.onWrite(h, body)
 	case isRead(h.Type):

@@ -17,6 +17,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/ensemble/admin"
 	"github.com/kalda/kalda/internal/server/ensemble/metrics"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 	"github.com/kalda/kalda/internal/server/ensemble/zabnet"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -45,15 +46,17 @@ type Server struct {
 	admin       *admin.Admin
 	limitedLog  *slog.Logger // for messages that clients can provoke
 
-	clients zabnet.Port
-	ready   chan struct{} // closed when Start is done
-	stop    chan struct{}
-	once    sync.Once
-	ended   sync.Once
-	endErr  error
-	fatal   chan error
-	wg      sync.WaitGroup // connections, the engine, its storage and maintenance
-	failed  atomic.Bool
+	security               *security.Settings
+	clients, secureClients zabnet.Port
+
+	ready  chan struct{} // closed when Start is done
+	stop   chan struct{}
+	once   sync.Once
+	ended  sync.Once
+	endErr error
+	fatal  chan error
+	wg     sync.WaitGroup // connections, the engine, its storage and maintenance
+	failed atomic.Bool
 }
 
 // ErrDataDir says that the data directory can't be used.
@@ -65,11 +68,17 @@ func Start(_ context.Context, o Options) (*Server, error) {
 		zoo: o.Config, opts: newSettings(o), log: o.Log, clock: clock{time.Now()}, started: time.Now(),
 		watches: ztree.NewWatches(), stop: make(chan struct{}), fatal: make(chan error, 1),
 	}
+	var err error
+	if s.security, err = security.Load(o.Config, o.Log); err != nil {
+		return nil, err
+	}
 	s.table.init()
 	s.admission.init(o.Config)
 	s.admin, s.limitedLog = admin.New(s, &s.metrics, o.Config, o.Log), obs.RateLimited(o.Log)
 	s.ready = make(chan struct{})
-	s.clients = zabnet.Port{Network: cmp.Or(o.Network, transport.OS()), Log: s.limitedLog, Accept: s.accept}
+	sockets := cmp.Or(o.Network, transport.OS())
+	s.clients = zabnet.Port{Network: sockets, Log: s.limitedLog, Accept: s.acceptPlain}
+	s.secureClients = zabnet.Port{Network: sockets, Log: s.limitedLog, Accept: s.acceptSecure}
 	s.setService(&service{refusal: noQuorum})
 	store, err := zklog.Open(storeOptions(o.Config, o.FS))
 	if err != nil {
@@ -104,6 +113,12 @@ func (s *Server) open() error {
 			return fmt.Errorf("clientPort: %w", err)
 		}
 	}
+	if s.zoo.SecureAddr != "" {
+		if err := s.secureClients.Bind(s.zoo.SecureAddr); err != nil {
+			return fmt.Errorf("secureClientPort: %w", err)
+		}
+		s.log.Info("listening for TLS clients", "address", s.SecureAddr())
+	}
 	if err := s.firstSnapshot(db); err != nil {
 		return err
 	}
@@ -128,6 +143,9 @@ func (s *Server) stopping() bool {
 // Addr is where clients connect, nil without a client port.
 func (s *Server) Addr() *net.TCPAddr { return s.clients.Addr() }
 
+// SecureAddr is where clients connect with TLS, nil without secureClientPort.
+func (s *Server) SecureAddr() *net.TCPAddr { return s.secureClients.Addr() }
+
 // Fatal delivers the error that made the server stop serving.
 func (s *Server) Fatal() <-chan error { return s.fatal }
 
@@ -146,6 +164,7 @@ func (s *Server) quit() {
 	s.once.Do(func() {
 		close(s.stop)
 		s.clients.Close()
+		s.secureClients.Close()
 		for _, c := range s.table.close() {
 			c.kill()
 		}
@@ -163,11 +182,16 @@ func (s *Server) Stop() error {
 	return s.endErr
 }
 
-func (s *Server) accept(nc net.Conn) {
+func (s *Server) acceptPlain(nc net.Conn) { s.accept(nc, false) }
+
+func (s *Server) acceptSecure(nc net.Conn) { s.accept(nc, true) }
+
+func (s *Server) accept(nc net.Conn, securePort bool) {
 	if tcp, ok := nc.(*net.TCPConn); ok && !s.opts.keepAlive {
 		_ = tcp.SetKeepAlive(false)
 	}
 	c := newConn(s, nc)
+	c.securePort = securePort
 	if why := s.table.admit(c, s.opts.maxPerIP, s.opts.maxConns); why != "" {
 		s.metrics.Rejected.Inc()
 		s.limitedLog.Warn("connection refused", "remote", c.remote, "reason", why)

@@ -43,6 +43,7 @@ type settings struct {
 	maxTimeout  int32
 	tick        int64
 	keepAlive   bool
+	audit       bool
 
 	sessionPrefix   uint8 // the top byte of session ids
 	localSessions   bool
@@ -83,7 +84,7 @@ func newSettings(o Options) settings {
 		sessionless: time.Duration(z.Int("nio.sessionlessCnxnTimeout")) * time.Millisecond,
 		slowSync:    time.Duration(z.Long("fsync.warningthresholdms")) * time.Millisecond,
 		minTimeout:  int32(z.MinSessionTimeout), maxTimeout: int32(z.MaxSessionTimeout), tick: int64(z.TickTime),
-		keepAlive: z.Bool("clientTcpKeepAlive"),
+		keepAlive: z.Bool("clientTcpKeepAlive"), audit: z.Bool("audit.enable"),
 		snapCount: z.Int("snapCount"), snapBytes: z.Long("snapSizeLimitInKb") * 1024,
 		logSize: z.Long("txnLogSizeLimitInKb") * 1024, digest: z.Bool("digest.enabled"),
 		lastInSnap:  z.Bool("serializeLastProcessedZxidEnabled"),
@@ -126,7 +127,10 @@ func treeConfig(z *zoocfg.Config) ztree.Config {
 		OmitClosePaths:    !z.Bool("closeSessionTxn.enabled"),
 		NeverUsedInterval: z.Long("znode.container.maxNeverUsedIntervalMs"),
 		ReconfigEnabled:   z.Bool("reconfigEnabled"),
-		Schemes:           ztree.Builtin{NoDigest: !z.Bool("DigestAuthenticationProvider.enabled")},
+		Schemes: ztree.Builtin{
+			NoDigest: !z.HasScheme("digest"), X509: z.HasScheme("x509"), SASL: z.HasScheme("sasl"),
+			AnySASLUser: z.Text("letAnySaslUserDoX"),
+		},
 	}
 }
 

@@ -15,7 +15,7 @@ type plainSocket struct{ c *conn }
 func (plainSocket) read(c *conn) (int, error) {
 	c.releaseIdleBuffer()
 	b := c.space()
-	n, err := c.nc.Read(b)
+	n, err := c.stream.Read(b)
 	if n > 0 {
 		c.adapt(n, len(b))
 		return n, nil
@@ -26,6 +26,6 @@ func (plainSocket) read(c *conn) (int, error) {
 func (plainSocket) tryWrite([]byte) (int, error) { return 0, nil }
 
 func (k plainSocket) write(b []byte) error {
-	_, err := k.c.nc.Write(b)
+	_, err := k.c.stream.Write(b)
 	return err
 }

@@ -17,7 +17,7 @@ import (
 // This file implements admin.Server: the state that operators can query.
 
 // Operate starts the AdminServer and the Prometheus endpoint, where they are configured.
-func Operate(ctx context.Context, s *Server) *admin.Endpoints { return s.admin.Listen(ctx) }
+func Operate(ctx context.Context, s *Server) *admin.Endpoints { return s.admin.Listen(ctx, s.security) }
 
 // Role returns the server's place in its ensemble.
 func (s *Server) Role() admin.Role {
@@ -54,10 +54,13 @@ func (e *engine) describeRole(r *admin.Role) {
 func (s *Server) Stats() admin.Stats {
 	st := admin.Stats{
 		Start: s.started, ClientPort: -1, Outstanding: s.outstanding.Load(), Connections: s.table.count(),
-		Sessions: s.View().SessionCount(),
+		Sessions: s.View().SessionCount(), SecurePort: -1,
 	}
 	if addr := s.Addr(); addr != nil {
 		st.ClientPort = addr.Port
+	}
+	if addr := s.SecureAddr(); addr != nil {
+		st.SecurePort = addr.Port
 	}
 	if !s.zoo.Standalone {
 		s.engine.call(func() { st.LocalSessions = s.engine.local.Len() })
@@ -137,7 +140,7 @@ func (c *conn) snapshot() admin.ConnStats {
 		ID: c.id, Remote: c.remote, Interest: 1, Queued: int64(c.pending.Load()), Received: n.received,
 		Sent: n.sent, SessionID: c.session, LastOp: n.lastOp, Established: c.since, Timeout: c.timeout,
 		LastCxid: n.lastCxid, LastZxid: n.lastZxid, LastReply: n.lastReply, LastLatency: n.lastLatency,
-		Latency: obs.SummaryValues{Count: n.count, Sum: n.sum, Max: n.max},
+		Latency: obs.SummaryValues{Count: n.count, Sum: n.sum, Max: n.max}, Secure: c.securePort,
 	}
 	if n.count > 0 {
 		st.Latency.Min = n.min

@@ -23,7 +23,7 @@ func (r wordReader) Read(p []byte) (int, error) {
 		c.r += n
 		return n, nil
 	}
-	return c.nc.Read(p)
+	return c.stream.Read(p)
 }
 
 // wordWriter sends an answer as it grows: some are long.
@@ -43,7 +43,7 @@ func (w *wordWriter) Write(p []byte) (int, error) {
 func (w *wordWriter) flush() {
 	if len(w.buf) > 0 && !w.c.dead.Load() {
 		_ = w.c.nc.SetWriteDeadline(time.Now().Add(wordWriteTimeout))
-		if _, err := w.c.nc.Write(w.buf); err != nil {
+		if _, err := w.c.stream.Write(w.buf); err != nil {
 			w.c.kill()
 		}
 	}

@@ -10,7 +10,7 @@ const zooKeeperUsage = `Usage: zookeeper [zoo.cfg]
        zookeeper port dataDir [tickTime [maxClientCnxns]]
 
 Starts a ZooKeeper server and runs until it is told to stop. Without arguments it serves port 2181 from
-./data-zookeeper. -Dzookeeper.* settings are taken from SERVER_JVMFLAGS and JVMFLAGS.
+./data-zookeeper. -Dzookeeper.* settings are taken from KAFKA_OPTS, SERVER_JVMFLAGS and JVMFLAGS.
 `
 
 // ServeZooKeeper starts a ZooKeeper server, with the arguments that Apache's takes.

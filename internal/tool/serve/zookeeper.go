@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"bytes"
 	"context"
 	"errors"
@@ -45,7 +46,7 @@ func (p *process) runZooKeeper(args []string) int {
 
 // LoadZooKeeper reads the configuration that arguments and environment give, as Apache's zkServer.sh does.
 func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
-	flags := strings.TrimSpace(getenv("SERVER_JVMFLAGS") + " " + getenv("JVMFLAGS"))
+	flags := zoocfg.JVMFlags(getenv)
 	if getenv("ZOO_DATADIR_AUTOCREATE_DISABLE") != "" {
 		flags = "-Dzookeeper.datadir.autocreate=false " + flags
 	}
@@ -83,7 +84,7 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 		}
 		web := ensemble.Operate(ctx, zk)
 		took := time.Since(p.began).Milliseconds()
-		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took), "address", zk.Addr())
+		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took), "address", cmp.Or(zk.Addr(), zk.SecureAddr()))
 		s := &server{fatal: zk.Fatal(), stop: func(context.Context) error {
 			web.Close()
 			return zk.Stop()

@@ -4,10 +4,10 @@
 package admin
 
 import (
+	"crypto/x509"
 	"io"
 	"log/slog"
 	"net/netip"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +32,7 @@ type Server interface {
 	DirSizes() (data, logs int64, err error)
 
 	Authenticate(*jute.AuthPacket) (ids []jute.ID, ok bool)
+	CertificateIdentities(*x509.Certificate) []jute.ID
 	TakeSnapshot() (path string, zxid jute.Zxid, err error)
 	Restore(snapshot io.Reader) (jute.Zxid, error)
 }
@@ -58,7 +59,7 @@ const notServing = "This ZooKeeper instance is not currently serving requests"
 func New(server Server, set *metrics.Set, config *zoocfg.Config, log *slog.Logger) *Admin {
 	a := &Admin{server: server, metrics: set, config: config, log: log}
 	a.traceMask.Store(defaultTraceMask)
-	if strings.HasSuffix(config.Text("metricsProvider.className"), "PrometheusMetricsProvider") {
+	if config.ServesPrometheus() {
 		a.registry = &obs.Registry{}
 		a.registry.OnScrape(a.scrape)
 	}
@@ -69,6 +70,7 @@ func New(server Server, set *metrics.Set, config *zoocfg.Config, log *slog.Logge
 type Stats struct {
 	Start           time.Time
 	ClientPort      int // -1 without one
+	SecurePort      int // -1 without one
 	Outstanding     int64
 	Connections     int // with or without a session
 	Sessions        int
@@ -84,7 +86,8 @@ type Stats struct {
 type ConnStats struct {
 	ID          int64
 	Remote      netip.AddrPort
-	Interest    int // as Java's selector has it: 1 is read, 5 is written to as well, 0 is not read
+	Secure      bool // on secureClientPort
+	Interest    int  // as Java's selector has it: 1 is read, 5 is written to as well, 0 is not read
 	Queued      int64
 	Received    int64
 	Sent        int64

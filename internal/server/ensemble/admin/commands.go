@@ -78,7 +78,7 @@ func configurationCommand(q *request) {
 }
 
 func (q *request) connections(long bool) {
-	list := []any{}
+	plain, secure := []any{}, []any{}
 	for _, c := range q.server.Connections() {
 		o := object{
 			{"remote_socket_address", c.Remote.String()},
@@ -102,10 +102,14 @@ func (q *request) connections(long bool) {
 				{"max_latency", c.Latency.Max},
 			}...)
 		}
-		list = append(list, o)
+		if c.Secure {
+			secure = append(secure, o)
+		} else {
+			plain = append(plain, o)
+		}
 	}
-	q.out.put("connections", list)
-	q.out.put("secure_connections", []any{})
+	q.out.put("connections", plain)
+	q.out.put("secure_connections", secure)
 }
 
 func initialCommand(q *request) { q.out.put("initial_configuration", q.initialConfig) }
@@ -203,8 +207,8 @@ func serverStatsCommand(q *request) {
 			{"num_alive_client_connections", st.Connections},
 			{"uptime", time.Since(st.Start).Milliseconds()},
 			{"auth_failed_count", m.AuthFailed.Load()},
-			{"non_mtlsremote_conn_count", 0},
-			{"non_mtlslocal_conn_count", 0},
+			{"non_mtlsremote_conn_count", m.PlaintextRemote.Load()},
+			{"non_mtlslocal_conn_count", m.PlaintextLocal.Load()},
 		}},
 		{"client_response", sizes},
 	}

@@ -17,8 +17,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 )
 
 // defaultMetricsPort is the one of Apache's provider.
@@ -48,18 +50,21 @@ func (o *limitedCommand) allow(interval time.Duration) bool {
 type Endpoints struct {
 	servers []*http.Server
 	done    sync.WaitGroup
-	// Admin and Metrics are where they listen; nil when they are off, or could not be bound.
-	Admin, Metrics net.Addr
+	// These are where they listen; nil when they are off, or could not be bound.
+	Admin, Metrics, SecureMetrics net.Addr
 }
 
 // Listen starts the HTTP endpoints that the configuration enables. A port that cannot be bound is logged, and
 // does not stop the server.
-func (a *Admin) Listen(ctx context.Context) *Endpoints {
+func (a *Admin) Listen(ctx context.Context, protection *security.Settings) *Endpoints {
 	z, o := a.config, &Endpoints{}
 	if z.Bool("admin.enableServer") {
 		idle := time.Duration(z.Int("admin.idleTimeout")) * time.Millisecond
 		addr := net.JoinHostPort(z.Text("admin.serverAddress"), strconv.Itoa(z.Int("admin.serverPort")))
-		o.Admin = o.serve(ctx, a.log, listener{"AdminServer", addr, a.newHandler(), idle})
+		o.Admin = o.serve(ctx, a.log, listener{
+			what: "AdminServer", addr: addr, handler: a.newHandler(), idle: idle,
+			tls: protection.Admin, allowPlain: !z.Bool("admin.forceHttps"),
+		})
 	}
 	if a.registry != nil {
 		mux := http.NewServeMux()
@@ -68,8 +73,15 @@ func (a *Admin) Listen(ctx context.Context) *Endpoints {
 		if z.IsSet("metricsProvider.httpPort") {
 			port = strconv.Itoa(z.Int("metricsProvider.httpPort"))
 		}
-		addr := net.JoinHostPort(z.Text("metricsProvider.httpHost"), port)
-		o.Metrics = o.serve(ctx, a.log, listener{"metrics", addr, mux, time.Minute})
+		host := z.Text("metricsProvider.httpHost")
+		l := listener{what: "metrics", addr: net.JoinHostPort(host, port), handler: mux, idle: time.Minute}
+		if protection.Metrics == nil || z.IsSet("metricsProvider.httpPort") {
+			o.Metrics = o.serve(ctx, a.log, l)
+		}
+		if l.tls = protection.Metrics; l.tls != nil {
+			l.addr = net.JoinHostPort(host, strconv.Itoa(z.Int("metricsProvider.httpsPort")))
+			o.SecureMetrics = o.serve(ctx, a.log, l)
+		}
 	}
 	return o
 }
@@ -78,6 +90,8 @@ type listener struct {
 	what, addr string
 	handler    http.Handler
 	idle       time.Duration
+	tls        *security.TLS // nil for HTTP only
+	allowPlain bool          // beside HTTPS
 }
 
 func (o *Endpoints) serve(ctx context.Context, log *slog.Logger, l listener) net.Addr {
@@ -86,12 +100,20 @@ func (o *Endpoints) serve(ctx context.Context, log *slog.Logger, l listener) net
 		log.Warn("cannot bind the "+l.what+" port; continuing without it", "address", l.addr, "error", err)
 		return nil
 	}
+	protocol := "HTTP"
+	if l.tls != nil {
+		limited := obs.RateLimited(log)
+		ln, protocol = &unifiedListener{ln, l.tls, limited}, "HTTP and HTTPS"
+		if !l.allowPlain {
+			l.handler, protocol = requireHTTPS(l.handler, limited), "HTTPS"
+		}
+	}
 	server := &http.Server{
 		Handler: l.handler, ReadHeaderTimeout: l.idle, IdleTimeout: l.idle, MaxHeaderBytes: 64 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn), ConnContext: withConn,
 	}
 	o.servers = append(o.servers, server)
-	log.Info(l.what+" over HTTP", "address", ln.Addr())
+	log.Info(l.what+" over "+protocol, "address", ln.Addr())
 	o.done.Go(func() {
 		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 			log.Error(l.what+" over HTTP ended", "error", err)
@@ -118,7 +140,7 @@ type handler struct {
 func (a *Admin) newHandler() *handler {
 	h := &handler{Admin: a, url: strings.TrimRight(path.Join("/", a.config.Text("admin.commandURL")), "/")}
 	if text, err := os.ReadFile(a.config.Path); err == nil {
-		h.initialConfig = string(text)
+		h.initialConfig = zoocfg.Redact(text)
 	}
 	return h
 }
@@ -223,6 +245,11 @@ func (a *handler) run(w http.ResponseWriter, r *http.Request, name string) {
 // client's connection, the address counts only if that scheme is ip.
 func (q *request) identities(header string) ([]jute.ID, bool) {
 	scheme, credentials, found := strings.Cut(header, " ")
+	if scheme == "x509" {
+		cert, _ := tlsState(q.http)
+		ids := q.server.CertificateIdentities(cert)
+		return ids, len(ids) > 0
+	}
 	if scheme != "ip" {
 		ids, ok := q.server.Authenticate(&jute.AuthPacket{Scheme: scheme, Auth: []byte(credentials)})
 		return ids, ok && found && len(ids) > 0

@@ -129,7 +129,7 @@ func (a *Admin) gauges() []metric {
 		newGauge("outstanding_requests", st.Outstanding),
 		newGauge("znode_count", view.NodeCount()),
 		newGauge("global_sessions", st.Sessions),
-		newGauge("non_mtls_remote_conn_count", 0),
+		newGauge("non_mtls_remote_conn_count", m.PlaintextRemote.Load()),
 		newGauge("last_client_response_size", last),
 		newGauge("packets_sent", m.Sent.Load()),
 		newGauge("packets_received", m.Received.Load()),
@@ -144,9 +144,9 @@ func (a *Admin) gauges() []metric {
 		newGauge("local_sessions", st.LocalSessions),
 		newGauge("uptime", time.Since(st.Start).Milliseconds()),
 		newGauge("max_latency", latency.Max),
-		newGauge("outstanding_tls_handshake", 0),
+		newGauge("outstanding_tls_handshake", m.Handshaking.Load()),
 		newGauge("min_client_response_size", low),
-		newGauge("non_mtls_local_conn_count", 0),
+		newGauge("non_mtls_local_conn_count", m.PlaintextLocal.Load()),
 	}
 }
 
@@ -165,7 +165,7 @@ func descriptors() (open, limit int64) {
 	return open, limit
 }
 
-// counterNames are Apache's, in its order. Those of TLS, and of stages, queues and caches that only
+// counterNames are Apache's, in its order. Those of stages, queues and caches that only
 // Apache's server has, stay 0.
 const counterNames = `watch_bytes stale_requests_dropped throttled_ops insecure_admin_count
 connection_rejected sessionless_connections_expired dead_watchers_queued stale_requests
@@ -204,6 +204,9 @@ func (a *Admin) counters() (out []metric) {
 		"stale_sessions_expired":          m.SessionsExpired.Load(),
 		"prep_processor_request_queued":   prepared,
 		"sync_processor_request_queued":   m.BatchSize.Values().Sum,
+		"ensemble_auth_success":           m.EnsembleMatched.Load(),
+		"ensemble_auth_fail":              m.EnsembleRefused.Load(),
+		"unsuccessful_handshake":          m.FailedHandshakes.Load(),
 		"ensemble_auth_skip":              m.EnsembleAuth.Load(),
 		"snapshot_rate_limited_count":     a.snapshots.limited.Load(),
 		"snapshot_error_count":            a.snapshots.failed.Load(),

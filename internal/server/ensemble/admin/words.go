@@ -278,9 +278,10 @@ type confEntry struct {
 func (a *Admin) configuration(role *Role) []confEntry {
 	z := a.config
 	data, logs := a.dirSizes()
+	stats := a.server.Stats()
 	return []confEntry{
-		{"clientPort", "client_port", a.server.Stats().ClientPort},
-		{"secureClientPort", "", -1},
+		{"clientPort", "client_port", stats.ClientPort},
+		{"secureClientPort", "", stats.SecurePort},
 		{"dataDir", "data_dir", z.DataDir + "/version-2"},
 		{"dataDirSize", "", data},
 		{"dataLogDir", "data_log_dir", z.DataLogDir + "/version-2"},

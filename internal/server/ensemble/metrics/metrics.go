@@ -4,6 +4,7 @@ package metrics
 import (
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
+	"sync/atomic"
 )
 
 // Set holds the metrics of one server. Times are in milliseconds. The comments give Apache's names.
@@ -27,27 +28,33 @@ type Set struct {
 	QueueTime    obs.Summary // request_throttle_queue_time_ms
 	TokenDeficit obs.Summary // connection_token_deficit
 
-	WatchBytes       obs.Counter // watch_bytes
-	StaleReplies     obs.Counter // stale_replies: the client has disconnected
-	Sessionless      obs.Counter // sessionless_connections_expired
-	Stale            obs.Counter // stale_requests: nobody waits for them any more
-	StaleDropped     obs.Counter // stale_requests_dropped
-	ThrottledOps     obs.Counter // throttled_ops
-	ThrottleWaits    obs.Counter // request_throttle_wait_count
-	LargeRejected    obs.Counter // large_requests_rejected
-	SlowSyncs        obs.Counter // fsync_threshold_exceed_count
-	Commits          obs.Counter // commit_count
-	Snapshots        obs.Counter // snapshot files written
-	DigestMismatches obs.Counter // digest_mismatches_count
-	AuthFailed       obs.Counter // auth_failed_count
-	BytesReceived    obs.Counter // bytes_received_count
-	Connects         obs.Counter // connection_request_count: handshakes
-	Rejected         obs.Counter // connection_rejected
-	Drops            obs.Counter // connection_drop_count: connections closed
-	Revalidated      obs.Counter // connection_revalidate_count
-	SessionsExpired  obs.Counter // stale_sessions_expired
-	EnsembleAuth     obs.Counter
-	NodesCreated     obs.Counter // node_created_watch_count and the like: notifications by their event
+	WatchBytes       obs.Counter  // watch_bytes
+	StaleReplies     obs.Counter  // stale_replies: the client has disconnected
+	Sessionless      obs.Counter  // sessionless_connections_expired
+	Stale            obs.Counter  // stale_requests: nobody waits for them any more
+	StaleDropped     obs.Counter  // stale_requests_dropped
+	ThrottledOps     obs.Counter  // throttled_ops
+	ThrottleWaits    obs.Counter  // request_throttle_wait_count
+	LargeRejected    obs.Counter  // large_requests_rejected
+	SlowSyncs        obs.Counter  // fsync_threshold_exceed_count
+	Commits          obs.Counter  // commit_count
+	Snapshots        obs.Counter  // snapshot files written
+	DigestMismatches obs.Counter  // digest_mismatches_count
+	AuthFailed       obs.Counter  // auth_failed_count
+	BytesReceived    obs.Counter  // bytes_received_count
+	Connects         obs.Counter  // connection_request_count: handshakes
+	Rejected         obs.Counter  // connection_rejected
+	Drops            obs.Counter  // connection_drop_count: connections closed
+	Revalidated      obs.Counter  // connection_revalidate_count
+	SessionsExpired  obs.Counter  // stale_sessions_expired
+	EnsembleAuth     obs.Counter  // ensemble_auth_skip
+	EnsembleMatched  obs.Counter  // ensemble_auth_success
+	EnsembleRefused  obs.Counter  // ensemble_auth_fail
+	FailedHandshakes obs.Counter  // unsuccessful_handshake
+	Handshaking      atomic.Int64 // outstanding_tls_handshake
+	PlaintextLocal   obs.Counter  // non_mtls_local_conn_count
+	PlaintextRemote  obs.Counter  // non_mtls_remote_conn_count
+	NodesCreated     obs.Counter  // node_created_watch_count and the like: notifications by their event
 	NodesDeleted     obs.Counter
 	NodesChanged     obs.Counter
 	ChildrenChanged  obs.Counter

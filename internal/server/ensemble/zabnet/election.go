@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 )
 
 // maxMailboxes bounds the server ids that connections can introduce.
@@ -33,7 +34,7 @@ type mailbox struct {
 }
 
 type voteConn struct {
-	net.Conn
+	*security.PeekConn
 	wake     chan struct{}
 	awaiting bool // a vote is unanswered; guarded by mailbox.mu
 }
@@ -72,11 +73,10 @@ func (m *mailbox) startDial() {
 
 func (m *mailbox) dial(addrs []string) {
 	p := m.peers
-	nc, err := p.dial(p.ctx, addrs)
+	hello := jute.ElectionHello{Server: p.cfg.ID, Addrs: p.server(p.cfg.ID).ElectionAddrs()}
+	nc, err := p.dial(p.ctx, addrs, hello.Append(nil))
 	if err == nil {
 		defer closeWith(p.ctx, nc)()
-		hello := jute.ElectionHello{Server: p.cfg.ID, Addrs: p.server(p.cfg.ID).ElectionAddrs()}
-		_, err = nc.Write(hello.Append(nil))
 	}
 	var c *voteConn
 	m.mu.Lock()
@@ -95,12 +95,15 @@ func (m *mailbox) dial(addrs []string) {
 	}
 }
 
-func (p *Peers) serveVoter(nc net.Conn) {
+func (p *Peers) serveVoter(nc *security.PeekConn) {
 	hello, err := jute.ReadElectionHello(nc)
 	if err != nil {
 		if errors.Is(err, jute.ErrMalformed) {
 			p.reject(nc, err)
 		}
+		return
+	}
+	if !p.authenticate(nc) {
 		return
 	}
 	switch m := p.mailbox(hello.Server); {
@@ -113,7 +116,7 @@ func (p *Peers) serveVoter(nc net.Conn) {
 		m.callBack()
 	default:
 		m.announce(hello.Addrs)
-		_ = nc.SetReadDeadline(time.Time{})
+		_ = nc.SetDeadline(time.Time{})
 		m.mu.Lock()
 		c := m.attach(nc)
 		m.mu.Unlock()
@@ -147,9 +150,9 @@ func (m *mailbox) callBack() {
 }
 
 // attach makes nc the connection. The caller holds mu.
-func (m *mailbox) attach(nc net.Conn) *voteConn {
+func (m *mailbox) attach(nc *security.PeekConn) *voteConn {
 	m.detach()
-	m.conn = &voteConn{Conn: nc, wake: make(chan struct{}, 1)}
+	m.conn = &voteConn{PeekConn: nc, wake: make(chan struct{}, 1)}
 	signal(m.conn.wake)
 	return m.conn
 }
@@ -165,6 +168,11 @@ func (m *mailbox) detach() {
 
 func (m *mailbox) serve(c *voteConn) {
 	m.peers.wg.Go(func() { m.writeLoop(c) })
+	if err := security.Mismatch(c.PeekConn); err != nil {
+		m.peers.logHandshakeFailure(m.peers.ctx, c, err)
+		c.Buffered = nil
+		_ = c.Close() // The loop detaches it.
+	}
 	for {
 		n, err := jute.ReadNotification(c)
 		if errors.Is(err, jute.ErrMalformed) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 )
 
 const (
@@ -59,18 +60,27 @@ func (p *Peers) newLink() *Link {
 func (p *Peers) Dial(leader int64) *Link {
 	l := p.newLink()
 	p.wg.Go(func() {
-		nc, err := p.dial(l.ctx, p.server(leader).QuorumAddrs())
+		nc, err := p.dial(l.ctx, p.server(leader).QuorumAddrs(), nil)
 		if err == nil {
 			defer l.start(nc)()
 			r := &jute.PacketReader{R: bufio.NewReaderSize(nc, readBufferSize), Limit: p.cfg.MaxQueued}
-			err = l.readLoop(r, true)
+			if err = security.Mismatch(nc); err == nil {
+				err = l.readLoop(r, true)
+			}
 		}
 		l.finish(err)
 	})
 	return l
 }
 
-func (p *Peers) serveLearner(nc net.Conn) {
+func (p *Peers) serveLearner(nc *security.PeekConn) {
+	if !p.authenticate(nc) {
+		return
+	}
+	if err := security.Mismatch(nc); err != nil {
+		p.reject(nc, err)
+		return
+	}
 	r := &jute.PacketReader{R: bufio.NewReaderSize(nc, maxInfoPacket), Limit: maxInfoPacket}
 	info, err := r.Read()
 	if err != nil {
@@ -79,7 +89,7 @@ func (p *Peers) serveLearner(nc net.Conn) {
 		}
 		return
 	}
-	_ = nc.SetReadDeadline(time.Time{})
+	_ = nc.SetDeadline(time.Time{})
 	r.R, r.Limit = bufio.NewReaderSize(r.R, readBufferSize), p.cfg.MaxRequest
 	l := p.newLink()
 	defer l.start(nc)()

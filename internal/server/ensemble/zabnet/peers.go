@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -37,10 +38,11 @@ type Handler interface {
 
 // Config configures Peers.
 type Config struct {
-	ID      int64
-	Network transport.Network
-	Log     *slog.Logger
-	Handler Handler
+	ID       int64
+	Network  transport.Network
+	Log      *slog.Logger
+	Handler  Handler
+	Security security.Quorum
 
 	ListenOnAllIPs bool
 	DialTimeout    time.Duration
@@ -61,6 +63,7 @@ type Peers struct {
 
 	mu        sync.Mutex
 	servers   map[int64]zoocfg.Server
+	hosts     []string // of the current members only; replaced, never changed
 	mailboxes map[int64]*mailbox
 }
 
@@ -77,8 +80,14 @@ func New(cfg Config) *Peers {
 func (p *Peers) SetAddresses(servers []zoocfg.Server) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.hosts = nil
 	for _, s := range servers {
 		p.servers[s.ID] = s
+		for _, a := range s.Addrs {
+			if !slices.Contains(p.hosts, a.Host) {
+				p.hosts = append(p.hosts, a.Host)
+			}
+		}
 	}
 }
 
@@ -115,7 +124,7 @@ func (p *Peers) Close() {
 	p.wg.Wait()
 }
 
-func (p *Peers) acceptWith(serve func(net.Conn)) func(net.Conn) {
+func (p *Peers) acceptWith(serve func(*security.PeekConn)) func(net.Conn) {
 	return func(nc net.Conn) {
 		if p.inbound.Load() >= maxInbound {
 			p.reject(nc, fmt.Errorf("%d connections are open already", maxInbound))
@@ -125,10 +134,29 @@ func (p *Peers) acceptWith(serve func(net.Conn)) func(net.Conn) {
 		p.wg.Go(func() {
 			defer p.inbound.Add(-1)
 			defer closeWith(p.ctx, nc)()
-			_ = nc.SetReadDeadline(time.Now().Add(p.cfg.ReplyTimeout))
-			serve(nc)
+			_ = nc.SetDeadline(time.Now().Add(p.cfg.ReplyTimeout))
+			if c, err := p.cfg.Security.AcceptTLS(p.ctx, nc, p.memberHosts()); err == nil {
+				serve(c)
+			} else if !errors.Is(err, security.ErrSilent) {
+				p.reject(nc, err)
+			}
 		})
 	}
+}
+
+// authenticate checks the login on an accepted connection, or rejects it.
+func (p *Peers) authenticate(c *security.PeekConn) bool {
+	err := p.cfg.Security.AcceptSASL(p.ctx, c, p.memberHosts(), time.Now().Add(p.cfg.ReplyTimeout))
+	if err != nil {
+		p.reject(c, err)
+	}
+	return err == nil
+}
+
+func (p *Peers) memberHosts() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hosts
 }
 
 func (p *Peers) reject(nc net.Conn, cause error) {
@@ -146,17 +174,39 @@ func closeWith(ctx context.Context, nc net.Conn) func() {
 	}
 }
 
-// dial connects to the first address that answers.
-func (p *Peers) dial(ctx context.Context, addrs []string) (nc net.Conn, err error) {
+// dial connects to the first address that answers. hello is nil on the quorum port.
+func (p *Peers) dial(ctx context.Context, addrs []string, hello []byte) (c *security.PeekConn, err error) {
 	err = errors.New("the server is not in the configuration")
 	for _, addr := range addrs {
-		attempt, cancel := context.WithTimeout(ctx, p.cfg.DialTimeout)
-		nc, err = p.cfg.Network.Dial(attempt, addr)
-		if cancel(); err == nil {
+		if c, err = p.connect(ctx, addr, hello); err == nil {
 			break
 		}
 	}
-	return nc, err
+	return c, err
+}
+
+func (p *Peers) connect(ctx context.Context, addr string, hello []byte) (*security.PeekConn, error) {
+	attempt, cancel := context.WithTimeout(ctx, p.cfg.DialTimeout)
+	nc, err := p.cfg.Network.Dial(attempt, addr)
+	if cancel(); err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { _ = nc.Close() })()
+	_ = nc.SetDeadline(time.Now().Add(p.cfg.ReplyTimeout))
+	c, err := p.cfg.Security.Connect(ctx, nc, addr, hello)
+	if err != nil {
+		p.logHandshakeFailure(ctx, nc, err)
+		_ = nc.Close()
+		return nil, err
+	}
+	_ = nc.SetDeadline(time.Time{})
+	return c, nil
+}
+
+func (p *Peers) logHandshakeFailure(ctx context.Context, nc net.Conn, cause error) {
+	if ctx.Err() == nil {
+		p.cfg.Log.Warn("the handshake with another server failed", "remote", nc.RemoteAddr(), "error", cause)
+	}
 }
 
 func signal(c chan struct{}) {

@@ -1,0 +1,141 @@
+package zoocfg
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// JVMFlags returns the flags that Kafka's and ZooKeeper's start scripts would give to Java.
+func JVMFlags(getenv func(string) string) string {
+	return strings.TrimSpace(getenv("KAFKA_OPTS") + " " + getenv("SERVER_JVMFLAGS") + " " + getenv("JVMFLAGS"))
+}
+
+const providerPackage = "org.apache.zookeeper.server.auth."
+
+// providerSchemes maps the classes that authProvider.N may name to their schemes.
+var providerSchemes = map[string]string{
+	providerPackage + "DigestAuthenticationProvider":   "digest",
+	providerPackage + "EnsembleAuthenticationProvider": "ensemble",
+	providerPackage + "IPAuthenticationProvider":       "ip",
+	providerPackage + "SASLAuthenticationProvider":     "sasl",
+	providerPackage + "X509AuthenticationProvider":     "x509",
+}
+
+// HasScheme reports whether an authentication scheme is enabled.
+func (z *Config) HasScheme(scheme string) bool {
+	switch {
+	case scheme == "digest":
+		return z.Bool("DigestAuthenticationProvider.enabled")
+	case scheme == "ip", scheme == "x509" && z.ServesClientTLS():
+		return true
+	}
+	provides := func(class string) bool { return providerSchemes[class] == scheme }
+	return slices.ContainsFunc(z.Indexed("authProvider"), provides)
+}
+
+// RequiredSchemes returns the schemes of which every client must use one, or nil.
+func (z *Config) RequiredSchemes() []string {
+	switch {
+	case z.Bool("sessionRequireClientSASLAuth"):
+		return []string{"sasl"}
+	case z.Bool("enforce.auth.enabled"):
+		return z.List("enforce.auth.schemes")
+	}
+	return nil
+}
+
+// ServesClientTLS reports whether a client port accepts TLS.
+func (z *Config) ServesClientTLS() bool {
+	return z.SecureAddr != "" || z.Bool("client.portUnification")
+}
+
+// ServesPrometheus reports whether metrics are served over HTTP or HTTPS.
+func (z *Config) ServesPrometheus() bool {
+	return strings.HasSuffix(z.Text("metricsProvider.className"), "PrometheusMetricsProvider")
+}
+
+// isProtection reports whether a key must have a valid value. Java takes "yes" for false, and would start
+// without the protection that the operator meant to switch on.
+func isProtection(name string) bool {
+	return strings.HasPrefix(name, "ssl.") || slices.Contains([]string{
+		"enforce.auth.enabled", "sessionRequireClientSASLAuth", "admin.forceHttps", "admin.needClientAuth",
+		"audit.enable",
+	}, name)
+}
+
+// checkJavaSecurity refuses settings that only a JVM can honour.
+func (l *loader) checkJavaSecurity() {
+	for _, key := range l.keys() {
+		if class := l.values[key]; strings.HasPrefix(key, "authProvider.") && providerSchemes[class] == "" {
+			l.fail(key, "%s: Kalda cannot load the Java class %s", key, class)
+		}
+	}
+	if scheme := l.Text("ssl.authProvider"); scheme != "x509" {
+		l.fail("ssl.authProvider", "ssl.authProvider: %q is not supported, only x509", scheme)
+	}
+	class := l.Text("audit.impl.class")
+	if l.Bool("audit.enable") && class != "" && !strings.HasPrefix(class, "org.apache.zookeeper.audit.") {
+		l.fail("audit.impl.class", "audit.impl.class: Kalda cannot load the Java class %s", class)
+	}
+	if flag := "com.sun.net.ssl.checkRevocation"; strings.EqualFold(l.Properties[flag], "true") {
+		l.fail("", "-D%s: Kalda cannot check certificates for revocation", flag)
+	}
+}
+
+// checkAuthentication refuses requirements that cannot be met.
+func (l *loader) checkAuthentication() {
+	key := "enforce.auth.enabled"
+	if l.Bool("sessionRequireClientSASLAuth") {
+		key = "sessionRequireClientSASLAuth"
+	}
+	if l.Bool(key) && len(l.RequiredSchemes()) == 0 {
+		l.fail(key, "%s needs enforce.auth.schemes", key)
+	}
+	for _, scheme := range l.RequiredSchemes() {
+		if !l.HasScheme(scheme) {
+			l.fail(key, "%s: the scheme %s is not available; name its provider in authProvider.1", key, scheme)
+		}
+	}
+	for _, pair := range [][2]string{
+		{"quorum.auth.serverRequireSasl", "quorum.auth.learnerRequireSasl"},
+		{"quorum.auth.learnerRequireSasl", "quorum.auth.enableSasl"},
+	} {
+		if l.Bool(pair[0]) && !l.Bool(pair[1]) && !l.Standalone {
+			l.fail(pair[0], "%s needs %s=true", pair[0], pair[1])
+		}
+	}
+	// Many guides recommend this key, but no release of Apache ZooKeeper has it.
+	if key := "requireClientAuthScheme"; l.IsSet(key) && len(l.RequiredSchemes()) == 0 {
+		l.warn(key, "%s does not keep anyone out, nor does it in Apache ZooKeeper; set enforce.auth.enabled", key)
+	}
+	https := l.Bool("admin.forceHttps") || l.Bool("admin.portUnification")
+	if key := "admin.needClientAuth"; l.Bool(key) && l.Bool("admin.enableServer") && !https {
+		l.warn(key, "%s needs admin.forceHttps, so the AdminServer stays off", key)
+		l.values["admin.enableServer"] = "false"
+	}
+}
+
+// secretName also matches misspelled keys, whose values are no less secret.
+var secretName = regexp.MustCompile(`(?i)(passw|secret|superDigest)[\w.]*`)
+
+// Redact returns the text of a zoo.cfg without its secrets, including those that are commented out.
+func Redact(file []byte) string {
+	text, _ := textfile.Decode(file)
+	var b strings.Builder
+	hiding := false
+	for line := range strings.Lines(text) {
+		switch at := secretName.FindStringIndex(line); {
+		case hiding:
+		case at == nil:
+			b.WriteString(line)
+			continue
+		default:
+			b.WriteString(line[:at[1]] + "=[hidden]\n")
+		}
+		hiding = strings.HasSuffix(line, "\\\n")
+	}
+	return b.String()
+}
