@@ -99,6 +99,10 @@ raftkv: ## three raftkv processes under ROUNDS=100 kills and pauses, their clien
 bench-raft: ## package raft beside hashicorp/raft with raft-wal (three minutes)
 	$(GO) -C bench/raft run .
 
+.PHONY: compat-secure-zk
+compat-secure-zk: build ## ZooKeeper over TLS and SASL (needs java, mvn, krb5-kdc, python3-kazoo, -pure-sasl, -kerberos); SHORT=1: a minute
+	$(ZAB) -run Secure $(if $(SHORT),-short)
+
 bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-side.sh
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./...
 

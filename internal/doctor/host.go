@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/transport"
 )
@@ -34,8 +35,9 @@ type Host struct {
 	Lookup   func(ctx context.Context, name string) ([]string, error)
 	Dial     func(ctx context.Context, addr string) error
 	Listen   func(addr string) error
-	Date     func(ctx context.Context, addr string) (time.Time, error)         // by an HTTP server's clock
-	AskVote  func(ctx context.Context, addr string) (jute.Notification, error) // at an election port
+	Date     func(ctx context.Context, addr string) (time.Time, error) // by an HTTP server's clock
+	// AskVote asks an election port for its vote.
+	AskVote func(ctx context.Context, addr string, q *security.Quorum) (jute.Notification, error)
 	// Ask sends one Kafka request.
 	Ask func(ctx context.Context, via transport.Network, addr string, req kmsg.Request) (kmsg.Response, error)
 

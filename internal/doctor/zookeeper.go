@@ -15,12 +15,12 @@ import (
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 )
 
 // examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
 func (x *examination) examineZooKeeper(ctx context.Context) {
-	flags := x.host.Getenv("SERVER_JVMFLAGS") + " " + x.host.Getenv("JVMFLAGS")
-	z, warnings, err := zoocfg.Load(x.o.File, flags)
+	z, warnings, err := zoocfg.Load(x.o.File, zoocfg.JVMFlags(x.host.Getenv))
 	if err != nil {
 		for _, e := range flatten(err) {
 			x.badConfig(e)
@@ -37,8 +37,8 @@ func (x *examination) examineZooKeeper(ctx context.Context) {
 	if !running {
 		x.checkZooKeeperPorts(z)
 	}
-	if !z.Standalone {
-		x.checkEnsemble(ctx, z, running)
+	if quorum := x.checkZooKeeperSecurity(ctx, z); quorum != nil && !z.Standalone {
+		x.checkEnsemble(ctx, z, quorum, running)
 	}
 }
 
@@ -88,6 +88,11 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 	} else if err != nil {
 		x.add(Error, "ports", x.file("clientPort"), err.Error(), "Correct the client address.")
 	}
+	if z.SecureAddr != "" {
+		if err := x.host.Listen(z.SecureAddr); err != nil {
+			x.add(inUse, "ports", x.file("secureClientPort"), err.Error(), "Free the port, or correct the address.")
+		}
+	}
 	if z.Standalone {
 		return
 	}
@@ -107,7 +112,7 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 }
 
 // checkEnsemble asks every server for its state and its server list.
-func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, running bool) {
+func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *security.Quorum, running bool) {
 	var looking []int64
 	led := false
 	for _, s := range z.Servers {
@@ -117,7 +122,7 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, runni
 		where := x.file(fmt.Sprint("server.", s.ID))
 		for _, a := range s.Addrs {
 			addr := hostPort(a.Host, a.ElectionPort)
-			vote, err := x.host.AskVote(ctx, addr)
+			vote, err := x.host.AskVote(ctx, addr, q)
 			if err != nil {
 				x.add(Warning, "ensemble", where,
 					fmt.Sprintf("server %d is unreachable at its election port %s: %v", s.ID, addr, reason(err)),
@@ -206,7 +211,7 @@ func sameAddress(a, b zoocfg.Address) bool {
 
 // askVote connects to an election port as a server that is not a voter. Such a server cannot influence an
 // election, and is told the current vote and configuration even when there is no quorum.
-func askVote(ctx context.Context, addr string) (jute.Notification, error) {
+func askVote(ctx context.Context, addr string, q *security.Quorum) (jute.Notification, error) {
 	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return jute.Notification{}, err
@@ -218,13 +223,20 @@ func askVote(ctx context.Context, addr string) (jute.Notification, error) {
 	question := jute.Notification{
 		State: jute.Looking, Vote: jute.Vote{Leader: math.MinInt64, Zxid: math.MinInt64, Epoch: math.MinInt64},
 	}
-	if _, err := conn.Write(question.AppendFrame(hello.Append(nil))); err != nil {
+	stream, err := q.Connect(ctx, conn, addr, hello.Append(nil))
+	if err == nil {
+		_, err = stream.Write(question.AppendFrame(nil))
+	}
+	if err == nil {
+		err = security.Mismatch(stream)
+	}
+	if err != nil {
 		return jute.Notification{}, err
 	}
 	// Apache's server first repeats what it last sent to this id, so a second answer supersedes the first.
-	vote, err := jute.ReadNotification(conn)
+	vote, err := jute.ReadNotification(stream)
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout / 10))
-	if newer, err := jute.ReadNotification(conn); err == nil {
+	if newer, err := jute.ReadNotification(stream); err == nil {
 		vote = newer
 	}
 	return vote, err

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 )
 
 const threeServers = "server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n"
@@ -25,7 +26,7 @@ func stoppedMember(t *testing.T) (*patient, map[string]*jute.Notification) {
 		"b": {State: jute.Following, Vote: jute.Vote{Leader: 3}, Config: threeServers},
 		"c": {State: jute.Leading, Vote: jute.Vote{Leader: 3}, Config: threeServers},
 	}
-	p.host.AskVote = func(_ context.Context, addr string) (jute.Notification, error) {
+	p.host.AskVote = func(_ context.Context, addr string, _ *security.Quorum) (jute.Notification, error) {
 		if vote := votes[strings.TrimSuffix(addr, ":3888")]; vote != nil {
 			return *vote, nil
 		}

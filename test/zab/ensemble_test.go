@@ -163,10 +163,11 @@ func (p *process) stop(sig syscall.Signal) {
 // server is one member. Its kind may change while it is down.
 type server struct {
 	*process
-	id   int
-	kind kind
-	role string // participant or observer
-	jvm  string
+	id    int
+	kind  kind
+	role  string // participant or observer
+	jvm   string
+	flags string // system properties, for either kind
 
 	clientPort, quorumPort, electionPort int
 }
@@ -196,10 +197,10 @@ func (s *server) start() {
 		return
 	}
 	if s.kind == kalda && !*control {
-		s.run(nil, *kaldaPath, "zookeeper", s.dir+"/zoo.cfg")
+		s.run([]string{"SERVER_JVMFLAGS=" + s.flags}, *kaldaPath, "zookeeper", s.dir+"/zoo.cfg")
 		return
 	}
-	env := []string{"LIBS=" + jars(s.t, "zookeeper"), "HEAP=" + s.jvm}
+	env := []string{"LIBS=" + jars(s.t, "zookeeper"), "HEAP=" + s.jvm + " " + s.flags}
 	s.run(env, "../compat/java/tool", "zookeeper", s.dir+"/zoo.cfg")
 }
 

@@ -36,6 +36,7 @@ type member struct {
 	c       *cluster
 	name    string
 	dir     string
+	flags   string // for the JVM
 	disk    *vfs.Mem
 	faults  *vfs.Faults
 }
@@ -103,7 +104,7 @@ func (m *member) configure(config string) {
 }
 
 func (m *member) tryStart() error {
-	cfg, _, err := zoocfg.Load(filepath.Join(m.dir, "zoo.cfg"), "")
+	cfg, _, err := zoocfg.Load(filepath.Join(m.dir, "zoo.cfg"), m.flags)
 	if err != nil {
 		return err
 	}

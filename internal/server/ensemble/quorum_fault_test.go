@@ -233,7 +233,7 @@ func TestEnsemble_ForeignProtocols(t *testing.T) {
 				stranger := leader.dial(port)
 				stranger.write([]byte(bytes))
 				stranger.closed()
-				if got == "a TLS handshake" {
+				if name == "a TLS handshake" {
 					c.awaitLog("the other server uses TLS, but sslQuorum is off here")
 					continue
 				}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
 )
@@ -232,7 +234,7 @@ func (z *zkServerRun) status() int {
 		fmt.Fprintln(z.env.Err, err)
 		return 1
 	}
-	host, port, err := net.SplitHostPort(zoo.ClientAddr)
+	host, port, err := net.SplitHostPort(cmp.Or(zoo.ClientAddr, zoo.SecureAddr))
 	if err != nil {
 		fmt.Fprintln(z.env.Out, "Client port not found. Terminating")
 		return 1
@@ -240,8 +242,21 @@ func (z *zkServerRun) status() int {
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "localhost"
 	}
-	fmt.Fprintf(z.env.Out, "Client port found: %s. Client address: %s. Client SSL: false.\n", port, host)
-	answer, err := fourLetters(net.JoinHostPort(host, port), "srvr")
+	var secure *tls.Config
+	if zoo.ClientAddr == "" {
+		fmt.Fprintln(z.env.Out, "Client port not found. Looking for secureClientPort in the static config.")
+		if secure, err = z.statusTLS(zoo, host); err != nil {
+			fmt.Fprintln(z.env.Err, err)
+			return 1
+		}
+	}
+	fmt.Fprintf(z.env.Out, "Client port found: %s. Client address: %s. Client SSL: %t.\n",
+		port, host, secure != nil)
+	answer, err := fourLetters(net.JoinHostPort(host, port), "srvr", secure)
+	if err != nil && secure != nil {
+		fmt.Fprintf(z.env.Err, "%v\nThe client's TLS settings are -Dzookeeper.ssl.* in CLIENT_JVMFLAGS.\n",
+			certs.ExplainHandshake(err))
+	}
 	for line := range strings.Lines(answer) {
 		if err == nil && strings.HasPrefix(line, "Mode: ") {
 			fmt.Fprintln(z.env.Out, strings.TrimSpace(line))
@@ -257,7 +272,7 @@ func (z *zkServerRun) status() int {
 }
 
 // fourLetters asks a server with one of the words that it answers outside of sessions.
-func fourLetters(addr, word string) (string, error) {
+func fourLetters(addr, word string, secure *tls.Config) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), zkStatusTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
@@ -266,6 +281,9 @@ func fourLetters(addr, word string) (string, error) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(zkStatusTimeout))
+	if secure != nil {
+		conn = tls.Client(conn, secure)
+	}
 	if _, err := conn.Write([]byte(word)); err != nil {
 		return "", err
 	}

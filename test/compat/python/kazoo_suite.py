@@ -1,5 +1,6 @@
 """kazoo against a ZooKeeper server: nodes, versions, ACLs, watches, transactions, and its recipes."""
 
+import json
 import os
 import threading
 
@@ -11,11 +12,12 @@ from kazoo.security import make_digest_acl
 from suite import RUN, check, finish, until
 
 ADDRESS = os.environ["ZOOKEEPER"]
+SECURITY = json.loads(os.environ.get("KAZOO_OPTIONS", "{}"))  # TLS and SASL arguments of KazooClient
 ROOT = "/kazoo-" + RUN
 
 
 def client(**options):
-    c = KazooClient(hosts=ADDRESS, timeout=10, **options)
+    c = KazooClient(hosts=ADDRESS, timeout=10, **SECURITY, **options)
     c.start(timeout=60)
     return c
 

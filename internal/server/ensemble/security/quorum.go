@@ -188,6 +188,9 @@ func sendLast(c *PeekConn, refusal []byte) {
 // dialer without SASL may have nothing to say.
 const optionalSASLWait = time.Second
 
+// SASLOptional reports whether a dialer may or may not log in.
+func (q *Quorum) SASLOptional() bool { return q.server != nil && !q.requireSASL }
+
 // AcceptSASL checks the dialer's login, which must be over by the deadline.
 func (q *Quorum) AcceptSASL(ctx context.Context, c *PeekConn, members []string, deadline time.Time) error {
 	if q.server == nil {

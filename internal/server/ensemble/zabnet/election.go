@@ -28,6 +28,7 @@ type mailbox struct {
 	message     jute.Notification
 	unsent      bool
 	dialing     bool
+	accepting   int      // connections from the server that may still start an optional login
 	redial      bool     // a reason to dial came up during the present attempt
 	unreachable bool     // and logged as such
 	announced   []string // the addresses that the server gave for itself
@@ -56,7 +57,7 @@ func (p *Peers) Notify(to int64, n jute.Notification) {
 	m.message, m.unsent = n, true
 	if m.conn != nil {
 		signal(m.conn.wake)
-	} else {
+	} else if m.accepting == 0 {
 		m.startDial()
 	}
 }
@@ -103,7 +104,7 @@ func (p *Peers) serveVoter(nc *security.PeekConn) {
 		}
 		return
 	}
-	if !p.authenticate(nc) {
+	if !p.authenticateVoter(nc, hello.Server) {
 		return
 	}
 	switch m := p.mailbox(hello.Server); {
@@ -122,6 +123,24 @@ func (p *Peers) serveVoter(nc *security.PeekConn) {
 		m.mu.Unlock()
 		m.serve(c)
 	}
+}
+
+// authenticateVoter suspends dialing while it waits for an optional login. Otherwise each request for a
+// connection would make the other server replace this one before the wait is over.
+func (p *Peers) authenticateVoter(nc *security.PeekConn, id int64) bool {
+	if p.cfg.Security.SASLOptional() && id > p.cfg.ID {
+		if m := p.mailbox(id); m != nil {
+			m.addAccepting(1)
+			defer m.addAccepting(-1)
+		}
+	}
+	return p.authenticate(nc)
+}
+
+func (m *mailbox) addAccepting(delta int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.accepting += delta
 }
 
 // announce records the addresses that a server gives for itself. They are dialed after the configured ones.

@@ -1,0 +1,132 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// expiryWarning is how long before its expiry a certificate is reported.
+const expiryWarning = 30 * 24 * time.Hour
+
+// Problem is a fault that Inspect found.
+type Problem struct {
+	Fatal        bool // connections fail now
+	What, Remedy string
+}
+
+// Use says how a key store's certificates are used.
+type Use struct {
+	Hosts []string // the names under which peers reach this server
+	// BetweenNodes means that the peers have the same settings, so what those reject cannot work.
+	BetweenNodes bool
+}
+
+// Inspect looks for what will make handshakes fail, now or soon.
+func Inspect(options Options, use Use, now time.Time) []Problem {
+	m, err := load(options)
+	if err != nil {
+		return []Problem{{true, err.Error(), "The server does not start until this is corrected."}}
+	}
+	in := &inspection{material: m, use: use, now: now}
+	for i := range m.pairs {
+		chain, _ := parseCertificates(m.pairs[i].Certificate) // load has parsed them before
+		in.checkChain(chain)
+	}
+	in.checkHosts()
+	trusted, _ := options.TrustStore.Trusted()
+	// A copy of the public authorities always holds some that expire, and that nobody here uses.
+	const publicBundleSize = 20
+	for _, c := range trusted {
+		if len(trusted) < publicBundleSize {
+			in.checkExpiry(c, false)
+		}
+	}
+	return in.problems
+}
+
+type inspection struct {
+	*material
+	use      Use
+	now      time.Time
+	problems []Problem
+}
+
+func (in *inspection) report(fatal bool, what, remedy string) {
+	if !slices.ContainsFunc(in.problems, func(p Problem) bool { return p.What == what }) {
+		in.problems = append(in.problems, Problem{fatal, what, remedy})
+	}
+}
+
+func (in *inspection) checkExpiry(c *x509.Certificate, needed bool) {
+	const remedy = "Replace it in its store. The server reloads the file without a restart."
+	if err := checkDates(c, in.now); err != nil {
+		in.report(needed, err.Error(), remedy)
+	} else if left := c.NotAfter.Sub(in.now); left < expiryWarning {
+		in.report(false, fmt.Sprintf("certificate %s expires in %.0f days, at %s",
+			SubjectName(c), left.Hours()/24, c.NotAfter.Format(time.RFC3339)), remedy)
+	}
+}
+
+func selfIssued(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
+
+func (in *inspection) checkChain(chain []*x509.Certificate) {
+	for _, c := range chain {
+		in.checkExpiry(c, true)
+	}
+	name, last := SubjectName(chain[0]), chain[len(chain)-1]
+	if checkDates(chain[0], in.now) != nil {
+		return
+	}
+	path, err := verifyChain(chain, in.roots, x509.ExtKeyUsageAny, in.now)
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	switch {
+	case untrusted && !selfIssued(last):
+		in.report(in.use.BetweenNodes,
+			fmt.Sprintf("the chain of %s is incomplete: its issuer %s is in neither store", name, last.Issuer),
+			"Add the intermediate certificates to the key store, or the root to the trust store.")
+	case untrusted && !in.use.BetweenNodes: // The trust store is for clients' certificates.
+	case err != nil:
+		in.report(true, fmt.Sprintf("certificate %s is not trusted: %v", name, err),
+			"Add its authority to every node's trust store, or have it issued again.")
+	case len(path) > len(chain) && !selfIssued(path[len(chain)]):
+		in.report(false,
+			fmt.Sprintf("the chain of %s is incomplete: %s is only in the trust store", name, last.Issuer),
+			"Add it to the key store, or clients that trust only the root will fail.")
+	}
+	for _, c := range path {
+		in.checkExpiry(c, true)
+	}
+	if len(in.use.Hosts) > 0 {
+		in.checkUsage(chain[0], x509.ExtKeyUsageServerAuth, "serverAuth")
+	}
+	if in.use.BetweenNodes && in.options.ClientAuth != ClientAuthNone {
+		in.checkUsage(chain[0], x509.ExtKeyUsageClientAuth, "clientAuth")
+	}
+}
+
+func (in *inspection) checkUsage(c *x509.Certificate, usage x509.ExtKeyUsage, name string) {
+	allowed := c.ExtKeyUsage
+	if len(allowed) > 0 && !slices.Contains(allowed, usage) && !slices.Contains(allowed, x509.ExtKeyUsageAny) {
+		in.report(true, fmt.Sprintf("certificate %s lacks the extended key usage %s", SubjectName(c), name),
+			"Have it issued with both serverAuth and clientAuth.")
+	}
+}
+
+func (in *inspection) checkHosts() {
+	for _, host := range in.use.Hosts {
+		var err error
+		for i := range in.pairs {
+			if err = VerifyHostname(in.pairs[i].Leaf, host); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			in.report(in.use.BetweenNodes && !in.options.SkipHostnameVerification, err.Error(),
+				"Have it issued with "+host+" as a subject alternative name: peers that verify names reject it.")
+		}
+	}
+}

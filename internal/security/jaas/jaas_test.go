@@ -1,0 +1,80 @@
+package jaas
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+const sample = `// comment
+Server {
+  a.B$C REQUIRED /* a
+  comment */ user_x-y="p;\"}// \101\n\\" 'user_a@b'='q' debug=true n=42;
+  d.E optional;
+};
+internal.KafkaServer{f.G sufficient keyTab="${dir}/k";};`
+
+func TestFromProperties(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "jaas.conf")
+	if err := os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(sample, "\n", "\r\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	flag := "-Xmx1g -D" + ConfigProperty + "==file:" + filepath.ToSlash(path)
+	got, err := FromProperties(SystemProperties(flag+" -Ddir=/old", "-Ddir=/etc"))
+	want := File{
+		"Server": {
+			{"a.B$C", "required", map[string]string{"user_x-y": "p;\"}// A\n\\", "user_a@b": "q", "debug": "true", "n": "42"}},
+			{"d.E", "optional", map[string]string{}},
+		},
+		"internal.KafkaServer": {{"f.G", "sufficient", map[string]string{"keyTab": "/etc/k"}}},
+	}
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Error(err, diff)
+	}
+	if text := fmt.Sprint(got); strings.Contains(text, "user_") {
+		t.Errorf("printing shows the options: %s", text)
+	}
+	if _, err := FromProperties(SystemProperties(flag)); !strings.Contains(fmt.Sprint(err), "option keyTab") {
+		t.Errorf("an unset property: %v", err)
+	}
+}
+
+func TestErrorsNameTheLineButNoSecret(t *testing.T) {
+	for text, want := range map[string]string{
+		"S { a required\np=\"hunter2;\n};":        "2.*not closed on its line",
+		`S { a required p="x"hunter2"; };`:        "expected '='",
+		`S { a required p=“hunter2”; };`:          "straight double quotes",
+		`S { a required p=x!hunter2; };`:          "need double quotes",
+		`S { a hunter2; };`:                       "expected required",
+		"S { a required p=hunter2\n\n};":          "3.*an option or ';'",
+		`S { a required; }`:                       "';' after '}'",
+		`S { };`:                                  "no login module",
+		`S { a required; }; S { b required; };`:   "twice",
+		`/* S { a required password="hunter2" };`: "comment is not closed",
+	} {
+		_, err := Parse(text)
+		if got := fmt.Sprint(err); !regexp.MustCompile(want).MatchString(got) || strings.Contains(got, "hunter2") {
+			t.Errorf("%s: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(sample)
+	f.Add(`a required b="\7\400\`)
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if file, err := Parse(text); (file == nil) == (err == nil) {
+			t.Errorf("%v and %v", file, err)
+		}
+		modules, err := ParseInline(`a required password="` + escape.Replace(text) + `";`)
+		if err != nil || modules[0].Options["password"] != text {
+			t.Errorf("a quoted value does not survive: %v", err)
+		}
+	})
+}

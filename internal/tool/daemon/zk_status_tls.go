@@ -1,0 +1,41 @@
+package daemon
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/security/zkauth"
+)
+
+// statusTLS configures the connection to secureClientPort from CLIENT_JVMFLAGS, as Apache's script does.
+// Without such flags it uses the server's own key store, and accepts only the certificate in there.
+func (z *zkServerRun) statusTLS(zoo *zoocfg.Config, host string) (*tls.Config, error) {
+	flags := jaas.SystemProperties(z.env.Getenv("CLIENT_JVMFLAGS"), z.env.Getenv("JVMFLAGS"))
+	options, err := zkauth.TLSOptions("zookeeper.ssl.", func(key string) string { return flags[key] })
+	own := err == nil && options.KeyStore.IsZero() && options.TrustStore.IsZero()
+	if own {
+		options, err = zkauth.TLSOptions("ssl.", zoo.Raw)
+	}
+	if err != nil {
+		return nil, err
+	}
+	provider, err := certs.New(options)
+	if err != nil {
+		return nil, err
+	}
+	config := provider.ClientConfig(host)
+	if own {
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			presented := func(c tls.Certificate) bool { return c.Leaf.Equal(state.PeerCertificates[0]) }
+			if !slices.ContainsFunc(config.Certificates, presented) {
+				return errors.New("the server's certificate is not the one in ssl.keyStore.location")
+			}
+			return nil
+		}
+	}
+	return config, nil
+}
