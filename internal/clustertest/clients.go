@@ -35,7 +35,15 @@ func (c *Cluster) ClientOptions(more ...kgo.Opt) []kgo.Opt {
 func (c *Cluster) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return c.Net.Host(ClientHost).Dial(ctx, addr)
+	conn, err := c.Net.Host(ClientHost).Dial(ctx, addr)
+	if err != nil {
+		// franz-go retries some requests without a pause, so an instant refusal would stop the virtual clock.
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+	return conn, err
 }
 
 // Client returns a new client that is closed when the test ends.

@@ -103,7 +103,7 @@ func (p *Planner) ControlledShutdown(id NodeID, epoch int64) ([][]byte, Failure)
 }
 
 // alterPartitionInZooKeeper differs from KRaft because the leader learns its partition epoch in only two
-// ways: from this reply, which must keep the leader epoch, or from a LeaderAndIsr request, which must raise it.
+// ways: from this reply, which must keep the leader epoch, or from LeaderAndIsr, which must raise it.
 func (p *Planner) alterPartitionInZooKeeper(broker NodeID, t *Topic, in *ISRChange) ([][]byte, ISRResult) {
 	o, c := p.output(), p.change(t, in.Partition)
 	same := len(in.ISR) == len(c.isr) && len(without(c.isr, in.ISR...)) == 0 && in.Recovering == c.recovering

@@ -52,7 +52,7 @@ func (c *Controller) elect(ctx context.Context, session *zkclient.Session) (*fen
 	switch {
 	case holder.Err != nil && !isAbsent(holder.Err):
 		return nil, holder.Err
-	case holder.Err == nil && int64(holder.Stat.EphemeralOwner) != int64(session.ID()):
+	case holder.Err == nil && holder.Stat.EphemeralOwner != session.ID():
 		c.standBy(ctx, holder.Data)
 		return nil, nil
 	case isAbsent(counter.Err):
@@ -110,7 +110,7 @@ func (c *Controller) standBy(ctx context.Context, body []byte) {
 	}
 }
 
-// lead holds one controller epoch. The senders outlive a reload, so that each broker's requests stay in order.
+// lead holds one controller epoch. The senders outlive a reload, so each broker's requests stay in order.
 func (c *Controller) lead(ctx context.Context, zk *fencedSession) {
 	c.log.Info("elected controller", "epoch", zk.epoch)
 	c.inbox.controller.Store(int32(c.cfg.Controller.NodeID))

@@ -79,7 +79,7 @@ func (l *leader) run(ctx context.Context) error {
 	}
 }
 
-// takeOver does only what partitions without a leader are waiting for, and leaves the rest to the first round.
+// takeOver does only what partitions without a leader wait for, and leaves the rest to the first round.
 func (l *leader) takeOver(ctx context.Context) error {
 	start := time.Now()
 	l.inbox.takeChanged()

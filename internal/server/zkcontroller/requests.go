@@ -13,8 +13,8 @@ import (
 // requestVersions returns the highest versions for an inter-broker version. A broker that lists lower ones
 // gets those.
 //
-// StopReplica stays at v3. v4 adds only a flag for KRaft controllers, which kmsg encodes in the wrong place: a
-// broker would read a far higher controller epoch, and then reject the true controller.
+// StopReplica stays at v3. v4 adds only a flag for KRaft controllers, which kmsg encodes in the wrong place:
+// a broker would read a far higher controller epoch, and then reject the true controller.
 func requestVersions(protocol int) map[kmsg.Key]int16 {
 	versions := map[kmsg.Key]int16{kmsg.LeaderAndISR: 5, kmsg.UpdateMetadata: 7, kmsg.StopReplica: 3}
 	switch {

@@ -167,14 +167,14 @@ func (z *fencedSession) multi(ctx context.Context, ops []zkclient.Op) error {
 	return err
 }
 
-// verify fails unless this broker is still the controller. The write goes through ZooKeeper's leader, so later
-// reads also see the outcome of every write whose reply was lost.
+// verify fails unless this broker is still the controller. The write goes through ZooKeeper's leader, so
+// later reads also see the outcome of every write whose reply was lost.
 func (z *fencedSession) verify(ctx context.Context) error {
 	if err := z.write(ctx); err != nil {
 		return err
 	}
 	stat, err := z.session.Exists(ctx, znode.ControllerPath, true)
-	if isAbsent(err) || err == nil && (int64(stat.EphemeralOwner) != int64(z.session.ID()) || stat.Version != 0) {
+	if isAbsent(err) || err == nil && (stat.EphemeralOwner != z.session.ID() || stat.Version != 0) {
 		return errDeposed
 	}
 	return err

@@ -1,0 +1,162 @@
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// The controller's own package tests it against model brokers, with a failure at every write. These tests
+// add real brokers and records.
+
+func runOnZooKeeper(t *testing.T, test func(*testing.T, *Cluster)) {
+	t.Helper()
+	Run(t, Config{ZooKeepers: 1, Brokers: 3, Properties: []string{
+		"zookeeper.session.timeout.ms=4000", "replica.lag.time.max.ms=6000", "auto.create.topics.enable=false",
+	}}, test)
+}
+
+func createAsOldTool(c *Cluster, path, data string) {
+	c.t.Helper()
+	open := []jute.ACL{{Perms: 31, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
+	_, err := c.ZooKeeperSession().Create(c.t.Context(), zkclient.Node{Path: path, Data: []byte(data), ACL: open})
+	c.must(err)
+}
+
+// The cut-off node goes on believing that it leads its partitions and, the first time, the cluster.
+func TestZKControllerSessionExpiry(t *testing.T) {
+	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 3, 3, "min.insync.replicas=2")
+		w := c.StartWorkload("t", 3)
+		first := c.ZKController()
+		for i, victim := 0, first; i < 2; i++ {
+			c.ExpireSession(victim)
+			if c.ZKController() == victim {
+				t.Fatal("a broker without a session is the controller")
+			}
+			for p := range int32(3) {
+				c.AwaitPartition("t", p, func(p Partition) bool { return !slices.Contains(p.ISR, victim.ID) })
+			}
+			c.Net.Heal()
+			for p := range int32(3) {
+				c.AwaitISR("t", p, 1, 2, 3)
+			}
+			w.AwaitProgress()
+			victim = c.Except(first, c.ZKController())[0]
+		}
+		w.Verify()
+	})
+}
+
+func TestZKControllerCrashesAndStops(t *testing.T) {
+	runOnZooKeeper(t, func(_ *testing.T, c *Cluster) {
+		c.CreateTopic("t", 3, 3, "min.insync.replicas=2")
+		w := c.StartWorkload("t", 3)
+		for _, end := range []func(*Node){(*Node).Stop, func(n *Node) { c.PowerOff(LoseUnsynced, n) }} {
+			n := c.ZKController()
+			end(n)
+			w.AwaitProgress()
+			n.Start()
+			for p := range int32(3) {
+				c.AwaitISR("t", p, 1, 2, 3)
+			}
+			w.AwaitProgress()
+		}
+		w.Verify()
+	})
+}
+
+func TestLeadersServeWhileZooKeeperIsDown(t *testing.T) {
+	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 1, 3)
+		controller := c.ZKController()
+		c.ZooKeepers[0].Stop()
+		req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("t")}}}
+		if resp, err := req.RequestWith(t.Context(), controller); err != nil || resp.Topics[0].ErrorCode == 0 {
+			t.Fatalf("deleting a topic without ZooKeeper: %+v, %v", resp, err)
+		}
+		for i := 1; i <= 3; i++ {
+			time.Sleep(20 * time.Second)
+			if c.Produce("t", 0, "a"); len(c.Consume("t", 0)) != i {
+				t.Fatalf("record %d is missing", i)
+			}
+		}
+		c.ZooKeepers[0].Start()
+		c.Leader("t", 0).Kill()
+		if c.Produce("t", 0, "a"); len(c.Consume("t", 0)) != 4 {
+			t.Fatal("the failover after the outage lost records")
+		}
+	})
+}
+
+func TestZKTopicDeletedWhileReplicaIsDown(t *testing.T) {
+	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 1, 3)
+		c.Produce("t", 0, "old")
+		down := c.Except(c.ZKController())[0]
+		down.Stop()
+		_, err := c.Admin().DeleteTopic(t.Context(), "t")
+		c.must(err)
+		c.ZKController().Stop()
+		res, _ := c.Admin().CreateTopic(t.Context(), 1, 1, nil, "t")
+		if !strings.Contains(res.ErrMessage, "marked for deletion") {
+			t.Fatalf("got %+v, want %v", res, kerr.TopicAlreadyExists)
+		}
+		c.Start()
+		c.AwaitNoZnode(znode.TopicPath("t"))
+		c.CreateTopicOn("t", []int32{down.ID})
+		if got := c.Consume("t", 0); len(got) > 0 {
+			t.Fatalf("the new topic has the records %q", got)
+		}
+	})
+}
+
+func TestZKRequestsOfOldTools(t *testing.T) {
+	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
+		createAsOldTool(c, "/brokers/topics/bad", "{")
+		createAsOldTool(c, "/brokers/topics/t", `{"version":1,"partitions":{"0":[1,2]}}`)
+		w := c.StartWorkload("t", 1)
+		createAsOldTool(c, znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":0,"replicas":[3,2]}]}`)
+		c.AwaitNoZnode(znode.ReassignmentsPath)
+		c.AwaitISR("t", 0, 2, 3)
+		w.Verify()
+		createAsOldTool(c, znode.DeleteTopicPath("t"), "")
+		c.AwaitNoZnode(znode.TopicPath("t"))
+		c.Eventually(func(context.Context) error {
+			for _, n := range c.Nodes {
+				if segments, _ := n.Segments("t", 0); len(segments) > 0 {
+					return fmt.Errorf("%s still has the log", n.Host)
+				}
+			}
+			return nil
+		})
+		if !strings.Contains(c.ZKController().Log(), "/brokers/topics/bad") {
+			t.Error("the controller did not name the malformed znode")
+		}
+	})
+}
+
+func TestZKLeaderWithFailedDiskHandsOver(t *testing.T) {
+	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
+		values, n := append(fillReplicas(c), "during"), c.Node(1)
+		n.Faults().Fail(vfs.OpWrite, firstSegment, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
+		c.Produce("t", 0, "during")
+		c.AwaitISR("t", 0, 2, 3)
+		n.Kill()
+		n.Start()
+		awaitAllReplicasHold(t, c, values)
+		c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.OfflineReplicas) == 0 })
+	})
+}
