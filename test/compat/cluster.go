@@ -127,9 +127,13 @@ func (c *cluster) close() {
 	}
 }
 
+func (n *node) newClient(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(append(options, n.security...), kgo.SeedBrokers(n.address()))...)
+}
+
 // withClient calls do with a new client, so that no answer comes from a cache or waits on a dead connection.
 func (n *node) withClient(do func(context.Context, *kgo.Client) error) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.address()), kgo.RequestRetries(0), kgo.DisableClientMetrics())
+	client, err := n.newClient(kgo.RequestRetries(0), kgo.DisableClientMetrics())
 	if err != nil {
 		return err
 	}

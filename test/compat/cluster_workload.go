@@ -28,6 +28,9 @@ type workload struct {
 	workers []string
 	parsed  map[string]int64 // bytes, by file of events
 	events  []history.Event
+
+	settings map[string]string // further lines key=value, for "java" and "rdkafka"
+	prepare  func() error      // if set, it must succeed before the clients start
 }
 
 // buildClients fetches and compiles what a workload runs.
@@ -39,8 +42,12 @@ func (e *env) buildClients() error {
 	return errors.Join(
 		e.sh(e.here("java"), nil, "javac", "-d", filepath.Join(e.work, "workload"), "-cp", libs+"/*",
 			"Workload.java"),
-		e.sh(e.here("rdkafka"), []string{"CGO_ENABLED=1"}, "go", "build", "-o", filepath.Join(e.work, "rdkafka"),
-			"."))
+		e.buildRdkafka())
+}
+
+func (e *env) buildRdkafka() error {
+	return e.sh(e.here("rdkafka"), []string{"CGO_ENABLED=1"},
+		"go", "build", "-o", filepath.Join(e.work, "rdkafka"), ".")
 }
 
 func (w *workload) stopFile() string { return filepath.Join(w.dir, "stop") }
@@ -53,6 +60,11 @@ func (w *workload) start(consumerProtocol bool) error {
 	}
 	if err := w.await(w.createTopics); err != nil {
 		return err
+	}
+	if w.prepare != nil {
+		if err := w.await(w.prepare); err != nil {
+			return err
+		}
 	}
 	java := []string{"java-producer", "java-transactor", "java-consumer", "java-copier-1", "java-copier-2"}
 	if consumerProtocol {
@@ -77,6 +89,7 @@ func (w *workload) start(consumerProtocol bool) error {
 			args: slices.Concat(client.command, []string{w.list((*node).address), events, w.stopFile()},
 				client.workers),
 		}
+		h.env = append(h.env, "CLIENT_SETTINGS="+w.settings[client.name])
 		if err := os.WriteFile(events, nil, 0o644); err != nil {
 			return err
 		}
@@ -173,7 +186,7 @@ func (w *workload) awaitProgress() error {
 
 // readAll reads the topics to their ends with read_committed. It fails while a transaction is open.
 func (w *workload) readAll() (records []history.Record, err error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.nodes[0].address()), kgo.ConsumeTopics(workloadTopics...),
+	client, err := w.nodes[0].newClient(kgo.ConsumeTopics(workloadTopics...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // node is one broker and controller on one folder. kind may change between a stop and a start: that is the point.
@@ -29,6 +31,8 @@ type node struct {
 	jars      string   // of an older Apache release: see env.jars
 	wrapper   []string // the command that runs the server on its host
 	stopped   bool     // an exit is expected
+
+	security []kgo.Opt // of the suite's own clients
 	converted bool     // it runs with the file that kalda migrate wrote
 
 	cmd  *exec.Cmd

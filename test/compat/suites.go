@@ -77,6 +77,7 @@ func suites() []suite {
 		{name: "compaction", what: "one folder, compacted by Apache and by Kalda: the same is left", own: (*env).compaction},
 		{name: "mixed-44", what: "three nodes of Apache 4.4.0 become Kalda and back, under load", extra: true, own: (*env).mixed44},
 		{name: "mixed-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).mixed39},
+		{name: "mixed-secure", what: "the same over SASL_SSL with ACLs", extra: true, own: (*env).mixedSecure},
 		{name: "zkmode-28", what: "three brokers of Apache 2.8.2 on ZooKeeper become Kalda and back", extra: true, own: (*env).zkMode28},
 		{name: "zkmode-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).zkMode39},
 		{name: "migrate-28", what: "a cluster of Apache 2.8.2 is converted to KRaft and back", extra: true, own: (*env).migrateApache},

@@ -33,6 +33,10 @@ type worker struct {
 }
 
 func main() {
+	if len(os.Args) == 2 && os.Args[1] == "login" {
+		fmt.Println(login())
+		return
+	}
 	events, err := os.OpenFile(os.Args[2], os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		log.Fatal(err)
@@ -80,6 +84,7 @@ func (w *worker) settings(own kafka.ConfigMap) *kafka.ConfigMap {
 		"topic.metadata.refresh.interval.ms": 3000, "metadata.max.age.ms": 900000,
 		"metadata.recovery.strategy": "none", // after a rebootstrap, librdkafka can lose its coordinator
 	})
+	maps.Copy(own, environmentSettings())
 	return &own
 }
 
