@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -22,11 +23,14 @@ type cluster struct {
 	topics  int     // created so far
 
 	zooKeeper *node // only in ZooKeeper mode
+	security  security
+	hasACLs   bool
 }
 
 type node struct {
 	addr    string
-	path    string // of its data; its configuration and log add a suffix
+	tls     *tls.Config // nil: plaintext
+	path    string      // of its data; its configuration and log add a suffix
 	process *os.Process
 	exited  chan struct{}
 }
@@ -43,13 +47,22 @@ log.segment.delete.delay.ms=100
 %s`
 
 // newCluster configures and formats the nodes.
-func newCluster(ctx context.Context, o *options, kind string, size int) (*cluster, error) {
+func newCluster(ctx context.Context, o *options, kind string, r row) (_ *cluster, err error) {
 	if kind == kaldaZK || kind == apacheZK {
-		return newZooKeeperCluster(ctx, o, kind, size)
+		return newZooKeeperCluster(ctx, o, kind, r.nodes)
 	}
-	c, port := &cluster{kind: kind, command: o.kalda}, o.port
+	c, port := &cluster{kind: kind, command: o.kalda, security: r.security}, o.port
 	if kind == apache {
 		c.command, port = o.apache, port+10
+	}
+	var client *tls.Config
+	size, secured := r.nodes, ""
+	if c.hasACLs = r.security == withACLs && (kind == kalda || o.baseline == ""); c.hasACLs {
+		secured = authorizerProperties
+	} else if r.security == withTLS {
+		if secured, client, err = newCertificate(); err != nil {
+			return nil, err
+		}
 	}
 	addr := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
 	var voters []string
@@ -57,9 +70,9 @@ func newCluster(ctx context.Context, o *options, kind string, size int) (*cluste
 		voters = append(voters, fmt.Sprint(id, "@", addr(size+id)))
 	}
 	for id := range size {
-		n := &node{addr: addr(id), path: filepath.Join(o.dir, fmt.Sprint(kind, "-", id))}
+		n := &node{addr: addr(id), tls: client, path: filepath.Join(o.dir, fmt.Sprint(kind, "-", id))}
 		text := fmt.Appendf(nil, serverProperties,
-			id, strings.Join(voters, ","), n.addr, addr(size+id), n.path, o.properties)
+			id, strings.Join(voters, ","), n.addr, addr(size+id), n.path, secured+o.properties)
 		if err := os.WriteFile(n.path+".properties", text, 0o600); err != nil {
 			return nil, err
 		}

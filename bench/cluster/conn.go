@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -34,7 +35,11 @@ func (n *node) dial(ctx context.Context) (*conn, error) {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { c.Close() })
-	return &conn{Conn: c, reader: bufio.NewReader(c)}, nil
+	stream := c
+	if n.tls != nil {
+		stream = tls.Client(c, n.tls)
+	}
+	return &conn{Conn: stream, reader: bufio.NewReader(stream)}, nil
 }
 
 // call makes one request on a connection of its own.

@@ -32,6 +32,7 @@ const (
 
 type options struct {
 	kalda, apache    string
+	baseline         string
 	properties       string
 	dir              string
 	port, rounds     int
@@ -43,6 +44,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.kalda, "kalda", "bin/kalda", "Kalda's `binary`")
 	flag.StringVar(&o.apache, "apache", "", "`script` that runs Apache's server and tools (default: Kalda alone)")
+	flag.StringVar(&o.baseline, "baseline", "", "a Kalda `binary` to compare with, in place of Apache")
 	flag.IntVar(&o.port, "port", 27600, "first of 20 free ports")
 	flag.IntVar(&o.rounds, "rounds", 0, "measurements of each side (default: the row's own)")
 	flag.DurationVar(&o.duration, "duration", 0, "length of a measurement (default: the row's own)")
@@ -54,6 +56,7 @@ func main() {
 	})
 	flag.Usage = func() {
 		fmt.Fprintf(os.Stderr, "usage: cluster [FLAGS] [ROW...]\nrows: %s\n", strings.Join(defaultRows, " "))
+		fmt.Fprintln(os.Stderr, "also consume; a row may have the prefix tls- or acls-, and then single-")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -67,6 +70,10 @@ func run(o *options, names []string) error {
 	rows, err := selectRows(names)
 	if err != nil {
 		return err
+	}
+	base := "Apache"
+	if o.baseline != "" {
+		base, o.apache, o.warmup = "baseline", o.baseline, 0
 	}
 	if o.dir, err = os.MkdirTemp("", "kalda-bench-"); err != nil {
 		return err
@@ -85,7 +92,7 @@ func run(o *options, names []string) error {
 		}
 	}
 	b.stopClusters()
-	b.results.print(os.Stdout)
+	b.results.print(os.Stdout, base)
 	if len(failures) > 0 {
 		return fmt.Errorf("%w\nthe servers' logs are in %s", errors.Join(failures...), o.dir)
 	}
@@ -154,7 +161,7 @@ func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Dura
 		b.stopClusters()
 		defer b.stopClusters()
 	}
-	c, err := b.cluster(ctx, side, r.nodes)
+	c, err := b.cluster(ctx, side, r)
 	if err != nil {
 		return nil, err
 	}
@@ -167,19 +174,22 @@ func (b *benchmark) measure(ctx context.Context, r row, side string, d time.Dura
 	return r.measure(ctx, c, d)
 }
 
-// cluster returns a running cluster of that kind and size.
-func (b *benchmark) cluster(ctx context.Context, kind string, nodes int) (*cluster, error) {
+// cluster returns a running cluster of that kind for a row.
+func (b *benchmark) cluster(ctx context.Context, kind string, r row) (*cluster, error) {
 	for _, c := range b.clusters {
-		if len(c.nodes) != nodes {
+		if len(c.nodes) != r.nodes || c.security != r.security {
 			b.stopClusters()
 		}
 	}
 	if b.clusters[kind] == nil {
-		c, err := newCluster(ctx, b.options, kind, nodes)
+		c, err := newCluster(ctx, b.options, kind, r)
 		if err != nil {
 			return nil, err
 		}
 		b.clusters[kind] = c
+		if c.hasACLs {
+			return c, errors.Join(c.start(ctx), c.createACLs(ctx))
+		}
 	}
 	return b.clusters[kind], b.clusters[kind].start(ctx)
 }

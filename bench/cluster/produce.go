@@ -41,10 +41,12 @@ func (c *cluster) throughput(l *load, d time.Duration, batches *atomic.Int64, pe
 	if records == 0 && err == nil {
 		return nil, errors.New("no batch was completed")
 	}
+	memory, memoryErr := c.residentMiB()
 	return []figure{
 		{"records/s", records / time.Since(start).Seconds()},
 		{"CPU µs/record", float64(cpu.Microseconds()) / records},
-	}, err
+		{"resident MiB", memory},
+	}, errors.Join(err, memoryErr)
 }
 
 func (p produceLoad) produce(c *conn, request []byte, acked *atomic.Int64) error {

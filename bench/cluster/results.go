@@ -34,14 +34,14 @@ func (r *results) add(row, side string, f figure) {
 }
 
 // print writes a Markdown table of medians.
-func (r *results) print(w io.Writer) {
+func (r *results) print(w io.Writer, base string) {
 	r.printZooKeeperMode(w, kalda, "Kalda in KRaft mode")
 	r.printZooKeeperMode(w, apacheZK, "Apache in ZooKeeper mode")
 	series := slices.DeleteFunc(slices.Clone(r.series), func(s series) bool { return s.values[kaldaZK] != nil })
 	if len(series) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "\n| row | figure | Kalda | Apache | Kalda / Apache | Apache / Apache |")
+	fmt.Fprintf(w, "\n| row | figure | Kalda | %[1]s | Kalda / %[1]s | %[1]s / %[1]s |\n", base)
 	fmt.Fprintln(w, "|---|---|--:|--:|--:|--:|")
 	for _, s := range series {
 		k, a := s.values[kalda], s.values[apache]

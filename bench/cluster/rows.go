@@ -19,6 +19,7 @@ type row struct {
 	bulk          bool // writes gigabytes
 	zooKeeper     bool // measures ZooKeeper mode
 	partitions    int  // of a row that measures their cost
+	security      security
 	measure       func(ctx context.Context, c *cluster, d time.Duration) ([]figure, error)
 }
 
@@ -34,7 +35,7 @@ func selectRows(names []string) ([]row, error) {
 	rows := make([]row, len(names))
 	for i, name := range names {
 		if rows[i] = rowNamed(name); rows[i].measure == nil {
-			return nil, fmt.Errorf("unknown row %q: the rows are %s, and partitions-N for a multiple of %d",
+			return nil, fmt.Errorf("unknown row %q: the rows are %s, consume, and partitions-N for a multiple of %d",
 				name, strings.Join(defaultRows, ", "), partitionsPerTopic)
 		}
 	}
@@ -44,6 +45,14 @@ func selectRows(names []string) ([]row, error) {
 func rowNamed(name string) row {
 	bulk := produceLoad{conns: 4, inFlight: 5, records: 63, size: 1024}
 	r := row{name: name, nodes: 3, rounds: 3, duration: 4 * time.Second, steadyLoad: true}
+	for _, prefix := range []security{withTLS, withACLs} {
+		if rest, ok := strings.CutPrefix(r.name, string(prefix)); ok {
+			name, r.security = rest, prefix
+		}
+	}
+	if rest, ok := strings.CutPrefix(name, "single-"); ok {
+		name, r.nodes = rest, 1
+	}
 	switch name {
 	case "produce-64k":
 		r.measure, r.bulk = bulk.measure, true
