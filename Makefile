@@ -60,6 +60,13 @@ compat-smoke: ## Apache's own tools alone, under three minutes (needs java and m
 compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, under load (needs a JDK, mvn, gcc); SHORT=1
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 
+.PHONY: compat-secure compat-secure-kafka
+compat-secure: compat-secure-kafka compat-secure-zk ## TLS, SASL and ACLs with others' clients and servers; SHORT=1
+
+compat-secure-kafka: build ## its logins and mixed Kafka cluster (needs a JDK, mvn, gcc, kcat, krb5-kdc, Cyrus GSSAPI); NODE=apache
+	$(GO) test -count=1 -timeout 20m -v -tags processes ./test/compat -run Logins $(if $(NODE),-node $(NODE))
+	test/compat/run -v $(if $(SHORT),-short) mixed-secure
+
 ZKMODE_SHORT_FAULTS := restart,power-loss,zk-kill-leader,zk-outage,session-expiry,pause-controller,force-election
 
 .PHONY: chaos-zkmode
