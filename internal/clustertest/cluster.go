@@ -31,6 +31,9 @@ type Config struct {
 	Dynamic     bool     // kraft.version 1: voters come from formatting, not from controller.quorum.voters
 	Properties  []string // key=value, for every node
 	Stopped     bool     // leave the nodes unstarted, so that the test can change their settings first
+
+	ZooKeeperProperties []string // key=value, for every zoo.cfg
+	JVMFlags            string   // -Dkey=value flags, for every node and ZooKeeper server
 }
 
 // Cluster is a set of nodes and their network. Methods that can fail the test belong on its goroutine.

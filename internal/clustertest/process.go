@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/server/node"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
@@ -59,6 +60,7 @@ func (n *Node) Launch() {
 	n.process, n.network = p, p.host
 	go p.run(running, node.Options{
 		Config: n.config, Logs: obs.NewLogs(processLog{n, p.alive}, slog.LevelInfo), FS: p.disk, Network: p.host,
+		Properties: jaas.SystemProperties(c.config.JVMFlags),
 	})
 }
 

@@ -54,7 +54,8 @@ func (c *Cluster) startZooKeepers() {
 			Host: fmt.Sprint("zk", id), Disk: vfs.NewMem(), cluster: c, configPath: filepath.Join(dir, "zoo.cfg"),
 		}
 		text := "clientPort=2181\ntickTime=1000\ninitLimit=10\nsyncLimit=5\nadmin.enableServer=false\n" +
-			"preAllocSize=64\ndataDir=" + filepath.ToSlash(dir) + "\n" + members
+			"preAllocSize=64\ndataDir=" + filepath.ToSlash(dir) + "\n" + members +
+			strings.Join(c.config.ZooKeeperProperties, "\n")
 		c.must(os.WriteFile(z.configPath, []byte(text), 0o600))
 		c.must(os.WriteFile(filepath.Join(dir, "myid"), fmt.Append(nil, id), 0o600))
 		c.ZooKeepers = append(c.ZooKeepers, z)
@@ -67,7 +68,7 @@ func (z *ZooKeeper) Start() {
 	c := z.cluster
 	c.t.Helper()
 	c.Logf("%s: start", z.Host)
-	cfg, _, err := zoocfg.Load(z.configPath, "")
+	cfg, _, err := zoocfg.Load(z.configPath, c.config.JVMFlags)
 	c.must(err)
 	z.server, err = ensemble.Start(c.t.Context(), ensemble.Options{
 		Config: cfg, Log: slog.New(slog.DiscardHandler), FS: z.Disk, Network: c.Net.Host(z.Host),

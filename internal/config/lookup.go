@@ -98,8 +98,11 @@ func nearest(name string) string { return schema.Nearest(name, brokerTables[:]) 
 
 // Idle reports whether a key that is set at run time has no effect in this release: it has none at all, or
 // it is a broker's that is only read at the start.
-func Idle(r Resource, name string) bool {
+func (s Scope) Idle(r Resource, name string) bool {
 	k := resourceKey(r, name)
+	if r == ResourceTopic {
+		k = schema.Find(s.topicTable(), name)
+	}
 	if k == nil {
 		return r != ResourceBroker // a broker's custom keys are nobody's business
 	}

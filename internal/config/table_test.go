@@ -94,7 +94,7 @@ func TestIdle(t *testing.T) {
 		{ResourceTopic, "foo", true},
 		{ResourceGroup, "streams.session.timeout.ms", true},
 	} {
-		if got := Idle(c.r, c.name); got != c.want {
+		if got := (Scope{}).Idle(c.r, c.name); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -23,8 +24,8 @@ type ZooKeeper struct {
 	ControlListener string
 }
 
-// zooKeeperTopicTable is topicKeys with zooKeeperTopicKeys laid over it.
-var zooKeeperTopicTable = overlay(topicKeys, zooKeeperTopicKeys)
+// zooKeeperTopicTable returns topicKeys with zooKeeperTopicKeys laid over it.
+var zooKeeperTopicTable = sync.OnceValue(func() []Key { return overlay(topicKeys, zooKeeperTopicKeys) })
 
 func overlay(base, changes []Key) []Key {
 	all := slices.Concat(changes, base)
@@ -52,7 +53,7 @@ func (s Scope) plainKey(name string) *Key { return cmp.Or(s.modeKey(name), plain
 
 func (s Scope) topicTable() []Key {
 	if s.zooKeeper {
-		return zooKeeperTopicTable
+		return zooKeeperTopicTable()
 	}
 	return topicKeys
 }
@@ -123,10 +124,9 @@ func (l *loader) brokerID() {
 	l.NodeID = int32(id)
 }
 
-var supportedProtocol = regexp.MustCompile(`^(2\.8|3\.[0-9])(-IV[0-9]|(\.[0-9]+)*)$`)
-
 func (l *loader) protocolVersion() {
 	const key = "inter.broker.protocol.version"
+	supportedProtocol := regexp.MustCompile(`^(2\.8|3\.[0-9])(-IV[0-9]|(\.[0-9]+)*)$`)
 	version := l.String(key)
 	if !supportedProtocol.MatchString(version) || version == "2.8-IV0" { // 2.8-IV1 sends topic ids.
 		l.fail(key, "versions 2.8 to 3.9 are supported; raise an older one on Apache's brokers first")

@@ -53,7 +53,8 @@ func (x *examination) online(ctx context.Context) {
 	if hasQuorum(ctx, cl) {
 		x.voters(ctx, cl)
 	} else if md.Controller < 0 {
-		x.add(Error, "zookeeper", x.o.Bootstrap, "no broker is the controller", "Check ZooKeeper and the brokers' logs.")
+		x.add(Error, "zookeeper", x.o.Bootstrap, "no broker is the controller",
+			"Check ZooKeeper and the brokers' logs.")
 	}
 	if names := md.Topics.Names(); len(names) > 0 {
 		all, err := adm.DescribeTopicConfigs(ctx, names...)

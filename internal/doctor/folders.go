@@ -157,7 +157,8 @@ func (x *examination) unformatted(bare []string, formatted int) {
 // identity holds a meta.properties against the configuration and the other folders.
 func (x *examination) identity(file string, p *seglog.Properties, ids map[string]string) {
 	switch {
-	case p.Version == 0 && p.ClusterID == "" && (x.cluster != "" || x.cfg.ZooKeeper != nil): // optional in that version
+	case p.Version == 0 && p.ClusterID == "" && (x.cluster != "" || x.cfg.ZooKeeper != nil):
+		// optional in that version
 	case p.Version == 0 && p.ClusterID == "":
 		x.add(Error, "data", file, "it is of ZooKeeper mode (version=0), and has no cluster.id",
 			"Convert the cluster with kalda migrate, or start it with zookeeper.connect.")

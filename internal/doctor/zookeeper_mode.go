@@ -72,7 +72,8 @@ func (x *examination) readZooKeeper(ctx context.Context, store zkbroker.Store, s
 	}
 	switch registered := x.metadata.Broker(meta.NodeID(x.cfg.NodeID)) != nil; {
 	case registered && len(x.busy) == 0:
-		x.add(Warning, "zookeeper", x.file("broker.id"), "the id is registered, but no broker uses these directories",
+		x.add(Warning, "zookeeper", x.file("broker.id"),
+			"the id is registered, but no broker uses these directories",
 			"After a crash this ends with the session. Otherwise another broker has the same id.")
 	case !registered && len(x.busy) > 0:
 		x.add(Error, "zookeeper", connect, "the broker runs, but is not registered", "Look at its log.")

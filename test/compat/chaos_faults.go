@@ -301,7 +301,8 @@ func (c *chaos) prepareStray(n *node, cluster string) error {
 	if c.zkConnect != "" {
 		return c.prepareZooKeeperStray(n, cluster)
 	}
-	properties := c.dynamicQuorum() + chaosTimeouts + "process.roles=broker\nlisteners=PLAINTEXT://" + n.address()
+	properties := c.dynamicQuorum() + chaosTimeouts +
+		"process.roles=broker\nlisteners=PLAINTEXT://" + n.address()
 	return errors.Join(n.writeProperties(properties), n.format(cluster))
 }
 

@@ -71,7 +71,8 @@ func (c *chaos) pauseZooKeeper(z *zkNode) error {
 
 // zooKeeperOutage requires every client to make progress while no ZooKeeper server runs.
 func (c *chaos) zooKeeperOutage(*node) error {
-	return errors.Join(c.awaitProgress(), c.await(c.preferredLeaders), each(c.zooKeepers, killZooKeeper), c.wait(),
+	return errors.Join(c.awaitProgress(), c.await(c.preferredLeaders),
+		each(c.zooKeepers, killZooKeeper), c.wait(),
 		c.awaitProgress(), each(c.zooKeepers, (*zkNode).up))
 }
 

@@ -58,7 +58,8 @@ func (v *View) OnUpdateMetadata(t Topic, a znode.Assignment) {
 		v.RemoveTopic(t.Name)
 		return
 	}
-	if t.ID == (meta.UUID{}) || !isValid(t.Name, 0) || len(t.Partitions) == 0 || v.belongsToAnother(t.ID, t.Name) {
+	if t.ID == (meta.UUID{}) || !isValid(t.Name, 0) || len(t.Partitions) == 0 ||
+		v.belongsToAnother(t.ID, t.Name) {
 		return
 	}
 	if v.IsNew(t) {

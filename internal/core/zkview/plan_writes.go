@@ -62,7 +62,8 @@ func (v *View) PlanReencryption() ([]Write, error) {
 func (v *View) pathOf(m record.Metadata) (path string, ok bool) {
 	switch r := m.(type) {
 	case *record.Config:
-		e, ok := zkmeta.ConfigEntity(meta.ConfigResource{Kind: meta.ConfigKind(r.ResourceType), Name: r.ResourceName})
+		kind := meta.ConfigKind(r.ResourceType)
+		e, ok := zkmeta.ConfigEntity(meta.ConfigResource{Kind: kind, Name: r.ResourceName})
 		return e.Path(), ok
 	case *record.ClientQuota:
 		e, ok := zkmeta.QuotaEntity(r.Entity)

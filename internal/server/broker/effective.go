@@ -67,7 +67,7 @@ func (b *Broker) noteIdle(img *meta.Image, d *meta.Delta) {
 			continue
 		}
 		for name := range img.Config(res.Kind, res.Name) {
-			if !config.Idle(config.Resource(res.Kind), name) || b.idle[name] {
+			if !b.cfg.Node.Idle(config.Resource(res.Kind), name) || b.idle[name] {
 				continue
 			}
 			if b.idle == nil {

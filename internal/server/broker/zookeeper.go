@@ -9,7 +9,6 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -103,6 +102,10 @@ func RefuseControl(req kmsg.Request, code kerr.Code) kmsg.Response {
 			}
 		}
 		return resp
+	case *kmsg.ControlledShutdownRequest:
+		return &kmsg.ControlledShutdownResponse{ErrorCode: int16(code)}
+	case *kmsg.AlterPartitionRequest:
+		return &kmsg.AlterPartitionResponse{ErrorCode: int16(code)}
 	}
-	return controller.Refuse(req, code, "")
+	return &kmsg.AllocateProducerIDsResponse{ErrorCode: int16(code), ProducerIDStart: -1}
 }

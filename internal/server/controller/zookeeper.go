@@ -47,18 +47,27 @@ func (c *Controller) controlledShutdown(r *request, q *kmsg.ControlledShutdownRe
 	c.lead.park(parked{req: q, reply: r.reply, resp: resp})
 }
 
-// Plan answers one request from img, without a quorum. The response holds once the caller has stored the
-// records. Plan may block to resolve host names.
-func Plan(cfg Config, img *meta.Image, req kmsg.Request, from Origin) (recs [][]byte, resp kmsg.Response) {
+// Prepared is a request that can be planned without blocking.
+type Prepared struct{ request }
+
+// Prepare resolves the host names in a request, which may block.
+func Prepare(req kmsg.Request, from Origin) Prepared {
+	r := request{req: req, from: from}
+	if q, ok := req.(*kmsg.AlterClientQuotasRequest); ok {
+		r.unresolved = unresolved(hostNames(q))
+	}
+	return Prepared{r}
+}
+
+// Plan answers the request from img, without a quorum. The response holds once the caller has stored the
+// records.
+func (p Prepared) Plan(cfg Config, img *meta.Image) (recs [][]byte, resp kmsg.Response) {
 	c := New(cfg, nil)
 	c.Reset(img)
 	c.lead = &leadership{pending: img}
 	w := &Buffer{End: img.Offset + 1}
-	r := &request{w: w, req: req, from: from, reply: func(r kmsg.Response) { resp = r }}
-	if q, ok := req.(*kmsg.AlterClientQuotasRequest); ok {
-		r.unresolved = unresolved(hostNames(q))
-	}
-	c.handle(r)
+	p.w, p.reply = w, func(r kmsg.Response) { resp = r }
+	c.handle(&p.request)
 	c.lead.fire(w.End)
 	for _, b := range w.Batches {
 		recs = append(recs, b.Records...)

@@ -34,7 +34,7 @@ func (s *Set) ReportAssignments() {
 // reported as lying in a lost directory, which makes the controller elect another leader for that partition
 // alone. Only a leader starts this, so one replica remains to serve reads even if all disks fill up at once.
 func (s *Set) shouldHandOver(p *partition.Partition) bool {
-	if d := DirOf(p); d != nil && !d.degraded() {
+	if d := DirOf(p); d != nil && !d.Degraded() {
 		return false
 	}
 	r := p.Role()

@@ -33,31 +33,31 @@ func (s *Set) Health() error {
 			report(d.path, "offline")
 		case d.stalled.Load():
 			report(d.path, "stalled")
-		case d.degraded():
+		case d.Degraded():
 			report(d.path, "full")
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// degraded reports whether the directory is stalled or full. Unlike a failure, that ends without a restart.
-func (d *Dir) degraded() bool { return d.stalled.Load() || d.fullChecks.Load() > 0 }
+// Degraded reports whether the directory is stalled or full. Unlike a failure, that ends without a restart.
+func (d *Dir) Degraded() bool { return d.stalled.Load() || d.fullChecks.Load() > 0 }
 
 // watchHealth has a goroutine of its own and does no I/O on it, because the other tasks stall with the disk.
 func (s *Set) watchHealth() {
 	for tick := 0; s.sleep(healthInterval); tick++ {
 		report := s.assignmentsPending.Load() || tick%int(assignmentInterval/healthInterval) == 0
 		for _, d := range s.online() {
-			was := d.degraded()
+			was := d.Degraded()
 			d.checkHealth()
-			switch now := d.degraded(); {
+			switch now := d.Degraded(); {
 			case now && !was:
 				s.log.Error("log directory is stalled or full: other in-sync replicas take over its leaderships",
 					"path", d.path, "stalled", d.stalled.Load())
 			case was && !now:
 				s.log.Info("log directory can be written again", "path", d.path)
 			}
-			report = report || was || d.degraded()
+			report = report || was || d.Degraded()
 		}
 		if report {
 			s.ReportAssignments()

@@ -93,12 +93,12 @@ func (n *zooKeeperNode) registerMetrics() {
 	const prefix = "kafka_server_sessionexpirelistener_zookeeper"
 	m := &n.member.Metrics
 	n.reg.Counter(counter(prefix+"syncconnects_total", "Connections made to ZooKeeper."), &m.Connects)
-	n.reg.Counter(counter(prefix+"disconnects_total", "Connections to ZooKeeper that were lost."), &m.Disconnects)
+	n.reg.Counter(counter(prefix+"disconnects_total", "Lost connections to ZooKeeper."), &m.Disconnects)
 	n.reg.Counter(counter(prefix+"expires_total", "ZooKeeper sessions that expired."), &m.Expirations)
 	n.reg.Counter(counter(prefix+"authfailures_total", "Failed logins to ZooKeeper."), &m.AuthFailures)
 	n.reg.Counter(counter("kalda_zookeeper_malformed_znodes_total", "Malformed znodes that the broker skipped."),
 		&m.MalformedZnodes)
-	n.reg.Func(gauge("kalda_zookeeper_connected", "1 while the broker is connected to ZooKeeper."), func() float64 {
+	n.reg.Func(gauge("kalda_zookeeper_connected", "1 while connected to ZooKeeper."), func() float64 {
 		if n.member.Connected() {
 			return 1
 		}

@@ -73,7 +73,7 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 		return nil, in.notFormatted()
 	}
 	if c.ClusterID == "" {
-		return nil, refuse("No cluster.id found in %s: convert the cluster from ZooKeeper mode with `kalda migrate`.",
+		return nil, refuse("No cluster.id found in %s: convert the cluster with `kalda migrate`.",
 			filepath.Join(n.metadataDir(), "meta.properties"))
 	}
 	c.Warnings = in.Findings

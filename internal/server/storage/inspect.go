@@ -107,8 +107,8 @@ func (d *directory) hasData() bool {
 
 // checkLayout finds what is wrong whatever the metadata says.
 func (in *Inspection) checkLayout() {
-	restore := "Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` with " +
-		"the cluster's id writes a new one and keeps the data."
+	restore := "Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` " +
+		"with the cluster's id writes a new one and keeps the data."
 	if in.node.ZooKeeper {
 		restore = "Restore it. If the data is certainly this broker's, write one with version=0 and its broker.id."
 	}

@@ -108,7 +108,9 @@ func (m *Member) start(handle handler, req kmsg.Request, from controller.Origin,
 	}()
 }
 
-func (m *Member) alterPartition(ctx context.Context, req kmsg.Request, _ controller.Origin) (kmsg.Response, error) {
+func (m *Member) alterPartition(
+	ctx context.Context, req kmsg.Request, _ controller.Origin,
+) (kmsg.Response, error) {
 	resp, err := m.callController(ctx, req)
 	if err != nil {
 		resp = controller.Refuse(req, kerr.NetworkException, err.Error())
@@ -119,9 +121,10 @@ func (m *Member) alterPartition(ctx context.Context, req kmsg.Request, _ control
 func (m *Member) alterSettings(
 	ctx context.Context, req kmsg.Request, from controller.Origin,
 ) (resp kmsg.Response, err error) {
+	prepared := controller.Prepare(req, from)
 	err = m.changeSettings(ctx, func(v *zkview.View) ([]zkview.Write, error) {
 		var recs [][]byte
-		recs, resp = controller.Plan(m.parts.Planning, v.Image(), req, from)
+		recs, resp = prepared.Plan(m.parts.Planning, v.Image())
 		return v.PlanWrites(recs)
 	})
 	return resp, err
@@ -129,7 +132,9 @@ func (m *Member) alterSettings(
 
 // allocateProducerIDs takes the next block from ZooKeeper, as brokers do below inter-broker version 3.0.
 // Controllers of every version expect that.
-func (m *Member) allocateProducerIDs(ctx context.Context, _ kmsg.Request, _ controller.Origin) (kmsg.Response, error) {
+func (m *Member) allocateProducerIDs(
+	ctx context.Context, _ kmsg.Request, _ controller.Origin,
+) (kmsg.Response, error) {
 	for {
 		data, stat, err := m.store().Get(ctx, znode.ProducerIDBlockPath, false)
 		if err != nil {
@@ -149,13 +154,15 @@ func (m *Member) allocateProducerIDs(ctx context.Context, _ kmsg.Request, _ cont
 }
 
 // createTopics writes the config and assignment of each topic. The controller then starts its partitions.
-func (m *Member) createTopics(ctx context.Context, req kmsg.Request, from controller.Origin) (kmsg.Response, error) {
+func (m *Member) createTopics(
+	ctx context.Context, req kmsg.Request, from controller.Origin,
+) (kmsg.Response, error) {
 	var resp kmsg.Response
 	var planned *meta.Image
 	var delta *meta.Delta
 	err := m.viewLock.with(ctx, func() (err error) { // Only one goroutine at a time may derive images.
 		var recs [][]byte
-		recs, resp = controller.Plan(m.parts.Planning, m.view.Image(), req, from)
+		recs, resp = controller.Prepare(req, from).Plan(m.parts.Planning, m.view.Image())
 		planned, delta, err = m.view.Image().Apply(0, 0, 0, recs)
 		return err
 	})
@@ -171,7 +178,8 @@ func (m *Member) createTopics(ctx context.Context, req kmsg.Request, from contro
 		pending = append(pending, t.Name)
 	}
 	poll(ctx, time.Second, func() bool {
-		return !slices.ContainsFunc(pending, func(name string) bool { return m.parts.Broker.Image().Topic(name) == nil })
+		img := m.parts.Broker.Image()
+		return !slices.ContainsFunc(pending, func(name string) bool { return img.Topic(name) == nil })
 	})
 	return resp, nil
 }

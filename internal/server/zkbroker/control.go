@@ -12,6 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/server/partition"
 )
 
@@ -42,7 +43,9 @@ func (m *Member) Control(req kmsg.Request) (resp kmsg.Response, err error) {
 }
 
 // checkEpochs returns a kerr.Code for a request that must not be applied.
-func (m *Member) checkEpochs(ctx context.Context, kraft bool, controllerEpoch int32, brokerEpoch int64) error {
+func (m *Member) checkEpochs(
+	ctx context.Context, kraft bool, controllerEpoch int32, brokerEpoch int64,
+) error {
 	if kraft { // only during Apache's online migration
 		return kerr.UnsupportedVersion
 	}
@@ -96,13 +99,20 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 		b.LogDirs().DropSecondCopies()
 		for i, t := range resp.Topics {
 			for j, result := range t.Partitions {
-				if p := b.Partition(topics[i].Name, result.Partition); p != nil && p.Offline() {
+				if p := b.Partition(topics[i].Name, result.Partition); p != nil && m.countsAsOffline(p) {
 					t.Partitions[j].ErrorCode = int16(kerr.KafkaStorageError)
 				}
 			}
 		}
 		return nil
 	})
+}
+
+// countsAsOffline includes a replica on a stalled or full disk, until the disk recovers. Within an ISR only
+// the leader says so, and not as its last member, so that one replica serves reads if all disks fill up.
+func (m *Member) countsAsOffline(p *partition.Partition) bool {
+	r := p.Role()
+	return p.Offline() || logdirs.DirOf(p).Degraded() && (r.Leading && len(r.ISR) > 1 || !r.InISR(m.id))
 }
 
 func (m *Member) assignTopic(t zkview.Topic) kmsg.LeaderAndISRResponseTopic {

@@ -2,6 +2,7 @@ package zkbroker_test
 
 import (
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -112,5 +114,18 @@ func TestInternalTopics_HoldVersionsThatKafka28Loads(t *testing.T) {
 			}
 			awaitTopicConfig(c, c.Node(1), topic, "cleanup.policy", "compact")
 		}
+	})
+}
+
+func TestFullDisk_HandsOverAndReturns(t *testing.T) {
+	run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{1, 2})
+		c.Produce("t", 0, "a")
+		c.Node(1).Faults().Fail(vfs.OpWrite, "/data", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+		c.Produce("t", 0, "b")
+		c.AwaitISR("t", 0, 2)
+		c.Node(1).Faults().Clear()
+		c.AwaitConverged("t", 0)
+		wantValues(t, c, "t", "a", "b")
 	})
 }

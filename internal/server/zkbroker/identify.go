@@ -164,7 +164,8 @@ func (m *Member) awaitPreviousRun(ctx context.Context) error {
 		}
 		if now := m.Metrics.Connects.Load(); now != connects {
 			connects, deadline = now, time.Now().Add(patience)
-			m.log.Info("waiting for an earlier registration of this broker id to expire", "path", path, "limit", patience)
+			m.log.Info("waiting for an earlier registration of this broker id to expire",
+				"path", path, "limit", patience)
 		}
 		if time.Now().After(deadline) {
 			return m.duplicateError(tree[path].Data)

@@ -163,7 +163,8 @@ func (m *Member) Ready() error {
 	}
 	for t := range m.parts.Broker.Image().Topics() {
 		for n, p := range t.Partitions {
-			if zkmeta.HasState(p) && slices.Contains(p.Replicas, m.id) && m.parts.Broker.Partition(t.Name, int32(n)) == nil {
+			if zkmeta.HasState(p) && slices.Contains(p.Replicas, m.id) &&
+				m.parts.Broker.Partition(t.Name, int32(n)) == nil {
 				return fmt.Errorf("the replica of %s-%d has not been started", t.Name, n)
 			}
 		}

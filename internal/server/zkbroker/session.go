@@ -138,7 +138,7 @@ func (m *Member) runSession(ctx context.Context) {
 	check, purge := time.NewTicker(checkInterval), time.NewTicker(purgeInterval)
 	defer check.Stop()
 	defer purge.Stop()
-	for stale, reportedDirs := false, 0; ; {
+	for stale, reportedDirs := false, ""; ; {
 		var err error
 		select {
 		case <-ctx.Done():
@@ -150,7 +150,7 @@ func (m *Member) runSession(ctx context.Context) {
 		case <-m.notified:
 			stale = true
 		case <-check.C:
-			reportedDirs, err = m.reportFailedDirs(ctx, reportedDirs)
+			reportedDirs, err = m.reportDirHealth(ctx, reportedDirs)
 		case <-purge.C:
 			err = m.purge(ctx)
 		}
@@ -164,20 +164,22 @@ func (m *Member) runSession(ctx context.Context) {
 	}
 }
 
-// reportFailedDirs makes the controller send LeaderAndIsr, whose response names the offline replicas
-// (KIP-112). It returns the number of failed directories that the controller has been told about.
-func (m *Member) reportFailedDirs(ctx context.Context, reported int) (int, error) {
-	failed := 0
+// reportDirHealth makes the controller send LeaderAndIsr, whose response names the offline replicas
+// (KIP-112), if the directories' problems are not those reported. It returns what has been reported now.
+func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, error) {
+	var problems string
 	for _, d := range m.parts.Broker.LogDirs().Dirs() {
 		if d.Failed() {
-			failed++
+			problems += " failed:" + d.Path()
+		} else if d.Degraded() {
+			problems += " degraded:" + d.Path()
 		}
 	}
-	if failed == reported {
+	if problems == reported {
 		return reported, nil
 	}
 	if r := m.store().Do(ctx, m.notifyOp(znode.LogDirEventPrefix, znode.EncodeLogDirEvent(m.id))); r.Err != nil {
 		return reported, r.Err
 	}
-	return failed, nil
+	return problems, nil
 }

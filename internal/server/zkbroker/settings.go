@@ -63,7 +63,8 @@ func (m *Member) loadChangedSettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	unseen := slices.DeleteFunc(slices.Clone(notifications), func(at string) bool { return !m.seen[at].IsZero() })
+	isSeen := func(at string) bool { return !m.seen[at].IsZero() }
+	unseen := slices.DeleteFunc(slices.Clone(notifications), isSeen)
 	bodies, err := m.store().read(ctx, unseen...)
 	if err != nil {
 		return err

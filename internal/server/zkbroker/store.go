@@ -22,7 +22,9 @@ import (
 type Store struct{ *zkclient.Session }
 
 // SessionConfig returns the session settings of a broker's configuration and its Java system properties.
-func SessionConfig(c *config.Server, properties map[string]string, log *slog.Logger) (zkclient.Config, error) {
+func SessionConfig(
+	c *config.Server, properties map[string]string, log *slog.Logger,
+) (zkclient.Config, error) {
 	security, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), log)
 	if err == nil && c.Bool("zookeeper.set.acl") && !security.Authenticates() {
 		err = errors.New("zookeeper.set.acl is true, but the broker has no ZooKeeper identity: " +
@@ -163,7 +165,7 @@ func (s Store) settingPaths(ctx context.Context) ([]string, error) {
 	return s.list(ctx, false, append(parents, znode.TokensPath)...)
 }
 
-// ReadView reads the whole cluster as the broker c sees it. It also returns an error for each malformed znode.
+// ReadView reads the whole cluster as the broker c sees it, and returns an error for each malformed znode.
 func (s Store) ReadView(
 	ctx context.Context, c *config.Server, incarnation meta.UUID,
 ) (v *zkview.View, malformed []error, err error) {
