@@ -41,7 +41,12 @@ func measureStandalone(b *testing.B, k kind, record recorder) {
 func measureStart(b *testing.B, s *server, row string, record recorder) {
 	began := time.Now()
 	s.start()
-	connect(b, ensemble{s}, waitLimit).closeSession()
+	c := newClient(b, ensemble{s}, waitLimit)
+	if *standalone { // A connection that arrives too early and gets no answer must not count as start time.
+		c.ioTimeout = 250 * time.Millisecond
+	}
+	eventually(b, c.reconnect)
+	c.closeSession()
 	record(row+", ms", time.Since(began).Seconds()*1e3)
 	cpu, memory := ensemble{s}.usage()
 	record(row+", CPU ms", cpu*1e3)

@@ -38,9 +38,14 @@ type client struct {
 // connect opens a session.
 func connect(t testing.TB, e ensemble, sessionTimeout time.Duration) *client {
 	t.Helper()
+	c := newClient(t, e, sessionTimeout)
+	eventually(t, c.reconnect)
+	return c
+}
+
+func newClient(t testing.TB, e ensemble, sessionTimeout time.Duration) *client {
 	c := &client{t: t, addrs: e.addrs(), ioTimeout: 20 * time.Second}
 	c.hello = jute.ConnectRequest{Timeout: int32(sessionTimeout.Milliseconds()), Password: make([]byte, 16)}
-	eventually(t, c.reconnect)
 	return c
 }
 
