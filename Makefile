@@ -110,7 +110,7 @@ bench-raft: ## package raft beside hashicorp/raft with raft-wal (three minutes)
 compat-secure-zk: build ## ZooKeeper over TLS and SASL (needs java, mvn, krb5-kdc, python3-kazoo, -pure-sasl, -kerberos); SHORT=1: a minute
 	$(ZAB) -run Secure $(if $(SHORT),-short)
 
-bench: ## microbenchmarks, in benchstat's format; beside Apache: bench/side-by-side.sh
+bench: ## microbenchmarks, in benchstat's format; beside Apache: see bench/README.md
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./...
 
 dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link dist/kalda

@@ -156,6 +156,10 @@ func (c *cluster) remove() {
 
 // retry calls try until it succeeds, a node exits, or three minutes have passed.
 func (c *cluster) retry(ctx context.Context, try func() error) error {
+	return c.retryEvery(ctx, 50*time.Millisecond, try)
+}
+
+func (c *cluster) retryEvery(ctx context.Context, pause time.Duration, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	for err := try(); err != nil; err = try() {
@@ -166,7 +170,7 @@ func (c *cluster) retry(ctx context.Context, try func() error) error {
 			default:
 			}
 		}
-		if ended := sleep(ctx, 50*time.Millisecond); ended != nil {
+		if ended := sleep(ctx, pause); ended != nil {
 			return errors.Join(err, ended)
 		}
 	}

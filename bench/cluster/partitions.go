@@ -20,10 +20,8 @@ func (c *cluster) createPartitions(ctx context.Context, n int) (topics []*topic,
 			return nil, err
 		}
 	}
-	for _, t := range topics {
-		if err := c.awaitReplicated(ctx, t); err != nil {
-			return nil, err
-		}
+	if err := c.writeToAll(ctx, topics); err != nil {
+		return nil, err
 	}
 	return topics, c.awaitQuiet(ctx, time.Second)
 }

@@ -14,12 +14,23 @@ type produceLoad struct {
 	conns         int // to each leader
 	inFlight      int // requests on each connection
 	records, size int // of a request's one batch
+	lz4           bool
+}
+
+func (p produceLoad) batch() ([]byte, error) {
+	if p.lz4 {
+		return encodeLZ4Batch(p.records, p.size)
+	}
+	return encodeBatch(p.records, randomValue(p.size)), nil
 }
 
 func (p produceLoad) measure(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
 	return c.withTopic(ctx, func(l *load) ([]figure, error) {
 		var acked atomic.Int64
-		batch := encodeBatch(p.records, randomValue(p.size))
+		batch, err := p.batch()
+		if err != nil {
+			return nil, err
+		}
 		for leader, partitions := range l.led {
 			for i := range p.conns {
 				request := encode(produceRequest(l.name, batch, partitions[i%len(partitions)]))

@@ -35,7 +35,7 @@ func selectRows(names []string) ([]row, error) {
 	rows := make([]row, len(names))
 	for i, name := range names {
 		if rows[i] = rowNamed(name); rows[i].measure == nil {
-			return nil, fmt.Errorf("unknown row %q: the rows are %s, consume, and partitions-N for a multiple of %d",
+			return nil, fmt.Errorf("unknown row %q: the rows include %s, consume, and partitions-N for a multiple of %d",
 				name, strings.Join(defaultRows, ", "), partitionsPerTopic)
 		}
 	}
@@ -67,6 +67,18 @@ func rowNamed(name string) row {
 		r.name, r.zooKeeper = name, true
 	case "latency":
 		r.measure = measureLatency
+	case "produce-one":
+		r.measure = produceLoad{conns: 4, inFlight: 5, records: 1, size: 100}.measure
+	case "produce-100b":
+		bulk.records, bulk.size = 150, 100
+		r.measure, r.bulk = bulk.measure, true
+	case "produce-lz4":
+		bulk.lz4 = true
+		r.measure, r.bulk = bulk.measure, true
+	case "start-1":
+		return restart(1).row(r.name)
+	case "start-10000":
+		return restart(10_000).row(r.name)
 	case "kill-broker", "kill-controller":
 		r.measure, r.steadyLoad, r.rounds = failover{controller: name == "kill-controller"}.measure, false, 2
 	default:
