@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/core/replica"
 )
 
-// SuspectLoss makes the replica catch up before it leads, unless it has been out of the ISR by then. A
+// SuspectLoss makes the replica catch up before it leads, unless it has done so as a follower by then. A
 // controller in ZooKeeper mode does not learn that a broker lost power, and elects it as if it were complete.
 func (p *Partition) SuspectLoss() {
 	p.mu.Lock()
