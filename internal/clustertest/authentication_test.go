@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -65,9 +66,10 @@ func TestKeyStoreChangesAreValidatedAndSecretsHidden(t *testing.T) {
 		secureLinks(c, ca)
 		c.Start()
 		admin := c.Admin()
+		stores := map[string]string{"node": ca.Issue("node", "node1").Path, "another": ca.Issue("another").Path}
 		for name, want := range map[string]error{"node": nil, "another": kerr.InvalidRequest} {
 			results, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
-				{Name: "listener.name.internal.ssl.keystore.location", Value: new(ca.Issue(name, "node1").Path)},
+				{Name: "listener.name.internal.ssl.keystore.location", Value: new(stores[name])},
 				{Name: "listener.name.internal.ssl.key.password", Value: new("s3cret")},
 			}, 1)
 			if c.must(err); !errors.Is(results[0].Err, want) {
@@ -86,5 +88,31 @@ func TestKeyStoreChangesAreValidatedAndSecretsHidden(t *testing.T) {
 		if c.must(err); strings.Contains(string(shown)+c.Node(1).Log(), "s3cret") {
 			t.Errorf("a secret is visible: %s", shown)
 		}
+		c.Node(1).Stop()
+		c.must(os.Remove(stores["node"]))
+		c.Node(1).Launch()
+		if err := c.Node(1).AwaitStarted(); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("a start without the dynamic key store: %v", err)
+		}
+	})
+}
+
+func TestZooKeeperModeSecuresItsControlPlane(t *testing.T) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 2, Stopped: true}, func(t *testing.T, c *Cluster) {
+		secureLinks(c, certtest.NewCA(t))
+		for _, n := range c.Nodes {
+			n.Properties[0] += ",CONTROLLER://" + n.ControllerAddr()
+			n.Properties = append(n.Properties, "control.plane.listener.name=CONTROLLER",
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:SSL,CONTROLLER:SASL_SSL",
+				"sasl.mechanism.inter.broker.protocol=PLAIN")
+		}
+		c.Start()
+		c.CreateTopic("t", 1, 2)
+		c.Produce("t", 0, "a")
+		c.Node(2).Stop()
+		c.AwaitISR("t", 0, 1)
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 1, 2)
+		wantValues(t, c.Consume("t", 0), "a")
 	})
 }

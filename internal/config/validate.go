@@ -104,7 +104,7 @@ func (s *Server) validateBroker(name string, changed []string, before, after map
 		}
 		_, rest := cutListener(key)
 		switch {
-		case k.Mode == ReadOnly && rest == "":
+		case k.Mode == ReadOnly && (rest == "" || isAuthentication(k)):
 			fixed = append(fixed, key)
 		case rest == "" && perListenerOnly(k):
 			unscoped = append(unscoped, key)

@@ -4,10 +4,13 @@ import (
 	"crypto/hmac"
 	"crypto/pbkdf2"
 	"crypto/sha512"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
 	"math"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -181,7 +184,6 @@ func TestWhatCannotBeHonouredStopsTheStart(t *testing.T) {
 	for want, bad := range map[string]string{
 		"com.example.Ldap":         offer("PLAIN", `com.example.Ldap required password="s3cret"`),
 		"x.plain.sasl.jaas.config": offer("PLAIN", plainModule+`password "s3cret"`),
-		"username and password":    plainServer,
 		"'x.KafkaServer' or":       "sasl.enabled.mechanisms=PLAIN,GSSAPI",
 		"sasl.enabled.mechanisms":  "sasl.enabled.mechanisms=",
 		"needs a certificate":      "ssl.keystore.location=",
@@ -191,6 +193,42 @@ func TestWhatCannotBeHonouredStopsTheStart(t *testing.T) {
 		jwksURLKey:                 oauth + "sasl.server.callback.handler.class=" + oauthHandlers("Validator")[0],
 	} {
 		f.contains(f.load("SASL_SSL", good, bad), want)
+	}
+}
+
+func TestANodeWithoutAPasswordServesButCannotLogIn(t *testing.T) {
+	f := newFixture(t)
+	f.serve("SASL_PLAINTEXT", plainServer, "inter.broker.listener.name=X", brokerMechanismKey+"=PLAIN")
+	f.expect("<alice>", plainClient)
+	f.expect("username and password", login("PLAIN", plainModule))
+	f.contains(f.node.Client("X").Verify(t.Context(), f.addr), "username and password")
+	f.expectLog("cannot connect securely")
+}
+
+func TestAssertionFromKeyAndTemplate(t *testing.T) {
+	f := newFixture(t)
+	const prefix = "sasl.oauthbearer.assertion."
+	s := settings{Scope: must(config.ClientScope(values(prefix+"algorithm=es256", prefix+"claim.sub=app",
+		prefix+"private.key.file="+certtest.NewCA(t).Issue("app").Path,
+		prefix+"template.file="+f.file(`{"header":{"kid":"k1"},"payload":{"iss":"me"}}`))))}
+	parts := strings.Split(must(must(s.assertionSource())(t.Context())), ".")
+	for want, part := range map[string]int{`"alg":"ES256","kid":"k1"`: 0, `"iss":"me"`: 1, `"sub":"app"`: 1} {
+		f.contains(string(must(base64.RawURLEncoding.DecodeString(parts[part]))), want)
+	}
+}
+
+func TestKeySetOverHTTPS(t *testing.T) {
+	f, ca, keys := newFixture(t), certtest.NewCA(t), oauthtest.Start(t).KeySet()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, keys)
+	}))
+	server.TLS = &tls.Config{Certificates: must(ca.Issue("provider", "127.0.0.1").KeyPairs())}
+	server.StartTLS()
+	defer server.Close()
+	for want, trusted := range map[string]*certtest.CA{"<nil>": ca, "unknown authority": certtest.NewCA(t)} {
+		f.contains(f.load("SASL_PLAINTEXT", jwksURLKey+"="+server.URL, "sasl.oauthbearer.expected.audience=a",
+			"sasl.oauthbearer.expected.issuer=i", "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms=0",
+			offer("OAUTHBEARER", fmt.Sprintf("%s ssl.truststore.location=%q", oauthModule, trusted.TrustStore().Path))), want)
 	}
 }
 

@@ -100,13 +100,35 @@ func (s settings) login(mechanism string) (ksasl.Mechanism, error) {
 	case mechanism == sasl.OAuthBearer:
 		return s.oauthLogin(module.Options)
 	case auth.User == "" || auth.Pass == "":
-		return nil, errors.New("the JAAS entry needs the options username and password")
+		return s.missingPassword(mechanism)
 	case mechanism == sasl.ScramSHA256:
 		return auth.AsSha256Mechanism(), nil
 	case mechanism == sasl.ScramSHA512:
 		return auth.AsSha512Mechanism(), nil
 	}
 	return plain.Auth{User: auth.User, Pass: auth.Pass}.AsMechanism(), nil
+}
+
+var errNoPassword = errors.New("the JAAS entry needs the options username and password")
+
+// missingPassword lets a node start without credentials of its own, as Apache Kafka does: a lone node never
+// needs them.
+func (s settings) missingPassword(mechanism string) (ksasl.Mechanism, error) {
+	if s.listener == "" {
+		return nil, errNoPassword
+	}
+	s.log.Warn("this node cannot log in to other nodes", "mechanism", mechanism, "error", errNoPassword)
+	return failingLogin(mechanism), nil
+}
+
+type failingLogin string
+
+// Name implements franz-go's Mechanism.
+func (name failingLogin) Name() string { return string(name) }
+
+// Authenticate implements franz-go's Mechanism.
+func (failingLogin) Authenticate(context.Context, string) (ksasl.Session, []byte, error) {
+	return nil, nil, errNoPassword
 }
 
 func (s settings) checkLoginClasses(classes *builtIn) error {

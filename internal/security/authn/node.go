@@ -42,8 +42,9 @@ type Node struct {
 	cfg       NodeConfig
 	listeners []*listener
 
-	mu      sync.Mutex               // serializes changes of the configuration
-	keySets map[string]*oauth.KeySet // by listener; they outlive changes, which must not wait for a provider
+	mu        sync.Mutex               // serializes changes of the configuration
+	keySets   map[string]*oauth.KeySet // by listener; kept, so that a change never waits for a provider
+	unapplied error
 }
 
 // listener is a listener name that the node binds, dials or both. Both directions share its settings.
@@ -215,15 +216,27 @@ func (n *Node) passwordChecks() (checks []func(user, password string) bool) {
 // Reconfigure applies the dynamic configuration (KIP-226) to new connections. A listener whose new settings
 // cannot be loaded keeps its old ones.
 func (n *Node) Reconfigure(ctx context.Context, scope config.Scope) error {
-	return n.forChanged(ctx, scope, func(l *listener, next *listenerState) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.unapplied = n.forChanged(ctx, scope, func(l *listener, next *listenerState) error {
 		l.publish(next)
 		n.cfg.Log.Info("applied new security settings", "listener", l.name)
 		return nil
 	})
+	return n.unapplied
+}
+
+// Unapplied returns the error of the latest Reconfigure.
+func (n *Node) Unapplied() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.unapplied
 }
 
 // Validate checks a dynamic configuration before it is stored.
 func (n *Node) Validate(ctx context.Context, scope config.Scope) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	return n.forChanged(ctx, scope, func(l *listener, next *listenerState) error {
 		old := l.state.Load()
 		if old.tls == nil {
@@ -243,8 +256,6 @@ func (n *Node) Validate(ctx context.Context, scope config.Scope) error {
 func (n *Node) forChanged(
 	ctx context.Context, scope config.Scope, use func(*listener, *listenerState) error,
 ) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	var errs []error
 	for _, l := range n.listeners {
 		if l.state.Load().scope.SameSecurity(scope) {

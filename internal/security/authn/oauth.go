@@ -63,6 +63,7 @@ func (n *Node) tokenValidator(
 		return nil, err
 	case len(v.Audiences) == 0 && !s.Bool("sasl.oauthbearer.allow.unverified.audience"):
 		return nil, fmt.Errorf(unverified, "audience")
+	case n.cfg.Server.ZooKeeper != nil: // Kafka 3 checks the issuer only if one is expected.
 	case v.Issuer == "" && !s.Bool("sasl.oauthbearer.allow.unverified.issuer"):
 		return nil, fmt.Errorf(unverified, "issuer")
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/obs"
@@ -26,6 +27,15 @@ func (n *Node) reconfigureSecurity() {
 	if err := n.security.Reconfigure(n.running, n.cfg.WithSecrets(n.dynamic())); err != nil {
 		n.log.Error("cannot apply the dynamic security settings; keeping the previous ones", "error", err)
 	}
+}
+
+// serveClients opens the broker's listeners, unless they would have the file's settings in place of dynamic
+// ones, which may be stricter.
+func (n *Node) serveClients() error {
+	if err := n.security.Unapplied(); err != nil {
+		return fmt.Errorf("this broker's dynamic configuration cannot be applied: %w", err)
+	}
+	return n.serve(n.cfg.BrokerListeners, n.broker.Table())
 }
 
 // validateSecurity checks the dynamic settings that this broker is about to get. The controller cannot: the

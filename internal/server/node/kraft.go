@@ -131,7 +131,7 @@ func (n *kraftNode) runBroker(ctx context.Context) error {
 		}
 	}
 	n.broker.LogDirs().SetStraysAside()
-	return n.serve(n.cfg.BrokerListeners, n.broker.Table())
+	return n.serveClients()
 }
 
 // whenApplied returns a channel that is closed once an image that satisfies ok has been applied.

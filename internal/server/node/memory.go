@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/platform"
@@ -11,11 +12,17 @@ import (
 )
 
 // memory is how many bytes the node may use; zero is no limit.
-type memory struct{ limit int64 }
+type memory struct {
+	limit int64
+	tls   bool // a listener uses TLS
+}
 
 // bound fits the sockets' bounds into the memory that this process may use.
 func (n *Node) bound(w *wire.Config) {
 	m, files := n.memory, platform.MaxOpenFiles()
+	m.tls = slices.ContainsFunc(n.cfg.BrokerListeners, func(l config.Listener) bool {
+		return n.security.Certificate(l.Name) != nil
+	})
 	m.bound(n.cfg, w, files, n.log)
 	n.conns.most, n.conns.text = m.connections(files), limitsText(n.cfg.Scope)
 }
@@ -35,6 +42,7 @@ const (
 	frameShare   = 2
 	connShare    = 2
 	connBytes    = 10 << 10
+	tlsConnBytes = 64 << 10 // crypto/tls keeps its read buffer
 	bodyShare    = 256
 	unpackShare  = 8
 	minUnpacked  = 8 << 20
@@ -63,8 +71,12 @@ func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.
 // connections is how many there may be, whatever the configuration says.
 func (m memory) connections(files uint64) int {
 	most := uint64(math.MaxInt32)
+	each := int64(connBytes)
+	if m.tls {
+		each = tlsConnBytes
+	}
 	if m.limit > 0 {
-		most = min(most, uint64(m.limit/connShare/connBytes))
+		most = min(most, uint64(m.limit/connShare/each))
 	}
 	if files > 0 { // a quarter is for logs
 		most = min(most, files-min(files/4, logFiles))

@@ -18,7 +18,7 @@ func TestMemory_BoundsTheSockets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		memory{limit}.bound(cfg, &w, files, slog.New(slog.NewTextHandler(log, nil)))
+		memory{limit: limit}.bound(cfg, &w, files, slog.New(slog.NewTextHandler(log, nil)))
 		return w
 	}
 	if w := bound(256<<20, 20000); w.MaxRequestBytes != 64<<20 || w.MaxConns != 13107 || w.MaxFrame != 100<<20 {

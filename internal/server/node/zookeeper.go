@@ -71,7 +71,7 @@ func (n *zooKeeperNode) run(ctx context.Context) error {
 		return err
 	}
 	n.broker.Start()
-	if err := n.serve(n.cfg.BrokerListeners, n.broker.Table()); err != nil {
+	if err := n.serveClients(); err != nil {
 		return err
 	}
 	what := "the controller to reach this broker's advertised listener " + n.cfg.ZooKeeper.ControlListener

@@ -46,6 +46,9 @@ func (c *Client) setUp(ctx context.Context) error {
 		if certs.IsAlert(err) {
 			return fmt.Errorf("%w: %w", ErrTLS, certs.ExplainHandshake(err))
 		}
+		if IsRejected(err) {
+			return err
+		}
 		return fmt.Errorf("negotiating versions: %w", err)
 	}
 	if secure, ok := c.cfg.Network.(SecureNetwork); ok && secure.Mechanism() != nil {
