@@ -63,6 +63,11 @@ var differs = map[string]string{
 	"broker_1.txt log.retention.hours": "Apache shows the default when a finer unit is set at " +
 		"run time",
 	"broker_1.txt kalda.authentication.timeout.ms":        "ours",
+	"broker_1.txt kalda.console.contents":                 "ours",
+	"broker_1.txt kalda.console.enable":                   "ours",
+	"broker_1.txt kalda.http.plaintext.login.enable":      "ours",
+	"broker_1.txt kalda.http.ssl.enable":                  "ours",
+	"broker_1.txt kalda.metrics.detail":                   "ours",
 	"broker_1.txt kalda.http.listener":                    "ours",
 	"broker_1.txt kalda.log.level":                        "ours",
 	"broker_1.txt kalda.log.scrub.bytes.per.second":       "ours",

@@ -7,13 +7,30 @@ var kaldaKeys = []Key{
 		Doc: "A connection is closed if its TLS handshake and SASL login together take longer than this.",
 	},
 	{
+		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
+		Doc: "To whom the web console shows records and znode data, within their ACLs. A server without a " +
+			"configuration file has loopback: only to clients on this machine that ask for localhost.",
+	},
+	{
+		Name: "kalda.console.enable", Type: Boolean, Default: "true",
+		Doc: "Serve the read-only web console at kalda.http.listener.",
+	},
+	{
 		Name: "kalda.fast.failover.enable", Type: Boolean, Default: "true",
 		Doc: "Fence a broker, or elect a new active controller, as soon as its connection is closed and its port " +
 			"refuses new ones. When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",
 	},
 	{
 		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
-		Doc: "Address of metrics (/metrics) and health (/health/live, /health/ready), as host:port; empty is off.",
+		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port; empty is off.",
+	},
+	{
+		Name: "kalda.http.plaintext.login.enable", Type: Boolean, Default: "false",
+		Doc: "Accept passwords over plain HTTP from other machines, such as a proxy that provides TLS.",
+	},
+	{
+		Name: "kalda.http.ssl.enable", Type: Boolean, Default: "false",
+		Doc: "Serve HTTPS at kalda.http.listener, with the ssl.* keys or those prefixed listener.name.http.",
 	},
 	{
 		Name: "kalda.log.level", Type: Str, Default: "INFO", Valid: "anycase:TRACE,DEBUG,INFO,WARN,ERROR",
@@ -48,6 +65,11 @@ var kaldaKeys = []Key{
 		Doc: "Most memory of the process, in bytes. Requests may take a quarter of it, unless " +
 			"queued.max.request.bytes is set; at the bound the node reads slower. -1 is what GOMEMLIMIT or the " +
 			"container's limit says, if either does; 0 is no limit.",
+	},
+	{
+		Name: "kalda.metrics.detail", Type: Str, Default: "authorized", Valid: "one:authorized,all,none",
+		Doc: "Which topics, partitions and groups have series at /metrics: those that the web console would show " +
+			"to the scraper, all even without a login, or none.",
 	},
 	{
 		Name: "kalda.request.slow.ms", Type: Long, Default: "30000", Valid: "1000..",

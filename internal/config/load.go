@@ -51,6 +51,7 @@ controller.quorum.voters=1@127.0.0.1:9093
 offsets.topic.replication.factor=1
 group.initial.rebalance.delay.ms=0
 kalda.http.listener=:9404
+kalda.console.contents=loopback
 `
 
 // Embedded is the configuration of a node started without a file: broker and controller in one, clients on

@@ -1,57 +1,78 @@
 package obs
 
 import (
+	"bufio"
+	"cmp"
+	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
 	"math"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/prometheus/common/expfmt"
 )
 
-// Handler serves the metrics in Prometheus' format. Nothing is set up before the first request.
+// maxScrapes bounds the concurrent requests to a Handler.
+const maxScrapes = 4
+
+// Handler serves the metrics in Prometheus' text format. Nothing is set up before the first request.
 func (r *Registry) Handler() http.Handler {
+	slots := make(chan struct{}, maxScrapes)
 	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		r.once.Do(r.setup)
-		r.handler.ServeHTTP(w, q)
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		default:
+			http.Error(w, "too many concurrent scrapes; try again later", http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain)))
+		out := io.Writer(w)
+		if strings.Contains(q.Header.Get("Accept-Encoding"), "gzip") {
+			w.Header().Set("Content-Encoding", "gzip")
+			compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // The level is valid.
+			defer func() { _ = compressed.Close() }()
+			out = compressed
+		}
+		_ = r.write(q.Context(), out) // Invalid series are left out, and the rest is served.
 	})
 }
 
 // Write renders the metrics as Prometheus text.
-func (r *Registry) Write(w io.Writer) error {
-	r.once.Do(r.setup)
-	return r.gather(w)
-}
+func (r *Registry) Write(w io.Writer) error { return r.write(context.Background(), w) }
 
-func (r *Registry) setup() {
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		&bridge{reg: r},
-	)
-	r.handler = promhttp.HandlerFor(reg, promhttp.HandlerOpts{
-		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4,
+func (r *Registry) write(ctx context.Context, w io.Writer) error {
+	r.once.Do(func() {
+		r.library = prometheus.NewRegistry()
+		r.library.MustRegister(
+			collectors.NewGoCollector(),
+			collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+			&bridge{reg: r},
+		)
 	})
-	r.gather = func(w io.Writer) error {
-		families, err := reg.Gather()
-		if err != nil {
-			return fmt.Errorf("gathering metrics: %w", err)
-		}
-		enc := expfmt.NewEncoder(w, expfmt.NewFormat(expfmt.TypeTextPlain))
-		for _, f := range families {
-			if err := enc.Encode(f); err != nil {
-				return fmt.Errorf("writing metrics: %w", err)
-			}
-		}
-		return nil
+	text := &TextWriter{out: bufio.NewWriterSize(w, 32<<10)}
+	families, err := r.library.Gather()
+	encoder := expfmt.NewEncoder(text.out, expfmt.NewFormat(expfmt.TypeTextPlain))
+	for _, f := range families {
+		err = cmp.Or(err, encoder.Encode(f))
 	}
+	r.mu.Lock()
+	streams := slices.Clip(r.streams)
+	r.mu.Unlock()
+	for _, stream := range streams {
+		stream(ctx, text)
+	}
+	if err = cmp.Or(err, text.out.Flush()); err != nil {
+		return fmt.Errorf("writing metrics: %w", err)
+	}
+	return nil
 }
 
 // bridge turns a scrape of the Registry into Prometheus' metrics. It describes nothing, which makes it an

@@ -1,10 +1,11 @@
 package obs
 
 import (
-	"io"
-	"net/http"
+	"context"
 	"slices"
 	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Kind is how a metric behaves.
@@ -42,10 +43,17 @@ type Sample struct {
 type Registry struct {
 	mu      sync.Mutex
 	scrapes []func(emit func(Sample))
+	streams []func(context.Context, *TextWriter)
 
 	once    sync.Once
-	handler http.Handler
-	gather  func(io.Writer) error
+	library *prometheus.Registry
+}
+
+// Stream adds a function that writes whole families on every scrape. It gets the request's context.
+func (r *Registry) Stream(fn func(context.Context, *TextWriter)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.streams = append(r.streams, fn)
 }
 
 // OnScrape adds a function that emits samples; it runs on every scrape, never before.

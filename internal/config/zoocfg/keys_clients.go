@@ -251,6 +251,27 @@ var adminKeys = []schema.Key{
 		Doc: "There is no JVM that pauses.",
 	},
 	{
+		Name: "kalda.console.contents", Type: schema.Str, Default: "none", Valid: "one:none,loopback,all",
+		Doc: "To whom the web console shows znode data, within their ACLs. A server without a " +
+			"configuration file has loopback: only to clients on this machine that ask for localhost.",
+	},
+	{
+		Name: "kalda.console.enable", Type: schema.Boolean, Default: "true",
+		Doc: "Serve the read-only web console at kalda.http.listener.",
+	},
+	{
+		Name: "kalda.http.listener", Type: schema.Str, Valid: "word", Default: "",
+		Doc: "Address of the web console, /metrics, /health/live and /health/ready, as host:port; empty is off.",
+	},
+	{
+		Name: "kalda.http.plaintext.login.enable", Type: schema.Boolean, Default: "false",
+		Doc: "Accept passwords over plain HTTP from other machines, such as a proxy that provides TLS.",
+	},
+	{
+		Name: "kalda.http.ssl.enable", Type: schema.Boolean, Default: "false",
+		Doc: "Serve HTTPS at kalda.http.listener, with the ssl.* keys of the client port.",
+	},
+	{
 		Name: "metricsProvider.className", Type: schema.Str,
 		Default: "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider", Valid: "word",
 		Doc: "Where metrics go: a name that ends in PrometheusMetricsProvider serves them over HTTP.",

@@ -256,6 +256,8 @@ func (q *produce) put(p *producePart, v batch.View, now int64) {
 	}
 	q.b.m.BytesIn.Add(int64(len(v)))
 	q.b.m.MessagesIn.Add(int64(v.Count()))
+	p.part.Traffic.BytesIn.Add(int64(len(v)))
+	p.part.Traffic.MessagesIn.Add(int64(v.Count()))
 	if all && !p.part.Committed(p.Epoch, p.End) {
 		p.awaited = true
 		q.waiting.Add(1)

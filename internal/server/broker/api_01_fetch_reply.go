@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -47,6 +48,10 @@ func (q *fetch) answer(r *wire.Request) {
 	if q.replica >= 0 {
 		q.countReplicated()
 		q.suspendIdle()
+		q.b.m.FetchFollowerTime.ObserveDuration(time.Since(r.Received))
+	} else {
+		q.countConsumed()
+		q.b.m.FetchConsumerTime.ObserveDuration(time.Since(r.Received))
 	}
 	flex := q.version >= 12
 	o := r.Begin()

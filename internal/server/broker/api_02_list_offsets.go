@@ -51,6 +51,7 @@ func (b *Broker) serveListOffsets(r *wire.Request) {
 				code = b.listOffset(req, t.Topic, ask, &p)
 			}
 			p.ErrorCode = int16(code)
+			b.addRecordTimes(r, t.Topic, ask, &p)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -31,6 +31,7 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
 		}
 		resp.Dirs = append(resp.Dirs, dir)
 	}
+	b.addThroughput(req, resp)
 	r.Reply(resp)
 }
 

@@ -15,7 +15,10 @@ func (f *shareFetch) answer(r *wire.Request) {
 	told := f.told()
 	bytes := 0
 	for _, p := range told {
-		bytes += p.slice.Len()
+		if n := p.slice.Len(); n > 0 {
+			bytes += n
+			p.s.Replica().Traffic.BytesOut.Add(int64(n))
+		}
 	}
 	// Unlike a Fetch's, its records can't wait for the client's turn: they are the member's now. Apache 4.4
 	// keeps them back all the same, so that nobody gets them until their locks end, and gives them up after

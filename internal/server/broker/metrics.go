@@ -15,6 +15,9 @@ type Metrics struct {
 
 	ReplicationBytesIn, ReplicationBytesOut obs.Counter
 
+	FetchConsumerTime, FetchFollowerTime obs.Histogram
+	Throughput                           obs.History // see montag.Throughput
+
 	BytesIn, BytesOut, BytesRejected   obs.Counter
 	MessagesIn                         obs.Counter
 	ProducePartitions, FetchPartitions obs.Counter // Total…RequestsPerSec: per partition

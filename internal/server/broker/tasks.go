@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/obs"
 )
 
 // Start starts the background work.
@@ -15,6 +16,7 @@ func (b *Broker) Start() {
 	} else {
 		b.ids.take(func(int64, kerr.Code) {}) // With a block at hand, producers can start while ZooKeeper is down.
 	}
+	b.every(obs.HistoryInterval, b.sampleThroughput)
 	if b.cfg.Shares != nil {
 		b.every(b.cfg.ShareRefresh, b.refreshShares)
 		b.every(b.cfg.SharePrune, b.pruneShares)

@@ -19,6 +19,11 @@ import (
 // Operate starts the AdminServer and the Prometheus endpoint, where they are configured.
 func Operate(ctx context.Context, s *Server) *admin.Endpoints { return s.admin.Listen(ctx, s.security) }
 
+// StartConsole starts the web console; see admin.Admin.StartConsole.
+func (s *Server) StartConsole(fallback string) (*admin.Console, error) {
+	return s.admin.StartConsole(fallback)
+}
+
 // Role returns the server's place in its ensemble.
 func (s *Server) Role() admin.Role {
 	if s.zoo.Standalone {

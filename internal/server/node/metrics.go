@@ -3,8 +3,8 @@ package node
 import (
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/kalda/kalda/internal/console"
+	"github.com/kalda/kalda/internal/console/kafkaquery"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/wire"
@@ -34,7 +34,8 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 }
 
 // register shows everything; nothing is computed before the first scrape.
-func (n *Node) register() {
+func (n *Node) register(cluster *kafkaquery.Cluster) {
+	console.RegisterReady(n.reg, n.Ready)
 	n.registerSockets()
 	n.registerAuthentication()
 	n.registerRequests()
@@ -43,6 +44,7 @@ func (n *Node) register() {
 		n.registerBroker()
 		n.registerGroups()
 		n.registerShares()
+		n.registerTopics(cluster)
 	}
 	if n.cfg.Controller {
 		n.registerController()
@@ -68,25 +70,6 @@ func (n *Node) registerSockets() {
 	})
 }
 
-func (n *Node) registerRequests() {
-	total := counter(requestMetrics+"requests_total", "Requests, by API.", "request")
-	times := &obs.Desc{
-		Name: requestMetrics + "totaltimems", Help: "Time from a request's arrival to its answer.",
-		Kind: obs.KindTimer, Labels: []string{"request"},
-	}
-	n.reg.OnScrape(func(emit func(obs.Sample)) {
-		for key := range n.metrics.wire.Requests {
-			m := &n.metrics.wire.Requests[key]
-			if m.Count.Load() == 0 {
-				continue
-			}
-			name := []string{kmsg.NameForKey(int16(key))}
-			emit(obs.Sample{Desc: total, Values: name, Value: float64(m.Count.Load())})
-			emit(obs.Sample{Desc: times, Values: name, Hist: &m.Total})
-		}
-	})
-}
-
 func (n *Node) registerBroker() {
 	b := &n.metrics.broker
 	n.reg.OnScrape(n.broker.ClientMetrics)
@@ -95,9 +78,6 @@ func (n *Node) registerBroker() {
 		name, help string
 		count      *obs.Counter
 	}{
-		{"messagesin_total", "Records appended by clients.", &b.MessagesIn},
-		{"bytesin_total", "Bytes that clients produced.", &b.BytesIn},
-		{"bytesout_total", "Bytes that clients fetched.", &b.BytesOut},
 		{"bytesrejected_total", "Bytes of batches that were refused.", &b.BytesRejected},
 		{"totalproducerequests_total", "Partitions in Produce requests.", &b.ProducePartitions},
 		{"totalfetchrequests_total", "Partitions in Fetch requests.", &b.FetchPartitions},

@@ -58,7 +58,8 @@ func (n *Node) registerGroups() {
 	}
 	n.reg.OnScrape(func(emit func(obs.Sample)) {
 		count := map[[2]string]float64{}
-		for _, g := range n.listGroups() {
+		listed, _ := n.listGroups()
+		for _, g := range listed {
 			count[[2]string{g.Type}]++
 			count[[2]string{g.Type, g.State}]++
 		}
@@ -89,13 +90,14 @@ func (n *Node) registerShares() {
 	n.reg.Histogram(latency, writes)
 }
 
-func (n *Node) listGroups() []group.ListedGroup {
-	listed := make(chan []group.ListedGroup, 1) // whoever is late finds room, and nobody
-	n.groups.List(&group.List{}, func(l *group.Listed) { listed <- l.Groups })
+// listGroups returns the groups coordinated here. Some are missing while a shard is loading or busy.
+func (n *Node) listGroups() (groups []group.ListedGroup, complete bool) {
+	listed := make(chan *group.Listed, 1) // A late answer must not block its shard.
+	n.groups.List(&group.List{}, func(l *group.Listed) { listed <- l })
 	select {
 	case all := <-listed:
-		return all
+		return all.Groups, all.Code == 0
 	case <-time.After(scrapeGroups):
-		return nil
+		return nil, false
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/console"
+	"github.com/kalda/kalda/internal/console/zkquery"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -81,6 +82,8 @@ type Options struct {
 	// Opened, if set, is called when the ports are bound and the directories checked and locked, before the
 	// node waits for the controllers.
 	Opened func()
+	// ZooKeeper, if set, returns a server in this process for the web console to show, or nil.
+	ZooKeeper func() zkquery.Source
 }
 
 // Start makes a node and returns when it serves. On an error nothing is left running.
@@ -104,7 +107,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		err = n.build()
 	}
 	if err == nil {
-		err = n.startConsole()
+		err = n.startConsole(o.ZooKeeper)
 	}
 	if err == nil {
 		if o.Opened != nil {
@@ -118,23 +121,6 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	n.unready.Store(nil)
 	return n, nil
-}
-
-func (n *Node) startConsole() error {
-	if n.cfg.HTTPListener == "" {
-		return nil
-	}
-	n.register()
-	var err error
-	n.console, err = console.Start(console.Config{
-		Addr: n.cfg.HTTPListener, Metrics: n.reg.Handler(), Log: n.logs.Named("console"),
-		Ready: n.Ready,
-	})
-	if err != nil && n.cfg.Path == "" { // nobody asked for it: a second node on the machine is no reason to stop
-		n.log.Warn("no metrics and health over HTTP", "error", err)
-		return nil
-	}
-	return err
 }
 
 // Fatal delivers the fault that the node can't go on after, if there is one.

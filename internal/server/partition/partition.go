@@ -46,6 +46,8 @@ type Partition struct {
 
 	consumers Waiters // woken when the high watermark moves
 	followers Waiters // woken by appends
+
+	Traffic Traffic
 }
 
 // storage is where the log is. A move to another directory replaces it.

@@ -48,6 +48,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 			o.Opened = func() { p.report(stateWaiting) }
 		}
 		o.Properties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
+		o.ZooKeeper = p.zooKeeperSource
 		n, err := node.Start(ctx, o)
 		if err != nil {
 			return nil, &startError{cause: err, advice: kafkaAdvice(o.Config, err), code: 1}
@@ -58,7 +59,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 		}
 		took := time.Since(p.began).Milliseconds()
 		o.Logs.Named("node").Info(fmt.Sprintf("Kafka Server started in %d ms", took), bound...)
-		s := &server{fatal: n.Fatal(), stop: n.Stop}
+		s := &server{fatal: n.Fatal(), stop: n.Stop, consoleURL: n.ConsoleURL()}
 		if o.Config.Path == "" && o.Config.Broker {
 			s.banner = kafkaBanner(n, o.Config)
 		}
@@ -109,7 +110,8 @@ func kafkaBanner(n *node.Node, cfg *config.Server) string {
 	}
 	if addr := n.HTTPAddr(); addr != nil {
 		bound, dial := describeAddr(addr)
-		fmt.Fprintf(&text, "HTTP listens on %s: http://%s/metrics, http://%[2]s/health/ready\n", bound, dial)
+		url := cmp.Or(n.ConsoleURL(), dial+"/")
+		fmt.Fprintf(&text, "HTTP listens on %s: %smetrics, %[2]shealth/ready\n", bound, url)
 	}
 	return text.String() + kafkaExamples(bootstrap)
 }

@@ -14,8 +14,11 @@ import (
 	"os/signal"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/kalda/kalda/internal/server/ensemble/admin"
 )
 
 // stopTimeout bounds a clean stop. Apache Kafka waits as long for a controlled shutdown.
@@ -26,6 +29,8 @@ type server struct {
 	banner string // says where it listens and what to try
 	fatal  <-chan error
 	stop   func(context.Context) error
+
+	consoleURL string // empty without a web console
 }
 
 // starter starts one server. The context is cancelled to interrupt the start.
@@ -49,6 +54,9 @@ type process struct {
 	began     time.Time
 	banner    string    // printed when all servers have started, after their own
 	parent    io.Writer // in the background, the pipe on which Spawn waits; else nil
+
+	zooKeeper        atomic.Pointer[admin.Console] // of a server that has started
+	zooKeeperConsole string                        // its address unless one is configured
 }
 
 func newProcess() *process {
@@ -80,7 +88,7 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 	for _, s := range servers {
 		fmt.Fprint(p.out, s.banner)
 	}
-	fmt.Fprint(p.out, p.banner)
+	fmt.Fprint(p.out, p.banner+consoleBanner(servers))
 	p.report(stateStarted)
 	code := 0
 	if err := awaitStop(ctx, servers); err != nil {

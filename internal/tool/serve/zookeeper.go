@@ -40,6 +40,9 @@ func (p *process) runZooKeeper(args []string) int {
 		fmt.Fprintf(p.errs, "Invalid config, exiting abnormally\n%v\n", err)
 		return exitInvalidConfig
 	}
+	if len(args) == 0 {
+		p.zooKeeperConsole = defaultZooKeeperConsole
+	}
 	log := zooKeeperLog(p.out, warnings)
 	return p.run(log, p.zooKeeperStarter(cfg, log))
 }
@@ -82,10 +85,16 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 			}
 			return nil, e
 		}
+		console, err := zk.StartConsole(p.zooKeeperConsole)
+		if err != nil {
+			return nil, errors.Join(err, zk.Stop())
+		}
+		p.zooKeeper.Store(console)
 		web := ensemble.Operate(ctx, zk)
 		took := time.Since(p.began).Milliseconds()
 		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took), "address", cmp.Or(zk.Addr(), zk.SecureAddr()))
-		s := &server{fatal: zk.Fatal(), stop: func(context.Context) error {
+		s := &server{fatal: zk.Fatal(), consoleURL: console.URL(), stop: func(ctx context.Context) error {
+			console.Close(ctx)
 			web.Close()
 			return zk.Stop()
 		}}

@@ -12,11 +12,11 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// access is the condition under which a command runs.
-type access int
+// commandAccess is the condition under which a command runs.
+type commandAccess int
 
 const (
-	whileServing access = iota
+	whileServing commandAccess = iota
 	always
 	authorized // while serving, with credentials that have every permission on the root
 )
@@ -24,12 +24,14 @@ const (
 // command is one command of the AdminServer.
 type command struct {
 	names  []string // the primary name, then aliases
-	access access
+	access commandAccess
 	run    func(*request)
 }
 
 func commands() []command {
-	c := func(when access, run func(*request), names ...string) command { return command{names, when, run} }
+	c := func(when commandAccess, run func(*request), names ...string) command {
+		return command{names, when, run}
+	}
 	nothing := func(*request) {}
 	return []command{
 		c(whileServing, configurationCommand, "configuration", "conf", "config"),

@@ -1,0 +1,192 @@
+// Package access decides who is behind an HTTP request and what the console may show to them.
+//
+// A user logs in with HTTP Basic authentication or a client certificate. There are no sessions: every request
+// is checked anew, so a changed password or ACL takes effect at once.
+package access
+
+import (
+	"context"
+	"crypto/x509"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/jute"
+)
+
+// User is the sender of a request. The zero User may see nothing of Kafka, and of ZooKeeper what anyone may.
+type User struct {
+	Name      string // empty without a login
+	Kafka     func(acl.Operation, acl.ResourceType, string) bool
+	ZooKeeper []jute.ID
+}
+
+// Unrestricted returns a user whom Kafka's ACLs do not limit.
+func Unrestricted() *User {
+	return &User{Kafka: func(acl.Operation, acl.ResourceType, string) bool { return true }}
+}
+
+// May reports whether Kafka's ACLs allow the user an operation.
+func (u *User) May(op acl.Operation, kind acl.ResourceType, name string) bool {
+	return u.Kafka != nil && u.Kafka(op, kind, name)
+}
+
+// MayOnCluster reports whether Kafka's ACLs allow the user an operation on the cluster.
+func (u *User) MayOnCluster(op acl.Operation) bool { return u.May(op, acl.Cluster, acl.ClusterName) }
+
+// SeesTopic reports whether the user may describe a topic.
+func (u *User) SeesTopic(name string) bool { return u.May(acl.Describe, acl.Topic, name) }
+
+// SeesGroup reports whether the user may describe a group.
+func (u *User) SeesGroup(name string) bool { return u.May(acl.Describe, acl.Group, name) }
+
+// Gate identifies users. Each of its functions returns nil to refuse, and a nil function refuses everybody.
+type Gate struct {
+	Anonymous   func(client netip.Addr) *User
+	Password    func(name, password string, client netip.Addr) *User
+	Certificate func(verified *x509.Certificate, client netip.Addr) *User
+	// PlaintextLogin accepts passwords without TLS from other machines too.
+	PlaintextLogin bool
+
+	once   sync.Once
+	checks chan struct{}
+}
+
+// A wrong password occupies one of the concurrent checks for a while, which limits the rate of guesses.
+const (
+	maxPasswordChecks = 4
+	failureDelay      = 200 * time.Millisecond
+)
+
+// Refusal says why a request is not served.
+type Refusal struct {
+	Status int
+	Reason string
+}
+
+func (r *Refusal) Error() string { return r.Reason }
+
+// WriteHeader sends the status, and asks for a password if one may help.
+func (r *Refusal) WriteHeader(w http.ResponseWriter) {
+	if r.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Kalda", charset="UTF-8"`)
+	}
+	w.WriteHeader(r.Status)
+}
+
+// Identify returns the sender of a request.
+func (g *Gate) Identify(r *http.Request) (*User, *Refusal) {
+	client := clientAddr(r)
+	if name, password, ok := r.BasicAuth(); ok && g.Password != nil {
+		if !g.acceptsPasswords(r) {
+			return nil, g.Challenge(r)
+		}
+		if user := g.checkPassword(r.Context(), name, password, client); user != nil {
+			return user, nil
+		}
+		return nil, &Refusal{http.StatusUnauthorized, "The user name or the password is wrong."}
+	}
+	if g.Certificate != nil && r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+		if user := g.Certificate(r.TLS.VerifiedChains[0][0], client); user != nil {
+			return user, nil
+		}
+	}
+	if g.Anonymous != nil {
+		if user := g.Anonymous(client); user != nil {
+			return user, nil
+		}
+	}
+	return nil, g.Challenge(r)
+}
+
+// Challenge asks for a login, or says why none is possible.
+func (g *Gate) Challenge(r *http.Request) *Refusal {
+	switch {
+	case g.Password != nil && g.acceptsPasswords(r):
+		return &Refusal{http.StatusUnauthorized, "Log in with the user name and password that a client would use."}
+	case g.Certificate != nil:
+		return &Refusal{http.StatusForbidden, "Log in with a client certificate that this server trusts."}
+	case g.Password != nil:
+		return &Refusal{http.StatusForbidden, "A login from another machine needs HTTPS. Set kalda.http.ssl.enable" +
+			", or kalda.http.plaintext.login.enable behind a proxy that provides TLS."}
+	}
+	return &Refusal{http.StatusForbidden, "Authentication is configured, but this node can check neither " +
+		"passwords nor client certificates over HTTP, so its console is closed."}
+}
+
+func (g *Gate) acceptsPasswords(r *http.Request) bool {
+	return r.TLS != nil || g.PlaintextLogin || clientAddr(r).IsLoopback()
+}
+
+func (g *Gate) checkPassword(ctx context.Context, name, password string, client netip.Addr) *User {
+	g.once.Do(func() { g.checks = make(chan struct{}, maxPasswordChecks) })
+	select {
+	case g.checks <- struct{}{}:
+		defer func() { <-g.checks }()
+	case <-ctx.Done():
+		return nil
+	}
+	user := g.Password(name, password, client)
+	if user == nil {
+		time.Sleep(failureDelay)
+	}
+	return user
+}
+
+type userKey struct{}
+
+// Optional lets next find the sender with FromContext. It refuses only requests with unusable passwords.
+func (g *Gate) Optional(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		user, refusal := g.Identify(r)
+		if _, _, tried := r.BasicAuth(); refusal != nil && tried {
+			refusal.WriteHeader(w)
+			_, _ = w.Write([]byte(refusal.Reason + "\n"))
+			return
+		}
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), userKey{}, user)))
+	})
+}
+
+// FromContext returns the user that Optional found, or nil.
+func FromContext(ctx context.Context) *User {
+	user, _ := ctx.Value(userKey{}).(*User)
+	return user
+}
+
+func clientAddr(r *http.Request) netip.Addr {
+	addr, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return addr.Addr().Unmap()
+}
+
+// Contents is a value of kalda.console.contents: to whom records and znode data are shown.
+type Contents string
+
+// The values of Contents.
+const (
+	ContentsNone     Contents = "none"
+	ContentsLoopback Contents = "loopback"
+	ContentsAll      Contents = "all"
+)
+
+// ShownTo reports whether a request may get contents.
+func (c Contents) ShownTo(r *http.Request) bool {
+	return c == ContentsAll || c == ContentsLoopback && isLocal(r)
+}
+
+// isLocal reports whether a request began on this machine. The Host header exposes a web site that has
+// pointed its own name at 127.0.0.1 (DNS rebinding), and the other headers a local reverse proxy.
+func isLocal(r *http.Request) bool {
+	for _, header := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip", "Via"} {
+		if r.Header.Get(header) != "" {
+			return false
+		}
+	}
+	host := (&url.URL{Host: r.Host}).Hostname()
+	addr, _ := netip.ParseAddr(host)
+	return clientAddr(r).IsLoopback() && (addr.IsLoopback() || strings.EqualFold(host, "localhost"))
+}

@@ -1,0 +1,137 @@
+// Package exporter writes the metrics that name topics, partitions and groups, as the JMX exporter and
+// kafka_exporter call them.
+//
+// A broker reports its own replicas, the partitions that it leads and the groups that it coordinates. A sum
+// over all brokers therefore counts each of kafka_exporter's series once.
+package exporter
+
+import (
+	"strconv"
+
+	"github.com/kalda/kalda/internal/console/access"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/partition"
+)
+
+// Totals are a broker's counts over all topics, deleted ones included.
+type Totals struct{ MessagesIn, BytesIn, BytesOut int64 }
+
+// WriteTopics writes the traffic of the broker, and the series of the topics that the user may see.
+func WriteTopics(w *obs.TextWriter, totals Totals, table *partition.Table, user *access.User) {
+	var topics []topicTraffic
+	var replicas, leaders []replica
+	for t := range table.Topics() {
+		if table.Topic(t.Name) != t || !user.SeesTopic(t.Name) { // A new topic may have taken the name.
+			continue
+		}
+		traffic := topicTraffic{Topic: t}
+		for _, p := range t.Partitions {
+			if p == nil {
+				continue
+			}
+			traffic.MessagesIn += p.Traffic.MessagesIn.Load()
+			traffic.BytesIn += p.Traffic.BytesIn.Load()
+			traffic.BytesOut += p.Traffic.BytesOut.Load()
+			if p.Offline() {
+				continue
+			}
+			r := replica{p, p.Role(), strconv.Itoa(int(p.Number()))}
+			if replicas = append(replicas, r); r.role.Leading {
+				leaders = append(leaders, r)
+			}
+		}
+		topics = append(topics, traffic)
+	}
+	writeTraffic(w, totals, topics)
+	writeGauges(w, replicaGauges, replicas)
+	writeGauges(w, leaderGauges, leaders)
+	const partitions = "kafka_topic_partitions"
+	w.Family(partitions, "gauge", "Partitions of the topic, reported by the leader of the first.")
+	for _, t := range topics {
+		if first := t.Partition(0); first != nil && first.Role().Leading {
+			w.Sample(partitions, float64(len(t.Partitions)), "topic", t.Name)
+		}
+	}
+}
+
+type topicTraffic struct {
+	*partition.Topic
+	Totals
+}
+
+func writeTraffic(w *obs.TextWriter, totals Totals, topics []topicTraffic) {
+	for _, c := range []struct {
+		name, help string
+		value      func(Totals) int64
+	}{
+		{"messagesin", "Records appended by clients.", func(t Totals) int64 { return t.MessagesIn }},
+		{"bytesin", "Bytes that clients produced.", func(t Totals) int64 { return t.BytesIn }},
+		{"bytesout", "Bytes that clients fetched.", func(t Totals) int64 { return t.BytesOut }},
+	} {
+		name := "kafka_server_brokertopicmetrics_" + c.name + "_total"
+		w.Family(name, "counter", c.help)
+		w.Sample(name, float64(c.value(totals)))
+		for _, t := range topics {
+			w.Sample(name, float64(c.value(t.Totals)), "topic", t.Name)
+		}
+	}
+}
+
+type replica struct {
+	*partition.Partition
+	role  *partition.Role
+	index string
+}
+
+type replicaGauge struct {
+	name, help string
+	value      func(replica) int64 // negative if unknown
+}
+
+var replicaGauges = []replicaGauge{
+	{"kafka_log_log_size", "Bytes of the replica's log.", replica.size},
+	{"kafka_log_log_logstartoffset", "First offset of the replica's log.", replica.start},
+	{"kafka_log_log_logendoffset", "End of the replica's log.", func(r replica) int64 { return int64(r.LEO()) }},
+	{"kafka_log_log_numlogsegments", "Segments.", func(r replica) int64 { return int64(r.Log().Segments()) }},
+}
+
+const topicPartition = "kafka_topic_partition_"
+
+var leaderGauges = []replicaGauge{
+	{topicPartition + "current_offset", "High watermark.", func(r replica) int64 { return int64(r.HW()) }},
+	{topicPartition + "oldest_offset", "First offset.", replica.start},
+	{topicPartition + "leader", "Id of the leader.", func(r replica) int64 { return int64(r.role.Leader) }},
+	{topicPartition + "replicas", "Replicas.", func(r replica) int64 { return int64(len(r.role.Replicas)) }},
+	{topicPartition + "in_sync_replica", "ISR size.", func(r replica) int64 { return int64(len(r.role.ISR)) }},
+	{topicPartition + "under_replicated_partition", "1 if a replica is out of sync.", func(r replica) int64 {
+		return oneIf(len(r.role.ISR) < len(r.role.Replicas)-len(r.role.Adding))
+	}},
+}
+
+func (r replica) start() int64 { return int64(r.LogStart()) }
+
+func (r replica) size() int64 {
+	size, err := r.Log().Size()
+	if err != nil {
+		return -1
+	}
+	return size
+}
+
+func writeGauges(w *obs.TextWriter, gauges []replicaGauge, replicas []replica) {
+	for _, g := range gauges {
+		w.Family(g.name, "gauge", g.help)
+		for _, r := range replicas {
+			if v := g.value(r); v >= 0 {
+				w.Sample(g.name, float64(v), "partition", r.index, "topic", r.Topic())
+			}
+		}
+	}
+}
+
+func oneIf(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
+}

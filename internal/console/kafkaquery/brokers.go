@@ -1,0 +1,116 @@
+package kafkaquery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Broker is a registered broker with what it says about itself. A fenced one is not asked.
+type Broker struct {
+	*meta.Broker
+	Err  error // why it did not answer
+	Dirs []kmsg.DescribeLogDirsResponseDir
+
+	// Recent rates per second, oldest first. Apache's brokers report none.
+	RecordsIn, BytesIn, BytesOut []float64
+}
+
+// Brokers describes all brokers, with the sizes of all their replicas.
+func (c *Cluster) Brokers(ctx context.Context) []*Broker { return c.describeLogDirs(ctx, nil) }
+
+func (c *Cluster) describeLogDirs(ctx context.Context, topics []kmsg.DescribeLogDirsRequestTopic) []*Broker {
+	var all []*Broker
+	var wg sync.WaitGroup
+	for registered := range c.Image().Brokers() {
+		b := &Broker{Broker: registered}
+		if all = append(all, b); b.Fenced {
+			continue
+		}
+		wg.Go(func() {
+			req := &kmsg.DescribeLogDirsRequest{Topics: topics}
+			montag.Set(&req.UnknownTags, montag.Throughput, nil)
+			resp, err := req.RequestWith(ctx, c.broker(b.ID))
+			if b.Err = err; err == nil {
+				samples, _ := montag.Get(&resp.UnknownTags, montag.Throughput)
+				rates := obs.Rates(samples, 3)
+				b.Err, b.Dirs = codeError(resp.ErrorCode), resp.Dirs
+				b.RecordsIn, b.BytesIn, b.BytesOut = rates[0], rates[1], rates[2]
+			}
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+// Sizes returns the size of each partition's largest replica.
+func (c *Cluster) Sizes(ctx context.Context, partitions []Partition) (map[Partition]int64, error) {
+	topics := []kmsg.DescribeLogDirsRequestTopic{}
+	for name, ofTopic := range groupBy(partitions, topicOf) {
+		t := kmsg.DescribeLogDirsRequestTopic{Topic: name}
+		for _, p := range ofTopic {
+			t.Partitions = append(t.Partitions, p.Index)
+		}
+		topics = append(topics, t)
+	}
+	sizes := map[Partition]int64{}
+	var errs []error
+	for _, b := range c.describeLogDirs(ctx, topics) {
+		if b.Err != nil {
+			errs = append(errs, fmt.Errorf("broker %d: %w", b.ID, b.Err))
+		}
+		for p, size := range b.Replicas {
+			sizes[p] = max(sizes[p], size)
+		}
+	}
+	return sizes, errors.Join(errs...)
+}
+
+// Replicas iterates over the broker's replicas and their sizes.
+func (b *Broker) Replicas(yield func(Partition, int64) bool) {
+	for _, dir := range b.Dirs {
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				if !yield(Partition{t.Topic, p.Partition}, p.Size) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Quorum is the metadata quorum as its leader sees it.
+type Quorum = kmsg.DescribeQuorumResponseTopicPartition
+
+// Quorum describes the metadata quorum. In ZooKeeper mode it returns nil.
+func (c *Cluster) Quorum(ctx context.Context) (*Quorum, error) {
+	if c.quorum == nil {
+		return nil, nil
+	}
+	req := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
+	}}}
+	resp, err := req.RequestWith(ctx, c.quorum)
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.ErrorCode != 0:
+		return nil, codeError(resp.ErrorCode)
+	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
+		return nil, errNoPartition
+	}
+	q := &resp.Topics[0].Partitions[0]
+	if q.ErrorCode != 0 {
+		return nil, codeError(q.ErrorCode)
+	}
+	return q, nil
+}
+
+var errNoPartition = errors.New("the response lacks the requested partition")

@@ -1,0 +1,206 @@
+package kafkaquery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+)
+
+// The types of groups.
+const (
+	Classic  = "classic"
+	Consumer = "consumer" // KIP-848
+	Share    = "share"    // KIP-932
+)
+
+// groupsPerRequest keeps responses small and coordinators responsive.
+const groupsPerRequest = 100
+
+// Group is a group of any type.
+type Group struct {
+	Name, Type, State string
+	Coordinator       meta.NodeID
+
+	Members      []Member // see LoadMembers
+	MembersKnown bool
+	Offsets      []Offset // see LoadLag; sorted by topic and partition
+	OffsetsKnown bool
+}
+
+// Member is a member of a group.
+type Member struct {
+	ID, ClientID, Host string
+	Assigned           []Partition
+}
+
+func (m *Member) assign(topic string, indexes []int32) {
+	for _, i := range indexes {
+		m.Assigned = append(m.Assigned, Partition{topic, i})
+	}
+}
+
+// Groups lists the groups of all coordinators that answer, by name.
+func (c *Cluster) Groups(ctx context.Context) ([]*Group, error) {
+	offsets := c.Image().Topic("__consumer_offsets")
+	if offsets == nil {
+		return nil, nil
+	}
+	var groups []*Group
+	var mu sync.Mutex
+	leader := func(p *meta.Partition) meta.NodeID { return p.Leader }
+	err := scatter(offsets.Partitions, leader, func(id meta.NodeID, _ []*meta.Partition) error {
+		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.broker(id))
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, g := range resp.Groups {
+			kind := cmp.Or(strings.ToLower(g.GroupType), Classic)
+			groups = append(groups, &Group{Name: g.Group, Type: kind, State: g.GroupState, Coordinator: id})
+		}
+		return codeError(resp.ErrorCode)
+	})
+	slices.SortFunc(groups, func(a, b *Group) int { return strings.Compare(a.Name, b.Name) })
+	// While a group moves, two coordinators may list it.
+	return slices.CompactFunc(groups, func(a, b *Group) bool { return a.Name == b.Name }), err
+}
+
+// groupBatch holds groups of one type and one coordinator.
+type groupBatch struct {
+	coordinator kmsg.Requestor
+	kind        string
+	names       []string
+	groups      map[string]*Group
+	err         error // the first that a group or a partition got
+}
+
+// answered returns the group that a part of a response describes, or nil if that part is an error.
+func (b *groupBatch) answered(name string, code int16) *Group {
+	if b.failed(code) {
+		return nil
+	}
+	return b.groups[name]
+}
+
+func (b *groupBatch) failed(code int16) bool {
+	b.err = cmp.Or(b.err, codeError(code))
+	return code != 0
+}
+
+// askCoordinators calls ask with batches of the groups. It gives up on a coordinator when ask fails.
+func (c *Cluster) askCoordinators(groups []*Group, ask func(*groupBatch) error) error {
+	coordinator := func(g *Group) meta.NodeID { return g.Coordinator }
+	return scatter(groups, coordinator, func(id meta.NodeID, own []*Group) (first error) {
+		for kind, ofKind := range groupBy(own, func(g *Group) string { return g.Type }) {
+			for chunk := range slices.Chunk(ofKind, groupsPerRequest) {
+				b := &groupBatch{coordinator: c.broker(id), kind: kind, groups: map[string]*Group{}}
+				for _, g := range chunk {
+					b.names, b.groups[g.Name] = append(b.names, g.Name), g
+				}
+				if err := ask(b); err != nil {
+					return errors.Join(first, err)
+				}
+				first = cmp.Or(first, b.err)
+			}
+		}
+		return first
+	})
+}
+
+// LoadMembers fills in the groups' members.
+func (c *Cluster) LoadMembers(ctx context.Context, groups []*Group) error {
+	var active []*Group
+	for _, g := range groups {
+		if g.MembersKnown = g.State == "Empty"; !g.MembersKnown {
+			active = append(active, g)
+		}
+	}
+	return c.askCoordinators(active, func(b *groupBatch) error {
+		switch b.kind {
+		case Classic:
+			return b.describeClassic(ctx)
+		case Consumer:
+			return b.describeConsumer(ctx)
+		case Share:
+			return b.describeShare(ctx)
+		}
+		return nil
+	})
+}
+
+func (b *groupBatch) describeClassic(ctx context.Context) error {
+	resp, err := (&kmsg.DescribeGroupsRequest{Groups: b.names}).RequestWith(ctx, b.coordinator)
+	if err != nil {
+		return err
+	}
+	for _, described := range resp.Groups {
+		g := b.answered(described.Group, described.ErrorCode)
+		if g == nil {
+			continue
+		}
+		g.MembersKnown = true
+		for _, m := range described.Members {
+			member := Member{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost}
+			var assignment kmsg.ConsumerMemberAssignment
+			if described.ProtocolType == Consumer && assignment.ReadFrom(m.MemberAssignment) == nil {
+				for _, t := range assignment.Topics {
+					member.assign(t.Topic, t.Partitions)
+				}
+			}
+			g.Members = append(g.Members, member)
+		}
+	}
+	return nil
+}
+
+func (b *groupBatch) describeConsumer(ctx context.Context) error {
+	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: b.names}).RequestWith(ctx, b.coordinator)
+	if err != nil {
+		return err
+	}
+	for _, described := range resp.Groups {
+		g := b.answered(described.Group, described.ErrorCode)
+		if g == nil {
+			continue
+		}
+		g.MembersKnown = true
+		for _, m := range described.Members {
+			member := Member{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost}
+			for _, t := range m.Assignment.TopicPartitions {
+				member.assign(t.Topic, t.Partitions)
+			}
+			g.Members = append(g.Members, member)
+		}
+	}
+	return nil
+}
+
+func (b *groupBatch) describeShare(ctx context.Context) error {
+	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: b.names}).RequestWith(ctx, b.coordinator)
+	if err != nil {
+		return err
+	}
+	for _, described := range resp.Groups {
+		g := b.answered(described.GroupID, described.ErrorCode)
+		if g == nil {
+			continue
+		}
+		g.MembersKnown = true
+		for _, m := range described.Members {
+			member := Member{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost}
+			for _, t := range m.Assignment.TopicPartitions {
+				member.assign(t.Topic, t.Partitions)
+			}
+			g.Members = append(g.Members, member)
+		}
+	}
+	return nil
+}

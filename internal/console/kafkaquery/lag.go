@@ -1,0 +1,190 @@
+package kafkaquery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/montag"
+)
+
+// maxOffsets bounds the committed offsets of one query. It is checked between requests.
+const maxOffsets = 250_000
+
+// Offset is a group's position in one partition.
+type Offset struct {
+	Partition
+	Committed int64         // for a share group, its start offset
+	End       int64         // the high watermark, or Unknown
+	Lag       int64         // records, or Unknown; 0 if the group has committed past the end
+	Age       time.Duration // of the next record to consume, or Unknown; see LoadAges
+}
+
+// TotalLag returns the sum of the lags and the highest age. Each is Unknown if one of its parts is.
+func TotalLag(offsets []Offset) (lag int64, age time.Duration) {
+	for _, o := range offsets {
+		if o.Lag == Unknown {
+			return Unknown, Unknown
+		}
+		if lag += o.Lag; o.Age == Unknown || age == Unknown {
+			age = Unknown
+		} else {
+			age = max(age, o.Age)
+		}
+	}
+	return lag, age
+}
+
+// LoadLag fills in the groups' offsets and their lag in records, for the topics that visible accepts. It
+// reads the ends after the commits, so that a busy group never seems to be ahead of the log.
+func (c *Cluster) LoadLag(ctx context.Context, groups []*Group, visible func(topic string) bool) error {
+	commitErr := c.loadCommitted(ctx, groups)
+	img, partitions := c.Image(), map[Partition]bool{}
+	for _, g := range groups {
+		g.Offsets = slices.DeleteFunc(g.Offsets, func(o Offset) bool {
+			return o.Committed < 0 || img.Topic(o.Topic) == nil || !visible(o.Topic)
+		})
+		slices.SortFunc(g.Offsets, func(a, b Offset) int {
+			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+		})
+		for _, o := range g.Offsets {
+			partitions[o.Partition] = true
+		}
+	}
+	ends, endErr := c.Offsets(ctx, slices.Collect(maps.Keys(partitions)), Latest)
+	for _, g := range groups {
+		for i := range g.Offsets {
+			o := &g.Offsets[i]
+			end, known := ends[o.Partition]
+			if !known {
+				continue
+			}
+			// A share group's coordinator reports the lag, less the records acknowledged out of order.
+			if o.End = end; g.Type != Share {
+				o.Lag = max(0, end-o.Committed)
+			}
+			if o.Lag == 0 {
+				o.Age = 0
+			}
+		}
+	}
+	return errors.Join(commitErr, endErr)
+}
+
+func (c *Cluster) loadCommitted(ctx context.Context, groups []*Group) error {
+	var loaded atomic.Int64
+	return c.askCoordinators(groups, func(b *groupBatch) (err error) {
+		switch {
+		case loaded.Load() >= maxOffsets:
+			return fmt.Errorf("the groups have more than %d committed offsets", maxOffsets)
+		case b.kind == Share:
+			err = b.fetchShareOffsets(ctx)
+		default:
+			err = b.fetchOffsets(ctx)
+		}
+		for _, g := range b.groups {
+			loaded.Add(int64(len(g.Offsets)))
+		}
+		return err
+	})
+}
+
+func (g *Group) addOffset(p Partition, committed, lag int64) {
+	g.Offsets = append(g.Offsets, Offset{Partition: p, Committed: committed, End: Unknown, Lag: lag, Age: Unknown})
+}
+
+func (b *groupBatch) fetchOffsets(ctx context.Context) error {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	for _, name := range b.names {
+		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name})
+	}
+	resp, err := req.RequestWith(ctx, b.coordinator)
+	if err != nil {
+		return err
+	}
+	if resp.Version < 8 {
+		return errors.New("reading the offsets of several groups needs Kafka 3.0 or later")
+	}
+	for _, fetched := range resp.Groups {
+		g := b.answered(fetched.Group, fetched.ErrorCode)
+		if g == nil {
+			continue
+		}
+		g.OffsetsKnown = true
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				g.OffsetsKnown = !b.failed(p.ErrorCode) && g.OffsetsKnown
+				g.addOffset(Partition{t.Topic, p.Partition}, p.Offset, Unknown)
+			}
+		}
+	}
+	return nil
+}
+
+func (b *groupBatch) fetchShareOffsets(ctx context.Context) error {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	for _, name := range b.names {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+	}
+	resp, err := req.RequestWith(ctx, b.coordinator)
+	if err != nil {
+		return err
+	}
+	for _, fetched := range resp.Groups {
+		g := b.answered(fetched.GroupID, fetched.ErrorCode)
+		if g == nil {
+			continue
+		}
+		g.OffsetsKnown = true
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				g.OffsetsKnown = !b.failed(p.ErrorCode) && g.OffsetsKnown
+				g.addOffset(Partition{t.Topic, p.Partition}, p.StartOffset, max(p.Lag, Unknown))
+			}
+		}
+	}
+	return nil
+}
+
+// LoadAges fills in the lag in time, after LoadLag. It stays Unknown where an Apache broker leads.
+func (c *Cluster) LoadAges(ctx context.Context, groups []*Group) error {
+	var lagging []*Offset
+	wanted := map[Partition][]int64{}
+	for _, g := range groups {
+		for i, o := range g.Offsets {
+			if o.Lag > 0 {
+				lagging = append(lagging, &g.Offsets[i])
+				wanted[o.Partition] = append(wanted[o.Partition], o.Committed)
+			}
+		}
+	}
+	for p, offsets := range wanted {
+		slices.Sort(offsets)
+		wanted[p] = slices.Compact(offsets)
+	}
+	now := time.Now()
+	answers, err := c.listOffsets(ctx, slices.Collect(maps.Keys(wanted)), Latest, wanted)
+	times := make(map[Partition][]int64, len(answers))
+	for p, answer := range answers {
+		times[p], _ = montag.Get(&answer.UnknownTags, montag.RecordTimes)
+	}
+	for _, o := range lagging {
+		i, _ := slices.BinarySearch(wanted[o.Partition], o.Committed)
+		switch known := times[o.Partition]; {
+		case i >= len(known):
+		case known[i] == montag.NoRecord:
+			o.Age = 0
+		case known[i] >= 0:
+			o.Age = max(0, now.Sub(time.UnixMilli(known[i])).Round(time.Millisecond))
+		}
+	}
+	return err
+}

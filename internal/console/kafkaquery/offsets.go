@@ -1,0 +1,82 @@
+package kafkaquery
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/montag"
+)
+
+// Partition names a partition of a topic.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+func topicOf(p Partition) string { return p.Topic }
+
+// The special timestamps of Offsets.
+const (
+	Latest   = -1 // the high watermark
+	Earliest = -2
+)
+
+func (c *Cluster) leaderOf(p Partition) meta.NodeID {
+	if t := c.Image().Topic(p.Topic); t != nil && t.Partition(p.Index) != nil {
+		return t.Partition(p.Index).Leader
+	}
+	return meta.NoNode
+}
+
+// Offsets returns each partition's first offset at or after a timestamp, or -1 if there is none. Partitions
+// whose leaders did not answer are missing.
+func (c *Cluster) Offsets(ctx context.Context, of []Partition, timestamp int64) (map[Partition]int64, error) {
+	answers, err := c.listOffsets(ctx, of, timestamp, nil)
+	offsets := make(map[Partition]int64, len(answers))
+	for p, answer := range answers {
+		offsets[p] = answer.Offset
+	}
+	return offsets, err
+}
+
+// listOffsets asks the leaders, and also for the timestamps of the offsets in timesOf.
+func (c *Cluster) listOffsets(
+	ctx context.Context, partitions []Partition, timestamp int64, timesOf map[Partition][]int64,
+) (map[Partition]*kmsg.ListOffsetsResponseTopicPartition, error) {
+	answers := make(map[Partition]*kmsg.ListOffsetsResponseTopicPartition, len(partitions))
+	var mu sync.Mutex
+	err := scatter(partitions, c.leaderOf, func(leader meta.NodeID, led []Partition) error {
+		req := kmsg.NewPtrListOffsetsRequest()
+		for name, ofTopic := range groupBy(led, topicOf) {
+			t := kmsg.ListOffsetsRequestTopic{Topic: name}
+			for _, p := range ofTopic {
+				ask := kmsg.NewListOffsetsRequestTopicPartition()
+				ask.Partition, ask.Timestamp = p.Index, timestamp
+				if offsets := timesOf[p]; offsets != nil {
+					montag.Set(&ask.UnknownTags, montag.RecordTimes, offsets)
+				}
+				t.Partitions = append(t.Partitions, ask)
+			}
+			req.Topics = append(req.Topics, t)
+		}
+		resp, err := req.RequestWith(ctx, c.broker(leader))
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, t := range resp.Topics {
+			for i, p := range t.Partitions {
+				if err = cmp.Or(err, codeError(p.ErrorCode)); p.ErrorCode == 0 {
+					answers[Partition{t.Topic, p.Partition}] = &t.Partitions[i]
+				}
+			}
+		}
+		return err
+	})
+	return answers, err
+}

@@ -1,0 +1,219 @@
+// Package pages is the read-only web console. Each page is a function that gathers a model within the user's
+// ACLs, and an html/template that shows it. There are no scripts, and nothing is loaded from elsewhere.
+//
+// Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
+// control characters visible, and then through the templates' escaping.
+package pages
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/console/access"
+	"github.com/kalda/kalda/internal/console/kafkaquery"
+	"github.com/kalda/kalda/internal/console/zkquery"
+)
+
+//go:embed templates static
+var files embed.FS
+
+const (
+	maxRendering = 4  // pages that are being built
+	maxAdmitted  = 24 // requests in progress; the listener's other connections stay free for health checks
+	pageTimeout  = 8 * time.Second
+
+	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; " +
+		"base-uri 'none'; frame-ancestors 'none'"
+)
+
+// Config says what a console shows.
+type Config struct {
+	Node     string // this node's name, such as "node 1"
+	Ready    func() error
+	Gate     *access.Gate
+	Contents access.Contents
+
+	Kafka *Kafka // nil on a ZooKeeper server
+	// ZooKeeper returns the ensemble that belongs to this node, or nil.
+	ZooKeeper func() zkquery.Source
+}
+
+// Kafka is the cluster of a Kafka node.
+type Kafka struct {
+	*kafkaquery.Cluster
+	ClusterID string
+	MinISR    func(topic string) int
+}
+
+type console struct {
+	Config
+	templates func() *template.Template
+	admitted  atomic.Int32
+	rendering chan struct{}
+}
+
+// New returns the console's handler. It parses the templates at the first request.
+func New(cfg Config) http.Handler {
+	c := &console{Config: cfg, rendering: make(chan struct{}, maxRendering)}
+	c.templates = sync.OnceValue(func() *template.Template {
+		return template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/*.html"))
+	})
+	mux := http.NewServeMux()
+	if cfg.Kafka != nil {
+		mux.Handle("GET /{$}", c.page("Overview", "overview", overviewPage))
+		mux.Handle("GET /topics", c.page("Topics", "topics", topicsPage))
+		mux.Handle("GET /topics/{topic}", c.page("Topics", "topic", topicPage))
+		mux.Handle("GET /topics/{topic}/records", c.page("Topics", "records", recordsPage))
+		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
+		mux.Handle("GET /group", c.page("Groups", "group", groupPage)) // A name such as ".." fits no path.
+	} else {
+		mux.Handle("GET /{$}", c.page("Ensemble", "ensemble", ensemblePage))
+	}
+	mux.Handle("GET /ensemble", c.page("Ensemble", "ensemble", ensemblePage))
+	mux.Handle("GET /znodes", c.page("Znodes", "znode", znodePage))
+	mux.Handle("GET /static/console.css", staticFile("text/css; charset=utf-8"))
+	mux.Handle("GET /static/icon.svg", staticFile("image/svg+xml"))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", securityPolicy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("Cache-Control", "no-store")
+		h.Set("Connection", "close") // Browsers' idle connections would use up the listener's.
+		mux.ServeHTTP(w, r)
+	})
+}
+
+func staticFile(contentType string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", contentType)
+		w.Header().Set("Cache-Control", "max-age=300")
+		http.ServeFileFS(w, r, files, r.URL.Path)
+	}
+}
+
+// request is one page in the making. The templates see its exported fields and methods.
+type request struct {
+	*Config
+	http  *http.Request
+	Query url.Values
+	User  *access.User // nil if the request is refused
+
+	Section, Title string
+	Now            time.Time
+	Model          any
+
+	mu       sync.Mutex
+	Warnings []string
+}
+
+// builder gathers a page's model.
+type builder func(context.Context, *request) (model any, err error)
+
+func (c *console) page(section, templateName string, build builder) http.HandlerFunc {
+	return func(w http.ResponseWriter, hr *http.Request) {
+		defer c.admitted.Add(-1)
+		if c.admitted.Add(1) > maxAdmitted {
+			http.Error(w, errBusy.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		r := &request{
+			Config: &c.Config, http: hr, Query: hr.URL.Query(), Section: section, Title: section, Now: time.Now(),
+		}
+		var out bytes.Buffer
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		if err := c.render(&out, r, templateName, build); err != nil {
+			refusal, ok := errors.AsType[*access.Refusal](err)
+			if !ok {
+				refusal = &access.Refusal{Status: http.StatusServiceUnavailable, Reason: err.Error()}
+			}
+			r.Title, r.Model = http.StatusText(refusal.Status), refusal.Reason
+			refusal.WriteHeader(w)
+			out.Reset()
+			_ = c.templates().ExecuteTemplate(&out, "error.html", r) // The status tells of the failure.
+		}
+		_, _ = out.WriteTo(w)
+	}
+}
+
+var errBusy = errors.New("the console is busy; try again")
+
+func (c *console) render(out *bytes.Buffer, r *request, templateName string, build builder) (err error) {
+	var refusal *access.Refusal
+	if r.User, refusal = c.Gate.Identify(r.http); refusal != nil {
+		return refusal
+	}
+	ctx, cancel := context.WithTimeout(r.http.Context(), pageTimeout)
+	defer cancel()
+	select {
+	case c.rendering <- struct{}{}:
+		defer func() { <-c.rendering }()
+	case <-ctx.Done():
+		return errBusy
+	}
+	if r.Model, err = build(ctx, r); err != nil {
+		return err
+	}
+	return c.templates().ExecuteTemplate(out, templateName+".html", r)
+}
+
+func refuse(status int, format string, args ...any) error {
+	return &access.Refusal{Status: status, Reason: fmt.Sprintf(format, args...)}
+}
+
+const maxWarnings = 5
+
+// warn notes why a part of the page is missing.
+func (r *request) warn(err error) {
+	if err == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		if len(r.Warnings) < maxWarnings && !slices.Contains(r.Warnings, line) {
+			r.Warnings = append(r.Warnings, line)
+		}
+	}
+}
+
+// whyNoContents returns the reason why this request gets no records or znode data, or "".
+func (r *request) whyNoContents() string {
+	switch {
+	case r.Contents.ShownTo(r.http):
+		return ""
+	case r.Contents == access.ContentsLoopback:
+		return "Contents are shown only at localhost on the node's own machine. " +
+			"kalda.console.contents=all shows them to other clients too."
+	}
+	return "Contents are hidden. Set kalda.console.contents to loopback or all to show them."
+}
+
+// With returns a link to this page with one parameter changed, or removed if the value is empty.
+func (r *request) With(name string, value any) string {
+	query := r.http.URL.Query()
+	if query.Set(name, fmt.Sprint(value)); value == "" {
+		query.Del(name)
+	}
+	return "?" + query.Encode()
+}
+
+// HasZooKeeper reports whether there are ZooKeeper pages.
+func (r *request) HasZooKeeper() bool { return r.ZooKeeper != nil && r.ZooKeeper() != nil }
+
+// matches reports whether a name passes the page's search field.
+func (r *request) matches(name string) bool {
+	search := r.Query.Get("q")
+	return search == "" || strings.Contains(strings.ToLower(name), strings.ToLower(search))
+}

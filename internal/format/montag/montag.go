@@ -1,0 +1,62 @@
+// Package montag defines the two tagged fields (KIP-482) that Kalda adds to Kafka's protocol for monitoring.
+// A broker sends one only if the request carried it, and Apache's brokers ignore them.
+//
+// Each field is a list of zigzag varints.
+package montag
+
+import "encoding/binary"
+
+// The tags are far above Apache's, which count from 0.
+const (
+	// RecordTimes belongs to a partition of ListOffsets. The request lists offsets. For each, the response has
+	// the timestamp of the first data record at or after it, or UnknownTime, or NoRecord.
+	RecordTimes = 0x4b00
+	// Throughput belongs to the top level of DescribeLogDirs and is empty in the request. The response has the
+	// broker's recent samples, oldest first: the increases of records in, bytes in and bytes out.
+	Throughput = 0x4b01
+)
+
+// The answers in RecordTimes that are not timestamps.
+const (
+	UnknownTime = -1
+	NoRecord    = -2 // only transaction markers follow, or nothing
+)
+
+// MaxValues bounds the length of a list.
+const MaxValues = 1 << 16
+
+// Tags is a message's set of unknown tagged fields.
+type Tags interface {
+	Each(func(tag uint32, value []byte))
+	Set(tag uint32, value []byte)
+}
+
+// Set stores a list under a tag.
+func Set(tags Tags, tag uint32, values []int64) {
+	var field []byte
+	for _, v := range values {
+		field = binary.AppendVarint(field, v)
+	}
+	tags.Set(tag, field)
+}
+
+// Get returns the list under a tag. A field that is malformed or too long counts as absent.
+func Get(tags Tags, tag uint32) (values []int64, ok bool) {
+	tags.Each(func(t uint32, field []byte) {
+		if t == tag {
+			values, ok = decode(field)
+		}
+	})
+	return values, ok
+}
+
+func decode(field []byte) (values []int64, ok bool) {
+	for len(field) > 0 {
+		v, n := binary.Varint(field)
+		if n <= 0 || len(values) == MaxValues {
+			return nil, false
+		}
+		values, field = append(values, v), field[n:]
+	}
+	return values, true
+}

@@ -1,0 +1,57 @@
+package obs
+
+import (
+	"math"
+	"sync"
+	"time"
+)
+
+// windowLength is the least time that a Window covers.
+const windowLength = time.Minute
+
+type bucketCounts [buckets + 1]int64
+
+func (h *Histogram) snapshot() (c bucketCounts) {
+	for i := range c {
+		c[i] = h.counts[i].Load()
+	}
+	return c
+}
+
+// quantile interpolates within the bucket, as PromQL's histogram_quantile does.
+func (c *bucketCounts) quantile(q float64) float64 {
+	var rank float64
+	for _, n := range c {
+		rank += q * float64(n)
+	}
+	for i, n := range c {
+		if n > 0 && rank <= float64(n) {
+			upper := math.Ldexp(1, i)
+			lower := math.Floor(upper / 2)
+			return lower + (upper-lower)*rank/float64(n)
+		}
+		rank -= float64(n)
+	}
+	return math.NaN()
+}
+
+// Window picks the recent observations out of a Histogram. Scrapes move it, so observing costs nothing extra:
+// with frequent scrapes it covers the last one to two minutes. The zero value is ready.
+type Window struct {
+	mu           sync.Mutex
+	older, newer bucketCounts
+	moved        time.Time
+}
+
+func (w *Window) recent(h *Histogram, now time.Time) bucketCounts {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	counts := h.snapshot()
+	if now.Sub(w.moved) >= windowLength {
+		w.older, w.newer, w.moved = w.newer, counts, now
+	}
+	for i := range counts {
+		counts[i] -= w.older[i]
+	}
+	return counts
+}

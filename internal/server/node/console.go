@@ -1,0 +1,111 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/console"
+	"github.com/kalda/kalda/internal/console/access"
+	"github.com/kalda/kalda/internal/console/kafkaquery"
+	"github.com/kalda/kalda/internal/console/pages"
+	"github.com/kalda/kalda/internal/console/zkquery"
+	"github.com/kalda/kalda/internal/core/meta"
+)
+
+// startConsole opens the HTTP listener, if there is one. zooKeeper is Options.ZooKeeper.
+func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
+	if n.cfg.HTTPListener == "" {
+		return nil
+	}
+	gate, tlsConfig, err := n.httpSecurity()
+	if err != nil {
+		return err
+	}
+	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr, Network: n.network}
+	if kraft, ok := n.source.(*kraftNode); ok {
+		queries.QuorumLeader, queries.ControllerNetwork = kraft.quorumLeaderAddr, n.network
+	}
+	cluster := kafkaquery.New(queries)
+	n.closeAtStop(cluster.Close)
+	n.register(cluster)
+	cfg := console.Config{
+		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
+		Log: n.logs.Named("console"),
+	}
+	if n.cfg.Bool("kalda.console.enable") {
+		cfg.Pages = pages.New(pages.Config{
+			Node: fmt.Sprint("node ", n.cfg.NodeID), Ready: n.Ready, Gate: gate, ZooKeeper: zooKeeper,
+			Contents: access.Contents(n.cfg.String("kalda.console.contents")),
+			Kafka:    &pages.Kafka{Cluster: cluster, ClusterID: n.id.cluster, MinISR: n.minISR},
+		})
+	}
+	n.console, err = console.Start(cfg)
+	if err != nil && n.cfg.Path == "" { // The port is only a default, which another node may have taken.
+		n.log.Warn("no metrics and health over HTTP", "error", err)
+		return nil
+	}
+	return err
+}
+
+func (n *Node) closeAtStop(closeClient func()) {
+	n.wg.Go(func() {
+		<-n.running.Done()
+		closeClient()
+	})
+}
+
+// ConsoleURL is where a browser on this machine finds the web console, or empty.
+func (n *Node) ConsoleURL() string { return n.console.PagesURL() }
+
+func (n *Node) minISR(topic string) int {
+	t, _ := n.cfg.Topic(n.image.Load().Config(meta.ConfigTopic, topic), n.dynamic()) // Brokers log the error.
+	return t.MinInsyncReplicas
+}
+
+// brokerAddr returns where the console calls a broker. A controller need not know the name of the
+// inter-broker listener, and then takes the first with the right protocol.
+func (n *Node) brokerAddr(id meta.NodeID) (string, error) {
+	b := n.image.Load().Broker(id)
+	if b == nil {
+		return "", errors.New("not registered")
+	}
+	listener, protocol := n.cfg.InterBrokerListener, int16(config.Plaintext)
+	usable := slices.DeleteFunc(slices.Clone(b.Endpoints), func(e meta.Endpoint) bool {
+		return e.Protocol != protocol
+	})
+	if len(usable) == 0 {
+		return "", kafkaquery.ErrNoRoute
+	}
+	e := usable[max(0, slices.IndexFunc(usable, func(e meta.Endpoint) bool { return e.Name == listener }))]
+	return cmp.Or(n.ownAddr(id, e.Name), net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))), nil
+}
+
+func (n *kraftNode) quorumLeaderAddr() (string, error) {
+	s := n.quorum.Status()
+	addr := cmp.Or(n.ownAddr(s.Leader, n.cfg.ControllerListenerNames[0]), s.LeaderAddr)
+	if addr == "" {
+		return "", errors.New("the quorum has no leader")
+	}
+	return addr, nil
+}
+
+// ownAddr returns the bound address of a plaintext listener if id is this node, and else "". In a container
+// the advertised address may work only from outside; but TLS and Kerberos need its host name.
+func (n *Node) ownAddr(id meta.NodeID, listener string) string {
+	for _, l := range slices.Concat(n.cfg.BrokerListeners, n.cfg.ControllerListeners) {
+		if id != meta.NodeID(n.cfg.NodeID) || l.Name != listener || l.Protocol != config.Plaintext {
+			continue
+		}
+		bound := *n.wire.Addr(listener)
+		if bound.IP.IsUnspecified() {
+			bound.IP = net.IPv4(127, 0, 0, 1)
+		}
+		return bound.String()
+	}
+	return ""
+}

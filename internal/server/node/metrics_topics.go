@@ -1,0 +1,44 @@
+package node
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/kalda/kalda/internal/console/access"
+	"github.com/kalda/kalda/internal/console/exporter"
+	"github.com/kalda/kalda/internal/console/kafkaquery"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// registerTopics exposes the series that name topics and groups, as far as the scraper may see those.
+func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
+	detail, log := n.cfg.String("kalda.metrics.detail"), obs.RateLimited(n.logs.Named("console"))
+	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
+		var user *access.User
+		switch detail {
+		case "all":
+			user = access.Unrestricted()
+		case "authorized":
+			user = access.FromContext(ctx)
+		}
+		m := &n.metrics.broker
+		totals := exporter.Totals{
+			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
+		}
+		exporter.WriteTopics(w, totals, n.broker.Host().Table(), cmp.Or(user, new(access.User)))
+		if user == nil {
+			exporter.WriteLagComplete(w, detail == "none")
+			return
+		}
+		listed, complete := n.listGroups()
+		groups, self := make([]*kafkaquery.Group, len(listed)), meta.NodeID(n.cfg.NodeID)
+		for i, g := range listed {
+			groups[i] = &kafkaquery.Group{Name: g.Group, Type: g.Type, State: g.State, Coordinator: self}
+		}
+		err := exporter.WriteGroups(ctx, w, cluster, groups, user)
+		if exporter.WriteLagComplete(w, complete && err == nil); err != nil {
+			log.Warn("the lag of some groups is missing from the metrics", "error", err)
+		}
+	})
+}

@@ -1,0 +1,78 @@
+package partition
+
+import (
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Traffic counts what clients have written to one replica and read from it.
+type Traffic struct{ MessagesIn, BytesIn, BytesOut obs.Counter }
+
+const (
+	// timeToleranceMs is the span of a batch's timestamps up to which its first one stands for all.
+	timeToleranceMs = 1000
+	// maxSkippedBatches bounds the markers and emptied batches that RecordTime passes.
+	maxSkippedBatches = 64
+)
+
+// RecordTime returns the timestamp of the first data record between offset and the high watermark, or
+// montag.NoRecord or montag.UnknownTime. It usually reads only a batch header.
+func (p *Partition) RecordTime(offset batch.Offset) int64 {
+	offset = max(offset, p.LogStart())
+	for range maxSkippedBatches {
+		if offset >= p.HW() {
+			return montag.NoRecord
+		}
+		slice, err := p.Log().Read(offset, p.HW(), 1, true)
+		if err != nil {
+			break
+		}
+		if slice.Len() == 0 {
+			return montag.NoRecord
+		}
+		timestamp := int64(montag.UnknownTime)
+		_ = slice.Headers(func(header batch.View, _ int) bool { // After an error the time stays unknown.
+			timestamp, offset = p.timeInBatch(&slice, header, offset), header.LastOffset()+1
+			return false
+		})
+		slice.Release()
+		if timestamp != montag.NoRecord {
+			return timestamp
+		}
+	}
+	return montag.UnknownTime
+}
+
+// timeInBatch is RecordTime within the first batch of a slice.
+func (p *Partition) timeInBatch(slice *seglog.Slice, header batch.View, offset batch.Offset) int64 {
+	base, span := header.BaseTimestamp(), header.MaxTimestamp()-header.BaseTimestamp()
+	switch {
+	case header.Control() || header.Count() == 0:
+		return montag.NoRecord
+	case header.LogAppendTime():
+		return header.MaxTimestamp()
+	case !header.HasDeleteHorizon() && (offset <= header.BaseOffset() || span <= timeToleranceMs):
+		return max(base, montag.UnknownTime)
+	}
+	data, err := slice.AppendBatches(nil)
+	if err != nil {
+		return montag.UnknownTime
+	}
+	whole, _, err := batch.Next(data)
+	if err != nil {
+		return montag.UnknownTime
+	}
+	records, err := whole.Records(&p.Config().Codec)
+	if err != nil {
+		return montag.UnknownTime
+	}
+	defer records.Close()
+	for r := new(batch.Span); records.NextSpan(r); {
+		if whole.BaseOffset()+batch.Offset(r.OffsetDelta) >= offset {
+			return max(base+r.TimestampDelta, montag.UnknownTime)
+		}
+	}
+	return montag.NoRecord
+}

@@ -1,0 +1,28 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/kalda/kalda/internal/console/zkquery"
+)
+
+// defaultZooKeeperConsole is for a server without any configuration. It avoids the Kafka nodes' 9404 to 9412.
+const defaultZooKeeperConsole = "127.0.0.1:9414"
+
+// zooKeeperSource returns a ZooKeeper server of this process for its Kafka nodes' consoles, or nil.
+func (p *process) zooKeeperSource() zkquery.Source {
+	if c := p.zooKeeper.Load(); c != nil {
+		return c
+	}
+	return nil
+}
+
+// consoleBanner names the first console; each shows the whole cluster.
+func consoleBanner(servers []*server) string {
+	for _, s := range servers {
+		if s.consoleURL != "" {
+			return fmt.Sprintf("The web console is at %s\n", s.consoleURL)
+		}
+	}
+	return ""
+}
