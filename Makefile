@@ -110,6 +110,13 @@ bench-raft: ## package raft beside hashicorp/raft with raft-wal (three minutes)
 compat-secure-zk: build ## ZooKeeper over TLS and SASL (needs java, mvn, krb5-kdc, python3-kazoo, -pure-sasl, -kerberos); SHORT=1: a minute
 	$(ZAB) -run Secure $(if $(SHORT),-short)
 
+.PHONY: console bench-console
+console: build ## the web console in a browser, and the alert rules (needs chromium, chromedriver, promtool); SHOTS=DIR: screenshots
+	$(GO) test -count=1 -tags processes ./test/console $(if $(SHOTS),-shots $(abspath $(SHOTS)))
+
+bench-console: build ## each page and a scrape with 10,000 partitions and 1,000 groups; an unused console's memory
+	$(GO) test -tags processes -run '^$$' -bench . -benchtime 7x ./test/console
+
 bench: ## microbenchmarks, in benchstat's format; beside Apache: see bench/README.md
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./...
 

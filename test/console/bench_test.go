@@ -1,0 +1,99 @@
+//go:build processes && linux
+
+package console
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var benchTopics = flag.Int("topics", 100, "topics of the benchmark, each with 100 partitions and 10 groups")
+
+// BenchmarkPages loads three nodes with 10,000 partitions of three replicas, and 1,000 groups that lag in ten
+// partitions each. Nothing is cached, and the first request counts toward max-ms.
+func BenchmarkPages(b *testing.B) {
+	nodes := startKafka(b, 3, "broker.session.timeout.ms=60000")
+	client := newClient(b, nodes[0])
+	for i := range *benchTopics {
+		createTopic(b, client, fmt.Sprint("topic-", i), 100)
+	}
+	for range 2 {
+		var records []*kgo.Record
+		for i := range *benchTopics * 100 {
+			records = append(records, &kgo.Record{
+				Topic: fmt.Sprint("topic-", i/100), Partition: int32(i % 100), Value: make([]byte, 100),
+			})
+		}
+		check(b, client.ProduceSync(b.Context(), records...).FirstErr())
+	}
+	for i := range *benchTopics * 10 {
+		commit(b, client, fmt.Sprint("group-", i), fmt.Sprint("topic-", i/10), i%10*10, slices.Repeat([]int64{1}, 10)...)
+	}
+	awaitReady(b, nodes)
+	for _, page := range [][3]string{
+		{"overview", "/", "group-0"},
+		{"topics", "/topics", "topic-0"},
+		{"topic", "/topics/topic-0", "group-9"},
+		{"records", "/topics/topic-0/records", "binary"},
+		{"groups", "/groups", "group-0"},
+		{"group", "/group?name=group-0", "topic-0"},
+		{"scrape", "/metrics", "kalda_consumergroup_lag_complete 1"},
+	} {
+		measure(b, page[0], nodes[0].url+page[1], page[2])
+	}
+	if n := strings.Count(strings.Join(scrape(b, nodes), ""), "\nkafka_consumergroup_lag_seconds{"); n != *benchTopics*100 {
+		b.Errorf("%d partitions have their lag in seconds", n)
+	}
+	check(b, nodes[2].Signal(syscall.SIGSTOP))
+	measure(b, "overview-with-a-paused-broker", nodes[0].url, "Broker 3 is")
+	measure(b, "scrape-with-a-paused-broker", nodes[0].url+"/metrics", "kafka_log_log_size{")
+}
+
+func measure(b *testing.B, name, url, want string) {
+	b.Run(name, func(b *testing.B) {
+		var slowest time.Duration
+		for b.Loop() {
+			start := time.Now()
+			body, err := get(url)
+			slowest = max(slowest, time.Since(start))
+			if check(b, err); !strings.Contains(body, want) ||
+				!strings.Contains(name, "paused") && strings.Contains(body, `id="warnings"`) {
+				b.Fatalf("the answer is incomplete: %.2000s", body)
+			}
+		}
+		b.ReportMetric(float64(slowest.Milliseconds()), "max-ms")
+	})
+}
+
+// BenchmarkUnusedConsole compares the median resident memory of idle nodes with and without the console.
+func BenchmarkUnusedConsole(b *testing.B) {
+	var on, off []server
+	for b.Loop() {
+		on, off = append(on, startKafka(b, 1)...), append(off, startKafka(b, 1, "kalda.console.enable=false")...)
+	}
+	time.Sleep(5 * time.Second)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(medianResidentKiB(b, on), "on-KiB")
+	b.ReportMetric(medianResidentKiB(b, off), "off-KiB")
+}
+
+func medianResidentKiB(b *testing.B, servers []server) float64 {
+	sizes := make([]float64, len(servers))
+	for i, s := range servers {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid))
+		check(b, err)
+		_, rest, _ := strings.Cut(string(status), "VmRSS:")
+		_, err = fmt.Sscan(rest, &sizes[i])
+		check(b, err)
+	}
+	slices.Sort(sizes)
+	return sizes[len(sizes)/2]
+}

@@ -1,0 +1,164 @@
+//go:build processes && unix
+
+package console
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	chromium = flag.String("chromium", "chromium", "the browser; chromedriver must be on the PATH")
+	shots    = flag.String("shots", "", "a directory for screenshots")
+)
+
+type object = map[string]any
+
+// browser is a headless Chromium, driven by the W3C WebDriver protocol.
+type browser struct {
+	t       *testing.T
+	session string
+}
+
+func startBrowser(t *testing.T) *browser {
+	binary, err := exec.LookPath(*chromium)
+	check(t, err)
+	args := []string{
+		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+		"--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--hide-scrollbars",
+		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--user-data-dir=" + t.TempDir(),
+	}
+	if os.Geteuid() == 0 { // Chromium refuses to run its sandbox as root.
+		args = append(args, "--no-sandbox")
+	}
+	addr := freeAddr()
+	spawn(t, "chromedriver", "--port="+portOf(addr))
+	eventually(t, func() error { _, err := get("http://" + addr + "/status"); return err })
+	b := &browser{t, "http://" + addr + "/session"}
+	var created struct{ SessionID string }
+	b.call(http.MethodPost, "", object{"capabilities": object{"alwaysMatch": object{
+		"goog:chromeOptions": object{"binary": binary, "args": args}, "goog:loggingPrefs": object{"browser": "ALL"},
+	}}}, &created)
+	b.session += "/" + created.SessionID
+	t.Cleanup(func() { b.call(http.MethodDelete, "", nil, nil) })
+	b.emulate(1280, "light")
+	return b
+}
+
+func (b *browser) call(method, path string, in object, out any) {
+	b.t.Helper()
+	var body bytes.Buffer
+	if in != nil {
+		check(b.t, json.NewEncoder(&body).Encode(in))
+	}
+	req, err := http.NewRequest(method, b.session+path, &body)
+	check(b.t, err)
+	resp, err := http.DefaultClient.Do(req)
+	check(b.t, err)
+	defer resp.Body.Close()
+	answer, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		b.t.Fatalf("%s %v: %.400s", path, in, answer)
+	}
+	check(b.t, json.Unmarshal(answer, &struct{ Value any }{out}))
+}
+
+func (b *browser) emulate(width int, scheme string) {
+	for command, params := range map[string]object{
+		"setDeviceMetricsOverride": {"width": width, "height": 860, "deviceScaleFactor": 1, "mobile": false},
+		"setEmulatedMedia":         {"features": []object{{"name": "prefers-color-scheme", "value": scheme}}},
+	} {
+		b.call(http.MethodPost, "/goog/cdp/execute", object{"cmd": "Emulation." + command, "params": params}, nil)
+	}
+}
+
+func (b *browser) eval(script string, out any) {
+	b.t.Helper()
+	b.call(http.MethodPost, "/execute/sync", object{"script": script, "args": []any{}}, out)
+}
+
+func (b *browser) open(url string) { b.call(http.MethodPost, "/url", object{"url": url}, nil) }
+
+func (b *browser) element(using, value string) string {
+	b.t.Helper()
+	var found map[string]string
+	b.call(http.MethodPost, "/element", object{"using": using, "value": value}, &found)
+	return "/element/" + found["element-6066-11e4-a52e-4f735466cecf"]
+}
+
+// navigate acts on an element and waits for the page that this leads to.
+func (b *browser) navigate(action string, in object) {
+	b.t.Helper()
+	b.eval("window.previous = true", nil)
+	b.call(http.MethodPost, action, in, nil)
+	eventually(b.t, func() error {
+		var loaded bool
+		if b.eval("return !window.previous && document.readyState == 'complete'", &loaded); !loaded {
+			return fmt.Errorf("%s loads no page", action)
+		}
+		return nil
+	})
+}
+
+func (b *browser) click(link string) {
+	b.t.Helper()
+	b.navigate(b.element("link text", link)+"/click", object{})
+}
+
+// submit types into a field and presses Enter.
+func (b *browser) submit(field, text string) {
+	b.t.Helper()
+	b.navigate(b.element("css selector", "input[name="+field+"]")+"/value", object{"text": text + "\ue007"})
+}
+
+// expect reloads the page until the visible text of an element, with single spaces, matches a pattern.
+func (b *browser) expect(selector, pattern string) {
+	b.t.Helper()
+	eventually(b.t, func() error {
+		var text string
+		b.eval(fmt.Sprintf("return document.querySelector(%q)?.innerText", selector), &text)
+		if text = strings.Join(strings.Fields(text), " "); regexp.MustCompile(pattern).MatchString(text) {
+			return nil
+		}
+		b.call(http.MethodPost, "/refresh", object{}, nil)
+		return fmt.Errorf("%s shows %.2000q, want %s", selector, text, pattern)
+	})
+}
+
+// inspect checks what must hold on every page, and takes a screenshot.
+func (b *browser) inspect(name string) {
+	b.t.Helper()
+	var faults map[string]bool
+	b.eval(`return {
+		"has elements from users' markup": !!document.querySelector("script, main img, marquee"),
+		"loads from elsewhere": performance.getEntriesByType("resource").some(r => !r.name.startsWith(origin)),
+		"has no style": getComputedStyle(document.body).margin != "0px",
+		"is wider than the window": document.documentElement.scrollWidth > innerWidth,
+	}`, &faults)
+	var log []struct{ Source, Message string }
+	b.call(http.MethodPost, "/se/log", object{"type": "browser"}, &log)
+	for _, entry := range log {
+		faults["logs "+entry.Message] = entry.Source != "network" // Error pages are logged as that.
+	}
+	for fault, found := range faults {
+		if found {
+			b.t.Errorf("page %s %s", name, fault)
+		}
+	}
+	if *shots != "" {
+		var png []byte
+		b.call(http.MethodGet, "/screenshot", nil, &png)
+		check(b.t, os.MkdirAll(*shots, 0o755))
+		check(b.t, os.WriteFile(filepath.Join(*shots, name+".png"), png, 0o644))
+	}
+}
