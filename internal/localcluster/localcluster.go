@@ -122,7 +122,7 @@ func (f *Folder) kafkaConfig(id int, dir string) string {
 		text = fmt.Sprintf(zooKeeperModeLines, id, own.Broker, textfile.Escape(f.ZooKeeper))
 	}
 	if own.HTTP != 0 {
-		text += fmt.Sprintf("kalda.http.listener=127.0.0.1:%d\n", own.HTTP)
+		text += fmt.Sprintf("kalda.http.listener=127.0.0.1:%d\nkalda.console.contents=loopback\n", own.HTTP)
 	}
 	return text + fmt.Sprintf(brokerLines, textfile.Escape(dir), min(len(f.Ports), 3), min(len(f.Ports), 2))
 }
@@ -146,7 +146,8 @@ func (f *Folder) PrepareZooKeeper(id int, settings []string) (string, error) {
 	fmt.Fprintf(&text, zooKeeperLines, textfile.Escape(dir), own.ZKClient, own.ZKAdmin != 0, own.ZKAdmin)
 	if len(f.Ports) > 1 {
 		for i, ports := range f.Ports {
-			fmt.Fprintf(&text, "server.%d=127.0.0.1:%d:%d\n", i+1, ports.ZKQuorum, ports.ZKElection)
+			fmt.Fprintf(&text, "server.%d=127.0.0.1:%d:%d;127.0.0.1:%d\n",
+				i+1, ports.ZKQuorum, ports.ZKElection, ports.ZKClient)
 		}
 	}
 	for _, setting := range settings {

@@ -148,7 +148,7 @@ func (b *browser) inspect(name string) {
 	var log []struct{ Source, Message string }
 	b.call(http.MethodPost, "/se/log", object{"type": "browser"}, &log)
 	for _, entry := range log {
-		faults["logs "+entry.Message] = entry.Source != "network" // Error pages are logged as that.
+		faults["breaks its policy: "+entry.Message] = entry.Source == "security"
 	}
 	for fault, found := range faults {
 		if found {

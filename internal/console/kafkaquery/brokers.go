@@ -1,9 +1,11 @@
 package kafkaquery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,8 +25,25 @@ type Broker struct {
 	RecordsIn, BytesIn, BytesOut []float64
 }
 
-// Brokers describes all brokers, with the sizes of all their replicas.
-func (c *Cluster) Brokers(ctx context.Context) []*Broker { return c.describeLogDirs(ctx, nil) }
+// Brokers describes all brokers by id, with the sizes of their replicas. One that has replicas but no
+// registration, like a dead broker in ZooKeeper mode, counts as fenced.
+func (c *Cluster) Brokers(ctx context.Context) []*Broker {
+	brokers, known := c.describeLogDirs(ctx, nil), map[meta.NodeID]bool{}
+	for _, b := range brokers {
+		known[b.ID] = true
+	}
+	for t := range c.Image().Topics() {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				if !known[id] {
+					known[id], brokers = true, append(brokers, &Broker{Broker: &meta.Broker{ID: id, Fenced: true}})
+				}
+			}
+		}
+	}
+	slices.SortFunc(brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
+	return brokers
+}
 
 func (c *Cluster) describeLogDirs(ctx context.Context, topics []kmsg.DescribeLogDirsRequestTopic) []*Broker {
 	var all []*Broker

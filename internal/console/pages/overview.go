@@ -44,6 +44,7 @@ type brokerRow struct {
 	ID                meta.NodeID
 	Addr, Rack        string
 	Status            status
+	IsController      bool // in ZooKeeper mode
 	Leaders, Replicas int
 	Size, DiskPercent int64 // the latter of its fullest log directory
 	Color             int   // in the charts, or -1
@@ -124,6 +125,7 @@ func (o *overview) addBrokers(r *request, brokers []*kafkaquery.Broker) {
 		if len(brokers) <= maxLayers {
 			row.Color = i
 		}
+		row.IsController = r.Kafka.Controller != nil && r.Kafka.Controller() == b.ID
 		if len(b.Endpoints) > 0 {
 			row.Addr = net.JoinHostPort(b.Endpoints[0].Host, strconv.Itoa(int(b.Endpoints[0].Port)))
 		}

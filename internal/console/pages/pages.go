@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/console/access"
 	"github.com/kalda/kalda/internal/console/kafkaquery"
 	"github.com/kalda/kalda/internal/console/zkquery"
+	"github.com/kalda/kalda/internal/core/meta"
 )
 
 //go:embed templates static
@@ -54,6 +55,8 @@ type Kafka struct {
 	*kafkaquery.Cluster
 	ClusterID string
 	MinISR    func(topic string) int
+	// Controller returns the broker that is the controller. It is nil unless in ZooKeeper mode.
+	Controller func() meta.NodeID
 }
 
 type console struct {

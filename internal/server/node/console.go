@@ -27,12 +27,18 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		return err
 	}
 	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr, Network: n.network}
-	if kraft, ok := n.source.(*kraftNode); ok {
-		queries.QuorumLeader, queries.ControllerNetwork = kraft.quorumLeaderAddr, n.network
+	kafka := &pages.Kafka{ClusterID: n.id.cluster, MinISR: n.minISR}
+	switch mode := n.source.(type) {
+	case *kraftNode:
+		queries.QuorumLeader, queries.ControllerNetwork = mode.quorumLeaderAddr, n.network
+	case *zooKeeperNode:
+		remote := zkquery.NewRemote(mode.session)
+		n.closeAtStop(remote.Close)
+		zooKeeper, kafka.Controller = func() zkquery.Source { return remote }, mode.member.ControllerID
 	}
-	cluster := kafkaquery.New(queries)
-	n.closeAtStop(cluster.Close)
-	n.register(cluster)
+	kafka.Cluster = kafkaquery.New(queries)
+	n.closeAtStop(kafka.Close)
+	n.register(kafka.Cluster)
 	cfg := console.Config{
 		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
 		Log: n.logs.Named("console"),
@@ -41,7 +47,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		cfg.Pages = pages.New(pages.Config{
 			Node: fmt.Sprint("node ", n.cfg.NodeID), Ready: n.Ready, Gate: gate, ZooKeeper: zooKeeper,
 			Contents: access.Contents(n.cfg.String("kalda.console.contents")),
-			Kafka:    &pages.Kafka{Cluster: cluster, ClusterID: n.id.cluster, MinISR: n.minISR},
+			Kafka:    kafka,
 		})
 	}
 	n.console, err = console.Start(cfg)

@@ -10,12 +10,14 @@ import (
 	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/server/zkbroker"
 	"github.com/kalda/kalda/internal/server/zkcontroller"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 // zooKeeperNode is the metadataSource of a broker in ZooKeeper mode. Every such broker can be the controller.
 type zooKeeperNode struct {
 	*Node
 
+	session    zkclient.Config
 	member     *zkbroker.Member
 	controller *zkcontroller.Controller
 	state      atomic.Int32 // a lifecycle.State
@@ -28,6 +30,7 @@ func (n *zooKeeperNode) identify(ctx context.Context) error {
 		return err
 	}
 	session.Network = n.network
+	n.session = session
 	n.member = zkbroker.New(zkbroker.Config{
 		Node: n.cfg, Session: session, Incarnation: n.incarnation, FS: n.fs, Log: n.logs.Named("zookeeper"),
 	})

@@ -1,0 +1,60 @@
+package pages
+
+import (
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+)
+
+func TestFormats(t *testing.T) {
+	for _, c := range [][2]string{
+		{formatNumber(1234567), "1,234,567"},
+		{formatNumber(-1), unknown},
+		{formatBytes(1536), "1.5 KiB"},
+		{formatAge(0), "0 s"},
+		{formatAge(130 * time.Second), "2 min 10 s"},
+		{formatAge(49 * time.Hour), "2 d 1 h"},
+		{printable("é\u202e\x00\xff"), `é\u202e\x00\xff`},
+		{preview([]byte("aéé"), 4).Text, "aé"},
+		{preview([]byte("a\x00"), maxPreview).Text, "61 00"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("got %q, want %q", c[0], c[1])
+		}
+	}
+}
+
+func TestParseTime(t *testing.T) {
+	const want = 1740839400000
+	for _, text := range []string{
+		"2025-03-01 14:30", "2025-03-01 14:30:00.000", "2025-03-01T15:30:00+01:00", "15m", "-15m", "1740839400000",
+	} {
+		if got, ok := parseTime(text, time.UnixMilli(want).Add(15*time.Minute)); !ok || got != want {
+			t.Errorf("%s: %d, %t", text, got, ok)
+		}
+	}
+}
+
+func TestChartStacksSeriesByTheirEnds(t *testing.T) {
+	c := newChart("", countScale, []series{{"old", []float64{1000, 1000}}, {"dead", nil}, {"new", []float64{500}}})
+	if c.Current != "1.5k" || c.Top != "2k" || len(c.Layers) != 2 ||
+		c.Layers[0].Color != 2 || c.Layers[0].Line != "560.0,50.0 600.0,25.0 " {
+		t.Errorf("%+v", c)
+	}
+	if idle := newChart("", byteScale, []series{{"", []float64{0}}}); idle.Layers[0].Line != "600.0,100.0 " {
+		t.Errorf("%+v", idle)
+	}
+}
+
+func FuzzPreview(f *testing.F) {
+	f.Add([]byte("a\u202e\x1b\xff"))
+	f.Add([]byte(strings.Repeat("\x7f€", 999)))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for _, text := range []string{preview(data, maxPreview).Text, printable(string(data))} {
+			if len(text) > 4*maxPreview || !utf8.ValidString(text) || strings.ContainsAny(text, "\x00\x1b\x7f\u202e") {
+				t.Errorf("%q", text)
+			}
+		}
+	})
+}
