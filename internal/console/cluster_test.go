@@ -35,7 +35,9 @@ type visitor struct {
 	tls            *tls.Config
 }
 
-func visit(t *testing.T, n *clustertest.Node) visitor { return visitor{t: t, url: n.Server().ConsoleURL()} }
+func visit(t *testing.T, n *clustertest.Node) visitor {
+	return visitor{t: t, url: n.Server().ConsoleURL()}
+}
 
 var tags = regexp.MustCompile(`<[^>]*>`)
 

@@ -81,6 +81,13 @@ groups:
         annotations:
           summary: "Over 1% of the Produce requests to {{ $labels.instance }} take more than a second."
 
+      - alert: KafkaCertificateExpiring
+        expr: kalda_listener_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 14 days."
+
       - alert: KafkaConsumerLagging
         expr: |
           max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300

@@ -235,3 +235,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1, job: k}
             exp_annotations: {summary: "The tree of n1 differs from the leader's."}
+
+  - interval: 1m
+    input_series:
+      - series: kalda_listener_certificate_expiry_timestamp_seconds{job="k",instance="n1"}
+        values: 1210799x60
+    alert_rule_test:
+      - {alertname: KafkaCertificateExpiring, eval_time: 24m, exp_alerts: []}
+      - alertname: KafkaCertificateExpiring
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, job: k}
+            exp_annotations: {summary: "A certificate of n1 expires within 14 days."}

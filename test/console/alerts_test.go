@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/security/certs/certtest"
 )
 
 const (
@@ -52,7 +54,11 @@ func TestAlerts_Rules(t *testing.T) {
 func TestAlerts_SeriesExist(t *testing.T) {
 	nodes := startKafka(t, 3, "offsets.topic.num.partitions=3")
 	fillOrders(t, newClient(t, nodes[0]))
-	servers := append(nodes, startZooKeeper(t, 3)...)
+	ca := certtest.NewCA(t)
+	withTLS := startKafka(t, 1, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+		"ssl.keystore.type=PEM", "ssl.keystore.location="+ca.Issue("node", "127.0.0.1").Path,
+		"ssl.truststore.type=PEM", "ssl.truststore.location="+ca.TrustStore().Path)
+	servers := slices.Concat(nodes, withTLS, startZooKeeper(t, 3))
 	// Without label lists, functions, ranges, operators and Prometheus' own "up", selectors remain.
 	syntax := regexp.MustCompile(`(\w+ by|\bon) \(.*?\)|\w+\(|\[\w+\]|\b(and|or|unless|up)\b`)
 	expressions := syntax.ReplaceAllString(strings.Join(findAll(t, rulesFile, `(?s)expr:(.*?)\n +for:`), " "), " ")

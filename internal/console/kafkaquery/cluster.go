@@ -26,7 +26,7 @@ import (
 const Unknown = -1
 
 // ErrNoRoute is what Config.Addr returns for a broker that this node is not configured to call.
-var ErrNoRoute = errors.New("this node is not configured for any of its listeners; set inter.broker.listener.name")
+var ErrNoRoute = errors.New("this node lacks inter.broker.listener.name, or the credentials for it")
 
 // Config connects a Cluster to its node.
 type Config struct {

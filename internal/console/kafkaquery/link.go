@@ -3,6 +3,7 @@ package kafkaquery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -17,15 +18,18 @@ const (
 	probeTimeout  = 10 * time.Second
 	callTimeout   = 4 * time.Second
 	maxResponse   = 64 << 20
+	// groupTimeout is short because these requests are small, and a coordinator holds its replies for as long
+	// as a silent follower keeps its log from committing.
+	groupTimeout = 750 * time.Millisecond
 )
 
 var errSilent = errors.New("not responding")
 
-// link calls one node. Each call follows a cheap probe on a second connection, which tells a paused or
+// link calls one node. Each call follows a cheap probe on another connection, which tells a paused or
 // partitioned node from a slow query. Callers share the probe in flight, so a silent node delays only the
 // first of them; and the probe outlives them, so a slow handshake still completes.
 type link struct {
-	calls, probes *peer.Client
+	probes, groups, others *peer.Client
 
 	mu       sync.Mutex
 	inFlight *probe
@@ -44,11 +48,12 @@ func newLink(addr func() (string, error), network transport.Network) *link {
 		// Later versions of Fetch and OffsetFetch name topics only by id.
 		MaxVersions: map[kmsg.Key]int16{kmsg.ApiVersions: 0, kmsg.Fetch: 12, kmsg.OffsetFetch: 8},
 	}
-	return &link{calls: peer.New(cfg), probes: peer.New(cfg)}
+	return &link{probes: peer.New(cfg), groups: peer.New(cfg), others: peer.New(cfg)}
 }
 
 func (l *link) close() {
-	l.calls.Close()
+	l.groups.Close()
+	l.others.Close()
 	l.probes.Close()
 }
 
@@ -63,9 +68,25 @@ func (l *link) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	if p.err != nil {
 		return nil, p.err
 	}
+	client, timeout := l.others, callTimeout
+	switch kmsg.Key(req.Key()) {
+	case kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe,
+		kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets:
+		client, timeout = l.groups, groupTimeout
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return l.calls.Call(ctx, req)
+	// The time for a handshake does not count against the request.
+	if _, err := client.Version(ctx, kmsg.ApiVersions, 0); err != nil {
+		return nil, err
+	}
+	ctx, cancel = context.WithTimeout(ctx, timeout)
+	defer cancel()
+	resp, err := client.Call(ctx, req)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%s timed out", kmsg.NameForKey(req.Key()))
+	}
+	return resp, err
 }
 
 func (l *link) probe() *probe {

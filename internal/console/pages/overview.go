@@ -71,7 +71,9 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 	}
 	groups := groupsByLag(ctx, r, r.User.SeesTopic)
 	o.Groups, o.Lagging = len(groups), describeGroups(ctx, r, groups[:min(len(groups), overviewGroups)])
-	wg.Wait()
+	if wg.Wait(); len(groups) == 0 && len(r.Warnings) > 0 {
+		o.Groups = kafkaquery.Unknown
+	}
 	if o.SeesCluster {
 		o.addBrokers(r, brokers)
 		o.addCharts(brokers)

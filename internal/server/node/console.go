@@ -26,11 +26,17 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	if err != nil {
 		return err
 	}
-	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr, Network: n.network}
+	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr}
+	if network, err := n.security.BrokerClient(n.running); err == nil {
+		queries.Network = network
+	} else {
+		n.log.Warn("the web console of this controller cannot call the brokers", "error", err)
+		queries.Addr = func(meta.NodeID) (string, error) { return "", kafkaquery.ErrNoRoute }
+	}
 	kafka := &pages.Kafka{ClusterID: n.id.cluster, MinISR: n.minISR}
 	switch mode := n.source.(type) {
 	case *kraftNode:
-		queries.QuorumLeader, queries.ControllerNetwork = mode.quorumLeaderAddr, n.network
+		queries.QuorumLeader, queries.ControllerNetwork = mode.quorumLeaderAddr, mode.controllerNetwork()
 	case *zooKeeperNode:
 		remote := zkquery.NewRemote(mode.session)
 		n.closeAtStop(remote.Close)
@@ -80,7 +86,7 @@ func (n *Node) brokerAddr(id meta.NodeID) (string, error) {
 	if b == nil {
 		return "", errors.New("not registered")
 	}
-	listener, protocol := n.cfg.InterBrokerListener, int16(config.Plaintext)
+	listener, protocol := n.cfg.InterBrokerListener, n.cfg.ProtocolOf(n.cfg.InterBrokerListener)
 	usable := slices.DeleteFunc(slices.Clone(b.Endpoints), func(e meta.Endpoint) bool {
 		return e.Protocol != protocol
 	})

@@ -2,18 +2,53 @@ package node
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/console/access"
 	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/obs"
 )
 
 // httpSecurity returns how the HTTP listener identifies users, and its TLS configuration if it has one.
 func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
-	gate := &access.Gate{Anonymous: n.anonymousUser}
-	return gate, nil, nil
+	gate := &access.Gate{
+		Anonymous: n.anonymousUser, PlaintextLogin: n.cfg.Bool("kalda.http.plaintext.login.enable"),
+	}
+	if n.security.HasPasswords() {
+		log := obs.RateLimited(n.logs.Named("console"))
+		gate.Password = func(name, password string, client netip.Addr) *access.User {
+			if n.security.CheckPassword(name, password) == nil {
+				return n.namedUser(name, client)
+			}
+			log.Warn("failed login over HTTP", "remote", client) // The name might be a mistyped password.
+			return nil
+		}
+	}
+	if !n.cfg.Bool("kalda.http.ssl.enable") {
+		return gate, nil, nil
+	}
+	https, err := n.security.HTTPS()
+	if err != nil {
+		return nil, nil, fmt.Errorf("kalda.http.ssl.enable: %w", err)
+	}
+	if https.CertificateUser != nil {
+		gate.Anonymous = nil
+		gate.Certificate = func(c *x509.Certificate, client netip.Addr) *access.User {
+			if name, err := https.CertificateUser(c); err == nil {
+				return n.namedUser(name, client)
+			}
+			return nil
+		}
+	}
+	return gate, https.TLS, nil
+}
+
+func (n *Node) namedUser(name string, client netip.Addr) *access.User {
+	return &access.User{Name: name, Kafka: n.authorizer.Session(principal.User(name), client).Allows}
 }
 
 func (n *Node) anonymousUser(client netip.Addr) *access.User {

@@ -26,8 +26,7 @@ var groupStates = []struct {
 	{"share", []string{"Empty", "Stable", "Dead"}},
 }
 
-// registerGroups shows what the group coordinator does and has. Groups are counted when somebody asks: that
-// costs a look at each, and nothing in between.
+// registerGroups exposes the group coordinator's counters.
 func (n *Node) registerGroups() {
 	m := &n.groups.Metrics
 	n.registerShards(groupMetrics, m)
@@ -51,25 +50,26 @@ func (n *Node) registerGroups() {
 	} {
 		n.reg.Counter(counter(groupMetrics+c.name, c.help), c.count)
 	}
-	types := gauge(groupMetrics+"group_count", "Groups, by the protocol they are of.", "protocol")
-	states := make([]*obs.Desc, len(groupStates))
-	for i, t := range groupStates {
-		states[i] = gauge(groupMetrics+t.kind+"_group_count", "Groups of type "+t.kind+", by state.", "state")
+}
+
+// writeGroupCounts writes the number of groups by type and by state.
+func writeGroupCounts(w *obs.TextWriter, listed []group.ListedGroup) {
+	count := map[[2]string]float64{}
+	for _, g := range listed {
+		count[[2]string{g.Type}]++
+		count[[2]string{g.Type, g.State}]++
 	}
-	n.reg.OnScrape(func(emit func(obs.Sample)) {
-		count := map[[2]string]float64{}
-		listed, _ := n.listGroups()
-		for _, g := range listed {
-			count[[2]string{g.Type}]++
-			count[[2]string{g.Type, g.State}]++
+	w.Family(groupMetrics+"group_count", "gauge", "Groups, by protocol.")
+	for _, t := range groupStates {
+		w.Sample(groupMetrics+"group_count", count[[2]string{t.kind}], "protocol", t.kind)
+	}
+	for _, t := range groupStates {
+		name := groupMetrics + t.kind + "_group_count"
+		w.Family(name, "gauge", "Groups of type "+t.kind+", by state.")
+		for _, state := range t.states {
+			w.Sample(name, count[[2]string{t.kind, state}], "state", state)
 		}
-		for i, t := range groupStates {
-			emit(obs.Sample{Desc: types, Values: []string{t.kind}, Value: count[[2]string{t.kind}]})
-			for _, s := range t.states {
-				emit(obs.Sample{Desc: states[i], Values: []string{s}, Value: count[[2]string{t.kind, s}]})
-			}
-		}
-	})
+	}
 }
 
 // registerShards shows how many partitions of its topic a coordinator has.

@@ -27,11 +27,11 @@ func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
 		}
 		exporter.WriteTopics(w, totals, n.broker.Host().Table(), cmp.Or(user, new(access.User)))
-		if user == nil {
+		listed, complete := n.listGroups()
+		if writeGroupCounts(w, listed); user == nil {
 			exporter.WriteLagComplete(w, detail == "none")
 			return
 		}
-		listed, complete := n.listGroups()
 		groups, self := make([]*kafkaquery.Group, len(listed)), meta.NodeID(n.cfg.NodeID)
 		for i, g := range listed {
 			groups[i] = &kafkaquery.Group{Name: g.Group, Type: g.Type, State: g.State, Coordinator: self}
