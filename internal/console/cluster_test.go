@@ -148,7 +148,7 @@ func TestGroupTypes(t *testing.T) {
 }
 
 func TestControllerShowsTheCluster(t *testing.T) {
-	c := startCluster(t, clustertest.Config{Controllers: 1, Brokers: 2})
+	c := startCluster(t, clustertest.Config{Controllers: 1, Brokers: 2}, "offsets.topic.replication.factor=2")
 	c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
 	c.CreateTopic("wide", 51, 1)
 	c.Produce("t", 0, "<b>one</b>", "two")
