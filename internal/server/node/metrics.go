@@ -39,6 +39,10 @@ func (n *Node) register(cluster *kafkaquery.Cluster) {
 	n.registerSockets()
 	n.registerAuthentication()
 	n.registerRequests()
+	if n.authorizer != nil {
+		n.reg.Counter(counter("kalda_authorizer_denials_total", "Operations that ACLs denied."),
+			&n.authorizer.Denials)
+	}
 	n.source.registerMetrics()
 	if n.cfg.Broker {
 		n.registerBroker()
