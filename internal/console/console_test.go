@@ -16,7 +16,10 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The clock behind the timeouts of principal mapping rules stops by itself, a while after their last use.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/dlclark/regexp2.runClock"))
+}
 
 func start(t *testing.T, ready func() error) string {
 	t.Helper()

@@ -3,8 +3,10 @@ package console_test
 import (
 	"crypto/tls"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/security/certs"
@@ -84,7 +86,9 @@ func TestLoginAndACLs(t *testing.T) {
 		v.as("node", "n").expect("/", `Healthy .* 2 up .* 1 leader .* hidden-group`)
 		v.expect("/health/ready", `^200`)
 	}
-	broker.expect("/metrics", `kalda_consumergroup_lag_complete 0 `, "topic=", "consumergroup=")
+	c.Client(kgo.ShareGroup("hidden-queue"), kgo.ConsumeTopics("listed"), kgo.FetchMaxWait(100*time.Millisecond))
+	broker.as("node", "n").expect("/metrics", `{group="hidden-queue"`)
+	broker.expect("/metrics", `kalda_consumergroup_lag_complete 0 `, "topic=", "group=")
 	broker.as("alice", "a").expect("/metrics", `lag{consumergroup="mine",partition="0",topic="listed"} 1`, "hidden-")
 	broker.as("alice", "b").expect("/metrics", `^401`)
 

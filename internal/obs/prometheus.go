@@ -41,14 +41,14 @@ func (r *Registry) Handler() http.Handler {
 			defer func() { _ = compressed.Close() }()
 			out = compressed
 		}
-		_ = r.write(q.Context(), out) // Invalid series are left out, and the rest is served.
+		_ = r.write(q.Context(), out, r.Hide != nil) // Invalid series are left out, and the rest is served.
 	})
 }
 
 // Write renders the metrics as Prometheus text.
-func (r *Registry) Write(w io.Writer) error { return r.write(context.Background(), w) }
+func (r *Registry) Write(w io.Writer) error { return r.write(context.Background(), w, false) }
 
-func (r *Registry) write(ctx context.Context, w io.Writer) error {
+func (r *Registry) write(ctx context.Context, w io.Writer, filtered bool) error {
 	r.once.Do(func() {
 		r.library = prometheus.NewRegistry()
 		r.library.MustRegister(
@@ -61,7 +61,19 @@ func (r *Registry) write(ctx context.Context, w io.Writer) error {
 	families, err := r.library.Gather()
 	encoder := expfmt.NewEncoder(text.out, expfmt.NewFormat(expfmt.TypeTextPlain))
 	for _, f := range families {
-		err = cmp.Or(err, encoder.Encode(f))
+		shown := f.Metric[:0]
+		for _, m := range f.Metric {
+			hidden := false
+			for _, l := range m.Label {
+				hidden = hidden || filtered && r.Hide(ctx, l.GetName(), l.GetValue())
+			}
+			if !hidden {
+				shown = append(shown, m)
+			}
+		}
+		if f.Metric = shown; len(shown) > 0 {
+			err = cmp.Or(err, encoder.Encode(f))
+		}
 	}
 	r.mu.Lock()
 	streams := slices.Clip(r.streams)

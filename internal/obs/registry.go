@@ -41,6 +41,9 @@ type Sample struct {
 
 // Registry knows the metrics of a process. The zero value is ready.
 type Registry struct {
+	// Hide, if set before the first scrape, says which labels keep a series of OnScrape out of an HTTP response.
+	Hide func(request context.Context, label, value string) bool
+
 	mu      sync.Mutex
 	scrapes []func(emit func(Sample))
 	streams []func(context.Context, *TextWriter)

@@ -98,7 +98,8 @@ func (c *Cluster) loadCommitted(ctx context.Context, groups []*Group) error {
 }
 
 func (g *Group) addOffset(p Partition, committed, lag int64) {
-	g.Offsets = append(g.Offsets, Offset{Partition: p, Committed: committed, End: Unknown, Lag: lag, Age: Unknown})
+	o := Offset{Partition: p, Committed: committed, End: Unknown, Lag: lag, Age: Unknown}
+	g.Offsets = append(g.Offsets, o)
 }
 
 func (b *groupBatch) fetchOffsets(ctx context.Context) error {

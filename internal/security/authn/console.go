@@ -38,8 +38,9 @@ func (n *Node) BrokerClient(ctx context.Context) (*Client, error) {
 		return n.Client(c.InterBrokerListener), nil
 	}
 	l := &listener{
-		name: c.InterBrokerListener, protocol: c.ProtocolOf(c.InterBrokerListener), mechanismKey: brokerMechanismKey,
-		client: &Client{Network: n.cfg.Network, log: obs.RateLimited(n.cfg.Log)},
+		name: c.InterBrokerListener, protocol: c.ProtocolOf(c.InterBrokerListener),
+		mechanismKey: brokerMechanismKey,
+		client:       &Client{Network: n.cfg.Network, log: obs.RateLimited(n.cfg.Log)},
 	}
 	state, err := n.load(ctx, l, c.Scope)
 	if err != nil {

@@ -14,21 +14,29 @@ import (
 // registerTopics exposes the series that name topics and groups, as far as the scraper may see those.
 func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 	detail, log := n.cfg.String("kalda.metrics.detail"), obs.RateLimited(n.logs.Named("console"))
-	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
-		var user *access.User
+	nobody, unrestricted := new(access.User), access.Unrestricted()
+	scraper := func(ctx context.Context) *access.User {
 		switch detail {
 		case "all":
-			user = access.Unrestricted()
+			return unrestricted
 		case "authorized":
-			user = access.FromContext(ctx)
+			return cmp.Or(access.FromContext(ctx), nobody)
 		}
+		return nobody
+	}
+	n.reg.Hide = func(ctx context.Context, label, value string) bool { // for share groups and clients' metrics
+		return label == "topic" && !scraper(ctx).SeesTopic(value) ||
+			(label == "group" || label == "group_id") && !scraper(ctx).SeesGroup(value)
+	}
+	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
+		user := scraper(ctx)
 		m := &n.metrics.broker
 		totals := exporter.Totals{
 			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
 		}
-		exporter.WriteTopics(w, totals, n.broker.Host().Table(), cmp.Or(user, new(access.User)))
+		exporter.WriteTopics(w, totals, n.broker.Host().Table(), user)
 		listed, complete := n.listGroups()
-		if writeGroupCounts(w, listed); user == nil {
+		if writeGroupCounts(w, listed); user == nobody {
 			exporter.WriteLagComplete(w, detail == "none")
 			return
 		}

@@ -23,5 +23,6 @@ func (a *Admin) consoleSecurity() (*access.Gate, *tls.Config, error) {
 
 func (a *Admin) needsLogin() bool {
 	z := a.config
-	return z.Bool("enforce.auth.enabled") || z.Bool("sessionRequireClientSASLAuth") || z.IsSet("secureClientPort")
+	return z.Bool("enforce.auth.enabled") || z.Bool("sessionRequireClientSASLAuth") ||
+		z.IsSet("secureClientPort")
 }
