@@ -21,7 +21,7 @@ func Operate(ctx context.Context, s *Server) *admin.Endpoints { return s.admin.L
 
 // StartConsole starts the web console; see admin.Admin.StartConsole.
 func (s *Server) StartConsole(fallback string) (*admin.Console, error) {
-	return s.admin.StartConsole(fallback)
+	return s.admin.StartConsole(fallback, s.security)
 }
 
 // Role returns the server's place in its ensemble.

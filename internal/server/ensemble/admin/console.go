@@ -19,12 +19,14 @@ import (
 	"github.com/kalda/kalda/internal/console/zkquery"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/ensemble/security"
 	"github.com/kalda/kalda/internal/transport"
 )
 
 // Console is a server's web console. It is a zkquery.Source, also for a Kafka node in the same process.
 type Console struct {
 	admin    *Admin
+	security *security.Settings
 	listener *console.Server // nil without one
 	history  obs.History
 	stop     chan struct{}
@@ -33,9 +35,9 @@ type Console struct {
 
 // StartConsole serves the console, metrics and health at kalda.http.listener. If that is not set it tries
 // fallback, unless that is empty, and carries on without a listener if the port is taken.
-func (a *Admin) StartConsole(fallback string) (*Console, error) {
+func (a *Admin) StartConsole(fallback string, protection *security.Settings) (*Console, error) {
 	const key = "kalda.http.listener"
-	c := &Console{admin: a, stop: make(chan struct{})}
+	c := &Console{admin: a, security: protection, stop: make(chan struct{})}
 	if a.config.IsSet(key) {
 		if err := c.listen(a.config.Text(key)); err != nil {
 			return nil, err
@@ -47,32 +49,30 @@ func (a *Admin) StartConsole(fallback string) (*Console, error) {
 	return c, nil
 }
 
-func (c *Console) listen(addr string) error {
+func (c *Console) listen(addr string) (err error) {
 	if addr == "" {
 		return nil
 	}
 	a := c.admin
-	gate, tlsConfig, err := a.consoleSecurity()
-	if err != nil {
-		return err
-	}
 	registry := new(obs.Registry)
 	console.RegisterReady(registry, c.ready)
 	registry.OnScrape(func(emit func(obs.Sample)) {
 		a.scrape(func(s obs.Sample) {
-			if len(s.Values) == 0 || !a.needsLogin() { // The only label holds names of znodes.
+			if len(s.Values) == 0 || !c.security.Clients.Authenticates() { // The only label holds names of znodes.
 				emit(s)
 			}
 		})
 	})
-	cfg := console.Config{Addr: addr, TLS: tlsConfig, Metrics: registry.Handler(), Ready: c.ready, Log: a.log}
+	cfg := console.Config{
+		Addr: addr, TLS: c.security.Console, Metrics: registry.Handler(), Ready: c.ready, Log: a.log,
+	}
 	if a.config.Bool("kalda.console.enable") {
 		contents := access.Contents(a.config.Text("kalda.console.contents"))
 		if a.config.Path == "" && !a.config.IsSet("kalda.console.contents") {
 			contents = access.ContentsLoopback
 		}
 		cfg.Pages = pages.New(pages.Config{
-			Node: fmt.Sprint("server ", a.config.MyID), Gate: gate, Contents: contents,
+			Node: fmt.Sprint("server ", a.config.MyID), Gate: c.gate(), Contents: contents,
 			ZooKeeper: func() zkquery.Source { return c },
 		})
 	}
@@ -114,7 +114,7 @@ var errNoQuorum = errors.New("this server is not part of a quorum")
 
 // Znode implements zkquery.Source.
 func (c *Console) Znode(_ context.Context, path string, ids []jute.ID) (*zkquery.Znode, error) {
-	if len(ids) == 0 && c.admin.needsLogin() {
+	if len(ids) == 0 && c.security.Clients.Authenticates() {
 		return nil, zkquery.ErrNoAuth
 	}
 	if !c.admin.server.Role().Serving { // Its tree may be outdated, or hold what was never committed.

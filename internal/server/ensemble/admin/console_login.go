@@ -1,28 +1,54 @@
 package admin
 
 import (
-	"crypto/tls"
+	"crypto/x509"
 	"net/netip"
+	"slices"
 
 	"github.com/kalda/kalda/internal/console/access"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/security/sasl"
 )
 
-// consoleSecurity returns how the console identifies users, and its TLS configuration if it has one.
-func (a *Admin) consoleSecurity() (*access.Gate, *tls.Config, error) {
-	gate := &access.Gate{PlaintextLogin: a.config.Bool("kalda.http.plaintext.login.enable")}
-	if !a.needsLogin() {
+// gate admits to the console whoever could authenticate on a client port.
+func (c *Console) gate() *access.Gate {
+	clients, https := &c.security.Clients, c.security.Console != nil
+	gate := &access.Gate{PlaintextLogin: c.admin.config.Bool("kalda.http.plaintext.login.enable")}
+	if !clients.Authenticates() {
 		gate.Anonymous = func(netip.Addr) *access.User { return new(access.User) }
+	}
+	if https || !clients.NeedsCertificate() { // With HTTPS, the handshake has demanded that certificate.
 		gate.Password = func(name, password string, _ netip.Addr) *access.User {
-			ids, _ := a.server.Authenticate(&jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)})
-			return &access.User{Name: name, ZooKeeper: ids}
+			return c.admit(name, c.passwordIdentities(name, password))
 		}
 	}
-	return gate, nil, nil
+	if https && clients.AsksForCertificates() {
+		gate.Certificate = func(cert *x509.Certificate, _ netip.Addr) *access.User {
+			return c.admit(cert.Subject.String(), clients.CertificateIdentities(cert))
+		}
+	}
+	return gate
 }
 
-func (a *Admin) needsLogin() bool {
-	z := a.config
-	return z.Bool("enforce.auth.enabled") || z.Bool("sessionRequireClientSASLAuth") ||
-		z.IsSet("secureClientPort")
+func (c *Console) admit(name string, ids []jute.ID) *access.User {
+	if len(ids) == 0 || !c.security.Clients.Admits(ids) {
+		c.admin.metrics.AuthFailed.Inc()
+		return nil
+	}
+	return &access.User{Name: name, ZooKeeper: ids}
+}
+
+// passwordIdentities returns what a password proves. Any password yields some digest identity, so that alone
+// is a login only where the server asks for no more.
+func (c *Console) passwordIdentities(name, password string) []jute.ID {
+	clients, packet := &c.security.Clients, jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)}
+	ids, _ := c.admin.server.Authenticate(&packet)
+	switch {
+	case clients.SASL != nil && sasl.Passwords(clients.SASL.Passwords).Match(name, password):
+		return append(ids, clients.SASLIdentities(name)...)
+	case !clients.Authenticates(), slices.Contains(clients.Required, "digest"),
+		slices.Contains(ids, jute.ID{Scheme: "super"}):
+		return ids
+	}
+	return nil
 }

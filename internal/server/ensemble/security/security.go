@@ -3,6 +3,7 @@
 package security
 
 import (
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 
@@ -16,7 +17,8 @@ import (
 type Settings struct {
 	Clients        Clients
 	Quorum         Quorum
-	Admin, Metrics *TLS // nil without HTTPS
+	Admin, Metrics *TLS        // nil without HTTPS
+	Console        *tls.Config // likewise
 }
 
 // Load reads the files that the configuration names. It opens no connection.
@@ -33,6 +35,9 @@ func Load(z *zoocfg.Config, log *slog.Logger) (*Settings, error) {
 		return nil, err
 	}
 	if err := l.loadHTTP(s); err != nil {
+		return nil, err
+	}
+	if s.Console, err = l.loadConsole(&s.Clients); err != nil {
 		return nil, err
 	}
 	return s, nil
