@@ -26,6 +26,7 @@ func (x *examination) authentication(ctx context.Context) {
 		x.add(Error, "security", x.o.File, err.Error(),
 			"Correct it, or run the doctor with the node's user and KAFKA_OPTS.")
 	}
+	x.checkKafkaCertificates()
 }
 
 // controllerNetwork connects to controllers with the node's own credentials.

@@ -2,9 +2,51 @@ package doctor
 
 import (
 	"net"
+	"slices"
 
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/zkclient"
 )
+
+// checkKafkaCertificates inspects the stores of every TLS listener, and those for connecting to ZooKeeper.
+func (x *examination) checkKafkaCertificates() {
+	c := x.cfg
+	properties := jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS"))
+	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
+		if l.Protocol != config.SSL && l.Protocol != config.SASLSSL {
+			continue
+		}
+		internal := l.Name == c.InterBrokerListener || slices.Contains(c.ControllerListenerNames, l.Name)
+		use := certs.Use{Hosts: x.listenerHosts(l.Name), BetweenNodes: internal}
+		x.inspectCertificates("listener "+l.Name, authn.TLSOptions(c.OnListener(l.Name), l.Protocol, properties), use)
+	}
+	if c.ZooKeeper != nil {
+		if s, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), nil); err == nil && s.TLS != nil {
+			x.inspectCertificates("zookeeper.ssl.*", s.TLSOptions, certs.Use{})
+		}
+	}
+}
+
+// listenerHosts returns the names under which others connect to a listener.
+func (x *examination) listenerHosts(name string) (hosts []string) {
+	for _, v := range x.cfg.Voters {
+		if v.ID == x.cfg.NodeID && slices.Index(x.cfg.ControllerListenerNames, name) == 0 {
+			return namedHosts(v.Host)
+		}
+	}
+	for _, l := range slices.Concat(x.cfg.Advertised, x.cfg.AdvertisedControllers) {
+		if l.Host == "" && !x.alone() {
+			l.Host, _ = x.host.Hostname()
+		}
+		if l.Name == name {
+			hosts = append(hosts, namedHosts(l.Host)...)
+		}
+	}
+	return hosts
+}
 
 // inspectCertificates reports on one pair of stores. where names their keys.
 func (x *examination) inspectCertificates(where string, options certs.Options, use certs.Use) {

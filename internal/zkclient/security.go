@@ -22,11 +22,11 @@ type Security struct {
 	TLS  func(host string) *tls.Config
 	SASL func(ctx context.Context, host string) zkauth.Exchange
 
-	hasCertificate bool
+	TLSOptions certs.Options // what TLS was built from
 }
 
 // Authenticates reports whether the client has a sasl or x509 identity, which zookeeper.set.acl needs.
-func (s Security) Authenticates() bool { return s.SASL != nil || s.hasCertificate }
+func (s Security) Authenticates() bool { return s.SASL != nil || !s.TLSOptions.KeyStore.IsZero() }
 
 // kafkaSpellings maps Kafka's names for the TLS settings (KIP-515) to ZooKeeper's.
 var kafkaSpellings = map[string]string{
@@ -94,7 +94,7 @@ func (s *Security) loadTLS(p map[string]string, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("zookeeper.ssl.*: %w", err)
 	}
-	s.TLS, s.hasCertificate = provider.ClientConfig, !options.KeyStore.IsZero()
+	s.TLS, s.TLSOptions = provider.ClientConfig, options
 	return nil
 }
 

@@ -126,7 +126,7 @@ func (s securedServer) checkKazoo(t *testing.T) {
 		must(t, err)
 		out, err := output(t, []string{
 			"ZOOKEEPER=" + strings.Replace(addr, "127.0.0.1", "localhost", 1), "KAZOO_OPTIONS=" + string(text),
-			"KRB5_CONFIG=" + s.kdc.Config, "KRB5CCNAME=" + s.kdc.TicketCache("ann"),
+			"BOOTSTRAP=", "KRB5_CONFIG=" + s.kdc.Config, "KRB5CCNAME=" + s.kdc.TicketCache("ann"),
 		}, "/usr/bin/python3", "-B", "-W", "ignore", "../compat/python/kazoo_suite.py")
 		must(t, err)
 		t.Log("kazoo:", out[strings.LastIndex(strings.TrimSpace(out), "\n")+1:])

@@ -25,11 +25,11 @@ type Use struct {
 	BetweenNodes bool
 }
 
-// Inspect looks for what will make handshakes fail, now or soon.
+// Inspect looks for what will make handshakes fail, now or soon. It leaves load errors to New.
 func Inspect(options Options, use Use, now time.Time) []Problem {
 	m, err := load(options)
 	if err != nil {
-		return []Problem{{true, err.Error(), "The server does not start until this is corrected."}}
+		return nil
 	}
 	in := &inspection{material: m, use: use, now: now}
 	for i := range m.pairs {

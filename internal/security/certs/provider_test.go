@@ -118,7 +118,6 @@ func TestInspect(t *testing.T) {
 		"is in neither store":     {leafOnly, root.TrustStore(), true},
 		"only in the trust store": {leafOnly, root.TrustStore(ca), false},
 		"usage clientAuth":        {ca.IssueWith(serverOnly), root.TrustStore(), true},
-		"no private key":          {root.TrustStore(), root.TrustStore(), true},
 	} {
 		if got := inspect(c.key, c.trust); len(got) != 1 || got[0].Fatal != c.fatal || !strings.Contains(got[0].What, want) {
 			t.Errorf("got %v, want %s", got, want)

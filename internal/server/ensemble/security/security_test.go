@@ -1,0 +1,37 @@
+package security
+
+import (
+	"testing"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/security/kerberos"
+	"github.com/kalda/kalda/internal/security/zkauth"
+)
+
+func TestQuorumAdmitsOnlyPrincipalsOfMemberHosts(t *testing.T) {
+	q := Quorum{server: &zkauth.Server{Kerberos: &kerberos.Acceptor{}}}
+	for principal, want := range map[string]bool{
+		"zk/zk1@R": true, "zk/laptop@R": false, "zk1@R": false, "zk@zk1": false, "zk/zk1/x@R": false,
+	} {
+		if err := q.authorize(t.Context(), principal, []string{"ZK1", ""}); (err == nil) != want {
+			t.Errorf("%s: %v", principal, err)
+		}
+	}
+}
+
+func TestKerberosIdentities(t *testing.T) {
+	const noHost, noRealm = " -Dzookeeper.kerberos.removeHostFromPrincipal=true", " -Dzookeeper.kerberos.removeRealmFromPrincipal=true"
+	rules, _ := kerberos.ParseRules(nil, "R")
+	for _, c := range [][3]string{
+		{"", "kafka/h@R", "kafka/h@R"}, {noHost, "kafka/h@R", "kafka@R"}, {noHost + noRealm, "kafka/h@R", "kafka"},
+		{noHost + noRealm, "kafka/h@FOREIGN", "kafka/h@FOREIGN"},
+	} {
+		z, _, err := zoocfg.Embedded(t.TempDir(), c[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ids := (&Clients{z: z, rules: rules}).SASLIdentities(c[1]); len(ids) != 1 || ids[0].ID != c[2] {
+			t.Errorf("%q: %v", c, ids)
+		}
+	}
+}
