@@ -21,7 +21,8 @@ func (x *examination) checkKafkaCertificates() {
 		}
 		internal := l.Name == c.InterBrokerListener || slices.Contains(c.ControllerListenerNames, l.Name)
 		use := certs.Use{Hosts: x.listenerHosts(l.Name), BetweenNodes: internal}
-		x.inspectCertificates("listener "+l.Name, authn.TLSOptions(c.OnListener(l.Name), l.Protocol, properties), use)
+		options := authn.TLSOptions(c.OnListener(l.Name), l.Protocol, properties)
+		x.inspectCertificates("listener "+l.Name, options, use)
 	}
 	if c.ZooKeeper != nil {
 		if s, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), nil); err == nil && s.TLS != nil {

@@ -42,7 +42,7 @@ func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Conf
 	return &s.Quorum
 }
 
-// certifiedAddresses replaces each host by its address if the certificate has that: the quorum accepts either.
+// certifiedAddresses replaces a host by its address if the certificate has that: the quorum accepts either.
 func (x *examination) certifiedAddresses(ctx context.Context, t *security.TLS, hosts []string) []string {
 	pairs, err := t.Options.KeyStore.KeyPairs()
 	if err != nil {

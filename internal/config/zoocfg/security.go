@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kalda/kalda/internal/format/textfile"
 )
@@ -119,7 +120,9 @@ func (l *loader) checkAuthentication() {
 }
 
 // secretName also matches misspelled keys, whose values are no less secret.
-var secretName = regexp.MustCompile(`(?i)(passw|secret|superDigest)[\w.]*`)
+var secretName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)(passw|secret|superDigest)[\w.]*`)
+})
 
 // Redact returns the text of a zoo.cfg without its secrets, including those that are commented out.
 func Redact(file []byte) string {
@@ -127,7 +130,7 @@ func Redact(file []byte) string {
 	var b strings.Builder
 	hiding := false
 	for line := range strings.Lines(text) {
-		switch at := secretName.FindStringIndex(line); {
+		switch at := secretName().FindStringIndex(line); {
 		case hiding:
 		case at == nil:
 			b.WriteString(line)

@@ -131,7 +131,9 @@ func TestSubjectName(t *testing.T) {
 		return pkix.AttributeTypeAndValue{Type: oid, Value: value}
 	}
 	subject := must(asn1.Marshal(pkix.RDNSequence{
-		{attr(" a,b=é ", 2, 5, 4, 3)}, {attr("x", 2, 5, 4, 10), attr("y", 2, 5, 4, 11)}, {attr("7", 2, 5, 4, 5)},
+		{attr(" a,b=é ", 2, 5, 4, 3)},
+		{attr("x", 2, 5, 4, 10), attr("y", 2, 5, 4, 11)},
+		{attr("7", 2, 5, 4, 5)},
 		{attr("org", 0, 9, 2342, 19200300, 100, 1, 25)},
 	}))
 	const want = `DC=org,2.5.4.5=#130137,O=x+OU=y,CN=\ a\,b\=é\ `

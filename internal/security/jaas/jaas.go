@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/security/secretfile"
@@ -61,7 +62,9 @@ func SystemProperties(jvmFlags ...string) map[string]string {
 	return properties
 }
 
-var propertyReference = regexp.MustCompile(`\$\{[^{}]*\}`)
+var propertyReference = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\$\{[^{}]*\}`)
+})
 
 // FromProperties loads the file that the system properties name, and expands ${property} in its values.
 // It returns nil if they name none.
@@ -76,7 +79,7 @@ func FromProperties(properties map[string]string) (File, error) {
 	for section, modules := range f {
 		for _, m := range modules {
 			for option, value := range m.Options {
-				m.Options[option] = propertyReference.ReplaceAllStringFunc(value, func(reference string) string {
+				m.Options[option] = propertyReference().ReplaceAllStringFunc(value, func(reference string) string {
 					expanded, ok := lookupProperty(properties, reference[2:len(reference)-1])
 					if !ok {
 						err = fmt.Errorf("%s: option %s of %s refers to an unset system property", path, option, section)

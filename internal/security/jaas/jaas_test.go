@@ -53,6 +53,7 @@ func TestErrorsNameTheLineButNoSecret(t *testing.T) {
 		`S { a hunter2; };`:                       "expected required",
 		"S { a required p=hunter2\n\n};":          "3.*an option or ';'",
 		`S { a required; }`:                       "';' after '}'",
+		"# hunter2":                               "comments start with //",
 		`S { };`:                                  "no login module",
 		`S { a required; }; S { b required; };`:   "twice",
 		`/* S { a required password="hunter2" };`: "comment is not closed",

@@ -115,7 +115,9 @@ func (p *parser) value(description string) string {
 		return unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark) || strings.ContainsRune("._-$*", r)
 	})
 	word := p.rest[:len(p.rest)-len(after)]
-	if word == "" {
+	if strings.HasPrefix(p.rest, "#") {
+		p.fail("unexpected '#'; comments start with //")
+	} else if word == "" {
 		p.fail("expected " + description)
 	}
 	p.rest = after

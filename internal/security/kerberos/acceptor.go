@@ -6,7 +6,6 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -143,7 +142,7 @@ func (a *Acceptor) verify(req *messages.APReq) error {
 		return errors.New("the Kerberos authenticator and the ticket name different realms")
 	case auth.Cksum.CksumType != chksumtype.GSSAPI || len(auth.Cksum.Checksum) < gssChecksumLen:
 		return errors.New("the Kerberos authenticator has no GSSAPI checksum")
-	case slices.ContainsFunc(ticket.CName.NameString, func(s string) bool { return strings.ContainsAny(s, "/@") }):
+	case strings.ContainsAny(strings.Join(ticket.CName.NameString, ""), "/@"):
 		return errors.New("a component of the client's principal contains / or @")
 	}
 	return a.replays.add(req.EncryptedAuthenticator.Cipher, 2*skew)

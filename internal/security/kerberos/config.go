@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/config"
@@ -65,7 +64,7 @@ func loadConfig(path string) (c *config.Config, err error) {
 // configSections holds the lines of each section, merged over included files, which gokrb5 does not follow.
 type configSections map[string][]string
 
-var includedName = regexp.MustCompile(`^([\w-]+|[^.].*\.conf)$`)
+var includedName = lazyRegexp(`^([\w-]+|[^.].*\.conf)$`)
 
 func (s configSections) read(path string, depth int) error {
 	if depth > maxIncludeDepth {
@@ -100,7 +99,7 @@ func (s configSections) read(path string, depth int) error {
 func (s configSections) readDir(dir string, depth int) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if err == nil && !e.IsDir() && includedName.MatchString(e.Name()) {
+		if err == nil && !e.IsDir() && includedName().MatchString(e.Name()) {
 			err = s.read(filepath.Join(dir, e.Name()), depth)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dlclark/regexp2"
@@ -49,18 +50,22 @@ type rule struct {
 }
 
 var (
-	ruleSyntax = regexp.MustCompile(
+	ruleSyntax = lazyRegexp(
 		`^(?:DEFAULT|RULE:\[([1-9]):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?([LU])?)(?:\s+|$)`)
-	formatParameter = regexp.MustCompile(`\$\d*`)
-	escapedChar     = regexp.MustCompile(`\\.`)
+	formatParameter = lazyRegexp(`\$\d*`)
+	escapedChar     = lazyRegexp(`\\.`)
 )
+
+func lazyRegexp(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
 
 // ParseRules parses rules; an item may hold several, separated by white space. No rules means DEFAULT.
 func ParseRules(items []string, defaultRealm string) (*Rules, error) {
 	rules := &Rules{defaultRealm: defaultRealm}
 	for _, text := range items {
 		for text = strings.TrimSpace(text); text != ""; {
-			groups := ruleSyntax.FindStringSubmatch(text)
+			groups := ruleSyntax().FindStringSubmatch(text)
 			if groups == nil {
 				return nil, fmt.Errorf("invalid Kerberos name rule %q", text)
 			}
@@ -80,13 +85,13 @@ func ParseRules(items []string, defaultRealm string) (*Rules, error) {
 func compileRule(groups []string) (r rule, err error) {
 	r = rule{format: groups[2], count: 1, letterCase: groups[7]}
 	r.components, _ = strconv.Atoi(groups[1])
-	for _, parameter := range formatParameter.FindAllString(r.format, -1) {
+	for _, parameter := range formatParameter().FindAllString(r.format, -1) {
 		if n, err := strconv.Atoi(parameter[1:]); err != nil || n > r.components {
 			return r, fmt.Errorf("%s is not between $0 and $%d", parameter, r.components)
 		}
 	}
 	// Java escapes a replacement's characters with a backslash; regexp2 doubles the dollar sign.
-	r.replacement = escapedChar.ReplaceAllStringFunc(groups[5], func(s string) string {
+	r.replacement = escapedChar().ReplaceAllStringFunc(groups[5], func(s string) string {
 		return strings.ReplaceAll(s[1:], "$", "$$")
 	})
 	if groups[6] == "g" {
@@ -101,10 +106,10 @@ func compileRule(groups []string) (r rule, err error) {
 	return r, err
 }
 
-var quotedLiteral = regexp.MustCompile(`\\Q.*?\\E`)
+var quotedLiteral = lazyRegexp(`\\Q.*?\\E`)
 
 func compileJavaRegexp(expr string) (*regexp2.Regexp, error) {
-	expr = quotedLiteral.ReplaceAllStringFunc(expr, func(s string) string {
+	expr = quotedLiteral().ReplaceAllStringFunc(expr, func(s string) string {
 		return regexp2.Escape(s[2 : len(s)-2])
 	})
 	re, err := regexp2.Compile(expr, regexp2.None)
@@ -147,7 +152,7 @@ func (r *rule) apply(parameters []string, defaultRealm string) (name string, app
 	if r.components != len(parameters)-1 {
 		return "", false, nil
 	}
-	name = formatParameter.ReplaceAllStringFunc(r.format, func(parameter string) string {
+	name = formatParameter().ReplaceAllStringFunc(r.format, func(parameter string) string {
 		n, _ := strconv.Atoi(parameter[1:])
 		return parameters[n]
 	})

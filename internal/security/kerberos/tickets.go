@@ -63,7 +63,7 @@ func NewInitiator(m jaas.Module, configPath string) (*Initiator, error) {
 	return i, nil
 }
 
-// serviceTicket returns a cached ticket or a new one. While the KDC is down, an unexpired ticket still serves.
+// serviceTicket returns a cached ticket or a new one. While the KDC is down, it uses any unexpired one.
 func (i *Initiator) serviceTicket(service Name) (credential, error) {
 	i.mu.Lock()
 	cached := i.tickets[service]

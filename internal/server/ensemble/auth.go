@@ -27,7 +27,7 @@ func (c *conn) updateAdmission() {
 
 func (c *conn) rejectUnauthenticated(h jute.RequestHeader) bool {
 	c.s.metrics.AuthFailed.Inc()
-	c.closeReason = "the client has not authenticated with " + strings.Join(c.s.security.Clients.Required, " or ")
+	c.closeReason = "it has not authenticated with " + strings.Join(c.s.security.Clients.Required, " or ")
 	c.reply(h.Xid, 0, jute.SessionClosedRequireSASLAuth, nil)
 	return false
 }

@@ -92,7 +92,8 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 		p.zooKeeper.Store(console)
 		web := ensemble.Operate(ctx, zk)
 		took := time.Since(p.began).Milliseconds()
-		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took), "address", cmp.Or(zk.Addr(), zk.SecureAddr()))
+		log.Info(fmt.Sprintf("ZooKeeper server started in %d ms", took),
+			"address", cmp.Or(zk.Addr(), zk.SecureAddr()))
 		s := &server{fatal: zk.Fatal(), consoleURL: console.URL(), stop: func(ctx context.Context) error {
 			console.Close(ctx)
 			web.Close()

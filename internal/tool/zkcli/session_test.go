@@ -227,7 +227,7 @@ func TestComplete(t *testing.T) {
 	once(t, "-server", host, "create", "/apricot")
 	var out strings.Builder
 	s := &shell{ctx: t.Context(), out: &out, err: &out}
-	s.cfg.Timeout = 10 * time.Second
+	s.cfg.SessionTimeout = 10 * time.Second
 	s.connect(host)
 	defer s.session.Close()
 	if !s.waitConnected(10 * time.Second) {

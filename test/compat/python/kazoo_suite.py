@@ -192,7 +192,7 @@ def words():
 
 def states():
     seen = []
-    c = KazooClient(hosts=ADDRESS, timeout=10)
+    c = KazooClient(hosts=ADDRESS, timeout=10, **SECURITY)
     c.add_listener(seen.append)
     c.start(timeout=60)
     c.stop()

@@ -2,9 +2,10 @@
 package metrics
 
 import (
+	"sync/atomic"
+
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
-	"sync/atomic"
 )
 
 // Set holds the metrics of one server. Times are in milliseconds. The comments give Apache's names.

@@ -85,7 +85,8 @@ func Mismatch(c *PeekConn) error {
 }
 
 // Connect secures a connection that this server has opened to addr. hello is nil on the quorum port.
-func (q *Quorum) Connect(ctx context.Context, nc net.Conn, addr string, hello []byte) (_ *PeekConn, err error) {
+func (q *Quorum) Connect(ctx context.Context, nc net.Conn, addr string, hello []byte) (*PeekConn, error) {
+	var err error
 	host, _, _ := net.SplitHostPort(addr)
 	if q.dialTLS {
 		if nc, err = q.TLS.connect(ctx, nc, host); err != nil {

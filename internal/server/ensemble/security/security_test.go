@@ -23,7 +23,9 @@ func TestKerberosIdentities(t *testing.T) {
 	const noHost, noRealm = " -Dzookeeper.kerberos.removeHostFromPrincipal=true", " -Dzookeeper.kerberos.removeRealmFromPrincipal=true"
 	rules, _ := kerberos.ParseRules(nil, "R")
 	for _, c := range [][3]string{
-		{"", "kafka/h@R", "kafka/h@R"}, {noHost, "kafka/h@R", "kafka@R"}, {noHost + noRealm, "kafka/h@R", "kafka"},
+		{"", "kafka/h@R", "kafka/h@R"},
+		{noHost, "kafka/h@R", "kafka@R"},
+		{noHost + noRealm, "kafka/h@R", "kafka"},
 		{noHost + noRealm, "kafka/h@FOREIGN", "kafka/h@FOREIGN"},
 	} {
 		z, _, err := zoocfg.Embedded(t.TempDir(), c[0])
