@@ -3,6 +3,7 @@ package zkbroker
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -112,7 +113,16 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 // the leader says so, and not as its last member, so that one replica serves reads if all disks fill up.
 func (m *Member) countsAsOffline(p *partition.Partition) bool {
 	r := p.Role()
-	return p.Offline() || logdirs.DirOf(p).Degraded() && (r.Leading && len(r.ISR) > 1 || !r.InISR(m.id))
+	return p.Offline() || m.onDegradedDisk(p) && (r.Leading && len(r.ISR) > 1 || !r.InISR(m.id))
+}
+
+// onDegradedDisk also makes sure that the disk's recovery is reported, however soon it comes.
+func (m *Member) onDegradedDisk(p *partition.Partition) bool {
+	if p == nil || p.Offline() || !logdirs.DirOf(p).Degraded() {
+		return false
+	}
+	m.sawDegradedDisk.Store(true)
+	return true
 }
 
 func (m *Member) assignTopic(t zkview.Topic) kmsg.LeaderAndISRResponseTopic {
@@ -122,6 +132,9 @@ func (m *Member) assignTopic(t zkview.Topic) kmsg.LeaderAndISRResponseTopic {
 		var storedID meta.UUID
 		if !m.view.Hosts(t.Name, p.Number) {
 			storedID = m.parts.Broker.LogDirs().UnopenedTopicID(name)
+		} else if !slices.Contains(p.ISR, m.id) && m.onDegradedDisk(m.parts.Broker.Partition(t.Name, p.Number)) {
+			// If it caught up while the controller takes it for offline, its leader would propose it in a loop.
+			p.Leader = meta.NoNode
 		}
 		code := m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
 		if code == kerr.InconsistentTopicID {

@@ -127,5 +127,8 @@ func TestFullDisk_HandsOverAndReturns(t *testing.T) {
 		c.Node(1).Faults().Clear()
 		c.AwaitConverged("t", 0)
 		wantValues(t, c, "t", "a", "b")
+		if p := c.AwaitPartition("t", 0, func(clustertest.Partition) bool { return true }); p.LeaderEpoch > 3 {
+			t.Errorf("one outage took %d leader epochs", p.LeaderEpoch)
+		}
 	})
 }

@@ -80,6 +80,7 @@ type Member struct {
 	brokerEpoch atomic.Int64
 	// recognized is the latest broker epoch in which a controller has listed this broker as live.
 	recognized         atomic.Int64
+	sawDegradedDisk    atomic.Bool // since reportDirHealth last ran
 	hostsAll           atomic.Bool
 	registered, joined chan struct{}
 

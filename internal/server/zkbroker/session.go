@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -167,6 +168,9 @@ func (m *Member) runSession(ctx context.Context) {
 // reportDirHealth makes the controller send LeaderAndIsr, whose response names the offline replicas
 // (KIP-112), if the directories' problems are not those reported. It returns what has been reported now.
 func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, error) {
+	if m.sawDegradedDisk.Swap(false) && !strings.Contains(reported, " degraded:") {
+		reported += " degraded:"
+	}
 	var problems string
 	for _, d := range m.parts.Broker.LogDirs().Dirs() {
 		if d.Failed() {
