@@ -35,8 +35,13 @@ func TestTools_AnswerAsApaches(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			var overrides []string
+			if filepath.Base(file) == "acls.txt" {
+				overrides = withAuthorizer
+			}
 			tools := transcript.Tools{
-				Binary: os.Args[0], Env: []string{asTool + "=1"}, Dir: filepath.Join("..", ".."), Broker: aNode(t),
+				Binary: os.Args[0], Env: []string{asTool + "=1"}, Dir: filepath.Join("..", ".."),
+				Broker: startNode(t, "127.0.0.1:0", overrides...).Addr("PLAINTEXT").String(),
 			}
 			for i := range steps {
 				if d := transcript.Difference(steps[i].Result, tools.Run(&steps[i])); d != "" {

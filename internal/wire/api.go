@@ -78,16 +78,17 @@ func (t *Table) Vital() *Table {
 	return t
 }
 
-// NewTable makes a table. A key given twice or out of range is a programming error.
+// NewTable makes a table. A key given twice or out of range, or a row without Access, is a programming error.
 func NewTable(apis ...API) *Table {
 	t := new(Table)
 	for _, a := range apis {
 		if a.Key < 0 || a.Key > maxKey || t.apis[a.Key] != nil || a.Serve == nil || a.Min > a.Max {
 			panic(fmt.Sprintf("wire: bad or repeated API %d", a.Key))
 		}
-		if a.Access != nil {
-			a.Serve = guard(a.Access, a.Serve)
+		if a.Access == nil {
+			panic(fmt.Sprintf("wire: API %d declares no Access", a.Key))
 		}
+		a.Serve = guard(a.Access, a.Serve)
 		t.apis[a.Key] = &a
 	}
 	return t

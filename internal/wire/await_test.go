@@ -103,7 +103,7 @@ func startHub(t testing.TB) (*hub, *Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Serve("L", NewTable(API{Key: keyPark, Reuse: true, Serve: h.serve})); err != nil {
+	if err := s.Serve("L", NewTable(API{Key: keyPark, Reuse: true, Access: Public, Serve: h.serve})); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {

@@ -93,27 +93,27 @@ func (f *fixture) table() *Table {
 	zero := int16(0)
 	return NewTable(
 		SASLAPIs()[0], SASLAPIs()[1],
-		API{Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: 1 << 30, Serve: func(r *Request) {
+		API{Key: 0, Min: 3, Max: 13, AdvertiseMin: &zero, MaxBody: 1 << 30, Access: Public, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = binary.BigEndian.AppendUint32(o.B, uint32(len(r.Body)))
 			r.End(o)
 		}},
-		API{Key: keyEcho, Min: 0, Max: 3, Reuse: true, Serve: func(r *Request) {
+		API{Key: keyEcho, Min: 0, Max: 3, Reuse: true, Access: Public, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = append(o.B, r.Body...)
 			r.End(o)
 		}},
-		API{Key: keyPark, Min: 0, Max: 0, Serve: func(r *Request) { f.parked <- r }},
-		API{Key: keyFile, Min: 0, Max: 0, Serve: func(r *Request) {
+		API{Key: keyPark, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { f.parked <- r }},
+		API{Key: keyFile, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = append(o.B, "head"...)
 			o.File(&fileRange{f.file, 10, int(binary.BigEndian.Uint32(r.Body))})
 			o.B = append(o.B, "tail"...)
 			r.End(o)
 		}},
-		API{Key: keyDefer, Reuse: true, Pipelined: true, Serve: f.serveDeferred},
-		API{Key: keyQuiet, Min: 0, Max: 0, Serve: func(r *Request) { r.NoReply() }},
-		API{Key: keyAlarm, Min: 0, Max: 0, Reuse: true, Serve: func(r *Request) {
+		API{Key: keyDefer, Reuse: true, Pipelined: true, Access: Public, Serve: f.serveDeferred},
+		API{Key: keyQuiet, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { r.NoReply() }},
+		API{Key: keyAlarm, Min: 0, Max: 0, Reuse: true, Access: Public, Serve: func(r *Request) {
 			until := time.Now().Add(5 * time.Millisecond)
 			r.Park(until, func(r *Request) {
 				if r.Gone() || time.Now().Before(until) {
@@ -122,14 +122,14 @@ func (f *fixture) table() *Table {
 				r.ReplyRaw(func(b []byte) []byte { return append(b, "late"...) })
 			})
 		}},
-		API{Key: 3, Min: 0, Max: 13, Serve: func(r *Request) {
+		API{Key: 3, Min: 0, Max: 13, Access: Public, Serve: func(r *Request) {
 			req := kmsg.NewPtrMetadataRequest()
 			if !r.Decode(req) {
 				return
 			}
 			r.Reply(kmsg.NewPtrMetadataResponse())
 		}},
-		API{Key: 18, Min: 0, Max: 4, Serve: func(r *Request) {
+		API{Key: 18, Min: 0, Max: 4, Access: Public, Serve: func(r *Request) {
 			resp := kmsg.NewPtrApiVersionsResponse()
 			resp.ApiKeys = r.Conn.Table().Rows()
 			r.Reply(resp)
@@ -523,7 +523,7 @@ func TestMemoryIsBoundedAndEverybodyGetsOn(t *testing.T) {
 func TestUnreadRepliesAreBounded(t *testing.T) {
 	const limit, reply, conns, each = 4 << 20, 1 << 20, 20, 4
 	served := make(chan struct{}, conns*each)
-	table := NewTable(API{Key: 3, Min: 0, Max: 13, Serve: func(r *Request) {
+	table := NewTable(API{Key: 3, Min: 0, Max: 13, Access: Public, Serve: func(r *Request) {
 		r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, reply)...) })
 		served <- struct{}{}
 	}})

@@ -23,11 +23,6 @@ func (f Filter) IsUnknown() bool {
 		f.Permission < AnyPermission || f.Permission > Allow
 }
 
-// Filter returns the filter that selects exactly b.
-func (b Binding) Filter() Filter {
-	return Filter{b.Resource, b.Type, &b.Name, &b.Principal, &b.Host, b.Operation, b.Permission}
-}
-
 func (f Filter) matchesPattern(p Pattern) bool {
 	switch {
 	case f.Resource != AnyResource && f.Resource != p.Resource,

@@ -76,7 +76,7 @@ func newAdminNode(t *testing.T, change func(*Config)) *adminNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Serve("PLAINTEXT", wire.NewTable(n.b.adminAPIs()...)); err != nil {
+	if err := s.Serve("PLAINTEXT", wire.NewTable(adminRows(n.b)...)); err != nil {
 		t.Fatal(err)
 	}
 	n.addr = s.Addr("PLAINTEXT").String()
@@ -289,7 +289,7 @@ func TestApiVersions(t *testing.T) {
 		if err := resp.ReadFrom(raw); err != nil {
 			t.Fatal(version, err)
 		}
-		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(n.b.adminAPIs()) {
+		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(adminRows(n.b)) {
 			t.Error(version, resp.ErrorCode, len(resp.ApiKeys))
 		}
 		for _, f := range resp.SupportedFeatures {
@@ -438,3 +438,7 @@ const (
 	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 )
+
+func adminRows(b *Broker) []wire.API {
+	return slices.Concat(b.adminAPIs(), b.forwardedAPIs(), b.describer().APIs())
+}

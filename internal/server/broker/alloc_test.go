@@ -39,7 +39,11 @@ func (r *replay) read() {
 }
 
 func TestNoAllocationPerRequest(t *testing.T) {
-	f := start(t)
+	t.Run("no authorizer", func(t *testing.T) { checkNoAllocation(t, start(t)) })
+	t.Run("ACLs", func(t *testing.T) { checkNoAllocation(t, start(t, withACLs)) })
+}
+
+func checkNoAllocation(t *testing.T, f *fixture) {
 	f.topic("t", 1)
 	f.raw().produce("t", records(10_000), 9) // big enough for sendfile
 	for _, k := range []struct {

@@ -23,15 +23,15 @@ func serveOldRelease(t *testing.T, host *memnet.Host) {
 	}
 	t.Cleanup(func() { s.Shutdown(t.Context()) })
 	err = s.Serve("L", wire.NewTable(
-		wire.API{Key: int16(kmsg.ApiVersions), Serve: func(r *wire.Request) {
+		wire.API{Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
 			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().Rows()})
 		}},
-		wire.API{Key: int16(kmsg.BrokerHeartbeat), Max: 1, Serve: func(r *wire.Request) {
+		wire.API{Key: int16(kmsg.BrokerHeartbeat), Max: 1, Access: wire.Public, Serve: func(r *wire.Request) {
 			if req := kmsg.NewPtrBrokerHeartbeatRequest(); r.Decode(req) {
 				r.Reply(&kmsg.BrokerHeartbeatResponse{IsCaughtUp: req.CordonedLogDirs == nil})
 			}
 		}},
-		wire.API{Key: int16(kmsg.Fetch), Min: 4, Max: 14, Serve: func(r *wire.Request) {
+		wire.API{Key: int16(kmsg.Fetch), Min: 4, Max: 14, Access: wire.Public, Serve: func(r *wire.Request) {
 			if req := kmsg.NewPtrFetchRequest(); r.Decode(req) && req.MaxWaitMillis == 0 {
 				r.Reply(&kmsg.FetchResponse{SessionID: req.ReplicaID})
 			}

@@ -138,6 +138,7 @@ func (r *Result) Mask(broker string) {
 	rules := []struct{ re, with string }{
 		{regexp.QuoteMeta(broker), "BROKER"},
 		{`TopicId: [A-Za-z0-9_-]{22}`, "TopicId: ID"},
+		{`^ (\t\(principal=)`, "$1"}, // the first of a set of ACLs, whichever that is
 		{`console-consumer-\d+`, "console-consumer-N"},
 		{`\d+(\.\d+)? (records/sec|MB/sec|ms )`, "N $2"},
 		{`memberId=[^,]+`, "memberId=ID"},

@@ -1,0 +1,12 @@
+package wire
+
+import "testing"
+
+func TestARowMustDeclareItsAccess(t *testing.T) {
+	defer func() {
+		if got := recover(); got != "wire: API 3 declares no Access" {
+			t.Errorf("got %v", got)
+		}
+	}()
+	NewTable(API{Key: 3, Serve: func(*Request) {}})
+}

@@ -1,0 +1,142 @@
+package acl
+
+import (
+	"flag"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+var (
+	jars   = flag.String("jars", "", "folder of Apache Kafka 4.4.0's jars")
+	update = flag.Bool("update", false, "rewrite "+golden+" from Apache's answers")
+)
+
+const golden = "testdata/apache.txt"
+
+func recorded(t *testing.T) []string {
+	text, err := os.ReadFile(golden)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Split(strings.TrimSpace(string(text)), "\n\n")
+}
+
+func compare(t *testing.T, got []string) {
+	want := recorded(t)
+	if len(got) != len(want) {
+		t.Fatalf("%d steps, but %s has %d: record it again", len(got), golden, len(want))
+	}
+	for i := range want {
+		if got[i] != want[i] {
+			g, w := strings.Split(got[i], "\n"), strings.Split(want[i], "\n")
+			t.Errorf("%s\ngot\n%s\nrecorded\n%s", g[0], without(g, w), without(w, g))
+		}
+	}
+}
+
+func without(lines, others []string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) }), "\n")
+}
+
+// With separate nodes, every forwarded request travels in an Envelope.
+func TestKaldaAnswersAsRecorded(t *testing.T) {
+	for name, config := range map[string]clustertest.Config{
+		"combined": {Combined: 1},
+		"separate": {Controllers: 1, Brokers: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			config.Properties = securityProperties()
+			clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
+				broker := c.Nodes[len(c.Nodes)-1]
+				client := newClient(t, c.Net.Host(clustertest.ClientHost), broker.Addr(), c.Nodes[0].ControllerAddr())
+				checkEveryAPIIsGuarded(client)
+				compare(t, client.run(loadSteps(t)))
+			})
+		})
+	}
+}
+
+// checkEveryAPIIsGuarded fails for an advertised API unless the recording shows that its answer depends on the
+// user's rights. So a new handler cannot pass the tests without a check.
+func checkEveryAPIIsGuarded(c *client) {
+	public := []kmsg.Key{
+		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
+	}
+	paragraphs := recorded(c.t)
+	for listener := range c.listeners {
+		for _, row := range c.ask(listener, "none", &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+			key := kmsg.Key(row.ApiKey)
+			title := listener + " " + key.Name() + " "
+			if key == kmsg.DescribeUserSCRAMCredentials || key == kmsg.DescribeDelegationToken {
+				title = "broker " + key.Name() + " " // Apache's controllers only advertise these. Ours use the broker's rows.
+			}
+			guarded := func(p string) bool { return strings.HasPrefix(p, title) && strings.Count(p, "\n") > 1 }
+			if !slices.Contains(public, key) && !slices.ContainsFunc(paragraphs, guarded) {
+				c.t.Errorf("no step shows that %sis authorized", title)
+			}
+		}
+	}
+}
+
+func TestApacheAnswersAsRecorded(t *testing.T) {
+	if *jars == "" {
+		t.Skip("needs Java and -jars; make compat-acl runs it")
+	}
+	got := startApache(t).run(loadSteps(t))
+	if *update {
+		if err := os.WriteFile(golden, []byte(strings.Join(got, "\n\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	compare(t, got)
+}
+
+func startApache(t *testing.T) *client {
+	dir, broker, controller := t.TempDir(), freeAddress(t), freeAddress(t)
+	file := filepath.Join(dir, "server.properties")
+	properties := append(securityProperties(), "node.id=1", "process.roles=broker,controller",
+		"listeners=PLAINTEXT://"+broker+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
+		"controller.quorum.voters=1@"+controller, "log.dirs="+filepath.Join(dir, "data"),
+		"log.cleaner.dedupe.buffer.size=2097152")
+	if err := os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	java := func(args ...string) *exec.Cmd {
+		options := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(*jars, "*")}
+		return exec.CommandContext(t.Context(), "java", append(options, args...)...)
+	}
+	if out, err := java("kafka.tools.StorageTool", "format", "-t", clustertest.ClusterID, "-c", file).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	var log strings.Builder
+	server := java("kafka.Kafka", file)
+	server.Stdout, server.Stderr = &log, &log
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if _ = server.Wait(); t.Failed() { // The end of the test's context has killed it.
+			t.Logf("the end of Apache's log:\n%s", log.String()[max(log.Len()-3000, 0):])
+		}
+	})
+	return newClient(t, transport.OS(), broker, controller)
+}
+
+func freeAddress(t *testing.T) string {
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
