@@ -57,6 +57,10 @@ compat: ## every client, Apache's tools, and the disk both ways (needs java, mvn
 compat-smoke: ## Apache's own tools alone, under three minutes (needs java and mvn)
 	test/compat/run smoke
 
+.PHONY: compat-acl
+compat-acl: ## every API with no, partial and full rights, on Apache 4.4 and on Kalda (needs java and mvn)
+	test/compat/run -v acl
+
 compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, under load (needs a JDK, mvn, gcc); SHORT=1
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 

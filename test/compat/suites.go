@@ -75,6 +75,7 @@ func suites() []suite {
 		{name: "exactly-once", what: "transactions of three clients while everything is killed; a hanging one", own: (*env).exactlyOnce},
 		{name: "streams", what: "Kafka Streams counts words exactly once while everything is killed", own: (*env).streams},
 		{name: "compaction", what: "one folder, compacted by Apache and by Kalda: the same is left", own: (*env).compaction},
+		{name: "acl", what: "every API with no, partial and full rights, beside Apache 4.4.0", extra: true, own: (*env).authorization},
 		{name: "mixed-44", what: "three nodes of Apache 4.4.0 become Kalda and back, under load", extra: true, own: (*env).mixed44},
 		{name: "mixed-39", what: "the same from Apache 3.9.2", extra: true, own: (*env).mixed39},
 		{name: "mixed-secure", what: "the same over SASL_SSL with ACLs", extra: true, own: (*env).mixedSecure},

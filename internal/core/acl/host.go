@@ -20,13 +20,27 @@ func parseHostPattern(host string) hostPattern {
 	if host == Wildcard {
 		return hostPattern{wildcard: true}
 	}
-	if block, err := netip.ParsePrefix(host); err == nil {
+	if block, err := parseCIDR(host); err == nil {
 		return hostPattern{block: block}
 	}
 	if addr, err := netip.ParseAddr(host); err == nil && HostText(addr) == host {
 		return hostPattern{block: netip.PrefixFrom(addr, addr.BitLen())}
 	}
 	return hostPattern{}
+}
+
+// parseCIDR reads numbers with leading zeros as decimal. Apache stores such blocks, and one that denies must
+// not be ignored.
+func parseCIDR(host string) (netip.Prefix, error) {
+	addr, bits, _ := strings.Cut(host, "/")
+	fields := append(strings.Split(addr, "."), bits)
+	for i, field := range fields {
+		if n, err := strconv.Atoi(field); err == nil {
+			fields[i] = strconv.Itoa(n)
+		}
+	}
+	last := len(fields) - 1
+	return netip.ParsePrefix(strings.Join(fields[:last], ".") + "/" + fields[last])
 }
 
 func (h hostPattern) contains(addr netip.Addr) bool {
@@ -48,7 +62,7 @@ func HostText(addr netip.Addr) string {
 
 // CheckCIDR returns what is wrong with a host that is written as a CIDR block.
 func CheckCIDR(host string) error {
-	block, err := netip.ParsePrefix(host)
+	block, err := parseCIDR(host)
 	switch {
 	case err != nil:
 		return errors.New("expected an IP address and a prefix length that fits it")

@@ -20,10 +20,11 @@ type MorePartitions struct {
 // CreatePartitions plans more partitions; results are in the order of the request.
 func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results []TopicResult) {
 	o := p.output()
-	count, total := map[string]int{}, 0
+	count, total, denied := map[string]int{}, 0, make([]bool, len(in))
 	for i := range in {
 		count[in[i].Name]++
-		if t := p.Image.Topic(in[i].Name); t != nil {
+		denied[i] = !p.authorize(acl.Topic, in[i].Name).OK()
+		if t := p.Image.Topic(in[i].Name); t != nil && !denied[i] { // The limit must not reveal a topic.
 			total += max(int(in[i].Count)-len(t.Partitions), 0)
 		}
 	}
@@ -33,7 +34,7 @@ func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results 
 		switch {
 		case count[in[i].Name] > 1:
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
-		case !p.authorize(acl.Topic, r.Name).OK():
+		case denied[i]:
 			r.Code = kerr.TopicAuthorizationFailed
 		case total > maxPartitions:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")

@@ -106,6 +106,12 @@ func ExceptionClass(code int16) string {
 		return prefix + "CoordinatorLoadInProgressException"
 	case 17:
 		return prefix + "InvalidTopicException"
+	case 29:
+		return prefix + "TopicAuthorizationException"
+	case 30:
+		return prefix + "GroupAuthorizationException"
+	case 31:
+		return prefix + "ClusterAuthorizationException"
 	case 36:
 		return prefix + "TopicExistsException"
 	case 37:
@@ -116,8 +122,16 @@ func ExceptionClass(code int16) string {
 		return prefix + "UnsupportedForMessageFormatException"
 	case 44:
 		return prefix + "PolicyViolationException"
+	case 53:
+		return prefix + "TransactionalIdAuthorizationException"
 	case 56:
 		return prefix + "KafkaStorageException"
+	case 61:
+		return prefix + "DelegationTokenDisabledException"
+	case 64:
+		return prefix + "UnsupportedByAuthenticationException"
+	case 65:
+		return prefix + "DelegationTokenAuthorizationException"
 	case 87:
 		return "org.apache.kafka.common.InvalidRecordException"
 	case 68:

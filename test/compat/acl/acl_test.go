@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,8 +32,7 @@ func recorded(t *testing.T) []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n\n")
 }
 
-func compare(t *testing.T, got []string) {
-	want := recorded(t)
+func compare(t *testing.T, got, want []string) {
 	if len(got) != len(want) {
 		t.Fatalf("%d steps, but %s has %d: record it again", len(got), golden, len(want))
 	}
@@ -48,6 +48,18 @@ func without(lines, others []string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) }), "\n")
 }
 
+// withoutLeakedIDs applies the one intended difference. Apache's AlterShareGroupOffsets returns the id of a topic
+// that it denies, and so reveals that the topic exists.
+func withoutLeakedIDs(paragraphs []string) []string {
+	leak := regexp.MustCompile(`TopicID=\S+ (Partitions=\{!TOPIC_AUTHORIZATION_FAILED)`)
+	for i, p := range paragraphs {
+		if strings.HasPrefix(p, "broker AlterShareGroupOffsets ") {
+			paragraphs[i] = leak.ReplaceAllString(p, "$1")
+		}
+	}
+	return paragraphs
+}
+
 // With separate nodes, every forwarded request travels in an Envelope.
 func TestKaldaAnswersAsRecorded(t *testing.T) {
 	for name, config := range map[string]clustertest.Config{
@@ -60,7 +72,7 @@ func TestKaldaAnswersAsRecorded(t *testing.T) {
 				broker := c.Nodes[len(c.Nodes)-1]
 				client := newClient(t, c.Net.Host(clustertest.ClientHost), broker.Addr(), c.Nodes[0].ControllerAddr())
 				checkEveryAPIIsGuarded(client)
-				compare(t, client.run(loadSteps(t)))
+				compare(t, client.run(loadSteps(t)), withoutLeakedIDs(recorded(t)))
 			})
 		})
 	}
@@ -98,7 +110,7 @@ func TestApacheAnswersAsRecorded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	compare(t, got)
+	compare(t, got, recorded(t))
 }
 
 func startApache(t *testing.T) *client {

@@ -1,0 +1,27 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestAuthorizerSettings(t *testing.T) {
+	const standard = authorizerKey + "=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	for setting, want := range map[string]string{
+		authorizerKey + "=com.example.Authorizer":                  "com.example.Authorizer",
+		authorizerKey + "=kafka.security.authorizer.AclAuthorizer": "in KRaft mode is",
+		"super.users=User:a;root":                                  "but got root",
+	} {
+		if _, _, err := Embedded(t.TempDir(), []string{standard, setting}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", setting, err)
+		}
+	}
+	s, _, err := Embedded(t.TempDir(), []string{standard, "super.users=User:CN=a,O=b ; Group:x:y;"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(s.SuperUsers()); got != "[User:CN=a,O=b Group:x:y]" || !s.StartsEarly("CONTROLLER") {
+		t.Error(got)
+	}
+}
