@@ -65,7 +65,7 @@ compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, und
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 
 .PHONY: compat-secure compat-secure-kafka
-compat-secure: compat-secure-kafka compat-secure-zk ## TLS, SASL and ACLs with others' clients and servers; SHORT=1
+compat-secure: compat-acl compat-secure-kafka compat-secure-zk ## TLS, SASL and ACLs with others' clients and servers; SHORT=1
 
 compat-secure-kafka: build ## its logins and mixed Kafka cluster (needs a JDK, mvn, gcc, kcat, krb5-kdc, Cyrus GSSAPI); NODE=apache
 	$(GO) test -count=1 -timeout 20m -v -tags processes ./test/compat -run Logins $(if $(NODE),-node $(NODE))
