@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -194,6 +195,50 @@ func TestEarlyStartListeners(t *testing.T) {
 		}
 		if resp, err := c.Request(ctx, late.ControllerAddr(), kmsg.NewPtrDescribeClusterRequest()); err == nil {
 			t.Errorf("the late listener answered %+v", resp)
+		}
+	})
+}
+
+// Everybody is anonymous here. Only the clients' host may use topics, groups and transactional ids.
+func TestBrokersNeedOnlyTheDocumentedRights(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 3, Properties: []string{
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true",
+	}}, func(t *testing.T, c *Cluster) {
+		conn, err := c.Net.Host(ClientHost).Dial(t.Context(), c.Node(2).Addr())
+		c.must(err)
+		defer conn.Close()
+		for _, rule := range []*kadm.ACLBuilder{
+			kadm.NewACLs().Topics("*").Groups("*").TransactionalIDs("*").Operations(kadm.OpAll).
+				AllowHosts(conn.LocalAddr().(*net.TCPAddr).IP.String()),
+			kadm.NewACLs().Topics("*").AllowHosts("*").Operations(kadm.OpDescribe),
+			kadm.NewACLs().Clusters().AllowHosts("*").
+				Operations(kadm.OpClusterAction, kadm.OpCreate, kadm.OpDescribe, kadm.OpAlter),
+		} {
+			results, err := c.Admin().CreateACLs(t.Context(), rule.Allow("User:*").ResourcePatternType(kadm.ACLPatternLiteral))
+			c.must(err)
+			c.must(results[0].Err)
+		}
+		c.CreateTopic("t", 3, 3)
+		w := c.StartWorkload("t", 3)
+		w.AwaitProgress()
+		c.Node(2).Kill()
+		c.Node(2).Start()
+		w.AwaitProgress()
+		w.Verify()
+
+		// A follower that has fallen behind the log's start asks its leader for offsets.
+		c.CreateTopicOn("trimmed", []int32{3, 2})
+		c.Node(2).Stop()
+		c.Produce("trimmed", 0, "a", "b")
+		_, err = c.Admin().DeleteRecords(t.Context(), kadm.Offsets{"trimmed": {0: {At: 2}}})
+		c.must(err)
+		c.Node(2).Start()
+		c.AwaitISR("trimmed", 0, 3, 2)
+		for _, n := range c.Nodes {
+			if strings.Contains(n.Log(), "access denied") {
+				t.Errorf("%s denied a request", n.Host)
+			}
 		}
 	})
 }
