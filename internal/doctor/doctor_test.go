@@ -252,8 +252,8 @@ var configIllnesses = map[string]illness{
 		"server.properties:",
 	},
 	"a key without effect": {conf("num.io.threads", "99"), Info, "config", "nothing to tune", "num.io.threads"},
-	"a key of later": {conf("super.users", "User:a"), Warning, "config", "no effect in this " +
-		"release", "super.users"},
+	"a key of later": {conf("group.streams.acceptable.recovery.lag", "5"), Warning, "config", "no effect in this " +
+		"release", "group.streams.acceptable.recovery.lag"},
 	"a Java class": {conf("metric.reporters", "org.x.Y"), Warning, "jvm", "Java", "metric.reporters"},
 	"the JVM's heap": {func(p *patient) {
 		p.host.Getenv = func(k string) string { return map[string]string{"KAFKA_HEAP_OPTS": "-Xmx1g"}[k] }

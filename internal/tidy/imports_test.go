@@ -89,6 +89,7 @@ var table = []layer{
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema"}, libs: []string{}},
 	{dir: "internal/obs", ours: []string{}, libs: []string{"github.com/prometheus"}},
 	{dir: "internal/console", ours: rings123(), libs: []string{kmsg}},
+	{dir: "test/acl"},
 	{dir: "test/console"},
 	{dir: "internal/tool", ours: []string{"*"}, libs: []string{"*"}},
 	{dir: "internal/sim", ours: []string{"*"}, noStd: []string{"net"}, libs: []string{"*"}},

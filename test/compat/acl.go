@@ -2,7 +2,7 @@ package main
 
 import "io"
 
-// authorization runs the tests of package acl with a live Apache node.
+// authorization runs the tests of test/acl with a live Apache node.
 func (e *env) authorization(out io.Writer) error {
 	libs, err := e.apache()
 	if err != nil {
@@ -10,7 +10,7 @@ func (e *env) authorization(out io.Writer) error {
 	}
 	c := &checks{out: out}
 	c.check("Apache and Kalda give the recorded answers", func() error {
-		return e.sh(e.here("acl"), nil, "go", "test", "-count=1", ".", "-jars", libs)
+		return e.sh(e.root, nil, "go", "test", "-count=1", "./test/acl", "-jars", libs)
 	})
 	return c.finish()
 }

@@ -109,7 +109,9 @@ func createToken(ctx context.Context, env *cli.Env, c *cluster, o *opt.Options) 
 		TokenID: t.TokenID, HMAC: t.HMAC, PrincipalType: t.PrincipalType, PrincipalName: t.PrincipalName,
 		TokenRequesterPrincipalType: t.TokenRequesterPrincipalType,
 		TokenRequesterPrincipalName: t.TokenRequesterPrincipalName,
-		IssueTimestamp:              t.IssueTimestamp, ExpiryTimestamp: t.ExpiryTimestamp, MaxTimestamp: t.MaxTimestamp,
+		IssueTimestamp:              t.IssueTimestamp,
+		ExpiryTimestamp:             t.ExpiryTimestamp,
+		MaxTimestamp:                t.MaxTimestamp,
 	}
 	for _, r := range req.Renewers {
 		detail.Renewers = append(detail.Renewers, kmsg.DescribeDelegationTokenResponseTokenDetailRenewer(r))

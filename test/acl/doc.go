@@ -4,5 +4,5 @@
 // testdata/apache.txt holds Apache 4.4.0's answers. go test holds Kalda to them, and make compat-acl checks
 // them against a live Apache node as well. To record them again:
 //
-//	go test ./test/compat/acl -run Apache -jars FOLDER -update
+//	go test ./test/acl -run Apache -jars FOLDER -update
 package acl
