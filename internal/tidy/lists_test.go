@@ -76,8 +76,8 @@ func checkAPIs(r *repo) (out []complaint) {
 // fuzz target that exists.
 func checkTestdata(r *repo) (out []complaint) {
 	names, fuzz := map[string]string{}, map[string]bool{}
-	for _, s := range r.goFiles() {
-		if !s.isTest() {
+	for _, s := range r.files {
+		if s.ast == nil || !s.isTest() {
 			continue
 		}
 		names[s.dir()] += literals(s.ast)
