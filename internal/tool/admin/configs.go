@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kafkazk"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
@@ -23,6 +24,9 @@ func configsSpec() *opt.Spec {
 		Flags: []opt.Flag{
 			{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to ask."},
 			{Name: "bootstrap-controller", Arity: opt.Required, Arg: "host:port,...", Help: "The controllers to ask."},
+			zooKeeperFlag(),
+			kafkazk.TLSFlag(),
+			{Name: "force", Help: "Has no effect."},
 			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
 			{Name: "describe", Help: "Show an entity's configuration."},
 			{Name: "all", Help: "With --describe: defaults too."},
@@ -90,6 +94,9 @@ func Configs(env *cli.Env, args []string) int {
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
+	}
+	if o.Has("zookeeper") {
+		return configsOnZooKeeper(&configsRun{Env: env, Options: o, entities: entities})
 	}
 	p, client, err := configsClient(env, o)
 	if err != nil {
@@ -167,10 +174,10 @@ func entitiesOf(o *opt.Options) []entity {
 	for _, kind := range o.All("entity-type") {
 		all = append(all, entity{kind: kind})
 	}
-	names := o.All("entity-name")
+	names, order := o.All("entity-name"), o.Order("entity-name", "entity-default")
 	for i := range all {
-		if i < len(names) {
-			all[i].name, all[i].named = names[i], true
+		if i < len(order) && order[i] == "entity-name" {
+			all[i].name, all[i].named, names = names[0], true, names[1:]
 		} else if o.Has("entity-default") {
 			all[i].isDefault = true
 		}
@@ -193,6 +200,9 @@ func checkConfigs(o *opt.Options) ([]entity, error) {
 	if len(entities) == 0 {
 		return nil, errors.New("At least one entity type must be specified")
 	}
+	if err := checkZKConfigs(o, entities); err != nil {
+		return nil, err
+	}
 	seen := make(map[string]bool)
 	for _, e := range entities {
 		if !strings.Contains(", "+entityKinds+",", ", "+e.kind+",") {
@@ -208,7 +218,7 @@ func checkConfigs(o *opt.Options) ([]entity, error) {
 	if len(entities) > 1 && !(len(entities) == 2 && seen["users"] && seen["clients"]) {
 		return nil, errors.New("Only 'users' and 'clients' entity types may be specified together")
 	}
-	if !o.Has("bootstrap-server", "bootstrap-controller") {
+	if !o.Has("bootstrap-server", "bootstrap-controller", "zookeeper") {
 		return nil, errors.New("Either --bootstrap-server or --bootstrap-controller must be specified.")
 	}
 	if o.Has("bootstrap-server") && o.Has("bootstrap-controller") {

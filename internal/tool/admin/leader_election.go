@@ -140,6 +140,16 @@ func elect(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options
 	if err != nil {
 		return err
 	}
+	kind := []string{"PREFERRED", "UNCLEAN"}[req.ElectionType]
+	return runElection(ctx, env, client, req, electionWords{"leader election (" + kind + ")", "Valid"})
+}
+
+// electionWords are what a tool calls the election, and a replica that leads already.
+type electionWords struct{ election, replica string }
+
+func runElection(
+	ctx context.Context, env *cli.Env, client *kgo.Client, req *kmsg.ElectLeadersRequest, words electionWords,
+) error {
 	resp, err := req.RequestWith(ctx, client)
 	if err == nil {
 		err = java.ErrorFor(resp.ErrorCode, nil)
@@ -161,16 +171,16 @@ func elect(ctx context.Context, env *cli.Env, client *kgo.Client, o *opt.Options
 			}
 		}
 	}
-	kind := []string{"PREFERRED", "UNCLEAN"}[req.ElectionType]
 	if len(elected) > 0 {
-		fmt.Fprintf(env.Out, "Successfully completed leader election (%s) for partitions %s\n", kind,
+		fmt.Fprintf(env.Out, "Successfully completed %s for partitions %s\n", words.election,
 			strings.Join(elected, ", "))
 	}
 	if len(needless) > 0 {
-		fmt.Fprintf(env.Out, "Valid replica already elected for partitions %s\n", strings.Join(needless, ", "))
+		fmt.Fprintf(env.Out, "%s replica already elected for partitions %s\n", words.replica,
+			strings.Join(needless, ", "))
 	}
 	for _, f := range failed {
-		fmt.Fprintf(env.Out, "Error completing leader election (%s) for partition: %s\n", kind, f)
+		fmt.Fprintf(env.Out, "Error completing %s for partition: %s\n", words.election, f)
 	}
 	if len(failed) > 0 {
 		return fmt.Errorf("%d replica(s) could not be elected", len(failed))

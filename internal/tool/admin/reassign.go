@@ -21,6 +21,7 @@ func reassignSpec() *opt.Spec {
 		Flags: []opt.Flag{
 			opt.Value("bootstrap-server", "host:port,...", "The brokers to ask."),
 			opt.Value("bootstrap-controller", "host:port,...", "The controllers to ask; for --cancel and --list."),
+			zooKeeperFlag(),
 			opt.Value("command-config", "file", "Properties for the admin client."),
 			{Name: "generate", Help: "Propose where the partitions of some topics could go. Nothing is moved."},
 			{Name: "execute", Help: "Begin to move partitions as --reassignment-json-file says."},
@@ -58,7 +59,7 @@ var reassignActions = []reassignAction{
 	{
 		"generate",
 		[]string{"topics-to-move-json-file", "broker-list"},
-		[]string{"bootstrap-server", "command-config", "disable-rack-aware"},
+		[]string{"bootstrap-server", "command-config", "disable-rack-aware", "zookeeper"},
 		(*reassign).generate,
 	},
 	{
@@ -66,14 +67,14 @@ var reassignActions = []reassignAction{
 		[]string{"reassignment-json-file"},
 		[]string{
 			"additional", "bootstrap-server", "command-config", "throttle", "replica-alter-log-dirs-throttle",
-			"timeout", "disallow-replication-factor-change",
+			"timeout", "disallow-replication-factor-change", "zookeeper",
 		},
 		(*reassign).execute,
 	},
 	{
 		"verify",
 		[]string{"reassignment-json-file"},
-		[]string{"bootstrap-server", "command-config", "preserve-throttles"},
+		[]string{"bootstrap-server", "command-config", "preserve-throttles", "zookeeper"},
 		(*reassign).verify,
 	},
 	{
@@ -96,6 +97,7 @@ type reassign struct {
 	cluster
 	controller *kclient.Controller // where --bootstrap-controller led; nil otherwise
 	at         kmsg.Requestor      // whom to ask what the controller knows
+	zk         *zkAdmin            // with --zookeeper, in place of all of the above
 }
 
 // terse is an error that Apache prints without "Error:".
@@ -143,10 +145,14 @@ func chooseReassign(spec *opt.Spec, o *opt.Options) (*reassignAction, error) {
 	if o.Count("generate", "execute", "verify", "cancel", "list") != 1 {
 		return nil, fmt.Errorf("Command must include exactly one action: %s", strings.Join(names, ", "))
 	}
-	switch o.Count("bootstrap-server", "bootstrap-controller") {
-	case 0:
+	needBrokers := o.Order("additional", "command-config", "replica-alter-log-dirs-throttle", "timeout",
+		"disallow-replication-factor-change")
+	switch targets := o.Count("bootstrap-server", "bootstrap-controller"); {
+	case targets == 0 && o.Has("zookeeper") && len(needBrokers) > 0:
+		return nil, fmt.Errorf("You must specify --bootstrap-server when using \"[%s]\"", needBrokers[0])
+	case targets == 0 && !o.Has("zookeeper"):
 		return nil, errors.New("Please specify either --bootstrap-server or --bootstrap-controller")
-	case 2:
+	case targets == 2:
 		return nil, errors.New("Please don't specify both --bootstrap-server and --bootstrap-controller")
 	}
 	for _, name := range action.needs {
@@ -164,6 +170,13 @@ func chooseReassign(spec *opt.Spec, o *opt.Options) (*reassignAction, error) {
 }
 
 func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
+	if o.Has("zookeeper") && !o.Has("bootstrap-server") {
+		fmt.Fprintln(env.Out, "Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
+		return withZooKeeper(env, o, (&reassign{Env: env, Options: o}).runOnZooKeeper)
+	} else if o.Has("zookeeper") {
+		fmt.Fprintln(env.Out, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was "+
+			"specified.  The --zookeeper option will be removed in a future version of Kafka.")
+	}
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {
 		var err error
@@ -185,7 +198,9 @@ func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
 }
 
 // movements are partitions on their way to other brokers.
-type movements map[partition]kmsg.ListPartitionReassignmentsResponseTopicPartition
+type movements map[partition]movement
+
+type movement = kmsg.ListPartitionReassignmentsResponseTopicPartition
 
 func (r *reassign) moving(ctx context.Context) (movements, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()

@@ -283,6 +283,11 @@ func (r *reassign) generate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return r.propose(now, brokers)
+}
+
+// propose prints an assignment, and one that spreads the same partitions over the brokers.
+func (r *reassign) propose(now *assignment, brokers []*meta.Broker) error {
 	next := &assignment{replicas: map[partition][]int32{}}
 	for list := now.sorted(); len(list) > 0; {
 		n := 0
@@ -335,6 +340,9 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 	return ids, topics, nil
 }
 
+var errMissingRacks = errors.New("Not all brokers have rack information. Add --disable-rack-aware in command line " +
+	"to make replica assignment without rack information.")
+
 // racks are the brokers of --broker-list that there are, with their racks unless those don't matter.
 func (r *reassign) racks(ctx context.Context, ids []int32) ([]*meta.Broker, error) {
 	nodes, err := kclient.ClusterNodes(ctx, r.Client)
@@ -355,8 +363,7 @@ func (r *reassign) racks(ctx context.Context, ids []int32) ([]*meta.Broker, erro
 		brokers = append(brokers, b)
 	}
 	if named > 0 && named < len(brokers) {
-		return nil, errors.New("Not all brokers have rack information. Add --disable-rack-aware in command line " +
-			"to make replica assignment without rack information.")
+		return nil, errMissingRacks
 	}
 	return brokers, nil
 }

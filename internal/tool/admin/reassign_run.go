@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 )
@@ -41,6 +42,15 @@ func plural(n int) string {
 	return "s"
 }
 
+const errReassigning = terseError("Cannot execute because there is an existing partition assignment.  Use --additional " +
+	"to override this and create a new partition assignment in addition to the existing one. The " +
+	"--additional flag can also be used to change the throttle by resubmitting the current reassignment.")
+
+const rollbackFormat = "Current partition replica assignment\n\n%s\n\nSave this to use as the " +
+	"--reassignment-json-file option during rollback\n"
+
+const startedFormat = "Successfully started partition reassignment%s for %s\n"
+
 func (r *reassign) execute(ctx context.Context) error {
 	want, err := r.readAssignment()
 	if err == nil {
@@ -59,16 +69,13 @@ func (r *reassign) execute(ctx context.Context) error {
 		return err
 	}
 	if len(moving) > 0 && !r.Has("additional") {
-		return terseError("Cannot execute because there is an existing partition assignment.  Use --additional " +
-			"to override this and create a new partition assignment in addition to the existing one. The " +
-			"--additional flag can also be used to change the throttle by resubmitting the current reassignment.")
+		return errReassigning
 	}
 	now, err := r.before(ctx, want)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, "Current partition replica assignment\n\n%s\n\nSave this to use as the "+
-		"--reassignment-json-file option during rollback\n", now)
+	fmt.Fprintf(r.Out, rollbackFormat, now)
 	if err := r.throttle(ctx, want, now, moving); err != nil {
 		return err
 	}
@@ -79,7 +86,7 @@ func (r *reassign) execute(ctx context.Context) error {
 	if len(failed) > 0 {
 		return terseError("Error reassigning partition(s):\n" + strings.Join(failed, "\n"))
 	}
-	fmt.Fprintf(r.Out, "Successfully started partition reassignment%s for %s\n", plural(len(want.replicas)),
+	fmt.Fprintf(r.Out, startedFormat, plural(len(want.replicas)),
 		join(want.sorted(), ","))
 	dirs := want.logDirs()
 	if len(dirs) == 0 {
@@ -318,23 +325,28 @@ func (r *reassign) verify(ctx context.Context) error {
 		return err
 	}
 	done := len(moving) == 0
+	r.printStatus(want, now, moving, "completed")
+	still, err := r.verifyMoves(ctx, want)
+	if err != nil || !done || !still || r.Has("preserve-throttles") {
+		return err
+	}
+	return r.clearThrottles(ctx, want)
+}
+
+// printStatus says how far each partition is. The word for done differs between releases.
+func (r *reassign) printStatus(want, now *assignment, moving movements, done string) {
 	fmt.Fprintln(r.Out, "Status of partition reassignment:")
 	for _, p := range want.sorted() {
 		switch _, busy := moving[p]; {
 		case busy:
 			fmt.Fprintf(r.Out, "Reassignment of partition %s is still in progress.\n", p)
 		case slices.Equal(now.replicas[p], want.replicas[p]):
-			fmt.Fprintf(r.Out, "Reassignment of partition %s is completed.\n", p)
+			fmt.Fprintf(r.Out, "Reassignment of partition %s is %s.\n", p, done)
 		default:
 			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather "+
 				"than %s.\n", p, cli.Commas(now.replicas[p]), cli.Commas(want.replicas[p]))
 		}
 	}
-	still, err := r.verifyMoves(ctx, want)
-	if err != nil || !done || !still || r.Has("preserve-throttles") {
-		return err
-	}
-	return r.clearThrottles(ctx, want)
 }
 
 // verifyMoves tells of each replica for which a log directory is named whether it is there. done: none of
@@ -465,11 +477,17 @@ func throttled(p partition, brokers []int32) (out []string) {
 }
 
 func (r *reassign) alterTopic(ctx context.Context, topic string, add []setting, remove []string) error {
+	if r.zk != nil {
+		return r.zk.alterConfig(ctx, znode.Entity{Type: znode.Topics, Name: topic}, add, remove)
+	}
 	c := &configsRun{Env: r.Env, client: r.Client, controller: r.controller}
 	return c.alterResource(ctx, entity{kind: "topics", name: topic, named: true}, add, remove)
 }
 
 func (r *reassign) alterBroker(ctx context.Context, id int32, add []setting, remove []string) error {
+	if r.zk != nil {
+		return r.zk.alterConfig(ctx, znode.Entity{Type: znode.Brokers, Name: fmt.Sprint(id)}, add, remove)
+	}
 	c := &configsRun{Env: r.Env, client: r.Client, controller: r.controller}
 	return c.alterResource(ctx, entity{kind: "brokers", name: fmt.Sprint(id), named: true}, add, remove)
 }
@@ -480,9 +498,13 @@ func (r *reassign) clearThrottles(ctx context.Context, want *assignment) error {
 	if err != nil {
 		return err
 	}
+	return r.clearThrottlesOn(ctx, convertIDs[int32](nodes), want)
+}
+
+func (r *reassign) clearThrottlesOn(ctx context.Context, nodes []int32, want *assignment) error {
 	brokers, topics, live := map[int32]bool{}, map[string]bool{}, map[int32]bool{}
 	for _, id := range nodes {
-		brokers[int32(id)], live[int32(id)] = true, true
+		brokers[id], live[id] = true, true
 	}
 	for p, replicas := range want.replicas {
 		topics[p.topic] = true
@@ -493,7 +515,7 @@ func (r *reassign) clearThrottles(ctx context.Context, want *assignment) error {
 	ids, names := slices.Sorted(maps.Keys(brokers)), slices.Sorted(maps.Keys(topics))
 	fmt.Fprintf(r.Out, "Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), cli.Commas(ids))
 	for _, id := range ids {
-		if !live[id] {
+		if !live[id] && r.zk == nil {
 			return noNode("incrementalAlterConfigs")
 		}
 		if err := r.alterBroker(ctx, id, nil, []string{keyLeaderRate, keyFollowerRate, keyLogDirRate}); err != nil {

@@ -22,8 +22,11 @@ func topicsSpec() *opt.Spec {
 	return &opt.Spec{About: "Create, delete, describe, or change a topic.", Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
-			Help: "REQUIRED: the brokers to ask.",
+			Help: "REQUIRED, unless --zookeeper is given: the brokers to ask.",
 		},
+		zooKeeperFlag(),
+		{Name: "disable-rack-aware", Help: "With --zookeeper: place replicas without regard to racks."},
+		{Name: "force", Help: "Has no effect."},
 		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
 		{Name: "list", Help: "List the topics."},
 		{Name: "create", Help: "Create a topic."},
@@ -39,7 +42,7 @@ func topicsSpec() *opt.Spec {
 			Name: "config", Arity: opt.Required, Arg: "name=value",
 			Help: "With --create: a topic configuration; repeatable.",
 		},
-		{Name: "delete-config", Arity: opt.Required, Arg: "name", Help: "Has no effect any more."},
+		{Name: "delete-config", Arity: opt.Required, Arg: "name", Help: "With --zookeeper --alter: a config to unset."},
 		{
 			Name: "partitions", Arity: opt.Required, Arg: "number",
 			Help: "Partitions of the new topic, or how many an altered one shall have in all.",
@@ -95,6 +98,9 @@ func Topics(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
+	if o.Has("zookeeper") {
+		return topicsOnZooKeeper(env, o)
+	}
 	p, client, err := kclient.AdminFor(env, o)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
@@ -118,6 +124,9 @@ func checkTopics(o *opt.Options) error {
 	if o.Count(actions...) != 1 {
 		return cli.Usagef(
 			"Command must include exactly one action: --list, --describe, --create, --alter or --delete")
+	}
+	if o.Has("zookeeper") {
+		return checkZKTopics(o)
 	}
 	if !o.Has("bootstrap-server") {
 		return opt.Errorf("--bootstrap-server must be specified")
@@ -152,7 +161,7 @@ func excludeTopics(o *opt.Options) error {
 	}
 	var errs []error
 	not := func(name string, others ...string) { errs = append(errs, o.Exclude(name, others...)) }
-	not("config", "list", "describe", "delete", "alter")
+	not("config", "list", "describe", "delete")
 	not("delete-config", "list", "describe", "delete", "create")
 	not("partitions", "describe", "list", "delete")
 	not("replication-factor", "alter", "describe", "list", "delete")
@@ -190,6 +199,9 @@ const collisionWarning = "WARNING: Due to limitations in metric names, topics wi
 	"underscore " +
 	"('_') could collide. To avoid issues it is best to use either, but not both."
 
+var errConfigFormat = errors.New("requirement failed: Invalid topic config: " +
+	"all configs to be added must be in the format \"key=val\".")
+
 func (t *topicsRun) create(ctx context.Context) error {
 	name, err := t.One("topic")
 	if err != nil {
@@ -203,8 +215,7 @@ func (t *topicsRun) create(ctx context.Context) error {
 	for _, c := range t.All("config") {
 		k, v, ok := strings.Cut(c, "=")
 		if !ok {
-			return errors.New("requirement failed: Invalid topic config: " +
-				"all configs to be added must be in the format \"key=val\".")
+			return errConfigFormat
 		}
 		config := kmsg.NewCreateTopicsRequestTopicConfig()
 		config.Name, config.Value = strings.TrimSpace(k), new(strings.TrimSpace(v))

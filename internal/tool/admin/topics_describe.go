@@ -331,13 +331,18 @@ func writeTopic(w io.Writer, v *topicView, overrides string) {
 		overrides)
 }
 
-func writePartition(w io.Writer, topic string, p *partitionView) {
+// format returns the columns that every release prints.
+func (p *partitionView) format(topic string) string {
 	leader := "none"
 	if p.leader >= 0 {
 		leader = strconv.Itoa(int(p.leader))
 	}
-	fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s",
+	return fmt.Sprintf("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s",
 		topic, p.number, leader, cli.Commas(p.replicas), cli.Commas(p.isr))
+}
+
+func writePartition(w io.Writer, topic string, p *partitionView) {
+	fmt.Fprint(w, p.format(topic))
 	if len(p.adding) > 0 || len(p.removing) > 0 {
 		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.Commas(p.adding), cli.Commas(p.removing))
 	}

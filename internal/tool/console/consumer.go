@@ -27,7 +27,10 @@ func consumerSpec() *opt.Spec {
 		About: "This tool helps to read data from Kafka topics and outputs it to standard output.",
 		Flags: []opt.Flag{
 			{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to read."},
-			{Name: "include", Arity: opt.Required, Arg: "regex", Help: "The topics to read, as a regular expression."},
+			{
+				Name: "include", Short: "whitelist", Arity: opt.Required, Arg: "regex",
+				Help: "The topics to read, as a regular expression.",
+			},
 			{
 				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
 				Help: "REQUIRED: the brokers to ask.",

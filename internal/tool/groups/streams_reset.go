@@ -31,7 +31,11 @@ func streamsResetSpec() *opt.Spec {
 			"state directory, or results will be wrong. What --dry-run shows can't be undone once it is done.",
 		Flags: []opt.Flag{
 			opt.Value("application-id", "id", "REQUIRED: the application.id."),
-			opt.Value("bootstrap-server", "host:port,...", "The brokers to ask (default localhost:9092)."),
+			{
+				Name: "bootstrap-server", Short: "bootstrap-servers", Arity: opt.Required, Arg: "host:port,...",
+				Help: "The brokers to ask (default localhost:9092).",
+			},
+			{Name: "zookeeper", Arity: opt.Optional, Arg: "host:port", Help: "Has no effect."},
 			opt.Value("input-topics", "t1,t2", "The application's input topics."),
 			opt.Value("intermediate-topics", "t1,t2", "Deprecated: topics it writes and reads, from their end on."),
 			opt.Value("internal-topics", "t1,t2", "Delete these internal topics only."),

@@ -3,12 +3,16 @@ package kafkazk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -32,8 +36,11 @@ func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client,
 		return nil, fmt.Errorf("%q names no ZooKeeper server", connect)
 	}
 	session := zkclient.Open(cfg)
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+	}
 	err := session.WaitConnected(ctx)
 	if err == nil {
 		// The previous command may have written through another server of the ensemble.
@@ -44,6 +51,31 @@ func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client,
 		return nil, fmt.Errorf("cannot connect to ZooKeeper at %s: %w", connect, err)
 	}
 	return &Client{Session: session}, nil
+}
+
+// TLSFlag is the option that names ConnectTool's file.
+func TLSFlag() opt.Flag {
+	return opt.Value("zk-tls-config-file", "file", "The zookeeper.ssl.* properties for a connection to ZooKeeper.")
+}
+
+// ConnectTool connects with the security of KAFKA_OPTS and of an optional file. Like Apache's tools, a client
+// that authenticates creates secure znodes. It refuses a cluster whose znodes are no longer its metadata.
+func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*Client, error) {
+	security, err := zkclient.LoadToolSecurity(env.Getenv("KAFKA_OPTS"), tlsFile)
+	if err != nil {
+		return nil, err
+	}
+	c, err := Connect(ctx, connect, zkclient.Config{Security: security})
+	if err != nil {
+		return nil, err
+	}
+	c.Secure = security.Authenticates()
+	data, _, _ := c.Get(ctx, znode.ControllerPath, false) // The tool's own requests report what is wrong.
+	if controller, _ := znode.DecodeController(data); controller.KRaftEpoch > 0 {
+		c.Close()
+		return nil, errors.New("the cluster has moved to KRaft; use --bootstrap-server")
+	}
+	return c, nil
 }
 
 // IsMissing reports whether a request failed because its znode does not exist.
@@ -68,21 +100,37 @@ func (c *Client) PutOp(read znode.Tree, at string, data []byte) zkclient.Op {
 	return c.CreateOp(at, data)
 }
 
-// CreateParents creates the missing ancestors of a znode, but not the chroot.
+// CreateParents creates the missing ancestors of a znode, including the chroot: the brokers' own SCRAM
+// credentials are stored before the first broker starts.
 func (c *Client) CreateParents(ctx context.Context, at string) error {
 	parent := path.Dir(at)
 	if _, err := c.Exists(ctx, parent, false); !IsMissing(err) {
 		return err
 	} else if parent == "/" {
-		return fmt.Errorf("the chroot of the connection string does not exist: %w", err)
+		return c.EnsurePath(ctx, parent, znode.DefaultACL(parent, c.Secure))
 	}
-	if err := c.CreateParents(ctx, parent); err != nil {
-		return err
-	}
-	if err := c.Do(ctx, c.CreateOp(parent, nil)).Err; zkclient.CodeOf(err) != jute.NodeExists {
+	if err := c.CreateWithParents(ctx, parent, nil); zkclient.CodeOf(err) != jute.NodeExists {
 		return err
 	}
 	return nil
+}
+
+// CreateWithParents creates a persistent znode and its missing ancestors.
+func (c *Client) CreateWithParents(ctx context.Context, at string, data []byte) error {
+	if err := c.CreateParents(ctx, at); err != nil {
+		return err
+	}
+	return c.Do(ctx, c.CreateOp(at, data)).Err
+}
+
+// List returns the sorted children of a znode, and none if it does not exist.
+func (c *Client) List(ctx context.Context, at string) ([]string, error) {
+	names, _, err := c.Children(ctx, at, false)
+	if IsMissing(err) {
+		return nil, nil
+	}
+	slices.Sort(names)
+	return names, err
 }
 
 // Read returns those of the znodes that exist.

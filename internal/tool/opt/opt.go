@@ -6,6 +6,7 @@ package opt
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -44,8 +45,9 @@ type Spec struct {
 
 // Options is a parsed command line.
 type Options struct {
-	seen map[string][]string
-	Rest []string // words that are no options
+	seen  map[string][]string
+	order []string
+	Rest  []string // words that are no options
 }
 
 // Error is a mistake on the command line. Its text is the one that Apache's tools print.
@@ -150,8 +152,14 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 			return nil, err
 		}
 		i += used
+		o.order = append(o.order, f.Name)
 	}
 	return o, nil
+}
+
+// Order returns each occurrence of the named options, in the order of the command line.
+func (o *Options) Order(names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(o.order), func(name string) bool { return !slices.Contains(names, name) })
 }
 
 func (s *Spec) noValue(f *Flag) error {

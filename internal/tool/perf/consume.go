@@ -20,7 +20,7 @@ import (
 func consumePerfSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool is used to verify the consumer performance.", Flags: []opt.Flag{
 		{
-			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
+			Name: "bootstrap-server", Short: "broker-list", Arity: opt.Required, Arg: "host:port,...",
 			Help: "REQUIRED: the brokers to ask.",
 		},
 		{Name: "topic", Arity: opt.Required, Arg: "topic", Help: "The topic to consume."},

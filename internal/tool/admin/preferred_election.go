@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// PreferredReplicaElection is kafka-preferred-replica-election, which Kafka 3.0 removed.
+func PreferredReplicaElection(env *cli.Env, args []string) int {
+	spec := &opt.Spec{About: "Moves the leadership of partitions back to their first replica.", Flags: []opt.Flag{
+		opt.Value("bootstrap-server", "host:port,...", "The brokers to ask."),
+		zooKeeperFlag(),
+		opt.Value("admin.config", "file", "Properties for the admin client."),
+		opt.Value("path-to-json-file", "file",
+			`The partitions, if not all: {"partitions": [{"topic": "foo", "partition": 1}]}`),
+	}}
+	fmt.Fprintln(env.Out, "This tool is deprecated. Please use kafka-leader-election tool. Tracking issue: KAFKA-8405")
+	o, err := spec.Parse(args)
+	if err != nil {
+		return env.Usage(spec, err.Error())
+	}
+	if code := env.Preamble(spec, o, args); code >= 0 {
+		return code
+	}
+	if o.Count("bootstrap-server", "zookeeper") != 1 {
+		return env.Usage(spec, "Exactly one of '[bootstrap-server]' or '[zookeeper]' must be provided")
+	}
+	if err := electPreferred(env, o); err != nil {
+		fmt.Fprintln(env.Err, java.Message(err, "electLeaders"))
+		return 1
+	}
+	return 0
+}
+
+func electPreferred(env *cli.Env, o *opt.Options) (err error) {
+	req := kmsg.NewPtrElectLeadersRequest()
+	if o.Has("path-to-json-file") {
+		file, err := readPlan(env.Err, o.Or("path-to-json-file", ""))
+		if err == nil {
+			err = addPlannedElections(req, file)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if o.Has("zookeeper") {
+		fmt.Fprintln(env.Out, zooKeeperWarning)
+		return withZooKeeper(env, o, func(ctx context.Context, zk zkAdmin) error { return zk.elect(ctx, env, req) })
+	}
+	props := kclient.Props{}
+	if o.Has("admin.config") {
+		if props, err = kclient.LoadProps(env.Err, o.Or("admin.config", "")); err != nil {
+			return err
+		}
+	}
+	var client *kgo.Client
+	if client, err = kclient.ConnectAdmin(env, o.Or("bootstrap-server", ""), props); err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := kclient.APIContext(props)
+	defer cancel()
+	return runElection(ctx, env, client, req, electionWords{"preferred leader election", "Preferred"})
+}
+
+// elect asks the controller for preferred elections. Without topics, the request is for all partitions.
+func (z zkAdmin) elect(ctx context.Context, env *cli.Env, req *kmsg.ElectLeadersRequest) (err error) {
+	var topics []string
+	var wanted []partition
+	for _, t := range req.Topics {
+		topics = append(topics, t.Topic)
+		for _, number := range t.Partitions {
+			wanted = append(wanted, partition{t.Topic, number})
+		}
+	}
+	if req.Topics == nil {
+		if topics, err = z.List(ctx, znode.TopicsPath); err != nil {
+			return err
+		}
+	}
+	existing, err := z.assignment(ctx, topics)
+	if err != nil {
+		return err
+	}
+	if req.Topics == nil {
+		wanted = existing.sorted()
+	}
+	valid := slices.DeleteFunc(slices.Clone(wanted), func(p partition) bool { return existing.replicas[p] == nil })
+	var list znode.PartitionList
+	for _, p := range valid {
+		list = append(list, znode.TopicPartition{Topic: p.topic, Partition: p.number})
+	}
+	err = z.CreateWithParents(ctx, znode.PreferredElectionPath, list.Encode())
+	if zkclient.CodeOf(err) == jute.NodeExists {
+		return errors.New("Preferred replica leader election currently in progress. Aborting operation")
+	} else if err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Out, "Created preferred replica election path with %s\n", join(valid, ","))
+	fmt.Fprintf(env.Out, "Successfully started preferred replica election for partitions Set(%s)\n", join(valid, ", "))
+	for _, p := range wanted {
+		if existing.replicas[p] == nil {
+			fmt.Fprintf(env.Out, "Skipping preferred replica leader election for partition %s since it doesn't exist.\n", p)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package kafkazk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// SecurityMigration is zookeeper-security-migration: it gives a cluster's existing znodes the ACLs that they
+// would have been created with under zookeeper.set.acl=true, or false.
+func SecurityMigration(env *cli.Env, args []string) int {
+	spec := &opt.Spec{About: "Sets the ZooKeeper ACLs of a Kafka cluster's znodes.", Flags: []opt.Flag{
+		opt.Value("zookeeper.acl", "secure|unsecure", "REQUIRED: restrict the znodes to this identity, or open them."),
+		opt.Value("zookeeper.connect", "host:port,...[/chroot]", "The ensemble (default localhost:2181)."),
+		opt.Value("zookeeper.session.timeout", "ms", "The session timeout (default 30000)."),
+		opt.Value("zookeeper.connection.timeout", "ms", "How long to wait for a connection (default 30000)."),
+		{Name: "enable.path.check", Help: "Change nothing if one of Kafka's top-level znodes is missing."},
+		TLSFlag(),
+	}}
+	o, err := spec.Parse(args)
+	if err != nil {
+		return env.Usage(spec, err.Error())
+	}
+	if code := env.Preamble(spec, o, args); code >= 0 {
+		return code
+	}
+	if mode := o.Or("zookeeper.acl", ""); mode != "secure" && mode != "unsecure" {
+		return env.Usage(spec, "--zookeeper.acl must be secure or unsecure")
+	}
+	if err := migrateACLs(context.Background(), env, o); err != nil {
+		fmt.Fprintln(env.Err, "ERROR:", err)
+		return 1
+	}
+	return 0
+}
+
+func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
+	sessionMs, sessionErr := o.Int("zookeeper.session.timeout", 30000)
+	connectMs, connectErr := o.Int("zookeeper.connection.timeout", 30000)
+	security, err := zkclient.LoadToolSecurity(env.Getenv("KAFKA_OPTS"), o.Or("zk-tls-config-file", ""))
+	if err := cmp.Or(sessionErr, connectErr, err); err != nil {
+		return err
+	}
+	if !security.Authenticates() {
+		return errors.New("this tool needs a ZooKeeper identity: name a JAAS file with a Client section in KAFKA_OPTS " +
+			"(-Djava.security.auth.login.config), or a key store in --zk-tls-config-file")
+	}
+	connecting, cancel := context.WithTimeout(ctx, time.Duration(connectMs)*time.Millisecond)
+	defer cancel()
+	c, err := Connect(connecting, o.Or("zookeeper.connect", "localhost:2181"),
+		zkclient.Config{Security: security, SessionTimeout: time.Duration(sessionMs) * time.Millisecond})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	tree, err := c.ReadTree(ctx, znode.SecureRoots()...)
+	if err != nil {
+		return err
+	}
+	// The other roots exist only with an authorizer, with tokens, or while a broker runs.
+	missing := slices.DeleteFunc(znode.SecureRoots(), func(root string) bool {
+		_, exists := tree[root]
+		return exists || !slices.Contains(znode.Parents(), root)
+	})
+	if len(missing) > 0 {
+		fmt.Fprintf(env.Out, "Warning: The following secure root paths do not exist in ZooKeeper: %s\n"+
+			"That might be due to an incorrect chroot is specified when executing the command.\n",
+			strings.Join(missing, ","))
+		if o.Has("enable.path.check") {
+			return errors.New("nothing was changed, because of --enable.path.check")
+		}
+	}
+	for _, at := range append([]string{"/"}, tree.Paths()...) {
+		acl := znode.DefaultACL(at, o.Or("zookeeper.acl", "") == "secure")
+		if _, err := c.SetACL(ctx, at, acl, zkclient.AnyVersion); err != nil && (at == "/" || !IsMissing(err)) {
+			return err
+		}
+	}
+	return nil
+}
