@@ -31,6 +31,7 @@ type Node struct {
 	Roles      Roles
 	Host       string          // its name on the network: node1, node2, ...
 	Properties []string        // key=value; they override the cluster's
+	ConfigFile string          // a path on Disk; if set, it replaces the cluster's configuration
 	Disk       *vfs.Mem        // log.dirs is /data by default. PowerOff and Wipe replace it
 	Format     storage.Options // how a start formats an empty Disk
 
@@ -96,6 +97,11 @@ func (n *Node) loadConfig() (err error) {
 		text = fmt.Appendf(nil, zooKeeperModeProperties, n.ID, n.Addr(), c.ZooKeeperConnect())
 	}
 	text = append(text, strings.Join(c.config.Properties, "\n")...)
+	if n.ConfigFile != "" {
+		if text, err = vfs.ReadFile(n.Disk, n.ConfigFile); err != nil {
+			return err
+		}
+	}
 	path := filepath.Join(c.t.TempDir(), "server.properties")
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/daemon"
 	"github.com/kalda/kalda/internal/tool/dump"
 	"github.com/kalda/kalda/internal/tool/groups"
+	"github.com/kalda/kalda/internal/tool/kafkazk"
 	"github.com/kalda/kalda/internal/tool/metashell"
 	"github.com/kalda/kalda/internal/tool/migrate"
 	"github.com/kalda/kalda/internal/tool/perf"
@@ -166,12 +167,23 @@ func Tools() []Tool {
 		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
-	}, zooKeeperTools(), []Tool{
+	}, zooKeeperModeTools(), zooKeeperTools(), []Tool{
 		{"migrate", "convert a stopped cluster from ZooKeeper mode to KRaft, or back", migrate.Command},
 		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
 		{"version", "print the version", version},
 		{"help", "list the tools", help},
 	})
+}
+
+// zooKeeperModeTools are the scripts that Kafka had for ZooKeeper mode.
+func zooKeeperModeTools() []Tool {
+	return []Tool{
+		{"zookeeper-server-start", "start a ZooKeeper server, as Kafka's script does", daemon.ZooKeeperServerStart},
+		{"zookeeper-server-stop", "stop the ZooKeeper servers on this machine", daemon.ZooKeeperServerStop},
+		{"zookeeper-shell", "ZooKeeper's shell: zookeeper-shell host:port [command]", zooKeeperShell},
+		{"zookeeper-security-migration", "restrict or open a cluster's znodes", kafkazk.SecurityMigration},
+		{"kafka-preferred-replica-election", "Kafka 2.8's kafka-leader-election", admin.PreferredReplicaElection},
+	}
 }
 
 func zooKeeperTools() []Tool {
@@ -196,7 +208,8 @@ func help(env *cli.Env, args []string) int {
 	}
 	if len(args) > 0 && args[0] == "--names" {
 		for _, t := range Tools() {
-			if strings.HasPrefix(t.Name, "kafka-") || strings.HasPrefix(t.Name, "zk") {
+			if strings.HasPrefix(t.Name, "kafka-") || strings.HasPrefix(t.Name, "zk") ||
+				strings.HasPrefix(t.Name, "zookeeper-") {
 				fmt.Fprintln(env.Out, t.Name)
 			}
 		}

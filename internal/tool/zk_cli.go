@@ -1,6 +1,9 @@
 package tool
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/zkcli"
@@ -12,4 +15,15 @@ func zkCli(env *cli.Env, args []string) int {
 		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(),
 		JVMFlags: env.Getenv("CLIENT_JVMFLAGS") + " " + env.Getenv("JVMFLAGS"),
 	}, args)
+}
+
+// zooKeeperShell is the same shell with the command line of Kafka's script: the servers come first.
+func zooKeeperShell(env *cli.Env, args []string) int {
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		fmt.Fprintln(env.Err, "USAGE: zookeeper-shell zookeeper_host:port[/path] [-zk-tls-config-file file] [args...]")
+		return 1
+	}
+	return zkcli.Main(zkcli.Streams{
+		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(), JVMFlags: env.Getenv("KAFKA_OPTS"),
+	}, append([]string{"-server"}, args...))
 }

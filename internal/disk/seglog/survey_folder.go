@@ -78,6 +78,13 @@ func (f *Folder) SetAside(fsys vfs.FS) error {
 	return fsys.SyncDir(dir)
 }
 
+// SurveyFolder surveys a log's folder whatever its name is.
+func SurveyFolder(fsys vfs.FS, path string) *Folder {
+	f := &Folder{Path: path, State: FolderLive}
+	f.read(fsys)
+	return f
+}
+
 // SaveTopicID writes the folder's partition.metadata durably.
 func (f *Folder) SaveTopicID(fsys vfs.FS, id [16]byte) error {
 	return vfs.WriteFile(fsys, filepath.Join(f.Path, filePartition), encodePartition(id))

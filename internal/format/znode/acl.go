@@ -90,7 +90,8 @@ type ACL struct {
 // Storable reports whether ZooKeeper mode can express the entry. It has no CIDR hosts, and lacks the
 // operations that Kafka 4 added.
 func (a ACL) Storable() bool {
-	return operations.has(a.Operation) && permissions.has(a.Permission) && !strings.Contains(a.Host, "/")
+	return operations.has(a.Operation) && permissions.has(a.Permission) &&
+		a.Host != "" && !strings.Contains(a.Host, "/")
 }
 
 // ACLs is the body of Resource.Path.

@@ -56,9 +56,8 @@ func control(t record.ControlType, value []byte) batch.Record {
 	return batch.Record{Key: record.ControlKey(t), Value: value}
 }
 
-// writeSnapshot puts a snapshot into a metadata directory, whole or not at all.
+// writeSnapshot puts a snapshot into a metadata log's folder, whole or not at all.
 func writeSnapshot(fsys vfs.FS, dir, file string, content []byte) error {
-	dir = filepath.Join(dir, metadataDir)
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -31,7 +30,7 @@ func ReadMetadataLog(fsys vfs.FS, log *seglog.Folder) (*MetadataLog, error) {
 	return &MetadataLog{Image: image, End: int64(m.end), Epoch: m.epoch, DynamicQuorum: m.voters != nil}, err
 }
 
-// WriteSnapshot creates a metadata log for a static quorum in dir, which consists of a snapshot of the image.
+// WriteSnapshot creates dir as the metadata log of a static quorum, with only a snapshot of the image in it.
 func WriteSnapshot(fsys vfs.FS, dir string, image *meta.Image) error {
 	p := plan{epoch: image.Epoch}
 	for r := range image.Snapshot() {
@@ -41,7 +40,7 @@ func WriteSnapshot(fsys vfs.FS, dir string, image *meta.Image) error {
 	if err != nil {
 		return err
 	}
-	if err := MakeDirectory(fsys, filepath.Join(dir, metadataDir)); err != nil {
+	if err := MakeDirectory(fsys, dir); err != nil {
 		return err
 	}
 	return writeSnapshot(fsys, dir, fmt.Sprintf(snapshotName, image.Offset+1, image.Epoch), content)

@@ -214,7 +214,7 @@ func formatDir(fsys vfs.FS, o *Options, p *plan, dir string, out io.Writer) erro
 		if err != nil {
 			return err
 		}
-		if err := writeSnapshot(fsys, dir, bootstrapSnapshot, content); err != nil {
+		if err := writeSnapshot(fsys, filepath.Join(dir, metadataDir), bootstrapSnapshot, content); err != nil {
 			return err
 		}
 	}

@@ -67,6 +67,10 @@ func (in *Inspection) checkNotKRaft() {
 // checkMigrated finds directories of ZooKeeper mode under a KRaft configuration. Version 0 alone does not
 // show that: Apache's online migration leaves it, but also leaves a metadata log.
 func (in *Inspection) checkMigrated() {
+	if d := in.metadataDirectory(); d.MetadataLog == nil && in.has(metadataDir) {
+		in.report(Conflict, filepath.Join(d.Path, metadataDir), "the node was converted back to ZooKeeper mode",
+			"Start with zookeeper.connect and without process.roles, or run `kalda migrate` again.")
+	}
 	for _, d := range in.dirs {
 		if d.props != nil && d.props.Version == 0 && d.props.DirectoryID == "" &&
 			in.metadataDirectory().MetadataLog == nil && !in.has("bootstrap.checkpoint") {

@@ -53,6 +53,9 @@ func runACLs(env *cli.Env, o *opt.Options) error {
 			return err
 		}
 	}
+	if o.Has("authorizer-properties") {
+		return aclsOnZooKeeper(context.Background(), env, o, targets)
+	}
 	return withACLStore(env, o, func(ctx context.Context, at kmsg.Requestor) error {
 		c := &aclClient{at: at, out: env.Out}
 		switch {
@@ -225,10 +228,16 @@ func (c *aclClient) list(ctx context.Context, targets []resourceACLs, only []pri
 			all[patternText(p)] = entries
 		}
 	}
+	printACLs(c.out, "Current ACLs for resource `%s`:\n%s\n\n", all, only)
+	return nil
+}
+
+// printACLs prints each pattern and its entries in a format, for each of the principals if there are any.
+func printACLs(out io.Writer, format string, all map[string][]acl.Entry, only []principal.Principal) {
 	printExcept := func(hide func(acl.Entry) bool) {
 		for _, pattern := range slices.Sorted(maps.Keys(all)) {
 			if entries := slices.DeleteFunc(slices.Clone(all[pattern]), hide); len(entries) > 0 {
-				fmt.Fprintf(c.out, "Current ACLs for resource `%s`:\n%s\n\n", pattern, entryLines(entries))
+				fmt.Fprintf(out, format, pattern, entryLines(entries))
 			}
 		}
 	}
@@ -236,10 +245,9 @@ func (c *aclClient) list(ctx context.Context, targets []resourceACLs, only []pri
 		printExcept(func(acl.Entry) bool { return false })
 	}
 	for _, who := range only {
-		fmt.Fprintf(c.out, "ACLs for principal `%s`\n", who)
+		fmt.Fprintf(out, "ACLs for principal `%s`\n", who)
 		printExcept(func(e acl.Entry) bool { return e.Principal != who.String() })
 	}
-	return nil
 }
 
 func patternText(p acl.Pattern) string {

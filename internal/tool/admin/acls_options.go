@@ -9,11 +9,15 @@ import (
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kafkazk"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
 func aclSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool helps to manage acls on kafka.", Flags: append(adminFlags(), []opt.Flag{
+		opt.Value("authorizer-properties", "zookeeper.connect=host:port", "Work on the znodes of ZooKeeper mode."),
+		opt.Value("authorizer", "class", "With --authorizer-properties: one of Kafka's own authorizers."),
+		kafkazk.TLSFlag(),
 		{Name: "add", Help: "Add ACLs."},
 		{Name: "remove", Help: "Remove the ACLs given, or all those of the resources if none is."},
 		{Name: "list", Help: "List the ACLs of the resources, or all."},
@@ -44,7 +48,9 @@ func checkACLOptions(o *opt.Options) error {
 	switch n := o.Count("bootstrap-server", "bootstrap-controller"); {
 	case n > 1:
 		return cli.Usagef("Only one of --bootstrap-server or --bootstrap-controller must be specified")
-	case n == 0:
+	case n > 0 && o.Has("authorizer-properties", "authorizer"):
+		return cli.Usagef("Only one of --bootstrap-server or --authorizer must be specified")
+	case n == 0 && !o.Has("authorizer-properties"):
 		return cli.Usagef("One of --bootstrap-server or --bootstrap-controller must be specified")
 	case o.Count("list", "add", "remove") != 1:
 		return cli.Usagef("Command must include exactly one action: --list, --add, --remove. ")

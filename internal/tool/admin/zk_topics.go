@@ -143,7 +143,7 @@ func (t *zkTopics) create(ctx context.Context, name string) error {
 
 func (t *zkTopics) checkName(name string) error {
 	if problem := meta.TopicNameError(name); problem != "" {
-		return errors.New(problem)
+		return errors.New("Topic name is illegal: " + problem)
 	}
 	for _, other := range t.all {
 		if other != name && strings.ReplaceAll(other, ".", "_") == strings.ReplaceAll(name, ".", "_") {

@@ -62,7 +62,7 @@ func ServerStop(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Err, err)
 		return 1
 	}
-	all, err := nodes("/proc", os.Getpid())
+	all, err := findProcesses("/proc", os.Getpid(), nodeAt)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
 		return 1
@@ -73,6 +73,10 @@ func ServerStop(env *cli.Env, args []string) int {
 		fmt.Fprintln(env.Out, nothingToStop(role, id))
 		return 1
 	}
+	return signalAll(env, chosen, sig)
+}
+
+func signalAll(env *cli.Env, chosen []process, sig syscall.Signal) int {
 	code := 0
 	for _, p := range chosen {
 		if err := platform.Signal(p.pid, sig); err != nil {
@@ -109,9 +113,8 @@ func signalOf(name string) (syscall.Signal, error) {
 	return 0, fmt.Errorf("SIGNAL=%s is not a signal that this tool sends", name)
 }
 
-// nodes finds the node processes of this user's Kalda: same owner, a binary called kalda, and a command line
-// that starts a node. Everything else is left alone.
-func nodes(proc string, self int) ([]process, error) {
+// findProcesses returns the other processes whose folder in proc matches.
+func findProcesses(proc string, self int, match func(dir string) (process, bool)) ([]process, error) {
 	dirs, err := os.ReadDir(proc)
 	if err != nil {
 		return nil, err
@@ -122,7 +125,7 @@ func nodes(proc string, self int) ([]process, error) {
 		if err != nil || pid == self {
 			continue
 		}
-		if p, ok := nodeAt(filepath.Join(proc, d.Name())); ok {
+		if p, ok := match(filepath.Join(proc, d.Name())); ok {
 			p.pid = pid
 			found = append(found, p)
 		}
@@ -130,19 +133,29 @@ func nodes(proc string, self int) ([]process, error) {
 	return found, nil
 }
 
-// nodeAt reads one process. A binary that was replaced while it runs has " (deleted)" after its name.
-func nodeAt(dir string) (process, bool) {
+// commandLine returns the arguments of a process of this user whose binary is called kalda, and nil for any
+// other. A binary that was replaced while it runs has " (deleted)" after its name.
+func commandLine(dir string) []string {
 	exe, err := os.Readlink(filepath.Join(dir, "exe"))
 	if err != nil || filepath.Base(strings.TrimSuffix(exe, " (deleted)")) != "kalda" {
-		return process{}, false
+		return nil
 	}
 	line, err := os.ReadFile(filepath.Join(dir, "cmdline"))
 	if err != nil || len(line) == 0 {
-		return process{}, false
+		return nil
 	}
 	var words []string
 	for w := range bytes.SplitSeq(bytes.TrimSuffix(line, []byte{0}), []byte{0}) {
 		words = append(words, string(w))
+	}
+	return words
+}
+
+// nodeAt reads a process, and reports whether it is a Kafka node.
+func nodeAt(dir string) (process, bool) {
+	words := commandLine(dir)
+	if words == nil {
+		return process{}, false
 	}
 	args, ok := serverArgs(words)
 	if !ok {

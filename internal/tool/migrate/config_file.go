@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/server/storage"
 )
 
@@ -40,7 +41,10 @@ func (m *migration) kraftConfig(n *node) (*configFile, error) {
 	if m.outputDir != "" {
 		path = filepath.Join(m.outputDir, fmt.Sprintf("node-%d.properties", n.id))
 	}
-	f := &configFile{text: p.encode()}
+	f := new(configFile)
+	if f.text, err = p.encode(); err != nil {
+		return nil, textfile.InFile(n.config.Path, err)
+	}
 	if f.config, _, err = config.Parse(path, string(f.text), nil); err != nil {
 		return nil, fmt.Errorf("KRaft rejects a setting of %s. Change it there, or with --override: %w",
 			n.config.Path, err)

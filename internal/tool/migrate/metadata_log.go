@@ -14,8 +14,9 @@ import (
 
 // Names in the metadata directory.
 const (
-	stagingFolder = "kalda_migrate.new" // holds a new log until it is complete
-	retiredFolder = "kalda_migrate.old" // holds the log while its controller reports it
+	liveFolder    = storage.MetadataFolder
+	stagingFolder = "kalda_migrate.new" // a new log until it is complete
+	retiredFolder = "kalda_migrate.old" // the log while its controller reports it
 	archivePrefix = "kraft_backup."     // of the log's files afterwards
 )
 
@@ -46,53 +47,49 @@ func findMetadataLog(fsys vfs.FS, dir *seglog.Survey) (*metadataLog, error) {
 	for _, e := range entries {
 		l.archived = l.archived || strings.HasPrefix(e.Name(), archivePrefix)
 		l.unfinished = l.unfinished || e.Name() == stagingFolder || e.Name() == retiredFolder
-		if e.Name() == storage.MetadataFolder && l.live == nil {
-			text, err := vfs.ReadFile(fsys, l.in(""))
+		if e.Name() == retiredFolder {
+			l.retired = seglog.SurveyFolder(fsys, l.path(retiredFolder))
+		}
+		if e.Name() == liveFolder && l.live == nil {
+			text, err := vfs.ReadFile(fsys, l.path(liveFolder))
 			if _, scanErr := fmt.Sscanf(string(text), "epoch=%d", &l.blockerEpoch); scanErr != nil {
-				return nil, cmp.Or(err, fmt.Errorf("%s is a file that this command did not write", l.in("")))
+				return nil, cmp.Or(err, fmt.Errorf("%s is a file that this command did not write", l.path(liveFolder)))
 			}
 		}
 	}
-	retired, err := seglog.SurveyDir(fsys, filepath.Join(l.dir, retiredFolder))
-	if err != nil {
-		return nil, err
-	}
-	if l.retired = retired.MetadataLog; l.retired != nil && l.live != nil {
+	if l.retired != nil && l.live != nil {
 		return nil, fmt.Errorf("the node was started after an interrupted conversion, and has a second metadata "+
 			"log; move the older one, %s, out of the log directories", l.retired.Path)
 	}
 	return l, nil
 }
 
-// in returns the log's path within a folder of the metadata directory.
-func (l *metadataLog) in(folder string) string {
-	return filepath.Join(l.dir, folder, storage.MetadataFolder)
-}
+func (l *metadataLog) path(name string) string { return filepath.Join(l.dir, name) }
 
 // install creates the log from an image, whole or not at all.
 func (l *metadataLog) install(image *meta.Image) error {
 	if err := l.remove(stagingFolder); err != nil {
 		return err
 	}
-	if err := storage.WriteSnapshot(l.fs, filepath.Join(l.dir, stagingFolder), image); err != nil {
+	if err := storage.WriteSnapshot(l.fs, l.path(stagingFolder), image); err != nil {
 		return err
 	}
-	return l.move(l.in(stagingFolder), l.in(""))
+	return l.move(l.path(stagingFolder), l.path(liveFolder))
 }
 
 // retire puts the blocker in the log's place. The log can still be read.
 func (l *metadataLog) retire(epoch int32) error {
 	if l.live != nil {
-		if err := l.move(l.in(""), l.in(retiredFolder)); err != nil {
+		if err := l.move(l.path(liveFolder), l.path(retiredFolder)); err != nil {
 			return err
 		}
 	}
-	return vfs.WriteFile(l.fs, l.in(""), fmt.Appendf(nil, blockerText, epoch))
+	return vfs.WriteFile(l.fs, l.path(liveFolder), fmt.Appendf(nil, blockerText, epoch))
 }
 
 // archive turns a retired log into loose files.
 func (l *metadataLog) archive() error {
-	err := l.eachFile(l.in(retiredFolder), "", func(path, name string) error {
+	err := l.eachFile(l.path(retiredFolder), "", func(path, name string) error {
 		return l.move(path, filepath.Join(l.dir, archivePrefix+name))
 	})
 	if err != nil {
@@ -104,15 +101,15 @@ func (l *metadataLog) archive() error {
 // restore undoes retire and archive, however far they got.
 func (l *metadataLog) restore() error {
 	err := l.eachFile(l.dir, archivePrefix, func(path, name string) error {
-		return l.move(path, filepath.Join(l.in(retiredFolder), name))
+		return l.move(path, filepath.Join(l.path(retiredFolder), name))
 	})
 	if err == nil {
-		err = l.remove(storage.MetadataFolder)
+		err = l.remove(liveFolder)
 	}
 	if err != nil || l.retired == nil && !l.archived {
 		return err
 	}
-	return l.move(l.in(retiredFolder), l.in(""))
+	return l.move(l.path(retiredFolder), l.path(liveFolder))
 }
 
 // discard deletes the archived log of an earlier conversion, and then its blocker.
@@ -124,7 +121,7 @@ func (l *metadataLog) discard() error {
 	if err != nil {
 		return err
 	}
-	return l.remove(storage.MetadataFolder)
+	return l.remove(liveFolder)
 }
 
 func (l *metadataLog) removeFolders() error {

@@ -2,6 +2,8 @@ package migrate
 
 import (
 	"bytes"
+	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -18,7 +20,7 @@ type properties struct {
 	added   []addition
 }
 
-type addition struct{ key, text string }
+type addition struct{ key, value, text string }
 
 func parseProperties(data []byte) (*properties, error) {
 	entries, err := textfile.ParseProperties(data)
@@ -43,7 +45,7 @@ func (p *properties) remove(key string) {
 
 func (p *properties) set(key, value string) {
 	p.remove(key)
-	p.added = append(p.added, addition{key, key + "=" + textfile.Escape(value)})
+	p.added = append(p.added, addition{key, value, key + "=" + textfile.Escape(value)})
 }
 
 // copy repeats an entry under another key.
@@ -65,10 +67,13 @@ func (p *properties) lastLine(e textfile.Property) int {
 	return last
 }
 
-func (p *properties) encode() []byte {
+// encode returns the new text. It fails if that reads differently, as a mix of encodings can.
+func (p *properties) encode() ([]byte, error) {
+	want := map[string]string{}
 	lines := slices.Clone(p.lines)
 	for _, e := range p.entries {
 		if !p.removed[e.Key] {
+			want[e.Key] = e.Value
 			continue
 		}
 		clear(lines[e.Line:p.lastLine(e)])
@@ -79,7 +84,11 @@ func (p *properties) encode() []byte {
 	}
 	lines = append(lines, "", "# Written by kalda migrate.")
 	for _, a := range p.added {
-		lines = append(lines, a.text)
+		lines, want[a.key] = append(lines, a.text), a.value
 	}
-	return []byte(strings.Join(lines, "\n") + "\n")
+	text := []byte(strings.Join(lines, "\n") + "\n")
+	if got, err := textfile.Properties(text); err != nil || !maps.Equal(got, want) {
+		return nil, errors.New("the file cannot be edited safely; save it as UTF-8")
+	}
+	return text, nil
 }

@@ -113,7 +113,6 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 	if log.blockerEpoch != 0 && !resumes {
 		m.addFileStep(log.discard, "delete the backup of an earlier metadata log in %s", log.dir)
 	}
-	cleanUp := log.unfinished || resumes
 	// A node that may have run in KRaft mode is ahead of the znodes.
 	if !resumes && !n.hasDirIn(kraftMode) {
 		m.planTopicIDs(n, c.image)
@@ -122,16 +121,12 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 				m.refuse("the metadata in ZooKeeper has changed since the first host was converted; run with " +
 					"--to zookeeper on every host, and begin again")
 			}
-			m.addFileStep(func() error { return log.install(c.image) }, "write the metadata to %s", log.in(""))
-			cleanUp = true
+			m.addFileStep(func() error { return log.install(c.image) }, "write the metadata to %s", log.path(liveFolder))
 		}
 	}
 	m.planMode(n, kraftMode)
 	if resumes {
-		m.addFileStep(log.restore, "put the metadata log back in %s", log.in(""))
-	}
-	if cleanUp {
-		m.addFileStep(log.removeFolders, "remove the temporary folder in %s", log.dir)
+		m.addFileStep(log.restore, "put the metadata log back in %s", log.path(liveFolder))
 	}
 	if m.state.isController(n.id) && !slices.Contains(m.state.Converted, n.id) {
 		m.addStep(func(ctx context.Context) error {

@@ -330,7 +330,9 @@ func (s *Spec) WriteHelp(w io.Writer) {
 
 func (f *Flag) writeHelp(w io.Writer) {
 	left := "--" + f.Name
-	if f.Short != "" {
+	if len(f.Short) > 2 {
+		left += ", --" + f.Short
+	} else if f.Short != "" {
 		left = "-" + f.Short + ", " + left
 	}
 	switch f.Arity {

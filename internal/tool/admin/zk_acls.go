@@ -1,0 +1,156 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkmeta"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kafkazk"
+	"github.com/kalda/kalda/internal/tool/opt"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// zkACLs is one run of kafka-acls --authorizer-properties.
+type zkACLs struct {
+	*kafkazk.Client
+	out   io.Writer
+	tree  znode.Tree
+	image *meta.Image
+}
+
+func aclsOnZooKeeper(ctx context.Context, env *cli.Env, o *opt.Options, targets []resourceACLs) error {
+	properties := map[string]string{}
+	for _, pair := range o.All("authorizer-properties") {
+		key, value, _ := strings.Cut(pair, "=")
+		properties[key] = value
+	}
+	connect := cmp.Or(properties["authorizer.zookeeper.url"], properties["zookeeper.connect"])
+	if connect == "" {
+		return errors.New(`Missing required configuration "zookeeper.connect" which has no default value.`)
+	}
+	if class := o.Or("authorizer", "kafka.security."); !strings.HasPrefix(class, "kafka.security.") {
+		return fmt.Errorf("%s cannot be loaded; only Kafka's own authorizers are built in", class)
+	}
+	client, err := kafkazk.ConnectTool(ctx, env, connect, o.Or("zk-tls-config-file", ""))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if secure, set := properties["zookeeper.set.acl"]; set {
+		client.Secure = !strings.EqualFold(secure, "false")
+	}
+	z := &zkACLs{Client: client, out: env.Out}
+	change := z.remove
+	if o.Has("add") {
+		change = z.add
+	}
+	for err = z.load(ctx); err == nil && len(targets) > 0 && !o.Has("list"); targets = targets[1:] {
+		err = cmp.Or(change(ctx, targets[0]), z.load(ctx))
+	}
+	if err != nil {
+		return err
+	}
+	return z.list(o)
+}
+
+func (z *zkACLs) load(ctx context.Context) (err error) {
+	if z.tree, err = z.ReadTree(ctx, znode.LiteralACLsPath, znode.PrefixedACLsPath); err != nil {
+		return err
+	}
+	records, errs := zkmeta.FromTree(z.tree)
+	z.image, _, err = meta.Empty().Apply(0, 0, 0, zkmeta.EncodeRecords(records))
+	return errors.Join(append(errs, err)...)
+}
+
+// find returns the entries of the resources that a pattern selects.
+func (z *zkACLs) find(p acl.Pattern) map[acl.Pattern][]acl.Entry {
+	filter := acl.Filter{
+		Resource: p.Resource, PatternType: p.Type, Operation: acl.AnyOperation, Permission: acl.AnyPermission,
+	}
+	if p.Resource != acl.AnyResource {
+		filter.Name = &p.Name
+	}
+	found := map[acl.Pattern][]acl.Entry{}
+	for _, stored := range z.image.ACLIndex().Find(filter) {
+		found[stored.Pattern] = append(found[stored.Pattern], stored.Entry)
+	}
+	return found
+}
+
+func (z *zkACLs) add(ctx context.Context, t resourceACLs) error {
+	fmt.Fprintf(z.out, "Adding ACLs for resource `%s`: \n %s \n\n", patternText(t.pattern), entryLines(t.entries))
+	entries := z.find(t.pattern)[t.pattern]
+	for _, e := range t.entries {
+		entries = appendNew(entries, e)
+	}
+	return z.store(ctx, t.pattern, entries)
+}
+
+func (z *zkACLs) remove(ctx context.Context, t resourceACLs) error {
+	for pattern, entries := range z.find(t.pattern) {
+		entries = slices.DeleteFunc(entries, func(e acl.Entry) bool {
+			return len(t.entries) == 0 || slices.Contains(t.entries, e)
+		})
+		if err := z.store(ctx, pattern, entries); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// store replaces a resource's ACLs, and notifies the brokers in the same transaction.
+func (z *zkACLs) store(ctx context.Context, p acl.Pattern, entries []acl.Entry) error {
+	resource := znode.Resource{Type: int8(p.Resource), Pattern: int8(p.Type), Name: p.Name}
+	// Apache's brokers do not find such a znode again when they start.
+	if len(entries) > 0 && (p.Name == "" || strings.Contains(p.Name, "/")) {
+		return fmt.Errorf("in ZooKeeper mode a resource's name cannot be empty or contain a slash: %q", p.Name)
+	}
+	var list znode.ACLs
+	for _, e := range entries {
+		_, entry := zkmeta.SplitACL(acl.Binding{Pattern: p, Entry: e}.Record(record.UUID{}))
+		if !entry.Storable() {
+			return fmt.Errorf("ZooKeeper mode does not support the host or the operation of %s", entryText(e))
+		}
+		list = append(list, entry)
+	}
+	path := resource.Path()
+	write := z.PutOp(z.tree, path, list.Encode())
+	if len(list) == 0 {
+		write = zkclient.DeleteOp(path, z.tree[path].Version)
+	}
+	prefix, notification := znode.EncodeACLChange(resource)
+	if err := cmp.Or(z.CreateParents(ctx, path), z.CreateParents(ctx, prefix)); err != nil {
+		return err
+	}
+	_, err := z.Multi(ctx, write, z.NotifyOp(prefix, notification))
+	return err
+}
+
+func (z *zkACLs) list(o *opt.Options) error {
+	patterns, patternsErr := aclPatterns(o)
+	only, err := principalsOf(o, "principal")
+	if err := cmp.Or(patternsErr, err); err != nil {
+		return err
+	}
+	if len(patterns) == 0 {
+		patterns = []acl.Pattern{{Resource: acl.AnyResource, Type: acl.AnyPattern}}
+	}
+	all := map[string][]acl.Entry{}
+	for _, filter := range patterns {
+		for p, entries := range z.find(filter) {
+			all[patternText(p)] = entries
+		}
+	}
+	printACLs(z.out, "Current ACLs for resource `%s`: \n %s \n\n", all, only)
+	return nil
+}

@@ -1,0 +1,76 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/serve"
+)
+
+// ZooKeeperServerStart is zookeeper-server-start, the script that Kafka's download had until 3.9.
+func ZooKeeperServerStart(env *cli.Env, args []string) int {
+	inBackground := len(args) > 0 && args[0] == "-daemon"
+	if inBackground {
+		args = args[1:]
+	}
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		fmt.Fprintln(env.Err, "USAGE: zookeeper-server-start [-daemon] zookeeper.properties")
+		return 1
+	}
+	if !inBackground {
+		return env.Hooks.ZooKeeper(args)
+	}
+	dir := cmp.Or(env.Getenv("LOG_DIR"), installed("logs"))
+	files := serve.LogFiles{Out: filepath.Join(dir, "zookeeper.out"), Log: filepath.Join(dir, "zookeeper.log")}
+	pid, _, err := serve.Spawn(files, append([]string{"zookeeper"}, args...)...)
+	if err != nil {
+		fmt.Fprintf(env.Err, "kalda: %v\n", err)
+		return 1
+	}
+	fmt.Fprintf(env.Err, "Started with process id %d, output in %s\n", pid, files.Out)
+	return 0
+}
+
+// ZooKeeperServerStop is zookeeper-server-stop: it signals Kalda's ZooKeeper servers on this machine, and does
+// not wait for them. SIGNAL names another signal.
+func ZooKeeperServerStop(env *cli.Env, args []string) int {
+	if len(args) > 0 && strings.HasPrefix(args[0], "-") { // Apache's script ignores the file that many pass.
+		fmt.Fprintln(env.Err, "USAGE: zookeeper-server-stop\nStops all of Kalda's ZooKeeper servers on this machine.")
+		return 1
+	}
+	sig, signalErr := signalOf(env.Getenv("SIGNAL"))
+	servers, err := findProcesses("/proc", os.Getpid(), func(dir string) (process, bool) {
+		return process{}, startsZooKeeper(commandLine(dir))
+	})
+	if err := cmp.Or(signalErr, err); err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 1
+	}
+	if len(servers) == 0 {
+		fmt.Fprintln(env.Out, "No zookeeper server to stop")
+		return 1
+	}
+	return signalAll(env, servers, sig)
+}
+
+// startsZooKeeper reports whether a command line of Kalda runs a ZooKeeper server in that process.
+func startsZooKeeper(words []string) bool {
+	if len(words) > 0 && filepath.Base(words[0]) == "kalda" {
+		words = words[1:]
+	}
+	if len(words) == 0 {
+		return false
+	}
+	switch strings.TrimSuffix(filepath.Base(words[0]), ".sh") {
+	case "zookeeper", "zookeeper-server-start":
+		return !slices.Contains(words, "-daemon")
+	case "zkServer":
+		return slices.Contains(words, "start-foreground")
+	}
+	return false
+}

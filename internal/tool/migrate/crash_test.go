@@ -1,0 +1,147 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// dyingNetwork delivers a number of requests that name the state's znode, as every write does, and then loses
+// the connection before the reply.
+type dyingNetwork struct {
+	transport.Network
+	left atomic.Int64
+}
+
+type dyingConn struct {
+	net.Conn
+	left *atomic.Int64
+}
+
+func (n *dyingNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := n.Network.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return dyingConn{conn, &n.left}, nil
+}
+
+func (c dyingConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(znode.ConversionPath)) {
+		c.left.Add(-1)
+	}
+	return c.Conn.Write(b)
+}
+
+func (c dyingConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.left.Load() < 0 {
+		return 0, net.ErrClosed
+	}
+	return n, err
+}
+
+// outcome is everything, without timestamps and random directory ids.
+func (f fixture) outcome(n *clustertest.Node) map[string]string {
+	all := f.everything(n)
+	for name := range all {
+		if dir, ok := strings.CutSuffix(name, "/meta.properties"); ok {
+			p, err := seglog.LoadProperties(n.Disk, dir)
+			f.must(err)
+			all[name] = string(rune('0'+p.Version)) + p.ClusterID
+		} else if name == "znode /controller" || strings.HasSuffix(name, ".checkpoint") {
+			all[name] = ""
+		} else if strings.HasSuffix(name, "checkpoint.tmp") { // The broker overwrites it.
+			delete(all, name)
+		}
+	}
+	if all["/data/"+liveFolder] == "folder" {
+		log, err := storage.ReadMetadataLog(n.Disk, seglog.SurveyFolder(n.Disk, "/data/"+liveFolder))
+		f.must(err)
+		for r := range log.Image.Snapshot() {
+			all["metadata"] += string(r)
+		}
+	}
+	return all
+}
+
+// crashEverywhere interrupts a run after each file operation and each write to ZooKeeper. In between, a node
+// with a metadata log must find ZooKeeper fenced, and a second run must end as an undisturbed one does.
+func (f fixture) crashEverywhere(n *clustertest.Node, o options, seeds ...uint64) {
+	restore := f.checkpoint()
+	f.convert(o, n)
+	want := f.outcome(n)
+	complete := func(what string, count int) {
+		if now := f.everything(n); now["/data/"+liveFolder] == "folder" && now["znode /controller"] == "" {
+			f.t.Fatalf("after %d %s, both modes can start", count, what)
+		}
+		err := f.run(n, o)
+		if diff := cmp.Diff(want, f.outcome(n)); err != nil || diff != "" {
+			f.t.Fatalf("after a crash at %d %s: %v\n%s", count, what, err, diff)
+		}
+	}
+	for _, seed := range seeds {
+		for count, done := 0, false; !done; count++ {
+			restore()
+			disk, faulty := vfs.NewFaults(n.Disk), o
+			disk.HaltAfter(count)
+			faulty.fs = disk
+			done = f.run(n, faulty) == nil
+			n.Disk = n.Disk.Crash(seed)
+			complete("file operations", count)
+		}
+	}
+	for count, done := 0, false; !done; count++ {
+		restore()
+		network, faulty := &dyingNetwork{Network: f.Net.Host(clustertest.ClientHost)}, o
+		network.left.Store(int64(count))
+		faulty.network = network
+		if done = f.run(n, faulty) == nil; done && count < 2 {
+			f.t.Fatal("no write to ZooKeeper was interrupted")
+		}
+		complete("requests", count)
+	}
+}
+
+func TestCrashAfterEveryOperation(t *testing.T) {
+	withStoppedCluster(t, 1, func(f fixture) {
+		n, seeds := f.Nodes[0], []uint64{clustertest.LoseUnsynced, clustertest.KeepUnsynced}
+		// As Kafka 2.7 leaves a topic: without an id.
+		f.put("/brokers/topics/t", []byte(`{"version":2,"partitions":{"0":[1]}}`))
+		f.must(n.Disk.Remove(f.folder(n) + "/partition.metadata"))
+		f.crashEverywhere(n, options{}, append(seeds, 2)...)
+		f.start(newFile)
+		f.Produce("t", 0, "b")
+		f.CreateTopic("new", 2, 1)
+		f.stop()
+		f.crashEverywhere(n, back, seeds...)
+		f.start(oldFile)
+		f.expect("t", "ab")
+		f.stop()
+		f.crashEverywhere(n, options{}, clustertest.LoseUnsynced)
+		f.start(newFile)
+		f.expect("t", "ab")
+	})
+}
+
+func TestCrashWhileAbandoningTheWayBack(t *testing.T) {
+	withStoppedCluster(t, 3, func(f fixture) {
+		f.convert(options{controllers: quorum}, f.Nodes...)
+		f.start(newFile)
+		f.stop()
+		f.convert(back, f.Nodes[0])
+		f.crashEverywhere(f.Nodes[0], options{}, clustertest.KeepUnsynced)
+	})
+}
