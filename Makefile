@@ -73,6 +73,12 @@ compat-secure-kafka: build ## its logins and mixed Kafka cluster (needs a JDK, m
 
 ZKMODE_SHORT_FAULTS := restart,power-loss,zk-kill-leader,zk-outage,session-expiry,pause-controller,force-election
 
+ZKMODE_SUITES := zkmode-dist zkmode-tools zkmode-on-zk zkmode-28 zkmode-39 migrate-28 migrate-kalda
+
+.PHONY: compat-zkmode
+compat-zkmode: ## ZooKeeper mode beside Apache 2.8.2 and 3.9.2, and kalda migrate (needs a JDK, mvn, gcc); SHORT=1; one suite: PART=migrate-28
+	test/compat/run -v $(if $(SHORT),-short) $(or $(PART),$(if $(SHORT),zkmode-dist zkmode-28,$(ZKMODE_SUITES)))
+
 .PHONY: chaos-zkmode
 chaos: chaos-zkmode ## three nodes under faults in ZooKeeper mode, then ROUNDS=200 in KRaft mode, and a planted bug (needs root, a JDK, mvn, gcc, ip, nft); SHORT=1: each fault once
 	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),23,200)) $(if $(SEED),-seed $(SEED)) chaos chaos-canary
@@ -132,7 +138,7 @@ release: build ## archives and checksums in dist/release-VERSION; VERSION=1.2.3,
 	packaging/release.sh $(PLATFORMS)
 
 cluster-short: ## a short run of each check on real processes
-	$(MAKE) raftkv chaos compat-mixed compat-zab SHORT=1
+	$(MAKE) raftkv chaos compat-mixed compat-zkmode compat-zab SHORT=1
 	$(MAKE) linear ROUNDS=10
 
 check: ## what CI runs: format, lint, tests, simulation, race, coverage, fuzzing, Apache's tools, cluster-short

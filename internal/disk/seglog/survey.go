@@ -83,8 +83,10 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 	case fileCleaned:
 		s.CleanedOffsets, err = loadOffsetMap(fsys, path)
 	case metadataLogName:
-		s.MetadataLog = newFolder(path, e)
-		s.MetadataLog.read(fsys)
+		if e.IsDir() || vfs.IsBrokenLink(e) { // A node that went back to ZooKeeper mode has a file of this name.
+			s.MetadataLog = newFolder(path, e)
+			s.MetadataLog.read(fsys)
+		}
 	default:
 		if f := newFolder(path, e); f != nil && (e.IsDir() || vfs.IsBrokenLink(e)) {
 			s.Folders = append(s.Folders, f)

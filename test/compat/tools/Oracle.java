@@ -19,7 +19,8 @@ public class Oracle {
 
     static volatile int code;
     static volatile boolean exited;
-    static ByteArrayOutputStream out, err;
+    // The buffers are reused, because Scala keeps the streams that it sees first.
+    static final ByteArrayOutputStream out = new ByteArrayOutputStream(), err = new ByteArrayOutputStream();
 
     static void leave(int c) {
         if (!exited) {
@@ -64,8 +65,8 @@ public class Oracle {
     }
 
     static void run(String[] words, String stdin) throws Exception {
-        out = new ByteArrayOutputStream();
-        err = new ByteArrayOutputStream();
+        out.reset();
+        err.reset();
         code = 0;
         exited = false;
         System.setOut(new PrintStream(out, true, "UTF-8"));
@@ -96,8 +97,8 @@ public class Oracle {
         for (int i = 0; i < 900 && p.isAlive() && Files.readString(to).lines().count() < lines; i++) Thread.sleep(100);
         p.destroy();
         code = p.waitFor();
-        out = new ByteArrayOutputStream();
-        err = new ByteArrayOutputStream();
+        out.reset();
+        err.reset();
         out.write(Files.readAllBytes(to));
         err.write(Files.readAllBytes(wrong));
         Files.delete(to);
