@@ -20,7 +20,8 @@ func zkCli(env *cli.Env, args []string) int {
 // zooKeeperShell is the same shell with the command line of Kafka's script: the servers come first.
 func zooKeeperShell(env *cli.Env, args []string) int {
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		fmt.Fprintln(env.Err, "USAGE: zookeeper-shell zookeeper_host:port[/path] [-zk-tls-config-file file] [args...]")
+		fmt.Fprintln(env.Err,
+			"USAGE: zookeeper-shell zookeeper_host:port[/path] [-zk-tls-config-file file] [args...]")
 		return 1
 	}
 	return zkcli.Main(zkcli.Streams{

@@ -1,7 +1,10 @@
 package znode
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,7 +112,24 @@ type configJSON struct {
 }
 
 // Encode writes version 1.
-func (c Config) Encode() []byte { return encodeJSON(configJSON{1, nonNilMap(c)}) }
+func (c Config) Encode() []byte { return c.EncodeLike(nil) }
+
+// EncodeLike is Encode with the keys in the order of KeysLike. That order shows in the output of tools.
+func (c Config) EncodeLike(model []byte) []byte {
+	var pairs [][]byte
+	for _, key := range c.KeysLike(model) {
+		pairs = append(pairs, fmt.Appendf(nil, "%s:%s", encodeJSON(key), encodeJSON(c[key])))
+	}
+	return fmt.Appendf(nil, `{"version":1,"config":{%s}}`, bytes.Join(pairs, []byte(",")))
+}
+
+// KeysLike returns the keys in the order in which the model has them in quotes, and then the rest, sorted.
+func (c Config) KeysLike(model []byte) []string {
+	position := func(key string) uint { return uint(bytes.Index(model, []byte(`"`+key+`"`))) }
+	return slices.SortedFunc(maps.Keys(c), func(a, b string) int {
+		return cmp.Or(cmp.Compare(position(a), position(b)), strings.Compare(a, b))
+	})
+}
 
 // DecodeConfig reads an entity's znode into a map that is never nil. An empty body is an empty config: a
 // user's znode has none if it is only the parent of that user's clients.

@@ -51,11 +51,3 @@ func nonNil[T any](list []T) []T {
 	}
 	return list
 }
-
-// nonNilMap makes an absent map encode as {}.
-func nonNilMap[K comparable, V any](m map[K]V) map[K]V {
-	if m == nil {
-		return map[K]V{}
-	}
-	return m
-}

@@ -118,9 +118,9 @@ func DecodePartitionState(data []byte) (PartitionState, error) {
 	return PartitionState{j.ControllerEpoch, j.Leader, j.LeaderEpoch, j.ISR, j.RecoveryState == 1}, nil
 }
 
-// scanPartitionState parses the exact text that Apache and Encode write for a recovered partition, and reports
-// false for anything else. A new controller reads every state before it can act, and this is several times
-// faster than encoding/json.
+// scanPartitionState parses the exact text that Apache and Encode write for a recovered partition, and
+// reports false for anything else. A new controller reads every state before it can act, and this is several
+// times faster than encoding/json.
 func scanPartitionState(data []byte) (j partitionStateJSON, ok bool) {
 	ok = true
 	numberAfter := func(prefix string) int32 {

@@ -313,6 +313,10 @@ func upsert(user string, s setting) (kmsg.AlterUserSCRAMCredentialsRequestUpsert
 			}
 		case "password":
 			password = v
+		default:
+			if password != "" { // The password has a comma.
+				password += "," + part
+			}
 		}
 	}
 	if password == "" {

@@ -20,14 +20,15 @@ import (
 
 // PreferredReplicaElection is kafka-preferred-replica-election, which Kafka 3.0 removed.
 func PreferredReplicaElection(env *cli.Env, args []string) int {
-	spec := &opt.Spec{About: "Moves the leadership of partitions back to their first replica.", Flags: []opt.Flag{
+	spec := &opt.Spec{About: "Makes the first replica of partitions their leader.", Flags: []opt.Flag{
 		opt.Value("bootstrap-server", "host:port,...", "The brokers to ask."),
 		zooKeeperFlag(),
 		opt.Value("admin.config", "file", "Properties for the admin client."),
 		opt.Value("path-to-json-file", "file",
 			`The partitions, if not all: {"partitions": [{"topic": "foo", "partition": 1}]}`),
 	}}
-	fmt.Fprintln(env.Out, "This tool is deprecated. Please use kafka-leader-election tool. Tracking issue: KAFKA-8405")
+	fmt.Fprintln(env.Out,
+		"This tool is deprecated. Please use kafka-leader-election tool. Tracking issue: KAFKA-8405")
 	o, err := spec.Parse(args)
 	if err != nil {
 		return env.Usage(spec, err.Error())
@@ -98,7 +99,8 @@ func (z zkAdmin) elect(ctx context.Context, env *cli.Env, req *kmsg.ElectLeaders
 	if req.Topics == nil {
 		wanted = existing.sorted()
 	}
-	valid := slices.DeleteFunc(slices.Clone(wanted), func(p partition) bool { return existing.replicas[p] == nil })
+	unknown := func(p partition) bool { return existing.replicas[p] == nil }
+	valid := slices.DeleteFunc(slices.Clone(wanted), unknown)
 	var list znode.PartitionList
 	for _, p := range valid {
 		list = append(list, znode.TopicPartition{Topic: p.topic, Partition: p.number})
@@ -110,10 +112,12 @@ func (z zkAdmin) elect(ctx context.Context, env *cli.Env, req *kmsg.ElectLeaders
 		return err
 	}
 	fmt.Fprintf(env.Out, "Created preferred replica election path with %s\n", join(valid, ","))
-	fmt.Fprintf(env.Out, "Successfully started preferred replica election for partitions Set(%s)\n", join(valid, ", "))
+	fmt.Fprintf(env.Out, "Successfully started preferred replica election for partitions Set(%s)\n",
+		join(valid, ", "))
 	for _, p := range wanted {
-		if existing.replicas[p] == nil {
-			fmt.Fprintf(env.Out, "Skipping preferred replica leader election for partition %s since it doesn't exist.\n", p)
+		if unknown(p) {
+			fmt.Fprintf(env.Out,
+				"Skipping preferred replica leader election for partition %s since it doesn't exist.\n", p)
 		}
 	}
 	return nil

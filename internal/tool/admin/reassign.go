@@ -171,7 +171,8 @@ func chooseReassign(spec *opt.Spec, o *opt.Options) (*reassignAction, error) {
 
 func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
 	if o.Has("zookeeper") && !o.Has("bootstrap-server") {
-		fmt.Fprintln(env.Out, "Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
+		fmt.Fprintln(env.Out,
+			"Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
 		return withZooKeeper(env, o, (&reassign{Env: env, Options: o}).runOnZooKeeper)
 	} else if o.Has("zookeeper") {
 		fmt.Fprintln(env.Out, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was "+

@@ -340,8 +340,8 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 	return ids, topics, nil
 }
 
-var errMissingRacks = errors.New("Not all brokers have rack information. Add --disable-rack-aware in command line " +
-	"to make replica assignment without rack information.")
+var errMissingRacks = errors.New("Not all brokers have rack information. Add --disable-rack-aware in " +
+	"command line to make replica assignment without rack information.")
 
 // racks are the brokers of --broker-list that there are, with their racks unless those don't matter.
 func (r *reassign) racks(ctx context.Context, ids []int32) ([]*meta.Broker, error) {

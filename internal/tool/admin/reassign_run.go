@@ -42,8 +42,8 @@ func plural(n int) string {
 	return "s"
 }
 
-const errReassigning = terseError("Cannot execute because there is an existing partition assignment.  Use --additional " +
-	"to override this and create a new partition assignment in addition to the existing one. The " +
+const errReassigning = terseError("Cannot execute because there is an existing partition assignment.  Use " +
+	"--additional to override this and create a new partition assignment in addition to the existing one. The " +
 	"--additional flag can also be used to change the throttle by resubmitting the current reassignment.")
 
 const rollbackFormat = "Current partition replica assignment\n\n%s\n\nSave this to use as the " +

@@ -42,7 +42,7 @@ func topicsSpec() *opt.Spec {
 			Name: "config", Arity: opt.Required, Arg: "name=value",
 			Help: "With --create: a topic configuration; repeatable.",
 		},
-		{Name: "delete-config", Arity: opt.Required, Arg: "name", Help: "With --zookeeper --alter: a config to unset."},
+		opt.Value("delete-config", "name", "With --zookeeper --alter: a config to unset."),
 		{
 			Name: "partitions", Arity: opt.Required, Arg: "number",
 			Help: "Partitions of the new topic, or how many an altered one shall have in all.",

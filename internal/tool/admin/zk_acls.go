@@ -88,7 +88,8 @@ func (z *zkACLs) find(p acl.Pattern) map[acl.Pattern][]acl.Entry {
 }
 
 func (z *zkACLs) add(ctx context.Context, t resourceACLs) error {
-	fmt.Fprintf(z.out, "Adding ACLs for resource `%s`: \n %s \n\n", patternText(t.pattern), entryLines(t.entries))
+	fmt.Fprintf(z.out, "Adding ACLs for resource `%s`: \n %s \n\n",
+		patternText(t.pattern), entryLines(t.entries))
 	entries := z.find(t.pattern)[t.pattern]
 	for _, e := range t.entries {
 		entries = appendNew(entries, e)

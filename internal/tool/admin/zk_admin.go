@@ -23,8 +23,8 @@ import (
 // The zk_*.go files are the --zookeeper forms of the tools. They talk to no broker, and print what Kafka 2.8,
 // the last release that had them all, prints.
 
-const zooKeeperWarning = "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.\n" +
-	"Use --bootstrap-server instead to specify a broker to connect to."
+const zooKeeperWarning = "Warning: --zookeeper is deprecated and will be removed in a future version of " +
+	"Kafka.\nUse --bootstrap-server instead to specify a broker to connect to."
 
 // maxZKPartitions is more than the 1 MB of a topic's znode can hold.
 const maxZKPartitions = 100_000
@@ -157,10 +157,11 @@ func (z zkAdmin) alterConfig(ctx context.Context, e znode.Entity, add []setting,
 			return opt.Errorf("%s", refusal.Message)
 		}
 	}
-	if err := cmp.Or(z.CreateParents(ctx, e.Path()), z.CreateParents(ctx, znode.ConfigChangePrefix)); err != nil {
+	err = cmp.Or(z.CreateParents(ctx, e.Path()), z.CreateParents(ctx, znode.ConfigChangePrefix))
+	if err != nil {
 		return err
 	}
-	_, err = z.Multi(ctx, z.PutOp(read, e.Path(), after.Encode()),
+	_, err = z.Multi(ctx, z.PutOp(read, e.Path(), after.EncodeLike(read[e.Path()].Data)),
 		z.NotifyOp(znode.ConfigChangePrefix, znode.EncodeConfigChange(e)))
 	return err
 }
@@ -173,28 +174,31 @@ func configOf(settings []setting) znode.Config {
 	return values
 }
 
-// formatConfig lists the values in the order of Apache's tools.
-func formatConfig(values znode.Config) string {
+// formatConfig lists an entity's values in the order of Apache's tools.
+func (z zkAdmin) formatConfig(ctx context.Context, e znode.Entity) (string, error) {
+	values, read, err := z.config(ctx, e)
 	var keys []kmsg.DescribeConfigsResponseResourceConfig
-	for _, key := range slices.Sorted(maps.Keys(values)) {
+	for _, key := range values.KeysLike(read[e.Path()].Data) {
 		keys = append(keys, kmsg.DescribeConfigsResponseResourceConfig{Name: key})
 	}
 	var pairs []string
 	for _, key := range inHashOrder(keys) {
 		pairs = append(pairs, key.Name+"="+values[key.Name])
 	}
-	return strings.Join(pairs, ",")
+	return strings.Join(pairs, ","), err
 }
 
 func warnOfMessageFormat(env *cli.Env, settings []setting) {
 	if version, set := configOf(settings)["message.format.version"]; set {
-		fmt.Fprintf(env.Out, "WARNING: The configuration message.format.version=%s is specified. This configuration "+
-			"will be ignored if the version is newer than the inter.broker.protocol.version specified in the broker.\n",
+		fmt.Fprintf(env.Out, "WARNING: The configuration message.format.version=%s is specified. This "+
+			"configuration will be ignored if the version is newer than the "+
+			"inter.broker.protocol.version specified in the broker.\n",
 			version)
 	}
 }
 
-// checkPlacement checks that partitions can be placed. With --disable-rack-aware it clears the brokers' racks.
+// checkPlacement checks that partitions can be placed. With --disable-rack-aware it clears the brokers'
+// racks.
 func checkPlacement(o *opt.Options, brokers []*meta.Broker, partitions, replicas int) error {
 	withRack := 0
 	for _, b := range brokers {
@@ -224,7 +228,8 @@ func placeReplicas(o *opt.Options, brokers []*meta.Broker, partitions, replicas 
 	if err := checkPlacement(o, brokers, partitions, replicas); err != nil {
 		return nil, err
 	}
-	placed, failure := meta.Spread(rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), brokers, partitions, replicas)
+	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	placed, failure := meta.Spread(random, brokers, partitions, replicas)
 	if !failure.OK() {
 		return nil, errors.New(failure.Message)
 	}

@@ -28,7 +28,8 @@ func checkZKConfigs(o *opt.Options, entities []entity) error {
 	}
 	for _, e := range entities {
 		if !slices.Contains(znode.EntityTypes(), znode.EntityType(e.kind)) {
-			return fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with the --zookeeper argument",
+			return fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with the "+
+				"--zookeeper argument",
 				e.kind, join(znode.EntityTypes(), ","))
 		}
 		if problem := meta.TopicNameError(e.name); e.kind == "topics" && e.named && problem != "" {
@@ -111,12 +112,12 @@ func (c zkConfigs) describe(ctx context.Context) error {
 	}
 	allUsers := selected == znode.Entity{Type: znode.Users} && !pairs
 	for _, e := range entities {
-		values, _, err := c.zk.config(ctx, e)
+		values, err := c.zk.formatConfig(ctx, e)
 		if err != nil {
 			return err
 		}
 		if len(values) > 0 || !allUsers {
-			fmt.Fprintf(c.Out, "Configs for %s are %s\n", describeEntity(e), formatConfig(values))
+			fmt.Fprintf(c.Out, "Configs for %s are %s\n", describeEntity(e), values)
 		}
 	}
 	return nil
@@ -167,7 +168,7 @@ func prepareQuotas(ctx context.Context, e znode.Entity, add []setting) (err erro
 		case mechanism(s.key) != 0 && e.Type == znode.Users && e.Client == "" && e.Name != znode.DefaultName:
 			add[i].value, err = scramCredential(s)
 		case !slices.Contains(quotaKeys(string(e.Type)), s.key):
-			err = fmt.Errorf("requirement failed: Unknown Dynamic Configuration: Set(%s).", s.key)
+			err = fmt.Errorf("requirement failed: Unknown Dynamic Configuration: HashSet(%s).", s.key)
 		case e.Type == znode.IPs:
 			err = (&config.Key{Name: s.key, Type: config.Int, Valid: "0.."}).Check(s.value)
 		case strings.HasSuffix(s.key, "_byte_rate"):
@@ -196,7 +197,8 @@ func scramCredential(s setting) (string, error) {
 
 // prepareBroker checks a broker's configs and encrypts its passwords. The password.encoder.* settings among
 // them serve only for that, and are not stored.
-func (c zkConfigs) prepareBroker(ctx context.Context, e znode.Entity, all []setting) (add []setting, err error) {
+func (c zkConfigs) prepareBroker(ctx context.Context, e znode.Entity, all []setting) ([]setting, error) {
+	var add []setting
 	var encoderSettings, offline []string
 	for _, s := range all {
 		if strings.HasPrefix(s.key, "password.encoder.") {
@@ -214,7 +216,7 @@ func (c zkConfigs) prepareBroker(ctx context.Context, e znode.Entity, all []sett
 	}
 	if len(offline) > 0 && (slices.Contains(live, e.Name) || e.Name == znode.DefaultName && len(live) > 0) {
 		return nil, fmt.Errorf("requirement failed: --bootstrap-server option must be specified to update broker "+
-			"configs Set(%s). Only throttles can be changed through ZooKeeper while a broker that they apply to "+
+			"configs HashSet(%s). Only throttles can be changed through ZooKeeper while a broker that they apply to "+
 			"is running.", strings.Join(offline, ", "))
 	}
 	id := strings.TrimPrefix(e.Name, znode.DefaultName)

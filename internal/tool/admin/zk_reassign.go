@@ -82,7 +82,8 @@ func checkExists(want, now *assignment, live []int32) error {
 	ids := slices.Concat(slices.Collect(maps.Values(want.replicas))...)
 	ids = slices.DeleteFunc(ids, func(id int32) bool { return slices.Contains(live, id) })
 	if slices.Sort(ids); len(ids) > 0 {
-		return fmt.Errorf("The proposed assignment contains non-existent brokerIDs: %s", join(slices.Compact(ids), ","))
+		return fmt.Errorf("The proposed assignment contains non-existent brokerIDs: %s",
+			join(slices.Compact(ids), ","))
 	}
 	return nil
 }

@@ -129,7 +129,8 @@ func (t *zkTopics) create(ctx context.Context, name string) error {
 	if err := cmp.Or(err, t.zk.CreateParents(ctx, path), t.zk.CreateParents(ctx, configPath)); err != nil {
 		return err
 	}
-	_, err = t.zk.Multi(ctx, t.zk.PutOp(read, configPath, configOf(t.configs).Encode()), t.zk.CreateOp(path, body))
+	configs := configOf(t.configs).EncodeLike(fmt.Appendf(nil, "%q", t.configs))
+	_, err = t.zk.Multi(ctx, t.zk.PutOp(read, configPath, configs), t.zk.CreateOp(path, body))
 	switch {
 	case err == nil:
 		fmt.Fprintf(t.Out, "Created topic %s.\n", name)
@@ -203,8 +204,8 @@ func (t *zkTopics) alter(ctx context.Context, name string) error {
 	if kclient.IsInternal(name) {
 		return fmt.Errorf("The number of partitions for the internal topic %s cannot be changed.", name)
 	}
-	fmt.Fprintln(t.Out, "WARNING: If partitions are increased for a topic that has a key, the partition logic or "+
-		"ordering of the messages will be affected")
+	fmt.Fprintln(t.Out, "WARNING: If partitions are increased for a topic that has a key, the partition "+
+		"logic or ordering of the messages will be affected")
 	a, version, err := t.zk.topic(ctx, name)
 	if err != nil {
 		return err
@@ -247,12 +248,13 @@ func (t *zkTopics) newPartitions(name string, existing, factor int) ([][]int32, 
 	case totalErr != nil || err != nil:
 		return nil, cmp.Or(totalErr, err)
 	case total <= existing:
-		return nil, fmt.Errorf("The number of partitions for a topic can only be increased. Topic %s currently has "+
-			"%d partitions, %d would not be an increase.", name, existing, total)
+		return nil, fmt.Errorf("The number of partitions for a topic can only be increased. Topic %s currently "+
+			"has %d partitions, %d would not be an increase.", name, existing, total)
 	case given == nil:
 		return placeReplicas(t.Options, t.brokers, total-existing, factor)
 	case len(given) != total || len(given[0]) != factor:
-		return nil, fmt.Errorf("--replica-assignment must list all %d partitions, with %d replicas each.", total, factor)
+		return nil, fmt.Errorf("--replica-assignment must list all %d partitions, with %d replicas each.",
+			total, factor)
 	}
 	live := idsOf(t.brokers)
 	for i := existing; i < total; i++ {
@@ -270,7 +272,7 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 		fmt.Fprintf(t.Out, "Topic %s doesn't exist!\n", name)
 		return nil
 	}
-	values, _, configErr := t.zk.config(ctx, znode.Entity{Type: znode.Topics, Name: name})
+	values, configErr := t.zk.formatConfig(ctx, znode.Entity{Type: znode.Topics, Name: name})
 	if err := cmp.Or(err, configErr); err != nil {
 		return err
 	}
@@ -280,7 +282,7 @@ func (t *zkTopics) describe(ctx context.Context, name string) error {
 	}
 	all := !t.Has("under-replicated-partitions", "unavailable-partitions", "topics-with-overrides")
 	if all || t.Has("topics-with-overrides") && len(values) > 0 {
-		writeTopic(t.Out, view, formatConfig(values)+mark)
+		writeTopic(t.Out, view, values+mark)
 	}
 	live := idsOf(t.brokers)
 	for _, p := range view.partitions {

@@ -36,11 +36,12 @@ func ZooKeeperServerStart(env *cli.Env, args []string) int {
 	return 0
 }
 
-// ZooKeeperServerStop is zookeeper-server-stop: it signals Kalda's ZooKeeper servers on this machine, and does
-// not wait for them. SIGNAL names another signal.
+// ZooKeeperServerStop is zookeeper-server-stop: it signals Kalda's ZooKeeper servers on this machine, and
+// does not wait for them. SIGNAL names another signal.
 func ZooKeeperServerStop(env *cli.Env, args []string) int {
 	if len(args) > 0 && strings.HasPrefix(args[0], "-") { // Apache's script ignores the file that many pass.
-		fmt.Fprintln(env.Err, "USAGE: zookeeper-server-stop\nStops all of Kalda's ZooKeeper servers on this machine.")
+		fmt.Fprintln(env.Err,
+			"USAGE: zookeeper-server-stop\nStops all of Kalda's ZooKeeper servers on this machine.")
 		return 1
 	}
 	sig, signalErr := signalOf(env.Getenv("SIGNAL"))

@@ -55,7 +55,7 @@ func Connect(ctx context.Context, connect string, cfg zkclient.Config) (*Client,
 
 // TLSFlag is the option that names ConnectTool's file.
 func TLSFlag() opt.Flag {
-	return opt.Value("zk-tls-config-file", "file", "The zookeeper.ssl.* properties for a connection to ZooKeeper.")
+	return opt.Value("zk-tls-config-file", "file", "The zookeeper.ssl.* properties for the connection.")
 }
 
 // ConnectTool connects with the security of KAFKA_OPTS and of an optional file. Like Apache's tools, a client
@@ -89,7 +89,8 @@ func (c *Client) CreateOp(at string, data []byte) zkclient.Op {
 // NotifyOp creates a sequential notification.
 func (c *Client) NotifyOp(prefix string, data []byte) zkclient.Op {
 	acl := znode.DefaultACL(prefix, c.Secure)
-	return zkclient.CreateOp(zkclient.Node{Path: prefix, Data: data, ACL: acl, Flags: jute.FlagPersistentSequential})
+	node := zkclient.Node{Path: prefix, Data: data, ACL: acl, Flags: jute.FlagPersistentSequential}
+	return zkclient.CreateOp(node)
 }
 
 // PutOp creates a znode, or replaces it provided that it has not changed since it was read into the tree.

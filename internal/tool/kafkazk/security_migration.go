@@ -19,7 +19,8 @@ import (
 // would have been created with under zookeeper.set.acl=true, or false.
 func SecurityMigration(env *cli.Env, args []string) int {
 	spec := &opt.Spec{About: "Sets the ZooKeeper ACLs of a Kafka cluster's znodes.", Flags: []opt.Flag{
-		opt.Value("zookeeper.acl", "secure|unsecure", "REQUIRED: restrict the znodes to this identity, or open them."),
+		opt.Value("zookeeper.acl", "secure|unsecure",
+			"REQUIRED: restrict the znodes to this identity, or open them."),
 		opt.Value("zookeeper.connect", "host:port,...[/chroot]", "The ensemble (default localhost:2181)."),
 		opt.Value("zookeeper.session.timeout", "ms", "The session timeout (default 30000)."),
 		opt.Value("zookeeper.connection.timeout", "ms", "How long to wait for a connection (default 30000)."),
@@ -51,8 +52,8 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 		return err
 	}
 	if !security.Authenticates() {
-		return errors.New("this tool needs a ZooKeeper identity: name a JAAS file with a Client section in KAFKA_OPTS " +
-			"(-Djava.security.auth.login.config), or a key store in --zk-tls-config-file")
+		return errors.New("this tool needs a ZooKeeper identity: name a JAAS file with a Client section in " +
+			"KAFKA_OPTS (-Djava.security.auth.login.config), or a key store in --zk-tls-config-file")
 	}
 	connecting, cancel := context.WithTimeout(ctx, time.Duration(connectMs)*time.Millisecond)
 	defer cancel()

@@ -131,7 +131,8 @@ func formatListeners(listeners []config.Listener) string {
 // replaceRemovedKeys keeps the broker's behavior where Kafka 4 has another key or default for it.
 func (m *migration) replaceRemovedKeys(p *properties, old *config.Server) {
 	for _, entry := range p.entries {
-		if strings.HasPrefix(entry.Key, "zookeeper.") || old.Key(entry.Key) != nil && config.BrokerKey(entry.Key) == nil {
+		if strings.HasPrefix(entry.Key, "zookeeper.") ||
+			old.Key(entry.Key) != nil && config.BrokerKey(entry.Key) == nil {
 			p.remove(entry.Key)
 		}
 		if entry.Key == "delegation.token.master.key" && !p.has("delegation.token.secret.key") {

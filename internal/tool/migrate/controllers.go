@@ -33,7 +33,7 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	remote := slices.DeleteFunc(slices.Clone(brokers), m.isLocal)
 	if voters == nil && len(remote) > 0 {
 		return fmt.Errorf("the brokers %v hold replicas too. Name their files if they are on this host; "+
-			"otherwise choose the quorum with --controllers id@host:port,...", remote)
+			"otherwise choose the quorum with --controllers (see --help)", remote)
 	} else if voters == nil {
 		voters = m.localControllers()
 	}

@@ -7,10 +7,11 @@
 //
 // At no time can both modes have a controller:
 //
-//   - The first step towards KRaft fences ZooKeeper in one transaction. From then on no broker finds a cluster
-//     id there, and none that is already starting can become the controller. Every KRaft controller then gets
-//     the same snapshot, which a digest ensures.
-//   - On the way back a controller first makes its metadata log unusable for a KRaft node, and then reports it.
-//     ZooKeeper receives the most up-to-date log that was reported, and is unfenced once a majority has
-//     reported. As in a Raft election, that log has every committed record, and the others cannot commit more.
+//   - The first step towards KRaft fences ZooKeeper in one transaction. From then on no broker finds a
+//     cluster id there, and none that is already starting can become the controller. Every KRaft controller
+//     then gets the same snapshot, which a digest ensures.
+//   - On the way back a controller first makes its metadata log unusable for a KRaft node, and then reports
+//     it. ZooKeeper receives the most up-to-date log that was reported, and is unfenced once a majority has
+//     reported. As in a Raft election, that log has every committed record, and the others cannot commit
+//     more.
 package migrate

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/znode"
 )
 
-// Kafka 3.6 split the first of these topic keys into the other two (KIP-937), and 4.0 removed it. The brokers'
-// keys have the prefix "log.".
+// Kafka 3.6 split the first of these topic keys into the other two (KIP-937), and 4.0 removed it. The
+// brokers' keys have the prefix "log.".
 const (
 	timestampDifference = "message.timestamp.difference.max.ms"
 	timestampBefore     = "message.timestamp.before.max.ms"

@@ -20,7 +20,9 @@ const (
 	archivePrefix = "kraft_backup."     // of the log's files afterwards
 )
 
-const blockerText = "epoch=%d\nThis node went back to ZooKeeper mode. This file keeps it from starting in KRaft mode.\n"
+const blockerText = `epoch=%d
+This node went back to ZooKeeper mode. This file keeps it from starting in KRaft mode.
+`
 
 // metadataLog moves a node's metadata log into and out of service.
 //

@@ -117,7 +117,8 @@ func (m *migration) loadNode(file string) (*node, error) {
 		case d.props != nil && n.id < 0:
 			n.id = d.props.NodeID
 		case d.props != nil && d.props.NodeID != n.id:
-			return nil, fmt.Errorf("%s is for broker %d, but %s belongs to broker %d", file, n.id, path, d.props.NodeID)
+			return nil, fmt.Errorf("%s is for broker %d, but %s belongs to broker %d",
+				file, n.id, path, d.props.NodeID)
 		}
 		n.dirs = append(n.dirs, d)
 	}
@@ -171,8 +172,8 @@ func (m *migration) lock(dir string) error {
 	return err
 }
 
-// lockAll keeps nodes from starting during the run. It also makes durable what an interrupted run has renamed,
-// because this run's steps build on that.
+// lockAll keeps nodes from starting during the run. It also makes durable what an interrupted run has
+// renamed, because this run's steps build on that.
 func (m *migration) lockAll() error {
 	for _, n := range m.nodes {
 		for _, d := range n.dirs {

@@ -117,7 +117,8 @@ func (m *migration) write(ctx context.Context, ops []zkclient.Op) error {
 func (m *migration) multi(ctx context.Context, ops []zkclient.Op) error {
 	_, err := m.zk.Multi(ctx, ops...)
 	if code := zkclient.CodeOf(err); code == jute.BadVersion || code == jute.NodeExists {
-		return fmt.Errorf("a broker, a tool or another run of this command has changed ZooKeeper meanwhile: %w", err)
+		return fmt.Errorf("a broker, a tool or another run of this command has changed ZooKeeper meanwhile: %w",
+			err)
 	}
 	return err
 }
@@ -126,7 +127,9 @@ func (m *migration) multi(ctx context.Context, ops []zkclient.Op) error {
 // the tree was read.
 func (m *migration) fence(ctx context.Context) error {
 	// A broker that found its own id here would act as the controller, and -1 would start an election.
-	nobody := znode.Controller{BrokerID: math.MaxInt32, Timestamp: time.Now().UnixMilli(), KRaftEpoch: m.state.Epoch}
+	nobody := znode.Controller{
+		BrokerID: math.MaxInt32, Timestamp: time.Now().UnixMilli(), KRaftEpoch: m.state.Epoch,
+	}
 	return m.commit(ctx, m.state,
 		m.zk.CreateOp(znode.ControllerPath, nobody.Encode()),
 		m.zk.PutOp(m.tree, znode.ControllerEpochPath, znode.EncodeControllerEpoch(m.state.Epoch)),

@@ -57,7 +57,7 @@ func (m *migration) planToKRaft() error {
 
 func (m *migration) newState() error {
 	if _, exists := m.tree[znode.MigrationPath]; exists {
-		return errors.New("Apache's online migration has begun (/migration exists); finish or revert it")
+		return errors.New("an online migration has begun (/migration exists); finish or revert it")
 	}
 	if _, exists := m.tree[znode.ControllerPath]; exists {
 		return errors.New("a controller is running (/controller exists); stop it")
@@ -89,11 +89,13 @@ func (m *migration) checkDirectories(n *node, first bool) error {
 	case isBroker && !n.hasDirIn(zooKeeperMode) && !n.hasDirIn(kraftMode):
 		return fmt.Errorf("no broker has used %s; check log.dirs in %s, and the mounts", dir, n.config.Path)
 	case !isBroker && len(n.folders()) > 0:
-		return fmt.Errorf("node %d is to be a dedicated controller, but has the partition %s", n.id, n.folders()[0].Path)
+		return fmt.Errorf("node %d is to be a dedicated controller, but has the partition %s",
+			n.id, n.folders()[0].Path)
 	case first && (n.hasDirIn(kraftMode) || log.unfinished):
 		return fmt.Errorf("%s is in KRaft mode, but the cluster is not; run with --to zookeeper first", dir)
 	case slices.Contains(m.state.Converted, n.id) && !n.hasDirIn(kraftMode) && log.blockerEpoch != m.state.Epoch:
-		return fmt.Errorf("controller %d was converted already, but not in %s; check log.dirs and the mounts", n.id, dir)
+		return fmt.Errorf("controller %d was converted already, but not in %s; check log.dirs and the mounts",
+			n.id, dir)
 	case log.live == nil:
 		return nil
 	}
@@ -101,7 +103,8 @@ func (m *migration) checkDirectories(n *node, first bool) error {
 	if err != nil {
 		return err
 	}
-	if first || content.End > 0 && content.Epoch < m.state.Epoch || log.live.HasData() && !n.hasDirIn(kraftMode) {
+	if first || content.End > 0 && content.Epoch < m.state.Epoch ||
+		log.live.HasData() && !n.hasDirIn(kraftMode) {
 		return fmt.Errorf("%s is left from an earlier migration; move it out of the log directories", log.live.Path)
 	}
 	return nil
@@ -121,7 +124,8 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 				m.refuse("the metadata in ZooKeeper has changed since the first host was converted; run with " +
 					"--to zookeeper on every host, and begin again")
 			}
-			m.addFileStep(func() error { return log.install(c.image) }, "write the metadata to %s", log.path(liveFolder))
+			m.addFileStep(func() error { return log.install(c.image) }, "write the metadata to %s",
+				log.path(liveFolder))
 		}
 	}
 	m.planMode(n, kraftMode)
@@ -136,7 +140,8 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 	}
 }
 
-// planTopicIDs makes sure that every replica's folder has its topic's id. A KRaft broker sets the others aside.
+// planTopicIDs makes sure that every replica's folder has its topic's id. A KRaft broker sets the others
+// aside.
 func (m *migration) planTopicIDs(n *node, image *meta.Image) {
 	var lacking []*seglog.Folder
 	present := map[seglog.TopicPartition]bool{}

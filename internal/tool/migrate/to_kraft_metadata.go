@@ -61,7 +61,8 @@ func (m *migration) convertTree() (*conversion, error) {
 		return nil, err
 	}
 	for t := range c.image.Topics() {
-		if i := slices.IndexFunc(t.Partitions, func(p *meta.Partition) bool { return len(p.Replicas) == 0 }); i >= 0 {
+		i := slices.IndexFunc(t.Partitions, func(p *meta.Partition) bool { return len(p.Replicas) == 0 })
+		if i >= 0 {
 			m.refuse("%s lacks partition %d, and KRaft allows no gaps", znode.TopicPath(t.Name), i)
 		}
 	}
@@ -105,7 +106,8 @@ func (m *migration) assignTopicIDs(tree znode.Tree) (writes []zkclient.Op) {
 	return writes
 }
 
-// checkDynamicSettings applies the target's rules. Apache Kafka 4 does not start on a config that breaks them.
+// checkDynamicSettings applies the target's rules. Apache Kafka 4 does not start on a config that breaks
+// them.
 func (m *migration) checkDynamicSettings(image *meta.Image, target *config.Server) {
 	const problem = "KRaft rejects a setting of %s: %s. Change it with kafka-configs --zookeeper"
 	for resource, values := range image.Configs() {

@@ -91,8 +91,8 @@ func (m *migration) planReport(ctx context.Context) error {
 	if len(next.Reported) > len(m.state.Reported) {
 		m.addStep(func(ctx context.Context) error { return m.commit(ctx, next) }, "report this host's controllers")
 	}
-	m.advice = fmt.Sprintf("This host is converted. No broker can start until this command has also completed for "+
-		"%d more of the controllers %s.", max(missing, 1), formatControllers(next.Controllers))
+	m.advice = fmt.Sprintf("This host is converted. No broker can start until this command has also "+
+		"completed for %d more of the controllers %s.", max(missing, 1), formatControllers(next.Controllers))
 	return nil
 }
 
@@ -199,7 +199,8 @@ func isEntry(at string) bool {
 	for _, kind := range znode.EntityTypes() {
 		parents = append(parents, kind.Path())
 	}
-	return at == znode.ProducerIDBlockPath || at == znode.ReassignmentsPath || at == znode.PreferredElectionPath ||
+	return at == znode.ProducerIDBlockPath || at == znode.ReassignmentsPath ||
+		at == znode.PreferredElectionPath ||
 		slices.ContainsFunc(parents, func(parent string) bool { return at != parent && znode.Within(at, parent) })
 }
 
@@ -213,5 +214,6 @@ func (m *migration) brokerSequenceOps(image *meta.Image) []zkclient.Op {
 			writes = max(writes, ahead)
 		}
 	}
-	return slices.Repeat([]zkclient.Op{zkclient.SetOp(znode.BrokerSequencePath, nil, zkclient.AnyVersion)}, writes)
+	advance := zkclient.SetOp(znode.BrokerSequencePath, nil, zkclient.AnyVersion)
+	return slices.Repeat([]zkclient.Op{advance}, writes)
 }

@@ -23,8 +23,8 @@ const (
 		"inter.broker.protocol.version in the ZooKeeper-mode files"
 )
 
-// mayRunOldRelease reports whether the files leave open that Kafka 2.8 to 3.6 will run. Without the key, every
-// release takes its own version.
+// mayRunOldRelease reports whether the files leave open that Kafka 2.8 to 3.6 will run. Without the key,
+// every release takes its own version.
 func (m *migration) mayRunOldRelease() bool {
 	return slices.ContainsFunc(m.nodes, func(n *node) bool {
 		return !n.config.IsSet("inter.broker.protocol.version") || n.config.ZooKeeper.Protocol < 37
@@ -56,7 +56,8 @@ func (m *migration) checkLog(n *node, log *storage.MetadataLog) {
 		if !slices.ContainsFunc(n.dirs, func(d *directory) bool {
 			return d.props != nil && d.props.DirectoryID == id.String()
 		}) {
-			m.refuse("broker %d last ran with a directory (id %s) that is not in log.dirs of %s", n.id, id, n.config.Path)
+			m.refuse("broker %d last ran with a directory (id %s) that is not in log.dirs of %s",
+				n.id, id, n.config.Path)
 		}
 	}
 }
@@ -130,8 +131,8 @@ func (m *migration) checkStorable(image *meta.Image) {
 	}
 }
 
-// checkFoldersForOldRelease refuses what Kafka 2.8 cannot load. On a record that it does not know, it logs one
-// error and then serves the partition without its groups or transactions.
+// checkFoldersForOldRelease refuses what Kafka 2.8 cannot load. On a record that it does not know, it logs
+// one error and then serves the partition without its groups or transactions.
 func (m *migration) checkFoldersForOldRelease(n *node) {
 	if !m.mayRunOldRelease() || !n.hasDirIn(kraftMode) {
 		return

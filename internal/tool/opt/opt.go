@@ -159,7 +159,8 @@ func (s *Spec) Parse(args []string) (*Options, error) {
 
 // Order returns each occurrence of the named options, in the order of the command line.
 func (o *Options) Order(names ...string) []string {
-	return slices.DeleteFunc(slices.Clone(o.order), func(name string) bool { return !slices.Contains(names, name) })
+	other := func(name string) bool { return !slices.Contains(names, name) }
+	return slices.DeleteFunc(slices.Clone(o.order), other)
 }
 
 func (s *Spec) noValue(f *Flag) error {
