@@ -99,6 +99,8 @@ func (l *loader) zooKeeperMode() {
 	l.Broker, l.ZooKeeper = true, new(ZooKeeper)
 	if servers, _, _ := strings.Cut(l.String("zookeeper.connect"), "/"); strings.Trim(servers, ", ") == "" {
 		l.fail("zookeeper.connect", "host:port[,host:port...][/chroot] is expected")
+	} else if strings.ContainsAny(servers, `"'#`) {
+		l.fail("zookeeper.connect", "quotes and comments would be part of the address; remove them")
 	}
 	if l.Bool("zookeeper.metadata.migration.enable") {
 		l.fail("zookeeper.metadata.migration.enable",

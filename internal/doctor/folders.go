@@ -322,7 +322,7 @@ func (x *examination) damage(d *seglog.Damage, clean bool) {
 func (x *examination) quorumState() {
 	file := filepath.Join(x.cfg.MetadataLogDir, "__cluster_metadata-0", "quorum-state")
 	b, err := vfs.ReadFile(x.host.FS, file)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || x.cfg.ZooKeeper != nil {
 		return
 	}
 	var s struct {

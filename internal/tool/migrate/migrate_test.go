@@ -173,6 +173,7 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 			"no Kafka cluster":       property("zookeeper.connect=zk1:2181/wrong"),
 			"belongs to broker 1":    property("broker.id=2"),
 			"no broker has used":     property("log.dirs=/elsewhere"),
+			"quotes":                 property(`zookeeper.connect="zk1:2181"`),
 			"has other content":      write(newFile, "# mine"),
 			"has the topic id":       write(f.folder(n)+"/partition.metadata", "version: 0\ntopic_id: "+clustertest.ClusterID),
 			"--secret-from":          func() { f.putPassword("another") },
