@@ -43,16 +43,20 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node
 `
 
+// The workload's usual second to connect is too short for TLS and SCRAM on a busy machine.
 const (
 	secureJavaClient = `security.protocol=SASL_SSL
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=$SCRAM username=$USER password="$PASSWORD";
-ssl.truststore.location=$STORES/trust.jks`
+ssl.truststore.location=$STORES/trust.jks
+socket.connection.setup.timeout.ms=10000
+socket.connection.setup.timeout.max.ms=10000`
 	secureRdkafkaClient = `security.protocol=SASL_SSL
 sasl.mechanism=SCRAM-SHA-512
 sasl.username=app
 sasl.password=$PASSWORD
-ssl.ca.location=$STORES/ca.pem`
+ssl.ca.location=$STORES/ca.pem
+socket.connection.setup.timeout.ms=10000`
 )
 
 // secureCluster is a mixed cluster over SASL_SSL. The workload runs as the user app, which has only its ACLs.

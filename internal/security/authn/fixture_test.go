@@ -80,6 +80,7 @@ func values(settings ...string) map[string]string {
 }
 
 func keyStore(s certs.Store) string { return "ssl.keystore.type=PEM\nssl.keystore.location=" + s.Path }
+
 func trustStore(s certs.Store) string {
 	return "ssl.truststore.type=PEM\nssl.truststore.location=" + s.Path
 }

@@ -56,11 +56,11 @@ public class Workload implements Runnable {
 
     Map<String, Object> settings(Map<String, Object> own) {
         Map<String, Object> all = new HashMap<>(own);
-        System.getenv().getOrDefault("CLIENT_SETTINGS", "").lines().map(line -> line.split("=", 2))
-                .forEach(pair -> all.put(pair[0], pair[1]));
         all.putAll(Map.of("bootstrap.servers", bootstrap, "client.id", name, "request.timeout.ms", REQUEST_TIMEOUT_MS,
                 "reconnect.backoff.max.ms", 200, "retry.backoff.max.ms", 200, "metadata.max.age.ms", 3000,
                 "socket.connection.setup.timeout.ms", 1000, "socket.connection.setup.timeout.max.ms", 2000));
+        System.getenv().getOrDefault("CLIENT_SETTINGS", "").lines().map(line -> line.split("=", 2))
+                .forEach(pair -> all.put(pair[0], pair[1]));
         return all;
     }
 
