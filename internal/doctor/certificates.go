@@ -24,6 +24,10 @@ func (x *examination) checkKafkaCertificates() {
 		options := authn.TLSOptions(c.OnListener(l.Name), l.Protocol, properties)
 		x.inspectCertificates("listener "+l.Name, options, use)
 	}
+	if c.Bool("kalda.http.ssl.enable") {
+		options := authn.TLSOptions(c.OnListener("HTTP"), config.SASLSSL, properties)
+		x.inspectCertificates("kalda.http.listener", options, certs.Use{})
+	}
 	if c.ZooKeeper != nil {
 		if s, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), nil); err == nil && s.TLS != nil {
 			x.inspectCertificates("zookeeper.ssl.*", s.TLSOptions, certs.Use{})

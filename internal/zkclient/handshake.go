@@ -15,16 +15,20 @@ import (
 )
 
 var (
-	errTLS         = errors.New("TLS handshake failed")
-	errSASLFailed  = fmt.Errorf("SASL %w", errAuthFailed)
+	errTLS        = errors.New("TLS handshake failed")
+	errSASLFailed = fmt.Errorf("SASL %w", errAuthFailed)
+	// Apache's secure port closes a plaintext connection without an alert.
+	errNoSession   = errors.New("no session; the server may lack a quorum or require TLS")
 	errCredentials = errors.New("no SASL credentials")
 )
 
 // SecurityCause returns the TLS or SASL failure behind a request's error, or nil if there is none.
 func SecurityCause(err error) error {
 	e, ok := errors.AsType[*Error](err)
-	if ok && (errors.Is(e, errTLS) || errors.Is(e, errCredentials) || errors.Is(e, errSASLFailed)) {
-		return e.Cause
+	for _, kind := range []error{errTLS, errNoSession, errCredentials, errSASLFailed} {
+		if ok && errors.Is(e, kind) {
+			return e.Cause
+		}
 	}
 	return nil
 }
@@ -62,7 +66,7 @@ func (s *Session) connectSession(c *conn) (State, error) {
 	case certs.IsAlert(err): // With TLS 1.3, a client learns only now that its certificate was rejected.
 		return 0, fmt.Errorf("%w: %w", errTLS, certs.ExplainHandshake(err))
 	case err != nil:
-		return 0, fmt.Errorf("no session; the server may lack a quorum or require TLS: %w", err)
+		return 0, fmt.Errorf("%w: %w", errNoSession, err)
 	}
 	b, err := readFrame(c.in)
 	if err != nil {

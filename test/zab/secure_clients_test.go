@@ -34,7 +34,7 @@ func TestSecure_Clients(t *testing.T) {
 				s := securedServer{newEnsemble(t, k)[0], kdc, stores, mechanism, loopback(port)}
 				s.flags = loginFlags(t, kdc, mechanism)
 				settings := []string{
-					fmt.Sprint("secureClientPort=", port), "secureClientPortAddress=127.0.0.1",
+					fmt.Sprint("secureClientPort=", port), "secureClientPortAddress=127.0.0.1", "ssl.enabledProtocols=TLSv1.2,TLSv1.3",
 					"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
 					storeSettings("ssl.keyStore", stores+"server.jks"), storeSettings("ssl.trustStore", stores+"trust.jks"),
 					"authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",

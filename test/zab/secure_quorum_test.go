@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
@@ -90,6 +91,9 @@ func (s *server) awaitCertificate() {
 	p, err := certs.New(certs.Options{KeyStore: certs.Store{Path: s.dir + "/key.pem"}, TrustStore: certs.Store{Path: s.dir + "/trust.pem"}})
 	must(s.t, err)
 	eventually(s.t, func() error {
+		if s.kind == apache { // Its two file watchers race, and the slower one may reinstall the old key.
+			must(s.t, os.Chtimes(s.dir+"/key.pem", time.Time{}, time.Now()))
+		}
 		conn, err := tls.Dial("tcp", loopback(s.electionPort), p.ClientConfig("localhost"))
 		if err != nil {
 			return err

@@ -18,8 +18,7 @@ func TLSOptions(prefix string, get func(key string) string) (certs.Options, erro
 			Password: value(name + ".password"), PasswordPath: value(name + ".passwordPath"),
 		}
 	}
-	// protocol names the newest version, not the only one.
-	protocols := cmp.Or(value("enabledProtocols"), strings.Replace(value("protocol"), "TLSv1.3", "TLS", 1))
+	protocols := cmp.Or(value("enabledProtocols"), value("protocol"))
 	o := certs.Options{
 		KeyStore: store("keyStore"), TrustStore: store("trustStore"), ClientAuth: certs.ClientAuthRequired,
 		Protocols: list(protocols), CipherSuites: list(value("ciphersuites")),
