@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kalda/kalda/internal/format/textfile"
 )
@@ -28,13 +29,15 @@ func Parse(environ []string) Variables {
 
 // notASetting matches the KAFKA_* variables of Apache's scripts, and those that Kubernetes sets for a service
 // whose name begins with kafka.
-var notASetting = regexp.MustCompile(
-	`^KAFKA_(VERSION|HOME|DEBUG|JMX_.*)$|_OPTS$|_LOG4J_|_SERVICE_(HOST$|PORT)|_PORT_\d+_(TCP|UDP)`)
+var notASetting = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(
+		`^KAFKA_(VERSION|HOME|DEBUG|JMX_.*)$|_OPTS$|_LOG4J_|_SERVICE_(HOST$|PORT)|_PORT_\d+_(TCP|UDP)`)
+})
 
 // KafkaNames returns the sorted names of the variables that stand for keys of server.properties.
 func (vars Variables) KafkaNames() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(vars)), func(name string) bool {
-		return !strings.HasPrefix(name, "KAFKA_") || notASetting.MatchString(name) ||
+		return !strings.HasPrefix(name, "KAFKA_") || notASetting().MatchString(name) ||
 			strings.HasSuffix(name, "_PORT") && strings.HasPrefix(vars[name], "tcp://")
 	})
 }

@@ -99,6 +99,7 @@ func kafkaSettings(vars imageenv.Variables) (map[string]string, error) {
 		setDefault("node.id", cmp.Or(settings["broker.id"], "1"))
 		setDefault("log.dirs", cmp.Or(settings["log.dir"], imagePath(vars, defaultLogDir)))
 	}
+	listenerHost := regexp.MustCompile(`://[^,]*:`)
 	setDefault("listeners", listenerHost.ReplaceAllString(settings["advertised.listeners"], "://0.0.0.0:"))
 	setDefault("kalda.log.level", logLevel(vars["KAFKA_LOG4J_ROOT_LOGLEVEL"]))
 	if !namesQuorum(settings) && strings.Contains(settings["process.roles"], "broker") {
@@ -106,8 +107,6 @@ func kafkaSettings(vars imageenv.Variables) (map[string]string, error) {
 	}
 	return settings, resolveSecrets(settings, imagePath(vars, secretsDir))
 }
-
-var listenerHost = regexp.MustCompile(`://[^,]*:`)
 
 func namesQuorum(settings map[string]string) bool {
 	return settings["controller.quorum.voters"] != "" || settings["controller.quorum.bootstrap.servers"] != ""
