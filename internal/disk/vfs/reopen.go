@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -102,18 +103,32 @@ func (f *reopeningFile) Close() error {
 	return f.file.Close()
 }
 
-// use calls a method of the current file.
-func (f *reopeningFile) use(method func(File) error) error {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return method(f.file)
+// Sync opens a read-only file again for writing, without which Windows does not sync.
+func (f *reopeningFile) Sync() error {
+	if f.flag&(os.O_WRONLY|os.O_RDWR) != 0 {
+		f.mu.RLock()
+		defer f.mu.RUnlock()
+		return f.file.Sync()
+	}
+	f.fsys.naming.RLock()
+	defer f.fsys.naming.RUnlock()
+	name, exists := f.fsys.files.Load(f)
+	if !exists {
+		return nil
+	}
+	writable, err := f.fsys.FS.OpenFile(name.(string), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(writable.Sync(), writable.Close())
 }
 
-func (f *reopeningFile) Sync() error     { return f.use(File.Sync) }
-func (f *reopeningFile) Datasync() error { return f.use(File.Datasync) }
+func (f *reopeningFile) Datasync() error { return f.Sync() }
 
 func (f *reopeningFile) Truncate(size int64) error {
-	return f.use(func(file File) error { return file.Truncate(size) })
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.file.Truncate(size)
 }
 
 func (f *reopeningFile) ReadAt(b []byte, at int64) (int, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// windowsRules refuses to rename a folder in which a file is open.
+// windowsRules refuses to rename a folder in which a file is open, and to sync a read-only file.
 type windowsRules struct {
 	vfs.FS
 	opened []vfs.File
@@ -21,8 +21,15 @@ func (w *windowsRules) OpenFile(name string, flag int, perm fs.FileMode) (vfs.Fi
 	if err == nil {
 		w.opened = append(w.opened, f)
 	}
+	if flag == os.O_RDONLY {
+		return readOnlyFile{f}, err
+	}
 	return f, err
 }
+
+type readOnlyFile struct{ vfs.File }
+
+func (readOnlyFile) Sync() error { return fs.ErrPermission }
 
 func (w *windowsRules) Rename(from, to string) error {
 	inside, _ := filepath.Glob(from + "/*")
@@ -76,5 +83,7 @@ func TestReopenOnRename(t *testing.T) {
 	if got, err := vfs.ReadFile(fsys, "deleted/log"); string(got) != "ren" {
 		t.Errorf("the log holds %q: %v", got, err)
 	}
-	check(fsys.RemoveAll("deleted"))
+	reader, err := fsys.OpenFile("deleted/log", os.O_RDONLY, 0)
+	check(err)
+	check(reader.Sync(), fsys.RemoveAll("deleted"), reader.Sync(), reader.Close())
 }
