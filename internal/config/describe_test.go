@@ -67,6 +67,7 @@ var differs = map[string]string{
 	"broker_1.txt kalda.console.enable":                   "ours",
 	"broker_1.txt kalda.http.plaintext.login.enable":      "ours",
 	"broker_1.txt kalda.http.ssl.enable":                  "ours",
+	"broker_1.txt kalda.metrics.topics.in.totals":         "ours",
 	"broker_1.txt kalda.metrics.detail":                   "ours",
 	"broker_1.txt kalda.http.listener":                    "ours",
 	"broker_1.txt kalda.log.level":                        "ours",

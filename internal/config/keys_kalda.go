@@ -72,6 +72,11 @@ var kaldaKeys = []Key{
 			"to the scraper, all even without a login, or none.",
 	},
 	{
+		Name: "kalda.metrics.topics.in.totals", Type: Boolean, Default: "false",
+		Doc: "Publish each topic's traffic in messagesin_total, bytesin_total and bytesout_total, beside the " +
+			"broker's total, instead of in messagesinpersec, bytesinpersec and bytesoutpersec.",
+	},
+	{
 		Name: "kalda.request.slow.ms", Type: Long, Default: "30000", Valid: "1000..",
 		Doc: "How long a request may be on its way before, while memory is short, its connection is closed for " +
 			"sending less than 16 KiB a second of it.",

@@ -124,24 +124,25 @@ func TestLag(t *testing.T) {
 	expectLag("first", 5, `3\d{3}`)
 	for _, series := range []string{
 		`kafka_consumergroup_lag_sum{consumergroup="inside",topic="t"} 3 `, `kalda_consumergroup_lag_complete 1`,
-		`messagesin_total 4 `, `messagesin_total{topic="t"} 4 `, `bytesout_total{topic="t"} [1-9]`,
+		`messagesin_total 4 `, `messagesinpersec{topic="t"} 4 `, `bytesoutpersec{topic="t"} [1-9]`,
 		`kafka_log_log_size{partition="0",topic="t"} [1-9]`, `logstartoffset{partition="0",topic="t"} 1 `,
 		`logendoffset{partition="0",topic="t"} 5 `, `kafka_topic_partition_current_offset{partition="0",topic="t"} 5 `,
 		`totaltimems{request="Produce",quantile="0.99"} \d`, `totaltimems{request="FetchConsumer",quantile="0.50"} \d`,
 		`totaltimems_bucket{request="Produce",le="1.024"} \d`, `totaltimems_count{request="Produce"} [1-9]`,
 	} {
-		v.expect("/metrics", series)
+		v.expect("/metrics", series, "_total{topic=")
 	}
 }
 
 func TestGroupTypes(t *testing.T) {
-	c := startCluster(t, clustertest.Config{Combined: 1})
+	c := startCluster(t, clustertest.Config{Combined: 1}, "kalda.metrics.topics.in.totals=true")
 	c.CreateTopic("t", 1, 1)
 	c.Produce("t", 0, "a", "b", "c")
 	commit(c, "t", map[string]int64{"modern": 1})
 	c.Client(kgo.ConsumerGroup("modern"), kgo.ServerSideBalancer(), kgo.ConsumeTopics("t"), kgo.ClientID("reader"))
 	c.Client(kgo.ShareGroup("queue"), kgo.ConsumeTopics("t"), kgo.ClientID("worker"))
 	v := visit(t, c.Nodes[0])
+	v.expect("/metrics", `messagesin_total{topic="t"} 3 `, "messagesinpersec")
 	v.expect("/group?name=modern", `Members 1 Type consumer .* t 0 1 3 2 \S+ s reader`)
 	v.expect("/group?name=queue", `Members 1 Type share .* worker`)
 	v.expect("/metrics", `kafka_consumergroup_members{consumergroup="modern"} 1`, `consumergroup="queue"`)

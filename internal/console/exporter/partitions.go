@@ -17,7 +17,8 @@ import (
 type Totals struct{ MessagesIn, BytesIn, BytesOut int64 }
 
 // WriteTopics writes the traffic of the broker, and the series of the topics that the user may see.
-func WriteTopics(w *obs.TextWriter, totals Totals, table *partition.Table, user *access.User) {
+// inTotals moves the topics' traffic from the *persec families into *_total, which doubles a plain sum there.
+func WriteTopics(w *obs.TextWriter, totals Totals, table *partition.Table, user *access.User, inTotals bool) {
 	var topics []topicTraffic
 	var replicas, leaders []replica
 	for t := range table.Topics() {
@@ -42,7 +43,7 @@ func WriteTopics(w *obs.TextWriter, totals Totals, table *partition.Table, user 
 		}
 		topics = append(topics, traffic)
 	}
-	writeTraffic(w, totals, topics)
+	writeTraffic(w, totals, topics, inTotals)
 	writeGauges(w, replicaGauges, replicas)
 	writeGauges(w, leaderGauges, leaders)
 	const partitions = "kafka_topic_partitions"
@@ -59,7 +60,7 @@ type topicTraffic struct {
 	Totals
 }
 
-func writeTraffic(w *obs.TextWriter, totals Totals, topics []topicTraffic) {
+func writeTraffic(w *obs.TextWriter, totals Totals, topics []topicTraffic, inTotals bool) {
 	for _, c := range []struct {
 		name, help string
 		value      func(Totals) int64
@@ -68,9 +69,16 @@ func writeTraffic(w *obs.TextWriter, totals Totals, topics []topicTraffic) {
 		{"bytesin", "Bytes that clients produced.", func(t Totals) int64 { return t.BytesIn }},
 		{"bytesout", "Bytes that clients fetched.", func(t Totals) int64 { return t.BytesOut }},
 	} {
-		name := "kafka_server_brokertopicmetrics_" + c.name + "_total"
-		w.Family(name, "counter", c.help)
-		w.Sample(name, float64(c.value(totals)))
+		begin := func(suffix string) (name string) {
+			name = "kafka_server_brokertopicmetrics_" + c.name + suffix
+			w.Family(name, "counter", c.help)
+			w.Sample(name, float64(c.value(totals)))
+			return name
+		}
+		name := begin("_total")
+		if !inTotals {
+			name = begin("persec")
+		}
 		for _, t := range topics {
 			w.Sample(name, float64(c.value(t.Totals)), "topic", t.Name)
 		}

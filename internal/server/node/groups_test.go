@@ -70,7 +70,7 @@ func TestConsumerGroupOverRestart(t *testing.T) {
 	if epochs["a"] != before || epochs["b"] != before {
 		t.Errorf("epochs %v after the restart, %d before", epochs, before)
 	}
-	r.n.register() // as it does where it listens for HTTP
+	r.n.register(nil) // as it does where it listens for HTTP
 	var text bytes.Buffer
 	if err := r.n.reg.Write(&text); err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 		totals := exporter.Totals{
 			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
 		}
-		exporter.WriteTopics(w, totals, n.broker.Host().Table(), user)
+		exporter.WriteTopics(w, totals, n.broker.Host().Table(), user, n.cfg.Bool("kalda.metrics.topics.in.totals"))
 		listed, complete := n.listGroups()
 		if writeGroupCounts(w, listed); user == nobody {
 			exporter.WriteLagComplete(w, detail == "none")

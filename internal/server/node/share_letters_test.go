@@ -101,7 +101,7 @@ func TestLetters_AsApache(t *testing.T) {
 	await(t, "all to be done with", func() bool {
 		return r.readShare(topic, 0, 0) == "NONE 1 1 1-1:4*2 2-2:4*1 3-3:2*1 4-4:4*1"
 	})
-	r.n.register() // as it does where it listens for HTTP
+	r.n.register(nil) // as it does where it listens for HTTP
 	var text bytes.Buffer
 	if err := r.n.reg.Write(&text); err != nil {
 		t.Fatal(err)

@@ -41,7 +41,8 @@ func (c *Console) admit(name string, ids []jute.ID) *access.User {
 // passwordIdentities returns what a password proves. Any password yields some digest identity, so that alone
 // is a login only where the server asks for no more.
 func (c *Console) passwordIdentities(name, password string) []jute.ID {
-	clients, packet := &c.security.Clients, jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)}
+	clients := &c.security.Clients
+	packet := jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)}
 	ids, _ := c.admin.server.Authenticate(&packet)
 	switch {
 	case clients.SASL != nil && sasl.Passwords(clients.SASL.Passwords).Match(name, password):
