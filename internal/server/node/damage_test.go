@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -63,7 +64,7 @@ func TestFaults_FlippedBytes(t *testing.T) {
 				t.Fatal(err)
 			}
 			files++
-			for at := rand.N(min(every, max(len(b), 1))); at < len(b); at += every {
+			for at := rand.New(rand.NewPCG(1, uint64(len(b)))).IntN(min(every, max(len(b), 1))); at < len(b); at += every {
 				flips++
 				if strings.HasSuffix(name, ".log") && !strings.Contains(name, "__cluster_m") && unprotected(b, at) {
 					continue
@@ -73,6 +74,10 @@ func TestFaults_FlippedBytes(t *testing.T) {
 				}
 			}
 		}
+	}
+	// Here the broker epoch comes to lie beyond the end of the metadata log.
+	if err := l.flip(t, images["stopped"].Kill(), "/b/.kafka_cleanshutdown", 27); err != nil {
+		t.Error(err)
 	}
 	t.Logf("%d flips in %d files", flips, files)
 }

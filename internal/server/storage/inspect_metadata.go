@@ -64,12 +64,14 @@ func (in *Inspection) checkMetadataLog() {
 		return
 	}
 	m.complete = true
-	var reached batch.Offset
+	reached, evidence := batch.Offset(0), "a snapshot in it"
 	if log != nil {
 		reached = log.SnapshotEnd // written at the end of the log when it is closed
 	}
 	for _, d := range in.dirs {
-		reached = max(reached, batch.Offset(d.BrokerEpoch)) // the offset of a registration record
+		if registered := batch.Offset(d.BrokerEpoch); registered > reached { // the offset of that record
+			reached, evidence = registered, "the clean shutdown marker in "+d.Path
+		}
 	}
 	switch {
 	case m.end == 0 && slices.ContainsFunc(in.dirs, (*directory).hasPartitions):
@@ -77,8 +79,8 @@ func (in *Inspection) checkMetadataLog() {
 			restoreMetadata+" Folders from ZooKeeper mode must first be converted with `kalda migrate`. "+
 				"To start a new cluster, move the partitions away.")
 	case m.end < reached:
-		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d", m.end, reached),
-			restoreMetadata)
+		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d, says %s",
+			m.end, reached, evidence), restoreMetadata)
 	case m.end == 0 && d.props != nil && in.has(".lock") &&
 		!in.has(filepath.Join(metadataDir, bootstrapSnapshot), "bootstrap.checkpoint"):
 		in.report(Loss, path, "a node has run in this directory, but the metadata log is missing", restoreMetadata)
