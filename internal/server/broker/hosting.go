@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/server/hosting"
 	"github.com/kalda/kalda/internal/server/logdirs"
 	"github.com/kalda/kalda/internal/server/partition"
@@ -38,9 +39,10 @@ func (b *Broker) openHost() (err error) {
 	return err
 }
 
-// toController sends a request of the broker itself to the active controller.
+// toController sends a request of the broker itself to the active controller. In this process it needs no
+// rights, and counts against the quota of the anonymous user.
 func (b *Broker) toController(req kmsg.Request, reply func(kmsg.Response)) {
-	b.cfg.Forward.Forward(req, Origin{Internal: true}, reply)
+	b.cfg.Forward.Forward(req, Origin{Internal: true, Principal: principal.Anonymous()}, reply)
 }
 
 // Host holds the broker's replicas.
