@@ -55,10 +55,11 @@ func (p *txnProducer) write(value int64) {
 	if !p.v2 {
 		askLeader(p.c, txnStateTopic, &kmsg.AddPartitionsToTxnRequest{
 			Version: 3, TransactionalID: "x", ProducerID: p.id, ProducerEpoch: p.epoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{
-				{Topic: "t", Partitions: []int32{0}}, {Topic: offsetsTopic, Partitions: []int32{0}},
-			},
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}},
 		}, func(r *kmsg.AddPartitionsToTxnResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+		askLeader(p.c, txnStateTopic, &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: "x", ProducerID: p.id, ProducerEpoch: p.epoch, Group: "g",
+		}, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return r.ErrorCode })
 	}
 	askLeader(p.c, "t", p.produceRequest(value),
 		func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
