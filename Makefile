@@ -133,12 +133,16 @@ bench: ## microbenchmarks, in benchstat's format; beside Apache: see bench/READM
 dist: build ## a folder laid out like Apache's: dist/kalda-VERSION, and a link dist/kalda
 	packaging/dist.sh
 
-.PHONY: release
+.PHONY: release cross
+cross: ## the binary and the public packages compile for Windows and macOS
+	GOOS=windows GOARCH=amd64 $(GO) build ./cmd/... ./embed ./raft ./recipes
+	GOOS=darwin GOARCH=arm64 $(GO) build ./cmd/... ./embed ./raft ./recipes
+
 release: build ## archives and checksums in dist/release-VERSION; VERSION=1.2.3, PLATFORMS="linux/arm64" (needs GNU tar and zip)
 	packaging/release.sh $(PLATFORMS)
 
 cluster-short: ## a short run of each check on real processes
-	$(MAKE) raftkv chaos compat-mixed compat-zkmode compat-zab SHORT=1
+	$(MAKE) raftkv chaos compat-mixed compat-zkmode compat-zab compat-secure compat-recipes console SHORT=1
 	$(MAKE) linear ROUNDS=10
 
 check: ## what CI runs: format, lint, tests, simulation, race, coverage, fuzzing, Apache's tools, cluster-short
