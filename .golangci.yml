@@ -107,6 +107,8 @@ linters:
             - { pkg: github.com/kalda/kalda/internal/server, desc: "an arrow points inward only" }
         core:
           files: ["**/internal/core/**", "!$test"]
+          list-mode: lax
+          allow: [net/netip] # addresses as values
           deny:
             - { pkg: os, desc: "a core does no I/O" }
             - { pkg: net, desc: "a core does no I/O" }
@@ -139,9 +141,12 @@ linters:
         doctor:
           files: ["**/internal/doctor/**", "!$test"]
           list-mode: lax
-          allow: # the inspection that a start runs, and the client for other nodes
+          allow: # the checks that a start runs, their types, and the client for other nodes
             - github.com/kalda/kalda/internal/server/storage
             - github.com/kalda/kalda/internal/server/peer
+            - github.com/kalda/kalda/internal/server/ensemble/security
+            - github.com/kalda/kalda/internal/server/zkbroker
+            - github.com/kalda/kalda/internal/core/meta
           deny:
             - { pkg: github.com/kalda/kalda/internal/core, desc: "doctor reads what is there, it decides nothing" }
             - { pkg: github.com/kalda/kalda/internal/wire, desc: "doctor is a client like any other" }

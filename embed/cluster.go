@@ -178,7 +178,8 @@ func (c *Cluster) Stop(ctx context.Context, ids ...int) error {
 // like a crash of the process. Their data stays.
 func (c *Cluster) Kill(ids ...int) error {
 	return c.exclusively(c.ctx, ids, func(_ context.Context,
-		ids []int) error {
+		ids []int,
+	) error {
 		return forEach(ids, c.killNode)
 	})
 }

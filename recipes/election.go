@@ -29,7 +29,8 @@ func (c *Client) Campaign(ctx context.Context, path string, candidate Candidate)
 // change. A slow reader skips to the latest. The sequence ends with an error when ctx ends.
 func (c *Client) WatchLeader(ctx context.Context, path string) iter.Seq2[*Member, error] {
 	return observe(ctx, c, operation{name: "watch leader", path: path}, func(s *session) (*Member, watch,
-		error) {
+		error,
+	) {
 		for {
 			// If the leader resigns between two requests, its successor is read.
 			if leader, w, err := s.readLeader(ctx, path); !errors.Is(err, zk.ErrNoNode) {

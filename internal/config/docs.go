@@ -26,8 +26,10 @@ var docSections = [...]struct {
 	{"Topics", "Set when a topic is created, or with `kafka-configs --entity-type topics`. A topic without a " +
 		"value of " +
 		"its own takes the broker's, from the first key under *broker key* that is set.", &topicKeys},
-	{"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md) these rows add to or replace those above.",
-		&zooKeeperKeys},
+	{
+		"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md) these rows add to or replace those above.",
+		&zooKeeperKeys,
+	},
 	{"Topics in ZooKeeper mode", "", &zooKeeperTopicKeys},
 	{"Groups' own", "Set with `kafka-configs --entity-type groups`.", &groupKeys},
 	{"Client metrics subscriptions", "Set with `kafka-configs --entity-type " +

@@ -34,7 +34,9 @@ func idleCluster(t *testing.T) (string, *kafkazk.Client) {
 	broker := string(znode.Broker{Endpoints: []record.EndPoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 1}}}.Encode())
 	const state = `{"controller_epoch":1,"leader":%d,"version":1,"leader_epoch":0,"isr":[%s]}`
 	for _, n := range [][2]string{
-		{"/brokers/ids/1", broker}, {"/brokers/ids/2", broker}, {"/brokers/ids/3", broker},
+		{"/brokers/ids/1", broker},
+		{"/brokers/ids/2", broker},
+		{"/brokers/ids/3", broker},
 		{"/brokers/topics/__consumer_offsets", `{"version":1,"partitions":{"0":[1]}}`},
 		{"/brokers/topics/orders", `{"version":3,"topic_id":"MkU3OEVBNTcwNTJENDM2Qg","partitions":{"0":[1,2],"1":[2,3]}}`},
 		{"/brokers/topics/orders/partitions/0/state", fmt.Sprintf(state, 1, "1,2")},

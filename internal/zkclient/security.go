@@ -18,7 +18,7 @@ import (
 )
 
 // Security says how connections are protected. The zero value is plaintext without SASL.
-type Security struct {
+type Security struct { //nolint:recvcheck // It is used as a value, and changes only while it is loaded.
 	TLS  func(host string) *tls.Config
 	SASL func(ctx context.Context, host string) zkauth.Exchange
 

@@ -59,7 +59,7 @@ func loadSteps(t *testing.T) (steps []step) {
 		if m[4] != "" {
 			s.users = strings.Split(m[4], ",")
 		}
-		for _, s.listener = range strings.Fields(strings.Replace(m[1], "both", "broker controller", 1)) {
+		for s.listener = range strings.FieldsSeq(strings.Replace(m[1], "both", "broker controller", 1)) {
 			for version := range strings.SplitSeq(m[3], ",") {
 				n, _ := strconv.Atoi(version)
 				s.version, s.title = int16(n), strings.Join([]string{s.listener, m[2], version, s.body}, " ")

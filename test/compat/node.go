@@ -27,13 +27,13 @@ type node struct {
 	port int
 
 	// For a member of a cluster:
-	id        int
-	jars      string   // of an older Apache release: see env.jars
-	wrapper   []string // the command that runs the server on its host
-	stopped   bool     // an exit is expected
+	id      int
+	jars    string   // of an older Apache release: see env.jars
+	wrapper []string // the command that runs the server on its host
+	stopped bool     // an exit is expected
 
-	security []kgo.Opt // of the suite's own clients
-	converted bool     // it runs with the file that kalda migrate wrote
+	security  []kgo.Opt // of the suite's own clients
+	converted bool      // it runs with the file that kalda migrate wrote
 
 	cmd  *exec.Cmd
 	log  *os.File

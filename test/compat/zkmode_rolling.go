@@ -42,8 +42,12 @@ func (e *env) zkModeRolling(out io.Writer, name, version string) error {
 		id               int
 		kind, controller string
 	}{
-		{1, "kalda", "kalda"}, {2, "kalda", "apache"}, {3, "kalda", "kalda"},
-		{1, "apache", "apache"}, {2, "apache", "kalda"}, {3, "apache", "apache"},
+		{1, "kalda", "kalda"},
+		{2, "kalda", "apache"},
+		{3, "kalda", "kalda"},
+		{1, "apache", "apache"},
+		{2, "apache", "kalda"},
+		{3, "apache", "apache"},
 	}
 	if e.short {
 		steps = append(steps[:2], steps[3])

@@ -64,7 +64,7 @@ const (
 const (
 	// ClusterName is the name of the only resource of type Cluster.
 	ClusterName = "kafka-cluster"
-	// Wildcard, as a literal resource name, a host or a user's name, matches all of them.
+	// Wildcard matches everything as a literal resource name, a host or a user's name.
 	Wildcard = "*"
 )
 

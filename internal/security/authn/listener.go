@@ -117,7 +117,7 @@ func plainUsers(modules []jaas.Module) sasl.Passwords {
 
 // scram checks against the credentials and delegation tokens of the newest metadata.
 func (n *Node) scram(mechanism string) sasl.Scram {
-	id, hash := int8(meta.ScramSHA256), sha256.New
+	id, hash := meta.ScramSHA256, sha256.New
 	if mechanism == sasl.ScramSHA512 {
 		id, hash = meta.ScramSHA512, sha512.New
 	}

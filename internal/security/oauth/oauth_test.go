@@ -138,8 +138,8 @@ func TestCacheOutlastsAnOutageUntilExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := must(UnsecuredSource(map[string]string{"unsecuredLoginStringClaim_sub": "alice"}))
 		cached := Cache(func(ctx context.Context) (string, error) { return source(ctx) }, Refresh{Factor: 0.8})
-		after := func(minutes time.Duration) string {
-			time.Sleep(minutes * time.Minute)
+		after := func(minutes int) string {
+			time.Sleep(time.Duration(minutes) * time.Minute)
 			token, _ := cached(t.Context())
 			return token
 		}

@@ -226,7 +226,7 @@ func (m *Member) stopPartition(
 	hosted := m.parts.Broker.Partition(name.Topic, name.Partition)
 	if hosted != nil && hosted.Offline() {
 		// The log cannot be deleted now. The controller asks again when the broker has restarted.
-		v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, false)
+		_ = v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, false)
 		return kerr.KafkaStorageError
 	}
 	code := v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, p.Delete)

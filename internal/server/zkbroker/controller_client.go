@@ -68,9 +68,9 @@ func (m *Member) callController(ctx context.Context, req kmsg.Request) (kmsg.Res
 // Shutdown asks the controller to move this broker's leaderships away, and waits until it has.
 func (m *Member) Shutdown(ctx context.Context) error {
 	c := m.cfg.Node
-	attempts := time.Duration(min(max(c.Int("controlled.shutdown.max.retries"), 1), 1000))
+	attempts := min(max(c.Int("controlled.shutdown.max.retries"), 1), 1000)
 	ctx, cancel := context.WithTimeout(ctx,
-		attempts*max(millis(c, "controlled.shutdown.retry.backoff.ms"), time.Second))
+		time.Duration(attempts)*max(millis(c, "controlled.shutdown.retry.backoff.ms"), time.Second))
 	defer cancel()
 	for {
 		if !m.Connected() || m.brokerEpoch.Load() == zkview.NoEpoch {
