@@ -44,9 +44,9 @@ type ZooKeeper struct {
 }
 
 func (c *Cluster) startZooKeepers() {
-	var members string
+	var members strings.Builder
 	for id := 1; c.config.ZooKeepers > 1 && id <= c.config.ZooKeepers; id++ {
-		members += fmt.Sprintf("server.%d=zk%[1]d:2888:3888\n", id)
+		fmt.Fprintf(&members, "server.%d=zk%[1]d:2888:3888\n", id)
 	}
 	for id := 1; id <= c.config.ZooKeepers; id++ {
 		dir := c.t.TempDir()
@@ -54,7 +54,7 @@ func (c *Cluster) startZooKeepers() {
 			Host: fmt.Sprint("zk", id), Disk: vfs.NewMem(), cluster: c, configPath: filepath.Join(dir, "zoo.cfg"),
 		}
 		text := "clientPort=2181\ntickTime=1000\ninitLimit=10\nsyncLimit=5\nadmin.enableServer=false\n" +
-			"preAllocSize=64\ndataDir=" + filepath.ToSlash(dir) + "\n" + members +
+			"preAllocSize=64\ndataDir=" + filepath.ToSlash(dir) + "\n" + members.String() +
 			strings.Join(c.config.ZooKeeperProperties, "\n")
 		c.must(os.WriteFile(z.configPath, []byte(text), 0o600))
 		c.must(os.WriteFile(filepath.Join(dir, "myid"), fmt.Append(nil, id), 0o600))

@@ -37,12 +37,13 @@ func (c *cluster) startZooKeeper(kind string, size int) error {
 	if err != nil {
 		return err
 	}
-	members := "initLimit=30\nsyncLimit=10\n"
+	var members strings.Builder
+	members.WriteString("initLimit=30\nsyncLimit=10\n")
 	if c.zkHost != "" { // The chaos suite also needs sessions of a few seconds.
-		members += "tickTime=200\nclientPortAddress=" + c.zkHost + "\n"
+		members.WriteString("tickTime=200\nclientPortAddress=" + c.zkHost + "\n")
 	}
 	for i := 0; size > 1 && i < size; i++ {
-		members += fmt.Sprintf("server.%d=127.0.0.1:%d:%d\n", i+1, ports[2*i], ports[2*i+1])
+		fmt.Fprintf(&members, "server.%d=127.0.0.1:%d:%d\n", i+1, ports[2*i], ports[2*i+1])
 	}
 	var addresses []string
 	for id := 1; id <= size; id++ {
@@ -50,7 +51,8 @@ func (c *cluster) startZooKeeper(kind string, size int) error {
 		if err != nil {
 			return err
 		}
-		if err := c.e.script(server.dir, "mkdir data; echo %d >data/myid; echo '%s' >>zoo.cfg", id, members); err != nil {
+		if err := c.e.script(server.dir,
+			"mkdir data; echo %d >data/myid; echo '%s' >>zoo.cfg", id, members.String()); err != nil {
 			return err
 		}
 		if c.zkHost != "" {

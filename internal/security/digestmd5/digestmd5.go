@@ -4,7 +4,7 @@ package digestmd5
 
 import (
 	"cmp"
-	"crypto/md5" //nolint:gosec // the mechanism prescribes it
+	"crypto/md5"
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
@@ -96,11 +96,13 @@ func (c *Client) Step(token []byte) (response []byte, done bool, err error) {
 		return nil, false, errors.New("the server's DIGEST-MD5 challenge has no nonce")
 	case c.steps == 2:
 		d["realm"], d["nonce"] = challenge["realm"], challenge["nonce"]
-		text := "charset=utf-8,qop=auth,nc=" + firstUse + ",response=" + d.digest("AUTHENTICATE", c.password)
+		var text strings.Builder
+		text.WriteString("charset=utf-8,qop=auth,nc=" + firstUse + ",response=" + d.digest("AUTHENTICATE",
+			c.password))
 		for _, name := range []string{"username", "realm", "nonce", "cnonce", "digest-uri"} {
-			text += "," + name + "=" + quote(d[name])
+			text.WriteString("," + name + "=" + quote(d[name]))
 		}
-		return []byte(text), false, nil
+		return []byte(text.String()), false, nil
 	case c.steps > 3:
 		return nil, false, errExchangeOver
 	case !equal(challenge["rspauth"], d.digest("", c.password)):

@@ -171,19 +171,19 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 	if m.sawDegradedDisk.Swap(false) && !strings.Contains(reported, " degraded:") {
 		reported += " degraded:"
 	}
-	var problems string
+	var problems strings.Builder
 	for _, d := range m.parts.Broker.LogDirs().Dirs() {
 		if d.Failed() {
-			problems += " failed:" + d.Path()
+			problems.WriteString(" failed:" + d.Path())
 		} else if d.Degraded() {
-			problems += " degraded:" + d.Path()
+			problems.WriteString(" degraded:" + d.Path())
 		}
 	}
-	if problems == reported {
+	if problems.String() == reported {
 		return reported, nil
 	}
 	if r := m.store().Do(ctx, m.notifyOp(znode.LogDirEventPrefix, znode.EncodeLogDirEvent(m.id))); r.Err != nil {
 		return reported, r.Err
 	}
-	return problems, nil
+	return problems.String(), nil
 }
