@@ -26,7 +26,7 @@ linters:
     - recvcheck
     - iotamixing
     - gochecksumtype
-    # architecture: DESIGN's import table, and no clocks or chance in a core
+    # architecture: the import table of internal/tidy, and no clocks or chance in a core
     - depguard
     - forbidigo
     # shape

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// The budgets of DESIGN 6. Tests are free in functions, lines and parameters, not in files; generated code is free.
+// The budgets of CONTRIBUTING.md. Tests are free in functions, lines and parameters, not in files; generated code is free.
 const (
 	maxFunction = 70  // lines of the body, comments and blank lines counted out
 	maxFile     = 800 // lines

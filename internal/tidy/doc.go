@@ -1,6 +1,6 @@
 // Package tidy is the repository's own rules, as a test.
 //
-// Role: whatever a reviewer would have to say twice is said here once: who may import whom (DESIGN's
+// Role: whatever a reviewer would have to say twice is said here once: who may import whom (the import
 // table), what a core must not contain, the budgets of length, package comments, links, titles, the index
 // of decisions, the list of APIs.
 //

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// layer is one row of DESIGN's import table. The longest matching prefix of a package's path is its row.
+// layer is one row of the import table. The longest matching prefix of a package's path is its row.
 type layer struct {
 	dir   string   // package path below the module; covers what is below it
 	ours  []string // which of ours it may import, by prefix; "*" for all
@@ -187,7 +187,7 @@ func (l *layer) refuses(from, to string) string {
 		if ours == from || within(ours, from) || anyWithin(ours, l.ours) {
 			return ""
 		}
-		return "the import table (DESIGN 2) allows " + l.dir + " only " + strings.Join(l.ours, ", ")
+		return "the import table allows " + l.dir + " only " + strings.Join(l.ours, ", ")
 	}
 	if isStd(to) {
 		if anyWithin(to, l.noStd) || l.std != nil && !anyWithin(to, l.std) {

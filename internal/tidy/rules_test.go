@@ -54,6 +54,8 @@ func TestRules_CatchWhatTheyAreFor(t *testing.T) {
 		{"two titles", checkTitles, "README.md", "# a\n\n# b\n", "2 titles"},
 		{"dead link", checkLinks, "docs/a.md", "# a\n[b](b.md)\n", "no such file"},
 		{"dead anchor", checkLinks, "docs/a.md", "# a\n[b](#c)\n", "no such heading"},
+		{"citation in Go", checkCitations, "docs/a.go", "package a // See adr/README.md and b.md 3.1.", "file b.md"},
+		{"citation in test data", checkCitations, "a/testdata/a.txt", "c.md\n# (docs/adr/README.md, b.md)", ":2: cites"},
 		{"reminder", checkReminders, "internal/wire/a.go", "package wire // TO" + "DO later\n", "a reminder"},
 		{"decision not listed", checkDecisions, "docs/adr/0001-a.md", "# a\n", "does not list"},
 		{"api not listed", checkAPIs, "internal/server/broker/api_00_produce.go", "package broker\n", "no row for key 0"},

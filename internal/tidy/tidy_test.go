@@ -19,6 +19,7 @@ var rules = []struct {
 	{"PackageComments", checkPackageComments},
 	{"MarkdownTitles", checkTitles},
 	{"MarkdownLinks", checkLinks},
+	{"CitedFilesExist", checkCitations},
 	{"RemindersNameAnIssue", checkReminders},
 	{"DecisionsAreIndexed", checkDecisions},
 	{"APIsAreListed", checkAPIs},

@@ -1,6 +1,6 @@
 // Package compact decides what log compaction does: which part of which log is worth cleaning, how
-// segments are grouped, and of each batch what is kept (broker.md 3.10, KIP-58, KIP-280's predecessor
-// rules, KIP-534).
+// segments are grouped, and of each batch what is kept (KIP-58 for the minimum lag, KIP-534 for the
+// retention of tombstones and markers).
 //
 // A cleaning has two passes. The first (Mapper) goes over the dirty part of a log, what was appended since
 // the last cleaning, and notes for each key its newest offset in a Keys table of bounded memory: if that

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The assignors of the consumer protocol (broker.md 6.5). They are functions of what they are given: the same
+// The assignors of the consumer protocol (KIP-848). They are functions of what they are given: the same
 // spec gives the same assignment on every node, and what a member had stays with it as far as balance allows.
 
 // assignTopic is a topic that exists.

@@ -15,7 +15,7 @@ type reconciling struct {
 	mayDescribe func(topic string) bool // of the request
 }
 
-// next is where m goes (broker.md 6.5). What isn't in the target any more must be given up, and that must be
+// next is where m goes (KIP-848). What isn't in the target any more must be given up, and that must be
 // said, before the member gets to the target's epoch; what others have still is left out until they gave it
 // up. That is the whole of "a partition has one owner".
 func (r *reconciling) next(m *consumer) *consumer {

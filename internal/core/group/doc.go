@@ -4,7 +4,7 @@
 // One Core holds the groups of one partition of __consumer_offsets. It is fed requests, records read back
 // from that partition, and the time; out of it come records to append and replies.
 //
-// States of a classic group (reference broker.md 6.3):
+// States of a classic group:
 //
 //	from                        event                                   to
 //	Empty                       first member joins                      PreparingRebalance (initial delay)

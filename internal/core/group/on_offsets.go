@@ -294,7 +294,7 @@ func (c *Core) onTopicsDeleted(in *TopicsDeleted) {
 	})
 }
 
-// onSweep expires offsets, and forgets groups that have nothing left (broker.md 6.4).
+// onSweep expires offsets, and forgets groups that have nothing left (KIP-211).
 func (c *Core) onSweep() {
 	now := c.millis()
 	var groups []*group

@@ -36,7 +36,7 @@ type EndTxn struct {
 // Reject is a Status.
 func (*EndTxn) Reject(c kerr.Code) Output { return &Status{Code: tooLarge(c)} }
 
-// onTxnCommit notes offsets that the end of the producer's transaction decides about (broker.md 7.7).
+// onTxnCommit notes offsets that the end of the producer's transaction decides about (KIP-98).
 func (c *Core) onTxnCommit(in *TxnCommit) Output {
 	if tooLong(in.Group) {
 		return &Codes{Code: kerr.InvalidGroupID}

@@ -24,7 +24,7 @@ type FeatureUpdate struct {
 }
 
 // reformed are the levels of metadata.version that changed what records hold: a downgrade across one of them
-// would lose some of it (kraft.md 3.7).
+// would lose some of it (KIP-778).
 var reformed = [...]int16{
 	8, mvScram, mvTransactions, mvTokens, mvControllers, mvDirectories, mvELR, mvCordoned,
 	32, // 4.4-IV1, ranges of hosts in ACLs

@@ -68,14 +68,14 @@ type txn struct {
 	first, last batch.Offset // last is the marker's offset, -1 while open
 }
 
-// Aborted is an aborted transaction as the transaction index keeps it (broker.md 3.1).
+// Aborted is an aborted transaction as the transaction index keeps it.
 type Aborted struct {
 	ProducerID       int64
 	First, Last      batch.Offset
 	LastStableOffset batch.Offset
 }
 
-// Producers is the producer state of one partition (broker.md 4.1-4.4).
+// Producers is the producer state of one partition (KIP-98).
 type Producers struct {
 	max      int // producers kept, 0: no bound
 	byID     map[int64]*producer
@@ -104,7 +104,7 @@ type Verdict struct {
 	Timestamp int64
 }
 
-// Check decides whether a client's batch may be appended now (broker.md 4.2, in its order). g is what Verify
+// Check decides whether a client's batch may be appended now (in Apache's order of checks). g is what Verify
 // gave for it. It changes nothing.
 func (p *Producers) Check(v batch.View, g Guard) Verdict {
 	id := v.ProducerID()
@@ -267,7 +267,7 @@ func insert(list []txn, t txn) []txn {
 	return slices.Insert(list, i, t)
 }
 
-// LastStable is the last stable offset: what a read_committed consumer may read up to (broker.md 4.4).
+// LastStable is the last stable offset: what a read_committed consumer may read up to.
 func (p *Producers) LastStable(highWatermark, logStart batch.Offset) batch.Offset {
 	p.unstable = slices.DeleteFunc(p.unstable, func(t txn) bool { return t.last < highWatermark })
 	stable := highWatermark

@@ -110,7 +110,7 @@ func (p *Producers) expireGuards(now, retention int64) {
 }
 
 // CheckMarker decides whether a transaction's marker may be appended: the marker of an older incarnation of
-// the producer, or from an older coordinator, may not (broker.md 4.6). Since transaction.version 2 a marker's
+// the producer, or from an older coordinator, may not. Since transaction.version 2 a marker's
 // epoch is greater than that of the data; an equal one is the same marker again, whose answer got lost.
 func (p *Producers) CheckMarker(id int64, epoch int16, coordinator int32, version int8) kerr.Code {
 	known := p.byID[id]

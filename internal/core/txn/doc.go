@@ -5,7 +5,7 @@
 // read back from that partition, and the time; out of it come records to append, replies, markers to be
 // written to the partitions of a transaction, and wishes for producer ids.
 //
-// States of a transactional id (reference broker.md 7):
+// States of a transactional id:
 //
 //	from                    event                                  to
 //	(none)                  InitProducerId                         Empty

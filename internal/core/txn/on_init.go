@@ -5,7 +5,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// onInit gives out a producer id and epoch (broker.md 7.2). fresh is an unused producer id, -1 for none.
+// onInit gives out a producer id and epoch (KIP-360). fresh is an unused producer id, -1 for none.
 func (c *Core) onInit(ref Ref, in *Init, fresh int64) {
 	if in.Timeout <= 0 || in.Timeout > c.cfg.MaxTimeout {
 		c.reply(ref, in.Reject(kerr.InvalidTransactionTimeout))

@@ -2,8 +2,8 @@ package txn
 
 import "github.com/kalda/kalda/internal/format/record"
 
-// onTimeouts aborts the transactions that take too long, and fences whoever still works on them (broker.md
-// 7.6).
+// onTimeouts aborts the transactions that take too long, and fences whoever still works on them
+// (KIP-98).
 func (c *Core) onTimeouts() {
 	now := c.now.UnixMilli()
 	var late []string

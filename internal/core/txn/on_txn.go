@@ -5,7 +5,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// onAdd makes partitions part of the transaction (broker.md 7.3).
+// onAdd makes partitions part of the transaction.
 func (c *Core) onAdd(in *Add) Output {
 	s := c.get(in.ID)
 	switch {
@@ -37,7 +37,7 @@ func (c *Core) onAdd(in *Add) Output {
 // bumps says whether a client, or a transaction, gets another epoch at each end (KIP-890, part 2).
 func bumps(client int16) bool { return client >= 2 }
 
-// onEnd decides a transaction (broker.md 7.4, 7.5). fresh is an unused producer id, -1 for none.
+// onEnd decides a transaction (KIP-98, KIP-890). fresh is an unused producer id, -1 for none.
 func (c *Core) onEnd(ref Ref, in *End, fresh int64) {
 	s := c.get(in.ID)
 	code, acts := planEnd(s, in)

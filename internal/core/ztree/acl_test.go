@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestPrefixes: addresses and prefixes of both families, section 2.7.
+// TestPrefixes: addresses and prefixes of both families.
 func TestPrefixes(t *testing.T) {
 	for _, c := range []struct {
 		address, prefix string

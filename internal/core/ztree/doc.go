@@ -24,6 +24,6 @@
 // # Never
 //
 // An applied transaction never fails: what replay over a fuzzy snapshot may meet (a node that is there
-// already, or gone already) is settled as the reference says (section 3.7). A broken invariant panics, bad
+// already, or gone already) is tolerated, so that the replay converges. A broken invariant panics, bad
 // input never does.
 package ztree

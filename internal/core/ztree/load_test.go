@@ -137,7 +137,7 @@ func TestOwnersOfOld353(t *testing.T) {
 	}
 }
 
-// TestReplayOverFuzzy: transactions that the snapshot holds already, in part, converge to the same tree (section 3.7).
+// TestReplayOverFuzzy: transactions that the snapshot holds already, in part, converge to the same tree.
 func TestReplayOverFuzzy(t *testing.T) {
 	tree := New(Config{Digest: true})
 	apply := func(zxid Zxid, op jute.OpCode, body jute.Record) *Result {

@@ -7,7 +7,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestPlan_Refuses: checks in the order of section 2.2, those that no golden conversation and no scenario shows.
+// TestPlan_Refuses: checks in Apache's order, those that no golden conversation and no scenario shows.
 func TestPlan_Refuses(t *testing.T) {
 	m := newMachine()
 	m.prep(1, jute.OpCreate, createOpen("/a"), "OK /a")
@@ -157,7 +157,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestCounters go round without stopping at -1, which expects nothing (section 2.2); so do the names of sequential
+// TestCounters go round without stopping at -1, which expects nothing; so do the names of sequential
 // nodes, past 2^31.
 func TestCounters(t *testing.T) {
 	for _, c := range []struct{ now, next int32 }{{0, 1}, {1<<31 - 1, -1 << 31}, {-2, 0}} {

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestSessionIDs are those of section 1.3: the server's id on top, the time below it, and never the number that
+// TestSessionIDs checks Apache's layout: the server's id on top, the time below it, and never the number that
 // means a container.
 func TestSessionIDs(t *testing.T) {
 	s := NewSessions(1, 0x123456789a, 2000)

@@ -22,7 +22,7 @@ func createOpen(path string) *jute.CreateRequest {
 	return &jute.CreateRequest{Path: path, ACL: jute.OpenACL()}
 }
 
-// TestRestore is the table of section 1.8: what a client that comes back is told at once, in the order of its lists,
+// TestRestore covers SetWatches: what a client that comes back is told at once, in the order of its lists,
 // and what it waits for again.
 func TestRestore(t *testing.T) {
 	m := newMachine()

@@ -11,7 +11,7 @@ import (
 
 // A compaction replaces segments by ones with less in them, while the log is used. Its owner decides what
 // stays; here is how segments are read and exchanged. The exchange is Apache's, so that either recovers
-// what the other left (broker.md 3.8): what is to come is written as .cleaned, made durable, and renamed
+// what the other left: what is to come is written as .cleaned, made durable, and renamed
 // to .swap, from where on a start finishes what is left to do.
 
 // Cleaned is up to which offset the log is compacted, -1 if it never was.

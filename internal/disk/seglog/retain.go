@@ -6,7 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Retain deletes the oldest segments that retention no longer covers (broker.md 3.9), none of them with
+// Retain deletes the oldest segments that retention no longer covers, none of them with
 // anything at or above the high watermark, and returns how many. The start of the log moves before the files
 // go.
 func (l *Log) Retain(now int64, hw batch.Offset) (int, error) {

@@ -117,7 +117,7 @@ func (s *segment) begin(now int64, cfg *Config, end batch.Offset) {
 }
 
 // full says whether n bytes up to offset last, the newest of time maxTime, must go to another segment
-// (broker.md 3.6).
+// because of this one's size, age, indexes or range of offsets.
 func (s *segment) full(now, n int64, last batch.Offset, maxTime int64, cfg *Config) bool {
 	size := s.size.Load()
 	if size > cfg.SegmentBytes-n || int64(last-s.base) > math.MaxInt32 {

@@ -54,8 +54,8 @@ func rejectf(code int16, format string, args ...any) *Reject {
 	return &Reject{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Check is everything that a leader asks of one batch of a client before it goes into the log (broker.md
-// 3.3, 3.4): structure, size, checksum, every record, timestamps, and the topic's codec. It may write the
+// Check is everything that a leader asks of one batch of a client before it goes into the log:
+// structure, size, checksum, every record, timestamps, and the topic's codec. It may write the
 // batch's maximum timestamp, timestamp type and checksum in place. A good uncompressed batch costs one pass
 // for the checksum, one over the records, and no allocation.
 func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {

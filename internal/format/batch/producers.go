@@ -18,7 +18,7 @@ type ProducerEntry struct {
 	TxnFirstOffset   Offset // -1: no transaction is open
 }
 
-// The layout of a producer snapshot file, %020d.snapshot (broker.md 4.1).
+// The layout of a producer snapshot file, %020d.snapshot.
 const (
 	// ProducersHeader is the size of version, checksum and count.
 	ProducersHeader = 10

@@ -25,7 +25,7 @@ const (
 	Zstd
 )
 
-// Sizes and positions inside a v2 batch (broker.md 3.2).
+// Sizes and positions inside a v2 batch (docs/disk.md).
 const (
 	// LogOverhead is the size of baseOffset and batchLength, which batchLength doesn't count.
 	LogOverhead = 12

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestBadInput is the table of the reference's section 1.9, as far as it is about records.
+// TestBadInput covers malformed records.
 func TestBadInput(t *testing.T) {
 	path := AppendString(nil, "/a")
 	long := AppendInt(nil, 1<<30)

@@ -91,8 +91,8 @@ func (s *Stat) Decode(d *Decoder) {
 // StatPersistedSize is the length of a StatPersisted.
 const StatPersistedSize = 60
 
-// StatPersisted is a node's stat as snapshots have it: the child counter raw, the owner as a kind (section
-// 2.5 of the reference: 0, container, TTL or session).
+// StatPersisted is a node's stat as snapshots have it: the child counter raw, the owner as a kind
+// (0, container, TTL or session).
 type StatPersisted struct {
 	Czxid, Mzxid                Zxid
 	Ctime, Mtime                int64

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// raw writes fields one after another as section 1.1 says: int32, int64, bool, string, []byte and null.
+// raw writes fields one after another in Jute's encoding: int32, int64, bool, string, []byte and null.
 func raw(t *testing.T, fields ...any) (b []byte) {
 	t.Helper()
 	for _, f := range fields {
@@ -30,7 +30,7 @@ func raw(t *testing.T, fields ...any) (b []byte) {
 	return b
 }
 
-// TestLayout_Requests: the fields of section 1.5 in their order, for the requests that the captured conversation lacks.
+// TestLayout_Requests: the fields in their order, for the requests that the captured conversation lacks.
 func TestLayout_Requests(t *testing.T) {
 	for _, c := range []struct {
 		op   OpCode
@@ -144,7 +144,7 @@ func TestLayout_Replies(t *testing.T) {
 	}
 }
 
-// TestLayout_Txns: multis of section 3.4, and those that no server can have written.
+// TestLayout_Txns: multis as the log holds them, and those that no server can have written.
 func TestLayout_Txns(t *testing.T) {
 	head := func(op OpCode) []byte { return raw(t, int64(1), 2, int64(3), int64(4), int(op)) }
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }

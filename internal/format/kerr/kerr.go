@@ -4,7 +4,7 @@ package kerr
 // Code is an error code as it stands in responses. It is an outcome of the protocol, not a fault of ours.
 type Code int16
 
-// Every code of Kafka 4.4 (reference broker.md 0). Numbers never change.
+// Every code of Kafka 4.4. Numbers never change.
 const (
 	UnknownServerError                     Code = -1
 	None                                   Code = 0

@@ -29,7 +29,7 @@ func ParseUUID(s string) (u UUID, err error) {
 	return u, nil
 }
 
-// Key is a metadata record's type (kraft.md 3.2).
+// Key is a metadata record's type.
 type Key uint16
 
 // The metadata record types. 6, 13 and 16 are gaps of the preview in 2.8.

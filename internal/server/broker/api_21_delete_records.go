@@ -31,7 +31,7 @@ type deletedPart struct {
 	leave func()
 }
 
-// serveDeleteRecords moves the start of logs (broker.md 3.13). What was deleted stays deleted over a crash:
+// serveDeleteRecords moves the start of logs (KIP-107). What was deleted stays deleted over a crash:
 // the start is on disk before the reply.
 func (b *Broker) serveDeleteRecords(r *wire.Request) {
 	req := kmsg.NewPtrDeleteRecordsRequest()

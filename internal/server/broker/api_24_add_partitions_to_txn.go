@@ -82,7 +82,7 @@ func (b *Broker) addBatch(
 	}
 }
 
-// addPartitions adds all of in's partitions or, if there is one that doesn't exist, none (broker.md 7.3).
+// addPartitions adds all of in's partitions or, if there is one that doesn't exist, none.
 func (b *Broker) addPartitions(in *txn.Add, reply func(codes func(topic string, partition int32) kerr.Code)) {
 	if in.ID == "" {
 		reply(func(string, int32) kerr.Code { return kerr.InvalidRequest })

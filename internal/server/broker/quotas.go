@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/wire"
 )
 
-// quotas slows down clients that use more than they may (broker.md 9). Without a quota in the cluster a
+// quotas slows down clients that use more than they may (KIP-13). Without a quota in the cluster a
 // request costs one load of a pointer.
 type quotas struct {
 	limits atomic.Pointer[quota.Limits] // nil when there are none
@@ -32,7 +32,7 @@ func (q *quotas) init(c *Config) {
 	w := quota.Window{Samples: c.QuotaSamples, Each: c.QuotaWindow}
 	q.meters[quota.Produce].Meter = quota.NewMeter(w, 0, c.QuotaClients)
 	q.meters[quota.Fetch].Meter = quota.NewMeter(w, 0, c.QuotaClients)
-	// What is counted in time can't be made up for by waiting longer than a sample (broker.md 9).
+	// What is counted in time can't be made up for by waiting longer than a sample.
 	q.meters[quota.Request].Meter = quota.NewMeter(w, c.QuotaWindow, c.QuotaClients)
 	q.meters[quota.Connections].Meter = quota.NewMeter(w, c.QuotaWindow, c.QuotaClients)
 }

@@ -125,7 +125,7 @@ func TestWrongPassword(t *testing.T) {
 	}
 }
 
-// TestBadRequests is the table of section 1.9: what is answered with an error, and what ends the connection.
+// TestBadRequests checks what is answered with an error, and what ends the connection.
 func TestBadRequests(t *testing.T) {
 	s := onDisk(t, vfs.NewMem(), "")
 	path := jute.AppendString(nil, "/a")

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestWatchOrder is promise 1 of section 1.8: a notification comes before what shows the change; for an own
+// TestWatchOrder checks that a notification comes before what shows the change; for an own
 // write, before its reply.
 func TestWatchOrder(t *testing.T) {
 	s := serve(t)

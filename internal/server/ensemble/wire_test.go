@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestHandshake goes through section 1.3 of the reference.
+// TestHandshake covers the connect request and its reply.
 func TestHandshake(t *testing.T) {
 	s := serve(t, "minSessionTimeout=1000", "maxSessionTimeout=5000")
 	for _, c := range []struct{ asked, got int32 }{{1, 1000}, {2000, 2000}, {60000, 5000}, {-1, 1000}} {
@@ -83,7 +83,7 @@ func TestReconnect(t *testing.T) {
 	}
 }
 
-// TestMalformed is the table of section 1.9.
+// TestMalformed covers malformed frames and requests.
 func TestMalformed(t *testing.T) {
 	s := serve(t)
 	null := jute.AppendInt(nil, -1)
@@ -184,7 +184,7 @@ func TestRefusedOps(t *testing.T) {
 	}
 }
 
-// TestSpecialXids is the table of section 1.4.
+// TestSpecialXids covers the reserved xids.
 func TestSpecialXids(t *testing.T) {
 	s := serve(t)
 	c := open(t, s)
