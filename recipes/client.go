@@ -26,8 +26,8 @@ var (
 	ErrLocked = errors.New("the lock is taken")
 	// ErrQueueFull means that [Client.Put] found 10,000 items in the queue.
 	ErrQueueFull = errors.New("the queue is full")
-	// ErrUnknownOutcome means that a call ended without learning whether it took effect.
-	ErrUnknownOutcome = errors.New("the outcome is unknown")
+	// ErrOutcomeUnknown means that a call ended without learning whether it took effect.
+	ErrOutcomeUnknown = errors.New("the outcome is unknown")
 )
 
 // These keep every request within ZooKeeper's default limit of 1 MiB. A server answers a larger one by
@@ -182,7 +182,7 @@ func (c *Client) run(ctx context.Context, op operation, attempt func(*session) e
 		if err == nil {
 			err = attempt(s)
 		}
-		if !errors.Is(err, ErrLost) || errors.Is(err, ErrUnknownOutcome) {
+		if !errors.Is(err, ErrLost) || errors.Is(err, ErrOutcomeUnknown) {
 			return op.wrap(err)
 		}
 	}

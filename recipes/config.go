@@ -10,7 +10,7 @@ import (
 )
 
 // SetConfig stores data in the persistent znode at path. The last write wins, and a write whose reply is lost
-// is repeated. If ctx ends meanwhile, the error matches [ErrUnknownOutcome].
+// is repeated. If ctx ends meanwhile, the error matches [ErrOutcomeUnknown].
 func (c *Client) SetConfig(ctx context.Context, path string, data []byte) error {
 	data = bytes.Clone(data)
 	attempted := false

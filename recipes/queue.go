@@ -23,7 +23,7 @@ const (
 const maxQueueItems = 10_000
 
 // Put appends an item to the queue at path. The item is stored once even if the connection is lost meanwhile.
-// After an error it is not stored, unless the error matches [ErrUnknownOutcome].
+// After an error it is not stored, unless the error matches [ErrOutcomeUnknown].
 func (c *Client) Put(ctx context.Context, path string, data []byte) error {
 	return c.run(ctx, operation{name: "put", path: path, data: data}, func(s *session) error {
 		if err := s.do(ctx, func() error { return s.prepareQueue(path + itemsDir) }); err != nil {

@@ -45,7 +45,7 @@ func TestBarrier_DoesNotOpenByMistake(t *testing.T) {
 		t.Errorf("with another number of parties: %v", err)
 	}
 	f.expire(c)
-	f.wantError(receive(f, result), recipes.ErrUnknownOutcome)
+	f.wantError(receive(f, result), recipes.ErrOutcomeUnknown)
 }
 
 func (f fixture) take(c *client, want string) *recipes.Item {

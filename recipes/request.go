@@ -29,10 +29,10 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// markUnknown adds ErrUnknownOutcome to an error that ended a write before its reply came.
+// markUnknown adds ErrOutcomeUnknown to an error that ended a write before its reply came.
 func markUnknown(err error) error {
 	if isAny(err, ErrLost, ErrClosed, context.Canceled, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 	return err
 }
