@@ -27,6 +27,8 @@ func TestPerfRefusals(t *testing.T) {
 			"--command-property and --producer-props cannot be specified together.",
 		consume + "--topic a": "Exactly one of the following arguments is " +
 			"required: [messages]",
+		consume + "--num-records 1 --threads 1 --num-fetch-threads 1": "Exactly one of the following arguments is " +
+			"required: [topic], [include]",
 		consume + "--num-records 1": "Exactly one of the following arguments is " +
 			"required: [topic], [include]",
 		"kafka-e2e-latency localhost:1 a 1 1": "Invalid number of arguments. Expected 5 or " +

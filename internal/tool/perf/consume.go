@@ -43,6 +43,8 @@ func consumePerfSpec() *opt.Spec {
 			Name: "date-format", Arity: opt.Required, Arg: "format",
 			Help: "How times are shown, in Java's SimpleDateFormat (default yyyy-MM-dd HH:mm:ss:SSS).",
 		},
+		opt.Value("threads", "count", "Ignored, as in Kafka 2.8."),
+		opt.Value("num-fetch-threads", "count", "Ignored, as in Kafka 2.8."),
 		{Name: "hide-header", Help: "Leave the line of column names out."},
 		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Consumer properties in a file."},
 		{Name: "consumer.config", Arity: opt.Required, Arg: "file", Help: "The old name of --command-config."},
