@@ -45,10 +45,20 @@ func (m *migration) kraftConfig(n *node) (*configFile, error) {
 	if f.text, err = p.encode(); err != nil {
 		return nil, textfile.InFile(n.config.Path, err)
 	}
-	if f.config, _, err = config.Parse(path, string(f.text), nil); err != nil {
+	var warnings config.Warnings
+	if f.config, warnings, err = config.Parse(path, string(f.text), nil); err != nil {
 		return nil, fmt.Errorf("KRaft rejects a setting of %s. Change it there, or with --override: %w",
 			n.config.Path, err)
 	}
+	for _, override := range m.overrides {
+		key, _, _ := strings.Cut(override, "=")
+		for _, warning := range warnings {
+			if strings.Contains(warning, strings.TrimSpace(key)) {
+				m.note("%s", warning)
+			}
+		}
+	}
+	m.checkControllerPort(f.config)
 	m.checkQuorumSecurity(n, f.config)
 	return f, nil
 }
@@ -153,23 +163,6 @@ func (m *migration) replaceRemovedKeys(p *properties, old *config.Server) {
 			m.refuse("%s: KRaft has no %s. Remove it, and set a quota for the default client with kafka-configs",
 				old.Path, key)
 		}
-	}
-}
-
-// checkQuorumSecurity refuses settings under which no controller can be elected. ACLs and SCRAM credentials
-// are in the metadata log, so they take effect only after an election.
-func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
-	if target.String("authorizer.class.name") != "" && target.String("super.users") == "" {
-		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, "+
-			"or with --override", n.config.Path)
-	}
-	usesSASL := slices.ContainsFunc(target.Protocols, func(p config.Protocol) bool {
-		return p.Listener == target.ControllerListenerNames[0] && p.Protocol >= config.SASLPlaintext
-	})
-	if usesSASL && len(m.state.Controllers) > 1 &&
-		strings.HasPrefix(target.String("sasl.mechanism.controller.protocol"), "SCRAM") {
-		m.refuse("%s: controllers cannot use SCRAM with each other. Configure another "+
-			"sasl.mechanism.controller.protocol there, or with --override", n.config.Path)
 	}
 }
 

@@ -2,6 +2,8 @@ package migrate
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -59,6 +61,63 @@ func TestNewFileKeepsSecurityAndBehavior(t *testing.T) {
 	}
 	if text := string(file.text); !strings.HasPrefix(text, "# Broker seven\n") || strings.Contains(text, "hidden") {
 		t.Errorf("the comment is lost, or the old secret is kept:\n%s", text)
+	}
+}
+
+func TestChecksThatTheNewFileCanJoinTheQuorum(t *testing.T) {
+	const (
+		broker = `broker.id=1
+zookeeper.connect=zk1
+listeners=SASL_PLAINTEXT://k1:9092
+security.inter.broker.protocol=SASL_PLAINTEXT
+sasl.enabled.mechanisms=SCRAM-SHA-256
+sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256
+authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+super.users=User:k
+`
+		section = `KafkaServer { org.apache.kafka.common.security.scram.ScramLoginModule required username="k" password="p"; };`
+		choose  = "sasl.mechanism.controller.protocol=PLAIN"
+		enable  = "listener.name.controller.sasl.enabled.mechanisms=PLAIN"
+		login   = "listener.name.controller.plain.sasl.jaas.config=" +
+			`org.apache.kafka.common.security.plain.PlainLoginModule required username="k" password="p" user_k="p";`
+	)
+	for _, c := range []struct {
+		jaas      string
+		overrides []string
+		want      string
+	}{
+		{section, []string{choose, enable, login}, ""},
+		{"sasl_plaintext." + section, []string{choose, enable, login}, ""},
+		{section, nil, "cannot use SCRAM"},
+		{section, []string{choose}, "must be included in sasl.enabled.mechanisms"},
+		{section, []string{choose, enable}, "user_k"},
+		{section, []string{choose, enable, login, "super.users=User:other"}, "as User:k"},
+		{section + " sasl_plaintext." + section, []string{choose, enable}, "named controller.KafkaServer"},
+		{"Other" + section, []string{choose, enable, login}, "Note: the security settings"},
+		{section, []string{choose, enable, login, "supr.users=User:k"}, "supr.users"},
+		{section, []string{choose, enable, login, "listeners=SASL_PLAINTEXT://:9092,CONTROLLER://:9094"}, "broker 2 already listens"},
+	} {
+		path := filepath.Join(t.TempDir(), "jaas.conf")
+		if err := os.WriteFile(path, []byte(c.jaas), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m := &migration{options: options{overrides: c.overrides, jvmFlags: "-Djava.security.auth.login.config=" + path}}
+		m.state.Controllers = []config.Voter{{ID: 1, Host: "k1", Port: 9093}, {ID: 2, Host: "k1", Port: 9095}}
+		for _, text := range []string{broker, broker + "broker.id=2\nlisteners=SASL_PLAINTEXT://k1:9094"} {
+			old, _, err := config.Parse("/server.properties", text, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.nodes = append(m.nodes, &node{id: old.NodeID, config: old, text: []byte(text)})
+		}
+		file, err := m.kraftConfig(m.nodes[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.checkLogin(t.Context(), m.nodes[0], file.config)
+		if got := list("- ", m.problems) + list("Note: ", m.notes); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("with %q: got %q, want %q", c.overrides, got, c.want)
+		}
 	}
 }
 

@@ -37,16 +37,41 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	} else if voters == nil {
 		voters = m.localControllers()
 	}
+	var unknown []int32
 	for _, v := range voters {
 		if holds := slices.Contains(brokers, v.ID); holds && m.dedicated {
 			m.refuse("a dedicated controller needs an id of its own, but %d is a broker's", v.ID)
 		} else if !holds && !m.dedicated && !m.isLocal(v.ID) {
 			m.note("controller %d holds no replica; make sure that it is a broker's id", v.ID)
+			unknown = append(unknown, v.ID)
 		}
+	}
+	// Without a majority that exists, KRaft could not start and the way back could not be completed.
+	if 2*len(unknown) >= len(voters) {
+		m.refuse("the controllers %v are not among the brokers that hold replicas, %v. Correct the ids, or use "+
+			"--dedicated for new nodes. If they are empty brokers, create a topic on them first", unknown, brokers)
 	}
 	m.state.Controllers, m.state.Dedicated = voters, m.dedicated
 	m.note("the controllers are %s", formatControllers(voters))
 	return nil
+}
+
+// checkControllerPort refuses a port that a broker on this host uses already.
+func (m *migration) checkControllerPort(target *config.Server) {
+	isWildcard := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+	for _, own := range target.ControllerListeners {
+		for _, n := range m.nodes {
+			if n.id == target.NodeID || !m.state.isBroker(n.id) {
+				continue // The configuration's parser compares the listeners of one node.
+			}
+			for _, l := range n.config.BrokerListeners {
+				if l.Port == own.Port && (l.Host == own.Host || isWildcard(l.Host) || isWildcard(own.Host)) {
+					m.refuse("--controllers: broker %d already listens on port %d; choose another for controller %d",
+						n.id, l.Port, target.NodeID)
+				}
+			}
+		}
+	}
 }
 
 func (m *migration) isLocal(id int32) bool {

@@ -170,6 +170,7 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 			"log.segment.bytes":      property("log.segment.bytes=1000"),
 			"quota.producer.default": property("quota.producer.default=5"),
 			"super.users":            property("authorizer.class.name=kafka.security.authorizer.AclAuthorizer"),
+			"does not authenticate":  property("authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:a"),
 			"no Kafka cluster":       property("zookeeper.connect=zk1:2181/wrong"),
 			"belongs to broker 1":    property("broker.id=2"),
 			"no broker has used":     property("log.dirs=/elsewhere"),
@@ -189,6 +190,7 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 		}
 		f.changesNothing(n, options{}, "brokers [2 3] hold replicas")
 		f.changesNothing(n, options{controllers: "1@node1"}, "id@host:port")
+		f.changesNothing(n, options{controllers: "1@node1:9093,7@node2:9093"}, "controllers [7] are not among")
 		f.changesNothing(n, back, "was not converted")
 
 		f.putPassword("another")

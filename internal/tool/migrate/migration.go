@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
@@ -103,6 +104,12 @@ func run(ctx context.Context, o options) error {
 }
 
 func list(prefix string, lines []string) string {
+	seen := map[string]bool{} // The nodes of one host often have the same problem.
+	lines = slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+		repeated := seen[line]
+		seen[line] = true
+		return repeated
+	})
 	var b strings.Builder
 	for _, line := range lines[:min(len(lines), maxListed)] {
 		b.WriteString(prefix + line + "\n")
@@ -145,7 +152,7 @@ func (m *migration) plan(ctx context.Context) error {
 	if m.back {
 		return m.planToZooKeeper(ctx)
 	}
-	return m.planToKRaft()
+	return m.planToKRaft(ctx)
 }
 
 func (m *migration) readZooKeeper(ctx context.Context) error {

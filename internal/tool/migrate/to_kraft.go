@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/server/storage"
 )
 
-func (m *migration) planToKRaft() error {
+func (m *migration) planToKRaft(ctx context.Context) error {
 	first := !m.state.Fenced
 	if first {
 		if err := m.newState(); err != nil {
@@ -41,6 +41,7 @@ func (m *migration) planToKRaft() error {
 		if err != nil {
 			return err
 		}
+		m.checkLogin(ctx, n, file.config)
 		if i == 0 {
 			m.checkDynamicSettings(c.image, file.config)
 		}

@@ -1,0 +1,88 @@
+package migrate
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/security/jaas"
+)
+
+// checkQuorumSecurity refuses settings under which no controller can be elected. ACLs and SCRAM credentials
+// are in the metadata log, so they take effect only after an election.
+func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
+	if target.String("authorizer.class.name") != "" && target.String("super.users") == "" {
+		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, "+
+			"or with --override", n.config.Path)
+	}
+	usesSASL := slices.ContainsFunc(target.Protocols, func(p config.Protocol) bool {
+		return p.Listener == target.ControllerListenerNames[0] && p.Protocol >= config.SASLPlaintext
+	})
+	if usesSASL && len(m.state.Controllers) > 1 &&
+		strings.HasPrefix(target.String("sasl.mechanism.controller.protocol"), "SCRAM") {
+		m.refuse("%s: controllers cannot use SCRAM with each other. Configure another "+
+			"sasl.mechanism.controller.protocol there, or with --override; docs/migration.md has an example",
+			n.config.Path)
+	}
+}
+
+// checkLogin loads the new file's key stores and JAAS entries as a start would, and refuses a node that the
+// controllers would not admit.
+func (m *migration) checkLogin(ctx context.Context, n *node, target *config.Server) {
+	path, listener := n.config.Path, target.ControllerListenerNames[0]
+	m.checkJAASSection(n, target)
+	security, err := m.loadSecurity(ctx, target)
+	if err != nil {
+		// The old file can fail too: it may name Java classes, which are valid under Apache Kafka.
+		if _, oldErr := m.loadSecurity(ctx, n.config); oldErr != nil {
+			m.note("the security settings of %s are not checked, because Kalda cannot load them: %v", path, oldErr)
+		} else {
+			m.refuse("%s: the node would not start in KRaft mode: %v", path, err)
+		}
+		return
+	}
+	if len(m.state.Controllers) == 1 && m.state.isController(n.id) {
+		return // It has no other controller to log in to.
+	}
+	name, err := security.OwnUser(listener)
+	switch user := principal.User(name); {
+	case err != nil:
+		m.refuse("%s: the node could not log in to the listener %s: %v", path, listener, err)
+	case name == "" || !target.HasAuthorizer() || slices.ContainsFunc(target.SuperUsers(), user.Is):
+	case user.Is(principal.Anonymous()):
+		m.refuse("%s: the listener %s does not authenticate nodes, and %s is not in super.users. Give it SASL or "+
+			"client certificates; adding that user gives every unauthenticated client all rights",
+			path, listener, user)
+	default:
+		m.refuse("%s: the node logs in to the controllers as %s; add that to super.users", path, user)
+	}
+}
+
+func (m *migration) loadSecurity(ctx context.Context, cfg *config.Server) (*authn.Node, error) {
+	return authn.NewNode(ctx, authn.NodeConfig{
+		Server: cfg, Properties: jaas.SystemProperties(m.jvmFlags), Image: meta.Empty, Network: m.network,
+		Log: slog.New(slog.DiscardHandler),
+	})
+}
+
+// checkJAASSection refuses to replace the old listener's own section of the JAAS file by the general one,
+// which may admit other users. This command does not edit that file.
+func (m *migration) checkJAASSection(n *node, target *config.Server) {
+	listener := target.ControllerListenerNames[0]
+	file, err := jaas.FromProperties(jaas.SystemProperties(m.jvmFlags))
+	from := strings.ToLower(n.config.ZooKeeper.ControlListener) + ".KafkaServer"
+	to := strings.ToLower(listener) + ".KafkaServer"
+	if err != nil || target.ProtocolOf(listener) < config.SASLPlaintext || file[from] == nil || file[to] != nil {
+		return // checkLogin reports a file that cannot be read.
+	}
+	for _, mechanism := range target.OnListener(listener).List("sasl.enabled.mechanisms") {
+		if !target.IsSet(strings.ToLower("listener.name." + listener + "." + mechanism + ".sasl.jaas.config")) {
+			m.refuse("the JAAS file has a section %s; add a copy named %s for the new listener", from, to)
+		}
+	}
+}
