@@ -49,7 +49,7 @@ func scramParts(s string) (map[string]string, error) {
 	for part := range strings.SplitSeq(s, ",") {
 		key, value, ok := strings.Cut(part, "=")
 		if !ok {
-			return nil, refuse("No equals sign found in SCRAM component: %s", part)
+			return nil, refuse("No equals sign found in SCRAM component; a value cannot contain a comma")
 		}
 		if n := len(value); n >= 2 && value[0] == '"' && value[n-1] == '"' {
 			value = value[1 : n-1]
@@ -101,7 +101,7 @@ func fillScram(
 		return refuse("You must supply 'salt' with 'saltedpassword' to add-scram")
 	case hasSalted:
 		if salted, err = base64.StdEncoding.DecodeString(saltedText); err != nil {
-			return refuse("Failed to decode given saltedPassword: %s", saltedText)
+			return refuse("Failed to decode given saltedPassword")
 		}
 	default:
 		if salted, err = pbkdf2.Key(newHash, password, c.Salt, int(c.Iterations), newHash().Size()); err != nil {

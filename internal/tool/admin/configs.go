@@ -124,10 +124,23 @@ func Configs(env *cli.Env, args []string) int {
 	case errors.As(err, &plain):
 		fmt.Fprintln(env.Err, err)
 	default:
-		fmt.Fprintf(env.Err, "Error while executing config command with args '%s'\n%s\n", strings.Join(args, " "),
+		fmt.Fprintf(env.Err, "Error while executing config command with args '%s'\n%s\n", redactArgs(args),
 			java.Throwable(err, "configs"))
 	}
 	return 1
+}
+
+// redactArgs joins a command line for an error message, without what follows an "=" in any argument. The key
+// does not show whether a value is a secret, because the key may be misspelled.
+func redactArgs(args []string) string {
+	shown := make([]string, len(args))
+	for i, arg := range args {
+		if key, _, ok := strings.Cut(arg, "="); ok {
+			arg = key + "=[hidden]"
+		}
+		shown[i] = arg
+	}
+	return strings.Join(shown, " ")
 }
 
 // configsClient connects to brokers, or to the controller that --bootstrap-controller names.
