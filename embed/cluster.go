@@ -169,7 +169,7 @@ func (c *Cluster) Stop(ctx context.Context, ids ...int) error {
 		return forEach(running, func(id int) error {
 			s := c.servers[id-1]
 			c.servers[id-1] = nil
-			return s.Stop(ctx)
+			return errors.Join(fatalError(s), s.Stop(ctx))
 		})
 	})
 }
