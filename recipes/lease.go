@@ -27,7 +27,8 @@ type Lease struct {
 func (l *Lease) Context() context.Context { return l.ctx }
 
 // Token returns the fencing token, the zxid that created the lease's znode. It is greater than the token of
-// every earlier holder that this one excludes, even if the path was deleted in between.
+// every earlier holder that this one excludes, even if the path was deleted in between. Readers hold
+// a lock together with different tokens, so compare a reader's token only with those of writers.
 func (l *Lease) Token() int64 { return l.token }
 
 // Release gives the lease up. It returns [ErrLost] if the lease was lost before. If ctx ends first, the
