@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -120,13 +121,26 @@ func (c *cluster) electController(kind string) error {
 	if err != nil || elected.kind == kind {
 		return err
 	}
-	if err = errors.Join(signal(syscall.SIGSTOP), c.forceElection()); err == nil {
+	if err = errors.Join(signal(syscall.SIGSTOP), each(others, c.awaitPaused), c.forceElection()); err == nil {
 		elected, err = c.electedController()
 	}
 	if err == nil && elected.kind != kind {
 		err = fmt.Errorf("node %d was elected while it was paused", elected.id)
 	}
 	return errors.Join(err, signal(syscall.SIGCONT))
+}
+
+// awaitPaused waits until SIGSTOP has reached every thread. On a busy machine that outlasts an election.
+func (c *cluster) awaitPaused(n *node) error {
+	return c.await(func() error {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.cmd.Process.Pid))
+		for _, thread := range threads {
+			if stat, _ := os.ReadFile(thread); !bytes.Contains(stat, []byte(") T ")) {
+				return fmt.Errorf("node %d has not paused", n.id)
+			}
+		}
+		return err
+	})
 }
 
 // awaitUnregistered waits until the session of a stopped broker has ended; Apache does not start before that.
