@@ -8,5 +8,7 @@ checked() { grep -vxFf tools/unlinted.txt | grep -v /testdata/; }
 git grep -lE '^#!.*\b(ba)?sh$' -- ':!*.go' ':!*.md' | checked | xargs shellcheck
 
 # shellcheck source=/dev/null
+curator=$(JARS=curator . bench/lib.sh >&2 && echo "${LIBS:?}") # with ZooKeeper's client
+# shellcheck source=/dev/null
 . bench/lib.sh # Apache's jars in $LIBS, and a temporary folder in $work
-git ls-files '*.java' | checked | xargs javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "${LIBS:?}/*" -d "${work:?}"
+git ls-files '*.java' | checked | xargs javac -proc:none -Xlint:all,-path,-classfile -Werror -cp "${LIBS:?}/*:$curator/*" -d "${work:?}"

@@ -1,3 +1,4 @@
+import java.nio.file.Path;
 import java.util.stream.Collectors;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
@@ -7,9 +8,10 @@ import org.apache.zookeeper.client.ZKClientConfig;
 
 /** For each client configuration file, creates a node for its creator only, and prints its ACL or the refusal. */
 public class SecureZooClient {
+    @SuppressWarnings("try") // Nothing interrupts this thread.
     public static void main(String[] files) throws Exception {
         for (String file : files) {
-            ZKClientConfig config = new ZKClientConfig(file);
+            ZKClientConfig config = new ZKClientConfig(Path.of(file));
             String outcome;
             try (ZooKeeper zk = new ZooKeeper(config.getProperty("connect"), 120_000, event -> { }, config)) {
                 String path = zk.create("/java-", null, ZooDefs.Ids.CREATOR_ALL_ACL, CreateMode.EPHEMERAL_SEQUENTIAL);
