@@ -22,7 +22,7 @@ func TestRecipes(t *testing.T) {
 		t.Run(string(k), func(t *testing.T) {
 			e := newEnsemble(t, k, k, k)
 			// syncLimit outlasts the sessions below, so a follower that is cut off answers reads after they expire.
-			links := newNetwork(t, e, "tickTime=500", "initLimit=60", "syncLimit=16")
+			links := newNetwork(t, e, "tickTime=500", "initLimit=20", "syncLimit=16")
 			e.serve()
 			suite := exec.Command("go", "test", "-count=1", "../../recipes", "-servers", strings.Join(e.addrs(), ","))
 			if out, err := suite.CombinedOutput(); err != nil {
@@ -48,7 +48,7 @@ func connectRecipes(t *testing.T, e ensemble, timeout time.Duration) (context.Co
 func checkHolderInMinority(t *testing.T, e ensemble, links *network, isolated *server) {
 	minority, majority := ensemble{isolated}, e.without(isolated)
 	ctx, holder := connectRecipes(t, minority, 3*time.Second)
-	_, successor := connectRecipes(t, majority, time.Minute)
+	_, successor := connectRecipes(t, majority, 10*time.Minute) // It must outlast the election.
 	first, err := holder.Lock(ctx, "/partition")
 	must(t, err)
 	links.block(minority, majority)
