@@ -81,3 +81,17 @@ func TestReadBatchesTellsATornTailFromDamage(t *testing.T) {
 		t.Errorf("damage in the middle: %v", err)
 	}
 }
+
+func TestSaveTopicID(t *testing.T) {
+	disk, id := vfs.NewMem(), [16]byte{7}
+	d := openDir(t, disk)
+	l := openLog(t, d)
+	fill(t, l, 1)
+	noErrors(t, d.Close(7), SurveyFolder(disk, l.Path()).SaveTopicID(disk, id))
+	if f := SurveyFolder(disk, l.Path()); f.Err != nil || f.TopicID != id || !f.HasData() {
+		t.Errorf("the folder is %+v", f)
+	}
+	if openDir(t, disk).MayHaveLostWrites() {
+		t.Error("the directory no longer counts as cleanly closed")
+	}
+}
