@@ -654,6 +654,7 @@ func TestSizeClasses(t *testing.T) {
 }
 
 func FuzzProcess(f *testing.F) {
+	f.Add([]byte("\x16\x03\x000")) // TLS, which is answered with an alert
 	f.Add(frame(keyEcho, 3, 1, []byte("x")))
 	f.Add(frame(3, 12, 1, []byte{1, 0, 0, 0, 0}))
 	f.Add(append(frame(18, 9, 1, nil), frame(0, 13, 2, nil)...))
@@ -664,7 +665,10 @@ func FuzzProcess(f *testing.F) {
 	table := fix.table()
 	table.apis[keyPark], table.apis[keyFile], table.apis[keyAlarm] = nil, nil, nil
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c := &Conn{srv: s, table: table, req: new(Request), wake: make(chan struct{}, 1)}
+		nc, client := net.Pipe()
+		client.Close()
+		defer nc.Close()
+		c := &Conn{srv: s, nc: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request), wake: make(chan struct{}, 1)}
 		c.in, c.w = newBuffer(len(b)), len(b)
 		copy(c.in.b, b)
 		c.process()
