@@ -52,4 +52,5 @@ for platform; do
   fi
 done
 cd "$out"
-sha256sum kalda-* | tee SHA256SUMS
+find kalda-* -prune -type f -exec sha256sum {} + >SHA256SUMS
+cat SHA256SUMS
