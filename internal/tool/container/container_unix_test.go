@@ -217,3 +217,13 @@ func TestZooKeeperEnsemble(t *testing.T) {
 	im.tool("replicated", "zkCli.sh -waitforconnection -server "+clients[2]+" get /a")
 	im.tool("Mode: ", "zkServer.sh --config conf status")
 }
+
+func TestKeepsAnOperatorsConfiguration(t *testing.T) {
+	im := newImage(t)
+	file := im.root + "/opt/kafka/config/server.properties"
+	must(t, os.WriteFile(file, []byte("node.id=7"), 0o600))
+	im.refuses(nil, "is kept")
+	if text, err := os.ReadFile(file); string(text) != "node.id=7" {
+		t.Errorf("the file holds %q: %v", text, err)
+	}
+}

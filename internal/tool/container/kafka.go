@@ -1,11 +1,13 @@
 package container
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -31,19 +33,34 @@ const (
 	defaultClusterID = "5L6g3nShT-eMCtK--X86sw"
 )
 
+const generatedHeader = "# Written at each start, from " + mountedConfig + " and the KAFKA_* variables.\n"
+
+// replaceGenerated writes a file unless that would replace one that this command did not write.
+func replaceGenerated(path, text string) error {
+	switch old, err := os.ReadFile(path); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case !bytes.HasPrefix(old, []byte(generatedHeader)):
+		return fmt.Errorf("%s was not written by this command, and is kept", path)
+	}
+	return writeFile(path, text)
+}
+
 func runKafka(env *cli.Env, vars imageenv.Variables) int {
 	settings, err := kafkaSettings(vars)
 	if err != nil {
 		return fail(env, err)
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "# Written at each start, from %s and the KAFKA_* variables.\n", mountedConfig)
+	text.WriteString(generatedHeader)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		fmt.Fprintf(&text, "%s=%s\n", textfile.Escape(key), textfile.Escape(settings[key]))
 	}
 	file := imagePath(vars, finalConfig)
-	if err := writeFile(file, text.String()); err != nil {
-		return fail(env, fmt.Errorf("%w; that file is generated: mount your own at %s", err, mountedConfig))
+	if err := replaceGenerated(file, text.String()); err != nil {
+		return fail(env, fmt.Errorf("%w; that path is for a generated file: put your own at %s", err,
+			mountedConfig))
 	}
 	if settings["process.roles"] != "" {
 		if code := formatIfNew(env, vars, file); code != 0 {
