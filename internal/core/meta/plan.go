@@ -51,6 +51,8 @@ type Planner struct {
 	Mutations func(partitions int) bool
 	// Client has the permissions of the request's sender; nil allows everything.
 	Client Permissions
+	// TokenIndex is needed to create, renew or expire a delegation token.
+	TokenIndex *TokenIndex
 }
 
 // mutate asks for the right to create or delete n partitions.

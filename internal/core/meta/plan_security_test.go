@@ -20,6 +20,7 @@ func securityPlanner(t *testing.T) *meta.Planner {
 	p := &meta.Planner{Image: meta.Empty(), Rand: rand.New(rand.NewPCG(1, 1)), Rules: &meta.Rules{
 		Tokens: meta.TokenRules{Secret: []byte("Jefe"), MaxLifetime: 1000, RenewPeriod: 100},
 	}}
+	p.TokenIndex = new(meta.TokenIndex)
 	level := &record.FeatureLevel{Name: meta.FeatureMetadata, Level: meta.LatestMetadataVersion}
 	commitPlan(t, p, [][]byte{record.AppendMetadata(nil, level, 0)})
 	return p
@@ -180,5 +181,33 @@ func TestDeniedDeletionRevealsOnlyWhatMayBeDescribed(t *testing.T) {
 		if r := results[0]; len(recs) > 0 || r.ID != ref.ID || fmt.Sprintf("%s %d", r.Name, r.Code) != want {
 			t.Errorf("%v: %+v", ref, r)
 		}
+	}
+}
+
+func TestTokensAreFoundWithoutHashingThemAll(t *testing.T) {
+	p, owner := securityPlanner(t), principal.User("o")
+	var macs [][]byte
+	for range 200 {
+		recs, token, _ := p.CreateToken(0, meta.NewToken{Owner: owner, Requester: owner})
+		commitPlan(t, p, recs)
+		macs = append(macs, p.Rules.Tokens.HMAC(token.TokenID))
+	}
+	expect := func(mac []byte, want kerr.Code) {
+		allocations := testing.AllocsPerRun(1, func() {
+			if _, _, code := p.RenewToken(1, meta.TokenChange{Requester: owner, HMAC: mac}); code != want {
+				t.Fatalf("got %v, want %v", code, want)
+			}
+		})
+		if allocations > 100 { // Each HMAC takes several.
+			t.Fatalf("%v allocations", allocations)
+		}
+	}
+	p.TokenIndex = new(meta.TokenIndex) // as on a new controller
+	for _, mac := range macs {
+		expect(mac, kerr.None)
+		recs, _, _ := p.ExpireToken(1, meta.TokenChange{Requester: owner, HMAC: mac, Period: -1})
+		commitPlan(t, p, recs)
+		expect(mac, kerr.DelegationTokenNotFound)
+		expect(nil, kerr.DelegationTokenNotFound)
 	}
 }

@@ -88,6 +88,8 @@ func (p *Planner) CreateToken(now int64, in NewToken) ([][]byte, *record.Delegat
 	if size > maxTokenBytes || p.Image.tokens.Len() >= maxTokens {
 		return nil, nil, kerr.PolicyViolation
 	}
+	p.TokenIndex.prune(p.Image)
+	p.TokenIndex.add(&p.Rules.Tokens, t.TokenID)
 	o := p.output()
 	o.put(t)
 	return o.recs, t, kerr.None
@@ -149,10 +151,8 @@ func (p *Planner) findToken(in TokenChange) (*record.DelegationToken, kerr.Code)
 	if code := p.checkTokenClient(in.Requester); code != kerr.None {
 		return nil, code
 	}
-	for t := range p.Image.Tokens() {
-		if hmac.Equal(p.Rules.Tokens.HMAC(t.TokenID), in.HMAC) {
-			return t, kerr.None
-		}
+	if t := p.TokenIndex.find(p.Image, &p.Rules.Tokens, in.HMAC); t != nil {
+		return t, kerr.None
 	}
 	return nil, kerr.DelegationTokenNotFound
 }

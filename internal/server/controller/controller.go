@@ -36,6 +36,8 @@ type Controller struct {
 	lost      map[meta.NodeID]connectionLoss
 	limits    *quota.Limits
 	tokens    *quota.Tokens
+
+	delegationTokens meta.TokenIndex
 }
 
 // New makes a Controller that isn't part of a quorum yet.

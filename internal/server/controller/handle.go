@@ -92,7 +92,10 @@ func late(req kmsg.Request) bool {
 
 // planner plans on the pending image.
 func (c *Controller) planner(w quorum.Writer) *meta.Planner {
-	return &meta.Planner{Image: c.lead.pending, Rules: &c.rules, Next: w.EndOffset(), Rand: c.cfg.Rand}
+	return &meta.Planner{
+		Image: c.lead.pending, Rules: &c.rules, Next: w.EndOffset(), Rand: c.cfg.Rand,
+		TokenIndex: &c.delegationTokens,
+	}
 }
 
 // write appends records and answers once they're committed and published. Without records the answer waits
