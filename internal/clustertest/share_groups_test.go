@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/share"
@@ -131,6 +133,55 @@ func TestDeadLettersWaitForTheirRemoteLeader(t *testing.T) {
 		s.awaitLag(1)
 		if got := c.Consume("dlq.s", 0); !slices.Equal(got, []string{"a", "b"}) {
 			t.Errorf("dead letters %q", got)
+		}
+	})
+}
+
+// Brokers write dead letters with their own rights (KIP-1191), so a client must not be able to direct them
+// to a topic whose owner has not opted in.
+func TestDeadLettersUnderACLs(t *testing.T) {
+	Run(t, Config{Combined: 1, Brokers: 4, Stopped: true}, func(t *testing.T, c *Cluster) {
+		const optIn, target = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.topic.name"
+		authorize(c)
+		c.Start()
+		s := newShareConsumer(t, c)
+		c.CreateTopicOn("dlq.closed", []int32{5})
+		c.CreateTopicOn("payments", []int32{5}, optIn+"=true")
+		c.CreateTopicOn("dlq.open", []int32{2}, optIn+"=true")
+		for user, op := range map[string]kadm.ACLOperation{"alice": kadm.OpAlterConfigs, "bob": kadm.OpRead} {
+			_, err := c.Admin().CreateACLs(t.Context(), kadm.NewACLs().Groups("s").
+				ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:"+user).AllowHosts("*").Operations(op))
+			c.must(err)
+		}
+		set := func(user string, kind kmsg.ConfigResourceType, name, setting string, want kerr.Code) {
+			key, value, _ := strings.Cut(setting, "=")
+			req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kind, ResourceName: name,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+			}}}
+			resp, err := req.RequestWith(t.Context(), as(c, c.Node(5), user))
+			if c.must(err); kerr.Code(resp.Resources[0].ErrorCode) != want {
+				t.Fatalf("%s sets %s: got %+v, want %v", user, setting, resp, want)
+			}
+			time.Sleep(time.Second) // until every broker has the configuration
+		}
+		const group = kmsg.ConfigResourceTypeGroupConfig
+		set("bob", group, "s", target+"=dlq.open", kerr.GroupAuthorizationFailed)
+		set("alice", kmsg.ConfigResourceTypeTopic, "dlq.closed", optIn+"=true", kerr.TopicAuthorizationFailed)
+		set("alice", group, "s", target+"="+offsetsTopic, kerr.InvalidConfig)
+		for i, topic := range []string{"dlq.closed", "payments", "dlq.missing", "dlq.open"} {
+			set("alice", group, "s", target+"="+topic, kerr.None)
+			s.process(int64(i), share.Reject)
+			s.awaitLag(int64(3 - i))
+		}
+		for topic, want := range map[string]int{"dlq.closed": 0, "payments": 0, "dlq.open": 1} {
+			if got := c.Consume(topic, 0); len(got) != want {
+				t.Errorf("%s has %d records, want %d", topic, len(got), want)
+			}
+		}
+		topics, err := c.Admin().ListTopics(t.Context())
+		if c.must(err); topics.Has("dlq.missing") {
+			t.Error("a client without Create caused a topic to be created")
 		}
 	})
 }
