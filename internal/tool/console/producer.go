@@ -208,6 +208,7 @@ func producerProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
 	done := func(rec *kgo.Record, err error) {
 		if err != nil {
+			err = java.NameDenied(err, r.topic, "")
 			fmt.Fprintf(env.Err, "ERROR Error when sending message to topic %s with key: %s, value: %s with "+
 				"error:\n%s\n",
 				r.topic, sizeText(rec.Key), sizeText(rec.Value), java.Throwable(err, "produce"))

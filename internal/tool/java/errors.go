@@ -43,6 +43,21 @@ func ErrorFor(code int16, message *string) error {
 	return f
 }
 
+// NameDenied puts the name of the topic or the group into an authorization error, as Java's clients do.
+func NameDenied(err error, topic, group string) error {
+	cause := err
+	if answer, ok := errors.AsType[*APIError](err); ok {
+		cause = kerr.ErrorForCode(answer.Code)
+	}
+	switch {
+	case topic != "" && errors.Is(cause, kerr.TopicAuthorizationFailed):
+		return &APIError{kerr.TopicAuthorizationFailed.Code, "Not authorized to access topics: [" + topic + "]"}
+	case group != "" && errors.Is(cause, kerr.GroupAuthorizationFailed):
+		return &APIError{kerr.GroupAuthorizationFailed.Code, "Not authorized to access group: " + group}
+	}
+	return err
+}
+
 // Message is an error's message without its class.
 func Message(err error, call string) string {
 	var k *kerr.Error

@@ -81,3 +81,15 @@ func TestClientErrors_SayWhatIsWrong(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestADeniedConsumerIsToldTheName(t *testing.T) {
+	r := &Reader{settings: &settings{values: Props{"group.id": "g"}}}
+	for want, err := range map[string]error{
+		"TopicAuthorizationException: Not authorized to access topics: [t]": kerr.TopicAuthorizationFailed,
+		"GroupAuthorizationException: Not authorized to access group: g":    kerr.GroupAuthorizationFailed,
+	} {
+		if got := java.Throwable(r.handleFetchError("t", 0, err), ""); !strings.HasSuffix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
