@@ -73,10 +73,32 @@ func (c *Conn) sessionAdmits(r *Request) bool {
 		len(r.Body) <= smallBody:
 		s.versionRequests++
 		return true
+	case s.state == awaitAuthenticate:
+		c.failSASL(fmt.Errorf("unexpected %s request during authentication", kmsg.NameForKey(r.Key)))
+		replyIllegalState(r)
+		return false
 	}
 	c.failSASL(fmt.Errorf("unexpected %s request before authentication; this listener requires SASL, "+
 		"so check the client's security.protocol", kmsg.NameForKey(r.Key)))
 	return false
+}
+
+// replyIllegalState answers a request that interrupts the exchange, as Apache Kafka does. A large one is not
+// worth decoding for an unknown client, and gets no answer.
+func replyIllegalState(r *Request) {
+	req := kmsg.RequestForKey(r.Key)
+	if req == nil || r.Version < 0 || r.Version > req.MaxVersion() || len(r.Body) > smallBody {
+		return
+	}
+	if req.SetVersion(r.Version); req.ReadFrom(r.Body) != nil {
+		return
+	}
+	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
+		return
+	}
+	r.Received, r.resume = r.Conn.now, nil
+	r.state.Store(pending)
+	r.ReplyRaw(errorResponse(req, kerr.IllegalSaslState).AppendTo)
 }
 
 // failSASL makes the connection close after the current request.
@@ -119,6 +141,11 @@ func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHand
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
 	}
 	switch i := slices.Index(resp.SupportedMechanisms, req.Mechanism); {
+	case req.Mechanism == "": // the probe of a Kalda tool or node that has no login
+		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
+		c.failSASL(errors.New("the client does not use SASL; this listener requires SASL, " +
+			"so check the client's security.protocol"))
+		return
 	case i < 0:
 		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
 		c.failSASL(fmt.Errorf("the mechanism '%.20s' is not in sasl.enabled.mechanisms %v",

@@ -128,7 +128,7 @@ func (c *Conn) handshakeTLS() error {
 		return errNotTLS
 	}
 	t.socket.established = err == nil
-	return err
+	return certs.ExplainCertificate(err)
 }
 
 // readAvailable decrypts what has arrived into b. Its results are those of read(2), which it calls readNow

@@ -29,23 +29,49 @@ func IsAlert(err error) bool {
 	return ok && op.Op == "remote error"
 }
 
+// withheld explains why an untrusted client certificate looks like a missing one: the server lists the
+// authorities that it trusts, and Java and Go send no certificate from any other.
+const withheld = "the client has no certificate from an authority in the server's trust store"
+
 // ExplainHandshake adds the likely cause to an error of a TLS handshake, on either side.
 func ExplainHandshake(err error) error {
 	if err == nil {
 		return nil
 	}
 	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
-	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
-	_, alert, _ := strings.Cut(err.Error(), "remote error: tls: ")
-	switch {
+	switch alert := alertText(err); {
 	case plaintext || alert == "unexpected message":
 		return fmt.Errorf("the peer does not use TLS on this connection: %w", err)
-	case untrusted:
-		return fmt.Errorf("the peer's certificate does not lead to the trust store: %w", err)
-	case strings.Contains(alert, "certificate"):
-		return fmt.Errorf("the peer did not get a certificate that it accepts: %w", err)
+	case alert == "handshake failure": // TLS 1.2 has one alert for both.
+		return fmt.Errorf(withheld+", or the two share no cipher suite: %w", err)
 	case errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset):
 		return fmt.Errorf("the peer closed the connection; it may not use TLS on this port: %w", err)
 	}
+	return ExplainCertificate(err)
+}
+
+// ExplainCertificate is the part of ExplainHandshake that says whose certificate was refused, and why.
+func ExplainCertificate(err error) error {
+	if err == nil {
+		return nil
+	}
+	if v, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(v.UnverifiedCertificates) > 0 {
+		leaf := v.UnverifiedCertificates[0]
+		err = fmt.Errorf("%w (subject %.200q, issuer %.200q)", err, SubjectName(leaf), leaf.Issuer)
+	}
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	switch alert := alertText(err); {
+	case untrusted:
+		return fmt.Errorf("the peer's certificate does not lead to the trust store: %w", err)
+	case alert == "certificate required", strings.HasSuffix(err.Error(), "client didn't provide a certificate"):
+		return fmt.Errorf(withheld+": %w", err)
+	case strings.Contains(alert, "certificate"):
+		return fmt.Errorf("the peer did not get a certificate that it accepts: %w", err)
+	}
 	return err
+}
+
+func alertText(err error) string {
+	_, alert, _ := strings.Cut(err.Error(), "remote error: tls: ")
+	return alert
 }

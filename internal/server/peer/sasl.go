@@ -97,6 +97,8 @@ func (c *conn) authenticate(ctx context.Context, mechanism sasl.Mechanism, addr 
 			err = errors.New(*resp.ErrorMessage)
 		case resp.ErrorCode != 0:
 			err = kerr.Code(resp.ErrorCode)
+		case resp.SessionLifetimeMillis == 1: // A server accepts a token within its clock skew, for no time.
+			err = errors.New("the session ended at once: the token has expired by the server's clock")
 		case !done:
 			done, message, err = session.Challenge(resp.SASLAuthBytes)
 		}
