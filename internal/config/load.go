@@ -69,6 +69,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	l := &loader{Server: &Server{Path: path}, lines: map[string]int{}}
 	l.values = make(map[string]string, len(list)+len(overrides))
 	entries := map[string]textfile.Property{}
+	list, l.warnings = SecretFilter().Apply(path, list)
 	for _, p := range list {
 		first, twice := l.lines[p.Key]
 		l.values[p.Key], l.lines[p.Key], entries[p.Key] = p.Value, p.Line, p
@@ -79,13 +80,20 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	if path == "" {
 		clear(l.lines) // the built-in text has no lines that a user could look at
 	}
-	for _, o := range overrides {
+	for i, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
-		if !ok {
-			return nil, nil, fmt.Errorf("--override %s: property=value is expected", o)
-		}
 		key = strings.TrimSpace(key)
-		l.values[key] = value
+		kept, warnings := SecretFilter().Apply("--override", []textfile.Property{{Key: key, Value: value}})
+		l.warnings = append(l.warnings, warnings...)
+		switch {
+		case !ok && len(kept) == 0:
+			return nil, nil, fmt.Errorf("--override number %d: property=value is expected", i+1)
+		case !ok:
+			return nil, nil, fmt.Errorf("--override %s: property=value is expected", o)
+		case len(kept) == 0:
+			continue
+		}
+		l.values[key] = kept[0].Value
 		delete(l.lines, key)
 		delete(entries, key)
 	}
@@ -173,11 +181,6 @@ func (l *loader) places(keys []string) string {
 var pluginPrefixes = [...]string{"rlmm.config.", "rsm.config.", "confluent."}
 
 func (l *loader) unknown(name string) {
-	if looksLikeKeyMaterial(name) {
-		l.warn(name, "this line looks like part of a key or certificate; end the line before it with a backslash")
-		delete(l.values, name) // DescribeConfigs shows the names of unknown keys.
-		return
-	}
 	if strings.HasPrefix(name, "config.providers.") {
 		return
 	}
@@ -198,12 +201,8 @@ func (l *loader) unknown(name string) {
 		}
 	}
 	text := "unknown key " + name + "; no effect"
-	_, base := cutListener(name)
-	if base == "" {
-		base = name
-	}
-	if n := nearest(base); n != "" {
-		text += ". Did you mean " + strings.TrimSuffix(name, base) + n + "?"
+	if meant := Suggest(name); meant != "" && meant != name {
+		text += ". Did you mean " + meant + "?"
 	}
 	l.warn(name, text)
 }

@@ -96,6 +96,23 @@ func (s *Server) ListDefault(r Resource, name string, dyn Dynamic) (value string
 // nearest returns the known broker key that a misspelt one most likely means, or "".
 func nearest(name string) string { return schema.Nearest(name, brokerTables[:]) }
 
+// Suggest is nearest for a name that may have the prefixes of a listener and a mechanism, which it keeps.
+func Suggest(name string) string {
+	_, base := cutListener(name)
+	if _, key, _ := strings.Cut(base, "."); strings.HasPrefix(key, "sasl.") {
+		base = key
+	} else if base == "" {
+		base = name
+	}
+	if schema.Find(zooKeeperKeys, name) != nil {
+		return name
+	}
+	if n := nearest(base); n != "" {
+		return strings.TrimSuffix(name, base) + n
+	}
+	return ""
+}
+
 // Idle reports whether a key that is set at run time has no effect in this release: it has none at all, or
 // it is a broker's that is only read at the start.
 func (s Scope) Idle(r Resource, name string) bool {

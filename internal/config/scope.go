@@ -17,6 +17,8 @@ type Scope struct {
 	prefix    string // listener.name.x. or empty
 	mechanism string // what follows prefix for one SASL mechanism, such as "plain."
 
+	references map[string]reference // by the full name of a secret key
+
 	zooKeeper bool // The keys of ZooKeeper mode apply.
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -97,19 +98,83 @@ func (l *loader) authentication() {
 	}
 }
 
+// usesSecurity reports whether the node has ACLs, or a listener with TLS or SASL.
+func (l *loader) usesSecurity() bool {
+	return l.HasAuthorizer() || slices.ContainsFunc(slices.Concat(l.BrokerListeners, l.ControllerListeners),
+		func(x Listener) bool { return x.Protocol != Plaintext })
+}
+
+// failClosed refuses the settings that would leave a node more open than its operator thinks. A KRaft node
+// without security only warns of them, because the first release started with them.
+func (l *loader) failClosed() {
+	if !l.usesSecurity() && !l.zooKeeper {
+		return
+	}
+	for _, key := range []string{
+		"create.topic.policy.class.name", "alter.config.policy.class.name", "client.quota.callback.class",
+	} {
+		if l.String(key) != "" {
+			l.fail(key, "Kalda cannot load Java classes, so it would allow what this one forbids; remove the key")
+		}
+	}
+	for _, key := range []string{"delegation.token.secret.key", "delegation.token.master.key"} {
+		if err := l.Unresolved(key); err != nil {
+			l.fail(key, err.Error())
+		}
+	}
+}
+
+// reference is the outcome of resolving the references to config providers in a secret.
+type reference struct {
+	err     error
+	dynamic bool
+}
+
+// Unresolved returns why a secret still holds a reference to a config provider. Such a value must not become
+// a credential: everybody who has seen the configuration knows it.
+func (s Scope) Unresolved(key string) error { return s.references[s.Spelling(key)].err }
+
+// IsProvidedDynamically reports whether a client chose the files or variables that a secret was read from.
+// An error that quoted any part of it would let that client read them.
+func (s Scope) IsProvidedDynamically(key string) bool { return s.references[s.Spelling(key)].dynamic }
+
 // WithSecrets is With, and resolves the references to config providers in dynamic passwords. Other values
 // are left alone, because errors quote them.
 func (s *Server) WithSecrets(dyn Dynamic) Scope {
+	references := map[string]reference{}
+	maps.Copy(references, s.references)
 	dyn.Broker = maps.Clone(dyn.Broker)
-	for name, value := range dyn.Broker {
+	for name, written := range dyn.Broker {
 		if k := BrokerKey(name); k != nil && k.Type == Password {
-			dyn.Broker[name], _ = schema.Providers(s.values).Resolve(value)
+			value, err := schema.Providers(s.values).ResolveSecret(written)
+			dyn.Broker[name], references[name] = value, reference{err: err, dynamic: value != written}
 		}
 	}
-	return s.With(dyn)
+	scope := s.With(dyn)
+	scope.references = references
+	return scope
 }
 
-// looksLikeKeyMaterial reports whether a property's name is a line of PEM text that lost its continuation.
-func looksLikeKeyMaterial(name string) bool {
-	return len(name) >= 32 && !strings.ContainsAny(name, "._-")
+// SecretFilter returns the filter for a broker's keys, which include a client's secret ones.
+func SecretFilter() schema.SecretFilter {
+	return schema.SecretFilter{Suggest: Suggest, Lookup: func(name string) *Key {
+		if k := cmp.Or(BrokerKey(name), schema.Find(zooKeeperKeys, name)); k != nil {
+			return k
+		}
+		if isReadWithoutRow(name) {
+			return &Key{Name: name, Type: Str}
+		}
+		return nil
+	}}
+}
+
+// isReadWithoutRow reports whether a key that is in no table has an effect, or a warning of its own.
+func isReadWithoutRow(name string) bool {
+	for _, removed := range removedKeys {
+		if removed.name == name {
+			return true
+		}
+	}
+	return strings.HasPrefix(name, "config.providers.") || name == "authorizer.zookeeper.url" ||
+		strings.HasPrefix(name, "zookeeper.ssl.") && strings.HasSuffix(name, "Store.passwordPath")
 }

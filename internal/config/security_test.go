@@ -27,3 +27,63 @@ func TestReadOnlySecurityKeysAreRefusedUnderAListener(t *testing.T) {
 		t.Error("a setting that would have no effect was accepted")
 	}
 }
+
+func TestMisplacedSecretsAreNotShown(t *testing.T) {
+	const jaas = "listener.name.x.plain.sasl.jaas.config"
+	for text, want := range map[string]string{
+		"ssl.key.password-hunter2":                       "f:10: unknown key, not shown",
+		"ssl.key.passwordhunter2=x":                      "Did you mean ssl.key.password=",
+		"ssl.key.pasword.hunter2 x":                      "Did you mean ssl.key.password=",
+		"ssl.key.psasword-hunter2":                       "f:10:",
+		"ssl.key.password\uff1dhunter2":                  "Did you mean ssl.key.password=",
+		"zookeeper.ssl.keystore.password_hunter2":        "Did you mean zookeeper.ssl.keystore.password=",
+		"delegation.token.secret.key+hunter2==":          "Did you mean delegation.token.secret.key=",
+		"ssl.key.password=\nhunter2\nhunter2":            "f:12:",
+		"ssl.key.password=\nhunter2:x":                   "backslash",
+		"ssl.key.password=\\uhunter2":                    "malformed",
+		jaas + "-hunter2 required;":                      "Did you mean " + jaas + "=",
+		jaas + "=M required \\ \nuser_a=\n\"hunter2\";":  "backslash",
+		jaas + "=M required\nuser_a-hunter2 user_b=x;":   "backslash",
+		"num.partitions=1\\\nssl.key.password=hunter2":   "Not a number",
+		"ssl.keystore.type=JKS ssl.key.password=hunter2": "needs a line of its own",
+		"ssl.key.pasword=hunter2":                        "unknown key ssl.key.pasword; no effect. Did you mean ssl.key.password?",
+		"ssl.key.password=hunter2\nacme.plugin.size=1":   "unknown key acme.plugin.size",
+		"acme.password.file=x":                           "unknown key acme.password.file",
+		"acme.size=":                                     "unknown key acme.size",
+		"config.providers.secrets.class=X":               "config.providers.secrets.class",
+	} {
+		s, warnings, err := parse("f", embeddedFile+text, nil)
+		shown := fmt.Sprint(warnings, err)
+		if err == nil {
+			shown += fmt.Sprint(s.Keys(), s.String("ssl.keystore.type"))
+		}
+		if strings.Contains(shown, "hunt") || !strings.Contains(shown, want) {
+			t.Errorf("%q: got %s, want %q", text, shown, want)
+		}
+	}
+	for _, override := range []string{"ssl.key.password:hunter2", "ssl.key.password-hunter2=", "hunter2"} {
+		_, warnings, err := Embedded("data", []string{override})
+		if shown := fmt.Sprint(warnings, err); strings.Contains(shown, "hunt") || !strings.Contains(shown, "--override") {
+			t.Error(shown)
+		}
+	}
+}
+
+func TestOnlyANodeWithoutSecurityStartsWithWhatItCannotHonour(t *testing.T) {
+	for key, value := range map[string]string{
+		"create.topic.policy.class.name": "a.B", "alter.config.policy.class.name": "a.B",
+		"client.quota.callback.class": "a.B", "delegation.token.secret.key": "${file:secrets:key}",
+	} {
+		for security, starts := range map[string]bool{
+			"ssl.client.auth=required": true,
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer": false,
+			"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT":  false,
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL":             false,
+		} {
+			_, warnings, err := Embedded("data", []string{key + "=" + value, security})
+			if (err == nil) != starts || !strings.Contains(fmt.Sprint(warnings, err), key) {
+				t.Errorf("%s with %s: %v, %v", key, security, warnings, err)
+			}
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 // references to config providers, and chooses among the readings of a path.
 func (l *loader) readValues(entries map[string]textfile.Property) {
 	providers := schema.Providers(maps.Clone(l.values))
+	l.references = map[string]reference{}
 	for _, name := range l.keys() {
 		k := l.Key(name)
 		if k == nil {
@@ -36,6 +37,8 @@ func (l *loader) readValues(entries map[string]textfile.Property) {
 			l.readPaths(k, entries[name], written, err)
 		case err == nil:
 		case k.Sensitive():
+			_, err = providers.ResolveSecret(written)
+			l.references[name] = reference{err: err}
 			l.warn(name, name+": a ${...} in the value was not resolved by config.providers")
 		case k.Check(value) != nil || k.Status == Acts && k.Type == List:
 			l.fail(name, err.Error())

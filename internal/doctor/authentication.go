@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -19,7 +20,7 @@ func (x *examination) authentication(ctx context.Context) {
 	defer cancel()
 	var err error
 	x.security, err = authn.NewNode(ctx, authn.NodeConfig{
-		Server: x.cfg, Properties: jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS")), Image: meta.Empty,
+		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)), Image: meta.Empty,
 		Network: transport.OS(), Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -41,7 +42,7 @@ func (x *examination) controllerNetwork() transport.Network {
 // --command-config, or else the node's own credentials.
 func (x *examination) clientSecurity(ctx context.Context) ([]kgo.Opt, bool) {
 	first, _, _ := strings.Cut(x.o.Bootstrap, ",")
-	client, err := authn.NewClient(x.o.Client, jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS")))
+	client, err := authn.NewClient(x.o.Client, jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)))
 	if err == nil {
 		err = client.Verify(ctx, first)
 	}

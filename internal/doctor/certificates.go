@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -14,7 +15,7 @@ import (
 // checkKafkaCertificates inspects the stores of every TLS listener, and those for connecting to ZooKeeper.
 func (x *examination) checkKafkaCertificates() {
 	c := x.cfg
-	properties := jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS"))
+	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
 	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
 		if l.Protocol != config.SSL && l.Protocol != config.SASLSSL {
 			continue

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -24,7 +25,7 @@ func (x *examination) zooKeeperMode(ctx context.Context) {
 	}
 	stored := x.storedIdentity()
 	connect := x.cfg.String("zookeeper.connect")
-	properties := jaas.SystemProperties(x.host.Getenv("KAFKA_OPTS"))
+	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
 	session, err := zkbroker.SessionConfig(x.cfg, properties, slog.New(slog.DiscardHandler))
 	if err != nil {
 		x.add(Error, "zookeeper", x.file("zookeeper.*"), err.Error(), "Correct it: the broker does not start.")

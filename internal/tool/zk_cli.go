@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/zkcli"
@@ -25,6 +26,7 @@ func zooKeeperShell(env *cli.Env, args []string) int {
 		return 1
 	}
 	return zkcli.Main(zkcli.Streams{
-		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(), JVMFlags: env.Getenv("KAFKA_OPTS"),
+		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(),
+		JVMFlags: schema.KafkaFlags(env.Getenv),
 	}, append([]string{"-server"}, args...))
 }

@@ -80,7 +80,7 @@ func LoadToolSecurity(jvmFlags, path string) (Security, error) {
 
 func (s *Security) loadTLS(p map[string]string, log *slog.Logger) error {
 	options, err := zkauth.TLSOptions("zookeeper.ssl.", func(key string) string { return p[key] })
-	if err != nil {
+	if err := cmp.Or(err, certs.CheckSystemProperties(p)); err != nil {
 		return err
 	}
 	if algorithm, ok := p["zookeeper.ssl.endpoint.identification.algorithm"]; ok {

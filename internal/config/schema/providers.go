@@ -22,6 +22,21 @@ type Providers map[string]string
 // Resolve replaces the references in a value. As in Apache Kafka, the result is not searched again, and a
 // reference that cannot be resolved stays as it is; the error says why.
 func (p Providers) Resolve(value string) (string, error) {
+	return p.resolve(value, func(string) bool { return true })
+}
+
+// ResolveSecret is Resolve for a value that may hold "${...}" by chance, which an error must not quote. It
+// reports only references to a declared provider, to one with a customary name, or to an absolute path.
+func (p Providers) ResolveSecret(value string) (string, error) {
+	names := append(ParseList(p.word("config.providers")), "env", "file", "dir", "directory")
+	return p.resolve(value, func(reference string) bool {
+		name, rest, qualified := strings.Cut(reference, ":")
+		return qualified && !strings.ContainsAny(rest, `"=`) && // a missing "}" takes in the next option
+			(slices.Contains(names, name) || p["config.providers."+name+".class"] != "" || filepath.IsAbs(rest))
+	})
+}
+
+func (p Providers) resolve(value string, reported func(reference string) bool) (string, error) {
 	var out strings.Builder
 	var firstErr error
 	for {
@@ -33,6 +48,8 @@ func (p Providers) Resolve(value string) (string, error) {
 		text, err := p.lookup(reference)
 		if err != nil {
 			text = "${" + reference + "}"
+		}
+		if err != nil && reported(reference) {
 			firstErr = cmp.Or(firstErr, fmt.Errorf("cannot resolve %s: %w", text, err))
 		}
 		out.WriteString(before + text)

@@ -88,6 +88,7 @@ func build(path string, list []textfile.Property, jvmFlags string) (*Config, []s
 		Config:  &Config{Path: path, values: map[string]string{}, Properties: map[string]string{}},
 		entries: map[string]textfile.Property{},
 	}
+	list, l.warnings = secretFilter().Apply(path, list)
 	for _, p := range list {
 		l.addEntry(p)
 	}
@@ -149,6 +150,10 @@ func (l *loader) addFlags(flags string) {
 		name, prefixed := strings.CutPrefix(property, "zookeeper.")
 		ours := prefixed && !isJVMOnly(name) || isUnprefixed(name) || name == "fsync.warningthresholdms"
 		if !ok || !ours {
+			continue
+		}
+		kept, warnings := secretFilter().Apply("a -D flag", []textfile.Property{{Key: name, Value: value}})
+		if l.warnings = append(l.warnings, warnings...); len(kept) == 0 {
 			continue
 		}
 		fileOnly := l.Path != "" && isFileKey(name) && !strings.HasPrefix(name, "multiAddress.")

@@ -6,12 +6,13 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
 // JVMFlags returns the flags that Kafka's and ZooKeeper's start scripts would give to Java.
 func JVMFlags(getenv func(string) string) string {
-	return strings.TrimSpace(getenv("KAFKA_OPTS") + " " + getenv("SERVER_JVMFLAGS") + " " + getenv("JVMFLAGS"))
+	return schema.JVMFlags(getenv, "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS")
 }
 
 const providerPackage = "org.apache.zookeeper.server.auth."
@@ -121,17 +122,19 @@ func (l *loader) checkAuthentication() {
 
 // secretName also matches misspelled keys, whose values are no less secret.
 var secretName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)(passw|secret|superDigest)[\w.]*`)
+	return regexp.MustCompile(`(?i)pas+w(or|ro|o|r)?d?(Path)?|secret|superDigest`)
 })
 
 // Redact returns the text of a zoo.cfg without its secrets, including those that are commented out.
 func Redact(file []byte) string {
 	text, _ := textfile.Decode(file)
 	var b strings.Builder
-	hiding := false
-	for line := range strings.Lines(text) {
+	hiding, misplaced := false, misplacedSecrets(file)
+	for i, line := range slices.Collect(strings.Lines(text)) {
 		switch at := secretName().FindStringIndex(line); {
 		case hiding:
+		case misplaced[i+1]:
+			b.WriteString("[hidden]\n")
 		case at == nil:
 			b.WriteString(line)
 			continue
@@ -141,4 +144,30 @@ func Redact(file []byte) string {
 		hiding = strings.HasSuffix(line, "\\\n")
 	}
 	return b.String()
+}
+
+// misplacedSecrets returns the numbers of the lines that secretFilter removes.
+func misplacedSecrets(file []byte) map[int]bool {
+	all, _ := textfile.ParseProperties(file)
+	kept, _ := secretFilter().Apply("", all)
+	lines := map[int]bool{}
+	for _, p := range all {
+		lines[p.Line] = true
+	}
+	for _, p := range kept {
+		delete(lines, p.Line)
+	}
+	return lines
+}
+
+func secretFilter() schema.SecretFilter {
+	return schema.SecretFilter{
+		Lookup: func(name string) *schema.Key {
+			if name = canonicalName(name); isMemberKey(name) || strings.HasPrefix(name, "authProvider.") {
+				return &schema.Key{Name: name, Type: schema.Str}
+			}
+			return Lookup(name)
+		},
+		Suggest: func(name string) string { return schema.Nearest(canonicalName(name), tables[:]) },
+	}
 }

@@ -42,10 +42,6 @@ func (l *loader) warnUnknown(name string) {
 	if isMemberKey(name) || strings.HasPrefix(name, "authProvider.") {
 		return
 	}
-	if at := secretName().FindStringIndex(name); at != nil && l.values[name] == "" {
-		l.warn(name, "unknown key %s...; is a = missing?", name[:at[0]]) // The password may be part of the name.
-		return
-	}
 	hint := ""
 	if near := schema.Nearest(name, tables[:]); near != "" {
 		hint = "; did you mean " + near + "?"

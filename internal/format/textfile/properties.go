@@ -1,6 +1,7 @@
 package textfile
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf16"
@@ -163,7 +164,7 @@ func unescape(s string) (string, error) {
 func unicodeEscape(s string) (rune, int, error) {
 	r, ok := hex4(s)
 	if !ok {
-		return 0, 0, fmt.Errorf(`malformed \uxxxx encoding %q`, s[:min(len(s), 6)])
+		return 0, 0, errors.New(`malformed \uxxxx encoding`) // The text may be part of a password.
 	}
 	if utf16.IsSurrogate(r) {
 		if low, ok := hex4(s[6:]); ok {

@@ -39,6 +39,10 @@ func TestCertificates(t *testing.T) {
 	f.expect("<alice>", client, alice, "ssl.protocol=TLSv1.2")
 	f.expect("TLS handshake failed", client)
 	f.expect("TLS handshake failed", client, keyStore(certtest.NewCA(t).Issue("Alice")))
+	for _, version := range []string{"TLSv1.2", "TLSv1.3"} {
+		f.expect("no certificate from an authority in the server's trust store", client, "ssl.protocol="+version)
+	}
+	f.expectLog("no certificate from an authority in the server's trust store")
 	f.expect("expired", client, keyStore(ca.IssueWith(func(c *x509.Certificate) { c.NotAfter = time.Unix(1e9, 0) })))
 	f.expect("trust store", client, alice, trustStore(certtest.NewCA(t).TrustStore()))
 	f.expect("negotiating versions", client, keyStore(ca.Issue("Bob")))
@@ -52,6 +56,9 @@ func TestCertificates(t *testing.T) {
 	f.serve("SSL", keyStore(ca.Issue("broker", "elsewhere")))
 	f.expect("elsewhere", client)
 	f.expect("<ANONYMOUS>", client, alice, "ssl.endpoint.identification.algorithm=")
+
+	f.serve("SSL", keyStore(ca.Issue("broker")), "ssl.client.auth=required")
+	f.expectLog("every public authority")
 
 	f.serve("SASL_SSL", server, plainServer, "ssl.client.auth=required")
 	f.expect("<alice>", client, plainClient, "security.protocol=SASL_SSL")
@@ -70,7 +77,7 @@ func TestMismatchesAreNamedOnBothSides(t *testing.T) {
 		{"PLAINTEXT", "SSL", "does not use TLS", "the client uses TLS"},
 		{"SASL_PLAINTEXT", "SASL_SSL", "does not use TLS", "the client uses TLS"},
 		{"SASL_PLAINTEXT", "PLAINTEXT", "requires SASL with one of [PLAIN]", "requires SASL"},
-		{"SASL_SSL", "SSL", "requires SASL with one of [PLAIN]", "requires SASL"},
+		{"SASL_SSL", "SSL", "requires SASL with one of [PLAIN]", "does not use SASL; this listener requires SASL"},
 		{"SSL", "SASL_SSL", "does not use SASL", "the client uses SASL"},
 		{"SASL_SSL", "SASL_SSL\nsasl.mechanism=SCRAM-SHA-256", "mechanisms are [PLAIN]", "'SCRAM-SHA-256' is not in"},
 	} {
@@ -132,7 +139,8 @@ func TestScramAndDelegationTokens(t *testing.T) {
 func TestOAuth(t *testing.T) {
 	f, p := newFixture(t), oauthtest.Start(t)
 	f.serve("SASL_PLAINTEXT", offer("OAUTHBEARER", oauthModule), "listener.name.x.oauthbearer."+jwksURLKey+"="+p.KeysURL,
-		"sasl.oauthbearer.expected.audience="+oauthtest.Audience, "sasl.oauthbearer.expected.issuer="+oauthtest.Issuer)
+		"sasl.oauthbearer.expected.audience="+oauthtest.Audience, "sasl.oauthbearer.expected.issuer="+oauthtest.Issuer,
+		"sasl.oauthbearer.clock.skew.seconds=3600")
 	client, endpoint := login("OAUTHBEARER", oauthModule+`clientId=app clientSecret="oauth-s3cret"`), tokenURLKey+"="
 	unsigned := oauthModule + "unsecuredLoginStringClaim_sub=eve"
 	f.expect("<app>", client, endpoint+p.TokenURL)
@@ -142,6 +150,7 @@ func TestOAuth(t *testing.T) {
 	f.expect(`{"status":"invalid_token"}`, login("OAUTHBEARER", unsigned))
 	f.expect(`{"status":"invalid_token"}`, client, endpoint+"file:"+f.file(p.Token("pod", map[string]any{"aud": "x"})))
 	f.expectLog("invalid audience")
+	f.expect("expired by the server's clock", client, endpoint+"file:"+f.file(p.Token("pod", map[string]any{"exp": time.Now().Unix() - 1})))
 	p.Rotate()
 	f.expect("<app>", client, endpoint+p.TokenURL)
 	f.properties["org.apache.kafka.sasl.oauthbearer.allowed.urls"] = p.KeysURL
@@ -186,6 +195,7 @@ func TestWhatCannotBeHonouredStopsTheStart(t *testing.T) {
 		"x.plain.sasl.jaas.config": offer("PLAIN", plainModule+`password "s3cret"`),
 		"'x.KafkaServer' or":       "sasl.enabled.mechanisms=PLAIN,GSSAPI",
 		"sasl.enabled.mechanisms":  "sasl.enabled.mechanisms=",
+		"cannot resolve ${env:PW}": offer("PLAIN", plainModule+`user_a="${s3cret}" user_admin="${env:PW}"`),
 		"needs a certificate":      "ssl.keystore.location=",
 		"expected.audience":        oauth + jwksURLKey + "=file:keys",
 		"expected.issuer":          oauth + jwksURLKey + "=file:keys\nsasl.oauthbearer.expected.audience=a",
@@ -253,6 +263,9 @@ func TestDynamicSettings(t *testing.T) {
 	f.expect("Invalid username", plainClient)
 	users := fmt.Sprintf(`plain.sasl.jaas.config=%s user_alice="${file:%s:a}";`, plainModule, f.file("a=s3cret"))
 	f.contains(f.node.Reconfigure(t.Context(), dynamic(users)), "<nil>")
+	f.contains(f.node.Reconfigure(t.Context(), dynamic(strings.Replace(users, ":a}", ":b}", 1))), "has no key b")
+	asClass := fmt.Sprintf("plain.sasl.jaas.config=${file:%s:a} required;", f.file("a=s3cret"))
+	f.contains(f.node.Validate(t.Context(), dynamic(asClass)), "does not load")
 	f.contains(f.node.Reconfigure(t.Context(), dynamic("plain.sasl.jaas.config={")), "sasl.jaas.config")
 	f.expect("<alice>", plainClient)
 }

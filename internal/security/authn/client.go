@@ -73,7 +73,7 @@ func (s settings) client(protocol int16, p *certs.Provider, mechanism string) (c
 	c = &clientSecurity{tls: p, onlyTLS12: strings.EqualFold(s.String("ssl.protocol"), "TLSv1.2")}
 	if usesSASL(protocol) {
 		if c.mechanism, err = s.onMechanism(mechanism).login(mechanism); err != nil {
-			return nil, fmt.Errorf("%s login: %w", mechanism, err)
+			return nil, fmt.Errorf("%s login: %w", mechanism, s.onMechanism(mechanism).hideProvided(err))
 		}
 	}
 	return c, nil

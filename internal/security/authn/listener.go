@@ -38,6 +38,10 @@ func (n *Node) server(
 		if err := server.addTLS(s, p); err != nil {
 			return nil, err
 		}
+		o := TLSOptions(s.Scope, l.protocol, s.properties)
+		if o.ClientAuth != certs.ClientAuthNone && o.TrustStore.IsZero() {
+			s.log.Warn("client certificates from every public authority are accepted; set ssl.truststore.location")
+		}
 	}
 	if ignoresClientAuth(s.Scope, l.protocol) {
 		s.log.Warn("ssl.client.auth applies to a SASL_SSL listener only with the prefix listener.name.NAME.")
@@ -47,6 +51,7 @@ func (n *Node) server(
 	}
 	for _, name := range s.List("sasl.enabled.mechanisms") {
 		if err := n.addMechanism(ctx, server, s.onMechanism(name), name); err != nil {
+			err = s.onMechanism(name).hideProvided(err)
 			return nil, fmt.Errorf("%s in %s: %w", name, s.Spelling("sasl.enabled.mechanisms"), err)
 		}
 	}

@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math"
@@ -112,7 +113,7 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 	}
 	if text := s.String("sasl.jaas.config"); text != "" && s.Spelling("sasl.jaas.config") == key {
 		modules, err := jaas.ParseInline(text)
-		if err != nil {
+		if err := cmp.Or(s.Unresolved("sasl.jaas.config"), err); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 		return modules, checkModules(key, modules)
@@ -128,6 +129,16 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 	}
 	return nil, fmt.Errorf("could not find a '%s' entry in the JAAS configuration: set %s, or name a file "+
 		"that has the entry with -D%s in KAFKA_OPTS", strings.Join(sections, "' or '"), key, jaasFileProperty)
+}
+
+// hideProvided replaces an error of a mechanism if it may quote what a config provider read for a client.
+func (s settings) hideProvided(err error) error {
+	const key = "sasl.jaas.config"
+	if !s.IsProvidedDynamically(key) {
+		return err
+	}
+	return cmp.Or(s.Unresolved(key), fmt.Errorf("%s does not load; the reason may quote a config provider's "+
+		"secret, so put the setting in a file and run kalda doctor to see it", s.Spelling(key)))
 }
 
 func checkModules(where string, modules []jaas.Module) error {

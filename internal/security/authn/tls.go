@@ -44,11 +44,8 @@ func (s settings) blame(o *certs.Options) string {
 }
 
 func (s settings) checkTLS() error {
-	const revocation = "com.sun.net.ssl.checkRevocation"
-	if strings.EqualFold(s.properties[revocation], "true") {
-		return errors.New("-D" + revocation + " is not supported: Kalda checks neither CRLs nor OCSP")
-	}
 	return errors.Join(
+		certs.CheckSystemProperties(s.properties),
 		s.oneOf("ssl.engine.factory.class", kafkaSecurity+"ssl.DefaultSslEngineFactory",
 			kafkaSecurity+"ssl.CommonNameLoggingSslEngineFactory"),
 		s.oneOf("ssl.provider", "SunJSSE"),

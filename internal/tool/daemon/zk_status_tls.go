@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"slices"
@@ -20,7 +21,7 @@ func (z *zkServerRun) statusTLS(zoo *zoocfg.Config, host string) (*tls.Config, e
 	if own {
 		options, err = zkauth.TLSOptions("ssl.", zoo.Raw)
 	}
-	if err != nil {
+	if err := cmp.Or(err, certs.CheckSystemProperties(flags)); err != nil {
 		return nil, err
 	}
 	provider, err := certs.New(options)

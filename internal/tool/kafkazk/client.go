@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -61,7 +62,7 @@ func TLSFlag() opt.Flag {
 // ConnectTool connects with the security of KAFKA_OPTS and of an optional file. Like Apache's tools, a client
 // that authenticates creates secure znodes. It refuses a cluster whose znodes are no longer its metadata.
 func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*Client, error) {
-	security, err := zkclient.LoadToolSecurity(env.Getenv("KAFKA_OPTS"), tlsFile)
+	security, err := zkclient.LoadToolSecurity(schema.KafkaFlags(env.Getenv), tlsFile)
 	if err != nil {
 		return nil, err
 	}

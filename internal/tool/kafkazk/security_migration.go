@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -47,7 +48,7 @@ func SecurityMigration(env *cli.Env, args []string) int {
 func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 	sessionMs, sessionErr := o.Int("zookeeper.session.timeout", 30000)
 	connectMs, connectErr := o.Int("zookeeper.connection.timeout", 30000)
-	security, err := zkclient.LoadToolSecurity(env.Getenv("KAFKA_OPTS"), o.Or("zk-tls-config-file", ""))
+	security, err := zkclient.LoadToolSecurity(schema.KafkaFlags(env.Getenv), o.Or("zk-tls-config-file", ""))
 	if err := cmp.Or(sessionErr, connectErr, err); err != nil {
 		return err
 	}

@@ -32,8 +32,12 @@ func (p Props) resolveReferences(warnings io.Writer, place string) {
 	}
 	providers := schema.Providers(maps.Clone(p))
 	for _, name := range slices.Sorted(maps.Keys(p)) {
+		resolve := providers.Resolve
+		if k := secretFilter().Lookup(name); k == nil || k.Sensitive() {
+			resolve = providers.ResolveSecret
+		}
 		var err error
-		if p[name], err = providers.Resolve(p[name]); err != nil {
+		if p[name], err = resolve(p[name]); err != nil {
 			fmt.Fprintf(warnings, "WARN %s%s: %v\n", place, name, err)
 		}
 	}
@@ -50,10 +54,14 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 	if err != nil {
 		return nil, textfile.InFile(path, err)
 	}
+	list, misplaced := secretFilter().Apply(path, list)
+	for _, warning := range misplaced {
+		fmt.Fprintln(warnings, "WARN", warning)
+	}
 	p, lines := Props{}, map[string]int{}
 	for _, entry := range list {
 		value, warning := cleanValue(entry.Key, entry.Value)
-		if warning != "" {
+		if warning = cmp.Or(misspeltSecurityKey(entry.Key), warning); warning != "" {
 			fmt.Fprintf(warnings, "WARN %s:%d: %s\n", path, entry.Line, warning)
 		}
 		if earlier, repeated := lines[entry.Key]; repeated {
@@ -63,6 +71,40 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 		p[entry.Key], lines[entry.Key] = value, entry.Line
 	}
 	return p, nil
+}
+
+// secretFilter knows the keys of all files that tools read: of clients, brokers, topics, groups, users, client
+// metrics and message formats.
+func secretFilter() schema.SecretFilter {
+	broker, clientKeys := config.SecretFilter(), slices.Concat(keysOf(Producer), consumerKeys(), adminKeys())
+	return schema.SecretFilter{Suggest: broker.Suggest, Lookup: func(name string) *schema.Key {
+		k := cmp.Or(broker.Lookup(name), config.TopicKey(name), config.GroupKey(name),
+			config.ClientMetricsKey(name))
+		if k == nil && (isWord(name) || isFreeText(name) ||
+			slices.ContainsFunc(clientKeys, func(k key) bool { return k.name == name })) {
+			return &schema.Key{Name: name, Type: schema.Str}
+		}
+		return k
+	}}
+}
+
+// isFreeText reports whether a key is one of a message format's that take any text, even none.
+func isFreeText(name string) bool {
+	return strings.HasSuffix(name, ".separator") || name == "headers.delimiter" || name == "null.literal" ||
+		name == "null.marker"
+}
+
+// misspeltSecurityKey returns a warning for an unknown ssl. or sasl. key.
+func misspeltSecurityKey(name string) string {
+	if !strings.HasPrefix(name, "ssl.") && !strings.HasPrefix(name, "sasl.") || name == "sasl.mechanism" ||
+		name == "sasl.oauthbearer.header.urlencode" || config.BrokerKey(name) != nil {
+		return ""
+	}
+	warning := "unknown key " + name + "; no effect"
+	if meant := config.Suggest(name); meant != "" {
+		warning += ". Did you mean " + meant + "?"
+	}
+	return warning
 }
 
 // cleanValue removes a trailing comment and quotes from a value, if its key rules them out.

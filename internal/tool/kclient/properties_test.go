@@ -1,7 +1,11 @@
 package kclient
 
 import (
+	"fmt"
+	"maps"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,5 +50,36 @@ func TestLoadSettings_ResolvesProvidersOnTheCommandLine(t *testing.T) {
 	s, err := loadSettings(&cli.Env{Err: &w, Getenv: os.Getenv}, Producer, p)
 	if err != nil || s.number("linger.ms") != 7 || w.Len() > 0 {
 		t.Errorf("%v, %v, %q", p, err, &w)
+	}
+}
+
+func TestMistakesInSecuritySettingsAreNamedWithoutSecrets(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	for text, want := range map[string]string{
+		"ssl.key.password-hunter2":                                   "Did you mean ssl.key.password=",
+		"sasl.jaas.config=M required password=\n\"hunter2\";":        "f:2: unknown key, not shown",
+		"ssl.trustore.location=x":                                    "Did you mean ssl.truststore.location?",
+		"config.providers=env\nssl.key.password=${hunter2}${file:x}": "cannot resolve ${file:x}",
+		"ssl.key.password=hunter2\nacks=1\nkey.separator=\nmatch=":   "[acks key.separator match ssl.key.password]",
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		p, err := LoadProps(&out, path)
+		fmt.Fprint(&out, slices.Sorted(maps.Keys(p)), err)
+		if strings.Contains(out.String(), "hunter") || !strings.Contains(out.String(), want) {
+			t.Errorf("%q: got %s, want %q", text, &out, want)
+		}
+	}
+}
+
+func TestRevocationFlagsAreRefusedFromEveryVariable(t *testing.T) {
+	for _, variable := range []string{"KAFKA_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS"} {
+		set := map[string]string{variable: "-Xmx1g -Dcom.sun.net.ssl.checkRevocation=true"}
+		_, err := Security(&cli.Env{Getenv: func(name string) string { return set[name] }}, Props{"security.protocol": "SSL"})
+		if !strings.Contains(fmt.Sprint(err), "checkRevocation") {
+			t.Errorf("%s: %v", variable, err)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/server/peer"
@@ -20,7 +21,7 @@ import (
 
 // Security reads security.protocol, the ssl. and sasl. keys, and the JAAS file that KAFKA_OPTS names.
 func Security(env *cli.Env, p Props) (*authn.Client, error) {
-	client, err := authn.NewClient(p, jaas.SystemProperties(env.Getenv("KAFKA_OPTS")))
+	client, err := authn.NewClient(p, jaas.SystemProperties(schema.KafkaFlags(env.Getenv)))
 	if err != nil {
 		return nil, configError("%s", err)
 	}

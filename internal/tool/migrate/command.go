@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/opt"
@@ -52,7 +53,7 @@ func Command(env *cli.Env, args []string) int {
 		files: o.Rest, secretFiles: o.All("secret-from"), back: o.Or("to", "") == "zookeeper",
 		dryRun: o.Has("dry-run"), controllers: strings.Join(o.All("controllers"), ","),
 		dedicated: o.Has("dedicated"), overrides: o.All("override"), outputDir: o.Or("output-dir", ""),
-		fs: vfs.OS(), network: transport.OS(), jvmFlags: env.Getenv("KAFKA_OPTS"), out: env.Out,
+		fs: vfs.OS(), network: transport.OS(), jvmFlags: schema.KafkaFlags(env.Getenv), out: env.Out,
 	})
 	if err != nil {
 		fmt.Fprintln(env.Err, "kalda migrate:", err)

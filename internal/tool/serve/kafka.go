@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/server/node"
@@ -47,7 +48,7 @@ func (p *process) kafkaStarter(o node.Options) starter {
 		if !isSoleVoter(o.Config) {
 			o.Opened = func() { p.report(stateWaiting) }
 		}
-		o.Properties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
+		o.Properties = jaas.SystemProperties(schema.KafkaFlags(os.Getenv))
 		o.ZooKeeper = p.zooKeeperSource
 		n, err := node.Start(ctx, o)
 		if err != nil {

@@ -95,6 +95,9 @@ func (l *loader) loadTLS(prefix string) (*TLS, error) {
 }
 
 func (l *loader) loadStores(t *TLS) (err error) {
+	if err := certs.CheckSystemProperties(l.z.Properties); err != nil {
+		return err
+	}
 	options := t.Options
 	switch {
 	case options.KeyStore.IsZero():

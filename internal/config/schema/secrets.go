@@ -1,0 +1,112 @@
+package schema
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/kalda/kalda/internal/format/textfile"
+)
+
+// SecretFilter finds the secrets that a typing mistake has put where messages would quote them: into a key,
+// after a wrong separator or a missing backslash, or into another key's value, after a missing line break.
+type SecretFilter struct {
+	Lookup  func(name string) *Key   // nil for a key that nothing reads
+	Suggest func(name string) string // the key that a misspelt name means, or ""
+}
+
+func lazyRegexp(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+var (
+	// secretKeyName matches the name of a secret key, perhaps misspelt, at the start of a text.
+	secretKeyName = lazyRegexp(`(?i)^([\w-]+\.)*?(super|client)?(pas+wo?r?d(\.encoder(\.old)?\.secret)?|` +
+		`passphrase|(secret|master|keystore)\.key|secret|jaas\.config|superDigest)`)
+	keyName       = lazyRegexp(`^[a-zA-Z][\w.-]*$`)
+	dottedKeyName = lazyRegexp(`^[a-z][a-z0-9-]*(\.[a-z][\w-]*)+$`)
+	dottedWords   = lazyRegexp(`^[a-z]+(\.[a-z]+)+$`)
+	assignment    = lazyRegexp(`([\w.-]+)\s*=`)
+)
+
+// Apply returns the entries without misplaced secrets, and a warning for each one that it removed or changed.
+// It removes only entries that nothing reads.
+func (f SecretFilter) Apply(path string, entries []textfile.Property) ([]textfile.Property, []string) {
+	var kept []textfile.Property
+	var warnings []string
+	afterSecret := false
+	for _, p := range entries {
+		k, reason := f.Lookup(p.Key), ""
+		if k != nil {
+			reason = f.cutJoinedSecret(k, &p)
+		} else if f.mayHoldSecret(p, afterSecret) {
+			reason = f.explain(p.Key, afterSecret)
+		}
+		if k != nil || reason == "" {
+			kept = append(kept, p)
+		}
+		if reason != "" {
+			warnings = append(warnings, (&textfile.Error{Path: path, Line: p.Line, Reason: reason}).Error())
+		}
+		afterSecret = reason != "" || k != nil && k.Type == Password ||
+			k == nil && secretKeyName().MatchString(p.Key)
+	}
+	return kept, warnings
+}
+
+// mayHoldSecret reports whether the name of an unknown key is unsafe to show.
+func (f SecretFilter) mayHoldSecret(p textfile.Property, afterSecret bool) bool {
+	const shortestKeyMaterial = 32
+	bare := strings.Trim(p.Value, "= ") == "" // base64 may end in "="
+	if name := secretKeyName().FindString(p.Key); name != "" && strings.Contains(name, ".") {
+		return name != p.Key && (bare || !dottedWords().MatchString(p.Key))
+	} else if name != "" {
+		return true // a JAAS option, or a password that begins with such a word
+	}
+	if k := f.Lookup(f.Suggest(p.Key)); k != nil {
+		return bare && k.Type == Password
+	}
+	switch {
+	case !keyName().MatchString(p.Key):
+		return true
+	case bare:
+		return afterSecret || !dottedWords().MatchString(p.Key)
+	case afterSecret:
+		return !dottedKeyName().MatchString(p.Key)
+	}
+	return len(p.Key) >= shortestKeyMaterial && !strings.ContainsAny(p.Key, "._-")
+}
+
+// explain describes an unknown key with nothing but the names of known ones.
+func (f SecretFilter) explain(name string, afterSecret bool) string {
+	const unknown = "unknown key, not shown because it may hold a secret; no effect. "
+	if prefix := secretKeyName().FindString(name); prefix != "" {
+		name = prefix
+	}
+	switch meant := f.Suggest(name); {
+	case meant != "":
+		return unknown + "Did you mean " + meant + "=...?"
+	case afterSecret:
+		return unknown + "If it continues the line before, end that line with a backslash and no space"
+	}
+	return unknown + "Is a = missing?"
+}
+
+// cutJoinedSecret hides the end of a value in which a secret key is set. Paths of data stay as they are.
+func (f SecretFilter) cutJoinedSecret(k *Key, p *textfile.Property) (warning string) {
+	if k.Type == Password || k.IsPath() {
+		return ""
+	}
+	const longestKey = 100
+	value, _ := textfile.CutComment(p.Value)
+	for _, at := range assignment().FindAllStringSubmatchIndex(value, -1) {
+		for start := max(at[2], at[3]-longestKey); start < at[3]; start++ {
+			if joined := f.Lookup(value[start:at[3]]); joined != nil && joined.Type == Password {
+				p.Value, p.Alternate = value[:at[1]]+"[hidden]", ""
+				return fmt.Sprintf("the value of %s runs on into %s, which needs a line of its own", p.Key, joined.Name)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,26 @@
+package zoocfg
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestMisplacedSecretsAreNotShown(t *testing.T) {
+	for _, c := range []struct{ text, flags, want string }{
+		{"ssl.keyStore.passwordhunter2", "", "Did you mean ssl.keyStore.password="},
+		{"DigestAuthenticationProvider.superDigest-hunter2:x=", "", "zoo.cfg:3: unknown key, not shown"},
+		{"ssl.keyStore.password=\nhunter2\nhunter2", "", "zoo.cfg:5:"},
+		{"#ssl.keyStore.password.hunter2", "-Dzookeeper.ssl.keyStore.password:hunter2=", "a -D flag"},
+	} {
+		text := "dataDir=data\nclientPort=2181\n" + c.text
+		z, warnings, err := parse("zoo.cfg", text, c.flags)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shown := fmt.Sprint(warnings, z.values, Redact([]byte(text)))
+		if strings.Contains(shown, "hunter") || !strings.Contains(shown, c.want) {
+			t.Errorf("got %s, want %q", shown, c.want)
+		}
+	}
+}
