@@ -73,7 +73,7 @@ func ReadProps(warnings io.Writer, path string) (Props, error) {
 	return p, nil
 }
 
-// secretFilter knows the keys of all files that tools read: of clients, brokers, topics, groups, users, client
+// secretFilter knows the keys of all files that tools read: of clients, brokers, topics, groups, client
 // metrics and message formats.
 func secretFilter() schema.SecretFilter {
 	broker, clientKeys := config.SecretFilter(), slices.Concat(keysOf(Producer), consumerKeys(), adminKeys())
