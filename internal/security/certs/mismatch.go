@@ -63,7 +63,9 @@ func ExplainCertificate(err error) error {
 	switch alert := alertText(err); {
 	case untrusted:
 		return fmt.Errorf("the peer's certificate does not lead to the trust store: %w", err)
-	case alert == "certificate required", strings.HasSuffix(err.Error(), "client didn't provide a certificate"):
+	case alert == "certificate required":
+		return fmt.Errorf("the peer did not get a certificate that it accepts: "+withheld+": %w", err)
+	case strings.HasSuffix(err.Error(), "client didn't provide a certificate"):
 		return fmt.Errorf(withheld+": %w", err)
 	case strings.Contains(alert, "certificate"):
 		return fmt.Errorf("the peer did not get a certificate that it accepts: %w", err)
