@@ -185,7 +185,22 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: put those back, or empty "+
 			"the directory so that the server copies the leader's data", s.snapDir)
 	}
-	return in, nil
+	return in, in.checkSnapshotName()
+}
+
+// checkSnapshotName refuses a backup that a member was given under too low a zxid, such as snapshot.0. It
+// would pass for an empty or outdated server, and the others would never get its data. Within an epoch a low
+// name proves nothing, because Apache's snapshots are fuzzy.
+func (in *inspection) checkSnapshotName() error {
+	if !in.store.opts.Member || in.Txns > 0 || in.Info == nil || in.Info.Last == nil {
+		return nil
+	}
+	end := *in.Info.Last
+	if end.Counter() > 0 && (in.Last == 0 || in.Last.Epoch() < end.Epoch()) {
+		return fmt.Errorf("%s holds transactions up to %v: if it is a backup, rename it to %s; otherwise %s",
+			in.Snapshot, end, snapName(end), restoreAdvice)
+	}
+	return nil
 }
 
 // loadSnapshot tries the files from the newest on. The logs have to make up for those that are damaged.

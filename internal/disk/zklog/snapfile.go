@@ -1,6 +1,7 @@
 package zklog
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -80,6 +81,22 @@ func compress(w io.Writer, method string, snap *Snapshot) error {
 	return c.Close()
 }
 
+const gzipMagic = "\x1f\x8b"
+
+// decompress goes by the first bytes, because a snapshot that was downloaded has lost its file name.
+func decompress(r io.Reader) (io.Reader, error) {
+	buffered := bufio.NewReader(r)
+	switch first, err := buffered.Peek(len(snappystream.Magic)); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case bytes.HasPrefix(first, []byte(gzipMagic)):
+		return gzip.NewReader(buffered)
+	case string(first) == snappystream.Magic:
+		return snappystream.NewReader(buffered), nil
+	}
+	return buffered, nil
+}
+
 // atWriter appends to a file.
 type atWriter struct {
 	f   vfs.File
@@ -134,7 +151,7 @@ func looksWhole(fsys vfs.FS, f file) (bool, error) {
 	want, at := []byte{0, 0, 0, 1, '/'}, f.size-5
 	switch f.suffix {
 	case ".gz":
-		want, at = []byte{0x1f, 0x8b}, 0
+		want, at = []byte(gzipMagic), 0
 	case ".snappy":
 		want, at = []byte(snappystream.Magic), 0
 	}
@@ -154,7 +171,7 @@ func readNamedSnapshot(fsys vfs.FS, f file, v SnapshotVisitor) (*SnapshotInfo, e
 	return info, err
 }
 
-// ReadSnapshotFile reads the snapshot at a path; its name tells zxid and compression.
+// ReadSnapshotFile reads the snapshot at a path; its name tells the zxid.
 func ReadSnapshotFile(path string, v SnapshotVisitor) (*SnapshotInfo, error) {
 	zxid, suffix, _ := parseName(filepath.Base(path), snapPrefix)
 	return readSnapshotFile(vfs.OS(), file{path: path, zxid: zxid, suffix: suffix}, v)
@@ -170,24 +187,7 @@ func readSnapshotFile(fsys vfs.FS, f file, v SnapshotVisitor) (*SnapshotInfo, er
 	if err != nil {
 		return nil, err
 	}
-	src := &ioErrors{r: io.NewSectionReader(r, 0, stat.Size())}
-	var in io.Reader = src
-	switch f.suffix {
-	case ".gz":
-		in, err = gzip.NewReader(src)
-	case ".snappy":
-		in = snappystream.NewReader(src)
-	}
-	var info *SnapshotInfo
-	if err == nil {
-		info, err = ReadSnapshot(in, v)
-	}
-	switch {
-	case src.err != nil:
-		return nil, src.err
-	case err != nil && !errors.Is(err, ErrCorrupt): // a decompressor's complaint
-		err = fmt.Errorf("%w: %w", err, ErrCorrupt)
-	}
+	info, err := ReadSnapshot(io.NewSectionReader(r, 0, stat.Size()), v)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.path, err)
 	}

@@ -28,9 +28,25 @@ type SnapshotInfo struct {
 	Nodes    int
 }
 
-// ReadSnapshot reads a snapshot, uncompressed, to its end. An error about its bytes is ErrCorrupt; the
+// ReadSnapshot reads a snapshot, compressed or not, to its end. An error about its bytes is ErrCorrupt; the
 // visitor has got a part of it then.
 func ReadSnapshot(r io.Reader, v SnapshotVisitor) (*SnapshotInfo, error) {
+	src := &ioErrors{r: r}
+	info, err := decodeSnapshot(src, v)
+	switch {
+	case src.err != nil:
+		return nil, src.err
+	case err != nil && !errors.Is(err, ErrCorrupt): // a decompressor's complaint
+		return nil, fmt.Errorf("%w: %w", err, ErrCorrupt)
+	}
+	return info, err
+}
+
+func decodeSnapshot(r io.Reader, v SnapshotVisitor) (*SnapshotInfo, error) {
+	r, err := decompress(r)
+	if err != nil {
+		return nil, err
+	}
 	s := newSnapReader(r)
 	info := &SnapshotInfo{}
 	s.all(v, info)

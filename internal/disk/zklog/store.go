@@ -27,6 +27,7 @@ type Options struct {
 	NoAutoCreate bool   // refuse directories that aren't there (zookeeper.datadir.autocreate=false)
 	TrustEmpty   bool   // logs without any snapshot are whole (zookeeper.snapshot.trust.empty)
 	Compression  string // of snapshots: "", gz or snappy
+	Member       bool   // of an ensemble, whose servers compare their zxids
 
 	Live bool // for Inspect: a server is writing, so the newest log may end anywhere
 }

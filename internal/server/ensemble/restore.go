@@ -19,7 +19,7 @@ var errStopped = errors.New("the server has stopped")
 func (s *Server) Restore(r io.Reader) (jute.Zxid, error) {
 	if !s.zoo.Standalone {
 		return 0, errors.New("restoring one member would make it differ from the others: " +
-			"restore a standalone server, then grow it into an ensemble")
+			"stop all servers and give each the file, as docs/zookeeper-data.md describes")
 	}
 	began := time.Now()
 	loader := ztree.NewLoader(treeConfig(s.zoo))

@@ -145,6 +145,7 @@ func storeOptions(z *zoocfg.Config, fs vfs.FS) zklog.Options {
 		NoAutoCreate: !z.Bool("datadir.autocreate"),
 		TrustEmpty:   z.Bool("snapshot.trust.empty"),
 		Compression:  z.Text("snapshot.compression.method"),
+		Member:       !z.Standalone,
 	}
 }
 
