@@ -147,6 +147,11 @@ func (p *proposer) planReconfig(r *jute.ReconfigRequest, zxid jute.Zxid) (jute.R
 	case err != nil:
 		p.s.limitedLog.Warn("rejecting a reconfiguration", "error", err)
 		return &ztree.Reconfig{Code: jute.BadArguments}, nil
+	case next.Version <= current.Version: // Every server would ignore it as outdated.
+		p.s.limitedLog.Warn("rejecting a reconfiguration: the data is older than the configuration; "+
+			"stop all servers, and replace dynamicConfigFile by its server lines",
+			"zxid", zxid, "version", current.Version)
+		return &ztree.Reconfig{Code: jute.BadVersion}, nil
 	case !p.node.HasSyncedQuorum(next):
 		p.s.limitedLog.Warn("rejecting a reconfiguration: no quorum of the new voters is following this leader")
 		return &ztree.Reconfig{Code: jute.NewConfigNoQuorum}, nil
