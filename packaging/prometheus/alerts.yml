@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 90% of its file descriptors; raise ulimit -n."
 
+      - alert: KaldaCertificateExpiring
+        expr: kalda_listener_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 14 days."
+
   - name: kalda-kafka
     rules:
       - alert: KafkaActiveControllerCount
@@ -80,13 +87,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Over 1% of the Produce requests to {{ $labels.instance }} take more than a second."
-
-      - alert: KafkaCertificateExpiring
-        expr: kalda_listener_certificate_expiry_timestamp_seconds - time() < 14 * 86400
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "A certificate of {{ $labels.instance }} expires within 14 days."
 
       - alert: KafkaConsumerLagging
         expr: |

@@ -241,8 +241,8 @@ tests:
       - series: kalda_listener_certificate_expiry_timestamp_seconds{job="k",instance="n1"}
         values: 1210799x60
     alert_rule_test:
-      - {alertname: KafkaCertificateExpiring, eval_time: 24m, exp_alerts: []}
-      - alertname: KafkaCertificateExpiring
+      - {alertname: KaldaCertificateExpiring, eval_time: 24m, exp_alerts: []}
+      - alertname: KaldaCertificateExpiring
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, job: k}

@@ -99,6 +99,11 @@ func (g *guard) permits(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 			return true
 		}
 	}
+	return g.grants(acl, perms, ids)
+}
+
+// grants reports whether one of ids is a super user, or is named by an entry with any of perms.
+func (g *guard) grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 	for _, who := range ids {
 		if who.Scheme == "super" {
 			return true
@@ -209,4 +214,9 @@ func (b Builtin) Expands(scheme string) bool {
 		return b.SASL
 	}
 	return false
+}
+
+// Grants is Permits without the rules that let everybody in: world:anyone, an empty ACL and skipACL.
+func (v *View) Grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
+	return v.guard.grants(acl, perms, ids)
 }

@@ -63,8 +63,10 @@ func (c *Console) listen(addr string) (err error) {
 			}
 		})
 	})
-	cfg := console.Config{
-		Addr: addr, TLS: c.security.Console, Metrics: registry.Handler(), Ready: c.ready, Log: a.log,
+	registerCertificateExpiry(registry, c.security)
+	cfg := console.Config{Addr: addr, Metrics: registry.Handler(), Ready: c.ready, Log: a.log}
+	if c.security.Console != nil {
+		cfg.TLS = c.security.Console.ServerConfig()
 	}
 	if a.config.Bool("kalda.console.enable") {
 		contents := access.Contents(a.config.Text("kalda.console.contents"))

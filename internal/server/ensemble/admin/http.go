@@ -61,12 +61,15 @@ func (a *Admin) Listen(ctx context.Context, protection *security.Settings) *Endp
 	if z.Bool("admin.enableServer") {
 		idle := time.Duration(z.Int("admin.idleTimeout")) * time.Millisecond
 		addr := net.JoinHostPort(z.Text("admin.serverAddress"), strconv.Itoa(z.Int("admin.serverPort")))
+		h := a.newHandler()
+		h.needsCredentials = protection.Clients.NeedsCredentials()
 		o.Admin = o.serve(ctx, a.log, listener{
-			what: "AdminServer", addr: addr, handler: a.newHandler(), idle: idle,
+			what: "AdminServer", addr: addr, handler: h, idle: idle,
 			tls: protection.Admin, allowPlain: !z.Bool("admin.forceHttps"),
 		})
 	}
 	if a.registry != nil {
+		registerCertificateExpiry(a.registry, protection)
 		mux := http.NewServeMux()
 		mux.Handle("GET /metrics", a.registry.Handler())
 		port := defaultMetricsPort
@@ -135,6 +138,8 @@ type handler struct {
 	*Admin
 	url           string
 	initialConfig any // the text of zoo.cfg at the start, or nil
+
+	needsCredentials bool // the client ports keep strangers out
 }
 
 func (a *Admin) newHandler() *handler {
@@ -265,6 +270,9 @@ func (q *request) identities(header string) ([]jute.ID, bool) {
 }
 
 // authorize returns the refusal for a request that lacks any permission on the root.
+//
+// Where clients must authenticate, world:anyone means anyone who has. A made-up digest password must not
+// read or replace the whole tree there, so the caller needs a verified certificate or an entry of its own.
 func (q *request) authorize() (status int, refusal string) {
 	header := q.http.Header.Get("Authorization")
 	if header == "" {
@@ -277,11 +285,16 @@ func (q *request) authorize() (status int, refusal string) {
 	}
 	v := q.server.View()
 	root, _ := v.Lookup("/")
+	cert, _ := tlsState(q.http)
 	for _, perm := range []int32{
 		jute.PermRead, jute.PermWrite, jute.PermCreate, jute.PermDelete, jute.PermAdmin,
 	} {
 		if !v.Permits(root.ACL(), perm, ids) {
 			return http.StatusForbidden, "Not authorized for the command"
+		}
+		if q.needsCredentials && cert == nil && !v.Grants(root.ACL(), perm, ids) {
+			return http.StatusForbidden, "Not authorized for the command: this server enforces authentication, " +
+				"so use the superDigest user or an identity that the ACL of / names"
 		}
 	}
 	return 0, ""

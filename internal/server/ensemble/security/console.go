@@ -1,9 +1,9 @@
 package security
 
 import (
-	"crypto/tls"
 	"errors"
 
+	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/certs"
 )
 
@@ -22,17 +22,19 @@ func (c *Clients) NeedsCertificate() bool {
 	return c.z.ClientAddr == "" && c.TLS != nil && c.TLS.Options.ClientAuth == certs.ClientAuthRequired
 }
 
+// NeedsCredentials reports whether the client ports keep strangers out. Anyone can get an ip or a digest
+// identity.
+func (c *Clients) NeedsCredentials() bool {
+	return c.NeedsCertificate() || !c.Admits([]jute.ID{{Scheme: "ip"}, {Scheme: "digest"}})
+}
+
 // loadConsole returns the TLS configuration of kalda.http.listener, which is as strict as the client ports.
-func (l *loader) loadConsole(c *Clients) (*tls.Config, error) {
+func (l *loader) loadConsole(c *Clients) (*TLS, error) {
 	if !l.z.Bool("kalda.http.ssl.enable") {
 		return nil, nil
 	}
 	if c.AsksForCertificates() && c.TLS.verifyClients {
 		return nil, errors.New("kalda.http.ssl.enable does not support ssl.clientHostnameVerification")
 	}
-	t, err := l.loadHTTPS("ssl.", c.NeedsCertificate(), c.AsksForCertificates())
-	if err != nil {
-		return nil, err
-	}
-	return t.provider.ServerConfig(), nil
+	return l.loadHTTPS("ssl.", c.NeedsCertificate(), c.AsksForCertificates())
 }

@@ -3,7 +3,6 @@
 package security
 
 import (
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 
@@ -15,10 +14,10 @@ import (
 
 // Settings is the protection of each of a server's ports.
 type Settings struct {
-	Clients        Clients
-	Quorum         Quorum
-	Admin, Metrics *TLS        // nil without HTTPS
-	Console        *tls.Config // likewise
+	Clients Clients
+	Quorum  Quorum
+
+	Admin, Metrics, Console *TLS // nil without HTTPS
 }
 
 // Load reads the files that the configuration names. It opens no connection.

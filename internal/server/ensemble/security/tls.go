@@ -23,6 +23,12 @@ type TLS struct {
 	reverseDNS    bool
 }
 
+// Certificate returns the certificate that new connections get.
+func (t *TLS) Certificate() *x509.Certificate { return t.provider.Leaf() }
+
+// ServerConfig is for a listener that runs its own handshakes. It does not verify clients' host names.
+func (t *TLS) ServerConfig() *tls.Config { return t.provider.ServerConfig() }
+
 // TLSConn is an established TLS connection.
 type TLSConn struct{ *tls.Conn }
 
