@@ -66,6 +66,7 @@ func TestLoginAndACLs(t *testing.T) {
 	controller, broker := visit(t, c.Node(1)), visit(t, c.Node(2))
 	controller.tls, broker.tls = clientTLS(t, ca, certs.Store{}), clientTLS(t, ca, certs.Store{})
 	for _, v := range []visitor{controller, broker} {
+		v.expect("/metrics", `certificate_expiry_timestamp_seconds{listener="http"} [1-9]`)
 		for path, pattern := range map[string]string{
 			"/":                        `alice .* Topics 2 Partitions 2 Groups 1 .* need the DESCRIBE permission`,
 			"/topics":                  `listed in sync 1 1 1 of 1 1 – .* readable`,

@@ -12,22 +12,22 @@ import (
 
 // HTTPS returns the TLS settings of the HTTP listener, which are those of a listener named HTTP. As on
 // SASL_SSL, ssl.client.auth needs the listener's prefix; without it, CertificateUser is nil.
-func (n *Node) HTTPS() (*wire.Security, error) {
+func (n *Node) HTTPS() (*wire.Security, *certs.Provider, error) {
 	s := n.settings(&listener{name: "HTTP"}, n.cfg.Server.Scope)
 	provider, err := s.loadTLS(config.SASLSSL)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var server serverSecurity
 	if err := server.addTLS(s, provider); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if o := TLSOptions(s.Scope, config.SASLSSL, s.properties); o.ClientAuth == certs.ClientAuthNone {
 		server.CertificateUser = nil
 	} else if o.TrustStore.IsZero() { // The system's authorities would admit any public certificate.
-		return nil, errors.New("client certificates need ssl.truststore.location")
+		return nil, nil, errors.New("client certificates need ssl.truststore.location")
 	}
-	return &server.Security, nil
+	return &server.Security, provider, nil
 }
 
 // BrokerClient returns the network for the web console's calls to brokers. A controller makes no other such

@@ -31,10 +31,11 @@ func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 	if !n.cfg.Bool("kalda.http.ssl.enable") {
 		return gate, nil, nil
 	}
-	https, err := n.security.HTTPS()
+	https, stores, err := n.security.HTTPS()
 	if err != nil {
 		return nil, nil, fmt.Errorf("kalda.http.ssl.enable: %w", err)
 	}
+	n.reg.Func(certificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
 	if https.CertificateUser != nil {
 		gate.Anonymous = nil
 		gate.Certificate = func(c *x509.Certificate, client netip.Addr) *access.User {
