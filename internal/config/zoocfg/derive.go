@@ -110,14 +110,18 @@ func (l *loader) setMembers(path string, list []textfile.Property) {
 	}
 }
 
-// deriveMode decides between a standalone server and a member of an ensemble.
-func (l *loader) deriveMode() {
-	voters := 0
+func (l *loader) countVoters() (voters int) {
 	for _, s := range l.Servers {
 		if !s.Observer {
 			voters++
 		}
 	}
+	return voters
+}
+
+// deriveMode decides between a standalone server and a member of an ensemble.
+func (l *loader) deriveMode() {
+	voters := l.countVoters()
 	l.Standalone = len(l.Servers) == 0 || voters == 1 && l.Bool("standaloneEnabled")
 	switch {
 	case l.Standalone && len(l.Servers) > 1:
@@ -171,6 +175,19 @@ func (l *loader) checkWildcards() {
 	}
 }
 
+// checkUnsupportedModes reports the keys without which an existing ensemble would be less available.
+func (l *loader) checkUnsupportedModes() {
+	voters := l.countVoters()
+	if key := "oraclePath"; l.Text(key) != "" && voters == 2 {
+		l.fail(key, "%s is not supported, so the loss of either voter would stop writes; "+
+			"add a third voter, or remove the key to accept that", key)
+	}
+	if key := "observerMasterPort"; l.Int(key) > 0 && !l.Observer && voters < len(l.Servers) {
+		l.warn(key, "%s stays closed: Apache's observers that have this key cannot use this server; "+
+			"remove it from their files, or replace them first", key)
+	}
+}
+
 func readMyID(path string) (int64, error) {
 	data, err := schema.ReadFile(path)
 	if err != nil {
@@ -194,6 +211,9 @@ func (l *loader) deriveClientAddr() {
 	l.SecureAddr = l.listenAddr("secureClientPort", self.ID, self.SecureAddr)
 	if l.ClientAddr == "" && l.SecureAddr == "" {
 		l.warnAt(0, "clientPort is not set: no client can connect")
+	}
+	if l.SecureAddr != "" && strings.HasSuffix(l.ClientAddr, ":0") {
+		l.warn("clientPort", "clientPort=0 opens a plaintext port with a random number; for TLS only, remove it")
 	}
 }
 

@@ -69,7 +69,7 @@ var basicKeys = []schema.Key{
 	},
 	{
 		Name: "observerMasterPort", Type: schema.Int, Default: "0", Valid: "0..65535", Status: schema.Later,
-		Doc: "Port on which a follower serves observers; 0 is off.",
+		Doc: "Port on which a follower serves observers. Here it stays closed, and observers use the leader.",
 	},
 	{
 		Name: "peerType", Type: schema.Str, Default: "participant",
@@ -100,7 +100,7 @@ var basicKeys = []schema.Key{
 	},
 	{
 		Name: "syncEnabled", Type: schema.Boolean, Default: "true", Status: schema.Later,
-		Doc: "Let observers log and snapshot too.",
+		Doc: "Let observers log and snapshot too. Here they always do.",
 	},
 	{
 		Name: "syncLimit", Type: schema.Int, Default: schema.Null, Valid: "1..",
@@ -315,7 +315,7 @@ var ensembleKeys = []schema.Key{
 	},
 	{
 		Name: "oraclePath", Type: schema.Str, Default: schema.Null, Status: schema.Later,
-		Doc: "File that decides between two servers.",
+		Doc: "File that lets one of two voters go on alone. With two voters, it stops the start.",
 	},
 	{
 		Name: "portUnification", Type: schema.Boolean, Default: "false",

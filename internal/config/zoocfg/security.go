@@ -10,11 +10,6 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// JVMFlags returns the flags that Kafka's and ZooKeeper's start scripts would give to Java.
-func JVMFlags(getenv func(string) string) string {
-	return schema.JVMFlags(getenv, "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS")
-}
-
 const providerPackage = "org.apache.zookeeper.server.auth."
 
 // providerSchemes maps the classes that authProvider.N may name to their schemes.
@@ -117,6 +112,10 @@ func (l *loader) checkAuthentication() {
 	if key := "admin.needClientAuth"; l.Bool(key) && l.Bool("admin.enableServer") && !https {
 		l.warn(key, "%s needs admin.forceHttps, so the AdminServer stays off", key)
 		l.values["admin.enableServer"] = "false"
+	}
+	plainHTTP := l.Bool("admin.enableServer") && !l.Bool("admin.forceHttps")
+	if key := "admin.needClientAuth"; l.Bool(key) && plainHTTP {
+		l.warn(key, "%s keeps nobody out while plain HTTP is accepted too; set admin.forceHttps", key)
 	}
 }
 

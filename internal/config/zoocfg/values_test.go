@@ -62,6 +62,7 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		standalone + "ssl.hostnameVerification=on":                  "either true or false",
 		standalone + "secureClientPortAddress=a":                    "secureClientPort is not set",
 		standalone + "audit.enable=true\naudit.impl.class=a.B":      "Java class a.B",
+		pair + "server.1=a:1:2\noraclePath=/o":                      "zoo.cfg:7: oraclePath is not supported",
 		pair + "dynamicConfigFile=d":                                "zoo.cfg:5: server.2 must be in d",
 	} {
 		if _, _, err := loadZoo(t, text, ""); !strings.Contains(fmt.Sprint(err), want) {
@@ -112,6 +113,36 @@ func TestNewDigest(t *testing.T) {
 		h.Write([]byte("abc"))
 		if got := fmt.Sprintf("%.4x", h.Sum(nil)); got != want {
 			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestWarningsNameTheConsequence(t *testing.T) {
+	const three = standalone + "initLimit=1\nsyncLimit=1\nserver.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n"
+	for text, want := range map[string]string{
+		three + "oraclePath=/o\nsyncEnabled=false":                      "no effect: oraclePath, syncEnabled",
+		three + "server.4=d:1:2:observer\nobserverMasterPort=2191":      "observerMasterPort stays closed",
+		three + "clientPort=0\nsecureClientPort=2281":                   "opens a plaintext port",
+		three + "admin.needClientAuth=true\nadmin.portUnification=true": "keeps nobody out",
+	} {
+		if _, warnings, err := loadZoo(t, text, ""); !strings.Contains(fmt.Sprint(warnings), want) {
+			t.Errorf("%q: %v, %v, want %s", text, warnings, err, want)
+		}
+	}
+}
+
+func TestUnreadScript(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for text, want := range map[string]string{
+		"export SERVER_JVMFLAGS=-Da=1": "zookeeper-env.sh", "f=-Da=1\nJVMFLAGS+=$f": "zookeeper-env.sh",
+		"# JVMFLAGS=-Da=1": "", "CLIENT_JVMFLAGS=-Da=1": "", "JVMFLAGS=-Xmx1g": "",
+	} {
+		writeFile(t, "zookeeper-env.sh", text)
+		if got := UnreadScript("zoo.cfg", func(string) string { return "" }); got != want {
+			t.Errorf("%q: %q, want %q", text, got, want)
+		}
+		if got := UnreadScript("zoo.cfg", func(string) string { return "-Da=1" }); got != "" {
+			t.Errorf("%q, after it was read: %q", text, got)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,11 +9,9 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/ensemble"
@@ -50,9 +47,6 @@ func (p *process) runZooKeeper(args []string) int {
 // LoadZooKeeper reads the configuration that arguments and environment give, as Apache's zkServer.sh does.
 func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, []string, error) {
 	flags := zoocfg.JVMFlags(getenv)
-	if getenv("ZOO_DATADIR_AUTOCREATE_DISABLE") != "" {
-		flags = "-Dzookeeper.datadir.autocreate=false " + flags
-	}
 	if len(args) == 0 {
 		// Not inside ./data: Apache's broker refuses a log directory that holds other folders.
 		return zoocfg.Embedded("data-zookeeper", flags)
@@ -61,9 +55,8 @@ func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, [
 		return zoocfg.FromArgs(args, flags)
 	}
 	cfg, warnings, err := zoocfg.Load(args[0], flags)
-	javaEnv := filepath.Join(filepath.Dir(args[0]), "java.env")
-	if text, _ := schema.ReadFile(javaEnv); flags == "" && bytes.Contains(text, []byte("-D")) {
-		warnings = append(warnings, javaEnv+": its flags are not in force; only zkServer reads it, from --config")
+	if script := zoocfg.UnreadScript(args[0], getenv); script != "" {
+		warnings = append(warnings, script+": its flags are not in force; only zkServer reads it, from --config")
 	}
 	return cfg, warnings, err
 }

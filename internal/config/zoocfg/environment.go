@@ -1,0 +1,34 @@
+package zoocfg
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config/schema"
+)
+
+// JVMFlags returns the flags that Kafka's and ZooKeeper's start scripts would give to Java.
+func JVMFlags(getenv func(string) string) string {
+	flags := schema.JVMFlags(getenv, "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS")
+	if getenv("ZOO_DATADIR_AUTOCREATE_DISABLE") != "" {
+		flags = "-Dzookeeper.datadir.autocreate=false " + flags
+	}
+	return strings.TrimSpace(flags)
+}
+
+// UnreadScript returns a script beside zoo.cfg that sets -D flags for the server although the environment has
+// none, or "".
+func UnreadScript(configPath string, getenv func(string) string) string {
+	if getenv("SERVER_JVMFLAGS")+getenv("JVMFLAGS") != "" {
+		return ""
+	}
+	setsFlags := regexp.MustCompile(`(?m)^[^#\n]*\b(SERVER_)?JVMFLAGS\+?=`)
+	for _, name := range []string{"java.env", "zookeeper-env.sh"} {
+		path := filepath.Join(filepath.Dir(configPath), name)
+		if text, _ := schema.ReadFile(path); setsFlags.Match(text) && strings.Contains(string(text), "-D") {
+			return path
+		}
+	}
+	return ""
+}
