@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 
@@ -23,6 +24,11 @@ func (x *examination) authentication(ctx context.Context) {
 		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)), Image: meta.Empty,
 		Network: transport.OS(), Log: slog.New(slog.DiscardHandler),
 	})
+	if err == nil && x.cfg.HTTPListener != "" && x.cfg.Bool("kalda.http.ssl.enable") {
+		if _, _, err = x.security.HTTPS(); err != nil {
+			err = fmt.Errorf("kalda.http.ssl.enable: %w", err)
+		}
+	}
 	if err != nil {
 		x.add(Error, "security", x.o.File, err.Error(),
 			"Correct it, or run the doctor with the node's user and KAFKA_OPTS.")

@@ -27,7 +27,9 @@ func (x *examination) checkKafkaCertificates() {
 	}
 	if c.Bool("kalda.http.ssl.enable") {
 		options := authn.TLSOptions(c.OnListener("HTTP"), config.SASLSSL, properties)
-		x.inspectCertificates("kalda.http.listener", options, certs.Use{})
+		host, _, _ := net.SplitHostPort(c.HTTPListener)
+		use := httpsUse(host, x.listenerHosts(c.InterBrokerListener))
+		x.inspectCertificates("kalda.http.listener", options, use)
 	}
 	if c.ZooKeeper != nil {
 		if s, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), nil); err == nil && s.TLS != nil {
@@ -72,4 +74,13 @@ func namedHosts(host string) []string {
 		return nil
 	}
 	return []string{host}
+}
+
+// httpsUse expects an HTTPS listener's certificate to have the host name that the listener is bound to. One
+// that is bound to an address is presumably reached under the server's other names.
+func httpsUse(bound string, otherNames []string) certs.Use {
+	if bound == "" || net.ParseIP(bound) != nil {
+		return certs.Use{Hosts: otherNames}
+	}
+	return certs.Use{Hosts: []string{bound}}
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +25,30 @@ func TestCertificates(t *testing.T) {
 		p.conf["ssl.quorum.keyStore.location"], p.conf["ssl.quorum.trustStore.location"] = key, trust
 		return p
 	}
-	for _, server := range []func(key, trust string) *patient{kafka, zooKeeper} {
+	kafkaHTTPS := func(key, trust string) *patient {
+		p := healthy(t)
+		p.conf["kalda.http.listener"], p.conf["kalda.http.ssl.enable"] = "localhost:9404", "true"
+		p.conf["listener.name.http.ssl.keystore.location"], p.conf["ssl.truststore.location"] = key, trust
+		p.conf["ssl.keystore.type"], p.conf["ssl.truststore.type"] = "PEM", "PEM"
+		return p
+	}
+	zooKeeperHTTPS := func(prefix string, settings map[string]string) func(key, trust string) *patient {
+		return func(key, trust string) *patient {
+			p, _ := stoppedMember(t)
+			maps.Copy(p.conf, settings)
+			p.conf[prefix+"keyStore.location"], p.conf[prefix+"trustStore.location"] = key, trust
+			return p
+		}
+	}
+	for _, server := range []func(key, trust string) *patient{
+		kafka, zooKeeper, kafkaHTTPS,
+		zooKeeperHTTPS("ssl.", map[string]string{"kalda.http.listener": "localhost:9414", "kalda.http.ssl.enable": "true"}),
+		zooKeeperHTTPS("ssl.quorum.", map[string]string{"admin.forceHttps": "true", "server.1": "localhost:2888:3888"}),
+		zooKeeperHTTPS("metricsProvider.ssl.", map[string]string{
+			"metricsProvider.className": "PrometheusMetricsProvider", "metricsProvider.httpsPort": "7000",
+			"metricsProvider.httpHost": "localhost",
+		}),
+	} {
 		good, trust := ca.Issue("localhost").Path, ca.TrustStore().Path
 		late := server(good, trust)
 		late.host.Now = func() time.Time { return ca.Certificate.NotAfter.AddDate(0, 0, -7) }

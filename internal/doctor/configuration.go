@@ -26,7 +26,7 @@ func (x *examination) loadConfig(ctx context.Context) {
 	} else {
 		x.cfg, warnings, err = config.Load(x.o.File, x.o.Overrides)
 	}
-	if err != nil && isZooKeeperConfig(x.o.File) {
+	if err != nil && IsZooKeeperConfig(x.o.File) {
 		x.cfg = nil
 		x.examineZooKeeper(ctx)
 		return
@@ -52,8 +52,8 @@ func (x *examination) loadConfig(ctx context.Context) {
 	}
 }
 
-// isZooKeeperConfig recognizes a zoo.cfg by its keys.
-func isZooKeeperConfig(file string) bool {
+// IsZooKeeperConfig recognizes a zoo.cfg by its keys.
+func IsZooKeeperConfig(file string) bool {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return false

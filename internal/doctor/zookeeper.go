@@ -20,6 +20,10 @@ import (
 
 // examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
 func (x *examination) examineZooKeeper(ctx context.Context) {
+	if script := zoocfg.UnreadScript(x.o.File, x.host.Getenv); script != "" {
+		x.add(Warning, "config", script, "the server's flags in this script were not examined",
+			"Run the doctor with ZOOCFGDIR="+filepath.Dir(script)+" to have it read the script.")
+	}
 	z, warnings, err := zoocfg.Load(x.o.File, zoocfg.JVMFlags(x.host.Getenv))
 	if err != nil {
 		for _, e := range flatten(err) {
@@ -61,7 +65,7 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 	}
 	found, err := zklog.Inspect(zklog.Options{
 		FS: x.host.FS, DataDir: z.DataDir, LogDir: z.DataLogDir, TrustEmpty: z.Bool("snapshot.trust.empty"),
-		NoAutoCreate: !z.Bool("datadir.autocreate"), Live: running,
+		NoAutoCreate: !z.Bool("datadir.autocreate"), Live: running, Member: !z.Standalone,
 	})
 	switch {
 	case err != nil:
@@ -81,16 +85,18 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 // this machine, and no other server may be using it.
 func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 	inUse := Error
-	if err := x.host.Listen(z.ClientAddr); errors.Is(err, platform.ErrAddrInUse) {
-		inUse = Warning // Apache's server does not lock its folder, so it may be the one.
-		x.add(inUse, "ports", x.file("clientPort"), z.ClientAddr+" is in use",
-			"Unless Apache's server is running on this folder, stop what holds the port (ss -ltnp).")
-	} else if err != nil {
-		x.add(Error, "ports", x.file("clientPort"), err.Error(), "Correct the client address.")
-	}
-	if z.SecureAddr != "" {
-		if err := x.host.Listen(z.SecureAddr); err != nil {
-			x.add(inUse, "ports", x.file("secureClientPort"), err.Error(), "Free the port, or correct the address.")
+	for _, port := range []struct{ key, addr string }{
+		{"clientPort", z.ClientAddr}, {"secureClientPort", z.SecureAddr},
+	} {
+		if port.addr == "" {
+			continue
+		}
+		if err := x.host.Listen(port.addr); errors.Is(err, platform.ErrAddrInUse) {
+			inUse = Warning // Apache's server does not lock its folder, so it may be the one.
+			x.add(inUse, "ports", x.file(port.key), port.addr+" is in use",
+				"Unless Apache's server is running on this folder, stop what holds the port (ss -ltnp).")
+		} else if err != nil {
+			x.add(Error, "ports", x.file(port.key), err.Error(), "Correct the client address.")
 		}
 	}
 	if z.Standalone {

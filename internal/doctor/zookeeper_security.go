@@ -33,11 +33,12 @@ func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Conf
 		}
 	}
 	inspect(s.Clients.TLS, certs.Use{Hosts: forClients})
-	inspect(s.Metrics, certs.Use{})
+	consoleHost, _, _ := net.SplitHostPort(z.Text("kalda.http.listener"))
+	inspect(s.Console, httpsUse(consoleHost, forClients))
+	inspect(s.Metrics, httpsUse(z.Text("metricsProvider.httpHost"), forClients))
+	inspect(s.Admin, httpsUse(z.Text("admin.serverAddress"), forClients))
 	if t := s.Quorum.TLS; t != nil {
 		inspect(t, certs.Use{Hosts: x.certifiedAddresses(ctx, t, own), BetweenNodes: true})
-	} else {
-		inspect(s.Admin, certs.Use{})
 	}
 	return &s.Quorum
 }

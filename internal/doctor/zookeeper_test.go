@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/server/ensemble/security"
 )
 
@@ -65,6 +66,15 @@ func TestZooKeeper(t *testing.T) {
 		"the groups":           {Error, peerList("\n", "\ngroup.1=1:2:3\n")},
 		"snapshot.5":           {Error, func(p *patient, _ votes) { p.write(p.dir+"/version-2/snapshot.5", "") }},
 		"torn tail":            {Warning, func(p *patient, _ votes) { p.write(p.dir+"/version-2/log.1", "ZK") }},
+		":2281 is in use": {Warning, func(p *patient, _ votes) { // Apache's server runs, with TLS only.
+			delete(p.conf, "clientPort")
+			ca := certtest.NewCA(t)
+			p.conf["secureClientPort"] = "2281"
+			p.conf["ssl.keyStore.location"], p.conf["ssl.trustStore.location"] = ca.Issue("a").Path, ca.TrustStore().Path
+			p.host.Listen = func(addr string) error {
+				return map[string]error{":2281": syscall.EADDRINUSE, "0.0.0.0:3888": syscall.EADDRINUSE}[addr]
+			}
+		}},
 		"its quorum port": {Error, func(p *patient, _ votes) {
 			p.host.Dial = func(context.Context, string) error { return syscall.ETIMEDOUT }
 		}},

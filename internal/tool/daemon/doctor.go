@@ -1,11 +1,14 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 
+	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/doctor"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -72,6 +75,10 @@ func Doctor(env *cli.Env, args []string) int {
 	if len(o.Rest) == 1 {
 		in.File = o.Rest[0]
 	}
+	if err := execWithServerFlags(env, in.File, args); err != nil {
+		fmt.Fprintln(env.Err, err)
+		return 2
+	}
 	in.Offline = in.File != "" || in.Bootstrap == "" || len(in.Overrides) > 0
 	if in.Bootstrap != "" {
 		if _, err := kclient.SeedBrokers(in.Bootstrap); err != nil {
@@ -95,4 +102,15 @@ func Doctor(env *cli.Env, args []string) int {
 		return 2
 	}
 	return r.ExitCode()
+}
+
+// execWithServerFlags restarts the doctor with the flags that zkServer would give to a server. Like zkServer,
+// it runs only the scripts of the configuration folder, never those that merely lie beside some file.
+func execWithServerFlags(env *cli.Env, file string, args []string) error {
+	dir := cmp.Or(env.Getenv("ZOOCFGDIR"), installedConfDir())
+	if dir == "" || env.Getenv(zkEnvRead) != "" || !doctor.IsZooKeeperConfig(file) ||
+		!schema.SameFile(dir, filepath.Dir(file)) {
+		return nil
+	}
+	return execWithZKEnv(dir, append([]string{"doctor"}, args...))
 }

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 		Hooks: cli.Hooks{Server: serve.Kafka, ZooKeeper: serve.ZooKeeper},
 	}
 	os.Exit(map[string]func(*cli.Env, []string) int{
-		"server": Serve, "zookeeper": ServeZooKeeper, "printenv": WithZKEnv(printenv),
+		"server": Serve, "zookeeper": ServeZooKeeper, "printenv": WithZKEnv(printenv), "doctor": Doctor,
 	}[env.Name](env, os.Args[2:]))
 }
 
