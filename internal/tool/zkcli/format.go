@@ -76,7 +76,7 @@ func permText(perms int32) string {
 // leaves no ACL at all, which a server refuses.
 func parseACL(complain io.Writer, text string) []jute.ACL {
 	var out []jute.ACL
-	for word := range strings.SplitSeq(text, ",") {
+	for _, word := range splitACL(text) {
 		first, last := strings.IndexByte(word, ':'), strings.LastIndexByte(word, ':')
 		if first < 0 || first == last {
 			fmt.Fprintf(complain, "%s does not have the form scheme:id:perm\n", word)
@@ -97,4 +97,21 @@ func parseACL(complain io.Writer, text string) []jute.ACL {
 		out = append(out, a)
 	}
 	return out
+}
+
+// splitACL splits at commas, except those inside a certificate's subject: x509:CN=kafka,O=Example:cdrwa.
+// Apache's shell drops such an entry and sets the rest.
+func splitACL(text string) (entries []string) {
+	inSubject := false
+	for part := range strings.SplitSeq(text, ",") {
+		colons := strings.Count(part, ":")
+		if inSubject && colons < 2 {
+			entries[len(entries)-1] += "," + part
+			inSubject = colons == 0
+			continue
+		}
+		entries = append(entries, part)
+		inSubject = colons == 1 && strings.HasPrefix(part, "x509:")
+	}
+	return entries
 }
