@@ -101,6 +101,15 @@ func TestZooKeeperToolsRefuse(t *testing.T) {
 	refuses("configs --zookeeper {B} --alter --broker 7 --add-config listener.name.a.ssl.key.password=hidden", "secret")
 	refuses("acls --authorizer-properties zookeeper.connect={B} --add --group g --deny-principal User:u --deny-host ::/0", "host")
 	refuses("zookeeper-security-migration --zookeeper.connect {B} --zookeeper.acl secure", "identity")
+	if err := zk.CreateWithParents(t.Context(), "/brokers/ids/9", []byte("junk")); err != nil {
+		t.Fatal(err)
+	}
+	refuses("topics --zookeeper {B} --describe", "/brokers/ids/9: malformed")
+	for _, action := range []string{"--list", "--delete"} {
+		if r := tools.Run(&transcript.Step{Words: strings.Fields("topics --zookeeper {B} --topic orders " + action)}); r.Code != "0" {
+			t.Errorf("%s beside a malformed broker: %+v", action, r)
+		}
+	}
 	if err := zk.CreateWithParents(t.Context(), znode.ControllerPath, znode.Controller{KRaftEpoch: 2}.Encode()); err != nil {
 		t.Fatal(err)
 	}

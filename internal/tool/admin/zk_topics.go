@@ -62,7 +62,9 @@ func (t *zkTopics) run(ctx context.Context, zk zkAdmin) error {
 	var errs [4]error
 	t.all, errs[0] = zk.List(ctx, znode.TopicsPath)
 	t.marked, errs[1] = zk.List(ctx, znode.DeleteTopicsPath)
-	t.brokers, errs[2] = zk.brokers(ctx)
+	if !t.Has("list", "delete") { // A malformed registration must not stop what does not depend on it.
+		t.brokers, errs[2] = zk.brokers(ctx)
+	}
 	errs[3] = t.parseConfigs()
 	pattern, err := t.One("topic")
 	if err := cmp.Or(append(errs[:], err)...); err != nil {
