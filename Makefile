@@ -64,6 +64,10 @@ compat-acl: ## every API with no, partial and full rights, on Apache 4.4 and on 
 compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, under load (needs a JDK, mvn, gcc); SHORT=1
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 
+.PHONY: compat-versions
+compat-versions: ## the short form of compat-mixed with Apache 4.0, 4.1, 4.2 and 4.3
+	test/compat/run -v -short mixed-40 mixed-41 mixed-42 mixed-43
+
 .PHONY: compat-secure compat-secure-kafka
 compat-secure: compat-acl compat-secure-kafka compat-secure-zk ## TLS, SASL and ACLs with others' clients and servers; SHORT=1
 

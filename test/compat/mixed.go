@@ -12,10 +12,15 @@ type mixedCluster struct {
 	workload
 }
 
-func (e *env) mixed44(out io.Writer) error { return e.mixed(out, "mixed-44", "") }
-func (e *env) mixed39(out io.Writer) error { return e.mixed(out, "mixed-39", "kafka-3.9") }
+// kafka39 runs with a static quorum and without KIP-848 groups.
+const kafka39 = "kafka-3.9"
 
-// mixed starts from Apache 4.4 with a dynamic quorum, or from older jars with a static one.
+// mixedSuite starts from the jars of an older Apache release, or from 4.4 if oldJars is empty.
+func mixedSuite(name, what, oldJars string) suite {
+	run := func(e *env, out io.Writer) error { return e.mixed(out, name, oldJars) }
+	return suite{name: name, what: what, extra: true, own: run}
+}
+
 func (e *env) mixed(out io.Writer, name, oldJars string) error {
 	ports, err := freePorts(1)
 	if err := errors.Join(err, e.buildClients()); err != nil {
@@ -27,7 +32,7 @@ func (e *env) mixed(out io.Writer, name, oldJars string) error {
 		return err
 	}
 	c := &checks{out: out}
-	ok := c.check("three Apache nodes serve the workload", func() error { return m.start(oldJars == "") })
+	ok := c.check("three Apache nodes serve the workload", func() error { return m.start(oldJars != kafka39) })
 	kinds := []string{"kalda", "kalda", "kalda", "apache", "apache", "apache"}
 	if e.short {
 		kinds = kinds[:clusterSize+1]
@@ -52,13 +57,16 @@ func (e *env) mixed(out io.Writer, name, oldJars string) error {
 
 func (m *mixedCluster) format(oldJars string) error {
 	quorum, flags := m.staticQuorum(), []string{}
-	if oldJars == "" {
+	if oldJars != kafka39 {
 		quorum = m.dynamicQuorum()
 		flags = []string{"--initial-controllers", m.list(func(n *node) string {
 			return fmt.Sprintf("%s:directory%012dA", n.voter(), n.id)
 		})}
-	} else if _, err := m.e.jars(oldJars); err != nil {
-		return err
+	}
+	if oldJars != "" {
+		if _, err := m.e.jars(oldJars); err != nil {
+			return err
+		}
 	}
 	return each(m.nodes, func(n *node) error {
 		n.jars = oldJars
