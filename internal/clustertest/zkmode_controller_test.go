@@ -160,3 +160,38 @@ func TestZKLeaderWithFailedDiskHandsOver(t *testing.T) {
 		c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.OfflineReplicas) == 0 })
 	})
 }
+
+// The controller raises the leader epoch whenever it rejects an ISR. The leader cannot tell that a follower
+// is shutting down, and proposes it for as long as it fetches.
+func TestZKIneligibleFollowerDoesNotChurnLeaderEpochs(t *testing.T) {
+	runOnZooKeeper(t, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1, 2, 3})
+		_, err := c.ZKController().Request(t.Context(), &kmsg.ControlledShutdownRequest{BrokerID: 3, BrokerEpoch: -1})
+		c.must(err)
+		wantFewEpochs := func(limit int32) {
+			t.Helper()
+			if p := c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.ISR) == 2 }); p.LeaderEpoch > limit {
+				t.Fatalf("leader epoch %d, want at most %d", p.LeaderEpoch, limit)
+			}
+		}
+		time.Sleep(5 * time.Second)
+		wantFewEpochs(2) // The broker's own fetcher obeys StopReplica.
+
+		req := kmsg.NewPtrFetchRequest()
+		req.ReplicaID, req.ReplicaState.ID = 3, 3
+		req.Topics = []kmsg.FetchRequestTopic{{
+			Topic: "t", TopicID: idOfTopic(t, c.Node(1), "t"),
+			Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()},
+		}}
+		for range 200 {
+			resp, err := req.RequestWith(t.Context(), c.Node(1))
+			c.must(err)
+			wantOutcome(t, kerr.Code(resp.Topics[0].Partitions[0].ErrorCode), kerr.None)
+			time.Sleep(100 * time.Millisecond)
+		}
+		wantFewEpochs(12)
+		c.Node(3).Stop()
+		c.Node(3).Start()
+		c.AwaitISR("t", 0, 1, 2, 3)
+	})
+}

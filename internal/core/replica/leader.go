@@ -43,6 +43,7 @@ type follower struct {
 	caughtUpAt       time.Time // the last time at which it is known to have had the whole log
 	fetchedAt        time.Time
 	leaderEndAtFetch batch.Offset
+	join             joinBackoff
 }
 
 func newFollower(id meta.NodeID) follower {
@@ -106,7 +107,7 @@ func (l *Leader) Update(now time.Time, state *meta.Partition) {
 			f = *known
 		}
 		if is && !was {
-			f.caughtUpAt = now
+			f.caughtUpAt, f.join = now, joinBackoff{}
 		}
 		followers = append(followers, f)
 	}

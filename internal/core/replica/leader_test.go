@@ -263,3 +263,25 @@ func TestRestoreAfterSnapshot(t *testing.T) {
 		t.Error("the log would be searched again")
 	}
 }
+
+func TestRejectedFollowerBacksOffAcrossLeaderEpochs(t *testing.T) {
+	l := lead(t, 1)
+	var proposedAt []int
+	for second := range 40 {
+		l.pass(1)
+		if l.fetch(2, 10); l.PlanISR(&l.v) != nil {
+			proposedAt = append(proposedAt, second)
+			previous := l.Leader
+			l.Leader = NewLeader(l.v.Now, l.State(), 10)
+			l.KeepBackoffs(previous)
+		}
+	}
+	if want := []int{0, 1, 2, 3, 4, 5, 7, 11, 18, 28, 38}; !slices.Equal(proposedAt, want) {
+		t.Fatalf("proposed in the seconds %v, want %v", proposedAt, want)
+	}
+	l.fetch(3, 10)
+	l.accept(l.wantChange(1, 3))
+	l.brokers[2].Epoch = 201
+	l.OnFetch(&l.v, FollowerFetch{Replica: 2, BrokerEpoch: 201, LogEnd: 10})
+	l.wantChange(1, 3, 2)
+}

@@ -11,6 +11,39 @@ import (
 // rejectedBackoff is the pause after the controller rejected a member. The leader's metadata is behind then.
 const rejectedBackoff = 100 * time.Millisecond
 
+// maxJoinBackoff is the longest pause between two proposals of the same follower.
+const maxJoinBackoff = 10 * time.Second
+
+// joinBackoff spaces the proposals of a follower that the controller does not admit. Each rejection costs a
+// metadata write, and in ZooKeeper mode a leader epoch. That epoch can arrive before the answer does, so the
+// pause starts with the proposal.
+type joinBackoff struct {
+	brokerEpoch int64 // A new incarnation starts without a pause.
+	next        time.Duration
+	until       time.Time
+}
+
+func (b *joinBackoff) onProposal(now time.Time, brokerEpoch int64) {
+	if b.brokerEpoch != brokerEpoch {
+		*b = joinBackoff{brokerEpoch: brokerEpoch}
+	}
+	b.until, b.next = now.Add(b.next), min(max(2*b.next, rejectedBackoff), maxJoinBackoff)
+}
+
+func (b *joinBackoff) active(now time.Time, brokerEpoch int64) bool {
+	return b.brokerEpoch == brokerEpoch && now.Before(b.until)
+}
+
+// KeepBackoffs takes over the pauses between ISR proposals from this broker's previous leader epoch.
+func (l *Leader) KeepBackoffs(previous *Leader) {
+	for i := range l.followers {
+		f := &l.followers[i]
+		if old := previous.follower(f.Replica); old != nil {
+			f.join = old.join
+		}
+	}
+}
+
 // ISRChange is one partition of an AlterPartition request. It always reports the leader as recovered.
 type ISRChange struct {
 	LeaderEpoch    int32
@@ -58,6 +91,7 @@ func (l *Leader) PlanISR(v *View) *ISRChange {
 	for i := range l.followers {
 		if f := &l.followers[i]; !l.InISR(f.Replica) && l.belongsInISR(v, f) {
 			add(f.Replica, f.BrokerEpoch)
+			f.join.onProposal(v.Now, f.BrokerEpoch)
 		}
 	}
 	l.pending = c
@@ -76,7 +110,7 @@ func (l *Leader) belongsInISR(v *View, f *follower) bool {
 	}
 	// A new leader's high watermark may be behind what its predecessor committed. The start of the epoch is not.
 	return !l.state.Recovering && f.LogEnd >= max(v.HighWatermark, l.epochStart) && f.caughtUp(v) &&
-		f.eligible(v)
+		f.eligible(v) && !f.join.active(v.Now, f.BrokerEpoch)
 }
 
 // OnISRResult takes the controller's answer to c and reports whether c must be sent again.

@@ -82,10 +82,12 @@ func (p *Partition) lead(state *meta.Partition, n *Notifications) {
 		return
 	}
 	r := &Role{Partition: state, Leading: true, epochStart: p.LEO(), leaderSince: state.LeaderEpoch}
+	leader := replica.NewLeader(time.Now(), state, r.epochStart)
 	if old.Leading {
 		r.leaderSince = old.leaderSince
+		leader.KeepBackoffs(p.leader)
 	}
-	p.leader = replica.NewLeader(time.Now(), state, r.epochStart)
+	p.leader = leader
 	p.uncommittedBytes, p.mayLackRecords = 0, false
 	if p.HW() < r.epochStart {
 		p.uncommittedBytes = anyBytes
