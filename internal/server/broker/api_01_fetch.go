@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -424,6 +425,9 @@ func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
 
 func (q *fetch) storageError(f *fetchPart, err error) {
 	f.got = noRecords(f.p.ReadError(f.offset, err))
+	if q.replica == debugReplica && errors.Is(err, seglog.ErrCorrupt) {
+		f.got.code = kerr.CorruptMessage // A replica that repairs itself must not wait for this copy.
+	}
 }
 
 // diverges tells where the client's log and this one part, if they do (KIP-595).

@@ -111,8 +111,8 @@ type damaged interface {
 	Behind() batch.Offset
 }
 
-// skipDamage decides about records that cannot be read. If another replica has them, the load fails and that
-// replica takes over. Otherwise they are lost and skipped: a group then consumes again from its previous
+// skipDamage decides about records that cannot be read. If another replica may have them, the load fails
+// until the repair. Otherwise they are lost and skipped: a group then consumes again from its previous
 // commit, whereas refusing the partition would stop every group on it.
 func (s *shard[In, Out]) skipDamage(at batch.Offset, err error) error {
 	if s.log.ReportDamage(at) {

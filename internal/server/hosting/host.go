@@ -123,7 +123,7 @@ func (h *Host) Start() {
 	h.wg.Go(func() {
 		repair.Run(h.stop, repair.Config{
 			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,
-			Elected: h.elected, OnCaughtUp: h.finishCatchUp,
+			Elected: h.elected, OnCaughtUp: h.finishCatchUp, OnDamage: h.dirs.ScheduleAssignments,
 			OnRepaired: h.dirs.ResumeCleaning, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
 		})
 	})

@@ -30,17 +30,24 @@ func (s *Set) ReportAssignments() {
 	s.sendAssignments(parts)
 }
 
-// shouldHandOver reports whether p cannot be written here and another replica can lead it. It is then
-// reported as lying in a lost directory, which makes the controller elect another leader for that partition
-// alone. Only a leader starts this, so one replica remains to serve reads even if all disks fill up at once.
+// ScheduleAssignments has the next health check call ReportAssignments.
+func (s *Set) ScheduleAssignments() { s.assignmentsPending.Store(true) }
+
+// shouldHandOver reports whether p is damaged or cannot be written here, and another replica can lead it. It
+// is then reported as lying in a lost directory, which makes the controller take this replica alone out of
+// the ISR and of elections. Its log stays, and it is reported as usable again if the partition has no leader.
+//
+// A follower that cannot write does not start this, since it leaves the ISR by lagging. So one replica
+// remains to serve reads even if all disks fill up at once.
 func (s *Set) shouldHandOver(p *partition.Partition) bool {
-	if d := DirOf(p); d != nil && !d.Degraded() {
+	damaged := p.HasLocalDamage()
+	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}
 	r := p.Role()
 	if r.Leader != s.cfg.NodeID {
 		assigned, _ := s.assignedDirID(p)
-		return assigned == meta.DirLost && r.Leader != meta.NoNode
+		return (damaged || assigned == meta.DirLost) && r.Leader != meta.NoNode
 	}
 	for i, id := range r.Replicas {
 		if id != s.cfg.NodeID && slices.Contains(r.ISR, id) && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {

@@ -29,8 +29,8 @@ type Partition struct {
 	hw              atomic.Int64
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
-	unrepairable    atomic.Pointer[seglog.HoleError] // see MarkUnrepairable
-	lowestRead      atomic.Int64                     // see NoteRead; the offset plus one, or 0
+	failedRepairs   atomic.Pointer[FailedRepairs]
+	lowestRead      atomic.Int64 // see NoteRead; the offset plus one, or 0
 
 	mu               sync.Mutex
 	mayLackRecords   bool // see SuspectLoss

@@ -44,8 +44,10 @@ func (p *Partition) ReadError(offset batch.Offset, err error) kerr.Code {
 		return kerr.OffsetOutOfRange
 	}
 	p.env.Metrics.FailedFetch.Inc()
-	if !errors.As(err, new(*seglog.HoleError)) { // A damaged range was logged when it was found.
+	if hole, ok := errors.AsType[*seglog.HoleError](err); !ok { // A hole was logged when it was found.
 		_ = p.StorageError("fetch", fmt.Errorf("offset %d: %w", offset, err))
+	} else if p.awaitsRepair(hole) {
+		return kerr.KafkaStorageError // Consumers retry this, and look for a new leader.
 	}
 	if errors.Is(err, seglog.ErrCorrupt) {
 		return kerr.CorruptMessage

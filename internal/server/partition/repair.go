@@ -3,27 +3,71 @@ package partition
 import (
 	"slices"
 
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ReportDamage has the batch at an offset verified, and reports whether it can be expected to be repaired
-// from another in-sync replica.
+// FailedRepair is the outcome of the latest attempt to fill a hole.
+type FailedRepair struct {
+	Damage      replica.Damage
+	LeaderEpoch int32
+}
+
+// FailedRepairs has an entry for each hole whose repair has failed. Others count as replica.DamageLocal.
+type FailedRepairs map[*seglog.HoleError]FailedRepair
+
+// FailedRepairs returns what SetFailedRepairs stored, read-only.
+func (p *Partition) FailedRepairs() FailedRepairs {
+	if failed := p.failedRepairs.Load(); failed != nil {
+		return *failed
+	}
+	return nil
+}
+
+// SetFailedRepairs replaces the entries of all holes.
+func (p *Partition) SetFailedRepairs(failed FailedRepairs) { p.failedRepairs.Store(&failed) }
+
+// CanRepair reports whether a hole may be filled now. Above its high watermark a follower may still diverge
+// from the leader.
+func (p *Partition) CanRepair(role *Role, hole *seglog.HoleError) bool {
+	return role.Leading || role.Following && hole.Next <= p.HW()
+}
+
+// HasLocalDamage reports whether the log has a hole that the other in-sync replicas are not known to share.
+//
+// On a leader, a repair must have failed in this epoch. So if all replicas are damaged, the followers leave
+// the ISR first and the leader stays. Otherwise they could leave and return together without end.
+func (p *Partition) HasLocalDamage() bool {
+	return !p.Offline() && slices.ContainsFunc(p.Log().Holes(), func(hole *seglog.HoleError) bool {
+		role := p.Role()
+		last, failed := p.FailedRepairs()[hole]
+		if role.Leading && (!failed || last.LeaderEpoch != role.LeaderEpoch) {
+			return false
+		}
+		return p.CanRepair(role, hole) && last.Damage == replica.DamageLocal
+	})
+}
+
+// ReportDamage has the batch at an offset verified, and reports whether another replica may still have it.
 func (p *Partition) ReportDamage(at batch.Offset) (repairable bool) {
-	if p.Offline() || len(p.Role().ISR) < 2 {
-		return false
+	if replicated := len(p.Role().Replicas) > 1; !replicated || p.Offline() {
+		return replicated
 	}
 	if _, _, err := p.Log().Scrub(at, 1); err != nil {
 		_ = p.StorageError("verifying a batch", err)
 	}
-	hole := p.unrepairable.Load() // Holes are repaired in order, so the earlier ones have had their turn.
-	return hole == nil || at >= hole.Next
+	holes := p.Log().Holes()
+	i := slices.IndexFunc(holes, func(hole *seglog.HoleError) bool { return at < hole.Next })
+	return i < 0 || p.awaitsRepair(holes[i]) // Without a hole, it was repaired since the read.
 }
 
-// MarkUnrepairable records that every other in-sync replica is damaged in this range too.
-func (p *Partition) MarkUnrepairable(hole *seglog.HoleError) { p.unrepairable.Store(hole) }
+// awaitsRepair reports whether another replica may still have the records of a hole.
+func (p *Partition) awaitsRepair(hole *seglog.HoleError) bool {
+	return len(p.Role().Replicas) > 1 && p.FailedRepairs()[hole].Damage != replica.DamagePermanent
+}
 
-// Repair fills a hole with the entries that an in-sync replica sent in a leader epoch.
+// Repair fills a hole with the entries that another replica sent in a leader epoch.
 func (p *Partition) Repair(leaderEpoch int32, hole *seglog.HoleError, entries []byte) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,10 +108,13 @@ func (p *Partition) LowestRead() batch.Offset { return batch.Offset(p.lowestRead
 func (p *Partition) ForgetReads() { p.lowestRead.Store(0) }
 
 // dropDamagedTail cuts a hole off the end of a follower that is out of sync. How many offsets such a hole
-// held is an estimate, so the next fetch might begin in the middle of a batch. The caller holds mu.
+// held is an estimate, so the next fetch might begin in the middle of a batch. An eligible leader replica
+// keeps it: if it were elected with a shorter log, the others would truncate their intact copies. The caller
+// holds mu.
 func (p *Partition) dropDamagedTail() error {
 	for _, hole := range p.Log().Holes() {
-		if hole.Next == p.LEO() && !p.Role().InISR(p.env.NodeID) {
+		r, self := p.Role(), p.env.NodeID
+		if hole.Next == p.LEO() && !r.InISR(self) && !slices.Contains(r.ELR, self) {
 			return p.reported("truncate", p.truncate(hole.First, false))
 		}
 	}

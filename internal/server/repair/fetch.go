@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,11 @@ const (
 var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker and move the "+
 	"partition's folder away to have all of it fetched again", maxRangeBytes>>20)
 
+var (
+	errUncommitted = errors.New("no committed records")
+	errUnverified  = errors.New("it is out of sync, and leader epochs do not show that it has the same records")
+)
+
 func (r *repairer) newClient(broker meta.NodeID) *peer.Client {
 	return peer.New(peer.Config{
 		Addr: func() (string, error) { return r.Addr(broker) }, Network: r.Network,
@@ -50,8 +56,12 @@ func (r *repairer) fetchRange(
 		if err == nil {
 			records, at, err = entriesBefore(records, at, hole.Next)
 		}
+		if errors.Is(err, errUncommitted) { // A log that ends at this offset gives the same answer.
+			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
+			err = cmp.Or(beyond, err)
+		}
 		if err != nil {
-			return nil, fmt.Errorf("replica %d: %w", from, err)
+			return nil, err
 		}
 		entries = append(entries, records...)
 	}
@@ -82,9 +92,26 @@ func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next b
 		size, next = size+len(entry), last+1
 	}
 	if next <= at {
-		return nil, at, fmt.Errorf("no committed records at offset %d", at)
+		return nil, at, fmt.Errorf("%w at offset %d", errUncommitted, at)
 	}
 	return records[:size], next, nil
+}
+
+// checkEpochs verifies the entries of a replica that is out of sync, whose log may have diverged in an
+// unclean election. Batches with the same offset and leader epoch are the same.
+func checkEpochs(entries []byte, localEpoch func(batch.Offset) (batch.Epoch, error)) error {
+	for {
+		v, rest, err := batch.Next(entries)
+		if err != nil { // The copy is empty, or in a format without epochs.
+			return errUnverified
+		}
+		if epoch, err := localEpoch(v.BaseOffset()); err != nil || epoch != v.LeaderEpoch() {
+			return cmp.Or(err, errUnverified)
+		}
+		if entries = rest; len(entries) == 0 {
+			return nil
+		}
+	}
 }
 
 func newFetchRequest(p *partition.Partition, leaderEpoch int32, offset batch.Offset) *kmsg.FetchRequest {

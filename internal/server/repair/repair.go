@@ -3,6 +3,7 @@
 // Only the damaged range is fetched, and nothing intact is truncated. So a leader repairs itself as a
 // follower does, and replicas that are damaged in different places all become whole again. Damage is found by
 // recovery, by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
+// A replica whose repair does not succeed at once leaves the ISR until it does: see replica.Damage.
 //
 // It also restores the end of a log that a crash has shortened, when that replica is elected leader.
 package repair
@@ -10,14 +11,17 @@ package repair
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/partition"
 	"github.com/kalda/kalda/internal/transport"
@@ -31,6 +35,8 @@ type Config struct {
 	Addr func(meta.NodeID) (string, error)
 	// Table returns the hosted partitions.
 	Table func() *partition.Table
+	// OnDamage is called when the result of HasLocalDamage may have changed for a partition.
+	OnDamage func()
 	// OnRepaired is called after a range has been replaced.
 	OnRepaired func(*partition.Partition)
 	// Elected signals that a partition has begun to catch up after an unclean election.
@@ -97,45 +103,84 @@ func (r *repairer) repairLoop(ctx context.Context) {
 		r.checkStuckFollowers()
 		r.checkSlowestConsumers()
 		for p := range r.replicated {
-			for _, hole := range p.Log().Holes() {
-				if err := r.repair(ctx, p, hole); err != nil && ctx.Err() == nil {
-					pause = retryInterval
-					r.limitedLog.Error("cannot repair damaged records yet", "partition", p.String(),
-						"firstOffset", hole.First, "lastOffset", hole.Next-1, "error", err)
-				}
+			if !r.repairAll(ctx, p) {
+				pause = retryInterval
 			}
 		}
 	}
 }
 
-// repair asks the other in-sync replicas in turn for the hole's offsets.
-func (r *repairer) repair(ctx context.Context, p *partition.Partition, hole *seglog.HoleError) error {
-	role := p.Role()
-	if !role.Leading && (!role.Following || hole.Next > p.HW()) {
-		return nil // Above its high watermark a follower may still diverge from the leader.
+// repairAll tries to fill each hole of a partition, and records the state of those that remain. It returns
+// false if a repair failed.
+func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bool) {
+	holes := p.Log().Holes()
+	if len(holes) == 0 {
+		return true
 	}
-	var failures []error
-	for _, id := range role.ISR {
+	r.OnDamage() // A replica that does not answer must not keep this follower in the ISR.
+	defer r.OnDamage()
+	ok, failed := true, partition.FailedRepairs{}
+	for _, hole := range holes {
+		role := p.Role()
+		last, known := p.FailedRepairs()[hole]
+		if known {
+			failed[hole] = last
+		}
+		if copies, err := r.repair(ctx, p, role, hole); err != nil && ctx.Err() == nil {
+			ok, failed[hole] = false, partition.FailedRepair{
+				Damage: replica.AssessDamage(last.Damage, copies), LeaderEpoch: role.LeaderEpoch,
+			}
+			r.limitedLog.Error("cannot repair damaged records yet", "partition", p.String(),
+				"firstOffset", hole.First, "lastOffset", hole.Next-1, "error", err)
+		}
+	}
+	p.SetFailedRepairs(failed)
+	return ok
+}
+
+// repair asks the other replicas in turn for the hole's offsets, those in sync first. If that fails, it
+// returns their answers.
+func (r *repairer) repair(
+	ctx context.Context, p *partition.Partition, role *partition.Role, hole *seglog.HoleError,
+) (copies []replica.Copy, failures error) {
+	if !p.CanRepair(role, hole) {
+		return nil, nil
+	}
+	for _, id := range slices.Concat(role.ISR, slices.DeleteFunc(slices.Clone(role.Replicas), role.InISR)) {
 		if id == r.NodeID {
 			continue
 		}
 		entries, err := r.fetchRange(ctx, id, p, role.LeaderEpoch, hole)
-		if err == nil {
+		if err == nil && !role.InISR(id) {
+			err = checkEpochs(entries, p.Log().EpochAt)
+		}
+		fetched := err == nil
+		if fetched {
 			err = p.Repair(role.LeaderEpoch, hole, entries)
 		}
 		if err == nil {
 			r.Log.Info("repaired damaged records from another replica", "partition", p.String(),
 				"firstOffset", hole.First, "lastOffset", hole.Next-1, "replica", id)
 			r.OnRepaired(p)
-			return nil
+			return nil, nil
 		}
-		failures = append(failures, err)
+		copies = append(copies, replica.Copy{State: copyState(fetched, err), InSync: role.InISR(id)})
+		failures = errors.Join(failures, fmt.Errorf("replica %d: %w", id, err))
 	}
-	if len(failures) == 0 {
-		return errors.New("no other replica is in sync")
+	return copies, failures
+}
+
+// copyState tells what the error of a repair shows about the replica that was asked.
+func copyState(fetched bool, err error) replica.CopyState {
+	switch {
+	case errors.Is(err, batch.ErrCorrupt):
+		return replica.CopyDamaged
+	case fetched:
+		return replica.CopyIntact
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return replica.CopyAbsent
+	case errors.Is(err, errUncommitted):
+		return replica.CopyUncommitted
 	}
-	if !slices.ContainsFunc(failures, func(err error) bool { return !errors.Is(err, batch.ErrCorrupt) }) {
-		p.MarkUnrepairable(hole)
-	}
-	return errors.Join(failures...)
+	return replica.CopyUnknown
 }
