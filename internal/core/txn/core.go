@@ -39,6 +39,8 @@ type state struct {
 	updated   int64             // ms
 	start     int64             // ms; -1: never
 	client    int16
+	// began is start on the monotonic clock, while the transaction is ongoing. It is not on record.
+	began time.Time
 }
 
 // undo is what was before a change; nil was is nothing.
@@ -206,6 +208,7 @@ func (c *Core) set(id string, s *state) {
 	if s.status == record.TxnOngoing {
 		c.ongoing.Insert(id)
 	} else {
+		s.began = time.Time{}
 		c.ongoing.Delete(id)
 	}
 }
@@ -282,5 +285,10 @@ func (c *Core) ReplayEnd(int64, bool) {}
 // Loaded is called once, after the last replay. Outcomes that were decided before are carried out now.
 func (c *Core) Loaded(now time.Time) {
 	c.now, c.resend = now, now
+	c.ongoing.Scan(func(id string) bool {
+		s := c.get(id)
+		s.began = now.Add(-max(now.Sub(time.UnixMilli(s.start)), 0)) // The writer's clock may have been ahead.
+		return true
+	})
 	c.arm()
 }

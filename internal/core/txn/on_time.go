@@ -5,10 +5,9 @@ import "github.com/kalda/kalda/internal/format/record"
 // onTimeouts aborts the transactions that take too long, and fences whoever still works on them
 // (KIP-98).
 func (c *Core) onTimeouts() {
-	now := c.now.UnixMilli()
 	var late []string
 	c.ongoing.Scan(func(id string) bool {
-		if s := c.get(id); now-s.start > int64(s.timeout) {
+		if s := c.get(id); c.now.Sub(s.began).Milliseconds() > int64(s.timeout) {
 			late = append(late, id)
 		}
 		return true

@@ -26,7 +26,7 @@ func (c *Core) onAdd(in *Add) Output {
 	n := *s
 	n.updated = c.now.UnixMilli()
 	if s.status != record.TxnOngoing {
-		n.status, n.start = record.TxnOngoing, n.updated
+		n.status, n.start, n.began = record.TxnOngoing, n.updated, c.now
 	}
 	n.previous, n.client = s.producer, in.Client
 	n.topics = union(s.topics, missing)

@@ -89,7 +89,8 @@ func (l *Log) flushDue(now int64) bool {
 	if cfg.FlushMessages < math.MaxInt64 && l.end.Load()-l.recovery.Load() >= cfg.FlushMessages {
 		return true
 	}
-	return cfg.FlushMs < math.MaxInt64 && now-l.lastFlush >= cfg.FlushMs
+	since := max(now-l.lastFlush, l.lastFlush-now) // The clock may have been set back.
+	return cfg.FlushMs < math.MaxInt64 && since >= cfg.FlushMs
 }
 
 // planFlush lists what isn't durable yet. Under mu.

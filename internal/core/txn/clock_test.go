@@ -1,0 +1,26 @@
+package txn
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// A start in the future must not keep a transaction open, and its read_committed consumers waiting.
+func TestTimeoutUnderANewCoordinatorWithAnotherClock(t *testing.T) {
+	for shift, wantLeft := range map[time.Duration]time.Duration{
+		-time.Hour: time.Minute, 0: time.Minute, 40 * time.Second: 20 * time.Second, time.Hour: 0,
+	} {
+		w := newWorld()
+		w.line(t, "put x Ongoing parts=a-0") // with a timeout of one minute
+		w.now = w.now.Add(shift)
+		w.reload(t)
+		if w.wait(wantLeft, false); w.core.get("x").status != record.TxnOngoing {
+			t.Errorf("clock shifted by %v: aborted within %v", shift, wantLeft)
+		}
+		if w.wait(w.config().AbortEvery, false); w.core.get("x").status != record.TxnPrepareAbort {
+			t.Errorf("clock shifted by %v: not aborted after %v", shift, wantLeft)
+		}
+	}
+}
