@@ -72,3 +72,36 @@ func TestOperator_AutoCreatedTopicsGetTheControllersDefaults(t *testing.T) {
 		c.AwaitISR("t", 1, 2, 3)
 	})
 }
+
+// The script that set up the first node runs again on its new disk. If the node went on to follow the real
+// leader, it would keep its own first records in place of the cluster's.
+func TestOperator_WipedVoterFormattedAsStandaloneStops(t *testing.T) {
+	for name, cutOff := range map[string]bool{"before it leads": false, "after it has led": true} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, Config{Combined: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
+				values, n := fillReplicas(c), c.ActiveController()
+				n.Wipe()
+				if n.Format.Standalone = true; cutOff {
+					c.Isolate(n)
+					for range 5 { // Its epoch overtakes the cluster's.
+						n.Kill()
+						n.Start()
+					}
+					c.Net.Heal()
+				}
+				for range 2 {
+					n.Launch()
+					if err := n.AwaitExit(); err == nil || !strings.Contains(err.Error(), "--no-initial-controllers") {
+						t.Fatal(err)
+					}
+				}
+				if log, _ := n.Segments("__cluster_metadata", 0); !cutOff && len(log) > 0 {
+					t.Error("it has started a second log")
+				}
+				n.Wipe()
+				n.Start()
+				awaitAllReplicasHold(t, c, values)
+			})
+		})
+	}
+}

@@ -227,6 +227,7 @@ func TestServer_AsksItself(t *testing.T) {
 		at + "localhost:9093":                                                                                 "false 1@127.0.0.1:9093",
 		"-controller.quorum.voters;" + at + "[::1]:9093":                                                      "true 1@127.0.0.1:9093",
 		"-controller.quorum.voters;" + at + "localhost:9093,b:9093":                                           "false 1@127.0.0.1:9093",
+		"-controller.quorum.voters;" + at + "127.0.0.1:9093,127.0.0.2:9093":                                   "false 1@127.0.0.1:9093",
 		"-controller.quorum.voters;" + at + "localhost:9094":                                                  "false 1@127.0.0.1:9093",
 		"-controller.quorum.voters;" + at + "a:9093;advertised.listeners=CONTROLLER://a:9093,PLAINTEXT://a:1": "true 1@a:9093",
 	} {

@@ -17,9 +17,20 @@ func (s *Server) AsksItself() bool {
 	}
 	return !slices.ContainsFunc(s.BootstrapServers, func(b HostPort) bool {
 		return !slices.ContainsFunc(s.AdvertisedControllers, func(l Listener) bool {
-			return l.Port == b.Port && (l.Host == b.Host || isLoopback(b.Host))
+			return l.Port == b.Port && reaches(b.Host, l.Host)
 		})
 	})
+}
+
+// reaches reports whether dialling a host leads to this node's listener on another. Several nodes of one
+// machine can share a port on different loopback addresses, such as 127.0.0.1 and 127.0.0.2.
+func reaches(dialled, own string) bool {
+	a, _ := netip.ParseAddr(dialled)
+	b, _ := netip.ParseAddr(own)
+	if a.Is4() && b.Is4() && b.IsLoopback() {
+		return a == b
+	}
+	return dialled == own || isLoopback(dialled)
 }
 
 // OwnVoter is what controller.quorum.voters is when this node is the only one.

@@ -145,8 +145,8 @@ func (x *examination) unformatted(bare []string, formatted int) {
 		case formatted == 0 || dir == x.cfg.MetadataLogDir:
 			x.add(Error, "data", dir, "it isn't formatted: there is no meta.properties",
 				"kafka-storage format --config "+x.o.File+" --cluster-id $(kafka-storage random-uuid), with "+
-					"--standalone for "+
-					"a first controller without controller.quorum.voters")
+					"--standalone for a first controller without controller.quorum.voters. To join a cluster, as after "+
+					"replacing a disk, give its id instead, and such a controller --no-initial-controllers")
 		default:
 			x.add(Info, "data", dir, "it isn't formatted, and others are",
 				"Nothing if it is new and empty: the next start adds it.")

@@ -86,6 +86,8 @@ func (c *Core) start(e Election) {
 		if len(ends) > 0 && c.leader != c.cfg.Self.ID {
 			c.role, c.at, c.fetchAt = Follower, ends, c.now.Add(c.cfg.FetchTimeout)
 		}
+	case c.founding():
+		c.electionAt = c.now.Add(c.cfg.FetchTimeout)
 	case len(c.voters()) == 1:
 		// Nobody else can hold a vote or a longer log, so there is nothing to wait for.
 		c.electionAt = c.now
@@ -105,6 +107,7 @@ func (c *Core) Step(now time.Time, in Input) {
 	if c.out.Fatal != nil {
 		return
 	}
+	founding, epoch := c.founding(), c.epoch
 	switch in := in.(type) {
 	case nil:
 	case Received:
@@ -131,6 +134,10 @@ func (c *Core) Step(now time.Time, in Input) {
 		if c.role == Leader {
 			c.becomeResigned("shutting down")
 		}
+	}
+	if founding && (c.epoch > epoch || c.role == Follower) {
+		c.onRivalQuorum()
+		return
 	}
 	c.poll()
 }

@@ -1,9 +1,17 @@
 package kraft
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // onBegin hears of a leader.
 func (c *Core) onBegin(in Received, r *BeginRequest) {
+	if c.fromRivalQuorum(r.Voter) {
+		c.reply(in, &BeginResponse{Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.onRivalQuorum()
+		return
+	}
 	code := c.hearLeader(r.Leader, r.Epoch, r.At)
 	if code == None && !c.addressed(r.Voter) {
 		code = InvalidVoterKey
@@ -25,6 +33,10 @@ func (c *Core) hearLeader(leader ID, e Epoch, at []Endpoint) Code {
 
 // onEnd hears of a leader's resignation, and how long to wait before standing for election.
 func (c *Core) onEnd(in Received, r *EndRequest) {
+	if slices.ContainsFunc(r.Successors, c.fromRivalQuorum) {
+		c.reply(in, &EndResponse{Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		return
+	}
 	code := c.hearLeader(r.Leader, r.Epoch, r.At)
 	if code == None && c.role == Follower && c.leader == r.Leader {
 		c.suspectLeader(c.successorDelay(r.Successors))

@@ -2,6 +2,10 @@ package kraft
 
 // onVote answers a candidate.
 func (c *Core) onVote(in Received, r *VoteRequest) {
+	if c.fromRivalQuorum(r.Voter) { // This is not fatal: the candidate may have been removed long ago.
+		c.reply(in, &VoteResponse{Status: Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		return
+	}
 	code := c.checkVote(r)
 	if code != None {
 		c.reply(in, &VoteResponse{Status: c.status(in, code)})
