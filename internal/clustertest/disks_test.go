@@ -187,3 +187,17 @@ func TestDisk_FailedReadIsRetriable(t *testing.T) {
 		})
 	}
 }
+
+// This runs on the real clock: the virtual one stands still while a goroutine waits for a mutex.
+func TestDisk_StalledLeaderHandsOver(t *testing.T) {
+	c := New(t, Config{Combined: 3, Properties: []string{
+		"broker.heartbeat.interval.ms=100", "broker.session.timeout.ms=1000", "controller.quorum.fetch.timeout.ms=1000",
+	}})
+	n := c.ActiveController()
+	followers := c.topicLedBy(n)
+	resume := n.StallDisk()
+	c.AwaitISR("t", 0, followers...)
+	resume()
+	c.Produce("t", 0, "b")
+	awaitAllReplicasHold(t, c, []string{"a", "b"})
+}

@@ -50,6 +50,7 @@ func TestRules_CatchWhatTheyAreFor(t *testing.T) {
 		{"chance", checkCores, "internal/core/a/a.go", "package a\nimport \"math/rand/v2\"\nvar t = rand.IntN(3)\n", "rand.IntN"},
 		{"init", checkStart, "internal/tool/a.go", "package a\nfunc init() {}\n", "init runs"},
 		{"regexp", checkStart, "internal/tool/a.go", "package a\nimport \"regexp\"\nvar r = regexp.MustCompile(`a`)\n", "compiled"},
+		{"raw system call", checkRawSyscalls, "internal/disk/vfs/a.go", "package a\nvar f = unix.RawSyscall6\n", "scheduler"},
 		{"no package comment", checkPackageComments, "internal/wire/a.go", "package wire\n", "no package comment"},
 		{"two titles", checkTitles, "README.md", "# a\n\n# b\n", "2 titles"},
 		{"dead link", checkLinks, "docs/a.md", "# a\n[b](b.md)\n", "no such file"},

@@ -16,6 +16,7 @@ var rules = []struct {
 	{"PublicAPI", checkPublicAPI},
 	{"CoresArePure", checkCores},
 	{"NoWorkAtStart", checkStart},
+	{"NoRawSyscalls", checkRawSyscalls},
 	{"PackageComments", checkPackageComments},
 	{"MarkdownTitles", checkTitles},
 	{"MarkdownLinks", checkLinks},

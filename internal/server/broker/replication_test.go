@@ -97,7 +97,17 @@ func (l *leadershipLog) Resign(_, epoch int32) {
 	l.events = append(l.events, fmt.Sprint("resign ", epoch))
 }
 
-func (*leadershipLog) Close() {}
+func (l *leadershipLog) Close() { l.events = append(l.events, "close") }
+
+func TestStopClosesTheCoordinators(t *testing.T) {
+	groups := new(leadershipLog)
+	f := start(t, func(c *Config) { c.Groups = groups })
+	f.stop()
+	defer f.run() // for the fixture's own stop
+	if !slices.Equal(groups.events, []string{"close"}) {
+		t.Error(groups.events)
+	}
+}
 
 func TestCoordinatorResignsWhenItsPartitionIsReassigned(t *testing.T) {
 	groups := new(leadershipLog)
