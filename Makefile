@@ -87,6 +87,10 @@ compat-zkmode: ## ZooKeeper mode beside Apache 2.8.2 and 3.9.2, and kalda migrat
 chaos: chaos-zkmode ## three nodes under faults in ZooKeeper mode, then ROUNDS=200 in KRaft mode, and a planted bug (needs root, a JDK, mvn, gcc, ip, nft); SHORT=1: each fault once
 	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),23,200)) $(if $(SEED),-seed $(SEED)) chaos chaos-canary
 
+.PHONY: chaos-clock
+chaos-clock: ## three nodes under load whose wall clocks jump; the machine's clock stays (needs a JDK, mvn, gcc)
+	test/compat/run -v clock-jumps
+
 chaos-zkmode: ## the same in ZooKeeper mode, with faults of ZooKeeper too: ROUNDS=100; SHORT=1: seven faults once
 	test/compat/run -v -rounds $(or $(ROUNDS),$(if $(SHORT),7,100)) $(if $(SEED),-seed $(SEED)) \
 		$(if $(SHORT),-faults $(ZKMODE_SHORT_FAULTS)) chaos-zkmode

@@ -179,16 +179,21 @@ func (e *env) chaosCanary(out io.Writer) error {
 func (e *env) buildCanary(binary string) error {
 	const right, wrong = "return p.HW() >= offset &&", "return p.LEO() >= offset &&"
 	source := filepath.Join(e.root, "internal", "server", "partition", "commit.go")
+	return e.buildPatched(binary, source, right, wrong)
+}
+
+// buildPatched builds Kalda with one piece of a source file replaced. The file itself stays as it is.
+func (e *env) buildPatched(binary, source, original, replacement string) error {
 	text, err := os.ReadFile(source)
 	if err != nil {
 		return err
 	}
-	if bytes.Count(text, []byte(right)) != 1 {
-		return fmt.Errorf("cannot plant the bug: %s must contain %q once", source, right)
+	if bytes.Count(text, []byte(original)) != 1 {
+		return fmt.Errorf("cannot patch %s: it must contain %q once", source, original)
 	}
-	patched, overlay := filepath.Join(e.work, "canary.go"), filepath.Join(e.work, "canary.json")
+	patched, overlay := filepath.Join(e.work, "patched.go"), filepath.Join(e.work, "overlay.json")
 	return errors.Join(
-		os.WriteFile(patched, bytes.Replace(text, []byte(right), []byte(wrong), 1), 0o644),
+		os.WriteFile(patched, bytes.Replace(text, []byte(original), []byte(replacement), 1), 0o644),
 		os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, source, patched), 0o644),
 		e.sh(e.root, nil, "go", "build", "-overlay", overlay, "-o", binary, "./cmd/kalda"))
 }

@@ -83,10 +83,6 @@ func (c *chaos) wait() error {
 	return c.e.ctx.Err()
 }
 
-func (c *chaos) others(n *node) []*node {
-	return []*node{c.nodes[n.id%clusterSize], c.nodes[(n.id+1)%clusterSize]}
-}
-
 func (c *chaos) kill(nodes ...*node) error {
 	return errors.Join(each(nodes, (*node).kill), c.wait(), each(nodes, (*node).launch))
 }

@@ -75,6 +75,10 @@ func (e *env) newCluster(name, kind, subnet string, port int) *cluster {
 func (n *node) controllerAddress() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port+1)) }
 func (n *node) voter() string             { return fmt.Sprint(n.id, "@", n.controllerAddress()) }
 
+func (c *cluster) others(n *node) []*node {
+	return []*node{c.nodes[n.id%clusterSize], c.nodes[(n.id+1)%clusterSize]}
+}
+
 // list joins a word about each node with commas.
 func (c *cluster) list(word func(*node) string) string {
 	var words []string

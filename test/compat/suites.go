@@ -92,6 +92,7 @@ func suites() []suite {
 		{name: "migrate-kalda", what: "the same for a cluster of Kalda", extra: true, own: (*env).migrateKalda},
 		{name: "chaos", what: "three nodes under faults, and their clients' history checked", extra: true, own: (*env).chaos},
 		{name: chaosZKMode, what: "the same in ZooKeeper mode", extra: true, own: (*env).chaosZKMode},
+		{name: "clock-jumps", what: "three nodes under load whose wall clocks jump", extra: true, own: (*env).clockJumps},
 		{name: "chaos-canary", what: "the chaos suite catches a planted bug", extra: true, own: (*env).chaosCanary},
 	}
 }

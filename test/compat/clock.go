@@ -1,0 +1,233 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Linux has no wall clock per process, so this suite builds Kalda with a patched time.Now. It adds the
+// duration in the file clock_shift to the wall clock, and leaves the monotonic clock alone, as a real jump does.
+const (
+	originalNow = "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n"
+	shiftedNow  = `var shiftSeconds int64 // One aligned word with one writer.
+
+func init() {
+	go func() {
+		for ; ; Sleep(20 * Millisecond) {
+			text, _ := readFile("clock_shift")
+			if d, err := ParseDuration(string(text)); err == nil {
+				shiftSeconds = int64(d / Second)
+			}
+		}
+	}()
+}
+
+` + originalNow + "\tsec += shiftSeconds\n"
+)
+
+const (
+	// clockJump exceeds every timeout and awaitLimit. Brokers still accept the clients' timestamps.
+	clockJump = 20 * time.Minute
+	// clockHold lets every periodic check run at least once.
+	clockHold       = 2 * time.Second
+	clockProperties = "broker.heartbeat.interval.ms=500\nreplica.lag.time.max.ms=5000\n"
+	clockTopic      = "clock"
+)
+
+// clockCluster is a cluster under load whose nodes' wall clocks can be set.
+type clockCluster struct {
+	workload
+}
+
+func (e *env) clockJumps(out io.Writer) error {
+	shifted := *e
+	shifted.kalda = filepath.Join(e.work, "shifted", "kalda")
+	ports, errPorts := freePorts(1)
+	goroot, err := exec.CommandContext(e.ctx, "go", "env", "GOROOT").Output()
+	source := filepath.Join(strings.TrimSpace(string(goroot)), "src", "time", "time.go")
+	if err := errors.Join(err, errPorts, e.buildClients(),
+		e.buildPatched(shifted.kalda, source, originalNow, shiftedNow)); err != nil {
+		return err
+	}
+	c := &clockCluster{workload{cluster: shifted.newCluster("clock-jumps", "kalda", "127.0.0", ports[0])}}
+	defer c.close()
+	if err := each(c.nodes, func(n *node) error {
+		return errors.Join(n.writeProperties(c.staticQuorum()+clockProperties), n.format(clusterID))
+	}); err != nil {
+		return err
+	}
+	results := &checks{out: out}
+	if results.check("the cluster serves the workload", func() error { return c.start(true) }) &&
+		results.check("no timeout expires early after jumps in both directions", c.nothingExpiresEarly) &&
+		results.check("a transaction and group members time out after a jump back", c.clientsStillTimeOut) &&
+		results.check("a silent controller and broker times out after a jump back", c.nodeStillTimesOut) {
+		c.verify(results)
+	}
+	return results.finish()
+}
+
+// scrape returns a node's metrics and the time on its clock.
+func (n *node) scrape() (metrics string, now time.Time, err error) {
+	client := http.Client{Timeout: awaitLimit}
+	resp, err := client.Get(fmt.Sprint("http://", n.host, ":", n.port+2, "/metrics"))
+	if err != nil {
+		return "", now, err
+	}
+	defer resp.Body.Close()
+	body, errBody := io.ReadAll(resp.Body)
+	now, err = http.ParseTime(resp.Header.Get("Date"))
+	return string(body), now, errors.Join(errBody, err)
+}
+
+// setClocks shifts the nodes' clocks from the machine's, and waits until they show it.
+func (c *clockCluster) setClocks(shift time.Duration, nodes ...*node) error {
+	return each(nodes, func(n *node) error {
+		if err := os.WriteFile(filepath.Join(n.dir, "clock_shift"), []byte(shift.String()), 0o644); err != nil {
+			return err
+		}
+		return c.await(func() error {
+			_, now, err := n.scrape()
+			if err == nil && time.Until(now).Round(clockJump) != shift {
+				err = fmt.Errorf("the clock of node %d shows %v", n.id, now)
+			}
+			return err
+		})
+	})
+}
+
+// disruptions counts, over all nodes, what an expired timeout would cause.
+func (c *clockCluster) disruptions() (string, error) {
+	sums := map[string]float64{}
+	for _, n := range c.nodes {
+		metrics, _, err := n.scrape()
+		if err != nil {
+			return "", err
+		}
+		for _, name := range []string{
+			"raft_metrics_current_epoch", "brokerfencings_total", "isrshrinks_total", "consumer_group_rebalance_count",
+		} {
+			samples := regexp.MustCompile(`(?m)^\w+`+name+`\S* (\S+)$`).FindAllStringSubmatch(metrics, -1)
+			if samples == nil {
+				return "", fmt.Errorf("node %d has no metric %s", n.id, name)
+			}
+			for _, sample := range samples {
+				value, err := strconv.ParseFloat(sample[1], 64)
+				if err != nil {
+					return "", err
+				}
+				sums[name] += value
+			}
+		}
+	}
+	var members []string
+	err := c.nodes[0].withClient(func(ctx context.Context, client *kgo.Client) error {
+		groups, err := kadm.NewClient(client).DescribeGroups(ctx)
+		for _, g := range groups.Sorted() {
+			for _, m := range g.Members { // of classic groups; one that has expired returns with a new id
+				members = append(members, m.MemberID)
+			}
+		}
+		return err
+	})
+	if err == nil && len(members) == 0 {
+		err = errors.New("no classic group has members")
+	}
+	return fmt.Sprint(sums, members), err
+}
+
+// inTransaction calls do while a transaction with one record is open.
+func (c *clockCluster) inTransaction(timeout time.Duration, do func(*kgo.Client) error) error {
+	client, err := c.nodes[0].newClient(kgo.TransactionalID(clockTopic), kgo.TransactionTimeout(timeout),
+		kgo.DefaultProduceTopic(clockTopic), kgo.UnknownTopicRetries(-1))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(c.e.ctx, awaitLimit)
+	defer cancel()
+	if err := client.BeginTransaction(); err != nil {
+		return err
+	}
+	if err := client.ProduceSync(ctx, kgo.StringRecord("open")).FirstErr(); err != nil {
+		return err
+	}
+	return do(client)
+}
+
+func (c *clockCluster) nothingExpiresEarly() error {
+	before, err := c.disruptions()
+	if err := errors.Join(err, c.nodes[0].withClient(func(ctx context.Context, client *kgo.Client) error {
+		_, err := kadm.NewClient(client).CreateTopic(ctx, 1, clusterSize, nil, clockTopic)
+		return err
+	})); err != nil {
+		return err
+	}
+	return c.inTransaction(clockJump/2, func(client *kgo.Client) error {
+		for _, ahead := range c.nodes {
+			behind := c.nodes[ahead.id%clusterSize]
+			if err := errors.Join(c.setClocks(clockJump, ahead), c.setClocks(-clockJump, behind)); err != nil {
+				return err
+			}
+			time.Sleep(clockHold)
+			if err := errors.Join(c.awaitProgress(), c.setClocks(0, c.nodes...)); err != nil {
+				return err
+			}
+		}
+		if after, err := c.disruptions(); err != nil || after != before {
+			return errors.Join(err, fmt.Errorf("before: %s\nafter: %s", before, after))
+		}
+		return client.EndTransaction(c.e.ctx, kgo.TryCommit)
+	})
+}
+
+// clientsStillTimeOut kills the clients. Their successors get all partitions once the old members expire.
+func (c *clockCluster) clientsStillTimeOut() error {
+	return c.inTransaction(5*time.Second, func(client *kgo.Client) error {
+		for _, h := range c.clients {
+			h.kill()
+		}
+		return errors.Join(c.setClocks(-clockJump, c.nodes...), c.await(func() error {
+			described, err := kadm.NewClient(client).DescribeTransactions(c.e.ctx, clockTopic)
+			if state := described[clockTopic].State; err == nil && state != "CompleteAbort" {
+				err = fmt.Errorf("the abandoned transaction is %s", state)
+			}
+			return err
+		}), c.awaitProgress())
+	})
+}
+
+// nodeStillTimesOut pauses the active controller. The others must elect another, drop the paused node from
+// their ISRs for its lag, and fence it.
+func (c *clockCluster) nodeStillTimesOut() error {
+	paused, err := c.activeController(c.nodes[0])
+	if err != nil {
+		return err
+	}
+	others := c.others(paused)
+	timedOut := func() error {
+		if view, err := others[0].metadata(); err != nil || len(view.Brokers) == clusterSize {
+			return errors.Join(err, fmt.Errorf("node %d is not fenced", paused.id))
+		}
+		log, err := os.ReadFile(others[0].log.Name())
+		if !strings.Contains(string(log), "changed the ISR") {
+			return errors.Join(err, fmt.Errorf("node %d has not shrunk an ISR itself", others[0].id))
+		}
+		return nil
+	}
+	return errors.Join(paused.cmd.Process.Signal(syscall.SIGSTOP), c.setClocks(-2*clockJump, others...),
+		c.await(timedOut), paused.cmd.Process.Signal(syscall.SIGCONT), c.await(c.inSync), c.awaitProgress())
+}
