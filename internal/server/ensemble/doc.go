@@ -3,8 +3,9 @@
 //
 // # Writes
 //
-// One goroutine, the engine, orders all writes. Each connection, each link to another server and the disk
-// have goroutines of their own, so the engine never waits for them.
+// The engine orders all writes. Each connection, each link to another server and the disk have goroutines of
+// their own, so the engine never waits for them. It works in turns, on its own goroutine or, when it is idle,
+// on the one that brings the input (inbox.go).
 //
 //	request.go    a connection decodes a write and submits it
 //	forwarder.go  a learner passes it to the leader
@@ -29,6 +30,6 @@
 //
 // # Locks
 //
-// Server.watchMu comes before table.mu or conn.mu, which are never held together. None is held across I/O
-// that may block.
+// engine.turnMu comes first, then Server.watchMu, then table.mu or conn.mu, which are never held together.
+// None is held across I/O that may block.
 package ensemble

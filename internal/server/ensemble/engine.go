@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// engine is the write path of every role. One goroutine owns it, and never waits for a disk or a socket.
-// It is its node's zab.StateMachine.
+// engine is the write path of every role. It works in turns, one at a time, and never waits for a disk or a
+// socket. It is its node's zab.StateMachine.
 type engine struct {
 	applier
 	node  *zab.Node
@@ -18,8 +18,13 @@ type engine struct {
 	peers *network // nil on a standalone server
 
 	inbox inbox
-	done  chan struct{} // closed when the goroutine has ended
-	now   zab.Time      // when this turn began
+	done  chan struct{} // closed after the last turn
+
+	// turnMu guards the engine's state. It is free only while run waits for input.
+	turnMu  sync.Mutex
+	now     zab.Time // when this turn began
+	timer   *time.Timer
+	timerAt zab.Time
 
 	queue     []*op          // waiting to be proposed or forwarded
 	committed []zab.Proposal // waiting to be applied
@@ -38,63 +43,13 @@ type engine struct {
 	recentWarned map[string]zab.Time
 }
 
-// inbox is how other goroutines reach the engine. Requests are bounded by globalOutstandingLimit plus one for
-// each connection, and each goroutine has a bounded number of events in it.
-type inbox struct {
-	mu     sync.Mutex
-	ops    []*op
-	events []func()
-	wake   chan struct{}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// submit queues requests, in order.
-func (e *engine) submit(ops ...*op) {
-	e.inbox.mu.Lock()
-	e.inbox.ops = append(e.inbox.ops, ops...)
-	e.inbox.mu.Unlock()
-	signal(e.inbox.wake)
-}
-
-// post has fn run on the engine's goroutine.
-func (e *engine) post(fn func()) {
-	e.inbox.mu.Lock()
-	e.inbox.events = append(e.inbox.events, fn)
-	e.inbox.mu.Unlock()
-	signal(e.inbox.wake)
-}
-
-// call posts fn and waits for it. It reports false if the engine has stopped.
-func (e *engine) call(fn func()) bool {
-	ran := make(chan struct{})
-	e.post(func() {
-		fn()
-		close(ran)
-	})
-	return e.await(ran)
-}
-
-func (e *engine) await(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	case <-e.done:
-		return false
-	}
-}
-
 func newEngine(s *Server, db *database) (*engine, error) {
 	e := &engine{
 		applier: newApplier(s), inbox: inbox{wake: make(chan struct{}, 1)}, done: make(chan struct{}),
 		owners: map[jute.SessionID]*conn{}, readOnlyAt: zab.Never, recentWarned: map[string]zab.Time{},
 		local: ztree.NewSessions(s.opts.sessionPrefix, s.clock.now(), s.opts.tick),
 	}
+	e.turnMu.Lock()
 	e.disk = newStorage(e)
 	if !s.zoo.Standalone { // A standalone server takes a snapshot at its start.
 		e.disk.sinceSnapshot.txns = db.recovery.Txns
@@ -114,31 +69,6 @@ func (e *engine) startNode(r zab.Recovered) {
 	e.now = e.s.clock.elapsed()
 	e.node = zab.New(zabConfig(e.s.zoo), r, e.peers, e.disk, e)
 	e.node.Start(e.now)
-}
-
-// run is the engine's goroutine. Whatever arrives during one turn is handled together in the next, so batches
-// grow with the load and nothing waits for a timer.
-func (e *engine) run() {
-	timer := time.AfterFunc(time.Hour, func() { signal(e.inbox.wake) })
-	timerAt := zab.Never
-	for !e.s.stopping() {
-		e.turn()
-		// Deadlines mostly move away. Waking early now and then is cheaper than resetting the timer each turn.
-		if at := e.deadline(); at < timerAt || timerAt <= e.now {
-			timerAt = at
-			timer.Reset(at - e.now)
-		}
-		select {
-		case <-e.inbox.wake:
-		case <-e.s.stop:
-		}
-	}
-	timer.Stop()
-	close(e.done)
-	e.disk.close()
-	if e.peers != nil {
-		e.peers.sockets.Close()
-	}
 }
 
 func (e *engine) turn() {
@@ -164,6 +94,11 @@ func (e *engine) turn() {
 	e.applyCommitted()
 	if len(e.queue) > 0 && e.hasRoom() {
 		signal(in.wake)
+	}
+	// Deadlines mostly move away. Waking early now and then is cheaper than resetting the timer each turn.
+	if at := e.deadline(); at < e.timerAt || e.timerAt <= e.now {
+		e.timerAt = at
+		e.timer.Reset(at - e.now)
 	}
 }
 

@@ -22,8 +22,8 @@ const (
 	minPeerPacket = 16 << 20  // a learner's PING lists all its active sessions, whatever jute.maxbuffer is
 )
 
-// network connects the engine to the other servers. It is the node's zab.Network, on the engine's goroutine,
-// and the sockets' zabnet.Handler, on theirs.
+// network connects the engine to the other servers. It is the node's zab.Network, in the engine's turns,
+// and the sockets' zabnet.Handler, on their goroutines.
 type network struct {
 	e       *engine
 	s       *Server
@@ -68,11 +68,12 @@ func (n *network) OnPackets(l *zabnet.Link, packets []jute.Packet) {
 	case <-n.e.done:
 	case slot := <-n.slots:
 		slot = append(slot, packets...)
-		n.e.post(func() {
+		n.e.inbox.addEvent(func() {
 			n.receive(l, slot)
 			clear(slot)
 			n.slots <- slot[:0]
 		})
+		n.e.tryTurn()
 	}
 }
 

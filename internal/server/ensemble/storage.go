@@ -155,6 +155,7 @@ func (d *storage) close() { close(d.wake) }
 func (d *storage) run() {
 	var writes []diskWrite
 	for range d.wake {
+		d.s.yieldUnderLoad()
 		d.mu.Lock()
 		writes, d.queue = d.queue, writes[:0]
 		d.mu.Unlock()
@@ -194,10 +195,15 @@ func (d *storage) writeSome(writes []diskWrite) (n int, err error) {
 	}
 	d.recordSync(n, time.Since(began))
 	last := store.LastLogged()
-	e.post(func() {
+	e.inbox.addEvent(func() {
 		d.backlog -= bytes
 		e.node.Logged(e.now, last)
 	})
+	if n < len(writes) || len(d.wake) > 0 { // The disk must not wait for the turn.
+		signal(e.inbox.wake)
+	} else {
+		e.tryTurn()
+	}
 	return n, nil
 }
 

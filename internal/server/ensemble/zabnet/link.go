@@ -23,7 +23,7 @@ const (
 	closeTimeout   = time.Second
 )
 
-// Link is a connection between a learner and a leader. One goroutine, its owner, calls its methods.
+// Link is a connection between a learner and a leader. Its owner calls its methods one at a time.
 type Link struct {
 	ID zab.LinkID
 
