@@ -131,7 +131,7 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "socket.send.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "Send buffer of a server socket; -1 leaves it to the operating system.",
+		Doc: "Send buffer of a server socket. The operating system sizes it with -1, and for TLS with no value.",
 	},
 	{
 		Name: "unstable.api.versions.enable", Type: Boolean, Default: "false", Status: Later,

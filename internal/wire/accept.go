@@ -81,9 +81,6 @@ func (s *Server) Limit(c *Config) {
 }
 
 func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
-	if tcp, ok := nc.(*net.TCPConn); ok && s.cfg.SendBuffer > 0 {
-		_ = tcp.SetWriteBuffer(s.cfg.SendBuffer)
-	}
 	c := &Conn{
 		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table, nc: nc,
 		wake: make(chan struct{}, 1), req: new(Request),
@@ -92,6 +89,10 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	c.Remote = addrPort(nc.RemoteAddr())
 	c.last.Store(s.ticks(time.Now()))
 	c.secure(l)
+	autoSize := c.tls != nil && s.cfg.AutoSizeTLS
+	if tcp, ok := nc.(*net.TCPConn); ok && s.cfg.SendBuffer > 0 && !autoSize {
+		_ = tcp.SetWriteBuffer(s.cfg.SendBuffer)
+	}
 	return c
 }
 

@@ -23,6 +23,7 @@ type Config struct {
 	SlowFrame       time.Duration  // kalda.request.slow.ms; 30 s. See crawls
 	Backlog         int            // socket.listen.backlog.size; the OS's
 	SendBuffer      int            // socket.send.buffer.bytes; <= 0: the OS's
+	AutoSizeTLS     bool           // TLS connections get the OS's send buffer, whatever SendBuffer says
 	ReceiveBuffer   int            // socket.receive.buffer.bytes; <= 0: the OS's
 
 	Quotas Quotas // nil: nobody is slowed down

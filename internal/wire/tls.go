@@ -20,8 +20,8 @@ import (
 // request buffer while idle, one write for many records, and replies sent by the goroutine that made them.
 
 const (
-	// sealBytes is how much is encrypted between two writes. It stays in a core's cache.
-	sealBytes = 128 << 10
+	// sealBytes is how much is encrypted between two writes. Its records, and a header's, fit in busyBuffer.
+	sealBytes = 240 << 10
 	// tlsReadAhead is about the most that crypto/tls reads beyond what it was asked for.
 	tlsReadAhead = 64 << 10
 )

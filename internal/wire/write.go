@@ -73,10 +73,10 @@ func (c *Conn) send(o *Out) error {
 
 // copyFile sends a range through memory: the portable way.
 func (c *Conn) copyFile(f FileRange, off int) error {
-	b := newBuffer(min(f.Len()-off, busyBuffer))
+	b := newBuffer(min(f.Len()-off, sealBytes))
 	defer b.free()
 	for off < f.Len() {
-		p := b.b[:min(f.Len()-off, len(b.b))]
+		p := b.b[:min(f.Len()-off, sealBytes)]
 		n, err := f.ReadAt(p, int64(off))
 		if n < len(p) {
 			if err == nil || errors.Is(err, io.EOF) {
