@@ -231,14 +231,16 @@ func (r *PartitionChange) code(c *coder, v int16) {
 		{3, r.Removing != nil, func() { c.nullableNodes(&r.Removing) }},
 		{4, r.Adding != nil, func() { c.nullableNodes(&r.Adding) }},
 		{5, r.RecoveryState != NoRecoveryChange, func() { c.int8(&r.RecoveryState) }},
+		{6, r.ELR != nil, func() { c.nullableNodes(&r.ELR) }},
+		{7, r.LastKnownELR != nil, func() { c.nullableNodes(&r.LastKnownELR) }},
+		{8, r.Directories != nil, func() { c.nullableUUIDs(&r.Directories) }},
 	}
-	if v >= 2 {
-		known = append(known,
-			tag{6, r.ELR != nil, func() { c.nullableNodes(&r.ELR) }},
-			tag{7, r.LastKnownELR != nil, func() { c.nullableNodes(&r.LastKnownELR) }})
-	}
-	if v >= 1 {
-		known = append(known, tag{8, r.Directories != nil, func() { c.nullableUUIDs(&r.Directories) }})
+	// Appending the later versions' tags instead would move their closures to the heap.
+	switch v {
+	case 0:
+		known = known[:6]
+	case 1:
+		known = []tag{known[0], known[1], known[2], known[3], known[4], known[5], known[8]}
 	}
 	c.tags(&r.Tags, known...)
 }

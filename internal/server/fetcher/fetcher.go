@@ -1,12 +1,15 @@
 package fetcher
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,8 +137,14 @@ func (f *fetcher) run() {
 func (f *fetcher) round() {
 	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.Timeout+f.cfg.MaxWait)
 	defer cancel()
+	f.applyUpdates(time.Now(), cancel)
+	if f.unreachable { // A full request is expensive, so it is built only once there is a connection.
+		if _, err := f.client.Version(ctx, kmsg.Fetch, math.MaxInt16); err != nil {
+			f.resetSession()
+			return
+		}
+	}
 	now := time.Now()
-	f.applyUpdates(now, cancel)
 	f.resumePaused(now)
 	f.collectChanges()
 	wait := f.cfg.MaxWait
@@ -221,6 +230,14 @@ func (f *fetcher) markChanged(fo *follower) {
 
 // collectChanges enters the changed partitions into the next request.
 func (f *fetcher) collectChanges() {
+	if f.session.isNew() {
+		f.resetSession()
+		for _, fo := range f.followers {
+			fo.inSession = false
+			f.changed = append(f.changed, fo)
+		}
+	}
+	groupByTopic(f.changed)
 	for _, fo := range f.changed {
 		if f.followers[fo.key] != fo {
 			continue
@@ -234,6 +251,14 @@ func (f *fetcher) collectChanges() {
 	}
 	clear(f.changed)
 	f.changed = f.changed[:0]
+}
+
+// groupByTopic lets a request name each topic once. The topics' order is random, because a leader without a
+// session fills its response from the front.
+func groupByTopic(followers []*follower) {
+	salt := rand.Uint64()
+	rank := func(fo *follower) uint64 { return binary.BigEndian.Uint64(fo.key.topic[8:]) ^ salt }
+	slices.SortFunc(followers, func(a, b *follower) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
 // position returns where to fetch a partition, or false if it is paused.
@@ -255,10 +280,8 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 // resetSession makes the next request a full one.
 func (f *fetcher) resetSession() {
 	f.session.reset()
-	for _, fo := range f.followers {
-		fo.inSession = false
-		f.markChanged(fo)
-	}
+	clear(f.changed)
+	f.changed = f.changed[:0]
 }
 
 // backOff pauses a partition after an error, twice as long each time.

@@ -17,6 +17,9 @@ type session struct {
 	req       kmsg.FetchRequest
 }
 
+// isNew reports whether the next request must be a full one.
+func (s *session) isNew() bool { return s.epoch == replica.InitialEpoch }
+
 // put asks for a partition at a position.
 func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
 	if !fo.inSession {

@@ -139,7 +139,6 @@ func (c *Client) do(ctx context.Context, key int16, attempt func() error) error 
 	}
 	switch {
 	case err == nil:
-		c.backoff = 0
 		return nil
 	case c.closed.Err() != nil:
 		return ErrClosed
@@ -180,8 +179,10 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 	}
 	if err != nil {
 		c.disconnect()
+		return err
 	}
-	return err
+	c.backoff = 0
+	return nil
 }
 
 // connect leaves c.conn connected to the peer's current address.

@@ -109,6 +109,21 @@ func TestFailuresBackOffUntilThePeerMoves(t *testing.T) {
 	})
 }
 
+func TestConnectingAloneDoesNotEndTheBackoff(t *testing.T) {
+	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		c.cfg.Adapt = func(kmsg.Request) error { return ErrUnsupportedVersion }
+		began := time.Now()
+		for range 4 {
+			if _, err := c.Version(t.Context(), kmsg.BrokerHeartbeat, 0); err != nil || heartbeat(t, c) == nil {
+				t.Fatalf("want a connection and a failed request: %v", err)
+			}
+		}
+		if waited := time.Since(began); waited != (1+2+4)*minBackoff {
+			t.Errorf("waited %v on the virtual clock", waited)
+		}
+	})
+}
+
 func TestTheContextAndCloseInterruptACall(t *testing.T) {
 	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
 		unanswered := &kmsg.FetchRequest{MaxWaitMillis: 1}
