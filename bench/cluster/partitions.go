@@ -23,7 +23,8 @@ func (c *cluster) createPartitions(ctx context.Context, n int) (topics []*topic,
 	if err := c.writeToAll(ctx, topics); err != nil {
 		return nil, err
 	}
-	return topics, c.awaitQuiet(ctx, time.Second)
+	// Two such periods outlast the interval between checkpoints, the first of which syncs every new log.
+	return topics, c.awaitQuiet(ctx, 3*time.Second)
 }
 
 func (n manyPartitions) measure(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
