@@ -53,6 +53,15 @@ type Planner struct {
 	Client Permissions
 	// TokenIndex is needed to create, renew or expire a delegation token.
 	TokenIndex *TokenIndex
+
+	lastConfigs topicConfigs // A failover asks for them once for every partition.
+}
+
+// topicConfigs holds the dynamic values that apply to a topic in an image, by descending precedence.
+type topicConfigs struct {
+	image  *Image
+	topic  string
+	levels [3]map[string]string
 }
 
 // mutate asks for the right to create or delete n partitions.
@@ -95,7 +104,8 @@ type output struct {
 func (p *Planner) output() *output { return &output{mv: p.Image.MetadataVersion()} }
 
 func (o *output) put(m record.Metadata) {
-	o.recs = append(o.recs, record.AppendMetadata(nil, m, recordVersion(m, o.mv)))
+	const usualSize = 48 // of a partition change
+	o.recs = append(o.recs, record.AppendMetadata(make([]byte, 0, usualSize), m, recordVersion(m, o.mv)))
 }
 
 func recordVersion(m record.Metadata, mv int16) int16 {
@@ -130,9 +140,14 @@ func NewUUID(r *rand.Rand) UUID {
 // topicConfig returns a topic's effective value for a key that brokers also have. The topic's own value wins,
 // then this controller's dynamic value, then the cluster default, then the static one.
 func (p *Planner) topicConfig(topic, key, static string) string {
-	self := strconv.Itoa(int(p.Rules.Self))
-	for _, r := range [...]ConfigResource{{ConfigTopic, topic}, {ConfigBroker, self}, {ConfigBroker, ""}} {
-		if v, ok := p.Image.Config(r.Kind, r.Name)[key]; ok {
+	if img := p.Image; p.lastConfigs.image != img || p.lastConfigs.topic != topic {
+		self := strconv.Itoa(int(p.Rules.Self))
+		p.lastConfigs = topicConfigs{img, topic, [...]map[string]string{
+			img.Config(ConfigTopic, topic), img.Config(ConfigBroker, self), img.Config(ConfigBroker, ""),
+		}}
+	}
+	for _, values := range p.lastConfigs.levels {
+		if v, ok := values[key]; ok {
 			return strings.TrimSpace(v)
 		}
 	}

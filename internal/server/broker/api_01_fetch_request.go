@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/replica"
@@ -88,7 +89,15 @@ func (q *fetch) decodePart(c *cursor, topic string, id [16]byte) {
 	}
 	f.maxBytes = c.i32()
 	c.tags()
-	q.list = append(q.list, f)
+	q.addPart(&f)
+}
+
+// addPart doubles a full list. append grows a long one by a quarter, and so copies it many times.
+func (q *fetch) addPart(f *fetchPart) {
+	if len(q.list) == cap(q.list) {
+		q.list = slices.Grow(q.list, len(q.list))
+	}
+	q.list = append(q.list, *f)
 }
 
 // begin finds or makes the session (KIP-227); the code is that of the whole response.
@@ -145,7 +154,7 @@ func (q *fetch) fromSession() {
 }
 
 func (q *fetch) addSessionPart(p *replica.Part) {
-	q.list = append(q.list, fetchPart{
+	q.addPart(&fetchPart{
 		topic: p.Topic, id: p.ID, n: p.Partition, leaderEpoch: p.LeaderEpoch, lastFetched: p.LastFetched,
 		maxBytes: p.MaxBytes, offset: p.FetchOffset, logStart: p.LogStart, part: p,
 	})
