@@ -150,7 +150,7 @@ release: build ## archives and checksums in dist/release-VERSION; VERSION=1.2.3,
 	packaging/release.sh $(PLATFORMS)
 
 cluster-short: ## a short run of each check on real processes
-	$(MAKE) raftkv chaos compat-mixed compat-zkmode compat-zab compat-secure compat-recipes console SHORT=1
+	$(MAKE) raftkv chaos chaos-clock compat-mixed compat-zkmode compat-zab compat-secure compat-recipes console SHORT=1
 	$(MAKE) linear ROUNDS=10
 
 check: ## what CI runs: format, lint, tests, simulation, race, coverage, fuzzing, Apache's tools, cluster-short
