@@ -141,14 +141,14 @@ func Tools() []Tool {
 		{"kafka-client-metrics", "say which metrics clients are asked for", admin.ClientMetrics},
 		{"kafka-producer-perf-test", "measure how fast records are sent", perf.Producer},
 		{"kafka-consumer-perf-test", "measure how fast records are consumed", perf.Consumer},
-		{"kafka-e2e-latency", "measure the way of a record to a broker and back", perf.EndToEnd},
-		{"kafka-log-dirs", "say what lies in the log directories of brokers", admin.LogDirs},
+		{"kafka-e2e-latency", "measure the latency from producer to consumer", perf.EndToEnd},
+		{"kafka-log-dirs", "list the partitions in brokers' log directories", admin.LogDirs},
 		{"kafka-groups", "list groups of every type", groups.ListAllGroups},
 		{"kafka-share-groups", "list, describe, delete share groups and move their offsets", groups.ShareGroups},
 		{"kafka-cluster", "say a cluster's id, nodes and their versions", admin.Cluster},
 		{"kafka-broker-api-versions", "say which versions each broker serves", admin.BrokerAPIVersions},
 		{"kafka-features", "describe and change features, say what belongs to a release", admin.Features},
-		{"kafka-leader-election", "have partitions led by their first replica, or any alive", admin.LeaderElection},
+		{"kafka-leader-election", "run a preferred or an unclean leader election", admin.LeaderElection},
 		{
 			"kafka-reassign-partitions", "move partitions to other brokers and log directories",
 			admin.ReassignPartitions,
@@ -192,7 +192,7 @@ func zooKeeperTools() []Tool {
 		{"zkServer", "start, stop and ask a ZooKeeper server, as Apache's script does", daemon.ZKServer},
 		{"zkCleanup", "remove old ZooKeeper snapshots and logs: zkCleanup [dirs] -n count", daemon.ZKCleanup},
 		{"zkSnapShotToolkit", "show what is in a ZooKeeper snapshot", dump.ZKSnapshot},
-		{"zkTxnLogToolkit", "show a ZooKeeper transaction log, mend its checksums, cut it", dump.ZKTxnLog},
+		{"zkTxnLogToolkit", "show, repair or shorten a ZooKeeper transaction log", dump.ZKTxnLog},
 	}
 	for i := range tools {
 		tools[i].Run = daemon.WithZKEnv(tools[i].Run)
