@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 10m
+  timeout: 30m # CI runs the linter at a low priority, beside the cluster checks
   build-tags: [processes]
 
 linters:
