@@ -295,7 +295,8 @@ func readAlong(t *testing.T, l *Log, done chan struct{}, seed int) {
 			next, rest = v.LastOffset()+1, r
 		}
 		if at = next; g.IntN(20) == 0 {
-			at = l.StartOffset() + batch.Offset(g.IntN(int(end-l.StartOffset())+1))
+			start := l.StartOffset() // Read before the end: retention may move it past an older end.
+			at = start + batch.Offset(g.IntN(int(l.EndOffset()-start)+1))
 		}
 	}
 }
