@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/liveness"
 )
 
@@ -38,5 +41,29 @@ func TestAPausedControllerGivesBrokersANewSession(t *testing.T) {
 	}
 	if f.advance(9 * time.Second); !f.c.Image().Broker(2).Fenced {
 		t.Fatal("the new session never expired")
+	}
+}
+
+func TestAControllerFencesItsOwnBrokerIfAnotherCanTakeOver(t *testing.T) {
+	f := newFixture(t)
+	f.beat(1, f.register(1, 1), false)
+	f.beat(2, f.register(2, 2), false)
+	f.advance(10*time.Second, 2)
+	if own, other := f.c.Image().Broker(1).Fenced, f.c.Image().Broker(2).Fenced; !own || other {
+		t.Errorf("the controller's silent broker is fenced: %t; the live one: %t", own, other)
+	}
+}
+
+// With several voters, a registration from before the election may belong to the leader's own live broker.
+func TestANewLeaderKeepsTheRegistrationOfItsOwnLiveBroker(t *testing.T) {
+	f := newFixture(t)
+	epoch := f.register(1, 1)
+	f.beat(1, epoch, false)
+	f.lead()
+	f.commit()
+	f.beat(1, epoch, false)
+	r := do[*kmsg.BrokerRegistrationResponse](f, registration(1, 2))
+	if code := kerr.Code(r.ErrorCode); code != kerr.DuplicateBrokerRegistration {
+		t.Errorf("a second broker with the leader's id got %v, want DUPLICATE_BROKER_REGISTRATION", code)
 	}
 }
