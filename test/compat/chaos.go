@@ -161,7 +161,7 @@ func (e *env) chaosCanary(out io.Writer) error {
 		results.check("the planted bug is caught", func() error {
 			c.hold = time.Second
 			for _, n := range c.nodes {
-				if err := c.round((*chaos).isolateThenKill, n, false); err != nil {
+				if err := c.round((*chaos).isolateBusyLeader, n, false); err != nil {
 					return err
 				}
 			}
@@ -173,6 +173,18 @@ func (e *env) chaosCanary(out io.Writer) error {
 			return nil
 		})
 	})
+}
+
+// isolateBusyLeader first waits until the node leads partitions and the producers have recovered from the
+// last round. Otherwise it might have nothing to acknowledge, and so nothing to lose.
+func (c *chaos) isolateBusyLeader(n *node) error {
+	if err := errors.Join(c.await(c.preferredLeaders), c.collect()); err != nil {
+		return err
+	}
+	if err := c.awaitEvents(len(c.events), map[string]string{"producer": "ack"}); err != nil {
+		return err
+	}
+	return c.isolateThenKill(n)
 }
 
 // buildCanary plants the bug through the compiler's overlay, so that the product's source has no trace of it.

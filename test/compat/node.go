@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -86,16 +87,30 @@ func (n *node) format(cluster string, flags ...string) error {
 	return n.e.sh(n.dir, env, append(args, flags...)...)
 }
 
+var portBlocksUsed atomic.Int32
+
+// freePorts returns ports that this run has not used, each with two more after it for a node of a cluster.
+// They lie below the ephemeral range, so that no connection takes one while its server is down.
 func freePorts(n int) (ports []int, err error) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
+	const firstPort, blockSize, blocks = 20000, 3, 4000
+	for range blocks {
+		port := firstPort + (os.Getpid()*101+int(portBlocksUsed.Add(1)))%blocks*blockSize
+		if err = errors.Join(probePort(port), probePort(port+1), probePort(port+2)); err != nil {
+			continue
 		}
-		defer l.Close()
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		if ports = append(ports, port); len(ports) == n {
+			return ports, nil
+		}
 	}
-	return ports, nil
+	return nil, errors.Join(fmt.Errorf("fewer than %d ports are free", n), err)
+}
+
+func probePort(port int) error {
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	if err != nil {
+		return err
+	}
+	return l.Close()
 }
 
 func (n *node) data() string    { return filepath.Join(n.dir, "data") }

@@ -104,11 +104,12 @@ func (c *cluster) electedController() (elected *node, err error) {
 	return elected, err
 }
 
-// forceElection deletes /controller, as operators do.
+// forceElection deletes /controller, as operators do. If an election is under way, it waits for the winner.
 func (c *cluster) forceElection() error {
-	return c.withZooKeeper(func(ctx context.Context, session *zkclient.Session) error {
+	remove := func(ctx context.Context, session *zkclient.Session) error {
 		return session.Delete(ctx, znode.ControllerPath, zkclient.AnyVersion)
-	})
+	}
+	return c.await(func() error { return c.withZooKeeper(remove) })
 }
 
 // electController makes a broker of the given kind the controller, by pausing the others for an election.

@@ -94,7 +94,11 @@ shared_work() {
   until_holds 30 "^$(wc -l <"$want")\$" bash -c 'cat "$@" | wc -l' - "$scratch/m1" "$scratch/m2"
   same <(sort "$want") <(sort "$scratch/m1" "$scratch/m2")
 }
-stop_member() { kill "${children[$1]}"; wait "${children[$1]}" 2>/dev/null || true; }
+# A check runs in a subshell, which cannot wait for the member. The tool prints its total after it has committed and left.
+stop_member() {
+  kill "${children[$1]}"
+  until_holds 120 'Processed a total of' cat "$scratch/m$(($1 + 1)).err"
+}
 lag_zero() {
   local out
   out=$(groups --describe --group "$group")
