@@ -112,6 +112,7 @@ func (b *browser) navigate(action string, in object) {
 
 func (b *browser) click(link string) {
 	b.t.Helper()
+	b.expect("body", regexp.QuoteMeta(link)) // A page leaves out what a slow node did not report in time.
 	b.navigate(b.element("link text", link)+"/click", object{})
 }
 

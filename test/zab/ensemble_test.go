@@ -298,23 +298,33 @@ func (e ensemble) serve() (leader *server) {
 	return leader
 }
 
+// passDigestPoint writes until the servers remember a new digest, and returns its label in the word hash.
+// They do so after every 128th transaction of an epoch, so an election starts the count again.
+func (c *client) passDigestPoint() string {
+	c.t.Helper()
+	for i := 0; i < 128 || c.zxid.Counter() < 128; i++ {
+		c.retry(jute.OpSetData, &jute.SetDataRequest{Path: "/", Version: -1}, nil)
+	}
+	return fmt.Sprintf("%x:", int64(c.zxid-c.zxid%128))
+}
+
 // checkDigests verifies that all servers hold the same tree, and that none has ever disagreed with a leader.
 func (e ensemble) checkDigests() {
 	t := e[0].t
 	t.Helper()
 	c := connect(t, e, waitLimit)
 	defer c.closeSession()
-	// Servers remember the digest after every 128th transaction.
-	for range 128 {
-		c.retry(jute.OpSetData, &jute.SetDataRequest{Path: "/", Version: -1}, nil)
-	}
-	at := fmt.Sprintf("%x:", int64(c.zxid-c.zxid%128))
+	at, written := c.passDigestPoint(), time.Now()
 	leader := e.serve()
 	for _, s := range e {
 		// Between two of Apache's servers, replaying over a fuzzy SNAP counts as a mismatch although it converges.
 		fuzzy := (*control || s.kind == apache && leader.kind == apache) && syncMessages["SNAP"].MatchString(s.log())
 		eventually(t, func() error {
 			got, want := field(s.word("hash"), at), field(e[0].word("hash"), at)
+			if (got == "" || want == "") && time.Since(written) > 10*time.Second {
+				// A server that caught up from a snapshot never passed that point.
+				at, written = c.passDigestPoint(), time.Now()
+			}
 			mismatches := field(s.word("mntr"), "zk_digest_mismatches_count")
 			if got == "" || got != want || mismatches != "0" && !fuzzy {
 				return fmt.Errorf("server %d at %s digest %q, want %q; %q mismatches", s.id, at, got, want, mismatches)

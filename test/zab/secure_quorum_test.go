@@ -55,10 +55,13 @@ func TestSecure_MixedQuorum(t *testing.T) {
 				e.serve()
 				w.finish()
 				e.checkDigests()
-				out, _ := output(t, []string{"SERVER_JVMFLAGS=" + e[0].flags}, *kaldaPath, "doctor", "-v", e[0].dir+"/zoo.cfg")
-				if !strings.Contains(out, "server 2 at") || !strings.Contains(out, "server 3 at") {
-					t.Errorf("the doctor does not reach both kinds:\n%s", out)
-				}
+				eventually(t, func() error { // The doctor does not wait long for a busy server.
+					out, _ := output(t, []string{"SERVER_JVMFLAGS=" + e[0].flags}, *kaldaPath, "doctor", "-v", e[0].dir+"/zoo.cfg")
+					if !strings.Contains(out, "server 2 at") || !strings.Contains(out, "server 3 at") {
+						return fmt.Errorf("the doctor does not reach both kinds:\n%s", out)
+					}
+					return nil
+				})
 			})
 		}
 	}
