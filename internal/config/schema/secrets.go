@@ -20,15 +20,28 @@ func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
+// secretWords matches the ends of the names of secret keys, and their usual misspellings.
+const secretWords = `(pas+w(or|ro|o|r)?d?(Path|\.encoder(\.old)?\.secret)?|passphrase|` +
+	`(secret|master|keystore)\.key|secret|jaas\.config|superDigest)`
+
 var (
+	secretWord = lazyRegexp(`(?i)` + secretWords)
 	// secretKeyName matches the name of a secret key, perhaps misspelt, at the start of a text.
-	secretKeyName = lazyRegexp(`(?i)^([\w-]+\.)*?(super|client)?(pas+wo?r?d(\.encoder(\.old)?\.secret)?|` +
-		`passphrase|(secret|master|keystore)\.key|secret|jaas\.config|superDigest)`)
+	secretKeyName = lazyRegexp(`(?i)^([\w-]+\.)*?(super|client)?` + secretWords)
 	keyName       = lazyRegexp(`^[a-zA-Z][\w.-]*$`)
 	dottedKeyName = lazyRegexp(`^[a-z][a-z0-9-]*(\.[a-z][\w-]*)+$`)
 	dottedWords   = lazyRegexp(`^[a-z]+(\.[a-z]+)+$`)
 	assignment    = lazyRegexp(`([\w.-]+)\s*=`)
 )
+
+// CutAfterSecretName returns a line up to the end of the first name of a secret key in it.
+func CutAfterSecretName(line string) (start string, found bool) {
+	at := secretWord().FindStringIndex(line)
+	if at == nil {
+		return line, false
+	}
+	return line[:at[1]], true
+}
 
 // Apply returns the entries without misplaced secrets, and a warning for each one that it removed or changed.
 // It removes only entries that nothing reads.

@@ -189,7 +189,8 @@ type Setting struct{ Name, Value string }
 func (z *Config) Settings() []Setting {
 	out := make([]Setting, 0, len(z.values))
 	for name, value := range z.values {
-		if k := Lookup(name); k == nil && !secretName().MatchString(name) || k != nil && k.Type != schema.Password {
+		_, secret := schema.CutAfterSecretName(name)
+		if k := Lookup(name); k == nil && !secret || k != nil && k.Type != schema.Password {
 			out = append(out, Setting{name, value})
 		}
 	}

@@ -24,3 +24,15 @@ func TestMisplacedSecretsAreNotShown(t *testing.T) {
 		}
 	}
 }
+
+func TestRedactHidesEverySpellingOfASecretKey(t *testing.T) {
+	for key := range strings.FieldsSeq(`ssl.keyStore.password ssl.keyStore.passwrod ssl.keyStore.paswd
+		ssl.keyStore.passwordPath ssl.keyStore.passphrase ssl.keystore.key sasl.jaas.config token.master.key`) {
+		for _, line := range []string{key, "#" + key} {
+			if got := Redact([]byte(line + "=hunter2\ntickTime=5\n")); strings.Contains(got, "hunter") ||
+				!strings.HasSuffix(got, "[hidden]\ntickTime=5\n") {
+				t.Errorf("%s: got %q", line, got)
+			}
+		}
+	}
+}

@@ -1,10 +1,8 @@
 package zoocfg
 
 import (
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/format/textfile"
@@ -119,26 +117,21 @@ func (l *loader) checkAuthentication() {
 	}
 }
 
-// secretName also matches misspelled keys, whose values are no less secret.
-var secretName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)pas+w(or|ro|o|r)?d?(Path)?|secret|superDigest`)
-})
-
 // Redact returns the text of a zoo.cfg without its secrets, including those that are commented out.
 func Redact(file []byte) string {
 	text, _ := textfile.Decode(file)
 	var b strings.Builder
 	hiding, misplaced := false, misplacedSecrets(file)
 	for i, line := range slices.Collect(strings.Lines(text)) {
-		switch at := secretName().FindStringIndex(line); {
+		switch start, secret := schema.CutAfterSecretName(line); {
 		case hiding:
 		case misplaced[i+1]:
 			b.WriteString("[hidden]\n")
-		case at == nil:
+		case !secret:
 			b.WriteString(line)
 			continue
 		default:
-			b.WriteString(line[:at[1]] + "=[hidden]\n")
+			b.WriteString(start + "=[hidden]\n")
 		}
 		hiding = strings.HasSuffix(line, "\\\n")
 	}
