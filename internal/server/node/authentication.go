@@ -44,9 +44,6 @@ func (n *Node) validateSecurity(values map[string]string) error {
 	return n.security.Validate(n.running, n.cfg.WithSecrets(config.Dynamic{Broker: values}))
 }
 
-var certificateExpiry = gauge("kalda_listener_certificate_expiry_timestamp_seconds",
-	"When the listener's certificate expires.", "listener")
-
 func (n *Node) registerAuthentication() {
 	const prefix = "kafka_server_socket_server_metrics_"
 	descs := []*obs.Desc{
@@ -66,7 +63,7 @@ func (n *Node) registerAuthentication() {
 			n.reg.Counter(descs[i], c, listener)
 		}
 		if n.security.Certificate(listener) != nil {
-			n.reg.Func(certificateExpiry, func() float64 {
+			n.reg.Func(obs.CertificateExpiry, func() float64 {
 				return float64(n.security.Certificate(listener).NotAfter.Unix())
 			}, listener)
 		}

@@ -35,7 +35,7 @@ func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("kalda.http.ssl.enable: %w", err)
 	}
-	n.reg.Func(certificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
+	n.reg.Func(obs.CertificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
 	if https.CertificateUser != nil {
 		gate.Anonymous = nil
 		gate.Certificate = func(c *x509.Certificate, client netip.Addr) *access.User {
