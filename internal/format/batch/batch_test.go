@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 
 	"github.com/pierrec/lz4/v4"
@@ -325,7 +326,9 @@ func TestNoAllocation(t *testing.T) {
 			}
 			rd.Close()
 		}
-		check()
+		for range runtime.GOMAXPROCS(0) { // zstd has a decoder per processor, and each allocates on first use.
+			check()
+		}
 		if n := testing.AllocsPerRun(100, check); n > 0 && c != Gzip || n > 2 {
 			t.Errorf("Check, codec %d: %v allocations", c, n)
 		}
