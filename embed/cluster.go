@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/localcluster"
+	"github.com/kalda/kalda/internal/transport"
 )
 
 // ErrClosed is returned by the methods of a cluster that has been closed.
@@ -83,9 +84,11 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 	for i := range ports {
 		needed := c.kind.ports(&ports[i])
 		for _, port := range needed {
-			if *port, err = c.reservePort(ctx); err != nil {
+			reserved, err := transport.ReservePort(ctx)
+			if err != nil {
 				return fmt.Errorf("reserving a port: %w", err)
 			}
+			*port, c.resources = reserved.Port, append(c.resources, reserved)
 		}
 		c.addrs = append(c.addrs, fmt.Sprintf("127.0.0.1:%d", *needed[0]))
 	}

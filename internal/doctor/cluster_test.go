@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/node"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 // running is an examination of a healthy node's cluster, of which a test says what it answers.
@@ -140,12 +140,7 @@ func TestManyNamesAreCutShort(t *testing.T) {
 
 // A real node, examined while it runs on its data.
 func TestARunningNode(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctl := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	ctl := porttest.Port(t)
 	overrides := []string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%d", ctl),
 		fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d", ctl), "kalda.http.listener=127.0.0.1:0",

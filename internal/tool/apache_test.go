@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/node"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/transport/porttest"
 	"github.com/kalda/kalda/test/compat/tools/transcript"
 )
 
@@ -58,17 +58,6 @@ func aNode(t *testing.T) string {
 	return nodeOn(t, "127.0.0.1:0")
 }
 
-// freeAddress is one that nobody listens at.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func nodeOn(t *testing.T, clients string) string {
 	t.Helper()
 	return startNode(t, clients).Addr("PLAINTEXT").String()
@@ -76,7 +65,7 @@ func nodeOn(t *testing.T, clients string) string {
 
 func startNode(t *testing.T, clients string, overrides ...string) *node.Node {
 	t.Helper()
-	controller := freeAddress(t)
+	controller := porttest.Addr(t)
 	cfg, _, err := config.Embedded(t.TempDir(), append([]string{
 		"listeners=PLAINTEXT://" + clients + ",CONTROLLER://" + controller,
 		"controller.quorum.bootstrap.servers=" + controller, "kalda.http.listener=",
@@ -191,7 +180,7 @@ func TestTools_WaitForAServer(t *testing.T) {
 		{"kafka-console-producer", "--topic", "t", "--sync", "--bootstrap-server"},
 	} {
 		t.Run(args[0], func(t *testing.T) {
-			at := freeAddress(t)
+			at := porttest.Addr(t)
 			var out bytes.Buffer
 			refused := &firstWord{said: make(chan struct{})}
 			env := &cli.Env{In: strings.NewReader("hello\n"), Out: &out, Err: refused, Getenv: os.Getenv}

@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 func TestToolsConnectSecurelyOrSayWhyNot(t *testing.T) {
 	const module = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a "
-	ca, addr := certtest.NewCA(t), freeAddress(t)
+	ca, addr := certtest.NewCA(t), porttest.Addr(t)
 	startNode(t, addr, "listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT",
 		"ssl.keystore.location="+ca.Issue("node", "127.0.0.1").Path, "connection.failed.authentication.delay.ms=0",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",

@@ -2,7 +2,6 @@ package acl
 
 import (
 	"flag"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 var (
@@ -114,7 +114,7 @@ func TestApacheAnswersAsRecorded(t *testing.T) {
 }
 
 func startApache(t *testing.T) *client {
-	dir, broker, controller := t.TempDir(), freeAddress(t), freeAddress(t)
+	dir, broker, controller := t.TempDir(), porttest.Addr(t), porttest.Addr(t)
 	file := filepath.Join(dir, "server.properties")
 	properties := append(securityProperties(), "node.id=1", "process.roles=broker,controller",
 		"listeners=PLAINTEXT://"+broker+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
@@ -142,13 +142,4 @@ func startApache(t *testing.T) *client {
 		}
 	})
 	return newClient(t, transport.OS(), broker, controller)
-}
-
-func freeAddress(t *testing.T) string {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 // attempt creates nodes /n0, /n1 and so on until the server fails it; it gives how many were acknowledged and
@@ -307,16 +308,11 @@ func TestKill(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr()
-	ln.Close()
+	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: porttest.Port(t)}
 	dir := t.TempDir()
 	cfg := filepath.Join(dir, "zoo.cfg")
 	text := fmt.Sprintf("tickTime=2000\ndataDir=%s\nclientPort=%d\nsnapCount=200\nadmin.enableServer=false\n", dir,
-		addr.(*net.TCPAddr).Port)
+		addr.Port)
 	if err := os.WriteFile(cfg, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,23 +15,13 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
-
-// freePort is a port that nobody listens on now.
-func freePort(t testing.TB) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
 
 // embedded is the embedded default in dir, on free ports.
 func embedded(t testing.TB, dir string, more ...string) *config.Server {
 	t.Helper()
-	ctl := freePort(t)
+	ctl := porttest.Port(t)
 	cfg, _, err := config.Embedded(dir, append([]string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%d", ctl),
 		fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ctl),
@@ -157,7 +146,7 @@ controller.quorum.voters=1@127.0.0.1:%d
 controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%[1]d
 log.dirs=%s
-`, freePort(t), data) + strings.Join(lines, "\n")
+`, porttest.Port(t), data) + strings.Join(lines, "\n")
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -192,7 +181,7 @@ func TestNode_RefusesDirectoriesThatAreNotItsOwn(t *testing.T) {
 }
 
 func TestNode_BrokerAndControllerApart(t *testing.T) {
-	ctl := freePort(t)
+	ctl := porttest.Port(t)
 	node := func(id int, roles, listeners string) *config.Server {
 		dir := t.TempDir()
 		meta := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=MkU3OEVBNTcwNTJENDM2Qg\n", id)

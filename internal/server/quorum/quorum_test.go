@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 // list is a Machine whose state is all records, and that lets tests wait for it.
@@ -380,20 +381,8 @@ func TestSingleSnapshots(t *testing.T) {
 	}
 }
 
-func freePorts(t *testing.T, n int) (ports []uint16) {
-	for range n {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ln.Close()
-		ports = append(ports, uint16(ln.Addr().(*net.TCPAddr).Port))
-	}
-	return ports
-}
-
 func three(t *testing.T) []*node {
-	ports := freePorts(t, 3)
+	ports := []uint16{uint16(porttest.Port(t)), uint16(porttest.Port(t)), uint16(porttest.Port(t))}
 	var voters []Voter
 	for i, p := range ports {
 		voters = append(voters, Voter{NodeID(i + 1), "127.0.0.1", p})

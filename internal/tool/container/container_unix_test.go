@@ -5,7 +5,6 @@ package container_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"github.com/kalda/kalda/internal/tool"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 // These tests run the image's entry point as a process, on the image's files. No container engine is involved.
@@ -112,19 +112,6 @@ func (im image) refuses(env []string, want string, args ...string) {
 
 const entryPoint = "/etc/kafka/docker/run"
 
-// freeAddr returns a loopback address. An open connection keeps others from being given its port.
-func freeAddr(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	dialed, err := net.Dial("tcp", l.Addr().String())
-	must(t, err)
-	accepted, err := l.Accept()
-	must(t, err)
-	t.Cleanup(func() { dialed.Close(); accepted.Close() })
-	return l.Addr().String()
-}
-
 func TestComposeFile(t *testing.T) {
 	text, err := os.ReadFile("../../../compose.yaml")
 	must(t, err)
@@ -132,7 +119,7 @@ func TestComposeFile(t *testing.T) {
 	addrs := map[string]string{}
 	toLoopback := func(addr string) string {
 		if addrs[addr] == "" {
-			addrs[addr] = freeAddr(t)
+			addrs[addr] = porttest.Addr(t)
 		}
 		return addrs[addr]
 	}
@@ -164,10 +151,10 @@ func TestComposeFile(t *testing.T) {
 }
 
 func TestTestcontainers(t *testing.T) {
-	im, client, broker := newImage(t), freeAddr(t), freeAddr(t)
+	im, client, broker := newImage(t), porttest.Addr(t), porttest.Addr(t)
 	env := []string{
 		"CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID=1", "KAFKA_PROCESS_ROLES=broker,controller",
-		fmt.Sprintf("KAFKA_LISTENERS=PLAINTEXT://%s,BROKER://%s,CONTROLLER://%s", client, broker, freeAddr(t)),
+		fmt.Sprintf("KAFKA_LISTENERS=PLAINTEXT://%s,BROKER://%s,CONTROLLER://%s", client, broker, porttest.Addr(t)),
 		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"KAFKA_INTER_BROKER_LISTENER_NAME=BROKER", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
 		"KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1", "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=1",
@@ -201,9 +188,9 @@ func TestTestcontainers(t *testing.T) {
 }
 
 func TestZooKeeperEnsemble(t *testing.T) {
-	servers, clients := "ZOO_SERVERS=", []string{freeAddr(t), freeAddr(t), freeAddr(t)}
+	servers, clients := "ZOO_SERVERS=", []string{porttest.Addr(t), porttest.Addr(t), porttest.Addr(t)}
 	for i, client := range clients {
-		servers += fmt.Sprintf("server.%d=%s%s;%s ", i+1, freeAddr(t), strings.TrimPrefix(freeAddr(t), "127.0.0.1"), client)
+		servers += fmt.Sprintf("server.%d=%s%s;%s ", i+1, porttest.Addr(t), strings.TrimPrefix(porttest.Addr(t), "127.0.0.1"), client)
 	}
 	var im image
 	for i := range clients {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 // asServer makes the test's binary the kalda command when a test starts it again.
@@ -31,12 +32,7 @@ func TestMain(m *testing.M) {
 // zkServerEnv is a folder of configurations with one for a server on a free port.
 func zkServerEnv(t *testing.T) (vars map[string]string, data string) {
 	t.Helper()
-	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := ln.Addr().(*net.TCPAddr).Port
-	ln.Close()
+	port := porttest.Port(t)
 	dir, data := t.TempDir(), t.TempDir()
 	text := fmt.Sprintf("tickTime=2000\nclientPort=%d\nadmin.enableServer=false\ndataDir=%s\n", port, data)
 	if err := os.WriteFile(filepath.Join(dir, "zoo.cfg"), []byte(text), 0o644); err != nil {

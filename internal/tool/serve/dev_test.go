@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -17,25 +16,17 @@ import (
 	"github.com/kalda/kalda/internal/localcluster"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
+	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
 func freePorts(t *testing.T, nodes int) []localcluster.Ports {
-	var held []net.Listener
-	free := func() int {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		check(t, err)
-		held = append(held, l)
-		return l.Addr().(*net.TCPAddr).Port
-	}
+	free := func() int { return porttest.Port(t) }
 	ports := make([]localcluster.Ports, nodes)
 	for i := range ports {
 		ports[i] = localcluster.Ports{
 			Broker: free(), Controller: free(), HTTP: free(),
 			ZKClient: free(), ZKQuorum: free(), ZKElection: free(), ZKAdmin: free(),
 		}
-	}
-	for _, l := range held {
-		check(t, l.Close())
 	}
 	return ports
 }
