@@ -43,9 +43,11 @@ const (
 	// clockJump exceeds every timeout and awaitLimit. Brokers still accept the clients' timestamps.
 	clockJump = 20 * time.Minute
 	// clockHold lets every periodic check run at least once.
-	clockHold       = 2 * time.Second
-	clockProperties = "broker.heartbeat.interval.ms=500\nreplica.lag.time.max.ms=5000\n"
-	clockTopic      = "clock"
+	clockHold = 2 * time.Second
+	// The long fetch timeout keeps a slow disk from causing an election that would be blamed on a jump.
+	clockProperties = "broker.heartbeat.interval.ms=500\nreplica.lag.time.max.ms=5000\n" +
+		"controller.quorum.fetch.timeout.ms=5000\n"
+	clockTopic = "clock"
 )
 
 // clockCluster is a cluster under load whose nodes' wall clocks can be set.
