@@ -24,6 +24,10 @@ test: ## unit, scenario and golden tests, and the repository's own rules
 race: ## the packages with goroutines, under the race detector
 	CGO_ENABLED=1 $(GO) test -race $(RACE)
 
+.PHONY: stress
+stress: ## the tests in random order, with more threads than cores: ROUNDS=5 (ten minutes)
+	for round in $$(seq $(or $(ROUNDS),5)); do GOMAXPROCS=$$((round * 8)) $(GO) test -p 6 -count=1 -shuffle=on ./... || exit; done
+
 lint: ## golangci-lint, pinned in tools/go.mod (the first run builds it); shellcheck and javac for scripts and Java
 	$(LINT) run
 	lint=$$($(GO) tool -modfile=tools/go.mod -n golangci-lint) && cd test/compat/rdkafka && CGO_ENABLED=1 "$$lint" run
