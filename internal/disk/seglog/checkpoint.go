@@ -33,6 +33,9 @@ func (d *Dir) Checkpoint(now int64) error {
 		for _, s := range l.segments() {
 			s.idle()
 		}
+		if l.holes.Load() != nil {
+			l.saveDamageHints()
+		}
 	}
 	errs = append(errs, d.save(d.early(now)), d.saveBoot(), d.Sweep(now))
 	if err := errors.Join(errs...); err != nil {

@@ -273,6 +273,7 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 		if err := l.openFound(rp, known); err != nil {
 			return nil, l.fault("open", err)
 		}
+		l.verifyDamageHints()
 	} else {
 		l.awake.Store(true)
 	}

@@ -26,6 +26,9 @@ func (l *Log) list() error {
 		}
 	}
 	l.made = true
+	if slices.Contains(names, fileDamage) {
+		l.loadDamageHints()
+	}
 	if slices.ContainsFunc(names, unfinished) {
 		if names, err = l.clearUnfinished(names); err != nil {
 			return err
@@ -195,6 +198,7 @@ func (l *Log) wakeLocked() error {
 	l.early = nil
 	l.verifyFrom, l.unsyncedFrom = math.MaxInt64, math.MaxInt64
 	l.awake.Store(true)
+	l.saveDamageHintsLocked()
 	return nil
 }
 

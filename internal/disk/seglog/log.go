@@ -64,6 +64,7 @@ type Log struct {
 	unsyncedFrom batch.Offset // from where a power cut may have lost writes; MaxInt64 if there was none
 	adopt        bool         // only its tail: what is there is what was written
 	early        []EpochEntry // assigned while asleep
+	hints        *damageHints // nil until the log has had damage
 	snapshots    []batch.Offset
 	cut          int64 // bytes that a failed write left after the end and that are still there
 	// how often the end went back: a flush that was overtaken must not move the recovery point

@@ -36,7 +36,7 @@ func (d *Dir) Move(from *Log, producers func(batch.Offset) []byte) (*Move, error
 	s.Producers, s.Config = producers, from.Config()
 	to, err := d.openFuture(s)
 	if err == nil {
-		if err = to.beginCopy(); err != nil {
+		if err = to.beginCopy(from.Holes()); err != nil {
 			err = errors.Join(err, to.Delete())
 		}
 	}
@@ -49,9 +49,14 @@ func (d *Dir) Move(from *Log, producers func(batch.Offset) []byte) (*Move, error
 // beginCopy makes sure that the next start knows of the copy, and that nothing is missing in what it has.
 // After a power cut any part may be of what wasn't synced, and where a segment lacks its last batches those
 // that follow don't tell. The log still has them.
-func (l *Log) beginCopy() error {
+func (l *Log) beginCopy(sourceHoles []*HoleError) error {
 	if sure := l.RecoveryPoint(); !l.adopt && sure < l.EndOffset() {
 		if err := l.TruncateTo(sure); err != nil {
+			return err
+		}
+	}
+	for _, hole := range sourceHoles { // A crash may have come between copying a hole and noting it.
+		if err := l.scrubRange(hole.First, hole.Next); err != nil {
 			return err
 		}
 	}
@@ -80,24 +85,22 @@ func (m *Move) Copy(now int64, limit int) (int, error) {
 	}
 	at := max(m.to.EndOffset(), m.from.StartOffset())
 	limit = min(limit, int(min(cfg.SegmentBytes, math.MaxInt32)))
-	s, err := m.from.Read(at, end, limit, true)
+	b, damaged, err := m.nextBatches(at, end, limit)
 	if errors.Is(err, ErrOffsetOutOfRange) && m.from.StartOffset() > at { // retention was faster
 		return m.Copy(now, limit)
 	}
 	if err != nil {
 		return 0, err
 	}
-	defer s.Release()
-	if m.buf, err = s.AppendTo(m.buf[:0]); err != nil {
-		return 0, m.from.fault("read", err)
-	}
-	b := wholeBatches(m.buf)
 	if len(b) > 0 {
 		cfg.SegmentBytes = max(cfg.SegmentBytes, int64(len(b))) // it may have been larger when the batch came
 		m.to.SetConfig(cfg)
 		err = m.to.Append(now, b)
 	} else {
 		err = m.to.skipTo(now, end) // compaction took what was there
+	}
+	if err == nil && damaged {
+		err = m.to.scrubRange(at, m.to.EndOffset())
 	}
 	if err == nil {
 		err = m.copyAborted()
@@ -109,6 +112,60 @@ func (m *Move) Copy(now int64, limit int) (int, error) {
 		return 0, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
 	return len(b), nil
+}
+
+// nextBatches returns about limit bytes of intact batches from offset at on, or else one damaged batch.
+// Damage does not end a move, because leaving a failing disk is one of its uses.
+func (m *Move) nextBatches(at, end batch.Offset, limit int) (b []byte, damaged bool, err error) {
+	if err := m.read(at, end, limit); err != nil || len(m.buf) == 0 {
+		return nil, false, err
+	}
+	if b = intactBatches(m.buf); len(b) > 0 {
+		return b, false, nil
+	}
+	// The scrub records the hole and repairs its framing, so that it can be copied as one batch.
+	for next, read := at, int64(0); err == nil && read == 0 && next < min(end, m.from.EndOffset()); {
+		next, read, err = m.from.Scrub(next, 1)
+	}
+	if err == nil {
+		err = m.read(at, end, 1)
+	}
+	if b = wholeBatches(m.buf); err == nil && len(b) == 0 {
+		err = fmt.Errorf("%s: %w: no batch at offset %d", m.from, ErrCorrupt, at)
+	}
+	return b, true, err
+}
+
+// read fills buf from the log with at least one batch, if there is one.
+func (m *Move) read(at, end batch.Offset, limit int) error {
+	s, err := m.from.readWithRetries(at, end, limit, true, includeHoles)
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	m.buf, err = s.AppendTo(m.buf[:0])
+	return m.from.fault("read", err)
+}
+
+// intactBatches returns the leading batches of b that are whole and pass their checksums.
+func intactBatches(b []byte) []byte {
+	for n := 0; ; {
+		entry, _, err := batch.NextEntry(b[n:])
+		if err != nil || len(entry) == 0 || batch.VerifyEntry(entry) != nil {
+			return b[:n]
+		}
+		n += len(entry)
+	}
+}
+
+// firstRepaired returns the first offset that is damaged in the copy but not in the log, or the copy's end.
+func (m *Move) firstRepaired() batch.Offset {
+	for _, copied := range m.to.Holes() {
+		if hole := m.from.hole(copied.First); hole == nil || hole.First >= copied.Next {
+			return copied.First
+		}
+	}
+	return m.to.EndOffset()
 }
 
 // wholeBatches is b without the batch at its end that was cut off.
@@ -123,8 +180,8 @@ func wholeBatches(b []byte) []byte {
 	}
 }
 
-// align makes the copy one that the log's next batches follow on: the log may have been cut at its end, or
-// have lost its beginning, since the last call.
+// align makes the copy one that the log's next batches follow on: the log may have been cut at its end or
+// repaired, or have lost its beginning, since the last call.
 func (m *Move) align() error {
 	if m.to.EndOffset() < m.from.StartOffset() {
 		base, err := m.from.firstBase()
@@ -138,7 +195,7 @@ func (m *Move) align() error {
 		return nil
 	}
 	cut, err := m.diverges()
-	if err != nil || cut >= m.to.EndOffset() {
+	if cut = min(cut, m.firstRepaired()); err != nil || cut >= m.to.EndOffset() {
 		return err
 	}
 	m.known = min(m.known, cut)

@@ -32,6 +32,7 @@ const (
 const (
 	fileLock        = ".lock"
 	fileBoot        = ".kalda_boot"
+	fileDamage      = ".kalda_damage"
 	fileClean       = ".kafka_cleanshutdown"
 	fileMeta        = "meta.properties"
 	fileRecovery    = "recovery-point-offset-checkpoint"

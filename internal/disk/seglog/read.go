@@ -143,11 +143,25 @@ func (s *Slice) Release() {
 // bound, or the end of the segment: at most maxBytes unless minOne asks for one whole batch however big.
 // Nothing there yet: an empty slice. Before the start or after the end of the log: ErrOffsetOutOfRange.
 func (l *Log) Read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
+	return l.readWithRetries(from, bound, maxBytes, minOne, stopAtHoles)
+}
+
+// holePolicy says whether a read returns batches that are known to be damaged.
+type holePolicy uint8
+
+const (
+	stopAtHoles holePolicy = iota
+	includeHoles
+)
+
+func (l *Log) readWithRetries(
+	from, bound batch.Offset, maxBytes int, minOne bool, holes holePolicy,
+) (Slice, error) {
 	if err := l.wake(); err != nil {
 		return Slice{}, err
 	}
 	for try := 0; ; try++ {
-		s, err := l.read(from, bound, maxBytes, minOne)
+		s, err := l.read(from, bound, maxBytes, minOne, holes)
 		// A segment can be deleted between finding and opening it: its successors are in the next list.
 		if err == nil || try > 2 || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errMended) {
 			return s, err
@@ -155,13 +169,13 @@ func (l *Log) Read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, 
 	}
 }
 
-func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
+func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool, holes holePolicy) (Slice, error) {
 	end := l.EndOffset()
 	if from < l.StartOffset() || from > end {
 		return Slice{}, ErrOffsetOutOfRange
 	}
 	bound = min(bound, end)
-	if hole := l.hole(from); hole != nil {
+	if hole := l.hole(from); hole != nil && holes == stopAtHoles {
 		if hole.First <= from {
 			return Slice{}, l.fault("read", hole)
 		}

@@ -296,6 +296,7 @@ func (l *Log) rescanLocked(s *segment, verifyFrom int64) error {
 		return err
 	}
 	defer h.release()
+	defer l.saveDamageHintsLocked()
 	s.top.Lock()
 	err = s.forgetIndexes()
 	s.top.Unlock()

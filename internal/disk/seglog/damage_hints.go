@@ -1,0 +1,127 @@
+package seglog
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// A log with holes lists their offsets in a file in its folder, and verifies those offsets again when it is
+// opened. The file only says where to look. Checksums decide what is damaged, so a wrong hint costs a read,
+// and a missing one leaves the damage for the scrub to find.
+
+// maxDamageHints bounds the file. The last hint covers all further holes.
+const maxDamageHints = 1024
+
+// damageHint is a range of offsets, without Next, in which damage was found.
+type damageHint struct {
+	First batch.Offset `json:"first"`
+	Next  batch.Offset `json:"next"`
+}
+
+// damageHints is the state of the file. It is guarded by the log's mu.
+type damageHints struct {
+	saved      []damageHint // what the file holds
+	unverified []damageHint // from an earlier run; they stay in the file until they have been verified
+	failing    bool         // The last write failed, and that was logged.
+}
+
+// loadDamageHints reads the file, which the folder's listing has shown. The caller holds mu.
+func (l *Log) loadDamageHints() {
+	var hints []damageHint
+	b, err := vfs.ReadFile(l.dir.fs, l.file(fileDamage))
+	if err == nil {
+		err = json.Unmarshal(b, &hints)
+	}
+	if err != nil {
+		l.dir.warn("ignoring unreadable damage hints; the file can be deleted", "file", l.file(fileDamage),
+			"error", err)
+		return
+	}
+	l.hints = &damageHints{saved: hints, unverified: limitHints(slices.Clone(hints))}
+}
+
+func limitHints(hints []damageHint) []damageHint {
+	if len(hints) <= maxDamageHints {
+		return hints
+	}
+	last := &hints[maxDamageHints-1]
+	for _, h := range hints[maxDamageHints:] {
+		last.First, last.Next = min(last.First, h.First), max(last.Next, h.Next)
+	}
+	return hints[:maxDamageHints]
+}
+
+// verifyDamageHints finds the holes of the previous run again, before the log is shared. A failure does not
+// keep the rest of the log from being served.
+func (l *Log) verifyDamageHints() {
+	if l.hints == nil {
+		return
+	}
+	var failed []damageHint
+	for _, h := range l.hints.unverified {
+		if err := l.scrubRange(h.First, h.Next); err != nil {
+			l.dir.warn("cannot verify offsets that were damaged", "firstOffset", h.First, "error", err)
+			failed = append(failed, h)
+		}
+	}
+	l.hints.unverified = failed
+	l.saveDamageHints()
+}
+
+// scrubRange adds any damage in the offsets from first to next-1 to Holes.
+func (l *Log) scrubRange(first, next batch.Offset) (err error) {
+	for at := first; err == nil && at < min(next, l.EndOffset()); {
+		at, _, err = l.Scrub(at, scrubChunk)
+	}
+	return err
+}
+
+// saveDamageHints brings the file up to date, durably. Scans call it when they end. Checkpoints call it to
+// retry a failed write, and to drop the hints of holes that were repaired, truncated or deleted.
+func (l *Log) saveDamageHints() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.saveDamageHintsLocked()
+}
+
+func (l *Log) saveDamageHintsLocked() {
+	holes := l.Holes()
+	if l.closed || l.hints == nil && len(holes) == 0 {
+		return
+	}
+	if l.hints == nil {
+		l.hints = new(damageHints)
+	}
+	hints := slices.Clone(l.hints.unverified)
+	for _, hole := range holes {
+		if h := (damageHint{hole.First, hole.Next}); !slices.Contains(l.hints.unverified, h) {
+			hints = append(hints, h)
+		}
+	}
+	if hints = limitHints(hints); slices.Equal(hints, l.hints.saved) {
+		return
+	}
+	err := writeDamageHints(l.dir.fs, l.file(fileDamage), hints)
+	if err == nil {
+		l.hints.saved = hints
+	} else if !l.hints.failing {
+		l.dir.warn("cannot record which offsets are damaged; retrying", "file", l.file(fileDamage), "error", err)
+	}
+	l.hints.failing = err != nil
+}
+
+func writeDamageHints(fsys vfs.FS, name string, hints []damageHint) error {
+	if len(hints) > 0 {
+		b, _ := json.Marshal(hints) // Numbers cannot fail.
+		return vfs.WriteFile(fsys, name, b)
+	}
+	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
