@@ -20,13 +20,17 @@ var damageValues = []string{"first", "second", "third"}
 func runWithTwoReplicas(t *testing.T, test func(*testing.T, *Cluster)) {
 	t.Helper()
 	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
-		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
-		for _, v := range damageValues {
-			c.Produce("t", 0, v)
-		}
-		time.Sleep(2 * time.Second) // until the follower knows the high watermark
+		fillTwoReplicas(c)
 		test(t, c)
 	})
+}
+
+func fillTwoReplicas(c *Cluster) {
+	c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+	for _, v := range damageValues {
+		c.Produce("t", 0, v)
+	}
+	time.Sleep(2 * time.Second) // until the follower knows the high watermark
 }
 
 // awaitReadError waits until a consumer of t gets this error from a node.

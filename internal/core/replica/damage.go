@@ -1,5 +1,11 @@
 package replica
 
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
 // Damage says whether a damaged range of the local log can be fetched again.
 type Damage uint8
 
@@ -23,12 +29,14 @@ const (
 	CopyDamaged                      // It is damaged there too.
 	CopyUncommitted                  // It has the range, but does not serve past its high watermark.
 	CopyAbsent                       // Its log does not include the range.
+	CopyUnverified                   // It has the offsets, but its records may be different ones.
 )
 
 // Copy describes another replica's copy of a damaged range.
 type Copy struct {
 	State  CopyState
 	InSync bool
+	Leader bool
 }
 
 // AssessDamage returns the state of a range after a failed repair, given the copies of all other replicas.
@@ -43,7 +51,7 @@ func AssessDamage(previous Damage, copies []Copy) Damage {
 		permanent = permanent && (c.State == CopyDamaged || c.State == CopyAbsent)
 		if c.InSync {
 			inSync++
-			if c.State != CopyUnknown {
+			if c.State != CopyUnknown && c.State != CopyUnverified {
 				answered++
 			}
 		}
@@ -56,3 +64,22 @@ func AssessDamage(previous Damage, copies []Copy) Damage {
 	}
 	return previous
 }
+
+// ShouldWithdraw reports whether a follower stays out of the ISR after a failed repair. It does so only while
+// the leader may still supply the range. Otherwise it has to follow: that is how it learns that the range was
+// deleted or has diverged, and how an uncommitted range gets committed.
+func ShouldWithdraw(damage Damage, copies []Copy) bool {
+	return damage == DamageLocal && !slices.ContainsFunc(copies, func(c Copy) bool {
+		return c.Leader && c.State != CopyUnknown && c.State != CopyIntact
+	})
+}
+
+// WithdrawnPosition is what a damaged follower reports to stay out of the ISR: its log up to the damage, so
+// that any leader sees it lagging. Not fetching would leave it in the ISR of an idle partition. The log start
+// is the protocol's value for unknown, which tells such a position from the real end of a log.
+func WithdrawnPosition(intactEnd batch.Offset, lastEpoch batch.Epoch) Position {
+	return Position{LogStart: -1, LogEnd: intactEnd, LastEpoch: lastEpoch}
+}
+
+// Withdrawn reports whether p is a WithdrawnPosition.
+func (p Position) Withdrawn() bool { return p.LogStart < 0 }

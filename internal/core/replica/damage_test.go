@@ -1,23 +1,52 @@
 package replica
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+)
 
 func TestAssessDamage(t *testing.T) {
 	for name, tc := range map[string]struct {
 		previous, want Damage
 		copies         []Copy
 	}{
-		"the only other replica is down": {DamageLocal, DamageLocal, []Copy{{CopyUnknown, false}}},
-		"an in-sync replica is silent":   {DamageLocal, DamageLocal, []Copy{{CopyDamaged, true}, {CopyUnknown, true}}},
-		"the last copy may be down":      {DamageLocal, DamageShared, []Copy{{CopyDamaged, true}, {CopyUnknown, false}}},
-		"the commit needs this replica":  {DamageLocal, DamageShared, []Copy{{CopyUncommitted, true}}},
-		"nobody has it":                  {DamageShared, DamagePermanent, []Copy{{CopyDamaged, true}, {CopyAbsent, false}}},
-		"a damaged replica goes down":    {DamagePermanent, DamagePermanent, []Copy{{CopyDamaged, true}, {CopyUnknown, false}}},
-		"a replica was restored":         {DamagePermanent, DamageLocal, []Copy{{CopyIntact, true}}},
-		"the range was never replicated": {DamageLocal, DamageLocal, []Copy{{CopyAbsent, true}}},
+		"the only other replica is down": {DamageLocal, DamageLocal, []Copy{{State: CopyUnknown}}},
+		"an in-sync replica is silent":   {DamageLocal, DamageLocal, []Copy{{State: CopyDamaged, InSync: true}, {State: CopyUnknown, InSync: true}}},
+		"the last copy may be down":      {DamageLocal, DamageShared, []Copy{{State: CopyDamaged, InSync: true}, {State: CopyUnknown}}},
+		"the commit needs this replica":  {DamageLocal, DamageShared, []Copy{{State: CopyUncommitted, InSync: true}}},
+		"nobody has it":                  {DamageShared, DamagePermanent, []Copy{{State: CopyDamaged, InSync: true}, {State: CopyAbsent}}},
+		"a damaged replica goes down":    {DamagePermanent, DamagePermanent, []Copy{{State: CopyDamaged, InSync: true}, {State: CopyUnknown}}},
+		"a replica was restored":         {DamagePermanent, DamageLocal, []Copy{{State: CopyIntact, InSync: true}}},
+		"the range was never replicated": {DamageLocal, DamageLocal, []Copy{{State: CopyAbsent, InSync: true}}},
 	} {
 		if got := AssessDamage(tc.previous, tc.copies); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
+	}
+}
+
+func TestShouldWithdraw(t *testing.T) {
+	for state, want := range map[CopyState]bool{
+		CopyUnknown: true, CopyIntact: true,
+		CopyDamaged: false, CopyUncommitted: false, CopyAbsent: false, CopyUnverified: false,
+	} {
+		copies := []Copy{{State: CopyDamaged, InSync: true}, {State: state, InSync: true, Leader: true}}
+		if got := ShouldWithdraw(DamageLocal, copies); got != want {
+			t.Errorf("the leader's copy is in state %d: got %t", state, got)
+		}
+		if ShouldWithdraw(DamageShared, copies) || ShouldWithdraw(DamagePermanent, copies) {
+			t.Errorf("the leader's copy is in state %d: withdrew for shared damage", state)
+		}
+	}
+}
+
+func TestRecoveryWaitsForTheRealEndOfAWithdrawnFollower(t *testing.T) {
+	r := NewRecovery(time.Time{}, true)
+	r.OnFetch(2, WithdrawnPosition(3, 0))
+	state := &meta.Partition{Leader: 1, Replicas: []meta.NodeID{1, 2}}
+	if step := r.Plan(&View{}, state, Position{LogEnd: 5}); step.Done {
+		t.Errorf("%+v", step)
 	}
 }

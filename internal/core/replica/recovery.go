@@ -44,8 +44,12 @@ func NewRecovery(now time.Time, wasLastLeader bool) *Recovery {
 	return &Recovery{waitForFenced: wasLastLeader, progressAt: now, positions: map[meta.NodeID]Position{}}
 }
 
-// OnFetch records the position of another replica.
-func (r *Recovery) OnFetch(id meta.NodeID, at Position) { r.positions[id] = at }
+// OnFetch records the position of another replica. A withdrawn one does not tell where its log ends.
+func (r *Recovery) OnFetch(id meta.NodeID, at Position) {
+	if !at.Withdrawn() {
+		r.positions[id] = at
+	}
+}
 
 // OnCopy takes the outcome of a copy step. It reports whether the source has failed for too long, and is
 // given up.

@@ -67,8 +67,9 @@ type follower struct {
 	inSession bool
 	changed   bool // It is in fetcher.changed.
 
-	leaderHW atomic.Int64
-	failures atomic.Int32
+	leaderHW  atomic.Int64
+	failures  atomic.Int32
+	withdrawn atomic.Bool // Its latest position was a replica.WithdrawnPosition.
 }
 
 // fetcher fetches from one leader.
@@ -274,6 +275,7 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	if err != nil {
 		f.backOff(fo, err)
 	}
+	fo.withdrawn.Store(pos.Withdrawn())
 	return pos, err == nil
 }
 

@@ -61,7 +61,7 @@ func NewPool(cfg Config) *Pool {
 	}
 }
 
-// Update starts, redirects or stops the fetching of a partition, as its current role requires.
+// Update starts, redirects or stops the fetching of a partition, as its role and its damage require.
 func (pool *Pool) Update(p *partition.Partition) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
@@ -87,7 +87,8 @@ func (pool *Pool) assign(p *partition.Partition) {
 	role, key := p.Role(), partitionKey{p.ID(), p.Number()}
 	id := fetcherID{role.Leader, key.hash() % pool.perLeader}
 	old := pool.followers[p]
-	if old != nil && role.Following && old.fetcher.id == id && old.leaderEpoch == role.LeaderEpoch {
+	if old != nil && role.Following && old.fetcher.id == id && old.leaderEpoch == role.LeaderEpoch &&
+		old.withdrawn.Load() == p.Withdrawn() {
 		return
 	}
 	if old != nil {

@@ -15,6 +15,8 @@ import (
 // maxKeptPartitions bounds the decoded response that a fetcher keeps for reuse.
 const maxKeptPartitions = 256
 
+var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")
+
 // applyResponse hands each partition its answer.
 func (f *fetcher) applyResponse() {
 	count := 0
@@ -54,6 +56,8 @@ func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower
 
 func (f *fetcher) applyPartition(fo *follower, answer *kmsg.FetchResponseTopicPartition) error {
 	switch code, diverging := kerr.Code(answer.ErrorCode), &answer.DivergingEpoch; {
+	case fo.sent.Withdrawn(): // The answer is not about the end of the log.
+		return errWithdrawn
 	case code == kerr.OffsetOutOfRange:
 		return f.resetToLeader(fo)
 	case code != kerr.None:

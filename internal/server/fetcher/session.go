@@ -28,6 +28,9 @@ func (s *session) put(fo *follower, pos partition.Position, maxBytes int32) {
 		return
 	}
 	fo.inSession, fo.sent = true, pos
+	if pos.Withdrawn() {
+		maxBytes = 1 // The records are discarded.
+	}
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = fo.key.number, fo.leaderEpoch, maxBytes
 	p.FetchOffset, p.LogStartOffset, p.LastFetchedEpoch = int64(pos.LogEnd), int64(pos.LogStart),

@@ -123,10 +123,16 @@ func (h *Host) Start() {
 	h.wg.Go(func() {
 		repair.Run(h.stop, repair.Config{
 			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,
-			Elected: h.elected, OnCaughtUp: h.finishCatchUp, OnDamage: h.dirs.ScheduleAssignments,
+			Elected: h.elected, OnCaughtUp: h.finishCatchUp, OnDamage: h.onDamage,
 			OnRepaired: h.dirs.ResumeCleaning, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
 		})
 	})
+}
+
+// onDamage tells the controller and the leader whether a replica may be in the ISR.
+func (h *Host) onDamage(p *partition.Partition) {
+	h.dirs.ScheduleAssignments()
+	h.fetchers.Update(p)
 }
 
 // Close stops the background work and closes the logs.

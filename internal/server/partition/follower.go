@@ -45,6 +45,10 @@ func (p *Partition) FetchPosition(leaderEpoch int32) (pos Position, err error) {
 			if err := p.dropDamagedTail(); err != nil {
 				return err
 			}
+			if hole := p.withdrawnAt(); hole != nil {
+				pos, err = p.positionBefore(hole)
+				return err
+			}
 			pos.LastEpoch, err = p.Log().EpochAt(p.LEO() - 1)
 		}
 		pos.LogStart, pos.LogEnd = p.LogStart(), p.LEO()

@@ -12,6 +12,7 @@ import (
 type FailedRepair struct {
 	Damage      replica.Damage
 	LeaderEpoch int32
+	Withdraw    bool // see replica.ShouldWithdraw
 }
 
 // FailedRepairs has an entry for each hole whose repair has failed. Others count as replica.DamageLocal.
@@ -29,9 +30,9 @@ func (p *Partition) FailedRepairs() FailedRepairs {
 func (p *Partition) SetFailedRepairs(failed FailedRepairs) { p.failedRepairs.Store(&failed) }
 
 // CanRepair reports whether a hole may be filled now. Above its high watermark a follower may still diverge
-// from the leader.
+// from the leader, so one in the ISR waits for that to advance. One outside cannot: fetching would admit it.
 func (p *Partition) CanRepair(role *Role, hole *seglog.HoleError) bool {
-	return role.Leading || role.Following && hole.Next <= p.HW()
+	return role.Leading || role.Following && (hole.Next <= p.HW() || !role.InISR(p.env.NodeID))
 }
 
 // HasLocalDamage reports whether the log has a hole that the other in-sync replicas are not known to share.
@@ -47,6 +48,34 @@ func (p *Partition) HasLocalDamage() bool {
 		}
 		return p.CanRepair(role, hole) && last.Damage == replica.DamageLocal
 	})
+}
+
+// Withdrawn reports whether this follower keeps itself out of the ISR because of damage.
+func (p *Partition) Withdrawn() bool { return p.withdrawnAt() != nil }
+
+// withdrawnAt returns the first hole that keeps this follower out of the ISR, or nil. A member leaves only
+// after a repair has failed. A leader that recovers from an unclean election is told of the whole log.
+func (p *Partition) withdrawnAt() *seglog.HoleError {
+	role := p.Role()
+	if !role.Following || role.Recovering {
+		return nil
+	}
+	for _, hole := range p.Log().Holes() {
+		last, failed := p.FailedRepairs()[hole]
+		if p.CanRepair(role, hole) && (last.Withdraw || !failed && !role.InISR(p.env.NodeID)) {
+			return hole
+		}
+	}
+	return nil
+}
+
+// positionBefore returns the position that a follower reports while a hole keeps it out of the ISR.
+func (p *Partition) positionBefore(hole *seglog.HoleError) (Position, error) {
+	if start := p.LogStart(); hole.First <= start {
+		return replica.WithdrawnPosition(start, seglog.NoEpoch), nil
+	}
+	epoch, err := p.Log().EpochAt(hole.First - 1)
+	return replica.WithdrawnPosition(hole.First, epoch), err
 }
 
 // ReportDamage has the batch at an offset verified, and reports whether another replica may still have it.

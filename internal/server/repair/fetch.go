@@ -31,7 +31,7 @@ var errTooLarge = fmt.Errorf("the range holds more than %d MiB; stop the broker 
 
 var (
 	errUncommitted = errors.New("no committed records")
-	errUnverified  = errors.New("it is out of sync, and leader epochs do not show that it has the same records")
+	errUnverified  = errors.New("leader epochs do not show that it has the same records")
 )
 
 func (r *repairer) newClient(broker meta.NodeID) *peer.Client {
@@ -49,9 +49,6 @@ func (r *repairer) fetchRange(
 	client := r.newClient(from)
 	defer client.Close()
 	for at := max(hole.First, p.LogStart()); at < hole.Next; {
-		if max(hole.End-hole.Pos, int64(len(entries))) > maxRangeBytes {
-			return nil, errTooLarge
-		}
 		records, err := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at))
 		if err == nil {
 			records, at, err = entriesBefore(records, at, hole.Next)
@@ -62,6 +59,10 @@ func (r *repairer) fetchRange(
 		}
 		if err != nil {
 			return nil, err
+		}
+		// This follows the fetch, so that a large range is also recognized as deleted or damaged there.
+		if max(hole.End-hole.Pos, int64(len(entries))) > maxRangeBytes {
+			return nil, errTooLarge
 		}
 		entries = append(entries, records...)
 	}
@@ -97,8 +98,8 @@ func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next b
 	return records[:size], next, nil
 }
 
-// checkEpochs verifies the entries of a replica that is out of sync, whose log may have diverged in an
-// unclean election. Batches with the same offset and leader epoch are the same.
+// checkEpochs verifies the entries of another replica if either log is out of sync, and so may have
+// diverged. Batches with the same offset and leader epoch are the same.
 func checkEpochs(entries []byte, localEpoch func(batch.Offset) (batch.Epoch, error)) error {
 	for {
 		v, rest, err := batch.Next(entries)

@@ -35,8 +35,8 @@ type Config struct {
 	Addr func(meta.NodeID) (string, error)
 	// Table returns the hosted partitions.
 	Table func() *partition.Table
-	// OnDamage is called when the result of HasLocalDamage may have changed for a partition.
-	OnDamage func()
+	// OnDamage is called when the result of HasLocalDamage or Withdrawn may have changed for a partition.
+	OnDamage func(*partition.Partition)
 	// OnRepaired is called after a range has been replaced.
 	OnRepaired func(*partition.Partition)
 	// Elected signals that a partition has begun to catch up after an unclean election.
@@ -117,8 +117,8 @@ func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bo
 	if len(holes) == 0 {
 		return true
 	}
-	r.OnDamage() // A replica that does not answer must not keep this follower in the ISR.
-	defer r.OnDamage()
+	r.OnDamage(p) // A replica that does not answer must not keep this follower in the ISR.
+	defer r.OnDamage(p)
 	ok, failed := true, partition.FailedRepairs{}
 	for _, hole := range holes {
 		role := p.Role()
@@ -127,8 +127,9 @@ func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bo
 			failed[hole] = last
 		}
 		if copies, err := r.repair(ctx, p, role, hole); err != nil && ctx.Err() == nil {
+			damage := replica.AssessDamage(last.Damage, copies)
 			ok, failed[hole] = false, partition.FailedRepair{
-				Damage: replica.AssessDamage(last.Damage, copies), LeaderEpoch: role.LeaderEpoch,
+				Damage: damage, LeaderEpoch: role.LeaderEpoch, Withdraw: replica.ShouldWithdraw(damage, copies),
 			}
 			r.limitedLog.Error("cannot repair damaged records yet", "partition", p.String(),
 				"firstOffset", hole.First, "lastOffset", hole.Next-1, "error", err)
@@ -146,12 +147,13 @@ func (r *repairer) repair(
 	if !p.CanRepair(role, hole) {
 		return nil, nil
 	}
+	mayDiverge := role.Following && hole.Next > p.HW()
 	for _, id := range slices.Concat(role.ISR, slices.DeleteFunc(slices.Clone(role.Replicas), role.InISR)) {
 		if id == r.NodeID {
 			continue
 		}
 		entries, err := r.fetchRange(ctx, id, p, role.LeaderEpoch, hole)
-		if err == nil && !role.InISR(id) {
+		if err == nil && (mayDiverge || !role.InISR(id)) {
 			err = checkEpochs(entries, p.Log().EpochAt)
 		}
 		fetched := err == nil
@@ -164,7 +166,9 @@ func (r *repairer) repair(
 			r.OnRepaired(p)
 			return nil, nil
 		}
-		copies = append(copies, replica.Copy{State: copyState(fetched, err), InSync: role.InISR(id)})
+		copies = append(copies, replica.Copy{
+			State: copyState(fetched, err), InSync: role.InISR(id), Leader: id == role.Leader,
+		})
 		failures = errors.Join(failures, fmt.Errorf("replica %d: %w", id, err))
 	}
 	return copies, failures
@@ -181,6 +185,8 @@ func copyState(fetched bool, err error) replica.CopyState {
 		return replica.CopyAbsent
 	case errors.Is(err, errUncommitted):
 		return replica.CopyUncommitted
+	case errors.Is(err, errUnverified):
+		return replica.CopyUnverified
 	}
 	return replica.CopyUnknown
 }
