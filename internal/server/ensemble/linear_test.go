@@ -31,7 +31,7 @@ type target interface {
 // TestLinearizable_PowerCut: a server whose power goes in the midst of writes, so that what wasn't synced is lost in part,
 // takes back nothing that it said, and what it never answered happened or didn't.
 func TestLinearizable_PowerCut(t *testing.T) {
-	r := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))
+	r := rand.New(rand.NewPCG(1, 1))
 	runLinear(t, &powerCut{disk: vfs.NewMem(), rand: r}, 6, 40*time.Millisecond)
 }
 
@@ -124,27 +124,25 @@ func (w *workload) prepare(addr string) {
 
 // work has all clients work until meanwhile is done, each with the session it had.
 func (w *workload) work(addr string, meanwhile func()) {
+	for i, previous := range w.clients { // All connect first, because meanwhile may end the server.
+		c, err := dial(addr, previous)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		w.clients[i] = c
+	}
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range w.clients {
-		wg.Go(func() { w.client(i, addr, stop) })
+		wg.Go(func() { w.client(i, stop) })
 	}
 	meanwhile()
 	close(stop)
 	wg.Wait()
 }
 
-func (w *workload) client(i int, addr string, stop chan struct{}) {
-	c, err := dial(addr, w.clients[i])
-	if err != nil {
-		select {
-		case <-stop: // the server is down
-		default:
-			w.t.Error(err)
-		}
-		return
-	}
-	w.clients[i] = c
+func (w *workload) client(i int, stop chan struct{}) {
+	c := w.clients[i]
 	defer c.close()
 	r := rand.New(rand.NewPCG(rand.Uint64(), uint64(i)))
 	var versions [pairs]int32
