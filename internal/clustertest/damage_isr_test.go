@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // The control planes. Only the first has lost directories (KIP-858).
@@ -130,4 +131,22 @@ func TestDamage_FollowerReturnsIfTheLeaderCannotRepairIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Without lost directories the leader cannot hand over by itself, so the manual says to restart it.
+func TestDamage_RestartOfADamagedLeaderUnblocksItsFollower(t *testing.T) {
+	runOnControlPlanes(t, []string{oldKRaft, zooKeeperMode}, func(t *testing.T, c *Cluster) {
+		c.Net.Partition("node2", "node3")
+		time.Sleep(time.Second) // until the parked fetch is over
+		wantOutcome(t, produceOnce(t, c.Node(2), 1, "uncommitted"), kerr.None)
+		editSegment(t, c.Node(2), firstSegment, corruptText("uncommitted"))
+		c.Net.Heal()
+		time.Sleep(10 * time.Second) // until the leader has found the damage
+		c.Node(2).Stop()
+		c.Node(2).Start()
+		awaitLeader(c, 3)
+		c.Produce("t", 0, "next")
+		c.AwaitConverged("t", 0)
+		wantValues(t, c.Consume("t", 0), append(slices.Clone(damageValues), "next")...)
+	})
 }

@@ -22,7 +22,7 @@ func produceOnce(t *testing.T, n *Node, acks int16, value string) kerr.Code {
 	t.Helper()
 	records, _ := batch.Build(nil, batch.NoProducer(0, 0, time.Now().UnixMilli()), []batch.Record{{Value: []byte(value)}})
 	req := &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
-		{TopicID: idOfTopic(t, n, "t"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+		{Topic: "t", TopicID: idOfTopic(t, n, "t"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
 	}}
 	resp, err := req.RequestWith(t.Context(), n)
 	if err != nil {
