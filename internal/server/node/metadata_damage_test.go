@@ -215,3 +215,29 @@ func TestFaults_DamagedPartition(t *testing.T) {
 		}
 	}
 }
+
+// A damaged last batch looks like a torn write. Only the records of the topic that it created show the loss.
+func TestFaults_DamagedLastMetadataBatchIsNamed(t *testing.T) {
+	const name = "/a/__cluster_metadata-0/00000000000000000000.log"
+	m := emptyDisk(t)
+	r := mustBoot(t, m)
+	l := newLedger()
+	err := errors.Join(l.producer(r), l.create(r, "newest", 1), l.put(r, "newest", 0, 10))
+	disk := m.Kill()
+	raw, errRead := vfs.ReadFile(disk, name)
+	if err := errors.Join(err, errRead, r.end()); err != nil {
+		t.Fatal(err)
+	}
+	at, end := bytes.Index(raw, []byte("newest")), 0
+	for end <= at {
+		end += batch.View(raw[end:]).Size()
+	}
+	raw[at] ^= 1
+	if err := vfs.WriteNew(disk, name, raw[:end], true); err != nil {
+		t.Fatal(err)
+	}
+	r, err = boot(t, disk)
+	if _ = r.end(); err == nil || !strings.Contains(err.Error(), name) {
+		t.Fatalf("want a refusal that names %s, got %v", name, err)
+	}
+}

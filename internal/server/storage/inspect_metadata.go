@@ -24,7 +24,8 @@ type localMetadata struct {
 	deleted     map[meta.UUID]bool // topics deleted since the snapshot
 	voters      []record.Voter     // nil in a static quorum
 	lastControl record.ControlType
-	complete    bool // no other node can know more: a topic that is not here does not exist
+	tornFile    string // a segment that ends in a damaged or incomplete batch
+	complete    bool   // no other node can know more: a topic that is not here does not exist
 }
 
 func newLocalMetadata() *localMetadata {
@@ -80,7 +81,7 @@ func (in *Inspection) checkMetadataLog() {
 				"To start a new cluster, move the partitions away.")
 	case m.end < reached:
 		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d, says %s",
-			m.end, reached, evidence), restoreMetadata)
+			m.end, reached, evidence), m.likelyCause()+restoreMetadata)
 	case m.end == 0 && d.props != nil && in.has(".lock") &&
 		!in.has(filepath.Join(metadataDir, bootstrapSnapshot), "bootstrap.checkpoint"):
 		in.report(Loss, path, "a node has run in this directory, but the metadata log is missing", restoreMetadata)
@@ -121,7 +122,7 @@ func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, er
 		if next < 0 {
 			next = s.Base
 		}
-		_, err := seglog.ReadBatches(fsys, file, func(v batch.View) error {
+		torn, err := seglog.ReadBatches(fsys, file, func(v batch.View) error {
 			if v.BaseOffset() != next || next > m.end {
 				return fmt.Errorf("%w: offset %d where %d belongs: a segment or snapshot is missing or damaged",
 					seglog.ErrCorrupt, v.BaseOffset(), min(next, m.end))
@@ -134,8 +135,19 @@ func (m *localMetadata) replay(fsys vfs.FS, log *seglog.Folder) (file string, er
 		if err != nil {
 			return file, err
 		}
+		if torn {
+			m.tornFile = file
+		}
 	}
 	return "", nil
+}
+
+// likelyCause begins the advice on metadata that is missing. It is empty if the log shows no damage.
+func (m *localMetadata) likelyCause() string {
+	if m.tornFile == "" {
+		return ""
+	}
+	return "The last batch of " + m.tornFile + " is damaged or incomplete. "
 }
 
 // newestSnapshot returns the path and end offset of the last OFFSET-EPOCH.checkpoint in dir, if any.

@@ -110,8 +110,8 @@ func (in *Inspection) checkExpected(f *seglog.Folder) {
 	case m.complete:
 		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know "+
 			"(topic id "+id.String()+"), and would be renamed to -stray",
-			"If the metadata log is older than the data, restore the newer one. Otherwise correct the folder's "+
-				"partition.metadata, or move the folder out of the log directories.")
+			m.likelyCause()+"If the metadata log is older than the data, restore the newer one. "+
+				"Otherwise correct the folder's partition.metadata, or move the folder out of the log directories.")
 	case m.image.Topic(f.Topic) != nil: // it may have replaced this node's replica
 		in.unclean = true
 	}
