@@ -127,9 +127,14 @@ func (c *Cleaning) Walk(i int, from batch.Offset, fn func(b []byte) error) error
 		return c.l.fault("clean", err)
 	}
 	var stop error
+	next := s.base
 	at, err := walkChunks(h, pos, size, c.chunk, func(hd *header, b []byte) bool {
-		if stop = batch.VerifyEntry(b); stop == nil {
-			stop = fn(b)
+		switch stop = batch.VerifyEntry(b); {
+		case stop != nil:
+		case hd.base < next || i+1 < len(c.segs) && hd.last >= c.segs[i+1].base:
+			stop = s.outOfOrder(hd.pos) // With a damaged base offset, an old value could supersede a newer one.
+		default:
+			next, stop = hd.last+1, fn(b)
 		}
 		return stop == nil
 	})

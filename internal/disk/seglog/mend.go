@@ -280,7 +280,8 @@ func (l *Log) fillHole(h *handle, c *scan, hole HoleError) (int64, error) {
 	binary.BigEndian.PutUint32(raw[8:], uint32(size-batch.LogOverhead))
 	raw[16] = 2
 	if first := v.BaseOffset(); first < hole.First || first+batch.Offset(v.LastOffsetDelta()) >= hole.Next {
-		binary.BigEndian.PutUint64(raw, uint64(hole.First))
+		first, _ = originalBase(first, hole.First, hole.Next-1-batch.Offset(v.LastOffsetDelta()))
+		binary.BigEndian.PutUint64(raw, uint64(first))
 	}
 	good := batch.Verify(v) == nil && v.LastOffsetDelta() >= 0 && v.LastOffset() < hole.Next
 	if !good {
@@ -360,26 +361,38 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if gap, ok, err := headerAt(h, c.gapPos, size); err != nil {
-		return 0, err
-	} else if n := gap.last - gap.base; ok && c.gapPos+gap.size == pos && c.gapEnd+n+1 == b.base {
-		if err := l.setBase(h, file, c.gapPos, c.gapEnd); err != nil {
-			return 0, err
-		}
-		l.epochs.truncateEnd(c.gapEnd)
-		return startOver, nil
-	}
-	n := b.last - b.base
 	next, ok, err := headerAt(h, pos+b.size, size)
 	if err != nil {
 		return 0, err
 	}
-	if c.end+n >= c.next || ok && next.base <= c.end+n {
+	limit, n := c.next, b.last-b.base
+	if ok {
+		limit = min(limit, next.base)
+	} else if limit == math.MaxInt64 { // The end of the log is unknown, so assume no gap.
+		limit = c.end + n + 1
+	}
+	base, oneBit := originalBase(b.base, c.end, limit-1-n)
+	if gap, ok, err := headerAt(h, c.gapPos, size); err != nil {
+		return 0, err
+	} else if ok && c.gapPos+gap.size == pos { // The previous batch may have jumped ahead instead.
+		highest := b.base - 1 - (gap.last - gap.base)
+		gapBase, gapOneBit := originalBase(gap.base, c.gapEnd, highest)
+		if highest == c.gapEnd || highest > c.gapEnd && (base+n >= limit || gapOneBit && !oneBit) {
+			if err := l.setBase(h, file, c.gapPos, gapBase); err != nil {
+				return 0, err
+			}
+			if slices.Contains(l.epochs.entries(), EpochEntry{gap.epoch, gap.base}) { // This scan added it.
+				l.epochs.truncateEnd(gap.base)
+			}
+			return startOver, nil
+		}
+	}
+	if base+n >= limit {
 		return 0, fmt.Errorf("%s: %w: the batch at position %d starts at offset %d, after %d", file, ErrCorrupt,
 			pos, b.base, c.end-1)
 	}
 	c.back = false
-	return pos, l.setBase(h, file, pos, c.end)
+	return pos, l.setBase(h, file, pos, base)
 }
 
 func (l *Log) setBase(h *handle, file string, pos int64, base batch.Offset) error {

@@ -117,19 +117,24 @@ func (m *Move) Copy(now int64, limit int) (int, error) {
 // nextBatches returns about limit bytes of intact batches from offset at on, or else one damaged batch.
 // Damage does not end a move, because leaving a failing disk is one of its uses.
 func (m *Move) nextBatches(at, end batch.Offset, limit int) (b []byte, damaged bool, err error) {
-	if err := m.read(at, end, limit); err != nil || len(m.buf) == 0 {
+	if err := m.read(at, end, limit); err != nil || at >= end {
 		return nil, false, err
 	}
-	if b = intactBatches(m.buf); len(b) > 0 {
+	if b = OrderedPrefix(intactBatches(m.buf)); len(b) > 0 && batch.View(b).BaseOffset() == at {
 		return b, false, nil
 	}
-	// The scrub records the hole and repairs its framing, so that it can be copied as one batch.
+	// The scrub tells a gap from a damaged base offset, which it corrects. It records a hole and repairs its
+	// framing, so that it can be copied as one batch.
 	for next, read := at, int64(0); err == nil && read == 0 && next < min(end, m.from.EndOffset()); {
 		next, read, err = m.from.Scrub(next, 1)
 	}
 	if err == nil {
-		err = m.read(at, end, 1)
+		err = m.read(at, end, limit)
 	}
+	if b = OrderedPrefix(intactBatches(m.buf)); err != nil || len(b) > 0 || len(m.buf) == 0 {
+		return b, false, err
+	}
+	err = m.read(at, end, 1)
 	if b = wholeBatches(m.buf); err == nil && len(b) == 0 {
 		err = fmt.Errorf("%s: %w: no batch at offset %d", m.from, ErrCorrupt, at)
 	}

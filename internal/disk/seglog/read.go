@@ -185,7 +185,15 @@ func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool, holes ho
 	for i := max(floorSegment(segs, from), 0); i < len(segs) && from < bound && segs[i].base < bound; i++ {
 		whole := i+1 < len(segs) && segs[i+1].base <= bound
 		s, err := segs[i].slice(from, bound, whole)
+		switch {
+		case s.n == 0:
+		case i+1 < len(segs):
+			err = segs[i].checkGap(&s, from, segs[i+1].base)
+		case s.first > 0: // Reads of the latest appends are located in memory, and stay free of I/O.
+			err = segs[i].checkGap(&s, from, end)
+		}
 		if err != nil {
+			s.Release()
 			return Slice{}, l.fault("read", l.stepOver(segs[i], err))
 		}
 		if segs[i].bad.CompareAndSwap(true, false) {

@@ -114,8 +114,7 @@ func (l *Log) scanFrom(h *handle, s *segment, next batch.Offset, pos int64, r sc
 			return l.cutSegment(h, &c, at)
 		case startOver, at:
 			if corrected++; corrected > mostCorrected {
-				return 0, false, fmt.Errorf("%s: %w: offsets out of order at position %d", s.name(suffixLog),
-					ErrCorrupt, at)
+				return 0, false, s.outOfOrder(at)
 			}
 			if pos == startOver {
 				if pos, err = 0, s.forgetIndexes(); err != nil {

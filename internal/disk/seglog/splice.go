@@ -41,9 +41,11 @@ func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read 
 	defer h.release()
 	size := s.size.Load()
 	pos, err := s.position(from)
+	overlap := false
 	if next = from; err == nil {
 		pos, err = walkChunks(h, pos, size, min(maxBytes, scrubChunk), func(hd *header, b []byte) bool {
-			if read >= maxBytes || hd.last < next || hd.last >= end || batch.VerifyEntry(b) != nil {
+			overlap = hd.base < next && (read > 0 || s.startsTooEarly(hd))
+			if overlap || read >= maxBytes || hd.last < next || hd.last >= end || batch.VerifyEntry(b) != nil {
 				return false
 			}
 			next, read = hd.last+1, read+hd.size
@@ -53,6 +55,7 @@ func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read 
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
 		return end, read, l.fault("scrub", err)
+	case overlap: // The next call would not see both batches.
 	case err == nil && (pos >= size || next == end):
 		return end, read, nil
 	case read > 0: // if damage stopped the walk, the next call begins with it

@@ -69,13 +69,17 @@ func (p *Partition) reported(operation string, err error) error {
 // damaged, the ones before it are appended and the error is returned.
 func (p *Partition) AppendFetched(leaderEpoch int32, offset batch.Offset, f Fetched) error {
 	records, damage := validPrefix(f.Records, batch.Epoch(leaderEpoch))
+	ordered := seglog.OrderedPrefix(records)
+	if len(ordered) == 0 && len(records) > 0 {
+		damage = fmt.Errorf("the leader sent an invalid batch: %w", seglog.ErrOutOfOrder)
+	}
 	var n Notifications
 	defer n.Resume()
 	return p.asFollower(leaderEpoch, func() error {
 		if offset != p.LEO() {
 			return fmt.Errorf("fetched offset %d, but the log ends at %d", offset, p.LEO())
 		}
-		if err := p.appendReplicated(records); err != nil {
+		if err := p.appendReplicated(ordered); err != nil {
 			return p.reported("append", err)
 		}
 		if len(f.Records) == 0 && p.LEO() >= f.HighWatermark { // The leader has nothing more.
@@ -210,6 +214,11 @@ func (p *Partition) ResetToLeader(leaderEpoch int32, leaderStart, leaderEnd batc
 func (p *Partition) truncateTail(offset batch.Offset) error {
 	if offset < 0 || offset >= p.LEO() {
 		return fmt.Errorf("the leader rejects offset %d, but its answer leads to offset %d", p.LEO(), offset)
+	}
+	// A gap before the offset may come from a damaged base offset, so it is fetched again.
+	offset, err := p.Log().EndBefore(offset)
+	if err != nil {
+		return p.reported("truncate", err)
 	}
 	log := p.env.Log.With("partition", p.String(), "from", p.LEO(), "to", offset, "leader", p.Role().Leader)
 	if offset < p.HW() {

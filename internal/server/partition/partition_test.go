@@ -162,6 +162,25 @@ func TestFollowerAppendsOnlyValidBatches(t *testing.T) {
 	}
 }
 
+func TestFollowerDoesNotSkipRecordsAfterADamagedBaseOffset(t *testing.T) {
+	p := open(t, ledBy(2, 1))
+	fetch := func(wantEnd batch.Offset, wantErr error, offsets ...int32) {
+		t.Helper()
+		var records []byte
+		for _, offset := range offsets {
+			records = append(records, pair(offset, 1)...)
+		}
+		if err := p.AppendFetched(1, p.LEO(), Fetched{Records: records}); !errors.Is(err, wantErr) || p.LEO() != wantEnd {
+			t.Fatalf("after %v: log end %d, %v", offsets, p.LEO(), err)
+		}
+	}
+	fetch(2, nil, 0, 66)
+	fetch(2, seglog.ErrOutOfOrder, 66, 4)
+	fetch(68, nil, 66) // Alone, it looks like a gap that compaction left.
+	must(t, p.TruncateDiverged(1, replica.EpochEnd{Epoch: 1, End: 10}))
+	fetch(10, nil, 2, 6, 8)
+}
+
 func TestFollowerStartsInsideABatchAndSplitsSegments(t *testing.T) {
 	p := open(t, ledBy(2, 1))
 	must(t, p.ResetToLeader(1, 11, 110))

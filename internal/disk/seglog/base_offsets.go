@@ -1,0 +1,115 @@
+package seglog
+
+import (
+	"fmt"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// No checksum covers a base offset, and compaction leaves gaps, so only the neighbouring batches show that
+// one is damaged. A copy that trusted it would continue at the wrong offset and skip the records in between.
+
+// OrderedPrefix returns the leading entries of b that are safe to copy. It ends before two entries that
+// overlap, since either may be the damaged one. It also leaves out a last batch that follows a gap: the next
+// Read begins with that batch and checks it.
+func OrderedPrefix(b []byte) []byte {
+	var prev header
+	afterGap := false
+	for pos := int64(0); pos < int64(len(b)); pos += prev.size {
+		hd, ok := parseHeader(b[pos:], pos, int64(len(b)))
+		if !ok || pos > 0 && hd.base <= prev.last {
+			return b[:prev.pos]
+		}
+		afterGap, prev = pos > 0 && hd.magic == 2 && hd.base > prev.last+1, hd
+	}
+	if afterGap {
+		return b[:prev.pos]
+	}
+	return b
+}
+
+// checkGap verifies that a slice which begins after offset from does so because of a real gap: its first
+// batch must be in order with its neighbours and lie before end, where the segment's offsets end.
+func (s *segment) checkGap(slice *Slice, from, end batch.Offset) error {
+	size := s.size.Load()
+	first, ok, err := headerAt(slice.h, slice.pos, size)
+	if !ok || first.base <= from {
+		return err
+	}
+	pos, err := s.position(from - 1)
+	if err != nil {
+		return err
+	}
+	next, ordered := s.base, first.last < end
+	_, err = walk(slice.h, pos, size, func(hd *header) bool {
+		next, ordered = hd.last+1, ordered && hd.base >= next
+		return hd.pos <= first.pos
+	})
+	if ordered {
+		return err
+	}
+	s.torn.Store(true)
+	return s.outOfOrder(first.pos)
+}
+
+func (s *segment) outOfOrder(pos int64) error {
+	return fmt.Errorf("%s: %w: offsets out of order at position %d", s.name(suffixLog), ErrCorrupt, pos)
+}
+
+// startsTooEarly reports whether a batch claims an offset that belongs before its position.
+func (s *segment) startsTooEarly(hd *header) bool {
+	pos, err := s.position(hd.base)
+	return hd.base < s.base || err != nil || pos != hd.pos
+}
+
+// originalBase chooses a base offset from lowest to highest, which differ only beside a gap. It returns the
+// highest that is one bit away from the damaged value, so that no consumer skips the batch, or else lowest.
+func originalBase(damaged, lowest, highest batch.Offset) (base batch.Offset, oneBit bool) {
+	base = lowest
+	for bit := range 64 {
+		if o := damaged ^ 1<<bit; o >= base && o <= highest {
+			base, oneBit = o, true
+		}
+	}
+	return base, oneBit
+}
+
+// EndBefore returns the offset after the last batch that TruncateTo(o) would keep. That is less than o if o
+// lies in a gap or inside a batch.
+func (l *Log) EndBefore(o batch.Offset) (batch.Offset, error) {
+	if err := l.wake(); err != nil {
+		return 0, err
+	}
+	end, segs := NoOffset, l.segments()
+	for i := floorSegment(segs, o); i >= 0 && end == NoOffset; i-- {
+		var err error
+		if end, err = segs[i].endBefore(o); err != nil {
+			return 0, l.fault("read", err)
+		}
+	}
+	return min(o, max(end, l.StartOffset())), nil
+}
+
+// endBefore returns NoOffset if no batch of the segment ends before o, and o if damage hides the answer.
+func (s *segment) endBefore(o batch.Offset) (batch.Offset, error) {
+	h, err := s.open()
+	if err != nil {
+		return 0, err
+	}
+	defer h.release()
+	end, size, reached := NoOffset, s.size.Load(), false
+	visit := func(hd *header) bool {
+		if reached = hd.last >= o; !reached {
+			end = max(end, hd.last+1)
+		}
+		return !reached
+	}
+	pos, indexed, err := s.walkFromIndex(h, o-1, size, visit)
+	if err == nil && !indexed {
+		pos, err = walk(h, 0, size, visit)
+	}
+	if !reached && pos < size {
+		return o, err
+	}
+	return end, err
+}
