@@ -86,11 +86,39 @@ func TestControlledShutdown(t *testing.T) {
 		r.want("t-0", "leader 2 isr [2] of [1 2]")
 		r.want("t-1", "leader 1 isr [1] of [1 3]")
 		r.want("single-0", "leader 1 isr [1] of [1]")
-		r.equal("rejoining", r.brokers[2].alterISR("t", 2, 2, 1), kerr.OperationNotAttempted)
+		r.equal("rejoining", r.brokers[2].alterISR("t", 2, 2, 1), kerr.FencedLeaderEpoch)
 		r.equal("catching up", b.alterISR("t", 1, 1, 3), kerr.None)
 		r.want("t-1", "leader 3 isr [3] of [1 3]")
 		r.equal("remaining", len(shutdown(b.epoch).PartitionsRemaining), 0)
 		r.verify()
+	})
+}
+
+// After any other error of a partition, a leader of Kafka 2.8 stops sending the ISR changes that it has
+// queued. Their partitions then wait forever for the proposed replica.
+func TestAlterPartitionGivesKafka28OnlyErrorsThatItHandles(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1, 2}, []int32{1, 2})
+		r.brokers[2].stop()
+		r.want("t-0", "leader 1 isr [1] of [1 2]")
+		leader := r.brokers[1]
+		rejected := leader.proposal("t", 0, 1, 2).Topics[0].Partitions[0]
+		r.equal("an ineligible replica", leader.alterISR("t", 0, 1, 2), kerr.FencedLeaderEpoch)
+		r.settle()
+		r.equal("the leader epoch that ends the proposal",
+			leader.proposal("t", 0).Topics[0].Partitions[0].LeaderEpoch, rejected.LeaderEpoch+1)
+		r.equal("an invalid ISR", leader.alterISR("t", 0, 1, 1), kerr.InvalidUpdateVersion)
+
+		ahead := leader.proposal("t", 0, 1)
+		ahead.Topics[0].Partitions[0].LeaderEpoch++
+		r.equal("the request of a leader that knows a newer controller",
+			kerr.Code(r.active().call(ahead).(*kmsg.AlterPartitionResponse).ErrorCode), kerr.NotController)
+
+		frozen := leader.proposal("t", 1, 1)
+		r.active().stop()
+		r.put(znode.PartitionStatePath("t", 1), "{}")
+		resp := r.call(frozen).(*kmsg.AlterPartitionResponse)
+		r.equal("a malformed state", kerr.Code(resp.Topics[0].Partitions[0].ErrorCode), kerr.InvalidUpdateVersion)
 	})
 }
 

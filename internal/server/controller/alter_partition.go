@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
+	p := c.planner(r.w)
+	broker := meta.NodeID(q.BrokerID)
+	if f := p.CheckEpoch(broker, q.BrokerEpoch); !f.OK() {
+		r.reply(Refuse(q, f.Code, f.Message))
+		return
+	}
+	resp := kmsg.NewPtrAlterPartitionResponse()
+	resp.Version = q.Version
+	var recs [][]byte
+	seen := partitionSet[meta.UUID]{}
+	for i := range q.Topics {
+		t := kmsg.NewAlterPartitionResponseTopic()
+		t.TopidID = q.Topics[i].TopicID // sic: the library's spelling
+		t.Topic = q.Topics[i].Topic
+		if named := p.Image.Topic(t.Topic); q.Version < 2 && named != nil {
+			t.TopidID = named.ID
+		}
+		for j := range q.Topics[i].Partitions {
+			in := isrChange(q, t.TopidID, &q.Topics[i].Partitions[j])
+			more, res := p.AlterPartition(broker, in)
+			if res.Code != kerr.UnknownTopicID && !seen.add(in.Topic, in.Partition) {
+				more, res = nil, meta.ISRResult{Code: kerr.InvalidRequest}
+			}
+			if q.Version < 2 && p.Rules.ZooKeeper && isDeposed(p.Image, in, res.Code) {
+				r.reply(Refuse(q, kerr.NotController, ""))
+				return
+			}
+			recs, res.Code = append(recs, more...), codeInVersion(q.Version, p.Rules.ZooKeeper, res.Code)
+			t.Partitions = append(t.Partitions, alteredPartition(in.Partition, &res))
+		}
+		resp.Topics = append(resp.Topics, t)
+	}
+	c.writeInternal(r, recs, resp)
+}
+
+func isrChange(
+	q *kmsg.AlterPartitionRequest, topic meta.UUID, p *kmsg.AlterPartitionRequestTopicPartition,
+) *meta.ISRChange {
+	in := &meta.ISRChange{
+		Topic: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+		Recovering: p.LeaderRecoveryState == 1,
+	}
+	if q.Version < 3 {
+		in.ISR, in.Epochs = nodes(p.NewISR), make([]int64, len(p.NewISR))
+		for i := range in.Epochs {
+			in.Epochs[i] = -1
+		}
+		return in
+	}
+	for _, e := range p.NewEpochISR {
+		in.ISR, in.Epochs = append(in.ISR, meta.NodeID(e.BrokerID)), append(in.Epochs, e.BrokerEpoch)
+	}
+	return in
+}
+
+// isDeposed reports whether the leader has a newer state than this controller, and so has heard from its
+// successor. Old leaders look for another controller only if the request as a whole is refused.
+func isDeposed(img *meta.Image, in *meta.ISRChange, code kerr.Code) bool {
+	return code == kerr.NotController &&
+		img.TopicByID(in.Topic).Partition(in.Partition).PartitionEpoch != meta.UnreadableState
+}
+
+// codeInVersion returns a partition's error as the sender of that request version can handle it.
+//
+// Kafka 2.8 handles only UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH and INVALID_UPDATE_VERSION. After
+// any other error its retry throws an exception, and the ISR changes that it has queued for other partitions
+// are never sent. Their high watermarks then wait for replicas that may be gone.
+func codeInVersion(version int16, zooKeeper bool, code kerr.Code) kerr.Code {
+	if version >= 2 {
+		return code
+	}
+	switch {
+	case code == kerr.UnknownTopicID:
+		return kerr.UnknownTopicOrPartition
+	case code == kerr.IneligibleReplica && zooKeeper:
+		return kerr.FencedLeaderEpoch // The rejection has raised the leader epoch.
+	case code == kerr.IneligibleReplica:
+		return kerr.OperationNotAttempted
+	case !zooKeeper, code == kerr.None, code == kerr.UnknownTopicOrPartition, code == kerr.FencedLeaderEpoch:
+		return code
+	}
+	return kerr.InvalidUpdateVersion
+}
+
+func alteredPartition(index int32, res *meta.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
+	out := kmsg.NewAlterPartitionResponseTopicPartition()
+	out.Partition, out.ErrorCode = index, int16(res.Code)
+	if res.Partition == nil {
+		return out
+	}
+	out.LeaderID, out.LeaderEpoch = int32(res.Partition.Leader), res.Partition.LeaderEpoch
+	out.PartitionEpoch = res.Partition.PartitionEpoch
+	for _, n := range res.Partition.ISR {
+		out.ISR = append(out.ISR, int32(n))
+	}
+	if res.Partition.Recovering {
+		out.LeaderRecoveryState = 1
+	}
+	return out
+}
