@@ -167,8 +167,12 @@ func (c *cluster) await(check func() error) error {
 				return fmt.Errorf("node %d exited: %w\n%s", n.id, n.err, n.lastLog())
 			}
 		}
-		if err := check(); err == nil || c.e.ctx.Err() != nil || time.Now().After(end) {
+		err := check()
+		if err == nil || c.e.ctx.Err() != nil {
 			return errors.Join(err, c.e.ctx.Err())
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("%w\n%s", err, c.report())
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -218,14 +217,7 @@ func (n *node) ended() bool {
 }
 
 // lastLog is the end of what it wrote.
-func (n *node) lastLog() string {
-	text, err := os.ReadFile(filepath.Join(n.dir, "node.log"))
-	if err != nil {
-		return err.Error()
-	}
-	all := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return "    " + strings.Join(all[max(0, len(all)-20):], "\n    ")
-}
+func (n *node) lastLog() string { return logTail(filepath.Join(n.dir, "node.log")) }
 
 // checks counts a suite of our own.
 type checks struct {
