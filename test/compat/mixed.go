@@ -77,12 +77,23 @@ func (m *mixedCluster) format(oldJars string) error {
 // restart stops a node and starts it as the given kind. The clients must make progress without it, and again
 // once it leads its partitions.
 func (m *mixedCluster) restart(n *node, kind string, signal syscall.Signal) error {
+	if err := m.stopNode(n, signal); err != nil {
+		return err
+	}
+	return m.startNode(n, kind)
+}
+
+func (m *mixedCluster) stopNode(n *node, signal syscall.Signal) error {
 	if err := n.stop(signal); err != nil {
 		return err
 	}
 	if err := errors.Join(m.awaitProgress(), m.awaitUnregistered(n)); err != nil {
 		return fmt.Errorf("while node %d is down: %w", n.id, err)
 	}
+	return nil
+}
+
+func (m *mixedCluster) startNode(n *node, kind string) error {
 	n.kind = kind
 	if err := n.launch(); err != nil {
 		return err

@@ -1,10 +1,15 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // newZKModeCluster starts a ZooKeeper server and describes three brokers at the given inter-broker version,
@@ -56,7 +61,7 @@ func (e *env) zkModeRolling(out io.Writer, name, version string) error {
 	ok := c.check("three Apache brokers serve the workload", func() error { return m.start(false) })
 	for _, step := range steps {
 		ok = ok && c.check(fmt.Sprintf("broker %d becomes %s and leads partitions", step.id, step.kind), func() error {
-			return m.restart(m.nodes[step.id-1], step.kind, syscall.SIGTERM)
+			return m.replaceBroker(m.nodes[step.id-1], step.kind)
 		})
 		elect := func() error { return errors.Join(m.electController(step.controller), m.awaitProgress()) }
 		ok = ok && c.check(step.controller+" is the controller", elect)
@@ -69,4 +74,54 @@ func (e *env) zkModeRolling(out io.Writer, name, version string) error {
 		m.verify(c)
 	}
 	return c.finish()
+}
+
+// replaceBroker is restart with a race forced: a broker's last fetch can reach a leader after the broker has
+// left the ISR. Kafka 2.8 then proposes it again, and must keep serving when Kalda's controller rejects that.
+func (m *mixedCluster) replaceBroker(n *node, kind string) error {
+	if err := m.stopNode(n, syscall.SIGTERM); err != nil {
+		return err
+	}
+	controller, err := m.electedController()
+	if err != nil {
+		return err
+	}
+	for _, leader := range m.others(n) {
+		if controller.kind != "kalda" || leader.kind != "apache" {
+			continue
+		}
+		if err := m.await(func() error { return leader.fetchAs(n) }); err != nil {
+			return err
+		}
+		if err := m.awaitProgress(); err != nil {
+			return fmt.Errorf("after a late fetch of node %d: %w", n.id, err)
+		}
+	}
+	return m.startNode(n, kind)
+}
+
+// fetchAs sends the node one fetch of a follower that has caught up on every partition.
+func (n *node) fetchAs(follower *node) error {
+	return n.withClient(func(ctx context.Context, client *kgo.Client) error {
+		admin, leader := kadm.NewClient(client), client.SeedBrokers()[0]
+		topics := append([]string{"__consumer_offsets", "__transaction_state"}, workloadTopics...)
+		view, viewErr := admin.Metadata(ctx, topics...)
+		ends, err := admin.ListEndOffsets(ctx, topics...)
+		if err := errors.Join(viewErr, err, ends.Error()); err != nil {
+			return err
+		}
+		req := kmsg.NewPtrFetchRequest()
+		req.ReplicaID, req.ReplicaState.ID = int32(follower.id), int32(follower.id)
+		for name, partitions := range ends {
+			topic := kmsg.FetchRequestTopic{Topic: name, TopicID: view.Topics[name].ID}
+			for _, end := range partitions {
+				p := kmsg.NewFetchRequestTopicPartition()
+				p.Partition, p.FetchOffset = end.Partition, end.Offset
+				topic.Partitions = append(topic.Partitions, p)
+			}
+			req.Topics = append(req.Topics, topic)
+		}
+		_, err = req.RequestWith(ctx, leader)
+		return err
+	})
 }
