@@ -1,15 +1,9 @@
 package zklog
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
-	"strconv"
 )
-
-// supersededPrefix names the directories that hold a history which InstallSnapshot replaced.
-const supersededPrefix = "superseded."
 
 // incomingPrefix precedes the name of a snapshot that is being installed. It includes the current epoch, so
 // that a leftover has no effect once an Apache server, which ignores it, has taken the folder further.
@@ -57,38 +51,4 @@ func (s *Store) finishInstall(incoming file) (string, error) {
 		return "", err
 	}
 	return path, s.fs.SyncDir(s.snapDir)
-}
-
-// supersede moves the logs and snapshots of dir into a new subdirectory.
-func (s *Store) supersede(dir string) error {
-	logs, logsErr := list(s.fs, dir, logPrefix)
-	snapshots, err := list(s.fs, dir, snapPrefix)
-	if err = errors.Join(logsErr, err); err != nil || len(logs)+len(snapshots) == 0 {
-		return err
-	}
-	aside, err := s.unusedPath(filepath.Join(dir, supersededPrefix))
-	if err != nil {
-		return err
-	}
-	if err := s.fs.MkdirAll(aside, 0o755); err != nil {
-		return err
-	}
-	for _, f := range append(logs, snapshots...) {
-		if err := s.fs.Rename(f.path, filepath.Join(aside, f.name)); err != nil {
-			return err
-		}
-	}
-	return errors.Join(s.fs.SyncDir(aside), s.fs.SyncDir(dir))
-}
-
-// unusedPath appends to prefix the lowest number for which no file exists.
-func (s *Store) unusedPath(prefix string) (string, error) {
-	for n := 1; ; n++ {
-		path := prefix + strconv.Itoa(n)
-		if _, err := s.fs.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			return path, nil
-		} else if err != nil {
-			return "", err
-		}
-	}
 }

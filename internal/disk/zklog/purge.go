@@ -90,7 +90,7 @@ func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	return append(paths, superseded...), err
 }
 
-// supersededDirs lists what InstallSnapshot has moved aside.
+// supersededDirs lists what InstallSnapshot and TruncateTo have moved aside.
 func supersededDirs(fsys vfs.FS, dirs []string) (paths []string, err error) {
 	for _, dir := range dirs {
 		entries, err := fsys.ReadDir(dir)

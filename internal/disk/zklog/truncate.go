@@ -1,10 +1,14 @@
 package zklog
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
 	"slices"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
@@ -14,6 +18,9 @@ var ErrNotFound = errors.New("not in this server's history")
 // TruncateTo makes zxid the last transaction (Zab's TRUNC). It removes later snapshots and records,
 // newest first, so that a crash leaves a prefix of the history. If the state at zxid could not be rebuilt
 // afterwards, it changes nothing and returns ErrNotFound. Recover has to come next.
+//
+// What it removes stays in a subdirectory until a purge. If a majority of the servers has lost its data, the
+// leader also lacks acknowledged transactions, and these files may be their only copy.
 func (s *Store) TruncateTo(zxid jute.Zxid) error {
 	s.snapshots.Lock()
 	defer s.snapshots.Unlock()
@@ -88,16 +95,47 @@ func (s *Store) truncate(snapshots []file, tail *cut, zxid jute.Zxid) error {
 	// Going backwards through both kinds at once never leaves a log without the snapshot that it builds on.
 	files := slices.Concat(logs, snapshots)
 	slices.SortStableFunc(files, byZxid)
+	aside := supersededFiles{store: s, dirs: map[string]string{}}
 	for _, f := range slices.Backward(files) {
 		if f.zxid <= zxid {
 			break
 		}
-		if err := s.remove(f); err != nil {
+		if err := aside.move(f); err != nil {
 			return err
 		}
 	}
 	if tail == nil || tail.file.zxid > zxid {
 		return nil
 	}
+	if err := s.copyRecords(&aside, tail.file, zxid); err != nil {
+		return err
+	}
 	return s.cutTail(tail.file, tail.at)
+}
+
+// copyRecords writes the records of the newest log that follow zxid to a log of their own.
+func (s *Store) copyRecords(aside *supersededFiles, newest file, zxid jute.Zxid) error {
+	r, err := s.Read(zxid + 1)
+	if err != nil {
+		return err
+	}
+	defer r.closeFile()
+	var e Entry
+	if !r.Next(&e) {
+		return r.Err()
+	}
+	dir, err := aside.dirBeside(newest)
+	if err != nil {
+		return err
+	}
+	f, err := vfs.Create(s.fs, filepath.Join(dir, logName(e.Zxid)))
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriter(io.NewOffsetWriter(f, 0))
+	_, _ = w.Write(appendHeader(nil)) // Flush returns the error.
+	for more := true; more; more = r.Next(&e) {
+		_, _ = w.Write(appendFrame(w.AvailableBuffer(), e.Data))
+	}
+	return errors.Join(r.Err(), w.Flush(), f.Sync(), f.Close(), s.fs.SyncDir(dir))
 }

@@ -104,7 +104,8 @@ func (d *storage) Truncate(zxid jute.Zxid) {
 		}
 		e.post(func() {
 			if db != nil {
-				d.s.log.Warn("dropped transactions that never committed", "after", zxid)
+				d.s.log.Warn("moved the transactions that the leader lacks to version-2/superseded.N; they were "+
+					"never acknowledged, unless a majority of the servers has lost its data", "after", zxid)
 				e.replaceTree(db.tree, db.digests)
 			}
 			e.node.Truncated(e.now, zxid, db != nil)
