@@ -76,7 +76,8 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 			"Nothing, if this is a new server. Otherwise check dataDir and its mount.")
 	}
 	for _, w := range found.Warnings {
-		x.add(Warning, "data", z.DataDir, w, "The server starts. Unless it has crashed, check the disk.")
+		x.add(Warning, "data", z.DataDir, w,
+			"The server starts. Unless it has crashed or was restored, check the disk.")
 	}
 	x.checked(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last))
 }
@@ -132,7 +133,7 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *se
 			if err != nil {
 				x.add(Warning, "ensemble", where,
 					fmt.Sprintf("server %d is unreachable at its election port %s: %v", s.ID, addr, reason(err)),
-					"Start it, or check the address, its myid and any firewall.")
+					"Start it, or check the address, its myid, its sslQuorum setting and any firewall.")
 				continue
 			}
 			if vote.State == jute.Looking {

@@ -148,18 +148,37 @@ func (l *loader) deriveIdentity() {
 	l.MyID, l.Observer = id, self.Observer
 	switch {
 	case l.Standalone:
+		l.checkFormerMember()
 	case errors.Is(err, os.ErrNotExist):
 		l.fail("dataDir", "myid file is missing: write the N of this server's server.N line to %s", path)
 	case err != nil:
 		l.errs = append(l.errs, textfile.InFile(path, err))
 	case !listed && l.Version != 0:
 		l.fail("dynamicConfigFile", "server %d (from %s) is not a member: it was removed, or not yet added. "+
-			"To let it join, replace dynamicConfigFile by the members' server lines and its own", id, path)
+			"If it is running, add it with reconfig -add. To start it, replace dynamicConfigFile by the members' "+
+			"server lines and its own", id, path)
 	case !listed:
 		l.fail("", "%s says that this is server %d, but there is no server.%[2]d line", path, id)
 	case l.IsSet("peerType") && l.Observer != (l.Text("peerType") == "observer"):
 		l.warn("peerType", "peerType is ignored: it contradicts the role in server.%d", id)
 	}
+}
+
+// checkFormerMember looks for a member's data under a standalone configuration. The server's writes would get
+// zxids that the ensemble uses too, so no leader could tell that its history differs.
+func (l *loader) checkFormerMember() {
+	epochFile := filepath.Join(l.DataDir, "version-2", "currentEpoch")
+	if _, err := os.Stat(epochFile); err != nil {
+		return
+	}
+	if key := "dynamicConfigFile"; l.Text(key) != "" && len(l.Servers) == 0 {
+		l.fail(key, "%s has no server lines, but the data is that of an ensemble's member: put the lines "+
+			"back, or remove %s to run standalone", l.Text(key), key)
+		return
+	}
+	l.warn("dataDir", "running standalone on the data of an ensemble's member. If that ensemble still exists, "+
+		"restore the server lines and move version-2 away before this server rejoins; otherwise remove "+
+		"acceptedEpoch and currentEpoch from %s", filepath.Dir(epochFile))
 }
 
 // checkWildcards warns of an address that works only as long as each server keeps its own list.

@@ -32,3 +32,21 @@ func TestLoad_ExplainsReconfigurationMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestStandaloneOnAMembersData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeFile(t, "empty", "")
+	writeFile(t, "member/version-2/currentEpoch", "3")
+	writeFile(t, "standalone/version-2/snapshot.0", "")
+	for text, want := range map[string]string{
+		"dataDir=member":                              "running standalone on the data of an ensemble's member",
+		"dataDir=member\nserver.1=a:1:2":              "running standalone on the data of an ensemble's member",
+		"dataDir=member\ndynamicConfigFile=empty":     "[] zoo.cfg:3: empty has no server lines",
+		"dataDir=standalone\ndynamicConfigFile=empty": "[] <nil>",
+	} {
+		_, warnings, err := parse("zoo.cfg", "clientPort=2181\n"+text, "")
+		if got := fmt.Sprint(warnings, err); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}

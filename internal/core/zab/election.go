@@ -234,6 +234,15 @@ func (e *election) mayLoseStandaloneData(candidate jute.Vote) bool {
 	return true
 }
 
+func (e *election) warnNoQuorum() {
+	others, heard, advice := e.otherVoters(), slices.Sorted(maps.Keys(e.latest)), ""
+	if slices.Equal(others, heard) {
+		advice = "; they may not hear it, or another server may have the same myid"
+	}
+	e.warnf("no quorum, so writes are refused: of the other voters %v, this server has heard from %v%s",
+		others, heard, advice)
+}
+
 func (e *election) tick() {
 	if e.now < min(e.resendAt, e.decideAt) {
 		return
@@ -242,8 +251,7 @@ func (e *election) tick() {
 		return
 	}
 	if e.interval >= e.cfg.MaxResend {
-		e.warnf("no quorum, so writes are refused: of the other voters %v, this server has heard from %v",
-			e.otherVoters(), slices.Sorted(maps.Keys(e.latest)))
+		e.warnNoQuorum()
 	}
 	e.interval = min(2*e.interval, e.cfg.MaxResend)
 	e.resendAt = e.now + e.interval

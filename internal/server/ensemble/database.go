@@ -116,7 +116,8 @@ func (s *Server) checkDigest(t *ztree.Tree, txn *jute.Txn, recent *digestLog) {
 		return
 	}
 	if s.metrics.DigestMismatches.Inc(); s.metrics.DigestMismatches.Load() <= maxMismatchReports {
-		s.log.Error("digest mismatch: the tree differs from the one that the transaction was made for",
+		s.log.Error("digest mismatch: the tree differs from the one that the transaction was made for; "+
+			"move this server's version-2 directories away to have it copy the leader's data",
 			"zxid", txn.Header.Zxid, "expected", d.Tree, "digest", t.Digest())
 	}
 }
