@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
@@ -87,6 +88,9 @@ func describeQuorum(ctx context.Context, env *cli.Env, c *cluster, o *opt.Option
 		return errors.New("the answer holds another partition than was asked for")
 	}
 	q := &quorumView{resp.Topics[0].Partitions[0], resp.Nodes}
+	if kerr.Code(q.ErrorCode) == kerr.NotLeaderOrFollower {
+		return errors.New("no active controller is known; check that a majority of the voters runs")
+	}
 	if err := java.ErrorFor(q.ErrorCode, q.ErrorMessage); err != nil {
 		return err
 	}
