@@ -103,8 +103,7 @@ func (x *examination) brokers(ctx context.Context, list kadm.BrokerDetails) {
 		}
 		if err := x.host.Dial(ctx, addr); err != nil {
 			x.add(Error, "cluster", where, fmt.Sprintf("it advertises %s, which can't be dialled from here: %v", addr,
-				reason(err)), "Correct its advertised.listeners, or open the way (firewall, port mapping of the "+
-				"container).")
+				reason(err)), "Start it. If it runs, check advertised.listeners, firewalls and port mappings.")
 		}
 	}
 }

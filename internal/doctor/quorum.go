@@ -48,7 +48,8 @@ func (x *examination) controllers(ctx context.Context) {
 	switch {
 	case len(leaders) > 1:
 		x.add(Error, "quorum", few(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
-			"If this lasts, they are separate clusters. Only one node may be formatted with --standalone.")
+			"If this lasts, they are separate clusters. Only one node may be formatted with --standalone, and "+
+				"all need the same controller.quorum.voters.")
 	case len(leaders) == 0 && len(addrs) > 0 && len(x.busy) > 0:
 		x.add(Error, "quorum", few(addrs), "this node runs, but no controller names a leader",
 			"Start a majority of the voters, or correct controller.quorum.*.")
@@ -114,6 +115,7 @@ func (x *examination) voters(ctx context.Context, cluster kmsg.Requestor) {
 			"Check that a majority of the voters runs.")
 		return
 	}
+	x.compareStaticVoters(quorum.CurrentVoters)
 	var newest int64 // by the leader's clock
 	for _, v := range quorum.CurrentVoters {
 		newest = max(newest, v.LastCaughtUpTimestamp)
@@ -125,5 +127,28 @@ func (x *examination) voters(ctx context.Context, cluster kmsg.Requestor) {
 				"it does not keep up with the leader, so the quorum tolerates one failure less",
 				"Start it. If its disk was replaced, remove the voter and add it again.")
 		}
+	}
+}
+
+// compareStaticVoters checks the file's voters against the leader's. Only dynamic voters have directory ids.
+func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	if x.cfg == nil || x.o.File == "" {
+		return
+	}
+	var listed, counted []int32
+	for _, v := range x.cfg.Voters {
+		listed = append(listed, v.ID)
+	}
+	for _, v := range voters {
+		if v.ReplicaDirectoryID != [16]byte{} {
+			return
+		}
+		counted = append(counted, v.ReplicaID)
+	}
+	slices.Sort(listed)
+	if slices.Sort(counted); len(listed) > 0 && !slices.Equal(listed, counted) {
+		x.add(Error, "quorum", x.file("controller.quorum.voters"),
+			fmt.Sprintf("it lists the nodes %v, and the active controller counts %v", listed, counted),
+			"Use the active controller's list everywhere. To change voters, upgrade to kraft.version=1.")
 	}
 }

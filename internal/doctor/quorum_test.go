@@ -70,3 +70,20 @@ func TestUnreplicatedInternalTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestQuorum_StaticVotersThatTheLeaderDoesNotCount(t *testing.T) {
+	for _, tc := range []struct {
+		voters fixedVoters
+		want   int
+	}{
+		{fixedVoters{{ReplicaID: 2}, {ReplicaID: 1}}, 0},
+		{fixedVoters{{ReplicaID: 1, ReplicaDirectoryID: [16]byte{1}}}, 0},
+		{fixedVoters{{ReplicaID: 1}}, 1},
+	} {
+		_, x := running(t)
+		x.Findings, x.o.File, x.cfg.Voters = nil, "server.properties", []config.Voter{{ID: 1}, {ID: 2}}
+		if x.voters(t.Context(), tc.voters); len(x.Findings) != tc.want {
+			t.Errorf("%+v: %+v", tc.voters, x.Findings)
+		}
+	}
+}

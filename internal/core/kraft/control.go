@@ -3,6 +3,7 @@ package kraft
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
@@ -44,7 +45,7 @@ func parse(v batch.View) (Batch, error) {
 	return b, err
 }
 
-// Controls decodes the voter sets and kraft.versions of a control batch.
+// Controls decodes the voter sets, kraft.versions and leader changes of a control batch.
 func Controls(v batch.View) (out []Control, err error) {
 	r, err := v.Records(nil)
 	if err != nil {
@@ -66,6 +67,12 @@ func Controls(v batch.View) (out []Control, err error) {
 			if c.Voters == nil {
 				c.Voters = []Voter{}
 			}
+		case record.ControlLeaderChange:
+			change, err := record.DecodeLeaderChange(rec.Value)
+			if err != nil { // Consensus does not depend on it, so an unknown version is no error.
+				continue
+			}
+			c.Counted = sortedIDs(change.Voters)
 		default:
 			continue
 		}
@@ -75,4 +82,12 @@ func Controls(v batch.View) (out []Control, err error) {
 		out = append(out, c)
 	}
 	return out, r.Err()
+}
+
+func sortedIDs(keys []Key) (ids []ID) {
+	for _, k := range keys {
+		ids = append(ids, k.ID)
+	}
+	slices.Sort(ids)
+	return ids
 }

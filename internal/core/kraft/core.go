@@ -67,6 +67,9 @@ func New(cfg Config, disk Loaded, now time.Time) (*Core, error) {
 	if v := c.voterIDs(); len(v) == 0 && len(cfg.Bootstrap) == 0 {
 		return nil, fmt.Errorf("no voters: neither static ones, nor in the log, nor servers to ask")
 	}
+	if err := c.checkStaticVoters(disk.Election.Voters); err != nil {
+		return nil, err
+	}
 	c.nextContact = c.rng.IntN(1 << 16)
 	c.start(disk.Election)
 	return c, nil

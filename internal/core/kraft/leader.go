@@ -86,13 +86,14 @@ func (c *Core) openingRecords(granted map[ID]bool) ([]batch.Record, []Control) {
 		}
 	}
 	recs := []batch.Record{controlRecord(record.ControlLeaderChange, change.Encode())}
+	control := []Control{{Offset: c.log.End, Version: -1, Counted: sortedIDs(change.Voters)}}
 	if c.history.version() < 1 {
-		return recs, nil
+		return recs, control
 	}
 	self := findVoter(voters, c.cfg.Self)
 	fresh := self == nil || len(c.cfg.Endpoints) == 0 || slices.Equal(self.Endpoints, c.cfg.Endpoints)
 	if at != NoOffset && fresh {
-		return recs, nil
+		return recs, control
 	}
 	voters = slices.Clone(voters)
 	for i := range voters {
@@ -103,7 +104,8 @@ func (c *Core) openingRecords(granted map[ID]bool) ([]batch.Record, []Control) {
 	recs = append(recs,
 		controlRecord(record.ControlKRaftVersion, record.EncodeKRaftVersion(c.history.version())),
 		controlRecord(record.ControlKRaftVoters, record.EncodeKRaftVoters(voters)))
-	return recs, []Control{{c.log.End + 1, nil, c.history.version()}, {c.log.End + 2, voters, -1}}
+	return recs, append(control, Control{Offset: c.log.End + 1, Version: c.history.version()},
+		Control{Offset: c.log.End + 2, Voters: voters, Version: -1})
 }
 
 func controlRecord(t record.ControlType, value []byte) batch.Record {

@@ -85,7 +85,7 @@ func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 // that its removal is committed: it may hold the only copy of that record, and then nobody else can win
 // (section 4.2.2 of Ongaro's dissertation). Its own vote does not count.
 func (c *Core) mayCampaign() bool {
-	if c.stopped || !c.cfg.CanVote {
+	if c.stopped || !c.cfg.CanVote || c.excludedByLeader() {
 		return false
 	}
 	return c.isVoter() || !c.votersCommitted() && findVoter(c.history.previous(), c.cfg.Self) != nil

@@ -25,7 +25,8 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 func (c *Core) cut(end EpochEnd) {
 	to := c.log.reconcile(end)
 	if end.End < c.hw || to < c.hw {
-		c.fatal("the leader's log ends epoch %d at %d, below the high watermark %d", end.Epoch, end.End, c.hw)
+		c.fatal("the leader's log ends epoch %d at %d, below the high watermark %d, so it lacks committed "+
+			"metadata; copy this node's directories before you start it again", end.Epoch, end.End, c.hw)
 		return
 	}
 	c.note("truncating the log from %d to %d: epoch %d ends at %d", c.log.End, to, end.Epoch, end.End)
@@ -55,5 +56,6 @@ func (c *Core) take(p *peer, r *FetchResponse) {
 	if r.HighWatermark != NoOffset {
 		c.hw = max(c.hw, min(c.log.End, r.HighWatermark))
 		c.heardHW(r.HighWatermark)
+		c.compareStaticVoters()
 	}
 }

@@ -2,7 +2,9 @@ package kraft
 
 // onVote answers a candidate.
 func (c *Core) onVote(in Received, r *VoteRequest) {
-	if c.fromRivalQuorum(r.Voter) { // This is not fatal: the candidate may have been removed long ago.
+	// A new node that lists a sole static voter is told that it leads, so that it does not found a rival quorum.
+	isNew := c.soleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
+	if c.fromRivalQuorum(r.Voter) && !isNew { // This is not fatal: the candidate may have been removed long ago.
 		c.reply(in, &VoteResponse{Status: Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		return
 	}

@@ -121,7 +121,7 @@ func (c *Core) learn(leader ID, e Epoch, at []Endpoint) {
 		c.becomeUnattached(e, leader, "a larger epoch")
 	case leader == NoID:
 	case c.leader != NoID && c.leader != leader:
-		c.fatal("both %d and %d lead it", c.leader, leader)
+		c.fatal("both %d and %d lead it: the controllers disagree about the voters", c.leader, leader)
 	case leader == c.cfg.Self.ID:
 	case len(at) > 0 && (c.leader == NoID || c.role == Unattached || len(at) > len(c.at)) && c.role != Resigned:
 		c.becomeFollower(e, leader, at, fmt.Sprintf("%d leads", leader))

@@ -7,6 +7,7 @@ type voterHistory struct {
 	static   []Voter
 	sets     []votersAt
 	versions []versionAt
+	leaders  []Control // the LeaderChange records
 }
 
 type votersAt struct {
@@ -27,6 +28,9 @@ func (h *voterHistory) add(control []Control) {
 		if c.Version >= 0 {
 			h.versions = append(h.versions, versionAt{c.Offset, c.Version})
 		}
+		if c.Counted != nil {
+			h.leaders = append(h.leaders, c)
+		}
 	}
 }
 
@@ -34,6 +38,7 @@ func (h *voterHistory) add(control []Control) {
 func (h *voterHistory) truncate(to Offset) {
 	h.sets = slices.DeleteFunc(h.sets, func(v votersAt) bool { return v.offset >= to })
 	h.versions = slices.DeleteFunc(h.versions, func(v versionAt) bool { return v.offset >= to })
+	h.leaders = slices.DeleteFunc(h.leaders, func(c Control) bool { return c.Offset >= to })
 }
 
 // trim forgets all but the newest of those below start: nothing below start can be truncated.
@@ -44,11 +49,14 @@ func (h *voterHistory) trim(start Offset) {
 	for len(h.versions) > 1 && h.versions[1].offset < start {
 		h.versions = h.versions[1:]
 	}
+	for len(h.leaders) > 1 && h.leaders[1].Offset < start {
+		h.leaders = h.leaders[1:]
+	}
 }
 
 // reset replaces everything by what a snapshot holds.
 func (h *voterHistory) reset(control []Control) {
-	h.sets, h.versions = nil, nil
+	h.sets, h.versions, h.leaders = nil, nil, nil
 	h.add(control)
 }
 
@@ -67,6 +75,14 @@ func (h *voterHistory) latest() ([]Voter, Offset) {
 		return h.sets[n-1].voters, h.sets[n-1].offset
 	}
 	return h.static, NoOffset
+}
+
+// leaderVoters is the voters that the log's last leader counted, nil if a snapshot has replaced its record.
+func (h *voterHistory) leaderVoters() []ID {
+	if n := len(h.leaders); n > 0 {
+		return h.leaders[n-1].Counted
+	}
+	return nil
 }
 
 // previous is the voter set that the latest one replaced, nil if the log holds none.

@@ -308,8 +308,19 @@ func (s *diskStore) Sync() error {
 	return err
 }
 
-// Truncate implements Store.
-func (s *diskStore) Truncate(to kraft.Offset) error { return s.log.TruncateTo(to) }
+// Truncate implements Store. Replicas of one log have the same batches, so an offset inside a batch comes
+// from a leader of another log. The next append would leave a gap.
+func (s *diskStore) Truncate(to kraft.Offset) error {
+	end, err := s.log.EndBefore(to)
+	if err != nil {
+		return err
+	}
+	if end != to {
+		return fmt.Errorf("%s: the leader's log has a batch that ends before offset %d, and this one has not; "+
+			"they were written by different quorums", s.dir, to)
+	}
+	return s.log.TruncateTo(to)
+}
 
 // patiently does again what failed for want of space or of file descriptors until there is some: until then
 // nothing can be decided, but what was decided stays in force, and what needs no decision goes on. A failed

@@ -70,3 +70,17 @@ func TestAStalledDiskIsReportedAndDoesNotBlockClose(t *testing.T) {
 		_ = q.store.Close()
 	})
 }
+
+func TestTruncationInsideABatchIsRefused(t *testing.T) {
+	s := storeWithSnapshot(t, kraft.SnapshotID{Offset: 1, Epoch: 1}, false)
+	data, err := batch.Build(nil, batch.NoProducer(5, 1, 0), []batch.Record{{}, {OffsetDelta: 1}})
+	if err := errors.Join(err, s.Append([]kraft.Batch{{Data: data}})); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Truncate(6); err == nil || s.log.EndOffset() != 7 {
+		t.Errorf("inside the batch: the log ends at %d after: %v", s.log.EndOffset(), err)
+	}
+	if err := s.Truncate(5); err != nil || s.log.EndOffset() != 5 {
+		t.Errorf("before the batch: the log ends at %d after: %v", s.log.EndOffset(), err)
+	}
+}

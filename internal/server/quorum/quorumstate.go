@@ -45,6 +45,9 @@ type quorumStateJSON struct {
 	VotedID     *kraft.ID    `json:"votedId"`
 	VotedDir    string       `json:"votedDirectoryId"`
 	DataVersion *int16       `json:"data_version"`
+	Voters      []struct {
+		ID kraft.ID `json:"voterId"`
+	} `json:"currentVoters"`
 }
 
 // decodeElection reads both forms. A file that can't be read is an error, never an empty one: it may hold a
@@ -65,6 +68,9 @@ func decodeElection(b []byte) (kraft.Election, error) {
 		return e, fmt.Errorf("a negative epoch or id")
 	}
 	e.Leader, e.Epoch, e.Voted.ID, e.Version = *s.LeaderID, *s.LeaderEpoch, *s.VotedID, *s.DataVersion
+	for _, v := range s.Voters {
+		e.Voters = append(e.Voters, v.ID)
+	}
 	if s.VotedDir != "" {
 		dir, err := base64.RawURLEncoding.DecodeString(s.VotedDir)
 		if err != nil || len(dir) != len(e.Voted.Dir) {

@@ -1,0 +1,66 @@
+package kraft
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Each node takes a static voter set from its own configuration, so nodes can disagree about it. If a
+// majority of one set and a majority of the other can be disjoint, each may elect a leader for the same
+// epoch. Truncation by epoch cannot tell the two logs apart afterwards.
+
+// majoritiesIntersect reports whether every majority of a shares a node with every majority of b. That holds
+// if the sets differ by one node (section 4.1 of Ongaro's dissertation).
+func majoritiesIntersect(a, b []ID) bool {
+	shared := 0
+	for _, id := range a {
+		if slices.Contains(b, id) {
+			shared++
+		}
+	}
+	sharedNeeded := func(set []ID) int { return max(0, len(set)/2+1-(len(set)-shared)) }
+	return sharedNeeded(a)+sharedNeeded(b) > shared
+}
+
+func (c *Core) isStaticVoter() bool { return c.history.version() == 0 && c.isVoter() }
+
+// checkStaticVoters refuses a voter set that is too different from the one that the last run used.
+func (c *Core) checkStaticVoters(previous []ID) error {
+	own := c.voterIDs()
+	if !c.isStaticVoter() || c.log.End == 0 || len(previous) == 0 || majoritiesIntersect(previous, own) {
+		return nil
+	}
+	return fmt.Errorf("controller.quorum.voters has changed from the nodes %v to %v, which could elect a second "+
+		"leader and overwrite the metadata. Restore the list; to change voters, upgrade to kraft.version=1. "+
+		"If the former voters are lost for good, move __cluster_metadata-0/quorum-state away",
+		previous, own)
+}
+
+// excludedByLeader reports whether this node is a voter by its own list only, and could form a majority
+// without the voters that the last leader counted. It then leaves elections to those.
+func (c *Core) excludedByLeader() bool {
+	counted := c.history.leaderVoters()
+	if !c.isStaticVoter() || len(counted) == 0 || slices.Contains(counted, c.cfg.Self.ID) {
+		return false
+	}
+	own := c.voterIDs()
+	// If the list has none of them, an operator has replaced all voters, and nobody else can stand.
+	return slices.ContainsFunc(own, func(id ID) bool { return slices.Contains(counted, id) }) &&
+		!majoritiesIntersect(counted, own)
+}
+
+// compareStaticVoters warns a follower whose list differs from its leader's.
+func (c *Core) compareStaticVoters() {
+	counted := c.history.leaderVoters()
+	if !c.isStaticVoter() || !c.caughtUp() || len(counted) == 0 {
+		return
+	}
+	own := c.voterIDs()
+	if slices.Sort(own); !slices.Equal(own, counted) {
+		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list counts, "+
+			"and all nodes need the same", own, counted, c.leader)
+	}
+}
+
+// soleStaticVoter reports whether no other node should ever ask for this one's vote, or claim to lead it.
+func (c *Core) soleStaticVoter() bool { return len(c.voters()) == 1 && c.isStaticVoter() }
