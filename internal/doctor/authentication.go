@@ -4,14 +4,19 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/security/authn"
 	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/server/storage"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -33,7 +38,31 @@ func (x *examination) authentication(ctx context.Context) {
 		x.add(Error, "security", x.o.File, err.Error(),
 			"Correct it, or run the doctor with the node's user and KAFKA_OPTS.")
 	}
-	x.checkKafkaCertificates()
+	settings := x.cfg.WithSecrets(x.dynamicSettings())
+	if x.security != nil {
+		if err := x.security.Reconfigure(ctx, settings); err != nil {
+			x.add(Error, "security", "the broker's dynamic configuration", err.Error(),
+				"Put a valid file at that place. Once the broker runs, change the setting with kafka-configs.")
+		}
+	}
+	x.checkKafkaCertificates(settings)
+}
+
+// dynamicSettings reads what kafka-configs has set for this node from its copy of the metadata log. Other
+// checks report a log that cannot be read.
+func (x *examination) dynamicSettings() config.Dynamic {
+	if x.cfg.ZooKeeper != nil {
+		return config.Dynamic{}
+	}
+	folder := seglog.SurveyFolder(x.host.FS, filepath.Join(x.cfg.MetadataLogDir, "__cluster_metadata-0"))
+	log, err := storage.ReadMetadataLog(x.host.FS, folder)
+	if err != nil {
+		return config.Dynamic{}
+	}
+	return config.Dynamic{
+		Broker:  log.Image.Config(meta.ConfigBroker, strconv.Itoa(int(x.cfg.NodeID))),
+		Default: log.Image.Config(meta.ConfigBroker, ""),
+	}
 }
 
 // controllerNetwork connects to controllers with the node's own credentials.

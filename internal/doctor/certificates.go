@@ -12,8 +12,9 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// checkKafkaCertificates inspects the stores of every TLS listener, and those for connecting to ZooKeeper.
-func (x *examination) checkKafkaCertificates() {
+// checkKafkaCertificates inspects the stores of every TLS listener, and those for connecting to controllers
+// or ZooKeeper.
+func (x *examination) checkKafkaCertificates(settings config.Scope) {
 	c := x.cfg
 	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
 	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
@@ -22,8 +23,15 @@ func (x *examination) checkKafkaCertificates() {
 		}
 		internal := l.Name == c.InterBrokerListener || slices.Contains(c.ControllerListenerNames, l.Name)
 		use := certs.Use{Hosts: x.listenerHosts(l.Name), BetweenNodes: internal}
-		options := authn.TLSOptions(c.OnListener(l.Name), l.Protocol, properties)
+		options := authn.TLSOptions(settings.OnListener(l.Name), l.Protocol, properties)
 		x.inspectCertificates("listener "+l.Name, options, use)
+	}
+	if !c.Controller && len(c.ControllerListenerNames) > 0 {
+		name := c.ControllerListenerNames[0]
+		if protocol := c.ProtocolOf(name); protocol == config.SSL || protocol == config.SASLSSL {
+			options := authn.TLSOptions(settings.OnListener(name), protocol, properties)
+			x.inspectCertificates("connections to listener "+name, options, certs.Use{})
+		}
 	}
 	if c.Bool("kalda.http.ssl.enable") {
 		options := authn.TLSOptions(c.OnListener("HTTP"), config.SASLSSL, properties)
