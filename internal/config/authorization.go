@@ -64,6 +64,12 @@ func (l *loader) authorization() {
 	if _, malformed := parseSuperUsers(l.String("super.users")); malformed != "" {
 		l.fail("super.users", "expected a string in format principalType:principalName but got "+malformed)
 	}
+	for _, p := range l.SuperUsers() {
+		if p.Type != "User" || strings.Contains(p.Name, "User:") {
+			l.warn("super.users", "no client is "+p.String()+": write User:NAME, with semicolons between the "+
+				"principals and without quotes")
+		}
+	}
 	// Reading the ACLs from another ensemble than the one that has them could open every resource.
 	const ensembleKey = "authorizer.zookeeper.url"
 	if url, set := l.values[ensembleKey]; set && l.zooKeeper && url != l.String("zookeeper.connect") {

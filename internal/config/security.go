@@ -92,10 +92,31 @@ func (l *loader) authentication() {
 		}
 	}
 	for _, name := range l.keys() {
-		if k := BrokerKey(name); k != nil && isAuthentication(k) && name != strings.ToLower(name) {
-			l.warn(name, name+" has no effect: write the listener and the mechanism in lower case")
+		if k := BrokerKey(name); k != nil && isAuthentication(k) {
+			if why := l.unusedPrefix(name, k); why != "" {
+				l.warn(name, name+" has no effect: "+why)
+			}
 		}
 	}
+}
+
+// unusedPrefix returns why no listener reads a prefixed key, or "". A misspelt prefix leaves the listener
+// with the defaults, which ask for no client certificate.
+func (l *loader) unusedPrefix(name string, k *Key) string {
+	listener, rest := cutListener(name)
+	_, known := l.protocolOf(strings.ToUpper(listener))
+	mechanism, hasMechanism := strings.CutSuffix(rest, "."+k.Name)
+	mechanisms := []string{"plain", "scram-sha-256", "scram-sha-512", "gssapi", "oauthbearer"}
+	switch {
+	case listener == "":
+	case name != strings.ToLower(name):
+		return "write the listener and the mechanism in lower case"
+	case !known && listener != "http" && !slices.Contains(l.ControllerListenerNames, strings.ToUpper(listener)):
+		return "there is no listener " + strings.ToUpper(listener) + " in listener.security.protocol.map"
+	case hasMechanism && !slices.Contains(mechanisms, mechanism):
+		return "the mechanisms are " + strings.Join(mechanisms, ", ")
+	}
+	return ""
 }
 
 // usesSecurity reports whether the node has ACLs, or a listener with TLS or SASL.

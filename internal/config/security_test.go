@@ -87,3 +87,24 @@ func TestOnlyANodeWithoutSecurityStartsWithWhatItCannotHonour(t *testing.T) {
 		}
 	}
 }
+
+func TestSecuritySettingsThatMatchNothingAreNamed(t *testing.T) {
+	const acls = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users="
+	for text, want := range map[string]string{
+		"listener.name.mtsl.ssl.client.auth=required":               "there is no listener MTSL",
+		"listener.name.sasl_ssl.plian.sasl.jaas.config=M required;": "the mechanisms are plain,",
+		"listener.name.SSL.ssl.client.auth=required":                "lower case",
+		"listener.name.sasl_ssl.plain.sasl.jaas.config=M required;": "",
+		"listener.name.controller.ssl.client.auth=required":         "",
+		"listener.name.http.ssl.client.auth=required":               "",
+		acls + "User:a,User:b":                                      "no client is User:a,User:b",
+		acls + `"User:a;User:b"`:                                    "without quotes",
+		acls + "user:a":                                             "no client is user:a",
+		acls + "User:CN=a,O=b;User:c":                               "",
+	} {
+		_, warnings, err := parse("f", embeddedFile+text, nil)
+		if err != nil || len(warnings) != min(len(want), 1) || !strings.Contains(fmt.Sprint(warnings), want) {
+			t.Errorf("%s: got %q and %v, want %q", text, warnings, err, want)
+		}
+	}
+}

@@ -91,7 +91,8 @@ func (l *loader) checkAuthentication() {
 	}
 	for _, scheme := range l.RequiredSchemes() {
 		if !l.HasScheme(scheme) {
-			l.fail(key, "%s: the scheme %s is not available; name its provider in authProvider.1", key, scheme)
+			l.fail(key, "%s: the scheme %s is not available; remove it from enforce.auth.schemes, or name its "+
+				"provider in an authProvider.N", key, scheme)
 		}
 	}
 	for _, pair := range [][2]string{

@@ -171,7 +171,8 @@ func (s settings) loginModule(mechanism string) (jaas.Module, error) {
 		return modules[i], nil
 	}
 	if b, _ := builtInFor(mechanism); mechanism == sasl.GSSAPI || mechanism == sasl.OAuthBearer {
-		return jaas.Module{}, fmt.Errorf("the JAAS entry has no %s", b.module)
+		return jaas.Module{}, fmt.Errorf("the JAAS entry has no %s; to use another mechanism, name it in the "+
+			"sasl.mechanism settings, whose default is GSSAPI", b.module)
 	}
 	return modules[0], nil
 }

@@ -27,18 +27,24 @@ func (s settings) loadTLS(protocol int16) (*certs.Provider, error) {
 	o.Log = s.log
 	provider, err := certs.New(o)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.blame(&o), err)
+		return nil, fmt.Errorf("%s: %w", s.blame(&o, err), err)
 	}
 	return provider, nil
 }
 
 // blame names the keys behind options that failed to load.
-func (s settings) blame(o *certs.Options) string {
+func (s settings) blame(o *certs.Options, cause error) string {
 	keys := [2]string{"ssl.keystore.location", "ssl.keystore.type"}
 	if _, err := certs.New(certs.Options{Protocols: o.Protocols, CipherSuites: o.CipherSuites}); err != nil {
 		keys = [2]string{"ssl.enabled.protocols", "ssl.cipher.suites"}
 	} else if _, err := certs.New(certs.Options{KeyStore: o.KeyStore}); err == nil {
 		keys = [2]string{"ssl.truststore.location", "ssl.truststore.type"}
+	}
+	switch {
+	case errors.Is(cause, certs.ErrStorePassword):
+		keys[1] = strings.TrimSuffix(keys[1], "type") + "password"
+	case errors.Is(cause, certs.ErrKeyPassword):
+		keys[1] = "ssl.key.password"
 	}
 	return s.Spelling(keys[0]) + ", " + s.Spelling(keys[1])
 }

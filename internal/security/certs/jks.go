@@ -21,7 +21,7 @@ func parseJKS(data []byte, password string) (storeFile, error) {
 	err := store.Load(bytes.NewReader(data), jksPassword(password))
 	// Without a password Java skips the integrity check, which is the library's last step.
 	if err != nil && (password != "" || !strings.Contains(err.Error(), "invalid digest")) {
-		return nil, errStorePassword
+		return nil, ErrStorePassword
 	}
 	return jksFile{store}, nil
 }
@@ -86,7 +86,7 @@ func (f jksFile) keyPairs(keyPassword string) (pairs []tls.Certificate, err erro
 func (f jksFile) keyPair(alias, keyPassword string) (pair tls.Certificate, err error) {
 	entry, err := f.store.GetPrivateKeyEntry(alias, jksPassword(keyPassword))
 	if err != nil {
-		return pair, errKeyPassword
+		return pair, ErrKeyPassword
 	}
 	key, err := parsePrivateKey(entry.PrivateKey)
 	if err != nil {

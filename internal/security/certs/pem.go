@@ -114,5 +114,5 @@ func parsePEMKey(block *pem.Block, password string) (any, error) {
 			return key, nil
 		}
 	}
-	return nil, errKeyPassword
+	return nil, ErrKeyPassword
 }

@@ -66,7 +66,7 @@ func (f pkcs12File) explain(err error) error {
 	case errors.Is(err, pkcs12.ErrIncorrectPassword) && f.password == "":
 		return errors.New("the PKCS12 file needs a store password")
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
-		return errStorePassword
+		return ErrStorePassword
 	case strings.Contains(err.Error(), "private key missing"):
 		return errNoKey
 	case strings.Contains(err.Error(), "error reading P12 data"):

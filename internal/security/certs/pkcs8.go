@@ -35,7 +35,7 @@ func decryptPKCS8(encrypted []byte, password string) (any, error) {
 	case strings.Contains(err.Error(), "not supported"):
 		return nil, fmt.Errorf("%w; convert the key with openssl pkcs8 -topk8 -v2 aes256", err)
 	default:
-		return nil, errKeyPassword
+		return nil, ErrKeyPassword
 	}
 }
 

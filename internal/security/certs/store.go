@@ -43,9 +43,11 @@ func (s Store) String() string {
 }
 
 var (
-	errStorePassword = errors.New("the store password is wrong, or the file is damaged")
-	errKeyPassword   = errors.New("the key password is wrong")
-	errNoKey         = errors.New("it holds no private key")
+	// ErrStorePassword means that a store's integrity check has failed.
+	ErrStorePassword = errors.New("the store password is wrong, or the file is damaged")
+	// ErrKeyPassword means that a private key could not be decrypted.
+	ErrKeyPassword = errors.New("the key password is wrong")
+	errNoKey       = errors.New("it holds no private key")
 )
 
 // storeFile is the content of a store in one of the formats.
