@@ -30,8 +30,9 @@ func (c *Core) checkStaticVoters(previous []ID) error {
 	if !c.isStaticVoter() || c.log.End == 0 || len(previous) == 0 || majoritiesIntersect(previous, own) {
 		return nil
 	}
-	return fmt.Errorf("controller.quorum.voters has changed from the nodes %v to %v, which could elect a second "+
-		"leader and overwrite the metadata. Restore the list; to change voters, upgrade to kraft.version=1. "+
+	return fmt.Errorf("controller.quorum.voters has changed from the nodes %v to %v, "+
+		"which could elect a second leader and overwrite the metadata. "+
+		"Restore the list; to change voters, upgrade to kraft.version=1. "+
 		"If the former voters are lost for good, move __cluster_metadata-0/quorum-state away",
 		previous, own)
 }
