@@ -33,6 +33,7 @@ type View struct {
 type FollowerFetch struct {
 	Replica     meta.NodeID
 	BrokerEpoch int64
+	Connection  int64 // on which the request arrived
 	LogStart    batch.Offset
 	LogEnd      batch.Offset // the fetch offset
 }
@@ -44,6 +45,7 @@ type follower struct {
 	fetchedAt        time.Time
 	leaderEndAtFetch batch.Offset
 	join             joinBackoff
+	confirmation     confirmation
 }
 
 func newFollower(id meta.NodeID) follower {
@@ -72,6 +74,7 @@ type Leader struct {
 	followers  []follower
 	pending    *ISRChange
 	retryAt    time.Time // no change is proposed earlier
+	round      Round
 }
 
 // NewLeader starts a leader epoch at logEnd. The members of the ISR have MaxLag from now to fetch.
@@ -161,6 +164,7 @@ func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
 		f.caughtUpAt = f.fetchedAt // Under steady load a healthy follower is always one fetch behind.
 	}
 	f.FollowerFetch, f.fetchedAt, f.leaderEndAtFetch = fetch, v.Now, v.LogEnd
+	f.confirmation.onFetch(fetch.Connection, l.round)
 	return kerr.None
 }
 
@@ -177,7 +181,7 @@ func (l *Leader) HighWatermark(v *View) batch.Offset {
 	end := v.LogEnd
 	for i := range l.followers {
 		f := &l.followers[i]
-		if f.LogEnd < end && (l.InISR(f.Replica) || l.pending.has(f.Replica) || f.caughtUp(v) && f.eligible(v)) {
+		if f.LogEnd < end && (l.electable(f.Replica) || f.caughtUp(v) && f.eligible(v)) {
 			end = f.LogEnd
 		}
 	}

@@ -19,8 +19,9 @@ import (
 type fetch struct {
 	b           *Broker
 	version     int16
-	replica     int32  // a follower's node id, negative for consumers
-	brokerEpoch int64  // a follower's
+	replica     int32 // a follower's node id, negative for consumers
+	brokerEpoch int64 // a follower's
+	connection  int64
 	rack        string // a consumer's
 	access      fetchAccess
 	maxWait     int32
@@ -99,7 +100,7 @@ func newFetch() *fetch {
 
 func (b *Broker) serveFetch(r *wire.Request) {
 	q := newFetch()
-	q.b, q.version = b, r.Version
+	q.b, q.version, q.connection = b, r.Version, r.Conn.ID
 	if err := q.decode(r.Body); err != nil {
 		r.Close("body of Fetch can't be read: " + err.Error())
 		q.free()
@@ -181,7 +182,7 @@ func (q *fetch) park() bool {
 	for i := range q.list {
 		f := &q.list[i]
 		changed = changed || q.bound(f) != f.bound || f.p.Role() != f.role ||
-			f.p.LogStart() != f.got.start || q.b.env.FollowerReads && f.p.HW() != f.got.hw
+			f.p.LogStart() != f.got.start || q.b.env.FollowerReads && f.p.HW() != f.got.hw || q.owesConfirmation(f)
 	}
 	if changed {
 		q.leave()
@@ -237,7 +238,7 @@ func (q *fetch) read() {
 		q.total += n
 		left -= n
 		q.urgent = q.urgent || f.got.code != kerr.None || f.got.diverging || f.got.readReplica >= 0 ||
-			q.hasNewsForFollower(f)
+			q.hasNewsForFollower(f) || q.owesConfirmation(f)
 	}
 	q.reread = true
 	q.committedNow.Resume()

@@ -94,7 +94,8 @@ func (q *fetch) updateFollowerState(f *fetchPart) kerr.Code {
 		return kerr.None
 	}
 	return f.p.UpdateFollowerState(f.role.LeaderEpoch, replica.FollowerFetch{
-		Replica: meta.NodeID(q.replica), BrokerEpoch: q.brokerEpoch, LogStart: f.logStart, LogEnd: f.offset,
+		Replica: meta.NodeID(q.replica), BrokerEpoch: q.brokerEpoch, Connection: q.connection,
+		LogStart: f.logStart, LogEnd: f.offset,
 	}, &q.committedNow)
 }
 
@@ -106,6 +107,11 @@ func (q *fetch) hasNewsForFollower(f *fetchPart) bool {
 	}
 	hw, start := f.part.LastTold()
 	return start >= 0 && f.got.start != start || q.b.env.FollowerReads && f.got.hw != hw
+}
+
+// owesConfirmation reports whether a read on the leader waits for this follower's next fetch.
+func (q *fetch) owesConfirmation(f *fetchPart) bool {
+	return q.replica >= 0 && f.p.OwesConfirmation(meta.NodeID(q.replica))
 }
 
 // throttled reports whether a follower that is out of sync has to wait for the replication quota.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
@@ -115,7 +117,7 @@ func (b *Broker) fetchOffsets(
 			in.Partitions = append(in.Partitions, group.TopicPartition{Topic: name, Partition: p})
 		}
 	}
-	coordinate(b, g.Group, in, func(out *group.Fetched) {
+	b.readOffsets(in, func(out *group.Fetched) {
 		x := kmsg.NewOffsetFetchResponseGroup()
 		x.Group, x.ErrorCode = g.Group, int16(out.Code)
 		if out.Code == kerr.None {
@@ -124,6 +126,32 @@ func (b *Broker) fetchOffsets(
 			x.Topics = append(x.Topics, unknown...)
 		}
 		reply(x)
+	})
+}
+
+// readOffsets first confirms that this broker is still the coordinator, because a consumer that resumed from
+// a deposed one's offsets would process records twice. Monitoring tools, which ask for all offsets of a group
+// and not for stable ones, get an answer even while a follower is silent.
+func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
+	var p *Partition
+	if n := partitionsOf(b.Image(), offsetsTopic); n > 0 {
+		p = b.Partition(offsetsTopic, record.Coordinator(in.Group, n))
+	}
+	if p == nil || len(p.Role().Replicas) == 1 || in.All && !in.RequireStable {
+		coordinate(b, in.Group, in, reply)
+		return
+	}
+	reject := func(code kerr.Code) { reply(in.Reject(code).(*group.Fetched)) }
+	limit := time.Duration(b.cfg.Node.Int("offsets.commit.timeout.ms")) * time.Millisecond
+	timeout := time.AfterFunc(limit, func() { reject(kerr.CoordinatorNotAvailable) })
+	p.ConfirmLeadership(func(code kerr.Code) {
+		switch {
+		case !timeout.Stop():
+		case code == kerr.None:
+			coordinate(b, in.Group, in, reply)
+		default:
+			reject(kerr.NotCoordinator)
+		}
 	})
 }
 

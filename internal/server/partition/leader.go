@@ -28,6 +28,7 @@ func (p *Partition) reconcile(v replica.View, n *Notifications) {
 	}
 	p.advanceHighWatermark(p.leader.HighWatermark(&v), n)
 	p.completeLowWaiters(n)
+	p.completeRoundWaiters(n)
 }
 
 // publishLeaderState shows the leader's committed state to readers and acts on it. The caller holds mu.
@@ -115,7 +116,8 @@ type idleFollower struct {
 func (p *Partition) SuspendFollower(id meta.NodeID, seen *Role, start, end batch.Offset, resume func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end {
+	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end ||
+		p.owesConfirmation(id) {
 		return false
 	}
 	for i, f := range p.idleFollowers {

@@ -29,6 +29,7 @@ type Partition struct {
 	hw              atomic.Int64
 	lso             atomic.Int64 // valid while producersLoaded
 	producersLoaded atomic.Bool
+	confirming      atomic.Bool // roundWaiters is not empty
 	failedRepairs   atomic.Pointer[FailedRepairs]
 	lowestRead      atomic.Int64 // see NoteRead; the offset plus one, or 0
 
@@ -42,6 +43,7 @@ type Partition struct {
 	uncommittedBytes int             // at least the bytes above the high watermark
 	commitWaiters    []offsetWaiter  // sorted by offset
 	lowWaiters       []*offsetWaiter // for the low watermark
+	roundWaiters     []roundWaiter   // sorted by round
 	idleFollowers    []idleFollower
 
 	consumers Waiters // woken when the high watermark moves

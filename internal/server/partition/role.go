@@ -87,6 +87,7 @@ func (p *Partition) lead(state *meta.Partition, n *Notifications) {
 		r.leaderSince = old.leaderSince
 		leader.KeepBackoffs(p.leader)
 	}
+	p.failRoundWaiters(kerr.NotLeaderOrFollower, n)
 	p.leader = leader
 	p.uncommittedBytes, p.mayLackRecords = 0, false
 	if p.HW() < r.epochStart {
@@ -125,6 +126,7 @@ func (p *Partition) failWaiters(code kerr.Code, n *Notifications) {
 		n.complete(w.fn, code)
 	}
 	p.commitWaiters, p.lowWaiters = nil, nil
+	p.failRoundWaiters(code, n)
 	p.consumers.WakeAll()
 	p.wakeFollowers()
 }
