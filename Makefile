@@ -21,8 +21,19 @@ run: ## a node on 9092, its data in ./data
 test: ## unit, scenario and golden tests, and the repository's own rules
 	$(GO) test ./...
 
+# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two
+# threads use it at once (go.dev/issue/78156). So whole clusters on the virtual clock get one processor.
+RACE_CLUSTERS := ./internal/clustertest ./internal/server/zkbroker ./internal/server/zkcontroller
+
+.PHONY: race-clusters race-others
 race: ## the packages with goroutines, under the race detector
-	CGO_ENABLED=1 $(GO) test -race $(RACE)
+	$(MAKE) -j2 race-clusters race-others
+
+race-clusters:
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m -cpu 1 $(RACE_CLUSTERS)
+
+race-others:
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m $$($(GO) list $(RACE) | grep -vxF "$$($(GO) list $(RACE_CLUSTERS))")
 
 .PHONY: stress
 stress: ## the tests in random order, with more threads than cores: ROUNDS=5 (ten minutes)
