@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -59,10 +58,7 @@ func (x *examination) dynamicSettings() config.Dynamic {
 	if err != nil {
 		return config.Dynamic{}
 	}
-	return config.Dynamic{
-		Broker:  log.Image.Config(meta.ConfigBroker, strconv.Itoa(int(x.cfg.NodeID))),
-		Default: log.Image.Config(meta.ConfigBroker, ""),
-	}
+	return config.Dynamic(log.Image.BrokerConfigs(meta.NodeID(x.cfg.NodeID)))
 }
 
 // controllerNetwork connects to controllers with the node's own credentials.

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"iter"
+	"strconv"
 
 	"github.com/tidwall/btree"
 
@@ -133,6 +134,17 @@ func (i *Image) Config(kind ConfigKind, name string) map[string]string {
 		return c.values
 	}
 	return nil
+}
+
+// BrokerConfigs is what was set at run time for one broker.
+type BrokerConfigs struct {
+	Broker  map[string]string // for this broker
+	Default map[string]string // for all brokers
+}
+
+// BrokerConfigs returns the settings that apply to a broker. The maps are not to be changed.
+func (i *Image) BrokerConfigs(id NodeID) BrokerConfigs {
+	return BrokerConfigs{i.Config(ConfigBroker, strconv.Itoa(int(id))), i.Config(ConfigBroker, "")}
 }
 
 // Configs are all resources with something set, by kind and name. The maps are not to be changed.

@@ -50,7 +50,7 @@ func (d *Describer) describe(
 	if node == nil {
 		return nil, kerr.UnknownServerError, "this broker was made without a configuration"
 	}
-	dyn := dynamicSettings(img, d.NodeID)
+	dyn := config.Dynamic(img.BrokerConfigs(d.NodeID))
 	switch config.Resource(q.ResourceType) {
 	case config.ResourceTopic:
 		if text := badName(name); text != "" {

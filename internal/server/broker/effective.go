@@ -9,14 +9,7 @@ import (
 
 // dynamic is what an image holds for this broker and for all brokers.
 func (b *Broker) dynamic(img *meta.Image) config.Dynamic {
-	return dynamicSettings(img, b.cfg.NodeID)
-}
-
-func dynamicSettings(img *meta.Image, id meta.NodeID) config.Dynamic {
-	return config.Dynamic{
-		Broker:  img.Config(meta.ConfigBroker, strconv.Itoa(int(id))),
-		Default: img.Config(meta.ConfigBroker, ""),
-	}
+	return config.Dynamic(img.BrokerConfigs(b.cfg.NodeID))
 }
 
 // topicConfig is the effective configuration of a topic by an image: its own values, then the broker's

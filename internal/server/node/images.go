@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"strconv"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -67,8 +66,5 @@ func (n *Node) isUnfenced(img *meta.Image) bool {
 func (n *Node) dynamic() config.Dynamic { return n.dynamicIn(n.image.Load()) }
 
 func (n *Node) dynamicIn(img *meta.Image) config.Dynamic {
-	return config.Dynamic{
-		Broker:  img.Config(meta.ConfigBroker, strconv.Itoa(int(n.cfg.NodeID))),
-		Default: img.Config(meta.ConfigBroker, ""),
-	}
+	return config.Dynamic(img.BrokerConfigs(meta.NodeID(n.cfg.NodeID)))
 }
