@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/security/sasl"
 )
 
 // ParseProtocol returns the number of a security protocol.
@@ -106,15 +107,14 @@ func (l *loader) unusedPrefix(name string, k *Key) string {
 	listener, rest := cutListener(name)
 	_, known := l.protocolOf(strings.ToUpper(listener))
 	mechanism, hasMechanism := strings.CutSuffix(rest, "."+k.Name)
-	mechanisms := []string{"plain", "scram-sha-256", "scram-sha-512", "gssapi", "oauthbearer"}
 	switch {
 	case listener == "":
 	case name != strings.ToLower(name):
 		return "write the listener and the mechanism in lower case"
 	case !known && listener != "http" && !slices.Contains(l.ControllerListenerNames, strings.ToUpper(listener)):
 		return "there is no listener " + strings.ToUpper(listener) + " in listener.security.protocol.map"
-	case hasMechanism && !slices.Contains(mechanisms, mechanism):
-		return "the mechanisms are " + strings.Join(mechanisms, ", ")
+	case hasMechanism && !slices.Contains(sasl.Mechanisms(), strings.ToUpper(mechanism)):
+		return "the mechanisms are " + strings.ToLower(strings.Join(sasl.Mechanisms(), ", "))
 	}
 	return ""
 }

@@ -18,6 +18,9 @@ const (
 	GSSAPI      = "GSSAPI"
 )
 
+// Mechanisms returns all of those names.
+func Mechanisms() []string { return []string{Plain, ScramSHA256, ScramSHA512, GSSAPI, OAuthBearer} }
+
 // Identity is what a client has proved.
 type Identity struct {
 	User            string
