@@ -72,7 +72,7 @@ func Controls(v batch.View) (out []Control, err error) {
 			if err != nil { // Consensus does not depend on it, so an unknown version is no error.
 				continue
 			}
-			c.Counted = sortedIDs(change.Voters)
+			c.LeaderVoters = sortedIDs(change.Voters)
 		default:
 			continue
 		}

@@ -40,10 +40,11 @@ type Core struct {
 	fetching uint64 // tag of the Fetch or FetchSnapshot in flight, 0: none
 	download *download
 
-	nextContact int        // the contact that is asked next for the leader
-	unanswered  Endpoint   // where the latest Fetch went, if it failed
-	foreign     []Endpoint // controllers that have another cluster id
-	lastWarning string
+	nextContact   int        // the contact that is asked next for the leader
+	unanswered    Endpoint   // where the latest Fetch went, if it failed
+	foreign       []Endpoint // controllers that have another cluster id
+	lastWarning   string
+	comparedEpoch Epoch // the last one whose leader's voters were compared with the static ones
 
 	membership membership
 	wasVoter   bool // a committed voter set has named this node since it caught up

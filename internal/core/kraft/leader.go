@@ -86,7 +86,7 @@ func (c *Core) openingRecords(granted map[ID]bool) ([]batch.Record, []Control) {
 		}
 	}
 	recs := []batch.Record{controlRecord(record.ControlLeaderChange, change.Encode())}
-	control := []Control{{Offset: c.log.End, Version: -1, Counted: sortedIDs(change.Voters)}}
+	control := []Control{{Offset: c.log.End, Version: -1, LeaderVoters: sortedIDs(change.Voters)}}
 	if c.history.version() < 1 {
 		return recs, control
 	}

@@ -50,12 +50,13 @@ func (c *Core) excludedByLeader() bool {
 		!majoritiesIntersect(counted, own)
 }
 
-// compareStaticVoters warns a follower whose list differs from its leader's.
+// compareStaticVoters warns a follower whose list differs from its leader's, once for each epoch.
 func (c *Core) compareStaticVoters() {
 	counted := c.history.leaderVoters()
-	if !c.isStaticVoter() || !c.caughtUp() || len(counted) == 0 {
+	if c.comparedEpoch == c.log.lastEpoch() || !c.isStaticVoter() || !c.caughtUp() || len(counted) == 0 {
 		return
 	}
+	c.comparedEpoch = c.log.lastEpoch()
 	own := c.voterIDs()
 	if slices.Sort(own); !slices.Equal(own, counted) {
 		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list counts, "+

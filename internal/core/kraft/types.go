@@ -105,10 +105,10 @@ type Election struct {
 
 // Control is a control record that the core must know about.
 type Control struct {
-	Offset  Offset
-	Voters  []Voter // nil: not a voter set
-	Version int16   // -1: not a kraft.version
-	Counted []ID    // of a LeaderChange: the voters that its leader counts, ascending
+	Offset       Offset
+	Voters       []Voter // nil: not a voter set
+	Version      int16   // -1: not a kraft.version
+	LeaderVoters []ID    // of a LeaderChange: those that its leader counts, ascending
 }
 
 // Batch is one batch of the log, as bytes and by what the core needs to know of them.

@@ -28,7 +28,7 @@ func (h *voterHistory) add(control []Control) {
 		if c.Version >= 0 {
 			h.versions = append(h.versions, versionAt{c.Offset, c.Version})
 		}
-		if c.Counted != nil {
+		if c.LeaderVoters != nil {
 			h.leaders = append(h.leaders, c)
 		}
 	}
@@ -80,7 +80,7 @@ func (h *voterHistory) latest() ([]Voter, Offset) {
 // leaderVoters is the voters that the log's last leader counted, nil if a snapshot has replaced its record.
 func (h *voterHistory) leaderVoters() []ID {
 	if n := len(h.leaders); n > 0 {
-		return h.leaders[n-1].Counted
+		return h.leaders[n-1].LeaderVoters
 	}
 	return nil
 }
