@@ -14,16 +14,15 @@ type Round int64
 
 // confirmation is a follower's progress through the rounds.
 type confirmation struct {
-	connection int64
-	current    Round // when its last fetch arrived
-	confirmed  Round
+	current   Round // when its last fetch arrived
+	confirmed Round
 }
 
-func (c *confirmation) onFetch(connection int64, current Round) {
-	if connection == c.connection {
+func (c *confirmation) onFetch(sameConnection bool, current Round) {
+	if sameConnection {
 		c.confirmed = max(c.confirmed, c.current)
 	}
-	c.connection, c.current = connection, current
+	c.current = current
 }
 
 // BeginRound starts a confirmation.
@@ -32,11 +31,11 @@ func (l *Leader) BeginRound() Round {
 	return l.round
 }
 
-// ConfirmedRound returns the newest round that every replica which the controller may elect has confirmed.
+// ConfirmedRound returns the newest round that every member of the maximal ISR has confirmed.
 func (l *Leader) ConfirmedRound() Round {
 	confirmed := l.round
 	for i := range l.followers {
-		if f := &l.followers[i]; l.electable(f.Replica) {
+		if f := &l.followers[i]; l.inMaximalISR(f.Replica) {
 			confirmed = min(confirmed, f.confirmation.confirmed)
 		}
 	}
@@ -46,8 +45,8 @@ func (l *Leader) ConfirmedRound() Round {
 // OwesConfirmation reports whether a follower's fetch should be answered at once, so that it sends the next.
 func (l *Leader) OwesConfirmation(id meta.NodeID) bool {
 	f := l.follower(id)
-	return f != nil && l.electable(id) && f.confirmation.confirmed < l.round
+	return f != nil && l.inMaximalISR(id) && f.confirmation.confirmed < l.round
 }
 
-// electable includes a replica whose addition to the ISR the controller may have committed already.
-func (l *Leader) electable(id meta.NodeID) bool { return l.InISR(id) || l.pending.has(id) }
+// inMaximalISR also counts a replica whose addition the controller may have committed already (KIP-497).
+func (l *Leader) inMaximalISR(id meta.NodeID) bool { return l.InISR(id) || l.pending.has(id) }

@@ -163,8 +163,8 @@ func (l *Leader) OnFetch(v *View, fetch FollowerFetch) kerr.Code {
 	case fetch.LogEnd >= f.leaderEndAtFetch && f.fetchedAt.After(f.caughtUpAt):
 		f.caughtUpAt = f.fetchedAt // Under steady load a healthy follower is always one fetch behind.
 	}
+	f.confirmation.onFetch(fetch.Connection == f.Connection, l.round)
 	f.FollowerFetch, f.fetchedAt, f.leaderEndAtFetch = fetch, v.Now, v.LogEnd
-	f.confirmation.onFetch(fetch.Connection, l.round)
 	return kerr.None
 }
 
@@ -181,7 +181,7 @@ func (l *Leader) HighWatermark(v *View) batch.Offset {
 	end := v.LogEnd
 	for i := range l.followers {
 		f := &l.followers[i]
-		if f.LogEnd < end && (l.electable(f.Replica) || f.caughtUp(v) && f.eligible(v)) {
+		if f.LogEnd < end && (l.inMaximalISR(f.Replica) || f.caughtUp(v) && f.eligible(v)) {
 			end = f.LogEnd
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
@@ -134,8 +133,8 @@ func (b *Broker) fetchOffsets(
 // and not for stable ones, get an answer even while a follower is silent.
 func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
 	var p *Partition
-	if n := partitionsOf(b.Image(), offsetsTopic); n > 0 {
-		p = b.Partition(offsetsTopic, record.Coordinator(in.Group, n))
+	if index, ok := b.groupPartition(in.Group); ok {
+		p = b.Partition(offsetsTopic, index)
 	}
 	if p == nil || len(p.Role().Replicas) == 1 || in.All && !in.RequireStable {
 		coordinate(b, in.Group, in, reply)

@@ -25,18 +25,18 @@ func (b *Broker) serveAddOffsetsToTxn(r *wire.Request) {
 
 func (b *Broker) addOffsets(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
-	n := partitionsOf(b.Image(), offsetsTopic)
-	if n == 0 {
+	index, ok := b.groupPartition(req.Group)
+	if !ok {
 		resp.ErrorCode = int16(kerr.CoordinatorNotAvailable)
 		r.Reply(resp)
 		return
 	}
 	in := &txn.Add{
 		ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
-		Topics: []record.TxnTopic{{Topic: offsetsTopic, Partitions: []int32{record.Coordinator(req.Group, n)}}},
+		Topics: []record.TxnTopic{{Topic: offsetsTopic, Partitions: []int32{index}}},
 	}
 	b.addPartitions(in, func(codes func(string, int32) kerr.Code) {
-		resp.ErrorCode = int16(oldFenced(codes(offsetsTopic, in.Topics[0].Partitions[0]), r.Version < 2))
+		resp.ErrorCode = int16(oldFenced(codes(offsetsTopic, index), r.Version < 2))
 		r.Reply(resp)
 	})
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/wire"
 )
@@ -32,12 +31,12 @@ func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
 		fail(kerr.InvalidGroupID)
 		return
 	}
-	n := partitionsOf(b.Image(), offsetsTopic)
-	if req.TransactionalID == "" || n == 0 {
+	index, ok := b.groupPartition(req.Group)
+	if req.TransactionalID == "" || !ok {
 		fail(kerr.NotCoordinator)
 		return
 	}
-	p := b.Partition(offsetsTopic, record.Coordinator(req.Group, n))
+	p := b.Partition(offsetsTopic, index)
 	if p == nil || !p.IsLeader() {
 		fail(kerr.NotCoordinator)
 		return

@@ -47,12 +47,21 @@ func (b *Broker) groupAPIs() []wire.API {
 
 // coordinate gives in to the shard of a group. T is the kind of reply that in has.
 func coordinate[T group.Output](b *Broker, id string, in group.Input, reply func(T)) {
-	n := partitionsOf(b.Image(), offsetsTopic)
-	if n == 0 {
+	index, ok := b.groupPartition(id)
+	if !ok {
 		reply(in.Reject(kerr.NotCoordinator).(T))
 		return
 	}
-	b.cfg.Groups.Submit(record.Coordinator(id, n), in, func(out group.Output) { reply(out.(T)) })
+	b.cfg.Groups.Submit(index, in, func(out group.Output) { reply(out.(T)) })
+}
+
+// groupPartition returns the partition of the offsets topic that holds a group, if that topic exists.
+func (b *Broker) groupPartition(id string) (index int32, ok bool) {
+	n := partitionsOf(b.Image(), offsetsTopic)
+	if n == 0 {
+		return 0, false
+	}
+	return record.Coordinator(id, n), true
 }
 
 // partitionsOf is how many partitions a topic really has, 0 if there is no such topic.
