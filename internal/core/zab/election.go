@@ -237,7 +237,7 @@ func (e *election) mayLoseStandaloneData(candidate jute.Vote) bool {
 func (e *election) warnNoQuorum() {
 	others, heard, advice := e.otherVoters(), slices.Sorted(maps.Keys(e.latest)), ""
 	if slices.Equal(others, heard) {
-		advice = "; they may not hear it, or another server may have the same myid"
+		advice = "; its own messages may not reach them, or another server may have the same myid"
 	}
 	e.warnf("no quorum, so writes are refused: of the other voters %v, this server has heard from %v%s",
 		others, heard, advice)

@@ -117,7 +117,7 @@ func (s *Server) checkDigest(t *ztree.Tree, txn *jute.Txn, recent *digestLog) {
 	}
 	if s.metrics.DigestMismatches.Inc(); s.metrics.DigestMismatches.Load() <= maxMismatchReports {
 		s.log.Error("digest mismatch: the tree differs from the one that the transaction was made for; "+
-			"move this server's version-2 directories away to have it copy the leader's data",
+			"back up the data, and compare the digests of all servers before repairing one",
 			"zxid", txn.Header.Zxid, "expected", d.Tree, "digest", t.Digest())
 	}
 }
