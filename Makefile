@@ -25,6 +25,9 @@ test: ## unit, scenario and golden tests, and the repository's own rules
 # threads use it at once (go.dev/issue/78156). So whole clusters on the virtual clock get one processor.
 RACE_CLUSTERS := ./internal/clustertest ./internal/server/zkbroker ./internal/server/zkcontroller
 
+# These repeat one sequential case for every byte or file operation, which takes minutes under the race detector.
+RACE_SKIP := TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestDamagedMiddle|TestFlippedBitCostsOneBatch|TestOneByteFlipped
+
 .PHONY: race-clusters race-others
 race: ## the packages with goroutines, under the race detector
 	$(MAKE) -j2 race-clusters race-others
@@ -33,7 +36,8 @@ race-clusters:
 	CGO_ENABLED=1 $(GO) test -race -timeout 20m -cpu 1 $(RACE_CLUSTERS)
 
 race-others:
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m $$($(GO) list $(RACE) | grep -vxF "$$($(GO) list $(RACE_CLUSTERS))")
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m -skip '^($(RACE_SKIP))$$' \
+		$$($(GO) list $(RACE) | grep -vxF "$$($(GO) list $(RACE_CLUSTERS))")
 
 .PHONY: stress
 stress: ## the tests in random order, with more threads than cores: ROUNDS=5 (ten minutes)
