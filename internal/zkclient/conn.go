@@ -166,8 +166,9 @@ func (s *Session) onConnect(c *conn, state State) error {
 	return nil
 }
 
-// onDisconnect fails all unanswered requests, and reports whether the session should connect again.
-func (s *Session) onDisconnect(cause error) bool {
+// onDisconnect fails the unanswered requests, and reports whether the session should connect again. Before
+// the first connection, requests stay queued while some servers are untried.
+func (s *Session) onDisconnect(cause error, untried bool) bool {
 	state := Disconnected
 	s.mu.Lock()
 	switch {
@@ -178,17 +179,21 @@ func (s *Session) onDisconnect(cause error) bool {
 	case s.closing || errors.Is(cause, errNoServers):
 		state = Closed
 	}
-	failed, changed := s.unsent, state != s.state
-	if s.conn != nil {
+	var failed []*call
+	switch {
+	case s.conn != nil:
 		failed, s.connected = s.conn.inFlight, make(chan struct{})
+	case !untried || s.id != 0 || !state.Alive():
+		failed, s.unsent = s.unsent, nil
 	}
 	for _, c := range failed {
 		if c.aborted != nil {
 			*c.aborted = true
 		}
 	}
+	changed := state != s.state
 	repeated := s.lastErr != nil && s.lastErr.Error() == cause.Error()
-	s.state, s.conn, s.unsent, s.lastErr = state, nil, nil, cause
+	s.state, s.conn, s.lastErr = state, nil, cause
 	code := s.failureCode()
 	s.mu.Unlock()
 	if state != Closed && !repeated {

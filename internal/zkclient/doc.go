@@ -7,5 +7,6 @@
 // Requests execute in the order in which they were submitted. A request that is unanswered when its
 // connection breaks fails with ConnectionLoss and may or may not have been applied. The client never
 // retries: only the caller knows whether a write can be repeated. A request submitted while disconnected
-// waits for the next connection attempt and fails if that does.
+// waits for the next connection attempt and fails if that does. Before the session's first connection, it
+// fails only once every server has been tried.
 package zkclient

@@ -212,13 +212,14 @@ func (s *Session) run() {
 	defer s.cancel()
 	servers := slices.Clone(s.cfg.Servers)
 	if len(servers) == 0 {
-		s.onDisconnect(errNoServers)
+		s.onDisconnect(errNoServers, false)
 		return
 	}
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-	for i := 0; ; i = (i + 1) % len(servers) {
+	for attempt := 0; ; attempt++ {
+		i := attempt % len(servers)
 		err := s.serve(servers[i])
-		if !s.onDisconnect(fmt.Errorf("%s: %w", servers[i], err)) {
+		if !s.onDisconnect(fmt.Errorf("%s: %w", servers[i], err), attempt < len(servers)-1) {
 			return
 		}
 		backoff := 100 * time.Millisecond
@@ -228,7 +229,7 @@ func (s *Session) run() {
 		select {
 		case <-time.After(backoff):
 		case <-s.ctx.Done():
-			s.onDisconnect(s.ctx.Err())
+			s.onDisconnect(s.ctx.Err(), false)
 			return
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"net"
 	"slices"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -279,5 +281,38 @@ func TestParseConnectString(t *testing.T) {
 	want := []string{"a:1", "b:2181", "[::1]:3", "[::1]:2181"}
 	if !slices.Equal(servers, want) || chroot != "/x/y" {
 		t.Errorf("%v %q", servers, chroot)
+	}
+}
+
+func TestTheFirstRequestWaitsUntilEveryServerWasTried(t *testing.T) {
+	for _, lastAnswers := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			ours, theirs := net.Pipe()
+			defer theirs.Close()
+			dials := 0
+			s := Open(Config{
+				Servers: []string{"one", "two", "three"},
+				Network: dialFunc(func(context.Context, string) (net.Conn, error) {
+					time.Sleep(time.Second)
+					if dials++; dials == 3 && lastAnswers {
+						return ours, nil
+					}
+					return nil, syscall.ECONNREFUSED
+				}),
+			})
+			defer s.Abandon()
+			result := make(chan error, 1)
+			go func() { result <- s.Delete(t.Context(), "/a", -1) }()
+			want := ConnectionLoss
+			if lastAnswers {
+				p := &peer{t, theirs, bufio.NewReader(theirs)}
+				p.accept(jute.ConnectResponse{SessionID: 7, Timeout: 30000})
+				p.reply(jute.ReplyHeader{Xid: p.expect(jute.OpDelete, nil).Xid}, nil)
+				want = jute.OK
+			}
+			if err := <-result; CodeOf(err) != want || dials != 3 {
+				t.Errorf("the last server answers: %t; after %d attempts: %v", lastAnswers, dials, err)
+			}
+		})
 	}
 }
