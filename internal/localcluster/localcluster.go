@@ -47,10 +47,13 @@ func (e *SizeError) Error() string {
 	return fmt.Sprintf("%s: this cluster has %s nodes", e.File, e.Nodes)
 }
 
-// Open creates the folder, or checks that it holds a cluster of the same size: with other voters, servers
-// without data could outvote those that have it.
+// Open creates the folder, or checks that it holds a cluster of the same size with most of its data.
+// Otherwise servers without data could outvote those that have it.
 func (f *Folder) Open() error {
 	file := filepath.Join(f.Dir, "cluster.properties")
+	if err := f.checkSettingsFile(file); err != nil {
+		return err
+	}
 	text := fmt.Sprintf("nodes=%d\ncluster.id=%s\n", len(f.Ports), storage.RandomUUID())
 	if err := createOnce(file, text); err != nil {
 		return err
@@ -67,7 +70,13 @@ func (f *Folder) Open() error {
 		return &SizeError{File: file, Nodes: n}
 	}
 	f.clusterID = saved["cluster.id"]
-	return nil
+	return errors.Join(f.checkMajority(f.kafkaData), f.checkMajority(f.zooKeeperData))
+}
+
+func (f *Folder) kafkaDir(id int) string { return filepath.Join(f.Dir, fmt.Sprint("kafka-", id)) }
+
+func (f *Folder) zooKeeperDir(id int) string {
+	return filepath.Join(f.Dir, fmt.Sprint("zookeeper-", id))
 }
 
 const (
@@ -96,7 +105,7 @@ group.initial.rebalance.delay.ms=0
 // PrepareKafka writes a node's configuration, loads it with the overrides, and formats its folder if it is
 // new.
 func (f *Folder) PrepareKafka(id int, overrides []string) (*config.Server, config.Warnings, error) {
-	dir := filepath.Join(f.Dir, fmt.Sprintf("kafka-%d", id))
+	dir := f.kafkaDir(id)
 	if err := f.writeConfig(dir+".properties", f.kafkaConfig(id, dir)); err != nil {
 		return nil, nil, err
 	}
@@ -141,7 +150,7 @@ admin.serverPort=%d
 // PrepareZooKeeper writes a server's myid and its configuration, which ends with the "key=value" settings,
 // and returns the path of the configuration.
 func (f *Folder) PrepareZooKeeper(id int, settings []string) (string, error) {
-	dir, own := filepath.Join(f.Dir, fmt.Sprintf("zookeeper-%d", id)), f.Ports[id-1]
+	dir, own := f.zooKeeperDir(id), f.Ports[id-1]
 	var text strings.Builder
 	fmt.Fprintf(&text, zooKeeperLines, textfile.Escape(dir), own.ZKClient, own.ZKAdmin != 0, own.ZKAdmin)
 	if len(f.Ports) > 1 {

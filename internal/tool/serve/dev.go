@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -57,13 +59,27 @@ func (p *process) runCluster(c *localcluster.Folder, overrides []string) int {
 	return p.run(log, starters...)
 }
 
+// nodeKeys need a value of their own on each node, so they cannot be overridden for all.
+var nodeKeys = []string{"node.id", "broker.id", "listeners", "log.dir", "log.dirs", "metadata.log.dir"}
+
+func openCluster(c *localcluster.Folder, overrides []string) error {
+	for _, override := range overrides {
+		if key, _, _ := strings.Cut(override, "="); slices.Contains(nodeKeys, strings.TrimSpace(key)) {
+			return fmt.Errorf("--override %s would give all nodes the same value; set it in each of %s",
+				key, filepath.Join(c.Dir, "kafka-*.properties"))
+		}
+	}
+	err := c.Open()
+	if size, ok := errors.AsType[*localcluster.SizeError](err); ok {
+		return fmt.Errorf("%w; use --nodes %s, or run in another folder", err, size.Nodes)
+	}
+	return err
+}
+
 func (p *process) clusterStarters(
 	c *localcluster.Folder, overrides []string, log *slog.Logger,
 ) ([]starter, error) {
-	if err := c.Open(); err != nil {
-		if size, ok := errors.AsType[*localcluster.SizeError](err); ok {
-			err = fmt.Errorf("%w; use --nodes %s, or run in another folder", err, size.Nodes)
-		}
+	if err := openCluster(c, overrides); err != nil {
 		return nil, err
 	}
 	// All nodes stop together, so there is nobody to hand leaderships to.
