@@ -139,8 +139,11 @@ func clusterProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 func withCluster(env *cli.Env, o *opt.Options, p kclient.Props,
 	do func(context.Context, *cluster) error,
 ) error {
-	client, err := kclient.ConnectAdmin(env,
-		o.Or("bootstrap-server", o.Or("bootstrap-controller", "")), p)
+	connect := kclient.ConnectAdmin
+	if o.Has("bootstrap-controller") {
+		connect = kclient.ConnectControllers
+	}
+	client, err := connect(env, o.Or("bootstrap-server", o.Or("bootstrap-controller", "")), p)
 	if err != nil {
 		return err
 	}

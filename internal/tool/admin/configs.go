@@ -155,7 +155,7 @@ func configsClient(env *cli.Env, o *opt.Options) (kclient.Props, *kgo.Client, er
 			return nil, nil, errors.New(java.Message(err, ""))
 		}
 	}
-	client, err := kclient.ConnectAdmin(env, o.Or("bootstrap-controller", ""), p)
+	client, err := kclient.ConnectControllers(env, o.Or("bootstrap-controller", ""), p)
 	if err != nil {
 		return nil, nil, fmt.Errorf("Failed to create new KafkaAdminClient\n%w", err)
 	}

@@ -26,6 +26,15 @@ import (
 // ConnectAdmin makes an admin client, and waits for a server as long as Apache's first request would. It adds
 // the bootstrap servers and the running tool's defaults to p.
 func ConnectAdmin(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) {
+	return connectAdmin(env, bootstrap, p, true)
+}
+
+// ConnectControllers is ConnectAdmin for --bootstrap-controller.
+func ConnectControllers(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) {
+	return connectAdmin(env, bootstrap, p, false)
+}
+
+func connectAdmin(env *cli.Env, bootstrap string, p Props, wantBroker bool) (*kgo.Client, error) {
 	p["bootstrap.servers"] = bootstrap
 	for name, value := range adminDefaults(env.Name) {
 		p[name] = p.Get(name, value)
@@ -36,7 +45,7 @@ func ConnectAdmin(env *cli.Env, bootstrap string, p Props) (*kgo.Client, error) 
 	}
 	client, err := newClient(env, s)
 	if err == nil {
-		awaitServer(env, s, client)
+		awaitServer(env, s, client, wantBroker)
 	}
 	return client, err
 }
@@ -95,11 +104,26 @@ func newClient(env *cli.Env, s *settings, own ...kgo.Opt) (*kgo.Client, error) {
 
 // awaitServer waits until a server answers: scripts that start one count on the tools to wait for it. If none
 // does, it closes the client, whose requests then fail at once as timed out.
-func awaitServer(env *cli.Env, s *settings, client *kgo.Client) {
-	err := retry(context.Background(), env, s, func(ctx context.Context) error { return ping(ctx, client) })
+func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool) {
+	var served *kmsg.ApiVersionsResponse
+	err := retry(context.Background(), env, s, func(ctx context.Context) (err error) {
+		served, err = ping(ctx, client)
+		return err
+	})
 	if java.IsTimeout(err) {
 		client.Close()
 	}
+	if err == nil && wantBroker && !isBroker(served) {
+		fmt.Fprintln(env.Err, "WARN The remote node is not a BROKER: the bootstrap server is a controller's "+
+			"listener. Use a broker's port.")
+	}
+}
+
+// isBroker tells by the Metadata API, which controllers do not serve.
+func isBroker(served *kmsg.ApiVersionsResponse) bool {
+	return slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == kmsg.Metadata.Int16()
+	})
 }
 
 // retry repeats a call while it fails transiently. It gives up with context.DeadlineExceeded.
@@ -134,13 +158,13 @@ func isTransient(err error) bool {
 }
 
 // ping asks what brokers and controllers answer: a controller closes the connection on the client's own Ping.
-func ping(ctx context.Context, client *kgo.Client) (err error) {
+func ping(ctx context.Context, client *kgo.Client) (served *kmsg.ApiVersionsResponse, err error) {
 	for _, seed := range client.SeedBrokers() {
-		if _, err = AskVersions(ctx, seed); err == nil || ctx.Err() != nil {
-			return err
+		if served, err = AskVersions(ctx, seed); err == nil || ctx.Err() != nil {
+			break
 		}
 	}
-	return err
+	return served, err
 }
 
 // AskVersions asks a node what it serves.

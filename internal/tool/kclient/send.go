@@ -66,7 +66,7 @@ func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Se
 	}
 	s.interrupted, s.Interrupt = context.WithCancel(context.Background())
 	if set.isSet("transactional.id") {
-		awaitServer(env, set, s.Client)
+		awaitServer(env, set, s.Client, true)
 	}
 	return s, nil
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/localcluster"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 	"github.com/kalda/kalda/internal/transport/porttest"
+	"github.com/kalda/kalda/internal/zkclient"
 )
 
 func freePorts(t *testing.T, nodes int) []localcluster.Ports {
@@ -59,15 +61,68 @@ func TestDev_Cluster(t *testing.T) {
 				check(t, ctx.Err())
 				time.Sleep(10 * time.Millisecond)
 			}
+			if run == 1 {
+				writeToEnsemble(ctx, t, c.Ports)
+				checkControllerPortWarning(t, c.Ports[0])
+			}
 			if run == 2 {
 				alterFirstBatch(t, "cluster/kafka-3/t-0/00000000000000000000.log")
 				verify(1, "t-0 has unmatched checksum at offset 0")
 			}
 		})
 	}
+	checkRefusals(t, c)
 	c.Ports = c.Ports[:2]
 	if _, err := new(process).clusterStarters(c, nil, nil); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
 		t.Errorf("with another size: %v", err)
+	}
+}
+
+func checkControllerPortWarning(t *testing.T, ports localcluster.Ports) {
+	for port, want := range map[int]bool{ports.Broker: false, ports.Controller: true} {
+		var out lockedBuffer
+		client, err := kclient.ConnectAdmin(&cli.Env{Err: &out, Getenv: os.Getenv}, fmt.Sprint("127.0.0.1:", port), kclient.Props{})
+		check(t, err)
+		client.Close()
+		if strings.Contains(out.String(), "a controller's listener") != want {
+			t.Errorf("a tool on the controller's port: %t, and it says %q", want, &out)
+		}
+	}
+}
+
+// writeToEnsemble opens a session on each server, which the server logs.
+func writeToEnsemble(ctx context.Context, t *testing.T, ports []localcluster.Ports) {
+	for _, p := range ports {
+		s := zkclient.Open(zkclient.Config{Servers: []string{fmt.Sprint("127.0.0.1:", p.ZKClient)}})
+		check(t, s.WaitConnected(ctx))
+		s.Close()
+	}
+}
+
+// checkRefusals removes files from a stopped cluster that has data, and puts them back.
+func checkRefusals(t *testing.T, c *localcluster.Folder) {
+	for removed, want := range map[string]string{
+		"kafka-2 zookeeper-3":                         "<nil>",
+		"kafka-2 kafka-3":                             "cluster/kafka-1. Restore",
+		"zookeeper-1 zookeeper-3":                     "cluster/zookeeper-2. Restore",
+		"zookeeper-1/version-2 zookeeper-2/version-2": "cluster/zookeeper-3. Restore",
+		"cluster.properties":                          "cluster.properties is missing",
+	} {
+		for name := range strings.FieldsSeq(removed) {
+			check(t, os.Rename("cluster/"+name, "cluster/"+name+".removed"))
+		}
+		if err := openCluster(c, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("without %s: %v; want %q", removed, err, want)
+		}
+		for name := range strings.FieldsSeq(removed) {
+			if _, err := os.Stat("cluster/" + name); err == nil {
+				t.Fatalf("%s was created again", name)
+			}
+			check(t, os.Rename("cluster/"+name+".removed", "cluster/"+name))
+		}
+	}
+	if err := openCluster(c, []string{"log.dirs=x"}); !strings.Contains(fmt.Sprint(err), "the same value") {
+		t.Errorf("with one directory for all nodes: %v", err)
 	}
 }
 
