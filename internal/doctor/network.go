@@ -82,12 +82,26 @@ func (x *examination) once(s Severity, check, where, what, do string) {
 
 func (x *examination) advertised(ctx context.Context, l config.Listener) {
 	addrs := x.resolve(ctx, "advertised.listeners", l.Host)
-	if len(addrs) > 0 && !x.alone() && !slices.ContainsFunc(addrs, remote) {
-		x.once(Warning, "names", x.file("advertised.listeners"), fmt.Sprintf("%s advertises %s, which is %s: "+
-			"other "+
-			"machines that dial it reach themselves", l.Name, l.Host, strings.Join(addrs, ", ")),
-			"Advertise a name that other machines reach this one by.")
+	if len(addrs) == 0 || x.alone() || slices.ContainsFunc(addrs, remote) {
+		return
 	}
+	severity := Warning
+	if x.allOnLoopback() {
+		severity = Info
+	}
+	x.once(severity, "names", x.file("advertised.listeners"),
+		fmt.Sprintf("%s advertises the loopback host %s: other machines that dial it reach themselves",
+			l.Name, l.Host),
+		"Unless the cluster and its clients share this machine, advertise a name that others reach it by.")
+}
+
+// allOnLoopback reports whether the configuration names controllers, and all of them on this machine.
+func (x *examination) allOnLoopback() bool {
+	addrs := x.controllerAddrs()
+	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(addr string) bool {
+		host, _, _ := net.SplitHostPort(addr)
+		return host != "localhost" && !net.ParseIP(host).IsLoopback()
+	})
 }
 
 func remote(addr string) bool {

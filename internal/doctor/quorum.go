@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/server/peer"
@@ -38,6 +39,7 @@ func (x *examination) controllerAddrs() (addrs []string) {
 
 // controllers checks that the configured controllers form one quorum of this node's cluster.
 func (x *examination) controllers(ctx context.Context) {
+	x.checkVoterAddresses()
 	addrs := x.controllerAddrs()
 	var leaders []int32
 	for _, addr := range addrs {
@@ -53,6 +55,25 @@ func (x *examination) controllers(ctx context.Context) {
 	case len(leaders) == 0 && len(addrs) > 0 && len(x.busy) > 0:
 		x.add(Error, "quorum", few(addrs), "this node runs, but no controller names a leader",
 			"Start a majority of the voters, or correct controller.quorum.*.")
+	}
+}
+
+// checkVoterAddresses finds mistakes in controller.quorum.voters that show without a running cluster.
+func (x *examination) checkVoterAddresses() {
+	where, owners := x.file("controller.quorum.voters"), map[string]int32{}
+	for _, v := range x.cfg.Voters {
+		addr := hostPort(v.Host, v.Port)
+		if other, taken := owners[addr]; taken {
+			x.add(Error, "quorum", where, fmt.Sprintf("voters %d and %d both have the address %s", other, v.ID, addr),
+				"Give each voter its own host or port.")
+		}
+		owners[addr] = v.ID
+		onPort := func(l config.Listener) bool { return l.Port == v.Port }
+		if len(x.cfg.Voters) > 1 && v.ID == x.cfg.NodeID && slices.ContainsFunc(x.cfg.BrokerListeners, onPort) &&
+			!slices.ContainsFunc(slices.Concat(x.cfg.ControllerListeners, x.cfg.AdvertisedControllers), onPort) {
+			x.add(Error, "quorum", where, fmt.Sprintf("voter %d has the port of its broker listener", v.ID),
+				"Use the port of the listener in controller.listener.names.")
+		}
 	}
 }
 

@@ -87,3 +87,33 @@ func TestQuorum_StaticVotersThatTheLeaderDoesNotCount(t *testing.T) {
 		}
 	}
 }
+
+func TestQuorum_VoterAddresses(t *testing.T) {
+	for want, ports := range map[string][2]int{
+		"":                       {9093, 9193},
+		"both have the address":  {9093, 9093},
+		"of its broker listener": {9092, 9193},
+	} {
+		_, x := running(t)
+		x.Findings = nil
+		x.cfg.BrokerListeners, x.cfg.ControllerListeners = []config.Listener{{Port: 9092}}, []config.Listener{{Port: 9093}}
+		x.cfg.AdvertisedControllers = nil
+		x.cfg.Voters = []config.Voter{{ID: x.cfg.NodeID, Host: "a", Port: ports[0]}, {ID: 77, Host: "a", Port: ports[1]}}
+		x.checkVoterAddresses()
+		if len(x.Findings) != min(len(want), 1) || want != "" && !strings.Contains(x.Findings[0].What, want) {
+			t.Errorf("want %q, found %+v", want, x.Findings)
+		}
+	}
+}
+
+func TestLoopbackIsAWarningOnlyBesideAnotherMachine(t *testing.T) {
+	for peer, want := range map[string]Severity{"127.0.0.2": Info, "localhost": Info, "kafka2": Warning} {
+		_, x := running(t)
+		x.Findings = nil
+		x.cfg.Voters = []config.Voter{{ID: x.cfg.NodeID, Host: "127.0.0.1", Port: 1}, {ID: 77, Host: peer, Port: 2}}
+		x.advertised(t.Context(), config.Listener{Name: "PLAINTEXT", Host: "127.0.0.1"})
+		if len(x.Findings) != 1 || x.Findings[0].Severity != want {
+			t.Errorf("beside %s: want one %v, found %+v", peer, want, x.Findings)
+		}
+	}
+}

@@ -38,6 +38,7 @@ func (x *examination) examineZooKeeper(ctx context.Context) {
 	}
 	_, running, _ := x.host.Holder(filepath.Join(z.DataDir, "version-2", ".lock"))
 	x.inspectZooKeeperData(z, running)
+	x.checkServerAddresses(z)
 	if !running {
 		x.checkZooKeeperPorts(z)
 	}
@@ -80,6 +81,23 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 			"The server starts. Unless it has crashed or was restored, check the disk.")
 	}
 	x.checked(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last))
+}
+
+// checkServerAddresses finds an address that the server lines use twice.
+func (x *examination) checkServerAddresses(z *zoocfg.Config) {
+	owners := map[string]int64{}
+	for _, s := range z.Servers {
+		for _, a := range s.Addrs {
+			for _, addr := range []string{hostPort(a.Host, a.QuorumPort), hostPort(a.Host, a.ElectionPort)} {
+				if other, taken := owners[addr]; taken && other != s.ID {
+					x.add(Error, "ensemble", x.file(fmt.Sprint("server.", s.ID)),
+						fmt.Sprintf("server.%d also has the address %s", other, addr),
+						"Give each server its own host or ports.")
+				}
+				owners[addr] = s.ID
+			}
+		}
+	}
 }
 
 // checkZooKeeperPorts binds what a stopped server would bind. The server line that myid selects must name
