@@ -109,6 +109,8 @@ func (c *Conn) refuseSize(size int32, b []byte) bool {
 	case c.tls == nil && c.most == 0 && certs.LooksLikeTLS(b):
 		_ = c.write([]byte(certs.MismatchAlert), false)
 		return c.bad("the client uses TLS, and this listener does not; check its security.protocol")
+	case size <= c.maxFrame:
+		return c.bad(fmt.Sprintf("frame of %d bytes, too short for a Kafka request", size))
 	case c.maxFrame < c.srv.cfg.MaxFrame:
 		return c.bad(fmt.Sprintf("frame of %d bytes before authentication (sasl.server.max.receive.size is %d)",
 			size, c.maxFrame))

@@ -109,7 +109,7 @@ func (p *Peers) serveVoter(nc *security.PeekConn) {
 	}
 	switch m := p.mailbox(hello.Server); {
 	case hello.Server == p.cfg.ID:
-		p.reject(nc, fmt.Errorf("it has this server's id %d; check the myid files", p.cfg.ID))
+		p.reject(nc, fmt.Errorf("it has this server's id %d; check the myid files and server lines", p.cfg.ID))
 	case m == nil:
 		p.reject(nc, fmt.Errorf("more than %d server ids have connected", maxMailboxes))
 	case hello.Server < p.cfg.ID:
