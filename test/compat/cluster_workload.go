@@ -200,7 +200,11 @@ func (w *workload) readAll() (records []history.Record, err error) {
 		return nil, err
 	}
 	ends := map[string]int64{}
-	listed.Each(func(end kadm.ListedOffset) { ends[fmt.Sprint(end.Topic, "-", end.Partition)] = end.Offset })
+	listed.Each(func(end kadm.ListedOffset) {
+		if end.Offset > 0 { // A short workload may leave a partition empty.
+			ends[fmt.Sprint(end.Topic, "-", end.Partition)] = end.Offset
+		}
+	})
 	for len(ends) > 0 {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
