@@ -30,7 +30,7 @@ func reaches(dialled, own string) bool {
 	if a.Is4() && b.Is4() && b.IsLoopback() {
 		return a == b
 	}
-	return dialled == own || isLoopback(dialled)
+	return dialled == own || IsLoopback(dialled)
 }
 
 // OwnVoter is what controller.quorum.voters is when this node is the only one.
@@ -48,7 +48,8 @@ func (s *Server) NameVoter(file string) string {
 		", and take controller.quorum.bootstrap.servers out."
 }
 
-func isLoopback(host string) bool {
+// IsLoopback reports whether a host is localhost or a loopback address. It resolves no names.
+func IsLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }

@@ -100,7 +100,7 @@ func (x *examination) allOnLoopback() bool {
 	addrs := x.controllerAddrs()
 	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(addr string) bool {
 		host, _, _ := net.SplitHostPort(addr)
-		return host != "localhost" && !net.ParseIP(host).IsLoopback()
+		return !config.IsLoopback(host)
 	})
 }
 

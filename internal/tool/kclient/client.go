@@ -113,16 +113,16 @@ func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool)
 	if java.IsTimeout(err) {
 		client.Close()
 	}
-	if err == nil && wantBroker && !isBroker(served) {
+	if err == nil && wantBroker && !serves(served, kmsg.Metadata.Int16()) { // Controllers lack that API.
 		fmt.Fprintln(env.Err, "WARN The remote node is not a BROKER: the bootstrap server is a controller's "+
 			"listener. Use a broker's port.")
 	}
 }
 
-// isBroker tells by the Metadata API, which controllers do not serve.
-func isBroker(served *kmsg.ApiVersionsResponse) bool {
+// serves reports whether a node lists an API.
+func serves(served *kmsg.ApiVersionsResponse, key int16) bool {
 	return slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == kmsg.Metadata.Int16()
+		return k.ApiKey == key
 	})
 }
 
@@ -277,9 +277,7 @@ func (c *Controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(served.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == req.Key()
-	}) {
+	if !serves(served, req.Key()) {
 		return nil, java.ErrNotServed
 	}
 	return c.Broker.Request(ctx, req)
