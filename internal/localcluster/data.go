@@ -53,8 +53,10 @@ func (f *Folder) checkMajority(survey func(id int) serverData) error {
 
 func (f *Folder) kafkaData(id int) serverData {
 	dir := f.kafkaDir(id)
-	if cfg, _, err := config.Load(dir+".properties", nil); err == nil && !f.Regenerate {
-		dir = cfg.MetadataLogDir
+	if !f.Regenerate {
+		if cfg, _, err := config.Load(dir+".properties", nil); err == nil {
+			dir = cfg.MetadataLogDir
+		}
 	}
 	return serverData{
 		dir:     dir,
@@ -65,8 +67,10 @@ func (f *Folder) kafkaData(id int) serverData {
 
 func (f *Folder) zooKeeperData(id int) serverData {
 	dir, logDir := f.zooKeeperDir(id), f.zooKeeperDir(id)
-	if cfg, _, err := zoocfg.Load(dir+".cfg", ""); err == nil && !f.Regenerate {
-		dir, logDir = cfg.DataDir, cfg.DataLogDir
+	if !f.Regenerate {
+		if cfg, _, err := zoocfg.Load(dir+".cfg", ""); err == nil {
+			dir, logDir = cfg.DataDir, cfg.DataLogDir
+		}
 	}
 	return serverData{
 		dir:     dir,
