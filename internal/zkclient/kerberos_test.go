@@ -113,3 +113,10 @@ func TestKerberos_SlowCanonicalNamesOfSeveralServers(t *testing.T) {
 	dnstest.Install(t, [4]byte{192, 0, 2, 1})
 	firstTicket(t, []string{"alias1.test:2181", "alias2.test:2181", "alias3.test:2181"}, transport.LookupHost)
 }
+
+// Each server gets less of the session timeout than the search for its canonical name, which finds none.
+func TestKerberos_SlowSearchWithoutACanonicalName(t *testing.T) {
+	dnstest.Install(t, [4]byte{192, 0, 2, 5})
+	reach := func(context.Context, string) ([]string, error) { return []string{"192.0.2.2"}, nil }
+	firstTicket(t, []string{"real.test:2181", "real.test:2182", "real.test:2183", "real.test:2184"}, reach)
+}

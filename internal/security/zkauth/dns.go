@@ -42,5 +42,5 @@ func lookupCanonicalName(ctx context.Context, host string) ([]string, error) {
 			return []string{strings.TrimSuffix(name, ".")}, nil
 		}
 	}
-	return nil, errNoCanonicalName
+	return []string{host}, nil // An answer, so that it too is kept if it was slow.
 }
