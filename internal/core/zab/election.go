@@ -236,14 +236,13 @@ func (e *election) sittingLeader() (jute.Notification, bool) {
 // servers elected a leader among themselves, following any of them would erase acknowledged writes.
 //
 // Only standalone servers write zxids of epoch 0, so such a zxid includes all lower ones. Any other zxid
-// above ours does not tell whether its history began with our data. Only a server that has been in the
-// ensemble before trusts it.
+// above ours does not tell whether its history began with our data. Only a server that has handed its data
+// to the ensemble trusts it.
 func (e *election) mayLoseStandaloneData(candidate jute.Vote) bool {
 	last := e.lastZxid()
-	standalone := last > 0 && (last.Epoch() == 0 || last == e.standaloneEnd)
 	includesOurs := candidate.Zxid == last ||
-		candidate.Zxid > last && (candidate.Zxid.Epoch() == 0 || e.acceptedEpoch > last.Epoch())
-	if !standalone || includesOurs {
+		candidate.Zxid > last && (candidate.Zxid.Epoch() == 0 || e.sharedStandaloneData())
+	if !e.endsInStandaloneData() || includesOurs {
 		return false
 	}
 	e.warnf("not following server %d: this server holds standalone data up to zxid %v, and the ensemble "+
@@ -251,6 +250,16 @@ func (e *election) mayLoseStandaloneData(candidate jute.Vote) bool {
 		"start them again. To take their data instead, do so with this server", candidate.Leader, last)
 	return true
 }
+
+// endsInStandaloneData reports whether a standalone server wrote the last transaction.
+func (n *Node) endsInStandaloneData() bool {
+	last := n.lastZxid()
+	return last > 0 && (last.Epoch() == 0 || last == n.standaloneEnd)
+}
+
+// sharedStandaloneData reports whether a history that endsInStandaloneData has been synchronized with a
+// leader, or as a leader with a quorum. acceptedEpoch does not tell: it rises before anything is copied.
+func (n *Node) sharedStandaloneData() bool { return n.currentEpoch > n.lastZxid().Epoch() }
 
 func (e *election) warnNoQuorum() {
 	others, heard, advice := e.otherVoters(), slices.Sorted(maps.Keys(e.latest)), ""

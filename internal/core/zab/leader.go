@@ -282,7 +282,9 @@ func (l *leader) beginSynchronization() {
 		first.Version = epochStart(l.epoch)
 		l.setProposed(&first)
 	}
-	l.storeCurrentEpoch(l.epoch)
+	if !l.endsInStandaloneData() || l.sharedStandaloneData() { // Otherwise establish stores it.
+		l.storeCurrentEpoch(l.epoch)
+	}
 	l.enterPhase(Synchronization)
 	l.whenDurable(func() { l.moveTo(stepSyncing) })
 }
@@ -308,6 +310,11 @@ func (l *leader) synchronize(p *peer) {
 
 // establish commits the initial history, which completes any reconfiguration that was interrupted.
 func (l *leader) establish() {
+	if l.currentEpoch < l.epoch { // The standalone data now has its copies. See mayLoseStandaloneData.
+		l.storeCurrentEpoch(l.epoch)
+		l.whenDurable(l.advance)
+		return
+	}
 	stays := keepsLeader(l.active, l.lastSeen(), l.cfg.ID)
 	l.activate(l.lastSeen())
 	l.moveTo(stepServing)

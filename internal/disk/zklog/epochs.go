@@ -49,11 +49,13 @@ func (s *Store) LoadEpochs() (Epochs, error) {
 	return e, err
 }
 
-// HasEpochs reports whether either epoch file exists. A standalone server writes neither.
-func (s *Store) HasEpochs() bool {
-	return !s.isMissing(filepath.Join(s.snapDir, string(AcceptedEpoch))) ||
-		!s.isMissing(filepath.Join(s.snapDir, string(CurrentEpoch)))
+// HasCurrentEpoch reports whether that file exists. A standalone server writes neither epoch file.
+func (s *Store) HasCurrentEpoch() bool {
+	return !s.isMissing(filepath.Join(s.snapDir, string(CurrentEpoch)))
 }
+
+// LoadAcceptedEpoch returns the value of that file, or -1 if it is missing. It writes nothing.
+func (s *Store) LoadAcceptedEpoch() (int64, error) { return s.readEpoch(AcceptedEpoch) }
 
 // readEpochs reads both files. It ignores temporary ones: nobody was told of an unfinished change.
 func (s *Store) readEpochs() (Epochs, error) {

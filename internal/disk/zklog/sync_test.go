@@ -62,6 +62,14 @@ func TestLoadEpochs(t *testing.T) {
 	}
 }
 
+func TestLoadAcceptedEpoch_WritesNoCurrentEpoch(t *testing.T) {
+	s := recovered(t, histories(t))
+	must(t, s.StoreEpoch(AcceptedEpoch, 7))
+	if got, err := s.LoadAcceptedEpoch(); got != 7 || err != nil || s.HasCurrentEpoch() {
+		t.Errorf("%d, %v; has currentEpoch: %v", got, err, s.HasCurrentEpoch())
+	}
+}
+
 // The logs hold 1 to 30, then a gap that a SNAP into Apache's server left, then two more epochs.
 func TestReadDiff(t *testing.T) {
 	fsys := histories(t)

@@ -1,13 +1,16 @@
 package ensemble
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/jute"
 )
 
 // The election port of the best candidate is open, and its quorum port is not.
@@ -75,4 +78,76 @@ func TestEnsemble_BrokenHandshakeKeepsTheOnlyCopy(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		startWithBrokenHandshake(c, "/acked", others...)
 	})
+}
+
+// deafAfter discards what arrives once it has written a number of times.
+type deafAfter struct {
+	net.Conn
+	limit  int32
+	writes atomic.Int32
+}
+
+func (d *deafAfter) Write(p []byte) (int, error) {
+	d.writes.Add(1)
+	return d.Conn.Write(p)
+}
+
+func (d *deafAfter) Read(p []byte) (int, error) {
+	for {
+		if n, err := d.Conn.Read(p); err != nil || d.writes.Load() < d.limit {
+			return n, err
+		}
+	}
+}
+
+// The grown server is elected and fails before its follower has the snapshot. The empty servers go on alone.
+func TestEnsemble_AbortedFirstEpochKeepsStandaloneData(t *testing.T) {
+	for _, zxid := range []jute.Zxid{0, 1<<32 - 1} {
+		for i, lastPacket := range []string{"FOLLOWERINFO", "ACKEPOCH"} {
+			t.Run(fmt.Sprint(zxid, " ", lastPacket), func(t *testing.T) {
+				withCluster(t, 1, "", func(_ *testing.T, c *cluster) { abortFirstEpoch(c, zxid, int32(i+1)) })
+			})
+		}
+	}
+}
+
+func abortFirstEpoch(c *cluster, zxid jute.Zxid, followerWrites int32) {
+	first := c.members[0]
+	tree := ztree.New(treeConfig(first.zoo))
+	tree.SetZxid(zxid)
+	_, err := first.save(tree.View())
+	c.check(err)
+	first.crash()
+	first.start().session().create("/acked", "", 0)
+	first.crash()
+	first.configure(serverLines(3))
+	first.start()
+	second := c.add(2, serverLines(3))
+	second.sockets.toLeader = func(nc net.Conn) net.Conn { return &deafAfter{Conn: nc, limit: followerWrites} }
+	second.start()
+	time.Sleep(2 * time.Second)
+	c.powerOff(first, second)
+
+	second.sockets.toLeader = nil
+	empty := []*member{second.start(), c.add(3, serverLines(3)).start()}
+	for range 3 { // Their votes come to name a later epoch and a higher zxid.
+		leader, _ := c.settle()
+		leader.session().fill(5)
+		leader.crash()
+		leader.start()
+	}
+	c.settle()
+	first.start()
+	if time.Sleep(10 * time.Second); !first.has("/acked") {
+		c.t.Fatal("the server gave up its standalone data")
+	}
+
+	c.powerOff(empty...)
+	for _, m := range empty {
+		m.disk = vfs.NewMem()
+		m.start()
+	}
+	if leader, _ := c.settle(); !leader.has("/acked") {
+		c.t.Error("the remedy lost the standalone data")
+	}
 }

@@ -73,13 +73,14 @@ func (e *engine) joinEnsemble(r *zab.Recovered, db *database) error {
 	return nil
 }
 
-// loadEpochs leaves standalone data without epoch files until the server takes part in an epoch, so that
+// loadEpochs leaves standalone data without a currentEpoch file until an ensemble has copied it, so that
 // every start recognizes it. Its currentEpoch is 0 whatever its zxid: it must not outrank an ensemble that
 // formed without it, whose members would take its zxids for their own.
 func (e *engine) loadEpochs(r *zab.Recovered, db *database) error {
-	if last := r.History.Last(); last.Epoch() > 0 && !e.s.store.HasEpochs() && !db.showsEnsemble() {
-		r.Standalone, r.AcceptedEpoch = true, last.Epoch()
-		return nil
+	if last := r.History.Last(); last.Epoch() > 0 && !e.s.store.HasCurrentEpoch() && !db.showsEnsemble() {
+		accepted, err := e.s.store.LoadAcceptedEpoch()
+		r.Standalone, r.AcceptedEpoch = true, max(accepted, last.Epoch())
+		return err
 	}
 	epochs, err := e.s.store.LoadEpochs()
 	r.AcceptedEpoch, r.CurrentEpoch = epochs.Accepted, epochs.Current
