@@ -194,6 +194,19 @@ func (l *loader) checkWildcards() {
 	}
 }
 
+// checkSessionPrefixes warns of servers that can give out the same session id, which begins with the low
+// byte of the server's id.
+func (l *loader) checkSessionPrefixes() {
+	byPrefix := map[uint8]int64{}
+	for _, s := range l.Servers {
+		if other, taken := byPrefix[uint8(s.ID)]; taken {
+			l.warnAt(0, "server.%d and server.%d can give two clients the same session id: use ids from 1 to 254",
+				other, s.ID)
+		}
+		byPrefix[uint8(s.ID)] = s.ID
+	}
+}
+
 // checkUnsupportedModes reports the keys without which an existing ensemble would be less available.
 func (l *loader) checkUnsupportedModes() {
 	voters := l.countVoters()

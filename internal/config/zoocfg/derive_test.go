@@ -14,6 +14,8 @@ func TestLoad_ExplainsReconfigurationMistakes(t *testing.T) {
 		"server.1=[::]":    "server.1 has a wildcard address",
 		"server.4=d":       "it was removed, or not yet added",
 		"server.1=a":       "[] <nil>",
+
+		"server.1=a:2888:3888\nserver.258=d": "can give two clients the same session id",
 	} {
 		dir := t.TempDir()
 		dynamic := filepath.Join(dir, "zoo.cfg.dynamic.100000002")

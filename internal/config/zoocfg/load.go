@@ -95,7 +95,7 @@ func build(path string, list []textfile.Property, jvmFlags string) (*Config, []s
 	l.addFlags(jvmFlags)
 	for _, step := range []func(){
 		l.checkValues, l.deriveDirs, l.deriveTimeouts, l.deriveMembers, l.deriveMode, l.deriveIdentity,
-		l.checkWildcards, l.checkUnsupportedModes, l.deriveClientAddr, l.checkAccess,
+		l.checkWildcards, l.checkSessionPrefixes, l.checkUnsupportedModes, l.deriveClientAddr, l.checkAccess,
 	} {
 		if step(); len(l.errs) > 0 {
 			return nil, nil, errors.Join(l.errs...)
