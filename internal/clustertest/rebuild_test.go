@@ -260,6 +260,45 @@ func TestRebuild_ShorterLogsDoNotKeepTheirOldHighWatermark(t *testing.T) {
 	})
 }
 
+// The broker's copy of the metadata log knows the topic, but not yet that the replica was moved here.
+func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
+	for _, loss := range []string{"shorter", "missing"} {
+		t.Run(loss, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+				shorter, complete := c.Node(2), c.Node(3)
+				older := map[string][]byte{}
+				saveSegment := func(dir string) {
+					name := path.Join(dir, "00000000000000000000.log")
+					content, err := vfs.ReadFile(shorter.Disk, name)
+					c.must(err)
+					older[name] = content
+				}
+				c.CreateTopicOn("t", []int32{3})
+				time.Sleep(time.Second)
+				saveSegment(quorumLogDir)
+				_, err := c.Admin().AlterPartitionAssignments(t.Context(),
+					kadm.AlterPartitionAssignmentsReq{"t": {0: {2, 3}}})
+				c.must(err)
+				c.AwaitISR("t", 0, 2, 3)
+				c.Produce("t", 0, "a")
+				saveSegment("/data/t-0")
+				c.Produce("t", 0, "b")
+				complete.Stop()
+				shorter.Stop()
+				for name, content := range older {
+					c.must(vfs.WriteFile(shorter.Disk, name, content))
+				}
+				if loss == "missing" {
+					c.must(shorter.Disk.RemoveAll("/data/t-0"))
+				}
+				c.Start(shorter, complete)
+				c.AwaitISR("t", 0, 2, 3)
+				wantValues(t, c.Consume("t", 0), "a", "b")
+			})
+		})
+	}
+}
+
 func TestRebuild_BrokerThatIsOlderThanTheLogNeedsItsRegistration(t *testing.T) {
 	properties := []string{"metadata.log.max.snapshot.interval.ms=15000", "metadata.max.retention.ms=1000"}
 	Run(t, Config{Controllers: 1, Brokers: 3, Properties: properties}, func(t *testing.T, c *Cluster) {

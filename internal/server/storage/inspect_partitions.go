@@ -63,7 +63,7 @@ func (in *Inspection) checkUnaccounted(d *directory) {
 	in.unclean = in.unclean || d.BrokerEpoch > int64(in.metadata.end)
 	for tp, end := range d.RecoveryPoints {
 		intact := func(f folder) bool { return f.State != seglog.FolderLive || f.End() >= end }
-		if end > 0 && in.metadata.image.Topic(tp.Topic) == nil && !slices.ContainsFunc(in.folders[tp], intact) {
+		if end > 0 && in.isUnaccounted(tp, d) && !slices.ContainsFunc(in.folders[tp], intact) {
 			in.doubt(tp)
 			in.report(Warning, filepath.Join(d.Path, tp.String()),
 				fmt.Sprintf("the partition had reached offset %d, but is missing or shorter now", end),
@@ -72,18 +72,28 @@ func (in *Inspection) checkUnaccounted(d *directory) {
 	}
 	for _, f := range d.Folders {
 		damaged := f.Err != nil || len(f.Segments) > 0 && f.Segments[len(f.Segments)-1].Damaged
-		if d.Clean && f.State == seglog.FolderLive && !damaged && !in.isAssigned(f) {
+		if d.Clean && f.State == seglog.FolderLive && !damaged && !in.isAssigned(f.TopicPartition, f.TopicID) {
 			folder{Folder: f, dir: d}.correctRecoveryPoint(f.End())
 		}
 	}
 }
 
-// isAssigned reports whether the node's copy of the metadata places a folder's partition on this node.
-func (in *Inspection) isAssigned(f *seglog.Folder) bool {
-	t := in.metadata.image.Topic(f.Topic)
-	p := t.Partition(f.Partition)
+// isUnaccounted reports whether d's checkpoint lists a replica that the metadata does not explain. After a
+// crash, an entry without a folder may be left from a replica that was moved to another broker.
+func (in *Inspection) isUnaccounted(tp seglog.TopicPartition, d *directory) bool {
+	if len(in.folders[tp]) == 0 {
+		return in.metadata.image.Topic(tp.Topic) == nil || d.Clean && !in.isAssigned(tp, meta.UUID{})
+	}
+	return !slices.ContainsFunc(in.folders[tp], func(f folder) bool { return in.isAssigned(tp, f.TopicID) })
+}
+
+// isAssigned reports whether the node's copy of the metadata places a partition on this node. A zero topicID
+// matches any.
+func (in *Inspection) isAssigned(tp seglog.TopicPartition, topicID meta.UUID) bool {
+	t := in.metadata.image.Topic(tp.Topic)
+	p := t.Partition(tp.Partition)
 	return p != nil && slices.Contains(p.Replicas, meta.NodeID(in.node.ID)) &&
-		(t.ID == f.TopicID || f.TopicID == [16]byte{})
+		(t.ID == topicID || topicID == meta.UUID{})
 }
 
 // isRefetchable is false for the last replica that may lead. It would be elected with whatever it has left,
