@@ -285,23 +285,35 @@ func TestRollback_IsNotHiddenByAnEarlierSnapshot(t *testing.T) {
 // the broker's own, and a log cannot continue from there.
 func TestRollback_BehindABrokersSnapshotLeavesItsLogUsable(t *testing.T) {
 	properties := []string{"metadata.log.max.snapshot.interval.ms=60000"}
-	Run(t, Config{Controllers: 1, Brokers: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
-		controller, broker := c.Node(1), c.Node(2)
-		c.CreateTopicOn("t", []int32{2})
-		c.Produce("t", 0, "a")
-		time.Sleep(time.Second)
-		backup := controller.Disk.Crash(KeepUnsynced)
-		time.Sleep(10 * time.Minute)
-		broker.Kill()
-		controller.Kill()
-		controller.Disk = backup
-		controller.Start()
-		time.Sleep(90 * time.Second)
-		for range 2 {
-			_ = wantStartRefused(t, broker, "recover-quorum --join")
-		}
-		c.must(storage.JoinQuorum(broker.Disk, storage.NodeOf(broker.config), false))
-		broker.Start()
-		wantValues(t, c.Consume("t", 0), "a")
-	})
+	for advice, follow := range map[string]func(c *Cluster, controller, broker *Node){
+		"recover-quorum --join": func(c *Cluster, _, broker *Node) {
+			c.must(storage.JoinQuorum(broker.Disk, storage.NodeOf(broker.config), false))
+		},
+		"recover-quorum --ignore-own-log --from": func(_ *Cluster, controller, broker *Node) {
+			controller.Stop()
+			controller.rebuildQuorum(storage.RebuildOptions{IgnoreOwn: true}, broker)
+		},
+	} {
+		t.Run(advice, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 1, Properties: properties}, func(t *testing.T, c *Cluster) {
+				controller, broker := c.Node(1), c.Node(2)
+				c.CreateTopicOn("t", []int32{2})
+				c.Produce("t", 0, "a")
+				time.Sleep(time.Second)
+				backup := controller.Disk.Crash(KeepUnsynced)
+				time.Sleep(10 * time.Minute)
+				broker.Kill()
+				controller.Kill()
+				controller.Disk = backup
+				controller.Start()
+				time.Sleep(90 * time.Second)
+				for range 2 {
+					_ = wantStartRefused(t, broker, advice)
+				}
+				follow(c, controller, broker)
+				c.Start()
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
 }

@@ -103,9 +103,13 @@ func (c *Core) stopIfLeaderLacks(from, committed Offset) bool {
 	if from >= committed {
 		return false
 	}
+	rebuild := "`kalda recover-quorum` on this one"
+	if !c.cfg.CanVote { // The controller's own log may have the later epoch, and would then be chosen.
+		rebuild = "`kalda recover-quorum --ignore-own-log --from` on a controller, with a copy of this node's log"
+	}
 	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's, so most voters have lost "+
-		"metadata. To keep it, stop all nodes and run `kalda recover-quorum` on this one. To give it up, run "+
-		"`kalda recover-quorum --join`", from, committed-1)
+		"metadata. To keep it, stop all nodes and run %s. To give it up, run `kalda recover-quorum --join` on "+
+		"this node", from, committed-1, rebuild)
 	return true
 }
 

@@ -107,7 +107,7 @@ func TestBroker_TakesNoSnapshotBelowItsHighWatermark(t *testing.T) {
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
 			Status: Status{Leader: NoID, Epoch: 5}, Snapshot: &SnapshotID{10, 4},
 		})
-		if c.out.Fatal == nil || c.download != nil {
+		if c.out.Fatal == nil || c.download != nil || !strings.Contains(c.out.Fatal.Error(), "on a controller") {
 			t.Errorf("learned %d: download %v, error %v", learned, c.download, c.out.Fatal)
 		}
 	}
