@@ -77,9 +77,13 @@ func (n *Node) removeVoter(voter *Node) kerr.Code {
 }
 
 func (n *Node) setKRaftVersion(level int16, kind int8) kerr.Code {
+	return n.setFeature(meta.FeatureKRaft, level, kind)
+}
+
+func (n *Node) setFeature(name string, level int16, kind int8) kerr.Code {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: meta.FeatureKRaft, MaxVersionLevel: level, UpgradeType: kind},
+		{Feature: name, MaxVersionLevel: level, UpgradeType: kind},
 	}
 	resp, err := req.RequestWith(n.cluster.t.Context(), n)
 	n.cluster.must(err)
@@ -102,6 +106,21 @@ func (n *Node) awaitReadiness(reason string) {
 			return errors.Join(fmt.Errorf("readiness of %s: want %q", n.Host, reason), err)
 		}
 		return nil
+	})
+}
+
+// Controllers register from metadata.version 3.7 on, and a further update needs all their registrations.
+func TestFeatureUpdateRightAfterControllersBeginToRegister(t *testing.T) {
+	Run(t, Config{Controllers: 3, Brokers: 1, Stopped: true}, func(t *testing.T, c *Cluster) {
+		for _, n := range c.Nodes {
+			n.Format.Release = "3.6"
+		}
+		c.Start()
+		time.Sleep(3 * time.Second)
+		for _, level := range []int16{15, 16} { // 3.7-IV0 and 3.7-IV1
+			wantOutcome(t, c.Node(4).setFeature(meta.FeatureMetadata, level, meta.UpgradeOnly), kerr.None)
+			time.Sleep(time.Second)
+		}
 	})
 }
 

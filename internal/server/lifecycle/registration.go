@@ -95,16 +95,22 @@ func (b *Broker) amendRegistration(ctx context.Context) {
 // controllerCheckInterval is how often a registered controller checks that it still is.
 const controllerCheckInterval = 10 * time.Second
 
+// ControllerMetadata is what a controller's registration depends on.
+type ControllerMetadata struct {
+	Image     func() *meta.Image
+	Supported <-chan struct{} // closed once metadata.version lets controllers register, from 3.7-IV0 on
+}
+
 // RunController keeps a controller registered until ctx ends. Admin clients find controllers by their
 // registrations, and a feature can be raised only to a level that all of them support.
-func RunController(
-	ctx context.Context, id Identity, call Caller, image func() *meta.Image, log *slog.Logger,
-) {
+func RunController(ctx context.Context, id Identity, call Caller, m ControllerMetadata, log *slog.Logger) {
 	for {
 		pause := controllerCheckInterval
-		if own := image().Controller(id.NodeID); own == nil || own.Incarnation != id.Incarnation {
-			// UNSUPPORTED_VERSION is the answer until metadata.version is at least 3.7-IV0.
-			if err := registerController(ctx, id, call); err != nil && !errors.Is(err, kerr.UnsupportedVersion) {
+		var upgraded <-chan struct{}
+		if own := m.Image().Controller(id.NodeID); own == nil || own.Incarnation != id.Incarnation {
+			if err := registerController(ctx, id, call); errors.Is(err, kerr.UnsupportedVersion) {
+				upgraded = m.Supported
+			} else if err != nil {
 				log.Debug("controller registration failed; retrying", "error", err)
 				pause = maxRetryBackoff
 			}
@@ -112,6 +118,8 @@ func RunController(
 		select {
 		case <-ctx.Done():
 			return
+		case <-upgraded: // Further feature updates are refused until every voter has registered.
+			m.Supported = nil
 		case <-time.After(pause):
 		}
 	}

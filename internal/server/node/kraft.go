@@ -127,9 +127,12 @@ func (n *kraftNode) run(ctx context.Context) error {
 }
 
 func (n *kraftNode) runController() error {
+	metadata := lifecycle.ControllerMetadata{
+		Image: n.ctl.Image, Supported: n.whenApplied((*meta.Image).RegistersControllers),
+	}
 	n.spawn(func(ctx context.Context) error {
 		id := n.advertise(advertisedControllers(n.cfg))
-		lifecycle.RunController(ctx, id, n.channel.Call, n.ctl.Image, n.log)
+		lifecycle.RunController(ctx, id, n.channel.Call, metadata, n.log)
 		return nil
 	})
 	return n.serveControllerListeners()
