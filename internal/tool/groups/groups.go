@@ -497,13 +497,8 @@ func (g *groupsRun) deleteOffsets(ctx context.Context) error {
 		}
 		req.Topics = append(req.Topics, topic)
 	}
-	var resp *kmsg.OffsetDeleteResponse
-	kclient.UntilCoordinated(ctx, func() int16 {
-		if resp, err = req.RequestWith(ctx, kclient.Retrying{Client: g.client}); err != nil {
-			return 0
-		}
-		return resp.ErrorCode
-	})
+	resp, err := kclient.UntilCoordinated(ctx, g.client, req,
+		func(r *kmsg.OffsetDeleteResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err
 	}

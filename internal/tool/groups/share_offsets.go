@@ -32,14 +32,7 @@ func (g *shareRun) starts(ctx context.Context, id string) ([]shareStart, error) 
 	ask := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
 	ask.GroupID = id
 	req.Groups = append(req.Groups, ask)
-	var resp *kmsg.DescribeShareGroupOffsetsResponse
-	var err error
-	kclient.UntilCoordinated(ctx, func() int16 {
-		if resp, err = req.RequestWith(ctx, kclient.Retrying{Client: g.client}); err != nil {
-			return 0
-		}
-		return firstShareOffsetsError(resp)
-	})
+	resp, err := kclient.UntilCoordinated(ctx, g.client, req, firstShareOffsetsError)
 	if err != nil {
 		return nil, err
 	}
@@ -292,14 +285,8 @@ func (g *shareRun) alter(ctx context.Context, id string, rows []resetRow) error 
 		t.Partitions = append(t.Partitions, p)
 		names = append(names, fmt.Sprintf("%s-%d", r.topic, r.partition))
 	}
-	var resp *kmsg.AlterShareGroupOffsetsResponse
-	var err error
-	kclient.UntilCoordinated(ctx, func() int16 { // The share state's coordinator may be changing too.
-		if resp, err = req.RequestWith(ctx, kclient.Retrying{Client: g.client}); err != nil {
-			return 0
-		}
-		return resp.ErrorCode
-	})
+	resp, err := kclient.UntilCoordinated(ctx, g.client, req,
+		func(r *kmsg.AlterShareGroupOffsetsResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err
 	}

@@ -202,12 +202,19 @@ func isSilence(err error) bool {
 	return ok
 }
 
-// UntilCoordinated repeats a call while its error code says that the coordinator is changing.
-func UntilCoordinated(ctx context.Context, call func() (code int16)) {
+// UntilCoordinated sends a request through Retrying, and repeats it while the error code that codeOf finds in
+// the response says that a coordinator is changing. R is the type of the request's response.
+func UntilCoordinated[R kmsg.Response](
+	ctx context.Context, client *kgo.Client, req kmsg.Request, codeOf func(R) int16,
+) (R, error) {
 	changing := []int16{
 		kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code,
 	}
-	for again := true; again; {
-		again = slices.Contains(changing, call()) && pause(ctx)
+	for {
+		untyped, err := Retrying{client}.Request(ctx, req)
+		resp, _ := untyped.(R)
+		if err != nil || !slices.Contains(changing, codeOf(resp)) || !pause(ctx) {
+			return resp, err
+		}
 	}
 }
