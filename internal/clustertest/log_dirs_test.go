@@ -190,6 +190,20 @@ func TestLogDirs_SecondStartAfterAPowerCutWithAStray(t *testing.T) {
 	})
 }
 
+// The power cut keeps the deletion of the log, and takes that of the topic from the local metadata log.
+func TestLogDirs_OldStrayDoesNotStopAStartAfterADeletion(t *testing.T) {
+	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		moveAndLeaveStray(t, c, n)
+		c.Eventually(func(ctx context.Context) error {
+			_, err := c.Admin().DeleteTopic(ctx, "t")
+			return err
+		})
+		time.Sleep(10 * time.Second)
+		c.PowerOff(LoseUnsynced, n)
+		n.Start()
+	})
+}
+
 // withoutDir starts the node while a log directory is offline. The result repairs it for the next start.
 func withoutDir(c *Cluster, n *Node, dir string) (repair func()) {
 	identity := dir + "/meta.properties"
