@@ -33,7 +33,7 @@ func (r *run) plainBrokers(s Step) []*clustertest.Node {
 }
 
 func (r *run) wipe(s Step) {
-	if nodes := r.plainBrokers(s); r.destroy(nodes...) {
+	if nodes := r.plainBrokers(s); r.destroyFiles(nodes...) {
 		r.killNodes(s, nodes...)
 		for _, n := range nodes {
 			r.machines[n].mayRefuse = true
@@ -43,7 +43,7 @@ func (r *run) wipe(s Step) {
 }
 
 func (r *run) removeFolder(s Step) {
-	if nodes := r.plainBrokers(s); r.destroy(nodes...) {
+	if nodes := r.plainBrokers(s); r.destroyFiles(nodes...) {
 		r.killNodes(s, nodes...)
 		for _, n := range nodes {
 			r.machines[n].mayRefuse = true
@@ -68,7 +68,7 @@ func (r *run) backUp(s Step) {
 }
 
 func (r *run) restore(s Step) {
-	if b := r.backup; b != nil && r.destroy(b.node) {
+	if b := r.backup; b != nil && r.destroyFiles(b.node) {
 		r.killNodes(s, b.node)
 		r.cluster.Logf("%s: disk restored from a backup", b.node.Host)
 		for _, topic := range r.topicNames() {

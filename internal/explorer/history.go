@@ -24,7 +24,7 @@ type history struct {
 	reached   map[string]int
 	mayLose   map[string]bool // the topics that may have lost records, or anyTopic
 	narrowest map[string]int  // by topic: the fewest replicas that a reassignment has asked for
-	lostData  map[string]bool // the hosts that have lost data in this run
+	lostFiles map[string]bool // the hosts that have lost synced files since the cluster last settled
 
 	writes      []*write // write number n is at index n-1
 	partitions  map[meta.UUID]*partitionHistory
@@ -40,7 +40,7 @@ type history struct {
 func newHistory() *history {
 	return &history{
 		reached: map[string]int{}, mayLose: map[string]bool{}, partitions: map[meta.UUID]*partitionHistory{},
-		narrowest: map[string]int{}, lostData: map[string]bool{},
+		narrowest: map[string]int{}, lostFiles: map[string]bool{},
 		deleteBelow: map[string]int64{}, producers: map[string]map[string]bool{},
 		acknowledged: map[groupTopic][]*offsetCommit{}, accepted: map[int64]shareDelivery{},
 	}
@@ -95,9 +95,9 @@ func (h *history) mayHaveLost(topic string) bool {
 	return h.mayLose[anyTopic] || h.mayLose[topic] || topic == anyTopic && len(h.mayLose) > 0
 }
 
-func (h *history) noteDataLoss(host string) {
+func (h *history) noteLostFiles(host string) {
 	defer h.lock()()
-	h.lostData[host] = true
+	h.lostFiles[host] = true
 }
 
 // noteReassignment takes 0 replicas for a cancellation.

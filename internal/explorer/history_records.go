@@ -182,6 +182,22 @@ func (h *history) deletionAcknowledged(id meta.UUID, offset int64, dependsOn str
 	p.deletedBelow[dependsOn] = max(p.deletedBelow[dependsOn], offset)
 }
 
+// settleDeletions notes that all replicas are in sync. A deletion that has survived until now is on all of
+// them, so it no longer depends on one host.
+func (h *history) settleDeletions() {
+	defer h.lock()()
+	for _, p := range h.partitions {
+		var highest int64
+		for dependsOn, offset := range p.deletedBelow {
+			if !h.lostFiles[dependsOn] {
+				highest = max(highest, offset)
+			}
+		}
+		p.deletedBelow = map[string]int64{"": highest}
+	}
+	clear(h.lostFiles)
+}
+
 // trimmed reports whether DeleteRecords may have removed records of a topic.
 func (h *history) trimmed(topic string) bool {
 	defer h.lock()()
@@ -194,7 +210,7 @@ func (h *history) checkReplica(topic, policy string, log replicaLog) {
 	defer h.lock()()
 	p := h.partition(log.topicID)
 	for dependsOn, offset := range p.deletedBelow {
-		if log.start < offset && !h.lostData[dependsOn] {
+		if log.start < offset && !h.lostFiles[dependsOn] {
 			h.reportUnlessLostLocked(topic, deletedReturned, "%s starts %s at offset %d, after a deletion up to %d",
 				log.host, topic, log.start, offset)
 		}

@@ -70,12 +70,25 @@ func TestHistory(t *testing.T) {
 		}},
 		{"a deletion that only a destroyed leader had", "", func(h *history) {
 			h.deletionAcknowledged(topic, 1, "leader")
-			h.noteDataLoss("leader")
+			h.noteLostFiles("leader")
+			h.settleDeletions()
+			h.checkReplica("a", "", replica(0))
+		}},
+		{"a deletion that the followers had time to copy", deletedReturned, func(h *history) {
+			h.deletionAcknowledged(topic, 1, "leader")
+			h.settleDeletions()
+			h.noteLostFiles("leader")
+			h.checkReplica("a", "", replica(0))
+		}},
+		{"a deletion on a leader whose disk was replaced earlier", deletedReturned, func(h *history) {
+			h.noteLostFiles("leader")
+			h.settleDeletions()
+			h.deletionAcknowledged(topic, 1, "leader")
 			h.checkReplica("a", "", replica(0))
 		}},
 		{"a deletion that an intact leader has", deletedReturned, func(h *history) {
 			h.deletionAcknowledged(topic, 1, "leader")
-			h.noteDataLoss("other")
+			h.noteLostFiles("other")
 			h.checkReplica("a", "", replica(0))
 		}},
 		{"a duplicate", recordRepeated, func(h *history) {

@@ -35,10 +35,20 @@ func (r *run) destroy(nodes ...*clustertest.Node) bool {
 	}
 	for _, n := range nodes {
 		r.progress.crashed[n.Host] = true
-		r.history.noteDataLoss(n.Host)
 	}
 	r.history.count(destructiveFault)
 	r.loss.destroyed, r.disturbed = append(r.loss.destroyed, nodes...), true
+	return true
+}
+
+// destroyFiles is destroy for a fault that also takes what the nodes have synced.
+func (r *run) destroyFiles(nodes ...*clustertest.Node) bool {
+	if !r.destroy(nodes...) {
+		return false
+	}
+	for _, n := range nodes {
+		r.history.noteLostFiles(n.Host)
+	}
 	return true
 }
 

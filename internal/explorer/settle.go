@@ -30,6 +30,7 @@ func (r *run) settle() {
 		r.history.report(noRecovery, "%v", err)
 	}
 	r.disturbed, r.loss.destroyed, r.loss.survivorsMayLag = false, nil, false
+	r.history.settleDeletions()
 	r.resetProgressModel()
 }
 
