@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
@@ -255,6 +256,24 @@ func TestRefusesToReturn(t *testing.T) {
 		f.stop()
 		f.changesNothing(n, back, "metadata.version was raised")
 	})
+}
+
+// A DENY that the brokers do not load would open the resource to whoever a wider ACL allows.
+func TestRefusesToReturnWithAnACLThatWouldBeLost(t *testing.T) {
+	for name, refusals := range map[string]int{"team.a": 0, "team/a": 1} {
+		deny := &record.AccessControlEntry{
+			ID: record.UUID{1}, ResourceType: 3, ResourceName: name, PatternType: znode.Literal,
+			Principal: "User:a", Host: "*", Operation: 3, PermissionType: 2,
+		}
+		image, _, err := meta.Empty().Apply(0, 0, 0, [][]byte{record.AppendMetadata(nil, deny, 0)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var m migration
+		if m.checkStorable(image); len(m.problems) != refusals {
+			t.Errorf("an ACL on %s: got the refusals %q, want %d", name, m.problems, refusals)
+		}
+	}
 }
 
 func TestLeavesPartitionsAlone(t *testing.T) {

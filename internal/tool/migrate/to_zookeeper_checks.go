@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -107,6 +108,9 @@ func (m *migration) checkStorable(image *meta.Image) {
 		switch resource, acl := zkmeta.SplitACL(entry); {
 		case !acl.Storable():
 			m.refuse("ZooKeeper mode lacks the operation or host range of an ACL of %s on %s; delete it",
+				acl.Principal, resource.Name)
+		case strings.Contains(resource.Name, "/"): // Brokers would not find its znode, one level deeper.
+			m.refuse("ZooKeeper mode cannot load the ACL of %s on %s, whose name has a slash; delete it",
 				acl.Principal, resource.Name)
 		case m.mayRunOldRelease() && (resource.Type >= userResource || acl.Operation >= createTokens):
 			m.refuse("Kafka 2.8 cannot read an ACL of %s on %s; delete it. %s", acl.Principal, resource.Name,
