@@ -13,6 +13,7 @@ type Reassignment struct {
 	Replicas  []NodeID
 	Cancel    bool // Replicas don't count
 	KeepSize  bool // refuse another number of replicas
+	AllowDown bool // in ZooKeeper mode, accept new replicas on brokers that are down, and wait for them
 }
 
 // Reassign plans one reassignment (KIP-455). It ends when all the new replicas are in sync, which may be at
@@ -47,6 +48,9 @@ func (c *change) reassign(in *Reassignment) Failure {
 	var known []NodeID
 	if c.p.Rules.ZooKeeper {
 		known = c.old.Replicas // A broker that is down has no registration.
+		if in.AllowDown {
+			known = slices.DeleteFunc(slices.Clone(in.Replicas), func(id NodeID) bool { return id < 0 })
+		}
 	}
 	if f := c.p.checkAssignment(in.Replicas, known...); !f.OK() {
 		return f

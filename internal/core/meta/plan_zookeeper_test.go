@@ -100,3 +100,17 @@ func TestLeaderEpochsInZooKeeperMode(t *testing.T) {
 		}
 	}
 }
+
+func TestReassignmentToABrokerThatIsDown(t *testing.T) {
+	p := zooKeeperPlanner(Partition{Replicas: []NodeID{1}, ISR: []NodeID{1}, Leader: 1})
+	for _, c := range []struct {
+		target    NodeID
+		allowDown bool
+		accepted  bool
+	}{{9, false, false}, {9, true, true}, {-1, true, false}} {
+		_, f := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{c.target}, AllowDown: c.allowDown})
+		if f.OK() != c.accepted {
+			t.Errorf("%+v: got %v", c, f)
+		}
+	}
+}

@@ -90,8 +90,10 @@ func (l *leader) readReassignments(ctx context.Context) error {
 	for _, want := range list {
 		key := znode.TopicPartition{Topic: want.Topic, Partition: want.Partition}
 		if !seen[key] && !isUnderway(p.Image, want) {
-			more, f := p.Reassign(
-				&meta.Reassignment{Topic: want.Topic, Partition: want.Partition, Replicas: want.Replicas})
+			// Nobody would learn of a rejection here: to its writer, an entry that disappears is complete.
+			more, f := p.Reassign(&meta.Reassignment{
+				Topic: want.Topic, Partition: want.Partition, Replicas: want.Replicas, AllowDown: true,
+			})
 			l.logRejection(znode.ReassignmentsPath, key, f)
 			recs = append(recs, more...)
 		}

@@ -49,6 +49,25 @@ func TestTopicsThroughZnodes(t *testing.T) {
 	})
 }
 
+func TestReassignmentZnodeWaitsForABrokerThatIsDown(t *testing.T) {
+	run(t, func(r *rig) {
+		r.settle()
+		r.equal("CreateTopics", r.create("t", []int32{1, 2}), kerr.None)
+		r.brokers[3].stop()
+		r.settle()
+		r.put(znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":0,"replicas":[1,3]}]}`)
+		r.want("t-0", "leader 1 isr [1 2] of [1 3 2]")
+		r.equal("the request remains", r.exists(znode.ReassignmentsPath), true)
+
+		r.brokers[3].start()
+		r.settle()
+		r.equal("AlterPartition", r.brokers[1].alterISR("t", 0, 1, 2, 3), kerr.None)
+		r.want("t-0", "leader 1 isr [1 3] of [1 3]")
+		r.equal("the request remains", r.exists(znode.ReassignmentsPath), false)
+		r.verify()
+	})
+}
+
 func TestRepliesWaitForTheBrokers(t *testing.T) {
 	run(t, func(r *rig) {
 		r.put("/config/topics/t", `{"version":1,"config":{"left":"behind"}}`)
