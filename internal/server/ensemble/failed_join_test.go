@@ -3,7 +3,9 @@ package ensemble
 import (
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -150,4 +152,37 @@ func abortFirstEpoch(c *cluster, zxid jute.Zxid, followerWrites int32) {
 	if leader, _ := c.settle(); !leader.has("/acked") {
 		c.t.Error("the remedy lost the standalone data")
 	}
+}
+
+// ZooKeeper 3.4 has no /zookeeper/config, so only acceptedEpoch shows that an ensemble wrote such a snapshot.
+func TestEnsemble_RebuildsCurrentEpochOfOldMember(t *testing.T) {
+	withCluster(t, 1, "", func(_ *testing.T, c *cluster) {
+		old := c.members[0]
+		tree := ztree.New(treeConfig(old.zoo))
+		tree.SetZxid(1<<32 + 1)
+		_, err := old.save(tree.View())
+		c.check(err)
+		old.crash()
+		old.configure(serverLines(3))
+		dir := filepath.Join(old.dir, "version-2")
+		c.check(vfs.WriteFile(old.disk, filepath.Join(dir, "acceptedEpoch"), []byte("1")))
+		c.check(vfs.WriteFile(old.disk, filepath.Join(dir, "currentEpoch"), nil))
+
+		c.add(2, serverLines(3)).start()
+		c.add(3, serverLines(3)).start()
+		for range 2 { // The old member has the first of these transactions and lacks the second.
+			leader, _ := c.settle()
+			leader.session()
+			leader.crash()
+			leader.start()
+		}
+		c.settle()
+
+		if err := old.tryStart(); err == nil || !strings.Contains(err.Error(), "remove the file") {
+			c.t.Fatal(err)
+		}
+		c.check(old.disk.Remove(filepath.Join(dir, "currentEpoch")))
+		old.start()
+		c.settle()
+	})
 }

@@ -79,8 +79,11 @@ func (e *engine) joinEnsemble(r *zab.Recovered, db *database) error {
 func (e *engine) loadEpochs(r *zab.Recovered, db *database) error {
 	if last := r.History.Last(); last.Epoch() > 0 && !e.s.store.HasCurrentEpoch() && !db.showsEnsemble() {
 		accepted, err := e.s.store.LoadAcceptedEpoch()
-		r.Standalone, r.AcceptedEpoch = true, max(accepted, last.Epoch())
-		return err
+		// A standalone server accepts only later epochs than that of its last transaction.
+		if err != nil || accepted != last.Epoch() {
+			r.Standalone, r.AcceptedEpoch = true, max(accepted, last.Epoch())
+			return err
+		}
 	}
 	epochs, err := e.s.store.LoadEpochs()
 	r.AcceptedEpoch, r.CurrentEpoch = epochs.Accepted, epochs.Current
