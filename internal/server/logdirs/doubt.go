@@ -71,10 +71,14 @@ func (s *Set) AssignDoubts(
 }
 
 // onDisk reports whether an online directory has the log. Unless id is zero, the folder of an older topic of
-// the same name does not count.
+// the same name does not count, nor one whose topic id cannot be read.
 func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID) bool {
 	return slices.ContainsFunc(s.dirs, func(d *Dir) bool {
-		return !d.Failed() && d.disk.Has(name.Topic, name.Partition) && !d.holdsOtherTopic(name, id)
+		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
+			return has
+		}
+		found, err := d.disk.FoundID(name.Topic, name.Partition)
+		return err == nil && !isOtherTopic(found, id)
 	})
 }
 

@@ -122,9 +122,6 @@ func (s *Set) hasCopyOf(p *partition.Partition) bool {
 
 // holdsOtherTopic reports whether the folder of that name in d is known to have another topic id.
 func (d *Dir) holdsOtherTopic(name seglog.TopicPartition, id meta.UUID) bool {
-	if id == (meta.UUID{}) {
-		return false
-	}
 	found, err := d.disk.FoundID(name.Topic, name.Partition)
 	return err == nil && isOtherTopic(found, id)
 }
