@@ -3,14 +3,46 @@ package wire
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/kalda/kalda/internal/format/principal"
 )
 
+// priority orders connections when max.connections is reached. A new connection replaces one of a lower
+// priority, so that clients cannot keep followers, brokers and voters out.
+type priority uint8
+
+const (
+	clientPriority priority = iota
+	interBrokerPriority
+	controllerPriority
+	priorityCount
+)
+
+func (s *Server) priorityOf(l *listener, table *Table) priority {
+	switch {
+	case table.vital:
+		return controllerPriority
+	case l.Name == s.cfg.InterBrokerListener:
+		return interBrokerPriority
+	}
+	return clientPriority
+}
+
+// source is what max.connections.per.ip applies to. A node's broker and its controller count separately.
+type source struct {
+	ip           netip.Addr
+	toController bool
+}
+
+func (c *Conn) source() source {
+	return source{c.Remote.Addr().Unmap(), c.priority == controllerPriority}
+}
+
 // accept takes a listener's connections until it is unbound or the server stops.
 func (s *Server) accept(l *listener, table *Table) {
-	for s.awaitSlot(l) {
+	for s.awaitSlot(l, s.priorityOf(l, table)) {
 		nc, err := l.socket.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -53,17 +85,46 @@ func (s *Server) connectionDelay(c *Conn) time.Duration {
 }
 
 // awaitSlot waits until max.connections allows another connection. It returns false if the listener closes.
-func (s *Server) awaitSlot(l *listener) bool {
+func (s *Server) awaitSlot(l *listener, p priority) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.stopped && !l.unbound {
-		if (s.cfg.MaxConns <= 0 || len(s.conns) < s.cfg.MaxConns) &&
+		if (s.cfg.MaxConns <= 0 || s.countAtOrAbove(p) < s.cfg.MaxConns) &&
 			(l.MaxConns <= 0 || s.perName[l.Name] < l.MaxConns) {
 			return true
 		}
 		s.change.Wait()
 	}
 	return false
+}
+
+// countAtOrAbove returns how many connections one of priority p cannot replace. The caller holds mu.
+func (s *Server) countAtOrAbove(p priority) int {
+	n := 0
+	for _, count := range s.perPriority[p:] {
+		n += count
+	}
+	return n
+}
+
+// evictBelow closes the least recently active connection of the lowest priority, if that is below p. The
+// caller holds mu.
+func (s *Server) evictBelow(p priority) {
+	var victim *Conn
+	for c := range s.conns {
+		if c.priority >= p || c.dead.Load() {
+			continue
+		}
+		if victim == nil || c.priority < victim.priority ||
+			c.priority == victim.priority && c.last.Load() < victim.last.Load() {
+			victim = c
+		}
+	}
+	if victim != nil {
+		s.refusals.Warn("closing connection: max.connections is reached and a node needs its slot",
+			"remote", victim.Remote, "listener", victim.Listener)
+		victim.kill()
+	}
 }
 
 // Limit applies c's limits on connections: in total, for a listener and for an address. Connections that are
@@ -83,7 +144,7 @@ func (s *Server) Limit(c *Config) {
 func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	c := &Conn{
 		ID: s.nextID.Add(1), Listener: l.Name, Principal: principal.Anonymous(), srv: s, table: table, nc: nc,
-		wake: make(chan struct{}, 1), req: new(Request),
+		wake: make(chan struct{}, 1), req: new(Request), priority: s.priorityOf(l, table),
 	}
 	c.Local = addrPort(nc.LocalAddr())
 	c.Remote = addrPort(nc.RemoteAddr())
@@ -106,17 +167,21 @@ func (s *Server) admit(l *listener, c *Conn) bool {
 	if s.stopped || l.unbound {
 		return false
 	}
-	ip := c.Remote.Addr().Unmap()
-	limit, over := s.cfg.PerIP[ip.String()]
+	from := c.source()
+	limit, over := s.cfg.PerIP[from.ip.String()]
 	if !over {
 		limit = s.cfg.MaxConnsPerIP
 	}
-	if (limit > 0 || over) && s.perIP[ip] >= limit {
+	if (limit > 0 || over) && s.perIP[from] >= limit {
 		s.refusals.Info("too many connections from one address", "remote", c.Remote, "limit", limit)
 		return false
 	}
+	if s.cfg.MaxConns > 0 && len(s.conns) >= s.cfg.MaxConns {
+		s.evictBelow(c.priority)
+	}
 	s.conns[c] = struct{}{}
-	s.perIP[ip]++
+	s.perIP[from]++
+	s.perPriority[c.priority]++
 	s.perName[c.Listener]++
 	s.cfg.Metrics.Connections.Add(1)
 	return true
@@ -127,10 +192,11 @@ func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
-	ip := c.Remote.Addr().Unmap()
-	if s.perIP[ip]--; s.perIP[ip] <= 0 {
-		delete(s.perIP, ip)
+	from := c.source()
+	if s.perIP[from]--; s.perIP[from] <= 0 {
+		delete(s.perIP, from)
 	}
+	s.perPriority[c.priority]--
 	s.perName[c.Listener]--
 	s.cfg.Metrics.Connections.Add(-1)
 	s.change.Broadcast()

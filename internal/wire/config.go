@@ -13,6 +13,9 @@ type Config struct {
 	Listeners []Listener
 	Network   transport.Network // the operating system's
 
+	// InterBrokerListener names the listener whose connections replace clients' when MaxConns is reached.
+	InterBrokerListener string
+
 	MaxFrame        int32          // socket.request.max.bytes; 100 MiB
 	MaxBody         int            // longest body that is decoded into structures; 16 MiB. See API.MaxBody
 	MaxRequestBytes int64          // memory for requests and replies, all connections together; 256 MiB

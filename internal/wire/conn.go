@@ -22,10 +22,11 @@ type Conn struct {
 	Principal              principal.Principal // anonymous until the client authenticates
 	Software, SoftwareVers string              // set by ApiVersions v3+
 
-	srv   *Server
-	table *Table
-	nc    net.Conn
-	raw   syscall.RawConn // nil: only nc's own Read and Write
+	srv      *Server
+	table    *Table
+	priority priority
+	nc       net.Conn
+	raw      syscall.RawConn // nil: only nc's own Read and Write
 
 	security     *Security    // nil on a PLAINTEXT listener
 	tls          *tlsStream   // nil without TLS

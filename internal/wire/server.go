@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,15 +21,16 @@ type Server struct {
 	recentListing       [maxKey + 1]atomic.Int64 // the size of recent replies, by API; see estimateReply
 	recentNamedMetadata atomic.Int64             // see recentReplySize
 
-	mu        sync.Mutex
-	change    sync.Cond // of listeners, conns and stopping
-	listeners map[string]*listener
-	conns     map[*Conn]struct{}
-	perIP     map[netip.Addr]int
-	perName   map[string]int
-	stop      chan struct{}
-	stopped   bool
-	wg        sync.WaitGroup
+	mu          sync.Mutex
+	change      sync.Cond // of listeners, conns and stopping
+	listeners   map[string]*listener
+	conns       map[*Conn]struct{}
+	perIP       map[source]int
+	perPriority [priorityCount]int
+	perName     map[string]int
+	stop        chan struct{}
+	stopped     bool
+	wg          sync.WaitGroup
 }
 
 // Listen binds every listener. Nothing is accepted before Serve; clients that come earlier wait in the
@@ -39,7 +39,7 @@ func Listen(cfg Config) (*Server, error) {
 	cfg.fill()
 	s := &Server{
 		cfg: cfg, listeners: map[string]*listener{}, conns: map[*Conn]struct{}{},
-		perIP: map[netip.Addr]int{}, perName: map[string]int{}, stop: make(chan struct{}),
+		perIP: map[source]int{}, perName: map[string]int{}, stop: make(chan struct{}),
 		started: time.Now(), refusals: obs.RateLimited(cfg.Log),
 	}
 	s.change.L = &s.mu

@@ -171,7 +171,12 @@ func (r *fileRange) Release()                                {}
 
 func (f *fixture) dial() *client {
 	f.t.Helper()
-	c, err := f.cfg.Network.Dial(f.t.Context(), f.Addr("L").String())
+	return f.dialListener("L")
+}
+
+func (f *fixture) dialListener(name string) *client {
+	f.t.Helper()
+	c, err := f.cfg.Network.Dial(f.t.Context(), f.Addr(name).String())
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -177,6 +177,7 @@ func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 		Backlog:    c.Int("socket.listen.backlog.size"),
 		SendBuffer: c.Int("socket.send.buffer.bytes"),
 	}
+	w.InterBrokerListener = c.InterBrokerListener
 	w.BareGSSAPI = c.ZooKeeper != nil
 	w.AutoSizeTLS = !c.IsSet("socket.send.buffer.bytes")
 	if key := "socket.receive.buffer.bytes"; c.IsSet(key) { // with its default large batches come in pieces

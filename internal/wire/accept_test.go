@@ -1,0 +1,65 @@
+package wire
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kalda/kalda/internal/transport/memnet"
+)
+
+// startCombined serves the listeners of a node with both roles: L for clients, BROKERS and CONTROLLER.
+func startCombined(t *testing.T, cfg Config) *fixture {
+	t.Helper()
+	cfg.Network, cfg.InterBrokerListener = memnet.New().Host("h"), "BROKERS"
+	cfg.Listeners = []Listener{{Name: "L"}, {Name: "BROKERS"}, {Name: "CONTROLLER"}}
+	f := start(t, cfg)
+	for name, table := range map[string]*Table{"BROKERS": f.table(), "CONTROLLER": f.table().Vital()} {
+		if err := f.Serve(name, table); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return f
+}
+
+// touch makes c the most recently active connection.
+func (c *client) touch() *client {
+	c.t.Helper()
+	time.Sleep(time.Second)
+	c.send(frame(keyEcho, 0, 1, nil))
+	c.reply(1)
+	return c
+}
+
+func TestNodesReplaceClientsAtMaxConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startCombined(t, Config{MaxConns: 3})
+		follower, active, idle := f.dialListener("BROKERS").touch(), f.dial().touch(), f.dial().touch()
+		active.touch()
+		f.dial().send(frame(keyEcho, 0, 1, nil)) // This one stays in the backlog.
+
+		voter := f.dialListener("CONTROLLER").touch()
+		f.closed(idle, "a node needs its slot")
+		active.touch()
+		secondFollower := f.dialListener("BROKERS").touch()
+		f.closed(active, "")
+		f.dialListener("CONTROLLER").touch()
+		f.closed(follower, "")
+
+		f.dialListener("BROKERS").send(frame(keyEcho, 0, 1, nil)) // There is nothing left to replace.
+		secondFollower.touch()
+		voter.touch()
+		if n := f.Connections(); n > 4 { // A listener that is already in Accept takes one more.
+			t.Errorf("%d connections", n)
+		}
+	})
+}
+
+func TestControllerCountsAddressesSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startCombined(t, Config{MaxConnsPerIP: 1})
+		f.dial().touch()
+		f.dialListener("CONTROLLER").touch()
+		f.closed(f.dialListener("CONTROLLER"), "too many connections from one address")
+	})
+}
