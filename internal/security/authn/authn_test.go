@@ -219,6 +219,46 @@ func TestANodeWithoutAPasswordServesButCannotLogIn(t *testing.T) {
 	f.expectLog("cannot connect securely")
 }
 
+func TestANodeWithoutATokenServesButCannotLogIn(t *testing.T) {
+	const (
+		handler = "listener.name.x.oauthbearer.sasl.login.callback.handler.class="
+		noToken = "the JAAS entry has no options"
+	)
+	p := oauthtest.Start(t)
+	endpoint := tokenURLKey + "=" + p.TokenURL
+	// The listener accepts unsigned tokens, so a login that fell back to one would succeed.
+	server := offer("OAUTHBEARER", oauthModule) + "\ninter.broker.listener.name=X\n" +
+		brokerMechanismKey + "=OAUTHBEARER"
+	for _, setting := range []string{"", handler + oauthHandlers("Login")[2], endpoint} {
+		f := newFixture(t)
+		f.serve("SASL_PLAINTEXT", server, setting)
+		f.contains(f.logged(), `cannot log in to other nodes" listener=X mechanism=OAUTHBEARER error="`+noToken)
+		f.expect("<eve>", login("OAUTHBEARER", oauthModule+"unsecuredLoginStringClaim_sub=eve"))
+		f.contains(f.node.Client("X").Verify(t.Context(), f.addr), noToken)
+		f.expectLog("cannot connect securely")
+	}
+
+	f := newFixture(t)
+	_, err := NewClient(values(login("OAUTHBEARER", oauthModule)), nil)
+	f.contains(err, noToken)
+	for want, incomplete := range map[string]string{
+		"unsecuredLoginStringClaim_sub": offer("OAUTHBEARER", oauthModule+"unsecuredLoginExtension_a=b"),
+		"must be an http":               handler + oauthHandlers("Login")[0],
+		"credentials.client.id":         handler + oauthHandlers("Login")[0] + "\n" + endpoint,
+		"credentials.client.secret":     endpoint + "\nsasl.oauthbearer.client.credentials.client.id=app",
+	} {
+		f.contains(f.load("SASL_PLAINTEXT", server, incomplete), want)
+	}
+
+	// The keys alone are a complete login.
+	f.serve("SASL_PLAINTEXT", server, endpoint, jwksURLKey+"="+p.KeysURL,
+		"sasl.oauthbearer.expected.audience="+oauthtest.Audience,
+		"sasl.oauthbearer.expected.issuer="+oauthtest.Issuer,
+		"sasl.oauthbearer.client.credentials.client.id=app",
+		"sasl.oauthbearer.client.credentials.client.secret=oauth-s3cret")
+	f.contains(f.node.Client("X").Verify(t.Context(), f.addr), "<nil>")
+}
+
 func TestAssertionFromKeyAndTemplate(t *testing.T) {
 	f := newFixture(t)
 	const prefix = "sasl.oauthbearer.assertion."

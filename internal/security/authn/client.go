@@ -107,7 +107,7 @@ func (s settings) login(mechanism string) (ksasl.Mechanism, error) {
 	case mechanism == sasl.OAuthBearer:
 		return s.oauthLogin(module.Options)
 	case auth.User == "" || auth.Pass == "":
-		return s.missingPassword(mechanism)
+		return s.missingCredentials(mechanism, errNoPassword)
 	case mechanism == sasl.ScramSHA256:
 		return auth.AsSha256Mechanism(), nil
 	case mechanism == sasl.ScramSHA512:
@@ -128,24 +128,28 @@ func passwordLogin(section []jaas.Module) (auth scram.Auth) {
 
 var errNoPassword = errors.New("the JAAS entry needs the options username and password")
 
-// missingPassword lets a node start without credentials of its own, as Apache Kafka does: a lone node never
-// needs them.
-func (s settings) missingPassword(mechanism string) (ksasl.Mechanism, error) {
+// missingCredentials lets a node start without credentials of its own, as Apache Kafka does: a lone node
+// never needs them. Each of its logins then fails with cause. A tool fails at once.
+func (s settings) missingCredentials(mechanism string, cause error) (ksasl.Mechanism, error) {
 	if s.listener == "" {
-		return nil, errNoPassword
+		return nil, cause
 	}
-	s.log.Warn("this node cannot log in to other nodes", "mechanism", mechanism, "error", errNoPassword)
-	return failingLogin(mechanism), nil
+	s.log.Warn("this node cannot log in to other nodes", "mechanism", mechanism, "error", cause)
+	return failingLogin{mechanism, cause}, nil
 }
 
-type failingLogin string
+// failingLogin stands in for a login without credentials. A nil mechanism would connect without SASL.
+type failingLogin struct {
+	mechanism string
+	cause     error
+}
 
 // Name implements franz-go's Mechanism.
-func (name failingLogin) Name() string { return string(name) }
+func (l failingLogin) Name() string { return l.mechanism }
 
 // Authenticate implements franz-go's Mechanism.
-func (failingLogin) Authenticate(context.Context, string) (ksasl.Session, []byte, error) {
-	return nil, nil, errNoPassword
+func (l failingLogin) Authenticate(context.Context, string) (ksasl.Session, []byte, error) {
+	return nil, nil, l.cause
 }
 
 func (s settings) checkLoginClasses(classes *builtIn) error {

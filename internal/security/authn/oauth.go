@@ -130,8 +130,16 @@ func (s settings) checkAllowed(key, list string) error {
 	return nil
 }
 
+// errNoToken marks the settings in which Apache's default login handler succeeds without a token: a JAAS
+// entry with no options. Other incomplete logins stop a node's start, there as here.
+var errNoToken = errors.New("the JAAS entry has no options, so the login has no token: set " + tokenURLKey +
+	" and the options clientId and clientSecret, or unsecuredLoginStringClaim_sub for an unsigned token")
+
 func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error) {
 	source, err := s.tokenSource(options)
+	if errors.Is(err, errNoToken) {
+		return s.missingCredentials(sasl.OAuthBearer, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -150,6 +158,7 @@ func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error)
 
 func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
 	const retriever, bearer = "sasl.oauthbearer.jwt.retriever.class", oauthPackage + "JwtBearerJwtRetriever"
+	const handler = "sasl.login.callback.handler.class"
 	err := s.oneOf(retriever, oauthPackage+"DefaultJwtRetriever", oauthPackage+"ClientCredentialsJwtRetriever",
 		oauthPackage+"FileJwtRetriever", bearer)
 	switch {
@@ -157,7 +166,9 @@ func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
 		return nil, err
 	case options["token"] != "":
 		return func(context.Context) (string, error) { return options["token"], nil }, nil
-	case s.isUnsecured("sasl.login.callback.handler.class", tokenURLKey):
+	case s.isUnsecured(handler, tokenURLKey) && len(options) == 0:
+		return nil, errNoToken
+	case s.isUnsecured(handler, tokenURLKey):
 		return oauth.UnsecuredSource(options)
 	}
 	const id, secret = "sasl.oauthbearer.client.credentials.client.id",
@@ -177,6 +188,8 @@ func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
 	case err != nil, g.Assertion != nil, g.Endpoint.IsFile():
 	case g.JWTBearer:
 		err = errors.New("set sasl.oauthbearer.assertion.file or sasl.oauthbearer.assertion.private.key.file")
+	case g.ClientID == "" && g.ClientSecret == "" && len(options) == 0 && s.String(handler) == "":
+		err = errNoToken // Apache's default handler ignores the URL, which may be meant for another listener.
 	case g.ClientID == "" || g.ClientSecret == "":
 		err = errors.New("set " + id + " and " + secret)
 	case s.ClientFlag("sasl.oauthbearer.header.urlencode"):
