@@ -61,12 +61,40 @@ func TestFailoverWaitsForTheSessionOnlyAfterSilence(t *testing.T) {
 
 func TestAWholeClusterRestartsWithoutWaitingForOldSessions(t *testing.T) {
 	Run(t, Config{Combined: 3}, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 1, 3)
 		c.PowerOff(KeepUnsynced, c.Nodes...)
 		c.Start()
-		if strings.Contains(c.log.text(""), "has a live session") {
-			t.Error("a restarted broker was taken for a duplicate")
+		if log := c.log.text(""); strings.Contains(log, "has a live session") || strings.Contains(log, "fencing") {
+			t.Error("a restarted broker waited for a session to expire")
 		}
 	})
+}
+
+func TestAWholeClusterRestartsWithoutAnyOneNode(t *testing.T) {
+	for _, release := range []string{"", "3.9"} { // with and without ELR
+		for missing := range 3 {
+			t.Run(fmt.Sprint(release, "/", missing), func(t *testing.T) {
+				Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
+					for _, n := range c.Nodes {
+						n.Format.Release = release
+					}
+					c.Start()
+					c.CreateTopic("t", 1, 3)
+					c.Produce("t", 0, "a")
+					c.Isolate(c.Nodes[0])
+					c.Isolate(c.Nodes[1])
+					for _, n := range c.Nodes {
+						n.Kill()
+					}
+					c.Net.Heal()
+					c.Start(c.Except(c.Nodes[missing])...)
+					time.Sleep(time.Minute) // The leader waits 30 s for the missing replica.
+					c.Produce("t", 0, "b")
+					wantValues(t, c.Consume("t", 0), "a", "b")
+				})
+			})
+		}
+	}
 }
 
 func TestLiveBrokersAreNotFenced(t *testing.T) {

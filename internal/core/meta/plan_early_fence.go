@@ -1,11 +1,31 @@
 package meta
 
+import "slices"
+
 // MayFenceEarly reports whether fencing a broker loses no record even if the broker is in fact alive. That
 // is not so while it is the last in-sync replica of a partition that may then elect a leader uncleanly.
 func (p *Planner) MayFenceEarly(id NodeID) bool {
 	for t := range p.Image.Topics() {
 		for _, part := range t.Partitions {
 			if len(part.ISR) == 1 && part.ISR[0] == id && len(part.Replicas) > 1 && p.unclean(t.Name) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// MayRegisterEarly reports whether a restarted broker should leave its ISRs before its old session has
+// expired. It should not while all other members of one are silent: if those stay down, nobody can lead. A
+// broker that does not catch up is not kept as a candidate, because it may have lost records.
+func (p *Planner) MayRegisterEarly(b *Broker, silent func(NodeID) bool) bool {
+	if !b.catchesUp() {
+		return true
+	}
+	mayTakeOver := func(id NodeID) bool { return id != b.ID && !silent(id) }
+	for t := range p.Image.Topics() {
+		for _, part := range t.Partitions {
+			if len(part.ISR) > 1 && slices.Contains(part.ISR, b.ID) && !slices.ContainsFunc(part.ISR, mayTakeOver) {
 				return false
 			}
 		}

@@ -19,15 +19,41 @@ func TestMayFenceEarlyUnlessAnUncleanElectionCouldFollow(t *testing.T) {
 		"only another is in sync":   {ids{1, 2}, ids{2}, true, true},
 		"there is no other replica": {ids{1}, ids{1}, true, true},
 	} {
-		id := meta.UUID{1}
-		img, _, err := meta.Empty().Apply(0, 1, 0, encode(&record.Topic{Name: "t", TopicID: id},
-			&record.Partition{TopicID: id, Replicas: tc.replicas, ISR: tc.isr, Leader: tc.isr[0]}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := &meta.Planner{Image: img, Rules: &meta.Rules{Unclean: tc.unclean}}
+		p := &meta.Planner{Image: imageWithISR(t, tc.replicas, tc.isr), Rules: &meta.Rules{Unclean: tc.unclean}}
 		if p.MayFenceEarly(1) != tc.want {
 			t.Errorf("%s: got %t", name, !tc.want)
 		}
 	}
+}
+
+func TestMayRegisterEarlyUnlessOnlySilentBrokersWouldRemain(t *testing.T) {
+	type ids = []meta.NodeID
+	silent := func(id meta.NodeID) bool { return id != 3 }
+	catchesUp := map[string]meta.FeatureRange{meta.FeatureCatchUp: {Max: 1}}
+	for name, tc := range map[string]struct {
+		isr      ids
+		features map[string]meta.FeatureRange
+		want     bool
+	}{
+		"the other is silent":   {ids{1, 2}, catchesUp, false},
+		"one other is alive":    {ids{1, 2, 3}, catchesUp, true},
+		"the last in sync":      {ids{1}, catchesUp, true},
+		"not in sync":           {ids{2, 4}, catchesUp, true},
+		"it would not catch up": {ids{1, 2}, nil, true},
+	} {
+		p := &meta.Planner{Image: imageWithISR(t, ids{1, 2, 3, 4}, tc.isr)}
+		if p.MayRegisterEarly(&meta.Broker{ID: 1, Features: tc.features}, silent) != tc.want {
+			t.Errorf("%s: got %t", name, !tc.want)
+		}
+	}
+}
+
+func imageWithISR(t *testing.T, replicas, isr []meta.NodeID) *meta.Image {
+	id := meta.UUID{1}
+	img, _, err := meta.Empty().Apply(0, 1, 0, encode(&record.Topic{Name: "t", TopicID: id},
+		&record.Partition{TopicID: id, Replicas: replicas, ISR: isr, Leader: isr[0]}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return img
 }

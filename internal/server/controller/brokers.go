@@ -18,6 +18,7 @@ type session struct {
 	shutdown  int64 // offset of the records that moved its leaders away, -1 if none did
 	confirmed bool  // by a heartbeat; a new controller assumes a session for every unfenced broker
 	hungUp    bool  // a connection that it had opened to this controller has ended
+	restarted bool  // its next incarnation is waiting to register
 }
 
 // touch notes a sign of life.
@@ -59,6 +60,10 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	old := p.Image.Broker(b.ID)
 	in.Fresh = old == nil || c.mayReplace(old, b, r.w.Now())
 	recs, epoch, f := p.RegisterBroker(in)
+	if f.OK() && c.deferRegistration(p, old, b) {
+		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
+		return
+	}
 	if !f.OK() {
 		c.cfg.Logger.Warn("refused to register a broker", "broker", b.ID, "code", f.Code, "why", f.Message)
 		r.reply(Refuse(q, f.Code, f.Message))

@@ -75,7 +75,7 @@ func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
 func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 	next := now.Add(c.cfg.SessionTimeout / 8)
 	c.forgiveOwnPause(now)
-	for b := range c.lead.pending.Brokers() { // in order of id, so that a simulation repeats
+	for _, b := range c.fencingOrder() {
 		s := c.lead.sessions[b.ID]
 		if s == nil || b.Epoch != s.epoch || b.Fenced {
 			continue
@@ -94,6 +94,20 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 		}
 	}
 	return next
+}
+
+// fencingOrder lists the brokers by id, so that a simulation repeats, but the restarted ones last: the last
+// member of an ISR remains its candidate.
+func (c *Controller) fencingOrder() []*meta.Broker {
+	var first, last []*meta.Broker
+	for b := range c.lead.pending.Brokers() {
+		if s := c.lead.sessions[b.ID]; s != nil && s.restarted {
+			last = append(last, b)
+		} else {
+			first = append(first, b)
+		}
+	}
+	return append(first, last...)
 }
 
 // forgiveOwnPause restarts all sessions after this controller did not run for half of one, because its
@@ -133,6 +147,20 @@ func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
 	_, lost := c.lossOf(old)
 	lost = lost && !c.Inbound.Heartbeating(old.ID)
 	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next)
+}
+
+// deferRegistration reports whether next has to wait, because it would leave an ISR to brokers that may be
+// down, as after a stop of the whole cluster. It waits until one of those is heard or the sessions expire.
+func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker) bool {
+	s := c.lead.sessions[next.ID]
+	if old == nil || old.Incarnation == next.Incarnation || s == nil || s.confirmed {
+		return false
+	}
+	s.restarted = !p.MayRegisterEarly(next, func(id meta.NodeID) bool {
+		other := c.lead.sessions[id]
+		return other != nil && !other.confirmed && !other.restarted
+	})
+	return s.restarted
 }
 
 func sameInstallation(a, b *meta.Broker) bool {

@@ -22,7 +22,7 @@ type Identity struct {
 }
 
 func (b *Broker) register(ctx context.Context) error {
-	deadline := time.Now().Add(b.cfg.RegistrationTimeout)
+	deadline, deferred := time.Now().Add(b.cfg.RegistrationTimeout), false
 	for backoff := retryBackoff; ; backoff = min(2*backoff, maxRetryBackoff) {
 		err := b.registerOnce(ctx)
 		if err == nil {
@@ -31,10 +31,17 @@ func (b *Broker) register(ctx context.Context) error {
 		if errors.Is(err, kerr.DuplicateBrokerRegistration) {
 			err = fmt.Errorf("another broker with node.id=%d has a live session: %w", b.cfg.NodeID, err)
 		}
-		if time.Now().After(deadline) {
+		switch {
+		case errors.Is(err, kerr.BrokerNotAvailable): // This lasts at most one session.
+			if !deferred {
+				b.cfg.Log.Info("waiting for the other in-sync replicas to start, or their sessions to expire")
+			}
+			deferred, backoff, deadline = true, retryBackoff, time.Now().Add(b.cfg.RegistrationTimeout)
+		case time.Now().After(deadline):
 			return fmt.Errorf("not registered within initial.broker.registration.timeout.ms: %w", err)
+		default:
+			b.warn("registration failed; retrying", err)
 		}
-		b.warn("registration failed; retrying", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
