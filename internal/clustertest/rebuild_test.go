@@ -262,7 +262,7 @@ func TestRebuild_ShorterLogsDoNotKeepTheirOldHighWatermark(t *testing.T) {
 
 // The broker's copy of the metadata log knows the topic, but not yet that the replica was moved here.
 func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
-	for _, loss := range []string{"shorter", "missing"} {
+	for _, loss := range []string{"shorter", "missing", "shorter beside a stray"} {
 		t.Run(loss, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 				shorter, complete := c.Node(2), c.Node(3)
@@ -290,6 +290,8 @@ func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
 				}
 				if loss == "missing" {
 					c.must(shorter.Disk.RemoveAll("/data/t-0"))
+				} else if loss == "shorter beside a stray" {
+					c.must(shorter.Disk.MkdirAll("/data/t-0.ff175c0c5c0d8902b9910e73d4153768-stray", 0o755))
 				}
 				c.Start(shorter, complete)
 				c.AwaitISR("t", 0, 2, 3)

@@ -62,7 +62,16 @@ func (in *Inspection) checkPartitions() {
 func (in *Inspection) checkUnaccounted(d *directory) {
 	in.unclean = in.unclean || d.BrokerEpoch > int64(in.metadata.end)
 	for tp, end := range d.RecoveryPoints {
-		intact := func(f folder) bool { return f.State != seglog.FolderLive || f.End() >= end }
+		// An entry may be left from a folder that is not live, but not once d has a live one of that name.
+		hasLive := slices.ContainsFunc(in.folders[tp], func(f folder) bool {
+			return f.dir == d && f.State == seglog.FolderLive
+		})
+		intact := func(f folder) bool {
+			if f.State != seglog.FolderLive {
+				return !hasLive
+			}
+			return f.End() >= end
+		}
 		if end > 0 && in.isUnaccounted(tp, d) && !slices.ContainsFunc(in.folders[tp], intact) {
 			in.doubt(tp)
 			in.report(Warning, filepath.Join(d.Path, tp.String()),
