@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -90,6 +91,26 @@ func TestDoubt_PowerLossOutlastsRestartsAndAnyWait(t *testing.T) {
 		c.Start()
 		wantLog(t, c, "a", "b")
 	})
+}
+
+// The inspection reads the topic id first. The later reads assign the doubt and open the log.
+func TestDoubt_BriefLackOfDescriptorsDoesNotMakeALeaderWait(t *testing.T) {
+	for _, nth := range []int{2, 3} {
+		t.Run(fmt.Sprint("read ", nth), func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+				n := c.Node(2)
+				c.CreateTopicOn("t", []int32{2, 3})
+				c.Produce("t", 0, "a")
+				c.Node(3).Stop()
+				c.AwaitISR("t", 0, 2)
+				n.Stop()
+				n.Launch()
+				n.Faults().Fail(vfs.OpOpen, "t-0/partition.metadata", nth, vfs.Fault{Err: syscall.EMFILE})
+				c.must(n.AwaitStarted())
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
 }
 
 func TestDoubt_NewDiskCopiesTheWholeLog(t *testing.T) {

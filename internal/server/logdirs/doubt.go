@@ -3,6 +3,7 @@ package logdirs
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
@@ -50,11 +51,11 @@ func (s *Set) raiseDoubt(name seglog.TopicPartition, level replica.Doubt) {
 func (s *Set) AssignDoubts(
 	parts []*partition.Partition, floor replica.Doubt, isNew func(*partition.Partition) bool,
 ) {
-	raised := false
+	raised, deadline := false, time.Now().Add(reopenTimeout)
 	for _, p := range parts {
 		name := nameOf(p)
 		switch {
-		case s.onDisk(name, p.ID()):
+		case s.onDisk(name, p.ID(), deadline):
 		case isNew(p):
 			continue
 		default:
@@ -71,13 +72,17 @@ func (s *Set) AssignDoubts(
 }
 
 // onDisk reports whether an online directory has the log. Unless id is zero, the folder of an older topic of
-// the same name does not count, nor one whose topic id cannot be read.
-func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID) bool {
+// the same name does not count, nor one whose topic id cannot be read. A transient error is retried until the
+// deadline, because a needless doubt makes a leader wait for all other replicas.
+func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Time) bool {
 	return slices.ContainsFunc(s.dirs, func(d *Dir) bool {
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
 			return has
 		}
 		found, err := d.disk.FoundID(name.Topic, name.Partition)
+		for isTransient(err) && time.Now().Before(deadline) && s.sleep(healthInterval) {
+			found, err = d.disk.FoundID(name.Topic, name.Partition)
+		}
 		return err == nil && !isOtherTopic(found, id)
 	})
 }
@@ -89,7 +94,7 @@ func (s *Set) forgetSettledDoubts() {
 		if p := s.hosted(name); p != nil {
 			return p.Doubt() == replica.NoDoubt
 		}
-		return !s.onDisk(name, meta.UUID{})
+		return !s.onDisk(name, meta.UUID{}, time.Time{})
 	})
 	doubts := maps.Clone(s.doubts)
 	s.doubtFiles.Lock()
