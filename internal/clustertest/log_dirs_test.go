@@ -190,18 +190,34 @@ func TestLogDirs_SecondStartAfterAPowerCutWithAStray(t *testing.T) {
 	})
 }
 
-// The power cut keeps the deletion of the log, and takes that of the topic from the local metadata log.
+// The local metadata log must keep the reason for a deletion across a power cut. The deleted folder cannot
+// stand in for it, because a start removes that folder even if it ends before it can fetch anything.
 func TestLogDirs_OldStrayDoesNotStopAStartAfterADeletion(t *testing.T) {
-	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
-		moveAndLeaveStray(t, c, n)
-		c.Eventually(func(ctx context.Context) error {
+	for name, remove := range map[string]func(context.Context, *Cluster) error{
+		"topic deleted": func(ctx context.Context, c *Cluster) error {
 			_, err := c.Admin().DeleteTopic(ctx, "t")
 			return err
+		},
+		"reassigned": func(ctx context.Context, c *Cluster) error {
+			_, err := c.Admin().AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{"t": {0: {3}}})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+				moveAndLeaveStray(t, c, n)
+				c.Add(3, Broker).Start()
+				c.Eventually(func(ctx context.Context) error { return remove(ctx, c) })
+				time.Sleep(10 * time.Second)
+				c.PowerOff(LoseUnsynced, n)
+				c.Node(1).Kill()
+				n.Launch()
+				time.Sleep(10 * time.Second)
+				n.Kill()
+				c.Start(c.Node(1), n)
+			})
 		})
-		time.Sleep(10 * time.Second)
-		c.PowerOff(LoseUnsynced, n)
-		n.Start()
-	})
+	}
 }
 
 // withoutDir starts the node while a log directory is offline. The result repairs it for the next start.

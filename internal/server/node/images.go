@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/config"
@@ -41,17 +42,19 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 		if usable, err := n.checkRollback(img); !usable {
 			return err
 		}
-		// The next start judges the folders by the local metadata log, also after a power cut. So that log
-		// must durably hold this registration's directories, and the reasons for which folders are set aside.
-		if err := n.quorum.Sync(n.running); err != nil {
-			return fmt.Errorf("syncing the metadata log: %w", err)
-		}
 		d = img.Whole()
 	case other != nil && !n.isRegistered(img):
 		return fmt.Errorf("another process has registered as broker %d; node.id must be unique", other.ID)
 	case other == nil && d.Snapshot:
 		// It may be that of an unrelated log. A running broker would delete the topics that it lacks.
 		return n.checkKnown(img)
+	}
+	// The next start judges the folders by the local metadata log, also after a power cut. So that log must
+	// durably hold this registration's directories, and the reasons for which folders are set aside or deleted.
+	if first || n.mayRemoveReplicas(img, d) {
+		if err := n.quorum.Sync(n.running); err != nil {
+			return fmt.Errorf("syncing the metadata log: %w", err)
+		}
 	}
 	n.recordHistory(img, d)
 	n.broker.ApplyImage(img, d)
@@ -63,6 +66,26 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 		n.life.HeartbeatNow()
 	}
 	return nil
+}
+
+// mayRemoveReplicas reports whether applying d may delete a log of this broker.
+func (n *kraftNode) mayRemoveReplicas(img *meta.Image, d *meta.Delta) bool {
+	table, self := n.broker.Host().Table(), meta.NodeID(n.cfg.NodeID)
+	for id := range d.Topics {
+		hosted := table.TopicByID(id)
+		if hosted == nil {
+			continue
+		}
+		topic := img.TopicByID(id)
+		for i, p := range hosted.Partitions {
+			state := topic.Partition(int32(i))
+			if p != nil && (state == nil || !slices.Contains(state.Replicas, self)) {
+				return true
+			}
+		}
+	}
+	isHosted := func(t *meta.Topic) bool { return table.TopicByID(t.ID) != nil }
+	return d.Snapshot || slices.ContainsFunc(d.Deleted, isHosted)
 }
 
 // setImage applies what an image means to the node as a whole, whatever its source.

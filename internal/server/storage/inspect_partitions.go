@@ -263,8 +263,7 @@ func (d *directory) explainsEntry(r *replica) bool {
 func (in *Inspection) checkAbsent(r *replica) {
 	const remedy = "Restore the folder in any of log.dirs, or correct log.dirs or the mounts."
 	for _, f := range in.folders[r.TopicPartition] {
-		isStray := f.State == seglog.FolderStray && f.TopicID == r.topicID
-		if isStray && !in.mayBeOutside(r, f.dir) && !in.deletedBeforePowerCut(r) {
+		if f.State == seglog.FolderStray && f.TopicID == r.topicID && !in.mayBeOutside(r, f.dir) {
 			in.reportLoss(r, f.Path, "the partition was set aside, but the metadata places it on this node",
 				"Rename the folder to "+r.String()+".")
 			return
@@ -299,15 +298,6 @@ func (in *Inspection) checkAbsent(r *replica) {
 	default:
 		in.reportEmpty(r)
 	}
-}
-
-// deletedBeforePowerCut reports whether a log of r's name was being deleted when the machine stopped. A
-// running broker does not sync its metadata log, which may therefore lack the reason. A stray is then only
-// an older copy.
-func (in *Inspection) deletedBeforePowerCut(r *replica) bool {
-	return slices.ContainsFunc(in.folders[r.TopicPartition], func(f folder) bool {
-		return f.State == seglog.FolderDeleted && !f.dir.Clean && !f.dir.SameBoot
-	})
 }
 
 // mayBeOutside reports whether r may have had its log in another directory than d. A stray in d is then only

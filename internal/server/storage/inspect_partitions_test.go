@@ -58,28 +58,3 @@ func TestFolderThatAMoveMayHaveSuperseded(t *testing.T) {
 		}
 	}
 }
-
-// Only a power cut can keep the deletion of a log and take its reason from the local metadata log.
-func TestStrayBesideADeletedFolderIsALossUnlessThePowerWasCut(t *testing.T) {
-	r := &replica{TopicPartition: seglog.TopicPartition{Topic: "t"}, topicID: meta.UUID{7}}
-	stray := &seglog.Folder{TopicPartition: r.TopicPartition, TopicID: r.topicID, State: seglog.FolderStray}
-	deleted := &seglog.Folder{TopicPartition: r.TopicPartition, State: seglog.FolderDeleted}
-	for name, c := range map[string]struct {
-		survey  *seglog.Survey
-		refused bool
-	}{
-		"power cut":  {&seglog.Survey{}, false},
-		"kill":       {&seglog.Survey{SameBoot: true}, true},
-		"clean stop": {&seglog.Survey{Clean: true}, true},
-	} {
-		d := &directory{Survey: c.survey}
-		d.RecoveryPoints = map[seglog.TopicPartition]batch.Offset{r.TopicPartition: 0}
-		in := &Inspection{
-			node: &Node{}, metadata: newLocalMetadata(), dirs: []*directory{d},
-			folders: map[seglog.TopicPartition][]folder{r.TopicPartition: {{stray, d}, {deleted, d}}},
-		}
-		if in.checkReplica(r); (in.refusal() != nil) != c.refused {
-			t.Errorf("%s: findings: %v", name, in.Findings)
-		}
-	}
-}
