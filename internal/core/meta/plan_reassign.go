@@ -66,6 +66,12 @@ func (c *change) reassign(in *Reassignment) Failure {
 	if len(c.adding) == 0 { // A repeated request must not take the new replicas for original ones.
 		c.adding = without(c.old.Adding, c.removing...)
 	}
+	if c.p.Rules.ZooKeeper {
+		// The target is compared with the original replicas, so that a cancellation returns to those. An
+		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
+		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
+		c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
+	}
 	slices.Sort(c.removing)
 	slices.Sort(c.adding)
 	c.replicas = slices.Concat(in.Replicas, c.removing)

@@ -114,3 +114,24 @@ func TestReassignmentToABrokerThatIsDown(t *testing.T) {
 		}
 	}
 }
+
+// The partition was on [1], and is on its way to [2 9]. Only replica 2 has caught up.
+func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
+	type ids = []NodeID
+	for want, target := range map[string]ids{
+		"[2 9 1] adding [2 9] removing [1]":     {2, 9},
+		"[2 9 3 1] adding [2 3 9] removing [1]": {2, 9, 3},
+		"[2 3 1] adding [2 3] removing [1]":     {2, 3},
+		"[3 1 2] adding [3] removing [1 2]":     {3},
+		"[1] adding [] removing []":             {1},
+	} {
+		p := zooKeeperPlanner(Partition{
+			Replicas: ids{2, 9, 1}, Adding: ids{2, 9}, Removing: ids{1}, ISR: ids{1, 2}, Leader: 1,
+		})
+		recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: target})
+		part := p.after(recs).Image.Topic("t").Partitions[0]
+		if got := fmt.Sprint(part.Replicas, " adding ", part.Adding, " removing ", part.Removing); got != want {
+			t.Errorf("to %v: got %s (%v), want %s", target, got, f, want)
+		}
+	}
+}

@@ -68,6 +68,37 @@ func TestReassignmentZnodeWaitsForABrokerThatIsDown(t *testing.T) {
 	})
 }
 
+// Broker 9 never existed. If it stayed a replica, the deletion of the topic would wait for it for ever.
+func TestCorrectedReassignmentForgetsAMistypedBroker(t *testing.T) {
+	const cancel = "cancel"
+	for _, steps := range [][]string{
+		{"1,9", cancel}, {"1,9", "1,3"}, {"1,9", "1,3", cancel}, {"1,9", "1,9,3", cancel},
+	} {
+		t.Run(fmt.Sprint(steps), func(t *testing.T) {
+			run(t, func(r *rig) {
+				r.settle()
+				r.equal("CreateTopics", r.create("t", []int32{1, 2}), kerr.None)
+				for _, step := range steps {
+					if step == cancel {
+						r.reassign("t")
+						r.want("t-0", "leader 1 isr [1 2] of [1 2]")
+						r.equal("the request remains", r.exists(znode.ReassignmentsPath), false)
+					} else {
+						r.put(znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":0,"replicas":[`+step+`]}]}`)
+					}
+					r.verify()
+					r.addCandidate()
+					r.active().stop()
+					r.verify()
+				}
+				r.delete("t")
+				r.settle()
+				r.equal("the topic remains", r.exists(znode.TopicPath("t")), false)
+			})
+		})
+	}
+}
+
 func TestRepliesWaitForTheBrokers(t *testing.T) {
 	run(t, func(r *rig) {
 		r.put("/config/topics/t", `{"version":1,"config":{"left":"behind"}}`)
