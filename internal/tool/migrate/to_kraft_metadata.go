@@ -82,8 +82,8 @@ func (m *migration) convertTree() (*conversion, error) {
 // settleAdminRequests deals with the requests that the last controller did not finish.
 func (m *migration) settleAdminRequests(tree znode.Tree) {
 	if _, exists := tree[znode.ReassignmentsPath]; exists {
-		m.refuse("a reassignment is in progress (%s exists); start the brokers and let it finish",
-			znode.ReassignmentsPath)
+		m.refuse("a reassignment is in progress (%s exists); start the brokers and let it finish, "+
+			"or cancel it with kafka-reassign-partitions", znode.ReassignmentsPath)
 	}
 	if _, exists := tree[znode.PreferredElectionPath]; exists {
 		m.note("the pending preferred leader election is dropped")

@@ -133,6 +133,12 @@ func (m *migration) checkStorable(image *meta.Image) {
 			m.note("the configs of the group or client metrics subscription %s are dropped", resource.Name)
 		}
 	}
+	if len(m.problems) == 0 { // ToTree needs ACLs that can be stored.
+		_, unreadable := zkmeta.FromTree(zkmeta.ToTree(image, 0))
+		for _, err := range unreadable {
+			m.refuse("brokers could not load %v; change or delete this entry in KRaft mode", err)
+		}
+	}
 }
 
 // checkFoldersForOldRelease refuses what Kafka 2.8 cannot load. On a record that it does not know, it logs
