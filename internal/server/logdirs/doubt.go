@@ -79,10 +79,7 @@ func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Tim
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
 			return has
 		}
-		found, err := d.disk.FoundID(name.Topic, name.Partition)
-		for isTransient(err) && time.Now().Before(deadline) && s.sleep(healthInterval) {
-			found, err = d.disk.FoundID(name.Topic, name.Partition)
-		}
+		found, err := s.readTopicID(d, name, deadline)
 		return err == nil && !isOtherTopic(found, id)
 	})
 }

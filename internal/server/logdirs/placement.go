@@ -84,7 +84,11 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool) *Dir {
 	}
 	// An older topic's folder does not show where this log is.
 	if len(holders) > 1 || s.anyFailed.Load() || s.hasCopyOf(p) {
-		holders = slices.DeleteFunc(holders, func(d *Dir) bool { return d.holdsOtherTopic(name, p.ID()) })
+		var err error
+		if holders, err = s.withoutOtherTopics(p, holders); err != nil {
+			s.log.Error("cannot tell which folder is the log", "partition", p.String(), "error", err)
+			return nil
+		}
 	}
 	if len(holders) > 0 {
 		return s.currentHolder(name, holders, assigned)
@@ -120,10 +124,29 @@ func (s *Set) hasCopyOf(p *partition.Partition) bool {
 	})
 }
 
-// holdsOtherTopic reports whether the folder of that name in d is known to have another topic id.
-func (d *Dir) holdsOtherTopic(name seglog.TopicPartition, id meta.UUID) bool {
+// withoutOtherTopics leaves out the holders whose folder has another topic id than p. It fails if several
+// remain and the id of one cannot be read.
+func (s *Set) withoutOtherTopics(p *partition.Partition, holders []*Dir) ([]*Dir, error) {
+	var unreadable error
+	deadline := time.Now().Add(reopenTimeout)
+	holders = slices.DeleteFunc(holders, func(d *Dir) bool {
+		found, err := s.readTopicID(d, nameOf(p), deadline)
+		unreadable = errors.Join(unreadable, err)
+		return err == nil && isOtherTopic(found, p.ID())
+	})
+	if len(holders) > 1 && unreadable != nil {
+		return nil, unreadable
+	}
+	return holders, nil
+}
+
+// readTopicID returns the id in d's folder of that name. It retries a transient error until the deadline.
+func (s *Set) readTopicID(d *Dir, name seglog.TopicPartition, deadline time.Time) (meta.UUID, error) {
 	found, err := d.disk.FoundID(name.Topic, name.Partition)
-	return err == nil && isOtherTopic(found, id)
+	for isTransient(err) && time.Now().Before(deadline) && s.sleep(healthInterval) {
+		found, err = d.disk.FoundID(name.Topic, name.Partition)
+	}
+	return found, err
 }
 
 // isOtherTopic reports whether both ids are known, and differ.

@@ -1,0 +1,27 @@
+package logdirs
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTwoFoldersStayOfflineIfATopicIDCannotBeRead(t *testing.T) {
+	f := start(t, func(c *Config) {
+		c.Paths = append(c.Paths, t.TempDir())
+		for _, dir := range c.Paths {
+			if err := os.Mkdir(filepath.Join(dir, "t-0"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		path := filepath.Join(c.Paths[1], "t-0", "partition.metadata")
+		if err := os.WriteFile(path, []byte("?"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	})
+	f.small("t", 600)
+	if f.Partition("t", 0).Log() != nil || !strings.Contains(f.logs.String(), "cannot tell which folder") {
+		t.Errorf("a folder was chosen; the node logged:\n%s", f.logs)
+	}
+}
