@@ -173,7 +173,7 @@ var dataKeys = []schema.Key{
 	},
 	{
 		Name: "maxBatchSize", Type: schema.Int, Default: "1000", Valid: "1..",
-		Doc: "Transactions in one sync, at most.",
+		Doc: "Transactions in one sync, at most, except during a stop.",
 	},
 	{
 		Name: "maxWriteQueuePollTime", Type: schema.Long, Default: schema.Null, Status: schema.Nothing,

@@ -192,8 +192,11 @@ func (d *storage) writeSome(writes []diskWrite) (n int, err error) {
 	}
 	defer d.batch.Reset()
 	store.Place(&d.batch)
-	bytes := 0
-	for ; n < min(len(writes), d.s.opts.batch) && writes[n].run == nil; n++ {
+	bytes, most := 0, min(len(writes), d.s.opts.batch)
+	if d.s.stopping() { // The stop waits for all of them, and no client for any.
+		most = len(writes)
+	}
+	for ; n < most && writes[n].run == nil; n++ {
 		d.batch.Add(&writes[n])
 		bytes += len(writes[n].txn)
 	}
