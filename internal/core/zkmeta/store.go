@@ -70,7 +70,7 @@ func (s *Store) Writes(img *meta.Image, sequence int64) []Write {
 		case old == nil:
 			out = s.appendNewTopic(out, t, img.Config(meta.ConfigTopic, t.Name))
 		case old.Topic != t || old.LacksID:
-			s.noteLeaving(old.Topic, t, sequence)
+			s.noteLeaving(img, old.Topic, t, sequence)
 			out = s.appendChangedTopic(out, old, t)
 		}
 	}
@@ -119,13 +119,16 @@ func (s *Store) appendChangedTopic(out []Write, old *StoredTopic, t *meta.Topic)
 	return out
 }
 
-func (s *Store) noteLeaving(old, t *meta.Topic, sequence int64) {
+// noteLeaving records the replicas that t has lost. It omits an abandoned new replica whose broker is not
+// registered. That broker cannot be told anyway and may not exist, and a successor would take a removing
+// replica for an original one, which a cancellation keeps.
+func (s *Store) noteLeaving(img *meta.Image, old, t *meta.Topic, sequence int64) {
 	if s.leaving == nil {
 		s.leaving = map[string]*leavingReplicas{}
 	}
 	for i, was := range old.Partitions {
 		for _, id := range was.Replicas {
-			if hosts(t.Partitions[i], id) {
+			if hosts(t.Partitions[i], id) || img.Broker(id) == nil && slices.Contains(was.Adding, id) {
 				continue
 			}
 			if s.leaving[t.Name] == nil {

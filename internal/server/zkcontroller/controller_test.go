@@ -99,6 +99,31 @@ func TestCorrectedReassignmentForgetsAMistypedBroker(t *testing.T) {
 	}
 }
 
+// The controller dies at each write of a correction or a cancellation, and the operator then cancels. Broker
+// 2 is down, so the successor cannot complete anything by itself.
+func TestSuccessorForgetsAMistypedBroker(t *testing.T) {
+	for _, target := range [][]int32{{1, 3}, nil} {
+		for n, reached := int32(1), true; reached && !t.Failed(); n++ {
+			run(t, func(r *rig) {
+				r.Logf("target %v, crash at write %d", target, n)
+				r.create("t", []int32{1, 2})
+				r.brokers[2].stop()
+				r.put(znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":0,"replicas":[1,9]}]}`)
+				r.want("t-0", "leader 1 isr [1] of [1 9 2]")
+				first := r.active()
+				first.crash.Store(true)
+				first.writesLeft.Store(n)
+				r.reassign("t", target...)
+				r.settle()
+				reached = first.writesLeft.Swap(0) <= 0
+				r.reassign("t")
+				r.want("t-0", "leader 1 isr [1] of [1 2]")
+				r.verify()
+			})
+		}
+	}
+}
+
 func TestRepliesWaitForTheBrokers(t *testing.T) {
 	run(t, func(r *rig) {
 		r.put("/config/topics/t", `{"version":1,"config":{"left":"behind"}}`)
