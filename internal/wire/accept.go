@@ -58,14 +58,15 @@ func (s *Server) accept(l *listener, table *Table) {
 		}
 		s.cfg.Metrics.Accepted.Inc()
 		c := s.newConn(l, nc, table)
-		if !s.admit(l, c) {
+		delay := s.connectionDelay(c)
+		if !s.admit(l, c, delay > 0) {
 			s.cfg.Metrics.Refused.Inc()
 			_ = nc.Close()
 			continue
 		}
-		if d := s.connectionDelay(c); d > 0 {
+		if delay > 0 {
 			s.cfg.Metrics.Refused.Inc()
-			s.wg.Go(func() { s.hold(c, d) })
+			s.wg.Go(func() { s.hold(c, delay) })
 			continue
 		}
 		if err := c.initIO(); err != nil {
@@ -160,8 +161,9 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	return c
 }
 
-// admit registers c, unless its address has too many connections already.
-func (s *Server) admit(l *listener, c *Conn) bool {
+// admit registers c, unless its address has too many connections already. A throttled connection will not be
+// served, so it is refused where it would have to replace another.
+func (s *Server) admit(l *listener, c *Conn, throttled bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped || l.unbound {
@@ -177,6 +179,9 @@ func (s *Server) admit(l *listener, c *Conn) bool {
 		return false
 	}
 	if s.cfg.MaxConns > 0 && len(s.conns) >= s.cfg.MaxConns {
+		if throttled {
+			return false
+		}
 		s.evictBelow(c.priority)
 	}
 	s.conns[c] = struct{}{}

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,6 +53,36 @@ func TestNodesReplaceClientsAtMaxConnections(t *testing.T) {
 		voter.touch()
 		if n := f.Connections(); n > 4 { // A listener that is already in Accept takes one more.
 			t.Errorf("%d connections", n)
+		}
+	})
+}
+
+// connectionQuota delays every new connection while exceeded is set.
+type connectionQuota struct {
+	Quotas
+	exceeded atomic.Bool
+}
+
+func (*connectionQuota) On() bool { return false }
+
+func (q *connectionQuota) Connect(netip.Addr) time.Duration {
+	if q.exceeded.Load() {
+		return time.Second
+	}
+	return 0
+}
+
+func TestAConnectionOverItsRateReplacesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quota := new(connectionQuota)
+		f := startCombined(t, Config{MaxConns: 2, Quotas: quota})
+		clients := []*client{f.dial().touch(), f.dial().touch()}
+		quota.exceeded.Store(true)
+		for _, listener := range []string{"BROKERS", "CONTROLLER"} {
+			f.closed(f.dialListener(listener), "")
+		}
+		for _, c := range clients {
+			c.touch()
 		}
 	})
 }
