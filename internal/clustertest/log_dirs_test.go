@@ -222,9 +222,15 @@ func TestLogDirs_OldStrayDoesNotStopAStartAfterADeletion(t *testing.T) {
 
 // withoutDir starts the node while a log directory is offline. The result repairs it for the next start.
 func withoutDir(c *Cluster, n *Node, dir string) (repair func()) {
+	repair = breakDir(c, n, dir)
+	n.Start()
+	return repair
+}
+
+// breakDir makes a log directory of a stopped node unreadable.
+func breakDir(c *Cluster, n *Node, dir string) (repair func()) {
 	identity := dir + "/meta.properties"
 	c.must(errors.Join(n.Disk.Rename(identity, "/saved"), n.Disk.MkdirAll(identity, 0o755)))
-	n.Start()
 	return func() { c.must(errors.Join(n.Disk.Remove(identity), n.Disk.Rename("/saved", identity))) }
 }
 

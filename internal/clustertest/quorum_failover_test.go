@@ -97,6 +97,35 @@ func TestAWholeClusterRestartsWithoutAnyOneNode(t *testing.T) {
 	}
 }
 
+// The first broker to return must not remain the only candidate for a log that it cannot serve.
+func TestAWholeClusterRestartsWithAFailedDirectory(t *testing.T) {
+	for _, mode := range []string{modeELR, modeNoELR} {
+		runInMode(t, mode, func(t *testing.T, c *Cluster) {
+			first := c.Node(2)
+			first.Stop()
+			first.Properties = []string{"log.dirs=/one,/two"}
+			first.Wipe()
+			first.Start()
+			c.CreateTopicOn("t", []int32{2, 3, 4})
+			c.Produce("t", 0, "a")
+			moveTo(c, first, "/two")
+			awaitLogIn(c, first, "/two")
+			time.Sleep(10 * time.Second)
+			for _, n := range c.Nodes {
+				n.Kill()
+			}
+			breakDir(c, first, "/two")
+			c.Start(c.Node(1))
+			first.Launch()
+			time.Sleep(2 * time.Second)
+			c.Start(c.Node(3), c.Node(4))
+			time.Sleep(time.Minute) // The leader waits 30 s for the missing replica.
+			c.AwaitISR("t", 0, 3, 4)
+			wantValues(t, c.Consume("t", 0), "a")
+		})
+	}
+}
+
 func TestLiveBrokersAreNotFenced(t *testing.T) {
 	Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.Add(5, Broker, "advertised.listeners=PLAINTEXT://node5:1").Start() // always refuses the controllers

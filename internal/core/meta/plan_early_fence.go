@@ -17,9 +17,11 @@ func (p *Planner) MayFenceEarly(id NodeID) bool {
 
 // MayRegisterEarly reports whether a restarted broker should leave its ISRs before its old session has
 // expired. It should not while all other members of one are silent: if those stay down, nobody can lead. A
-// broker that does not catch up is not kept as a candidate, because it may have lost records.
+// broker that does not catch up is not kept as a candidate, because it may have lost records. Nor is
+// one that returns without a log directory, because it could not lead the partitions that were there.
 func (p *Planner) MayRegisterEarly(b *Broker, silent func(NodeID) bool) bool {
-	if !b.catchesUp() {
+	missing := func(dir UUID) bool { return !b.dirOnline(dir) }
+	if old := p.Image.Broker(b.ID); !b.catchesUp() || old != nil && slices.ContainsFunc(old.LogDirs, missing) {
 		return true
 	}
 	mayTakeOver := func(id NodeID) bool { return id != b.ID && !silent(id) }

@@ -48,6 +48,22 @@ func TestMayRegisterEarlyUnlessOnlySilentBrokersWouldRemain(t *testing.T) {
 	}
 }
 
+func TestMayRegisterEarlyWithoutAnOldDirectory(t *testing.T) {
+	one, two := meta.UUID{1, 1}, meta.UUID{2, 2}
+	img := imageWithISR(t, []meta.NodeID{1, 2}, []meta.NodeID{1, 2})
+	img, _, err := img.Apply(2, 1, 0, encode(&record.RegisterBroker{BrokerID: 1, LogDirs: []meta.UUID{one, two}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, silent := &meta.Planner{Image: img}, func(meta.NodeID) bool { return true }
+	b := &meta.Broker{ID: 1, Features: map[string]meta.FeatureRange{meta.FeatureCatchUp: {Max: 1}}}
+	for want, dirs := range map[bool][]meta.UUID{false: {two, one}, true: {one}} {
+		if b.LogDirs = dirs; p.MayRegisterEarly(b, silent) != want {
+			t.Errorf("directories %v: got %t", dirs, !want)
+		}
+	}
+}
+
 func imageWithISR(t *testing.T, replicas, isr []meta.NodeID) *meta.Image {
 	id := meta.UUID{1}
 	img, _, err := meta.Empty().Apply(0, 1, 0, encode(&record.Topic{Name: "t", TopicID: id},
