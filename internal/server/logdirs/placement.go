@@ -42,9 +42,10 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 	if len(open) == 0 {
 		open = s.online()
 	}
+	deadline := time.Now().Add(reopenTimeout)
 	for _, p := range parts {
 		s.setOlderCopiesAside(p)
-		d := s.place(p, open, s.caughtUp.Load() || isNew != nil && isNew(p))
+		d := s.place(p, open, s.caughtUp.Load() || isNew != nil && isNew(p), deadline)
 		if d == nil {
 			s.log.Error("a partition is offline with its log directory", "partition", p.String())
 			continue
@@ -68,8 +69,8 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 // place chooses a partition's directory: where its log is, else where an administrator or the metadata wants
 // it, else the emptiest of open. It returns nil if the log may be in a failed directory.
 // That holds even if the metadata names a healthy one: it names a move's destination while the source
-// still takes records.
-func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool) *Dir {
+// still takes records. A folder's topic id is read again after a transient error until the deadline.
+func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline time.Time) *Dir {
 	name := nameOf(p)
 	assignedID, _ := s.assignedDirID(p)
 	var assigned *Dir
@@ -83,9 +84,9 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool) *Dir {
 		}
 	}
 	// An older topic's folder does not show where this log is.
-	if len(holders) > 1 || s.anyFailed.Load() || s.hasCopyOf(p) {
+	if len(holders) > 1 || s.anyFailed.Load() || s.mayHaveCopyOf(p) {
 		var err error
-		if holders, err = s.withoutOtherTopics(p, holders); err != nil {
+		if holders, err = s.withoutOtherTopics(p, holders, deadline); err != nil {
 			s.log.Error("cannot tell which folder is the log", "partition", p.String(), "error", err)
 			return nil
 		}
@@ -116,28 +117,25 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool) *Dir {
 	return assigned
 }
 
-// hasCopyOf reports whether an interrupted move has left a copy of p's log.
-func (s *Set) hasCopyOf(p *partition.Partition) bool {
+// mayHaveCopyOf reports whether an interrupted move has left a copy of p's log, or one whose topic id cannot
+// be read.
+func (s *Set) mayHaveCopyOf(p *partition.Partition) bool {
 	return slices.ContainsFunc(s.online(), func(d *Dir) bool {
 		id, err := d.disk.FutureID(p.Topic(), p.Number())
-		return err == nil && id == p.ID() && id != [16]byte{}
+		return err != nil || id == p.ID() && id != [16]byte{}
 	})
 }
 
-// withoutOtherTopics leaves out the holders whose folder has another topic id than p. It fails if several
-// remain and the id of one cannot be read.
-func (s *Set) withoutOtherTopics(p *partition.Partition, holders []*Dir) ([]*Dir, error) {
+// withoutOtherTopics leaves out the holders whose folder has another topic id than p. It fails if an id
+// cannot be read, even that of the only holder: an older topic's folder would be replaced by an empty log.
+func (s *Set) withoutOtherTopics(p *partition.Partition, holders []*Dir, deadline time.Time) ([]*Dir, error) {
 	var unreadable error
-	deadline := time.Now().Add(reopenTimeout)
 	holders = slices.DeleteFunc(holders, func(d *Dir) bool {
 		found, err := s.readTopicID(d, nameOf(p), deadline)
 		unreadable = errors.Join(unreadable, err)
 		return err == nil && isOtherTopic(found, p.ID())
 	})
-	if len(holders) > 1 && unreadable != nil {
-		return nil, unreadable
-	}
-	return holders, nil
+	return holders, unreadable
 }
 
 // readTopicID returns the id in d's folder of that name. It retries a transient error until the deadline.

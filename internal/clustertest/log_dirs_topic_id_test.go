@@ -1,0 +1,92 @@
+package clustertest
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// leaveOlderTopic creates a folder for t in /one with another topic id, and returns the file with that id.
+func leaveOlderTopic(c *Cluster, n *Node) (idFile string) {
+	idFile = "/one/t-0/partition.metadata"
+	c.must(n.Disk.MkdirAll("/one/t-0", 0o755))
+	c.must(vfs.WriteFile(n.Disk, idFile, []byte("version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA")))
+	return idFile
+}
+
+// The only online folder is an older topic's, which does not show until the error has passed.
+func TestLogDirs_UnreadableOlderTopicDoesNotReplaceAnOfflineLog(t *testing.T) {
+	// The start waits 30 s each to assign the doubt, to choose the directory and to open the log.
+	for _, lasts := range []time.Duration{15 * time.Second, 45 * time.Second, 75 * time.Second} {
+		t.Run(lasts.String(), func(t *testing.T) {
+			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+				moveTo(c, n, "/two")
+				awaitLogIn(c, n, "/two")
+				time.Sleep(time.Minute)
+				n.Stop()
+				idFile, repair := leaveOlderTopic(c, n), breakDir(c, n, "/two")
+				n.Launch()
+				n.Faults().Fail(vfs.OpOpen, idFile, 2, vfs.Fault{Err: syscall.ENFILE, Forever: true})
+				time.Sleep(lasts)
+				n.Faults().ClearRules()
+				c.must(n.AwaitStarted())
+				time.Sleep(time.Minute)
+				if c.AwaitPartition("t", 0, func(Partition) bool { return true }).LeaderID != -1 {
+					t.Errorf("serves %q", c.Consume("t", 0))
+				}
+				n.Stop()
+				repair()
+				n.Start()
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
+}
+
+// A stop waits for the logs to be placed, so the retries must not add up.
+func TestLogDirs_UnreadableTopicIDsShareOneDeadline(t *testing.T) {
+	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		n.Stop()
+		breakDir(c, n, "/two")
+		n.Start()
+		const topics = 20
+		for i := range topics {
+			c.CreateTopicOn(fmt.Sprint("u", i), []int32{n.ID})
+			c.Produce(fmt.Sprint("u", i), 0, "a")
+		}
+		n.Stop()
+		n.Launch()
+		for i := range topics {
+			idFile := fmt.Sprintf("/u%d-0/partition.metadata", i)
+			n.Faults().Fail(vfs.OpOpen, idFile, 2, vfs.Fault{Err: syscall.ENFILE, Forever: true})
+		}
+		time.Sleep(10 * time.Second)
+		n.Terminate()
+		time.Sleep(2 * time.Minute)
+		if n.Running() {
+			t.Error("the node has not stopped")
+		}
+	})
+}
+
+// The first read is the inspection's. The later ones decide whether the copy becomes the log.
+func TestLogDirs_UnreadableCopyIsNotReplacedByAnOlderTopic(t *testing.T) {
+	for nth := 2; nth <= 5; nth++ {
+		t.Run(fmt.Sprint("read ", nth), func(t *testing.T) {
+			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+				const copied = "/two/t-0.ff175c0c5c0d8902b9910e73d4153768-future"
+				n.Stop()
+				c.must(n.Disk.Rename("/one/t-0", copied))
+				leaveOlderTopic(c, n)
+				n.AcceptLosses()
+				n.Launch()
+				n.Faults().Fail(vfs.OpOpen, copied+"/partition.metadata", nth, vfs.Fault{Err: syscall.ENFILE})
+				c.must(n.AwaitStarted())
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
+}
