@@ -59,11 +59,11 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
 	in.Fresh = old == nil || c.mayReplace(old, b, r.w.Now())
-	recs, epoch, f := p.RegisterBroker(in)
-	if f.OK() && c.deferRegistration(p, old, b) {
+	if in.Fresh && c.deferRegistration(p, old, b) {
 		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
 		return
 	}
+	recs, epoch, f := p.RegisterBroker(in)
 	if !f.OK() {
 		c.cfg.Logger.Warn("refused to register a broker", "broker", b.ID, "code", f.Code, "why", f.Message)
 		r.reply(Refuse(q, f.Code, f.Message))
