@@ -71,15 +71,15 @@ func TestAWholeClusterRestartsWithoutWaitingForOldSessions(t *testing.T) {
 }
 
 func TestAWholeClusterRestartsWithoutAnyOneNode(t *testing.T) {
-	for _, release := range []string{"", "3.9"} { // with and without ELR
+	for _, tc := range []struct{ release, minISR string }{{"", "1"}, {"", "2"}, {"3.9", "2"}} { // 3.9 lacks ELR
 		for missing := range 3 {
-			t.Run(fmt.Sprint(release, "/", missing), func(t *testing.T) {
+			t.Run(fmt.Sprint(tc.release, "/", tc.minISR, "/", missing), func(t *testing.T) {
 				Run(t, Config{Combined: 3, Stopped: true}, func(t *testing.T, c *Cluster) {
 					for _, n := range c.Nodes {
-						n.Format.Release = release
+						n.Format.Release = tc.release
 					}
 					c.Start()
-					c.CreateTopic("t", 1, 3)
+					c.CreateTopic("t", 1, 3, "min.insync.replicas="+tc.minISR)
 					c.Produce("t", 0, "a")
 					c.Isolate(c.Nodes[0])
 					c.Isolate(c.Nodes[1])

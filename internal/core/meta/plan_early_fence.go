@@ -16,18 +16,27 @@ func (p *Planner) MayFenceEarly(id NodeID) bool {
 }
 
 // MayRegisterEarly reports whether a restarted broker should leave its ISRs before its old session has
-// expired. It should not while all other members of one are silent: if those stay down, nobody can lead. A
-// broker that does not catch up is not kept as a candidate, because it may have lost records. Nor is
-// one that returns without a log directory, because it could not lead the partitions that were there.
-func (p *Planner) MayRegisterEarly(b *Broker, silent func(NodeID) bool) bool {
+// expired. It should not if a silent member would then remain a candidate for leader, in the ISR or the ELR:
+// if that one stays down, nobody can lead. A member that is neither running nor silent waits to register too.
+//
+// A broker that does not catch up is not kept as a candidate, because it may have lost records. Nor is one
+// that returns without a log directory, because it could not lead the partitions that were there.
+func (p *Planner) MayRegisterEarly(b *Broker, running, silent func(NodeID) bool) bool {
 	missing := func(dir UUID) bool { return !b.dirOnline(dir) }
 	if old := p.Image.Broker(b.ID); !b.catchesUp() || old != nil && slices.ContainsFunc(old.LogDirs, missing) {
 		return true
 	}
-	mayTakeOver := func(id NodeID) bool { return id != b.ID && !silent(id) }
 	for t := range p.Image.Topics() {
+		candidates := 1 // how many of the last members to leave an ISR remain candidates
+		if p.elr() {
+			candidates = p.minISR(t)
+		}
 		for _, part := range t.Partitions {
-			if len(part.ISR) > 1 && slices.Contains(part.ISR, b.ID) && !slices.ContainsFunc(part.ISR, mayTakeOver) {
+			if len(part.ISR) <= candidates || !slices.Contains(part.ISR, b.ID) ||
+				slices.ContainsFunc(part.ISR, running) {
+				continue
+			}
+			if heard := slices.DeleteFunc(without(part.ISR, b.ID), silent); len(heard) < candidates {
 				return false
 			}
 		}

@@ -29,6 +29,7 @@ func TestMayFenceEarlyUnlessAnUncleanElectionCouldFollow(t *testing.T) {
 func TestMayRegisterEarlyUnlessOnlySilentBrokersWouldRemain(t *testing.T) {
 	type ids = []meta.NodeID
 	silent := func(id meta.NodeID) bool { return id != 3 }
+	running := func(id meta.NodeID) bool { return id == 3 }
 	catchesUp := map[string]meta.FeatureRange{meta.FeatureCatchUp: {Max: 1}}
 	for name, tc := range map[string]struct {
 		isr      ids
@@ -42,7 +43,33 @@ func TestMayRegisterEarlyUnlessOnlySilentBrokersWouldRemain(t *testing.T) {
 		"it would not catch up": {ids{1, 2}, nil, true},
 	} {
 		p := &meta.Planner{Image: imageWithISR(t, ids{1, 2, 3, 4}, tc.isr)}
-		if p.MayRegisterEarly(&meta.Broker{ID: 1, Features: tc.features}, silent) != tc.want {
+		if p.MayRegisterEarly(&meta.Broker{ID: 1, Features: tc.features}, running, silent) != tc.want {
+			t.Errorf("%s: got %t", name, !tc.want)
+		}
+	}
+}
+
+func TestMayRegisterEarlyUnlessASilentBrokerWouldJoinTheELR(t *testing.T) {
+	type ids = []meta.NodeID
+	silent := func(id meta.NodeID) bool { return id == 2 }
+	running := func(id meta.NodeID) bool { return id == 4 }
+	restarted := &meta.Broker{ID: 1, Features: map[string]meta.FeatureRange{meta.FeatureCatchUp: {Max: 1}}}
+	for name, tc := range map[string]struct {
+		isr  ids
+		want bool
+	}{
+		"one other is waiting":   {ids{1, 2, 3}, false},
+		"two others are waiting": {ids{1, 2, 3, 5}, true},
+		"one other is running":   {ids{1, 2, 4}, true},
+		"it joins in every case": {ids{1, 2}, true},
+	} {
+		img, _, err := imageWithISR(t, ids{1, 2, 3, 4, 5}, tc.isr).Apply(2, 1, 0,
+			encode(&record.FeatureLevel{Name: meta.FeatureELR, Level: 1}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := &meta.Planner{Image: img, Rules: &meta.Rules{MinISR: 2}}
+		if p.MayRegisterEarly(restarted, running, silent) != tc.want {
 			t.Errorf("%s: got %t", name, !tc.want)
 		}
 	}

@@ -156,10 +156,15 @@ func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker) 
 	if old == nil || old.Incarnation == next.Incarnation || s == nil || s.confirmed {
 		return false
 	}
-	s.restarted = !p.MayRegisterEarly(next, func(id meta.NodeID) bool {
+	running := func(id meta.NodeID) bool {
+		other := c.lead.sessions[id]
+		return other != nil && other.confirmed
+	}
+	silent := func(id meta.NodeID) bool {
 		other := c.lead.sessions[id]
 		return other != nil && !other.confirmed && !other.restarted
-	})
+	}
+	s.restarted = !p.MayRegisterEarly(next, running, silent)
 	return s.restarted
 }
 
