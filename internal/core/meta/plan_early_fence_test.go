@@ -82,10 +82,11 @@ func TestMayRegisterEarlyWithoutAnOldDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, silent := &meta.Planner{Image: img}, func(meta.NodeID) bool { return true }
+	p := &meta.Planner{Image: img}
+	running, silent := func(meta.NodeID) bool { return false }, func(meta.NodeID) bool { return true }
 	b := &meta.Broker{ID: 1, Features: map[string]meta.FeatureRange{meta.FeatureCatchUp: {Max: 1}}}
 	for want, dirs := range map[bool][]meta.UUID{false: {two, one}, true: {one}} {
-		if b.LogDirs = dirs; p.MayRegisterEarly(b, silent) != want {
+		if b.LogDirs = dirs; p.MayRegisterEarly(b, running, silent) != want {
 			t.Errorf("directories %v: got %t", dirs, !want)
 		}
 	}

@@ -57,12 +57,14 @@ func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
 		}
 	}
 	n.recordHistory(img, d)
+	newController := img.Epoch != n.broker.Image().Epoch
 	n.broker.ApplyImage(img, d)
 	// A broker that is shutting down waits until all others report this offset, and a changed
-	// cordoned.log.dirs reaches the controller only in a heartbeat.
+	// cordoned.log.dirs reaches the controller only in a heartbeat. A new controller defers the registration
+	// of a restarted broker until it has heard from others.
 	own := meta.ConfigResource{Kind: meta.ConfigBroker, Name: strconv.Itoa(int(n.cfg.NodeID))}
 	_, reconfigured := d.Configs[own]
-	if !first && (len(d.Brokers) > 0 || reconfigured || d.Features) {
+	if !first && (len(d.Brokers) > 0 || reconfigured || d.Features || newController) {
 		n.life.HeartbeatNow()
 	}
 	return nil
