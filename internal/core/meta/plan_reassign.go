@@ -71,6 +71,12 @@ func (c *change) reassign(in *Reassignment) Failure {
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
 		c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
+		if c.old.PartitionEpoch == NoState { // There is nothing to copy, so the target starts in sync.
+			c.isr = slices.DeleteFunc(slices.Clone(in.Replicas), func(id NodeID) bool { return !c.acceptable(id) })
+			if len(c.isr) == 0 {
+				c.isr = in.Replicas
+			}
+		}
 	}
 	slices.Sort(c.removing)
 	slices.Sort(c.adding)
