@@ -103,21 +103,38 @@ func (l *leader) readReassignments(ctx context.Context) error {
 }
 
 func isUnderway(img *meta.Image, want znode.Reassignment) bool {
+	return hasTarget(img, want) && img.Topic(want.Topic).Partition(want.Partition).Reassigning()
+}
+
+// hasTarget reports whether the partition has the wanted replicas, or is being reassigned to them.
+func hasTarget(img *meta.Image, want znode.Reassignment) bool {
 	p := img.Topic(want.Topic).Partition(want.Partition)
-	if p == nil || !p.Reassigning() {
+	if p == nil {
 		return false
 	}
 	removed := func(id meta.NodeID) bool { return slices.Contains(p.Removing, id) }
 	return slices.Equal(slices.DeleteFunc(slices.Clone(p.Replicas), removed), want.Replicas)
 }
 
-// trimReassignments drops the entries that were completed, rejected or overridden through the API.
-func (l *leader) trimReassignments(ctx context.Context) error {
-	r, img := &l.reassignments, l.image()
-	before := len(r.list)
-	r.list = slices.DeleteFunc(r.list, func(want znode.Reassignment) bool {
+// dropOverriddenReassignments drops the entries that were rejected, or overridden through the API. It runs
+// before the commit, because a successor that found such an entry would undo the acknowledged override.
+func (l *leader) dropOverriddenReassignments(ctx context.Context) error {
+	img := l.image()
+	return l.trimReassignments(ctx, func(want znode.Reassignment) bool { return !hasTarget(img, want) })
+}
+
+// dropCompletedReassignments drops the entries whose final assignment is stored.
+func (l *leader) dropCompletedReassignments(ctx context.Context) error {
+	img := l.image()
+	return l.trimReassignments(ctx, func(want znode.Reassignment) bool {
 		return !isUnderway(img, want) && !l.store.IsLeaving(want.Topic, want.Partition)
 	})
+}
+
+func (l *leader) trimReassignments(ctx context.Context, drop func(znode.Reassignment) bool) error {
+	r := &l.reassignments
+	before := len(r.list)
+	r.list = slices.DeleteFunc(r.list, drop)
 	switch {
 	case r.exists && len(r.list) == 0:
 		r.exists = false

@@ -124,6 +124,46 @@ func TestSuccessorForgetsAMistypedBroker(t *testing.T) {
 	}
 }
 
+// Broker 3 is unreachable, so the change is acknowledged before all brokers know it.
+func TestSuccessorDoesNotRepeatAnOverriddenReassignment(t *testing.T) {
+	for want, target := range map[string][]int32{"[1 2]": nil, "[1]": {1}, "[2 1]": {2, 1}} {
+		t.Run(want, func(t *testing.T) {
+			run(t, func(r *rig) {
+				r.create("t", []int32{1, 2})
+				r.put(znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":0,"replicas":[3]}]}`)
+				r.want("t-0", "leader 1 isr [1 2] of [3 1 2]")
+				r.Net.Isolate(r.brokers[3].host())
+				r.reassign("t", target...)
+				r.active().stop()
+				r.Net.Heal()
+				r.equal("the replicas", r.settle().Topic("t").Partitions[0].Replicas, want)
+				r.verify()
+			})
+		})
+	}
+}
+
+// No replica of the partition has ever been up, so it has no state znode and no records.
+func TestReassignmentOfAPartitionThatNeverHadALeader(t *testing.T) {
+	run(t, func(r *rig) {
+		r.settle()
+		r.put("/brokers/topics/t", `{"version":1,"partitions":{"0":[9],"1":[9],"2":[9]}}`)
+		r.want("t-0", "unknown")
+		r.reassign("t", 1, 2)
+		r.want("t-0", "leader 1 isr [1 2] of [1 2]")
+
+		r.brokers[3].stop()
+		r.settle()
+		r.put(znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":1,"replicas":[3]},`+
+			`{"topic":"t","partition":2,"replicas":[3,1]}]}`)
+		r.want("t-1", "leader -1 isr [3] of [3]")
+		r.want("t-2", "leader 1 isr [1] of [3 1 9]")
+		r.brokers[3].start()
+		r.want("t-1", "leader 3 isr [3] of [3]")
+		r.verify()
+	})
+}
+
 func TestRepliesWaitForTheBrokers(t *testing.T) {
 	run(t, func(r *rig) {
 		r.put("/config/topics/t", `{"version":1,"config":{"left":"behind"}}`)

@@ -139,6 +139,9 @@ func (l *leader) round(ctx context.Context) (nextTick time.Time, err error) {
 	}
 	l.inbox.runTasks(&l.buffer)
 	nextTick = l.machine.Tick(time.Now(), &l.buffer)
+	if err := l.dropOverriddenReassignments(ctx); err != nil {
+		return nextTick, err
+	}
 	if len(l.buffer.Batches) > 0 {
 		if err := l.commit(ctx, false); err != nil {
 			return nextTick, err
@@ -151,7 +154,7 @@ func (l *leader) round(ctx context.Context) (nextTick time.Time, err error) {
 			return nextTick, err
 		}
 	}
-	err = errors.Join(l.removeHandledRequests(ctx), l.trimReassignments(ctx), l.finishDeletions(ctx))
+	err = errors.Join(l.removeHandledRequests(ctx), l.dropCompletedReassignments(ctx), l.finishDeletions(ctx))
 	l.inbox.release(l.brokers.sequence, delivered)
 	return nextTick, err
 }
