@@ -13,14 +13,13 @@ import (
 // not named stay unopened, and SetStraysAside is not called.
 
 // UnopenedTopicID returns the topic id of a log that is on disk but not hosted, or zero.
-func (s *Set) UnopenedTopicID(name seglog.TopicPartition) meta.UUID {
+func (s *Set) UnopenedTopicID(name seglog.TopicPartition) (meta.UUID, error) {
 	for _, d := range s.online() {
 		if d.disk.Has(name.Topic, name.Partition) {
-			id, _ := d.disk.FoundID(name.Topic, name.Partition) // Opening the log reports the error.
-			return id
+			return d.disk.FoundID(name.Topic, name.Partition)
 		}
 	}
-	return meta.UUID{}
+	return meta.UUID{}, nil
 }
 
 // DeleteUnopened deletes what is on disk of a partition that is not hosted. It fails if it finds nothing

@@ -10,6 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/server/broker"
@@ -95,8 +96,12 @@ func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest
 	}
 	b, resp := m.parts.Broker, kmsg.NewPtrLeaderAndISRResponse()
 	return resp, m.viewLock.with(ctx, func() error {
+		stored, err := m.readStoredIDs(topics)
+		if err != nil {
+			return err
+		}
 		for _, t := range topics {
-			resp.Topics = append(resp.Topics, m.assignTopic(t))
+			resp.Topics = append(resp.Topics, m.assignTopic(t, stored))
 		}
 		m.publish(func(p *partition.Partition) bool {
 			return isNew[seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
@@ -130,19 +135,47 @@ func (m *Member) onDegradedDisk(p *partition.Partition) bool {
 	return true
 }
 
-func (m *Member) assignTopic(t zkview.Topic) kmsg.LeaderAndISRResponseTopic {
+// storedIDs holds the topic ids on disk of replicas that are not hosted yet. An id is zero if there is no log
+// or it has none, and absent if it cannot be read.
+type storedIDs map[seglog.TopicPartition]meta.UUID
+
+// readStoredIDs fails after a transient error, so that the controller sends its request again.
+func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
+	stored := storedIDs{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if m.view.Hosts(t.Name, p.Number) {
+				continue
+			}
+			name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
+			switch id, err := m.parts.Broker.LogDirs().UnopenedTopicID(name); {
+			case err == nil:
+				stored[name] = id
+			case vfs.IsTransient(err):
+				return nil, err
+			default:
+				m.log.Error("cannot read a log's topic id: its replica is offline", "partition", name.String(),
+					"error", err)
+			}
+		}
+	}
+	return stored, nil
+}
+
+func (m *Member) assignTopic(t zkview.Topic, stored storedIDs) kmsg.LeaderAndISRResponseTopic {
 	result := kmsg.LeaderAndISRResponseTopic{TopicID: t.ID}
 	for _, p := range t.Partitions {
 		name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
-		var storedID meta.UUID
-		if !m.view.Hosts(t.Name, p.Number) {
-			storedID = m.parts.Broker.LogDirs().UnopenedTopicID(name)
-		} else if !slices.Contains(p.ISR, m.id) && m.onDegradedDisk(m.parts.Broker.Partition(t.Name, p.Number)) {
+		hosted := m.view.Hosts(t.Name, p.Number)
+		if hosted && !slices.Contains(p.ISR, m.id) && m.onDegradedDisk(m.parts.Broker.Partition(t.Name, p.Number)) {
 			// If it caught up while the controller takes it for offline, its leader would propose it in a loop.
 			// Package repair brings it the leader's log start meanwhile.
 			p.Leader = meta.NoNode
 		}
-		code := m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
+		code := kerr.KafkaStorageError // Opening a log whose id is unknown could replace it with an empty one.
+		if storedID, known := stored[name]; known || hosted {
+			code = m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
+		}
 		if code == kerr.InconsistentTopicID {
 			m.log.Error("a replica's log has another topic id than the controller sent; stop the broker, then delete "+
 				"its partition.metadata if it is this topic's log, or move its folder away if it is a deleted topic's",
@@ -232,7 +265,8 @@ func (m *Member) stopReplica(ctx context.Context, req *kmsg.StopReplicaRequest) 
 }
 
 // keepOtherTopicsLogs sets aside the unopened logs that StopReplica would delete for their name alone. A
-// restored ZooKeeper may repeat the deletion of a topic that has been created again since the backup.
+// restored ZooKeeper may repeat the deletion of a topic that has been created again since the backup. A log
+// whose topic id cannot be read is kept too.
 func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaRequest) error {
 	dirs := m.parts.Broker.LogDirs()
 	for _, t := range req.Topics {
@@ -242,8 +276,11 @@ func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaR
 			if !p.Delete || m.parts.Broker.Partition(t.Topic, p.Partition) != nil {
 				continue
 			}
-			stored, err := dirs.UnopenedTopicID(name), error(nil)
-			if stored != (meta.UUID{}) && tree == nil {
+			stored, err := dirs.UnopenedTopicID(name)
+			if err != nil && !vfs.IsTransient(err) {
+				m.log.Error("cannot read a log's topic id: it is not deleted", "partition", name.String(), "error", err)
+				err = dirs.SetUnopenedAside(name)
+			} else if stored != (meta.UUID{}) && tree == nil {
 				tree, err = m.store().read(ctx, znode.TopicPath(t.Topic))
 			}
 			a, _ := znode.DecodeAssignment(tree[znode.TopicPath(t.Topic)].Data) // Without an id, the name decides.
