@@ -90,3 +90,27 @@ func TestLogDirs_UnreadableCopyIsNotReplacedByAnOlderTopic(t *testing.T) {
 		})
 	}
 }
+
+// Only the inspection's read fails, so the broker would see the older topic's id and start an empty log.
+func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
+	for _, missing := range []string{"/two", "/two/t-0"} {
+		t.Run(missing, func(t *testing.T) {
+			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+				moveTo(c, n, "/two")
+				awaitLogIn(c, n, "/two")
+				time.Sleep(time.Minute)
+				n.Stop()
+				idFile := leaveOlderTopic(c, n)
+				c.must(n.Disk.Rename(missing, "/away"))
+				n.Launch()
+				n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
+				if n.AwaitStarted() == nil {
+					t.Fatalf("started, and serves %q", c.Consume("t", 0))
+				}
+				c.must(n.Disk.Rename("/away", missing))
+				n.Start()
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
+}

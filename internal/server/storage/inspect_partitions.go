@@ -195,6 +195,12 @@ func (in *Inspection) checkReplica(r *replica) {
 			return
 		}
 	}
+	if used.Err != nil && used.TopicID == [16]byte{} && len(in.failed) == 0 && in.mayBeOutside(r, used.dir) {
+		// If the error passes and this is an older topic's folder, the broker replaces it with an empty log.
+		in.reportLoss(r, used.Path, "its topic id cannot be read, and the partition may have been in another log "+
+			"directory: "+used.Err.Error(), "Check the disk, the permissions, log.dirs and the mounts.")
+		return
+	}
 	if used.Err != nil {
 		in.doubt(r.TopicPartition)
 		in.report(Warning, used.Path, "the partition cannot be read: "+used.Err.Error(),
