@@ -19,10 +19,10 @@ type Registration struct {
 
 // RegisterBroker plans a registration; the broker's epoch is the offset of the first record.
 func (p *Planner) RegisterBroker(in *Registration) (recs [][]byte, epoch int64, f Failure) {
-	old := p.Image.Broker(in.Broker.ID)
-	if f = p.checkRegistration(in, old); !f.OK() {
+	if f = p.CheckRegistration(in); !f.OK() {
 		return nil, -1, f
 	}
+	old := p.Image.Broker(in.Broker.ID)
 	o := p.output()
 	b := in.Broker
 	b.Fenced, b.InControlledShutdown, b.Epoch = true, false, p.Next
@@ -41,7 +41,9 @@ func (p *Planner) RegisterBroker(in *Registration) (recs [][]byte, epoch int64, 
 	return o.recs, b.Epoch, Failure{}
 }
 
-func (p *Planner) checkRegistration(in *Registration, old *Broker) Failure {
+// CheckRegistration returns the reason for which RegisterBroker would refuse in, without planning anything.
+func (p *Planner) CheckRegistration(in *Registration) Failure {
+	old := p.Image.Broker(in.Broker.ID)
 	if in.ClusterID != p.Rules.ClusterID {
 		return failf(kerr.InconsistentClusterID, "Expected cluster ID %s, but got cluster ID %s",
 			p.Rules.ClusterID, in.ClusterID)

@@ -59,7 +59,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
 	in.Fresh = old == nil || c.mayReplace(old, b, r.w.Now())
-	if in.Fresh && c.deferRegistration(p, old, b) {
+	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b) {
 		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
 		return
 	}

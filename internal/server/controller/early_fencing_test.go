@@ -86,3 +86,38 @@ func TestACloneDoesNotReplaceARefusedBrokerThatSendsHeartbeats(t *testing.T) {
 		t.Fatalf("the restarted broker got %v", code)
 	}
 }
+
+// A broker that can never register must not count as waiting, or the others would leave their ISRs to it.
+func TestAnInvalidRegistrationIsRefusedWithoutWaiting(t *testing.T) {
+	type request = kmsg.BrokerRegistrationRequest
+	restarted := func(id int32, incarnation byte) *request {
+		req := registration(id, incarnation)
+		req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Port: uint16(id)}}
+		req.Features = append(req.Features,
+			kmsg.BrokerRegistrationRequestFeature{Name: meta.FeatureCatchUp, MaxSupportedVersion: 1})
+		return req
+	}
+	for want, invalidate := range map[kerr.Code]func(*request){
+		kerr.InconsistentClusterID: func(q *request) { q.ClusterID = "another" },
+		kerr.InvalidRegistration:   func(q *request) { q.LogDirs = append(q.LogDirs, q.LogDirs[0]) },
+		kerr.UnsupportedVersion: func(q *request) {
+			q.Features = append(q.Features, kmsg.BrokerRegistrationRequestFeature{Name: meta.FeatureMetadata})
+		},
+	} {
+		f := newFixture(t)
+		for _, id := range []int32{2, 3} {
+			f.beat(id, do[*kmsg.BrokerRegistrationResponse](f, restarted(id, 1)).BrokerEpoch, false)
+		}
+		f.create("t", 1, 2)
+		f.lead()
+		invalid := restarted(2, 2)
+		invalidate(invalid)
+		if code := kerr.Code(do[*kmsg.BrokerRegistrationResponse](f, invalid).ErrorCode); code != want {
+			t.Errorf("got %v, want %v", code, want)
+		}
+		code := kerr.Code(do[*kmsg.BrokerRegistrationResponse](f, restarted(3, 2)).ErrorCode)
+		if code != kerr.BrokerNotAvailable {
+			t.Errorf("beside a broker that gets %v, the healthy one got %v", want, code)
+		}
+	}
+}
