@@ -126,6 +126,24 @@ func TestAWholeClusterRestartsWithAFailedDirectory(t *testing.T) {
 	}
 }
 
+// The broker that crashed last must remain the candidate, as it does when both sessions time out.
+func TestACrashLeavesNoISRToABrokerThatFellSilentBefore(t *testing.T) {
+	for _, mode := range []string{modeELR, modeNoELR} {
+		runInMode(t, mode, func(t *testing.T, c *Cluster) {
+			c.CreateTopicOn("t", []int32{3, 4})
+			c.Produce("t", 0, "a")
+			c.PowerOff(KeepUnsynced, c.Node(4))
+			time.Sleep(4 * time.Second)
+			c.Node(3).Kill()
+			time.Sleep(time.Second)
+			c.Node(3).Start()
+			time.Sleep(time.Minute) // The leader waits 30 s for the missing replica.
+			c.Produce("t", 0, "b")
+			wantValues(t, c.Consume("t", 0), "a", "b")
+		})
+	}
+}
+
 func TestLiveBrokersAreNotFenced(t *testing.T) {
 	Run(t, Config{Controllers: 3, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		c.Add(5, Broker, "advertised.listeners=PLAINTEXT://node5:1").Start() // always refuses the controllers

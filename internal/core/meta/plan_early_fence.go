@@ -15,6 +15,19 @@ func (p *Planner) MayFenceEarly(id NodeID) bool {
 	return true
 }
 
+// LeavesISRTo reports whether removing broker id from its ISRs would leave one with only brokers of others.
+func (i *Image) LeavesISRTo(id NodeID, others []NodeID) bool {
+	remains := func(member NodeID) bool { return member != id && !slices.Contains(others, member) }
+	for t := range i.Topics() {
+		for _, part := range t.Partitions {
+			if len(part.ISR) > 1 && slices.Contains(part.ISR, id) && !slices.ContainsFunc(part.ISR, remains) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // MayRegisterEarly reports whether a restarted broker should leave its ISRs before its old session has
 // expired. It should not if a silent member would then remain a candidate for leader, in the ISR or the ELR:
 // if that one stays down, nobody can lead. A member that is neither running nor silent waits to register too.

@@ -26,6 +26,23 @@ func TestMayFenceEarlyUnlessAnUncleanElectionCouldFollow(t *testing.T) {
 	}
 }
 
+func TestLeavesISRTo(t *testing.T) {
+	type ids = []meta.NodeID
+	for name, tc := range map[string]struct {
+		isr  ids
+		want bool
+	}{
+		"only the others remain": {ids{1, 2, 3}, true},
+		"another remains":        {ids{1, 2, 4}, false},
+		"the last member":        {ids{1}, false},
+		"not a member":           {ids{2, 3}, false},
+	} {
+		if imageWithISR(t, ids{1, 2, 3, 4}, tc.isr).LeavesISRTo(1, ids{2, 3}) != tc.want {
+			t.Errorf("%s: got %t", name, !tc.want)
+		}
+	}
+}
+
 func TestMayRegisterEarlyUnlessOnlySilentBrokersWouldRemain(t *testing.T) {
 	type ids = []meta.NodeID
 	silent := func(id meta.NodeID) bool { return id != 3 }

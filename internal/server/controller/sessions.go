@@ -65,6 +65,18 @@ func (c *Controller) mayFenceEarly(b *meta.Broker, s *session, w quorum.Writer) 
 	return lost && loss.refused && s.hungUp && !c.Inbound.Connected(b.ID) && c.planner(w).MayFenceEarly(b.ID)
 }
 
+// leavesISRToOverdue reports whether ending id's session now would leave an ISR to brokers that fell silent
+// before it and have missed a heartbeat. Their sessions must expire first, so that id remains the candidate.
+func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
+	var overdue []meta.NodeID
+	for other, s := range c.lead.sessions {
+		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > c.cfg.SessionTimeout/3 {
+			overdue = append(overdue, other)
+		}
+	}
+	return len(overdue) > 0 && c.lead.pending.LeavesISRTo(id, overdue)
+}
+
 func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
 	loss, ok = c.lost[b.ID]
 	return loss, ok && loss.epoch == b.Epoch
@@ -81,7 +93,7 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 			continue
 		}
 		switch expiry := s.heard.Add(c.cfg.SessionTimeout); {
-		case c.mayFenceEarly(b, s, w):
+		case c.mayFenceEarly(b, s, w) && !c.leavesISRToOverdue(b.ID, now):
 			c.fence(w, b.ID, "its connections were closed and its port refuses new ones")
 			c.Metrics.FastFailovers.Inc()
 		case c.isLocal(b) && len(c.lead.sessions) == 1:
@@ -146,7 +158,8 @@ func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
 	// machine was cloned. So a broker that is known to be serving keeps its registration.
 	_, lost := c.lossOf(old)
 	lost = lost && !c.Inbound.Heartbeating(old.ID)
-	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next)
+	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next) &&
+		!c.leavesISRToOverdue(old.ID, now)
 }
 
 // deferRegistration reports whether next has to wait, because it would leave an ISR to brokers that may be
