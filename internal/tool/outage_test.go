@@ -258,3 +258,34 @@ func TestToolsWorkWhileABrokerIsOut(t *testing.T) {
 		}
 	}
 }
+
+func TestToolsReachEachController(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Combined: 3}, func(t *testing.T, c *clustertest.Cluster) {
+		const (
+			configs  = "configs --bootstrap-controller CONTROLLERS "
+			features = "features --bootstrap-controller CONTROLLERS describe --node-id "
+		)
+		r := newOutageRig(t, c)
+		expect := func(line, want string) {
+			t.Helper()
+			if out := r.run(line); !strings.Contains(out, want) {
+				t.Errorf("%s printed %q, want %q", line, out, want)
+			}
+		}
+		for _, id := range []string{"1", "2", "3"} {
+			expect(configs+"--describe --all --broker "+id, " node.id="+id+" ")
+			expect(configs+"--describe --broker-logger "+id, " root=")
+			expect(configs+"--alter --add-config root=INFO --broker-logger "+id, "Completed")
+			expect(configs+"--alter --add-config log.cleaner.threads=2 --broker "+id, "Completed")
+			expect(features+id, "metadata.version")
+		}
+		expect(configs+"--describe --entity-type brokers", "Default configs")
+		expect(features+"9", "not among the cluster's controllers")
+
+		c.Node(3).Kill()
+		expect(configs+"--describe --broker 3", "Node 3 did not answer")
+		expect(features+"3", "Node 3 did not answer")
+		expect(configs+"--describe --all --broker 2", " node.id=2 ")
+		time.Sleep(time.Minute) // Abandoned connection attempts end.
+	})
+}

@@ -30,11 +30,20 @@ func resourceType(kind string) kmsg.ConfigResourceType {
 	return 32 // groups
 }
 
-// ask sends a request about one entity where it has to go: a broker's own answers about that broker.
+// ask sends a request about one entity where it has to go. A node answers for its own settings and loggers,
+// except that with --bootstrap-controller the active controller changes any node's settings.
 func (c *configsRun) ask(ctx context.Context, e entity, req kmsg.Request) (kmsg.Response, error) {
-	if e.named && (e.kind == "brokers" || e.kind == "broker-loggers") && c.controller == nil {
-		if id, err := strconv.ParseInt(e.name, 10, 32); err == nil {
-			return kclient.Broker{Client: c.client, ID: int32(id)}.Request(ctx, req)
+	id, err := strconv.ParseInt(e.name, 10, 32)
+	if err != nil || e.kind != "brokers" && e.kind != "broker-loggers" {
+		return c.Request(ctx, req)
+	}
+	if c.controller == nil {
+		return kclient.Broker{Client: c.client, ID: int32(id)}.Request(ctx, req)
+	}
+	if e.kind == "broker-loggers" || req.Key() == kmsg.DescribeConfigs.Int16() {
+		// Only reads can follow in this run, and every controller answers those.
+		if c.controller, err = kclient.ControllerWithID(ctx, c.client, int32(id)); err != nil {
+			return nil, err
 		}
 	}
 	return c.Request(ctx, req)

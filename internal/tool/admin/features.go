@@ -63,9 +63,11 @@ func describeFeatures(ctx context.Context, env *cli.Env, c *cluster, o *opt.Opti
 		if err != nil {
 			return err
 		}
-		at = c.Broker(id)
-		if !c.controllers {
-			at = kclient.Broker{Client: c.Client, ID: int32(id)}
+		at = kclient.Broker{Client: c.Client, ID: int32(id)}
+		if c.controllers {
+			if at, err = kclient.ControllerWithID(ctx, c.Client, int32(id)); err != nil {
+				return err
+			}
 		}
 	}
 	resp, err := kclient.AskVersions(ctx, at)

@@ -318,6 +318,36 @@ func ActiveController(ctx context.Context, client *kgo.Client) (*Controller, err
 	}
 }
 
+var errNotAController = errors.New("it is not among the cluster's controllers")
+
+// ControllerWithID waits until one controller, active or not, answers. It makes that controller the client's
+// only seed, so a Controller obtained earlier can no longer be used.
+func ControllerWithID(ctx context.Context, client *kgo.Client, id int32) (*Controller, error) {
+	nodes, err := DescribeControllers(ctx, client.SeedBrokers()[0])
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(nodes.Brokers, func(n kmsg.DescribeClusterResponseBroker) bool {
+		return n.NodeID == id
+	})
+	if i < 0 {
+		return nil, &java.NodeError{Node: id, Cause: errNotAController}
+	}
+	n := nodes.Brokers[i]
+	node, err := NodeAt(client, net.JoinHostPort(n.Host, strconv.Itoa(int(n.Port))))
+	if err != nil {
+		return nil, err
+	}
+	for {
+		if _, err = AskVersions(ctx, node); !isTransient(err) {
+			return &Controller{node}, nil
+		}
+		if !pause(ctx) {
+			return nil, &java.NodeError{Node: id, Cause: err}
+		}
+	}
+}
+
 // DescribeControllers asks a controller for the endpoints of all controllers.
 func DescribeControllers(ctx context.Context, at kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
