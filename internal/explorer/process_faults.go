@@ -117,6 +117,7 @@ func (r *run) checkExit(n *clustertest.Node) {
 	case m.mayExit:
 	case strings.Contains(fmt.Sprint(err), "zookeeper.connection.timeout.ms"),
 		strings.Contains(fmt.Sprint(err), "initial.broker.registration.timeout.ms"): // Apache's start fails too.
+	case strings.Contains(fmt.Sprint(err), "meta.properties.tmp: no space left"): // A new disk was already full.
 	case m.mayRefuse && strings.Contains(fmt.Sprint(err), "--accept-loss"):
 		r.cluster.Logf("%s refused its files: %v", n.Host, err)
 		r.history.count("start refused")
