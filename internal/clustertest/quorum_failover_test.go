@@ -214,3 +214,23 @@ func TestARollingRestartThatWaitsForReadinessKeepsTheISRFull(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "node1", "node2", "node3", "node4", "node5", "node6")
 	})
 }
+
+func TestAWholeClusterRestartsWithoutABrokerThatDiedWhileItWaited(t *testing.T) {
+	for _, mode := range []string{modeELR, modeNoELR} {
+		runInMode(t, mode, func(t *testing.T, c *Cluster) {
+			c.CreateTopicOn("t", []int32{2, 3, 4})
+			c.Produce("t", 0, "a")
+			for _, n := range c.Nodes {
+				n.Kill()
+			}
+			c.Start(c.Node(1))
+			c.Node(2).Launch()
+			time.Sleep(time.Second)
+			c.PowerOff(KeepUnsynced, c.Node(2))
+			time.Sleep(4 * time.Second)
+			c.Start(c.Node(3), c.Node(4))
+			time.Sleep(time.Minute)
+			wantValues(t, c.Consume("t", 0), "a")
+		})
+	}
+}

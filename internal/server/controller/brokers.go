@@ -18,8 +18,12 @@ type session struct {
 	shutdown  int64 // offset of the records that moved its leaders away, -1 if none did
 	confirmed bool  // by a heartbeat; a new controller assumes a session for every unfenced broker
 	hungUp    bool  // a connection that it had opened to this controller has ended
-	restarted bool  // its next incarnation is waiting to register
+
+	deferred time.Time // when its next incarnation was last told to wait with its registration
 }
+
+// restarted reports whether the next incarnation is still waiting. It asks every 100 ms.
+func (s *session) restarted(now time.Time) bool { return now.Sub(s.deferred) < time.Second }
 
 // touch notes a sign of life.
 func (l *leadership) touch(id meta.NodeID, epoch int64, now time.Time) *session {
@@ -59,7 +63,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
 	in.Fresh = old == nil || c.mayReplace(old, b, r.w.Now())
-	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b) {
+	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b, r.w.Now()) {
 		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
 		return
 	}

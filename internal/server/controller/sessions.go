@@ -87,7 +87,7 @@ func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
 func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 	next := now.Add(c.cfg.SessionTimeout / 8)
 	c.forgiveOwnPause(now)
-	for _, b := range c.fencingOrder() {
+	for _, b := range c.fencingOrder(now) {
 		s := c.lead.sessions[b.ID]
 		if s == nil || b.Epoch != s.epoch || b.Fenced {
 			continue
@@ -110,10 +110,10 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 
 // fencingOrder lists the brokers by id, so that a simulation repeats, but the restarted ones last: the last
 // member of an ISR remains its candidate.
-func (c *Controller) fencingOrder() []*meta.Broker {
+func (c *Controller) fencingOrder(now time.Time) []*meta.Broker {
 	var first, last []*meta.Broker
 	for b := range c.lead.pending.Brokers() {
-		if s := c.lead.sessions[b.ID]; s != nil && s.restarted {
+		if s := c.lead.sessions[b.ID]; s != nil && s.restarted(now) {
 			last = append(last, b)
 		} else {
 			first = append(first, b)
@@ -164,7 +164,7 @@ func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
 
 // deferRegistration reports whether next has to wait, because it would leave an ISR to brokers that may be
 // down, as after a stop of the whole cluster. It waits until one of those is heard or the sessions expire.
-func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker) bool {
+func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker, now time.Time) bool {
 	s := c.lead.sessions[next.ID]
 	if old == nil || old.Incarnation == next.Incarnation || s == nil || s.confirmed {
 		return false
@@ -175,10 +175,13 @@ func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker) 
 	}
 	silent := func(id meta.NodeID) bool {
 		other := c.lead.sessions[id]
-		return other != nil && !other.confirmed && !other.restarted
+		return other != nil && !other.confirmed && !other.restarted(now)
 	}
-	s.restarted = !p.MayRegisterEarly(next, running, silent)
-	return s.restarted
+	if p.MayRegisterEarly(next, running, silent) {
+		return false
+	}
+	s.deferred = now
+	return true
 }
 
 func sameInstallation(a, b *meta.Broker) bool {
