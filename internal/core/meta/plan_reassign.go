@@ -71,7 +71,10 @@ func (c *change) reassign(in *Reassignment) Failure {
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
 		c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
-		if c.old.PartitionEpoch == NoState { // There is nothing to copy, so the target starts in sync.
+		// Without a state there is normally nothing to copy, so the target starts in sync. The state may have
+		// been deleted by hand, though: a replica that stays must not be truncated by an empty leader.
+		keepsReplica := len(without(in.Replicas, c.old.Replicas...)) < len(in.Replicas)
+		if c.old.PartitionEpoch == NoState && !keepsReplica {
 			c.isr = slices.DeleteFunc(slices.Clone(in.Replicas), func(id NodeID) bool { return !c.acceptable(id) })
 			if len(c.isr) == 0 {
 				c.isr = in.Replicas

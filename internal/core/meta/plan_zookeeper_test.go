@@ -117,7 +117,9 @@ func TestReassignmentToABrokerThatIsDown(t *testing.T) {
 
 func TestReassignmentOfAPartitionWithoutState(t *testing.T) {
 	type ids = []NodeID
-	for want, target := range map[string]ids{"2 [2 1] 0 0": {2, 1}, "1 [1] 0 0": {8, 1}, "-1 [8] 0 0": {8}} {
+	for want, target := range map[string]ids{
+		"2 [2 1] 0 0": {2, 1}, "1 [1] 0 0": {8, 1}, "-1 [8] 0 0": {8}, "-1 [9] 0 0": {9, 1},
+	} {
 		p := zooKeeperPlanner(Partition{
 			Replicas: ids{9}, ISR: ids{9}, Leader: NoNode, LeaderEpoch: -1, PartitionEpoch: NoState,
 		})

@@ -1,0 +1,45 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// The state znode of an offline partition is deleted by hand, and the partition is given a second replica.
+// Apache Kafka creates the state when broker 1 returns, and elects it.
+func TestZKPartitionWithoutStateKeepsItsRecordsWhenItGrows(t *testing.T) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1})
+		c.Produce("t", 0, "a", "b")
+		c.Node(1).Stop()
+		c.AwaitNoZnode(znode.BrokersPath + "/1")
+		s := c.ZooKeeperSession()
+		c.must(s.Pipeline(t.Context(), []zkclient.Op{zkclient.MultiOp(
+			zkclient.DeleteOp(znode.PartitionStatePath("t", 0), zkclient.AnyVersion),
+			zkclient.DeleteOp(znode.ControllerPath, zkclient.AnyVersion),
+		)})[0].Err)
+		c.ZKController()
+		_, err := s.Create(t.Context(), zkclient.Node{
+			Path: znode.ReassignmentsPath, ACL: jute.OpenACL(),
+			Data: []byte(`{"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`),
+		})
+		c.must(err)
+		c.Eventually(func(ctx context.Context) error {
+			if _, err := s.Exists(ctx, znode.PartitionStatePath("t", 0), false); err != nil {
+				return errors.New("the controller has not acted on the request")
+			}
+			return nil
+		})
+		c.Node(1).Start()
+		c.AwaitISR("t", 0, 1, 2)
+		if got := fmt.Sprint(c.Consume("t", 0)); got != "[a b]" {
+			t.Errorf("got the records %s, want [a b]", got)
+		}
+	})
+}
