@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -118,6 +119,31 @@ func TestAnInvalidRegistrationIsRefusedWithoutWaiting(t *testing.T) {
 		code := kerr.Code(do[*kmsg.BrokerRegistrationResponse](f, restarted(3, 2)).ErrorCode)
 		if code != kerr.BrokerNotAvailable {
 			t.Errorf("beside a broker that gets %v, the healthy one got %v", want, code)
+		}
+	}
+}
+
+// Broker 3 falls silent 4 s before broker 2, and both sessions outlast the pause. Apache fences 3 first.
+func TestAPausedControllerKeepsTheOrderInWhichBrokersFellSilent(t *testing.T) {
+	for name, crashes := range map[string]bool{"power loss": false, "crash": true} {
+		f := newFixture(t)
+		epoch := f.register(2, 2)
+		f.beat(2, epoch, false)
+		f.beat(3, f.register(3, 3), false)
+		f.create("t", 1, 2)
+		f.advance(4*time.Second, 2)
+		f.now = f.now.Add(4600 * time.Millisecond)
+		if crashes {
+			f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}).hangUp()
+			f.c.OnConnection(2, epoch, liveness.Refused)
+		}
+		for range 10 {
+			f.advance(0)
+			f.now = f.now.Add(time.Second)
+		}
+		f.advance(0)
+		if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Equal(elr, []meta.NodeID{2}) {
+			t.Errorf("%s: the candidates are %v, want broker 2", name, elr)
 		}
 	}
 }

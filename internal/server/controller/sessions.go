@@ -92,7 +92,7 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 		if s == nil || b.Epoch != s.epoch || b.Fenced {
 			continue
 		}
-		switch expiry := s.heard.Add(c.cfg.SessionTimeout); {
+		switch expiry := c.expiryOf(s); {
 		case c.mayFenceEarly(b, s, w) && !c.leavesISRToOverdue(b.ID, now):
 			c.fence(w, b.ID, "its connections were closed and its port refuses new ones")
 			c.Metrics.FastFailovers.Inc()
@@ -108,29 +108,40 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 	return next
 }
 
-// fencingOrder lists the brokers by id, so that a simulation repeats, but the restarted ones last: the last
-// member of an ISR remains its candidate.
+// fencingOrder lists the brokers that have a session, the longest silent first and the restarted ones last:
+// the last member of an ISR remains its candidate. Ties are in order of id, so that a simulation repeats.
 func (c *Controller) fencingOrder(now time.Time) []*meta.Broker {
 	var first, last []*meta.Broker
 	for b := range c.lead.pending.Brokers() {
-		if s := c.lead.sessions[b.ID]; s != nil && s.restarted(now) {
+		switch s := c.lead.sessions[b.ID]; {
+		case s == nil:
+		case s.restarted(now):
 			last = append(last, b)
-		} else {
+		default:
 			first = append(first, b)
 		}
 	}
+	slices.SortStableFunc(first, func(a, b *meta.Broker) int {
+		return c.lead.sessions[a.ID].heard.Compare(c.lead.sessions[b.ID].heard)
+	})
 	return append(first, last...)
 }
 
 // forgiveOwnPause restarts all sessions after this controller did not run for half of one, because its
-// process was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets.
+// process was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets. It leaves
+// the times of the last heartbeats alone, because they decide the order of fences.
 func (c *Controller) forgiveOwnPause(now time.Time) {
 	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
-		for _, s := range c.lead.sessions {
-			s.heard = now
-		}
+		c.lead.resumed = now
 	}
 	c.lead.lastTick = now
+}
+
+func (c *Controller) expiryOf(s *session) time.Time {
+	if c.lead.resumed.After(s.heard) {
+		return c.lead.resumed.Add(c.cfg.SessionTimeout)
+	}
+	return s.heard.Add(c.cfg.SessionTimeout)
 }
 
 func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {
@@ -148,7 +159,7 @@ func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID 
 // the old session to expire, which keeps a restarted broker out for that long.
 func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
 	s := c.lead.sessions[old.ID]
-	if s == nil || s.epoch != old.Epoch || now.Sub(s.heard) >= c.cfg.SessionTimeout {
+	if s == nil || s.epoch != old.Epoch || !now.Before(c.expiryOf(s)) {
 		return true
 	}
 	if c.isLocal(old) && !s.confirmed {
