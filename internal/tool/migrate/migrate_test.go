@@ -195,6 +195,7 @@ func TestRefusesBeforeChangingAnything(t *testing.T) {
 			"quotes":                 property(`zookeeper.connect="zk1:2181"`),
 			"has other content":      write(newFile, "# mine"),
 			"has the topic id":       write(f.folder(n)+"/partition.metadata", "version: 0\ntopic_id: "+clustertest.ClusterID),
+			"no topic id":            write(f.folder(n)+"/partition.metadata", "damaged"),
 			"--secret-from":          func() { f.putPassword("another") },
 			"running on /more":       func() { _, _ = n.Disk.Lock("/more/.lock") },
 			"has no folder": func() {

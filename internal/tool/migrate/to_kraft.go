@@ -173,8 +173,8 @@ func (m *migration) planTopicIDs(n *node, image *meta.Image) {
 		case p == nil || !slices.Contains(p.Replicas, meta.NodeID(n.id)):
 			m.note("%s is not assigned to broker %d and will not be served; move it out of the log directories",
 				f.Path, n.id)
-		case f.Err != nil:
-			m.refuse("%s: %v", f.Path, f.Err)
+		case f.Err != nil, f.TopicIDErr != nil:
+			m.refuse("%s: %v", f.Path, errors.Join(f.Err, f.TopicIDErr))
 		case id == meta.UUID{}:
 			lacking = append(lacking, f)
 		case id != topic.ID:
