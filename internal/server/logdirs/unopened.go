@@ -12,14 +12,22 @@ import (
 // In ZooKeeper mode a broker never knows that it has heard of all its replicas. Logs that the controller has
 // not named stay unopened, and SetStraysAside is not called.
 
-// UnopenedTopicID returns the topic id of a log that is on disk but not hosted, or zero.
-func (s *Set) UnopenedTopicID(name seglog.TopicPartition) (meta.UUID, error) {
+// UnopenedTopicIDs returns the topic ids in the folders of a log that is on disk but not hosted, in the order
+// of the directories. A folder without an id adds none.
+func (s *Set) UnopenedTopicIDs(name seglog.TopicPartition) (ids []meta.UUID, err error) {
 	for _, d := range s.online() {
-		if d.disk.Has(name.Topic, name.Partition) {
-			return d.disk.FoundID(name.Topic, name.Partition)
+		if !d.disk.Has(name.Topic, name.Partition) {
+			continue
+		}
+		id, err := d.disk.FoundID(name.Topic, name.Partition)
+		if err != nil {
+			return nil, err
+		}
+		if id != [16]byte{} {
+			ids = append(ids, id)
 		}
 	}
-	return meta.UUID{}, nil
+	return ids, nil
 }
 
 // DeleteUnopened deletes what is on disk of a partition that is not hosted. It fails if it finds nothing

@@ -1,6 +1,7 @@
 package zkbroker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -148,9 +149,9 @@ func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
 				continue
 			}
 			name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
-			switch id, err := m.parts.Broker.LogDirs().UnopenedTopicID(name); {
+			switch ids, err := m.parts.Broker.LogDirs().UnopenedTopicIDs(name); {
 			case err == nil:
-				stored[name] = id
+				stored[name] = cmp.Or(ids...)
 			case vfs.IsTransient(err):
 				return nil, err
 			default:
@@ -276,15 +277,16 @@ func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaR
 			if !p.Delete || m.parts.Broker.Partition(t.Topic, p.Partition) != nil {
 				continue
 			}
-			stored, err := dirs.UnopenedTopicID(name)
+			stored, err := dirs.UnopenedTopicIDs(name)
 			if err != nil && !vfs.IsTransient(err) {
 				m.log.Error("cannot read a log's topic id: it is not deleted", "partition", name.String(), "error", err)
 				err = dirs.SetUnopenedAside(name)
-			} else if stored != (meta.UUID{}) && tree == nil {
+			} else if len(stored) > 0 && tree == nil {
 				tree, err = m.store().read(ctx, znode.TopicPath(t.Topic))
 			}
 			a, _ := znode.DecodeAssignment(tree[znode.TopicPath(t.Topic)].Data) // Without an id, the name decides.
-			if stored != (meta.UUID{}) && a.TopicID != (meta.UUID{}) && a.TopicID != stored {
+			isOther := func(id meta.UUID) bool { return id != a.TopicID }
+			if a.TopicID != (meta.UUID{}) && slices.ContainsFunc(stored, isOther) {
 				err = dirs.SetUnopenedAside(name)
 			}
 			if err != nil {

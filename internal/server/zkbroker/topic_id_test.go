@@ -60,13 +60,15 @@ func TestUnreadableTopicID_DoesNotLetStopReplicaDeleteAnotherTopic(t *testing.T)
 		putZnode(t, c, znode.TopicPath("t"),
 			[]byte(`{"version":3,"topic_id":"AAECAwQFBgcICQoLDA0ODw","partitions":{"0":[1]}}`))
 		putZnode(t, c, znode.DeleteTopicPath("t"), nil)
-	}, func(t *testing.T, c *clustertest.Cluster) {
-		entries, err := c.Node(1).Disk.ReadDir("/data")
-		must(t, err)
-		if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-stray") }) {
-			t.Error("the log was deleted")
-		}
-	})
+	}, wantStray)
+}
+
+func wantStray(t *testing.T, c *clustertest.Cluster) {
+	entries, err := c.Node(1).Disk.ReadDir("/data")
+	must(t, err)
+	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-stray") }) {
+		t.Error("the log was deleted")
+	}
 }
 
 func TestUnreadableTopicID_IsReadAgainWhenDescriptorsAreFree(t *testing.T) {
@@ -98,4 +100,32 @@ func TestUnreadableTopicID_StopsNeitherOtherReplicasNorTheDeletion(t *testing.T)
 		putZnode(t, c, znode.DeleteTopicPath("t"), nil)
 		c.AwaitNoZnode(znode.TopicPath("t"))
 	})
+}
+
+// A restored ZooKeeper repeats the deletion of the older topic in /one. The present topic's log is in /data.
+func TestStopReplica_ReadsTheTopicIDOfEveryFolder(t *testing.T) {
+	const olderID = "BwAAAAAAAAAAAAAAAAAAAA"
+	for _, damaged := range []bool{false, true} {
+		t.Run(fmt.Sprint("damaged=", damaged), func(t *testing.T) {
+			run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				n := c.Node(1)
+				c.CreateTopicOn("t", []int32{1})
+				c.Produce("t", 0, "a")
+				n.Stop()
+				n.Properties = append(n.Properties, "log.dirs=/one,/data")
+				n.Start()
+				n.Stop()
+				must(t, n.Disk.MkdirAll("/one/t-0", 0o755),
+					vfs.WriteFile(n.Disk, "/one/t-0/partition.metadata", []byte("version: 0\ntopic_id: "+olderID)))
+				if damaged {
+					must(t, vfs.WriteFile(n.Disk, topicIDFile, []byte("damaged")))
+				}
+				putZnode(t, c, znode.TopicPath("t"), []byte(`{"version":3,"topic_id":"`+olderID+`","partitions":{"0":[1]}}`))
+				putZnode(t, c, znode.DeleteTopicPath("t"), nil)
+				n.Start()
+				c.AwaitNoZnode(znode.TopicPath("t"))
+				wantStray(t, c)
+			})
+		})
+	}
 }
