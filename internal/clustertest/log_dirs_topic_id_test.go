@@ -114,3 +114,74 @@ func TestLogDirs_UnreadableOlderTopicDoesNotExcuseAMissingLog(t *testing.T) {
 		})
 	}
 }
+
+// An older topic's copy that was adopted would give way to an empty log, which the real copy would follow.
+func TestLogDirs_UnreadableCopyOfAnOlderTopicIsNotAdopted(t *testing.T) {
+	const suffix = "/t-0.ff175c0c5c0d8902b9910e73d4153768-future"
+	for _, errno := range []syscall.Errno{syscall.ENFILE, syscall.EIO} {
+		t.Run(errno.Error(), func(t *testing.T) {
+			runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+				time.Sleep(time.Minute)
+				n.Stop()
+				c.must(n.Disk.Rename("/one/t-0", "/two"+suffix))
+				leaveOlderTopic(c, n)
+				c.must(n.Disk.Rename("/one/t-0", "/one"+suffix))
+				n.AcceptLosses()
+				n.Launch()
+				n.Faults().Fail(vfs.OpOpen, "/one"+suffix+"/partition.metadata", 2, vfs.Fault{Err: errno, Forever: true})
+				time.Sleep(15 * time.Second)
+				n.Faults().ClearRules()
+				c.must(n.AwaitStarted())
+				time.Sleep(time.Minute)
+				if errno == syscall.EIO {
+					n.Stop()
+					n.AcceptLosses()
+					n.Start()
+				}
+				wantValues(t, c.Consume("t", 0), "a")
+			})
+		})
+	}
+}
+
+func TestLogDirs_UnreadableStrayCountsAsAMissingLog(t *testing.T) {
+	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		const stray = "/one/t-0.ff175c0c5c0d8902b9910e73d4153768-stray"
+		time.Sleep(time.Minute)
+		n.Stop()
+		c.must(n.Disk.Rename("/one/t-0", stray))
+		c.must(vfs.WriteFile(n.Disk, "/one/recovery-point-offset-checkpoint", []byte("0\n0\n")))
+		n.Launch()
+		n.Faults().Fail(vfs.OpOpen, stray+"/partition.metadata", 1, vfs.Fault{Err: syscall.EIO})
+		if n.AwaitStarted() == nil {
+			t.Fatalf("started, and serves %q", c.Consume("t", 0))
+		}
+		c.must(n.Disk.Rename(stray, "/one/t-0"))
+		n.Start()
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
+
+func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
+	Run(t, Config{Combined: 1}, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		c.CreateTopicOn("t", []int32{n.ID})
+		c.Produce("t", 0, "a")
+		n.Stop()
+		const idFile = "/data/unknown-0/partition.metadata"
+		c.must(n.Disk.MkdirAll("/data/unknown-0", 0o755))
+		c.must(vfs.WriteFile(n.Disk, idFile, []byte("version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA")))
+		records, err := vfs.ReadFile(n.Disk, "/data/t-0/00000000000000000000.log")
+		c.must(err)
+		c.must(vfs.WriteFile(n.Disk, "/data/unknown-0/00000000000000000000.log", records))
+		for _, unreadable := range []bool{false, true} {
+			n.Launch()
+			if unreadable {
+				n.Faults().Fail(vfs.OpOpen, idFile, 1, vfs.Fault{Err: syscall.EIO})
+			}
+			if n.AwaitStarted() == nil {
+				t.Fatalf("started with unreadable=%v", unreadable)
+			}
+		}
+	})
+}

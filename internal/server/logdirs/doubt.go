@@ -79,7 +79,7 @@ func (s *Set) onDisk(name seglog.TopicPartition, id meta.UUID, deadline time.Tim
 		if has := !d.Failed() && d.disk.Has(name.Topic, name.Partition); !has || id == (meta.UUID{}) {
 			return has
 		}
-		found, err := s.readTopicID(d, name, deadline)
+		found, err := s.readTopicID(d.disk.FoundID, name, deadline)
 		return err == nil && !isOtherTopic(found, id)
 	})
 }

@@ -97,7 +97,7 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 	if len(open) == 0 || s.anyFailed.Load() && !isNew {
 		return nil
 	}
-	if d, err := s.rescueCopy(p, assigned, isNew); err != nil {
+	if d, err := s.rescueCopy(p, assigned, isNew, deadline); err != nil {
 		s.log.Error("a moved log can't be used", "partition", p.String(), "error", err)
 		return nil
 	} else if d != nil {
@@ -131,18 +131,20 @@ func (s *Set) mayHaveCopyOf(p *partition.Partition) bool {
 func (s *Set) withoutOtherTopics(p *partition.Partition, holders []*Dir, deadline time.Time) ([]*Dir, error) {
 	var unreadable error
 	holders = slices.DeleteFunc(holders, func(d *Dir) bool {
-		found, err := s.readTopicID(d, nameOf(p), deadline)
+		found, err := s.readTopicID(d.disk.FoundID, nameOf(p), deadline)
 		unreadable = errors.Join(unreadable, err)
 		return err == nil && isOtherTopic(found, p.ID())
 	})
 	return holders, unreadable
 }
 
-// readTopicID returns the id in d's folder of that name. It retries a transient error until the deadline.
-func (s *Set) readTopicID(d *Dir, name seglog.TopicPartition, deadline time.Time) (meta.UUID, error) {
-	found, err := d.disk.FoundID(name.Topic, name.Partition)
+// readTopicID calls read, a directory's FoundID or FutureID. It retries a transient error until the deadline.
+func (s *Set) readTopicID(
+	read func(string, int32) ([16]byte, error), name seglog.TopicPartition, deadline time.Time,
+) (meta.UUID, error) {
+	found, err := read(name.Topic, name.Partition)
 	for isTransient(err) && time.Now().Before(deadline) && s.sleep(healthInterval) {
-		found, err = d.disk.FoundID(name.Topic, name.Partition)
+		found, err = read(name.Topic, name.Partition)
 	}
 	return found, err
 }
@@ -172,11 +174,15 @@ func (s *Set) currentHolder(name seglog.TopicPartition, holders []*Dir, assigned
 // become the log. If it were left, the move would resume and truncate it to match a new, empty log.
 //
 // A copy that the metadata does not name may be old. If the topic is compacted it may then hold keys that the
-// other replicas have deleted, so it is set aside.
-func (s *Set) rescueCopy(p *partition.Partition, assigned *Dir, isNew bool) (*Dir, error) {
-	name := nameOf(p)
+// other replicas have deleted, so it is set aside. A copy whose topic id cannot be read is not adopted: an
+// older topic's would be replaced by an empty log.
+func (s *Set) rescueCopy(
+	p *partition.Partition, assigned *Dir, isNew bool, deadline time.Time,
+) (*Dir, error) {
+	name, unreadable := nameOf(p), map[*Dir]error{}
 	holders := slices.DeleteFunc(s.online(), func(d *Dir) bool {
-		id, err := d.disk.FutureID(name.Topic, name.Partition)
+		id, err := s.readTopicID(d.disk.FutureID, name, deadline)
+		unreadable[d] = err
 		return !slices.Contains(d.disk.Futures(), name) || err == nil && isOtherTopic(id, p.ID())
 	})
 	d := assigned
@@ -191,6 +197,9 @@ func (s *Set) rescueCopy(p *partition.Partition, assigned *Dir, isNew bool) (*Di
 		return nil, nil
 	default:
 		d = holders[0]
+	}
+	if err := unreadable[d]; err != nil {
+		return nil, err
 	}
 	if err := d.disk.Adopt(name.Topic, name.Partition); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -26,7 +27,7 @@ func (in *Inspection) checkPartitions() {
 	image, self := in.metadata.image, meta.NodeID(in.node.ID)
 	for _, d := range in.dirs {
 		for _, f := range d.Folders {
-			if f.State == seglog.FolderLive && f.HasData() {
+			if f.State == seglog.FolderLive && (f.HasData() || f.Err != nil) {
 				in.checkExpected(f)
 			}
 		}
@@ -128,7 +129,7 @@ func (in *Inspection) cleanupPolicy(topic string) string {
 	return in.node.CleanupPolicy
 }
 
-// checkExpected reports a folder with records that the metadata cannot account for.
+// checkExpected reports a folder that the metadata cannot account for. It has records, or cannot be read.
 func (in *Inspection) checkExpected(f *seglog.Folder) {
 	m, id := in.metadata, meta.UUID(f.TopicID)
 	topic := m.image.TopicByID(id)
@@ -140,6 +141,10 @@ func (in *Inspection) checkExpected(f *seglog.Folder) {
 		in.report(Conflict, f.Path, "its partition.metadata says that it belongs to the topic "+topic.Name,
 			"Give the folder its former name, or move it out of the log directories.")
 	case topic.Partition(f.Partition) != nil, m.deleted[id]:
+	case m.complete && f.Err != nil:
+		in.report(Loss, f.Path, "the metadata log does not know the partition, and its folder would be renamed "+
+			"to -stray, but cannot be read: "+f.Err.Error(),
+			"Check the disk and the permissions, or move the folder out of the log directories.")
 	case m.complete:
 		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know "+
 			"(topic id "+id.String()+"), and would be renamed to -stray",
@@ -269,7 +274,15 @@ func (d *directory) explainsEntry(r *replica) bool {
 func (in *Inspection) checkAbsent(r *replica) {
 	const remedy = "Restore the folder in any of log.dirs, or correct log.dirs or the mounts."
 	for _, f := range in.folders[r.TopicPartition] {
-		if f.State == seglog.FolderStray && f.TopicID == r.topicID && !in.mayBeOutside(r, f.dir) {
+		if f.State != seglog.FolderStray || in.mayBeOutside(r, f.dir) {
+			continue
+		}
+		if err := cmp.Or(f.Err, f.TopicIDErr); err != nil {
+			in.reportLoss(r, f.Path, "the partition has no folder, and the topic id of this stray cannot be read: "+
+				err.Error(), "Check the disk and the permissions, or move the stray out of the log directories.")
+			return
+		}
+		if f.TopicID == r.topicID {
 			in.reportLoss(r, f.Path, "the partition was set aside, but the metadata places it on this node",
 				"Rename the folder to "+r.String()+".")
 			return
