@@ -339,7 +339,17 @@ func (in *Inspection) mayBeInMissingDir(r *replica) bool {
 	})
 }
 
+// reportEmpty reports a replica that has no folder with its topic id. In ZooKeeper mode, a folder with
+// another id is not replaced, because it may be this topic's log.
 func (in *Inspection) reportEmpty(r *replica) {
+	for _, f := range in.folders[r.TopicPartition] {
+		if in.node.ZooKeeper && f.State == seglog.FolderLive {
+			in.report(Warning, f.Path, "the log has another topic id than ZooKeeper, so its replica is not started",
+				"Stop the broker. Delete the folder's partition.metadata if it is this topic's log. "+
+					"Move the folder out of the log directories if it is a deleted topic's.")
+			return
+		}
+	}
 	in.report(Warning, r.String(), "the partition has no folder, and starts empty",
 		"This is expected only if it was created just before the node stopped.")
 }
