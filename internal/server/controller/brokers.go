@@ -19,7 +19,8 @@ type session struct {
 	confirmed bool  // by a heartbeat; a new controller assumes a session for every unfenced broker
 	hungUp    bool  // a connection that it had opened to this controller has ended
 
-	deferred time.Time // when its next incarnation was last told to wait with its registration
+	deferred  time.Time     // when its next incarnation was last told to wait with its registration
+	extension time.Duration // how long this controller has been paused since heard
 }
 
 // restarted reports whether the next incarnation is still waiting. It asks every 100 ms.
@@ -32,7 +33,7 @@ func (l *leadership) touch(id meta.NodeID, epoch int64, now time.Time) *session 
 		s = &session{epoch: epoch, offset: -1, shutdown: -1}
 		l.sessions[id] = s
 	}
-	s.heard = now
+	s.heard, s.extension = now, 0
 	return s
 }
 

@@ -147,3 +147,43 @@ func TestAPausedControllerKeepsTheOrderInWhichBrokersFellSilent(t *testing.T) {
 		}
 	}
 }
+
+// Broker 3 loses power 4 s before broker 2 crashes. Apache has fenced 3 by the time that 2 may register.
+func TestAPausedControllerLetsNoRegistrationOvertakeAnEarlierExpiry(t *testing.T) {
+	f := newFixture(t)
+	f.beat(2, f.register(2, 2), false)
+	f.beat(3, f.register(3, 3), false)
+	f.create("t", 1, 2)
+	f.advance(4*time.Second, 2)
+	f.now = f.now.Add(4600 * time.Millisecond)
+	restarted := registration(2, 4)
+	for range 100 { // each request is handled just before the timer
+		if do[*kmsg.BrokerRegistrationResponse](f, restarted).ErrorCode == 0 {
+			if !f.c.Image().Broker(3).Fenced {
+				t.Fatalf("the ISR was left to %v", f.c.Image().Topic("t").Partitions[0].ISR)
+			}
+			return
+		}
+		f.advance(0)
+		f.now = f.now.Add(100 * time.Millisecond)
+	}
+	t.Fatal("broker 2 could not register")
+}
+
+func TestAPausedControllerFencesADeadBrokerThoughItPausesAgain(t *testing.T) {
+	for _, runs := range []time.Duration{0, 4 * time.Second} {
+		f := newFixture(t)
+		f.beat(2, f.register(2, 2), false)
+		f.beat(3, f.register(3, 3), false)
+		for range 10 {
+			f.now = f.now.Add(5 * time.Second)
+			if f.fenced(2) {
+				t.Fatalf("running for %v between pauses: fenced a broker whose heartbeat was waiting", runs)
+			}
+			f.advance(runs, 2)
+		}
+		if !f.fenced(3) {
+			t.Errorf("running for %v between pauses: the dead broker is not fenced", runs)
+		}
+	}
+}

@@ -20,7 +20,6 @@ type leadership struct {
 
 	sessions map[meta.NodeID]*session
 	lastTick time.Time
-	resumed  time.Time // the end of its last long pause, at which all sessions began anew
 
 	nextTokenCheck   time.Time // when expired delegation tokens are removed next
 	nextRebalance    time.Time // when preferred leaders are elected next

@@ -85,7 +85,7 @@ func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
 // expireSessions fences the brokers that died or were silent for a whole session, and returns when to look
 // again.
 func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
-	next := now.Add(c.cfg.SessionTimeout / 8)
+	next := now.Add(c.sessionCheckInterval())
 	c.forgiveOwnPause(now)
 	for _, b := range c.fencingOrder(now) {
 		s := c.lead.sessions[b.ID]
@@ -127,21 +127,22 @@ func (c *Controller) fencingOrder(now time.Time) []*meta.Broker {
 	return append(first, last...)
 }
 
-// forgiveOwnPause restarts all sessions after this controller did not run for half of one, because its
-// process was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets. It leaves
-// the times of the last heartbeats alone, because they decide the order of fences.
+// forgiveOwnPause extends all sessions after this controller did not run for half of one, because its process
+// was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets. Only the time since
+// the check was due is added, so sessions keep their order, and they expire even if the pauses repeat.
 func (c *Controller) forgiveOwnPause(now time.Time) {
-	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
-		c.lead.resumed = now
+	if gap := now.Sub(c.lead.lastTick); gap > c.cfg.SessionTimeout/2 {
+		for _, s := range c.lead.sessions {
+			s.extension += min(gap-c.sessionCheckInterval(), now.Sub(s.heard))
+		}
 	}
 	c.lead.lastTick = now
 }
 
+func (c *Controller) sessionCheckInterval() time.Duration { return c.cfg.SessionTimeout / 8 }
+
 func (c *Controller) expiryOf(s *session) time.Time {
-	if c.lead.resumed.After(s.heard) {
-		return c.lead.resumed.Add(c.cfg.SessionTimeout)
-	}
-	return s.heard.Add(c.cfg.SessionTimeout)
+	return s.heard.Add(c.cfg.SessionTimeout + s.extension)
 }
 
 func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {

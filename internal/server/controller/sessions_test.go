@@ -33,7 +33,7 @@ func TestARefusedPortFencesUntilTheNextHeartbeat(t *testing.T) {
 	}
 }
 
-func TestAPausedControllerGivesBrokersANewSession(t *testing.T) {
+func TestAPausedControllerExtendsSessions(t *testing.T) {
 	f := newFixture(t)
 	f.beat(2, f.register(2, 2), false)
 	f.now = f.now.Add(time.Hour)
@@ -41,7 +41,7 @@ func TestAPausedControllerGivesBrokersANewSession(t *testing.T) {
 		t.Fatal("fenced for the controller's own pause")
 	}
 	if f.advance(9 * time.Second); !f.c.Image().Broker(2).Fenced {
-		t.Fatal("the new session never expired")
+		t.Fatal("the extended session never expired")
 	}
 }
 
