@@ -2,10 +2,63 @@ package storage
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/record"
 )
+
+// The destination's checkpoint lists the copy of a move. While the source is offline that is no missing
+// folder, and the broker starts with its other partitions. Without an offline directory the source is lost.
+func TestCopyWithoutItsSourceIsALossUnlessADirectoryIsOffline(t *testing.T) {
+	tp := seglog.TopicPartition{Topic: "t"}
+	r := &replica{TopicPartition: tp, topicID: meta.UUID{7}, dirID: meta.UUID{1, 15: 1}}
+	future := &seglog.Folder{TopicPartition: tp, TopicID: r.topicID, State: seglog.FolderFuture}
+	destination := &directory{id: meta.UUID{2, 15: 2}, Survey: &seglog.Survey{
+		Path: "/two", Folders: []*seglog.Folder{future},
+		RecoveryPoints: map[seglog.TopicPartition]batch.Offset{tp: 5},
+	}}
+	for _, failed := range []map[string]error{{"/one": syscall.EIO}, nil} {
+		in := &Inspection{
+			node: &Node{}, dirs: []*directory{destination}, failed: failed,
+			folders: map[seglog.TopicPartition][]folder{tp: {{future, destination}}},
+		}
+		in.checkReplica(r)
+		if err := in.refusal(); (err != nil) != (failed == nil) {
+			t.Errorf("with the offline directories %v: refusal %v", failed, err)
+		}
+	}
+}
+
+// A folder with the mark of a move yields to one without, and is a loss if that may be in a missing directory.
+func TestFolderThatAMoveMayHaveSuperseded(t *testing.T) {
+	tp, one, two := seglog.TopicPartition{Topic: "t"}, meta.UUID{1, 15: 1}, meta.UUID{2, 15: 2}
+	in := func(id meta.UUID, end batch.Offset, switching bool) folder {
+		f := &seglog.Folder{TopicPartition: tp, Switching: switching, Segments: []seglog.SegmentExtent{{End: end}}}
+		return folder{f, &directory{id: id, Survey: &seglog.Survey{}}}
+	}
+	broker := &record.RegisterBroker{BrokerID: 1, BrokerEpoch: 7, LogDirs: []meta.UUID{one, two}}
+	image, _, err := meta.Empty().Apply(0, 1, 1, [][]byte{record.AppendMetadata(nil, broker, broker.Latest())})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folders := range [][]folder{{in(one, 5, true), in(two, 9, false)}, {in(one, 5, true)}} {
+		inspection := &Inspection{
+			node: &Node{ID: 1}, metadata: &localMetadata{image: image},
+			folders: map[seglog.TopicPartition][]folder{tp: folders},
+		}
+		for _, f := range folders {
+			inspection.dirs = append(inspection.dirs, f.dir)
+		}
+		inspection.checkReplica(&replica{TopicPartition: tp, dirID: one})
+		if err := inspection.refusal(); (err != nil) != (len(folders) == 1) {
+			t.Errorf("with %d directories: refusal %v", len(folders), err)
+		}
+	}
+}
 
 func TestReportEmpty_NamesALogWithAnotherTopicID(t *testing.T) {
 	tp := seglog.TopicPartition{Topic: "t"}
