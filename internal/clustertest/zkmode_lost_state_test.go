@@ -11,9 +11,13 @@ import (
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
-// The state znode of an offline partition is deleted by hand, and the partition is given a second replica.
-// Apache Kafka creates the state when broker 1 returns, and elects it.
-func TestZKPartitionWithoutStateKeepsItsRecordsWhenItGrows(t *testing.T) {
+// The state znode of an offline partition is deleted by hand, and the partition is reassigned.
+func TestZKPartitionWithoutStateKeepsItsRecords(t *testing.T) {
+	t.Run("grown", func(t *testing.T) { reassignWithoutState(t, "1,2", 1, 2) })
+	t.Run("moved", func(t *testing.T) { reassignWithoutState(t, "2", 2) })
+}
+
+func reassignWithoutState(t *testing.T, target string, isr ...int32) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		c.Produce("t", 0, "a", "b")
@@ -27,7 +31,7 @@ func TestZKPartitionWithoutStateKeepsItsRecordsWhenItGrows(t *testing.T) {
 		c.ZKController()
 		_, err := s.Create(t.Context(), zkclient.Node{
 			Path: znode.ReassignmentsPath, ACL: jute.OpenACL(),
-			Data: []byte(`{"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`),
+			Data: []byte(`{"partitions":[{"topic":"t","partition":0,"replicas":[` + target + `]}]}`),
 		})
 		c.must(err)
 		c.Eventually(func(ctx context.Context) error {
@@ -37,7 +41,7 @@ func TestZKPartitionWithoutStateKeepsItsRecordsWhenItGrows(t *testing.T) {
 			return nil
 		})
 		c.Node(1).Start()
-		c.AwaitISR("t", 0, 1, 2)
+		c.AwaitISR("t", 0, isr...)
 		if got := fmt.Sprint(c.Consume("t", 0)); got != "[a b]" {
 			t.Errorf("got the records %s, want [a b]", got)
 		}

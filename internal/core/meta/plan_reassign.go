@@ -71,15 +71,6 @@ func (c *change) reassign(in *Reassignment) Failure {
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
 		c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
-		// Without a state there is normally nothing to copy, so the target starts in sync. The state may have
-		// been deleted by hand, though: a replica that stays must not be truncated by an empty leader.
-		keepsReplica := len(without(in.Replicas, c.old.Replicas...)) < len(in.Replicas)
-		if c.old.PartitionEpoch == NoState && !keepsReplica {
-			c.isr = slices.DeleteFunc(slices.Clone(in.Replicas), func(id NodeID) bool { return !c.acceptable(id) })
-			if len(c.isr) == 0 {
-				c.isr = in.Replicas
-			}
-		}
 	}
 	slices.Sort(c.removing)
 	slices.Sort(c.adding)

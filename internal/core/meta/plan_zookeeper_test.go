@@ -115,21 +115,6 @@ func TestReassignmentToABrokerThatIsDown(t *testing.T) {
 	}
 }
 
-func TestReassignmentOfAPartitionWithoutState(t *testing.T) {
-	type ids = []NodeID
-	for want, target := range map[string]ids{
-		"2 [2 1] 0 0": {2, 1}, "1 [1] 0 0": {8, 1}, "-1 [8] 0 0": {8}, "-1 [9] 0 0": {9, 1},
-	} {
-		p := zooKeeperPlanner(Partition{
-			Replicas: ids{9}, ISR: ids{9}, Leader: NoNode, LeaderEpoch: -1, PartitionEpoch: NoState,
-		})
-		recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: target, AllowDown: true})
-		if got := zooKeeperState(p.after(recs)); got != want {
-			t.Errorf("to %v: got %s (%v), want %s", target, got, f, want)
-		}
-	}
-}
-
 // The partition was on [1], and is on its way to [2 9]. Only replica 2 has caught up.
 func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
 	type ids = []NodeID

@@ -143,24 +143,19 @@ func TestSuccessorDoesNotRepeatAnOverriddenReassignment(t *testing.T) {
 	}
 }
 
-// No replica of the partition has ever been up, so it has no state znode and no records.
-func TestReassignmentOfAPartitionThatNeverHadALeader(t *testing.T) {
+// The partition has no state znode. The controller cannot tell whether broker 9 has records.
+func TestReassignmentOfAPartitionWithoutStateNeedsAnUncleanElection(t *testing.T) {
 	run(t, func(r *rig) {
 		r.settle()
-		r.put("/brokers/topics/t", `{"version":1,"partitions":{"0":[9],"1":[9],"2":[9]}}`)
+		r.put("/brokers/topics/t", `{"version":1,"partitions":{"0":[9]}}`)
 		r.want("t-0", "unknown")
 		r.reassign("t", 1, 2)
-		r.want("t-0", "leader 1 isr [1 2] of [1 2]")
-
-		r.brokers[3].stop()
-		r.settle()
-		r.put(znode.ReassignmentsPath, `{"partitions":[{"topic":"t","partition":1,"replicas":[3]},`+
-			`{"topic":"t","partition":2,"replicas":[3,1]}]}`)
-		r.want("t-1", "leader -1 isr [3] of [3]")
-		r.want("t-2", "leader 1 isr [1] of [3 1 9]")
-		r.brokers[3].start()
-		r.want("t-1", "leader 3 isr [3] of [3]")
-		r.verify()
+		r.want("t-0", "leader -1 isr [9] of [1 2 9]")
+		r.put("/config/topics/t", `{"version":1,"config":{"unclean.leader.election.enable":"true"}}`)
+		r.put(znode.ConfigChangePrefix+"0000000000", `{"version":2,"entity_path":"topics/t"}`)
+		if leader := r.settle().Topic("t").Partitions[0].Leader; leader != 1 {
+			t.Errorf("leader = %d, want 1", leader)
+		}
 	})
 }
 
