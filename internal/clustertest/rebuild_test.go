@@ -288,9 +288,10 @@ func TestShorterLogThatTheLocalMetadataDoesNotAssignIsInDoubt(t *testing.T) {
 				for name, content := range older {
 					c.must(vfs.WriteFile(shorter.Disk, name, content))
 				}
-				if loss == "missing" {
+				switch loss {
+				case "missing":
 					c.must(shorter.Disk.RemoveAll("/data/t-0"))
-				} else if loss == "shorter beside a stray" {
+				case "shorter beside a stray":
 					c.must(shorter.Disk.MkdirAll("/data/t-0.ff175c0c5c0d8902b9910e73d4153768-stray", 0o755))
 				}
 				c.Start(shorter, complete)
