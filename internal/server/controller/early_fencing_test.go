@@ -187,3 +187,52 @@ func TestAPausedControllerFencesADeadBrokerThoughItPausesAgain(t *testing.T) {
 		}
 	}
 }
+
+// pausedBesideADeadBroker returns at 12 s. Broker 3 lost power at 0 s, broker 2 was last heard at 4 s, and
+// the controller did not run from then until 8.6 s. Apache has fenced 3, whose session is here extended.
+func pausedBesideADeadBroker(t *testing.T) *fixture {
+	f := newFixture(t)
+	f.beat(2, f.register(2, 2), false)
+	f.beat(3, f.register(3, 3), false)
+	f.create("t", 1, 2)
+	f.advance(4*time.Second, 2)
+	f.now = f.now.Add(4600 * time.Millisecond)
+	f.advance(0)
+	for range 34 {
+		f.now = f.now.Add(100 * time.Millisecond)
+		f.advance(0)
+	}
+	return f
+}
+
+func TestAPausedControllerLetsNoRegistrationOvertakeAFenceAfterASecondPause(t *testing.T) {
+	for _, pause := range []time.Duration{4490 * time.Millisecond, 6 * time.Second} {
+		f := pausedBesideADeadBroker(t)
+		f.now = f.now.Add(pause)
+		for i := 0; do[*kmsg.BrokerRegistrationResponse](f, registration(2, 4)).ErrorCode != 0; i++ {
+			if i == 100 {
+				t.Fatalf("pause of %v: broker 2 could not register", pause)
+			}
+			f.advance(0)
+			f.now = f.now.Add(100 * time.Millisecond)
+		}
+		if !f.c.Image().Broker(3).Fenced {
+			t.Errorf("pause of %v: the ISR was left to %v", pause, f.c.Image().Topic("t").Partitions[0].ISR)
+		}
+	}
+}
+
+func TestAPausedControllerLetsNoShutdownLeaveAnISRToADeadBroker(t *testing.T) {
+	f := pausedBesideADeadBroker(t)
+	for i := 0; !f.beat(2, f.c.Image().Broker(2).Epoch, true).ShouldShutdown; i++ {
+		if i == 10 {
+			t.Fatal("broker 2 could not shut down")
+		}
+		f.now = f.now.Add(time.Second)
+		f.advance(0)
+	}
+	f.advance(4 * time.Second)
+	if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Equal(elr, []meta.NodeID{2}) {
+		t.Errorf("the candidates are %v, want broker 2", elr)
+	}
+}

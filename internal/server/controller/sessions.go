@@ -68,9 +68,19 @@ func (c *Controller) mayFenceEarly(b *meta.Broker, s *session, w quorum.Writer) 
 // leavesISRToOverdue reports whether ending id's session now would leave an ISR to brokers that fell silent
 // before it and have missed a heartbeat. Their sessions must expire first, so that id remains the candidate.
 func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
+	return c.leavesISRToSilent(id, now, c.cfg.SessionTimeout/3)
+}
+
+// leavesISRToExtended is like leavesISRToOverdue for brokers that were silent for a whole session. Apache has
+// fenced those, but a pause of this controller has extended their sessions.
+func (c *Controller) leavesISRToExtended(id meta.NodeID, now time.Time) bool {
+	return c.leavesISRToSilent(id, now, c.cfg.SessionTimeout)
+}
+
+func (c *Controller) leavesISRToSilent(id meta.NodeID, now time.Time, silence time.Duration) bool {
 	var overdue []meta.NodeID
 	for other, s := range c.lead.sessions {
-		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > c.cfg.SessionTimeout/3 {
+		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > silence {
 			overdue = append(overdue, other)
 		}
 	}
@@ -160,8 +170,11 @@ func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID 
 // the old session to expire, which keeps a restarted broker out for that long.
 func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
 	s := c.lead.sessions[old.ID]
-	if s == nil || s.epoch != old.Epoch || !now.Before(c.expiryOf(s)) {
+	if s == nil || s.epoch != old.Epoch {
 		return true
+	}
+	if !now.Before(c.expiryOf(s)) {
+		return !c.leavesISRToExtended(old.ID, now) // After a pause, requests are handled before the timer.
 	}
 	if c.isLocal(old) && !s.confirmed {
 		return true // This process leads the quorum under that node id, so old was its predecessor.
