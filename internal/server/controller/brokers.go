@@ -20,7 +20,7 @@ type session struct {
 	hungUp    bool  // a connection that it had opened to this controller has ended
 
 	deferred  time.Time     // when its next incarnation was last told to wait with its registration
-	extension time.Duration // how long this controller has been paused since heard
+	extension time.Duration // of this session, after a pause of the controller
 }
 
 // restarted reports whether the next incarnation is still waiting. It asks every 100 ms.
@@ -99,9 +99,6 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 		s.offset, s.confirmed = in.Offset, true
 		delete(c.lost, in.Broker)
 		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)
-		if in.WantShutDown && b.Active() && c.leavesISRToExtended(b.ID, r.w.Now()) {
-			in.WantShutDown = false // It asks again with every heartbeat.
-		}
 	}
 	recs, res := p.Heartbeat(in)
 	if !res.OK() {

@@ -189,7 +189,7 @@ func TestAPausedControllerFencesADeadBrokerThoughItPausesAgain(t *testing.T) {
 }
 
 // pausedBesideADeadBroker returns at 12 s. Broker 3 lost power at 0 s, broker 2 was last heard at 4 s, and
-// the controller did not run from then until 8.6 s. Apache has fenced 3, whose session is here extended.
+// the controller did not run from then until 8.6 s. Apache has fenced 3 by then.
 func pausedBesideADeadBroker(t *testing.T) *fixture {
 	f := newFixture(t)
 	f.beat(2, f.register(2, 2), false)

@@ -68,19 +68,9 @@ func (c *Controller) mayFenceEarly(b *meta.Broker, s *session, w quorum.Writer) 
 // leavesISRToOverdue reports whether ending id's session now would leave an ISR to brokers that fell silent
 // before it and have missed a heartbeat. Their sessions must expire first, so that id remains the candidate.
 func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
-	return c.leavesISRToSilent(id, now, c.cfg.SessionTimeout/3)
-}
-
-// leavesISRToExtended is like leavesISRToOverdue for brokers that were silent for a whole session. Apache has
-// fenced those, but a pause of this controller has extended their sessions.
-func (c *Controller) leavesISRToExtended(id meta.NodeID, now time.Time) bool {
-	return c.leavesISRToSilent(id, now, c.cfg.SessionTimeout)
-}
-
-func (c *Controller) leavesISRToSilent(id meta.NodeID, now time.Time, silence time.Duration) bool {
 	var overdue []meta.NodeID
 	for other, s := range c.lead.sessions {
-		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > silence {
+		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > c.cfg.SessionTimeout/3 {
 			overdue = append(overdue, other)
 		}
 	}
@@ -137,13 +127,15 @@ func (c *Controller) fencingOrder(now time.Time) []*meta.Broker {
 	return append(first, last...)
 }
 
-// forgiveOwnPause extends all sessions after this controller did not run for half of one, because its process
-// was stopped or its disk stalled. The brokers' heartbeats are then still in the sockets. Only the time since
-// the check was due is added, so sessions keep their order, and they expire even if the pauses repeat.
+// forgiveOwnPause lets no session expire before the next check if this controller did not run for half of
+// one, because its process was stopped or its disk stalled. The brokers' heartbeats are then still in the
+// sockets. A session is spared only once, so it expires even if the pauses repeat.
 func (c *Controller) forgiveOwnPause(now time.Time) {
-	if gap := now.Sub(c.lead.lastTick); gap > c.cfg.SessionTimeout/2 {
+	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
 		for _, s := range c.lead.sessions {
-			s.extension += min(gap-c.sessionCheckInterval(), now.Sub(s.heard))
+			if s.extension == 0 {
+				s.extension = max(0, now.Add(c.sessionCheckInterval()).Sub(c.expiryOf(s)))
+			}
 		}
 	}
 	c.lead.lastTick = now
@@ -174,7 +166,7 @@ func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
 		return true
 	}
 	if !now.Before(c.expiryOf(s)) {
-		return !c.leavesISRToExtended(old.ID, now) // After a pause, requests are handled before the timer.
+		return !c.leavesISRToOverdue(old.ID, now) // After a pause, requests are handled before the timer.
 	}
 	if c.isLocal(old) && !s.confirmed {
 		return true // This process leads the quorum under that node id, so old was its predecessor.

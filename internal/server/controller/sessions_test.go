@@ -33,14 +33,14 @@ func TestARefusedPortFencesUntilTheNextHeartbeat(t *testing.T) {
 	}
 }
 
-func TestAPausedControllerExtendsSessions(t *testing.T) {
+func TestAPausedControllerWaitsForHeartbeats(t *testing.T) {
 	f := newFixture(t)
 	f.beat(2, f.register(2, 2), false)
 	f.now = f.now.Add(time.Hour)
-	if f.advance(8 * time.Second); f.c.Image().Broker(2).Fenced {
+	if f.advance(0); f.c.Image().Broker(2).Fenced {
 		t.Fatal("fenced for the controller's own pause")
 	}
-	if f.advance(9 * time.Second); !f.c.Image().Broker(2).Fenced {
+	if f.advance(2 * time.Second); !f.c.Image().Broker(2).Fenced {
 		t.Fatal("the extended session never expired")
 	}
 }
