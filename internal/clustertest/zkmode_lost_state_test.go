@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 
@@ -21,29 +20,82 @@ func reassignWithoutState(t *testing.T, target string, isr ...int32) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		c.Produce("t", 0, "a", "b")
-		c.Node(1).Stop()
-		c.AwaitNoZnode(znode.BrokersPath + "/1")
-		s := c.ZooKeeperSession()
-		c.must(s.Pipeline(t.Context(), []zkclient.Op{zkclient.MultiOp(
-			zkclient.DeleteOp(znode.PartitionStatePath("t", 0), zkclient.AnyVersion),
-			zkclient.DeleteOp(znode.ControllerPath, zkclient.AnyVersion),
-		)})[0].Err)
-		c.ZKController()
-		_, err := s.Create(t.Context(), zkclient.Node{
-			Path: znode.ReassignmentsPath, ACL: jute.OpenACL(),
-			Data: []byte(`{"partitions":[{"topic":"t","partition":0,"replicas":[` + target + `]}]}`),
-		})
-		c.must(err)
-		c.Eventually(func(ctx context.Context) error {
-			if _, err := s.Exists(ctx, znode.PartitionStatePath("t", 0), false); err != nil {
-				return errors.New("the controller has not acted on the request")
-			}
-			return nil
-		})
+		stopAndDeleteState(c)
+		requestReassignment(c, target)
+		awaitState(c)
 		c.Node(1).Start()
-		c.AwaitISR("t", 0, isr...)
-		if got := fmt.Sprint(c.Consume("t", 0)); got != "[a b]" {
-			t.Errorf("got the records %s, want [a b]", got)
-		}
+		wantRecordsOn(t, c, isr...)
 	})
+}
+
+// A controller that dies after it has written the assignment, and before the state, leaves the same znodes.
+func TestZKPartitionWithoutStateKeepsItsRecordsDuringAReassignment(t *testing.T) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1})
+		c.Produce("t", 0, "a", "b")
+		stopAndDeleteState(c)
+		requestReassignment(c, "2")
+		awaitState(c)
+		stopAndDeleteState(c)
+		awaitState(c)
+		c.Node(1).Start()
+		wantRecordsOn(t, c, 2)
+	})
+}
+
+// Broker 3 has missed the records. Apache Kafka elects broker 1, which returns first, and lets 3 catch up.
+func TestZKPartitionWithoutStateKeepsItsRecordsWhenItShrinks(t *testing.T) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1, 3})
+		c.Node(3).Stop()
+		c.AwaitISR("t", 0, 1)
+		c.Produce("t", 0, "a", "b")
+		stopAndDeleteState(c)
+		requestReassignment(c, "3")
+		awaitState(c)
+		c.must(c.ZooKeeperSession().Pipeline(t.Context(), []zkclient.Op{
+			zkclient.DeleteOp(znode.ControllerPath, zkclient.AnyVersion),
+		})[0].Err)
+		c.ZKController()
+		c.Node(1).Start()
+		c.Node(3).Start()
+		wantRecordsOn(t, c, 3)
+	})
+}
+
+// stopAndDeleteState stops broker 1, deletes the state of t-0, and makes a new controller read the znodes.
+func stopAndDeleteState(c *Cluster) {
+	if c.Node(1).Running() {
+		c.Node(1).Stop()
+	}
+	c.AwaitNoZnode(znode.BrokersPath + "/1")
+	c.ZKController()
+	c.must(c.ZooKeeperSession().Pipeline(c.t.Context(), []zkclient.Op{zkclient.MultiOp(
+		zkclient.DeleteOp(znode.PartitionStatePath("t", 0), zkclient.AnyVersion),
+		zkclient.DeleteOp(znode.ControllerPath, zkclient.AnyVersion),
+	)})[0].Err)
+	c.ZKController()
+}
+
+func requestReassignment(c *Cluster, target string) {
+	_, err := c.ZooKeeperSession().Create(c.t.Context(), zkclient.Node{
+		Path: znode.ReassignmentsPath, ACL: jute.OpenACL(),
+		Data: []byte(`{"partitions":[{"topic":"t","partition":0,"replicas":[` + target + `]}]}`),
+	})
+	c.must(err)
+}
+
+func awaitState(c *Cluster) {
+	s := c.ZooKeeperSession()
+	c.Eventually(func(ctx context.Context) error {
+		_, err := s.Exists(ctx, znode.PartitionStatePath("t", 0), false)
+		return err
+	})
+}
+
+func wantRecordsOn(t *testing.T, c *Cluster, isr ...int32) {
+	c.AwaitISR("t", 0, isr...)
+	if got := fmt.Sprint(c.Consume("t", 0)); got != "[a b]" {
+		t.Errorf("got the records %s, want [a b]", got)
+	}
 }

@@ -109,6 +109,10 @@ func (c *change) completeReassignment() {
 	if len(isr) == 0 || len(replicas) == 0 {
 		return
 	}
+	// The ISR of a partition whose state znode was deleted is a guess, so the first member to return decides.
+	if c.p.Rules.ZooKeeper && len(isr) < len(c.isr) && !slices.ContainsFunc(isr, c.acceptable) {
+		return
+	}
 	required := c.adding
 	if len(c.adding) < len(c.removing) || c.p.Rules.ZooKeeper {
 		required = replicas

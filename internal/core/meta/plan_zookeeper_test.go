@@ -115,6 +115,16 @@ func TestReassignmentToABrokerThatIsDown(t *testing.T) {
 	}
 }
 
+func TestReassignmentKeepsAnISRWhoseMembersAreAllDown(t *testing.T) {
+	p := zooKeeperPlanner(Partition{
+		Replicas: []NodeID{8, 9}, ISR: []NodeID{8, 9}, Leader: NoNode, LeaderEpoch: -1, PartitionEpoch: NoState,
+	})
+	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{9}})
+	if got, want := zooKeeperState(p.after(recs)), "-1 [8 9] 0 0"; got != want {
+		t.Errorf("got %s (%v), want %s", got, f, want)
+	}
+}
+
 // The partition was on [1], and is on its way to [2 9]. Only replica 2 has caught up.
 func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
 	type ids = []NodeID

@@ -45,6 +45,14 @@ func imageAfter(t *testing.T, img *meta.Image, recs []record.Metadata) *meta.Ima
 	return next
 }
 
+func TestNewReplicaOfAPartitionWithoutStateIsNotInSync(t *testing.T) {
+	type replicas = map[int32][]meta.NodeID
+	a := znode.Assignment{Partitions: replicas{0: {2, 1}}, Adding: replicas{0: {2}}}
+	if isr := PartitionRecord(a, 0, nil).ISR; !slices.Equal(isr, []meta.NodeID{1}) {
+		t.Errorf("ISR = %v, want [1]", isr)
+	}
+}
+
 func TestTreeRoundTripSkipsMalformedZnodes(t *testing.T) {
 	tree := sampleTree()
 	malformed := map[string]string{

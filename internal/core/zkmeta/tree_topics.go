@@ -3,6 +3,7 @@ package zkmeta
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/record"
@@ -51,9 +52,9 @@ func TopicRecords(name string, a znode.Assignment, states map[int32]State) ([]re
 	return recs, nil
 }
 
-// PartitionRecord returns one partition of a topic. A partition without a state znode has no leader, all its
-// replicas in the ISR and both epochs at -1, so that its first election brings them to 0, the version of a
-// new znode. A gap in the assignment becomes such a partition without replicas.
+// PartitionRecord returns one partition of a topic. A partition without a state znode has no leader, its
+// original replicas in the ISR and both epochs at -1, so that its first election brings them to 0, the
+// version of a new znode. A gap in the assignment becomes such a partition without replicas.
 func PartitionRecord(a znode.Assignment, partition int32, states map[int32]State) *record.Partition {
 	r := &record.Partition{
 		TopicID: a.TopicID, PartitionID: partition,
@@ -65,6 +66,12 @@ func PartitionRecord(a znode.Assignment, partition int32, states map[int32]State
 		if s.Recovering {
 			r.RecoveryState = 1
 		}
+		return r
+	}
+	// The state may have been deleted from a partition with records, which a new replica would erase.
+	isNew := func(id meta.NodeID) bool { return slices.Contains(r.Adding, id) }
+	if original := slices.DeleteFunc(slices.Clone(r.Replicas), isNew); len(original) > 0 {
+		r.ISR = original
 	}
 	return r
 }

@@ -346,7 +346,8 @@ func (in *Inspection) reportEmpty(r *replica) {
 		if in.node.ZooKeeper && f.State == seglog.FolderLive {
 			in.report(Warning, f.Path, "the log has another topic id than ZooKeeper, so its replica is not started",
 				"Stop the broker. Delete the folder's partition.metadata if it is this topic's log. "+
-					"Move the folder out of the log directories if it is a deleted topic's.")
+					"Move the folder out of the log directories if it is a deleted topic's; "+
+					"the start may then ask for `kalda doctor --accept-loss`.")
 			return
 		}
 	}
