@@ -27,13 +27,15 @@ type session struct {
 func (s *session) restarted(now time.Time) bool { return now.Sub(s.deferred) < time.Second }
 
 // touch notes a sign of life.
-func (l *leadership) touch(id meta.NodeID, epoch int64, now time.Time) *session {
+func (l *leadership) touch(id meta.NodeID, epoch int64, at time.Time) *session {
 	s := l.sessions[id]
 	if s == nil || s.epoch != epoch {
 		s = &session{epoch: epoch, offset: -1, shutdown: -1}
 		l.sessions[id] = s
 	}
-	s.heard, s.extension = now, 0
+	if at.After(s.heard) {
+		s.heard, s.extension = at, 0
+	}
 	return s
 }
 
@@ -95,7 +97,11 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	p := c.planner(r.w)
 	var s *session
 	if b := p.Image.Broker(in.Broker); b != nil && b.Epoch == in.Epoch {
-		s = c.lead.touch(in.Broker, in.Epoch, r.w.Now())
+		heard := r.w.Now()
+		if r.arrived.Before(heard) {
+			heard = r.arrived // The broker may have died since.
+		}
+		s = c.lead.touch(in.Broker, in.Epoch, heard)
 		s.offset, s.confirmed = in.Offset, true
 		delete(c.lost, in.Broker)
 		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)

@@ -70,7 +70,7 @@ func (c *Controller) Image() *meta.Image { return c.visible.img.Load() }
 // perhaps before Handle returns, on any goroutine; it must not block. A controller that doesn't lead
 // answers NOT_CONTROLLER.
 func (c *Controller) Handle(req kmsg.Request, from Origin, reply func(kmsg.Response)) {
-	r := &request{req: req, from: from, reply: reply}
+	r := &request{req: req, from: from, reply: reply, arrived: time.Now()}
 	if q, ok := req.(*kmsg.AlterClientQuotasRequest); ok {
 		if names := hostNames(q); len(names) > 0 { // a look-up takes time
 			go func() {

@@ -3,13 +3,16 @@ package controller_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/server/liveness"
+	"github.com/kalda/kalda/internal/server/quorum"
 )
 
 type inboundConn struct{ hangUp func() }
@@ -234,5 +237,52 @@ func TestAPausedControllerLetsNoShutdownLeaveAnISRToADeadBroker(t *testing.T) {
 	f.advance(4 * time.Second)
 	if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Equal(elr, []meta.NodeID{2}) {
 		t.Errorf("the candidates are %v, want broker 2", elr)
+	}
+}
+
+// stalledLog queues what is submitted, as a quorum does while it waits for its disk.
+type stalledLog struct {
+	*log
+	queue []func(quorum.Writer)
+}
+
+func (l *stalledLog) Submit(fn func(quorum.Writer)) error {
+	l.queue = append(l.queue, fn)
+	return nil
+}
+
+// While the controller's disk is stalled, broker 3 falls silent 10 s before broker 2. Apache fences 3 first.
+func TestAPausedControllerCountsAQueuedHeartbeatFromItsArrival(t *testing.T) {
+	for name, crashes := range map[string]bool{"power loss": false, "crash": true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t)
+			f.now = time.Now()
+			epochs := map[int32]int64{2: f.register(2, 2), 3: f.register(3, 3)}
+			f.beat(2, epochs[2], false)
+			f.beat(3, epochs[3], false)
+			f.create("t", 1, 2)
+			stalled := &stalledLog{log: f.log}
+			f.c.Attach(stalled)
+			for _, id := range []int32{3, 2} {
+				time.Sleep(time.Second)
+				req := kmsg.NewPtrBrokerHeartbeatRequest()
+				req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = id, epochs[id], f.c.Image().Offset
+				f.c.Handle(req, controller.Origin{}, func(kmsg.Response) {})
+				time.Sleep(9 * time.Second)
+			}
+			if crashes {
+				f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}).hangUp()
+				f.c.OnConnection(2, epochs[2], liveness.Refused)
+			}
+			f.now = time.Now()
+			for _, fn := range stalled.queue {
+				fn(f.log)
+			}
+			f.advance(0)
+			f.advance(10 * time.Second)
+			if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Equal(elr, []meta.NodeID{2}) {
+				t.Errorf("%s: the candidates are %v, want broker 2", name, elr)
+			}
+		})
 	}
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,6 +21,8 @@ type request struct {
 	reply  func(kmsg.Response)
 	// unresolved are the hosts of an AlterClientQuotas that don't resolve.
 	unresolved map[string]bool
+	// arrived is when the request was queued. A stalled disk can hold it there for longer than a session.
+	arrived time.Time
 }
 
 func (c *Controller) handle(r *request) {
