@@ -70,6 +70,10 @@ func (c *change) build() *record.PartitionChange {
 	c.completeReassignment()
 	c.planELR()
 	c.planLeader(r)
+	if c.p.Rules.NoLeaderRecovery {
+		// An unclean election may have put the target in the ISR, and no report of a recovery will follow.
+		c.completeReassignment()
+	}
 	if r.Leader == record.NoLeaderChange && slices.ContainsFunc(c.old.Replicas, func(n NodeID) bool {
 		return !slices.Contains(c.replicas, n)
 	}) {

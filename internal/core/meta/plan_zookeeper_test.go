@@ -125,6 +125,21 @@ func TestReassignmentKeepsAnISRWhoseMembersAreAllDown(t *testing.T) {
 	}
 }
 
+// A leader that can recover keeps the old replicas until it has done so, because it may copy from them.
+func TestUncleanElectionCompletesAReassignmentWithoutLeaderRecovery(t *testing.T) {
+	type ids = []NodeID
+	for noRecovery, want := range map[bool]ids{true: {2}, false: {2, 9}} {
+		p := zooKeeperPlanner(Partition{
+			Replicas: ids{2, 9}, Adding: ids{2}, Removing: ids{9}, ISR: ids{9}, Leader: NoNode,
+		})
+		p.Rules.Unclean, p.Rules.NoLeaderRecovery = true, noRecovery
+		part := p.after(p.Reconcile(p.Image.Topic("t"), nil)).Image.Topic("t").Partitions[0]
+		if part.Leader != 2 || !slices.Equal(part.Replicas, want) {
+			t.Errorf("NoLeaderRecovery %v: got %+v, want leader 2 of %v", noRecovery, part, want)
+		}
+	}
+}
+
 // The partition was on [1], and is on its way to [2 9]. Only replica 2 has caught up.
 func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
 	type ids = []NodeID
