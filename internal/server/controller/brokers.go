@@ -65,7 +65,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	}
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
-	in.Fresh = old == nil || c.mayReplace(old, b, r.w.Now())
+	in.Fresh = old == nil || c.mayReplace(old, b, r.arrival(), r.w.Now())
 	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b, r.w.Now()) {
 		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
 		return
@@ -97,11 +97,7 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	p := c.planner(r.w)
 	var s *session
 	if b := p.Image.Broker(in.Broker); b != nil && b.Epoch == in.Epoch {
-		heard := r.w.Now()
-		if r.arrived.Before(heard) {
-			heard = r.arrived // The broker may have died since.
-		}
-		s = c.lead.touch(in.Broker, in.Epoch, heard)
+		s = c.lead.touch(in.Broker, in.Epoch, r.arrival()) // The broker may have died since.
 		s.offset, s.confirmed = in.Offset, true
 		delete(c.lost, in.Broker)
 		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)

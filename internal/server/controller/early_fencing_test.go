@@ -286,3 +286,38 @@ func TestAPausedControllerCountsAQueuedHeartbeatFromItsArrival(t *testing.T) {
 		})
 	}
 }
+
+// A second process with broker 2's id asks to register while the controller's disk is stalled. The heartbeats
+// of the live broker are queued behind that request. Apache has counted them, and refuses the duplicate.
+func TestAPausedControllerLetsNoQueuedRegistrationReplaceALiveBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.now = time.Now()
+		epoch := f.register(2, 2)
+		f.beat(2, epoch, false)
+		stalled := &stalledLog{log: f.log}
+		f.c.Attach(stalled)
+		duplicate := registration(2, 4)
+		duplicate.LogDirs = [][16]byte{{9, 9}}
+		duplicate.SetVersion(duplicate.MaxVersion())
+		var code kerr.Code
+		f.c.Handle(duplicate, controller.Origin{}, func(r kmsg.Response) {
+			code = kerr.Code(r.(*kmsg.BrokerRegistrationResponse).ErrorCode)
+		})
+		for range 3 {
+			time.Sleep(4 * time.Second)
+			req := kmsg.NewPtrBrokerHeartbeatRequest()
+			req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 2, epoch, f.c.Image().Offset
+			f.c.Handle(req, controller.Origin{}, func(kmsg.Response) {})
+		}
+		f.now = time.Now()
+		for _, fn := range stalled.queue {
+			fn(f.log)
+		}
+		f.advance(0)
+		if b := f.c.Image().Broker(2); code != kerr.DuplicateBrokerRegistration || b.Epoch != epoch || b.Fenced {
+			t.Errorf("the duplicate got %v; broker 2 has epoch %d, want %d; fenced is %t",
+				code, b.Epoch, epoch, b.Fenced)
+		}
+	})
+}

@@ -25,6 +25,14 @@ type request struct {
 	arrived time.Time
 }
 
+// arrival is when the request was queued, but no later than the quorum's time.
+func (r *request) arrival() time.Time {
+	if now := r.w.Now(); now.Before(r.arrived) {
+		return now
+	}
+	return r.arrived
+}
+
 func (c *Controller) handle(r *request) {
 	if !c.authorize(r) {
 		return

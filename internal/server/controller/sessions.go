@@ -159,13 +159,14 @@ func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {
 func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID == c.cfg.NodeID }
 
 // mayReplace reports whether the incarnation next may take over the registration old. Apache always waits for
-// the old session to expire, which keeps a restarted broker out for that long.
-func (c *Controller) mayReplace(old, next *meta.Broker, now time.Time) bool {
+// the old session to expire, which keeps a restarted broker out for that long. The session must have
+// expired when the registration arrived, because later heartbeats of old are still queued behind it.
+func (c *Controller) mayReplace(old, next *meta.Broker, arrived, now time.Time) bool {
 	s := c.lead.sessions[old.ID]
 	if s == nil || s.epoch != old.Epoch {
 		return true
 	}
-	if !now.Before(c.expiryOf(s)) {
+	if !arrived.Before(c.expiryOf(s)) {
 		return !c.leavesISRToOverdue(old.ID, now) // After a pause, requests are handled before the timer.
 	}
 	if c.isLocal(old) && !s.confirmed {
