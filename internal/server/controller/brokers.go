@@ -101,6 +101,9 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 		s.offset, s.confirmed = in.Offset, true
 		delete(c.lost, in.Broker)
 		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)
+		if in.WantShutDown && b.Active() && c.leavesISRToExpired(b.ID, r.w.Now()) {
+			in.WantShutDown = false // It asks again with its next heartbeat.
+		}
 	}
 	recs, res := p.Heartbeat(in)
 	if !res.OK() {

@@ -321,3 +321,26 @@ func TestAPausedControllerLetsNoQueuedRegistrationReplaceALiveBroker(t *testing.
 		}
 	})
 }
+
+// Broker 3 loses power as the controller's disk stalls. Broker 2 asks to shut down 12 s later, when Apache
+// has fenced 3. The request is handled before the timer.
+func TestAPausedControllerLetsNoShutdownOvertakeAnEarlierExpiry(t *testing.T) {
+	f := newFixture(t)
+	epoch := f.register(2, 2)
+	f.beat(2, epoch, false)
+	f.beat(3, f.register(3, 3), false)
+	f.create("t", 1, 2)
+	f.now = f.now.Add(12 * time.Second)
+	for i := 0; !f.beat(2, epoch, true).ShouldShutdown; i++ {
+		if i == 10 {
+			t.Fatal("broker 2 could not shut down")
+		}
+		f.advance(0)
+		f.now = f.now.Add(500 * time.Millisecond)
+	}
+	f.advance(0)
+	f.advance(4 * time.Second)
+	if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Equal(elr, []meta.NodeID{2}) {
+		t.Errorf("the candidates are %v, want broker 2", elr)
+	}
+}

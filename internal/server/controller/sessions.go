@@ -77,6 +77,18 @@ func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
 	return len(overdue) > 0 && c.lead.pending.LeavesISRTo(id, overdue)
 }
 
+// leavesISRToExpired reports whether id's shutdown would leave an ISR to brokers that have been silent for a
+// whole session, and that only this controller's pause keeps unfenced. The next check settles their state.
+func (c *Controller) leavesISRToExpired(id meta.NodeID, now time.Time) bool {
+	var expired []meta.NodeID
+	for other, s := range c.lead.sessions {
+		if other != id && now.Sub(s.heard) > c.cfg.SessionTimeout {
+			expired = append(expired, other)
+		}
+	}
+	return len(expired) > 0 && c.lead.pending.LeavesISRTo(id, expired)
+}
+
 func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
 	loss, ok = c.lost[b.ID]
 	return loss, ok && loss.epoch == b.Epoch
