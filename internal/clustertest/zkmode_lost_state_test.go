@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -37,9 +38,35 @@ func TestZKPartitionWithoutStateKeepsItsRecordsDuringAReassignment(t *testing.T)
 		requestReassignment(c, "2")
 		awaitState(c)
 		stopAndDeleteState(c)
-		awaitState(c)
 		c.Node(1).Start()
+		allowUncleanElection(t, c)
 		wantRecordsOn(t, c, 2)
+	})
+}
+
+// The new replica has taken over, and the old one was cut off without a restart.
+func TestZKPartitionWithoutStateKeepsTheRecordsOfANewReplica(t *testing.T) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1})
+		c.Produce("t", 0, "a")
+		requestReassignment(c, "2,9")
+		c.AwaitISR("t", 0, 1, 2)
+		c.Net.Isolate(c.Node(1).Host)
+		c.AwaitNoZnode(znode.BrokersPath + "/1")
+		c.Produce("t", 0, "b")
+		deleteState(c)
+		changeControllers := func() { // Each raises the leader epoch, which began again at 0.
+			for range 4 {
+				deleteZnodes(c, znode.ControllerPath)
+				time.Sleep(5 * time.Second)
+			}
+		}
+		changeControllers()
+		c.Net.Heal()
+		time.Sleep(time.Minute)
+		allowUncleanElection(t, c)
+		changeControllers()
+		wantRecordsOn(t, c, 1, 2)
 	})
 }
 
@@ -53,10 +80,7 @@ func TestZKPartitionWithoutStateKeepsItsRecordsWhenItShrinks(t *testing.T) {
 		stopAndDeleteState(c)
 		requestReassignment(c, "3")
 		awaitState(c)
-		c.must(c.ZooKeeperSession().Pipeline(t.Context(), []zkclient.Op{
-			zkclient.DeleteOp(znode.ControllerPath, zkclient.AnyVersion),
-		})[0].Err)
-		c.ZKController()
+		deleteZnodes(c, znode.ControllerPath)
 		c.Node(1).Start()
 		c.Node(3).Start()
 		wantRecordsOn(t, c, 3)
@@ -69,11 +93,20 @@ func stopAndDeleteState(c *Cluster) {
 		c.Node(1).Stop()
 	}
 	c.AwaitNoZnode(znode.BrokersPath + "/1")
+	deleteState(c)
+}
+
+func deleteState(c *Cluster) {
+	deleteZnodes(c, znode.PartitionStatePath("t", 0), znode.ControllerPath)
+}
+
+func deleteZnodes(c *Cluster, paths ...string) {
+	var deletions []zkclient.Op
+	for _, path := range paths {
+		deletions = append(deletions, zkclient.DeleteOp(path, zkclient.AnyVersion))
+	}
 	c.ZKController()
-	c.must(c.ZooKeeperSession().Pipeline(c.t.Context(), []zkclient.Op{zkclient.MultiOp(
-		zkclient.DeleteOp(znode.PartitionStatePath("t", 0), zkclient.AnyVersion),
-		zkclient.DeleteOp(znode.ControllerPath, zkclient.AnyVersion),
-	)})[0].Err)
+	c.must(c.ZooKeeperSession().Pipeline(c.t.Context(), []zkclient.Op{zkclient.MultiOp(deletions...)})[0].Err)
 	c.ZKController()
 }
 

@@ -48,8 +48,8 @@ func imageAfter(t *testing.T, img *meta.Image, recs []record.Metadata) *meta.Ima
 func TestNewReplicaOfAPartitionWithoutStateIsNotInSync(t *testing.T) {
 	type replicas = map[int32][]meta.NodeID
 	a := znode.Assignment{Partitions: replicas{0: {2, 1}}, Adding: replicas{0: {2}}}
-	if isr := PartitionRecord(a, 0, nil).ISR; !slices.Equal(isr, []meta.NodeID{1}) {
-		t.Errorf("ISR = %v, want [1]", isr)
+	if isr := PartitionRecord(a, 0, nil).ISR; len(isr) > 0 {
+		t.Errorf("ISR = %v, want none", isr)
 	}
 }
 

@@ -3,7 +3,6 @@ package zkmeta
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/record"
@@ -52,9 +51,9 @@ func TopicRecords(name string, a znode.Assignment, states map[int32]State) ([]re
 	return recs, nil
 }
 
-// PartitionRecord returns one partition of a topic. A partition without a state znode has no leader, its
-// original replicas in the ISR and both epochs at -1, so that its first election brings them to 0, the
-// version of a new znode. A gap in the assignment becomes such a partition without replicas.
+// PartitionRecord returns one partition of a topic. A partition without a state znode has no leader, all its
+// replicas in the ISR (none during a reassignment) and both epochs at -1, so that its first election brings
+// them to 0, the version of a new znode. A gap in the assignment becomes such a partition without replicas.
 func PartitionRecord(a znode.Assignment, partition int32, states map[int32]State) *record.Partition {
 	r := &record.Partition{
 		TopicID: a.TopicID, PartitionID: partition,
@@ -68,10 +67,8 @@ func PartitionRecord(a znode.Assignment, partition int32, states map[int32]State
 		}
 		return r
 	}
-	// The state may have been deleted from a partition with records, which a new replica would erase.
-	isNew := func(id meta.NodeID) bool { return slices.Contains(r.Adding, id) }
-	if original := slices.DeleteFunc(slices.Clone(r.Replicas), isNew); len(original) > 0 {
-		r.ISR = original
+	if len(r.Adding) > 0 { // If the state was deleted, either the old or the new replicas may lack records.
+		r.ISR = nil
 	}
 	return r
 }
