@@ -101,7 +101,7 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 		s.offset, s.confirmed = in.Offset, true
 		delete(c.lost, in.Broker)
 		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)
-		if in.WantShutDown && b.Active() && c.leavesISRToExpired(b.ID, r.w.Now()) {
+		if in.WantShutDown && b.Active() && c.fenceIsOverdue(r.w.Now(), b.ID) {
 			in.WantShutDown = false // It asks again with its next heartbeat.
 		}
 	}

@@ -344,3 +344,41 @@ func TestAPausedControllerLetsNoShutdownOvertakeAnEarlierExpiry(t *testing.T) {
 		t.Errorf("the candidates are %v, want broker 2", elr)
 	}
 }
+
+// As above, but broker 4 stays in the ISR until it fails too. With min.insync.replicas=2, the second broker
+// to leave remains a candidate. On Apache that is 2, so the partition has a leader when 2 returns.
+func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
+	f := newFixture(t)
+	epochs := map[int32]int64{}
+	for _, id := range []int32{2, 3, 4} {
+		epochs[id] = f.register(id, byte(id))
+		f.beat(id, epochs[id], false)
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: "t", NumPartitions: 1, ReplicationFactor: 3,
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
+	}}
+	do[*kmsg.CreateTopicsResponse](f, req)
+	// The session of a broker that dies while it is fenced never ends, and must not delay the shutdown.
+	do[*kmsg.BrokerHeartbeatResponse](f,
+		&kmsg.BrokerHeartbeatRequest{BrokerID: 5, BrokerEpoch: f.register(5, 5), WantFence: true})
+
+	f.now = f.now.Add(12 * time.Second)
+	f.beat(4, epochs[4], false)
+	for i := 0; !f.beat(2, epochs[2], true).ShouldShutdown; i++ {
+		if i == 10 {
+			t.Fatal("broker 2 could not shut down")
+		}
+		f.advance(500*time.Millisecond, 4)
+	}
+	f.advance(4*time.Second, 4)
+	f.advance(10 * time.Second)
+	elr := f.c.Image().Topic("t").Partitions[0].ELR
+	restart := registration(2, 6)
+	restart.PreviousBrokerEpoch = epochs[2]
+	f.beat(2, do[*kmsg.BrokerRegistrationResponse](f, restart).BrokerEpoch, false)
+	if leader := f.c.Image().Topic("t").Partitions[0].Leader; leader != 2 {
+		t.Errorf("the leader is %d, want 2; the candidates were %v", leader, elr)
+	}
+}

@@ -77,16 +77,15 @@ func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
 	return len(overdue) > 0 && c.lead.pending.LeavesISRTo(id, overdue)
 }
 
-// leavesISRToExpired reports whether id's shutdown would leave an ISR to brokers that have been silent for a
-// whole session, and that only this controller's pause keeps unfenced. The next check settles their state.
-func (c *Controller) leavesISRToExpired(id meta.NodeID, now time.Time) bool {
-	var expired []meta.NodeID
-	for other, s := range c.lead.sessions {
-		if other != id && now.Sub(s.heard) > c.cfg.SessionTimeout {
-			expired = append(expired, other)
+// fenceIsOverdue reports whether another active broker has been silent for a whole session, so that only
+// this controller's pause keeps it unfenced. Its heartbeat or the next check of sessions ends that.
+func (c *Controller) fenceIsOverdue(now time.Time, except meta.NodeID) bool {
+	for id, s := range c.lead.sessions {
+		if id != except && now.Sub(s.heard) > c.cfg.SessionTimeout && c.lead.pending.Broker(id).Active() {
+			return true
 		}
 	}
-	return len(expired) > 0 && c.lead.pending.LeavesISRTo(id, expired)
+	return false
 }
 
 func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
