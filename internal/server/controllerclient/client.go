@@ -30,6 +30,8 @@ const (
 	// clientConnections is how many requests of clients are at a remote controller at once.
 	clientConnections = 4
 	retryBackoff      = 20 * time.Millisecond
+	// reelectionGrace is how long a controller that was elected again may take to answer an earlier attempt.
+	reelectionGrace = time.Second
 )
 
 var errNoController = errors.New("no active controller is known")
@@ -149,12 +151,12 @@ func (c *Client) attempt(
 	if status.Active {
 		return c.callLocal(ctx, req, from)
 	}
-	// A leader that went silent never answers, so the attempt ends with its epoch.
+	// A leader that went silent never answers, so the attempt ends when it is replaced.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		defer cancel()
-		_, _ = c.cfg.Quorum.Await(ctx, func(s quorum.Status) bool { return s.Epoch != status.Epoch })
+		c.awaitReplacement(ctx, status)
 	}()
 	select {
 	case conn := <-l.idle:
@@ -165,6 +167,20 @@ func (c *Client) attempt(
 		return conn.Call(ctx, req)
 	case <-ctx.Done():
 		return nil, ctx.Err()
+	}
+}
+
+// awaitReplacement returns when the leadership in old has ended, or ctx has. If the same node leads again,
+// an attempt may have reached it in the new epoch, and a repetition would fail on its own effect, as with
+// TOPIC_ALREADY_EXISTS. That wait is bounded, because the connection may date from before a reboot.
+func (c *Client) awaitReplacement(ctx context.Context, old quorum.Status) {
+	s, err := c.cfg.Quorum.Await(ctx, func(s quorum.Status) bool { return s.Epoch != old.Epoch })
+	if err != nil || s.Leader != old.Leader {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(reelectionGrace):
 	}
 }
 
