@@ -345,9 +345,8 @@ func TestAPausedControllerLetsNoShutdownOvertakeAnEarlierExpiry(t *testing.T) {
 	}
 }
 
-// As above, but broker 4 stays in the ISR until it fails too. With min.insync.replicas=2, the second broker
-// to leave remains a candidate. On Apache that is 2, so the partition has a leader when 2 returns.
-func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
+// threeReplicasWithMinISRTwo returns a cluster with one partition on brokers 2, 3 and 4, and their epochs.
+func threeReplicasWithMinISRTwo(t *testing.T) (*fixture, map[int32]int64) {
 	f := newFixture(t)
 	epochs := map[int32]int64{}
 	for _, id := range []int32{2, 3, 4} {
@@ -360,6 +359,13 @@ func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
 	}}
 	do[*kmsg.CreateTopicsResponse](f, req)
+	return f, epochs
+}
+
+// As above, but broker 4 stays in the ISR until it fails too. With min.insync.replicas=2, the second broker
+// to leave remains a candidate. On Apache that is 2, so the partition has a leader when 2 returns.
+func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
+	f, epochs := threeReplicasWithMinISRTwo(t)
 	// The session of a broker that dies while it is fenced never ends, and must not delay the shutdown.
 	do[*kmsg.BrokerHeartbeatResponse](f,
 		&kmsg.BrokerHeartbeatRequest{BrokerID: 5, BrokerEpoch: f.register(5, 5), WantFence: true})
@@ -380,5 +386,24 @@ func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
 	f.beat(2, do[*kmsg.BrokerRegistrationResponse](f, restart).BrokerEpoch, false)
 	if leader := f.c.Image().Topic("t").Partitions[0].Leader; leader != 2 {
 		t.Errorf("the leader is %d, want 2; the candidates were %v", leader, elr)
+	}
+}
+
+// As above, but the pause outlasts broker 2's wait for an answer. It has closed its logs and exited when the
+// controller reads its request, and the early fence must not overtake the fence of broker 3 either.
+func TestAPausedControllerLetsNoEarlyFencePutADeadBrokerInTheELR(t *testing.T) {
+	f, epochs := threeReplicasWithMinISRTwo(t)
+	f.now = f.now.Add(16 * time.Second)
+	f.beat(4, epochs[4], false)
+	f.beat(2, epochs[2], true)
+	f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}).hangUp()
+	f.c.OnConnection(2, epochs[2], liveness.Refused)
+	f.advance(0)
+	if f.advance(2*time.Second, 4); !f.fenced(2) {
+		t.Error("broker 2 is not fenced early after broker 3")
+	}
+	f.advance(10 * time.Second)
+	if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Contains(elr, 2) {
+		t.Errorf("the candidates are %v, want brokers 2 and 4", elr)
 	}
 }

@@ -66,11 +66,15 @@ func (c *Controller) mayFenceEarly(b *meta.Broker, s *session, w quorum.Writer) 
 }
 
 // leavesISRToOverdue reports whether ending id's session now would leave an ISR to brokers that fell silent
-// before it and have missed a heartbeat. Their sessions must expire first, so that id remains the candidate.
+// before it and have missed a heartbeat, or overtake the overdue fence of one, which could then take id's
+// place in an ELR. Their sessions must expire first, so that id remains the candidate.
 func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
 	var overdue []meta.NodeID
 	for other, s := range c.lead.sessions {
 		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > c.cfg.SessionTimeout/3 {
+			if c.awaitsFence(other, now) {
+				return true
+			}
 			overdue = append(overdue, other)
 		}
 	}
@@ -80,12 +84,17 @@ func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
 // fenceIsOverdue reports whether another active broker has been silent for a whole session, so that only
 // this controller's pause keeps it unfenced. Its heartbeat or the next check of sessions ends that.
 func (c *Controller) fenceIsOverdue(now time.Time, except meta.NodeID) bool {
-	for id, s := range c.lead.sessions {
-		if id != except && now.Sub(s.heard) > c.cfg.SessionTimeout && c.lead.pending.Broker(id).Active() {
+	for id := range c.lead.sessions {
+		if id != except && c.awaitsFence(id, now) {
 			return true
 		}
 	}
 	return false
+}
+
+// awaitsFence reports whether id, which has a session, is still active after a whole session of silence.
+func (c *Controller) awaitsFence(id meta.NodeID, now time.Time) bool {
+	return now.Sub(c.lead.sessions[id].heard) > c.cfg.SessionTimeout && c.lead.pending.Broker(id).Active()
 }
 
 func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
