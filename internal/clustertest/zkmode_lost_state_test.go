@@ -46,6 +46,11 @@ func TestZKPartitionWithoutStateKeepsItsRecordsDuringAReassignment(t *testing.T)
 
 // The new replica has taken over, and the old one was cut off without a restart.
 func TestZKPartitionWithoutStateKeepsTheRecordsOfANewReplica(t *testing.T) {
+	t.Run("continued", func(t *testing.T) { loseStateAfterTakeover(t, false, 1, 2) })
+	t.Run("moved back", func(t *testing.T) { loseStateAfterTakeover(t, true, 1) })
+}
+
+func loseStateAfterTakeover(t *testing.T, moveBack bool, isr ...int32) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		c.Produce("t", 0, "a")
@@ -64,9 +69,14 @@ func TestZKPartitionWithoutStateKeepsTheRecordsOfANewReplica(t *testing.T) {
 		changeControllers()
 		c.Net.Heal()
 		time.Sleep(time.Minute)
+		if moveBack { // Under Apache Kafka, broker 1 has caught up by now.
+			deleteZnodes(c, znode.ReassignmentsPath)
+			requestReassignment(c, "1")
+			time.Sleep(5 * time.Second)
+		}
 		allowUncleanElection(t, c)
 		changeControllers()
-		wantRecordsOn(t, c, 1, 2)
+		wantRecordsOn(t, c, isr...)
 	})
 }
 

@@ -117,6 +117,10 @@ func (c *change) completeReassignment() {
 	if c.p.Rules.ZooKeeper && len(isr) < len(c.isr) && !slices.ContainsFunc(isr, c.acceptable) {
 		return
 	}
+	if c.p.Rules.ZooKeeper && c.recovering && !c.p.Rules.NoLeaderRecovery &&
+		slices.ContainsFunc(c.removing, c.acceptable) {
+		return // The leader may still be copying from a replica that would be deleted.
+	}
 	required := c.adding
 	if len(c.adding) < len(c.removing) || c.p.Rules.ZooKeeper {
 		required = replicas

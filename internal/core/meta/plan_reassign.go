@@ -70,7 +70,9 @@ func (c *change) reassign(in *Reassignment) Failure {
 		// The target is compared with the original replicas, so that a cancellation returns to those. An
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
-		c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
+		if len(c.old.ISR) > 0 { // Otherwise the state znode was lost, and any replica may be that one.
+			c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
+		}
 	}
 	slices.Sort(c.removing)
 	slices.Sort(c.adding)

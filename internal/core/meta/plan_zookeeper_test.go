@@ -160,3 +160,24 @@ func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacedReassignmentKeepsAllReplicasIfTheISRIsUnknown(t *testing.T) {
+	type ids = []NodeID
+	p := zooKeeperPlanner(Partition{Replicas: ids{2, 1}, Adding: ids{2}, Removing: ids{1}, Leader: NoNode})
+	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: ids{1}})
+	if part := p.after(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Replicas, ids{1, 2}) {
+		t.Errorf("got %+v (%v), want the replicas [1 2]", part, f)
+	}
+}
+
+func TestReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
+	type ids = []NodeID
+	p := zooKeeperPlanner(Partition{
+		Replicas: ids{2, 1}, Adding: ids{2}, Removing: ids{1}, ISR: ids{2}, Leader: 2, Recovering: true,
+	})
+	p.Rules.NoLeaderRecovery = false
+	part := p.after(p.Reconcile(p.Image.Topic("t"), nil)).Image.Topic("t").Partitions[0]
+	if !part.Reassigning() {
+		t.Errorf("the reassignment has ended: %+v", part)
+	}
+}
