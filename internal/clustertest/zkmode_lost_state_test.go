@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/zkclient"
@@ -141,4 +143,34 @@ func wantRecordsOn(t *testing.T, c *Cluster, isr ...int32) {
 	if got := fmt.Sprint(c.Consume("t", 0)); got != "[a b]" {
 		t.Errorf("got the records %s, want [a b]", got)
 	}
+}
+
+// The leader epoch begins again at 0, so the empty winner cannot copy the records until it has been raised.
+func TestZKPartitionWithoutStateWaitsForRecordsOfALaterEpoch(t *testing.T) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1})
+		for range 3 {
+			c.Node(1).Stop()
+			c.Node(1).Start()
+			c.AwaitISR("t", 0, 1)
+		}
+		c.Produce("t", 0, "a", "b")
+		c.Node(2).Stop()
+		requestReassignment(c, "2")
+		time.Sleep(5 * time.Second)
+		c.Node(1).Stop()
+		deletion := zkclient.DeleteOp(znode.PartitionStatePath("t", 0), zkclient.AnyVersion)
+		c.must(c.ZooKeeperSession().Pipeline(t.Context(), []zkclient.Op{deletion})[0].Err)
+		c.Node(1).Start() // It would refuse to start once a controller has written the state again.
+		c.Node(2).Start()
+		time.Sleep(5 * time.Second)
+		_, err := c.Admin().ElectLeaders(t.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+		c.must(err)
+		time.Sleep(2 * time.Minute)
+		for range 10 { // Each new controller raises the leader epoch.
+			deleteZnodes(c, znode.ControllerPath)
+			time.Sleep(5 * time.Second)
+		}
+		wantRecordsOn(t, c, 2)
+	})
 }

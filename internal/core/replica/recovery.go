@@ -99,11 +99,18 @@ func (r *Recovery) Sources(v *View, state *meta.Partition, local Position) []met
 	}
 	return slices.DeleteFunc(slices.Clone(state.Replicas), func(id meta.NodeID) bool {
 		at, heard := r.positions[id]
-		return !heard || !at.Withdrawn() && !at.mayExtend(local) || r.abandoned(v, id)
+		return !heard || !at.Withdrawn() && !at.mayExtend(local) || r.abandoned(v, state, id)
 	})
 }
 
-func (r *Recovery) abandoned(v *View, id meta.NodeID) bool {
+// abandoned reports whether a failing source is no longer waited for.
+//
+// A log that ends in a later epoch than the partition's shows that the epoch went back, as when a state znode
+// is deleted. That log is intact, and can be copied once the epoch has been raised.
+func (r *Recovery) abandoned(v *View, state *meta.Partition, id meta.NodeID) bool {
+	if r.positions[id].LastEpoch > batch.Epoch(state.LeaderEpoch) && !v.AllowUnclean {
+		return false
+	}
 	since, failing := r.failingSince[id]
 	return failing && !r.strict(v) && overdue(v, since)
 }
@@ -227,7 +234,7 @@ func (r *Recovery) Plan(
 		return step
 	}
 	for _, id := range state.Replicas {
-		if r.abandoned(v, id) {
+		if r.abandoned(v, state, id) {
 			missing = append(missing, id)
 		}
 	}

@@ -142,6 +142,19 @@ func TestRecovery_GivesUpAFailingSourceUnlessRecordsWereLost(t *testing.T) {
 	}
 }
 
+func TestRecovery_WaitsForASourceOfALaterEpochThanThePartition(t *testing.T) {
+	for allowUnclean, want := range map[bool]RecoveryAction{false: RecoveryWait, true: RecoveryLead} {
+		r := electReplica(DoubtCrashed, true)
+		r.OnFetch(2, Position{LogEnd: 9, LastEpoch: batch.Epoch(electedState.LeaderEpoch + 1)})
+		r.OnFetch(3, Position{})
+		r.Plan(&View{}, electedState, Position{}, nil)
+		v := &View{Now: time.Time{}.Add(time.Hour), AllowUnclean: allowUnclean}
+		if got := r.Plan(v, electedState, Position{}, nil); got.Action != want {
+			t.Errorf("unclean elections allowed: %t: %+v", allowUnclean, got)
+		}
+	}
+}
+
 func TestDoubt_EndsOnlyWithProof(t *testing.T) {
 	for outcome, want := range map[FetchOutcome]Doubt{
 		{LeaderEnd: -1, Empty: true}:                                  NoDoubt,

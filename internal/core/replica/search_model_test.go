@@ -363,7 +363,9 @@ func (s *search) catchUpStep(w world, m *metadata, all [3]contact) {
 		}
 	}
 	v.Now = began.Add(time.Hour)
-	step := r.Plan(v, m.state, n.log.position(), offers)
+	state := *m.state
+	state.LeaderEpoch = int32(w.epoch) // Interned states do not keep the epoch that the logs use.
+	step := r.Plan(v, &state, n.log.position(), offers)
 	if s.preferLaterEpoch && len(offers) == 2 {
 		step = planByLatestEpoch(w, m.state.Leader, offers)
 	}
