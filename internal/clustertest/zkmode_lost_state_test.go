@@ -82,6 +82,66 @@ func loseStateAfterTakeover(t *testing.T, moveBack bool, isr ...int32) {
 	})
 }
 
+// Broker 1 wins the unclean election, and the reassignment is given up before it has copied from broker 2.
+func TestZKPartitionWithoutStateKeepsTheSourceOfItsLeader(t *testing.T) {
+	for name, target := range map[string][]int32{"replaced": {1}, "cancelled": nil} {
+		t.Run(name, func(t *testing.T) {
+			runWithOutdatedFirstReplica(t, func(t *testing.T, c *Cluster) {
+				for c.ZKController().ID != 3 {
+					n := c.ZKController()
+					n.Stop()
+					time.Sleep(time.Second)
+					n.Start()
+				}
+				c.Net.Partition(c.Node(1).Host, c.Node(2).Host)
+				allowUncleanElection(t, c)
+				time.Sleep(2 * time.Second)
+				request := map[string]map[int32][]int32{"t": {0: target}}
+				_, err := c.Admin().AlterPartitionAssignments(t.Context(), request)
+				c.must(err)
+				time.Sleep(2 * time.Second)
+				c.Net.Heal()
+				time.Sleep(time.Minute)
+				wantRecordsOn(t, c, 1)
+			})
+		})
+	}
+}
+
+func TestZKPartitionWithoutStateKeepsItsRecordsAfterARestart(t *testing.T) {
+	runWithOutdatedFirstReplica(t, func(t *testing.T, c *Cluster) {
+		allowUncleanElection(t, c)
+		wantRecordsOn(t, c, 1, 2)
+	})
+}
+
+// runWithOutdatedFirstReplica loses the state after the new replica 2 has taken over from replica 1, and
+// restarts both as the manual says.
+func runWithOutdatedFirstReplica(t *testing.T, test func(*testing.T, *Cluster)) {
+	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{1})
+		c.Produce("t", 0, "a")
+		requestReassignment(c, "1,2,9")
+		c.AwaitISR("t", 0, 1, 2)
+		c.Net.Isolate(c.Node(1).Host)
+		c.AwaitNoZnode(znode.BrokersPath + "/1")
+		c.Produce("t", 0, "b")
+		deleteState(c)
+		c.Net.Heal()
+		time.Sleep(time.Minute)
+		for _, n := range []*Node{c.Node(1), c.Node(2)} {
+			n.Stop()
+			n.Launch()
+			if n.AwaitStarted() != nil { // Its log has a later leader epoch than the new state.
+				n.AcceptLosses()
+				n.Start()
+			}
+		}
+		time.Sleep(10 * time.Second)
+		test(t, c)
+	})
+}
+
 // Broker 3 has missed the records. Apache Kafka elects broker 1, which returns first, and lets 3 catch up.
 func TestZKPartitionWithoutStateKeepsItsRecordsWhenItShrinks(t *testing.T) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {

@@ -70,7 +70,8 @@ func (c *change) reassign(in *Reassignment) Failure {
 		// The target is compared with the original replicas, so that a cancellation returns to those. An
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
-		if len(c.old.ISR) > 0 { // Otherwise the state znode was lost, and any replica may be that one.
+		// Any replica may be that one if the state znode was lost, or the leader is still copying.
+		if len(c.old.ISR) > 0 && !c.leaderMayCopyFromNewReplicas() {
 			c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
 		}
 	}
@@ -80,9 +81,19 @@ func (c *change) reassign(in *Reassignment) Failure {
 	return Failure{}
 }
 
+// leaderMayCopyFromNewReplicas reports whether, in ZooKeeper mode, the winner of an unclean election has yet
+// to catch up while another replica that is being added is running.
+func (c *change) leaderMayCopyFromNewReplicas() bool {
+	return c.p.Rules.ZooKeeper && c.old.Recovering &&
+		slices.ContainsFunc(without(c.old.Adding, c.old.ISR...), c.acceptable)
+}
+
 func (c *change) cancelReassignment(in *Reassignment) Failure {
 	if !c.old.Reassigning() {
 		return failf(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
+	}
+	if c.leaderMayCopyFromNewReplicas() && len(without(c.old.ISR, c.old.Adding...)) > 0 {
+		return c.reassign(&Reassignment{Replicas: without(c.old.Replicas, c.old.Adding...)})
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
 	c.adding, c.removing = nil, nil

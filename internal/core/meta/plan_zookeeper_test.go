@@ -181,3 +181,17 @@ func TestReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
 		t.Errorf("the reassignment has ended: %+v", part)
 	}
 }
+
+func TestAbandonedReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
+	type ids = []NodeID
+	for _, in := range []Reassignment{{Topic: "t", Replicas: ids{1}}, {Topic: "t", Cancel: true}} {
+		p := zooKeeperPlanner(Partition{
+			Replicas: ids{1, 2}, Adding: ids{2}, ISR: ids{1}, Leader: 1, Recovering: true,
+		})
+		p.Rules.NoLeaderRecovery = false
+		recs, f := p.Reassign(&in)
+		if part := p.after(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Removing, ids{2}) {
+			t.Errorf("%+v: got %+v (%v), want replica 2 to be kept as a removing one", in, part, f)
+		}
+	}
+}
