@@ -161,6 +161,10 @@ func (c *Client) attempt(
 	select {
 	case conn := <-l.idle:
 		defer func() { l.idle <- conn }()
+		if c.cfg.Quorum.Status().Epoch != status.Epoch {
+			// This attempt is about to be canceled, perhaps after the request has taken effect.
+			return nil, kerr.NotController
+		}
 		if controllerapi.Forwardable(req) && !from.Internal {
 			return callInEnvelope(ctx, conn, req, from)
 		}
