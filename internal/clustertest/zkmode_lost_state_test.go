@@ -54,14 +54,7 @@ func TestZKPartitionWithoutStateKeepsTheRecordsOfANewReplica(t *testing.T) {
 
 func loseStateAfterTakeover(t *testing.T, moveBack bool, isr ...int32) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
-		c.CreateTopicOn("t", []int32{1})
-		c.Produce("t", 0, "a")
-		requestReassignment(c, "2,9")
-		c.AwaitISR("t", 0, 1, 2)
-		c.Net.Isolate(c.Node(1).Host)
-		c.AwaitNoZnode(znode.BrokersPath + "/1")
-		c.Produce("t", 0, "b")
-		deleteState(c)
+		deleteStateAfterTakeover(c, "2,9")
 		changeControllers := func() { // Each raises the leader epoch, which began again at 0.
 			for range 4 {
 				deleteZnodes(c, znode.ControllerPath)
@@ -119,14 +112,7 @@ func TestZKPartitionWithoutStateKeepsItsRecordsAfterARestart(t *testing.T) {
 // restarts both as the manual says.
 func runWithOutdatedFirstReplica(t *testing.T, test func(*testing.T, *Cluster)) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
-		c.CreateTopicOn("t", []int32{1})
-		c.Produce("t", 0, "a")
-		requestReassignment(c, "1,2,9")
-		c.AwaitISR("t", 0, 1, 2)
-		c.Net.Isolate(c.Node(1).Host)
-		c.AwaitNoZnode(znode.BrokersPath + "/1")
-		c.Produce("t", 0, "b")
-		deleteState(c)
+		deleteStateAfterTakeover(c, "1,2,9")
 		c.Net.Heal()
 		time.Sleep(time.Minute)
 		for _, n := range []*Node{c.Node(1), c.Node(2)} {
@@ -233,4 +219,16 @@ func TestZKPartitionWithoutStateWaitsForRecordsOfALaterEpoch(t *testing.T) {
 		}
 		wantRecordsOn(t, c, 2)
 	})
+}
+
+// deleteStateAfterTakeover cuts broker 1 off during a reassignment, so that only the new replica 2 has "b".
+func deleteStateAfterTakeover(c *Cluster, target string) {
+	c.CreateTopicOn("t", []int32{1})
+	c.Produce("t", 0, "a")
+	requestReassignment(c, target)
+	c.AwaitISR("t", 0, 1, 2)
+	c.Net.Isolate(c.Node(1).Host)
+	c.AwaitNoZnode(znode.BrokersPath + "/1")
+	c.Produce("t", 0, "b")
+	deleteState(c)
 }

@@ -153,12 +153,7 @@ func TestAPausedControllerKeepsTheOrderInWhichBrokersFellSilent(t *testing.T) {
 
 // Broker 3 loses power 4 s before broker 2 crashes. Apache has fenced 3 by the time that 2 may register.
 func TestAPausedControllerLetsNoRegistrationOvertakeAnEarlierExpiry(t *testing.T) {
-	f := newFixture(t)
-	f.beat(2, f.register(2, 2), false)
-	f.beat(3, f.register(3, 3), false)
-	f.create("t", 1, 2)
-	f.advance(4*time.Second, 2)
-	f.now = f.now.Add(4600 * time.Millisecond)
+	f := atTheEndOfAPause(t)
 	restarted := registration(2, 4)
 	for range 100 { // each request is handled just before the timer
 		if do[*kmsg.BrokerRegistrationResponse](f, restarted).ErrorCode == 0 {
@@ -194,12 +189,7 @@ func TestAPausedControllerFencesADeadBrokerThoughItPausesAgain(t *testing.T) {
 // pausedBesideADeadBroker returns at 12 s. Broker 3 lost power at 0 s, broker 2 was last heard at 4 s, and
 // the controller did not run from then until 8.6 s. Apache has fenced 3 by then.
 func pausedBesideADeadBroker(t *testing.T) *fixture {
-	f := newFixture(t)
-	f.beat(2, f.register(2, 2), false)
-	f.beat(3, f.register(3, 3), false)
-	f.create("t", 1, 2)
-	f.advance(4*time.Second, 2)
-	f.now = f.now.Add(4600 * time.Millisecond)
+	f := atTheEndOfAPause(t)
 	f.advance(0)
 	for range 34 {
 		f.now = f.now.Add(100 * time.Millisecond)
@@ -406,4 +396,16 @@ func TestAPausedControllerLetsNoEarlyFencePutADeadBrokerInTheELR(t *testing.T) {
 	if elr := f.c.Image().Topic("t").Partitions[0].ELR; !slices.Contains(elr, 2) {
 		t.Errorf("the candidates are %v, want brokers 2 and 4", elr)
 	}
+}
+
+// atTheEndOfAPause returns at 8.6 s. Broker 3 was last heard at 0 s and broker 2 at 4 s, when the controller
+// paused.
+func atTheEndOfAPause(t *testing.T) *fixture {
+	f := newFixture(t)
+	f.beat(2, f.register(2, 2), false)
+	f.beat(3, f.register(3, 3), false)
+	f.create("t", 1, 2)
+	f.advance(4*time.Second, 2)
+	f.now = f.now.Add(4600 * time.Millisecond)
+	return f
 }
