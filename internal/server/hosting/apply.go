@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
@@ -29,6 +30,8 @@ type Update struct {
 // this broker as the leader of a log that a crash has shortened. Appending to it in the same leader epoch
 // would give the replicas different records at one offset, which truncation by epoch cannot detect.
 func (h *Host) Apply(u Update) {
+	h.applying <- struct{}{}
+	defer func() { <-h.applying }()
 	h.brokers.Store(new(u.Brokers))
 	self := u.Brokers.Broker(h.cfg.Env.NodeID)
 	wasActive := h.active
@@ -53,6 +56,29 @@ func (h *Host) Apply(u Update) {
 	if h.active != wasActive || u.TieringChanged {
 		for p := range table.Partitions() {
 			h.setRole(p, p.Role().Partition)
+		}
+	}
+}
+
+// openRetry is how often logs that could not be opened are tried again.
+const openRetry = time.Second
+
+// openPostponedLogs gives their roles to the replicas whose logs open late, until the Host closes. It
+// excludes Apply, during which a replica may still have a state from before this run's registration.
+func (h *Host) openPostponedLogs() {
+	for {
+		select {
+		case <-h.stop:
+			return
+		case <-time.After(openRetry):
+		}
+		select {
+		case h.applying <- struct{}{}:
+			for _, p := range h.dirs.OpenPostponed() {
+				h.setRole(p, p.Role().Partition)
+			}
+			<-h.applying
+		case <-h.stop:
 		}
 	}
 }

@@ -57,7 +57,10 @@ type Host struct {
 	stop           chan struct{}
 	wg             sync.WaitGroup
 
-	active bool // Replicas take their roles. Owned by Apply.
+	// applying is the lock of Apply, and guards active. It is a channel because Apply may sleep, and waiting
+	// for a sync.Mutex would stop the virtual clock of a test.
+	applying chan struct{}
+	active   bool // Replicas take their roles.
 }
 
 // Open opens the log directories and returns a Host without partitions.
@@ -67,6 +70,7 @@ func Open(cfg Config) (*Host, error) {
 		isr: isrQueue{ready: make(chan struct{}, 1), changes: isrChanges{}}, isrLog: obs.RateLimited(cfg.Env.Log),
 	}
 	h.elected, h.needLeaderEnd = make(chan struct{}, 1), make(chan struct{}, 1)
+	h.applying = make(chan struct{}, 1)
 	cfg.Fetchers.BrokerEpoch = h.epoch.Load
 	h.fetchers = fetcher.NewPool(cfg.Fetchers)
 	h.table.Store(partition.NewTable())
@@ -123,6 +127,7 @@ func (h *Host) Start() {
 	h.dirs.Start()
 	h.wg.Go(h.sendISRChanges)
 	h.wg.Go(h.checkISRs)
+	h.wg.Go(h.openPostponedLogs)
 	h.wg.Go(func() {
 		repair.Run(h.stop, repair.Config{
 			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,

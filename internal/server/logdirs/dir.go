@@ -37,6 +37,8 @@ type Dir struct {
 	fullChecks        atomic.Int32 // good checks still needed before it no longer counts as full
 	transientLoggedMs atomic.Int64
 	loadedHW          map[seglog.TopicPartition]batch.Offset // as the previous run left them
+	postponed         map[*partition.Partition]bool          // placed here, but not open yet
+	postponedCount    atomic.Int32                           // len(postponed), for readers without the lock
 	savedDoubts       seglog.Doubts                          // as on disk; nil if that is unknown
 }
 

@@ -51,7 +51,7 @@ func (s *Set) raiseDoubt(name seglog.TopicPartition, level replica.Doubt) {
 func (s *Set) AssignDoubts(
 	parts []*partition.Partition, floor replica.Doubt, isNew func(*partition.Partition) bool,
 ) {
-	raised, deadline := false, time.Now().Add(reopenTimeout)
+	raised, deadline := false, time.Now().Add(topicIDTimeout)
 	for _, p := range parts {
 		name := nameOf(p)
 		switch {

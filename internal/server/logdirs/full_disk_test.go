@@ -18,7 +18,7 @@ func inMemory(c *Config) {
 	c.RetentionCheck, c.InitialTaskDelay, c.ProducerExpiryCheck = time.Second, 3*time.Second, time.Hour
 }
 
-// OpenLogs holds the placement lock while it waits for space.
+// OpenLogs holds the placement lock while it recovers logs.
 func TestRetentionDoesNotWaitForThePlacementLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, inMemory)

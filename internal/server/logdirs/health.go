@@ -35,6 +35,8 @@ func (s *Set) Health() error {
 			report(d.path, "stalled")
 		case d.Degraded():
 			report(d.path, "full")
+		case d.postponedCount.Load() > 0:
+			report(d.path, fmt.Sprintf("retrying to open %d logs", d.postponedCount.Load()))
 		}
 	}
 	return errors.Join(problems...)

@@ -3,7 +3,6 @@ package logdirs
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -13,10 +12,10 @@ import (
 	"github.com/kalda/kalda/internal/server/partition"
 )
 
-// progressInterval is how often a long recovery logs its progress.
-const progressInterval = 5 * time.Second
+// topicIDTimeout is how long placement waits for descriptors or memory to read the topic ids of folders.
+const topicIDTimeout = 30 * time.Second
 
-// placementLock is a mutex that may be held across a sleep, as OpenLogs does while a disk is full. A
+// placementLock is a mutex that may be held across a sleep, as readTopicID does after an error. A
 // goroutine that waited for a sync.Mutex would stop the virtual clock of a test, and with it the sleep.
 type placementLock chan struct{}
 
@@ -32,7 +31,7 @@ func (s *Set) WithPlacement(fn func()) {
 }
 
 // OpenLogs opens or creates the logs of newly hosted partitions, on threads goroutines for each directory. A
-// partition whose log cannot be opened stays offline. isNew may be nil.
+// partition whose log cannot be opened is offline, and may be postponed. isNew may be nil.
 func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*partition.Partition) bool) {
 	if len(parts) == 0 {
 		return
@@ -42,7 +41,7 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 	if len(open) == 0 {
 		open = s.online()
 	}
-	deadline := time.Now().Add(reopenTimeout)
+	deadline := time.Now().Add(topicIDTimeout)
 	for _, p := range parts {
 		s.setOlderCopiesAside(p)
 		d := s.place(p, open, s.caughtUp.Load() || isNew != nil && isNew(p), deadline)
@@ -58,6 +57,11 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 		wg.Go(func() { d.openLogs(parts, threads) })
 	}
 	wg.Wait()
+	s.finishOpening(parts)
+}
+
+// finishOpening resumes the moves of logs that were just opened, and has their folders created.
+func (s *Set) finishOpening(parts []*partition.Partition) {
 	s.resumeMoves(parts)
 	select {
 	case s.created <- parts:
@@ -208,78 +212,6 @@ func (s *Set) rescueCopy(
 	return d, nil
 }
 
-func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
-	specs := make([]seglog.Spec, len(parts))
-	for i, p := range parts {
-		specs[i] = p.LogSpec()
-	}
-	last := time.Now()
-	clean, _ := d.disk.Clean()
-	logs := d.disk.OpenAll(specs, threads, func(done, total int, _ *seglog.Log, err error) {
-		if err != nil && !errors.Is(err, seglog.ErrTopicID) && !isTransient(err) {
-			d.set.log.Error("a log can't be opened: its partition is offline", "path", d.path, "error", err)
-		}
-		if now := time.Now(); !clean && now.Sub(last) > progressInterval {
-			last = now
-			d.set.log.Info("recovering logs after an unclean stop", "path", d.path, "done", done, "of", total)
-		}
-	})
-	deadline := time.Now().Add(reopenTimeout)
-	for i, p := range parts {
-		l := logs[i]
-		if l == nil {
-			l = d.reopen(specs[i], deadline)
-		}
-		if l != nil {
-			l.MarkCurrent()
-			p.SetLog(d, l, d.loadedHW[nameOf(p)])
-			delete(d.loadedHW, nameOf(p))
-		}
-	}
-}
-
-// reopenTimeout is how long a start waits for descriptors or space before it leaves a partition offline.
-const reopenTimeout = 30 * time.Second
-
-// reopen tries again to open a log, and returns nil if that fails.
-func (d *Dir) reopen(spec seglog.Spec, deadline time.Time) *seglog.Log {
-	for {
-		l, err := d.disk.Open(spec)
-		switch {
-		case errors.Is(err, seglog.ErrTopicID):
-			return d.replaceOlderTopic(spec)
-		case !isTransient(err):
-			return l
-		case time.Now().After(deadline) || !d.set.sleep(healthInterval):
-			d.set.log.Error("a log can't be opened: its partition is offline", "path", d.path, "error", err)
-			return nil
-		}
-	}
-}
-
-// replaceOlderTopic sets aside a log that belongs to another topic of the same name and starts a new one. It
-// returns nil if that is not why the log failed to open.
-func (d *Dir) replaceOlderTopic(spec seglog.Spec) *seglog.Log {
-	id, err := d.disk.FoundID(spec.Topic, spec.Partition)
-	if err != nil || id == spec.ID || id == [16]byte{} {
-		return nil
-	}
-	log := d.set.log.With("path", d.path, "log", fmt.Sprintf("%s-%d", spec.Topic, spec.Partition))
-	to, err := d.disk.SetAside(spec.Topic, spec.Partition)
-	if err != nil {
-		log.Error("a log can't be put aside", "error", err)
-		return nil
-	}
-	log.Warn("put a log aside whose partition.metadata names another topic of that name",
-		"itsID", meta.UUID(id).String(), "metadataHasID", meta.UUID(spec.ID).String(), "now", to)
-	l, err := d.disk.Open(spec)
-	if err != nil {
-		log.Error("a log can't be opened", "error", err)
-		return nil
-	}
-	return l
-}
-
 // DeleteLog deletes the log of a partition that was removed from this broker.
 func (s *Set) DeleteLog(p *partition.Partition) {
 	if m := s.moves.of(p); m != nil {
@@ -299,6 +231,11 @@ func (s *Set) DeleteLog(p *partition.Partition) {
 // discardUnopened deletes the folder of a removed partition whose log could not be opened, as on a full disk.
 func (s *Set) discardUnopened(p *partition.Partition) {
 	for _, d := range s.online() {
+		if d.postponed[p] {
+			delete(d.postponed, p)
+			d.postponedCount.Add(-1)
+			d.count.Add(-1)
+		}
 		if !d.disk.Has(p.Topic(), p.Number()) {
 			continue
 		}

@@ -83,6 +83,7 @@ type Set struct {
 	anyFailed          atomic.Bool                 // a directory failed, now or before the start
 	assignmentsPending atomic.Bool                 // the metadata does not show the last report yet
 	caughtUp           atomic.Bool                 // metadata has been current, so later partitions are new
+	openedLate         atomic.Int64
 
 	placement placementLock // held while logs are opened, deleted or set aside, and while a move starts
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
@@ -108,7 +109,7 @@ func Open(cfg Config) (*Set, error) {
 		faults = append(faults, err)
 	}
 	for i, path := range cfg.Paths {
-		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
+		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS), postponed: map[*partition.Partition]bool{}}
 		if i < len(cfg.IDs) {
 			d.id = cfg.IDs[i]
 		}

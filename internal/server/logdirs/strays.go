@@ -116,6 +116,15 @@ func (s *Set) hasOriginal(d *Dir, name seglog.TopicPartition) bool {
 	})
 }
 
+// dropSecondCopies calls dropSecondCopy for a log that was not open when the others were cleaned up.
+func (s *Set) dropSecondCopies(p *partition.Partition) {
+	for _, d := range s.online() {
+		if s.caughtUp.Load() && d != DirOf(p) && d.disk.Has(p.Topic(), p.Number()) {
+			d.dropSecondCopy(p)
+		}
+	}
+}
+
 // dropSecondCopy handles a log of p in d while the one in use is in another directory. A crash in the last
 // step of a move leaves both.
 func (d *Dir) dropSecondCopy(p *partition.Partition) {

@@ -31,7 +31,7 @@ type task struct {
 }
 
 // maintainLogs runs the tasks that free space. They never wait for the placement lock, whose holder may be
-// waiting for space.
+// recovering logs.
 func (s *Set) maintainLogs() {
 	start := time.Now()
 	tasks := []*task{

@@ -3,6 +3,7 @@ package zkbroker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -193,6 +194,9 @@ func (m *Member) reportDirHealth(ctx context.Context, reported string) (string, 
 		problems.WriteString(m.followersToStop())
 	}
 	problems.WriteString(m.tieredTopics())
+	if n := m.parts.Broker.LogDirs().OpenedLate(); n > 0 { // The controller may take them for offline.
+		fmt.Fprintf(&problems, " opened late:%d", n)
+	}
 	if problems.String() == reported {
 		return reported, nil
 	}
