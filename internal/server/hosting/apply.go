@@ -179,9 +179,10 @@ func (h *Host) onRoleChange(p *partition.Partition, old *partition.Role) {
 	h.fetchers.Update(p)
 	role := p.Role()
 	newEpoch := role.LeaderEpoch != old.LeaderEpoch
-	switch {
-	case role.CatchingUp:
+	if role.CatchingUp {
 		signal(h.elected)
+	}
+	switch {
 	case role.Leading && (newEpoch || !old.Leading):
 		h.cfg.OnLead(p.Leadership())
 	case old.Leading && !role.Leading:

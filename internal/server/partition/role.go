@@ -65,14 +65,24 @@ func (p *Partition) SetRole(state *meta.Partition, active bool) {
 	}
 	active = active && p.Log() != nil && !p.removed
 	if active && state.Leader == p.env.NodeID {
+		// Another replica may have led in the epochs that this one has missed, so it must catch up again.
+		if old.Leading && state.Recovering && state.LeaderEpoch > old.LeaderEpoch+1 {
+			p.role.Store(&Role{Partition: old.Partition})
+			p.endRole(&n)
+		}
 		p.catchUpOrLead(state, &n)
 		return
 	}
 	p.role.Store(&Role{Partition: state, Following: active && state.Leader != meta.NoNode})
 	if old.Leading || old.LeaderEpoch != state.LeaderEpoch || !active {
-		p.leader, p.recovery = nil, nil
-		p.failWaiters(kerr.NotLeaderOrFollower, &n)
+		p.endRole(&n)
 	}
+}
+
+// endRole drops the state of the previous role, and fails the requests that wait on it. The caller holds mu.
+func (p *Partition) endRole(n *Notifications) {
+	p.leader, p.recovery = nil, nil
+	p.failWaiters(kerr.NotLeaderOrFollower, n)
 }
 
 // lead starts or continues a leadership. The caller holds mu.
