@@ -55,13 +55,6 @@ func TestZKPartitionWithoutStateKeepsTheRecordsOfANewReplica(t *testing.T) {
 func loseStateAfterTakeover(t *testing.T, moveBack bool, isr ...int32) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		deleteStateAfterTakeover(c, "2,9")
-		changeControllers := func() { // Each raises the leader epoch, which began again at 0.
-			for range 4 {
-				deleteZnodes(c, znode.ControllerPath)
-				time.Sleep(5 * time.Second)
-			}
-		}
-		changeControllers()
 		c.Net.Heal()
 		time.Sleep(time.Minute)
 		if moveBack { // Under Apache Kafka, broker 1 has caught up by now.
@@ -70,7 +63,6 @@ func loseStateAfterTakeover(t *testing.T, moveBack bool, isr ...int32) {
 			time.Sleep(5 * time.Second)
 		}
 		allowUncleanElection(t, c)
-		changeControllers()
 		wantRecordsOn(t, c, isr...)
 	})
 }
@@ -101,31 +93,58 @@ func TestZKPartitionWithoutStateKeepsTheSourceOfItsLeader(t *testing.T) {
 	}
 }
 
-func TestZKPartitionWithoutStateKeepsItsRecordsAfterARestart(t *testing.T) {
-	runWithOutdatedFirstReplica(t, func(t *testing.T, c *Cluster) {
-		allowUncleanElection(t, c)
-		wantRecordsOn(t, c, 1, 2)
-	})
+func TestZKPartitionWithoutStateKeepsItsRecordsInAnUncleanElection(t *testing.T) {
+	for _, restarted := range [][]int32{nil, {1}, {1, 2}} {
+		t.Run(fmt.Sprint("restarted ", restarted), func(t *testing.T) {
+			runWithOutdatedFirstReplica(t, func(t *testing.T, c *Cluster) {
+				for _, id := range restarted {
+					c.Node(id).Stop()
+					c.Node(id).Start()
+				}
+				allowUncleanElection(t, c)
+				wantRecordsOn(t, c, 1, 2)
+			})
+		})
+	}
 }
 
-// runWithOutdatedFirstReplica loses the state after the new replica 2 has taken over from replica 1, and
-// restarts both as the manual says.
+// runWithOutdatedFirstReplica loses the state after the new replica 2 has taken over from replica 1.
 func runWithOutdatedFirstReplica(t *testing.T, test func(*testing.T, *Cluster)) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
 		deleteStateAfterTakeover(c, "1,2,9")
 		c.Net.Heal()
 		time.Sleep(time.Minute)
-		for _, n := range []*Node{c.Node(1), c.Node(2)} {
-			n.Stop()
-			n.Launch()
-			if n.AwaitStarted() != nil { // Its log has a later leader epoch than the new state.
-				n.AcceptLosses()
-				n.Start()
-			}
-		}
-		time.Sleep(10 * time.Second)
 		test(t, c)
 	})
+}
+
+// Each round cuts off the first replica, writes a record without it, and deletes the state. No broker restarts.
+func TestZKPartitionWithoutStateKeepsItsRecordsEachTime(t *testing.T) {
+	paths := []string{znode.PartitionStatePath("t", 0), znode.PartitionPath("t", 0), znode.PartitionsPath("t")}
+	for name, deleted := range map[string][]string{
+		"state": paths[:1], "partition": paths[:2], "all partitions": paths,
+		"state and controller":          {paths[0], znode.ControllerPath},
+		"partition and controller":      {paths[0], paths[1], znode.ControllerPath},
+		"all partitions and controller": {paths[0], paths[1], paths[2], znode.ControllerPath},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, Config{ZooKeepers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{1, 2})
+				for _, value := range []string{"a", "b"} {
+					c.Net.Isolate(c.Node(1).Host)
+					c.AwaitNoZnode(znode.BrokersPath + "/1")
+					c.Produce("t", 0, value)
+					deleteZnodes(c, deleted...)
+					c.Net.Heal()
+					time.Sleep(time.Minute)
+					c.AwaitISR("t", 0, 1, 2)
+				}
+				wantRecordsOn(t, c, 1, 2)
+				c.Produce("t", 0, "c")
+				c.AwaitConverged("t", 0)
+			})
+		})
+	}
 }
 
 // Broker 3 has missed the records. Apache Kafka elects broker 1, which returns first, and lets 3 catch up.
@@ -191,8 +210,8 @@ func wantRecordsOn(t *testing.T, c *Cluster, isr ...int32) {
 	}
 }
 
-// The leader epoch begins again at 0, so the empty winner cannot copy the records until it has been raised.
-func TestZKPartitionWithoutStateWaitsForRecordsOfALaterEpoch(t *testing.T) {
+// The winner is empty, and could not copy the records if its leader epoch were below theirs.
+func TestZKPartitionWithoutStateCopiesRecordsOfALaterEpoch(t *testing.T) {
 	Run(t, Config{ZooKeepers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{1})
 		for range 3 {
@@ -207,16 +226,12 @@ func TestZKPartitionWithoutStateWaitsForRecordsOfALaterEpoch(t *testing.T) {
 		c.Node(1).Stop()
 		deletion := zkclient.DeleteOp(znode.PartitionStatePath("t", 0), zkclient.AnyVersion)
 		c.must(c.ZooKeeperSession().Pipeline(t.Context(), []zkclient.Op{deletion})[0].Err)
-		c.Node(1).Start() // It would refuse to start once a controller has written the state again.
+		c.Node(1).Start()
 		c.Node(2).Start()
 		time.Sleep(5 * time.Second)
 		_, err := c.Admin().ElectLeaders(t.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
 		c.must(err)
 		time.Sleep(2 * time.Minute)
-		for range 10 { // Each new controller raises the leader epoch.
-			deleteZnodes(c, znode.ControllerPath)
-			time.Sleep(5 * time.Second)
-		}
 		wantRecordsOn(t, c, 2)
 	})
 }

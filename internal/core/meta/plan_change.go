@@ -113,10 +113,6 @@ func (c *change) completeReassignment() {
 	if len(isr) == 0 || len(replicas) == 0 {
 		return
 	}
-	// The ISR of a partition whose state znode was deleted is a guess, so the first member to return decides.
-	if c.p.Rules.ZooKeeper && len(isr) < len(c.isr) && !slices.ContainsFunc(isr, c.acceptable) {
-		return
-	}
 	if c.p.Rules.ZooKeeper && c.recovering && !c.p.Rules.NoLeaderRecovery &&
 		slices.ContainsFunc(c.removing, c.acceptable) {
 		return // The leader may still be copying from a replica that would be deleted.
@@ -209,12 +205,21 @@ func (c *change) elect() (leader NodeID, unclean bool) {
 		slices.Contains(c.replicas, c.lastELR[0]) && c.acceptable(c.lastELR[0]) {
 		return c.lastELR[0], true
 	}
-	if c.election == electUnclean {
+	if c.election == electUnclean || c.canRebuildLostISR() {
 		if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 {
 			return c.replicas[i], true
 		}
 	}
 	return NoNode, false
+}
+
+// canRebuildLostISR reports whether a partition that lost its ISR with its state znode may elect any replica.
+// It may if all are running, because the winner first copies from the others. An Apache broker does not, so
+// a replica that is being added, and may be empty, leaves the decision to the operator.
+func (c *change) canRebuildLostISR() bool {
+	return c.p.Rules.ZooKeeper && !c.p.Rules.NoLeaderRecovery && len(c.old.ISR) == 0 &&
+		len(c.old.Adding)+len(c.adding) == 0 &&
+		!slices.ContainsFunc(c.old.Replicas, func(id NodeID) bool { return !c.acceptable(id) })
 }
 
 // putISR: without ELR an ISR never becomes empty. Its last member stays: who else would know what was

@@ -115,28 +115,31 @@ func TestReassignmentToABrokerThatIsDown(t *testing.T) {
 	}
 }
 
-func TestReassignmentKeepsAnISRWhoseMembersAreAllDown(t *testing.T) {
-	p := zooKeeperPlanner(Partition{
-		Replicas: []NodeID{8, 9}, ISR: []NodeID{8, 9}, Leader: NoNode, LeaderEpoch: -1, PartitionEpoch: NoState,
-	})
-	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{9}})
-	if got, want := zooKeeperState(p.after(recs)), "-1 [8 9] 0 0"; got != want {
-		t.Errorf("got %s (%v), want %s", got, f, want)
+func TestLostISRNeedsAllReplicas(t *testing.T) {
+	type ids = []NodeID
+	for name, tc := range map[string]struct {
+		replicas, adding ids
+		oldProtocol      bool
+		want             string
+	}{
+		"all running":  {replicas: ids{1, 2}, want: "1 [1] 1 1"},
+		"one down":     {replicas: ids{1, 9}, want: "-1 [] 0 0"},
+		"one is new":   {replicas: ids{1, 2}, adding: ids{1}, want: "-1 [] 0 0"},
+		"old protocol": {replicas: ids{1, 2}, oldProtocol: true, want: "-1 [] 0 0"},
+	} {
+		p := zooKeeperPlanner(Partition{Replicas: tc.replicas, Adding: tc.adding, Leader: NoNode})
+		p.Rules.NoLeaderRecovery = tc.oldProtocol
+		if got := zooKeeperState(p.after(p.Reconcile(p.Image.Topic("t"), nil))); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
 	}
 }
 
-// A leader that can recover keeps the old replicas until it has done so, because it may copy from them.
-func TestUncleanElectionCompletesAReassignmentWithoutLeaderRecovery(t *testing.T) {
-	type ids = []NodeID
-	for noRecovery, want := range map[bool]ids{true: {2}, false: {2, 9}} {
-		p := zooKeeperPlanner(Partition{
-			Replicas: ids{2, 9}, Adding: ids{2}, Removing: ids{9}, ISR: ids{9}, Leader: NoNode,
-		})
-		p.Rules.Unclean, p.Rules.NoLeaderRecovery = true, noRecovery
-		part := p.after(p.Reconcile(p.Image.Topic("t"), nil)).Image.Topic("t").Partitions[0]
-		if part.Leader != 2 || !slices.Equal(part.Replicas, want) {
-			t.Errorf("NoLeaderRecovery %v: got %+v, want leader 2 of %v", noRecovery, part, want)
-		}
+func TestReassignmentKeepsReplicasThatAreAllDown(t *testing.T) {
+	p := zooKeeperPlanner(Partition{Replicas: []NodeID{8, 9}, Leader: NoNode})
+	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{9}})
+	if got := p.after(recs).Image.Topic("t").Partitions[0].Replicas; !slices.Equal(got, []NodeID{9, 8}) {
+		t.Errorf("got %v (%v), want [9 8]", got, f)
 	}
 }
 

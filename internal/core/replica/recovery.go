@@ -105,8 +105,8 @@ func (r *Recovery) Sources(v *View, state *meta.Partition, local Position) []met
 
 // abandoned reports whether a failing source is no longer waited for.
 //
-// A log that ends in a later epoch than the partition's shows that the epoch went back, as when a state znode
-// is deleted. That log is intact, and can be copied once the epoch has been raised.
+// A log that ends in a later epoch than the partition's shows that the epoch went back, as when Apache's
+// controller replaces a deleted state znode. That log is intact, and can be copied once the epoch is raised.
 func (r *Recovery) abandoned(v *View, state *meta.Partition, id meta.NodeID) bool {
 	if r.positions[id].LastEpoch > batch.Epoch(state.LeaderEpoch) && !v.AllowUnclean {
 		return false

@@ -67,7 +67,8 @@ func PartitionRecord(a znode.Assignment, partition int32, states map[int32]State
 		}
 		return r
 	}
-	if len(r.Adding) > 0 { // If the state was deleted, either the old or the new replicas may lack records.
+	if len(r.Adding) > 0 {
+		// A migration may read a deleted state before a controller restores it. Any replica may then lack records.
 		r.ISR = nil
 	}
 	return r

@@ -61,6 +61,12 @@ func PartitionPath(topic string, partition int32) string {
 	return PartitionsPath(topic) + "/" + strconv.Itoa(int(partition))
 }
 
+// EpochFloorPath is an empty znode that only Kalda writes. It records that deleted states of the topic were
+// restored at that leader epoch.
+func EpochFloorPath(topic string, leaderEpoch int32) string {
+	return TopicPath(topic) + "/leader_epoch_" + strconv.Itoa(int(leaderEpoch))
+}
+
 // PartitionStatePath holds a PartitionState. The znode's version is the partition epoch.
 func PartitionStatePath(topic string, partition int32) string {
 	return PartitionPath(topic, partition) + "/state"

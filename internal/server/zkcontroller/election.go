@@ -118,7 +118,7 @@ func (c *Controller) standBy(ctx context.Context, body []byte) {
 func (c *Controller) lead(ctx context.Context, zk *fencedSession) {
 	c.log.Info("elected controller", "epoch", zk.epoch)
 	c.inbox.controller.Store(int32(c.cfg.Controller.NodeID))
-	brokers := &senders{owner: c, epoch: zk.epoch, live: map[meta.NodeID]*sender{}}
+	brokers := &senders{owner: c, epoch: zk.epoch, live: map[meta.NodeID]*sender{}, announced: meta.Empty()}
 	defer brokers.stop()
 	unwritable := &quarantine{topics: map[string]error{}}
 	var retry backoff

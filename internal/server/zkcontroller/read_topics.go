@@ -45,6 +45,11 @@ func (l *leader) readTopics(ctx context.Context, names []string) error {
 	if err := l.readStates(ctx, topics); err != nil {
 		return err
 	}
+	for _, t := range topics {
+		if err := l.restoreLostStates(ctx, t); err != nil {
+			return err
+		}
+	}
 	// If a znode was copied with its topic id, the original keeps the id.
 	slices.SortFunc(topics, func(a, b *topicZnode) int { return cmp.Compare(a.stat.Czxid, b.stat.Czxid) })
 	var recs []record.Metadata

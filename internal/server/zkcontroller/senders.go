@@ -18,6 +18,8 @@ type senders struct {
 	epoch    int32
 	sequence int64 // of the latest announcement
 	live     map[meta.NodeID]*sender
+	// announced is the latest image that any broker may have been told in this controller epoch.
+	announced *meta.Image
 	// departed lets a broker that returns be told to delete the replicas that were moved in its absence.
 	departed []*sender
 }
@@ -26,6 +28,7 @@ type senders struct {
 // nothing is known is assumed to have the replicas of the previous image.
 func (all *senders) announce(ctx context.Context, previous *meta.Image, a zkmeta.Announcement, full bool) {
 	all.sequence++
+	all.announced = a.Image
 	for id, s := range all.live {
 		if b := a.Image.Broker(id); b == nil || b.Epoch != s.brokerEpoch {
 			s.stop()

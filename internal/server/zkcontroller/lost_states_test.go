@@ -1,0 +1,84 @@
+package zkcontroller_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+func (r *rig) deleteZnodes(paths ...string) {
+	r.t.Helper()
+	r.must(r.zk.DeleteAll(r.t.Context(), paths))
+}
+
+func (r *rig) wantEpochs(index int32, leaderEpoch, partitionEpoch int32) {
+	r.t.Helper()
+	p := r.settle().Topic("t").Partitions[index]
+	r.equal("the epochs", fmt.Sprint(p.LeaderEpoch, p.PartitionEpoch), fmt.Sprint(leaderEpoch, partitionEpoch))
+}
+
+func TestLostStateIsWrittenBackByTheControllerThatRemembersIt(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1, 2, 3})
+		r.brokers[1].alterISR("t", 0, 1, 3)
+		r.deleteZnodes(znode.PartitionStatePath("t", 0))
+		r.brokers[1].stop()
+		r.want("t-0", "leader 3 isr [3] of [1 2 3]")
+		r.wantEpochs(0, 2, 3)
+		r.verify()
+	})
+}
+
+func TestLostStateResumesAtAHigherEpochEachTime(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1})
+		state, partition := znode.PartitionStatePath("t", 0), znode.PartitionPath("t", 0)
+		for _, loss := range []struct {
+			paths []string
+			floor int32
+		}{
+			{[]string{state}, 1},
+			{[]string{state}, 2},
+			{[]string{state, partition}, 3},
+			{[]string{state, partition, znode.PartitionsPath("t"), znode.EpochFloorPath("t", 3_000_000)}, 6},
+		} {
+			r.active().stop()
+			r.deleteZnodes(loss.paths...)
+			r.want("t-0", "leader 1 isr [1] of [1]")
+			r.wantEpochs(0, loss.floor*1_000_000+1, loss.floor*1000+1)
+			r.verify()
+		}
+		r.delete("t")
+		r.AwaitNoZnode(znode.TopicPath("t"))
+	})
+}
+
+// A controller has died after it created the parents of the state.
+func TestLostStateIsNotAssumedForANewPartition(t *testing.T) {
+	run(t, func(r *rig) {
+		r.put(znode.TopicPath("t"), `{"version":1,"partitions":{"0":[1,9],"1":[2,9]}}`)
+		r.put(znode.PartitionsPath("t"), "")
+		r.put(znode.PartitionPath("t", 0), "")
+		r.want("t-0", "leader 1 isr [1] of [1 9]")
+		r.wantEpochs(0, 0, 0)
+		r.wantEpochs(1, 0, 0)
+	})
+}
+
+func TestLostStateFreezesItsPartitionIfNoEpochIsLeft(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1}, []int32{2})
+		r.active().stop()
+		child := zkclient.Node{Path: znode.TopicPath("t") + "/x", ACL: worldACL(allPermissions)}
+		for range 1073 {
+			_, err := r.zk.Multi(r.t.Context(), zkclient.CreateOp(child), zkclient.DeleteOp(child.Path, 0))
+			r.must(err)
+		}
+		r.deleteZnodes(znode.PartitionStatePath("t", 0))
+		r.want("t-1", "leader 2 isr [2] of [2]")
+		r.wantLogged("cversion of 2147 gives no leader epoch")
+		r.equal("the state exists", r.exists(znode.PartitionStatePath("t", 0)), false)
+	})
+}
