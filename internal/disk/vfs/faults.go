@@ -38,6 +38,8 @@ type Fault struct {
 	Err     error // what it returns: syscall.EIO, syscall.ENOSPC, ...
 	Short   int   // bytes that a write writes all the same
 	Forever bool  // hits every later match too
+	// Until makes an operation of FS wait for its close, while others continue. Err may then be nil.
+	Until <-chan struct{}
 }
 
 // Faults is a file system with scripted faults over another one.
@@ -150,10 +152,14 @@ func (f *Faults) hit(op Op, name string) *Fault {
 }
 
 func (f *Faults) check(op Op, name string) error {
-	if ft := f.hit(op, name); ft != nil {
-		return &fs.PathError{Op: string(op), Path: name, Err: ft.Err}
+	ft := f.hit(op, name)
+	if ft != nil && ft.Until != nil {
+		<-ft.Until
 	}
-	return nil
+	if ft == nil || ft.Err == nil {
+		return nil
+	}
+	return &fs.PathError{Op: string(op), Path: name, Err: ft.Err}
 }
 
 // OpenFile implements FS.
