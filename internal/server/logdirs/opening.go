@@ -42,7 +42,7 @@ func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
 
 func (d *Dir) attach(p *partition.Partition, l *seglog.Log) {
 	l.MarkCurrent()
-	p.SetLog(d, l, d.loadedHW[nameOf(p)])
+	p.AttachLog(d, l, d.loadedHW[nameOf(p)])
 	delete(d.loadedHW, nameOf(p))
 }
 

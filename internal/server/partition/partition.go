@@ -108,6 +108,14 @@ func (p *Partition) SetLog(dir Dir, log *seglog.Log, highWatermark batch.Offset)
 	p.storage.Store(&storage{dir, log})
 }
 
+// AttachLog is SetLog for a log that was just opened. The configuration may have changed since LogSpec.
+func (p *Partition) AttachLog(dir Dir, log *seglog.Log, highWatermark batch.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	log.SetConfig(p.Config().Log)
+	p.SetLog(dir, log, highWatermark)
+}
+
 // Exclusive calls fn while nothing is appended or truncated. producers encodes the producer state at the end
 // of the log.
 func (p *Partition) Exclusive(fn func(producers func() []byte) error) error {
@@ -147,9 +155,11 @@ func (p *Partition) Config() *Config { return p.config.Load() }
 // SetConfig changes the configuration.
 func (p *Partition) SetConfig(c *Config) {
 	p.config.Store(c)
+	p.mu.Lock() // excludes AttachLog
 	if l := p.Log(); l != nil {
 		l.SetConfig(c.Log)
 	}
+	p.mu.Unlock()
 	p.CheckISR() // A lower min.insync.replicas may let the high watermark advance.
 }
 
