@@ -78,7 +78,7 @@ func (s *Set) recoverUnopened() {
 
 // unopenedHighWatermarks returns the checkpoint entries of the logs that may still be opened.
 func (d *Dir) unopenedHighWatermarks() (entries []seglog.PartitionOffset) {
-	if d.set.caughtUp.Load() {
+	if d.set.caughtUp.Load() && d.postponedCount.Load() == 0 {
 		return nil
 	}
 	d.set.placement.Lock()
