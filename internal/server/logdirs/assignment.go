@@ -50,7 +50,9 @@ func (s *Set) shouldHandOver(p *partition.Partition) bool {
 		return (damaged || assigned == meta.DirLost) && r.Leader != meta.NoNode
 	}
 	for i, id := range r.Replicas {
-		if id != s.cfg.NodeID && slices.Contains(r.ISR, id) && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {
+		// A leader without a log serves no reads either, so it also yields to an ELR member, which may be down.
+		canLead := r.InISR(id) || p.Log() == nil && slices.Contains(r.ELR, id)
+		if id != s.cfg.NodeID && canLead && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {
 			return true
 		}
 	}
