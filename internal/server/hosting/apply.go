@@ -72,14 +72,14 @@ func (h *Host) openPostponedLogs() {
 			return
 		case <-time.After(openRetry):
 		}
-		select {
-		case h.applying <- struct{}{}:
-			for _, p := range h.dirs.OpenPostponed() {
+		h.dirs.OpenPostponed(h.stop, func(p *partition.Partition) {
+			select {
+			case h.applying <- struct{}{}:
 				h.setRole(p, p.Role().Partition)
+				<-h.applying
+			case <-h.stop:
 			}
-			<-h.applying
-		case <-h.stop:
-		}
+		})
 	}
 }
 

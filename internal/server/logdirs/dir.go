@@ -37,9 +37,12 @@ type Dir struct {
 	fullChecks        atomic.Int32 // good checks still needed before it no longer counts as full
 	transientLoggedMs atomic.Int64
 	loadedHW          map[seglog.TopicPartition]batch.Offset // as the previous run left them
-	postponed         map[*partition.Partition]bool          // placed here, but not open yet
 	postponedCount    atomic.Int32                           // len(postponed), for readers without the lock
 	savedDoubts       seglog.Doubts                          // as on disk; nil if that is unknown
+
+	// postponed holds the partitions that are placed here but have no log yet. Each has the channel that gets
+	// the result of its latest retry, or nil before the first.
+	postponed map[*partition.Partition]chan *seglog.Log
 }
 
 // DirOf returns the directory of a partition's log, or nil if it has no log.

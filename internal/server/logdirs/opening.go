@@ -31,10 +31,14 @@ func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
 		}
 	})
 	for i, p := range parts {
-		if logs[i] != nil {
+		var err error
+		if logs[i] == nil {
+			logs[i], err = d.openAgain(p)
+		}
+		if err == nil {
 			d.attach(p, logs[i])
-		} else if err := d.openAgain(p); isTransient(err) {
-			d.postponed[p] = true
+		} else if isTransient(err) {
+			d.postponed[p] = nil
 		}
 	}
 	d.postponedCount.Store(int32(len(d.postponed)))
@@ -47,14 +51,13 @@ func (d *Dir) attach(p *partition.Partition, l *seglog.Log) {
 }
 
 // openAgain opens a log after a failed attempt, and logs a failure.
-func (d *Dir) openAgain(p *partition.Partition) error {
+func (d *Dir) openAgain(p *partition.Partition) (*seglog.Log, error) {
 	l, err := d.disk.Open(p.LogSpec())
 	if errors.Is(err, seglog.ErrTopicID) {
 		l, err = d.replaceOlderTopic(p.LogSpec())
 	}
 	switch {
 	case err == nil:
-		d.attach(p, l)
 	case !isTransient(err):
 		d.set.log.Error("a log can't be opened: its partition is offline",
 			"partition", p.String(), "path", d.path, "error", err)
@@ -62,7 +65,7 @@ func (d *Dir) openAgain(p *partition.Partition) error {
 		d.set.log.Error("cannot open a log yet: its partition is offline until a retry succeeds",
 			"partition", p.String(), "path", d.path, "error", err)
 	}
-	return err
+	return l, err
 }
 
 // replaceOlderTopic sets aside a log that belongs to another topic of the same name, and starts a new one.
@@ -84,43 +87,74 @@ func (d *Dir) replaceOlderTopic(spec seglog.Spec) (*seglog.Log, error) {
 	return d.disk.Open(spec)
 }
 
-// OpenPostponed tries again to open the postponed logs, and returns the partitions that now have one. The
-// caller gives them their roles. An attempt may read a whole segment, so each directory's attempts end with
-// the first one that must be repeated. The order is random, so no log holds up the others for ever.
-func (s *Set) OpenPostponed() (opened []*partition.Partition) {
+// OpenPostponed tries again to open the postponed logs, and calls opened for each partition that now has one,
+// to give it its role. An attempt may read a whole segment, so each directory's attempts end with the first
+// one that must be repeated. The order is random, so no log holds up the others for ever.
+func (s *Set) OpenPostponed(stop <-chan struct{}, opened func(*partition.Partition)) {
 	for _, d := range s.online() {
-		if d.postponedCount.Load() > 0 && !d.stalled.Load() {
-			opened = append(opened, d.openPostponed()...)
+		for d.postponedCount.Load() > 0 && !d.stalled.Load() && !d.Failed() && d.retryOne(opened) {
+			select {
+			case <-stop:
+				return
+			default:
+			}
 		}
 	}
-	return opened
 }
 
-func (d *Dir) openPostponed() (opened []*partition.Partition) {
+// retryOne makes an attempt at one postponed log, and reports whether to continue with the next. The attempt
+// runs outside the placement lock, because a long recovery or a stalled disk must not hold up the metadata.
+func (d *Dir) retryOne(opened func(*partition.Partition)) bool {
 	s := d.set
-	s.placement.Lock()
-	defer s.placement.Unlock()
-	for p := range d.postponed {
-		err := d.openAgain(p)
-		if isTransient(err) {
-			break
-		}
-		delete(d.postponed, p)
-		if err == nil {
-			s.log.Info("opened a log after a retry", "partition", p.String(), "path", d.path)
-			opened = append(opened, p)
-		}
+	p, result := d.beginAttempt()
+	if p == nil {
+		return false
 	}
-	d.postponedCount.Store(int32(len(d.postponed)))
-	if len(opened) > 0 {
-		for _, p := range opened {
-			s.dropSecondCopies(p)
-		}
-		s.finishOpening(opened)
-		s.openedLate.Add(int64(len(opened)))
+	l, err := d.openAgain(p)
+	result <- l
+	if isTransient(err) {
+		return false
+	}
+	s.placement.Lock()
+	attached := d.endPostponement(p) && err == nil
+	if attached {
+		s.log.Info("opened a log after a retry", "partition", p.String(), "path", d.path)
+		s.dropSecondCopies(p)
+		s.finishOpening([]*partition.Partition{p})
+	}
+	s.placement.Unlock()
+	if attached {
+		opened(p)
+		s.openedLate.Add(1)
 		s.ScheduleAssignments()
 	}
-	return opened
+	return true
+}
+
+// beginAttempt chooses a postponed log, or returns nil. The caller sends the result of its attempt, a log or
+// nil, on the channel.
+func (d *Dir) beginAttempt() (*partition.Partition, chan<- *seglog.Log) {
+	d.set.placement.Lock()
+	defer d.set.placement.Unlock()
+	for p := range d.postponed {
+		d.postponed[p] = make(chan *seglog.Log, 1)
+		return p, d.postponed[p]
+	}
+	return nil, nil
+}
+
+// endPostponement waits for the latest attempt at p's log, and attaches the log if it was opened. It reports
+// whether p was postponed here. The caller holds the placement lock.
+func (d *Dir) endPostponement(p *partition.Partition) bool {
+	result, postponed := d.postponed[p]
+	if result != nil {
+		if l := <-result; l != nil {
+			d.attach(p, l)
+		}
+	}
+	delete(d.postponed, p)
+	d.postponedCount.Store(int32(len(d.postponed)))
+	return postponed
 }
 
 // OpenedLate counts the logs that OpenPostponed has opened.

@@ -218,6 +218,11 @@ func (s *Set) DeleteLog(p *partition.Partition) {
 		m.cancel()
 	}
 	s.cleaner.forget(p)
+	for _, d := range s.dirs {
+		if d.endPostponement(p) && p.Log() == nil {
+			d.count.Add(-1)
+		}
+	}
 	if p.Log() == nil {
 		s.discardUnopened(p)
 		return
@@ -231,11 +236,6 @@ func (s *Set) DeleteLog(p *partition.Partition) {
 // discardUnopened deletes the folder of a removed partition whose log could not be opened, as on a full disk.
 func (s *Set) discardUnopened(p *partition.Partition) {
 	for _, d := range s.online() {
-		if d.postponed[p] {
-			delete(d.postponed, p)
-			d.postponedCount.Add(-1)
-			d.count.Add(-1)
-		}
 		if !d.disk.Has(p.Topic(), p.Number()) {
 			continue
 		}

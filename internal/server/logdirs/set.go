@@ -109,7 +109,8 @@ func Open(cfg Config) (*Set, error) {
 		faults = append(faults, err)
 	}
 	for i, path := range cfg.Paths {
-		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS), postponed: map[*partition.Partition]bool{}}
+		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
+		d.postponed = map[*partition.Partition]chan *seglog.Log{}
 		if i < len(cfg.IDs) {
 			d.id = cfg.IDs[i]
 		}
