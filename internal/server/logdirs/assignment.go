@@ -39,20 +39,24 @@ func (s *Set) ScheduleAssignments() { s.assignmentsPending.Store(true) }
 //
 // A follower that cannot write does not start this, since it leaves the ISR by lagging. So one replica
 // remains to serve reads even if all disks fill up at once.
+//
+// A replica without a log serves nothing, so it is reported in any role, unless the controller knows that it
+// is offline. Otherwise it could win an unclean election, or prevent one by remaining the leader.
 func (s *Set) shouldHandOver(p *partition.Partition) bool {
 	damaged := p.HasLocalDamage() || p.Config().Tiered
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
 		return false
 	}
 	r := p.Role()
+	if p.Log() == nil {
+		return len(r.Replicas) > 1 && r.DirOnline(s.cfg.Image().Broker(s.cfg.NodeID))
+	}
 	if r.Leader != s.cfg.NodeID {
 		assigned, _ := s.assignedDirID(p)
 		return (damaged || assigned == meta.DirLost) && r.Leader != meta.NoNode
 	}
 	for i, id := range r.Replicas {
-		// A leader without a log serves no reads either, so it also yields to an ELR member, which may be down.
-		canLead := r.InISR(id) || p.Log() == nil && slices.Contains(r.ELR, id)
-		if id != s.cfg.NodeID && canLead && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {
+		if id != s.cfg.NodeID && r.InISR(id) && i < len(r.Dirs) && r.Dirs[i] != meta.DirLost {
 			return true
 		}
 	}
