@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
@@ -178,17 +180,33 @@ func (m *migration) wantedTree(image *meta.Image) znode.Tree {
 
 // treeOps returns the writes that turn the tree that was read into the wanted one.
 func (m *migration) treeOps(wanted znode.Tree) (ops []zkclient.Op) {
+	kept, replaced := maps.Clone(m.tree), m.replacedTopics(wanted)
 	for _, at := range slices.Backward(m.tree.Paths()) {
-		if _, stays := wanted[at]; !stays && isEntry(at) {
+		rest, inTopic := strings.CutPrefix(at, znode.TopicsPath+"/")
+		topic, _, _ := strings.Cut(rest, "/")
+		if _, stays := wanted[at]; !stays && isEntry(at) || inTopic && replaced[topic] {
 			ops = append(ops, zkclient.DeleteOp(at, m.tree[at].Version))
+			delete(kept, at)
 		}
 	}
 	for _, at := range wanted.Paths() {
-		if n, exists := m.tree[at]; !exists || isEntry(at) && !bytes.Equal(n.Data, wanted[at].Data) {
-			ops = append(ops, m.zk.PutOp(m.tree, at, wanted[at].Data))
+		if n, exists := kept[at]; !exists || isEntry(at) && !bytes.Equal(n.Data, wanted[at].Data) {
+			ops = append(ops, m.zk.PutOp(kept, at, wanted[at].Data))
 		}
 	}
 	return ops
+}
+
+// replacedTopics returns the names whose topic has gone or has another id now. Their znodes are not reused,
+// because a controller takes the deletion of a child for the loss of a partition's state.
+func (m *migration) replacedTopics(wanted znode.Tree) map[string]bool {
+	replaced := map[string]bool{}
+	for _, name := range m.tree.Children(znode.TopicsPath) {
+		was, _ := znode.DecodeAssignment(m.tree[znode.TopicPath(name)].Data) // A malformed one has no id.
+		now, _ := znode.DecodeAssignment(wanted[znode.TopicPath(name)].Data)
+		replaced[name] = was.TopicID != now.TopicID
+	}
+	return replaced
 }
 
 // isEntry reports whether the metadata log supersedes a znode: it is metadata, a request or a notification.
