@@ -36,7 +36,8 @@ func (f EpochFloor) Claim(topic string) (Write, error) {
 	if f < 1 || f >= math.MaxInt32/leaderEpochsPerLoss {
 		return Write{}, fmt.Errorf("the znode was deleted, and the topic's cversion of %d gives no leader epoch", f)
 	}
-	return Write{Kind: Create, Path: znode.EpochFloorPath(topic, int32(f)*leaderEpochsPerLoss)}, nil
+	// The child can exist already if the tree was copied, which resets the cversion.
+	return Write{Kind: Ensure, Path: znode.EpochFloorPath(topic, int32(f)*leaderEpochsPerLoss)}, nil
 }
 
 // State returns a state without a leader. Its ISR is empty, unless there is only one replica.

@@ -22,8 +22,9 @@ func (l *leader) restoreLostStates(ctx context.Context, t *topicZnode) error {
 		if _, ok := t.states[index]; ok || int(index) < t.known {
 			continue
 		}
-		p := l.brokers.announced.TopicByID(t.assignment.TopicID).Partition(index)
-		if p == nil || !zkmeta.HasState(p) {
+		told := l.brokers.announced.Topic(t.name)
+		p := told.Partition(index)
+		if p == nil || told.ID != t.assignment.TopicID || !zkmeta.HasState(p) {
 			unknown = append(unknown, index)
 			continue
 		}

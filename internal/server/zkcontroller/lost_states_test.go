@@ -82,3 +82,46 @@ func TestLostStateFreezesItsPartitionIfNoEpochIsLeft(t *testing.T) {
 		r.equal("the state exists", r.exists(znode.PartitionStatePath("t", 0)), false)
 	})
 }
+
+// The controller dies after it has written the assignment, and before it has created the first state.
+func TestReassignedPartitionThatNeverHadALeaderElectsAnOldReplica(t *testing.T) {
+	run(t, func(r *rig) {
+		r.brokers[3].stop()
+		r.put(znode.TopicPath("t"), `{"version":1,"partitions":{"0":[3]}}`)
+		r.settle()
+		c := r.active()
+		c.crash.Store(true)
+		c.writesLeft.Store(1)
+		r.reassign("t", 1, 3)
+		r.brokers[3].start()
+		r.equal("the leader", r.settle().Topic("t").Partitions[0].Leader, 3)
+		r.verify()
+	})
+}
+
+// A copy of the tree has the child leader_epoch_2000000, and a cversion of 2 again.
+func TestLostStateInACopiedTreeDoesNotStopTheController(t *testing.T) {
+	run(t, func(r *rig) {
+		r.put(znode.TopicPath("t"), `{"version":1,"partitions":{"0":[1]}}`)
+		state := znode.PartitionStatePath("t", 0)
+		for _, path := range []string{
+			znode.EpochFloorPath("t", 2_000_000), znode.PartitionsPath("t"), znode.PartitionPath("t", 0), state,
+		} {
+			r.put(path, "")
+		}
+		r.deleteZnodes(state)
+		r.create("other", []int32{2})
+		r.want("other-0", "leader 2 isr [2] of [2]")
+	})
+}
+
+func TestLostStateIsNotAssumedForACopyOfATopicZnode(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1})
+		id := r.settle().Topic("t").ID
+		r.put(znode.TopicPath("copy"), fmt.Sprintf(`{"version":3,"topic_id":"%s","partitions":{"0":[2]}}`, id))
+		r.settle()
+		r.put(znode.TopicPath("copy"), `{"version":1,"partitions":{"0":[2]}}`)
+		r.want("copy-0", "leader 2 isr [2] of [2]")
+	})
+}

@@ -168,6 +168,13 @@ func (l *leader) topicRecords(t *topicZnode, ids map[meta.UUID]bool) ([]record.M
 	}
 	ids[a.TopicID] = true
 	recs, err := zkmeta.TopicRecords(t.name, a, t.states)
+	for _, rec := range recs {
+		// Deleted states have been restored, so this partition never had a leader. Its old replicas may lead.
+		if p, ok := rec.(*record.Partition); ok && p.PartitionEpoch == meta.NoState {
+			isNew := func(id meta.NodeID) bool { return slices.Contains(p.Adding, id) }
+			p.ISR = slices.DeleteFunc(slices.Clone(p.Replicas), isNew)
+		}
+	}
 	switch {
 	case err != nil || t.known == 0:
 		return recs, err
