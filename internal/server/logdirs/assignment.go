@@ -42,6 +42,7 @@ func (s *Set) ScheduleAssignments() { s.assignmentsPending.Store(true) }
 //
 // A replica without a log serves nothing, so it is reported in any role, unless the controller knows that it
 // is offline. Otherwise it could win an unclean election, or prevent one by remaining the leader.
+// The exception is the last candidate after an interrupted move: a later start needs the assigned directory.
 func (s *Set) shouldHandOver(p *partition.Partition) bool {
 	damaged := p.HasLocalDamage() || p.Config().Tiered
 	if d := DirOf(p); d != nil && !d.Degraded() && !damaged {
@@ -49,6 +50,11 @@ func (s *Set) shouldHandOver(p *partition.Partition) bool {
 	}
 	r := p.Role()
 	if p.Log() == nil {
+		isOther := func(id meta.NodeID) bool { return id != s.cfg.NodeID }
+		if _, moved := s.interruptedMoves.Load(p); moved &&
+			!slices.ContainsFunc(slices.Concat(r.ISR, r.ELR), isOther) {
+			return false
+		}
 		return len(r.Replicas) > 1 && r.DirOnline(s.cfg.Image().Broker(s.cfg.NodeID))
 	}
 	if r.Leader != s.cfg.NodeID {

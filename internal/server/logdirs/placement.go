@@ -57,7 +57,19 @@ func (s *Set) OpenLogs(parts []*partition.Partition, threads int, isNew func(*pa
 		wg.Go(func() { d.openLogs(parts, threads) })
 	}
 	wg.Wait()
+	for _, p := range parts {
+		if p.Log() == nil && s.hasInterruptedMove(p) {
+			s.interruptedMoves.Store(p, true)
+		}
+	}
 	s.finishOpening(parts)
+}
+
+// hasInterruptedMove reports whether a move may have left a copy of p's log, or its mark on a folder.
+func (s *Set) hasInterruptedMove(p *partition.Partition) bool {
+	return s.mayHaveCopyOf(p) || slices.ContainsFunc(s.online(), func(d *Dir) bool {
+		return d.disk.MayBeStale(p.Topic(), p.Number())
+	})
 }
 
 // finishOpening resumes the moves of logs that were just opened, and has their folders created.
@@ -218,6 +230,7 @@ func (s *Set) DeleteLog(p *partition.Partition) {
 		m.cancel()
 	}
 	s.cleaner.forget(p)
+	s.interruptedMoves.Delete(p)
 	for _, d := range s.dirs {
 		if d.endPostponement(p) && p.Log() == nil {
 			d.count.Add(-1)

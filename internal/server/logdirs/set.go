@@ -84,6 +84,7 @@ type Set struct {
 	assignmentsPending atomic.Bool                 // the metadata does not show the last report yet
 	caughtUp           atomic.Bool                 // metadata has been current, so later partitions are new
 	openedLate         atomic.Int64
+	interruptedMoves   sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
 
 	placement placementLock // held while logs are opened, deleted or set aside, and while a move starts
 	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
