@@ -11,18 +11,12 @@ import (
 // This file replaces state znodes that somebody has deleted. Apache's controller treats such a partition as
 // new, so that its leader epoch begins again at 0. docs/departures.md has the argument.
 
-const (
-	// leaderEpochsPerLoss is more than a partition is assumed to use between two losses of its state.
-	leaderEpochsPerLoss = 1_000_000
-	// versionsPerLoss is the same for partition epochs. It is small, because each one takes a write.
-	versionsPerLoss = 1000
-	// maxRestoredVersion bounds the writes for one partition.
-	maxRestoredVersion = 10_000
-)
+// leaderEpochsPerLoss is more than a partition is assumed to use between two losses of its state.
+const leaderEpochsPerLoss = 1_000_000
 
 // RememberedState returns the state that follows p, which is the last one that brokers were told.
 func RememberedState(p *meta.Partition, controllerEpoch int32) State {
-	s := State{PartitionState(p, controllerEpoch), min(p.PartitionEpoch+1, maxRestoredVersion)}
+	s := State{PartitionState: PartitionState(p, controllerEpoch)}
 	s.LeaderEpoch++
 	return s
 }
@@ -31,7 +25,8 @@ func RememberedState(p *meta.Partition, controllerEpoch int32) State {
 // cversion of the topic's znode, which counts the creations and deletions of its children, and never falls.
 type EpochFloor int32
 
-// Claim returns the write that makes every later floor of the topic higher. It must precede any use of f.
+// Claim returns the write that makes every later floor of the topic higher, unless a copy of the tree has
+// reset the cversion. It must precede any use of f.
 func (f EpochFloor) Claim(topic string) (Write, error) {
 	if f < 1 || f >= math.MaxInt32/leaderEpochsPerLoss {
 		return Write{}, fmt.Errorf("the znode was deleted, and the topic's cversion of %d gives no leader epoch", f)
@@ -42,7 +37,7 @@ func (f EpochFloor) Claim(topic string) (Write, error) {
 
 // State returns a state without a leader. Its ISR is empty, unless there is only one replica.
 func (f EpochFloor) State(replicas []meta.NodeID, controllerEpoch int32) State {
-	s := State{Version: min(int32(f)*versionsPerLoss, maxRestoredVersion)}
+	var s State
 	s.ControllerEpoch, s.Leader, s.LeaderEpoch = controllerEpoch, meta.NoNode, int32(f)*leaderEpochsPerLoss
 	if len(replicas) == 1 {
 		s.ISR = replicas
@@ -50,17 +45,19 @@ func (f EpochFloor) State(replicas []meta.NodeID, controllerEpoch int32) State {
 	return s
 }
 
-// RestoreWrites returns the writes that create a state znode and bring it to the version of s. Apache's
-// brokers skip a state whose version is below the one that they know, whatever its leader epoch.
+// RestoreWrites returns the writes that create a state znode. Its version, the partition epoch, is 0 again.
 func RestoreWrites(topic string, index int32, s State) []Write {
-	path, data := znode.PartitionStatePath(topic, index), s.Encode()
-	out := []Write{
+	return []Write{
 		{Kind: Ensure, Path: znode.PartitionsPath(topic)},
 		{Kind: Ensure, Path: znode.PartitionPath(topic, index)},
-		{Kind: Create, Path: path, Data: data},
+		{Kind: Create, Path: znode.PartitionStatePath(topic, index), Data: s.Encode()},
 	}
-	for version := range s.Version {
-		out = append(out, Write{Kind: Set, Path: path, Data: data, Version: version})
-	}
-	return out
+}
+
+// MayHaveLostState reports whether a partition has no state znode, and a znode was deleted under one of the
+// state's ancestors. It is for tools that read the tree while no controller can restore the state.
+func MayHaveLostState(tree znode.Tree, topic string, index int32) bool {
+	_, exists := tree[znode.PartitionStatePath(topic, index)]
+	return !exists && (tree[znode.TopicPath(topic)].LostAChild || tree[znode.PartitionsPath(topic)].LostAChild ||
+		tree[znode.PartitionPath(topic, index)].LostAChild)
 }

@@ -178,7 +178,10 @@ func (c *Client) readInto(ctx context.Context, tree znode.Tree, paths []string) 
 		} else if r.Err != nil {
 			return nil, r.Err
 		}
-		tree[paths[i]] = znode.Node{Data: r.Data, Version: r.Stat.Version, Czxid: int64(r.Stat.Czxid)}
+		tree[paths[i]] = znode.Node{
+			Data: r.Data, Version: r.Stat.Version, Czxid: int64(r.Stat.Czxid),
+			LostAChild: r.Stat.Cversion != r.Stat.NumChildren,
+		}
 		if r.Stat.NumChildren > 0 {
 			listings = append(listings, zkclient.ChildrenOp(paths[i], false))
 		}

@@ -33,6 +33,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 	}
 	if first {
 		m.state.Digest = c.digest
+		m.checkLostStates(c.image)
 	}
 	if err := m.chooseControllers(c.image); err != nil {
 		return err

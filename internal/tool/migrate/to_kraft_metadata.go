@@ -79,6 +79,20 @@ func (m *migration) convertTree() (*conversion, error) {
 	return c, nil
 }
 
+// checkLostStates refuses a partition whose state znode was deleted, because its in-sync replicas are
+// unknown. Call it before ZooKeeper is fenced, while brokers can still start.
+func (m *migration) checkLostStates(image *meta.Image) {
+	for t := range image.Topics() {
+		for index := range int32(len(t.Partitions)) {
+			if zkmeta.MayHaveLostState(m.tree, t.Name, index) {
+				m.refuse("%s was deleted, so the in-sync replicas are unknown; start all brokers, and wait until "+
+					"the partition has a leader", znode.PartitionStatePath(t.Name, index))
+				break
+			}
+		}
+	}
+}
+
 // settleAdminRequests deals with the requests that the last controller did not finish.
 func (m *migration) settleAdminRequests(tree znode.Tree) {
 	if _, exists := tree[znode.ReassignmentsPath]; exists {

@@ -1,0 +1,32 @@
+package migrate
+
+import (
+	"context"
+	"testing"
+
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/tool/kafkazk"
+)
+
+// Without its state all replicas would count as in sync, and one that lacks records could lead.
+func TestDeletedStateIsRefusedUntilItIsRestored(t *testing.T) {
+	withStoppedCluster(t, 3, func(f fixture) {
+		f.start(oldFile)
+		f.CreateTopicOn("u", []int32{1, 2})
+		f.Produce("u", 0, "a")
+		f.Node(1).Stop()
+		f.Produce("u", 0, "b")
+		f.Node(2).Stop()
+		f.Node(3).Stop()
+		f.withZooKeeper(func(ctx context.Context, zk *kafkazk.Client) error {
+			return zk.DeleteAll(ctx, []string{znode.PartitionStatePath("u", 0)})
+		})
+		f.changesNothing(f.Node(1), options{controllers: quorum}, "state was deleted")
+		f.start(oldFile)
+		f.AwaitISR("u", 0, 1, 2)
+		f.stop()
+		f.convert(options{controllers: quorum}, f.Nodes...)
+		f.start(newFile)
+		f.expect("u", "ab")
+	})
+}
