@@ -269,12 +269,20 @@ func (m *progressModel) followers(topic string) (replicas, spares []string) {
 	return replicas, spares
 }
 
+// mayElectCrashedReplica reports whether a topic's leader may have crashed as the last member of the ISR. It
+// then waits until every other replica has fetched from it, and a reassignment does not remove them before.
+func (m *progressModel) mayElectCrashedReplica(topic string) bool {
+	p := m.topics[topic]
+	return slices.ContainsFunc(m.leaders(topic), func(l string) bool { return m.crashed[l] }) &&
+		!slices.ContainsFunc(p.replicas, func(r string) bool { return m.stayedInSync(r, p) })
+}
+
 // evacuation returns a topic's replicas without those that cannot follow, and with spare brokers in their
 // place as far as there are any. It returns nil if there is no such move that must complete.
 func (m *progressModel) evacuation(topic string) []string {
 	replicas, spares := m.followers(topic)
 	missing := len(m.topics[topic].replicas) - len(replicas)
-	if len(replicas) == 0 || missing == 0 {
+	if len(replicas) == 0 || missing == 0 || !m.zooKeeper && m.mayElectCrashedReplica(topic) {
 		return nil
 	}
 	return append(replicas, spares[:min(missing, len(spares))]...)

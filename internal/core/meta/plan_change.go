@@ -113,9 +113,8 @@ func (c *change) completeReassignment() {
 	if len(isr) == 0 || len(replicas) == 0 {
 		return
 	}
-	if c.p.Rules.ZooKeeper && c.recovering && !c.p.Rules.NoLeaderRecovery &&
-		slices.ContainsFunc(c.removing, c.acceptable) {
-		return // The leader may still be copying from a replica that would be deleted.
+	if c.leaderMayCopyFromRemovedReplicas() {
+		return
 	}
 	required := c.adding
 	if len(c.adding) < len(c.removing) || c.p.Rules.ZooKeeper {
@@ -124,6 +123,21 @@ func (c *change) completeReassignment() {
 	if len(without(required, isr...)) == 0 {
 		c.isr, c.replicas, c.adding, c.removing = isr, replicas, nil, nil
 	}
+}
+
+// leaderMayCopyFromRemovedReplicas reports whether the only member of the ISR has yet to catch up, and may
+// need a replica that the reassignment would delete. Its report of the recovery then ends the reassignment.
+//
+// In ZooKeeper mode only the winner of an unclean election is recovering, and it asks only running replicas.
+// In KRaft mode it may also be a leader that has lost records, and that waits for replicas which are down.
+func (c *change) leaderMayCopyFromRemovedReplicas() bool {
+	if !c.recovering || c.p.Rules.NoLeaderRecovery {
+		return false
+	}
+	if c.p.Rules.ZooKeeper {
+		return slices.ContainsFunc(c.removing, c.acceptable)
+	}
+	return len(c.removing) > 0 && c.p.Image.Broker(c.isr[0]).catchesUp()
 }
 
 // planELR: who leaves an ISR that is too small stays eligible, for it has everything that was acknowledged

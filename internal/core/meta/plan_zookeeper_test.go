@@ -135,6 +135,27 @@ func TestLostISRNeedsAllReplicas(t *testing.T) {
 	}
 }
 
+func TestReassignmentInKRaftModeWaitsForALeaderThatCatchesUp(t *testing.T) {
+	type ids = []NodeID
+	for name, tc := range map[string]struct {
+		recovering bool
+		catchUp    int16
+		want       ids
+	}{
+		"catching up":     {true, 1, ids{1, 9}},
+		"serving":         {false, 1, ids{1}},
+		"Apache's broker": {true, 0, ids{1}},
+	} {
+		p := zooKeeperPlanner(Partition{Replicas: ids{1, 9}, ISR: ids{1}, Leader: 1, Recovering: tc.recovering})
+		p.Rules = &Rules{}
+		p.Image.Broker(1).Features = map[string]FeatureRange{FeatureCatchUp: {Max: tc.catchUp}}
+		recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: ids{1}})
+		if got := p.after(recs).Image.Topic("t").Partitions[0].Replicas; !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %v (%v), want %v", name, got, f, tc.want)
+		}
+	}
+}
+
 func TestReassignmentKeepsReplicasThatAreAllDown(t *testing.T) {
 	p := zooKeeperPlanner(Partition{Replicas: []NodeID{8, 9}, Leader: NoNode})
 	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{9}})
