@@ -207,9 +207,15 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 		}
 	}
 	if d.amended {
-		return d.Save(in.fs)
+		return in.withReserve(d, func() error { return d.Save(in.fs) })
 	}
 	return nil
+}
+
+// withReserve repeats work with space from the reserve that the last run left, if the disk is full. The node
+// restores the reserve's full size, and reports its state, once it has started.
+func (in *Inspection) withReserve(d *directory, work func() error) error {
+	return seglog.NewReserve(in.fs, d.Path, seglog.MinReserve, slog.New(slog.DiscardHandler)).Use(work)
 }
 
 // MakeDirectory creates a directory and its parents durably, unless it exists.

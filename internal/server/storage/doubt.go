@@ -28,7 +28,7 @@ func (in *Inspection) saveDoubts(d *directory) error {
 	for _, tp := range in.inDoubt {
 		doubts[tp] = uint8(replication.DoubtLost)
 	}
-	if seglog.SaveDoubts(in.fs, d.Path, doubts) != nil {
+	if in.withReserve(d, func() error { return seglog.SaveDoubts(in.fs, d.Path, doubts) }) != nil {
 		return seglog.DoubtAll(in.fs, d.Path) // The disk may be full.
 	}
 	return nil
