@@ -117,7 +117,10 @@ func (r *run) checkExit(n *clustertest.Node) {
 	case m.mayExit:
 	case strings.Contains(fmt.Sprint(err), "zookeeper.connection.timeout.ms"),
 		strings.Contains(fmt.Sprint(err), "initial.broker.registration.timeout.ms"): // Apache's start fails too.
-	case strings.Contains(fmt.Sprint(err), "meta.properties.tmp: no space left"): // A new disk was already full.
+	case strings.Contains(fmt.Sprint(err), "meta.properties.tmp: no space left"),
+		strings.Contains(fmt.Sprint(err), "mkdir /data: no space left"): // A new disk was already full.
+	case strings.Contains(fmt.Sprint(err), "write /data/.kalda_doubt: no space left"):
+		// Only fillDisk fails this empty write. A start that cannot record a loss must not use the directory.
 	case m.mayRefuse && strings.Contains(fmt.Sprint(err), "--accept-loss"):
 		r.cluster.Logf("%s refused its files: %v", n.Host, err)
 		r.history.count("start refused")
