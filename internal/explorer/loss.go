@@ -34,7 +34,7 @@ func (r *run) destroy(nodes ...*clustertest.Node) bool {
 		r.history.allowLoss(topic)
 	}
 	for _, n := range nodes {
-		r.progress.crashed[n.Host] = true
+		r.progress.crashed[n.Host], r.progress.lostData[n.Host] = true, true
 	}
 	r.history.count(destructiveFault)
 	r.loss.destroyed, r.disturbed = append(r.loss.destroyed, nodes...), true

@@ -78,7 +78,7 @@ func (r *run) powerOff(s Step) {
 func (r *run) powerOffNodes(s Step, nodes ...*clustertest.Node) {
 	if r.Cluster.Number("flush") > 0 || r.destroy(nodes...) {
 		for _, n := range nodes {
-			r.progress.crashed[n.Host] = true
+			r.progress.crashed[n.Host], r.progress.lostData[n.Host] = true, true
 		}
 		r.cluster.PowerOff(uint64(s.Number("seed")), nodes...)
 		r.markDown(s, nodes...)

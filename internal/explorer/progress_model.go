@@ -21,6 +21,7 @@ type progressModel struct {
 	controller string               // when the cluster settled; it matters only in ZooKeeper mode
 	topics     map[string]placement // when the cluster settled, without those that were moved since
 	crashed    map[string]bool      // the nodes that have stopped uncleanly or lost data since
+	lostData   map[string]bool      // those of them that have lost power or files
 	states     []faults             // every combination of faults since, the current one last
 }
 
@@ -44,7 +45,7 @@ type faults struct {
 
 // settled starts again from a healthy cluster.
 func (m *progressModel) settled(controller string, topics map[string]placement) {
-	m.controller, m.topics, m.crashed = controller, topics, map[string]bool{}
+	m.controller, m.topics, m.crashed, m.lostData = controller, topics, map[string]bool{}, map[string]bool{}
 	m.states = []faults{{
 		down: map[string]bool{}, noSpace: map[string]bool{}, diskFailed: map[string]bool{},
 		unwritable: map[string]bool{}, blocked: map[link]bool{}, refused: map[link]bool{},
@@ -210,8 +211,14 @@ func (m *progressModel) hasCandidate(p placement) bool {
 	usable := filter(p.replicas, m.usable)
 	intact := filter(usable, func(r string) bool { return !m.crashed[r] })
 	eligible := m.elr && len(intact) > 0 && len(p.replicas)-len(intact) < m.minISR
-	return len(usable) == len(p.replicas) || eligible ||
+	return len(usable) == len(p.replicas) && m.canCatchUp(p) || eligible ||
 		slices.ContainsFunc(usable, func(r string) bool { return m.stayedInSync(r, p) })
+}
+
+// canCatchUp reports whether each replica that has lost data is in touch with all others. If elected, it
+// waits for them without a time limit, where Apache's would lead with what it has.
+func (m *progressModel) canCatchUp(p placement) bool {
+	return m.connected(filter(p.replicas, func(r string) bool { return m.lostData[r] }), p.replicas)
 }
 
 // readable reports whether a topic is sure to have a leader that clients reach.

@@ -25,6 +25,8 @@ func modelAfter(t *testing.T, mode, script string) *progressModel {
 			switch words[0] {
 			case "kill", "stop":
 				f.down[words[1]], m.crashed[words[1]] = true, words[0] == "kill"
+			case "wipe":
+				f.down[words[1]], m.crashed[words[1]], m.lostData[words[1]] = true, true, true
 			case "start":
 				delete(f.down, words[1])
 			case "full":
@@ -50,6 +52,7 @@ func modelAfter(t *testing.T, mode, script string) *progressModel {
 
 func TestProgressModel_RequiresWhatApacheCanDo(t *testing.T) {
 	const all = "admin read write trim"
+	const restart = "kill b; kill c; start a; start b; start c"
 	for _, c := range []struct{ why, mode, faults, want string }{
 		{"no fault", "noelr", "", all},
 		{"a follower takes over", "noelr", "kill a", all},
@@ -73,6 +76,10 @@ func TestProgressModel_RequiresWhatApacheCanDo(t *testing.T) {
 		{"unless that has crashed", "elr", "cut a b c; kill b; start b; heal; kill a", "admin"},
 		{"all replicas are back", "noelr", "kill a; kill b; kill c; start a; start b; start c", all},
 		{"the last leader is not", "noelr", "stop a; stop b; stop c; start a; start b", "admin"},
+		{"a leader that lost data catches up", "elr", "wipe a; " + restart, all},
+		{"but waits for a replica that cannot reach it", "elr", "wipe a; " + restart + "; refuse a", "admin"},
+		{"one that was only killed gives up waiting", "elr", "kill a; " + restart + "; refuse a", "admin read"},
+		{"it is not elected before an intact one", "elr", "wipe a; start a; refuse a", "admin read"},
 		{"no ZooKeeper", "zookeeper", "kill q", ""},
 		{"another broker becomes the controller", "zookeeper", "kill d", all},
 		{"a controller that refuses stays", "zookeeper", "refuse d", "admin"},
