@@ -140,13 +140,11 @@ func UnderMinISR(state *meta.Partition, minISR int) bool {
 	return len(state.ISR) < min(minISR, len(state.Replicas))
 }
 
-// OnAppend notes that the log grew from previousEnd. Followers at that offset were caught up until now,
-// however long ago they last mentioned the partition.
-func (l *Leader) OnAppend(now time.Time, previousEnd batch.Offset) {
-	for i := range l.followers {
-		if f := &l.followers[i]; f.LogEnd == previousEnd {
-			f.caughtUpAt = now
-		}
+// OnSkippedFetch notes that a follower fetched at the given time, in a session that skipped this partition
+// because the follower had the whole log, up to logEnd.
+func (l *Leader) OnSkippedFetch(id meta.NodeID, logEnd batch.Offset, at time.Time) {
+	if f := l.follower(id); f != nil && f.LogEnd == logEnd && at.After(f.caughtUpAt) {
+		f.caughtUpAt = at
 	}
 }
 

@@ -41,10 +41,7 @@ func (l *leading) fetch(id meta.NodeID, offset batch.Offset) kerr.Code {
 	return l.OnFetch(&l.v, FollowerFetch{Replica: id, BrokerEpoch: 100 * int64(id), LogEnd: offset})
 }
 
-func (l *leading) appendTo(end batch.Offset) {
-	l.OnAppend(l.v.Now, l.v.LogEnd)
-	l.v.LogEnd = end
-}
+func (l *leading) appendTo(end batch.Offset) { l.v.LogEnd = end }
 
 func (l *leading) pass(s int) { l.v.Now = l.v.Now.Add(time.Duration(s) * time.Second) }
 
@@ -136,6 +133,7 @@ func TestWhoStaysInTheISR(t *testing.T) {
 	l := lead(t, 1, 2)
 	l.fetch(2, 10)
 	l.pass(3600) // idle
+	l.OnSkippedFetch(2, 10, l.v.Now)
 	l.appendTo(11)
 	for range 10 { // always one fetch behind
 		l.wantChange()

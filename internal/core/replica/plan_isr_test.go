@@ -1,6 +1,9 @@
 package replica
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestWithoutBrokerEpochsAFollowerJoinsOnlyAtItsOwnFetch(t *testing.T) {
 	for name, epochs := range map[string]struct{ registered, fetched int64 }{
@@ -37,12 +40,17 @@ func TestAFollowerThatLostRecordsCountsUntilItsRemovalIsCommitted(t *testing.T) 
 	l.wantHW(20)
 }
 
-func TestAFollowerThatDiedWhileIdleLeavesOneLagAfterTheNextAppend(t *testing.T) {
+func TestAFollowerThatDiedWhileIdleLeavesOneLagAfterItsLastFetch(t *testing.T) {
 	l := lead(t, 1, 2)
 	l.fetch(2, 10)
 	l.pass(3600)
+	lastFetch := l.v.Now
+	l.pass(20)
+	l.OnSkippedFetch(2, 10, lastFetch)
+	l.OnSkippedFetch(2, 10, lastFetch.Add(-time.Hour)) // an abandoned session
+	l.OnSkippedFetch(2, 9, l.v.Now)                    // a position that it no longer has
 	l.appendTo(11)
-	l.pass(29)
+	l.pass(9)
 	l.wantChange()
 	l.appendTo(12)
 	l.pass(2)

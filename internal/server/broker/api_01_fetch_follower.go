@@ -2,6 +2,7 @@ package broker
 
 import (
 	"sync"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/replica"
@@ -21,18 +22,26 @@ const suspendAfter = 16
 type resumedParts struct {
 	waiters partition.Waiters // the session's parked fetch
 
-	mu    sync.Mutex
-	parts []*replica.Part
+	mu        sync.Mutex
+	parts     []*replica.Part
+	lastFetch time.Time // when the session's latest request arrived
 }
 
-func (r *resumedParts) add(p *replica.Part) {
+func (r *resumedParts) noteFetch(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lastFetch = now
+}
+
+func (r *resumedParts) add(p *replica.Part) (lastFetch time.Time) {
 	r.mu.Lock()
 	r.parts = append(r.parts, p)
-	first := len(r.parts) == 1
+	first, lastFetch := len(r.parts) == 1, r.lastFetch
 	r.mu.Unlock()
 	if first {
 		r.waiters.WakeAll()
 	}
+	return lastFetch
 }
 
 func (r *resumedParts) empty() bool {
@@ -60,6 +69,9 @@ func (q *fetch) resumed() *resumedParts {
 // addResumed adds the partitions that have changed since their suspension to the request.
 func (q *fetch) addResumed() {
 	if r := q.resumed(); r != nil {
+		if !q.reread {
+			r.noteFetch(time.Now())
+		}
 		for _, p := range r.drain() {
 			if q.session.Resume(p) {
 				q.addSessionPart(p)
@@ -81,7 +93,8 @@ func (q *fetch) suspendIdle() {
 			part.IdleRounds() < suspendAfter {
 			continue
 		}
-		if f.p.SuspendFollower(meta.NodeID(q.replica), f.role, f.got.start, f.offset, func() { r.add(part) }) {
+		resume := func() time.Time { return r.add(part) }
+		if f.p.SuspendFollower(meta.NodeID(q.replica), f.role, f.got.start, f.offset, resume) {
 			q.session.Suspend(part)
 		}
 	}

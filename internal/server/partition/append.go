@@ -171,7 +171,6 @@ func (p *Partition) write(v batch.View, nowMs int64, n *Notifications) AppendRes
 		return Refused(p.StorageError("append", err))
 	}
 	view := p.view()
-	p.leader.OnAppend(view.Now, base)
 	p.uncommittedBytes = min(p.uncommittedBytes+len(v), anyBytes)
 	p.resumeIdleFollowers()
 	p.followers.Credit(len(v), n)

@@ -107,13 +107,17 @@ func (p *Partition) ReadReplica(rack string, offset batch.Offset) meta.NodeID {
 // idleFollower is a follower whose fetch session skips this partition until resume is called.
 type idleFollower struct {
 	id     meta.NodeID
-	resume func()
+	logEnd batch.Offset
+	resume func() (lastFetch time.Time)
 }
 
 // SuspendFollower arranges for resume to be called once, at the next change that concerns an in-sync follower
 // which has seen the log from start to end, all of it committed, under the role seen. It returns false if
-// there is such a change already. resume is called with the partition's mutex held.
-func (p *Partition) SuspendFollower(id meta.NodeID, seen *Role, start, end batch.Offset, resume func()) bool {
+// there is such a change already. resume is called with the partition's mutex held, and returns when the
+// session last fetched. The follower counts as caught up until then.
+func (p *Partition) SuspendFollower(
+	id meta.NodeID, seen *Role, start, end batch.Offset, resume func() (lastFetch time.Time),
+) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.Role() != seen || p.leader == nil || !p.leader.InISR(id) || p.LogStart() != start || p.LEO() != end ||
@@ -123,18 +127,20 @@ func (p *Partition) SuspendFollower(id meta.NodeID, seen *Role, start, end batch
 	for i, f := range p.idleFollowers {
 		if f.id == id { // One entry for each follower bounds what abandoned sessions leave behind.
 			f.resume()
-			p.idleFollowers[i].resume = resume
+			p.idleFollowers[i] = idleFollower{id, end, resume}
 			return true
 		}
 	}
-	p.idleFollowers = append(p.idleFollowers, idleFollower{id, resume})
+	p.idleFollowers = append(p.idleFollowers, idleFollower{id, end, resume})
 	return true
 }
 
 // resumeIdleFollowers ends all suspensions. The caller holds mu.
 func (p *Partition) resumeIdleFollowers() {
 	for _, f := range p.idleFollowers {
-		f.resume()
+		if lastFetch := f.resume(); p.leader != nil {
+			p.leader.OnSkippedFetch(f.id, f.logEnd, lastFetch)
+		}
 	}
 	clear(p.idleFollowers)
 	p.idleFollowers = p.idleFollowers[:0]
