@@ -64,6 +64,10 @@ func (r *run) refuse(s Step) {
 				f.refused[link{other.Host, n.Host}] = true
 			}
 		})
+		if n.Roles == clustertest.Combined {
+			// If it is the active controller, its successor fences its broker early.
+			r.progress.interrupt(func(f faults) { f.down[n.Host] = true })
+		}
 	}
 }
 

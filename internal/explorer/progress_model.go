@@ -91,10 +91,11 @@ func every[T any](list []T, holds func(T) bool) bool {
 }
 
 // quorumLeaders returns the voters that can lead: a majority can fetch from each. Unlike Apache's, Kalda's
-// controller may stay the leader on a full disk, by using its reserve.
+// controller may stay the leader on a full disk, by using its reserve. A disk that is set to fail may never
+// do so: the write may not come, or a heal may come first.
 func (m *progressModel) quorumLeaders(f faults) []string {
 	if !m.zooKeeper {
-		f.noSpace = nil
+		f.noSpace, f.diskFailed = nil, nil
 	}
 	return filter(m.voters, func(leader string) bool {
 		followers := filter(m.voters, func(v string) bool { return f.works(v) && f.calls(v, leader) })
@@ -142,11 +143,22 @@ func (m *progressModel) zooKeeperControllers() []string {
 	return m.registered()
 }
 
+// controllersOnBadDisks returns the brokers that may be the controller in ZooKeeper mode although they do not
+// count as working. Unlike Apache's, Kalda's keep their sessions on a full or failed disk.
+func (m *progressModel) controllersOnBadDisks() []string {
+	if !m.zooKeeper || m.controller != "" && m.alwaysKeptSession(m.controller) {
+		return nil
+	}
+	goodDisks := m.now()
+	goodDisks.noSpace, goodDisks.diskFailed, goodDisks.unwritable = nil, nil, nil
+	return filter(m.brokers, func(b string) bool { return !m.now().works(b) && m.keepsSession(goodDisks, b) })
+}
+
 // usable reports whether a broker works, and is in touch with the clients and with every possible controller.
 func (m *progressModel) usable(broker string) bool {
 	f := m.now()
 	return m.keepsSession(f, broker) && f.calls(clustertest.ClientHost, broker) &&
-		m.connected([]string{broker}, m.zooKeeperControllers())
+		m.connected([]string{broker}, slices.Concat(m.zooKeeperControllers(), m.controllersOnBadDisks()))
 }
 
 func (m *progressModel) usableBrokers() []string { return filter(m.brokers, m.usable) }

@@ -31,6 +31,8 @@ func modelAfter(t *testing.T, mode, script string) *progressModel {
 				delete(f.down, words[1])
 			case "full":
 				f.noSpace[words[1]] = true
+			case "diskerror":
+				f.diskFailed[words[1]] = true
 			case "cut":
 				for _, other := range words[2:] {
 					f.blocked[link{words[1], other}], f.blocked[link{other, words[1]}] = true, true
@@ -86,6 +88,8 @@ func TestProgressModel_RequiresWhatApacheCanDo(t *testing.T) {
 		{"a full disk ends Apache's broker there too", "zookeeper", "full c", all},
 		{"a bystander refuses", "zookeeper", "refuse c", "admin read write"},
 		{"and may become the controller", "zookeeper", "refuse c; kill d", ""},
+		{"the only broker with space takes over", "zookeeper", "kill a; kill b; full d", "admin read"},
+		{"but a full controller may stay, and not reach it", "zookeeper", "kill a; kill b; full d; refuse c", ""},
 	} {
 		m := modelAfter(t, c.mode, c.faults)
 		holds := map[string]bool{
@@ -132,9 +136,12 @@ func TestProgressModel_ANewTopicNeedsAUsableLeaderWhereverItIsPlaced(t *testing.
 	}
 }
 
-func TestProgressModel_AVoterOnAFullDiskMayStillLead(t *testing.T) {
-	if m := modelAfter(t, "combined", "full c; cut b c"); m.usable("b") || !m.usable("a") || !m.hasController() {
-		t.Error("only a is sure to reach the leader")
+func TestProgressModel_AVoterOnABadDiskMayStillLead(t *testing.T) {
+	for _, fault := range []string{"full", "diskerror"} {
+		m := modelAfter(t, "combined", fault+" c; cut b c")
+		if m.usable("b") || !m.usable("a") || !m.hasController() {
+			t.Errorf("%s: only a is sure to reach the leader", fault)
+		}
 	}
 }
 
