@@ -166,6 +166,8 @@ func (p *Planner) bumpPartitionEpoch(t *Topic, index int32) [][]byte {
 
 func (p *Planner) checkISR(broker NodeID, part *Partition, in *ISRChange) kerr.Code {
 	switch {
+	case p.Rules.ZooKeeper && in.LeaderEpoch < part.LeaderEpoch:
+		return kerr.FencedLeaderEpoch // The partition epoch of a restored state begins again at 0.
 	case in.LeaderEpoch > part.LeaderEpoch, in.PartitionEpoch > part.PartitionEpoch:
 		return kerr.NotController // the sender has seen more than we have
 	case in.LeaderEpoch < part.LeaderEpoch:

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/zkclient"
 )
@@ -123,5 +126,25 @@ func TestLostStateIsNotAssumedForACopyOfATopicZnode(t *testing.T) {
 		r.settle()
 		r.put(znode.TopicPath("copy"), `{"version":1,"partitions":{"0":[2]}}`)
 		r.want("copy-0", "leader 2 isr [2] of [2]")
+	})
+}
+
+// Apache's brokers repeat a request that got NOT_CONTROLLER forever, ahead of the ISR changes of all their
+// other partitions.
+func TestLostStateFencesAProposalWithAHigherPartitionEpoch(t *testing.T) {
+	run(t, func(r *rig) {
+		r.create("t", []int32{1, 2, 3})
+		r.brokers[1].alterISR("t", 0, 1, 3)
+		r.brokers[1].alterISR("t", 0, 1, 2, 3)
+		r.settle()
+		req := r.brokers[1].proposal("t", 0, 1, 2)
+		r.deleteZnodes(znode.PartitionStatePath("t", 0))
+		r.active().call(req) // The write fails, and the controller restores the state.
+		r.wantEpochs(0, 1, 0)
+		resp := r.active().call(req).(*kmsg.AlterPartitionResponse)
+		if resp.ErrorCode != 0 {
+			t.Fatalf("the whole request got %v", kerr.Code(resp.ErrorCode))
+		}
+		r.equal("the error", kerr.Code(resp.Topics[0].Partitions[0].ErrorCode), kerr.FencedLeaderEpoch)
 	})
 }
