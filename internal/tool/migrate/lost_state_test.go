@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
@@ -27,6 +28,33 @@ func TestDeletedStateIsRefusedUntilItIsRestored(t *testing.T) {
 		f.stop()
 		f.convert(options{controllers: quorum}, f.Nodes...)
 		f.start(newFile)
+		f.expect("u", "ab")
+	})
+}
+
+// A controller restores the state with an empty ISR while a replica is down. Only a controller in ZooKeeper
+// mode elects a leader for it when that replica returns.
+func TestRestoredStateIsRefusedUntilItHasALeader(t *testing.T) {
+	withStoppedCluster(t, 3, func(f fixture) {
+		f.start(oldFile)
+		f.CreateTopicOn("u", []int32{1, 2})
+		f.Produce("u", 0, "a")
+		f.Node(1).Stop()
+		f.Produce("u", 0, "b")
+		f.stop()
+		f.withZooKeeper(func(ctx context.Context, zk *kafkazk.Client) error {
+			return zk.DeleteAll(ctx, []string{znode.PartitionStatePath("u", 0)})
+		})
+		f.start(oldFile, f.Node(3))
+		time.Sleep(time.Minute)
+		f.stop()
+		f.changesNothing(f.Node(1), options{controllers: quorum}, "state was deleted")
+		f.start(oldFile)
+		f.AwaitISR("u", 0, 1, 2)
+		f.stop()
+		f.convert(options{controllers: quorum}, f.Nodes...)
+		f.start(newFile)
+		f.AwaitISR("u", 0, 1, 2)
 		f.expect("u", "ab")
 	})
 }
