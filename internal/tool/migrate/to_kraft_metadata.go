@@ -81,15 +81,16 @@ func (m *migration) convertTree() (*conversion, error) {
 
 // checkLostStates refuses a partition whose state znode was deleted, because its in-sync replicas are
 // unknown. They stay so after a controller has restored it with an empty ISR, for which KRaft holds no
-// election. Call it before ZooKeeper is fenced, while brokers can still start.
+// election. A partition that is reassigned before it has a state has an empty ISR too. Call it before
+// ZooKeeper is fenced, while brokers can still start.
 func (m *migration) checkLostStates(image *meta.Image) {
 	for t := range image.Topics() {
 		for index := range int32(len(t.Partitions)) {
-			at := znode.PartitionStatePath(t.Name, index)
-			_, exists := m.tree[at]
-			if exists && len(t.Partitions[index].ISR) == 0 || zkmeta.MayHaveLostState(m.tree, t.Name, index) {
-				m.refuse("%s was deleted, so the in-sync replicas are unknown; start all brokers, and wait until "+
-					"all replicas are in sync. If no leader appears, hold an unclean election", at)
+			p := t.Partitions[index]
+			if len(p.ISR) == 0 && len(p.Replicas) > 0 || zkmeta.MayHaveLostState(m.tree, t.Name, index) {
+				m.refuse("%s was deleted or never written, so the in-sync replicas are unknown; start all brokers, "+
+					"and wait until all replicas are in sync. If no leader appears, hold an unclean election",
+					znode.PartitionStatePath(t.Name, index))
 				break
 			}
 		}
