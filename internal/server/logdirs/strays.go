@@ -116,8 +116,8 @@ func (s *Set) hasOriginal(d *Dir, name seglog.TopicPartition) bool {
 	})
 }
 
-// dropSecondCopies calls dropSecondCopy for a log that was not open when the others were cleaned up.
-func (s *Set) dropSecondCopies(p *partition.Partition) {
+// dropSecondCopiesOf calls dropSecondCopy for a log that was not open when the others were cleaned up.
+func (s *Set) dropSecondCopiesOf(p *partition.Partition) {
 	for _, d := range s.online() {
 		if s.caughtUp.Load() && d != DirOf(p) && d.disk.Has(p.Topic(), p.Number()) {
 			d.dropSecondCopy(p)
