@@ -68,6 +68,9 @@ type Stat struct {
 	Pzxid                       Zxid
 }
 
+// LostAChild reports whether a child has been deleted. The cversion counts both creations and deletions.
+func (s *Stat) LostAChild() bool { return s.Cversion != s.NumChildren }
+
 // Append adds the 68 bytes.
 func (s *Stat) Append(dst []byte) []byte {
 	dst = AppendLong(AppendLong(dst, int64(s.Czxid)), int64(s.Mzxid))

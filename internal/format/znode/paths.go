@@ -141,7 +141,7 @@ type Node struct {
 	Data    []byte
 	Version int32
 	Czxid   int64 // of a broker's registration: the broker epoch
-	// LostAChild says that a child has been deleted: the cversion counts both creations and deletions.
+	// LostAChild says that a child has been deleted.
 	LostAChild bool
 }
 

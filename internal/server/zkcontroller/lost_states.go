@@ -83,15 +83,12 @@ func (l *leader) findLostStates(ctx context.Context, topic string, absent []int3
 		func(i int) zkclient.Op { return zkclient.ExistsOp(paths[i], false) },
 		func(i int, r *zkclient.Result) { stats[i] = r.Stat })
 	for i, index := range absent {
-		if hasLostAChild(stats[0]) || hasLostAChild(stats[1]) || hasLostAChild(stats[2+i]) {
+		if stats[0].LostAChild() || stats[1].LostAChild() || stats[2+i].LostAChild() {
 			lost = append(lost, index)
 		}
 	}
 	return lost, zkmeta.EpochFloor(stats[0].Cversion), err
 }
-
-// hasLostAChild relies on the cversion, which counts both the creations and the deletions of children.
-func hasLostAChild(s jute.Stat) bool { return s.Cversion != s.NumChildren }
 
 func (l *leader) restoreState(ctx context.Context, t *topicZnode, index int32, s zkmeta.State) error {
 	if err := l.zk.write(ctx, zkmeta.RestoreWrites(t.name, index, s)...); err != nil {

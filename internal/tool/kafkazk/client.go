@@ -180,7 +180,7 @@ func (c *Client) readInto(ctx context.Context, tree znode.Tree, paths []string) 
 		}
 		tree[paths[i]] = znode.Node{
 			Data: r.Data, Version: r.Stat.Version, Czxid: int64(r.Stat.Czxid),
-			LostAChild: r.Stat.Cversion != r.Stat.NumChildren,
+			LostAChild: r.Stat.LostAChild(),
 		}
 		if r.Stat.NumChildren > 0 {
 			listings = append(listings, zkclient.ChildrenOp(paths[i], false))
