@@ -3,6 +3,9 @@ package clustertest
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -50,16 +53,25 @@ func TestFullMetadataDisk_ClientsMoveToTheNewLeader(t *testing.T) {
 				}
 				produce("c")
 
+				time.Sleep(time.Minute)
+				n.Faults().Clear()
+				n.Faults().Fail(vfs.OpWrite, quorumLogDir, 2, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+				time.Sleep(2 * time.Second)
+				produce("d")
+				if n.answersMetadata(t.Context()) == nil && n.Server().SeesBroker(n.ID) {
+					t.Error("space for one write opens the listeners on the old metadata")
+				}
+
 				n.Faults().Clear()
 				c.Eventually(n.answersMetadata)
 				c.AwaitISR("t", 0, append([]int32{n.ID}, followers...)...)
-				wantValues(t, c.Consume("t", 0), "a", "b", "c")
+				wantValues(t, c.Consume("t", 0), "a", "b", "c", "d")
 			})
 		})
 	}
 }
 
-func TestFullMetadataDisk_BrokersServeIfNobodyHasTakenOver(t *testing.T) {
+func TestFullMetadataDisk_BrokersServeUnlessAnotherSeesTheFence(t *testing.T) {
 	for name, config := range map[string]Config{
 		"single node":  {Combined: 1},
 		"three nodes":  {Combined: 3},
@@ -76,8 +88,13 @@ func TestFullMetadataDisk_BrokersServeIfNobodyHasTakenOver(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				for _, n := range brokers {
-					n.awaitReadiness("stalled or full")
 					c.must(n.answersMetadata(t.Context()))
+				}
+				// A voter that has had nothing to write since does not know that its disk is full.
+				if !slices.ContainsFunc(brokers, func(n *Node) bool {
+					return strings.Contains(fmt.Sprint(n.Server().Ready()), "stalled or full")
+				}) {
+					t.Error("no broker reports the full disk")
 				}
 				wantValues(t, c.Consume("t", 0), "a")
 			})

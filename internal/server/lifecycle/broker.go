@@ -224,6 +224,9 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 		// The broker would never learn of partitions that it is told to lead. Let its session expire.
 		return nil, errStalled
 	}
+	if b.suspended && !b.knowsItIsFenced() {
+		return nil, errors.New("this broker has been fenced, and its metadata is older than that")
+	}
 	if b.wantShutdown.Load() {
 		b.transition(PendingControlledShutdown)
 	}

@@ -13,8 +13,8 @@ import (
 
 // A broker whose metadata disk is stalled or full sends no heartbeats, and cannot read the record that fences
 // it. It would keep its clients on partitions that have other leaders. So it asks the other brokers, and
-// suspends its listeners once one of them no longer lists it. It keeps serving where nobody has taken over,
-// as on a single node, because its clients can then still read records and delete them to free space.
+// suspends its listeners once one of them no longer lists it. It keeps serving if none reports that, as on
+// a single node, because its clients can then still read records and delete them to free space.
 
 const (
 	probeInterval = 250 * time.Millisecond
@@ -53,6 +53,13 @@ func (b *Broker) suspendIfFenced(ctx context.Context) {
 		"and cannot follow the metadata", "reportedBy", other)
 	b.suspended = true
 	b.cfg.Suspend()
+}
+
+// knowsItIsFenced reports whether the broker has applied its fence, and so has given up its leaderships. A
+// suspended broker waits for that, because a disk with a little new space stalls again before that point.
+func (b *Broker) knowsItIsFenced() bool {
+	self := b.cfg.Replicas.Image().Broker(b.cfg.NodeID)
+	return self == nil || self.Fenced
 }
 
 // resume ends a suspension. It is called for each accepted heartbeat, which also ends the fence.
