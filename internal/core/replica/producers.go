@@ -87,6 +87,7 @@ type Producers struct {
 
 	guards    map[int64]guard // transactions that are being verified
 	lastGuard Guard
+	inherited Guard // the guards up to this one were given out before the state was reloaded
 }
 
 // NewProducers makes an empty state that remembers at most limit idle producers; 0 is no bound.
@@ -125,7 +126,7 @@ func (p *Producers) Check(v batch.View, g Guard) Verdict {
 		}
 	}
 	if v.Transactional() && !known.inTxn(v.ProducerEpoch()) && !p.verified(id, g) {
-		return Verdict{Code: kerr.InvalidTxnState}
+		return Verdict{Code: p.refuseGuard(g)}
 	}
 	if v.Transactional() && known == nil && p.overtakes(v) {
 		return Verdict{Code: kerr.OutOfOrderSequenceNumber} // one before it was refused, and will come again
@@ -142,7 +143,7 @@ func (p *Producers) CheckOwn(v batch.View, g Guard) kerr.Code {
 	case known != nil && v.ProducerEpoch() < known.epoch:
 		return kerr.InvalidProducerEpoch
 	case v.Transactional() && !known.inTxn(v.ProducerEpoch()) && !p.verified(v.ProducerID(), g):
-		return kerr.InvalidTxnState
+		return p.refuseGuard(g)
 	}
 	return kerr.None
 }

@@ -107,6 +107,25 @@ func (p *Producers) verified(id int64, g Guard) bool {
 	return g == Trusted || g != 0 && p.guards[id].id == g
 }
 
+// refuseGuard returns the code for a batch whose guard is not valid. A reload is not the producer's fault, so
+// the code is retriable then.
+func (p *Producers) refuseGuard(g Guard) kerr.Code {
+	if g != 0 && g <= p.inherited {
+		return kerr.NotEnoughReplicas
+	}
+	return kerr.InvalidTxnState
+}
+
+// InheritGuards takes over from the state that this one replaces after a repair or a truncation. A marker may
+// have been added or removed, so its verifications count as failed, and their guards are never used again.
+func (p *Producers) InheritGuards(old *Producers) {
+	p.guards, p.lastGuard, p.inherited = old.guards, old.lastGuard, old.lastGuard
+	for id, g := range p.guards {
+		g.id, g.users = 0, 0
+		p.guards[id] = g
+	}
+}
+
 func (p *Producers) expireGuards(now, retention int64) {
 	for id, g := range p.guards {
 		if now-g.since >= retention {

@@ -54,6 +54,28 @@ func TestProducers_Guards(t *testing.T) {
 	}
 }
 
+// A repair reloads the producer state between a verification and its append.
+func TestProducers_ReloadMakesAVerifiedBatchRetry(t *testing.T) {
+	before, after := NewProducers(0), NewProducers(0)
+	first, second := made(t, 1, 0, 0, 1, 0, inTxn), made(t, 1, 0, 1, 1, 0, inTxn)
+	old, _ := before.Verify(1, 0, false, 0)
+	before.NoteSequence(first)
+	after.InheritGuards(before)
+	g, _ := after.Verify(1, 0, false, 0)
+	if got := after.Check(first, old).Code; got != kerr.NotEnoughReplicas {
+		t.Errorf("the guard from before the reload: %v", got)
+	}
+	if got := after.CheckOwn(first, old); got != kerr.NotEnoughReplicas {
+		t.Errorf("a coordinator's guard from before the reload: %v", got)
+	}
+	if got := after.Check(second, g).Code; got != kerr.OutOfOrderSequenceNumber {
+		t.Errorf("the batch behind the refused one: %v", got)
+	}
+	if got := after.Check(first, g).Code; got != kerr.None {
+		t.Errorf("the retry: %v", got)
+	}
+}
+
 // With a new epoch for each transaction a producer begins at sequence 0: if its first batch was refused, what
 // was on its way behind it must not take its place.
 func TestProducers_FirstBatchRefused(t *testing.T) {

@@ -33,6 +33,9 @@ func (p *Partition) loadProducers() error {
 	if err != nil {
 		return err
 	}
+	if p.producers != nil {
+		state.InheritGuards(p.producers)
+	}
 	p.producers, p.sinceSnapshot = state, int64(log.EndOffset()-from)
 	p.lso.Store(int64(state.LastStable(p.HW(), log.StartOffset())))
 	p.producersLoaded.Store(true)
