@@ -206,6 +206,9 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 	next := append(slices.Clip(segs), s)
 	l.segs.Store(&next)
 	l.createToolFiles(s)
+	if l.resetting {
+		l.endReset()
+	}
 	return nil
 }
 
@@ -234,6 +237,15 @@ func (l *Log) roll(now int64, base batch.Offset) error {
 func (l *Log) replaceEmpty(now int64, base batch.Offset) error {
 	segs := l.segments()
 	next := segs[: len(segs)-1 : len(segs)-1]
+	if len(next) == 0 {
+		if err := l.createResetMarker(); err != nil {
+			return err
+		}
+		l.resetting = true
+		if err := l.dir.fs.SyncDir(l.Path()); err != nil {
+			return err
+		}
+	}
 	l.segs.Store(&next)
 	return l.finish(func() error {
 		if err := l.removeAll(segs[len(segs)-1:]); err != nil {

@@ -41,6 +41,7 @@ func (l *Log) list() error {
 		return err
 	}
 	l.segs.Store(&segs)
+	l.resetting = slices.Contains(names, fileResetting)
 	if len(segs) == 0 && slices.Contains(names, fileEpochs) {
 		l.epochs.latestOnDisk = math.MaxInt32 // Nothing reads the file, so the first append replaces it.
 	}
@@ -60,6 +61,11 @@ func unfinished(name string) bool {
 	}
 	return strings.HasSuffix(name, suffixDeleted) || strings.HasSuffix(name, suffixCleaned) ||
 		strings.HasSuffix(name, suffixSwap)
+}
+
+func isSegment(name string) bool {
+	_, suffix, ok := parseSegmentName(name)
+	return ok && suffix == suffixLog
 }
 
 // found makes the segments and the list of snapshots of a directory's names. Indexes without a log are
@@ -112,7 +118,7 @@ func (l *Log) clearUnfinished(names []string) ([]string, error) {
 		base, _, ok := parseSegmentName(name)
 		isSwap := ok && strings.HasSuffix(name, suffixSwap)
 		switch {
-		case !unfinished(name):
+		case !unfinished(name), name == fileResetting && !slices.ContainsFunc(names, isSegment):
 			keep = append(keep, name)
 		case isSwap && base < firstCleaned:
 			swaps = append(swaps, name)
@@ -232,6 +238,9 @@ func (l *Log) load() error {
 	if end < l.StartOffset() {
 		l.dir.warn("log ends before its start offset: starting anew there", "log", l.String(),
 			"end", end, "start", l.StartOffset())
+		if err := l.prepareReset(); err != nil {
+			return err
+		}
 		if err := l.setAside(l.segments()); err != nil {
 			return err
 		}

@@ -66,6 +66,7 @@ type Log struct {
 	made         bool         // the directory is there
 	newDir       bool         // and its own name isn't durable yet
 	namesDirty   bool         // names in it aren't
+	resetting    bool         // the next new segment removes fileResetting
 	namesUnknown bool         // a killed process may have left either; the first flush with work syncs both
 	verifyFrom   batch.Offset // what waking has to verify; MaxInt64 after a clean stop
 	unsyncedFrom batch.Offset // from where a power cut may have lost writes; MaxInt64 if there was none

@@ -31,6 +31,7 @@ type Folder struct {
 	EpochStart    batch.Offset    // where the leader epochs say that the log starts, at most its first base
 	LastEpoch     batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
 	Swapping      bool            // a compaction was interrupted, so segments may be absent or overlap
+	Resetting     bool            // the removal of all segments was interrupted
 	Switching     bool            // a move may have continued the log in another folder
 	Sparse        bool            // batches next to a gap show that the log was compacted at some time
 	WasCut        bool            // it holds files that recovery or CutOff set aside
@@ -128,6 +129,8 @@ func (f *Folder) list(fsys vfs.FS) error {
 		switch {
 		case e.Name() == fileSwitching:
 			f.Switching = true
+		case e.Name() == fileResetting:
+			f.Resetting = true
 		case !ok || e.IsDir():
 		case suffix == suffixLog && vfs.IsBrokenLink(e):
 			f.BrokenLink = f.SegmentPath(base)

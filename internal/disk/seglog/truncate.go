@@ -158,10 +158,8 @@ func (l *Log) TruncateFully(o batch.Offset) error {
 // reset is TruncateFully under the mutex.
 func (l *Log) reset(o batch.Offset) error {
 	segs := l.segments()
-	if len(segs) > 0 {
-		if err := l.invalidateFrom(segs[0].base); err != nil {
-			return err
-		}
+	if err := l.prepareReset(); err != nil {
+		return err
 	}
 	l.segs.Store(new([]*segment)) // first: checkpoints now keep the entries that describe the old segments
 	l.lower(o)
@@ -171,6 +169,29 @@ func (l *Log) reset(o batch.Offset) error {
 		l.leaderStart.Store(nil)
 	}
 	return l.finish(func() error { return l.clear(segs, o) })
+}
+
+// fileResetting names an empty file that exists while all segments are being replaced by an empty one. It
+// tells the next start that a folder without segments has not lost them.
+var fileResetting = segmentName(0) + ".resetting" + suffixDeleted
+
+// prepareReset must succeed before the last segment is removed. The caller holds mu.
+func (l *Log) prepareReset() error {
+	if len(l.segments()) == 0 {
+		return nil
+	}
+	if err := l.createResetMarker(); err != nil {
+		return err
+	}
+	return l.invalidateFrom(l.FirstSegmentBase()) // This also syncs the folder.
+}
+
+// createResetMarker does without the file on a full disk, where removing the segments is what frees space.
+func (l *Log) createResetMarker() error {
+	if err := vfs.WriteNew(l.dir.fs, l.file(fileResetting), nil, false); !vfs.IsTransient(err) {
+		return err
+	}
+	return nil
 }
 
 // clear removes everything that the log had on the disk, and starts a segment at offset o.
@@ -197,5 +218,15 @@ func (l *Log) clear(segs []*segment, o batch.Offset) error {
 	if err := l.dir.fs.SyncDir(l.Path()); err != nil {
 		return err
 	}
-	return l.dir.lowerCheckpoints(l)
+	if err := l.dir.lowerCheckpoints(l); err != nil {
+		return err
+	}
+	l.endReset()
+	return nil
+}
+
+// endReset removes fileResetting from a folder that has a segment again. The caller holds mu.
+func (l *Log) endReset() {
+	l.resetting = false
+	_ = l.dir.fs.Remove(l.file(fileResetting)) // Otherwise the next start does it.
 }

@@ -101,6 +101,8 @@ func (in *Inspection) checkEnd(r *replica, f folder, source *directory) {
 		end = point // Loading the log corrects the last batch's base offset by the recovery point.
 	}
 	switch {
+	case f.Resetting:
+		in.doubt(tp) // The broker itself was discarding these records.
 	case end < reached:
 		in.reportLoss(r, f.Path, fmt.Sprintf("offsets %d to %d are missing at the end, according to %s",
 			end, reached-1, witness), "Restore the partition's files.")

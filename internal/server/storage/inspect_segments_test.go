@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"log/slog"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -45,6 +46,52 @@ func TestCheckEndLooksPastDamage(t *testing.T) {
 		in.checkEnd(&replica{TopicPartition: f.TopicPartition}, folder{f, d}, d)
 		if inDoubt := len(in.inDoubt) > 0; inDoubt != c.lost || (in.refusal() != nil) != c.lost {
 			t.Errorf("%s: in doubt: %v, findings: %v", name, inDoubt, in.Findings)
+		}
+	}
+}
+
+// A follower discards its log, and the first batch that it then receives lies behind a gap.
+func TestKillWhileSegmentsAreReplacedIsNoLoss(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	open := func(disk vfs.FS) (*seglog.Dir, *seglog.Log) {
+		d, err := seglog.OpenDir(disk, "/data", seglog.DirOptions{Logger: slog.New(slog.DiscardHandler)})
+		must(err)
+		l, err := d.Open(seglog.Spec{Topic: "t", Config: seglog.DefaultConfig()})
+		must(err)
+		return d, l
+	}
+	appendAt := func(l *seglog.Log, offset batch.Offset) error {
+		v, _ := batch.Build(nil, batch.Meta{BaseOffset: offset}, []batch.Record{{Value: []byte("value")}})
+		return l.Append(0, v)
+	}
+	inspect := func(disk vfs.FS) (*seglog.Folder, error) {
+		survey, err := seglog.SurveyDir(disk, "/data")
+		must(err)
+		in, d, f := new(Inspection), &directory{Survey: survey}, survey.Folders[0]
+		in.checkEnd(&replica{TopicPartition: f.TopicPartition}, folder{f, d}, d)
+		return f, in.refusal()
+	}
+	for ops, done := 0, false; !done; ops++ {
+		mem := vfs.NewMem()
+		disk := vfs.NewFaults(mem)
+		d, l := open(disk)
+		must(errors.Join(appendAt(l, 0), l.Roll(0), appendAt(l, 1), l.Flush(), d.Checkpoint(1<<40)))
+		disk.HaltAfter(ops)
+		done = l.TruncateFully(10) == nil && d.Checkpoint(1<<41) == nil && appendAt(l, 1<<40) == nil
+
+		mem = mem.Kill()
+		if _, err := inspect(mem); err != nil {
+			t.Errorf("killed after %d operations: %v", ops, err)
+		}
+		_, l = open(mem)
+		must(appendAt(l, l.EndOffset()))
+		if f, _ := inspect(mem); f.Resetting {
+			t.Errorf("killed after %d operations: the marker outlives the next append", ops)
 		}
 	}
 }
