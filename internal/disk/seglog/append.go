@@ -238,7 +238,7 @@ func (l *Log) replaceEmpty(now int64, base batch.Offset) error {
 	segs := l.segments()
 	next := segs[: len(segs)-1 : len(segs)-1]
 	if len(next) == 0 {
-		if err := l.createResetMarker(); err != nil {
+		if err := createMarker(l.dir.fs, l.file(fileResetting)); err != nil {
 			return err
 		}
 		l.resetting = true

@@ -107,7 +107,7 @@ const suffixTruncating = ".truncating" + suffixDeleted
 // sync, the next start makes up for it.
 func (s *segment) truncateSync(h *handle, size int64) error {
 	marker := s.name(suffixTruncating)
-	if err := vfs.WriteNew(s.fs(), marker, nil, false); err != nil && !vfs.IsTransient(err) {
+	if err := createMarker(s.fs(), marker); err != nil {
 		return err
 	}
 	if err := h.Truncate(size); err != nil {
@@ -180,15 +180,16 @@ func (l *Log) prepareReset() error {
 	if len(l.segments()) == 0 {
 		return nil
 	}
-	if err := l.createResetMarker(); err != nil {
+	if err := createMarker(l.dir.fs, l.file(fileResetting)); err != nil {
 		return err
 	}
 	return l.invalidateFrom(l.FirstSegmentBase()) // This also syncs the folder.
 }
 
-// createResetMarker does without the file on a full disk, where removing the segments is what frees space.
-func (l *Log) createResetMarker() error {
-	if err := vfs.WriteNew(l.dir.fs, l.file(fileResetting), nil, false); !vfs.IsTransient(err) {
+// createMarker creates an empty file. On a full disk it does without, because the truncation that the file
+// announces is what frees space.
+func createMarker(fsys vfs.FS, path string) error {
+	if err := vfs.WriteNew(fsys, path, nil, false); !vfs.IsTransient(err) {
 		return err
 	}
 	return nil
