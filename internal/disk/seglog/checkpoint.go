@@ -252,7 +252,7 @@ func (d *Dir) lowerCheckpoints(l *Log) error {
 	tp := l.name()
 	d.mu.Lock()
 	cleaned, compacted := d.cleaned[tp]
-	ahead := d.recovery[tp] > l.RecoveryPoint() || d.starts[tp] > l.StartOffset() ||
+	ahead := d.recovery[tp] > l.RecoveryPoint() || d.starts[tp] > l.LeaderStart() ||
 		compacted && cleaned > l.Cleaned()
 	d.mu.Unlock()
 	if d.standalone || !ahead {

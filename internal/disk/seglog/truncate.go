@@ -158,6 +158,11 @@ func (l *Log) TruncateFully(o batch.Offset) error {
 // reset is TruncateFully under the mutex.
 func (l *Log) reset(o batch.Offset) error {
 	segs := l.segments()
+	if o < l.LeaderStart() {
+		// prepareReset saves this. Otherwise a crash could leave the start of the discarded history without
+		// the epochs by which a leader would notice it.
+		l.leaderStart.Store(&o)
+	}
 	if err := l.prepareReset(); err != nil {
 		return err
 	}
