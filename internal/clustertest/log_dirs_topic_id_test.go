@@ -185,3 +185,56 @@ func TestLogDirs_UnreadableFolderOfAnUnknownTopicIsNotSetAside(t *testing.T) {
 		}
 	})
 }
+
+const dataIDFile = "/data/t-0/partition.metadata"
+
+// KAFKA-16814. Both topics are in leader epoch 0, so a fetch would find no divergence.
+func TestLogDirs_DeletedTopicWithoutAnIDIsNotAdopted(t *testing.T) {
+	for _, sawNewTopic := range []bool{false, true} {
+		t.Run(fmt.Sprint("saw the new topic: ", sawNewTopic), func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+				n := c.Node(3)
+				c.CreateTopicOn("t", []int32{2, 3})
+				c.Produce("t", 0, "old")
+				n.Stop()
+				_, err := c.Admin().DeleteTopic(t.Context(), "t")
+				c.must(err)
+				c.CreateTopicOn("t", []int32{2, 3})
+				c.Produce("t", 0, "a")
+				c.Produce("t", 0, "b")
+				if sawNewTopic { // The replica stays offline for an empty file, which the operator then removes.
+					c.must(vfs.WriteFile(n.Disk, dataIDFile, nil))
+					n.Start()
+					time.Sleep(time.Minute)
+					n.Stop()
+				}
+				c.must(n.Disk.Remove(dataIDFile))
+				n.Start()
+				c.AwaitISR("t", 0, 2, 3)
+				c.Node(2).Stop()
+				awaitLeader(c, 3)
+				wantValues(t, c.Consume("t", 0), "a", "b")
+			})
+		})
+	}
+}
+
+func TestLogDirs_EveryReplicaLosesItsTopicID(t *testing.T) {
+	for _, replicas := range [][]int32{{2}, {2, 3}} {
+		for name, end := range map[string]func(*Node){"stopped": (*Node).Stop, "killed": (*Node).Kill} {
+			t.Run(fmt.Sprint(replicas, name), func(t *testing.T) {
+				Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+					c.CreateTopicOn("t", replicas)
+					c.Produce("t", 0, "a")
+					for _, id := range replicas {
+						end(c.Node(id))
+						c.must(c.Node(id).Disk.Remove(dataIDFile))
+					}
+					c.Start()
+					c.AwaitISR("t", 0, replicas...)
+					wantValues(t, c.Consume("t", 0), "a")
+				})
+			})
+		}
+	}
+}

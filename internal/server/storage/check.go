@@ -194,6 +194,9 @@ func (in *Inspection) prepare(d *directory, clusterID string) error {
 			return err
 		}
 	}
+	if err := in.saveIdentifications(d); err != nil {
+		return err
+	}
 	if in.unclean && d.Clean {
 		d.BrokerEpoch, d.amended = -1, true // the controller takes that for an unclean shutdown (KIP-966)
 	}

@@ -41,6 +41,8 @@ type directory struct {
 	discardMetadata bool               // or removed, so that refused starts do not pile up copies
 	amended         bool               // the survey was corrected and is to be saved
 	superseded      []*seglog.Folder   // those that are to get the mark of a move
+	identified      []*seglog.Folder   // those that are to get a topic id
+	unidentified    []*seglog.Folder   // those that are to be set aside for lack of one
 }
 
 // folder is a partition's folder and the directory that holds it.

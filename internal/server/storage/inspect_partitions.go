@@ -24,6 +24,7 @@ type replica struct {
 
 // checkPartitions compares the partitions' folders with the metadata, in both directions.
 func (in *Inspection) checkPartitions() {
+	in.identifyFolders()
 	image, self := in.metadata.image, meta.NodeID(in.node.ID)
 	for _, d := range in.dirs {
 		for _, f := range d.Folders {
