@@ -54,8 +54,7 @@ func TestFullMetadataDisk_ClientsMoveToTheNewLeader(t *testing.T) {
 				produce("c")
 
 				time.Sleep(time.Minute)
-				n.Faults().Clear()
-				n.Faults().Fail(vfs.OpWrite, quorumLogDir, 2, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+				n.allowMetadataWrites(1)
 				time.Sleep(2 * time.Second)
 				produce("d")
 				if n.answersMetadata(t.Context()) == nil && n.Server().SeesBroker(n.ID) {

@@ -17,6 +17,8 @@ type Core struct {
 	hw      Offset // NoOffset until one is known; never falls
 	learned Offset // State.Learned
 
+	currentAt time.Time // CurrentAt
+
 	verified bool // a leader has shown the batch of Config.Committed
 
 	role    Role
@@ -361,6 +363,9 @@ func (c *Core) State() State {
 	s.InSync = s.Established || c.heard && c.caughtUp()
 	return s
 }
+
+// CurrentAt returns when this node sent the latest fetch that brought it up to its leader's high watermark.
+func (c *Core) CurrentAt() time.Time { return c.currentAt }
 
 // Voters is the voter set in force. Shared: not to be changed.
 func (c *Core) Voters() []Voter { return c.voters() }

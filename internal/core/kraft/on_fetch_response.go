@@ -64,6 +64,9 @@ func (c *Core) take(p *peer, r *FetchResponse) {
 	if r.HighWatermark != NoOffset {
 		c.hw = max(c.hw, min(c.log.End, r.HighWatermark))
 		c.heardHW(r.HighWatermark)
+		if c.hw >= r.HighWatermark {
+			c.currentAt = p.sent
+		}
 		c.compareStaticVoters()
 	}
 }

@@ -10,6 +10,7 @@ import (
 type peer struct {
 	id    ID
 	at    Endpoint
+	sent  time.Time // of the latest request
 	tag   uint64    // in flight; 0: none
 	until time.Time // in flight: when to give up; else: when the next may leave
 }
@@ -39,7 +40,7 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 		c.peers[id] = p
 	}
 	c.lastTag++
-	p.at, p.tag, p.until = at, c.lastTag, c.now.Add(c.cfg.RequestTimeout)
+	p.at, p.tag, p.sent, p.until = at, c.lastTag, c.now, c.now.Add(c.cfg.RequestTimeout)
 	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, At: at, Body: body})
 	return true
 }

@@ -69,6 +69,8 @@ type BrokerConfig struct {
 	Replicas  Replicas
 	// Stalled tells for how long this node has been unable to take in metadata.
 	Stalled func() time.Duration
+	// IsCurrentSince reports whether the broker has applied all metadata that was committed at the given time.
+	IsCurrentSince func(context.Context, time.Time) bool
 	// CallBroker sends one request to another broker.
 	CallBroker func(ctx context.Context, id meta.NodeID, req kmsg.Request) (kmsg.Response, error)
 	// Suspend closes the broker's listeners and their connections, and Resume opens them again.
@@ -104,6 +106,7 @@ type Broker struct {
 	lastWarning string
 	lingered    bool
 	suspended   bool
+	stalledAt   time.Time // when the metadata disk was last seen stalled
 	probes      int
 	probedAt    time.Time
 }
@@ -222,10 +225,13 @@ func (b *Broker) linger(ctx context.Context) {
 func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, error) {
 	if b.cfg.Stalled() > b.cfg.SessionTimeout/2 {
 		// The broker would never learn of partitions that it is told to lead. Let its session expire.
+		b.stalledAt = time.Now()
 		return nil, errStalled
 	}
-	if b.suspended && !b.knowsItIsFenced() {
-		return nil, errors.New("this broker has been fenced, and its metadata is older than that")
+	if b.suspended && !b.cfg.IsCurrentSince(ctx, b.stalledAt) {
+		// A disk with a little new space stalls again within the backlog. The broker would then serve with
+		// leaderships, credentials and ACLs that have ended.
+		return nil, errors.New("this broker has not caught up with the metadata since its disk stalled")
 	}
 	if b.wantShutdown.Load() {
 		b.transition(PendingControlledShutdown)

@@ -55,13 +55,6 @@ func (b *Broker) suspendIfFenced(ctx context.Context) {
 	b.cfg.Suspend()
 }
 
-// knowsItIsFenced reports whether the broker has applied its fence, and so has given up its leaderships. A
-// suspended broker waits for that, because a disk with a little new space stalls again before that point.
-func (b *Broker) knowsItIsFenced() bool {
-	self := b.cfg.Replicas.Image().Broker(b.cfg.NodeID)
-	return self == nil || self.Fenced
-}
-
 // resume ends a suspension. It is called for each accepted heartbeat, which also ends the fence.
 func (b *Broker) resume() error {
 	if !b.suspended {

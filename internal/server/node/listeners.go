@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,8 @@ type brokerListeners struct {
 	bound []config.Listener // differs from applied only after a change has failed halfway
 	table *wire.Table       // nil until the broker serves
 	retry *time.Timer
+
+	suspended bool // guarded by mu; see suspendListeners
 }
 
 // Listeners returns the listeners that the node binds, the broker's first.
@@ -53,10 +56,19 @@ func (n *Node) serveClients() error {
 	return n.serve(n.listeners.bound, n.listeners.table)
 }
 
+// suspendListeners closes the broker's sockets and connections. No listener is added until resumeListeners.
+func (n *Node) suspendListeners() {
+	n.listeners.mu.Lock()
+	defer n.listeners.mu.Unlock()
+	n.listeners.suspended = true
+	n.wire.Suspend()
+}
+
 // resumeListeners opens the broker's sockets again after a suspension.
 func (n *Node) resumeListeners() error {
 	n.listeners.mu.Lock()
 	defer n.listeners.mu.Unlock()
+	n.listeners.suspended = false
 	return n.wire.Resume()
 }
 
@@ -106,6 +118,9 @@ func (n *Node) replaceListeners(wanted []config.Listener, now config.Scope) erro
 		}
 	}
 	unbindable := n.probeAddresses(added)
+	if l.suspended && len(added) > 0 {
+		unbindable = errors.New("the broker refuses connections until it has caught up with the metadata")
+	}
 	for _, e := range removed {
 		successor, ok := config.FindListener(wanted, e.Name)
 		moves := ok && successor.Protocol == e.Protocol

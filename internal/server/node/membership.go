@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -49,12 +50,21 @@ func (n *kraftNode) buildMembership() {
 		Identity: n.advertise(n.cfg.Advertised), ClusterID: n.id.cluster, Rack: n.cfg.String("broker.rack"),
 		Call: n.channel.Call, Replicas: n.broker, Stalled: n.quorum.Stalled, Log: n.logs.Named("lifecycle"),
 		Linger: n.broker.ShutdownLinger, CallBroker: n.callBroker,
-		Suspend: n.wire.Suspend, Resume: n.resumeListeners,
+		IsCurrentSince: n.isCurrentSince, Suspend: n.suspendListeners, Resume: n.resumeListeners,
 
 		HeartbeatInterval:   millis(n.cfg.Scope, "broker.heartbeat.interval.ms"),
 		SessionTimeout:      millis(n.cfg.Scope, "broker.session.timeout.ms"),
 		RegistrationTimeout: millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"),
 	})
+}
+
+// isCurrentSince reports whether the node has applied all metadata that was committed at time t.
+func (n *kraftNode) isCurrentSince(ctx context.Context, t time.Time) bool {
+	if !n.quorum.IsCurrentSince(t) {
+		return false
+	}
+	n.applier.flush(ctx)
+	return ctx.Err() == nil
 }
 
 // callBroker sends one request to another broker, on a connection of its own.

@@ -30,6 +30,7 @@ type Quorum struct {
 	seen    atomic.Pointer[view]
 
 	roundBegan atomic.Pointer[time.Time] // nil between rounds
+	currentAt  atomic.Pointer[time.Time] // see IsCurrentSince; nil before the first round
 	resigned   atomic.Bool
 	tickWanted atomic.Bool
 

@@ -56,6 +56,9 @@ func (q *Quorum) publish() {
 			status.LeaderAddr = net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
 		}
 	}
+	if status.Applied >= status.HighWatermark {
+		q.currentAt.Store(new(q.engine.Core().CurrentAt()))
+	}
 	old := q.seen.Load()
 	if old != nil && old.status == status {
 		return
@@ -105,4 +108,17 @@ func (q *Quorum) Stalled() time.Duration {
 		return time.Since(*began)
 	}
 	return 0
+}
+
+// IsCurrentSince reports whether the Machine has everything that its leader knew to be committed at time t,
+// which is in the past. A leader may have been replaced during a stall, so it counts only once a majority
+// has its whole log.
+func (q *Quorum) IsCurrentSince(t time.Time) bool {
+	if q.Stalled() == 0 { // before the status, which is out of date during a round
+		if s := q.Status(); s.Active && s.Applied >= s.LogEnd {
+			return true
+		}
+	}
+	at := q.currentAt.Load()
+	return at != nil && at.After(t)
 }
