@@ -126,3 +126,27 @@ func TestRetentionStartsAtOnceWithoutAnInitialDelay(t *testing.T) {
 		}
 	})
 }
+
+// The broker sets its damaged copy aside, so the new one needs a folder and files of its own.
+func TestFullDisk_BrokerReplacesItsDamagedMetadataLog(t *testing.T) {
+	for exhausted, limit := range exhaustions {
+		t.Run(exhausted, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+				n := c.Node(2)
+				c.CreateTopicOn("t", []int32{n.ID})
+				c.CreateTopicOn("other", []int32{n.ID})
+				c.Produce("t", 0, incompressible(600_000))
+				c.Produce("other", 0, "a")
+				time.Sleep(10 * time.Second)
+				n.Kill()
+				editSegment(t, n, "/data/__cluster_metadata-0/00000000000000000000.log", corruptText("other"))
+				n.Disk.SetLimit(limit(n.Disk.Usage()))
+				n.Start()
+				awaitLogged(c, n, "copy of the metadata log is damaged")
+				c.Eventually(func(ctx context.Context) error { return remedies["delete topic"](ctx, c.Admin()) })
+				c.Eventually(func(context.Context) error { return n.Server().Ready() })
+				wantValues(t, c.Consume("other", 0), "a")
+			})
+		})
+	}
+}

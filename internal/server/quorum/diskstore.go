@@ -64,7 +64,7 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 		fs: cfg.FS, parent: cfg.Dir, dir: filepath.Join(cfg.Dir, partitionDir), logger: cfg.Logger, now: time.Now,
 		reserve: cfg.Reserve, keepReplaced: cfg.KeepReplacedLog,
 	}
-	if err := s.mkdir(); err != nil {
+	if err := s.reserve.Use(s.mkdir); err != nil {
 		return nil, err
 	}
 	if err := s.sweep(); err != nil {
