@@ -135,7 +135,9 @@ func TestFullDisk_BrokerReplacesItsDamagedMetadataLog(t *testing.T) {
 				n := c.Node(2)
 				c.CreateTopicOn("t", []int32{n.ID})
 				c.CreateTopicOn("other", []int32{n.ID})
-				c.Produce("t", 0, incompressible(600_000))
+				for range 3 {
+					c.Produce("t", 0, incompressible(600_000))
+				}
 				c.Produce("other", 0, "a")
 				time.Sleep(10 * time.Second)
 				n.Kill()
