@@ -7,41 +7,65 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 )
 
-// identifyFolders decides about the folders that have records but no partition.metadata. The broker would
-// take them for the current topic of that name, which may have been deleted and created again since.
+const problemNoTopicID = "the folder has no partition.metadata"
+
+// identifyFolders decides about the folders without a partition.metadata. The broker would take them for the
+// current topic of that name, which may have been deleted and created again since.
 func (in *Inspection) identifyFolders() {
 	if in.node.ZooKeeper { // Logs from before Apache Kafka 2.8 have no topic id.
 		return
 	}
 	for _, d := range in.dirs {
 		for _, f := range d.Folders {
-			lacksID := f.TopicID == [16]byte{} && f.Err == nil && f.TopicIDErr == nil
-			if lacksID && f.State == seglog.FolderLive && f.HasData() {
+			switch {
+			case f.TopicID != [16]byte{} || f.Err != nil || f.TopicIDErr != nil:
+			case f.State == seglog.FolderFuture:
+				in.setAsideUnidentified(folder{f, d}, Warning, "It is renamed to -stray. Repeat the move that made it.")
+			case f.State == seglog.FolderLive && (f.HasData() || f.End() > 0):
 				in.identifyFolder(folder{f, d})
 			}
 		}
 	}
 }
 
-// identifyFolder takes the id from the node's own copy of the metadata if that counts on this replica, which
-// shows that the broker had a log of that topic. If the topic has been replaced since, the broker then sees
-// the difference. Any other folder is set aside, as Apache Kafka does with all of them.
+// identifyFolder takes the id from the node's own copy of the metadata if that relies on this folder, which
+// shows that the broker had it open for that topic. If the topic has been replaced since, the broker then
+// sees the difference. Any other folder is set aside, as Apache Kafka does with all of them.
 func (in *Inspection) identifyFolder(f folder) {
-	const problem = "the folder has records but no partition.metadata"
-	self, topic := meta.NodeID(in.node.ID), in.metadata.image.Topic(f.Topic)
-	p := topic.Partition(f.Partition)
-	switch {
-	case p == nil && in.metadata.complete: // checkExpected refuses it.
-	case p != nil && slices.Contains(p.Replicas, self) &&
-		(slices.Contains(p.ISR, self) || slices.Contains(p.ELR, self) || !isRefetchable(p, self)):
+	topic := in.metadata.image.Topic(f.Topic)
+	switch p := topic.Partition(f.Partition); {
+	case p == nil && in.metadata.complete && f.HasData(): // checkExpected refuses it.
+	case p != nil && in.reliesOn(p, f):
 		f.TopicID, f.dir.identified = topic.ID, append(f.dir.identified, f.Folder)
-		in.report(Warning, f.Path, problem, "The file is written again, with the topic id "+topic.ID.String()+".")
-	default:
-		f.State, f.dir.unidentified = seglog.FolderStray, append(f.dir.unidentified, f.Folder)
+		in.report(Warning, f.Path, problemNoTopicID, "It is written again with the topic id "+topic.ID.String()+".")
+	case in.metadata.image.Broker(meta.NodeID(in.node.ID)) == nil:
 		in.doubt(f.TopicPartition)
-		in.report(Warning, f.Path, problem, "It may be a deleted topic's, so it is renamed to -stray. "+
-			"A replica on this broker fetches its records from the leader.")
+		in.setAsideUnidentified(f, Loss, "This node has no copy of the metadata that would name its topic. "+
+			"Restore the file, or move the folder out of the log directories if other replicas have its records.")
+	default:
+		in.doubt(f.TopicPartition)
+		in.setAsideUnidentified(f, Warning, "It may be a deleted topic's, so it is renamed to -stray.")
 	}
+}
+
+// reliesOn reports whether p may elect this node, and has its replica in f rather than in another folder.
+func (in *Inspection) reliesOn(p *meta.Partition, f folder) bool {
+	self := meta.NodeID(in.node.ID)
+	i := slices.Index(p.Replicas, self)
+	if i < 0 || isRefetchable(p, self) && !slices.Contains(slices.Concat(p.ISR, p.ELR), self) {
+		return false
+	}
+	if i < len(p.Dirs) && !p.Dirs[i].Reserved() {
+		return p.Dirs[i] == f.dir.id
+	}
+	return len(in.failed) == 0 && !slices.ContainsFunc(in.folders[f.TopicPartition], func(other folder) bool {
+		return other.dir != f.dir && other.State == seglog.FolderLive
+	})
+}
+
+func (in *Inspection) setAsideUnidentified(f folder, severity Severity, remedy string) {
+	f.State, f.dir.unidentified = seglog.FolderStray, append(f.dir.unidentified, f.Folder)
+	in.report(severity, f.Path, problemNoTopicID, remedy)
 }
 
 // saveIdentifications writes what identifyFolders decided for a directory.
