@@ -2,6 +2,7 @@ package wire
 
 import (
 	"errors"
+	"math"
 	"net"
 	"net/netip"
 	"time"
@@ -90,13 +91,24 @@ func (s *Server) awaitSlot(l *listener, p priority) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.stopped && !l.unbound {
-		if (s.cfg.MaxConns <= 0 || s.countAtOrAbove(p) < s.cfg.MaxConns) &&
-			(l.MaxConns <= 0 || s.perName[l.Name] < l.MaxConns) {
+		if s.countAtOrAbove(p) < s.maxConns() && (l.MaxConns <= 0 || s.perName[l.Name] < l.MaxConns) {
 			return true
 		}
 		s.change.Wait()
 	}
 	return false
+}
+
+// maxConns returns the current limit on all connections. The caller holds mu.
+func (s *Server) maxConns() int {
+	limit := math.MaxInt
+	if s.cfg.MaxConns > 0 {
+		limit = s.cfg.MaxConns
+	}
+	if s.cfg.Descriptors != nil {
+		limit = min(limit, s.cfg.Descriptors())
+	}
+	return limit
 }
 
 // countAtOrAbove returns how many connections one of priority p cannot replace. The caller holds mu.
@@ -178,7 +190,7 @@ func (s *Server) admit(l *listener, c *Conn, throttled bool) bool {
 		s.refusals.Info("too many connections from one address", "remote", c.Remote, "limit", limit)
 		return false
 	}
-	if s.cfg.MaxConns > 0 && len(s.conns) >= s.cfg.MaxConns {
+	if len(s.conns) >= s.maxConns() {
 		if throttled {
 			return false
 		}

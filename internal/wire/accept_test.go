@@ -57,6 +57,16 @@ func TestNodesReplaceClientsAtMaxConnections(t *testing.T) {
 	})
 }
 
+func TestFewerDescriptorsLowerMaxConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startCombined(t, Config{MaxConns: 100, Descriptors: func() int { return 2 }})
+		idle, active := f.dial().touch(), f.dial().touch()
+		f.dialListener("BROKERS").touch()
+		f.closed(idle, "a node needs its slot")
+		active.touch()
+	})
+}
+
 // connectionQuota delays every new connection while exceeded is set.
 type connectionQuota struct {
 	Quotas

@@ -13,6 +13,8 @@ type Config struct {
 	Listeners []Listener
 	Network   transport.Network // the operating system's
 
+	// Descriptors, if set, returns how many connections the open files allow now. That lowers MaxConns.
+	Descriptors func() int
 	// InterBrokerListener names the listener whose connections replace clients' when MaxConns is reached.
 	InterBrokerListener string
 

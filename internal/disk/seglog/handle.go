@@ -9,17 +9,19 @@ import (
 
 // FileBudget bounds the files that logs keep open between uses. Past it, a file is opened for each use until
 // a checkpoint has closed idle ones. Several directories may share one. A nil budget has no bound.
-type FileBudget struct{ left atomic.Int64 }
-
-// NewFileBudget returns a budget of n files.
-func NewFileBudget(n int64) *FileBudget {
-	b := new(FileBudget)
-	b.left.Store(n)
-	return b
+type FileBudget struct {
+	held  atomic.Int64
+	limit func() int64
 }
 
+// NewFileBudget returns a budget that asks limit for its size whenever a file is to be kept open.
+func NewFileBudget(limit func() int64) *FileBudget { return &FileBudget{limit: limit} }
+
+// Held returns how many files are kept open.
+func (b *FileBudget) Held() int64 { return b.held.Load() }
+
 func (b *FileBudget) reserve() bool {
-	if b == nil || b.left.Add(-1) >= 0 {
+	if b == nil || b.held.Add(1) <= b.limit() {
 		return true
 	}
 	b.release()
@@ -28,7 +30,7 @@ func (b *FileBudget) reserve() bool {
 
 func (b *FileBudget) release() {
 	if b != nil {
-		b.left.Add(1)
+		b.held.Add(-1)
 	}
 }
 

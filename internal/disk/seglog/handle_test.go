@@ -9,7 +9,7 @@ import (
 )
 
 func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
-	budget := NewFileBudget(3)
+	budget := NewFileBudget(func() int64 { return 3 })
 	d, err := OpenDir(vfs.NewMem(), "/data", DirOptions{Files: budget})
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
 			kept++
 		}
 	}
-	if err := d.Close(1); err != nil || kept != 3 || budget.left.Load() != 3 {
-		t.Errorf("%d files stayed open, %d came back, %v", kept, budget.left.Load(), err)
+	if err := d.Close(1); err != nil || kept != 3 || budget.Held() != 0 {
+		t.Errorf("%d files stayed open, %d still are, %v", kept, budget.Held(), err)
 	}
 }

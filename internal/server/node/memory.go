@@ -20,6 +20,7 @@ type memory struct {
 // bound fits the sockets' bounds into the memory that this process may use.
 func (n *Node) bound(w *wire.Config) {
 	n.memoryForListeners().bound(n.cfg, w, platform.MaxOpenFiles(), n.log)
+	w.Descriptors = n.descriptors.forConnections
 	n.conns.text = limitsText(n.cfg.Scope)
 }
 

@@ -63,6 +63,7 @@ type Node struct {
 	listeners                brokerListeners
 	conns                    connLimits
 	memory                   memory
+	descriptors              *descriptors
 
 	incarnation meta.UUID
 	fatal       chan error      // what the node can't go on after
@@ -141,6 +142,7 @@ func (n *Node) build() error {
 	n.listeners.applied.Store(n.cfg)
 	n.listeners.bound = n.cfg.BrokerListeners
 	n.buildReserves()
+	n.descriptors = newDescriptors(platform.MaxOpenFiles())
 	if n.cfg.Broker {
 		if err := n.buildBroker(); err != nil {
 			return err
@@ -161,6 +163,7 @@ func (n *Node) build() error {
 	if n.wire, err = wire.Listen(w); err != nil {
 		return err
 	}
+	n.descriptors.connections.Store(new(n.wire.Connections))
 	return n.source.open()
 }
 
@@ -188,9 +191,7 @@ func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 func (n *Node) buildBroker() error {
 	c := brokerConfig(n.cfg, n.id)
 	c.Incarnation, c.Network = n.incarnation, n.security.Client(n.cfg.InterBrokerListener)
-	if files := platform.MaxOpenFiles(); files > 0 {
-		c.LogFiles = seglog.NewFileBudget(int64(files / 2))
-	}
+	c.LogFiles = n.descriptors.logs
 	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
 	c.Announced = map[string]bool{}
 	for _, l := range n.cfg.BrokerListeners {
