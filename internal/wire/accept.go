@@ -197,6 +197,7 @@ func (s *Server) admit(l *listener, c *Conn, throttled bool) bool {
 		s.evictBelow(c.priority)
 	}
 	s.conns[c] = struct{}{}
+	s.connCount.Add(1)
 	s.perIP[from]++
 	s.perPriority[c.priority]++
 	s.perName[c.Listener]++
@@ -209,6 +210,7 @@ func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
+	s.connCount.Add(-1)
 	from := c.source()
 	if s.perIP[from]--; s.perIP[from] <= 0 {
 		delete(s.perIP, from)

@@ -67,6 +67,26 @@ func TestFewerDescriptorsLowerMaxConnections(t *testing.T) {
 	})
 }
 
+func TestWaitingClientsAreAcceptedWhenDescriptorsReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var free atomic.Int32
+		free.Store(1)
+		f := startCombined(t, Config{Descriptors: func() int { return int(free.Load()) }})
+		f.dial().touch()
+		waiting := f.dial()
+		time.Sleep(2 * time.Second)
+		if n := f.Connections(); n != 1 {
+			t.Fatalf("%d connections", n)
+		}
+		free.Store(2)
+		time.Sleep(2 * time.Second)
+		if n := f.Connections(); n != 2 {
+			t.Fatalf("%d connections after a descriptor was freed", n)
+		}
+		waiting.touch()
+	})
+}
+
 // connectionQuota delays every new connection while exceeded is set.
 type connectionQuota struct {
 	Quotas

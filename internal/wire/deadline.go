@@ -82,6 +82,7 @@ func (s *Server) enforceDeadlines() {
 			return
 		case now := <-tick.C:
 			s.closeOverdue(s.ticks(now))
+			s.change.Broadcast() // Config.Descriptors may allow more connections by now.
 		}
 	}
 }

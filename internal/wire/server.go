@@ -12,10 +12,11 @@ import (
 
 // Server owns the listeners and their connections.
 type Server struct {
-	cfg      Config
-	started  time.Time
-	refusals *slog.Logger // rate-limited, for what clients can provoke
-	nextID   atomic.Int64
+	cfg       Config
+	started   time.Time
+	refusals  *slog.Logger // rate-limited, for what clients can provoke
+	nextID    atomic.Int64
+	connCount atomic.Int64 // len(conns)
 
 	budget              budget
 	recentListing       [maxKey + 1]atomic.Int64 // the size of recent replies, by API; see estimateReply
@@ -57,12 +58,8 @@ func Listen(cfg Config) (*Server, error) {
 // MemoryUsed returns how many bytes requests and replies hold now.
 func (s *Server) MemoryUsed() int64 { return s.budget.used() }
 
-// Connections returns how many connections are open.
-func (s *Server) Connections() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.conns)
-}
+// Connections returns how many connections are open. It takes no lock.
+func (s *Server) Connections() int { return int(s.connCount.Load()) }
 
 // drainTimeout limits how long a client that does not read its replies can delay a shutdown.
 const drainTimeout = 2 * time.Second

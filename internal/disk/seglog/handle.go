@@ -41,6 +41,16 @@ type handle struct {
 	budget *FileBudget // that counts it, if any
 }
 
+// tryHold adds a holder, unless the last one has closed the file.
+func (h *handle) tryHold() bool {
+	for refs := h.refs.Load(); refs > 0; refs = h.refs.Load() {
+		if h.refs.CompareAndSwap(refs, refs+1) {
+			return true
+		}
+	}
+	return false
+}
+
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
 		// Everything that matters was synced or reported before: there is nobody left to tell.
@@ -51,9 +61,12 @@ func (h *handle) release() {
 
 // slot holds a file that is opened when it is first needed and closed when it wasn't for a while.
 type slot struct {
-	mu   sync.Mutex
-	h    *handle
-	used bool // since the last idle call
+	mu sync.Mutex
+	h  *handle
+	// unkept is the latest handle that the budget had no room for. Its users share it while it is open, so
+	// that slow readers of one file hold one descriptor.
+	unkept *handle
+	used   bool // since the last idle call
 }
 
 // acquire returns the file, opened if need be, for the caller to release.
@@ -62,6 +75,9 @@ func (s *slot) acquire(budget *FileBudget, open func() (vfs.File, error)) (*hand
 	defer s.mu.Unlock()
 	s.used = true
 	if s.h == nil {
+		if s.unkept != nil && s.unkept.tryHold() {
+			return s.unkept, nil
+		}
 		f, err := open()
 		if err != nil {
 			return nil, err
@@ -78,7 +94,9 @@ func (s *slot) adopt(budget *FileBudget, f vfs.File) *handle {
 	h.refs.Store(1)
 	if budget.reserve() {
 		h.refs.Add(1)
-		h.budget, s.h = budget, h
+		h.budget, s.h, s.unkept = budget, h, nil
+	} else {
+		s.unkept = h
 	}
 	return h
 }
@@ -87,6 +105,7 @@ func (s *slot) adopt(budget *FileBudget, f vfs.File) *handle {
 func (s *slot) drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.unkept = nil
 	if s.h != nil {
 		s.h.release()
 		s.h = nil

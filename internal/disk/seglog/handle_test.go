@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -35,4 +36,28 @@ func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
 	if err := d.Close(1); err != nil || kept != 3 || budget.Held() != 0 {
 		t.Errorf("%d files stayed open, %d still are, %v", kept, budget.Held(), err)
 	}
+}
+
+func TestReadersShareAFileBeyondTheBudget(t *testing.T) {
+	disk, budget, opened := vfs.NewMem(), NewFileBudget(func() int64 { return 0 }), 0
+	open := func() (vfs.File, error) {
+		opened++
+		return vfs.Create(disk, fmt.Sprint("/file", opened))
+	}
+	var s slot
+	acquire := func(wantOpened int) *handle {
+		t.Helper()
+		h, err := s.acquire(budget, open)
+		if err != nil || opened != wantOpened {
+			t.Fatalf("opened %d times, want %d: %v", opened, wantOpened, err)
+		}
+		return h
+	}
+	first, second := acquire(1), acquire(1)
+	first.release()
+	second.release()
+	old := acquire(2)
+	s.drop() // The file may have been replaced.
+	acquire(3).release()
+	old.release()
 }

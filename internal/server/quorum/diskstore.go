@@ -64,7 +64,7 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 		fs: cfg.FS, parent: cfg.Dir, dir: filepath.Join(cfg.Dir, partitionDir), logger: cfg.Logger, now: time.Now,
 		reserve: cfg.Reserve, keepReplaced: cfg.KeepReplacedLog,
 	}
-	if err := s.reserve.Use(s.mkdir); err != nil {
+	if err := s.mkdir(); err != nil {
 		return nil, err
 	}
 	if err := s.sweep(); err != nil {
@@ -89,10 +89,10 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 
 // mkdir makes the partition's directory, durably: a vote in it must not vanish with it.
 func (s *diskStore) mkdir() error {
-	if _, err := s.fs.Stat(s.dir); err == nil {
+	if entries, _ := s.fs.ReadDir(s.dir); len(entries) > 0 { // An empty one may not have been synced.
 		return nil
 	}
-	if err := s.fs.MkdirAll(s.dir, 0o755); err != nil {
+	if err := s.reserve.Use(func() error { return s.fs.MkdirAll(s.dir, 0o755) }); err != nil {
 		return err
 	}
 	return errors.Join(s.fs.SyncDir(s.parent), s.fs.SyncDir(filepath.Dir(s.parent)))
