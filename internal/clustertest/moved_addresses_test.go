@@ -195,3 +195,22 @@ func TestRemoveVoter_IsRefusedIfTheRestHasNoLiveMajority(t *testing.T) {
 		wantOutcome(t, via.removeVoter(live), kerr.None)
 	})
 }
+
+// KAFKA-20661. A rolling restart must stop at the first such voter: with a majority of them, the next
+// election ends the quorum.
+func TestVoterAtAnUnreachableAdvertisedAddressIsNotReady(t *testing.T) {
+	Run(t, Config{Controllers: 3, Dynamic: true}, func(t *testing.T, c *Cluster) {
+		n := c.Except(c.ActiveController())[0]
+		n.Stop()
+		n.Properties = []string{"advertised.listeners=CONTROLLER://" + n.Host + ":1"}
+		n.Start()
+		time.Sleep(time.Minute)
+		if err := n.Server().Ready(); !strings.Contains(fmt.Sprint(err), "advertised") {
+			t.Errorf("readiness: %v", err)
+		}
+		n.Stop()
+		n.Properties = nil
+		n.Start()
+		c.Eventually(func(context.Context) error { return n.Server().Ready() })
+	})
+}

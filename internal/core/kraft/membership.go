@@ -32,6 +32,15 @@ func sameAdvertisement(a, b *Voter) bool {
 		!slices.ContainsFunc(a.Endpoints, func(e Endpoint) bool { return !slices.Contains(b.Endpoints, e) })
 }
 
+// AddressPending reports whether the voter set has another address for this voter than it advertises. The
+// leader records the new one only once it answers, but this node would record it unchecked if it were elected.
+func (c *Core) AddressPending() bool {
+	entry := findVoter(c.voters(), c.cfg.Self)
+	at, advertised := endpointOf(c.cfg.Endpoints, c.cfg.Listener)
+	return c.cfg.CanVote && c.history.version() >= 1 && entry != nil && advertised &&
+		!slices.Contains(entry.Endpoints, at)
+}
+
 func (c *Core) caughtUp() bool { return c.learned != NoOffset && c.hw >= c.learned }
 
 func (c *Core) pollMembership() {

@@ -208,6 +208,9 @@ func (n *kraftNode) ready() error {
 	case s.Displaced:
 		return errors.New("the voter with this node's id has another directory id, so the quorum lacks a vote; " +
 			"run metadata-quorum remove-controller for it, then add-controller")
+	case s.AddressPending:
+		return errors.New("the quorum's leader has not reached this voter at its advertised controller address; " +
+			"check advertised.listeners")
 	case n.broker == nil && !s.InSync:
 		return errors.New("not in sync with a leader of the metadata quorum")
 	case n.broker == nil:

@@ -28,6 +28,8 @@ type Status struct {
 	Applied       int64 // the Machine has everything below
 	Snapshot      int64 // end offset of the newest snapshot; 0: none
 	KRaftVersion  int16
+
+	AddressPending bool // see kraft.Core.AddressPending
 }
 
 // view is a Status and a channel that is closed when it has been replaced.
@@ -44,7 +46,7 @@ func (q *Quorum) publish() {
 		Active: (*writer)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), Voters: len(q.engine.Core().Voters()),
 		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
 		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, InSync: s.InSync,
-		Snapshot: int64(newest(s.Log.Snapshots).Offset),
+		Snapshot: int64(newest(s.Log.Snapshots).Offset), AddressPending: q.engine.Core().AddressPending(),
 	}
 	status.Displaced = s.Observer && slices.ContainsFunc(q.engine.Core().Voters(),
 		func(v kraft.Voter) bool { return NodeID(v.ID) == q.cfg.NodeID })
