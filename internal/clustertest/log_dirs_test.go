@@ -294,3 +294,15 @@ func TestLogDirs_FolderFromBeforeAReassignmentIsNotServed(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a", "b")
 	}, "metadata.log.dir=/metadata")
 }
+
+func TestLogDirs_DescribeNamesADirThatFailedAtTheStart(t *testing.T) {
+	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		n.Stop()
+		breakDir(c, n, "/two")
+		n.Start()
+		dirs, err := c.Admin().DescribeBrokerLogDirs(t.Context(), n.ID, nil)
+		if err != nil || len(dirs) != 2 || dirs["/one"].Err != nil || dirs["/two"].Err == nil {
+			t.Errorf("%+v, %v; want /one, and /two with an error", dirs, err)
+		}
+	})
+}

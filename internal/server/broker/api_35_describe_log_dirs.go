@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,6 +30,11 @@ func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
 			dir.TotalBytes, dir.UsableBytes = d.Space()
 			dir.Topics = logDirTopics(found[d])
 		}
+		resp.Dirs = append(resp.Dirs, dir)
+	}
+	for _, path := range slices.Sorted(maps.Keys(b.cfg.FailedDirs)) {
+		dir := kmsg.NewDescribeLogDirsResponseDir()
+		dir.Dir, dir.ErrorCode = path, int16(kerr.KafkaStorageError)
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	b.addThroughput(req, resp)
