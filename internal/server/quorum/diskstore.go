@@ -95,7 +95,11 @@ func (s *diskStore) mkdir() error {
 	if err := s.reserve.Use(func() error { return s.fs.MkdirAll(s.dir, 0o755) }); err != nil {
 		return err
 	}
-	return errors.Join(s.fs.SyncDir(s.parent), s.fs.SyncDir(filepath.Dir(s.parent)))
+	err := s.fs.SyncDir(filepath.Dir(s.parent))
+	if errors.Is(err, fs.ErrPermission) { // The node has not created the log directory there, then.
+		err = nil
+	}
+	return errors.Join(s.fs.SyncDir(s.parent), err)
 }
 
 // sweep removes what was never finished.
