@@ -306,3 +306,19 @@ func setCleaned(l *Log, o batch.Offset) error {
 	}
 	return c.Finish(o)
 }
+
+func TestCleanedSegmentsKeepNoFileOutsideTheBudget(t *testing.T) {
+	d, err := OpenDir(vfs.NewMem(), "/data", DirOptions{Files: NewFileBudget(func() int64 { return 0 })})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := openLog(t, d)
+	if err := errors.Join(keyed(t, l, 300, 7), clean(l, 2)); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range l.segments() {
+		if s.data.h != nil {
+			t.Errorf("segment %d is open", s.base)
+		}
+	}
+}

@@ -84,8 +84,14 @@ func (s *slot) acquire(budget *FileBudget, open func() (vfs.File, error)) (*hand
 		}
 		return s.adopt(budget, f), nil
 	}
-	s.h.refs.Add(1)
-	return s.h, nil
+	h := s.h
+	if b := h.budget; b != nil && b.held.Load() > b.limit() {
+		// The budget has shrunk. The caller takes over the slot's hold, so the file closes after this use.
+		s.h, s.unkept = nil, h
+	} else {
+		h.refs.Add(1)
+	}
+	return h, nil
 }
 
 // adopt returns a handle of f for the caller to release, and keeps it in the empty slot if the budget allows.

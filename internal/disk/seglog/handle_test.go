@@ -61,3 +61,18 @@ func TestReadersShareAFileBeyondTheBudget(t *testing.T) {
 	acquire(3).release()
 	old.release()
 }
+
+func TestAShrunkBudgetClosesAFileAfterItsNextUse(t *testing.T) {
+	disk, limit := vfs.NewMem(), int64(1)
+	budget := NewFileBudget(func() int64 { return limit })
+	var s slot
+	for _, limit = range []int64{1, 0, 0, 1} {
+		h, err := s.acquire(budget, func() (vfs.File, error) { return vfs.Create(disk, "/file") })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if h.release(); budget.Held() != limit {
+			t.Errorf("%d files are kept, want %d", budget.Held(), limit)
+		}
+	}
+}

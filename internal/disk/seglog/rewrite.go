@@ -208,7 +208,7 @@ func (w *Rewriting) exchange(next []*segment) error {
 		for _, s := range all {
 			s.thaw()
 		}
-		for _, s := range w.old {
+		for _, s := range all { // The new ones were opened outside the budget of files.
 			s.close()
 		}
 	}()

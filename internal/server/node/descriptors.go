@@ -13,7 +13,8 @@ const maxSpareFiles = 1024
 
 // descriptors divides the limit on open files between accepted connections and the files that logs keep open.
 // Each has a bound of its own, but the two add up to more than the limit. So each also leaves what the other
-// holds, and together they leave an eighth.
+// holds, and together they leave an eighth. Logs also leave a sixteenth for new connections, and close files
+// as those arrive.
 type descriptors struct {
 	shared      int64
 	logs        *seglog.FileBudget         // nil if the limit is not known
@@ -24,7 +25,8 @@ func newDescriptors(limit uint64) *descriptors {
 	limit = min(limit, math.MaxInt32)
 	d := &descriptors{shared: int64(limit - min(limit/8, maxSpareFiles))}
 	if limit > 0 {
-		d.logs = seglog.NewFileBudget(func() int64 { return min(int64(limit/2), d.leftByConnections()) })
+		most, headroom := int64(limit/2), int64(limit/16)
+		d.logs = seglog.NewFileBudget(func() int64 { return min(most, d.leftByConnections()-headroom) })
 	}
 	return d
 }

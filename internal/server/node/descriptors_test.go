@@ -10,7 +10,7 @@ import (
 
 func TestConnectionsAndLogsLeaveSpareDescriptors(t *testing.T) {
 	for _, c := range []struct{ connections, wantHeld, wantConnections int }{
-		{0, 32, 24}, {24, 32, 24}, {48, 8, 48},
+		{0, 32, 24}, {24, 28, 28}, {48, 4, 52},
 	} {
 		d := newDescriptors(64)
 		d.connections.Store(new(func() int { return c.connections }))
