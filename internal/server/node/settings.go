@@ -103,6 +103,9 @@ func advertisedControllers(c *config.Server) []config.Listener {
 		if net.ParseIP(all[i].Host).IsUnspecified() {
 			all[i].Host = ""
 		}
+		if all[i].Host == "" && len(c.Voters) == 0 {
+			all[i].Host = qualifiedHostName()
+		}
 	}
 	for _, v := range c.Voters {
 		if v.ID == c.NodeID && len(all) > 0 && all[0].Host == "" {
