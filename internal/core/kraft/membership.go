@@ -33,7 +33,7 @@ func sameAdvertisement(a, b *Voter) bool {
 }
 
 // AddressPending reports whether the voter set has another address for this voter than it advertises. The
-// leader records the new one only once it answers, but this node would record it unchecked if it were elected.
+// leader records the new one only once it answers, but this node would record it unchecked if elected.
 func (c *Core) AddressPending() bool {
 	entry := findVoter(c.voters(), c.cfg.Self)
 	at, advertised := endpointOf(c.cfg.Endpoints, c.cfg.Listener)
