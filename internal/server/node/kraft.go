@@ -62,6 +62,10 @@ func (n *kraftNode) open() (err error) {
 		m = controller.NewLoader(n.publish, n.fail, n.logs.Named("metadata"))
 	}
 	q := quorumConfig(n.cfg, n.id)
+	for _, l := range advertisedControllers(n.cfg) {
+		at := quorum.Endpoint{Listener: l.Name, Host: n.hostOf(l.Host), Port: uint16(l.Port)}
+		q.Endpoints = append(q.Endpoints, at)
+	}
 	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.controllerNetwork()
 	q.Reserve, q.KeepReplacedLog = n.metadataReserve(), true
 	if n.ctl != nil { // it votes and fetches before it can verify its history

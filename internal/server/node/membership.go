@@ -87,7 +87,7 @@ func (n *Node) advertise(listeners []config.Listener) lifecycle.Identity {
 			l.Port = bound.Port
 		}
 		id.Endpoints = append(id.Endpoints,
-			meta.Endpoint{Name: l.Name, Host: hostOf(l.Host), Port: uint16(l.Port), Protocol: l.Protocol})
+			meta.Endpoint{Name: l.Name, Host: n.hostOf(l.Host), Port: uint16(l.Port), Protocol: l.Protocol})
 	}
 	return id
 }

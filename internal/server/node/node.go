@@ -44,6 +44,9 @@ type Node struct {
 	security   *authn.Node
 	properties map[string]string
 
+	hostNameOnce sync.Once
+	hostName     string // see hostOf
+
 	source  metadataSource
 	wire    *wire.Server
 	ctl     *controller.Controller // nil without the controller role

@@ -2,7 +2,6 @@ package node
 
 import (
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -55,22 +54,7 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 	if len(c.ControllerListenerNames) > 0 {
 		q.ControllerListener = c.ControllerListenerNames[0]
 	}
-	for _, l := range advertisedControllers(c) {
-		at := quorum.Endpoint{Listener: l.Name, Host: hostOf(l.Host), Port: uint16(l.Port)}
-		q.Endpoints = append(q.Endpoints, at)
-	}
 	return q
-}
-
-// hostOf is what to tell others when the operator named no host: this machine's name.
-func hostOf(host string) string {
-	if host != "" {
-		return host
-	}
-	if name, err := os.Hostname(); err == nil {
-		return name
-	}
-	return "localhost"
 }
 
 func controllerConfig(c *config.Server, id identity) controller.Config {
@@ -103,9 +87,6 @@ func advertisedControllers(c *config.Server) []config.Listener {
 		if net.ParseIP(all[i].Host).IsUnspecified() {
 			all[i].Host = ""
 		}
-		if all[i].Host == "" && len(c.Voters) == 0 {
-			all[i].Host = qualifiedHostName()
-		}
 	}
 	for _, v := range c.Voters {
 		if v.ID == c.NodeID && len(all) > 0 && all[0].Host == "" {
@@ -131,7 +112,6 @@ func brokerConfig(c *config.Server, id identity) broker.Config {
 		InitialTaskDelay:      max(millis(c.Scope, "log.initial.task.delay.ms"), 1), // 0 would mean the default
 		FlushCheck:            millis(c.Scope, "log.flush.scheduler.interval.ms"),
 		RecoveryThreads:       c.Int("num.recovery.threads.per.data.dir"),
-		ProducerIDWait:        millis(c.Scope, "request.timeout.ms"),
 		AutoCreateTopics:      c.Bool("auto.create.topics.enable"),
 		DefaultPartitions:     int32(topicDefault(c, "num.partitions")),
 		DefaultReplication:    int16(topicDefault(c, "default.replication.factor")),
