@@ -82,19 +82,19 @@ type producerIDs struct {
 	after      int64 // start of the block that follows, and its end; equal: none
 	afterEnd   int64
 	asking     bool
-	waiting    []waitingID
+	waiting    []func(int64, kerr.Code)
+	deadline   *time.Timer // ends the wait of all in waiting
 	retryAfter time.Duration
 }
 
-type waitingID struct {
-	since time.Time
-	give  func(int64, kerr.Code)
-}
+const (
+	// maxWaiting bounds the requests that wait for a block.
+	maxWaiting = 10000
+	// producerIDWait bounds their wait. The retriable error then lets a client try a broker that still has ids.
+	producerIDWait = time.Second
+)
 
-// maxWaiting bounds those who wait for a block.
-const maxWaiting = 10000
-
-// take calls give once: now if there is an id, else when a block has come.
+// take calls give once: now if there is an id, else when a block has come or the wait has ended.
 func (p *producerIDs) take(give func(int64, kerr.Code)) {
 	p.mu.Lock()
 	id, ok := p.pop()
@@ -104,7 +104,10 @@ func (p *producerIDs) take(give func(int64, kerr.Code)) {
 			give(-1, kerr.CoordinatorLoadInProgress)
 			return
 		}
-		p.waiting = append(p.waiting, waitingID{time.Now(), give})
+		if len(p.waiting) == 0 {
+			p.deadline = time.AfterFunc(producerIDWait, p.refuseWaiting)
+		}
+		p.waiting = append(p.waiting, give)
 	}
 	ask := p.wantsMore() && !p.asking
 	p.asking = p.asking || ask
@@ -163,37 +166,41 @@ func (p *producerIDs) got(start, n int64) {
 	} else {
 		p.after, p.afterEnd = start, start+n
 	}
-	waiting := p.waiting
-	p.waiting = nil
 	p.mu.Unlock()
-	for _, w := range waiting {
-		p.take(w.give)
+	for _, give := range p.endWait() {
+		p.take(give)
 	}
 }
 
-// failed asks again after a while, and lets those go who waited for too long.
+// endWait removes and returns the waiting requests.
+func (p *producerIDs) endWait() []func(int64, kerr.Code) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	waiting := p.waiting
+	if len(waiting) > 0 {
+		p.waiting = nil
+		p.deadline.Stop()
+	}
+	return waiting
+}
+
+func (p *producerIDs) refuseWaiting() {
+	for _, give := range p.endWait() {
+		give(-1, kerr.CoordinatorLoadInProgress)
+	}
+}
+
+// failed asks again after a while, and warns of the first failure in a row.
 func (p *producerIDs) failed(resp *kmsg.AllocateProducerIDsResponse) {
 	code := kerr.UnknownServerError
 	if resp != nil {
 		code = kerr.Code(resp.ErrorCode)
 	}
-	p.b.log.Warn("no block of producer ids from the controller", "error", code)
 	p.mu.Lock()
-	var late []waitingID
-	now := time.Now()
-	for len(p.waiting) > 0 && now.Sub(p.waiting[0].since) > p.b.cfg.ProducerIDWait {
-		late = append(late, p.waiting[0])
-		p.waiting = p.waiting[1:]
+	defer p.mu.Unlock()
+	if p.retryAfter == 0 {
+		p.b.log.Warn("no block of producer ids from the controller", "error", code)
 	}
-	again := len(p.waiting) > 0
-	p.asking = again
 	p.retryAfter = min(max(2*p.retryAfter, 20*time.Millisecond), time.Second)
-	after := p.retryAfter
-	p.mu.Unlock()
-	for _, w := range late {
-		w.give(-1, kerr.CoordinatorLoadInProgress)
-	}
-	if again {
-		time.AfterFunc(after, p.ask)
-	}
+	time.AfterFunc(p.retryAfter, p.ask)
 }

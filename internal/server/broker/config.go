@@ -64,7 +64,6 @@ type Config struct {
 	FlushCheck            time.Duration // log.flush.scheduler.interval.ms; never
 	UnpackBytes           int           // most that a batch may decompress to; see rulesOf
 	RecoveryThreads       int           // num.recovery.threads.per.data.dir; 2
-	ProducerIDWait        time.Duration // how long InitProducerId waits for ids; request.timeout.ms; 30 s
 	AutoCreateTopics      bool          // auto.create.topics.enable
 	DefaultPartitions     int32         // num.partitions, or -1 for the controller's; 1
 	DefaultReplication    int16         // default.replication.factor, likewise; 1
@@ -125,7 +124,6 @@ func (c *Config) fill() {
 	orDefault(&c.RetentionCheck, 5*time.Minute)
 	orDefault(&c.InitialTaskDelay, 30*time.Second)
 	orDefault(&c.RecoveryThreads, 2)
-	orDefault(&c.ProducerIDWait, 30*time.Second)
 	orDefault(&c.DefaultPartitions, 1)
 	orDefault(&c.DefaultReplication, 1)
 	orDefault(&c.OffsetsPartitions, 50)
