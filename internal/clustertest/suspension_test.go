@@ -141,3 +141,42 @@ func TestSuspension_ADeletedUserStaysLockedOut(t *testing.T) {
 		}
 	})
 }
+
+// The broker applies the start of its backlog, which adds a listener, and then its disk is full again.
+func TestSuspension_OpensNoAddedListener(t *testing.T) {
+	config := Config{Combined: 3, Properties: []string{
+		"controller.quorum.fetch.max.bytes=1",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTRA:PLAINTEXT,CONTROLLER:PLAINTEXT",
+	}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 1, 3)
+		active := c.ActiveController()
+		n := c.Except(active)[0]
+		n.fillMetadataDisk()
+		extra := n.Host + ":9094"
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(n.ID),
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+				Name:  "listeners",
+				Value: new("PLAINTEXT://" + n.Addr() + ",EXTRA://" + extra + ",CONTROLLER://" + n.ControllerAddr()),
+			}},
+		}}
+		_, err := c.Request(t.Context(), active.ControllerAddr(), req)
+		c.must(err)
+		awaitLogged(c, n, "refusing connections")
+		time.Sleep(time.Minute)
+
+		n.allowMetadataWrites(10)
+		awaitLogged(c, n, "the broker refuses connections until it has caught up")
+		answersOnExtra := func(ctx context.Context) error {
+			_, err := c.Request(ctx, extra, kmsg.NewPtrMetadataRequest())
+			return err
+		}
+		if answersOnExtra(t.Context()) == nil {
+			t.Error("the added listener serves outdated metadata")
+		}
+		n.Faults().Clear()
+		c.Eventually(answersOnExtra)
+	})
+}
