@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/server/storage"
@@ -212,5 +213,30 @@ func TestVoterAtAnUnreachableAdvertisedAddressIsNotReady(t *testing.T) {
 		n.Properties = nil
 		n.Start()
 		c.Eventually(func(context.Context) error { return n.Server().Ready() })
+	})
+}
+
+func TestVoterAddedAgainUnderAnotherNameBecomesReady(t *testing.T) {
+	Run(t, Config{Controllers: 3, Brokers: 1, Dynamic: true}, func(t *testing.T, c *Cluster) {
+		via := c.Node(4)
+		n := c.Except(c.ActiveController(), via)[0]
+		c.Net.SetName("full", n.Host)
+		c.Net.SetName("alias", n.Host)
+		n.Stop()
+		n.Properties = []string{"advertised.listeners=CONTROLLER://full:9093"}
+		n.Start()
+		n.awaitReadiness("")
+		time.Sleep(5 * time.Second)
+		wantOutcome(t, via.removeVoter(n), kerr.None)
+		time.Sleep(5 * time.Second)
+
+		req := kmsg.NewPtrAddRaftVoterRequest()
+		req.VoterID, req.VoterDirectoryID = n.ID, n.voterDirectory()
+		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: "alias", Port: controllerPort}}
+		resp, err := req.RequestWith(t.Context(), via)
+		c.must(err)
+		wantOutcome(t, kerr.Code(resp.ErrorCode), kerr.None)
+		time.Sleep(time.Minute)
+		c.must(n.Server().Ready())
 	})
 }

@@ -44,6 +44,7 @@ func (c *Core) AddressPending() bool {
 func (c *Core) caughtUp() bool { return c.learned != NoOffset && c.hw >= c.learned }
 
 func (c *Core) pollMembership() {
+	c.membership.reported = c.membership.reported && c.isVoter() // It may be added again at another address.
 	if !c.cfg.CanVote || c.stopped || !c.heard || !c.caughtUp() || !c.ready(sideChannel) {
 		return
 	}
