@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,7 +32,7 @@ type Host struct {
 	FS       vfs.FS
 	Now      func() time.Time
 	Getenv   func(string) string
-	Hostname func() (string, error)
+	Hostname func() (string, error) // fully qualified: what a listener without a host advertises
 	Lookup   func(ctx context.Context, name string) ([]string, error)
 	Dial     func(ctx context.Context, addr string) error
 	Listen   func(addr string) error
@@ -54,11 +55,19 @@ const dialTimeout = 3 * time.Second
 // ThisHost asks the machine this runs on.
 func ThisHost() *Host {
 	return &Host{
-		FS: vfs.OS(), Now: time.Now, Getenv: os.Getenv, Hostname: os.Hostname,
+		FS: vfs.OS(), Now: time.Now, Getenv: os.Getenv, Hostname: sync.OnceValues(fullHostName),
 		Lookup: net.DefaultResolver.LookupHost, Dial: dial, Listen: listen, Date: date,
 		Descriptors: descriptors, Synced: synced, Volume: volume, Writable: writable, Holder: holder,
 		Process: process, AskVote: askVote, Ask: ask,
 	}
+}
+
+func fullHostName() (string, error) {
+	host, err := os.Hostname()
+	if err == nil { // A name that does not resolve is reported by the check of the names.
+		host, _ = transport.FullName(context.Background(), net.DefaultResolver, host)
+	}
+	return host, err
 }
 
 func dial(ctx context.Context, addr string) error {

@@ -1,21 +1,17 @@
 package node
 
 import (
-	"context"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/transport"
 )
 
-const (
-	hostLookupTimeout = 2 * time.Second
-	hostNameFile      = ".kalda_host_name"
-)
+// hostNameFile holds the machine's host name and the full name that was last found for it.
+const hostNameFile = ".kalda_host_name"
 
 // hostOf returns the host that the operator named, or else this machine's fully qualified name, as Apache
 // Kafka does. Under Kubernetes, other pods cannot resolve the short one.
@@ -24,55 +20,34 @@ func (n *Node) hostOf(configured string) string {
 		return configured
 	}
 	n.hostNameOnce.Do(func() {
-		short, err := os.Hostname()
+		host, err := os.Hostname()
 		if err != nil {
-			short = "localhost"
+			host = "localhost"
 		}
-		n.hostName = hostQualifier{
-			lookup: net.DefaultResolver.LookupCNAME, log: n.log,
-			fs: n.fs, file: filepath.Join(n.cfg.MetadataLogDir, hostNameFile),
-		}.qualify(short)
+		full, err := transport.FullName(n.running, net.DefaultResolver, host)
+		n.hostName = n.rememberFullName(host, full, err)
 	})
 	return n.hostName
 }
 
-// hostQualifier adds the domain to a host name. It stores the result, so that a start while the name
-// service is down does not replace an address that works.
-type hostQualifier struct {
-	lookup func(context.Context, string) (string, error)
-	fs     vfs.FS
-	file   string
-	log    *slog.Logger
-}
-
-// qualify returns the canonical name of host if that only adds a domain, and otherwise host.
-func (q hostQualifier) qualify(host string) string {
-	if strings.Contains(host, ".") {
-		return host
+// rememberFullName stores and returns the result of a lookup. After a failure it returns the previous result,
+// so that a start while the name service is down does not replace an address that works.
+func (n *Node) rememberFullName(host, full string, lookupErr error) string {
+	file := filepath.Join(n.cfg.MetadataLogDir, hostNameFile)
+	stored, _ := vfs.ReadFile(n.fs, file)
+	previous := host
+	if names := strings.Fields(string(stored)); len(names) == 2 && names[0] == host {
+		previous = names[1]
 	}
-	withDomain := func(name string) string {
-		name = strings.TrimSuffix(name, ".")
-		if strings.HasPrefix(strings.ToLower(name), strings.ToLower(host)+".") {
-			return name
-		}
-		return host
-	}
-	stored, _ := vfs.ReadFile(q.fs, q.file)
-	previous := withDomain(strings.TrimSpace(string(stored)))
-
-	ctx, cancel := context.WithTimeout(context.Background(), hostLookupTimeout)
-	defer cancel()
-	canonical, err := q.lookup(ctx, host)
-	if err != nil {
-		q.log.Warn("cannot look up this machine's domain; set advertised.listeners if others cannot reach the name",
-			"advertised", previous, "error", err)
+	if lookupErr != nil {
+		n.log.Warn("cannot look up this machine's full name; set advertised.listeners if others cannot connect",
+			"advertised", previous, "error", lookupErr)
 		return previous
 	}
-	name := withDomain(canonical)
-	if name != previous {
-		if err := vfs.WriteFile(q.fs, q.file, []byte(name+"\n")); err != nil {
-			q.log.Warn("cannot store this machine's name", "file", q.file, "error", err)
+	if full != previous {
+		if err := vfs.WriteFile(n.fs, file, []byte(host+" "+full+"\n")); err != nil {
+			n.log.Warn("cannot store this machine's full name", "file", file, "error", err)
 		}
 	}
-	return name
+	return full
 }
