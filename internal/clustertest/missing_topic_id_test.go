@@ -3,6 +3,7 @@ package clustertest
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -143,4 +144,49 @@ func TestMissingTopicID_OnEveryReplica(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Such a folder is from before Apache Kafka 2.8, or Apache was killed just after it had created it.
+func TestMissingTopicID_IsWrittenWhenTheLogOpens(t *testing.T) {
+	for _, mode := range []string{modeELR, modeZooKeeper} {
+		t.Run(mode, func(t *testing.T) {
+			runInMode(t, mode, func(t *testing.T, c *Cluster) {
+				n := c.Node(3)
+				c.CreateTopicOn("t", []int32{n.ID})
+				if mode == modeZooKeeper {
+					c.Produce("t", 0, "old")
+				}
+				time.Sleep(time.Minute)
+				n.Stop()
+				want, err := vfs.ReadFile(n.Disk, dataIDFile)
+				c.must(err)
+				c.must(n.Disk.Remove(dataIDFile))
+				n.Start()
+				c.Produce("t", 0, "a")
+				if got, err := vfs.ReadFile(n.Disk, dataIDFile); string(got) != string(want) {
+					t.Errorf("got %q, %v; want %q", got, err, want)
+				}
+			})
+		})
+	}
+}
+
+func TestMissingTopicID_CopyIsSetAsideOnAFullDisk(t *testing.T) {
+	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		c.CreateTopicOn("u", []int32{n.ID})
+		c.Produce("u", 0, "a")
+		time.Sleep(2 * time.Minute)
+		n.Stop()
+		_, err := n.Disk.Stat("/two/u-0")
+		c.must(err)
+		const future = "/two/t-0.0123456789abcdef0123456789abcdef-future"
+		c.must(n.Disk.MkdirAll(future, 0o755))
+		armed := make(chan struct{})
+		n.CrashAt = func(vfs.Op, string) Crash { <-armed; return NoCrash }
+		n.Launch()
+		n.Faults().Fail(vfs.OpRename, future, 1, vfs.Fault{Err: syscall.ENOSPC})
+		close(armed)
+		c.must(n.AwaitStarted())
+		wantValues(t, c.Consume("u", 0), "a")
+	}, "metadata.log.dir=/meta")
 }

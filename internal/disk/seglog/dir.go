@@ -331,6 +331,11 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 	if err := l.list(); err != nil {
 		return err
 	}
+	if id != l.spec.ID { // The folder has none, and would be taken for any later topic of its name.
+		if err := l.writePartition(); err != nil {
+			return err
+		}
+	}
 	s := l.active()
 	switch {
 	case s == nil:

@@ -76,7 +76,7 @@ func (in *Inspection) saveIdentifications(d *directory) error {
 		}
 	}
 	for _, f := range d.unidentified {
-		if err := f.SetAside(in.fs); err != nil {
+		if err := in.withReserve(d, func() error { return f.SetAside(in.fs) }); err != nil {
 			return err
 		}
 	}
