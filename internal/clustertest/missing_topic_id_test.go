@@ -1,11 +1,14 @@
 package clustertest
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
@@ -28,6 +31,17 @@ func wantReplacedTopicOnBroker3(t *testing.T, c *Cluster) {
 	c.Node(2).Stop()
 	awaitLeader(c, 3)
 	wantValues(t, c.Consume("t", 0), "a", "b", "c")
+}
+
+// startWithFault starts a node whose first such operation on path fails.
+func startWithFault(c *Cluster, n *Node, op vfs.Op, path string, err error) {
+	armed := make(chan struct{})
+	n.CrashAt = func(vfs.Op, string) Crash { <-armed; return NoCrash }
+	n.Launch()
+	n.Faults().Fail(op, path, 1, vfs.Fault{Err: err})
+	close(armed)
+	c.must(n.AwaitStarted())
+	n.CrashAt = nil
 }
 
 const dataIDFile = "/data/t-0/partition.metadata"
@@ -181,12 +195,124 @@ func TestMissingTopicID_CopyIsSetAsideOnAFullDisk(t *testing.T) {
 		c.must(err)
 		const future = "/two/t-0.0123456789abcdef0123456789abcdef-future"
 		c.must(n.Disk.MkdirAll(future, 0o755))
-		armed := make(chan struct{})
-		n.CrashAt = func(vfs.Op, string) Crash { <-armed; return NoCrash }
-		n.Launch()
-		n.Faults().Fail(vfs.OpRename, future, 1, vfs.Fault{Err: syscall.ENOSPC})
-		close(armed)
-		c.must(n.AwaitStarted())
+		startWithFault(c, n, vfs.OpRename, future, syscall.ENOSPC)
 		wantValues(t, c.Consume("u", 0), "a")
 	}, "metadata.log.dir=/meta")
+}
+
+// The directory's checkpoint still has the deleted topic's log start.
+func TestMissingTopicID_EmptiedFolderPassesOnNoLogStart(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		n := c.Node(3)
+		c.CreateTopicOn("t", []int32{2, 3})
+		c.Produce("t", 0, "old1", "old2", "old3")
+		deleteBeforeOffset(c, 2)
+		time.Sleep(2 * time.Minute)
+		n.Stop()
+		replaceTopic(t, c)
+		c.must(n.Disk.RemoveAll("/data/t-0"))
+		c.must(n.Disk.MkdirAll("/data/t-0", 0o755))
+		wantReplacedTopicOnBroker3(t, c)
+	})
+}
+
+func TestMissingTopicID_UnreadFolderIsNotAdopted(t *testing.T) {
+	for _, op := range []vfs.Op{vfs.OpReadDir, vfs.OpOpen} {
+		t.Run(string(op), func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+				n := c.Node(3)
+				c.CreateTopicOn("t", []int32{2, 3})
+				c.Produce("t", 0, "old1", "old2")
+				time.Sleep(time.Minute)
+				n.Stop()
+				replaceTopic(t, c)
+				c.must(n.Disk.Remove(dataIDFile))
+				startWithFault(c, n, op, "/data/t-0", syscall.EIO)
+				awaitLogged(c, n, "may be a deleted topic's")
+				time.Sleep(time.Minute)
+				n.Stop()
+				wantReplacedTopicOnBroker3(t, c)
+			})
+		})
+	}
+}
+
+func TestMissingTopicID_EmptyFolderDoesNotStandInForAnOfflineLog(t *testing.T) {
+	runWithTwoDirs(t, Config{Controllers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		moveTo(c, n, "/two")
+		awaitLogIn(c, n, "/two")
+		time.Sleep(3 * time.Minute)
+		n.Stop()
+		c.must(n.Disk.MkdirAll("/one/t-0", 0o755))
+		repair := breakDir(c, n, "/two")
+		n.Start()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if c.Producer().ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("b")}).FirstErr() == nil {
+			t.Error("a write was acknowledged while the log is offline")
+		}
+		n.Stop()
+		repair()
+		n.Start()
+		wantValues(t, c.Consume("t", 0), "a")
+	}, "metadata.log.dir=/meta")
+}
+
+// A disk returns with a deleted topic's folder, which is longer than the new topic's.
+func TestMissingTopicID_BesideTheLogIsRefusedInZooKeeperMode(t *testing.T) {
+	runWithTwoDirs(t, Config{ZooKeepers: 1}, func(t *testing.T, c *Cluster, n *Node) {
+		c.Produce("t", 0, "old1", "old2")
+		time.Sleep(2 * time.Minute)
+		n.Stop()
+		c.must(n.Disk.Remove("/one/t-0/partition.metadata"))
+		n.Properties = []string{"log.dirs=/two"}
+		if n.Launch(); n.AwaitStarted() != nil {
+			n.AcceptLosses()
+			n.Start()
+		}
+		_, err := c.Admin().DeleteTopic(t.Context(), "t")
+		c.must(err)
+		c.AwaitNoZnode("/brokers/topics/t")
+		time.Sleep(time.Minute)
+		c.CreateTopicOn("t", []int32{n.ID})
+		c.Produce("t", 0, "new")
+		time.Sleep(2 * time.Minute)
+		n.Stop()
+		n.Properties = []string{"log.dirs=/one,/two"}
+		n.Launch()
+		if err := n.AwaitStarted(); !strings.Contains(fmt.Sprint(err), "is also in /two/t-0") {
+			t.Errorf("the start: %v, want a refusal that names both folders", err)
+		}
+	})
+}
+
+func TestMissingTopicID_FullDiskCanBeEmptiedInZooKeeperMode(t *testing.T) {
+	for exhausted, limit := range exhaustions {
+		t.Run(exhausted, func(t *testing.T) {
+			Run(t, Config{ZooKeepers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+				n := c.Nodes[0]
+				c.CreateTopic("other", 30, 1)
+				c.CreateTopic("t", 1, 1)
+				for p := range int32(30) {
+					c.Produce("other", p, "a")
+				}
+				c.Produce("t", 0, incompressible(600_000))
+				time.Sleep(2 * time.Minute)
+				n.Stop()
+				for p := range 30 {
+					c.must(n.Disk.Remove(fmt.Sprint("/data/other-", p, "/partition.metadata")))
+				}
+				c.must(n.Disk.Remove(dataIDFile))
+				n.Disk.SetLimit(limit(n.Disk.Usage()))
+				n.Start()
+				time.Sleep(2 * time.Minute)
+				_, err := c.Admin().DeleteTopic(t.Context(), "t")
+				c.must(err)
+				time.Sleep(5 * time.Minute)
+				if _, err := n.Disk.Stat("/data/t-0"); err == nil {
+					t.Error("the deleted topic's folder is still there")
+				}
+			})
+		})
+	}
 }

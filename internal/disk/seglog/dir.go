@@ -27,6 +27,8 @@ type DirOptions struct {
 	Files  *FileBudget
 	// Reserve is that of the directory, or nil.
 	Reserve *Reserve
+	// RequireTopicID refuses to open a folder without a topic id. Otherwise it gets the one asked for.
+	RequireTopicID bool
 }
 
 // Dir is one entry of log.dirs, locked by this process.
@@ -317,24 +319,14 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 // openFound opens a log that is on disk. rp is its recovery point, if known.
 func (l *Log) openFound(rp batch.Offset, known bool) error {
 	d := l.dir
-	id, err := readTopicID(d.fs, l.Path())
+	err := l.matchTopicID()
 	if err != nil {
 		return err
-	}
-	if none := [16]byte{}; id != none && l.spec.ID != none && id != l.spec.ID {
-		return fmt.Errorf("%s: %w: %x, not %x", l.file(filePartition), ErrTopicID, id, l.spec.ID)
-	} else if l.spec.ID == none {
-		l.spec.ID = id
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.list(); err != nil {
 		return err
-	}
-	if id != l.spec.ID { // The folder has none, and would be taken for any later topic of its name.
-		if err := l.writePartition(); err != nil {
-			return err
-		}
 	}
 	s := l.active()
 	switch {
@@ -369,6 +361,28 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 		l.recovery.Store(l.end.Load())
 	}
 	return err
+}
+
+// matchTopicID compares the folder's topic id with the one asked for, and supplies the one that is missing.
+func (l *Log) matchTopicID() error {
+	var none [16]byte
+	switch id, err := readTopicID(l.dir.fs, l.Path()); {
+	case err != nil || id == l.spec.ID:
+		return err
+	case l.spec.ID == none:
+		l.spec.ID = id
+		return nil
+	case id != none:
+		return fmt.Errorf("%s: %w: %x, not %x", l.file(filePartition), ErrTopicID, id, l.spec.ID)
+	case l.dir.o.RequireTopicID:
+		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; the next start decides",
+			l.file(filePartition))
+	}
+	// Emptying a full disk needs an open log, so a later start writes the file then.
+	if err := l.writePartition(); !LacksSpace(err) {
+		return err
+	}
+	return nil
 }
 
 // closeIdle closes all files: of thousands of logs that were recovered, few may be used.

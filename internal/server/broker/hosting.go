@@ -29,6 +29,7 @@ func (b *Broker) openHost() (err error) {
 		RecoveryCheckpoint: c.RecoveryCheckpoint, HWCheckpoint: c.HWCheckpoint, RetentionCheck: c.RetentionCheck,
 		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,
 		BrokerAddr: fetchers.Addr, Network: fetchers.Network, ClusterID: c.ClusterID, Reserves: c.Reserves,
+		RequireTopicID: c.ControlPlane == nil,
 	}
 	if c.Node != nil {
 		dirs.Settings = func() config.Scope { return c.Node.With(b.dynamic(b.Image())) }

@@ -58,7 +58,7 @@ func nameOf(p *partition.Partition) seglog.TopicPartition {
 func (d *Dir) open() error {
 	cfg := &d.set.cfg
 	disk, err := seglog.OpenDir(d.watch, d.path, seglog.DirOptions{
-		Logger: cfg.Log, Files: cfg.Files, Reserve: d.reserve(),
+		Logger: cfg.Log, Files: cfg.Files, Reserve: d.reserve(), RequireTopicID: cfg.RequireTopicID,
 		Now: func() int64 { return cfg.Now().UnixMilli() },
 	})
 	if err != nil {

@@ -33,6 +33,8 @@ type Config struct {
 	Unidentified map[string]error
 	// Reserves are those of the directories, by cleaned path. A directory may have none.
 	Reserves map[string]*seglog.Reserve
+	// RequireTopicID is set in KRaft mode, where the start has identified every folder that it could read.
+	RequireTopicID bool
 
 	// Table returns the hosted partitions. It changes only inside WithPlacement.
 	Table func() *partition.Table

@@ -194,7 +194,8 @@ func (in *Inspection) checkReplica(r *replica) {
 	for _, other := range slices.Delete(live, at, at+1) {
 		// A move that is interrupted in its last step leaves the source behind, but never with more records.
 		_, listed := other.dir.RecoveryPoints[r.TopicPartition]
-		if other.dir.Clean && !listed || other.End() > used.End() {
+		mayBeOlderTopic := lacksTopicID(used.Folder) && other.TopicID != used.TopicID
+		if other.dir.Clean && !listed || other.End() > used.End() || mayBeOlderTopic {
 			in.report(Conflict, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, "+
 				"where it ends at %d", used.End(), other.Path, other.End()),
 				"Move one of the two out of the log directories.")

@@ -17,15 +17,23 @@ func (in *Inspection) identifyFolders() {
 	}
 	for _, d := range in.dirs {
 		for _, f := range d.Folders {
+			_, listed := d.RecoveryPoints[f.TopicPartition]
 			switch {
-			case f.TopicID != [16]byte{} || f.Err != nil || f.TopicIDErr != nil:
+			case !lacksTopicID(f):
 			case f.State == seglog.FolderFuture:
 				in.setAsideUnidentified(folder{f, d}, Warning, "It is renamed to -stray. Repeat the move that made it.")
-			case f.State == seglog.FolderLive && (f.HasData() || f.End() > 0):
+			case f.State == seglog.FolderLive && (f.HasData() || f.End() > 0 || listed):
 				in.identifyFolder(folder{f, d})
+			case f.State == seglog.FolderLive: // It must not stand in for a log in another directory.
+				in.setAsideUnidentified(folder{f, d}, Warning, "It has no records, and is renamed to -stray.")
 			}
 		}
 	}
+}
+
+// lacksTopicID reports whether the folder could be read, and has no partition.metadata.
+func lacksTopicID(f *seglog.Folder) bool {
+	return f.TopicID == [16]byte{} && f.Err == nil && f.TopicIDErr == nil
 }
 
 // identifyFolder takes the id from the node's own copy of the metadata if that relies on this folder, which
