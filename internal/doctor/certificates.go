@@ -54,7 +54,7 @@ func (x *examination) listenerHosts(name string) (hosts []string) {
 		}
 	}
 	for _, l := range slices.Concat(x.cfg.Advertised, x.cfg.AdvertisedControllers) {
-		if l.Host == "" && !x.alone() {
+		if namedHosts(l.Host) == nil && !x.alone() {
 			l.Host, _ = x.host.Hostname()
 		}
 		if l.Name == name {

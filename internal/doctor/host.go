@@ -65,7 +65,7 @@ func ThisHost() *Host {
 func fullHostName() (string, error) {
 	host, err := os.Hostname()
 	if err == nil { // A name that does not resolve is reported by the check of the names.
-		host, _ = transport.FullName(context.Background(), net.DefaultResolver, host)
+		host, _ = transport.FullName(context.Background(), net.DefaultResolver, host, "")
 	}
 	return host, err
 }

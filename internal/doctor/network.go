@@ -36,7 +36,10 @@ func (x *examination) names(ctx context.Context) {
 			x.advertised(ctx, l)
 		}
 	}
-	if slices.ContainsFunc(advertised, func(l config.Listener) bool { return l.Host == "" }) {
+	unnamed := func(l config.Listener) bool { // A static voter is reached at its entry instead.
+		return l.Host == "" || namedHosts(l.Host) == nil && len(x.cfg.Voters) == 0
+	}
+	if slices.ContainsFunc(advertised, unnamed) {
 		x.ownName(ctx)
 	}
 	x.checked("names of hosts")

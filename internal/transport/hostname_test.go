@@ -26,23 +26,35 @@ func (z zone) LookupCNAME(_ context.Context, h string) (string, error) {
 }
 
 func TestFullName(t *testing.T) {
-	const ip = "10.0.0.1"
-	named := func(name string) zone { return zone{"A k1": "fd00::1 " + ip, "PTR " + ip: name, "A " + name: ip} }
+	const ip, canonical, old = "10.0.0.1", "k1.kafka.test", "old.test"
+	reverse := func(name, address string) zone {
+		return zone{"A k1": "fd00::1 " + ip, "CNAME k1": canonical + ".", "PTR " + ip: name, "A " + name: address}
+	}
+	reverseFails := func(oldAddress string) zone {
+		z := reverse("timeout", "")
+		z["A "+old] = oldAddress
+		return z
+	}
 	for name, c := range map[string]struct {
-		zone  zone
-		want  string
-		fails bool
+		zone           zone
+		previous, want string
+		fails          bool
 	}{
-		"with a domain":    {zone: named("k1.kafka.test."), want: "k1.kafka.test"},
-		"another name":     {zone: named("broker-a.kafka.test."), want: "broker-a.kafka.test"},
-		"without a domain": {zone: named("alias"), want: "k1"},
-		"localhost":        {zone: named("localhost.localdomain."), want: "k1"},
-		"no reverse name":  {zone: zone{"A k1": ip, "CNAME k1": "k1.kafka.test."}, want: "k1.kafka.test"},
-		"unconfirmed":      {zone: zone{"A k1": ip, "PTR " + ip: "old.test.", "CNAME k1": "k1."}, want: "k1"},
-		"reverse fails":    {zone: zone{"A k1": ip, "PTR " + ip: "timeout", "CNAME k1": "k1."}, want: "k1", fails: true},
-		"unknown":          {zone: zone{}, want: "k1", fails: true},
+		"another name":            {zone: reverse("broker-a.test.", ip), previous: old, want: "broker-a.test"},
+		"without a domain":        {zone: reverse("alias", ip), want: "k1"},
+		"localhost":               {zone: reverse("localhost.localdomain.", ip), want: "k1"},
+		"no reverse name":         {zone: reverse("", ""), previous: old, want: canonical},
+		"unconfirmed":             {zone: reverse("other.test.", "10.0.0.2"), want: canonical},
+		"confirmation fails":      {zone: reverse("other.test.", "timeout"), want: canonical, fails: true},
+		"reverse fails":           {zone: reverseFails(""), want: canonical, fails: true},
+		"previous leads here":     {zone: reverseFails(ip), previous: old, want: old, fails: true},
+		"previous is not checked": {zone: reverseFails("timeout"), previous: old, want: old, fails: true},
+		"previous has moved":      {zone: reverseFails("10.0.0.2"), previous: old, want: canonical, fails: true},
+		"unknown":                 {zone: zone{}, want: "k1", fails: true},
+		"unknown, with previous":  {zone: zone{}, previous: old, want: old, fails: true},
 	} {
-		if got, err := FullName(t.Context(), c.zone, "k1"); got != c.want || (err != nil) != c.fails {
+		got, err := FullName(t.Context(), c.zone, "k1", c.previous)
+		if got != c.want || (err != nil) != c.fails {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}

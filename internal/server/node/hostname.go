@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"net"
 	"os"
 	"path/filepath"
@@ -24,27 +25,26 @@ func (n *Node) hostOf(configured string) string {
 		if err != nil {
 			host = "localhost"
 		}
-		full, err := transport.FullName(n.running, net.DefaultResolver, host)
-		n.hostName = n.rememberFullName(host, full, err)
+		n.hostName = n.findFullName(net.DefaultResolver, host)
 	})
 	return n.hostName
 }
 
-// rememberFullName stores and returns the result of a lookup. After a failure it returns the previous result,
-// so that a start while the name service is down does not replace an address that works.
-func (n *Node) rememberFullName(host, full string, lookupErr error) string {
+// findFullName looks up host's full name. It stores the result, so that a start while the name service is
+// down does not replace an address that works.
+func (n *Node) findFullName(service transport.NameService, host string) string {
 	file := filepath.Join(n.cfg.MetadataLogDir, hostNameFile)
 	stored, _ := vfs.ReadFile(n.fs, file)
-	previous := host
-	if names := strings.Fields(string(stored)); len(names) == 2 && names[0] == host {
+	var previous string
+	if names := strings.Fields(string(stored)); len(names) == 2 && names[0] == host && names[1] != host {
 		previous = names[1]
 	}
-	if lookupErr != nil {
-		n.log.Warn("cannot look up this machine's full name; set advertised.listeners if others cannot connect",
-			"advertised", previous, "error", lookupErr)
-		return previous
+	full, err := transport.FullName(n.running, service, host, previous)
+	if err != nil {
+		n.log.Warn("a lookup of this machine's name failed; set advertised.listeners if others cannot connect",
+			"advertised", full, "error", err)
 	}
-	if full != previous {
+	if full != cmp.Or(previous, host) {
 		if err := vfs.WriteFile(n.fs, file, []byte(host+" "+full+"\n")); err != nil {
 			n.log.Warn("cannot store this machine's full name", "file", file, "error", err)
 		}
