@@ -95,6 +95,9 @@ type Partition struct {
 	start, end int64
 	runs       []run
 	plans      uint64
+
+	// unstoredStart is where the log start has moved the start to, until a plan has stored that; else 0.
+	unstoredStart int64
 }
 
 // New makes a partition that starts at an offset, with nothing in flight.
@@ -354,7 +357,7 @@ func (p *Partition) LogStart(offset int64) {
 	}
 	p.cut(offset)
 	p.runs = slices.Delete(p.runs, 0, p.find(offset))
-	p.start, p.end = offset, max(p.end, offset)
+	p.start, p.end, p.unstoredStart = offset, max(p.end, offset), offset
 	p.advance()
 }
 

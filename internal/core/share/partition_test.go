@@ -556,3 +556,20 @@ func TestBatchSize(t *testing.T) {
 		is(t, New(0, limits).Acquire(time.UnixMilli(0), "A", f, d), want)
 	}
 }
+
+func TestAcknowledgementOfADeletedRecordStoresTheStart(t *testing.T) {
+	now := time.UnixMilli(1e12)
+	p := New(4, Limits{Lock: time.Second, Deliveries: 5, InFlight: 100})
+	p.Acquire(now, "A", found(4, Range{4, 4}), Demand{Records: 1})
+	p.LogStart(5)
+	for _, finish := range []func(*Plan){p.Fail, p.Commit} {
+		plan, refusal := p.Acknowledge(now, "A", []Ack{tell(4, 4, Accept)})
+		if refusal != nil || plan == nil || plan.Start != 5 {
+			t.Fatalf("got %+v, %v; want a plan that stores the start 5", plan, refusal)
+		}
+		finish(plan)
+	}
+	if plan, _ := p.Acknowledge(now, "A", []Ack{tell(4, 4, Accept)}); plan != nil {
+		t.Errorf("the start is stored again: %+v", plan)
+	}
+}

@@ -80,7 +80,12 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (*Plan
 			p.say(now, id, Range{a.First + int64(from), a.First + int64(i) - 1}, a.Types[from])
 		}
 	}
-	return p.plan(id), nil
+	plan := p.plan(id)
+	if plan == nil && len(acks) > 0 && p.unstoredStart > max(acks[0].First, 0) {
+		// The next leader may not have heard of the deletion, and would deliver these records again.
+		plan = &Plan{id: id, Start: p.start, Complete: p.complete()}
+	}
+	return plan, nil
 }
 
 // refuse says why not all of in that isn't done with is the member's; nil if it is.
@@ -245,6 +250,9 @@ func (p *Partition) Commit(plan *Plan) { p.finish(plan, true) }
 func (p *Partition) Fail(plan *Plan) { p.finish(plan, false) }
 
 func (p *Partition) finish(plan *Plan, commit bool) {
+	if commit && plan.Start >= p.unstoredStart {
+		p.unstoredStart = 0
+	}
 	for i := range p.runs {
 		r := &p.runs[i]
 		if r.planned != plan.id {
