@@ -92,13 +92,19 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 	if !c.old.Reassigning() {
 		return failf(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
 	}
-	if c.leaderMayCopyFromNewReplicas() && len(without(c.old.ISR, c.old.Adding...)) > 0 {
+	// An ordinary reassignment to the original replicas waits until the leader has copied from the new ones.
+	catchingUp := !c.p.Rules.ZooKeeper && c.old.Recovering && len(c.old.ISR) == 1 &&
+		c.p.Image.Broker(c.old.ISR[0]).catchesUp()
+	if (catchingUp || c.leaderMayCopyFromNewReplicas()) && len(without(c.old.ISR, c.old.Adding...)) > 0 {
 		return c.reassign(&Reassignment{Replicas: without(c.old.Replicas, c.old.Adding...)})
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
 	c.adding, c.removing = nil, nil
-	// An eligible replica is down and may have lost records, so it is no reason to delete an in-sync one.
-	if len(c.isr) > 0 || len(c.old.ISR) == 0 && len(without(c.old.ELR, c.old.Adding...)) > 0 {
+	// An eligible replica is down and may have lost records, so it is no reason to delete a new one that is,
+	// or last was, in sync.
+	candidates := slices.Concat(c.old.ISR, c.old.ELR, c.old.LastELR)
+	onlyOriginals := len(without(candidates, c.old.Adding...)) == len(candidates)
+	if len(c.isr) > 0 || len(c.old.ELR) > 0 && onlyOriginals {
 		return Failure{}
 	}
 	if !c.p.unclean(c.topic.Name) || len(c.replicas) == 0 {
