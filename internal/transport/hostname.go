@@ -3,8 +3,6 @@ package transport
 import (
 	"cmp"
 	"context"
-	"errors"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -72,7 +70,7 @@ func withDomainOr(name, host string) string {
 
 // unlessDenied returns err, or nil if it says that the name does not exist.
 func unlessDenied(err error) error {
-	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+	if isNotFound(err) {
 		return nil
 	}
 	return err

@@ -18,6 +18,7 @@ func (z zone) answer(query string) ([]string, error) {
 }
 
 func (z zone) LookupHost(_ context.Context, h string) ([]string, error) { return z.answer("A " + h) }
+
 func (z zone) LookupAddr(_ context.Context, a string) ([]string, error) { return z.answer("PTR " + a) }
 
 func (z zone) LookupCNAME(_ context.Context, h string) (string, error) {
