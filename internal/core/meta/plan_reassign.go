@@ -81,11 +81,16 @@ func (c *change) reassign(in *Reassignment) Failure {
 	return Failure{}
 }
 
-// leaderMayCopyFromNewReplicas reports whether, in ZooKeeper mode, the winner of an unclean election has yet
-// to catch up while another replica that is being added is running.
+// leaderMayCopyFromNewReplicas reports whether the leader has yet to catch up, and may need a replica that
+// is being added. In ZooKeeper mode it asks only those that are running.
 func (c *change) leaderMayCopyFromNewReplicas() bool {
-	return c.p.Rules.ZooKeeper && c.old.Recovering &&
-		slices.ContainsFunc(without(c.old.Adding, c.old.ISR...), c.acceptable)
+	if !c.old.Recovering {
+		return false
+	}
+	if c.p.Rules.ZooKeeper {
+		return slices.ContainsFunc(without(c.old.Adding, c.old.ISR...), c.acceptable)
+	}
+	return len(c.old.ISR) == 1 && c.p.Image.Broker(c.old.ISR[0]).catchesUp()
 }
 
 func (c *change) cancelReassignment(in *Reassignment) Failure {
@@ -93,9 +98,7 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 		return failf(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
 	}
 	// An ordinary reassignment to the original replicas waits until the leader has copied from the new ones.
-	catchingUp := !c.p.Rules.ZooKeeper && c.old.Recovering && len(c.old.ISR) == 1 &&
-		c.p.Image.Broker(c.old.ISR[0]).catchesUp()
-	if (catchingUp || c.leaderMayCopyFromNewReplicas()) && len(without(c.old.ISR, c.old.Adding...)) > 0 {
+	if c.leaderMayCopyFromNewReplicas() && len(without(c.old.ISR, c.old.Adding...)) > 0 {
 		return c.reassign(&Reassignment{Replicas: without(c.old.Replicas, c.old.Adding...)})
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
