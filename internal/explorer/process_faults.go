@@ -121,6 +121,9 @@ func (r *run) checkExit(n *clustertest.Node) {
 		strings.Contains(fmt.Sprint(err), "mkdir /data: no space left"): // A new disk was already full.
 	case strings.Contains(fmt.Sprint(err), "write /data/.kalda_doubt: no space left"):
 		// Only fillDisk fails this empty write. A start that cannot record a loss must not use the directory.
+	case r.progress.now().unwritable[n.Host] &&
+		strings.Contains(fmt.Sprint(err), "write /data/__cluster_metadata-0/partition.metadata.tmp: no space"):
+		// fillDisk fails the writes into the reserve too, so a damaged metadata log cannot be replaced.
 	case m.mayRefuse && strings.Contains(fmt.Sprint(err), "--accept-loss"):
 		r.cluster.Logf("%s refused its files: %v", n.Host, err)
 		r.history.count("start refused")

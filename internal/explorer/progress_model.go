@@ -77,6 +77,11 @@ func (f faults) works(host string) bool {
 	return !f.down[host] && !f.noSpace[host] && !f.diskFailed[host] && !f.unwritable[host]
 }
 
+func (f faults) withGoodDisks() faults {
+	f.noSpace, f.diskFailed, f.unwritable = nil, nil, nil
+	return f
+}
+
 // calls reports whether the network lets one host connect to another and get replies.
 func (f faults) calls(from, to string) bool {
 	return from == to || !f.blocked[link{from, to}] && !f.blocked[link{to, from}] && !f.refused[link{from, to}]
@@ -149,9 +154,8 @@ func (m *progressModel) controllersOnBadDisks() []string {
 	if !m.zooKeeper || m.controller != "" && m.alwaysKeptSession(m.controller) {
 		return nil
 	}
-	goodDisks := m.now()
-	goodDisks.noSpace, goodDisks.diskFailed, goodDisks.unwritable = nil, nil, nil
-	return filter(m.brokers, func(b string) bool { return !m.now().works(b) && m.keepsSession(goodDisks, b) })
+	f := m.now()
+	return filter(m.brokers, func(b string) bool { return !f.works(b) && m.keepsSession(f.withGoodDisks(), b) })
 }
 
 // usable reports whether a broker works, and is in touch with the clients and with every possible controller.
@@ -249,10 +253,13 @@ func (m *progressModel) writable(topics ...string) bool {
 	})
 }
 
-// trimmable reports whether DeleteRecords can complete. It waits for every replica that is not fenced.
+// trimmable reports whether DeleteRecords can complete. It waits for every replica that is not fenced. One on
+// a bad disk may keep its session, and must then reach the leader to learn the new log start.
 func (m *progressModel) trimmable(topic string) bool {
+	f := m.now()
 	return m.writable(topic) && every(m.topics[topic].replicas, func(r string) bool {
-		return m.follows(r, topic) || m.losesSession(m.now(), r)
+		return m.follows(r, topic) || m.losesSession(f.withGoodDisks(), r) ||
+			m.losesSession(f, r) && every(m.leaders(topic), func(l string) bool { return f.calls(r, l) })
 	})
 }
 
@@ -269,8 +276,9 @@ func (m *progressModel) widestTopic() int {
 // from a lost one, and waits for the others before it leads.
 func (m *progressModel) newTopicWritable(replicas int) bool {
 	usable := m.usableBrokers()
-	mayWait := len(usable) < len(m.brokers) &&
-		slices.ContainsFunc(usable, func(b string) bool { return m.crashed[b] })
+	mayWait := slices.ContainsFunc(usable, func(b string) bool {
+		return m.crashed[b] && (len(usable) < len(m.brokers) || !m.connected([]string{b}, m.brokers))
+	})
 	return every(m.registered(), m.usable) && replicas > len(m.brokers)-len(usable) && !mayWait
 }
 

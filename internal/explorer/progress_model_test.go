@@ -71,6 +71,7 @@ func TestProgressModel_RequiresWhatApacheCanDo(t *testing.T) {
 		{"a leader that keeps its session is not", "noelr", "refuse a", "admin read"},
 		{"nor one that only clients miss", "noelr", "cut a clients", "admin"},
 		{"DeleteRecords waits for an unfenced follower", "noelr", "cut c a", "admin read write"},
+		{"also on a full disk", "noelr", "full c; cut c a", "admin read write"},
 		{"the next leader may be the one that refuses", "noelr", "refuse b; kill a", "admin read"},
 		{"a may have been alone in the ISR", "noelr", "cut a b c; heal; kill a", "admin"},
 		{"a may have shrunk the ISR after the heal", "noelr", "cut a b c d q; heal; kill a", "admin"},
@@ -133,6 +134,9 @@ func TestProgressModel_ANewTopicNeedsAUsableLeaderWhereverItIsPlaced(t *testing.
 	if modelAfter(t, "zookeeper", "kill a; kill b; start b").newTopicWritable(2) ||
 		!modelAfter(t, "zookeeper", "kill b; start b").newTopicWritable(2) {
 		t.Error("a broker that restarts after a crash waits for a replica that is down, and for no other")
+	}
+	if modelAfter(t, "zookeeper", "cut a b; kill b; start b").newTopicWritable(2) {
+		t.Error("it also waits for a replica that it cannot reach")
 	}
 }
 
