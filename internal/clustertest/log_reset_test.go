@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,23 +51,24 @@ func killDuringReset(t *testing.T, c *Cluster, killAt string, leads bool) {
 	}
 	n := c.Node(4)
 	if killAt != "never" {
-		marked, created := false, false
+		marked := false
+		var created atomic.Bool
 		n.CrashAt = func(op vfs.Op, name string) Crash {
 			marked = marked || strings.Contains(name, "t-0/00000000000000000000.resetting")
 			if marked && op == vfs.OpOpen && strings.HasSuffix(name, "t-0/00000000000000000001.log") {
-				created = true
+				created.Store(true)
 				if killAt == "after the new segment" {
 					return NoCrash
 				}
 			}
-			if created {
+			if created.Load() {
 				return ProcessKilled
 			}
 			return NoCrash
 		}
 		n.Launch()
 		time.Sleep(20 * time.Second)
-		if !created {
+		if !created.Load() {
 			t.Fatal("broker 4 did not reset its log")
 		}
 		n.Kill()
