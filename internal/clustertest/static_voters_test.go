@@ -107,3 +107,30 @@ func TestStaticVoters_ASurvivorCanBeMadeTheOnlyVoter(t *testing.T) {
 		wantKept(t, c)
 	})
 }
+
+// If it were ready, a rolling restart with the same change would end the quorum at the next node.
+func TestStaticVoterWithoutItsListIsNotReady(t *testing.T) {
+	for name, config := range map[string]Config{"controller": {Controllers: 3}, "combined": {Combined: 3}} {
+		for _, wiped := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", wiped ", wiped), func(t *testing.T) {
+				Run(t, config, func(_ *testing.T, c *Cluster) {
+					n := c.Node(3)
+					n.Stop()
+					if wiped {
+						n.Wipe()
+					}
+					n.Properties = []string{
+						"controller.quorum.voters=", "controller.quorum.bootstrap.servers=node1:9093,node2:9093",
+					}
+					n.Start()
+					time.Sleep(time.Minute)
+					n.awaitReadiness("has no vote")
+					n.Stop()
+					n.Properties = nil
+					n.Start()
+					n.awaitReadiness("")
+				})
+			})
+		}
+	}
+}

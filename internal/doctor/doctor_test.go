@@ -437,6 +437,11 @@ var folderIllnesses = map[string]illness{
 		delete(p.conf, "controller.quorum.voters")
 		p.conf["controller.quorum.bootstrap.servers"] = "localhost:40012"
 	}, Error, "data", "nobody may vote", "quorum-state"},
+	"a static voter that names only bootstrap servers": {func(p *patient) {
+		p.write(p.path("__cluster_metadata-0", "quorum-state"), `{"leaderEpoch":1,"data_version":0}`)
+		delete(p.conf, "controller.quorum.voters")
+		p.conf["controller.quorum.bootstrap.servers"] = "localhost:40012,localhost:40019"
+	}, Warning, "data", "has no vote", "quorum-state"},
 }
 
 var logIllnesses = map[string]illness{

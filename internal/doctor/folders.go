@@ -348,9 +348,7 @@ func (x *examination) quorumState() {
 				"quorum, format it, and add it again.")
 		return
 	}
-	if *s.Version == 0 && *s.Epoch > 0 && x.cfg.AsksItself() {
-		x.add(Error, "data", file, "the metadata was made with controller.quorum.voters, which isn't set now, and "+
-			"controller.quorum.bootstrap.servers is this node itself: nobody may vote, and the node doesn't start",
-			x.cfg.NameVoter(x.o.File))
+	if *s.Version == 0 && *s.Epoch > 0 {
+		x.checkStaticVotersAreSet(file)
 	}
 }

@@ -213,3 +213,17 @@ func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTo
 			"Use the active controller's list everywhere. To change voters, upgrade to kraft.version=1.")
 	}
 }
+
+// checkStaticVotersAreSet examines a node whose quorum-state file was last written in a static quorum.
+func (x *examination) checkStaticVotersAreSet(file string) {
+	const what = "the metadata was made with controller.quorum.voters, which isn't set now"
+	switch {
+	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.recordedVoters()) > 0:
+	case x.cfg.AsksItself():
+		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers is this node itself: "+
+			"nobody may vote, and the node doesn't start", x.cfg.NameVoter(x.o.File))
+	default:
+		x.add(Warning, "data", file, what+": this controller has no vote",
+			"Set that key again. Remove it only after `kalda features upgrade --feature kraft.version=1`.")
+	}
+}

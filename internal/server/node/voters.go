@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/kalda/kalda/internal/server/quorum"
 )
 
 // ErrNoVoters says that no controller can ever lead.
@@ -13,8 +15,7 @@ var ErrNoVoters = errors.New("nobody may vote")
 // controller.quorum.voters, as that of a node without a file is, has no voters in its log (kraft.version 0):
 // the configuration must go on naming them. Apache's node says nothing, and waits.
 func (n *kraftNode) checkVoters() error {
-	s := n.quorum.Status()
-	if !n.cfg.Controller || len(n.cfg.Voters) > 0 || s.KRaftVersion > 0 || s.LogEnd == 0 {
+	if !n.lacksStaticVoters(n.quorum.Status()) {
 		return nil
 	}
 	what := fmt.Sprintf("the metadata in %s was made with controller.quorum.voters, which isn't set now",
@@ -25,4 +26,10 @@ func (n *kraftNode) checkVoters() error {
 	}
 	n.log.Warn(what + ": this controller has no vote, and follows the others")
 	return nil
+}
+
+// lacksStaticVoters reports whether this is a controller for which neither the log nor the configuration
+// names the voters. An empty log does not tell yet.
+func (n *kraftNode) lacksStaticVoters(s quorum.Status) bool {
+	return n.cfg.Controller && s.Voters == 0 && s.LogEnd > 0
 }
