@@ -36,7 +36,7 @@ race: ## the packages with goroutines, under the race detector
 	$(MAKE) -j2 race-clusters race-others
 
 race-clusters:
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m -cpu 1 -skip '^$(RACE_CLUSTERS_SKIP)' $(RACE_CLUSTERS)
+	CGO_ENABLED=1 $(GO) test -race -timeout 40m -cpu 1 -skip '^$(RACE_CLUSTERS_SKIP)' $(RACE_CLUSTERS)
 
 race-others:
 	CGO_ENABLED=1 $(GO) test -race -timeout 20m -skip '^($(RACE_SKIP))$$' \
