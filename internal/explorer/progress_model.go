@@ -56,11 +56,7 @@ func (m *progressModel) now() faults { return m.states[len(m.states)-1] }
 
 // change begins or ends faults.
 func (m *progressModel) change(edit func(faults)) {
-	f := m.now()
-	f = faults{
-		maps.Clone(f.down), maps.Clone(f.noSpace), maps.Clone(f.diskFailed), maps.Clone(f.unwritable),
-		maps.Clone(f.blocked), maps.Clone(f.refused),
-	}
+	f := m.now().clone()
 	edit(f)
 	m.states = append(m.states, f)
 }
@@ -77,8 +73,16 @@ func (f faults) works(host string) bool {
 	return !f.down[host] && !f.noSpace[host] && !f.diskFailed[host] && !f.unwritable[host]
 }
 
-func (f faults) withGoodDisks() faults {
-	f.noSpace, f.diskFailed, f.unwritable = nil, nil, nil
+func (f faults) clone() faults {
+	return faults{
+		maps.Clone(f.down), maps.Clone(f.noSpace), maps.Clone(f.diskFailed), maps.Clone(f.unwritable),
+		maps.Clone(f.blocked), maps.Clone(f.refused),
+	}
+}
+
+func (f faults) withGoodDisk(host string) faults {
+	f = f.clone()
+	f.noSpace[host], f.diskFailed[host], f.unwritable[host] = false, false, false
 	return f
 }
 
@@ -155,7 +159,7 @@ func (m *progressModel) controllersOnBadDisks() []string {
 		return nil
 	}
 	f := m.now()
-	return filter(m.brokers, func(b string) bool { return !f.works(b) && m.keepsSession(f.withGoodDisks(), b) })
+	return filter(m.brokers, func(b string) bool { return !f.works(b) && m.keepsSession(f.withGoodDisk(b), b) })
 }
 
 // usable reports whether a broker works, and is in touch with the clients and with every possible controller.
@@ -258,7 +262,7 @@ func (m *progressModel) writable(topics ...string) bool {
 func (m *progressModel) trimmable(topic string) bool {
 	f := m.now()
 	return m.writable(topic) && every(m.topics[topic].replicas, func(r string) bool {
-		return m.follows(r, topic) || m.losesSession(f.withGoodDisks(), r) ||
+		return m.follows(r, topic) || m.losesSession(f.withGoodDisk(r), r) ||
 			m.losesSession(f, r) && every(m.leaders(topic), func(l string) bool { return f.calls(r, l) })
 	})
 }

@@ -149,6 +149,15 @@ func TestProgressModel_AVoterOnABadDiskMayStillLead(t *testing.T) {
 	}
 }
 
+func TestProgressModel_AVotersBadDiskDoesNotExcuseDeleteRecords(t *testing.T) {
+	m := modelAfter(t, "noelr", "cut c a b r s")
+	m.voters = strings.Fields("q r s")
+	m.change(func(f faults) { f.unwritable["q"] = true })
+	if !m.trimmable("t") {
+		t.Error("c reaches no voter that can lead, so it is fenced and not waited for")
+	}
+}
+
 func TestProgressModel_RequiresNothingOfAnUnknownTopic(t *testing.T) {
 	if m := modelAfter(t, "elr", ""); m.readable("x") || m.writable("t", "x") || m.reordering("x") != nil {
 		t.Error("the topic x is not in the model")
