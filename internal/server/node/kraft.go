@@ -214,7 +214,7 @@ func (n *kraftNode) ready() error {
 			"run metadata-quorum remove-controller for it, then add-controller")
 	case n.lacksStaticVoters(s):
 		return errors.New("the quorum is static (kraft.version 0) and controller.quorum.voters is not set, so " +
-			"this controller has no vote; set that key, or upgrade kraft.version to 1")
+			"this controller has no vote; set that key until kraft.version has been upgraded to 1")
 	case s.AddressPending:
 		return errors.New("the quorum's leader has not reached this voter at its advertised controller address; " +
 			"check advertised.listeners")
