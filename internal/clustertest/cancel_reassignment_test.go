@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -38,31 +39,67 @@ func TestCancel_KeepsTheLastLeader(t *testing.T) {
 	})
 }
 
-// Record b is acknowledged on broker 2 and on the new replica 5. Broker 2 loses it and is elected.
-func TestCancel_WaitsForALeaderThatCatchesUp(t *testing.T) {
+// loseRecordOnLastLeader leaves record b acknowledged on broker 2 and on the new replica 5, and broker 2, the
+// last leader, without it. Both are down, and so are the other original replicas.
+func loseRecordOnLastLeader(c *Cluster) {
+	c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
+	c.Produce("t", 0, "a")
+	time.Sleep(10 * time.Second)
+	c.Node(3).Stop()
+	c.Node(4).Stop()
+	c.Isolate(c.Node(6)) // It stands for a replica that is slow to copy.
+	c.Eventually(func(ctx context.Context) error { return assignOrCancel(ctx, c, 2, 5, 6) })
+	c.AwaitISR("t", 0, 2, 5)
+	before := c.Node(2).Disk.Kill()
+	c.Produce("t", 0, "b")
+	c.Node(5).Kill()
+	c.AwaitISR("t", 0, 2)
+	c.Node(2).Kill()
+	c.Node(2).Disk = before.Crash(KeepUnsynced)
+	time.Sleep(30 * time.Second)
+	c.Net.Heal()
+}
+
+func TestCancel_IsRefusedUntilTheLeaderHasCaughtUp(t *testing.T) {
+	for _, leader := range []string{"still down", "catching up", "stopped again"} {
+		t.Run(leader, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 5}, func(t *testing.T, c *Cluster) {
+				loseRecordOnLastLeader(c)
+				c.Start(c.Node(5))
+				if leader != "still down" {
+					c.Start(c.Node(2))
+					awaitLogged(c, c.Node(2), "partition waits for replicas that are down")
+				}
+				if leader == "stopped again" {
+					c.Node(2).Stop()
+				}
+				time.Sleep(30 * time.Second)
+				if err := assignOrCancel(t.Context(), c); !errors.Is(err, kerr.InvalidReplicaAssignment) {
+					t.Errorf("the cancellation: %v, want a refusal", err)
+				}
+				time.Sleep(2 * time.Minute)
+				c.Start()
+				wantValues(t, c.Consume("t", 0), "a", "b")
+			})
+		})
+	}
+}
+
+// Broker 4, an original replica, and the new replica 5 never return.
+func TestCancel_SucceedsAfterTheCatchUpWhileReplicasAreDown(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 5}, func(t *testing.T, c *Cluster) {
-		c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
+		c.CreateTopicOn("t", []int32{2, 3, 4})
 		c.Produce("t", 0, "a")
-		time.Sleep(10 * time.Second)
-		c.Node(3).Stop()
 		c.Node(4).Stop()
-		c.Isolate(c.Node(6)) // It stands for a replica that is slow to copy.
-		c.Eventually(func(ctx context.Context) error { return assignOrCancel(ctx, c, 2, 5, 6) })
-		c.AwaitISR("t", 0, 2, 5)
-		before := c.Node(2).Disk.Kill()
-		c.Produce("t", 0, "b")
-		c.Node(5).Kill()
+		c.Node(5).Stop()
+		c.Eventually(func(ctx context.Context) error { return assignOrCancel(ctx, c, 2, 3, 5) })
+		c.Node(3).Stop()
 		c.AwaitISR("t", 0, 2)
 		c.Node(2).Kill()
-		c.Node(2).Disk = before.Crash(KeepUnsynced)
 		time.Sleep(30 * time.Second)
-		c.Net.Heal()
-		c.Start(c.Node(2), c.Node(5))
-		awaitLogged(c, c.Node(2), "partition waits for replicas that are down")
-		c.must(assignOrCancel(t.Context(), c))
-		time.Sleep(2 * time.Minute)
-		c.Start()
-		wantValues(t, c.Consume("t", 0), "a", "b")
-		c.AwaitISR("t", 0, 2, 3, 4)
+		c.Start(c.Node(2), c.Node(3))
+		c.Eventually(func(ctx context.Context) error { return assignOrCancel(ctx, c) })
+		c.AwaitPartition("t", 0, func(p Partition) bool { return slices.Equal(p.Replicas, []int32{2, 3, 4}) })
+		wantValues(t, c.Consume("t", 0), "a")
 	})
 }

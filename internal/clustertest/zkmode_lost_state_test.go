@@ -87,6 +87,10 @@ func TestZKPartitionWithoutStateKeepsTheSourceOfItsLeader(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				c.Net.Heal()
 				time.Sleep(time.Minute)
+				if target == nil { // The cancellation was refused while the leader copied.
+					wantRecordsOn(t, c, 1, 2)
+					c.must(assignOrCancel(t.Context(), c))
+				}
 				wantRecordsOn(t, c, 1)
 			})
 		})

@@ -97,17 +97,15 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 	if !c.old.Reassigning() {
 		return failf(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
 	}
-	// An ordinary reassignment to the original replicas waits until the leader has copied from the new ones.
-	if c.leaderMayCopyFromNewReplicas() && len(without(c.old.ISR, c.old.Adding...)) > 0 {
-		return c.reassign(&Reassignment{Replicas: without(c.old.Replicas, c.old.Adding...)})
+	if len(c.old.Adding) > 0 && c.leaderMayCopyFromNewReplicas() {
+		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d "+
+			"while its leader is recovering, because it may need records that only the new replicas have. "+
+			"Try again when the partition serves.", in.Topic, in.Partition)
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
 	c.adding, c.removing = nil, nil
-	// An eligible replica is down and may have lost records, so it is no reason to delete a new one that is,
-	// or last was, in sync.
-	candidates := slices.Concat(c.old.ISR, c.old.ELR, c.old.LastELR)
-	onlyOriginals := len(without(candidates, c.old.Adding...)) == len(candidates)
-	if len(c.isr) > 0 || len(c.old.ELR) > 0 && onlyOriginals {
+	// An eligible replica is down and may have lost records, so it is no reason to delete a new one.
+	if len(c.isr) > 0 || len(c.old.Adding) == 0 {
 		return Failure{}
 	}
 	if !c.p.unclean(c.topic.Name) || len(c.replicas) == 0 {

@@ -208,14 +208,15 @@ func TestReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
 
 func TestAbandonedReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
 	type ids = []NodeID
-	for _, in := range []Reassignment{{Topic: "t", Replicas: ids{1}}, {Topic: "t", Cancel: true}} {
-		p := zooKeeperPlanner(Partition{
-			Replicas: ids{1, 2}, Adding: ids{2}, ISR: ids{1}, Leader: 1, Recovering: true,
-		})
-		p.Rules.NoLeaderRecovery = false
-		recs, f := p.Reassign(&in)
-		if part := p.after(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Removing, ids{2}) {
-			t.Errorf("%+v: got %+v (%v), want replica 2 to be kept as a removing one", in, part, f)
-		}
+	p := zooKeeperPlanner(Partition{
+		Replicas: ids{1, 2}, Adding: ids{2}, ISR: ids{1}, Leader: 1, Recovering: true,
+	})
+	p.Rules.NoLeaderRecovery = false
+	if recs, f := p.Reassign(&Reassignment{Topic: "t", Cancel: true}); f.OK() || len(recs) > 0 {
+		t.Errorf("the cancellation: %d records (%v), want a refusal", len(recs), f)
+	}
+	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: ids{1}})
+	if part := p.after(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Removing, ids{2}) {
+		t.Errorf("got %+v (%v), want replica 2 to be kept as a removing one", part, f)
 	}
 }
