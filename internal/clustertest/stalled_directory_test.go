@@ -122,3 +122,41 @@ func TestFollowerThatIsElectedWhileItsAppendHangsHandsOver(t *testing.T) {
 		return nil
 	})
 }
+
+func TestHungAppendQueuesABoundedNumberOfRoleChanges(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Controllers: 1, Brokers: 3, Properties: twoLogDirs})
+	n := c.Node(2)
+	c.CreateTopicOn("t", []int32{4, 3, 2}, "segment.ms=1")
+	c.Produce("t", 0, "a")
+	time.Sleep(50 * time.Millisecond) // The next append rolls.
+	hung, release := context.WithCancel(t.Context())
+	defer release()
+	n.Faults().Fail(vfs.OpOpen, "/t-0/00000000000000000001.log", 1, vfs.Fault{Until: hung.Done(), Forever: true})
+	produceOnce(t, c.Node(4), 1, "b")
+	for len(n.Faults().Hits()) == 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	admin := kadm.NewClient(c.Client(kgo.SeedBrokers(c.Node(4).Addr())))
+	epoch := func() int32 { return n.Server().Image().Topic("t").Partition(0).PartitionEpoch }
+	first := epoch()
+	for i := range 290 {
+		order := [][]int32{{4, 2, 3}, {4, 3, 2}}[i%2]
+		_, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: order}})
+		c.must(err)
+		for i < 255 && epoch() <= first+int32(i) { // The broker would otherwise merge changes.
+			time.Sleep(time.Millisecond)
+		}
+	}
+	if applied := epoch() - first; applied >= 290 {
+		t.Errorf("the broker has queued %d changes", applied)
+	}
+	release()
+	c.Eventually(func(context.Context) error {
+		if applied := epoch() - first; applied < 290 {
+			return fmt.Errorf("%d changes are applied", applied)
+		}
+		return nil
+	})
+	c.AwaitISR("t", 0, 2, 3, 4)
+}

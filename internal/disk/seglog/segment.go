@@ -42,8 +42,8 @@ type segment struct {
 	// unverifiedFrom is the offset of the time index entry that maxTime was loaded from, until the batches
 	// after it have been checked for newer timestamps. Otherwise it is NoOffset.
 	unverifiedFrom batch.Offset
-	// indexedMax is the largest timestamp that was known before the indexes were last emptied. It is the only
-	// record of a damaged batch's age.
+	// indexedMax is the largest timestamp that was known before the indexes were last emptied. It replaces
+	// the timestamp in a damaged batch's header.
 	indexedMax entry
 
 	// The writer's own, under the log's mutex; of the active segment only.

@@ -159,13 +159,17 @@ func (h *Host) remove(p *partition.Partition) {
 
 func (h *Host) setRole(p *partition.Partition, state *meta.Partition) {
 	h.roleMu.Lock()
-	defer h.roleMu.Unlock()
 	change := roleChange{state, h.active && !p.Config().Tiered}
 	if p.Config().Tiered {
 		h.dirs.ScheduleAssignments() // Another replica must lead.
 	}
 	if len(h.deferredRoles[p]) > 0 || !h.tryRoleChange(p, change) {
 		h.deferRoleChange(p, change)
+	}
+	full := len(h.deferredRoles[p]) >= maxDeferredRoles
+	h.roleMu.Unlock()
+	if full {
+		h.applyDeferredRoles(p)
 	}
 }
 

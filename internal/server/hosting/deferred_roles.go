@@ -6,6 +6,9 @@ import (
 	"github.com/kalda/kalda/internal/server/partition"
 )
 
+// maxDeferredRoles bounds a partition's queue of role changes. At the bound, Apply waits for the disk.
+const maxDeferredRoles = 256
+
 // roleChange holds the arguments of Partition.SetRole.
 type roleChange struct {
 	state  *meta.Partition
@@ -33,7 +36,7 @@ func (h *Host) tryRoleChange(p *partition.Partition, c roleChange) bool {
 // deferRoleChange queues a change until the partition's mutex is free. The caller holds roleMu.
 //
 // No change is skipped: doubt and catch-up depend on the previous state, so the replica and the callbacks
-// see the same sequence as if Apply had waited. A queue that is not empty has one applyDeferredRoles.
+// see the same sequence as if Apply had waited. applyDeferredRoles runs while a queue is not empty.
 func (h *Host) deferRoleChange(p *partition.Partition, c roleChange) {
 	queue := h.deferredRoles[p]
 	if len(queue) == 0 {
