@@ -81,28 +81,24 @@ func TestRollback_RecordOfAReturningDirectoryCounts(t *testing.T) {
 }
 
 func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreated(t *testing.T) {
-	for how, stop := range map[string]func(*Node){"stop": (*Node).Stop, "kill": (*Node).Kill} {
-		t.Run(how, func(t *testing.T) {
-			Run(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs}, func(t *testing.T, c *Cluster) {
-				n := c.Node(2)
-				stop(n)
-				time.Sleep(30 * time.Second)
-				c.CreateTopicOn("t", []int32{3, 2})
-				c.Produce("t", 0, "a")
-				repair := breakDir(c, n, "/one")
-				n.Start()
-				c.AwaitISR("t", 0, 2, 3)
-				c.AwaitConverged("t", 0)
-				if p := c.Node(1).Server().Image().Topic("t").Partition(0); slices.Contains(p.Dirs, meta.DirUnassigned) {
-					t.Errorf("the controller has the directories %v", p.Dirs)
-				}
-				n.Stop()
-				repair()
-				n.Start()
-				c.AwaitISR("t", 0, 2, 3)
-			})
-		})
-	}
+	Run(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs}, func(t *testing.T, c *Cluster) {
+		n := c.Node(2)
+		n.Stop()
+		time.Sleep(30 * time.Second)
+		c.CreateTopicOn("t", []int32{3, 2})
+		c.Produce("t", 0, "a")
+		repair := breakDir(c, n, "/one")
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.AwaitConverged("t", 0)
+		if p := c.Node(1).Server().Image().Topic("t").Partition(0); slices.Contains(p.Dirs, meta.DirUnassigned) {
+			t.Errorf("the controller has the directories %v", p.Dirs)
+		}
+		n.Stop()
+		repair()
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+	})
 }
 
 // The broker takes a record in /one, and the controller never learns of that directory.
@@ -130,6 +126,50 @@ func TestOfflineDirectory_UnreportedReplicaIsNotCreatedAgain(t *testing.T) {
 				time.Sleep(time.Minute)
 				if _, err := n.Disk.Stat("/two/t-0"); err == nil {
 					t.Error("a second log was created")
+				}
+			})
+		})
+	}
+}
+
+// Both replicas lose power, and only node 2 has synced the record, in /one. Its next start is interrupted.
+func TestOfflineDirectory_InterruptedStartAfterAPowerCutCreatesNoSecondLog(t *testing.T) {
+	for how, interrupt := range map[string]func(*Node){
+		"kill":      (*Node).Kill,
+		"terminate": func(n *Node) { n.Terminate(); _ = n.AwaitExit() },
+	} {
+		t.Run(how, func(t *testing.T) {
+			config := Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs, Stopped: true}
+			Run(t, config, func(t *testing.T, c *Cluster) {
+				controller, n, other := c.Node(1), c.Node(2), c.Node(3)
+				n.Properties = []string{"log.flush.interval.messages=1"}
+				c.Start()
+				time.Sleep(time.Minute)
+				c.Net.Delay(n.Host, controller.Host, time.Second)
+				c.CreateTopicOn("t", []int32{3, 2}, "min.insync.replicas=2")
+				c.Produce("t", 0, "a")
+				c.Net.Reset(n.Host, controller.Host)
+				c.PowerOff(LoseUnsynced, n, other)
+				c.Net.Delay(n.Host, controller.Host, 0)
+				time.Sleep(30 * time.Second)
+				repair := breakDir(c, n, "/one")
+				c.Net.Partition(n.Host, controller.Host)
+				n.Launch()
+				time.Sleep(20 * time.Second)
+				interrupt(n)
+				c.Net.Heal()
+				n.Start()
+				other.Start()
+				time.Sleep(20 * time.Second)
+				if _, err := n.Disk.Stat("/two/t-0"); err == nil {
+					t.Fatal("a second log was created")
+				}
+				n.Stop()
+				repair()
+				n.Start()
+				c.Produce("t", 0, "b")
+				if got := c.Consume("t", 0); !slices.Equal(got, []string{"a", "b"}) {
+					t.Errorf("t holds %q", got)
 				}
 			})
 		})

@@ -9,6 +9,7 @@ import (
 // newSinceLastRun returns Checked.NewSinceLastRun. A broker appends a record to its copy of the metadata log
 // before it acts on it, so that copy names every replica that it had. That does not hold after a power cut,
 // which takes the unsynced end of the copy, nor for a copy that is damaged, replaced or of a lost history.
+// Only a clean stop rules out a power cut: an interrupted start after one looks like a kill.
 func (in *Inspection) newSinceLastRun() func(meta.UUID, int32) bool {
 	if in.node.ZooKeeper || in.unclean || in.seen.Accepted || in.seen.Rollback != "" ||
 		in.seen.Offset >= int64(in.metadata.end) {
@@ -16,7 +17,7 @@ func (in *Inspection) newSinceLastRun() func(meta.UUID, int32) bool {
 	}
 	self := in.metadata.image.Broker(meta.NodeID(in.node.ID))
 	if self == nil || !slices.ContainsFunc(in.dirs, func(d *directory) bool {
-		return d.SameBoot || d.Clean && d.BrokerEpoch == self.Epoch
+		return d.Clean && d.BrokerEpoch == self.Epoch
 	}) {
 		return nil
 	}
