@@ -31,7 +31,7 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 		}
 		from = last.last + 1
 		next, nextErr := l.Read(from, bound, maxBytes, minOne)
-		if nextErr != nil || next.n == 0 && minOne { // The next fetch gets the error.
+		if nextErr != nil || next.n == 0 && (minOne || from >= bound) { // The next fetch gets the error.
 			next.Release()
 			s.pos, s.n, s.endsEarly = last.pos, batch.HeaderSize, true
 			break

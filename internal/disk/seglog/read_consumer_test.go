@@ -73,3 +73,13 @@ func TestReadForConsumerSkipsOnlyIntactEmptyBatches(t *testing.T) {
 		}
 	}
 }
+
+func TestReadForConsumerSendsALastEmptiedBatchOfALaterPartition(t *testing.T) {
+	l := openLog(t, openDir(t, vfs.NewMem()))
+	mustAppend(t, l, batch.View(oneBatch(t, 0, 2, 1000, 1)).AppendEmpty(nil))
+	s, err := l.ReadForConsumer(0, l.EndOffset(), 1<<20, false)
+	defer s.Release()
+	if err != nil || s.Len() != batch.HeaderSize {
+		t.Errorf("the reply has %d bytes: %v", s.Len(), err)
+	}
+}
