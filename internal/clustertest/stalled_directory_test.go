@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -87,6 +88,9 @@ func changeLeaderOfHungAppend(t *testing.T, c *Cluster, elect bool) {
 	if code := produceOnce(t, n, 1, "stale"); code != kerr.NotLeaderOrFollower {
 		t.Errorf("a write to the former leader got %v", code)
 	}
+	if end, err := n.listOffset(t.Context(), "t", 0, -1); err == nil {
+		t.Errorf("the former leader answers ListOffsets with %d", end)
+	}
 	c.CreateTopicOn("healthy", []int32{n.ID})
 	c.Produce("healthy", 0, "a")
 	c.Produce("t", 0, "b")
@@ -137,12 +141,17 @@ func TestHungAppendQueuesABoundedNumberOfRoleChanges(t *testing.T) {
 	for len(n.Faults().Hits()) == 0 {
 		time.Sleep(10 * time.Millisecond)
 	}
-	admin := kadm.NewClient(c.Client(kgo.SeedBrokers(c.Node(4).Addr())))
+	healthy := c.Client().Broker(4) // The stalled broker would wait for its own metadata before it answers.
 	epoch := func() int32 { return n.Server().Image().Topic("t").Partition(0).PartitionEpoch }
 	first := epoch()
 	for i := range 290 {
-		order := [][]int32{{4, 2, 3}, {4, 3, 2}}[i%2]
-		_, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: order}})
+		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+				{Replicas: [][]int32{{4, 2, 3}, {4, 3, 2}}[i%2]},
+			},
+		}}
+		_, err := req.RequestWith(t.Context(), healthy)
 		c.must(err)
 		for i < 255 && epoch() <= first+int32(i) { // The broker would otherwise merge changes.
 			time.Sleep(time.Millisecond)
@@ -159,4 +168,82 @@ func TestHungAppendQueuesABoundedNumberOfRoleChanges(t *testing.T) {
 		return nil
 	})
 	c.AwaitISR("t", 0, 2, 3, 4)
+}
+
+// hangNextRoll makes the append at an offset of t-0 hang on n, and returns once it does.
+func hangNextRoll(t *testing.T, c *Cluster, n *Node, offset int) {
+	time.Sleep(10 * time.Millisecond) // The topic has segment.ms=1.
+	n.Faults().Fail(vfs.OpOpen, fmt.Sprintf("/t-0/%020d.log", offset), 1,
+		vfs.Fault{Until: t.Context().Done(), Forever: true})
+	c.Producer(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()).
+		Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)
+	for len(n.Faults().Hits()) == 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func TestHungAppendWithAnISRChangeInFlightDoesNotStopOtherISRChanges(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{
+		Controllers: 1, Brokers: 3, Properties: append([]string{"replica.lag.time.max.ms=2000"}, twoLogDirs...),
+	})
+	controller, n := c.Node(1), c.Node(2)
+	c.CreateTopicOn("t", []int32{2, 4}, "segment.ms=1")
+	c.CreateTopicOn("healthy", []int32{2, 3})
+	awaitISRSize := func(topic string, want int) {
+		c.Eventually(func(context.Context) error {
+			if isr := controller.Server().Image().Topic(topic).Partition(0).ISR; len(isr) != want {
+				return fmt.Errorf("%s has the ISR %v", topic, isr)
+			}
+			return nil
+		})
+	}
+	c.Produce("t", 0, "a")
+	c.Produce("healthy", 0, "a")
+	c.Net.Partition(n.Host, c.Node(4).Host)
+	c.Net.Delay(controller.Host, n.Host, time.Second)
+	produceOnce(t, n, 1, "b")
+	awaitISRSize("t", 1)
+	hangNextRoll(t, c, n, 2)
+	c.Net.Delay(controller.Host, n.Host, 0)
+	c.Net.Partition(n.Host, c.Node(3).Host)
+	c.Producer().Produce(t.Context(), &kgo.Record{Topic: "healthy"}, nil)
+	awaitISRSize("healthy", 1)
+}
+
+func TestHungAppendDoesNotBlockTheTransactionCoordinator(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Controllers: 1, Brokers: 2, Properties: append([]string{
+		"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=1",
+		"transaction.state.log.min.isr=1",
+	}, twoLogDirs...)})
+	producer := c.Producer(kgo.TransactionalID("x"))
+	n := c.Leader("__transaction_state", 0)
+	other := c.Node(5 - n.ID)
+	c.CreateTopicOn("t", []int32{n.ID, other.ID}, "segment.ms=1")
+	c.must(producer.BeginTransaction())
+	c.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	hangNextRoll(t, c, n, 1)
+	c.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+	admin := kadm.NewClient(c.Client(kgo.SeedBrokers(other.Addr())))
+	c.Eventually(func(ctx context.Context) error {
+		stable, err := admin.ListCommittedOffsets(ctx, "t")
+		if err == nil && stable["t"][0].Offset < 2 {
+			err = fmt.Errorf("the last stable offset is %+v", stable["t"][0])
+		}
+		return err
+	})
+}
+
+func TestHungFolderCreationDoesNotStopThatOfAnotherDirectory(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Controllers: 1, Brokers: 1, Properties: twoLogDirs})
+	n := c.Node(2)
+	n.Faults().Fail(vfs.OpMkdir, "/one/", 1, vfs.Fault{Until: t.Context().Done(), Forever: true})
+	c.CreateTopicOn("hung", []int32{2})
+	c.CreateTopicOn("t", []int32{2})
+	c.Eventually(func(context.Context) error {
+		_, err := n.Disk.Stat("/two/t-0")
+		return err
+	})
 }

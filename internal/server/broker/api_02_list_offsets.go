@@ -76,7 +76,7 @@ func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*P
 	}
 	role := p.Role()
 	code := role.CheckEpoch(epoch)
-	if code == kerr.None && mustLead && !role.Leading {
+	if code == kerr.None && mustLead && (!role.Leading || p.LeadershipEnded()) {
 		code = kerr.NotLeaderOrFollower
 	}
 	return p, code

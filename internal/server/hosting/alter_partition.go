@@ -80,14 +80,7 @@ func (h *Host) sendISRChanges() {
 		case <-h.stop:
 			return
 		case resp := <-replies:
-			if retry := h.onAlterPartition(changes, resp); !retry {
-				continue
-			}
-		}
-		select {
-		case <-h.stop:
-			return
-		case <-time.After(isrRetry):
+			h.onAlterPartition(changes, resp)
 		}
 	}
 }
@@ -116,8 +109,9 @@ func (h *Host) alterPartitionRequest(changes isrChanges) *kmsg.AlterPartitionReq
 	return req
 }
 
-// onAlterPartition hands the partitions their results and queues again the changes whose outcome is unknown.
-func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (retry bool) {
+// onAlterPartition hands the partitions their results. Each has its own goroutine, because an append that
+// hangs keeps its partition locked.
+func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) {
 	results := map[*partition.Partition]replica.ISRResult{}
 	unanswered := kerr.UnknownServerError
 	if resp, ok := response.(*kmsg.AlterPartitionResponse); ok {
@@ -144,16 +138,24 @@ func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (ret
 		if !answered {
 			r.Code = unanswered
 		}
-		if r.Code == kerr.None {
-			h.isrLog.Info("changed the ISR", "partition", p.String(), "isr", r.ISR, "replicas", p.Role().Replicas)
-		}
-		if p.OnISRResult(c, r) {
-			h.isrLog.Warn("changing the ISR failed; retrying", "partition", p.String(), "error", r.Code)
-			h.isr.put(p, c, true)
-			retry = true
-		}
+		h.wg.Go(func() { h.applyISRResult(p, c, r) })
 	}
-	return retry
+}
+
+// applyISRResult queues the change again, after a pause, if its outcome is unknown.
+func (h *Host) applyISRResult(p *partition.Partition, c *replica.ISRChange, r replica.ISRResult) {
+	if r.Code == kerr.None {
+		h.isrLog.Info("changed the ISR", "partition", p.String(), "isr", r.ISR, "replicas", p.Role().Replicas)
+	}
+	if retry := p.OnISRResult(c, r); !retry {
+		return
+	}
+	h.isrLog.Warn("changing the ISR failed; retrying", "partition", p.String(), "error", r.Code)
+	select {
+	case <-h.stop:
+	case <-time.After(isrRetry):
+		h.isr.put(p, c, true)
+	}
 }
 
 // checkISRs looks for lagging followers four times per replica.lag.time.max.ms, and for followers that may

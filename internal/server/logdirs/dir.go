@@ -40,6 +40,9 @@ type Dir struct {
 	postponedCount    atomic.Int32                           // len(postponed), for readers without the lock
 	savedDoubts       seglog.Doubts                          // as on disk; nil if that is unknown
 
+	created         chan []*partition.Partition // whose folders are still to be made
+	createdOverflow atomic.Bool                 // created was full
+
 	// postponed holds the partitions that are placed here but have no log yet. Each has the channel that gets
 	// the result of its latest retry, or nil before the first.
 	postponed map[*partition.Partition]chan *seglog.Log

@@ -179,7 +179,7 @@ func startAfterRecreation(t *testing.T, dir int) (*mover, *vfs.Mem) {
 func TestNewLogDoesNotInheritTheCheckpointsOfACopy(t *testing.T) {
 	m, disk := startAfterRecreation(t, 1)
 	m.set.createFolder(m.part())
-	m.set.recordLogs()
+	DirOf(m.part()).recordLogs()
 	if err := m.start(disk.Kill()); err != nil {
 		t.Fatal(err)
 	}

@@ -80,10 +80,20 @@ func (s *Set) hasInterruptedMove(p *partition.Partition) bool {
 // finishOpening resumes the moves of logs that were just opened, and has their folders created.
 func (s *Set) finishOpening(parts []*partition.Partition) {
 	s.resumeMoves(parts)
-	select {
-	case s.created <- parts:
-	default:
-		s.createdOverflow.Store(true)
+	byDir := map[*Dir][]*partition.Partition{}
+	for _, p := range parts {
+		if d := DirOf(p); d != nil {
+			byDir[d] = append(byDir[d], p)
+		} else if len(s.dirs) > 1 {
+			s.ScheduleAssignments()
+		}
+	}
+	for d, parts := range byDir {
+		select {
+		case d.created <- parts:
+		default:
+			d.createdOverflow.Store(true)
+		}
 	}
 }
 

@@ -82,11 +82,9 @@ type Set struct {
 
 	stop               chan struct{}
 	wg                 sync.WaitGroup
-	created            chan []*partition.Partition // whose folders are still to be made
-	createdOverflow    atomic.Bool                 // created was full
-	anyFailed          atomic.Bool                 // a directory failed, now or before the start
-	assignmentsPending atomic.Bool                 // the metadata does not show the last report yet
-	caughtUp           atomic.Bool                 // metadata has been current, so later partitions are new
+	anyFailed          atomic.Bool // a directory failed, now or before the start
+	assignmentsPending atomic.Bool // the metadata does not show the last report yet
+	caughtUp           atomic.Bool // metadata has been current, so later partitions are new
 	openedLate         atomic.Int64
 	interruptedMoves   sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
 	retaining          sync.Map // partitions for which retain is running
@@ -104,7 +102,7 @@ type Set struct {
 func Open(cfg Config) (*Set, error) {
 	s := &Set{
 		placement: make(placementLock, 1),
-		cfg:       cfg, log: cfg.Log, stop: make(chan struct{}), created: make(chan []*partition.Partition, 64),
+		cfg:       cfg, log: cfg.Log, stop: make(chan struct{}),
 		preferredDirs: map[seglog.TopicPartition]*Dir{}, doubts: seglog.Doubts{},
 	}
 	s.cleaner.init(s)
@@ -116,6 +114,7 @@ func Open(cfg Config) (*Set, error) {
 	}
 	for i, path := range cfg.Paths {
 		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
+		d.created = make(chan []*partition.Partition, 64)
 		d.postponed = map[*partition.Partition]chan *seglog.Log{}
 		if i < len(cfg.IDs) {
 			d.id = cfg.IDs[i]

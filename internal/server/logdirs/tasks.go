@@ -15,11 +15,11 @@ import (
 const maxCheckpointInterval = 5 * time.Second
 
 // Start starts the background tasks: creating folders, checkpoints, retention, compaction and moves. Each
-// directory has its own goroutines for the periodic tasks, so that one that hangs does not stop the others.
+// directory has its own goroutines for the first three, so that one that hangs does not stop the others.
 func (s *Set) Start() {
-	s.wg.Go(s.createFolders)
 	s.wg.Go(s.watchHealth)
 	for _, d := range s.online() {
+		s.wg.Go(d.createFolders)
 		s.wg.Go(d.maintainLogs)
 		s.wg.Go(d.maintainHighWatermarks)
 	}
@@ -198,27 +198,26 @@ func (d *Dir) flushTimedLogs() {
 }
 
 // createFolders puts new logs on disk. They are usable before that: the first append would do it too.
-func (s *Set) createFolders() {
-	for _, d := range s.online() {
-		d.disk.CreateToolFiles()
-	}
-	s.recordLogs()
+func (d *Dir) createFolders() {
+	s := d.set
+	d.disk.CreateToolFiles()
+	d.recordLogs()
 	for {
 		select {
 		case <-s.stop:
 			return
-		case parts := <-s.created:
+		case parts := <-d.created:
 			for _, p := range parts {
 				s.createFolder(p)
 			}
 			if len(s.dirs) > 1 { // with one, the controller knows where new logs are
 				s.ReportAssignments()
 			}
-			if len(s.created) == 0 {
-				s.recordLogs()
+			if len(d.created) == 0 {
+				d.recordLogs()
 			}
-			if s.createdOverflow.Swap(false) {
-				s.each(s.createFolder)
+			if d.createdOverflow.Swap(false) {
+				d.each(s.createFolder)
 			}
 		}
 	}
@@ -234,10 +233,11 @@ func (s *Set) createFolder(p *partition.Partition) {
 }
 
 // recordLogs records which logs exist, for a start after a crash.
-func (s *Set) recordLogs() {
-	for _, d := range s.online() {
-		if err := d.disk.Note(); err != nil {
-			d.onCheckpointError(err)
-		}
+func (d *Dir) recordLogs() {
+	if d.Failed() {
+		return
+	}
+	if err := d.disk.Note(); err != nil {
+		d.onCheckpointError(err)
 	}
 }

@@ -314,6 +314,9 @@ func (p *Partition) BeginVerification(producer int64, epoch int16, adds bool, v 
 	if !adds && !p.env.VerifyTransactions() {
 		return replica.Trusted, false, p.checkWritable(true)
 	}
+	if p.LeadershipEnded() { // An append that hangs holds the mutex.
+		return 0, false, kerr.NotLeaderOrFollower
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if code := p.prepareAppend(true); code != kerr.None {

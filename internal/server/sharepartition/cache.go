@@ -156,7 +156,7 @@ func (c *Cache) led(id ID) (*partition.Partition, kerr.Code) {
 		return nil, cmp.Or(checkExists(c.cfg.Image(), id), kerr.NotLeaderOrFollower)
 	case p.Offline():
 		return nil, kerr.KafkaStorageError
-	case !p.IsLeader():
+	case !p.IsLeader(), p.LeadershipEnded():
 		return nil, kerr.NotLeaderOrFollower
 	default:
 		return p, kerr.None

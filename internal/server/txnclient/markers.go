@@ -3,6 +3,7 @@ package txnclient
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,8 +16,12 @@ import (
 	"github.com/kalda/kalda/internal/server/interbroker"
 )
 
-// markerRetryPause separates two attempts at the partitions that did not take their marker.
-const markerRetryPause = 100 * time.Millisecond
+const (
+	// markerRetryPause separates two attempts at the partitions that did not take their marker.
+	markerRetryPause = 100 * time.Millisecond
+	// localLeaderCheck is how often an unanswered local write checks that this broker still leads.
+	localLeaderCheck = time.Second
+)
 
 // Marker ends a producer's transaction on one partition.
 type Marker struct {
@@ -87,7 +92,7 @@ func (j *markerJob) startRound(topics []record.TxnTopic) {
 			case p.Leader == meta.NoNode:
 				j.onResult(t.Topic, n, kerr.LeaderNotAvailable)
 			case p.Leader == cfg.Self:
-				cfg.WriteLocal(&j.marker, t.Topic, n, func(code kerr.Code) { j.onResult(t.Topic, n, code) })
+				j.writeLocal(t.Topic, n)
 			default:
 				remote[p.Leader] = appendPartition(remote[p.Leader], t.Topic, n)
 			}
@@ -97,6 +102,35 @@ func (j *markerJob) startRound(topics []record.TxnTopic) {
 		j.client.markers.Add(leader, markerItem{j, led})
 	}
 	j.countResult()
+}
+
+// writeLocal writes the marker to a partition that this broker leads. The write may hang on a stalled disk,
+// so it has its own goroutine, and counts as refused once another broker leads. It is never repeated while
+// this broker leads: the later of two markers could end the producer's next transaction.
+func (j *markerJob) writeLocal(topic string, partition int32) {
+	cfg := &j.client.cfg
+	var reported atomic.Bool
+	report := func(code kerr.Code) {
+		if reported.CompareAndSwap(false, true) {
+			j.onResult(topic, partition, code)
+		}
+	}
+	var checkLeader func()
+	checkLeader = func() {
+		if reported.Load() || j.ctx.Err() != nil {
+			return
+		}
+		if p := cfg.Image().Topic(topic).Partition(partition); p == nil || p.Leader != cfg.Self {
+			report(kerr.NotLeaderOrFollower)
+			return
+		}
+		time.AfterFunc(localLeaderCheck, checkLeader)
+	}
+	firstCheck := time.AfterFunc(localLeaderCheck, checkLeader)
+	go cfg.WriteLocal(&j.marker, topic, partition, func(code kerr.Code) {
+		firstCheck.Stop()
+		report(code)
+	})
 }
 
 // onResult may run under a partition's lock.
