@@ -66,13 +66,8 @@ func (d *rotatingDialer) dial(ctx context.Context, network, address string) (net
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
-	conn, tried, err := d.dialFirst(ctx, network, targets)
+	conn, err := d.dialFirst(ctx, network, targets)
 	if err != nil {
-		if tried < len(targets) { // The time ran out, so the next dial begins where this one ended.
-			for _, target := range targets[:tried] {
-				d.recordSilence(address, target)
-			}
-		}
 		return nil, err
 	}
 	return &watchedConn{Conn: conn, dialer: d, name: address}, nil
@@ -99,26 +94,26 @@ func (d *rotatingDialer) targets(ctx context.Context, address string) ([]string,
 }
 
 // dialFirst returns the first connection that a target accepts, or else the first error. The next target is
-// dialed when an attempt fails or dialStagger has passed. tried counts the targets dialed before ctx ended.
-func (d *rotatingDialer) dialFirst(
-	ctx context.Context, network string, targets []string,
-) (conn net.Conn, tried int, err error) {
+// dialed when an attempt fails or dialStagger has passed. All are dialed in the first half of ctx's time,
+// because the handshake needs the rest.
+func (d *rotatingDialer) dialFirst(ctx context.Context, network string, targets []string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
 		conn net.Conn
 		err  error
 	}
+	step := dialStagger
+	if deadline, ok := ctx.Deadline(); ok {
+		step = min(step, time.Until(deadline)/time.Duration(2*len(targets)+1))
+	}
 	var first result
 	results := make(chan result)
 	for pending := 0; pending+len(targets) > 0; {
 		var stagger <-chan time.Time
 		if len(targets) > 0 {
-			if deadline, ok := ctx.Deadline(); ctx.Err() == nil && (!ok || time.Now().Before(deadline)) {
-				tried++
-			}
 			target := targets[0]
-			targets, pending, stagger = targets[1:], pending+1, time.After(dialStagger)
+			targets, pending, stagger = targets[1:], pending+1, time.After(step)
 			go func() {
 				conn, err := d.connect(ctx, network, target)
 				results <- result{conn, err}
@@ -138,7 +133,7 @@ func (d *rotatingDialer) dialFirst(
 			}
 		}
 	}
-	return first.conn, tried, first.err
+	return first.conn, first.err
 }
 
 func (d *rotatingDialer) recordSilence(name, target string) {

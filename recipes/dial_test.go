@@ -75,7 +75,7 @@ func TestDefaultDialLeavesAnAddressThatHangsUp(t *testing.T) {
 }
 
 func TestDefaultDialGetsPastAddressesThatDropPackets(t *testing.T) {
-	for dead, wantDials := range map[int]int{1: 1, 3: 1, 4: 2, 9: 3} {
+	for _, dead := range []int{1, 3, 4, 13} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newRotatingDialer()
 			d.lookup = func(context.Context, string) (ips []string, _ error) {
@@ -91,12 +91,11 @@ func TestDefaultDialGetsPastAddressesThatDropPackets(t *testing.T) {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
-			for dial := 1; dial <= wantDials; dial++ {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				_, err := d.dial(ctx, "tcp", "name:1")
-				if cancel(); (err == nil) != (dial == wantDials) {
-					t.Fatalf("%d dead addresses, dial %d: %v", dead, dial, err)
-				}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			start := time.Now()
+			if _, err := d.dial(ctx, "tcp", "name:1"); err != nil || time.Since(start) > time.Second/2 {
+				t.Fatalf("%d dead addresses, after %v: %v", dead, time.Since(start), err)
 			}
 		})
 	}
