@@ -30,13 +30,11 @@ type isrQueue struct {
 	changes isrChanges
 }
 
-// put queues a change. A retry does not replace a newer change.
-func (q *isrQueue) put(p *partition.Partition, c *replica.ISRChange, retry bool) {
+// put queues a change in place of the partition's earlier one. The caller holds the partition's mutex.
+func (q *isrQueue) put(p *partition.Partition, c *replica.ISRChange) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !retry || q.changes[p] == nil {
-		q.changes[p] = c
-	}
+	q.changes[p] = c
 	signal(q.ready)
 }
 
@@ -80,7 +78,14 @@ func (h *Host) sendISRChanges() {
 		case <-h.stop:
 			return
 		case resp := <-replies:
-			h.onAlterPartition(changes, resp)
+			if failed := h.onAlterPartition(changes, resp); !failed {
+				continue
+			}
+		}
+		select {
+		case <-h.stop:
+			return
+		case <-time.After(isrRetry):
 		}
 	}
 }
@@ -109,9 +114,9 @@ func (h *Host) alterPartitionRequest(changes isrChanges) *kmsg.AlterPartitionReq
 	return req
 }
 
-// onAlterPartition hands the partitions their results. Each has its own goroutine, because an append that
-// hangs keeps its partition locked.
-func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) {
+// onAlterPartition hands the partitions their results, and reports whether any is an error. Each has its own
+// goroutine, because an append that hangs keeps its partition locked.
+func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) (failed bool) {
 	results := map[*partition.Partition]replica.ISRResult{}
 	unanswered := kerr.UnknownServerError
 	if resp, ok := response.(*kmsg.AlterPartitionResponse); ok {
@@ -139,22 +144,17 @@ func (h *Host) onAlterPartition(changes isrChanges, response kmsg.Response) {
 			r.Code = unanswered
 		}
 		h.wg.Go(func() { h.applyISRResult(p, c, r) })
+		failed = failed || r.Code != kerr.None
 	}
+	return failed
 }
 
-// applyISRResult queues the change again, after a pause, if its outcome is unknown.
 func (h *Host) applyISRResult(p *partition.Partition, c *replica.ISRChange, r replica.ISRResult) {
 	if r.Code == kerr.None {
 		h.isrLog.Info("changed the ISR", "partition", p.String(), "isr", r.ISR, "replicas", p.Role().Replicas)
 	}
-	if retry := p.OnISRResult(c, r); !retry {
-		return
-	}
-	h.isrLog.Warn("changing the ISR failed; retrying", "partition", p.String(), "error", r.Code)
-	select {
-	case <-h.stop:
-	case <-time.After(isrRetry):
-		h.isr.put(p, c, true)
+	if retry := p.OnISRResult(c, r); retry {
+		h.isrLog.Warn("changing the ISR failed; retrying", "partition", p.String(), "error", r.Code)
 	}
 }
 

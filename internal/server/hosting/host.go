@@ -80,7 +80,7 @@ func Open(cfg Config) (*Host, error) {
 	h.brokers.Store(new(replica.Brokers(meta.Empty())))
 	h.epoch.Store(-1)
 	cfg.Env.Brokers = func() replica.Brokers { return *h.brokers.Load() }
-	cfg.Env.ProposeISR = func(p *partition.Partition, c *replica.ISRChange) { h.isr.put(p, c, false) }
+	cfg.Env.ProposeISR = h.isr.put
 	cfg.Env.AskLeaderEnd = func() { signal(h.needLeaderEnd) }
 	cfg.Env.ZooKeeper, cfg.Env.Metadata = cfg.ZooKeeper, cfg.Dirs.Image
 	cfg.Dirs.Table = h.Table

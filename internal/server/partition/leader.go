@@ -71,7 +71,8 @@ func (p *Partition) CheckISR() {
 	}
 }
 
-// OnISRResult takes the controller's answer to a proposed change, and reports whether to send it again.
+// OnISRResult takes the controller's answer to a proposed change, and reports whether it has proposed the
+// change again. That happens under the mutex, so an outdated change never displaces its successor.
 func (p *Partition) OnISRResult(change *replica.ISRChange, result replica.ISRResult) (retry bool) {
 	if result.Code != kerr.None {
 		p.env.Metrics.FailedISRUpdates.Inc()
@@ -84,6 +85,9 @@ func (p *Partition) OnISRResult(change *replica.ISRChange, result replica.ISRRes
 		return false
 	}
 	retry = p.leader.OnISRResult(time.Now(), change, result)
+	if retry {
+		p.env.ProposeISR(p, change)
+	}
 	p.publishLeaderState(&n)
 	return retry
 }
