@@ -80,7 +80,7 @@ func TestRollback_RecordOfAReturningDirectoryCounts(t *testing.T) {
 	})
 }
 
-func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreated(t *testing.T) {
+func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreatedByAReassignment(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 2, Properties: twoLogDirs}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		n.Stop()
@@ -89,6 +89,13 @@ func TestOfflineDirectory_ReplicaAssignedWhileDownIsCreated(t *testing.T) {
 		c.Produce("t", 0, "a")
 		repair := breakDir(c, n, "/one")
 		n.Start()
+		for _, replicas := range [][]int32{{3}, {3, 2}} {
+			time.Sleep(30 * time.Second)
+			c.AwaitISR("t", 0, 3)
+			_, err := c.Admin().AlterPartitionAssignments(t.Context(),
+				kadm.AlterPartitionAssignmentsReq{"t": {0: replicas}})
+			c.must(err)
+		}
 		c.AwaitISR("t", 0, 2, 3)
 		c.AwaitConverged("t", 0)
 		if p := c.Node(1).Server().Image().Topic("t").Partition(0); slices.Contains(p.Dirs, meta.DirUnassigned) {

@@ -38,8 +38,6 @@ type Config struct {
 	DirIDs []meta.UUID
 	// FailedDirs are those of log.dirs that can't even be identified, and why.
 	FailedDirs map[string]error
-	// NewSinceLastRun reports whether a replica was not this broker's when it last ran. It may be nil.
-	NewSinceLastRun func(topicID meta.UUID, partition int32) bool
 	// LogFiles bounds the files that logs keep open; nil is no bound.
 	LogFiles *seglog.FileBudget
 	// Reserves hold back space for emptying a full disk, by cleaned path.

@@ -25,8 +25,6 @@ func (b *Broker) openHost() (err error) {
 	fetchers := b.configureReplication()
 	dirs := logdirs.Config{
 		NodeID: c.NodeID, FS: c.FS, Files: c.LogFiles, Paths: c.LogDirs, IDs: c.DirIDs, Unidentified: c.FailedDirs,
-		NewSinceLastRun: c.NewSinceLastRun,
-
 		Image: b.Image, ToController: b.toController, Log: c.Log, Metrics: &b.m.LogDirs, Now: c.Now,
 		RecoveryCheckpoint: c.RecoveryCheckpoint, HWCheckpoint: c.HWCheckpoint, RetentionCheck: c.RetentionCheck,
 		InitialTaskDelay: c.InitialTaskDelay, FlushCheck: c.FlushCheck, ProducerExpiryCheck: c.ProducerExpiryCheck,

@@ -133,9 +133,6 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 		}
 		return d
 	}
-	if s.anyFailed.Load() && (assigned != nil || assignedID == meta.DirUnassigned) {
-		isNew = isNew || s.assignedWhileDown(p)
-	}
 	if len(open) == 0 || s.anyFailed.Load() && !isNew {
 		return nil
 	}
@@ -157,15 +154,6 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 		return slices.MinFunc(open, func(a, b *Dir) int { return cmp.Compare(a.count.Load(), b.count.Load()) })
 	}
 	return assigned
-}
-
-// assignedWhileDown reports whether p became this broker's after its last run, so that no failed directory
-// has its log. The directory in the metadata does not show that, since a replica takes records before the
-// controller learns where it is. As a second safeguard, p must be one that no clean election can choose.
-func (s *Set) assignedWhileDown(p *partition.Partition) bool {
-	r := p.Role()
-	return s.cfg.NewSinceLastRun != nil && s.cfg.NewSinceLastRun(p.ID(), p.Number()) &&
-		!slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastELR), s.cfg.NodeID)
 }
 
 // mayHaveCopyOf reports whether an interrupted move has left a copy of p's log, or one whose topic id cannot

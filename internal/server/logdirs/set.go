@@ -31,8 +31,6 @@ type Config struct {
 	IDs    []meta.UUID // by position in Paths
 	// Unidentified are the entries of log.dirs whose meta.properties could not be read, with the reason.
 	Unidentified map[string]error
-	// NewSinceLastRun reports whether a replica was not this broker's when it last ran. It may be nil.
-	NewSinceLastRun func(topicID meta.UUID, partition int32) bool
 	// Reserves are those of the directories, by cleaned path. A directory may have none.
 	Reserves map[string]*seglog.Reserve
 	// RequireTopicID is set in KRaft mode, where the start has identified every folder that it could read.

@@ -19,8 +19,6 @@ type identity struct {
 	metadataDir meta.UUID
 	failed      map[string]error // the others
 	history     *storage.History
-
-	newSinceLastRun func(topicID meta.UUID, partition int32) bool
 }
 
 // identify inspects all directories before anything opens them. The embedded default is formatted if
@@ -42,7 +40,6 @@ func identify(fsys vfs.FS, c *config.Server, log *slog.Logger) (identity, error)
 func identityOf(found *storage.Checked, c *config.Server, log *slog.Logger) identity {
 	found.LogWarnings(log)
 	id := identity{cluster: found.ClusterID, metadataDir: found.Metadata.ID, failed: found.Failed}
-	id.newSinceLastRun = found.NewSinceLastRun
 	if id.history = found.History; id.history != nil {
 		id.history.Log = obs.RateLimited(log)
 	}

@@ -37,9 +37,6 @@ type Checked struct {
 	Failed    map[string]error // directories that can't be read, by path; never the metadata directory
 	Warnings  []Finding
 	History   *History // nil if no directory for it is usable
-	// NewSinceLastRun reports whether a replica was not this broker's when it last ran. It is nil if the
-	// directories cannot show that, as in ZooKeeper mode.
-	NewSinceLastRun func(topicID meta.UUID, partition int32) bool
 }
 
 // LogWarnings logs the first findings that did not stop the start.
@@ -82,7 +79,6 @@ func Check(fsys vfs.FS, n *Node, clusterID string) (*Checked, error) {
 	}
 	c.Warnings = in.Findings
 	in.forgetLostHistory()
-	c.NewSinceLastRun = in.newSinceLastRun()
 	for _, d := range in.dirs {
 		isMetadata := d.Path == n.metadataDir() && !n.ZooKeeper
 		if err := in.prepare(d, c.ClusterID); err != nil && isMetadata {
