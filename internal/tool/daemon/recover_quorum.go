@@ -172,6 +172,9 @@ func printNextSteps(out io.Writer, node *storage.Node, file string) error {
 	fmt.Fprint(out, `Next:
   1. Start this node. Do not rebuild on a second one.
   2. On every other controller that still has its data, run kalda recover-quorum --join.
+     Wherever controller.quorum.voters lists several nodes, replace it with
+     controller.quorum.bootstrap.servers, and format new disks with --no-initial-controllers.
+     Otherwise controllers with empty logs can form a second quorum.
   3. Start all other nodes. A broker that has seen newer metadata refuses, and says what to do.
      Partitions wait for all their replicas. If a broker will not return, end that wait with
      kalda leader-election --election-type unclean --all-topic-partitions.
