@@ -211,28 +211,49 @@ func TestHungAppendWithAnISRChangeInFlightDoesNotStopOtherISRChanges(t *testing.
 	awaitISRSize("healthy", 1)
 }
 
-func TestHungAppendDoesNotBlockTheTransactionCoordinator(t *testing.T) {
-	t.Parallel()
-	c := New(t, Config{Controllers: 1, Brokers: 2, Properties: append([]string{
+// withOneCoordinator returns two brokers, of which the first coordinates every transaction.
+func withOneCoordinator(t *testing.T) (c *Cluster, producer *kgo.Client, coordinator, other *Node) {
+	c = New(t, Config{Controllers: 1, Brokers: 2, Properties: append([]string{
 		"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=1",
 		"transaction.state.log.min.isr=1",
 	}, twoLogDirs...)})
-	producer := c.Producer(kgo.TransactionalID("x"))
-	n := c.Leader("__transaction_state", 0)
-	other := c.Node(5 - n.ID)
-	c.CreateTopicOn("t", []int32{n.ID, other.ID}, "segment.ms=1")
+	producer = c.Producer(kgo.TransactionalID("x"))
+	coordinator = c.Leader("__transaction_state", 0)
+	return c, producer, coordinator, c.Node(5 - coordinator.ID)
+}
+
+// commitBesideHungAppend commits a record to each topic while an append to t hangs on n, and waits until the
+// transaction has ended in the last one.
+func commitBesideHungAppend(t *testing.T, c *Cluster, producer *kgo.Client, n *Node, topics ...string) {
 	c.must(producer.BeginTransaction())
-	c.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+	for _, topic := range topics {
+		c.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr())
+	}
 	hangNextRoll(t, c, n, 1)
 	c.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
-	admin := kadm.NewClient(c.Client(kgo.SeedBrokers(other.Addr())))
+	admin, last := kadm.NewClient(c.Client()), topics[len(topics)-1]
 	c.Eventually(func(ctx context.Context) error {
-		stable, err := admin.ListCommittedOffsets(ctx, "t")
-		if err == nil && stable["t"][0].Offset < 2 {
-			err = fmt.Errorf("the last stable offset is %+v", stable["t"][0])
+		stable, err := admin.ListCommittedOffsets(ctx, last)
+		if err == nil && stable[last][0].Offset < 2 {
+			err = fmt.Errorf("the last stable offset is %+v", stable[last][0])
 		}
 		return err
 	})
+}
+
+func TestHungAppendDoesNotBlockTheTransactionCoordinator(t *testing.T) {
+	t.Parallel()
+	c, producer, coordinator, other := withOneCoordinator(t)
+	c.CreateTopicOn("t", []int32{coordinator.ID, other.ID}, "segment.ms=1")
+	commitBesideHungAppend(t, c, producer, coordinator, "t")
+}
+
+func TestHungAppendDoesNotDelayTheOtherMarkersOfARequest(t *testing.T) {
+	t.Parallel()
+	c, producer, _, other := withOneCoordinator(t)
+	c.CreateTopicOn("t", []int32{other.ID}, "segment.ms=1")
+	c.CreateTopicOn("u", []int32{other.ID})
+	commitBesideHungAppend(t, c, producer, other, "t", "u")
 }
 
 func TestHungFolderCreationDoesNotStopThatOfAnotherDirectory(t *testing.T) {

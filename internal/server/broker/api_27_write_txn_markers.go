@@ -56,7 +56,9 @@ func (b *Broker) writeMarkers(
 				part()
 				continue
 			}
-			b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
+			// A write that hangs must not delay the others. Written after the coordinator's retry, they could
+			// end the producer's next transaction.
+			go b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
 				x.ErrorCode = int16(code)
 				part()
 			})

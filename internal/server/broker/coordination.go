@@ -64,6 +64,7 @@ func (b *Broker) lagsBehindElection(img *meta.Image, topic string) bool {
 }
 
 // closeCoordination stops everything that writes to partitions on its own, before the logs are closed.
+// A marker that is still being written is refused by its closed log.
 func (b *Broker) closeCoordination() {
 	b.persister.Close()
 	b.shares.Close()

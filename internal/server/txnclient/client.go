@@ -6,6 +6,7 @@ package txnclient
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -34,11 +35,13 @@ type Config struct {
 	RetryTimeout time.Duration // add.partitions.to.txn.retry.backoff.max.ms
 }
 
-// Client is safe for concurrent use, and only Close blocks.
+// Client is safe for concurrent use, and only Close blocks for longer than maxLocalAppendWait.
 type Client struct {
 	cfg           Config
 	markers       *interbroker.Queue[markerItem]
 	verifications *interbroker.Queue[verifyItem]
+
+	overdueMarkers atomic.Int32 // local appends that have outlasted maxLocalAppendWait
 }
 
 // New returns a Client that connects on demand.

@@ -77,3 +77,25 @@ func TestMarkersWaitForTheImageThatElectedTheCoordinator(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheFirstHungLocalAppendIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Client
+		hung := make(chan struct{})
+		start := time.Now()
+		for range 100 {
+			c.awaitLocalAppend(hung)
+		}
+		if waited := time.Since(start); waited != maxLocalAppendWait {
+			t.Errorf("waited %v for hung appends", waited)
+		}
+		close(hung)
+		synctest.Wait()
+		slow := make(chan struct{})
+		time.AfterFunc(time.Millisecond, func() { close(slow) })
+		start = time.Now()
+		if c.awaitLocalAppend(slow); time.Since(start) != time.Millisecond {
+			t.Errorf("waited %v for an append of 1ms", time.Since(start))
+		}
+	})
+}

@@ -21,6 +21,8 @@ const (
 	markerRetryPause = 100 * time.Millisecond
 	// localLeaderCheck is how often an unanswered local write checks that this broker still leads.
 	localLeaderCheck = time.Second
+	// maxLocalAppendWait is how long a coordinator waits for the append of a local marker.
+	maxLocalAppendWait = time.Second
 )
 
 // Marker ends a producer's transaction on one partition.
@@ -127,10 +129,32 @@ func (j *markerJob) writeLocal(topic string, partition int32) {
 		time.AfterFunc(localLeaderCheck, checkLeader)
 	}
 	firstCheck := time.AfterFunc(localLeaderCheck, checkLeader)
-	go cfg.WriteLocal(&j.marker, topic, partition, func(code kerr.Code) {
-		firstCheck.Stop()
-		report(code)
-	})
+	appended := make(chan struct{})
+	go func() {
+		defer close(appended)
+		cfg.WriteLocal(&j.marker, topic, partition, func(code kerr.Code) {
+			firstCheck.Stop()
+			report(code)
+		})
+	}()
+	j.client.awaitLocalAppend(appended)
+}
+
+// awaitLocalAppend lets a local marker be appended before EndTxn is answered, so that on a single node a
+// commit is visible at once. While one append is overdue, it waits for no other.
+func (c *Client) awaitLocalAppend(appended <-chan struct{}) {
+	if c.overdueMarkers.Load() > 0 {
+		return
+	}
+	select {
+	case <-appended:
+	case <-time.After(maxLocalAppendWait):
+		c.overdueMarkers.Add(1)
+		go func() {
+			<-appended
+			c.overdueMarkers.Add(-1)
+		}()
+	}
 }
 
 // onResult may run under a partition's lock.
