@@ -36,7 +36,7 @@ func (l *serverList) Next() (server string, pause bool) {
 }
 
 const (
-	// dialStagger is how long a dial of one address may take before the next begins beside it (RFC 8305).
+	// dialStagger is how long a dial without a deadline waits for an address before it adds the next.
 	dialStagger = 250 * time.Millisecond
 
 	maxSilentAddresses = 256
@@ -94,8 +94,8 @@ func (d *rotatingDialer) targets(ctx context.Context, address string) ([]string,
 }
 
 // dialFirst returns the first connection that a target accepts, or else the first error. The next target is
-// dialed when an attempt fails or dialStagger has passed. All are dialed in the first half of ctx's time,
-// because the handshake needs the rest.
+// dialed when an attempt fails or has had its share of the first half of ctx's time. The handshake needs
+// the rest, and a shorter share would let a near target that is known to be silent overtake a distant one.
 func (d *rotatingDialer) dialFirst(ctx context.Context, network string, targets []string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -105,7 +105,7 @@ func (d *rotatingDialer) dialFirst(ctx context.Context, network string, targets 
 	}
 	step := dialStagger
 	if deadline, ok := ctx.Deadline(); ok {
-		step = min(step, time.Until(deadline)/time.Duration(2*len(targets)+1))
+		step = time.Until(deadline) / time.Duration(2*len(targets)-1)
 	}
 	var first result
 	results := make(chan result)

@@ -100,3 +100,23 @@ func TestDefaultDialGetsPastAddressesThatDropPackets(t *testing.T) {
 		})
 	}
 }
+
+func TestDefaultDialPrefersADistantAddressToANearSilentOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newRotatingDialer()
+		d.lookup = func(context.Context, string) ([]string, error) { return []string{"near", "far"}, nil }
+		d.connect = func(_ context.Context, _, address string) (net.Conn, error) {
+			if address == "far:1" {
+				time.Sleep(300 * time.Millisecond)
+			}
+			ours, theirs := net.Pipe()
+			return addressedConn{ours, address}, theirs.Close()
+		}
+		d.recordSilence("name:1", "near:1")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if conn, err := d.dial(ctx, "tcp", "name:1"); err != nil || conn.RemoteAddr().String() != "far:1" {
+			t.Errorf("dialed %v: %v", conn, err)
+		}
+	})
+}
