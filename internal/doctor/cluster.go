@@ -137,7 +137,7 @@ func (x *examination) partitions(md *kadm.Metadata) {
 	}
 	if len(under) > 0 {
 		x.add(Warning, "cluster", few(under), fmt.Sprintf("%d partitions lack replicas in sync", len(under)),
-			"Start the brokers that are down, or wait until they have caught up.")
+			"Start the brokers that are down and repair offline log directories, or wait until they have caught up.")
 	}
 }
 

@@ -333,7 +333,7 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 	for what, change := range map[string][2]string{
 		"cluster.id":        {ids["cluster"], "AAAAAAAAAAAAAAAAAAAAAB"},
 		"Duplicate":         {ids["/c"], ids["/b"]},
-		"never registered:": {ids["/c"], "mnopqrstuvwxyzABCDEFGA"},
+		"last did not register:": {ids["/c"], "mnopqrstuvwxyzABCDEFGA"},
 	} {
 		disk := m.Kill()
 		b, err := vfs.ReadFile(disk, file)
@@ -345,7 +345,7 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := boot(t, disk)
-		if what != "never registered:" {
+		if what != "last did not register:" {
 			if err == nil || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), "/c") {
 				t.Errorf("%s: %v", what, err)
 			}

@@ -132,7 +132,7 @@ func printRebuild(out io.Writer, r *storage.Rebuild, node *storage.Node) {
 	fmt.Fprintf(out, "Node %d continues %s as the only voter, in epoch %d.\n", node.ID, r.Source.Path, r.Epoch)
 	if r.Dynamic && r.Source.Voters == nil {
 		fmt.Fprintln(out, "The quorum becomes dynamic (kraft.version=1). To keep it static, list only this node "+
-			"in controller.quorum.voters before the rebuild.")
+			"in controller.quorum.voters before the rebuild; it then stays the only controller.")
 	}
 	fmt.Fprintf(out, `What may be lost: every change of metadata after %s.
 Look for a log with a higher epoch, or the same epoch and a higher end offset. Brokers hold copies too.
