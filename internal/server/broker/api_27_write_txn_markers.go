@@ -29,15 +29,32 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 		}
 	}
 	part := gather(n, func() { r.Reply(resp) })
+	writes := markerWrites{}
 	for i := range req.Markers {
-		b.writeMarkers(&req.Markers[i], &resp.Markers[i], denied, part)
+		b.planMarkers(&req.Markers[i], &resp.Markers[i], denied, part, writes)
 	}
+	writes.start()
 	part()
 }
 
-func (b *Broker) writeMarkers(
+// markerWrites holds a request's writes by hosted partition. Those for other partitions are under nil.
+type markerWrites map[*Partition][]func()
+
+// start runs each partition's writes in order, on a goroutine of its own. One that hangs must not delay the
+// others: written after the coordinator's retry, they could end the producer's next transaction.
+func (w markerWrites) start() {
+	for _, writes := range w {
+		go func() {
+			for _, write := range writes {
+				write()
+			}
+		}()
+	}
+}
+
+func (b *Broker) planMarkers(
 	in *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker, denied kerr.Code,
-	part func(),
+	part func(), writes markerWrites,
 ) {
 	m := &txnclient.Marker{
 		ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Commit: in.Committed,
@@ -56,11 +73,12 @@ func (b *Broker) writeMarkers(
 				part()
 				continue
 			}
-			// A write that hangs must not delay the others. Written after the coordinator's retry, they could
-			// end the producer's next transaction.
-			go b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
-				x.ErrorCode = int16(code)
-				part()
+			hosted := b.Partition(t.Topic, p)
+			writes[hosted] = append(writes[hosted], func() {
+				b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
+					x.ErrorCode = int16(code)
+					part()
+				})
 			})
 		}
 	}

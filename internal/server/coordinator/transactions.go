@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Outbox is what a transaction coordinator needs from its node. The methods block for about a second at
+// Outbox is what a transaction coordinator needs from its node. The methods block for half a second at
 // most, and call done at most once, on any goroutine.
 type Outbox interface {
 	// WriteMarkers writes m to all its partitions and then calls done. It keeps trying until ctx ends.

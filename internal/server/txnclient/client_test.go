@@ -78,24 +78,69 @@ func TestMarkersWaitForTheImageThatElectedTheCoordinator(t *testing.T) {
 	})
 }
 
-func TestOnlyTheFirstHungLocalAppendIsAwaited(t *testing.T) {
+func TestTheWaitForLocalAppendsIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c Client
 		hung := make(chan struct{})
 		start := time.Now()
 		for range 100 {
-			c.awaitLocalAppend(hung)
+			c.awaitLocalAppends([]<-chan struct{}{hung})
 		}
 		if waited := time.Since(start); waited != maxLocalAppendWait {
 			t.Errorf("waited %v for hung appends", waited)
 		}
 		close(hung)
 		synctest.Wait()
-		slow := make(chan struct{})
-		time.AfterFunc(time.Millisecond, func() { close(slow) })
+		var slow []<-chan struct{}
+		for i := range 20 {
+			appended := make(chan struct{})
+			time.AfterFunc(time.Duration(i)*maxLocalAppendWait*2/3, func() { close(appended) })
+			slow = append(slow, appended)
+		}
 		start = time.Now()
-		if c.awaitLocalAppend(slow); time.Since(start) != time.Millisecond {
-			t.Errorf("waited %v for an append of 1ms", time.Since(start))
+		if c.awaitLocalAppends(slow); time.Since(start) != maxLocalAppendWait {
+			t.Errorf("waited %v for slow appends", time.Since(start))
+		}
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestAFailedMarkerIsRetriedWhileAnotherWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var recs [][]byte
+		for _, topic := range []string{StateTopic, "waits", "fails"} {
+			id := meta.UUID{topic[0]}
+			recs = append(recs, record.AppendMetadata(nil, &record.Topic{Name: topic, TopicID: id}, 0),
+				record.AppendMetadata(nil, &record.Partition{TopicID: id}, 0))
+		}
+		img, _, err := meta.Empty().Apply(0, 1, 0, recs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var attempts, finished atomic.Int32
+		c := New(Config{
+			Config: interbroker.Config{Image: func() *meta.Image { return img }, Log: slog.New(slog.DiscardHandler)},
+			WriteLocal: func(_ *Marker, topic string, _ int32, done func(kerr.Code)) {
+				switch {
+				case topic == "waits":
+					time.AfterFunc(time.Minute, func() { done(kerr.None) })
+				case attempts.Add(1) < 3:
+					done(kerr.NotEnoughReplicas)
+				default:
+					done(kerr.None)
+				}
+			},
+		})
+		defer c.Close()
+		m := &txn.Markers{ID: "x", Topics: appendPartition(appendPartition(nil, "waits", 0), "fails", 0)}
+		c.WriteMarkers(t.Context(), m, 0, func(*txn.MarkersDone) { finished.Add(1) })
+		for _, step := range []struct {
+			after    time.Duration
+			finished int32
+		}{{time.Second, 0}, {2 * time.Minute, 1}} {
+			if time.Sleep(step.after); attempts.Load() != 3 || finished.Load() != step.finished {
+				t.Errorf("after %v: %d attempts, finished %d times", step.after, attempts.Load(), finished.Load())
+			}
 		}
 	})
 }

@@ -21,8 +21,8 @@ const (
 	markerRetryPause = 100 * time.Millisecond
 	// localLeaderCheck is how often an unanswered local write checks that this broker still leads.
 	localLeaderCheck = time.Second
-	// maxLocalAppendWait is how long a coordinator waits for the append of a local marker.
-	maxLocalAppendWait = time.Second
+	// maxLocalAppendWait is how long a coordinator waits for the appends of a transaction's local markers.
+	maxLocalAppendWait = 500 * time.Millisecond
 )
 
 // Marker ends a producer's transaction on one partition.
@@ -41,7 +41,8 @@ func (m *Marker) Batch(timestamp int64) ([]byte, error) {
 	return batch.Build(nil, h, []batch.Record{record.TxnMarker(m.Commit, m.CoordinatorEpoch)})
 }
 
-// markerJob writes one transaction's markers in rounds. Each round tries the partitions that remain.
+// markerJob writes one transaction's markers. Each partition has at most one attempt under way, and is
+// retried whether or not the others have answered.
 type markerJob struct {
 	client *Client
 	ctx    context.Context
@@ -49,11 +50,11 @@ type markerJob struct {
 	marker Marker
 	done   func(*txn.MarkersDone)
 
-	mu      sync.Mutex
-	pending int // results that this round still expects
-	failed  []record.TxnTopic
-	fenced  bool // by a higher coordinator epoch
-	stale   bool // a partition knows a higher producer epoch
+	mu        sync.Mutex
+	remaining int               // partitions that still need the marker
+	failed    []record.TxnTopic // those that wait for retryFailed
+	fenced    bool              // by a higher coordinator epoch
+	stale     bool              // a partition knows a higher producer epoch
 }
 
 // WriteMarkers writes a decided transaction's markers and calls done when all are committed. It gives up
@@ -65,10 +66,17 @@ func (c *Client) WriteMarkers(
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Commit: m.Commit,
 		CoordinatorEpoch: coordinatorEpoch, Version: int8(m.Client),
 	}}
-	j.startRound(m.Topics)
+	for _, t := range m.Topics {
+		j.remaining += len(t.Partitions)
+	}
+	if j.remaining == 0 {
+		j.finish()
+		return
+	}
+	j.send(m.Topics)
 }
 
-func (j *markerJob) startRound(topics []record.TxnTopic) {
+func (j *markerJob) send(topics []record.TxnTopic) {
 	if j.ctx.Err() != nil {
 		return
 	}
@@ -77,24 +85,21 @@ func (j *markerJob) startRound(topics []record.TxnTopic) {
 	// A coordinator starts just before the image that elected it is published. An older image may lack
 	// topics of the transaction, which would be mistaken for deleted ones.
 	if p := statePartition(img, j.id); p == nil || p.LeaderEpoch < j.marker.CoordinatorEpoch {
-		j.retryLater(topics)
+		time.AfterFunc(markerRetryPause, func() { j.send(topics) })
 		return
 	}
-	j.pending = 1 // so that the round cannot end before everything is sent
-	for _, t := range topics {
-		j.pending += len(t.Partitions)
-	}
+	var local []<-chan struct{}
 	remote := map[meta.NodeID][]record.TxnTopic{}
 	for _, t := range topics {
 		topic := img.Topic(t.Topic)
 		for _, n := range t.Partitions {
 			switch p := topic.Partition(n); {
 			case p == nil: // deleted
-				j.countResult()
+				j.onResult(t.Topic, n, kerr.None)
 			case p.Leader == meta.NoNode:
 				j.onResult(t.Topic, n, kerr.LeaderNotAvailable)
 			case p.Leader == cfg.Self:
-				j.writeLocal(t.Topic, n)
+				local = append(local, j.writeLocal(t.Topic, n))
 			default:
 				remote[p.Leader] = appendPartition(remote[p.Leader], t.Topic, n)
 			}
@@ -103,13 +108,14 @@ func (j *markerJob) startRound(topics []record.TxnTopic) {
 	for leader, led := range remote {
 		j.client.markers.Add(leader, markerItem{j, led})
 	}
-	j.countResult()
+	j.client.awaitLocalAppends(local)
 }
 
 // writeLocal writes the marker to a partition that this broker leads. The write may hang on a stalled disk,
 // so it has its own goroutine, and counts as refused once another broker leads. It is never repeated while
-// this broker leads: the later of two markers could end the producer's next transaction.
-func (j *markerJob) writeLocal(topic string, partition int32) {
+// this broker leads: the later of two markers could end the producer's next transaction. The channel
+// is closed when the append has returned.
+func (j *markerJob) writeLocal(topic string, partition int32) <-chan struct{} {
 	cfg := &j.client.cfg
 	var reported atomic.Bool
 	report := func(code kerr.Code) {
@@ -137,23 +143,27 @@ func (j *markerJob) writeLocal(topic string, partition int32) {
 			report(code)
 		})
 	}()
-	j.client.awaitLocalAppend(appended)
+	return appended
 }
 
-// awaitLocalAppend lets a local marker be appended before EndTxn is answered, so that on a single node a
-// commit is visible at once. While one append is overdue, it waits for no other.
-func (c *Client) awaitLocalAppend(appended <-chan struct{}) {
-	if c.overdueMarkers.Load() > 0 {
+// awaitLocalAppends lets local markers be appended before EndTxn is answered, so that on a single
+// node a commit is visible at once. While one append is overdue, it waits for no other.
+func (c *Client) awaitLocalAppends(appends []<-chan struct{}) {
+	if len(appends) == 0 || c.overdueMarkers.Load() > 0 {
 		return
 	}
-	select {
-	case <-appended:
-	case <-time.After(maxLocalAppendWait):
-		c.overdueMarkers.Add(1)
-		go func() {
-			<-appended
-			c.overdueMarkers.Add(-1)
-		}()
+	timeout := time.After(maxLocalAppendWait)
+	for _, appended := range appends {
+		select {
+		case <-appended:
+		case <-timeout:
+			c.overdueMarkers.Add(1)
+			go func() {
+				<-appended
+				c.overdueMarkers.Add(-1)
+			}()
+			return
+		}
 	}
 }
 
@@ -162,7 +172,9 @@ func (j *markerJob) onResult(topic string, partition int32, code kerr.Code) {
 	j.mu.Lock()
 	switch code {
 	case kerr.None, kerr.UnsupportedForMessageFormat:
+		j.remaining--
 	case kerr.InvalidProducerEpoch:
+		j.remaining--
 		j.stale = true
 	case kerr.TransactionCoordinatorFenced:
 		j.fenced = true
@@ -170,36 +182,35 @@ func (j *markerJob) onResult(topic string, partition int32, code kerr.Code) {
 			"producer.id", j.marker.ProducerID, "epoch", j.marker.ProducerEpoch, "topic", topic,
 			"partition", partition, "error", code)
 	default:
+		if len(j.failed) == 0 {
+			time.AfterFunc(markerRetryPause, j.retryFailed)
+		}
 		j.failed = appendPartition(j.failed, topic, partition)
 	}
+	finished := j.remaining == 0
 	j.mu.Unlock()
-	j.countResult()
+	if finished {
+		j.finish()
+	}
 }
 
-func (j *markerJob) countResult() {
+func (j *markerJob) retryFailed() {
 	j.mu.Lock()
-	j.pending--
-	if j.pending > 0 || j.fenced {
-		j.mu.Unlock()
-		return
-	}
-	failed := j.failed
+	failed, fenced := j.failed, j.fenced
 	j.failed = nil
 	j.mu.Unlock()
-	if len(failed) > 0 {
-		j.retryLater(groupByTopic(failed))
-	} else {
-		j.done(&txn.MarkersDone{
-			ID: j.id, ProducerID: j.marker.ProducerID, ProducerEpoch: j.marker.ProducerEpoch, StaleEpoch: j.stale,
-		})
+	if !fenced {
+		j.send(groupByTopic(failed))
 	}
 }
 
-func (j *markerJob) retryLater(topics []record.TxnTopic) {
-	time.AfterFunc(markerRetryPause, func() { j.startRound(topics) })
+func (j *markerJob) finish() {
+	j.done(&txn.MarkersDone{
+		ID: j.id, ProducerID: j.marker.ProducerID, ProducerEpoch: j.marker.ProducerEpoch, StaleEpoch: j.stale,
+	})
 }
 
-// markerItem is the part of a round that goes to one broker.
+// markerItem is the part of a send that goes to one broker.
 type markerItem struct {
 	job    *markerJob
 	topics []record.TxnTopic
