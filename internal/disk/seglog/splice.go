@@ -91,6 +91,9 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, e
 	if err := l.markUncleaned(hole.First); err != nil {
 		return false, l.fault("splice", err)
 	}
+	if err := l.learnEpochs(entries); err != nil {
+		return false, l.fault("splice", err)
+	}
 	done := false
 	if len(stale) == 0 { // Only a rewrite changes the batches and the transaction index together.
 		done, err = l.spliceInPlace(hole, entries, replay)
@@ -120,6 +123,27 @@ func (l *Log) checkSplice(hole *HoleError, entries []byte) (replay bool, err err
 		next, entries = h.last+1, entries[h.size:]
 	}
 	return replay, nil
+}
+
+// learnEpochs durably records the epochs that begin within a hole's verified copy. A recovery that met the
+// hole before the epoch file had them has missed them, or let them begin after the hole.
+func (l *Log) learnEpochs(entries []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	before, changed := l.epochs.entries(), false
+	for b, rest, err := batch.NextEntry(entries); err == nil; b, rest, err = batch.NextEntry(rest) {
+		if v := batch.View(b); !batch.IsLegacy(b) && v.LastOffset() >= l.StartOffset() {
+			changed = l.epochs.insert(v.LeaderEpoch(), max(v.BaseOffset(), l.StartOffset())) || changed
+		}
+	}
+	if !changed {
+		return nil
+	}
+	err := l.writeEpochs(l.epochs.encode())
+	if err != nil {
+		l.epochs.set(before) // so that the next attempt writes the file too
+	}
+	return err
 }
 
 // passesForTransactional reports whether a replay may have opened a transaction at the hole's damaged header.

@@ -29,32 +29,15 @@ func (b *Broker) serveWriteTxnMarkers(r *wire.Request) {
 		}
 	}
 	part := gather(n, func() { r.Reply(resp) })
-	writes := markerWrites{}
 	for i := range req.Markers {
-		b.planMarkers(&req.Markers[i], &resp.Markers[i], denied, part, writes)
+		b.writeMarkers(&req.Markers[i], &resp.Markers[i], denied, part)
 	}
-	writes.start()
 	part()
 }
 
-// markerWrites holds a request's writes by hosted partition. Those for other partitions are under nil.
-type markerWrites map[*Partition][]func()
-
-// start runs each partition's writes in order, on a goroutine of its own. One that hangs must not delay the
-// others: written after the coordinator's retry, they could end the producer's next transaction.
-func (w markerWrites) start() {
-	for _, writes := range w {
-		go func() {
-			for _, write := range writes {
-				write()
-			}
-		}()
-	}
-}
-
-func (b *Broker) planMarkers(
+func (b *Broker) writeMarkers(
 	in *kmsg.WriteTxnMarkersRequestMarker, out *kmsg.WriteTxnMarkersResponseMarker, denied kerr.Code,
-	part func(), writes markerWrites,
+	part func(),
 ) {
 	m := &txnclient.Marker{
 		ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Commit: in.Committed,
@@ -73,12 +56,11 @@ func (b *Broker) planMarkers(
 				part()
 				continue
 			}
-			hosted := b.Partition(t.Topic, p)
-			writes[hosted] = append(writes[hosted], func() {
-				b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
-					x.ErrorCode = int16(code)
-					part()
-				})
+			// A write that hangs must not delay the others. Written after the coordinator's retry, they could
+			// end the producer's next transaction.
+			go b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
+				x.ErrorCode = int16(code)
+				part()
 			})
 		}
 	}
