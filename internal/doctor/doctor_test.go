@@ -188,6 +188,19 @@ func TestAHealthyNodeHasNoFindings(t *testing.T) {
 	}
 }
 
+func TestAStaticVoterNeedsNoResolvableHostname(t *testing.T) {
+	p := healthy(t)
+	p.voters()
+	p.conf["listeners"] = "PLAINTEXT://:40011,CONTROLLER://:40012"
+	p.conf["advertised.listeners"] = "PLAINTEXT://192.0.2.1:40011"
+	p.host.Lookup = lookups()
+	for _, f := range p.examine().Findings {
+		if strings.Contains(fmt.Sprint(f), "advertised.listeners names no host") {
+			t.Errorf("%+v", f)
+		}
+	}
+}
+
 // What kafka-storage format leaves is no stop, clean or not.
 func TestAFolderThatWasOnlyFormattedHasNoFindings(t *testing.T) {
 	p := healthy(t)

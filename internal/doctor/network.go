@@ -36,10 +36,10 @@ func (x *examination) names(ctx context.Context) {
 			x.advertised(ctx, l)
 		}
 	}
-	unnamed := func(l config.Listener) bool { // A static voter is reached at its entry instead.
-		return l.Host == "" || namedHosts(l.Host) == nil && len(x.cfg.Voters) == 0
+	if len(x.cfg.Voters) > 0 { // A static voter is reached at its entry instead.
+		advertised = x.cfg.Advertised
 	}
-	if slices.ContainsFunc(advertised, unnamed) {
+	if slices.ContainsFunc(advertised, func(l config.Listener) bool { return namedHosts(l.Host) == nil }) {
 		x.ownName(ctx)
 	}
 	x.checked("names of hosts")

@@ -331,8 +331,8 @@ func TestFaults_ForeignDirectories(t *testing.T) {
 		ids["cluster"] = p.ClusterID
 	}
 	for what, change := range map[string][2]string{
-		"cluster.id":        {ids["cluster"], "AAAAAAAAAAAAAAAAAAAAAB"},
-		"Duplicate":         {ids["/c"], ids["/b"]},
+		"cluster.id":             {ids["cluster"], "AAAAAAAAAAAAAAAAAAAAAB"},
+		"Duplicate":              {ids["/c"], ids["/b"]},
 		"last did not register:": {ids["/c"], "mnopqrstuvwxyzABCDEFGA"},
 	} {
 		disk := m.Kill()

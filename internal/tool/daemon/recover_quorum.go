@@ -174,11 +174,12 @@ func printNextSteps(out io.Writer, node *storage.Node, file string) error {
   2. On every other controller that still has its data, run kalda recover-quorum --join.
      Wherever controller.quorum.voters lists several nodes, replace it with
      controller.quorum.bootstrap.servers, and format new disks with --no-initial-controllers.
-     Otherwise controllers with empty logs can form a second quorum.
+     Otherwise controllers with empty logs can form a second quorum. Without that list, a controller
+     needs its own address in advertised.listeners.
   3. Start all other nodes. A broker that has seen newer metadata refuses, and says what to do.
-     Partitions wait for all their replicas. If a broker will not return, end that wait with
+     Partitions wait for all their replicas. If a broker or a disk will not return, end that wait with
      kalda leader-election --election-type unclean --all-topic-partitions.
-  4. Make the other controllers voters again with kalda metadata-quorum add-controller.
+  4. In a dynamic quorum, make the other controllers voters with kalda metadata-quorum add-controller.
 `)
 	return nil
 }
