@@ -86,7 +86,8 @@ func TestMovedWhileUsed(t *testing.T) {
 		to = f.dirs[1]
 	}
 	cl := f.client(kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.ProducerBatchCompression(kgo.NoCompression())) // The move's first step must not copy everything.
 	sent := 0
 	produce := func(n int) {
 		t.Helper()
