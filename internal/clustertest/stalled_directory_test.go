@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -266,5 +267,50 @@ func TestHungFolderCreationDoesNotStopThatOfAnotherDirectory(t *testing.T) {
 	c.Eventually(func(context.Context) error {
 		_, err := n.Disk.Stat("/two/t-0")
 		return err
+	})
+}
+
+// The test sends a coordinator's first attempt, in which the producer's marker is the last of 100, to a slow
+// disk. The real coordinator's marker is the retry, and must not be written before it.
+func TestRetryOfAMarkerDoesNotOvertakeTheFirstAttempt(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Controllers: 1, Brokers: 2})
+	c.CreateTopicOn(txnStateTopic, []int32{2})
+	c.CreateTopicOn(offsetsTopic, []int32{2})
+	c.CreateTopicOn("t", []int32{3}, "flush.messages=1")
+	p := newTxnProducer(t, c, false)
+	p.write(1)
+	var syncs atomic.Int32
+	c.Node(3).Faults().Watch(func(_ int, op vfs.Op, name string) {
+		if op == vfs.OpSync && strings.Contains(name, "/t-0/") {
+			syncs.Add(1)
+			time.Sleep(20 * time.Millisecond)
+		}
+	})
+	first := kmsg.NewPtrWriteTxnMarkersRequest()
+	for i := range 100 {
+		first.Markers = append(first.Markers, kmsg.WriteTxnMarkersRequestMarker{
+			ProducerID: 1e6 + int64(i), Committed: true,
+			CoordinatorEpoch: c.Node(2).Server().Image().Topic(txnStateTopic).Partition(0).LeaderEpoch,
+			Topics:           []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
+		})
+	}
+	first.Markers[99].ProducerID, first.Markers[99].ProducerEpoch = p.id, p.epoch
+	done := make(chan error, 1)
+	go func() { _, err := first.RequestWith(t.Context(), c.Node(3)); done <- err }()
+	for syncs.Load() < 10 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	p.end(true)
+	p.write(2)
+	c.must(<-done)
+	p.end(false)
+	p.write(3)
+	p.end(true)
+	c.Eventually(func(context.Context) error {
+		if got := c.Consume("t", 0); !slices.Equal(got, []string{"1", "3"}) {
+			return fmt.Errorf("read_committed sees %q, but 2 was aborted", got)
+		}
+		return nil
 	})
 }

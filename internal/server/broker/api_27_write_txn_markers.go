@@ -56,8 +56,8 @@ func (b *Broker) writeMarkers(
 				part()
 				continue
 			}
-			// A write that hangs must not delay the others. Written after the coordinator's retry, they could
-			// end the producer's next transaction.
+			// No write waits for another, even of the same partition: written after the coordinator's retry, it
+			// could end the producer's next transaction. The request's size bounds the goroutines.
 			go b.writeMarker(m, t.Topic, p, func(code kerr.Code) {
 				x.ErrorCode = int16(code)
 				part()
