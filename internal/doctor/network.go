@@ -36,10 +36,11 @@ func (x *examination) names(ctx context.Context) {
 			x.advertised(ctx, l)
 		}
 	}
-	if len(x.cfg.Voters) > 0 { // A static voter is reached at its entry instead.
-		advertised = x.cfg.Advertised
+	unnamed := func(l config.Listener) bool { // A static voter's first listener is reached at its entry instead.
+		listed := len(x.cfg.Voters) > 0 && slices.Index(x.cfg.ControllerListenerNames, l.Name) == 0
+		return namedHosts(l.Host) == nil && !listed
 	}
-	if slices.ContainsFunc(advertised, func(l config.Listener) bool { return namedHosts(l.Host) == nil }) {
+	if slices.ContainsFunc(advertised, unnamed) {
 		x.ownName(ctx)
 	}
 	x.checked("names of hosts")
