@@ -91,7 +91,7 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, e
 	if err := l.markUncleaned(hole.First); err != nil {
 		return false, l.fault("splice", err)
 	}
-	if err := l.learnEpochs(entries); err != nil {
+	if err := l.learnEpochs(hole, entries); err != nil {
 		return false, l.fault("splice", err)
 	}
 	done := false
@@ -127,10 +127,16 @@ func (l *Log) checkSplice(hole *HoleError, entries []byte) (replay bool, err err
 
 // learnEpochs durably records the epochs that begin within a hole's verified copy. A recovery that met the
 // hole before the epoch file had them has missed them, or let them begin after the hole.
-func (l *Log) learnEpochs(entries []byte) error {
+//
+// Either way an epoch then begins where the hole ends. Without one the copy can add nothing, and a later
+// epoch in it is damage, since no checksum covers that field.
+func (l *Log) learnEpochs(hole *HoleError, entries []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before, changed := l.epochs.entries(), false
+	if !slices.ContainsFunc(before, func(e EpochEntry) bool { return e.Start == hole.Next }) {
+		return nil
+	}
 	for b, rest, err := batch.NextEntry(entries); err == nil; b, rest, err = batch.NextEntry(rest) {
 		if v := batch.View(b); !batch.IsLegacy(b) && v.LastOffset() >= l.StartOffset() {
 			changed = l.epochs.insert(v.LeaderEpoch(), max(v.BaseOffset(), l.StartOffset())) || changed

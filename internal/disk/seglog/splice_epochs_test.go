@@ -18,6 +18,8 @@ func TestSpliceRecordsTheEpochsThatBeginInTheHole(t *testing.T) {
 		"begins late":  {[3]batch.Epoch{1, 2, 2}, []EpochEntry{{1, 0}, {2, 6}}, []EpochEntry{{1, 0}, {2, 3}}},
 		"missed":       {[3]batch.Epoch{1, 2, 3}, []EpochEntry{{1, 0}, {3, 6}}, []EpochEntry{{1, 0}, {2, 3}, {3, 6}}},
 		"was empty":    {[3]batch.Epoch{1, 3, 3}, []EpochEntry{{1, 0}, {2, 3}, {3, 6}}, []EpochEntry{{1, 0}, {3, 3}}},
+		"none follows": {[3]batch.Epoch{1, 9, 1}, []EpochEntry{{1, 0}}, []EpochEntry{{1, 0}}},
+		"one far on":   {[3]batch.Epoch{1, 2, 1}, []EpochEntry{{1, 0}, {3, 9}}, []EpochEntry{{1, 0}, {3, 9}}},
 		"out of order": {[3]batch.Epoch{1, 9, 2}, []EpochEntry{{1, 0}, {2, 6}}, []EpochEntry{{1, 0}, {2, 6}}},
 	} {
 		m := vfs.NewMem()
