@@ -188,15 +188,17 @@ func TestAHealthyNodeHasNoFindings(t *testing.T) {
 	}
 }
 
-func TestAStaticVoterNeedsNoResolvableHostname(t *testing.T) {
+func TestAStaticVoterNeedsItsHostnameOnlyForOtherListeners(t *testing.T) {
 	p := healthy(t)
 	p.voters()
-	p.conf["listeners"] = "PLAINTEXT://:40011,CONTROLLER://:40012"
+	p.conf["controller.listener.names"] = "CONTROLLER,B"
+	p.conf["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,B:PLAINTEXT"
 	p.conf["advertised.listeners"] = "PLAINTEXT://192.0.2.1:40011"
 	p.host.Lookup = lookups()
-	for _, f := range p.examine().Findings {
-		if strings.Contains(fmt.Sprint(f), "advertised.listeners names no host") {
-			t.Errorf("%+v", f)
+	for second, needed := range map[string]bool{"B://192.0.2.1:40013": false, "B://:40013": true} {
+		p.conf["listeners"] = "PLAINTEXT://:40011,CONTROLLER://:40012," + second
+		if found := fmt.Sprint(p.examine().Findings); strings.Contains(found, "names no host") != needed {
+			t.Errorf("with %s: %s", second, found)
 		}
 	}
 }
