@@ -236,8 +236,11 @@ func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
 		f.interrupt = cancel
 	}
 	f.mu.Unlock()
+	// The answer to a withdrawn position is discarded, and a session does not repeat its watermarks.
+	endsWithdrawal := false
 	for key, fo := range updates {
 		old := f.followers[key]
+		endsWithdrawal = endsWithdrawal || old != nil && old.inSession && old.sent.Withdrawn()
 		delete(f.paused, old)
 		delete(f.followers, key)
 		switch {
@@ -251,8 +254,9 @@ func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
 	}
 	if len(updates) > 0 {
 		clear(f.byName)
-		if f.response.Version < firstFetchByID {
-			f.resetSession() // Forgetting a deleted topic by name would also forget its successor.
+		// Forgetting a deleted topic by name would also forget its successor.
+		if f.response.Version < firstFetchByID || endsWithdrawal {
+			f.resetSession()
 		}
 	}
 }
