@@ -2,7 +2,6 @@ package seglog
 
 import (
 	"slices"
-	"sort"
 	"sync"
 	"sync/atomic"
 
@@ -94,26 +93,6 @@ func (c *epochCache) assign(e batch.Epoch, o batch.Offset) {
 		o = es[n].Start
 	}
 	c.set(append(slices.Clone(es[:n]), EpochEntry{e, o}))
-}
-
-// insert says that the batch at offset o has epoch e, and reports whether that has added the epoch or moved
-// its start back. An epoch that is out of order with the entries is ignored.
-func (c *epochCache) insert(e batch.Epoch, o batch.Offset) bool {
-	es := slices.Clone(c.entries())
-	next := sort.Search(len(es), func(i int) bool { return es[i].Start > o })
-	switch {
-	case e <= c.at(o), next < len(es) && es[next].Epoch < e:
-		return false
-	case next < len(es) && es[next].Epoch == e:
-		es[next].Start = o
-	default:
-		es = slices.Insert(es, next, EpochEntry{e, o})
-	}
-	if next > 0 && es[next-1].Start == o { // That epoch has no records.
-		es = slices.Delete(es, next-1, next)
-	}
-	c.set(es)
-	return true
 }
 
 // truncateEnd drops the epochs that start at o or later.

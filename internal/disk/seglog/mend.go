@@ -287,7 +287,7 @@ func (l *Log) fillHole(h *handle, c *scan, hole HoleError) (int64, error) {
 	}
 	good := batch.Verify(v) == nil && v.LastOffsetDelta() >= 0 && v.LastOffset() < hole.Next
 	if !good {
-		blank(v, &hole, max(l.epochs.at(hole.First), 0), c.s.maxTime)
+		blank(v, &hole, max(l.epochs.at(hole.First), 0), c.s.maxTime, l.cfg.Load().Compact)
 	}
 	if err := l.rewrite(h, hole.Pos, was, raw[:batch.HeaderSize]); err != nil {
 		return 0, err
@@ -324,10 +324,13 @@ func (l *Log) fillLegacyHole(h *handle, c *scan, hole *HoleError) (int64, error)
 }
 
 // blank makes the header of a batch that nobody may take for good. One whose offsets are right stays: the
-// damage is more likely elsewhere, and its producer's sequence counts.
-func blank(v batch.View, hole *HoleError, epoch batch.Epoch, at int64) {
+// damage is more likely elsewhere, and its producer's sequence counts. Without compaction, later walks accept
+// it only with as many records as offsets.
+func blank(v batch.View, hole *HoleError, epoch batch.Epoch, at int64, compacted bool) {
 	be := binary.BigEndian
-	if v.BaseOffset() != hole.First || v.LastOffset() != hole.Next-1 {
+	// Zeros pass for the right offsets if the hole has only one.
+	lost := v.BaseOffset() != hole.First || v.LastOffset() != hole.Next-1 || v.Count() == 0
+	if lost {
 		be.PutUint64(v, uint64(hole.First))
 		be.PutUint32(v[12:], uint32(epoch))
 		be.PutUint16(v[21:], 0)
@@ -337,6 +340,8 @@ func blank(v batch.View, hole *HoleError, epoch batch.Epoch, at int64) {
 		for i := 43; i < 57; i++ { // no producer, epoch or sequence
 			v[i] = 0xff
 		}
+	}
+	if lost || !compacted {
 		be.PutUint32(v[57:], uint32(hole.Next-hole.First))
 	}
 	for batch.Verify(v) == nil {

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -80,7 +81,7 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, e
 		return false, l.fault("splice", err)
 	}
 	if !replay && len(entries) > 0 {
-		if replay, err = l.passesForTransactional(hole); err != nil {
+		if replay, err = l.misleadsReplay(hole, entries); err != nil {
 			return false, err
 		}
 	}
@@ -89,9 +90,6 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, e
 		return false, l.fault("splice", err)
 	}
 	if err := l.markUncleaned(hole.First); err != nil {
-		return false, l.fault("splice", err)
-	}
-	if err := l.learnEpochs(hole, entries); err != nil {
 		return false, l.fault("splice", err)
 	}
 	done := false
@@ -107,64 +105,61 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, e
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.holes.Store(new(slices.DeleteFunc(l.Holes(), func(h *HoleError) bool { return h == hole })))
-	return replay, nil
+	return replay, l.fault("splice", l.correctEpochs())
 }
 
-// checkSplice verifies that the entries fit the hole, and reports whether they can affect producer state.
-func (l *Log) checkSplice(hole *HoleError, entries []byte) (replay bool, err error) {
-	next, recent := hole.First, hole.First >= l.active().base
+// checkSplice verifies that the entries fit the hole, and reports whether any is part of a transaction.
+func (l *Log) checkSplice(hole *HoleError, entries []byte) (transactional bool, err error) {
+	next := hole.First
 	for len(entries) > 0 {
 		h, ok := parseHeader(entries, 0, int64(len(entries)))
 		if !ok || h.base < next || h.last >= hole.Next || batch.VerifyEntry(entries[:h.size]) != nil {
 			return false, fmt.Errorf("%w: the copy has no valid batch within offsets %d to %d", ErrCorrupt,
 				next, hole.Next-1)
 		}
-		replay = replay || h.producer && (recent || batch.View(entries).Transactional())
+		transactional = transactional || h.producer && batch.View(entries).Transactional()
 		next, entries = h.last+1, entries[h.size:]
 	}
-	return replay, nil
+	return transactional, nil
 }
 
-// learnEpochs durably records the epochs that begin within a hole's verified copy. A recovery that met the
-// hole before the epoch file had them has missed them, or let them begin after the hole.
-//
-// Either way an epoch then begins where the hole ends. Without one the copy can add nothing, and a later
-// epoch in it is damage, since no checksum covers that field.
-func (l *Log) learnEpochs(hole *HoleError, entries []byte) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	before, changed := l.epochs.entries(), false
-	if !slices.ContainsFunc(before, func(e EpochEntry) bool { return e.Start == hole.Next }) {
-		return nil
-	}
-	for b, rest, err := batch.NextEntry(entries); err == nil; b, rest, err = batch.NextEntry(rest) {
-		if v := batch.View(b); !batch.IsLegacy(b) && v.LastOffset() >= l.StartOffset() {
-			changed = l.epochs.insert(v.LeaderEpoch(), max(v.BaseOffset(), l.StartOffset())) || changed
-		}
-	}
-	if !changed {
-		return nil
-	}
-	err := l.writeEpochs(l.epochs.encode())
-	if err != nil {
-		l.epochs.set(before) // so that the next attempt writes the file too
+// correctEpochs follows a splice. A recovery that met the hole before the epoch file had the epochs that
+// begin in it has missed them, or let them begin too late. The caller holds mu.
+func (l *Log) correctEpochs() error {
+	before := l.epochs.entries()
+	err := l.verifyEpochs()
+	if n := len(before); n > 0 && before[n-1].Start == l.EndOffset() { // A leader's epoch may have no batch yet.
+		l.epochs.assign(before[n-1].Epoch, before[n-1].Start)
 	}
 	return err
 }
 
-// passesForTransactional reports whether a replay may have opened a transaction at the hole's damaged header.
-func (l *Log) passesForTransactional(hole *HoleError) (passes bool, err error) {
-	err = l.VisitHeaders(hole.First, func(v batch.View) error {
-		if v.BaseOffset() < hole.First {
-			return nil
+// misleadsReplay reports whether the hole's damaged header gives another producer state than the entries do.
+func (l *Log) misleadsReplay(hole *HoleError, entries []byte) (misleads bool, err error) {
+	var producers []batch.View
+	for b, rest, err := batch.NextEntry(entries); err == nil; b, rest, err = batch.NextEntry(rest) {
+		if v := batch.View(b); !batch.IsLegacy(b) && v.ProducerID() >= 0 {
+			producers = append(producers, v)
 		}
-		passes = v.BaseOffset() < hole.Next && v.Transactional() && !v.Control()
+	}
+	misleads = len(producers) > 0
+	err = l.VisitHeaders(hole.First, func(v batch.View) error {
+		switch {
+		case v.BaseOffset() < hole.First:
+			return nil
+		case v.BaseOffset() >= hole.Next:
+		case len(producers) == 1:
+			const attributes = 21 // the position of the first field that the checksum covers
+			misleads = !bytes.Equal(v[attributes:batch.HeaderSize], producers[0][attributes:batch.HeaderSize])
+		default:
+			misleads = misleads || v.ProducerID() >= 0 || v.Transactional()
+		}
 		return io.EOF
 	})
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return passes, err
+	return misleads, err
 }
 
 // spliceInPlace overwrites the damaged bytes if the copy has their size, as it has unless the replicas were

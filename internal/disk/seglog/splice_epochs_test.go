@@ -1,7 +1,6 @@
 package seglog
 
 import (
-	"bytes"
 	"slices"
 	"testing"
 
@@ -9,33 +8,67 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-func TestSpliceRecordsTheEpochsThatBeginInTheHole(t *testing.T) {
-	// The batches at offsets 0, 3 and 6 have three records each, and the second is damaged.
+// Batch i has the offsets from 3i on. Only batch 0 is flushed before a kill, so the epoch file lacks the rest.
+func TestSpliceCorrectsTheEpochs(t *testing.T) {
 	for name, c := range map[string]struct {
-		epochs          [3]batch.Epoch
-		recovered, want []EpochEntry
+		epochs        []batch.Epoch
+		rollAt        int
+		early, late   []int       // the batches that are damaged before and after the start
+		damagedInCopy batch.Epoch // what the copy of batch 1 has in place of its epoch
 	}{
-		"begins late":  {[3]batch.Epoch{1, 2, 2}, []EpochEntry{{1, 0}, {2, 6}}, []EpochEntry{{1, 0}, {2, 3}}},
-		"missed":       {[3]batch.Epoch{1, 2, 3}, []EpochEntry{{1, 0}, {3, 6}}, []EpochEntry{{1, 0}, {2, 3}, {3, 6}}},
-		"was empty":    {[3]batch.Epoch{1, 3, 3}, []EpochEntry{{1, 0}, {2, 3}, {3, 6}}, []EpochEntry{{1, 0}, {3, 3}}},
-		"none follows": {[3]batch.Epoch{1, 9, 1}, []EpochEntry{{1, 0}}, []EpochEntry{{1, 0}}},
-		"one far on":   {[3]batch.Epoch{1, 2, 1}, []EpochEntry{{1, 0}, {3, 9}}, []EpochEntry{{1, 0}, {3, 9}}},
-		"out of order": {[3]batch.Epoch{1, 9, 2}, []EpochEntry{{1, 0}, {2, 6}}, []EpochEntry{{1, 0}, {2, 6}}},
+		"begins in the hole": {epochs: []batch.Epoch{1, 2, 2, 2}, early: []int{1}},
+		"only in the hole":   {epochs: []batch.Epoch{1, 2, 3, 3}, early: []int{1}},
+		"across segments":    {epochs: []batch.Epoch{1, 2, 2, 2}, rollAt: 2, early: []int{1, 2}},
+		"the hole grows":     {epochs: []batch.Epoch{1, 2, 2, 2}, early: []int{1}, late: []int{2}},
+		"unknown in a copy":  {epochs: []batch.Epoch{1, 1, 1}, early: []int{1}, damagedInCopy: 65537},
+		"next in a copy":     {epochs: []batch.Epoch{1, 1, 1, 2}, early: []int{1}, damagedInCopy: 2},
 	} {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))
-		for i, e := range c.epochs {
-			mustAppend(t, l, oneBatch(t, batch.Offset(3*i), 3, 1000, min(e, c.epochs[2])))
+		nth := func(i int) []byte { return oneBatch(t, batch.Offset(3*i), 3, 1000, c.epochs[i]) }
+		for i := range c.epochs {
+			if i > 0 && i == c.rollAt {
+				noErrors(t, l.Roll(1))
+			}
+			if mustAppend(t, l, nth(i)); i == 0 {
+				noErrors(t, l.Flush())
+			}
 		}
-		l.epochs.set(c.recovered)
-		noErrors(t, l.Flush())
-		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("value 4"))]++; return b })
-		_, err := l.Splice(1, scrubAll(t, l)[0], oneBatch(t, 3, 3, 1000, c.epochs[1]))
+		leading := EpochEntry{9, l.EndOffset()}
+		want := append(slices.Clone(l.epochs.entries()), leading)
+		m = m.Kill()
+		damage := func(batches []int) {
+			for _, i := range batches {
+				first := 0
+				if i >= c.rollAt {
+					first = c.rollAt
+				}
+				editFile(t, m, segmentFile(batch.Offset(3*first)), func(b []byte) []byte {
+					at := b[(i-first)*len(nth(0)):]
+					clear(at[:8])
+					clear(at[12:16])
+					at[70]++
+					return b
+				})
+			}
+		}
+		damage(c.early)
+		l = openLog(t, openDir(t, m))
+		_, err := l.Epochs()
 		noErrors(t, err)
-		file, err := vfs.ReadFile(m, l.file(fileEpochs))
-		noErrors(t, err)
-		if !slices.Equal(l.epochs.entries(), c.want) || !bytes.Equal(file, encodeEpochs(c.want)) {
-			t.Errorf("%s: the epochs are %v, and the file has %q", name, l.epochs.entries(), file)
+		l.epochs.assign(leading.Epoch, leading.Start)
+		damage(c.late)
+		c.epochs[1] = max(c.epochs[1], c.damagedInCopy)
+		for _, hole := range scrubAll(t, l) {
+			var entries []byte
+			for o := hole.First; o < hole.Next; o += 3 {
+				entries = append(entries, nth(int(o/3))...)
+			}
+			_, err := l.Splice(1, hole, entries)
+			noErrors(t, err)
+		}
+		if got := l.epochs.entries(); !slices.Equal(got, want) {
+			t.Errorf("%s: the epochs are %v, want %v", name, got, want)
 		}
 	}
 }

@@ -60,6 +60,9 @@ func (r *repairer) fetchRange(
 			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
 			err = cmp.Or(beyond, err)
 		}
+		if err == nil && len(entries)+len(records) == 0 && !p.MayBeCompacted() {
+			err = fmt.Errorf("%w: no batch at offset %d of a log that is not compacted", batch.ErrCorrupt, hole.First)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +91,7 @@ func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next b
 		}
 		last := batch.View(entry).BaseOffset()
 		if last >= end { // Compaction has removed the rest of the range.
-			return records[:size], end, nil
+			return records[:size], end, checkOrder(records[size:])
 		}
 		if !batch.IsLegacy(entry) {
 			last = batch.View(entry).LastOffset()
@@ -99,6 +102,17 @@ func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next b
 		return nil, at, fmt.Errorf("%w at offset %d", errUncommitted, at)
 	}
 	return records[:size], next, nil
+}
+
+// checkOrder fails if the first entry begins after the second. No checksum covers a base offset, and one that
+// damage has raised would pass for a gap that compaction left.
+func checkOrder(records []byte) error {
+	first, rest, _ := batch.NextEntry(records)
+	second, _, err := batch.NextEntry(rest)
+	if err == nil && batch.View(second).BaseOffset() <= batch.View(first).BaseOffset() {
+		return fmt.Errorf("%w: base offset %d is out of order", batch.ErrCorrupt, batch.View(first).BaseOffset())
+	}
+	return nil
 }
 
 // checkEpochs verifies the entries of another replica if either log is out of sync, and so may have
