@@ -3,6 +3,7 @@ package seglog
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -318,30 +319,51 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 	}
 	segs := l.segments()
 	for i := max(floorSegment(segs, from), 0); i < len(segs); i++ {
-		pos, err := segs[i].position(from)
-		if err == nil {
-			err = segs[i].visitHeaders(pos, fn)
-		}
-		if err != nil {
+		if err := l.visitSegmentHeaders(segs[i], from, fn); err != nil {
 			return l.fault("read", err)
 		}
 	}
 	return nil
 }
 
-func (s *segment) visitHeaders(pos int64, fn func(v batch.View) error) error {
+// visitSegmentHeaders turns damage that ends a walk into a hole, and continues after the last batch that it
+// saw. Skipping the rest of the segment would lose producers and markers.
+func (l *Log) visitSegmentHeaders(s *segment, from batch.Offset, fn func(v batch.View) error) error {
+	for rescanned := false; ; rescanned = true {
+		pos, err := s.position(from)
+		if err != nil {
+			return err
+		}
+		next, complete, err := s.visitHeaders(pos, fn)
+		if err != nil || complete {
+			return err
+		}
+		if rescanned && next <= from {
+			return fmt.Errorf("%s: %w: no batch at offset %d", s.name(suffixLog), ErrCorrupt, from)
+		}
+		if err := l.repair(s); err != nil {
+			return err
+		}
+		from = max(from, next)
+	}
+}
+
+// visitHeaders returns the offset after the last batch that it saw, and whether it reached the segment's end.
+func (s *segment) visitHeaders(pos int64, fn func(v batch.View) error) (
+	next batch.Offset, complete bool, err error,
+) {
 	size := s.size.Load()
 	if pos >= size {
-		return nil
+		return 0, true, nil
 	}
 	h, err := s.open()
 	if err != nil {
-		return err
+		return 0, false, err
 	}
 	defer h.release()
 	var stop error
-	_, err = walkHeaders(h, pos, size, func(hd *header, b []byte) bool {
-		if hd.magic != 2 {
+	pos, err = walkHeaders(h, pos, size, func(hd *header, b []byte) bool {
+		if next = hd.last + 1; hd.magic != 2 {
 			return true
 		}
 		if batch.View(b).Control() {
@@ -353,7 +375,7 @@ func (s *segment) visitHeaders(pos int64, fn func(v batch.View) error) error {
 		stop = fn(b)
 		return stop == nil
 	})
-	return errors.Join(stop, err)
+	return next, pos >= size, errors.Join(stop, err)
 }
 
 func (s *segment) visit(pos int64, fn func(v batch.View) error) error {

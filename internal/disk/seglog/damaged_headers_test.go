@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 
@@ -69,6 +70,33 @@ func TestSpliceCorrectsTheEpochs(t *testing.T) {
 		}
 		if got := l.epochs.entries(); !slices.Equal(got, want) {
 			t.Errorf("%s: the epochs are %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
+	for name, edit := range map[string]func([]byte){
+		"zeros":  func(b []byte) { clear(b) },
+		"length": func(b []byte) { b[11] ^= 8 },
+		"magic":  func(b []byte) { b[16] = 7 },
+	} {
+		m := vfs.NewMem()
+		l := openLog(t, openDir(t, m))
+		fill(t, l, 5)
+		noErrors(t, l.Roll(1))
+		fill(t, l, 1)
+		third := oneBatch(t, 6, 3, 1020, 0)
+		editFile(t, m, segmentFile(0), func(b []byte) []byte {
+			edit(b[bytes.Index(b, third):][:len(third)])
+			return b
+		})
+		var bases []batch.Offset
+		noErrors(t, l.VisitHeaders(0, func(v batch.View) error {
+			bases = append(bases, v.BaseOffset())
+			return nil
+		}))
+		if !slices.Equal(bases, []batch.Offset{0, 3, 6, 9, 12, 15}) {
+			t.Errorf("%s: visited the batches at %v", name, bases)
 		}
 	}
 }
