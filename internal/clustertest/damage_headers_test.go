@@ -99,12 +99,12 @@ func TestDamage_AWrongRecordCountIsRepaired(t *testing.T) {
 }
 
 func TestDamage_ARaisedBaseOffsetAtTheSourceIsNoGap(t *testing.T) {
-	for _, policy := range []string{"delete", "compact"} {
-		t.Run(policy, func(t *testing.T) {
+	for name, records := range map[string]int{"in the middle": 9, "at the end": 4} {
+		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
-				c.CreateTopicOn("t", []int32{2, 3, 4}, "cleanup.policy="+policy)
+				c.CreateTopicOn("t", []int32{2, 3, 4}, "cleanup.policy=compact")
 				var want []string
-				for producer := c.Producer(); len(want) < 9; {
+				for producer := c.Producer(); len(want) < records; {
 					value := fmt.Sprint("value ", len(want))
 					compactedTopic{c}.put(producer, fmt.Sprint(len(want)), value)
 					want = append(want, value)

@@ -89,9 +89,6 @@ func (p *Partition) replayProducers(log *seglog.Log, end batch.Offset, onAbort f
 	return state, from, nil
 }
 
-// MayBeCompacted reports whether compaction can have removed batches from this replica or another.
-func (p *Partition) MayBeCompacted() bool { return p.mayBeCompacted(p.Log()) }
-
 func (p *Partition) mayBeCompacted(log *seglog.Log) bool {
 	return log.Cleaned() >= 0 || p.Config().Log.Compact
 }

@@ -60,9 +60,6 @@ func (r *repairer) fetchRange(
 			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
 			err = cmp.Or(beyond, err)
 		}
-		if err == nil && len(entries)+len(records) == 0 && !p.MayBeCompacted() {
-			err = fmt.Errorf("%w: no batch at offset %d of a log that is not compacted", batch.ErrCorrupt, hole.First)
-		}
 		if err != nil {
 			return nil, err
 		}

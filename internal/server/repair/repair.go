@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -152,39 +153,68 @@ func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bo
 	return ok
 }
 
-// repair asks the other replicas in turn for the hole's offsets, those in sync first. If that fails, it
-// returns their answers.
+// repair fills a hole from another replica. If that fails, it returns their answers.
 func (r *repairer) repair(
 	ctx context.Context, p *partition.Partition, role *partition.Role, hole *seglog.HoleError,
 ) (copies []replica.Copy, failures error) {
 	if !p.CanRepair(role, hole) {
 		return nil, nil
 	}
-	mayDiverge := role.Following && hole.Next > p.HW()
-	for _, id := range slices.Concat(role.ISR, slices.DeleteFunc(slices.Clone(role.Replicas), role.InISR)) {
-		if id == r.NodeID {
-			continue
-		}
-		entries, err := r.fetchRange(ctx, id, p, role.LeaderEpoch, hole)
-		if err == nil && (mayDiverge || !role.InISR(id)) {
-			err = checkEpochs(entries, p.Log().EpochAt)
-		}
-		fetched := err == nil
+	for c := range r.fetchCopies(ctx, p, role, hole) {
+		fetched, err := c.err == nil, c.err
 		if fetched {
-			err = p.Repair(role.LeaderEpoch, hole, entries)
+			err = p.Repair(role.LeaderEpoch, hole, c.entries)
 		}
 		if err == nil {
 			r.Log.Info("repaired damaged records from another replica", "partition", p.String(),
-				"firstOffset", hole.First, "lastOffset", hole.Next-1, "replica", id)
+				"firstOffset", hole.First, "lastOffset", hole.Next-1, "replica", c.from)
 			r.OnRepaired(p)
 			return nil, nil
 		}
 		copies = append(copies, replica.Copy{
-			State: copyState(fetched, err), InSync: role.InISR(id), Leader: id == role.Leader,
+			State: copyState(fetched, err), InSync: role.InISR(c.from), Leader: c.from == role.Leader,
 		})
-		failures = errors.Join(failures, fmt.Errorf("replica %d: %w", id, err))
+		failures = errors.Join(failures, fmt.Errorf("replica %d: %w", c.from, err))
 	}
 	return copies, failures
+}
+
+// fetchedCopy is one replica's answer for the offsets of a hole.
+type fetchedCopy struct {
+	from    meta.NodeID
+	entries []byte
+	err     error
+}
+
+// fetchCopies asks the other replicas in turn, those in sync first. Copies of another size than the hole
+// come last: that replica has compacted differently, or damage to a base offset hides a batch there.
+func (r *repairer) fetchCopies(
+	ctx context.Context, p *partition.Partition, role *partition.Role, hole *seglog.HoleError,
+) iter.Seq[fetchedCopy] {
+	return func(yield func(fetchedCopy) bool) {
+		mayDiverge := role.Following && hole.Next > p.HW()
+		var later []fetchedCopy
+		for _, id := range slices.Concat(role.ISR, slices.DeleteFunc(slices.Clone(role.Replicas), role.InISR)) {
+			if id == r.NodeID {
+				continue
+			}
+			c := fetchedCopy{from: id}
+			c.entries, c.err = r.fetchRange(ctx, id, p, role.LeaderEpoch, hole)
+			if c.err == nil && (mayDiverge || !role.InISR(id)) {
+				c.err = checkEpochs(c.entries, p.Log().EpochAt)
+			}
+			if c.err == nil && int64(len(c.entries)) != hole.End-hole.Pos {
+				later = append(later, c)
+			} else if !yield(c) {
+				return
+			}
+		}
+		for _, c := range later {
+			if !yield(c) {
+				return
+			}
+		}
+	}
 }
 
 // copyState tells what the error of a repair shows about the replica that was asked.
