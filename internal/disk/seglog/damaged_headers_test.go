@@ -1,7 +1,6 @@
 package seglog
 
 import (
-	"bytes"
 	"slices"
 	"testing"
 
@@ -75,27 +74,29 @@ func TestSpliceCorrectsTheEpochs(t *testing.T) {
 }
 
 func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
-	for name, edit := range map[string]func([]byte){
-		"zeros":  func(b []byte) { clear(b) },
-		"length": func(b []byte) { b[11] ^= 8 },
-		"magic":  func(b []byte) { b[16] = 7 },
+	size := len(oneBatch(t, 0, 3, 1000, 0)) // of each of the first three batches
+	for name, edit := range map[string]func([]byte) []byte{
+		"zeros":        func(b []byte) []byte { clear(b[2*size : 3*size]); return b },
+		"length":       func(b []byte) []byte { b[2*size+11] ^= 8; return b },
+		"magic":        func(b []byte) []byte { b[2*size+16] = 7; return b },
+		"offset delta": func(b []byte) []byte { b[size+24] = 1; clear(b[2*size:][:20]); return b },
+		"first batch":  func(b []byte) []byte { clear(b[:size]); return b },
+		"zero tail":    func(b []byte) []byte { return append(b, make([]byte, 4096)...) },
 	} {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))
 		fill(t, l, 5)
 		noErrors(t, l.Roll(1))
 		fill(t, l, 1)
-		third := oneBatch(t, 6, 3, 1020, 0)
-		editFile(t, m, segmentFile(0), func(b []byte) []byte {
-			edit(b[bytes.Index(b, third):][:len(third)])
-			return b
-		})
+		noErrors(t, l.dir.Close(1))
+		editFile(t, m, segmentFile(0), edit)
+		l = openLog(t, openDir(t, m))
 		var bases []batch.Offset
 		noErrors(t, l.VisitHeaders(0, func(v batch.View) error {
 			bases = append(bases, v.BaseOffset())
 			return nil
 		}))
-		if !slices.Equal(bases, []batch.Offset{0, 3, 6, 9, 12, 15}) {
+		if len(bases) < 5 || !slices.Equal(bases[len(bases)-3:], []batch.Offset{9, 12, 15}) {
 			t.Errorf("%s: visited the batches at %v", name, bases)
 		}
 	}

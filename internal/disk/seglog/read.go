@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"io"
 	"io/fs"
 	"os"
@@ -319,7 +320,11 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 	}
 	segs := l.segments()
 	for i := max(floorSegment(segs, from), 0); i < len(segs); i++ {
-		if err := l.visitSegmentHeaders(segs[i], from, fn); err != nil {
+		end := batch.Offset(math.MaxInt64)
+		if i+1 < len(segs) {
+			end = segs[i+1].base
+		}
+		if err := l.visitSegmentHeaders(segs[i], from, end, fn); err != nil {
 			return l.fault("read", err)
 		}
 	}
@@ -327,15 +332,16 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 }
 
 // visitSegmentHeaders turns damage that ends a walk into a hole, and continues after the last batch that it
-// saw. Skipping the rest of the segment would lose producers and markers.
-func (l *Log) visitSegmentHeaders(s *segment, from batch.Offset, fn func(v batch.View) error) error {
+// saw. Skipping the rest of the segment would lose producers and markers. end is the next segment's base.
+func (l *Log) visitSegmentHeaders(s *segment, from, end batch.Offset, fn func(v batch.View) error) error {
 	for rescanned := false; ; rescanned = true {
-		pos, err := s.position(from)
-		if err != nil {
-			return err
-		}
-		next, complete, err := s.visitHeaders(pos, fn)
-		if err != nil || complete {
+		next := from
+		if pos, err := s.position(from); err == nil {
+			var complete bool
+			if next, complete, err = s.visitHeaders(pos, end, fn); err != nil || complete {
+				return err
+			}
+		} else if !errors.Is(err, ErrCorrupt) {
 			return err
 		}
 		if rescanned && next <= from {
@@ -349,7 +355,7 @@ func (l *Log) visitSegmentHeaders(s *segment, from batch.Offset, fn func(v batch
 }
 
 // visitHeaders returns the offset after the last batch that it saw, and whether it reached the segment's end.
-func (s *segment) visitHeaders(pos int64, fn func(v batch.View) error) (
+func (s *segment) visitHeaders(pos int64, end batch.Offset, fn func(v batch.View) error) (
 	next batch.Offset, complete bool, err error,
 ) {
 	size := s.size.Load()
@@ -363,6 +369,9 @@ func (s *segment) visitHeaders(pos int64, fn func(v batch.View) error) (
 	defer h.release()
 	var stop error
 	pos, err = walkHeaders(h, pos, size, func(hd *header, b []byte) bool {
+		if hd.last >= end { // The header is damaged.
+			return false
+		}
 		if next = hd.last + 1; hd.magic != 2 {
 			return true
 		}
@@ -375,7 +384,7 @@ func (s *segment) visitHeaders(pos int64, fn func(v batch.View) error) (
 		stop = fn(b)
 		return stop == nil
 	})
-	return next, pos >= size, errors.Join(stop, err)
+	return next, pos >= size || next == end, errors.Join(stop, err)
 }
 
 func (s *segment) visit(pos int64, fn func(v batch.View) error) error {
