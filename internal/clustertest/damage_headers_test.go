@@ -99,12 +99,20 @@ func TestDamage_AWrongRecordCountIsRepaired(t *testing.T) {
 }
 
 func TestDamage_ARaisedBaseOffsetAtTheSourceIsNoGap(t *testing.T) {
-	for name, records := range map[string]int{"in the middle": 9, "at the end": 4} {
+	for name, tc := range map[string]struct {
+		policy   string
+		records  int
+		replicas []int32
+	}{
+		"compacted, in the middle": {"compact", 9, []int32{2, 3}},
+		"compacted, at the end":    {"compact", 4, []int32{2, 3, 4}},
+		"not compacted":            {"delete", 4, []int32{2, 3}},
+	} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
-				c.CreateTopicOn("t", []int32{2, 3, 4}, "cleanup.policy=compact")
+				c.CreateTopicOn("t", tc.replicas, "cleanup.policy="+tc.policy)
 				var want []string
-				for producer := c.Producer(); len(want) < records; {
+				for producer := c.Producer(); len(want) < tc.records; {
 					value := fmt.Sprint("value ", len(want))
 					compactedTopic{c}.put(producer, fmt.Sprint(len(want)), value)
 					want = append(want, value)

@@ -89,6 +89,9 @@ func (p *Partition) replayProducers(log *seglog.Log, end batch.Offset, onAbort f
 	return state, from, nil
 }
 
+// MayBeCompacted reports whether the topic is compacted, or this replica has been.
+func (p *Partition) MayBeCompacted() bool { return p.mayBeCompacted(p.Log()) }
+
 func (p *Partition) mayBeCompacted(log *seglog.Log) bool {
 	return log.Cleaned() >= 0 || p.Config().Log.Compact
 }

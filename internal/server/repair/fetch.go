@@ -54,7 +54,7 @@ func (r *repairer) fetchRange(
 	for at := max(hole.First, p.LogStart()); at < hole.Next; {
 		records, err := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at))
 		if err == nil {
-			records, at, err = entriesBefore(records, at, hole.Next)
+			records, at, err = entriesBefore(records, at, hole.Next, p.MayBeCompacted())
 		}
 		if errors.Is(err, errUncommitted) { // A log that ends at this offset gives the same answer.
 			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
@@ -73,7 +73,10 @@ func (r *repairer) fetchRange(
 }
 
 // entriesBefore returns the whole entries of a response that lie before end, and the next offset to fetch.
-func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next batch.Offset, err error) {
+// Unless compacted is set, a gap that reaches end is taken for a damaged base offset.
+func entriesBefore(records []byte, at, end batch.Offset, compacted bool) (
+	entries []byte, next batch.Offset, err error,
+) {
 	size := 0
 	for next = at; next < end; {
 		entry, _, err := batch.NextEntry(records[size:])
@@ -87,6 +90,10 @@ func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next b
 			return nil, at, err
 		}
 		last := batch.View(entry).BaseOffset()
+		if last >= end && !compacted {
+			return nil, at, fmt.Errorf("%w: no batch at offset %d of a log that is not compacted",
+				batch.ErrCorrupt, next)
+		}
 		if last >= end { // Compaction has removed the rest of the range.
 			return records[:size], end, checkOrder(records[size:])
 		}
