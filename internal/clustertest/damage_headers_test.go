@@ -3,9 +3,11 @@ package clustertest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -156,4 +158,59 @@ func TestDamage_AnIdleFollowerLearnsTheHighWatermark(t *testing.T) {
 			c.AwaitConverged("t", 0)
 		})
 	}
+}
+
+// Node 3 copies a log with gaps, but never compacts it.
+func TestDamage_ABatchBeforeAGapIsRepairedAfterCompactionIsTurnedOff(t *testing.T) {
+	runCompacted(t, []int32{2, 3}, func(t *testing.T, c compactedTopic) {
+		n, producer := c.Node(3), c.Client(kgo.DisableIdempotentWrite())
+		n.Stop()
+		c.put(producer, "a", "kept-value")
+		c.put(producer, "b", "old-value")
+		c.put(producer, "b", "new-value")
+		c.churn()
+		c.awaitGone("old-value", 2)
+		_, err := c.Admin().AlterTopicConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "cleanup.policy", Value: new("delete")}}, "t")
+		c.must(err)
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(2).Stop()
+		awaitLeader(c.Cluster, 3)
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		editSegment(t, n, firstSegment, corruptText("kept-value"))
+		_, _ = n.read(t.Context(), "t", 0)
+		if time.Sleep(2 * time.Minute); !c.onDisk(3, "kept-value") {
+			t.Error("the batch was not repaired")
+		}
+	})
+}
+
+func TestDamage_AReplayPassesASegmentThatEndsWithinAHeader(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		n := c.Node(2)
+		c.CreateTopicOn("t", []int32{2}, "segment.ms=20000")
+		time.Sleep(time.Second)
+		for i := range int32(5) {
+			if produceSequence(t, c, n, i); i >= 2 {
+				time.Sleep(25 * time.Second)
+			}
+		}
+		n.Stop()
+		editSegment(t, n, firstSegment, func(b []byte) []byte { return b[:len(b)-len(batchAt(b, 2))+30] })
+		files, err := n.Disk.ReadDir("/data/t-0")
+		c.must(err)
+		for _, f := range files {
+			if strings.HasSuffix(f.Name(), ".snapshot") {
+				c.must(n.Disk.Remove("/data/t-0/" + f.Name()))
+			}
+		}
+		n.AcceptLosses()
+		n.Start()
+		time.Sleep(time.Minute)
+		if at := produceSequence(t, c, n, 5); at != 5 {
+			t.Errorf("the next batch is at offset %d", at)
+		}
+	})
 }

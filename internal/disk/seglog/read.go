@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 
@@ -384,7 +384,8 @@ func (s *segment) visitHeaders(pos int64, end batch.Offset, fn func(v batch.View
 		stop = fn(b)
 		return stop == nil
 	})
-	return next, pos >= size || next == end, errors.Join(stop, err)
+	// Less than a header holds no producer, and a rescan could not make a hole of it.
+	return next, size-pos < batch.HeaderSize || next == end, errors.Join(stop, err)
 }
 
 func (s *segment) visit(pos int64, fn func(v batch.View) error) error {

@@ -129,7 +129,7 @@ func applyStep(
 	case replica.RecoveryTruncate:
 		return p.TruncateDiverged(epoch, a.diverging)
 	}
-	records, _, err := entriesBefore(a.records, local.LogEnd, step.Offset, true)
+	records, _, err := entriesBefore(a.records, local.LogEnd, step.Offset, 0)
 	if err != nil {
 		return err
 	}

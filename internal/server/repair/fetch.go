@@ -54,7 +54,11 @@ func (r *repairer) fetchRange(
 	for at := max(hole.First, p.LogStart()); at < hole.Next; {
 		records, err := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at))
 		if err == nil {
-			records, at, err = entriesBefore(records, at, hole.Next, p.MayBeCompacted())
+			missing := hole.End - hole.Pos - int64(len(entries))
+			if p.MayBeCompacted() {
+				missing = 0
+			}
+			records, at, err = entriesBefore(records, at, hole.Next, missing)
 		}
 		if errors.Is(err, errUncommitted) { // A log that ends at this offset gives the same answer.
 			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
@@ -73,8 +77,8 @@ func (r *repairer) fetchRange(
 }
 
 // entriesBefore returns the whole entries of a response that lie before end, and the next offset to fetch.
-// Unless compacted is set, a gap that reaches end is taken for a damaged base offset.
-func entriesBefore(records []byte, at, end batch.Offset, compacted bool) (
+// A gap that reaches end after fewer than minBytes is taken for a damaged base offset.
+func entriesBefore(records []byte, at, end batch.Offset, minBytes int64) (
 	entries []byte, next batch.Offset, err error,
 ) {
 	size := 0
@@ -90,7 +94,7 @@ func entriesBefore(records []byte, at, end batch.Offset, compacted bool) (
 			return nil, at, err
 		}
 		last := batch.View(entry).BaseOffset()
-		if last >= end && !compacted {
+		if last >= end && int64(size) < minBytes {
 			return nil, at, fmt.Errorf("%w: no batch at offset %d of a log that is not compacted",
 				batch.ErrCorrupt, next)
 		}
