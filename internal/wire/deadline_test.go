@@ -53,6 +53,8 @@ func TestRequestDeadline(t *testing.T) {
 				}
 				request := zeroFrame(0, 630<<10)
 				conn := f.sendInBackground(request[:c.first])
+				// A check that coincides with the arrival of a byte skips the connection, which is not waiting then.
+				time.Sleep(time.Second / 2)
 				for range c.seconds {
 					time.Sleep(time.Second)
 					_, _ = conn.Write(request[:c.perSecond])
