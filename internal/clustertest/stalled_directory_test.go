@@ -111,14 +111,7 @@ func TestFollowerThatIsElectedWhileItsAppendHangsHandsOver(t *testing.T) {
 	n := c.Node(3)
 	c.CreateTopicOn("t", []int32{4, 3, 2}, "segment.ms=1")
 	c.Produce("t", 0, "a")
-	time.Sleep(50 * time.Millisecond) // The next append rolls.
-	release := make(chan struct{})
-	defer close(release)
-	n.Faults().Fail(vfs.OpOpen, "/t-0/00000000000000000001.log", 1, vfs.Fault{Until: release, Forever: true})
-	produceOnce(t, c.Node(4), 1, "b")
-	for len(n.Faults().Hits()) == 0 {
-		time.Sleep(10 * time.Millisecond)
-	}
+	hangNextRoll(t, c, n, 1)
 	c.Node(4).Stop()
 	c.Eventually(func(context.Context) error {
 		if leader := c.Node(2).Server().Image().Topic("t").Partition(0).Leader; leader != 2 {
@@ -134,14 +127,7 @@ func TestHungAppendQueuesABoundedNumberOfRoleChanges(t *testing.T) {
 	n := c.Node(2)
 	c.CreateTopicOn("t", []int32{4, 3, 2}, "segment.ms=1")
 	c.Produce("t", 0, "a")
-	time.Sleep(50 * time.Millisecond) // The next append rolls.
-	hung, release := context.WithCancel(t.Context())
-	defer release()
-	n.Faults().Fail(vfs.OpOpen, "/t-0/00000000000000000001.log", 1, vfs.Fault{Until: hung.Done(), Forever: true})
-	produceOnce(t, c.Node(4), 1, "b")
-	for len(n.Faults().Hits()) == 0 {
-		time.Sleep(10 * time.Millisecond)
-	}
+	release := hangNextRoll(t, c, n, 1)
 	healthy := c.Client().Broker(4) // The stalled broker would wait for its own metadata before it answers.
 	epoch := func() int32 { return n.Server().Image().Topic("t").Partition(0).PartitionEpoch }
 	first := epoch()
@@ -171,16 +157,19 @@ func TestHungAppendQueuesABoundedNumberOfRoleChanges(t *testing.T) {
 	c.AwaitISR("t", 0, 2, 3, 4)
 }
 
-// hangNextRoll makes the append at an offset of t-0 hang on n, and returns once it does.
-func hangNextRoll(t *testing.T, c *Cluster, n *Node, offset int) {
-	time.Sleep(10 * time.Millisecond) // The topic has segment.ms=1.
+// hangNextRoll makes the append at an offset of t-0 hang on n, and returns once it does. It hangs until
+// release is called or the test ends.
+func hangNextRoll(t *testing.T, c *Cluster, n *Node, offset int) (release func()) {
+	time.Sleep(50 * time.Millisecond) // The topic has segment.ms=1.
+	hung, release := context.WithCancel(t.Context())
 	n.Faults().Fail(vfs.OpOpen, fmt.Sprintf("/t-0/%020d.log", offset), 1,
-		vfs.Fault{Until: t.Context().Done(), Forever: true})
+		vfs.Fault{Until: hung.Done(), Forever: true})
 	c.Producer(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()).
 		Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)
 	for len(n.Faults().Hits()) == 0 {
 		time.Sleep(10 * time.Millisecond)
 	}
+	return release
 }
 
 func TestHungAppendWithAnISRChangeInFlightDoesNotStopOtherISRChanges(t *testing.T) {
