@@ -99,7 +99,7 @@ func (s *script) start(args map[string]string) {
 		Active: members(args["members"]), Proposed: members(args["proposed"]), Blank: args["blank"] != "",
 	}
 	if r.Standalone = args["standalone"] != ""; r.Standalone {
-		r.AcceptedEpoch = r.History.Base.Epoch()
+		r.AcceptedEpoch, r.CurrentEpoch = max(epoch, r.History.Base.Epoch()), 0 // as a server loads them
 	}
 	s.link = 0
 	s.node = New(Config{
@@ -225,6 +225,9 @@ func (s *script) SessionPacket(_ LinkID, p jute.Packet) error {
 // TestScenarios runs testdata/*.txt; -rewrite updates them. "given" prints only the role that it ends in.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if filepath.Ext(path) != ".txt" { // an input of FuzzInputs
+			return
+		}
 		s := &script{}
 		datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string {
 			s.out.Reset()
@@ -279,7 +282,8 @@ func FuzzInputs(f *testing.F) {
 				continue
 			}
 			if s.step(line); n.acceptedEpoch < promised || n.acceptedEpoch < n.currentEpoch {
-				t.Fatalf("after %q: acceptedEpoch %d, was %d", line, n.acceptedEpoch, promised)
+				t.Fatalf("after %q: acceptedEpoch %d, was %d; currentEpoch %d",
+					line, n.acceptedEpoch, promised, n.currentEpoch)
 			}
 		}
 	})
