@@ -18,6 +18,7 @@ import (
 // Positions of the last byte of fields in a batch's header.
 const (
 	baseOffsetByte = 7
+	lengthByte     = 11
 	sequenceByte   = 56
 	countByte      = 60
 )

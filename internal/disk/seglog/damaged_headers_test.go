@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"encoding/binary"
 	"slices"
 	"testing"
 
@@ -98,6 +99,42 @@ func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
 		}))
 		if len(bases) < 5 || !slices.Equal(bases[len(bases)-3:], []batch.Offset{9, 12, 15}) {
 			t.Errorf("%s: visited the batches at %v", name, bases)
+		}
+	}
+}
+
+// The raised length ends within the next batch, at the start of a later one, or at the segment's end. The
+// batches that it skips must be visited, or be in a known hole.
+func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
+	size := len(oneBatch(t, 0, 3, 1000, 0))
+	for _, closed := range []bool{false, true} {
+		for raise := 1; raise <= 2*size; raise++ {
+			m := vfs.NewMem()
+			l := openLog(t, openDir(t, m))
+			for range 3 {
+				fill(t, l, 1)
+			}
+			if closed {
+				noErrors(t, l.Roll(1))
+				fill(t, l, 1)
+			}
+			noErrors(t, l.dir.Close(1))
+			editFile(t, m, segmentFile(0), func(b []byte) []byte {
+				binary.BigEndian.PutUint32(b[8:], uint32(size-batch.LogOverhead+raise))
+				return b
+			})
+			l = openLog(t, openDir(t, m))
+			visited := map[batch.Offset]bool{}
+			noErrors(t, l.VisitHeaders(0, func(v batch.View) error {
+				visited[v.BaseOffset()] = true
+				return nil
+			}))
+			for _, base := range []batch.Offset{3, 6} {
+				if hole := l.hole(base); !visited[base] && (hole == nil || hole.First > base) {
+					t.Errorf("closed %v, length +%d: the batch at offset %d was skipped", closed, raise, base)
+				}
+			}
+			noErrors(t, l.dir.Close(1))
 		}
 	}
 }

@@ -3,10 +3,8 @@ package seglog
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"slices"
 
@@ -310,82 +308,6 @@ func (l *Log) Visit(from batch.Offset, fn func(v batch.View) error) error {
 		}
 	}
 	return nil
-}
-
-// VisitHeaders is Visit, but what fn gets of a batch is its header alone, unless it is a control batch.
-// It skips entries of formats 0 and 1, which have no producer.
-func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error {
-	if err := l.wake(); err != nil {
-		return err
-	}
-	segs := l.segments()
-	for i := max(floorSegment(segs, from), 0); i < len(segs); i++ {
-		end := batch.Offset(math.MaxInt64)
-		if i+1 < len(segs) {
-			end = segs[i+1].base
-		}
-		if err := l.visitSegmentHeaders(segs[i], from, end, fn); err != nil {
-			return l.fault("read", err)
-		}
-	}
-	return nil
-}
-
-// visitSegmentHeaders turns damage that ends a walk into a hole, and continues after the last batch that it
-// saw. Skipping the rest of the segment would lose producers and markers. end is the next segment's base.
-func (l *Log) visitSegmentHeaders(s *segment, from, end batch.Offset, fn func(v batch.View) error) error {
-	for rescanned := false; ; rescanned = true {
-		next := from
-		if pos, err := s.position(from); err == nil {
-			var complete bool
-			if next, complete, err = s.visitHeaders(pos, end, fn); err != nil || complete {
-				return err
-			}
-		} else if !errors.Is(err, ErrCorrupt) {
-			return err
-		}
-		if rescanned && next <= from {
-			return fmt.Errorf("%s: %w: no batch at offset %d", s.name(suffixLog), ErrCorrupt, from)
-		}
-		if err := l.repair(s); err != nil {
-			return err
-		}
-		from = max(from, next)
-	}
-}
-
-// visitHeaders returns the offset after the last batch that it saw, and whether it reached the segment's end.
-func (s *segment) visitHeaders(pos int64, end batch.Offset, fn func(v batch.View) error) (
-	next batch.Offset, complete bool, err error,
-) {
-	size := s.size.Load()
-	if pos >= size {
-		return 0, true, nil
-	}
-	h, err := s.open()
-	if err != nil {
-		return 0, false, err
-	}
-	defer h.release()
-	var stop error
-	pos, err = walkHeaders(h, pos, size, func(hd *header, b []byte) bool {
-		if hd.last >= end { // The header is damaged.
-			return false
-		}
-		if next = hd.last + 1; hd.magic != 2 {
-			return true
-		}
-		if batch.View(b).Control() {
-			b = make([]byte, hd.size)
-			if stop = readFull(h.File, b, hd.pos); stop != nil {
-				return false
-			}
-		}
-		stop = fn(b)
-		return stop == nil
-	})
-	// Less than a header holds no producer, and a rescan could not make a hole of it.
-	return next, size-pos < batch.HeaderSize || next == end, errors.Join(stop, err)
 }
 
 func (s *segment) visit(pos int64, fn func(v batch.View) error) error {

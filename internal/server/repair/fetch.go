@@ -53,12 +53,14 @@ func (r *repairer) fetchRange(
 	defer client.Close()
 	for at := max(hole.First, p.LogStart()); at < hole.Next; {
 		records, err := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at))
+		gap := false
 		if err == nil {
-			missing := hole.End - hole.Pos - int64(len(entries))
-			if p.MayBeCompacted() {
-				missing = 0
-			}
-			records, at, err = entriesBefore(records, at, hole.Next, missing)
+			records, at, gap, err = entriesBefore(records, at, hole.Next)
+		}
+		// Without compaction, a gap is a damaged base offset, unless the copy fills the hole exactly.
+		if gap && !p.MayBeCompacted() && int64(len(entries)+len(records)) != hole.End-hole.Pos {
+			err = fmt.Errorf("%w: a batch is missing before offset %d of a log that is not compacted",
+				batch.ErrCorrupt, hole.Next)
 		}
 		if errors.Is(err, errUncommitted) { // A log that ends at this offset gives the same answer.
 			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
@@ -77,9 +79,9 @@ func (r *repairer) fetchRange(
 }
 
 // entriesBefore returns the whole entries of a response that lie before end, and the next offset to fetch.
-// A gap that reaches end after fewer than minBytes is taken for a damaged base offset.
-func entriesBefore(records []byte, at, end batch.Offset, minBytes int64) (
-	entries []byte, next batch.Offset, err error,
+// gap reports that the response has no entry for the last offsets before end.
+func entriesBefore(records []byte, at, end batch.Offset) (
+	entries []byte, next batch.Offset, gap bool, err error,
 ) {
 	size := 0
 	for next = at; next < end; {
@@ -91,15 +93,11 @@ func entriesBefore(records []byte, at, end batch.Offset, minBytes int64) (
 			err = batch.VerifyEntry(entry)
 		}
 		if err != nil {
-			return nil, at, err
+			return nil, at, false, err
 		}
 		last := batch.View(entry).BaseOffset()
-		if last >= end && int64(size) < minBytes {
-			return nil, at, fmt.Errorf("%w: no batch at offset %d of a log that is not compacted",
-				batch.ErrCorrupt, next)
-		}
-		if last >= end { // Compaction has removed the rest of the range.
-			return records[:size], end, checkOrder(records[size:])
+		if last >= end {
+			return records[:size], end, true, checkOrder(records[size:])
 		}
 		if !batch.IsLegacy(entry) {
 			last = batch.View(entry).LastOffset()
@@ -107,9 +105,9 @@ func entriesBefore(records []byte, at, end batch.Offset, minBytes int64) (
 		size, next = size+len(entry), last+1
 	}
 	if next <= at {
-		return nil, at, fmt.Errorf("%w at offset %d", errUncommitted, at)
+		return nil, at, false, fmt.Errorf("%w at offset %d", errUncommitted, at)
 	}
-	return records[:size], next, nil
+	return records[:size], next, false, nil
 }
 
 // checkOrder fails if the first entry begins after the second. No checksum covers a base offset, and one that
