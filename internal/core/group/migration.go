@@ -42,7 +42,10 @@ func refuseUpgrade(g *group, reason string) *refusal {
 }
 
 // upgrade replaces a classic group by one of the consumer protocol with the members that planUpgrade made.
+// The classic assignment becomes the target. If a rebalance was under way or due, the metadata hash stays 0,
+// so that a new epoch begins even for a static member that only changes its protocol.
 func (c *Core) upgrade(g *group, ms []*consumer) *group {
+	rebalancing := g.state != stable
 	n := c.replaceClassic(g)
 	s := n.consumers
 	epoch := max(g.generation, 1)
@@ -55,7 +58,10 @@ func (c *Core) upgrade(g *group, ms []*consumer) *group {
 		c.writeMember(n, m)
 		c.touchConsumer(n, m)
 	}
-	hash := metadataHash(c.image, s.subscribed())
+	var hash int64
+	if !rebalancing && allAssigned(c.image, s.subscribed(), ms) {
+		hash = metadataHash(c.image, s.subscribed())
+	}
 	c.setEpochs(s, epoch, epoch, hash, 0)
 	c.writeConsumerGroup(n)
 	for _, m := range s.all() {
@@ -66,6 +72,25 @@ func (c *Core) upgrade(g *group, ms []*consumer) *group {
 		c.writeCurrent(n, m)
 	}
 	return n
+}
+
+// allAssigned reports whether each partition of the topics is assigned to a member.
+func allAssigned(img *meta.Image, topics []string, members []*consumer) bool {
+	assigned := map[part]bool{}
+	for _, m := range members {
+		for _, p := range m.assigned {
+			assigned[p.part] = true
+		}
+	}
+	for _, name := range topics {
+		t := topicOf(img, name)
+		for i := 0; t != nil && i < len(t.Partitions); i++ {
+			if !assigned[part{UUID(t.ID), int32(i)}] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // upgraded is a classic member as one of a consumer group. An assignment with user data comes from an
