@@ -55,30 +55,40 @@ func TestDamage_ARaisedLengthHidesNoTransaction(t *testing.T) {
 	})
 }
 
-// Node 2's hole is smaller than what it held, because its file was shortened. A raised base offset hides a
-// batch on node 3. Node 4 is intact.
+// Node 2's hole is smaller than what it held, because its file was shortened. A raised base offset hides
+// batches on node 3. Node 4 is intact.
 func TestDamage_AShortenedSegmentGetsNoIncompleteCopy(t *testing.T) {
-	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
-		n := c.Node(2)
-		c.CreateTopicOn("t", []int32{2, 3, 4}, "segment.ms=20000")
-		var want []string
-		for producer := c.Client(kgo.DisableIdempotentWrite()); len(want) < 5; {
-			if len(want) == 4 {
-				time.Sleep(25 * time.Second)
-			}
-			want = append(want, fmt.Sprint("value ", len(want)))
-			compactedTopic{c}.put(producer, "k", want[len(want)-1])
-		}
-		time.Sleep(10 * time.Second)
-		n.Stop()
-		editSegment(t, n, firstSegment, func(b []byte) []byte { return b[:len(b)-2*len(batchAt(b, 2))-5] })
-		editSegment(t, c.Node(3), firstSegment, flipInBatch(3, baseOffsetByte, 0x40))
-		n.AcceptLosses()
-		n.Start()
-		time.Sleep(5 * time.Minute)
-		c.AwaitISR("t", 0, 2, 3, 4)
-		wantServedBy(t, c, n, want)
-	})
+	for name, damage := range map[string]struct {
+		cutIn  int // the batch in which node 2's file ends
+		source func([]byte) []byte
+	}{
+		"gap at the end": {1, flipInBatch(3, baseOffsetByte, 0x40)},
+		"gap inside":     {0, flipInBatch(1, baseOffsetByte, 2)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
+				n := c.Node(2)
+				c.CreateTopicOn("t", []int32{2, 3, 4}, "segment.ms=20000")
+				var want []string
+				for producer := c.Client(kgo.DisableIdempotentWrite()); len(want) < 5; {
+					if len(want) == 4 {
+						time.Sleep(25 * time.Second)
+					}
+					want = append(want, fmt.Sprint("value ", len(want)))
+					compactedTopic{c}.put(producer, "k", want[len(want)-1])
+				}
+				time.Sleep(10 * time.Second)
+				n.Stop()
+				editSegment(t, n, firstSegment, func(b []byte) []byte { return b[:(damage.cutIn+1)*len(b)/4-5] })
+				editSegment(t, c.Node(3), firstSegment, damage.source)
+				n.AcceptLosses()
+				n.Start()
+				time.Sleep(5 * time.Minute)
+				c.AwaitISR("t", 0, 2, 3, 4)
+				wantServedBy(t, c, n, want)
+			})
+		})
+	}
 }
 
 // legacyMessages returns messages of format 1 for the offsets 0 to 9. All but the second wrap three each.

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -74,12 +75,15 @@ func (c *Core) upgrade(g *group, ms []*consumer) *group {
 	return n
 }
 
-// allAssigned reports whether each partition of the topics is assigned to a member.
+// allAssigned reports whether each partition of the topics is assigned to a member that subscribes to it.
 func allAssigned(img *meta.Image, topics []string, members []*consumer) bool {
 	assigned := map[part]bool{}
 	for _, m := range members {
 		for _, p := range m.assigned {
-			assigned[p.part] = true
+			name, _ := topicName(img, p.topic)
+			if _, subscribed := slices.BinarySearch(m.topics, name); subscribed {
+				assigned[p.part] = true
+			}
 		}
 	}
 	for _, name := range topics {

@@ -138,3 +138,27 @@ func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
 		}
 	}
 }
+
+func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
+	m := vfs.NewMem()
+	l := openLog(t, openDir(t, m))
+	fill(t, l, 2)
+	noErrors(t, l.Roll(1))
+	fill(t, l, 1)
+	noErrors(t, l.dir.Close(1))
+	editFile(t, m, segmentFile(0), func([]byte) (b []byte) {
+		for _, offset := range []batch.Offset{0, 2} {
+			b = batch.AppendMessage(b, &batch.Message{Offset: offset, Magic: 1, Timestamp: 20, Value: []byte("v")})
+		}
+		b[len(b)-1] ^= 1
+		return b
+	})
+	var bases []batch.Offset
+	noErrors(t, openLog(t, openDir(t, m)).VisitHeaders(0, func(v batch.View) error {
+		bases = append(bases, v.BaseOffset())
+		return nil
+	}))
+	if !slices.Equal(bases, []batch.Offset{6}) {
+		t.Errorf("visited the batches at %v", bases)
+	}
+}

@@ -103,10 +103,13 @@ func (w *headerWalk) run(s *segment, pos int64) (complete bool, err error) {
 	if err = errors.Join(stop, err); err != nil || w.next() == w.limit {
 		return err == nil, err
 	}
-	if size-pos >= batch.HeaderSize {
-		return false, nil
-	}
 	// Less than a header holds no producer, and a rescan could not make a hole of it.
+	switch {
+	case size-pos >= batch.HeaderSize:
+		return false, nil
+	case size-w.last.pos < batch.HeaderSize:
+		return true, nil
+	}
 	return w.canSkipTo(h, w.end)
 }
 

@@ -129,7 +129,7 @@ func applyStep(
 	case replica.RecoveryTruncate:
 		return p.TruncateDiverged(epoch, a.diverging)
 	}
-	records, _, _, err := entriesBefore(a.records, local.LogEnd, step.Offset)
+	records, _, err := entriesBefore(a.records, local.LogEnd, step.Offset)
 	if err != nil {
 		return err
 	}

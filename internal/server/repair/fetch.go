@@ -51,16 +51,11 @@ func (r *repairer) fetchRange(
 ) (entries []byte, err error) {
 	client := r.newClient(from)
 	defer client.Close()
-	for at := max(hole.First, p.LogStart()); at < hole.Next; {
+	first := max(hole.First, p.LogStart())
+	for at := first; at < hole.Next; {
 		records, err := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at))
-		gap := false
 		if err == nil {
-			records, at, gap, err = entriesBefore(records, at, hole.Next)
-		}
-		// Without compaction, a gap is a damaged base offset, unless the copy fills the hole exactly.
-		if gap && !p.MayBeCompacted() && int64(len(entries)+len(records)) != hole.End-hole.Pos {
-			err = fmt.Errorf("%w: a batch is missing before offset %d of a log that is not compacted",
-				batch.ErrCorrupt, hole.Next)
+			records, at, err = entriesBefore(records, at, hole.Next)
 		}
 		if errors.Is(err, errUncommitted) { // A log that ends at this offset gives the same answer.
 			_, beyond := fetch(ctx, client, newFetchRequest(p, leaderEpoch, at+1))
@@ -75,14 +70,35 @@ func (r *repairer) fetchRange(
 		}
 		entries = append(entries, records...)
 	}
+	// Without compaction, a gap means that a damaged base offset hides batches, unless the copy fills the hole.
+	if !p.MayBeCompacted() && int64(len(entries)) != hole.End-hole.Pos && hasGap(entries, first, hole.Next) {
+		return nil, fmt.Errorf("%w: the copy lacks offsets, and the log is not compacted", batch.ErrCorrupt)
+	}
 	return entries, nil
 }
 
+// hasGap reports whether the entries may lack an offset from first to end-1. A compressed message of format 0
+// or 1 states only its last offset, so it counts as following a gap.
+func hasGap(entries []byte, first, end batch.Offset) bool {
+	next := first
+	for entry, rest, err := batch.NextEntry(entries); err == nil; entry, rest, err = batch.NextEntry(rest) {
+		if batch.View(entry).BaseOffset() > next {
+			return true
+		}
+		next = lastOffset(entry) + 1
+	}
+	return next < end
+}
+
+func lastOffset(entry []byte) batch.Offset {
+	if batch.IsLegacy(entry) {
+		return batch.View(entry).BaseOffset()
+	}
+	return batch.View(entry).LastOffset()
+}
+
 // entriesBefore returns the whole entries of a response that lie before end, and the next offset to fetch.
-// gap reports that the response has no entry for the last offsets before end.
-func entriesBefore(records []byte, at, end batch.Offset) (
-	entries []byte, next batch.Offset, gap bool, err error,
-) {
+func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next batch.Offset, err error) {
 	size := 0
 	for next = at; next < end; {
 		entry, _, err := batch.NextEntry(records[size:])
@@ -93,21 +109,17 @@ func entriesBefore(records []byte, at, end batch.Offset) (
 			err = batch.VerifyEntry(entry)
 		}
 		if err != nil {
-			return nil, at, false, err
+			return nil, at, err
 		}
-		last := batch.View(entry).BaseOffset()
-		if last >= end {
-			return records[:size], end, true, checkOrder(records[size:])
+		if batch.View(entry).BaseOffset() >= end { // Compaction has removed the rest of the range.
+			return records[:size], end, checkOrder(records[size:])
 		}
-		if !batch.IsLegacy(entry) {
-			last = batch.View(entry).LastOffset()
-		}
-		size, next = size+len(entry), last+1
+		size, next = size+len(entry), lastOffset(entry)+1
 	}
 	if next <= at {
-		return nil, at, false, fmt.Errorf("%w at offset %d", errUncommitted, at)
+		return nil, at, fmt.Errorf("%w at offset %d", errUncommitted, at)
 	}
-	return records[:size], next, false, nil
+	return records[:size], next, nil
 }
 
 // checkOrder fails if the first entry begins after the second. No checksum covers a base offset, and one that
