@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -160,5 +161,54 @@ func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
 	}))
 	if !slices.Equal(bases, []batch.Offset{6}) {
 		t.Errorf("visited the batches at %v", bases)
+	}
+}
+
+// Each bit of the base offset, the length and the magic byte is flipped in each batch of a closed segment.
+// The visitor must get what it gets from the intact log.
+func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
+	var batches [][]byte
+	for o := range batch.Offset(5) {
+		meta := batch.Meta{BaseOffset: o, ProducerID: 7, Transactional: true, Control: o%2 == 1}
+		v, err := batch.Build(nil, meta, []batch.Record{{Key: []byte{0, 0, 0, 1}, Value: make([]byte, 6)}})
+		noErrors(t, err)
+		batches = append(batches, v)
+	}
+	size := len(batches[0])
+	visit := func(edit func([]byte) []byte) (visited []string) {
+		m := vfs.NewMem()
+		l := openLog(t, openDir(t, m))
+		for i, b := range batches {
+			if i == 4 {
+				noErrors(t, l.Roll(1))
+			}
+			mustAppend(t, l, slices.Clone(b))
+		}
+		noErrors(t, l.dir.Close(1))
+		editFile(t, m, segmentFile(0), edit)
+		l = openLog(t, openDir(t, m))
+		err := l.VisitHeaders(0, func(v batch.View) error {
+			if !v.Control() {
+				v = v[:batch.HeaderSize]
+			}
+			visited = append(visited, string(v))
+			return nil
+		})
+		if err != nil || len(l.Holes()) > 0 {
+			visited = append(visited, fmt.Sprint(err, l.Holes()))
+		}
+		noErrors(t, l.dir.Close(1))
+		return visited
+	}
+	want := visit(func(b []byte) []byte { return b })
+	for i := range 4 {
+		for _, at := range []int{0, 4, 6, 7, 8, 10, 11, 16} {
+			for bit := range 8 {
+				got := visit(func(b []byte) []byte { b[i*size+at] ^= 1 << bit; return b })
+				if !slices.Equal(got, want) {
+					t.Errorf("batch %d, byte %d, bit %d: visited %q", i, at, bit, got)
+				}
+			}
+		}
 	}
 }

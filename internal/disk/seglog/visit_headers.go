@@ -27,11 +27,11 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 	return nil
 }
 
-// visitSegmentHeaders turns damage that ends a walk into a hole, and continues after the last batch that it
-// saw. Skipping the rest of the segment would lose producers and markers. limit is the next segment's base.
+// visitSegmentHeaders has a rescan correct the damage that ends a walk, or make a hole of it, and continues.
+// Skipping the rest of the segment would lose producers and markers. limit is the next segment's base.
 func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(v batch.View) error) error {
-	for rescanned := false; ; rescanned = true {
-		w := headerWalk{limit: limit, end: min(limit, l.EndOffset()), visit: fn, damagedAt: math.MaxInt64}
+	for rescannedFrom := int64(-1); ; {
+		w := headerWalk{log: l, limit: limit, visit: fn, next: from, damagedAt: math.MaxInt64}
 		if pos, err := s.position(from); err == nil {
 			if complete, err := w.run(s, pos); err != nil || complete {
 				return err
@@ -39,33 +39,34 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(
 		} else if !errors.Is(err, ErrCorrupt) {
 			return err
 		}
-		if rescanned && w.next() <= from {
+		if w.next == from && rescannedFrom >= 0 && w.damagedAt >= rescannedFrom {
 			return fmt.Errorf("%s: %w: no batch at offset %d", s.name(suffixLog), ErrCorrupt, from)
 		}
 		if err := l.rescan(s, w.damagedAt); err != nil {
 			return err
 		}
-		from = max(from, w.next())
+		from, rescannedFrom = w.next, w.damagedAt
 	}
 }
 
-// headerWalk is one pass over a segment's headers. No checksum covers a batch's length, and one that damage
-// has raised skips the batches after it. So wherever offsets are skipped, the batch before them is verified.
+// headerWalk is one pass over a segment's headers.
+//
+// No checksum covers a batch's base offset, length or format. A rescan corrects them without telling the
+// log's owner, so the walk must not pass on what a wrong one yields. It therefore visits a batch only once
+// the following header agrees with it, and verifies the checksum of:
+//   - a batch before a gap in the offsets, because a raised length skips the batches after it;
+//   - a control batch, because a lowered length cuts off its record;
+//   - the first of a run of entries in an old format, which may be a batch with a damaged magic byte.
 type headerWalk struct {
+	log   *Log
 	limit batch.Offset // a batch that reaches it has a damaged header
-	end   batch.Offset // follows the segment's last batch, unless there is a gap
 	visit func(v batch.View) error
 
-	last      header // the last batch visited; its size is 0 before the first
-	damagedAt int64  // the position of a batch that failed its checksum, or math.MaxInt64
-}
-
-// next returns the offset after the last batch visited, or 0.
-func (w *headerWalk) next() batch.Offset {
-	if w.last.size == 0 {
-		return 0
-	}
-	return w.last.last + 1
+	file      *handle
+	pending   header       // the batch that waits for the following header; its size is 0 before the first
+	bytes     []byte       // what visit gets of the pending batch
+	next      batch.Offset // follows the last batch visited
+	damagedAt int64        // the position of a batch that failed its checksum, or math.MaxInt64
 }
 
 // run visits the batches from pos on, and reports whether it saw all of them.
@@ -74,53 +75,77 @@ func (w *headerWalk) run(s *segment, pos int64) (complete bool, err error) {
 	if pos >= size {
 		return true, nil
 	}
-	h, err := s.open()
-	if err != nil {
+	if w.file, err = s.open(); err != nil {
 		return false, err
 	}
-	defer h.release()
-	var ok bool
+	defer w.file.release()
+	ok := true
 	var stop error
-	pos, err = walkHeaders(h, pos, size, func(hd *header, b []byte) bool {
+	pos, err = walkHeaders(w.file, pos, size, func(hd *header, b []byte) bool {
 		if hd.last >= w.limit {
 			return false
 		}
-		if ok, stop = w.canSkipTo(h, hd.base); !ok {
-			return false
+		if ok, stop = w.visitPending(hd.base); ok {
+			ok, stop = w.setPending(hd, b)
 		}
-		if w.last = *hd; hd.magic != 2 {
-			return true
-		}
-		if batch.View(b).Control() {
-			b = make([]byte, hd.size)
-			if stop = readFull(h.File, b, hd.pos); stop != nil {
-				return false
-			}
-		}
-		stop = w.visit(b)
-		return stop == nil
+		return ok
 	})
-	if err = errors.Join(stop, err); err != nil || w.next() == w.limit {
-		return err == nil, err
-	}
-	// Less than a header holds no producer, and a rescan could not make a hole of it.
-	switch {
+	switch err = errors.Join(stop, err); {
+	case err != nil || !ok:
+		return false, err
+	case w.pending.size > 0 && w.pending.last+1 == w.limit: // Whatever follows belongs to no offset.
+		return w.visitPending(w.limit)
 	case size-pos >= batch.HeaderSize:
 		return false, nil
-	case size-w.last.pos < batch.HeaderSize:
-		return true, nil
+	case size-w.pending.pos < batch.HeaderSize:
+		return true, nil // Less than a header holds no producer, and a rescan could not make a hole of it.
 	}
-	return w.canSkipTo(h, w.end)
+	return w.visitPending(max(min(w.limit, w.log.EndOffset()), w.pending.last+1))
 }
 
-// canSkipTo reports whether no batch can be hidden between the last one visited and an offset.
-func (w *headerWalk) canSkipTo(h *handle, offset batch.Offset) (bool, error) {
-	if w.last.size == 0 || offset <= w.next() {
+// visitPending visits the pending batch, unless the offset that follows it shows damage.
+func (w *headerWalk) visitPending(following batch.Offset) (ok bool, err error) {
+	hd := &w.pending
+	switch {
+	case hd.size == 0:
+		return true, nil
+	case following <= hd.last && hd.magic == 2:
+		return false, nil
+	case following > hd.last+1:
+		if ok, err = w.verify(hd); !ok {
+			return false, err
+		}
+	}
+	if w.next = max(w.next, hd.last+1); hd.magic == 2 {
+		err = w.visit(w.bytes)
+	}
+	return err == nil, err
+}
+
+// setPending makes a batch the pending one, unless it is damaged.
+func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
+	control := hd.magic == 2 && batch.View(b).Control()
+	firstOld := hd.magic != 2 && hd.size >= batch.HeaderSize && (w.pending.size == 0 || w.pending.magic == 2)
+	w.pending = header{}
+	if control || firstOld {
+		if ok, err = w.verify(hd); !ok {
+			return false, err
+		}
+	}
+	if w.pending, w.bytes = *hd, append(w.bytes[:0], b...); control {
+		w.bytes = make([]byte, hd.size)
+		err = readFull(w.file.File, w.bytes, hd.pos)
+	}
+	return err == nil, err
+}
+
+// verify reports whether a batch passes its checksum, or is a known hole, whose repair decides on a replay.
+func (w *headerWalk) verify(hd *header) (ok bool, err error) {
+	if hole := w.log.hole(hd.last); hole != nil && hole.Pos == hd.pos && hole.End == hd.pos+hd.size {
 		return true, nil
 	}
-	intact, err := whole(h, &w.last)
-	if !intact {
-		w.damagedAt = w.last.pos
+	if ok, err = whole(w.file, hd); !ok {
+		w.damagedAt = hd.pos
 	}
-	return intact, err
+	return ok, err
 }
