@@ -73,7 +73,7 @@ func (x *examination) inspectCertificates(where string, options certs.Options, u
 		}
 		x.once(severity, "tls", x.file(where), p.What, p.Remedy)
 	}
-	x.checked("certificates of " + where)
+	x.checked("certificates of "+where, problemAt("tls", x.file(where)))
 }
 
 // namedHosts returns host, or nothing for a wildcard.

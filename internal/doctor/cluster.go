@@ -20,6 +20,7 @@ const onlineTimeout = 20 * time.Second
 
 // online examines a cluster that runs.
 func (x *examination) online(ctx context.Context) {
+	offline := len(x.Findings) // All later findings are about the cluster.
 	addr, security := x.chooseServer(ctx)
 	if security == nil {
 		return
@@ -41,7 +42,9 @@ func (x *examination) online(ctx context.Context) {
 		return
 	}
 	x.checked(fmt.Sprintf("cluster %s at %s: %d brokers, %d topics", md.Cluster, x.o.Bootstrap, len(md.Brokers),
-		len(md.Topics)))
+		len(md.Topics)), func(f Finding) bool {
+		return f.Severity > Info && slices.Contains(x.Findings[offline:], f)
+	})
 	x.brokers(ctx, md.Brokers)
 	x.sameCluster(&md)
 	x.partitions(&md)

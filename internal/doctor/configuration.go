@@ -38,7 +38,10 @@ func (x *examination) loadConfig(ctx context.Context) {
 		x.cfg = nil
 		return
 	}
-	x.checked("configuration " + x.file("as a node would read it"))
+	x.checked("configuration "+x.file("as a node would read it"), func(f Finding) bool {
+		atKey := x.cfg.Key(strings.TrimPrefix(f.Where, x.file(""))) != nil
+		return problemIn("config")(f) || atKey && (problemIn("jvm")(f) || problemIn("replication")(f))
+	})
 	for _, w := range warnings {
 		where, text := x.split(w)
 		if isList(text) {

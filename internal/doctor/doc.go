@@ -9,6 +9,8 @@ package doctor
 import (
 	"context"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -67,6 +69,7 @@ type Options struct {
 type Report struct {
 	Findings []Finding
 	Checked  []string // what was looked at, one line each
+	Passed   []string // those lines of Checked that no finding speaks against
 }
 
 // Worst is the severity of the worst finding.
@@ -102,13 +105,35 @@ type examination struct {
 	logs     int            // partitions found
 	cluster  string         // id in meta.properties
 	metadata *meta.Image    // in ZooKeeper mode, if it could be read
+	failures []failure      // one for each line of Checked
 }
 
 func (x *examination) add(s Severity, check, where, what, do string) {
 	x.Findings = append(x.Findings, Finding{s, check, what, where, do})
 }
 
-func (x *examination) checked(line string) { x.Checked = append(x.Checked, line) }
+// failure reports whether a finding means that a check did not pass.
+type failure func(Finding) bool
+
+// problemIn matches the warnings and errors of a check.
+func problemIn(check string) failure {
+	return func(f Finding) bool { return f.Severity > Info && f.Check == check }
+}
+
+// problemAt matches the warnings and errors of a check at a place, or at a path below it.
+func problemAt(check, place string) failure {
+	place = filepath.Clean(place)
+	return func(f Finding) bool {
+		where := filepath.Clean(f.Where)
+		return problemIn(check)(f) && (where == place || strings.HasPrefix(where, place+string(filepath.Separator)))
+	}
+}
+
+// checked records what was looked at. Whether it passed is decided at the end, because later checks can find
+// a problem with the same thing.
+func (x *examination) checked(line string, failsWith failure) {
+	x.Checked, x.failures = append(x.Checked, line), append(x.failures, failsWith)
+}
 
 func newExamination(o *Options) *examination {
 	x := &examination{o: o, host: o.Host, busy: map[string]int{}}
@@ -142,6 +167,11 @@ func Run(ctx context.Context, o *Options) *Report {
 	x.clock()
 	if o.Bootstrap != "" {
 		x.online(ctx)
+	}
+	for i, line := range x.Checked {
+		if !slices.ContainsFunc(x.Findings, x.failures[i]) {
+			x.Passed = append(x.Passed, line)
+		}
 	}
 	return &x.Report
 }

@@ -98,7 +98,7 @@ func (x *examination) consistency() {
 		x.add(Error, "data", x.cfg.MetadataLogDir, err.Error(), "Check the disk and the permissions.")
 		return
 	}
-	x.checked("the data directories against their checkpoints and the metadata log")
+	x.checked("the data directories against their checkpoints and the metadata log", problemIn("data"))
 	for _, f := range in.Findings {
 		if f.Severity == storage.Warning {
 			x.add(Warning, "data", f.Path, f.Problem, f.Remedy)
@@ -214,7 +214,7 @@ func (x *examination) inspect(dir string) {
 			"the logs.")
 	}
 	x.checked(fmt.Sprintf("data in %s: %d partitions, %d segments, %s, %s", dir, len(found.Logs), found.Segments,
-		size(uint64(found.Bytes)), how))
+		size(uint64(found.Bytes)), how), problemAt("data", dir))
 	x.ahead(found.NewestFile, found.Newest)
 	for _, name := range found.Aside {
 		x.aside(filepath.Join(dir, name))

@@ -32,7 +32,8 @@ func (x *examination) limits() {
 	}
 	// A busy partition keeps a segment open. Logs take at most half of the limit, and reopen files beyond it.
 	need := uint64(x.logs) + max(uint64(x.logs), conns+baseFiles)
-	x.checked(fmt.Sprintf("open files: %d allowed, %d partitions", n, x.logs))
+	x.checked(fmt.Sprintf("open files: %d allowed, %d partitions", n, x.logs),
+		problemAt("limits", "RLIMIT_NOFILE"))
 	do := fmt.Sprintf("Allow at least %d: LimitNOFILE= in the systemd unit, nofile in "+
 		"/etc/security/limits.conf, or "+
 		"--ulimit nofile= of the container.", need)
@@ -82,7 +83,8 @@ func (x *examination) clock() {
 			"container may not "+
 			"see it)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
 	}
-	x.checked("clock")
+	// Even the remark counts here: a clock that no service keeps is not known to be right.
+	x.checked("clock", func(f Finding) bool { return f.Check == "clock" })
 }
 
 // ahead tells of a file from the future.
@@ -117,7 +119,8 @@ func (x *examination) volumes() {
 			x.add(Warning, "disk", dir, "its file system can't be told: "+err.Error(), "Look at df.")
 			continue
 		}
-		x.checked(fmt.Sprintf("disk of %s: %s, %s of %s free", dir, v.Kind, size(v.Free), size(v.Total)))
+		x.checked(fmt.Sprintf("disk of %s: %s, %s of %s free", dir, v.Kind, size(v.Free), size(v.Total)),
+			problemAt("disk", dir))
 		x.space(dir, &v)
 		x.kind(dir, &v)
 	}

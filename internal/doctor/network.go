@@ -43,7 +43,7 @@ func (x *examination) names(ctx context.Context) {
 	if slices.ContainsFunc(advertised, unnamed) {
 		x.ownName(ctx)
 	}
-	x.checked("names of hosts")
+	x.checked("names of hosts", problemIn("names"))
 }
 
 // resolve returns a host's addresses, or tells that it has none.
@@ -155,7 +155,9 @@ func (x *examination) ports() {
 	if h := x.cfg.HTTPListener; h != "" && !strings.HasSuffix(h, ":0") {
 		x.bind("kalda.http.listener", "HTTP", h)
 	}
-	x.checked("ports of listeners")
+	x.checked("ports of listeners", func(f Finding) bool { // A host that does not resolve was not bound.
+		return problemIn("ports")(f) || problemAt("names", x.file("listeners"))(f)
+	})
 }
 
 func (x *examination) bind(key, name, addr string) {

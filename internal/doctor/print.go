@@ -12,7 +12,11 @@ import (
 func (r *Report) Text(w io.Writer, verbose bool) {
 	if verbose {
 		for _, line := range r.Checked {
-			fmt.Fprintf(w, "ok       %s\n", line)
+			label := "checked"
+			if slices.Contains(r.Passed, line) {
+				label = "ok"
+			}
+			fmt.Fprintf(w, "%-8s %s\n", label, line)
 		}
 	}
 	for _, f := range r.sorted() {
@@ -43,5 +47,6 @@ func (r *Report) JSON(w io.Writer) error {
 		Remarks  int       `json:"remarks"`
 		Findings []Finding `json:"findings"`
 		Checked  []string  `json:"checked"`
-	}{r.count(Error), r.count(Warning), r.count(Info), findings, r.Checked})
+		Passed   []string  `json:"passed"`
+	}{r.count(Error), r.count(Warning), r.count(Info), findings, r.Checked, append([]string{}, r.Passed...)})
 }

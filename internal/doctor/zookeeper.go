@@ -33,7 +33,7 @@ func (x *examination) examineZooKeeper(ctx context.Context) {
 		}
 		return
 	}
-	x.checked("configuration " + x.file("as a ZooKeeper server would read it"))
+	x.checked("configuration "+x.file("as a ZooKeeper server would read it"), problemIn("config"))
 	for _, w := range warnings {
 		where, text := x.split(w)
 		x.add(Warning, "config", where, text, "Correct it, unless it is intended.")
@@ -82,7 +82,7 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 		x.add(Warning, "data", z.DataDir, w,
 			"The server starts. Unless it has crashed or was restored, check the disk.")
 	}
-	x.checked(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last))
+	x.checked(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last), problemIn("data"))
 }
 
 // checkServerAddresses finds an election address that another server uses too. Servers may share a quorum
@@ -159,7 +159,10 @@ func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *se
 			if vote.State == jute.Looking {
 				looking = append(looking, s.ID)
 			}
-			x.checked(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State))
+			x.checked(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State), func(f Finding) bool {
+				// A finding at the file is about the whole ensemble: its lists disagree, or it has no leader.
+				return problemAt("ensemble", where)(f) || problemAt("ensemble", x.o.File)(f)
+			})
 			x.compareServerLists(z, s.ID, vote.Config)
 			if led = led || vote.State != jute.Looking; vote.State == jute.Leading {
 				x.checkLeader(ctx, where, s.ID, vote.Vote.Leader, hostPort(a.Host, a.QuorumPort))

@@ -67,7 +67,8 @@ func (x *examination) readZooKeeper(ctx context.Context, store zkbroker.Store, s
 		return err
 	}
 	x.metadata = view.Image()
-	x.checked(fmt.Sprintf("ZooKeeper at %s: %d topics", connect, x.metadata.TopicCount()))
+	x.checked(fmt.Sprintf("ZooKeeper at %s: %d topics", connect, x.metadata.TopicCount()),
+		problemIn("zookeeper"))
 	for _, err := range malformed {
 		x.add(Error, "zookeeper", connect, err.Error(), "Correct or delete the znode: brokers skip it.")
 	}

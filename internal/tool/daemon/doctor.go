@@ -45,7 +45,7 @@ func doctorSpec() *opt.Spec {
 			Help: "Let a stopped Kafka node start without the data that is reported as missing now. Deletes nothing.",
 		},
 		{Name: "json", Help: "Write the findings as JSON."},
-		{Name: "verbose", Short: "v", Help: "Tell what was found to be in order, too."},
+		{Name: "verbose", Short: "v", Help: "List the checks too, and mark those that passed with ok."},
 	}}
 }
 
