@@ -39,7 +39,8 @@ const (
 
 // Config says how to reach ZooKeeper. Only Servers is required.
 type Config struct {
-	// Servers lists the ensemble, one "host:port" each. A chroot suffix is not supported.
+	// Servers lists the ensemble as "host:port". An element may hold several, separated by commas, as
+	// zookeeper.connect and the Addr of package embed do. A chroot suffix is not supported.
 	Servers []string
 	// SessionTimeout is how long a dead client keeps what it holds. The default is 10 s. The server may
 	// choose another value, and the client then uses that.
@@ -91,12 +92,14 @@ func (cfg *Config) complete() error {
 	case cfg.Digest != "" && !strings.Contains(cfg.Digest, ":"):
 		return errors.New("Config.Digest must have the form user:password")
 	}
-	for _, server := range cfg.Servers {
-		if server == "" || strings.ContainsAny(server, ",/ ") {
+	var servers []string
+	for server := range strings.SplitSeq(strings.Join(cfg.Servers, ","), ",") {
+		if server = strings.TrimSpace(server); server == "" || strings.ContainsAny(server, "/ ") {
 			return fmt.Errorf("Config.Servers: %q is not one host:port", server)
 		}
+		servers = append(servers, server)
 	}
-	cfg.Servers, cfg.ACL = slices.Clone(cfg.Servers), slices.Clone(cfg.ACL)
+	cfg.Servers, cfg.ACL = servers, slices.Clone(cfg.ACL)
 	if len(cfg.ACL) == 0 {
 		cfg.ACL = zk.WorldACL(zk.PermAll)
 	}

@@ -2,6 +2,7 @@ package recipes_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -122,6 +123,21 @@ func TestLock_UsesNegotiatedTimeout(t *testing.T) {
 	f := newFixture(t)
 	zoo := embed.ZooKeeper(t, embed.Set("maxSessionTimeout", "3000"))
 	testPartition(f, recipes.Config{Servers: zoo.Addrs(), SessionTimeout: time.Hour})
+}
+
+func TestConnect_TakesAListOfAddresses(t *testing.T) {
+	f := newFixture(t)
+	zoo := embed.ZooKeeper(t, embed.Nodes(3))
+	f.must(zoo.Stop(f.ctx, 1))
+	for _, list := range []string{zoo.Addr(), strings.Join(zoo.Addrs(), ", ")} {
+		c := f.connectWith(recipes.Config{Servers: []string{list}, SessionTimeout: time.Minute})
+		f.must(c.SetConfig(f.ctx, f.path, nil))
+	}
+	for _, list := range []string{zoo.Addr() + ",", zoo.Addr() + "/chroot"} {
+		if _, err := recipes.Connect(f.ctx, recipes.Config{Servers: []string{list}}); err == nil {
+			t.Errorf("%q was accepted", list)
+		}
+	}
 }
 
 func TestLock_SurvivesZooKeeperElection(t *testing.T) {
