@@ -30,6 +30,10 @@ type kind struct {
 	ports func(*localcluster.Ports) []*int
 	// prepare writes and checks a node's files, and returns the function that starts the node.
 	prepare func(c *Cluster, id int) (starter, error)
+	// isKnown reports whether the server knows a configuration key, and suggest names a similar one.
+	isKnown   func(o *options, key string) bool
+	suggest   func(key string) string
+	hasTopics bool
 }
 
 type starter func(context.Context) (server, error)
@@ -63,7 +67,7 @@ type Cluster struct {
 }
 
 func start(ctx context.Context, k kind, list []Option) (*Cluster, error) {
-	o, err := newOptions(list)
+	o, err := newOptions(k, list)
 	if err != nil {
 		return nil, fmt.Errorf("embed: %w", err)
 	}
@@ -71,6 +75,9 @@ func start(ctx context.Context, k kind, list []Option) (*Cluster, error) {
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	if err = c.wrap(c.prepare(ctx)); err == nil {
 		err = c.Start(ctx)
+	}
+	if err == nil {
+		err = c.createInitialTopics(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())

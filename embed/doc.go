@@ -8,6 +8,8 @@
 // Give [Cluster.Addrs] to the client. [Cluster.Stop], [Cluster.Kill] and [Cluster.Start] act on single nodes,
 // to test how an application handles failover. Outside a test use [StartKafka] or [StartZooKeeper].
 //
+// [Topic] and [Cluster.CreateTopic] create topics. [Strict] makes a misspelt key in [Set] an error.
+//
 // The package changes nothing process-wide: no signal handler, garbage collector setting, flag or default
 // logger. Any number of clusters can run side by side. Import it under another name in a file that also
 // uses the standard library's embed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/localcluster"
 	"github.com/kalda/kalda/internal/server/node"
 )
@@ -12,7 +13,13 @@ import (
 // ctx bounds only the start. The caller must close the cluster.
 func StartKafka(ctx context.Context, opts ...Option) (*Cluster, error) {
 	ports := func(p *localcluster.Ports) []*int { return []*int{&p.Broker, &p.Controller} }
-	return start(ctx, kind{name: "kafka", ports: ports, prepare: prepareKafka}, opts)
+	isKnown := func(o *options, key string) bool {
+		return config.IsKnown(key, o.setting("zookeeper.connect") != "")
+	}
+	return start(ctx, kind{
+		name: "kafka", ports: ports, prepare: prepareKafka, isKnown: isKnown, suggest: config.Suggest,
+		hasTopics: true,
+	}, opts)
 }
 
 func prepareKafka(c *Cluster, id int) (starter, error) {

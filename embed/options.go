@@ -1,8 +1,10 @@
 package embed
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/localcluster"
@@ -16,6 +18,8 @@ type options struct {
 	dir      string
 	settings []string // "key=value"
 	log      io.Writer
+	strict   bool
+	topics   []topic
 }
 
 // Nodes sets the number of nodes, from 1 (the default) to 9. Their ids begin at 1. Every node votes, so a
@@ -32,11 +36,22 @@ func Set(key, value string) Option {
 	return func(o *options) { o.settings = append(o.settings, key+"="+value) }
 }
 
+// Strict makes the start fail if [Set] names a key that the server does not know. Without it such a key is
+// ignored, with a warning in the log.
+func Strict() Option { return func(o *options) { o.strict = true } }
+
+// Topic has a Kafka cluster start with a topic, as [Cluster.CreateTopic] makes it. A topic of that name in
+// the data of [Dir] is left as it is.
+func Topic(name string, partitions int, configs ...string) Option {
+	t := topic{name, partitions, slices.Clone(configs)}
+	return func(o *options) { o.topics = append(o.topics, t) }
+}
+
 // Log sends the servers' logs to w, one line for each write. By default a test that fails shows their end,
 // and they are discarded otherwise.
 func Log(w io.Writer) Option { return func(o *options) { o.log = w } }
 
-func newOptions(list []Option) (options, error) {
+func newOptions(k kind, list []Option) (options, error) {
 	o := options{nodes: 1}
 	for _, apply := range list {
 		apply(&o)
@@ -49,7 +64,29 @@ func newOptions(list []Option) (options, error) {
 			return o, fmt.Errorf("%s cannot be set: each node gets its own id, addresses and folder", key)
 		}
 	}
+	if len(o.topics) > 0 && !k.hasTopics {
+		return o, errNoTopics
+	}
+	if o.strict {
+		return o, o.rejectUnknownKeys(k)
+	}
 	return o, nil
+}
+
+func (o *options) rejectUnknownKeys(k kind) error {
+	var errs []error
+	for _, setting := range o.settings {
+		key, _, _ := strings.Cut(setting, "=")
+		if key = strings.TrimSpace(key); k.isKnown(o, key) {
+			continue
+		}
+		hint := ""
+		if near := k.suggest(key); near != "" && near != key {
+			hint = "; did you mean " + near + "?"
+		}
+		errs = append(errs, fmt.Errorf("unknown key %q%s", key, hint))
+	}
+	return errors.Join(errs...)
 }
 
 func isPerNodeKey(key string) bool {

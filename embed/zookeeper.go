@@ -15,7 +15,10 @@ import (
 // ctx bounds only the start. The caller must close the cluster.
 func StartZooKeeper(ctx context.Context, opts ...Option) (*Cluster, error) {
 	ports := func(p *localcluster.Ports) []*int { return []*int{&p.ZKClient, &p.ZKQuorum, &p.ZKElection} }
-	return start(ctx, kind{name: "zookeeper", ports: ports, prepare: prepareZooKeeper}, opts)
+	isKnown := func(_ *options, key string) bool { return zoocfg.IsKnown(key) }
+	return start(ctx, kind{
+		name: "zookeeper", ports: ports, prepare: prepareZooKeeper, isKnown: isKnown, suggest: zoocfg.Suggest,
+	}, opts)
 }
 
 func prepareZooKeeper(c *Cluster, id int) (starter, error) {

@@ -252,3 +252,9 @@ func absolute(dir string) string {
 	}
 	return dir
 }
+
+// IsKnown reports whether a key of server.properties has a meaning in the given mode, whether or not it has
+// an effect here.
+func IsKnown(key string, zooKeeperMode bool) bool {
+	return Scope{zooKeeper: zooKeeperMode}.Key(key) != nil || strings.HasPrefix(key, "config.providers.")
+}

@@ -100,7 +100,7 @@ var table = []layer{
 		dir: "raft", libs: []string{kmsg, kbin},
 		ours: []string{"internal/format", "internal/core", "internal/disk/vfs", "internal/transport", "internal/server/peer", "internal/server/quorum"},
 	},
-	{dir: "embed", ours: []string{"internal"}},
+	{dir: "embed", ours: []string{"internal"}, libs: []string{kmsg}},
 	{dir: "recipes", libs: []string{"github.com/go-zookeeper/zk"}},
 	{dir: "internal/tidy", ours: []string{}, libs: []string{}},
 	{dir: "internal/deps", libs: []string{"*"}},

@@ -38,12 +38,26 @@ func (l *loader) checkValues() {
 	}
 }
 
+// IsKnown reports whether a key of zoo.cfg has a meaning, whether or not it has an effect here.
+func IsKnown(key string) bool {
+	name := canonicalName(key)
+	return Lookup(name) != nil || isOpenEnded(name)
+}
+
+// isOpenEnded reports whether a name belongs to a family of keys that no table can list.
+func isOpenEnded(name string) bool {
+	return isMemberKey(name) || strings.HasPrefix(name, "authProvider.")
+}
+
+// Suggest returns the known key that is nearest to a misspelt one, or "".
+func Suggest(name string) string { return schema.Nearest(name, tables[:]) }
+
 func (l *loader) warnUnknown(name string) {
-	if isMemberKey(name) || strings.HasPrefix(name, "authProvider.") {
+	if isOpenEnded(name) {
 		return
 	}
 	hint := ""
-	if near := schema.Nearest(name, tables[:]); near != "" {
+	if near := Suggest(name); near != "" {
 		hint = "; did you mean " + near + "?"
 	}
 	l.warn(name, "unknown key %s%s", name, hint)

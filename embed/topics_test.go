@@ -1,0 +1,80 @@
+package embed_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kalda/kalda/embed"
+)
+
+func TestStrict(t *testing.T) {
+	for kind, c := range map[string]struct{ known, misspelt string }{
+		"kafka": {"num.partitions", "num.partitons"}, "zookeeper": {"maxClientCnxns", "maxClientCnxs"},
+	} {
+		_, err := kinds[kind](deadline(t), embed.Set(c.misspelt, "2"), embed.Strict())
+		if want := fmt.Sprintf("embed: unknown key %q; did you mean %s?", c.misspelt, c.known); fmt.Sprint(err) != want {
+			t.Errorf("%s: %v, want %s", kind, err, want)
+		}
+		for _, opts := range [][]embed.Option{{embed.Set(c.misspelt, "2")}, {embed.Set(c.known, "2"), embed.Strict()}} {
+			cluster, err := kinds[kind](deadline(t), opts...)
+			must(t, err)
+			must(t, cluster.Close())
+		}
+	}
+}
+
+func TestTopics(t *testing.T) {
+	for _, mode := range []string{"KRaft", "ZooKeeper"} {
+		t.Run(mode, func(t *testing.T) {
+			opts := []embed.Option{embed.Nodes(3), embed.Strict(), embed.Topic("a", 2, "cleanup.policy=compact")}
+			if mode == "ZooKeeper" {
+				opts = append(opts, embed.Set("zookeeper.connect", embed.ZooKeeper(t).Addr()))
+			}
+			c, ctx := embed.Kafka(t, opts...), deadline(t)
+			must(t, c.CreateTopic(ctx, "b", 1))
+			client := newClient(t, c)
+			defer client.Close()
+			topics, err := kadm.NewClient(client).ListTopics(ctx)
+			must(t, err)
+			if a := topics["a"].Partitions; len(a) != 2 || len(a[1].Replicas) != 3 || a[1].Leader < 1 || !topics.Has("b") {
+				t.Errorf("topics: %+v", topics)
+			}
+			configs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, "a")
+			must(t, err)
+			for _, config := range configs[0].Configs {
+				if config.Key == "cleanup.policy" && config.MaybeValue() != "compact" {
+					t.Errorf("cleanup.policy is %s", config.MaybeValue())
+				}
+			}
+			if err := c.CreateTopic(ctx, "a", 2); !errors.Is(err, embed.ErrTopicExists) {
+				t.Errorf("a taken name: %v", err)
+			}
+		})
+	}
+}
+
+func TestTopics_Errors(t *testing.T) {
+	dir, ctx := t.TempDir(), deadline(t)
+	must(t, embed.Kafka(t, embed.Dir(dir), embed.Topic("a", 1)).Close())
+	c := embed.Kafka(t, embed.Dir(dir), embed.Topic("a", 1))
+	_, atStart := embed.StartKafka(ctx, embed.Topic("no spaces", 1))
+	_, onZooKeeper := embed.StartZooKeeper(ctx, embed.Topic("a", 1))
+	outcomes := map[string]error{
+		`creating topic "no spaces"`:       atStart,
+		"only a Kafka cluster":             onZooKeeper,
+		"0 is not a valid number":          c.CreateTopic(ctx, "b", 0),
+		"key=value":                        c.CreateTopic(ctx, "b", 1, "compact"),
+		"Unknown topic config name: bogus": c.CreateTopic(ctx, "b", 1, "bogus=1"),
+	}
+	must(t, c.Stop(ctx))
+	outcomes["only 0 of 1 nodes run"] = c.CreateTopic(ctx, "b", 1)
+	for want, err := range outcomes {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
