@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/admin"
@@ -53,6 +52,10 @@ func Dispatch(env *cli.Env, argv []string) int {
 	if strings.HasPrefix(word, "--") { // kalda --override ...
 		return daemon.Serve(env, argv[1:])
 	}
+	return reportUnknownTool(env, word)
+}
+
+func reportUnknownTool(env *cli.Env, word string) int {
 	fmt.Fprintf(env.Err, "kalda: no tool is called %q\n", word)
 	if info, err := os.Stat(word); err == nil && !info.IsDir() {
 		fmt.Fprintf(env.Err, "To start a node with this file: kalda server %s\n", word)
@@ -111,9 +114,36 @@ func commonPrefix(a, b string) int {
 	return n
 }
 
+// toolGroup is a section of `kalda help`.
+type toolGroup struct {
+	task  string
+	tools []Tool
+}
+
+func toolGroups() []toolGroup {
+	return []toolGroup{
+		{"Run servers", serverTools()},
+		{"Write and read records", recordTools()},
+		{"Manage topics, groups and transactions", topicTools()},
+		{"Control access", accessTools()},
+		{"Operate a cluster", clusterTools()},
+		{"Inspect and repair", inspectionTools()},
+		{"Work with ZooKeeper", zooKeeperTools()},
+		{"Measure and test", testTools()},
+		{"Other", otherTools()},
+	}
+}
+
 // Tools lists every tool in the order `kalda help` shows them.
-func Tools() []Tool {
-	return slices.Concat([]Tool{
+func Tools() (all []Tool) {
+	for _, group := range toolGroups() {
+		all = append(all, group.tools...)
+	}
+	return all
+}
+
+func serverTools() []Tool {
+	return []Tool{
 		{"server", "start a node: kalda server [server.properties] [--override key=value]...", daemon.Serve},
 		{"zookeeper", "start a ZooKeeper server: kalda zookeeper [zoo.cfg]", daemon.ServeZooKeeper},
 		{"dev", "start Kafka and ZooKeeper in one process; --nodes 3 makes each a cluster", daemon.Dev},
@@ -124,66 +154,77 @@ func Tools() []Tool {
 			daemon.ServerStart,
 		},
 		{"kafka-server-stop", "stop the nodes on this machine", daemon.ServerStop},
-		{"kafka-topics", "create, list, describe, alter and delete topics", admin.Topics},
+		{
+			"zookeeper-server-start", "start a ZooKeeper server, as Kafka's script does",
+			daemon.ZooKeeperServerStart,
+		},
+		{"zookeeper-server-stop", "stop the ZooKeeper servers on this machine", daemon.ZooKeeperServerStop},
+	}
+}
+
+func recordTools() []Tool {
+	return []Tool{
+		{"produce", "write records: kalda produce TOPIC [VALUE...]", console.Produce},
+		{"consume", "print records: kalda consume TOPIC", console.Consume},
 		{"kafka-console-producer", "write lines from standard input to a topic", console.Producer},
 		{"kafka-console-consumer", "print the records of topics", console.Consumer},
 		{"kafka-console-share-consumer", "print a topic's records through a share group", console.ShareConsumer},
-		{"kafka-consumer-groups", "list, describe, delete groups and move their offsets", groups.ConsumerGroups},
 		{"kafka-get-offsets", "print offsets of topics by position or time", admin.GetOffsets},
 		{"kafka-delete-records", "delete the records of partitions before given offsets", admin.DeleteRecords},
-		{"kafka-run-class", "run a tool by the name of Apache's class", runClass},
+	}
+}
+
+func topicTools() []Tool {
+	return []Tool{
+		{"kafka-topics", "create, list, describe, alter and delete topics", admin.Topics},
 		{
 			"kafka-configs", "show and change configurations of topics, brokers, groups, users, clients",
 			admin.Configs,
 		},
-		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
-		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
-		{"kafka-client-metrics", "say which metrics clients are asked for", admin.ClientMetrics},
-		{"kafka-producer-perf-test", "measure how fast records are sent", perf.Producer},
-		{"kafka-consumer-perf-test", "measure how fast records are consumed", perf.Consumer},
-		{"kafka-e2e-latency", "measure the latency from producer to consumer", perf.EndToEnd},
-		{"kafka-log-dirs", "list the partitions in brokers' log directories", admin.LogDirs},
-		{"kafka-groups", "list groups of every type", groups.ListAllGroups},
+		{"kafka-consumer-groups", "list, describe, delete groups and move their offsets", groups.ConsumerGroups},
 		{"kafka-share-groups", "list, describe, delete share groups and move their offsets", groups.ShareGroups},
-		{"kafka-cluster", "say a cluster's id, nodes and their versions", admin.Cluster},
-		{"kafka-broker-api-versions", "say which versions each broker serves", admin.BrokerAPIVersions},
-		{"kafka-features", "describe and change features, say what belongs to a release", admin.Features},
-		{"kafka-leader-election", "run a preferred or an unclean leader election", admin.LeaderElection},
-		{
-			"kafka-reassign-partitions", "move partitions to other brokers and log directories",
-			admin.ReassignPartitions,
-		},
-		{"kafka-metadata-quorum", "describe the metadata quorum", admin.MetadataQuorum},
+		{"kafka-groups", "list groups of every type", groups.ListAllGroups},
 		{
 			"kafka-transactions", "list and describe transactions, find and abort those that hang",
 			admin.Transactions,
 		},
-		{
-			"kafka-verifiable-producer", "send numbers and print what became of each, as JSON",
-			console.VerifiableProducer,
-		},
-		{"kafka-verifiable-consumer", "read a topic and print what happens, as JSON", console.VerifiableConsumer},
 		{"kafka-streams-application-reset", "have a Kafka Streams application start anew", groups.ResetStreams},
+	}
+}
+
+func accessTools() []Tool {
+	return []Tool{
+		{"kafka-acls", "list, add and remove ACLs", admin.ACLs},
+		{"kafka-delegation-tokens", "create, renew, expire and list delegation tokens", admin.DelegationTokens},
+		{"zookeeper-security-migration", "restrict or open a cluster's znodes", kafkazk.SecurityMigration},
+	}
+}
+
+func clusterTools() []Tool {
+	return []Tool{
+		{"kafka-cluster", "say a cluster's id, nodes and their versions", admin.Cluster},
+		{"kafka-metadata-quorum", "describe the metadata quorum", admin.MetadataQuorum},
+		{
+			"kafka-reassign-partitions", "move partitions to other brokers and log directories",
+			admin.ReassignPartitions,
+		},
+		{"kafka-leader-election", "run a preferred or an unclean leader election", admin.LeaderElection},
+		{"kafka-preferred-replica-election", "Kafka 2.8's kafka-leader-election", admin.PreferredReplicaElection},
+		{"kafka-log-dirs", "list the partitions in brokers' log directories", admin.LogDirs},
+		{"kafka-features", "describe and change features, say what belongs to a release", admin.Features},
+		{"kafka-client-metrics", "say which metrics clients are asked for", admin.ClientMetrics},
+		{"migrate", "convert a stopped cluster from ZooKeeper mode to KRaft, or back", migrate.Command},
+	}
+}
+
+func inspectionTools() []Tool {
+	return []Tool{
+		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
 		{"kafka-dump-log", "print what is in segments, indexes, snapshots", dump.Log},
 		{"kafka-metadata-shell", "browse a metadata log or snapshot as a tree of files", metashell.Run},
 		{"kafka-replica-verification", "check that all replicas hold the same records", replicacheck.Run},
-	}, zooKeeperModeTools(), zooKeeperTools(), []Tool{
-		{"migrate", "convert a stopped cluster from ZooKeeper mode to KRaft, or back", migrate.Command},
-		{"doctor", "look for what will go wrong: configuration, data folders, running nodes", daemon.Doctor},
+		{"kafka-broker-api-versions", "say which versions each broker serves", admin.BrokerAPIVersions},
 		{"recover-quorum", "rebuild a metadata quorum that has lost its majority", daemon.RecoverQuorum},
-		{"version", "print the version", version},
-		{"help", "list the tools", help},
-	})
-}
-
-// zooKeeperModeTools are the scripts that Kafka had for ZooKeeper mode.
-func zooKeeperModeTools() []Tool {
-	return []Tool{
-		{"zookeeper-server-start", "start a ZooKeeper server, as Kafka's script does", daemon.ZooKeeperServerStart},
-		{"zookeeper-server-stop", "stop the ZooKeeper servers on this machine", daemon.ZooKeeperServerStop},
-		{"zookeeper-shell", "ZooKeeper's shell: zookeeper-shell host:port [command]", zooKeeperShell},
-		{"zookeeper-security-migration", "restrict or open a cluster's znodes", kafkazk.SecurityMigration},
-		{"kafka-preferred-replica-election", "Kafka 2.8's kafka-leader-election", admin.PreferredReplicaElection},
 	}
 }
 
@@ -198,41 +239,28 @@ func zooKeeperTools() []Tool {
 	for i := range tools {
 		tools[i].Run = daemon.WithZKEnv(tools[i].Run)
 	}
-	return tools
+	return append(tools,
+		Tool{"zookeeper-shell", "ZooKeeper's shell: zookeeper-shell host:port [command]", zooKeeperShell})
 }
 
-// help lists the tools, or shows one tool's flags. --names gives the bare names of Apache's, one a line,
-// which the packaging script reads.
-func help(env *cli.Env, args []string) int {
-	if len(args) == 1 && !strings.HasPrefix(args[0], "-") && args[0] != "help" {
-		return Dispatch(env, []string{"kalda", args[0], "--help"})
+func testTools() []Tool {
+	return []Tool{
+		{"kafka-producer-perf-test", "measure how fast records are sent", perf.Producer},
+		{"kafka-consumer-perf-test", "measure how fast records are consumed", perf.Consumer},
+		{"kafka-e2e-latency", "measure the latency from producer to consumer", perf.EndToEnd},
+		{
+			"kafka-verifiable-producer", "send numbers and print what became of each, as JSON",
+			console.VerifiableProducer,
+		},
+		{"kafka-verifiable-consumer", "read a topic and print what happens, as JSON", console.VerifiableConsumer},
 	}
-	if len(args) > 0 && args[0] == "--names" {
-		for _, t := range Tools() {
-			if strings.HasPrefix(t.Name, "kafka-") || strings.HasPrefix(t.Name, "zk") ||
-				strings.HasPrefix(t.Name, "zookeeper-") {
-				fmt.Fprintln(env.Out, t.Name)
-			}
-		}
-		return 0
-	}
-	fmt.Fprint(env.Out, helpHead)
-	for _, t := range Tools() {
-		fmt.Fprintf(env.Out, "  %-28s %s\n", t.Name, t.Short)
-	}
-	fmt.Fprint(env.Out, helpTail)
-	return 0
 }
 
-const helpHead = `Kalda is Apache Kafka and Apache ZooKeeper in one binary: servers and command-line tools.
-
-  kalda                        start a node here: clients on 9092, data in ./data
-  kalda <tool> [arguments]     run a tool; "kafka-" and ".sh" may be left out
-  kalda help <tool>            show a tool's flags
-
-Tools:
-`
-
-const helpTail = `
-A link to this binary that is named like a tool (kafka-topics.sh) runs that tool.
-`
+func otherTools() []Tool {
+	return []Tool{
+		{"kafka-run-class", "run a tool by the name of Apache's class", runClass},
+		{"completion", "print the completion script for bash or zsh", completion},
+		{"version", "print the version", version},
+		{"help", "list the tools, or show the flags of one", help},
+	}
+}

@@ -64,8 +64,8 @@ func TestDispatch(t *testing.T) {
 // Every tool answers --help without doing anything.
 func TestHelp(t *testing.T) {
 	_, want, _ := try(t, "", "kalda", "topics", "--help")
-	if _, errs, _ := try(t, "", "kalda", "help", "topics"); errs != want || errs == "" {
-		t.Errorf("kalda help topics: %q, want %q", errs, want)
+	if out, _, _ := try(t, "", "kalda", "help", "topics"); out != want || out == "" {
+		t.Errorf("kalda help topics: %q, want %q", out, want)
 	}
 	for _, tool := range Tools() {
 		if tool.Name != "kafka-run-class" && tool.Name != "version" {

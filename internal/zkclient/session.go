@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -35,6 +36,9 @@ type Config struct {
 	// OnEvent receives state changes and watch notifications, one at a time and in order. Replies wait for
 	// it, so it must neither block nor make requests.
 	OnEvent func(Event)
+	// OnRefused, if set, is called once each time that all servers have begun to refuse connections. That
+	// precedes the failure of the requests that waited for them.
+	OnRefused func(servers []string)
 }
 
 // ParseConnectString parses host[:port][,host[:port]...][/chroot]. The default port is 2181.
@@ -219,6 +223,7 @@ func (s *Session) run() {
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
 	rotations := make([]transport.Rotation, len(servers))
 	untried := slices.Repeat([]bool{true}, len(servers)) // the server, or another address of its name
+	refusals := 0                                        // consecutive ones
 	for i := 0; ; i = (i + 1) % len(servers) {
 		err := s.serve(servers[i], &rotations[i])
 		if errors.Is(err, errCredentials) {
@@ -226,6 +231,12 @@ func (s *Session) run() {
 			err = s.serve(servers[i], &rotations[i])
 		}
 		untried[i] = rotations[i].Advance()
+		if refusals++; !errors.Is(err, platform.ErrConnRefused) {
+			refusals = 0
+		}
+		if refusals == len(servers) && s.cfg.OnRefused != nil {
+			s.cfg.OnRefused(s.cfg.Servers)
+		}
 		if !s.onDisconnect(fmt.Errorf("%s: %w", servers[i], err), slices.Contains(untried, true)) {
 			return
 		}

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/base64"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,3 +43,11 @@ func ParseUUID(text string) (id [16]byte, err error) {
 
 // FormatUUID prints an id as Kafka does, in URL-safe Base64.
 func FormatUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// WarnZooKeeperRefused returns a zkclient.Config.OnRefused that writes to w.
+func WarnZooKeeperRefused(w io.Writer) func(servers []string) {
+	return func(servers []string) {
+		fmt.Fprintf(w, "WARN Connection to ZooKeeper (%s) could not be established: connection refused.\n",
+			strings.Join(servers, ","))
+	}
+}

@@ -347,6 +347,9 @@ func (c *consumption) loop(ctx context.Context) error {
 	return nil
 }
 
+// errIdle says that no record came within --timeout-ms.
+var errIdle = errors.New("org.apache.kafka.common.errors.TimeoutException")
+
 func (c *consumption) poll(ctx context.Context) ([]*kgo.Record, error) {
 	if c.timeout >= 0 {
 		var cancel context.CancelFunc
@@ -355,7 +358,7 @@ func (c *consumption) poll(ctx context.Context) ([]*kgo.Record, error) {
 	}
 	records, err := c.reader.Poll(ctx, c.limit-c.count)
 	if len(records) == 0 && err == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = errors.New("org.apache.kafka.common.errors.TimeoutException")
+		err = errIdle
 	}
 	return records, err
 }

@@ -119,6 +119,7 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 		return 0, err
 	}
 	defer s.Close()
+	s.Connect()
 	return pumpOn(env, s, reader, o.Has("sync"))
 }
 

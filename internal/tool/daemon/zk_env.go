@@ -31,7 +31,8 @@ func WithZKEnv(tool func(*cli.Env, []string) int) func(*cli.Env, []string) int {
 		if len(args) > 1 && args[0] == "--config" {
 			dir, args = args[1], args[2:]
 		}
-		if dir != "" && env.Getenv(zkEnvRead) == "" {
+		// `kalda help` and completion ask for the help text, and must not run the scripts.
+		if dir != "" && env.Getenv(zkEnvRead) == "" && !slices.Equal(args, []string{"--help"}) {
 			if err := execWithZKEnv(dir, append([]string{env.Name}, args...)); err != nil {
 				fmt.Fprintln(env.Err, err)
 				return 1

@@ -27,7 +27,8 @@ import (
 	"github.com/kalda/kalda/internal/tool/serve"
 )
 
-const zkServerActions = "{start|start-foreground|stop|version|restart|status|print-cmd}"
+// ZKServerActions lists what zkServer can do, as its usage line does.
+const ZKServerActions = "{start|start-foreground|stop|version|restart|status|print-cmd}"
 
 // How long zkServer waits: for a server to stop, and for its answer.
 const (
@@ -83,7 +84,7 @@ func ZKServer(env *cli.Env, args []string) int {
 		fmt.Fprintf(env.Out, "%q zookeeper %q > %q 2>&1 < /dev/null\n", self(), z.file, z.logFiles().Out)
 		return 0
 	}
-	fmt.Fprintf(env.Err, "Usage: %s [--config <conf-dir>] %s\n", env.Name, zkServerActions)
+	fmt.Fprintf(env.Err, "Usage: %s [--config <conf-dir>] %s\n", env.Name, ZKServerActions)
 	return 1
 }
 
@@ -253,7 +254,9 @@ func (z *zkServerRun) status() int {
 	fmt.Fprintf(z.env.Out, "Client port found: %s. Client address: %s. Client SSL: %t.\n",
 		port, host, secure != nil)
 	answer, err := fourLetters(net.JoinHostPort(host, port), "srvr", secure)
-	if err != nil && secure != nil {
+	if errors.Is(err, platform.ErrConnRefused) {
+		cli.WarnZooKeeperRefused(z.env.Err)([]string{net.JoinHostPort(host, port)})
+	} else if err != nil && secure != nil {
 		fmt.Fprintf(z.env.Err, "%v\nThe client's TLS settings are -Dzookeeper.ssl.* in CLIENT_JVMFLAGS.\n",
 			certs.ExplainHandshake(err))
 	}

@@ -66,7 +66,8 @@ func ConnectTool(ctx context.Context, env *cli.Env, connect, tlsFile string) (*C
 	if err != nil {
 		return nil, err
 	}
-	c, err := Connect(ctx, connect, zkclient.Config{Security: security})
+	cfg := zkclient.Config{Security: security, OnRefused: cli.WarnZooKeeperRefused(env.Err)}
+	c, err := Connect(ctx, connect, cfg)
 	if err != nil {
 		return nil, err
 	}

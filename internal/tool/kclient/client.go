@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,7 +45,7 @@ func connectAdmin(env *cli.Env, bootstrap string, p Props, wantBroker bool) (*kg
 	}
 	client, err := newClient(env, s)
 	if err == nil {
-		awaitServer(env, s, client, wantBroker)
+		_ = awaitServer(env, s, client, wantBroker) // The tool's first request reports it in Apache's words.
 	}
 	return client, err
 }
@@ -103,7 +104,7 @@ func newClient(env *cli.Env, s *settings, own ...kgo.Opt) (*kgo.Client, error) {
 
 // awaitServer waits until a server answers: scripts that start one count on the tools to wait for it. If none
 // does, it closes the client, whose requests then fail at once as timed out.
-func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool) {
+func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool) error {
 	var first int
 	var served *kmsg.ApiVersionsResponse
 	err := retry(context.Background(), env, s, func(ctx context.Context) (err error) {
@@ -122,6 +123,7 @@ func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool)
 		fmt.Fprintln(env.Err, "WARN The remote node is not a BROKER: the bootstrap server is a controller's "+
 			"listener. Use a broker's port.")
 	}
+	return err
 }
 
 // serves reports whether a node lists an API.
@@ -214,11 +216,12 @@ func SeedBrokers(bootstrap string) (seeds []string, err error) {
 }
 
 // connectHook looks at connections: it says once a second that a broker does not answer, and sizes the
-// buffers of the sockets of those that do.
+// buffers of the sockets of those that do. The first refusal from each address is reported at once.
 type connectHook struct {
 	env           *cli.Env
 	last          atomic.Int64
-	read, written int // bytes; 0: as the system has them
+	refused       sync.Map // the addresses whose refusal was reported
+	read, written int      // bytes; 0: as the system has them
 }
 
 // size sets the buffers of a socket. A system that refuses keeps its own.
@@ -246,10 +249,15 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 		d.size(conn)
 		return
 	}
-	if errors.Is(err, context.Canceled) || d.last.Swap(now) == now {
+	id, addr := max(b.NodeID, -1), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	cause, firstRefusal := "", false
+	if peer.IsRefused(err) {
+		_, reported := d.refused.LoadOrStore(addr, true)
+		cause, firstRefusal = " Cause: connection refused.", !reported
+	}
+	if errors.Is(err, context.Canceled) || d.last.Swap(now) == now && !firstRefusal {
 		return
 	}
-	id, addr := max(b.NodeID, -1), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	if peer.IsRejected(err) || errors.Is(err, kerr.SaslAuthenticationFailed) {
 		fmt.Fprintf(d.env.Err, "ERROR Connection to node %d (%s) failed authentication due to: %v\n", id, addr, err)
 		return
@@ -259,8 +267,9 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 			"broker says that clients reach it there: see its advertised.listeners.\n", addr, id, b.Host)
 		return
 	}
+	// The cause follows Apache's sentences, which scripts look for.
 	fmt.Fprintf(d.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be "+
-		"available.\n", id, addr)
+		"available.%s\n", id, addr, cause)
 }
 
 // Controller is asked only what it serves: else it closes the connection. The client sees to that with

@@ -22,6 +22,7 @@ type Subscription struct {
 	Topic      string
 	Pattern    *javaregex.Pattern
 	Partitions map[string]map[int32]kgo.Offset // consumed without a group
+	NoGroup    bool                            // all partitions of Topic are consumed without a group
 	Share      bool                            // group.id names a share group
 	// OnRebalance, if set, is called on another goroutine, never between a Poll and the next.
 	OnRebalance func(assigned bool, partitions map[string][]int32)
@@ -57,6 +58,7 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 	switch {
 	case sub.Partitions != nil:
 		opts = []kgo.Opt{kgo.ConsumePartitions(sub.Partitions)}
+	case sub.NoGroup:
 	case sub.Share:
 		opts = s.shareOptions()
 	default:
@@ -79,6 +81,9 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 	r.Client, err = newClient(env, s, append(opts, kgo.WithContext(ctx), kgo.WithHooks(sub.Hooks...))...)
 	return r, err
 }
+
+// AwaitServer waits up to default.api.timeout.ms for a bootstrap server to answer.
+func (r *Reader) AwaitServer() error { return awaitServer(r.env, r.settings, r.Client, true) }
 
 // Poll waits for records and returns at most max.poll.records of them, and at most limit if that is
 // positive. It may return records with an error. When ctx ends, it returns neither.

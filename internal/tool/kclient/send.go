@@ -66,9 +66,19 @@ func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Se
 	}
 	s.interrupted, s.Interrupt = context.WithCancel(context.Background())
 	if set.isSet("transactional.id") {
-		awaitServer(env, set, s.Client, true)
+		_ = s.AwaitServer() // The first request reports it in Apache's words.
 	}
 	return s, nil
+}
+
+// AwaitServer waits up to max.block.ms for a bootstrap server to answer.
+func (s *Sender) AwaitServer() error { return awaitServer(s.env, s.settings, s.Client, true) }
+
+// Connect dials the bootstrap servers in the background, as Java's producer does, so that a refusal is
+// reported before the first record is typed.
+func (s *Sender) Connect() {
+	seeds := s.Client.SeedBrokers()
+	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
 
 func (s *Sender) openClient() error {

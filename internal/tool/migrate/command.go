@@ -54,6 +54,7 @@ func Command(env *cli.Env, args []string) int {
 		dryRun: o.Has("dry-run"), controllers: strings.Join(o.All("controllers"), ","),
 		dedicated: o.Has("dedicated"), overrides: o.All("override"), outputDir: o.Or("output-dir", ""),
 		fs: vfs.OS(), network: transport.OS(), jvmFlags: schema.KafkaFlags(env.Getenv), out: env.Out,
+		onRefused: cli.WarnZooKeeperRefused(env.Err),
 	})
 	if err != nil {
 		fmt.Fprintln(env.Err, "kalda migrate:", err)

@@ -28,10 +28,11 @@ type options struct {
 	overrides          []string
 	outputDir          string
 
-	fs       vfs.FS
-	network  transport.Network
-	jvmFlags string
-	out      io.Writer
+	fs        vfs.FS
+	network   transport.Network
+	jvmFlags  string
+	out       io.Writer
+	onRefused func(servers []string) // see zkclient.Config
 }
 
 // migration is one run on one host.
@@ -166,7 +167,9 @@ func (m *migration) readZooKeeper(ctx context.Context) error {
 		return errors.New("zookeeper.set.acl is true, so this command needs the brokers' ZooKeeper identity; " +
 			"set KAFKA_OPTS as for a broker")
 	}
-	m.zk, err = kafkazk.Connect(ctx, connect, zkclient.Config{Network: m.network, Security: security})
+	m.zk, err = kafkazk.Connect(ctx, connect, zkclient.Config{
+		Network: m.network, Security: security, OnRefused: m.onRefused,
+	})
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 
@@ -98,6 +99,7 @@ func Main(io Streams, args []string) int {
 		defer tty.restore()
 		s.out, s.err = tty, tty
 	}
+	s.cfg.OnRefused = cli.WarnZooKeeperRefused(s.err)
 	fmt.Fprintf(s.out, "Connecting to %s\n", f.server)
 	s.connect(f.server)
 	if f.wait && !s.waitConnected(f.timeout) {

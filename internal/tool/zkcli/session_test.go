@@ -212,7 +212,7 @@ func TestOneCommand(t *testing.T) {
 		t.Errorf("under a chroot: %s", out)
 	}
 	code, _, errs := once(t, "-server", "127.0.0.1:1", "ls", "/")
-	if code != 1 || errs != "KeeperErrorCode = ConnectionLoss for /\n" {
+	if code != 1 || !strings.HasSuffix(errs, "connection refused.\nKeeperErrorCode = ConnectionLoss for /\n") {
 		t.Errorf("without a server: %d %s", code, errs)
 	}
 	if code, _, _ := once(t, "-timeout", "300", "-waitforconnection", "-server", "127.0.0.1:1", "ls", "/"); code != 1 {

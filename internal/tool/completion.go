@@ -1,0 +1,145 @@
+package tool
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/daemon"
+)
+
+const completionUsage = `Usage: kalda completion bash|zsh
+
+Prints a script that completes kalda's tools, their sub-commands and their flags. To load it:
+  bash, in ~/.bashrc:                eval "$(kalda completion bash)"
+  zsh, in ~/.zshrc after compinit:   eval "$(kalda completion zsh)"
+`
+
+// The scripts hold no list of their own. They ask the binary that is being completed, so they stay right
+// after an upgrade. Where it offers nothing, the shell completes file names.
+const (
+	bashCompletion = `_kalda() {
+  local word
+  COMPREPLY=()
+  while IFS= read -r word; do
+    COMPREPLY+=("$word")
+  done < <("${1/#\~\//$HOME/}" completion --words "${COMP_WORDS[@]:1:COMP_CWORD-1}" "$2" 2>/dev/null)
+}
+complete -o default -F _kalda kalda
+`
+	zshCompletion = `#compdef kalda
+_kalda() {
+  local -a found
+  local binary=${${(Q)words[1]}/#\~\//$HOME/}
+  found=(${(f)"$("$binary" completion --words "${(@Q)words[2,CURRENT-1]}" "$PREFIX" 2>/dev/null)"})
+  if (( $#found )); then compadd -a found; else _files; fi
+}
+if [[ ${funcstack[1]-} == _kalda ]]; then _kalda "$@"; else compdef _kalda kalda; fi
+`
+)
+
+// completion prints a shell's script. With --words it answers that script.
+func completion(env *cli.Env, args []string) int {
+	switch {
+	case len(args) > 1 && args[0] == "--words":
+		for _, word := range complete(args[1:len(args)-1], args[len(args)-1]) {
+			fmt.Fprintln(env.Out, word)
+		}
+	case slices.Equal(args, []string{"bash"}):
+		fmt.Fprint(env.Out, bashCompletion)
+	case slices.Equal(args, []string{"zsh"}):
+		fmt.Fprint(env.Out, zshCompletion)
+	case slices.Equal(args, []string{"--help"}), slices.Equal(args, []string{"-h"}):
+		fmt.Fprint(env.Out, completionUsage)
+	default:
+		fmt.Fprint(env.Err, completionUsage)
+		return 1
+	}
+	return 0
+}
+
+// complete returns the words that begin with prefix and can follow the earlier ones.
+func complete(earlier []string, prefix string) []string {
+	if len(earlier) == 0 && strings.HasPrefix(prefix, "-") {
+		earlier = []string{"server"} // kalda --override ...
+	}
+	if len(earlier) == 0 || slices.Equal(earlier, []string{"help"}) {
+		return completeTool(prefix)
+	}
+	if strings.HasPrefix(earlier[0], "--") {
+		earlier = append([]string{"server"}, earlier...)
+	}
+	t := find(earlier[0])
+	if t == nil {
+		return nil
+	}
+	text, args := helpText(t), earlier[1:]
+	words := append(subcommands(text), unlistedWords(t.Name)...)
+	if i := subcommandIndex(text, args); i >= 0 {
+		text, words = helpText(t, args[i]), nil
+	}
+	flags := flagsIn(text)
+	if flags[earlier[len(earlier)-1]] {
+		return nil // Its value comes next.
+	}
+	if strings.HasPrefix(prefix, "-") {
+		for flag := range flags {
+			words = append(words, flag)
+		}
+		return withPrefix(append(words, "--help"), prefix)
+	}
+	words = slices.DeleteFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") })
+	if slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(words, arg) }) {
+		return nil
+	}
+	return withPrefix(words, prefix)
+}
+
+// completeTool offers the names without "kafka-", unless none of those fits.
+func completeTool(prefix string) []string {
+	var short, full []string
+	for _, t := range Tools() {
+		short, full = append(short, strings.TrimPrefix(t.Name, "kafka-")), append(full, t.Name)
+	}
+	if found := withPrefix(short, prefix); len(found) > 0 {
+		return found
+	}
+	return withPrefix(full, prefix)
+}
+
+func withPrefix(words []string, prefix string) []string {
+	words = slices.DeleteFunc(words, func(word string) bool { return !strings.HasPrefix(word, prefix) })
+	slices.Sort(words)
+	return slices.Compact(words)
+}
+
+// flagsIn returns the flags that begin the rows of a help text, and for each whether it needs a value.
+// Reading the help text keeps completion in step with every tool, whichever parser it uses.
+func flagsIn(text string) map[string]bool {
+	row := regexp.MustCompile(`(?m)^ {0,2}(--?\w[\w.-]*(?:, ?--?\w[\w.-]*)?)( <| \w)?`)
+	flags := map[string]bool{}
+	for _, m := range row.FindAllStringSubmatch(text, -1) {
+		for name := range strings.SplitSeq(m[1], ",") {
+			flags[strings.TrimSpace(name)] = m[2] != ""
+		}
+	}
+	return flags
+}
+
+// unlistedWords are the flags and fixed arguments that a tool's help text does not show as rows.
+func unlistedWords(tool string) []string {
+	actions := strings.ReplaceAll(strings.Trim(daemon.ZKServerActions, "{}"), "|", " ")
+	return strings.Fields(map[string]string{
+		"completion":             "bash zsh",
+		"container":              "kafka zookeeper configure launch cub",
+		"zkCleanup":              "--config -n",
+		"zkCli":                  "--config -server -timeout -r -client-configuration -waitforconnection",
+		"zkServer":               "--config " + actions,
+		"zkSnapShotToolkit":      "--config -d -json",
+		"zkTxnLogToolkit":        "--config",
+		"zookeeper-server-start": "-daemon",
+		"zookeeper-shell":        "-zk-tls-config-file",
+	}[tool])
+}

@@ -1,0 +1,153 @@
+package console
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+const consumeAbout = `Usage: kalda consume TOPIC [options]
+
+Prints the values of a topic's records, one a line, from the beginning, and then waits for more until
+Ctrl-C. It leaves out aborted transactions, and creates no topic.
+
+  kalda consume greetings
+  kalda consume scores --keys --max-messages 2`
+
+// Consume is `kalda consume`.
+func Consume(env *cli.Env, args []string) int {
+	spec := &opt.Spec{About: consumeAbout, Flags: append([]opt.Flag{
+		{Name: "from-beginning", Help: "Start with the oldest record (the default)."},
+		{Name: "from-end", Help: "Print only the records that arrive from now on."},
+		{Name: "max-messages", Short: "n", Arity: opt.Required, Arg: "number", Help: "End after so many records."},
+		opt.Value("timeout-ms", "ms", "End when no record has come for so long."),
+		{
+			Name: "group", Short: "g", Arity: opt.Required, Arg: "id",
+			Help: "Read as a member of this group, and resume where it has stopped.",
+		},
+		{Name: "keys", Help: "Print the key and a tab before each value."},
+		{Name: "verbose", Short: "v", Help: "Print the time, partition, offset, headers and key too."},
+	}, connectionFlags()...)}
+	return runShort(env, spec, args, kclient.Props{
+		"client.id": "kalda-consume", "default.api.timeout.ms": serverWaitMillis, "auto.offset.reset": "earliest",
+		"isolation.level": "read_committed", "allow.auto.create.topics": "false",
+		"metadata.max.age.ms": "5000", // finds a new topic or partition soon
+	}, consume)
+}
+
+func consume(in *invocation) (int, error) {
+	c, err := newConsumption(in)
+	if err != nil {
+		return 1, err
+	}
+	if c.reader, err = openTopic(in); err != nil {
+		return 1, err
+	}
+	defer c.reader.Close(10 * time.Second)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	stop, done := signals()
+	defer done()
+	go func() {
+		select {
+		case <-stop: // This is the usual end, so it is no failure.
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	for ctx.Err() == nil && (c.limit < 0 || c.count < c.limit) {
+		records, readErr := c.poll(ctx)
+		outcomes, err := c.print(records)
+		if writeErr := c.out.Flush(); writeErr != nil {
+			outcomes, err = nil, writeErr
+		}
+		if c.settle(records, outcomes); errors.Is(readErr, errIdle) {
+			break
+		}
+		if err := cli.FirstError(err, readErr); err != nil {
+			return 1, err
+		}
+	}
+	return 0, nil
+}
+
+func newConsumption(in *invocation) (*consumption, error) {
+	o := in.options
+	limit, err1 := o.Int("max-messages", -1)
+	timeout, err2 := o.Int64("timeout-ms", -1)
+	switch err := cli.FirstError(err1, err2); {
+	case err != nil:
+		return nil, err
+	case len(in.words) > 0:
+		return nil, opt.Errorf("one topic is expected, but %q follows it", in.words[0])
+	case o.Count("from-beginning", "from-end") > 1:
+		return nil, opt.Errorf("--from-beginning and --from-end exclude each other")
+	case o.Has("from-beginning"):
+		in.props["auto.offset.reset"] = "earliest"
+	case o.Has("from-end"):
+		in.props["auto.offset.reset"] = "latest"
+	}
+	if o.Has("group") {
+		in.props["group.id"] = o.Or("group", "")
+	}
+	f, err := newTextFormatter(nil)
+	if err != nil {
+		return nil, err
+	}
+	all := o.Has("verbose")
+	f.timestamp, f.partition, f.offset, f.headers, f.key = all, all, all, all, all || o.Has("keys")
+	return &consumption{
+		Env: in.Env, formatter: f, out: bufio.NewWriterSize(in.Out, 64<<10), limit: limit,
+		timeout: time.Duration(min(timeout, math.MaxInt32)) * time.Millisecond,
+	}, nil
+}
+
+// openTopic returns a reader once a broker has answered. A topic that does not exist yet is read from its
+// beginning even with --from-end, because all its records arrive from now on.
+func openTopic(in *invocation) (*kclient.Reader, error) {
+	sub := kclient.Subscription{Topic: in.topic, NoGroup: in.props["group.id"] == ""}
+	reader, err := kclient.NewReader(in.Env, in.props, sub)
+	if err != nil {
+		return nil, err
+	}
+	if err = in.explainSilence(reader.AwaitServer()); err == nil {
+		err = lookUpTopic(reader, in.topic)
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		fmt.Fprintf(in.Err, "The topic %s does not exist. Waiting for it.\n", in.topic)
+		if err = nil; in.props["auto.offset.reset"] == "latest" {
+			reader.Close(time.Second)
+			in.props["auto.offset.reset"] = "earliest"
+			return kclient.NewReader(in.Env, in.props, sub)
+		}
+	}
+	if err != nil {
+		reader.Close(time.Second)
+		return nil, err
+	}
+	return reader, nil
+}
+
+// lookUpTopic returns the reason why a topic cannot be read, unless that is a passing one.
+func lookUpTopic(reader *kclient.Reader, topic string) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	resp, err := req.RequestWith(context.Background(), reader.Client) // default.api.timeout.ms bounds it.
+	if err == nil && len(resp.Topics) > 0 {
+		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	}
+	if err == nil || kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil
+	}
+	return fmt.Errorf("topic %s: %w", topic, err)
+}

@@ -1,0 +1,97 @@
+package tool
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/daemon"
+)
+
+const helpHead = `Kalda is Apache Kafka and Apache ZooKeeper in one binary: servers and command-line tools.
+
+  kalda                        start a node here: clients on 9092, data in ./data
+  kalda <tool> [arguments]     run a tool; "kafka-" and ".sh" may be left out
+  kalda help <tool>            show a tool's flags
+`
+
+const helpTail = `
+A link to this binary that is named like a tool (kafka-topics.sh) runs that tool.
+`
+
+// help lists the tools, or shows one tool's flags. --names gives the bare names of Apache's, one a line,
+// which the packaging script reads.
+func help(env *cli.Env, args []string) int {
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		return helpOnTool(env, args[0], args[1:])
+	}
+	if len(args) > 0 && args[0] == "--names" {
+		for _, t := range Tools() {
+			if strings.HasPrefix(t.Name, "kafka-") || strings.HasPrefix(t.Name, "zk") ||
+				strings.HasPrefix(t.Name, "zookeeper-") {
+				fmt.Fprintln(env.Out, t.Name)
+			}
+		}
+		return 0
+	}
+	fmt.Fprint(env.Out, helpHead)
+	for _, group := range toolGroups() {
+		fmt.Fprintf(env.Out, "\n%s:\n", group.task)
+		for _, t := range group.tools {
+			fmt.Fprintf(env.Out, "  %-32s %s\n", t.Name, t.Short)
+		}
+	}
+	fmt.Fprint(env.Out, helpTail)
+	return 0
+}
+
+func helpOnTool(env *cli.Env, name string, rest []string) int {
+	t := find(name)
+	if t == nil {
+		return reportUnknownTool(env, name)
+	}
+	text := helpText(t)
+	if i := subcommandIndex(text, rest); i >= 0 {
+		text = helpText(t, rest[i])
+	}
+	fmt.Fprint(env.Out, text)
+	return 0
+}
+
+// helpText returns what a tool or its sub-command answers to --help. Most of Apache's tools write that to
+// standard error and exit with 1, and Kalda's do the same, so both streams are taken and the code is ignored.
+func helpText(t *Tool, subcommand ...string) string {
+	switch t.Name { // These do not answer --help with a text about themselves.
+	case "kafka-run-class":
+		return "Usage: kafka-run-class CLASS [arguments]\n\nRuns the tool that has this class in Apache Kafka.\n"
+	case "version":
+		return "Usage: kalda version [--short]\n\n  --short   print only Kalda's own version\n"
+	case "help":
+		return "Usage: kalda help [TOOL [SUB-COMMAND]]\n\nLists the tools, or shows the flags of one.\n"
+	case "zkServer":
+		return "Usage: zkServer [--config <conf-dir>] " + daemon.ZKServerActions + " [zoo.cfg]\n"
+	}
+	var text bytes.Buffer
+	run(&cli.Env{In: strings.NewReader(""), Out: &text, Err: &text, Getenv: func(string) string { return "" }},
+		t, append(subcommand, "--help"))
+	return text.String()
+}
+
+// subcommands returns those that the usage line of cli.RunSubcommands lists in a help text.
+func subcommands(text string) []string {
+	m := regexp.MustCompile(`^usage: .* \{(\S+)\} \.\.\.\n`).FindStringSubmatch(text)
+	if m == nil {
+		return nil
+	}
+	return strings.Split(m[1], ",")
+}
+
+// subcommandIndex returns the first of the words that is a sub-command in a help text, or -1. No other word
+// may be passed to helpText, because the tool could act on it.
+func subcommandIndex(text string, words []string) int {
+	known := subcommands(text)
+	return slices.IndexFunc(words, func(word string) bool { return slices.Contains(known, word) })
+}

@@ -1,0 +1,83 @@
+package tool
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+func noVariables(string) string { return "" }
+
+// patient lifts the limits of produce and consume on waiting, which an overloaded machine could exceed.
+func patient(line string) []string {
+	limit := map[byte]string{'p': "max.block.ms", 'c': "default.api.timeout.ms"}[line[0]]
+	return strings.Fields("kalda " + line + " --command-property " + limit + "=120000")
+}
+
+func TestProduceAndConsume(t *testing.T) {
+	at := aNode(t)
+	for _, c := range []struct {
+		line, stdin, out, errs string
+		code                   int
+	}{
+		{line: "produce t a b", errs: "Wrote 2 records to t.\n"},
+		{line: "produce --topic t --key-separator :", stdin: "k:1:2\r\nl:\nnone\nm:3\n", errs: "record 3 has no key", code: 1},
+		{line: "produce t -k K -H h=v", stdin: "\nlast", errs: "Wrote 2 records"},
+		{line: "consume t -n 6", out: "a\nb\n1:2\n\n\nlast\n"},
+		{line: "consume t -n 5 --keys", out: "null\ta\nnull\tb\nk\t1:2\nl\t\nK\t\n"},
+		{line: "consume t -n 6 -v", out: "\tPartition:0\tOffset:5\th:v\tK\tlast\n"},
+		{line: "consume t -n 2 -g g", out: "a\nb\n"},
+		{line: "consume t -n 1 -g g", out: "1:2\n"},
+		{line: "consume t --from-end --timeout-ms 50"},
+		{line: "produce t", stdin: strings.Repeat("x", 2<<20), errs: "record 1 failed: ", code: 1},
+		{line: "produce a/b x", errs: "Invalid topics", code: 1},
+		{line: "consume a/b", errs: "INVALID_TOPIC", code: 1},
+		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"},
+		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"}, // It was not created.
+		{line: "produce", errs: "name a topic\n`kalda help produce`", code: 1},
+		{line: "produce t -k a --key-separator :", errs: "exclude each other", code: 1},
+		{line: "consume t u", errs: "one topic is expected", code: 1},
+	} {
+		var out, errs lockedText
+		env := &cli.Env{In: strings.NewReader(c.stdin), Out: &out, Err: &errs, Getenv: noVariables}
+		code := Dispatch(env, patient(c.line+" -b "+at))
+		got := out.String()
+		if strings.Contains(c.line, "-v") {
+			got = got[max(len(got)-len(c.out), 0):] // The rest has timestamps.
+		}
+		if code != c.code || got != c.out || !strings.Contains(errs.String(), c.errs) {
+			t.Errorf("%s: exit code %d, %q, %q", c.line, code, &out, &errs)
+		}
+	}
+}
+
+func TestConsume_WaitsForATopicAndSkipsAbortedRecords(t *testing.T) {
+	at := aNode(t)
+	var out lockedText
+	waiting, code := &firstWord{said: make(chan struct{})}, make(chan int, 1)
+	go func() {
+		env := &cli.Env{Out: &out, Err: waiting, Getenv: noVariables}
+		code <- Dispatch(env, patient("consume t --from-end -n 1 --command-property metadata.max.age.ms=100 -b "+at))
+	}()
+	<-waiting.said
+	client, err := kgo.NewClient(kgo.SeedBrokers(at), kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(),
+		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10*time.Millisecond), kgo.DefaultProduceTopic("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for _, value := range []string{"aborted", "committed"} {
+		err := cli.FirstError(client.BeginTransaction(), client.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr(),
+			client.EndTransaction(t.Context(), kgo.TransactionEndTry(value == "committed")))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if c := <-code; c != 0 || out.String() != "committed\n" {
+		t.Errorf("exit code %d, %q", c, &out)
+	}
+}
