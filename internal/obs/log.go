@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,8 @@ type Logs struct {
 
 	root   *slog.LevelVar
 	levels sync.Map // component -> *slog.LevelVar
+
+	expected atomic.Pointer[func(slog.Record) bool] // see Expect
 }
 
 // NewLogs returns logs that write to w, from level up.
@@ -30,6 +33,9 @@ func NewLogs(w io.Writer, level slog.Level) *Logs {
 	l.root.Set(level)
 	return l
 }
+
+// Expect lowers the warnings that expected accepts to INFO from now on.
+func (l *Logs) Expect(expected func(slog.Record) bool) { l.expected.Store(&expected) }
 
 // Root returns the logger without a component.
 func (l *Logs) Root() *slog.Logger { return slog.New(&handler{logs: l, level: l.root}) }
@@ -100,7 +106,12 @@ type handler struct {
 func (h *handler) Enabled(_ context.Context, level slog.Level) bool { return level >= h.level.Level() }
 
 // Handle implements slog.Handler.
-func (h *handler) Handle(_ context.Context, r slog.Record) error {
+func (h *handler) Handle(ctx context.Context, r slog.Record) error {
+	if expected := h.logs.expected.Load(); r.Level == slog.LevelWarn && expected != nil && (*expected)(r) {
+		if r.Level = slog.LevelInfo; !h.Enabled(ctx, r.Level) {
+			return nil
+		}
+	}
 	h.logs.mu.Lock()
 	defer h.logs.mu.Unlock()
 	b := append(h.logs.buf[:0], '[')

@@ -83,7 +83,7 @@ func (c *changeLog) topic(old, t *meta.Topic) {
 		if p == nil || p == was {
 			continue
 		}
-		level, event := partitionEvent(was, p)
+		level, event := partitionEvent(was, p, c.restartedCleanly(was.Leader, p))
 		if event == "" {
 			continue
 		}
@@ -94,9 +94,16 @@ func (c *changeLog) topic(old, t *meta.Topic) {
 	}
 }
 
+// restartedCleanly reports whether a partition's former leader has just registered again and is still
+// eligible. It is elected as soon as it is unfenced. After an unclean stop it would have left the ELR.
+func (c *changeLog) restartedCleanly(leader meta.NodeID, p *meta.Partition) bool {
+	old, b := c.before.Broker(leader), c.after.Broker(leader)
+	return old != nil && b != nil && old.Epoch != b.Epoch && slices.Contains(p.ELR, leader)
+}
+
 // partitionEvent names the most important difference, or returns "" if none is worth a line. A partition
 // with one replica goes offline and recovers at every restart, which deserves no warning.
-func partitionEvent(old, p *meta.Partition) (slog.Level, string) {
+func partitionEvent(old, p *meta.Partition, leaderRestarted bool) (slog.Level, string) {
 	replicated := len(p.Replicas) > 1
 	// Old brokers in ZooKeeper mode have no recovery state that would mark an unclean election.
 	outsider := p.Leader != meta.NoNode && p.PartitionEpoch == old.PartitionEpoch+1 && !old.Reassigning() &&
@@ -104,6 +111,8 @@ func partitionEvent(old, p *meta.Partition) (slog.Level, string) {
 	switch {
 	case replicated && (p.Recovering && !old.Recovering && p.Leader != meta.NoNode || outsider):
 		return slog.LevelWarn, "unclean leader election; acknowledged records may be lost"
+	case replicated && p.Leader == meta.NoNode && leaderRestarted:
+		return slog.LevelInfo, "partition has no leader until its restarted broker is unfenced"
 	case replicated && p.Leader == meta.NoNode && old.Leader != meta.NoNode:
 		return slog.LevelWarn, "partition has no leader"
 	case p.Reassigning() && !old.Reassigning():

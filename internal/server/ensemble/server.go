@@ -88,7 +88,7 @@ func Start(_ context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDataDir, err)
 	}
 	s.store = store
-	if err = s.open(); err != nil {
+	if err = s.open(o.Opened); err != nil {
 		s.quit()
 	}
 	if close(s.ready); err != nil {
@@ -97,7 +97,7 @@ func Start(_ context.Context, o Options) (*Server, error) {
 	return s, nil
 }
 
-func (s *Server) open() error {
+func (s *Server) open(opened func()) error {
 	db, err := s.loadDatabase()
 	if err != nil {
 		return err
@@ -127,6 +127,9 @@ func (s *Server) open() error {
 	}
 	if s.engine, err = newEngine(s, db); err != nil {
 		return err
+	}
+	if opened != nil {
+		opened()
 	}
 	s.wg.Go(s.engine.run)
 	s.wg.Go(s.engine.disk.run)

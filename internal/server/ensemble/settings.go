@@ -21,6 +21,9 @@ type Options struct {
 	Log     *slog.Logger
 	FS      vfs.FS            // nil: the operating system's
 	Network transport.Network // nil: the operating system's
+	// Opened, if set, is called when the ports are bound and the data is loaded, before the server looks for a
+	// leader.
+	Opened func()
 }
 
 // settings are the values of zoo.cfg that are looked at often.

@@ -45,7 +45,8 @@ func (p *process) runPair(zkArgs, overrides []string) int {
 		fmt.Fprintln(p.errs, err)
 		return 1
 	}
-	return p.runKafka("", overrides, p.zooKeeperStarter(cfg, zooKeeperLog(p.out, warnings)))
+	log := zooKeeperLog(obs.NewLogs(p.out, slog.LevelInfo), warnings)
+	return p.runKafka("", overrides, p.zooKeeperStarter(cfg, log))
 }
 
 func (p *process) runCluster(c *localcluster.Folder, overrides []string) int {
@@ -84,6 +85,7 @@ func (p *process) clusterStarters(
 	}
 	// All nodes stop together, so there is nobody to hand leaderships to.
 	overrides = append([]string{"controlled.shutdown.enable=false"}, overrides...)
+	p.together = newLocalServers(len(c.Ports))
 	var starters []starter
 	var memoryShare int64
 	var brokerAddrs, zkAddrs []string
@@ -105,10 +107,11 @@ func (p *process) clusterStarters(
 			return nil, err
 		}
 		logs := obs.NewLogs(prefixWriter{p.out, fmt.Sprintf("kafka-%d", id)}, kafka.LogLevel())
-		zooLog := zooKeeperLog(prefixWriter{p.out, fmt.Sprintf("zookeeper-%d", id)}, warnings)
+		zooLogs := obs.NewLogs(prefixWriter{p.out, fmt.Sprintf("zookeeper-%d", id)}, slog.LevelInfo)
+		p.together.logs = append(p.together.logs, logs, zooLogs)
 		starters = append(starters,
 			p.kafkaStarter(node.Options{Config: kafka, Logs: logs, MemoryLimit: memoryShare}),
-			p.zooKeeperStarter(zoo, zooLog))
+			p.zooKeeperStarter(zoo, zooKeeperLog(zooLogs, warnings)))
 		for _, l := range kafka.BrokerListeners {
 			brokerAddrs = append(brokerAddrs, net.JoinHostPort(cmp.Or(l.Host, "0.0.0.0"), strconv.Itoa(l.Port)))
 		}

@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
+	"net"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,7 +19,9 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/localcluster"
+	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/console"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/replicacheck"
 	"github.com/kalda/kalda/internal/transport/porttest"
@@ -75,6 +82,64 @@ func TestDev_Cluster(t *testing.T) {
 	c.Ports = c.Ports[:2]
 	if _, err := new(process).clusterStarters(c, nil, nil); !strings.Contains(fmt.Sprint(err), "use --nodes 3") {
 		t.Errorf("with another size: %v", err)
+	}
+}
+
+// The second run is a restart with data. A stalled machine can cause warnings about time limits, so only
+// those about the order in which the servers start and stop count.
+func TestDev_HealthyClusterDoesNotWarn(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := &localcluster.Folder{Dir: "cluster", Ports: freePorts(t, 3)}
+	warning := regexp.MustCompile(`(?m)^.* (WARN|ERROR) .*(refused|reset|EOF|broken pipe|has no leader|closed the connection).*$`)
+	for range 2 {
+		var out io.Writer
+		run := func(p *process) int {
+			out = p.out
+			return p.runCluster(c, []string{"broker.session.timeout.ms=600000"})
+		}
+		whileServing(t, run, func(string) {
+			env := &cli.Env{Out: io.Discard, Err: io.Discard, Getenv: os.Getenv}
+			addr := fmt.Sprint("127.0.0.1:", c.Ports[0].Broker)
+			if console.Produce(env, []string{"t", "a", "-b", addr, "--command-property", "max.block.ms=120000"}) != 0 {
+				t.Error("the record was not written")
+			}
+		})
+		if found := warning.FindAllString(fmt.Sprint(out), -1); len(found) > 0 {
+			t.Errorf("warnings:\n%s", strings.Join(found, "\n"))
+		}
+	}
+}
+
+func TestDev_OnlyDisconnectsDuringTheStopAreExpected(t *testing.T) {
+	var out strings.Builder
+	logs := obs.NewLogs(&out, slog.LevelInfo)
+	log, refused := logs.Root(), fmt.Errorf("dial: %w", syscall.ECONNREFUSED)
+	log.Warn("running", "error", refused)
+	(&localServers{logs: []*obs.Logs{logs}}).expectDisconnects()
+	log.Warn("stopping", "error", refused)
+	log.Warn("disk", "error", syscall.ENOSPC)
+	log.Warn("other")
+	log.Warn("dropping learner 1: the other server closed the connection")
+	log.Error("fatal", "error", refused)
+	for _, want := range []string{"WARN running", "INFO stopping", "WARN disk", "WARN other", "INFO dropping", "ERROR fatal"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in:\n%s", want, &out)
+		}
+	}
+}
+
+// The other servers must not wait for one that cannot start.
+func TestDev_ClusterWithATakenPort(t *testing.T) {
+	t.Chdir(t.TempDir())
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	defer taken.Close()
+	c := &localcluster.Folder{Dir: "cluster", Ports: freePorts(t, 2)}
+	c.Ports[1].Broker = taken.Addr().(*net.TCPAddr).Port
+	c.Ports[1].ZKClient = c.Ports[1].Broker
+	var out lockedBuffer
+	if code := testProcess(&out, &out).runCluster(c, nil); code != 1 {
+		t.Errorf("exit code %d:\n%s", code, &out)
 	}
 }
 

@@ -45,8 +45,13 @@ func loadKafka(file string, overrides []string) (*config.Server, config.Warnings
 
 func (p *process) kafkaStarter(o node.Options) starter {
 	return func(ctx context.Context) (*server, error) {
-		if !isSoleVoter(o.Config) {
-			o.Opened = func() { p.report(stateWaiting) }
+		o.Opened = func() {
+			if !isSoleVoter(o.Config) {
+				p.report(stateWaiting)
+			}
+			if p.together != nil {
+				p.together.kafkaOpened.arriveAndWait(ctx)
+			}
 		}
 		o.Properties = jaas.SystemProperties(schema.KafkaFlags(os.Getenv))
 		o.ZooKeeper = p.zooKeeperSource
@@ -123,8 +128,8 @@ func kafkaBanner(n *node.Node, cfg *config.Server) string {
 func kafkaExamples(bootstrap string) string {
 	return fmt.Sprintf(`Try, in another terminal:
   %[2]s topics --bootstrap-server %[1]s --create --topic hello --partitions 3
-  echo 'hello, world' | %[2]s console-producer --bootstrap-server %[1]s --topic hello
-  %[2]s console-consumer --bootstrap-server %[1]s --topic hello --from-beginning
+  %[2]s produce -b %[1]s hello 'hello, world'
+  %[2]s consume -b %[1]s hello
 
 `, bootstrap, obs.Command())
 }

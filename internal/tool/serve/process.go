@@ -55,6 +55,8 @@ type process struct {
 	banner    string    // printed when all servers have started, after their own
 	parent    io.Writer // in the background, the pipe on which Spawn waits; else nil
 
+	together *localServers // nil unless the process holds a whole cluster
+
 	zooKeeper        atomic.Pointer[admin.Console] // of a server that has started
 	zooKeeperConsole string                        // its address unless one is configured
 }
@@ -75,7 +77,7 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 	defer cancel(nil)
 	servers, err := startAll(ctx, cancel, starters)
 	if errors.Is(err, context.Canceled) { // Only a signal cancels the start that fails first.
-		return shutDown(ctx, log, servers)
+		return p.shutDown(ctx, log, servers)
 	}
 	if err != nil {
 		log.Error("the server failed to start", "error", errors.Join(err, stopAll(servers)))
@@ -95,12 +97,15 @@ func (p *process) run(log *slog.Logger, starters ...starter) int {
 		cancel(err)
 		code = 1
 	}
-	return max(code, shutDown(ctx, log, servers))
+	return max(code, p.shutDown(ctx, log, servers))
 }
 
 // shutDown stops the servers after ctx has ended, and returns the exit code.
-func shutDown(ctx context.Context, log *slog.Logger, servers []*server) int {
+func (p *process) shutDown(ctx context.Context, log *slog.Logger, servers []*server) int {
 	log.Info("shutting down", "cause", context.Cause(ctx))
+	if p.together != nil {
+		p.together.expectDisconnects()
+	}
 	if err := stopAll(servers); err != nil {
 		log.Error("the shutdown was not clean", "error", err)
 		return 1

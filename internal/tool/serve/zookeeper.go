@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -40,7 +39,7 @@ func (p *process) runZooKeeper(args []string) int {
 	if len(args) == 0 {
 		p.zooKeeperConsole = defaultZooKeeperConsole
 	}
-	log := zooKeeperLog(p.out, warnings)
+	log := zooKeeperLog(obs.NewLogs(p.out, slog.LevelInfo), warnings)
 	return p.run(log, p.zooKeeperStarter(cfg, log))
 }
 
@@ -61,15 +60,19 @@ func LoadZooKeeper(args []string, getenv func(string) string) (*zoocfg.Config, [
 	return cfg, warnings, err
 }
 
-func zooKeeperLog(out io.Writer, warnings []string) *slog.Logger {
-	log := obs.NewLogs(out, slog.LevelInfo).Named("zookeeper")
+func zooKeeperLog(logs *obs.Logs, warnings []string) *slog.Logger {
+	log := logs.Named("zookeeper")
 	logWarnings(log, append(warnings, ignoredZooKeeperVariables(os.Environ())...))
 	return log
 }
 
 func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter {
 	return func(ctx context.Context) (*server, error) {
-		zk, err := ensemble.Start(ctx, ensemble.Options{Config: cfg, Log: log})
+		o := ensemble.Options{Config: cfg, Log: log}
+		if p.together != nil {
+			o.Opened = func() { p.together.zooKeeperOpened.arriveAndWait(ctx) }
+		}
+		zk, err := ensemble.Start(ctx, o)
 		if err != nil {
 			advice := strings.TrimSpace(err.Error() + "\n" + obs.Advice(err))
 			e := &startError{cause: err, advice: advice, code: exitFailure}
