@@ -1,0 +1,95 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+)
+
+// NodeID is a broker's id.
+type NodeID = int32
+
+// Cluster is one view of a cluster.
+type Cluster struct {
+	Brokers    []Broker // a broker that has replicas and is not listed counts as down
+	Partitions []Partition
+	// Throttled has the topics' lists of throttled replicas, by Side.
+	Throttled map[string][2][]string
+}
+
+// Broker is a broker's state.
+type Broker struct {
+	ID    NodeID
+	Rack  string // empty: none, or unknown
+	Down  bool   // it is fenced, or does not answer
+	Drain bool   // it is cordoned or given up, and must lose its replicas
+	Disks []Disk // the volumes that take new replicas; none if their space is unknown
+	// Rates are the replication throttles in effect, in bytes per second, by Side. Zero means none.
+	Rates [2]int64
+}
+
+// Disk is the space of a volume, in bytes.
+type Disk struct{ Capacity, Used int64 }
+
+// PartitionID names a partition.
+type PartitionID struct {
+	Topic string
+	Index int32
+}
+
+func (id PartitionID) String() string { return id.Topic + "-" + strconv.Itoa(int(id.Index)) }
+
+// Compare orders partitions by topic and index.
+func (id PartitionID) Compare(other PartitionID) int {
+	return cmp.Or(cmp.Compare(id.Topic, other.Topic), cmp.Compare(id.Index, other.Index))
+}
+
+// Partition is a partition's state.
+type Partition struct {
+	ID               PartitionID
+	Leader           NodeID   // negative if it is offline
+	Replicas         []NodeID // during a reassignment, both the old and the new ones
+	ISR              []NodeID
+	Adding, Removing []NodeID
+	Size             int64            // bytes of one replica; zero if unknown
+	Copied           map[NodeID]int64 // bytes that each of Adding has so far
+}
+
+// Reassigning reports whether a reassignment is in flight.
+func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// bytesLeft is what a new replica has yet to copy.
+func (p *Partition) bytesLeft(to NodeID) int64 { return max(p.Size-p.Copied[to], 0) }
+
+// Holders returns the partitions that have a replica on the broker, or are about to.
+func (c *Cluster) Holders(broker NodeID) (ids []PartitionID) {
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; slices.Contains(p.Replicas, broker) {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// without returns the ids that are not among others, in a new slice.
+func without(ids, others []NodeID) (rest []NodeID) {
+	for _, id := range ids {
+		if !slices.Contains(others, id) {
+			rest = append(rest, id)
+		}
+	}
+	return rest
+}
+
+// room is how many more bytes the broker may take. A broker picks the directory of a new replica itself, so
+// the fullest disk counts. known is false without figures.
+func (b *Broker) room(maxPercent int) (bytes int64, known bool) {
+	for i, d := range b.Disks {
+		if free := d.room(maxPercent); i == 0 || free < bytes {
+			bytes = free
+		}
+	}
+	return bytes, len(b.Disks) > 0
+}
+
+func (d Disk) room(maxPercent int) int64 { return d.Capacity/100*int64(maxPercent) - d.Used }

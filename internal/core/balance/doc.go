@@ -1,0 +1,16 @@
+// Package balance decides where a Kafka cluster's replicas go, and how to get them there. It sees only what
+// the admin protocol tells, as a Cluster, so it works for Apache's brokers too.
+//
+// NewPlan returns at most one Move for each partition. Its goals, of which a later one never worsens an
+// earlier one, are: empty the brokers to be drained; spread each partition over the racks; bring disks under
+// the limit; even out each topic's replicas, then all replicas, then bytes, then preferred leaders. Every
+// step improves one goal strictly, so a plan is finite, and so is a series of plans.
+//
+// A move keeps the number of replicas, does not lower the number of racks, and fits its destination even if
+// no other move has freed space yet. The moves of a plan can therefore run in any order, or only in part.
+//
+// An Executor turns successive views of a cluster into Actions: throttles to set, moves to cancel and start,
+// leaders to elect, throttles to remove. It needs no storage of its own, because it marks its moves and
+// throttles in the cluster's configuration (see throttles.go). It never changes a reassignment or a throttle
+// that lacks the mark, and never cancels a move whose new replicas may be the only ones in sync.
+package balance

@@ -1,0 +1,343 @@
+package balance
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Defaults of Config.
+const (
+	DefaultRate           = 50_000_000
+	DefaultMovesPerBroker = 5
+	DefaultDownTimeout    = 2 * time.Minute
+)
+
+const (
+	// settleTimeout is how long a broker's metadata may take to show what the controller has done.
+	settleTimeout = 15 * time.Second
+	// stallTimeout is how long the bytes left may fail to fall before Status says so.
+	stallTimeout = time.Minute
+	// maxAttempts bounds the failed moves of a partition, and its elections, so that a run ends.
+	maxAttempts = 5
+	// maxBatch bounds the moves and the elections of one step.
+	maxBatch = 500
+)
+
+// Config is what an Executor does, and how fast.
+type Config struct {
+	Goals
+	// Rate is what each broker may send, and receive, for moves, in bytes per second. Zero means no limit.
+	Rate int64
+	// MovesPerBroker bounds the copies that a broker sends at a time, and those that it receives.
+	MovesPerBroker int
+	// DownTimeout is how long a plan waits for a broker that went down. A restart then costs no extra moves.
+	DownTimeout time.Duration
+}
+
+// Actions are to be carried out in the order of their fields. After a failure the rest must be left out, and
+// the moves that were not started reported with NotStarted.
+type Actions struct {
+	Throttle   ThrottleChanges
+	Cancel     []PartitionID
+	Start      []Move
+	Elect      []PartitionID // preferred elections
+	Unthrottle ThrottleChanges
+}
+
+// Status is the progress of a run.
+type Status struct {
+	Finished, Running, Pending int // moves
+	BytesCopied, BytesLeft     int64
+	Waiting                    string // what holds moves back, apart from the limits
+	Stalled                    bool   // no move has ended and BytesLeft has not fallen for a minute
+	// Done means that nothing more can be done, and that no throttle is left on a running broker.
+	Done    bool
+	Blocked []Blocked // of the latest plan
+}
+
+// Executor carries out plans. It keeps a plan while that is valid: planning at every step could undo the first
+// half of an exchange.
+type Executor struct {
+	cfg     Config
+	pending []Move
+	running map[PartitionID]*flight
+	blocked []Blocked
+	// outdated asks for a new plan. plannedFor is the brokers' state that the plan assumed.
+	outdated   bool
+	plannedFor map[NodeID]brokerState
+
+	downSince  map[NodeID]time.Time
+	wasUp      map[NodeID]bool
+	wasLagging map[replicaID]bool // out of sync at the first step; nil before it
+	failures   map[PartitionID]int
+	excluded   map[PartitionID]string
+	elections  map[PartitionID]int // attempts; has an entry for each partition that was moved
+
+	finished      int
+	finishedBytes int64
+	leastLeft     int64
+	progressAt    time.Time
+}
+
+// flight is a move that was started.
+type flight struct {
+	Move
+	seenAt time.Time // when it was requested, or last listed as a reassignment
+}
+
+type brokerState struct{ down, drain bool }
+
+type replicaID struct {
+	partition PartitionID
+	broker    NodeID
+}
+
+// NewExecutor returns an Executor that plans at its first step.
+func NewExecutor(cfg Config) *Executor {
+	return &Executor{
+		cfg: cfg, outdated: true, running: map[PartitionID]*flight{}, downSince: map[NodeID]time.Time{},
+		wasUp: map[NodeID]bool{}, failures: map[PartitionID]int{}, excluded: map[PartitionID]string{},
+		elections: map[PartitionID]int{},
+	}
+}
+
+// step is the work on one view of the cluster.
+type step struct {
+	*Executor
+	now     time.Time
+	cluster *Cluster
+	brokers map[NodeID]*Broker
+	parts   map[PartitionID]*Partition
+	actions Actions
+	status  Status
+}
+
+// Step decides what to do next.
+func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
+	s := &step{
+		Executor: e, now: now, cluster: c, brokers: map[NodeID]*Broker{},
+		parts: make(map[PartitionID]*Partition, len(c.Partitions)),
+	}
+	s.observe()
+	s.followMoves()
+	// A new plan starts at the next step, if that view agrees: this one may be from a broker that lags.
+	planned := s.planIfNeeded()
+	if !planned {
+		s.startMoves()
+	}
+	s.electLeaders()
+	var moves []*Move
+	for _, f := range e.running {
+		moves = append(moves, &f.Move)
+	}
+	s.actions.Throttle, s.actions.Unthrottle = planThrottles(c, moves, e.cfg.Rate)
+	s.measure()
+	s.status.Done = planned && len(e.pending)+len(e.running)+len(s.actions.Elect) == 0 &&
+		s.actions.Unthrottle.Empty()
+	return s.actions, s.status
+}
+
+// NotStarted reports that a move of the last step certainly did not start. With a refusal by the controller it
+// counts as a failure; without one it is tried again.
+func (e *Executor) NotStarted(id PartitionID, refusal string) {
+	f := e.running[id]
+	if f == nil {
+		return
+	}
+	if refusal != "" {
+		e.fail(id, "the controller refused to move it: "+refusal)
+		return
+	}
+	delete(e.running, id)
+	e.pending = append(e.pending, f.Move)
+}
+
+func (e *Executor) fail(id PartitionID, why string) {
+	delete(e.running, id)
+	e.outdated = true
+	if e.failures[id]++; e.failures[id] >= maxAttempts {
+		e.excluded[id] = why
+	}
+}
+
+func (s *step) isUp(id NodeID) bool { return s.brokers[id] != nil && !s.brokers[id].Down }
+
+func (s *step) drains(id NodeID) bool {
+	return slices.Contains(s.cfg.Remove, id) || s.brokers[id] != nil && s.brokers[id].Drain
+}
+
+// observe indexes the view, notes since when brokers are down, and adopts the moves of an earlier run.
+func (s *step) observe() {
+	noteDown := func(id NodeID) {
+		if _, noted := s.downSince[id]; !noted && !s.isUp(id) {
+			s.downSince[id] = s.now
+		}
+	}
+	for i := range s.cluster.Brokers {
+		b := &s.cluster.Brokers[i]
+		if s.brokers[b.ID] = b; !b.Down {
+			s.wasUp[b.ID] = true
+			delete(s.downSince, b.ID)
+		}
+	}
+	for id := range s.wasUp {
+		noteDown(id)
+	}
+	first := s.wasLagging == nil
+	if first {
+		s.wasLagging = map[replicaID]bool{}
+	}
+	for i := range s.cluster.Partitions {
+		p := &s.cluster.Partitions[i]
+		s.parts[p.ID] = p
+		for _, id := range p.Adding {
+			noteDown(id)
+		}
+		if first {
+			for _, id := range without(p.Replicas, p.ISR) {
+				s.wasLagging[replicaID{p.ID, id}] = true
+			}
+		}
+		if s.running[p.ID] == nil && s.cluster.marksMove(p) {
+			m := Move{ID: p.ID, From: without(p.Replicas, p.Adding), To: without(p.Replicas, p.Removing), Size: p.Size}
+			s.running[p.ID] = &flight{m, s.now}
+		}
+	}
+}
+
+// givenUp reports whether a broker has been down for too long to wait for it.
+func (s *step) givenUp(id NodeID) bool {
+	since, down := s.downSince[id]
+	return down && s.now.Sub(since) >= s.cfg.DownTimeout
+}
+
+// followMoves notes the moves that have ended, and cancels those that cannot.
+func (s *step) followMoves() {
+	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
+		f, p := s.running[id], s.parts[id]
+		switch {
+		case p == nil: // The topic was deleted.
+			delete(s.running, id)
+		case p.Reassigning() && !slices.Equal(without(p.Replicas, p.Removing), f.To):
+			s.fail(id, "somebody else keeps reassigning it")
+		case p.Reassigning():
+			f.seenAt = s.now
+			s.cancelIfStuck(p)
+		case slices.Equal(p.Replicas, f.To) && len(without(f.Added(), p.ISR)) == 0:
+			delete(s.running, id)
+			s.finished++
+			s.finishedBytes += int64(len(f.Added())) * p.Size
+			s.progressAt, s.elections[id] = s.now, 0
+		case s.now.Sub(f.seenAt) >= settleTimeout:
+			s.fail(id, "its moves were cancelled or had no effect")
+		}
+	}
+}
+
+func (s *step) cancelIfStuck(p *Partition) {
+	for _, id := range p.Adding {
+		switch {
+		case s.isUp(id):
+		case !s.givenUp(id):
+			s.waitFor(id)
+		case s.safeToCancel(p):
+			s.actions.Cancel = append(s.actions.Cancel, p.ID)
+			return
+		default:
+			s.status.Waiting = fmt.Sprintf("the move of %v to broker %d, which is down, is not cancelled: its old "+
+				"replicas may lack records", p.ID, id)
+		}
+	}
+}
+
+// safeToCancel reports whether the old replicas suffice. Cancelling deletes the new ones, and where unclean
+// elections are enabled the controller does that even to the only replica in sync. The view is a moment old,
+// so a new replica that is in sync is given up only if two old ones are.
+func (s *step) safeToCancel(p *Partition) bool {
+	old := without(p.ISR, p.Adding)
+	needed := 1
+	if len(old) < len(p.ISR) {
+		needed = 2
+	}
+	old = slices.DeleteFunc(old, func(id NodeID) bool { return !s.isUp(id) })
+	return len(old) >= needed && s.isUp(p.Leader)
+}
+
+func (s *step) waitFor(id NodeID) {
+	if s.status.Waiting == "" {
+		s.status.Waiting = fmt.Sprintf("broker %d is down", id)
+	}
+}
+
+// planIfNeeded makes a new plan when the last one is used up or outdated.
+func (s *step) planIfNeeded() bool {
+	state := map[NodeID]brokerState{}
+	for id := range s.wasUp {
+		state[id] = brokerState{down: !s.isUp(id), drain: s.drains(id)}
+	}
+	for _, id := range slices.Sorted(maps.Keys(state)) {
+		// A broker that is leaving matters only if the plan had to copy from it, which the moves find out.
+		if state[id].down && !state[id].drain && !s.givenUp(id) {
+			s.waitFor(id)
+			return false
+		}
+	}
+	for _, f := range s.running {
+		if !s.parts[f.ID].Reassigning() || slices.Contains(s.actions.Cancel, f.ID) {
+			return false // The view does not show where this partition will be.
+		}
+	}
+	if !s.outdated && maps.Equal(state, s.plannedFor) && len(s.pending)+len(s.running) > 0 {
+		return false
+	}
+	plan := planExcept(s.cluster, s.cfg.Goals, s.excluded)
+	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
+	s.progressAt = time.Time{}
+	return true
+}
+
+// electLeaders returns leadership to the first replica. The removal of a broker does so only for the
+// partitions that it moved.
+func (s *step) electLeaders() {
+	for i := range s.cluster.Partitions {
+		p := &s.cluster.Partitions[i]
+		if len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || p.Reassigning() || s.running[p.ID] != nil {
+			continue
+		}
+		first := p.Replicas[0]
+		attempts, moved := s.elections[p.ID]
+		if !moved && (len(s.cfg.Remove) > 0 || len(s.pending) > 0) || attempts >= maxAttempts {
+			continue
+		}
+		if s.isUp(first) && !s.drains(first) && slices.Contains(p.ISR, first) && len(s.actions.Elect) < maxBatch {
+			s.elections[p.ID]++
+			s.actions.Elect = append(s.actions.Elect, p.ID)
+		}
+	}
+}
+
+func (s *step) measure() {
+	st := &s.status
+	st.Finished, st.Running, st.Pending, st.Blocked = s.finished, len(s.running), len(s.pending), s.blocked
+	st.BytesCopied = s.finishedBytes
+	count := func(m *Move) {
+		if p := s.parts[m.ID]; p != nil {
+			for _, id := range m.Added() {
+				st.BytesLeft += p.bytesLeft(id)
+				st.BytesCopied += p.Size - p.bytesLeft(id)
+			}
+		}
+	}
+	for i := range s.pending {
+		count(&s.pending[i])
+	}
+	for _, f := range s.running {
+		count(&f.Move)
+	}
+	if s.progressAt.IsZero() || s.progressAt.Equal(s.now) || st.BytesLeft < s.leastLeft {
+		s.progressAt, s.leastLeft = s.now, st.BytesLeft
+	}
+	st.Stalled = s.now.Sub(s.progressAt) >= stallTimeout
+}

@@ -1,0 +1,101 @@
+package balance
+
+import (
+	"fmt"
+	"slices"
+)
+
+// traffic is the copying that each broker is busy with, whoever started it.
+type traffic struct {
+	sending, receiving map[NodeID]int
+	incoming           map[NodeID]int64
+	// lagging has the brokers of replicas that have left the ISR during the run, and of their leaders. They
+	// are overloaded or catching up after a restart, and more copies would make it worse.
+	lagging map[NodeID]PartitionID
+}
+
+func (t *traffic) add(p *Partition, destinations []NodeID) {
+	for _, id := range destinations {
+		t.sending[p.Leader]++
+		t.receiving[id]++
+		t.incoming[id] += p.bytesLeft(id)
+	}
+}
+
+func (s *step) currentTraffic() *traffic {
+	t := &traffic{map[NodeID]int{}, map[NodeID]int{}, map[NodeID]int64{}, map[NodeID]PartitionID{}}
+	for i := range s.cluster.Partitions {
+		p := &s.cluster.Partitions[i]
+		adding := p.Adding
+		if f := s.running[p.ID]; f != nil {
+			adding = f.Added()
+		}
+		t.add(p, slices.DeleteFunc(slices.Clone(adding), func(id NodeID) bool { return !s.isUp(id) }))
+		for _, id := range without(without(p.Replicas, p.ISR), adding) {
+			if s.isUp(id) && s.isUp(p.Leader) && !s.drains(id) && !s.wasLagging[replicaID{p.ID, id}] {
+				t.lagging[id], t.lagging[p.Leader] = p.ID, p.ID
+			}
+		}
+	}
+	return t
+}
+
+// startMoves starts every pending move that the limits allow, so each move that ends is replaced at once.
+func (s *step) startMoves() {
+	t := s.currentTraffic()
+	s.pending = slices.DeleteFunc(s.pending, func(m Move) bool {
+		p := s.parts[m.ID]
+		if p == nil || !s.stillValid(&m, p, t) {
+			s.outdated = true
+			return true
+		}
+		if len(s.actions.Start) >= maxBatch || !s.mayStart(&m, p, t) {
+			return false
+		}
+		t.add(p, m.Added())
+		s.running[m.ID] = &flight{m, s.now}
+		s.actions.Start = append(s.actions.Start, m)
+		return true
+	})
+}
+
+// stillValid checks what the plan assumed of the partition and its destinations.
+func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
+	if p.Reassigning() || !slices.Equal(p.Replicas, m.From) || slices.ContainsFunc(m.To, s.drains) ||
+		!s.isUp(p.Leader) {
+		return false
+	}
+	for _, id := range m.Added() {
+		if b := s.brokers[id]; b != nil {
+			if room, known := b.room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {
+	added := m.Added()
+	// A drain does not wait for old replicas that were down when it was planned.
+	for _, id := range m.To {
+		if !s.isUp(id) && (m.Reason&Drain == 0 || slices.Contains(added, id)) {
+			s.waitFor(id)
+			return false
+		}
+	}
+	if len(added) == 0 {
+		return true
+	}
+	for _, id := range append(added, p.Leader) {
+		if partition, lags := t.lagging[id]; lags {
+			if s.status.Waiting == "" {
+				s.status.Waiting = fmt.Sprintf("a replica of %v has left the ISR", partition)
+			}
+			return false
+		}
+	}
+	limit := s.cfg.MovesPerBroker
+	return t.sending[p.Leader]+min(len(added), limit) <= limit &&
+		!slices.ContainsFunc(added, func(id NodeID) bool { return t.receiving[id] >= limit })
+}

@@ -1,0 +1,222 @@
+package balance
+
+import (
+	"cmp"
+	"slices"
+)
+
+// layout is the placement that a plan has reached so far. The plan is its difference from the cluster, so a
+// replica that several steps move is copied once.
+type layout struct {
+	goals   Goals
+	brokers []*broker // by id
+	byID    map[NodeID]*broker
+	open    []*broker // those that may take replicas
+	topics  []*topic
+	parts   []*part
+}
+
+type broker struct {
+	Broker
+	Load
+	index int
+	rack  int // 0: none
+	// room is what the fullest disk may still take. Replicas that leave do not add to it, because they may
+	// leave last. slack is what all disks together may take once every move has ended.
+	room, slack int64
+	spaceKnown  bool
+}
+
+func (b *broker) drains() bool   { return b.Drain }
+func (b *broker) isOpen() bool   { return !b.Drain && !b.Down }
+func (b *broker) overfull() bool { return b.spaceKnown && b.slack < 0 }
+
+type topic struct {
+	parts []*part
+	// counts are the replicas by broker index. A small topic has none, and is counted on demand: a cluster
+	// may have as many topics as partitions.
+	counts []int32
+}
+
+const smallTopic = 4
+
+type part struct {
+	*Partition
+	topic      *topic
+	origin, at []*broker // the replicas before the plan, and now
+	movable    bool
+	reason     Reason
+	blocked    string
+	// storage backs at and origin for up to three replicas. Searches are bound by cache misses.
+	storage [2][3]*broker
+}
+
+func newLayout(c *Cluster, goals Goals) *layout {
+	l := &layout{goals: goals, byID: map[NodeID]*broker{}}
+	l.addBrokers(c)
+	topics, parts := map[string]*topic{}, make([]part, len(c.Partitions))
+	for i := range parts {
+		p := &parts[i]
+		p.Partition = &c.Partitions[i]
+		if p.topic = topics[p.ID.Topic]; p.topic == nil {
+			p.topic = &topic{}
+			topics[p.ID.Topic], l.topics = p.topic, append(l.topics, p.topic)
+		}
+		p.topic.parts, l.parts = append(p.topic.parts, p), append(l.parts, p)
+		l.place(p)
+	}
+	for _, t := range l.topics {
+		if len(t.parts) <= smallTopic {
+			continue
+		}
+		t.counts = make([]int32, len(l.brokers))
+		for _, p := range t.parts {
+			for _, b := range p.at {
+				t.counts[b.index]++
+			}
+		}
+	}
+	return l
+}
+
+func (l *layout) addBrokers(c *Cluster) {
+	add := func(b Broker) {
+		if l.byID[b.ID] == nil {
+			b.Drain = b.Drain || l.removes(b.ID)
+			l.byID[b.ID] = &broker{Broker: b}
+			l.brokers = append(l.brokers, l.byID[b.ID])
+		}
+	}
+	for _, b := range c.Brokers {
+		add(b)
+	}
+	for i := range c.Partitions {
+		for _, id := range c.Partitions[i].Replicas {
+			add(Broker{ID: id, Down: true})
+		}
+	}
+	slices.SortFunc(l.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
+	racks := map[string]int{"": 0}
+	for i, b := range l.brokers {
+		if _, seen := racks[b.Rack]; !seen {
+			racks[b.Rack] = len(racks)
+		}
+		b.index, b.rack = i, racks[b.Rack]
+		b.room, b.spaceKnown = b.Broker.room(l.goals.MaxDiskPercent)
+		for _, d := range b.Disks {
+			b.slack += d.room(l.goals.MaxDiskPercent)
+		}
+		if b.isOpen() {
+			l.open = append(l.open, b)
+		}
+	}
+}
+
+// place counts a partition where it will be after its reassignment, if it has one.
+func (l *layout) place(p *part) {
+	p.origin = p.storage[1][:0]
+	for _, id := range p.Replicas {
+		b := l.byID[id]
+		if slices.Contains(p.Removing, id) {
+			b.slack += p.Size
+			continue
+		}
+		if slices.Contains(p.Adding, id) {
+			b.room, b.slack = b.room-p.bytesLeft(id), b.slack-p.bytesLeft(id)
+		}
+		if len(p.origin) == 0 {
+			b.Leaders++
+		}
+		b.Replicas, b.Bytes = b.Replicas+1, b.Bytes+p.Size
+		p.origin = append(p.origin, b)
+	}
+	p.at = append(p.storage[0][:0], p.origin...)
+}
+
+func (t *topic) count(b *broker) (n int) {
+	if t.counts != nil {
+		return int(t.counts[b.index])
+	}
+	for _, p := range t.parts {
+		if p.isOn(b) {
+			n++
+		}
+	}
+	return n
+}
+
+func (p *part) isOn(b *broker) bool  { return slices.Contains(p.at, b) }
+func (p *part) wasOn(b *broker) bool { return slices.Contains(p.origin, b) }
+
+// copies reports whether the plan gives the partition a new replica.
+func (p *part) copies() bool {
+	return slices.ContainsFunc(p.at, func(b *broker) bool { return !p.wasOn(b) })
+}
+
+// rackGain is the change in the partition's number of racks if a replica goes from one broker to another.
+func (p *part) rackGain(from, to *broker) int {
+	lost, won := min(from.rack, 1), min(to.rack, 1)
+	for _, b := range p.at {
+		if b != from && b.rack == from.rack {
+			lost = 0
+		}
+		if b != from && b.rack == to.rack {
+			won = 0
+		}
+	}
+	return won - lost
+}
+
+func (p *part) fits(to *broker) bool {
+	return !to.spaceKnown || p.Size <= to.slack && (p.Size <= to.room || p.wasOn(to))
+}
+
+// mayMove checks the rules that every step obeys. to is an open broker.
+func (p *part) mayMove(from, to *broker) bool {
+	return p.isOn(from) && !p.isOn(to) && p.rackGain(from, to) >= 0 && p.fits(to)
+}
+
+// move replaces one replica. The new one takes its position, and so its preference as leader.
+func (p *part) move(from, to *broker, reason Reason) {
+	if p.wasOn(from) && !p.wasOn(to) { // Otherwise it only redirects a copy that has its reason already.
+		p.reason |= reason
+	}
+	position := slices.Index(p.at, from)
+	p.at[position] = to
+	p.account(from, position, -1)
+	p.account(to, position, 1)
+}
+
+func (p *part) account(b *broker, position, sign int) {
+	bytes := int64(sign) * p.Size
+	b.Replicas, b.Bytes, b.slack = b.Replicas+sign, b.Bytes+bytes, b.slack-bytes
+	if !p.wasOn(b) {
+		b.room -= bytes
+	}
+	if position == 0 {
+		b.Leaders += sign
+	}
+	if p.topic.counts != nil {
+		p.topic.counts[b.index] += int32(sign)
+	}
+}
+
+// byBroker lists the movable partitions among parts by the index of each broker that holds them.
+func (l *layout) byBroker(parts []*part) [][]*part {
+	held := make([][]*part, len(l.brokers))
+	for _, p := range parts {
+		if p.movable {
+			for _, b := range p.at {
+				held[b.index] = append(held[b.index], p)
+			}
+		}
+	}
+	return held
+}
+
+// largestFirst returns the partitions by falling size.
+func largestFirst(parts []*part) []*part {
+	sorted := slices.Clone(parts)
+	slices.SortFunc(sorted, func(a, b *part) int { return cmp.Compare(b.Size, a.Size) })
+	return sorted
+}

@@ -1,0 +1,175 @@
+package balance
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// DefaultMaxDiskPercent is the default of Goals.MaxDiskPercent.
+const DefaultMaxDiskPercent = 85
+
+// Goals says what a plan is to achieve.
+type Goals struct {
+	// MaxDiskPercent is how full a move may make a disk. Fuller brokers are relieved.
+	MaxDiskPercent int
+	// Remove, if not empty, names brokers to drain, and confines the plan to their replicas.
+	Remove []NodeID
+}
+
+// Reason is a set of goals that a move serves.
+type Reason uint8
+
+// The reasons, from the most urgent.
+const (
+	Drain Reason = 1 << iota
+	RackSpread
+	FullDisk
+	EvenTopic
+	EvenReplicas
+	EvenBytes
+	EvenLeaders
+)
+
+func (r Reason) String() string {
+	var words []string
+	for i, word := range []string{
+		"drain a broker", "spread over racks", "relieve a full disk", "even out the topic", "even out replicas",
+		"even out bytes", "even out leaders",
+	} {
+		if r&(1<<i) != 0 {
+			words = append(words, word)
+		}
+	}
+	return strings.Join(words, ", ")
+}
+
+// Move gives a partition other replicas, or another preferred leader. It replaces several replicas at once if
+// need be, because the controller refuses a target that keeps a cordoned broker.
+type Move struct {
+	ID       PartitionID
+	From, To []NodeID
+	Size     int64 // of one replica
+	Reason   Reason
+}
+
+// Added returns the brokers that have to copy the partition.
+func (m *Move) Added() []NodeID { return without(m.To, m.From) }
+
+// Blocked is a partition that cannot be moved.
+type Blocked struct {
+	ID  PartitionID
+	Why string
+}
+
+// Load is what a broker holds.
+type Load struct {
+	Replicas, Leaders int // Leaders counts preferred leaders
+	Bytes             int64
+}
+
+// BrokerLoad is a broker's load once the moves in flight have ended, without and with the plan.
+type BrokerLoad struct {
+	Broker
+	Before, After Load
+	Overfull      bool // the plan leaves it above Goals.MaxDiskPercent
+}
+
+// Plan is a list of independent moves.
+type Plan struct {
+	Moves   []Move // the most urgent first
+	Blocked []Blocked
+	Brokers []BrokerLoad
+}
+
+// Copies returns how many replicas the plan copies, and their bytes.
+func (p *Plan) Copies() (replicas int, bytes int64) {
+	for i := range p.Moves {
+		n := len(p.Moves[i].Added())
+		replicas, bytes = replicas+n, bytes+int64(n)*p.Moves[i].Size
+	}
+	return replicas, bytes
+}
+
+// NewPlan plans on the state that the cluster will have after the reassignments in flight.
+func NewPlan(c *Cluster, goals Goals) Plan { return planExcept(c, goals, nil) }
+
+// planExcept is NewPlan with some partitions blocked for the given reasons.
+func planExcept(c *Cluster, goals Goals, excluded map[PartitionID]string) Plan {
+	l := newLayout(c, goals)
+	var plan Plan
+	for _, b := range l.brokers {
+		plan.Brokers = append(plan.Brokers, BrokerLoad{Broker: b.Broker, Before: b.Load})
+	}
+	for _, p := range l.parts {
+		if len(goals.Remove) > 0 && !slices.ContainsFunc(p.Replicas, l.removes) {
+			continue
+		}
+		if p.blocked = excluded[p.ID]; p.blocked == "" {
+			p.blocked = l.obstacle(p)
+		}
+		p.movable = p.blocked == ""
+	}
+	l.drain()
+	if len(goals.Remove) == 0 {
+		l.repairRacks()
+		l.relieveDisks()
+	}
+	l.evenOutCounts()
+	if len(goals.Remove) == 0 {
+		l.evenOutBytes()
+	}
+	l.evenOutLeaders()
+	l.report(&plan)
+	return plan
+}
+
+func (l *layout) removes(id NodeID) bool { return slices.Contains(l.goals.Remove, id) }
+
+// obstacle says why the partition must stay as it is, or nothing.
+func (l *layout) obstacle(p *part) string {
+	if p.Reassigning() {
+		return "a reassignment is in progress"
+	}
+	if leader := l.byID[p.Leader]; leader == nil || leader.Down {
+		return "it has no running leader to copy from"
+	}
+	// Older controllers end a reassignment only when all its replicas are in sync. Only a drain is worth that.
+	if !slices.ContainsFunc(p.at, (*broker).drains) {
+		for _, b := range p.at {
+			if b.Down {
+				return fmt.Sprintf("its replica on broker %d is down", b.ID)
+			}
+		}
+	}
+	return ""
+}
+
+func (l *layout) report(plan *Plan) {
+	for i, b := range l.brokers {
+		plan.Brokers[i].After, plan.Brokers[i].Overfull = b.Load, b.overfull()
+	}
+	for _, p := range l.parts {
+		if p.blocked != "" {
+			plan.Blocked = append(plan.Blocked, Blocked{p.ID, p.blocked})
+		}
+		if slices.Equal(p.at, p.origin) {
+			continue
+		}
+		m := Move{ID: p.ID, From: p.Replicas, Size: p.Size, Reason: p.reason}
+		for _, b := range p.at {
+			m.To = append(m.To, b.ID)
+		}
+		if !p.copies() { // Later steps took the copies back.
+			m.Reason = EvenLeaders
+		}
+		plan.Moves = append(plan.Moves, m)
+	}
+	slices.SortFunc(plan.Moves, func(a, b Move) int {
+		if x, y := a.Reason&-a.Reason, b.Reason&-b.Reason; x != y { // the most urgent reason of each
+			return int(x) - int(y)
+		}
+		return a.ID.Compare(b.ID)
+	})
+	slices.SortFunc(plan.Blocked, func(a, b Blocked) int { return a.ID.Compare(b.ID) })
+}

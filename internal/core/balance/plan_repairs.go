@@ -1,0 +1,128 @@
+package balance
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// destination returns the best broker for a replica, or nil: the one that adds a rack, then the one with the
+// fewest replicas of the topic, then with the fewest replicas, then with the fewest bytes.
+func (l *layout) destination(p *part, from *broker, minRackGain int) (best *broker) {
+	var bestGain, bestCount int
+	for _, to := range l.open {
+		gain := p.rackGain(from, to)
+		if gain < minRackGain || !p.mayMove(from, to) {
+			continue
+		}
+		count := p.topic.count(to)
+		if best == nil ||
+			cmp.Or(bestGain-gain, count-bestCount, to.Replicas-best.Replicas, cmp.Compare(to.Bytes, best.Bytes)) < 0 {
+			best, bestGain, bestCount = to, gain, count
+		}
+	}
+	return best
+}
+
+// drain empties the brokers to be drained. Large partitions go first, while there is most room.
+func (l *layout) drain() {
+	var parts []*part
+	for _, p := range l.parts {
+		if p.movable && slices.ContainsFunc(p.at, (*broker).drains) {
+			parts = append(parts, p)
+		}
+	}
+	for _, p := range largestFirst(parts) {
+		for _, from := range p.origin {
+			if !from.Drain {
+				continue
+			}
+			to := l.destination(p, from, 0)
+			if to == nil {
+				p.blocked, p.movable = l.whyNoDestination(p, from), false
+				p.revert() // The controller would refuse a target that keeps a cordoned broker.
+				break
+			}
+			p.move(from, to, Drain)
+		}
+	}
+}
+
+func (p *part) revert() {
+	for i, b := range p.origin {
+		if p.at[i] != b {
+			p.move(p.at[i], b, 0)
+		}
+	}
+}
+
+func (l *layout) whyNoDestination(p *part, from *broker) string {
+	why := fmt.Sprintf("too few brokers are running and not cordoned for its %d replicas", len(p.at))
+	for _, to := range l.open {
+		if p.isOn(to) {
+			continue
+		}
+		if p.rackGain(from, to) >= 0 {
+			return l.noRoom()
+		}
+		why = fmt.Sprintf("leaving broker %d in rack %s would lower its number of racks", from.ID, from.Rack)
+	}
+	return why
+}
+
+func (l *layout) noRoom() string {
+	return fmt.Sprintf("it would fill each possible destination's disk beyond %d%%", l.goals.MaxDiskPercent)
+}
+
+// repairRacks moves replicas that share a rack to racks that the partition does not use.
+func (l *layout) repairRacks() {
+	if !slices.ContainsFunc(l.open, func(b *broker) bool { return b.rack != 0 }) {
+		return
+	}
+	for _, p := range l.parts {
+		for p.movable {
+			from := p.redundantInRack()
+			if from == nil {
+				break
+			}
+			to := l.destination(p, from, 1)
+			if to == nil {
+				if slices.ContainsFunc(l.open, func(b *broker) bool { return p.rackGain(from, b) > 0 }) {
+					p.blocked = "it could use another rack, but " + l.noRoom()
+				}
+				break
+			}
+			p.move(from, to, RackSpread)
+		}
+	}
+}
+
+// redundantInRack returns the most loaded of the running replicas that add no rack to the partition, or nil.
+func (p *part) redundantInRack() (worst *broker) {
+	for _, b := range p.at {
+		shares := b.rack == 0 || slices.ContainsFunc(p.at, func(o *broker) bool { return o != b && o.rack == b.rack })
+		if shares && !b.Down &&
+			(worst == nil || cmp.Or(p.topic.count(b)-p.topic.count(worst), b.Replicas-worst.Replicas) > 0) {
+			worst = b
+		}
+	}
+	return worst
+}
+
+// relieveDisks moves the largest replicas off each broker that is too full, until it no longer is.
+func (l *layout) relieveDisks() {
+	if !slices.ContainsFunc(l.open, (*broker).overfull) {
+		return
+	}
+	held := l.byBroker(largestFirst(l.parts))
+	for _, from := range l.open {
+		for _, p := range held[from.index] {
+			if !from.overfull() || p.Size == 0 {
+				break
+			}
+			if to := l.destination(p, from, 0); to != nil {
+				p.move(from, to, FullDisk)
+			}
+		}
+	}
+}

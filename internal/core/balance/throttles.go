@@ -1,0 +1,190 @@
+package balance
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Side is the end of a copy that a throttle limits.
+type Side int
+
+// The sides, named as in the configuration keys.
+const (
+	LeaderSide Side = iota
+	FollowerSide
+)
+
+// RateKey is the broker's key for the side's rate.
+func (s Side) RateKey() string { return s.keyPrefix() + "rate" }
+
+// ReplicasKey is the topic's key for the side's list of "partition:broker" entries.
+func (s Side) ReplicasKey() string { return s.keyPrefix() + "replicas" }
+
+func (s Side) keyPrefix() string {
+	return [...]string{"leader", "follower"}[s] + ".replication.throttled."
+}
+
+// Kafka records no owner of a reassignment or a throttle, and Apache's brokers accept no topic keys of ours.
+// So that a later run can tell its own from the operator's, the values carry marks. A mark is written in the
+// same request as what it marks.
+//
+//   - The list entry 3:4 is ours if the list also has 1000000003:4, which names no partition that exists.
+//   - The move of partition 3 to broker 4 is ours if the followers' list has 2000000003:4.
+//   - A rate is ours if its last four digits are 9347.
+//
+// A list that is "*" takes no marks. Its moves are ours only for the Executor that started them.
+const (
+	entryMark   = 1_000_000_000
+	moveMark    = 2_000_000_000
+	rateModulus = 10_000
+	rateMark    = 9_347
+
+	// MinRate is the lowest throttle, in bytes per second.
+	MinRate = rateModulus
+)
+
+// markedRate returns the highest rate with the mark that is at most rate.
+func markedRate(rate int64) int64 {
+	return (max(rate, MinRate)-rateMark)/rateModulus*rateModulus + rateMark
+}
+
+func listEntry(mark int, partition int32, broker NodeID) string {
+	return strconv.Itoa(mark+int(partition)) + ":" + strconv.Itoa(int(broker))
+}
+
+// marksMove reports whether the cluster's configuration marks the partition's reassignment as ours.
+func (c *Cluster) marksMove(p *Partition) bool {
+	list := c.Throttled[p.ID.Topic][FollowerSide]
+	return len(p.Adding) > 0 && !slices.ContainsFunc(p.Adding, func(id NodeID) bool {
+		return !slices.Contains(list, listEntry(moveMark, p.ID.Index, id))
+	})
+}
+
+// ownEntries returns the marks in a list, and the entries that they mark.
+func ownEntries(list []string) map[string]bool {
+	own := map[string]bool{}
+	for _, entry := range list {
+		partition, broker, _ := strings.Cut(entry, ":")
+		n, err := strconv.Atoi(partition)
+		if err != nil || n < entryMark {
+			continue
+		}
+		own[entry] = true
+		if n < moveMark {
+			own[fmt.Sprintf("%d:%s", n-entryMark, broker)] = true
+		}
+	}
+	return own
+}
+
+// RateChange sets a broker's rate or, with zero, removes it.
+type RateChange struct {
+	Broker NodeID
+	Side   Side
+	Rate   int64
+}
+
+// ListChange adds entries to a topic's list, or takes them out.
+type ListChange struct {
+	Topic   string
+	Side    Side
+	Entries []string
+	Empties bool // taking them out leaves nothing, so the key can be deleted
+}
+
+// ThrottleChanges are changes of the brokers' and the topics' configurations.
+type ThrottleChanges struct {
+	Rates []RateChange
+	Lists []ListChange
+}
+
+// Empty reports whether there is no change.
+func (t *ThrottleChanges) Empty() bool { return len(t.Rates)+len(t.Lists) == 0 }
+
+type listID struct {
+	topic string
+	side  Side
+}
+
+// planThrottles derives the throttles from the moves in flight, and compares them with the cluster's. A rate
+// of zero leaves only the marks of the moves. Brokers that are down cannot be asked, and are left out.
+func planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleChanges) {
+	wanted, involved := wantedThrottles(c, moves, rate)
+	for _, b := range c.Brokers {
+		for side, current := range b.Rates {
+			switch ours := current%rateModulus == rateMark; {
+			case b.Down || current != 0 && !ours:
+			case involved[b.ID] && current != markedRate(rate):
+				set.Rates = append(set.Rates, RateChange{b.ID, Side(side), markedRate(rate)})
+			case !involved[b.ID] && ours:
+				remove.Rates = append(remove.Rates, RateChange{b.ID, Side(side), 0})
+			}
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(wanted), func(a, b listID) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.side, b.side))
+	}) {
+		list := c.Throttled[id.topic][id.side]
+		if slices.Contains(list, "*") {
+			continue
+		}
+		missing, own := wanted[id], ownEntries(list)
+		var obsolete []string
+		for _, entry := range list {
+			if own[entry] && !missing[entry] {
+				obsolete = append(obsolete, entry)
+			}
+		}
+		for _, entry := range list {
+			delete(missing, entry)
+		}
+		if len(missing) > 0 {
+			set.Lists = append(set.Lists, ListChange{id.topic, id.side, slices.Sorted(maps.Keys(missing)), false})
+		}
+		if len(obsolete) > 0 {
+			empties := len(obsolete) == len(list) && len(missing) == 0
+			remove.Lists = append(remove.Lists, ListChange{id.topic, id.side, obsolete, empties})
+		}
+	}
+	return set, remove
+}
+
+// wantedThrottles returns our entries for every list that has or needs some, and the brokers that need rates.
+func wantedThrottles(c *Cluster, moves []*Move, rate int64) (map[listID]map[string]bool, map[NodeID]bool) {
+	wanted, involved := map[listID]map[string]bool{}, map[NodeID]bool{}
+	entriesOf := func(id listID) map[string]bool {
+		if wanted[id] == nil {
+			wanted[id] = map[string]bool{}
+		}
+		return wanted[id]
+	}
+	for name := range c.Throttled {
+		entriesOf(listID{name, LeaderSide})
+		entriesOf(listID{name, FollowerSide})
+	}
+	for _, m := range moves {
+		added := m.Added()
+		for _, id := range added {
+			entriesOf(listID{m.ID.Topic, FollowerSide})[listEntry(moveMark, m.ID.Index, id)] = true
+		}
+		if rate == 0 || len(added) == 0 {
+			continue
+		}
+		// Any of the old replicas may become the leader.
+		for side, brokers := range [][]NodeID{LeaderSide: m.From, FollowerSide: added} {
+			list, entries := c.Throttled[m.ID.Topic][side], entriesOf(listID{m.ID.Topic, Side(side)})
+			for _, id := range brokers {
+				involved[id] = true
+				entry, mark := listEntry(0, m.ID.Index, id), listEntry(entryMark, m.ID.Index, id)
+				if !slices.Contains(list, entry) || slices.Contains(list, mark) { // Otherwise it is the operator's.
+					entries[entry], entries[mark] = true, true
+				}
+			}
+		}
+	}
+	return wanted, involved
+}
