@@ -52,6 +52,9 @@ func markedRate(rate int64) int64 {
 	return (max(rate, MinRate)-rateMark)/rateModulus*rateModulus + rateMark
 }
 
+// IsOperatorsRate reports whether a rate is set, and not by an Executor.
+func IsOperatorsRate(rate int64) bool { return rate != 0 && rate%rateModulus != rateMark }
+
 func listEntry(mark int, partition int32, broker NodeID) string {
 	return strconv.Itoa(mark+int(partition)) + ":" + strconv.Itoa(int(broker))
 }
@@ -116,11 +119,11 @@ func planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleC
 	wanted, involved := wantedThrottles(c, moves, rate)
 	for _, b := range c.Brokers {
 		for side, current := range b.Rates {
-			switch ours := current%rateModulus == rateMark; {
-			case b.Down || current != 0 && !ours:
+			switch {
+			case b.Down || IsOperatorsRate(current):
 			case involved[b.ID] && current != markedRate(rate):
 				set.Rates = append(set.Rates, RateChange{b.ID, Side(side), markedRate(rate)})
-			case !involved[b.ID] && ours:
+			case !involved[b.ID] && current != 0:
 				remove.Rates = append(remove.Rates, RateChange{b.ID, Side(side), 0})
 			}
 		}

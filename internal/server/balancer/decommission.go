@@ -1,0 +1,234 @@
+package balancer
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/balance"
+)
+
+// BlockedError ends a removal that has moved all it can.
+type BlockedError struct{ Partitions []balance.Blocked }
+
+func (e *BlockedError) Error() string {
+	return fmt.Sprintf("%d partitions cannot be moved, so no broker was unregistered", len(e.Partitions))
+}
+
+// CheckRemoval returns an error if the brokers cannot be removed from the cluster as it is, before anything
+// has changed. A cordon alone can already stop the creation of topics.
+func (b *Balancer) CheckRemoval(ctx context.Context, v *View, ids []int32) error {
+	remaining := map[int32]bool{}
+	for _, broker := range v.Brokers {
+		remaining[broker.ID] = !broker.Drain
+	}
+	for _, id := range ids {
+		remaining[id] = false
+	}
+	count := 0
+	for _, stays := range remaining {
+		if stays {
+			count++
+		}
+	}
+	if count == 0 {
+		return errors.New("no broker would remain")
+	}
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		leaves := slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(p.Replicas, id) })
+		if factor := len(p.Replicas) - len(p.Removing); leaves && factor > count {
+			return fmt.Errorf("%v has %d replicas, and only %d brokers would remain: add a broker, or lower the "+
+				"replication factor", p.ID, factor, count)
+		}
+	}
+	return b.repeat(ctx, func() (done bool, err error) {
+		if err := b.checkAllTopicsAreVisible(ctx); err != nil {
+			return false, err
+		}
+		q, err := b.readQuorum(ctx)
+		if err != nil {
+			return false, err
+		}
+		return true, q.checkRemovable(v, ids)
+	})
+}
+
+// checkAllTopicsAreVisible fails unless the client may describe any topic, which it tries with a random name.
+// Metadata silently omits the others, and a broker that holds only those would look empty.
+func (b *Balancer) checkAllTopicsAreVisible(ctx context.Context) error {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(rand.Text())}}}
+	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return Permanent(errors.New("this user may not describe all topics, and so cannot tell whether a " +
+				"broker is empty"))
+		}
+	}
+	return nil
+}
+
+// checkNoHiddenLogs fails if a broker has a log of a topic that the metadata omits: one that an ACL hides, or
+// one that is just being created or deleted.
+func (v *View) checkNoHiddenLogs() error {
+	visible := map[string]bool{}
+	for i := range v.Partitions {
+		visible[v.Partitions[i].ID.Topic] = true
+	}
+	for topic := range v.logged {
+		if !visible[topic] {
+			return fmt.Errorf("a broker has a log of topic %s, which this user's metadata does not show", topic)
+		}
+	}
+	return nil
+}
+
+// Decommission cordons and drains the brokers in cfg.Remove, and removes them from the quorum. If unregister
+// is set, it then waits until they are stopped, and unregisters them. Call CheckRemoval first.
+func (b *Balancer) Decommission(ctx context.Context, cfg balance.Config, unregister bool) error {
+	if err := b.cordon(ctx, cfg.Remove); err != nil {
+		return err
+	}
+	for empty := false; !empty; { // Without a cordon, new topics can bring new replicas.
+		status, view, err := b.Run(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		if view.holdsAny(cfg.Remove) {
+			return &BlockedError{status.Blocked}
+		}
+		if err := b.removeVoters(ctx, cfg.Remove); err != nil {
+			return err
+		}
+		if empty, err = b.finish(ctx, cfg.Remove, unregister); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *View) holdsAny(ids []int32) bool {
+	return slices.ContainsFunc(ids, func(id int32) bool { return len(v.Holders(id)) > 0 })
+}
+
+// cordon keeps new replicas off the brokers, where that is possible (KIP-1066).
+func (b *Balancer) cordon(ctx context.Context, ids []int32) error {
+	all := configChange{Name: "cordoned.log.dirs", Op: kmsg.IncrementalAlterConfigOpSet, Value: new("*")}
+	return b.repeat(ctx, func() (done bool, err error) {
+		v, err := b.read(ctx)
+		if err != nil {
+			return false, err
+		}
+		for _, broker := range v.Brokers {
+			if !slices.Contains(ids, broker.ID) || broker.Drain || broker.Down {
+				continue
+			}
+			err = kerr.UnsupportedVersion
+			if v.cordons[broker.ID] {
+				err = b.alterBroker(ctx, broker.ID, all)
+			}
+			switch {
+			case err == nil:
+				b.events.Notice(fmt.Sprintf("Cordoned broker %d.", broker.ID))
+			case errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidConfig):
+				b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, which needs metadata.version 4.3-IV0. "+
+					"Replicas that it gets meanwhile are moved too.", broker.ID))
+			default:
+				return false, err
+			}
+		}
+		return true, nil
+	})
+}
+
+// finish unregisters each broker once it is stopped: a running one would register again. Every unregistration
+// follows a view in which the brokers are empty, and so does the end. empty is false if they are not.
+func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (empty bool, err error) {
+	left, told := slices.Clone(ids), map[int32]bool{}
+	err = b.repeat(ctx, func() (done bool, err error) {
+		v, err := b.read(ctx)
+		if err != nil {
+			return false, err
+		}
+		if empty = !v.holdsAny(ids); !empty || len(left) == 0 {
+			return true, nil
+		}
+		if err := v.checkNoHiddenLogs(); err != nil {
+			return false, err
+		}
+		for _, id := range slices.Clone(left) {
+			switch running := v.registered[id]; {
+			case told[id] && running:
+			case !unregister:
+				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Once it is stopped, repeat this command "+
+					"to unregister it.", id))
+			case running:
+				told[id] = true
+				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Stop it now; waiting for that.", id))
+			default:
+				if err := b.unregister(ctx, id); err != nil {
+					return false, err
+				}
+				left = slices.DeleteFunc(left, func(other int32) bool { return other == id })
+			}
+		}
+		return !unregister, nil
+	})
+	return empty, err
+}
+
+// serves reports whether the cluster has an API. ZooKeeper mode has none of those about the quorum.
+func (b *Balancer) serves(ctx context.Context, key kmsg.Key) (bool, error) {
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "kalda", ClientSoftwareVersion: "1"}
+	resp, err := ask[*kmsg.ApiVersionsResponse](ctx, b, b.reader, req)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == key.Int16()
+	}), codeError("list the APIs", resp.ErrorCode, nil)
+}
+
+func (b *Balancer) unregister(ctx context.Context, id int32) error {
+	if err := b.unregisterController(ctx, id); err != nil {
+		return err
+	}
+	served, err := b.serves(ctx, kmsg.UnregisterBroker)
+	if err == nil && served {
+		var resp *kmsg.UnregisterBrokerResponse
+		resp, err = ask[*kmsg.UnregisterBrokerResponse](ctx, b, b.reader, &kmsg.UnregisterBrokerRequest{BrokerID: id})
+		if err == nil && resp.ErrorCode != kerr.BrokerIDNotRegistered.Code {
+			err = codeError(fmt.Sprintf("unregister broker %d", id), resp.ErrorCode, resp.ErrorMessage)
+		}
+	}
+	if err == nil {
+		b.events.Notice(fmt.Sprintf("Broker %d holds no replicas and is no longer registered.", id))
+	}
+	return err
+}
+
+// unregisterController removes the second registration of a node that had both roles. Whether it had cannot be
+// asked of a broker, so a refusal is no failure.
+func (b *Balancer) unregisterController(ctx context.Context, id int32) error {
+	served, err := b.serves(ctx, kmsg.UnregisterController)
+	if err != nil || !served {
+		return err
+	}
+	req := &kmsg.UnregisterControllerRequest{ControllerID: id}
+	resp, err := ask[*kmsg.UnregisterControllerResponse](ctx, b, b.reader, req)
+	if err != nil {
+		return err
+	}
+	if err := codeError("unregister a controller", resp.ErrorCode, resp.ErrorMessage); kerr.IsRetriable(err) {
+		return err
+	}
+	return nil
+}

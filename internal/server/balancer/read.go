@@ -1,0 +1,280 @@
+package balancer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/balance"
+	"github.com/kalda/kalda/internal/config/schema"
+)
+
+// brokerReport is what one broker said of itself.
+type brokerReport struct {
+	balance.Broker
+	dirs *kmsg.DescribeLogDirsResponse
+	err  error
+}
+
+func (b *Balancer) read(ctx context.Context) (*View, error) {
+	v := &View{registered: map[int32]bool{}, cordons: map[int32]bool{}, logged: map[string]bool{}}
+	reports, err := b.readBrokers(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	// The list is read on both sides of the metadata. Otherwise a reassignment that begins or ends between
+	// the two would look like a partition with more replicas.
+	reassigning := map[balance.PartitionID]reassignment{}
+	if err := b.readReassignments(ctx, reassigning); err != nil {
+		return nil, err
+	}
+	if err := b.readPartitions(ctx, v); err != nil {
+		return nil, err
+	}
+	if err := b.readReassignments(ctx, reassigning); err != nil {
+		return nil, err
+	}
+	parts := make(map[balance.PartitionID]*balance.Partition, len(v.Partitions))
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		parts[p.ID] = p
+		if r, ok := reassigning[p.ID]; ok {
+			p.Replicas, p.Adding, p.Removing = r.Replicas, r.AddingReplicas, r.RemovingReplicas
+			p.Copied = map[int32]int64{}
+		}
+	}
+	for _, r := range reports {
+		if !r.Down {
+			v.addSizes(r, parts)
+		}
+	}
+	return v, b.readThrottledReplicas(ctx, v)
+}
+
+// readBrokers lists the brokers, asks the running ones about themselves, and picks the reader and the
+// controller among those that answer.
+func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := ask[*kmsg.DescribeClusterResponse](ctx, b, b.reader, req)
+	if err == nil {
+		err = codeError("list the brokers", resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return nil, err
+	}
+	v.listsFenced = resp.Version >= 2
+	reports := make([]brokerReport, len(resp.Brokers))
+	var asking sync.WaitGroup // Brokers that do not answer share one timeout.
+	for i, listed := range resp.Brokers {
+		v.registered[listed.NodeID] = !listed.IsFenced
+		r := &reports[i]
+		r.ID, r.Down, r.Drain = listed.NodeID, listed.IsFenced, b.known[listed.NodeID].Drain
+		if listed.Rack != nil {
+			r.Rack = *listed.Rack
+		}
+		if !r.Down {
+			asking.Go(func() { r.err = b.askBroker(ctx, r) })
+		}
+	}
+	asking.Wait()
+	for id, old := range b.known {
+		if _, listed := v.registered[id]; !listed && !v.listsFenced {
+			reports = append(reports, brokerReport{
+				Broker: balance.Broker{ID: id, Rack: old.Rack, Drain: old.Drain, Down: true},
+			})
+		}
+	}
+	slices.SortFunc(reports, func(x, y brokerReport) int { return cmp.Compare(x.ID, y.ID) })
+	var answering []int32
+	for i := range reports {
+		r := &reports[i]
+		if isPermanent(r.err) {
+			return nil, r.err
+		}
+		if r.err != nil {
+			r.Down = true
+			v.Warnings = append(v.Warnings, fmt.Sprintf("Broker %d counts as down: %v", r.ID, r.err))
+		} else if !r.Down {
+			answering = append(answering, r.ID)
+		}
+		b.known[r.ID], v.Brokers = r.Broker, append(v.Brokers, r.Broker)
+	}
+	return reports, b.chooseBrokers(answering, resp.ControllerID)
+}
+
+func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
+	if len(answering) == 0 {
+		return errors.New("no broker answers at its advertised address")
+	}
+	if !slices.Contains(answering, b.reader) {
+		b.reader = answering[0]
+	}
+	if b.controller = controller; !slices.Contains(answering, controller) {
+		b.controller = b.reader
+	}
+	return nil
+}
+
+// askBroker reads a broker's throttles, disks and logs.
+func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) error {
+	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey()}
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(r.ID)), ConfigNames: keys},
+	}}
+	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, r.ID, req)
+	if err != nil {
+		return err
+	}
+	for _, res := range configs.Resources {
+		if err := codeError("read a broker's throttles", res.ErrorCode, res.ErrorMessage); err != nil {
+			return err
+		}
+		for _, c := range res.Configs {
+			if side := slices.Index(keys, c.Name); side >= 0 {
+				r.Rates[side] = rateOf(c)
+			}
+		}
+	}
+	if r.dirs, err = ask[*kmsg.DescribeLogDirsResponse](ctx, b, r.ID, &kmsg.DescribeLogDirsRequest{}); err != nil {
+		return err
+	}
+	online, cordoned := 0, 0
+	for _, d := range r.dirs.Dirs {
+		if d.ErrorCode != 0 {
+			continue
+		}
+		online++
+		disk := balance.Disk{Capacity: d.TotalBytes, Used: d.TotalBytes - d.UsableBytes}
+		if d.IsCordoned {
+			cordoned++
+		} else if d.TotalBytes > 0 && d.UsableBytes >= 0 && !slices.Contains(r.Disks, disk) {
+			r.Disks = append(r.Disks, disk) // Directories with the same figures share a volume.
+		}
+	}
+	r.Drain = online > 0 && cordoned == online
+	return codeError("read a broker's log directories", r.dirs.ErrorCode, nil)
+}
+
+// rateOf returns a throttle in effect. One that is hidden or inherited is never taken for the balancer's.
+func rateOf(c kmsg.DescribeConfigsResponseResourceConfig) int64 {
+	const foreign = 1
+	if c.Source == kmsg.ConfigSourceDefaultConfig {
+		return 0
+	}
+	own := c.Source == kmsg.ConfigSourceDynamicBrokerConfig
+	if c.Value == nil {
+		return foreign
+	}
+	rate, err := strconv.ParseInt(*c.Value, 10, 64)
+	switch {
+	case rate == math.MaxInt64 && !own:
+		return 0
+	case err != nil || rate <= 0 || !own:
+		return foreign
+	}
+	return rate
+}
+
+type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
+
+func (b *Balancer) readReassignments(ctx context.Context, into map[balance.PartitionID]reassignment) error {
+	req := &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: serverTimeoutMillis}
+	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](ctx, b, b.controller, req)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			into[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = p
+		}
+	}
+	return codeError("list the reassignments", resp.ErrorCode, resp.ErrorMessage)
+}
+
+func (b *Balancer) readPartitions(ctx context.Context, v *View) error {
+	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, &kmsg.MetadataRequest{})
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		// A topic that is left out could let a broker look empty.
+		if err := codeError("describe topic "+*t.Topic, t.ErrorCode, nil); err != nil {
+			return err
+		}
+		for _, p := range t.Partitions {
+			v.Partitions = append(v.Partitions, balance.Partition{
+				ID:     balance.PartitionID{Topic: *t.Topic, Index: p.Partition},
+				Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
+			})
+		}
+	}
+	slices.SortFunc(v.Partitions, func(x, y balance.Partition) int { return x.ID.Compare(y.ID) })
+	return nil
+}
+
+func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.Partition) {
+	v.cordons[r.ID] = r.dirs.Version >= 5
+	if len(r.Disks) == 0 && !r.Drain {
+		v.Warnings = append(v.Warnings, fmt.Sprintf("Broker %d does not report its free space, so no move to it "+
+			"is checked against that.", r.ID))
+	}
+	for _, d := range r.dirs.Dirs {
+		for _, t := range d.Topics {
+			for _, log := range t.Partitions {
+				v.logged[t.Topic] = true
+				p := parts[balance.PartitionID{Topic: t.Topic, Index: log.Partition}]
+				if p == nil || log.IsFuture || !slices.Contains(p.Replicas, r.ID) {
+					continue
+				}
+				if p.Size = max(p.Size, log.Size); slices.Contains(p.Adding, r.ID) {
+					p.Copied[r.ID] = log.Size
+				}
+			}
+		}
+	}
+}
+
+func (b *Balancer) readThrottledReplicas(ctx context.Context, v *View) error {
+	v.Throttled = map[string][2][]string{}
+	keys := []string{balance.LeaderSide.ReplicasKey(), balance.FollowerSide.ReplicasKey()}
+	var topics []kmsg.DescribeConfigsRequestResource
+	for i, p := range v.Partitions {
+		if i == 0 || v.Partitions[i-1].ID.Topic != p.ID.Topic {
+			topics = append(topics, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.ID.Topic, ConfigNames: keys,
+			})
+		}
+	}
+	for batch := range slices.Chunk(topics, 1000) {
+		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, b.reader, &kmsg.DescribeConfigsRequest{Resources: batch})
+		if err != nil {
+			return err
+		}
+		for _, res := range resp.Resources {
+			err := codeError("read the throttles of topic "+res.ResourceName, res.ErrorCode, res.ErrorMessage)
+			if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return err
+			}
+			for _, c := range res.Configs {
+				if side := slices.Index(keys, c.Name); side >= 0 && c.Value != nil && *c.Value != "" {
+					lists := v.Throttled[res.ResourceName]
+					lists[side] = schema.ParseList(*c.Value)
+					v.Throttled[res.ResourceName] = lists
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,179 @@
+package balance
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/kalda/kalda/internal/core/balance"
+	"github.com/kalda/kalda/internal/server/balancer"
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+// logInterval spaces the progress lines where they cannot overwrite each other.
+const logInterval = 10 * time.Second
+
+// printer writes the commands' output. On a terminal, progress is one line that is rewritten.
+type printer struct {
+	w        io.Writer
+	terminal bool
+	lineOpen bool
+	shown    balance.Status
+	shownAt  time.Time
+}
+
+func newPrinter(env *cli.Env) *printer {
+	file, ok := env.Out.(*os.File)
+	return &printer{w: env.Out, terminal: ok && term.IsTerminal(int(file.Fd()))}
+}
+
+func (p *printer) endLine() {
+	if p.lineOpen {
+		fmt.Fprintln(p.w)
+		p.lineOpen = false
+	}
+}
+
+func (p *printer) notice(text string) {
+	p.endLine()
+	fmt.Fprintln(p.w, text)
+}
+
+func (p *printer) plan(plan *balance.Plan, view *balancer.View, listMoves bool) {
+	for _, warning := range view.Warnings {
+		p.notice("Warning: " + warning)
+	}
+	if listMoves && len(plan.Moves) > 0 {
+		table := tabwriter.NewWriter(p.w, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(table, "PARTITION\tFROM\tTO\tCOPIES\tREASON")
+		for _, m := range plan.Moves {
+			copies := "-"
+			if n := len(m.Added()); n > 0 {
+				copies = formatBytes(int64(n) * m.Size)
+			}
+			fmt.Fprintf(table, "%v\t%s\t%s\t%s\t%v\n", m.ID, cli.Commas(m.From), cli.Commas(m.To), copies, m.Reason)
+		}
+		_ = table.Flush()
+		fmt.Fprintln(p.w)
+	}
+	p.brokers(plan.Brokers)
+	p.blocked(plan.Blocked)
+	if len(plan.Moves) == 0 {
+		p.notice("No move is planned.")
+		return
+	}
+	replicas, bytes := plan.Copies()
+	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", count(len(plan.Moves), "move"), count(replicas, "replica"),
+		formatBytes(bytes)))
+}
+
+func (p *printer) brokers(loads []balance.BrokerLoad) {
+	change := func(before, after any) string {
+		if before == after {
+			return fmt.Sprint(before)
+		}
+		return fmt.Sprintf("%v -> %v", before, after)
+	}
+	table := tabwriter.NewWriter(p.w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "BROKER\tRACK\tREPLICAS\tLEADERS\tSIZE\tSTATE")
+	for _, b := range loads {
+		state, rack := "up", b.Rack
+		if b.Down {
+			state = "down"
+		}
+		if b.Drain {
+			state += ", draining"
+		} else if b.Overfull {
+			state += ", disk above --max-disk-percent"
+		}
+		if rack == "" {
+			rack = "-"
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\n", b.ID, rack, change(b.Before.Replicas, b.After.Replicas),
+			change(b.Before.Leaders, b.After.Leaders), change(formatBytes(b.Before.Bytes), formatBytes(b.After.Bytes)),
+			state)
+	}
+	_ = table.Flush()
+}
+
+// blocked names every partition, on one line for each reason.
+func (p *printer) blocked(all []balance.Blocked) {
+	byReason := map[string][]string{}
+	for _, b := range all {
+		byReason[b.Why] = append(byReason[b.Why], b.ID.String())
+	}
+	for _, why := range slices.Sorted(maps.Keys(byReason)) {
+		p.notice(fmt.Sprintf("Cannot move, because %s: %s", why, strings.Join(byReason[why], " ")))
+	}
+}
+
+// announce says how the plan will be throttled.
+func (p *printer) announce(plan *balance.Plan, view *balancer.View, rate int64) {
+	if copies, _ := plan.Copies(); copies == 0 {
+		return
+	}
+	if rate > 0 {
+		p.notice(fmt.Sprintf("Copying at up to %s/s for each broker.", formatBytes(rate)))
+	}
+	for _, b := range view.Brokers {
+		if rate > 0 && slices.ContainsFunc(b.Rates[:], balance.IsOperatorsRate) {
+			p.notice(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead.", b.ID))
+		}
+	}
+	p.notice("If you interrupt this, the moves in flight continue. Run it again to finish and remove the throttles.")
+}
+
+func (p *printer) progress(s balance.Status) {
+	total := s.Finished + s.Running + s.Pending
+	if s.Waiting != "" && s.Waiting != p.shown.Waiting {
+		p.notice("Waiting: " + s.Waiting + ".")
+	}
+	if s.Stalled && !p.shown.Stalled && s.Waiting == "" {
+		p.notice("The bytes left have not fallen for a minute. If the partitions grow faster than they are copied, " +
+			"run this again with a higher --throttle.")
+	}
+	p.shown = s
+	if total == 0 || !p.terminal && !s.Done && time.Since(p.shownAt) < logInterval {
+		return
+	}
+	const width = 20
+	filled := width * s.Finished / total
+	if s.BytesLeft > 0 {
+		filled = int(width * s.BytesCopied / (s.BytesCopied + s.BytesLeft))
+	}
+	line := fmt.Sprintf("[%s%s] %d/%d moves done, %d running, %s left", strings.Repeat("#", filled),
+		strings.Repeat(".", width-filled), s.Finished, total, s.Running, formatBytes(s.BytesLeft))
+	if p.shownAt = time.Now(); !p.terminal {
+		p.notice(line)
+		return
+	}
+	fmt.Fprintf(p.w, "\r%-79s", line)
+	if p.lineOpen = true; s.Done {
+		p.endLine()
+	}
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func formatBytes(n int64) string {
+	if n < 1000 {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, unit := float64(n)/1000, 0
+	for ; value >= 999.95; value /= 1000 {
+		unit++
+	}
+	return fmt.Sprintf("%.1f %cB", value, "kMGTPE"[unit])
+}
