@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/tool/admin"
+	"github.com/kalda/kalda/internal/tool/balance"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/console"
 	"github.com/kalda/kalda/internal/tool/container"
@@ -202,6 +203,8 @@ func accessTools() []Tool {
 
 func clusterTools() []Tool {
 	return []Tool{
+		{"balance", "even out replicas, bytes and leaders over the brokers", balance.Balance},
+		{"decommission", "move all replicas off a broker and remove it from the cluster", balance.Decommission},
 		{"kafka-cluster", "say a cluster's id, nodes and their versions", admin.Cluster},
 		{"kafka-metadata-quorum", "describe the metadata quorum", admin.MetadataQuorum},
 		{
