@@ -57,8 +57,8 @@ type Status struct {
 	Blocked []Blocked // of the latest plan
 }
 
-// Executor carries out plans. It keeps a plan while that is valid: planning at every step could undo the first
-// half of an exchange.
+// Executor carries out plans. It keeps a plan while that is valid: planning at every step could undo the
+// first half of an exchange.
 type Executor struct {
 	cfg     Config
 	pending []Move
@@ -139,8 +139,8 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 	return s.actions, s.status
 }
 
-// NotStarted reports that a move of the last step certainly did not start. With a refusal by the controller it
-// counts as a failure; without one it is tried again.
+// NotStarted reports that a move of the last step certainly did not start. With a refusal by the controller
+// it counts as a failure; without one it is tried again.
 func (e *Executor) NotStarted(id PartitionID, refusal string) {
 	f := e.running[id]
 	if f == nil {
@@ -201,7 +201,7 @@ func (s *step) observe() {
 			}
 		}
 		if s.running[p.ID] == nil && s.cluster.marksMove(p) {
-			m := Move{ID: p.ID, From: without(p.Replicas, p.Adding), To: without(p.Replicas, p.Removing), Size: p.Size}
+			m := Move{ID: p.ID, From: without(p.Replicas, p.Adding), To: without(p.Replicas, p.Removing)}
 			s.running[p.ID] = &flight{m, s.now}
 		}
 	}
@@ -237,6 +237,9 @@ func (s *step) followMoves() {
 }
 
 func (s *step) cancelIfStuck(p *Partition) {
+	if !s.isUp(p.Leader) {
+		s.status.Waiting = fmt.Sprintf("%v has no running leader to copy from", p.ID)
+	}
 	for _, id := range p.Adding {
 		switch {
 		case s.isUp(id):
@@ -278,7 +281,7 @@ func (s *step) planIfNeeded() bool {
 		state[id] = brokerState{down: !s.isUp(id), drain: s.drains(id)}
 	}
 	for _, id := range slices.Sorted(maps.Keys(state)) {
-		// A broker that is leaving matters only if the plan had to copy from it, which the moves find out.
+		// A broker that is being drained is not waited for: it may have been stopped for good.
 		if state[id].down && !state[id].drain && !s.givenUp(id) {
 			s.waitFor(id)
 			return false

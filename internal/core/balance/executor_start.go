@@ -77,7 +77,7 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 
 func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {
 	added := m.Added()
-	// A drain does not wait for old replicas that were down when it was planned.
+	// A drain needs only its destinations. Other moves also wait for the replicas that stay.
 	for _, id := range m.To {
 		if !s.isUp(id) && (m.Reason&Drain == 0 || slices.Contains(added, id)) {
 			s.waitFor(id)

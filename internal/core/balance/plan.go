@@ -80,6 +80,8 @@ type Plan struct {
 	Moves   []Move // the most urgent first
 	Blocked []Blocked
 	Brokers []BrokerLoad
+	// Resumed counts the moves in flight that an Executor started. They are neither in Moves nor in Blocked.
+	Resumed int
 }
 
 // Copies returns how many replicas the plan copies, and their bytes.
@@ -102,6 +104,10 @@ func planExcept(c *Cluster, goals Goals, excluded map[PartitionID]string) Plan {
 		plan.Brokers = append(plan.Brokers, BrokerLoad{Broker: b.Broker, Before: b.Load})
 	}
 	for _, p := range l.parts {
+		if c.marksMove(p.Partition) {
+			plan.Resumed++
+			continue
+		}
 		if len(goals.Remove) > 0 && !slices.ContainsFunc(p.Replicas, l.removes) {
 			continue
 		}

@@ -100,8 +100,8 @@ func (l *layout) repairRacks() {
 // redundantInRack returns the most loaded of the running replicas that add no rack to the partition, or nil.
 func (p *part) redundantInRack() (worst *broker) {
 	for _, b := range p.at {
-		shares := b.rack == 0 || slices.ContainsFunc(p.at, func(o *broker) bool { return o != b && o.rack == b.rack })
-		if shares && !b.Down &&
+		shares := slices.ContainsFunc(p.at, func(o *broker) bool { return o != b && o.rack == b.rack })
+		if (shares || b.rack == 0) && !b.Down &&
 			(worst == nil || cmp.Or(p.topic.count(b)-p.topic.count(worst), b.Replicas-worst.Replicas) > 0) {
 			worst = b
 		}

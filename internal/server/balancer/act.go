@@ -56,7 +56,9 @@ func (b *Balancer) cancel(ctx context.Context, ids []balance.PartitionID) error 
 }
 
 // reassign returns the controller's refusals of single partitions.
-func (b *Balancer) reassign(ctx context.Context, moves []balance.Move) (map[balance.PartitionID]error, error) {
+func (b *Balancer) reassign(
+	ctx context.Context, moves []balance.Move,
+) (map[balance.PartitionID]error, error) {
 	refusals := map[balance.PartitionID]error{}
 	if len(moves) == 0 {
 		return refusals, nil

@@ -70,7 +70,9 @@ func (b *Balancer) Read(ctx context.Context) (view *View, err error) {
 }
 
 // Run plans and moves until nothing more can be done, and returns the last status and view.
-func (b *Balancer) Run(ctx context.Context, cfg balance.Config) (status balance.Status, view *View, err error) {
+func (b *Balancer) Run(
+	ctx context.Context, cfg balance.Config,
+) (status balance.Status, view *View, err error) {
 	executor := balance.NewExecutor(cfg)
 	err = b.repeat(ctx, func() (done bool, err error) {
 		if view, err = b.read(ctx); err != nil {

@@ -17,7 +17,7 @@ import (
 type BlockedError struct{ Partitions []balance.Blocked }
 
 func (e *BlockedError) Error() string {
-	return fmt.Sprintf("%d partitions cannot be moved, so no broker was unregistered", len(e.Partitions))
+	return "some partitions cannot be moved, so no broker was unregistered"
 }
 
 // CheckRemoval returns an error if the brokers cannot be removed from the cluster as it is, before anything
@@ -43,8 +43,8 @@ func (b *Balancer) CheckRemoval(ctx context.Context, v *View, ids []int32) error
 		p := &v.Partitions[i]
 		leaves := slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(p.Replicas, id) })
 		if factor := len(p.Replicas) - len(p.Removing); leaves && factor > count {
-			return fmt.Errorf("%v has %d replicas, and only %d brokers would remain: add a broker, or lower the "+
-				"replication factor", p.ID, factor, count)
+			return fmt.Errorf("%v has %d replicas, but the remaining brokers could hold only %d: add a broker, "+
+				"or lower the replication factor", p.ID, factor, count)
 		}
 	}
 	return b.repeat(ctx, func() (done bool, err error) {
@@ -165,8 +165,11 @@ func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (em
 			return false, err
 		}
 		for _, id := range slices.Clone(left) {
-			switch running := v.registered[id]; {
+			switch running, listed := v.registered[id]; {
 			case told[id] && running:
+			case !listed && v.listsFenced:
+				b.events.Notice(fmt.Sprintf("No broker %d is registered, and no partition names it.", id))
+				left = slices.DeleteFunc(left, func(other int32) bool { return other == id })
 			case !unregister:
 				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Once it is stopped, repeat this command "+
 					"to unregister it.", id))
@@ -187,7 +190,8 @@ func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (em
 
 // serves reports whether the cluster has an API. ZooKeeper mode has none of those about the quorum.
 func (b *Balancer) serves(ctx context.Context, key kmsg.Key) (bool, error) {
-	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "kalda", ClientSoftwareVersion: "1"}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "kalda", "1"
 	resp, err := ask[*kmsg.ApiVersionsResponse](ctx, b, b.reader, req)
 	if err != nil {
 		return false, err
@@ -204,7 +208,8 @@ func (b *Balancer) unregister(ctx context.Context, id int32) error {
 	served, err := b.serves(ctx, kmsg.UnregisterBroker)
 	if err == nil && served {
 		var resp *kmsg.UnregisterBrokerResponse
-		resp, err = ask[*kmsg.UnregisterBrokerResponse](ctx, b, b.reader, &kmsg.UnregisterBrokerRequest{BrokerID: id})
+		req := &kmsg.UnregisterBrokerRequest{BrokerID: id}
+		resp, err = ask[*kmsg.UnregisterBrokerResponse](ctx, b, b.reader, req)
 		if err == nil && resp.ErrorCode != kerr.BrokerIDNotRegistered.Code {
 			err = codeError(fmt.Sprintf("unregister broker %d", id), resp.ErrorCode, resp.ErrorMessage)
 		}
@@ -215,8 +220,8 @@ func (b *Balancer) unregister(ctx context.Context, id int32) error {
 	return err
 }
 
-// unregisterController removes the second registration of a node that had both roles. Whether it had cannot be
-// asked of a broker, so a refusal is no failure.
+// unregisterController removes the second registration of a node that had both roles. Whether it had
+// cannot be asked of a broker, so a refusal is no failure.
 func (b *Balancer) unregisterController(ctx context.Context, id int32) error {
 	served, err := b.serves(ctx, kmsg.UnregisterController)
 	if err != nil || !served {

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/core/balance"
 )
 
 // brokerReport is what one broker said of itself.
@@ -144,7 +144,8 @@ func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) error {
 			}
 		}
 	}
-	if r.dirs, err = ask[*kmsg.DescribeLogDirsResponse](ctx, b, r.ID, &kmsg.DescribeLogDirsRequest{}); err != nil {
+	r.dirs, err = ask[*kmsg.DescribeLogDirsResponse](ctx, b, r.ID, &kmsg.DescribeLogDirsRequest{})
+	if err != nil {
 		return err
 	}
 	online, cordoned := 0, 0
@@ -258,7 +259,8 @@ func (b *Balancer) readThrottledReplicas(ctx context.Context, v *View) error {
 		}
 	}
 	for batch := range slices.Chunk(topics, 1000) {
-		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, b.reader, &kmsg.DescribeConfigsRequest{Resources: batch})
+		req := &kmsg.DescribeConfigsRequest{Resources: batch}
+		resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, b.reader, req)
 		if err != nil {
 			return err
 		}

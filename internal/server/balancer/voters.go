@@ -118,7 +118,8 @@ func (b *Balancer) removeVoters(ctx context.Context, ids []int32) error {
 		if err != nil || resp.ErrorCode == kerr.VoterNotFound.Code {
 			return false, err
 		}
-		if err := codeError(fmt.Sprintf("remove voter %d", v.ReplicaID), resp.ErrorCode, resp.ErrorMessage); err != nil {
+		err = codeError(fmt.Sprintf("remove voter %d", v.ReplicaID), resp.ErrorCode, resp.ErrorMessage)
+		if err != nil {
 			return false, err
 		}
 		b.events.Notice(fmt.Sprintf("Removed voter %d from the metadata quorum. Voters left: %d.", v.ReplicaID,

@@ -19,11 +19,13 @@ import (
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 
-const aboutBalance = `Prints a plan that drains cordoned brokers, repairs racks, relieves full disks, and evens out
-replicas, bytes and leaders. With --execute it runs the plan. If it is interrupted, run it again.`
+const aboutBalance = `Prints a plan that drains cordoned brokers, repairs racks, relieves full disks,
+and evens out replicas, bytes and leaders. With --execute it runs the plan.
+If it is interrupted, run it again.`
 
-const aboutDecommission = `Removes brokers: cordons them, moves their replicas away, takes them out of the quorum,
-waits until you stop them, and unregisters them. If it is interrupted, run it again.
+const aboutDecommission = `Removes brokers: cordons them, moves their replicas away, takes them
+out of the quorum, waits until you stop them, and unregisters them.
+If it is interrupted, run it again.
 Usage: kalda decommission [options] ID...`
 
 func spec(about string, own ...opt.Flag) *opt.Spec {
@@ -31,8 +33,8 @@ func spec(about string, own ...opt.Flag) *opt.Spec {
 		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to. Required."),
 		opt.Value("command-config", "file", "Properties of the admin client, such as those for TLS and SASL."),
 	}, own, []opt.Flag{
-		opt.Value("throttle", "bytes/s", fmt.Sprintf("What each broker may send, and receive, for moves. 0 means no "+
-			"limit. Default: %d.", balance.DefaultRate)),
+		opt.Value("throttle", "bytes/s", fmt.Sprintf("What each broker may send, and receive, for moves. "+
+			"0 means no limit. Default: %d.", balance.DefaultRate)),
 		opt.Value("moves-per-broker", "count", fmt.Sprintf("How many replicas a broker may send, and receive, at a "+
 			"time. Default: %d.", balance.DefaultMovesPerBroker)),
 		opt.Value("max-disk-percent", "percent", fmt.Sprintf("How full a move may make a disk. Default: %d.",
@@ -124,7 +126,8 @@ func run(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 	if err == nil {
 		defer client.Close()
 		ctx := context.Background()
-		s.Balancer = balancer.New(adminOver(client), balancer.Events{Progress: s.out.progress, Notice: s.out.notice})
+		events := balancer.Events{Progress: s.out.progress, Notice: s.out.notice}
+		s.Balancer = balancer.New(adminOver(client), events)
 		if s.view, err = s.Read(ctx); err == nil {
 			err = do(ctx, s, o)
 		}

@@ -65,13 +65,17 @@ func (p *printer) plan(plan *balance.Plan, view *balancer.View, listMoves bool) 
 	}
 	p.brokers(plan.Brokers)
 	p.blocked(plan.Blocked)
+	if plan.Resumed > 0 {
+		p.notice(fmt.Sprintf("In flight from an earlier run, and counted as done above: %s.",
+			count(plan.Resumed, "move")))
+	}
 	if len(plan.Moves) == 0 {
 		p.notice("No move is planned.")
 		return
 	}
 	replicas, bytes := plan.Copies()
-	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", count(len(plan.Moves), "move"), count(replicas, "replica"),
-		formatBytes(bytes)))
+	p.notice(fmt.Sprintf("Planned: %s, copying %s (%s).", count(len(plan.Moves), "move"),
+		count(replicas, "replica"), formatBytes(bytes)))
 }
 
 func (p *printer) brokers(loads []balance.BrokerLoad) {
@@ -97,8 +101,8 @@ func (p *printer) brokers(loads []balance.BrokerLoad) {
 			rack = "-"
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\n", b.ID, rack, change(b.Before.Replicas, b.After.Replicas),
-			change(b.Before.Leaders, b.After.Leaders), change(formatBytes(b.Before.Bytes), formatBytes(b.After.Bytes)),
-			state)
+			change(b.Before.Leaders, b.After.Leaders),
+			change(formatBytes(b.Before.Bytes), formatBytes(b.After.Bytes)), state)
 	}
 	_ = table.Flush()
 }
@@ -116,7 +120,7 @@ func (p *printer) blocked(all []balance.Blocked) {
 
 // announce says how the plan will be throttled.
 func (p *printer) announce(plan *balance.Plan, view *balancer.View, rate int64) {
-	if copies, _ := plan.Copies(); copies == 0 {
+	if copies, _ := plan.Copies(); copies+plan.Resumed == 0 {
 		return
 	}
 	if rate > 0 {
@@ -127,7 +131,8 @@ func (p *printer) announce(plan *balance.Plan, view *balancer.View, rate int64) 
 			p.notice(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead.", b.ID))
 		}
 	}
-	p.notice("If you interrupt this, the moves in flight continue. Run it again to finish and remove the throttles.")
+	p.notice("If you interrupt this, the moves in flight continue. Run it again to finish and " +
+		"remove the throttles.")
 }
 
 func (p *printer) progress(s balance.Status) {
@@ -136,11 +141,12 @@ func (p *printer) progress(s balance.Status) {
 		p.notice("Waiting: " + s.Waiting + ".")
 	}
 	if s.Stalled && !p.shown.Stalled && s.Waiting == "" {
-		p.notice("The bytes left have not fallen for a minute. If the partitions grow faster than they are copied, " +
-			"run this again with a higher --throttle.")
+		p.notice("The bytes left have not fallen for a minute. If the partitions grow faster than they are " +
+			"copied, run this again with a higher --throttle.")
 	}
+	ends := s.Finished == total && p.shown.Finished < total
 	p.shown = s
-	if total == 0 || !p.terminal && !s.Done && time.Since(p.shownAt) < logInterval {
+	if total == 0 || !p.terminal && !ends && (s.Finished == total || time.Since(p.shownAt) < logInterval) {
 		return
 	}
 	const width = 20
