@@ -72,16 +72,19 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 		return nil, err
 	}
 	v.listsFenced = resp.Version >= 2
-	reports := make([]brokerReport, len(resp.Brokers))
-	var asking sync.WaitGroup // Brokers that do not answer share one timeout.
-	for i, listed := range resp.Brokers {
+	reports := make([]brokerReport, 0, len(resp.Brokers))
+	for _, listed := range resp.Brokers {
 		v.registered[listed.NodeID] = !listed.IsFenced
-		r := &reports[i]
+		var r brokerReport
 		r.ID, r.Down, r.Drain = listed.NodeID, listed.IsFenced, b.known[listed.NodeID].Drain
 		if listed.Rack != nil {
 			r.Rack = *listed.Rack
 		}
-		if !r.Down {
+		reports = append(reports, r)
+	}
+	var asking sync.WaitGroup // Brokers that do not answer share one timeout.
+	for i := range reports {
+		if r := &reports[i]; !r.Down {
 			asking.Go(func() { r.err = b.askBroker(ctx, r) })
 		}
 	}

@@ -1,0 +1,37 @@
+package balancer
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/balance"
+)
+
+func TestABrokersDisksAreItsVolumesThatTakeNewReplicas(t *testing.T) {
+	dirs := []kmsg.DescribeLogDirsResponseDir{
+		{TotalBytes: 100, UsableBytes: 1, IsCordoned: true},
+		{ErrorCode: kerr.KafkaStorageError.Code},
+		{TotalBytes: 1000, UsableBytes: 300},
+		{TotalBytes: 1000, UsableBytes: 300},
+		{TotalBytes: -1, UsableBytes: -1},
+	}
+	b := New(func(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+		if req.Key() == kmsg.DescribeLogDirs.Int16() {
+			return &kmsg.DescribeLogDirsResponse{Dirs: dirs}, nil
+		}
+		return req.ResponseKind(), nil
+	}, Events{})
+	var r brokerReport
+	err := b.askBroker(t.Context(), &r)
+	if err != nil || r.Drain || !slices.Equal(r.Disks, []balance.Disk{{Capacity: 1000, Used: 700}}) {
+		t.Errorf("%+v, %v", r.Broker, err)
+	}
+	dirs = dirs[:2]
+	if err := b.askBroker(t.Context(), &r); err != nil || !r.Drain {
+		t.Errorf("with every working directory cordoned: %+v, %v", r.Broker, err)
+	}
+}
