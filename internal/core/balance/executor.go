@@ -51,7 +51,7 @@ type Status struct {
 	Finished, Running, Pending int // moves
 	BytesCopied, BytesLeft     int64
 	Waiting                    string // what holds moves back, apart from the limits
-	Stalled                    bool   // no move has ended and BytesLeft has not fallen for a minute
+	Stalled                    bool   // for a minute nothing was awaited, no move ended, and BytesLeft stayed
 	// Done means that nothing more can be done, and that no throttle is left on a running broker.
 	Done    bool
 	Blocked []Blocked // of the latest plan
@@ -339,7 +339,7 @@ func (s *step) measure() {
 	for _, f := range s.running {
 		count(&f.Move)
 	}
-	if s.progressAt.IsZero() || s.progressAt.Equal(s.now) || st.BytesLeft < s.leastLeft {
+	if s.progressAt.IsZero() || s.progressAt.Equal(s.now) || st.BytesLeft < s.leastLeft || st.Waiting != "" {
 		s.progressAt, s.leastLeft = s.now, st.BytesLeft
 	}
 	st.Stalled = s.now.Sub(s.progressAt) >= stallTimeout

@@ -140,7 +140,7 @@ func (p *printer) progress(s balance.Status) {
 	if s.Waiting != "" && s.Waiting != p.shown.Waiting {
 		p.notice("Waiting: " + s.Waiting + ".")
 	}
-	if s.Stalled && !p.shown.Stalled && s.Waiting == "" {
+	if s.Stalled && !p.shown.Stalled {
 		p.notice("The bytes left have not fallen for a minute. If the partitions grow faster than they are " +
 			"copied, run this again with a higher --throttle.")
 	}
