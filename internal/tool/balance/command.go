@@ -112,6 +112,7 @@ func run(env *cli.Env, args []string, spec *opt.Spec, takesIDs bool,
 		return env.Usage(spec, err.Error())
 	}
 	if o.Has("help") {
+		fmt.Fprintln(env.Out, spec.About)
 		spec.WriteHelp(env.Out)
 		return 0
 	}
