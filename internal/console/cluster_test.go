@@ -134,6 +134,33 @@ func TestLag(t *testing.T) {
 	}
 }
 
+func TestLagWithoutACommit(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 3, 1)
+	c.CreateTopic("unread", 1, 1)
+	c.Produce("t", 0, "a", "b")
+	c.Produce("t", 1, "deleted", "c", "d", "e")
+	var deleted kadm.Offsets
+	deleted.AddOffset("t", 1, 1, -1)
+	_, err := c.Admin().DeleteRecords(t.Context(), deleted)
+	check(t, err)
+	commit(c, "t", map[string]int64{"partial": 1})
+	c.Client(kgo.ConsumerGroup("fresh"), kgo.ServerSideBalancer(), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	v := visit(t, c.Nodes[0])
+	v.expect("/group?name=partial", `Lag, records 4 .* No commit in 2 partitions.* t 0 1 2 1 .* t 1 none 4 3 .* t 2 none 0 0 `,
+		"unread")
+	v.expect("/groups", `fresh Stable consumer 1 3 3 without a commit 5 .* partial Empty classic 0 3 2 without a commit 4 `)
+	v.expect("/topics/t", `fresh Stable`)
+	for _, series := range []string{
+		`_lag{consumergroup="partial",partition="1",topic="t"} 3 `, `_lag{consumergroup="partial",partition="2",topic="t"} 0 `,
+		`_lag_sum{consumergroup="partial",topic="t"} 4 `, `_lag_sum{consumergroup="fresh",topic="t"} 5 `,
+		`_current_offset_sum{consumergroup="partial",topic="t"} 1 `, `_lag_complete 1 `,
+	} {
+		v.expect("/metrics", series, `_current_offset{consumergroup="partial",partition="1"`,
+			`_lag_seconds{consumergroup="fresh"`, `_current_offset_sum{consumergroup="fresh"`)
+	}
+}
+
 func TestGroupTypes(t *testing.T) {
 	c := startCluster(t, clustertest.Config{Combined: 1}, "kalda.metrics.topics.in.totals=true")
 	c.CreateTopic("t", 1, 1)

@@ -52,30 +52,35 @@ func WriteLagComplete(w *obs.TextWriter, complete bool) {
 }
 
 type offsetGauge struct {
-	name, help string
-	value      func(kafkaquery.Offset) float64 // negative if unknown
+	name, help  string
+	needsCommit bool                            // partitions without a commit are left out
+	value       func(kafkaquery.Offset) float64 // negative if unknown
 }
 
 var (
 	committedGauge = offsetGauge{
-		consumerGroup + "current_offset", "Committed offset.",
+		consumerGroup + "current_offset", "Committed offset.", true,
 		func(o kafkaquery.Offset) float64 { return float64(o.Committed) },
 	}
 	lagGauge = offsetGauge{
-		consumerGroup + "lag", "High watermark minus committed offset.",
+		consumerGroup + "lag", "High watermark minus committed offset, or minus log start without a commit.", false,
 		func(o kafkaquery.Offset) float64 { return float64(o.Lag) },
 	}
+	// Alerts use the age. Without a commit it would be as high as the retention time for a healthy consumer
+	// that began at the end of an idle partition.
 	ageGauge = offsetGauge{
-		consumerGroup + "lag_seconds", "Age of the next record that the group has to consume.",
+		consumerGroup + "lag_seconds", "Age of the next record that the group has to consume.", true,
 		func(o kafkaquery.Offset) float64 { return float64(o.Age) / float64(time.Second) },
 	}
 )
+
+func (m offsetGauge) covers(o kafkaquery.Offset) bool { return o.HasCommit() || !m.needsCommit }
 
 func (m offsetGauge) write(w *obs.TextWriter, groups []*kafkaquery.Group) {
 	w.Family(m.name, "gauge", m.help)
 	for _, g := range groups {
 		for _, o := range g.Offsets {
-			if v := m.value(o); v >= 0 {
+			if v := m.value(o); v >= 0 && m.covers(o) {
 				w.Sample(m.name, v, "consumergroup", g.Name, "partition", strconv.Itoa(int(o.Index)), "topic", o.Topic)
 			}
 		}
@@ -87,9 +92,11 @@ func (m offsetGauge) writeSums(w *obs.TextWriter, groups []*kafkaquery.Group) {
 	w.Family(name, "gauge", m.help+" Summed over the topic's partitions.")
 	for _, g := range groups {
 		for topic, offsets := range byTopic(g.Offsets) {
-			sum, known := 0.0, true
+			sum, known := 0.0, g.OffsetsKnown && slices.ContainsFunc(offsets, m.covers)
 			for _, o := range offsets {
-				sum, known = sum+m.value(o), known && m.value(o) >= 0
+				if m.covers(o) {
+					sum, known = sum+m.value(o), known && m.value(o) >= 0
+				}
 			}
 			if known {
 				w.Sample(name, sum, "consumergroup", g.Name, "topic", topic)

@@ -1,32 +1,37 @@
 package kafkaquery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/montag"
 )
 
-// maxOffsets bounds the committed offsets of one query. It is checked between requests.
+// maxOffsets bounds the offsets of one query. It is checked between requests.
 const maxOffsets = 250_000
+
+var errTooManyOffsets = fmt.Errorf("the groups read more than %d partitions in total", maxOffsets)
 
 // Offset is a group's position in one partition.
 type Offset struct {
 	Partition
-	Committed int64         // for a share group, its start offset
+	Committed int64         // for a share group, its start offset; Unknown without a commit
+	Next      int64         // where the lag begins: Committed, or else the log's start; may be Unknown
 	End       int64         // the high watermark, or Unknown
 	Lag       int64         // records, or Unknown; 0 if the group has committed past the end
 	Age       time.Duration // of the next record to consume, or Unknown; see LoadAges
 }
+
+// HasCommit reports whether the group has committed an offset for the partition.
+func (o Offset) HasCommit() bool { return o.Committed >= 0 }
 
 // TotalLag returns the sum of the lags and the highest age. Each is Unknown if one of its parts is.
 func TotalLag(offsets []Offset) (lag int64, age time.Duration) {
@@ -43,40 +48,98 @@ func TotalLag(offsets []Offset) (lag int64, age time.Duration) {
 	return lag, age
 }
 
-// LoadLag fills in the groups' offsets and their lag in records, for the topics that visible accepts. It
-// reads the ends after the commits, so that a busy group never seems to be ahead of the log.
+// LoadLag fills in the groups' offsets and their lag in records, for the topics that visible accepts. Call
+// LoadMembers first, so that it finds the topics that are assigned but have no commit yet. It reads the ends
+// after the commits and the starts, so that a busy group never seems to be ahead of the log.
 func (c *Cluster) LoadLag(ctx context.Context, groups []*Group, visible func(topic string) bool) error {
 	commitErr := c.loadCommitted(ctx, groups)
-	img, partitions := c.Image(), map[Partition]bool{}
+	img := c.Image()
 	for _, g := range groups {
 		g.Offsets = slices.DeleteFunc(g.Offsets, func(o Offset) bool {
 			return o.Committed < 0 || img.Topic(o.Topic) == nil || !visible(o.Topic)
 		})
-		slices.SortFunc(g.Offsets, func(a, b Offset) int {
-			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
-		})
+	}
+	limitErr := addUncommitted(img, groups, visible)
+	partitions, uncommitted := map[Partition]bool{}, map[Partition]bool{}
+	for _, g := range groups {
+		slices.SortFunc(g.Offsets, func(a, b Offset) int { return a.Compare(b.Partition) })
 		for _, o := range g.Offsets {
-			partitions[o.Partition] = true
+			if partitions[o.Partition] = true; !o.HasCommit() {
+				uncommitted[o.Partition] = true
+			}
 		}
 	}
+	starts, startErr := c.Offsets(ctx, slices.Collect(maps.Keys(uncommitted)), Earliest)
 	ends, endErr := c.Offsets(ctx, slices.Collect(maps.Keys(partitions)), Latest)
 	for _, g := range groups {
 		for i := range g.Offsets {
 			o := &g.Offsets[i]
+			if start, known := starts[o.Partition]; known && !o.HasCommit() {
+				o.Next = start
+			}
 			end, known := ends[o.Partition]
 			if !known {
 				continue
 			}
 			// A share group's coordinator reports the lag, less the records acknowledged out of order.
-			if o.End = end; g.Type != Share {
-				o.Lag = max(0, end-o.Committed)
+			if o.End = end; g.Type != Share && o.Next != Unknown {
+				o.Lag = max(0, end-o.Next)
 			}
 			if o.Lag == 0 {
 				o.Age = 0
 			}
 		}
 	}
-	return errors.Join(commitErr, endErr)
+	return errors.Join(commitErr, limitErr, startErr, endErr)
+}
+
+// addUncommitted adds the partitions without a commit of the topics that each group reads. It skips share
+// groups, whose coordinator chooses their start, and groups whose commits are not all known.
+func addUncommitted(img *meta.Image, groups []*Group, visible func(topic string) bool) (err error) {
+	total := 0
+	for _, g := range groups {
+		total += len(g.Offsets)
+	}
+	for _, g := range groups {
+		if g.Type == Share || !g.OffsetsKnown {
+			continue
+		}
+		committed := make(map[Partition]bool, len(g.Offsets))
+		for _, o := range g.Offsets {
+			committed[o.Partition] = true
+		}
+		for name, commits := range g.commitsByTopic() {
+			t := img.Topic(name)
+			if t == nil || commits >= len(t.Partitions) || !visible(name) {
+				continue
+			}
+			if total+len(t.Partitions)-commits > maxOffsets {
+				g.OffsetsKnown, err = false, errTooManyOffsets
+				break
+			}
+			total += len(t.Partitions) - commits
+			for i := range t.Partitions {
+				if p := (Partition{name, int32(i)}); !committed[p] {
+					g.addOffset(p, Unknown, Unknown)
+				}
+			}
+		}
+	}
+	return err
+}
+
+// commitsByTopic counts the commits in each topic that has one or is assigned to a member.
+func (g *Group) commitsByTopic() map[string]int {
+	counts := map[string]int{}
+	for _, m := range g.Members {
+		for _, p := range m.Assigned {
+			counts[p.Topic] = 0
+		}
+	}
+	for _, o := range g.Offsets {
+		counts[o.Topic]++
+	}
+	return counts
 }
 
 func (c *Cluster) loadCommitted(ctx context.Context, groups []*Group) error {
@@ -84,7 +147,7 @@ func (c *Cluster) loadCommitted(ctx context.Context, groups []*Group) error {
 	return c.askCoordinators(groups, func(b *groupBatch) (err error) {
 		switch {
 		case loaded.Load() >= maxOffsets:
-			return fmt.Errorf("the groups have more than %d committed offsets", maxOffsets)
+			return errTooManyOffsets
 		case b.kind == Share:
 			err = b.fetchShareOffsets(ctx)
 		default:
@@ -98,7 +161,7 @@ func (c *Cluster) loadCommitted(ctx context.Context, groups []*Group) error {
 }
 
 func (g *Group) addOffset(p Partition, committed, lag int64) {
-	o := Offset{Partition: p, Committed: committed, End: Unknown, Lag: lag, Age: Unknown}
+	o := Offset{Partition: p, Committed: committed, Next: committed, End: Unknown, Lag: lag, Age: Unknown}
 	g.Offsets = append(g.Offsets, o)
 }
 
@@ -163,7 +226,7 @@ func (c *Cluster) LoadAges(ctx context.Context, groups []*Group) error {
 		for i, o := range g.Offsets {
 			if o.Lag > 0 {
 				lagging = append(lagging, &g.Offsets[i])
-				wanted[o.Partition] = append(wanted[o.Partition], o.Committed)
+				wanted[o.Partition] = append(wanted[o.Partition], o.Next)
 			}
 		}
 	}
@@ -178,7 +241,7 @@ func (c *Cluster) LoadAges(ctx context.Context, groups []*Group) error {
 		times[p], _ = montag.Get(&answer.UnknownTags, montag.RecordTimes)
 	}
 	for _, o := range lagging {
-		i, _ := slices.BinarySearch(wanted[o.Partition], o.Committed)
+		i, _ := slices.BinarySearch(wanted[o.Partition], o.Next)
 		switch known := times[o.Partition]; {
 		case i >= len(known):
 		case known[i] == montag.NoRecord:

@@ -17,6 +17,11 @@ type Partition struct {
 	Index int32
 }
 
+// Compare orders partitions by topic and index.
+func (p Partition) Compare(other Partition) int {
+	return cmp.Or(cmp.Compare(p.Topic, other.Topic), cmp.Compare(p.Index, other.Index))
+}
+
 func topicOf(p Partition) string { return p.Topic }
 
 // The special timestamps of Offsets.

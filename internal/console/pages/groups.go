@@ -23,6 +23,16 @@ type groupRow struct {
 	Age         time.Duration
 }
 
+// Uncommitted counts the group's partitions that have no commit.
+func (g groupRow) Uncommitted() (n int) {
+	for _, o := range g.Offsets {
+		if !o.HasCommit() {
+			n++
+		}
+	}
+	return n
+}
+
 // groupsByLag returns the groups that the user may see and has searched for, with their lag in some topics.
 // The group that is furthest behind comes first.
 func groupsByLag(ctx context.Context, r *request, topics func(string) bool) []*kafkaquery.Group {
@@ -31,6 +41,7 @@ func groupsByLag(ctx context.Context, r *request, topics func(string) bool) []*k
 	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool {
 		return !r.matches(g.Name) || !r.User.SeesGroup(g.Name)
 	})
+	r.warn(r.Kafka.LoadMembers(ctx, groups))
 	r.warn(r.Kafka.LoadLag(ctx, groups, topics))
 	lags := make(map[*kafkaquery.Group]int64, len(groups))
 	for _, g := range groups {
@@ -44,7 +55,6 @@ func groupsByLag(ctx context.Context, r *request, topics func(string) bool) []*k
 
 // describeGroups loads what is needed only for the groups on the page.
 func describeGroups(ctx context.Context, r *request, groups []*kafkaquery.Group) (rows []groupRow) {
-	r.warn(r.Kafka.LoadMembers(ctx, groups))
 	r.warn(r.Kafka.LoadAges(ctx, groups))
 	for _, g := range groups {
 		row := groupRow{g, status{warning, g.State}, kafkaquery.Unknown, kafkaquery.Unknown, kafkaquery.Unknown}
@@ -89,6 +99,7 @@ func groupPage(ctx context.Context, r *request) (any, error) {
 		return nil, cmp.Or(err, refuse(http.StatusNotFound, "There is no group %s.", name))
 	}
 	r.Title = name
+	r.warn(r.Kafka.LoadMembers(ctx, groups))
 	r.warn(r.Kafka.LoadLag(ctx, groups, r.User.SeesTopic))
 	d := &groupDetail{Group: describeGroups(ctx, r, groups)[0], Owners: map[kafkaquery.Partition]string{}}
 	for _, m := range d.Group.Members {
