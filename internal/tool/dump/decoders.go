@@ -68,77 +68,16 @@ func decoderClass(class string) (func([]byte) ([]byte, error), error) {
 		"java.lang.ClassNotFoundException: %s", class)
 }
 
-// offsetTypes are the record types of __consumer_offsets by their keys' versions.
-func offsetTypes() []string {
-	return []string{
-		"LegacyOffsetCommit", "OffsetCommit", "GroupMetadata", "ConsumerGroupMetadata",
-		"ConsumerGroupPartitionMetadata", "ConsumerGroupMemberMetadata", "ConsumerGroupTargetAssignmentMetadata",
-		"ConsumerGroupTargetAssignmentMember", "ConsumerGroupCurrentMemberAssignment", "",
-		"ShareGroupMemberMetadata", "ShareGroupMetadata", "ShareGroupTargetAssignmentMetadata",
-		"ShareGroupTargetAssignmentMember", "ShareGroupCurrentMemberAssignment", "ShareGroupStatePartitionMetadata",
-		"ConsumerGroupRegularExpression", "StreamsGroupMetadata", "", "StreamsGroupMemberMetadata",
-		"StreamsGroupTargetAssignmentMetadata", "StreamsGroupTargetAssignmentMember",
-		"StreamsGroupCurrentMemberAssignment", "StreamsGroupTopology",
-	}
-}
-
 func decodeOffsets(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	var special layout.Values
-	if len(rec.Key) > 1 && binary.BigEndian.Uint16(rec.Key) == 2 {
-		special = groupSpecial(rec.Value)
-	}
-	return decodeTyped(rec, offset, offsetTypes(), special)
-}
-
-// groupSpecial shows what members of a consumer group subscribe to and are assigned.
-func groupSpecial(value []byte) layout.Values {
-	l := layout.Find("GroupMetadataValue")
-	isConsumer := false
-	if len(value) > 2 {
-		_, _, _ = l.JSON(nil, value[2:], int16(binary.BigEndian.Uint16(value)), layout.Values{
-			"/protocolType": func(raw []byte) ([]byte, bool) {
-				isConsumer = string(raw) == "consumer"
-				return nil, false
-			},
-		})
-	}
-	if !isConsumer {
-		return nil
-	}
-	protocol := func(name string) func([]byte) ([]byte, bool) {
-		return func(raw []byte) ([]byte, bool) {
-			if len(raw) < 2 {
-				return nil, false
-			}
-			l := layout.Find(name)
-			version := min(int16(binary.BigEndian.Uint16(raw)), l.High)
-			json, _, err := l.JSON(nil, raw[2:], version, nil)
-			return json, err == nil
-		}
-	}
-	return layout.Values{
-		"/members/subscription": protocol("ConsumerProtocolSubscription"),
-		"/members/assignment":   protocol("ConsumerProtocolAssignment"),
-	}
+	return decodeTyped(rec, offset, layout.OffsetTypes(), layout.OffsetValues(rec.Key, rec.Value))
 }
 
 func decodeTransaction(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	states := []string{
-		"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort",
-		"Dead", "PrepareEpochFence",
-	}
-	return decodeTyped(rec, offset, []string{"TransactionLog"}, layout.Values{
-		"/transactionStatus": func(raw []byte) ([]byte, bool) {
-			if int(raw[0]) >= len(states) {
-				return nil, false
-			}
-			return strconv.AppendQuote(nil, states[raw[0]]), true
-		},
-	})
+	return decodeTyped(rec, offset, layout.TransactionTypes(), layout.TransactionValues())
 }
 
 func decodeShare(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	return decodeTyped(rec, offset, []string{"ShareSnapshot", "ShareUpdate"}, nil)
+	return decodeTyped(rec, offset, layout.ShareTypes(), nil)
 }
 
 // decodeTyped decodes records whose keys begin with their type and whose values begin with their version.
