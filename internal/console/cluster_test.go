@@ -33,6 +33,7 @@ type visitor struct {
 	url            string
 	user, password string
 	tls            *tls.Config
+	proxied        bool
 }
 
 func visit(t *testing.T, n *clustertest.Node) visitor {
@@ -41,20 +42,32 @@ func visit(t *testing.T, n *clustertest.Node) visitor {
 
 var tags = regexp.MustCompile(`<[^>]*>`)
 
-// get returns the status and the text of a page, with single spaces.
-func (v visitor) get(path string) string {
+// fetch returns a response with its body, or nil with the text of the error.
+func (v visitor) fetch(path string) (*http.Response, string) {
 	req, err := http.NewRequest(http.MethodGet, v.url+path[1:], nil)
 	check(v.t, err)
 	if v.user != "" {
 		req.SetBasicAuth(v.user, v.password)
 	}
+	if v.proxied {
+		req.Header.Set("X-Forwarded-For", "192.0.2.1")
+	}
 	resp, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: v.tls}).RoundTrip(req)
 	if err != nil {
-		return err.Error()
+		return nil, err.Error()
 	}
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body)
-	text := html.UnescapeString(tags.ReplaceAllString(string(body), " "))
+	return resp, string(body)
+}
+
+// get returns the status and the text of a page, with single spaces.
+func (v visitor) get(path string) string {
+	resp, body := v.fetch(path)
+	if resp == nil {
+		return body
+	}
+	text := html.UnescapeString(tags.ReplaceAllString(body, " "))
 	return fmt.Sprint(resp.StatusCode, " ", strings.Join(strings.Fields(text), " "), " ")
 }
 
@@ -201,6 +214,11 @@ func TestControllerShowsTheCluster(t *testing.T) {
 	} {
 		v.expect(path, pattern)
 	}
+	behindProxy := v
+	behindProxy.proxied = true
+	for _, view := range recordViews {
+		behindProxy.expect("/topics/t/"+view, `^403 .* only at localhost`, "<b>one")
+	}
 	c.Node(3).Kill()
 	v.expect("/", `Unhealthy Broker 3 is down.* offline: no reads .* below min ISR`)
 	v.expect("/topics?unhealthy=1", ` t below min ISR 1 2 1 of 2 2 .* wide offline 51 1 \d+ of 51 – –`)
@@ -210,11 +228,17 @@ func TestSilentBroker(t *testing.T) {
 	c := startCluster(t, clustertest.Config{Combined: 1, Brokers: 1}, "broker.session.timeout.ms=600000")
 	c.CreateTopicOn("near", []int32{1})
 	c.CreateTopicOn("far", []int32{2})
+	c.CreateTopic("both", 2, 1)
 	c.Produce("near", 0, "a")
+	c.Produce("both", 0, "found")
+	c.Produce("both", 1, "found")
 	c.PowerOff(clustertest.KeepUnsynced, c.Node(2))
 	v := visit(t, c.Node(1))
 	v.expect("/", `Broker 2 is unreachable from this node: not responding.* 1 up `)
 	v.expect("/topics", `broker 2: not responding .* far in sync 1 1 1 of 1 – – .* near in sync 1 1 1 of 1 1 \d+ B`)
+	v.expect("/topics/both/search", `broker 2: not responding.* 1 record found.* Some partitions were not read`)
+	v.expect("/topics/both/download", `"found".* {"incomplete":"broker 2: not responding`)
+	v.expect("/topics/far/download", `^503 .* not responding`)
 }
 
 func TestOversizedBatchIsSkipped(t *testing.T) {
@@ -224,6 +248,8 @@ func TestOversizedBatchIsSkipped(t *testing.T) {
 	check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 17<<20)}).FirstErr())
 	c.Produce("t", 0, "after")
 	visit(t, c.Nodes[0]).expect("/topics/t/records", `decompresses to more than 16 MiB 1 .* after`)
+	visit(t, c.Nodes[0]).expect("/topics/t/search?value=after", `after .* decompresses to more than 16 MiB`)
+	visit(t, c.Nodes[0]).expect("/topics/t/download?value=after", `"note":"[^"]* more than 16 MiB"} .*"after"`)
 }
 
 func TestSwitches(t *testing.T) {
@@ -232,7 +258,9 @@ func TestSwitches(t *testing.T) {
 	c.CreateTopic("t", 1, 1)
 	c.Produce("t", 0, "private")
 	n := c.Nodes[0]
-	visit(t, n).expect("/topics/t/records", `^403 .* kalda.console.contents`, "private")
+	for _, view := range recordViews {
+		visit(t, n).expect("/topics/t/"+view, `^403 .* kalda.console.contents`, "private")
+	}
 	n.Stop()
 	n.Properties = []string{"kalda.console.enable=false", "kalda.metrics.detail=none"}
 	n.Start()

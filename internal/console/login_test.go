@@ -82,6 +82,13 @@ func TestLoginAndACLs(t *testing.T) {
 		for _, path := range []string{"/topics/hidden-topic", "/topics/none", "/group?name=hidden-group"} {
 			v.as("alice", "a").expect(path, `^403`)
 		}
+		for _, view := range recordViews {
+			v.as("alice", "a").expect("/topics/readable/"+view, `^200 .*payload`)
+			v.expect("/topics/readable/"+view, `^401`, "payload")
+			for _, topic := range []string{"listed", "hidden-topic", "none", "__consumer_offsets"} {
+				v.as("alice", "a").expect("/topics/"+topic+"/"+view, `^403 .* READ`, "payload", "hidden-group")
+			}
+		}
 		v.as("alice", "b").expect("/", `^401 .* wrong`)
 		v.as("bob", "b").expect("/topics", `No topics`)
 		v.as("node", "n").expect("/", `Healthy .* 2 up .* 1 leader .* hidden-group`)
@@ -97,9 +104,11 @@ func TestLoginAndACLs(t *testing.T) {
 	controller.expect("/topics/readable/records", `alice .* payload`)
 	broker.tls = controller.tls
 	broker.expect("/", `^401`)
+	tail := controller.next("/topics/readable/tail")
 	_, err := c.Admin().DeleteACLs(t.Context(), read)
 	check(t, err)
 	controller.expect("/topics/readable/records", `^403`)
+	controller.expect(tail, `^403`)
 	controller.tls = clientTLS(t, ca, certtest.NewCA(t).Issue("node"))
 	controller.expect("/", `^401|tls: |broken pipe|reset`)
 }

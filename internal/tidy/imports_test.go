@@ -88,7 +88,7 @@ var table = []layer{
 	{dir: "internal/doctor", ours: []string{"internal/server/ensemble/security", "internal/server/zkbroker", "internal/zkclient", "internal/security", "internal/transport", "internal/core/meta", "internal/server/peer", "internal/server/storage", "internal/config", "internal/format", "internal/disk"}, libs: []string{"github.com/twmb/franz-go"}},
 	{dir: "internal/config", ours: []string{"internal/format", "internal/config/schema", "internal/security/sasl"}, libs: []string{}},
 	{dir: "internal/obs", ours: []string{}, libs: []string{"github.com/prometheus"}},
-	{dir: "internal/console", ours: rings123(), libs: []string{kmsg}},
+	{dir: "internal/console", ours: rings123("internal/tool/layout"), libs: []string{kmsg}},
 	{dir: "test/acl"},
 	{dir: "test/console"},
 	{dir: "internal/tool", ours: []string{"*"}, libs: []string{"*"}},

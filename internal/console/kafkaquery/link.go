@@ -29,6 +29,7 @@ var errSilent = errors.New("not responding")
 // partitioned node from a slow query. Callers share the probe in flight, so a silent node delays only the
 // first of them; and the probe outlives them, so a slow handshake still completes.
 type link struct {
+	cfg                    peer.Config
 	probes, groups, others *peer.Client
 
 	mu       sync.Mutex
@@ -48,7 +49,7 @@ func newLink(addr func() (string, error), network transport.Network) *link {
 		// Later versions of Fetch and OffsetFetch name topics only by id.
 		MaxVersions: map[kmsg.Key]int16{kmsg.ApiVersions: 0, kmsg.Fetch: 12, kmsg.OffsetFetch: 8},
 	}
-	return &link{probes: peer.New(cfg), groups: peer.New(cfg), others: peer.New(cfg)}
+	return &link{cfg: cfg, probes: peer.New(cfg), groups: peer.New(cfg), others: peer.New(cfg)}
 }
 
 func (l *link) close() {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,6 +23,7 @@ const (
 type Record struct {
 	batch.Record
 	Offset, Timestamp      int64
+	ProducerID             int64
 	Transactional, Control bool
 	Err                    error
 }
@@ -31,46 +34,73 @@ type Record struct {
 func (c *Cluster) ReadRecords(
 	ctx context.Context, p Partition, from int64, visit func(*Record) bool,
 ) (next int64, err error) {
-	r := recordReader{next: from, visit: visit, codec: &batch.Decompressor{MaxBytes: maxDecompressed}}
+	codec := &batch.Decompressor{MaxBytes: maxDecompressed}
+	r := recordReader{next: from, end: math.MaxInt64, visit: visit, codec: codec}
 	for range maxFetches {
-		data, err := c.fetch(ctx, p, r.next)
-		if err != nil || len(data) == 0 {
+		resp, err := newFetch(p, r.next, fetchBytes).RequestWith(ctx, c.broker(c.leaderOf(p)))
+		if err != nil {
 			return r.next, err
 		}
-		if err := r.readBatches(data); err != nil || r.stopped {
+		f, err := fetchedFrom(resp)
+		if err != nil || len(f.batches) == 0 {
+			return r.next, err
+		}
+		if err := r.readBatches(ctx, f.batches); err != nil || r.stopped {
 			return r.next, err
 		}
 	}
 	return r.next, nil
 }
 
-func (c *Cluster) fetch(ctx context.Context, p Partition, offset int64) ([]byte, error) {
+func newFetch(p Partition, offset int64, maxBytes int32) *kmsg.FetchRequest {
 	ask := kmsg.NewFetchRequestTopicPartition()
-	ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = p.Index, offset, fetchBytes
+	ask.Partition, ask.FetchOffset, ask.PartitionMaxBytes = p.Index, offset, maxBytes
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{ask}}}
-	resp, err := req.RequestWith(ctx, c.broker(c.leaderOf(p)))
+	return req
+}
+
+// fetched is the answer to a fetch from one partition.
+type fetched struct {
+	batches       []byte
+	highWatermark int64
+	throttle      time.Duration
+}
+
+func fetchedFrom(resp *kmsg.FetchResponse) (fetched, error) {
+	f := fetched{throttle: time.Duration(resp.ThrottleMillis) * time.Millisecond}
 	switch {
-	case err != nil:
-		return nil, err
 	case resp.ErrorCode != 0:
-		return nil, codeError(resp.ErrorCode)
+		return f, codeError(resp.ErrorCode)
+	case len(resp.Topics) == 0 && f.throttle > 0:
+		return f, nil
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		return nil, errNoPartition
+		return f, errNoPartition
 	}
 	answer := &resp.Topics[0].Partitions[0]
-	return answer.RecordBatches, codeError(answer.ErrorCode)
+	f.batches, f.highWatermark = answer.RecordBatches, answer.HighWatermark
+	return f, codeError(answer.ErrorCode)
 }
 
+// recordReader visits the records from next up to, but without, end.
 type recordReader struct {
-	next    int64
-	visit   func(*Record) bool
-	codec   *batch.Decompressor
-	stopped bool
+	next, end int64
+	// rewindTo, if not nil, lets the reader begin at the start of its first batch, but not below this offset.
+	// Then the window before this one need not fetch that batch again.
+	rewindTo *int64
+	visit    func(*Record) bool
+	codec    *batch.Decompressor
+
+	record  Record // reused
+	bytes   int64  // of the batches that were read
+	stopped bool   // by visit
 }
 
-func (r *recordReader) readBatches(data []byte) error {
-	for len(data) > 0 && !r.stopped {
+func (r *recordReader) readBatches(ctx context.Context, data []byte) error {
+	for len(data) > 0 && !r.stopped && r.next < r.end {
+		if err := ctx.Err(); err != nil { // One fetch may decompress to gigabytes.
+			return err
+		}
 		entry, rest, err := batch.NextEntry(data)
 		if errors.Is(err, batch.ErrShort) { // A response may end in the middle of a batch.
 			return nil
@@ -82,6 +112,14 @@ func (r *recordReader) readBatches(data []byte) error {
 		if err != nil {
 			return fmt.Errorf("offset %d: %w", r.next, err)
 		}
+		if r.rewindTo != nil {
+			r.next, r.rewindTo = max(*r.rewindTo, min(r.next, int64(v.BaseOffset()))), nil
+		}
+		if int64(v.BaseOffset()) >= r.end {
+			r.next = r.end
+			return nil
+		}
+		r.bytes += int64(len(entry))
 		if err = r.readBatch(v); errors.Is(err, batch.ErrTooBig) {
 			err = fmt.Errorf("it decompresses to more than %d MiB", maxDecompressed>>20)
 		}
@@ -90,7 +128,7 @@ func (r *recordReader) readBatches(data []byte) error {
 			r.stopped = !r.visit(&Record{Offset: r.next, Timestamp: v.MaxTimestamp(), Err: err})
 		}
 		if err != nil || !r.stopped {
-			r.next = max(r.next, int64(v.LastOffset())+1)
+			r.next = max(r.next, min(r.end, int64(v.LastOffset())+1))
 		}
 		data = rest
 	}
@@ -106,14 +144,15 @@ func (r *recordReader) readBatch(v batch.View) error {
 		return err
 	}
 	defer records.Close()
-	rec := Record{Transactional: v.Transactional(), Control: v.Control()}
+	rec := &r.record
+	rec.Transactional, rec.Control, rec.ProducerID = v.Transactional(), v.Control(), v.ProducerID()
 	for !r.stopped && records.Next(&rec.Record) {
 		rec.Offset = int64(v.BaseOffset()) + int64(rec.OffsetDelta)
 		if rec.Timestamp = v.BaseTimestamp() + rec.TimestampDelta; v.LogAppendTime() {
 			rec.Timestamp = v.MaxTimestamp()
 		}
-		if rec.Offset >= r.next {
-			r.next, r.stopped = rec.Offset+1, !r.visit(&rec)
+		if rec.Offset >= r.next && rec.Offset < r.end {
+			r.next, r.stopped = rec.Offset+1, !r.visit(rec)
 		}
 	}
 	return records.Err()

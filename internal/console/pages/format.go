@@ -1,7 +1,9 @@
 package pages
 
 import (
+	"bytes"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"html/template"
 	"slices"
@@ -77,6 +79,7 @@ type value struct {
 	Text         string
 	Size, Shown  int64
 	Null, Binary bool
+	Indented     bool
 }
 
 func preview(data []byte, limit int) value {
@@ -96,6 +99,39 @@ func preview(data []byte, limit int) value {
 		v.Text = hex.Dump(data[:v.Shown])
 	}
 	return v
+}
+
+// maxIndentDepth bounds the indented text, which grows with the square of the depth.
+const maxIndentDepth = 16
+
+// indentJSON reformats a value that is shown whole and is a JSON object or array. Only white space changes.
+func (v *value) indentJSON(data []byte) {
+	if v.Binary || v.Shown < v.Size {
+		return
+	}
+	var out bytes.Buffer
+	if depth := jsonDepth(data); depth > 0 && depth <= maxIndentDepth && json.Indent(&out, data, "", "  ") == nil {
+		v.Text, v.Indented = escapeInvisible(out.String(), "\n"), true
+	}
+}
+
+// jsonDepth returns how deeply objects and arrays nest, if data is valid JSON.
+func jsonDepth(data []byte) (deepest int) {
+	for i, depth, inString := 0, 0, false; i < len(data); i++ {
+		switch c := data[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case c == '{' || c == '[':
+			depth++
+			deepest = max(deepest, depth)
+		case c == '}' || c == ']':
+			depth--
+		}
+	}
+	return deepest
 }
 
 func formatNumber(n int64) string {

@@ -58,3 +58,19 @@ func FuzzPreview(f *testing.F) {
 		}
 	})
 }
+
+func TestIndentJSON(t *testing.T) {
+	deep := strings.Repeat(`["]",`, 17) + "1" + strings.Repeat("]", 17)
+	for text, want := range map[string]string{
+		`{"a":1e400,"a":"\"["}`: "{\n  \"a\": 1e400,\n  \"a\": \"\\\"[\"\n}",
+		"[\"\u202e\"]":          "[\n  \"\\u202e\"\n]",
+		`{"a":`:                 `{"a":`,
+		`12`:                    `12`,
+		deep:                    deep,
+	} {
+		v := preview([]byte(text), maxValue)
+		if v.indentJSON([]byte(text)); v.Text != want {
+			t.Errorf("%s became %s", text, v.Text)
+		}
+	}
+}

@@ -1,5 +1,6 @@
 // Package pages is the read-only web console. Each page is a function that gathers a model within the user's
-// ACLs, and an html/template that shows it. There are no scripts, and nothing is loaded from elsewhere.
+// ACLs, and an html/template that shows it. The only script is static/console.js, and nothing is loaded from
+// elsewhere.
 //
 // Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
 // control characters visible, and then through the templates' escaping.
@@ -31,11 +32,13 @@ var files embed.FS
 
 const (
 	maxRendering = 4  // pages that are being built
+	maxScanning  = 2  // searches and downloads, which do not count as pages being built
 	maxAdmitted  = 24 // requests in progress; the listener's other connections stay free for health checks
 	pageTimeout  = 8 * time.Second
+	writeTimeout = 20 * time.Second // for a client to take the page, once it is built
 
-	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; " +
-		"base-uri 'none'; frame-ancestors 'none'"
+	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; " +
+		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 )
 
 // Config says what a console shows.
@@ -61,14 +64,15 @@ type Kafka struct {
 
 type console struct {
 	Config
-	templates func() *template.Template
-	admitted  atomic.Int32
-	rendering chan struct{}
+	templates           func() *template.Template
+	admitted            atomic.Int32
+	rendering, scanning chan struct{}
 }
 
 // New returns the console's handler. It parses the templates at the first request.
 func New(cfg Config) http.Handler {
 	c := &console{Config: cfg, rendering: make(chan struct{}, maxRendering)}
+	c.scanning = make(chan struct{}, maxScanning)
 	c.templates = sync.OnceValue(func() *template.Template {
 		return template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/*.html"))
 	})
@@ -78,6 +82,9 @@ func New(cfg Config) http.Handler {
 		mux.Handle("GET /topics", c.page("Topics", "topics", topicsPage))
 		mux.Handle("GET /topics/{topic}", c.page("Topics", "topic", topicPage))
 		mux.Handle("GET /topics/{topic}/records", c.page("Topics", "records", recordsPage))
+		mux.Handle("GET /topics/{topic}/search", c.scan("search", searchPage))
+		mux.Handle("GET /topics/{topic}/tail", c.scan("tail", tailPage))
+		mux.Handle("GET /topics/{topic}/download", c.scan("", download))
 		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
 		mux.Handle("GET /group", c.page("Groups", "group", groupPage)) // A name such as ".." fits no path.
 	} else {
@@ -86,6 +93,7 @@ func New(cfg Config) http.Handler {
 	mux.Handle("GET /ensemble", c.page("Ensemble", "ensemble", ensemblePage))
 	mux.Handle("GET /znodes", c.page("Znodes", "znode", znodePage))
 	mux.Handle("GET /static/console.css", staticFile("text/css; charset=utf-8"))
+	mux.Handle("GET /static/console.js", staticFile("text/javascript; charset=utf-8"))
 	mux.Handle("GET /static/icon.svg", staticFile("image/svg+xml"))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -109,11 +117,15 @@ func staticFile(contentType string) http.HandlerFunc {
 // request is one page in the making. The templates see its exported fields and methods.
 type request struct {
 	*Config
-	http  *http.Request
+	http      *http.Request
+	response  http.ResponseWriter
+	templates *template.Template
+
 	Query url.Values
 	User  *access.User // nil if the request is refused
 
 	Section, Title string
+	Scans          bool // The page may read many records, so it does not offer to refresh itself.
 	Now            time.Time
 	Model          any
 
@@ -124,7 +136,25 @@ type request struct {
 // builder gathers a page's model.
 type builder func(context.Context, *request) (model any, err error)
 
+// route is how one path is served.
+type route struct {
+	section  string
+	template string // empty if build writes the whole response
+	build    builder
+	slots    chan struct{} // one is held while build runs
+	timeout  time.Duration // of build
+}
+
 func (c *console) page(section, templateName string, build builder) http.HandlerFunc {
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout})
+}
+
+// scan serves a route that may read many records.
+func (c *console) scan(templateName string, build builder) http.HandlerFunc {
+	return c.serve(route{"Topics", templateName, build, c.scanning, scanTimeout})
+}
+
+func (c *console) serve(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, hr *http.Request) {
 		defer c.admitted.Add(-1)
 		if c.admitted.Add(1) > maxAdmitted {
@@ -132,11 +162,12 @@ func (c *console) page(section, templateName string, build builder) http.Handler
 			return
 		}
 		r := &request{
-			Config: &c.Config, http: hr, Query: hr.URL.Query(), Section: section, Title: section, Now: time.Now(),
+			Config: &c.Config, http: hr, response: w, templates: c.templates(), Query: hr.URL.Query(),
+			Section: route.section, Title: route.section, Scans: route.slots == c.scanning, Now: time.Now(),
 		}
 		var out bytes.Buffer
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		if err := c.render(&out, r, templateName, build); err != nil {
+		if err := c.render(&out, r, route); err != nil {
 			refusal, ok := errors.AsType[*access.Refusal](err)
 			if !ok {
 				refusal = &access.Refusal{Status: http.StatusServiceUnavailable, Reason: err.Error()}
@@ -152,23 +183,35 @@ func (c *console) page(section, templateName string, build builder) http.Handler
 
 var errBusy = errors.New("the console is busy; try again")
 
-func (c *console) render(out *bytes.Buffer, r *request, templateName string, build builder) (err error) {
+func (c *console) render(out *bytes.Buffer, r *request, route route) (err error) {
 	var refusal *access.Refusal
 	if r.User, refusal = c.Gate.Identify(r.http); refusal != nil {
 		return refusal
 	}
-	ctx, cancel := context.WithTimeout(r.http.Context(), pageTimeout)
-	defer cancel()
 	select {
-	case c.rendering <- struct{}{}:
-		defer func() { <-c.rendering }()
-	case <-ctx.Done():
+	case route.slots <- struct{}{}:
+		defer func() { <-route.slots }()
+	case <-r.http.Context().Done():
+		return errBusy
+	case <-time.After(pageTimeout):
 		return errBusy
 	}
-	if r.Model, err = build(ctx, r); err != nil {
+	ctx, cancel := context.WithTimeout(r.http.Context(), route.timeout)
+	defer cancel()
+	// The listener's deadline began before the wait for a slot. A test's recorder has none.
+	_ = http.NewResponseController(r.response).SetWriteDeadline(time.Now().Add(route.timeout + writeTimeout))
+	if r.Model, err = route.build(ctx, r); err != nil || route.template == "" {
 		return err
 	}
-	return c.templates().ExecuteTemplate(out, templateName+".html", r)
+	return c.templates().ExecuteTemplate(out, route.template+".html", r)
+}
+
+// send writes a part of the page at once. After that, the builder must not fail.
+func (r *request) send(templateName string, data any) {
+	r.response.Header().Set("X-Accel-Buffering", "no") // for nginx
+	// If the client is gone, the request's context ends.
+	_ = r.templates.ExecuteTemplate(r.response, templateName, data)
+	_ = http.NewResponseController(r.response).Flush()
 }
 
 func refuse(status int, format string, args ...any) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalda/kalda/internal/console/kafkaquery"
 	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
 )
 
 // How many of a record's headers are shown.
@@ -28,6 +29,7 @@ type recordList struct {
 }
 
 type recordRow struct {
+	kafkaquery.Partition
 	Offset, Timestamp int64
 	Key, Value        value
 	Headers           []headerRow
@@ -41,13 +43,22 @@ type headerRow struct {
 	Value value
 }
 
-func recordsPage(ctx context.Context, r *request) (any, error) {
+// readableTopic returns the topic that the path names, if this request may get its records.
+func (r *request) readableTopic() (*meta.Topic, error) {
 	t, err := r.topic(acl.Read)
 	if err != nil {
 		return nil, err
 	}
 	if reason := r.whyNoContents(); reason != "" {
 		return nil, refuse(http.StatusForbidden, "%s", reason)
+	}
+	return t, nil
+}
+
+func recordsPage(ctx context.Context, r *request) (any, error) {
+	t, err := r.readableTopic()
+	if err != nil {
+		return nil, err
 	}
 	l := &recordList{LastPartition: len(t.Partitions) - 1, Single: r.Query.Has("single")}
 	index, err := strconv.Atoi(cmp.Or(r.Query.Get("partition"), "0"))
@@ -63,7 +74,14 @@ func recordsPage(ctx context.Context, r *request) (any, error) {
 	}
 	l.Older = max(l.Start, l.From-pageSize)
 	l.Next, err = r.Kafka.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
-		l.Records = append(l.Records, newRecordRow(rec, l.Single))
+		if !r.Query.Has("raw") {
+			rec = decodeInternal(t.Name, rec)
+		}
+		row := newRecordRow(l.Partition, rec, l.Single)
+		if l.Single && !r.Query.Has("raw") {
+			row.Value.indentJSON(rec.Value)
+		}
+		l.Records = append(l.Records, row)
 		return !l.Single && len(l.Records) < pageSize
 	})
 	r.warn(err)
@@ -93,8 +111,7 @@ func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 	case at != "":
 		timestamp, ok := parseTime(at, r.Now)
 		if !ok {
-			return refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30 (UTC), "+
-				"2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
+			return errBadTime
 		}
 		if l.From = offsetAt(max(0, timestamp)); l.From < 0 {
 			l.From = l.End
@@ -109,6 +126,9 @@ func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 	l.From = max(l.Start, min(l.From, l.End))
 	return err
 }
+
+var errBadTime = refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30, "+
+	"2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
 
 func parseTime(text string, now time.Time) (ms int64, ok bool) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -125,15 +145,21 @@ func parseTime(text string, now time.Time) (ms int64, ok bool) {
 	return 0, false
 }
 
-func newRecordRow(rec *kafkaquery.Record, atLength bool) recordRow {
-	row := recordRow{Offset: rec.Offset, Timestamp: rec.Timestamp}
+// noteOn returns what stands in place of the key and value of a marker or an unreadable batch, or "".
+func noteOn(rec *kafkaquery.Record) string {
 	switch {
 	case rec.Err != nil:
-		row.Note = rec.Err.Error()
-		return row
+		return rec.Err.Error()
 	case rec.Control: // Its key is a version and a type, of two bytes each.
 		markers := map[string]string{"\x00\x00\x00\x00": "abort marker", "\x00\x00\x00\x01": "commit marker"}
-		row.Note = cmp.Or(markers[string(rec.Key)], "control record")
+		return cmp.Or(markers[string(rec.Key)], "control record")
+	}
+	return ""
+}
+
+func newRecordRow(p kafkaquery.Partition, rec *kafkaquery.Record, atLength bool) recordRow {
+	row := recordRow{Partition: p, Offset: rec.Offset, Timestamp: rec.Timestamp, Note: noteOn(rec)}
+	if row.Note != "" {
 		return row
 	}
 	limit, headers := maxPreview, min(len(rec.Headers), maxListedHeaders)

@@ -1,0 +1,180 @@
+package kafkaquery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+type position struct {
+	partition         int32
+	offset, timestamp int64
+}
+
+// fakeLogs answers fetches as a broker does: the first batch whole, and the last one possibly cut.
+type fakeLogs struct {
+	batches map[int32][]batch.View
+	ranges  []Range
+	matches []position
+	broken  map[int32]bool
+}
+
+// newFakeLogs makes logs with gaps, as compaction leaves them. A record matches if it has a key.
+func newFakeLogs(t *testing.T, random *rand.Rand, ordered bool) *fakeLogs {
+	l := &fakeLogs{batches: map[int32][]batch.View{}, broken: map[int32]bool{}}
+	partitions, rarity := 1+random.Int32N(4), []int{1, 3, 40}[random.IntN(3)]
+	for p := range partitions {
+		var offset, now int64
+		var matches []position
+		for range random.IntN(60) {
+			offset += []int64{0, 0, 0, 3, 1 << 20}[random.IntN(5)]
+			records := make([]batch.Record, 1+random.IntN(9))
+			for i := range records {
+				if now += 1 + random.Int64N(100); !ordered {
+					now = random.Int64N(1000)
+				}
+				r := &records[i]
+				r.OffsetDelta, r.TimestampDelta = int32(2*i), 4*now+int64(p)
+				if r.Value = make([]byte, random.IntN(600)); random.IntN(rarity) == 0 {
+					r.Key, matches = []byte("k"), append(matches, position{p, offset + int64(2*i), r.TimestampDelta})
+				}
+			}
+			l.add(t, p, offset, records)
+			offset += int64(2*len(records)) - 1
+		}
+		r := Range{Partition{"t", p}, random.Int64N(9), max(0, offset+5-random.Int64N(10))}
+		l.ranges = append(l.ranges, r)
+		outside := func(m position) bool { return m.offset < r.Start || m.offset >= r.End }
+		l.matches = append(l.matches, slices.DeleteFunc(matches, outside)...)
+	}
+	return l
+}
+
+func (l *fakeLogs) add(t *testing.T, p int32, offset int64, records []batch.Record) {
+	b, err := batch.Build(nil, batch.NoProducer(batch.Offset(offset), 0, 0), records)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.batches[p] = append(l.batches[p], b)
+}
+
+func (l *fakeLogs) fetch(ctx context.Context, p Partition, offset int64, maxBytes int32) (fetched, error) {
+	f := fetched{highWatermark: math.MaxInt64}
+	if l.broken[p.Index] {
+		return f, errors.New("broken")
+	}
+	for _, b := range l.batches[p.Index] {
+		room := int(maxBytes) - len(f.batches)
+		switch {
+		case int64(b.LastOffset()) < offset:
+		case len(f.batches) == 0:
+			f.batches = slices.Clone(b)
+		case room > 0:
+			f.batches = append(f.batches, b[:min(room, len(b))]...)
+		}
+	}
+	return f, ctx.Err()
+}
+
+func (l *fakeLogs) scan(maxBytes int64) *Scan {
+	return &Scan{Ranges: l.ranges, MaxBytes: maxBytes, fetch: l.fetch}
+}
+
+func keepKeyed(p Partition, rec *Record) (position, bool) {
+	return position{p.Index, rec.Offset, rec.Timestamp}, rec.Key != nil
+}
+
+func byOffset(a, b position) int {
+	return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
+}
+
+func TestPagesOfOrderedLogsAreNewestFirst(t *testing.T) {
+	for seed := range uint64(40) {
+		l := newFakeLogs(t, rand.New(rand.NewPCG(seed, 0)), true)
+		slices.SortFunc(l.matches, func(a, b position) int { return cmp.Compare(b.timestamp, a.timestamp) })
+		for want := range slices.Chunk(l.matches, 50) {
+			if got := Newest(t.Context(), l.scan(math.MaxInt64), 50, keepKeyed); !slices.Equal(got, want) {
+				t.Fatalf("seed %d: got %v, want %v", seed, got, want)
+			}
+		}
+	}
+}
+
+// Limits, failures and cancellations interrupt the scans, and the timestamps are in no order.
+func TestRepeatedScansFindEachMatchOnce(t *testing.T) {
+	for seed := range uint64(80) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		l := newFakeLogs(t, random, false)
+		var got []position
+		for round := 0; l.scan(0).Unread() > 0; round++ {
+			if round > 2000 {
+				t.Fatalf("seed %d: no progress", seed)
+			}
+			s := l.scan(1 + random.Int64N(100_000))
+			l.broken = map[int32]bool{random.Int32N(8): true}
+			ctx, cancel := context.WithCancel(t.Context())
+			keep := func(p Partition, rec *Record) (position, bool) {
+				if random.IntN(500) == 0 {
+					cancel()
+				}
+				return keepKeyed(p, rec)
+			}
+			if seed%2 == 0 {
+				got = append(got, Newest(ctx, s, 20, keep)...)
+			} else {
+				s.Oldest(ctx, func(p Partition, rec *Record) bool {
+					if at, ok := keep(p, rec); ok {
+						got = append(got, at)
+					}
+					return true
+				})
+				if s.Unread() > 0 && !s.Limited && s.Err() == nil {
+					t.Fatalf("seed %d: the scan ended early without a reason", seed)
+				}
+			}
+			cancel()
+		}
+		if slices.SortFunc(got, byOffset); !slices.Equal(got, l.matches) {
+			t.Fatalf("seed %d: found %d of %d", seed, len(got), len(l.matches))
+		}
+	}
+}
+
+func TestWindowShrinksForLargeRecords(t *testing.T) {
+	l := &fakeLogs{batches: map[int32][]batch.View{}, ranges: []Range{{Partition{"t", 0}, 0, 40}}}
+	for offset := range int64(40) {
+		l.add(t, 0, offset, []batch.Record{{Key: []byte("k"), Value: make([]byte, 1<<20)}})
+	}
+	s := l.scan(1)
+	got := Newest(t.Context(), s, 50, keepKeyed)
+	if len(got) == 0 || len(got) > 20 || got[0].offset != 39 || !s.Limited || s.Unread() != int64(40-len(got)) {
+		t.Errorf("found %v, with %d unread", got, s.Unread())
+	}
+}
+
+func TestEmptyFetch(t *testing.T) {
+	for name, c := range map[string]struct {
+		answers []fetched
+		unread  int64
+	}{
+		"compacted to the end":   {[]fetched{{highWatermark: 5}}, 0},
+		"a new leader is behind": {[]fetched{{highWatermark: 4}}, 5},
+		"throttled":              {[]fetched{{highWatermark: 5, throttle: time.Nanosecond}, {highWatermark: 4}}, 5},
+	} {
+		s := &Scan{Ranges: []Range{{Partition{"t", 0}, 0, 5}}, MaxBytes: 1}
+		s.fetch = func(context.Context, Partition, int64, int32) (f fetched, _ error) {
+			f, c.answers = c.answers[0], c.answers[1:]
+			return f, nil
+		}
+		if s.Oldest(t.Context(), nil); s.Unread() != c.unread || (s.Err() != nil) != (c.unread > 0) {
+			t.Errorf("%s: %d unread, error %v", name, s.Unread(), s.Err())
+		}
+	}
+}
