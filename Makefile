@@ -180,7 +180,7 @@ compat-secure-zk: build ## ZooKeeper over TLS and SASL (needs java, mvn, krb5-kd
 console: build ## the web console in a browser, and the alert rules (needs chromium, chromedriver, promtool); SHOTS=DIR: screenshots
 	$(GO) test -count=1 -tags processes ./test/console $(if $(SHOTS),-shots $(abspath $(SHOTS)))
 
-bench-console: build ## each page and a scrape with 10,000 partitions and 1,000 groups; an unused console's memory
+bench-console: build ## each page and a scrape with 10,000 partitions and 1,000 groups; a search; an unused console's memory
 	$(GO) test -tags processes -run '^$$' -bench . -benchtime 7x ./test/console
 
 bench: ## microbenchmarks, in benchstat's format; beside Apache: see bench/README.md

@@ -88,12 +88,41 @@ func BenchmarkUnusedConsole(b *testing.B) {
 func medianResidentKiB(b *testing.B, servers []server) float64 {
 	sizes := make([]float64, len(servers))
 	for i, s := range servers {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid))
-		check(b, err)
-		_, rest, _ := strings.Cut(string(status), "VmRSS:")
-		_, err = fmt.Sscan(rest, &sizes[i])
-		check(b, err)
+		sizes[i] = statusKiB(b, s, "VmRSS")
 	}
 	slices.Sort(sizes)
 	return sizes[len(sizes)/2]
+}
+
+func statusKiB(b *testing.B, s server, field string) (kib float64) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid))
+	check(b, err)
+	_, rest, _ := strings.Cut(string(status), field+":")
+	_, err = fmt.Sscan(rest, &kib)
+	check(b, err)
+	return kib
+}
+
+// BenchmarkSearch finds one record among a million of about 200 bytes, in the page cache. MB/s counts keys and
+// values before compression. added-MiB is the node's peak resident memory over that before the first search.
+func BenchmarkSearch(b *testing.B) {
+	for _, codec := range []struct {
+		name string
+		kgo.CompressionCodec
+	}{{"plain", kgo.NoCompression()}, {"lz4", kgo.Lz4Compression()}, {"zstd", kgo.ZstdCompression()}} {
+		b.Run(codec.name, func(b *testing.B) {
+			node := startKafka(b, 1)[0]
+			client := newClient(b, node, kgo.ProducerBatchCompression(codec.CompressionCodec))
+			b.SetBytes(fillMillion(b, client, 140, &kgo.Record{Value: []byte(`{"customer":"needle"}`)}))
+			check(b, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", node.Pid), []byte("5"), 0)) // Resets VmHWM.
+			before := statusKiB(b, node, "VmRSS")
+			for b.Loop() {
+				body, err := get(node.url + `/topics/events/search?value="customer":"needle"`)
+				if check(b, err); !strings.Contains(body, "1 record found, newest first. Read 1,000,000 ") {
+					b.Fatalf("the answer is incomplete: %s", body)
+				}
+			}
+			b.ReportMetric((statusKiB(b, node, "VmHWM")-before)/1024, "added-MiB")
+		})
+	}
 }

@@ -2,5 +2,5 @@
 // processes. The tests are behind the build tag "processes":
 //
 //	make console        the tests; SHOTS=DIR keeps a screenshot of each page
-//	make bench-console  each page and a scrape with 10,000 partitions and 1,000 groups; idle memory
+//	make bench-console  each page and a scrape with 10,000 partitions and 1,000 groups; a search; idle memory
 package console

@@ -28,8 +28,9 @@ type object = map[string]any
 
 // browser is a headless Chromium, driven by the W3C WebDriver protocol.
 type browser struct {
-	t       *testing.T
-	session string
+	t         *testing.T
+	session   string
+	downloads string // a directory
 }
 
 func startBrowser(t *testing.T) *browser {
@@ -46,10 +47,13 @@ func startBrowser(t *testing.T) *browser {
 	addr := porttest.Addr(t)
 	spawn(t, "chromedriver", "--port="+portOf(addr))
 	eventually(t, func() error { _, err := get("http://" + addr + "/status"); return err })
-	b := &browser{t, "http://" + addr + "/session"}
+	b := &browser{t, "http://" + addr + "/session", t.TempDir()}
 	var created struct{ SessionID string }
 	b.call(http.MethodPost, "", object{"capabilities": object{"alwaysMatch": object{
-		"goog:chromeOptions": object{"binary": binary, "args": args}, "goog:loggingPrefs": object{"browser": "ALL"},
+		"goog:chromeOptions": object{
+			"binary": binary, "args": args, "prefs": object{"download.default_directory": b.downloads},
+		},
+		"goog:loggingPrefs": object{"browser": "ALL"},
 	}}}, &created)
 	b.session += "/" + created.SessionID
 	t.Cleanup(func() { b.call(http.MethodDelete, "", nil, nil) })
@@ -124,18 +128,45 @@ func (b *browser) submit(field, text string) {
 	b.navigate(b.element("css selector", "input[name="+field+"]")+"/value", object{"text": text + "\ue007"})
 }
 
-// expect reloads the page until the visible text of an element, with single spaces, matches a pattern.
+// match checks the visible text of an element, with single spaces, against a pattern.
+func (b *browser) match(selector, pattern string) error {
+	var text string
+	b.eval(fmt.Sprintf("return document.querySelector(%q)?.innerText", selector), &text)
+	if text = strings.Join(strings.Fields(text), " "); !regexp.MustCompile(pattern).MatchString(text) {
+		return fmt.Errorf("%s shows %.2000q, want %s", selector, text, pattern)
+	}
+	return nil
+}
+
+// expect reloads the page until an element matches.
 func (b *browser) expect(selector, pattern string) {
 	b.t.Helper()
 	eventually(b.t, func() error {
-		var text string
-		b.eval(fmt.Sprintf("return document.querySelector(%q)?.innerText", selector), &text)
-		if text = strings.Join(strings.Fields(text), " "); regexp.MustCompile(pattern).MatchString(text) {
-			return nil
+		err := b.match(selector, pattern)
+		if err != nil {
+			b.call(http.MethodPost, "/refresh", object{}, nil)
 		}
-		b.call(http.MethodPost, "/refresh", object{}, nil)
-		return fmt.Errorf("%s shows %.2000q, want %s", selector, text, pattern)
+		return err
 	})
+}
+
+// await is expect without reloading.
+func (b *browser) await(selector, pattern string) {
+	b.t.Helper()
+	eventually(b.t, func() error { return b.match(selector, pattern) })
+}
+
+// download clicks a link and returns the file that the browser saves.
+func (b *browser) download(link, name string) (data []byte) {
+	b.t.Helper()
+	b.call(http.MethodPost, b.element("link text", link)+"/click", object{}, nil)
+	eventually(b.t, func() (err error) {
+		if data, err = os.ReadFile(filepath.Join(b.downloads, name)); err == nil && len(data) == 0 {
+			err = fmt.Errorf("%s is empty", name) // Chromium reserves the name first.
+		}
+		return err
+	})
+	return data
 }
 
 // inspect checks what must hold on every page, and takes a screenshot.
@@ -143,7 +174,7 @@ func (b *browser) inspect(name string) {
 	b.t.Helper()
 	var faults map[string]bool
 	b.eval(`return {
-		"has elements from users' markup": !!document.querySelector("script, main img, marquee"),
+		"has elements from users' markup": !!document.querySelector("script:not([src$='static/console.js']), main img, marquee"),
 		"loads from elsewhere": performance.getEntriesByType("resource").some(r => !r.name.startsWith(origin)),
 		"has no style": getComputedStyle(document.body).margin != "0px",
 		"is wider than the window": document.documentElement.scrollWidth > innerWidth,
