@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
@@ -33,7 +34,7 @@ type visitor struct {
 	url            string
 	user, password string
 	tls            *tls.Config
-	proxied        bool
+	header         http.Header
 }
 
 func visit(t *testing.T, n *clustertest.Node) visitor {
@@ -49,9 +50,7 @@ func (v visitor) fetch(path string) (*http.Response, string) {
 	if v.user != "" {
 		req.SetBasicAuth(v.user, v.password)
 	}
-	if v.proxied {
-		req.Header.Set("X-Forwarded-For", "192.0.2.1")
-	}
+	maps.Copy(req.Header, v.header)
 	resp, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: v.tls}).RoundTrip(req)
 	if err != nil {
 		return nil, err.Error()
@@ -215,7 +214,7 @@ func TestControllerShowsTheCluster(t *testing.T) {
 		v.expect(path, pattern)
 	}
 	behindProxy := v
-	behindProxy.proxied = true
+	behindProxy.header = http.Header{"X-Forwarded-For": {"192.0.2.1"}}
 	for _, view := range recordViews {
 		behindProxy.expect("/topics/t/"+view, `^403 .* only at localhost`, "<b>one")
 	}

@@ -79,7 +79,13 @@ func TestLoginAndACLs(t *testing.T) {
 			v.as("alice", "a").expect(path, pattern, "hidden-", "987654321", "node2:")
 			v.expect(path, `^401`, "readable", "mine", clustertest.ClusterID)
 		}
-		for _, path := range []string{"/topics/hidden-topic", "/topics/none", "/group?name=hidden-group"} {
+		v.as("node", "n").expect("/acls?q=ALICE&sort=-name",
+			`ACLs 4 .* User:alice 127.0.0.1 ALLOW READ TOPIC readable .* GROUP mine .* DESCRIBE TOPIC listed`)
+		v.as("node", "n").expect("/acls?q=listed", `ACLs 1 `, "readable")
+		v.as("node", "n").expect("/brokers/2", `hidden-topic 0 leader .* ssl.keystore.type PEM`, "user_alice")
+		for _, path := range []string{
+			"/topics/hidden-topic", "/topics/none", "/group?name=hidden-group", "/brokers", "/brokers/2", "/moves", "/acls",
+		} {
 			v.as("alice", "a").expect(path, `^403`)
 		}
 		for _, view := range recordViews {
@@ -94,6 +100,10 @@ func TestLoginAndACLs(t *testing.T) {
 		v.as("node", "n").expect("/", `Healthy .* 2 up .* 1 leader .* hidden-group`)
 		v.expect("/health/ready", `^200`)
 	}
+	_, err := c.Admin().CreateACLs(t.Context(), kadm.NewACLs().Allow("User:bob").Clusters().
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
+	check(t, err)
+	broker.as("bob", "b").expect("/brokers/2", `^200 .* No replicas to show`, "hidden-", "ssl.keystore")
 	c.Client(kgo.ShareGroup("hidden-queue"), kgo.ConsumeTopics("listed"), kgo.FetchMaxWait(100*time.Millisecond))
 	broker.as("node", "n").expect("/metrics", `{group="hidden-queue"`)
 	broker.expect("/metrics", `kalda_consumergroup_lag_complete 0 `, "topic=", "group=")
@@ -105,7 +115,7 @@ func TestLoginAndACLs(t *testing.T) {
 	broker.tls = controller.tls
 	broker.expect("/", `^401`)
 	tail := controller.next("/topics/readable/tail")
-	_, err := c.Admin().DeleteACLs(t.Context(), read)
+	_, err = c.Admin().DeleteACLs(t.Context(), read)
 	check(t, err)
 	controller.expect("/topics/readable/records", `^403`)
 	controller.expect(tail, `^403`)

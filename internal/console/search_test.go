@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"html"
+	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -81,6 +82,11 @@ func TestSearch(t *testing.T) {
 		"after=zzzzzzzzzzzz.0.0": `50 records found`,
 	} {
 		v.expect(search+query, pattern)
+	}
+	for destination, status := range map[string]string{"document": "^200", "image": "^403", "empty": "^403"} {
+		other := v
+		other.header = http.Header{"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {destination}}
+		other.expect(search, status)
 	}
 	second := v.next(search)
 	v.expect(second, `50 records found.* k069 .* k020`, "k070", "k019")

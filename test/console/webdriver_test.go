@@ -58,6 +58,7 @@ func startBrowser(t *testing.T) *browser {
 	b.session += "/" + created.SessionID
 	t.Cleanup(func() { b.call(http.MethodDelete, "", nil, nil) })
 	b.emulate(1280, "light")
+	b.setTimeZone("UTC")
 	return b
 }
 
@@ -86,6 +87,11 @@ func (b *browser) emulate(width int, scheme string) {
 	} {
 		b.call(http.MethodPost, "/goog/cdp/execute", object{"cmd": "Emulation." + command, "params": params}, nil)
 	}
+}
+
+func (b *browser) setTimeZone(name string) {
+	b.call(http.MethodPost, "/goog/cdp/execute",
+		object{"cmd": "Emulation.setTimezoneOverride", "params": object{"timezoneId": name}}, nil)
 }
 
 func (b *browser) eval(script string, out any) {

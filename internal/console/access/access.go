@@ -191,3 +191,10 @@ func isLocal(r *http.Request) bool {
 	addr, _ := netip.ParseAddr(host)
 	return clientAddr(r).IsLoopback() && (addr.IsLoopback() || strings.EqualFold(host, "localhost"))
 }
+
+// FromAnotherSite reports whether a browser says that a page of another origin loads this request in the
+// background, for example as an image or from a script.
+func FromAnotherSite(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
+}

@@ -71,6 +71,20 @@ func (c *Cluster) describeLogDirs(ctx context.Context, topics []kmsg.DescribeLog
 
 // Sizes returns the size of each partition's largest replica.
 func (c *Cluster) Sizes(ctx context.Context, partitions []Partition) (map[Partition]int64, error) {
+	byBroker, err := c.ReplicaSizes(ctx, partitions)
+	sizes := map[Partition]int64{}
+	for _, replicas := range byBroker {
+		for p, size := range replicas {
+			sizes[p] = max(sizes[p], size)
+		}
+	}
+	return sizes, err
+}
+
+// ReplicaSizes returns the sizes of some partitions' replicas, for each broker that answers.
+func (c *Cluster) ReplicaSizes(
+	ctx context.Context, partitions []Partition,
+) (map[meta.NodeID]map[Partition]int64, error) {
 	topics := []kmsg.DescribeLogDirsRequestTopic{}
 	for name, ofTopic := range groupBy(partitions, topicOf) {
 		t := kmsg.DescribeLogDirsRequestTopic{Topic: name}
@@ -79,14 +93,18 @@ func (c *Cluster) Sizes(ctx context.Context, partitions []Partition) (map[Partit
 		}
 		topics = append(topics, t)
 	}
-	sizes := map[Partition]int64{}
+	sizes := map[meta.NodeID]map[Partition]int64{}
 	var errs []error
 	for _, b := range c.describeLogDirs(ctx, topics) {
 		if b.Err != nil {
 			errs = append(errs, fmt.Errorf("broker %d: %w", b.ID, b.Err))
 		}
+		if b.Err != nil || b.Fenced {
+			continue
+		}
+		sizes[b.ID] = map[Partition]int64{}
 		for p, size := range b.Replicas {
-			sizes[p] = max(sizes[p], size)
+			sizes[b.ID][p] = max(sizes[b.ID][p], size)
 		}
 	}
 	return sizes, errors.Join(errs...)

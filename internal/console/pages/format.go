@@ -32,6 +32,7 @@ func templateFuncs() template.FuncMap {
 		"text": printable, "number": formatNumber, "bytes": formatBytes, "age": formatAge, "time": formatTime,
 		"count":    func(n int) string { return formatNumber(int64(n)) },
 		"zxid":     func(z jute.Zxid) string { return fmt.Sprintf("%#x", uint64(z)) },
+		"instant":  func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) },
 		"plural":   plural,
 		"contains": slices.Contains[[]meta.NodeID],
 	}

@@ -13,6 +13,7 @@ import (
 type groupList struct {
 	Groups []groupRow
 	Pager  pager
+	Sorter *request // nil if the list has a fixed order
 }
 
 type groupRow struct {
@@ -53,9 +54,41 @@ func groupsByLag(ctx context.Context, r *request, topics func(string) bool) []*k
 	return groups
 }
 
+var groupColumns = columns[groupRow]{
+	"group":            by(func(g groupRow) string { return g.Name }),
+	"group-state":      by(func(g groupRow) string { return g.State }),
+	"type":             by(func(g groupRow) string { return g.Type }),
+	"members":          by(func(g groupRow) int { return g.MemberCount }),
+	"group-partitions": by(func(g groupRow) int { return len(g.Offsets) }),
+	"lag":              by(func(g groupRow) int64 { return g.Lag }),
+	"age":              by(func(g groupRow) time.Duration { return g.Age }),
+}
+
+// listGroups returns one page of groups. It loads the other pages' lag in time only to sort by it.
+func listGroups(ctx context.Context, r *request, parameter string, groups []*kafkaquery.Group) *groupList {
+	column, _ := r.sortedBy()
+	if column == "age" {
+		r.warn(r.Kafka.LoadAges(ctx, groups))
+	}
+	list, rows := &groupList{Sorter: r}, groupRows(groups)
+	groupColumns.sort(r, rows)
+	if list.Groups, list.Pager = paginate(r, parameter, rows); column != "age" {
+		shown := make([]*kafkaquery.Group, len(list.Groups))
+		for i, row := range list.Groups {
+			shown[i] = row.Group
+		}
+		list.Groups = describeGroups(ctx, r, shown)
+	}
+	return list
+}
+
 // describeGroups loads what is needed only for the groups on the page.
-func describeGroups(ctx context.Context, r *request, groups []*kafkaquery.Group) (rows []groupRow) {
+func describeGroups(ctx context.Context, r *request, groups []*kafkaquery.Group) []groupRow {
 	r.warn(r.Kafka.LoadAges(ctx, groups))
+	return groupRows(groups)
+}
+
+func groupRows(groups []*kafkaquery.Group) (rows []groupRow) {
 	for _, g := range groups {
 		row := groupRow{g, status{warning, g.State}, kafkaquery.Unknown, kafkaquery.Unknown, kafkaquery.Unknown}
 		switch g.State {
@@ -76,8 +109,7 @@ func describeGroups(ctx context.Context, r *request, groups []*kafkaquery.Group)
 }
 
 func groupsPage(ctx context.Context, r *request) (any, error) {
-	groups, position := paginate(r, "page", groupsByLag(ctx, r, r.User.SeesTopic))
-	return &groupList{describeGroups(ctx, r, groups), position}, nil
+	return listGroups(ctx, r, "page", groupsByLag(ctx, r, r.User.SeesTopic)), nil
 }
 
 type groupDetail struct {
@@ -86,6 +118,20 @@ type groupDetail struct {
 	Owners             map[kafkaquery.Partition]string // client ids
 	Members            []kafkaquery.Member
 	Pager, MemberPager pager
+}
+
+var offsetColumns = columns[kafkaquery.Offset]{
+	"topic":     func(a, b kafkaquery.Offset) int { return a.Compare(b.Partition) },
+	"committed": by(func(o kafkaquery.Offset) int64 { return o.Committed }),
+	"end":       by(func(o kafkaquery.Offset) int64 { return o.End }),
+	"lag":       by(func(o kafkaquery.Offset) int64 { return o.Lag }),
+	"age":       by(func(o kafkaquery.Offset) time.Duration { return o.Age }),
+}
+
+var memberColumns = columns[kafkaquery.Member]{
+	"client":   by(func(m kafkaquery.Member) string { return m.ClientID }),
+	"host":     by(func(m kafkaquery.Member) string { return m.Host }),
+	"assigned": by(func(m kafkaquery.Member) int { return len(m.Assigned) }),
 }
 
 func groupPage(ctx context.Context, r *request) (any, error) {
@@ -107,6 +153,8 @@ func groupPage(ctx context.Context, r *request) (any, error) {
 			d.Owners[p] = cmp.Or(m.ClientID, m.ID)
 		}
 	}
+	offsetColumns.sort(r, d.Group.Offsets)
+	memberColumns.sort(r, d.Group.Members)
 	d.Offsets, d.Pager = paginate(r, "page", d.Group.Offsets)
 	d.Members, d.MemberPager = paginate(r, "members", d.Group.Members)
 	return d, nil

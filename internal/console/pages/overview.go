@@ -26,7 +26,7 @@ const (
 type overview struct {
 	Health                     health
 	Topics, Partitions, Groups int
-	Lagging                    []groupRow
+	Lagging                    groupList
 
 	// The rest needs the permission to describe the cluster.
 	SeesCluster bool
@@ -45,6 +45,7 @@ type brokerRow struct {
 	Addr, Rack        string
 	Status            status
 	IsController      bool // in ZooKeeper mode
+	Cordoned          int  // log directories that take no new replicas
 	Leaders, Replicas int
 	Size, DiskPercent int64 // the latter of its fullest log directory
 	Color             int   // in the charts, or -1
@@ -70,7 +71,7 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 		}
 	}
 	groups := groupsByLag(ctx, r, r.User.SeesTopic)
-	o.Groups, o.Lagging = len(groups), describeGroups(ctx, r, groups[:min(len(groups), overviewGroups)])
+	o.Groups, o.Lagging.Groups = len(groups), describeGroups(ctx, r, groups[:min(len(groups), overviewGroups)])
 	if wg.Wait(); len(groups) == 0 && len(r.Warnings) > 0 {
 		o.Groups = kafkaquery.Unknown
 	}
@@ -103,7 +104,7 @@ func (o *overview) addPartitions(r *request) {
 	}
 	for state := offline; state >= underReplicated; state-- {
 		if n, s := counts[state], state.Status(); n > 0 {
-			o.Health.add(s.Level, "/topics?unhealthy=1", "%s %s%s.", plural(n, "partition"), s.Text, effects[state])
+			o.Health.add(s.Level, "topics?unhealthy=1", "%s %s%s.", plural(n, "partition"), s.Text, effects[state])
 		}
 	}
 }
@@ -127,6 +128,7 @@ func (o *overview) addBrokers(r *request, brokers []*kafkaquery.Broker) {
 		if len(brokers) <= maxLayers {
 			row.Color = i
 		}
+		row.Cordoned = len(b.CordonedLogDirs)
 		row.IsController = r.Kafka.Controller != nil && r.Kafka.Controller() == b.ID
 		if len(b.Endpoints) > 0 {
 			row.Addr = net.JoinHostPort(b.Endpoints[0].Host, strconv.Itoa(int(b.Endpoints[0].Port)))
@@ -139,6 +141,7 @@ func (o *overview) addBrokers(r *request, brokers []*kafkaquery.Broker) {
 	if len(rows) == 0 {
 		o.Health.add(critical, "", "This node knows of no broker.")
 	}
+	brokerColumns.sort(r, rows)
 	o.Brokers, o.BrokerPager = paginate(r, "page", rows)
 }
 

@@ -38,7 +38,7 @@ const (
 	writeTimeout = 20 * time.Second // for a client to take the page, once it is built
 
 	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; " +
-		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+		"connect-src 'self'; form-action 'self'; base-uri 'self'; frame-ancestors 'none'"
 )
 
 // Config says what a console shows.
@@ -85,6 +85,10 @@ func New(cfg Config) http.Handler {
 		mux.Handle("GET /topics/{topic}/search", c.scan("search", searchPage))
 		mux.Handle("GET /topics/{topic}/tail", c.scan("tail", tailPage))
 		mux.Handle("GET /topics/{topic}/download", c.scan("", download))
+		mux.Handle("GET /brokers", c.page("Brokers", "brokers", brokersPage))
+		mux.Handle("GET /brokers/{broker}", c.page("Brokers", "broker", brokerPage))
+		mux.Handle("GET /moves", c.page("Moves", "moves", movesPage))
+		mux.Handle("GET /acls", c.page("ACLs", "acls", aclsPage))
 		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
 		mux.Handle("GET /group", c.page("Groups", "group", groupPage)) // A name such as ".." fits no path.
 	} else {
@@ -252,8 +256,20 @@ func (r *request) With(name string, value any) string {
 	if query.Set(name, fmt.Sprint(value)); value == "" {
 		query.Del(name)
 	}
-	return "?" + query.Encode()
+	return r.Self() + "?" + query.Encode()
 }
+
+// Root is the console's root, relative to this page. It is the base of all links, so that they also work
+// below a proxy's sub-path.
+func (r *request) Root() string {
+	return "./" + strings.Repeat("../", strings.Count(r.http.URL.EscapedPath(), "/")-1)
+}
+
+// Self is this page's path, relative to Root.
+func (r *request) Self() string { return "." + r.http.URL.EscapedPath() }
+
+// SeesCluster reports whether the user may open the pages about brokers, moves and ACLs.
+func (r *request) SeesCluster() bool { return r.needsCluster() == nil }
 
 // HasZooKeeper reports whether there are ZooKeeper pages.
 func (r *request) HasZooKeeper() bool { return r.ZooKeeper != nil && r.ZooKeeper() != nil }

@@ -23,6 +23,10 @@ type search struct {
 	DownloadURL string
 }
 
+func (s *search) pageLink(r *request, view, cursorName string, c cursor) string {
+	return "topics/" + s.Topic + "/" + s.link(r, view, cursorName, c)
+}
+
 func (s *search) readNewest(ctx context.Context) {
 	keep := func(p kafkaquery.Partition, rec *kafkaquery.Record) (recordRow, bool) {
 		if rec = s.match(rec); rec == nil {
@@ -59,9 +63,9 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 	s.readNewest(ctx)
 	err = errors.Join(err, s.Scan.Err())
 	r.warn(err)
-	s.Elapsed, s.Failed, s.DownloadURL = time.Since(began), err != nil, s.link(r, "download", "", nil)
+	s.Elapsed, s.Failed, s.DownloadURL = time.Since(began), err != nil, s.pageLink(r, "download", "", nil)
 	if s.Scan.Unread() > 0 || s.Failed {
-		s.Next = s.link(r, "search", "before", s.advance(s.before, s.Scan.Ranges, endOf))
+		s.Next = s.pageLink(r, "search", "before", s.advance(s.before, s.Scan.Ranges, endOf))
 	}
 	return s, nil
 }
@@ -76,7 +80,7 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 	ranges, err := selected.ranges(ctx, r.Kafka)
 	s := &search{selection: selected, Scan: r.Kafka.NewScan(ranges, selected.MaxBytes)}
 	defer s.Scan.Close()
-	s.Next = s.link(r, "tail", "after", s.advance(s.after, ranges, endOf))
+	s.Next = s.pageLink(r, "tail", "after", s.advance(s.after, ranges, endOf))
 	s.readNewest(ctx)
 	r.warn(errors.Join(err, s.Scan.Err()))
 	return s, nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/console/access"
 	"github.com/kalda/kalda/internal/console/kafkaquery"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -75,6 +76,9 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 	t, err := r.readableTopic()
 	if err != nil {
 		return nil, err
+	}
+	if access.FromAnotherSite(r.http) { // How long a search takes tells whether it found something.
+		return nil, refuse(http.StatusForbidden, "Another site's page may link to this one, but not load it.")
 	}
 	q := r.Query
 	headerName, headerValue, _ := strings.Cut(q.Get("header"), "=")

@@ -35,6 +35,15 @@ func newTopicRow(t *meta.Topic, states []partitionState) topicRow {
 	return row
 }
 
+var topicColumns = columns[topicRow]{
+	"topic":       by(func(t topicRow) string { return t.Name }),
+	"state":       by(func(t topicRow) partitionState { return -t.State }),
+	"partitions":  by(func(t topicRow) int { return len(t.Partitions) }),
+	"replication": by(func(t topicRow) int { return t.Factor }),
+	"records":     by(func(t topicRow) int64 { return t.Records }),
+	"size":        by(func(t topicRow) int64 { return t.Size }),
+}
+
 func topicsPage(ctx context.Context, r *request) (any, error) {
 	var rows, internal []topicRow
 	for t := range r.Kafka.Image().Topics() {
@@ -49,17 +58,30 @@ func topicsPage(ctx context.Context, r *request) (any, error) {
 			rows = append(rows, row)
 		}
 	}
+	rows = append(rows, internal...)
+	// The leaders are asked about the other pages' topics only to sort by their answers.
+	column, _ := r.sortedBy()
+	needsAll := column == "records" || column == "size"
+	if needsAll {
+		loadTotals(ctx, r, rows)
+	}
+	topicColumns.sort(r, rows)
 	var list topicList
-	list.Topics, list.Pager = paginate(r, "page", append(rows, internal...))
+	if list.Topics, list.Pager = paginate(r, "page", rows); !needsAll {
+		loadTotals(ctx, r, list.Topics)
+	}
+	return &list, nil
+}
+
+func loadTotals(ctx context.Context, r *request, rows []topicRow) {
 	var partitions []kafkaquery.Partition
-	for _, row := range list.Topics {
+	for _, row := range rows {
 		partitions = append(partitions, partitionsOf(row.Topic)...)
 	}
 	logs := loadLogs(ctx, r, partitions)
-	for i := range list.Topics {
-		list.Topics[i].addTotals(logs)
+	for i := range rows {
+		rows[i].addTotals(logs)
 	}
-	return &list, nil
 }
 
 func partitionsOf(t *meta.Topic) []kafkaquery.Partition {
@@ -102,24 +124,26 @@ func orUnknown(values map[kafkaquery.Partition]int64, p kafkaquery.Partition) in
 	return kafkaquery.Unknown
 }
 
-func (t *topicRow) addTotals(logs map[kafkaquery.Partition]logExtent) {
-	add := func(a, b int64) int64 {
-		if a < 0 || b < 0 {
-			return kafkaquery.Unknown
-		}
-		return a + b
+// addKnown returns a sum, or Unknown if one of its parts is.
+func addKnown(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return kafkaquery.Unknown
 	}
+	return a + b
+}
+
+func (t *topicRow) addTotals(logs map[kafkaquery.Partition]logExtent) {
 	for _, p := range partitionsOf(t.Topic) {
-		t.Records, t.Size = add(t.Records, logs[p].Records), add(t.Size, logs[p].Size)
+		t.Records, t.Size = addKnown(t.Records, logs[p].Records), addKnown(t.Size, logs[p].Size)
 	}
 }
 
 type topicDetail struct {
-	Topic             topicRow
-	Settings          map[string]string
-	Partitions        []partitionRow
-	Groups            []groupRow
-	Pager, GroupPager pager
+	Topic      topicRow
+	Settings   []settingRow
+	Partitions []partitionRow
+	Pager      pager
+	Groups     *groupList
 }
 
 type partitionRow struct {
@@ -127,6 +151,15 @@ type partitionRow struct {
 	Index int
 	State partitionState
 	Log   logExtent
+}
+
+var partitionColumns = columns[partitionRow]{
+	"partition": by(func(p partitionRow) int { return p.Index }),
+	"state":     by(func(p partitionRow) partitionState { return -p.State }),
+	"leader":    by(func(p partitionRow) meta.NodeID { return p.Leader }),
+	"start":     by(func(p partitionRow) int64 { return p.Log.Start }),
+	"end":       by(func(p partitionRow) int64 { return p.Log.End }),
+	"size":      by(func(p partitionRow) int64 { return p.Log.Size }),
 }
 
 // topic returns the topic that the path names. It checks the ACLs first, which hides whether it exists.
@@ -153,18 +186,18 @@ func topicPage(ctx context.Context, r *request) (any, error) {
 	d := &topicDetail{Topic: newTopicRow(t, states)}
 	d.Topic.addTotals(logs)
 	if r.User.May(acl.DescribeConfigs, acl.Topic, t.Name) {
-		d.Settings = r.Kafka.Image().Config(meta.ConfigTopic, t.Name)
+		d.Settings = topicSettings(ctx, r, t)
 	}
 	rows := make([]partitionRow, len(partitions))
 	for i, p := range partitions {
 		rows[i] = partitionRow{t.Partitions[i], i, states[i], logs[p]}
 	}
 	slices.SortStableFunc(rows, func(a, b partitionRow) int { return cmp.Compare(b.State, a.State) })
+	partitionColumns.sort(r, rows)
 	d.Partitions, d.Pager = paginate(r, "page", rows)
 
 	groups := groupsByLag(ctx, r, func(topic string) bool { return topic == t.Name })
 	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return len(g.Offsets) == 0 })
-	groups, d.GroupPager = paginate(r, "groups", groups)
-	d.Groups = describeGroups(ctx, r, groups)
+	d.Groups = listGroups(ctx, r, "groups", groups)
 	return d, nil
 }

@@ -2,6 +2,38 @@
 // server has rendered, and sets textContent.
 "use strict";
 
+const pad = (n, width = 2) => String(n).padStart(width, "0");
+const clockOf = t => `${pad(t.getHours())}:${pad(t.getMinutes())}:${pad(t.getSeconds())}`;
+
+// offsetOf returns the browser's offset from UTC at a time, such as +05:30.
+function offsetOf(t) {
+  const minutes = Math.abs(t.getTimezoneOffset());
+  return `${t.getTimezoneOffset() > 0 ? "-" : "+"}${pad(Math.floor(minutes / 60))}:${pad(minutes % 60)}`;
+}
+
+// showLocalTimes rewrites the server's times, which are in UTC, and keeps those as tooltips.
+function showLocalTimes(page) {
+  for (const element of page.querySelectorAll("time")) {
+    const t = new Date(element.dateTime);
+    if (isNaN(t)) continue; // after the year 9999
+    element.title = element.dateTime;
+    element.textContent = element.id === "clock"
+      ? `${clockOf(t)} UTC${offsetOf(t).replace("+00:00", "")}`
+      : `${t.getFullYear()}-${pad(t.getMonth() + 1)}-${pad(t.getDate())} ${clockOf(t)}.${pad(t.getMilliseconds(), 3)}`;
+  }
+  for (const label of page.querySelectorAll(".utc")) label.remove();
+}
+
+// sendLocalTime adds the browser's offset to a typed time that has none. The server would assume UTC.
+function sendLocalTime(input) {
+  input.form.addEventListener("formdata", ({formData}) => {
+    const typed = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d?:\d\d)(:\d\d(?:\.\d+)?)?)?$/.exec(input.value.trim());
+    if (!typed) return;
+    const text = `${typed[1]}T${(typed[2] ?? "00:00").padStart(5, "0")}${typed[3] ?? ":00"}`, t = new Date(text);
+    if (!isNaN(t)) formData.set(input.name, text + offsetOf(t));
+  });
+}
+
 // followTail asks for the "Newer" page every second, and puts its rows on top of the table.
 function followTail(tail) {
   const maxRows = 500;
@@ -29,6 +61,7 @@ function followTail(tail) {
     }
     newer.setAttribute("href", page.querySelector("a[rel=next]").getAttribute("href"));
     outcome.textContent = page.querySelector("#warnings li")?.textContent ?? usual;
+    showLocalTimes(page);
     const added = page.querySelectorAll("#records tbody tr:not(.placeholder), #skipped");
     if (added.length > 0) rows.querySelector(".placeholder")?.remove();
     for (const row of added) row.removeAttribute("id");
@@ -51,4 +84,6 @@ function followTail(tail) {
   setTimeout(repeat, 1000);
 }
 
+showLocalTimes(document);
+document.querySelectorAll("input[data-time]").forEach(sendLocalTime);
 document.querySelectorAll("#tail").forEach(followTail);
