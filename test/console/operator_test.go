@@ -3,6 +3,7 @@
 package console
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -28,7 +29,8 @@ func startProxy(t *testing.T, s server) string {
 	return proxy.URL + prefix + "/"
 }
 
-// startSlowMove moves a partition of 3 MB from broker 1 to broker 2 at one byte a second.
+// startSlowMove moves a partition of 3 MB from broker 1 to broker 2 at one byte a second. The throttle
+// lets one fetch pass in each window of 11 s, so with fetches of one batch the move takes about an hour.
 func startSlowMove(t *testing.T, client *kgo.Client) {
 	admin := kadm.NewClient(client)
 	throttled := map[string]*string{"follower.replication.throttled.replicas": new("*")}
@@ -42,8 +44,15 @@ func startSlowMove(t *testing.T, client *kgo.Client) {
 		check(t, results.Error())
 	}
 	moveTo(1)
-	for range 30 {
-		check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: make([]byte, 100_000)}).FirstErr())
+	eventually(t, func() error {
+		moves, err := admin.ListPartitionReassignments(t.Context(), kadm.TopicsSet{"archive": {0: {}}})
+		if err == nil && len(moves.Sorted()) > 0 {
+			err = errors.New("the empty partition is still moving")
+		}
+		return err
+	})
+	for range 300 {
+		check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: make([]byte, 10_000)}).FirstErr())
 	}
 	rate := []kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: new("1")}}
 	_, err = admin.AlterBrokerConfigs(t.Context(), rate, 2)
@@ -53,7 +62,7 @@ func startSlowMove(t *testing.T, client *kgo.Client) {
 
 // TestBrowser_Operator uses a phone in India, behind a proxy.
 func TestBrowser_Operator(t *testing.T) {
-	nodes := startKafka(t, 3, "kalda.console.contents=all", "offsets.topic.num.partitions=1",
+	nodes := startKafka(t, 3, "kalda.console.contents=all", "offsets.topic.num.partitions=1", "replica.fetch.max.bytes=10000",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	client := newClient(t, nodes[0], kgo.ProducerBatchCompression(kgo.NoCompression()))
 	first := fillOrders(t, client)

@@ -39,7 +39,8 @@ func aclsPage(_ context.Context, r *request) (any, error) {
 	}
 	slices.SortFunc(rows, func(a, b acl.Binding) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), compareResources(a, b),
-			cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host))
+			cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission),
+			cmp.Compare(a.Host, b.Host))
 	})
 	aclColumns.sort(r, rows)
 	var list aclList

@@ -111,7 +111,8 @@ func (v *value) indentJSON(data []byte) {
 		return
 	}
 	var out bytes.Buffer
-	if depth := jsonDepth(data); depth > 0 && depth <= maxIndentDepth && json.Indent(&out, data, "", "  ") == nil {
+	depth := jsonDepth(data)
+	if depth > 0 && depth <= maxIndentDepth && json.Indent(&out, data, "", "  ") == nil {
 		v.Text, v.Indented = escapeInvisible(out.String(), "\n"), true
 	}
 }

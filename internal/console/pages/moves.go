@@ -60,7 +60,9 @@ func movesPage(ctx context.Context, r *request) (any, error) {
 	return list, nil
 }
 
-func newMoveRow(m kafkaquery.Move, t *meta.Topic, sizes map[meta.NodeID]map[kafkaquery.Partition]int64) moveRow {
+func newMoveRow(
+	m kafkaquery.Move, t *meta.Topic, sizes map[meta.NodeID]map[kafkaquery.Partition]int64,
+) moveRow {
 	row := moveRow{m, kafkaquery.Unknown, kafkaquery.Unknown, kafkaquery.Unknown}
 	if t == nil || t.Partition(m.Index) == nil {
 		return row

@@ -3,7 +3,8 @@
 // elsewhere.
 //
 // Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
-// control characters visible, and then through the templates' escaping.
+// control characters visible, and then through the templates' escaping. A download has the whole
+// text, as JSON strings.
 package pages
 
 import (

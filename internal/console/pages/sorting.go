@@ -38,7 +38,7 @@ type heading struct {
 	Order       string // a value of aria-sort
 }
 
-// Column returns a heading whose first click sorts in ascending order. A nil request gives one without a link.
+// Column returns a heading whose first click sorts in ascending order. With a nil request it has no link.
 func (r *request) Column(name, label string) heading { return r.heading(name, label, false) }
 
 // NumberColumn returns a heading whose first click puts the largest value first.
