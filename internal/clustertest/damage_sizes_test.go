@@ -135,3 +135,67 @@ func TestDamage_LegacyMessagesAreRepaired(t *testing.T) {
 		})
 	}
 }
+
+func TestDamage_AShortenedSegmentOfLegacyMessagesIsRepaired(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "retention.ms=-1", "segment.ms=20000")
+		c.Produce("t", 0, slices.Repeat([]string{"x"}, 10)...)
+		time.Sleep(25 * time.Second)
+		c.Produce("t", 0, "next")
+		time.Sleep(10 * time.Second)
+		good := slices.Concat(legacyMessages(c)...)
+		c.Node(3).Stop()
+		c.Node(2).Stop()
+		for i, log := range [][]byte{good, good[:len(good)-5]} {
+			n := c.Node(int32(2 + i))
+			editSegment(t, n, firstSegment, func([]byte) []byte { return log })
+			_ = n.Disk.Remove("/data/t-0/00000000000000000000.timeindex")
+			n.AcceptLosses()
+			n.Start()
+		}
+		time.Sleep(3 * time.Minute)
+		if got, _ := c.Node(3).Segments("t", 0); !bytes.HasPrefix(got, good) {
+			t.Error("the message was not repaired")
+		}
+	})
+}
+
+// Node 3 has not compacted yet. The copy of its first hole is empty, so that repair moves the second hole.
+func TestDamage_AMarkerIsRepairedAfterARewriteHasMovedIt(t *testing.T) {
+	cfg := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
+	Run(t, cfg, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		n := c.Node(3)
+		n.Stop()
+		n.Properties = []string{"log.cleaner.backoff.ms=36000000"}
+		n.Start()
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=20000",
+			"min.cleanable.dirty.ratio=0")
+		plain, txn := c.Client(kgo.DisableIdempotentWrite()), c.Producer(kgo.TransactionalID("x"))
+		_, _, err := txn.ProducerID(t.Context())
+		c.must(err)
+		c.put(plain, "a", "old-value")
+		c.put(plain, "a", "new-value")
+		c.must(txn.BeginTransaction())
+		c.put(txn, "b", "committed") // Its marker is at offset 3.
+		c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(time.Second)
+		c.put(plain, "c", "last")
+		time.Sleep(25 * time.Second)
+		c.put(plain, "d", "next segment")
+		c.awaitGone("old-value", 2)
+		c.damage(t, 3, 0)
+		c.damage(t, 3, 3)
+		c.Node(2).Stop()
+		awaitLeader(cluster, 3)
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		_, _ = n.read(t.Context(), "t", 0)
+		time.Sleep(10 * time.Minute)
+		got, _ := n.Segments("t", 0)
+		if good, _ := c.Node(2).Segments("t", 0); !bytes.Equal(batchAt(got, 3), batchAt(good, 3)) {
+			t.Error("the marker was not repaired")
+		}
+		c.AwaitISR("t", 0, 2, 3)
+	})
+}

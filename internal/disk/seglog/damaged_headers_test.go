@@ -3,6 +3,7 @@ package seglog
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"testing"
 
@@ -164,18 +165,17 @@ func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
 	}
 }
 
-// Each bit of the base offset, the length and the magic byte is flipped in each batch of a closed segment.
-// The visitor must get what it gets from the intact log.
+// Each bit of the base offset, the length and the magic byte is flipped in each batch of an open log with two
+// segments. From any offset on, the visitor must get what it gets from the intact log.
 func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 	var batches [][]byte
-	for o := range batch.Offset(5) {
+	for o := range batch.Offset(8) {
 		meta := batch.Meta{BaseOffset: o, ProducerID: 7, Transactional: true, Control: o%2 == 1}
 		v, err := batch.Build(nil, meta, []batch.Record{{Key: []byte{0, 0, 0, 1}, Value: make([]byte, 6)}})
 		noErrors(t, err)
 		batches = append(batches, v)
 	}
-	size := len(batches[0])
-	visit := func(edit func([]byte) []byte) (visited []string) {
+	visit := func(from batch.Offset, damaged, at int, bits byte) (visited []string) {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))
 		for i, b := range batches {
@@ -184,29 +184,29 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 			}
 			mustAppend(t, l, slices.Clone(b))
 		}
-		noErrors(t, l.dir.Close(1))
-		editFile(t, m, segmentFile(0), edit)
-		l = openLog(t, openDir(t, m))
-		err := l.VisitHeaders(0, func(v batch.View) error {
+		editFile(t, m, segmentFile(batch.Offset(damaged/4*4)), func(b []byte) []byte {
+			b[damaged%4*len(batches[0])+at] ^= bits
+			return b
+		})
+		err := l.VisitHeaders(from, func(v batch.View) error {
 			if !v.Control() {
 				v = v[:batch.HeaderSize]
 			}
-			visited = append(visited, string(v))
+			visited = append(visited, fmt.Sprint(v.BaseOffset(), "/", crc32.ChecksumIEEE(v)))
 			return nil
 		})
-		if err != nil || len(l.Holes()) > 0 {
-			visited = append(visited, fmt.Sprint(err, l.Holes()))
-		}
+		visited = append(visited, fmt.Sprint(err, l.Holes()))
 		noErrors(t, l.dir.Close(1))
 		return visited
 	}
-	want := visit(func(b []byte) []byte { return b })
-	for i := range 4 {
-		for _, at := range []int{0, 4, 6, 7, 8, 10, 11, 16} {
-			for bit := range 8 {
-				got := visit(func(b []byte) []byte { b[i*size+at] ^= 1 << bit; return b })
-				if !slices.Equal(got, want) {
-					t.Errorf("batch %d, byte %d, bit %d: visited %q", i, at, bit, got)
+	for _, from := range []batch.Offset{0, 2, 4, 7} {
+		want := visit(from, 0, 0, 0)
+		for damaged := range batches {
+			for _, at := range []int{0, 6, 7, 8, 11, 16} {
+				for bit := range 8 {
+					if got := visit(from, damaged, at, 1<<bit); !slices.Equal(got, want) {
+						t.Errorf("from %d; batch %d, byte %d, bit %d: visited %q", from, damaged, at, bit, got)
+					}
 				}
 			}
 		}

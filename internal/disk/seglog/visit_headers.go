@@ -32,7 +32,7 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(v batch.View) error) error {
 	for rescannedFrom := int64(-1); ; {
 		w := headerWalk{log: l, limit: limit, visit: fn, next: from, damagedAt: math.MaxInt64}
-		if pos, err := s.position(from); err == nil {
+		if pos, err := s.walkStart(from, min(limit, l.EndOffset())); err == nil {
 			if complete, err := w.run(s, pos); err != nil || complete {
 				return err
 			}
@@ -47,6 +47,25 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(
 		}
 		from, rescannedFrom = w.next, w.damagedAt
 	}
+}
+
+// walkStart returns the position of the batch that holds an offset. If none does, it returns 0: a damaged
+// header may have misled the look-up, and only a walk over the earlier batches tells that from a gap.
+func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
+	pos, err := s.position(from)
+	if err != nil || pos == 0 || from >= end {
+		return pos, err
+	}
+	h, err := s.open()
+	if err != nil {
+		return 0, err
+	}
+	defer h.release()
+	hd, ok, err := headerAt(h, pos, s.size.Load())
+	if !ok || hd.base > from || hd.last < from {
+		pos = 0
+	}
+	return pos, err
 }
 
 // headerWalk is one pass over a segment's headers.
@@ -65,7 +84,7 @@ type headerWalk struct {
 	file      *handle
 	pending   header       // the batch that waits for the following header; its size is 0 before the first
 	bytes     []byte       // what visit gets of the pending batch
-	next      batch.Offset // follows the last batch visited
+	next      batch.Offset // the first offset that is still to be visited
 	damagedAt int64        // the position of a batch that failed its checksum, or math.MaxInt64
 }
 
@@ -82,7 +101,7 @@ func (w *headerWalk) run(s *segment, pos int64) (complete bool, err error) {
 	ok := true
 	var stop error
 	pos, err = walkHeaders(w.file, pos, size, func(hd *header, b []byte) bool {
-		if hd.last >= w.limit {
+		if hd.base < s.base || hd.last >= w.limit {
 			return false
 		}
 		if ok, stop = w.visitPending(hd.base); ok {
@@ -100,7 +119,7 @@ func (w *headerWalk) run(s *segment, pos int64) (complete bool, err error) {
 	case size-w.pending.pos < batch.HeaderSize:
 		return true, nil // Less than a header holds no producer, and a rescan could not make a hole of it.
 	}
-	return w.visitPending(max(min(w.limit, w.log.EndOffset()), w.pending.last+1))
+	return w.visitPending(min(w.limit, w.log.EndOffset()))
 }
 
 // visitPending visits the pending batch, unless the offset that follows it shows damage.
@@ -116,9 +135,10 @@ func (w *headerWalk) visitPending(following batch.Offset) (ok bool, err error) {
 			return false, err
 		}
 	}
-	if w.next = max(w.next, hd.last+1); hd.magic == 2 {
+	if hd.last >= w.next && hd.magic == 2 {
 		err = w.visit(w.bytes)
 	}
+	w.next = max(w.next, hd.last+1)
 	return err == nil, err
 }
 
@@ -141,7 +161,8 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 
 // verify reports whether a batch passes its checksum, or is a known hole, whose repair decides on a replay.
 func (w *headerWalk) verify(hd *header) (ok bool, err error) {
-	if hole := w.log.hole(hd.last); hole != nil && hole.Pos == hd.pos && hole.End == hd.pos+hd.size {
+	// A hole's position is not compared, because the repair of an earlier one may have moved it.
+	if hole := w.log.hole(hd.last); hole != nil && hole.Next == hd.last+1 && hole.End-hole.Pos == hd.size {
 		return true, nil
 	}
 	if ok, err = whole(w.file, hd); !ok {

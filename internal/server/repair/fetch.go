@@ -77,24 +77,17 @@ func (r *repairer) fetchRange(
 	return entries, nil
 }
 
-// hasGap reports whether the entries may lack an offset from first to end-1. A compressed message of format 0
-// or 1 states only its last offset, so it counts as following a gap.
+// hasGap reports whether the entries lack an offset from first to end-1.
 func hasGap(entries []byte, first, end batch.Offset) bool {
 	next := first
 	for entry, rest, err := batch.NextEntry(entries); err == nil; entry, rest, err = batch.NextEntry(rest) {
-		if batch.View(entry).BaseOffset() > next {
+		v, err := batch.Upconvert(entry, nil) // The header of an old compressed message has only its last offset.
+		if err != nil || v.BaseOffset() > next {
 			return true
 		}
-		next = lastOffset(entry) + 1
+		next = v.LastOffset() + 1
 	}
 	return next < end
-}
-
-func lastOffset(entry []byte) batch.Offset {
-	if batch.IsLegacy(entry) {
-		return batch.View(entry).BaseOffset()
-	}
-	return batch.View(entry).LastOffset()
 }
 
 // entriesBefore returns the whole entries of a response that lie before end, and the next offset to fetch.
@@ -111,10 +104,14 @@ func entriesBefore(records []byte, at, end batch.Offset) (entries []byte, next b
 		if err != nil {
 			return nil, at, err
 		}
-		if batch.View(entry).BaseOffset() >= end { // Compaction has removed the rest of the range.
+		last := batch.View(entry).BaseOffset()
+		if last >= end { // Compaction has removed the rest of the range.
 			return records[:size], end, checkOrder(records[size:])
 		}
-		size, next = size+len(entry), lastOffset(entry)+1
+		if !batch.IsLegacy(entry) {
+			last = batch.View(entry).LastOffset()
+		}
+		size, next = size+len(entry), last+1
 	}
 	if next <= at {
 		return nil, at, fmt.Errorf("%w at offset %d", errUncommitted, at)
