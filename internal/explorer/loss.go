@@ -76,3 +76,17 @@ func (r *run) topicsAtRisk(nodes []*clustertest.Node) (topics []string) {
 	}
 	return topics
 }
+
+// reusesLeftoverFolder reports whether a reassignment gives a compacted topic back to a broker that still has
+// its folder from an earlier time as a replica. No cleaner has waited for that copy, so it may lack markers
+// and tombstones for good. docs/replication.md tells the operator to remove it first.
+func (r *run) reusesLeftoverFolder(topic string, replicas []int32) bool {
+	current := r.partition(topic).Replicas
+	if r.policy(topic) != "compact" || len(current) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(r.brokers(), func(n *clustertest.Node) bool {
+		added := slices.Contains(replicas, n.ID) && !slices.Contains(current, meta.NodeID(n.ID))
+		return added && len(segmentFiles(n.Disk, topic)) > 0
+	})
+}

@@ -46,6 +46,9 @@ func (c *client) setTopicConfig(topic, key, value string) error {
 func (c *client) reassign(s Step) error {
 	topic, replicas := topicName(s.Text("topic")), nodeIDs(s.List("replicas"))
 	c.history.noteReassignment(topic, len(replicas))
+	if c.reusesLeftoverFolder(topic, replicas) {
+		c.history.allowLoss(topic)
+	}
 	return c.assign(topic, replicas)
 }
 
