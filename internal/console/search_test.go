@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -43,6 +44,24 @@ func (v visitor) download(path string) (lines []map[string]any) {
 		lines = append(lines, fields)
 	}
 	return lines
+}
+
+func TestHeadersAreNotDecodedIntoMemory(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 1, 1)
+	headers := append(make([]kgo.RecordHeader, 400_000), kgo.RecordHeader{Key: "last"})
+	check(t, c.Producer().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Headers: headers}).FirstErr())
+	v := visit(t, c.Nodes[0])
+	for _, path := range []string{"search?header=last", "tail", "records"} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		text := v.get("/topics/t/" + path)
+		runtime.ReadMemStats(&after)
+		// Decoding them all allocates about 80 MiB.
+		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 32 || !strings.Contains(text, "399,997 more") {
+			t.Errorf("%s allocated %d MiB: %s", path, mib, text)
+		}
+	}
 }
 
 func TestSearch(t *testing.T) {

@@ -21,7 +21,8 @@ const (
 
 // Record is a record or a transaction marker, or stands for a batch that cannot be decoded.
 type Record struct {
-	batch.Record
+	Key, Value             []byte // nil is null
+	Headers                batch.PackedHeaders
 	Offset, Timestamp      int64
 	ProducerID             int64
 	Transactional, Control bool
@@ -146,9 +147,11 @@ func (r *recordReader) readBatch(v batch.View) error {
 	defer records.Close()
 	rec := &r.record
 	rec.Transactional, rec.Control, rec.ProducerID = v.Transactional(), v.Control(), v.ProducerID()
-	for !r.stopped && records.Next(&rec.Record) {
-		rec.Offset = int64(v.BaseOffset()) + int64(rec.OffsetDelta)
-		if rec.Timestamp = v.BaseTimestamp() + rec.TimestampDelta; v.LogAppendTime() {
+	var stored batch.Record
+	for !r.stopped && records.NextPacked(&stored, &rec.Headers) {
+		rec.Key, rec.Value = stored.Key, stored.Value
+		rec.Offset = int64(v.BaseOffset()) + int64(stored.OffsetDelta)
+		if rec.Timestamp = v.BaseTimestamp() + stored.TimestampDelta; v.LogAppendTime() {
 			rec.Timestamp = v.MaxTimestamp()
 		}
 		if rec.Offset >= r.next && rec.Offset < r.end {

@@ -70,13 +70,15 @@ func (w lineWriter) writeRecord(p kafkaquery.Partition, rec *kafkaquery.Record) 
 	} else {
 		w.writePair(rec.Key, rec.Value)
 		w.put(`,"headers":[`)
-		for i, h := range rec.Headers {
+		for i, h := range rec.Headers.All() {
 			if i > 0 {
 				w.put(",")
 			}
 			w.put("{")
 			w.writePair(append([]byte{}, h.Key...), h.Value)
-			w.put("}")
+			if w.WriteByte('}') != nil {
+				break // There may be millions more.
+			}
 		}
 		w.put("]")
 	}

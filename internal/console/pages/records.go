@@ -162,13 +162,16 @@ func newRecordRow(p kafkaquery.Partition, rec *kafkaquery.Record, atLength bool)
 	if row.Note != "" {
 		return row
 	}
-	limit, headers := maxPreview, min(len(rec.Headers), maxListedHeaders)
+	limit, headers := maxPreview, min(rec.Headers.Len(), maxListedHeaders)
 	if atLength {
-		limit, headers = maxValue, min(len(rec.Headers), maxHeaders)
+		limit, headers = maxValue, min(rec.Headers.Len(), maxHeaders)
 	}
 	row.Key, row.Value = preview(rec.Key, limit/4), preview(rec.Value, limit)
-	row.Transactional, row.MoreHeaders = rec.Transactional, len(rec.Headers)-headers
-	for _, h := range rec.Headers[:headers] {
+	row.Transactional, row.MoreHeaders = rec.Transactional, rec.Headers.Len()-headers
+	for i, h := range rec.Headers.All() {
+		if i == headers {
+			break
+		}
 		row.Headers = append(row.Headers, headerRow{printable(h.Key), preview(h.Value, min(limit/4, maxPreview))})
 	}
 	return row

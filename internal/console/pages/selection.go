@@ -157,14 +157,19 @@ func (s *selection) match(rec *kafkaquery.Record) *kafkaquery.Record {
 	if !bytes.Contains(rec.Key, s.key) || !bytes.Contains(rec.Value, s.value) {
 		return nil
 	}
-	if (s.headerName != "" || len(s.headerValue) > 0) && !slices.ContainsFunc(rec.Headers, s.matchesHeader) {
+	if (s.headerName != "" || len(s.headerValue) > 0) && !s.matchesAnyHeader(rec.Headers) {
 		return nil
 	}
 	return rec
 }
 
-func (s *selection) matchesHeader(h batch.Header) bool {
-	return (s.headerName == "" || h.Key == s.headerName) && bytes.Contains(h.Value, s.headerValue)
+func (s *selection) matchesAnyHeader(headers batch.PackedHeaders) bool {
+	for _, h := range headers.All() {
+		if (s.headerName == "" || h.Key == s.headerName) && bytes.Contains(h.Value, s.headerValue) {
+			return true
+		}
+	}
+	return false
 }
 
 // ranges returns the offsets to read. It leaves out the partitions whose leaders do not answer, and says why.
