@@ -371,5 +371,9 @@ func TestDecommissionNeedsToSeeAllTopics(t *testing.T) {
 		if err := b.Decommission(t.Context(), cfg, false); !strings.Contains(fmt.Sprint(err), "topic hidden") {
 			t.Fatal("with one topic denied:", err)
 		}
+		c.Node(2).Stop()
+		if err := b.Decommission(t.Context(), cfg, true); !strings.Contains(fmt.Sprint(err), "topic hidden") {
+			t.Fatal("after the broker with that topic has stopped:", err)
+		}
 	})
 }

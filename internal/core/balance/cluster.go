@@ -51,12 +51,20 @@ type Partition struct {
 	Replicas         []NodeID // during a reassignment, both the old and the new ones
 	ISR              []NodeID
 	Adding, Removing []NodeID
-	Size             int64            // bytes of one replica; zero if unknown
-	Copied           map[NodeID]int64 // bytes that each of Adding has so far
+	// NoLog are the replicas whose brokers answer and list no log of the partition. Their directory has
+	// failed, or the log is about to be created.
+	NoLog  []NodeID
+	Size   int64            // bytes of one replica; zero if unknown
+	Copied map[NodeID]int64 // bytes that each of Adding has so far
 }
 
 // Reassigning reports whether a reassignment is in flight.
 func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// moveInFlight describes the partition's reassignment. The order of From may differ from the original one.
+func (p *Partition) moveInFlight() Move {
+	return Move{ID: p.ID, From: without(p.Replicas, p.Adding), To: without(p.Replicas, p.Removing)}
+}
 
 // bytesLeft is what a new replica has yet to copy.
 func (p *Partition) bytesLeft(to NodeID) int64 { return max(p.Size-p.Copied[to], 0) }

@@ -19,6 +19,8 @@ const (
 	settleTimeout = 15 * time.Second
 	// stallTimeout is how long the bytes left may fail to fall before Status says so.
 	stallTimeout = time.Minute
+	// cancelTimeout is how long the controller may refuse to cancel a move before the move is abandoned.
+	cancelTimeout = time.Minute
 	// maxAttempts bounds the failed moves of a partition, and its elections, so that a run ends.
 	maxAttempts = 5
 	// maxBatch bounds the moves and the elections of one step.
@@ -32,7 +34,8 @@ type Config struct {
 	Rate int64
 	// MovesPerBroker bounds the copies that a broker sends at a time, and those that it receives.
 	MovesPerBroker int
-	// DownTimeout is how long a plan waits for a broker that went down. A restart then costs no extra moves.
+	// DownTimeout is how long a plan waits for a broker that went down, so that a restart costs no extra
+	// moves, and how long a run waits for a move that cannot end.
 	DownTimeout time.Duration
 }
 
@@ -52,9 +55,10 @@ type Status struct {
 	BytesCopied, BytesLeft     int64
 	Waiting                    string // what holds moves back, apart from the limits
 	Stalled                    bool   // for a minute nothing was awaited, no move ended, and BytesLeft stayed
-	// Done means that nothing more can be done, and that no throttle is left on a running broker.
+	// Done means that nothing more can be done, and that running brokers are left with no throttles but those
+	// of abandoned moves.
 	Done    bool
-	Blocked []Blocked // of the latest plan
+	Blocked []Blocked // of the latest plan, and the abandoned moves
 }
 
 // Executor carries out plans. It keeps a plan while that is valid: planning at every step could undo the
@@ -79,12 +83,6 @@ type Executor struct {
 	finishedBytes int64
 	leastLeft     int64
 	progressAt    time.Time
-}
-
-// flight is a move that was started.
-type flight struct {
-	Move
-	seenAt time.Time // when it was requested, or last listed as a reassignment
 }
 
 type brokerState struct{ down, drain bool }
@@ -134,7 +132,7 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 	}
 	s.actions.Throttle, s.actions.Unthrottle = planThrottles(c, moves, e.cfg.Rate)
 	s.measure()
-	s.status.Done = planned && len(e.pending)+len(e.running)+len(s.actions.Elect) == 0 &&
+	s.status.Done = planned && len(e.pending)+e.awaited()+len(s.actions.Elect) == 0 &&
 		s.actions.Unthrottle.Empty()
 	return s.actions, s.status
 }
@@ -170,11 +168,6 @@ func (s *step) drains(id NodeID) bool {
 
 // observe indexes the view, notes since when brokers are down, and adopts the moves of an earlier run.
 func (s *step) observe() {
-	noteDown := func(id NodeID) {
-		if _, noted := s.downSince[id]; !noted && !s.isUp(id) {
-			s.downSince[id] = s.now
-		}
-	}
 	for i := range s.cluster.Brokers {
 		b := &s.cluster.Brokers[i]
 		if s.brokers[b.ID] = b; !b.Down {
@@ -183,7 +176,9 @@ func (s *step) observe() {
 		}
 	}
 	for id := range s.wasUp {
-		noteDown(id)
+		if _, noted := s.downSince[id]; !noted && !s.isUp(id) {
+			s.downSince[id] = s.now
+		}
 	}
 	first := s.wasLagging == nil
 	if first {
@@ -192,17 +187,14 @@ func (s *step) observe() {
 	for i := range s.cluster.Partitions {
 		p := &s.cluster.Partitions[i]
 		s.parts[p.ID] = p
-		for _, id := range p.Adding {
-			noteDown(id)
-		}
 		if first {
 			for _, id := range without(p.Replicas, p.ISR) {
 				s.wasLagging[replicaID{p.ID, id}] = true
 			}
 		}
 		if s.running[p.ID] == nil && s.cluster.marksMove(p) {
-			m := Move{ID: p.ID, From: without(p.Replicas, p.Adding), To: without(p.Replicas, p.Removing)}
-			s.running[p.ID] = &flight{m, s.now}
+			m := p.moveInFlight()
+			s.running[p.ID] = &flight{Move: m, seenAt: s.now}
 		}
 	}
 }
@@ -211,61 +203,6 @@ func (s *step) observe() {
 func (s *step) givenUp(id NodeID) bool {
 	since, down := s.downSince[id]
 	return down && s.now.Sub(since) >= s.cfg.DownTimeout
-}
-
-// followMoves notes the moves that have ended, and cancels those that cannot.
-func (s *step) followMoves() {
-	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
-		f, p := s.running[id], s.parts[id]
-		switch {
-		case p == nil: // The topic was deleted.
-			delete(s.running, id)
-		case p.Reassigning() && !slices.Equal(without(p.Replicas, p.Removing), f.To):
-			s.fail(id, "somebody else keeps reassigning it")
-		case p.Reassigning():
-			f.seenAt = s.now
-			s.cancelIfStuck(p)
-		case slices.Equal(p.Replicas, f.To) && len(without(f.Added(), p.ISR)) == 0:
-			delete(s.running, id)
-			s.finished++
-			s.finishedBytes += int64(len(f.Added())) * p.Size
-			s.progressAt, s.elections[id] = s.now, 0
-		case s.now.Sub(f.seenAt) >= settleTimeout:
-			s.fail(id, "its moves were cancelled or had no effect")
-		}
-	}
-}
-
-func (s *step) cancelIfStuck(p *Partition) {
-	if !s.isUp(p.Leader) {
-		s.status.Waiting = fmt.Sprintf("%v has no running leader to copy from", p.ID)
-	}
-	for _, id := range p.Adding {
-		switch {
-		case s.isUp(id):
-		case !s.givenUp(id):
-			s.waitFor(id)
-		case s.safeToCancel(p):
-			s.actions.Cancel = append(s.actions.Cancel, p.ID)
-			return
-		default:
-			s.status.Waiting = fmt.Sprintf("the move of %v to broker %d, which is down, is not cancelled: its old "+
-				"replicas may lack records", p.ID, id)
-		}
-	}
-}
-
-// safeToCancel reports whether the old replicas suffice. Cancelling deletes the new ones, and where unclean
-// elections are enabled the controller does that even to the only replica in sync. The view is a moment old,
-// so a new replica that is in sync is given up only if two old ones are.
-func (s *step) safeToCancel(p *Partition) bool {
-	old := without(p.ISR, p.Adding)
-	needed := 1
-	if len(old) < len(p.ISR) {
-		needed = 2
-	}
-	old = slices.DeleteFunc(old, func(id NodeID) bool { return !s.isUp(id) })
-	return len(old) >= needed && s.isUp(p.Leader)
 }
 
 func (s *step) waitFor(id NodeID) {
@@ -292,7 +229,7 @@ func (s *step) planIfNeeded() bool {
 			return false // The view does not show where this partition will be.
 		}
 	}
-	if !s.outdated && maps.Equal(state, s.plannedFor) && len(s.pending)+len(s.running) > 0 {
+	if !s.outdated && maps.Equal(state, s.plannedFor) && len(s.pending)+s.awaited() > 0 {
 		return false
 	}
 	plan := planExcept(s.cluster, s.cfg.Goals, s.excluded)
@@ -323,7 +260,7 @@ func (s *step) electLeaders() {
 
 func (s *step) measure() {
 	st := &s.status
-	st.Finished, st.Running, st.Pending, st.Blocked = s.finished, len(s.running), len(s.pending), s.blocked
+	st.Finished, st.Running, st.Pending, st.Blocked = s.finished, s.awaited(), len(s.pending), s.allBlocked()
 	st.BytesCopied = s.finishedBytes
 	count := func(m *Move) {
 		if p := s.parts[m.ID]; p != nil {
@@ -337,7 +274,9 @@ func (s *step) measure() {
 		count(&s.pending[i])
 	}
 	for _, f := range s.running {
-		count(&f.Move)
+		if !f.abandoned {
+			count(&f.Move)
+		}
 	}
 	if s.progressAt.IsZero() || s.progressAt.Equal(s.now) || st.BytesLeft < s.leastLeft || st.Waiting != "" {
 		s.progressAt, s.leastLeft = s.now, st.BytesLeft

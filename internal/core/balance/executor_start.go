@@ -26,12 +26,15 @@ func (s *step) currentTraffic() *traffic {
 	t := &traffic{map[NodeID]int{}, map[NodeID]int{}, map[NodeID]int64{}, map[NodeID]PartitionID{}}
 	for i := range s.cluster.Partitions {
 		p := &s.cluster.Partitions[i]
-		adding := p.Adding
-		if f := s.running[p.ID]; f != nil {
+		adding, f := p.Adding, s.running[p.ID]
+		if f != nil {
 			adding = f.Added()
 		}
-		t.add(p, slices.DeleteFunc(slices.Clone(adding), func(id NodeID) bool { return !s.isUp(id) }))
-		for _, id := range without(without(p.Replicas, p.ISR), adding) {
+		// A copy that is complete, or cannot proceed, must not keep other moves from starting.
+		if s.isUp(p.Leader) && (f == nil || !f.abandoned) {
+			t.add(p, slices.DeleteFunc(without(adding, p.ISR), func(id NodeID) bool { return !s.isUp(id) }))
+		}
+		for _, id := range without(without(without(p.Replicas, p.ISR), adding), p.NoLog) {
 			if s.isUp(id) && s.isUp(p.Leader) && !s.drains(id) && !s.wasLagging[replicaID{p.ID, id}] {
 				t.lagging[id], t.lagging[p.Leader] = p.ID, p.ID
 			}
@@ -53,7 +56,7 @@ func (s *step) startMoves() {
 			return false
 		}
 		t.add(p, m.Added())
-		s.running[m.ID] = &flight{m, s.now}
+		s.running[m.ID] = &flight{Move: m, seenAt: s.now}
 		s.actions.Start = append(s.actions.Start, m)
 		return true
 	})

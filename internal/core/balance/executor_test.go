@@ -22,6 +22,8 @@ type model struct {
 	status  Status
 	copies  int
 	cancels int
+
+	needsWholeTarget bool // as older controllers do to end a reassignment
 }
 
 const testRate = 1_000_000
@@ -54,6 +56,7 @@ func (m *model) step() {
 		if m.cancels++; m.foreign[id] || len(without(p.ISR, p.Adding)) == 0 {
 			m.t.Fatalf("cancelled %+v", p)
 		}
+		p.NoLog = nil
 		p.Replicas, p.ISR, p.Adding, p.Removing = without(p.Replicas, p.Adding), without(p.ISR, p.Adding), nil, nil
 	}
 	for _, move := range m.last.Start {
@@ -87,7 +90,7 @@ func (m *model) configure(changes ThrottleChanges, remove bool) {
 	for _, l := range changes.Lists {
 		lists := m.Throttled[l.Topic]
 		lists[l.Side] = slices.DeleteFunc(lists[l.Side], func(e string) bool {
-			return l.Empties || slices.Contains(l.Entries, e)
+			return slices.Contains(l.Entries, e)
 		})
 		if !remove {
 			lists[l.Side] = append(lists[l.Side], l.Entries...)
@@ -104,7 +107,7 @@ func (m *model) throttles(p *Partition, side Side, id NodeID) bool {
 
 func (m *model) replicate(p *Partition) {
 	for _, id := range without(p.Adding, p.ISR) {
-		if m.Brokers[id-1].Down || p.Leader < 0 {
+		if m.Brokers[id-1].Down || p.Leader < 0 || slices.Contains(p.NoLog, id) {
 			continue
 		}
 		if m.cfg.Rate > 0 && !m.foreign[p.ID] && !m.throttles(p, FollowerSide, id) {
@@ -114,7 +117,11 @@ func (m *model) replicate(p *Partition) {
 			p.ISR = append(slices.Clone(p.ISR), id)
 		}
 	}
-	if p.Reassigning() && len(without(p.Adding, p.ISR)) == 0 {
+	needed := p.Adding
+	if m.needsWholeTarget {
+		needed = without(p.Replicas, p.Removing)
+	}
+	if p.Reassigning() && len(without(needed, p.ISR)) == 0 {
 		p.Replicas, p.ISR = without(p.Replicas, p.Removing), without(p.ISR, p.Removing)
 		p.Adding, p.Removing = nil, nil
 		if !slices.Contains(p.ISR, p.Leader) {
@@ -260,8 +267,93 @@ func TestAMoveIsNotCancelledIfANewReplicaMayBeTheOnlyCopy(t *testing.T) {
 		if p.ISR, p.Leader = isr, -1; len(without(isr, []NodeID{4})) > 0 {
 			p.Leader = isr[0]
 		}
-		if m.steps(100); m.cancels > 0 || m.status.Done || !strings.Contains(m.status.Waiting, "not cancelled") {
+		if m.steps(100); m.cancels > 0 {
 			t.Errorf("ISR %v: %d cancelled, %+v", isr, m.cancels, m.status)
+		}
+		m.wantAbandoned(1, "broker 4 is down")
+	}
+}
+
+func (m *model) wantAbandoned(n int, why string) {
+	m.t.Helper()
+	if m.finish(); m.cancels > 0 || len(m.status.Blocked) != n || len(m.inFlight()) != n {
+		m.t.Fatalf("%d cancelled, %+v", m.cancels, m.status)
+	}
+	for _, b := range m.status.Blocked {
+		if !strings.Contains(b.Why, why) || !m.marksMove(m.partition(b.ID)) {
+			m.t.Errorf("%+v, with the marks %v", b, m.Throttled)
+		}
+	}
+}
+
+func TestAMoveWhoseOnlySourceDiesIsNamedAndLeftToALaterRun(t *testing.T) {
+	c := newCluster(2, 0)
+	c.add("t", 0, 1000, 1)
+	m := newModel(t, c, 1)
+	m.steps(3)
+	m.kill(1)
+	if m.steps(50); m.status.Done || !strings.Contains(m.status.Waiting, "t-0") {
+		t.Fatalf("before the timeout: %+v", m.status)
+	}
+	m.wantAbandoned(1, "no running leader")
+	m.revive(1)
+	m.restartExecutor()
+	m.finish()
+	if m.wantNoThrottles(); len(m.Holders(1)) > 0 || m.copies != 1 {
+		t.Errorf("%d copies, %+v", m.copies, m.status)
+	}
+}
+
+func TestMovesThatWaitForAStayingReplicaAreNamedAndHoldUpNoOthers(t *testing.T) {
+	c := newCluster(4, 0)
+	for i := range 6 {
+		c.add("t", i, 1000, 1, 2)
+	}
+	c.add("unaffected", 0, 1000, 1, 3)
+	m := newModel(t, c, 1)
+	m.needsWholeTarget = true
+	m.kill(2)
+	m.wantAbandoned(6, "waits for its replica on broker 2")
+}
+
+func TestAMoveToAFailedDirectoryIsCancelled(t *testing.T) {
+	c := newCluster(3, 0)
+	c.add("t", 0, 1000, 1)
+	c.add("u", 0, 1000, 3, 2)
+	m := newModel(t, c, 1)
+	m.steps(3)
+	p, other := &m.Partitions[0], &m.Partitions[1]
+	p.NoLog, other.NoLog, other.ISR = p.Adding, []NodeID{2}, []NodeID{3}
+	if m.finish(); m.cancels != 1 || len(m.Holders(1)) > 0 {
+		t.Errorf("%d cancelled, %+v", m.cancels, m.status)
+	}
+}
+
+func TestARunEndsIfTheControllerRefusesToCancel(t *testing.T) {
+	c := newCluster(2, 0)
+	c.add("t", 0, 1000, 1)
+	m := newModel(t, c, 1)
+	m.steps(3)
+	m.kill(2)
+	for range 200 {
+		m.now = m.now.Add(time.Second)
+		if _, status := m.Step(m.now, c); status.Done && len(status.Blocked) == 1 {
+			return
+		}
+	}
+	t.Fatal("the run does not end")
+}
+
+func TestAMarkFitsOnlyItsOwnMove(t *testing.T) {
+	m := newModel(t, newCluster(4, 0))
+	ours := Move{ID: PartitionID{"t", 0}, From: []NodeID{1, 2}, To: []NodeID{3, 2}}
+	m.Throttled["t"] = [2][]string{FollowerSide: {ours.mark()}}
+	for i, move := range [][2][]NodeID{
+		{{1, 2}, {3, 2}}, {{1, 2}, {2, 3}}, {{1, 2}, {1, 2, 3}}, {{1, 2}, {3}}, {{4, 2}, {3, 2}}, {{2}, {3, 2}},
+	} {
+		p := Partition{ID: ours.ID, Replicas: move[0]}
+		if m.reassign(&p, move[1]...); m.marksMove(&p) != (i == 0) {
+			t.Errorf("%v: %v", move, i != 0)
 		}
 	}
 }

@@ -20,7 +20,9 @@ type broker struct {
 	Broker
 	Load
 	index int
-	rack  int // 0: none
+	rack  int // 0: none, or unknown
+	// rackUnknown is set for a broker that is not listed. Before Kafka 4.0 no stopped broker is.
+	rackUnknown bool
 	// room is what the fullest disk may still take. Replicas that leave do not add to it, because they may
 	// leave last. slack is what all disks together may take once every move has ended.
 	room, slack int64
@@ -92,7 +94,10 @@ func (l *layout) addBrokers(c *Cluster) {
 	}
 	for i := range c.Partitions {
 		for _, id := range c.Partitions[i].Replicas {
-			add(Broker{ID: id, Down: true})
+			if l.byID[id] == nil {
+				add(Broker{ID: id, Down: true})
+				l.byID[id].rackUnknown = true
+			}
 		}
 	}
 	slices.SortFunc(l.brokers, func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
@@ -154,13 +159,14 @@ func (p *part) copies() bool {
 }
 
 // rackGain is the change in the partition's number of racks if a replica goes from one broker to another.
+// If it leaves a known rack, a replica whose rack is unknown is assumed to be in the destination's.
 func (p *part) rackGain(from, to *broker) int {
 	lost, won := min(from.rack, 1), min(to.rack, 1)
 	for _, b := range p.at {
 		if b != from && b.rack == from.rack {
 			lost = 0
 		}
-		if b != from && b.rack == to.rack {
+		if b != from && (b.rack == to.rack || b.rackUnknown && from.rack != 0 && from.rack != to.rack) {
 			won = 0
 		}
 	}

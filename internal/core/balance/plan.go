@@ -146,6 +146,9 @@ func (l *layout) obstacle(p *part) string {
 			if b.Down {
 				return fmt.Sprintf("its replica on broker %d is down", b.ID)
 			}
+			if slices.Contains(p.NoLog, b.ID) && !slices.Contains(p.ISR, b.ID) {
+				return fmt.Sprintf("broker %d has no working log of it", b.ID)
+			}
 		}
 	}
 	return ""

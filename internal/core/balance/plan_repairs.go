@@ -37,7 +37,7 @@ func (l *layout) drain() {
 			if !from.Drain {
 				continue
 			}
-			to := l.destination(p, from, 0)
+			to := l.destination(p, from, l.neededRackGain(p, from))
 			if to == nil {
 				p.blocked, p.movable = l.whyNoDestination(p, from), false
 				p.revert() // The controller would refuse a target that keeps a cordoned broker.
@@ -46,6 +46,15 @@ func (l *layout) drain() {
 			p.move(from, to, Drain)
 		}
 	}
+}
+
+// neededRackGain is 1 if the broker's rack is unknown and could be one that the partition would otherwise lack.
+func (l *layout) neededRackGain(p *part, from *broker) int {
+	addsRack := func(b *broker) bool { return !b.Drain && p.rackGain(from, b) > 0 }
+	if from.rackUnknown && slices.ContainsFunc(l.brokers, addsRack) {
+		return 1
+	}
+	return 0
 }
 
 func (p *part) revert() {
@@ -62,10 +71,14 @@ func (l *layout) whyNoDestination(p *part, from *broker) string {
 		if p.isOn(to) {
 			continue
 		}
-		if p.rackGain(from, to) >= 0 {
+		if p.rackGain(from, to) >= l.neededRackGain(p, from) {
 			return l.noRoom()
 		}
 		why = fmt.Sprintf("leaving broker %d in rack %s would lower its number of racks", from.ID, from.Rack)
+		if i := slices.IndexFunc(p.at, func(b *broker) bool { return b.rackUnknown }); i >= 0 {
+			why = fmt.Sprintf("a move might lower its number of racks, as the rack of broker %d, which is down, "+
+				"is unknown", p.at[i].ID)
+		}
 	}
 	return why
 }

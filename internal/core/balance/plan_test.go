@@ -339,6 +339,39 @@ func TestEachBlockedPartitionIsNamedWithItsReason(t *testing.T) {
 	}
 }
 
+func TestADrainKeepsTheRacksIfAStoppedBrokersRackIsUnknown(t *testing.T) {
+	for _, test := range []struct {
+		remove NodeID
+		racks  []string // of brokers 1 to 4. The partition is on 1, 2 and 9, which is not listed.
+		full   bool     // broker 4
+		want   []NodeID
+	}{
+		{2, []string{"a", "c", "b", "c"}, false, []NodeID{1, 4, 9}},
+		{2, []string{"a", "c", "b", "b"}, false, nil},
+		{2, []string{"a", "a", "b", "b"}, true, []NodeID{1, 3, 9}},
+		{9, []string{"a", "c", "a", "b"}, false, []NodeID{1, 2, 4}},
+		{9, []string{"a", "c", "a", "b"}, true, nil},
+		{9, []string{"a", "c", "a", "c"}, true, []NodeID{1, 2, 3}},
+	} {
+		c := newCluster(4, 0)
+		for i, rack := range test.racks {
+			c.Brokers[i].Rack = rack
+		}
+		if test.full {
+			c.Brokers[3].Disks = []Disk{{Capacity: 100, Used: 100}}
+		}
+		c.add("t", 0, 1, 1, 2, 9)
+		plan := NewPlan(c, Goals{MaxDiskPercent: 85, Remove: []NodeID{test.remove}})
+		var got []NodeID
+		for _, m := range plan.Moves {
+			got = slices.Sorted(slices.Values(m.To))
+		}
+		if !slices.Equal(got, test.want) || len(plan.Moves)+len(plan.Blocked) != 1 {
+			t.Errorf("%+v: %+v, %+v", test, plan.Moves, plan.Blocked)
+		}
+	}
+}
+
 // Cruise Control 2111: a wrong capacity blocked every plan. Cruise Control 147: so did missing metrics.
 func TestPlansNeedNeitherCapacitiesNorSizes(t *testing.T) {
 	c := newCluster(3, 0)

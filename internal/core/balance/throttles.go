@@ -3,7 +3,9 @@ package balance
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,7 +35,8 @@ func (s Side) keyPrefix() string {
 // same request as what it marks.
 //
 //   - The list entry 3:4 is ours if the list also has 1000000003:4, which names no partition that exists.
-//   - The move of partition 3 to broker 4 is ours if the followers' list has 2000000003:4.
+//   - A move of partition 3 is ours if the followers' list has 2000000003:N, where N is the checksum of its
+//     old and new replicas. A mark outlives its move if a run is interrupted, and must fit no other move.
 //   - A rate is ours if its last four digits are 9347.
 //
 // A list that is "*" takes no marks. Its moves are ours only for the Executor that started them.
@@ -59,12 +62,19 @@ func listEntry(mark int, partition int32, broker NodeID) string {
 	return strconv.Itoa(mark+int(partition)) + ":" + strconv.Itoa(int(broker))
 }
 
+// mark returns the entry that identifies the move. Brokers parse the checksum as an id, so it has 31 bits.
+func (m *Move) mark() string {
+	sum := crc32.ChecksumIEEE(fmt.Append(nil, slices.Sorted(slices.Values(m.From)), m.To))
+	return listEntry(moveMark, m.ID.Index, NodeID(sum&math.MaxInt32))
+}
+
 // marksMove reports whether the cluster's configuration marks the partition's reassignment as ours.
 func (c *Cluster) marksMove(p *Partition) bool {
-	list := c.Throttled[p.ID.Topic][FollowerSide]
-	return len(p.Adding) > 0 && !slices.ContainsFunc(p.Adding, func(id NodeID) bool {
-		return !slices.Contains(list, listEntry(moveMark, p.ID.Index, id))
-	})
+	if len(p.Adding) == 0 {
+		return false
+	}
+	m := p.moveInFlight()
+	return slices.Contains(c.Throttled[p.ID.Topic][FollowerSide], m.mark())
 }
 
 // ownEntries returns the marks in a list, and the entries that they mark.
@@ -96,7 +106,6 @@ type ListChange struct {
 	Topic   string
 	Side    Side
 	Entries []string
-	Empties bool // taking them out leaves nothing, so the key can be deleted
 }
 
 // ThrottleChanges are changes of the brokers' and the topics' configurations.
@@ -146,11 +155,10 @@ func planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleC
 			delete(missing, entry)
 		}
 		if len(missing) > 0 {
-			set.Lists = append(set.Lists, ListChange{id.topic, id.side, slices.Sorted(maps.Keys(missing)), false})
+			set.Lists = append(set.Lists, ListChange{id.topic, id.side, slices.Sorted(maps.Keys(missing))})
 		}
 		if len(obsolete) > 0 {
-			empties := len(obsolete) == len(list) && len(missing) == 0
-			remove.Lists = append(remove.Lists, ListChange{id.topic, id.side, obsolete, empties})
+			remove.Lists = append(remove.Lists, ListChange{id.topic, id.side, obsolete})
 		}
 	}
 	return set, remove
@@ -171,8 +179,8 @@ func wantedThrottles(c *Cluster, moves []*Move, rate int64) (map[listID]map[stri
 	}
 	for _, m := range moves {
 		added := m.Added()
-		for _, id := range added {
-			entriesOf(listID{m.ID.Topic, FollowerSide})[listEntry(moveMark, m.ID.Index, id)] = true
+		if len(added) > 0 {
+			entriesOf(listID{m.ID.Topic, FollowerSide})[m.mark()] = true
 		}
 		if rate == 0 || len(added) == 0 {
 			continue

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,18 +18,31 @@ import (
 const serverTimeoutMillis = 10_000
 
 // act carries out one step. No move starts unless its throttles are in place.
-func (b *Balancer) act(ctx context.Context, executor *balance.Executor, a *balance.Actions) error {
+func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor, a *balance.Actions) error {
+	var ids []balance.PartitionID
+	for _, m := range a.Start {
+		ids = append(ids, m.ID)
+	}
+	var unchanged map[balance.PartitionID]bool
 	err := b.alterThrottles(ctx, a.Throttle, false)
 	if err == nil {
-		err = b.cancel(ctx, a.Cancel)
+		err = b.cancel(ctx, v, a.Cancel)
 	}
-	if err != nil {
-		for _, m := range a.Start {
+	if err == nil {
+		unchanged, err = b.readUnchanged(ctx, v, ids)
+	}
+	var moves []balance.Move
+	for _, m := range a.Start {
+		if unchanged[m.ID] {
+			moves = append(moves, m)
+		} else {
 			executor.NotStarted(m.ID, "")
 		}
+	}
+	if err != nil {
 		return err
 	}
-	refusals, err := b.reassign(ctx, a.Start)
+	refusals, err := b.reassign(ctx, moves)
 	if err != nil {
 		return err // The moves may have started. The next views tell.
 	}
@@ -41,15 +55,50 @@ func (b *Balancer) act(ctx context.Context, executor *balance.Executor, a *balan
 	return b.alterThrottles(ctx, a.Unthrottle, true)
 }
 
-func (b *Balancer) cancel(ctx context.Context, ids []balance.PartitionID) error {
-	moves := make([]balance.Move, len(ids))
-	for i, id := range ids {
-		moves[i].ID = id // A null target cancels.
+// readUnchanged reads the partitions again, and reports which of them are still as in the view. A
+// reassignment replaces whatever is in flight and takes no condition, so this must come directly before it.
+func (b *Balancer) readUnchanged(
+	ctx context.Context, v *View, ids []balance.PartitionID,
+) (map[balance.PartitionID]bool, error) {
+	unchanged := map[balance.PartitionID]bool{}
+	if len(ids) == 0 {
+		return unchanged, nil
+	}
+	var topics []string
+	for _, id := range ids {
+		topics = append(topics, id.Topic)
+	}
+	slices.Sort(topics)
+	fresh, err := b.readPartitions(ctx, slices.Compact(topics))
+	if err != nil {
+		return nil, err
+	}
+	before, after := indexPartitions(v.Partitions), indexPartitions(fresh)
+	for _, id := range ids {
+		p, q := before[id], after[id]
+		unchanged[id] = q != nil && p.Leader == q.Leader && slices.Equal(p.ISR, q.ISR) &&
+			slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.Adding, q.Adding) &&
+			slices.Equal(p.Removing, q.Removing)
+	}
+	return unchanged, nil
+}
+
+func (b *Balancer) cancel(ctx context.Context, v *View, ids []balance.PartitionID) error {
+	unchanged, err := b.readUnchanged(ctx, v, ids)
+	if err != nil {
+		return err
+	}
+	var moves []balance.Move
+	for _, id := range ids {
+		if unchanged[id] {
+			moves = append(moves, balance.Move{ID: id}) // A null target cancels.
+		}
 	}
 	refusals, err := b.reassign(ctx, moves)
-	for _, id := range ids {
-		if err == nil && refusals[id] == nil {
-			b.events.Notice(fmt.Sprintf("Cancelled the move of %v, because its destination is down.", id))
+	for _, m := range moves {
+		if err == nil && refusals[m.ID] == nil {
+			b.events.Notice(fmt.Sprintf("Cancelled the move of %v, because its destination is down or has no "+
+				"working log.", m.ID))
 		}
 	}
 	return err
@@ -114,18 +163,37 @@ type (
 	configChange   = kmsg.IncrementalAlterConfigsRequestResourceConfig
 )
 
-// alterThrottles edits lists by entry, so that what the operator writes at the same time stays.
-func (b *Balancer) alterThrottles(ctx context.Context, changes balance.ThrottleChanges, remove bool) error {
-	rates := map[int32][]configChange{}
-	for _, r := range changes.Rates {
+// alterRates reads the broker's rates again, and leaves those that the operator has set since the view.
+func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.RateChange) error {
+	current, err := b.readRates(ctx, id)
+	if err != nil {
+		return err
+	}
+	var configs []configChange
+	for _, r := range changes {
 		c := configChange{Name: r.Side.RateKey(), Op: kmsg.IncrementalAlterConfigOpDelete}
-		if !remove {
+		if r.Rate != 0 {
 			c.Op, c.Value = kmsg.IncrementalAlterConfigOpSet, new(strconv.FormatInt(r.Rate, 10))
 		}
-		rates[r.Broker] = append(rates[r.Broker], c)
+		if !balance.IsOperatorsRate(current[r.Side]) {
+			configs = append(configs, c)
+		}
 	}
-	for id, configs := range rates {
-		if err := b.alterBroker(ctx, id, configs...); err != nil {
+	if len(configs) == 0 {
+		return nil
+	}
+	return b.alterBroker(ctx, id, configs...)
+}
+
+// alterThrottles edits lists by entry, so that what the operator writes at the same time stays. For the same
+// reason it does not delete the key of a list that it has emptied.
+func (b *Balancer) alterThrottles(ctx context.Context, changes balance.ThrottleChanges, remove bool) error {
+	rates := map[int32][]balance.RateChange{}
+	for _, r := range changes.Rates {
+		rates[r.Broker] = append(rates[r.Broker], r)
+	}
+	for id, ofBroker := range rates {
+		if err := b.alterRates(ctx, id, ofBroker); err != nil {
 			return err
 		}
 	}
@@ -135,12 +203,7 @@ func (b *Balancer) alterThrottles(ctx context.Context, changes balance.ThrottleC
 			topics = append(topics, configResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: l.Topic})
 		}
 		c := configChange{Name: l.Side.ReplicasKey(), Value: new(strings.Join(l.Entries, ","))}
-		switch {
-		case !remove:
-			c.Op = kmsg.IncrementalAlterConfigOpAppend
-		case l.Empties:
-			c.Op, c.Value = kmsg.IncrementalAlterConfigOpDelete, nil
-		default:
+		if c.Op = kmsg.IncrementalAlterConfigOpAppend; remove {
 			c.Op = kmsg.IncrementalAlterConfigOpSubtract
 		}
 		topics[len(topics)-1].Configs = append(topics[len(topics)-1].Configs, c)

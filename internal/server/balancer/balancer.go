@@ -41,11 +41,17 @@ type Balancer struct {
 	controller int32
 	// known is what brokers said when they last answered, for the racks and cordons of those that are down.
 	known map[int32]balance.Broker
+	// unlisted are the topics of which a broker had a log while the metadata omitted them. They are kept until
+	// checkAllTopicsAreVisible has asked for them, because that broker may stop meanwhile.
+	unlisted map[string]bool
 }
 
 // New returns a Balancer. It sends nothing yet.
 func New(admin Admin, events Events) *Balancer {
-	return &Balancer{admin: admin, events: events, reader: AnyBroker, known: map[int32]balance.Broker{}}
+	return &Balancer{
+		admin: admin, events: events, reader: AnyBroker, known: map[int32]balance.Broker{},
+		unlisted: map[string]bool{},
+	}
 }
 
 // View is one reading of the cluster.
@@ -57,7 +63,7 @@ type View struct {
 	registered  map[int32]bool  // by id, whether the controller counts the broker as running
 	listsFenced bool            // registered includes stopped brokers (from Kafka 4.0 on)
 	cordons     map[int32]bool  // the brokers whose version knows cordons
-	logged      map[string]bool // the topics of which some broker has a log
+	unlisted    map[string]bool // the topics of which some broker has a log, and which the metadata omits
 }
 
 // Read returns a view of the cluster, and waits through a failover if need be.
@@ -81,7 +87,7 @@ func (b *Balancer) Run(
 		var actions balance.Actions
 		actions, status = executor.Step(time.Now(), &view.Cluster)
 		b.events.Progress(status)
-		return status.Done, b.act(ctx, executor, &actions)
+		return status.Done, b.act(ctx, view, executor, &actions)
 	})
 	return status, view, err
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,29 +24,8 @@ func (e *BlockedError) Error() string {
 // CheckRemoval returns an error if the brokers cannot be removed from the cluster as it is, before anything
 // has changed. A cordon alone can already stop the creation of topics.
 func (b *Balancer) CheckRemoval(ctx context.Context, v *View, ids []int32) error {
-	remaining := map[int32]bool{}
-	for _, broker := range v.Brokers {
-		remaining[broker.ID] = !broker.Drain
-	}
-	for _, id := range ids {
-		remaining[id] = false
-	}
-	count := 0
-	for _, stays := range remaining {
-		if stays {
-			count++
-		}
-	}
-	if count == 0 {
-		return errors.New("no broker would remain")
-	}
-	for i := range v.Partitions {
-		p := &v.Partitions[i]
-		leaves := slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(p.Replicas, id) })
-		if factor := len(p.Replicas) - len(p.Removing); leaves && factor > count {
-			return fmt.Errorf("%v has %d replicas, but the remaining brokers could hold only %d: add a broker, "+
-				"or lower the replication factor", p.ID, factor, count)
-		}
+	if err := v.checkEnoughRemain(ids); err != nil {
+		return err
 	}
 	return b.repeat(ctx, func() (done bool, err error) {
 		if err := b.checkAllTopicsAreVisible(ctx); err != nil {
@@ -59,36 +39,74 @@ func (b *Balancer) CheckRemoval(ctx context.Context, v *View, ids []int32) error
 	})
 }
 
-// checkAllTopicsAreVisible fails unless the client may describe any topic, which it tries with a random name.
-// Metadata silently omits the others, and a broker that holds only those would look empty.
-func (b *Balancer) checkAllTopicsAreVisible(ctx context.Context) error {
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(rand.Text())}}}
-	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, req)
-	if err != nil {
-		return err
+// checkEnoughRemain fails unless the other brokers can take the replicas now. A broker that is down can keep
+// a replica, but cannot take one.
+func (v *View) checkEnoughRemain(ids []int32) error {
+	leaves, takes := map[int32]bool{}, map[int32]bool{}
+	for _, id := range ids {
+		leaves[id] = true
 	}
-	for _, t := range resp.Topics {
-		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			return Permanent(errors.New("this user may not describe all topics, and so cannot tell whether a " +
-				"broker is empty"))
+	for _, broker := range v.Brokers {
+		if leaves[broker.ID] = leaves[broker.ID] || broker.Drain; !leaves[broker.ID] && !broker.Down {
+			takes[broker.ID] = true
+		}
+	}
+	if len(takes) == 0 {
+		return errors.New("no broker would remain that is running and not cordoned")
+	}
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		factor, places := len(p.Replicas)-len(p.Removing), len(takes)
+		for _, id := range p.Replicas {
+			if !leaves[id] && !takes[id] {
+				places++
+			}
+		}
+		moves := slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(p.Replicas, id) })
+		if moves && factor > places {
+			return fmt.Errorf("%v has %d replicas, but the remaining brokers could hold only %d: start or add a "+
+				"broker, or lower the replication factor", p.ID, factor, places)
 		}
 	}
 	return nil
 }
 
-// checkNoHiddenLogs fails if a broker has a log of a topic that the metadata omits: one that an ACL hides, or
-// one that is just being created or deleted.
-func (v *View) checkNoHiddenLogs() error {
-	visible := map[string]bool{}
-	for i := range v.Partitions {
-		visible[v.Partitions[i].ID.Topic] = true
+// checkAllTopicsAreVisible fails unless the client may describe any topic, which it tries with a random name
+// and with those in b.unlisted. Metadata silently omits the others, and a broker that holds only those would
+// look empty.
+func (b *Balancer) checkAllTopicsAreVisible(ctx context.Context) error {
+	random := rand.Text()
+	req := metadataRequest(append(slices.Collect(maps.Keys(b.unlisted)), random))
+	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, req)
+	if err != nil {
+		return err
 	}
-	for topic := range v.logged {
-		if !visible[topic] {
-			return fmt.Errorf("a broker has a log of topic %s, which this user's metadata does not show", topic)
+	denied := map[string]bool{}
+	for _, t := range resp.Topics {
+		if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			denied[*t.Topic] = true
 		}
 	}
+	switch {
+	case denied[random]:
+		return Permanent(errors.New("this user may not describe all topics, and so cannot tell whether a " +
+			"broker is empty"))
+	case len(denied) > 0:
+		return Permanent(fmt.Errorf("this user may not describe topic %s, of which a broker has a log, and so "+
+			"cannot tell whether a broker is empty", slices.Sorted(maps.Keys(denied))[0]))
+	}
+	clear(b.unlisted)
 	return nil
+}
+
+// checkNoHiddenLogs fails if a broker has or had a log of a topic that an ACL hides, or has one of a topic
+// that is just being created or deleted.
+func (b *Balancer) checkNoHiddenLogs(ctx context.Context, v *View) error {
+	if err := b.checkAllTopicsAreVisible(ctx); err != nil || len(v.unlisted) == 0 {
+		return err
+	}
+	return fmt.Errorf("a broker has a log of topic %s, which this user's metadata does not show",
+		slices.Sorted(maps.Keys(v.unlisted))[0])
 }
 
 // Decommission cordons and drains the brokers in cfg.Remove, and removes them from the quorum. If unregister
@@ -161,7 +179,7 @@ func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (em
 		if empty = !v.holdsAny(ids); !empty || len(left) == 0 {
 			return true, nil
 		}
-		if err := v.checkNoHiddenLogs(); err != nil {
+		if err := b.checkNoHiddenLogs(ctx, v); err != nil {
 			return false, err
 		}
 		for _, id := range slices.Clone(left) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -25,38 +26,63 @@ type brokerReport struct {
 }
 
 func (b *Balancer) read(ctx context.Context) (*View, error) {
-	v := &View{registered: map[int32]bool{}, cordons: map[int32]bool{}, logged: map[string]bool{}}
+	v := &View{registered: map[int32]bool{}, cordons: map[int32]bool{}, unlisted: map[string]bool{}}
 	reports, err := b.readBrokers(ctx, v)
 	if err != nil {
 		return nil, err
 	}
+	if v.Partitions, err = b.readPartitions(ctx, nil); err != nil {
+		return nil, err
+	}
+	parts := indexPartitions(v.Partitions)
+	for _, p := range parts {
+		p.NoLog = slices.Clone(p.Replicas) // until addSizes finds the logs
+	}
+	answered := map[int32]bool{}
+	for _, r := range reports {
+		if answered[r.ID] = !r.Down; !r.Down {
+			v.addSizes(r, parts)
+		}
+	}
+	for _, p := range parts {
+		p.NoLog = slices.DeleteFunc(p.NoLog, func(id int32) bool { return !answered[id] })
+		delete(v.unlisted, p.ID.Topic)
+	}
+	maps.Copy(b.unlisted, v.unlisted)
+	return v, b.readThrottledReplicas(ctx, v)
+}
+
+func indexPartitions(all []balance.Partition) map[balance.PartitionID]*balance.Partition {
+	parts := make(map[balance.PartitionID]*balance.Partition, len(all))
+	for i := range all {
+		parts[all[i].ID] = &all[i]
+	}
+	return parts
+}
+
+// readPartitions returns the partitions of the topics, or with nil of all, in order and without sizes.
+func (b *Balancer) readPartitions(ctx context.Context, topics []string) ([]balance.Partition, error) {
 	// The list is read on both sides of the metadata. Otherwise a reassignment that begins or ends between
 	// the two would look like a partition with more replicas.
 	reassigning := map[balance.PartitionID]reassignment{}
 	if err := b.readReassignments(ctx, reassigning); err != nil {
 		return nil, err
 	}
-	if err := b.readPartitions(ctx, v); err != nil {
+	parts, err := b.readMetadata(ctx, topics)
+	if err != nil {
 		return nil, err
 	}
 	if err := b.readReassignments(ctx, reassigning); err != nil {
 		return nil, err
 	}
-	parts := make(map[balance.PartitionID]*balance.Partition, len(v.Partitions))
-	for i := range v.Partitions {
-		p := &v.Partitions[i]
-		parts[p.ID] = p
-		if r, ok := reassigning[p.ID]; ok {
+	for i := range parts {
+		if r, ok := reassigning[parts[i].ID]; ok {
+			p := &parts[i]
 			p.Replicas, p.Adding, p.Removing = r.Replicas, r.AddingReplicas, r.RemovingReplicas
 			p.Copied = map[int32]int64{}
 		}
 	}
-	for _, r := range reports {
-		if !r.Down {
-			v.addSizes(r, parts)
-		}
-	}
-	return v, b.readThrottledReplicas(ctx, v)
+	return parts, nil
 }
 
 // readBrokers lists the brokers, asks the running ones about themselves, and picks the reader and the
@@ -127,25 +153,32 @@ func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
 	return nil
 }
 
-// askBroker reads a broker's throttles, disks and logs.
-func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) error {
+func (b *Balancer) readRates(ctx context.Context, id int32) (rates [2]int64, err error) {
 	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey()}
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(r.ID)), ConfigNames: keys},
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: keys},
 	}}
-	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, r.ID, req)
+	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, id, req)
 	if err != nil {
-		return err
+		return rates, err
 	}
 	for _, res := range configs.Resources {
 		if err := codeError("read a broker's throttles", res.ErrorCode, res.ErrorMessage); err != nil {
-			return err
+			return rates, err
 		}
 		for _, c := range res.Configs {
 			if side := slices.Index(keys, c.Name); side >= 0 {
-				r.Rates[side] = rateOf(c)
+				rates[side] = rateOf(c)
 			}
 		}
+	}
+	return rates, nil
+}
+
+// askBroker reads a broker's throttles, disks and logs.
+func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) (err error) {
+	if r.Rates, err = b.readRates(ctx, r.ID); err != nil {
+		return err
 	}
 	r.dirs, err = ask[*kmsg.DescribeLogDirsResponse](ctx, b, r.ID, &kmsg.DescribeLogDirsRequest{})
 	if err != nil {
@@ -204,10 +237,19 @@ func (b *Balancer) readReassignments(ctx context.Context, into map[balance.Parti
 	return codeError("list the reassignments", resp.ErrorCode, resp.ErrorMessage)
 }
 
-func (b *Balancer) readPartitions(ctx context.Context, v *View) error {
-	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, &kmsg.MetadataRequest{})
+// metadataRequest asks for the topics, or with none for all. It creates no topic.
+func metadataRequest(topics []string) *kmsg.MetadataRequest {
+	req := &kmsg.MetadataRequest{}
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	return req
+}
+
+func (b *Balancer) readMetadata(ctx context.Context, topics []string) (parts []balance.Partition, err error) {
+	resp, err := ask[*kmsg.MetadataResponse](ctx, b, b.reader, metadataRequest(topics))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, t := range resp.Topics {
 		if t.Topic == nil {
@@ -215,17 +257,17 @@ func (b *Balancer) readPartitions(ctx context.Context, v *View) error {
 		}
 		// A topic that is left out could let a broker look empty.
 		if err := codeError("describe topic "+*t.Topic, t.ErrorCode, nil); err != nil {
-			return err
+			return nil, err
 		}
 		for _, p := range t.Partitions {
-			v.Partitions = append(v.Partitions, balance.Partition{
+			parts = append(parts, balance.Partition{
 				ID:     balance.PartitionID{Topic: *t.Topic, Index: p.Partition},
 				Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
 			})
 		}
 	}
-	slices.SortFunc(v.Partitions, func(x, y balance.Partition) int { return x.ID.Compare(y.ID) })
-	return nil
+	slices.SortFunc(parts, func(x, y balance.Partition) int { return x.ID.Compare(y.ID) })
+	return parts, nil
 }
 
 func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.Partition) {
@@ -237,11 +279,12 @@ func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.P
 	for _, d := range r.dirs.Dirs {
 		for _, t := range d.Topics {
 			for _, log := range t.Partitions {
-				v.logged[t.Topic] = true
+				v.unlisted[t.Topic] = true // until read finds it in the metadata
 				p := parts[balance.PartitionID{Topic: t.Topic, Index: log.Partition}]
 				if p == nil || log.IsFuture || !slices.Contains(p.Replicas, r.ID) {
 					continue
 				}
+				p.NoLog = slices.DeleteFunc(p.NoLog, func(id int32) bool { return id == r.ID })
 				if p.Size = max(p.Size, log.Size); slices.Contains(p.Adding, r.ID) {
 					p.Copied[r.ID] = log.Size
 				}

@@ -39,8 +39,8 @@ func spec(about string, own ...opt.Flag) *opt.Spec {
 			"at a time. Default: %d.", balance.DefaultMovesPerBroker)),
 		opt.Value("max-disk-percent", "percent", fmt.Sprintf("How full a move may make a disk. Default: %d.",
 			balance.DefaultMaxDiskPercent)),
-		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down before "+
-			"planning without it. Default: %.0f.", balance.DefaultDownTimeout.Seconds())),
+		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down, and "+
+			"for a move that cannot end. Default: %.0f.", balance.DefaultDownTimeout.Seconds())),
 	})}
 }
 

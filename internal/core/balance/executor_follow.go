@@ -1,0 +1,142 @@
+package balance
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// flight is a move that was started.
+type flight struct {
+	Move
+	seenAt time.Time // when it was requested, or last listed as a reassignment
+
+	// stuck is what has kept the move from ending since stuckSince. It is zero while the move can end.
+	stuck      hindrance
+	stuckSince time.Time
+	// abandoned means that the run does not wait for the move while it stays stuck. The move keeps its mark and
+	// its throttles, because it continues by itself when the hindrance goes.
+	abandoned bool
+}
+
+// hindrance is what keeps a move in flight from ending, however long it copies.
+type hindrance struct {
+	why           string
+	brokerDown    bool // Other hindrances may only mean that the view lags.
+	atDestination bool // Another destination could help, so the move is worth cancelling.
+}
+
+// followMoves notes the moves that have ended, and gives up those that cannot.
+func (s *step) followMoves() {
+	for _, id := range slices.SortedFunc(maps.Keys(s.running), PartitionID.Compare) {
+		f, p := s.running[id], s.parts[id]
+		f.abandoned = false
+		switch {
+		case p == nil: // The topic was deleted.
+			delete(s.running, id)
+		case p.Reassigning() && !slices.Equal(without(p.Replicas, p.Removing), f.To):
+			s.fail(id, "somebody else keeps reassigning it")
+		case p.Reassigning():
+			f.seenAt = s.now
+			s.giveUpIfStuck(f, p)
+		case slices.Equal(p.Replicas, f.To) && len(without(f.Added(), p.ISR)) == 0:
+			delete(s.running, id)
+			s.finished++
+			s.finishedBytes += int64(len(f.Added())) * p.Size
+			s.progressAt, s.elections[id] = s.now, 0
+		case s.now.Sub(f.seenAt) >= settleTimeout:
+			s.fail(id, "its moves were cancelled or had no effect")
+		}
+	}
+}
+
+func (s *step) hindranceOf(p *Partition) hindrance {
+	copying := without(p.Adding, p.ISR)
+	for _, id := range p.Adding {
+		if !s.isUp(id) {
+			return hindrance{fmt.Sprintf("destination broker %d is down", id), true, true}
+		}
+	}
+	if !s.isUp(p.Leader) {
+		return hindrance{why: "it has no running leader to copy from", brokerDown: true}
+	}
+	for _, id := range copying {
+		if slices.Contains(p.NoLog, id) {
+			return hindrance{why: fmt.Sprintf("destination broker %d has no working log of it", id), atDestination: true}
+		}
+	}
+	if len(copying) > 0 {
+		return hindrance{}
+	}
+	// Older controllers end a reassignment only when the whole target is in sync.
+	if behind := without(without(p.Replicas, p.Removing), p.ISR); len(behind) > 0 {
+		return hindrance{why: fmt.Sprintf("the controller waits for its replica on broker %d", behind[0])}
+	}
+	return hindrance{why: "the controller does not end its reassignment"}
+}
+
+// giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
+// abandons it otherwise.
+func (s *step) giveUpIfStuck(f *flight, p *Partition) {
+	if h := s.hindranceOf(p); h != f.stuck {
+		f.stuck, f.stuckSince = h, s.now
+	}
+	if f.stuck.why == "" {
+		return
+	}
+	lasted, limit := s.now.Sub(f.stuckSince), s.cfg.DownTimeout
+	if !f.stuck.brokerDown {
+		if limit = max(limit, settleTimeout); lasted < settleTimeout {
+			return
+		}
+	}
+	switch {
+	case lasted < limit:
+		if s.status.Waiting == "" {
+			s.status.Waiting = fmt.Sprintf("the move of %v cannot end, because %s", p.ID, f.stuck.why)
+		}
+	case f.stuck.atDestination && s.safeToCancel(p) && lasted < limit+cancelTimeout:
+		s.actions.Cancel = append(s.actions.Cancel, p.ID)
+	default:
+		f.abandoned = true
+	}
+}
+
+// safeToCancel reports whether the old replicas suffice. Cancelling deletes the new ones, and where unclean
+// elections are enabled the controller does that even to the only replica in sync. The view is a moment old,
+// so a new replica that is in sync is given up only if two old ones are.
+func (s *step) safeToCancel(p *Partition) bool {
+	old := without(p.ISR, p.Adding)
+	needed := 1
+	if len(old) < len(p.ISR) {
+		needed = 2
+	}
+	old = slices.DeleteFunc(old, func(id NodeID) bool { return !s.isUp(id) })
+	return len(old) >= needed && s.isUp(p.Leader)
+}
+
+// awaited counts the moves in flight that the run waits for.
+func (e *Executor) awaited() (n int) {
+	for _, f := range e.running {
+		if !f.abandoned {
+			n++
+		}
+	}
+	return n
+}
+
+// allBlocked returns the partitions that the latest plan could not move, and those of abandoned moves.
+func (e *Executor) allBlocked() []Blocked {
+	if e.awaited() == len(e.running) {
+		return e.blocked
+	}
+	all := slices.DeleteFunc(slices.Clone(e.blocked), func(b Blocked) bool { return e.running[b.ID] != nil })
+	for id, f := range e.running {
+		if f.abandoned {
+			all = append(all, Blocked{id, f.stuck.why + " (the move is not cancelled)"})
+		}
+	}
+	slices.SortFunc(all, func(a, b Blocked) int { return a.ID.Compare(b.ID) })
+	return all
+}
