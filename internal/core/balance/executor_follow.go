@@ -63,7 +63,8 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 	}
 	for _, id := range copying {
 		if slices.Contains(p.NoLog, id) {
-			return hindrance{why: fmt.Sprintf("destination broker %d has no working log of it", id), atDestination: true}
+			why := fmt.Sprintf("destination broker %d has no working log of it", id)
+			return hindrance{why: why, atDestination: true}
 		}
 	}
 	if len(copying) > 0 {

@@ -48,7 +48,7 @@ func (l *layout) drain() {
 	}
 }
 
-// neededRackGain is 1 if the broker's rack is unknown and could be one that the partition would otherwise lack.
+// neededRackGain is 1 if the broker's rack is unknown and may be one that the partition would then lack.
 func (l *layout) neededRackGain(p *part, from *broker) int {
 	addsRack := func(b *broker) bool { return !b.Drain && p.rackGain(from, b) > 0 }
 	if from.rackUnknown && slices.ContainsFunc(l.brokers, addsRack) {
