@@ -212,3 +212,24 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 		}
 	}
 }
+
+func TestVisitHeadersContinuesAfterAnOldMessageWithARaisedOffset(t *testing.T) {
+	m := vfs.NewMem()
+	l := openLog(t, openDir(t, m))
+	var size int
+	for offset := range batch.Offset(3) {
+		message := batch.AppendMessage(nil, &batch.Message{Offset: offset, Magic: 1, Value: make([]byte, 50)})
+		size = len(message)
+		mustAppend(t, l, message)
+	}
+	fill(t, l, 2)
+	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[size+7] ^= 0x40; return b })
+	var bases []batch.Offset
+	noErrors(t, l.VisitHeaders(0, func(v batch.View) error {
+		bases = append(bases, v.BaseOffset())
+		return nil
+	}))
+	if !slices.Contains(bases, 3) || !slices.Contains(bases, 6) {
+		t.Errorf("visited the batches at %v", bases)
+	}
+}

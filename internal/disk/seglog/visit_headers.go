@@ -50,10 +50,11 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(
 }
 
 // walkStart returns the position of the batch that holds an offset. If none does, it returns 0: a damaged
-// header may have misled the look-up, and only a walk over the earlier batches tells that from a gap.
+// header may have misled the look-up, and only a walk over the earlier batches tells that from a gap. A
+// compacted log has too many gaps for that.
 func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
 	pos, err := s.position(from)
-	if err != nil || pos == 0 || from >= end {
+	if err != nil || pos == 0 || from >= end || s.log.cfg.Load().Compact {
 		return pos, err
 	}
 	h, err := s.open()
@@ -128,7 +129,7 @@ func (w *headerWalk) visitPending(following batch.Offset) (ok bool, err error) {
 	switch {
 	case hd.size == 0:
 		return true, nil
-	case following <= hd.last && hd.magic == 2:
+	case following <= hd.last:
 		return false, nil
 	case following > hd.last+1:
 		if ok, err = w.verify(hd); !ok {
