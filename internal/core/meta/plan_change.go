@@ -260,6 +260,9 @@ func (c *change) putLastKnown(r *record.PartitionChange) {
 	case !c.p.elr():
 	case r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped && len(c.old.LastELR) == 0:
 		r.LastKnownELR = []NodeID{c.old.Leader}
+	case c.old.Leader == NoNode && len(c.old.ISR) == 1 && len(c.isr) == 0 && c.old.ISR[0] != c.wiped &&
+		len(c.old.LastELR) == 0: // It went offline before the feature was enabled.
+		r.LastKnownELR = c.old.ISR
 	case c.byOperator && c.recovering && slices.Contains(c.old.LastELR, r.Leader) &&
 		c.p.Image.Broker(r.Leader).catchesUp():
 	case len(c.old.LastELR) > 0 && (r.Leader >= 0 || c.old.Recovering && !c.recovering),

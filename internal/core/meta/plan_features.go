@@ -3,6 +3,7 @@ package meta
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -53,6 +54,7 @@ func (p *Planner) UpdateFeatures(in []FeatureUpdate) (recs [][]byte, fault strin
 		}
 		if u.Name == FeatureELR && u.Level > 0 && !p.elr() {
 			p.settleMinISR(o)
+			p.clearOutdatedELR(o)
 		}
 		if u.Name != FeatureKRaft { // The quorum records that one itself.
 			o.put(&record.FeatureLevel{Name: u.Name, Level: u.Level})
@@ -143,6 +145,19 @@ func (p *Planner) settleMinISR(o *output) {
 	for res, values := range p.Image.Configs() {
 		if _, ok := values[keyMinISR]; ok && res.Kind == ConfigBroker && res.Name != "" {
 			o.put(configRecord(res, keyMinISR, nil))
+		}
+	}
+}
+
+// clearOutdatedELR drops the eligible and last known leaders that are left from an earlier time with the
+// feature. Nothing has kept them current since, so they may lack committed records. A partition with an empty
+// ISR has been offline all that time, and keeps its candidates.
+func (p *Planner) clearOutdatedELR(o *output) {
+	hasCandidates := func(part *Partition) bool { return len(part.ELR)+len(part.LastELR) > 0 }
+	for t := range p.Image.Topics() {
+		if slices.ContainsFunc(t.Partitions, hasCandidates) {
+			o.put(&record.ClearELR{TopicName: t.Name})
+			keepOfflineCandidates(o, t)
 		}
 	}
 }
