@@ -112,20 +112,48 @@ func TestShareGroupSurvivesEachLeader(t *testing.T) {
 	}
 }
 
+// sendDeadLettersWithCopies makes dlq.s the dead-letter topic of the share group s.
+func sendDeadLettersWithCopies(c *Cluster) {
+	askLeader(c, "t", &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "s",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.s")},
+			{Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
+		},
+	}}}, func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode })
+	time.Sleep(time.Second) // until every broker has the configuration
+}
+
+// The letters gather while their topic is down. Two of them exceed its segment size.
+func TestDeadLettersThatAreRefusedTogetherAreWrittenApart(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		s := newShareConsumer(t, c)
+		holder := c.Add(6, Broker)
+		holder.Start()
+		c.CreateTopicOn("dlq.s", []int32{6}, "errors.deadletterqueue.group.enable=true",
+			"segment.bytes=1048576", "max.message.bytes=10000000")
+		sendDeadLettersWithCopies(c)
+		large := strings.Repeat("x", 600_000)
+		c.Produce("t", 0, large, large)
+		holder.Stop()
+		for offset := range int64(6) {
+			s.process(offset, share.Reject)
+		}
+		holder.Start()
+		s.awaitLag(0)
+		if got := c.Consume("dlq.s", 0); !slices.Equal(got, []string{"a", "b", "c", "d", large, large}) {
+			t.Errorf("dead letters %.10q", got)
+		}
+	})
+}
+
 func TestDeadLettersWaitForTheirRemoteLeader(t *testing.T) {
 	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
 		s := newShareConsumer(t, c)
 		holder := c.Add(6, Broker)
 		holder.Start()
 		c.CreateTopicOn("dlq.s", []int32{6}, "errors.deadletterqueue.group.enable=true")
-		askLeader(c, "t", &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "s",
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.s")},
-				{Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
-			},
-		}}}, func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode })
-		time.Sleep(time.Second) // until every broker has the configuration
+		sendDeadLettersWithCopies(c)
 		s.process(0, share.Reject)
 		s.awaitLag(3)
 

@@ -142,8 +142,7 @@ func (w *deadLetterWriter) add(l *share.Letter, offset int64) error {
 			return err
 		}
 	}
-	r.OffsetDelta = int32(len(w.records))
-	w.size += w.encodedSize(&r) + 4 // The next record is measured without its offset delta.
+	w.size += w.encodedSize(&r) + 4 // for its offset delta
 	w.records = append(w.records, r)
 	return nil
 }
@@ -174,6 +173,33 @@ func (w *deadLetterWriter) flush() error {
 	records := w.records
 	w.records, w.size = nil, 0
 	w.originals.close() // The wait may be long, and decompression memory is shared.
+	err := w.writeSplitting(records)
+	if err != nil {
+		w.cache.GroupMetrics(w.source.key.Group).deadLetterFailures.Inc()
+	}
+	return err
+}
+
+// writeSplitting halves a batch that is refused for its size, which may have grown through the topic's
+// compression, or exceed its segment size or a lowered limit. A single letter then goes without its copy.
+func (w *deadLetterWriter) writeSplitting(records []batch.Record) error {
+	err := w.write(records)
+	if !errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, kerr.RecordListTooLarge) {
+		return err
+	}
+	if half := len(records) / 2; half > 0 {
+		if err := w.writeSplitting(records[:half]); err != nil {
+			return err
+		}
+		return w.writeSplitting(records[half:])
+	}
+	return w.write([]batch.Record{{Headers: records[0].Headers}})
+}
+
+func (w *deadLetterWriter) write(records []batch.Record) error {
+	for i := range records {
+		records[i].OffsetDelta = int32(i)
+	}
 	raw, err := batch.Build(nil, batch.NoProducer(0, 0, w.cache.cfg.Now().UnixMilli()), records)
 	if err != nil {
 		return fmt.Errorf("build a batch of dead letters: %w", err)
@@ -191,10 +217,8 @@ func (w *deadLetterWriter) flush() error {
 		}
 		return nil
 	})
-	if err != nil {
-		m.deadLetterFailures.Inc()
-		return err
+	if err == nil {
+		m.deadLetters.Add(int64(len(records)))
 	}
-	m.deadLetters.Add(int64(len(records)))
-	return nil
+	return err
 }
