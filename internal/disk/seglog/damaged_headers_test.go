@@ -176,8 +176,10 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 		batches = append(batches, v)
 	}
 	visit := func(from batch.Offset, damaged, at int, bits byte) (visited []string) {
-		m := vfs.NewMem()
-		l := openLog(t, openDir(t, m))
+		m, config := vfs.NewMem(), testConfig()
+		config.Compact = from%2 == 1
+		l, err := openDir(t, m).Open(Spec{Topic: "t", ID: testID, Config: config})
+		noErrors(t, err)
 		for i, b := range batches {
 			if i == 4 {
 				noErrors(t, l.Roll(1))
@@ -188,7 +190,7 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 			b[damaged%4*len(batches[0])+at] ^= bits
 			return b
 		})
-		err := l.VisitHeaders(from, func(v batch.View) error {
+		err = l.VisitHeaders(from, func(v batch.View) error {
 			if !v.Control() {
 				v = v[:batch.HeaderSize]
 			}
@@ -199,7 +201,7 @@ func TestVisitHeadersIsNotMisledByFieldsOutsideTheChecksum(t *testing.T) {
 		noErrors(t, l.dir.Close(1))
 		return visited
 	}
-	for _, from := range []batch.Offset{0, 2, 4, 7} {
+	for _, from := range []batch.Offset{0, 2, 3, 4, 7} {
 		want := visit(from, 0, 0, 0)
 		for damaged := range batches {
 			for _, at := range []int{0, 6, 7, 8, 11, 16} {

@@ -50,11 +50,10 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(
 }
 
 // walkStart returns the position of the batch that holds an offset. If none does, it returns 0: a damaged
-// header may have misled the look-up, and only a walk over the earlier batches tells that from a gap. A
-// compacted log has too many gaps for that.
+// header may have misled the look-up, and only a walk over the earlier batches tells that from a gap.
 func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
 	pos, err := s.position(from)
-	if err != nil || pos == 0 || from >= end || s.log.cfg.Load().Compact {
+	if err != nil || pos == 0 || from >= end {
 		return pos, err
 	}
 	h, err := s.open()
@@ -131,7 +130,7 @@ func (w *headerWalk) visitPending(following batch.Offset) (ok bool, err error) {
 		return true, nil
 	case following <= hd.last:
 		return false, nil
-	case following > hd.last+1:
+	case following > max(hd.last+1, w.next): // Offsets that are still to be visited are missing.
 		if ok, err = w.verify(hd); !ok {
 			return false, err
 		}
