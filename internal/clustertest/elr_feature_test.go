@@ -80,3 +80,20 @@ func TestELR_TheLastLeaderReturnsAfterTheFeatureChangedDuringAnOutage(t *testing
 		})
 	}
 }
+
+// A leader that is still listed as the last known one takes that for an operator's order not to wait.
+func TestELR_AWipedLeaderCatchesUpAfterTheFeatureWasDisabledDuringAnOutage(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+		c.Produce("t", 0, "a")
+		c.Node(3).Stop()
+		c.Node(2).Stop()
+		setELRFeature(t, c, false)
+		c.Node(2).Wipe()
+		c.Node(2).Start()
+		time.Sleep(time.Minute)
+		c.Node(3).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		wantServedBy(t, c, c.Node(3), []string{"a"})
+	})
+}

@@ -256,13 +256,12 @@ func (c *change) putISR(r *record.PartitionChange) {
 // A last leader that an operator elects uncleanly stays listed until it has recovered. That tells it from one
 // that was elected automatically, and would wait for the replicas that the operator has given up.
 func (c *change) putLastKnown(r *record.PartitionChange) {
+	records := c.p.elr() && len(c.old.LastELR) == 0 // Without the feature, an entry is still cleared.
 	switch {
-	case !c.p.elr():
-	case r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped && len(c.old.LastELR) == 0:
+	case records && r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped:
 		r.LastKnownELR = []NodeID{c.old.Leader}
-	case c.old.Leader == NoNode && len(c.old.ISR) == 1 && len(c.isr) == 0 && c.old.ISR[0] != c.wiped &&
-		len(c.old.LastELR) == 0: // It went offline before the feature was enabled.
-		r.LastKnownELR = c.old.ISR
+	case records && c.old.Leader == NoNode && len(c.old.ISR) == 1 && len(c.isr) == 0 && c.old.ISR[0] != c.wiped:
+		r.LastKnownELR = c.old.ISR // It went offline before the feature was enabled.
 	case c.byOperator && c.recovering && slices.Contains(c.old.LastELR, r.Leader) &&
 		c.p.Image.Broker(r.Leader).catchesUp():
 	case len(c.old.LastELR) > 0 && (r.Leader >= 0 || c.old.Recovering && !c.recovering),
