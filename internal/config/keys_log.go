@@ -76,7 +76,8 @@ var logKeys = []Key{
 	{
 		Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: "9223372036854775807",
 		Valid: "1..", Mode: ClusterWide,
-		Doc: "A record waits at most this long before it can be compacted.",
+		Doc: "A record waits at most this long before it can be compacted. " +
+			"One in the active segment also waits for the next write.",
 	},
 	{
 		Name: "log.cleaner.min.cleanable.ratio", Type: Double, Default: "0.5", Valid: "0..1",

@@ -82,7 +82,8 @@ var topicKeys = []Key{
 	{
 		Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", Valid: "1..",
 		Synonyms: []Synonym{{"log.cleaner.max.compaction.lag.ms", 1}},
-		Doc:      "A record waits at most this long before it can be compacted.",
+		Doc: "A record waits at most this long before it can be compacted. " +
+			"One in the active segment also waits for the next write.",
 	},
 	{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Valid: "1..2147483639",
