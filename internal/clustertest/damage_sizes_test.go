@@ -199,3 +199,24 @@ func TestDamage_AMarkerIsRepairedAfterARewriteHasMovedIt(t *testing.T) {
 		c.AwaitISR("t", 0, 2, 3)
 	})
 }
+
+// The replay after the kill does not see the transaction, and its marker cannot arrive before the repair.
+func TestDamage_AnOpenTransactionOfACompactedTopicIsRepaired(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
+		c, n := compactedTopic{cluster}, cluster.Node(2)
+		c.CreateTopicOn("t", []int32{3, 2}, "cleanup.policy=compact")
+		plain, txn := c.Client(), c.Client(kgo.TransactionalID("x"))
+		c.put(plain, "a", "first")
+		c.must(txn.BeginTransaction())
+		c.put(txn, "x", "aborted")
+		c.put(plain, "b", "last")
+		editSegment(t, n, firstSegment, func(log []byte) []byte { clear(batchAt(log, 1)[:30]); return log })
+		n.Kill()
+		n.Start()
+		time.Sleep(15 * time.Second)
+		c.must(txn.EndTransaction(t.Context(), kgo.TryAbort))
+		c.AwaitISR("t", 0, 2, 3)
+		c.AwaitConverged("t", 0)
+		wantServedBy(t, cluster, n, []string{"first", "last"})
+	})
+}

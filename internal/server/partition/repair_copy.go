@@ -47,7 +47,8 @@ func (p *Partition) isObsolete(v batch.View) bool {
 
 // checkReopensNothing refuses a copy that would leave a finished transaction without its marker, because
 // one replica has compacted the marker away and the other still has a batch. Such a transaction would hold
-// up read_committed for ever. The caller holds mu.
+// up read_committed for ever. One that no removal follows is simply still open, although a damaged header may
+// have hidden it from the producer state. The caller holds mu.
 func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) error {
 	log := p.Log()
 	if !p.mayBeCompacted(log) || p.loadProducers() != nil {
@@ -57,9 +58,11 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	if err != nil {
 		return err
 	}
+	removed := removals{next: hole.First}
 	for entry, rest, err := batch.NextEntry(entries); err == nil; entry, rest, err = batch.NextEntry(rest) {
 		if !batch.IsLegacy(entry) {
 			state.Append(entry)
+			removed.observe(entry)
 		}
 	}
 	reopened := state.OpenTransactions()
@@ -70,6 +73,7 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 		return nil
 	}
 	err = log.VisitHeaders(hole.Next, func(v batch.View) error {
+		removed.observe(v)
 		if v.BaseOffset() >= hole.Next && v.Control() && v.Count() > 0 {
 			delete(reopened, v.ProducerID())
 		}
@@ -84,6 +88,31 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	case err != nil || len(reopened) == 0:
 		return err
 	}
+	removed.skipTo(log.EndOffset())
+	first := slices.Min(slices.Collect(maps.Values(reopened)))
+	laterHole := slices.ContainsFunc(log.Holes(), func(h *seglog.HoleError) bool { return h.First >= hole.Next })
+	if removed.end <= first && !laterHole {
+		return nil
+	}
 	return fmt.Errorf("the copy is compacted differently, and would leave the transaction at offset %d "+
-		"without its marker", slices.Min(slices.Collect(maps.Values(reopened))))
+		"without its marker", first)
+}
+
+// removals finds the last place in a sequence of batches where compaction may have removed a marker.
+type removals struct {
+	next batch.Offset // follows the batches observed
+	end  batch.Offset // follows the last gap or emptied control batch
+}
+
+func (r *removals) observe(v batch.View) {
+	r.skipTo(v.BaseOffset())
+	if r.next = v.LastOffset() + 1; v.Control() && v.Count() == 0 {
+		r.end = r.next
+	}
+}
+
+func (r *removals) skipTo(offset batch.Offset) {
+	if offset > r.next {
+		r.next, r.end = offset, offset
+	}
 }
