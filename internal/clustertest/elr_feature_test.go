@@ -15,7 +15,7 @@ func setELRFeature(t *testing.T, c *Cluster, enabled bool) {
 	if enabled {
 		level, kind = 1, meta.UpgradeOnly
 	}
-	wantOutcome(t, kerr.Code(c.Node(5).setFeature(meta.FeatureELR, level, kind)), kerr.None)
+	wantOutcome(t, c.Node(5).setFeature(meta.FeatureELR, level, kind), kerr.None)
 	time.Sleep(time.Second)
 }
 
