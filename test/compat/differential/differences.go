@@ -57,7 +57,7 @@ func differences() []difference {
 		{"a new member without a subscription does not affect the assignment", diverges, ignoredIdleMember},
 		{"a pending member that names an instance is unknown, not an internal error", replyOnly, refusedPendingStaticMember},
 		{"a static member's return to the classic protocol rebalances an unreconciled group", diverges, rebalancedOnDowngrade},
-		{"an upgrade by a known member does not drop a rebalance", diverges, rebalancedOnUpgrade},
+		{"an upgrade does not drop a rebalance", diverges, rebalancedOnUpgrade},
 		{"a consumer group of classic members is assigned on their heartbeats", diverges, assignedOnClassicHeartbeat},
 	}
 }
@@ -173,13 +173,16 @@ func rebalancedOnDowngrade(e *episode, s *step, x *exchange) bool {
 		theirs.Groups[0].State == "Stable" && ours.Groups[0].State == "PreparingRebalance"
 }
 
+// rebalancedOnUpgrade: Apache starts an epoch only for a new member that names topics.
 func rebalancedOnUpgrade(e *episode, s *step, _ *exchange) bool {
-	if kmsg.Key(s.request.Key()) != kmsg.ConsumerGroupHeartbeat || !e.group.hasClassicMembers() {
+	req, ok := s.request.(*kmsg.ConsumerGroupHeartbeatRequest)
+	if !ok || !e.group.hasClassicMembers() {
 		return false
 	}
 	theirs := stateAfter[*kmsg.ConsumerGroupDescribeResponse](s, apache).Groups[0]
 	ours := stateAfter[*kmsg.ConsumerGroupDescribeResponse](s, kalda).Groups[0]
-	return len(ours.Members) == len(e.group.classic.Members) && ours.Epoch == theirs.Epoch+1
+	known := len(ours.Members) == len(e.group.classic.Members)
+	return (known || len(req.SubscribedTopicNames) == 0) && ours.Epoch == theirs.Epoch+1
 }
 
 func assignedOnClassicHeartbeat(e *episode, s *step, _ *exchange) bool {
