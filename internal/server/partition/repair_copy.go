@@ -90,8 +90,8 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	}
 	removed.skipTo(log.EndOffset())
 	first := slices.Min(slices.Collect(maps.Values(reopened)))
-	laterHole := slices.ContainsFunc(log.Holes(), func(h *seglog.HoleError) bool { return h.First >= hole.Next })
-	if removed.end <= first && !laterHole {
+	mayHoldMarker := func(h *seglog.HoleError) bool { return h.First != hole.First && h.Next > first }
+	if removed.end <= first && !slices.ContainsFunc(log.Holes(), mayHoldMarker) {
 		return nil
 	}
 	return fmt.Errorf("the copy is compacted differently, and would leave the transaction at offset %d "+

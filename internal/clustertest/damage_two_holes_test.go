@@ -1,0 +1,55 @@
+package clustertest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Node 3 has a transaction's tombstone at offset 1 and its marker at 2, which node 2 has compacted away. The
+// marker and the header at offset 4 are damaged. Repairing the latter would replay the producers without the
+// marker, and the transaction would then count as open.
+func TestDamage_ALaterRepairDoesNotReopenATransaction(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
+	Run(t, config, func(t *testing.T, cluster *Cluster) {
+		c, n := compactedTopic{cluster}, cluster.Node(3)
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=500",
+			"delete.retention.ms=90000", "min.cleanable.dirty.ratio=0")
+		txn, plain, keys := c.Producer(kgo.TransactionalID("x")), c.Producer(), 0
+		write := func(records int, pause time.Duration) { // Distinct keys leave no gaps.
+			for range records {
+				keys++
+				c.put(plain, fmt.Sprint(keys), "x")
+				time.Sleep(pause)
+			}
+		}
+		write(1, 0)
+		c.must(txn.BeginTransaction())
+		c.put(txn, "deleted", "")
+		c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(100 * time.Millisecond)
+		write(3, 30*time.Millisecond)
+		n.Stop()
+		write(7, time.Second)
+		time.Sleep(90 * time.Second)
+		n.Properties = []string{"log.cleaner.backoff.ms=65000"}
+		n.Start()
+		time.Sleep(68 * time.Second) // Node 3 compacts, and node 2 then removes the tombstone.
+		write(7, time.Second)
+		time.Sleep(90 * time.Second) // Node 3 compacts as far, before its own delete horizon.
+		write(7, time.Second)
+		c.wantBatch(2, 1, false)
+		c.wantBatch(3, 1, true)
+
+		editSegment(t, n, firstSegment, func(log []byte) []byte {
+			marker, later := batchAt(log, 2), batchAt(log, 4)
+			later[producerIDByte] ^= 1
+			clear(marker[:30])
+			return log
+		})
+		time.Sleep(4 * time.Minute)
+		c.AwaitISR("t", 0, 2) // Both copies are refused.
+	})
+}
