@@ -47,14 +47,17 @@ func (p *Partition) isObsolete(v batch.View) bool {
 
 // checkReopensNothing refuses a copy that would leave a finished transaction without its marker, because
 // one replica has compacted the marker away and the other still has a batch. Such a transaction would hold
-// up read_committed for ever. One that no removal follows is simply still open, although a damaged header may
-// have hidden it from the producer state. The caller holds mu.
+// up read_committed for ever. One that begins in the copy, and that no removal follows, is still open: the
+// damaged header has hidden it from the producer state. The caller holds mu.
 func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) error {
 	log := p.Log()
 	if !p.mayBeCompacted(log) || p.loadProducers() != nil {
 		return nil //nolint:nilerr // The repair may be what lets the producers load.
 	}
-	state, _, err := p.replayProducers(log, hole.First, func(*replica.Aborted) error { return nil })
+	state, from, err := p.replayProducers(log, hole.First, func(*replica.Aborted) error { return nil })
+	if err == nil && from == hole.First { // A snapshot alone was loaded, and may predate a compaction.
+		err = forgetCompactedTransactions(log, state, from)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,8 +93,8 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	}
 	removed.skipTo(log.EndOffset())
 	first := slices.Min(slices.Collect(maps.Values(reopened)))
-	mayHoldMarker := func(h *seglog.HoleError) bool { return h.First != hole.First && h.Next > first }
-	if removed.end <= first && !slices.ContainsFunc(log.Holes(), mayHoldMarker) {
+	laterHole := slices.ContainsFunc(log.Holes(), func(h *seglog.HoleError) bool { return h.First >= hole.Next })
+	if first >= hole.First && removed.end <= first && !laterHole {
 		return nil
 	}
 	return fmt.Errorf("the copy is compacted differently, and would leave the transaction at offset %d "+

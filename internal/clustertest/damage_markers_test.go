@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,5 +52,38 @@ func TestDamage_ALaterRepairDoesNotReopenATransaction(t *testing.T) {
 		})
 		time.Sleep(4 * time.Minute)
 		c.AwaitISR("t", 0, 2) // Both copies are refused.
+	})
+}
+
+// The snapshot at offset 2 lists a transaction as open, whose batch and marker compaction has since removed.
+func TestDamage_TheFirstBatchAfterAnOutdatedSnapshotIsRepaired(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 3, Properties: []string{
+		"log.cleaner.backoff.ms=500", "producer.id.expiration.ms=5000",
+		"producer.id.expiration.check.interval.ms=1000",
+	}}
+	Run(t, config, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=500", "delete.retention.ms=500",
+			"min.cleanable.dirty.ratio=0", "segment.bytes=1048576")
+		plain := c.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		txn, large := c.Producer(kgo.TransactionalID("x")), strings.Repeat("x", 600<<10)
+		_, _, err := txn.ProducerID(t.Context())
+		c.must(err)
+		c.must(txn.BeginTransaction())
+		c.put(plain, "a", large)
+		c.put(txn, "key", "superseded")
+		c.put(plain, "b", "damaged"+large) // It begins a segment.
+		c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+		c.put(plain, "key", "new")
+		for range 3 {
+			c.churn()
+		}
+		c.wantBatch(2, 1, false)
+		c.wantBatch(2, 3, false)
+		editSegment(t, c.Node(2), "/data/t-0/00000000000000000002.log", corruptText("damaged"))
+		if time.Sleep(10 * time.Minute); !c.onDisk(2, "damaged") {
+			t.Error("the batch was not repaired")
+		}
+		c.AwaitISR("t", 0, 2, 3)
 	})
 }
