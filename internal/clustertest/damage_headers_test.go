@@ -19,6 +19,7 @@ import (
 const (
 	baseOffsetByte = 7
 	lengthByte     = 11
+	attributesByte = 22
 	producerIDByte = 50
 	sequenceByte   = 56
 	countByte      = 60

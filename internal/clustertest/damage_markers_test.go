@@ -44,12 +44,13 @@ func TestDamage_ALaterRepairDoesNotReopenATransaction(t *testing.T) {
 		c.wantBatch(2, 1, false)
 		c.wantBatch(3, 1, true)
 
-		editSegment(t, n, firstSegment, func(log []byte) []byte {
-			marker, later := batchAt(log, 2), batchAt(log, 4)
-			later[producerIDByte] ^= 1
-			clear(marker[:30])
-			return log
-		})
+		c.Node(2).Stop()
+		awaitLeader(cluster, 3)
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		editSegment(t, n, firstSegment, flipInBatch(4, producerIDByte, 1))
+		editSegment(t, n, firstSegment, flipInBatch(2, attributesByte, 0x20)) // It is no control batch any more.
+		fetchCommittedOnce(t, n, 4, 1<<20)                                    // finds only the later damage
 		time.Sleep(4 * time.Minute)
 		c.AwaitISR("t", 0, 2) // Both copies are refused.
 	})
@@ -74,6 +75,7 @@ func TestDamage_TheFirstBatchAfterAnOutdatedSnapshotIsRepaired(t *testing.T) {
 		c.put(txn, "key", "superseded")
 		c.put(plain, "b", "damaged"+large) // It begins a segment.
 		c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(100 * time.Millisecond) // for the marker
 		c.put(plain, "key", "new")
 		for range 3 {
 			c.churn()
