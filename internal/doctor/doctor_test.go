@@ -591,7 +591,7 @@ func TestTheEmbeddedDefaultIsFine(t *testing.T) {
 }
 
 func TestOutput(t *testing.T) {
-	r := &Report{Checked: []string{"a"}, Findings: []Finding{
+	r := &Report{Checked: []string{"a"}, Passed: []string{"a"}, Findings: []Finding{
 		{Info, "clock", "i", "x", "d"}, {Error, "data", "e<", "y", "do it"}, {Warning, "disk", "w", "z", "d"},
 	}}
 	var b bytes.Buffer

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -103,8 +104,14 @@ func FuzzQuorumMessages(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if p, err := packetReader(b).Read(); err == nil && !bytes.HasPrefix(b, p.Append(nil)) {
-			t.Errorf("%+v encodes differently", p)
+		if p, err := packetReader(b).Read(); err == nil {
+			encoded := p.Append(nil)
+			again, err := packetReader(encoded).Read()
+			// A null string in an identity is read as an empty one, so only then may the bytes differ.
+			hasEmpty := slices.ContainsFunc(p.Auth, func(id ID) bool { return id.Scheme == "" || id.ID == "" })
+			if err != nil || !bytes.Equal(again.Append(nil), encoded) || !hasEmpty && !bytes.HasPrefix(b, encoded) {
+				t.Errorf("%+v encodes differently: %v", p, err)
+			}
 		}
 		if n, err := ReadNotification(bytes.NewReader(b)); err == nil {
 			if again, _ := ReadNotification(bytes.NewReader(n.AppendFrame(nil))); again != n {
