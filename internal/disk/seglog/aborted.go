@@ -83,7 +83,7 @@ func (l *Log) abortedIn(s *Slice, from, bound batch.Offset) ([]AbortedTxn, error
 	if s.n == 0 || !slices.ContainsFunc(segs[max(floorSegment(segs, from), 0):], hasAborts) {
 		return nil, nil
 	}
-	end, err := s.endOffset()
+	end, err := s.EndOffset()
 	if err != nil {
 		return nil, l.fault("read", err)
 	}
@@ -93,8 +93,8 @@ func (l *Log) abortedIn(s *Slice, from, bound batch.Offset) ([]AbortedTxn, error
 	return l.Aborted(from, bound)
 }
 
-// endOffset returns the offset after the last batch that begins in the slice, or NoOffset if damage hides it.
-func (s *Slice) endOffset() (batch.Offset, error) {
+// EndOffset returns the offset after the last batch that begins in the slice, or NoOffset if damage hides it.
+func (s *Slice) EndOffset() (batch.Offset, error) {
 	pos, limit := s.pos, s.pos+int64(s.n)
 	// The index only shortens the walk, so one that is unreadable or wrong is ignored.
 	if e, ok, _ := s.seg.offsets.floorBy(byValue, limit-1); ok && e.val > pos && e.val < limit {

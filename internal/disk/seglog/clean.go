@@ -17,8 +17,8 @@ import (
 // Cleaned is up to which offset the log is compacted, -1 if it never was.
 func (l *Log) Cleaned() batch.Offset { return batch.Offset(l.cleaned.Load()) }
 
-// Finish notes durably up to where the log is compacted. It returns ErrChanged if the log was repaired
-// meanwhile.
+// Finish notes durably up to where the log is compacted. It returns ErrChanged if damage was found or
+// repaired meanwhile.
 func (c *Cleaning) Finish(o batch.Offset) error {
 	l := c.l
 	l.mu.Lock()
@@ -38,14 +38,14 @@ func (c *Cleaning) Finish(o batch.Offset) error {
 func (l *Log) markUncleaned(o batch.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spliced++
+	l.holeChanges++
 	l.cleaned.Store(min(l.cleaned.Load(), int64(o)))
 	return l.dir.lowerCheckpoints(l)
 }
 
-// usable is Log.usable, and fails after markUncleaned. The caller holds mu.
+// usable is Log.usable, and fails once a hole was found or repaired. The caller holds mu.
 func (c *Cleaning) usable() error {
-	if c.spliced != c.l.spliced {
+	if c.holeChanges != c.l.holeChanges {
 		return fmt.Errorf("%s: %w", c.l, ErrChanged)
 	}
 	return c.l.usable()
@@ -63,10 +63,10 @@ type Cleaning struct {
 	// AdmitWrite, if set, is called before a Rewriting writes n bytes of batches. Its error ends the rewrite.
 	AdmitWrite func(n int64) error
 
-	l       *Log
-	segs    []*segment
-	chunk   int64
-	spliced int
+	l           *Log
+	segs        []*segment
+	chunk       int64
+	holeChanges int
 }
 
 // StartCleaning takes down which segments there are. It reads, and writes, chunk bytes at once.
@@ -75,7 +75,7 @@ func (l *Log) StartCleaning(chunk int) (*Cleaning, error) {
 		return nil, err
 	}
 	l.mu.Lock()
-	c := &Cleaning{l: l, segs: l.segments(), chunk: int64(max(chunk, 1<<10)), spliced: l.spliced}
+	c := &Cleaning{l: l, segs: l.segments(), chunk: int64(max(chunk, 1<<10)), holeChanges: l.holeChanges}
 	l.mu.Unlock()
 	for _, s := range c.segs {
 		if s.size.Load() < 0 {
@@ -126,15 +126,15 @@ func (c *Cleaning) Modified(i int) (int64, error) {
 	return info.ModTime().UnixMilli(), nil
 }
 
-// Changed reports whether segment i or a later one has left the log, or the log was repaired. An error met
-// on the way then need not mean anything.
+// Changed reports whether segment i or a later one has left the log, or a hole was found or repaired. An
+// error met on the way then need not mean anything.
 func (c *Cleaning) Changed(i int) bool {
 	c.l.mu.Lock()
 	defer c.l.mu.Unlock()
 	segs := c.l.segments()
 	at := slices.Index(segs, c.segs[i])
 	left := c.segs[i:]
-	return c.l.closed || c.spliced != c.l.spliced ||
+	return c.l.closed || c.holeChanges != c.l.holeChanges ||
 		at < 0 || at+len(left) > len(segs) || !slices.Equal(segs[at:at+len(left)], left)
 }
 

@@ -58,6 +58,7 @@ type Log struct {
 	awake       atomic.Bool
 	rewriting   atomic.Pointer[Rewriting]    // at most one at a time, since they share file names
 	holes       atomic.Pointer[[]*HoleError] // damage that was kept, by offset
+	lastDamage  atomic.Int64                 // the highest First of any hole since the log was opened
 
 	flushing sync.Mutex   // held around syncs; before mu
 	naming   sync.RWMutex // held while the directory is renamed: those who open files wait; after mu
@@ -80,8 +81,8 @@ type Log struct {
 
 	uncut bool // A failed write may have left bytes after the end.
 	// how often the end went back: a flush that was overtaken must not move the recovery point
-	truncated int
-	spliced   int // how often a repair has begun; see markUncleaned
+	truncated   int
+	holeChanges int // how often a hole was found or a repair has begun; either ends a cleaning
 	// lowestEnd is the lowest that the end has been since a Move last asked.
 	lowestEnd batch.Offset
 	lastFlush int64

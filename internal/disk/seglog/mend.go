@@ -46,7 +46,7 @@ func (l *Log) hole(o batch.Offset) *HoleError {
 }
 
 // addHole notes a hole, once, and tells of it. It takes the place of those that it overlaps: they were found
-// when less was known.
+// when less was known. The caller holds mu.
 func (l *Log) addHole(h *HoleError) {
 	var all []*HoleError
 	if p := l.holes.Load(); p != nil {
@@ -60,7 +60,9 @@ func (l *Log) addHole(h *HoleError) {
 		return int(x.First - o)
 	})
 	all = slices.Insert(all, at, h)
+	l.lastDamage.Store(max(l.lastDamage.Load(), int64(h.First)))
 	l.holes.Store(&all)
+	l.holeChanges++
 	l.dir.o.Logger.Error("damaged records in the log: they can't be read, what is before and behind them can; "+
 		"kalda doctor tells more", "file", h.File, "position", h.Pos, "bytes", h.End-h.Pos,
 		"firstOffset", h.First, "lastOffset", h.Next-1)

@@ -19,6 +19,10 @@ func (l *Log) Holes() []*HoleError {
 	return slices.DeleteFunc(slices.Clone(*p), func(h *HoleError) bool { return h.Next <= l.StartOffset() })
 }
 
+// WasDamagedAfter reports whether a hole has begun after offset o since the log was opened, even one that is
+// repaired by now.
+func (l *Log) WasDamagedAfter(o batch.Offset) bool { return batch.Offset(l.lastDamage.Load()) > o }
+
 // Scrub verifies about maxBytes of batches from an offset on, and adds any damage to Holes. It returns where
 // to continue, also after an error, and how many bytes it read.
 func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read int64, err error) {
@@ -85,7 +89,13 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, e
 			return false, err
 		}
 	}
-	stale, err := l.staleAborts(hole, entries)
+	aborted, err := l.Aborted(hole.First, hole.Next)
+	if err != nil {
+		return false, l.fault("splice", err)
+	}
+	// The replay after another hole's repair may have left the aborts that span this one uncorrected.
+	replay = replay || len(aborted) > 0
+	stale, err := l.staleAborts(aborted, hole, entries)
 	if err != nil {
 		return false, l.fault("splice", err)
 	}

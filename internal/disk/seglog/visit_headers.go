@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -68,6 +69,9 @@ func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
 	return pos, err
 }
 
+// maxMarkerSize is the size of a marker of 78 bytes, whose timestamp delta a delete horizon has lengthened.
+const maxMarkerSize = 78 + binary.MaxVarintLen64 - 1
+
 // headerWalk is one pass over a segment's headers.
 //
 // No checksum covers a batch's base offset, length or format. A rescan corrects them without telling the
@@ -75,6 +79,7 @@ func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
 // the following header agrees with it, and verifies the checksum of:
 //   - a batch before a gap in the offsets, because a raised length skips the batches after it;
 //   - a control batch, because a lowered length cuts off its record;
+//   - any batch that is as small as a marker, because it may be one whose attributes are damaged;
 //   - the first of a run of entries in an old format, which may be a batch with a damaged magic byte.
 type headerWalk struct {
 	log   *Log
@@ -147,7 +152,7 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 	control := hd.magic == 2 && batch.View(b).Control()
 	firstOld := hd.magic != 2 && hd.size >= batch.HeaderSize && (w.pending.size == 0 || w.pending.magic == 2)
 	w.pending = header{}
-	if control || firstOld {
+	if control || firstOld || hd.magic == 2 && hd.size <= maxMarkerSize {
 		if ok, err = w.verify(hd); !ok {
 			return false, err
 		}
@@ -159,7 +164,8 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 	return err == nil, err
 }
 
-// verify reports whether a batch passes its checksum, or is a known hole, whose repair decides on a replay.
+// verify reports whether a batch passes its checksum, or is a known hole. The log's owner does not trust what
+// it derives from a hole, and replays the log after the repair.
 func (w *headerWalk) verify(hd *header) (ok bool, err error) {
 	// A hole's position is not compared, because the repair of an earlier one may have moved it.
 	if hole := w.log.hole(hd.last); hole != nil && hole.Next == hd.last+1 && hole.End-hole.Pos == hd.size {

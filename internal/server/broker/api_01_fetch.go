@@ -467,7 +467,7 @@ func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
 	case fresh != nil:
 		f.got.aborted, err = p.Log().Aborted(f.offset, fresh.LastOffset()+1)
 	default:
-		f.got.aborted, err = p.Log().AbortedIn(&s, f.offset, f.bound)
+		f.got.aborted, err = p.AbortedIn(&s, f.offset, f.bound)
 	}
 	if errors.Is(err, seglog.ErrChanged) { // The consumer fetches again, from the new segment.
 		s.Release()

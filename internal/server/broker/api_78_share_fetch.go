@@ -372,8 +372,10 @@ func (f *shareFetch) take() {
 			continue
 		}
 		found, ends, err := p.found(left+f.rules.Locks, f.rules.ReadCommitted)
-		// After retention or compaction, the next fetch reads what is there now.
-		if err != nil && !isOutOfRange(err) && !errors.Is(err, seglog.ErrChanged) {
+		if hole, ok := errors.AsType[*seglog.HoleError](err); ok {
+			p.code = p.s.Replica().ReadError(batch.Offset(p.from), hole)
+		} else if err != nil && !isOutOfRange(err) && !errors.Is(err, seglog.ErrChanged) {
+			// After retention or compaction, the next fetch reads what is there now. Other errors are reported.
 			f.b.log.Error("share fetch failed", "partition", p.s.Replica().String(), "offset", p.from, "error", err)
 			p.code = kerr.KafkaStorageError
 		} else if err == nil && left > 0 {
@@ -401,8 +403,8 @@ func (f *shareFetch) take() {
 // found is what the slice holds, up to about most offsets, and where each batch of it ends.
 func (p *sharePart) found(most int, committed bool) (f share.Found, ends []int, err error) {
 	var aborted []seglog.AbortedTxn
-	if file := p.s.Replica().Log(); committed && file != nil {
-		if aborted, err = file.AbortedIn(&p.slice, batch.Offset(p.from), p.bound); err != nil {
+	if log := p.s.Replica(); committed && log.Log() != nil {
+		if aborted, err = log.AbortedIn(&p.slice, batch.Offset(p.from), p.bound); err != nil {
 			return f, nil, err
 		}
 	}

@@ -254,6 +254,9 @@ func (c *cleaner) plan(p *partition.Partition, now int64, chunk int) (*job, erro
 	}
 	j.state.Stable = p.Bound(partition.ReadCommitted)
 	j.Range = compact.Plan(&j.state, cfg, now)
+	if holes := l.Holes(); len(holes) > 0 && holes[0].First >= j.Range.End {
+		return nil, nil // See round.run. This hole may still be truncated, so the log is not marked uncleanable.
+	}
 	return j, nil
 }
 

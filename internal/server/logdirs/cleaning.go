@@ -125,6 +125,10 @@ func (r *round) run() error {
 	if err := r.p.SecureProducers(r.Range.End); err != nil {
 		return err
 	}
+	// A hole may hide a marker, and the transaction index may then list committed records as aborted.
+	if holes := r.log.Holes(); len(holes) > 0 {
+		return r.errorAt(0, holes[0])
+	}
 	// A replica that catches up cannot compare a compacted range with other logs. After a crash, only the
 	// saved high watermark tells it that the range is committed.
 	r.c.set.saveHighWatermarksOf(DirOf(r.p))

@@ -50,6 +50,8 @@ type Partition struct {
 	roundWaiters     []roundWaiter   // sorted by round
 	idleFollowers    []idleFollower
 
+	openAtHoles map[*seglog.HoleError]batch.Offset // caches firstOpenAt until a replay or repair; under mu
+
 	consumers Waiters // woken when the high watermark moves
 	followers Waiters // woken by appends
 

@@ -29,6 +29,7 @@ func (p *Partition) loadProducers() error {
 		return nil
 	}
 	log := p.Log()
+	p.openAtHoles = nil
 	state, from, err := p.replayProducers(log, log.EndOffset(), p.indexAborted)
 	if err != nil {
 		return err

@@ -123,6 +123,7 @@ func (p *Partition) Repair(leaderEpoch int32, hole *seglog.HoleError, entries []
 	if err := p.checkReopensNothing(hole, entries); err != nil {
 		return err
 	}
+	p.openAtHoles = nil
 	replay, err := p.Log().Splice(p.env.Now().UnixMilli(), hole, entries)
 	if !replay {
 		return err

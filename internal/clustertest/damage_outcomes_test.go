@@ -1,0 +1,153 @@
+package clustertest
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The transaction of commitAcrossSegments has its record in the first segment, and its marker in the second.
+const (
+	committedOffset = 1
+	markerOffset    = 4
+)
+
+var commitSegment = strings.Replace(firstSegment, "0.log", "3.log", 1)
+
+// commitAcrossSegments writes the offsets 0 to 5 to a new topic on nodes 2 and 3.
+func commitAcrossSegments(c compactedTopic, configs ...string) (txn *kgo.Client) {
+	c.CreateTopicOn("t", []int32{2, 3}, append(configs, "min.cleanable.dirty.ratio=0", "segment.bytes=1048576")...)
+	txn, plain := c.Producer(kgo.TransactionalID("x")), c.Producer(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	_, _, err := txn.ProducerID(c.t.Context())
+	c.must(err)
+	large := strings.Repeat("x", 600<<10)
+	c.must(txn.BeginTransaction())
+	c.put(plain, "first", "1")
+	c.put(txn, "committed", "precious")
+	c.put(plain, "a", large)
+	c.put(plain, "b", large)
+	c.must(txn.EndTransaction(c.t.Context(), kgo.TryCommit))
+	time.Sleep(100 * time.Millisecond) // for the marker
+	c.put(plain, "after", "intact")
+	return txn
+}
+
+func abortOneRecord(c compactedTopic, txn *kgo.Client) {
+	c.must(txn.BeginTransaction())
+	c.put(txn, "aborted", "never")
+	c.must(txn.EndTransaction(c.t.Context(), kgo.TryAbort))
+	time.Sleep(time.Second)
+}
+
+// wantCommitOnNode2 makes node 2 the leader, and reads the committed record from it.
+func wantCommitOnNode2(t *testing.T, c compactedTopic) {
+	t.Helper()
+	c.AwaitISR("t", 0, 2, 3)
+	c.Node(3).Stop()
+	awaitLeader(c.Cluster, 2)
+	if !c.onDisk(2, "precious") {
+		t.Error("the committed record was deleted")
+	}
+	r := fetchCommittedOnce(t, c.Node(2), committedOffset, 100)
+	if r.ErrorCode != 0 || len(r.RecordBatches) == 0 || len(r.AbortedTransactions) > 0 {
+		t.Errorf("the committed record: error %d, %d bytes, aborted %+v", r.ErrorCode, len(r.RecordBatches),
+			r.AbortedTransactions)
+	}
+}
+
+var markerDamage = map[string]func(marker []byte){
+	"producer":   func(v []byte) { v[producerIDByte] ^= 0x40 },
+	"attributes": func(v []byte) { v[attributesByte] ^= 0x20 },
+	"type":       func(v []byte) { v[len(v)-9] ^= 1 },
+}
+
+// The start after a kill replays the damaged marker. While the intact replica is down, the producer aborts
+// its next transaction.
+func TestDamage_ADamagedCommitHidesNoRecord(t *testing.T) {
+	for _, policy := range []string{"compact", "delete"} {
+		for field, damage := range markerDamage {
+			t.Run(policy+"/"+field, func(t *testing.T) {
+				Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+					c, n := compactedTopic{cluster}, cluster.Node(2)
+					txn := commitAcrossSegments(c, "cleanup.policy="+policy, "segment.ms=5000", "min.insync.replicas=1")
+					c.Node(3).Stop()
+					n.Kill()
+					editSegment(t, n, commitSegment, func(log []byte) []byte {
+						damage(batchAt(log, markerOffset))
+						return log
+					})
+					n.Start()
+					awaitLeader(cluster, 2)
+					abortOneRecord(c, txn)
+					consumer := c.Client(kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+						kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
+					got := pollOffsets(t, consumer, time.Minute)
+					c.Node(3).Start()
+					got = append(got, pollOffsets(t, consumer, 2*time.Minute)...)
+					if want := []int64{0, 1, 2, 3, 5}; !slices.Equal(got, want) {
+						t.Errorf("a read_committed consumer got the offsets %v, want %v", got, want)
+					}
+					wantCommitOnNode2(t, c)
+				})
+			})
+		}
+	}
+}
+
+func pollOffsets(t *testing.T, consumer *kgo.Client, d time.Duration) (offsets []int64) {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { offsets = append(offsets, r.Offset) })
+	}
+	return offsets
+}
+
+// The marker's damage is not known yet when the repair of an earlier batch replays the producers.
+func TestDamage_AReplayDoesNotJoinACommitToALaterAbort(t *testing.T) {
+	for field, damage := range markerDamage {
+		t.Run(field, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
+				c, n := compactedTopic{cluster}, cluster.Node(2)
+				abortOneRecord(c, commitAcrossSegments(c, "cleanup.policy=compact", "segment.ms=500"))
+				c.churn()
+				time.Sleep(20 * time.Second)
+				editSegment(t, n, firstSegment, flipInBatch(0, producerIDByte, 1))
+				editSegment(t, n, commitSegment, func(log []byte) []byte {
+					damage(batchAt(log, markerOffset))
+					return log
+				})
+				fetchCommittedOnce(t, n, 0, 100) // finds only the earlier damage
+				time.Sleep(1500 * time.Millisecond)
+				c.churn()
+				time.Sleep(3 * time.Minute)
+				wantCommitOnNode2(t, c)
+			})
+		})
+	}
+}
+
+// The repair of the marker cannot correct the abort, because the later hole lies within it. That hole has no
+// producer, so its own repair would not need a replay.
+func TestDamage_TheLastRepairCorrectsAnAbort(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+		c, n := compactedTopic{cluster}, cluster.Node(2)
+		txn := commitAcrossSegments(c, "min.insync.replicas=1")
+		c.put(c.Producer(kgo.DisableIdempotentWrite()), "between", "intact")
+		c.put(c.Producer(kgo.DisableIdempotentWrite()), "last", "spoiled")
+		c.Node(3).Stop()
+		n.Kill()
+		editSegment(t, n, commitSegment, flipInBatch(markerOffset, attributesByte, 0x20))
+		editSegment(t, n, commitSegment, corruptText("spoiled"))
+		n.Start()
+		awaitLeader(cluster, 2)
+		abortOneRecord(c, txn)
+		c.Node(3).Start()
+		time.Sleep(2 * time.Minute)
+		wantCommitOnNode2(t, c)
+	})
+}

@@ -1,0 +1,84 @@
+package partition
+
+import (
+	"math"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Damage can hide a marker, change it, or make another batch look like one. A replay then gives a wrong
+// outcome to the transaction that was open there, and the transaction index keeps it until the repair replays
+// the log again. Records after the damage are not affected, because their own marker follows them.
+
+// AbortedIn lists the aborted transactions for a slice that was read for the offsets from and bound. If the
+// slice reaches a transaction that was open at a hole, it returns that hole as its error, until the hole is
+// repaired or no replica can repair it.
+func (p *Partition) AbortedIn(s *seglog.Slice, from, bound batch.Offset) ([]seglog.AbortedTxn, error) {
+	log := p.Log()
+	aborted, err := log.AbortedIn(s, from, bound)
+	if err != nil || s.Len() == 0 || !log.WasDamagedAfter(from) {
+		return aborted, err
+	}
+	p.mu.Lock() // A repair removes its hole before it has corrected the index.
+	defer p.mu.Unlock()
+	if p.Log() != log {
+		return nil, seglog.ErrChanged
+	}
+	if err := p.loadProducers(); err != nil {
+		return nil, err
+	}
+	if err := p.checkOutcomesKnown(s, from); err != nil {
+		return nil, err
+	}
+	return log.AbortedIn(s, from, bound)
+}
+
+// checkOutcomesKnown needs only the first hole that awaits a repair: a transaction that begins before it and
+// is open at a later one is open at both. The caller holds mu.
+func (p *Partition) checkOutcomesKnown(s *seglog.Slice, from batch.Offset) error {
+	for _, hole := range p.Log().Holes() {
+		if hole.First <= from || !p.awaitsRepair(hole) {
+			continue
+		}
+		first, err := p.firstOpenAt(hole)
+		if err != nil || first >= hole.First {
+			return err
+		}
+		end, err := s.EndOffset()
+		if err == nil && (end > first || end == seglog.NoOffset) {
+			return hole
+		}
+		return err
+	}
+	return nil
+}
+
+// firstOpenAt returns the first offset of the transactions that are open at a hole, according to the log or
+// to the transaction index, or math.MaxInt64. The caller holds mu.
+func (p *Partition) firstOpenAt(hole *seglog.HoleError) (batch.Offset, error) {
+	if first, known := p.openAtHoles[hole]; known {
+		return first, nil
+	}
+	state, _, err := p.replayProducers(p.Log(), hole.First, func(*replica.Aborted) error { return nil })
+	if err != nil {
+		return 0, err
+	}
+	aborted, err := p.Log().Aborted(hole.First, hole.Next)
+	if err != nil {
+		return 0, err
+	}
+	first := batch.Offset(math.MaxInt64)
+	for _, offset := range state.OpenTransactions() {
+		first = min(first, offset)
+	}
+	for _, t := range aborted {
+		first = min(first, t.First)
+	}
+	if p.openAtHoles == nil {
+		p.openAtHoles = map[*seglog.HoleError]batch.Offset{}
+	}
+	p.openAtHoles[hole] = first
+	return first, nil
+}
