@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +66,13 @@ var markerDamage = map[string]func(marker []byte){
 	"type":       func(v []byte) { v[len(v)-9] ^= 1 },
 }
 
+func editMarker(damage func(marker []byte)) func([]byte) []byte {
+	return func(log []byte) []byte {
+		damage(batchAt(log, markerOffset))
+		return log
+	}
+}
+
 // The start after a kill replays the damaged marker. While the intact replica is down, the producer aborts
 // its next transaction.
 func TestDamage_ADamagedCommitHidesNoRecord(t *testing.T) {
@@ -72,16 +80,9 @@ func TestDamage_ADamagedCommitHidesNoRecord(t *testing.T) {
 		for field, damage := range markerDamage {
 			t.Run(policy+"/"+field, func(t *testing.T) {
 				Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
-					c, n := compactedTopic{cluster}, cluster.Node(2)
+					c := compactedTopic{cluster}
 					txn := commitAcrossSegments(c, "cleanup.policy="+policy, "segment.ms=5000", "min.insync.replicas=1")
-					c.Node(3).Stop()
-					n.Kill()
-					editSegment(t, n, commitSegment, func(log []byte) []byte {
-						damage(batchAt(log, markerOffset))
-						return log
-					})
-					n.Start()
-					awaitLeader(cluster, 2)
+					replayDamaged(t, c, commitSegment, editMarker(damage))
 					abortOneRecord(c, txn)
 					consumer := c.Client(kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 						kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
@@ -117,10 +118,7 @@ func TestDamage_AReplayDoesNotJoinACommitToALaterAbort(t *testing.T) {
 				c.churn()
 				time.Sleep(20 * time.Second)
 				editSegment(t, n, firstSegment, flipInBatch(0, producerIDByte, 1))
-				editSegment(t, n, commitSegment, func(log []byte) []byte {
-					damage(batchAt(log, markerOffset))
-					return log
-				})
+				editSegment(t, n, commitSegment, editMarker(damage))
 				fetchCommittedOnce(t, n, 0, 100) // finds only the earlier damage
 				time.Sleep(1500 * time.Millisecond)
 				c.churn()
@@ -135,19 +133,78 @@ func TestDamage_AReplayDoesNotJoinACommitToALaterAbort(t *testing.T) {
 // producer, so its own repair would not need a replay.
 func TestDamage_TheLastRepairCorrectsAnAbort(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
-		c, n := compactedTopic{cluster}, cluster.Node(2)
+		c := compactedTopic{cluster}
 		txn := commitAcrossSegments(c, "min.insync.replicas=1")
 		c.put(c.Producer(kgo.DisableIdempotentWrite()), "between", "intact")
 		c.put(c.Producer(kgo.DisableIdempotentWrite()), "last", "spoiled")
-		c.Node(3).Stop()
-		n.Kill()
-		editSegment(t, n, commitSegment, flipInBatch(markerOffset, attributesByte, 0x20))
-		editSegment(t, n, commitSegment, corruptText("spoiled"))
-		n.Start()
-		awaitLeader(cluster, 2)
+		replayDamaged(t, c, commitSegment, func(log []byte) []byte {
+			return corruptText("spoiled")(flipInBatch(markerOffset, attributesByte, 0x20)(log))
+		})
 		abortOneRecord(c, txn)
 		c.Node(3).Start()
 		time.Sleep(2 * time.Minute)
 		wantCommitOnNode2(t, c)
+	})
+}
+
+// replayDamaged makes node 2 the only running replica, after a start that has replayed a damaged batch.
+func replayDamaged(t *testing.T, c compactedTopic, segment string, damage func([]byte) []byte) {
+	c.Node(3).Stop()
+	c.Node(2).Kill()
+	editSegment(t, c.Node(2), segment, damage)
+	c.Node(2).Start()
+	awaitLeader(c.Cluster, 2)
+}
+
+// The damaged marker shows the next transaction as open already, so that nobody would add the partition to it,
+// or it shows epochs that would fence the producer or its coordinator.
+func TestDamage_TheNextTransactionGetsItsMarker(t *testing.T) {
+	for field, at := range map[string]struct {
+		position int
+		bit      byte
+	}{"attributes": {attributesByte, 0x20}, "producerEpoch": {52, 0x40}, "coordinatorEpoch": {76, 0x40}} {
+		t.Run(field, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+				c := compactedTopic{cluster}
+				txn := commitAcrossSegments(c, "min.insync.replicas=1")
+				replayDamaged(t, c, commitSegment, flipInBatch(markerOffset, at.position, at.bit))
+				done := make(chan error)
+				go func() {
+					done <- errors.Join(txn.BeginTransaction(),
+						txn.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(),
+						txn.EndTransaction(t.Context(), kgo.TryCommit))
+				}()
+				time.Sleep(3 * time.Second)
+				c.Node(3).Start()
+				c.must(<-done)
+				consumer := c.Client(kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+					kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
+				if got, want := pollOffsets(t, consumer, 2*time.Minute), []int64{0, 1, 2, 3, 5, 6}; !slices.Equal(got, want) {
+					t.Errorf("a read_committed consumer got the offsets %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}
+
+// The damage turns sequence 0 into 1, which the producer's next batch has.
+func TestDamage_ANewBatchIsNoDuplicateOfADamagedOne(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=1")
+		producer := c.Producer()
+		c.put(producer, "a", "first")
+		c.put(c.Producer(), "b", "other")
+		replayDamaged(t, c, firstSegment, flipInBatch(0, 56, 1))
+		done := make(chan error)
+		go func() {
+			done <- producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("next")}).FirstErr()
+		}()
+		time.Sleep(3 * time.Second)
+		c.Node(3).Start()
+		c.must(<-done)
+		if !c.onDisk(2, "next") {
+			t.Error("the acknowledged record is not in the log")
+		}
 	})
 }

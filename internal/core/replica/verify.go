@@ -41,6 +41,11 @@ func (p *Producers) Verify(id int64, epoch int16, fresh bool, now int64) (g Guar
 	if p.byID[id].inTxn(epoch) {
 		return 0, false
 	}
+	return p.NewGuard(id, epoch, fresh, now), true
+}
+
+// NewGuard begins a verification, whether or not the transaction is open.
+func (p *Producers) NewGuard(id int64, epoch int16, fresh bool, now int64) Guard {
 	if p.guards == nil {
 		p.guards = map[int64]guard{}
 	}
@@ -57,7 +62,7 @@ func (p *Producers) Verify(id int64, epoch int16, fresh bool, now int64) (g Guar
 	}
 	entry.users++
 	p.guards[id] = entry
-	return entry.id, true
+	return entry.id
 }
 
 // IsFenced reports whether the partition knows a later epoch of the producer.

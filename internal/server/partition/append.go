@@ -122,7 +122,7 @@ func (p *Partition) appendLocked(v batch.View, o AppendOptions, n *Notifications
 	if code := p.prepareAppend(o.AcksAll); code != kerr.None {
 		return Refused(code)
 	}
-	switch verdict := p.checkSequence(v, o); {
+	switch verdict := p.checkAgainstDamage(v.ProducerID(), p.checkSequence(v, o)); {
 	case verdict.Duplicate:
 		a := p.appendedAt(verdict.Base, v)
 		a.Time = verdict.Timestamp

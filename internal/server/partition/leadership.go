@@ -72,7 +72,7 @@ func (l Leadership) AppendMarker(b []byte, version int8) (base batch.Offset, cod
 		return -1, kerr.NotLeaderOrFollower
 	}
 	if code = l.prepareAppend(true); code == kerr.None {
-		code = l.producers.CheckMarker(v.ProducerID(), v.ProducerEpoch(), coordinatorEpoch, version)
+		code = l.checkMarker(v, coordinatorEpoch, version)
 	}
 	if code != kerr.None {
 		return -1, code

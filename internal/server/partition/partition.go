@@ -42,6 +42,7 @@ type Partition struct {
 	leader           *replica.Leader   // nil unless leading
 	recovery         *replica.Recovery // while catching up
 	producers        *replica.Producers
+	replayedTo       batch.Offset    // the log end when the producers were loaded
 	sinceSnapshot    int64           // at least the batches after the newest producer snapshot
 	snapshotOverdue  bool            // Retention has deleted batches that no snapshot covers.
 	uncommittedBytes int             // at least the bytes above the high watermark

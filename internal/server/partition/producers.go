@@ -37,7 +37,7 @@ func (p *Partition) loadProducers() error {
 	if p.producers != nil {
 		state.InheritGuards(p.producers)
 	}
-	p.producers, p.sinceSnapshot = state, int64(log.EndOffset()-from)
+	p.producers, p.replayedTo, p.sinceSnapshot = state, log.EndOffset(), int64(log.EndOffset()-from)
 	p.lso.Store(int64(state.LastStable(p.HW(), log.StartOffset())))
 	p.producersLoaded.Store(true)
 	if log.EndOffset()-from > MaxReplay {
@@ -330,9 +330,13 @@ func (p *Partition) BeginVerification(producer int64, epoch int16, adds bool, v 
 		return 0, false, kerr.None
 	}
 	if p.producers.IsFenced(producer, epoch) {
-		return 0, false, kerr.InvalidProducerEpoch
+		return 0, false, p.refusal(kerr.InvalidProducerEpoch, p.holesOfProducer(producer))
 	}
-	g, needed = p.producers.Verify(producer, epoch, adds, p.env.Now().UnixMilli())
+	now := p.env.Now().UnixMilli()
+	g, needed = p.producers.Verify(producer, epoch, adds, now)
+	if !needed && len(p.holesOfProducer(producer)) > 0 { // The transaction may only look open.
+		g, needed = p.producers.NewGuard(producer, epoch, adds, now), true
+	}
 	if needed && v != nil {
 		p.producers.NoteSequence(v)
 	}

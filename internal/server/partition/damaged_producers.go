@@ -1,0 +1,72 @@
+package partition
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// A replay reads headers without their checksums, and applies those of known holes too, since most damage
+// leaves the header intact. The producer state may therefore be wrong until a repair replays the log again.
+// This file checks the decisions that a client or a coordinator would never ask for a second time:
+// that a batch is a duplicate, that a batch or marker is refused, and that a transaction needs no coordinator.
+// The callers hold mu.
+
+// replayedHoles verifies the batch at offset o, if it was replayed, and returns the holes that the producer
+// state may stem from.
+func (p *Partition) replayedHoles(o batch.Offset) []*seglog.HoleError {
+	if o >= p.LogStart() && o < p.replayedTo {
+		if _, _, err := p.Log().Scrub(o, 1); err != nil {
+			_ = p.StorageError("verifying a batch", err)
+		}
+	}
+	return slices.DeleteFunc(p.Log().Holes(), func(h *seglog.HoleError) bool { return h.First >= p.replayedTo })
+}
+
+// holesOfProducer returns the holes that a producer's epoch, sequence and transaction may stem from.
+func (p *Partition) holesOfProducer(id int64) []*seglog.HoleError {
+	last, _, known := p.producers.Last(id)
+	if !known || last >= p.replayedTo {
+		return nil
+	}
+	return slices.DeleteFunc(p.replayedHoles(last), func(h *seglog.HoleError) bool { return h.Next <= last })
+}
+
+// refusal returns code, or a retriable one if the repair of a hole may change it.
+func (p *Partition) refusal(code kerr.Code, holes []*seglog.HoleError) kerr.Code {
+	if slices.ContainsFunc(holes, p.awaitsRepair) {
+		return kerr.NotEnoughReplicas
+	}
+	return code
+}
+
+// checkAgainstDamage returns the verdict on a producer's batch, unless it may stem from a hole. A batch is
+// never acknowledged as the duplicate of a damaged one, whose sequence may be what is damaged.
+func (p *Partition) checkAgainstDamage(id int64, verdict replica.Verdict) replica.Verdict {
+	if verdict.Code != kerr.None {
+		return replica.Verdict{Code: p.refusal(verdict.Code, p.holesOfProducer(id))}
+	}
+	if !verdict.Duplicate {
+		return verdict
+	}
+	for _, hole := range p.replayedHoles(verdict.Base) {
+		if hole.First <= verdict.Base && verdict.Base < hole.Next {
+			return replica.Verdict{Code: p.refusal(kerr.OutOfOrderSequenceNumber, []*seglog.HoleError{hole})}
+		}
+	}
+	return verdict
+}
+
+// checkMarker is replica.Producers.CheckMarker. A coordinator epoch outlasts the producer's batches, so any
+// replayed hole may be the cause of a refusal.
+func (p *Partition) checkMarker(v batch.View, coordinatorEpoch int32, version int8) kerr.Code {
+	code := p.producers.CheckMarker(v.ProducerID(), v.ProducerEpoch(), coordinatorEpoch, version)
+	if code == kerr.None {
+		return code
+	}
+	last, _, _ := p.producers.Last(v.ProducerID())
+	return p.refusal(code, p.replayedHoles(last))
+}
