@@ -208,3 +208,67 @@ func TestDamage_ANewBatchIsNoDuplicateOfADamagedOne(t *testing.T) {
 		}
 	})
 }
+
+// The abort has no record here, so the replay after the repair finds no transaction for it.
+func TestDamage_AnEmptyAbortDoesNotKeepACommitHidden(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		txn := commitAcrossSegments(c, "cleanup.policy=compact", "segment.ms=5000", "min.insync.replicas=1")
+		c.must(txn.BeginTransaction())
+		if txn.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr() == nil {
+			t.Fatal("a record without a key was accepted")
+		}
+		c.must(txn.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(time.Second)
+		replayDamaged(t, c, commitSegment, flipInBatch(markerOffset, attributesByte, 0x20))
+		fetchCommittedOnce(t, c.Node(2), 0, 100)
+		c.Node(3).Start()
+		time.Sleep(time.Minute)
+		c.churn()
+		time.Sleep(time.Minute)
+		wantCommitOnNode2(t, c)
+	})
+}
+
+// A batch without a producer, between the commit and the abort, is damaged on both replicas for good.
+func TestDamage_ALastingHoleDoesNotKeepACommitHidden(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		txn, plain := commitAcrossSegments(c, "min.insync.replicas=1"), c.Producer(kgo.DisableIdempotentWrite())
+		c.put(plain, "between", "spoiled")
+		c.put(plain, "last", "intact")
+		editSegment(t, c.Node(3), commitSegment, corruptText("spoiled"))
+		replayDamaged(t, c, commitSegment, func(log []byte) []byte {
+			return corruptText("spoiled")(flipInBatch(markerOffset, producerIDByte, 0x40)(log))
+		})
+		abortOneRecord(c, txn)
+		c.Node(3).Start()
+		time.Sleep(3 * time.Minute)
+		wantCommitOnNode2(t, c)
+	})
+}
+
+// A raised count must not make the hole, and with it the log, longer than any replica's log.
+func TestDamage_ACountInTheLastBatchOfALeader(t *testing.T) {
+	for field, position := range map[string]int{"lastOffsetDelta": 26, "count": 60} {
+		t.Run(field, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{2, 3, 4}, "min.insync.replicas=2")
+				for _, v := range []string{"first", "second", "third"} {
+					c.Produce("t", 0, v)
+				}
+				for _, id := range []int32{4, 3, 2} {
+					time.Sleep(300 * time.Millisecond)
+					c.Node(id).Kill()
+				}
+				editSegment(t, c.Node(2), firstSegment, flipInBatch(2, position, 4))
+				c.Start(c.Nodes[1:]...)
+				time.Sleep(2 * time.Minute)
+				c.AwaitISR("t", 0, 2, 3, 4)
+				if got := c.Records("t", 0); len(got) != 3 {
+					t.Errorf("got %d of 3 records", len(got))
+				}
+			})
+		})
+	}
+}

@@ -247,23 +247,29 @@ func (l *Log) goodAt(h *handle, c *scan, pos int64) (hd header, ok bool, err err
 	return hd, ok, err
 }
 
-// likelyRecords is how many offsets the damaged last batch of a log had: of its two counts, of which one may
-// be damaged, the larger that its size allows.
+// likelyRecords is how many offsets the damaged last batch of a log had. Its header has two counts. If one is
+// all that is damaged, the checksum shows which. Otherwise it is the larger one that the size allows.
 func likelyRecords(h *handle, pos, size int64) batch.Offset {
-	b := make([]byte, batch.HeaderSize)
+	b := make([]byte, max(min(size, maxGuessedBatch), batch.HeaderSize))
 	if readFull(h.File, b, pos) != nil {
 		return 1
 	}
-	n := batch.Offset(1)
-	for _, m := range []batch.Offset{
-		batch.Offset(batch.View(b).LastOffsetDelta()) + 1, batch.Offset(batch.View(b).Count()),
-	} {
-		if m > n && int64(m) <= size {
-			n = m
+	n := int32(1)
+	for _, count := range []int32{batch.View(b).LastOffsetDelta() + 1, batch.View(b).Count()} {
+		binary.BigEndian.PutUint32(b[23:], uint32(count-1))
+		binary.BigEndian.PutUint32(b[57:], uint32(count))
+		if count > 0 && batch.Verify(b) == nil {
+			return batch.Offset(count)
+		}
+		if count > n && int64(count) <= size {
+			n = count
 		}
 	}
-	return n
+	return batch.Offset(n)
 }
+
+// maxGuessedBatch bounds what likelyRecords reads.
+const maxGuessedBatch = 128 << 20
 
 // fillHole makes one batch of the damaged bytes: a good one, if only fields outside the checksum were wrong.
 func (l *Log) fillHole(h *handle, c *scan, hole HoleError) (int64, error) {

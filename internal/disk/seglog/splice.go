@@ -19,6 +19,12 @@ func (l *Log) Holes() []*HoleError {
 	return slices.DeleteFunc(slices.Clone(*p), func(h *HoleError) bool { return h.Next <= l.StartOffset() })
 }
 
+// InHole reports whether offset o lies in a known damaged range.
+func (l *Log) InHole(o batch.Offset) bool {
+	hole := l.hole(o)
+	return hole != nil && hole.First <= o
+}
+
 // WasDamagedAfter reports whether a hole has begun after offset o since the log was opened, even one that is
 // repaired by now.
 func (l *Log) WasDamagedAfter(o batch.Offset) bool { return batch.Offset(l.lastDamage.Load()) > o }

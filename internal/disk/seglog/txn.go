@@ -154,7 +154,28 @@ func (x *txnIndex) correct(s *segment, t AbortedTxn) error {
 	if rest[0].Last == t.Last {
 		rest = rest[1:]
 	}
-	all := slices.Concat(x.all[:i], []AbortedTxn{t}, rest)
+	return x.rewrite(s, slices.Concat(x.all[:i], []AbortedTxn{t}, rest))
+}
+
+// narrow raises the first offset of the entry for a marker, if there is one.
+func (x *txnIndex) narrow(s *segment, marker, first batch.Offset) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if err := x.writePending(s); err != nil {
+		return err
+	}
+	all, err := x.loadLocked(s)
+	i := sort.Search(len(all), func(i int) bool { return all[i].Last >= marker })
+	if err != nil || i == len(all) || all[i].Last != marker || all[i].First >= first {
+		return err
+	}
+	all = slices.Clone(all)
+	all[i].First = first
+	return x.rewrite(s, all)
+}
+
+// rewrite replaces the file and the entries in memory. Under mu.
+func (x *txnIndex) rewrite(s *segment, all []AbortedTxn) error {
 	var b []byte
 	for _, t := range all {
 		b = appendTxn(b, t)
@@ -260,6 +281,19 @@ func (l *Log) AppendAborted(t AbortedTxn) error {
 		segs[i].txn.late = true
 	}
 	return l.fault("write transaction index", segs[i].txn.add(segs[i], t))
+}
+
+// NarrowAborted makes the transaction that a marker aborts begin no earlier than offset first. It does
+// nothing if the index has no abort for that marker.
+func (l *Log) NarrowAborted(marker, first batch.Offset) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	segs := l.segments()
+	i := floorSegment(segs, marker)
+	if err := l.usable(); err != nil || i < 0 {
+		return err
+	}
+	return l.fault("write transaction index", segs[i].txn.narrow(segs[i], marker, first))
 }
 
 // isEmpty reports whether the segment is known to have no aborted transaction.

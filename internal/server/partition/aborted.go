@@ -61,7 +61,7 @@ func (p *Partition) firstOpenAt(hole *seglog.HoleError) (batch.Offset, error) {
 	if first, known := p.openAtHoles[hole]; known {
 		return first, nil
 	}
-	state, _, err := p.replayProducers(p.Log(), hole.First, func(*replica.Aborted) error { return nil })
+	state, _, err := p.replayProducers(p.Log(), hole.First, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -82,3 +82,22 @@ func (p *Partition) firstOpenAt(hole *seglog.HoleError) (batch.Offset, error) {
 	p.openAtHoles[hole] = first
 	return first, nil
 }
+
+// indexCorrector returns the function with which a replay completes and corrects the transaction index. No
+// transaction spans an intact marker of its producer, but an abort does if that marker was damaged when the
+// abort was indexed. The caller holds mu.
+func (p *Partition) indexCorrector() func(batch.View, *replica.Aborted) error {
+	log, lastMarker := p.Log(), map[int64]batch.Offset{}
+	return func(v batch.View, aborted *replica.Aborted) error {
+		if err := p.indexAborted(aborted); err != nil || !isMarker(v) || log.InHole(v.BaseOffset()) {
+			return err
+		}
+		previous, found := lastMarker[v.ProducerID()]
+		if lastMarker[v.ProducerID()] = v.BaseOffset(); !found {
+			return nil
+		}
+		return log.NarrowAborted(v.BaseOffset(), previous+1)
+	}
+}
+
+func isMarker(v batch.View) bool { return v.Control() && v.Count() > 0 }

@@ -11,8 +11,8 @@ import (
 
 // A replay reads headers without their checksums, and applies those of known holes too, since most damage
 // leaves the header intact. The producer state may therefore be wrong until a repair replays the log again.
-// This file checks the decisions that a client or a coordinator would never ask for a second time:
-// that a batch is a duplicate, that a batch or marker is refused, and that a transaction needs no coordinator.
+// This file checks the decisions that a client or a coordinator would never ask for a second time: that a
+// batch is a duplicate, that a batch or marker is refused, and that a transaction needs no coordinator.
 // The callers hold mu.
 
 // replayedHoles verifies the batch at offset o, if it was replayed, and returns the holes that the producer

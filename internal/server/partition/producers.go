@@ -30,7 +30,7 @@ func (p *Partition) loadProducers() error {
 	}
 	log := p.Log()
 	p.openAtHoles = nil
-	state, from, err := p.replayProducers(log, log.EndOffset(), p.indexAborted)
+	state, from, err := p.replayProducers(log, log.EndOffset(), p.indexCorrector())
 	if err != nil {
 		return err
 	}
@@ -48,10 +48,10 @@ func (p *Partition) loadProducers() error {
 
 // replayProducers builds the producer state at offset end from the newest snapshot up to there, whose offset
 // it returns, and the batches after it. Those before the log start count too: a transaction, or even a batch,
-// may span the start. onAbort gets each batch's aborted transaction, or nil.
-func (p *Partition) replayProducers(log *seglog.Log, end batch.Offset, onAbort func(*replica.Aborted) error) (
-	state *replica.Producers, from batch.Offset, err error,
-) {
+// may span the start. onBatch, unless it is nil, gets each batch and the transaction that it aborts, if any.
+func (p *Partition) replayProducers(
+	log *seglog.Log, end batch.Offset, onBatch func(batch.View, *replica.Aborted) error,
+) (state *replica.Producers, from batch.Offset, err error) {
 	from, snapshot, err := log.LatestProducers(end)
 	if err != nil {
 		return nil, 0, err
@@ -81,7 +81,10 @@ func (p *Partition) replayProducers(log *seglog.Log, end batch.Offset, onAbort f
 			case v.BaseOffset() >= end:
 				return io.EOF
 			}
-			return onAbort(state.Append(v))
+			if aborted := state.Append(v); onBatch != nil {
+				return onBatch(v, aborted)
+			}
+			return nil
 		})
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -145,7 +148,7 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 // rebuildSnapshot writes the snapshot at offset o. Appends go on while it reads the log. A truncation or a
 // repair replaces the loaded producers, and makes it fail.
 func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *replica.Producers) error {
-	state, _, err := p.replayProducers(log, o, func(*replica.Aborted) error { return nil })
+	state, _, err := p.replayProducers(log, o, nil)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.producersLoaded.Load() || p.producers != loaded || p.Log() != log {

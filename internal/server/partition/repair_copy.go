@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 )
@@ -54,7 +53,7 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	if !p.mayBeCompacted(log) || p.loadProducers() != nil {
 		return nil //nolint:nilerr // The repair may be what lets the producers load.
 	}
-	state, from, err := p.replayProducers(log, hole.First, func(*replica.Aborted) error { return nil })
+	state, from, err := p.replayProducers(log, hole.First, nil)
 	if err == nil && from == hole.First { // A snapshot alone was loaded, and may predate a compaction.
 		err = forgetCompactedTransactions(log, state, from)
 	}
@@ -77,7 +76,7 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	}
 	err = log.VisitHeaders(hole.Next, func(v batch.View) error {
 		removed.observe(v)
-		if v.BaseOffset() >= hole.Next && v.Control() && v.Count() > 0 {
+		if v.BaseOffset() >= hole.Next && isMarker(v) {
 			delete(reopened, v.ProducerID())
 		}
 		if len(reopened) == 0 {
