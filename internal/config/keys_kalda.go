@@ -73,8 +73,8 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.metrics.topics.in.totals", Type: Boolean, Default: "false",
-		Doc: "Publish each topic's traffic in messagesin_total, bytesin_total and bytesout_total, beside the " +
-			"broker's total, instead of in messagesinpersec, bytesinpersec and bytesoutpersec.",
+		Doc: "Publish each topic's traffic and requests in bytesin_total and the other _total families, beside " +
+			"the broker's total, instead of in bytesinpersec and the like. Strimzi's Kafka dashboard needs this.",
 	},
 	{
 		Name: "kalda.request.slow.ms", Type: Long, Default: "30000", Valid: "1000..",

@@ -55,3 +55,23 @@ func (w *Window) recent(h *Histogram, now time.Time) bucketCounts {
 	}
 	return counts
 }
+
+// Ratio divides the recent growth of one total by that of another, such as a sum by a count or a count by the
+// time. Scrapes move it as they move a Window. The zero value is ready, and expects both totals to start at 0.
+type Ratio struct {
+	mu           sync.Mutex
+	older, newer fraction
+	moved        time.Time
+}
+
+type fraction struct{ numerator, denominator float64 }
+
+// Recent takes the current totals. It returns NaN if neither has grown.
+func (r *Ratio) Recent(numerator, denominator float64, now time.Time) float64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.moved) >= windowLength {
+		r.older, r.newer, r.moved = r.newer, fraction{numerator, denominator}, now
+	}
+	return (numerator - r.older.numerator) / (denominator - r.older.denominator)
+}

@@ -64,6 +64,17 @@ func (s *Server) Addr(name string) *net.TCPAddr {
 	return nil
 }
 
+// ListenerConnections returns how many connections each bound listener has.
+func (s *Server) ListenerConnections() map[string]int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	counts := make(map[string]int, len(s.listeners))
+	for name := range s.listeners {
+		counts[name] = s.perName[name]
+	}
+	return counts
+}
+
 // Serve starts to accept connections of a listener and to serve them from table.
 func (s *Server) Serve(name string, table *Table) error {
 	s.mu.Lock()

@@ -14,7 +14,21 @@ import (
 )
 
 // Totals are a broker's counts over all topics, deleted ones included.
-type Totals struct{ MessagesIn, BytesIn, BytesOut int64 }
+type Totals struct {
+	MessagesIn, BytesIn, BytesOut int64
+	Produces, Fetches             int64
+	FailedProduces, FailedFetches int64
+}
+
+func (t *Totals) add(traffic *partition.Traffic) {
+	t.MessagesIn += traffic.MessagesIn.Load()
+	t.BytesIn += traffic.BytesIn.Load()
+	t.BytesOut += traffic.BytesOut.Load()
+	t.Produces += traffic.Produces.Load()
+	t.Fetches += traffic.Fetches.Load()
+	t.FailedProduces += traffic.FailedProduces.Load()
+	t.FailedFetches += traffic.FailedFetches.Load()
+}
 
 // WriteTopics writes the traffic of the broker, and the series of the topics that the user may see.
 // inTotals moves the topics' traffic from the *persec families into *_total, which doubles a plain sum there.
@@ -30,9 +44,7 @@ func WriteTopics(w *obs.TextWriter, totals Totals, table *partition.Table, user 
 			if p == nil {
 				continue
 			}
-			traffic.MessagesIn += p.Traffic.MessagesIn.Load()
-			traffic.BytesIn += p.Traffic.BytesIn.Load()
-			traffic.BytesOut += p.Traffic.BytesOut.Load()
+			traffic.add(&p.Traffic)
 			if p.Offline() {
 				continue
 			}
@@ -68,6 +80,16 @@ func writeTraffic(w *obs.TextWriter, totals Totals, topics []topicTraffic, inTot
 		{"messagesin", "Records appended by clients.", func(t Totals) int64 { return t.MessagesIn }},
 		{"bytesin", "Bytes that clients produced.", func(t Totals) int64 { return t.BytesIn }},
 		{"bytesout", "Bytes that clients fetched.", func(t Totals) int64 { return t.BytesOut }},
+		{"totalproducerequests", "Partitions in Produce requests.", func(t Totals) int64 { return t.Produces }},
+		{"totalfetchrequests", "Partitions in Fetch requests.", func(t Totals) int64 { return t.Fetches }},
+		{
+			"failedproducerequests", "Produce requests that failed unexpectedly, by partition.",
+			func(t Totals) int64 { return t.FailedProduces },
+		},
+		{
+			"failedfetchrequests", "Fetch requests that failed unexpectedly, by partition.",
+			func(t Totals) int64 { return t.FailedFetches },
+		},
 	} {
 		begin := func(suffix string) (name string) {
 			name = "kafka_server_brokertopicmetrics_" + c.name + suffix
@@ -103,18 +125,33 @@ var replicaGauges = []replicaGauge{
 	{"kafka_log_log_numlogsegments", "Segments.", func(r replica) int64 { return int64(r.Log().Segments()) }},
 }
 
-const topicPartition = "kafka_topic_partition_"
+const (
+	topicPartition   = "kafka_topic_partition_"   // kafka_exporter's
+	clusterPartition = "kafka_cluster_partition_" // the JMX exporter's
+)
 
 var leaderGauges = []replicaGauge{
 	{topicPartition + "current_offset", "High watermark.", func(r replica) int64 { return int64(r.HW()) }},
 	{topicPartition + "oldest_offset", "First offset.", replica.start},
 	{topicPartition + "leader", "Id of the leader.", func(r replica) int64 { return int64(r.role.Leader) }},
-	{topicPartition + "replicas", "Replicas.", func(r replica) int64 { return int64(len(r.role.Replicas)) }},
+	{topicPartition + "replicas", "Replicas.", replica.replicaCount},
 	{topicPartition + "in_sync_replica", "ISR size.", func(r replica) int64 { return int64(len(r.role.ISR)) }},
 	{topicPartition + "under_replicated_partition", "1 if a replica is out of sync.", func(r replica) int64 {
 		return oneIf(len(r.role.ISR) < len(r.role.Replicas)-len(r.role.Adding))
 	}},
+	{topicPartition + "leader_is_preferred", "1 if the first replica leads.", func(r replica) int64 {
+		return oneIf(r.role.Leader == r.role.PreferredLeader())
+	}},
+	{clusterPartition + "replicascount", "Replicas.", replica.replicaCount},
+	{clusterPartition + "atminisr", "1 at exactly min.insync.replicas.", func(r replica) int64 {
+		return oneIf(r.AtMinISR())
+	}},
+	{clusterPartition + "underminisr", "1 below min.insync.replicas.", func(r replica) int64 {
+		return oneIf(r.UnderMinISR())
+	}},
 }
+
+func (r replica) replicaCount() int64 { return int64(len(r.role.Replicas)) }
 
 func (r replica) start() int64 { return int64(r.LogStart()) }
 

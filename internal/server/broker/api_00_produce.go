@@ -168,6 +168,7 @@ func (q *produce) appendAll(r *wire.Request) {
 			if code != kerr.None {
 				p.AppendResult = partition.Refused(code)
 			} else {
+				p.part.Traffic.Produces.Inc()
 				p.afterRefusal = q.followsRefusal(t, p, now)
 				q.append(p, now)
 			}
@@ -299,6 +300,9 @@ func (q *produce) count(p *producePart) {
 	q.b.m.BytesRejected.Add(int64(len(p.records)))
 	if p.Code == kerr.UnknownServerError || p.Code == kerr.KafkaStorageError {
 		q.b.m.FailedProduce.Inc()
+		if p.part != nil {
+			p.part.Traffic.FailedProduces.Inc()
+		}
 	}
 }
 

@@ -237,6 +237,9 @@ func (q *fetch) read() {
 			q.resolve(h, f)
 		}
 		if f.p != nil {
+			if !q.reread {
+				f.p.Traffic.Fetches.Inc()
+			}
 			q.readPartition(f, left, q.total == 0)
 		}
 		n := f.got.size()
@@ -486,7 +489,7 @@ func (q *fetch) readSlice(f *fetchPart, limit int, one bool) {
 }
 
 func (q *fetch) storageError(f *fetchPart, err error) {
-	f.got = noRecords(f.p.ReadError(f.offset, err))
+	f.got = noRecords(countReadError(f.p, f.offset, err))
 	if q.replica == debugReplica && errors.Is(err, seglog.ErrCorrupt) {
 		f.got.code = kerr.CorruptMessage // A replica that repairs itself must not wait for this copy.
 	}

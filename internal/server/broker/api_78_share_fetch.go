@@ -304,7 +304,7 @@ func (f *shareFetch) read(p *sharePart, left int) {
 	var err error
 	p.slice, err = file.Read(batch.Offset(p.from), p.bound, max(left, 0), f.total == 0)
 	if err != nil && !isOutOfRange(err) {
-		p.code = log.ReadError(batch.Offset(p.from), err)
+		p.code = countReadError(log, batch.Offset(p.from), err)
 	}
 	f.backlog = f.backlog || err == nil && file.LeavesBacklog(&p.slice, p.bound)
 }

@@ -69,3 +69,12 @@ func (q *fetch) countConsumed() {
 		}
 	}
 }
+
+// countReadError is Partition.ReadError, and also counts the failure for the partition's topic.
+func countReadError(p *Partition, offset batch.Offset, err error) kerr.Code {
+	code := p.ReadError(offset, err)
+	if code != kerr.OffsetOutOfRange {
+		p.Traffic.FailedFetches.Inc()
+	}
+	return code
+}

@@ -19,11 +19,14 @@ type changeLog struct {
 	log            *slog.Logger
 	before, after  *meta.Image
 	partitionLines map[slog.Level]int
+
+	uncleanElections int64
 }
 
-func logChanges(log *slog.Logger, before, after *meta.Image, d *meta.Delta) {
+// logChanges returns the number of unclean elections among the changes.
+func logChanges(log *slog.Logger, before, after *meta.Image, d *meta.Delta) (uncleanElections int64) {
 	if d == nil || d.Empty() {
-		return
+		return 0
 	}
 	c := changeLog{log: log, before: before, after: after, partitionLines: map[slog.Level]int{}}
 	if !maps.Equal(before.Features(), after.Features()) {
@@ -47,6 +50,7 @@ func logChanges(log *slog.Logger, before, after *meta.Image, d *meta.Delta) {
 	for r := range d.Configs {
 		c.config(r)
 	}
+	return c.uncleanElections
 }
 
 func (c *changeLog) broker(id meta.NodeID) {
@@ -83,6 +87,9 @@ func (c *changeLog) topic(old, t *meta.Topic) {
 		if p == nil || p == was {
 			continue
 		}
+		if electedUncleanly(was, p) {
+			c.uncleanElections++
+		}
 		level, event := partitionEvent(was, p, c.restartedCleanly(was.Leader, p))
 		if event == "" {
 			continue
@@ -101,15 +108,24 @@ func (c *changeLog) restartedCleanly(leader meta.NodeID, p *meta.Partition) bool
 	return old != nil && b != nil && old.Epoch != b.Epoch && slices.Contains(p.ELR, leader)
 }
 
+// electedUncleanly reports whether p has a new leader that is not known to have all acknowledged records. A
+// partition with one replica has no other candidate, and does not count.
+func electedUncleanly(old, p *meta.Partition) bool {
+	if len(p.Replicas) < 2 || p.Leader == meta.NoNode {
+		return false
+	}
+	// Old brokers in ZooKeeper mode have no recovery state that would mark an unclean election.
+	outsider := p.PartitionEpoch == old.PartitionEpoch+1 && !old.Reassigning() &&
+		!slices.Contains(old.ISR, p.Leader) && !slices.Contains(old.ELR, p.Leader)
+	return p.Recovering && !old.Recovering || outsider
+}
+
 // partitionEvent names the most important difference, or returns "" if none is worth a line. A partition
 // with one replica goes offline and recovers at every restart, which deserves no warning.
 func partitionEvent(old, p *meta.Partition, leaderRestarted bool) (slog.Level, string) {
 	replicated := len(p.Replicas) > 1
-	// Old brokers in ZooKeeper mode have no recovery state that would mark an unclean election.
-	outsider := p.Leader != meta.NoNode && p.PartitionEpoch == old.PartitionEpoch+1 && !old.Reassigning() &&
-		!slices.Contains(old.ISR, p.Leader) && !slices.Contains(old.ELR, p.Leader)
 	switch {
-	case replicated && (p.Recovering && !old.Recovering && p.Leader != meta.NoNode || outsider):
+	case electedUncleanly(old, p):
 		return slog.LevelWarn, "unclean leader election; acknowledged records may be lost"
 	case replicated && p.Leader == meta.NoNode && leaderRestarted:
 		return slog.LevelInfo, "partition has no leader until its restarted broker is unfenced"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/authorizer"
 	"github.com/kalda/kalda/internal/server/liveness"
 	"github.com/kalda/kalda/internal/server/quorum"
@@ -65,6 +66,10 @@ func (c *Controller) Attach(q Quorum) { c.quorum = q }
 
 // Image is the newest published image, an empty one before the first.
 func (c *Controller) Image() *meta.Image { return c.visible.img.Load() }
+
+// UncleanElections counts those that were committed while this controller was running and current. In KRaft
+// mode a standby counts too, so that an election is not missed when the active controller fails.
+func (c *Controller) UncleanElections() *obs.Counter { return &c.visible.uncleanElections }
 
 // Handle answers one request of a client, forwarded or not, or of a broker. reply is called exactly once,
 // perhaps before Handle returns, on any goroutine; it must not block. A controller that doesn't lead

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs"
 )
 
 // visible is the newest image that a node acts on. While the log is replayed at a start there is none: a
@@ -15,6 +16,8 @@ type visible struct {
 	log     *slog.Logger // may be nil
 	current bool         // what comes from now on isn't history
 	img     atomic.Pointer[meta.Image]
+
+	uncleanElections obs.Counter // counted with the log's warnings, so never from history
 }
 
 func (v *visible) init(publish Publish, log *slog.Logger) {
@@ -30,7 +33,7 @@ func (v *visible) show(img *meta.Image, d *meta.Delta) {
 	if v.img.Load().Offset < 0 {
 		d = img.Whole() // nobody saw the one that d begins with
 	} else if v.log != nil {
-		logChanges(v.log, v.img.Load(), img, d)
+		v.uncleanElections.Add(logChanges(v.log, v.img.Load(), img, d))
 	}
 	v.publish(img, d)
 	v.img.Store(img)

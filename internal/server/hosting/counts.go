@@ -21,7 +21,7 @@ func (h *Host) Counts() (c Counts) {
 			c.Leaders++
 			count(&c.UnderReplicated, len(r.ISR) < len(r.Replicas)-len(r.Adding))
 			count(&c.UnderMinISR, p.UnderMinISR())
-			count(&c.AtMinISR, len(r.ISR) == min(p.Config().MinISR, len(r.Replicas)))
+			count(&c.AtMinISR, p.AtMinISR())
 			count(&c.Reassigning, len(r.Adding)+len(r.Removing) > 0)
 		}
 	}

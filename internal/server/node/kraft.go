@@ -67,7 +67,7 @@ func (n *kraftNode) open() (err error) {
 		q.Endpoints = append(q.Endpoints, at)
 	}
 	q.Logger, q.FS, q.Network = n.logs.Named("raft"), n.fs, n.controllerNetwork()
-	q.Reserve, q.KeepReplacedLog = n.metadataReserve(), true
+	q.Reserve, q.KeepReplacedLog, q.Metrics = n.metadataReserve(), true, &n.metrics.quorum
 	if n.ctl != nil { // it votes and fetches before it can verify its history
 		if s := n.id.history.Seen(); !s.Accepted {
 			q.Committed = quorum.Position{Offset: s.Offset, Epoch: s.Epoch, Timestamp: s.Timestamp}

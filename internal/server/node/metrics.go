@@ -1,12 +1,15 @@
 package node
 
 import (
+	"net"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/console"
 	"github.com/kalda/kalda/internal/console/kafkaquery"
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/broker"
+	"github.com/kalda/kalda/internal/server/quorum"
 	"github.com/kalda/kalda/internal/wire"
 )
 
@@ -14,6 +17,7 @@ import (
 type metrics struct {
 	wire   wire.Metrics
 	broker broker.Metrics
+	quorum quorum.Metrics
 }
 
 // The names are those of Apache's JMX objects as the usual exporter rules render them.
@@ -37,6 +41,7 @@ func gauge(name, help string, labels ...string) *obs.Desc {
 func (n *Node) register(cluster *kafkaquery.Cluster) {
 	console.RegisterReady(n.reg, n.Ready)
 	n.registerSockets()
+	n.registerDiskIO()
 	n.registerAuthentication()
 	n.registerRequests()
 	if n.authorizer != nil {
@@ -46,6 +51,7 @@ func (n *Node) register(cluster *kafkaquery.Cluster) {
 	n.source.registerMetrics()
 	if n.cfg.Broker {
 		n.registerBroker()
+		n.registerMembership()
 		n.registerGroups()
 		n.registerShares()
 		n.registerTopics(cluster)
@@ -72,6 +78,44 @@ func (n *Node) registerSockets() {
 	n.reg.Func(gauge(socketServer+"memorypoolused", "Bytes that requests hold."), func() float64 {
 		return float64(n.wire.MemoryUsed())
 	})
+	// A label on connection_count would change what existing queries of it return.
+	byListener := gauge("kalda_listener_connections", "Connections open, by listener.", "listener")
+	n.reg.OnScrape(func(emit func(obs.Sample)) {
+		for listener, count := range n.wire.ListenerConnections() {
+			emit(obs.Sample{Desc: byListener, Values: []string{listener}, Value: float64(count)})
+		}
+	})
+}
+
+func (n *Node) registerDiskIO() {
+	const prefix = "kafka_server_kafkaserver_linux_disk_"
+	reads := counter(prefix+"read_bytes", "Bytes that the process read from disks, not from the page cache.")
+	writes := counter(prefix+"write_bytes", "Bytes that the process caused to be written to disks.")
+	n.reg.OnScrape(func(emit func(obs.Sample)) {
+		if read, written, ok := obs.ProcessIO(); ok {
+			emit(obs.Sample{Desc: reads, Value: float64(read)})
+			emit(obs.Sample{Desc: writes, Value: float64(written)})
+		}
+	})
+}
+
+// registerMembership exposes kafka_exporter's series about brokers. Each broker describes only itself.
+func (n *Node) registerMembership() {
+	brokers := gauge("kafka_brokers", "Brokers that are registered and not fenced, as far as this one knows.")
+	info := gauge("kafka_broker_info", "1 while this broker is registered and not fenced.", "address", "id")
+	n.reg.OnScrape(func(emit func(obs.Sample)) {
+		var active float64
+		for b := range n.image.Load().Brokers() {
+			if b.Fenced {
+				continue
+			}
+			if active++; b.ID == meta.NodeID(n.cfg.NodeID) && len(b.Endpoints) > 0 {
+				address := net.JoinHostPort(b.Endpoints[0].Host, strconv.Itoa(int(b.Endpoints[0].Port)))
+				emit(obs.Sample{Desc: info, Values: []string{address, strconv.Itoa(int(b.ID))}, Value: 1})
+			}
+		}
+		emit(obs.Sample{Desc: brokers, Value: active})
+	})
 }
 
 func (n *Node) registerBroker() {
@@ -83,16 +127,6 @@ func (n *Node) registerBroker() {
 		count      *obs.Counter
 	}{
 		{"bytesrejected_total", "Bytes of batches that were refused.", &b.BytesRejected},
-		{"totalproducerequests_total", "Partitions in Produce requests.", &b.ProducePartitions},
-		{"totalfetchrequests_total", "Partitions in Fetch requests.", &b.FetchPartitions},
-		{
-			"failedproducerequests_total", "Produce requests that failed unexpectedly, by partition.",
-			&b.FailedProduce,
-		},
-		{
-			"failedfetchrequests_total",
-			"Fetch requests that failed unexpectedly, by partition.", &b.Partition.FailedFetch,
-		},
 		{"invalidmagicnumberrecords_total", "Batches of an unknown format.", &b.InvalidMagic},
 		{"invalidmessagecrcrecords_total", "Batches whose checksum is wrong.", &b.Partition.InvalidCRC},
 		{
@@ -136,6 +170,8 @@ func (n *Node) registerController() {
 		}
 		return 0
 	})
+	n.reg.Counter(counter("kafka_controller_controllerstats_uncleanleaderelections_total",
+		"Elections of a leader that may lack acknowledged records."), n.ctl.UncleanElections())
 	topics := gauge(controllerName+"globaltopiccount", "Topics of the cluster.")
 	partitions := gauge(controllerName+"globalpartitioncount", "Partitions of the cluster.")
 	offline := gauge(controllerName+"offlinepartitionscount", "Partitions without a leader.")

@@ -8,8 +8,11 @@ import (
 )
 
 const (
-	raftMetrics     = "kafka_server_raft_metrics_"
-	metadataMetrics = "kafka_server_broker_metadata_metrics_"
+	raftMetrics = "kafka_server_raft_metrics_"
+	// Strimzi's exporter rules drop the hyphens from the names of these JMX objects.
+	strimziRaftMetrics = "kafka_server_raftmetrics_"
+	raftChannelMetrics = "kafka_server_raftchannelmetrics_"
+	metadataMetrics    = "kafka_server_broker_metadata_metrics_"
 )
 
 // registerQuorum exposes this node's part in the metadata quorum, as a voter or an observer.
@@ -29,22 +32,57 @@ func (n *kraftNode) registerQuorum() {
 			return n.quorum.Stalled().Milliseconds()
 		}},
 	} {
-		n.reg.Func(gauge(raftMetrics+g.name, g.help), func() float64 { return float64(g.value()) })
+		for _, prefix := range []string{raftMetrics, strimziRaftMetrics} {
+			n.reg.Func(gauge(prefix+g.name, g.help), func() float64 { return float64(g.value()) })
+		}
 	}
-	state := gauge(raftMetrics+"current_state", "Always 1; the label is this node's state.", "state")
+	const stateHelp = "Always 1; the label is this node's state."
+	state := gauge(raftMetrics+"current_state", stateHelp, "state")
+	strimziState := gauge(strimziRaftMetrics+"current_state", stateHelp, "current_state")
 	n.reg.OnScrape(func(emit func(obs.Sample)) {
 		s := status()
 		if s.Observer && !s.Active {
 			s.Role = "observer"
 		}
 		emit(obs.Sample{Desc: state, Values: []string{s.Role}, Value: 1})
+		emit(obs.Sample{Desc: strimziState, Values: []string{s.Role}, Value: 1})
 	})
+	n.registerQuorumTraffic()
 	if n.broker != nil {
 		n.registerProgress(metadataMetrics+"last_applied_record_", "lag_ms", n.broker.Image)
 	}
 	if n.ctl != nil {
 		n.registerProgress(controllerName+"lastappliedrecord", "lagms", n.ctl.Image)
 		n.registerFailovers()
+	}
+}
+
+// registerQuorumTraffic exposes the work of the quorum. Rates and averages are gauges, as in Apache Kafka.
+func (n *kraftNode) registerQuorumTraffic() {
+	m, started := &n.metrics.quorum, time.Now()
+	rate := func(name, help string, records *obs.Counter) {
+		var window obs.Ratio
+		n.reg.Func(gauge(strimziRaftMetrics+name, help), func() float64 {
+			return window.Recent(float64(records.Load()), time.Since(started).Seconds(), time.Now())
+		})
+	}
+	rate("append_records_rate", "Records a second that this node appended as the leader.", &m.AppendedRecords)
+	rate("fetch_records_rate", "Records a second that this node fetched from the leader.", &m.FetchedRecords)
+	var commits obs.Ratio
+	n.reg.Func(gauge(strimziRaftMetrics+"commit_latency_avg", "Milliseconds to commit a batch as the leader."),
+		func() float64 {
+			return commits.Recent(float64(m.CommitTime.Sum())/1e3, float64(m.CommitTime.Count()), time.Now())
+		})
+	for _, c := range []struct {
+		name, help string
+		count      *obs.Counter
+	}{
+		{"request_total", "Requests sent to other members of the quorum.", &m.Channel.Requests},
+		{"response_total", "Responses from other members of the quorum.", &m.Channel.Responses},
+		{"outgoing_byte_total", "Bytes of the requests to other members.", &m.Channel.BytesOut},
+		{"incoming_byte_total", "Bytes of the responses from other members.", &m.Channel.BytesIn},
+	} {
+		n.reg.Counter(counter(raftChannelMetrics+c.name, c.help), c.count)
 	}
 }
 

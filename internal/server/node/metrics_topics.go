@@ -33,6 +33,8 @@ func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 		m := &n.metrics.broker
 		totals := exporter.Totals{
 			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
+			Produces: m.ProducePartitions.Load(), Fetches: m.FetchPartitions.Load(),
+			FailedProduces: m.FailedProduce.Load(), FailedFetches: m.Partition.FailedFetch.Load(),
 		}
 		exporter.WriteTopics(w, totals, n.broker.Host().Table(), user, n.cfg.Bool("kalda.metrics.topics.in.totals"))
 		listed, complete := n.listGroups()

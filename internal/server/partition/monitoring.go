@@ -8,7 +8,11 @@ import (
 )
 
 // Traffic counts what clients have written to one replica and read from it.
-type Traffic struct{ MessagesIn, BytesIn, BytesOut obs.Counter }
+type Traffic struct {
+	MessagesIn, BytesIn, BytesOut obs.Counter
+	Produces, Fetches             obs.Counter // requests that name the partition; followers' fetches too
+	FailedProduces, FailedFetches obs.Counter // unexpected errors only
+}
 
 const (
 	// timeToleranceMs is the span of a batch's timestamps up to which its first one stands for all.

@@ -54,6 +54,12 @@ func (p *Partition) UnderMinISR() bool {
 	return replica.UnderMinISR(p.Role().Partition, p.Config().MinISR)
 }
 
+// AtMinISR reports whether the loss of one more in-sync replica would stop writes with acks=all.
+func (p *Partition) AtMinISR() bool {
+	r := p.Role()
+	return len(r.ISR) == min(p.Config().MinISR, len(r.Replicas))
+}
+
 // SetRole applies a state from the controller. The replica neither leads nor follows unless active is set.
 func (p *Partition) SetRole(state *meta.Partition, active bool) {
 	var n Notifications

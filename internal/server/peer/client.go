@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -69,7 +70,12 @@ type Config struct {
 
 	MaxResponseBytes int           // default 128 MiB
 	MaxBackoff       time.Duration // longest pause between failed attempts, default 500 ms
+
+	Traffic *Traffic // if set, counts the requests; several Clients may share one
 }
+
+// Traffic counts whole frames, those of handshakes included, without the overhead of TLS.
+type Traffic struct{ Requests, Responses, BytesOut, BytesIn obs.Counter }
 
 // At returns a Config.Addr for a peer that never moves.
 func At(addr string) func() (string, error) {

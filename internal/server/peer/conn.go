@@ -33,6 +33,7 @@ type conn struct {
 	interrupt   func()
 	detach      func() bool // from the client's Close
 	maxResponse int
+	traffic     *Traffic // may be nil
 	versions    map[int16]kmsg.ApiVersionsResponseApiKey
 	renewAt     time.Time // shortly before the SASL session expires; zero if it never does
 	usedAt      time.Time // when the latest round trip ended
@@ -51,7 +52,7 @@ func newConn(closed context.Context, socket net.Conn, cfg *Config) *conn {
 	c := &conn{
 		socket: socket, in: bufio.NewReaderSize(socket, readAhead), maxResponse: cfg.MaxResponseBytes,
 		format:    kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
-		interrupt: func() { _ = socket.Close() },
+		interrupt: func() { _ = socket.Close() }, traffic: cfg.Traffic,
 	}
 	c.detach = context.AfterFunc(closed, c.interrupt)
 	return c
@@ -112,6 +113,10 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 	if _, err := c.socket.Write(frame); err != nil {
 		return nil, err
 	}
+	if c.traffic != nil {
+		c.traffic.Requests.Inc()
+		c.traffic.BytesOut.Add(int64(len(frame)))
+	}
 	if _, err := io.ReadFull(c.in, c.header[:]); c.isTLSAlert() {
 		return nil, fmt.Errorf("%w: the listener requires TLS; check the security protocol", ErrTLS)
 	} else if err != nil {
@@ -129,7 +134,10 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 	} else {
 		body = make([]byte, size-4)
 	}
-	_, err = io.ReadFull(c.in, body)
+	if _, err = io.ReadFull(c.in, body); err == nil && c.traffic != nil {
+		c.traffic.Responses.Inc()
+		c.traffic.BytesIn.Add(int64(len(c.header) + len(body)))
+	}
 	return body, err
 }
 

@@ -71,6 +71,7 @@ type Config struct {
 	FS      vfs.FS            // nil: the operating system's
 	Network transport.Network // nil: the operating system's
 	Logger  *slog.Logger
+	Metrics *Metrics // nil: nothing is counted
 }
 
 func (c *Config) setDefaults() {

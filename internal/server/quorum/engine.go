@@ -28,6 +28,8 @@ type EngineConfig struct {
 	KeepSnapshots int
 	// Spawn runs work elsewhere and then, on the engine's goroutine, what it returned.
 	Spawn func(work func() (done func()))
+	// OnAppend, if set, sees each batch just before it is written, on the engine's goroutine.
+	OnAppend func(b kraft.Batch)
 }
 
 // Engine is the driver without goroutine, clock and sockets: Quorum gives it those, and the simulation its
@@ -252,6 +254,9 @@ func (e *Engine) disk(ops []kraft.DiskOp) (appended bool, err error) {
 		if a, ok := op.(kraft.Append); ok {
 			run = append(run, a.Batch)
 			e.recent.add(a.Batch)
+			if e.cfg.OnAppend != nil {
+				e.cfg.OnAppend(a.Batch)
+			}
 			appended = true
 			continue
 		}

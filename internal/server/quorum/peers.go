@@ -55,10 +55,14 @@ func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
 
 func (p *peers) newLink() *link {
 	l := &link{abandon: func() {}}
+	var traffic *peer.Traffic
+	if p.cfg.Metrics != nil {
+		traffic = &p.cfg.Metrics.Channel
+	}
 	l.client = peer.New(peer.Config{
 		Addr: func() (string, error) { return *l.addr.Load(), nil }, Network: p.cfg.Network,
 		ClientID: "raft-client-" + strconv.Itoa(int(p.cfg.NodeID)), Adapt: requirePreVoteSupport,
-		Idempotent: true, MaxResponseBytes: maxResponse, MaxBackoff: maxReconnectBackoff,
+		Idempotent: true, MaxResponseBytes: maxResponse, MaxBackoff: maxReconnectBackoff, Traffic: traffic,
 	})
 	return l
 }

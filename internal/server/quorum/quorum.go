@@ -29,6 +29,8 @@ type Quorum struct {
 	pending map[uint64]pendingAnswer // the loop's: requests that the core holds
 	seen    atomic.Pointer[view]
 
+	uncommitted []appendedBatch // the loop's: see countCommits
+
 	roundBegan atomic.Pointer[time.Time] // nil between rounds
 	currentAt  atomic.Pointer[time.Time] // see IsCurrentSince; nil before the first round
 	resigned   atomic.Bool
@@ -93,7 +95,7 @@ func open(cfg Config, m Machine, store Store) (*Quorum, error) {
 	q.engine, err = NewEngine(EngineConfig{
 		Core: core, SnapshotBytes: cfg.SnapshotBytes, SnapshotInterval: cfg.SnapshotInterval,
 		RetentionBytes: cfg.RetentionBytes, Retention: cfg.Retention, Logger: cfg.Logger, Spawn: q.spawn,
-		KeepSnapshots: cfg.KeepSnapshots,
+		KeepSnapshots: cfg.KeepSnapshots, OnAppend: q.countAppend,
 	}, store, m, (*outbox)(q), time.Now())
 	if err != nil {
 		return nil, err

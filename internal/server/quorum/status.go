@@ -41,6 +41,7 @@ type view struct {
 
 func (q *Quorum) publish() {
 	s := q.engine.Core().State()
+	q.countCommits(&s)
 	status := Status{
 		Role: s.Role.String(), Observer: s.Observer, Leader: NodeID(s.Leader), Epoch: int32(s.Epoch),
 		Active: (*writer)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), Voters: len(q.engine.Core().Voters()),

@@ -1,0 +1,53 @@
+package quorum
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/server/peer"
+)
+
+// Metrics is what a Quorum counts. The zero value is ready.
+type Metrics struct {
+	AppendedRecords obs.Counter   // as the leader
+	FetchedRecords  obs.Counter   // from a leader's log; snapshots do not count
+	CommitTime      obs.Histogram // as the leader, for each batch: from its write to the round that commits it
+	Channel         peer.Traffic  // this node's requests to other members
+}
+
+// appendedBatch is a batch that this node wrote as the leader.
+type appendedBatch struct {
+	epoch kraft.Epoch
+	last  kraft.Offset
+	at    time.Time
+}
+
+func (q *Quorum) countAppend(b kraft.Batch) {
+	m := q.cfg.Metrics
+	if m == nil {
+		return
+	}
+	records := int64(b.Last - b.Base + 1)
+	if s := q.engine.Core().State(); s.Epoch != b.Epoch || s.Role != kraft.Leader && s.Role != kraft.Resigned {
+		m.FetchedRecords.Add(records)
+		return
+	}
+	m.AppendedRecords.Add(records)
+	q.uncommitted = append(q.uncommitted, appendedBatch{b.Epoch, b.Last, time.Now()})
+}
+
+// countCommits times the batches that are now committed. It drops those of an earlier epoch, whose offsets
+// may hold another leader's records.
+func (q *Quorum) countCommits(s *kraft.State) {
+	for ; len(q.uncommitted) > 0; q.uncommitted = q.uncommitted[1:] {
+		b := q.uncommitted[0]
+		if b.epoch != s.Epoch {
+			continue
+		}
+		if b.last >= s.HighWatermark {
+			return
+		}
+		q.cfg.Metrics.CommitTime.ObserveDuration(time.Since(b.at))
+	}
+}
