@@ -177,7 +177,7 @@ compat-secure-zk: build ## ZooKeeper over TLS and SASL (needs java, mvn, krb5-kd
 	$(ZAB) -run Secure $(if $(SHORT),-short)
 
 .PHONY: console bench-console
-console: build ## the web console in a browser, and the alert rules (needs chromium, chromedriver, promtool); SHOTS=DIR: screenshots
+console: build ## the web console in a browser, the alert rules and the dashboard's queries (needs chromium, chromedriver, prometheus, promtool); SHOTS=DIR: screenshots
 	$(GO) test -count=1 -tags processes ./test/console $(if $(SHOTS),-shots $(abspath $(SHOTS)))
 
 bench-console: build ## each page and a scrape with 10,000 partitions and 1,000 groups; a search; an unused console's memory

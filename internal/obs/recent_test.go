@@ -36,3 +36,26 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestRatioForgets(t *testing.T) {
+	var r Ratio
+	start := time.Now()
+	for _, step := range []struct{ seconds, total, want float64 }{
+		{10, 100, 10}, {40, 200, 5}, {70, 220, 2}, {110, 400, 3}, {130, 400, 3}, {190, 400, 0},
+	} {
+		now := start.Add(time.Duration(step.seconds) * time.Second)
+		if got := r.Recent(step.total, step.seconds, now); got != step.want {
+			t.Errorf("after %v s: %v a second, want %v", step.seconds, got, step.want)
+		}
+	}
+}
+
+func TestParseProcessIO(t *testing.T) {
+	const text = "rchar: 1\nwchar: 2\nread_bytes: 4096\nwrite_bytes: 8192\ncancelled_write_bytes: 3\n"
+	if read, written, ok := parseProcessIO(text); read != 4096 || written != 8192 || !ok {
+		t.Errorf("got %d, %d, %t", read, written, ok)
+	}
+	if _, _, ok := parseProcessIO("rchar: 1\nwchar: 2\n"); ok {
+		t.Error("missing fields were taken for zero")
+	}
+}

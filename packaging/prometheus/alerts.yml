@@ -53,6 +53,13 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.job }} have no leader, and take no reads or writes."
 
+      - alert: KafkaUncleanElection
+        expr: max by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m])) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} may have lost acknowledged records; the controller's log names the partitions."
+
       - alert: KafkaLeaderCatchingUp
         expr: kafka_server_replicamanager_catchingupleadercount > 0
         for: 1m

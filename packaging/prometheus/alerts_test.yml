@@ -82,6 +82,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: kafka_controller_controllerstats_uncleanleaderelections_total{job="k",instance="n1"}
+        values: 0x19 1x40
+    alert_rule_test:
+      - {alertname: KafkaUncleanElection, eval_time: 20m, exp_alerts: []}
+      - alertname: KafkaUncleanElection
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: k}
+            exp_annotations: {summary: "k may have lost acknowledged records; the controller's log names the partitions."}
+      - {alertname: KafkaUncleanElection, eval_time: 40m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - series: kafka_server_replicamanager_catchingupleadercount{job="k",instance="n1"}
         values: 0x19 1x40
     alert_rule_test:

@@ -34,8 +34,13 @@ func check(t testing.TB, err error) {
 
 func eventually(t testing.TB, try func() error) {
 	t.Helper()
+	eventuallyWithin(t, patience, try)
+}
+
+func eventuallyWithin(t testing.TB, limit time.Duration, try func() error) {
+	t.Helper()
 	err := try()
-	for deadline := time.Now().Add(patience); err != nil && time.Now().Before(deadline); err = try() {
+	for deadline := time.Now().Add(limit); err != nil && time.Now().Before(deadline); err = try() {
 		time.Sleep(200 * time.Millisecond)
 	}
 	check(t, err)
