@@ -171,8 +171,8 @@ func TestMetricsOfUncleanElections(t *testing.T) {
 		config     clustertest.Config
 		properties []string
 	}{
-		"kraft":                 {config: clustertest.Config{Combined: 1, Brokers: 2}},
-		"zookeeper":             {config: zooKeeperMode},
+		"kraft":         {config: clustertest.Config{Combined: 1, Brokers: 2}},
+		"zookeeper":     {config: zooKeeperMode},
 		"zookeeper 2.8": {zooKeeperMode, []string{"inter.broker.protocol.version=2.8"}},
 	} {
 		t.Run(name, func(t *testing.T) {

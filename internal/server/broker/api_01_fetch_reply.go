@@ -215,6 +215,8 @@ func (q *fetch) appendPart(o *wire.Out, f *fetchPart) {
 	} else { // The log may only have been truncated since it was read.
 		q.b.log.Warn("reading the log failed", "partition", f.p.String(), "error", err)
 	}
+	q.b.m.Partition.FailedFetch.Inc()
+	f.p.Traffic.FailedFetches.Inc()
 	f.got.slice.Release()
 	o.B, f.got = o.B[:start], noRecords(kerr.KafkaStorageError)
 	q.appendPart(o, f)

@@ -1,0 +1,46 @@
+package quorum
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+func TestMetrics_CommitTimeIncludesTheSync(t *testing.T) {
+	const syncTime = 20 * time.Millisecond
+	var m Metrics
+	faults := vfs.NewFaults(vfs.NewMem())
+	n := single(t, faults)
+	n.cfg.Metrics = &m
+	n.start()
+	defer n.stop()
+	commits, micros := m.CommitTime.Count(), m.CommitTime.Sum()
+	faults.Watch(func(_ int, op vfs.Op, _ string) {
+		if op == vfs.OpSync {
+			time.Sleep(syncTime)
+		}
+	})
+	write(t, n.q, "a")
+	if got := m.CommitTime.Count() - commits; got != 1 {
+		t.Errorf("%d commits", got)
+	}
+	if got := m.CommitTime.Sum() - micros; got < syncTime.Microseconds() {
+		t.Errorf("the commit took %d microseconds", got)
+	}
+	if m.AppendedRecords.Load() != n.q.Status().LogEnd || m.FetchedRecords.Load() != 0 {
+		t.Errorf("appended %d and fetched %d of %d records",
+			m.AppendedRecords.Load(), m.FetchedRecords.Load(), n.q.Status().LogEnd)
+	}
+}
+
+func TestMetrics_ALostLeadershipCommitsNothing(t *testing.T) {
+	var m Metrics
+	q := &Quorum{cfg: Config{Metrics: &m}, uncommitted: []appendedBatch{{epoch: 1, last: 4}, {epoch: 1, last: 5}}}
+	q.countCommits(&kraft.State{Epoch: 1, HighWatermark: 5})
+	q.countCommits(&kraft.State{Epoch: 2, HighWatermark: 9})
+	if m.CommitTime.Count() != 1 || len(q.uncommitted) != 0 {
+		t.Errorf("%d commits, %d waiting", m.CommitTime.Count(), len(q.uncommitted))
+	}
+}
