@@ -56,8 +56,8 @@ func (w *Window) recent(h *Histogram, now time.Time) bucketCounts {
 	return counts
 }
 
-// Ratio divides the recent growth of one total by that of another, such as a sum by a count or a count by the
-// time. Scrapes move it as they move a Window. The zero value is ready, and expects both totals to start at 0.
+// Ratio divides the recent growth of one total by that of another, such as a sum by a count or a count by
+// the time. Both start at 0. Scrapes move it as they move a Window. The zero value is ready.
 type Ratio struct {
 	mu           sync.Mutex
 	older, newer fraction
