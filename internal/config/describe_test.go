@@ -80,6 +80,14 @@ var differs = map[string]string{
 	"broker_1.txt kalda.max.producer.ids.per.partition":   "ours",
 	"broker_1.txt kalda.fast.failover.enable":             "ours",
 	"broker_1.txt kalda.request.slow.ms":                  "ours",
+
+	"broker_1.txt kalda.balancer.enable":                    "ours",
+	"broker_1.txt kalda.balancer.interval.ms":               "ours",
+	"broker_1.txt kalda.balancer.max.disk.percent":          "ours",
+	"broker_1.txt kalda.balancer.max.down.percent":          "ours",
+	"broker_1.txt kalda.balancer.moves.per.broker":          "ours",
+	"broker_1.txt kalda.balancer.rebuild.delay.ms":          "ours",
+	"broker_1.txt kalda.balancer.throttle.bytes.per.second": "ours",
 }
 
 func TestDescribeAsApache(t *testing.T) {

@@ -7,6 +7,37 @@ var kaldaKeys = []Key{
 		Doc: "A connection is closed if its TLS handshake and SASL login together take longer than this.",
 	},
 	{
+		Name: "kalda.balancer.enable", Type: Boolean, Default: "false",
+		Doc: "The active controller balances the cluster and rebuilds the replicas of dead brokers; see " +
+			"docs/balancing.md. Only controllers read the kalda.balancer keys. An error in ZooKeeper mode.",
+	},
+	{
+		Name: "kalda.balancer.interval.ms", Type: Long, Default: "30000", Valid: "1000..86400000",
+		Doc: "How often an idle balancer looks at the cluster, and how long the set of brokers must be unchanged " +
+			"before it balances.",
+	},
+	{
+		Name: "kalda.balancer.max.disk.percent", Type: Int, Default: "85", Valid: "1..100",
+		Doc: "How full the balancer's moves may make a disk. It moves replicas off fuller ones.",
+	},
+	{
+		Name: "kalda.balancer.max.down.percent", Type: Int, Default: "25", Valid: "0..100",
+		Doc: "The balancer does nothing while more than this share of the brokers, and more than one, are down.",
+	},
+	{
+		Name: "kalda.balancer.moves.per.broker", Type: Int, Default: "5", Valid: "1..",
+		Doc: "Replicas that a broker may send, and receive, at a time for the balancer.",
+	},
+	{
+		Name: "kalda.balancer.rebuild.delay.ms", Type: Long, Default: "1800000", Valid: "-1..",
+		Doc: "How long a broker must be fenced before the balancer rebuilds its replicas on others. -1: never.",
+	},
+	{
+		Name: "kalda.balancer.throttle.bytes.per.second", Type: Long, Default: "50000000", Valid: "10000..",
+		Doc: "What each broker may send, and receive, for the balancer's moves, unless it has a replication " +
+			"throttle of the operator's.",
+	},
+	{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
 		Doc: "To whom the web console shows records and znode data, within their ACLs. A server without a " +
 			"configuration file has loopback: only to clients on this machine that ask for localhost.",

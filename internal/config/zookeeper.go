@@ -108,6 +108,9 @@ func (l *loader) zooKeeperMode() {
 	} else if strings.ContainsAny(servers, `"'#`) {
 		l.fail("zookeeper.connect", "quotes and comments would be part of the address; remove them")
 	}
+	if l.Bool("kalda.balancer.enable") {
+		l.fail("kalda.balancer.enable", "the balancer does not run in ZooKeeper mode; use `kalda balance`")
+	}
 	if l.Bool("zookeeper.metadata.migration.enable") {
 		l.fail("zookeeper.metadata.migration.enable",
 			"online migration is not supported; stop the cluster and run `kalda migrate`")

@@ -49,6 +49,7 @@ func TestZooKeeperMode_Refusals(t *testing.T) {
 		"inter.broker.protocol.version=2.7":        "2.8 to 3.9",
 		"inter.broker.protocol.version=3.10":       "2.8 to 3.9",
 		"zookeeper.metadata.migration.enable=true": "kalda migrate",
+		"kalda.balancer.enable=true":               "use `kalda balance`",
 		"controller.listener.names=CONTROLLER":     "set process.roles",
 		"control.plane.listener.name=CONTROL":      "advertised listeners",
 	} {

@@ -13,6 +13,7 @@ var actions = map[string]action{
 	"verify": {"", func(r *run, _ Step) { r.verify() }},
 	"create": {"name replicas policy", (*run).addTopic},
 
+	"balancer": {"delay", (*run).enableBalancer},
 	"progress": {"of topic", (*run).requireProgress},
 
 	"kill":     {"node restart", (*run).kill},

@@ -34,7 +34,7 @@ func (r *run) move(s Step) {
 		r.cluster.Logf("%s: advertises %s", n.Host, name)
 		r.cluster.Net.SetName(name, n.Host)
 		r.machines[n].advertised = name
-		n.Properties = []string{"advertised.listeners=PLAINTEXT://" + addrUnder(n, name)}
+		n.Properties = append([]string{"advertised.listeners=PLAINTEXT://" + addrUnder(n, name)}, r.balancer...)
 	}
 }
 

@@ -20,6 +20,10 @@ var recoveryPaths = map[string]string{
 	"log directory offline":          "log directory is offline",
 	"broker fenced":                  "fencing a broker",
 	"controller deposed":             "no longer the active controller",
+	"balancer moves":                 balancerMoves,
+	"balancer rebuilds":              "rebuild a replica of dead broker",
+	"balancer halts":                 "the balancer is halted",
+	"balancer cancels":               "Cancelled the move of",
 }
 
 func (h *history) countRecoveryPaths(line string) {
@@ -28,6 +32,7 @@ func (h *history) countRecoveryPaths(line string) {
 			h.count(path)
 		}
 	}
+	h.noteBalancerMove(line)
 	if strings.Contains(line, "partition waits for an operator") ||
 		strings.Contains(line, "partition waits for replicas that cannot send") {
 		_, partition, _ := strings.Cut(line, " partition=")

@@ -1,6 +1,7 @@
 package explorer
 
 import (
+	"flag"
 	"maps"
 	"slices"
 	"testing"
@@ -15,7 +16,13 @@ var kafka = search.Explorer{
 
 func TestSchedules(t *testing.T) { kafka.RunSchedules(t, "testdata/schedules/*.txt") }
 
-func TestExplore(t *testing.T) { kafka.Explore(t) }
+var alwaysBalance = flag.Bool("explore.balancer", false, "run the balancer in every KRaft schedule")
+
+func TestExplore(t *testing.T) {
+	e := kafka
+	e.Generate = func(seed uint64) Schedule { return generate(seed, *alwaysBalance) }
+	e.Explore(t)
+}
 
 func TestGeneratedSchedulesParseAndUseEveryAction(t *testing.T) { kafka.CheckGenerator(t) }
 

@@ -20,8 +20,8 @@ func (r *run) finish() { r.inStages(r.verify, r.stopAll, r.checkEpochFiles) }
 // verify heals the cluster and checks it. The replicas are compared before anything new is written, because
 // new records can repair the states that an idle partition would keep.
 func (r *run) verify() {
-	r.inStages(r.settle, r.drainClients, r.settle, r.endTransactions, r.checkReplicas, r.checkGroups,
-		r.checkMetadata, r.checkProgress, r.checkReplicas)
+	r.inStages(r.settle, r.drainClients, r.settle, r.awaitBalancer, r.endTransactions, r.checkReplicas,
+		r.checkGroups, r.checkMetadata, r.checkProgress, r.checkReplicas)
 }
 
 // inStages calls each function until there is a violation.

@@ -26,14 +26,19 @@ type generator struct {
 }
 
 // Generate returns the schedule of a seed.
-func Generate(seed uint64) Schedule {
+func Generate(seed uint64) Schedule { return generate(seed, false) }
+
+// generate with alwaysBalance runs the balancer in every schedule that can have it.
+func generate(seed uint64, alwaysBalance bool) Schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseCluster()
 	g.chooseSwarm()
 	for range 2 + g.IntN(3) {
 		g.episode()
 	}
-	g.addProgressChecks(seed)
+	if alwaysBalance || !g.addProgressChecks(seed) {
+		g.addBalancerEpisodes(seed, alwaysBalance)
+	}
 	return g.Schedule
 }
 

@@ -14,10 +14,10 @@ var movedTopics = map[string]string{"evacuate": "e", "reassign": "m", "elect": "
 
 // addProgressChecks appends faults that last, and requires each operation while they do. It has a random
 // stream of its own and begins with the final checks, so it does not change what the earlier steps find.
-func (g *generator) addProgressChecks(seed uint64) {
+func (g *generator) addProgressChecks(seed uint64) (added bool) {
 	g.Rand = rand.New(rand.NewPCG(seed, 1))
 	if !g.percent(progressPercent) {
-		return
+		return false
 	}
 	g.add("verify")
 	g.addProgressTopics()
@@ -49,6 +49,7 @@ func (g *generator) addProgressChecks(seed uint64) {
 			g.lastingFault()
 		}
 	}
+	return true
 }
 
 func (g *generator) addProgressTopics() {

@@ -34,6 +34,7 @@ type run struct {
 	loss     lossModel
 	progress progressModel
 	backup   *backup
+	balancer []string // the properties that turn it on; nil while it is off
 	// disturbed means that a fault other than a refusal has happened since the cluster last settled.
 	disturbed bool
 }
@@ -113,8 +114,12 @@ func (r *run) after(delay time.Duration, fn func()) {
 	})
 }
 
-// awaitEvent waits until a partition has a new leader or a different ISR.
+// awaitEvent waits until a partition has a new leader or a different ISR, or until any replica is being moved.
 func (r *run) awaitEvent(s Step) {
+	if s.Text("event") == "move" {
+		r.awaitMove(s.Duration("for"))
+		return
+	}
 	topic := topicName(s.Text("topic"))
 	before := r.partition(topic)
 	r.waitUntil(s.Duration("for"), func() bool {

@@ -29,6 +29,7 @@ func (r *run) settle() {
 	if err := r.unhealthy(); err != nil {
 		r.history.report(noRecovery, "%v", err)
 	}
+	r.checkReplicationFactors()
 	r.disturbed, r.loss.destroyed, r.loss.survivorsMayLag = false, nil, false
 	r.history.settleDeletions()
 	r.resetProgressModel()

@@ -65,7 +65,7 @@ func (r *run) hasDeposedLeader() bool {
 }
 
 // selectNodes resolves a comma-separated list of selectors, which may match no node: an id, all, brokers,
-// controller, down, leader:TOPIC, isr:TOPIC, followers:TOPIC, follower1:TOPIC or follower2:TOPIC.
+// controller, down, adding, leader:TOPIC, isr:TOPIC, followers:TOPIC, follower1:TOPIC or follower2:TOPIC.
 func (r *run) selectNodes(selectors []string) (nodes []*clustertest.Node) {
 	for _, selector := range selectors {
 		for _, n := range r.resolve(selector) {
@@ -95,6 +95,9 @@ func (r *run) resolve(selector string) []*clustertest.Node {
 		})
 	case "down":
 		return r.nodesWhere(func(n *clustertest.Node) bool { return n.Server() == nil })
+	case "adding":
+		destinations := r.destinations()
+		return destinations[:min(1, len(destinations))]
 	case "leader":
 		return r.nodesOf(p.Leader)
 	case "isr":

@@ -25,5 +25,7 @@ const (
 	transactionOpen Kind = "transaction stays open"
 	noRecovery      Kind = "cluster does not recover"
 	noProgress      Kind = "client makes no progress"
+	factorLowered   Kind = "replication factor lowered"
+	throttleLeft    Kind = "the balancer does not finish and remove its throttles"
 	nodeFailed      Kind = "node failed"
 )

@@ -26,6 +26,10 @@ type Broker struct {
 	Disks []Disk // the volumes that take new replicas; none if their space is unknown
 	// Rates are the replication throttles in effect, in bytes per second, by Side. Zero means none.
 	Rates [2]int64
+	// Fenced means that the controller counts it as down too, or does not know it.
+	Fenced bool
+
+	unlisted bool // only partitions name it, so its rack is unknown
 }
 
 // Disk is the space of a volume, in bytes.

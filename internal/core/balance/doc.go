@@ -13,4 +13,7 @@
 // leaders to elect, throttles to remove. It needs no storage of its own, because it marks its moves and
 // throttles in the cluster's configuration (see throttles.go). It never changes a reassignment or a throttle
 // that lacks the mark, and never cancels a move whose new replicas may be the only ones in sync.
+//
+// A Loop runs one Executor without end, and decides what nobody is there to decide: when a broker counts as
+// dead, and when it is better to do nothing.
 package balance

@@ -37,6 +37,7 @@ type Config struct {
 	// DownTimeout is how long a plan waits for a broker that went down, so that a restart costs no extra
 	// moves, and how long a run waits for a move that cannot end.
 	DownTimeout time.Duration
+	Owner       Owner
 }
 
 // Actions are to be carried out in the order of their fields. After a failure the rest must be left out, and
@@ -71,6 +72,7 @@ type Executor struct {
 	// outdated asks for a new plan. plannedFor is the brokers' state that the plan assumed.
 	outdated   bool
 	plannedFor map[NodeID]brokerState
+	scope      scope
 
 	downSince  map[NodeID]time.Time
 	wasUp      map[NodeID]bool
@@ -86,6 +88,15 @@ type Executor struct {
 }
 
 type brokerState struct{ down, drain bool }
+
+// scope is how much an Executor may do at present. A Loop narrows it.
+type scope int
+
+const (
+	scopeAll      scope = iota
+	scopeRebuilds       // start only the moves that replace a broker that is down and to be drained
+	scopeNothing        // start, cancel and elect nothing; only keep the throttles in line with the moves
+)
 
 type replicaID struct {
 	partition PartitionID
@@ -130,7 +141,7 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 	for _, f := range e.running {
 		moves = append(moves, &f.Move)
 	}
-	s.actions.Throttle, s.actions.Unthrottle = planThrottles(c, moves, e.cfg.Rate)
+	s.actions.Throttle, s.actions.Unthrottle = e.cfg.Owner.planThrottles(c, moves, e.cfg.Rate)
 	s.measure()
 	s.status.Done = planned && len(e.pending)+e.awaited()+len(s.actions.Elect) == 0 &&
 		s.actions.Unthrottle.Empty()
@@ -192,7 +203,7 @@ func (s *step) observe() {
 				s.wasLagging[replicaID{p.ID, id}] = true
 			}
 		}
-		if s.running[p.ID] == nil && s.cluster.marksMove(p) {
+		if s.running[p.ID] == nil && s.cluster.marksMove(s.cfg.Owner, p) {
 			m := p.moveInFlight()
 			s.running[p.ID] = &flight{Move: m, seenAt: s.now}
 		}
@@ -232,15 +243,25 @@ func (s *step) planIfNeeded() bool {
 	if !s.outdated && maps.Equal(state, s.plannedFor) && len(s.pending)+s.awaited() > 0 {
 		return false
 	}
-	plan := planExcept(s.cluster, s.cfg.Goals, s.excluded)
+	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded)
+	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return !s.inScope(&m) })
 	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
 	s.progressAt = time.Time{}
 	return true
 }
 
-// electLeaders returns leadership to the first replica. The removal of a broker does so only for the
-// partitions that it moved.
+func (s *step) inScope(m *Move) bool {
+	return s.scope == scopeAll || s.scope == scopeRebuilds &&
+		slices.ContainsFunc(without(m.From, m.To), func(id NodeID) bool { return s.drains(id) && !s.isUp(id) })
+}
+
+// electLeaders returns leadership to the first replica. The removal of a broker and a Loop do so only for the
+// partitions that they moved.
 func (s *step) electLeaders() {
+	if s.scope == scopeNothing {
+		return
+	}
+	onlyMoved := len(s.cfg.Remove) > 0 || len(s.pending) > 0 || s.cfg.Owner == LoopOwner
 	for i := range s.cluster.Partitions {
 		p := &s.cluster.Partitions[i]
 		if len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || p.Reassigning() || s.running[p.ID] != nil {
@@ -248,7 +269,7 @@ func (s *step) electLeaders() {
 		}
 		first := p.Replicas[0]
 		attempts, moved := s.elections[p.ID]
-		if !moved && (len(s.cfg.Remove) > 0 || len(s.pending) > 0) || attempts >= maxAttempts {
+		if !moved && onlyMoved || attempts >= maxAttempts {
 			continue
 		}
 		if s.isUp(first) && !s.drains(first) && slices.Contains(p.ISR, first) && len(s.actions.Elect) < maxBatch {

@@ -83,6 +83,9 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 	if h := s.hindranceOf(p); h != f.stuck {
 		f.stuck, f.stuckSince = h, s.now
 	}
+	if s.scope == scopeNothing { // The wait begins when the Executor may cancel again.
+		f.stuckSince = s.now
+	}
 	if f.stuck.why == "" {
 		return
 	}

@@ -48,7 +48,7 @@ func (s *step) startMoves() {
 	t := s.currentTraffic()
 	s.pending = slices.DeleteFunc(s.pending, func(m Move) bool {
 		p := s.parts[m.ID]
-		if p == nil || !s.stillValid(&m, p, t) {
+		if p == nil || !s.inScope(&m) || !s.stillValid(&m, p, t) {
 			s.outdated = true
 			return true
 		}

@@ -179,7 +179,7 @@ func (m *model) inFlight() (parts []*Partition) {
 
 func (m *model) wantNoThrottles() {
 	m.t.Helper()
-	set, remove := planThrottles(m.Cluster, nil, 0)
+	set, remove := m.cfg.Owner.planThrottles(m.Cluster, nil, 0)
 	for name, lists := range m.Throttled {
 		if len(lists[0])+len(lists[1]) > 0 {
 			m.t.Errorf("%s has %v", name, lists)
@@ -280,7 +280,7 @@ func (m *model) wantAbandoned(n int, why string) {
 		m.t.Fatalf("%d cancelled, %+v", m.cancels, m.status)
 	}
 	for _, b := range m.status.Blocked {
-		if !strings.Contains(b.Why, why) || !m.marksMove(m.partition(b.ID)) {
+		if !strings.Contains(b.Why, why) || !m.marksMove(CommandOwner, m.partition(b.ID)) {
 			m.t.Errorf("%+v, with the marks %v", b, m.Throttled)
 		}
 	}
@@ -347,12 +347,12 @@ func TestARunEndsIfTheControllerRefusesToCancel(t *testing.T) {
 func TestAMarkFitsOnlyItsOwnMove(t *testing.T) {
 	m := newModel(t, newCluster(4, 0))
 	ours := Move{ID: PartitionID{"t", 0}, From: []NodeID{1, 2}, To: []NodeID{3, 2}}
-	m.Throttled["t"] = [2][]string{FollowerSide: {ours.mark()}}
+	m.Throttled["t"] = [2][]string{FollowerSide: {ours.mark(CommandOwner)}}
 	for i, move := range [][2][]NodeID{
 		{{1, 2}, {3, 2}}, {{1, 2}, {2, 3}}, {{1, 2}, {1, 2, 3}}, {{1, 2}, {3}}, {{4, 2}, {3, 2}}, {{2}, {3, 2}},
 	} {
 		p := Partition{ID: ours.ID, Replicas: move[0]}
-		if m.reassign(&p, move[1]...); m.marksMove(&p) != (i == 0) {
+		if m.reassign(&p, move[1]...); m.marksMove(CommandOwner, &p) != (i == 0) {
 			t.Errorf("%v: %v", move, i != 0)
 		}
 	}

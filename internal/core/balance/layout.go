@@ -85,7 +85,7 @@ func (l *layout) addBrokers(c *Cluster) {
 	add := func(b Broker) {
 		if l.byID[b.ID] == nil {
 			b.Drain = b.Drain || l.removes(b.ID)
-			l.byID[b.ID] = &broker{Broker: b}
+			l.byID[b.ID] = &broker{Broker: b, rackUnknown: b.unlisted}
 			l.brokers = append(l.brokers, l.byID[b.ID])
 		}
 	}
@@ -95,8 +95,7 @@ func (l *layout) addBrokers(c *Cluster) {
 	for i := range c.Partitions {
 		for _, id := range c.Partitions[i].Replicas {
 			if l.byID[id] == nil {
-				add(Broker{ID: id, Down: true})
-				l.byID[id].rackUnknown = true
+				add(Broker{ID: id, Down: true, unlisted: true})
 			}
 		}
 	}

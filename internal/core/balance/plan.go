@@ -94,17 +94,17 @@ func (p *Plan) Copies() (replicas int, bytes int64) {
 }
 
 // NewPlan plans on the state that the cluster will have after the reassignments in flight.
-func NewPlan(c *Cluster, goals Goals) Plan { return planExcept(c, goals, nil) }
+func NewPlan(c *Cluster, goals Goals) Plan { return planExcept(c, goals, CommandOwner, nil) }
 
 // planExcept is NewPlan with some partitions blocked for the given reasons.
-func planExcept(c *Cluster, goals Goals, excluded map[PartitionID]string) Plan {
+func planExcept(c *Cluster, goals Goals, owner Owner, excluded map[PartitionID]string) Plan {
 	l := newLayout(c, goals)
 	var plan Plan
 	for _, b := range l.brokers {
 		plan.Brokers = append(plan.Brokers, BrokerLoad{Broker: b.Broker, Before: b.Load})
 	}
 	for _, p := range l.parts {
-		if c.marksMove(p.Partition) {
+		if c.marksMove(owner, p.Partition) {
 			plan.Resumed++
 			continue
 		}

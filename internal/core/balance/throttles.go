@@ -40,55 +40,77 @@ func (s Side) keyPrefix() string {
 //   - A rate is ours if its last four digits are 9347.
 //
 // A list that is "*" takes no marks. Its moves are ours only for the Executor that started them.
+//
+// These are the numbers of the commands. A Loop has others, so that neither takes over the other's work.
+type marks struct {
+	entry, move, end int // what is added to a partition's index; end is above all such sums
+	rate             int64
+}
+
+// Owner says whose marks an Executor writes and heeds.
+type Owner int
+
+// The owners.
 const (
-	entryMark   = 1_000_000_000
-	moveMark    = 2_000_000_000
+	CommandOwner Owner = iota
+	LoopOwner
+)
+
+var marksOf = [...]marks{
+	CommandOwner: {entry: 1_000_000_000, move: 2_000_000_000, end: math.MaxInt32, rate: 9_347},
+	LoopOwner:    {entry: 800_000_000, move: 900_000_000, end: 1_000_000_000, rate: 9_346},
+}
+
+const (
 	rateModulus = 10_000
-	rateMark    = 9_347
 
 	// MinRate is the lowest throttle, in bytes per second.
 	MinRate = rateModulus
 )
 
 // markedRate returns the highest rate with the mark that is at most rate.
-func markedRate(rate int64) int64 {
-	return (max(rate, MinRate)-rateMark)/rateModulus*rateModulus + rateMark
+func (o Owner) markedRate(rate int64) int64 {
+	mark := marksOf[o].rate
+	return (max(rate, MinRate)-mark)/rateModulus*rateModulus + mark
 }
 
-// IsOperatorsRate reports whether a rate is set, and not by an Executor.
-func IsOperatorsRate(rate int64) bool { return rate != 0 && rate%rateModulus != rateMark }
+// IsForeignRate reports whether a rate is set, and not by this owner.
+func (o Owner) IsForeignRate(rate int64) bool { return rate != 0 && rate%rateModulus != marksOf[o].rate }
+
+// IsOperatorsRate reports whether a rate is set, and not by a command.
+func IsOperatorsRate(rate int64) bool { return CommandOwner.IsForeignRate(rate) }
 
 func listEntry(mark int, partition int32, broker NodeID) string {
 	return strconv.Itoa(mark+int(partition)) + ":" + strconv.Itoa(int(broker))
 }
 
 // mark returns the entry that identifies the move. Brokers parse the checksum as an id, so it has 31 bits.
-func (m *Move) mark() string {
+func (m *Move) mark(o Owner) string {
 	sum := crc32.ChecksumIEEE(fmt.Append(nil, slices.Sorted(slices.Values(m.From)), m.To))
-	return listEntry(moveMark, m.ID.Index, NodeID(sum&math.MaxInt32))
+	return listEntry(marksOf[o].move, m.ID.Index, NodeID(sum&math.MaxInt32))
 }
 
 // marksMove reports whether the cluster's configuration marks the partition's reassignment as ours.
-func (c *Cluster) marksMove(p *Partition) bool {
+func (c *Cluster) marksMove(o Owner, p *Partition) bool {
 	if len(p.Adding) == 0 {
 		return false
 	}
 	m := p.moveInFlight()
-	return slices.Contains(c.Throttled[p.ID.Topic][FollowerSide], m.mark())
+	return slices.Contains(c.Throttled[p.ID.Topic][FollowerSide], m.mark(o))
 }
 
 // ownEntries returns the marks in a list, and the entries that they mark.
-func ownEntries(list []string) map[string]bool {
+func (o Owner) ownEntries(list []string) map[string]bool {
 	own := map[string]bool{}
 	for _, entry := range list {
 		partition, broker, _ := strings.Cut(entry, ":")
 		n, err := strconv.Atoi(partition)
-		if err != nil || n < entryMark {
+		if err != nil || n < marksOf[o].entry || n >= marksOf[o].end {
 			continue
 		}
 		own[entry] = true
-		if n < moveMark {
-			own[fmt.Sprintf("%d:%s", n-entryMark, broker)] = true
+		if n < marksOf[o].move {
+			own[fmt.Sprintf("%d:%s", n-marksOf[o].entry, broker)] = true
 		}
 	}
 	return own
@@ -124,14 +146,14 @@ type listID struct {
 
 // planThrottles derives the throttles from the moves in flight, and compares them with the cluster's. A rate
 // of zero leaves only the marks of the moves. Brokers that are down cannot be asked, and are left out.
-func planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleChanges) {
-	wanted, involved := wantedThrottles(c, moves, rate)
+func (o Owner) planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleChanges) {
+	wanted, involved := o.wantedThrottles(c, moves, rate)
 	for _, b := range c.Brokers {
 		for side, current := range b.Rates {
 			switch {
-			case b.Down || IsOperatorsRate(current):
-			case involved[b.ID] && current != markedRate(rate):
-				set.Rates = append(set.Rates, RateChange{b.ID, Side(side), markedRate(rate)})
+			case b.Down || o.IsForeignRate(current):
+			case involved[b.ID] && current != o.markedRate(rate):
+				set.Rates = append(set.Rates, RateChange{b.ID, Side(side), o.markedRate(rate)})
 			case !involved[b.ID] && current != 0:
 				remove.Rates = append(remove.Rates, RateChange{b.ID, Side(side), 0})
 			}
@@ -144,7 +166,7 @@ func planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleC
 		if slices.Contains(list, "*") {
 			continue
 		}
-		missing, own := wanted[id], ownEntries(list)
+		missing, own := wanted[id], o.ownEntries(list)
 		var obsolete []string
 		for _, entry := range list {
 			if own[entry] && !missing[entry] {
@@ -165,7 +187,9 @@ func planThrottles(c *Cluster, moves []*Move, rate int64) (set, remove ThrottleC
 }
 
 // wantedThrottles returns our entries for every list that has or needs some, and the brokers that need rates.
-func wantedThrottles(c *Cluster, moves []*Move, rate int64) (map[listID]map[string]bool, map[NodeID]bool) {
+func (o Owner) wantedThrottles(
+	c *Cluster, moves []*Move, rate int64,
+) (map[listID]map[string]bool, map[NodeID]bool) {
 	wanted, involved := map[listID]map[string]bool{}, map[NodeID]bool{}
 	entriesOf := func(id listID) map[string]bool {
 		if wanted[id] == nil {
@@ -180,7 +204,7 @@ func wantedThrottles(c *Cluster, moves []*Move, rate int64) (map[listID]map[stri
 	for _, m := range moves {
 		added := m.Added()
 		if len(added) > 0 {
-			entriesOf(listID{m.ID.Topic, FollowerSide})[m.mark()] = true
+			entriesOf(listID{m.ID.Topic, FollowerSide})[m.mark(o)] = true
 		}
 		if rate == 0 || len(added) == 0 {
 			continue
@@ -190,7 +214,7 @@ func wantedThrottles(c *Cluster, moves []*Move, rate int64) (map[listID]map[stri
 			list, entries := c.Throttled[m.ID.Topic][side], entriesOf(listID{m.ID.Topic, Side(side)})
 			for _, id := range brokers {
 				involved[id] = true
-				entry, mark := listEntry(0, m.ID.Index, id), listEntry(entryMark, m.ID.Index, id)
+				entry, mark := listEntry(0, m.ID.Index, id), listEntry(marksOf[o].entry, m.ID.Index, id)
 				if !slices.Contains(list, entry) || slices.Contains(list, mark) { // Otherwise it is the operator's.
 					entries[entry], entries[mark] = true, true
 				}

@@ -42,6 +42,9 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	if err != nil {
 		return err
 	}
+	for i := range moves {
+		b.starting(&moves[i])
+	}
 	refusals, err := b.reassign(ctx, moves)
 	if err != nil {
 		return err // The moves may have started. The next views tell.
@@ -175,7 +178,7 @@ func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.R
 		if r.Rate != 0 {
 			c.Op, c.Value = kmsg.IncrementalAlterConfigOpSet, new(strconv.FormatInt(r.Rate, 10))
 		}
-		if !balance.IsOperatorsRate(current[r.Side]) {
+		if !b.owner.IsForeignRate(current[r.Side]) {
 			configs = append(configs, c)
 		}
 	}

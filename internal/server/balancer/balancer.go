@@ -35,6 +35,9 @@ type Events struct {
 type Balancer struct {
 	admin  Admin
 	events Events
+	owner  balance.Owner
+	// starting is called directly before a move is requested.
+	starting func(*balance.Move)
 	// reader is asked for all metadata while it answers, so that successive views do not go back in time.
 	reader int32
 	// controller takes the requests for the controller. In KRaft mode any broker forwards them.
@@ -50,7 +53,7 @@ type Balancer struct {
 func New(admin Admin, events Events) *Balancer {
 	return &Balancer{
 		admin: admin, events: events, reader: AnyBroker, known: map[int32]balance.Broker{},
-		unlisted: map[string]bool{},
+		unlisted: map[string]bool{}, starting: func(*balance.Move) {},
 	}
 }
 
@@ -80,6 +83,7 @@ func (b *Balancer) Run(
 	ctx context.Context, cfg balance.Config,
 ) (status balance.Status, view *View, err error) {
 	executor := balance.NewExecutor(cfg)
+	b.owner = cfg.Owner
 	err = b.repeat(ctx, func() (done bool, err error) {
 		if view, err = b.read(ctx); err != nil {
 			return false, err

@@ -5,5 +5,7 @@
 // outlive a run is stored in the cluster, so a run may be killed at any moment and started again. No round
 // needs an answer from a broker that is down.
 //
+// A Service runs the rounds without end on the active controller, with balance.Loop in place of a run.
+//
 // It never unregisters a broker that is running, or that any partition still names.
 package balancer

@@ -103,6 +103,7 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 		v.registered[listed.NodeID] = !listed.IsFenced
 		var r brokerReport
 		r.ID, r.Down, r.Drain = listed.NodeID, listed.IsFenced, b.known[listed.NodeID].Drain
+		r.Fenced = listed.IsFenced
 		if listed.Rack != nil {
 			r.Rack = *listed.Rack
 		}
@@ -118,7 +119,7 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 	for id, old := range b.known {
 		if _, listed := v.registered[id]; !listed && !v.listsFenced {
 			reports = append(reports, brokerReport{
-				Broker: balance.Broker{ID: id, Rack: old.Rack, Drain: old.Drain, Down: true},
+				Broker: balance.Broker{ID: id, Rack: old.Rack, Drain: old.Drain, Down: true, Fenced: true},
 			})
 		}
 	}

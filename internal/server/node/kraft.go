@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/server/balancer"
 	"github.com/kalda/kalda/internal/server/broker"
 	"github.com/kalda/kalda/internal/server/controller"
 	"github.com/kalda/kalda/internal/server/controllerapi"
@@ -34,6 +35,8 @@ type kraftNode struct {
 	ctlAPI  *controllerapi.Server // nil without the controller role
 	life    *lifecycle.Broker     // nil without the broker role
 	watcher *liveness.Watcher     // nil without the controller role or fast failover
+
+	balancer *balancer.Service // nil without the controller role or kalda.balancer.enable
 
 	historyTrimmed atomic.Bool // the leader had only a snapshot in place of the recorded batch
 }
@@ -83,7 +86,7 @@ func (n *kraftNode) open() (err error) {
 		return err
 	}
 	n.buildMembership()
-	return nil
+	return n.buildBalancer()
 }
 
 // lockMetadata locks the metadata directory unless the broker has it among its log dirs.
@@ -139,6 +142,9 @@ func (n *kraftNode) runController() error {
 		lifecycle.RunController(ctx, id, n.channel.Call, metadata, n.log)
 		return nil
 	})
+	if n.balancer != nil {
+		n.wg.Go(func() { n.balancer.Run(n.running) })
+	}
 	return n.serveControllerListeners()
 }
 

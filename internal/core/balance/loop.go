@@ -1,0 +1,237 @@
+package balance
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// retryInterval is how long a Loop must have had no move in flight before it forgets what held moves back:
+// failed attempts, and replicas that left the ISR. It stands in for the operator who repeats a command.
+const retryInterval = 10 * time.Minute
+
+// LoopConfig is when a Loop acts, and how fast.
+type LoopConfig struct {
+	MaxDiskPercent int   // as in Goals
+	Rate           int64 // as in Config
+	MovesPerBroker int   // as in Config
+	// Interval is how long the brokers must be unchanged, and nobody else's move in flight, before the Loop
+	// starts a move other than a rebuild.
+	Interval time.Duration
+	// RebuildDelay is how long a broker must be fenced to count as dead. A negative one means never.
+	RebuildDelay time.Duration
+	// MaxDownPercent is the share of the brokers that may be down while the Loop acts. One always may.
+	MaxDownPercent int
+}
+
+// LoopState sums up what a Loop does.
+type LoopState int
+
+// The states of a Loop.
+const (
+	LoopIdle    LoopState = iota // there is nothing that it could improve
+	LoopMoving                   // moves are in flight, or about to start
+	LoopWaiting                  // for a broker, a replica or somebody else's moves
+	LoopHalted                   // too many brokers are down
+)
+
+func (s LoopState) String() string { return [...]string{"idle", "moving", "waiting", "halted"}[s] }
+
+// LoopStatus is the outcome of a Loop's step.
+type LoopStatus struct {
+	Status
+	State LoopState
+	Dead  []NodeID // the brokers that count as dead and still have replicas
+	// NewlyBlocked is the part of Blocked that no earlier step has reported with the same reason.
+	NewlyBlocked []Blocked
+	// Busy asks for the next step at once. Otherwise it is due after LoopConfig.Interval.
+	Busy bool
+}
+
+// Loop keeps a cluster balanced without an operator. Its clocks are in memory only, so a successor waits
+// again in full: it may act later than this Loop would have, but never earlier.
+type Loop struct {
+	cfg      LoopConfig
+	executor *Executor
+
+	fencedSince map[NodeID]time.Time
+	dead        []NodeID
+	// brokers is their state at the last step. calmSince is when it last changed, or when somebody else's move
+	// was last seen.
+	brokers   map[NodeID]brokerState
+	calmSince time.Time
+	retryAt   time.Time
+	reported  map[Blocked]bool
+}
+
+// NewLoop returns a Loop that takes over the moves and throttles of earlier ones.
+func NewLoop(cfg LoopConfig) *Loop {
+	downTimeout := DefaultDownTimeout
+	if cfg.RebuildDelay >= 0 {
+		downTimeout = min(downTimeout, cfg.RebuildDelay)
+	}
+	return &Loop{cfg: cfg, fencedSince: map[NodeID]time.Time{}, executor: NewExecutor(Config{
+		Goals: Goals{MaxDiskPercent: cfg.MaxDiskPercent}, Rate: cfg.Rate, MovesPerBroker: cfg.MovesPerBroker,
+		DownTimeout: downTimeout, Owner: LoopOwner,
+	})}
+}
+
+// Executor returns the Executor that is to be told of moves that did not start.
+func (l *Loop) Executor() *Executor { return l.executor }
+
+// Explain returns the reason of a move that the last step started.
+func (l *Loop) Explain(m *Move) string {
+	for _, id := range without(m.From, m.To) {
+		if slices.Contains(l.dead, id) {
+			return fmt.Sprintf("rebuild a replica of dead broker %d", id)
+		}
+	}
+	return m.Reason.String()
+}
+
+// Step decides what to do next.
+func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
+	c := *view
+	c.Brokers = relevantBrokers(view)
+	allowed, why := l.judgeBrokers(now, c.Brokers)
+	if notCalm := l.judgeCalm(now, &c); allowed == scopeAll && notCalm != "" {
+		allowed, why = scopeRebuilds, notCalm
+	}
+	// The others are down and empty. The Executor needs them only to leave their throttles for later.
+	for _, b := range view.Brokers {
+		if _, relevant := l.brokers[b.ID]; !relevant {
+			b.Drain = true // so that no plan waits for it
+			c.Brokers = append(c.Brokers, b)
+		}
+	}
+	e := l.executor
+	if e.scope != allowed {
+		e.scope, e.outdated = allowed, true
+	}
+	if e.awaited() > 0 || l.retryAt.IsZero() {
+		l.retryAt = now.Add(retryInterval)
+	} else if !now.Before(l.retryAt) {
+		l.retryAt = now.Add(retryInterval)
+		e.forgetObstacles()
+	}
+	actions, status := e.Step(now, &c)
+	return actions, l.report(status, &actions, why)
+}
+
+// relevantBrokers returns the brokers that run or have replicas, including those that only partitions name.
+func relevantBrokers(c *Cluster) (brokers []Broker) {
+	holds := map[NodeID]bool{}
+	for i := range c.Partitions {
+		for _, id := range c.Partitions[i].Replicas {
+			holds[id] = true
+		}
+	}
+	for _, b := range c.Brokers {
+		if !b.Down || holds[b.ID] {
+			brokers = append(brokers, b)
+		}
+		delete(holds, b.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(holds)) {
+		brokers = append(brokers, Broker{ID: id, Down: true, Fenced: true, unlisted: true})
+	}
+	return brokers
+}
+
+// judgeBrokers marks the dead brokers to be drained, and returns what the ones that are down allow.
+//
+// A broker that only fails to answer never counts as dead, because the fault may be on this side.
+func (l *Loop) judgeBrokers(now time.Time, brokers []Broker) (allowed scope, why string) {
+	var down []NodeID
+	fencedSince := map[NodeID]time.Time{}
+	for _, b := range brokers {
+		if b.Down {
+			down = append(down, b.ID)
+		}
+		if since, noted := l.fencedSince[b.ID]; b.Fenced && noted {
+			fencedSince[b.ID] = since
+		} else if b.Fenced {
+			fencedSince[b.ID] = now
+		}
+	}
+	l.fencedSince, l.dead = fencedSince, nil
+	if len(down) > max(1, len(brokers)*l.cfg.MaxDownPercent/100) {
+		// After an outage the brokers return one by one, and the last must not count as dead at once.
+		clear(l.fencedSince)
+		return scopeNothing, fmt.Sprintf("too many brokers are down: %v", down)
+	}
+	for i := range brokers {
+		b := &brokers[i]
+		if b.Fenced && l.cfg.RebuildDelay >= 0 && now.Sub(fencedSince[b.ID]) >= l.cfg.RebuildDelay {
+			b.Drain, l.dead = true, append(l.dead, b.ID)
+		} else if b.Down {
+			b.Drain = false // Even a cordoned broker may only be restarting.
+			allowed, why = scopeRebuilds, fmt.Sprintf("broker %d is down", b.ID)
+		}
+	}
+	return allowed, why
+}
+
+// judgeCalm says why it is too early to balance, or nothing. The wait lets several new brokers join before a
+// plan is made, and leaves the field to an operator who is running a command or a series of reassignments.
+func (l *Loop) judgeCalm(now time.Time, c *Cluster) (why string) {
+	brokers := map[NodeID]brokerState{}
+	for _, b := range c.Brokers {
+		brokers[b.ID] = brokerState{down: b.Down, drain: b.Drain}
+	}
+	if !maps.Equal(brokers, l.brokers) {
+		l.calmSince = now
+	}
+	l.brokers = brokers
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; p.Reassigning() && !l.owns(c, p) {
+			l.calmSince = now
+			return "somebody else's reassignment is in progress"
+		}
+	}
+	if now.Sub(l.calmSince) < l.cfg.Interval {
+		return "brokers or assignments have just changed"
+	}
+	return ""
+}
+
+func (l *Loop) owns(c *Cluster, p *Partition) bool {
+	f := l.executor.running[p.ID]
+	return f != nil && slices.Equal(without(p.Replicas, p.Removing), f.To) || c.marksMove(LoopOwner, p)
+}
+
+func (l *Loop) report(status Status, actions *Actions, why string) LoopStatus {
+	s, allowed := LoopStatus{Status: status, Dead: l.dead}, l.executor.scope
+	moving := s.Running > 0 || s.Pending > 0 && s.Waiting == ""
+	switch {
+	case allowed == scopeNothing:
+		s.State, s.Waiting, moving = LoopHalted, why, false
+	case moving:
+		s.State = LoopMoving
+	case why != "":
+		s.State, s.Waiting = LoopWaiting, why
+	case s.Waiting != "":
+		s.State = LoopWaiting
+	}
+	s.Busy = moving || len(actions.Elect) > 0
+	// While a broker restarts, all its partitions are blocked. That is not worth a report.
+	if allowed == scopeAll || len(l.dead) > 0 {
+		blocked := make(map[Blocked]bool, len(s.Blocked))
+		for _, b := range s.Blocked {
+			if blocked[b] = true; !l.reported[b] {
+				s.NewlyBlocked = append(s.NewlyBlocked, b)
+			}
+		}
+		l.reported = blocked
+	}
+	return s
+}
+
+// forgetObstacles lets the Executor try again what a new one would. It keeps the moves in flight.
+func (e *Executor) forgetObstacles() {
+	e.wasLagging, e.outdated = nil, true
+	clear(e.failures)
+	clear(e.excluded)
+	clear(e.elections)
+}
