@@ -29,6 +29,7 @@ func withBalancer(config Config, more ...string) Config {
 		"kalda.balancer.enable=true", "kalda.balancer.max.disk.percent=100", "metadata.max.idle.interval.ms=5000",
 		fmt.Sprint("kalda.balancer.interval.ms=", loopInterval.Milliseconds()),
 		fmt.Sprint("kalda.balancer.rebuild.delay.ms=", rebuildDelay.Milliseconds()),
+		"replica.fetch.max.bytes=20000", // A throttle lets one whole fetch pass.
 	}, more...)
 	return config
 }
@@ -99,6 +100,7 @@ func TestTheBalancerIsOffByDefault(t *testing.T) {
 	})
 }
 
+// Cruise Control 2111: a wrong capacity file blocked every plan. These nodes usually report no space at all.
 func TestTheBalancerFillsNewBrokersAndRebuildsADeadOneUnderLoad(t *testing.T) {
 	config := withBalancer(Config{Combined: 3}, "transaction.state.log.num.partitions=2")
 	Run(t, config, func(t *testing.T, c *Cluster) {
@@ -169,6 +171,40 @@ func TestTheBalancerStandsStillWhileManyBrokersAreDown(t *testing.T) {
 	})
 }
 
+// The dead broker has the only copy of a record, and the leader waits for it.
+func TestARebuildKeepsTheReplicaThatALeaderWaitsFor(t *testing.T) {
+	Run(t, withBalancer(Config{Controllers: 1, Brokers: 3}), func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=2")
+		c.Produce("t", 0, "a")
+		c.Node(3).Stop()
+		c.PowerOff(LoseUnsynced, c.Node(2))
+		c.Node(2).Start()
+		time.Sleep(4 * rebuildDelay)
+		c.awaitLogged("a broker counts as dead")
+		c.Node(3).Start()
+		c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.ISR) == 2 && len(p.Replicas) == 2 })
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
+
+// Cruise Control 2382: more moves were started at a broker whose replicas had fallen behind.
+func TestTheBalancerStartsNoMoveAtABrokerThatFallsBehind(t *testing.T) {
+	config := withBalancer(Config{Controllers: 1, Brokers: 3}, "replica.lag.time.max.ms=3000")
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("lagging", []int32{2, 3})
+		c.CreateTopicOn("t", []int32{4})
+		time.Sleep(3 * loopInterval)
+		c.Net.Partition(c.Node(2).Host, c.Node(3).Host)
+		c.Produce("lagging", 0, "a")
+		c.AwaitISR("lagging", 0, 2)
+		c.setBrokerConfig("cordoned.log.dirs", "*", 4)
+		c.wantNoMoveFor(time.Minute)
+		c.awaitLogged("a replica of lagging-0 has left the ISR")
+		c.Net.Heal()
+		c.AwaitPartition("t", 0, func(p Partition) bool { return !slices.Contains(p.Replicas, 4) })
+	})
+}
+
 // Cruise Control 150: moves saturated the brokers. 1511: a throttle was removed while its move still ran.
 func TestTheBalancersThrottledMoveSurvivesAFailover(t *testing.T) {
 	Run(t, withBalancer(Config{Controllers: 3, Brokers: 2}, slowMoves), func(t *testing.T, c *Cluster) {
@@ -232,8 +268,7 @@ func TestTheBalancerPlansAgainIfADestinationFails(t *testing.T) {
 // Cruise Control 2382: moves piled on one broker. 942: they looked finished at once. Redpanda 9593: they ran
 // in batches. Redpanda 5839: those in flight were not counted.
 func TestTheBalancerLimitsItsMovesAndRefillsThem(t *testing.T) {
-	config := withBalancer(Config{Combined: 1}, slowMoves, "kalda.balancer.moves.per.broker=2",
-		"replica.fetch.max.bytes=10000")
+	config := withBalancer(Config{Combined: 1}, slowMoves, "kalda.balancer.moves.per.broker=2")
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.CreateTopic("t", 12, 1)
 		c.fill("t", 12)
@@ -266,7 +301,7 @@ func TestTheBalancerLimitsItsMovesAndRefillsThem(t *testing.T) {
 
 // Redpanda 9452: a removal made no progress under load, and nothing said so.
 func TestTheBalancerSaysWhenTheBytesLeftDoNotFall(t *testing.T) {
-	config := withBalancer(Config{Combined: 1, Brokers: 1}, slowMoves, "replica.fetch.max.bytes=10000")
+	config := withBalancer(Config{Combined: 1, Brokers: 1}, slowMoves)
 	Run(t, config, func(t *testing.T, c *Cluster) {
 		c.createLarge("t", 2)
 		c.setBrokerConfig("cordoned.log.dirs", "*", 2)

@@ -85,6 +85,7 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 	}
 	if s.scope == scopeNothing { // The wait begins when the Executor may cancel again.
 		f.stuckSince = s.now
+		return
 	}
 	if f.stuck.why == "" {
 		return

@@ -23,6 +23,9 @@ type model struct {
 	copies  int
 	cancels int
 
+	loop       *Loop // if set, it steps in place of its Executor
+	loopStatus LoopStatus
+
 	needsWholeTarget bool // as older controllers do to end a reassignment
 }
 
@@ -49,7 +52,11 @@ func (m *model) restartExecutor() { m.Executor = NewExecutor(m.cfg) }
 func (m *model) step() {
 	m.t.Helper()
 	m.now = m.now.Add(time.Second)
-	m.last, m.status = m.Step(m.now, m.Cluster)
+	if m.loop == nil {
+		m.last, m.status = m.Step(m.now, m.Cluster)
+	} else {
+		m.last, m.loopStatus = m.loop.Step(m.now, m.Cluster)
+	}
 	m.configure(m.last.Throttle, false)
 	for _, id := range m.last.Cancel {
 		p := m.partition(id)
@@ -131,7 +138,7 @@ func (m *model) replicate(p *Partition) {
 }
 
 func (m *model) kill(id NodeID) {
-	m.Brokers[id-1].Down = true
+	m.Brokers[id-1].Down, m.Brokers[id-1].Fenced = true, true
 	for i := range m.Partitions {
 		p := &m.Partitions[i]
 		if p.ISR = without(p.ISR, []NodeID{id}); p.Leader == id {
@@ -141,7 +148,7 @@ func (m *model) kill(id NodeID) {
 }
 
 func (m *model) revive(id NodeID) {
-	m.Brokers[id-1].Down = false
+	m.Brokers[id-1].Down, m.Brokers[id-1].Fenced = false, false
 	for i := range m.Partitions {
 		if p := &m.Partitions[i]; slices.Contains(without(without(p.Replicas, p.Adding), p.ISR), id) {
 			if p.ISR = append(p.ISR, id); p.Leader < 0 {

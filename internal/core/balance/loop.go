@@ -121,10 +121,11 @@ func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
 
 // relevantBrokers returns the brokers that run or have replicas, including those that only partitions name.
 func relevantBrokers(c *Cluster) (brokers []Broker) {
-	holds := map[NodeID]bool{}
+	holds, inSync := map[NodeID]bool{}, map[NodeID]bool{}
 	for i := range c.Partitions {
-		for _, id := range c.Partitions[i].Replicas {
-			holds[id] = true
+		p := &c.Partitions[i]
+		for _, id := range p.Replicas {
+			holds[id], inSync[id] = true, inSync[id] || p.Leader >= 0 && slices.Contains(p.ISR, id)
 		}
 	}
 	for _, b := range c.Brokers {
@@ -134,7 +135,8 @@ func relevantBrokers(c *Cluster) (brokers []Broker) {
 		delete(holds, b.ID)
 	}
 	for _, id := range slices.Sorted(maps.Keys(holds)) {
-		brokers = append(brokers, Broker{ID: id, Down: true, Fenced: true, unlisted: true})
+		// A running broker is not listed either if it lacks the listener on which the view was read.
+		brokers = append(brokers, Broker{ID: id, Down: true, Fenced: !inSync[id], unlisted: true})
 	}
 	return brokers
 }
@@ -214,6 +216,7 @@ func (l *Loop) report(status Status, actions *Actions, why string) LoopStatus {
 	case s.Waiting != "":
 		s.State = LoopWaiting
 	}
+	s.Stalled = s.Stalled && moving
 	s.Busy = moving || len(actions.Elect) > 0
 	// While a broker restarts, all its partitions are blocked. That is not worth a report.
 	if allowed == scopeAll || len(l.dead) > 0 {

@@ -75,7 +75,9 @@ func (o Owner) markedRate(rate int64) int64 {
 }
 
 // IsForeignRate reports whether a rate is set, and not by this owner.
-func (o Owner) IsForeignRate(rate int64) bool { return rate != 0 && rate%rateModulus != marksOf[o].rate }
+func (o Owner) IsForeignRate(rate int64) bool {
+	return rate != 0 && rate%rateModulus != marksOf[o].rate
+}
 
 // IsOperatorsRate reports whether a rate is set, and not by a command.
 func IsOperatorsRate(rate int64) bool { return CommandOwner.IsForeignRate(rate) }

@@ -77,9 +77,10 @@ func (c *brokerClients) call(ctx context.Context, broker int32, req kmsg.Request
 func (c *brokerClients) clientOf(id meta.NodeID) (*peer.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	image := c.node.image.Load()
 	if id == meta.NodeID(balancer.AnyBroker) {
 		var active []meta.NodeID
-		for b := range c.node.image.Load().Brokers() {
+		for b := range image.Brokers() {
 			if b.Active() {
 				active = append(active, b.ID)
 			}
@@ -89,6 +90,9 @@ func (c *brokerClients) clientOf(id meta.NodeID) (*peer.Client, error) {
 		}
 		id = active[c.turn%len(active)]
 		c.turn++
+	}
+	if b := image.Broker(id); b == nil || b.Fenced { // It may still answer, with outdated metadata.
+		return nil, errors.New("it is fenced")
 	}
 	if c.clients[id] == nil {
 		c.clients[id] = peer.New(peer.Config{

@@ -1,0 +1,184 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// In seconds, which are the model's steps.
+const testInterval, testDelay = 10, 200
+
+func (m *model) startLoop(change ...func(*LoopConfig)) *model {
+	cfg := LoopConfig{
+		MaxDiskPercent: 85, Rate: testRate, MovesPerBroker: 2, MaxDownPercent: 25,
+		Interval: testInterval * time.Second, RebuildDelay: testDelay * time.Second,
+	}
+	for _, fn := range change {
+		fn(&cfg)
+	}
+	m.loop = NewLoop(cfg)
+	m.Executor = m.loop.Executor()
+	return m
+}
+
+// evenCluster has two replicas of three partitions for each broker.
+func evenCluster(t *testing.T, brokers int) *model {
+	c := newCluster(brokers, 0)
+	c.addTopic("t", 3*brokers, 2, 0, sized(1000))
+	return newModel(t, c)
+}
+
+func (m *model) wantLoop(state LoopState, copies int) {
+	m.t.Helper()
+	if m.loopStatus.State != state || m.copies != copies {
+		m.t.Fatalf("%d copies and %+v, want %d and %v", m.copies, m.loopStatus, copies, state)
+	}
+}
+
+func TestALoopBalancesAfterAnIntervalAndThenRests(t *testing.T) {
+	m := growing(t).startLoop()
+	m.steps(testInterval)
+	m.wantLoop(LoopWaiting, 0)
+	m.steps(2000)
+	m.wantLoop(LoopIdle, 6)
+	if m.wantNoThrottles(); m.loopStatus.Busy {
+		t.Error("an idle loop asks for another step")
+	}
+}
+
+func TestALoopRebuildsOnlyAfterTheDelayEvenIfTheBrokerIsUnregistered(t *testing.T) {
+	for _, unregistered := range []bool{false, true} {
+		m := evenCluster(t, 4).startLoop(func(cfg *LoopConfig) { cfg.Rate = 0 })
+		if m.kill(4); unregistered {
+			m.Brokers = m.Brokers[:3]
+		}
+		m.steps(testDelay)
+		m.wantLoop(LoopWaiting, 0)
+		m.steps(200)
+		if m.wantLoop(LoopIdle, 6); len(m.Holders(4)) > 0 {
+			t.Errorf("left: %v", m.Holders(4))
+		}
+	}
+}
+
+func TestALoopDoesNotRebuildABrokerThatMayBeAlive(t *testing.T) {
+	for name, prepare := range map[string]func(*model){
+		"not answering":     func(m *model) { m.Brokers[3].Down = true },
+		"unlisted, in sync": func(m *model) { m.Brokers = m.Brokers[:3] },
+		"rebuilds are off":  func(m *model) { m.startLoop(func(cfg *LoopConfig) { cfg.RebuildDelay = -1 }).kill(4) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := evenCluster(t, 4).startLoop()
+			prepare(m)
+			m.steps(5 * testDelay)
+			m.wantLoop(LoopWaiting, 0)
+		})
+	}
+}
+
+func TestTheShareOfBrokersThatMayBeDown(t *testing.T) {
+	for brokers, allowed := range map[int]NodeID{3: 1, 7: 1, 8: 2, 20: 5} {
+		m := evenCluster(t, brokers).startLoop()
+		for id := NodeID(1); id <= allowed+1; id++ {
+			m.kill(id)
+			if m.step(); (m.loopStatus.State == LoopHalted) != (id > allowed) {
+				t.Errorf("%d of %d are down: %v", id, brokers, m.loopStatus.State)
+			}
+		}
+	}
+}
+
+func TestAHaltedLoopCancelsNothingAndKeepsItsThrottles(t *testing.T) {
+	m := growing(t).startLoop(func(cfg *LoopConfig) { cfg.RebuildDelay = 0 })
+	m.steps(testInterval + 3)
+	m.kill(4)
+	m.kill(1)
+	m.steps(1000)
+	if m.wantLoop(LoopHalted, 2); m.cancels > 0 || !m.throttles(m.inFlight()[0], FollowerSide, 4) {
+		t.Errorf("%d cancelled, throttled: %v", m.cancels, m.Throttled)
+	}
+}
+
+func TestALoopTriesAgainWhereACommandWouldHaveToBeRepeated(t *testing.T) {
+	m := evenCluster(t, 2).startLoop()
+	m.step()
+	m.Partitions[0].ISR = m.Partitions[0].ISR[:1]
+	m.addBrokers(1, 0)
+	m.steps(int(retryInterval.Seconds()) - 1)
+	m.wantLoop(LoopWaiting, 0)
+	m.steps(200)
+	m.wantLoop(LoopIdle, 4)
+}
+
+func TestALoopAndACommandDoNotShareMarks(t *testing.T) {
+	m := growing(t)
+	m.steps(2)
+	m.speed = func(*Partition) int64 { return 0 }
+	for _, owner := range []Owner{CommandOwner, LoopOwner} {
+		var moves []*Move
+		for _, p := range m.inFlight() {
+			moves = append(moves, new(p.moveInFlight()))
+		}
+		m.Throttled, m.Brokers[3].Rates = map[string][2][]string{}, [2]int64{}
+		m.Brokers[0].Rates, m.Brokers[1].Rates, m.Brokers[2].Rates = [2]int64{}, [2]int64{}, [2]int64{}
+		set, _ := owner.planThrottles(m.Cluster, moves, testRate)
+		m.configure(set, false)
+		other := 1 - owner
+		if _, remove := other.planThrottles(m.Cluster, nil, testRate); !remove.Empty() ||
+			m.marksMove(other, m.inFlight()[0]) || !m.marksMove(owner, m.inFlight()[0]) {
+			t.Errorf("owner %d takes %v for its own", other, m.Throttled)
+		}
+	}
+}
+
+// Redpanda 5839: a full node was nearly emptied, because the moves in flight were not counted.
+func TestASuccessorDoesNotRelieveAFullDiskTwice(t *testing.T) {
+	m := evenCluster(t, 4).startLoop()
+	for i := range m.Brokers {
+		m.Brokers[i].Disks = []Disk{{Capacity: 100_000, Used: 10_000}}
+	}
+	m.Brokers[0].Disks[0].Used = 86_500
+	m.speed = func(*Partition) int64 { return 0 }
+	for range 3 {
+		m.startLoop().steps(3 * testInterval)
+	}
+	leaving := slices.DeleteFunc(m.inFlight(), func(p *Partition) bool { return !slices.Contains(p.Removing, 1) })
+	if len(leaving) != 2 {
+		t.Errorf("%d replicas leave the full broker", len(leaving))
+	}
+}
+
+func TestLoopsComeToRestAfterFailoversAndOutages(t *testing.T) {
+	for seed := range uint64(40) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := newCluster(4, 0)
+		c.addTopic("t", 12, 3, 0, sized(3000))
+		c.addBrokers(1+random.IntN(4), 0)
+		m := newModel(t, c).startLoop()
+		for range 12 {
+			switch id := NodeID(1 + random.IntN(len(c.Brokers))); {
+			case random.IntN(4) == 0:
+				m.startLoop()
+			case m.Brokers[id-1].Down:
+				m.revive(id)
+			default:
+				m.kill(id)
+			}
+			m.steps(random.IntN(2 * testDelay))
+		}
+		for _, b := range c.Brokers {
+			if b.Down {
+				m.revive(b.ID)
+			}
+		}
+		m.steps(1500)
+		m.wantLoop(LoopIdle, m.copies)
+		m.wantNoThrottles()
+		short := slices.ContainsFunc(c.Partitions, func(p Partition) bool { return len(p.Replicas) != 3 })
+		if plan := NewPlan(c, defaultGoals); short || len(plan.Moves) > 0 {
+			t.Fatalf("seed %d: %+v, planned %+v", seed, c.Partitions, plan.Moves)
+		}
+	}
+}
