@@ -198,7 +198,9 @@ func TestTheBalancerStartsNoMoveAtABrokerThatFallsBehind(t *testing.T) {
 		c.Produce("lagging", 0, "a")
 		c.AwaitISR("lagging", 0, 2)
 		c.setBrokerConfig("cordoned.log.dirs", "*", 4)
-		c.wantNoMoveFor(time.Minute)
+		if time.Sleep(time.Minute); c.logged("copies=1") > 0 {
+			t.Error("a copy was started")
+		}
 		c.awaitLogged("a replica of lagging-0 has left the ISR")
 		c.Net.Heal()
 		c.AwaitPartition("t", 0, func(p Partition) bool { return !slices.Contains(p.Replicas, 4) })
@@ -364,6 +366,19 @@ func TestInternalTopicsGrowBesideTheBalancer(t *testing.T) {
 			time.Sleep(6 * loopInterval)
 		}
 		c.AwaitISR("__consumer_offsets", 0, 1, 2, 3)
+	})
+}
+
+func TestAControllerThatCannotLogInToTheBrokersDoesNotStartWithTheBalancer(t *testing.T) {
+	Run(t, withBalancer(Config{Controllers: 1, Stopped: true}), func(t *testing.T, c *Cluster) {
+		n := c.Node(1)
+		n.Properties = []string{
+			"inter.broker.listener.name=INTERNAL", "sasl.mechanism.inter.broker.protocol=PLAIN",
+			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:SASL_PLAINTEXT",
+		}
+		if n.Launch(); !strings.Contains(fmt.Sprint(n.AwaitStarted()), "kalda.balancer.enable needs") {
+			t.Error(n.AwaitStarted())
+		}
 	})
 }
 

@@ -114,7 +114,7 @@ func (r *run) after(delay time.Duration, fn func()) {
 	})
 }
 
-// awaitEvent waits until a partition has a new leader or a different ISR, or until any replica is being moved.
+// awaitEvent waits until a partition has a new leader or a different ISR, or any replica is being moved.
 func (r *run) awaitEvent(s Step) {
 	if s.Text("event") == "move" {
 		r.awaitMove(s.Duration("for"))

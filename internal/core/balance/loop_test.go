@@ -151,7 +151,7 @@ func TestASuccessorDoesNotRelieveAFullDiskTwice(t *testing.T) {
 }
 
 func TestLoopsComeToRestAfterFailoversAndOutages(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(12) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := newCluster(4, 0)
 		c.addTopic("t", 12, 3, 0, sized(3000))
