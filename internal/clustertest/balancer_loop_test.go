@@ -115,10 +115,11 @@ func TestTheBalancerFillsNewBrokersAndRebuildsADeadOneUnderLoad(t *testing.T) {
 		replicas := c.wantEven(1, 2, 3, 4, 5)
 		load.AwaitProgress()
 		c.Node(5).Kill()
-		load.Verify()
 
 		c.awaitLogged("rebuild a replica of dead broker 5")
 		c.awaitIdleBalancer()
+		load.AwaitProgress()
+		load.Verify()
 		if left := c.wantEven(1, 2, 3, 4); left != replicas {
 			t.Errorf("%d of %d replicas are left", left, replicas)
 		}
