@@ -19,6 +19,7 @@ import (
 type cluster struct {
 	kind    string
 	command string
+	tool    string // Kalda's binary, whichever the servers are
 	nodes   []*node // by node id
 	topics  int     // created so far
 
@@ -51,7 +52,7 @@ func newCluster(ctx context.Context, o *options, kind string, r row) (_ *cluster
 	if kind == kaldaZK || kind == apacheZK {
 		return newZooKeeperCluster(ctx, o, kind, r.nodes)
 	}
-	c, port := &cluster{kind: kind, command: o.kalda, security: r.security}, o.port
+	c, port := &cluster{kind: kind, command: o.kalda, tool: o.kalda, security: r.security}, o.port
 	if kind == apache {
 		c.command, port = o.apache, port+10
 	}

@@ -65,6 +65,8 @@ func rowNamed(name string) row {
 		r.measure = produceLoad{conns: 64, inFlight: 1, records: 1, size: 100}.measure
 	case "slow-consumers":
 		r.measure = measureSlowConsumers
+	case "moves":
+		r.measure, r.steadyLoad, r.duration = measureMoves, false, 10*time.Second
 	case "consume":
 		r.measure = measureConsume
 	case "zk-produce-64k", "zk-produce-sync", "zk-consume", "zk-latency":

@@ -1,0 +1,125 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	movedPartitions = 12
+	movedRecords    = 64 << 10 // of 1 KiB, in each partition
+)
+
+// measureMoves measures how long a producer waits for its acknowledgements: first in a quiet cluster, then
+// while kalda balance gives an empty broker its share of that producer's topic, at the default throttle.
+func measureMoves(ctx context.Context, c *cluster, d time.Duration) ([]figure, error) {
+	topic, err := c.createUnevenTopic(ctx)
+	if err != nil {
+		return nil, err
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].addr), kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(javaBackoff),
+		kgo.RetryBackoffFn(func(int) time.Duration { return javaBackoff }))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	if err := errors.Join(fillUnevenTopic(ctx, client), c.awaitQuiet(ctx, time.Second)); err != nil {
+		return nil, err
+	}
+	quiet, err := p99During(ctx, client, func() error { return sleep(ctx, d) })
+	if err != nil {
+		return nil, err
+	}
+	start := time.Now()
+	moving, err := p99During(ctx, client, func() error {
+		out, err := exec.CommandContext(ctx, c.tool, "balance", "--bootstrap-server", c.nodes[0].addr,
+			"--execute", "--max-disk-percent", "99").CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("kalda balance: %w\n%s", err, out)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	took := time.Since(start)
+	req := &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{topic}, TimeoutMillis: 60_000}
+	return []figure{
+		{"p99 ms without moves", milliseconds(quiet)},
+		{"p99 ms during moves", milliseconds(moving)},
+		{"p99 during / without", float64(moving) / float64(quiet)},
+		{"s for the moves", took.Seconds()},
+	}, c.callAdmin(ctx, req, new(kmsg.DeleteTopicsResponse))
+}
+
+// javaBackoff is the pause of Apache's producer before it retries or asks for metadata again.
+const javaBackoff = 100 * time.Millisecond
+
+// createUnevenTopic creates a topic with two replicas of each partition, and none on the third node.
+func (c *cluster) createUnevenTopic(ctx context.Context) (string, error) {
+	c.topics++
+	t := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("uneven-", c.topics), NumPartitions: -1, ReplicationFactor: -1}
+	for p := range int32(movedPartitions) {
+		t.ReplicaAssignment = append(t.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{p % 2, 1 - p%2}})
+	}
+	var created kmsg.CreateTopicsResponse
+	req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}
+	if err := c.callAdmin(ctx, req, &created); err != nil {
+		return "", err
+	}
+	return t.Topic, kerr.ErrorForCode(created.Topics[0].ErrorCode)
+}
+
+func fillUnevenTopic(ctx context.Context, client *kgo.Client) error {
+	var first kgo.FirstErrPromise
+	value := randomValue(1024)
+	for i := range int32(movedPartitions * movedRecords) {
+		client.Produce(ctx, &kgo.Record{Partition: i % movedPartitions, Value: value}, first.Promise())
+	}
+	return first.Err()
+}
+
+// p99During produces 1,000 records a second until work returns. It does not wait for one acknowledgement
+// before it sends the next record, so a stall counts for every record that it delays.
+func p99During(ctx context.Context, client *kgo.Client, work func() error) (time.Duration, error) {
+	var (
+		mu      sync.Mutex
+		samples []time.Duration
+		failed  error
+	)
+	done, value := make(chan error, 1), randomValue(100)
+	go func() { done <- work() }()
+	for i, start := int32(0), time.Now(); len(done) == 0; i++ {
+		time.Sleep(time.Duration(i)*time.Millisecond - time.Since(start))
+		sent := time.Now()
+		client.Produce(ctx, &kgo.Record{Partition: i % movedPartitions, Value: value}, func(_ *kgo.Record, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if samples = append(samples, time.Since(sent)); err != nil {
+				failed = err
+			}
+		})
+	}
+	err := errors.Join(<-done, client.Flush(ctx))
+	mu.Lock()
+	defer mu.Unlock()
+	if err = errors.Join(err, failed); err != nil || len(samples) == 0 {
+		return 0, err
+	}
+	slices.Sort(samples)
+	return samples[len(samples)*99/100], nil
+}
