@@ -187,26 +187,34 @@ func TestDamage_TheNextTransactionGetsItsMarker(t *testing.T) {
 	}
 }
 
-// The damage turns sequence 0 into 1, which the producer's next batch has.
-func TestDamage_ANewBatchIsNoDuplicateOfADamagedOne(t *testing.T) {
-	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
-		c := compactedTopic{cluster}
-		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=1")
-		producer := c.Producer()
-		c.put(producer, "a", "first")
-		c.put(c.Producer(), "b", "other")
-		replayDamaged(t, c, firstSegment, flipInBatch(0, 56, 1))
-		done := make(chan error)
-		go func() {
-			done <- producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("next")}).FirstErr()
-		}()
-		time.Sleep(3 * time.Second)
-		c.Node(3).Start()
-		c.must(<-done)
-		if !c.onDisk(2, "next") {
-			t.Error("the acknowledged record is not in the log")
-		}
-	})
+// The damage turns the last batch's sequence into that of the next one, or opens a transaction.
+func TestDamage_AnIdempotentProducerLosesNoBatch(t *testing.T) {
+	for field, damage := range map[string]func([]byte) []byte{
+		"sequence": flipInBatch(2, 56, 1), "attributes": flipInBatch(0, attributesByte, 0x10),
+	} {
+		t.Run(field, func(t *testing.T) {
+			Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+				c := compactedTopic{cluster}
+				c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=1")
+				producer := c.Producer()
+				for range 3 {
+					c.put(producer, "a", "earlier")
+				}
+				c.put(c.Producer(), "b", "other")
+				replayDamaged(t, c, firstSegment, damage)
+				done := make(chan error)
+				go func() {
+					done <- producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("next")}).FirstErr()
+				}()
+				time.Sleep(3 * time.Second)
+				c.Node(3).Start()
+				c.must(<-done)
+				if !c.onDisk(2, "next") {
+					t.Error("the acknowledged record is not in the log")
+				}
+			})
+		})
+	}
 }
 
 // The abort has no record here, so the replay after the repair finds no transaction for it.
@@ -271,4 +279,33 @@ func TestDamage_ACountInTheLastBatchOfALeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The abort is indexed without the transaction's first batch, whose producer id is damaged. The repair of that
+// batch cannot correct the entry while the next hole lies between the two.
+func TestDamage_TheLastRepairExtendsAnAbort(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		c.CreateTopicOn("t", []int32{2, 3}, "min.insync.replicas=1")
+		txn, plain := c.Producer(kgo.TransactionalID("x")), c.Producer(kgo.DisableIdempotentWrite())
+		c.put(plain, "k", "first")
+		c.must(txn.BeginTransaction())
+		c.put(txn, "k", "aborted")
+		for _, value := range []string{"intact", "spoiled", "intact"} {
+			c.put(plain, "k", value)
+		}
+		c.put(txn, "k", "aborted")
+		replayDamaged(t, c, firstSegment, func(log []byte) []byte {
+			return flipInBatch(1, producerIDByte, 0x40)(corruptText("spoiled")(log))
+		})
+		c.must(txn.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(30 * time.Second)
+		c.Node(3).Start()
+		time.Sleep(3 * time.Minute)
+		c.Node(3).Stop()
+		awaitLeader(cluster, 2)
+		if got := fetchCommittedOnce(t, c.Node(2), 0, 1<<20).AbortedTransactions; len(got) != 1 || got[0].FirstOffset != 1 {
+			t.Errorf("aborted transactions %+v, want one from offset 1", got)
+		}
+	})
 }

@@ -58,7 +58,7 @@ type Log struct {
 	awake       atomic.Bool
 	rewriting   atomic.Pointer[Rewriting]    // at most one at a time, since they share file names
 	holes       atomic.Pointer[[]*HoleError] // damage that was kept, by offset
-	lastDamage  atomic.Int64                 // the highest First of any hole since the log was opened
+	lastDamage  atomic.Int64                 // the highest Next of any hole since the log was opened
 
 	flushing sync.Mutex   // held around syncs; before mu
 	naming   sync.RWMutex // held while the directory is renamed: those who open files wait; after mu

@@ -60,7 +60,7 @@ func (l *Log) addHole(h *HoleError) {
 		return int(x.First - o)
 	})
 	all = slices.Insert(all, at, h)
-	l.lastDamage.Store(max(l.lastDamage.Load(), int64(h.First)))
+	l.lastDamage.Store(max(l.lastDamage.Load(), int64(h.Next)))
 	l.holes.Store(&all)
 	l.holeChanges++
 	l.dir.o.Logger.Error("damaged records in the log: they can't be read, what is before and behind them can; "+

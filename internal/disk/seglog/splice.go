@@ -25,7 +25,7 @@ func (l *Log) InHole(o batch.Offset) bool {
 	return hole != nil && hole.First <= o
 }
 
-// WasDamagedAfter reports whether a hole has begun after offset o since the log was opened, even one that is
+// WasDamagedAfter reports whether a hole has ended after offset o since the log was opened, even one that is
 // repaired by now.
 func (l *Log) WasDamagedAfter(o batch.Offset) bool { return batch.Offset(l.lastDamage.Load()) > o }
 
@@ -82,26 +82,21 @@ const scrubChunk = 128 << 10
 
 // Splice replaces a hole with the entries that another replica holds for its offsets. If replay is set, the
 // owner must build its producer state again, even after an error, because it may stem from the damaged
-// bytes. Splice may roll the log, so the caller holds the same locks as for Append.
-func (l *Log) Splice(now int64, hole *HoleError, entries []byte) (replay bool, err error) {
+// bytes. inTxn says that a transaction is open at the hole, and always causes that: a replay corrects no
+// abort that spans a hole. Splice may roll the log, so the caller holds the same locks as for Append.
+func (l *Log) Splice(now int64, hole *HoleError, entries []byte, inTxn bool) (replay bool, err error) {
 	if l.hole(hole.First) != hole {
 		return false, l.fault("splice", ErrChanged)
 	}
 	if replay, err = l.checkSplice(hole, entries); err != nil {
 		return false, l.fault("splice", err)
 	}
-	if !replay && len(entries) > 0 {
+	if replay = replay || inTxn; !replay && len(entries) > 0 {
 		if replay, err = l.misleadsReplay(hole, entries); err != nil {
 			return false, err
 		}
 	}
-	aborted, err := l.Aborted(hole.First, hole.Next)
-	if err != nil {
-		return false, l.fault("splice", err)
-	}
-	// The replay after another hole's repair may have left the aborts that span this one uncorrected.
-	replay = replay || len(aborted) > 0
-	stale, err := l.staleAborts(aborted, hole, entries)
+	stale, err := l.staleAborts(hole, entries)
 	if err != nil {
 		return false, l.fault("splice", err)
 	}

@@ -12,9 +12,12 @@ import (
 // replica has compacted that marker away, or a replay took damaged bytes for it. Readers and the cleaner end
 // an aborted transaction only at its marker, so such an entry would make them drop the producer's later
 // commits.
-func (l *Log) staleAborts(aborted []AbortedTxn, hole *HoleError, entries []byte) ([]AbortedTxn, error) {
-	var stale []AbortedTxn
-	for _, t := range aborted {
+func (l *Log) staleAborts(hole *HoleError, entries []byte) (stale []AbortedTxn, err error) {
+	all, err := l.Aborted(hole.First, hole.Next)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range all {
 		if t.Last >= hole.Next {
 			continue
 		}

@@ -37,10 +37,10 @@ func TestScrubAndSplice(t *testing.T) {
 		if len(holes) != 1 || holes[0].First != 6 || holes[0].Next != 9 {
 			t.Fatalf("holes %v", holes)
 		}
-		if _, err := l.Splice(1, holes[0], oneBatch(t, 6, 4, 1020, 0)); !errors.Is(err, ErrCorrupt) {
+		if _, err := l.Splice(1, holes[0], oneBatch(t, 6, 4, 1020, 0), false); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("a copy that does not fit: %v", err)
 		}
-		replay, err := l.Splice(1, holes[0], replacement)
+		replay, err := l.Splice(1, holes[0], replacement, false)
 		if err != nil || replay != (i == 1) || len(scrubAll(t, l)) > 0 {
 			t.Fatalf("copy %d: replay %t, holes %v, %v", i, replay, l.Holes(), err)
 		}
@@ -66,7 +66,7 @@ func TestSpliceMakesTheLogDirtyAgain(t *testing.T) {
 	round, err := l.StartCleaning(0)
 	noErrors(t, err)
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("value 7"))]++; return b })
-	_, err = l.Splice(1, scrubAll(t, l)[0], oneBatch(t, 6, 3, 1020, 0))
+	_, err = l.Splice(1, scrubAll(t, l)[0], oneBatch(t, 6, 3, 1020, 0), false)
 	noErrors(t, err)
 	if err := round.Finish(30); !errors.Is(err, ErrChanged) {
 		t.Errorf("a compaction that began before the repair: %v", err)
@@ -104,7 +104,7 @@ func TestSpliceKeepsAnAbortOnlyWithItsMarker(t *testing.T) {
 		noErrors(t, l.Append(1, c.first), l.Append(1, abort), l.Append(1, oneBatch(t, 2, 1, 1000, 0)))
 		noErrors(t, l.AppendAborted(AbortedTxn{ProducerID: 7, Last: 1, LastStable: 2}))
 		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[len(c.first)+len(abort)-1]++; return b })
-		if _, err := l.Splice(1, scrubAll(t, l)[0], c.replacement); (err != nil) != c.refused {
+		if _, err := l.Splice(1, scrubAll(t, l)[0], c.replacement, false); (err != nil) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 		if got, err := l.Aborted(0, 3); err != nil || (len(got) > 0) != c.indexed {
@@ -119,7 +119,7 @@ func TestSpliceAsksForAReplayIfDamageLookedTransactional(t *testing.T) {
 	fill(t, l, 10)
 	original := oneBatch(t, 6, 3, 1020, 0)
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, original)+22] ^= 0x10; return b })
-	if replay, err := l.Splice(1, scrubAll(t, l)[0], original); !replay || err != nil {
+	if replay, err := l.Splice(1, scrubAll(t, l)[0], original, false); !replay || err != nil {
 		t.Errorf("replay %t, %v", replay, err)
 	}
 }

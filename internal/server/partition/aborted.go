@@ -23,11 +23,11 @@ func (p *Partition) AbortedIn(s *seglog.Slice, from, bound batch.Offset) ([]segl
 	}
 	p.mu.Lock() // A repair removes its hole before it has corrected the index.
 	defer p.mu.Unlock()
-	if p.Log() != log {
-		return nil, seglog.ErrChanged
-	}
 	if err := p.loadProducers(); err != nil {
 		return nil, err
+	}
+	if p.Log() != log || p.Bound(ReadCommitted) < bound { // A repair may have revealed an open transaction.
+		return nil, seglog.ErrChanged
 	}
 	if err := p.checkOutcomesKnown(s, from); err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func (p *Partition) holesOfProducer(id int64) []*seglog.HoleError {
 	if !known || last >= p.replayedTo {
 		return nil
 	}
-	return slices.DeleteFunc(p.replayedHoles(last), func(h *seglog.HoleError) bool { return h.Next <= last })
+	return p.replayedHoles(last)
 }
 
 // refusal returns code, or a retriable one if the repair of a hole may change it.

@@ -123,8 +123,9 @@ func (p *Partition) Repair(leaderEpoch int32, hole *seglog.HoleError, entries []
 	if err := p.checkReopensNothing(hole, entries); err != nil {
 		return err
 	}
+	first, err := p.firstOpenAt(hole)
 	p.openAtHoles = nil
-	replay, err := p.Log().Splice(p.env.Now().UnixMilli(), hole, entries)
+	replay, err := p.Log().Splice(p.env.Now().UnixMilli(), hole, entries, err != nil || first < hole.Next)
 	if !replay {
 		return err
 	}
