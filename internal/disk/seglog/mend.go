@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -389,6 +390,11 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if c.overflows(&b) && (!ok || next.base > b.last) {
+		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment, as cleaners "+
+			"before Apache Kafka 0.11 left it; start Apache Kafka on this folder once, which splits the segment",
+			file, ErrCorrupt, b.last)
+	}
 	limit, n := c.next, b.last-b.base
 	if ok {
 		limit = min(limit, next.base)
@@ -417,6 +423,13 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 	}
 	c.back = false
 	return pos, l.setBase(h, file, pos, base)
+}
+
+// overflows reports whether a batch lies beyond what its segment's indexes can hold, although its base offset
+// shows no damage: it fits before the next segment, and one flipped bit does not explain it.
+func (c *scan) overflows(b *header) bool {
+	return b.last-c.s.base > math.MaxInt32 && b.last < c.next && c.next < math.MaxInt64 &&
+		bits.OnesCount64(uint64(b.base^c.end)) > 1
 }
 
 func (l *Log) setBase(h *handle, file string, pos int64, base batch.Offset) error {
