@@ -174,7 +174,7 @@ func TestDamage_TheNextTransactionGetsItsMarker(t *testing.T) {
 						txn.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(),
 						txn.EndTransaction(t.Context(), kgo.TryCommit))
 				}()
-				time.Sleep(3 * time.Second)
+				time.Sleep(35 * time.Second) // Node 2 first waits 30 s to catch up from node 3.
 				c.Node(3).Start()
 				c.must(<-done)
 				consumer := c.Client(kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -206,11 +206,11 @@ func TestDamage_AnIdempotentProducerLosesNoBatch(t *testing.T) {
 				go func() {
 					done <- producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("next")}).FirstErr()
 				}()
-				time.Sleep(3 * time.Second)
+				time.Sleep(35 * time.Second) // Node 2 first waits 30 s to catch up from node 3.
 				c.Node(3).Start()
 				c.must(<-done)
-				if !c.onDisk(2, "next") {
-					t.Error("the acknowledged record is not in the log")
+				if time.Sleep(time.Minute); !c.onDisk(2, "next") || !c.onDisk(3, "next") {
+					t.Error("the acknowledged record is not in both logs")
 				}
 			})
 		})

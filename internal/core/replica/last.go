@@ -14,3 +14,12 @@ func (p *Producers) Last(id int64) (data batch.Offset, epoch int16, ok bool) {
 	}
 	return -1, known.epoch, true
 }
+
+// Basis returns the offset of the batch that a producer's epoch and next sequence stem from: its last one, or
+// the marker that began its epoch. It is -1 if that is unknown. Not ok: the producer is unknown.
+func (p *Producers) Basis(id int64) (o batch.Offset, ok bool) {
+	if o, _, ok = p.Last(id); ok && o < 0 {
+		o = p.byID[id].lastMarker
+	}
+	return o, ok
+}

@@ -41,6 +41,7 @@ type producer struct {
 	coordinatorEpoch int32
 	timestamp        int64        // of the last batch or marker
 	txnFirst         batch.Offset // first offset of the open transaction, -1 for none
+	lastMarker       batch.Offset // -1 if none was appended since the state was loaded from a snapshot
 	n                int8         // batches remembered
 	fromSnapshot     bool         // earlier batches may be in the log; see Restore
 	batches          [window]entry
@@ -239,7 +240,7 @@ func (p *Producers) end(known *producer, v batch.View) *Aborted {
 	if epoch := v.ProducerEpoch(); epoch != known.epoch {
 		known.epoch, known.n = epoch, 0
 	}
-	known.coordinatorEpoch = coordinatorEpoch
+	known.coordinatorEpoch, known.lastMarker = coordinatorEpoch, v.BaseOffset()
 	p.dropGuard(v)
 	first := known.txnFirst
 	if first < 0 {
@@ -347,7 +348,7 @@ func (p *Producers) touch(id int64) *producer {
 	}
 	if known == nil {
 		p.makeRoom()
-		known = &producer{id: id, epoch: noEpoch, coordinatorEpoch: -1, txnFirst: -1}
+		known = &producer{id: id, epoch: noEpoch, coordinatorEpoch: -1, txnFirst: -1, lastMarker: -1}
 		if p.byID == nil {
 			p.byID = make(map[int64]*producer)
 		}

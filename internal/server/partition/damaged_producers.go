@@ -28,11 +28,11 @@ func (p *Partition) replayedHoles(o batch.Offset) []*seglog.HoleError {
 
 // holesOfProducer returns the holes that a producer's epoch, sequence and transaction may stem from.
 func (p *Partition) holesOfProducer(id int64) []*seglog.HoleError {
-	last, _, known := p.producers.Last(id)
-	if !known || last >= p.replayedTo {
+	basis, known := p.producers.Basis(id)
+	if !known || basis >= p.replayedTo {
 		return nil
 	}
-	return p.replayedHoles(last)
+	return p.replayedHoles(basis)
 }
 
 // refusal returns code, or a retriable one if the repair of a hole may change it.
@@ -67,6 +67,6 @@ func (p *Partition) checkMarker(v batch.View, coordinatorEpoch int32, version in
 	if code == kerr.None {
 		return code
 	}
-	last, _, _ := p.producers.Last(v.ProducerID())
-	return p.refusal(code, p.replayedHoles(last))
+	basis, _ := p.producers.Basis(v.ProducerID())
+	return p.refusal(code, p.replayedHoles(basis))
 }

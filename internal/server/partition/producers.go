@@ -80,6 +80,10 @@ func (p *Partition) replayProducers(
 				return nil
 			case v.BaseOffset() >= end:
 				return io.EOF
+			case v.LastOffset() < log.StartOffset() && log.InHole(v.BaseOffset()):
+				// No repair will correct this header. It may hide a marker, but only of deleted records.
+				state.ForgetTransactionsBefore(v.BaseOffset())
+				return nil
 			}
 			if aborted := state.Append(v); onBatch != nil {
 				return onBatch(v, aborted)
