@@ -19,8 +19,8 @@ const (
 	settleTimeout = 15 * time.Second
 	// stallTimeout is how long the bytes left may fail to fall before Status says so.
 	stallTimeout = time.Minute
-	// cancelTimeout is how long the controller may refuse to cancel a move before the move is abandoned.
-	cancelTimeout = time.Minute
+	// maxCancels is how many steps may fail to cancel a move before the move is abandoned.
+	maxCancels = 60
 	// maxAttempts bounds the failed moves of a partition, and its elections, so that a run ends.
 	maxAttempts = 5
 	// maxBatch bounds the moves and the elections of one step.

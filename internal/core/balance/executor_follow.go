@@ -15,6 +15,7 @@ type flight struct {
 	// stuck is what has kept the move from ending since stuckSince. It is zero while the move can end.
 	stuck      hindrance
 	stuckSince time.Time
+	cancels    int // the attempts to cancel it for this hindrance
 	// abandoned means that the run does not wait for the move while it stays stuck. The move keeps its mark and
 	// its throttles, because it continues by itself when the hindrance goes.
 	abandoned bool
@@ -78,10 +79,10 @@ func (s *step) hindranceOf(p *Partition) hindrance {
 }
 
 // giveUpIfStuck bounds the wait for any hindrance. Then it cancels the move if that helps and is safe, and
-// abandons it otherwise.
+// abandons it otherwise. An abandoned move is still cancelled once that has become safe.
 func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 	if h := s.hindranceOf(p); h != f.stuck {
-		f.stuck, f.stuckSince = h, s.now
+		f.stuck, f.stuckSince, f.cancels = h, s.now, 0
 	}
 	if s.scope == scopeNothing { // The wait begins when the Executor may cancel again.
 		f.stuckSince = s.now
@@ -101,7 +102,8 @@ func (s *step) giveUpIfStuck(f *flight, p *Partition) {
 		if s.status.Waiting == "" {
 			s.status.Waiting = fmt.Sprintf("the move of %v cannot end, because %s", p.ID, f.stuck.why)
 		}
-	case f.stuck.atDestination && s.safeToCancel(p) && lasted < limit+cancelTimeout:
+	case f.stuck.atDestination && s.safeToCancel(p) && f.cancels < maxCancels:
+		f.cancels++
 		s.actions.Cancel = append(s.actions.Cancel, p.ID)
 	default:
 		f.abandoned = true

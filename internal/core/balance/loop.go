@@ -237,4 +237,7 @@ func (e *Executor) forgetObstacles() {
 	clear(e.failures)
 	clear(e.excluded)
 	clear(e.elections)
+	for _, f := range e.running {
+		f.cancels = 0
+	}
 }

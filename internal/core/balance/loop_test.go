@@ -182,3 +182,30 @@ func TestLoopsComeToRestAfterFailoversAndOutages(t *testing.T) {
 		}
 	}
 }
+
+func TestALoopCancelsAMoveToADeadBrokerHoweverLateThatBecomesPossible(t *testing.T) {
+	for name, hinder := range map[string]func(*model){
+		"the source is away": func(m *model) { m.kill(1); m.steps(300); m.revive(1) },
+		"no step is taken":   func(m *model) { m.now = m.now.Add(5 * time.Minute) },
+		"requests fail": func(m *model) {
+			for range 300 {
+				m.now = m.now.Add(time.Second)
+				m.loop.Step(m.now, m.Cluster)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(8, 0)
+			c.add("t", 0, 10_000, 1)
+			c.Brokers[0].Drain = true
+			m := newModel(t, c).startLoop()
+			m.steps(testInterval + 3)
+			m.kill(m.inFlight()[0].Adding[0])
+			m.step()
+			hinder(m)
+			if m.steps(1000); m.cancels != 1 || len(m.Holders(1)) > 0 {
+				t.Errorf("%d cancelled: %+v", m.cancels, c.Partitions)
+			}
+		})
+	}
+}
