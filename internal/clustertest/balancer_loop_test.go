@@ -417,3 +417,22 @@ func TestTheBalancerLogsInAndObeysACLs(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a")
 	})
 }
+
+func TestTheRebuildDelayBeginsAgainAfterATotalOutage(t *testing.T) {
+	Run(t, withBalancer(Config{Controllers: 1, Brokers: 3}), func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("a", []int32{2, 4})
+		c.CreateTopicOn("b", []int32{3, 2})
+		c.CreateTopicOn("c", []int32{4, 3})
+		time.Sleep(3 * loopInterval)
+		c.Node(4).Stop()
+		time.Sleep(2 * loopInterval)
+		c.Node(2).Kill()
+		c.Node(3).Kill()
+		time.Sleep(3 * rebuildDelay)
+		c.Start(c.Node(2), c.Node(3))
+		if time.Sleep(rebuildDelay / 2); c.logged("counts as dead") > 0 {
+			t.Fatal("the delay did not begin again")
+		}
+		c.awaitLogged("counts as dead")
+	})
+}

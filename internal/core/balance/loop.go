@@ -57,6 +57,8 @@ type Loop struct {
 
 	fencedSince map[NodeID]time.Time
 	dead        []NodeID
+	// unreadSince is the first of the failures to read the cluster since the last step. It is zero without one.
+	unreadSince time.Time
 	// brokers is their state at the last step. calmSince is when it last changed, or when somebody else's move
 	// was last seen.
 	brokers   map[NodeID]brokerState
@@ -90,8 +92,19 @@ func (l *Loop) Explain(m *Move) string {
 	return m.Reason.String()
 }
 
+// ReadFailed takes the place of a step if the cluster could not be read. Failures that last for an interval
+// may mean that all brokers are down, so the rebuild delay begins again. A single one must not postpone it.
+func (l *Loop) ReadFailed(now time.Time) {
+	if l.unreadSince.IsZero() {
+		l.unreadSince = now
+	} else if now.Sub(l.unreadSince) >= l.cfg.Interval {
+		clear(l.fencedSince)
+	}
+}
+
 // Step decides what to do next.
 func (l *Loop) Step(now time.Time, view *Cluster) (Actions, LoopStatus) {
+	l.unreadSince = time.Time{}
 	c := *view
 	c.Brokers = relevantBrokers(view)
 	allowed, why := l.judgeBrokers(now, c.Brokers)

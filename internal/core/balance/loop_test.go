@@ -209,3 +209,13 @@ func TestALoopCancelsAMoveToADeadBrokerHoweverLateThatBecomesPossible(t *testing
 		})
 	}
 }
+
+func TestOneFailedReadDoesNotPostponeARebuild(t *testing.T) {
+	m := evenCluster(t, 4).startLoop()
+	m.kill(4)
+	for range testDelay + 100 {
+		m.loop.ReadFailed(m.now)
+		m.step()
+	}
+	m.wantLoop(LoopIdle, 6)
+}

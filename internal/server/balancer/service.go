@@ -120,6 +120,8 @@ func (t *term) round(ctx context.Context) (pause time.Duration) {
 		t.publish(&status)
 		warnings, busy = view.Warnings, status.Busy
 		err = t.balancer.act(ctx, view, t.loop.Executor(), &actions)
+	} else {
+		t.loop.ReadFailed(time.Now())
 	}
 	if ctx.Err() != nil || !t.leads() {
 		return roundInterval
