@@ -104,4 +104,5 @@ func (b *Broker) room(maxPercent int) (bytes int64, known bool) {
 	return bytes, len(b.Disks) > 0
 }
 
-func (d Disk) room(maxPercent int) int64 { return d.Capacity/100*int64(maxPercent) - d.Used }
+func (d Disk) limit(maxPercent int) int64 { return d.Capacity / 100 * int64(maxPercent) }
+func (d Disk) room(maxPercent int) int64  { return d.limit(maxPercent) - d.Used }

@@ -27,6 +27,9 @@ type broker struct {
 	// leave last. slack is what all disks together may take once every move has ended.
 	room, slack int64
 	spaceKnown  bool
+	// margin is the part of room and slack that only a drain may use. Sizes change all the time, and a disk
+	// that is filled to the limit would soon be relieved again.
+	margin int64
 }
 
 func (b *broker) drains() bool   { return b.Drain }
@@ -41,6 +44,9 @@ type topic struct {
 }
 
 const smallTopic = 4
+
+// marginDivisor makes broker.margin a twentieth of what the fullest disk may hold.
+const marginDivisor = 20
 
 type part struct {
 	*Partition
@@ -109,6 +115,9 @@ func (l *layout) addBrokers(c *Cluster) {
 		b.room, b.spaceKnown = b.Broker.room(l.goals.MaxDiskPercent)
 		for _, d := range b.Disks {
 			b.slack += d.room(l.goals.MaxDiskPercent)
+			if d.room(l.goals.MaxDiskPercent) == b.room {
+				b.margin = d.limit(l.goals.MaxDiskPercent) / marginDivisor
+			}
 		}
 		if b.isOpen() {
 			l.open = append(l.open, b)
@@ -172,13 +181,17 @@ func (p *part) rackGain(from, to *broker) int {
 	return won - lost
 }
 
-func (p *part) fits(to *broker) bool {
-	return !to.spaceKnown || p.Size <= to.slack && (p.Size <= to.room || p.wasOn(to))
+func (p *part) fits(from, to *broker) bool {
+	needed := p.Size
+	if !from.Drain {
+		needed += to.margin
+	}
+	return !to.spaceKnown || needed <= to.slack && (needed <= to.room || p.wasOn(to))
 }
 
 // mayMove checks the rules that every step obeys. to is an open broker.
 func (p *part) mayMove(from, to *broker) bool {
-	return p.isOn(from) && !p.isOn(to) && p.rackGain(from, to) >= 0 && p.fits(to)
+	return p.isOn(from) && !p.isOn(to) && p.rackGain(from, to) >= 0 && p.fits(from, to)
 }
 
 // move replaces one replica. The new one takes its position, and so its preference as leader.

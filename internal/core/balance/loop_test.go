@@ -219,3 +219,19 @@ func TestOneFailedReadDoesNotPostponeARebuild(t *testing.T) {
 	}
 	m.wantLoop(LoopIdle, 6)
 }
+
+func TestSmallChangesOfSizeAtTheDiskLimitMoveNothing(t *testing.T) {
+	c := newCluster(2, 0)
+	c.Brokers[0].Disks, c.Brokers[1].Disks = []Disk{{10_000, 0}}, []Disk{{1_000_000, 0}}
+	c.addTopic("t", 40, 1, 0, sized(500))
+	m := newModel(t, c).startLoop()
+	for second := range 3000 {
+		size := int64(498 + second/300%2*5)
+		for i := range c.Partitions {
+			c.Partitions[i].Size = size
+		}
+		c.Brokers[0].Disks[0].Used = size * int64(len(c.Holders(1)))
+		m.step()
+	}
+	m.wantLoop(LoopIdle, 4) // 16 replicas of 503 bytes fit, and 17 do not.
+}

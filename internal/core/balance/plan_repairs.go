@@ -101,7 +101,8 @@ func (l *layout) repairRacks() {
 			to := l.destination(p, from, 1)
 			if to == nil {
 				if slices.ContainsFunc(l.open, func(b *broker) bool { return p.rackGain(from, b) > 0 }) {
-					p.blocked = "it could use another rack, but " + l.noRoom()
+					p.blocked = fmt.Sprintf("it could use another rack, but would fill each disk there nearly to %d%% "+
+						"or beyond", l.goals.MaxDiskPercent)
 				}
 				break
 			}
