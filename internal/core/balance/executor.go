@@ -81,6 +81,10 @@ type Executor struct {
 	excluded   map[PartitionID]string
 	elections  map[PartitionID]int // attempts; has an entry for each partition that was moved
 
+	lastView   []Partition
+	departures []departure // of the last freeTimeout, the oldest first
+
+	finishedAt    time.Time // of the latest move
 	finished      int
 	finishedBytes int64
 	leastLeft     int64
@@ -130,6 +134,7 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 		parts: make(map[PartitionID]*Partition, len(c.Partitions)),
 	}
 	s.observe()
+	s.noteDepartures()
 	s.followMoves()
 	// A new plan starts at the next step, if that view agrees: this one may be from a broker that lags.
 	planned := s.planIfNeeded()
@@ -142,9 +147,9 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 		moves = append(moves, &f.Move)
 	}
 	s.actions.Throttle, s.actions.Unthrottle = e.cfg.Owner.planThrottles(c, moves, e.cfg.Rate)
-	s.measure()
 	s.status.Done = planned && len(e.pending)+e.awaited()+len(s.actions.Elect) == 0 &&
-		s.actions.Unthrottle.Empty()
+		s.actions.Unthrottle.Empty() && !s.waitForSpace()
+	s.measure()
 	return s.actions, s.status
 }
 
@@ -243,7 +248,7 @@ func (s *step) planIfNeeded() bool {
 	if !s.outdated && maps.Equal(state, s.plannedFor) && len(s.pending)+s.awaited() > 0 {
 		return false
 	}
-	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded)
+	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return !s.inScope(&m) })
 	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
 	s.progressAt = time.Time{}

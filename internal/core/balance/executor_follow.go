@@ -45,7 +45,7 @@ func (s *step) followMoves() {
 			delete(s.running, id)
 			s.finished++
 			s.finishedBytes += int64(len(f.Added())) * p.Size
-			s.progressAt, s.elections[id] = s.now, 0
+			s.progressAt, s.finishedAt, s.elections[id] = s.now, s.now, 0
 		case s.now.Sub(f.seenAt) >= settleTimeout:
 			s.fail(id, "its moves were cancelled or had no effect")
 		}

@@ -505,3 +505,28 @@ func TestRunsEndEvenAfterInterruptionsAndRestarts(t *testing.T) {
 		}
 	})
 }
+
+// Redpanda 5839: a full node was nearly emptied. Brokers free the space of a replica a minute after it left.
+func TestAFullDiskIsRelievedOnceThoughItsSpaceIsFreedLate(t *testing.T) {
+	for _, delay := range []int{0, 60} {
+		c := newCluster(2, 0)
+		c.Brokers[0].Disks, c.Brokers[1].Disks = []Disk{{1000, 900}}, []Disk{{100_000, 900}}
+		c.addTopic("t", 18, 1, 0, sized(100))
+		m, disk, lastHeld := newModel(t, c), &c.Brokers[0].Disks[0], map[PartitionID]int{}
+		for second := 0; second < 100 && !m.status.Done; second++ {
+			m.step()
+			for _, id := range c.Holders(1) {
+				lastHeld[id] = second
+			}
+			disk.Used = 0
+			for _, at := range lastHeld {
+				if second-at <= delay {
+					disk.Used += 100
+				}
+			}
+		}
+		if !m.status.Done || m.copies != 1 || disk.Used != 800 {
+			t.Errorf("delay %d: %d copies, %+v, %+v", delay, m.copies, disk, m.status)
+		}
+	}
+}

@@ -30,11 +30,14 @@ type broker struct {
 	// margin is the part of room and slack that only a drain may use. Sizes change all the time, and a disk
 	// that is filled to the limit would soon be relieved again.
 	margin int64
+	// freeing is the size of replicas that have just left, and may still be on the disks. It is no reason to
+	// relieve the broker, and no room for other replicas.
+	freeing int64
 }
 
 func (b *broker) drains() bool   { return b.Drain }
 func (b *broker) isOpen() bool   { return !b.Drain && !b.Down }
-func (b *broker) overfull() bool { return b.spaceKnown && b.slack < 0 }
+func (b *broker) overfull() bool { return b.spaceKnown && b.slack+b.freeing < 0 }
 
 type topic struct {
 	parts []*part

@@ -94,13 +94,17 @@ func (p *Plan) Copies() (replicas int, bytes int64) {
 }
 
 // NewPlan plans on the state that the cluster will have after the reassignments in flight.
-func NewPlan(c *Cluster, goals Goals) Plan { return planExcept(c, goals, CommandOwner, nil) }
+func NewPlan(c *Cluster, goals Goals) Plan { return planExcept(c, goals, CommandOwner, nil, nil) }
 
-// planExcept is NewPlan with some partitions blocked for the given reasons.
-func planExcept(c *Cluster, goals Goals, owner Owner, excluded map[PartitionID]string) Plan {
+// planExcept is NewPlan with some partitions blocked for the given reasons, and with the bytes that each
+// broker is about to free.
+func planExcept(
+	c *Cluster, goals Goals, owner Owner, excluded map[PartitionID]string, freeing map[NodeID]int64,
+) Plan {
 	l := newLayout(c, goals)
 	var plan Plan
 	for _, b := range l.brokers {
+		b.freeing = freeing[b.ID]
 		plan.Brokers = append(plan.Brokers, BrokerLoad{Broker: b.Broker, Before: b.Load})
 	}
 	for _, p := range l.parts {

@@ -1,0 +1,67 @@
+package balance
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// freeTimeout is how long the files of a replica that has left may stay on the disk. Brokers delete them
+// after log.segment.delete.delay.ms, which is a minute by default, and list them nowhere meanwhile.
+const freeTimeout = 2 * time.Minute
+
+// departure is a replica that has left a broker.
+type departure struct {
+	broker NodeID
+	bytes  int64
+	at     time.Time
+}
+
+// noteDepartures compares the view with the last one, so it also finds others' moves and deleted topics.
+func (s *step) noteDepartures() {
+	s.departures = slices.DeleteFunc(s.departures, func(d departure) bool {
+		return s.now.Sub(d.at) >= freeTimeout
+	})
+	for i := range s.lastView {
+		old := &s.lastView[i]
+		left := old.Replicas
+		if p := s.parts[old.ID]; p != nil {
+			left = without(left, p.Replicas)
+		}
+		for _, id := range left {
+			bytes := old.Size
+			if slices.Contains(old.Adding, id) {
+				bytes = old.Copied[id]
+			}
+			s.departures = append(s.departures, departure{id, bytes, s.now})
+		}
+	}
+	s.lastView = append(s.lastView[:0], s.cluster.Partitions...)
+}
+
+// freeing returns the most that each broker has yet to free.
+func (e *Executor) freeing() map[NodeID]int64 {
+	bytes := map[NodeID]int64{}
+	for _, d := range e.departures {
+		bytes[d.broker] += d.bytes
+	}
+	return bytes
+}
+
+// waitForSpace reports whether a broker that was relieved still looks too full. The run must not end then:
+// the broker may need more relief, and a new run would not know what it is about to free.
+func (s *step) waitForSpace() bool {
+	if len(s.cfg.Remove) > 0 || s.now.Sub(s.finishedAt) >= freeTimeout {
+		return false
+	}
+	freeing := s.freeing()
+	for _, b := range s.cluster.Brokers {
+		if room, _ := b.room(s.cfg.MaxDiskPercent); room < 0 && freeing[b.ID] > 0 && !b.Down && !b.Drain {
+			if s.status.Waiting == "" {
+				s.status.Waiting = fmt.Sprintf("broker %d may have yet to delete the replicas that left it", b.ID)
+			}
+			return true
+		}
+	}
+	return false
+}
