@@ -58,17 +58,19 @@ type Status struct {
 	Stalled                    bool   // for a minute nothing was awaited, no move ended, and BytesLeft stayed
 	// Done means that nothing more can be done, and that running brokers are left with no throttles but those
 	// of abandoned moves.
-	Done    bool
-	Blocked []Blocked // of the latest plan, and the abandoned moves
+	Done     bool
+	Blocked  []Blocked // of the latest plan, and the abandoned moves
+	Overfull []NodeID  // the brokers that stay and that the latest plan marks as BrokerLoad.Overfull
 }
 
 // Executor carries out plans. It keeps a plan while that is valid: planning at every step could undo the
 // first half of an exchange.
 type Executor struct {
-	cfg     Config
-	pending []Move
-	running map[PartitionID]*flight
-	blocked []Blocked
+	cfg      Config
+	pending  []Move
+	running  map[PartitionID]*flight
+	blocked  []Blocked
+	overfull []NodeID
 	// outdated asks for a new plan. plannedFor is the brokers' state that the plan assumed.
 	outdated   bool
 	plannedFor map[NodeID]brokerState
@@ -251,7 +253,12 @@ func (s *step) planIfNeeded() bool {
 	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return !s.inScope(&m) })
 	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
-	s.progressAt = time.Time{}
+	s.progressAt, s.overfull = time.Time{}, nil
+	for _, b := range plan.Brokers {
+		if b.Overfull && !b.Drain {
+			s.overfull = append(s.overfull, b.ID)
+		}
+	}
 	return true
 }
 
@@ -287,7 +294,7 @@ func (s *step) electLeaders() {
 func (s *step) measure() {
 	st := &s.status
 	st.Finished, st.Running, st.Pending, st.Blocked = s.finished, s.awaited(), len(s.pending), s.allBlocked()
-	st.BytesCopied = s.finishedBytes
+	st.BytesCopied, st.Overfull = s.finishedBytes, s.overfull
 	count := func(m *Move) {
 		if p := s.parts[m.ID]; p != nil {
 			for _, id := range m.Added() {

@@ -530,3 +530,13 @@ func TestAFullDiskIsRelievedOnceThoughItsSpaceIsFreedLate(t *testing.T) {
 		}
 	}
 }
+
+func TestABrokerWithOneFullDiskOfTwoIsNamed(t *testing.T) {
+	c := newCluster(2, 0)
+	c.Brokers[0].Disks, c.Brokers[1].Disks = []Disk{{1000, 990}, {1000, 100}}, []Disk{{5000, 1090}, {5000, 0}}
+	c.addTopic("t", 20, 1, 0, sized(109))
+	m := newModel(t, c)
+	if m.finish(); !slices.Equal(m.status.Overfull, []NodeID{1}) || m.copies > 0 {
+		t.Errorf("%d copies, %+v", m.copies, m.status)
+	}
+}

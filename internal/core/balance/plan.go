@@ -72,7 +72,9 @@ type Load struct {
 type BrokerLoad struct {
 	Broker
 	Before, After Load
-	Overfull      bool // the plan leaves it above Goals.MaxDiskPercent
+	// Overfull means that the plan leaves it above Goals.MaxDiskPercent, or that one of its several disks is
+	// above that. A plan does not know which disk a replica is on.
+	Overfull bool
 }
 
 // Plan is a list of independent moves.
@@ -160,7 +162,9 @@ func (l *layout) obstacle(p *part) string {
 
 func (l *layout) report(plan *Plan) {
 	for i, b := range l.brokers {
-		plan.Brokers[i].After, plan.Brokers[i].Overfull = b.Load, b.overfull()
+		room, _ := b.Broker.room(l.goals.MaxDiskPercent)
+		plan.Brokers[i].After = b.Load
+		plan.Brokers[i].Overfull = b.overfull() || len(b.Disks) > 1 && room < 0
 	}
 	for _, p := range l.parts {
 		if p.blocked != "" {

@@ -158,6 +158,12 @@ func (t *term) publish(s *balance.LoopStatus) {
 			log.Warn("a broker counts as dead; rebuilding its replicas", "broker", id)
 		}
 	}
+	for _, id := range s.Overfull {
+		if !slices.Contains(t.last.Overfull, id) {
+			log.Warn("a disk is above kalda.balancer.max.disk.percent, and the balancer cannot relieve it",
+				"broker", id)
+		}
+	}
 	switch {
 	case s.State == t.last.State && s.Waiting == t.last.Waiting:
 	case s.State == balance.LoopHalted:
