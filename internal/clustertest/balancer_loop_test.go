@@ -436,3 +436,30 @@ func TestTheRebuildDelayBeginsAgainAfterATotalOutage(t *testing.T) {
 		c.awaitLogged("counts as dead")
 	})
 }
+
+func TestTheBalancerCopiesAPartitionWithUncleanElectionsOnlyToDrain(t *testing.T) {
+	const key = "unclean.leader.election.enable"
+	for name, enable := range map[string]func(*Cluster){
+		"topic":   func(c *Cluster) { c.Start(); c.CreateTopic("t", 2, 1, key+"=true") },
+		"cluster": func(c *Cluster) { c.Start(); c.CreateTopic("t", 2, 1); c.setBrokerConfig(key, "true") },
+		"controller's file": func(c *Cluster) {
+			c.Node(1).Properties = append(c.Node(1).Properties, key+"=true")
+			c.Start()
+			c.CreateTopic("t", 2, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, withBalancer(Config{Controllers: 1, Brokers: 1, Stopped: true}), func(t *testing.T, c *Cluster) {
+				enable(c)
+				c.Start(c.Add(3, Broker))
+				c.awaitLogged("a partial copy could become its leader")
+				if time.Sleep(3 * loopInterval); c.logged("moving a partition") > 0 {
+					t.Fatal("the balancer moved a partition")
+				}
+				c.setBrokerConfig("cordoned.log.dirs", "*", 2)
+				c.awaitIdleBalancer()
+				c.wantEven(3)
+			})
+		})
+	}
+}

@@ -60,6 +60,9 @@ type Partition struct {
 	NoLog  []NodeID
 	Size   int64            // bytes of one replica; zero if unknown
 	Copied map[NodeID]int64 // bytes that each of Adding has so far
+	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, the
+	// controller then elects the partial copy, and the others truncate their logs to match it.
+	Unclean bool
 }
 
 // Reassigning reports whether a reassignment is in flight.

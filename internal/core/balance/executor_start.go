@@ -68,6 +68,9 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 		!s.isUp(p.Leader) {
 		return false
 	}
+	if p.Unclean && len(m.Added()) > 0 && !slices.ContainsFunc(m.From, s.drains) {
+		return false
+	}
 	for _, id := range m.Added() {
 		if b := s.brokers[id]; b != nil {
 			if room, known := b.room(s.cfg.MaxDiskPercent); known && p.Size > room-t.incoming[id] {

@@ -540,3 +540,30 @@ func TestABrokerWithOneFullDiskOfTwoIsNamed(t *testing.T) {
 		t.Errorf("%d copies, %+v", m.copies, m.status)
 	}
 }
+
+func TestAPartitionWithUncleanElectionsIsCopiedOnlyToDrainABroker(t *testing.T) {
+	eachSeed(t, 300, func(t *testing.T, r *rand.Rand) {
+		c := hostileCluster(r)
+		for i := range c.Partitions {
+			c.Partitions[i].Unclean = true
+		}
+		plan := NewPlan(c, defaultGoals)
+		for _, m := range plan.Moves {
+			if slices.ContainsFunc(without(m.From, m.To), func(id NodeID) bool { return !c.Brokers[id-1].Drain }) {
+				t.Fatalf("%+v", m)
+			}
+		}
+		c.apply(t, plan)
+	})
+}
+
+func TestEnablingUncleanElectionsWithholdsAndNamesThePlannedMoves(t *testing.T) {
+	m := growing(t)
+	m.step()
+	for i := range m.Partitions {
+		m.Partitions[i].Unclean = true
+	}
+	if m.finish(); m.copies > 0 || len(m.status.Blocked) != 6 {
+		t.Errorf("%d copies, %+v", m.copies, m.status)
+	}
+}

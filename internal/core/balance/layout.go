@@ -56,6 +56,7 @@ type part struct {
 	topic      *topic
 	origin, at []*broker // the replicas before the plan, and now
 	movable    bool
+	drainOnly  bool // its replicas leave only brokers that are drained
 	reason     Reason
 	blocked    string
 	// storage backs at and origin for up to three replicas. Searches are bound by cache misses.
@@ -68,7 +69,7 @@ func newLayout(c *Cluster, goals Goals) *layout {
 	topics, parts := map[string]*topic{}, make([]part, len(c.Partitions))
 	for i := range parts {
 		p := &parts[i]
-		p.Partition = &c.Partitions[i]
+		p.Partition, p.drainOnly = &c.Partitions[i], c.Partitions[i].Unclean
 		if p.topic = topics[p.ID.Topic]; p.topic == nil {
 			p.topic = &topic{}
 			topics[p.ID.Topic], l.topics = p.topic, append(l.topics, p.topic)
@@ -194,7 +195,8 @@ func (p *part) fits(from, to *broker) bool {
 
 // mayMove checks the rules that every step obeys. to is an open broker.
 func (p *part) mayMove(from, to *broker) bool {
-	return p.isOn(from) && !p.isOn(to) && p.rackGain(from, to) >= 0 && p.fits(from, to)
+	return p.isOn(from) && !p.isOn(to) && p.rackGain(from, to) >= 0 && p.fits(from, to) &&
+		(!p.drainOnly || from.Drain || !p.wasOn(from))
 }
 
 // move replaces one replica. The new one takes its position, and so its preference as leader.

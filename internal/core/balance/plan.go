@@ -123,17 +123,45 @@ func planExcept(
 		p.movable = p.blocked == ""
 	}
 	l.drain()
-	if len(goals.Remove) == 0 {
-		l.repairRacks()
-		l.relieveDisks()
-	}
-	l.evenOutCounts()
-	if len(goals.Remove) == 0 {
-		l.evenOutBytes()
-	}
+	l.improve()
 	l.evenOutLeaders()
 	l.report(&plan)
+	plan.Blocked = append(plan.Blocked, l.withheld()...)
+	slices.SortFunc(plan.Blocked, func(a, b Blocked) int { return a.ID.Compare(b.ID) })
 	return plan
+}
+
+// improve pursues the goals after the drain that may copy replicas.
+func (l *layout) improve() {
+	if len(l.goals.Remove) > 0 {
+		l.evenOutCounts()
+		return
+	}
+	l.repairRacks()
+	l.relieveDisks()
+	l.evenOutCounts()
+	l.evenOutBytes()
+}
+
+// withheld returns the partitions that stay only because of their unclean elections. It finds them by
+// planning further without that rule, so the layout is of no use afterwards.
+func (l *layout) withheld() (blocked []Blocked) {
+	var staying []*part
+	for _, p := range l.parts {
+		if p.movable && p.drainOnly && !p.copies() {
+			p.drainOnly, staying = false, append(staying, p)
+		}
+	}
+	if len(staying) > 0 {
+		l.improve()
+	}
+	for _, p := range staying {
+		if p.copies() {
+			blocked = append(blocked, Blocked{p.ID, "with unclean.leader.election.enable=true a partial copy " +
+				"could become its leader and lose records"})
+		}
+	}
+	return blocked
 }
 
 func (l *layout) removes(id NodeID) bool { return slices.Contains(l.goals.Remove, id) }
@@ -188,5 +216,4 @@ func (l *layout) report(plan *Plan) {
 		}
 		return a.ID.Compare(b.ID)
 	})
-	slices.SortFunc(plan.Blocked, func(a, b Blocked) int { return a.ID.Compare(b.ID) })
 }

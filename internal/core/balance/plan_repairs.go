@@ -93,7 +93,7 @@ func (l *layout) repairRacks() {
 		return
 	}
 	for _, p := range l.parts {
-		for p.movable {
+		for p.movable && !p.drainOnly {
 			from := p.redundantInRack()
 			if from == nil {
 				break

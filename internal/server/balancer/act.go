@@ -168,8 +168,8 @@ type (
 
 // alterRates reads the broker's rates again, and leaves those that the operator has set since the view.
 func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.RateChange) error {
-	current, err := b.readRates(ctx, id)
-	if err != nil {
+	current := brokerReport{Broker: balance.Broker{ID: id}}
+	if err := b.readBrokerConfigs(ctx, &current); err != nil {
 		return err
 	}
 	var configs []configChange
@@ -178,7 +178,7 @@ func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.R
 		if r.Rate != 0 {
 			c.Op, c.Value = kmsg.IncrementalAlterConfigOpSet, new(strconv.FormatInt(r.Rate, 10))
 		}
-		if !b.owner.IsForeignRate(current[r.Side]) {
+		if !b.owner.IsForeignRate(current.Rates[r.Side]) {
 			configs = append(configs, c)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,11 +19,14 @@ import (
 	"github.com/kalda/kalda/internal/core/balance"
 )
 
+const uncleanKey = "unclean.leader.election.enable"
+
 // brokerReport is what one broker said of itself.
 type brokerReport struct {
 	balance.Broker
-	dirs *kmsg.DescribeLogDirsResponse
-	err  error
+	dirs    *kmsg.DescribeLogDirsResponse
+	unclean bool // its default of uncleanKey
+	err     error
 }
 
 func (b *Balancer) read(ctx context.Context) (*View, error) {
@@ -38,10 +42,12 @@ func (b *Balancer) read(ctx context.Context) (*View, error) {
 	for _, p := range parts {
 		p.NoLog = slices.Clone(p.Replicas) // until addSizes finds the logs
 	}
-	answered := map[int32]bool{}
+	// The active controller's default counts, and no broker reports that, so any node's default does here.
+	answered, uncleanDefault := map[int32]bool{}, b.uncleanDefault
 	for _, r := range reports {
 		if answered[r.ID] = !r.Down; !r.Down {
 			v.addSizes(r, parts)
+			uncleanDefault = uncleanDefault || r.unclean
 		}
 	}
 	for _, p := range parts {
@@ -49,7 +55,7 @@ func (b *Balancer) read(ctx context.Context) (*View, error) {
 		delete(v.unlisted, p.ID.Topic)
 	}
 	maps.Copy(b.unlisted, v.unlisted)
-	return v, b.readThrottledReplicas(ctx, v)
+	return v, b.readTopicConfigs(ctx, v, uncleanDefault)
 }
 
 func indexPartitions(all []balance.Partition) map[balance.PartitionID]*balance.Partition {
@@ -154,31 +160,39 @@ func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
 	return nil
 }
 
-func (b *Balancer) readRates(ctx context.Context, id int32) (rates [2]int64, err error) {
-	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey()}
+// readBrokerConfigs adds to a report what the broker's configuration says.
+func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error {
+	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey(), uncleanKey}
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: keys},
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(r.ID)), ConfigNames: keys},
 	}}
-	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, id, req)
+	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, r.ID, req)
 	if err != nil {
-		return rates, err
+		return err
 	}
 	for _, res := range configs.Resources {
 		if err := codeError("read a broker's throttles", res.ErrorCode, res.ErrorMessage); err != nil {
-			return rates, err
+			return err
 		}
 		for _, c := range res.Configs {
-			if side := slices.Index(keys, c.Name); side >= 0 {
-				rates[side] = rateOf(c)
+			switch c.Name {
+			case balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey():
+				r.Rates[slices.Index(keys, c.Name)] = rateOf(c)
+			case uncleanKey:
+				r.unclean = isTrue(c)
 			}
 		}
 	}
-	return rates, nil
+	return nil
 }
 
-// askBroker reads a broker's throttles, disks and logs.
+func isTrue(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+	return c.Value != nil && strings.EqualFold(strings.TrimSpace(*c.Value), "true")
+}
+
+// askBroker reads a broker's configuration, disks and logs.
 func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) (err error) {
-	if r.Rates, err = b.readRates(ctx, r.ID); err != nil {
+	if err := b.readBrokerConfigs(ctx, r); err != nil {
 		return err
 	}
 	r.dirs, err = ask[*kmsg.DescribeLogDirsResponse](ctx, b, r.ID, &kmsg.DescribeLogDirsRequest{})
@@ -294,9 +308,11 @@ func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.P
 	}
 }
 
-func (b *Balancer) readThrottledReplicas(ctx context.Context, v *View) error {
+// readTopicConfigs reads the lists of throttled replicas, and where unclean elections are enabled.
+func (b *Balancer) readTopicConfigs(ctx context.Context, v *View, uncleanDefault bool) error {
 	v.Throttled = map[string][2][]string{}
-	keys := []string{balance.LeaderSide.ReplicasKey(), balance.FollowerSide.ReplicasKey()}
+	unclean := map[string]bool{}
+	keys := []string{balance.LeaderSide.ReplicasKey(), balance.FollowerSide.ReplicasKey(), uncleanKey}
 	var topics []kmsg.DescribeConfigsRequestResource
 	for i, p := range v.Partitions {
 		if i == 0 || v.Partitions[i-1].ID.Topic != p.ID.Topic {
@@ -317,13 +333,20 @@ func (b *Balancer) readThrottledReplicas(ctx context.Context, v *View) error {
 				return err
 			}
 			for _, c := range res.Configs {
-				if side := slices.Index(keys, c.Name); side >= 0 && c.Value != nil && *c.Value != "" {
+				if c.Name == uncleanKey {
+					overridesNodes := c.Source == kmsg.ConfigSourceDynamicTopicConfig ||
+						c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+					unclean[res.ResourceName] = isTrue(c) || uncleanDefault && !overridesNodes
+				} else if side := slices.Index(keys, c.Name); side >= 0 && c.Value != nil && *c.Value != "" {
 					lists := v.Throttled[res.ResourceName]
 					lists[side] = schema.ParseList(*c.Value)
 					v.Throttled[res.ResourceName] = lists
 				}
 			}
 		}
+	}
+	for i := range v.Partitions {
+		v.Partitions[i].Unclean = unclean[v.Partitions[i].ID.Topic]
 	}
 	return nil
 }

@@ -25,6 +25,8 @@ var errDeposed = errors.New("this node is no longer the active controller")
 // ServiceConfig connects a Service to its node.
 type ServiceConfig struct {
 	balance.LoopConfig
+	// UncleanDefault is this node's static unclean.leader.election.enable.
+	UncleanDefault bool
 	// Leadership returns whether this node is the active controller, and in which epoch.
 	Leadership func() (epoch int32, active bool)
 	// Connect returns the way to the brokers for one epoch, and a function that closes it.
@@ -84,6 +86,7 @@ func (s *Service) lead(ctx context.Context, epoch int32) {
 		return admin(ctx, broker, req)
 	}, Events{Progress: func(balance.Status) {}, Notice: func(text string) { s.cfg.Log.Info(text) }})
 	t.balancer.owner, t.balancer.starting = balance.LoopOwner, t.logMove
+	t.balancer.uncleanDefault = s.cfg.UncleanDefault
 	t.last.State = balance.LoopWaiting
 	s.status.Store(new(t.last))
 	defer s.status.Store(nil)

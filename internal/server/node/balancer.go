@@ -41,6 +41,7 @@ func (n *kraftNode) buildBalancer() error {
 			RebuildDelay:   time.Duration(delay) * time.Millisecond,
 			MaxDownPercent: n.cfg.Int("kalda.balancer.max.down.percent"),
 		},
+		UncleanDefault: n.cfg.Bool("unclean.leader.election.enable"),
 		Leadership: func() (int32, bool) {
 			s := n.quorum.Status()
 			return s.Epoch, s.Active
