@@ -463,3 +463,25 @@ func TestTheBalancerCopiesAPartitionWithUncleanElectionsOnlyToDrain(t *testing.T
 		})
 	}
 }
+
+func TestADecommissionedBrokerWithoutACordonStaysEmptyUntilItsMarkIsDeleted(t *testing.T) {
+	Run(t, withBalancer(Config{Controllers: 1, Brokers: 2, Stopped: true}), func(t *testing.T, c *Cluster) {
+		for _, n := range c.Nodes {
+			n.Format.Release = "4.1"
+		}
+		c.Start()
+		c.CreateTopic("t", 4, 1)
+		c.startBalancing("decommission 3 --no-unregister").wantExit(0, "is marked", "Broker 3 holds no replicas")
+		c.Node(3).Stop()
+		c.Node(3).Start()
+		c.wantNoMoveFor(4 * loopInterval)
+		c.startBalancing("balance").wantExit(0, "draining", "No move is planned")
+		c.wantEven(2)
+
+		lift := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "kalda.decommissioned"}}
+		_, err := c.Admin().AlterBrokerConfigs(t.Context(), lift, 3)
+		c.must(err)
+		c.awaitIdleBalancer()
+		c.wantEven(2, 3)
+	})
+}

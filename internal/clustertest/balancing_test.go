@@ -340,7 +340,7 @@ func TestDecommissionInZooKeeperMode(t *testing.T) {
 		c.CreateTopicOn("late", []int32{3})
 		c.AwaitPartition("late", 0, func(p Partition) bool { return !slices.Contains(p.Replicas, 3) })
 		c.Node(3).Stop()
-		run.wantExit(0, "cannot be cordoned")
+		run.wantExit(0, "cannot be cordoned", "is marked")
 		c.wantNoThrottles()
 	})
 }

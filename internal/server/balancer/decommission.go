@@ -137,7 +137,8 @@ func (v *View) holdsAny(ids []int32) bool {
 	return slices.ContainsFunc(ids, func(id int32) bool { return len(v.Holders(id)) > 0 })
 }
 
-// cordon keeps new replicas off the brokers, where that is possible (KIP-1066).
+// cordon keeps new replicas off the brokers, where that is possible (KIP-1066). Elsewhere it marks them, so
+// that at least no balancer fills them again.
 func (b *Balancer) cordon(ctx context.Context, ids []int32) error {
 	all := configChange{Name: "cordoned.log.dirs", Op: kmsg.IncrementalAlterConfigOpSet, Value: new("*")}
 	return b.repeat(ctx, func() (done bool, err error) {
@@ -157,14 +158,30 @@ func (b *Balancer) cordon(ctx context.Context, ids []int32) error {
 			case err == nil:
 				b.events.Notice(fmt.Sprintf("Cordoned broker %d.", broker.ID))
 			case errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidConfig):
-				b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, which needs metadata.version 4.3-IV0. "+
-					"Replicas that it gets meanwhile are moved too.", broker.ID))
+				if err := b.markDecommissioned(ctx, broker.ID); err != nil {
+					return false, err
+				}
 			default:
 				return false, err
 			}
 		}
 		return true, nil
 	})
+}
+
+// markDecommissioned only warns if the broker refuses the mark, as a policy for configurations may.
+func (b *Balancer) markDecommissioned(ctx context.Context, id int32) error {
+	mark := configChange{Name: decommissionedKey, Op: kmsg.IncrementalAlterConfigOpSet, Value: new("true")}
+	outcome := "It is marked with " + decommissionedKey + ", so that balancing does not fill it again."
+	if err := b.alterBroker(ctx, id, mark); errors.Is(err, kerr.InvalidConfig) ||
+		errors.Is(err, kerr.InvalidRequest) || errors.Is(err, kerr.PolicyViolation) {
+		outcome = fmt.Sprintf("It cannot be marked either, so do not balance until it is stopped (%v).", err)
+	} else if err != nil {
+		return err
+	}
+	b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, which needs metadata.version 4.3-IV0. "+
+		"Replicas that it gets meanwhile are moved too. %s", id, outcome))
+	return nil
 }
 
 // finish unregisters each broker once it is stopped: a running one would register again. Every unregistration

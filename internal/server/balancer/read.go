@@ -19,14 +19,20 @@ import (
 	"github.com/kalda/kalda/internal/core/balance"
 )
 
-const uncleanKey = "unclean.leader.election.enable"
+const (
+	uncleanKey = "unclean.leader.election.enable"
+	// decommissionedKey takes the place of the cordon on a broker that cannot have one. Brokers store keys that
+	// they do not know, but hide their values, so only its presence counts.
+	decommissionedKey = "kalda.decommissioned"
+)
 
 // brokerReport is what one broker said of itself.
 type brokerReport struct {
 	balance.Broker
-	dirs    *kmsg.DescribeLogDirsResponse
-	unclean bool // its default of uncleanKey
-	err     error
+	dirs           *kmsg.DescribeLogDirsResponse
+	unclean        bool // its default of uncleanKey
+	decommissioned bool // it has decommissionedKey
+	err            error
 }
 
 func (b *Balancer) read(ctx context.Context) (*View, error) {
@@ -162,7 +168,7 @@ func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
 
 // readBrokerConfigs adds to a report what the broker's configuration says.
 func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error {
-	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey(), uncleanKey}
+	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey(), uncleanKey, decommissionedKey}
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(r.ID)), ConfigNames: keys},
 	}}
@@ -180,6 +186,8 @@ func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error
 				r.Rates[slices.Index(keys, c.Name)] = rateOf(c)
 			case uncleanKey:
 				r.unclean = isTrue(c)
+			case decommissionedKey:
+				r.decommissioned = c.Source == kmsg.ConfigSourceDynamicBrokerConfig
 			}
 		}
 	}
@@ -212,7 +220,7 @@ func (b *Balancer) askBroker(ctx context.Context, r *brokerReport) (err error) {
 			r.Disks = append(r.Disks, disk) // Directories with the same figures share a volume.
 		}
 	}
-	r.Drain = online > 0 && cordoned == online
+	r.Drain = r.decommissioned || online > 0 && cordoned == online
 	return codeError("read a broker's log directories", r.dirs.ErrorCode, nil)
 }
 
