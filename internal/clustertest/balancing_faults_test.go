@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -137,5 +138,22 @@ func TestAnOperatorsThrottlesSetDuringTheCleanUpStay(t *testing.T) {
 		if fmt.Sprint(view.Throttled) != "map[t:[[7:7] []]]" || !strings.Contains(fmt.Sprint(view.Brokers), "123456") {
 			t.Errorf("%v, %+v", view.Throttled, view.Brokers)
 		}
+	})
+}
+
+func TestATopicWhoseThrottlesAreRefusedIsNamedAndHoldsUpNoOthers(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("full", []int32{2})
+		c.CreateTopicOn("other", []int32{2})
+		var entries []string
+		for i := range 32_768 / len("10000:2,") {
+			entries = append(entries, strconv.Itoa(10_000+i)+":2")
+		}
+		list := kadm.AlterConfig{Name: balance.LeaderSide.ReplicasKey(), Value: new(strings.Join(entries, ","))}
+		_, err := c.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{list}, "full")
+		c.must(err)
+		c.startBalancing("decommission 2").wantExit(1, "throttles were refused", "full-0")
+		c.awaitReplicas("full", 2)
+		c.awaitReplicas("other", 3)
 	})
 }

@@ -41,7 +41,8 @@ type Config struct {
 }
 
 // Actions are to be carried out in the order of their fields. After a failure the rest must be left out, and
-// the moves that were not started reported with NotStarted.
+// the moves that were not started reported with NotStarted. A refusal of one topic's lists stops only that
+// topic's moves.
 type Actions struct {
 	Throttle   ThrottleChanges
 	Cancel     []PartitionID
@@ -149,7 +150,7 @@ func (e *Executor) Step(now time.Time, c *Cluster) (Actions, Status) {
 		moves = append(moves, &f.Move)
 	}
 	s.actions.Throttle, s.actions.Unthrottle = e.cfg.Owner.planThrottles(c, moves, e.cfg.Rate)
-	s.status.Done = planned && len(e.pending)+e.awaited()+len(s.actions.Elect) == 0 &&
+	s.status.Done = planned && !e.HasMoves() && len(s.actions.Elect) == 0 &&
 		s.actions.Unthrottle.Empty() && !s.waitForSpace()
 	s.measure()
 	return s.actions, s.status
@@ -169,6 +170,21 @@ func (e *Executor) NotStarted(id PartitionID, refusal string) {
 	delete(e.running, id)
 	e.pending = append(e.pending, f.Move)
 }
+
+// ThrottleRefused reports that a topic's lists could not be written. It counts as a failure of all the
+// topic's planned copies, so that they keep no others waiting. Call NotStarted for the last step's first.
+func (e *Executor) ThrottleRefused(topic, refusal string) {
+	e.pending = slices.DeleteFunc(e.pending, func(m Move) bool {
+		fails := m.ID.Topic == topic && len(m.Added()) > 0
+		if fails {
+			e.fail(m.ID, "its topic's throttles were refused: "+refusal)
+		}
+		return fails
+	})
+}
+
+// HasMoves reports whether moves are planned or awaited.
+func (e *Executor) HasMoves() bool { return len(e.pending)+e.awaited() > 0 }
 
 func (e *Executor) fail(id PartitionID, why string) {
 	delete(e.running, id)
@@ -247,7 +263,7 @@ func (s *step) planIfNeeded() bool {
 			return false // The view does not show where this partition will be.
 		}
 	}
-	if !s.outdated && maps.Equal(state, s.plannedFor) && len(s.pending)+s.awaited() > 0 {
+	if !s.outdated && maps.Equal(state, s.plannedFor) && s.HasMoves() {
 		return false
 	}
 	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())

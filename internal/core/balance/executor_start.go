@@ -3,6 +3,7 @@ package balance
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // traffic is the copying that each broker is busy with, whoever started it.
@@ -12,6 +13,8 @@ type traffic struct {
 	// lagging has the brokers of replicas that have left the ISR during the run, and of their leaders. They
 	// are overloaded or catching up after a restart, and more copies would make it worse.
 	lagging map[NodeID]PartitionID
+	// lists has the topics with copies that the run waits for, and how long their lists will be in this step.
+	lists map[string]listBytes
 }
 
 func (t *traffic) add(p *Partition, destinations []NodeID) {
@@ -23,7 +26,14 @@ func (t *traffic) add(p *Partition, destinations []NodeID) {
 }
 
 func (s *step) currentTraffic() *traffic {
-	t := &traffic{map[NodeID]int{}, map[NodeID]int{}, map[NodeID]int64{}, map[NodeID]PartitionID{}}
+	t := &traffic{
+		map[NodeID]int{}, map[NodeID]int{}, map[NodeID]int64{}, map[NodeID]PartitionID{}, map[string]listBytes{},
+	}
+	for _, f := range s.running {
+		if !f.abandoned {
+			s.countListEntries(t, &f.Move)
+		}
+	}
 	for i := range s.cluster.Partitions {
 		p := &s.cluster.Partitions[i]
 		adding, f := p.Adding, s.running[p.ID]
@@ -43,6 +53,23 @@ func (s *step) currentTraffic() *traffic {
 	return t
 }
 
+// countListEntries adds a move to t.lists. The count begins with the topic's present lists, because entries
+// of moves that have ended are removed only after the new ones are added.
+func (s *step) countListEntries(t *traffic, m *Move) {
+	if len(m.Added()) == 0 {
+		return
+	}
+	present := s.cluster.Throttled[m.ID.Topic]
+	n, counted := t.lists[m.ID.Topic]
+	if !counted {
+		n = listBytes{len(strings.Join(present[LeaderSide], ",")), len(strings.Join(present[FollowerSide], ","))}
+	}
+	if !slices.Contains(present[FollowerSide], m.mark(s.cfg.Owner)) {
+		n = n.plus(m, s.cfg.Owner)
+	}
+	t.lists[m.ID.Topic] = n
+}
+
 // startMoves starts every pending move that the limits allow, so each move that ends is replaced at once.
 func (s *step) startMoves() {
 	t := s.currentTraffic()
@@ -56,6 +83,7 @@ func (s *step) startMoves() {
 			return false
 		}
 		t.add(p, m.Added())
+		s.countListEntries(t, &m)
 		s.running[m.ID] = &flight{Move: m, seenAt: s.now}
 		s.actions.Start = append(s.actions.Start, m)
 		return true
@@ -102,6 +130,13 @@ func (s *step) mayStart(m *Move, p *Partition, t *traffic) bool {
 		}
 	}
 	limit := s.cfg.MovesPerBroker
-	return t.sending[p.Leader]+min(len(added), limit) <= limit &&
-		!slices.ContainsFunc(added, func(id NodeID) bool { return t.receiving[id] >= limit })
+	if t.sending[p.Leader]+min(len(added), limit) > limit ||
+		slices.ContainsFunc(added, func(id NodeID) bool { return t.receiving[id] >= limit }) {
+		return false
+	}
+	// One move of a topic is always tried, so that lists which the operator has filled lead to a refusal that is
+	// reported, and not to an endless wait.
+	n, copying := t.lists[m.ID.Topic]
+	n = n.plus(m, s.cfg.Owner)
+	return !copying || max(n[LeaderSide], n[FollowerSide]) <= maxListBytes
 }

@@ -567,3 +567,24 @@ func TestEnablingUncleanElectionsWithholdsAndNamesThePlannedMoves(t *testing.T) 
 		t.Errorf("%d copies, %+v", m.copies, m.status)
 	}
 }
+
+func TestAThrottleListNeverExceedsWhatControllersAccept(t *testing.T) {
+	c := newCluster(3, 0)
+	c.addTopic("t", 1500, 3, 0, func() int64 { return int64(len(c.Partitions) % 300) })
+	c.addBrokers(1, 0)
+	m := newModel(t, c, 3)
+	m.cfg.MovesPerBroker = 1000
+	for steps := 0; !m.status.Done; steps++ {
+		before := m.Throttled["t"]
+		lengths := listBytes{len(strings.Join(before[0], ",")), len(strings.Join(before[1], ","))}
+		m.step()
+		for _, l := range m.last.Throttle.Lists {
+			if n := lengths[l.Side] + 1 + len(strings.Join(l.Entries, ",")); n > 32_767 || steps > 50 {
+				t.Fatalf("a list has %d bytes in step %d", n, steps)
+			}
+		}
+	}
+	if m.wantNoThrottles(); len(m.Holders(3)) > 0 {
+		t.Errorf("%+v", m.status)
+	}
+}

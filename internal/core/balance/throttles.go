@@ -118,6 +118,24 @@ func (o Owner) ownEntries(list []string) map[string]bool {
 	return own
 }
 
+// maxListBytes is how long moves may make a topic's list. Controllers refuse a value above 32,767 bytes. The
+// rest is for the operator, and for the move that a topic may always have.
+const maxListBytes = 30_000
+
+// listBytes are the lengths of a topic's lists, by Side.
+type listBytes [2]int
+
+// plus returns an upper bound on the lengths with a move's entries and marks.
+func (n listBytes) plus(m *Move, o Owner) listBytes {
+	n[FollowerSide] += len(m.mark(o)) + 1
+	for side, brokers := range [][]NodeID{LeaderSide: m.From, FollowerSide: m.Added()} {
+		for _, id := range brokers {
+			n[side] += len(listEntry(0, m.ID.Index, id)) + len(listEntry(marksOf[o].entry, m.ID.Index, id)) + 2
+		}
+	}
+	return n
+}
+
 // RateChange sets a broker's rate or, with zero, removes it.
 type RateChange struct {
 	Broker NodeID

@@ -1,9 +1,11 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +26,7 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 		ids = append(ids, m.ID)
 	}
 	var unchanged map[balance.PartitionID]bool
-	err := b.alterThrottles(ctx, a.Throttle, false)
+	refused, err := b.alterThrottles(ctx, a.Throttle, false)
 	if err == nil {
 		err = b.cancel(ctx, v, a.Cancel)
 	}
@@ -33,12 +35,16 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	}
 	var moves []balance.Move
 	for _, m := range a.Start {
-		if unchanged[m.ID] {
+		if unchanged[m.ID] && (refused[m.ID.Topic] == nil || len(m.Added()) == 0) {
 			moves = append(moves, m)
 		} else {
 			executor.NotStarted(m.ID, "")
 		}
 	}
+	for topic, refusal := range refused {
+		executor.ThrottleRefused(topic, refusal.Error())
+	}
+	b.noticeRefusals(refused)
 	if err != nil {
 		return err
 	}
@@ -55,7 +61,25 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	if err := b.elect(ctx, a.Elect); err != nil {
 		return err
 	}
-	return b.alterThrottles(ctx, a.Unthrottle, true)
+	// Entries that cannot be removed are an error only when no other work is left.
+	refused, err = b.alterThrottles(ctx, a.Unthrottle, true)
+	if err == nil && len(refused) > 0 && !executor.HasMoves() {
+		return refused[slices.Min(slices.Collect(maps.Keys(refused)))]
+	}
+	return err
+}
+
+// noticeRefusals reports the refusals of topics' lists, unless they repeat the last ones. The refusal for a
+// move that is already in flight is reported nowhere else.
+func (b *Balancer) noticeRefusals(refused map[string]error) {
+	for _, topic := range slices.Sorted(maps.Keys(refused)) {
+		if b.refused[topic] == nil {
+			b.events.Notice(fmt.Sprintf("Cannot throttle moves: %v", refused[topic]))
+		}
+	}
+	if len(refused) > 0 {
+		b.refused = refused
+	}
 }
 
 // readUnchanged reads the partitions again, and reports which of them are still as in the view. A
@@ -189,15 +213,17 @@ func (b *Balancer) alterRates(ctx context.Context, id int32, changes []balance.R
 }
 
 // alterThrottles edits lists by entry, so that what the operator writes at the same time stays. For the same
-// reason it does not delete the key of a list that it has emptied.
-func (b *Balancer) alterThrottles(ctx context.Context, changes balance.ThrottleChanges, remove bool) error {
+// reason it does not delete the key of a list that it has emptied. It returns the refusals by topic.
+func (b *Balancer) alterThrottles(
+	ctx context.Context, changes balance.ThrottleChanges, remove bool,
+) (map[string]error, error) {
 	rates := map[int32][]balance.RateChange{}
 	for _, r := range changes.Rates {
 		rates[r.Broker] = append(rates[r.Broker], r)
 	}
 	for id, ofBroker := range rates {
 		if err := b.alterRates(ctx, id, ofBroker); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	var topics []configResource
@@ -215,26 +241,34 @@ func (b *Balancer) alterThrottles(ctx context.Context, changes balance.ThrottleC
 }
 
 func (b *Balancer) alterBroker(ctx context.Context, id int32, configs ...configChange) error {
-	return b.alterConfigs(ctx, id, []configResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), Configs: configs},
+	name := strconv.Itoa(int(id))
+	refused, err := b.alterConfigs(ctx, id, []configResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name, Configs: configs},
 	})
+	return cmp.Or(err, refused[name])
 }
 
-func (b *Balancer) alterConfigs(ctx context.Context, at int32, resources []configResource) error {
+// alterConfigs returns the permanent errors of single resources by their names. Any other is err.
+func (b *Balancer) alterConfigs(
+	ctx context.Context, at int32, resources []configResource,
+) (refused map[string]error, err error) {
 	if len(resources) == 0 {
-		return nil
+		return refused, nil
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: resources}
 	resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, b, at, req)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	refused = map[string]error{}
 	for _, res := range resp.Resources {
 		doing := fmt.Sprintf("configure %s %s", strings.ToLower(res.ResourceType.String()), res.ResourceName)
-		if err := codeError(doing, res.ErrorCode, res.ErrorMessage); err != nil &&
-			!errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return err
+		switch err := codeError(doing, res.ErrorCode, res.ErrorMessage); {
+		case isPermanent(err):
+			refused[res.ResourceName] = err
+		case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
+			return nil, err
 		}
 	}
-	return nil
+	return refused, nil
 }

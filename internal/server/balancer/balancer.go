@@ -49,6 +49,8 @@ type Balancer struct {
 	// unlisted are the topics of which a broker had a log while the metadata omitted them. They are kept until
 	// checkAllTopicsAreVisible has asked for them, because that broker may stop meanwhile.
 	unlisted map[string]bool
+	// refused are the latest refusals of topics' throttles, which have been reported.
+	refused map[string]error
 }
 
 // New returns a Balancer. It sends nothing yet.
