@@ -48,7 +48,8 @@ type topic struct {
 
 const smallTopic = 4
 
-// marginDivisor makes broker.margin a twentieth of what the fullest disk may hold.
+// marginDivisor makes broker.margin a twentieth of what the fullest disk may hold. The margin is never more
+// than the space above the limit, so a limit of 100%, at which no disk is relieved, has none.
 const marginDivisor = 20
 
 type part struct {
@@ -120,7 +121,8 @@ func (l *layout) addBrokers(c *Cluster) {
 		for _, d := range b.Disks {
 			b.slack += d.room(l.goals.MaxDiskPercent)
 			if d.room(l.goals.MaxDiskPercent) == b.room {
-				b.margin = d.limit(l.goals.MaxDiskPercent) / marginDivisor
+				limit := d.limit(l.goals.MaxDiskPercent)
+				b.margin = min(limit/marginDivisor, d.limit(100)-limit)
 			}
 		}
 		if b.isOpen() {

@@ -433,3 +433,13 @@ func BenchmarkPlan(b *testing.B) {
 		}
 	}
 }
+
+func TestALimitOfAllTheDiskHasNoMargin(t *testing.T) {
+	c := newCluster(1, 0)
+	c.addTopic("t", 2, 1, 0, sized(10))
+	c.addBrokers(1, 0)
+	c.Brokers[1].Disks = []Disk{{1000, 990}}
+	if plan := NewPlan(c, Goals{MaxDiskPercent: 100}); len(plan.Moves) != 1 {
+		t.Fatalf("%+v", plan)
+	}
+}
