@@ -224,13 +224,17 @@ func (p *Planner) alterKey(res ConfigResource, c ConfigChange, values map[string
 	case c.Op < OpSet || c.Op > OpSubtract:
 		return failf(kerr.InvalidRequest, "Unknown alter config op code %d", c.Op)
 	case c.Value != nil && len(*c.Value) > maxConfigValue:
-		return failf(kerr.InvalidConfig,
-			"The configuration value cannot be added because it exceeds the maximum value size of 32767 bytes.")
+		return valueTooLong()
 	case c.Op == OpSet:
 		values[c.Name] = *c.Value
 		return Failure{}
 	}
 	return p.alterList(res, c, values)
+}
+
+func valueTooLong() Failure {
+	return failf(kerr.InvalidConfig,
+		"The configuration value cannot be added because it exceeds the maximum value size of 32767 bytes.")
 }
 
 func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[string]string) Failure {
@@ -264,7 +268,11 @@ func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[strin
 			items = slices.Delete(items, i, i+1)
 		}
 	}
-	values[c.Name] = strings.Join(items, ",")
+	joined := strings.Join(items, ",")
+	if c.Op == OpAppend && len(joined) > maxConfigValue {
+		return valueTooLong()
+	}
+	values[c.Name] = joined
 	return Failure{}
 }
 
