@@ -28,11 +28,19 @@ const Unknown = -1
 // ErrNoRoute is what Config.Addr returns for a broker that this node is not configured to call.
 var ErrNoRoute = errors.New("this node lacks inter.broker.listener.name, or the credentials for it")
 
+// ErrOutdated is the error of a query to another broker while Config.CheckACLs fails.
+var ErrOutdated = errors.New("this node's ACLs may be outdated")
+
 // Config connects a Cluster to its node.
 type Config struct {
 	Image   func() *meta.Image
 	Addr    func(meta.NodeID) (string, error) // of a broker
 	Network transport.Network
+
+	// CheckACLs, if not nil, says why the node may have missed a change of the ACLs. Other brokers would
+	// answer what the user may no longer see, so only the broker Self is asked meanwhile.
+	CheckACLs func() error
+	Self      meta.NodeID
 
 	// QuorumLeader returns the address of the active controller. It is nil in ZooKeeper mode.
 	QuorumLeader      func() (string, error)
@@ -74,10 +82,24 @@ func (c *Cluster) Close() {
 // Image returns the node's current metadata.
 func (c *Cluster) Image() *meta.Image { return c.cfg.Image() }
 
+// CheckACLs returns an ErrOutdated with its cause, or nil.
+func (c *Cluster) CheckACLs() error {
+	if c.cfg.CheckACLs == nil {
+		return nil
+	}
+	if err := c.cfg.CheckACLs(); err != nil {
+		return fmt.Errorf("%w: %w", ErrOutdated, err)
+	}
+	return nil
+}
+
 // broker returns the way to a broker, and drops the links of those that have left the cluster.
 func (c *Cluster) broker(id meta.NodeID) kmsg.Requestor {
 	if id == meta.NoNode {
 		return unavailable{kerr.LeaderNotAvailable}
+	}
+	if err := c.CheckACLs(); err != nil && id != c.cfg.Self {
+		return unavailable{err}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

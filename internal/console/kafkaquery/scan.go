@@ -150,12 +150,13 @@ func (f *scanFetcher) fetch(ctx context.Context, p Partition, offset int64, maxB
 		return fetched{}, err
 	}
 	broker := f.cluster.broker(leader)
-	if l, ok := broker.(*link); ok && maxBytes > sharedFetchBytes {
+	l, isLink := broker.(*link)
+	if isLink && maxBytes > sharedFetchBytes {
 		if f.own[leader] == nil && len(f.own) < maxScanConnections {
 			f.own[leader] = peer.New(l.cfg)
 		}
 	}
-	if client := f.own[leader]; client != nil {
+	if client := f.own[leader]; client != nil && isLink {
 		broker = bufferReusing{client}
 	}
 	resp, err := newFetch(p, offset, maxBytes).RequestWith(ctx, broker)

@@ -80,6 +80,9 @@ func overviewPage(ctx context.Context, r *request) (any, error) {
 		o.addCharts(brokers)
 		o.addQuorum(r, quorumErr)
 		o.Ensemble = describeEnsemble(&o.Health, ensemble)
+		if err := r.Kafka.CheckACLs(); err != nil {
+			o.Health.add(critical, "", "Other brokers are not asked, because %v.", err)
+		}
 		if err := r.Ready(); err != nil {
 			o.Health.add(warning, "", "This node is not ready: %v.", err)
 		}
@@ -150,6 +153,9 @@ func (o *overview) brokerStatus(r *request, b *kafkaquery.Broker) status {
 	case b.Fenced:
 		o.Health.add(critical, "", "Broker %d is down.", b.ID)
 		return status{critical, "down"}
+	case errors.Is(b.Err, kafkaquery.ErrOutdated):
+		r.warn(fmt.Errorf("broker %d: %w", b.ID, b.Err))
+		return status{neutral, "unknown"}
 	case errors.As(b.Err, new(kerr.Code)) || errors.Is(b.Err, kafkaquery.ErrNoRoute):
 		r.warn(fmt.Errorf("broker %d: %w", b.ID, b.Err))
 	case b.Err != nil:

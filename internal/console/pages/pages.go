@@ -79,15 +79,15 @@ func New(cfg Config) http.Handler {
 	})
 	mux := http.NewServeMux()
 	if cfg.Kafka != nil {
-		mux.Handle("GET /{$}", c.page("Overview", "overview", overviewPage))
+		mux.Handle("GET /{$}", c.healthPage("Overview", "overview", overviewPage))
 		mux.Handle("GET /topics", c.page("Topics", "topics", topicsPage))
 		mux.Handle("GET /topics/{topic}", c.page("Topics", "topic", topicPage))
 		mux.Handle("GET /topics/{topic}/records", c.page("Topics", "records", recordsPage))
 		mux.Handle("GET /topics/{topic}/search", c.scan("search", searchPage))
 		mux.Handle("GET /topics/{topic}/tail", c.scan("tail", tailPage))
 		mux.Handle("GET /topics/{topic}/download", c.scan("", download))
-		mux.Handle("GET /brokers", c.page("Brokers", "brokers", brokersPage))
-		mux.Handle("GET /brokers/{broker}", c.page("Brokers", "broker", brokerPage))
+		mux.Handle("GET /brokers", c.healthPage("Brokers", "brokers", brokersPage))
+		mux.Handle("GET /brokers/{broker}", c.healthPage("Brokers", "broker", brokerPage))
 		mux.Handle("GET /moves", c.page("Moves", "moves", movesPage))
 		mux.Handle("GET /acls", c.page("ACLs", "acls", aclsPage))
 		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
@@ -95,7 +95,7 @@ func New(cfg Config) http.Handler {
 	} else {
 		mux.Handle("GET /{$}", c.page("Ensemble", "ensemble", ensemblePage))
 	}
-	mux.Handle("GET /ensemble", c.page("Ensemble", "ensemble", ensemblePage))
+	mux.Handle("GET /ensemble", c.healthPage("Ensemble", "ensemble", ensemblePage))
 	mux.Handle("GET /znodes", c.page("Znodes", "znode", znodePage))
 	mux.Handle("GET /static/console.css", staticFile("text/css; charset=utf-8"))
 	mux.Handle("GET /static/console.js", staticFile("text/javascript; charset=utf-8"))
@@ -148,15 +148,22 @@ type route struct {
 	build    builder
 	slots    chan struct{} // one is held while build runs
 	timeout  time.Duration // of build
+	health   bool          // served even while the node's ACLs may be outdated
 }
 
 func (c *console) page(section, templateName string, build builder) http.HandlerFunc {
-	return c.serve(route{section, templateName, build, c.rendering, pageTimeout})
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, false})
+}
+
+// healthPage serves a route that an operator needs when the node has lost its source of metadata. The page
+// then lacks what other brokers would answer.
+func (c *console) healthPage(section, templateName string, build builder) http.HandlerFunc {
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, true})
 }
 
 // scan serves a route that may read many records.
 func (c *console) scan(templateName string, build builder) http.HandlerFunc {
-	return c.serve(route{"Topics", templateName, build, c.scanning, scanTimeout})
+	return c.serve(route{"Topics", templateName, build, c.scanning, scanTimeout, false})
 }
 
 func (c *console) serve(route route) http.HandlerFunc {
@@ -200,6 +207,11 @@ func (c *console) render(out *bytes.Buffer, r *request, route route) (err error)
 		return errBusy
 	case <-time.After(pageTimeout):
 		return errBusy
+	}
+	if c.Kafka != nil && !route.health {
+		if err := c.Kafka.CheckACLs(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithTimeout(r.http.Context(), route.timeout)
 	defer cancel()

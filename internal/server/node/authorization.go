@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/core/acl"
@@ -39,6 +41,20 @@ func (n *zooKeeperNode) publish(img *meta.Image, d *meta.Delta) {
 	n.authorizer.Update(img.ACLIndex())
 	n.setImage(img, d)
 }
+
+// maxACLAge is long enough for a usual election of a controller.
+const maxACLAge = 5 * time.Second
+
+// checkACLs trusts an active controller, which resigns when it loses its majority.
+func (n *kraftNode) checkACLs() error {
+	leads := n.quorum.Stalled() < maxACLAge && n.quorum.Status().Active
+	if leads || n.quorum.IsCurrentSince(time.Now().Add(-maxACLAge)) {
+		return nil
+	}
+	return fmt.Errorf("it has not caught up with an active controller in the last %v", maxACLAge)
+}
+
+func (n *zooKeeperNode) checkACLs() error { return n.member.CheckSettings() }
 
 // serveControllerListeners serves the listeners of early.start.listeners now, and the others once the ACLs
 // are loaded.

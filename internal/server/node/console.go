@@ -26,7 +26,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	if err != nil {
 		return err
 	}
-	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr}
+	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr, Self: meta.NodeID(n.cfg.NodeID)}
 	if network, err := n.security.BrokerClient(n.running); err == nil {
 		queries.Network = network
 	} else {
@@ -42,9 +42,18 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		n.closeAtStop(remote.Close)
 		zooKeeper, kafka.Controller = func() zkquery.Source { return remote }, mode.member.ControllerID
 	}
-	kafka.Cluster = kafkaquery.New(queries)
-	n.closeAtStop(kafka.Close)
-	n.register(kafka.Cluster)
+	withoutACLs := kafkaquery.New(queries)
+	n.closeAtStop(withoutACLs.Close)
+	if kafka.Cluster = withoutACLs; n.authorizer != nil {
+		queries.CheckACLs = n.source.checkACLs
+		kafka.Cluster = kafkaquery.New(queries)
+		n.closeAtStop(kafka.Close)
+	}
+	if n.cfg.String("kalda.metrics.detail") == "all" {
+		n.register(withoutACLs)
+	} else {
+		n.register(kafka.Cluster)
+	}
 	cfg := console.Config{
 		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
 		Log: n.logs.Named("console"),

@@ -26,6 +26,8 @@ type metadataSource interface {
 	setEndpoints([]meta.Endpoint)
 	// ready returns the reason, if any, why the node is not a full member of the cluster.
 	ready() error
+	// checkACLs returns the reason, if any, why the node may have missed a change of the ACLs.
+	checkACLs() error
 	isActiveController() bool
 	brokerState() lifecycle.State
 	registerMetrics()

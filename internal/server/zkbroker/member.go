@@ -98,6 +98,10 @@ type Member struct {
 	history    *storage.History
 	progressed chan struct{} // the view or the connection has changed since checkProgress
 
+	// settingsLoaded says that the latest read of notifications succeeded, and followed the last change of the
+	// connection.
+	settingsLoaded atomic.Bool
+
 	notified    chan struct{}
 	seen        map[string]time.Time // notifications and when they were handled; under settingsLock
 	seenParents map[string]jute.Stat // their parents as of then; under settingsLock
@@ -163,6 +167,17 @@ func (m *Member) ControllerEpoch() int32 { return m.controllerEpoch.Load() }
 
 // Connected reports whether the session has a connection.
 func (m *Member) Connected() bool { return m.store().State() == zkclient.SyncConnected }
+
+// CheckSettings returns the reason, if any, why the broker may have missed a change of settings or ACLs.
+func (m *Member) CheckSettings() error {
+	switch {
+	case !m.Connected():
+		return errors.New("it is not connected to ZooKeeper")
+	case !m.settingsLoaded.Load():
+		return errors.New("it has not read the latest changes from ZooKeeper")
+	}
+	return nil
+}
 
 // Ready returns the reason, if any, why the broker is not a full member of the cluster.
 func (m *Member) Ready() error {

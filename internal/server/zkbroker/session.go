@@ -42,6 +42,7 @@ func (m *Member) onEvent(e zkclient.Event) {
 }
 
 func (m *Member) onSessionState(state zkclient.State) {
+	m.settingsLoaded.Store(false)
 	m.lostAt.CompareAndSwap(nil, new(time.Now()))
 	switch state {
 	case zkclient.SyncConnected:
@@ -169,6 +170,7 @@ func (m *Member) followSettings(ctx context.Context, s Store) {
 		if stale && m.Connected() {
 			loadErr := m.settingsLock.with(ctx, func() error { return m.loadChangedSettings(ctx) })
 			stale, err = loadErr != nil, errors.Join(err, loadErr)
+			m.settingsLoaded.Store(!stale)
 		}
 		if err != nil && ctx.Err() == nil {
 			log.Warn("a request to ZooKeeper failed; retrying", "error", err)

@@ -1,0 +1,93 @@
+package console_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kalda/kalda/internal/clustertest"
+)
+
+// startWithACLs starts brokers whose consoles need a login. The test's own clients are anonymous super users.
+func startWithACLs(t *testing.T, cfg clustertest.Config, properties ...string) *clustertest.Cluster {
+	class := "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	if cfg.Stopped = true; cfg.ZooKeepers > 0 {
+		class = "kafka.security.authorizer.AclAuthorizer"
+	}
+	c := startCluster(t, cfg, append(properties,
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"sasl.enabled.mechanisms=PLAIN", "offsets.topic.replication.factor=1", "listener.name.internal"+plainLogin,
+		"authorizer.class.name="+class, "super.users=User:node;User:ANONYMOUS")...)
+	for i, n := range c.Nodes {
+		if n.Properties = []string{"listeners=PLAINTEXT://" + n.Addr() + ",INTERNAL://" + n.Host + ":9094"}; i < cfg.Controllers {
+			n.Properties = []string{"listeners=CONTROLLER://" + n.Host + ":9093,INTERNAL://" + n.Host + ":9094",
+				"controller.listener.names=CONTROLLER,INTERNAL"}
+		}
+	}
+	c.Start()
+	return c
+}
+
+// letAliceRead grants Read on topic t, and returns a function that revokes it.
+func letAliceRead(t *testing.T, c *clustertest.Cluster) (revoke func()) {
+	acls := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("t").
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)
+	_, err := c.Admin().CreateACLs(t.Context(), acls)
+	check(t, err)
+	return func() {
+		_, err := c.Admin().DeleteACLs(t.Context(), acls)
+		check(t, err)
+	}
+}
+
+// checkOutdatedACLs cuts a node off from the hosts of its metadata, but not from the leader of a topic.
+func checkOutdatedACLs(t *testing.T, c *clustertest.Cluster, node, leader int32, cause string, hosts ...string) {
+	c.CreateTopicOn("t", []int32{leader})
+	c.Produce("t", 0, "payload")
+	commit(c, "t", map[string]int64{"readers": 0})
+	revoke := letAliceRead(t, c)
+	alice, operator := visit(t, c.Node(node)).as("alice", "a"), visit(t, c.Node(node)).as("node", "n")
+	alice.expect("/topics/t/tail", `^200 .*payload`)
+	for _, host := range hosts {
+		c.Net.Partition(host, c.Node(node).Host)
+	}
+	for _, view := range recordViews {
+		alice.expect("/topics/t/"+view, `^503 .*ACLs may be outdated: .*`+cause, "payload")
+	}
+	for _, path := range []string{"/topics", "/topics/t", "/groups", "/group?name=readers", "/moves", "/acls", "/znodes"} {
+		operator.expect(path, `^503 .*`+cause)
+	}
+	operator.expect("/", `^200 .*Other brokers are not asked.*`+cause)
+	operator.expect("/brokers", fmt.Sprintf(`^200 .* %d unknown`, leader))
+	operator.expect("/metrics", `^200 .*kalda_ready`)
+	operator.expect("/health/live", `^200`)
+	c.Net.Heal()
+	alice.expect("/topics/t/tail", `^200 .*payload`)
+	revoke()
+	alice.expect("/topics/t/tail", `^403`)
+}
+
+func TestOutdatedACLs_Broker(t *testing.T) {
+	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 2})
+	checkOutdatedACLs(t, c, 3, 2, "active controller", c.Node(1).Host)
+}
+
+func TestOutdatedACLs_ActiveController(t *testing.T) {
+	c := startWithACLs(t, clustertest.Config{Controllers: 3, Brokers: 1})
+	var active int32
+	var others []string
+	for id := int32(1); id <= 3; id++ {
+		if c.Node(id).Server().IsActiveController() {
+			active = id
+		} else {
+			others = append(others, c.Node(id).Host)
+		}
+	}
+	checkOutdatedACLs(t, c, active, 4, "active controller", others...)
+}
+
+func TestOutdatedACLs_ZooKeeperMode(t *testing.T) {
+	c := startWithACLs(t, clustertest.Config{ZooKeepers: 1, Brokers: 2})
+	checkOutdatedACLs(t, c, 2, 1, "ZooKeeper", c.ZooKeepers[0].Host)
+}
