@@ -80,3 +80,19 @@ func TestBrokersSettingsAndMoves(t *testing.T) {
 		})
 	}
 }
+
+func TestUnknownTopicSettingsStayHiddenWithoutALeader(t *testing.T) {
+	c := startCluster(t, clustertest.Config{ZooKeepers: 1, Brokers: 2})
+	session := c.ZooKeeperSession()
+	for _, n := range [][2]string{
+		{"/config/topics/t", `{"version":1,"config":{"vendor.password":"hunter2","retention.ms":"987654321"}}`},
+		{"/brokers/topics/t", `{"version":1,"partitions":{"0":[2]}}`},
+	} {
+		_, err := session.Create(t.Context(), znodeFor(n[0], n[1], "world", "anyone"))
+		check(t, err)
+	}
+	v := visit(t, c.Node(1))
+	v.expect("/topics/t", `987654321 .*cleanup.policy`, "hunter2")
+	c.Node(2).Stop()
+	v.expect("/topics/t", `settings: .*987654321 .*vendor.password`, "hunter2", "cleanup.policy")
+}

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/console/access"
 	"github.com/kalda/kalda/internal/console/kafkaquery"
 	"github.com/kalda/kalda/internal/console/zkquery"
@@ -59,6 +60,8 @@ type Kafka struct {
 	*kafkaquery.Cluster
 	ClusterID string
 	MinISR    func(topic string) int
+	// DescribeTopic returns a topic's settings as this node would report them, without secrets.
+	DescribeTopic func(overrides map[string]string) []config.Entry
 	// Controller returns the broker that is the controller. It is nil unless in ZooKeeper mode.
 	Controller func() meta.NodeID
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/console/kafkaquery"
 	"github.com/kalda/kalda/internal/core/meta"
 )
@@ -51,13 +52,18 @@ func settingRows(settings []kafkaquery.Setting) (rows []settingRow) {
 	return rows
 }
 
-// topicSettings returns a topic's effective settings or, if no leader answers, only its overrides.
+// topicSettings returns a topic's effective settings or, if no leader answers, only its overrides. Those
+// pass through the broker's rules for sensitive values.
 func topicSettings(ctx context.Context, r *request, t *meta.Topic) []settingRow {
 	settings, err := r.Kafka.TopicSettings(ctx, t)
 	if r.warn(err); err != nil {
-		for name, text := range r.Kafka.Image().Config(meta.ConfigTopic, t.Name) {
-			override := kafkaquery.Setting{Name: name, Value: &text, Source: kmsg.ConfigSourceDynamicTopicConfig}
-			settings = append(settings, override)
+		for _, e := range r.Kafka.DescribeTopic(r.Kafka.Image().Config(meta.ConfigTopic, t.Name)) {
+			if e.Source == config.SourceTopic {
+				settings = append(settings, kafkaquery.Setting{
+					Name: e.Key.Name, Value: e.Value, IsSensitive: e.Key.Sensitive(),
+					Source: kmsg.ConfigSourceDynamicTopicConfig,
+				})
+			}
 		}
 	}
 	return settingRows(settings)

@@ -33,7 +33,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		n.log.Warn("the web console of this controller cannot call the brokers", "error", err)
 		queries.Addr = func(meta.NodeID) (string, error) { return "", kafkaquery.ErrNoRoute }
 	}
-	kafka := &pages.Kafka{ClusterID: n.id.cluster, MinISR: n.minISR}
+	kafka := &pages.Kafka{ClusterID: n.id.cluster, MinISR: n.minISR, DescribeTopic: n.describeTopic}
 	switch mode := n.source.(type) {
 	case *kraftNode:
 		queries.QuorumLeader, queries.ControllerNetwork = mode.quorumLeaderAddr, mode.controllerNetwork()
@@ -86,6 +86,10 @@ func (n *Node) ConsoleURL() string { return n.console.PagesURL() }
 func (n *Node) minISR(topic string) int {
 	t, _ := n.cfg.Topic(n.image.Load().Config(meta.ConfigTopic, topic), n.dynamic()) // Brokers log the error.
 	return t.MinInsyncReplicas
+}
+
+func (n *Node) describeTopic(overrides map[string]string) []config.Entry {
+	return n.cfg.DescribeTopic(overrides, n.dynamic())
 }
 
 // brokerAddr returns where the console calls a broker. A controller need not know the name of the
