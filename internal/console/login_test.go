@@ -107,6 +107,9 @@ func TestLoginAndACLs(t *testing.T) {
 	c.Client(kgo.ShareGroup("hidden-queue"), kgo.ConsumeTopics("listed"), kgo.FetchMaxWait(100*time.Millisecond))
 	broker.as("node", "n").expect("/metrics", `{group="hidden-queue"`)
 	broker.expect("/metrics", `kalda_consumergroup_lag_complete 0 `, "topic=", "group=")
+	broker.expect("/metrics", `kafka_broker_info{id="2"} 1 `, "node2:")
+	broker.as("alice", "a").expect("/metrics", `kafka_broker_info{id="2"} 1 `, "node2:")
+	broker.as("bob", "b").expect("/metrics", `kafka_broker_info{address="node2:\d+",id="2"} 1 `)
 	broker.as("alice", "a").expect("/metrics", `lag{consumergroup="mine",partition="0",topic="listed"} 1`, "hidden-")
 	broker.as("alice", "b").expect("/metrics", `^401`)
 

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"net"
 	"strconv"
 
 	"github.com/kalda/kalda/internal/console"
 	"github.com/kalda/kalda/internal/console/kafkaquery"
+	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/broker"
@@ -99,22 +101,30 @@ func (n *Node) registerDiskIO() {
 	})
 }
 
-// registerMembership exposes kafka_exporter's series about brokers. Each broker describes only itself.
+// registerMembership exposes kafka_exporter's series about brokers. Each broker describes only itself, and
+// gives its address only to a scraper that may describe the cluster.
 func (n *Node) registerMembership() {
 	brokers := gauge("kafka_brokers", "Brokers that are registered and not fenced, as far as this one knows.")
-	info := gauge("kafka_broker_info", "1 while this broker is registered and not fenced.", "address", "id")
-	n.reg.OnScrape(func(emit func(obs.Sample)) {
-		var active float64
+	n.reg.Func(brokers, func() (active float64) {
 		for b := range n.image.Load().Brokers() {
-			if b.Fenced {
-				continue
-			}
-			if active++; b.ID == meta.NodeID(n.cfg.NodeID) && len(b.Endpoints) > 0 {
-				address := net.JoinHostPort(b.Endpoints[0].Host, strconv.Itoa(int(b.Endpoints[0].Port)))
-				emit(obs.Sample{Desc: info, Values: []string{address, strconv.Itoa(int(b.ID))}, Value: 1})
+			if !b.Fenced {
+				active++
 			}
 		}
-		emit(obs.Sample{Desc: brokers, Value: active})
+		return active
+	})
+	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
+		const name = "kafka_broker_info"
+		b := n.image.Load().Broker(meta.NodeID(n.cfg.NodeID))
+		if b == nil || b.Fenced || len(b.Endpoints) == 0 {
+			return
+		}
+		var labels []string
+		if n.scraper(ctx).MayOnCluster(acl.Describe) {
+			labels = []string{"address", net.JoinHostPort(b.Endpoints[0].Host, strconv.Itoa(int(b.Endpoints[0].Port)))}
+		}
+		w.Family(name, "gauge", "1 while this broker is registered and not fenced.")
+		w.Sample(name, 1, append(labels, "id", strconv.Itoa(int(b.ID)))...)
 	})
 }
 

@@ -11,25 +11,29 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
+// nobody is the scraper that may see no details.
+var nobody = new(access.User)
+
+// scraper returns the user whose permissions decide which details a scrape gets.
+func (n *Node) scraper(ctx context.Context) *access.User {
+	switch n.cfg.String("kalda.metrics.detail") {
+	case "all":
+		return access.Unrestricted()
+	case "authorized":
+		return cmp.Or(access.FromContext(ctx), nobody)
+	}
+	return nobody
+}
+
 // registerTopics exposes the series that name topics and groups, as far as the scraper may see those.
 func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 	detail, log := n.cfg.String("kalda.metrics.detail"), obs.RateLimited(n.logs.Named("console"))
-	nobody, unrestricted := new(access.User), access.Unrestricted()
-	scraper := func(ctx context.Context) *access.User {
-		switch detail {
-		case "all":
-			return unrestricted
-		case "authorized":
-			return cmp.Or(access.FromContext(ctx), nobody)
-		}
-		return nobody
-	}
 	n.reg.Hide = func(ctx context.Context, label, value string) bool { // for share groups and clients' metrics
-		return label == "topic" && !scraper(ctx).SeesTopic(value) ||
-			(label == "group" || label == "group_id") && !scraper(ctx).SeesGroup(value)
+		return label == "topic" && !n.scraper(ctx).SeesTopic(value) ||
+			(label == "group" || label == "group_id") && !n.scraper(ctx).SeesGroup(value)
 	}
 	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
-		user := scraper(ctx)
+		user := n.scraper(ctx)
 		m := &n.metrics.broker
 		totals := exporter.Totals{
 			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
