@@ -96,12 +96,15 @@ func oldestHit[T any](readers []*backwardReader[T]) (oldest *backwardReader[T]) 
 	return oldest
 }
 
-// readWindow reads the offsets just below End, and lowers End. If they hold far more bytes than expected, it
-// only shrinks the window. It keeps count+1 hits at most: the extra one makes Newest give a hit back, which
-// raises End above those that were dropped here.
+// readWindow reads the offsets just below End, and lowers End. If they hold far more bytes than expected, or
+// more than the scan's limit leaves, it only shrinks the window. It keeps count+1 hits at most: the extra one
+// makes Newest give a hit back, which raises End above those that were dropped here.
 func (b *backwardReader[T]) readWindow(
 	ctx context.Context, s *Scan, count int, keep func(Partition, *Record) (T, bool),
 ) error {
+	if b.bytesPerOffset > 0 {
+		b.window = int64(max(1, min(float64(b.window), float64(s.MaxBytes-s.Bytes)/b.bytesPerOffset)))
+	}
 	var hits []hit[T]
 	start, frontier, seen := max(b.Start, b.End-b.window), int64(math.MinInt64), 0
 	r := s.newReader(Range{b.Partition, start, b.End}, func(rec *Record) bool {
@@ -115,13 +118,15 @@ func (b *backwardReader[T]) readWindow(
 	})
 	r.rewindTo = &b.Start
 	for r.next < b.End {
-		if r.bytes > maxWindowBytes && b.window > 1 {
+		expected := b.bytesPerOffset * float64(b.End-r.next)
+		exceedsLimit := r.bytes > 0 && expected > float64(s.MaxBytes-s.Bytes)
+		if (r.bytes > maxWindowBytes || exceedsLimit) && b.window > 1 {
 			b.window = max(1, min(b.window/2, r.next-start))
 			return nil
 		}
 		size := float64(firstFetchBytes)
 		if b.bytesPerOffset > 0 {
-			size = min(fetchBytes, b.bytesPerOffset*float64(b.End-r.next)+firstFetchBytes/8)
+			size = min(fetchBytes, expected+firstFetchBytes/8)
 		}
 		if err := s.readOnce(ctx, b.Partition, r, int32(size)); err != nil {
 			return err

@@ -178,3 +178,21 @@ func TestEmptyFetch(t *testing.T) {
 		}
 	}
 }
+
+func TestNewestStopsNearItsByteLimit(t *testing.T) {
+	const limit, records = 1 << 20, 52
+	for _, size := range []int{30 << 10, 300 << 10, 950 << 10} {
+		l := &fakeLogs{batches: map[int32][]batch.View{}, ranges: []Range{{Partition{"t", 0}, 0, records}}}
+		for offset := range int64(records) {
+			l.add(t, 0, offset, []batch.Record{{Value: make([]byte, size)}})
+		}
+		for l.ranges[0].End > 0 {
+			s, end := l.scan(limit), l.ranges[0].End
+			Newest(t.Context(), s, 50, keepKeyed)
+			read := end - l.ranges[0].End
+			if s.Bytes > int64(limit+2*size) || read < min(end, int64(max(1, limit/size/2))) {
+				t.Fatalf("records of %d bytes: fetched %d bytes to read %d offsets below %d", size, s.Bytes, read, end)
+			}
+		}
+	}
+}
