@@ -2,9 +2,13 @@ package console_test
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/clustertest"
 )
@@ -90,4 +94,32 @@ func TestOutdatedACLs_ActiveController(t *testing.T) {
 func TestOutdatedACLs_ZooKeeperMode(t *testing.T) {
 	c := startWithACLs(t, clustertest.Config{ZooKeepers: 1, Brokers: 2})
 	checkOutdatedACLs(t, c, 2, 1, "ZooKeeper", c.ZooKeepers[0].Host)
+}
+
+func TestRevocationEndsADownload(t *testing.T) {
+	const records = 80 // far more bytes than the sockets hold
+	c := startWithACLs(t, clustertest.Config{Controllers: 1, Brokers: 1})
+	c.CreateTopic("t", 1, 1, "compression.type=uncompressed")
+	producer, value := c.Producer(), strings.Repeat("x", 500<<10)
+	for range records {
+		check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+	}
+	revoke := letAliceRead(t, c)
+	v := visit(t, c.Node(2)).as("alice", "a")
+	v.expect("/topics/t", `^200`)
+	req, err := http.NewRequest(http.MethodGet, v.url+"topics/t/download", nil)
+	check(t, err)
+	req.SetBasicAuth(v.user, v.password)
+	resp, err := new(http.Transport).RoundTrip(req)
+	check(t, err)
+	defer resp.Body.Close()
+	revoke()
+	v.expect("/topics/t", `^403`)
+	body, err := io.ReadAll(resp.Body)
+	check(t, err)
+	lines := strings.Split(strings.TrimSpace(string(body)), "\n")
+	last := lines[len(lines)-1]
+	if len(lines) > records/2 || !strings.HasPrefix(last, `{"incomplete":"You lack the READ permission`) {
+		t.Errorf("%d lines, the last is %.100s", len(lines), last)
+	}
 }

@@ -27,6 +27,8 @@ type Scan struct {
 	Ranges   []Range
 	MaxBytes int64
 	Progress func() // if not nil, called after each fetch
+	// Authorize, if not nil, is called before each fetch. Its first error fails all that is unread.
+	Authorize func() error
 
 	Bytes, Records int64 // read so far; bytes as stored
 	Limited        bool  // the context or MaxBytes ended the scan
@@ -35,6 +37,8 @@ type Scan struct {
 	close func()
 	codec batch.Decompressor
 	errs  []error
+	// denied is the error of Authorize.
+	denied error
 }
 
 // NewScan prepares a scan, which must be closed.
@@ -57,8 +61,8 @@ func (s *Scan) Unread() (offsets int64) {
 	return offsets
 }
 
-// Err says which partitions failed.
-func (s *Scan) Err() error { return errors.Join(s.errs...) }
+// Err says which partitions failed, and why Authorize ended the scan.
+func (s *Scan) Err() error { return errors.Join(s.denied, errors.Join(s.errs...)) }
 
 // Oldest calls visit for the records of one partition after the other, in the order of their offsets, until
 // visit returns false. A record is valid only during the call.
@@ -94,13 +98,21 @@ func (s *Scan) recordFailure(ctx context.Context, p Partition, err error) {
 		s.Limited = true
 		return
 	}
-	s.errs = append(s.errs, fmt.Errorf("partition %d: %w", p.Index, err))
+	if s.denied == nil {
+		s.errs = append(s.errs, fmt.Errorf("partition %d: %w", p.Index, err))
+	}
 }
 
 var errNoProgress = errors.New("the leader sent no records")
 
 // readOnce fetches at the reader's position and passes the records to it.
 func (s *Scan) readOnce(ctx context.Context, p Partition, r *recordReader, maxBytes int32) error {
+	if s.denied == nil && s.Authorize != nil {
+		s.denied = s.Authorize()
+	}
+	if s.denied != nil {
+		return s.denied
+	}
 	from := r.next
 	f, err := s.fetch(ctx, p, from, maxBytes)
 	if err != nil {

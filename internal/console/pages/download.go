@@ -24,7 +24,7 @@ func download(ctx context.Context, r *request) (any, error) {
 	if len(ranges) == 0 {
 		return nil, err
 	}
-	scan := r.Kafka.NewScan(ranges, s.MaxBytes)
+	scan := s.newScan(r, ranges)
 	defer scan.Close()
 	h := r.response.Header()
 	h.Set("Content-Type", "application/x-ndjson")

@@ -45,7 +45,7 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 	}
 	began := time.Now()
 	ranges, err := selected.ranges(ctx, r.Kafka)
-	s := &search{selection: selected, Scan: r.Kafka.NewScan(ranges, selected.MaxBytes), MaxTime: scanTimeout}
+	s := &search{selection: selected, Scan: selected.newScan(r, ranges), MaxTime: scanTimeout}
 	defer s.Scan.Close()
 	r.Model = s
 	r.send("search-top", r)
@@ -78,7 +78,7 @@ func tailPage(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	ranges, err := selected.ranges(ctx, r.Kafka)
-	s := &search{selection: selected, Scan: r.Kafka.NewScan(ranges, selected.MaxBytes)}
+	s := &search{selection: selected, Scan: selected.newScan(r, ranges)}
 	defer s.Scan.Close()
 	s.Next = s.pageLink(r, "tail", "after", s.advance(s.after, ranges, endOf))
 	s.readNewest(ctx)

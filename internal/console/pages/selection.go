@@ -25,6 +25,8 @@ const (
 	maxTailMiB  = 64
 	// maxScanPartitions keeps a link with a cursor within the 8 KiB that proxies accept.
 	maxScanPartitions = 1000
+	// loginInterval is how often a scan checks the password again, which may cost more than a fetch.
+	loginInterval = time.Second
 )
 
 // selection is the records that the query parameters of a search, a live tail or a download ask for.
@@ -208,6 +210,22 @@ func (s *selection) ranges(ctx context.Context, k *Kafka) ([]kafkaquery.Range, e
 		err = errors.New("a leader did not report all of its partitions")
 	}
 	return ranges, err
+}
+
+// newScan returns a scan that ends when the user may no longer read the topic.
+func (s *selection) newScan(r *request, ranges []kafkaquery.Range) *kafkaquery.Scan {
+	scan, identified := r.Kafka.NewScan(ranges, s.MaxBytes), r.Now
+	scan.Authorize = func() error {
+		if time.Since(identified) >= loginInterval {
+			if _, refusal := r.Gate.Identify(r.http); refusal != nil {
+				return refusal
+			}
+			identified = time.Now()
+		}
+		_, err := r.readableTopic()
+		return cmp.Or(r.Kafka.CheckACLs(), err)
+	}
+	return scan
 }
 
 // advance returns a copy of a cursor with an offset from each range. Other partitions keep their positions.
