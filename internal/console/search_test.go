@@ -217,3 +217,20 @@ func TestInternalTopicsAreDecoded(t *testing.T) {
 	v.expect("/topics/__share_group_state/search", `"ShareSnapshot".*"groupId":"queue"`)
 	v.expect("/topics/t/download", `"transactional":true,"producer_id":(\d+),"key".*"note":"abort marker"`)
 }
+
+func TestPositionsInARecreatedTopic(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Combined: 1})
+	c.CreateTopic("t", 2, 1)
+	c.Produce("t", 0, "a", "b")
+	v := visit(t, c.Nodes[0])
+	v.expect("/topics/t/tail", `^200 .* b `)
+	tail := v.next("/topics/t/tail")
+	_, err := c.Admin().DeleteTopic(t.Context(), "t")
+	check(t, err)
+	v.expect("/topics/t", `^404`)
+	c.CreateTopic("t", 1, 1)
+	c.Produce("t", 0, "new-0", "new-1", "new-2")
+	v.expect(tail, `^200 .*created again.* new-2 .* new-1 .* new-0 `)
+	v.expect(v.next(tail), `^200`, "new-", "created again")
+	v.expect(strings.Replace(tail, "/tail", "/download", 1), `^410`, "new-")
+}

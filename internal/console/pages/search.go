@@ -73,6 +73,11 @@ func searchPage(ctx context.Context, r *request) (any, error) {
 // tailPage returns the newest matches after a cursor. The script asks for Next every second, so the login,
 // the ACLs and the rule for contents are checked each time.
 func tailPage(ctx context.Context, r *request) (any, error) {
+	if t, err := r.readableTopic(); err == nil && isOfEarlierTopic(r, t) {
+		r.warn(errRecreated)
+		r.Query.Del("id")
+		r.Query.Set("after", "") // All records of the new topic are new.
+	}
 	selected, err := newSelection(r, maxTailMiB)
 	if err != nil {
 		return nil, err

@@ -29,6 +29,8 @@ const (
 	loginInterval = time.Second
 )
 
+var errRecreated = errors.New("the topic was deleted and created again")
+
 // selection is the records that the query parameters of a search, a live tail or a download ask for.
 type selection struct {
 	Topic      string
@@ -42,6 +44,7 @@ type selection struct {
 	raw                     bool   // do not decode internal topics
 
 	after, before cursor
+	topicID       string // of the topic to which the offsets of a cursor belong
 }
 
 // cursor holds an offset, or Unknown, for each partition of a selection.
@@ -86,7 +89,10 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 	headerName, headerValue, _ := strings.Cut(q.Get("header"), "=")
 	s := &selection{
 		Topic: t.Name, key: []byte(q.Get("key")), value: []byte(q.Get("value")), headerName: headerName,
-		headerValue: []byte(headerValue), late: q.Has("late"), raw: q.Has("raw"),
+		headerValue: []byte(headerValue), late: q.Has("late"), raw: q.Has("raw"), topicID: t.ID.String(),
+	}
+	if isOfEarlierTopic(r, t) {
+		return nil, refuse(http.StatusGone, "The position in this link belongs to a deleted topic of this name.")
 	}
 	mib, err := strconv.Atoi(cmp.Or(strings.TrimSpace(q.Get("mib")), strconv.Itoa(maxMiB)))
 	if err != nil || mib < 1 || mib > maxMiB {
@@ -108,6 +114,12 @@ func newSelection(r *request, maxMiB int) (*selection, error) {
 		return nil, refuse(http.StatusBadRequest, "The time range ends before it begins.")
 	}
 	return s, nil
+}
+
+// isOfEarlierTopic reports whether the request's cursor was made before the topic was deleted and created
+// again.
+func isOfEarlierTopic(r *request, t *meta.Topic) bool {
+	return r.Query.Has("id") && r.Query.Get("id") != t.ID.String()
 }
 
 func (r *request) timeParameter(name string, missing int64) (int64, error) {
@@ -222,7 +234,10 @@ func (s *selection) newScan(r *request, ranges []kafkaquery.Range) *kafkaquery.S
 			}
 			identified = time.Now()
 		}
-		_, err := r.readableTopic()
+		t, err := r.readableTopic()
+		if err == nil && t.ID.String() != s.topicID {
+			err = errRecreated
+		}
 		return cmp.Or(r.Kafka.CheckACLs(), err)
 	}
 	return scan
@@ -245,7 +260,8 @@ func endOf(r kafkaquery.Range) int64   { return r.End }
 func (s *selection) link(r *request, view, cursorName string, c cursor) string {
 	q := r.http.URL.Query()
 	for name := range q {
-		if name == "after" || name == "before" || q.Get(name) == "" && name != "raw" && name != "late" {
+		ofCursor := name == "after" || name == "before" || name == "id"
+		if ofCursor || q.Get(name) == "" && name != "raw" && name != "late" {
 			q.Del(name)
 		}
 	}
@@ -256,6 +272,7 @@ func (s *selection) link(r *request, view, cursorName string, c cursor) string {
 	}
 	if c != nil {
 		q.Set(cursorName, c.String())
+		q.Set("id", s.topicID)
 	}
 	return view + "?" + q.Encode()
 }
