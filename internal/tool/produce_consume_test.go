@@ -1,7 +1,10 @@
 package tool
 
 import (
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -38,6 +41,7 @@ func TestProduceAndConsume(t *testing.T) {
 		{line: "consume a/b", errs: "INVALID_TOPIC", code: 1},
 		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"},
 		{line: "consume missing --timeout-ms 50", errs: "The topic missing does not exist"}, // It was not created.
+		{line: "consume missing -g g --timeout-ms 50", errs: "The topic missing does not exist"},
 		{line: "produce", errs: "name a topic\n`kalda help produce`", code: 1},
 		{line: "produce t -k a --key-separator :", errs: "exclude each other", code: 1},
 		{line: "consume t u", errs: "one topic is expected", code: 1},

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -30,7 +32,7 @@ func Consume(env *cli.Env, args []string) int {
 		{Name: "from-beginning", Help: "Start with the oldest record (the default)."},
 		{Name: "from-end", Help: "Print only the records that arrive from now on."},
 		{Name: "max-messages", Short: "n", Arity: opt.Required, Arg: "number", Help: "End after so many records."},
-		opt.Value("timeout-ms", "ms", "End when no record has come for so long."),
+		opt.Value("timeout-ms", "ms", "End when no record has come for so long. Joining a group does not count."),
 		{
 			Name: "group", Short: "g", Arity: opt.Required, Arg: "id",
 			Help: "Read as a member of this group, and resume where it has stopped.",
@@ -50,12 +52,15 @@ func consume(in *invocation) (int, error) {
 	if err != nil {
 		return 1, err
 	}
-	if c.reader, err = openTopic(in); err != nil {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	joining, endJoining := context.WithCancel(ctx)
+	defer endJoining()
+	if c.reader, err = openTopic(in, endJoining); err != nil {
 		return 1, err
 	}
 	defer c.reader.Close(10 * time.Second)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ignoreBrokenPipes()
 	stop, done := signals()
 	defer done()
 	go func() {
@@ -66,7 +71,7 @@ func consume(in *invocation) (int, error) {
 		}
 	}()
 	for ctx.Err() == nil && (c.limit < 0 || c.count < c.limit) {
-		records, readErr := c.poll(ctx)
+		records, readErr := c.pollAfterJoin(ctx, joining)
 		outcomes, err := c.print(records)
 		if writeErr := c.out.Flush(); writeErr != nil {
 			outcomes, err = nil, writeErr
@@ -74,11 +79,32 @@ func consume(in *invocation) (int, error) {
 		if c.settle(records, outcomes); errors.Is(readErr, errIdle) {
 			break
 		}
+		if errors.Is(err, syscall.EPIPE) { // as in `kalda consume t | head`
+			return signalled(syscall.SIGPIPE), nil
+		}
 		if err := cli.FirstError(err, readErr); err != nil {
 			return 1, err
 		}
 	}
 	return 0, nil
+}
+
+// joinTimeout is longer than a group waits for a dead member by default.
+const joinTimeout = time.Minute
+
+// pollAfterJoin is poll, but the time until joining ends does not count against --timeout-ms.
+func (c *consumption) pollAfterJoin(ctx, joining context.Context) ([]*kgo.Record, error) {
+	if c.timeout < 0 || joining.Err() != nil {
+		return c.poll(ctx)
+	}
+	limit := max(joinTimeout, c.timeout)
+	joining, cancel := context.WithTimeout(joining, limit)
+	defer cancel()
+	records, err := c.reader.Poll(joining, c.limit-c.count)
+	if err == nil && errors.Is(joining.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("could not join the group within %v", limit)
+	}
+	return records, err
 }
 
 func newConsumption(in *invocation) (*consumption, error) {
@@ -113,9 +139,13 @@ func newConsumption(in *invocation) (*consumption, error) {
 }
 
 // openTopic returns a reader once a broker has answered. A topic that does not exist yet is read from its
-// beginning even with --from-end, because all its records arrive from now on.
-func openTopic(in *invocation) (*kclient.Reader, error) {
+// beginning even with --from-end, because all its records arrive from now on. endJoining is called when
+// the group has given the reader its assignment, or when there is none to wait for.
+func openTopic(in *invocation, endJoining func()) (*kclient.Reader, error) {
 	sub := kclient.Subscription{Topic: in.topic, NoGroup: in.props["group.id"] == ""}
+	if sub.OnRebalance = func(bool, map[string][]int32) { endJoining() }; sub.NoGroup {
+		endJoining()
+	}
 	reader, err := kclient.NewReader(in.Env, in.props, sub)
 	if err != nil {
 		return nil, err
@@ -125,6 +155,7 @@ func openTopic(in *invocation) (*kclient.Reader, error) {
 	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		fmt.Fprintf(in.Err, "The topic %s does not exist. Waiting for it.\n", in.topic)
+		endJoining()
 		if err = nil; in.props["auto.offset.reset"] == "latest" {
 			reader.Close(time.Second)
 			in.props["auto.offset.reset"] = "earliest"

@@ -304,6 +304,7 @@ func startOffset(o *opt.Options) (kgo.Offset, error) {
 func (c *consumption) run() (code int, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	ignoreBrokenPipes()
 	stop, done := signals()
 	defer done()
 	var ended atomic.Int32

@@ -43,6 +43,10 @@ func signals() (<-chan os.Signal, func()) {
 	return got, func() { signal.Stop(got) }
 }
 
+// ignoreBrokenPipes turns a write to a closed standard output into an error. SIGPIPE would end a consumer
+// before it has left its group, and the next member would wait for a whole session.
+func ignoreBrokenPipes() { signal.Ignore(syscall.SIGPIPE) }
+
 // signalled is the exit code of a JVM that a signal ended.
 func signalled(s os.Signal) int {
 	if n, ok := s.(syscall.Signal); ok {
