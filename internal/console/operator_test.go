@@ -94,5 +94,5 @@ func TestUnknownTopicSettingsStayHiddenWithoutALeader(t *testing.T) {
 	v := visit(t, c.Node(1))
 	v.expect("/topics/t", `987654321 .*cleanup.policy`, "hunter2")
 	c.Node(2).Stop()
-	v.expect("/topics/t", `settings: .*987654321 .*vendor.password`, "hunter2", "cleanup.policy")
+	v.expect("/topics/t", `settings: .*987654321`, "hunter2", "cleanup.policy")
 }

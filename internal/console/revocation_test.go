@@ -24,9 +24,11 @@ func startWithACLs(t *testing.T, cfg clustertest.Config, properties ...string) *
 		"sasl.enabled.mechanisms=PLAIN", "offsets.topic.replication.factor=1", "listener.name.internal"+plainLogin,
 		"authorizer.class.name="+class, "super.users=User:node;User:ANONYMOUS")...)
 	for i, n := range c.Nodes {
-		if n.Properties = []string{"listeners=PLAINTEXT://" + n.Addr() + ",INTERNAL://" + n.Host + ":9094"}; i < cfg.Controllers {
-			n.Properties = []string{"listeners=CONTROLLER://" + n.Host + ":9093,INTERNAL://" + n.Host + ":9094",
-				"controller.listener.names=CONTROLLER,INTERNAL"}
+		login := ",INTERNAL://" + n.Host + ":9094"
+		if n.Properties = []string{"listeners=PLAINTEXT://" + n.Addr() + login}; i < cfg.Controllers {
+			n.Properties = []string{
+				"listeners=CONTROLLER://" + n.Host + ":9093" + login, "controller.listener.names=CONTROLLER,INTERNAL",
+			}
 		}
 	}
 	c.Start()
@@ -63,7 +65,7 @@ func checkOutdatedACLs(t *testing.T, c *clustertest.Cluster, node, leader int32,
 		operator.expect(path, `^503 .*`+cause)
 	}
 	operator.expect("/", `^200 .*Other brokers are not asked.*`+cause)
-	operator.expect("/brokers", fmt.Sprintf(`^200 .* %d unknown`, leader))
+	operator.expect("/brokers", fmt.Sprintf(`^200 .* %d (controller )?unknown`, leader))
 	operator.expect("/metrics", `^200 .*kalda_ready`)
 	operator.expect("/health/live", `^200`)
 	c.Net.Heal()

@@ -1,6 +1,7 @@
 package tool
 
 import (
+	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -83,5 +84,42 @@ func TestConsume_WaitsForATopicAndSkipsAbortedRecords(t *testing.T) {
 	}
 	if c := <-code; c != 0 || out.String() != "committed\n" {
 		t.Errorf("exit code %d, %q", c, &out)
+	}
+}
+
+func TestConsume_JoiningIsNotIdleTime(t *testing.T) {
+	at := startNode(t, "127.0.0.1:0", "group.initial.rebalance.delay.ms=6000").Addr("PLAINTEXT").String()
+	var out, errs lockedText
+	env := &cli.Env{Out: &out, Err: &errs, Getenv: noVariables}
+	for _, line := range []string{"produce t a b", "consume t -g g -n 2 --timeout-ms 5000"} {
+		if code := Dispatch(env, patient(line+" -b "+at)); code != 0 {
+			t.Fatalf("%s: exit code %d, %q", line, code, &errs)
+		}
+	}
+	if out.String() != "a\nb\n" {
+		t.Errorf("printed %q", &out)
+	}
+}
+
+func TestConsume_LeavesItsGroupOnAClosedPipe(t *testing.T) {
+	at := aNode(t)
+	reader, closed, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closed.Close()
+	reader.Close()
+	var out, errs lockedText
+	run := func(line string, out io.Writer) int {
+		return Dispatch(&cli.Env{Out: out, Err: &errs, Getenv: noVariables}, patient(line+" -b "+at))
+	}
+	run("produce t a b", &out)
+	// Only a write to the real standard output raises the signal.
+	if code := run("consume t -g g", closed); code != 141 || !signal.Ignored(syscall.SIGPIPE) {
+		t.Errorf("exit code %d, %q", code, &errs)
+	}
+	began := time.Now()
+	if run("consume t -g g -n 2", &out); out.String() != "a\nb\n" || time.Since(began) > 40*time.Second {
+		t.Errorf("the next member printed %q after %v", &out, time.Since(began))
 	}
 }
