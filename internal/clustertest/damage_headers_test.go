@@ -35,6 +35,12 @@ func zeroBatch(at batch.Offset) func([]byte) []byte {
 
 // produceSequence sends one record of producer 777 to t-0, and returns its offset.
 func produceSequence(t *testing.T, c *Cluster, n *Node, sequence int32) int64 {
+	r := sendSequence(t, c, n, sequence)
+	wantOutcome(t, kerr.Code(r.ErrorCode), kerr.None)
+	return r.BaseOffset
+}
+
+func sendSequence(t *testing.T, c *Cluster, n *Node, sequence int32) kmsg.ProduceResponseTopicPartition {
 	h := batch.NoProducer(0, 0, time.Now().UnixMilli())
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 777, 0, sequence
 	records, err := batch.Build(nil, h, []batch.Record{{Value: fmt.Append(nil, sequence)}})
@@ -44,8 +50,7 @@ func produceSequence(t *testing.T, c *Cluster, n *Node, sequence int32) int64 {
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}},
 	}}}).RequestWith(t.Context(), n)
 	c.must(err)
-	wantOutcome(t, kerr.Code(resp.Topics[0].Partitions[0].ErrorCode), kerr.None)
-	return resp.Topics[0].Partitions[0].BaseOffset
+	return resp.Topics[0].Partitions[0]
 }
 
 // A start replays the damaged header of a producer's last batch, and the segment rolls before the repair.

@@ -190,7 +190,7 @@ func TestDamage_TheNextTransactionGetsItsMarker(t *testing.T) {
 // The damage turns the last batch's sequence into that of the next one, or opens a transaction.
 func TestDamage_AnIdempotentProducerLosesNoBatch(t *testing.T) {
 	for field, damage := range map[string]func([]byte) []byte{
-		"sequence": flipInBatch(2, 56, 1), "attributes": flipInBatch(0, attributesByte, 0x10),
+		"sequence": flipInBatch(2, sequenceByte, 1), "attributes": flipInBatch(0, attributesByte, 0x10),
 	} {
 		t.Run(field, func(t *testing.T) {
 			Run(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, cluster *Cluster) {

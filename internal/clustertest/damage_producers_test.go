@@ -29,7 +29,7 @@ func TestDamage_ADeletedBatchHasNoDuplicate(t *testing.T) {
 			c.put(producer, "a", "earlier")
 		}
 		c.put(c.Producer(), "b", "other")
-		replayDeletedDamage(t, c, 3, firstSegment, flipInBatch(2, 56, 1)) // Sequence 2 becomes 3.
+		replayDeletedDamage(t, c, 3, firstSegment, flipInBatch(2, sequenceByte, 1)) // Sequence 2 becomes 3.
 		err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("next")}).FirstErr()
 		if !errors.Is(err, kerr.OutOfOrderSequenceNumber) {
 			t.Errorf("the next batch got %v", err)
@@ -75,6 +75,57 @@ func TestDamage_AnUnaffectedProducerLearnsThatItIsFenced(t *testing.T) {
 		defer cancel()
 		if err := txn.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); !errors.Is(err, kerr.InvalidProducerEpoch) {
 			t.Errorf("the fenced producer got %v", err)
+		}
+	})
+}
+
+// Zeros cover a deleted commit marker and the batch after it. The repair of a later batch replays them.
+func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
+		c, n := compactedTopic{cluster}, cluster.Node(2)
+		c.CreateTopicOn("t", []int32{2, 3, 4})
+		plain := c.Producer(kgo.DisableIdempotentWrite())
+		for _, value := range []string{"deleted", "spoiled"} { // at the offsets 1 and 5
+			txn := c.Producer(kgo.TransactionalID(value))
+			c.put(plain, "k", "before")
+			c.must(txn.BeginTransaction())
+			c.put(txn, "k", value)
+			c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+			time.Sleep(100 * time.Millisecond) // for the marker
+			c.put(plain, "k", "after")
+		}
+		c.must(deleteRecordsBefore(t, n, 5))
+		editSegment(t, n, firstSegment, func(log []byte) []byte {
+			marker, next := batchAt(log, 2), batchAt(log, 3)
+			clear(marker)
+			clear(next)
+			return corruptText("spoiled")(log)
+		})
+		fetchCommittedOnce(t, n, 5, 1<<20)
+		time.Sleep(11 * time.Minute)
+		awaitLeader(cluster, 2)
+		if r := fetchCommittedOnce(t, n, 5, 1<<20); r.LastStableOffset != 8 {
+			t.Errorf("last stable offset %d, want 8", r.LastStableOffset)
+		}
+	})
+}
+
+// One bit turns the deleted sequence 0 into 4, which then arrives before 3.
+func TestDamage_ADeletedBatchIsNotRestored(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		n := c.Node(2)
+		c.CreateTopicOn("t", []int32{2})
+		for sequence := range int32(3) {
+			produceSequence(t, c, n, sequence)
+		}
+		c.Produce("t", 0, "keeps the segment")
+		c.must(deleteRecordsBefore(t, n, 3))
+		n.Stop()
+		editSegment(t, n, firstSegment, flipInBatch(0, sequenceByte, 4))
+		n.Start()
+		awaitLeader(c, 2)
+		if r := sendSequence(t, c, n, 4); r.ErrorCode != kerr.OutOfOrderSequenceNumber.Code {
+			t.Errorf("sequence 4 got %+v", r)
 		}
 	})
 }

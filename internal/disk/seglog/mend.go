@@ -390,7 +390,7 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if c.overflows(&b) && (!ok || next.base > b.last) {
+	if c.overflows(&b, &next, ok) {
 		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment, as cleaners "+
 			"before Apache Kafka 0.11 left it; start Apache Kafka on this folder once, which splits the segment",
 			file, ErrCorrupt, b.last)
@@ -426,10 +426,16 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 }
 
 // overflows reports whether a batch lies beyond what its segment's indexes can hold, although its base offset
-// shows no damage: it fits before the next segment, and one flipped bit does not explain it.
-func (c *scan) overflows(b *header) bool {
-	return b.last-c.s.base > math.MaxInt32 && b.last < c.next && c.next < math.MaxInt64 &&
-		bits.OnesCount64(uint64(b.base^c.end)) > 1
+// shows no damage: the following batch lies there too. A last batch must fit before the next segment, and one
+// flipped bit must not explain it.
+func (c *scan) overflows(b, following *header, isFollowed bool) bool {
+	switch {
+	case b.last-c.s.base <= math.MaxInt32 || b.last >= c.next:
+		return false
+	case isFollowed:
+		return following.base > b.last
+	}
+	return c.next < math.MaxInt64 && bits.OnesCount64(uint64(b.base^c.end)) != 1
 }
 
 func (l *Log) setBase(h *handle, file string, pos int64, base batch.Offset) error {

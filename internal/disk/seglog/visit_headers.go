@@ -80,7 +80,7 @@ const maxMarkerSize = 78 + binary.MaxVarintLen64 - 1
 //   - a batch before a gap in the offsets, because a raised length skips the batches after it;
 //   - a control batch, because a lowered length cuts off its record;
 //   - any batch that is as small as a marker, because it may be one whose attributes are damaged;
-//   - a producer's batch before the log start, which neither a reader nor the scrub would ever verify;
+//   - a batch before the log start, which neither a reader nor the scrub would ever verify;
 //   - the first of a run of entries in an old format, which may be a batch with a damaged magic byte.
 type headerWalk struct {
 	log   *Log
@@ -153,7 +153,7 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 	control := hd.magic == 2 && batch.View(b).Control()
 	firstOld := hd.magic != 2 && hd.size >= batch.HeaderSize && (w.pending.size == 0 || w.pending.magic == 2)
 	w.pending = header{}
-	deleted := hd.producer && hd.last >= w.next && hd.last < w.log.StartOffset()
+	deleted := hd.last >= w.next && hd.last < w.log.StartOffset()
 	if control || firstOld || deleted || hd.magic == 2 && hd.size <= maxMarkerSize {
 		if ok, err = w.verify(hd); !ok {
 			return false, err

@@ -169,13 +169,14 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 const restoreSpan = 1 << 20
 
 // restoreRecentBatches reads the batches that a snapshot omitted of a producer, at most once. A snapshot has
-// only the last batch, but a producer may retry its last five. The caller holds mu.
+// only the last batch, but a producer may retry its last five. Deleted batches are left out, because no
+// repair would correct them. The caller holds mu.
 func (p *Partition) restoreRecentBatches(producer int64) error {
 	restore := p.producers.BeginRestore(producer)
 	if restore == nil {
 		return nil
 	}
-	err := p.Log().VisitHeaders(max(restore.Before-restoreSpan, 0), func(v batch.View) error {
+	err := p.Log().VisitHeaders(max(restore.Before-restoreSpan, p.LogStart()), func(v batch.View) error {
 		if !restore.Add(v) {
 			return io.EOF
 		}
