@@ -111,7 +111,7 @@ func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) {
 }
 
 // One bit turns the deleted sequence 0 into 4, which then arrives before 3.
-func TestDamage_ADeletedBatchIsNotRestored(t *testing.T) {
+func TestDamage_OnlyIntactDeletedBatchesAreRestored(t *testing.T) {
 	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.CreateTopicOn("t", []int32{2})
@@ -126,6 +126,9 @@ func TestDamage_ADeletedBatchIsNotRestored(t *testing.T) {
 		awaitLeader(c, 2)
 		if r := sendSequence(t, c, n, 4); r.ErrorCode != kerr.OutOfOrderSequenceNumber.Code {
 			t.Errorf("sequence 4 got %+v", r)
+		}
+		if got := produceSequence(t, c, n, 1); got != 1 {
+			t.Errorf("the retry of an intact deleted batch got offset %d, want 1", got)
 		}
 	})
 }

@@ -391,9 +391,9 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 		return 0, err
 	}
 	if c.overflows(&b, &next, ok) {
-		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment, as cleaners "+
-			"before Apache Kafka 0.11 left it; start Apache Kafka on this folder once, which splits the segment",
-			file, ErrCorrupt, b.last)
+		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment. Several "+
+			"base offsets are damaged, or a cleaner before Apache Kafka 0.11 wrote it. If another replica is intact, "+
+			"move this partition's folder away", file, ErrCorrupt, b.last)
 	}
 	limit, n := c.next, b.last-b.base
 	if ok {

@@ -70,3 +70,9 @@ func (p *Partition) checkMarker(v batch.View, coordinatorEpoch int32, version in
 	basis, _ := p.producers.Basis(v.ProducerID())
 	return p.refusal(code, p.replayedHoles(basis))
 }
+
+// isDeletedDamage reports whether a header belongs to a hole before the log start. No repair will correct it,
+// so it is never applied.
+func isDeletedDamage(log *seglog.Log, v batch.View) bool {
+	return v.LastOffset() < log.StartOffset() && log.InHole(v.BaseOffset())
+}

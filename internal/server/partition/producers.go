@@ -80,8 +80,7 @@ func (p *Partition) replayProducers(
 				return nil
 			case v.BaseOffset() >= end:
 				return io.EOF
-			case v.LastOffset() < log.StartOffset() && log.InHole(v.BaseOffset()):
-				// No repair will correct this header. It may hide a marker, but only of deleted records.
+			case isDeletedDamage(log, v): // It may hide a marker, but only of deleted records.
 				state.ForgetTransactionsBefore(v.BaseOffset())
 				return nil
 			}
@@ -169,15 +168,14 @@ func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *rep
 const restoreSpan = 1 << 20
 
 // restoreRecentBatches reads the batches that a snapshot omitted of a producer, at most once. A snapshot has
-// only the last batch, but a producer may retry its last five. Deleted batches are left out, because no
-// repair would correct them. The caller holds mu.
+// only the last batch, but a producer may retry its last five. The caller holds mu.
 func (p *Partition) restoreRecentBatches(producer int64) error {
 	restore := p.producers.BeginRestore(producer)
 	if restore == nil {
 		return nil
 	}
-	err := p.Log().VisitHeaders(max(restore.Before-restoreSpan, p.LogStart()), func(v batch.View) error {
-		if !restore.Add(v) {
+	err := p.Log().VisitHeaders(max(restore.Before-restoreSpan, 0), func(v batch.View) error {
+		if !isDeletedDamage(p.Log(), v) && !restore.Add(v) {
 			return io.EOF
 		}
 		return nil
