@@ -125,3 +125,27 @@ func TestRevocationEndsADownload(t *testing.T) {
 		t.Errorf("%d lines, the last is %.100s", len(lines), last)
 	}
 }
+
+func TestOutdatedLogins_WithoutAnAuthorizer(t *testing.T) {
+	c := startCluster(t, clustertest.Config{Controllers: 1, Brokers: 2, Stopped: true},
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"sasl.enabled.mechanisms=SCRAM-SHA-256", "listener.name.internal.scram-sha-256.sasl.jaas.config="+
+			"org.apache.kafka.common.security.scram.ScramLoginModule required;")
+	for _, n := range c.Nodes[1:] {
+		n.Properties = []string{"listeners=PLAINTEXT://" + n.Addr() + ",INTERNAL://" + n.Host + ":9094"}
+	}
+	c.Start()
+	c.CreateTopicOn("t", []int32{2})
+	c.Produce("t", 0, "payload")
+	_, err := c.Admin().AlterUserSCRAMs(t.Context(), nil,
+		[]kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "c"}})
+	check(t, err)
+	carol := visit(t, c.Node(3)).as("carol", "c")
+	carol.expect("/topics/t/tail", `^200 .*payload`)
+	c.Net.Partition(c.Node(1).Host, c.Node(3).Host)
+	for _, view := range recordViews {
+		carol.expect("/topics/t/"+view, `^503 .*logins and ACLs may be outdated`, "payload")
+	}
+	c.Net.Heal()
+	carol.expect("/topics/t/tail", `^200 .*payload`)
+}

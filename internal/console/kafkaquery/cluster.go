@@ -29,7 +29,7 @@ const Unknown = -1
 var ErrNoRoute = errors.New("this node lacks inter.broker.listener.name, or the credentials for it")
 
 // ErrOutdated is the error of a query to another broker while Config.CheckACLs fails.
-var ErrOutdated = errors.New("this node's ACLs may be outdated")
+var ErrOutdated = errors.New("this node's logins and ACLs may be outdated")
 
 // Config connects a Cluster to its node.
 type Config struct {
@@ -37,8 +37,8 @@ type Config struct {
 	Addr    func(meta.NodeID) (string, error) // of a broker
 	Network transport.Network
 
-	// CheckACLs, if not nil, says why the node may have missed a change of the ACLs. Other brokers would
-	// answer what the user may no longer see, so only the broker Self is asked meanwhile.
+	// CheckACLs, if not nil, says why the node may have missed a change of ACLs or logins. Other brokers
+	// would answer what the user may no longer see, so only the broker Self is asked meanwhile.
 	CheckACLs func() error
 	Self      meta.NodeID
 

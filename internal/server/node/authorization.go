@@ -45,7 +45,7 @@ func (n *zooKeeperNode) publish(img *meta.Image, d *meta.Delta) {
 // maxACLAge is long enough for a usual election of a controller.
 const maxACLAge = 5 * time.Second
 
-// checkACLs trusts an active controller, which resigns when it loses its majority.
+// checkACLs trusts an active controller, which resigns 1.5 fetch timeouts after it loses its majority.
 func (n *kraftNode) checkACLs() error {
 	leads := n.quorum.Stalled() < maxACLAge && n.quorum.Status().Active
 	if leads || n.quorum.IsCurrentSince(time.Now().Add(-maxACLAge)) {

@@ -44,11 +44,9 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	}
 	withoutACLs := kafkaquery.New(queries)
 	n.closeAtStop(withoutACLs.Close)
-	if kafka.Cluster = withoutACLs; n.authorizer != nil {
-		queries.CheckACLs = n.source.checkACLs
-		kafka.Cluster = kafkaquery.New(queries)
-		n.closeAtStop(kafka.Close)
-	}
+	queries.CheckACLs = n.checkAccessRules
+	kafka.Cluster = kafkaquery.New(queries)
+	n.closeAtStop(kafka.Close)
 	if n.cfg.String("kalda.metrics.detail") == "all" {
 		n.register(withoutACLs)
 	} else {
@@ -71,6 +69,15 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		return nil
 	}
 	return err
+}
+
+// checkAccessRules returns the reason, if any, why the node may have missed a revocation. Logins depend on
+// the metadata as ACLs do: it holds the SCRAM credentials, the tokens and the listeners' dynamic settings.
+func (n *Node) checkAccessRules() error {
+	if err := n.source.checkACLs(); err != nil && (n.authorizer != nil || n.needsLogin()) {
+		return err
+	}
+	return nil
 }
 
 func (n *Node) closeAtStop(closeClient func()) {

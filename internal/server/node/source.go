@@ -26,7 +26,7 @@ type metadataSource interface {
 	setEndpoints([]meta.Endpoint)
 	// ready returns the reason, if any, why the node is not a full member of the cluster.
 	ready() error
-	// checkACLs returns the reason, if any, why the node may have missed a change of the ACLs.
+	// checkACLs returns the reason, if any, why the node may have missed a change of ACLs or logins.
 	checkACLs() error
 	isActiveController() bool
 	brokerState() lifecycle.State
