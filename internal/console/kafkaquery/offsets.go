@@ -3,11 +3,14 @@ package kafkaquery
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/montag"
 )
 
@@ -37,6 +40,16 @@ func (c *Cluster) leaderOf(p Partition) meta.NodeID {
 	return meta.NoNode
 }
 
+// offlineError names the first of some partitions that have no leader, and counts the others.
+func offlineError(offline []Partition) error {
+	first := slices.MinFunc(offline, Partition.Compare)
+	err := fmt.Errorf("%w: partition %d of %s is offline", kerr.LeaderNotAvailable, first.Index, first.Topic)
+	if len(offline) > 1 {
+		err = fmt.Errorf("%w, and %d more", err, len(offline)-1)
+	}
+	return err
+}
+
 // Offsets returns each partition's first offset at or after a timestamp, or -1 if there is none. Partitions
 // whose leaders did not answer are missing.
 func (c *Cluster) Offsets(ctx context.Context, of []Partition, timestamp int64) (map[Partition]int64, error) {
@@ -55,6 +68,9 @@ func (c *Cluster) listOffsets(
 	answers := make(map[Partition]*kmsg.ListOffsetsResponseTopicPartition, len(partitions))
 	var mu sync.Mutex
 	err := scatter(partitions, c.leaderOf, func(leader meta.NodeID, led []Partition) error {
+		if leader == meta.NoNode {
+			return offlineError(led)
+		}
 		req := kmsg.NewPtrListOffsetsRequest()
 		for name, ofTopic := range groupBy(led, topicOf) {
 			t := kmsg.ListOffsetsRequestTopic{Topic: name}

@@ -45,7 +45,7 @@ func download(ctx context.Context, r *request) (any, error) {
 		_ = json.NewEncoder(w).Encode(struct { // Flush reports a failure.
 			Incomplete string `json:"incomplete"`
 			Continue   string `json:"continue"`
-		}{printable(err.Error()), s.link(r, "download", "after", s.advance(s.after, scan.Ranges, startOf))})
+		}{printable(oneLine(err)), s.link(r, "download", "after", s.advance(s.after, scan.Ranges, startOf))})
 	}
 	if w.Flush() != nil {
 		panic(http.ErrAbortHandler) // The client must not take a partial file for a whole one.

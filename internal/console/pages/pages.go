@@ -185,7 +185,7 @@ func (c *console) serve(route route) http.HandlerFunc {
 		if err := c.render(&out, r, route); err != nil {
 			refusal, ok := errors.AsType[*access.Refusal](err)
 			if !ok {
-				refusal = &access.Refusal{Status: http.StatusServiceUnavailable, Reason: err.Error()}
+				refusal = &access.Refusal{Status: http.StatusServiceUnavailable, Reason: oneLine(err)}
 			}
 			r.Title, r.Model = http.StatusText(refusal.Status), refusal.Reason
 			refusal.WriteHeader(w)
@@ -236,6 +236,17 @@ func (r *request) send(templateName string, data any) {
 
 func refuse(status int, format string, args ...any) error {
 	return &access.Refusal{Status: status, Reason: fmt.Sprintf(format, args...)}
+}
+
+// oneLine returns the distinct lines of a joined error, separated by semicolons.
+func oneLine(err error) string {
+	var lines []string
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "; ")
 }
 
 const maxWarnings = 5
