@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -442,6 +443,26 @@ func TestTheBalancerCopiesAPartitionWithUncleanElectionsOnlyToDrain(t *testing.T
 	for name, enable := range map[string]func(*Cluster){
 		"topic":   func(c *Cluster) { c.Start(); c.CreateTopic("t", 2, 1, key+"=true") },
 		"cluster": func(c *Cluster) { c.Start(); c.CreateTopic("t", 2, 1); c.setBrokerConfig(key, "true") },
+		"broker, against the cluster's default": func(c *Cluster) {
+			c.Start()
+			c.CreateTopic("t", 2, 1)
+			c.setBrokerConfig(key, "false")
+			c.Start(c.Add(4, Broker, "cordoned.log.dirs=*"))
+			c.setBrokerConfig(key, "true", 4)
+		},
+		"broker's file, overridden": func(c *Cluster) {
+			c.Node(2).Properties = append(c.Node(2).Properties, key+"=true")
+			c.Start()
+			c.CreateTopic("t", 2, 1)
+			c.setBrokerConfig(key, "false")
+		},
+		"stopped node's dynamic value": func(c *Cluster) {
+			c.Start()
+			c.CreateTopic("t", 2, 1)
+			c.Start(c.Add(4, Broker, "cordoned.log.dirs=*"))
+			c.setBrokerConfig(key, "true", 4)
+			c.Node(4).Stop()
+		},
 		"controller's file": func(c *Cluster) {
 			c.Node(1).Properties = append(c.Node(1).Properties, key+"=true")
 			c.Start()
@@ -483,5 +504,37 @@ func TestADecommissionedBrokerWithoutACordonStaysEmptyUntilItsMarkIsDeleted(t *t
 		c.must(err)
 		c.awaitIdleBalancer()
 		c.wantEven(2, 3)
+	})
+}
+
+func TestTheBalancerFirstRebuildsThePartitionWithTheFewestReplicasInSync(t *testing.T) {
+	config := withBalancer(Config{Controllers: 1, Brokers: 4}, slowMoves, "kalda.balancer.moves.per.broker=1")
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		c.Node(5).Stop()
+		for _, name := range []string{"a", "b", "c", "d"} {
+			c.CreateTopicOn(name, []int32{2, 4, 3}, "min.insync.replicas=2")
+		}
+		c.CreateTopicOn("z", []int32{2, 4}, "min.insync.replicas=2")
+		c.Node(5).Start()
+		c.Node(4).Kill()
+		c.awaitLogged("dead broker 4")
+		if _, moves, _ := strings.Cut(c.log.text(""), "moving a partition "); !strings.HasPrefix(moves, "partition=z-0") {
+			t.Errorf("z-0 is under its min ISR, but the first move is %.100s", moves)
+		}
+	})
+}
+
+func TestDecommissionWithThrottleListsThatHaveRoomForOneMove(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 9, 1)
+		c.Start(c.Add(3, Broker))
+		var entries []string
+		for i := range (32_768 - 24) / len("10000:2,") {
+			entries = append(entries, strconv.Itoa(10_000+i)+":2")
+		}
+		list := kadm.AlterConfig{Name: balance.LeaderSide.ReplicasKey(), Value: new(strings.Join(entries, ","))}
+		_, err := c.Admin().AlterTopicConfigs(t.Context(), []kadm.AlterConfig{list}, "t")
+		c.must(err)
+		c.startBalancing("decommission 2 --no-unregister").wantExit(0, "Broker 2 holds no replicas")
 	})
 }

@@ -41,10 +41,15 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 			executor.NotStarted(m.ID, "")
 		}
 	}
-	for topic, refusal := range refused {
-		executor.ThrottleRefused(topic, refusal.Error())
+	// A list may have been too long only because of the entries that this step is about to remove.
+	postponed := map[string]error{}
+	for _, l := range a.Unthrottle.Lists {
+		if refusal := refused[l.Topic]; refusal != nil {
+			postponed[l.Topic] = refusal
+			delete(refused, l.Topic)
+		}
 	}
-	b.noticeRefusals(refused)
+	b.reportRefusals(executor, refused)
 	if err != nil {
 		return err
 	}
@@ -61,18 +66,29 @@ func (b *Balancer) act(ctx context.Context, v *View, executor *balance.Executor,
 	if err := b.elect(ctx, a.Elect); err != nil {
 		return err
 	}
+	return b.unthrottle(ctx, executor, a.Unthrottle, postponed)
+}
+
+// unthrottle removes throttles. postponed are this step's refusals of additions to the same topics' lists.
+// They count only if the removal is refused too; otherwise the next step tries again with shorter lists.
+func (b *Balancer) unthrottle(
+	ctx context.Context, executor *balance.Executor, changes balance.ThrottleChanges, postponed map[string]error,
+) error {
+	refused, err := b.alterThrottles(ctx, changes, true)
+	maps.DeleteFunc(postponed, func(topic string, _ error) bool { return refused[topic] == nil })
+	b.reportRefusals(executor, postponed)
 	// Entries that cannot be removed are an error only when no other work is left.
-	refused, err = b.alterThrottles(ctx, a.Unthrottle, true)
 	if err == nil && len(refused) > 0 && !executor.HasMoves() {
 		return refused[slices.Min(slices.Collect(maps.Keys(refused)))]
 	}
 	return err
 }
 
-// noticeRefusals reports the refusals of topics' lists, unless they repeat the last ones. The refusal for a
-// move that is already in flight is reported nowhere else.
-func (b *Balancer) noticeRefusals(refused map[string]error) {
+// reportRefusals reports the refusals of topics' lists to the executor and, unless they repeat the last ones,
+// to the user. The refusal for a move that is already in flight is reported nowhere else.
+func (b *Balancer) reportRefusals(executor *balance.Executor, refused map[string]error) {
 	for _, topic := range slices.Sorted(maps.Keys(refused)) {
+		executor.ThrottleRefused(topic, refused[topic].Error())
 		if b.refused[topic] == nil {
 			b.events.Notice(fmt.Sprintf("Cannot throttle moves: %v", refused[topic]))
 		}

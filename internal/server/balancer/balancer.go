@@ -36,8 +36,8 @@ type Balancer struct {
 	admin  Admin
 	events Events
 	owner  balance.Owner
-	// uncleanDefault is the controller's static unclean.leader.election.enable, if this runs on the controller.
-	uncleanDefault bool
+	// uncleanDefault is ServiceConfig.UncleanDefault, or nil in a command.
+	uncleanDefault func() bool
 	// starting is called directly before a move is requested.
 	starting func(*balance.Move)
 	// reader is asked for all metadata while it answers, so that successive views do not go back in time.

@@ -30,7 +30,7 @@ const (
 type brokerReport struct {
 	balance.Broker
 	dirs           *kmsg.DescribeLogDirsResponse
-	unclean        bool // its default of uncleanKey
+	unclean        bool // uncleanKey is true at any level of its configuration
 	decommissioned bool // it has decommissionedKey
 	err            error
 }
@@ -49,7 +49,7 @@ func (b *Balancer) read(ctx context.Context) (*View, error) {
 		p.NoLog = slices.Clone(p.Replicas) // until addSizes finds the logs
 	}
 	// The active controller's default counts, and no broker reports that, so any node's default does here.
-	answered, uncleanDefault := map[int32]bool{}, b.uncleanDefault
+	answered, uncleanDefault := map[int32]bool{}, b.uncleanDefault != nil && b.uncleanDefault()
 	for _, r := range reports {
 		if answered[r.ID] = !r.Down; !r.Down {
 			v.addSizes(r, parts)
@@ -171,7 +171,7 @@ func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error
 	keys := []string{balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey(), uncleanKey, decommissionedKey}
 	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(r.ID)), ConfigNames: keys},
-	}}
+	}, IncludeSynonyms: true}
 	configs, err := ask[*kmsg.DescribeConfigsResponse](ctx, b, r.ID, req)
 	if err != nil {
 		return err
@@ -185,7 +185,10 @@ func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error
 			case balance.LeaderSide.RateKey(), balance.FollowerSide.RateKey():
 				r.Rates[slices.Index(keys, c.Name)] = rateOf(c)
 			case uncleanKey:
-				r.unclean = isTrue(c)
+				r.unclean = isTrue(c.Value)
+				for _, overridden := range c.ConfigSynonyms {
+					r.unclean = r.unclean || isTrue(overridden.Value)
+				}
 			case decommissionedKey:
 				r.decommissioned = c.Source == kmsg.ConfigSourceDynamicBrokerConfig
 			}
@@ -194,8 +197,8 @@ func (b *Balancer) readBrokerConfigs(ctx context.Context, r *brokerReport) error
 	return nil
 }
 
-func isTrue(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-	return c.Value != nil && strings.EqualFold(strings.TrimSpace(*c.Value), "true")
+func isTrue(value *string) bool {
+	return value != nil && strings.EqualFold(strings.TrimSpace(*value), "true")
 }
 
 // askBroker reads a broker's configuration, disks and logs.
@@ -342,9 +345,8 @@ func (b *Balancer) readTopicConfigs(ctx context.Context, v *View, uncleanDefault
 			}
 			for _, c := range res.Configs {
 				if c.Name == uncleanKey {
-					overridesNodes := c.Source == kmsg.ConfigSourceDynamicTopicConfig ||
-						c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
-					unclean[res.ResourceName] = isTrue(c) || uncleanDefault && !overridesNodes
+					overridesNodes := c.Source == kmsg.ConfigSourceDynamicTopicConfig
+					unclean[res.ResourceName] = isTrue(c.Value) || uncleanDefault && !overridesNodes
 				} else if side := slices.Index(keys, c.Name); side >= 0 && c.Value != nil && *c.Value != "" {
 					lists := v.Throttled[res.ResourceName]
 					lists[side] = schema.ParseList(*c.Value)

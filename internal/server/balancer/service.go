@@ -25,8 +25,8 @@ var errDeposed = errors.New("this node is no longer the active controller")
 // ServiceConfig connects a Service to its node.
 type ServiceConfig struct {
 	balance.LoopConfig
-	// UncleanDefault is this node's static unclean.leader.election.enable.
-	UncleanDefault bool
+	// UncleanDefault reports whether this node knows of a default that enables unclean elections.
+	UncleanDefault func() bool
 	// Leadership returns whether this node is the active controller, and in which epoch.
 	Leadership func() (epoch int32, active bool)
 	// Connect returns the way to the brokers for one epoch, and a function that closes it.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"time"
 
@@ -41,7 +42,7 @@ func (n *kraftNode) buildBalancer() error {
 			RebuildDelay:   time.Duration(delay) * time.Millisecond,
 			MaxDownPercent: n.cfg.Int("kalda.balancer.max.down.percent"),
 		},
-		UncleanDefault: n.cfg.Bool("unclean.leader.election.enable"),
+		UncleanDefault: n.anyUncleanDefault,
 		Leadership: func() (int32, bool) {
 			s := n.quorum.Status()
 			return s.Epoch, s.Active
@@ -54,6 +55,26 @@ func (n *kraftNode) buildBalancer() error {
 	})
 	n.balancer.RegisterMetrics(n.reg)
 	return nil
+}
+
+// anyUncleanDefault reports whether this node's file, or the dynamic configuration of any registered node,
+// enables unclean elections. A failover can make another node's value the one that counts.
+func (n *kraftNode) anyUncleanDefault() bool {
+	const key = "unclean.leader.election.enable"
+	image := n.image.Load()
+	nodes := []meta.NodeID{meta.NodeID(n.cfg.NodeID)}
+	for b := range image.Brokers() {
+		nodes = append(nodes, b.ID)
+	}
+	for c := range image.Controllers() {
+		nodes = append(nodes, c.ID)
+	}
+	for _, id := range nodes {
+		if strings.EqualFold(strings.TrimSpace(image.Config(meta.ConfigBroker, fmt.Sprint(id))[key]), "true") {
+			return true
+		}
+	}
+	return n.cfg.Bool(key)
 }
 
 // brokerClients are the balancer's connections.
