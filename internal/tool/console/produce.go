@@ -20,7 +20,7 @@ import (
 const produceAbout = `Usage: kalda produce TOPIC [VALUE...] [options]
 
 Writes each VALUE as a record, or else each line of standard input. The broker creates a missing topic if
-its settings allow that. The exit code is 0 only if all records were acknowledged.
+its settings allow that. The exit code is 0 only if all records were acknowledged, or with acks=0, sent.
 
   kalda produce greetings hello
   printf 'ann:1\nbob:2\n' | kalda produce scores --key-separator :`

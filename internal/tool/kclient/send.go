@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,9 @@ type Sender struct {
 	manualBatches         bool
 	unflushed             int64 // bytes of the current manual batch
 	buffered              atomic.Int64
+
+	sending  sync.Mutex // held by Send and Flush, which also runs in the background; see resendIfRecreated
+	rejected rejectedRecords
 }
 
 // NewSender makes a producer. A caller that knows the RecordBound of its largest record passes it as
@@ -95,7 +99,7 @@ func (s *Sender) openClient() error {
 		return err
 	}
 	if s.Client != nil {
-		s.Flush()
+		s.flush()
 		s.Client.Close()
 	}
 	s.Client = client
@@ -110,7 +114,9 @@ func (s *Sender) Close() {
 
 // Flush waits until every record has an outcome, which delivery.timeout.ms bounds.
 func (s *Sender) Flush() {
-	_ = s.Client.Flush(context.Background()) // fails only with the context
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	s.flush()
 }
 
 // SendAndWait sends a record and returns its outcome.
@@ -126,15 +132,17 @@ func (s *Sender) SendAndWait(rec *kgo.Record) error {
 
 // Send queues a record, waiting up to max.block.ms for metadata and for memory. It calls done once.
 func (s *Sender) Send(rec *kgo.Record, done func(*kgo.Record, error)) {
+	s.sending.Lock()
+	defer s.sending.Unlock()
 	if err := s.prepare(rec); err != nil {
 		done(rec, s.javaError(rec, err))
 		return
 	}
 	size := sizeOf(rec)
-	finish := func(r *kgo.Record, err error) {
+	finish := s.resendIfRecreated(func(r *kgo.Record, err error) {
 		s.buffered.Add(-size)
 		done(r, s.javaError(r, err))
-	}
+	})
 	if s.buffered.Add(size) <= s.memory {
 		s.Client.Produce(context.Background(), rec, finish)
 		return
@@ -178,7 +186,7 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 		return nil
 	}
 	if s.unflushed+bound > batch {
-		s.Flush()
+		s.flush()
 		s.unflushed = 0
 	}
 	s.unflushed += bound - batchHeaderBytes

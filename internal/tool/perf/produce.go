@@ -252,7 +252,8 @@ func (t *produceTest) loop() error {
 	if !begun.IsZero() {
 		return t.commit()
 	}
-	return t.Client.Flush(context.Background())
+	t.Flush()
+	return nil
 }
 
 // sendOne sends a record, its latency counted from now on, the waiting for memory included.

@@ -1,0 +1,57 @@
+package kclient
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Java's producer follows a topic that is deleted and created again. franz-go fails all its records until the
+// topic is purged from the client, so the Sender does that and sends those records once more.
+
+// rejectedRecords holds the records that were sent to a topic id that no longer exists. They still count
+// toward buffer.memory.
+type rejectedRecords struct {
+	mu      sync.Mutex
+	records []rejectedRecord
+}
+
+type rejectedRecord struct {
+	record *kgo.Record
+	done   func(*kgo.Record, error)
+}
+
+// resendIfRecreated wraps a record's callback. A transaction is left to fail.
+func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Record, error) {
+	return func(r *kgo.Record, err error) {
+		if !errors.Is(err, kerr.UnknownTopicID) || s.settings.isSet("transactional.id") {
+			done(r, err)
+			return
+		}
+		s.rejected.mu.Lock()
+		defer s.rejected.mu.Unlock()
+		if s.rejected.records = append(s.rejected.records, rejectedRecord{r, done}); len(s.rejected.records) == 1 {
+			go s.Flush() // The caller may be waiting for input.
+		}
+	}
+}
+
+// flush is Flush for a caller that holds sending. Nothing is queued meanwhile, so records keep their order.
+func (s *Sender) flush() {
+	_ = s.Client.Flush(context.Background()) // fails only with the context
+	s.rejected.mu.Lock()
+	records := s.rejected.records
+	s.rejected.records = nil
+	s.rejected.mu.Unlock()
+	if len(records) == 0 {
+		return
+	}
+	s.Client.PurgeTopicsFromClient(records[0].record.Topic)
+	for _, r := range records {
+		s.Client.Produce(context.Background(), r.record, r.done)
+	}
+	_ = s.Client.Flush(context.Background())
+}
