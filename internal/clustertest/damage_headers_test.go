@@ -41,9 +41,15 @@ func produceSequence(t *testing.T, c *Cluster, n *Node, sequence int32) int64 {
 }
 
 func sendSequence(t *testing.T, c *Cluster, n *Node, sequence int32) kmsg.ProduceResponseTopicPartition {
+	return sendRecords(t, c, n, sequence, []batch.Record{{Value: fmt.Append(nil, sequence)}})
+}
+
+func sendRecords(
+	t *testing.T, c *Cluster, n *Node, sequence int32, values []batch.Record,
+) kmsg.ProduceResponseTopicPartition {
 	h := batch.NoProducer(0, 0, time.Now().UnixMilli())
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 777, 0, sequence
-	records, err := batch.Build(nil, h, []batch.Record{{Value: fmt.Append(nil, sequence)}})
+	records, err := batch.Build(nil, h, values)
 	c.must(err)
 	resp, err := (&kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: "t", TopicID: idOfTopic(t, n, "t"),

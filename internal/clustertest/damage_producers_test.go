@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kalda/kalda/internal/format/batch"
 )
 
 // replayDeletedDamage deletes the records before an offset. Node 2 then replays damage among them, and leads.
@@ -129,6 +131,26 @@ func TestDamage_OnlyIntactDeletedBatchesAreRestored(t *testing.T) {
 		}
 		if got := produceSequence(t, c, n, 1); got != 1 {
 			t.Errorf("the retry of an intact deleted batch got offset %d, want 1", got)
+		}
+	})
+}
+
+// The log starts within the producer's first batch, whose sequence is damaged from 0 to 8.
+func TestDamage_ABatchAcrossTheLogStartHasNoDuplicate(t *testing.T) {
+	Run(t, Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *Cluster) {
+		n := c.Node(2)
+		c.CreateTopicOn("t", []int32{2})
+		records := []batch.Record{{Value: make([]byte, 100)}, {OffsetDelta: 1}}
+		for _, sequence := range []int32{0, 2, 4} {
+			sendRecords(t, c, n, sequence, records)
+		}
+		c.must(deleteRecordsBefore(t, n, 1))
+		n.Stop()
+		editSegment(t, n, firstSegment, flipInBatch(0, sequenceByte, 8))
+		n.Start()
+		awaitLeader(c, 2)
+		if r := sendRecords(t, c, n, 8, records); r.ErrorCode != kerr.OutOfOrderSequenceNumber.Code {
+			t.Errorf("sequence 8 got %+v", r)
 		}
 	})
 }

@@ -12,6 +12,23 @@ import (
 // VisitHeaders is Visit, but what fn gets of a batch is its header alone, unless it is a control batch.
 // It skips entries of formats 0 and 1, which have no producer.
 func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error {
+	return l.visitHeaders(from, headerVisitor{visit: fn})
+}
+
+// VisitHeadersFor is VisitHeaders for a caller that uses only one producer's batches. It spares the reading
+// of other batches before the log start.
+func (l *Log) VisitHeadersFor(producer int64, from batch.Offset, fn func(v batch.View) error) error {
+	return l.visitHeaders(from, headerVisitor{visit: fn, producer: &producer})
+}
+
+type headerVisitor struct {
+	visit    func(v batch.View) error
+	producer *int64 // nil for all batches
+}
+
+func (v headerVisitor) uses(b batch.View) bool { return v.producer == nil || b.ProducerID() == *v.producer }
+
+func (l *Log) visitHeaders(from batch.Offset, visitor headerVisitor) error {
 	if err := l.wake(); err != nil {
 		return err
 	}
@@ -21,7 +38,7 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 		if i+1 < len(segs) {
 			limit = segs[i+1].base
 		}
-		if err := l.visitSegmentHeaders(segs[i], from, limit, fn); err != nil {
+		if err := l.visitSegmentHeaders(segs[i], from, limit, visitor); err != nil {
 			return l.fault("read", err)
 		}
 	}
@@ -30,9 +47,9 @@ func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error
 
 // visitSegmentHeaders has a rescan correct the damage that ends a walk, or make a hole of it, and continues.
 // Skipping the rest of the segment would lose producers and markers. limit is the next segment's base.
-func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, fn func(v batch.View) error) error {
+func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, visitor headerVisitor) error {
 	for rescannedFrom := int64(-1); ; {
-		w := headerWalk{log: l, limit: limit, visit: fn, next: from, damagedAt: math.MaxInt64}
+		w := headerWalk{log: l, limit: limit, headerVisitor: visitor, next: from, damagedAt: math.MaxInt64}
 		if pos, err := s.walkStart(from, min(limit, l.EndOffset())); err == nil {
 			if complete, err := w.run(s, pos); err != nil || complete {
 				return err
@@ -80,12 +97,12 @@ const maxMarkerSize = 78 + binary.MaxVarintLen64 - 1
 //   - a batch before a gap in the offsets, because a raised length skips the batches after it;
 //   - a control batch, because a lowered length cuts off its record;
 //   - any batch that is as small as a marker, because it may be one whose attributes are damaged;
-//   - a batch before the log start, which neither a reader nor the scrub would ever verify;
+//   - a batch that begins before the log start, which a reader or the scrub may never verify;
 //   - the first of a run of entries in an old format, which may be a batch with a damaged magic byte.
 type headerWalk struct {
+	headerVisitor
 	log   *Log
 	limit batch.Offset // a batch that reaches it has a damaged header
-	visit func(v batch.View) error
 
 	file      *handle
 	pending   header       // the batch that waits for the following header; its size is 0 before the first
@@ -153,7 +170,7 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 	control := hd.magic == 2 && batch.View(b).Control()
 	firstOld := hd.magic != 2 && hd.size >= batch.HeaderSize && (w.pending.size == 0 || w.pending.magic == 2)
 	w.pending = header{}
-	deleted := hd.last >= w.next && hd.last < w.log.StartOffset()
+	deleted := hd.magic == 2 && hd.last >= w.next && hd.base < w.log.StartOffset() && w.uses(b)
 	if control || firstOld || deleted || hd.magic == 2 && hd.size <= maxMarkerSize {
 		if ok, err = w.verify(hd); !ok {
 			return false, err

@@ -174,7 +174,7 @@ func (p *Partition) restoreRecentBatches(producer int64) error {
 	if restore == nil {
 		return nil
 	}
-	err := p.Log().VisitHeaders(max(restore.Before-restoreSpan, 0), func(v batch.View) error {
+	err := p.Log().VisitHeadersFor(producer, max(restore.Before-restoreSpan, 0), func(v batch.View) error {
 		if !isDeletedDamage(p.Log(), v) && !restore.Add(v) {
 			return io.EOF
 		}
