@@ -1,7 +1,6 @@
 package balance
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -270,9 +269,6 @@ func (s *step) planIfNeeded() bool {
 	}
 	plan := planExcept(s.cluster, s.cfg.Goals, s.cfg.Owner, s.excluded, s.freeing())
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m Move) bool { return !s.inScope(&m) })
-	slices.SortStableFunc(plan.Moves, func(a, b Move) int {
-		return cmp.Compare(s.startRank(&a), s.startRank(&b))
-	})
 	s.pending, s.blocked, s.plannedFor, s.outdated = plan.Moves, plan.Blocked, state, false
 	s.progressAt, s.overfull = time.Time{}, nil
 	for _, b := range plan.Brokers {
@@ -286,7 +282,8 @@ func (s *step) planIfNeeded() bool {
 // startRank puts first the drains that replace a replica outside the ISR, and among them the partitions with
 // the fewest replicas in sync. Those are the nearest to refusing writes and to losing records.
 func (s *step) startRank(m *Move) int {
-	if p := s.parts[m.ID]; m.Reason&Drain != 0 && len(without(without(m.From, m.To), p.ISR)) > 0 {
+	p := s.parts[m.ID]
+	if p != nil && m.Reason&Drain != 0 && len(without(without(m.From, m.To), p.ISR)) > 0 {
 		return len(p.ISR)
 	}
 	return math.MaxInt

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -71,7 +72,11 @@ func (s *step) countListEntries(t *traffic, m *Move) {
 }
 
 // startMoves starts every pending move that the limits allow, so each move that ends is replaced at once.
+// It ranks them by the current view, because ISRs change and NotStarted appends.
 func (s *step) startMoves() {
+	slices.SortStableFunc(s.pending, func(a, b Move) int {
+		return cmp.Compare(s.startRank(&a), s.startRank(&b))
+	})
 	t := s.currentTraffic()
 	s.pending = slices.DeleteFunc(s.pending, func(m Move) bool {
 		p := s.parts[m.ID]

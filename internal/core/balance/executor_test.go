@@ -588,3 +588,24 @@ func TestAThrottleListNeverExceedsWhatControllersAccept(t *testing.T) {
 		t.Errorf("%+v", m.status)
 	}
 }
+
+func TestAMoveThatDidNotStartKeepsItsRank(t *testing.T) {
+	c := newCluster(5, 0)
+	for i := range 30 {
+		c.add("a", i, 1000, 1, 4, 2)
+	}
+	urgent := c.add("z", 0, 1000, 1, 2).ID
+	m := newModel(t, c)
+	m.kill(2)
+	m.Brokers[1].Drain = true
+	m.step()
+	for attempt := range 3 {
+		a, _ := m.Step(m.now, m.Cluster)
+		if len(a.Start) == 0 || a.Start[0].ID != urgent {
+			t.Fatalf("attempt %d starts %v, want %v first, which has one replica in sync", attempt, a.Start, urgent)
+		}
+		for _, move := range a.Start {
+			m.NotStarted(move.ID, "")
+		}
+	}
+}
