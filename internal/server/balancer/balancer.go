@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,9 +42,15 @@ type Balancer struct {
 	// starting is called directly before a move is requested.
 	starting func(*balance.Move)
 	// reader is asked for all metadata while it answers, so that successive views do not go back in time.
+	// A failed round resets it to AnyBroker.
 	reader int32
+	// lastReader is the latest choice of reader. The next is the broker after it, because one that has stopped
+	// applying metadata still answers reads, and only lets changes time out.
+	lastReader int32
 	// controller takes the requests for the controller. In KRaft mode any broker forwards them.
 	controller int32
+	// viaReader makes the reader take the place of the controller that the brokers name. See roundFailed.
+	viaReader bool
 	// known is what brokers said when they last answered, for the racks and cordons of those that are down.
 	known map[int32]balance.Broker
 	// unlisted are the topics of which a broker had a log while the metadata omitted them. They are kept until
@@ -56,8 +63,8 @@ type Balancer struct {
 // New returns a Balancer. It sends nothing yet.
 func New(admin Admin, events Events) *Balancer {
 	return &Balancer{
-		admin: admin, events: events, reader: AnyBroker, known: map[int32]balance.Broker{},
-		unlisted: map[string]bool{}, starting: func(*balance.Move) {},
+		admin: admin, events: events, reader: AnyBroker, lastReader: AnyBroker,
+		known: map[int32]balance.Broker{}, unlisted: map[string]bool{}, starting: func(*balance.Move) {},
 	}
 }
 
@@ -117,7 +124,7 @@ func (b *Balancer) repeat(ctx context.Context, round func() (done bool, err erro
 		case isPermanent(err) || time.Since(succeeded) > outageTimeout:
 			return err
 		default:
-			if b.reader = AnyBroker; err.Error() != reported {
+			if b.roundFailed(err); err.Error() != reported {
 				reported = err.Error()
 				b.events.Notice("Trying again: " + reported)
 			}
@@ -127,6 +134,20 @@ func (b *Balancer) repeat(ctx context.Context, round func() (done bool, err erro
 			return ctx.Err()
 		case <-time.After(max(roundInterval, min(time.Since(start), requestTimeout))):
 		}
+	}
+}
+
+// roundFailed makes the next round use other brokers. In KRaft mode the named controller is an arbitrary
+// broker, which may be the one that timed out, so the reader then takes its requests too. In ZooKeeper mode
+// the reader refuses them, which ends that.
+func (b *Balancer) roundFailed(err error) {
+	b.reader = AnyBroker
+	netErr, ok := errors.AsType[net.Error](err)
+	switch {
+	case ok && netErr.Timeout(), errors.Is(err, kerr.RequestTimedOut):
+		b.viaReader = true
+	case errors.Is(err, kerr.NotController):
+		b.viaReader = false
 	}
 }
 

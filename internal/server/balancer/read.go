@@ -158,9 +158,11 @@ func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
 		return errors.New("no broker answers at its advertised address")
 	}
 	if !slices.Contains(answering, b.reader) {
-		b.reader = answering[0]
+		next := slices.IndexFunc(answering, func(id int32) bool { return id > b.lastReader })
+		b.reader = answering[max(next, 0)]
+		b.lastReader = b.reader
 	}
-	if b.controller = controller; !slices.Contains(answering, controller) {
+	if b.controller = controller; b.viaReader || !slices.Contains(answering, controller) {
 		b.controller = b.reader
 	}
 	return nil

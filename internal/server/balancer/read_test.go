@@ -35,3 +35,29 @@ func TestABrokersDisksAreItsVolumesThatTakeNewReplicas(t *testing.T) {
 		t.Errorf("with every working directory cordoned: %+v, %v", r.Broker, err)
 	}
 }
+
+func TestAFailedRoundChangesTheBrokers(t *testing.T) {
+	const namedController = 2
+	b := New(nil, Events{})
+	for i, round := range []struct {
+		reader, controller int32
+		err                error
+	}{
+		{2, 2, nil},
+		{2, 2, kerr.LeaderNotAvailable},
+		{3, 2, context.DeadlineExceeded},
+		{5, 5, nil},
+		{5, 5, kerr.NotController},
+		{2, 2, kerr.RequestTimedOut},
+		{3, 3, kerr.NotController},
+		{5, 2, nil},
+	} {
+		err := b.chooseBrokers([]int32{2, 3, 5}, namedController)
+		if err != nil || b.reader != round.reader || b.controller != round.controller {
+			t.Fatalf("round %d: reader %d, controller %d, %v; want %+v", i, b.reader, b.controller, err, round)
+		}
+		if round.err != nil {
+			b.roundFailed(round.err)
+		}
+	}
+}

@@ -131,7 +131,7 @@ func (t *term) round(ctx context.Context) (pause time.Duration) {
 	}
 	if err != nil {
 		t.failedRounds.Inc()
-		t.balancer.reader = AnyBroker
+		t.balancer.roundFailed(err)
 		warnings, busy = append(warnings, "Trying again: "+err.Error()), t.last.Busy && !isPermanent(err)
 	}
 	for _, text := range warnings {
