@@ -1,6 +1,8 @@
 package console_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,8 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
 // startWithACLs starts brokers whose consoles need a login. The test's own clients are anonymous super users.
@@ -126,7 +130,8 @@ func TestRevocationEndsADownload(t *testing.T) {
 	}
 }
 
-func TestOutdatedLogins_WithoutAnAuthorizer(t *testing.T) {
+// startWithSCRAMUser returns a user who has read a record of broker 2 in the console of broker 3.
+func startWithSCRAMUser(t *testing.T) (*clustertest.Cluster, visitor) {
 	c := startCluster(t, clustertest.Config{Controllers: 1, Brokers: 2, Stopped: true},
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms=SCRAM-SHA-256", "listener.name.internal.scram-sha-256.sasl.jaas.config="+
@@ -142,10 +147,41 @@ func TestOutdatedLogins_WithoutAnAuthorizer(t *testing.T) {
 	check(t, err)
 	carol := visit(t, c.Node(3)).as("carol", "c")
 	carol.expect("/topics/t/tail", `^200 .*payload`)
+	return c, carol
+}
+
+func TestOutdatedLogins_WithoutAnAuthorizer(t *testing.T) {
+	c, carol := startWithSCRAMUser(t)
 	c.Net.Partition(c.Node(1).Host, c.Node(3).Host)
 	for _, view := range recordViews {
 		carol.expect("/topics/t/"+view, `^503 .*logins and ACLs may be outdated`, "payload")
 	}
 	c.Net.Heal()
 	carol.expect("/topics/t/tail", `^200 .*payload`)
+}
+
+func TestDeletedUser_OnANodeWithAStalledDirectory(t *testing.T) {
+	c, carol := startWithSCRAMUser(t)
+	c.CreateTopicOn("old", []int32{3})
+	c.Produce("old", 0, "x")
+	faults := c.Node(3).Faults()
+	faults.Fail(vfs.OpRename, "/old-0", 1, vfs.Fault{Until: t.Context().Done(), Forever: true})
+	healthy := c.Client().Broker(2) // Broker 3 would not answer a change before it has applied it.
+	_, err := healthy.RetriableRequest(t.Context(), &kmsg.DeleteTopicsRequest{
+		TimeoutMillis: 60_000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("old")}},
+	})
+	check(t, err)
+	c.Eventually(func(context.Context) error {
+		if len(faults.Hits()) == 0 {
+			return errors.New("the directory has not stalled yet")
+		}
+		return nil
+	})
+	_, err = healthy.RetriableRequest(t.Context(), &kmsg.AlterUserSCRAMCredentialsRequest{
+		Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "carol", Mechanism: int8(kadm.ScramSha256)}},
+	})
+	check(t, err)
+	for _, view := range recordViews {
+		carol.expect("/topics/t/"+view, `^401`, "payload")
+	}
 }

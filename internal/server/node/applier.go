@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 )
@@ -18,6 +20,8 @@ type applier struct {
 	delta   *meta.Delta // leads to newest; nil once run has taken it
 	applied *meta.Image
 	changed chan struct{} // closed and replaced when applied changes
+	// When the oldest change in delta, and the oldest that is being applied, were submitted. Zero for none.
+	queuedAt, applyingAt time.Time
 }
 
 func newApplier() *applier {
@@ -30,7 +34,7 @@ func (a *applier) submit(img *meta.Image, d *meta.Delta) {
 	a.mu.Lock()
 	a.newest = img
 	if a.delta == nil {
-		a.delta = d
+		a.delta, a.queuedAt = d, time.Now()
 	} else {
 		a.delta.Then(d)
 	}
@@ -51,7 +55,7 @@ func (a *applier) run(ctx context.Context, apply func(*meta.Image, *meta.Delta) 
 		}
 		a.mu.Lock()
 		img, d := a.newest, a.delta
-		a.delta = nil
+		a.delta, a.queuedAt, a.applyingAt = nil, time.Time{}, a.queuedAt
 		a.mu.Unlock()
 		if d == nil {
 			continue
@@ -60,11 +64,28 @@ func (a *applier) run(ctx context.Context, apply func(*meta.Image, *meta.Delta) 
 			return err
 		}
 		a.mu.Lock()
-		a.applied = img
+		a.applied, a.applyingAt = img, time.Time{}
 		close(a.changed)
 		a.changed = make(chan struct{})
 		a.mu.Unlock()
 	}
+}
+
+// submitted returns the newest image, which may not be applied yet.
+func (a *applier) submitted() *meta.Image {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.newest
+}
+
+// lag returns how long ago the oldest change that is not applied yet was submitted, or zero.
+func (a *applier) lag() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if oldest := cmp.Or(a.applyingAt, a.queuedAt); !oldest.IsZero() {
+		return time.Since(oldest)
+	}
+	return 0
 }
 
 // await waits until the applied image satisfies ok. It returns false if ctx ends first.
@@ -86,8 +107,6 @@ func (a *applier) await(ctx context.Context, ok func(*meta.Image) bool) bool {
 
 // flush waits until everything submitted so far is applied, or ctx ends.
 func (a *applier) flush(ctx context.Context) {
-	a.mu.Lock()
-	offset := a.newest.Offset
-	a.mu.Unlock()
+	offset := a.submitted().Offset
 	a.await(ctx, func(img *meta.Image) bool { return img.Offset >= offset })
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
 )
@@ -37,5 +38,31 @@ func TestApplier_MergesImagesWhileItIsBusy(t *testing.T) {
 			}
 		}
 		<-flushed
+	})
+}
+
+func TestApplier_LagCountsFromTheOldestChangeAndOutdatesTheAccessRules(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, resume := newApplier(), make(chan struct{})
+		go func() {
+			_ = a.run(t.Context(), func(*meta.Image, *meta.Delta) error { <-resume; return nil })
+		}()
+		for offset := range int64(3) {
+			a.submit(&meta.Image{Offset: offset}, &meta.Delta{})
+			time.Sleep(2 * time.Second)
+		}
+		if err := (&kraftNode{applier: a}).checkACLs(); err == nil {
+			t.Error("the access rules count as current")
+		}
+		for _, want := range []time.Duration{6 * time.Second, 4 * time.Second} {
+			if got := a.lag(); got != want {
+				t.Errorf("the lag is %v, want %v", got, want)
+			}
+			resume <- struct{}{}
+			synctest.Wait()
+		}
+		if got := a.lag(); got != 0 {
+			t.Errorf("the lag is %v after everything was applied", got)
+		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 // loadSecurity runs before any socket is bound.
 func (n *Node) loadSecurity(ctx context.Context) (err error) {
 	n.security, err = authn.NewNode(ctx, authn.NodeConfig{
-		Server: n.cfg, Dynamic: n.dynamic(), Properties: n.properties, Image: n.image.Load,
+		Server: n.cfg, Dynamic: n.dynamic(), Properties: n.properties, Image: n.source.newestImage,
 		Network: n.network, Log: n.logs.Named("security"),
 	})
 	return err

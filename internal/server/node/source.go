@@ -28,6 +28,9 @@ type metadataSource interface {
 	ready() error
 	// checkACLs returns the reason, if any, why the node may have missed a change of ACLs or logins.
 	checkACLs() error
+	// newestImage returns the latest metadata, applied or not. Logins read it, so that the deletion of a SCRAM
+	// user or a token does not wait for a log directory.
+	newestImage() *meta.Image
 	isActiveController() bool
 	brokerState() lifecycle.State
 	registerMetrics()
