@@ -82,7 +82,12 @@ func TestDamage_AnUnaffectedProducerLearnsThatItIsFenced(t *testing.T) {
 }
 
 // Zeros cover a deleted commit marker and the batch after it. The repair of a later batch replays them.
-func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) {
+func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) { clearDeletedMarker(t, 5) }
+
+// The batch after the marker is not deleted. Its repair leaves a gap where the marker was.
+func TestDamage_ARepairAcrossTheLogStartReopensNothing(t *testing.T) { clearDeletedMarker(t, 3) }
+
+func clearDeletedMarker(t *testing.T, logStart int64) {
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(2)
 		c.CreateTopicOn("t", []int32{2, 3, 4})
@@ -96,14 +101,14 @@ func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) {
 			time.Sleep(100 * time.Millisecond) // for the marker
 			c.put(plain, "k", "after")
 		}
-		c.must(deleteRecordsBefore(t, n, 5))
+		c.must(deleteRecordsBefore(t, n, logStart))
 		editSegment(t, n, firstSegment, func(log []byte) []byte {
 			marker, next := batchAt(log, 2), batchAt(log, 3)
 			clear(marker)
 			clear(next)
 			return corruptText("spoiled")(log)
 		})
-		fetchCommittedOnce(t, n, 5, 1<<20)
+		fetchCommittedOnce(t, n, logStart, 1<<20)
 		time.Sleep(11 * time.Minute)
 		awaitLeader(cluster, 2)
 		if r := fetchCommittedOnce(t, n, 5, 1<<20); r.LastStableOffset != 8 {

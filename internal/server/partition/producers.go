@@ -74,26 +74,46 @@ func (p *Partition) replayProducers(
 		}
 	}
 	if from < end {
-		err = log.VisitHeaders(from, func(v batch.View) error {
-			switch {
-			case v.BaseOffset() < from:
-				return nil
-			case v.BaseOffset() >= end:
-				return io.EOF
-			case isDeletedDamage(log, v): // It may hide a marker, but only of deleted records.
-				state.ForgetTransactionsBefore(v.BaseOffset())
-				return nil
-			}
-			if aborted := state.Append(v); onBatch != nil {
-				return onBatch(v, aborted)
-			}
-			return nil
-		})
-	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, 0, err
+		if err := replayBatches(log, state, from, end, onBatch); err != nil {
+			return nil, 0, err
+		}
 	}
 	return state, from, nil
+}
+
+// replayBatches applies the batches that begin at the offsets from to end-1.
+//
+// Before the log start, a marker may be lost in a hole, or in the gap that the repair of one leaves. The
+// transactions that are open there are closed, which is safe because their records so far are deleted.
+func replayBatches(
+	log *seglog.Log, state *replica.Producers, from, end batch.Offset,
+	onBatch func(batch.View, *replica.Aborted) error,
+) error {
+	next := from // follows the batches applied
+	err := log.VisitHeaders(from, func(v batch.View) error {
+		if v.BaseOffset() < from {
+			return nil
+		}
+		if v.BaseOffset() >= end {
+			return io.EOF
+		}
+		skip := isDeletedDamage(log, v)
+		if (skip || v.BaseOffset() > next) && next < log.StartOffset() {
+			state.ForgetTransactionsBefore(next)
+		}
+		if skip {
+			return nil
+		}
+		next = v.LastOffset() + 1
+		if aborted := state.Append(v); onBatch != nil {
+			return onBatch(v, aborted)
+		}
+		return nil
+	})
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
 
 // MayBeCompacted reports whether the topic is compacted, or this replica has been.
