@@ -3,10 +3,13 @@ package tool
 import (
 	"io"
 	"os"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/kclient"
 )
@@ -32,4 +35,43 @@ func TestSender_FollowsARecreatedTopic(t *testing.T) {
 		}
 		sender.Flush()
 	}
+}
+
+// In ZooKeeper mode, records reach the new topic by its name before the client notices the new id. Those that
+// it sends afterwards must not repeat their sequences.
+func TestSender_ResendsUnderANewProducerID(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Brokers: 1, ZooKeepers: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopic("t", 4, 1)
+		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
+		at := c.Nodes[0].Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sender.Close()
+		send := func(value string) {
+			sender.Send(&kgo.Record{Topic: "t", Key: []byte(value[:1]), Value: []byte(value)}, func(*kgo.Record, error) {})
+			time.Sleep(5 * time.Second) // Flush would wait for a mutex, which stops virtual time.
+		}
+		send("a")
+		if _, err := c.Admin().DeleteTopics(t.Context(), "t"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		c.CreateTopic("t", 4, 1)
+		time.Sleep(5 * time.Second)
+		want := []string{"c0", "d0", "e0", "c1", "d1", "e1"}
+		for i, value := range want {
+			if send(value); i == 2 {
+				time.Sleep(6 * time.Minute) // beyond metadata.max.age.ms
+			}
+		}
+		var got []string
+		for partition := range int32(4) {
+			got = append(got, c.Consume("t", partition)...)
+		}
+		if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+			t.Errorf("stored %v, want %v", got, want)
+		}
+	})
 }

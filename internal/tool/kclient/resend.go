@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Java's producer follows a topic that is deleted and created again. franz-go fails all its records until the
-// topic is purged from the client, so the Sender does that and sends those records once more.
+// Java's producer follows a topic that is deleted and created again. franz-go fails all its records, so the
+// Sender sends them once more, with a new client. Purging the topic from the old one would restart its
+// sequences under the same producer id, and the broker would drop new batches as duplicates.
 
 // rejectedRecords holds the records that were sent to a topic id that no longer exists. They still count
 // toward buffer.memory.
@@ -49,9 +50,13 @@ func (s *Sender) flush() {
 	if len(records) == 0 {
 		return
 	}
-	s.Client.PurgeTopicsFromClient(records[0].record.Topic)
+	err := s.openClient()
 	for _, r := range records {
-		s.Client.Produce(context.Background(), r.record, r.done)
+		if err != nil {
+			r.done(r.record, err)
+		} else {
+			s.Client.Produce(context.Background(), r.record, r.done)
+		}
 	}
 	_ = s.Client.Flush(context.Background())
 }

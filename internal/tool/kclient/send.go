@@ -49,10 +49,12 @@ type Sender struct {
 
 	sending  sync.Mutex // held by Send and Flush, which also runs in the background; see resendIfRecreated
 	rejected rejectedRecords
+	closing  sync.Mutex // keeps Close from missing a client that is opened in the background
+	closed   bool
 }
 
 // NewSender makes a producer. A caller that knows the RecordBound of its largest record passes it as
-// recordBytes, and Client is then never replaced; others pass 0.
+// recordBytes, and the Client of a transactional producer is then never replaced; others pass 0.
 func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Sender, error) {
 	set, err := loadSettings(env, Producer, p)
 	if err != nil {
@@ -102,13 +104,20 @@ func (s *Sender) openClient() error {
 		s.flush()
 		s.Client.Close()
 	}
-	s.Client = client
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	if s.Client = client; s.closed {
+		client.Close()
+	}
 	return nil
 }
 
 // Close drops the records that were not flushed.
 func (s *Sender) Close() {
 	s.Interrupt()
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	s.closed = true
 	s.Client.Close()
 }
 
