@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -150,7 +151,23 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 		}
 		b.known[r.ID], v.Brokers = r.Broker, append(v.Brokers, r.Broker)
 	}
+	b.doubtReader(slices.ContainsFunc(reports, func(r brokerReport) bool { return r.err != nil }))
 	return reports, b.chooseBrokers(answering, resp.ControllerID)
+}
+
+// maxSilence is how long a reader may list a silent broker as running before another is asked.
+const maxSilence = 30 * time.Second
+
+// doubtReader gives up a reader that may have stopped applying metadata, and would never show a fence.
+func (b *Balancer) doubtReader(listsSilentBroker bool) {
+	switch {
+	case !listsSilentBroker:
+		b.silentSince = time.Time{}
+	case b.silentSince.IsZero():
+		b.silentSince = time.Now()
+	case time.Since(b.silentSince) > maxSilence:
+		b.reader, b.silentSince = AnyBroker, time.Now()
+	}
 }
 
 func (b *Balancer) chooseBrokers(answering []int32, controller int32) error {
