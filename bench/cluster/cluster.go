@@ -19,7 +19,7 @@ import (
 type cluster struct {
 	kind    string
 	command string
-	tool    string // Kalda's binary, whichever the servers are
+	tool    string  // Kalda's binary, whichever the servers are
 	nodes   []*node // by node id
 	topics  int     // created so far
 

@@ -82,15 +82,19 @@ func TestDamage_AnUnaffectedProducerLearnsThatItIsFenced(t *testing.T) {
 }
 
 // Zeros cover a deleted commit marker and the batch after it. The repair of a later batch replays them.
-func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) { clearDeletedMarker(t, 5) }
+func TestDamage_AClearedDeletedMarkerReopensNothing(t *testing.T) { clearDeletedMarker(t, 5, "delete") }
 
 // The batch after the marker is not deleted. Its repair leaves a gap where the marker was.
-func TestDamage_ARepairAcrossTheLogStartReopensNothing(t *testing.T) { clearDeletedMarker(t, 3) }
+func TestDamage_ARepairAcrossTheLogStartReopensNothing(t *testing.T) {
+	for _, policy := range []string{"delete", "compact,delete"} {
+		t.Run(policy, func(t *testing.T) { clearDeletedMarker(t, 3, policy) })
+	}
+}
 
-func clearDeletedMarker(t *testing.T, logStart int64) {
+func clearDeletedMarker(t *testing.T, logStart int64, policy string) {
 	Run(t, Config{Controllers: 1, Brokers: 3}, func(t *testing.T, cluster *Cluster) {
 		c, n := compactedTopic{cluster}, cluster.Node(2)
-		c.CreateTopicOn("t", []int32{2, 3, 4})
+		c.CreateTopicOn("t", []int32{2, 3, 4}, "cleanup.policy="+policy)
 		plain := c.Producer(kgo.DisableIdempotentWrite())
 		for _, value := range []string{"deleted", "spoiled"} { // at the offsets 1 and 5
 			txn := c.Producer(kgo.TransactionalID(value))

@@ -26,7 +26,9 @@ type headerVisitor struct {
 	producer *int64 // nil for all batches
 }
 
-func (v headerVisitor) uses(b batch.View) bool { return v.producer == nil || b.ProducerID() == *v.producer }
+func (v headerVisitor) uses(b batch.View) bool {
+	return v.producer == nil || b.ProducerID() == *v.producer
+}
 
 func (l *Log) visitHeaders(from batch.Offset, visitor headerVisitor) error {
 	if err := l.wake(); err != nil {

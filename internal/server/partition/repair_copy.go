@@ -60,6 +60,9 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	if err != nil {
 		return err
 	}
+	if hole.First < log.StartOffset() { // The copy omits deleted batches; see replayBatches.
+		state.ForgetTransactionsBefore(hole.First)
+	}
 	removed := removals{next: hole.First}
 	for entry, rest, err := batch.NextEntry(entries); err == nil; entry, rest, err = batch.NextEntry(rest) {
 		if !batch.IsLegacy(entry) {
