@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,7 +37,11 @@ func measureMoves(ctx context.Context, c *cluster, d time.Duration) ([]figure, e
 		return nil, err
 	}
 	defer client.Close()
-	if err := errors.Join(fillUnevenTopic(ctx, client), c.awaitQuiet(ctx, time.Second)); err != nil {
+	if err := fillUnevenTopic(ctx, client); err != nil {
+		return nil, err
+	}
+	syscall.Sync() // The quiet phase must not wait for the writeback of that data.
+	if err := c.awaitQuiet(ctx, time.Second); err != nil {
 		return nil, err
 	}
 	quiet, err := p99During(ctx, client, func() error { return sleep(ctx, d) })
