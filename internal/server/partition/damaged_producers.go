@@ -64,11 +64,11 @@ func (p *Partition) checkAgainstDamage(id int64, verdict replica.Verdict) replic
 // replayed hole may be the cause of a refusal.
 func (p *Partition) checkMarker(v batch.View, coordinatorEpoch int32, version int8) kerr.Code {
 	code := p.producers.CheckMarker(v.ProducerID(), v.ProducerEpoch(), coordinatorEpoch, version)
-	if code == kerr.None {
-		return code
+	if code != kerr.None {
+		basis, _ := p.producers.Basis(v.ProducerID())
+		code = p.refusal(code, p.replayedHoles(basis))
 	}
-	basis, _ := p.producers.Basis(v.ProducerID())
-	return p.refusal(code, p.replayedHoles(basis))
+	return code
 }
 
 // isDeletedDamage reports whether a header belongs to a hole before the log start. No repair will correct it,
