@@ -75,3 +75,30 @@ func TestSender_ResendsUnderANewProducerID(t *testing.T) {
 		}
 	})
 }
+
+func TestSender_ResendsWithoutItsBootstrapServer(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
+		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sender.Close()
+		send := func(value string) {
+			sender.Send(&kgo.Record{Topic: "t", Value: []byte(value)}, func(*kgo.Record, error) {})
+			time.Sleep(time.Minute)
+		}
+		send("old")
+		c.Node(3).Stop()
+		if _, err := c.Admin().DeleteTopics(t.Context(), "t"); err != nil {
+			t.Fatal(err)
+		}
+		c.CreateTopicOn("t", []int32{2})
+		send("new")
+		if got := c.Consume("t", 0); !slices.Equal(got, []string{"new"}) {
+			t.Errorf("stored %v, want [new]", got)
+		}
+	})
+}

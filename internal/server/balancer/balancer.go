@@ -49,7 +49,7 @@ type Balancer struct {
 	lastReader int32
 	// controller takes the requests for the controller. In KRaft mode any broker forwards them.
 	controller int32
-	// silentSince is since when the reader has listed a silent broker as running, or zero.
+	// silentSince is when the reader last listed no silent broker as running, or was last checked.
 	silentSince time.Time
 	// viaReader makes the reader take the place of the controller that the brokers name. See roundFailed.
 	viaReader bool

@@ -137,36 +137,50 @@ func (b *Balancer) readBrokers(ctx context.Context, v *View) ([]brokerReport, er
 		}
 	}
 	slices.SortFunc(reports, func(x, y brokerReport) int { return cmp.Compare(x.ID, y.ID) })
-	var answering []int32
+	var answering, silent []int32
 	for i := range reports {
 		r := &reports[i]
 		if isPermanent(r.err) {
 			return nil, r.err
 		}
 		if r.err != nil {
-			r.Down = true
+			r.Down, silent = true, append(silent, r.ID)
 			v.Warnings = append(v.Warnings, fmt.Sprintf("Broker %d counts as down: %v", r.ID, r.err))
 		} else if !r.Down {
 			answering = append(answering, r.ID)
 		}
 		b.known[r.ID], v.Brokers = r.Broker, append(v.Brokers, r.Broker)
 	}
-	b.doubtReader(slices.ContainsFunc(reports, func(r brokerReport) bool { return r.err != nil }))
+	b.checkReader(ctx, answering, silent)
 	return reports, b.chooseBrokers(answering, resp.ControllerID)
 }
 
-// maxSilence is how long a reader may list a silent broker as running before another is asked.
+// maxSilence is how long a reader may list a silent broker as running before the others are asked.
 const maxSilence = 30 * time.Second
 
-// doubtReader gives up a reader that may have stopped applying metadata, and would never show a fence.
-func (b *Balancer) doubtReader(listsSilentBroker bool) {
-	switch {
-	case !listsSilentBroker:
-		b.silentSince = time.Time{}
-	case b.silentSince.IsZero():
+// checkReader replaces a reader that has stopped applying metadata, and would never show a fence. The
+// evidence is another broker that no longer lists one of the silent brokers as running.
+func (b *Balancer) checkReader(ctx context.Context, answering, silent []int32) {
+	if len(silent) == 0 || b.silentSince.IsZero() {
 		b.silentSince = time.Now()
-	case time.Since(b.silentSince) > maxSilence:
-		b.reader, b.silentSince = AnyBroker, time.Now()
+	}
+	if time.Since(b.silentSince) <= maxSilence {
+		return
+	}
+	b.silentSince = time.Now()
+	for _, other := range answering {
+		resp, err := ask[*kmsg.DescribeClusterResponse](ctx, b, other, kmsg.NewPtrDescribeClusterRequest())
+		if err != nil || resp.ErrorCode != 0 {
+			continue
+		}
+		for _, id := range silent {
+			if !slices.ContainsFunc(resp.Brokers, func(x kmsg.DescribeClusterResponseBroker) bool {
+				return x.NodeID == id
+			}) {
+				b.reader, b.lastReader = other, other
+				return
+			}
+		}
 	}
 }
 

@@ -3,10 +3,13 @@ package kclient
 import (
 	"context"
 	"errors"
+	"net"
+	"strconv"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Java's producer follows a topic that is deleted and created again. franz-go fails all its records, so the
@@ -50,7 +53,7 @@ func (s *Sender) flush() {
 	if len(records) == 0 {
 		return
 	}
-	err := s.openClient()
+	err := s.openClient(kgo.SeedBrokers(s.knownAddresses()...))
 	for _, r := range records {
 		if err != nil {
 			r.done(r.record, err)
@@ -59,4 +62,19 @@ func (s *Sender) flush() {
 		}
 	}
 	_ = s.Client.Flush(context.Background())
+}
+
+// knownAddresses returns the running brokers and then the bootstrap servers, which may be gone by now.
+func (s *Sender) knownAddresses() (addresses []string) {
+	ctx, cancel := context.WithTimeout(s.interrupted, s.maxBlock)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	if resp, err := req.RequestWith(ctx, s.Client); err == nil {
+		for _, b := range resp.Brokers {
+			addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+		}
+	}
+	bootstrap, _ := SeedBrokers(s.settings.values["bootstrap.servers"]) // The brokers may be enough.
+	return append(addresses, bootstrap...)
 }

@@ -87,16 +87,16 @@ func (s *Sender) Connect() {
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
 
-func (s *Sender) openClient() error {
+func (s *Sender) openClient(more ...kgo.Opt) error {
 	largest := min(s.recordBytes, s.maxRequest)
 	if s.manualBatches {
 		largest = s.maxRequest
 	}
-	client, err := newClient(s.env, s.settings, kgo.WithHooks(s.hooks...),
+	client, err := newClient(s.env, s.settings, append(more, kgo.WithHooks(s.hooks...),
 		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.backdated),
 		kgo.ProducerBatchMaxBytesFn(func(string) int32 {
 			return int32(clamp(max(s.batchBytes.Load(), largest), minBatchBytes, maxFrameBytes))
-		}))
+		}))...)
 	if err != nil {
 		return err
 	}
