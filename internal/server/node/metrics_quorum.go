@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -60,7 +61,7 @@ func (n *kraftNode) registerQuorum() {
 // registerQuorumTraffic exposes the work of the quorum. Rates and averages are gauges, as in Apache Kafka.
 func (n *kraftNode) registerQuorumTraffic() {
 	m, started := &n.metrics.quorum, time.Now()
-	rate := func(name, help string, records *obs.Counter) {
+	rate := func(name, help string, records *atomic.Int64) {
 		var window obs.Ratio
 		n.reg.Func(gauge(strimziRaftMetrics+name, help), func() float64 {
 			return window.Recent(float64(records.Load()), time.Since(started).Seconds(), time.Now())
@@ -71,18 +72,18 @@ func (n *kraftNode) registerQuorumTraffic() {
 	var commits obs.Ratio
 	n.reg.Func(gauge(strimziRaftMetrics+"commit_latency_avg", "Milliseconds to commit a batch as the leader."),
 		func() float64 {
-			return commits.Recent(float64(m.CommitTime.Sum())/1e3, float64(m.CommitTime.Count()), time.Now())
+			return commits.Recent(float64(m.CommitMicros.Load())/1e3, float64(m.Commits.Load()), time.Now())
 		})
 	for _, c := range []struct {
 		name, help string
-		count      *obs.Counter
+		count      *atomic.Int64
 	}{
 		{"request_total", "Requests sent to other members of the quorum.", &m.Channel.Requests},
 		{"response_total", "Responses from other members of the quorum.", &m.Channel.Responses},
 		{"outgoing_byte_total", "Bytes of the requests to other members.", &m.Channel.BytesOut},
 		{"incoming_byte_total", "Bytes of the responses from other members.", &m.Channel.BytesIn},
 	} {
-		n.reg.Counter(counter(raftChannelMetrics+c.name, c.help), c.count)
+		n.reg.Func(counter(raftChannelMetrics+c.name, c.help), func() float64 { return float64(c.count.Load()) })
 	}
 }
 

@@ -15,11 +15,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -75,7 +75,7 @@ type Config struct {
 }
 
 // Traffic counts whole frames, those of handshakes included, without the overhead of TLS.
-type Traffic struct{ Requests, Responses, BytesOut, BytesIn obs.Counter }
+type Traffic struct{ Requests, Responses, BytesOut, BytesIn atomic.Int64 }
 
 // At returns a Config.Addr for a peer that never moves.
 func At(addr string) func() (string, error) {

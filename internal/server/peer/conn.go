@@ -114,7 +114,7 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 		return nil, err
 	}
 	if c.traffic != nil {
-		c.traffic.Requests.Inc()
+		c.traffic.Requests.Add(1)
 		c.traffic.BytesOut.Add(int64(len(frame)))
 	}
 	if _, err := io.ReadFull(c.in, c.header[:]); c.isTLSAlert() {
@@ -135,7 +135,7 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 		body = make([]byte, size-4)
 	}
 	if _, err = io.ReadFull(c.in, body); err == nil && c.traffic != nil {
-		c.traffic.Responses.Inc()
+		c.traffic.Responses.Add(1)
 		c.traffic.BytesIn.Add(int64(len(c.header) + len(body)))
 	}
 	return body, err

@@ -1,19 +1,21 @@
 package quorum
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/server/peer"
 )
 
-// Metrics is what a Quorum counts. The zero value is ready.
+// Metrics is what a Quorum counts. The zero value is ready. It uses no types of package obs, which would make
+// package raft depend on the metrics library.
 type Metrics struct {
-	AppendedRecords obs.Counter   // as the leader
-	FetchedRecords  obs.Counter   // from a leader's log; snapshots do not count
-	CommitTime      obs.Histogram // as the leader, for each batch: from its write to the round that commits it
-	Channel         peer.Traffic  // this node's requests to other members
+	AppendedRecords atomic.Int64 // as the leader
+	FetchedRecords  atomic.Int64 // from a leader's log; snapshots do not count
+	Commits         atomic.Int64 // of batches, as the leader
+	CommitMicros    atomic.Int64 // summed over those: from the write to the round that commits it
+	Channel         peer.Traffic // this node's requests to other members
 }
 
 // appendedBatch is a batch that this node wrote as the leader.
@@ -48,6 +50,7 @@ func (q *Quorum) countCommits(s *kraft.State) {
 		if b.last >= s.HighWatermark {
 			return
 		}
-		q.cfg.Metrics.CommitTime.ObserveDuration(time.Since(b.at))
+		q.cfg.Metrics.CommitMicros.Add(time.Since(b.at).Microseconds())
+		q.cfg.Metrics.Commits.Add(1)
 	}
 }

@@ -16,17 +16,17 @@ func TestMetrics_CommitTimeIncludesTheSync(t *testing.T) {
 	n.cfg.Metrics = &m
 	n.start()
 	defer n.stop()
-	commits, micros := m.CommitTime.Count(), m.CommitTime.Sum()
+	commits, micros := m.Commits.Load(), m.CommitMicros.Load()
 	faults.Watch(func(_ int, op vfs.Op, _ string) {
 		if op == vfs.OpSync {
 			time.Sleep(syncTime)
 		}
 	})
 	write(t, n.q, "a")
-	if got := m.CommitTime.Count() - commits; got != 1 {
+	if got := m.Commits.Load() - commits; got != 1 {
 		t.Errorf("%d commits", got)
 	}
-	if got := m.CommitTime.Sum() - micros; got < syncTime.Microseconds() {
+	if got := m.CommitMicros.Load() - micros; got < syncTime.Microseconds() {
 		t.Errorf("the commit took %d microseconds", got)
 	}
 	if m.AppendedRecords.Load() != n.q.Status().LogEnd || m.FetchedRecords.Load() != 0 {
@@ -40,7 +40,7 @@ func TestMetrics_ALostLeadershipCommitsNothing(t *testing.T) {
 	q := &Quorum{cfg: Config{Metrics: &m}, uncommitted: []appendedBatch{{epoch: 1, last: 4}, {epoch: 1, last: 5}}}
 	q.countCommits(&kraft.State{Epoch: 1, HighWatermark: 5})
 	q.countCommits(&kraft.State{Epoch: 2, HighWatermark: 9})
-	if m.CommitTime.Count() != 1 || len(q.uncommitted) != 0 {
-		t.Errorf("%d commits, %d waiting", m.CommitTime.Count(), len(q.uncommitted))
+	if m.Commits.Load() != 1 || len(q.uncommitted) != 0 {
+		t.Errorf("%d commits, %d waiting", m.Commits.Load(), len(q.uncommitted))
 	}
 }
