@@ -138,7 +138,7 @@ func TestMetricsOfTheQuorum(t *testing.T) {
 	c.CreateTopic("t", 20, 1)
 	expectValues(t, c, leader, map[string]float64{
 		raft + `current_state{current_state="leader"}`: 1, raft + "current_vote": 1, raft + "current_epoch": 1,
-		raft + "fetch_records_rate": 0, channel + "request_total": 0,
+		raft + "fetch_records_rate": 0,
 
 		`kafka_server_raft_metrics_current_state{state="leader"}`: 1,
 	})
@@ -146,6 +146,8 @@ func TestMetricsOfTheQuorum(t *testing.T) {
 		raft + `current_state{current_state="observer"}`: 1, raft + "current_leader": 1,
 		raft + "append_records_rate": 0, "kafka_server_raft_metrics_current_leader": 1,
 	})
+	// If a batch is committed before the check of its history begins, the leader fetches that from itself.
+	expectValue(t, c, leader, channel+"request_total", 0, 2)
 	expectValue(t, c, leader, raft+"append_records_rate", 0.1, unbounded)
 	expectValue(t, c, leader, raft+"commit_latency_avg", 0.0001, 60000)
 	expectValue(t, c, leader, `kalda_listener_connections{listener="CONTROLLER"}`, 2, 20)
