@@ -46,6 +46,7 @@ func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
 
 // beginUpdate applies changed settings, and returns an update that changes no partition yet.
 func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
+	b.newest.Store(img)
 	b.applySettings(img, d)
 	tieringChanged := b.applyConfigs(img, d)
 	if tieringChanged {
@@ -60,6 +61,7 @@ func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
 
 // Publish makes img the metadata that requests are answered from.
 func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
+	b.newest.Store(img)
 	old := b.image.Swap(img)
 	b.quotas.apply(img, d)
 	b.clients.apply(img, d)

@@ -18,7 +18,8 @@ type Broker struct {
 	log                 *slog.Logger
 	m                   *Metrics
 	image               atomic.Pointer[meta.Image]
-	lastTxnOffsetCommit atomic.Int64 // in Unix milliseconds; see ShutdownLinger
+	newest              atomic.Pointer[meta.Image] // image, or the one whose partitions are being updated
+	lastTxnOffsetCommit atomic.Int64               // in Unix milliseconds; see ShutdownLinger
 
 	host     *hosting.Host
 	env      *partition.Env
@@ -50,6 +51,7 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{cfg: cfg, log: cfg.Log, m: cfg.Metrics}
 	b.recoveryThreads = b.cfg.RecoveryThreads
 	b.image.Store(meta.Empty())
+	b.newest.Store(b.Image())
 	b.stop = make(chan struct{})
 	b.sessions.init(&b.cfg)
 	b.ids.b = b

@@ -71,6 +71,28 @@ func TestFetchErrors(t *testing.T) {
 	}
 }
 
+func TestAResignedLeaderNamesItsSuccessorBeforeTheImageIsPublished(t *testing.T) {
+	f := start(t)
+	f.topic("t", 1)
+	c := f.raw()
+	c.produce("t", records(1), 10)
+	change := moved("t", 2, 2)
+	raw := [][]byte{record.AppendMetadata(nil, change, change.Latest())}
+	img, d, err := f.img.Apply(f.img.Offset+1, 1, time.Now().UnixMilli(), raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.HostPartitions(img, d)
+	produced := c.produce("t", records(1), 10)
+	if hint := produced.CurrentLeader; hint.LeaderID != 2 || hint.LeaderEpoch != 1 {
+		t.Errorf("Produce: %v with the hint %+v", kerr.Code(produced.ErrorCode), hint)
+	}
+	fetched := do[*kmsg.FetchResponse](c, fetchFrom("t", 0, 5), 16).Topics[0].Partitions[0]
+	if hint := fetched.CurrentLeader; hint.LeaderID != 2 || hint.LeaderEpoch != 1 {
+		t.Errorf("Fetch: %v with the hint %+v", kerr.Code(fetched.ErrorCode), hint)
+	}
+}
+
 func TestFetchTellsWhereLogsDiverge(t *testing.T) {
 	f := start(t)
 	f.topic("t", 1)

@@ -9,9 +9,12 @@ import (
 
 // What tells a client that asked the wrong node where to go (KIP-951).
 
-// leaderOf is who leads a partition, by name or, if id isn't zero, by id; -1 if nobody does.
+// leaderOf returns a partition's leader, or -1. It finds the topic by id or, if id is zero, by name.
+//
+// A replica resigns before the image that says so is published. That image must already count here: a client
+// follows a hint at once only if it has a later epoch, and otherwise backs off.
 func (b *Broker) leaderOf(topic string, id [16]byte, n int32) (leader, epoch int32) {
-	img := b.Image()
+	img := b.newest.Load()
 	t := img.TopicByID(id)
 	if id == [16]byte{} {
 		t = img.Topic(topic)
