@@ -104,7 +104,7 @@ func (e *evener) sweep(parts []*part) (moved bool) {
 }
 
 // collectOffers lists the replicas that may move. A step adds no copy if it redirects a new replica, or if an
-// old one leaves in place of another.
+// old one leaves in place of another. Followers come first, because clients notice when a leader leaves.
 func (e *evener) collectOffers(parts []*part) {
 	for i, held := range e.held {
 		if len(held) > 0 {
@@ -112,20 +112,29 @@ func (e *evener) collectOffers(parts []*part) {
 			clear(e.cursors[i])
 		}
 	}
-	for _, p := range parts {
-		if !p.movable || e.freeOnly && p.reason == 0 {
-			continue
-		}
-		for _, b := range p.at {
-			if !e.freeOnly || !p.wasOn(b) {
-				e.held[b.index] = append(e.held[b.index], offer{part: p})
+	for _, leaders := range []bool{false, true} {
+		for _, p := range parts {
+			if !p.movable || e.freeOnly && p.reason == 0 {
 				continue
 			}
-			for _, left := range p.origin {
-				if left.isOpen() && !p.isOn(left) {
-					e.held[b.index] = append(e.held[b.index], offer{p, left})
+			for _, b := range p.at {
+				if (b.ID == p.Leader) == leaders {
+					e.addOffers(p, b)
 				}
 			}
+		}
+	}
+}
+
+func (e *evener) addOffers(p *part, from *broker) {
+	held := &e.held[from.index]
+	if !e.freeOnly || !p.wasOn(from) {
+		*held = append(*held, offer{part: p})
+		return
+	}
+	for _, left := range p.origin {
+		if left.isOpen() && !p.isOn(left) {
+			*held = append(*held, offer{p, left})
 		}
 	}
 }

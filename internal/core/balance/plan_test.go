@@ -273,6 +273,24 @@ func TestThreeBrokersGrowToFiveAndShrinkWithFewCopies(t *testing.T) {
 	t.Logf("at worst %.3f times the least number of copies", worst)
 }
 
+func TestGrowthChangesFewLeaders(t *testing.T) {
+	for _, k := range []struct{ brokers, added, partitions, factor, want int }{{2, 1, 12, 2, 4}, {3, 2, 60, 3, 24}} {
+		c := newCluster(k.brokers, 0)
+		c.addTopic("t", k.partitions, k.factor, 0, sized(1))
+		c.addBrokers(k.added, 0)
+		plan, changed := NewPlan(c, Goals{MaxDiskPercent: DefaultMaxDiskPercent}), 0
+		for _, m := range plan.Moves {
+			if m.To[0] != m.From[0] {
+				changed++
+			}
+		}
+		c.apply(t, plan)
+		if c.wantEven(t); changed > k.want+k.want/4 {
+			t.Errorf("%+v: %d leaders change", k, changed)
+		}
+	}
+}
+
 func TestRacksAreRepairedAndEvenWithin(t *testing.T) {
 	c := newCluster(2, 2)
 	c.addTopic("t", 24, 2, 0, sized(1))
