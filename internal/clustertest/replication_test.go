@@ -183,6 +183,35 @@ func TestThrottledReassignment(t *testing.T) {
 	}
 }
 
+// The leader waits for a replica from the moment at which it asks the controller to add it to the ISR.
+func TestAThrottleDoesNotHoldBackAReplicaThatHasCaughtUp(t *testing.T) {
+	for _, side := range []string{"leader", "follower"} {
+		t.Run(side, func(t *testing.T) {
+			Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{2}, side+".replication.throttled.replicas=*")
+				produceOnce(t, c.Node(2), 1, strings.Repeat("x", 100_000)) // Its copy exceeds the quota for 10 s.
+				admin, rate := c.Admin(), kadm.AlterConfig{Name: side + ".replication.throttled.rate", Value: new("1000")}
+				admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{rate}, 2, 3)
+				c.Net.Partition(c.Node(2).Host, c.Node(3).Host)
+				admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {2, 3}}})
+				c.AwaitPartition("t", 0, func(p Partition) bool { return len(p.Replicas) == 2 })
+				c.Net.Heal()
+				c.Isolate(c.Node(1))
+				time.Sleep(2 * time.Second)
+				for range 3 {
+					if code := produceOnce(t, c.Node(2), -1, "a"); code != kerr.None {
+						t.Fatal(code)
+					}
+				}
+				original, _ := c.Node(2).Segments("t", 0)
+				if copied, _ := c.Node(3).Segments("t", 0); len(copied) != len(original) {
+					t.Errorf("%d of %d bytes were copied", len(copied), len(original))
+				}
+			})
+		})
+	}
+}
+
 func TestDeletedRecordsStayDeletedOnEveryReplica(t *testing.T) {
 	Run(t, threeBrokers, func(t *testing.T, c *Cluster) {
 		c.CreateTopicOn("t", []int32{2, 3, 4})

@@ -35,7 +35,11 @@ const (
 	minBackoff = 4 * time.Millisecond
 	// persistentFailures is after how many consecutive errors a partition is logged and counted as failing.
 	persistentFailures = 10
-	throttlePause      = 100 * time.Millisecond
+
+	// A throttled partition pauses for a random number of steps. If all resumed at once, they would be copied in
+	// one large response, and the in-sync partitions of the same fetcher would wait for it.
+	throttleStep  = 10 * time.Millisecond
+	throttleSteps = 10
 )
 
 type partitionKey struct {
@@ -69,6 +73,9 @@ type follower struct {
 	inSession            bool
 	noSpace, sentNoSpace bool // The last answer could not be stored; the leader's session has that.
 	changed              bool // It is in fetcher.changed.
+	// caughtUp means that the last answer brought the log up to the leader's high watermark. The leader may
+	// then wait for this replica before the metadata shows it in the ISR, so it is not throttled.
+	caughtUp bool
 
 	leaderHW  atomic.Int64
 	failures  atomic.Int32
@@ -306,8 +313,8 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	if _, paused := f.paused[fo]; paused {
 		return pos, false
 	}
-	if fo.p.FollowerThrottled() && !fo.p.Role().InISR(f.cfg.NodeID) && f.cfg.Throttle.Record(0) {
-		f.pause(fo, throttlePause)
+	if fo.p.FollowerThrottled() && !fo.caughtUp && !fo.p.Role().InISR(f.cfg.NodeID) && f.cfg.Throttle.Record(0) {
+		f.pause(fo, throttlePause(time.Now()))
 		return pos, false
 	}
 	pos, err := fo.p.FetchPosition(fo.leaderEpoch)
@@ -316,6 +323,11 @@ func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
 	}
 	fo.withdrawn.Store(pos.Withdrawn())
 	return pos, err == nil
+}
+
+// throttlePause ends on a multiple of throttleStep, which bounds the rounds that paused partitions cause.
+func throttlePause(now time.Time) time.Duration {
+	return now.Truncate(throttleStep).Add(time.Duration(1+rand.IntN(throttleSteps)) * throttleStep).Sub(now)
 }
 
 // resetSession makes the next request a full one.

@@ -33,6 +33,7 @@ func (f *fetcher) applyResponse() {
 			f.markChanged(fo)
 			err := f.applyPartition(fo, answer)
 			fo.noSpace = seglog.LacksSpace(err)
+			fo.caughtUp = err == nil && int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0
 			if err != nil {
 				f.backOff(fo, err)
 			} else {
