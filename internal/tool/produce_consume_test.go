@@ -45,6 +45,7 @@ func TestProduceAndConsume(t *testing.T) {
 		{line: "consume missing -g g --timeout-ms 50", errs: "The topic missing does not exist"},
 		{line: "produce", errs: "name a topic\n`kalda help produce`", code: 1},
 		{line: "produce t -k a --key-separator :", errs: "exclude each other", code: 1},
+		{line: "produce t a --command-property transactional.id=x", errs: "uses no transactions", code: 1},
 		{line: "consume t u", errs: "one topic is expected", code: 1},
 	} {
 		var out, errs lockedText
@@ -121,5 +122,16 @@ func TestConsume_LeavesItsGroupOnAClosedPipe(t *testing.T) {
 	began := time.Now()
 	if run("consume t -g g -n 2", &out); out.String() != "a\nb\n" || time.Since(began) > 40*time.Second {
 		t.Errorf("the next member printed %q after %v", &out, time.Since(began))
+	}
+}
+
+func TestConsume_FailsIfItsLastCommitFails(t *testing.T) {
+	at := startNode(t, "127.0.0.1:0", "offset.metadata.max.bytes=0").Addr("PLAINTEXT").String()
+	var out, errs lockedText
+	env := &cli.Env{Out: &out, Err: &errs, Getenv: noVariables}
+	Dispatch(env, patient("produce t a -b "+at))
+	code := Dispatch(env, patient("consume t -g g -n 1 -b "+at))
+	if code != 1 || out.String() != "a\n" || !strings.Contains(errs.String(), "position was not stored") {
+		t.Errorf("exit code %d, %q, %q", code, &out, &errs)
 	}
 }

@@ -47,7 +47,7 @@ func Consume(env *cli.Env, args []string) int {
 	}, consume)
 }
 
-func consume(in *invocation) (int, error) {
+func consume(in *invocation) (code int, err error) {
 	c, err := newConsumption(in)
 	if err != nil {
 		return 1, err
@@ -59,13 +59,18 @@ func consume(in *invocation) (int, error) {
 	if c.reader, err = openTopic(in, endJoining); err != nil {
 		return 1, err
 	}
-	defer c.reader.Close(10 * time.Second)
+	defer func() {
+		if c.reader.Close(10 * time.Second); c.reader.Uncommitted && err == nil {
+			code, err = 1, errors.New("the group's position was not stored, so it may read these records again")
+		}
+	}()
 	ignoreBrokenPipes()
 	stop, done := signals()
 	defer done()
 	go func() {
 		select {
 		case <-stop: // This is the usual end, so it is no failure.
+			done() // A further signal ends the process, even if its output is blocked.
 			cancel()
 		case <-ctx.Done():
 		}

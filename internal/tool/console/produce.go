@@ -87,6 +87,9 @@ func produce(in *invocation) (code int, err error) {
 
 func (p *production) readOptions() error {
 	o := p.options
+	if p.props["transactional.id"] != "" {
+		return opt.Errorf("transactional.id is set, but this command uses no transactions")
+	}
 	if o.Count("key", "key-separator") > 1 {
 		return opt.Errorf("--key and --key-separator exclude each other")
 	}

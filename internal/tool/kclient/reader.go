@@ -34,6 +34,8 @@ type Subscription struct {
 // handled all earlier records.
 type Reader struct {
 	Client *kgo.Client
+	// Uncommitted is set by a Close that could not commit the positions. Close has printed the cause.
+	Uncommitted bool
 
 	env        *cli.Env
 	settings   *settings
@@ -181,7 +183,7 @@ func (r *Reader) Close(timeout time.Duration) {
 		// Step over transaction markers right behind the last record, or they would show as lag.
 		r.Client.PollFetches(nil).EachRecord(r.positions.skipMarker) //nolint:staticcheck // nil: do not wait
 	}
-	r.commitPositions(ctx)
+	r.Uncommitted = !r.commitPositions(ctx)
 	r.positions.clear()
 	r.Client.AllowRebalance()
 	if member, _ := r.Client.GroupMetadata(); member != "" {
@@ -233,12 +235,14 @@ func (r *Reader) commitIfDue() {
 	}
 }
 
-func (r *Reader) commitPositions(ctx context.Context) {
+func (r *Reader) commitPositions(ctx context.Context) (ok bool) {
 	if offsets := r.positions.snapshot(); r.autoCommit && len(offsets) > 0 {
 		if err := r.Commit(ctx, offsets); err != nil {
 			fmt.Fprintln(r.env.Err, "WARN Synchronous auto-commit of offsets failed:", err)
+			return false
 		}
 	}
+	return true
 }
 
 // Commit stores offsets for the group and returns the first error.
