@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -160,6 +161,45 @@ func TestDamage_ABatchAcrossTheLogStartHasNoDuplicate(t *testing.T) {
 		awaitLeader(c, 2)
 		if r := sendRecords(t, c, n, 8, records); r.ErrorCode != kerr.OutOfOrderSequenceNumber.Code {
 			t.Errorf("sequence 8 got %+v", r)
+		}
+	})
+}
+
+// A transaction has a record at 0 and its marker at 3, which the other replica has emptied. The log starts at 2,
+// inside a plain batch, so a copy of the offsets 1 to 3 has no gap at which a replay would close the transaction.
+func TestDamage_ACopyWithoutAGapAtTheLogStartReopensNothing(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 3, Properties: []string{"log.cleaner.backoff.ms=500"}}
+	Run(t, config, func(t *testing.T, cluster *Cluster) {
+		c := compactedTopic{cluster}
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact,delete", "segment.ms=500",
+			"delete.retention.ms=90000", "min.cleanable.dirty.ratio=0")
+		old, other := c.Producer(kgo.TransactionalID("old")), c.Producer(kgo.TransactionalID("other"))
+		c.must(old.BeginTransaction())
+		c.put(old, "doomed", "")
+		c.must(c.Producer(kgo.ProducerLinger(50*time.Millisecond)).ProduceSync(t.Context(),
+			&kgo.Record{Topic: "t", Key: []byte("a"), Value: []byte("1")},
+			&kgo.Record{Topic: "t", Key: []byte("b"), Value: []byte("1")}).FirstErr())
+		c.must(old.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(100 * time.Millisecond)
+		c.must(other.BeginTransaction())
+		c.put(other, "other", "intact")
+		c.must(other.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(100 * time.Millisecond)
+		c.Node(3).Stop()
+		c.churn()
+		time.Sleep(90 * time.Second)
+		c.Node(3).Properties = []string{"log.cleaner.backoff.ms=65000"}
+		c.Node(3).Start()
+		time.Sleep(68 * time.Second)
+		c.churn()
+		time.Sleep(90 * time.Second)
+		c.churn()
+		c.wantBatch(2, 2, false)
+		c.must(deleteRecordsBefore(t, c.Node(2), 2))
+		c.damage(t, 3, 1, 3)
+		time.Sleep(20 * time.Minute)
+		if log := c.Node(3).Log(); !strings.Contains(log, "without its marker") || strings.Contains(log, "repaired damaged") {
+			t.Error("the copy was not refused")
 		}
 	})
 }

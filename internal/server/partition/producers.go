@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/kalda/kalda/internal/core/compact"
@@ -82,9 +83,6 @@ func (p *Partition) replayProducers(
 }
 
 // replayBatches applies the batches that begin at the offsets from to end-1.
-//
-// Before the log start, a marker may be lost in a hole, or in the gap that the repair of one leaves. The
-// transactions that are open there are closed, which is safe because their records so far are deleted.
 func replayBatches(
 	log *seglog.Log, state *replica.Producers, from, end batch.Offset,
 	onBatch func(batch.View, *replica.Aborted) error,
@@ -97,13 +95,11 @@ func replayBatches(
 		if v.BaseOffset() >= end {
 			return io.EOF
 		}
-		skip := isDeletedDamage(log, v)
-		if (skip || v.BaseOffset() > next) && next < log.StartOffset() {
-			state.ForgetTransactionsBefore(next)
-		}
-		if skip {
+		if isDeletedDamage(log, v) {
+			closeAtDeletedGap(log, state, next, math.MaxInt64)
 			return nil
 		}
+		closeAtDeletedGap(log, state, next, v.BaseOffset())
 		next = v.LastOffset() + 1
 		if aborted := state.Append(v); onBatch != nil {
 			return onBatch(v, aborted)
@@ -114,6 +110,16 @@ func replayBatches(
 		return nil
 	}
 	return err
+}
+
+// closeAtDeletedGap is called where a replay skips the offsets from first to end-1, if any.
+//
+// Before the log start, a marker may be lost in a hole, or in the gap that the repair of one leaves. The
+// transactions that are open there are closed, which is safe because their records so far are deleted.
+func closeAtDeletedGap(log *seglog.Log, state *replica.Producers, first, end batch.Offset) {
+	if first < end && first < log.StartOffset() {
+		state.ForgetTransactionsBefore(first)
+	}
 }
 
 // MayBeCompacted reports whether the topic is compacted, or this replica has been.

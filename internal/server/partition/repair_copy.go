@@ -60,16 +60,15 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	if err != nil {
 		return err
 	}
-	if hole.First < log.StartOffset() { // The copy omits deleted batches; see replayBatches.
-		state.ForgetTransactionsBefore(hole.First)
-	}
 	removed := removals{next: hole.First}
 	for entry, rest, err := batch.NextEntry(entries); err == nil; entry, rest, err = batch.NextEntry(rest) {
 		if !batch.IsLegacy(entry) {
+			closeAtDeletedGap(log, state, removed.next, batch.View(entry).BaseOffset())
 			state.Append(entry)
 			removed.observe(entry)
 		}
 	}
+	closeAtDeletedGap(log, state, removed.next, hole.Next)
 	reopened := state.OpenTransactions()
 	for id := range p.producers.OpenTransactions() {
 		delete(reopened, id)
