@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,6 +100,36 @@ func TestSender_ResendsWithoutItsBootstrapServer(t *testing.T) {
 		send("new")
 		if got := c.Consume("t", 0); !slices.Equal(got, []string{"new"}) {
 			t.Errorf("stored %v, want [new]", got)
+		}
+	})
+}
+
+// The first record above batch.size makes the Sender open a new client.
+func TestSender_ALargeRecordNeedsNoBootstrapServer(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
+		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sender.Close()
+		send := func(value string) {
+			sender.Send(&kgo.Record{Topic: "t", Value: []byte(value)}, func(_ *kgo.Record, err error) {
+				if err != nil {
+					t.Errorf("%.5s: %v", value, err)
+				}
+			})
+			time.Sleep(3 * time.Minute)
+		}
+		send("old")
+		c.Node(3).Stop()
+		send("mid")
+		send(strings.Repeat("x", 20_000))
+		send("after")
+		if got := c.Consume("t", 0); len(got) != 4 {
+			t.Errorf("stored %d of 4", len(got))
 		}
 	})
 }

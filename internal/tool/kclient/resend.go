@@ -53,7 +53,7 @@ func (s *Sender) flush() {
 	if len(records) == 0 {
 		return
 	}
-	err := s.openClient(kgo.SeedBrokers(s.knownAddresses()...))
+	err := s.openClient()
 	for _, r := range records {
 		if err != nil {
 			r.done(r.record, err)

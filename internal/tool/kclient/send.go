@@ -87,7 +87,11 @@ func (s *Sender) Connect() {
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
 
-func (s *Sender) openClient(more ...kgo.Opt) error {
+func (s *Sender) openClient() error {
+	var more []kgo.Opt
+	if s.Client != nil {
+		more = append(more, kgo.SeedBrokers(s.knownAddresses()...))
+	}
 	largest := min(s.recordBytes, s.maxRequest)
 	if s.manualBatches {
 		largest = s.maxRequest
