@@ -297,3 +297,42 @@ func TestReplicationWithoutFetchSessions(t *testing.T) {
 		}
 	})
 }
+
+func TestAResignedLeaderNamesItsSuccessor(t *testing.T) {
+	for name, config := range map[string]Config{"kraft": threeBrokers, "zk": {ZooKeepers: 1, Brokers: 3}} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, config, func(t *testing.T, c *Cluster) {
+				c.CreateTopicOn("t", []int32{2, 3})
+				awaitLeader(c, 2)
+				time.Sleep(time.Second)
+				id := idOfTopic(t, c.Node(2), "t")
+				for _, n := range c.Nodes {
+					if n.ID != 2 {
+						c.Net.Delay(n.Host, c.Node(2).Host, 20*time.Millisecond)
+					}
+				}
+				c.Admin().AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {3, 2}}})
+				time.Sleep(time.Second)
+				admin := c.Admin()
+				go admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {0: {}}})
+				seen := map[int32]int{}
+				for range 300 {
+					time.Sleep(2 * time.Millisecond)
+					records, _ := batch.Build(nil, batch.NoProducer(0, 0, time.Now().UnixMilli()), []batch.Record{{Value: []byte("a")}})
+					resp, err := (&kmsg.ProduceRequest{Acks: 1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
+						{Topic: "t", TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+					}}).RequestWith(t.Context(), c.Node(2))
+					if err != nil {
+						t.Fatal(err)
+					}
+					if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 {
+						seen[p.CurrentLeader.LeaderID]++
+					}
+				}
+				if len(seen) != 1 || seen[3] == 0 {
+					t.Errorf("the errors named these leaders: %v", seen)
+				}
+			})
+		})
+	}
+}

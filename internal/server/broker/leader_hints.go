@@ -22,7 +22,12 @@ func (b *Broker) leaderOf(topic string, id [16]byte, n int32) (leader, epoch int
 	if t == nil || n < 0 || int(n) >= len(t.Partitions) {
 		return -1, -1
 	}
-	return int32(t.Partitions[n].Leader), t.Partitions[n].LeaderEpoch
+	state := t.Partitions[n]
+	// In ZooKeeper mode, a replica hears of its new role before the image does.
+	if p := b.host.Table().TopicByID(t.ID).Partition(n); p != nil && p.Role().LeaderEpoch > state.LeaderEpoch {
+		state = p.Role().Partition
+	}
+	return int32(state.Leader), state.LeaderEpoch
 }
 
 // appendLeaderTag appends a tagged field with a leader and its epoch.
@@ -48,7 +53,7 @@ func (b *Broker) appendEndpoints(dst []byte, conn *wire.Conn, ids []int32) []byt
 func (b *Broker) appendNodes(dst []byte, conn *wire.Conn, ids []int32) []byte {
 	var body []byte
 	n := 0
-	for _, k := range b.nodes(b.Image(), conn, false) {
+	for _, k := range b.nodes(b.newest.Load(), conn, false) {
 		if !slices.Contains(ids, int32(k.id)) {
 			continue
 		}
