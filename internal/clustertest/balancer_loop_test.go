@@ -538,3 +538,13 @@ func TestDecommissionWithThrottleListsThatHaveRoomForOneMove(t *testing.T) {
 		c.startBalancing("decommission 2 --no-unregister").wantExit(0, "Broker 2 holds no replicas")
 	})
 }
+
+func TestBalancingLeavesAPartitionWithFewerReplicasThanItsMinimumISR(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 2, Properties: []string{"min.insync.replicas=2"}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		c.CreateTopicOn("a", []int32{2})
+		c.CreateTopicOn("b", []int32{2})
+		c.startBalancing("balance").wantExit(0, "No move is planned", "fewer replicas than min.insync.replicas")
+		c.startBalancing("decommission 2 --no-unregister").wantExit(0, "Broker 2 holds no replicas")
+	})
+}

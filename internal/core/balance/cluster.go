@@ -63,6 +63,18 @@ type Partition struct {
 	// Unclean means that unclean elections are enabled. If the replicas in sync go down during a move, the
 	// controller then elects the partial copy, and the others truncate their logs to match it.
 	Unclean bool
+	MinISR  int // min.insync.replicas; zero if unknown
+}
+
+// copyHazard returns the harm that a new replica can do while it is copied, or "". Only a drain is worth it.
+func (p *Partition) copyHazard() string {
+	switch {
+	case p.Unclean:
+		return "with unclean.leader.election.enable=true a partial copy could become its leader and lose records"
+	case p.MinISR > len(p.Replicas): // Brokers cap the minimum at the number of replicas, which a move raises.
+		return "it has fewer replicas than min.insync.replicas, so writes with acks=all would fail during the copy"
+	}
+	return ""
 }
 
 // Reassigning reports whether a reassignment is in flight.

@@ -83,7 +83,7 @@ type Executor struct {
 	wasLagging map[replicaID]bool // out of sync at the first step; nil before it
 	failures   map[PartitionID]int
 	excluded   map[PartitionID]string
-	elections  map[PartitionID]int // attempts; has an entry for each partition that was moved
+	elections  map[PartitionID]int // attempts; has an entry for each partition that is watched
 
 	lastView   []Partition
 	departures []departure // of the last freeTimeout, the oldest first
@@ -294,21 +294,25 @@ func (s *step) inScope(m *Move) bool {
 		slices.ContainsFunc(without(m.From, m.To), func(id NodeID) bool { return s.drains(id) && !s.isUp(id) })
 }
 
-// electLeaders returns leadership to the first replica. The removal of a broker and a Loop do so only for the
-// partitions that they moved.
+// electLeaders returns leadership to the first replica. A Loop does so only for the partitions that it moved.
+// The removal of a broker adds those that it has seen led by their first replica, which a restart may undo.
 func (s *step) electLeaders() {
 	if s.scope == scopeNothing {
 		return
 	}
-	onlyMoved := len(s.cfg.Remove) > 0 || len(s.pending) > 0 || s.cfg.Owner == LoopOwner
+	onlyWatched := len(s.cfg.Remove) > 0 || len(s.pending) > 0 || s.cfg.Owner == LoopOwner
 	for i := range s.cluster.Partitions {
 		p := &s.cluster.Partitions[i]
-		if len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || p.Reassigning() || s.running[p.ID] != nil {
+		preferred := len(p.Replicas) > 0 && p.Leader == p.Replicas[0]
+		if _, watched := s.elections[p.ID]; preferred && !watched && len(s.cfg.Remove) > 0 {
+			s.elections[p.ID] = 0
+		}
+		if len(p.Replicas) == 0 || preferred || p.Reassigning() || s.running[p.ID] != nil {
 			continue
 		}
 		first := p.Replicas[0]
-		attempts, moved := s.elections[p.ID]
-		if !moved && onlyMoved || attempts >= maxAttempts {
+		attempts, watched := s.elections[p.ID]
+		if !watched && onlyWatched || attempts >= maxAttempts {
 			continue
 		}
 		if s.isUp(first) && !s.drains(first) && slices.Contains(p.ISR, first) && len(s.actions.Elect) < maxBatch {

@@ -101,7 +101,7 @@ func (s *step) stillValid(m *Move, p *Partition, t *traffic) bool {
 		!s.isUp(p.Leader) {
 		return false
 	}
-	if p.Unclean && len(m.Added()) > 0 && !slices.ContainsFunc(m.From, s.drains) {
+	if p.copyHazard() != "" && len(m.Added()) > 0 && !slices.ContainsFunc(m.From, s.drains) {
 		return false
 	}
 	for _, id := range m.Added() {

@@ -609,3 +609,22 @@ func TestAMoveThatDidNotStartKeepsItsRank(t *testing.T) {
 		}
 	}
 }
+
+func TestARemovalGivesARestartedBrokerItsLeadershipsBack(t *testing.T) {
+	c := newCluster(3, 0)
+	c.addTopic("stays", 6, 2, 0, sized(1000))
+	c.addBrokers(1, 0)
+	c.add("moves", 0, 100_000, 4, 3)
+	c.add("chosen", 0, 1000, 2, 3).Leader = 3 // The operator may want that.
+	m := newModel(t, c, 4)
+	m.steps(2)
+	m.kill(1)
+	m.steps(2)
+	m.revive(1)
+	m.finish()
+	for _, p := range m.Partitions {
+		if (p.Leader == p.Replicas[0]) == (p.ID.Topic == "chosen") {
+			t.Errorf("%+v", p)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func newLayout(c *Cluster, goals Goals) *layout {
 	topics, parts := map[string]*topic{}, make([]part, len(c.Partitions))
 	for i := range parts {
 		p := &parts[i]
-		p.Partition, p.drainOnly = &c.Partitions[i], c.Partitions[i].Unclean
+		p.Partition, p.drainOnly = &c.Partitions[i], c.Partitions[i].copyHazard() != ""
 		if p.topic = topics[p.ID.Topic]; p.topic == nil {
 			p.topic = &topic{}
 			topics[p.ID.Topic], l.topics = p.topic, append(l.topics, p.topic)

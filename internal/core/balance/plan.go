@@ -143,7 +143,7 @@ func (l *layout) improve() {
 	l.evenOutBytes()
 }
 
-// withheld returns the partitions that stay only because of their unclean elections. It finds them by
+// withheld returns the partitions that stay only because of their copyHazard. It finds them by
 // planning further without that rule, so the layout is of no use afterwards.
 func (l *layout) withheld() (blocked []Blocked) {
 	var staying []*part
@@ -157,8 +157,7 @@ func (l *layout) withheld() (blocked []Blocked) {
 	}
 	for _, p := range staying {
 		if p.copies() {
-			blocked = append(blocked, Blocked{p.ID, "with unclean.leader.election.enable=true a partial copy " +
-				"could become its leader and lose records"})
+			blocked = append(blocked, Blocked{p.ID, p.copyHazard()})
 		}
 	}
 	return blocked

@@ -352,11 +352,13 @@ func (v *View) addSizes(r brokerReport, parts map[balance.PartitionID]*balance.P
 	}
 }
 
-// readTopicConfigs reads the lists of throttled replicas, and where unclean elections are enabled.
+// readTopicConfigs reads the lists of throttled replicas, where unclean elections are enabled, and the
+// minimum ISR.
 func (b *Balancer) readTopicConfigs(ctx context.Context, v *View, uncleanDefault bool) error {
 	v.Throttled = map[string][2][]string{}
-	unclean := map[string]bool{}
-	keys := []string{balance.LeaderSide.ReplicasKey(), balance.FollowerSide.ReplicasKey(), uncleanKey}
+	const minISRKey = "min.insync.replicas"
+	unclean, minISR := map[string]bool{}, map[string]int{}
+	keys := []string{balance.LeaderSide.ReplicasKey(), balance.FollowerSide.ReplicasKey(), uncleanKey, minISRKey}
 	var topics []kmsg.DescribeConfigsRequestResource
 	for i, p := range v.Partitions {
 		if i == 0 || v.Partitions[i-1].ID.Topic != p.ID.Topic {
@@ -380,6 +382,8 @@ func (b *Balancer) readTopicConfigs(ctx context.Context, v *View, uncleanDefault
 				if c.Name == uncleanKey {
 					overridesNodes := c.Source == kmsg.ConfigSourceDynamicTopicConfig
 					unclean[res.ResourceName] = isTrue(c.Value) || uncleanDefault && !overridesNodes
+				} else if c.Name == minISRKey && c.Value != nil {
+					minISR[res.ResourceName], _ = strconv.Atoi(strings.TrimSpace(*c.Value)) // Brokers validate it.
 				} else if side := slices.Index(keys, c.Name); side >= 0 && c.Value != nil && *c.Value != "" {
 					lists := v.Throttled[res.ResourceName]
 					lists[side] = schema.ParseList(*c.Value)
@@ -389,7 +393,8 @@ func (b *Balancer) readTopicConfigs(ctx context.Context, v *View, uncleanDefault
 		}
 	}
 	for i := range v.Partitions {
-		v.Partitions[i].Unclean = unclean[v.Partitions[i].ID.Topic]
+		p := &v.Partitions[i]
+		p.Unclean, p.MinISR = unclean[p.ID.Topic], minISR[p.ID.Topic]
 	}
 	return nil
 }
