@@ -127,8 +127,8 @@ func (q *fetch) owesConfirmation(f *fetchPart) bool {
 	return q.replica >= 0 && f.p.OwesConfirmation(meta.NodeID(q.replica))
 }
 
-// throttled reports whether a follower that is out of sync has to wait for the replication quota. One that has
-// reached the high watermark does not: it may be joining the ISR, and producers already wait for it then.
+// throttled reports whether a follower that is out of sync has to wait for the replication quota. One that
+// has reached the high watermark does not: it may be joining the ISR, and producers already wait for it then.
 func (q *fetch) throttled(f *fetchPart) bool {
 	return q.replica >= 0 && f.p.LeaderThrottled() && !f.role.InISR(meta.NodeID(q.replica)) &&
 		f.offset < f.p.HW() && q.b.leaderThrottle.Record(0)
