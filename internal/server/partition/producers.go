@@ -106,10 +106,11 @@ func replayBatches(
 		}
 		return nil
 	})
-	if errors.Is(err, io.EOF) {
-		return nil
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
 	}
-	return err
+	closeAtDeletedGap(log, state, next, end)
+	return nil
 }
 
 // closeAtDeletedGap is called where a replay skips the offsets from first to end-1, if any.

@@ -267,3 +267,30 @@ func TestPowerCutLeavesNoGapInACompactedLog(t *testing.T) {
 		t.Errorf("the log ends at %d, after a gap from 2", log.EndOffset())
 	}
 }
+
+// A deleted marker and the batch after it end a segment, and are damaged. The other replica has compacted
+// that batch away, so the repair leaves a gap at the segment's end. The cleaner then asks for a snapshot there.
+func TestASnapshotAtTheEndOfADeletedGapReopensNothing(t *testing.T) {
+	disk := vfs.NewMem()
+	compacted := func(p process) process {
+		p.Config().Log.Compact = true
+		p.Log().SetConfig(p.Config().Log)
+		return p
+	}
+	p := compacted(start(t, disk))
+	p.fetch(t, txnBatch(0, 1, 7, 0), markerBatch(1, 1, 7, true), plainBatch(2, 1))
+	must(t, p.Log().Roll(1))
+	p.fetch(t, plainBatch(3, 1))
+	must(t, p.Log().SetStart(2))
+	must(t, p.saveHighWatermark())
+	must(t, p.dir.Checkpoint(1))
+	overwrite(t, disk, len(txnBatch(0, 1, 7, 0)), make([]byte, len(markerBatch(1, 1, 7, true))+len(plainBatch(2, 1))))
+	_, _, err := p.Log().Scrub(2, 1<<20)
+	must(t, err)
+	must(t, p.Repair(followedEpoch, p.Log().Holes()[0], nil))
+	must(t, p.SecureProducers(3))
+	disk = disk.Kill()
+	p = compacted(start(t, disk))
+	must(t, p.LoadProducers())
+	wantStable(t, p, 5)
+}
