@@ -131,7 +131,7 @@ func TestConsume_FailsIfItsLastCommitFails(t *testing.T) {
 	env := &cli.Env{Out: &out, Err: &errs, Getenv: noVariables}
 	Dispatch(env, patient("produce t a -b "+at))
 	code := Dispatch(env, patient("consume t -g g -n 1 -b "+at))
-	if code != 1 || out.String() != "a\n" || !strings.Contains(errs.String(), "position was not stored") {
+	if code != 1 || out.String() != "a\n" || !strings.Contains(errs.String(), "the last commit failed") {
 		t.Errorf("exit code %d, %q, %q", code, &out, &errs)
 	}
 }

@@ -126,7 +126,11 @@ func TestSender_ALargeRecordNeedsNoBootstrapServer(t *testing.T) {
 		send("old")
 		c.Node(3).Stop()
 		send("mid")
+		c.Node(2).Stop() // for longer than max.block.ms
+		restarted := make(chan struct{})
+		time.AfterFunc(70*time.Second, func() { c.Node(2).Start(); close(restarted) })
 		send(strings.Repeat("x", 20_000))
+		<-restarted
 		send("after")
 		if got := c.Consume("t", 0); len(got) != 4 {
 			t.Errorf("stored %d of 4", len(got))

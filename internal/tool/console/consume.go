@@ -59,18 +59,18 @@ func consume(in *invocation) (code int, err error) {
 	if c.reader, err = openTopic(in, endJoining); err != nil {
 		return 1, err
 	}
+	stop, done := signals()
+	defer done()
 	defer func() {
 		if c.reader.Close(10 * time.Second); c.reader.Uncommitted && err == nil {
-			code, err = 1, errors.New("the group's position was not stored, so it may read these records again")
+			code, err = 1, errors.New("the last commit failed, so the group may read some records again")
 		}
 	}()
 	ignoreBrokenPipes()
-	stop, done := signals()
-	defer done()
 	go func() {
 		select {
 		case <-stop: // This is the usual end, so it is no failure.
-			done() // A further signal ends the process, even if its output is blocked.
+			time.AfterFunc(repeatedSignal, done) // A later one ends the process, even if its output is blocked.
 			cancel()
 		case <-ctx.Done():
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -75,7 +76,7 @@ func produce(in *invocation) (code int, err error) {
 	case sig := <-stop:
 		code = signalled(sig)
 	}
-	done() // A further signal ends the process without waiting for the broker.
+	time.AfterFunc(repeatedSignal, done) // A later signal ends the process without waiting for the broker.
 	p.sending.Lock()
 	p.sender.Flush()
 	fmt.Fprintf(in.Err, "Wrote %s to %s.\n", countRecords(p.acknowledged.Load()), in.topic)

@@ -36,6 +36,9 @@ func (j *journal) print(e any) {
 	_ = j.out.Encode(e) // nobody is left to tell when standard output is gone
 }
 
+// repeatedSignal is how long further signals count as the first. timeout(1) sends two at once.
+const repeatedSignal = time.Second
+
 // signals gives the first signal that asks the process to end, until the returned function is called.
 func signals() (<-chan os.Signal, func()) {
 	got := make(chan os.Signal, 1)

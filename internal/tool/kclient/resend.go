@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,17 +66,24 @@ func (s *Sender) flush() {
 	_ = s.Client.Flush(context.Background())
 }
 
-// knownAddresses returns the running brokers and then the bootstrap servers, which may be gone by now.
-func (s *Sender) knownAddresses() (addresses []string) {
-	ctx, cancel := context.WithTimeout(s.interrupted, s.maxBlock)
+// knownAddresses returns the brokers last heard of and then the bootstrap servers, which may be gone by now.
+func (s *Sender) knownAddresses() []string {
+	ctx, cancel := context.WithTimeout(s.interrupted, min(s.maxBlock, 5*time.Second))
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	if resp, err := req.RequestWith(ctx, s.Client); err == nil {
-		for _, b := range resp.Brokers {
-			addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-		}
+		s.rememberBrokers(resp)
 	}
 	bootstrap, _ := SeedBrokers(s.settings.values["bootstrap.servers"]) // The brokers may be enough.
-	return append(addresses, bootstrap...)
+	return slices.Concat(s.brokers, bootstrap)
+}
+
+func (s *Sender) rememberBrokers(resp *kmsg.MetadataResponse) {
+	if len(resp.Brokers) > 0 {
+		s.brokers = nil
+	}
+	for _, b := range resp.Brokers {
+		s.brokers = append(s.brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
 }
