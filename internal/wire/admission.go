@@ -71,7 +71,8 @@ func isListing(key int16) bool {
 	case kmsg.Metadata, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ListGroups, kmsg.DescribeACLs,
 		kmsg.DescribeConfigs, kmsg.DescribeLogDirs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials,
 		kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.ConsumerGroupDescribe, kmsg.ListConfigResources,
-		kmsg.DescribeTopicPartitions, kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets:
+		kmsg.DescribeTopicPartitions, kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets,
+		kmsg.StreamsGroupDescribe:
 		return true
 	}
 	return false

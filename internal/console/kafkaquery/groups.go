@@ -18,6 +18,7 @@ const (
 	Classic  = "classic"
 	Consumer = "consumer" // KIP-848
 	Share    = "share"    // KIP-932
+	Streams  = "streams"  // KIP-1071
 )
 
 // groupsPerRequest keeps responses small and coordinators responsive.
@@ -131,6 +132,8 @@ func (c *Cluster) LoadMembers(ctx context.Context, groups []*Group) error {
 			return b.describeConsumer(ctx)
 		case Share:
 			return b.describeShare(ctx)
+		case Streams:
+			return b.describeStreams(ctx, c.Image())
 		}
 		return nil
 	})
@@ -203,4 +206,53 @@ func (b *groupBatch) describeShare(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// describeStreams shows the input partitions of each member's active tasks as its assignment.
+func (b *groupBatch) describeStreams(ctx context.Context, img *meta.Image) error {
+	resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: b.names}).RequestWith(ctx, b.coordinator)
+	if err != nil {
+		return err
+	}
+	for _, described := range resp.Groups {
+		g := b.answered(described.Group, described.ErrorCode)
+		if g == nil {
+			continue
+		}
+		g.MembersKnown = true
+		inputs := subtopologyInputs(described.Topology, img)
+		for _, m := range described.Members {
+			member := Member{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost}
+			for _, tasks := range m.Assignment.ActiveTasks {
+				for _, t := range inputs[tasks.SubtopologyID] {
+					lacks := func(p int32) bool { return int(p) >= len(t.Partitions) }
+					member.assign(t.Name, slices.DeleteFunc(slices.Clone(tasks.Partitions), lacks))
+				}
+			}
+			g.Members = append(g.Members, member)
+		}
+	}
+	return nil
+}
+
+// subtopologyInputs returns the existing topics that each subtopology reads. topology may be nil.
+func subtopologyInputs(
+	topology *kmsg.StreamsGroupDescribeResponseGroupTopology, img *meta.Image,
+) map[string][]*meta.Topic {
+	if topology == nil {
+		return nil
+	}
+	inputs := map[string][]*meta.Topic{}
+	for _, s := range topology.Subtopologies {
+		names := slices.Clone(s.SourceTopics)
+		for _, t := range s.RepartitionSourceTopics {
+			names = append(names, t.Topic)
+		}
+		for _, name := range names {
+			if t := img.Topic(name); t != nil {
+				inputs[s.SubtopologyID] = append(inputs[s.SubtopologyID], t)
+			}
+		}
+	}
+	return inputs
 }

@@ -72,7 +72,7 @@ func (l *link) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	client, timeout := l.others, callTimeout
 	switch kmsg.Key(req.Key()) {
 	case kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe,
-		kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets:
+		kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.StreamsGroupDescribe:
 		client, timeout = l.groups, groupTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

@@ -48,7 +48,7 @@ type group struct {
 	recorded     bool // the log has a record of the classic protocol for it
 	offsets      map[TopicPartition]*offset
 	unstable     map[TopicPartition]pendingCommits // offsets of open transactions
-	foreign      map[string]record.GroupKind       // by key, the live records of streams groups
+	streams      *streamsGroup                     // set in a streams group
 	consumers    *consumers                        // of consumer groups: no classic field is set then
 	shares       *sharing                          // of share groups: nothing but offsets is set then
 }

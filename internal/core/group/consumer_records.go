@@ -95,7 +95,7 @@ func (c *Core) replayConsumer(k *record.GroupKey, value []byte) error {
 	}
 	if g.consumers == nil {
 		c.clearGroup(g)
-		g.consumers, g.shares = newConsumers(), nil
+		g.consumers, g.shares, g.streams = newConsumers(), nil, nil
 	}
 	err := c.replayConsumerValue(g, k, value)
 	c.dropIfBare(g)

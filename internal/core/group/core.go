@@ -83,6 +83,10 @@ func (c *Core) Step(now time.Time, ref Ref, in Input) {
 		c.reply(ref, c.onConsumerHeartbeat(in))
 	case *DescribeConsumers:
 		c.reply(ref, c.onDescribeConsumers(in))
+	case *StreamsHeartbeat:
+		c.reply(ref, c.onStreamsHeartbeat(in))
+	case *DescribeStreams:
+		c.reply(ref, c.onDescribeStreams(in))
 	case shareInput:
 		c.reply(ref, c.onShare(in))
 	case *List:
@@ -214,6 +218,9 @@ func (c *Core) stopGroup(g *group) {
 	clear(g.pending) // Their timers have stopped, so a rebalance after a rollback would wait for them.
 	if g.consumers != nil {
 		c.stopClocks(g.consumers)
+	}
+	if g.streams != nil {
+		c.endStreamsSessions(g.streams)
 	}
 	if g.shares != nil {
 		for _, t := range g.shares.sessions {

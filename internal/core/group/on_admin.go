@@ -11,9 +11,8 @@ func (c *Core) onList(in *List) Output {
 	out := &Listed{}
 	c.groups.Scan(func(_ string, g *group) bool {
 		l := ListedGroup{Group: g.id, ProtocolType: g.protocolType, State: g.state.String(), Type: "classic"}
-		if len(g.foreign) > 0 {
-			l.Type, l.State = foreignType, g.foreignState()
-			l.ProtocolType = l.Type
+		if g.streams != nil {
+			l.Type, l.ProtocolType, l.State = streamsType, streamsType, g.streams.state()
 		}
 		if g.consumers != nil {
 			l.Type, l.ProtocolType, l.State = consumerType, consumerType, g.consumers.state()
@@ -30,7 +29,8 @@ func (c *Core) onList(in *List) Output {
 }
 
 func (in *List) wants(l *ListedGroup) bool {
-	return (in.States == nil || slices.Contains(in.States, strings.ToLower(l.State))) &&
+	isState := func(name string) bool { return strings.EqualFold(strings.ReplaceAll(name, "_", ""), l.State) }
+	return (in.States == nil || slices.ContainsFunc(in.States, isState)) &&
 		(in.Types == nil || slices.Contains(in.Types, l.Type))
 }
 
@@ -42,7 +42,7 @@ func (c *Core) onDescribe(in *Describe) Output {
 			State: dead.String(),
 		}
 	}
-	if len(g.foreign) > 0 || g.consumers != nil || g.shares != nil {
+	if !g.isClassic() {
 		return &Described{
 			Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " is not a classic group.",
 			State: dead.String(),
@@ -69,15 +69,8 @@ func (c *Core) onDelete(in *Delete) Output {
 	switch {
 	case g == nil:
 		return &Deleted{Code: kerr.GroupIDNotFound}
-	case g.state != empty || g.foreignMembers() || g.consumers != nil && g.consumers.members.Len() > 0 ||
-		g.shares != nil && g.shares.members.Len() > 0:
+	case g.state != empty || g.hasNewProtocolMembers():
 		return &Deleted{Code: kerr.NonEmptyGroup}
-	case len(g.foreign) > 0:
-		// Its state lives in other topics too: only its own coordinator can delete all of it.
-		return &Deleted{
-			Code:    kerr.GroupDeletionFailed,
-			Message: "Group " + in.Group + " is of a type that this node can't delete.",
-		}
 	case g.shares != nil && g.shares.remembered(in.Forgotten):
 		if ps := c.forgetStates(g); len(ps) > 0 {
 			return &Deleted{Forget: ps}

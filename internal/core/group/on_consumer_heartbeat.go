@@ -143,7 +143,7 @@ func (c *Core) consumerGroup(in *ConsumerHeartbeat) (*group, *refusal) {
 		return g, nil
 	case in.Epoch != 0 && g == nil:
 		return nil, refuse(kerr.GroupIDNotFound, "Consumer group %s not found.", in.Group)
-	case in.Epoch == 0 && (g == nil || g.shares == nil && len(g.foreign) == 0):
+	case in.Epoch == 0 && (g == nil || g.isClassic()):
 		return c.becomeConsumerGroup(g, in)
 	}
 	return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", in.Group)

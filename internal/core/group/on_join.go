@@ -11,11 +11,11 @@ func (c *Core) onJoin(ref Ref, in *Join) {
 	switch code, g := c.checkJoin(in), c.group(in.Group); {
 	case code != kerr.None:
 		c.reply(ref, in.Reject(code))
-	case g != nil && (len(g.foreign) > 0 || g.shares != nil):
+	case g != nil && (g.shares != nil || g.streams != nil && g.hasNewProtocolMembers()):
 		c.reply(ref, &Joined{Code: kerr.InconsistentGroupProtocol, Generation: -1})
-	case g != nil && g.consumers == nil:
+	case g != nil && g.isClassic():
 		c.joinGroup(g, ref, in)
-	case g != nil && g.consumers.members.Len() > 0:
+	case g != nil && g.hasNewProtocolMembers():
 		c.reply(ref, c.joinConsumers(g, in))
 	case in.Member != "":
 		c.reply(ref, in.Reject(kerr.UnknownMemberID))
@@ -24,13 +24,17 @@ func (c *Core) onJoin(ref Ref, in *Join) {
 	}
 }
 
-// createGroup makes a classic group, which replaces an empty consumer group of that name. It is recorded at
-// once, so that it isn't lost if its coordinator moves before the first generation.
+// createGroup makes a classic group, which replaces an empty consumer or streams group of that name. It is
+// recorded at once, so that it isn't lost if its coordinator moves before the first generation.
 func (c *Core) createGroup(id string) *group {
 	g := c.group(id)
-	if g == nil {
+	switch {
+	case g == nil:
 		g = c.newGroup(id)
-	} else {
+	case g.streams != nil:
+		c.appendStreamsTombstones(g)
+		g = c.succeed(g)
+	default:
 		c.buryConsumers(g)
 		g = c.succeed(g)
 	}

@@ -105,11 +105,8 @@ func (c *Core) checkCommit(g *group, in *Commit) kerr.Code {
 	if g.shares != nil { // The share coordinator has its position.
 		return kerr.GroupIDNotFound
 	}
-	if len(g.foreign) > 0 {
-		if in.Generation < 0 && in.Member == "" && !g.foreignMembers() {
-			return kerr.None
-		}
-		return kerr.UnknownMemberID
+	if g.streams != nil {
+		return c.checkStreamsCommit(g.streams, in)
 	}
 	if g.consumers != nil {
 		return c.checkConsumerCommit(g.consumers, in)
@@ -209,8 +206,10 @@ func (c *Core) revertOffsets(g *group, undo []undoOffset, created bool) {
 
 func (c *Core) onFetch(in *Fetch) Output {
 	g := c.group(in.Group)
-	if g != nil && len(g.foreign) > 0 && in.MemberEpoch >= 0 {
-		return &Fetched{Code: kerr.UnknownMemberID}
+	if g != nil && g.streams != nil {
+		if code := g.streams.checkFetch(in); code != kerr.None {
+			return &Fetched{Code: code}
+		}
 	}
 	if g != nil && g.consumers != nil {
 		if code := g.consumers.checkFetch(in); code != kerr.None {
@@ -288,8 +287,8 @@ func (c *Core) onDeleteOffsets(in *DeleteOffsets) Output {
 
 // wants says whether members of whatever protocol may need the group's offsets of a topic.
 func (g *group) wants(topic string) bool {
-	if len(g.foreign) > 0 {
-		return g.foreignMembers()
+	if g.streams != nil {
+		return g.streams.wants(topic)
 	}
 	if g.consumers != nil {
 		return g.consumers.wants(topic)
@@ -390,7 +389,7 @@ func (c *Core) onSweep() {
 	for _, g := range groups {
 		c.buryOffsets(g, g.partitionsWhere(func(tp TopicPartition) bool { return c.expired(g, tp, now) }))
 		if g.state == empty && len(g.pending) == 0 && len(g.offsets) == 0 && len(g.unstable) == 0 &&
-			len(g.foreign) == 0 && g.shares == nil && (g.consumers == nil || g.consumers.members.Len() == 0) {
+			g.shares == nil && !g.hasNewProtocolMembers() {
 			c.removeGroup(g)
 			c.split()
 		}
@@ -406,6 +405,8 @@ func (c *Core) removeGroup(g *group) {
 		c.buryConsumers(g)
 	case g.shares != nil:
 		c.buryShares(g)
+	case g.streams != nil:
+		c.appendStreamsTombstones(g)
 	default:
 		c.writeGroupValue(g.id, nil)
 	}
@@ -420,7 +421,7 @@ func (c *Core) expired(g *group, tp TopicPartition, now int64) bool {
 	}
 	since := o.committed
 	switch {
-	case len(g.foreign) > 0 || g.consumers != nil || g.protocolType == "":
+	case g.streams != nil || g.consumers != nil || g.protocolType == "":
 		// by the time of the commit
 	case g.state == empty:
 		if g.stateSince >= 0 {

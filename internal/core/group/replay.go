@@ -29,7 +29,7 @@ func (c *Core) Replay(at, producer int64, key, value []byte) error {
 	case k.Kind >= record.KindShareFirst && k.Kind <= record.KindShareLast:
 		err = c.replayShare(&k, value)
 	default:
-		c.replayForeign(&k, key, value)
+		err = c.replayStreams(&k, value)
 	}
 	if err != nil {
 		return fmt.Errorf("offset %d, group %q: %w", at, k.Group, err)
@@ -115,6 +115,22 @@ func (c *Core) pend(g *group, tp TopicPartition, producer int64, o *offset) {
 // classic says whether a record of the classic protocol stands for the group.
 func (g *group) classic() bool { return g.recorded || len(g.members) > 0 }
 
+// isClassic reports whether the group is of none of the newer protocols. It may consist only of offsets.
+func (g *group) isClassic() bool { return g.consumers == nil && g.shares == nil && g.streams == nil }
+
+// hasNewProtocolMembers reports whether a consumer, share or streams group has members.
+func (g *group) hasNewProtocolMembers() bool {
+	return g.consumers != nil && g.consumers.members.Len() > 0 || g.shares != nil && g.shares.members.Len() > 0 ||
+		g.streams != nil && g.streams.members.Len() > 0
+}
+
+// dropIfBare forgets a group of which the log holds nothing any more.
+func (c *Core) dropIfBare(g *group) {
+	if g.isClassic() && len(g.offsets) == 0 && len(g.unstable) == 0 && !g.classic() {
+		c.dropGroup(g)
+	}
+}
+
 func (c *Core) replayGroup(id string, value []byte) error {
 	g := c.group(id)
 	if value == nil {
@@ -132,7 +148,7 @@ func (c *Core) replayGroup(id string, value []byte) error {
 		g = c.newGroup(id)
 	}
 	c.clearGroup(g)
-	g.recorded, g.consumers, g.shares = true, nil, nil
+	g.recorded, g.consumers, g.shares, g.streams = true, nil, nil, nil
 	g.protocolType, g.generation, g.protocol = v.ProtocolType, v.Generation, v.Protocol
 	for i := range v.Members {
 		c.replayMember(g, &v, &v.Members[i])
@@ -189,6 +205,9 @@ func (c *Core) Loaded(now time.Time) {
 		}
 		if g.consumers != nil {
 			c.loadedConsumers(g)
+		}
+		if g.streams != nil {
+			c.loadedStreams(g)
 		}
 		if g.shares != nil {
 			g.shares.members.Scan(func(id string, _ *sharer) bool {

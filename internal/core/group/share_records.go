@@ -22,7 +22,7 @@ func (c *Core) replayShare(k *record.GroupKey, value []byte) error {
 	}
 	if g.shares == nil {
 		c.clearGroup(g)
-		g.consumers, g.shares = nil, newSharing()
+		g.consumers, g.shares, g.streams = nil, newSharing(), nil
 	}
 	err := replayShareValue(g.shares, k, value)
 	c.dropIfBare(g)

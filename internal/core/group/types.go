@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
@@ -41,6 +42,7 @@ type Config struct {
 	ShareAssignment        Interval      // group.share.assignment.interval.ms
 	ShareMaxSize           int           // group.share.max.size
 	ShareRetry             time.Duration // group.share.initialize.retry.interval.ms
+	Streams                StreamsConfig
 	Warn, Info             func(msg string, args ...any)
 }
 
@@ -80,6 +82,14 @@ func Defaults() Config {
 		ShareAssignment:        Interval{Bounds: Bounds{time.Second, 0, 15 * time.Second}},
 		ShareMaxSize:           200,
 		ShareRetry:             30 * time.Second,
+		Streams: StreamsConfig{
+			Session:            Bounds{45 * time.Second, 45 * time.Second, 60 * time.Second},
+			Heartbeat:          Bounds{5 * time.Second, 5 * time.Second, 15 * time.Second},
+			InitialDelay:       Bounds{3 * time.Second, 0, math.MaxInt64},
+			TaskOffsetInterval: Bounds{time.Minute, 15 * time.Second, math.MaxInt64},
+			Assignment:         Interval{Bounds: Bounds{time.Second, 0, 15 * time.Second}},
+			MaxSize:            1<<31 - 1, MaxStandbys: 2, AcceptableRecoveryLag: 10_000,
+		},
 	}
 }
 

@@ -32,12 +32,17 @@ const (
 	KindShareLast          GroupKind = 15
 	KindConsumerRegex      GroupKind = 16
 	KindStreamsFirst       GroupKind = 17 // 17..23 belong to streams groups (KIP-1071)
+	KindStreamsGroup       GroupKind = 17
+	kindStreamsUnused      GroupKind = 18
 	KindStreamsMember      GroupKind = 19
+	KindStreamsTarget      GroupKind = 20 // as KindConsumerTarget
+	KindStreamsTargetOf    GroupKind = 21
+	KindStreamsCurrent     GroupKind = 22
+	KindStreamsTopology    GroupKind = 23
 	KindStreamsLast        GroupKind = 23
 )
 
-// GroupKey is a key of __consumer_offsets. Topic and Partition are set for offset commits only; of the kinds
-// whose values aren't decoded here yet only Kind and Group are, which is what they all start with.
+// GroupKey is a key of __consumer_offsets. Topic and Partition are set for offset commits only.
 type GroupKey struct {
 	Kind      GroupKind
 	Group     string
@@ -56,7 +61,7 @@ func DecodeGroupKey(b []byte) (k GroupKey, err error) {
 		return k, c.err
 	}
 	k.code(&c)
-	if c.err == nil && k.Kind <= KindConsumerRegex && k.Kind != KindShareFirst && len(c.b) > 0 {
+	if c.err == nil && k.Kind != kindStreamsUnused && k.Kind != KindShareFirst && len(c.b) > 0 {
 		c.fail("bytes after the key")
 	}
 	if c.err != nil {
@@ -75,13 +80,14 @@ func (k *GroupKey) isOffset() bool {
 func (k *GroupKey) named() bool {
 	switch k.Kind {
 	case KindConsumerMember, KindConsumerTargetOf, KindConsumerCurrent, KindConsumerRegex,
-		KindShareMember, KindShareTargetOf, KindShareCurrent:
+		KindShareMember, KindShareTargetOf, KindShareCurrent,
+		KindStreamsMember, KindStreamsTargetOf, KindStreamsCurrent:
 		return true
 	}
 	return false
 }
 
-// Encode is for keys of offset commits, and of classic, consumer and share groups.
+// Encode writes k.
 func (k *GroupKey) Encode() []byte {
 	c := groupCoder{coder: coder{b: make([]byte, 0, 12+len(k.Group)+len(k.Topic)+len(k.Name))}}
 	kind := int16(k.Kind)

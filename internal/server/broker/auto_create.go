@@ -52,32 +52,40 @@ func (c *creations) made(topics []string) {
 	}
 }
 
-// autoCreate has the controller make topics that clients or coordinators want. It calls done once, on any
-// goroutine: when all of them were made or refused, or after autoCreateWait. A topic that is being made
-// already isn't asked for again.
-func (b *Broker) autoCreate(topics []string, from Origin, done func()) {
-	var once sync.Once
-	timer := time.AfterFunc(autoCreateWait, func() { once.Do(done) })
+// autoCreate is createOnDemand for topics with the broker's default settings.
+func (b *Broker) autoCreate(names []string, from Origin, done func()) {
+	topics := convertAll(names, func(name *string) kmsg.CreateTopicsRequestTopic { return b.newTopic(*name) })
+	b.createOnDemand(topics, from, func(kmsg.Response) { done() })
+}
+
+// createOnDemand has the controller create topics that clients or coordinators want. A topic that is being
+// created already is not asked for again. It calls done once, on any goroutine: when all were created or
+// refused, or after autoCreateWait. done gets the response to this call's own request, if there is one by then.
+func (b *Broker) createOnDemand(topics []kmsg.CreateTopicsRequestTopic, from Origin, done func(kmsg.Response)) {
 	var mu sync.Mutex
-	left := len(topics)
-	fresh := b.creating.join(topics, func() {
+	var response kmsg.Response
+	finish := sync.OnceFunc(func() {
 		mu.Lock()
-		left--
-		last := left == 0
+		resp := response
 		mu.Unlock()
-		if last {
-			timer.Stop()
-			once.Do(done)
-		}
+		done(resp)
 	})
+	timer := time.AfterFunc(autoCreateWait, finish)
+	names := convertAll(topics, func(t *kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+	fresh := b.creating.join(names, gather(len(topics), func() {
+		timer.Stop()
+		finish()
+	}))
 	if len(fresh) == 0 {
 		return
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(7)
 	req.TimeoutMillis = 30_000
-	for _, name := range fresh {
-		req.Topics = append(req.Topics, b.newTopic(name))
+	for _, t := range topics { // fresh is in the same order.
+		if n := len(req.Topics); n < len(fresh) && fresh[n] == t.Topic {
+			req.Topics = append(req.Topics, t)
+		}
 	}
 	create := b.cfg.Forward.Forward
 	if b.cfg.ControlPlane != nil {
@@ -85,6 +93,9 @@ func (b *Broker) autoCreate(topics []string, from Origin, done func()) {
 	}
 	create(req, from, func(resp kmsg.Response) {
 		b.logRefusals(resp)
+		mu.Lock()
+		response = resp
+		mu.Unlock()
 		b.creating.made(fresh)
 	})
 }

@@ -42,6 +42,15 @@ func (b *Broker) groupAPIs() []wire.API {
 			Key: 69, Min: 0, Max: 1, Serve: b.serveConsumerGroupDescribe,
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
+		{
+			Key: 88, Min: 0, Max: 1, Serve: b.serveStreamsGroupHeartbeat,
+			Access: needs{Group: acl.Read, Topic: acl.Describe},
+		},
+		{
+			Key: 89, Min: 0, Max: 1, Serve: b.serveStreamsGroupDescribe,
+			Access: needs{Group: acl.Describe, Topic: acl.Describe},
+		},
+		{Key: 93, Min: 0, Max: 0, Serve: b.serveStreamsGroupTopologyDescriptionUpdate, Access: needs{Group: acl.Read}},
 	}
 }
 

@@ -19,8 +19,8 @@ type Groups struct {
 
 // GroupMetrics is what the records that are written tell.
 type GroupMetrics struct {
-	Offsets                             obs.Counter // committed
-	ConsumerRebalances, ShareRebalances obs.Counter // epochs that members' requests began
+	Offsets                                                obs.Counter // committed
+	ConsumerRebalances, ShareRebalances, StreamsRebalances obs.Counter // epochs that members' requests began
 }
 
 // count takes note of records that belong together. An epoch that begins because a member is gone is no
@@ -33,7 +33,7 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 		}
 		kind := record.GroupKind(binary.BigEndian.Uint16(recs[i].Key))
 		switch {
-		case kind == record.KindConsumerMember || kind == record.KindShareMember:
+		case kind == record.KindConsumerMember || kind == record.KindShareMember || kind == record.KindStreamsMember:
 			gone = recs[i].Value == nil
 		case recs[i].Value == nil:
 		case kind == record.KindOffsetCommit:
@@ -42,6 +42,8 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 			m.ConsumerRebalances.Inc()
 		case kind == record.KindShareGroup && !gone:
 			m.ShareRebalances.Inc()
+		case kind == record.KindStreamsGroup && !gone:
+			m.StreamsRebalances.Inc()
 		}
 	}
 }
@@ -82,7 +84,8 @@ func classifyZooKeeperGroupInput(in group.Input) readKind {
 // classifyGroupInput names the requests that Apache Kafka answers from committed state.
 func classifyGroupInput(in group.Input) readKind {
 	switch in := in.(type) {
-	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare, *group.ShareStates:
+	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare, *group.ShareStates,
+		*group.DescribeStreams:
 		return advisoryRead
 	case *group.TopicsDeleted:
 		return topicDeletion

@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/rand"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -51,42 +52,13 @@ func groupConfig(c *config.Server) group.Config {
 	g.OffsetsRetention = c.Duration("offsets.retention.minutes", time.Minute)
 	g.RetentionCheckInterval = millis(c.Scope, "offsets.retention.check.interval.ms")
 	g.MaxMetadata = c.Int("offset.metadata.max.bytes")
-	g.ConsumerSession = group.Bounds{
-		Default: millis(c.Scope, "group.consumer.session.timeout.ms"),
-		Min:     millis(c.Scope, "group.consumer.min.session.timeout.ms"),
-		Max:     millis(c.Scope, "group.consumer.max.session.timeout.ms"),
-	}
-	g.ConsumerHeartbeat = group.Bounds{
-		Default: millis(c.Scope, "group.consumer.heartbeat.interval.ms"),
-		Min:     millis(c.Scope, "group.consumer.min.heartbeat.interval.ms"),
-		Max:     millis(c.Scope, "group.consumer.max.heartbeat.interval.ms"),
-	}
-	g.AssignmentInterval = group.Interval{
-		Bounds: group.Bounds{
-			Default: millis(c.Scope, "group.consumer.assignment.interval.ms"),
-			Min:     millis(c.Scope, "group.consumer.min.assignment.interval.ms"),
-			Max:     millis(c.Scope, "group.consumer.max.assignment.interval.ms"),
-		},
-		PerMember: perMember(c, "group.consumer.assignment.interval.ms"),
-	}
-	g.ShareSession = group.Bounds{
-		Default: millis(c.Scope, "group.share.session.timeout.ms"),
-		Min:     millis(c.Scope, "group.share.min.session.timeout.ms"),
-		Max:     millis(c.Scope, "group.share.max.session.timeout.ms"),
-	}
-	g.ShareHeartbeat = group.Bounds{
-		Default: millis(c.Scope, "group.share.heartbeat.interval.ms"),
-		Min:     millis(c.Scope, "group.share.min.heartbeat.interval.ms"),
-		Max:     millis(c.Scope, "group.share.max.heartbeat.interval.ms"),
-	}
-	g.ShareAssignment = group.Interval{
-		Bounds: group.Bounds{
-			Default: millis(c.Scope, "group.share.assignment.interval.ms"),
-			Min:     millis(c.Scope, "group.share.min.assignment.interval.ms"),
-			Max:     millis(c.Scope, "group.share.max.assignment.interval.ms"),
-		},
-		PerMember: perMember(c, "group.share.assignment.interval.ms"),
-	}
+	g.ConsumerSession = groupBounds(c, "consumer", "session.timeout.ms")
+	g.ConsumerHeartbeat = groupBounds(c, "consumer", "heartbeat.interval.ms")
+	g.AssignmentInterval = assignmentInterval(c, "consumer")
+	g.ShareSession = groupBounds(c, "share", "session.timeout.ms")
+	g.ShareHeartbeat = groupBounds(c, "share", "heartbeat.interval.ms")
+	g.ShareAssignment = assignmentInterval(c, "share")
+	g.Streams = streamsConfig(c)
 	g.ShareMaxSize = c.Int("group.share.max.size")
 	g.ShareRetry = millis(c.Scope, "group.share.initialize.retry.interval.ms")
 	g.Node = strconv.Itoa(int(c.NodeID))
@@ -102,10 +74,37 @@ func groupConfig(c *config.Server) group.Config {
 	return g
 }
 
-// perMember is what bounds the interval between assignments of a group where nobody set one.
-func perMember(c *config.Server, key string) time.Duration {
-	if c.IsSet(key) {
-		return 0
+func streamsConfig(c *config.Server) group.StreamsConfig {
+	const prefix = "group.streams."
+	return group.StreamsConfig{
+		Session:      groupBounds(c, "streams", "session.timeout.ms"),
+		Heartbeat:    groupBounds(c, "streams", "heartbeat.interval.ms"),
+		Assignment:   assignmentInterval(c, "streams"),
+		InitialDelay: group.Bounds{Default: millis(c.Scope, prefix+"initial.rebalance.delay.ms"), Max: math.MaxInt64},
+		TaskOffsetInterval: group.Bounds{
+			Default: millis(c.Scope, prefix+"task.offset.interval.ms"),
+			Min:     millis(c.Scope, prefix+"min.task.offset.interval.ms"), Max: math.MaxInt64,
+		},
+		MaxSize: c.Int(prefix + "max.size"), RackTags: c.List(prefix + "rack.aware.assignment.tags"),
+		Standbys: c.Int(prefix + "num.standby.replicas"), MaxStandbys: c.Int(prefix + "max.standby.replicas"),
+		AcceptableRecoveryLag: c.Int64(prefix + "acceptable.recovery.lag"),
 	}
-	return 250 * time.Microsecond
+}
+
+// groupBounds reads a duration of one group protocol, and the range within which a group may override it.
+func groupBounds(c *config.Server, protocol, key string) group.Bounds {
+	prefix := "group." + protocol + "."
+	return group.Bounds{
+		Default: millis(c.Scope, prefix+key),
+		Min:     millis(c.Scope, prefix+"min."+key), Max: millis(c.Scope, prefix+"max."+key),
+	}
+}
+
+// assignmentInterval is shorter for a small group, unless the operator has set it.
+func assignmentInterval(c *config.Server, protocol string) group.Interval {
+	interval := group.Interval{Bounds: groupBounds(c, protocol, "assignment.interval.ms")}
+	if !c.IsSet("group." + protocol + ".assignment.interval.ms") {
+		interval.PerMember = 250 * time.Microsecond
+	}
+	return interval
 }

@@ -24,6 +24,7 @@ var groupStates = []struct {
 	{"classic", []string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}},
 	{"consumer", []string{"Empty", "Assigning", "Reconciling", "Stable", "Dead"}},
 	{"share", []string{"Empty", "Stable", "Dead"}},
+	{"streams", []string{"Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"}},
 }
 
 // registerGroups exposes the group coordinator's counters.
@@ -46,6 +47,10 @@ func (n *Node) registerGroups() {
 		{
 			"share_group_rebalance_count", "Epochs that members began of share groups.",
 			&n.groups.Wrote.ShareRebalances,
+		},
+		{
+			"streams_group_rebalance_count", "Epochs that members began of streams groups.",
+			&n.groups.Wrote.StreamsRebalances,
 		},
 	} {
 		n.reg.Counter(counter(groupMetrics+c.name, c.help), c.count)

@@ -1,0 +1,347 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+func (c *Core) onStreamsHeartbeat(in *StreamsHeartbeat) Output {
+	c.see(in.Image)
+	out, no := c.checkAndApplyStreamsHeartbeat(in)
+	if no != nil {
+		return &StreamsHeartbeatReply{Code: no.code, Message: no.text}
+	}
+	return out
+}
+
+func (c *Core) checkAndApplyStreamsHeartbeat(in *StreamsHeartbeat) (*StreamsHeartbeatReply, *refusal) {
+	if no := in.check(); no != nil {
+		return nil, no
+	}
+	s, no := c.findStreamsGroup(in)
+	if no != nil {
+		return nil, no
+	}
+	m, no := s.findMember(in, c.cfg.Streams.MaxSize)
+	if no != nil {
+		return nil, no
+	}
+	if in.Epoch < 0 {
+		c.leaveStreamsGroup(c.group(in.Group), m, in)
+		return &StreamsHeartbeatReply{Epoch: in.Epoch}, nil
+	}
+	var owned streams.Assignment
+	if in.Owned[streams.Active] != nil {
+		owned = streams.AssignmentOf(&in.Owned)
+	}
+	if no = m.checkEpoch(in.Epoch, owned); no != nil {
+		return nil, no
+	}
+	layout, no := c.checkTopology(s, in)
+	if no == nil {
+		no = checkOwned(layout.Layout, m, owned)
+	}
+	if no != nil {
+		return nil, no
+	}
+	s.setLayout(layout)
+	return c.applyStreamsHeartbeat(c.storeStreamsGroup(in.Group, s), m, in, owned), nil
+}
+
+// storeStreamsGroup makes s the state of the group, unless it is already. A classic group leaves its offsets.
+func (c *Core) storeStreamsGroup(id string, s *streamsGroup) *group {
+	g := c.group(id)
+	switch {
+	case g == nil:
+		g = c.newGroup(id)
+		c.onUndo(func() { c.dropGroup(g) })
+	case g.streams == nil:
+		if g.recorded {
+			c.writeGroupValue(id, nil)
+		}
+		g = c.succeed(g)
+	}
+	g.streams = s
+	return g
+}
+
+// applyStreamsHeartbeat handles a request that has passed all checks. old is nil for a new member.
+//
+//  1. It stores what the member says about itself, and the first topology.
+//  2. It raises the group's epoch if anything has changed that the assignment depends on.
+//  3. It computes the target assignment for that epoch, if that is due.
+//  4. It moves the member one step towards the target.
+func (c *Core) applyStreamsHeartbeat(
+	g *group, old *streamsMember, in *StreamsHeartbeat, owned streams.Assignment,
+) *StreamsHeartbeatReply {
+	s := g.streams
+	if s.members.Len() == 0 {
+		delay := c.groupSetting(g.id, "streams.initial.rebalance.delay.ms", &c.cfg.Streams.InitialDelay)
+		s.assignAfter, s.shutdownBy = c.now.Add(delay), ""
+	}
+	m, affectsAssignment := c.updateStreamsMember(g, old, in)
+	if s.topology == nil {
+		c.setTopology(g, in.Topology)
+	}
+	c.streamsSession(g, m.id).storeOffsets(in, s.layout.Layout)
+	settings := c.streamsSettings(g.id)
+	if next := s.nextMetadata(&settings); affectsAssignment || !sameStreamsMetadata(&next, &s.metadata) {
+		c.raiseStreamsEpoch(g, next)
+	}
+	delay := c.assignTasksIfDue(g, settings.standbys)
+	now := s.reconcile(m, owned)
+	if now != m {
+		c.setCurrentTasks(g, now)
+		c.timers.cancel(c.streamsSession(g, m.id).revocation) // Each revocation has the whole timeout.
+	}
+	c.renewStreamsSession(g, now)
+	if in.Shutdown {
+		s.shutdownBy = cmp.Or(s.shutdownBy, m.id)
+	}
+
+	out := &StreamsHeartbeatReply{
+		Epoch: now.epoch, Statuses: s.statuses(now, delay), MissingTopics: s.layout.Missing,
+		Interval:              c.groupSetting(g.id, "streams.heartbeat.interval.ms", &c.cfg.Streams.Heartbeat),
+		TaskOffsetInterval:    c.groupSetting(g.id, "streams.task.offset.interval.ms", &c.cfg.Streams.TaskOffsetInterval),
+		AcceptableRecoveryLag: settings.acceptableLag, EndpointEpoch: s.endpointEpoch,
+	}
+	if status := now.missingTags(settings.rackTags); status != nil && in.KnowsTagStatus {
+		out.Statuses = append(out.Statuses, *status)
+	}
+	// A member that reports other tasks than it is assigned may have missed a reply, as after a failover.
+	if in.Epoch == 0 || !slices.Equal(now.assigned, m.assigned) || in.mayHaveMissed(now, owned) {
+		out.Tasks = new(now.assigned.ByRole(nil))
+	}
+	if in.EndpointEpoch != s.endpointEpoch {
+		out.Endpoints = s.endpointPartitions()
+	}
+	return out
+}
+
+// mayHaveMissed reports whether the member may not know its assignment. After a failed request a client sends
+// all fields again, its tasks among them.
+func (in *StreamsHeartbeat) mayHaveMissed(m *streamsMember, owned streams.Assignment) bool {
+	return owned != nil && !slices.Equal(owned, m.assigned)
+}
+
+// updateStreamsMember stores the member's metadata, and reports whether the assignment depends on a change.
+func (c *Core) updateStreamsMember(g *group, old *streamsMember, in *StreamsHeartbeat) (*streamsMember, bool) {
+	m := streamsMember{id: in.Member, state: streamsStable}
+	if old != nil {
+		m = *old
+	}
+	in.update(&m.StreamsMember)
+	if old == nil {
+		c.setStreamsMetadata(g, &m)
+		return &m, true
+	}
+	changed := !bytes.Equal(m.Encode(), old.Encode())
+	switch {
+	case old.epoch == leftForNow: // A static member is back, normally with a new id, and keeps its tasks.
+		target := g.streams.target[old.id]
+		c.deleteStreamsMember(g, old.id)
+		m.id, m.epoch, m.previous, m.state = in.Member, 0, 0, streamsStable
+		c.setStreamsMetadata(g, &m)
+		c.setStreamsTarget(g, m.id, target)
+		c.setCurrentTasks(g, &m)
+	case changed:
+		c.setStreamsMetadata(g, &m)
+	default:
+		return old, false
+	}
+	if m.InstanceID == nil {
+		return &m, changed
+	}
+	return &m, m.TopologyEpoch != old.TopologyEpoch || m.ProcessID != old.ProcessID ||
+		!equal(m.RackID, old.RackID) || !equalPairs(m.ClientTags, old.ClientTags)
+}
+
+func (in *StreamsHeartbeat) update(m *record.StreamsMember) {
+	m.ClientID, m.ClientHost = in.ClientID, in.ClientHost
+	m.InstanceID, m.RackID = cmp.Or(in.Instance, m.InstanceID), cmp.Or(in.Rack, m.RackID)
+	m.ProcessID = *cmp.Or(in.Process, &m.ProcessID)
+	if in.RebalanceTimeout >= 0 {
+		m.RebalanceTimeout = in.RebalanceTimeout
+	}
+	if in.Topology != nil {
+		m.TopologyEpoch = in.Topology.Epoch
+	}
+	if in.Endpoint != nil || in.Epoch == 0 {
+		m.Endpoint = in.Endpoint
+	}
+	if in.ClientTags != nil {
+		m.ClientTags = sortedPairs(in.ClientTags)
+	}
+}
+
+func sortedPairs(pairs []record.KeyValue) []record.KeyValue {
+	byKey := func(a, b record.KeyValue) int { return cmp.Compare(a.Key, b.Key) }
+	sameKey := func(a, b record.KeyValue) bool { return a.Key == b.Key }
+	return slices.CompactFunc(slices.SortedStableFunc(slices.Values(pairs), byKey), sameKey)
+}
+
+func equalPairs(a, b []record.KeyValue) bool {
+	return slices.EqualFunc(sortedPairs(a), sortedPairs(b), func(p, q record.KeyValue) bool {
+		return p.Key == q.Key && p.Value == q.Value
+	})
+}
+
+// storeOffsets keeps the reported offsets of tasks that exist, which bounds their number. The maps are replaced
+// and never changed, because replies share them.
+func (s *streamsSession) storeOffsets(in *StreamsHeartbeat, layout *streams.Layout) {
+	store := func(to *map[streams.Task]int64, reported map[streams.Task]int64) {
+		if reported == nil {
+			return
+		}
+		*to = map[streams.Task]int64{}
+		for task, offset := range reported {
+			if layout.Has(task) {
+				(*to)[task] = offset
+			}
+		}
+	}
+	store(&s.offsets, in.Offsets)
+	store(&s.endOffsets, in.EndOffsets)
+}
+
+// streamsSettings are a group's settings that are no durations.
+type streamsSettings struct {
+	standbys      int
+	acceptableLag int64
+	rackTags      []string
+}
+
+func (c *Core) streamsSettings(id string) streamsSettings {
+	cfg := &c.cfg.Streams
+	settings := streamsSettings{cfg.Standbys, cfg.AcceptableRecoveryLag, cfg.RackTags}
+	if c.image == nil {
+		return settings
+	}
+	own := c.image.Config(meta.ConfigGroup, id)
+	if n, err := strconv.Atoi(strings.TrimSpace(own["streams.num.standby.replicas"])); err == nil {
+		settings.standbys = min(max(n, 0), cfg.MaxStandbys)
+	}
+	if n, err := strconv.ParseInt(strings.TrimSpace(own["streams.acceptable.recovery.lag"]), 10, 64); err == nil {
+		settings.acceptableLag = n
+	}
+	if tags, ok := own["streams.rack.aware.assignment.tags"]; ok {
+		settings.rackTags = strings.FieldsFunc(tags, func(r rune) bool { return r == ',' || r == ' ' })
+	}
+	return settings
+}
+
+// nextMetadata returns the group's record for its present layout and settings.
+func (s *streamsGroup) nextMetadata(settings *streamsSettings) record.StreamsGroup {
+	next := s.metadata
+	next.MetadataHash, next.ValidatedTopologyEpoch = s.layout.hash, record.NoTopologyEpoch
+	if s.layout.Problem == nil {
+		next.ValidatedTopologyEpoch = s.topology.Epoch
+	}
+	next.AssignmentConfigs = []record.KeyValue{{Key: "num.standby.replicas", Value: strconv.Itoa(settings.standbys)}}
+	if len(settings.rackTags) > 0 {
+		next.AssignmentConfigs = append(next.AssignmentConfigs,
+			record.KeyValue{Key: "rack.aware.assignment.tags", Value: strings.Join(settings.rackTags, ",")})
+	}
+	return next
+}
+
+func sameStreamsMetadata(a, b *record.StreamsGroup) bool {
+	return a.MetadataHash == b.MetadataHash && a.ValidatedTopologyEpoch == b.ValidatedTopologyEpoch &&
+		equalPairs(a.AssignmentConfigs, b.AssignmentConfigs)
+}
+
+// assignTasksIfDue computes the target assignment for the group's epoch, or returns the setting that delays it.
+// Nobody gets a task while the layout has a problem.
+func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
+	s := g.streams
+	const key = "streams.assignment.interval.ms"
+	switch {
+	case c.now.Before(s.assignAfter):
+		return "initial rebalance delay"
+	case s.assignment.Epoch >= s.metadata.Epoch:
+		return ""
+	case !c.mayAssign(g.id, key, &c.cfg.Streams.Assignment, s.members.Len(), s.assignment.Timestamp):
+		return "assignment interval"
+	}
+	members := s.members.Values()
+	specs := make([]streams.Member, len(members))
+	for i, m := range members {
+		specs[i] = streams.Member{
+			Process: m.ProcessID, Previous: s.target[m.id], Offsets: c.streamsSession(g, m.id).offsets,
+		}
+	}
+	for i, tasks := range s.layout.Assign(specs, standbys) {
+		if had, ok := s.target[members[i].id]; !ok || !slices.Equal(had, tasks) {
+			c.setStreamsTarget(g, members[i].id, tasks)
+		}
+	}
+	c.setStreamsAssignmentEpoch(g, c.millis())
+	return ""
+}
+
+func (s *streamsGroup) statuses(m *streamsMember, delay string) (all []streams.Status) {
+	add := func(code streams.StatusCode, format string, args ...any) {
+		all = append(all, streams.Status{Code: code, Detail: fmt.Sprintf(format, args...)})
+	}
+	if m.TopologyEpoch < s.topology.Epoch {
+		add(streams.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
+			m.TopologyEpoch, s.topology.Epoch)
+	}
+	if delay != "" {
+		add(streams.AssignmentDelayed, "Assignment delayed due to the configured %s.", delay)
+	}
+	if problem := s.layout.Problem; problem != nil {
+		add(problem.Code, "%.2000s", problem.Detail)
+	}
+	if s.shutdownBy != "" {
+		add(streams.ShutdownApplication, "Streams group member %.200s encountered a fatal error and requested a "+
+			"shutdown for the entire application.", s.shutdownBy)
+	}
+	return all
+}
+
+func (m *streamsMember) missingTags(required []string) *streams.Status {
+	missing := slices.DeleteFunc(slices.Clone(required), func(key string) bool {
+		return slices.ContainsFunc(m.ClientTags, func(tag record.KeyValue) bool { return tag.Key == key })
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	return &streams.Status{Code: streams.MissingClientTags, Detail: fmt.Sprintf("Missing required client tags for "+
+		"rack-aware standby assignment: [%.2000s]. Configure them via 'client.tag.<tagKey>' in your Streams config.",
+		strings.Join(missing, ", "))}
+}
+
+// leaveStreamsGroup removes a member. With epoch -2 it keeps the tasks for the instance until its session ends.
+func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbeat) {
+	if in.Shutdown {
+		g.streams.shutdownBy = cmp.Or(g.streams.shutdownBy, m.id)
+	}
+	if in.Epoch != leftForNow {
+		c.removeStreamsMember(g, m.id)
+		return
+	}
+	n := *m
+	n.epoch, n.state, n.revoking, n.assignedIn = leftForNow, streamsStable, nil, maps.Clone(m.assignedIn)
+	clear(n.assignedIn) // All count as assigned in epoch 0, so the next member may commit in any epoch.
+	c.setCurrentTasks(g, &n)
+	c.timers.cancel(c.streamsSession(g, m.id).revocation)
+}
+
+func (c *Core) removeStreamsMember(g *group, id string) {
+	c.info(g, "member removed", "member", id)
+	c.deleteStreamsMember(g, id)
+	c.raiseStreamsEpoch(g, g.streams.metadata)
+	if g.streams.members.Len() == 0 {
+		c.setStreamsAssignmentEpoch(g, 0)
+	}
+}

@@ -1,0 +1,233 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+const streamsType = "streams"
+
+// streamsGroup is the state of a streams group (KIP-1071) besides its offsets.
+type streamsGroup struct {
+	streamsHeader
+	members btree.Map[string, *streamsMember]
+	target  map[string]streams.Assignment // by member
+
+	// Indexes of members, which swap maintains.
+	static  map[string]string         // instance -> member
+	holders map[streams.Task][]holder // who has a task, or has yet to revoke it
+
+	// The rest is not in the log, and a rollback leaves it.
+	sessions    map[string]*streamsSession
+	layout      cachedLayout
+	assignAfter time.Time // the end of the initial rebalance delay
+	shutdownBy  string    // the member that asked the application to shut down, until the group is empty
+	// endpointEpoch changes whenever endpoints, the partitions that each endpoint serves, may have changed.
+	endpointEpoch int32
+	endpoints     []EndpointPartitions // nil: not computed for this epoch
+}
+
+// streamsHeader is the recorded state that belongs to no member. A rollback restores it as a whole.
+type streamsHeader struct {
+	metadata   record.StreamsGroup
+	recorded   bool // the log has metadata
+	assignment record.ConsumerTarget
+	topology   *streams.Topology // nil only if the log has lost it
+}
+
+// Member states of streams groups, as in their records.
+const (
+	streamsStable     int8 = 1
+	streamsUnrevoked  int8 = 2 // It must revoke tasks before it gets a newer epoch.
+	streamsUnreleased int8 = 3 // It waits for other members to revoke tasks of its target.
+)
+
+// streamsMember is one stream thread. It is replaced, never changed, so that a rollback can restore it.
+type streamsMember struct {
+	id string
+	record.StreamsMember
+	epoch, previous    int32
+	state              int8
+	assigned, revoking streams.Assignment
+	assignedIn         map[streams.Task]int32 // the epoch in which it got each active task of those two
+}
+
+type holder struct {
+	member, process string
+	role            streams.Role
+}
+
+// streamsSession is what only this coordinator knows about a member.
+type streamsSession struct {
+	expiry, revocation  *timer
+	offsets, endOffsets map[streams.Task]int64 // as last reported
+}
+
+// cachedLayout is a topology's layout under one metadata image.
+type cachedLayout struct {
+	*streams.Layout
+	err      error
+	hash     int64 // of the topology's topics
+	topology *streams.Topology
+	image    *meta.Image
+}
+
+// refreshed returns the layout for a topology and an image. It is computed again only if their topics differ.
+func (l cachedLayout) refreshed(t *streams.Topology, img *meta.Image) cachedLayout {
+	if l.topology == t && l.image == img {
+		return l
+	}
+	if hash := metadataHash(img, t.Topics); l.topology != t || l.hash != hash {
+		l = cachedLayout{hash: hash, topology: t}
+		l.Layout, l.err = streams.NewLayout(t, func(name string) int32 { return partitionCount(img, name) })
+	}
+	l.image = img
+	return l
+}
+
+func partitionCount(img *meta.Image, name string) int32 {
+	if t := topicOf(img, name); t != nil {
+		return int32(len(t.Partitions))
+	}
+	return 0
+}
+
+func newStreamsGroup() *streamsGroup {
+	s := &streamsGroup{
+		target: map[string]streams.Assignment{}, static: map[string]string{},
+		holders: map[streams.Task][]holder{}, sessions: map[string]*streamsSession{},
+	}
+	s.metadata = record.NewStreamsGroup()
+	s.metadata.Epoch, s.assignment.Epoch = 1, 1 // as in Apache Kafka
+	return s
+}
+
+func (s *streamsGroup) member(id string) *streamsMember {
+	m, _ := s.members.Get(id)
+	return m
+}
+
+// staticMember returns the member that has an instance id, or nil.
+func (s *streamsGroup) staticMember(instance *string) *streamsMember {
+	if instance == nil {
+		return nil
+	}
+	return s.member(s.static[*instance])
+}
+
+// swap stores m under id, or removes that member if m is nil. It returns the previous one.
+func (s *streamsGroup) swap(id string, m *streamsMember) (old *streamsMember) {
+	if old, _ = s.members.Delete(id); old != nil {
+		for _, r := range slices.Concat(old.assigned, old.revoking) {
+			s.holders[r.Task] = slices.DeleteFunc(s.holders[r.Task], func(h holder) bool { return h.member == id })
+			if len(s.holders[r.Task]) == 0 {
+				delete(s.holders, r.Task)
+			}
+		}
+		if s.staticMember(old.InstanceID) == nil {
+			delete(s.static, deref(old.InstanceID))
+		}
+	}
+	if m != nil {
+		s.members.Set(id, m)
+		for _, r := range slices.Concat(m.assigned, m.revoking) {
+			s.holders[r.Task] = append(s.holders[r.Task], holder{id, m.ProcessID, r.Role})
+		}
+		if m.InstanceID != nil {
+			s.static[*m.InstanceID] = id
+		}
+	}
+	if !servesSameQueries(old, m) {
+		s.endpointEpoch, s.endpoints = s.endpointEpoch+1, nil
+	}
+	return old
+}
+
+// servesSameQueries reports whether two members, which may be nil, have the same tasks at the same endpoint.
+func servesSameQueries(m, n *streamsMember) bool {
+	mServes, nServes := m != nil && m.Endpoint != nil, n != nil && n.Endpoint != nil
+	if !mServes || !nServes {
+		return mServes == nServes
+	}
+	return m.Endpoint.Host == n.Endpoint.Host && m.Endpoint.Port == n.Endpoint.Port &&
+		slices.Equal(m.assigned, n.assigned)
+}
+
+func (s *streamsGroup) state() string {
+	switch {
+	case s.members.Len() == 0:
+		return "Empty"
+	case s.topology == nil || s.topology.Epoch != s.metadata.ValidatedTopologyEpoch:
+		return "NotReady"
+	case s.metadata.Epoch > s.assignment.Epoch:
+		return "Assigning"
+	}
+	for _, m := range s.members.Values() {
+		if m.epoch != s.assignment.Epoch || m.state != streamsStable {
+			return "Reconciling"
+		}
+	}
+	return "Stable"
+}
+
+// wants reports whether members read a topic.
+func (s *streamsGroup) wants(topic string) bool {
+	if s.topology == nil {
+		return s.members.Len() > 0
+	}
+	_, reads := s.topology.Reader(topic)
+	return reads && s.members.Len() > 0
+}
+
+// streamsSession returns a member's session, and creates it if needed.
+func (c *Core) streamsSession(g *group, id string) *streamsSession {
+	session := g.streams.sessions[id]
+	if session == nil {
+		expire := func() { c.removeStreamsMember(g, id) }
+		session = &streamsSession{expiry: newTimer(expire), revocation: newTimer(expire)}
+		g.streams.sessions[id] = session
+	}
+	return session
+}
+
+// renewStreamsSession restarts a member's session, and bounds the time that it may take to revoke tasks.
+func (c *Core) renewStreamsSession(g *group, m *streamsMember) {
+	session := c.streamsSession(g, m.id)
+	timeout := c.groupSetting(g.id, "streams.session.timeout.ms", &c.cfg.Streams.Session)
+	c.timers.set(session.expiry, c.now.Add(timeout))
+	if m.state != streamsUnrevoked {
+		c.timers.cancel(session.revocation)
+	} else if !session.revocation.armed() {
+		c.timers.set(session.revocation, c.now.Add(time.Duration(m.RebalanceTimeout)*time.Millisecond))
+	}
+}
+
+func (c *Core) endStreamsSession(s *streamsGroup, id string) {
+	if session := s.sessions[id]; session != nil {
+		c.timers.cancel(session.expiry)
+		c.timers.cancel(session.revocation)
+		delete(s.sessions, id)
+	}
+}
+
+func (c *Core) endStreamsSessions(s *streamsGroup) {
+	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
+		c.endStreamsSession(s, id)
+	}
+}
+
+// loadedStreams starts the sessions of a group that was read from the log. Members have an endpoint epoch from
+// the previous coordinator, so this one continues from a random number.
+func (c *Core) loadedStreams(g *group) {
+	g.streams.endpointEpoch = int32(c.rng.Uint64() >> 34)
+	for _, m := range g.streams.members.Values() {
+		c.renewStreamsSession(g, m)
+	}
+}

@@ -1,0 +1,183 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// These checks of a streams heartbeat all run before it changes anything.
+
+// check finds the faults that show without the group.
+func (in *StreamsHeartbeat) check() *refusal {
+	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+	switch {
+	case blank(&in.Member):
+		return refuse(kerr.InvalidRequest, "MemberId can't be empty.")
+	case blank(&in.Group):
+		return refuse(kerr.InvalidRequest, "GroupId can't be empty.")
+	case blank(in.Instance):
+		return refuse(kerr.InvalidRequest, "InstanceId can't be empty.")
+	case blank(in.Rack):
+		return refuse(kerr.InvalidRequest, "RackId can't be empty.")
+	case in.hasOversizedString():
+		return refuse(kerr.InvalidRequest, "A name or a value is longer than %d bytes.", maxString)
+	case in.Epoch == 0:
+		return in.checkJoin()
+	case in.Epoch == leftForNow && in.Instance == nil:
+		return refuse(kerr.InvalidRequest, "InstanceId can't be null.")
+	case in.Epoch < leftForNow:
+		return refuse(kerr.InvalidRequest, "MemberEpoch is %d, but must be greater than or equal to -2.", in.Epoch)
+	case slices.ContainsFunc(in.Owned[1:], func(t []record.TaskIDs) bool { return (t == nil) != (in.Owned[0] == nil) }):
+		return refuse(kerr.InvalidRequest, "If one task-type is non-null, all must be non-null.")
+	case in.Topology != nil:
+		return refuse(kerr.InvalidRequest, "Topology can only be provided when (re-)joining.")
+	}
+	return nil
+}
+
+func (in *StreamsHeartbeat) checkJoin() *refusal {
+	if in.RebalanceTimeout < 0 {
+		return refuse(kerr.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
+	}
+	for role, name := range []string{"ActiveTasks", "StandbyTasks", "WarmupTasks"} {
+		if in.Owned[role] == nil || len(in.Owned[role]) > 0 {
+			return refuse(kerr.InvalidRequest, "%s must be empty when (re-)joining.", name)
+		}
+	}
+	if in.Topology == nil {
+		return refuse(kerr.InvalidRequest, "Topology must be non-null when (re-)joining.")
+	}
+	for i := range in.Topology.Subtopologies {
+		s := &in.Topology.Subtopologies[i]
+		for _, topic := range s.Changelogs {
+			if topic.Partitions != 0 {
+				return refuse(kerr.StreamsInvalidTopology, "Changelog topic %s must have an undefined partition "+
+					"count, but it is set to %d.", topic.Name, topic.Partitions)
+			}
+		}
+		if len(s.SourceRegexes) > 0 {
+			return refuse(kerr.InvalidRequest, "Regular expressions for source topics are not supported yet.")
+		}
+	}
+	return nil
+}
+
+// hasOversizedString reports whether a record would get a string that Apache Kafka refuses to load.
+func (in *StreamsHeartbeat) hasOversizedString() bool {
+	longPair := func(p record.KeyValue) bool { return tooLong(p.Key, p.Value) }
+	longTopic := func(t record.StreamsTopic) bool { return slices.ContainsFunc(t.Configs, longPair) }
+	longSubtopology := func(s record.Subtopology) bool {
+		return tooLong(s.ID) || slices.ContainsFunc(slices.Concat(s.Changelogs, s.RepartitionSources), longTopic)
+	}
+	return tooLong(in.Group, in.Member, deref(in.Instance), deref(in.Rack), deref(in.Process)) ||
+		in.Endpoint != nil && tooLong(in.Endpoint.Host) || slices.ContainsFunc(in.ClientTags, longPair) ||
+		in.Topology != nil && slices.ContainsFunc(in.Topology.Subtopologies, longSubtopology)
+}
+
+func notAStreamsGroup(id string) *refusal {
+	return refuse(kerr.GroupIDNotFound, "Group %s is not a streams group.", id)
+}
+
+// findStreamsGroup returns the group's state. A join gets a new one, which is not stored yet, if there is no
+// group or an empty classic one.
+func (c *Core) findStreamsGroup(in *StreamsHeartbeat) (*streamsGroup, *refusal) {
+	switch g := c.group(in.Group); {
+	case g != nil && g.streams != nil:
+		return g.streams, nil
+	case in.Epoch == 0 && (g == nil || g.isClassic() && g.state == empty):
+		return newStreamsGroup(), nil
+	case g == nil && in.Epoch < 0:
+		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", in.Group)
+	case g == nil:
+		return nil, refuse(kerr.GroupIDNotFound, "Streams group %s not found.", in.Group)
+	}
+	return nil, notAStreamsGroup(in.Group)
+}
+
+// findMember returns the request's member, or nil for a new one. For a join it may be a static member with
+// another id, whose place the new one takes.
+func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMember, *refusal) {
+	m, static := s.member(in.Member), s.staticMember(in.Instance)
+	switch {
+	case in.Epoch != 0 && in.Instance != nil && static == nil:
+		return nil, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *in.Instance)
+	case static == nil || static == m:
+	case in.Epoch != 0:
+		return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.",
+			in.Member, *in.Instance, static.id)
+	case static.epoch != leftForNow || m != nil:
+		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group "+
+			"because the instance id is owned by %s member.", in.Member, *in.Instance, static.id)
+	default:
+		return static, nil
+	}
+	switch {
+	case m == nil && in.Epoch != 0:
+		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, in.Group)
+	case m == nil && s.members.Len() >= maxSize:
+		return nil, refuse(kerr.GroupMaxSizeReached,
+			"The streams group has reached its maximum capacity of %d members.", maxSize)
+	}
+	return m, nil
+}
+
+// checkEpoch fences a member that has another epoch. The previous one passes if the member owns nothing that it
+// should not, because only the reply with the new epoch was lost.
+func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refusal {
+	if epoch == 0 || epoch == m.epoch {
+		return nil
+	}
+	relation := "greater"
+	if epoch < m.epoch {
+		if _, excess := owned.Split(m.assigned); epoch == m.previous && owned != nil && len(excess) == 0 {
+			return nil
+		}
+		relation = "smaller"
+	}
+	return refuse(kerr.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known "+
+		"by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
+		relation, epoch, m.epoch)
+}
+
+// checkTopology returns the layout that the group has with this request.
+func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayout, *refusal) {
+	t := cmp.Or(s.topology, in.Topology)
+	isHidden := func(topic string) bool { return in.MayDescribe != nil && !in.MayDescribe(topic) }
+	switch {
+	case t == nil:
+		return cachedLayout{}, refuse(kerr.FencedMemberEpoch, "The group has no topology. The member must rejoin.")
+	case in.Topology == nil || in.Topology == t:
+	case in.Topology.Epoch >= t.Epoch && !in.Topology.Equal(t):
+		return cachedLayout{}, refuse(kerr.InvalidRequest, "Topology updates are not supported yet.")
+	case in.Topology.Epoch < t.Epoch && slices.ContainsFunc(t.Topics, isHidden):
+		// The driver has authorized only the member's own topology, and replies name the group's topics.
+		return cachedLayout{}, &refusal{code: kerr.TopicAuthorizationFailed}
+	}
+	layout := s.layout.refreshed(t, c.image)
+	if layout.err != nil {
+		return cachedLayout{}, refuse(kerr.StreamsInvalidTopology, "Invalid topology: %v.", layout.err)
+	}
+	return layout, nil
+}
+
+// checkOwned refuses tasks that the topology lacks. Those that the group has assigned to m pass, because their
+// source may have been created again with fewer partitions. m may be nil.
+func checkOwned(layout *streams.Layout, m *streamsMember, owned streams.Assignment) *refusal {
+	for _, r := range owned {
+		if layout.Problem != nil || layout.Has(r.Task) || m != nil && (m.assigned.Has(r) || m.revoking.Has(r)) {
+			continue
+		}
+		tasks, known := layout.Tasks[r.Subtopology]
+		if !known {
+			return refuse(kerr.InvalidRequest, "Subtopology %.200s does not exist in the topology.", r.Subtopology)
+		}
+		return refuse(kerr.InvalidRequest, "Task %d for subtopology %.200s is invalid. Number of tasks for this "+
+			"subtopology: %d", r.Partition, r.Subtopology, tasks)
+	}
+	return nil
+}

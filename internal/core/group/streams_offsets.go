@@ -1,0 +1,47 @@
+package group
+
+import (
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// checkStreamsCommit is checkConsumerCommit for tasks: an earlier member epoch is good for the partitions whose
+// active task the member has had since that epoch.
+func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
+	m := s.member(in.Member)
+	switch {
+	case in.Generation < 0 && s.members.Len() == 0:
+		return kerr.None // an administrator
+	case m == nil:
+		return kerr.UnknownMemberID
+	case !in.Epochs:
+		return kerr.UnsupportedVersion // The request cannot be answered with STALE_MEMBER_EPOCH.
+	case in.Generation == m.epoch:
+		return kerr.None
+	case in.Generation > m.epoch || s.topology == nil:
+		return kerr.StaleMemberEpoch
+	}
+	for i := range in.Offsets {
+		o := &in.Offsets[i]
+		subtopology, read := s.topology.Reader(o.Topic)
+		r := streams.Replica{Role: streams.Active, Task: streams.Task{Subtopology: subtopology, Partition: o.Partition}}
+		held := read && (m.assigned.Has(r) || m.revoking.Has(r)) && m.assignedIn[r.Task] <= in.Generation
+		if !held && !c.metadataTooLarge(in, o.Metadata) {
+			return kerr.StaleMemberEpoch
+		}
+	}
+	return kerr.None
+}
+
+func (s *streamsGroup) checkFetch(in *Fetch) kerr.Code {
+	m := s.member(in.Member)
+	switch {
+	case in.Member == "" && !in.EmptyMember && in.MemberEpoch < 0:
+		return kerr.None
+	case m == nil:
+		return kerr.UnknownMemberID
+	case in.MemberEpoch != m.epoch:
+		return kerr.StaleMemberEpoch
+	}
+	return kerr.None
+}

@@ -1,0 +1,213 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// The functions that change the recorded state of a streams group are all here. Each appends its records, and
+// registers how to undo the change.
+
+// saveStreamsHeader makes a rollback restore the header as it is now.
+func (c *Core) saveStreamsHeader(s *streamsGroup) {
+	old := s.streamsHeader
+	c.onUndo(func() { s.streamsHeader = old })
+}
+
+func (c *Core) setTopology(g *group, t *streams.Topology) {
+	c.saveStreamsHeader(g.streams)
+	g.streams.topology = t
+	c.writeConsumer(g, record.KindStreamsTopology, "", t.Encode())
+}
+
+// raiseStreamsEpoch stores next as the group's metadata, in a new epoch.
+func (c *Core) raiseStreamsEpoch(g *group, next record.StreamsGroup) {
+	s := g.streams
+	c.saveStreamsHeader(s)
+	next.Epoch = s.metadata.Epoch + 1
+	s.metadata, s.recorded = next, true
+	c.info(g, "new group epoch", "epoch", next.Epoch, "members", s.members.Len())
+	c.writeConsumer(g, record.KindStreamsGroup, "", next.Encode())
+}
+
+// setStreamsAssignmentEpoch declares the target assignment to be that of the group's epoch.
+func (c *Core) setStreamsAssignmentEpoch(g *group, millis int64) {
+	s := g.streams
+	c.saveStreamsHeader(s)
+	s.assignment = record.ConsumerTarget{Epoch: s.metadata.Epoch, Timestamp: millis}
+	c.writeConsumer(g, record.KindStreamsTarget, "", s.assignment.Encode())
+}
+
+func (c *Core) setStreamsTarget(g *group, id string, tasks streams.Assignment) {
+	c.saveStreamsTarget(g.streams, id)
+	g.streams.target[id] = tasks
+	v := record.StreamsTargetOf{Tasks: tasks.ByRole(nil)}
+	c.writeConsumer(g, record.KindStreamsTargetOf, id, v.Encode())
+}
+
+func (c *Core) saveStreamsTarget(s *streamsGroup, id string) {
+	old, had := s.target[id]
+	c.onUndo(func() {
+		if delete(s.target, id); had {
+			s.target[id] = old
+		}
+	})
+}
+
+// swapStreamsMember is streamsGroup.swap with an undo, which also puts the member's timers right.
+func (c *Core) swapStreamsMember(g *group, id string, m *streamsMember) {
+	s := g.streams
+	old := s.swap(id, m)
+	c.onUndo(func() {
+		if s.swap(id, old); old == nil {
+			c.endStreamsSession(s, id)
+		} else {
+			c.renewStreamsSession(g, old)
+		}
+	})
+}
+
+// setStreamsMetadata stores a member whose record.StreamsMember has changed.
+func (c *Core) setStreamsMetadata(g *group, m *streamsMember) {
+	c.swapStreamsMember(g, m.id, m)
+	c.writeConsumer(g, record.KindStreamsMember, m.id, m.Encode())
+}
+
+// setCurrentTasks stores a member whose epoch, state or tasks have changed.
+func (c *Core) setCurrentTasks(g *group, m *streamsMember) {
+	c.swapStreamsMember(g, m.id, m)
+	v := record.StreamsCurrent{
+		Epoch: m.epoch, PreviousEpoch: m.previous, State: m.state,
+		Assigned: m.assigned.ByRole(m.assignedIn), Revoking: m.revoking.ByRole(m.assignedIn),
+	}
+	c.writeConsumer(g, record.KindStreamsCurrent, m.id, v.Encode())
+}
+
+// deleteStreamsMember writes the tombstones in the only order that Apache Kafka loads.
+func (c *Core) deleteStreamsMember(g *group, id string) {
+	c.writeConsumer(g, record.KindStreamsCurrent, id, nil)
+	c.writeConsumer(g, record.KindStreamsTargetOf, id, nil)
+	c.writeConsumer(g, record.KindStreamsMember, id, nil)
+	c.saveStreamsTarget(g.streams, id)
+	delete(g.streams.target, id)
+	c.swapStreamsMember(g, id, nil)
+	c.endStreamsSession(g.streams, id)
+}
+
+// appendStreamsTombstones deletes the records of a group without members. The caller drops or replaces g.
+func (c *Core) appendStreamsTombstones(g *group) {
+	for _, id := range slices.Sorted(maps.Keys(g.streams.target)) {
+		c.writeConsumer(g, record.KindStreamsTargetOf, id, nil)
+	}
+	c.writeConsumer(g, record.KindStreamsTarget, "", nil)
+	c.writeConsumer(g, record.KindStreamsGroup, "", nil)
+	c.writeConsumer(g, record.KindStreamsTopology, "", nil)
+}
+
+// replayStreams applies a record of kinds 17 to 23. After compaction they may come in any order, and after the
+// group's offsets (KAFKA-20254).
+func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
+	g := c.group(k.Group)
+	if value == nil && (g == nil || g.streams == nil) {
+		return nil
+	}
+	if g == nil {
+		g = c.newGroup(k.Group)
+	}
+	if g.streams == nil {
+		c.clearGroup(g)
+		g.streams, g.consumers, g.shares = newStreamsGroup(), nil, nil
+	}
+	s := g.streams
+	if value == nil {
+		s.replayTombstone(k)
+	} else {
+		err = s.replayValue(k, value)
+	}
+	if !s.recorded && s.topology == nil && s.members.Len() == 0 && len(s.target) == 0 {
+		g.streams = nil
+		c.dropIfBare(g)
+	}
+	return err
+}
+
+func (s *streamsGroup) replayTombstone(k *record.GroupKey) {
+	switch k.Kind {
+	case record.KindStreamsGroup:
+		s.recorded = false
+	case record.KindStreamsTopology:
+		s.topology = nil
+	case record.KindStreamsTargetOf:
+		delete(s.target, k.Name)
+	case record.KindStreamsMember:
+		s.swap(k.Name, nil)
+	case record.KindStreamsCurrent:
+		if m := s.member(k.Name); m != nil {
+			s.swap(k.Name, &streamsMember{id: m.id, StreamsMember: m.StreamsMember, state: streamsStable})
+		}
+	default: // The assignment epoch goes with the group.
+	}
+}
+
+func (s *streamsGroup) replayValue(k *record.GroupKey, value []byte) error {
+	m := streamsMember{id: k.Name, state: streamsStable}
+	if old := s.member(k.Name); old != nil {
+		m = *old
+	}
+	switch k.Kind {
+	case record.KindStreamsGroup:
+		return replayDecoded(value, record.DecodeStreamsGroup, func(v record.StreamsGroup) {
+			s.metadata, s.recorded = v, true
+		})
+	case record.KindStreamsTopology:
+		return replayDecoded(value, record.DecodeStreamsTopology, func(v record.StreamsTopology) {
+			s.topology = streams.NewTopology(v)
+		})
+	case record.KindStreamsTarget:
+		return replayDecoded(value, record.DecodeConsumerTarget, func(v record.ConsumerTarget) { s.assignment = v })
+	case record.KindStreamsTargetOf:
+		return replayDecoded(value, record.DecodeStreamsTargetOf, func(v record.StreamsTargetOf) {
+			s.target[k.Name] = streams.AssignmentOf(&v.Tasks)
+		})
+	case record.KindStreamsMember:
+		return replayDecoded(value, record.DecodeStreamsMember, func(v record.StreamsMember) {
+			m.StreamsMember = v
+			s.swap(m.id, &m)
+		})
+	case record.KindStreamsCurrent:
+		return replayDecoded(value, record.DecodeStreamsCurrent, func(v record.StreamsCurrent) {
+			m.epoch, m.previous, m.state = v.Epoch, v.PreviousEpoch, v.State
+			m.assigned, m.revoking = streams.AssignmentOf(&v.Assigned), streams.AssignmentOf(&v.Revoking)
+			m.assignedIn = assignmentEpochs(&v)
+			s.swap(m.id, &m)
+		})
+	default: // Kind 18 is unused.
+		return nil
+	}
+}
+
+func replayDecoded[T any](value []byte, decode func([]byte) (T, error), apply func(T)) error {
+	v, err := decode(value)
+	if err == nil {
+		apply(v)
+	}
+	return err
+}
+
+// assignmentEpochs reads in which epoch each active task was assigned. Older records do not say, and the
+// member's epoch then counts.
+func assignmentEpochs(v *record.StreamsCurrent) map[streams.Task]int32 {
+	epochs := map[streams.Task]int32{}
+	for _, t := range slices.Concat(v.Assigned[streams.Active], v.Revoking[streams.Active]) {
+		for i, p := range t.Partitions {
+			task := streams.Task{Subtopology: t.Subtopology, Partition: p}
+			if epochs[task] = v.Epoch; len(t.Epochs) == len(t.Partitions) {
+				epochs[task] = t.Epochs[i]
+			}
+		}
+	}
+	return epochs
+}

@@ -1,0 +1,112 @@
+package group
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// StreamsConfig holds the group.streams.* keys. A group may override all but MaxSize and MaxStandbys.
+type StreamsConfig struct {
+	Session, Heartbeat    Bounds
+	InitialDelay          Bounds
+	TaskOffsetInterval    Bounds
+	Assignment            Interval
+	MaxSize               int
+	Standbys, MaxStandbys int
+	AcceptableRecoveryLag int64
+	RackTags              []string
+}
+
+// StreamsHeartbeat joins a streams group, keeps a membership, or ends it. A nil field is unchanged.
+type StreamsHeartbeat struct {
+	Group, Member           string
+	Epoch                   int32 // 0 joins, -1 leaves, -2 leaves but keeps a static member's tasks
+	Instance, Rack, Process *string
+	ClientID, ClientHost    string
+	RebalanceTimeout        int32 // in ms; negative: unchanged
+	Topology                *streams.Topology
+	Owned                   record.TasksByRole
+	Endpoint                *record.StreamsEndpoint
+	ClientTags              []record.KeyValue
+	Offsets, EndOffsets     map[streams.Task]int64
+	EndpointEpoch           int32 // of the endpoints that the member knows
+	Shutdown                bool  // asks all members to end the application
+	KnowsTagStatus          bool  // The version allows streams.MissingClientTags.
+	Image                   *meta.Image
+	// MayDescribe reports whether the client may see a topic; nil allows all.
+	MayDescribe func(topic string) bool
+}
+
+// StreamsHeartbeatReply is the reply to StreamsHeartbeat.
+type StreamsHeartbeatReply struct {
+	Code                         kerr.Code
+	Message                      string
+	Epoch                        int32
+	Interval, TaskOffsetInterval time.Duration
+	AcceptableRecoveryLag        int64
+	Statuses                     []streams.Status
+	Tasks                        *record.TasksByRole // nil: unchanged
+	EndpointEpoch                int32
+	Endpoints                    []EndpointPartitions  // nil: unchanged; shared, and not to be changed
+	MissingTopics                []record.StreamsTopic // for the driver to create as the client; also shared
+}
+
+// EndpointPartitions tells interactive queries which input partitions a member has the state of.
+type EndpointPartitions struct {
+	Host            string
+	Port            uint16
+	Active, Standby []NamedPartitions
+}
+
+// NamedPartitions are partitions of one topic.
+type NamedPartitions struct {
+	Topic      string
+	Partitions []int32
+}
+
+// DescribeStreams asks for the state of a streams group.
+type DescribeStreams struct {
+	Group string
+	Image *meta.Image
+}
+
+// StreamsDescribed is the reply to DescribeStreams.
+type StreamsDescribed struct {
+	Code                   kerr.Code
+	Message                string
+	State                  string
+	Epoch, AssignmentEpoch int32
+	Topology               *streams.Topology // may be nil
+	Partitions             map[string]int32  // of the internal topics, once they all exist
+	Members                []DescribedStreamsMember
+}
+
+// DescribedStreamsMember is one member of StreamsDescribed.
+type DescribedStreamsMember struct {
+	ID string
+	record.StreamsMember
+	Epoch               int32
+	Assigned, Target    streams.Assignment
+	Offsets, EndOffsets map[streams.Task]int64
+}
+
+func (*StreamsHeartbeatReply) output() {}
+func (*StreamsDescribed) output()      {}
+
+// Reject is a StreamsHeartbeatReply.
+func (*StreamsHeartbeat) Reject(c kerr.Code) Output {
+	if c == kerr.MessageTooLarge {
+		return &StreamsHeartbeatReply{
+			Code:    tooLarge(c),
+			Message: "The topology or the assignment exceeds max.message.bytes of __consumer_offsets.",
+		}
+	}
+	return &StreamsHeartbeatReply{Code: c}
+}
+
+// Reject is a StreamsDescribed.
+func (*DescribeStreams) Reject(c kerr.Code) Output { return &StreamsDescribed{Code: c} }

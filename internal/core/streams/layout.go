@@ -1,0 +1,248 @@
+package streams
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// Status tells a member why it has no tasks yet, or that it should act. It is no error.
+type Status struct {
+	Code   StatusCode
+	Detail string
+}
+
+// StatusCode is the number of a Status in the protocol.
+type StatusCode int8
+
+// The status codes.
+const (
+	StaleTopology StatusCode = iota
+	MissingSourceTopics
+	IncorrectlyPartitionedTopics
+	MissingInternalTopics
+	ShutdownApplication
+	AssignmentDelayed
+	MissingClientTags
+)
+
+// Layout is a topology applied to the topics of a cluster.
+type Layout struct {
+	// Problem, if not nil, is why the application cannot run. Tasks is then empty.
+	Problem *Status
+	// Missing are the internal topics to create, sorted by name.
+	Missing []record.StreamsTopic
+	// Tasks is the number of tasks of each subtopology.
+	Tasks map[string]int32
+	// Partitions is the number of partitions that each internal topic needs.
+	Partitions map[string]int32
+
+	topology *Topology
+	existing func(topic string) int32
+}
+
+// NewLayout decides the partition counts as Apache Kafka does, so that both accept each other's topics.
+// existing returns a topic's number of partitions, or 0. An error means that the topology is invalid.
+func NewLayout(t *Topology, existing func(topic string) int32) (*Layout, error) {
+	if err := t.checkStructure(); err != nil {
+		return nil, err
+	}
+	l := &Layout{topology: t, existing: existing, Partitions: map[string]int32{}}
+	defer func() { l.existing = nil }() // It may refer to a whole metadata image.
+	if err := l.sizeRepartitionTopics(); err != nil {
+		return nil, err
+	}
+	for _, check := range []func() *Status{l.findSources, l.copartition, l.findInternalTopics} {
+		if l.Problem = check(); l.Problem != nil {
+			return l, nil
+		}
+	}
+	l.Tasks = map[string]int32{}
+	total := 0
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		l.Tasks[s.ID] = l.largest(Inputs(s))
+		total += int(l.Tasks[s.ID])
+	}
+	if total > MaxTasks {
+		return nil, fmt.Errorf("the topology has %d tasks, and the limit is %d", total, MaxTasks)
+	}
+	return l, nil
+}
+
+// Has reports whether the task exists.
+func (l *Layout) Has(t Task) bool { return t.Partition >= 0 && t.Partition < l.Tasks[t.Subtopology] }
+
+// partitions returns how many partitions a topic has or, if it does not exist, will have.
+func (l *Layout) partitions(topic string) int32 {
+	if n := l.existing(topic); n > 0 {
+		return n
+	}
+	return l.Partitions[topic]
+}
+
+func (l *Layout) largest(topics []string) (n int32) {
+	for _, topic := range topics {
+		n = max(n, l.partitions(topic))
+	}
+	return n
+}
+
+// sizeRepartitionTopics gives each repartition topic without a count the largest known count among the inputs of
+// the subtopology that writes it. A missing source counts as one partition, so that it hides no cycle.
+func (l *Layout) sizeRepartitionTopics() error {
+	all := l.topology.Subtopologies
+	for i := range all {
+		for _, topic := range all[i].RepartitionSources {
+			if topic.Partitions > 0 {
+				l.Partitions[topic.Name] = topic.Partitions
+			}
+		}
+	}
+	for pending := slices.Clone(all); len(pending) > 0; {
+		before := len(pending)
+		if pending = slices.DeleteFunc(pending, l.sizeSinks); len(pending) == before {
+			break
+		}
+	}
+	for i := range all {
+		for _, topic := range all[i].RepartitionSources {
+			if l.Partitions[topic.Name] == 0 {
+				return errors.New("the number of partitions of the repartition topic " + topic.Name +
+					" cannot be derived: no subtopology writes it, or it is part of a cycle")
+			}
+		}
+	}
+	return nil
+}
+
+// sizeSinks reports whether the size of any input of s is known, and then passes the largest one on.
+func (l *Layout) sizeSinks(s record.Subtopology) bool {
+	var n int32
+	for _, topic := range s.Sources {
+		n = max(n, 1, l.existing(topic))
+	}
+	for _, topic := range s.RepartitionSources {
+		n = max(n, l.Partitions[topic.Name])
+	}
+	for i := 0; i < len(s.RepartitionSinks) && n > 0; i++ {
+		if topic := s.RepartitionSinks[i]; l.Partitions[topic] == 0 {
+			l.Partitions[topic] = n
+		}
+	}
+	return n > 0
+}
+
+func (l *Layout) findSources() *Status {
+	var missing []string
+	for i := range l.topology.Subtopologies {
+		for _, topic := range l.topology.Subtopologies[i].Sources {
+			if l.existing(topic) == 0 {
+				missing = append(missing, topic)
+			}
+		}
+	}
+	if slices.Sort(missing); len(missing) == 0 {
+		return nil
+	}
+	return &Status{MissingSourceTopics, "Source topics " + summarize(slices.Compact(missing)) + " are missing."}
+}
+
+// copartition gives the inputs of each join the same number of partitions.
+func (l *Layout) copartition() *Status {
+	for i := range l.topology.Subtopologies {
+		s := &l.topology.Subtopologies[i]
+		for j := range s.CopartitionGroups {
+			if problem := l.copartitionGroup(s, &s.CopartitionGroups[j]); problem != nil {
+				return problem
+			}
+		}
+	}
+	return nil
+}
+
+func (l *Layout) copartitionGroup(s *record.Subtopology, g *record.CopartitionGroup) *Status {
+	var sources, fixed, flexible []string
+	for _, i := range g.Sources {
+		sources = append(sources, s.Sources[i])
+	}
+	for _, i := range g.RepartitionSources {
+		if topic := &s.RepartitionSources[i]; topic.Partitions > 0 {
+			fixed = append(fixed, topic.Name)
+		} else {
+			flexible = append(flexible, topic.Name)
+		}
+	}
+	deciding := sources
+	if len(sources) == 0 {
+		deciding = fixed
+	}
+	n := l.largest(deciding)
+	if slices.ContainsFunc(deciding, func(topic string) bool { return l.partitions(topic) != n }) {
+		var counts []string
+		for _, topic := range slices.Sorted(slices.Values(deciding)) {
+			counts = append(counts, fmt.Sprint(topic, "=", l.partitions(topic)))
+		}
+		return wrongPartitions("Following topics do not have the same number of partitions: [{%s}]",
+			strings.Join(counts, ", "))
+	}
+	if n == 0 {
+		n = l.largest(flexible)
+	}
+	for _, topic := range fixed {
+		if l.partitions(topic) != n {
+			return wrongPartitions("Number of partitions [%d] of repartition topic [%s] doesn't match number of "+
+				"partitions [%d] of the source topic.", l.partitions(topic), topic, n)
+		}
+	}
+	for _, topic := range slices.Concat(fixed, flexible) {
+		l.Partitions[topic] = n
+	}
+	return nil
+}
+
+// findInternalTopics sizes the changelogs, and compares all internal topics with those that exist.
+func (l *Layout) findInternalTopics() *Status {
+	missing := map[string]record.StreamsTopic{}
+	for i := range l.topology.Subtopologies {
+		s := &l.topology.Subtopologies[i]
+		tasks := l.largest(Inputs(s))
+		for _, topic := range s.Changelogs {
+			l.Partitions[topic.Name] = tasks
+		}
+		for _, topic := range slices.Concat(s.RepartitionSources, s.Changelogs) {
+			topic.Partitions = l.Partitions[topic.Name]
+			if found := l.existing(topic.Name); found == 0 {
+				missing[topic.Name] = topic
+			} else if found != topic.Partitions {
+				return wrongPartitions("Existing topic %s has different number of partitions: expected %d, found %d",
+					topic.Name, topic.Partitions, found)
+			}
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(missing))
+	for _, name := range names {
+		l.Missing = append(l.Missing, missing[name])
+	}
+	return &Status{MissingInternalTopics, "Internal topics are missing: " + summarize(names)}
+}
+
+func wrongPartitions(format string, args ...any) *Status {
+	return &Status{IncorrectlyPartitionedTopics, fmt.Sprintf(format, args...)}
+}
+
+// summarize names at most three topics.
+func summarize(topics []string) string {
+	const most = 3
+	if len(topics) <= most {
+		return strings.Join(topics, ", ")
+	}
+	return fmt.Sprintf("%s and %d additional topics", strings.Join(topics[:most], ", "), len(topics)-most)
+}

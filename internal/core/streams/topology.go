@@ -1,0 +1,104 @@
+package streams
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// Limits of a topology. They bound the time that one group can take from the others of its coordinator.
+const (
+	MaxSubtopologies = 4096
+	MaxTasks         = 100_000
+)
+
+// Topology is what an application says about its subtopologies and their topics.
+type Topology struct {
+	record.StreamsTopology
+	Topics  []string          // all that it names, sorted
+	readers map[string]string // the subtopology that reads a topic
+}
+
+// NewTopology takes over v, and sorts its subtopologies. Their ids are normally decimal numbers, and data then
+// flows from lower to higher ones.
+func NewTopology(v record.StreamsTopology) *Topology {
+	slices.SortStableFunc(v.Subtopologies, func(a, b record.Subtopology) int {
+		return cmp.Or(cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID))
+	})
+	t := &Topology{StreamsTopology: v, readers: map[string]string{}}
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		for _, name := range Inputs(s) {
+			t.readers[name], t.Topics = s.ID, append(t.Topics, name)
+		}
+		t.Topics = append(t.Topics, s.RepartitionSinks...)
+		for _, changelog := range s.Changelogs {
+			t.Topics = append(t.Topics, changelog.Name)
+		}
+	}
+	slices.Sort(t.Topics)
+	t.Topics = slices.Compact(t.Topics)
+	return t
+}
+
+// Inputs returns the topics that a subtopology reads.
+func Inputs(s *record.Subtopology) []string {
+	names := slices.Clone(s.Sources)
+	for _, topic := range s.RepartitionSources {
+		names = append(names, topic.Name)
+	}
+	return names
+}
+
+// Reader returns the subtopology that reads a topic, if there is one.
+func (t *Topology) Reader(topic string) (subtopology string, ok bool) {
+	subtopology, ok = t.readers[topic]
+	return subtopology, ok
+}
+
+// Equal reports whether both have the same epoch and the same subtopologies.
+func (t *Topology) Equal(u *Topology) bool { return bytes.Equal(t.Encode(), u.Encode()) }
+
+// checkStructure finds the faults that do not depend on partition counts.
+func (t *Topology) checkStructure() error {
+	if t.Epoch < 0 {
+		return errors.New("the topology epoch is negative")
+	}
+	if len(t.Subtopologies) > MaxSubtopologies {
+		return fmt.Errorf("the topology has more than %d subtopologies", MaxSubtopologies)
+	}
+	for i := range t.Subtopologies {
+		s := &t.Subtopologies[i]
+		if i > 0 && t.Subtopologies[i-1].ID == s.ID {
+			return fmt.Errorf("two subtopologies have the id %s", s.ID)
+		}
+		if err := checkSubtopology(s); err != nil {
+			return fmt.Errorf("subtopology %s: %w", s.ID, err)
+		}
+	}
+	return nil
+}
+
+func checkSubtopology(s *record.Subtopology) error {
+	if len(s.Sources)+len(s.RepartitionSources) == 0 {
+		return errors.New("it has no source topic")
+	}
+	for _, topic := range s.RepartitionSources {
+		if topic.Partitions < 0 {
+			return fmt.Errorf("the topic %s has a negative number of partitions", topic.Name)
+		}
+	}
+	outside := func(indexes []int16, n int) bool {
+		return slices.ContainsFunc(indexes, func(i int16) bool { return i < 0 || int(i) >= n })
+	}
+	for _, g := range s.CopartitionGroups {
+		if outside(g.Sources, len(s.Sources)) || outside(g.RepartitionSources, len(s.RepartitionSources)) {
+			return errors.New("a copartition group names a topic that it does not read")
+		}
+	}
+	return nil
+}
