@@ -202,6 +202,10 @@ func (s *Server) validateGroup(changed []string, after map[string]string) *Refus
 		if f := s.groupBounds(k, after[name]); f != nil {
 			return f
 		}
+		if k.Name == "streams.assignor.name" && strings.TrimSpace(after[name]) != "sticky" {
+			return &Refusal{invalidConfig, fmt.Sprintf("%s '%s' is not a registered task assignor. Registered "+
+				"assignors are: [sticky].", k.Name, after[name])}
+		}
 		if k.Name == "errors.deadletterqueue.topic.name" && strings.HasPrefix(after[name], "__") {
 			return &Refusal{invalidConfig, k.Name + ": DLQ topic name must not start with '__'"}
 		}

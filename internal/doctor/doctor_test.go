@@ -267,8 +267,8 @@ var configIllnesses = map[string]illness{
 		"server.properties:",
 	},
 	"a key without effect": {conf("num.io.threads", "99"), Info, "config", "nothing to tune", "num.io.threads"},
-	"a key of later": {conf("group.streams.acceptable.recovery.lag", "5"), Warning, "config", "no effect in this " +
-		"release", "group.streams.acceptable.recovery.lag"},
+	"a key of later": {conf("log.dir.failure.timeout.ms", "5"), Warning, "config", "no effect in this " +
+		"release", "log.dir.failure.timeout.ms"},
 	"a Java class": {conf("metric.reporters", "org.x.Y"), Warning, "jvm", "Java", "metric.reporters"},
 	"the JVM's heap": {func(p *patient) {
 		p.host.Getenv = func(k string) string { return map[string]string{"KAFKA_HEAP_OPTS": "-Xmx1g"}[k] }
