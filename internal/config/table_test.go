@@ -93,7 +93,7 @@ func TestIdle(t *testing.T) {
 		{ResourceBroker, "errors.deadletterqueue.topic.name.prefix", false},
 		{ResourceBroker, "foo", false},
 		{ResourceTopic, "foo", true},
-		{ResourceGroup, "streams.session.timeout.ms", true},
+		{ResourceGroup, "streams.num.warmup.replicas", true},
 	} {
 		if got := (Scope{}).Idle(c.r, c.name); got != c.want {
 			t.Errorf("%+v: %v", c, got)

@@ -52,10 +52,11 @@
 //	is asked to forget them             leaving; gone when it has
 //
 // A streams group (KIP-1071) follows the consumer protocol's rules, with tasks in place of partitions. It is
-// NotReady until the topics of its topology exist. Package streams decides the tasks and the target. Invariants:
+// NotReady until the topics of its topology exist. Package streams decides the tasks and the target.
+// Invariants:
 //   - A task is active on one member at most, counting those that have yet to revoke it.
 //   - The members of one process have a task in one role at most.
 //
-// The core never reads a clock, and never deletes records of kinds that it does not understand. It knows topics
-// from metadata images, which come with requests or from Config.Image.
+// The core never reads a clock, and never deletes records of kinds that it does not understand. It knows
+// topics from metadata images, which come with requests or from Config.Image.
 package group

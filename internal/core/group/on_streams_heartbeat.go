@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/record"
 )
@@ -84,16 +82,15 @@ func (c *Core) applyStreamsHeartbeat(
 	g *group, old *streamsMember, in *StreamsHeartbeat, owned streams.Assignment,
 ) *StreamsHeartbeatReply {
 	s := g.streams
+	settings := c.streamsSettings(g.id)
 	if s.members.Len() == 0 {
-		delay := c.groupSetting(g.id, "streams.initial.rebalance.delay.ms", &c.cfg.Streams.InitialDelay)
-		s.assignAfter, s.shutdownBy = c.now.Add(delay), ""
+		s.assignAfter, s.shutdownBy = c.now.Add(settings.initialDelay), ""
 	}
 	m, affectsAssignment := c.updateStreamsMember(g, old, in)
 	if s.topology == nil {
 		c.setTopology(g, in.Topology)
 	}
 	c.streamsSession(g, m.id).storeOffsets(in, s.layout.Layout)
-	settings := c.streamsSettings(g.id)
 	if next := s.nextMetadata(&settings); affectsAssignment || !sameStreamsMetadata(&next, &s.metadata) {
 		c.raiseStreamsEpoch(g, next)
 	}
@@ -110,15 +107,15 @@ func (c *Core) applyStreamsHeartbeat(
 
 	out := &StreamsHeartbeatReply{
 		Epoch: now.epoch, Statuses: s.statuses(now, delay), MissingTopics: s.layout.Missing,
-		Interval:              c.groupSetting(g.id, "streams.heartbeat.interval.ms", &c.cfg.Streams.Heartbeat),
-		TaskOffsetInterval:    c.groupSetting(g.id, "streams.task.offset.interval.ms", &c.cfg.Streams.TaskOffsetInterval),
+		Interval: settings.heartbeatInterval, TaskOffsetInterval: settings.taskOffsetInterval,
 		AcceptableRecoveryLag: settings.acceptableLag, EndpointEpoch: s.endpointEpoch,
 	}
 	if status := now.missingTags(settings.rackTags); status != nil && in.KnowsTagStatus {
 		out.Statuses = append(out.Statuses, *status)
 	}
-	// A member that reports other tasks than it is assigned may have missed a reply, as after a failover.
-	if in.Epoch == 0 || !slices.Equal(now.assigned, m.assigned) || in.mayHaveMissed(now, owned) {
+	// A member that reports other tasks may have missed a reply. Clients report them after every failure.
+	disagrees := owned != nil && !slices.Equal(owned, now.assigned)
+	if in.Epoch == 0 || disagrees || !slices.Equal(now.assigned, m.assigned) {
 		out.Tasks = new(now.assigned.ByRole(nil))
 	}
 	if in.EndpointEpoch != s.endpointEpoch {
@@ -127,14 +124,10 @@ func (c *Core) applyStreamsHeartbeat(
 	return out
 }
 
-// mayHaveMissed reports whether the member may not know its assignment. After a failed request a client sends
-// all fields again, its tasks among them.
-func (in *StreamsHeartbeat) mayHaveMissed(m *streamsMember, owned streams.Assignment) bool {
-	return owned != nil && !slices.Equal(owned, m.assigned)
-}
-
-// updateStreamsMember stores the member's metadata, and reports whether the assignment depends on a change.
-func (c *Core) updateStreamsMember(g *group, old *streamsMember, in *StreamsHeartbeat) (*streamsMember, bool) {
+// updateStreamsMember stores what the member says about itself.
+func (c *Core) updateStreamsMember(
+	g *group, old *streamsMember, in *StreamsHeartbeat,
+) (updated *streamsMember, affectsAssignment bool) {
 	m := streamsMember{id: in.Member, state: streamsStable}
 	if old != nil {
 		m = *old
@@ -195,8 +188,8 @@ func equalPairs(a, b []record.KeyValue) bool {
 	})
 }
 
-// storeOffsets keeps the reported offsets of tasks that exist, which bounds their number. The maps are replaced
-// and never changed, because replies share them.
+// storeOffsets keeps the reported offsets of tasks that exist, which bounds their number. The maps are
+// replaced and never changed, because replies share them.
 func (s *streamsSession) storeOffsets(in *StreamsHeartbeat, layout *streams.Layout) {
 	store := func(to *map[streams.Task]int64, reported map[streams.Task]int64) {
 		if reported == nil {
@@ -213,32 +206,6 @@ func (s *streamsSession) storeOffsets(in *StreamsHeartbeat, layout *streams.Layo
 	store(&s.endOffsets, in.EndOffsets)
 }
 
-// streamsSettings are a group's settings that are no durations.
-type streamsSettings struct {
-	standbys      int
-	acceptableLag int64
-	rackTags      []string
-}
-
-func (c *Core) streamsSettings(id string) streamsSettings {
-	cfg := &c.cfg.Streams
-	settings := streamsSettings{cfg.Standbys, cfg.AcceptableRecoveryLag, cfg.RackTags}
-	if c.image == nil {
-		return settings
-	}
-	own := c.image.Config(meta.ConfigGroup, id)
-	if n, err := strconv.Atoi(strings.TrimSpace(own["streams.num.standby.replicas"])); err == nil {
-		settings.standbys = min(max(n, 0), cfg.MaxStandbys)
-	}
-	if n, err := strconv.ParseInt(strings.TrimSpace(own["streams.acceptable.recovery.lag"]), 10, 64); err == nil {
-		settings.acceptableLag = n
-	}
-	if tags, ok := own["streams.rack.aware.assignment.tags"]; ok {
-		settings.rackTags = strings.FieldsFunc(tags, func(r rune) bool { return r == ',' || r == ' ' })
-	}
-	return settings
-}
-
 // nextMetadata returns the group's record for its present layout and settings.
 func (s *streamsGroup) nextMetadata(settings *streamsSettings) record.StreamsGroup {
 	next := s.metadata
@@ -246,7 +213,8 @@ func (s *streamsGroup) nextMetadata(settings *streamsSettings) record.StreamsGro
 	if s.layout.Problem == nil {
 		next.ValidatedTopologyEpoch = s.topology.Epoch
 	}
-	next.AssignmentConfigs = []record.KeyValue{{Key: "num.standby.replicas", Value: strconv.Itoa(settings.standbys)}}
+	standbys := record.KeyValue{Key: "num.standby.replicas", Value: strconv.Itoa(settings.standbys)}
+	next.AssignmentConfigs = []record.KeyValue{standbys}
 	if len(settings.rackTags) > 0 {
 		next.AssignmentConfigs = append(next.AssignmentConfigs,
 			record.KeyValue{Key: "rack.aware.assignment.tags", Value: strings.Join(settings.rackTags, ",")})
@@ -259,8 +227,8 @@ func sameStreamsMetadata(a, b *record.StreamsGroup) bool {
 		equalPairs(a.AssignmentConfigs, b.AssignmentConfigs)
 }
 
-// assignTasksIfDue computes the target assignment for the group's epoch, or returns the setting that delays it.
-// Nobody gets a task while the layout has a problem.
+// assignTasksIfDue computes the target assignment for the group's epoch, or returns the setting that delays
+// it. Nobody gets a task while the layout has a problem.
 func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 	s := g.streams
 	const key = "streams.assignment.interval.ms"
@@ -316,12 +284,14 @@ func (m *streamsMember) missingTags(required []string) *streams.Status {
 	if len(missing) == 0 {
 		return nil
 	}
-	return &streams.Status{Code: streams.MissingClientTags, Detail: fmt.Sprintf("Missing required client tags for "+
-		"rack-aware standby assignment: [%.2000s]. Configure them via 'client.tag.<tagKey>' in your Streams config.",
-		strings.Join(missing, ", "))}
+	const format = "Missing required client tags for rack-aware standby assignment: [%.2000s]. " +
+		"Configure them via 'client.tag.<tagKey>' in your Streams config."
+	detail := fmt.Sprintf(format, strings.Join(missing, ", "))
+	return &streams.Status{Code: streams.MissingClientTags, Detail: detail}
 }
 
-// leaveStreamsGroup removes a member. With epoch -2 it keeps the tasks for the instance until its session ends.
+// leaveStreamsGroup removes a member. With epoch -2 it keeps the tasks for the instance until its session
+// ends.
 func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbeat) {
 	if in.Shutdown {
 		g.streams.shutdownBy = cmp.Or(g.streams.shutdownBy, m.id)
@@ -331,8 +301,8 @@ func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbea
 		return
 	}
 	n := *m
-	n.epoch, n.state, n.revoking, n.assignedIn = leftForNow, streamsStable, nil, maps.Clone(m.assignedIn)
-	clear(n.assignedIn) // All count as assigned in epoch 0, so the next member may commit in any epoch.
+	n.epoch, n.state, n.revoking = leftForNow, streamsStable, nil
+	n.assignedIn = map[streams.Task]int32{} // Epoch 0 for all tasks lets the next member commit in any epoch.
 	c.setCurrentTasks(g, &n)
 	c.timers.cancel(c.streamsSession(g, m.id).revocation)
 }

@@ -120,8 +120,8 @@ func (g *group) isClassic() bool { return g.consumers == nil && g.shares == nil 
 
 // hasNewProtocolMembers reports whether a consumer, share or streams group has members.
 func (g *group) hasNewProtocolMembers() bool {
-	return g.consumers != nil && g.consumers.members.Len() > 0 || g.shares != nil && g.shares.members.Len() > 0 ||
-		g.streams != nil && g.streams.members.Len() > 0
+	return g.consumers != nil && g.consumers.members.Len() > 0 ||
+		g.shares != nil && g.shares.members.Len() > 0 || g.streams != nil && g.streams.members.Len() > 0
 }
 
 // dropIfBare forgets a group of which the log holds nothing any more.

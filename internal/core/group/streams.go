@@ -223,8 +223,8 @@ func (c *Core) endStreamsSessions(s *streamsGroup) {
 	}
 }
 
-// loadedStreams starts the sessions of a group that was read from the log. Members have an endpoint epoch from
-// the previous coordinator, so this one continues from a random number.
+// loadedStreams starts the sessions of a group that was read from the log. Members have an endpoint epoch
+// from the previous coordinator, so this one continues from a random number.
 func (c *Core) loadedStreams(g *group) {
 	g.streams.endpointEpoch = int32(c.rng.Uint64() >> 34)
 	for _, m := range g.streams.members.Values() {

@@ -32,7 +32,7 @@ func (in *StreamsHeartbeat) check() *refusal {
 		return refuse(kerr.InvalidRequest, "InstanceId can't be null.")
 	case in.Epoch < leftForNow:
 		return refuse(kerr.InvalidRequest, "MemberEpoch is %d, but must be greater than or equal to -2.", in.Epoch)
-	case slices.ContainsFunc(in.Owned[1:], func(t []record.TaskIDs) bool { return (t == nil) != (in.Owned[0] == nil) }):
+	case (in.Owned[0] == nil) != (in.Owned[1] == nil) || (in.Owned[0] == nil) != (in.Owned[2] == nil):
 		return refuse(kerr.InvalidRequest, "If one task-type is non-null, all must be non-null.")
 	case in.Topology != nil:
 		return refuse(kerr.InvalidRequest, "Topology can only be provided when (re-)joining.")
@@ -126,8 +126,8 @@ func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMe
 	return m, nil
 }
 
-// checkEpoch fences a member that has another epoch. The previous one passes if the member owns nothing that it
-// should not, because only the reply with the new epoch was lost.
+// checkEpoch fences a member that has another epoch. The previous one passes if the member owns nothing that
+// it should not, because only the reply with the new epoch was lost.
 func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refusal {
 	if epoch == 0 || epoch == m.epoch {
 		return nil
@@ -139,9 +139,9 @@ func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refus
 		}
 		relation = "smaller"
 	}
-	return refuse(kerr.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known "+
-		"by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
-		relation, epoch, m.epoch)
+	return refuse(kerr.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) "+
+		"than the one known by the group coordinator (%d). "+
+		"The member must abandon all its partitions and rejoin.", relation, epoch, m.epoch)
 }
 
 // checkTopology returns the layout that the group has with this request.
@@ -165,8 +165,8 @@ func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayou
 	return layout, nil
 }
 
-// checkOwned refuses tasks that the topology lacks. Those that the group has assigned to m pass, because their
-// source may have been created again with fewer partitions. m may be nil.
+// checkOwned refuses tasks that the topology lacks. Those that the group has assigned to m pass, because
+// their source may have been created again with fewer partitions. m may be nil.
 func checkOwned(layout *streams.Layout, m *streamsMember, owned streams.Assignment) *refusal {
 	for _, r := range owned {
 		if layout.Problem != nil || layout.Has(r.Task) || m != nil && (m.assigned.Has(r) || m.revoking.Has(r)) {

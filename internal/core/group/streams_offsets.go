@@ -5,8 +5,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// checkStreamsCommit is checkConsumerCommit for tasks: an earlier member epoch is good for the partitions whose
-// active task the member has had since that epoch.
+// checkStreamsCommit is checkConsumerCommit for tasks: an earlier member epoch is good for the partitions
+// whose active task the member has had since that epoch.
 func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 	m := s.member(in.Member)
 	switch {
@@ -24,7 +24,8 @@ func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 	for i := range in.Offsets {
 		o := &in.Offsets[i]
 		subtopology, read := s.topology.Reader(o.Topic)
-		r := streams.Replica{Role: streams.Active, Task: streams.Task{Subtopology: subtopology, Partition: o.Partition}}
+		task := streams.Task{Subtopology: subtopology, Partition: o.Partition}
+		r := streams.Replica{Role: streams.Active, Task: task}
 		held := read && (m.assigned.Has(r) || m.revoking.Has(r)) && m.assignedIn[r.Task] <= in.Generation
 		if !held && !c.metadataTooLarge(in, o.Metadata) {
 			return kerr.StaleMemberEpoch

@@ -11,7 +11,9 @@ import (
 //
 // A member first revokes what the target lacks, and only then gets the target's epoch and new tasks.
 func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *streamsMember {
-	stillOwns := func(tasks streams.Assignment) bool { return len(tasks) > 0 && (owned == nil || tasks.Overlaps(owned)) }
+	stillOwns := func(tasks streams.Assignment) bool {
+		return len(tasks) > 0 && (owned == nil || tasks.Overlaps(owned))
+	}
 	if m.state == streamsStable && m.epoch == s.assignment.Epoch ||
 		m.state == streamsUnrevoked && stillOwns(m.revoking) {
 		return m
@@ -45,10 +47,11 @@ func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *st
 	return &n
 }
 
-// isUnreleased reports whether m must wait for another member before it gets r. A task is active on one member
-// at most, and a process has it in one role at most, because its threads share the state directory.
+// isUnreleased reports whether m must wait for another member before it gets r. A task is active on one
+// member at most, and a process has it in one role at most, because its threads share the state directory.
 func (s *streamsGroup) isUnreleased(m *streamsMember, r streams.Replica) bool {
 	return slices.ContainsFunc(s.holders[r.Task], func(h holder) bool {
-		return h.member != m.id && (h.process == m.ProcessID || h.role == streams.Active && r.Role == streams.Active)
+		bothActive := h.role == streams.Active && r.Role == streams.Active
+		return h.member != m.id && (h.process == m.ProcessID || bothActive)
 	})
 }

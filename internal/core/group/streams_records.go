@@ -107,8 +107,8 @@ func (c *Core) appendStreamsTombstones(g *group) {
 	c.writeConsumer(g, record.KindStreamsTopology, "", nil)
 }
 
-// replayStreams applies a record of kinds 17 to 23. After compaction they may come in any order, and after the
-// group's offsets (KAFKA-20254).
+// replayStreams applies a record of kinds 17 to 23. After compaction they may come in any order, and after
+// the group's offsets (KAFKA-20254).
 func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 	g := c.group(k.Group)
 	if value == nil && (g == nil || g.streams == nil) {

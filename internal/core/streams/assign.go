@@ -17,10 +17,10 @@ type Member struct {
 
 // Assign returns an assignment for each member.
 //
-//  1. Every task is active on one member, and the members' numbers of active tasks differ by at most one. Within
-//     that quota a task stays where it is, or else goes to a member that has some of its state.
-//  2. Every task with a changelog gets standbys, on the same preference. No process has a task twice, so there
-//     are fewer standbys if processes are lacking.
+//  1. Every task is active on one member, and the members' numbers of active tasks differ by at most one.
+//     Within that quota a task stays where it is, or else goes to a member that has some of its state.
+//  2. Every task with a changelog gets standbys, on the same preference. No process has a task twice, so
+//     there are fewer standbys if processes are lacking.
 //
 // A task that no member prefers goes to the least loaded member of the least loaded process.
 func (l *Layout) Assign(members []Member, standbys int) []Assignment {
@@ -87,7 +87,9 @@ func newAssignor(members []Member) *assignor {
 		}
 	}
 	for task, threads := range a.reporters {
-		slices.SortStableFunc(threads, func(t, u *thread) int { return cmp.Compare(offsets[u][task], offsets[t][task]) })
+		slices.SortStableFunc(threads, func(t, u *thread) int {
+			return cmp.Compare(offsets[u][task], offsets[t][task])
+		})
 	}
 	return a
 }

@@ -92,8 +92,8 @@ func (l *Layout) largest(topics []string) (n int32) {
 	return n
 }
 
-// sizeRepartitionTopics gives each repartition topic without a count the largest known count among the inputs of
-// the subtopology that writes it. A missing source counts as one partition, so that it hides no cycle.
+// sizeRepartitionTopics gives each repartition topic without a count the largest known count among the inputs
+// of the subtopology that writes it. A missing source counts as one partition, so that it hides no cycle.
 func (l *Layout) sizeRepartitionTopics() error {
 	all := l.topology.Subtopologies
 	for i := range all {

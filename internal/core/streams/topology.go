@@ -23,8 +23,8 @@ type Topology struct {
 	readers map[string]string // the subtopology that reads a topic
 }
 
-// NewTopology takes over v, and sorts its subtopologies. Their ids are normally decimal numbers, and data then
-// flows from lower to higher ones.
+// NewTopology takes over v, and sorts its subtopologies. Their ids are normally decimal numbers, and data
+// then flows from lower to higher ones.
 func NewTopology(v record.StreamsTopology) *Topology {
 	slices.SortStableFunc(v.Subtopologies, func(a, b record.Subtopology) int {
 		return cmp.Or(cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID))

@@ -50,7 +50,9 @@ func DecodeStreamsGroup(b []byte) (StreamsGroup, error) {
 func (v *StreamsGroup) Encode() []byte { return encodeFlexible(64, v.code) }
 
 func (v *StreamsGroup) code(c *groupCoder) {
-	epoch := func(number uint32, e *int32) tag { return tag{number, *e != NoTopologyEpoch, func() { c.int32(e) }} }
+	epoch := func(number uint32, e *int32) tag {
+		return tag{number, *e != NoTopologyEpoch, func() { c.int32(e) }}
+	}
 	configs := &v.AssignmentConfigs
 	c.int32(&v.Epoch)
 	c.int64(&v.MetadataHash)

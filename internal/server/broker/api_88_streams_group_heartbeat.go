@@ -23,7 +23,8 @@ func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request) {
 		return
 	}
 	client, from, in := b.client(r), originOf(r), planStreamsHeartbeat(req)
-	in.ClientID, in.ClientHost, in.Image, in.MayDescribe = r.ClientID, clientHost(r), b.Image(), topicFilter(client)
+	in.ClientID, in.ClientHost = r.ClientID, clientHost(r)
+	in.Image, in.MayDescribe = b.Image(), topicFilter(client)
 	reply := func(out *group.StreamsHeartbeatReply) { r.Reply(streamsHeartbeatResponse(in.Member, out)) }
 	if code, message := b.checkStreamsHeartbeat(client, in); code != kerr.None {
 		reply(&group.StreamsHeartbeatReply{Code: code, Message: message})
@@ -49,7 +50,9 @@ func (b *Broker) streamsProtocolEnabled(img *meta.Image) bool {
 }
 
 // checkStreamsHeartbeat checks the client's permissions, and the names of its topology's topics.
-func (b *Broker) checkStreamsHeartbeat(client authorizer.Session, in *group.StreamsHeartbeat) (kerr.Code, string) {
+func (b *Broker) checkStreamsHeartbeat(
+	client authorizer.Session, in *group.StreamsHeartbeat,
+) (code kerr.Code, message string) {
 	if !b.streamsProtocolEnabled(in.Image) {
 		return kerr.UnsupportedVersion, ""
 	}
@@ -77,8 +80,8 @@ func (b *Broker) checkStreamsHeartbeat(client authorizer.Session, in *group.Stre
 	return kerr.None, ""
 }
 
-// createStreamsTopics creates an application's internal topics as its principal. It calls done with the reason
-// why that failed, if it knows one.
+// createStreamsTopics creates an application's internal topics as its principal. It calls done with the
+// reason why that failed, if it knows one.
 func (b *Broker) createStreamsTopics(
 	client authorizer.Session, from Origin, topics []record.StreamsTopic, done func(failure string),
 ) {
@@ -128,8 +131,8 @@ func creationFailures(resp kmsg.Response) string {
 	return "Creation failed: " + strings.Join(failures, ", ")
 }
 
-// serveStreamsGroupTopologyDescriptionUpdate answers as Apache Kafka does without its plug-in for descriptions
-// (KIP-1331). No heartbeat asks for one.
+// serveStreamsGroupTopologyDescriptionUpdate answers as Apache Kafka does without its plug-in for
+// descriptions (KIP-1331). No heartbeat asks for one.
 func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(r *wire.Request) {
 	req := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
 	if !r.Decode(req) {

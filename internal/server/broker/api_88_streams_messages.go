@@ -120,7 +120,9 @@ func streamsHeartbeatResponse(member string, out *group.StreamsHeartbeatReply) k
 	return resp
 }
 
-func endpointPartitions(e *group.EndpointPartitions) kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint {
+func endpointPartitions(
+	e *group.EndpointPartitions,
+) kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint {
 	type active = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition
 	type standby = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
 	return kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{

@@ -38,7 +38,8 @@ func (b *Broker) serveStreamsGroupDescribe(r *wire.Request) {
 			part()
 			continue
 		}
-		coordinateFor(b, client, id, &group.DescribeStreams{Group: id, Image: img}, func(out *group.StreamsDescribed) {
+		in := &group.DescribeStreams{Group: id, Image: img}
+		coordinateFor(b, client, id, in, func(out *group.StreamsDescribed) {
 			defer part()
 			if out.Topology != nil && slices.ContainsFunc(out.Topology.Topics, isHidden) {
 				out = &group.StreamsDescribed{
@@ -111,7 +112,8 @@ func describeStreamsMember(m *group.DescribedStreamsMember) kmsg.StreamsGroupDes
 }
 
 func listTaskOffsets(offsets map[streams.Task]int64) []kmsg.TaskOffset {
-	return convertAll(slices.SortedFunc(maps.Keys(offsets), streams.Task.Compare), func(t *streams.Task) kmsg.TaskOffset {
+	tasks := slices.SortedFunc(maps.Keys(offsets), streams.Task.Compare)
+	return convertAll(tasks, func(t *streams.Task) kmsg.TaskOffset {
 		return kmsg.TaskOffset{SubtopologyID: t.Subtopology, Partition: t.Partition, Offset: offsets[*t]}
 	})
 }

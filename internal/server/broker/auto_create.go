@@ -60,8 +60,11 @@ func (b *Broker) autoCreate(names []string, from Origin, done func()) {
 
 // createOnDemand has the controller create topics that clients or coordinators want. A topic that is being
 // created already is not asked for again. It calls done once, on any goroutine: when all were created or
-// refused, or after autoCreateWait. done gets the response to this call's own request, if there is one by then.
-func (b *Broker) createOnDemand(topics []kmsg.CreateTopicsRequestTopic, from Origin, done func(kmsg.Response)) {
+// refused, or after autoCreateWait. done gets the response to this call's own request, if there is one by
+// then.
+func (b *Broker) createOnDemand(
+	topics []kmsg.CreateTopicsRequestTopic, from Origin, done func(kmsg.Response),
+) {
 	var mu sync.Mutex
 	var response kmsg.Response
 	finish := sync.OnceFunc(func() {

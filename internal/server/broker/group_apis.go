@@ -50,7 +50,10 @@ func (b *Broker) groupAPIs() []wire.API {
 			Key: 89, Min: 0, Max: 1, Serve: b.serveStreamsGroupDescribe,
 			Access: needs{Group: acl.Describe, Topic: acl.Describe},
 		},
-		{Key: 93, Min: 0, Max: 0, Serve: b.serveStreamsGroupTopologyDescriptionUpdate, Access: needs{Group: acl.Read}},
+		{
+			Key: 93, Min: 0, Max: 0, Serve: b.serveStreamsGroupTopologyDescriptionUpdate,
+			Access: needs{Group: acl.Read},
+		},
 	}
 }
 

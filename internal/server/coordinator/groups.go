@@ -33,7 +33,7 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 		}
 		kind := record.GroupKind(binary.BigEndian.Uint16(recs[i].Key))
 		switch {
-		case kind == record.KindConsumerMember || kind == record.KindShareMember || kind == record.KindStreamsMember:
+		case kind == record.KindConsumerMember, kind == record.KindShareMember, kind == record.KindStreamsMember:
 			gone = recs[i].Value == nil
 		case recs[i].Value == nil:
 		case kind == record.KindOffsetCommit:

@@ -52,12 +52,18 @@ func groupConfig(c *config.Server) group.Config {
 	g.OffsetsRetention = c.Duration("offsets.retention.minutes", time.Minute)
 	g.RetentionCheckInterval = millis(c.Scope, "offsets.retention.check.interval.ms")
 	g.MaxMetadata = c.Int("offset.metadata.max.bytes")
-	g.ConsumerSession = groupBounds(c, "consumer", "session.timeout.ms")
-	g.ConsumerHeartbeat = groupBounds(c, "consumer", "heartbeat.interval.ms")
-	g.AssignmentInterval = assignmentInterval(c, "consumer")
-	g.ShareSession = groupBounds(c, "share", "session.timeout.ms")
-	g.ShareHeartbeat = groupBounds(c, "share", "heartbeat.interval.ms")
-	g.ShareAssignment = assignmentInterval(c, "share")
+	g.ConsumerSession = groupBounds(c, "group.consumer.session.timeout.ms",
+		"group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms")
+	g.ConsumerHeartbeat = groupBounds(c, "group.consumer.heartbeat.interval.ms",
+		"group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms")
+	g.AssignmentInterval = assignmentInterval(c, "group.consumer.assignment.interval.ms",
+		"group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms")
+	g.ShareSession = groupBounds(c, "group.share.session.timeout.ms",
+		"group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms")
+	g.ShareHeartbeat = groupBounds(c, "group.share.heartbeat.interval.ms",
+		"group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms")
+	g.ShareAssignment = assignmentInterval(c, "group.share.assignment.interval.ms",
+		"group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms")
 	g.Streams = streamsConfig(c)
 	g.ShareMaxSize = c.Int("group.share.max.size")
 	g.ShareRetry = millis(c.Scope, "group.share.initialize.retry.interval.ms")
@@ -74,36 +80,39 @@ func groupConfig(c *config.Server) group.Config {
 	return g
 }
 
-func streamsConfig(c *config.Server) group.StreamsConfig {
-	const prefix = "group.streams."
-	return group.StreamsConfig{
-		Session:      groupBounds(c, "streams", "session.timeout.ms"),
-		Heartbeat:    groupBounds(c, "streams", "heartbeat.interval.ms"),
-		Assignment:   assignmentInterval(c, "streams"),
-		InitialDelay: group.Bounds{Default: millis(c.Scope, prefix+"initial.rebalance.delay.ms"), Max: math.MaxInt64},
-		TaskOffsetInterval: group.Bounds{
-			Default: millis(c.Scope, prefix+"task.offset.interval.ms"),
-			Min:     millis(c.Scope, prefix+"min.task.offset.interval.ms"), Max: math.MaxInt64,
-		},
-		MaxSize: c.Int(prefix + "max.size"), RackTags: c.List(prefix + "rack.aware.assignment.tags"),
-		Standbys: c.Int(prefix + "num.standby.replicas"), MaxStandbys: c.Int(prefix + "max.standby.replicas"),
-		AcceptableRecoveryLag: c.Int64(prefix + "acceptable.recovery.lag"),
+func streamsConfig(c *config.Server) (s group.StreamsConfig) {
+	s.Session = groupBounds(c, "group.streams.session.timeout.ms",
+		"group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms")
+	s.Heartbeat = groupBounds(c, "group.streams.heartbeat.interval.ms",
+		"group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms")
+	s.Assignment = assignmentInterval(c, "group.streams.assignment.interval.ms",
+		"group.streams.min.assignment.interval.ms", "group.streams.max.assignment.interval.ms")
+	s.InitialDelay = group.Bounds{
+		Default: millis(c.Scope, "group.streams.initial.rebalance.delay.ms"), Max: math.MaxInt64,
 	}
+	s.TaskOffsetInterval = group.Bounds{
+		Default: millis(c.Scope, "group.streams.task.offset.interval.ms"),
+		Min:     millis(c.Scope, "group.streams.min.task.offset.interval.ms"), Max: math.MaxInt64,
+	}
+	s.MaxSize = c.Int("group.streams.max.size")
+	s.Standbys = c.Int("group.streams.num.standby.replicas")
+	s.MaxStandbys = c.Int("group.streams.max.standby.replicas")
+	s.RackTags = c.List("group.streams.rack.aware.assignment.tags")
+	s.AcceptableRecoveryLag = c.Int64("group.streams.acceptable.recovery.lag")
+	return s
 }
 
-// groupBounds reads a duration of one group protocol, and the range within which a group may override it.
-func groupBounds(c *config.Server, protocol, key string) group.Bounds {
-	prefix := "group." + protocol + "."
+// groupBounds reads a duration, and the range within which a group may override it.
+func groupBounds(c *config.Server, key, minKey, maxKey string) group.Bounds {
 	return group.Bounds{
-		Default: millis(c.Scope, prefix+key),
-		Min:     millis(c.Scope, prefix+"min."+key), Max: millis(c.Scope, prefix+"max."+key),
+		Default: millis(c.Scope, key), Min: millis(c.Scope, minKey), Max: millis(c.Scope, maxKey),
 	}
 }
 
 // assignmentInterval is shorter for a small group, unless the operator has set it.
-func assignmentInterval(c *config.Server, protocol string) group.Interval {
-	interval := group.Interval{Bounds: groupBounds(c, protocol, "assignment.interval.ms")}
-	if !c.IsSet("group." + protocol + ".assignment.interval.ms") {
+func assignmentInterval(c *config.Server, key, minKey, maxKey string) group.Interval {
+	interval := group.Interval{Bounds: groupBounds(c, key, minKey, maxKey)}
+	if !c.IsSet(key) {
 		interval.PerMember = 250 * time.Microsecond
 	}
 	return interval
