@@ -86,6 +86,7 @@ func outageCases() []outageCase {
 			want: `s +split +0 +3`, kraftOnly: true,
 		},
 		{line: "share-groups --list", want: "sharing", kraftOnly: true},
+		{line: "streams-groups --describe --group shown", want: "is not a streams group", kraftOnly: true},
 		{line: "streams-application-reset --application-id app --input-topics t", want: "(?s)Offset: .*Done"},
 		{
 			line: "streams-application-reset --application-id app2 --intermediate-topics split",

@@ -22,71 +22,46 @@ func runClass(env *cli.Env, args []string) int {
 
 // toolOfClass names the tool of a class, whatever its package: those changed over the versions.
 func toolOfClass(class string) string {
-	switch name := class[strings.LastIndex(class, ".")+1:]; name {
-	case "Kafka":
-		return "kafka-server-start"
-	case "TopicCommand":
-		return "kafka-topics"
-	case "ConfigCommand":
-		return "kafka-configs"
-	case "ConsumerGroupCommand":
-		return "kafka-consumer-groups"
-	case "ConsoleProducer":
-		return "kafka-console-producer"
-	case "ConsoleConsumer":
-		return "kafka-console-consumer"
-	case "ConsoleShareConsumer":
-		return "kafka-console-share-consumer"
-	case "GetOffsetShell":
-		return "kafka-get-offsets"
-	case "StorageTool":
-		return "kafka-storage"
-	case "ProducerPerformance":
-		return "kafka-producer-perf-test"
-	case "ConsumerPerformance":
-		return "kafka-consumer-perf-test"
-	case "EndToEndLatency":
-		return "kafka-e2e-latency"
-	case "VerifiableProducer":
-		return "kafka-verifiable-producer"
-	case "VerifiableConsumer":
-		return "kafka-verifiable-consumer"
-	case "StreamsResetter":
-		return "kafka-streams-application-reset"
-	case "TransactionsCommand":
-		return "kafka-transactions"
-	case "DumpLogSegments":
-		return "kafka-dump-log"
-	case "MetadataShell":
-		return "kafka-metadata-shell"
-	case "ReplicaVerificationTool":
-		return "kafka-replica-verification"
-	case "ClusterTool":
-		return "kafka-cluster"
-	case "FeatureCommand":
-		return "kafka-features"
-	case "MetadataQuorumCommand":
-		return "kafka-metadata-quorum"
-	case "GroupsCommand":
-		return "kafka-groups"
-	case "ShareGroupCommand":
-		return "kafka-share-groups"
-	case "LogDirsCommand":
-		return "kafka-log-dirs"
-	case "DeleteRecordsCommand":
-		return "kafka-delete-records"
-	case "LeaderElectionCommand":
-		return "kafka-leader-election"
-	case "ReassignPartitionsCommand":
-		return "kafka-reassign-partitions"
-	case "AclCommand":
-		return "kafka-acls"
-	case "DelegationTokenCommand":
-		return "kafka-delegation-tokens"
-	case "ClientMetricsCommand":
-		return "kafka-client-metrics"
-	case "BrokerApiVersionsCommand":
-		return "kafka-broker-api-versions"
+	if name, ok := toolsByClass()[class[strings.LastIndex(class, ".")+1:]]; ok {
+		return name
 	}
 	return class
+}
+
+func toolsByClass() map[string]string {
+	return map[string]string{
+		"Kafka":                     "kafka-server-start",
+		"TopicCommand":              "kafka-topics",
+		"ConfigCommand":             "kafka-configs",
+		"ConsumerGroupCommand":      "kafka-consumer-groups",
+		"ConsoleProducer":           "kafka-console-producer",
+		"ConsoleConsumer":           "kafka-console-consumer",
+		"ConsoleShareConsumer":      "kafka-console-share-consumer",
+		"GetOffsetShell":            "kafka-get-offsets",
+		"StorageTool":               "kafka-storage",
+		"ProducerPerformance":       "kafka-producer-perf-test",
+		"ConsumerPerformance":       "kafka-consumer-perf-test",
+		"EndToEndLatency":           "kafka-e2e-latency",
+		"VerifiableProducer":        "kafka-verifiable-producer",
+		"VerifiableConsumer":        "kafka-verifiable-consumer",
+		"StreamsResetter":           "kafka-streams-application-reset",
+		"TransactionsCommand":       "kafka-transactions",
+		"DumpLogSegments":           "kafka-dump-log",
+		"MetadataShell":             "kafka-metadata-shell",
+		"ReplicaVerificationTool":   "kafka-replica-verification",
+		"ClusterTool":               "kafka-cluster",
+		"FeatureCommand":            "kafka-features",
+		"MetadataQuorumCommand":     "kafka-metadata-quorum",
+		"GroupsCommand":             "kafka-groups",
+		"ShareGroupCommand":         "kafka-share-groups",
+		"StreamsGroupCommand":       "kafka-streams-groups",
+		"LogDirsCommand":            "kafka-log-dirs",
+		"DeleteRecordsCommand":      "kafka-delete-records",
+		"LeaderElectionCommand":     "kafka-leader-election",
+		"ReassignPartitionsCommand": "kafka-reassign-partitions",
+		"AclCommand":                "kafka-acls",
+		"DelegationTokenCommand":    "kafka-delegation-tokens",
+		"ClientMetricsCommand":      "kafka-client-metrics",
+		"BrokerApiVersionsCommand":  "kafka-broker-api-versions",
+	}
 }

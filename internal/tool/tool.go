@@ -184,6 +184,10 @@ func topicTools() []Tool {
 		},
 		{"kafka-consumer-groups", "list, describe, delete groups and move their offsets", groups.ConsumerGroups},
 		{"kafka-share-groups", "list, describe, delete share groups and move their offsets", groups.ShareGroups},
+		{
+			"kafka-streams-groups", "list, describe, delete streams groups and move their offsets",
+			groups.StreamsGroups,
+		},
 		{"kafka-groups", "list groups of every type", groups.ListAllGroups},
 		{
 			"kafka-transactions", "list and describe transactions, find and abort those that hang",

@@ -74,6 +74,7 @@ func groupsSpecOf(kind string, without ...string) *opt.Spec {
 type groupsRun struct {
 	*cli.Env
 	*opt.Options
+	kind   string // consumer, share or streams
 	client *kgo.Client
 	admin  *kadm.Client
 
@@ -90,6 +91,11 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 	run func(*groupsRun, context.Context) (call string, err error),
 ) int {
 	kind := strings.TrimSuffix(strings.TrimPrefix(env.Name, "kafka-"), "-groups")
+	// Apache's consumer and share tools exit with 0 when they fail: scripts look for a line with Error.
+	failureCode := 0
+	if kind == "streams" {
+		failureCode = 1
+	}
 	o, err := spec.Parse(args)
 	if err != nil {
 		fmt.Fprintln(env.Err, err)
@@ -112,7 +118,7 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 	_, client, err := kclient.AdminFor(env, o)
 	if err != nil {
 		groupError(env, "Executing %s group command failed due to %v", kind, err)
-		return 0
+		return failureCode
 	}
 	defer client.Close()
 	limit, err := o.Int64("timeout", 30000)
@@ -123,17 +129,19 @@ func manageGroups(env *cli.Env, args []string, spec *opt.Spec, check func(*cli.E
 		err = kclient.AwaitCoordinators(ctx, client, kclient.GroupCoordinator, o.All("group")...)
 	}
 	if err == nil {
-		call, err = run(&groupsRun{Env: env, Options: o, client: client, admin: kadm.NewClient(client)}, ctx)
+		g := &groupsRun{Env: env, Options: o, kind: kind, client: client, admin: kadm.NewClient(client)}
+		call, err = run(g, ctx)
 	}
 	switch {
+	case err == nil:
+		return 0
 	case errors.As(err, &bad):
 		return env.Usage(spec, bad.Text)
-	case err != nil:
-		// Apache's tools answer 0 here: scripts tell failure from the line that begins with Error.
+	case !errors.Is(err, cli.ErrHandled):
 		groupError(env, "Executing %s group command failed due to %s", kind, java.Throwable(err, call))
 		fmt.Fprintln(env.Err, java.Throwable(err, call))
 	}
-	return 0
+	return failureCode
 }
 
 // groupError prints to standard output, where Apache's tool prints its errors.
@@ -173,7 +181,7 @@ func scenarios() []string {
 // checkViews refuses the options that say what to show where nothing is shown.
 func checkViews(o *opt.Options) error {
 	const wrong = "Option(s) [%s] are unavailable given other options on the command line"
-	for _, name := range []string{"verbose", "members", "offsets"} {
+	for _, name := range []string{"verbose", "members", "offsets", "topology"} {
 		if o.Has(name) && !o.Has("describe") {
 			return opt.Errorf(wrong, name)
 		}
@@ -266,6 +274,11 @@ func checkReset(env *cli.Env, o *opt.Options) error {
 	if !o.Has("topic", "all-topics", "from-file") {
 		return cli.Usagef("One of the reset scopes should be defined: --all-topics, --topic.")
 	}
+	return checkScenario(o)
+}
+
+// checkScenario checks that a reset has exactly one target.
+func checkScenario(o *opt.Options) error {
 	all := scenarios()
 	if o.Count(all...) == 0 {
 		return cli.Usagef("Option '[reset-offsets]' requires one of the following scenarios: [[%s]]",
@@ -315,10 +328,12 @@ func pickWords(text string, known []string) ([]string, bool) {
 }
 
 func statesOf(o *opt.Options) ([]string, error) {
-	known := []string{
-		"CompletingRebalance", "PreparingRebalance", "Stable", "Assigning", "Dead", "Reconciling",
-		"Empty",
-	}
+	return pickStates(o, "CompletingRebalance", "PreparingRebalance", "Stable", "Assigning", "Dead",
+		"Reconciling", "Empty")
+}
+
+// pickStates returns the states that --state names, or nil if it names none.
+func pickStates(o *opt.Options, known ...string) ([]string, error) {
 	text := o.Or("state", "")
 	if text == "" {
 		return nil, nil
@@ -440,24 +455,46 @@ func (g *groupsRun) delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var gone, kept []string
+	var d deletion
 	for _, id := range ids {
-		if err := g.deleteGroup(ctx, id); err != nil {
-			kept = append(kept, fmt.Sprintf("* Group '%s' could not be deleted due to: %s", id, java.Throwable(err,
-				"deleteGroups")))
-		} else {
-			gone = append(gone, "'"+id+"'")
-		}
+		d.add(id, g.deleteGroup(ctx, id), "deleteGroups")
 	}
-	if len(kept) == 0 {
-		fmt.Fprintf(g.Out, "Deletion of requested consumer groups (%s) was successful.\n", strings.Join(gone, ", "))
-		return nil
-	}
-	groupError(g.Env, "Deletion of some consumer groups failed:\n%s", strings.Join(kept, "\n"))
-	if len(gone) > 0 {
-		fmt.Fprintf(g.Out, "\nThese consumer groups were deleted successfully: %s\n", strings.Join(gone, ", "))
-	}
+	g.showDeletion(d, "")
 	return nil
+}
+
+// deletion is the outcome of --delete.
+type deletion struct {
+	deleted  []string // group ids
+	failures []string // a line for each group that is left
+}
+
+func (d *deletion) add(id string, err error, call string) {
+	if err == nil {
+		d.deleted = append(d.deleted, id)
+		return
+	}
+	d.failures = append(d.failures,
+		fmt.Sprintf("* Group '%s' could not be deleted due to: %s", id, java.Throwable(err, call)))
+}
+
+// showDeletion prints the outcome. The tools differ in the text that ends a partial success.
+func (g *groupsRun) showDeletion(d deletion, end string) {
+	if len(d.failures) == 0 {
+		fmt.Fprintf(g.Out, "Deletion of requested %s groups (%s) was successful.\n", g.kind, quoteAll(d.deleted))
+		return
+	}
+	groupError(g.Env, "Deletion of some %s groups failed:\n%s", g.kind, strings.Join(d.failures, "\n"))
+	if len(d.deleted) > 0 {
+		fmt.Fprintf(g.Out, "\nThese %s groups were deleted successfully: %s%s\n", g.kind, quoteAll(d.deleted), end)
+	}
+}
+
+func quoteAll(ids []string) string {
+	if len(ids) == 0 {
+		return ""
+	}
+	return "'" + strings.Join(ids, "', '") + "'"
 }
 
 func (g *groupsRun) deleteGroup(ctx context.Context, id string) error {
@@ -481,10 +518,17 @@ func (g *groupsRun) deleteOffsets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted, unknown, err := g.deletable(ctx)
+	wanted, unknown, err := g.deletable(ctx, g.All("topic"))
 	if err != nil {
 		return err
 	}
+	return g.deleteOffsetsOf(ctx, group, wanted, unknown)
+}
+
+// deleteOffsetsOf deletes the wanted offsets. The unknown topics are only shown, as failures.
+func (g *groupsRun) deleteOffsetsOf(ctx context.Context, group string, wanted kclient.TopicPartitions,
+	unknown []string,
+) error {
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = group
 	for _, name := range wanted.Topics() {
@@ -512,14 +556,18 @@ func (g *groupsRun) deleteOffsets(ctx context.Context) error {
 	default:
 		fmt.Fprintf(g.Out, "Request succeeded for deleting offsets from group %s.\n", group)
 	}
+	width := 15
+	for _, name := range append(wanted.Topics(), unknown...) {
+		width = max(width, len(name))
+	}
 	row := func(topic, partition string, err error) {
 		status := "Successful"
 		if err != nil {
 			status = "Error: " + java.Throwable(err, "")
 		}
-		fmt.Fprintf(g.Out, "%-15s %-10s %-15s\n", topic, partition, status)
+		fmt.Fprintf(g.Out, "%-*s %-10s %-15s\n", width, topic, partition, status)
 	}
-	fmt.Fprintf(g.Out, "\n%-15s %-10s %-15s\n", "TOPIC", "PARTITION", "STATUS")
+	fmt.Fprintf(g.Out, "\n%-*s %-10s %-15s\n", width, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range wanted.Topics() {
 		for _, p := range wanted[name] {
 			row(name, strconv.Itoa(int(p)), cli.FirstError(whole, outcome[name][p]))
@@ -531,12 +579,12 @@ func (g *groupsRun) deleteOffsets(ctx context.Context) error {
 	return nil
 }
 
-// deletable returns the partitions that --topic names, and the topics that do not exist.
-func (g *groupsRun) deletable(ctx context.Context) (
+// deletable returns the partitions that topic[:p,p] words name, and the topics that do not exist.
+func (g *groupsRun) deletable(ctx context.Context, words []string) (
 	wanted kclient.TopicPartitions, unknown []string, err error,
 ) {
 	wanted = make(kclient.TopicPartitions)
-	for _, word := range g.All("topic") {
+	for _, word := range words {
 		one, err := g.partitionsOf(ctx, []string{word})
 		if errors.Is(err, errUnknownTopic) {
 			unknown = append(unknown, word)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -64,9 +66,7 @@ func (g *groupsRun) resetGroup(ctx context.Context, id string) ([]resetRow, erro
 	case err != nil:
 		return nil, err
 	case views[0].state != "Empty" && views[0].state != "Dead":
-		groupError(g.Env,
-			"Assignments can only be reset if the group '%s' is inactive, but the current state is %s.",
-			id, views[0].state)
+		g.refuseActive(id, views[0].state)
 		return nil, nil
 	}
 	committed, err := g.committed(ctx, id)
@@ -78,15 +78,17 @@ func (g *groupsRun) resetGroup(ctx context.Context, id string) ([]resetRow, erro
 	}
 	var scope kclient.TopicPartitions
 	if g.Has("all-topics") {
-		scope = make(kclient.TopicPartitions)
-		for t, parts := range committed {
-			for p := range parts {
-				scope[t] = append(scope[t], p)
-			}
-		}
+		scope = partitionsWithOffsets(committed)
 	} else if scope, err = g.partitionsOf(ctx, g.All("topic")); err != nil {
 		return nil, err
 	}
+	return g.planRows(ctx, id, scope, committed)
+}
+
+// planRows computes a group's new offsets for the partitions in scope.
+func (g *groupsRun) planRows(ctx context.Context, id string, scope kclient.TopicPartitions,
+	committed map[string]map[int32]mark,
+) ([]resetRow, error) {
 	if len(scope) == 0 {
 		return nil, nil
 	}
@@ -99,6 +101,19 @@ func (g *groupsRun) resetGroup(ctx context.Context, id string) ([]resetRow, erro
 		return nil, err
 	}
 	return toRows(id, scope, offsets), nil
+}
+
+func (g *groupsRun) refuseActive(id, state string) {
+	groupError(g.Env,
+		"Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", id, state)
+}
+
+func partitionsWithOffsets(committed map[string]map[int32]mark) kclient.TopicPartitions {
+	scope := make(kclient.TopicPartitions)
+	for t, parts := range committed {
+		scope[t] = slices.Sorted(maps.Keys(parts))
+	}
+	return scope
 }
 
 func toRows(id string, scope kclient.TopicPartitions, offsets map[string]map[int32]int64) []resetRow {

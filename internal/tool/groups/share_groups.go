@@ -3,11 +3,9 @@ package groups
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,7 +31,7 @@ func ShareGroups(env *cli.Env, args []string) int {
 func (g *shareRun) run(ctx context.Context) (call string, err error) {
 	switch {
 	case g.Has("list"):
-		return "listGroups", g.list(ctx)
+		return "listGroups", g.listOfKind(ctx, shareStates)
 	case g.Has("describe"):
 		return "describeShareGroups", g.describe(ctx)
 	case g.Has("delete"):
@@ -120,67 +118,7 @@ func checkShareReset(o *opt.Options) error {
 	return cli.AsUsage(err)
 }
 
-func shareStates(o *opt.Options) ([]string, error) {
-	known := []string{"Stable", "Dead", "Empty"}
-	text := o.Or("state", "")
-	if text == "" {
-		return nil, nil
-	}
-	states, ok := pickWords(text, known)
-	if !ok {
-		return nil, cli.Usagef("Invalid state list '%s'. Valid states are: %s", text, strings.Join(known, ", "))
-	}
-	return states, nil
-}
-
-// listed returns the share groups, sorted.
-func (g *shareRun) listed(ctx context.Context, states []string) ([]kadm.ListedGroup, error) {
-	if err := kclient.AwaitBrokers(ctx, g.client); err != nil {
-		return nil, err
-	}
-	all, err := g.admin.ListGroupsByType(ctx, []string{"share"}, states...)
-	return all.Sorted(), err
-}
-
-func (g *shareRun) list(ctx context.Context) error {
-	states, err := shareStates(g.Options)
-	if err != nil {
-		return err
-	}
-	groups, err := g.listed(ctx, states)
-	if err != nil {
-		return err
-	}
-	width := 15
-	for _, l := range groups {
-		width = max(width, len(l.Group))
-	}
-	if g.Has("state") {
-		fmt.Fprintf(g.Out, "%-*s %s\n", width, "GROUP", "STATE")
-	}
-	for _, l := range groups {
-		if g.Has("state") {
-			fmt.Fprintf(g.Out, "%-*s %s\n", width, l.Group, l.State)
-		} else {
-			fmt.Fprintln(g.Out, l.Group)
-		}
-	}
-	return nil
-}
-
-// ids returns the groups that the command is about.
-func (g *shareRun) ids(ctx context.Context) ([]string, error) {
-	if !g.Has("all-groups") {
-		ids := slices.Sorted(slices.Values(g.All("group")))
-		return slices.Compact(ids), nil
-	}
-	groups, err := g.listed(ctx, nil)
-	ids := make([]string, len(groups))
-	for i, l := range groups {
-		ids[i] = l.Group
-	}
-	return ids, err
-}
+func shareStates(o *opt.Options) ([]string, error) { return pickStates(o, "Stable", "Dead", "Empty") }
 
 // shareView is a share group, and who coordinates it.
 type shareView struct {
@@ -217,7 +155,7 @@ func (g *shareRun) views(ctx context.Context, ids []string) ([]shareView, error)
 }
 
 func (g *shareRun) describe(ctx context.Context) error {
-	ids, err := g.ids(ctx)
+	ids, err := g.idsOfKind(ctx)
 	if err != nil || len(ids) == 0 {
 		return err
 	}

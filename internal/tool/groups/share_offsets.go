@@ -95,19 +95,15 @@ func (g *shareRun) showOffsets(ctx context.Context, v *shareView) error {
 }
 
 func (g *shareRun) delete(ctx context.Context) error {
-	ids, err := g.ids(ctx)
+	ids, err := g.idsOfKind(ctx)
 	if err != nil {
 		return err
 	}
-	listed, err := g.listed(ctx, nil)
+	states, err := g.statesByID(ctx)
 	if err != nil {
 		return err
 	}
-	states := map[string]string{}
-	for _, l := range listed {
-		states[l.Group] = l.State
-	}
-	var gone, kept []string
+	var d deletion
 	for _, id := range ids {
 		err := error(nil)
 		switch states[id] {
@@ -118,21 +114,9 @@ func (g *shareRun) delete(ctx context.Context) error {
 		default:
 			err = &java.APIError{Code: kerr.NonEmptyGroup.Code, Message: "Share group '" + id + "' is not EMPTY."}
 		}
-		if err != nil {
-			kept = append(kept, fmt.Sprintf("* Group '%s' could not be deleted due to: %s", id, java.Throwable(err,
-				"deleteShareGroups")))
-		} else {
-			gone = append(gone, "'"+id+"'")
-		}
+		d.add(id, err, "deleteShareGroups")
 	}
-	if len(kept) == 0 {
-		fmt.Fprintf(g.Out, "Deletion of requested share groups (%s) was successful.\n", strings.Join(gone, ", "))
-		return nil
-	}
-	groupError(g.Env, "Deletion of some share groups failed:\n%s", strings.Join(kept, "\n"))
-	if len(gone) > 0 {
-		fmt.Fprintf(g.Out, "\nThese share groups were deleted successfully: %s\n", strings.Join(gone, ", "))
-	}
+	g.showDeletion(d, "")
 	return nil
 }
 
@@ -238,18 +222,7 @@ func (g *shareRun) planReset(ctx context.Context, id string) ([]resetRow, error)
 			return nil, err
 		}
 	}
-	if len(scope) == 0 {
-		return nil, nil
-	}
-	bounds, err := g.bounds(ctx, scope)
-	if err != nil {
-		return nil, err
-	}
-	offsets, err := g.target(ctx, scope, now, bounds)
-	if err != nil {
-		return nil, err
-	}
-	return toRows(id, scope, offsets), nil
+	return g.planRows(ctx, id, scope, now)
 }
 
 // checkTopicWords refuses partitions that aren't numbers, as a mistake on the command line.

@@ -207,14 +207,47 @@ func isSilence(err error) bool {
 func UntilCoordinated[R kmsg.Response](
 	ctx context.Context, client *kgo.Client, req kmsg.Request, codeOf func(R) int16,
 ) (R, error) {
-	changing := []int16{
-		kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code,
-	}
 	for {
 		untyped, err := Retrying{client}.Request(ctx, req)
 		resp, _ := untyped.(R)
-		if err != nil || !slices.Contains(changing, codeOf(resp)) || !pause(ctx) {
+		if err != nil || !coordinatorIsChanging(codeOf(resp)) || !pause(ctx) {
 			return resp, err
 		}
 	}
+}
+
+func coordinatorIsChanging(code int16) bool {
+	return code == kerr.CoordinatorNotAvailable.Code || code == kerr.CoordinatorLoadInProgress.Code ||
+		code == kerr.NotCoordinator.Code
+}
+
+// AskCoordinator is UntilCoordinated for a request that franz-go does not route to the coordinator of its
+// group. It also returns that coordinator.
+func AskCoordinator[R kmsg.Response](
+	ctx context.Context, client *kgo.Client, group string, req kmsg.Request, codeOf func(R) int16,
+) (resp R, _ kgo.BrokerMetadata, _ error) {
+	find := &kmsg.FindCoordinatorRequest{CoordinatorType: GroupCoordinator, CoordinatorKeys: []string{group}}
+	for {
+		found, err := UntilCoordinated(ctx, client, find,
+			func(r *kmsg.FindCoordinatorResponse) int16 { return firstCoordinator(r).ErrorCode })
+		if err != nil {
+			return resp, kgo.BrokerMetadata{}, err
+		}
+		c := firstCoordinator(found)
+		if err := java.ErrorFor(c.ErrorCode, c.ErrorMessage); err != nil {
+			return resp, kgo.BrokerMetadata{}, err
+		}
+		untyped, err := Broker{client, c.NodeID}.Request(ctx, req)
+		resp, _ = untyped.(R)
+		if moved := IsDown(err) || err == nil && coordinatorIsChanging(codeOf(resp)); !moved || !pause(ctx) {
+			return resp, kgo.BrokerMetadata{NodeID: c.NodeID, Host: c.Host, Port: c.Port}, err
+		}
+	}
+}
+
+func firstCoordinator(r *kmsg.FindCoordinatorResponse) kmsg.FindCoordinatorResponseCoordinator {
+	if len(r.Coordinators) == 0 {
+		return kmsg.FindCoordinatorResponseCoordinator{ErrorCode: kerr.CoordinatorNotAvailable.Code}
+	}
+	return r.Coordinators[0]
 }

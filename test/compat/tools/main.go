@@ -155,6 +155,7 @@ var classes = map[string]string{
 	"kafka-storage":             "kafka.tools.StorageTool",
 
 	"kafka-console-share-consumer":    "consumer.ConsoleShareConsumer",
+	"kafka-streams-groups":            "streams.StreamsGroupCommand",
 	"kafka-streams-application-reset": "StreamsResetter",
 	"kafka-verifiable-consumer":       "VerifiableConsumer",
 	"kafka-verifiable-producer":       "VerifiableProducer",

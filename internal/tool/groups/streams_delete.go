@@ -1,0 +1,130 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kalda/kalda/internal/tool/java"
+)
+
+// internalTopics returns the changelog and repartition topics in the group's topology, without the source
+// topics that double as changelogs. Only those named as Kafka Streams would name them for this application
+// are its own. The others may be shared, and must not be deleted.
+func (v *streamsView) internalTopics() (own, others []string) {
+	var all []string
+	for i := range v.Topology.Subtopologies {
+		s := &v.Topology.Subtopologies[i]
+		all = slices.Concat(all, topicNames(s.RepartitionSourceTopics), topicNames(s.StateChangelogTopics))
+	}
+	slices.Sort(all)
+	for _, topic := range slices.Compact(all) {
+		switch {
+		case v.isSourceTopic(topic):
+		case strings.HasPrefix(topic, v.Group+"-") && internalTopic().MatchString(topic):
+			own = append(own, topic)
+		default:
+			others = append(others, topic)
+		}
+	}
+	return own, others
+}
+
+// topicsToDelete returns those of the group's own internal topics that the options select.
+func (g *streamsRun) topicsToDelete(v *streamsView) []string {
+	own, others := v.internalTopics()
+	if !g.Has("delete-all-internal-topics") {
+		named := g.All("delete-internal-topic")
+		return slices.DeleteFunc(own, func(topic string) bool { return !slices.Contains(named, topic) })
+	}
+	for _, topic := range others {
+		groupError(g.Env, "The internal topic '%s' is not inferred as internal and thus will not be deleted "+
+			"with the group '%s'.", topic, v.Group)
+	}
+	return own
+}
+
+// deleteTopics returns the topics that it did not delete, and the first cause.
+func (g *streamsRun) deleteTopics(ctx context.Context, topics []string) (failed []string, first error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	results, err := g.admin.DeleteTopics(ctx, topics...)
+	if err != nil {
+		return topics, err
+	}
+	for _, r := range results.Sorted() {
+		if r.Err != nil {
+			failed = append(failed, r.Topic)
+		}
+		if first == nil || errors.Is(first, kerr.UnknownTopicOrPartition) && r.Err != nil {
+			first = r.Err // A topic that is gone already must not hide one that is left.
+		}
+	}
+	return failed, first
+}
+
+func (g *streamsRun) delete(ctx context.Context) error {
+	ids, err := g.idsOfKind(ctx)
+	if err != nil {
+		return err
+	}
+	states, err := g.statesByID(ctx)
+	if err != nil {
+		return err
+	}
+	var groups deletion
+	var cleaned, topicFailures []string
+	for _, id := range ids {
+		topics, err := g.deleteIfEmpty(ctx, id, states[id])
+		groups.add(id, err, "deleteStreamsGroups")
+		if err != nil || len(topics) == 0 {
+			continue
+		}
+		failed, err := g.deleteTopics(ctx, topics)
+		if err == nil {
+			cleaned = append(cleaned, id)
+			continue
+		}
+		for _, topic := range failed {
+			fmt.Fprintf(g.Out, "Failed to delete internal topic: %s\n", topic)
+		}
+		topicFailures = append(topicFailures, fmt.Sprintf("* Internal topics of the streams group '%s' could not "+
+			"be deleted due to: %s", id, java.Throwable(err, "deleteTopics")))
+	}
+	g.showDeletion(groups, ".")
+	if len(topicFailures) > 0 {
+		fmt.Fprintf(g.Out, "Deletion of some associated internal topics failed:\n%s\n",
+			strings.Join(topicFailures, "\n"))
+	} else if len(cleaned) > 0 {
+		fmt.Fprintf(g.Out, "Deletion of associated internal topics of the streams groups (%s) was successful.\n",
+			quoteAll(cleaned))
+	}
+	return nil
+}
+
+// deleteIfEmpty deletes a group. Unless that fails, the topics that it returns are to be deleted next.
+func (g *streamsRun) deleteIfEmpty(ctx context.Context, id, state string) (topics []string, _ error) {
+	switch state {
+	case "":
+		return nil, fmt.Errorf("java.lang.IllegalArgumentException: Group '%s' does not exist or is not a "+
+			"streams group.", id)
+	case "Empty":
+	default:
+		message := "Streams group '" + id + "' is not EMPTY."
+		return nil, &java.APIError{Code: kerr.NonEmptyGroup.Code, Message: message}
+	}
+	if g.Has("delete-all-internal-topics") {
+		// Only the group records its topics, so it stays if they cannot be read.
+		v, err := g.view(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		topics = g.topicsToDelete(v)
+	}
+	return topics, g.deleteGroup(ctx, id)
+}

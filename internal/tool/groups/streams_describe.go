@@ -1,0 +1,235 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+)
+
+// streamsView is a streams group and its coordinator. Topology is never nil.
+type streamsView struct {
+	kmsg.StreamsGroupDescribeResponseGroup
+	coordinator string
+}
+
+func (g *streamsRun) view(ctx context.Context, id string) (*streamsView, error) {
+	req := kmsg.NewPtrStreamsGroupDescribeRequest()
+	req.Groups, req.IncludeTopologyDescription = []string{id}, g.Has("topology")
+	resp, node, err := kclient.AskCoordinator(ctx, g.client, id, req,
+		func(r *kmsg.StreamsGroupDescribeResponse) int16 { return onlyGroup(r).ErrorCode })
+	if err != nil {
+		return nil, err
+	}
+	v := &streamsView{onlyGroup(resp), fmt.Sprintf("%s:%d (%d)", node.Host, node.Port, node.NodeID)}
+	if err := java.ErrorFor(v.ErrorCode, v.ErrorMessage); err != nil {
+		return nil, err
+	}
+	if v.Topology == nil {
+		v.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: -1}
+	}
+	return v, nil
+}
+
+func onlyGroup(resp *kmsg.StreamsGroupDescribeResponse) kmsg.StreamsGroupDescribeResponseGroup {
+	if len(resp.Groups) != 1 {
+		return kmsg.StreamsGroupDescribeResponseGroup{ErrorCode: kerr.UnknownServerError.Code}
+	}
+	return resp.Groups[0]
+}
+
+// isSourceTopic reports whether the application reads a topic that is not one of its repartition topics.
+func (v *streamsView) isSourceTopic(topic string) bool {
+	for i := range v.Topology.Subtopologies {
+		if slices.Contains(v.Topology.Subtopologies[i].SourceTopics, topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// activePartitions returns the partitions that the members' active tasks read.
+func (v *streamsView) activePartitions() kclient.TopicPartitions {
+	inputs := map[string][]string{}
+	for i := range v.Topology.Subtopologies {
+		s := &v.Topology.Subtopologies[i]
+		inputs[s.SubtopologyID] = slices.Concat(s.SourceTopics, topicNames(s.RepartitionSourceTopics))
+	}
+	active := make(kclient.TopicPartitions)
+	for i := range v.Members {
+		for _, tasks := range v.Members[i].Assignment.ActiveTasks {
+			for _, topic := range inputs[tasks.SubtopologyID] {
+				active[topic] = append(active[topic], tasks.Partitions...)
+			}
+		}
+	}
+	for topic, partitions := range active {
+		active[topic] = slices.Compact(cli.Sorted(partitions))
+	}
+	return active
+}
+
+func topicNames(topics []kmsg.TopicInfo) []string {
+	names := make([]string, len(topics))
+	for i := range topics {
+		names[i] = topics[i].Topic
+	}
+	return names
+}
+
+func (g *streamsRun) describe(ctx context.Context) error {
+	ids, err := g.idsOfKind(ctx)
+	if err != nil {
+		return err
+	}
+	var outcome error
+	for _, id := range ids {
+		v, err := g.view(ctx, id)
+		switch {
+		case err != nil:
+			return err
+		case g.Has("topology"):
+			outcome = cli.FirstError(outcome, g.showTopology(v))
+		case g.Has("state"):
+			g.showState(v)
+		case len(v.Members) == 0: // Apache's tool prints nothing at all.
+			fmt.Fprintf(g.Err, "Streams group '%s' has no active members.\n", id)
+		case g.Has("members"):
+			g.showMembers(v)
+		default:
+			if err := g.showOffsets(ctx, v); err != nil {
+				return err
+			}
+		}
+	}
+	return outcome
+}
+
+func (g *streamsRun) showState(v *streamsView) {
+	switch v.State {
+	case "Dead":
+		groupError(g.Env, "Streams group '%s' does not exist.", v.Group)
+	case "Empty":
+		groupError(g.Env, "Streams group '%s' has no active members.", v.Group)
+	}
+	name := ""
+	if v.AssignorName != nil {
+		name = *v.AssignorName
+	}
+	group, coordinator, assignor := max(15, len(v.Group)), max(25, len(v.coordinator)), max(15, len(name))
+	line := func(id, where, name, state string, epoch, target, members any) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-*s %-25s ", group, id, coordinator, where, assignor, name, state)
+		if g.Has("verbose") {
+			fmt.Fprintf(g.Out, "%-15v %-25v ", epoch, target)
+		}
+		fmt.Fprintln(g.Out, members)
+	}
+	line("GROUP", "COORDINATOR (ID)", "ASSIGNOR", "STATE", "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH", "#MEMBERS")
+	line(v.Group, v.coordinator, name, v.State, v.Epoch, v.AssignmentEpoch, len(v.Members))
+}
+
+// streamsMemberRow is one line of the members table, after the group.
+type streamsMemberRow struct {
+	targetEpoch, topologyEpoch, memberEpoch any
+	id, protocol, process, client, tasks    string
+}
+
+func (g *streamsRun) showMembers(v *streamsView) {
+	group, member, process, client := max(15, len(v.Group)), 15, 15, 15
+	for i := range v.Members {
+		m := &v.Members[i]
+		member, process = max(member, len(m.MemberID)), max(process, len(m.ProcessID))
+		client = max(client, len(m.ClientID))
+	}
+	line := func(id string, r streamsMemberRow) {
+		if g.Has("verbose") {
+			fmt.Fprintf(g.Out, "%-*s %-25v %-15v%-*s %-15s %-15v ", group, id, r.targetEpoch, r.topologyEpoch,
+				member, r.id, r.protocol, r.memberEpoch)
+		} else {
+			fmt.Fprintf(g.Out, "%-*s %-*s ", group, id, member, r.id)
+		}
+		fmt.Fprintf(g.Out, "%-*s %-*s %s\n", process, r.process, client, r.client, r.tasks)
+	}
+	line("GROUP", streamsMemberRow{
+		"TARGET-ASSIGNMENT-EPOCH", "TOPOLOGY-EPOCH", "MEMBER-EPOCH",
+		"MEMBER", "MEMBER-PROTOCOL", "PROCESS", "CLIENT-ID", "ASSIGNMENTS",
+	})
+	for i := range v.Members {
+		m := &v.Members[i]
+		protocol, tasks := "streams", tasksText("", &m.Assignment)
+		if m.IsClassic {
+			protocol = "classic"
+		}
+		if g.Has("verbose") {
+			tasks += tasksText("TARGET-", &m.TargetAssignment)
+		}
+		line(v.Group, streamsMemberRow{
+			v.AssignmentEpoch, v.Topology.Epoch, m.MemberEpoch, m.MemberID, protocol, m.ProcessID, m.ClientID, tasks,
+		})
+	}
+}
+
+// tasksText shows an assignment as in "ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; ".
+func tasksText(prefix string, a *kmsg.StreamsAssignment) string {
+	var text strings.Builder
+	roles := []string{"ACTIVE", "STANDBY", "WARMUP"}
+	for i, tasks := range [][]kmsg.TaskIDs{a.ActiveTasks, a.StandbyTasks, a.WarmupTasks} {
+		if len(tasks) > 0 {
+			text.WriteString(prefix + roles[i] + ": ")
+		}
+		for _, t := range tasks {
+			fmt.Fprintf(&text, "%s:[%s]; ", t.SubtopologyID, cli.Commas(t.Partitions))
+		}
+	}
+	return text.String()
+}
+
+// showOffsets prints the lag of the active tasks. Without a committed offset it counts from the log's start.
+func (g *streamsRun) showOffsets(ctx context.Context, v *streamsView) error {
+	committed, err := g.committed(ctx, v.Group)
+	if err != nil {
+		return err
+	}
+	scope := v.activePartitions()
+	var bounds map[string]map[int32]bound
+	if len(scope) > 0 {
+		if bounds, err = g.bounds(ctx, scope); err != nil {
+			return err
+		}
+	}
+	group, topic := max(15, len(v.Group)), 15
+	for name := range scope {
+		topic = max(topic, len(name))
+	}
+	line := func(id, name, current, epoch string, partition, end, lag any) {
+		fmt.Fprintf(g.Out, "%-*s %-*s %-10v ", group, id, topic, name, partition)
+		if g.Has("verbose") {
+			fmt.Fprintf(g.Out, "%-15s %-15s %-15v %-15v\n", current, epoch, end, lag)
+		} else {
+			fmt.Fprintln(g.Out, lag)
+		}
+	}
+	line("GROUP", "TOPIC", "CURRENT-OFFSET", "LEADER-EPOCH", "PARTITION", "LOG-END-OFFSET", "OFFSET-LAG")
+	for _, t := range scope.Topics() {
+		for _, p := range scope[t] {
+			b, current, epoch := bounds[t][p], "-", "-"
+			position := b.start
+			if m, ok := committed[t][p]; ok {
+				position, current = m.offset, strconv.FormatInt(m.offset, 10)
+				if m.epoch >= 0 {
+					epoch = strconv.Itoa(int(m.epoch))
+				}
+			}
+			line(v.Group, t, current, epoch, p, b.end, b.end-position)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+)
+
+// inputPartitions returns the partitions of source topics that have a committed offset.
+func (g *streamsRun) inputPartitions(ctx context.Context, id string) (kclient.TopicPartitions, error) {
+	v, err := g.view(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	committed, err := g.committed(ctx, id)
+	scope := partitionsWithOffsets(committed)
+	maps.DeleteFunc(scope, func(topic string, _ []int32) bool { return !v.isSourceTopic(topic) })
+	return scope, err
+}
+
+func (g *streamsRun) deleteOffsets(ctx context.Context) (err error) {
+	id := g.Or("group", "")
+	var wanted kclient.TopicPartitions
+	var unknown []string
+	if g.Has("all-input-topics") {
+		wanted, err = g.inputPartitions(ctx, id)
+	} else {
+		wanted, unknown, err = g.deletable(ctx, g.All("input-topic"))
+	}
+	if err != nil {
+		return err
+	}
+	return g.deleteOffsetsOf(ctx, id, wanted, unknown)
+}
+
+func (g *streamsRun) reset(ctx context.Context) error {
+	ids, err := g.idsOfKind(ctx)
+	if err != nil {
+		return err
+	}
+	views := map[string]*streamsView{} // without the groups that are not streams groups
+	for _, id := range ids {
+		v, err := g.view(ctx, id)
+		if err == nil {
+			views[id] = v
+		} else if f, ok := errors.AsType[*java.APIError](err); !ok || f.Code != kerr.GroupIDNotFound.Code {
+			return err
+		}
+	}
+	if err := g.checkNamedTopics(views); err != nil {
+		return err
+	}
+	if err := g.loadOffsetFile(ids); err != nil {
+		return err
+	}
+	var rows []resetRow
+	for _, id := range ids {
+		more, err := g.resetGroup(ctx, id, views[id])
+		if err != nil {
+			return err
+		}
+		rows = append(rows, more...)
+	}
+	if g.Has("export") {
+		return g.export(rows, len(g.All("group")) != 1)
+	}
+	const format = "\n%-30s %-30s %-10v %-15v"
+	if len(ids) > 0 {
+		fmt.Fprintf(g.Out, format, "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
+	}
+	for _, r := range rows {
+		fmt.Fprintf(g.Out, format, r.group, r.topic, r.partition, r.offset)
+	}
+	fmt.Fprintln(g.Out)
+	return nil
+}
+
+// checkNamedTopics refuses a --delete-internal-topic that belongs to none of the groups. Apache's tool
+// deletes whatever topic is named.
+func (g *streamsRun) checkNamedTopics(views map[string]*streamsView) error {
+	var all []string
+	for _, v := range views {
+		own, _ := v.internalTopics()
+		all = append(all, own...)
+	}
+	for _, topic := range g.All("delete-internal-topic") {
+		if !slices.Contains(all, topic) {
+			return fmt.Errorf("'%s' is not an internal topic of the group, so nothing was changed. "+
+				"Its internal topics are %s.", topic, sortedList(all))
+		}
+	}
+	return nil
+}
+
+// resetGroup plans a group's new offsets. With --execute it commits them and then deletes internal topics,
+// which a refused or failed reset leaves alone. v is nil unless id names a streams group.
+func (g *streamsRun) resetGroup(ctx context.Context, id string, v *streamsView) ([]resetRow, error) {
+	if v != nil && v.State != "Empty" && v.State != "Dead" {
+		g.refuseActive(id, v.State)
+		return nil, nil
+	}
+	rows, refused, err := g.planReset(ctx, id)
+	if err != nil || refused || !g.Has("execute") {
+		return rows, err
+	}
+	if err := g.commit(ctx, id, rows); err != nil || v == nil {
+		return rows, err
+	}
+	switch _, err := g.deleteTopics(ctx, g.topicsToDelete(v)); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		groupError(g.Env, "Deleting internal topics for group '%s' failed because the topics do not exist.", id)
+	case err != nil:
+		groupError(g.Env, "Deleting internal topics for group '%s' failed due to %s", id,
+			java.Throwable(err, "deleteTopics"))
+	}
+	return rows, nil
+}
+
+// planReset computes a group's new offsets. If it refuses, it has printed the reason.
+func (g *streamsRun) planReset(ctx context.Context, id string) (rows []resetRow, refused bool, err error) {
+	if g.Has("from-file") {
+		if rows, err = g.fromFile(ctx, id); err == nil && len(rows) == 0 {
+			groupError(g.Env, "No reset plan for group %s found", id)
+		}
+		return rows, len(rows) == 0, err
+	}
+	var scope kclient.TopicPartitions
+	if g.Has("all-input-topics") {
+		scope, err = g.inputPartitions(ctx, id)
+	} else {
+		scope, err = g.partitionsOf(ctx, g.All("input-topic"))
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	committed, err := g.committed(ctx, id)
+	if err != nil {
+		return nil, false, err
+	}
+	if !allCommitted(scope, committed) {
+		if _, err := g.bounds(ctx, scope); err != nil { // A partition that does not exist is a failure.
+			return nil, false, err
+		}
+		groupError(g.Env, "One or more topics are not part of the group '%s'.", id)
+		return nil, true, nil
+	}
+	rows, err = g.planRows(ctx, id, scope, committed)
+	return rows, false, err
+}
+
+func allCommitted(scope kclient.TopicPartitions, committed map[string]map[int32]mark) bool {
+	for topic, partitions := range scope {
+		for _, p := range partitions {
+			if _, ok := committed[topic][p]; !ok {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,98 @@
+package groups
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+)
+
+// The statuses of a topology description (KIP-1331) that have a message of their own.
+const (
+	descriptionNotStored = 1
+	descriptionFailed    = 2
+)
+
+// The types of node in a topology description. Every other node is shown as a processor.
+const (
+	sourceNode = 1
+	sinkNode   = 3
+)
+
+// showTopology prints a description as Kafka Streams' Topology.describe does. It returns cli.ErrHandled if
+// the broker has none.
+func (g *streamsRun) showTopology(v *streamsView) error {
+	switch {
+	case v.TopologyDescription != nil:
+		writeTopology(g.Out, v.TopologyDescription)
+		return nil
+	case v.TopologyDescriptionStatus == descriptionNotStored:
+		groupError(g.Env, "No topology description is stored for streams group '%s'.", v.Group)
+	case v.TopologyDescriptionStatus == descriptionFailed:
+		groupError(g.Env, "The broker failed to fetch the topology description for streams group '%s'. "+
+			"See the broker logs for details.", v.Group)
+	default:
+		groupError(g.Env, "No topology description is available for streams group '%s' (status: NOT_REQUESTED).",
+			v.Group)
+	}
+	return cli.ErrHandled
+}
+
+func writeTopology(w io.Writer, d *kmsg.StreamsGroupDescribeResponseGroupTopologyDescription) {
+	fmt.Fprintln(w, "Topologies:")
+	for _, s := range d.Subtopologies {
+		fmt.Fprintf(w, "   Sub-topology: %s\n", s.SubtopologyID)
+		writeNodes(w, s.Nodes)
+	}
+	for i := range d.GlobalStores {
+		s := &d.GlobalStores[i]
+		fmt.Fprintf(w, "   Sub-topology: %d for global store (will not generate tasks)\n", len(d.Subtopologies)+i)
+		writeNodes(w, []kmsg.TopologyDescriptionNode{s.Source, s.Processor})
+	}
+	fmt.Fprintln(w)
+}
+
+// writeNodes prints the nodes of one subtopology. The broker sends only their successors.
+func writeNodes(w io.Writer, nodes []kmsg.TopologyDescriptionNode) {
+	predecessors := map[string][]string{}
+	for i := range nodes {
+		for _, next := range nodes[i].Successors {
+			predecessors[next] = append(predecessors[next], nodes[i].Name)
+		}
+	}
+	for i := range nodes {
+		n := &nodes[i]
+		switch n.NodeType {
+		case sourceNode:
+			fmt.Fprintf(w, "    Source: %s (topics: %s)\n", n.Name, sortedList(n.SourceTopics))
+		case sinkNode:
+			topic := "null"
+			if n.SinkTopic != nil {
+				topic = *n.SinkTopic
+			}
+			fmt.Fprintf(w, "    Sink: %s (topic: %s)\n", n.Name, topic)
+		default:
+			fmt.Fprintf(w, "    Processor: %s (stores: %s)\n", n.Name, sortedList(n.Stores))
+		}
+		if n.NodeType != sinkNode {
+			fmt.Fprintf(w, "      --> %s\n", nodeList(n.Successors))
+		}
+		if n.NodeType != sourceNode {
+			fmt.Fprintf(w, "      <-- %s\n", nodeList(predecessors[n.Name]))
+		}
+	}
+	fmt.Fprintln(w)
+}
+
+func nodeList(names []string) string {
+	if len(names) == 0 {
+		return "none"
+	}
+	return strings.Join(slices.Sorted(slices.Values(names)), ", ")
+}
+
+func sortedList(names []string) string { return javaList(slices.Sorted(slices.Values(names))) }
