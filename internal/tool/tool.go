@@ -254,12 +254,17 @@ func testTools() []Tool {
 	return []Tool{
 		{"kafka-producer-perf-test", "measure how fast records are sent", perf.Producer},
 		{"kafka-consumer-perf-test", "measure how fast records are consumed", perf.Consumer},
+		{"kafka-share-consumer-perf-test", "measure how fast a share group consumes", perf.ShareConsumer},
 		{"kafka-e2e-latency", "measure the latency from producer to consumer", perf.EndToEnd},
 		{
 			"kafka-verifiable-producer", "send numbers and print what became of each, as JSON",
 			console.VerifiableProducer,
 		},
 		{"kafka-verifiable-consumer", "read a topic and print what happens, as JSON", console.VerifiableConsumer},
+		{
+			"kafka-verifiable-share-consumer", "read a topic through a share group and print events as JSON",
+			console.VerifiableShareConsumer,
+		},
 	}
 }
 

@@ -2,7 +2,6 @@ package console
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -72,13 +71,6 @@ func shareLines(env *cli.Env, o *opt.Options) (int, error) {
 	return c.consume(o, p, kclient.Subscription{Topic: o.Or("topic", ""), Share: true})
 }
 
-// notForShares are the settings that Apache's share consumer refuses.
-var notForShares = []string{
-	"auto.offset.reset", "enable.auto.commit", "group.instance.id", "isolation.level",
-	"partition.assignment.strategy", "interceptor.classes", "session.timeout.ms", "heartbeat.interval.ms",
-	"group.protocol", "group.remote.assignor",
-}
-
 // checkShareConsumer checks the options in Apache's order and gathers the consumer's settings.
 func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	if !o.Has("topic") {
@@ -114,11 +106,8 @@ func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 		return nil, err
 	}
 	maps.Copy(p, extra)
-	for _, key := range notForShares {
-		if _, set := p[key]; set {
-			return nil, crashed(fmt.Errorf("org.apache.kafka.common.config.ConfigException: %s cannot be set when "+
-				"using a share group.", key))
-		}
+	if err := p.CheckForShareGroup(); err != nil {
+		return nil, crashed(err)
 	}
 	if p["group.id"] = group; group == "" {
 		p["group.id"] = "console-share-consumer"

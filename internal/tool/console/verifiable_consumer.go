@@ -57,7 +57,7 @@ func VerifiableConsumer(env *cli.Env, args []string) int {
 		}
 		stop, done := signals()
 		defer done()
-		code = v.run(stop)
+		code = v.run(stop, "consumer", v.loop)
 		return nil
 	})
 	return max(failed, code)
@@ -149,8 +149,8 @@ func (v *watchedRun) printRebalance(assigned bool, parts map[string][]int32) {
 	}{happened(name), all})
 }
 
-// run reads until the limit, a signal or a fault.
-func (v *watchedRun) run(stop <-chan os.Signal) (code int) {
+// run calls loop, which reads until the limit, a signal or a fault. role is the tool's name in messages.
+func (v *watchedRun) run(stop <-chan os.Signal, role string, loop func(context.Context) error) (code int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	left := make(chan int, 1)
@@ -165,11 +165,13 @@ func (v *watchedRun) run(stop <-chan os.Signal) (code int) {
 		}
 	}()
 	v.print(happened("startup_complete"))
-	if err := v.loop(ctx); err != nil && ctx.Err() == nil {
-		fmt.Fprintf(v.Err, "ERROR Error during processing, terminating consumer process: \n%s\n",
+	if err := loop(ctx); err != nil && ctx.Err() == nil {
+		fmt.Fprintf(v.Err, "ERROR Error during processing, terminating %s process: \n%s\n", role,
 			java.Throwable(err, "fetch"))
 	}
-	v.reader.Close(v.closing)
+	if v.reader != nil {
+		v.reader.Close(v.closing)
+	}
 	v.print(happened("shutdown_complete"))
 	cancel()
 	if code = <-left; code == 0 {

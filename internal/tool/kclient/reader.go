@@ -26,7 +26,24 @@ type Subscription struct {
 	Share      bool                            // group.id names a share group
 	// OnRebalance, if set, is called on another goroutine, never between a Poll and the next.
 	OnRebalance func(assigned bool, partitions map[string][]int32)
-	Hooks       []kgo.Hook
+	// OnAcknowledged, if set, gets the outcome of a share group's acknowledgements, on another goroutine.
+	OnAcknowledged func(*kgo.Client, kgo.ShareAckResults)
+	Hooks          []kgo.Hook
+}
+
+// CheckForShareGroup refuses the settings that Apache's share consumer refuses.
+func (p Props) CheckForShareGroup() error {
+	for _, key := range []string{
+		"auto.offset.reset", "enable.auto.commit", "group.instance.id", "isolation.level",
+		"partition.assignment.strategy", "interceptor.classes", "session.timeout.ms", "heartbeat.interval.ms",
+		"group.protocol", "group.remote.assignor",
+	} {
+		if _, set := p[key]; set {
+			return fmt.Errorf("org.apache.kafka.common.config.ConfigException: %s cannot be set when using a "+
+				"share group.", key)
+		}
+	}
+	return nil
 }
 
 // Reader consumes records as Java's consumer does. Auto-commit covers the position of every assigned
@@ -62,7 +79,7 @@ func NewReader(env *cli.Env, p Props, sub Subscription) (*Reader, error) {
 		opts = []kgo.Opt{kgo.ConsumePartitions(sub.Partitions)}
 	case sub.NoGroup:
 	case sub.Share:
-		opts = s.shareOptions()
+		opts = append(s.shareOptions(), kgo.ShareAckCallback(sub.OnAcknowledged))
 	default:
 		if opts, err = s.groupOptions(); err != nil {
 			return nil, err

@@ -13,6 +13,8 @@ import (
 // clientMetrics counts what --print-metrics shows, under the names of Apache's client: those of its metrics
 // that this client has.
 type clientMetrics struct {
+	share bool // the client is a share consumer
+
 	connects, disconnects       atomic.Int64
 	requests, responses         atomic.Int64
 	sent, received              atomic.Int64
@@ -75,7 +77,10 @@ func (m *clientMetrics) print(w io.Writer, kind, client string) {
 		rows = append(rows, row{group, "record-send-total", m.records.Load()},
 			row{group, "records-per-request-avg", m.records.Load() / max(m.batches.Load(), 1)})
 	} else {
-		const fetches = "consumer-fetch-manager-metrics"
+		fetches := "consumer-fetch-manager-metrics"
+		if m.share {
+			fetches = "consumer-share-fetch-manager-metrics"
+		}
 		rows = append([]row{
 			{fetches, "bytes-consumed-total", m.fetchedBytes.Load()},
 			{fetches, "records-consumed-total", m.fetched.Load()},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -55,22 +56,26 @@ func consumePerfSpec() *opt.Spec {
 
 // Consumer is kafka-consumer-perf-test.
 func Consumer(env *cli.Env, args []string) int {
-	spec := consumePerfSpec()
+	return runConsumePerf(env, consumePerfSpec(), args, checkConsumePerf, (&consumeTest{Env: env}).run)
+}
+
+func runConsumePerf(env *cli.Env, spec *opt.Spec, args []string, check func(*cli.Env, *opt.Options) error,
+	run func(*opt.Options) error,
+) int {
 	o, err := spec.Parse(args)
 	if err == nil {
 		if code := env.Preamble(spec, o, args); code >= 0 {
 			return code
 		}
-		err = checkConsumePerf(env, o)
+		err = check(env, o)
 	}
 	var bad *opt.Error
 	var mistake *cli.UsageError
 	if errors.As(err, &bad) || errors.As(err, &mistake) {
 		return env.Usage(spec, err.Error())
 	}
-	t := &consumeTest{Env: env}
 	if err == nil {
-		err = t.run(o)
+		err = run(o)
 	}
 	if err != nil {
 		fmt.Fprintln(env.Err, java.Message(err, "consume"))
@@ -80,11 +85,16 @@ func Consumer(env *cli.Env, args []string) int {
 }
 
 func checkConsumePerf(env *cli.Env, o *opt.Options) error {
+	return checkPerfOptions(env, o, [2]string{"topic", "include"})
+}
+
+// checkPerfOptions checks the options of both consumer tests, and that exactly one of each pair is given.
+func checkPerfOptions(env *cli.Env, o *opt.Options, pairs ...[2]string) error {
 	if err := env.Deprecated(o, "Warning: --%s is deprecated. Use --%s instead.", "consumer.config",
 		"command-config"); err != nil {
 		return err
 	}
-	for _, pair := range [][2]string{{"messages", "num-records"}, {"topic", "include"}} {
+	for _, pair := range append([][2]string{{"messages", "num-records"}}, pairs...) {
 		if o.Count(pair[0], pair[1]) != 1 {
 			return cli.Usagef("Exactly one of the following arguments is required: [%s], [%s]", pair[0], pair[1])
 		}
@@ -95,14 +105,19 @@ func checkConsumePerf(env *cli.Env, o *opt.Options) error {
 	return o.Need("bootstrap-server")
 }
 
-// consumeTest is one run of the consumer's load test.
-type consumeTest struct {
-	*cli.Env
-	reader   *kclient.Reader
+// consumeLimits says when a consumer's load test ends, and how it reports.
+type consumeLimits struct {
 	limit    int64
 	timeout  time.Duration
 	interval time.Duration
 	date     java.DateFormat
+}
+
+// consumeTest is one run of the consumer's load test.
+type consumeTest struct {
+	*cli.Env
+	consumeLimits
+	reader   *kclient.Reader
 	detailed bool
 	metrics  clientMetrics
 
@@ -159,7 +174,8 @@ func (t *consumeTest) run(o *opt.Options) error {
 	return nil
 }
 
-func consumePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
+// commonPerfProps returns the settings that both consumer tests derive from their options.
+func commonPerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	p := make(kclient.Props)
 	for _, file := range cli.Either(o, "command-config", "consumer.config") {
 		var err error
@@ -169,8 +185,16 @@ func consumePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	}
 	p.AddPairs(o.All("command-property"))
 	p["bootstrap.servers"], p["check.crcs"] = kclient.BootstrapOf(o), "false"
-	p["group.id"] = o.Or("group", "perf-consumer-"+strconv.Itoa(rand.IntN(100000)))
 	p["receive.buffer.bytes"] = o.Or("socket-buffer-size", "2097152")
+	return p, nil
+}
+
+func consumePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
+	p, err := commonPerfProps(env, o)
+	if err != nil {
+		return nil, err
+	}
+	p["group.id"] = o.Or("group", "perf-consumer-"+strconv.Itoa(rand.IntN(100000)))
 	p["max.partition.fetch.bytes"] = o.Or("fetch-size", "1048576")
 	p["auto.offset.reset"] = "earliest"
 	if o.Has("from-latest") {
@@ -183,7 +207,7 @@ func consumePerfProps(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 }
 
 // numbers reads what Apache's tool reads after its first line.
-func (t *consumeTest) numbers(o *opt.Options) error {
+func (t *consumeLimits) numbers(o *opt.Options) error {
 	limit, err := o.Int64("num-records", 0)
 	if err == nil && o.Has("messages") {
 		limit, err = o.Int64("messages", 0)
@@ -200,6 +224,11 @@ func (t *consumeTest) numbers(o *opt.Options) error {
 	t.timeout, t.interval = time.Duration(timeout)*time.Millisecond, time.Duration(interval)*time.Millisecond
 	t.date, err = java.DateFormatOf(o.Or("date-format", "yyyy-MM-dd HH:mm:ss:SSS"))
 	return err
+}
+
+func (t *consumeLimits) warnOfTimeout(w io.Writer) {
+	fmt.Fprintf(w, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) "+
+		"exceeded. You can use the --timeout option to increase the timeout.\n", t.timeout.Milliseconds())
 }
 
 // onRebalance notes that an assignment is gone, or has come.
@@ -234,8 +263,7 @@ func (t *consumeTest) loop() error {
 	last := t.start
 	for t.records < t.limit {
 		if now := time.Now(); now.Sub(last) > t.timeout {
-			fmt.Fprintf(t.Out, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) "+
-				"exceeded. You can use the --timeout option to increase the timeout.\n", t.timeout.Milliseconds())
+			t.warnOfTimeout(t.Out)
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)

@@ -155,7 +155,9 @@ var classes = map[string]string{
 	"kafka-storage":             "kafka.tools.StorageTool",
 
 	"kafka-console-share-consumer":    "consumer.ConsoleShareConsumer",
+	"kafka-share-consumer-perf-test":  "ShareConsumerPerformance",
 	"kafka-streams-groups":            "streams.StreamsGroupCommand",
+	"kafka-verifiable-share-consumer": "VerifiableShareConsumer",
 	"kafka-streams-application-reset": "StreamsResetter",
 	"kafka-verifiable-consumer":       "VerifiableConsumer",
 	"kafka-verifiable-producer":       "VerifiableProducer",

@@ -1,0 +1,294 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/tool/kclient"
+	"github.com/kalda/kalda/internal/tool/opt"
+)
+
+func verifiableShareSpec() *opt.Spec {
+	return &opt.Spec{
+		About: "This tool reads a topic through a share group and prints what happens to it, as JSON.",
+		Flags: []opt.Flag{
+			opt.Value("bootstrap-server", "host:port,...", "REQUIRED: the brokers to ask."),
+			opt.Value("topic", "topic", "REQUIRED: the topic to read."),
+			opt.Value("group-id", "id", "REQUIRED: the share group."),
+			opt.Value("max-messages", "number", "End after so many acknowledgements; -1 (the default): on a signal."),
+			{Name: "verbose", Help: "Print every record."},
+			opt.Value("acknowledgement-mode", "mode", "auto (the default), sync or async. In every mode, the records "+
+				"of one poll are acknowledged before the next poll."),
+			opt.Value("ack-pattern", "types", "With sync or async: a comma-separated cycle of accept, release, "+
+				"reject and renew. A record's offset selects its entry, and a renewed record gets the next one."),
+			opt.Value("offset-reset-strategy", "strategy", "First set the group's share.auto.offset.reset: earliest "+
+				"or latest."),
+			opt.Value("command-config", "file", "Client properties in a file; the options win over them."),
+		},
+	}
+}
+
+// VerifiableShareConsumer is kafka-verifiable-share-consumer.
+func VerifiableShareConsumer(env *cli.Env, args []string) int {
+	env.Name = "verifiable-share-consumer" // as Apache's calls itself in its complaints
+	code := 0
+	required := []string{"topic", "group-id"}
+	failed := env.RunArgparse(args, verifiableShareSpec(), required, func(o *opt.Options) error {
+		v, err := verifiableShareOf(env, o)
+		if err != nil {
+			return err
+		}
+		stop, done := signals()
+		defer done()
+		code = v.run(stop, "share consumer", v.consume)
+		return nil
+	})
+	return max(failed, code)
+}
+
+// watchedShareRun is one run of kafka-verifiable-share-consumer. Its limit counts acknowledgements.
+type watchedShareRun struct {
+	*watchedRun
+	options *opt.Options
+	props   kclient.Props
+	pattern []kgo.AckStatus // empty: every record is accepted
+
+	failuresMu sync.Mutex
+	failures   map[placed]error // of the acknowledgements that are being sent
+}
+
+func verifiableShareOf(env *cli.Env, o *opt.Options) (*watchedShareRun, error) {
+	limit, err := cli.ArgNumber(o, "max-messages", -1, 32)
+	if err != nil {
+		return nil, err
+	}
+	p := kclient.Props{}
+	if err := verifiableConfig(env, o, p, ""); err != nil {
+		return nil, err
+	}
+	pattern, err := ackPatternOf(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.CheckForShareGroup(); err != nil {
+		return nil, uncaught(err)
+	}
+	p["bootstrap.servers"], p["group.id"] = o.Or("bootstrap-server", ""), o.Or("group-id", "")
+	if len(pattern) > 0 {
+		p["share.acknowledgement.mode"] = "explicit"
+	}
+	base := &watchedRun{
+		Env: env, journal: newJournal(env.Out), verbose: o.Has("verbose"), limit: limit, closing: 30 * time.Second,
+	}
+	return &watchedShareRun{watchedRun: base, options: o, props: p, pattern: pattern}, nil
+}
+
+// ackTypeNames returns Java's names for the values of kgo.AckStatus, which start at 1.
+func ackTypeNames() []string { return []string{"ACCEPT", "RELEASE", "REJECT", "RENEW"} }
+
+// ackPatternOf reads --ack-pattern, and checks --acknowledgement-mode.
+func ackPatternOf(o *opt.Options) (pattern []kgo.AckStatus, _ error) {
+	const unknown = "java.lang.IllegalArgumentException: No enum constant org.apache.kafka.%s.%s"
+	mode := strings.ToUpper(o.Or("acknowledgement-mode", "auto"))
+	if mode != "AUTO" && mode != "SYNC" && mode != "ASYNC" {
+		return nil, uncaught(fmt.Errorf(unknown, "tools.VerifiableShareConsumer.AcknowledgementMode", mode))
+	}
+	text := strings.TrimRight(o.Or("ack-pattern", ""), ",")
+	if text == "" {
+		return nil, nil
+	}
+	for word := range strings.SplitSeq(text, ",") {
+		word = strings.ToUpper(strings.TrimSpace(word))
+		i := slices.Index(ackTypeNames(), word)
+		if i < 0 {
+			return nil, uncaught(fmt.Errorf(unknown, "clients.consumer.AcknowledgeType", word))
+		}
+		pattern = append(pattern, kgo.AckStatus(i+1))
+	}
+	if mode == "AUTO" {
+		return nil, cli.Usagef("--ack-pattern requires --acknowledgement-mode to be 'sync' or 'async', not 'auto'")
+	}
+	if !slices.ContainsFunc(pattern, func(s kgo.AckStatus) bool { return s != kgo.AckRenew }) {
+		return nil, cli.Usagef("--ack-pattern must contain at least one non-RENEW type, or no record would end")
+	}
+	return pattern, nil
+}
+
+// consume joins the group only after its start position is set, and reads until the limit.
+func (v *watchedShareRun) consume(ctx context.Context) error {
+	if err := v.setOffsetReset(ctx); err != nil || v.limit == 0 {
+		return err
+	}
+	sub := kclient.Subscription{Topic: v.options.Or("topic", ""), Share: true, OnAcknowledged: v.noteFailures}
+	reader, err := kclient.NewReader(v.Env, v.props, sub)
+	if err != nil {
+		return err
+	}
+	v.reader = reader
+	for v.wantsMore(ctx) && err == nil {
+		var records []*kgo.Record
+		records, err = reader.Poll(ctx, 0)
+		// Java's consumer returns renewed records from its next poll, and franz-go would accept them there.
+		for renewals := 0; len(records) > 0 && v.wantsMore(ctx); renewals++ {
+			records = v.acknowledge(ctx, records, renewals)
+		}
+		for _, r := range records {
+			r.Ack(kgo.AckRelease)
+		}
+	}
+	return err
+}
+
+func (v *watchedShareRun) wantsMore(ctx context.Context) bool {
+	return ctx.Err() == nil && (v.limit < 0 || v.taken < v.limit)
+}
+
+func (v *watchedShareRun) setOffsetReset(ctx context.Context) error {
+	strategy := strings.ToLower(v.options.Or("offset-reset-strategy", ""))
+	if strategy == "" {
+		return nil
+	}
+	_, client, err := kclient.AdminFor(v.Env, v.options)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: v.props["group.id"],
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.auto.offset.reset", Op: kmsg.IncrementalAlterConfigOpSet, Value: &strategy},
+		},
+	}}
+	resp, err := req.RequestWith(ctx, kclient.Retrying{Client: client})
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		if err := java.ErrorFor(r.ErrorCode, r.ErrorMessage); err != nil {
+			return err
+		}
+	}
+	v.print(struct {
+		event
+		Strategy string `json:"offsetResetStrategy"`
+	}{happened("offset_reset_strategy_set"), strategy})
+	return nil
+}
+
+// offsetSet is the records of one partition in an event.
+type offsetSet struct {
+	placed
+	Count   int     `json:"count"`
+	Offsets []int64 `json:"offsets"`
+
+	ackTypes map[string]int
+	renewed  []*kgo.Record
+}
+
+// acknowledge prints and acknowledges records that have been renewed so many times, waits for the outcome
+// and prints it. It returns the records that it renewed.
+func (v *watchedShareRun) acknowledge(
+	ctx context.Context, records []*kgo.Record, renewals int,
+) []*kgo.Record {
+	v.failuresMu.Lock()
+	v.failures = map[placed]error{}
+	v.failuresMu.Unlock()
+	sets := v.printConsumed(records, renewals)
+	for _, r := range records {
+		r.Ack(v.ackType(r, renewals))
+	}
+	wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), v.closing)
+	defer cancel()
+	unsent := v.reader.Client.FlushAcks(wait)
+	var renewed []*kgo.Record
+	for _, set := range sets {
+		v.failuresMu.Lock()
+		err := cli.FirstError(v.failures[set.placed], unsent)
+		v.failuresMu.Unlock()
+		v.printAcknowledged(set, err)
+		if err == nil {
+			v.taken += int64(set.Count)
+			renewed = append(renewed, set.renewed...)
+			continue
+		}
+		for _, r := range set.renewed {
+			r.Ack(kgo.AckRelease)
+		}
+	}
+	return renewed
+}
+
+func (v *watchedShareRun) ackType(r *kgo.Record, renewals int) kgo.AckStatus {
+	if len(v.pattern) == 0 {
+		return kgo.AckAccept
+	}
+	return v.pattern[(r.Offset+int64(renewals))%int64(len(v.pattern))]
+}
+
+// printConsumed prints the events of a poll, and returns its records by partition.
+func (v *watchedShareRun) printConsumed(records []*kgo.Record, renewals int) []*offsetSet {
+	slices.SortFunc(records, func(a, b *kgo.Record) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
+	var sets []*offsetSet
+	for _, r := range records {
+		if v.verbose {
+			v.print(recordEvent(r))
+		}
+		if at := (placed{r.Topic, r.Partition}); len(sets) == 0 || sets[len(sets)-1].placed != at {
+			sets = append(sets, &offsetSet{placed: at, ackTypes: map[string]int{}})
+		}
+		set, status := sets[len(sets)-1], v.ackType(r, renewals)
+		set.Count, set.Offsets = set.Count+1, append(set.Offsets, r.Offset)
+		set.ackTypes[ackTypeNames()[status-1]]++
+		if status == kgo.AckRenew {
+			set.renewed = append(set.renewed, r)
+		}
+	}
+	v.print(struct {
+		event
+		Count      int          `json:"count"`
+		Partitions []*offsetSet `json:"partitions"`
+	}{happened("records_consumed"), len(records), sets})
+	return sets
+}
+
+func (v *watchedShareRun) noteFailures(_ *kgo.Client, results kgo.ShareAckResults) {
+	v.failuresMu.Lock()
+	defer v.failuresMu.Unlock()
+	for _, r := range results {
+		if r.Err != nil && v.failures != nil {
+			v.failures[placed{r.Topic, r.Partition}] = r.Err
+		}
+	}
+}
+
+func (v *watchedShareRun) printAcknowledged(set *offsetSet, err error) {
+	e := struct {
+		event
+		Count      int            `json:"count"`
+		Partitions []*offsetSet   `json:"partitions"`
+		Success    bool           `json:"success"`
+		Error      string         `json:"error,omitempty"`
+		AckTypes   map[string]int `json:"ackTypeCounts,omitempty"`
+	}{happened("offsets_acknowledged"), set.Count, []*offsetSet{set}, err == nil, "", nil}
+	if err != nil {
+		e.Error = java.Message(err, "acknowledge")
+	} else if len(v.pattern) > 0 {
+		e.AckTypes = set.ackTypes
+	}
+	v.print(e)
+}
