@@ -189,3 +189,13 @@ func TestStreamsGroups_ResetDeletesOnlyOwnTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumerGroups_AnExportedResetIsExecuted(t *testing.T) {
+	c := newStreamsCluster(t)
+	line := "kalda consumer-groups --reset-offsets --group classic --topic in:0 --to-offset 2 --execute --export"
+	out, errs, _ := try(t, "", append(strings.Fields(line), "--bootstrap-server", c.address)...)
+	offsets, err := c.admin.FetchOffsets(t.Context(), "classic")
+	if c.must(err); !strings.Contains(out, "in,0,2\n") || offsets["in"][0].At != 2 {
+		t.Errorf("%s%s%+v", out, errs, offsets)
+	}
+}

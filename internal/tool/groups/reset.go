@@ -43,15 +43,15 @@ func (g *groupsRun) reset(ctx context.Context) error {
 		}
 		rows = append(rows, more...)
 	}
-	if g.Has("export") {
-		return g.export(rows, len(ids) > 1)
-	}
 	if g.Has("execute") {
 		for _, id := range ids {
 			if err := g.commit(ctx, id, rows); err != nil {
 				return err
 			}
 		}
+	}
+	if g.Has("export") {
+		return g.export(rows, len(ids) > 1)
 	}
 	g.showReset(rows)
 	return nil
