@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -185,6 +186,24 @@ func TestGroupTypes(t *testing.T) {
 	v.expect("/group?name=modern", `Members 1 Type consumer .* t 0 1 3 2 \S+ s reader`)
 	v.expect("/group?name=queue", `Members 1 Type share .* worker`)
 	v.expect("/metrics", `kafka_consumergroup_members{consumergroup="modern"} 1`, `consumergroup="queue"`)
+
+	none, app := []kmsg.TaskIDs{}, c.Client(kgo.ClientID("counter")).Broker(1)
+	join := &kmsg.StreamsGroupHeartbeatRequest{
+		Group: "app", MemberID: "m", ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: []string{"t"}}},
+		},
+	}
+	commit(c, "t", map[string]int64{"app": 1})
+	c.Eventually(func(ctx context.Context) error {
+		resp, err := join.RequestWith(ctx, app)
+		if err == nil && len(resp.ActiveTasks) == 0 {
+			err = fmt.Errorf("no task: %+v", resp)
+		}
+		return err
+	})
+	v.expect("/group?name=app", `Members 1 Type streams .* t 0 1 3 2 \S+ s counter`)
+	v.expect("/metrics", `streams_group_count{state="Stable"} 1`)
 }
 
 func TestControllerShowsTheCluster(t *testing.T) {

@@ -79,7 +79,7 @@ var often = map[kmsg.Key]bool{
 	kmsg.Produce: true, kmsg.JoinGroup: true, kmsg.SyncGroup: true, kmsg.InitProducerID: true, kmsg.EndTxn: true,
 	kmsg.AddPartitionsToTxn: true, kmsg.AddOffsetsToTxn: true, kmsg.TxnOffsetCommit: true, kmsg.OffsetCommit: true,
 	kmsg.ConsumerGroupHeartbeat: true, kmsg.ShareGroupHeartbeat: true, kmsg.ShareFetch: true,
-	kmsg.ShareAcknowledge: true,
+	kmsg.ShareAcknowledge: true, kmsg.StreamsGroupHeartbeat: true,
 }
 
 // meant are texts of which only one makes sense.
