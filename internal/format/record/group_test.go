@@ -13,8 +13,8 @@ import (
 // Every key and value of Apache's segments that we know decodes and encodes to the same bytes.
 func TestGroupGolden(t *testing.T) {
 	files, _ := filepath.Glob("testdata/golden/group/*.log")
-	if len(files) != 10 {
-		t.Fatalf("%d golden segments, want 10", len(files))
+	if len(files) != 11 {
+		t.Fatalf("%d golden segments, want 11", len(files))
 	}
 	kinds := map[GroupKind]int{}
 	for _, f := range files {
@@ -28,7 +28,8 @@ func TestGroupGolden(t *testing.T) {
 		KindOffsetCommit: 14, KindClassicGroup: 16, KindConsumerGroup: 21, KindConsumerPartitions: 3,
 		KindConsumerMember: 28, KindConsumerTarget: 18, KindConsumerTargetOf: 31, KindConsumerCurrent: 41,
 		KindConsumerRegex: 5, KindShareMember: 4, KindShareGroup: 5, KindShareTarget: 4, KindShareTargetOf: 5,
-		KindShareCurrent: 4, KindShareTopics: 4,
+		KindShareCurrent: 4, KindShareTopics: 4, KindStreamsGroup: 6, KindStreamsMember: 6,
+		KindStreamsTarget: 6, KindStreamsTargetOf: 9, KindStreamsCurrent: 14, KindStreamsTopology: 2,
 	} {
 		if kinds[kind] != n {
 			t.Errorf("%d records of kind %d, want %d", kinds[kind], kind, n)
@@ -112,7 +113,7 @@ func decodeValue(k GroupKind, b []byte) (encoder, error) {
 	case KindShareTopics:
 		v, err := DecodeShareTopics(b)
 		return &v, err
-	case KindConsumerTarget, KindShareTarget:
+	case KindConsumerTarget, KindShareTarget, KindStreamsTarget:
 		v, err := DecodeConsumerTarget(b)
 		return &v, err
 	case KindConsumerTargetOf, KindShareTargetOf:
@@ -123,6 +124,21 @@ func decodeValue(k GroupKind, b []byte) (encoder, error) {
 		return &v, err
 	case KindConsumerRegex:
 		v, err := DecodeConsumerRegex(b)
+		return &v, err
+	case KindStreamsGroup:
+		v, err := DecodeStreamsGroup(b)
+		return &v, err
+	case KindStreamsMember:
+		v, err := DecodeStreamsMember(b)
+		return &v, err
+	case KindStreamsTargetOf:
+		v, err := DecodeStreamsTargetOf(b)
+		return &v, err
+	case KindStreamsCurrent:
+		v, err := DecodeStreamsCurrent(b)
+		return &v, err
+	case KindStreamsTopology:
+		v, err := DecodeStreamsTopology(b)
 		return &v, err
 	}
 	return nil, fmt.Errorf("kind %d has no codec", k)
@@ -174,12 +190,14 @@ func FuzzGroupRecords(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		if k, err := DecodeGroupKey(key); err == nil && k.Kind <= KindConsumerLast && k.Kind >= 0 {
+		// The keys of the two unused kinds may have trailing bytes, which are not kept.
+		k, err := DecodeGroupKey(key)
+		if err == nil && k.Known() && k.Kind != KindShareFirst && k.Kind != kindStreamsUnused {
 			if !bytes.Equal(k.Encode(), key) {
 				t.Errorf("key %q encodes as %q", key, k.Encode())
 			}
 		}
-		for k := KindOffsetCommit; k <= KindConsumerRegex; k++ {
+		for k := KindOffsetCommit; k <= KindStreamsLast; k++ {
 			v, err := decodeValue(k, value)
 			if err != nil {
 				continue
@@ -195,7 +213,7 @@ func FuzzGroupRecords(f *testing.F) {
 func TestCoordinator(t *testing.T) {
 	for id, want := range map[string]int32{
 		"gold-classic": 37, "gold-static": 45, "gold-kip848": 25,
-		"gold-simple": 7, "mm": 38, "s": 15, "x": 20,
+		"gold-simple": 7, "mm": 38, "s": 15, "x": 20, "gold-streams": 28,
 		"gold-txn-0": 28, "": 0, "polygenelubricants": 0 /* hash MIN_VALUE */, "😀": 49,
 	} {
 		if got := Coordinator(id, 50); got != want {
