@@ -106,6 +106,10 @@ differential: ## the same random requests to Apache 4.4 and to Kalda: REQUESTS=1
 compat-mixed: ## three nodes of Apache 4.4 and of 3.9 become Kalda and back, under load (needs a JDK, mvn, gcc); SHORT=1
 	test/compat/run -v $(if $(SHORT),-short mixed-44,mixed-44 mixed-39)
 
+.PHONY: compat-streams-groups
+compat-streams-groups: ## a streams group (KIP-1071) whose coordinator moves between Apache 4.4 and Kalda (needs a JDK and mvn)
+	test/compat/run -v $(if $(SEED),-seed $(SEED)) streams-groups
+
 .PHONY: compat-versions
 compat-versions: ## the short form of compat-mixed with Apache 4.0, 4.1, 4.2 and 4.3
 	test/compat/run -v -short mixed-40 mixed-41 mixed-42 mixed-43

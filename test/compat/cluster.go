@@ -199,6 +199,23 @@ func (c *cluster) inSync() error {
 	})
 }
 
+// preferredLeaders checks that each partition is led by its first replica. Every node then leads a partition
+// of each topic, and so coordinates groups and transactions too.
+func (c *cluster) preferredLeaders() error {
+	view, err := c.nodes[0].metadata()
+	if err != nil {
+		return err
+	}
+	for _, t := range view.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader != p.Replicas[0] {
+				return fmt.Errorf("%s-%d is led by %d of %v", *t.Topic, p.Partition, p.Leader, p.Replicas)
+			}
+		}
+	}
+	return nil
+}
+
 // activeController waits until a node can name the leader of the metadata quorum, or ZooKeeper a controller.
 func (c *cluster) activeController(asked *node) (leader *node, err error) {
 	if c.zkConnect != "" {

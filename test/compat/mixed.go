@@ -104,23 +104,6 @@ func (m *mixedCluster) startNode(n *node, kind string) error {
 	return m.awaitProgress()
 }
 
-// preferredLeaders checks that each partition is led by its first replica. Every node then leads a partition
-// of each topic, and so coordinates groups and transactions too.
-func (m *mixedCluster) preferredLeaders() error {
-	view, err := m.nodes[0].metadata()
-	if err != nil {
-		return err
-	}
-	for _, t := range view.Topics {
-		for _, p := range t.Partitions {
-			if p.Leader != p.Replicas[0] {
-				return fmt.Errorf("%s-%d is led by %d of %v", *t.Topic, p.Partition, p.Leader, p.Replicas)
-			}
-		}
-	}
-	return nil
-}
-
 // moveQuorumTo restarts the active controller until it is of the given kind.
 func (m *mixedCluster) moveQuorumTo(kind string) error {
 	for range 5 {

@@ -15,7 +15,10 @@ import (
 // changelog. The node and the processes are killed: a process that comes back doesn't trust what it had on disk, and reads the
 // changelog. Every count comes out once, in order.
 
-const linesARound = 4000
+const (
+	linesARound        = 4000
+	wordCountInstances = 2
+)
 
 func (e *env) streams(out io.Writer) error {
 	p := &pipeline{checks: &checks{out: out}, e: e, noise: rand.New(rand.NewPCG(uint64(e.seed), 0))}
@@ -32,16 +35,8 @@ func (e *env) streams(out io.Writer) error {
 	}
 	defer func() { _ = n.stop(syscall.SIGKILL) }()
 	p.check("topics", func() error { return p.topics("lines", "4", "counts", "4") })
-	for i := range 2 {
-		name := fmt.Sprintf("wordcount-%d", i)
-		h := &hand{
-			e: e, name: name, env: []string{"LIBS=" + libs},
-			args: []string{e.here("java", "tool"), "run", "WordCount.java", n.address(), filepath.Join(e.work, name)},
-		}
-		if err := h.work(); err != nil {
-			return err
-		}
-		p.crew = append(p.crew, h)
+	if err := p.startWordCount(libs, "streams"); err != nil {
+		return err
 	}
 	for round := range e.rounds {
 		if !p.check(fmt.Sprintf("round %d", round+1), func() error { return p.countingRound(round) }) {
@@ -58,27 +53,49 @@ func (e *env) streams(out io.Writer) error {
 	return p.finish()
 }
 
-// countingRound writes lines while the node and one of the processes die.
-func (p *pipeline) countingRound(round int) error {
+// startWordCount starts two instances with further settings (key=value). Their logs and stores are in the
+// given folder of the run.
+func (p *pipeline) startWordCount(libs, folder string, settings ...string) error {
+	for i := range wordCountInstances {
+		name := filepath.Join(folder, fmt.Sprint("wordcount-", i))
+		stores := filepath.Join(p.e.work, name)
+		args := []string{p.e.here("java", "tool"), "run", "WordCount.java", p.n.address(), stores}
+		h := &hand{e: p.e, name: name, env: []string{"LIBS=" + libs}, args: append(args, settings...)}
+		if err := h.work(); err != nil {
+			return err
+		}
+		p.crew = append(p.crew, h)
+	}
+	return nil
+}
+
+// countDuring writes a round's lines during a fault, and waits until all lines so far are counted.
+func (p *pipeline) countDuring(round int, fault func() error) error {
+	first, end := strconv.Itoa(round*linesARound), strconv.Itoa((round+1)*linesARound)
 	written := make(chan error, 1)
 	go func() {
-		_, err := p.exactly("lines", "lines", strconv.Itoa(round*linesARound), strconv.Itoa((round+1)*linesARound))
+		_, err := p.exactly("lines", "lines", first, end)
 		written <- err
 	}()
-	victim := p.crew[round%len(p.crew)]
 	p.pause(4 * time.Second)
-	victim.kill()
-	p.pause(2 * time.Second)
-	if err := p.n.stop(syscall.SIGKILL); err != nil {
+	if err := fault(); err != nil {
 		return err
 	}
-	p.pause(time.Second)
-	if err := p.n.start(); err != nil {
-		return err
-	}
-	// It counts again before the next one dies.
 	return errors.Join(<-written, p.until(func() error {
-		_, err := p.exactly("counts", "counts", strconv.Itoa((round+1)*linesARound))
+		_, err := p.exactly("counts", "counts", end)
 		return err
 	}))
+}
+
+// countingRound writes lines while the node and one of the processes die.
+func (p *pipeline) countingRound(round int) error {
+	return p.countDuring(round, func() error {
+		p.crew[round%len(p.crew)].kill()
+		p.pause(2 * time.Second)
+		if err := p.n.stop(syscall.SIGKILL); err != nil {
+			return err
+		}
+		p.pause(time.Second)
+		return p.n.start()
+	})
 }

@@ -85,6 +85,10 @@ func suites() []suite {
 		mixedSuite("mixed-40", "the same from Apache 4.0.2", "kafka-4.0"),
 		mixedSuite("mixed-39", "the same from Apache 3.9.2", kafka39),
 		{name: "mixed-secure", what: "the same over SASL_SSL with ACLs", extra: true, own: (*env).mixedSecure},
+		{
+			name: "streams-groups", what: "a streams group's coordinator moves between Apache and Kalda",
+			extra: true, own: (*env).streamsGroups,
+		},
 		{name: "zkmode-dist", what: "ZooKeeper mode's quick start, from make dist", extra: true, own: zkModeQuickStart("kalda", "kalda")},
 		{name: "zkmode-tools", what: "the same with Apache 2.8.2's tools", extra: true, own: zkModeQuickStart("apache", "kalda")},
 		{name: "zkmode-on-zk", what: "the same on Apache's ZooKeeper", extra: true, own: zkModeQuickStart("kalda", "apache")},

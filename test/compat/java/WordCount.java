@@ -1,5 +1,5 @@
 // WordCount counts the words of topic "lines" into topic "counts" with Kafka Streams, exactly once, until it is killed.
-// Arguments: the brokers, and a folder for the store, which is backed by a changelog topic.
+// Arguments: the brokers, a folder for the store, which is backed by a changelog topic, and further settings as key=value.
 import java.util.*;
 import java.util.concurrent.CountDownLatch;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
@@ -24,6 +24,14 @@ public class WordCount {
         p.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         p.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), 6000);
         p.put(StreamsConfig.consumerPrefix(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG), "earliest");
+        for (String setting : Arrays.copyOfRange(args, 2, args.length)) {
+            String[] keyAndValue = setting.split("=", 2);
+            p.put(keyAndValue[0], keyAndValue[1]);
+        }
+        if ("streams".equals(p.get(StreamsConfig.GROUP_PROTOCOL_CONFIG))) {
+            // With this protocol the brokers set the session timeout.
+            p.remove(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG));
+        }
 
         StreamsBuilder b = new StreamsBuilder();
         b.<String, String>stream("lines")
