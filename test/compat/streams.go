@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// Kafka Streams counts words, exactly once, in two processes that share the work and keep their counts in a store with a
-// changelog. The node and the processes are killed: a process that comes back doesn't trust what it had on disk, and reads the
-// changelog. Every count comes out once, in order.
+// Kafka Streams counts words, exactly once, in two processes that share the work and keep their counts in a
+// store with a changelog. The node and the processes are killed: a process that comes back doesn't trust what
+// it had on disk, and reads the changelog. Every count comes out once, in order.
 
 const (
 	linesARound        = 4000

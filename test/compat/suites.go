@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// suite is one client's script. It reads BOOTSTRAP, prints "ok NAME" and "FAIL NAME", and last "N passed, M failed".
+// suite is one client's script. It reads BOOTSTRAP, prints "ok NAME" and "FAIL NAME", and last "N passed, M
+// failed".
 type suite struct {
 	name  string
 	what  string

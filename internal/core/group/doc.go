@@ -55,7 +55,7 @@
 // NotReady until the topics of its topology exist. Package streams decides the tasks and the target.
 // Invariants:
 //   - A task is active on one member at most, counting those that have yet to revoke it.
-//   - The members of one process have a task in one role at most.
+//   - Within a process, one member at most has a task.
 //
 // The core never reads a clock, and never deletes records of kinds that it does not understand. It knows
 // topics from metadata images, which come with requests or from Config.Image.

@@ -119,7 +119,7 @@ func (c *Core) applyStreamsHeartbeat(
 		out.Tasks = new(now.assigned.ByRole(nil))
 	}
 	if in.EndpointEpoch != s.endpointEpoch {
-		out.Endpoints = s.endpointPartitions()
+		out.Endpoints = s.endpointPartitions(c.image)
 	}
 	return out
 }
@@ -143,6 +143,9 @@ func (c *Core) updateStreamsMember(
 		target := g.streams.target[old.id]
 		c.deleteStreamsMember(g, old.id)
 		m.id, m.epoch, m.previous, m.state = in.Member, 0, 0, streamsStable
+		m.assigned = slices.DeleteFunc(slices.Clone(m.assigned), func(r streams.Replica) bool {
+			return g.streams.isUnreleased(&m, r) // It may have returned in a process that has the task.
+		})
 		c.setStreamsMetadata(g, &m)
 		c.setStreamsTarget(g, m.id, target)
 		c.setCurrentTasks(g, &m)

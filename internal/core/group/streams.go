@@ -59,6 +59,13 @@ type streamsMember struct {
 	assignedIn         map[streams.Task]int32 // the epoch in which it got each active task of those two
 }
 
+// holds reports whether the member has a task in any role, or has yet to revoke it.
+func (m *streamsMember) holds(t streams.Task) bool {
+	_, assigned := m.assigned.Find(t)
+	_, revoking := m.revoking.Find(t)
+	return assigned || revoking
+}
+
 type holder struct {
 	member, process string
 	role            streams.Role
@@ -76,19 +83,23 @@ type cachedLayout struct {
 	err      error
 	hash     int64 // of the topology's topics
 	topology *streams.Topology
-	image    *meta.Image
+	offset   int64 // of the image, which an idle group must not keep alive
 }
 
 // refreshed returns the layout for a topology and an image. It is computed again only if their topics differ.
 func (l cachedLayout) refreshed(t *streams.Topology, img *meta.Image) cachedLayout {
-	if l.topology == t && l.image == img {
+	offset := int64(-1)
+	if img != nil {
+		offset = img.Offset
+	}
+	if l.topology == t && l.offset == offset {
 		return l
 	}
 	if hash := metadataHash(img, t.Topics); l.topology != t || l.hash != hash {
 		l = cachedLayout{hash: hash, topology: t}
 		l.Layout, l.err = streams.NewLayout(t, func(name string) int32 { return partitionCount(img, name) })
 	}
-	l.image = img
+	l.offset = offset
 	return l
 }
 

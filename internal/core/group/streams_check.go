@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -24,8 +25,10 @@ func (in *StreamsHeartbeat) check() *refusal {
 		return refuse(kerr.InvalidRequest, "InstanceId can't be empty.")
 	case blank(in.Rack):
 		return refuse(kerr.InvalidRequest, "RackId can't be empty.")
-	case in.hasOversizedString():
-		return refuse(kerr.InvalidRequest, "A name or a value is longer than %d bytes.", maxString)
+	case in.hasUnloadableString():
+		return refuse(kerr.InvalidRequest, "A name or a value is not UTF-8, or longer than %d bytes.", maxString)
+	case in.ownsTooMuch():
+		return refuse(kerr.InvalidRequest, "The member reports more tasks, or longer ids, than are allowed.")
 	case in.Epoch == 0:
 		return in.checkJoin()
 	case in.Epoch == leftForNow && in.Instance == nil:
@@ -67,16 +70,37 @@ func (in *StreamsHeartbeat) checkJoin() *refusal {
 	return nil
 }
 
-// hasOversizedString reports whether a record would get a string that Apache Kafka refuses to load.
-func (in *StreamsHeartbeat) hasOversizedString() bool {
-	longPair := func(p record.KeyValue) bool { return tooLong(p.Key, p.Value) }
-	longTopic := func(t record.StreamsTopic) bool { return slices.ContainsFunc(t.Configs, longPair) }
-	longSubtopology := func(s record.Subtopology) bool {
-		return tooLong(s.ID) || slices.ContainsFunc(slices.Concat(s.Changelogs, s.RepartitionSources), longTopic)
+// ownsTooMuch bounds the work of sorting the reported tasks. A member may report each in two roles.
+func (in *StreamsHeartbeat) ownsTooMuch() bool {
+	n := 0
+	for _, t := range slices.Concat(in.Owned[:]...) {
+		if n += len(t.Partitions); n > 2*streams.MaxTasks || len(t.Subtopology) > streams.MaxIDBytes {
+			return true
+		}
 	}
-	return tooLong(in.Group, in.Member, deref(in.Instance), deref(in.Rack), deref(in.Process)) ||
-		in.Endpoint != nil && tooLong(in.Endpoint.Host) || slices.ContainsFunc(in.ClientTags, longPair) ||
-		in.Topology != nil && slices.ContainsFunc(in.Topology.Subtopologies, longSubtopology)
+	return false
+}
+
+// hasUnloadableString reports whether a record would get a string that keeps Apache Kafka from loading the
+// partition. Java reads all invalid bytes as one character, and then fails on duplicate keys.
+func (in *StreamsHeartbeat) hasUnloadableString() bool {
+	texts := []string{in.Group, in.Member, deref(in.Instance), deref(in.Rack), deref(in.Process)}
+	addPairs := func(pairs []record.KeyValue) {
+		for _, p := range pairs {
+			texts = append(texts, p.Key, p.Value)
+		}
+	}
+	if addPairs(in.ClientTags); in.Endpoint != nil {
+		texts = append(texts, in.Endpoint.Host)
+	}
+	for i := 0; in.Topology != nil && i < len(in.Topology.Subtopologies); i++ {
+		s := &in.Topology.Subtopologies[i]
+		texts = append(texts, s.ID)
+		for _, topic := range slices.Concat(s.Changelogs, s.RepartitionSources) {
+			addPairs(topic.Configs)
+		}
+	}
+	return slices.ContainsFunc(texts, func(s string) bool { return tooLong(s) || !utf8.ValidString(s) })
 }
 
 func notAStreamsGroup(id string) *refusal {
@@ -169,14 +193,14 @@ func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayou
 // their source may have been created again with fewer partitions. m may be nil.
 func checkOwned(layout *streams.Layout, m *streamsMember, owned streams.Assignment) *refusal {
 	for _, r := range owned {
-		if layout.Problem != nil || layout.Has(r.Task) || m != nil && (m.assigned.Has(r) || m.revoking.Has(r)) {
+		if layout.Problem != nil || layout.Has(r.Task) || m != nil && m.holds(r.Task) {
 			continue
 		}
 		tasks, known := layout.Tasks[r.Subtopology]
 		if !known {
-			return refuse(kerr.InvalidRequest, "Subtopology %.200s does not exist in the topology.", r.Subtopology)
+			return refuse(kerr.InvalidRequest, "Subtopology %s does not exist in the topology.", r.Subtopology)
 		}
-		return refuse(kerr.InvalidRequest, "Task %d for subtopology %.200s is invalid. Number of tasks for this "+
+		return refuse(kerr.InvalidRequest, "Task %d for subtopology %s is invalid. Number of tasks for this "+
 			"subtopology: %d", r.Partition, r.Subtopology, tasks)
 	}
 	return nil

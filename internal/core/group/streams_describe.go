@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/streams"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
@@ -48,7 +49,7 @@ func (s *streamsGroup) setLayout(l cachedLayout) {
 }
 
 // endpointPartitions lists the input partitions of each member that has an endpoint. It never returns nil.
-func (s *streamsGroup) endpointPartitions() []EndpointPartitions {
+func (s *streamsGroup) endpointPartitions(img *meta.Image) []EndpointPartitions {
 	if s.endpoints != nil {
 		return s.endpoints
 	}
@@ -60,7 +61,7 @@ func (s *streamsGroup) endpointPartitions() []EndpointPartitions {
 		for _, t := range tasks {
 			for _, topic := range inputs[t.Subtopology] {
 				// An input may have fewer partitions than its subtopology has tasks.
-				if n, _ := slices.BinarySearch(t.Partitions, partitionCount(s.layout.image, topic)); n > 0 {
+				if n, _ := slices.BinarySearch(t.Partitions, partitionCount(img, topic)); n > 0 {
 					out = append(out, NamedPartitions{topic, t.Partitions[:n]})
 				}
 			}

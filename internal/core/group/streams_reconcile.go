@@ -9,46 +9,78 @@ import (
 // reconcile returns m after its next step towards the target assignment, or m itself if it can take none.
 // owned is what the member says that it has, or nil if it does not say.
 //
-// A member first revokes what the target lacks, and only then gets the target's epoch and new tasks.
+// A member first revokes what the target lacks, and only then gets the target's epoch and new tasks. A task
+// that only changes its role never leaves the member's assignment, because the client would drop its state.
 func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *streamsMember {
-	stillOwns := func(tasks streams.Assignment) bool {
-		return len(tasks) > 0 && (owned == nil || tasks.Overlaps(owned))
-	}
 	if m.state == streamsStable && m.epoch == s.assignment.Epoch ||
-		m.state == streamsUnrevoked && stillOwns(m.revoking) {
+		m.state == streamsUnrevoked && !m.hasRevoked(owned) {
 		return m
 	}
-	n, target := *m, s.target[m.id]
+	n := *m
 	n.previous = m.epoch
-	if n.assigned, n.revoking = m.assigned.Split(target); stillOwns(n.revoking) {
+	if n.assigned, n.revoking = s.planRevocation(m); !n.hasRevoked(owned) {
 		if n.state = streamsUnrevoked; m.state == streamsUnrevoked {
 			n.epoch = min(m.epoch+1, s.assignment.Epoch) // It has completed one revocation.
 		}
 		return &n
 	}
-	n.epoch, n.state = s.assignment.Epoch, streamsStable
-	n.assigned, n.revoking, n.assignedIn = nil, nil, map[streams.Task]int32{}
-	for _, r := range target {
-		since, kept := m.assignedIn[r.Task], m.assigned.Has(r)
-		if !kept && s.isUnreleased(m, r) {
-			n.state = streamsUnreleased
-			continue
-		}
-		if !kept {
-			since = n.epoch
-		}
-		if n.assigned = append(n.assigned, r); r.Role == streams.Active {
-			n.assignedIn[r.Task] = since
-		}
-	}
+	n.epoch, n.revoking = s.assignment.Epoch, nil
+	s.grantReleased(&n)
 	if n.epoch == m.epoch && n.state == m.state && slices.Equal(n.assigned, m.assigned) {
 		return m
 	}
 	return &n
 }
 
+// hasRevoked reports whether a member that owns these tasks has done what revoking asks for.
+func (m *streamsMember) hasRevoked(owned streams.Assignment) bool {
+	return !slices.ContainsFunc(m.revoking, func(r streams.Replica) bool {
+		_, ownsTask := owned.Find(r.Task)
+		_, keepsTask := m.assigned.Find(r.Task)
+		return owned == nil || owned.Has(r) || ownsTask && !keepsTask
+	})
+}
+
+// planRevocation divides a member's tasks. An active task that becomes a standby gets that role at once, and
+// the old one must be revoked. A standby stays until grantReleased replaces it.
+func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.Assignment) {
+	for _, r := range m.assigned {
+		next, wanted := s.target[m.id].Find(r.Task)
+		if wanted && (next == r || r.Role != streams.Active) {
+			kept = append(kept, r)
+			continue
+		}
+		if revoking = append(revoking, r); wanted && !s.isUnreleased(m, next) {
+			kept = append(kept, next)
+		}
+	}
+	return streams.NewAssignment(kept), revoking
+}
+
+// grantReleased gives m the tasks of its target that no other member holds up, in m's epoch.
+func (s *streamsGroup) grantReleased(m *streamsMember) {
+	var assigned streams.Assignment
+	assignedIn := map[streams.Task]int32{}
+	m.state = streamsStable
+	for _, r := range s.target[m.id] {
+		since := m.epoch
+		switch held, holds := m.assigned.Find(r.Task); {
+		case holds && held == r:
+			since = m.assignedIn[r.Task]
+		case s.isUnreleased(m, r):
+			if m.state, r = streamsUnreleased, held; !holds {
+				continue
+			}
+		}
+		if assigned = append(assigned, r); r.Role == streams.Active {
+			assignedIn[r.Task] = since
+		}
+	}
+	m.assigned, m.assignedIn = streams.NewAssignment(assigned), assignedIn
+}
+
 // isUnreleased reports whether m must wait for another member before it gets r. A task is active on one
-// member at most, and a process has it in one role at most, because its threads share the state directory.
+// member at most, and on one member of a process at most, because its threads share the state directory.
 func (s *streamsGroup) isUnreleased(m *streamsMember, r streams.Replica) bool {
 	return slices.ContainsFunc(s.holders[r.Task], func(h holder) bool {
 		bothActive := h.role == streams.Active && r.Role == streams.Active

@@ -201,7 +201,9 @@ func (a *streamsApp) randomStep(r *rand.Rand, th *streamThread) {
 			leave.Epoch = leftForNow
 		}
 		a.send(leave)
-		th.id, th.epoch, th.owned, th.told = th.id+"'", 0, nil, nil
+		if th.id, th.epoch, th.owned, th.told = th.id+"'", 0, nil, nil; th.instance != nil {
+			th.process = []string{"a", "b"}[r.IntN(2)]
+		}
 	case n < 36:
 		a.now = a.now.Add(time.Duration(r.IntN(35)) * time.Second)
 		a.step(nil)
@@ -338,6 +340,8 @@ func TestStreamsHeartbeatsThatAreRefusedChangeNothing(t *testing.T) {
 		"all must be non-null":       func(in *StreamsHeartbeat) { in.Owned[1] = nil },
 		"Task 4 for subtopology 0":   func(in *StreamsHeartbeat) { in.Owned[0][0].Partitions = []int32{4} },
 		"longer than":                func(in *StreamsHeartbeat) { in.Endpoint.Host = strings.Repeat("x", 1<<15) },
+		"is not UTF-8":               func(in *StreamsHeartbeat) { in.ClientTags = []record.KeyValue{{Key: "\xfe"}, {Key: "\xff"}} },
+		"more tasks, or longer ids":  func(in *StreamsHeartbeat) { in.Owned[0][0].Partitions = make([]int32, 200_001) },
 		"Streams group h not found":  func(in *StreamsHeartbeat) { in.Group = "h" },
 		"instance id is owned by a":  func(in *StreamsHeartbeat) { rejoin(in); in.Instance = new("i") },
 		"updates are not supported":  func(in *StreamsHeartbeat) { rejoin(in); in.Topology.Epoch++ },
@@ -385,4 +389,27 @@ func TestStreamsStatusesAndEndpoints(t *testing.T) {
 	want("Stable", streams.ShutdownApplication)
 	a.send(&StreamsHeartbeat{Group: "g", Member: "a", Epoch: -1})
 	want("Assigning", streams.AssignmentDelayed)
+}
+
+// A client drops the state of an in-memory store with its task.
+func TestATaskChangesItsRoleWithoutLeavingTheMember(t *testing.T) {
+	a := newStreamsApp(t)
+	threads := []*streamThread{{id: "a", process: "a"}, {id: "b", process: "b"}}
+	a.settle(threads[0])
+	wantAllTasks := func(th *streamThread, threads ...*streamThread) {
+		t.Helper()
+		for range 5 {
+			for _, each := range threads {
+				each.receive(t, a.send(each.heartbeat()))
+				if each.owned = each.told; len(th.told) != 4 {
+					t.Fatalf("%s has only %v", th.id, th.told)
+				}
+			}
+		}
+	}
+	wantAllTasks(threads[0], threads...)
+	a.send(&StreamsHeartbeat{Group: "g", Member: "a", Epoch: -1})
+	if wantAllTasks(threads[1], threads[1]); threads[1].told[3].Role != streams.Active {
+		t.Errorf("%v", threads[1].told)
+	}
 }

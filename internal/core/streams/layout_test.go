@@ -72,7 +72,10 @@ func TestLayout(t *testing.T) {
 		"same id":                {append(count(), count()...), nil, "two subtopologies have the id 0"},
 		"bad index":              {subtopologies{{Sources: []string{"a"}, CopartitionGroups: []record.CopartitionGroup{{Sources: []int16{1}}}}}, nil, "does not read"},
 		"too many tasks":         {subtopologies{{Sources: []string{"a"}}}, counts{"a": MaxTasks + 1}, "the limit is 100000"},
-		"too many subtopologies": {make(subtopologies, MaxSubtopologies+1), nil, "more than 4096"},
+		"too many subtopologies": {make(subtopologies, MaxSubtopologies+1), nil, "more than 1000"},
+		"too many topics":        {subtopologies{{Sources: make([]string, 10_001)}}, nil, "more than 10000 times"},
+		"a source twice":         {subtopologies{{Sources: []string{"a", "a"}}}, nil, "it reads a topic twice"},
+		"a long id":              {subtopologies{{ID: strings.Repeat("x", 256)}}, nil, "longer than 255 bytes"},
 	} {
 		if got := summary(layoutOf(k.topology, k.existing)); !strings.Contains(got, k.want) {
 			t.Errorf("%s: %s", name, got)

@@ -64,8 +64,15 @@ func (a Assignment) Has(r Replica) bool {
 	return found
 }
 
-// Overlaps reports whether the two assignments have a replica in common.
-func (a Assignment) Overlaps(b Assignment) bool { return slices.ContainsFunc(a, b.Has) }
+// Find returns the replica of a task, in whichever role.
+func (a Assignment) Find(t Task) (Replica, bool) {
+	for _, role := range [...]Role{Active, Standby, Warmup} {
+		if r := (Replica{role, t}); a.Has(r) {
+			return r, true
+		}
+	}
+	return Replica{}, false
+}
 
 // Split returns the replicas that are also in b, and the others.
 func (a Assignment) Split(b Assignment) (common, rest Assignment) {

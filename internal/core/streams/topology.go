@@ -12,8 +12,10 @@ import (
 
 // Limits of a topology. They bound the time that one group can take from the others of its coordinator.
 const (
-	MaxSubtopologies = 4096
+	MaxSubtopologies = 1000
 	MaxTasks         = 100_000
+	MaxIDBytes       = 255    // of a subtopology
+	maxTopicMentions = 10_000 // as a source, a sink, a changelog, or in a copartition group
 )
 
 // Topology is what an application says about its subtopologies and their topics.
@@ -71,8 +73,15 @@ func (t *Topology) checkStructure() error {
 	if len(t.Subtopologies) > MaxSubtopologies {
 		return fmt.Errorf("the topology has more than %d subtopologies", MaxSubtopologies)
 	}
+	mentions := 0
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
+		if len(s.ID) > MaxIDBytes {
+			return fmt.Errorf("the id of a subtopology is longer than %d bytes", MaxIDBytes)
+		}
+		if mentions += topicMentions(s); mentions > maxTopicMentions {
+			return fmt.Errorf("the topology names topics more than %d times", maxTopicMentions)
+		}
 		if i > 0 && t.Subtopologies[i-1].ID == s.ID {
 			return fmt.Errorf("two subtopologies have the id %s", s.ID)
 		}
@@ -83,9 +92,21 @@ func (t *Topology) checkStructure() error {
 	return nil
 }
 
+func topicMentions(s *record.Subtopology) int {
+	n := len(s.Sources) + len(s.RepartitionSources) + len(s.RepartitionSinks) + len(s.Changelogs)
+	for _, g := range s.CopartitionGroups {
+		n += max(1, len(g.Sources)+len(g.RepartitionSources))
+	}
+	return n
+}
+
 func checkSubtopology(s *record.Subtopology) error {
-	if len(s.Sources)+len(s.RepartitionSources) == 0 {
+	inputs := slices.Sorted(slices.Values(Inputs(s)))
+	if len(inputs) == 0 {
 		return errors.New("it has no source topic")
+	}
+	if len(slices.Compact(inputs)) < len(inputs) {
+		return errors.New("it reads a topic twice")
 	}
 	for _, topic := range s.RepartitionSources {
 		if topic.Partitions < 0 {

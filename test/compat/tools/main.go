@@ -3,12 +3,13 @@
 //
 //	go run ./test/compat/tools -jars DIR -kalda BINARY -broker HOST:PORT [-ours HOST:PORT] scripts/*.txt
 //
-// A script holds commands and lines for their standard input: see package transcript. Both sides may run against one broker: every script
-// then runs twice, and all topics and groups are deleted before each run. Ids and times are masked before the
-// comparison, and of what Apache's tools write to standard error, stack traces and help texts are left out.
+// A script holds commands and lines for their standard input: see package transcript. Both sides may run
+// against one broker: every script then runs twice, and all topics and groups are deleted before each run.
+// Ids and times are masked before the comparison, and of what Apache's tools write to standard error, stack
+// traces and help texts are left out.
 //
-// With -save DIR, what Apache's tools answer is kept there: tests of internal/tool hold ours to it. The broker must
-// be a new one for that, of Apache's: producer ids count up.
+// With -save DIR, what Apache's tools answer is kept there: tests of internal/tool hold ours to it. The
+// broker must be a new one for that, of Apache's: producer ids count up.
 package main
 
 import (
