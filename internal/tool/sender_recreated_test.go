@@ -107,7 +107,8 @@ func TestSender_ResendsWithoutItsBootstrapServer(t *testing.T) {
 // The first record above batch.size makes the Sender open a new client.
 func TestSender_ALargeRecordNeedsNoBootstrapServer(t *testing.T) {
 	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
-		c.CreateTopicOn("t", []int32{2})
+		c.CreateTopicOn("t", []int32{3, 2})
+		c.Node(2).Stop() // The Sender learns of it only after its first record.
 		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
 		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
 		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
@@ -124,6 +125,8 @@ func TestSender_ALargeRecordNeedsNoBootstrapServer(t *testing.T) {
 			time.Sleep(3 * time.Minute)
 		}
 		send("old")
+		c.Node(2).Start()
+		time.Sleep(6 * time.Minute)
 		c.Node(3).Stop()
 		send("mid")
 		c.Node(2).Stop() // for longer than max.block.ms

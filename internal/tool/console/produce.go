@@ -70,13 +70,14 @@ func produce(in *invocation) (code int, err error) {
 	defer done()
 	ended := make(chan error, 1)
 	go func() { ended <- p.sendAll() }()
+	var grace time.Duration
 	select {
 	case err = <-ended:
 	case <-p.failed:
 	case sig := <-stop:
-		code = signalled(sig)
+		code, grace = signalled(sig), repeatedSignal
 	}
-	time.AfterFunc(repeatedSignal, done) // A later signal ends the process without waiting for the broker.
+	time.AfterFunc(grace, done) // A later signal ends the process without waiting for the broker.
 	p.sending.Lock()
 	p.sender.Flush()
 	fmt.Fprintf(in.Err, "Wrote %s to %s.\n", countRecords(p.acknowledged.Load()), in.topic)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -66,24 +65,21 @@ func (s *Sender) flush() {
 	_ = s.Client.Flush(context.Background())
 }
 
-// knownAddresses returns the brokers last heard of and then the bootstrap servers, which may be gone by now.
-func (s *Sender) knownAddresses() []string {
-	ctx, cancel := context.WithTimeout(s.interrupted, min(s.maxBlock, 5*time.Second))
-	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	if resp, err := req.RequestWith(ctx, s.Client); err == nil {
-		s.rememberBrokers(resp)
+// knownAddresses returns the brokers that the client knows and then its seeds, which may be gone by now. It
+// sends no request, so it also works during an outage.
+func (s *Sender) knownAddresses() (addresses []string) {
+	if len(s.Client.DiscoveredBrokers()) > 0 {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+		if resp, err := s.Client.RequestCachedMetadata(s.interrupted, req, 0); err == nil {
+			for _, b := range resp.Brokers {
+				addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+			}
+		}
 	}
-	bootstrap, _ := SeedBrokers(s.settings.values["bootstrap.servers"]) // The brokers may be enough.
-	return slices.Concat(s.brokers, bootstrap)
-}
-
-func (s *Sender) rememberBrokers(resp *kmsg.MetadataResponse) {
-	if len(resp.Brokers) > 0 {
-		s.brokers = nil
+	for _, seed := range s.Client.OptValue(kgo.SeedBrokers).([]string) {
+		if !slices.Contains(addresses, seed) {
+			addresses = append(addresses, seed)
+		}
 	}
-	for _, b := range resp.Brokers {
-		s.brokers = append(s.brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-	}
+	return addresses
 }

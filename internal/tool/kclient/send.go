@@ -39,7 +39,6 @@ type Sender struct {
 	maxRequest, memory int64
 	maxBlock           time.Duration
 
-	brokers               []string // addresses, from the latest metadata that the Sender asked for itself
 	topicFound, compacted bool
 	recordBytes           int64         // see NewSender
 	batchBytes            atomic.Int64  // where a batch ends
@@ -215,7 +214,7 @@ func (s *Sender) awaitTopic(topic string) error {
 		if err != nil {
 			return err
 		}
-		if s.rememberBrokers(resp); len(resp.Topics) == 0 {
+		if len(resp.Topics) == 0 {
 			return kerr.UnknownTopicOrPartition
 		}
 		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
