@@ -69,7 +69,7 @@ func (c *streamsCluster) join(group string, stay bool) {
 		StateChangelogTopics: []kmsg.TopicInfo{{Topic: group + "-s-changelog"}, {Topic: "foreign-changelog"}},
 	}
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	req.Group, req.MemberID, req.RebalanceTimeoutMillis, req.ProcessID = group, "m1", 600000, kmsg.StringPtr("p1")
+	req.Group, req.MemberID, req.RebalanceTimeoutMillis, req.ProcessID = group, "m1", 600000, new("p1")
 	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{

@@ -155,9 +155,9 @@ func (a *streamsApp) recordedState() string {
 		return "none"
 	}
 	s := g.streams
-	text := fmt.Sprintln(s.metadata, s.assignment, s.topology.Encode(), s.target, s.static, len(s.sessions))
+	text := fmt.Sprintln(s.metadata, s.assignment, string(s.topology.Encode()), s.target, s.static, len(s.sessions))
 	for _, m := range s.members.Values() {
-		text += fmt.Sprintln(m.id, m.Encode(), m.epoch, m.previous, m.state, m.assigned.ByRole(m.assignedIn),
+		text += fmt.Sprintln(m.id, string(m.Encode()), m.epoch, m.previous, m.state, m.assigned.ByRole(m.assignedIn),
 			m.revoking.ByRole(m.assignedIn))
 	}
 	return text
@@ -224,7 +224,9 @@ func TestStreamsGroupUnderRandomEvents(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			a, r := newStreamsApp(t), rand.New(rand.NewPCG(seed, 0))
 			threads := []*streamThread{
-				{id: "a1", process: "a"}, {id: "a2", process: "a"}, {id: "b", process: "b", instance: new("b")},
+				{id: "a1", process: "a"},
+				{id: "a2", process: "a"},
+				{id: "b", process: "b", instance: new("b")},
 				{id: "c", process: "c"},
 			}
 			for range 200 {

@@ -37,7 +37,7 @@ func TestWriteTopology(t *testing.T) {
 		Subtopologies: []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: "0", Nodes: []node{
 			{Name: "read", NodeType: 1, SourceTopics: []string{"b", "a"}, Successors: []string{"write", "count"}},
 			{Name: "count", NodeType: 2, Stores: []string{"counts"}, Successors: []string{"write"}},
-			{Name: "write", NodeType: 3, SinkTopic: kmsg.StringPtr("out")},
+			{Name: "write", NodeType: 3, SinkTopic: new("out")},
 		}}},
 		GlobalStores: []kmsg.TopologyDescriptionGlobalStore{{
 			Source:    node{Name: "g", NodeType: 1, SourceTopics: []string{"c"}, Successors: []string{"load"}},
