@@ -129,14 +129,41 @@ func TestSender_ALargeRecordNeedsNoBootstrapServer(t *testing.T) {
 		time.Sleep(6 * time.Minute)
 		c.Node(3).Stop()
 		send("mid")
-		c.Node(2).Stop() // for longer than max.block.ms
+		c.Node(2).Stop()
 		restarted := make(chan struct{})
-		time.AfterFunc(70*time.Second, func() { c.Node(2).Start(); close(restarted) })
+		time.AfterFunc(20*time.Second, func() { c.Node(2).Start(); close(restarted) })
 		send(strings.Repeat("x", 20_000))
 		<-restarted
 		send("after")
+		if seeds := sender.Client.SeedBrokers(); len(seeds) != 1 {
+			t.Errorf("%d seeds", len(seeds))
+		} else if _, err := kclient.AskVersions(t.Context(), seeds[0]); err == nil {
+			t.Error("the running broker is a seed, so another cluster at its address would get the records")
+		}
 		if got := c.Consume("t", 0); len(got) != 4 {
 			t.Errorf("stored %d of 4", len(got))
+		}
+	})
+}
+
+func TestSender_OutlivesAnOutageAtItsFirstLargeRecord(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
+		at := c.Node(3).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sender.Close()
+		send := func(size int) error { return sender.SendAndWait(&kgo.Record{Topic: "t", Value: make([]byte, size)}) }
+		before := send(1)
+		c.Node(3).Stop()
+		c.Node(2).Stop()
+		during := send(20_000)
+		c.Node(2).Start()
+		if after := send(20_000); before != nil || during == nil || after != nil {
+			t.Errorf("before the outage %v, during it %v, after it %v", before, during, after)
 		}
 	})
 }

@@ -3,14 +3,10 @@ package kclient
 import (
 	"context"
 	"errors"
-	"net"
-	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Java's producer follows a topic that is deleted and created again. franz-go fails all its records, so the
@@ -54,7 +50,7 @@ func (s *Sender) flush() {
 	if len(records) == 0 {
 		return
 	}
-	err := s.openClient()
+	err := s.replaceClient()
 	for _, r := range records {
 		if err != nil {
 			r.done(r.record, err)
@@ -63,23 +59,4 @@ func (s *Sender) flush() {
 		}
 	}
 	_ = s.Client.Flush(context.Background())
-}
-
-// knownAddresses returns the brokers that the client knows and then its seeds, which may be gone by now. It
-// sends no request, so it also works during an outage.
-func (s *Sender) knownAddresses() (addresses []string) {
-	if len(s.Client.DiscoveredBrokers()) > 0 {
-		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
-		if resp, err := s.Client.RequestCachedMetadata(s.interrupted, req, 0); err == nil {
-			for _, b := range resp.Brokers {
-				addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-			}
-		}
-	}
-	for _, seed := range s.Client.OptValue(kgo.SeedBrokers).([]string) {
-		if !slices.Contains(addresses, seed) {
-			addresses = append(addresses, seed)
-		}
-	}
-	return addresses
 }

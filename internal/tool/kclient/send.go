@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,6 +35,7 @@ type Sender struct {
 	env         *cli.Env
 	settings    *settings
 	hooks       []kgo.Hook
+	bootstrap   []string
 	interrupted context.Context
 
 	maxRequest, memory int64
@@ -67,9 +69,10 @@ func NewSender(env *cli.Env, p Props, recordBytes int64, hooks ...kgo.Hook) (*Se
 		manualBatches: recordBytes == 0 && set.values["acks"] == "0",
 	}
 	s.batchBytes.Store(set.number("batch.size"))
-	if err := s.openClient(); err != nil {
+	if s.Client, err = s.openClient(); err != nil {
 		return nil, err
 	}
+	s.bootstrap = s.Client.OptValue(kgo.SeedBrokers).([]string)
 	s.interrupted, s.Interrupt = context.WithCancel(context.Background())
 	if set.isSet("transactional.id") {
 		_ = s.AwaitServer() // The first request reports it in Apache's words.
@@ -87,33 +90,65 @@ func (s *Sender) Connect() {
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
 
-func (s *Sender) openClient() error {
-	var more []kgo.Opt
-	if s.Client != nil {
-		more = append(more, kgo.SeedBrokers(s.knownAddresses()...))
-	}
+func (s *Sender) openClient(more ...kgo.Opt) (*kgo.Client, error) {
 	largest := min(s.recordBytes, s.maxRequest)
 	if s.manualBatches {
 		largest = s.maxRequest
 	}
-	client, err := newClient(s.env, s.settings, append(more, kgo.WithHooks(s.hooks...),
+	return newClient(s.env, s.settings, append(more, kgo.WithHooks(s.hooks...),
 		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.backdated),
 		kgo.ProducerBatchMaxBytesFn(func(string) int32 {
 			return int32(clamp(max(s.batchBytes.Load(), largest), minBatchBytes, maxFrameBytes))
 		}))...)
+}
+
+// replaceClient changes to a client with the present limits, or keeps the old one if the cluster is down.
+//
+// The bootstrap servers may be gone, so the new client first contacts the brokers that run now. They do not
+// remain its seeds, because another cluster may get the address of a broker that leaves.
+func (s *Sender) replaceClient() error {
+	s.flush()
+	running, err := s.awaitBrokers(s.Client)
 	if err != nil {
 		return err
 	}
-	if s.Client != nil {
-		s.flush()
-		s.Client.Close()
+	client, err := s.openClient(kgo.SeedBrokers(running...))
+	if err != nil {
+		return err
 	}
+	if _, err = s.awaitBrokers(client); err == nil {
+		err = client.UpdateSeedBrokers(s.bootstrap...)
+	}
+	if err != nil {
+		client.Close()
+		return err
+	}
+	s.Client.Close()
 	s.closing.Lock()
 	defer s.closing.Unlock()
 	if s.Client = client; s.closed {
 		client.Close()
 	}
 	return nil
+}
+
+// awaitBrokers waits up to max.block.ms for the addresses of the running brokers.
+func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error) {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	err = retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		if len(resp.Brokers) == 0 {
+			return kerr.LeaderNotAvailable
+		}
+		for _, b := range resp.Brokers {
+			addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+		}
+		return nil
+	})
+	return addresses, err
 }
 
 // Close drops the records that were not flushed.
@@ -177,7 +212,7 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 		s.loadTopicConfig(rec.Topic)
 		if s.recordBytes == 0 && !rec.Timestamp.IsZero() {
 			s.backdated = max(time.Since(rec.Timestamp), 0)
-			if err := s.openClient(); err != nil {
+			if err := s.replaceClient(); err != nil {
 				return err
 			}
 		}
@@ -191,7 +226,7 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 	case s.manualBatches:
 	case s.recordBytes == 0 && (bound > batch || batch < minBatchBytes || s.compacted && rec.Key == nil):
 		s.manualBatches = true
-		if err := s.openClient(); err != nil {
+		if err := s.replaceClient(); err != nil {
 			s.manualBatches = false
 			return err
 		}

@@ -33,8 +33,7 @@ func openTestClient(t *testing.T, s *settings) (*kgo.Client, error) {
 	case Producer:
 		sender := &Sender{env: quietEnv(), settings: s}
 		sender.batchBytes.Store(s.number("batch.size"))
-		err := sender.openClient()
-		return sender.Client, err
+		return sender.openClient()
 	case Consumer:
 		if opts, err = s.groupOptions(); err != nil {
 			return nil, err
