@@ -136,6 +136,8 @@ func (s *Sender) replaceClient() error {
 func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error) {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	err = retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, s.maxBlock/4) // The next attempt passes over a silent broker.
+		defer cancel()
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
 			return err
@@ -208,7 +210,6 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 		if err := s.awaitTopic(rec.Topic); err != nil {
 			return err
 		}
-		s.topicFound = true
 		s.loadTopicConfig(rec.Topic)
 		if s.recordBytes == 0 && !rec.Timestamp.IsZero() {
 			s.backdated = max(time.Since(rec.Timestamp), 0)
@@ -216,6 +217,7 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 				return err
 			}
 		}
+		s.topicFound = true
 	}
 	bound, batch := RecordBound(rec), s.batchBytes.Load()
 	switch {

@@ -5,10 +5,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -164,6 +166,61 @@ func TestSender_OutlivesAnOutageAtItsFirstLargeRecord(t *testing.T) {
 		c.Node(2).Start()
 		if after := send(20_000); before != nil || during == nil || after != nil {
 			t.Errorf("before the outage %v, during it %v, after it %v", before, during, after)
+		}
+	})
+}
+
+// afterResponse is a hook that is called with the key of each response.
+type afterResponse func(key int16)
+
+func (f afterResponse) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	f(key)
+}
+
+func openSender(t *testing.T, c *clustertest.Cluster, hooks ...kgo.Hook) *kclient.Sender {
+	env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
+	at := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+	sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at, "max.block.ms": "10000"}, 0, hooks...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sender
+}
+
+func TestSender_RetriesTheReplacementForBackdatedRecords(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		isolate := sync.OnceFunc(func() { c.Net.Isolate(clustertest.ClientHost) })
+		sender := openSender(t, c, afterResponse(func(key int16) {
+			if key == int16(kmsg.DescribeConfigs) {
+				isolate()
+			}
+		}))
+		defer sender.Close()
+		send := func() error {
+			return sender.SendAndWait(&kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)})
+		}
+		during := send()
+		c.Net.Heal()
+		time.Sleep(20 * time.Second)
+		if after := send(); during == nil || after != nil {
+			t.Errorf("during the outage %v, after it %v", during, after)
+		}
+	})
+}
+
+func TestSender_ALargeRecordDoesNotWaitForASilentBroker(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 2}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		for range 8 { // The client asks a random broker.
+			sender := openSender(t, c)
+			small := sender.SendAndWait(&kgo.Record{Topic: "t"})
+			c.Net.Partition(clustertest.ClientHost, c.Node(3).Host)
+			if large := sender.SendAndWait(&kgo.Record{Topic: "t", Value: make([]byte, 20_000)}); small != nil || large != nil {
+				t.Error(small, large)
+			}
+			c.Net.Heal()
+			sender.Close()
 		}
 	})
 }
