@@ -224,3 +224,15 @@ func TestSender_ALargeRecordDoesNotWaitForASilentBroker(t *testing.T) {
 		}
 	})
 }
+
+func TestSender_ReplacesItsClientOverASlowLink(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		c.Net.Delay(c.Node(2).Host, clustertest.ClientHost, 2600*time.Millisecond) // over a quarter of max.block.ms
+		sender := openSender(t, c)
+		defer sender.Close()
+		if err := sender.SendAndWait(&kgo.Record{Topic: "t", Value: make([]byte, 20_000)}); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -134,11 +134,8 @@ func (s *Sender) replaceClient() error {
 
 // awaitBrokers waits up to max.block.ms for the addresses of the running brokers.
 func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error) {
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 	err = retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, s.maxBlock/4) // The next attempt passes over a silent broker.
-		defer cancel()
-		resp, err := req.RequestWith(ctx, client)
+		resp, err := listBrokers(ctx, client, s.maxBlock/4)
 		if err != nil {
 			return err
 		}
@@ -151,6 +148,35 @@ func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error
 		return nil
 	})
 	return addresses, err
+}
+
+// listBrokers returns the first outcome of a request that it sends again after each interval, until ctx ends.
+// The client chooses another broker each time. The earlier ones may be silent, or merely slow.
+func listBrokers(
+	ctx context.Context, client *kgo.Client, interval time.Duration,
+) (*kmsg.MetadataResponse, error) {
+	type outcome struct {
+		resp *kmsg.MetadataResponse
+		err  error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for outcomes := make(chan outcome); ; {
+		go func() {
+			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, client)
+			select {
+			case outcomes <- outcome{resp, err}:
+			case <-ctx.Done():
+			}
+		}()
+		select {
+		case first := <-outcomes:
+			return first.resp, first.err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(interval):
+		}
+	}
 }
 
 // Close drops the records that were not flushed.
