@@ -236,3 +236,21 @@ func TestSender_ReplacesItsClientOverASlowLink(t *testing.T) {
 		}
 	})
 }
+
+func TestSender_SendsWithMaxBlockZero(t *testing.T) {
+	clustertest.Run(t, clustertest.Config{Controllers: 1, Brokers: 1}, func(t *testing.T, c *clustertest.Cluster) {
+		c.CreateTopicOn("t", []int32{2})
+		env := &cli.Env{Err: io.Discard, Getenv: os.Getenv, Network: c.Net.Host(clustertest.ClientHost)}
+		at := c.Node(2).Server().Addr("PLAINTEXT").IP.String() + ":9092"
+		sender, err := kclient.NewSender(env, kclient.Props{"bootstrap.servers": at, "max.block.ms": "0"}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sender.Close()
+		for _, size := range []int{1, 20_000} { // The second one replaces the client.
+			if err := sender.SendAndWait(&kgo.Record{Topic: "t", Value: make([]byte, size)}); err != nil {
+				t.Errorf("%d bytes: %v", size, err)
+			}
+		}
+	})
+}

@@ -58,10 +58,11 @@ func (s *settings) options() []kgo.Opt {
 	}
 }
 
-// callTimeout bounds a blocking call with all its retries.
+// callTimeout bounds a blocking call with all its retries. Java's producer gets metadata in the background,
+// so it works with any max.block.ms. A Sender gets it during a call, which therefore has at least a second.
 func (s *settings) callTimeout() time.Duration {
 	if s.kind == Producer {
-		return s.duration("max.block.ms")
+		return max(s.duration("max.block.ms"), time.Second)
 	}
 	return s.duration("default.api.timeout.ms")
 }

@@ -135,7 +135,7 @@ func (s *Sender) replaceClient() error {
 // awaitBrokers waits up to max.block.ms for the addresses of the running brokers.
 func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error) {
 	err = retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
-		resp, err := listBrokers(ctx, client, s.maxBlock/4)
+		resp, err := listBrokers(ctx, client, s.settings.callTimeout()/4)
 		if err != nil {
 			return err
 		}
@@ -287,7 +287,7 @@ func (s *Sender) awaitTopic(topic string) error {
 // loadTopicConfig keeps batches within the topic's max.message.bytes. Java gets there by splitting rejected
 // batches, which franz-go cannot do. If the config cannot be read, batch.size alone applies.
 func (s *Sender) loadTopicConfig(topic string) {
-	ctx, cancel := context.WithTimeout(s.interrupted, min(s.maxBlock, 10*time.Second))
+	ctx, cancel := context.WithTimeout(s.interrupted, min(s.settings.callTimeout(), 10*time.Second))
 	defer cancel()
 	described, _ := kadm.NewClient(s.Client).DescribeTopicConfigs(ctx, topic)
 	for _, resource := range described {
