@@ -135,3 +135,12 @@ func TestConsume_FailsIfItsLastCommitFails(t *testing.T) {
 		t.Errorf("exit code %d, %q, %q", code, &out, &errs)
 	}
 }
+
+func TestConsoleProducerRefusesATransactionalID(t *testing.T) {
+	var errs lockedText
+	env := &cli.Env{In: strings.NewReader("a\n"), Out: io.Discard, Err: &errs, Getenv: noVariables}
+	line := "kalda console-producer --topic t --command-property transactional.id=x --bootstrap-server " + aNode(t)
+	if code := Dispatch(env, strings.Fields(line)); code != 1 || !strings.Contains(errs.String(), "uses no transactions") {
+		t.Errorf("exit code %d, %q", code, &errs)
+	}
+}

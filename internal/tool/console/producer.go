@@ -114,6 +114,10 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	if p["transactional.id"] != "" {
+		return 0, errors.New("java.lang.IllegalStateException: The console producer uses no transactions. " +
+			"Remove transactional.id.")
+	}
 	s, err := kclient.NewSender(env, p, 0)
 	if err != nil {
 		return 0, err

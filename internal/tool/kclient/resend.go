@@ -1,8 +1,10 @@
 package kclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,12 +23,15 @@ type rejectedRecords struct {
 }
 
 type rejectedRecord struct {
+	number int64 // its place among the calls of Send; franz-go fails records in another order
 	record *kgo.Record
 	done   func(*kgo.Record, error)
 }
 
-// resendIfRecreated wraps a record's callback. A transaction is left to fail.
+// resendIfRecreated wraps a record's callback. A transaction is left to fail. The caller holds sending.
 func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Record, error) {
+	s.sent++
+	number := s.sent
 	return func(r *kgo.Record, err error) {
 		if !errors.Is(err, kerr.UnknownTopicID) || s.settings.isSet("transactional.id") {
 			done(r, err)
@@ -34,7 +39,8 @@ func (s *Sender) resendIfRecreated(done func(*kgo.Record, error)) func(*kgo.Reco
 		}
 		s.rejected.mu.Lock()
 		defer s.rejected.mu.Unlock()
-		if s.rejected.records = append(s.rejected.records, rejectedRecord{r, done}); len(s.rejected.records) == 1 {
+		s.rejected.records = append(s.rejected.records, rejectedRecord{number, r, done})
+		if len(s.rejected.records) == 1 {
 			go s.Flush() // The caller may be waiting for input.
 		}
 	}
@@ -50,6 +56,7 @@ func (s *Sender) flush() {
 	if len(records) == 0 {
 		return
 	}
+	slices.SortFunc(records, func(a, b rejectedRecord) int { return cmp.Compare(a.number, b.number) })
 	err := s.replaceClient()
 	for _, r := range records {
 		if err != nil {

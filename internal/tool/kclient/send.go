@@ -5,17 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
@@ -48,6 +43,9 @@ type Sender struct {
 	manualBatches         bool
 	unflushed             int64 // bytes of the current manual batch
 	buffered              atomic.Int64
+	sent                  int64 // the number of records
+	// denied is set if the client was refused a producer id. It never asks again, while Java's producer does.
+	denied atomic.Bool
 
 	sending  sync.Mutex // held by Send and Flush, which also runs in the background; see resendIfRecreated
 	rejected rejectedRecords
@@ -90,95 +88,6 @@ func (s *Sender) Connect() {
 	go func() { _, _, _ = firstToAnswer(s.interrupted, seeds) }() // connectHook reports failures.
 }
 
-func (s *Sender) openClient(more ...kgo.Opt) (*kgo.Client, error) {
-	largest := min(s.recordBytes, s.maxRequest)
-	if s.manualBatches {
-		largest = s.maxRequest
-	}
-	return newClient(s.env, s.settings, append(more, kgo.WithHooks(s.hooks...),
-		kgo.RecordDeliveryTimeout(max(s.settings.duration("delivery.timeout.ms"), time.Second)+s.backdated),
-		kgo.ProducerBatchMaxBytesFn(func(string) int32 {
-			return int32(clamp(max(s.batchBytes.Load(), largest), minBatchBytes, maxFrameBytes))
-		}))...)
-}
-
-// replaceClient changes to a client with the present limits, or keeps the old one if the cluster is down.
-//
-// The bootstrap servers may be gone, so the new client first contacts the brokers that run now. They do not
-// remain its seeds, because another cluster may get the address of a broker that leaves.
-func (s *Sender) replaceClient() error {
-	s.flush()
-	running, err := s.awaitBrokers(s.Client)
-	if err != nil {
-		return err
-	}
-	client, err := s.openClient(kgo.SeedBrokers(running...))
-	if err != nil {
-		return err
-	}
-	if _, err = s.awaitBrokers(client); err == nil {
-		err = client.UpdateSeedBrokers(s.bootstrap...)
-	}
-	if err != nil {
-		client.Close()
-		return err
-	}
-	s.Client.Close()
-	s.closing.Lock()
-	defer s.closing.Unlock()
-	if s.Client = client; s.closed {
-		client.Close()
-	}
-	return nil
-}
-
-// awaitBrokers waits up to max.block.ms for the addresses of the running brokers.
-func (s *Sender) awaitBrokers(client *kgo.Client) (addresses []string, err error) {
-	err = retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
-		resp, err := listBrokers(ctx, client, s.settings.callTimeout()/4)
-		if err != nil {
-			return err
-		}
-		if len(resp.Brokers) == 0 {
-			return kerr.LeaderNotAvailable
-		}
-		for _, b := range resp.Brokers {
-			addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-		}
-		return nil
-	})
-	return addresses, err
-}
-
-// listBrokers returns the first outcome of a request that it sends again after each interval, until ctx ends.
-// The client chooses another broker each time. The earlier ones may be silent, or merely slow.
-func listBrokers(
-	ctx context.Context, client *kgo.Client, interval time.Duration,
-) (*kmsg.MetadataResponse, error) {
-	type outcome struct {
-		resp *kmsg.MetadataResponse
-		err  error
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for outcomes := make(chan outcome); ; {
-		go func() {
-			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, client)
-			select {
-			case outcomes <- outcome{resp, err}:
-			case <-ctx.Done():
-			}
-		}()
-		select {
-		case first := <-outcomes:
-			return first.resp, first.err
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(interval):
-		}
-	}
-}
-
 // Close drops the records that were not flushed.
 func (s *Sender) Close() {
 	s.Interrupt()
@@ -217,6 +126,9 @@ func (s *Sender) Send(rec *kgo.Record, done func(*kgo.Record, error)) {
 	size := sizeOf(rec)
 	finish := s.resendIfRecreated(func(r *kgo.Record, err error) {
 		s.buffered.Add(-size)
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) && !s.settings.isSet("transactional.id") {
+			s.denied.Store(true)
+		}
 		done(r, s.javaError(r, err))
 	})
 	if s.buffered.Add(size) <= s.memory {
@@ -245,6 +157,11 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 		}
 		s.topicFound = true
 	}
+	if s.denied.Load() {
+		if err := s.replaceClient(); err != nil {
+			return err
+		}
+	}
 	bound, batch := RecordBound(rec), s.batchBytes.Load()
 	switch {
 	case bound > s.maxRequest:
@@ -267,41 +184,6 @@ func (s *Sender) prepare(rec *kgo.Record) error {
 	}
 	s.unflushed += bound - batchHeaderBytes
 	return nil
-}
-
-func (s *Sender) awaitTopic(topic string) error {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
-	return retry(s.interrupted, s.env, s.settings, func(ctx context.Context) error {
-		resp, err := req.RequestWith(ctx, s.Client)
-		if err != nil {
-			return err
-		}
-		if len(resp.Topics) == 0 {
-			return kerr.UnknownTopicOrPartition
-		}
-		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	})
-}
-
-// loadTopicConfig keeps batches within the topic's max.message.bytes. Java gets there by splitting rejected
-// batches, which franz-go cannot do. If the config cannot be read, batch.size alone applies.
-func (s *Sender) loadTopicConfig(topic string) {
-	ctx, cancel := context.WithTimeout(s.interrupted, min(s.settings.callTimeout(), 10*time.Second))
-	defer cancel()
-	described, _ := kadm.NewClient(s.Client).DescribeTopicConfigs(ctx, topic)
-	for _, resource := range described {
-		for _, c := range resource.Configs {
-			switch c.Key {
-			case "cleanup.policy":
-				s.compacted = strings.Contains(c.MaybeValue(), "compact")
-			case "max.message.bytes":
-				if n, err := strconv.ParseInt(c.MaybeValue(), 10, 64); err == nil {
-					s.batchBytes.Store(min(s.batchBytes.Load(), n))
-				}
-			}
-		}
-	}
 }
 
 // javaError words a record's error as Java's producer does.
