@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -316,5 +317,86 @@ func TestTiered_CatchUpFromASourceThatEndsInsideARemoteSegment(t *testing.T) {
 		c.Node(2).Wipe()
 		c.Start()
 		wantValues(t, c.Consume("t", 0), "a", "b", "c", "d")
+	})
+}
+
+// An unclean election cuts off the end of the remote segment in which the local log of replica 3 begins.
+func TestTiered_CatchUpFromASourceThatDivergesInsideARemoteSegment(t *testing.T) {
+	for _, earlier := range [][]string{nil, {"earlier"}} {
+		t.Run(fmt.Sprint(earlier), func(t *testing.T) {
+			runWithStore(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c tieredCluster) {
+				c.divergeInsideARemoteSegment(earlier)
+				c.Node(3).Stop()
+				c.Node(4).Kill()
+				c.Node(4).Wipe()
+				c.Node(2).Wipe()
+				c.Node(4).Start()
+				c.Start()
+				c.AwaitISR("t", 0, 2, 3, 4)
+				wantValues(t, c.Consume("t", 0), append(earlier, "a", "b", "c", "x")...)
+			})
+		})
+	}
+}
+
+func TestTiered_NewFollowerOfALeaderThatDivergesInsideARemoteSegment(t *testing.T) {
+	runWithStore(t, Config{Controllers: 1, Brokers: 4}, func(t *testing.T, c tieredCluster) {
+		c.divergeInsideARemoteSegment(nil)
+		c.Node(4).Stop()
+		c.Node(2).Wipe()
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(3).Stop()
+		wantValues(t, c.Consume("t", 0), "a", "b", "c", "x")
+	})
+}
+
+// divergeInsideARemoteSegment leaves replica 4 leading, replica 3 in sync and replica 2 down.
+func (c tieredCluster) divergeInsideARemoteSegment(earlier []string) {
+	c.CreateTopicOn(tiering.MetadataTopic, []int32{5}, "retention.ms=-1")
+	c.setBrokerConfig("log.roll.ms", "1000", 3)
+	c.setBrokerConfig("log.local.retention.bytes", "1", 3)
+	c.CreateTopicOn("t", []int32{2, 4, 3}, "remote.storage.enable=true", "unclean.leader.election.enable=true")
+	if len(earlier) > 0 {
+		c.setBrokerConfig("log.local.retention.ms", "1000", 2)
+		c.addSegments(earlier...)
+		c.setBrokerConfig("log.local.retention.ms", "3600000", 2)
+	}
+	for _, v := range []string{"a", "b", "c"} {
+		c.Produce("t", 0, v)
+		time.Sleep(2 * time.Second)
+	}
+	c.setBrokerConfig("log.roll.ms", "3600000", 3)
+	c.Node(4).Stop()
+	c.Produce("t", 0, "lost")
+	c.setBrokerConfig("log.local.retention.ms", "1000", 2)
+	c.awaitRemote()
+	c.Node(3).Stop()
+	c.Node(2).Kill()
+	c.Node(4).Start()
+	c.Produce("t", 0, "x")
+	c.Node(3).Start()
+	c.AwaitISR("t", 0, 3, 4)
+}
+
+func TestTiered_TransactionReachesOverMoreIndexesThanAreCached(t *testing.T) {
+	config := Config{Combined: 1, Properties: []string{"remote.log.index.file.cache.total.size.bytes=16384"}}
+	runWithStore(t, config, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn("t", []int32{1}, "remote.storage.enable=true", "local.retention.ms=1000")
+		long := c.begin("long")
+		c.transact(long, "a")
+		time.Sleep(3 * time.Second)
+		short := c.Producer(kgo.TransactionalID("short"))
+		for range 600 {
+			c.must(short.BeginTransaction())
+			c.transact(short, "aborted")
+			c.must(short.EndTransaction(t.Context(), kgo.TryAbort))
+		}
+		time.Sleep(3 * time.Second)
+		c.must(long.EndTransaction(t.Context(), kgo.TryCommit))
+		c.awaitRemote()
+		c.addSegments("b")
+		c.Store.SetFault(storetest.Slow)
+		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }

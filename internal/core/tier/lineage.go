@@ -120,6 +120,21 @@ func (l *Lineage) CopiedEnd() batch.Offset {
 	return end
 }
 
+// SinceLastWhole returns the last segment that agrees with the log up to its own end, if there is one, and
+// the spans from there, or from the log start, to the log's end. ok is false if they leave a gap.
+func (l *Lineage) SinceLastWhole() (whole *Segment, rest []Span, ok bool) {
+	at, unbroken := l.LogStart, true
+	for span := range l.Spans(at) {
+		if span.Whole() {
+			whole, rest, unbroken = span.Segment, nil, true
+		} else {
+			rest, unbroken = append(rest, span), unbroken && span.From == at
+		}
+		at = span.To
+	}
+	return whole, rest, unbroken && at == l.LogEnd
+}
+
 // FirstAvailable returns the first offset from the log start on that either tier has.
 func (l *Lineage) FirstAvailable() batch.Offset {
 	for span := range l.Spans(l.LogStart) {

@@ -106,6 +106,25 @@ func TestSegmentCountsOnlyAsFarAsItAgreesWithTheLog(t *testing.T) {
 	wantIDs(t, s.Segments(tiering.Partition{}).RestoreCandidates(120), own, 2)
 }
 
+func TestSinceLastWhole(t *testing.T) {
+	var s store
+	first := s.add(finished, 0, 100, epochs(0, 0))
+	s.add(finished, 100, 200, epochs(0, 100))
+	s.add(finished, 150, 300, epochs(1, 150))
+	whole, rest, ok := s.lineage(0, 170, 170, epochs(0, 0, 1, 150)).SinceLastWhole()
+	if !ok || whole.ID[0] != first || len(rest) != 2 || rest[0].To != 150 || rest[1].To != 170 {
+		t.Errorf("after two unclean elections: %v, %+v, %v", whole, rest, ok)
+	}
+	if whole, rest, ok = s.lineage(110, 120, 120, epochs(0, 110)).SinceLastWhole(); !ok || whole != nil || len(rest) != 1 {
+		t.Errorf("from the log start: %v, %+v, %v", whole, rest, ok)
+	}
+	for name, log := range map[string][]tiering.EpochStart{"end": epochs(0, 0, 2, 150), "start": epochs(1, 150)} {
+		if _, _, ok := s.lineage(110, 170, 170, log).SinceLastWhole(); ok {
+			t.Errorf("a gap at the %s is not noticed", name)
+		}
+	}
+}
+
 // KAFKA-15802.
 func TestOnlyFinishedSegmentsAreRead(t *testing.T) {
 	var s store

@@ -43,24 +43,25 @@ func (s *SealedSegment) Timestamp(now int64) (int64, error) {
 // Current reports whether the segment is still part of its log, unchanged by a truncation or a repair.
 func (s *SealedSegment) Current() bool { return s.seg.isCurrent() && !s.seg.removed.Load() }
 
+// IndexedAborts returns the entries of the segment's transaction index.
+func (s *SealedSegment) IndexedAborts() ([]AbortedTxn, error) {
+	aborted, err := s.seg.txn.load(s.seg)
+	return aborted, s.seg.log.fault("read transaction index", err)
+}
+
 // Export is a sealed segment with the files that accompany it to remote storage. The caller releases Data.
 type Export struct {
 	Data                   Slice
 	MaxTimestamp           int64 // -1 if no batch has one
 	OffsetIndex, TimeIndex []byte
-	TxnIndex               []byte
 	EpochFile              []byte       // from the log start to the segment's end
 	Epochs                 []EpochEntry // those of the segment's own offsets
 }
 
-// Export opens a segment that Scrub has passed. The offset and time indexes are made from its batches: the
+// Export opens a segment. The offset and time indexes are made from its batches: the
 // files are only caches, and nothing would correct a remote copy of them.
 func (s *SealedSegment) Export() (*Export, error) {
 	seg, l := s.seg, s.seg.log
-	aborted, err := seg.txn.load(seg)
-	if err != nil {
-		return nil, l.fault("read transaction index", err)
-	}
 	h, err := seg.open()
 	if err != nil {
 		return nil, l.fault("read", err)
@@ -69,9 +70,6 @@ func (s *SealedSegment) Export() (*Export, error) {
 	if err := e.indexBatches(s); err != nil {
 		e.Data.Release()
 		return nil, l.fault("read", err)
-	}
-	for _, t := range aborted {
-		e.TxnIndex = appendTxn(e.TxnIndex, t)
 	}
 	var epochs epochCache
 	epochs.set(l.epochs.entries())

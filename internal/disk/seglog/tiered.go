@@ -146,6 +146,14 @@ func DecodeEpochs(b []byte) ([]EpochEntry, error) { return decodeEpochs(b) }
 // DecodeAborted reads the content of a transaction index.
 func DecodeAborted(b []byte) ([]AbortedTxn, error) { return decodeTxns(b) }
 
+// EncodeAborted returns the content of a transaction index.
+func EncodeAborted(list []AbortedTxn) (b []byte) {
+	for _, t := range list {
+		b = appendTxn(b, t)
+	}
+	return b
+}
+
 // SortAborted orders transactions by their first offsets, as readers need them.
 func SortAborted(list []AbortedTxn) {
 	slices.SortFunc(list, func(a, b AbortedTxn) int { return cmp.Compare(a.First, b.First) })

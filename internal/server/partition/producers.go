@@ -244,9 +244,13 @@ func (p *Partition) indexAborted(a *replica.Aborted) error {
 	if a == nil {
 		return nil
 	}
-	return p.Log().AppendAborted(seglog.AbortedTxn{
+	return p.Log().AppendAborted(indexEntryOf(a))
+}
+
+func indexEntryOf(a *replica.Aborted) seglog.AbortedTxn {
+	return seglog.AbortedTxn{
 		ProducerID: a.ProducerID, First: a.First, Last: a.Last, LastStable: a.LastStableOffset,
-	})
+	}
 }
 
 // updateLastStable recomputes the last stable offset. The caller holds mu.

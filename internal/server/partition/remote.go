@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 
+	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -183,6 +184,35 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 		err = seglog.ErrChanged
 	}
 	return snapshot, err
+}
+
+// AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
+// the transaction index has no checksum. The index is the better source only if the log is damaged, or has
+// lost the snapshot with the transactions that began in the remote tier.
+//
+// The replay also finds damaged base offsets, which the log then corrects or lists among its holes.
+func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
+	log := p.Log()
+	state, from, err := p.replayProducers(log, s.Base, nil)
+	if err != nil {
+		return nil, err
+	}
+	lostSnapshot := from > log.LogStart() && !log.HasProducers(from)
+	err = replayBatches(log, state, s.Base, s.End, func(_ batch.View, a *replica.Aborted) error {
+		if a != nil {
+			aborts = append(aborts, indexEntryOf(a))
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case log.FirstSegmentBase() > from: // Retention has deleted batches under the replay.
+		return nil, seglog.ErrChanged
+	case lostSnapshot || len(log.Holes()) > 0:
+		return s.IndexedAborts()
+	}
+	return aborts, nil
 }
 
 // RepairableHoleIn returns damage between two offsets that another replica may still repair, or nil.

@@ -13,12 +13,12 @@ import (
 // extent is the place of a block in its segment.
 type extent struct {
 	from, to int64 // positions
-	// Its batches end at or after offset minLast, and before offset limit.
-	minLast, limit batch.Offset
+	// Its batches begin at or after offset minBase. They end at or after offset minLast, and before limit.
+	minBase, minLast, limit batch.Offset
 }
 
 func extentOf(s *tiering.Segment, blocks []tiering.Block, i int) extent {
-	e := extent{from: blocks[i].Position, to: s.Size, minLast: s.Start, limit: s.End}
+	e := extent{from: blocks[i].Position, to: s.Size, minBase: s.Start, minLast: s.Start, limit: s.End}
 	if i > 0 {
 		e.minLast = blocks[i-1].Offset
 	}
@@ -61,7 +61,8 @@ func visitIntact(data []byte, e extent, fn func(batchRef)) (intact bool) {
 		}
 		ref := batchRef{info, pos}
 		switch pos = ref.end(); {
-		case info.Last < e.minLast || info.Last >= e.limit || batch.VerifyEntry(data[ref.pos:pos]) != nil:
+		case info.Base < e.minBase || info.Last < e.minLast || info.Last >= e.limit ||
+			batch.VerifyEntry(data[ref.pos:pos]) != nil:
 			intact = false
 		case held != nil && info.Base <= held.Last:
 			intact, held = false, nil

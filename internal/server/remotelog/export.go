@@ -29,18 +29,26 @@ func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := t.describe(r, u, e); err != nil {
+	var aborts []seglog.AbortedTxn
+	if err = t.describe(r, u, e); err == nil {
+		aborts, err = r.AbortsIn(&u.source)
+	}
+	if hole := r.RepairableHoleIn(u.Start, u.End); err == nil && hole != nil {
+		err = fmt.Errorf("waiting for another replica to repair the segment: %w", hole)
+	}
+	if err != nil {
 		e.Data.Release()
 		return nil, nil, err
 	}
+	u.NoAborts = len(aborts) == 0
 	return e, &tiering.Indexes{
-		Offsets: e.OffsetIndex, Times: e.TimeIndex, Producers: producers, Epochs: e.EpochFile, Aborts: e.TxnIndex,
+		Offsets: e.OffsetIndex, Times: e.TimeIndex, Producers: producers, Epochs: e.EpochFile,
+		Aborts: seglog.EncodeAborted(aborts),
 	}, nil
 }
 
 func (t *Tier) describe(r *replica, u *upload, e *seglog.Export) (err error) {
-	u.Epochs, u.NoAborts = toEpochStarts(e.Epochs), len(e.TxnIndex) == 0
-	if len(u.Epochs) == 0 {
+	if u.Epochs = toEpochStarts(e.Epochs); len(u.Epochs) == 0 {
 		return fmt.Errorf("the records before offset %d have a format without leader epochs, and cannot be "+
 			"tiered; delete them with kafka-delete-records", u.End)
 	}
@@ -52,9 +60,6 @@ func (t *Tier) describe(r *replica, u *upload, e *seglog.Export) (err error) {
 	damaged, err := checksumBlocks(&u.Segment, &e.Data, u.blocks)
 	if err == nil && damaged {
 		err = scrub(r, u) // If that changes the file, checkedSegment fails this attempt.
-	}
-	if hole := r.RepairableHoleIn(u.Start, u.End); err == nil && hole != nil {
-		err = fmt.Errorf("waiting for another replica to repair the segment: %w", hole)
 	}
 	return err
 }

@@ -3,7 +3,6 @@ package remotelog
 import (
 	"errors"
 	"fmt"
-	"sort"
 
 	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -103,7 +102,7 @@ func (rd reader) readSpan(span tier.Span, read *partition.RemoteRead) (
 		}
 		n := countFitting(batches, read, min(span.To, read.Bound))
 		if n > 0 && read.Committed {
-			if got.Aborted, err = rd.aborted(span.From, batches[n-1].Last+1); err != nil {
+			if got.Aborted, err = rd.aborted(span, l, batches[n-1].Last+1); err != nil {
 				return got, false, err
 			}
 		}
@@ -152,47 +151,6 @@ func (rd reader) readAhead(span tier.Span, l *layout, i int, sequential bool) {
 			i = l.firstBlock(span.From)
 		}
 	}
-}
-
-// aborted lists the aborted transactions that overlap the offsets from to to-1. A transaction is indexed
-// where its marker is, so the search goes on through later segments, and then the local log, until everything
-// that began before offset to is known to have ended.
-func (rd reader) aborted(from, to batch.Offset) (list []seglog.AbortedTxn, err error) {
-	defer func() { seglog.SortAborted(list) }()
-	at := from
-	for at < rd.LocalStart {
-		span, err := rd.spanAt(at)
-		if err != nil {
-			return nil, err
-		}
-		if at = span.To; span.NoAborts && span.From > from {
-			continue
-		}
-		l, err := rd.t.layoutOf(rd.r, &span.Segment.Segment, false)
-		if err != nil {
-			return nil, err
-		}
-		first := sort.Search(len(l.aborted), func(i int) bool { return l.aborted[i].Last >= span.From })
-		for _, txn := range l.aborted[first:] {
-			if txn.Last >= span.To {
-				break
-			}
-			if txn.First < to {
-				list = append(list, txn)
-			}
-			if txn.LastStable >= to {
-				return list, nil
-			}
-		}
-		if span.Whole() && l.firstOpen >= to {
-			return list, nil
-		}
-	}
-	local, err := rd.r.Log().Aborted(at, to)
-	if rd.r.LocalStart() > at {
-		return nil, seglog.ErrChanged
-	}
-	return append(list, local...), err
 }
 
 // OffsetForTime implements partition.RemoteTier.

@@ -53,27 +53,41 @@ func (t *Tier) restore(r *replica, leaderEpoch int32, source meta.NodeID) error 
 			from = max(from, pending)
 		}
 	}
-	segment, err := t.findRestorePoint(r, client, from)
-	if errors.Is(err, errNoRestorePoint) && role.CatchingUp { // No leader will correct the source's log start.
-		if err = t.checkDeleted(t.catalogOf(r.id), r, localStart); err == nil {
-			err = r.ResetToLeader(leaderEpoch, localStart, math.MaxInt64)
-		}
-		return err
-	} else if err != nil {
-		return err
-	}
-	_, indexes, err := t.readObjects(&segment.Segment)
-	if err != nil {
-		return err
-	}
 	if role.CatchingUp { // The source may have missed a deletion.
 		logStart = max(logStart, r.LogStart())
 	}
-	prefix, err := prefixOf(&segment.Segment, indexes, logStart)
-	if err != nil {
-		return fmt.Errorf("%s: %w", segment.Key(t.prefix), err)
+	bounds := sourceBounds{logStart, localStart}
+	segment, err := t.findRestorePoint(r, client, from)
+	if err == nil {
+		return t.restartAfter(r, leaderEpoch, segment, bounds)
+	} else if !errors.Is(err, errNoRestorePoint) {
+		return err
 	}
-	return r.RestartAfterRemote(leaderEpoch, localStart, segment.End, prefix)
+	if found, err := t.restoreByCopying(r, client, bounds); found || err != nil {
+		return err
+	}
+	if role.CatchingUp { // No leader will correct the source's log start.
+		if err = t.checkDeleted(t.catalogOf(r.id), r, localStart); err == nil {
+			err = r.ResetToLeader(leaderEpoch, localStart, math.MaxInt64)
+		}
+	}
+	return err
+}
+
+// sourceBounds are the offsets between which a source's records are only in remote storage.
+type sourceBounds struct{ logStart, localStart batch.Offset }
+
+// restartAfter empties the replica's log, which then continues a segment.
+func (t *Tier) restartAfter(r *replica, leaderEpoch int32, s *tier.Segment, source sourceBounds) error {
+	_, indexes, err := t.readObjects(&s.Segment)
+	if err != nil {
+		return err
+	}
+	prefix, err := prefixOf(&s.Segment, indexes, source.logStart)
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.Key(t.prefix), err)
+	}
+	return r.RestartAfterRemote(leaderEpoch, source.localStart, s.End, prefix)
 }
 
 var errNoRestorePoint = errors.New("no segment of the source's log")

@@ -38,6 +38,7 @@ func (t *Tier) runRounds() {
 // round gives each catalog a goroutine of its own, so that one without a leader does not hold up the others.
 func (t *Tier) round() {
 	t.layouts.dropIdle()
+	t.inherited.dropIdle()
 	t.blocks.dropIdle()
 	t.dropRemovedReplicas()
 	catalogs, byCatalog := t.catalogs(), map[*catalog][]*replica{}

@@ -41,6 +41,8 @@ type Config struct {
 const (
 	// maxLayoutCache bounds the memory for the layouts of segments, whatever the configuration allows on disk.
 	maxLayoutCache = 16 << 20
+	// maxInheritedCache bounds the memory for aborts across segments. It suffices for about 60,000 segments.
+	maxInheritedCache = 16 << 20
 	// closeWait is how long Close waits for calls that cannot be interrupted, as on a hung network mount.
 	closeWait = 5 * time.Second
 )
@@ -59,9 +61,10 @@ type Tier struct {
 	readers                                  slots
 	settings                                 atomic.Pointer[settings]
 
-	layouts *cache[[16]byte, *layout]
-	blocks  *cache[blockKey, *block]
-	totals  Counters
+	layouts   *cache[[16]byte, *layout]
+	inherited *cache[spanKey, spanAborts]
+	blocks    *cache[blockKey, *block]
+	totals    Counters
 
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -112,6 +115,8 @@ func New(cfg *Config) *Tier {
 		"remote.log.manager.fetch.quota.window.size.seconds")
 	pending := node.Int("remote.log.reader.max.pending.tasks")
 	t.layouts = newCache[[16]byte, *layout](pending, t.spawnRead)
+	t.inherited = newCache[spanKey, spanAborts](pending, t.spawnRead)
+	t.inherited.setLimit(maxInheritedCache)
 	t.blocks = newCache[blockKey, *block](pending, t.spawnRead)
 	t.blocks.setLimit(node.Int64("kalda.remote.cache.bytes"))
 	t.ApplySettings(node.Scope)
