@@ -1,7 +1,9 @@
 package clustertest
 
 import (
+	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
+	"github.com/kalda/kalda/internal/server/partition"
 )
 
 // copyAfterDamage writes while the store is down, damages a file of the leader alone, and has it copy its log.
@@ -80,4 +83,120 @@ func TestTiered_DamagedTransactionIndexIsNotCopied(t *testing.T) {
 			})
 		})
 	}
+}
+
+// One bit turns the local marker of remote records into a commit, while the intact replica is down.
+func TestTiered_DamagedMarkerHoldsBackRemoteRecords(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("__transaction_state", []int32{4})
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000")
+		p := c.begin("x")
+		c.transact(p, "aborted")
+		time.Sleep(7 * time.Second)
+		c.Produce("t", 0, "a")
+		c.must(c.alter("segment.ms=3600000"))
+		c.must(p.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(time.Second)
+		c.Produce("t", 0, "b")
+		c.must(c.alter("local.retention.bytes=1"))
+		c.awaitOffset(partition.EarliestLocal, 1)
+		time.Sleep(3 * time.Second)
+		c.Node(3).Stop()
+		c.AwaitISR("t", 0, 2)
+		n := c.Node(2)
+		n.Kill()
+		c.must(n.Disk.Remove("/data/t-0/00000000000000000001.txnindex"))
+		editSegment(t, n, "/data/t-0/00000000000000000001.log", func(b []byte) []byte {
+			b[bytes.LastIndex(b, []byte{8, 0, 0, 0, 0, 12})+4] ^= 1
+			return b
+		})
+		n.Start()
+		for range 60 {
+			time.Sleep(time.Second)
+			if answers, _ := c.fetch(n, "t"); len(answers[0].RecordBatches) > 0 && len(answers[0].AbortedTransactions) == 0 {
+				t.Fatal("a read_committed fetch got the record without its abort")
+			}
+		}
+		c.Node(3).Start()
+		time.Sleep(time.Minute)
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
+
+// A power cut takes a follower's snapshot. It rebuilds it before it deletes a damaged segment, and then leads.
+func TestTiered_DamagedHeaderDoesNotReachASnapshot(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000")
+		p := c.Producer(kgo.TransactionalID("x"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		c.must(p.BeginTransaction())
+		c.transact(p, "aborted, and larger than a marker"+strings.Repeat("!", 20))
+		time.Sleep(7 * time.Second)
+		c.Produce("t", 0, "a")
+		c.must(p.EndTransaction(t.Context(), kgo.TryAbort))
+		c.awaitOffset(partition.LatestTiered, 0)
+		c.must(c.alter("segment.ms=3600000"))
+		time.Sleep(2 * time.Minute)
+		n := c.Node(3)
+		c.PowerOff(LoseUnsynced, n)
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		time.Sleep(20 * time.Second)
+		editSegment(t, n, "/data/t-0/00000000000000000000.log",
+			func(b []byte) []byte { b[22] ^= 0x10; return b }) // the transactional flag
+		c.must(c.alter("local.retention.bytes=1"))
+		time.Sleep(3 * time.Minute)
+		c.Node(2).Stop()
+		c.must(c.alter("local.retention.ms=1000"))
+		c.awaitRemote()
+		wantValues(t, c.Consume("t", 0), "a")
+	})
+}
+
+func TestTiered_DamagedHeaderBeforeTheLogStartStopsNoCopy(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.copyAfterDamage(func() {
+			for _, v := range []string{"deleted", "b", "c"} {
+				c.Produce("t", 0, v)
+			}
+			time.Sleep(6 * time.Second)
+			c.Produce("t", 0, "d")
+			deleteBeforeOffset(c.Cluster, 1)
+		}, func() {
+			editSegment(t, c.Node(2), "/data/t-0/00000000000000000000.log",
+				func(b []byte) []byte { clear(b[:40]); return b })
+		})
+		wantValues(t, c.Consume("t", 0), "b", "c", "d")
+	})
+}
+
+// One bit turns the leader's first epoch from 0 into 1, so that a segment seems to precede its log.
+func TestTiered_DamagedEpochFileDeletesNoSegment(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=1000")
+		c.addSegments("a")
+		for _, id := range []int32{2, 3} {
+			c.Node(id).Stop()
+			c.Node(id).Start()
+			c.AwaitISR("t", 0, 2, 3)
+		}
+		c.addSegments("b")
+		c.Node(3).Stop()
+		c.Node(2).Stop()
+		editSegment(t, c.Node(2), "/data/t-0/leader-epoch-checkpoint", func(b []byte) []byte {
+			return bytes.Replace(b, []byte("\n0 0\n"), []byte("\n1 0\n"), 1)
+		})
+		c.Start()
+		time.Sleep(time.Minute)
+		c.Node(2).Stop()
+		wantValues(t, c.Consume("t", 0), "a", "b")
+
+		c.must(c.Node(2).Disk.Remove("/data/t-0/leader-epoch-checkpoint"))
+		c.Node(2).Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(3).Stop()
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
 }

@@ -56,6 +56,9 @@ func (l *Lineage) RetainedStart(retention Limits, nowMs, uncopiedBytes int64) ba
 // leaders cannot each delete a copy on account of the other's.
 func (l *Lineage) Obsolete(leaderEpoch batch.Epoch, lowWatermark batch.Offset) (obsolete []*Segment) {
 	firstEpoch := EpochAt(l.Epochs, lowWatermark)
+	if l.FirstAvailable() > l.LogStart { // No record confirms that epoch, and the epoch file has no checksum.
+		firstEpoch = -1
+	}
 	for _, s := range l.Segments.list {
 		switch last := s.LastEpoch(); {
 		case last > leaderEpoch && s.State != tiering.DeleteStarted:

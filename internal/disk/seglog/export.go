@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/kalda/kalda/internal/format/batch"
@@ -87,8 +88,9 @@ func (e *Export) indexBatches(s *SealedSegment) error {
 		scratch.note(h, exportIndexInterval)
 		return true
 	})
-	if err == nil && end < s.Size {
-		err = fmt.Errorf("%s: %w: no batch at position %d", s.seg.name(suffixLog), ErrCorrupt, end)
+	if err == nil && end < s.Size { // The damage may lie before the log start, where Scrub does not look.
+		err = cmp.Or(s.seg.log.rescan(s.seg, end),
+			fmt.Errorf("%s: %w: no batch at position %d", s.seg.name(suffixLog), ErrCorrupt, end))
 	}
 	scratch.noteTime(scratch.maxTime, scratch.maxOffset)
 	e.MaxTimestamp, e.OffsetIndex, e.TimeIndex = scratch.maxTime, scratch.offsets.tail, scratch.times.tail

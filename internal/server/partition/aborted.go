@@ -35,24 +35,56 @@ func (p *Partition) AbortedIn(s *seglog.Slice, from, bound batch.Offset) ([]segl
 	return log.AbortedIn(s, from, bound)
 }
 
-// checkOutcomesKnown needs only the first hole that awaits a repair: a transaction that begins before it and
-// is open at a later one is open at both. The caller holds mu.
+// checkOutcomesKnown fails if a slice reaches a transaction that is open at a hole. The caller holds mu.
 func (p *Partition) checkOutcomesKnown(s *seglog.Slice, from batch.Offset) error {
+	first, hole, err := p.firstUnknownOutcome(from)
+	if hole == nil {
+		return err
+	}
+	end, err := s.EndOffset()
+	if err == nil && (end > first || end == seglog.NoOffset) {
+		return hole
+	}
+	return err
+}
+
+// boundOfKnownOutcomes is the same check for a read of the remote tier, which is made before it. It lowers
+// the read's bound to the first such transaction.
+func (p *Partition) boundOfKnownOutcomes(from, bound batch.Offset) (batch.Offset, error) {
+	if !p.Log().WasDamagedAfter(from) {
+		return bound, nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.loadProducers(); err != nil {
+		return 0, err
+	}
+	bound = min(bound, p.Bound(ReadCommitted))
+	first, hole, err := p.firstUnknownOutcome(from)
+	switch {
+	case hole == nil:
+		return bound, err
+	case first <= from:
+		return 0, hole
+	}
+	return min(bound, first), nil
+}
+
+// firstUnknownOutcome returns the first offset of the transactions that are open at a hole after offset from,
+// or a nil hole. It needs only the first hole that awaits a repair: a transaction that begins before it and
+// is open at a later one is open at both. The caller holds mu.
+func (p *Partition) firstUnknownOutcome(from batch.Offset) (batch.Offset, *seglog.HoleError, error) {
 	for _, hole := range p.Log().Holes() {
 		if hole.First <= from || !p.awaitsRepair(hole) {
 			continue
 		}
 		first, err := p.firstOpenAt(hole)
 		if err != nil || first >= hole.First {
-			return err
+			return 0, nil, err
 		}
-		end, err := s.EndOffset()
-		if err == nil && (end > first || end == seglog.NoOffset) {
-			return hole
-		}
-		return err
+		return first, hole, nil
 	}
-	return nil
+	return 0, nil, nil
 }
 
 // firstOpenAt returns the first offset of the transactions that are open at a hole, according to the log or

@@ -181,6 +181,11 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 // rebuildSnapshot writes the snapshot at offset o. Appends go on while it reads the log. A truncation or a
 // repair replaces the loaded producers, and makes it fail.
 func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *replica.Producers) error {
+	if log.Tiered() && o > log.LogStart() {
+		if err := p.verifySinceSnapshot(log, o); err != nil {
+			return err
+		}
+	}
 	state, from, err := p.replayProducers(log, o, nil)
 	p.mu.Lock()
 	defer p.mu.Unlock()

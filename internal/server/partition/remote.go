@@ -1,7 +1,9 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -74,6 +76,14 @@ func (p *Partition) OnRemoteProgress() {
 
 // ReadRemote reads from an offset for which IsRemote holds.
 func (p *Partition) ReadRemote(r *RemoteRead) (seglog.Slice, []seglog.AbortedTxn, error) {
+	if r.Committed {
+		bound, err := p.boundOfKnownOutcomes(r.From, r.Bound)
+		if err != nil {
+			return seglog.Slice{}, nil, err
+		}
+		r = new(*r)
+		r.Bound = bound
+	}
 	got, err := p.env.Remote.Read(p, r)
 	if err != nil {
 		return seglog.Slice{}, nil, err
@@ -193,6 +203,9 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 // The replay also finds damaged base offsets, which the log then corrects or lists among its holes.
 func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
 	log := p.Log()
+	if err := p.verifySinceSnapshot(log, s.Base); err != nil {
+		return nil, err
+	}
 	state, from, err := p.replayProducers(log, s.Base, nil)
 	if err != nil {
 		return nil, err
@@ -215,11 +228,31 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 	return aborts, nil
 }
 
-// RepairableHoleIn returns damage between two offsets that another replica may still repair, or nil.
-func (p *Partition) RepairableHoleIn(from, to batch.Offset) *seglog.HoleError {
+// verifySinceSnapshot precedes a replay up to offset end whose result will outlive the batches. A replay
+// reads headers without their checksums, and no repair reaches the remote tier or a deleted segment.
+func (p *Partition) verifySinceSnapshot(log *seglog.Log, end batch.Offset) error {
+	from, _, err := log.LatestProducers(end)
+	if from = max(from, log.StartOffset()); err == nil && from < end {
+		err = p.Verify(from, end)
+	}
+	return err
+}
+
+// Verify has the log record the damage between two offsets, and fails while another replica may repair it.
+func (p *Partition) Verify(from, to batch.Offset) (err error) {
+	const step = 8 << 20
+	for at := from; at < to && err == nil; {
+		at, _, err = p.Log().Scrub(at, step)
+	}
+	return cmp.Or(err, p.CheckRepaired(from, to))
+}
+
+// CheckRepaired fails if there is damage between two offsets that another replica may
+// still repair.
+func (p *Partition) CheckRepaired(from, to batch.Offset) error {
 	for _, hole := range p.Log().Holes() {
 		if hole.First < to && hole.Next > from && p.awaitsRepair(hole) {
-			return hole
+			return fmt.Errorf("waiting for another replica to repair the segment: %w", hole)
 		}
 	}
 	return nil

@@ -12,9 +12,6 @@ import (
 	"github.com/kalda/kalda/internal/format/tiering"
 )
 
-// scrubBytes is how much of a damaged segment is verified at a time.
-const scrubBytes = 8 << 20
-
 // export opens the segment of an upload and completes its description. The copy will replace all replicas, so
 // damage is copied only if no replica can repair it.
 func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, error) {
@@ -24,7 +21,7 @@ func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, 
 	}
 	e, err := u.source.Export()
 	if errors.Is(err, seglog.ErrCorrupt) {
-		err = errors.Join(err, scrub(r, u))
+		err = errors.Join(err, r.Verify(u.Start, u.End))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -33,8 +30,8 @@ func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, 
 	if err = t.describe(r, u, e); err == nil {
 		aborts, err = r.AbortsIn(&u.source)
 	}
-	if hole := r.RepairableHoleIn(u.Start, u.End); err == nil && hole != nil {
-		err = fmt.Errorf("waiting for another replica to repair the segment: %w", hole)
+	if err == nil {
+		err = r.CheckRepaired(u.Start, u.End)
 	}
 	if err != nil {
 		e.Data.Release()
@@ -59,15 +56,7 @@ func (t *Tier) describe(r *replica, u *upload, e *seglog.Export) (err error) {
 	u.blocks = tiering.SplitBlocks(&u.Segment, e.OffsetIndex, tiering.BlockSize)
 	damaged, err := checksumBlocks(&u.Segment, &e.Data, u.blocks)
 	if err == nil && damaged {
-		err = scrub(r, u) // If that changes the file, checkedSegment fails this attempt.
-	}
-	return err
-}
-
-// scrub has the log record the damage in a segment, which starts its repair.
-func scrub(r *replica, u *upload) (err error) {
-	for at := u.Start; at < u.End && err == nil; {
-		at, _, err = r.Log().Scrub(at, scrubBytes)
+		err = r.Verify(u.Start, u.End) // If that changes the file, checkedSegment fails this attempt.
 	}
 	return err
 }
