@@ -3,6 +3,7 @@ package clustertest
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -154,20 +155,86 @@ func TestTiered_DamagedHeaderDoesNotReachASnapshot(t *testing.T) {
 	})
 }
 
-func TestTiered_DamagedHeaderBeforeTheLogStartStopsNoCopy(t *testing.T) {
+// After a power cut, a follower loads its producers from a damaged marker, and saves them at once.
+func TestTiered_DamagedMarkerIsRepairedBeforeItsSegmentIsDeleted(t *testing.T) {
 	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
-		c.copyAfterDamage(func() {
-			for _, v := range []string{"deleted", "b", "c"} {
-				c.Produce("t", 0, v)
-			}
-			time.Sleep(6 * time.Second)
-			c.Produce("t", 0, "d")
-			deleteBeforeOffset(c.Cluster, 1)
-		}, func() {
-			editSegment(t, c.Node(2), "/data/t-0/00000000000000000000.log",
-				func(b []byte) []byte { clear(b[:40]); return b })
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("__transaction_state", []int32{4})
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "local.retention.ms=150000")
+		p := c.begin("x")
+		c.transact(p, "aborted")
+		c.must(p.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(300 * time.Millisecond)
+		values := slices.Repeat([]string{"a"}, partition.MaxReplay+1)
+		c.Produce("t", 0, values...)
+		end := c.offset(partition.Latest)
+		time.Sleep(2 * time.Minute)
+		n := c.Node(3)
+		c.PowerOff(LoseUnsynced, n)
+		editSegment(t, n, "/data/t-0/00000000000000000000.log", func(b []byte) []byte {
+			marker := bytes.LastIndex(b, []byte{8, 0, 0, 0, 0, 12}) - 65
+			b[marker+49] ^= 1 // its producer id
+			return b
 		})
-		wantValues(t, c.Consume("t", 0), "b", "c", "d")
+		c.awaitOffset(partition.EarliestLocal, end)
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		time.Sleep(time.Minute)
+		c.Node(2).Stop()
+		c.Produce("t", 0, "b")
+		wantValues(t, c.Consume("t", 0), append(values, "b")...)
+	})
+}
+
+func TestTiered_DamageBeforeTheLogStartStopsNoCopyOrLookUp(t *testing.T) {
+	for name, edit := range map[string]func([]byte) []byte{
+		"header": func(b []byte) []byte { clear(b[:40]); return b }, "value": corruptText("deleted"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+				c.copyAfterDamage(func() {
+					for _, v := range []string{"deleted", "b", "c"} {
+						c.Produce("t", 0, v)
+					}
+					time.Sleep(6 * time.Second)
+					c.Produce("t", 0, "d")
+					deleteBeforeOffset(c.Cluster, 1)
+				}, func() { editSegment(t, c.Node(2), "/data/t-0/00000000000000000000.log", edit) })
+				wantValues(t, c.Consume("t", 0), "b", "c", "d")
+				c.wantOffset(1, 1)
+			})
+		})
+	}
+}
+
+// The follower loads its producers from a damaged header, and its next roll saves them.
+func TestTiered_DamagedHeaderDoesNotReachTheSnapshotOfARoll(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("__transaction_state", []int32{4})
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000")
+		p := c.Producer(kgo.TransactionalID("x"), kgo.TransactionTimeout(14*time.Minute),
+			kgo.ProducerBatchCompression(kgo.NoCompression()))
+		c.must(p.BeginTransaction())
+		c.transact(p, "aborted, and larger than a marker"+strings.Repeat("!", 20))
+		time.Sleep(7 * time.Second)
+		c.Produce("t", 0, "a")
+		time.Sleep(2 * time.Minute)
+		n := c.Node(3)
+		c.PowerOff(LoseUnsynced, n)
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		time.Sleep(7 * time.Second) // The scrub's first pass is over, and the producers are not loaded yet.
+		editSegment(t, n, "/data/t-0/00000000000000000000.log", func(b []byte) []byte { b[22] ^= 0x10; return b })
+		c.Produce("t", 0, "b")
+		c.must(c.alter("segment.ms=3600000"))
+		c.must(p.EndTransaction(t.Context(), kgo.TryAbort))
+		c.must(c.alter("local.retention.bytes=1"))
+		time.Sleep(3 * time.Minute)
+		c.Node(2).Stop()
+		c.must(c.alter("local.retention.ms=1000"))
+		c.awaitRemote()
+		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }
 

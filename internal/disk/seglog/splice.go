@@ -77,6 +77,18 @@ func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read 
 	return end, size - pos, l.fault("scrub", l.rescan(s, pos))
 }
 
+// ScrubRange verifies the batches from one offset to another, and some after that.
+func (l *Log) ScrubRange(from, to batch.Offset) (err error) {
+	for from < to && err == nil {
+		var next batch.Offset
+		if next, _, err = l.Scrub(from, scrubChunk); next <= from { // The log was truncated meanwhile.
+			break
+		}
+		from = next
+	}
+	return err
+}
+
 // scrubChunk is how much Scrub reads at once.
 const scrubChunk = 128 << 10
 

@@ -69,6 +69,13 @@ func (p *Partition) replayProducers(
 		// their markers.
 		state.ForgetTransactionsBefore(first)
 	}
+	// A replay reads headers without their checksums. In a tiered log its result decides about records that
+	// outlive the local batches, on all replicas.
+	if log.Tiered() {
+		if err := log.ScrubRange(from, end); err != nil {
+			return nil, 0, err
+		}
+	}
 	if from < end && p.mayBeCompacted(log) {
 		if err := forgetCompactedTransactions(log, state, from); err != nil {
 			return nil, 0, err
@@ -172,6 +179,9 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 	if err == nil && newest != o { // A power cut or a move leaves segments without their snapshots.
 		err = p.rebuildSnapshot(log, o, loaded)
 	}
+	if err == nil && log.Tiered() && o > log.LogStart() { // The snapshot may stem from damaged batches.
+		err = p.CheckRepaired(log.StartOffset(), o)
+	}
 	if err != nil {
 		return err
 	}
@@ -181,11 +191,6 @@ func (p *Partition) SecureProducers(o batch.Offset) error {
 // rebuildSnapshot writes the snapshot at offset o. Appends go on while it reads the log. A truncation or a
 // repair replaces the loaded producers, and makes it fail.
 func (p *Partition) rebuildSnapshot(log *seglog.Log, o batch.Offset, loaded *replica.Producers) error {
-	if log.Tiered() && o > log.LogStart() {
-		if err := p.verifySinceSnapshot(log, o); err != nil {
-			return err
-		}
-	}
 	state, from, err := p.replayProducers(log, o, nil)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -203,9 +202,6 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 // The replay also finds damaged base offsets, which the log then corrects or lists among its holes.
 func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
 	log := p.Log()
-	if err := p.verifySinceSnapshot(log, s.Base); err != nil {
-		return nil, err
-	}
 	state, from, err := p.replayProducers(log, s.Base, nil)
 	if err != nil {
 		return nil, err
@@ -226,25 +222,6 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 		return s.IndexedAborts()
 	}
 	return aborts, nil
-}
-
-// verifySinceSnapshot precedes a replay up to offset end whose result will outlive the batches. A replay
-// reads headers without their checksums, and no repair reaches the remote tier or a deleted segment.
-func (p *Partition) verifySinceSnapshot(log *seglog.Log, end batch.Offset) error {
-	from, _, err := log.LatestProducers(end)
-	if from = max(from, log.StartOffset()); err == nil && from < end {
-		err = p.Verify(from, end)
-	}
-	return err
-}
-
-// Verify has the log record the damage between two offsets, and fails while another replica may repair it.
-func (p *Partition) Verify(from, to batch.Offset) (err error) {
-	const step = 8 << 20
-	for at := from; at < to && err == nil; {
-		at, _, err = p.Log().Scrub(at, step)
-	}
-	return cmp.Or(err, p.CheckRepaired(from, to))
 }
 
 // CheckRepaired fails if there is damage between two offsets that another replica may

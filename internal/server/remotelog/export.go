@@ -21,7 +21,7 @@ func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, 
 	}
 	e, err := u.source.Export()
 	if errors.Is(err, seglog.ErrCorrupt) {
-		err = errors.Join(err, r.Verify(u.Start, u.End))
+		err = errors.Join(err, r.Log().ScrubRange(u.Start, u.End))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -56,7 +56,7 @@ func (t *Tier) describe(r *replica, u *upload, e *seglog.Export) (err error) {
 	u.blocks = tiering.SplitBlocks(&u.Segment, e.OffsetIndex, tiering.BlockSize)
 	damaged, err := checksumBlocks(&u.Segment, &e.Data, u.blocks)
 	if err == nil && damaged {
-		err = r.Verify(u.Start, u.End) // If that changes the file, checkedSegment fails this attempt.
+		err = r.Log().ScrubRange(u.Start, u.End) // If that changes the file, checkedSegment fails this attempt.
 	}
 	return err
 }

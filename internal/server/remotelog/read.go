@@ -187,17 +187,35 @@ func (rd reader) findTime(span tier.Span, ts int64) (result seglog.TimedOffset, 
 			continue
 		}
 		key, cached := rd.blockOf(s, l, i, false)
-		if t.blocks.finish(key); cached.err != nil {
+		if t.blocks.finish(key); cached.value == nil {
 			return result, false, cached.err
 		}
-		for _, ref := range cached.value.batches {
-			if ref.Last >= span.To {
-				return result, false, nil
+		if result, found, err = rd.findTimeIn(cached.value, span, ts); found || err != nil {
+			return result, found, err
+		}
+		if n := len(cached.value.batches); n > 0 && cached.value.batches[n-1].Last+1 >= span.To {
+			break
+		}
+	}
+	return result, false, nil
+}
+
+// findTimeIn searches a block's part of a span. Damage matters only if it may hide the answer.
+func (rd reader) findTimeIn(b *block, span tier.Span, ts int64) (
+	result seglog.TimedOffset, found bool, err error,
+) {
+	for at := span.From; at < span.To; {
+		batches, err := b.from(at)
+		if err != nil || len(batches) == 0 {
+			return result, false, err
+		}
+		for _, ref := range batches {
+			if at = ref.Last + 1; at > span.To {
+				break
 			}
-			result, found, err = seglog.FindTime(cached.value.data[ref.pos:ref.end()], ts, span.From,
-				&rd.r.Config().Codec)
+			result, found, err = seglog.FindTime(b.data[ref.pos:ref.end()], ts, span.From, &rd.r.Config().Codec)
 			if err != nil {
-				return result, false, t.readFailure(rd.r, s, err)
+				return result, false, rd.t.readFailure(rd.r, &span.Segment.Segment, err)
 			} else if found {
 				return result, true, nil
 			}
