@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -398,5 +399,26 @@ func TestTiered_TransactionReachesOverMoreIndexesThanAreCached(t *testing.T) {
 		c.addSegments("b")
 		c.Store.SetFault(storetest.Slow)
 		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}
+
+// A write that has failed takes effect when its segment may have been copied again, and have expired.
+func TestTiered_LateWriteLeavesNoObject(t *testing.T) {
+	properties := append(slices.Clone(tieringProperties), "remote.log.manager.task.interval.ms=50")
+	Run(t, Config{Combined: 1, Properties: properties}, func(t *testing.T, cluster *Cluster) {
+		c := tieredCluster{cluster}
+		c.CreateTopicOn("t", []int32{1}, "remote.storage.enable=true", "retention.ms=1000")
+		c.Store.SetFault(storetest.Late)
+		c.Produce("t", 0, "a")
+		for len(c.Store.Objects()) == 0 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		c.Store.SetFault(storetest.Healthy)
+		time.Sleep(time.Minute)
+		c.wantOffset(partition.Earliest, 1)
+		for key := range c.Store.Objects() {
+			t.Error("left in the store:", key)
+		}
 	})
 }

@@ -14,8 +14,13 @@ import (
 	"github.com/kalda/kalda/internal/server/partition"
 )
 
-// quotaPause is how long an upload waits before it asks the quota again.
-const quotaPause = 10 * time.Millisecond
+const (
+	// quotaPause is how long an upload waits before it asks the quota again.
+	quotaPause = 10 * time.Millisecond
+	// lateWriteWait is how long a copy stays unfinished after a write that failed. That write may still take
+	// effect, and a finished segment's objects are deleted only once.
+	lateWriteWait = 10 * time.Second
+)
 
 // upload is one copy of a segment, which takes these steps:
 //
@@ -31,7 +36,8 @@ type upload struct {
 	source      seglog.SealedSegment
 	leaderEpoch int32
 	blocks      []tiering.Block
-	stored      bool // Step 3 has passed, so step 4 may have taken effect whatever its result was.
+	failedAt    time.Time // when a write last failed
+	stored      bool      // Step 3 has passed, so step 4 may have taken effect whatever its result was.
 }
 
 // startCopying starts the copying task if a segment is due, or if a former leader has a copy to give up.
@@ -180,6 +186,11 @@ func (t *Tier) storeSegment(c *catalog, r *replica, u *upload) error {
 	}
 	if err == nil {
 		err = t.store.Put(t.ctx, key+tiering.SuffixManifest, bytes.NewReader(manifest), int64(len(manifest)), nil)
+	}
+	if err != nil {
+		u.failedAt = time.Now()
+	} else if wait := lateWriteWait - time.Since(u.failedAt); wait > 0 && !sleep(t.ctx, wait) {
+		err = t.ctx.Err()
 	}
 	return err
 }
