@@ -422,3 +422,40 @@ func TestTiered_LateWriteLeavesNoObject(t *testing.T) {
 		}
 	})
 }
+
+// Compaction reaches the first of a transaction's segments. A follower later rebuilds its snapshots without them.
+func TestTiered_AbortThatCompactionHasReachedSurvivesAPowerCut(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("__transaction_state", []int32{4})
+		c.CreateTopicOn("t", []int32{2, 3}, "cleanup.policy=compact", "segment.ms=5000",
+			"min.compaction.lag.ms=150000", "min.cleanable.dirty.ratio=0.01")
+		write := func(p *kgo.Client, value string, pause time.Duration) {
+			record := &kgo.Record{Topic: "t", Key: []byte(value), Value: []byte(value)}
+			c.must(p.ProduceSync(t.Context(), record).FirstErr())
+			time.Sleep(pause)
+		}
+		txn, plain := c.begin("x"), c.Producer()
+		write(txn, "aborted0", 2*time.Minute)
+		write(txn, "aborted1", time.Minute)
+		write(plain, "a", 7*time.Second)
+		write(plain, "b", 0)
+		c.must(c.alter("segment.ms=36000000"))
+		c.must(txn.EndTransaction(t.Context(), kgo.TryAbort))
+		time.Sleep(40 * time.Second) // The cleaner takes the first segment.
+		c.must(c.alter("cleanup.policy=delete"))
+		time.Sleep(time.Second)
+		c.must(c.alter("remote.storage.enable=true", "local.retention.ms=90000"))
+		c.awaitOffset(partition.EarliestLocal, 2)
+		c.must(c.alter("local.retention.ms=3600000"))
+		time.Sleep(2 * time.Second)
+		c.PowerOff(LoseUnsynced, c.Node(3))
+		c.Node(3).Start()
+		time.Sleep(20 * time.Second)
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(2).Stop()
+		c.must(c.alter("local.retention.ms=1000"))
+		c.awaitRemote()
+		wantValues(t, c.Consume("t", 0), "a", "b")
+	})
+}

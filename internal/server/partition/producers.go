@@ -139,19 +139,25 @@ func (p *Partition) mayBeCompacted(log *seglog.Log) bool {
 
 // forgetCompactedTransactions closes the transactions that are open in the snapshot at offset end, and have
 // no batch left before it. Compaction may have removed their markers too, so a replay would never end them.
+//
+// A transaction that began in the remote tier may have batches there. It is closed only if compaction has
+// reached it, and its producer has no local batch at all, and so no marker.
 func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end batch.Offset) error {
 	unseen := state.OpenTransactions()
-	maps.DeleteFunc(unseen, func(_ int64, first batch.Offset) bool { // Its batches may be in remote storage.
-		return log.Tiered() && first < log.StartOffset() && first >= log.Cleaned()
+	isRemote := func(first batch.Offset) bool { return log.Tiered() && first < log.StartOffset() }
+	maps.DeleteFunc(unseen, func(_ int64, first batch.Offset) bool {
+		return isRemote(first) && first >= log.Cleaned()
 	})
 	if len(unseen) == 0 {
 		return nil
 	}
-	err := log.VisitHeaders(slices.Min(slices.Collect(maps.Values(unseen))), func(v batch.View) error {
-		if v.BaseOffset() >= end || len(unseen) == 0 {
+	earliest := slices.Min(slices.Collect(maps.Values(unseen)))
+	err := log.VisitHeaders(earliest, func(v batch.View) error {
+		base, first := v.BaseOffset(), unseen[v.ProducerID()]
+		if base >= end && !isRemote(earliest) || len(unseen) == 0 {
 			return io.EOF
 		}
-		if v.BaseOffset() >= unseen[v.ProducerID()] {
+		if base >= first && (base < end || isRemote(first)) {
 			delete(unseen, v.ProducerID())
 		}
 		return nil
