@@ -141,7 +141,8 @@ func (p *Partition) mayBeCompacted(log *seglog.Log) bool {
 // no batch left before it. Compaction may have removed their markers too, so a replay would never end them.
 //
 // A transaction that began in the remote tier may have batches there. It is closed only if compaction has
-// reached it, and its producer has no local batch at all, and so no marker.
+// reached it, and its producer has no local record after the snapshot, and so no marker. Compaction empties a
+// marker before it removes it.
 func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end batch.Offset) error {
 	unseen := state.OpenTransactions()
 	isRemote := func(first batch.Offset) bool { return log.Tiered() && first < log.StartOffset() }
@@ -157,7 +158,7 @@ func forgetCompactedTransactions(log *seglog.Log, state *replica.Producers, end 
 		if base >= end && !isRemote(earliest) || len(unseen) == 0 {
 			return io.EOF
 		}
-		if base >= first && (base < end || isRemote(first)) {
+		if base >= first && (base < end || isRemote(first) && v.Count() > 0) {
 			delete(unseen, v.ProducerID())
 		}
 		return nil

@@ -188,11 +188,20 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 	if err := p.SecureProducers(o); err != nil {
 		return nil, err
 	}
-	at, snapshot, err := p.Log().LatestProducers(o)
+	log := p.Log()
+	at, snapshot, err := log.LatestProducers(o)
 	if err == nil && at != o {
 		err = seglog.ErrChanged
 	}
-	return snapshot, err
+	if err != nil || !p.mayBeCompacted(log) {
+		return snapshot, err
+	}
+	// A replica that restores from the snapshot does not know that the log was compacted.
+	state := replica.NewProducers(p.env.MaxProducers)
+	if err = state.Load(snapshot); err == nil {
+		err = forgetCompactedTransactions(log, state, o)
+	}
+	return state.Snapshot(), err
 }
 
 // AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
