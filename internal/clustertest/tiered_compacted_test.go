@@ -50,10 +50,10 @@ func TestTiered_AbortThatCompactionHasReachedSurvivesAPowerCut(t *testing.T) {
 
 // The snapshot at the local start lists a transaction whose records and marker compaction has removed.
 func TestTiered_CompactedTransactionDoesNotStayOpen(t *testing.T) {
-	for name, rebuild := range map[string]func(tieredCluster, *Node){
-		"new replica": func(_ tieredCluster, n *Node) { n.Wipe() },
-		"repair": func(c tieredCluster, n *Node) {
-			editSegment(c.t, n, "/data/t-0/00000000000000000002.log", corruptText("committed value"))
+	for name, rebuild := range map[string]func(*testing.T, *Node){
+		"new replica": func(_ *testing.T, n *Node) { n.Wipe() },
+		"repair": func(t *testing.T, n *Node) {
+			editSegment(t, n, "/data/t-0/00000000000000000002.log", corruptText("committed value"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestTiered_CompactedTransactionDoesNotStayOpen(t *testing.T) {
 				c.tierAfterCompactingATransaction()
 				want, n := len(c.Consume("t", 0)), c.Node(3)
 				n.Stop()
-				rebuild(c, n)
+				rebuild(t, n)
 				n.Start()
 				time.Sleep(5 * time.Minute)
 				c.AwaitISR("t", 0, 2, 3)

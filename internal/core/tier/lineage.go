@@ -99,15 +99,17 @@ func (l *Lineage) Spans(o batch.Offset) iter.Seq[Span] {
 	}
 }
 
-// Copied iterates over the unbroken run of spans from the local start on. Only whole spans count, because
-// only those can restore a follower.
+// Copied iterates over the unbroken run of spans from the local start on, up to its last whole one. Later
+// ones are copied again, so that a follower can restore from the newest.
 func (l *Lineage) Copied() iter.Seq[Span] {
-	return func(yield func(Span) bool) {
-		span, found := l.SpanAt(l.LocalStart)
-		for found && span.Whole() && yield(span) {
-			span, found = l.SpanAt(span.To)
+	var run []Span
+	whole := 0
+	for span, found := l.SpanAt(l.LocalStart); found; span, found = l.SpanAt(span.To) {
+		if run = append(run, span); span.Whole() {
+			whole = len(run)
 		}
 	}
+	return slices.Values(run[:whole])
 }
 
 // CopiedEnd returns the offset up to which the local log has been copied. The next copy is of the segment

@@ -106,6 +106,17 @@ func TestSegmentCountsOnlyAsFarAsItAgreesWithTheLog(t *testing.T) {
 	wantIDs(t, s.Segments(tiering.Partition{}).RestoreCandidates(120), own, 2)
 }
 
+func TestPartOfASegmentIsCopiedOnceAWholeOneFollows(t *testing.T) {
+	var s store
+	s.add(finished, 0, 100, epochs(0, 0))
+	log := epochs(0, 0, 1, 50)
+	before := s.lineage(0, 0, 200, log).CopiedEnd()
+	s.add(finished, 50, 150, epochs(1, 50))
+	if after := s.lineage(0, 0, 200, log).CopiedEnd(); before != 0 || after != 150 {
+		t.Errorf("copied up to %d, and then %d", before, after)
+	}
+}
+
 func TestSinceLastWhole(t *testing.T) {
 	var s store
 	first := s.add(finished, 0, 100, epochs(0, 0))

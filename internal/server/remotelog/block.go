@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sort"
 
+	"github.com/kalda/kalda/internal/core/tier"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
@@ -146,6 +147,23 @@ func (b *block) from(o batch.Offset) ([]batchRef, error) {
 		end++
 	}
 	return b.batches[first:end], nil
+}
+
+// visit calls fn for the block's batches in a span, and reports whether the span or fn has ended the visit.
+// Damage matters only where it may hide one of them.
+func (b *block) visit(span tier.Span, fn func(batchRef, []byte) (more bool)) (done bool, err error) {
+	for at := span.From; at < span.To; {
+		batches, err := b.from(at)
+		if err != nil || len(batches) == 0 {
+			return false, err
+		}
+		for _, ref := range batches {
+			if at = ref.Last + 1; at > span.To || !fn(ref, b.data[ref.pos:ref.end()]) {
+				return true, nil
+			}
+		}
+	}
+	return true, nil
 }
 
 // countFitting returns how many of the batches a read gets.

@@ -190,35 +190,14 @@ func (rd reader) findTime(span tier.Span, ts int64) (result seglog.TimedOffset, 
 		if t.blocks.finish(key); cached.value == nil {
 			return result, false, cached.err
 		}
-		if result, found, err = rd.findTimeIn(cached.value, span, ts); found || err != nil {
-			return result, found, err
-		}
-		if n := len(cached.value.batches); n > 0 && cached.value.batches[n-1].Last+1 >= span.To {
-			break
-		}
-	}
-	return result, false, nil
-}
-
-// findTimeIn searches a block's part of a span. Damage matters only if it may hide the answer.
-func (rd reader) findTimeIn(b *block, span tier.Span, ts int64) (
-	result seglog.TimedOffset, found bool, err error,
-) {
-	for at := span.From; at < span.To; {
-		batches, err := b.from(at)
-		if err != nil || len(batches) == 0 {
-			return result, false, err
-		}
-		for _, ref := range batches {
-			if at = ref.Last + 1; at > span.To {
-				break
-			}
-			result, found, err = seglog.FindTime(b.data[ref.pos:ref.end()], ts, span.From, &rd.r.Config().Codec)
-			if err != nil {
-				return result, false, rd.t.readFailure(rd.r, &span.Segment.Segment, err)
-			} else if found {
-				return result, true, nil
-			}
+		done, damage := cached.value.visit(span, func(_ batchRef, data []byte) bool {
+			result, found, err = seglog.FindTime(data, ts, span.From, &rd.r.Config().Codec)
+			return !found && err == nil
+		})
+		if err != nil {
+			return result, false, t.readFailure(rd.r, s, err)
+		} else if done || damage != nil {
+			return result, found, damage
 		}
 	}
 	return result, false, nil

@@ -87,19 +87,14 @@ func (t *Tier) visitSpan(span tier.Span, fn func(batchRef, []byte) error) error 
 		if err != nil {
 			return err
 		}
-		if b.damage != nil {
-			return fmt.Errorf("%s: %w", s.Key(t.prefix), b.damage)
-		}
-		for _, ref := range b.batches {
-			if ref.Last >= span.To {
-				return nil
-			}
-			if ref.Last < span.From {
-				continue
-			}
-			if err := fn(ref, b.data[ref.pos:ref.end()]); err != nil {
-				return err
-			}
+		done, damage := b.visit(span, func(ref batchRef, data []byte) bool {
+			err = fn(ref, data)
+			return err == nil
+		})
+		if damage != nil {
+			return fmt.Errorf("%s: %w", s.Key(t.prefix), damage)
+		} else if done {
+			return err
 		}
 	}
 	return nil
