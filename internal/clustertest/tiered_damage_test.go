@@ -267,3 +267,37 @@ func TestTiered_DamagedEpochFileDeletesNoSegment(t *testing.T) {
 		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }
+
+// Both replicas have the same damage, so it is copied. The follower is down while the leader deletes its segment.
+func TestTiered_FollowerDoesNotWaitForARepairFromADamagedCopy(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000", "retention.ms=-1")
+		c.Store.SetFault(storetest.Down)
+		for _, v := range []string{"a", "victim", "c"} {
+			c.Produce("t", 0, v)
+		}
+		time.Sleep(6 * time.Second)
+		c.Produce("t", 0, "d")
+		const first = "/data/t-0/00000000000000000000.log"
+		for _, id := range []int32{3, 2} {
+			c.Node(id).Kill()
+			editSegment(t, c.Node(id), first, corruptText("victim"))
+		}
+		c.Start()
+		time.Sleep(time.Minute)
+		c.Store.SetFault(storetest.Healthy)
+		c.awaitOffset(partition.LatestTiered, 2)
+		c.AwaitISR("t", 0, 2, 3)
+		follower := c.Node(5 - c.Leader("t", 0).ID)
+		follower.Stop()
+		c.must(c.alter("local.retention.bytes=1"))
+		c.awaitOffset(partition.EarliestLocal, 3)
+		follower.Start()
+		time.Sleep(10 * time.Minute)
+		if _, err := follower.Disk.Stat(first); err == nil {
+			t.Error("the follower still has the segment")
+		}
+		c.AwaitISR("t", 0, 2, 3)
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
 	"github.com/kalda/kalda/internal/server/partition"
@@ -420,5 +421,47 @@ func TestTiered_LateWriteLeavesNoObject(t *testing.T) {
 		for key := range c.Store.Objects() {
 			t.Error("left in the store:", key)
 		}
+	})
+}
+
+// A power cut takes a follower's snapshots. It is later killed between two deletions of its retention, and leads.
+func TestTiered_AbortSurvivesACrashInsideLocalRetention(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("__transaction_state", []int32{4})
+		n := c.Node(3)
+		n.Stop()
+		n.CrashAt = func(op vfs.Op, name string) Crash {
+			if op == vfs.OpRename && strings.Contains(name, "t-0/00000000000000000001.") {
+				return ProcessKilled
+			}
+			return NoCrash
+		}
+		n.Start()
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=5000")
+		p := c.begin("x")
+		c.transact(p, "aborted")
+		for _, v := range []string{"a", "b"} {
+			time.Sleep(7 * time.Second)
+			c.Produce("t", 0, v)
+		}
+		c.must(c.alter("segment.ms=3600000"))
+		c.must(p.EndTransaction(t.Context(), kgo.TryAbort))
+		c.awaitOffset(partition.LatestTiered, 1)
+		time.Sleep(2 * time.Minute)
+		c.PowerOff(LoseUnsynced, n)
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		time.Sleep(20 * time.Second)
+		c.must(c.alter("local.retention.bytes=1"))
+		time.Sleep(5 * time.Second)
+		n.Kill()
+		n.CrashAt, n.Properties = nil, []string{"log.initial.task.delay.ms=30000"} // the default
+		n.Start()
+		c.AwaitISR("t", 0, 2, 3)
+		c.Node(2).Stop()
+		c.must(c.alter("local.retention.ms=1000"))
+		c.awaitRemote()
+		wantValues(t, c.Consume("t", 0), "a", "b")
 	})
 }

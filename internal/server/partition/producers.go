@@ -64,7 +64,7 @@ func (p *Partition) replayProducers(
 	} else if err := state.Load(snapshot); err != nil {
 		return nil, 0, err // The log has checked the snapshot.
 	}
-	if !log.HasProducers(first) {
+	if !log.HasProducers(first) && !continuesRemoteTier(log) {
 		// Segments were deleted without a snapshot at their end, so this one may stem from a replay that missed
 		// their markers.
 		state.ForgetTransactionsBefore(first)
@@ -87,6 +87,12 @@ func (p *Partition) replayProducers(
 		}
 	}
 	return state, from, nil
+}
+
+// continuesRemoteTier reports whether a log's first segment follows remote records. Those before it were then
+// deleted only after a later snapshot was durable, and the transactions in that one may have remote records.
+func continuesRemoteTier(log *seglog.Log) bool {
+	return log.Tiered() && log.FirstSegmentBase() > log.LogStart()
 }
 
 // replayBatches applies the batches that begin at the offsets from to end-1.

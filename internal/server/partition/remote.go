@@ -1,8 +1,10 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalda/kalda/internal/core/replica"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -205,8 +207,9 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 }
 
 // AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
-// the transaction index has no checksum. The index is the better source only if the log is damaged, or has
-// lost the snapshot with the transactions that began in the remote tier.
+// the transaction index has no checksum. The index is the better source if the log is damaged, or has lost
+// the snapshot with the transactions that began in the remote tier. It also answers for a marker whose
+// transaction the replay does not know.
 //
 // The replay also finds damaged base offsets, which the log then corrects or lists among its holes.
 func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTxn, err error) {
@@ -216,9 +219,13 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 		return nil, err
 	}
 	lostSnapshot := from > log.LogStart() && !log.HasProducers(from)
-	err = replayBatches(log, state, s.Base, s.End, func(_ batch.View, a *replica.Aborted) error {
+	indexed, indexErr := s.IndexedAborts()
+	err = replayBatches(log, state, s.Base, s.End, func(v batch.View, a *replica.Aborted) error {
 		if a != nil {
 			aborts = append(aborts, indexEntryOf(a))
+		} else if i, found := slices.BinarySearchFunc(indexed, v.BaseOffset(), compareMarker); found &&
+			v.Control() && v.ProducerID() == indexed[i].ProducerID {
+			aborts = append(aborts, indexed[i])
 		}
 		return nil
 	})
@@ -228,10 +235,12 @@ func (p *Partition) AbortsIn(s *seglog.SealedSegment) (aborts []seglog.AbortedTx
 	case log.FirstSegmentBase() > from: // Retention has deleted batches under the replay.
 		return nil, seglog.ErrChanged
 	case lostSnapshot || len(log.Holes()) > 0:
-		return s.IndexedAborts()
+		return indexed, indexErr
 	}
 	return aborts, nil
 }
+
+func compareMarker(t seglog.AbortedTxn, o batch.Offset) int { return cmp.Compare(t.Last, o) }
 
 // CheckRepaired fails if there is damage between two offsets that another replica may
 // still repair.

@@ -119,9 +119,13 @@ func (t *Tier) loadBlock(s *tiering.Segment, l *layout, i int) (*block, error) {
 	})
 	if intact {
 		l.summaries[i].Store(summary)
-	} else {
-		b.damage = fmt.Errorf("%w: a batch between position %d and %d is damaged", tiering.ErrCorrupt, e.from, e.to)
+		return b, nil
 	}
+	cause := tiering.ErrCorrupt
+	if l.checksum { // The log was damaged before it was copied, so a repair must not wait for a better answer.
+		cause = seglog.ErrCorrupt
+	}
+	b.damage = fmt.Errorf("%w: a batch between position %d and %d is damaged", cause, e.from, e.to)
 	return b, nil
 }
 
