@@ -113,7 +113,7 @@ func (h *history) entriesRead(id meta.UUID, entries []entry, committed bool, how
 		}
 		w := h.writes[e.write-1]
 		h.storedLocked(id, e.offset, w, how)
-		if w.txn == nil || !committed {
+		if w.txn == nil || !committed || h.mayHaveLost(w.topic) { // Without its marker, a later one decides.
 			continue
 		}
 		if why := fmt.Sprintf("offset %d of %s was %s", e.offset, w.topic, how); e.aborted {

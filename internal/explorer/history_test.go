@@ -142,3 +142,14 @@ func TestHistory_AReassignmentToFewerReplicasLowersTheCopies(t *testing.T) {
 		}
 	}
 }
+
+// An unclean election can cut off an abort marker. The other topics of that transaction still abort it.
+func TestHistory_ATopicWithAnAllowedLossShowsNoOutcome(t *testing.T) {
+	h := newHistory()
+	txn := h.newTransaction("x")
+	h.writes = append(h.writes, &write{number: 1, topic: "a", txn: txn})
+	h.allowLoss("a")
+	if h.entriesRead(meta.UUID{1}, []entry{{write: 1}}, true, "read"); txn.committed != "" {
+		t.Error("the transaction counts as committed because", txn.committed)
+	}
+}
