@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/tiering"
 	"github.com/kalda/kalda/internal/objectstore/storetest"
 	"github.com/kalda/kalda/internal/server/partition"
@@ -456,6 +457,10 @@ func TestTiered_AbortSurvivesACrashInsideLocalRetention(t *testing.T) {
 		c.must(c.alter("local.retention.bytes=1"))
 		time.Sleep(5 * time.Second)
 		n.Kill()
+		snapshot, _ := vfs.ReadFile(n.Disk, "/data/t-0/00000000000000000001.snapshot")
+		if producers, err := batch.DecodeProducers(snapshot); len(producers) == 0 {
+			t.Errorf("the first segment has no snapshot of its producers: %v", err)
+		}
 		n.CrashAt, n.Properties = nil, []string{"log.initial.task.delay.ms=30000"} // the default
 		n.Start()
 		c.AwaitISR("t", 0, 2, 3)

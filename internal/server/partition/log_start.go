@@ -116,6 +116,9 @@ func (p *Partition) Retain(nowMs int64) (int, error) {
 		if end, err = p.sealExpired(nowMs, (*seglog.Log).Roll); err != nil || end == seglog.NoOffset {
 			return err
 		}
+		if err := p.secureTieredStarts(end); err != nil {
+			return err
+		}
 		return p.SecureProducers(end)
 	})
 	insecure := end != seglog.NoOffset && (vfs.IsFull(err) || errors.Is(err, seglog.ErrCorrupt)) &&

@@ -206,6 +206,19 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 	return state.Snapshot(), err
 }
 
+// secureTieredStarts secures the producers wherever a crash can interrupt the deletion of the segments before
+// offset end. Only the snapshot at a tiered log's first segment knows the transactions that began before it.
+func (p *Partition) secureTieredStarts(end batch.Offset) error {
+	if !p.Log().Tiered() {
+		return nil
+	}
+	sealed, err := p.Log().SealedFrom(p.LogStart())
+	for i := 0; i < len(sealed) && sealed[i].End < end && err == nil; i++ {
+		err = p.SecureProducers(sealed[i].End)
+	}
+	return err
+}
+
 // AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
 // the transaction index has no checksum. The index is the better source if the log is damaged, or has lost
 // the snapshot with the transactions that began in the remote tier. It also answers for a marker whose
