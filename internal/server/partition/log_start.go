@@ -111,12 +111,14 @@ func (p *Partition) expiresLocally(end batch.Offset) bool {
 // Their producers are made durable first. On a full disk that takes space from the directory's reserve. Only
 // if that is used up, or the log is damaged, does retention go on without: nothing else would end the wait.
 func (p *Partition) Retain(nowMs int64) (int, error) {
-	end := seglog.NoOffset
+	end, attempts := seglog.NoOffset, 0
 	err := p.Log().WithSpace(func() (err error) {
+		attempts++
 		if end, err = p.sealExpired(nowMs, (*seglog.Log).Roll); err != nil || end == seglog.NoOffset {
 			return err
 		}
-		if err := p.secureTieredStarts(end); err != nil {
+		if p.Log().Tiered() && end > p.LogStart() {
+			end, err = p.secureSegmentEnds(end, attempts > 1)
 			return err
 		}
 		return p.SecureProducers(end)

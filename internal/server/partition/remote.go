@@ -206,17 +206,33 @@ func (p *Partition) ProducersAt(o batch.Offset) ([]byte, error) {
 	return state.Snapshot(), err
 }
 
-// secureTieredStarts secures the producers wherever a crash can interrupt the deletion of the segments before
+// secureSegmentEnds secures the producers wherever a crash can interrupt the deletion of the segments before
 // offset end. Only the snapshot at a tiered log's first segment knows the transactions that began before it.
-func (p *Partition) secureTieredStarts(end batch.Offset) error {
-	if !p.Log().Tiered() {
-		return nil
-	}
+//
+// It returns how far retention may go, which is less than end if a later snapshot fails. onlyFirst spares the
+// reserve of a full disk. With an error, it returns end.
+func (p *Partition) secureSegmentEnds(end batch.Offset, onlyFirst bool) (batch.Offset, error) {
 	sealed, err := p.Log().SealedFrom(p.LogStart())
-	for i := 0; i < len(sealed) && sealed[i].End < end && err == nil; i++ {
-		err = p.SecureProducers(sealed[i].End)
+	if err != nil {
+		return end, err
 	}
-	return err
+	secured := seglog.NoOffset
+	if len(sealed) > 0 && sealed[0].Base > p.Log().FirstSegmentBase() { // Earlier ones hold only deleted records.
+		sealed = slices.Insert(sealed, 0, seglog.SealedSegment{End: sealed[0].Base})
+	}
+	for _, s := range sealed {
+		if s.End > end || onlyFirst && secured != seglog.NoOffset {
+			break
+		}
+		if err = p.SecureProducers(s.End); err != nil {
+			break
+		}
+		secured = s.End
+	}
+	if secured == seglog.NoOffset && err != nil {
+		return end, err
+	}
+	return secured, nil
 }
 
 // AbortsIn returns the transactions that a sealed segment's markers abort. It replays the batches, because
