@@ -217,7 +217,7 @@ func (p *Partition) secureSegmentEnds(end batch.Offset, onlyFirst bool) (batch.O
 		return end, err
 	}
 	secured := seglog.NoOffset
-	if len(sealed) > 0 && sealed[0].Base > p.Log().FirstSegmentBase() { // Earlier ones hold only deleted records.
+	if len(sealed) > 0 && sealed[0].Base > p.Log().FirstSegmentBase() { // Earlier ones are before the start.
 		sealed = slices.Insert(sealed, 0, seglog.SealedSegment{End: sealed[0].Base})
 	}
 	for _, s := range sealed {
