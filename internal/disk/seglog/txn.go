@@ -176,11 +176,7 @@ func (x *txnIndex) narrow(s *segment, marker, first batch.Offset) error {
 
 // rewrite replaces the file and the entries in memory. Under mu.
 func (x *txnIndex) rewrite(s *segment, all []AbortedTxn) error {
-	var b []byte
-	for _, t := range all {
-		b = appendTxn(b, t)
-	}
-	if err := vfs.WriteFile(s.fs(), s.name(suffixTxn), b); err != nil {
+	if err := vfs.WriteFile(s.fs(), s.name(suffixTxn), EncodeAborted(all)); err != nil {
 		return err
 	}
 	x.replace(all, true)

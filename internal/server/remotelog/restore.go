@@ -79,15 +79,24 @@ type sourceBounds struct{ logStart, localStart batch.Offset }
 
 // restartAfter empties the replica's log, which then continues a segment.
 func (t *Tier) restartAfter(r *replica, leaderEpoch int32, s *tier.Segment, source sourceBounds) error {
-	_, indexes, err := t.readObjects(&s.Segment)
+	prefix, err := t.readPrefix(&s.Segment, source.logStart)
 	if err != nil {
 		return err
 	}
-	prefix, err := prefixOf(&s.Segment, indexes, source.logStart)
-	if err != nil {
-		return fmt.Errorf("%s: %w", s.Key(t.prefix), err)
-	}
 	return r.RestartAfterRemote(leaderEpoch, source.localStart, s.End, prefix)
+}
+
+// readPrefix fetches the leader epochs and the producers at a segment's end.
+func (t *Tier) readPrefix(s *tiering.Segment, logStart batch.Offset) (*seglog.RemotePrefix, error) {
+	_, indexes, err := t.readObjects(s)
+	if err != nil {
+		return nil, err
+	}
+	prefix, err := prefixOf(s, indexes, logStart)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Key(t.prefix), err)
+	}
+	return prefix, nil
 }
 
 var errNoRestorePoint = errors.New("no segment of the source's log")

@@ -59,13 +59,9 @@ func (t *Tier) lineageOfSource(r *replica, client replicaClient, source sourceBo
 		} else if !agrees {
 			continue
 		}
-		_, indexes, err := t.readObjects(&s.Segment)
+		prefix, err := t.readPrefix(&s.Segment, source.logStart)
 		if err != nil {
 			return nil, err
-		}
-		prefix, err := prefixOf(&s.Segment, indexes, source.logStart)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Key(t.prefix), err)
 		}
 		return &tier.Lineage{
 			Segments: segments, Epochs: toEpochStarts(prefix.Epochs), LogStart: source.logStart, LocalStart: end,
