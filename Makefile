@@ -1,7 +1,7 @@
 # Kalda: every command a developer needs. `make check` is what CI runs.
 GO   ?= go
 LINT := $(GO) tool -modfile=tools/go.mod golangci-lint
-RACE := ./raft ./embed ./recipes ./internal/wire/... ./internal/transport/... ./internal/clustertest ./internal/server/... ./internal/disk/...
+RACE := ./raft ./embed ./recipes ./internal/peer ./internal/quorum ./internal/node/... ./internal/zookeeper/... ./internal/transport/... ./internal/testing/clustertest ./internal/kafka/... ./internal/disk/...
 T    ?= 60s
 SEED ?=
 RUNS ?= 200
@@ -23,7 +23,7 @@ test: ## unit, scenario and golden tests, and the repository's own rules
 
 # In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two
 # threads use it at once (go.dev/issue/78156). So whole clusters on the virtual clock get one processor.
-RACE_CLUSTERS := ./internal/clustertest ./internal/server/zkbroker ./internal/server/zkcontroller
+RACE_CLUSTERS := ./internal/testing/clustertest ./internal/kafka/zkmode/zkbroker ./internal/kafka/zkmode/zkcontroller
 
 # These repeat one sequential case for every byte or file operation, which takes minutes under the race detector.
 RACE_SKIP := TestAnyOperationFailsOnce|TestCrashAfterEveryOperation|TestDamagedMiddle|TestFlippedBitCostsOneBatch|TestOneByteFlipped
@@ -59,7 +59,7 @@ fmt-check:
 	$(LINT) fmt --diff
 
 tidy: ## the repository's own rules alone
-	$(GO) test ./internal/tidy
+	$(GO) test ./internal/testing/tidy
 
 fuzz: ## every fuzz target, T=60s each; some of them: PART=2/6, or PART=today as CI does
 	tools/fuzz.sh $(T) $(PART)
@@ -68,26 +68,26 @@ cover: ## what tests reach of cores and disk, no less than tools/coverage.txt; R
 	tools/cover.sh $(RAISE)
 
 sim: ## the seeded metadata quorum: RUNS=200 seeds, or one: SEED=7
-	$(GO) test -count=1 -timeout 0 ./internal/sim -sim.seeds=$(RUNS) $(if $(SEED),-run TestKRaft -sim.seed=$(SEED))
+	$(GO) test -count=1 -timeout 0 ./internal/testing/sim -sim.seeds=$(RUNS) $(if $(SEED),-run TestKRaft -sim.seed=$(SEED))
 
 .PHONY: explore
 explore: ## random faults on whole nodes: T=60s of fresh seeds, or from SEED=1 on; CANARIES=1: find each planted bug
 ifdef CANARIES
 	tools/canaries.sh $(ONLY)
 else
-	$(GO) test -count=1 -timeout 0 -v -run TestExplore ./internal/explorer -explore.time=$(T) -explore.seed=$(or $(SEED),0)
+	$(GO) test -count=1 -timeout 0 -v -run TestExplore ./internal/testing/explorer -explore.time=$(T) -explore.seed=$(or $(SEED),0)
 endif
 
 .PHONY: explore-zk
 explore-zk: ## the same on whole ZooKeeper servers, with the same T, SEED and CANARIES
 ifdef CANARIES
-	EXPLORER=internal/explorer/zookeeper tools/canaries.sh $(ONLY)
+	EXPLORER=internal/testing/explorer/zookeeper tools/canaries.sh $(ONLY)
 else
-	$(GO) test -count=1 -timeout 0 -v -run TestExplore ./internal/explorer/zookeeper -explore.time=$(T) -explore.seed=$(or $(SEED),0)
+	$(GO) test -count=1 -timeout 0 -v -run TestExplore ./internal/testing/explorer/zookeeper -explore.time=$(T) -explore.seed=$(or $(SEED),0)
 endif
 
 sim-zab: ## the seeded ZooKeeper ensemble: RUNS=200 seeds, or one with a trace: SEED=7
-	$(GO) test -count=1 ./internal/sim/zabsim -sim.seeds=$(RUNS) $(if $(SEED),-v -run TestZab -sim.seed=$(SEED))
+	$(GO) test -count=1 ./internal/testing/sim/zabsim -sim.seeds=$(RUNS) $(if $(SEED),-v -run TestZab -sim.seed=$(SEED))
 
 compat: ## every client, Apache's tools, and the disk both ways (needs java, mvn, python3, node, npm)
 	test/compat/run
@@ -150,13 +150,13 @@ compat-zk: ## other people's ZooKeeper clients and Apache's words (needs java, m
 	test/compat/run $(if $(NODE),-node $(NODE)) zk
 
 faults: build ## crashes after every file operation, damage everywhere; a node under its memory limit (five minutes)
-	KALDA_FAULTS=12 $(GO) test -count=1 -timeout 5m -run Faults ./internal/server/node
+	KALDA_FAULTS=12 $(GO) test -count=1 -timeout 5m -run Faults ./internal/node
 	$(GO) run ./test/faults/memory -kalda bin/kalda
 
 ZAB := $(GO) test -count=1 -timeout 60m -v -tags processes ./test/zab
 
 linear: build ## 1, 3 and 5 ZooKeeper servers under faults, their clients' history checked: ROUNDS=200 (ten minutes; 20 take one)
-	KALDA_LINEAR=$(or $(ROUNDS),200) $(GO) test -count=1 -timeout 30m -v -run Linearizable_Kill ./internal/server/ensemble
+	KALDA_LINEAR=$(or $(ROUNDS),200) $(GO) test -count=1 -timeout 30m -v -run Linearizable_Kill ./internal/zookeeper/ensemble
 	$(ZAB) -run Linearizable -rounds $(or $(ROUNDS),200) $(if $(SEED),-seed $(SEED))
 
 compat-zab: build ## ensembles mixed with Apache ZooKeeper 3.9.5, and Kafka 3.9.2 on ours (needs java and mvn); SHORT=1: a minute

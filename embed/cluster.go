@@ -12,8 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/localcluster"
+	"github.com/kalda/kalda/internal/node/localcluster"
 	"github.com/kalda/kalda/internal/transport"
 )
 
@@ -278,10 +279,8 @@ func (c *Cluster) poll(ctx context.Context, check func() error) error {
 				return fmt.Errorf("node %d has failed: %w", i+1, fatal)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx.Done(), pollInterval) {
 			return fmt.Errorf("%w: %w", err, ctx.Err())
-		case <-time.After(pollInterval):
 		}
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/localcluster"
-	"github.com/kalda/kalda/internal/server/node"
+	"github.com/kalda/kalda/internal/node"
+	"github.com/kalda/kalda/internal/node/localcluster"
 )
 
 // StartKafka starts a Kafka cluster whose nodes are both brokers and controllers, and returns when all serve.

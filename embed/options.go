@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalda/kalda/internal/localcluster"
+	"github.com/kalda/kalda/internal/node/localcluster"
 )
 
 // Option configures a cluster.

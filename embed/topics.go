@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/peer"
 )
 
 // ErrTopicExists is matched by the error of [Cluster.CreateTopic] for a name that is taken.

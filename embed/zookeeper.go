@@ -6,9 +6,9 @@ import (
 	"log/slog"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
-	"github.com/kalda/kalda/internal/localcluster"
-	"github.com/kalda/kalda/internal/server/ensemble"
-	"github.com/kalda/kalda/internal/server/ensemble/admin"
+	"github.com/kalda/kalda/internal/node/localcluster"
+	"github.com/kalda/kalda/internal/zookeeper/admin"
+	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
 // StartZooKeeper starts a standalone ZooKeeper server or an ensemble, and returns when all servers serve.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // adapter is the node as the engine sees it. Its methods run on the engine's goroutine.

@@ -10,8 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // An empty folder does not say whether the cluster is new or this member was wiped, so the node asks its
@@ -90,9 +91,7 @@ func (n *Node) checkCluster() (confirmed bool, err error) {
 // another cluster: a sole voter, for one, calls nobody.
 func (n *Node) recheckCluster() {
 	for confirmed := false; !confirmed; {
-		select {
-		case <-time.After(n.cfg.ElectionTimeout):
-		case <-n.ctx.Done():
+		if !clock.Sleep(n.ctx.Done(), n.cfg.ElectionTimeout) {
 			return
 		}
 		var err error

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // Propose replicates a command, and returns the result of [StateMachine.Apply] on the leader. This node's

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // MaxCommandSize is the most bytes that a command, or its result, may have.

@@ -3,9 +3,9 @@ package raft
 import (
 	"context"
 	"sync"
-	"time"
 
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/peer"
 )
 
 // maxForwarded bounds the calls that a node has in flight to the leader. Each takes a connection, and further
@@ -105,10 +105,7 @@ func (n *Node) retirePool() {
 	n.forwarder.pool = nil
 	close(pool.retired)
 	n.tasks.Go(func() {
-		select {
-		case <-time.After(n.cfg.ElectionTimeout / 4):
-		case <-n.ctx.Done():
-		}
+		clock.Sleep(n.ctx.Done(), n.cfg.ElectionTimeout/4)
 		pool.close()
 	})
 }

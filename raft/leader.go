@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // maxEngineCalls bounds the reads and membership changes that wait for the engine, so that its queue keeps

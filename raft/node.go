@@ -14,7 +14,7 @@ import (
 
 	"github.com/kalda/kalda/internal/core/kraft"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 	"github.com/kalda/kalda/internal/transport"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/peer"
 )
 
 // Members replicate with KRaft's requests. The calls that KRaft lacks travel as JSON in an Envelope request.

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
-	"github.com/kalda/kalda/internal/server/peer"
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 const (
@@ -134,7 +134,7 @@ func (s *server) handle(req kmsg.Request, reply func(kmsg.Response)) error {
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.ApiKeys = servedAPIs
 		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
-			{Name: meta.FeatureKRaft, MaxVersion: kraft.MaxVersion},
+			{Name: record.FeatureKRaft, MaxVersion: kraft.MaxVersion},
 		}
 		reply(resp)
 	case *kmsg.EnvelopeRequest:

@@ -9,7 +9,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/kalda/kalda/internal/server/quorum"
+	"github.com/kalda/kalda/internal/quorum"
 )
 
 // The engine stores a snapshot as records. The state machine's byte stream is cut into records of this size.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // retryPause separates the attempts of a request whose connection was lost.
@@ -55,7 +57,7 @@ func (s *session) retry(ctx context.Context, request func() error) error {
 		case errors.Is(err, zk.ErrSessionExpired):
 			s.end(errExpired)
 		case isAny(err, zk.ErrConnectionClosed, zk.ErrNoServer, zk.ErrClosing, zk.ErrSessionMoved, errWriteFailed):
-			sleep(ctx, retryPause)
+			clock.Sleep(ctx.Done(), retryPause)
 		default:
 			return err
 		}

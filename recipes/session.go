@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/kalda/kalda/internal/clock"
 )
 
 // A session is trusted for 8/12 of its timeout after a heartbeat was sent that was then answered. The rest
@@ -99,7 +101,7 @@ func (s *session) sendHeartbeats() {
 		if s.heartbeat() == nil {
 			giveUp.Reset(trustedHeartbeats*interval() - time.Since(sent))
 		}
-		sleep(s.ctx, interval()-time.Since(sent))
+		clock.Sleep(s.ctx.Done(), interval()-time.Since(sent))
 	}
 }
 
@@ -139,13 +141,6 @@ func (s *session) close() {
 	s.conn.Close()
 	s.closeSocket()
 	for range s.events {
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

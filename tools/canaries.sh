@@ -3,10 +3,10 @@
 # The bugs are patches in the explorer's testdata/canaries. They are applied to copies, through go's -overlay.
 #
 #   tools/canaries.sh [NAME]...     LIMIT=10m for each; SEED=1 is the first seed, 0 a fresh one
-#   EXPLORER=internal/explorer/zookeeper selects the explorer for ZooKeeper
+#   EXPLORER=internal/testing/explorer/zookeeper selects the explorer for ZooKeeper
 set -euo pipefail
 cd "$(dirname "$0")/.."
-explorer=${EXPLORER:-internal/explorer}
+explorer=${EXPLORER:-internal/testing/explorer}
 canaries=$PWD/$explorer/testdata/canaries
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -2,14 +2,10 @@ package obs
 
 import (
 	"bytes"
-	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"net"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -135,39 +131,6 @@ func TestLevelsChangeWhileRunning(t *testing.T) {
 	}
 	if got := logs.Levels(); !maps.Equal(got, want) {
 		t.Error(got)
-	}
-}
-
-func TestAdvice(t *testing.T) {
-	first, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer first.Close()
-	_, taken := net.Listen("tcp", first.Addr().String())
-	for err, want := range map[error]string{
-		taken:                                 "ss -ltnp",
-		&fs.PathError{Err: syscall.EROFS}:     "another folder",
-		fmt.Errorf("x: %w", fs.ErrPermission): "another folder",
-	} {
-		if got := Advice(err); !strings.Contains(got, want) {
-			t.Errorf("%v: %q, want %q", err, got, want)
-		}
-	}
-	if got := Advice(fs.ErrNotExist); got != "" {
-		t.Errorf("unasked advice: %q", got)
-	}
-}
-
-func TestCommandOf(t *testing.T) {
-	for called, want := range map[string]string{
-		"./kalda": "./kalda", "dist/kalda/bin/kalda": "dist/kalda/bin/kalda",
-		"/tmp/go-build12/b001/exe/kalda": "go run ./cmd/kalda",
-		"/my tools/kalda":                "kalda", "kafka-server-start.sh": "kalda",
-	} {
-		if got := commandOf(called); got != want {
-			t.Errorf("%s: %q, want %q", called, got, want)
-		}
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/server/node"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/transport/porttest"
 	"github.com/kalda/kalda/test/compat/tools/transcript"

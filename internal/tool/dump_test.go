@@ -39,7 +39,7 @@ func dumpFolder(t *testing.T) (dir string) {
 			put(filepath.Join(to, filepath.Base(f)), take(f))
 		}
 	}
-	const logs, quorum = "../disk/seglog/testdata/golden/clean/", "../server/quorum/testdata/golden/"
+	const logs, quorum = "../disk/seglog/testdata/golden/clean/", "../quorum/testdata/golden/"
 	for _, name := range []string{"txn-0", "stamped-0", "plain-gzip-0"} {
 		folder(logs+name, name)
 	}

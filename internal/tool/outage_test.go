@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/transport"
 )

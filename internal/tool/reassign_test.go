@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/server/node"
+	"github.com/kalda/kalda/internal/node"
 )
 
 // registerDeadBroker registers a broker that never sends a heartbeat, and so stays fenced.

@@ -272,7 +272,7 @@ func otherTools() []Tool {
 	return []Tool{
 		{"kafka-run-class", "run a tool by the name of Apache's class", runClass},
 		{"completion", "print the completion script for bash or zsh", completion},
-		{"version", "print the version", version},
+		{"version", "print the version", printVersion},
 		{"help", "list the tools, or show the flags of one", help},
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
-func version(env *cli.Env, args []string) int {
+func printVersion(env *cli.Env, args []string) int {
 	if len(args) > 0 && args[0] == "--short" {
 		fmt.Fprintln(env.Out, cli.Version)
 		return 0

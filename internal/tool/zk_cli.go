@@ -5,15 +5,15 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
-	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/zkcli"
+	"github.com/kalda/kalda/internal/version"
 )
 
 // zkCli is ZooKeeper's shell.
 func zkCli(env *cli.Env, args []string) int {
 	return zkcli.Main(zkcli.Streams{
-		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(),
+		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(),
 		JVMFlags: env.Getenv("CLIENT_JVMFLAGS") + " " + env.Getenv("JVMFLAGS"),
 	}, args)
 }
@@ -26,7 +26,7 @@ func zooKeeperShell(env *cli.Env, args []string) int {
 		return 1
 	}
 	return zkcli.Main(zkcli.Streams{
-		In: env.In, Out: env.Out, Err: env.Err, Version: obs.ZooKeeperVersion(),
+		In: env.In, Out: env.Out, Err: env.Err, Version: version.ZooKeeper(),
 		JVMFlags: schema.KafkaFlags(env.Getenv),
 	}, append([]string{"-server"}, args...))
 }

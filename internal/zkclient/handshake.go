@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/jute"
-	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/security/zkauth"
 )
 
@@ -40,7 +40,7 @@ func (s *Session) handshake(ctx context.Context, socket net.Conn, addr string) (
 	if security.TLS != nil {
 		secure := tls.Client(socket, security.TLS(host))
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return nil, 0, fmt.Errorf("%w: %w", errTLS, certs.ExplainHandshake(err))
+			return nil, 0, fmt.Errorf("%w: %w", errTLS, tlsinfo.ExplainHandshake(err))
 		}
 		socket = secure
 	}
@@ -61,10 +61,10 @@ func (s *Session) connectSession(c *conn) (State, error) {
 		return 0, err
 	}
 	switch first, err := c.in.Peek(4); {
-	case certs.LooksLikeTLS(first):
+	case tlsinfo.LooksLikeTLS(first):
 		return 0, fmt.Errorf("%w: the server requires TLS on this port, but the client does not use it", errTLS)
-	case certs.IsAlert(err): // With TLS 1.3, a client learns only now that its certificate was rejected.
-		return 0, fmt.Errorf("%w: %w", errTLS, certs.ExplainHandshake(err))
+	case tlsinfo.IsAlert(err): // With TLS 1.3, a client learns only now that its certificate was rejected.
+		return 0, fmt.Errorf("%w: %w", errTLS, tlsinfo.ExplainHandshake(err))
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", errNoSession, err)
 	}

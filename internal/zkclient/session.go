@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/platform"
 	"github.com/kalda/kalda/internal/transport"
@@ -244,9 +245,7 @@ func (s *Session) run() {
 		if i == len(servers)-1 {
 			backoff += rand.N(900 * time.Millisecond)
 		}
-		select {
-		case <-time.After(backoff):
-		case <-s.ctx.Done():
+		if !clock.Sleep(s.ctx.Done(), backoff) {
 			s.onDisconnect(s.ctx.Err(), false)
 			return
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/clustertest"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/transport"
 )
 

@@ -24,7 +24,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
-	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs"
 )
 

@@ -12,7 +12,7 @@ import (
 // Split cuts up what Apache's leader wrote, wherever the answer to a fetch ends, and finds every flipped bit
 // that a checksum covers.
 func TestSplitOnApachesLog(t *testing.T) {
-	raw, err := os.ReadFile("../../server/quorum/testdata/golden/standalone/__cluster_metadata-0/00000000000000000000.log")
+	raw, err := os.ReadFile("../../quorum/testdata/golden/standalone/__cluster_metadata-0/00000000000000000000.log")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,12 +4,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // The features that can be finalized in the log; kraft.version is a control record instead.
 const (
 	FeatureMetadata    = "metadata.version"
-	FeatureKRaft       = "kraft.version"
+	FeatureKRaft       = record.FeatureKRaft
 	FeatureTransaction = "transaction.version"
 	FeatureGroup       = "group.version"
 	FeatureELR         = "eligible.leader.replicas.version"

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 var codecs = []Codec{None, Gzip, Snappy, LZ4, Zstd}
@@ -154,7 +156,7 @@ func TestCheckRenumbersOffsets(t *testing.T) {
 // there on.
 func TestCheckRefusesWideOffsets(t *testing.T) {
 	for _, c := range codecs {
-		if _, rej := Check(wideOffset(t, c), 1000, new(rules()), nil); rej == nil || rej.Code != CodeInvalidRecord {
+		if _, rej := Check(wideOffset(t, c), 1000, new(rules()), nil); rej == nil || rej.Code != kerr.InvalidRecord {
 			t.Errorf("codec %d: %+v", c, rej)
 		}
 	}
@@ -190,7 +192,7 @@ func TestCheckLimitsEachDecompressedRecord(t *testing.T) {
 			r := rules()
 			r.MaxRecordBytes = limit
 			_, reject := Check(build(t, meta(codec), records), 1000, &r, nil)
-			if want := refused && codec != None; (reject != nil) != want || want && reject.Code != CodeInvalidRecord {
+			if want := refused && codec != None; (reject != nil) != want || want && reject.Code != kerr.InvalidRecord {
 				t.Errorf("codec %d, a value of %d bytes: %v", codec, last, reject)
 			}
 		}
@@ -222,37 +224,37 @@ func TestCheckRejects(t *testing.T) {
 		name  string
 		spoil func(v View)
 		rules func(r *Rules)
-		code  int16
+		code  kerr.Code
 		bad   int
 	}{
-		{"checksum", func(v View) { v[len(v)-1] ^= 1 }, nil, CodeCorruptMessage, 0},
-		{"magic", func(v View) { v[posMagic] = 1 }, nil, CodeInvalidRecord, 0},
-		{"base offset", func(v View) { v.SetBaseOffset(1) }, nil, CodeInvalidRecord, 0},
-		{"size", nil, func(r *Rules) { r.MaxBytes = 80 }, CodeMessageTooLarge, 0},
-		{"length", func(v View) { v[posLength+3]++ }, nil, CodeCorruptMessage, 0},
-		{"count too small", put32(posCount, 2), nil, CodeInvalidRecord, 0},
-		{"count and delta too big", crc(func(v View) { v.putCounts(3, 4) }), nil, CodeInvalidRecord, 0},
-		{"count and delta too small", crc(func(v View) { v.putCounts(1, 2) }), nil, CodeInvalidRecord, 0},
-		{"negative count", crc(func(v View) { v.putCounts(-2, -1) }), nil, CodeInvalidRecord, 0},
+		{"checksum", func(v View) { v[len(v)-1] ^= 1 }, nil, kerr.CorruptMessage, 0},
+		{"magic", func(v View) { v[posMagic] = 1 }, nil, kerr.InvalidRecord, 0},
+		{"base offset", func(v View) { v.SetBaseOffset(1) }, nil, kerr.InvalidRecord, 0},
+		{"size", nil, func(r *Rules) { r.MaxBytes = 80 }, kerr.MessageTooLarge, 0},
+		{"length", func(v View) { v[posLength+3]++ }, nil, kerr.CorruptMessage, 0},
+		{"count too small", put32(posCount, 2), nil, kerr.InvalidRecord, 0},
+		{"count and delta too big", crc(func(v View) { v.putCounts(3, 4) }), nil, kerr.InvalidRecord, 0},
+		{"count and delta too small", crc(func(v View) { v.putCounts(1, 2) }), nil, kerr.InvalidRecord, 0},
+		{"negative count", crc(func(v View) { v.putCounts(-2, -1) }), nil, kerr.InvalidRecord, 0},
 		{
 			"huge count", crc(func(v View) { v.putCounts(math.MaxInt32-1, math.MaxInt32) }), nil,
-			CodeInvalidRecord, 0,
+			kerr.InvalidRecord, 0,
 		},
-		{"control", crc(func(v View) { v[posAttributes+1] |= attrControl }), nil, CodeInvalidRecord, 0},
+		{"control", crc(func(v View) { v[posAttributes+1] |= attrControl }), nil, kerr.InvalidRecord, 0},
 		{
 			"sequence", crc(func(v View) { binary.BigEndian.PutUint64(v[posProducerID:], 5) }), nil,
-			CodeInvalidRecord, 0,
+			kerr.InvalidRecord, 0,
 		},
-		{"codec", crc(func(v View) { v[posAttributes+1] |= 6 }), nil, CodeUnsupportedCompression, 0},
-		{"not gzip", crc(func(v View) { v[posAttributes+1] |= 1 }), nil, CodeCorruptMessage, 0},
-		{"record length", crc(func(v View) { v[HeaderSize] += 2 }), nil, CodeInvalidRecord, 0},
+		{"codec", crc(func(v View) { v[posAttributes+1] |= 6 }), nil, kerr.UnsupportedCompressionType, 0},
+		{"not gzip", crc(func(v View) { v[posAttributes+1] |= 1 }), nil, kerr.CorruptMessage, 0},
+		{"record length", crc(func(v View) { v[HeaderSize] += 2 }), nil, kerr.InvalidRecord, 0},
 		{
 			"client's append time", crc(func(v View) { v[posAttributes+1] |= attrLogAppendTime }), nil,
-			CodeInvalidTimestamp, 3,
+			kerr.InvalidTimestamp, 3,
 		},
-		{"too new", nil, func(r *Rules) { r.AfterMaxMs = 1 }, CodeInvalidTimestamp, 1},
-		{"too old", nil, func(r *Rules) { r.BeforeMaxMs = -2 }, CodeInvalidTimestamp, 2},
-		{"no key", nil, func(r *Rules) { r.Compacted = true }, CodeInvalidRecord, 1},
+		{"too new", nil, func(r *Rules) { r.AfterMaxMs = 1 }, kerr.InvalidTimestamp, 1},
+		{"too old", nil, func(r *Rules) { r.BeforeMaxMs = -2 }, kerr.InvalidTimestamp, 2},
+		{"no key", nil, func(r *Rules) { r.Compacted = true }, kerr.InvalidRecord, 1},
 	}
 	for _, c := range cases {
 		rs := []Record{
@@ -294,7 +296,7 @@ func TestBombs(t *testing.T) {
 		d := &Decompressor{MaxBytes: 1 << 20}
 		r := rules()
 		r.MaxBytes = 64 << 20
-		if _, rej := Check(v, 1000, &r, d); rej == nil || rej.Code != CodeMessageTooLarge {
+		if _, rej := Check(v, 1000, &r, d); rej == nil || rej.Code != kerr.MessageTooLarge {
 			t.Errorf("codec %d: %+v", c, rej)
 		}
 		if _, err := v.Records(d); !errors.Is(err, ErrTooBig) {

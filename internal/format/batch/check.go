@@ -5,15 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-)
 
-// Error codes of the protocol that a Reject carries.
-const (
-	CodeCorruptMessage         int16 = 2
-	CodeMessageTooLarge        int16 = 10
-	CodeInvalidTimestamp       int16 = 32
-	CodeUnsupportedCompression int16 = 76
-	CodeInvalidRecord          int16 = 87
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Rules are what a topic asks of a client's batch.
@@ -40,7 +33,7 @@ type Checked struct {
 
 // Reject is why a client's batch is refused.
 type Reject struct {
-	Code    int16
+	Code    kerr.Code
 	Message string
 	Records []RecordError // the records at fault, if single ones are
 }
@@ -54,7 +47,7 @@ type RecordError struct {
 // Error makes a Reject an error.
 func (r *Reject) Error() string { return r.Message }
 
-func rejectf(code int16, format string, args ...any) *Reject {
+func rejectf(code kerr.Code, format string, args ...any) *Reject {
 	return &Reject{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
@@ -101,41 +94,41 @@ func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {
 // checkHeader is what can be told without the records; the checksum comes after the cheap tests.
 func checkHeader(v View, r *Rules) *Reject {
 	if len(v) < HeaderSize || v.Size() != len(v) {
-		return rejectf(CodeCorruptMessage, "Record batch of %d bytes is smaller than its header or than it says",
+		return rejectf(kerr.CorruptMessage, "Record batch of %d bytes is smaller than its header or than it says",
 			len(v))
 	}
 	if v.Magic() < 0 || v.Magic() > 2 {
-		return rejectf(CodeCorruptMessage, "Invalid magic found in record: %d", v.Magic())
+		return rejectf(kerr.CorruptMessage, "Invalid magic found in record: %d", v.Magic())
 	}
 	if v.Magic() != 2 {
-		return rejectf(CodeInvalidRecord, "Record batches of magic %d can't be written, only of magic 2", v.Magic())
+		return rejectf(kerr.InvalidRecord, "Record batches of magic %d can't be written, only of magic 2", v.Magic())
 	}
 	if v.BaseOffset() != 0 {
-		return rejectf(CodeInvalidRecord,
+		return rejectf(kerr.InvalidRecord,
 			"The baseOffset of the record batch in the append should be 0, but it is %d", v.BaseOffset())
 	}
 	if len(v) > r.MaxBytes {
 		return rejectTooLarge(len(v), r)
 	}
 	if sum := v.Checksum(); sum != v.CRC() {
-		return rejectf(CodeCorruptMessage, "Record is corrupt (stored crc = %d, computed crc = %d)", v.CRC(), sum)
+		return rejectf(kerr.CorruptMessage, "Record is corrupt (stored crc = %d, computed crc = %d)", v.CRC(), sum)
 	}
 	count, last := v.Count(), v.LastOffsetDelta()
 	switch {
 	case last < 0 || last == math.MaxInt32:
-		return rejectf(CodeInvalidRecord, "Batch has an invalid offset range: [0, %d]", last)
+		return rejectf(kerr.InvalidRecord, "Batch has an invalid offset range: [0, %d]", last)
 	case count <= 0:
-		return rejectf(CodeInvalidRecord, "Invalid reported count for record batch: %d", count)
+		return rejectf(kerr.InvalidRecord, "Invalid reported count for record batch: %d", count)
 	case count != last+1:
-		return rejectf(CodeInvalidRecord, "Inconsistent batch offset range [0, %d] and count of records %d",
+		return rejectf(kerr.InvalidRecord, "Inconsistent batch offset range [0, %d] and count of records %d",
 			last, count)
 	case v.Control():
-		return rejectf(CodeInvalidRecord, "Clients are not allowed to write control records")
+		return rejectf(kerr.InvalidRecord, "Clients are not allowed to write control records")
 	case v.ProducerID() >= 0 && v.BaseSequence() < 0:
-		return rejectf(CodeInvalidRecord, "Invalid sequence number %d in record batch with producerId %d",
+		return rejectf(kerr.InvalidRecord, "Invalid sequence number %d in record batch with producerId %d",
 			v.BaseSequence(), v.ProducerID())
 	case v.Codec() > Zstd:
-		return rejectf(CodeUnsupportedCompression, "Unknown compression type id: %d", v.Codec())
+		return rejectf(kerr.UnsupportedCompressionType, "Unknown compression type id: %d", v.Codec())
 	}
 	return nil
 }
@@ -148,7 +141,7 @@ func checkRecordSizes(raw []byte, limit int) *Reject {
 			break
 		}
 		if size > int64(limit) {
-			return rejectf(CodeInvalidRecord,
+			return rejectf(kerr.InvalidRecord,
 				"Invalid record size: %d exceeds the configured maximum record size of %d.", size, limit)
 		}
 		p = body + int(size)
@@ -157,16 +150,16 @@ func checkRecordSizes(raw []byte, limit int) *Reject {
 }
 
 func rejectTooLarge(n int, r *Rules) *Reject {
-	return rejectf(CodeMessageTooLarge,
+	return rejectf(kerr.MessageTooLarge,
 		"The record batch size in the append is %d bytes which exceeds the maximum configured value of %d",
 		n, r.MaxBytes)
 }
 
 func rejectDecoding(err error) *Reject {
 	if errors.Is(err, ErrTooBig) {
-		return rejectf(CodeMessageTooLarge, "The record batch decompresses to more than the broker allows")
+		return rejectf(kerr.MessageTooLarge, "The record batch decompresses to more than the broker allows")
 	}
-	return rejectf(CodeCorruptMessage, "Failed to decompress record batch: %v", err)
+	return rejectf(kerr.CorruptMessage, "Failed to decompress record batch: %v", err)
 }
 
 // limits are Rules turned into comparisons on a batch's timestamp deltas.
@@ -270,14 +263,14 @@ func explainStructure(raw []byte, count int32) *Reject {
 	for r.Next(&rec) {
 	}
 	if r.Err() != nil {
-		return rejectf(CodeInvalidRecord, "Found invalid record structure in record batch: %v", r.Err())
+		return rejectf(kerr.InvalidRecord, "Found invalid record structure in record batch: %v", r.Err())
 	}
-	return rejectf(CodeInvalidRecord, "Found invalid record structure in record batch")
+	return rejectf(kerr.InvalidRecord, "Found invalid record structure in record batch")
 }
 
 // explainRecords lists the records that break a rule.
 func (l *limits) explainRecords(v View, raw []byte, r *Rules, now int64) *Reject {
-	rej := &Reject{Code: CodeInvalidRecord}
+	rej := &Reject{Code: kerr.InvalidRecord}
 	rd := Reader{b: raw, left: v.Count()}
 	var rec Record
 	for i := int32(0); rd.Next(&rec); i++ {
@@ -286,15 +279,15 @@ func (l *limits) explainRecords(v View, raw []byte, r *Rules, now int64) *Reject
 		case l.keys && rec.Key == nil:
 			rej.add(i, "Compacted topic cannot accept message without key")
 		case v.LogAppendTime():
-			rej.Code = CodeInvalidTimestamp
+			rej.Code = kerr.InvalidTimestamp
 			rej.add(i, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")
 		case ts != -1 && (ts < l.low || ts > l.high):
-			rej.Code = CodeInvalidTimestamp
+			rej.Code = kerr.InvalidTimestamp
 			rej.add(i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. "+
 				"The timestamp should be within [%d, %d]", ts, rec.OffsetDelta, l.low, l.high))
 		}
 	}
-	if rej.Code == CodeInvalidTimestamp {
+	if rej.Code == kerr.InvalidTimestamp {
 		rej.Message = "One or more records have been rejected due to invalid timestamp"
 	} else {
 		rej.Message = fmt.Sprintf("One or more records have been rejected due to %d record errors in total",
@@ -321,7 +314,7 @@ func rebuild(v View, raw []byte, maxTimestamp int64, consecutive bool, r *Rules)
 	out := make([]byte, HeaderSize, HeaderSize+len(v))
 	out, err := Compress(out, m.Codec, level, raw)
 	if err != nil {
-		return Checked{}, rejectf(CodeUnsupportedCompression, "%v", err)
+		return Checked{}, rejectf(kerr.UnsupportedCompressionType, "%v", err)
 	}
 	if len(out) > r.MaxBytes {
 		return Checked{}, rejectTooLarge(len(out), r)

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 var anyBatch = Rules{MaxBytes: 1 << 20, BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}
@@ -46,20 +48,20 @@ func TestConvertMessageSet_Refusals(t *testing.T) {
 	modern, _ := Build(nil, NoProducer(0, 0, 0), []Record{{}})
 	for name, c := range map[string]struct {
 		set  []byte
-		code int16
+		code kerr.Code
 	}{
-		"cut off":         {plain[:100], CodeInvalidRecord},
-		"damaged":         {slices.Concat(plain, damaged), CodeCorruptMessage},
-		"damaged inside":  {wrap(1, Gzip, damaged), CodeCorruptMessage},
-		"cut off inside":  {wrap(1, Gzip, slices.Concat(plain, plain[:100])), CodeCorruptMessage},
-		"empty wrapper":   {wrap(1, Gzip, nil), CodeCorruptMessage},
-		"nested":          {wrap(1, Gzip, wrap(1, Gzip, plain)), CodeInvalidRecord},
-		"two wrappers":    {slices.Repeat(wrap(1, Gzip, plain), 2), CodeInvalidRecord},
-		"mixed formats":   {wrap(0, Gzip, plain), CodeInvalidRecord},
-		"with a batch":    {slices.Concat(plain, modern), CodeInvalidRecord},
-		"zstd":            {wrap(1, Zstd, plain), CodeUnsupportedCompression},
-		"too many":        {slices.Repeat(plain, 1100), CodeMessageTooLarge},
-		"too much inside": {wrap(1, Gzip, slices.Repeat(plain, 2100)), CodeMessageTooLarge},
+		"cut off":         {plain[:100], kerr.InvalidRecord},
+		"damaged":         {slices.Concat(plain, damaged), kerr.CorruptMessage},
+		"damaged inside":  {wrap(1, Gzip, damaged), kerr.CorruptMessage},
+		"cut off inside":  {wrap(1, Gzip, slices.Concat(plain, plain[:100])), kerr.CorruptMessage},
+		"empty wrapper":   {wrap(1, Gzip, nil), kerr.CorruptMessage},
+		"nested":          {wrap(1, Gzip, wrap(1, Gzip, plain)), kerr.InvalidRecord},
+		"two wrappers":    {slices.Repeat(wrap(1, Gzip, plain), 2), kerr.InvalidRecord},
+		"mixed formats":   {wrap(0, Gzip, plain), kerr.InvalidRecord},
+		"with a batch":    {slices.Concat(plain, modern), kerr.InvalidRecord},
+		"zstd":            {wrap(1, Zstd, plain), kerr.UnsupportedCompressionType},
+		"too many":        {slices.Repeat(plain, 1100), kerr.MessageTooLarge},
+		"too much inside": {wrap(1, Gzip, slices.Repeat(plain, 2100)), kerr.MessageTooLarge},
 	} {
 		_, reject := ConvertMessageSet(c.set, &anyBatch, &Decompressor{MaxBytes: 2 << 20})
 		if reject == nil || reject.Code != c.code {
@@ -178,7 +180,7 @@ func FuzzConvertMessageSet(f *testing.F) {
 		if reject != nil {
 			return
 		}
-		if _, reject := Check(v, 0, &anyBatch, d); reject != nil && reject.Code == CodeCorruptMessage {
+		if _, reject := Check(v, 0, &anyBatch, d); reject != nil && reject.Code == kerr.CorruptMessage {
 			t.Fatal(reject)
 		}
 		back := DownConverter{Magic: 1, Limit: math.MaxInt32, Decompressor: d}

@@ -1,6 +1,10 @@
 package batch
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+)
 
 // ConvertMessageSet returns what a client of Produce v0 to v2 sent for a partition as one batch of format 2,
 // in the same codec, for Check. The set is either one compressed wrapper or plain messages of one format.
@@ -14,16 +18,16 @@ func ConvertMessageSet(set []byte, r *Rules, d *Decompressor) (View, *Reject) {
 	case reject != nil:
 		return nil, reject
 	case first.Raw == nil:
-		return nil, rejectf(CodeInvalidRecord, "The message set holds no complete message")
+		return nil, rejectf(kerr.InvalidRecord, "The message set holds no complete message")
 	case first.Codec == None:
 		return convertMessages(set, &first, r)
 	case first.Codec > LZ4:
-		return nil, rejectf(CodeUnsupportedCompression, "Format %d has no codec %d", first.Magic, first.Codec)
+		return nil, rejectf(kerr.UnsupportedCompressionType, "Format %d has no codec %d", first.Magic, first.Codec)
 	case len(first.Raw) > r.MaxBytes:
 		return nil, rejectTooLarge(len(first.Raw), r)
 	}
 	if second, _, reject := nextMessage(rest); reject != nil || second.Raw != nil {
-		return nil, rejectf(CodeInvalidRecord, "A compressed message must be the only one of its set")
+		return nil, rejectf(kerr.InvalidRecord, "A compressed message must be the only one of its set")
 	}
 	// The set is compressed again, so consumers need not be able to decode this encoding.
 	inner, err := d.decompress(first.Codec, first.Value, lenient)
@@ -45,12 +49,12 @@ func nextMessage(set []byte) (m Message, rest []byte, reject *Reject) {
 	}
 	switch {
 	case err == nil && !IsLegacy(entry):
-		return m, set, rejectf(CodeInvalidRecord, "A message set cannot hold a record batch")
+		return m, set, rejectf(kerr.InvalidRecord, "A message set cannot hold a record batch")
 	case err == nil:
 		m, err = ParseMessage(entry)
 	}
 	if err != nil {
-		return m, set, rejectf(CodeCorruptMessage, "The message set is corrupt: %v", err)
+		return m, set, rejectf(kerr.CorruptMessage, "The message set is corrupt: %v", err)
 	}
 	return m, rest, nil
 }
@@ -74,7 +78,7 @@ func convertMessages(set []byte, outer *Message, r *Rules) (View, *Reject) {
 			break
 		}
 		if m.Codec != None || m.Magic != outer.Magic {
-			return nil, rejectf(CodeInvalidRecord,
+			return nil, rejectf(kerr.InvalidRecord,
 				"Message %d of the set is compressed, or has another format than %d", count, outer.Magic)
 		}
 		if count == 0 {
@@ -90,11 +94,11 @@ func convertMessages(set []byte, outer *Message, r *Rules) (View, *Reject) {
 	}
 	if outer.Codec != None {
 		if count == 0 || len(set) > 0 {
-			return nil, rejectf(CodeCorruptMessage, "The compressed message set is empty or cut off")
+			return nil, rejectf(kerr.CorruptMessage, "The compressed message set is empty or cut off")
 		}
 		var err error
 		if out, err = Compress(make([]byte, HeaderSize), meta.Codec, DefaultLevel, out[HeaderSize:]); err != nil {
-			return nil, rejectf(CodeUnsupportedCompression, "%v", err)
+			return nil, rejectf(kerr.UnsupportedCompressionType, "%v", err)
 		}
 	}
 	v := View(out)

@@ -6,6 +6,9 @@ import (
 	"fmt"
 )
 
+// FeatureKRaft names the feature whose level the quorum records itself, in a KRaftVersion control record.
+const FeatureKRaft = "kraft.version"
+
 // NodeID is a broker's or controller's node.id; -1 is none.
 type NodeID int32
 

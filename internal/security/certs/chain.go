@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 	"unicode/utf16"
+
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
 var errNoCertificate = errors.New("no certificate matches the private key")
@@ -38,9 +40,9 @@ func buildChain(key any, certs []*x509.Certificate) (tls.Certificate, error) {
 // findIssuer returns the first candidate with the issuer's name that has signed c. If Go cannot check the
 // signature's algorithm, the name is enough.
 func findIssuer(c *x509.Certificate, candidates []*x509.Certificate) *x509.Certificate {
-	issuer := canonicalName(c.RawIssuer)
+	issuer := tlsinfo.CanonicalName(c.RawIssuer)
 	for _, candidate := range candidates {
-		if !bytes.Equal(canonicalName(candidate.RawSubject), issuer) {
+		if !bytes.Equal(tlsinfo.CanonicalName(candidate.RawSubject), issuer) {
 			continue
 		}
 		err := candidate.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature)

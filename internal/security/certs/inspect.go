@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
 // expiryWarning is how long before its expiry a certificate is reported.
@@ -81,7 +83,7 @@ func (in *inspection) checkExpiry(c *x509.Certificate) {
 		in.report(!in.anchors.contains(c), err.Error(), remedy)
 	} else if left := c.NotAfter.Sub(in.now); left < expiryWarning {
 		in.report(false, fmt.Sprintf("certificate %s expires in %.0f days, at %s",
-			SubjectName(c), left.Hours()/24, c.NotAfter.Format(time.RFC3339)), remedy)
+			tlsinfo.SubjectName(c), left.Hours()/24, c.NotAfter.Format(time.RFC3339)), remedy)
 	}
 }
 
@@ -91,7 +93,7 @@ func (in *inspection) checkChain(chain []*x509.Certificate) {
 	for _, c := range chain {
 		in.checkExpiry(c)
 	}
-	name, last := SubjectName(chain[0]), chain[len(chain)-1]
+	name, last := tlsinfo.SubjectName(chain[0]), chain[len(chain)-1]
 	if checkDates(chain[0], in.now) != nil {
 		return
 	}

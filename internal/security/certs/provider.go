@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
 // ClientAuth says whether a server asks for a client certificate. One that is presented must be trusted.
@@ -211,7 +213,7 @@ func (p *Provider) Trusts(other *Provider) error {
 	for i := range pairs {
 		chain, _ := parseCertificates(pairs[i].Certificate)
 		if _, err := p.current.Load().anchors.verify(chain, x509.ExtKeyUsageAny, time.Now()); err != nil {
-			return fmt.Errorf("certificate %s: %w", SubjectName(pairs[i].Leaf), err)
+			return fmt.Errorf("certificate %s: %w", tlsinfo.SubjectName(pairs[i].Leaf), err)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
@@ -34,7 +35,7 @@ func connect(t *testing.T, server, client *tls.Config) error {
 	nc := must(network.Dial(t.Context(), "h:1"))
 	defer nc.Close()
 	err := tls.Client(nc, client).Handshake()
-	return errors.Join(certs.ExplainHandshake(err), <-served)
+	return errors.Join(tlsinfo.ExplainHandshake(err), <-served)
 }
 
 func expiresIn(d time.Duration) func(*x509.Certificate) {

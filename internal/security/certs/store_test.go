@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
 func must[T any](v T, err error) T {
@@ -82,7 +83,7 @@ func TestKeyStores(t *testing.T) {
 		{Certificates: chain}:                                                              "no private key",
 	} {
 		pairs, err := store.KeyPairs()
-		if expect(t, err, want); err == nil && (len(pairs[0].Certificate) != 2 || certs.SubjectName(pairs[0].Leaf) != "CN=me") {
+		if expect(t, err, want); err == nil && (len(pairs[0].Certificate) != 2 || tlsinfo.SubjectName(pairs[0].Leaf) != "CN=me") {
 			t.Errorf("%v: wrong chain", store)
 		}
 	}
@@ -137,7 +138,7 @@ func TestSubjectName(t *testing.T) {
 		{attr("org", 0, 9, 2342, 19200300, 100, 1, 25)},
 	}))
 	const want = `DC=org,2.5.4.5=#130137,O=x+OU=y,CN=\ a\,b\=é\ `
-	if got := certs.SubjectName(&x509.Certificate{RawSubject: subject}); got != want {
+	if got := tlsinfo.SubjectName(&x509.Certificate{RawSubject: subject}); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

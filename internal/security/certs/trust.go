@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
 // anchors verifies peers' chains against a trust store. A nil *anchors uses the operating system's.
@@ -39,7 +41,8 @@ func newAnchors(certs []*x509.Certificate) *anchors {
 
 func withCanonicalNames(c *x509.Certificate) *x509.Certificate {
 	changed := *c
-	changed.RawSubject, changed.RawIssuer = canonicalName(c.RawSubject), canonicalName(c.RawIssuer)
+	changed.RawSubject = tlsinfo.CanonicalName(c.RawSubject)
+	changed.RawIssuer = tlsinfo.CanonicalName(c.RawIssuer)
 	return &changed
 }
 
@@ -94,11 +97,11 @@ func checkUsage(c *x509.Certificate, usage x509.ExtKeyUsage) error {
 	listed := slices.Contains(c.ExtKeyUsage, usage) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 	switch {
 	case restricted && !listed:
-		return fmt.Errorf("certificate %s lacks the extended key usage %s", SubjectName(c), name)
+		return fmt.Errorf("certificate %s lacks the extended key usage %s", tlsinfo.SubjectName(c), name)
 	case c.KeyUsage != 0 && c.KeyUsage&x509.KeyUsageDigitalSignature == 0:
-		return fmt.Errorf("certificate %s lacks the key usage digitalSignature", SubjectName(c))
+		return fmt.Errorf("certificate %s lacks the key usage digitalSignature", tlsinfo.SubjectName(c))
 	case !netscapeTypeAllows(c, netscapeBit):
-		return fmt.Errorf("the Netscape type of certificate %s does not allow %s", SubjectName(c), name)
+		return fmt.Errorf("the Netscape type of certificate %s does not allow %s", tlsinfo.SubjectName(c), name)
 	}
 	return nil
 }
@@ -123,7 +126,7 @@ func (a *anchors) checkSignatureAlgorithms(chain []*x509.Certificate) error {
 		}
 		if c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1 {
 			return fmt.Errorf("certificate %s is signed with SHA-1, which can be forged and which Kalda's nodes "+
-				"do not accept; have it issued with SHA-256, or add it to every node's trust store", SubjectName(c))
+				"do not accept; have it issued with SHA-256, or add it to every node's trust store", tlsinfo.SubjectName(c))
 		}
 	}
 	return nil
@@ -132,9 +135,9 @@ func (a *anchors) checkSignatureAlgorithms(chain []*x509.Certificate) error {
 func checkDates(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):
-		return fmt.Errorf("certificate %s expired at %s", SubjectName(c), c.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("certificate %s expired at %s", tlsinfo.SubjectName(c), c.NotAfter.Format(time.RFC3339))
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("certificate %s is not valid before %s", SubjectName(c), c.NotBefore.Format(time.RFC3339))
+		return fmt.Errorf("certificate %s is not valid before %s", tlsinfo.SubjectName(c), c.NotBefore.Format(time.RFC3339))
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/security/secretfile"
 )
@@ -64,10 +65,7 @@ func (e Endpoint) fetch(ctx context.Context, form url.Values, authorization stri
 		if !transient || time.Until(deadline) < backoff || ctx.Err() != nil {
 			return nil, fmt.Errorf("%s: %w", e, err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(backoff):
-		}
+		clock.Sleep(ctx.Done(), backoff)
 	}
 }
 

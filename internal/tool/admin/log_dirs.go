@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/format/layout"
 	"github.com/kalda/kalda/internal/format/montag"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"
-	"github.com/kalda/kalda/internal/tool/layout"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/tool/cli"
@@ -194,10 +195,8 @@ func (r *reassign) startMoves(ctx context.Context, dirs map[replicaOf]string) er
 			return terseError(fmt.Sprintf("Timed out before moving to another log directory could begin for: %s",
 				join(sortedReplicas(left), ",")))
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx.Done(), 100*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/server/balancer"
+	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/kalda/kalda/internal/core/balance"
-	"github.com/kalda/kalda/internal/server/balancer"
+	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 

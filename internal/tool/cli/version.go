@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 
-	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/version"
 )
 
 // Version is Kalda's version; the linker sets it for releases.
@@ -14,6 +14,6 @@ const KafkaVersion = "4.4.0"
 
 // VersionLine begins with Kafka's version, as Apache's tools print it, because scripts compare that.
 func VersionLine() string {
-	commit, _ := obs.Build()
+	commit, _ := version.Build()
 	return fmt.Sprintf("%s (Kalda %s, commit %s)", KafkaVersion, Version, commit)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/format/textfile"
-	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs/certtest"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )

@@ -18,8 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/textfile"
+	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/server/storage"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/daemon"
 )

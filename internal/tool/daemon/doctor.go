@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/kalda/kalda/internal/config/schema"
-	"github.com/kalda/kalda/internal/doctor"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/doctor"
 	"github.com/kalda/kalda/internal/tool/kclient"
 	"github.com/kalda/kalda/internal/tool/opt"
 )

@@ -10,9 +10,9 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/doctor"
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/tool/cli"
+	"github.com/kalda/kalda/internal/tool/doctor"
 	"github.com/kalda/kalda/internal/tool/opt"
 )
 

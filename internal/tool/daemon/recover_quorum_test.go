@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 

@@ -20,11 +20,11 @@ import (
 	"github.com/kalda/kalda/internal/config/schema"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/textfile"
-	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/platform"
-	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/serve"
+	"github.com/kalda/kalda/internal/version"
 )
 
 // ZKServerActions lists what zkServer can do, as its usage line does.
@@ -74,8 +74,8 @@ func ZKServer(env *cli.Env, args []string) int {
 	case "status":
 		return z.status()
 	case "version":
-		commit, date := obs.Build()
-		fmt.Fprintf(env.Out, "Apache ZooKeeper, version %s-%s %s\n", obs.ZooKeeperRelease, commit, date)
+		commit, date := version.Build()
+		fmt.Fprintf(env.Out, "Apache ZooKeeper, version %s-%s %s\n", version.ZooKeeperRelease, commit, date)
 		return 0
 	case "upgrade":
 		fmt.Fprintln(env.Out, "Nothing to upgrade: a data directory of any 3.x release is read as it is.")
@@ -258,7 +258,7 @@ func (z *zkServerRun) status() int {
 		cli.WarnZooKeeperRefused(z.env.Err)([]string{net.JoinHostPort(host, port)})
 	} else if err != nil && secure != nil {
 		fmt.Fprintf(z.env.Err, "%v\nThe client's TLS settings are -Dzookeeper.ssl.* in CLIENT_JVMFLAGS.\n",
-			certs.ExplainHandshake(err))
+			tlsinfo.ExplainHandshake(err))
 	}
 	for line := range strings.Lines(answer) {
 		if err == nil && strings.HasPrefix(line, "Mode: ") {

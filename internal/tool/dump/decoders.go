@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/tool/layout"
+	"github.com/kalda/kalda/internal/format/layout"
 )
 
 // recordDecoder turns a record's key and value into text; nil: nothing is printed.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/tool/layout"
+	"github.com/kalda/kalda/internal/format/layout"
 )
 
 // Records that no decoder understands are said to be so, in their place.

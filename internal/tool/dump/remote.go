@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/tool/layout"
+	"github.com/kalda/kalda/internal/format/layout"
 )
 
 // remoteRecord holds the fields of all record types of __remote_log_metadata.

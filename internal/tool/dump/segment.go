@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/tool/layout"
+	"github.com/kalda/kalda/internal/format/layout"
 )
 
 // segmentFile reads batches out of a segment, one at a time, at any position.

@@ -1,7 +1,7 @@
 package java
 
 import (
-	"github.com/kalda/kalda/internal/tool/layout"
+	"github.com/kalda/kalda/internal/format/layout"
 )
 
 // FormatDouble prints a number as Java does.

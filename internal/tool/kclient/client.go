@@ -18,7 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 )
@@ -151,10 +152,7 @@ func retry(ctx context.Context, env *cli.Env, s *settings, call func(context.Con
 		if env.NoWait && isUnreachable(err) {
 			break
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(s.backoff(attempt)):
-		}
+		clock.Sleep(ctx.Done(), s.backoff(attempt))
 	}
 	return context.DeadlineExceeded
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/tool/java"
 )
 
@@ -24,12 +25,7 @@ func pause(ctx context.Context) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*unreachablePause {
 		return false // The last failure names the node, and an expired context would not.
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(unreachablePause):
-		return true
-	}
+	return clock.Sleep(ctx.Done(), unreachablePause)
 }
 
 // firstToAnswer asks all nodes at once for their versions, which brokers and controllers alike answer, and

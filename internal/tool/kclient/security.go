@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config/schema"
-	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/jaas"
-	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/transport"
 )

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/meta"
-	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
+	"github.com/kalda/kalda/internal/version"
 )
 
 // entry is a file or a directory of the tree. A directory's contents are made when it is read.
@@ -63,7 +63,7 @@ func index[T any](items iter.Seq[T], describe func(T) (string, entry)) entry {
 
 // rootOf lays an image out as Apache Kafka's shell does.
 func rootOf(image *meta.Image) entry {
-	commit, _ := obs.Build()
+	commit, _ := version.Build()
 	nextProducerID := image.NextProducerID()
 	if nextProducerID == 0 { // no block has been handed out
 		nextProducerID = -1

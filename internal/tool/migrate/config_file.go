@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/textfile"
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
 // configFile is a node's configuration for KRaft.

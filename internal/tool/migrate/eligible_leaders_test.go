@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
 func TestELR_IsOnAndTheWayBackStaysOpen(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 	"github.com/kalda/kalda/internal/tool/kafkazk"
 )
 

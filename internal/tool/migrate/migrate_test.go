@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 const passwordKey = "listener.name.other.ssl.key.password"

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
 // The versions of meta.properties.

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/format/znode"
-	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/jaas"
 )
 

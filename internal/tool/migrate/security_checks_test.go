@@ -3,9 +3,9 @@ package migrate
 import (
 	"testing"
 
-	"github.com/kalda/kalda/internal/clustertest"
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/testing/clustertest"
 )
 
 func plainLogin(password string) string {

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/znode"
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/zkclient"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/server/storage"
+	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
 const (

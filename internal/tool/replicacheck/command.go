@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/javaregex"
-	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/java"
 	"github.com/kalda/kalda/internal/tool/kclient"

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/javaregex"
-	"github.com/kalda/kalda/internal/server/peer"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/transport"
 )

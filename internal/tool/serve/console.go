@@ -3,7 +3,7 @@ package serve
 import (
 	"fmt"
 
-	"github.com/kalda/kalda/internal/console/zkquery"
+	"github.com/kalda/kalda/internal/web/zkquery"
 )
 
 // defaultZooKeeperConsole is for a server without any configuration. It avoids the Kafka nodes' 9404 to 9412.

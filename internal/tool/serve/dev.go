@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kalda/kalda/internal/localcluster"
+	"github.com/kalda/kalda/internal/node"
+	"github.com/kalda/kalda/internal/node/localcluster"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/server/node"
 )
 
 // MaxDevNodes is the largest cluster that Dev runs.

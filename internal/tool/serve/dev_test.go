@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kalda/kalda/internal/format/batch"
-	"github.com/kalda/kalda/internal/localcluster"
+	"github.com/kalda/kalda/internal/node/localcluster"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/tool/cli"
 	"github.com/kalda/kalda/internal/tool/console"

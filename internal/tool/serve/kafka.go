@@ -12,10 +12,10 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/node"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/security/jaas"
-	"github.com/kalda/kalda/internal/server/node"
-	"github.com/kalda/kalda/internal/server/storage"
 )
 
 // Kafka runs a node and returns the exit code. Without a file it runs the built-in configuration in ./data,
@@ -80,14 +80,14 @@ func isSoleVoter(cfg *config.Server) bool {
 
 // kafkaAdvice says what to do about a node that failed to start.
 func kafkaAdvice(cfg *config.Server, err error) string {
-	switch advice := obs.Advice(err); {
+	switch advice := adviceFor(err); {
 	case advice != "":
 		return advice
 	case errors.Is(err, node.ErrNoVoters):
 		return cfg.NameVoter(cmp.Or(cfg.Path, "the configuration"))
 	case !errors.Is(err, storage.ErrNotFormatted):
 		return fmt.Sprintf("`%s` looks for the cause, and says what to do.",
-			strings.TrimSpace(obs.Command()+" doctor "+cfg.Path))
+			strings.TrimSpace(ownCommand()+" doctor "+cfg.Path))
 	}
 	voter := ""
 	dynamic := cfg.Controller && len(cfg.Voters) == 0
@@ -96,13 +96,13 @@ func kafkaAdvice(cfg *config.Server, err error) string {
 			voter = "--standalone "
 		}
 		return fmt.Sprintf(`Format it first: %[1]s storage format %[2]s-t "$(%[1]s storage random-uuid)" -c %[3]s`,
-			obs.Command(), voter, cfg.Path)
+			ownCommand(), voter, cfg.Path)
 	}
 	if dynamic {
 		voter = "\nAdd --no-initial-controllers to join a quorum, or --standalone for the first controller."
 	}
 	return fmt.Sprintf("Format it first, with the id that all nodes share: %s storage format -t ID -c %s%s",
-		obs.Command(), cfg.Path, voter)
+		ownCommand(), cfg.Path, voter)
 }
 
 func kafkaBanner(n *node.Node, cfg *config.Server) string {
@@ -131,5 +131,5 @@ func kafkaExamples(bootstrap string) string {
   %[2]s produce -b %[1]s hello 'hello, world'
   %[2]s consume -b %[1]s hello
 
-`, bootstrap, obs.Command())
+`, bootstrap, ownCommand())
 }

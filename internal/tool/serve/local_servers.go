@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/peer"
 )
 
 // localServers are the servers of a cluster that all start and stop with this process. Each of them would

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kalda/kalda/internal/server/ensemble/admin"
+	"github.com/kalda/kalda/internal/node/zkconsole"
 )
 
 // stopTimeout bounds a clean stop. Apache Kafka waits as long for a controlled shutdown.
@@ -57,8 +57,8 @@ type process struct {
 
 	together *localServers // nil unless the process holds a whole cluster
 
-	zooKeeper        atomic.Pointer[admin.Console] // of a server that has started
-	zooKeeperConsole string                        // its address unless one is configured
+	zooKeeper        atomic.Pointer[zkconsole.Console] // of a server that has started
+	zooKeeperConsole string                            // its address unless one is configured
 }
 
 func newProcess() *process {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalda/kalda/internal/server/node"
+	"github.com/kalda/kalda/internal/node"
 )
 
 func testProcess(out, errs io.Writer) *process {

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/node/zkconsole"
 	"github.com/kalda/kalda/internal/obs"
-	"github.com/kalda/kalda/internal/server/ensemble"
+	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
 // Apache ZooKeeper's exit codes.
@@ -74,14 +75,14 @@ func (p *process) zooKeeperStarter(cfg *zoocfg.Config, log *slog.Logger) starter
 		}
 		zk, err := ensemble.Start(ctx, o)
 		if err != nil {
-			advice := strings.TrimSpace(err.Error() + "\n" + obs.Advice(err))
+			advice := strings.TrimSpace(err.Error() + "\n" + adviceFor(err))
 			e := &startError{cause: err, advice: advice, code: exitFailure}
 			if errors.Is(err, ensemble.ErrDataDir) {
 				e.code = exitNoDataDir
 			}
 			return nil, e
 		}
-		console, err := zk.StartConsole(p.zooKeeperConsole)
+		console, err := zkconsole.Start(zk, p.zooKeeperConsole, log)
 		if err != nil {
 			return nil, errors.Join(err, zk.Stop())
 		}
@@ -110,5 +111,5 @@ func zooKeeperBanner(dir string, clients, admin net.Addr) string {
 		text += fmt.Sprintf("Its AdminServer listens on %s.\n", bound)
 	}
 	return fmt.Sprintf("%sTry, in another terminal:\n  %s zkCli -server %s create /hello world\n\n",
-		text, obs.Command(), dial)
+		text, ownCommand(), dial)
 }

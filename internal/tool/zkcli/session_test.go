@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
-	"github.com/kalda/kalda/internal/server/ensemble"
+	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
 // startServer starts a ZooKeeper server and returns where it listens.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/config/zoocfg"
-	"github.com/kalda/kalda/internal/server/ensemble"
+	"github.com/kalda/kalda/internal/zookeeper/ensemble"
 )
 
 var record = flag.String("record", "", "host:port of a fresh Apache ZooKeeper 3.9.5 with the lines of zooCfg: record what it answers")

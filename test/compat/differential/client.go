@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kalda/kalda/internal/server/peer"
+	"github.com/kalda/kalda/internal/peer"
 )
 
 // Indexes of the arrays that hold one value for each node.

@@ -3,7 +3,7 @@ package readings
 import (
 	"strings"
 
-	"github.com/kalda/kalda/internal/security/authn"
+	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/kerberos"
 )
 

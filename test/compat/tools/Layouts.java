@@ -1,7 +1,7 @@
-// Layouts prints the layouts of Apache Kafka's record types as internal/tool/layout reads them: the fields in the order
+// Layouts prints the layouts of Apache Kafka's record types as internal/format/layout reads them: the fields in the order
 // of their JSON, with names, types, versions, tags and defaults, learned from the published jars by reflection.
 //
-//   java -cp 'JARS/*' Layouts.java CLASS... >internal/tool/layout/layouts.txt
+//   java -cp 'JARS/*' Layouts.java CLASS... >internal/format/layout/layouts.txt
 import java.lang.reflect.*;
 import java.util.*;
 

@@ -1,0 +1,51 @@
+package authn
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/certs"
+)
+
+// HTTPS returns the TLS settings of the HTTP listener, which are those of a listener named HTTP. As on
+// SASL_SSL, ssl.client.auth needs the listener's prefix; without it, CertificateUser is nil.
+func (n *Node) HTTPS() (*wire.Security, *certs.Provider, error) {
+	s := n.settings(&listener{name: "HTTP"}, n.cfg.Server.Scope)
+	provider, err := s.loadTLS(config.SASLSSL)
+	if err != nil {
+		return nil, nil, err
+	}
+	var server serverSecurity
+	if err := server.addTLS(s, provider); err != nil {
+		return nil, nil, err
+	}
+	if o := TLSOptions(s.Scope, config.SASLSSL, s.properties); o.ClientAuth == certs.ClientAuthNone {
+		server.CertificateUser = nil
+	} else if o.TrustStore.IsZero() { // The system's authorities would admit any public certificate.
+		return nil, nil, errors.New("client certificates need ssl.truststore.location")
+	}
+	return &server.Security, provider, nil
+}
+
+// BrokerClient returns the network for the web console's calls to brokers. A controller makes no other such
+// calls, so NewNode does not demand these settings of it.
+func (n *Node) BrokerClient(ctx context.Context) (*Client, error) {
+	c := n.cfg.Server
+	if c.Broker {
+		return n.Client(c.InterBrokerListener), nil
+	}
+	l := &listener{
+		name: c.InterBrokerListener, protocol: c.ProtocolOf(c.InterBrokerListener),
+		mechanismKey: brokerMechanismKey,
+		client:       &Client{Network: n.cfg.Network, log: obs.RateLimited(n.cfg.Log)},
+	}
+	state, err := n.load(ctx, l, c.Scope)
+	if err != nil {
+		return nil, err
+	}
+	l.publish(state)
+	return l.client, nil
+}

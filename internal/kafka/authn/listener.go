@@ -1,0 +1,177 @@
+package authn
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/sha512"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/security/tlsinfo"
+)
+
+// serverSecurity is how a listener authenticates its clients.
+type serverSecurity struct {
+	wire.Security
+	passwords []func(user, password string) bool
+
+	unsignedTokens bool // whether OAUTHBEARER takes them
+}
+
+func (n *Node) server(
+	ctx context.Context, s settings, l *listener, p *certs.Provider,
+) (*serverSecurity, error) {
+	if err := s.CheckListenerSecurity(); err != nil {
+		return nil, err
+	}
+	server := &serverSecurity{Security: wire.Security{
+		MaxFrame: int32(s.Int("sasl.server.max.receive.size")), Metrics: &l.metrics,
+		Timeout:      s.millis("kalda.authentication.timeout.ms"),
+		FailureDelay: s.millis("connection.failed.authentication.delay.ms"),
+	}}
+	if p != nil {
+		if err := server.addTLS(s, p); err != nil {
+			return nil, err
+		}
+		l.keepMappingRules(server)
+		o := TLSOptions(s.Scope, l.protocol, s.properties)
+		if o.ClientAuth != certs.ClientAuthNone && o.TrustStore.IsZero() {
+			s.log.Warn("client certificates from every public authority are accepted; set ssl.truststore.location")
+		}
+	}
+	if ignoresClientAuth(s.Scope, l.protocol) {
+		s.log.Warn("ssl.client.auth applies to a SASL_SSL listener only with the prefix listener.name.NAME.")
+	}
+	if !usesSASL(l.protocol) {
+		return server, nil
+	}
+	for _, name := range s.List("sasl.enabled.mechanisms") {
+		if name == sasl.OAuthBearer && l.keepTokenChecks(server, s.onMechanism(name)) {
+			continue
+		}
+		err := n.addMechanism(ctx, server, s.onMechanism(name), name)
+		if other, differs := s.onMechanism(name).asUTF8(); err != nil && differs {
+			err = n.addMechanism(ctx, server, other, name) // A keytab's path, say, may be UTF-8.
+		}
+		if err != nil {
+			err = s.onMechanism(name).hideProvided(err)
+			return nil, fmt.Errorf("%s in %s: %w", name, s.Spelling("sasl.enabled.mechanisms"), err)
+		}
+	}
+	if len(server.Mechanisms) == 0 {
+		return nil, errors.New(s.Spelling("sasl.enabled.mechanisms") + " is empty, or has none that can be offered")
+	}
+	l.keepSessionLimits(server)
+	return server, nil
+}
+
+func (server *serverSecurity) addTLS(s settings, p *certs.Provider) error {
+	if p.Leaf() == nil {
+		return errors.New("TLS needs a certificate: set ssl.keystore.location or ssl.keystore.key")
+	}
+	// For HTTPS: the start only warns of an invalid value under listener.name.http., which is no listener's.
+	const clientAuth = "ssl.client.auth"
+	if err := s.Key(clientAuth).Check(s.String(clientAuth)); err != nil {
+		return fmt.Errorf("%s: %w", s.Spelling(clientAuth), err)
+	}
+	rules, err := ParseMappingRules(s.String("ssl.principal.mapping.rules"))
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.Spelling("ssl.principal.mapping.rules"), err)
+	}
+	server.TLS = p.ServerConfig()
+	server.CertificateUser = func(c *x509.Certificate) (string, error) {
+		return rules.User(tlsinfo.SubjectName(c))
+	}
+	return nil
+}
+
+func (n *Node) addMechanism(ctx context.Context, server *serverSecurity, s settings, name string) error {
+	classes, err := builtInFor(name)
+	if err != nil {
+		return err
+	}
+	module, err := s.loginModule(name)
+	if err := errors.Join(s.oneOf("sasl.server.callback.handler.class", classes.serverHandlers...),
+		s.checkLoginClasses(&classes), err); err != nil {
+		return err
+	}
+	m := sasl.Mechanism{Name: name, MaxSession: s.millis("connections.max.reauth.ms")}
+	switch name {
+	case sasl.Plain:
+		var modules []jaas.Module
+		modules, err = s.loginModules(name)
+		users := plainUsers(modules)
+		others := s.utf8Users(users)
+		m.Start = func() sasl.Exchange { return startEither(users, others) }
+		server.passwords = append(server.passwords, users.Match, others.Match)
+	case sasl.GSSAPI:
+		m.Start, err = s.kerberosServer(module)
+	case sasl.OAuthBearer:
+		var validator sasl.TokenValidator
+		validator, err = n.tokenValidator(ctx, s, module.Options)
+		m.Start, server.unsignedTokens = validator.Start, s.takesUnsignedTokens()
+	default:
+		scram := n.scram(name)
+		m.Start, server.passwords = scram.Start, append(server.passwords, scram.Match)
+	}
+	if err == nil {
+		server.Mechanisms = append(server.Mechanisms, m)
+	}
+	return err
+}
+
+// plainUsers collects the options user_NAME="password". The first module that has a user counts.
+func plainUsers(modules []jaas.Module) sasl.Passwords {
+	users := sasl.Passwords{}
+	for _, m := range slices.Backward(modules) {
+		for option, password := range m.Options {
+			if name, ok := strings.CutPrefix(option, "user_"); ok && isModuleOf(sasl.Plain, m) {
+				users[name] = password
+			}
+		}
+	}
+	return users
+}
+
+// scram checks against the credentials and delegation tokens of the newest metadata.
+func (n *Node) scram(mechanism string) sasl.Scram {
+	id, hash := meta.ScramSHA256, sha256.New
+	if mechanism == sasl.ScramSHA512 {
+		id, hash = meta.ScramSHA512, sha512.New
+	}
+	return sasl.Scram{Hash: hash, Token: n.delegationToken, User: func(name string) *sasl.Credential {
+		c := n.cfg.Image().Scram(name, id)
+		if c == nil {
+			return nil
+		}
+		return &sasl.Credential{
+			Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations),
+		}
+	}}
+}
+
+func (n *Node) delegationToken(id string) (passwords []string, owner sasl.Identity, err error) {
+	secret, token := n.cfg.Server.String("delegation.token.secret.key"), n.cfg.Image().Token(id)
+	if secret == "" || token == nil {
+		return nil, owner, errors.New("unknown delegation token")
+	}
+	_, owner.User, _ = strings.Cut(token.Owner, ":")
+	owner.DelegationToken, owner.Expires = true, time.UnixMilli(min(token.ExpirationTime, token.MaxTime))
+	if !time.Now().Before(owner.Expires) {
+		return nil, owner, fmt.Errorf("the delegation token of %s has expired", owner.User)
+	}
+	for _, mac := range (&meta.TokenRules{Secret: []byte(secret)}).AcceptedHMACs(id) {
+		passwords = append(passwords, base64.StdEncoding.EncodeToString(mac))
+	}
+	return passwords, owner, nil
+}

@@ -1,0 +1,304 @@
+package authn
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/oauth"
+	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+const (
+	brokerMechanismKey     = "sasl.mechanism.inter.broker.protocol"
+	controllerMechanismKey = "sasl.mechanism.controller.protocol"
+)
+
+// NodeConfig is what a Node needs.
+type NodeConfig struct {
+	Server     *config.Server
+	Dynamic    config.Dynamic     // what is known of it before the listeners are bound
+	Properties map[string]string  // Java's system properties, from KAFKA_OPTS
+	Image      func() *meta.Image // the newest metadata, for SCRAM credentials and delegation tokens
+	Network    transport.Network
+	Log        *slog.Logger
+}
+
+// Node is the security of a server's listeners and of its connections to other nodes.
+type Node struct {
+	cfg       NodeConfig
+	listeners atomic.Pointer[[]*listener]
+
+	mu        sync.Mutex               // serializes changes of the configuration
+	keySets   map[string]*oauth.KeySet // by listener and URL; kept, so that a change does not wait for them
+	unapplied error
+	serving   bool // whether the broker's listeners are served
+}
+
+// listener is a listener name that the node binds, dials or both. Both directions share its settings.
+type listener struct {
+	name         string
+	protocol     int16
+	bound        bool
+	mechanismKey string  // chooses the login of outgoing connections
+	client       *Client // nil if there are none
+	metrics      wire.AuthMetrics
+	state        atomic.Pointer[listenerState]
+	initial      *listenerState // what it began to serve with; nil before that. Node.mu guards it.
+}
+
+// listenerState is what one version of a listener's settings gives.
+type listenerState struct {
+	scope  config.Scope    // as configured, without what is kept of the listener's initial state
+	tls    *certs.Provider // nil without TLS
+	server *serverSecurity // nil unless the listener is bound and secured
+	client *clientSecurity
+
+	needsCertificate bool
+}
+
+// NewNode reads every key store, JAAS entry and key set that the node needs.
+func NewNode(ctx context.Context, cfg NodeConfig) (*Node, error) {
+	n, c := &Node{cfg: cfg, keySets: map[string]*oauth.KeySet{}}, cfg.Server
+	var bound []*listener
+	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
+		bound = append(bound, &listener{name: l.Name, protocol: l.Protocol, bound: true})
+	}
+	n.listeners.Store(&bound)
+	if c.Broker {
+		n.addLink(c.InterBrokerListener, brokerMechanismKey)
+	}
+	if c.ZooKeeper != nil {
+		n.addLink(c.ZooKeeper.ControlListener, brokerMechanismKey)
+	}
+	if len(c.ControllerListenerNames) > 0 {
+		n.addLink(c.ControllerListenerNames[0], controllerMechanismKey)
+	}
+	for _, l := range n.current() {
+		state, err := n.load(ctx, l, c.WithSecrets(cfg.Dynamic))
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", l.name, err)
+		}
+		l.publish(state)
+		if _, ok := config.FindListener(c.ControllerListeners, l.name); ok {
+			l.initial = state // It serves before the node has read any stored value.
+		}
+	}
+	return n, nil
+}
+
+func (n *Node) addLink(name, mechanismKey string) {
+	l := n.find(name)
+	if l == nil {
+		l = &listener{name: name, protocol: n.cfg.Server.ProtocolOf(name)}
+		n.listeners.Store(new(append(n.current(), l)))
+	}
+	l.mechanismKey = mechanismKey
+	l.client = &Client{
+		Network: transport.NewRotator(n.cfg.Network), log: obs.RateLimited(n.cfg.Log.With("listener", name)),
+	}
+}
+
+func (n *Node) find(name string) *listener {
+	for _, l := range n.current() {
+		if l.name == name {
+			return l
+		}
+	}
+	return nil
+}
+
+func (l *listener) publish(state *listenerState) {
+	l.state.Store(state)
+	if l.client != nil {
+		l.client.current.Store(state.client)
+	}
+}
+
+func (n *Node) settings(l *listener, scope config.Scope) settings {
+	return settings{scope.OnListener(l.name), l.name, n.cfg.Properties, n.cfg.Log.With("listener", l.name)}
+}
+
+func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*listenerState, error) {
+	s := n.settings(l, scope)
+	state := &listenerState{scope: s.Scope, client: new(clientSecurity)}
+	err := s.oneOf("principal.builder.class", kafkaSecurity+"authenticator.DefaultKafkaPrincipalBuilder",
+		kafkaSecurity+"auth.DefaultPrincipalBuilder")
+	if err != nil || l.protocol == config.Plaintext {
+		return state, err
+	}
+	if err = s.oneOf("security.providers"); err == nil && usesTLS(l.protocol) {
+		s = l.keepClientAuth(s)
+		state.needsCertificate = TLSOptions(s.Scope, l.protocol, nil).ClientAuth == certs.ClientAuthRequired
+		state.tls, err = s.loadTLS(l.protocol)
+	}
+	if err == nil && l.bound {
+		state.server, err = n.server(ctx, s, l, state.tls)
+	}
+	if err == nil && l.client != nil {
+		state.client, err = n.link(s, l, state.tls)
+	}
+	return state, err
+}
+
+// link returns the security of connections to other nodes' listeners of this name.
+func (n *Node) link(s settings, l *listener, p *certs.Provider) (*clientSecurity, error) {
+	mechanism, enabled := s.String(l.mechanismKey), s.List("sasl.enabled.mechanisms")
+	if usesSASL(l.protocol) && l.bound {
+		if !slices.Contains(enabled, mechanism) {
+			return nil, fmt.Errorf("%s=%s must be included in sasl.enabled.mechanisms %v",
+				l.mechanismKey, mechanism, enabled)
+		}
+		if l.mechanismKey == controllerMechanismKey && strings.HasPrefix(mechanism, "SCRAM") {
+			s.log.Warn("several controllers cannot elect their first leader over SCRAM, whose credentials are in " +
+				"the metadata log; choose another " + controllerMechanismKey)
+		}
+	}
+	if p != nil && l.bound {
+		// Only a list of voters shows that there are other nodes. A lone node serves its clients all the same.
+		c := n.cfg.Server
+		if err := p.CheckBetweenNodes(); err != nil && c.Controller && len(c.Voters) != 1 && !c.AsksItself() {
+			return nil, err
+		} else if err != nil {
+			s.log.Error("other nodes cannot connect to this listener", "error", err)
+		}
+	}
+	return s.client(l.protocol, p, mechanism)
+}
+
+// Secure sets a listener's protocol and security. The protocol is -1 if its settings are not loaded.
+func (n *Node) Secure(w *wire.Listener) {
+	if l := n.find(w.Name); l == nil {
+		w.Protocol = -1
+	} else if w.Protocol = l.protocol; l.protocol != config.Plaintext {
+		w.Security = func() *wire.Security { return &n.successorOf(l).state.Load().server.Security }
+	}
+}
+
+// Client returns the network for calls to other nodes. listener is the inter-broker, the control plane or the
+// first controller listener.
+func (n *Node) Client(listener string) *Client { return n.find(listener).client }
+
+// Metrics yields the counters of each secured listener.
+func (n *Node) Metrics() iter.Seq2[string, *wire.AuthMetrics] {
+	return func(yield func(string, *wire.AuthMetrics) bool) {
+		for _, l := range n.current() {
+			if l.state.Load().server != nil && !yield(l.name, &l.metrics) {
+				return
+			}
+		}
+	}
+}
+
+// Certificate returns the certificate that a listener presents, or nil.
+func (n *Node) Certificate(listener string) *x509.Certificate {
+	if l := n.find(listener); l != nil && l.state.Load().tls != nil {
+		return l.state.Load().tls.Leaf()
+	}
+	return nil
+}
+
+// HasPasswords reports whether CheckPassword can succeed: whether a listener offers PLAIN or SCRAM.
+func (n *Node) HasPasswords() bool { return len(n.passwordChecks()) > 0 }
+
+// CheckPassword returns nil if a listener would accept the user with PLAIN or SCRAM. It takes milliseconds of
+// CPU, and the caller limits the rate of guesses.
+func (n *Node) CheckPassword(user, password string) error {
+	for _, matches := range n.passwordChecks() {
+		if matches(user, password) {
+			return nil
+		}
+	}
+	return sasl.ErrInvalidPassword
+}
+
+// passwordChecks leaves out listeners on which a password is not enough, because they require a certificate.
+func (n *Node) passwordChecks() (checks []func(user, password string) bool) {
+	for _, l := range n.current() {
+		if s := l.state.Load(); s.server != nil && !s.needsCertificate {
+			checks = append(checks, s.server.passwords...)
+		}
+	}
+	return checks
+}
+
+// Reconfigure applies the dynamic configuration (KIP-226) to new connections. A listener whose new settings
+// cannot be loaded keeps its old ones.
+func (n *Node) Reconfigure(ctx context.Context, scope config.Scope) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	all := n.listenersFor(scope)
+	defer n.replaceListeners(all)
+	n.unapplied = n.forChanged(ctx, all, scope, func(l *listener, next *listenerState) error {
+		l.publish(next)
+		if n.serving && l.initial == nil {
+			l.initial = next
+		}
+		n.cfg.Log.Info("applied new security settings", "listener", l.name)
+		return nil
+	})
+	return n.unapplied
+}
+
+// Unapplied returns the error of the latest Reconfigure.
+func (n *Node) Unapplied() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.unapplied
+}
+
+// Validate checks a dynamic configuration before it is stored.
+func (n *Node) Validate(ctx context.Context, scope config.Scope) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.forChanged(ctx, n.listenersFor(scope), scope, func(l *listener, next *listenerState) error {
+		if err := n.checkNextStart(ctx, l, scope); err != nil {
+			return err
+		}
+		old := l.state.Load()
+		if old == nil || old.tls == nil {
+			return nil
+		}
+		err := n.settings(l, scope).checkReplacement(old.tls.Leaf(), next.tls.Leaf())
+		if err == nil && l.bound && l.client != nil {
+			// Nodes change one at a time, so the old stores and the new must work together.
+			if err = cmp.Or(old.tls.Trusts(next.tls), next.tls.Trusts(old.tls)); err != nil {
+				err = fmt.Errorf("nodes with the old and the new stores would not trust each other: %w", err)
+			}
+		}
+		return err
+	})
+}
+
+func (n *Node) forChanged(
+	ctx context.Context, all []*listener, scope config.Scope, use func(*listener, *listenerState) error,
+) error {
+	var errs []error
+	for _, l := range all {
+		if old := l.state.Load(); old != nil && old.scope.SameSecurity(scope) {
+			continue
+		}
+		next, err := n.load(ctx, l, scope)
+		if err == nil {
+			err = use(l, next)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("listener %s: %w", l.name, err))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,139 @@
+package authorizer
+
+import (
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// Session answers authorization questions about one client. It is a small value that needs no cleanup.
+type Session struct {
+	authorizer *Authorizer
+	principal  principal.Principal
+	host       netip.Addr
+	needs      Needs
+	api        int16 // the request's key, for the log; noAPI outside the Kafka protocol
+	quiet      bool
+}
+
+const noAPI = -1
+
+// Session returns the session of a principal that does not come through the Kafka protocol.
+func (a *Authorizer) Session(who principal.Principal, host netip.Addr) Session {
+	return Session{authorizer: a, principal: who, host: host, api: noAPI}
+}
+
+// For returns the session of a request's client, with the Needs that the request's API declared.
+func (a *Authorizer) For(r *wire.Request) Session {
+	if a == nil {
+		return Session{}
+	}
+	s := a.Session(r.Conn.Principal, r.Conn.Remote.Addr())
+	s.needs, _ = r.Access().(Needs)
+	s.api = r.Key
+	return s
+}
+
+// ForOrigin returns the session of a forwarded request's client.
+func (a *Authorizer) ForOrigin(from Origin, req kmsg.Request, needs Needs) Session {
+	if from.Internal {
+		return Session{}
+	}
+	host, _ := netip.AddrFromSlice(from.Host)
+	return Session{authorizer: a, principal: from.Principal, host: host, needs: needs, api: req.Key()}
+}
+
+// Quiet returns a session that does not log denials. It suits the filtering of a listing, and a permission
+// that has an alternative.
+func (s Session) Quiet() Session {
+	s.quiet = true
+	return s
+}
+
+// Ready reports whether the answers are final. Until the ACLs are loaded, that holds only for super users.
+func (s Session) Ready() bool {
+	a := s.authorizer
+	return a == nil || a.index.Load() != nil || a.policy.IsSuperUser(s.principal)
+}
+
+// Check returns the error, if any, for doing the API's declared operation on a resource. A type for which the
+// API declared nothing is denied.
+func (s Session) Check(resource acl.ResourceType, name string) kerr.Code {
+	if s.authorizer == nil {
+		return kerr.None
+	}
+	if op := s.needs.operation(resource); op != acl.UnknownOperation && s.decide(op, resource, name) {
+		return kerr.None
+	}
+	return resource.Denial()
+}
+
+// CheckCluster is Check for the cluster.
+func (s Session) CheckCluster() kerr.Code { return s.Check(acl.Cluster, acl.ClusterName) }
+
+// Permits reports whether Check would pass, and logs nothing.
+func (s Session) Permits(resource acl.ResourceType, name string) bool {
+	return s.Quiet().Check(resource, name) == kerr.None
+}
+
+// Authorize reports whether the client may do an operation, and logs a denial.
+func (s Session) Authorize(op acl.Operation, resource acl.ResourceType, name string) bool {
+	return s.authorizer == nil || s.decide(op, resource, name)
+}
+
+// Allows is Authorize without the log.
+func (s Session) Allows(op acl.Operation, resource acl.ResourceType, name string) bool {
+	return s.Quiet().Authorize(op, resource, name)
+}
+
+// PermitsAny reports whether Check would pass for some resource of a type.
+func (s Session) PermitsAny(resource acl.ResourceType) bool {
+	a := s.authorizer
+	return a == nil || a.policy.AllowsAny(a.index.Load(), acl.Request{
+		Principal: s.principal, Host: s.host, Operation: s.needs.operation(resource), Resource: resource,
+	})
+}
+
+// Operations returns an authorized-operations field (KIP-430): bit n is set if operation n is allowed.
+func (s Session) Operations(resource acl.ResourceType, name string) (bits int32) {
+	for _, op := range resource.Operations() {
+		if s.Allows(op, resource, name) {
+			bits |= 1 << op
+		}
+	}
+	return bits
+}
+
+// ClusterOperations is Operations for the cluster. It is empty for a client that may not describe it.
+func (s Session) ClusterOperations() int32 {
+	if !s.Authorize(acl.Describe, acl.Cluster, acl.ClusterName) {
+		return 0
+	}
+	return s.Operations(acl.Cluster, acl.ClusterName)
+}
+
+// maxLoggedName bounds the bytes of a resource name in the log, since the client chooses it.
+const maxLoggedName = 256
+
+func (s Session) decide(op acl.Operation, resource acl.ResourceType, name string) bool {
+	a := s.authorizer
+	q := acl.Request{Principal: s.principal, Host: s.host, Operation: op, Resource: resource, Name: name}
+	decision := a.policy.Decide(a.index.Load(), &q)
+	if decision.Allowed() || s.quiet {
+		return decision.Allowed()
+	}
+	request := "HTTP"
+	if s.api != noAPI {
+		request = kmsg.NameForKey(s.api)
+	}
+	a.Denials.Inc()
+	a.log.Info("access denied", "principal", s.principal.String(), "host", acl.HostText(s.host),
+		"operation", op.String(), "resource", resource.String()+":"+name[:min(len(name), maxLoggedName)],
+		"request", request, "reason", decision.String())
+	return false
+}

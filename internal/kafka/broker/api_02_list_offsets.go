@@ -1,0 +1,116 @@
+package broker
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// tsSince is the first version that knows a special timestamp, by its negative.
+var tsSince = [...]int16{
+	-partition.MaxTimestamp: 7, -partition.EarliestLocal: 8, -partition.LatestTiered: 9,
+	-partition.EarliestPendingUpload: 11,
+}
+
+// debugReplica is a client that looks at any replica.
+const debugReplica = -2
+
+func (b *Broker) serveListOffsets(r *wire.Request) {
+	req := kmsg.NewPtrListOffsetsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	resp := kmsg.NewPtrListOffsetsResponse()
+	seen := map[string]map[int32]int{}
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if seen[t.Topic] == nil {
+			seen[t.Topic] = map[int32]int{}
+		}
+		for j := range t.Partitions {
+			seen[t.Topic][t.Partitions[j].Partition]++
+		}
+	}
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		out := kmsg.NewListOffsetsResponseTopic()
+		out.Topic = t.Topic
+		denied := client.Check(acl.Topic, t.Topic)
+		for j := range t.Partitions {
+			ask := &t.Partitions[j]
+			p := kmsg.NewListOffsetsResponseTopicPartition()
+			p.Partition, p.Offset, p.Timestamp = ask.Partition, -1, -1
+			code := cmp.Or(denied, kerr.InvalidRequest)
+			if denied == kerr.None && (seen[t.Topic][ask.Partition] == 1 || req.Version == 0) {
+				code = b.listOffset(req, t.Topic, ask, &p)
+			}
+			p.ErrorCode = int16(code)
+			b.addRecordTimes(r, t.Topic, ask, &p)
+			b.addCompactionProgress(t.Topic, ask, &p)
+			out.Partitions = append(out.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	b.answerListOffsets(r, req, resp)
+}
+
+// replicaAtEpoch returns the replica for a request that names the leader epoch it knows, or -1. The epoch is
+// checked before the role (KIP-320): UNKNOWN_LEADER_EPOCH tells a client that is ahead of this broker to keep
+// its metadata and retry, while NOT_LEADER_OR_FOLLOWER would send it back to the previous leader.
+func (b *Broker) replicaAtEpoch(topic string, n, epoch int32, mustLead bool) (*Partition, kerr.Code) {
+	p := b.Partition(topic, n)
+	if p == nil {
+		if t := b.Image().Topic(topic); t != nil {
+			return nil, notHosted(len(t.Partitions), n)
+		}
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	if p.Offline() {
+		return nil, kerr.KafkaStorageError
+	}
+	role := p.Role()
+	code := role.CheckEpoch(epoch)
+	if code == kerr.None && mustLead && (!role.Leading || p.LeadershipEnded()) {
+		code = kerr.NotLeaderOrFollower
+	}
+	return p, code
+}
+
+func (b *Broker) listOffset(
+	req *kmsg.ListOffsetsRequest, topic string, ask *kmsg.ListOffsetsRequestTopicPartition,
+	out *kmsg.ListOffsetsResponseTopicPartition,
+) kerr.Code {
+	if ts := ask.Timestamp; ts < 0 && (ts <= -int64(len(tsSince)) || req.Version < tsSince[-ts]) {
+		return kerr.UnsupportedVersion
+	}
+	epoch := ask.CurrentLeaderEpoch
+	if req.Version < 4 {
+		epoch = -1
+	}
+	p, code := b.replicaAtEpoch(topic, ask.Partition, epoch, req.ReplicaID != debugReplica)
+	if code != kerr.None {
+		return code
+	}
+	isolation := partition.ReadLogEnd
+	if req.ReplicaID == -1 {
+		isolation = partition.ConsumerIsolation(req.IsolationLevel == 1 && req.Version >= 2)
+	}
+	if req.Version == 0 {
+		out.OldStyleOffsets, code = b.listSegmentOffsets(p, isolation, ask)
+		return code
+	}
+	found, code := p.OffsetForTimestamp(ask.Timestamp, isolation)
+	if code == kerr.OffsetNotAvailable && req.Version < 5 {
+		code = kerr.LeaderNotAvailable
+	}
+	if code == kerr.None {
+		out.Offset, out.Timestamp, out.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.Epoch)
+	}
+	return code
+}

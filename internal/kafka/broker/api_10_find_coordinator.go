@@ -1,0 +1,174 @@
+package broker
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// The kinds of coordinators, as FindCoordinator numbers them.
+const (
+	groupCoordinator = 0
+	txnCoordinator   = 1
+	shareCoordinator = 2
+)
+
+// coordinatorTopic is where coordinators of a kind keep their state, "" if there are none here.
+func (b *Broker) coordinatorTopic(kind int8) string {
+	switch {
+	case kind == groupCoordinator && b.cfg.Groups != nil:
+		return offsetsTopic
+	case kind == txnCoordinator && b.cfg.Transactions != nil:
+		return transactionsTopic
+	case kind == shareCoordinator && b.cfg.Shares != nil:
+		return shareTopic
+	}
+	return ""
+}
+
+func (b *Broker) serveFindCoordinator(r *wire.Request) {
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	if !r.Decode(req) {
+		return
+	}
+	keys := req.CoordinatorKeys
+	if req.Version < 4 {
+		keys = []string{req.CoordinatorKey}
+	}
+	answer := func() { r.Reply(b.coordinators(r, req, keys)) }
+	placed := func(key string) bool {
+		_, ok := placeOf(req, key, 1)
+		return ok && authorizeCoordinator(b.client(r).Quiet(), req, key) == kerr.None
+	}
+	t := b.coordinatorTopic(req.CoordinatorType)
+	if t != "" && b.Image().Topic(t) == nil && slices.ContainsFunc(keys, placed) {
+		b.withTopic(t, answer)
+		return
+	}
+	afterEarlierReplies(r, answer)
+}
+
+// coordinatorReplyGap separates the reply to a pipelined FindCoordinator from the replies before it.
+const coordinatorReplyGap = 2 * time.Millisecond
+
+// afterEarlierReplies calls answer, after a pause if the connection has replies to send. librdkafka asks
+// twice for a lost coordinator, and may lose it again by its own reconnection. The second reply restores it,
+// unless both arrive at once: that can repeat until a commit fails. Apache's broker writes them separately.
+func afterEarlierReplies(r *wire.Request, answer func()) {
+	if !r.Conn.MaySeparateReply() {
+		answer()
+		return
+	}
+	until := time.Now().Add(coordinatorReplyGap)
+	r.Park(until, func(r *wire.Request) {
+		if !r.Gone() && !time.Now().Before(until) {
+			answer()
+		}
+	})
+}
+
+// withTopic makes a coordinator's topic on demand, then answers. Kafka answers COORDINATOR_NOT_AVAILABLE
+// meanwhile and clients back off; a moment's wait is less.
+func (b *Broker) withTopic(topic string, answer func()) {
+	if b.Image().Topic(topic) != nil {
+		answer()
+		return
+	}
+	b.autoCreate([]string{topic}, Origin{Internal: true}, answer)
+}
+
+// placeOf is the partition, of n, whose leader coordinates for a key; false if there can't be one. Keys of
+// share groups are share partitions: group:topic id:partition.
+func placeOf(req *kmsg.FindCoordinatorRequest, key string, n int32) (int32, bool) {
+	if req.CoordinatorType != shareCoordinator {
+		return record.Coordinator(key, n), true
+	}
+	k, ok := parseShareKey(key)
+	return k.Coordinator(n), ok && req.Version >= 6
+}
+
+func parseShareKey(s string) (k share.Key, ok bool) {
+	last := strings.LastIndexByte(s, ':')
+	middle := strings.LastIndexByte(s[:max(last, 0)], ':')
+	if middle <= 0 {
+		return k, false
+	}
+	id, err := record.ParseUUID(s[middle+1 : last])
+	n, bad := strconv.ParseInt(s[last+1:], 10, 32)
+	return share.Key{Group: s[:middle], TopicID: id, Partition: int32(n)}, err == nil && bad == nil
+}
+
+// badRequest is what Apache says of every request that can't be meant.
+const badRequest = "This most likely occurs because of a request being malformed by the client library or " +
+	"the message was sent to an incompatible broker. See the broker logs for more details."
+
+func (b *Broker) coordinators(
+	r *wire.Request, req *kmsg.FindCoordinatorRequest, keys []string,
+) *kmsg.FindCoordinatorResponse {
+	img := b.Image()
+	nodes := b.nodes(img, r.Conn, false)
+	topic := b.coordinatorTopic(req.CoordinatorType)
+	resp := kmsg.NewPtrFindCoordinatorResponse()
+	for _, k := range keys {
+		c := kmsg.NewFindCoordinatorResponseCoordinator()
+		c.Key, c.NodeID, c.Port = k, -1, -1
+		code := authorizeCoordinator(b.client(r), req, k)
+		message := acl.DenialMessage(code)
+		if code == kerr.None {
+			code, message = findCoordinator(img, nodes, topic, req, &c)
+		}
+		if topic != "" && req.Version >= 4 {
+			message = "" // as Kafka's
+		}
+		c.ErrorCode, c.ErrorMessage = int16(code), &message
+		if req.Version < 4 {
+			resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, c.ErrorMessage
+			resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
+			return resp
+		}
+		resp.Coordinators = append(resp.Coordinators, c)
+	}
+	return resp
+}
+
+func findCoordinator(
+	img *meta.Image, nodes []node, topic string, req *kmsg.FindCoordinatorRequest,
+	c *kmsg.FindCoordinatorResponseCoordinator,
+) (kerr.Code, string) {
+	n := max(partitionsOf(img, topic), 1)
+	partition, ok := placeOf(req, c.Key, n)
+	if topic == "" || !ok {
+		return kerr.InvalidRequest, badRequest
+	}
+	if t := img.Topic(topic); t != nil {
+		i := slices.IndexFunc(nodes, func(n node) bool { return n.id == t.Partitions[partition].Leader })
+		if i >= 0 {
+			c.NodeID, c.Host, c.Port = int32(nodes[i].id), nodes[i].host, nodes[i].port
+			return kerr.None, "NONE"
+		}
+	}
+	return kerr.CoordinatorNotAvailable, "The coordinator is not available."
+}
+
+func authorizeCoordinator(client authorizer.Session, req *kmsg.FindCoordinatorRequest, key string) kerr.Code {
+	switch {
+	case req.CoordinatorType == groupCoordinator:
+		return client.Check(acl.Group, key)
+	case req.CoordinatorType == txnCoordinator:
+		return client.Check(acl.TransactionalID, key)
+	case req.CoordinatorType == shareCoordinator && req.Version >= 6:
+		return client.CheckCluster()
+	}
+	return kerr.None // findCoordinator rejects the request as invalid.
+}

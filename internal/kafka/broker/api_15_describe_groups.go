@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveDescribeGroups(r *wire.Request) {
+	req := kmsg.NewPtrDescribeGroupsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	resp := kmsg.NewPtrDescribeGroupsResponse()
+	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
+	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	for i, id := range req.Groups {
+		coordinateFor(b, client, id, &group.Describe{Group: id}, func(out *group.Described) {
+			g := &resp.Groups[i]
+			fillDescribed(g, out, req.Version)
+			g.Group, g.AuthorizedOperations = id, math.MinInt32
+			if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
+				g.AuthorizedOperations = client.Operations(acl.Group, id)
+			}
+			part()
+		})
+	}
+}
+
+func fillDescribed(g *kmsg.DescribeGroupsResponseGroup, out *group.Described, version int16) {
+	g.ErrorCode, g.State, g.ProtocolType, g.Protocol = int16(out.Code), out.State, out.ProtocolType, out.Protocol
+	if out.Message != "" {
+		g.ErrorMessage = &out.Message
+	}
+	if out.Code == kerr.GroupIDNotFound && version < 6 {
+		g.ErrorCode = 0 // a Dead group says it
+	}
+	for _, m := range out.Members {
+		g.Members = append(g.Members, kmsg.DescribeGroupsResponseGroupMember{
+			MemberID:         m.Member,
+			InstanceID:       m.Instance,
+			ClientID:         m.ClientID,
+			ClientHost:       m.ClientHost,
+			ProtocolMetadata: m.Metadata,
+			MemberAssignment: m.Assignment,
+		})
+	}
+}

@@ -1,0 +1,120 @@
+package broker
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+// ServeApiVersions tells what the listener's table serves, and the features of the cluster.
+func (b *Broker) ServeApiVersions(r *wire.Request) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	resp := kmsg.NewPtrApiVersionsResponse()
+	if r.Version >= 3 {
+		if !isSoftwareName(req.ClientSoftwareName) || !isSoftwareName(req.ClientSoftwareVersion) {
+			resp.ErrorCode = int16(kerr.InvalidRequest)
+			r.Reply(resp)
+			return
+		}
+		r.Conn.Software, r.Conn.SoftwareVers = req.ClientSoftwareName, req.ClientSoftwareVersion
+	}
+	self := peer.Identity{ClusterID: b.cfg.ClusterID, NodeID: int32(b.cfg.NodeID)}
+	if code := self.Check(req); code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
+	resp.ApiKeys = r.Conn.Table().Rows()
+	if b.cfg.TelemetryQuiet && !b.clients.wanted() {
+		resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+			return k.ApiKey == int16(kmsg.GetTelemetrySubscriptions) || k.ApiKey == int16(kmsg.PushTelemetry)
+		})
+	}
+	b.fillFeatures(resp, r.Version)
+	r.Reply(resp)
+}
+
+// isSoftwareName accepts letters, digits, dashes and dots that begin and end with a letter or a digit.
+func isSoftwareName(s string) bool {
+	for i := range len(s) {
+		c := s[i]
+		inner := i > 0 && i < len(s)-1
+		alnum := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
+		if !alnum && !(inner && (c == '-' || c == '.')) {
+			return false
+		}
+	}
+	return s != ""
+}
+
+// featureAPIs are the features that promise an API. A client that reads of the feature uses the API, so the
+// feature is told only once the API is served.
+var featureAPIs = [...]struct {
+	feature string
+	key     kmsg.Key
+}{
+	{meta.FeatureTransaction, kmsg.EndTxn},
+	{meta.FeatureGroup, kmsg.ConsumerGroupHeartbeat},
+	{meta.FeatureShare, kmsg.ShareGroupHeartbeat},
+	{meta.FeatureStreams, kmsg.StreamsGroupHeartbeat},
+}
+
+func promised(feature string, rows []kmsg.ApiVersionsResponseApiKey) bool {
+	for _, f := range featureAPIs {
+		if f.feature == feature {
+			i := sort.Search(len(rows), func(i int) bool { return rows[i].ApiKey >= int16(f.key) })
+			return i < len(rows) && rows[i].ApiKey == int16(f.key)
+		}
+	}
+	return true
+}
+
+func (b *Broker) fillFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
+	if version < 3 || b.cfg.ControlPlane != nil { // ZooKeeper mode has no features.
+		return
+	}
+	supported := meta.Supported()
+	for _, name := range sortedNames(supported) {
+		f := supported[name]
+		// Clients of v3 take a minimum of 0 for an error (KAFKA-17011).
+		if !promised(name, resp.ApiKeys) || f.Min == 0 && version < 4 {
+			continue
+		}
+		row := kmsg.NewApiVersionsResponseSupportedFeature()
+		row.Name, row.MinVersion, row.MaxVersion = name, f.Min, f.Max
+		resp.SupportedFeatures = append(resp.SupportedFeatures, row)
+	}
+	img := b.Image()
+	resp.FinalizedFeaturesEpoch = img.Offset
+	finalized := img.Features()
+	if b.cfg.KRaftVersion != nil {
+		finalized = img.FinalizedFeatures(b.cfg.KRaftVersion())
+	}
+	for _, name := range sortedNames(finalized) {
+		level := finalized[name]
+		if level == 0 || !promised(name, resp.ApiKeys) {
+			continue
+		}
+		row := kmsg.NewApiVersionsResponseFinalizedFeature()
+		row.Name, row.MinVersionLevel, row.MaxVersionLevel = name, level, level
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures, row)
+	}
+}
+
+func sortedNames[V any](m map[string]V) []string {
+	names := make([]string, 0, len(m))
+	for n := range m {
+		names = append(names, n)
+	}
+	sort.Strings(names)
+	return names
+}

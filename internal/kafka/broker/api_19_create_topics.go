@@ -1,0 +1,62 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveCreateTopics has the controller make the topics: it answers once their records are committed and, on
+// this node, visible, or when the request's time is up. From version 5 on the answer shows each topic's
+// effective configs, with this broker's defaults in place of the controller's.
+func (b *Broker) serveCreateTopics(r *wire.Request) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	b.cfg.Forward.Forward(req, originOf(r), func(resp kmsg.Response) {
+		if made, ok := resp.(*kmsg.CreateTopicsResponse); ok && r.Version >= 5 && b.cfg.Node != nil {
+			b.showConfigs(req, made)
+		}
+		r.Reply(resp)
+	})
+}
+
+func (b *Broker) showConfigs(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
+	own := make(map[string]map[string]string, len(req.Topics))
+	for i := range req.Topics {
+		set := map[string]string{}
+		for _, c := range req.Topics[i].Configs {
+			if c.Value != nil {
+				set[c.Name] = *c.Value
+			}
+		}
+		own[req.Topics[i].Topic] = set
+	}
+	dyn := b.dynamic(b.Image())
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		if t.ErrorCode != 0 || t.ConfigErrorCode != 0 {
+			continue
+		}
+		t.Configs = CreatedTopicConfigs(b.cfg.Node.DescribeTopic(own[t.Topic], dyn), own[t.Topic])
+	}
+}
+
+// CreatedTopicConfigs converts a topic's effective configuration for a CreateTopics response. Unlike
+// DescribeConfigs, it shows the overrides as the request spelled them.
+func CreatedTopicConfigs(
+	entries []config.Entry, overrides map[string]string,
+) (configs []kmsg.CreateTopicsResponseTopicConfig) {
+	for _, e := range entries {
+		if value, set := overrides[e.Key.Name]; set && e.Value != nil {
+			e.Value = &value
+		}
+		configs = append(configs, kmsg.CreateTopicsResponseTopicConfig{
+			Name: e.Key.Name, Value: e.Value, ReadOnly: e.ReadOnly,
+			Source: int8(e.Source), IsSensitive: e.Key.Sensitive(),
+		})
+	}
+	return configs
+}

@@ -1,0 +1,42 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveAddOffsetsToTxn adds the partition that a group's offsets are in. Clients may ask before anybody
+// looked for the group's coordinator, which they do next: the topic is made here, too.
+func (b *Broker) serveAddOffsetsToTxn(r *wire.Request) {
+	req := kmsg.NewPtrAddOffsetsToTxnRequest()
+	if !r.Decode(req) {
+		return
+	}
+	if code := checkTxnAndGroup(b.client(r), req.TransactionalID, req.Group); code != kerr.None {
+		r.Reply(&kmsg.AddOffsetsToTxnResponse{ErrorCode: int16(code)})
+		return
+	}
+	b.withTopic(offsetsTopic, func() { b.addOffsets(r, req) })
+}
+
+func (b *Broker) addOffsets(r *wire.Request, req *kmsg.AddOffsetsToTxnRequest) {
+	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
+	index, ok := b.groupPartition(req.Group)
+	if !ok {
+		resp.ErrorCode = int16(kerr.CoordinatorNotAvailable)
+		r.Reply(resp)
+		return
+	}
+	in := &txn.Add{
+		ID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
+		Topics: []record.TxnTopic{{Topic: offsetsTopic, Partitions: []int32{index}}},
+	}
+	b.addPartitions(in, func(codes func(string, int32) kerr.Code) {
+		resp.ErrorCode = int16(oldFenced(codes(offsetsTopic, index), r.Version < 2))
+		r.Reply(resp)
+	})
+}

@@ -1,0 +1,141 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// offsetsAdd is the version from which on a commit adds the group's partition to the transaction by itself.
+const offsetsAdd = 5
+
+func (b *Broker) serveTxnOffsetCommit(r *wire.Request) {
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	if !r.Decode(req) {
+		return
+	}
+	in, resp, at := b.planTxnCommit(b.client(r), req)
+	answer := func(out *group.Codes) {
+		out.Code = txnCommitCode(out.Code, req.Version)
+		tellCodes(at, out)
+		r.Reply(resp)
+	}
+	if len(in.Offsets) == 0 {
+		r.Reply(resp)
+		return
+	}
+	fail := func(code kerr.Code) { answer(&group.Codes{Code: code}) }
+	if req.Group == "" {
+		fail(kerr.InvalidGroupID)
+		return
+	}
+	index, ok := b.groupPartition(req.Group)
+	if !ok {
+		fail(kerr.NotCoordinator)
+		return
+	}
+	p := b.Partition(offsetsTopic, index)
+	if p == nil || !p.IsLeader() {
+		fail(kerr.NotCoordinator)
+		return
+	}
+	b.lastTxnOffsetCommit.Store(r.Received.UnixMilli())
+	g, needed, code := p.BeginVerification(in.ProducerID, in.ProducerEpoch, req.Version >= offsetsAdd, nil)
+	if code != kerr.None {
+		fail(coordinatorCode(code))
+		return
+	}
+	in.Guard = uint64(g)
+	commit := func() { coordinate(b, in.Group, in, answer) }
+	if !needed {
+		commit()
+		return
+	}
+	v := &verification{
+		id: req.TransactionalID, producer: in.ProducerID, epoch: in.ProducerEpoch,
+		add: req.Version >= offsetsAdd, parts: []unverified{{p, g}},
+	}
+	b.verify(v, func(codes []kerr.Code) {
+		if codes[0] != kerr.None {
+			fail(coordinatorCode(codes[0]))
+			return
+		}
+		commit()
+	})
+}
+
+// txnCommitCode replaces the codes that the clients of a version do not know.
+func txnCommitCode(code kerr.Code, version int16) kerr.Code {
+	switch {
+	case code == kerr.CoordinatorLoadInProgress && version < 2:
+		return kerr.CoordinatorNotAvailable
+	case code == kerr.TransactionAbortable && version < 4:
+		return kerr.InvalidTxnState
+	}
+	return code
+}
+
+// coordinatorCode is what a code of a partition or a verification means to who commits offsets.
+func coordinatorCode(code kerr.Code) kerr.Code {
+	switch code {
+	case kerr.NotEnoughReplicas, kerr.UnknownTopicOrPartition:
+		return kerr.CoordinatorNotAvailable
+	case kerr.NotLeaderOrFollower, kerr.KafkaStorageError:
+		return kerr.NotCoordinator
+	}
+	return code
+}
+
+// planTxnCommit is the request without the partitions that don't exist, the reply, and where in it each
+// offset's code goes.
+func (b *Broker) planTxnCommit(client authorizer.Session, req *kmsg.TxnOffsetCommitRequest) (
+	*group.TxnCommit, *kmsg.TxnOffsetCommitResponse, []*int16,
+) {
+	img := b.Image()
+	in := &group.TxnCommit{ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
+	in.Group, in.Member, in.Instance, in.Generation = req.Group, req.MemberID, req.InstanceID, req.Generation
+	in.Epochs, in.Retention = req.Version >= 6, -1
+	resp := kmsg.NewPtrTxnOffsetCommitResponse()
+	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
+	var at []*int16
+	denied := checkTxnAndGroup(client, req.TransactionalID, req.Group)
+	for i := range req.Topics {
+		t, out := &req.Topics[i], &resp.Topics[i]
+		out.Topic, out.TopicID = t.Topic, t.TopicID
+		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
+		w := wanted{code: denied}
+		if denied == kerr.None {
+			w = findFor(client, img, req.Version >= 6, t.Topic, t.TopicID)
+		}
+		for j := range t.Partitions {
+			p, out := &t.Partitions[j], &out.Partitions[j]
+			out.Partition = p.Partition
+			if code := w.has(p.Partition); code != kerr.None {
+				out.ErrorCode = int16(code)
+				continue
+			}
+			in.Offsets = append(in.Offsets, b.offsetToCommit(w, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata))
+			at = append(at, &out.ErrorCode)
+		}
+	}
+	return in, resp, at
+}
+
+// ShutdownLinger returns how long the broker should stay in Metadata answers after it has handed its groups
+// over. A librdkafka producer hangs if its group's coordinator vanishes from there before it has answered
+// NOT_COORDINATOR (librdkafka issue 5511). Apache's broker stays for about one heartbeat interval.
+func (b *Broker) ShutdownLinger() time.Duration {
+	if time.Since(time.UnixMilli(b.lastTxnOffsetCommit.Load())) < time.Minute {
+		for other := range b.Image().Brokers() {
+			if other.Active() && other.ID != b.cfg.NodeID {
+				return 2 * time.Second
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// noAuthorizer goes with SECURITY_DISABLED, the only failure of an ACL call that MirrorMaker 2 tolerates.
+const noAuthorizer = "No Authorizer is configured on the broker"
+
+func (d *Describer) serveDescribeACLs(r *wire.Request) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	filter := acl.Filter{
+		Resource: acl.ResourceType(req.ResourceType), PatternType: acl.PatternType(req.ResourcePatternType),
+		Name: req.ResourceName, Principal: req.Principal, Host: req.Host,
+		Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
+	}
+	resp := kmsg.NewPtrDescribeACLsResponse()
+	switch {
+	case d.Authorizer == nil:
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SecurityDisabled), new(noAuthorizer)
+	case filter.IsUnknown():
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.InvalidRequest), new(acl.UnknownFilterMessage)
+	default:
+		resp.ErrorMessage, resp.Resources = new(""), groupByPattern(d.Image().ACLIndex().Find(filter))
+	}
+	r.Reply(resp)
+}
+
+func groupByPattern(found []acl.Stored) (resources []kmsg.DescribeACLsResponseResource) {
+	for i, b := range found {
+		if i == 0 || b.Pattern != found[i-1].Pattern {
+			resources = append(resources, kmsg.DescribeACLsResponseResource{
+				ResourceType: kmsg.ACLResourceType(b.Resource), ResourceName: b.Name,
+				ResourcePatternType: kmsg.ACLResourcePatternType(b.Type),
+			})
+		}
+		last := &resources[len(resources)-1]
+		last.ACLs = append(last.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal: b.Principal, Host: b.Host,
+			Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		})
+	}
+	return resources
+}

@@ -1,0 +1,68 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveAlterReplicaLogDirs begins to move replicas to other log directories of this node (KIP-113). A replica
+// that isn't here yet is put where it is wanted when it comes. Of a partition named twice the last counts.
+func (b *Broker) serveAlterReplicaLogDirs(r *wire.Request) {
+	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	to := map[seglog.TopicPartition]string{}
+	var order []seglog.TopicPartition
+	for _, d := range req.Dirs {
+		for _, t := range d.Topics {
+			for _, n := range t.Partitions {
+				tp := seglog.TopicPartition{Topic: t.Topic, Partition: n}
+				if _, known := to[tp]; !known {
+					order = append(order, tp)
+				}
+				to[tp] = d.Dir
+			}
+		}
+	}
+	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	at := map[string]int{}
+	stale := false
+	for _, tp := range order {
+		i, known := at[tp.Topic]
+		if !known {
+			i = len(resp.Topics)
+			at[tp.Topic] = i
+			t := kmsg.NewAlterReplicaLogDirsResponseTopic()
+			t.Topic = tp.Topic
+			resp.Topics = append(resp.Topics, t)
+		}
+		p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
+		code, ended := b.LogDirs().Move(tp, to[tp])
+		p.Partition, p.ErrorCode = tp.Partition, int16(code)
+		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, p)
+		stale = stale || ended
+	}
+	if stale {
+		b.LogDirs().ReportAssignments() // the controller may think that a copy is the log
+	}
+	r.Reply(resp)
+}
+
+func refuseLogDirMoves(req *kmsg.AlterReplicaLogDirsRequest, code kerr.Code) kmsg.Response {
+	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	for _, d := range req.Dirs {
+		for _, t := range d.Topics {
+			out := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
+			for _, n := range t.Partitions {
+				out.Partitions = append(out.Partitions,
+					kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: n, ErrorCode: int16(code)})
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+	}
+	return resp
+}

@@ -1,0 +1,88 @@
+package broker
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveDescribeLogDirs tells what lies in each log directory. A directory that failed is named with its error
+// and without partitions: what lies there can't be known.
+func (b *Broker) serveDescribeLogDirs(r *wire.Request) {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	found := b.LogDirs().Replicas(logDirFilter(req.Topics))
+	for _, d := range b.LogDirs().Dirs() {
+		dir := kmsg.NewDescribeLogDirsResponseDir()
+		dir.Dir, dir.IsCordoned = d.Path(), d.Cordoned() && b.Image().Cordons()
+		if d.Failed() {
+			dir.ErrorCode = int16(kerr.KafkaStorageError)
+		} else {
+			dir.TotalBytes, dir.UsableBytes = d.Space()
+			dir.Topics = logDirTopics(found[d])
+		}
+		resp.Dirs = append(resp.Dirs, dir)
+	}
+	for _, path := range slices.Sorted(maps.Keys(b.cfg.FailedDirs)) {
+		dir := kmsg.NewDescribeLogDirsResponseDir()
+		dir.Dir, dir.ErrorCode = path, int16(kerr.KafkaStorageError)
+		resp.Dirs = append(resp.Dirs, dir)
+	}
+	b.addThroughput(req, resp)
+	b.addTiers(req, resp)
+	r.Reply(resp)
+}
+
+// logDirFilter says which partitions were asked for: all without a list.
+func logDirFilter(topics []kmsg.DescribeLogDirsRequestTopic) func(*Partition) bool {
+	if topics == nil {
+		return func(*Partition) bool { return true }
+	}
+	type key struct {
+		topic string
+		n     int32
+	}
+	wanted := make(map[key]bool)
+	for _, t := range topics {
+		for _, n := range t.Partitions {
+			wanted[key{t.Topic, n}] = true
+		}
+	}
+	return func(p *Partition) bool { return wanted[key{p.Topic(), p.Number()}] }
+}
+
+// logDirTopics lists partitions by topic. One whose log can't be read any more is left out.
+func logDirTopics(parts []logdirs.Replica) []kmsg.DescribeLogDirsResponseDirTopic {
+	slices.SortFunc(parts, func(a, b logdirs.Replica) int {
+		if c := strings.Compare(a.Topic(), b.Topic()); c != 0 {
+			return c
+		}
+		return int(a.Number()) - int(b.Number())
+	})
+	var topics []kmsg.DescribeLogDirsResponseDirTopic
+	for _, p := range parts {
+		size, err := p.Stored.Size()
+		if err != nil {
+			continue
+		}
+		if len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic() {
+			t := kmsg.NewDescribeLogDirsResponseDirTopic()
+			t.Topic = p.Topic()
+			topics = append(topics, t)
+		}
+		k := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
+		k.Partition, k.Size, k.OffsetLag, k.IsFuture = p.Number(), size, p.Lag, p.Future
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions, k)
+	}
+	return topics
+}

@@ -1,0 +1,72 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveDescribeProducers tells what partitions of this node know about producers, and so which transactions
+// hold a last stable offset back. A follower answers too: one compares its view with the leader's.
+func (b *Broker) serveDescribeProducers(r *wire.Request) {
+	req := kmsg.NewPtrDescribeProducersRequest()
+	if !r.Decode(req) {
+		return
+	}
+	resp := kmsg.NewPtrDescribeProducersResponse()
+	resp.Topics = make([]kmsg.DescribeProducersResponseTopic, len(req.Topics))
+	for i, t := range req.Topics {
+		out := &resp.Topics[i]
+		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
+		code, message := b.describable(b.client(r), t.Topic)
+		for j, n := range t.Partitions {
+			p := &out.Partitions[j]
+			if p.Partition = n; code != kerr.None {
+				p.ErrorCode, p.ErrorMessage = int16(code), &message
+				continue
+			}
+			producers, code := b.activeProducers(t.Topic, n)
+			p.ErrorCode, p.ActiveProducers = int16(code), producers
+		}
+	}
+	r.Reply(resp)
+}
+
+// describable says what is wrong with a topic as a whole, if anything.
+func (b *Broker) describable(client authorizer.Session, topic string) (kerr.Code, string) {
+	if why := badName(topic); why != "" {
+		return kerr.InvalidTopicException, why
+	}
+	if code := client.Check(acl.Topic, topic); code != kerr.None {
+		return code, acl.DenialMessage(code)
+	}
+	if b.Image().Topic(topic) == nil {
+		return kerr.UnknownTopicOrPartition, noSuchPartition
+	}
+	return kerr.None, ""
+}
+
+func (b *Broker) activeProducers(topic string, n int32) (
+	[]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, kerr.Code,
+) {
+	p := b.Partition(topic, n)
+	if p == nil {
+		if t := b.Image().Topic(topic); t != nil {
+			return nil, notHosted(len(t.Partitions), n)
+		}
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	entries, code := p.ActiveProducers()
+	out := make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(entries))
+	for i, e := range entries {
+		out[i] = kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
+			ProducerID: e.ID, ProducerEpoch: int32(e.Epoch), LastSequence: e.LastSequence,
+			LastTimestamp: e.Timestamp, CoordinatorEpoch: e.CoordinatorEpoch,
+			CurrentTxnStartOffset: int64(e.TxnFirstOffset),
+		}
+	}
+	return out, code
+}

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveDescribeTransactions(r *wire.Request) {
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
+	part := gather(len(req.TransactionalIDs), func() { r.Reply(resp) })
+	for i, id := range req.TransactionalIDs {
+		x := &resp.TransactionStates[i]
+		x.TransactionalID = id
+		if denied := client.Check(acl.TransactionalID, id); denied != kerr.None || id == "" {
+			x.ErrorCode = int16(cmp.Or(denied, kerr.InvalidRequest))
+			part()
+			continue
+		}
+		transact(b, id, &txn.Describe{ID: id}, func(out *txn.Described) {
+			fillTransaction(x, out)
+			x.Topics = slices.DeleteFunc(x.Topics,
+				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+					return !client.Permits(acl.Topic, t.Topic)
+				})
+			part()
+		})
+	}
+}
+
+func fillTransaction(x *kmsg.DescribeTransactionsResponseTransactionState, out *txn.Described) {
+	if x.ErrorCode = int16(out.Code); out.Code != kerr.None {
+		return
+	}
+	x.State, x.ProducerID, x.ProducerEpoch = out.Status.String(), out.ProducerID, out.Epoch
+	x.TimeoutMillis, x.StartTimestamp = int32(out.Timeout.Milliseconds()), out.Start
+	for _, t := range out.Topics {
+		x.Topics = append(x.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{
+			Topic: t.Topic, Partitions: t.Partitions,
+		})
+	}
+}

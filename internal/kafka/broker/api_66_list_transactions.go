@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"math"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/txn"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveListTransactions lists the transactional ids that this node coordinates.
+func (b *Broker) serveListTransactions(r *wire.Request) {
+	req := kmsg.NewPtrListTransactionsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	resp := kmsg.NewPtrListTransactionsResponse()
+	in, unknown, code := planListing(req)
+	if code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
+	in.At = b.cfg.Now()
+	b.cfg.Transactions.Each(in, false, func(outs []txn.Output) {
+		for _, out := range outs {
+			l := out.(*txn.Listing)
+			if l.Code != kerr.None { // a part of the list would look like the whole
+				resp.ErrorCode, resp.TransactionStates = int16(l.Code), nil
+				r.Reply(resp)
+				return
+			}
+			for _, x := range l.IDs {
+				if !client.Permits(acl.TransactionalID, x.ID) {
+					continue
+				}
+				resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
+					TransactionalID: x.ID, ProducerID: x.ProducerID, TransactionState: x.Status.String(),
+				})
+			}
+		}
+		resp.UnknownStateFilters = unknown
+		r.Reply(resp)
+	})
+}
+
+// planListing is what to ask the shards, and the names of states that don't exist: they match nothing.
+func planListing(req *kmsg.ListTransactionsRequest) (in *txn.List, unknown []string, code kerr.Code) {
+	longer := min(max(req.DurationFilterMillis, -1), math.MaxInt64/int64(time.Millisecond))
+	in = &txn.List{LongerThan: time.Duration(longer) * time.Millisecond}
+	if len(req.StateFilters) > 0 {
+		in.States = []record.TxnStatus{}
+	}
+	for _, name := range req.StateFilters {
+		if s, ok := record.ParseTxnStatus(name); ok {
+			in.States = append(in.States, s)
+		} else if !slices.Contains(unknown, name) {
+			unknown = append(unknown, name)
+		}
+	}
+	if len(req.ProducerIDFilters) > 0 {
+		in.ProducerIDs = req.ProducerIDFilters
+	}
+	if p := req.TransactionalIDPattern; p != nil && *p != "" {
+		if _, err := regexp.Compile(*p); err != nil { // by itself: inside of the parentheses ")(" would do
+			return nil, nil, kerr.InvalidRegularExpression
+		}
+		in.Match = regexp.MustCompile(`\A(?:` + *p + `)\z`).MatchString
+	}
+	return in, unknown, kerr.None
+}

@@ -1,0 +1,62 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveShareGroupHeartbeat(r *wire.Request) {
+	req := kmsg.NewPtrShareGroupHeartbeatRequest()
+	if !r.Decode(req) {
+		return
+	}
+	img := b.Image()
+	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
+	if img.Feature(meta.FeatureShare) < 1 {
+		resp.ErrorCode = int16(kerr.UnsupportedVersion)
+		r.Reply(resp)
+		return
+	}
+	if code := checkSubscription(b.client(r), req.GroupID, req.SubscribedTopicNames); code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
+	in := &group.ShareHeartbeat{
+		Group: req.GroupID, Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
+		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Image: img,
+	}
+	coordinate(b, in.Group, in, func(out *group.ShareBeat) {
+		resp.ErrorCode, resp.MemberEpoch = int16(out.Code), out.Epoch
+		resp.HeartbeatIntervalMillis = int32(out.Interval.Milliseconds())
+		resp.ErrorMessage = words(out.Message)
+		if out.Code == kerr.None {
+			resp.MemberID = &out.Member
+		}
+		if out.Assignment != nil {
+			a := kmsg.NewShareGroupHeartbeatResponseAssignment()
+			resp.Assignment = &a
+			for id, ns := range byTopic(out.Assignment) {
+				t := kmsg.NewShareGroupHeartbeatResponseAssignmentTopicPartition()
+				t.TopicID, t.Partitions = id, ns
+				a.TopicPartitions = append(a.TopicPartitions, t)
+			}
+		}
+		r.Reply(resp)
+		if len(out.Begin) > 0 { // nobody waits for it: a later heartbeat brings what can be assigned then
+			b.beginShares(in.Group, out.Begin, func([]ShareOutcome) {})
+		}
+	})
+}
+
+// words are an error message, nil for none.
+func words(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}

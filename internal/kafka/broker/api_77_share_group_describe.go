@@ -1,0 +1,69 @@
+package broker
+
+import (
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveShareGroupDescribe(r *wire.Request) {
+	req := kmsg.NewPtrShareGroupDescribeRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	img := b.Image()
+	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
+	part := gather(len(req.GroupIDs), func() { r.Reply(resp) })
+	for i, id := range req.GroupIDs {
+		g := &resp.Groups[i]
+		g.Default()
+		g.GroupID, g.AuthorizedOperations = id, math.MinInt32
+		if img.Feature(meta.FeatureShare) < 1 {
+			g.ErrorCode = int16(kerr.UnsupportedVersion)
+			part()
+			continue
+		}
+		coordinateFor(b, client, id, &group.DescribeShare{Group: id}, func(out *group.ShareDescribed) {
+			for i := range out.Members {
+				if m := &out.Members[i]; hasHiddenTopic(client, img, m.Has) {
+					out = &group.ShareDescribed{Code: kerr.TopicAuthorizationFailed, Message: hiddenTopicsMessage}
+					break
+				}
+			}
+			fillSharers(g, out, img)
+			if req.IncludeAuthorizedOperations && out.Code == kerr.None {
+				g.AuthorizedOperations = client.Operations(acl.Group, id)
+			}
+			part()
+		})
+	}
+}
+
+func fillSharers(g *kmsg.ShareGroupDescribeResponseGroup, out *group.ShareDescribed, img *meta.Image) {
+	g.ErrorCode, g.ErrorMessage = int16(out.Code), words(out.Message)
+	if out.Code != kerr.None {
+		return
+	}
+	g.GroupState, g.Assignor = out.State, "simple"
+	g.GroupEpoch, g.AssignmentEpoch = out.Epoch, out.AssignmentEpoch
+	for i := range out.Members {
+		m := &out.Members[i]
+		x := kmsg.NewShareGroupDescribeResponseGroupMember()
+		x.MemberID, x.RackID, x.MemberEpoch = m.Member, m.Rack, m.Epoch
+		x.ClientID, x.ClientHost, x.SubscribedTopicNames = m.ClientID, m.ClientHost, m.Topics
+		for _, p := range namedPartitions(img, m.Has) {
+			t := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
+			t.TopicID, t.Topic, t.Partitions = p.TopicID, p.Topic, p.Partitions
+			x.Assignment.TopicPartitions = append(x.Assignment.TopicPartitions, t)
+		}
+		g.Members = append(g.Members, x)
+	}
+}

@@ -1,0 +1,128 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveShareAcknowledge(r *wire.Request) {
+	req := kmsg.NewPtrShareAcknowledgeRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	resp := kmsg.NewPtrShareAcknowledgeResponse()
+	m, code := b.shareMember(client, req.GroupID, req.MemberID)
+	var s *sharepartition.Session
+	switch {
+	case code != kerr.None:
+	case req.ShareSessionEpoch == sharepartition.InitialEpoch:
+		code = kerr.InvalidShareSessionEpoch
+	default:
+		s, code = b.shares.ContinueSession(m, req.ShareSessionEpoch)
+	}
+	if code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
+	rules := b.shares.GroupConfig(m.Group)
+	resp.AcquisitionLockTimeoutMillis = int32(rules.Lock.Milliseconds())
+	n := 1 // so that nobody finishes before all is told
+	for i := range req.Topics {
+		n += len(req.Topics[i].Partitions)
+	}
+	part := gather(n, func() {
+		b.m.tally(resp)
+		b.shareNodes(r, resp)
+		r.Reply(resp)
+		if req.ShareSessionEpoch == sharepartition.FinalEpoch {
+			b.shares.EndSession(s)
+		}
+	})
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		denied := b.checkTopicID(client, t.TopicID)
+		answers := make([]kmsg.ShareAcknowledgeResponseTopicPartition, 0, len(t.Partitions))
+		for j := range t.Partitions {
+			acks := shareAcks(t.Partitions[j].AcknowledgementBatches)
+			if len(acks) == 0 {
+				part()
+				continue
+			}
+			answers = append(answers, kmsg.NewShareAcknowledgeResponseTopicPartition())
+			p := &answers[len(answers)-1]
+			p.Partition = t.Partitions[j].Partition
+			if p.ErrorCode = int16(denied); denied != kerr.None {
+				part()
+				continue
+			}
+			id := sharepartition.ID{Topic: t.TopicID, Partition: p.Partition}
+			b.shares.Acknowledge(m, id, acks, req.IsRenewAck, func(o sharepartition.Result) {
+				p.ErrorCode, p.ErrorMessage = int16(o.Code), strOrNil(o.Message)
+				part()
+			})
+		}
+		if len(answers) > 0 {
+			out := kmsg.NewShareAcknowledgeResponseTopic()
+			out.TopicID, out.Partitions = t.TopicID, answers
+			resp.Topics = append(resp.Topics, out)
+		}
+	}
+	part()
+}
+
+// tally counts the topics that acknowledgements were for.
+func (m *Metrics) tally(resp *kmsg.ShareAcknowledgeResponse) {
+	m.ShareAckTopics.Add(int64(len(resp.Topics)))
+	for i := range resp.Topics {
+		failed := func(p kmsg.ShareAcknowledgeResponseTopicPartition) bool { return p.ErrorCode != 0 }
+		if slices.ContainsFunc(resp.Topics[i].Partitions, failed) {
+			m.FailedShareAck.Inc()
+		}
+	}
+}
+
+// shareNodes tells where the leaders are of partitions that aren't led here any more.
+func (b *Broker) shareNodes(r *wire.Request, resp *kmsg.ShareAcknowledgeResponse) {
+	var moved []int32
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			if p := &t.Partitions[j]; p.ErrorCode == int16(kerr.NotLeaderOrFollower) {
+				leader, epoch := b.leaderOf("", t.TopicID, p.Partition)
+				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader, epoch
+				moved = append(moved, leader)
+			}
+		}
+	}
+	if moved == nil {
+		return
+	}
+	for _, k := range b.nodes(b.Image(), r.Conn, false) {
+		if slices.Contains(moved, int32(k.id)) {
+			e := kmsg.NewShareAcknowledgeResponseNodeEndpoint()
+			e.NodeID, e.Host, e.Port, e.Rack = int32(k.id), k.host, k.port, k.rack
+			resp.NodeEndpoints = append(resp.NodeEndpoints, e)
+		}
+	}
+}
+
+func shareAcks(batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) []share.Ack {
+	acks := make([]share.Ack, len(batches))
+	for i := range batches {
+		b := &batches[i]
+		acks[i].Range = share.Range{First: b.FirstOffset, Last: b.LastOffset}
+		acks[i].Types = make([]share.AckType, len(b.AcknowledgeTypes))
+		for j, t := range b.AcknowledgeTypes {
+			acks[i].Types[j] = share.AckType(t)
+		}
+	}
+	return acks
+}

@@ -1,0 +1,47 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveReadShareGroupState(r *wire.Request) {
+	req := kmsg.NewPtrReadShareGroupStateRequest()
+	if !r.Decode(req) {
+		return
+	}
+	if req.GroupID == "" {
+		req.Topics = nil // nobody's: Apache answers nothing
+	}
+	resp := kmsg.NewPtrReadShareGroupStateResponse()
+	var parts []shareRequest
+	for _, t := range req.Topics {
+		answers := make([]kmsg.ReadShareGroupStateResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			out := &answers[i]
+			out.Default()
+			out.Partition = p.Partition
+			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+			parts = append(parts, shareRequest{
+				key: key, in: &share.Read{Key: key, LeaderEpoch: p.LeaderEpoch},
+				epoch: negative("leader", p.LeaderEpoch),
+				done: func(a *share.Answer) {
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					out.StateEpoch, out.StartOffset = a.State.StateEpoch, a.State.StartOffset
+					for _, s := range a.State.Batches {
+						x := kmsg.NewReadShareGroupStateResponseTopicPartitionStateBatch()
+						x.FirstOffset, x.LastOffset = s.First, s.Last
+						x.DeliveryState, x.DeliveryCount = s.State, s.DeliveryCount
+						out.StateBatches = append(out.StateBatches, x)
+					}
+				},
+			})
+		}
+		topic := kmsg.NewReadShareGroupStateResponseTopic()
+		topic.TopicID, topic.Partitions = t.TopicID, answers
+		resp.Topics = append(resp.Topics, topic)
+	}
+	b.answerState(r, resp, "read share group state", parts)
+}

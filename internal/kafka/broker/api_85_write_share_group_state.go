@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveWriteShareGroupState(r *wire.Request) {
+	req := kmsg.NewPtrWriteShareGroupStateRequest()
+	if !r.Decode(req) {
+		return
+	}
+	if req.GroupID == "" {
+		req.Topics = nil // nobody's: Apache answers nothing
+	}
+	resp := kmsg.NewPtrWriteShareGroupStateResponse()
+	var parts []shareRequest
+	for _, t := range req.Topics {
+		answers := make([]kmsg.WriteShareGroupStateResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			out := &answers[i]
+			out.Default()
+			out.Partition = p.Partition
+			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+			in := &share.Write{
+				Key: key, StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, Start: p.StartOffset,
+				Complete: p.DeliveryCompleteCount,
+			}
+			for _, s := range p.StateBatches {
+				in.Batches = append(in.Batches, record.ShareBatch{
+					First: s.FirstOffset, Last: s.LastOffset, State: s.DeliveryState, DeliveryCount: s.DeliveryCount,
+				})
+			}
+			parts = append(parts, shareRequest{
+				key: key, in: in, epoch: cmp.Or(negative("leader", p.LeaderEpoch), negative("state", p.StateEpoch)),
+				done: func(a *share.Answer) {
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+				},
+			})
+		}
+		topic := kmsg.NewWriteShareGroupStateResponseTopic()
+		topic.TopicID, topic.Partitions = t.TopicID, answers
+		resp.Topics = append(resp.Topics, topic)
+	}
+	b.answerState(r, resp, "write share group state", parts)
+}

@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveDeleteShareGroupState(r *wire.Request) {
+	req := kmsg.NewPtrDeleteShareGroupStateRequest()
+	if !r.Decode(req) {
+		return
+	}
+	if req.GroupID == "" {
+		req.Topics = nil // nobody's: Apache answers nothing
+	}
+	resp := kmsg.NewPtrDeleteShareGroupStateResponse()
+	var parts []shareRequest
+	for _, t := range req.Topics {
+		answers := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			out := &answers[i]
+			out.Default()
+			out.Partition = p.Partition
+			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+			parts = append(parts, shareRequest{
+				key: key, in: &share.Delete{Key: key}, known: true,
+				done: func(a *share.Answer) {
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+				},
+			})
+		}
+		topic := kmsg.NewDeleteShareGroupStateResponseTopic()
+		topic.TopicID, topic.Partitions = t.TopicID, answers
+		resp.Topics = append(resp.Topics, topic)
+	}
+	b.answerState(r, resp, "delete share group state", parts)
+}

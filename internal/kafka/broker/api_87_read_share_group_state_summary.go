@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveReadShareGroupStateSummary(r *wire.Request) {
+	req := kmsg.NewPtrReadShareGroupStateSummaryRequest()
+	if !r.Decode(req) {
+		return
+	}
+	if req.GroupID == "" {
+		req.Topics = nil // nobody's: Apache answers nothing
+	}
+	resp := kmsg.NewPtrReadShareGroupStateSummaryResponse()
+	var parts []shareRequest
+	for _, t := range req.Topics {
+		answers := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			out := &answers[i]
+			out.Default()
+			out.Partition = p.Partition
+			key := share.Key{Group: req.GroupID, TopicID: t.TopicID, Partition: p.Partition}
+			parts = append(parts, shareRequest{
+				key: key, in: &share.Summary{Key: key}, known: true,
+				done: func(a *share.Answer) {
+					out.ErrorCode, out.ErrorMessage = int16(a.Code), strOrNil(a.Message)
+					if a.Code == kerr.None {
+						out.StateEpoch, out.LeaderEpoch = a.State.StateEpoch, a.State.LeaderEpoch
+						out.StartOffset, out.DeliveryCompleteCount = a.State.StartOffset, a.State.DeliveryComplete
+					}
+				},
+			})
+		}
+		topic := kmsg.NewReadShareGroupStateSummaryResponseTopic()
+		topic.TopicID, topic.Partitions = t.TopicID, answers
+		resp.Topics = append(resp.Topics, topic)
+	}
+	b.answerState(r, resp, "read share group state summary", parts)
+}

@@ -1,0 +1,149 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/streams"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request) {
+	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client, from, in := b.client(r), originOf(r), planStreamsHeartbeat(req)
+	in.ClientID, in.ClientHost = r.ClientID, clientHost(r)
+	in.Image, in.MayDescribe = b.Image(), topicFilter(client)
+	reply := func(out *group.StreamsHeartbeatReply) { r.Reply(streamsHeartbeatResponse(in.Member, out)) }
+	if code, message := b.checkStreamsHeartbeat(client, in); code != kerr.None {
+		reply(&group.StreamsHeartbeatReply{Code: code, Message: message})
+		return
+	}
+	coordinate(b, in.Group, in, func(out *group.StreamsHeartbeatReply) {
+		b.createStreamsTopics(client, from, out.MissingTopics, func(failure string) {
+			for i := range out.Statuses {
+				if s := &out.Statuses[i]; s.Code == streams.MissingInternalTopics && failure != "" {
+					s.Detail += fmt.Sprintf("; %.2000s.", failure)
+				}
+			}
+			reply(out)
+		})
+	})
+}
+
+// streamsProtocolEnabled reports whether both the cluster's feature level and this broker's configuration
+// allow the protocol of KIP-1071.
+func (b *Broker) streamsProtocolEnabled(img *meta.Image) bool {
+	return img.Feature(meta.FeatureStreams) >= 1 &&
+		slices.Contains(b.cfg.Node.List("group.coordinator.rebalance.protocols"), "streams")
+}
+
+// checkStreamsHeartbeat checks the client's permissions, and the names of its topology's topics.
+func (b *Broker) checkStreamsHeartbeat(
+	client authorizer.Session, in *group.StreamsHeartbeat,
+) (code kerr.Code, message string) {
+	if !b.streamsProtocolEnabled(in.Image) {
+		return kerr.UnsupportedVersion, ""
+	}
+	if code := client.Check(acl.Group, in.Group); code != kerr.None || in.Topology == nil {
+		return code, ""
+	}
+	var internal, invalid []string
+	for _, name := range in.Topology.Topics {
+		if meta.IsInternalTopic(name) {
+			internal = append(internal, name)
+		} else if meta.TopicNameError(name) != "" {
+			invalid = append(invalid, name)
+		}
+	}
+	switch {
+	case internal != nil:
+		return kerr.StreamsInvalidTopology, "Use of Kafka internal topics " + strings.Join(internal, ",") +
+			" in a Kafka Streams topology is prohibited."
+	case invalid != nil:
+		return kerr.StreamsInvalidTopology,
+			fmt.Sprintf("Topic names %.2000s are not valid topic names.", strings.Join(invalid, ","))
+	case slices.ContainsFunc(in.Topology.Topics, func(name string) bool { return !in.MayDescribe(name) }):
+		return kerr.TopicAuthorizationFailed, ""
+	}
+	return kerr.None, ""
+}
+
+// createStreamsTopics creates an application's internal topics as its principal. It calls done with the
+// reason why that failed, if it knows one.
+func (b *Broker) createStreamsTopics(
+	client authorizer.Session, from Origin, topics []record.StreamsTopic, done func(failure string),
+) {
+	if len(topics) == 0 {
+		done("")
+		return
+	}
+	var denied []string
+	var wanted []kmsg.CreateTopicsRequestTopic
+	mayCreateAny := client.Allows(acl.Create, acl.Cluster, acl.ClusterName)
+	for _, t := range topics {
+		if !mayCreateAny && !client.Authorize(acl.Create, acl.Topic, t.Name) {
+			denied = append(denied, t.Name)
+		}
+		w := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: -1}
+		if t.ReplicationFactor != 0 {
+			w.ReplicationFactor = t.ReplicationFactor
+		}
+		for _, c := range t.Configs {
+			w.Configs = append(w.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
+		}
+		wanted = append(wanted, w)
+	}
+	if denied != nil {
+		done("Unauthorized to CREATE on topics " + strings.Join(denied, ","))
+		return
+	}
+	b.createOnDemand(wanted, from, func(resp kmsg.Response) { done(creationFailures(resp)) })
+}
+
+// creationFailures describes the topics that a CreateTopics response refuses. resp may be nil.
+func creationFailures(resp kmsg.Response) string {
+	var failures []string
+	if r, ok := resp.(*kmsg.CreateTopicsResponse); ok {
+		for _, t := range r.Topics {
+			if code := kerr.Code(t.ErrorCode); code == kerr.None || code == kerr.TopicAlreadyExists {
+				continue
+			} else if t.ErrorMessage == nil {
+				t.ErrorMessage = new(code.String())
+			}
+			failures = append(failures, t.Topic+" ("+*t.ErrorMessage+")")
+		}
+	}
+	if failures == nil {
+		return ""
+	}
+	return "Creation failed: " + strings.Join(failures, ", ")
+}
+
+// serveStreamsGroupTopologyDescriptionUpdate answers as Apache Kafka does without its plug-in for
+// descriptions (KIP-1331). No heartbeat asks for one.
+func (b *Broker) serveStreamsGroupTopologyDescriptionUpdate(r *wire.Request) {
+	req := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
+	if !r.Decode(req) {
+		return
+	}
+	resp := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateResponse()
+	if code := b.client(r).Check(acl.Group, req.Group); code != kerr.None {
+		resp.ErrorCode = int16(code)
+	} else {
+		resp.ErrorCode = int16(kerr.UnsupportedVersion)
+		resp.ErrorMessage = new("The broker has no streams group topology description plugin configured.")
+	}
+	r.Reply(resp)
+}

@@ -1,0 +1,127 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/sharepartition"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+func (b *Broker) serveDescribeShareGroupOffsets(r *wire.Request) {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	img := b.Image()
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
+	part := gather(len(req.Groups), func() { r.Reply(resp) })
+	for i := range req.Groups {
+		ask, g := &req.Groups[i], &resp.Groups[i]
+		g.Default()
+		g.GroupID = ask.GroupID
+		switch {
+		case img.Feature(meta.FeatureShare) < 1:
+			g.ErrorCode = int16(kerr.UnsupportedVersion)
+			part()
+		case client.Check(acl.Group, ask.GroupID) != kerr.None:
+			g.ErrorCode = int16(kerr.GroupAuthorizationFailed)
+			part()
+		case ask.Topics != nil:
+			b.summarizeNamed(client, img, ask, g, part)
+		default:
+			coordinate(b, ask.GroupID, &group.ShareStates{Group: ask.GroupID}, func(out *group.ShareParts) {
+				g.ErrorCode = int16(out.Code)
+				var ps []SharePartition
+				for id, ns := range byTopic(out.Parts) {
+					if t := img.TopicByID(id); t != nil && client.Permits(acl.Topic, t.Name) {
+						ps = append(ps, summaryOf(g, t.Name, id, ns)...)
+					}
+				}
+				b.summarize(g, ps, part)
+			})
+		}
+	}
+}
+
+// summarizeNamed is about the topics that the request names. There's no error in one that doesn't exist: it
+// has no offset.
+func (b *Broker) summarizeNamed(
+	client authorizer.Session, img *meta.Image, ask *kmsg.DescribeShareGroupOffsetsRequestGroup,
+	g *kmsg.DescribeShareGroupOffsetsResponseGroup, done func(),
+) {
+	var ps []SharePartition
+	for i := range ask.Topics {
+		id := noID
+		w := findFor(client, img, false, ask.Topics[i].Topic, noID)
+		if w.topic != nil {
+			id = w.topic.ID
+		}
+		ps = append(ps, summaryOf(g, ask.Topics[i].Topic, id, ask.Topics[i].Partitions)...)
+		if w.code == kerr.TopicAuthorizationFailed {
+			for j := range g.Topics[i].Partitions {
+				p := &g.Topics[i].Partitions[j]
+				p.ErrorCode, p.ErrorMessage = denial(w.code)
+			}
+		}
+	}
+	b.summarize(g, ps, done)
+}
+
+// summaryOf adds a topic to the reply, and returns its partitions.
+func summaryOf(
+	g *kmsg.DescribeShareGroupOffsetsResponseGroup, name string, id meta.UUID, ns []int32,
+) (ps []SharePartition) {
+	t := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
+	t.Topic, t.TopicID = name, id
+	for _, n := range ns {
+		p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
+		p.Partition, p.StartOffset, p.Lag = n, -1, -1
+		t.Partitions = append(t.Partitions, p)
+		ps = append(ps, SharePartition{Topic: id, Partition: n})
+	}
+	g.Topics = append(g.Topics, t)
+	return ps
+}
+
+// summarize fills in where the group is in ps, which are the partitions of g in order.
+func (b *Broker) summarize(g *kmsg.DescribeShareGroupOffsetsResponseGroup, ps []SharePartition, done func()) {
+	var at []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+	var known []SharePartition
+	for i := range g.Topics {
+		for j := range g.Topics[i].Partitions {
+			if p := ps[0]; p.Topic != noID {
+				at, known = append(at, &g.Topics[i].Partitions[j]), append(known, p)
+			}
+			ps = ps[1:]
+		}
+	}
+	if len(known) == 0 {
+		done()
+		return
+	}
+	b.cfg.SharePersister.Summary(g.GroupID, known, func(outs []ShareOutcome) {
+		ids := make([]sharepartition.ID, len(known))
+		for i := range outs {
+			out, p := &outs[i], at[i]
+			ids[i] = sharepartition.ID(known[i])
+			if p.ErrorCode, p.ErrorMessage = int16(out.Code), words(out.Message); out.Code == kerr.None {
+				p.StartOffset, p.LeaderEpoch = out.Start, out.LeaderEpoch
+			}
+		}
+		b.shares.HighWatermarks(ids, func(ends map[sharepartition.ID]int64) {
+			for i, out := range outs {
+				if end, ok := ends[ids[i]]; ok && out.Code == kerr.None && out.Start != -1 && out.Complete >= 0 {
+					at[i].Lag = end - out.Start - int64(out.Complete)
+				}
+			}
+			done()
+		})
+	})
+}

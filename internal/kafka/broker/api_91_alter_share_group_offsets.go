@@ -1,0 +1,83 @@
+package broker
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// serveAlterShareGroupOffsets has the group note that new states begin, the share coordinator begin them, and
+// the group note that they have.
+func (b *Broker) serveAlterShareGroupOffsets(r *wire.Request) {
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	client := b.client(r)
+	img := b.Image()
+	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	if img.Feature(meta.FeatureShare) < 1 {
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.UnsupportedVersion), words(unsupported)
+		r.Reply(resp)
+		return
+	}
+	if code := client.Check(acl.Group, req.GroupID); code != kerr.None {
+		resp.ErrorCode, resp.ErrorMessage = denial(code)
+		r.Reply(resp)
+		return
+	}
+	in := &group.AlterShare{Group: req.GroupID, Image: img}
+	resp.Topics = make([]kmsg.AlterShareGroupOffsetsResponseTopic, len(req.Topics))
+	var at []*kmsg.AlterShareGroupOffsetsResponseTopicPartition
+	for i := range req.Topics {
+		t, out := &req.Topics[i], &resp.Topics[i]
+		out.Default()
+		w := findFor(client, img, false, t.Topic, noID)
+		if out.Topic = t.Topic; w.topic != nil {
+			out.TopicID = w.topic.ID
+		}
+		out.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
+		for j, p := range t.Partitions {
+			out.Partitions[j].Partition = p.Partition
+			if w.code == kerr.TopicAuthorizationFailed {
+				out.Partitions[j].ErrorCode, out.Partitions[j].ErrorMessage = denial(w.code)
+				continue
+			}
+			at = append(at, &out.Partitions[j])
+			in.Each = append(in.Each, group.ShareStart{
+				TopicPartition: group.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Start: p.StartOffset,
+			})
+		}
+	}
+	coordinate(b, req.GroupID, in, func(out *group.ShareAltered) {
+		if out.Code != kerr.None {
+			resp.ErrorCode, resp.ErrorMessage, resp.Topics = int16(out.Code), words(out.Message), nil
+			r.Reply(resp)
+			return
+		}
+		var begun []*kmsg.AlterShareGroupOffsetsResponseTopicPartition // as out.Begin
+		for i, code := range out.Each {
+			if at[i].ErrorCode = int16(code); code == kerr.None {
+				begun = append(begun, at[i])
+			} else {
+				at[i].ErrorMessage = words(noSuchPartition)
+			}
+		}
+		b.beginShares(req.GroupID, out.Begin, func(outs []ShareOutcome) {
+			for i := range outs {
+				begun[i].ErrorCode, begun[i].ErrorMessage = int16(outs[i].Code), words(outs[i].Message)
+			}
+			r.Reply(resp)
+		})
+	})
+}
+
+// Apache's texts of UNKNOWN_TOPIC_OR_PARTITION and UNSUPPORTED_VERSION.
+const (
+	noSuchPartition = "This server does not host this topic-partition."
+	unsupported     = "The version of API is not supported."
+)

@@ -1,0 +1,144 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/hosting"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// ApplyImage hosts the partitions of img and then publishes it, so a client that sees a leader can write to
+// it at once. It is called in the order of images, by one goroutine at a time.
+func (b *Broker) ApplyImage(img *meta.Image, d *meta.Delta) {
+	b.HostPartitions(img, d)
+	b.Publish(img, d)
+}
+
+// HostPartitions creates, updates and removes the partitions that d names. Clients' metadata does not change.
+func (b *Broker) HostPartitions(img *meta.Image, d *meta.Delta) {
+	u := b.beginUpdate(img, d)
+	table := b.host.Table()
+	if d.Snapshot {
+		b.LogDirs().SetCaseVariantsAside(img)
+		u.Topics = slices.Collect(img.Topics())
+		for t := range table.Topics() {
+			if img.TopicByID(t.ID) == nil {
+				u.Deleted = append(u.Deleted, t)
+			}
+		}
+	} else {
+		for id := range d.Topics {
+			if t := img.TopicByID(id); t != nil {
+				u.Topics = append(u.Topics, t)
+			}
+		}
+		for _, t := range d.Deleted {
+			if hosted := table.TopicByID(t.ID); hosted != nil {
+				u.Deleted = append(u.Deleted, hosted)
+			}
+		}
+	}
+	b.host.Apply(u)
+	b.shares.RemoveTopics(u.Deleted)
+}
+
+// beginUpdate applies changed settings, and returns an update that changes no partition yet.
+func (b *Broker) beginUpdate(img *meta.Image, d *meta.Delta) hosting.Update {
+	b.newest.Store(img)
+	b.applySettings(img, d)
+	tieringChanged := b.applyConfigs(img, d)
+	if tieringChanged {
+		b.LogDirs().ScheduleAssignments()
+	}
+	return hosting.Update{
+		TieringChanged: tieringChanged,
+		Brokers:        img, BrokersChanged: len(d.Brokers) > 0, RecoveryThreads: b.recoveryThreads,
+		Config: func(topic string) *partition.Config { return b.rulesOf(img, topic) },
+	}
+}
+
+// Publish makes img the metadata that requests are answered from.
+func (b *Broker) Publish(img *meta.Image, d *meta.Delta) {
+	b.newest.Store(img)
+	old := b.image.Swap(img)
+	b.quotas.apply(img, d)
+	b.clients.apply(img, d)
+	b.noteIdle(img, d)
+	if b.cfg.Groups != nil {
+		if gone := deletedTopics(old, img, d); len(gone.Topics) > 0 {
+			b.cfg.Groups.Deleted(gone)
+		}
+	}
+	if b.cfg.Shares != nil && len(d.Deleted) > 0 {
+		b.forgetShares()
+	}
+	if !b.shareGroupsOn() {
+		b.shares.EndSessions()
+	}
+	if d.Snapshot || len(d.Topics)+len(d.Brokers)+len(d.Configs) > 0 {
+		b.scheduleGrowth()
+	}
+	if b.remote != nil && (d.Snapshot || len(d.Topics)+len(d.Deleted)+len(d.Configs) > 0) {
+		b.remote.ScheduleRound()
+	}
+}
+
+func (b *Broker) onLead(l partition.Leadership) {
+	if c := b.coordinatorOf(l.Topic()); c != nil {
+		c.Lead(l.Number(), l.Epoch, l)
+	}
+}
+
+func (b *Broker) onResign(l partition.Leadership) {
+	if c := b.coordinatorOf(l.Topic()); c != nil {
+		c.Resign(l.Number(), l.Epoch)
+	}
+}
+
+func deletedTopics(old, img *meta.Image, d *meta.Delta) *group.TopicsDeleted {
+	gone := &group.TopicsDeleted{}
+	add := func(t *meta.Topic) {
+		gone.Topics, gone.IDs = append(gone.Topics, t.Name), append(gone.IDs, t.ID)
+	}
+	if d.Snapshot {
+		for t := range old.Topics() {
+			if img.TopicByID(t.ID) == nil {
+				add(t)
+			}
+		}
+		return gone
+	}
+	for _, t := range d.Deleted {
+		add(t)
+	}
+	return gone
+}
+
+// applyConfigs gives changed configurations to the partitions that are already hosted. It reports whether
+// any of them has begun or ceased to need tiered storage that this broker lacks.
+func (b *Broker) applyConfigs(img *meta.Image, d *meta.Delta) (tieringChanged bool) {
+	set := func(t *partition.Topic) {
+		cfg := b.rulesOf(img, t.Name)
+		for _, p := range t.Partitions {
+			if p != nil {
+				tieringChanged = tieringChanged || p.Config().Tiering.Unavailable != cfg.Tiering.Unavailable
+				p.SetConfig(cfg)
+			}
+		}
+	}
+	table := b.host.Table()
+	if b.configsChanged(d) {
+		for t := range table.Topics() {
+			set(t)
+		}
+		return tieringChanged
+	}
+	for c := range d.Configs {
+		if t := table.Topic(c.Name); t != nil && c.Kind == meta.ConfigTopic {
+			set(t)
+		}
+	}
+	return tieringChanged
+}

@@ -1,0 +1,104 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/montag"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// recordTimesBudget bounds the time that one request spends on looking up timestamps.
+const recordTimesBudget = 2 * time.Second
+
+func (b *Broker) sampleThroughput(time.Time) {
+	b.m.Throughput.Record(b.m.MessagesIn.Load(), b.m.BytesIn.Load(), b.m.BytesOut.Load())
+}
+
+// addThroughput answers montag.Throughput.
+func (b *Broker) addThroughput(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
+	if _, asked := montag.Get(&req.UnknownTags, montag.Throughput); asked {
+		montag.Set(&resp.UnknownTags, montag.Throughput, b.m.Throughput.Samples())
+	}
+}
+
+// addTiers answers montag.RemoteTier.
+func (b *Broker) addTiers(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
+	if _, asked := montag.Get(&req.UnknownTags, montag.RemoteTier); !asked || b.remote == nil {
+		return
+	}
+	for _, dir := range resp.Dirs {
+		for _, t := range dir.Topics {
+			for i := range t.Partitions {
+				out := &t.Partitions[i]
+				p := b.Partition(t.Topic, out.Partition)
+				if p == nil || out.IsFuture {
+					continue
+				}
+				if usage := b.remote.Usage(p); usage != nil {
+					montag.SetTiers(&out.UnknownTags, montag.Tiers{
+						LogStart: int64(p.LogStart()), LocalStart: int64(p.LocalStart()),
+						RemoteBytes: usage.Bytes, RemoteSegments: usage.Segments,
+					})
+				}
+			}
+		}
+	}
+}
+
+// addRecordTimes answers montag.RecordTimes, for a partition that passed all checks of ListOffsets.
+func (b *Broker) addRecordTimes(
+	r *wire.Request, topic string, ask *kmsg.ListOffsetsRequestTopicPartition,
+	out *kmsg.ListOffsetsResponseTopicPartition,
+) {
+	if out.ErrorCode != 0 || ask.UnknownTags.Len() == 0 {
+		return
+	}
+	offsets, asked := montag.Get(&ask.UnknownTags, montag.RecordTimes)
+	p := b.Partition(topic, ask.Partition)
+	if !asked || p == nil || p.Offline() {
+		return
+	}
+	times := make([]int64, len(offsets))
+	for i, offset := range offsets {
+		if times[i] = montag.UnknownTime; time.Since(r.Received) < recordTimesBudget {
+			times[i] = p.RecordTime(batch.Offset(offset))
+		}
+	}
+	montag.Set(&out.UnknownTags, montag.RecordTimes, times)
+}
+
+// addCompactionProgress answers the tagged field with which another replica's cleaner asks about this one.
+func (b *Broker) addCompactionProgress(
+	topic string, ask *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
+) {
+	if _, asked := montag.Get(&ask.UnknownTags, montag.CompactionProgress); !asked || out.ErrorCode != 0 {
+		return
+	}
+	if p := b.Partition(topic, ask.Partition); p == nil || p.Offline() {
+		out.ErrorCode = int16(kerr.NotLeaderOrFollower)
+	} else if progress, ok := b.LogDirs().CompactionProgress(p); ok {
+		montag.SetProgress(&out.UnknownTags, progress)
+	}
+}
+
+// countConsumed counts the bytes of a consumer's fetch for each partition.
+func (q *fetch) countConsumed() {
+	for i := 0; q.total > 0 && i < len(q.list); i++ {
+		if f := &q.list[i]; f.got.size() > 0 {
+			f.p.Traffic.BytesOut.Add(int64(f.got.size()))
+		}
+	}
+}
+
+// countReadError is Partition.ReadError, and also counts the failure for the partition's topic.
+func countReadError(p *Partition, offset batch.Offset, err error) kerr.Code {
+	code := p.ReadError(offset, err)
+	if code != kerr.OffsetOutOfRange {
+		p.Traffic.FailedFetches.Inc()
+	}
+	return code
+}

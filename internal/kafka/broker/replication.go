@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/kafka/fetcher"
+	"github.com/kalda/kalda/internal/kafka/interbroker"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// rackAwareSelector is the replica.selector.class that sends consumers to a replica in their rack.
+const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
+// configureReplication reads the static settings of leaders and returns those of followers.
+func (b *Broker) configureReplication() fetcher.Config {
+	s := b.cfg.Node
+	millis := func(key string) time.Duration { return s.Duration(key, time.Millisecond) }
+	b.env.MaxLag = millis("replica.lag.time.max.ms")
+	selector := s.String("replica.selector.class")
+	if b.env.FollowerReads = selector == rackAwareSelector; !b.env.FollowerReads && selector != "" {
+		b.log.Warn("replica.selector.class is not supported: consumers read from leaders", "class", selector,
+			"supported", rackAwareSelector)
+	}
+	window := quota.Window{
+		Samples: s.Int("replication.quota.window.num"), Prompt: true,
+		Each: time.Duration(s.Int("replication.quota.window.size.seconds")) * time.Second,
+	}
+	b.leaderThrottle, b.followerThrottle = partition.NewThrottle(window), partition.NewThrottle(window)
+	return fetcher.Config{
+		NodeID: b.cfg.NodeID, Network: b.cfg.Network, Addr: b.brokerAddr, Throttle: b.followerThrottle,
+		Log: b.log, BytesIn: &b.m.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
+
+		MaxWait:           millis("replica.fetch.wait.max.ms"),
+		MaxBackoff:        millis("replica.fetch.backoff.ms"),
+		Timeout:           millis("replica.socket.timeout.ms"),
+		MinBytes:          int32(s.Int("replica.fetch.min.bytes")),
+		MaxBytes:          int32(s.Int("replica.fetch.response.max.bytes")),
+		PartitionMaxBytes: int32(s.Int("replica.fetch.max.bytes")),
+	}
+}
+
+// applyReplicationSettings takes over the settings that can change while the broker runs.
+func (b *Broker) applyReplicationSettings(s config.Scope) {
+	b.leaderThrottle.SetRate(s.Int64("leader.replication.throttled.rate"))
+	b.followerThrottle.SetRate(s.Int64("follower.replication.throttled.rate"))
+	b.host.Fetchers().Resize(s.Int("num.replica.fetchers"))
+}
+
+// brokerAddr is the address of another broker's inter-broker listener.
+func (b *Broker) brokerAddr(id meta.NodeID) (string, error) {
+	return interbroker.Address(b.env.Brokers(), id, b.cfg.Node.InterBrokerListener)
+}
+
+// Ready returns an error until this broker's replicas have rejoined their ISRs after its start.
+func (b *Broker) Ready() error { return b.host.Ready() }

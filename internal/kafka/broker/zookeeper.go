@@ -1,0 +1,112 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+)
+
+// ControlPlane is what ZooKeeper mode adds to a broker's way to the controller.
+type ControlPlane interface {
+	ConsumerZnodes
+	// Control applies LeaderAndIsr, UpdateMetadata or StopReplica. It may wait for disks and for ZooKeeper.
+	Control(kmsg.Request) (kmsg.Response, error)
+	// ControllerID returns the active controller, to which clients must send their requests themselves.
+	ControllerID() meta.NodeID
+	// AutoCreate is Forward for a CreateTopics request that any broker may carry out.
+	AutoCreate(req kmsg.Request, from Origin, reply func(kmsg.Response))
+}
+
+// ApplyAssignment is ApplyImage for ZooKeeper mode, where the image does not decide what is hosted. assigned
+// holds the topics whose replicas on this broker have changed, each with all of those replicas.
+func (b *Broker) ApplyAssignment(
+	img *meta.Image, d *meta.Delta, assigned []*meta.Topic, isNew func(*Partition) bool,
+) {
+	u := b.beginUpdate(img, d)
+	u.Topics, u.IsNew = assigned, isNew
+	b.host.Apply(u)
+	b.Publish(img, d)
+}
+
+// maxControlBody fits the full state of some 400,000 partitions.
+const maxControlBody = 32 << 20
+
+// zooKeeperAPIs removes the rows that need KRaft, or records that older brokers cannot load, and adds those
+// between the controller and the brokers. Clients get the versions that Kafka 4 dropped (KIP-896).
+func (b *Broker) zooKeeperAPIs(apis []wire.API) []wire.API {
+	apis = slices.DeleteFunc(apis, func(a wire.API) bool {
+		key := kmsg.Key(a.Key)
+		return key == kmsg.DescribeQuorum || key == kmsg.UnregisterBroker ||
+			key >= kmsg.ConsumerGroupHeartbeat && key != kmsg.DescribeTopicPartitions
+	})
+	// Later versions imply transaction.version 2, or offsets that are stored with topic ids.
+	newest := map[kmsg.Key]int16{
+		kmsg.Produce: 11, kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 9, kmsg.EndTxn: 4, kmsg.TxnOffsetCommit: 4,
+	}
+	for i := range apis {
+		apis[i].Min, apis[i].Max = 0, cmp.Or(newest[kmsg.Key(apis[i].Key)], apis[i].Max)
+	}
+	access := b.cfg.Authorizer.Cluster(acl.ClusterAction, RefuseControl)
+	toController := func(r *wire.Request) { b.forward(r, kmsg.RequestForKey(r.Key)) }
+	for _, a := range []wire.API{
+		{Key: int16(kmsg.LeaderAndISR), Min: 5, Max: 7, Serve: b.serveControl},
+		{Key: int16(kmsg.StopReplica), Min: 3, Max: 4, Serve: b.serveControl},
+		{Key: int16(kmsg.UpdateMetadata), Min: 7, Max: 8, Serve: b.serveControl},
+		{Key: int16(kmsg.ControlledShutdown), Min: 3, Max: 3, Serve: toController},
+		{Key: int16(kmsg.AlterPartition), Min: 0, Max: 3, Serve: toController},
+		{Key: int16(kmsg.AllocateProducerIDs), Min: 0, Max: 0, Serve: toController},
+	} {
+		a.Access, a.MaxBody = access, maxControlBody
+		apis = append(apis, a)
+	}
+	return apis
+}
+
+func (b *Broker) serveControl(r *wire.Request) {
+	if r.Key == int16(kmsg.StopReplica) && r.Version == 4 && len(r.Body) >= 9 {
+		// On the wire IsKRaftController precedes ControllerEpoch. kmsg has them the other way round.
+		isKRaft := r.Body[4]
+		copy(r.Body[4:], r.Body[5:9])
+		r.Body[8] = isKRaft
+	}
+	req := kmsg.RequestForKey(r.Key)
+	if !r.Decode(req) {
+		return
+	}
+	if resp, err := b.cfg.ControlPlane.Control(req); err != nil {
+		// A controller repeats a request only if it gets no response.
+		r.Close(kmsg.NameForKey(r.Key) + " cannot be applied yet: " + err.Error())
+	} else {
+		r.Reply(resp)
+	}
+}
+
+// RefuseControl answers a request between the controller and a broker with an error.
+func RefuseControl(req kmsg.Request, code kerr.Code) kmsg.Response {
+	switch q := req.(type) {
+	case *kmsg.LeaderAndISRRequest:
+		return &kmsg.LeaderAndISRResponse{ErrorCode: int16(code)}
+	case *kmsg.UpdateMetadataRequest:
+		return &kmsg.UpdateMetadataResponse{ErrorCode: int16(code)}
+	case *kmsg.StopReplicaRequest:
+		resp := &kmsg.StopReplicaResponse{ErrorCode: int16(code)}
+		for _, t := range q.Topics {
+			for _, p := range t.PartitionStates {
+				resp.Partitions = append(resp.Partitions,
+					kmsg.StopReplicaResponsePartition{Topic: t.Topic, Partition: p.Partition, ErrorCode: int16(code)})
+			}
+		}
+		return resp
+	case *kmsg.ControlledShutdownRequest:
+		return &kmsg.ControlledShutdownResponse{ErrorCode: int16(code)}
+	case *kmsg.AlterPartitionRequest:
+		return &kmsg.AlterPartitionResponse{ErrorCode: int16(code)}
+	}
+	return &kmsg.AllocateProducerIDsResponse{ErrorCode: int16(code), ProducerIDStart: -1}
+}

@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+)
+
+// Version 0 of OffsetCommit and OffsetFetch works on the znodes in which the consumers of Kafka 0.8 keep
+// their offsets. Any broker serves it, and no coordinator sees those offsets.
+
+// ConsumerZnodes reads and writes offsets under /consumers. Both calls wait for ZooKeeper.
+type ConsumerZnodes interface {
+	// StoreOffsets returns a code for each offset.
+	StoreOffsets(groupID string, offsets []group.CommitOffset) []kerr.Code
+	// LoadOffsets returns a result for each partition.
+	LoadOffsets(groupID string, partitions []group.TopicPartition) []group.FetchedOffset
+}
+
+// isZnodeName reports whether a group's znodes are its own. Those of "a/b" would lie among group a's.
+func isZnodeName(groupID string) bool { return groupID != "" && !strings.Contains(groupID, "/") }
+
+// commitToZnodes stores what planCommit has accepted, and fills in the codes.
+func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
+	var offsets []group.CommitOffset
+	var pending []*int16
+	for i, o := range in.Offsets {
+		switch {
+		case !isZnodeName(in.Group):
+			*codes[i] = int16(kerr.InvalidGroupID)
+		case len(o.Metadata) > b.cfg.Node.Int("offset.metadata.max.bytes"):
+			*codes[i] = int16(kerr.OffsetMetadataTooLarge)
+		default:
+			offsets, pending = append(offsets, o), append(pending, codes[i])
+		}
+	}
+	tellCodes(pending, &group.Codes{Each: b.cfg.ControlPlane.StoreOffsets(in.Group, offsets)})
+}
+
+func (b *Broker) fetchFromZnodes(
+	client authorizer.Session, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse,
+) {
+	denied := client.Check(acl.Group, req.Group)
+	if denied == kerr.None && !isZnodeName(req.Group) {
+		denied = kerr.InvalidGroupID
+	}
+	var partitions []group.TopicPartition
+	var pending []*kmsg.OffsetFetchResponseTopicPartition
+	for _, t := range req.Topics {
+		w := wanted{code: denied}
+		if denied == kerr.None {
+			w = findFor(client, b.Image(), false, t.Topic, [16]byte{})
+		}
+		out := make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			if out[i] = kmsg.OffsetFetchResponseTopicPartition(noOffset(p, w.has(p))); out[i].ErrorCode == 0 {
+				partitions = append(partitions, group.TopicPartition{Topic: t.Topic, Partition: p})
+				pending = append(pending, &out[i])
+			}
+		}
+		resp.Topics = append(resp.Topics, kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: out})
+	}
+	for i, o := range b.cfg.ControlPlane.LoadOffsets(req.Group, partitions) {
+		pending[i].Offset, pending[i].ErrorCode = o.Offset, int16(o.Code)
+	}
+}

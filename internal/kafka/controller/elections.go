@@ -1,0 +1,50 @@
+package controller
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/quorum"
+)
+
+// Periodic elections run in rounds of bounded size, so that heartbeats are served in between.
+const (
+	maxElectionsPerRound = 1000
+	electionRoundPause   = 10 * time.Millisecond
+)
+
+// runElections holds the periodic elections that are due and returns when to call it again.
+func (c *Controller) runElections(now time.Time, w quorum.Writer) time.Time {
+	l := c.lead
+	if !now.Before(l.nextOfflineCheck) {
+		recs := c.planner(w).ElectOfflineLeaders(maxElectionsPerRound)
+		l.nextOfflineCheck = now.Add(c.appendElections(w, recs, c.cfg.UncleanInterval))
+	}
+	if c.cfg.KeepLeaders {
+		return l.nextOfflineCheck
+	}
+	if !now.Before(l.nextRebalance) {
+		recs := c.planner(w).ElectPreferredLeaders(maxElectionsPerRound)
+		l.nextRebalance = now.Add(c.appendElections(w, recs, c.cfg.RebalanceInterval))
+	}
+	if l.nextRebalance.Before(l.nextOfflineCheck) {
+		return l.nextRebalance
+	}
+	return l.nextOfflineCheck
+}
+
+// appendElections writes one round and returns the pause before the next.
+func (c *Controller) appendElections(w quorum.Writer, recs [][]byte, interval time.Duration) time.Duration {
+	if err := c.append(w, recs); err != nil {
+		c.cfg.Logger.Error("cannot write leader elections", "error", err)
+	} else if len(recs) == maxElectionsPerRound {
+		return electionRoundPause
+	}
+	return interval
+}
+
+// configChanged retries offline partitions at the next tick: recs may have enabled unclean elections.
+func (l *leadership) configChanged(recs [][]byte) {
+	if len(recs) > 0 {
+		l.nextOfflineCheck = time.Time{}
+	}
+}

@@ -1,0 +1,233 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/liveness"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/quorum"
+)
+
+// This file decides when a broker counts as gone. Apache waits for its session to time out. Kalda also
+// fences a broker as soon as both directions show a dead process: its port refuses connections, and the
+// connections that it had opened to this controller are closed. A firewall or a proxy in front of a live
+// broker causes only the first.
+//
+// A wrong decision loses no record. It never causes an unclean election, leader and broker epochs keep a
+// fenced broker from committing anything, and its next heartbeat unfences it.
+
+// connectionLoss is what this controller saw of a broker since that broker's last sign of life.
+type connectionLoss struct {
+	epoch   int64
+	since   time.Time
+	refused bool // the port refuses connections now
+}
+
+// OnConnection takes a liveness.Watcher's report, on standby controllers too. A report that finds the queue
+// full is dropped, and the session timeout applies.
+func (c *Controller) OnConnection(id meta.NodeID, epoch int64, e liveness.Event) {
+	_ = c.quorum.Submit(func(w quorum.Writer) {
+		if _, lost := c.lost[id]; lost || e != liveness.Connected {
+			c.lost[id] = connectionLoss{epoch: epoch, since: w.Now(), refused: e == liveness.Refused}
+		}
+	})
+}
+
+// onHangUp takes the end of a connection that a node had opened. It is dropped like OnConnection's report.
+func (c *Controller) onHangUp(id meta.NodeID) {
+	_ = c.quorum.Submit(func(quorum.Writer) {
+		if c.lead != nil && c.lead.sessions[id] != nil {
+			c.lead.sessions[id].hungUp = true
+		}
+	})
+}
+
+// reviewLosses runs when this controller takes over. It forgets the refusals that brokers have outlived under
+// the previous one. The end of that leadership counts as a hang-up of the broker in the same process, which
+// may never have opened a connection to this controller.
+func (c *Controller) reviewLosses(now time.Time) {
+	maps.DeleteFunc(c.lost, func(_ meta.NodeID, loss connectionLoss) bool {
+		return now.Sub(loss.since) > c.cfg.SessionTimeout/2
+	})
+	if s := c.lead.sessions[c.followed]; s != nil {
+		s.hungUp = true
+	}
+	c.followed = meta.NoNode
+}
+
+// mayFenceEarly reports whether b's process has died, as far as connections can tell, and a mistake would be
+// harmless.
+func (c *Controller) mayFenceEarly(b *meta.Broker, s *session, w quorum.Writer) bool {
+	loss, lost := c.lossOf(b)
+	return lost && loss.refused && s.hungUp && !c.Inbound.Connected(b.ID) && c.planner(w).MayFenceEarly(b.ID)
+}
+
+// leavesISRToOverdue reports whether ending id's session now would leave an ISR to brokers that fell silent
+// before it and have missed a heartbeat, or overtake the overdue fence of one, which could then take id's
+// place in an ELR. Their sessions must expire first, so that id remains the candidate.
+func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
+	var overdue []meta.NodeID
+	for other, s := range c.lead.sessions {
+		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > c.cfg.SessionTimeout/3 {
+			if c.awaitsFence(other, now) {
+				return true
+			}
+			overdue = append(overdue, other)
+		}
+	}
+	return len(overdue) > 0 && c.lead.pending.LeavesISRTo(id, overdue)
+}
+
+// fenceIsOverdue reports whether another active broker has been silent for a whole session, so that only
+// this controller's pause keeps it unfenced. Its heartbeat or the next check of sessions ends that.
+func (c *Controller) fenceIsOverdue(now time.Time, except meta.NodeID) bool {
+	for id := range c.lead.sessions {
+		if id != except && c.awaitsFence(id, now) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsFence reports whether id, which has a session, is still active after a whole session of silence.
+func (c *Controller) awaitsFence(id meta.NodeID, now time.Time) bool {
+	return now.Sub(c.lead.sessions[id].heard) > c.cfg.SessionTimeout && c.lead.pending.Broker(id).Active()
+}
+
+func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
+	loss, ok = c.lost[b.ID]
+	return loss, ok && loss.epoch == b.Epoch
+}
+
+// expireSessions fences the brokers that died or were silent for a whole session, and returns when to look
+// again.
+func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
+	next := now.Add(c.sessionCheckInterval())
+	c.forgiveOwnPause(now)
+	for _, b := range c.fencingOrder(now) {
+		s := c.lead.sessions[b.ID]
+		if s == nil || b.Epoch != s.epoch || b.Fenced {
+			continue
+		}
+		switch expiry := c.expiryOf(s); {
+		case c.mayFenceEarly(b, s, w) && !c.leavesISRToOverdue(b.ID, now):
+			c.fence(w, b.ID, "its connections were closed and its port refuses new ones")
+			c.Metrics.FastFailovers.Inc()
+		case c.isLocal(b) && len(c.lead.sessions) == 1:
+			// It is alive if this code runs, and nobody could take over from it.
+		case !now.Before(expiry):
+			c.fence(w, b.ID, "its session timed out")
+			c.Metrics.SessionTimeouts.Inc()
+		case expiry.Before(next):
+			next = expiry
+		}
+	}
+	return next
+}
+
+// fencingOrder lists the brokers that have a session, the longest silent first and the restarted ones last:
+// the last member of an ISR remains its candidate. Ties are in order of id, so that a simulation repeats.
+func (c *Controller) fencingOrder(now time.Time) []*meta.Broker {
+	var first, last []*meta.Broker
+	for b := range c.lead.pending.Brokers() {
+		switch s := c.lead.sessions[b.ID]; {
+		case s == nil:
+		case s.restarted(now):
+			last = append(last, b)
+		default:
+			first = append(first, b)
+		}
+	}
+	slices.SortStableFunc(first, func(a, b *meta.Broker) int {
+		return c.lead.sessions[a.ID].heard.Compare(c.lead.sessions[b.ID].heard)
+	})
+	return append(first, last...)
+}
+
+// forgiveOwnPause lets no session expire before the next check if this controller did not run for half of
+// one, because its process was stopped or its disk stalled. The brokers' heartbeats are then still in the
+// sockets. A session is spared only once, so it expires even if the pauses repeat.
+func (c *Controller) forgiveOwnPause(now time.Time) {
+	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
+		for _, s := range c.lead.sessions {
+			if s.extension == 0 {
+				s.extension = max(0, now.Add(c.sessionCheckInterval()).Sub(c.expiryOf(s)))
+			}
+		}
+	}
+	c.lead.lastTick = now
+}
+
+func (c *Controller) sessionCheckInterval() time.Duration { return c.cfg.SessionTimeout / 8 }
+
+func (c *Controller) expiryOf(s *session) time.Time {
+	return s.heard.Add(c.cfg.SessionTimeout + s.extension)
+}
+
+func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {
+	c.cfg.Logger.Info("fencing a broker: "+reason, "broker", id)
+	if err := c.append(w, c.planner(w).Fence(id)); err != nil {
+		c.cfg.Logger.Error("cannot fence a broker", "broker", id, "error", err)
+		return
+	}
+	delete(c.lead.sessions, id)
+}
+
+func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID == c.cfg.NodeID }
+
+// mayReplace reports whether the incarnation next may take over the registration old. Apache always waits for
+// the old session to expire, which keeps a restarted broker out for that long. The session must have
+// expired when the registration arrived, because later heartbeats of old are still queued behind it.
+func (c *Controller) mayReplace(old, next *meta.Broker, arrived, now time.Time) bool {
+	s := c.lead.sessions[old.ID]
+	if s == nil || s.epoch != old.Epoch {
+		return true
+	}
+	if !arrived.Before(c.expiryOf(s)) {
+		return !c.leavesISRToOverdue(old.ID, now) // After a pause, requests are handled before the timer.
+	}
+	if c.isLocal(old) && !s.confirmed {
+		return true // This process leads the quorum under that node id, so old was its predecessor.
+	}
+	// A process that has locked the same directories and bound the same addresses is a restart, unless the
+	// machine was cloned. So a broker that is known to be serving keeps its registration.
+	_, lost := c.lossOf(old)
+	lost = lost && !c.Inbound.Heartbeating(old.ID)
+	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next) &&
+		!c.leavesISRToOverdue(old.ID, now)
+}
+
+// deferRegistration reports whether next has to wait, because it would leave an ISR to brokers that may be
+// down, as after a stop of the whole cluster. It waits until one of those is heard or the sessions expire.
+func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker, now time.Time) bool {
+	s := c.lead.sessions[next.ID]
+	if old == nil || old.Incarnation == next.Incarnation || s == nil || s.confirmed {
+		return false
+	}
+	running := func(id meta.NodeID) bool {
+		other := c.lead.sessions[id]
+		return other != nil && other.confirmed
+	}
+	silent := func(id meta.NodeID) bool {
+		other := c.lead.sessions[id]
+		return other != nil && !other.confirmed && !other.restarted(now)
+	}
+	if p.MayRegisterEarly(next, running, silent) {
+		return false
+	}
+	s.deferred = now
+	return true
+}
+
+func sameInstallation(a, b *meta.Broker) bool {
+	return slices.ContainsFunc(a.LogDirs, func(d meta.UUID) bool { return slices.Contains(b.LogDirs, d) }) &&
+		slices.ContainsFunc(a.Endpoints, func(e meta.Endpoint) bool { return slices.Contains(b.Endpoints, e) })
+}
+
+// Metrics counts a controller's decisions about sessions and its own elections.
+type Metrics struct {
+	FastFailovers, SessionTimeouts, Activations obs.Counter
+}

@@ -1,0 +1,125 @@
+package controller
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/quorum"
+)
+
+// This file has what ZooKeeper mode needs beyond quorum.Machine: there, others write to the store too.
+
+// Reset replaces the state of a controller that does not lead with an image read from the store.
+func (c *Controller) Reset(img *meta.Image) {
+	c.committed, c.limits = img, quota.FromRecords(img.Quotas())
+	c.visible.current = true
+	c.visible.img.Store(img)
+}
+
+// Planner returns a planner on the pending image. The controller must be leading.
+func (c *Controller) Planner(w quorum.Writer) *meta.Planner { return c.planner(w) }
+
+// Append appends records that no request asked for. The controller must be leading.
+func (c *Controller) Append(w quorum.Writer, recs [][]byte) error { return c.append(w, recs) }
+
+func (c *Controller) controlledShutdown(r *request, q *kmsg.ControlledShutdownRequest) {
+	id := meta.NodeID(q.BrokerID)
+	recs, f := c.planner(r.w).ControlledShutdown(id, q.BrokerEpoch)
+	if !f.OK() {
+		r.reply(Refuse(q, f.Code, f.Message))
+		return
+	}
+	if !c.appendOrRefuse(r, recs) {
+		return
+	}
+	resp := &kmsg.ControlledShutdownResponse{Version: q.Version}
+	for t := range c.lead.pending.Topics() {
+		for n, p := range t.Partitions {
+			if p.Leader == id && len(p.Replicas) > 1 {
+				resp.PartitionsRemaining = append(resp.PartitionsRemaining,
+					kmsg.ControlledShutdownResponsePartitionsRemaining{Topic: t.Name, Partition: int32(n)})
+			}
+		}
+	}
+	c.lead.park(parked{req: q, reply: r.reply, resp: resp})
+}
+
+// Prepared is a request that can be planned without blocking.
+type Prepared struct{ request }
+
+// Prepare resolves the host names in a request, which may block.
+func Prepare(req kmsg.Request, from Origin) Prepared {
+	r := request{req: req, from: from}
+	if q, ok := req.(*kmsg.AlterClientQuotasRequest); ok {
+		r.unresolved = unresolved(hostNames(q))
+	}
+	return Prepared{r}
+}
+
+// Plan answers the request from img, without a quorum. The response holds once the caller has stored the
+// records.
+func (p Prepared) Plan(cfg Config, img *meta.Image) (recs [][]byte, resp kmsg.Response) {
+	c := New(cfg, nil)
+	c.Reset(img)
+	c.lead = &leadership{pending: img}
+	w := &Buffer{End: img.Offset + 1}
+	p.w, p.reply = w, func(r kmsg.Response) { resp = r }
+	c.handle(&p.request)
+	c.lead.fire(w.End)
+	for _, b := range w.Batches {
+		recs = append(recs, b.Records...)
+	}
+	return recs, resp
+}
+
+// Buffer is a quorum.Writer that collects batches for a store other than the metadata log.
+type Buffer struct {
+	ControllerEpoch int32
+	End             int64 // the next record's offset
+	Batches         []quorum.Batch
+}
+
+// Append adds a batch.
+func (b *Buffer) Append(records [][]byte) (last int64, err error) {
+	base := b.End
+	b.End += int64(len(records))
+	b.Batches = append(b.Batches, quorum.Batch{
+		Base: base, Last: b.End - 1, Epoch: b.ControllerEpoch, AppendTime: b.Now().UnixMilli(), Records: records,
+	})
+	return b.End - 1, nil
+}
+
+// Now returns the current time.
+func (*Buffer) Now() time.Time { return time.Now() }
+
+// Epoch returns the controller epoch.
+func (b *Buffer) Epoch() int32 { return b.ControllerEpoch }
+
+// EndOffset returns the next record's offset.
+func (b *Buffer) EndOffset() int64 { return b.End }
+
+// HighWatermark returns the offset of the first record that is still in the buffer.
+func (b *Buffer) HighWatermark() int64 {
+	if len(b.Batches) > 0 {
+		return b.Batches[0].Base
+	}
+	return b.End
+}
+
+// Leading is always true: the store fences the batches when they are written.
+func (*Buffer) Leading() bool { return true }
+
+// Resign does nothing, because the buffer's owner holds the leadership.
+func (*Buffer) Resign() {}
+
+// Voters returns nil, because there is no quorum.
+func (*Buffer) Voters() []quorum.NodeID { return nil }
+
+// KRaftVersion returns 0, because there is no quorum.
+func (*Buffer) KRaftVersion() int16 { return 0 }
+
+// UpgradeKRaftVersion fails, because there is no quorum.
+func (*Buffer) UpgradeKRaftVersion(bool) error { return quorum.ErrNotLeader }

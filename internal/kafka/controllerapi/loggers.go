@@ -1,0 +1,50 @@
+package controllerapi
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/controller"
+)
+
+func isLogger(resource kmsg.IncrementalAlterConfigsRequestResource) bool {
+	return resource.ResourceType == kmsg.ConfigResourceTypeBrokerLogger
+}
+
+// alterConfigsWithLoggers changes this node's log levels, which are no metadata, so that a standby
+// controller can do it too. The other resources go to the controller. As in Apache Kafka, the levels of a
+// controller need CLUSTER_ACTION, where those of a broker need ALTER_CONFIGS.
+func (s *Server) alterConfigsWithLoggers(
+	req *kmsg.IncrementalAlterConfigsRequest, from controller.Origin, reply func(kmsg.Response),
+) {
+	denied := s.Authorizer.ForOrigin(from, req, authorizer.Needs{Cluster: acl.ClusterAction}).CheckCluster()
+	var answers []kmsg.IncrementalAlterConfigsResponseResource
+	for _, resource := range req.Resources {
+		if !isLogger(resource) {
+			continue
+		}
+		answer := kmsg.NewIncrementalAlterConfigsResponseResource()
+		answer.ResourceType, answer.ResourceName = resource.ResourceType, resource.ResourceName
+		if denied == kerr.None {
+			answer.ErrorCode, answer.ErrorMessage = s.AlterLoggers(&resource, req.ValidateOnly)
+		} else {
+			answer.ErrorCode, answer.ErrorMessage = int16(denied), new(acl.DenialMessage(denied))
+		}
+		answers = append(answers, answer)
+	}
+	rest := *req
+	if rest.Resources = slices.DeleteFunc(slices.Clone(req.Resources), isLogger); len(rest.Resources) == 0 {
+		reply(&kmsg.IncrementalAlterConfigsResponse{Version: req.Version, Resources: answers})
+		return
+	}
+	s.Controller.Handle(&rest, from, func(resp kmsg.Response) {
+		if altered, ok := resp.(*kmsg.IncrementalAlterConfigsResponse); ok {
+			altered.Resources = append(altered.Resources, answers...)
+		}
+		reply(resp)
+	})
+}

@@ -1,0 +1,46 @@
+package controllerapi
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+func (s *Server) serveAPIVersions(r *wire.Request) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	if !r.Decode(req) {
+		return
+	}
+	img := s.Controller.Image()
+	resp := kmsg.NewPtrApiVersionsResponse()
+	if code := (peer.Identity{ClusterID: s.ClusterID, NodeID: s.NodeID}).Check(req); code != kerr.None {
+		resp.ErrorCode = int16(code)
+		r.Reply(resp)
+		return
+	}
+	resp.ApiKeys = r.Conn.Table().Rows()
+	supported := meta.Supported()
+	for _, name := range slices.Sorted(maps.Keys(supported)) {
+		levels := supported[name]
+		if levels.Min == 0 && r.Version < 4 {
+			continue // KAFKA-17011: such clients refuse a minimum of zero
+		}
+		f := kmsg.NewApiVersionsResponseSupportedFeature()
+		f.Name, f.MinVersion, f.MaxVersion = name, levels.Min, levels.Max
+		resp.SupportedFeatures = append(resp.SupportedFeatures, f)
+	}
+	resp.FinalizedFeaturesEpoch = img.Offset
+	finalized := img.FinalizedFeatures(s.Quorum.Status().KRaftVersion)
+	for _, name := range slices.Sorted(maps.Keys(finalized)) {
+		f := kmsg.NewApiVersionsResponseFinalizedFeature()
+		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, finalized[name], finalized[name]
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
+	}
+	r.Reply(resp)
+}

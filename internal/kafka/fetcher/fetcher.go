@@ -1,0 +1,365 @@
+package fetcher
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+const (
+	// A new partition interrupts a long poll, which costs a connection and a full request. More changes tend to
+	// follow, so for settleTime the fetcher polls for at most shortWait and is not interrupted again.
+	settleTime = time.Second
+	shortWait  = 20 * time.Millisecond
+
+	// minBackoff is the first pause after a partition's error. Most errors only mean that the leader has not
+	// yet seen the metadata that the follower has.
+	minBackoff = 4 * time.Millisecond
+	// persistentFailures is after how many consecutive errors a partition is logged and counted as failing.
+	persistentFailures = 10
+
+	// A throttled partition pauses for a random number of steps. If all resumed at once, they would be copied in
+	// one large response, and the in-sync partitions of the same fetcher would wait for it.
+	throttleStep  = 10 * time.Millisecond
+	throttleSteps = 10
+)
+
+type partitionKey struct {
+	topic  meta.UUID
+	number int32
+}
+
+// firstFetchByID is the first version of Fetch that identifies topics by id instead of by name.
+const firstFetchByID = 13
+
+type partitionName struct {
+	topic  string
+	number int32
+}
+
+// hash spreads partitions over fetchers. The numbers that one broker leads have a regular stride, so the
+// number itself would not do.
+func (k partitionKey) hash() int {
+	return int((binary.BigEndian.Uint32(k.topic[12:]) + uint32(k.number)) * 2654435761 >> 16)
+}
+
+// follower is one partition in one leader epoch. Apart from the atomics, its fetcher's goroutine owns it.
+type follower struct {
+	p           *partition.Partition
+	key         partitionKey
+	fetcher     *fetcher
+	leaderEpoch int32
+
+	sent                 partition.Position // as the leader's session has it
+	sentExpired          batch.Offset       // the same for replica.ExpiredLocallyTag
+	inSession            bool
+	noSpace, sentNoSpace bool // The last answer could not be stored; the leader's session has that.
+	changed              bool // It is in fetcher.changed.
+	// caughtUp means that the last answer brought the log up to the leader's high watermark. The leader may
+	// then wait for this replica before the metadata shows it in the ISR, so it is not throttled.
+	caughtUp bool
+
+	leaderHW  atomic.Int64
+	failures  atomic.Int32
+	withdrawn atomic.Bool // Its latest position was a replica.WithdrawnPosition.
+}
+
+// fetcher fetches from one leader.
+type fetcher struct {
+	cfg      *Config
+	id       fetcherID
+	log      *slog.Logger
+	client   *peer.Client
+	ctx      context.Context
+	stop     context.CancelFunc
+	assigned int // guarded by the pool's mutex
+
+	mu        sync.Mutex
+	updates   map[partitionKey]*follower // nil removes the partition
+	interrupt context.CancelFunc         // of the long poll or pause in progress
+
+	followers   map[partitionKey]*follower
+	byName      map[partitionName]*follower // for leaders older than Kafka 3.1
+	changed     []*follower                 // to be looked at for the next request
+	paused      map[*follower]time.Time     // until when
+	resumeAt    time.Time                   // the earliest of those
+	settledAt   time.Time
+	session     session
+	response    kmsg.FetchResponse
+	unreachable bool
+}
+
+func newFetcher(cfg *Config, id fetcherID) *fetcher {
+	f := &fetcher{
+		cfg: cfg, id: id, log: obs.RateLimited(cfg.Log.With("leader", id.leader)),
+		followers: map[partitionKey]*follower{}, paused: map[*follower]time.Time{},
+		byName: map[partitionName]*follower{},
+	}
+	f.ctx, f.stop = context.WithCancel(context.Background())
+	f.client = newClient(cfg, id)
+	return f
+}
+
+func newClient(cfg *Config, id fetcherID) *peer.Client {
+	return peer.New(peer.Config{
+		Addr: func() (string, error) { return cfg.Addr(id.leader) }, Network: cfg.Network,
+		ClientID: fmt.Sprintf("broker-%d-fetcher-%d", cfg.NodeID, id.index),
+		Identity: peer.Expect(cfg.ClusterID, id.leader),
+		// One batch may exceed the limits of the request, and only the leader knows how large batches get.
+		MaxResponseBytes: math.MaxInt32,
+	})
+}
+
+// assign adds, replaces or, if fo is nil, removes a partition. It does not wait for the fetcher: the
+// partition itself refuses responses of an earlier leader epoch.
+func (f *fetcher) assign(key partitionKey, fo *follower) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.updates == nil {
+		f.updates = map[partitionKey]*follower{}
+	}
+	f.updates[key] = fo
+	if fo != nil && f.interrupt != nil {
+		f.interrupt()
+	}
+}
+
+func (f *fetcher) run() {
+	defer func() { f.client.Close() }() // poll may replace it.
+	for f.ctx.Err() == nil {
+		f.round()
+	}
+}
+
+// round sends one request and applies its response.
+func (f *fetcher) round() {
+	ctx, interrupt := context.WithCancel(f.ctx)
+	defer interrupt()
+	f.applyUpdates(time.Now(), interrupt)
+	if f.unreachable { // A full request is expensive, so it is built only once there is a connection.
+		dial, cancel := context.WithTimeout(ctx, f.cfg.Timeout+f.cfg.MaxWait)
+		_, err := f.client.Version(dial, kmsg.Fetch, math.MaxInt16)
+		if cancel(); err != nil {
+			f.resetSession()
+			return
+		}
+	}
+	now := time.Now()
+	f.resumePaused(now)
+	f.collectChanges()
+	wait := f.cfg.MaxWait
+	if now.Before(f.settledAt) {
+		wait = min(wait, shortWait)
+	}
+	if len(f.paused) > 0 {
+		wait = min(wait, max(f.resumeAt.Sub(now), time.Millisecond))
+	}
+	if f.session.size == 0 {
+		f.resetSession()
+		clock.Sleep(ctx.Done(), max(wait, minBackoff))
+		return
+	}
+	err := f.poll(ctx, f.session.request(f.cfg, wait))
+	if err == nil && f.response.ErrorCode != 0 {
+		err = kerr.Code(f.response.ErrorCode)
+		clock.Sleep(ctx.Done(), shortWait)
+	}
+	if err != nil {
+		if !f.unreachable && !errors.Is(err, context.Canceled) {
+			f.unreachable = true
+			f.log.Warn("fetching from the leader failed; retrying", "error", err)
+		}
+		f.resetSession()
+		return
+	}
+	if f.unreachable {
+		f.unreachable = false
+		f.log.Info("fetching from the leader again")
+	}
+	f.applyResponse()
+	if !f.session.advance(f.response.SessionID) {
+		f.resetSession()
+	}
+}
+
+// poll sends a Fetch. If interrupted ends first, it gives up the request and its connection, but only after
+// the leader has answered on a new one: a leader at its connection limit may accept none.
+func (f *fetcher) poll(interrupted context.Context, req kmsg.Request) error {
+	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.Timeout+f.cfg.MaxWait)
+	replacement := make(chan *peer.Client)
+	stop := context.AfterFunc(interrupted, func() {
+		next := newClient(f.cfg, f.id)
+		for ctx.Err() == nil {
+			if _, err := next.Version(ctx, kmsg.Fetch, math.MaxInt16); err == nil {
+				cancel()
+			}
+		}
+		replacement <- next
+	})
+	err := f.client.CallInto(ctx, req, &f.response)
+	if cancel(); !stop() {
+		unused := <-replacement
+		if errors.Is(err, context.Canceled) {
+			f.client, unused = unused, f.client
+		}
+		unused.Close()
+	}
+	return err
+}
+
+// applyUpdates takes over the pool's assignments. cancel interrupts the round that is starting.
+func (f *fetcher) applyUpdates(now time.Time, cancel context.CancelFunc) {
+	f.mu.Lock()
+	updates := f.updates
+	f.updates, f.interrupt = nil, nil
+	if len(updates) > 0 {
+		f.settledAt = now.Add(settleTime)
+	} else if !now.Before(f.settledAt) {
+		f.interrupt = cancel
+	}
+	f.mu.Unlock()
+	// The answer to a withdrawn position is discarded, and a session does not repeat its watermarks.
+	endsWithdrawal := false
+	for key, fo := range updates {
+		old := f.followers[key]
+		endsWithdrawal = endsWithdrawal || old != nil && old.inSession && old.sent.Withdrawn()
+		delete(f.paused, old)
+		delete(f.followers, key)
+		switch {
+		case fo != nil:
+			fo.inSession, fo.sent.LogEnd = old != nil && old.inSession, -1
+			f.followers[key] = fo
+			f.markChanged(fo)
+		case old != nil:
+			f.session.forget(old)
+		}
+	}
+	if len(updates) > 0 {
+		clear(f.byName)
+		// Forgetting a deleted topic by name would also forget its successor.
+		if f.response.Version < firstFetchByID || endsWithdrawal {
+			f.resetSession()
+		}
+	}
+}
+
+func (f *fetcher) markChanged(fo *follower) {
+	if !fo.changed {
+		fo.changed = true
+		f.changed = append(f.changed, fo)
+	}
+}
+
+// collectChanges enters the changed partitions into the next request.
+func (f *fetcher) collectChanges() {
+	if f.session.isNew() {
+		f.resetSession()
+		for _, fo := range f.followers {
+			fo.inSession = false
+			f.changed = append(f.changed, fo)
+		}
+	}
+	groupByTopic(f.changed)
+	for _, fo := range f.changed {
+		if f.followers[fo.key] != fo {
+			continue
+		}
+		if pos, ok := f.position(fo); ok {
+			f.session.put(fo, pos, f.cfg.PartitionMaxBytes)
+		} else {
+			f.session.forget(fo)
+		}
+		fo.changed = false
+	}
+	clear(f.changed)
+	f.changed = f.changed[:0]
+}
+
+// groupByTopic lets a request name each topic once. The topics' order is random, because a leader without a
+// session fills its response from the front.
+func groupByTopic(followers []*follower) {
+	salt := rand.Uint64()
+	rank := func(fo *follower) uint64 { return binary.BigEndian.Uint64(fo.key.topic[8:]) ^ salt }
+	slices.SortFunc(followers, func(a, b *follower) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// position returns where to fetch a partition, or false if it is paused.
+func (f *fetcher) position(fo *follower) (pos partition.Position, ok bool) {
+	if _, paused := f.paused[fo]; paused {
+		return pos, false
+	}
+	if fo.p.FollowerThrottled() && !fo.caughtUp && !fo.p.Role().InISR(f.cfg.NodeID) && f.cfg.Throttle.Record(0) {
+		f.pause(fo, throttlePause(time.Now()))
+		return pos, false
+	}
+	pos, err := fo.p.FetchPosition(fo.leaderEpoch)
+	if err != nil {
+		f.backOff(fo, err)
+	}
+	fo.withdrawn.Store(pos.Withdrawn())
+	return pos, err == nil
+}
+
+// throttlePause ends on a multiple of throttleStep, which bounds the rounds that paused partitions cause.
+func throttlePause(now time.Time) time.Duration {
+	return now.Truncate(throttleStep).Add(time.Duration(1+rand.IntN(throttleSteps)) * throttleStep).Sub(now)
+}
+
+// resetSession makes the next request a full one.
+func (f *fetcher) resetSession() {
+	f.session.reset()
+	clear(f.changed)
+	f.changed = f.changed[:0]
+}
+
+// backOff pauses a partition after an error, twice as long each time.
+func (f *fetcher) backOff(fo *follower, err error) {
+	failures := fo.failures.Add(1)
+	if failures == persistentFailures {
+		f.log.Warn("replicating a partition keeps failing; retrying", "partition", fo.p.String(),
+			"offset", fo.p.LEO(), "error", err)
+	}
+	f.pause(fo, min(minBackoff<<min(failures-1, 20), max(f.cfg.MaxBackoff, minBackoff)))
+}
+
+func (f *fetcher) pause(fo *follower, d time.Duration) {
+	until := time.Now().Add(d)
+	if len(f.paused) == 0 || until.Before(f.resumeAt) {
+		f.resumeAt = until
+	}
+	f.paused[fo] = until
+}
+
+func (f *fetcher) resumePaused(now time.Time) {
+	if len(f.paused) == 0 || now.Before(f.resumeAt) {
+		return
+	}
+	f.resumeAt = time.Time{}
+	for fo, until := range f.paused {
+		if !now.Before(until) {
+			delete(f.paused, fo)
+			f.markChanged(fo)
+		} else if f.resumeAt.IsZero() || until.Before(f.resumeAt) {
+			f.resumeAt = until
+		}
+	}
+}

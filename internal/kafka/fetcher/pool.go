@@ -1,0 +1,143 @@
+// Package fetcher copies records from leaders to this broker's followers.
+//
+// Each fetcher is one goroutine with one connection and one incremental fetch session (KIP-227) for its share
+// of the partitions that one broker leads. A round costs work only for the partitions that changed.
+package fetcher
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// Config is what the fetchers of a broker share.
+type Config struct {
+	ClusterID string
+	NodeID    meta.NodeID
+	Network   transport.Network
+	// Addr returns the address of a broker's inter-broker listener.
+	Addr func(meta.NodeID) (string, error)
+	// BrokerEpoch returns the epoch of this run's registration.
+	BrokerEpoch func() int64
+
+	// Restore moves a follower past offsets that are only in remote storage, in the background. It may be nil.
+	Restore func(p *partition.Partition, leaderEpoch int32, source meta.NodeID)
+
+	MaxWait           time.Duration // replica.fetch.wait.max.ms
+	MaxBackoff        time.Duration // replica.fetch.backoff.ms
+	Timeout           time.Duration // replica.socket.timeout.ms
+	MinBytes          int32         // replica.fetch.min.bytes
+	MaxBytes          int32         // replica.fetch.response.max.bytes
+	PartitionMaxBytes int32         // replica.fetch.max.bytes
+	Throttle          *partition.Throttle
+
+	Log     *slog.Logger
+	BytesIn *obs.Counter
+}
+
+// fetcherID names one of the fetchers for a leader.
+type fetcherID struct {
+	leader meta.NodeID
+	index  int
+}
+
+// Pool assigns followers to fetchers. It is safe for concurrent use.
+type Pool struct {
+	cfg Config
+	wg  sync.WaitGroup
+
+	mu        sync.Mutex
+	closed    bool
+	perLeader int
+	fetchers  map[fetcherID]*fetcher
+	followers map[*partition.Partition]*follower
+}
+
+// NewPool returns a Pool with one fetcher for each leader.
+func NewPool(cfg Config) *Pool {
+	return &Pool{
+		cfg: cfg, perLeader: 1, fetchers: map[fetcherID]*fetcher{}, followers: map[*partition.Partition]*follower{},
+	}
+}
+
+// Update starts, redirects or stops the fetching of a partition, as its role and its damage require.
+func (pool *Pool) Update(p *partition.Partition) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	pool.assign(p)
+}
+
+// Resize sets num.replica.fetchers.
+func (pool *Pool) Resize(perLeader int) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	if perLeader != pool.perLeader {
+		pool.perLeader = perLeader
+		for p := range pool.followers {
+			pool.assign(p)
+		}
+	}
+}
+
+func (pool *Pool) assign(p *partition.Partition) {
+	if pool.closed {
+		return
+	}
+	role, key := p.Role(), partitionKey{p.ID(), p.Number()}
+	id := fetcherID{role.Leader, key.hash() % pool.perLeader}
+	old := pool.followers[p]
+	if old != nil && role.Following && old.fetcher.id == id && old.leaderEpoch == role.LeaderEpoch &&
+		old.withdrawn.Load() == p.Withdrawn() {
+		return
+	}
+	if old != nil {
+		delete(pool.followers, p)
+		old.fetcher.assign(key, nil)
+		old.fetcher.assigned--
+	}
+	if role.Following {
+		f := pool.fetchers[id]
+		if f == nil {
+			f = newFetcher(&pool.cfg, id)
+			pool.fetchers[id] = f
+			pool.wg.Go(f.run)
+		}
+		pool.followers[p] = &follower{p: p, key: key, fetcher: f, leaderEpoch: role.LeaderEpoch}
+		f.assign(key, pool.followers[p])
+		f.assigned++
+	}
+	if old != nil && old.fetcher.assigned == 0 {
+		old.fetcher.stop()
+		delete(pool.fetchers, old.fetcher.id)
+	}
+}
+
+// Stats returns the largest number of offsets by which a follower trails its leader's high watermark, and the
+// number of followers whose fetches keep failing.
+func (pool *Pool) Stats() (maxLag int64, failing int) {
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	for _, fo := range pool.followers {
+		maxLag = max(maxLag, fo.leaderHW.Load()-int64(fo.p.LEO()))
+		if fo.failures.Load() >= persistentFailures {
+			failing++
+		}
+	}
+	return maxLag, failing
+}
+
+// Close stops all fetchers and waits for them.
+func (pool *Pool) Close() {
+	pool.mu.Lock()
+	pool.closed = true
+	for _, f := range pool.fetchers {
+		f.stop()
+	}
+	pool.mu.Unlock()
+	pool.wg.Wait()
+}

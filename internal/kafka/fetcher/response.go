@@ -1,0 +1,126 @@
+package fetcher
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// maxKeptPartitions bounds the decoded response that a fetcher keeps for reuse.
+const maxKeptPartitions = 256
+
+var errWithdrawn = errors.New("the replica stays out of the ISR until its damaged records are repaired")
+
+// applyResponse hands each partition its answer.
+func (f *fetcher) applyResponse() {
+	count := 0
+	for i := range f.response.Topics {
+		t := &f.response.Topics[i]
+		count += len(t.Partitions)
+		for j := range t.Partitions {
+			answer := &t.Partitions[j]
+			fo := f.followerOf(t, answer.Partition)
+			if fo == nil || !fo.inSession {
+				continue
+			}
+			f.markChanged(fo)
+			err := f.applyPartition(fo, answer)
+			fo.noSpace = seglog.LacksSpace(err)
+			fo.caughtUp = err == nil && int64(fo.p.LEO()) >= answer.HighWatermark && answer.HighWatermark >= 0
+			if err != nil {
+				f.backOff(fo, err)
+			} else {
+				fo.failures.Store(0)
+			}
+		}
+	}
+	if count > maxKeptPartitions {
+		f.response.Topics = nil
+	}
+}
+
+func (f *fetcher) followerOf(t *kmsg.FetchResponseTopic, number int32) *follower {
+	if f.response.Version >= firstFetchByID {
+		return f.followers[partitionKey{t.TopicID, number}]
+	}
+	if len(f.byName) == 0 {
+		for _, fo := range f.followers {
+			f.byName[partitionName{fo.p.Topic(), fo.key.number}] = fo
+		}
+	}
+	return f.byName[partitionName{t.Topic, number}]
+}
+
+func (f *fetcher) applyPartition(fo *follower, answer *kmsg.FetchResponseTopicPartition) error {
+	switch code, diverging := kerr.Code(answer.ErrorCode), &answer.DivergingEpoch; {
+	case fo.sent.Withdrawn(): // The answer is not about the end of the log.
+		return errWithdrawn
+	case code == kerr.OffsetOutOfRange:
+		return f.resetToLeader(fo)
+	case code == kerr.OffsetMovedToTieredStorage && f.cfg.Restore != nil:
+		f.cfg.Restore(fo.p, fo.leaderEpoch, fo.p.Role().Leader)
+		return code
+	case code != kerr.None:
+		return code
+	case diverging.EndOffset >= 0:
+		return fo.p.TruncateDiverged(fo.leaderEpoch, replica.EpochEnd{
+			Epoch: batch.Epoch(diverging.Epoch), End: batch.Offset(diverging.EndOffset),
+		})
+	}
+	fo.leaderHW.Store(answer.HighWatermark)
+	f.cfg.BytesIn.Add(int64(len(answer.RecordBatches)))
+	if fo.p.FollowerThrottled() {
+		f.cfg.Throttle.Record(len(answer.RecordBatches))
+	}
+	return fo.p.AppendFetched(fo.leaderEpoch, fo.sent.LogEnd, partition.Fetched{
+		Records: answer.RecordBatches, HighWatermark: batch.Offset(answer.HighWatermark),
+		LogStart: batch.Offset(answer.LogStartOffset),
+	})
+}
+
+// resetToLeader handles OFFSET_OUT_OF_RANGE by asking the leader for its range.
+func (f *fetcher) resetToLeader(fo *follower) error {
+	start, err := f.leaderOffset(fo, partition.Earliest)
+	if err != nil {
+		return err
+	}
+	end, err := f.leaderOffset(fo, partition.Latest)
+	if err != nil {
+		return err
+	}
+	return fo.p.ResetToLeader(fo.leaderEpoch, start, end)
+}
+
+func (f *fetcher) leaderOffset(fo *follower, timestamp int64) (batch.Offset, error) {
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = fo.key.number, fo.leaderEpoch, timestamp
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = int32(f.cfg.NodeID)
+	req.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: fo.p.Topic(), Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}},
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.Timeout)
+	defer cancel()
+	resp, err := f.client.Call(ctx, req)
+	if err != nil {
+		return 0, err
+	}
+	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, answer := range t.Partitions {
+			if answer.ErrorCode != 0 {
+				return 0, kerr.Code(answer.ErrorCode)
+			}
+			if answer.Partition == p.Partition && answer.Offset >= 0 {
+				return batch.Offset(answer.Offset), nil
+			}
+		}
+	}
+	return 0, errors.New("the leader's ListOffsets response has no offset")
+}

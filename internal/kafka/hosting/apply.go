@@ -1,0 +1,196 @@
+package hosting
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// Update is a change of what the controller assigns.
+type Update struct {
+	Brokers        replica.Brokers
+	BrokersChanged bool
+	TieringChanged bool               // Tiering.Unavailable has changed for hosted partitions.
+	Topics         []*meta.Topic      // created or changed
+	Deleted        []*partition.Topic // from Table
+	// Config returns the configuration for a topic's new partitions.
+	Config func(topic string) *partition.Config
+	// IsNew, set in ZooKeeper mode, tells the replicas that cannot have had a log before.
+	IsNew func(*partition.Partition) bool
+	// RecoveryThreads is num.recovery.threads.per.data.dir.
+	RecoveryThreads int
+}
+
+// Apply creates, removes and updates partitions. One goroutine at a time calls it. It does not wait to
+// change the role of a partition that is locked in a stalled directory: see deferRoleChange.
+//
+// Replicas neither lead nor follow until u.Brokers shows this run's registration. Older metadata may name
+// this broker as the leader of a log that a crash has shortened. Appending to it in the same leader epoch
+// would give the replicas different records at one offset, which truncation by epoch cannot detect.
+func (h *Host) Apply(u Update) {
+	h.applying <- struct{}{}
+	defer func() { <-h.applying }()
+	h.brokers.Store(new(u.Brokers))
+	self := u.Brokers.Broker(h.cfg.Env.NodeID)
+	wasActive := h.active
+	if h.active = self != nil && self.Incarnation == h.cfg.Incarnation; h.active {
+		h.epoch.Store(self.Epoch)
+	}
+	if len(u.Topics) > 0 || len(u.Deleted) > 0 {
+		h.dirs.WithPlacement(func() { h.updateTable(&u, wasActive) })
+	}
+	table := h.Table()
+	for _, t := range u.Topics {
+		hosted := table.TopicByID(t.ID)
+		for n, state := range t.Partitions {
+			if p := hosted.Partition(int32(n)); p != nil {
+				h.setRole(p, state)
+			}
+		}
+	}
+	if u.BrokersChanged {
+		for _, changed := range h.brokersChanged {
+			signal(changed)
+		}
+	}
+	if h.active != wasActive || u.TieringChanged {
+		for p := range table.Partitions() {
+			h.setRole(p, latestState(p))
+		}
+	}
+}
+
+// openRetry is how often logs that could not be opened are tried again.
+const openRetry = time.Second
+
+// openPostponedLogs gives their roles to the replicas whose logs open late, until the Host closes. It
+// excludes Apply, during which a replica may still have a state from before this run's registration.
+func (h *Host) openPostponedLogs() {
+	for {
+		if !clock.Sleep(h.stop, openRetry) {
+			return
+		}
+		h.dirs.OpenPostponed(h.stop, func(p *partition.Partition) {
+			select {
+			case h.applying <- struct{}{}:
+				h.setRole(p, latestState(p))
+				<-h.applying
+			case <-h.stop:
+			}
+		})
+	}
+}
+
+// updateTable applies u to the table. registered says that an earlier update showed this run's registration.
+func (h *Host) updateTable(u *Update, registered bool) {
+	table := h.Table().Clone()
+	for _, t := range u.Deleted {
+		table.Remove(t)
+		for _, p := range t.Partitions {
+			if p != nil {
+				h.remove(p)
+			}
+		}
+	}
+	var created []*partition.Partition
+	for _, t := range u.Topics {
+		created = append(created, h.updateTopic(table, t, u)...)
+	}
+	if len(created) > 0 {
+		floor, isNew := replica.NoDoubt, func(*partition.Partition) bool { return registered }
+		if u.IsNew != nil {
+			floor, isNew = replica.DoubtRestarted, u.IsNew
+		}
+		h.dirs.AssignDoubts(created, floor, isNew)
+		h.dirs.OpenLogs(created, u.RecoveryThreads, u.IsNew)
+	}
+	h.table.Store(table)
+}
+
+// updateTopic adds and removes the partitions of one topic, and returns the new ones, which have no log yet.
+func (h *Host) updateTopic(
+	table *partition.Table, t *meta.Topic, u *Update,
+) (created []*partition.Partition) {
+	old := table.TopicByID(t.ID)
+	next := &partition.Topic{Name: t.Name, ID: t.ID, Partitions: make([]*partition.Partition, len(t.Partitions))}
+	var cfg *partition.Config
+	hosted := false
+	for n, state := range t.Partitions {
+		p := old.Partition(int32(n))
+		if state == nil || !slices.Contains(state.Replicas, h.cfg.Env.NodeID) {
+			if p != nil {
+				h.remove(p)
+			}
+			continue
+		}
+		if p == nil {
+			if cfg == nil {
+				cfg = u.Config(t.Name)
+			}
+			p = partition.New(h.cfg.Env, t, int32(n), cfg)
+			created = append(created, p)
+		}
+		next.Partitions[n], hosted = p, true
+	}
+	switch {
+	case hosted:
+		table.Set(next)
+	case old != nil:
+		table.Remove(old)
+	}
+	return created
+}
+
+// remove deletes a replica whose topic was deleted or that was reassigned to another broker.
+func (h *Host) remove(p *partition.Partition) {
+	h.roleMu.Lock()
+	defer h.roleMu.Unlock()
+	old := p.Role()
+	delete(h.deferredRoles, p)
+	p.Remove()
+	h.onRoleChange(p, old)
+	h.dirs.DeleteLog(p)
+}
+
+func (h *Host) setRole(p *partition.Partition, state *meta.Partition) {
+	h.roleMu.Lock()
+	change := roleChange{state, h.active && !p.Config().Tiering.Unavailable}
+	if p.Config().Tiering.Unavailable {
+		h.dirs.ScheduleAssignments() // Another replica must lead.
+	}
+	if len(h.deferredRoles[p]) > 0 || !h.tryRoleChange(p, change) {
+		h.deferRoleChange(p, change)
+	}
+	full := len(h.deferredRoles[p]) >= maxDeferredRoles
+	h.roleMu.Unlock()
+	if full {
+		h.applyDeferredRoles(p)
+	}
+}
+
+func (h *Host) finishCatchUp(p *partition.Partition, leaderEpoch int32) {
+	h.roleMu.Lock()
+	defer h.roleMu.Unlock()
+	old := p.Role()
+	p.FinishCatchUp(leaderEpoch)
+	h.onRoleChange(p, old)
+}
+
+func (h *Host) onRoleChange(p *partition.Partition, old *partition.Role) {
+	h.fetchers.Update(p)
+	role := p.Role()
+	newEpoch := role.LeaderEpoch != old.LeaderEpoch
+	if role.CatchingUp {
+		signal(h.elected)
+	}
+	switch {
+	case role.Leading && (newEpoch || !old.Leading):
+		h.cfg.OnLead(p.Leadership())
+	case old.Leading && !role.Leading:
+		h.cfg.OnResign(partition.Leadership{Partition: p, Epoch: old.LeaderEpoch})
+	}
+}

@@ -1,0 +1,181 @@
+package hosting
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/kafka/fetcher"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/repair"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// Config is what a Host needs.
+type Config struct {
+	// Env is shared by the partitions. Open sets its Brokers, ProposeISR and ZooKeeper.
+	Env *partition.Env
+	// Dirs configures the log directories. Open sets its Table.
+	Dirs logdirs.Config
+	// Fetchers configures the followers. Open sets its BrokerEpoch.
+	Fetchers fetcher.Config
+	// ScrubRate is kalda.log.scrub.bytes.per.second.
+	ScrubRate int64
+	// Incarnation identifies this run of the broker in its registration.
+	Incarnation meta.UUID
+	// ZooKeeper keeps the broker epoch out of the clean-shutdown marker. It is a zxid in that mode, and KRaft
+	// would take it for an offset of the metadata log after a conversion.
+	ZooKeeper bool
+	// OnLead is called when a partition enters a leader epoch that this broker leads.
+	OnLead func(partition.Leadership)
+	// OnResign is called when this broker stops leading a partition, with the epoch that it led.
+	OnResign func(partition.Leadership)
+}
+
+// Host holds the replicas of a broker.
+type Host struct {
+	cfg     Config
+	dirs    *logdirs.Set
+	table   atomic.Pointer[partition.Table]
+	brokers atomic.Pointer[replica.Brokers]
+	epoch   atomic.Int64 // of this run's registration; -1 before it
+	inSync  atomic.Bool  // All replicas have been in their ISRs since the start.
+
+	fetchers       *fetcher.Pool
+	isr            isrQueue
+	isrLog         *slog.Logger
+	brokersChanged map[*logdirs.Dir]chan struct{} // wakes checkISRs
+	elected        chan struct{}                  // A partition has begun to catch up.
+	needLeaderEnd  chan struct{}                  // A follower in doubt has reached its leader.
+	roleMu         sync.Mutex                     // orders changes of role with their callbacks
+	stop           chan struct{}
+	wg             sync.WaitGroup
+
+	deferredRoles map[*partition.Partition][]roleChange // oldest first; guarded by roleMu
+
+	// applying is the lock of Apply, and guards active. It is a channel because Apply may sleep, and waiting
+	// for a sync.Mutex would stop the virtual clock of a test.
+	applying chan struct{}
+	active   bool // Replicas take their roles.
+}
+
+// Open opens the log directories and returns a Host without partitions.
+func Open(cfg Config) (*Host, error) {
+	h := &Host{
+		cfg: cfg, stop: make(chan struct{}), brokersChanged: map[*logdirs.Dir]chan struct{}{},
+		isr: isrQueue{ready: make(chan struct{}, 1), changes: isrChanges{}}, isrLog: obs.RateLimited(cfg.Env.Log),
+	}
+	h.elected, h.needLeaderEnd = make(chan struct{}, 1), make(chan struct{}, 1)
+	h.applying = make(chan struct{}, 1)
+	h.deferredRoles = map[*partition.Partition][]roleChange{}
+	cfg.Fetchers.BrokerEpoch = h.epoch.Load
+	h.fetchers = fetcher.NewPool(cfg.Fetchers)
+	h.table.Store(partition.NewTable())
+	h.brokers.Store(new(replica.Brokers(meta.Empty())))
+	h.epoch.Store(-1)
+	cfg.Env.Brokers = func() replica.Brokers { return *h.brokers.Load() }
+	cfg.Env.ProposeISR = h.isr.put
+	cfg.Env.AskLeaderEnd = func() { signal(h.needLeaderEnd) }
+	cfg.Env.ZooKeeper, cfg.Env.Metadata = cfg.ZooKeeper, cfg.Dirs.Image
+	cfg.Dirs.Table = h.Table
+	var err error
+	if h.dirs, err = logdirs.Open(cfg.Dirs); err != nil {
+		return nil, err
+	}
+	for _, d := range h.dirs.Dirs() {
+		h.brokersChanged[d] = make(chan struct{}, 1)
+	}
+	return h, nil
+}
+
+// Table returns the hosted partitions.
+func (h *Host) Table() *partition.Table { return h.table.Load() }
+
+// Dirs returns the log directories.
+func (h *Host) Dirs() *logdirs.Set { return h.dirs }
+
+// Fetchers returns the fetchers of the followers.
+func (h *Host) Fetchers() *fetcher.Pool { return h.fetchers }
+
+// Ready returns an error until all replicas have rejoined their ISRs after the start, so that a rolling
+// restart can move on to the next broker. It does not wait for replicas that a reassignment adds or that have
+// no leader, and a replica that falls behind later does not make the broker unready. A log directory
+// that is offline, stalled or full does.
+func (h *Host) Ready() error {
+	if err := h.dirs.Health(); err != nil || h.inSync.Load() {
+		return err
+	}
+	if h.epoch.Load() < 0 {
+		return errors.New("the broker is not registered")
+	}
+	self, behind := h.cfg.Env.NodeID, 0
+	var example *partition.Partition
+	for p := range h.Table().Partitions() {
+		if r := p.Role(); r.Leader != meta.NoNode && !r.InISR(self) && !slices.Contains(r.Adding, self) {
+			behind, example = behind+1, p
+		}
+	}
+	if behind > 0 {
+		return fmt.Errorf("%d replicas are not in sync yet, such as %s", behind, example)
+	}
+	h.inSync.Store(true)
+	return nil
+}
+
+// Start starts the background work.
+func (h *Host) Start() {
+	h.dirs.Start()
+	h.wg.Go(h.sendISRChanges)
+	for _, d := range h.dirs.Dirs() {
+		h.wg.Go(func() { h.checkISRs(d) })
+	}
+	h.wg.Go(h.openPostponedLogs)
+	h.wg.Go(func() {
+		repair.Run(h.stop, repair.Config{
+			NodeID: h.cfg.Env.NodeID, Network: h.cfg.Fetchers.Network, Addr: h.cfg.Fetchers.Addr, Table: h.Table,
+			Elected: h.elected, NeedLeaderEnd: h.needLeaderEnd, OnCaughtUp: h.finishCatchUp, OnDamage: h.onDamage,
+			OnRepaired: h.dirs.ResumeCleaning, ScrubRate: h.cfg.ScrubRate, Log: h.cfg.Env.Log,
+			ClusterID: h.cfg.Fetchers.ClusterID, ZooKeeper: h.cfg.ZooKeeper, Restore: h.cfg.Fetchers.Restore,
+			OnDegradedDisk: func(p *partition.Partition) bool { return logdirs.DirOf(p).Degraded() },
+		})
+	})
+}
+
+// onDamage tells the controller and the leader whether a replica may be in the ISR.
+func (h *Host) onDamage(p *partition.Partition) {
+	h.dirs.ScheduleAssignments()
+	h.fetchers.Update(p)
+}
+
+// Close stops the background work and closes the logs.
+//
+// A run that never registered passes on the previous run's marker. If it claimed the epoch in the metadata,
+// the controller would not learn that the previous run crashed, and could elect a replica that lost records.
+func (h *Host) Close() error {
+	h.stopReplication()
+	epoch := h.epoch.Load()
+	if h.cfg.ZooKeeper {
+		epoch = -1
+	} else if epoch < 0 {
+		epoch = h.dirs.PreviousEpoch()
+	}
+	return h.dirs.Close(epoch)
+}
+
+// Abandon stops the background work and releases the logs without writing anything, as a crash does.
+func (h *Host) Abandon() error {
+	h.stopReplication()
+	return h.dirs.Abandon()
+}
+
+func (h *Host) stopReplication() {
+	close(h.stop)
+	h.fetchers.Close()
+	h.wg.Wait()
+}

@@ -1,0 +1,205 @@
+// Package interbroker batches the requests that coordinators and partition leaders send to other brokers.
+//
+// A Queue has one connection to each broker and one request in flight on it. Items that arrive meanwhile go
+// out together in the next request. A goroutine runs only while a broker has items waiting. Retrying is left
+// to the caller, which knows where a partition has moved.
+package interbroker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+const (
+	maxQueued      = 10_000 // items for one broker
+	maxBatch       = 500    // items in one request
+	defaultTimeout = 30 * time.Second
+	// fenceCheckInterval is how often a request in flight checks whether its broker was fenced. Its
+	// partitions have moved by then, so waiting out the timeout would only prolong the failover.
+	fenceCheckInterval = 200 * time.Millisecond
+)
+
+// ErrQueueFull fails an item when too many already wait for its broker.
+var ErrQueueFull = errors.New("too many requests are waiting for the broker")
+
+// Config says how this broker reaches the others.
+type Config struct {
+	ClusterID string
+	Self      meta.NodeID
+	Image     func() *meta.Image
+	Listener  string            // inter.broker.listener.name
+	Timeout   time.Duration     // request.timeout.ms; 30 s
+	Network   transport.Network // nil: the operating system's
+	Log       *slog.Logger
+}
+
+// Call sends a request to the broker that a batch is for and waits for the response.
+type Call func(kmsg.Request) (kmsg.Response, error)
+
+// Sender builds one request from items, sends it with call and completes those items, also if call fails. It
+// returns the items that could not share the request, in order. The first item is never among them.
+type Sender[T any] func(call Call, items []T) (deferred []T)
+
+// Queue delivers items of one kind to other brokers. It is safe for concurrent use.
+type Queue[T any] struct {
+	cfg  Config
+	name string
+	send Sender[T]
+	wg   sync.WaitGroup
+
+	mu      sync.Mutex
+	brokers map[meta.NodeID]*destination[T] // nil after Close
+}
+
+type destination[T any] struct {
+	id      meta.NodeID
+	client  *peer.Client
+	items   []T
+	running bool
+}
+
+// NewQueue returns a Queue. name ends the client id of its connections.
+func NewQueue[T any](cfg Config, name string, send Sender[T]) *Queue[T] {
+	cfg.Log = obs.RateLimited(cfg.Log)
+	return &Queue[T]{cfg: cfg, name: name, send: send, brokers: map[meta.NodeID]*destination[T]{}}
+}
+
+// Add queues an item without blocking. If the queue is full or closed, the item fails before Add returns.
+func (q *Queue[T]) Add(to meta.NodeID, item T) {
+	if err := q.enqueue(to, item); err != nil {
+		q.send(func(kmsg.Request) (kmsg.Response, error) { return nil, err }, []T{item})
+	}
+}
+
+// Close fails all items and waits until they are completed.
+func (q *Queue[T]) Close() {
+	q.mu.Lock()
+	brokers := q.brokers
+	q.brokers = nil
+	q.mu.Unlock()
+	for _, d := range brokers {
+		d.client.Close()
+	}
+	q.wg.Wait()
+}
+
+func (q *Queue[T]) enqueue(to meta.NodeID, item T) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.brokers == nil {
+		return peer.ErrClosed
+	}
+	d := q.brokers[to]
+	if d == nil {
+		d = &destination[T]{id: to, client: peer.New(peer.Config{
+			Addr: func() (string, error) { return Address(q.cfg.Image(), to, q.cfg.Listener) }, Network: q.cfg.Network,
+			ClientID: fmt.Sprintf("broker-%d-%s", q.cfg.Self, q.name), Idempotent: true,
+			Identity: peer.Expect(q.cfg.ClusterID, to),
+		})}
+		q.brokers[to] = d
+	}
+	if len(d.items) >= maxQueued {
+		return ErrQueueFull
+	}
+	if d.items = append(d.items, item); !d.running {
+		d.running = true
+		q.wg.Go(func() { q.drain(d) })
+	}
+	return nil
+}
+
+func (q *Queue[T]) drain(d *destination[T]) {
+	call := func(req kmsg.Request) (kmsg.Response, error) { return q.call(d, req) }
+	for batch := q.fill(d, nil); len(batch) > 0; {
+		batch = q.fill(d, q.send(call, batch))
+	}
+}
+
+// fill tops batch up with waiting items. If it stays empty, the caller's goroutine must end.
+func (q *Queue[T]) fill(d *destination[T], batch []T) []T {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := min(len(d.items), maxBatch-len(batch))
+	batch = append(batch, d.items[:n]...)
+	d.items = slices.Delete(d.items, 0, n)
+	d.running = len(batch) > 0
+	return batch
+}
+
+func (q *Queue[T]) call(d *destination[T], req kmsg.Request) (kmsg.Response, error) {
+	b := q.cfg.Image().Broker(d.id)
+	if b == nil || b.Fenced {
+		return nil, fmt.Errorf("broker %d is fenced or not registered", d.id)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.cfg.Timeout, defaultTimeout))
+	defer cancel()
+	defer time.AfterFunc(fenceCheckInterval, func() {
+		q.awaitFence(ctx, b)
+		cancel()
+	}).Stop()
+	if req.Key() == int16(kmsg.AddPartitionsToTxn) && d.servesOnlyClients(ctx) {
+		return nil, fmt.Errorf("%w: brokers send AddPartitionsToTxn from v4", peer.ErrUnsupportedVersion)
+	}
+	resp, err := d.client.Call(ctx, req)
+	if err != nil && !errors.Is(err, peer.ErrClosed) {
+		q.cfg.Log.Warn("request to another broker failed", "broker", d.id, "error", err)
+	}
+	return resp, err
+}
+
+// servesOnlyClients reports whether the broker lacks the versions of AddPartitionsToTxn that brokers send.
+func (d *destination[T]) servesOnlyClients(ctx context.Context) bool {
+	const firstForBrokers = 4
+	version, err := d.client.Version(ctx, kmsg.AddPartitionsToTxn, firstForBrokers)
+	if err != nil || version == firstForBrokers {
+		return false
+	}
+	// Nothing else uses this connection, so only a round trip notices that the broker has been replaced.
+	_, err = d.client.Call(ctx, &kmsg.ApiVersionsRequest{
+		ClientSoftwareName: "kalda", ClientSoftwareVersion: "1", NodeID: -1,
+	})
+	return err == nil
+}
+
+// awaitFence returns when this registration of the broker is fenced or replaced, or ctx ends.
+func (q *Queue[T]) awaitFence(ctx context.Context, b *meta.Broker) {
+	for {
+		if now := q.cfg.Image().Broker(b.ID); now == nil || now.Fenced || now.Epoch != b.Epoch {
+			return
+		}
+		if !clock.Sleep(ctx.Done(), fenceCheckInterval) {
+			return
+		}
+	}
+}
+
+// Address returns where a broker advertises the inter-broker listener.
+func Address(brokers replica.Brokers, id meta.NodeID, listener string) (string, error) {
+	if b := brokers.Broker(id); b != nil {
+		for _, e := range b.Endpoints {
+			if strings.EqualFold(e.Name, listener) {
+				return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), nil
+			}
+		}
+	}
+	return "", fmt.Errorf("broker %d advertises no listener %s; check inter.broker.listener.name",
+		id, listener)
+}

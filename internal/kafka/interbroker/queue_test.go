@@ -1,0 +1,96 @@
+package interbroker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/transport/memnet"
+)
+
+// silentBroker returns a Config whose broker 2 accepts connections and never answers.
+func silentBroker(t *testing.T) (cfg Config, fence func()) {
+	network := memnet.New()
+	server, err := wire.Listen(wire.Config{
+		Network: network.Host("b"), Listeners: []wire.Listener{{Name: "INTERNAL", Host: "b", Port: 9092}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { server.Shutdown(context.Background()) })
+	var image atomic.Pointer[meta.Image]
+	register := func(fenced bool) {
+		r := &record.RegisterBroker{
+			BrokerID: 2, Fenced: fenced, EndPoints: []record.EndPoint{{Name: "INTERNAL", Host: "b", Port: 9092}},
+		}
+		img, _, err := meta.Empty().Apply(0, 1, 0, [][]byte{record.AppendMetadata(nil, r, r.Latest())})
+		if err != nil {
+			t.Fatal(err)
+		}
+		image.Store(img)
+	}
+	register(false)
+	return Config{
+		Self: 1, Image: image.Load, Listener: "INTERNAL", Network: network.Host("a"), Log: slog.New(slog.DiscardHandler),
+	}, func() { register(true) }
+}
+
+// reportErrors is a Sender whose items receive the error of their request.
+func reportErrors(call Call, items []chan error) []chan error {
+	_, err := call(kmsg.NewPtrMetadataRequest())
+	for _, item := range items {
+		item <- err
+	}
+	return nil
+}
+
+func TestFencingEndsTheRequestsToABroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, fence := silentBroker(t)
+		q, results := NewQueue(cfg, "test", reportErrors), make(chan error, 2)
+		defer q.Close()
+		q.Add(2, results)
+		time.Sleep(time.Second)
+		q.Add(2, results)
+		if len(results) > 0 {
+			t.Fatalf("failed before the broker was fenced: %v", <-results)
+		}
+		fence()
+		time.Sleep(2 * fenceCheckInterval)
+		if len(results) != 2 {
+			t.Errorf("%d of 2 items were completed", len(results))
+		}
+	})
+}
+
+func TestQueueIsBoundedAndCloseCompletesEveryItem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, _ := silentBroker(t)
+		q, results := NewQueue(cfg, "test", reportErrors), make(chan error, maxQueued+2)
+		q.Add(2, results)
+		synctest.Wait()
+		for range maxQueued + 1 {
+			q.Add(2, results)
+		}
+		if err := <-results; !errors.Is(err, ErrQueueFull) || len(results) > 0 {
+			t.Fatalf("one item too many: %v, and %d more failures", err, len(results))
+		}
+		q.Close()
+		q.Add(2, results)
+		for range maxQueued + 2 {
+			if err := <-results; !errors.Is(err, peer.ErrClosed) {
+				t.Fatal(err)
+			}
+		}
+	})
+}

@@ -1,0 +1,310 @@
+// Package lifecycle keeps a node registered with the active controller (KIP-631, KIP-919).
+//
+// A broker registers once per run and gets a broker epoch. It stays fenced until it has opened its logs, then
+// keeps its session with heartbeats, and finally asks the controller to move its leaderships away. A
+// controller only registers its endpoints and features.
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// State is a broker's state, numbered as in Apache's BrokerState metric.
+type State int32
+
+// The states in the order in which a broker passes through them.
+const (
+	Starting                  State = 1
+	Recovery                  State = 2
+	Running                   State = 3
+	PendingControlledShutdown State = 6
+	ShuttingDown              State = 7
+)
+
+func (s State) String() string {
+	return [...]string{
+		Starting: "STARTING", Recovery: "RECOVERY", Running: "RUNNING",
+		PendingControlledShutdown: "PENDING_CONTROLLED_SHUTDOWN", ShuttingDown: "SHUTTING_DOWN",
+	}[s]
+}
+
+const (
+	retryBackoff    = 100 * time.Millisecond
+	maxRetryBackoff = time.Second
+	// transitionInterval is the pause between heartbeats while the broker waits to be unfenced or to stop.
+	transitionInterval = 20 * time.Millisecond
+)
+
+var errStalled = errors.New("the metadata disk is stalled or full")
+
+// Caller sends a request to the active controller, retrying until ctx ends.
+type Caller func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+
+// Replicas is what the controller must know of the broker's storage and metadata.
+type Replicas interface {
+	Image() *meta.Image // the newest image that the broker has applied
+	PreviousEpoch() int64
+	OnlineDirs() []meta.UUID
+	OfflineDirs() []meta.UUID
+	CordonedDirs() []meta.UUID
+}
+
+// BrokerConfig is what a Broker needs.
+type BrokerConfig struct {
+	Identity
+	ClusterID string
+	Rack      string
+	Call      Caller
+	Replicas  Replicas
+	// Stalled tells for how long this node has been unable to take in metadata.
+	Stalled func() time.Duration
+	// IsCurrentSince reports whether the broker has applied all metadata that was committed at the given time.
+	IsCurrentSince func(context.Context, time.Time) bool
+	// CallBroker sends one request to another broker.
+	CallBroker func(ctx context.Context, id meta.NodeID, req kmsg.Request) (kmsg.Response, error)
+	// Suspend closes the broker's listeners and their connections, and Resume opens them again.
+	Suspend func()
+	Resume  func() error
+	// Linger returns how long a stopping broker stays unfenced after it has asked to give up its leaderships.
+	Linger func() time.Duration
+	Log    *slog.Logger
+
+	HeartbeatInterval   time.Duration // broker.heartbeat.interval.ms
+	SessionTimeout      time.Duration // broker.session.timeout.ms
+	RegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
+}
+
+// Broker is a broker's side of its session. Run drives it; the other methods are safe from any goroutine.
+type Broker struct {
+	cfg BrokerConfig
+
+	epoch        atomic.Int64
+	state        atomic.Int32
+	wantUnfence  atomic.Bool
+	wantShutdown atomic.Bool
+	lastContact  atomic.Pointer[time.Time] // of the latest accepted heartbeat
+
+	wake     chan struct{}
+	unfenced chan struct{}
+	done     chan struct{}
+
+	endpoints atomic.Pointer[[]meta.Endpoint]
+
+	// Owned by Run.
+	registered  []meta.Endpoint
+	lastWarning string
+	lingered    bool
+	suspended   bool
+	stalledAt   time.Time // when the metadata disk was last seen stalled
+	probes      int
+	probedAt    time.Time
+}
+
+// NewBroker returns an unregistered Broker.
+func NewBroker(cfg BrokerConfig) *Broker {
+	b := &Broker{
+		cfg: cfg, wake: make(chan struct{}, 1), unfenced: make(chan struct{}), done: make(chan struct{}),
+	}
+	b.epoch.Store(-1)
+	b.endpoints.Store(&cfg.Endpoints)
+	b.state.Store(int32(Starting))
+	b.lastContact.Store(new(time.Now()))
+	return b
+}
+
+// Epoch returns this run's broker epoch, -1 before the registration.
+func (b *Broker) Epoch() int64 { return b.epoch.Load() }
+
+// State returns the current state.
+func (b *Broker) State() State { return State(b.state.Load()) }
+
+// SinceContact returns the time since the controller last accepted a heartbeat.
+func (b *Broker) SinceContact() time.Duration { return time.Since(*b.lastContact.Load()) }
+
+// HeartbeatNow cuts the pause before the next heartbeat short.
+func (b *Broker) HeartbeatNow() {
+	select {
+	case b.wake <- struct{}{}:
+	default:
+	}
+}
+
+// SetEndpoints changes what the broker advertises. The registration follows, and keeps its epoch.
+func (b *Broker) SetEndpoints(endpoints []meta.Endpoint) {
+	if !slices.Equal(*b.endpoints.Swap(&endpoints), endpoints) {
+		b.HeartbeatNow()
+	}
+}
+
+// Unfence says that the broker is ready to lead. The channel is closed when the controller has agreed.
+func (b *Broker) Unfence() <-chan struct{} {
+	b.wantUnfence.Store(true)
+	b.HeartbeatNow()
+	return b.unfenced
+}
+
+// Shutdown asks the controller to move the broker's leaderships away and waits until it has. It gives up when
+// ctx ends or no controller has answered for half a session, as when the last nodes of a cluster stop.
+func (b *Broker) Shutdown(ctx context.Context) error {
+	b.wantShutdown.Store(true)
+	b.HeartbeatNow()
+	patience := b.cfg.SessionTimeout / 2
+	for wait := patience; wait > 0; wait = patience - b.SinceContact() {
+		select {
+		case <-b.done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(wait):
+		}
+	}
+	return fmt.Errorf("no controller answered for %v", patience)
+}
+
+// Run registers the broker and sends heartbeats until ctx ends or a controlled shutdown is complete. After an
+// error the node must stop.
+func (b *Broker) Run(ctx context.Context) error {
+	defer close(b.done)
+	if err := b.register(ctx); err != nil {
+		return err
+	}
+	for pause := b.cfg.HeartbeatInterval; b.State() != ShuttingDown; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-b.wake:
+		case <-time.After(pause):
+		}
+		b.amendRegistration(ctx)
+		resp, err := b.heartbeat(ctx)
+		switch {
+		case err == nil:
+			b.lastWarning = ""
+			b.lastContact.Store(new(time.Now()))
+			if err := b.resume(); err != nil {
+				return err
+			}
+			pause = b.onHeartbeat(resp)
+			b.linger(ctx)
+		case errors.Is(err, kerr.StaleBrokerEpoch) && b.wantShutdown.Load():
+			b.transition(ShuttingDown) // It was unregistered, so it leads nothing.
+		case ctx.Err() == nil:
+			b.warn("heartbeat failed; retrying", err)
+			pause = min(retryBackoff, b.cfg.HeartbeatInterval)
+			if errors.Is(err, errStalled) {
+				b.suspendIfFenced(ctx)
+			}
+		}
+	}
+	return nil
+}
+
+// linger delays the heartbeat with which the controller would fence a stopping broker, once.
+func (b *Broker) linger(ctx context.Context) {
+	if b.State() != PendingControlledShutdown || b.lingered {
+		return
+	}
+	b.lingered = true
+	clock.Sleep(ctx.Done(), min(b.cfg.Linger(), b.cfg.SessionTimeout/4))
+}
+
+func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, error) {
+	if b.cfg.Stalled() > b.cfg.SessionTimeout/2 {
+		// The broker would never learn of partitions that it is told to lead. Let its session expire.
+		b.stalledAt = time.Now()
+		return nil, errStalled
+	}
+	if b.suspended && !b.cfg.IsCurrentSince(ctx, b.stalledAt) {
+		// A disk with a little new space stalls again within the backlog. The broker would then serve with
+		// leaderships, credentials and ACLs that have ended.
+		return nil, errors.New("this broker has not caught up with the metadata since its disk stalled")
+	}
+	if b.wantShutdown.Load() {
+		b.transition(PendingControlledShutdown)
+	}
+	req := kmsg.NewPtrBrokerHeartbeatRequest()
+	req.BrokerID, req.BrokerEpoch = int32(b.cfg.NodeID), b.Epoch()
+	req.CurrentMetadataOffset = b.cfg.Replicas.Image().Offset
+	req.WantFence, req.WantShutdown = b.State() == Starting, b.State() == PendingControlledShutdown
+	if b.State() != Starting { // Until then the broker may be busy opening its logs.
+		req.OfflineLogDirs = wireIDs(b.cfg.Replicas.OfflineDirs())
+		// A registration without directories counts as having any, so only fencing keeps leaderships away.
+		req.WantFence = len(req.OfflineLogDirs) > 0 && len(b.cfg.Replicas.OnlineDirs()) == 0
+		req.CordonedLogDirs = wireIDs(b.cfg.Replicas.CordonedDirs())
+	}
+	resp, err := b.call(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*kmsg.BrokerHeartbeatResponse)
+	return r, codeError(r.ErrorCode)
+}
+
+// call gives up well before the session would expire (KAFKA-14392).
+func (b *Broker) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.SessionTimeout/2)
+	defer cancel()
+	return b.cfg.Call(ctx, req)
+}
+
+// onHeartbeat advances the state and returns the pause before the next heartbeat.
+func (b *Broker) onHeartbeat(r *kmsg.BrokerHeartbeatResponse) time.Duration {
+	switch state := b.State(); {
+	case state == Running, state == Starting && !b.wantUnfence.Load():
+		return b.cfg.HeartbeatInterval
+	case state == Starting && r.IsCaughtUp:
+		b.transition(Recovery)
+		return 0
+	case state == Recovery && !r.IsFenced:
+		b.transition(Running)
+		close(b.unfenced)
+		return b.cfg.HeartbeatInterval
+	case state == PendingControlledShutdown && r.ShouldShutdown:
+		b.transition(ShuttingDown)
+	}
+	return transitionInterval
+}
+
+// transition logs in Apache's words, because Testcontainers waits for them.
+func (b *Broker) transition(to State) {
+	if from := State(b.state.Swap(int32(to))); from != to {
+		b.cfg.Log.Info(fmt.Sprintf("[BrokerLifecycleManager id=%d] Transitioning from %v to %v",
+			b.cfg.NodeID, from, to))
+	}
+}
+
+// warn logs a failure unless it repeats the previous one.
+func (b *Broker) warn(message string, err error) {
+	if err.Error() != b.lastWarning {
+		b.lastWarning = err.Error()
+		b.cfg.Log.Warn(message, "error", err)
+	}
+}
+
+func codeError(code int16) error {
+	if code == 0 {
+		return nil
+	}
+	return kerr.Code(code)
+}
+
+// wireIDs never returns nil, which on the wire would mean "not reported".
+func wireIDs(ids []meta.UUID) [][16]byte {
+	out := make([][16]byte, len(ids))
+	for i, id := range ids {
+		out[i] = id
+	}
+	return out
+}

@@ -1,0 +1,168 @@
+package logdirs
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/diskwatch"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// KeyCordoned names the directories that keep their logs and get no new ones (KIP-1066). "*" is all.
+const KeyCordoned = "cordoned.log.dirs"
+
+// transientLogIntervalMs limits how often a full disk is logged: producers keep retrying, and the node's own
+// log may be on the same disk.
+const transientLogIntervalMs = 60_000
+
+// Dir is one entry of log.dirs.
+type Dir struct {
+	set   *Set
+	disk  *seglog.Dir // nil if it could not be opened
+	watch *diskwatch.FS
+	path  string
+	id    meta.UUID
+
+	count             atomic.Int32 // partitions placed here
+	failed            atomic.Bool
+	stalled, probing  atomic.Bool
+	fullChecks        atomic.Int32 // good checks still needed before it no longer counts as full
+	transientLoggedMs atomic.Int64
+	loadedHW          map[seglog.TopicPartition]batch.Offset // as the previous run left them
+	postponedCount    atomic.Int32                           // len(postponed), for readers without the lock
+	savedDoubts       seglog.Doubts                          // as on disk; nil if that is unknown
+
+	created         chan []*partition.Partition // whose folders are still to be made
+	createdOverflow atomic.Bool                 // created was full
+
+	// postponed holds the partitions that are placed here but have no log yet. Each has the channel that gets
+	// the result of its latest retry, or nil before the first.
+	postponed map[*partition.Partition]chan *seglog.Log
+}
+
+// DirOf returns the directory of a partition's log, or nil if it has no log.
+func DirOf(p *partition.Partition) *Dir {
+	d, _ := p.Dir().(*Dir)
+	return d
+}
+
+func nameOf(p *partition.Partition) seglog.TopicPartition {
+	return seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}
+}
+
+func (d *Dir) open() error {
+	cfg := &d.set.cfg
+	disk, err := seglog.OpenDir(d.watch, d.path, seglog.DirOptions{
+		Logger: cfg.Log, Files: cfg.Files, Reserve: d.reserve(), RequireTopicID: cfg.RequireTopicID,
+		Now: func() int64 { return cfg.Now().UnixMilli() },
+	})
+	if err != nil {
+		return err
+	}
+	if d.loadedHW, err = disk.LoadHighWatermarks(); err != nil {
+		return errors.Join(err, disk.Abandon())
+	}
+	d.disk = disk
+	if err := d.loadDoubts(); err != nil {
+		d.disk = nil
+		return errors.Join(err, disk.Abandon())
+	}
+	if clean, _ := disk.Clean(); !clean && len(disk.Found()) > 0 {
+		cfg.Log.Info("the last stop wasn't clean: verifying logs from their recovery points",
+			"path", d.path, "logs", len(disk.Found()))
+	}
+	return nil
+}
+
+func (d *Dir) reserve() *seglog.Reserve { return d.set.cfg.Reserves[filepath.Clean(d.path)] }
+
+// Path is the directory as configured.
+func (d *Dir) Path() string { return d.path }
+
+// Failed reports whether the directory is offline.
+func (d *Dir) Failed() bool { return d.failed.Load() }
+
+// Space returns the size of the directory's file system and its usable bytes, or -1 if they are unknown.
+func (d *Dir) Space() (total, usable int64) { return vfs.Space(d.path) }
+
+// CordonedPath returns the directory that an entry of KeyCordoned names. The entry may be spelled as in
+// log.dirs: relative to the working directory, or with a trailing slash.
+func CordonedPath(entry string) string {
+	if abs, err := filepath.Abs(entry); err == nil && entry != "" {
+		return abs
+	}
+	return entry
+}
+
+// Cordoned reports whether the directory takes no new logs.
+func (d *Dir) Cordoned() bool {
+	settings := d.set.cfg.Settings
+	return settings != nil && slices.ContainsFunc(settings().List(KeyCordoned), func(path string) bool {
+		return path == "*" || samePath(d.path, CordonedPath(path))
+	})
+}
+
+// ReportError implements partition.Dir.
+func (d *Dir) ReportError(p *partition.Partition, operation string, err error) {
+	if !isTransient(err) || d.shouldLogTransient() {
+		d.set.log.Error(operation+" failed", "partition", p.String(), "error", err)
+	}
+	d.failOnIOError(err)
+}
+
+func (d *Dir) shouldLogTransient() bool {
+	now, last := d.set.cfg.Now().UnixMilli(), d.transientLoggedMs.Load()
+	due := last == 0 || now < last || now-last >= transientLogIntervalMs
+	return due && d.transientLoggedMs.CompareAndSwap(last, now)
+}
+
+// failOnIOError takes the directory offline if err is a fault of the disk. A closed or damaged log is not.
+func (d *Dir) failOnIOError(err error) {
+	if errors.As(err, new(syscall.Errno)) && !isTransient(err) && !errors.Is(err, fs.ErrNotExist) {
+		d.TakeOffline(err)
+	}
+}
+
+func (d *Dir) onCheckpointError(err error) {
+	if !isTransient(err) || d.shouldLogTransient() {
+		d.set.log.Error("checkpoint failed", "path", d.path, "error", err)
+	}
+	if !isTransient(err) {
+		d.TakeOffline(err)
+	}
+}
+
+// isTransient is false for a failed sync, whatever its cause: the log has to be verified by a restart.
+func isTransient(err error) bool { return vfs.IsTransient(err) && !errors.Is(err, seglog.ErrSync) }
+
+// TakeOffline fails the directory until the next start, which verifies its logs. The next heartbeat reports
+// it, and asks for the broker to be fenced if it was the last one.
+func (d *Dir) TakeOffline(cause error) {
+	if d.failed.Swap(true) {
+		return
+	}
+	d.set.reportOffline(d.path, cause)
+	go d.disk.MarkFailed() // The disk may hang.
+	go func() {            // The caller may hold a partition's mutex.
+		for p := range d.set.cfg.Table().Partitions() {
+			if DirOf(p) == d {
+				p.FailWaiters()
+			}
+		}
+	}()
+}
+
+func (s *Set) reportOffline(path string, cause error) {
+	s.anyFailed.Store(true)
+	s.cfg.Metrics.OfflineLogDirs.Add(1)
+	s.log.Error("log directory is offline, with its partitions, until it is repaired and the node restarted",
+		"path", path, "error", cause)
+}

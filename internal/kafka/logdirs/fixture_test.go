@@ -1,0 +1,126 @@
+package logdirs
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// openSet opens directories and hosts all partitions of the image as their leader. No background task runs.
+func openSet(cfg Config, topicConfig func(topic string) *partition.Config) (*Set, error) {
+	table := partition.NewTable()
+	cfg.NodeID, cfg.Metrics, cfg.Table = 1, new(Metrics), func() *partition.Table { return table }
+	s, err := Open(cfg)
+	if err != nil {
+		return nil, err
+	}
+	for t := range cfg.Image().Topics() {
+		host(s, t, topicConfig(t.Name))
+	}
+	return s, nil
+}
+
+func host(s *Set, t *meta.Topic, c *partition.Config) {
+	env := &partition.Env{
+		NodeID: 1, Log: s.log, Metrics: new(partition.Metrics), Now: s.cfg.Now,
+		Brokers: func() replica.Brokers { return s.cfg.Image() },
+	}
+	env.ProducerExpiryMs.Store(24 * 3600_000)
+	parts := []*partition.Partition{partition.New(env, t, 0, c)}
+	s.OpenLogs(parts, 1, nil)
+	parts[0].SetRole(t.Partitions[0], true)
+	s.cfg.Table().Set(&partition.Topic{Name: t.Name, ID: t.ID, Partitions: parts})
+}
+
+func topicID(name string) (id record.UUID) {
+	copy(id[:], name)
+	return id
+}
+
+var defaults = sync.OnceValue(func() *config.Server {
+	node, _, err := config.Embedded("/data", nil)
+	if err != nil {
+		panic(err)
+	}
+	return node
+})
+
+// smallSegments is a configuration with segments smaller than segment.bytes allows.
+func smallSegments(t testing.TB, segmentBytes int, configs ...string) *partition.Config {
+	t.Helper()
+	own := map[string]string{}
+	for _, kv := range configs {
+		k, v, _ := strings.Cut(kv, "=")
+		own[k] = v
+	}
+	c, err := defaults().Topic(own, config.Dynamic{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.SegmentBytes = segmentBytes
+	return partition.NewConfig(c)
+}
+
+// fixture is one real directory with topics of one partition.
+type fixture struct {
+	*Set
+	t      testing.TB
+	config Config
+	topics map[string]*partition.Config
+	logs   *bytes.Buffer
+}
+
+func start(t testing.TB, change ...func(*Config)) *fixture {
+	f := &fixture{t: t, topics: map[string]*partition.Config{}, logs: new(bytes.Buffer)}
+	img := meta.Empty()
+	f.config = Config{
+		FS: vfs.OS(), Paths: []string{t.TempDir()}, Now: time.Now, Image: func() *meta.Image { return img },
+		Log: slog.New(slog.NewTextHandler(f.logs, nil)),
+	}
+	for _, fn := range change {
+		fn(&f.config)
+	}
+	f.run()
+	t.Cleanup(f.crash)
+	return f
+}
+
+func (f *fixture) run() {
+	var err error
+	if f.Set, err = openSet(f.config, nil); err != nil {
+		f.t.Fatal(err)
+	}
+	for name := range f.topics {
+		f.host(name)
+	}
+}
+
+func (f *fixture) crash() {
+	if err := f.Abandon(); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *fixture) host(name string) {
+	state := &meta.Partition{Leader: 1, Replicas: []meta.NodeID{1}, ISR: []meta.NodeID{1}}
+	host(f.Set, &meta.Topic{Name: name, ID: topicID(name), Partitions: []*meta.Partition{state}}, f.topics[name])
+}
+
+func (f *fixture) small(topic string, segmentBytes int, configs ...string) {
+	f.topics[topic] = smallSegments(f.t, segmentBytes, configs...)
+	f.host(topic)
+}
+
+func (f *fixture) Partition(topic string, n int32) *partition.Partition {
+	return f.cfg.Table().Topic(topic).Partition(n)
+}

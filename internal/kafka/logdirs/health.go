@@ -1,0 +1,95 @@
+package logdirs
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+const (
+	healthInterval = time.Second
+	// A full directory recovers after this many checks in a row in which nothing lacked space, not even a
+	// test file of probeBytes.
+	recoveryChecks = 5
+	probeBytes     = 1 << 20
+	probeFile      = ".kalda_probe"
+)
+
+// Health returns nil if every directory can be written, and otherwise says what is wrong with which.
+func (s *Set) Health() error {
+	var problems []error
+	report := func(path, state string) {
+		problems = append(problems, fmt.Errorf("log directory %s is %s", path, state))
+	}
+	for path := range s.cfg.Unidentified {
+		report(path, "offline")
+	}
+	for _, d := range s.dirs {
+		switch {
+		case d.Failed():
+			report(d.path, "offline")
+		case d.stalled.Load():
+			report(d.path, "stalled")
+		case d.Degraded():
+			report(d.path, "full")
+		case d.postponedCount.Load() > 0:
+			report(d.path, fmt.Sprintf("retrying to open %d logs", d.postponedCount.Load()))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// Degraded reports whether the directory is stalled or full. Unlike a failure, that ends without a restart.
+func (d *Dir) Degraded() bool { return d.stalled.Load() || d.fullChecks.Load() > 0 }
+
+// Stalled reports whether an operation in the directory has hung, as of the last health check.
+func (d *Dir) Stalled() bool { return d.stalled.Load() }
+
+// watchHealth has a goroutine of its own and does no I/O on it, because the other tasks stall with the disk.
+func (s *Set) watchHealth() {
+	for tick := 0; clock.Sleep(s.stop, healthInterval); tick++ {
+		report := s.assignmentsPending.Load() || tick%int(assignmentInterval/healthInterval) == 0
+		for _, d := range s.online() {
+			was := d.Degraded()
+			d.checkHealth()
+			switch now := d.Degraded(); {
+			case now && !was:
+				s.log.Error("log directory is stalled or full: other in-sync replicas take over its leaderships",
+					"path", d.path, "stalled", d.stalled.Load())
+			case was && !now:
+				s.log.Info("log directory can be written again", "path", d.path)
+			}
+			report = report || was || d.Degraded()
+		}
+		if report {
+			s.ReportAssignments()
+		}
+	}
+}
+
+func (d *Dir) checkHealth() {
+	status := d.watch.Poll(healthInterval) // nominal time: a pause of the process is no stall of the disk
+	d.stalled.Store(status.Stalled)
+	switch {
+	case status.Fault != nil:
+		d.TakeOffline(status.Fault)
+	case status.NoSpace, d.reserve().Depleted():
+		d.fullChecks.Store(recoveryChecks)
+	case d.fullChecks.Load() > 0 && !d.probing.Swap(true):
+		d.set.wg.Go(d.probeSpace)
+	}
+}
+
+// probeSpace tests for space, since a directory that has handed over its leaderships may see no other write.
+func (d *Dir) probeSpace() {
+	defer d.probing.Store(false)
+	name := filepath.Join(d.path, probeFile)
+	err := vfs.WriteNew(d.watch, name, make([]byte, probeBytes), false)
+	if errors.Join(err, d.watch.Remove(name)) == nil {
+		d.fullChecks.Add(-1)
+	}
+}

@@ -1,0 +1,161 @@
+package logdirs
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// A log that cannot be opened for lack of space, descriptors or memory is postponed: its replica is offline
+// until OpenPostponed succeeds. Its directory is not chosen again, because once the metadata is current,
+// place takes every replica for a new one. Set.placement guards Dir.postponed.
+
+// progressInterval is how often a long recovery logs its progress.
+const progressInterval = 5 * time.Second
+
+func (d *Dir) openLogs(parts []*partition.Partition, threads int) {
+	specs := make([]seglog.Spec, len(parts))
+	for i, p := range parts {
+		specs[i] = p.LogSpec()
+	}
+	last := time.Now()
+	clean, _ := d.disk.Clean()
+	logs := d.disk.OpenAll(specs, threads, func(done, total int, _ *seglog.Log, _ error) {
+		if now := time.Now(); !clean && now.Sub(last) > progressInterval {
+			last = now
+			d.set.log.Info("recovering logs after an unclean stop", "path", d.path, "done", done, "of", total)
+		}
+	})
+	for i, p := range parts {
+		var err error
+		if logs[i] == nil {
+			logs[i], err = d.openAgain(p)
+		}
+		if err == nil {
+			d.attach(p, logs[i])
+		} else if isTransient(err) {
+			d.postponed[p] = nil
+		}
+	}
+	d.postponedCount.Store(int32(len(d.postponed)))
+}
+
+func (d *Dir) attach(p *partition.Partition, l *seglog.Log) {
+	l.MarkCurrent()
+	p.AttachLog(d, l, d.loadedHW[nameOf(p)])
+	delete(d.loadedHW, nameOf(p))
+}
+
+// openAgain opens a log after a failed attempt, and logs a failure.
+func (d *Dir) openAgain(p *partition.Partition) (*seglog.Log, error) {
+	l, err := d.disk.Open(p.LogSpec())
+	if errors.Is(err, seglog.ErrTopicID) {
+		l, err = d.replaceOlderTopic(p.LogSpec())
+	}
+	switch {
+	case err == nil:
+	case !isTransient(err):
+		d.set.log.Error("a log can't be opened: its partition is offline",
+			"partition", p.String(), "path", d.path, "error", err)
+	case d.shouldLogTransient():
+		d.set.log.Error("cannot open a log yet: its partition is offline until a retry succeeds",
+			"partition", p.String(), "path", d.path, "error", err)
+	}
+	return l, err
+}
+
+// replaceOlderTopic sets aside a log that belongs to another topic of the same name, and starts a new one.
+func (d *Dir) replaceOlderTopic(spec seglog.Spec) (*seglog.Log, error) {
+	id, err := d.disk.FoundID(spec.Topic, spec.Partition)
+	if err != nil {
+		return nil, err
+	}
+	if !isOtherTopic(id, spec.ID) {
+		return nil, seglog.ErrTopicID
+	}
+	to, err := d.disk.SetAside(spec.Topic, spec.Partition)
+	if err != nil {
+		return nil, fmt.Errorf("renaming the log of an older topic: %w", err)
+	}
+	d.set.log.Warn("put a log aside whose partition.metadata names another topic of that name",
+		"path", d.path, "log", fmt.Sprintf("%s-%d", spec.Topic, spec.Partition),
+		"itsID", meta.UUID(id).String(), "metadataHasID", meta.UUID(spec.ID).String(), "now", to)
+	return d.disk.Open(spec)
+}
+
+// OpenPostponed tries again to open the postponed logs, and calls opened for each partition that now has one,
+// to give it its role. An attempt may read a whole segment, so each directory's attempts end with the first
+// one that must be repeated. The order is random, so no log holds up the others for ever.
+func (s *Set) OpenPostponed(stop <-chan struct{}, opened func(*partition.Partition)) {
+	for _, d := range s.online() {
+		for d.postponedCount.Load() > 0 && !d.stalled.Load() && !d.Failed() && d.retryOne(opened) {
+			select {
+			case <-stop:
+				return
+			default:
+			}
+		}
+	}
+}
+
+// retryOne makes an attempt at one postponed log, and reports whether to continue with the next. The attempt
+// runs outside the placement lock, because a long recovery or a stalled disk must not hold up the metadata.
+func (d *Dir) retryOne(opened func(*partition.Partition)) bool {
+	s := d.set
+	p, result := d.beginAttempt()
+	if p == nil {
+		return false
+	}
+	l, err := d.openAgain(p)
+	result <- l
+	if isTransient(err) {
+		return false
+	}
+	s.placement.Lock()
+	attached := d.endPostponement(p) && err == nil
+	if attached {
+		s.log.Info("opened a log after a retry", "partition", p.String(), "path", d.path)
+		s.renameSecondCopiesOf(p)
+		s.finishOpening([]*partition.Partition{p})
+	}
+	s.placement.Unlock()
+	if attached {
+		opened(p)
+		s.openedLate.Add(1)
+		s.ScheduleAssignments()
+	}
+	return true
+}
+
+// beginAttempt chooses a postponed log, or returns nil. The caller sends the result of its attempt, a log or
+// nil, on the channel.
+func (d *Dir) beginAttempt() (*partition.Partition, chan<- *seglog.Log) {
+	d.set.placement.Lock()
+	defer d.set.placement.Unlock()
+	for p := range d.postponed {
+		d.postponed[p] = make(chan *seglog.Log, 1)
+		return p, d.postponed[p]
+	}
+	return nil, nil
+}
+
+// endPostponement waits for the latest attempt at p's log, and attaches the log if it was opened. It reports
+// whether p was postponed here. The caller holds the placement lock.
+func (d *Dir) endPostponement(p *partition.Partition) bool {
+	result, postponed := d.postponed[p]
+	if result != nil {
+		if l := <-result; l != nil {
+			d.attach(p, l)
+		}
+	}
+	delete(d.postponed, p)
+	d.postponedCount.Store(int32(len(d.postponed)))
+	return postponed
+}
+
+// OpenedLate counts the logs that OpenPostponed has opened.
+func (s *Set) OpenedLate() int64 { return s.openedLate.Load() }

@@ -1,0 +1,240 @@
+package logdirs
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/diskwatch"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// Config is what a Set needs.
+type Config struct {
+	NodeID meta.NodeID
+	FS     vfs.FS
+	Files  *seglog.FileBudget
+	Paths  []string    // log.dirs, formatted
+	IDs    []meta.UUID // by position in Paths
+	// Unidentified are the entries of log.dirs whose meta.properties could not be read, with the reason.
+	Unidentified map[string]error
+	// Reserves are those of the directories, by cleaned path. A directory may have none.
+	Reserves map[string]*seglog.Reserve
+	// RequireTopicID is set in KRaft mode, where the start has identified every folder that it could read.
+	RequireTopicID bool
+
+	// Table returns the hosted partitions. It changes only inside WithPlacement.
+	Table func() *partition.Table
+	// Image returns the published metadata.
+	Image func() *meta.Image
+	// Settings returns the broker's configuration with its dynamic values. If nil, Kafka's defaults apply.
+	Settings func() config.Scope
+	// ToController sends a request to the active controller and calls reply once.
+	ToController func(req kmsg.Request, reply func(kmsg.Response))
+	// BrokerAddr returns the address of a broker's inter-broker listener on Network.
+	BrokerAddr func(meta.NodeID) (string, error)
+	Network    transport.Network
+	ClusterID  string
+
+	RecoveryCheckpoint  time.Duration // log.flush.offset.checkpoint.interval.ms
+	HWCheckpoint        time.Duration // replica.high.watermark.checkpoint.interval.ms
+	RetentionCheck      time.Duration // log.retention.check.interval.ms
+	InitialTaskDelay    time.Duration // log.initial.task.delay.ms
+	FlushCheck          time.Duration // log.flush.scheduler.interval.ms; 0 is never
+	ProducerExpiryCheck time.Duration // producer.id.expiration.check.interval.ms
+
+	Log     *slog.Logger
+	Metrics *Metrics
+	Now     func() time.Time
+}
+
+// Metrics is what a Set counts. The zero value is ready.
+type Metrics struct {
+	OfflineLogDirs                  obs.Gauge
+	CleanedLogs, CleanedBytes       obs.Counter
+	CleanerRecopy, CleanerBuffer    obs.Gauge // percent, of the last cleaning
+	CleanerTime, MaxCompactionDelay obs.Gauge // seconds
+	MaxDirty                        obs.Gauge // percent
+}
+
+// Set is the log directories of a broker and their background tasks.
+type Set struct {
+	cfg     Config
+	log     *slog.Logger
+	dirs    []*Dir
+	cleaner cleaner
+	moves   moves
+
+	stop               chan struct{}
+	wg                 sync.WaitGroup
+	anyFailed          atomic.Bool // a directory failed, now or before the start
+	assignmentsPending atomic.Bool // the metadata does not show the last report yet
+	caughtUp           atomic.Bool // metadata has been current, so later partitions are new
+	openedLate         atomic.Int64
+	interruptedMoves   sync.Map // hosted partitions that OpenLogs left without a log in the middle of a move
+	retaining          sync.Map // partitions for which retain is running
+
+	placement placementLock // held while logs are opened, deleted or set aside, and while a move starts
+	// preferredDirs holds what AlterReplicaLogDirs asked for replicas that are not hosted yet.
+	preferredDirs map[seglog.TopicPartition]*Dir
+	doubts        seglog.Doubts // of the logs that may lack records
+	doubtFiles    sync.Mutex    // taken after placement
+	recoverOnce   sync.Once     // of the logs that are not hosted
+}
+
+// Open locks and lists the directories, and reads no log. An unusable directory is left offline as long as
+// another one works.
+func Open(cfg Config) (*Set, error) {
+	s := &Set{
+		placement: make(placementLock, 1),
+		cfg:       cfg, log: cfg.Log, stop: make(chan struct{}),
+		preferredDirs: map[seglog.TopicPartition]*Dir{}, doubts: seglog.Doubts{},
+	}
+	s.cleaner.init(s)
+	s.moves.init(s)
+	var faults []error
+	for path, err := range cfg.Unidentified {
+		s.reportOffline(path, err)
+		faults = append(faults, err)
+	}
+	for i, path := range cfg.Paths {
+		d := &Dir{set: s, path: path, watch: diskwatch.New(cfg.FS)}
+		d.created = make(chan []*partition.Partition, 64)
+		d.postponed = map[*partition.Partition]chan *seglog.Log{}
+		if i < len(cfg.IDs) {
+			d.id = cfg.IDs[i]
+		}
+		switch err := d.open(); {
+		case errors.Is(err, vfs.ErrLocked):
+			return nil, errors.Join(fmt.Errorf("another process uses this log directory: %w", err), s.Abandon())
+		case err != nil:
+			faults = append(faults, err)
+			d.failed.Store(true)
+			s.reportOffline(path, err)
+		}
+		s.dirs = append(s.dirs, d)
+	}
+	s.saveDoubts(s.doubts)
+	if len(s.online()) == 0 && len(faults) > 0 {
+		return nil, fmt.Errorf("no usable log directory: %w", errors.Join(faults...))
+	}
+	return s, nil
+}
+
+// Dirs returns the identified directories, failed ones included.
+func (s *Set) Dirs() []*Dir { return s.dirs }
+
+func (s *Set) online() []*Dir { return slices.DeleteFunc(slices.Clone(s.dirs), (*Dir).Failed) }
+
+// IDs returns the ids of the directories that match.
+func (s *Set) IDs(match func(*Dir) bool) (ids []meta.UUID) {
+	for _, d := range s.dirs {
+		if d.id != (meta.UUID{}) && match(d) {
+			ids = append(ids, d.id)
+		}
+	}
+	return ids
+}
+
+// Find looks a directory up by its absolute path. An unidentified one is known, but nil.
+func (s *Set) Find(path string) (d *Dir, known bool) {
+	for _, d := range s.dirs {
+		if samePath(d.path, path) {
+			return d, true
+		}
+	}
+	for own := range s.cfg.Unidentified {
+		if samePath(own, path) {
+			return nil, true
+		}
+	}
+	return nil, false
+}
+
+// samePath compares a configured directory with one that a client names.
+func samePath(own, named string) bool {
+	abs, err := filepath.Abs(own)
+	return err == nil && abs == named || own == named
+}
+
+// PreviousEpoch is the broker epoch with which all directories were last closed cleanly, or -1. It tells the
+// controller whether the previous run may have lost records (KIP-966).
+func (s *Set) PreviousEpoch() int64 {
+	epoch := int64(-1)
+	for i, d := range s.dirs {
+		if d.disk == nil {
+			return -1
+		}
+		clean, e := d.disk.Clean()
+		if !clean || i > 0 && e != epoch {
+			return -1
+		}
+		epoch = e
+	}
+	return epoch
+}
+
+// each calls fn for every hosted partition that is online, until the Set stops.
+func (s *Set) each(fn func(p *partition.Partition)) {
+	for p := range s.cfg.Table().Partitions() {
+		if s.stopped() {
+			return
+		}
+		if !p.Offline() {
+			fn(p)
+		}
+	}
+}
+
+func (s *Set) stopped() bool {
+	select {
+	case <-s.stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// Close stops the tasks, flushes and closes the logs, and records a clean shutdown of brokerEpoch.
+func (s *Set) Close(brokerEpoch int64) error {
+	close(s.stop)
+	s.wg.Wait()
+	s.SaveHighWatermarks()
+	s.forgetSettledDoubts()
+	var faults []error
+	for _, d := range s.dirs {
+		switch {
+		case d.disk == nil:
+		case d.Failed() || d.watch.Poll(0).Fault != nil:
+			d.disk.MarkFailed()
+			faults = append(faults, d.disk.Abandon())
+		default:
+			faults = append(faults, d.disk.Close(brokerEpoch))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// Abandon stops the tasks and releases the directories without writing anything, as a crash does.
+func (s *Set) Abandon() error {
+	close(s.stop)
+	s.wg.Wait()
+	var faults []error
+	for _, d := range s.online() {
+		faults = append(faults, d.disk.Abandon())
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,234 @@
+package logdirs
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// maxCheckpointInterval is how often appends are made durable in the background. It is shorter than Apache's
+// 60 s, because a start after a crash verifies everything appended since.
+const maxCheckpointInterval = 5 * time.Second
+
+// Start starts the background tasks: creating folders, checkpoints, retention, compaction and moves. Each
+// directory has its own goroutines for the first three, so that one that hangs does not stop the others.
+func (s *Set) Start() {
+	s.wg.Go(s.watchHealth)
+	for _, d := range s.online() {
+		s.wg.Go(d.createFolders)
+		s.wg.Go(d.maintainLogs)
+		s.wg.Go(d.maintainHighWatermarks)
+	}
+	s.wg.Go(func() { s.runTasks(&task{interval: healthInterval, run: s.forgetSettledDoubts}) })
+	s.wg.Go(s.cleaner.run)
+	s.wg.Go(s.moves.run)
+}
+
+type task struct {
+	interval time.Duration
+	run      func()
+	due      time.Time
+}
+
+// maintainLogs runs the tasks that free space. They never wait for the placement lock, whose holder may be
+// recovering logs.
+func (d *Dir) maintainLogs() {
+	cfg, start := &d.set.cfg, time.Now()
+	tasks := []*task{
+		{interval: min(cfg.RecoveryCheckpoint, maxCheckpointInterval), run: d.checkpoint},
+		{interval: cfg.RetentionCheck, run: d.applyRetention, due: start.Add(cfg.InitialTaskDelay)},
+		{interval: cfg.ProducerExpiryCheck, run: d.expireProducers},
+	}
+	if cfg.FlushCheck > 0 {
+		tasks = append(tasks, &task{interval: cfg.FlushCheck, run: d.flushTimedLogs})
+	}
+	d.set.runTasks(tasks...)
+}
+
+// maintainHighWatermarks is separate from maintainLogs because it may wait for the placement lock.
+func (d *Dir) maintainHighWatermarks() {
+	for clock.Sleep(d.set.stop, d.set.cfg.HWCheckpoint) && !d.Failed() {
+		d.set.saveHighWatermarksOf(d)
+	}
+}
+
+// runTasks runs periodic tasks one after another, until the Set stops.
+func (s *Set) runTasks(tasks ...*task) {
+	start := time.Now()
+	for _, t := range tasks {
+		if t.due.IsZero() {
+			t.due = start.Add(t.interval)
+		}
+	}
+	for {
+		next := slices.MinFunc(tasks, func(a, b *task) int { return a.due.Compare(b.due) })
+		if !clock.Sleep(s.stop, time.Until(next.due)) {
+			return
+		}
+		next.run()
+		next.due = time.Now().Add(next.interval)
+	}
+}
+
+// each is Set.each for the partitions in d. It takes no lock of the others. A partition that moves meanwhile
+// may be visited by both of its directories, or by neither until their next round.
+func (d *Dir) each(fn func(p *partition.Partition)) {
+	d.set.each(func(p *partition.Partition) {
+		if DirOf(p) == d {
+			fn(p)
+		}
+	})
+}
+
+// Checkpoint syncs all logs and records their recovery points.
+func (s *Set) Checkpoint() {
+	for _, d := range s.online() {
+		d.checkpoint()
+	}
+}
+
+func (d *Dir) checkpoint() {
+	d.each((*partition.Partition).SnapshotProducers)
+	if d.Failed() {
+		return
+	}
+	if d.fullChecks.Load() > 0 {
+		d.disk.SweepAll()
+	}
+	if err := d.disk.Checkpoint(d.set.cfg.Now().UnixMilli()); err != nil {
+		d.onCheckpointError(err)
+	}
+}
+
+// SaveHighWatermarks writes the high watermarks of each directory in which one has changed.
+func (s *Set) SaveHighWatermarks() {
+	for _, d := range s.online() {
+		s.saveHighWatermarksOf(d)
+	}
+}
+
+func (s *Set) saveHighWatermarksOf(d *Dir) {
+	unopened := d.unopenedHighWatermarks()
+	err := d.disk.SaveHighWatermarks(func() map[seglog.TopicPartition]batch.Offset {
+		current := map[seglog.TopicPartition]batch.Offset{}
+		for _, e := range unopened {
+			current[e.TopicPartition] = e.Offset
+		}
+		for p := range s.cfg.Table().Partitions() {
+			if hw := p.HW(); hw > 0 && DirOf(p) == d {
+				current[nameOf(p)] = hw
+			} else if DirOf(p) == d {
+				delete(current, nameOf(p))
+			}
+		}
+		return current
+	})
+	if err != nil && (!isTransient(err) || d.shouldLogTransient()) {
+		s.log.Error("writing high watermarks failed", "path", d.path, "error", err)
+	}
+}
+
+// ApplyRetention deletes the segments that are past retention.
+func (s *Set) ApplyRetention() {
+	for _, d := range s.online() {
+		d.applyRetention()
+	}
+}
+
+func (d *Dir) applyRetention() {
+	now := d.set.cfg.Now().UnixMilli()
+	due := map[*partition.Partition]bool{}
+	d.each(func(p *partition.Partition) { due[p] = p.PrepareRetention(now) })
+	d.each(func(p *partition.Partition) {
+		if due[p] && !d.set.cleaner.deferRetention(p) {
+			d.set.retain(p, now)
+		}
+	})
+}
+
+// retain applies retention to p, unless the cleaner or the directory that p has left is doing so. That call
+// may be rebuilding a producer snapshot from the segments that this one would delete.
+func (s *Set) retain(p *partition.Partition, nowMs int64) {
+	if _, running := s.retaining.LoadOrStore(p, true); running {
+		return
+	}
+	defer s.retaining.Delete(p)
+	if n, err := p.Retain(nowMs); err != nil {
+		s.log.Error("retention failed", "partition", p.String(), "error", err)
+	} else if n > 0 {
+		s.log.Info("retention deleted segments", "partition", p.String(), "segments", n, "start", p.LocalStart())
+	}
+}
+
+// ExpireProducers forgets idle producers.
+func (s *Set) ExpireProducers() {
+	for _, d := range s.online() {
+		d.expireProducers()
+	}
+}
+
+func (d *Dir) expireProducers() {
+	now := d.set.cfg.Now().UnixMilli()
+	d.each(func(p *partition.Partition) { p.ExpireProducers(now) })
+}
+
+// flushTimedLogs flushes the logs that have a flush.ms. Without it only the next append would.
+func (d *Dir) flushTimedLogs() {
+	d.each(func(p *partition.Partition) {
+		if l := p.Log(); l.Config().FlushMs < 1<<62 && l.RecoveryPoint() < l.EndOffset() {
+			if err := l.Flush(); err != nil {
+				DirOf(p).ReportError(p, "flush", err)
+			}
+		}
+	})
+}
+
+// createFolders puts new logs on disk. They are usable before that: the first append would do it too.
+func (d *Dir) createFolders() {
+	s := d.set
+	d.disk.CreateToolFiles()
+	d.recordLogs()
+	for {
+		select {
+		case <-s.stop:
+			return
+		case parts := <-d.created:
+			for _, p := range parts {
+				s.createFolder(p)
+			}
+			if len(s.dirs) > 1 { // with one, the controller knows where new logs are
+				s.ReportAssignments()
+			}
+			if len(d.created) == 0 {
+				d.recordLogs()
+			}
+			if d.createdOverflow.Swap(false) {
+				d.each(s.createFolder)
+			}
+		}
+	}
+}
+
+func (s *Set) createFolder(p *partition.Partition) {
+	if s.stopped() || p.Log() == nil {
+		return
+	}
+	if err := p.Log().Materialize(); err != nil && !errors.Is(err, seglog.ErrClosed) {
+		s.log.Error("a log can't be put on disk", "partition", p.String(), "error", err)
+	}
+}
+
+// recordLogs records which logs exist, for a start after a crash.
+func (d *Dir) recordLogs() {
+	if d.Failed() {
+		return
+	}
+	if err := d.disk.Note(); err != nil {
+		d.onCheckpointError(err)
+	}
+}

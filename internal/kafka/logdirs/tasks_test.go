@@ -1,0 +1,118 @@
+package logdirs
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// startTwoDirs hosts the topic "other" in /one and the topic "t" in /two.
+func startTwoDirs(t *testing.T, configs ...string) (*fixture, *vfs.Faults) {
+	faults := vfs.NewFaults(vfs.NewMem())
+	f := start(t, inMemory, func(c *Config) { c.FS, c.Paths = faults, []string{"/one", "/two"} })
+	f.small("other", 1000)
+	f.small("t", 1000, configs...)
+	f.appendOne("other")
+	f.appendOne("t")
+	return f, faults
+}
+
+func (f *fixture) appendOne(topic string) {
+	now := time.Now().UnixMilli()
+	v, _ := batch.Build(nil, batch.NoProducer(0, 0, now), []batch.Record{{}})
+	a := f.Partition(topic, 0).AppendClient(v, partition.AppendOptions{NowMs: now}, new(partition.Notifications))
+	if a.Code != kerr.None {
+		f.t.Fatal(a.Code)
+	}
+}
+
+func TestHungDirectoryDoesNotStopTheTasksOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, faults := startTwoDirs(t, "retention.ms=60000")
+		p, release := f.Partition("t", 0), make(chan struct{})
+		defer close(release)
+		f.Start()
+		time.Sleep(1500 * time.Millisecond)
+		faults.Fail(vfs.OpSync, "/one/", 1, vfs.Fault{Until: release, Forever: true})
+		f.appendOne("other")
+		time.Sleep(40 * time.Second)
+		if err := f.Health(); err == nil || err.Error() != "log directory /one is stalled" {
+			t.Fatalf("health: %v", err)
+		}
+		f.appendOne("t")
+		if time.Sleep(5 * time.Second); p.Log().RecoveryPoint() != 2 {
+			t.Errorf("recovery point = %d, want 2", p.Log().RecoveryPoint())
+		}
+		if b, err := vfs.ReadFile(faults, "/two/replication-offset-checkpoint"); string(b) != "0\n1\nt 0 2\n" {
+			t.Errorf("high watermarks: %q, %v", b, err)
+		}
+		if time.Sleep(time.Minute); p.LogStart() != 2 {
+			t.Errorf("log start = %d, want 2", p.LogStart())
+		}
+		p.Remove()
+		f.DeleteLog(p)
+		time.Sleep(2 * time.Minute)
+		entries, _ := faults.ReadDir("/two")
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), "t-0") {
+				t.Errorf("%s was not removed", e.Name())
+			}
+		}
+	})
+}
+
+func TestRetentionFollowsAMovedLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := startTwoDirs(t, "retention.ms=60000")
+		f.Start()
+		f.Move(seglog.TopicPartition{Topic: "t"}, "/one")
+		time.Sleep(10 * time.Second)
+		f.dirs[1].TakeOffline(vfs.ErrHalted)
+		time.Sleep(time.Minute)
+		if p := f.Partition("t", 0); DirOf(p).path != "/one" || p.LogStart() != 1 {
+			t.Errorf("the log is in %s and starts at %d", DirOf(p).path, p.LogStart())
+		}
+	})
+}
+
+func TestRetentionOfAPartitionDoesNotRunTwiceAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, faults := startTwoDirs(t, "retention.ms=1")
+		p, release := f.Partition("t", 0), make(chan struct{})
+		f.Checkpoint()
+		if err := p.Exclusive(func(func() []byte) error { return p.Log().Roll(0) }); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		faults.Fail(vfs.OpSync, ".snapshot", 1, vfs.Fault{Until: release})
+		go f.ApplyRetention()
+		synctest.Wait()
+		if f.ApplyRetention(); p.LogStart() != 0 {
+			t.Errorf("the second run moved the log start to %d", p.LogStart())
+		}
+		close(release)
+		if synctest.Wait(); p.LogStart() != 1 {
+			t.Errorf("log start = %d, want 1", p.LogStart())
+		}
+	})
+}
+
+func TestTasksLeaveAnOfflineDirectoryAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, faults := startTwoDirs(t, "retention.ms=1")
+		f.Start()
+		f.dirs[1].TakeOffline(vfs.ErrHalted)
+		synctest.Wait()
+		faults.Fail(vfs.OpAny, "/two", 1, vfs.Fault{Err: vfs.ErrHalted, Forever: true})
+		if time.Sleep(time.Minute); len(faults.Hits()) > 0 {
+			t.Errorf("operations in the offline directory: %v", faults.Hits())
+		}
+	})
+}

@@ -1,0 +1,92 @@
+package logdirs
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// In ZooKeeper mode a broker never knows that it has heard of all its replicas. Logs that the controller has
+// not named stay unopened, and SetStraysAside is not called.
+
+// UnopenedTopicIDs returns the topic ids in the folders of a log that is on disk but not hosted, in the order
+// of the directories. A folder without an id adds none.
+func (s *Set) UnopenedTopicIDs(name seglog.TopicPartition) (ids []meta.UUID, err error) {
+	for _, d := range s.online() {
+		if !d.disk.Has(name.Topic, name.Partition) {
+			continue
+		}
+		id, err := d.disk.FoundID(name.Topic, name.Partition)
+		if err != nil {
+			return nil, err
+		}
+		if id != [16]byte{} {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
+}
+
+// DeleteUnopened deletes what is on disk of a partition that is not hosted. It fails if it finds nothing
+// while a directory is offline, because the log may be there.
+func (s *Set) DeleteUnopened(name seglog.TopicPartition) (err error) {
+	s.placement.Lock()
+	defer s.placement.Unlock()
+	found := false
+	for _, d := range s.online() {
+		if slices.Contains(d.disk.Futures(), name) {
+			err = errors.Join(err, d.disk.DiscardFuture(name.Topic, name.Partition))
+		}
+		if d.disk.Has(name.Topic, name.Partition) {
+			found, err = true, errors.Join(err, d.disk.Discard(name.Topic, name.Partition))
+			delete(d.loadedHW, name)
+		}
+	}
+	if !found && s.anyFailed.Load() {
+		return partition.ErrOffline
+	}
+	return err
+}
+
+// DropSecondCopies cleans up after the interrupted moves of hosted partitions. Its first call follows the
+// controller's list of replicas, so it also recovers the logs that are not on that list.
+func (s *Set) DropSecondCopies() {
+	s.placement.Lock()
+	defer s.placement.Unlock()
+	for _, d := range s.online() {
+		for _, name := range d.disk.Found() {
+			if p := s.hosted(name); p != nil && p.Log() != nil {
+				d.renameSecondCopy(p)
+			}
+		}
+	}
+	s.recoverOnce.Do(s.recoverUnopened)
+}
+
+func (s *Set) recoverUnopened() {
+	hosted := func(name seglog.TopicPartition) bool { return s.hosted(name) != nil }
+	for _, d := range s.online() {
+		if err := d.disk.RecoverUnopened(hosted); err != nil {
+			s.log.Error("cannot recover a log that is not in use; every stop counts as a power loss until its folder "+
+				"is repaired or moved away", "path", d.path, "error", err)
+		}
+	}
+}
+
+// unopenedHighWatermarks returns the checkpoint entries of the logs that may still be opened.
+func (d *Dir) unopenedHighWatermarks() (entries []seglog.PartitionOffset) {
+	if d.set.caughtUp.Load() && d.postponedCount.Load() == 0 {
+		return nil
+	}
+	d.set.placement.Lock()
+	defer d.set.placement.Unlock()
+	for name, offset := range d.loadedHW {
+		if d.disk.Has(name.Topic, name.Partition) {
+			entries = append(entries, seglog.PartitionOffset{TopicPartition: name, Offset: offset})
+		}
+	}
+	return entries
+}

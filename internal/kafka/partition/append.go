@@ -1,0 +1,189 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// AppendResult is the outcome of an append on the leader.
+type AppendResult struct {
+	Code     kerr.Code
+	Base     batch.Offset
+	End      batch.Offset // with Epoch, the arguments for Await
+	Epoch    int32
+	Time     int64 // the batch's timestamp on a LogAppendTime topic, else -1
+	LogStart batch.Offset
+	Message  string
+	Faults   []batch.RecordError
+}
+
+// Refused is the result of an append that wrote nothing.
+func Refused(code kerr.Code) AppendResult {
+	return AppendResult{Code: code, Base: -1, Time: -1, LogStart: -1}
+}
+
+// AppendOptions are the terms of an append.
+type AppendOptions struct {
+	AcksAll bool
+	NowMs   int64
+	Guard   replica.Guard // from BeginVerification, for the first batch of a transaction
+	// AfterRefusal means that an earlier batch of the producer was refused and will be sent again.
+	AfterRefusal bool
+
+	coordinator bool // The batch has no sequence numbers.
+}
+
+// AppendClient validates a client's batch, stamps it in place and appends it. The caller delivers n while the
+// batch's bytes are still valid.
+func (p *Partition) AppendClient(v batch.View, o AppendOptions, n *Notifications) AppendResult {
+	if code := p.checkWritable(o.AcksAll); code != kerr.None {
+		return Refused(code)
+	}
+	cfg := p.Config()
+	checked, reject := batch.Check(v, o.NowMs, &cfg.Batch, &cfg.Codec) // The costly part needs no lock.
+	if reject != nil {
+		return p.invalidBatch(reject)
+	}
+	v = checked.Batch
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := p.appendLocked(v, o, n)
+	if a.Code == kerr.None && a.Time < 0 && cfg.Batch.LogAppendTime {
+		a.Time = v.MaxTimestamp()
+	}
+	return a
+}
+
+func (p *Partition) checkWritable(acksAll bool) kerr.Code {
+	switch {
+	case p.Offline():
+		return kerr.KafkaStorageError
+	case p.LeadershipEnded(), !p.IsLeader():
+		return kerr.NotLeaderOrFollower
+	case acksAll && p.UnderMinISR():
+		return kerr.NotEnoughReplicas
+	}
+	return kerr.None
+}
+
+func (p *Partition) invalidBatch(reject *batch.Reject) AppendResult {
+	a := Refused(reject.Code)
+	if reject.Code == kerr.InvalidRecord && len(reject.Records) > 0 {
+		p.describeRecordErrors(reject)
+	}
+	a.Message, a.Faults = reject.Message, reject.Records
+	switch a.Code {
+	case kerr.CorruptMessage:
+		p.env.Metrics.InvalidCRC.Inc()
+	case kerr.InvalidRecord, kerr.InvalidTimestamp:
+		p.env.Metrics.InvalidOffsetOrSequence.Inc()
+		a.LogStart = p.LogStart()
+	default:
+	}
+	return a
+}
+
+// describeRecordErrors adds the partition to each record's error and the first three errors to the batch's
+// message, because clients show these texts.
+func (p *Partition) describeRecordErrors(reject *batch.Reject) {
+	var first []string
+	for i := range reject.Records {
+		f := &reject.Records[i]
+		f.Message += " in topic partition " + p.String()
+		if i < 3 {
+			first = append(first, fmt.Sprintf("RecordError(batchIndex=%d, message='%s')", f.Index, f.Message))
+		}
+	}
+	reject.Message += ", and only showing the first three errors at most: [" + strings.Join(first, ", ") + "]"
+}
+
+// prepareAppend checks the role and loads the producers. The caller holds mu.
+func (p *Partition) prepareAppend(acksAll bool) kerr.Code {
+	if code := p.checkWritable(acksAll); code != kerr.None {
+		return code
+	}
+	if acksAll && len(p.commitWaiters) >= maxCommitWaiters {
+		return kerr.NotEnoughReplicas
+	}
+	if err := p.loadProducers(); err != nil {
+		return p.StorageError("loading producers", err)
+	}
+	return kerr.None
+}
+
+// appendLocked appends a valid batch unless its producer's state forbids it. The caller holds mu.
+func (p *Partition) appendLocked(v batch.View, o AppendOptions, n *Notifications) AppendResult {
+	if code := p.prepareAppend(o.AcksAll); code != kerr.None {
+		return Refused(code)
+	}
+	switch verdict := p.checkAgainstDamage(v.ProducerID(), p.checkSequence(v, o)); {
+	case verdict.Duplicate:
+		a := p.appendedAt(verdict.Base, v)
+		a.Time = verdict.Timestamp
+		return a
+	case verdict.Code != kerr.None:
+		p.env.Metrics.InvalidOffsetOrSequence.Inc()
+		a := Refused(verdict.Code)
+		a.LogStart = p.LogStart()
+		a.Message = fmt.Sprintf("%s for producer %d (epoch %d, first sequence %d) at offset %d of %s", a.Code,
+			v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), p.LEO(), p)
+		return a
+	}
+	return p.write(v, o.NowMs, n)
+}
+
+func (p *Partition) checkSequence(v batch.View, o AppendOptions) replica.Verdict {
+	if o.coordinator {
+		return replica.Verdict{Code: p.producers.CheckOwn(v, o.Guard)}
+	}
+	verdict := p.producers.Check(v, o.Guard)
+	if verdict.Code == kerr.None && o.AfterRefusal && !p.producers.Knows(v.ProducerID()) {
+		// The code must be retriable: the refused batch may have been accepted elsewhere and deleted since.
+		return replica.Verdict{Code: kerr.NotEnoughReplicas}
+	}
+	if verdict.Code == kerr.OutOfOrderSequenceNumber {
+		if err := p.restoreRecentBatches(v.ProducerID()); err != nil {
+			return replica.Verdict{Code: p.StorageError("reading a producer's recent batches", err)}
+		}
+		verdict = p.producers.Check(v, o.Guard)
+	}
+	return verdict
+}
+
+// write assigns the batch its offsets and appends it. The caller holds mu and leads.
+func (p *Partition) write(v batch.View, nowMs int64, n *Notifications) AppendResult {
+	base := p.LEO()
+	batch.Stamp(v, base, batch.Epoch(p.LeaderEpoch()))
+	err := p.Log().Append(nowMs, v)
+	if p.LEO() > base { // The batch is in the log even if the flush after it failed.
+		err = errors.Join(err, p.recordProducer(v))
+		p.resumeIdleFollowers()
+	}
+	switch {
+	case errors.Is(err, seglog.ErrTooLarge):
+		return Refused(kerr.RecordListTooLarge)
+	case err != nil:
+		return Refused(p.StorageError("append", err))
+	case p.LeadershipEnded(): // The append hung. Its batch stays in the log, but is not acknowledged.
+		return Refused(kerr.NotLeaderOrFollower)
+	}
+	view := p.view()
+	p.uncommittedBytes = min(p.uncommittedBytes+len(v), anyBytes)
+	p.followers.Credit(len(v), n)
+	p.advanceHighWatermark(p.leader.HighWatermark(&view), n)
+	if n.pending != nil {
+		n.pending.fresh = FreshBatch{p, v}
+	}
+	return p.appendedAt(base, v)
+}
+
+func (p *Partition) appendedAt(base batch.Offset, v batch.View) AppendResult {
+	end := base + batch.Offset(v.LastOffsetDelta()) + 1
+	return AppendResult{Base: base, End: end, Epoch: p.LeaderEpoch(), Time: -1, LogStart: p.LogStart()}
+}

@@ -1,0 +1,180 @@
+package remotelog
+
+import (
+	"fmt"
+	"sort"
+
+	"github.com/kalda/kalda/internal/core/tier"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// extent is the place of a block in its segment.
+type extent struct {
+	from, to int64 // positions
+	// Its batches begin at or after offset minBase. They end at or after offset minLast, and before limit.
+	minBase, minLast, limit batch.Offset
+}
+
+func extentOf(s *tiering.Segment, blocks []tiering.Block, i int) extent {
+	e := extent{from: blocks[i].Position, to: s.Size, minBase: s.Start, minLast: s.Start, limit: s.End}
+	if i > 0 {
+		e.minLast = blocks[i-1].Offset
+	}
+	if i+1 < len(blocks) {
+		e.to, e.limit = blocks[i+1].Position, blocks[i+1].Offset
+	}
+	return e
+}
+
+type blockKey struct {
+	segment  [16]byte
+	from, to int64
+}
+
+// block is a verified run of batches from a remote segment.
+type block struct {
+	data    []byte
+	batches []batchRef // the intact ones
+	// damage is set if anything else is in data. Readers get it in place of those bytes.
+	damage error
+}
+
+type batchRef struct {
+	seglog.EntryInfo
+	pos int
+}
+
+func (b batchRef) end() int { return b.pos + int(b.Size) }
+
+// visitIntact calls fn for the batches that pass their checksums and are in order, and reports whether that
+// is all of data. No checksum covers a base offset, so of two batches that overlap neither counts.
+func visitIntact(data []byte, e extent, fn func(batchRef)) (intact bool) {
+	var held *batchRef // the previous intact batch, until its successor has been seen
+	intact = true
+	for pos := 0; pos < len(data); {
+		info, ok := seglog.ParseEntry(data[pos:], int64(len(data)-pos))
+		if !ok {
+			intact = false
+			break
+		}
+		ref := batchRef{info, pos}
+		switch pos = ref.end(); {
+		case info.Base < e.minBase || info.Last < e.minLast || info.Last >= e.limit ||
+			batch.VerifyEntry(data[ref.pos:pos]) != nil:
+			intact = false
+		case held != nil && info.Base <= held.Last:
+			intact, held = false, nil
+		case held == nil:
+			held = new(ref)
+		default:
+			fn(*held)
+			*held, e.minLast = ref, held.Last+1
+		}
+	}
+	if held != nil {
+		fn(*held)
+	}
+	return intact
+}
+
+// blockOf returns the ith block of a segment from the cache.
+func (rd reader) blockOf(s *tiering.Segment, l *layout, i int, ahead bool) (blockKey, cached[*block]) {
+	t, r := rd.t, rd.r
+	e := extentOf(s, l.blocks, i)
+	key := blockKey{s.ID, e.from, e.to}
+	return key, t.blocks.get(key, &loader[*block]{
+		size: e.to - e.from + l.chunks.Size(), reader: rd.client, ahead: ahead, notify: r.OnRemoteProgress,
+		load: func() (*block, int64, error) {
+			b, err := t.loadBlock(s, l, i)
+			if err != nil {
+				return nil, 0, t.readFailure(r, s, err)
+			}
+			if b.damage != nil { // The cache keeps it only briefly, since the next answer of the store may be right.
+				b.damage = t.readFailure(r, s, b.damage)
+				t.layouts.forget(s.ID)
+			}
+			const refBytes = 48
+			return b, int64(cap(b.data)+refBytes*cap(b.batches)) + l.chunks.Size()/2, b.damage
+		},
+	})
+}
+
+func (t *Tier) loadBlock(s *tiering.Segment, l *layout, i int) (*block, error) {
+	e := extentOf(s, l.blocks, i)
+	data, err := t.readRange(s, l, e.from, e.to)
+	if err != nil {
+		return nil, err
+	}
+	if l.checksum && tiering.BlockChecksum(data) != l.blocks[i].Checksum {
+		return nil, fmt.Errorf("%w: the bytes from position %d to %d fail their checksum", tiering.ErrCorrupt,
+			e.from, e.to)
+	}
+	b, summary := &block{data: data}, &blockSummary{maxTimestamp: -1}
+	intact := visitIntact(data, e, func(ref batchRef) {
+		b.batches = append(b.batches, ref)
+		summary.end, summary.maxTimestamp = ref.Last+1, max(summary.maxTimestamp, ref.MaxTimestamp)
+	})
+	if intact {
+		l.summaries[i].Store(summary)
+		return b, nil
+	}
+	cause := tiering.ErrCorrupt
+	if l.checksum { // The log was damaged before it was copied, so a repair must not wait for a better answer.
+		cause = seglog.ErrCorrupt
+	}
+	b.damage = fmt.Errorf("%w: a batch between position %d and %d is damaged", cause, e.from, e.to)
+	return b, nil
+}
+
+// from returns the batches from the one that holds offset o, up to any damage. It returns the damage if that
+// may hide o, and nothing if the block ends before o.
+func (b *block) from(o batch.Offset) ([]batchRef, error) {
+	first := sort.Search(len(b.batches), func(i int) bool { return b.batches[i].Last >= o })
+	if b.damage == nil {
+		return b.batches[first:], nil
+	}
+	intactTo, next := 0, len(b.data)
+	if first > 0 {
+		intactTo = b.batches[first-1].end()
+	}
+	if first < len(b.batches) {
+		next = b.batches[first].pos
+	}
+	if intactTo != next && (first == len(b.batches) || b.batches[first].Base > o) {
+		return nil, b.damage
+	}
+	end := min(first+1, len(b.batches))
+	for end < len(b.batches) && b.batches[end].pos == b.batches[end-1].end() {
+		end++
+	}
+	return b.batches[first:end], nil
+}
+
+// visit calls fn for the block's batches in a span, and reports whether the span or fn has ended the visit.
+// Damage matters only where it may hide one of them.
+func (b *block) visit(span tier.Span, fn func(batchRef, []byte) (more bool)) (done bool, err error) {
+	for at := span.From; at < span.To; {
+		batches, err := b.from(at)
+		if err != nil || len(batches) == 0 {
+			return false, err
+		}
+		for _, ref := range batches {
+			if at = ref.Last + 1; at > span.To || !fn(ref, b.data[ref.pos:ref.end()]) {
+				return true, nil
+			}
+		}
+	}
+	return true, nil
+}
+
+// countFitting returns how many of the batches a read gets.
+func countFitting(batches []batchRef, r *partition.RemoteRead, bound batch.Offset) (n int) {
+	for n < len(batches) && batches[n].Last < bound &&
+		(batches[n].end()-batches[0].pos <= r.MaxBytes || n == 0 && r.MinOne) {
+		n++
+	}
+	return n
+}

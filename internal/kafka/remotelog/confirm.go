@@ -1,0 +1,88 @@
+package remotelog
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/kalda/kalda/internal/core/tier"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// The metadata does not say in which store a segment is. A broker whose mount is missing, or whose URL
+// differs, has a store of its own. So a replica deletes local segments only when it has seen their copies in
+// its store, and a leader adds a segment only to a store that has the previous one.
+
+// segmentSet is an immutable set of segments' ids.
+type segmentSet map[[16]byte]bool
+
+// ConfirmedEnd implements partition.RemoteTier.
+func (t *Tier) ConfirmedEnd(p *partition.Partition) batch.Offset {
+	r := t.replicaOf(p)
+	if l, known := t.reviewedLineage(r); known {
+		return r.confirmedEnd(l)
+	}
+	return p.LocalStart()
+}
+
+func (r *replica) isConfirmed(s *tier.Segment) bool {
+	set := r.confirmed.Load()
+	return set != nil && (*set)[s.ID]
+}
+
+func (r *replica) confirmedEnd(l *tier.Lineage) batch.Offset {
+	for span := range l.Copied() {
+		if !r.isConfirmed(span.Segment) {
+			return span.From
+		}
+	}
+	return l.CopiedEnd()
+}
+
+// startConfirming starts a task that looks for the copies of the replica's local segments.
+func (t *Tier) startConfirming(r *replica, l *tier.Lineage) {
+	if r.confirmedEnd(l) == l.CopiedEnd() {
+		return
+	}
+	t.start(&r.confirming, &t.confirmers, r, func() error {
+		confirmed := segmentSet{}
+		defer r.confirmed.Store(&confirmed)
+		for span := range l.Copied() {
+			if !r.isConfirmed(span.Segment) {
+				if err := t.checkStored(r, span.Segment); err != nil {
+					t.count(r, func(c *Counters) { c.CopyErrors.Inc() })
+					return err
+				}
+			}
+			confirmed[span.ID] = true
+		}
+		return nil
+	})
+}
+
+// checkPredecessor fails unless the store has the segment that the next copy continues, if there is one.
+func (t *Tier) checkPredecessor(r *replica, l *tier.Lineage) error {
+	if span, found := l.SpanAt(l.CopiedEnd() - 1); found {
+		return t.checkStored(r, span.Segment)
+	}
+	return nil
+}
+
+// checkStored fails unless the store has a segment's manifest, which is written last, or it has expired.
+func (t *Tier) checkStored(r *replica, s *tier.Segment) error {
+	if s.End <= r.LogStart() {
+		return nil
+	}
+	err := t.store.ReadRange(t.ctx, s.Key(t.prefix)+tiering.SuffixManifest, 0, make([]byte, 1))
+	if !errors.Is(err, objectstore.ErrNotFound) {
+		return err
+	}
+	if s.End <= r.LogStart() {
+		return nil
+	}
+	return fmt.Errorf("this broker's store lacks a segment that broker %d has copied. Give all brokers the "+
+		"same store, and move the objects there; or give up the offsets before %d with kafka-delete-records: %w",
+		s.Broker, s.End, err)
+}

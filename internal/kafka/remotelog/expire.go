@@ -1,0 +1,131 @@
+package remotelog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/tier"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// expire applies retention to a partition that is led in leaderEpoch. It only moves the log start. A later
+// round deletes the segments before it, once every replica that can be elected has saved that start.
+func (t *Tier) expire(c *catalog, r *replica, leaderEpoch int32, l *tier.Lineage) error {
+	start, err := t.retainedStart(r, l)
+	if err != nil {
+		return err
+	}
+	if start = min(start, r.HW()); start > l.LogStart {
+		if err := r.AdvanceLogStart(leaderEpoch, start); err != nil {
+			return err
+		}
+		t.cfg.Log.Info("retention expired remote segments", "partition", r.String(), "start", start)
+		t.ScheduleRound()
+		return nil
+	}
+	obsolete := l.Obsolete(batch.Epoch(leaderEpoch), min(r.LowWatermark(), l.LogStart))
+	if err := r.checkLeading(leaderEpoch); err != nil { // A follower's low watermark is only its own start.
+		return err
+	}
+	first := l.FirstAvailable()
+	if len(obsolete) == 0 && first == l.LogStart {
+		return nil
+	}
+	t.start(&r.deleting, &t.deleters, r, func() error {
+		defer t.updateUsage(r)
+		err := r.Log().SaveStart()
+		if err == nil {
+			err = t.deleteSegments(c, r.counters, obsolete)
+		}
+		if err == nil && first > l.LogStart {
+			err = t.skipDeleted(c, r, leaderEpoch, first)
+		}
+		return err
+	})
+	return nil
+}
+
+func (t *Tier) retainedStart(r *replica, l *tier.Lineage) (batch.Offset, error) {
+	cfg, now, copied := r.Config(), t.cfg.Now().UnixMilli(), l.CopiedEnd()
+	uncopied, err := r.Log().BytesFrom(copied)
+	if err != nil || !cfg.Tiering.Enabled {
+		return l.LogStart, err
+	}
+	start := l.RetainedStart(tier.Limits{Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes}, now, uncopied)
+	// Without copies, retention must also reach the local segments that have none. The local retention equals
+	// the total then, unless a broker's default has changed since the topic's settings were checked.
+	if cfg.Tiering.CopyDisabled && start >= copied && cfg.Log.RetentionMs == cfg.RetentionMs &&
+		cfg.Log.RetentionBytes == cfg.RetentionBytes {
+		expired, err := r.Log().Expired(now, r.HW())
+		if expired > copied || err != nil {
+			return expired, err
+		}
+	}
+	return start, nil
+}
+
+// skipDeleted moves the log start to offset first, before which neither tier has records.
+func (t *Tier) skipDeleted(c *catalog, r *replica, leaderEpoch int32, first batch.Offset) error {
+	if err := t.checkDeleted(c, r, first); err != nil {
+		return err
+	}
+	t.cfg.Log.Info("moving the log start past remote segments that no longer exist", "partition", r.String(),
+		"start", first)
+	return r.AdvanceLogStart(leaderEpoch, first)
+}
+
+// checkDeleted is called if the metadata has no segment that leads up to offset first. That is normal if an
+// earlier leader has deleted segments before a replica learned of its log start, or if that replica's
+// retention was ahead when the topic was tiered. But the metadata may also have been lost, so the store must
+// confirm it.
+func (t *Tier) checkDeleted(c *catalog, r *replica, first batch.Offset) error {
+	var found string
+	retention, now := tier.Limits{Ms: r.Config().RetentionMs}, t.cfg.Now().UnixMilli()
+	err := t.store.List(t.ctx, t.prefix+r.id.Folder(), func(key string) {
+		start, id, ok := tiering.ParseKey(key)
+		if !ok || start >= first || !strings.HasSuffix(key, tiering.SuffixManifest) {
+			return
+		}
+		if s := c.segment(id); s == nil || isLive(s) && s.End >= first && !retention.TooOld(s, now) {
+			found = key
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("checking that the offsets before %d were deleted: %w", first, err)
+	}
+	if found != "" {
+		return fmt.Errorf("the metadata has no finished segment for offset %d, but the store has %s. Restore %s, "+
+			"or give up those records with kafka-delete-records", first-1, found, tiering.MetadataTopic)
+	}
+	return nil
+}
+
+// deleteAfterDisabling deletes all remote segments of a partition whose topic is no longer tiered (KIP-950).
+// Its log start is its local start by now.
+func (t *Tier) deleteAfterDisabling(c *catalog, r *replica, role *partition.Role) error {
+	cfg := r.Config()
+	segments, _ := c.segments(r.id)
+	if !role.Leading || cfg.Tiering.Enabled || !cfg.Tiering.DeleteOnDisable || len(segments.All()) == 0 {
+		return nil
+	}
+	if err := r.AdvanceLogStart(role.LeaderEpoch, r.LocalStart()); err != nil {
+		return err
+	}
+	t.start(&r.deleting, &t.deleters, r, func() error {
+		// If tiering is on again, replicas may rely on these segments. So the deletion of all is recorded at
+		// once, after a check that this broker has not fallen behind the cluster's metadata.
+		if slices.ContainsFunc(segments.All(), isLive) {
+			if _, err := t.cfg.CurrentImage(t.ctx); err != nil {
+				return err
+			}
+		}
+		if err := r.checkLeading(role.LeaderEpoch); err != nil || r.Config() != cfg {
+			return err
+		}
+		return t.deleteSegments(c, r.counters, slices.Clone(segments.All()))
+	})
+	return nil
+}

@@ -1,0 +1,138 @@
+package remotelog
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// metadataLog is the leader of one partition of the metadata topic.
+type metadataLog interface {
+	start(ctx context.Context) (batch.Offset, error)
+	// end is the high watermark. A new leader fails the call until that includes all committed records.
+	end(ctx context.Context) (batch.Offset, error)
+	// read returns committed batches from the one that holds an offset. The last may be cut off.
+	read(ctx context.Context, from batch.Offset) ([]byte, error)
+	// append returns when the batch is committed.
+	append(ctx context.Context, data []byte) error
+}
+
+func (t *Tier) leaderOf(c *catalog) (metadataLog, error) {
+	state := t.cfg.Image().TopicByID(c.topic).Partition(c.number)
+	if state == nil || state.Leader == meta.NoNode {
+		return nil, kerr.LeaderNotAvailable
+	}
+	if state.Leader != t.self {
+		id := tiering.Partition{Topic: tiering.MetadataTopic, TopicID: c.topic, Number: c.number}
+		return networkLog{t.replicaClient(id, state.Leader, state.LeaderEpoch, consumerID)}, nil
+	}
+	p := t.cfg.Table().TopicByID(c.topic).Partition(c.number)
+	if p == nil || p.Offline() {
+		return nil, kerr.KafkaStorageError
+	}
+	return localLog{p, state.LeaderEpoch, t.cfg.Now}, nil
+}
+
+// localLog is a metadataLog that this broker leads. A single node may be unable to connect to itself.
+type localLog struct {
+	p     *partition.Partition
+	epoch int32
+	now   func() time.Time
+}
+
+// result returns an error unless code is None and the partition is still led. Reads take no lock.
+func (l localLog) result(code kerr.Code) error {
+	if !l.p.Role().LeadsSince(l.epoch) {
+		return kerr.NotLeaderOrFollower
+	} else if code != kerr.None {
+		return code
+	}
+	return nil
+}
+
+func (l localLog) start(context.Context) (batch.Offset, error) {
+	return l.p.LogStart(), l.result(kerr.None)
+}
+
+func (l localLog) end(context.Context) (batch.Offset, error) {
+	if err := l.result(kerr.None); err != nil {
+		return 0, err
+	}
+	found, code := l.p.OffsetForTimestamp(partition.Latest, partition.ReadUncommitted)
+	return found.Offset, l.result(code)
+}
+
+func (l localLog) read(_ context.Context, from batch.Offset) (data []byte, err error) {
+	s, err := l.p.Log().Read(from, l.p.HW(), fetchBytes, true)
+	if err == nil {
+		defer s.Release()
+		data, err = s.AppendTo(nil)
+	}
+	if err != nil {
+		return nil, l.result(l.p.ReadError(from, err))
+	}
+	return data, l.result(kerr.None)
+}
+
+func (l localLog) append(ctx context.Context, data []byte) error {
+	var n partition.Notifications
+	appended := l.p.AppendClient(data, partition.AppendOptions{AcksAll: true, NowMs: l.now().UnixMilli()}, &n)
+	if n.Wake(); appended.Code != kerr.None {
+		return appended.Code
+	}
+	committed := make(chan kerr.Code, 1)
+	l.p.Await(appended.Epoch, appended.End, func(code kerr.Code) { committed <- code })
+	select {
+	case code := <-committed:
+		return l.result(code)
+	case <-time.After(callTimeout):
+		return kerr.RequestTimedOut
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// networkLog is a metadataLog that another broker leads. It is used as a client would, like Apache's.
+type networkLog struct{ replicaClient }
+
+var errNoAnswer = errors.New("the response lacks the partition")
+
+func (l networkLog) start(ctx context.Context) (batch.Offset, error) {
+	return l.listOffset(ctx, partition.Earliest)
+}
+
+func (l networkLog) end(ctx context.Context) (batch.Offset, error) {
+	return l.listOffset(ctx, partition.Latest)
+}
+
+func (l networkLog) read(ctx context.Context, from batch.Offset) ([]byte, error) {
+	answer, err := l.fetch(ctx, from, -1)
+	return answer.RecordBatches, err
+}
+
+func (l networkLog) append(ctx context.Context, data []byte) error {
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, int32(callTimeout.Milliseconds()/2)
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: l.partition.Topic, TopicID: l.partition.TopicID,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: l.partition.Number, Records: data}},
+	}}
+	resp, err := l.call(ctx, req)
+	if err != nil {
+		return err
+	}
+	for _, topic := range resp.(*kmsg.ProduceResponse).Topics {
+		for _, answer := range topic.Partitions {
+			return errorOf(answer.ErrorCode)
+		}
+	}
+	return errNoAnswer
+}

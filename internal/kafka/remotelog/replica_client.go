@@ -1,0 +1,149 @@
+package remotelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+const (
+	// consumerID is the replica id of a request that does not come from a follower.
+	consumerID = -1
+	// debugReplica is the replica id that followers serve too.
+	debugReplica = -2
+	// fetchBytes is how much of a log is read at a time.
+	fetchBytes = 1 << 20
+	// callTimeout bounds a request to another broker.
+	callTimeout = 10 * time.Second
+)
+
+// replicaClient asks one replica of a partition, usually its leader, in one leader epoch.
+type replicaClient struct {
+	peer        *peer.Client
+	partition   tiering.Partition
+	leaderEpoch int32
+	replicaID   int32
+}
+
+// replicaClient shares one connection to each broker among all callers.
+func (t *Tier) replicaClient(p tiering.Partition, broker meta.NodeID, epoch, replicaID int32) replicaClient {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.clients[broker] == nil {
+		t.clients[broker] = peer.New(peer.Config{
+			Addr: func() (string, error) { return t.cfg.Addr(broker) }, Network: t.cfg.Network, Idempotent: true,
+			ClientID: fmt.Sprintf("broker-%d-remote-log", t.self), Identity: peer.Expect(t.cfg.ClusterID, broker),
+		})
+		if t.closed {
+			t.clients[broker].Close()
+		}
+	}
+	return replicaClient{t.clients[broker], p, epoch, replicaID}
+}
+
+func (c replicaClient) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return c.peer.Call(ctx, req)
+}
+
+func errorOf(code int16) error {
+	if code != 0 {
+		return kerr.Code(code)
+	}
+	return nil
+}
+
+func (c replicaClient) listOffset(ctx context.Context, timestamp int64) (batch.Offset, error) {
+	part := kmsg.NewListOffsetsRequestTopicPartition()
+	part.Partition, part.CurrentLeaderEpoch, part.Timestamp = c.partition.Number, c.leaderEpoch, timestamp
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = c.replicaID
+	req.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: c.partition.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}},
+	}
+	resp, err := c.call(ctx, req)
+	if err != nil {
+		return 0, err
+	}
+	for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for _, answer := range topic.Partitions {
+			return batch.Offset(answer.Offset), errorOf(answer.ErrorCode)
+		}
+	}
+	return 0, errNoAnswer
+}
+
+// hasEpochUpTo reports whether the replica's log has an epoch, and no later one before offset end. A follower
+// does not answer OffsetForLeaderEpoch, but checks the same for a fetch.
+func (c replicaClient) hasEpochUpTo(ctx context.Context, epoch batch.Epoch, end batch.Offset) (bool, error) {
+	if c.replicaID != debugReplica {
+		epochEnd, err := c.epochEnd(ctx, epoch)
+		return epochEnd >= end, err
+	}
+	answer, err := c.fetch(ctx, end, epoch)
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return false, nil
+	}
+	return err == nil && answer.DivergingEpoch.EndOffset < 0, err
+}
+
+// fetch asks for the batches from an offset on. lastEpoch is that of the offset before, or -1.
+func (c replicaClient) fetch(
+	ctx context.Context, from batch.Offset, lastEpoch batch.Epoch,
+) (answer kmsg.FetchResponseTopicPartition, err error) {
+	part := kmsg.NewFetchRequestTopicPartition()
+	part.Partition, part.CurrentLeaderEpoch = c.partition.Number, c.leaderEpoch
+	part.FetchOffset, part.LastFetchedEpoch, part.PartitionMaxBytes = int64(from), int32(lastEpoch), fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.ReplicaState.ID, req.MaxBytes, req.SessionEpoch = c.replicaID, c.replicaID, fetchBytes, -1
+	req.Topics = []kmsg.FetchRequestTopic{{
+		Topic: c.partition.Topic, TopicID: c.partition.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{part},
+	}}
+	resp, err := c.call(ctx, req)
+	if err != nil {
+		return answer, err
+	}
+	for _, topic := range resp.(*kmsg.FetchResponse).Topics {
+		for _, answer := range topic.Partitions {
+			return answer, errorOf(answer.ErrorCode)
+		}
+	}
+	return answer, errNoAnswer
+}
+
+// epochEnd returns the offset up to which the leader's log has an epoch, or -1 if it does not have it.
+func (c replicaClient) epochEnd(ctx context.Context, epoch batch.Epoch) (batch.Offset, error) {
+	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+	part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = c.partition.Number, c.leaderEpoch, int32(epoch)
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = c.replicaID
+	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
+		{Topic: c.partition.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{part}},
+	}
+	resp, err := c.call(ctx, req)
+	if err != nil {
+		return 0, err
+	}
+	for _, topic := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics {
+		for _, answer := range topic.Partitions {
+			if answer.Partition != c.partition.Number {
+				continue
+			}
+			if batch.Epoch(answer.LeaderEpoch) != epoch {
+				answer.EndOffset = -1
+			}
+			return batch.Offset(answer.EndOffset), errorOf(answer.ErrorCode)
+		}
+	}
+	return 0, errNoAnswer
+}

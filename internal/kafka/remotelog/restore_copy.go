@@ -1,0 +1,97 @@
+package remotelog
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/kalda/kalda/internal/core/tier"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// restoreByCopying is for a source whose local log begins inside a remote segment, of which an unclean
+// election has cut off the end. That segment's producer snapshot does not describe the source's log. So the
+// replica restarts before the segment, and copies its batches up to the source's local start. found is false
+// if the remote tier does not have them.
+func (t *Tier) restoreByCopying(
+	r *replica, client replicaClient, source sourceBounds,
+) (found bool, err error) {
+	l, err := t.lineageOfSource(r, client, source)
+	if l == nil {
+		return false, err
+	}
+	whole, rest, ok := l.SinceLastWhole()
+	if !ok {
+		return false, nil
+	}
+	end := source.logStart
+	if whole != nil {
+		end, err = whole.End, t.restartAfter(r, client.leaderEpoch, whole, source)
+	} else {
+		err = r.RestartAfterRemote(client.leaderEpoch, source.localStart, end,
+			&seglog.RemotePrefix{LogStart: end, Producers: batch.AppendProducers(nil, nil)})
+	}
+	appendBatch := func(ref batchRef, data []byte) error {
+		// Remote records are committed. The source's high watermark is not known, so it must end no doubt.
+		fetched := partition.Fetched{Records: data, HighWatermark: math.MaxInt64, LogStart: source.logStart}
+		err := r.AppendFetched(client.leaderEpoch, end, fetched) // It fails if the log was changed meanwhile.
+		end = ref.Last + 1
+		return err
+	}
+	for i := 0; i < len(rest) && err == nil; i++ {
+		err = t.visitSpan(rest[i], appendBatch)
+	}
+	if err == nil && end < source.localStart {
+		err = fmt.Errorf("the remote segments have no records from offset %d to %d", end, source.localStart-1)
+	}
+	return true, err
+}
+
+// lineageOfSource describes a source's log up to its local start, by the epochs of a segment that agrees with
+// it that far. It returns nil if there is none.
+func (t *Tier) lineageOfSource(r *replica, client replicaClient, source sourceBounds) (*tier.Lineage, error) {
+	end := source.localStart
+	segments, _ := t.catalogOf(r.id).segments(r.id)
+	for s := range segments.Holding(end - 1) {
+		if agrees, err := client.hasEpochUpTo(t.ctx, tier.EpochAt(s.Epochs, end-1), end); err != nil {
+			return nil, err
+		} else if !agrees {
+			continue
+		}
+		prefix, err := t.readPrefix(&s.Segment, source.logStart)
+		if err != nil {
+			return nil, err
+		}
+		return &tier.Lineage{
+			Segments: segments, Epochs: toEpochStarts(prefix.Epochs), LogStart: source.logStart, LocalStart: end,
+			LogEnd: end,
+		}, nil
+	}
+	return nil, nil //nolint:nilnil // There is none.
+}
+
+// visitSpan reads a span's batches from the store, past the caches.
+func (t *Tier) visitSpan(span tier.Span, fn func(batchRef, []byte) error) error {
+	s := &span.Segment.Segment
+	l, err := t.loadLayout(s)
+	if err != nil {
+		return err
+	}
+	for i := l.firstBlock(span.From); i < len(l.blocks); i++ {
+		b, err := t.loadBlock(s, l, i)
+		if err != nil {
+			return err
+		}
+		done, damage := b.visit(span, func(ref batchRef, data []byte) bool {
+			err = fn(ref, data)
+			return err == nil
+		})
+		if damage != nil {
+			return fmt.Errorf("%s: %w", s.Key(t.prefix), damage)
+		} else if done {
+			return err
+		}
+	}
+	return nil
+}

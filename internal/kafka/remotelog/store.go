@@ -1,0 +1,30 @@
+package remotelog
+
+import (
+	"fmt"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+)
+
+// OpenStore returns the configured store. It does not contact a server, since a broker must be able to start
+// and serve its local logs while that is down.
+func OpenStore(fsys vfs.FS, c *config.RemoteStore) (store objectstore.Store, err error) {
+	if c.Folder != "" {
+		store, err = objectstore.OpenFolder(fsys, c.Folder)
+	} else {
+		store, err = objectstore.OpenS3(&objectstore.S3Config{
+			Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region, PathStyle: c.PathStyle,
+			StorageClass: c.StorageClass, SkipCertificate: c.SkipCertificate,
+			Credentials: objectstore.CredentialsConfig{
+				Source: c.CredentialsSource, File: c.CredentialsFile, Endpoint: c.CredentialsEndpoint,
+				KeyID: c.KeyID, SecretKey: c.SecretKey, SessionToken: c.SessionToken,
+			},
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("remote storage: %w", err)
+	}
+	return store, nil
+}

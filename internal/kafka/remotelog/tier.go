@@ -1,0 +1,193 @@
+package remotelog
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/quota"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/peer"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// Config is what a Tier needs.
+type Config struct {
+	Node      *config.Server
+	ClusterID string
+	Store     objectstore.Store
+
+	Image   func() *meta.Image
+	Table   func() *partition.Table
+	Network transport.Network
+	// Addr returns the address of a broker's inter-broker listener.
+	Addr func(meta.NodeID) (string, error)
+	// CreateMetadataTopic asks the controller for __remote_log_metadata, and does not wait.
+	CreateMetadataTopic func()
+	// CurrentImage returns metadata that includes everything which was committed before the call.
+	CurrentImage func(context.Context) (*meta.Image, error)
+
+	Now func() time.Time
+	Log *slog.Logger
+}
+
+const (
+	// maxLayoutCache bounds the memory for the layouts of segments, whatever the configuration allows on disk.
+	maxLayoutCache = 16 << 20
+	// maxInheritedCache bounds the memory for aborts across segments. It suffices for about 60,000 segments.
+	maxInheritedCache = 16 << 20
+	// closeWait is how long Close waits for calls that cannot be interrupted, as on a hung network mount.
+	closeWait = 5 * time.Second
+)
+
+// Tier is the remote tier of a broker's partitions. It implements partition.RemoteTier.
+type Tier struct {
+	cfg        Config
+	self       meta.NodeID
+	store      objectstore.Client
+	prefix     string
+	interval   time.Duration // remote.log.manager.task.interval.ms
+	limitedLog *slog.Logger
+
+	copyQuota, fetchQuota                    *partition.Throttle
+	copiers, confirmers, deleters, restorers taskKind
+	readers                                  slots
+	settings                                 atomic.Pointer[settings]
+
+	layouts   *cache[[16]byte, *layout]
+	inherited *cache[spanKey, spanAborts]
+	blocks    *cache[blockKey, *block]
+	totals    Counters
+
+	ctx      context.Context
+	cancel   context.CancelFunc
+	tasks    sync.WaitGroup
+	roundDue chan struct{}
+
+	mu       sync.Mutex
+	closed   bool
+	replicas map[*partition.Partition]*replica
+	topics   map[meta.UUID]*Counters
+	metadata metadataTopic
+	clients  map[meta.NodeID]*peer.Client
+}
+
+// settings are those that can change while the broker runs, and have no other owner.
+type settings struct {
+	fetchWait, listOffsetsTimeout time.Duration
+	startAtLastTiered             bool
+}
+
+// New returns a Tier that does nothing in the background until Start.
+func New(cfg *Config) *Tier {
+	node := cfg.Node
+	t := &Tier{
+		cfg: *cfg, self: meta.NodeID(node.NodeID), prefix: node.RemoteStore.Prefix,
+		interval:   node.Duration("remote.log.manager.task.interval.ms", time.Millisecond),
+		limitedLog: obs.RateLimited(cfg.Log), roundDue: make(chan struct{}, 1),
+		replicas: map[*partition.Partition]*replica{}, topics: map[meta.UUID]*Counters{},
+		clients: map[meta.NodeID]*peer.Client{},
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.store = objectstore.Client{
+		Store: cfg.Store, Timeout: node.Duration("kalda.remote.storage.timeout.ms", time.Millisecond),
+	}
+	// A pause of half the interval skips the rounds that were brought forward, but not the regular one.
+	t.copiers.pause, t.copiers.failure = t.interval/2, "copying a segment to remote storage failed"
+	t.confirmers.pause, t.confirmers.failure = t.interval/2, "keeping local segments: no copy was found"
+	t.deleters.pause, t.deleters.failure = t.interval/2, "expiring remote segments failed"
+	t.restorers.pause, t.restorers.failure = time.Second, "restoring a replica from remote storage failed"
+	throttle := func(samples, seconds string) *partition.Throttle {
+		return partition.NewThrottle(quota.Window{
+			Samples: node.Int(samples), Each: node.Duration(seconds, time.Second), Prompt: true,
+		})
+	}
+	t.copyQuota = throttle("remote.log.manager.copy.quota.window.num",
+		"remote.log.manager.copy.quota.window.size.seconds")
+	t.fetchQuota = throttle("remote.log.manager.fetch.quota.window.num",
+		"remote.log.manager.fetch.quota.window.size.seconds")
+	pending := node.Int("remote.log.reader.max.pending.tasks")
+	t.layouts = newCache[[16]byte, *layout](pending, t.spawnRead)
+	t.inherited = newCache[spanKey, spanAborts](pending, t.spawnRead)
+	t.inherited.setLimit(maxInheritedCache)
+	t.blocks = newCache[blockKey, *block](pending, t.spawnRead)
+	t.blocks.setLimit(node.Int64("kalda.remote.cache.bytes"))
+	t.ApplySettings(node.Scope)
+	return t
+}
+
+// ApplySettings takes over the settings that can change while the broker runs.
+func (t *Tier) ApplySettings(s config.Scope) {
+	copyRate := s.Int64("remote.log.manager.copy.max.bytes.per.second")
+	if limit := t.cfg.Node.RemoteStore.UploadRate; limit > 0 {
+		copyRate = min(copyRate, limit)
+	}
+	t.copyQuota.SetRate(copyRate)
+	t.fetchQuota.SetRate(s.Int64("remote.log.manager.fetch.max.bytes.per.second"))
+	t.copiers.resize(s.Int("remote.log.manager.copier.thread.pool.size"))
+	t.confirmers.resize(s.Int("remote.log.manager.follower.thread.pool.size"))
+	t.deleters.resize(s.Int("remote.log.manager.expiration.thread.pool.size"))
+	t.readers.resize(s.Int("remote.log.reader.threads"))
+	t.restorers.resize(s.Int("remote.log.reader.threads"))
+	t.layouts.setLimit(min(s.Int64("remote.log.index.file.cache.total.size.bytes"), maxLayoutCache))
+	t.settings.Store(&settings{
+		fetchWait:          s.Duration("remote.fetch.max.wait.ms", time.Millisecond),
+		listOffsetsTimeout: s.Duration("remote.list.offsets.request.timeout.ms", time.Millisecond),
+		startAtLastTiered:  s.Bool("follower.fetch.last.tiered.offset.enable"),
+	})
+}
+
+// FetchWait is how long a fetch without other records waits for remote ones.
+func (t *Tier) FetchWait() time.Duration { return t.settings.Load().fetchWait }
+
+// ListOffsetsTimeout is how long a look-up by time waits, unless its request says.
+func (t *Tier) ListOffsetsTimeout() time.Duration { return t.settings.Load().listOffsetsTimeout }
+
+// Start starts the rounds.
+func (t *Tier) Start() { t.spawn(t.runRounds) }
+
+// spawn runs a task that ends when t.ctx does. After Close it does nothing.
+func (t *Tier) spawn(task func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed {
+		t.tasks.Go(task)
+	}
+}
+
+// spawnRead runs a load of a cache, when fewer than remote.log.reader.threads are running.
+func (t *Tier) spawnRead(load func()) {
+	t.spawn(func() { t.readers.run(t.ctx, load) })
+}
+
+// Close interrupts all work. The next leader finds the copies that were under way.
+func (t *Tier) Close() {
+	t.cancel()
+	t.mu.Lock()
+	t.closed = true
+	for _, c := range t.clients {
+		c.Close()
+	}
+	t.mu.Unlock()
+	done := make(chan struct{})
+	go func() {
+		t.tasks.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(closeWait):
+		t.cfg.Log.Warn("stopping although a call to remote storage has not returned")
+	}
+}
+
+func identityOf(p *partition.Partition) tiering.Partition {
+	return tiering.Partition{Topic: p.Topic(), TopicID: p.ID(), Number: p.Number()}
+}

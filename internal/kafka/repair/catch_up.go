@@ -1,0 +1,185 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+const (
+	// catchUpInterval is the pause after a pass that only waited for other replicas.
+	catchUpInterval = 50 * time.Millisecond
+	// stalledInterval is the pause between the steps of a partition that may have to wait for an operator.
+	stalledInterval = time.Second
+	// restoreInterval is the pause between the steps of a partition that waits for remote storage.
+	restoreInterval = 200 * time.Millisecond
+)
+
+const overrideAdvice = "to lead with what the running replicas have, and risk losing acknowledged records, " +
+	"set unclean.leader.election.enable=true on the topic"
+
+// catchUpLoop drives the replica.Recovery of elected replicas.
+func (r *repairer) catchUpLoop(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.Elected:
+			r.catchUpAll(ctx)
+		}
+	}
+}
+
+// stall is the reported state of a partition whose recovery does not progress.
+type stall struct {
+	leaderEpoch int32
+	action      replica.RecoveryAction
+	retryAt     time.Time
+}
+
+// catchUpAll makes passes over the partitions, a step for each, until none is catching up.
+func (r *repairer) catchUpAll(ctx context.Context) {
+	sources := r.newSources()
+	defer sources.close()
+	r.stalls = map[*partition.Partition]stall{}
+	for pending, pause := true, time.Duration(0); pending && clock.Sleep(ctx.Done(), pause); {
+		pending, pause = false, catchUpInterval
+		for p := range r.replicated {
+			if role := p.Role(); role.CatchingUp && ctx.Err() == nil {
+				pending = true
+				if !time.Now().Before(r.stalls[p].retryAt) && r.catchUp(ctx, p, role, sources) {
+					pause = 0
+				}
+			}
+		}
+		sources.forgetErrors()
+	}
+}
+
+// catchUp takes one step for a partition, and reports whether its log has changed.
+func (r *repairer) catchUp(
+	ctx context.Context, p *partition.Partition, role *partition.Role, s *sources,
+) bool {
+	epoch := role.LeaderEpoch
+	local, err := p.FetchPosition(epoch)
+	if err != nil {
+		return false
+	}
+	var ids []meta.NodeID
+	p.WhileCatchingUp(epoch, func(rec *replica.Recovery, v *replica.View) {
+		ids = rec.Sources(v, role.Partition, local)
+	})
+	answers, offers := map[meta.NodeID]answer{}, map[meta.NodeID]replica.Offer{}
+	var failures error
+	for _, id := range ids {
+		if answers[id], err = s.ask(ctx, id, p, epoch, local); err != nil {
+			failures = errors.Join(failures, err)
+		}
+		offers[id] = answers[id].Offer
+	}
+	step := replica.RecoveryStep{Action: replica.RecoveryWait}
+	var source answer
+	p.WhileCatchingUp(epoch, func(rec *replica.Recovery, v *replica.View) {
+		step = rec.Plan(v, role.Partition, local, offers)
+		source = answers[step.Source]
+		if start := rec.LeaderStart(step.Source); start >= 0 { // A withdrawn replica has reported none.
+			source.logStart = min(source.logStart, start)
+		}
+	})
+	switch step.Action {
+	case replica.RecoveryWait, replica.RecoveryConflict:
+		r.reportStall(p, epoch, step, failures)
+		return false
+	case replica.RecoveryRestore:
+		// It runs in the background, and logs its failures. The source is not given up for those: it is intact,
+		// and leading without it would delete the partition's remote segments.
+		if r.Restore != nil {
+			r.Restore(p, epoch, step.Source)
+		}
+		r.stalls[p] = stall{epoch, step.Action, time.Now().Add(restoreInterval)}
+		return false
+	case replica.RecoveryLead:
+		// This only moves the log start. The partition reports a failure, and the next pass tries again.
+		if step.Offset <= local.LogStart || p.AppendFetched(epoch, local.LogEnd,
+			partition.Fetched{HighWatermark: step.Offset, LogStart: step.Offset}) == nil {
+			r.finishCatchUp(p, epoch, step.Missing)
+		}
+		return false
+	}
+	if err = applyStep(p, epoch, local, step, source); seglog.LacksSpace(err) {
+		r.limitedLog.Error("partition waits for disk space, to copy records that its leader may have lost",
+			"partition", p.String(), "replica", step.Source, "error", err,
+			"advice", "free space in its log directory; or, "+overrideAdvice)
+	} else if err != nil {
+		r.limitedLog.Warn("copying from another replica failed; retrying", "partition", p.String(),
+			"replica", step.Source, "error", err)
+	}
+	p.WhileCatchingUp(epoch, func(rec *replica.Recovery, v *replica.View) {
+		if err != nil {
+			rec.OnCopyFailed(v, step.Source)
+		} else {
+			rec.OnCopied(step.Source)
+		}
+	})
+	return err == nil
+}
+
+// applyStep changes a log that stands at local, as a follower of the step's source would.
+func applyStep(
+	p *partition.Partition, epoch int32, local replica.Position, step replica.RecoveryStep, a answer,
+) error {
+	switch step.Action {
+	case replica.RecoveryReset:
+		return p.ResetToLeader(epoch, step.Offset, step.Offset)
+	case replica.RecoveryTruncate:
+		return p.TruncateDiverged(epoch, a.diverging)
+	}
+	records, _, err := entriesBefore(a.records, local.LogEnd, step.Offset)
+	if err != nil {
+		return err
+	}
+	// An empty log that starts inside a batch goes back to the batch's base. The source may have missed the
+	// deletion, so the local start is applied again.
+	start := max(a.logStart, local.LogStart)
+	return p.AppendFetched(epoch, local.LogEnd, partition.Fetched{
+		Records: records, HighWatermark: max(a.HighWatermark, start), LogStart: start,
+	})
+}
+
+func (r *repairer) finishCatchUp(p *partition.Partition, epoch int32, missing []meta.NodeID) {
+	if len(missing) > 0 {
+		r.Log.Warn("leading without having heard from all replicas; records that only they hold are lost",
+			"partition", p.String(), "replicas", missing)
+	}
+	r.Log.Info("caught up with the other replicas before leading", "partition", p.String(), "logEnd", p.LEO())
+	delete(r.stalls, p)
+	r.OnCaughtUp(p, epoch)
+}
+
+// reportStall tells the operator why a partition does not serve, once for each leader epoch and cause.
+func (r *repairer) reportStall(p *partition.Partition, epoch int32, step replica.RecoveryStep, cause error) {
+	if !step.Stalled {
+		return
+	}
+	last, known := r.stalls[p]
+	r.stalls[p] = stall{epoch, step.Action, time.Now().Add(stalledInterval)}
+	log := r.Log.With("partition", p.String(), "advice", overrideAdvice)
+	switch {
+	case known && last.leaderEpoch == epoch && last.action == step.Action:
+	case step.Action == replica.RecoveryConflict:
+		log.Error("partition waits for an operator: its leader may have lost records, and cannot tell "+
+			"which of the other replicas' records were committed in their place", "offset", step.Offset)
+	case cause != nil:
+		log.Error("partition waits for replicas that cannot send records which its leader lacks",
+			"replicas", step.Missing, "error", cause)
+	default:
+		log.Error("partition waits for replicas that are down, because its leader may have lost records",
+			"replicas", step.Missing)
+	}
+}

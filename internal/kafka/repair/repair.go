@@ -1,0 +1,230 @@
+// Package repair finds damaged batches in replicated logs and replaces them with another replica's copy.
+//
+// Only the damaged range is fetched, and nothing intact is truncated. So a leader repairs itself as a
+// follower does, and replicas that are damaged in different places all become whole again. Damage is found by
+// recovery, by readers, where a follower makes no progress, and by a throttled scrub of all replicated logs.
+// A replica whose repair does not succeed at once leaves the ISR until it does: see replica.Damage.
+//
+// It also restores the end of a log that a crash has shortened, when that replica is elected leader, and
+// passes the leader's log start to a replica that has stopped following because its disk is full.
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/replica"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// Config is what Run needs.
+type Config struct {
+	ClusterID string
+	NodeID    meta.NodeID
+	Network   transport.Network
+	// Addr returns the address of a broker's inter-broker listener.
+	Addr func(meta.NodeID) (string, error)
+	// Table returns the hosted partitions.
+	Table func() *partition.Table
+	// OnDamage is called when the result of HasLocalDamage or Withdrawn may have changed for a partition.
+	OnDamage func(*partition.Partition)
+	// OnRepaired is called after a range has been replaced.
+	OnRepaired func(*partition.Partition)
+	// Elected signals that a partition has been elected, and has begun to catch up.
+	Elected <-chan struct{}
+	// OnCaughtUp is called when such a partition may lead.
+	OnCaughtUp func(p *partition.Partition, leaderEpoch int32)
+	// Restore starts to move such a partition past the offsets that a source has only in remote storage. It is
+	// nil without tiered storage.
+	Restore func(p *partition.Partition, leaderEpoch int32, source meta.NodeID)
+	// NeedLeaderEnd signals that a follower in doubt wants to know where its leader's log ends.
+	NeedLeaderEnd <-chan struct{}
+	// ZooKeeper says that the cluster is in ZooKeeper mode.
+	ZooKeeper bool
+	// OnDegradedDisk reports whether an online partition's disk is full or stalled.
+	OnDegradedDisk func(*partition.Partition) bool
+	// ScrubRate is kalda.log.scrub.bytes.per.second. 0 turns the scrub off.
+	ScrubRate int64
+	Log       *slog.Logger
+}
+
+const (
+	checkInterval = 2 * time.Second
+	retryInterval = 10 * time.Second // after a round in which a repair failed
+)
+
+type repairer struct {
+	Config
+	limitedLog *slog.Logger
+	lagging    map[position]followerCheck     // the offsets that lagging followers were about to fetch
+	stalls     map[*partition.Partition]stall // owned by catchUpLoop
+}
+
+type position struct {
+	partition *partition.Partition
+	offset    batch.Offset
+}
+
+// Run scrubs and repairs until stop is closed.
+func Run(stop <-chan struct{}, cfg Config) {
+	r := &repairer{Config: cfg, limitedLog: obs.RateLimited(cfg.Log)}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() { r.repairLoop(ctx) })
+	wg.Go(func() { r.catchUpLoop(ctx) })
+	wg.Go(func() { r.leaderEndLoop(ctx) })
+	if cfg.ZooKeeper {
+		wg.Go(func() { r.logStartLoop(ctx) })
+	}
+	if cfg.ScrubRate > 0 {
+		wg.Go(func() { r.scrubLoop(ctx) })
+	}
+	<-stop
+	cancel()
+	wg.Wait()
+}
+
+// replicated iterates over the online partitions that have other replicas.
+func (r *repairer) replicated(yield func(*partition.Partition) bool) {
+	for p := range r.Table().Partitions() {
+		if len(p.Role().Replicas) > 1 && !p.Offline() && !yield(p) {
+			return
+		}
+	}
+}
+
+func (r *repairer) repairLoop(ctx context.Context) {
+	for pause := checkInterval; clock.Sleep(ctx.Done(), pause); {
+		pause = checkInterval
+		r.checkStuckFollowers()
+		r.checkSlowestConsumers()
+		for p := range r.replicated {
+			if !r.repairAll(ctx, p) {
+				pause = retryInterval
+			}
+		}
+	}
+}
+
+// repairAll tries to fill each hole of a partition, and records the state of those that remain. It returns
+// false if a repair failed.
+func (r *repairer) repairAll(ctx context.Context, p *partition.Partition) (ok bool) {
+	holes := p.Log().Holes()
+	if len(holes) == 0 {
+		return true
+	}
+	r.OnDamage(p) // A replica that does not answer must not keep this follower in the ISR.
+	defer r.OnDamage(p)
+	ok, failed := true, partition.FailedRepairs{}
+	for _, hole := range holes {
+		role := p.Role()
+		last, known := p.FailedRepairs()[hole]
+		if known {
+			failed[hole] = last
+		}
+		if copies, err := r.repair(ctx, p, role, hole); err != nil && ctx.Err() == nil {
+			damage := replica.AssessDamage(last.Damage, copies)
+			ok, failed[hole] = false, partition.FailedRepair{
+				Damage: damage, LeaderEpoch: role.LeaderEpoch, Withdraw: replica.ShouldWithdraw(damage, copies),
+			}
+			r.limitedLog.Error("cannot repair damaged records yet", "partition", p.String(),
+				"firstOffset", hole.First, "lastOffset", hole.Next-1, "error", err)
+		}
+	}
+	p.SetFailedRepairs(failed)
+	return ok
+}
+
+// repair fills a hole from another replica. If that fails, it returns their answers.
+func (r *repairer) repair(
+	ctx context.Context, p *partition.Partition, role *partition.Role, hole *seglog.HoleError,
+) (copies []replica.Copy, failures error) {
+	if !p.CanRepair(role, hole) {
+		return nil, nil
+	}
+	for c := range r.fetchCopies(ctx, p, role, hole) {
+		fetched, err := c.err == nil, c.err
+		if fetched {
+			err = p.Repair(role.LeaderEpoch, hole, c.entries)
+		}
+		if err == nil {
+			r.Log.Info("repaired damaged records from another replica", "partition", p.String(),
+				"firstOffset", hole.First, "lastOffset", hole.Next-1, "replica", c.from)
+			r.OnRepaired(p)
+			return nil, nil
+		}
+		copies = append(copies, replica.Copy{
+			State: copyState(fetched, err), InSync: role.InISR(c.from), Leader: c.from == role.Leader,
+		})
+		failures = errors.Join(failures, fmt.Errorf("replica %d: %w", c.from, err))
+	}
+	return copies, failures
+}
+
+// fetchedCopy is one replica's answer for the offsets of a hole.
+type fetchedCopy struct {
+	from    meta.NodeID
+	entries []byte
+	err     error
+}
+
+// fetchCopies asks the other replicas in turn, those in sync first. Copies of another size than the hole
+// come last: that replica has compacted differently, or damage to a base offset hides a batch there.
+func (r *repairer) fetchCopies(
+	ctx context.Context, p *partition.Partition, role *partition.Role, hole *seglog.HoleError,
+) iter.Seq[fetchedCopy] {
+	return func(yield func(fetchedCopy) bool) {
+		mayDiverge := role.Following && hole.Next > p.HW()
+		var later []fetchedCopy
+		for _, id := range slices.Concat(role.ISR, slices.DeleteFunc(slices.Clone(role.Replicas), role.InISR)) {
+			if id == r.NodeID {
+				continue
+			}
+			c := fetchedCopy{from: id}
+			c.entries, c.err = r.fetchRange(ctx, id, p, role.LeaderEpoch, hole)
+			if c.err == nil && (mayDiverge || !role.InISR(id)) {
+				c.err = checkEpochs(c.entries, p.Log().EpochAt)
+			}
+			if c.err == nil && int64(len(c.entries)) != hole.End-hole.Pos {
+				later = append(later, c)
+			} else if !yield(c) {
+				return
+			}
+		}
+		for _, c := range later {
+			if !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// copyState tells what the error of a repair shows about the replica that was asked.
+func copyState(fetched bool, err error) replica.CopyState {
+	switch {
+	case errors.Is(err, batch.ErrCorrupt):
+		return replica.CopyDamaged
+	case fetched:
+		return replica.CopyIntact
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return replica.CopyAbsent
+	case errors.Is(err, errUncommitted):
+		return replica.CopyUncommitted
+	case errors.Is(err, errUnverified):
+		return replica.CopyUnverified
+	}
+	return replica.CopyUnknown
+}

@@ -1,0 +1,136 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+const (
+	scrubStep = 1 << 20  // bytes between pauses
+	seekCost  = 64 << 10 // the least that a step counts for, so that many small logs are paced too
+	// Between two passes the scrub rests for restFactor times as long as the last one took, at least minRest.
+	restFactor = 10
+	minRest    = time.Minute
+)
+
+// scrubLoop verifies all replicated logs again and again. Fetches are sent straight from the file, so without
+// it only a consumer would notice damage, perhaps after the last good copy has gone.
+func (r *repairer) scrubLoop(ctx context.Context) {
+	for rest := checkInterval / 2; clock.Sleep(ctx.Done(), rest); {
+		began, unpaced := time.Now(), int64(0)
+		parts := slices.Collect(r.replicated)
+		for _, i := range rand.Perm(len(parts)) { // so that frequent restarts do not starve the last ones
+			p := parts[i]
+			for at, end := p.LogStart(), p.LEO(); at < min(end, p.LEO()) && !p.Offline(); {
+				var read int64
+				at, read = r.scrub(p, at)
+				if unpaced += max(read, seekCost); unpaced < scrubStep {
+					continue
+				}
+				if unpaced = 0; !clock.Sleep(ctx.Done(), scrubStep*time.Second/time.Duration(r.ScrubRate)) {
+					return
+				}
+			}
+		}
+		rest = max(minRest, restFactor*time.Since(began))
+	}
+}
+
+// scrub verifies one step of a log. The log reports the damage that it finds.
+func (r *repairer) scrub(p *partition.Partition, from batch.Offset) (next batch.Offset, read int64) {
+	next, read, err := p.Log().Scrub(from, scrubStep)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, seglog.ErrClosed) { // else deleted
+		r.limitedLog.Error("cannot verify a log", "partition", p.String(), "offset", from, "error", err)
+	}
+	return next, read
+}
+
+const (
+	// maxFollowerSteps bounds the steps for one stuck follower. They cover a fetch of about 30 MiB.
+	maxFollowerSteps = 32
+	// followerBudget bounds the bytes of one round. A follower that is cut off lags everywhere.
+	followerBudget = 8 * scrubStep
+)
+
+// followerCheck is how far the log has been verified from a lagging follower's offset.
+type followerCheck struct {
+	steps     int
+	next      batch.Offset
+	fetchedAt time.Time // the latest fetch from that offset
+	retrying  bool      // There was a fetch in the last round, so the follower is not merely cut off.
+}
+
+// rank is lower for the checks that go first.
+func (c followerCheck) rank() int {
+	if c.retrying {
+		return c.steps
+	}
+	return maxFollowerSteps + c.steps
+}
+
+// checkStuckFollowers verifies one more step of what a follower has not got past since the previous round.
+// Followers refuse a bad checksum, and the protocol gives them no way to say so. Apache's refuse the whole
+// response, so the damage may lie well after their offset.
+func (r *repairer) checkStuckFollowers() {
+	lagging := map[position]followerCheck{}
+	for p := range r.replicated {
+		for _, f := range p.LaggingFollowers() {
+			at := position{p, f.LogEnd}
+			if other, ok := lagging[at]; ok && other.fetchedAt.After(f.FetchedAt) {
+				continue
+			}
+			check, stuck := r.lagging[at]
+			if !stuck {
+				check.next = f.LogEnd
+			}
+			check.retrying, check.fetchedAt = f.FetchedAt.After(check.fetchedAt), f.FetchedAt
+			lagging[at] = check
+		}
+	}
+	var due []position
+	for at, check := range lagging {
+		if _, stuck := r.lagging[at]; stuck && check.steps < maxFollowerSteps {
+			due = append(due, at)
+		}
+	}
+	slices.SortFunc(due, func(a, b position) int { return lagging[a].rank() - lagging[b].rank() })
+	for budget := int64(followerBudget); budget > 0 && len(due) > 0; due = due[1:] {
+		check := lagging[due[0]]
+		next, read := r.scrub(due[0].partition, check.next)
+		check.steps, check.next = check.steps+1, next
+		lagging[due[0]] = check
+		budget -= max(read, seekCost)
+	}
+	r.lagging = lagging
+}
+
+// maxConsumerChecks is how many partitions checkSlowestConsumers picks in one round.
+const maxConsumerChecks = 4
+
+// checkSlowestConsumers verifies one step from the lowest offset that was fetched. A consumer cannot get past
+// a bad checksum and cannot report it, and the scrub of a large disk may take days to get there.
+func (r *repairer) checkSlowestConsumers() {
+	var fetched []*partition.Partition
+	for p := range r.Table().Partitions() { // Without another replica, damage is still logged and withheld.
+		if p.LowestRead() >= 0 && !p.Offline() {
+			fetched = append(fetched, p)
+		}
+	}
+	for _, i := range rand.Perm(len(fetched))[:min(len(fetched), maxConsumerChecks)] {
+		p := fetched[i]
+		from := p.LowestRead()
+		p.ForgetReads()
+		if next, read := r.scrub(p, from); read < scrubStep {
+			r.scrub(p, next) // A step ends before damage, and the next one reports it.
+		}
+	}
+}

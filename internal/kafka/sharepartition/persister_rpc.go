@@ -1,0 +1,207 @@
+package sharepartition
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/share"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/interbroker"
+)
+
+// stateBatch is requests of one kind, for one group, about distinct partitions: what fits into one RPC.
+type stateBatch struct {
+	call    interbroker.Call
+	group   string
+	byTopic map[meta.UUID][]share.Input
+	answers map[ID]*share.Answer
+}
+
+// stateRPC returns the API that carries in and the method that sends it.
+func stateRPC(in share.Input) (kmsg.Key, func(*stateBatch)) {
+	switch in.(type) {
+	case *share.Initialize:
+		return kmsg.InitializeShareGroupState, (*stateBatch).sendInitialize
+	case *share.Read:
+		return kmsg.ReadShareGroupState, (*stateBatch).sendRead
+	case *share.Write:
+		return kmsg.WriteShareGroupState, (*stateBatch).sendWrite
+	case *share.Delete:
+		return kmsg.DeleteShareGroupState, (*stateBatch).sendDelete
+	case *share.Summary:
+		return kmsg.ReadShareGroupStateSummary, (*stateBatch).sendSummary
+	}
+	panic(fmt.Sprintf("sharepartition: no RPC for %T", in))
+}
+
+// sendStateRequests sends the first request and those that fit with it. Requests about one share partition
+// keep their order.
+func sendStateRequests(call interbroker.Call, requests []stateRequest) (deferred []stateRequest) {
+	b := &stateBatch{
+		call: call, group: requests[0].key.Group,
+		byTopic: map[meta.UUID][]share.Input{}, answers: map[ID]*share.Answer{},
+	}
+	api, send := stateRPC(requests[0].in)
+	seen := map[share.Key]bool{}
+	var sent []stateRequest
+	for _, r := range requests {
+		if kind, _ := stateRPC(r.in); kind != api || r.key.Group != b.group || seen[r.key] {
+			deferred = append(deferred, r)
+		} else {
+			b.byTopic[r.key.TopicID], sent = append(b.byTopic[r.key.TopicID], r.in), append(sent, r)
+		}
+		seen[r.key] = true
+	}
+	send(b)
+	for _, r := range sent {
+		r.done(cmp.Or(b.answers[ID{r.key.TopicID, r.key.Partition}], r.in.Reject(kerr.CoordinatorNotAvailable)))
+	}
+	return deferred
+}
+
+// answer records a partition's outcome and returns its state for the caller to fill in.
+func (b *stateBatch) answer(id ID, code int16, message *string) *record.ShareState {
+	a := &share.Answer{Code: kerr.Code(code)}
+	if code != 0 && message != nil {
+		a.Message = *message
+	}
+	b.answers[id] = a
+	return &a.State
+}
+
+func (b *stateBatch) sendInitialize() {
+	req := &kmsg.InitializeShareGroupStateRequest{GroupID: b.group}
+	for id, inputs := range b.byTopic {
+		t := kmsg.InitializeShareGroupStateRequestTopic{TopicID: id}
+		for _, input := range inputs {
+			in := input.(*share.Initialize)
+			t.Partitions = append(t.Partitions, kmsg.InitializeShareGroupStateRequestTopicPartition{
+				Partition: in.Partition, StateEpoch: in.StateEpoch, StartOffset: in.Start,
+			})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := b.call(req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.InitializeShareGroupStateResponse).Topics {
+		for _, p := range t.Partitions {
+			b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+		}
+	}
+}
+
+func (b *stateBatch) sendRead() {
+	req := &kmsg.ReadShareGroupStateRequest{GroupID: b.group}
+	for id, inputs := range b.byTopic {
+		t := kmsg.ReadShareGroupStateRequestTopic{TopicID: id}
+		for _, input := range inputs {
+			in := input.(*share.Read)
+			t.Partitions = append(t.Partitions, kmsg.ReadShareGroupStateRequestTopicPartition{
+				Partition: in.Partition, LeaderEpoch: in.LeaderEpoch,
+			})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := b.call(req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.ReadShareGroupStateResponse).Topics {
+		for _, p := range t.Partitions {
+			state := b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+			state.StateEpoch, state.StartOffset = p.StateEpoch, p.StartOffset
+			for _, s := range p.StateBatches {
+				state.Batches = append(state.Batches, record.ShareBatch{
+					First: s.FirstOffset, Last: s.LastOffset, State: s.DeliveryState, DeliveryCount: s.DeliveryCount,
+				})
+			}
+		}
+	}
+}
+
+func (b *stateBatch) sendWrite() {
+	req := &kmsg.WriteShareGroupStateRequest{GroupID: b.group}
+	for id, inputs := range b.byTopic {
+		t := kmsg.WriteShareGroupStateRequestTopic{TopicID: id}
+		for _, input := range inputs {
+			in := input.(*share.Write)
+			t.Partitions = append(t.Partitions, kmsg.WriteShareGroupStateRequestTopicPartition{
+				Partition: in.Partition, StateEpoch: in.StateEpoch, LeaderEpoch: in.LeaderEpoch,
+				StartOffset: in.Start, DeliveryCompleteCount: in.Complete, StateBatches: encodeBatches(in.Batches),
+			})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := b.call(req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.WriteShareGroupStateResponse).Topics {
+		for _, p := range t.Partitions {
+			b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+		}
+	}
+}
+
+func (b *stateBatch) sendDelete() {
+	req := &kmsg.DeleteShareGroupStateRequest{GroupID: b.group}
+	for id, inputs := range b.byTopic {
+		t := kmsg.DeleteShareGroupStateRequestTopic{TopicID: id}
+		for _, input := range inputs {
+			in := input.(*share.Delete)
+			t.Partitions = append(t.Partitions, kmsg.DeleteShareGroupStateRequestTopicPartition{
+				Partition: in.Partition,
+			})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := b.call(req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.DeleteShareGroupStateResponse).Topics {
+		for _, p := range t.Partitions {
+			b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+		}
+	}
+}
+
+func (b *stateBatch) sendSummary() {
+	req := &kmsg.ReadShareGroupStateSummaryRequest{GroupID: b.group}
+	for id, inputs := range b.byTopic {
+		t := kmsg.ReadShareGroupStateSummaryRequestTopic{TopicID: id}
+		for _, input := range inputs {
+			in := input.(*share.Summary)
+			t.Partitions = append(t.Partitions, kmsg.ReadShareGroupStateSummaryRequestTopicPartition{
+				Partition: in.Partition,
+			})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := b.call(req)
+	if err != nil {
+		return
+	}
+	for _, t := range resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics {
+		for _, p := range t.Partitions {
+			state := b.answer(ID{t.TopicID, p.Partition}, p.ErrorCode, p.ErrorMessage)
+			state.StateEpoch, state.LeaderEpoch = p.StateEpoch, p.LeaderEpoch
+			state.StartOffset, state.DeliveryComplete = p.StartOffset, p.DeliveryCompleteCount
+		}
+	}
+}
+
+func encodeBatches(in []record.ShareBatch) (out []kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch) {
+	for _, s := range in {
+		out = append(out, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{
+			FirstOffset: s.First, LastOffset: s.Last, DeliveryState: s.State, DeliveryCount: s.DeliveryCount,
+		})
+	}
+	return out
+}

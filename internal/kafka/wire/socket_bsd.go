@@ -1,0 +1,17 @@
+//go:build unix && !linux
+
+package wire
+
+import (
+	"net"
+
+	"github.com/kalda/kalda/internal/transport"
+)
+
+func sendBytes(fd int, b []byte, _ bool) (int, error) { return transport.WriteNonBlocking(fd, b) }
+
+func (c *Conn) sendFile(f FileRange) error { return c.copyFile(f, 0) }
+
+func (c *Conn) sendReady(int) bool { return true }
+
+func limitUnsentBytes(*net.TCPConn) {}

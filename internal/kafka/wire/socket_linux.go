@@ -1,0 +1,80 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// msgMore keeps the kernel from sending a short packet when a range of a file follows.
+const msgMore = 0x8000
+
+func sendBytes(fd int, b []byte, more bool) (int, error) {
+	if more {
+		return syscall.SendmsgN(fd, b, nil, nil, msgMore)
+	}
+	return transport.WriteNonBlocking(fd, b)
+}
+
+// maxSendfile is what one call is asked for: Linux moves at most this much.
+const maxSendfile = 0x7ffff000
+
+// sendFile sends a range from the page cache to the socket.
+func (c *Conn) sendFile(f FileRange) error {
+	if _, _, ok := f.Descriptor(); !ok || c.raw == nil || c.tls != nil || f.Len() == 0 {
+		return c.copyFile(f, 0)
+	}
+	c.io.file, c.io.off, c.io.err = f, 0, nil
+	err := c.raw.Write(c.io.onWrite)
+	c.io.file = nil
+	if err == nil {
+		err = c.io.err
+	}
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOSYS) { // The file system lacks sendfile.
+		return c.copyFile(f, c.io.off)
+	}
+	return err
+}
+
+func (c *Conn) sendReady(fd int) bool {
+	f := c.io.file
+	src, base, _ := f.Descriptor()
+	for c.io.off < f.Len() {
+		pos := base + int64(c.io.off)
+		n, err := syscall.Sendfile(fd, int(src), &pos, min(f.Len()-c.io.off, maxSendfile))
+		switch {
+		case n > 0:
+			c.io.off += n
+		case errors.Is(err, syscall.EAGAIN):
+			c.recordActivity()
+			return false
+		case err == nil:
+			c.io.err = fmt.Errorf("reading the log for a reply: %w", io.ErrUnexpectedEOF)
+			return true
+		case !errors.Is(err, syscall.EINTR):
+			c.io.err = err
+			return true
+		}
+	}
+	return true
+}
+
+// maxUnsentBytes bounds the bytes that wait in a socket whose send buffer the kernel sizes. Bytes in flight
+// are not counted, so it does not limit the rate on a long link.
+const maxUnsentBytes = 512 << 10
+
+// limitUnsentBytes keeps slow readers from filling send buffers of megabytes each. A thousand of those reach
+// the kernel's limit for all of TCP, and then every connection of the machine loses packets.
+func limitUnsentBytes(tcp *net.TCPConn) {
+	if raw, err := tcp.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // Without the option, the connection still works.
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
+		})
+	}
+}

@@ -1,0 +1,319 @@
+package zkbroker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/core/zkview"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/kafka/broker"
+	"github.com/kalda/kalda/internal/kafka/logdirs"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+// Control implements broker.ControlPlane. After an error the controller must send the request again.
+func (m *Member) Control(req kmsg.Request) (resp kmsg.Response, err error) {
+	if !m.requests.enter(true) {
+		return nil, context.Canceled
+	}
+	defer m.requests.leave()
+	ctx, cancel := context.WithTimeout(m.requests.ctx, millis(m.cfg.Node, "controller.socket.timeout.ms"))
+	defer cancel()
+	err = m.controlLock.with(ctx, func() (err error) {
+		switch q := req.(type) {
+		case *kmsg.LeaderAndISRRequest:
+			resp, err = m.leaderAndISR(ctx, q)
+		case *kmsg.UpdateMetadataRequest:
+			resp, err = m.updateMetadata(ctx, q)
+		case *kmsg.StopReplicaRequest:
+			resp, err = m.stopReplica(ctx, q)
+		}
+		return err
+	})
+	if code, ok := errors.AsType[kerr.Code](err); ok {
+		m.log.Warn("rejecting a controller's request", "request", kmsg.NameForKey(req.Key()), "error", code)
+		return broker.RefuseControl(req, code), nil
+	}
+	return resp, err
+}
+
+// checkEpochs returns a kerr.Code for a request that must not be applied.
+func (m *Member) checkEpochs(
+	ctx context.Context, kraft bool, controllerEpoch int32, brokerEpoch int64,
+) error {
+	if kraft { // only during Apache's online migration
+		return kerr.UnsupportedVersion
+	}
+	if err := m.checkAddressee(ctx, brokerEpoch); err != nil {
+		return err
+	}
+	return m.viewLock.with(ctx, func() error {
+		if code := m.view.CheckEpochs(controllerEpoch, brokerEpoch); code != kerr.None {
+			return code
+		}
+		m.controllerEpoch.Store(controllerEpoch)
+		return nil
+	})
+}
+
+// readNewTopics loads the configs of the topics that are new to this broker, and returns their znodes.
+func (m *Member) readNewTopics(ctx context.Context, topics []zkview.Topic) (znode.Tree, error) {
+	var configs, assignments []string
+	err := m.update(ctx, func(v *zkview.View) {
+		for _, t := range topics {
+			if v.IsNew(t) {
+				configs = append(configs, zkview.TopicConfigPath(t.Name))
+				assignments = append(assignments, znode.TopicPath(t.Name))
+			}
+		}
+	})
+	if err != nil || len(configs) == 0 {
+		return nil, err
+	}
+	if err := m.store().sync(ctx); err != nil {
+		return nil, err
+	}
+	if err := m.settingsLock.with(ctx, func() error { return m.loadSettings(ctx, configs) }); err != nil {
+		return nil, err
+	}
+	return m.store().read(ctx, assignments...)
+}
+
+func (m *Member) leaderAndISR(ctx context.Context, req *kmsg.LeaderAndISRRequest) (kmsg.Response, error) {
+	if err := m.checkEpochs(ctx, req.IsKRaftController, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
+	topics, isNew := leaderAndISRTopics(req)
+	if _, err := m.readNewTopics(ctx, topics); err != nil {
+		return nil, err
+	}
+	b, resp := m.parts.Broker, kmsg.NewPtrLeaderAndISRResponse()
+	return resp, m.viewLock.with(ctx, func() error {
+		stored, err := m.readStoredIDs(topics)
+		if err != nil {
+			return err
+		}
+		for _, t := range topics {
+			resp.Topics = append(resp.Topics, m.assignTopic(t, stored))
+		}
+		m.publish(func(p *partition.Partition) bool {
+			return isNew[seglog.TopicPartition{Topic: p.Topic(), Partition: p.Number()}]
+		})
+		b.LogDirs().DropSecondCopies()
+		for i, t := range resp.Topics {
+			for j, result := range t.Partitions {
+				if p := b.Partition(topics[i].Name, result.Partition); p != nil && m.countsAsOffline(p) {
+					t.Partitions[j].ErrorCode = int16(kerr.KafkaStorageError)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// countsAsOffline includes a replica on a stalled or full disk, until the disk recovers. Within an ISR only
+// the leader says so, and not as its last member, so that one replica serves reads if all disks fill up.
+func (m *Member) countsAsOffline(p *partition.Partition) bool {
+	r, memberBehind := p.RoleAndMemberBehind()
+	r = cmp.Or(p.DeferredRole(), r) // The controller expects the answer for the state that it has sent.
+	return p.Offline() || p.Config().Tiering.Unavailable ||
+		m.onDegradedDisk(p) && (r.Leading && len(r.ISR) > 1 && !memberBehind || !r.InISR(m.id))
+}
+
+// onDegradedDisk also makes sure that the disk's recovery is reported, however soon it comes.
+func (m *Member) onDegradedDisk(p *partition.Partition) bool {
+	if p == nil || p.Offline() || !logdirs.DirOf(p).Degraded() {
+		return false
+	}
+	m.sawDegradedDisk.Store(true)
+	return true
+}
+
+// storedIDs holds the topic ids on disk of replicas that are not hosted yet. An id is zero if there is no log
+// or it has none, and absent if it cannot be read.
+type storedIDs map[seglog.TopicPartition]meta.UUID
+
+// readStoredIDs fails after a transient error, so that the controller sends its request again.
+func (m *Member) readStoredIDs(topics []zkview.Topic) (storedIDs, error) {
+	stored := storedIDs{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if m.view.Hosts(t.Name, p.Number) {
+				continue
+			}
+			name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
+			switch ids, err := m.parts.Broker.LogDirs().UnopenedTopicIDs(name); {
+			case err == nil:
+				stored[name] = cmp.Or(ids...)
+			case vfs.IsTransient(err):
+				return nil, err
+			default:
+				m.log.Error("cannot read a log's topic id: its replica is offline", "partition", name.String(),
+					"error", err)
+			}
+		}
+	}
+	return stored, nil
+}
+
+func (m *Member) assignTopic(t zkview.Topic, stored storedIDs) kmsg.LeaderAndISRResponseTopic {
+	result := kmsg.LeaderAndISRResponseTopic{TopicID: t.ID}
+	for _, p := range t.Partitions {
+		name := seglog.TopicPartition{Topic: t.Name, Partition: p.Number}
+		hosted := m.view.Hosts(t.Name, p.Number)
+		if hosted && !slices.Contains(p.ISR, m.id) && m.onDegradedDisk(m.parts.Broker.Partition(t.Name, p.Number)) {
+			// If it caught up while the controller takes it for offline, its leader would propose it in a loop.
+			// Package repair brings it the leader's log start meanwhile.
+			p.Leader = meta.NoNode
+		}
+		code := kerr.KafkaStorageError // Opening a log whose id is unknown could replace it with an empty one.
+		if storedID, known := stored[name]; known || hosted {
+			code = m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
+		}
+		if code == kerr.InconsistentTopicID {
+			m.log.Error("a replica's log has another topic id than the controller sent; stop the broker, then delete "+
+				"its partition.metadata if it is this topic's log, or move its folder away if it is a deleted topic's",
+				"partition", name.String(), "topicID", t.ID.String())
+		}
+		result.Partitions = append(result.Partitions,
+			kmsg.LeaderAndISRResponseTopicPartition{Partition: p.Number, ErrorCode: int16(code)})
+	}
+	return result
+}
+
+func (m *Member) updateMetadata(ctx context.Context, req *kmsg.UpdateMetadataRequest) (kmsg.Response, error) {
+	if err := m.checkEpochs(ctx, req.IsKRaftController, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
+	// The request may overtake the reply to the registration, so its epoch can be the newer one.
+	epoch := max(req.BrokerEpoch, m.brokerEpoch.Load())
+	if epoch > m.recognized.Load() {
+		if err := m.forgetDeletedTopics(ctx); err != nil {
+			return nil, err
+		}
+	}
+	topics, live := metadataTopics(req), liveBrokers(req)
+	assignments, err := m.readNewTopics(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+	err = m.update(ctx, func(v *zkview.View) {
+		v.OnLiveBrokers(live)
+		for _, t := range topics {
+			var a znode.Assignment
+			if node, ok := assignments[znode.TopicPath(t.Name)]; ok {
+				a, _ = znode.DecodeAssignment(node.Data) // The request alone will do.
+			}
+			v.OnUpdateMetadata(t, a)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if m.active.set(meta.NodeID(req.ControllerID)) {
+		m.log.Info("following a new controller", "controller", req.ControllerID, "epoch", req.ControllerEpoch)
+	}
+	if _, listed := live[m.id]; listed && epoch > m.recognized.Load() && m.recognized.Swap(epoch) == 0 {
+		close(m.joined)
+	}
+	return kmsg.NewPtrUpdateMetadataResponse(), nil
+}
+
+// forgetDeletedTopics drops the topics that were deleted while the controller did not know this broker.
+// That deletes their groups' offsets, so a deletion marker is not enough: the controller may refuse it. If it
+// does not, it says so in its UpdateMetadata request.
+func (m *Member) forgetDeletedTopics(ctx context.Context) error {
+	if err := m.store().sync(ctx); err != nil {
+		return err
+	}
+	exists, err := m.store().topicNames(ctx, true)
+	if err != nil {
+		return err
+	}
+	return m.update(ctx, func(v *zkview.View) {
+		for t := range v.Image().Topics() {
+			if !exists[t.Name] {
+				v.RemoveTopic(t.Name)
+			}
+		}
+	})
+}
+
+func (m *Member) stopReplica(ctx context.Context, req *kmsg.StopReplicaRequest) (kmsg.Response, error) {
+	if err := m.checkEpochs(ctx, req.IsKRaftController, req.ControllerEpoch, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
+	if err := m.keepOtherTopicsLogs(ctx, req); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrStopReplicaResponse()
+	return resp, m.update(ctx, func(v *zkview.View) {
+		for _, t := range req.Topics {
+			for _, p := range t.PartitionStates {
+				code := m.stopPartition(v, seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p)
+				resp.Partitions = append(resp.Partitions,
+					kmsg.StopReplicaResponsePartition{Topic: t.Topic, Partition: p.Partition, ErrorCode: int16(code)})
+			}
+		}
+	})
+}
+
+// keepOtherTopicsLogs sets aside the unopened logs that StopReplica would delete for their name alone. A
+// restored ZooKeeper may repeat the deletion of a topic that has been created again since the backup. A log
+// whose topic id cannot be read is kept too.
+func (m *Member) keepOtherTopicsLogs(ctx context.Context, req *kmsg.StopReplicaRequest) error {
+	dirs := m.parts.Broker.LogDirs()
+	for _, t := range req.Topics {
+		var tree znode.Tree
+		for _, p := range t.PartitionStates {
+			name := seglog.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			if !p.Delete || m.parts.Broker.Partition(t.Topic, p.Partition) != nil {
+				continue
+			}
+			stored, err := dirs.UnopenedTopicIDs(name)
+			if err != nil && !vfs.IsTransient(err) {
+				m.log.Error("cannot read a log's topic id: it is not deleted", "partition", name.String(), "error", err)
+				err = dirs.SetUnopenedAside(name)
+			} else if len(stored) > 0 && tree == nil {
+				tree, err = m.store().read(ctx, znode.TopicPath(t.Topic))
+			}
+			a, _ := znode.DecodeAssignment(tree[znode.TopicPath(t.Topic)].Data) // Without an id, the name decides.
+			isOther := func(id meta.UUID) bool { return id != a.TopicID }
+			if a.TopicID != (meta.UUID{}) && slices.ContainsFunc(stored, isOther) {
+				err = dirs.SetUnopenedAside(name)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Member) stopPartition(
+	v *zkview.View, name seglog.TopicPartition, p kmsg.StopReplicaRequestTopicPartitionState,
+) kerr.Code {
+	hosted := m.parts.Broker.Partition(name.Topic, name.Partition)
+	if hosted != nil && hosted.Offline() {
+		// The log cannot be deleted now. The controller asks again when the broker has restarted.
+		_ = v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, false)
+		return kerr.KafkaStorageError
+	}
+	code := v.OnStopReplica(name.Topic, name.Partition, p.LeaderEpoch, p.Delete)
+	if code != kerr.None || !p.Delete || hosted != nil {
+		return code
+	}
+	if err := m.parts.Broker.LogDirs().DeleteUnopened(name); err != nil {
+		m.log.Error("deleting a log failed", "partition", name.String(), "error", err)
+		return kerr.KafkaStorageError
+	}
+	return kerr.None
+}

@@ -1,0 +1,188 @@
+package zkbroker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// A broker does not use a ZooKeeper that has gone back in time, as after a restore from a backup. Zxids do
+// not show that, since every election makes them jump ahead. The number of a znode's changes does.
+
+// countedZnodes change with every topic, config, ACL, token, registration and controller.
+func countedZnodes() []string {
+	return append(notificationParents(), znode.TopicsPath, znode.BrokersPath, znode.ControllerEpochPath)
+}
+
+// progress is how far the metadata in ZooKeeper has got.
+type progress struct {
+	znodes map[string]storage.ZnodeChanges
+	// nextProducerID is MaxInt64 if its znode is malformed. The controller then hands out no ids.
+	nextProducerID int64
+}
+
+func (s Store) readProgress(ctx context.Context) (progress, error) {
+	p := progress{znodes: map[string]storage.ZnodeChanges{}, nextProducerID: math.MaxInt64}
+	if err := s.sync(ctx); err != nil {
+		return p, err
+	}
+	ops := []zkclient.Op{zkclient.GetOp(znode.ProducerIDBlockPath, false)}
+	for _, path := range countedZnodes() {
+		ops = append(ops, zkclient.GetOp(path, false))
+	}
+	results := s.Pipeline(ctx, ops)
+	for i, r := range results {
+		switch {
+		case r.Err != nil && !isAbsent(r.Err):
+			return p, r.Err
+		case r.Err == nil && i > 0:
+			p.znodes[countedZnodes()[i-1]] = storage.ZnodeChanges{
+				Czxid: int64(r.Stat.Czxid), Ctime: r.Stat.Ctime,
+				Changes: int64(r.Stat.Version) + int64(r.Stat.Cversion),
+			}
+		}
+	}
+	if block, err := znode.DecodeProducerIDBlock(results[0].Data); err == nil {
+		p.nextProducerID = block.End + 1
+	}
+	return p, nil
+}
+
+// lacks describes something that was seen earlier and is missing from p, or returns "".
+func (p *progress) lacks(seen *storage.Seen) string {
+	for _, path := range countedZnodes() {
+		was, now := seen.Znodes[path], p.znodes[path]
+		// The versions are 32 bits wide, and may wrap around.
+		lost := int32(was.Changes - now.Changes)
+		if was.Czxid == now.Czxid && was.Ctime == now.Ctime && lost > 0 {
+			return fmt.Sprintf("ZooKeeper lacks the last %d changes of %s", lost, path)
+		}
+	}
+	if p.nextProducerID < seen.NextProducerID {
+		return fmt.Sprintf("ZooKeeper would hand out producer ids below %d again", seen.NextProducerID)
+	}
+	return ""
+}
+
+// checkProgress returns storage.ErrRollback if ZooKeeper has gone back. Otherwise it records its progress.
+// Calls do not overlap.
+func (m *Member) checkProgress(ctx context.Context) error {
+	seen := m.history.Seen() // before the read, which is then at least as new
+	now, err := m.store().readProgress(ctx)
+	if err != nil {
+		return err
+	}
+	if evidence := now.lacks(&seen); evidence != "" {
+		return m.history.Refuse(evidence)
+	}
+	m.history.Record(func(s *storage.Seen) {
+		if s.Znodes = now.znodes; now.nextProducerID < math.MaxInt64 {
+			s.NextProducerID = max(s.NextProducerID, now.nextProducerID)
+		}
+	})
+	return nil
+}
+
+// followProgress calls checkProgress after each change of the view or the connection, until ctx ends or
+// ZooKeeper has gone back.
+func (m *Member) followProgress(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.progressed:
+		}
+		if err := m.checkProgress(ctx); errors.Is(err, storage.ErrRollback) {
+			return err
+		} else if err != nil && clock.Sleep(ctx.Done(), checkInterval) {
+			signal(m.progressed)
+		}
+	}
+}
+
+// checkRollback compares the view, as read for this start, with the logs. If the operator has accepted a
+// loss, it advances ZooKeeper's leader epochs and producer ids past those that were used.
+func (m *Member) checkRollback(ctx context.Context) error {
+	now, err := m.store().readProgress(ctx)
+	if err != nil {
+		return err
+	}
+	seen, r := m.history.Seen(), m.history.Compare(m.view.Image(), m.id, now.nextProducerID)
+	evidence := cmp.Or(r.Evidence(), now.lacks(&seen))
+	if evidence != "" && !seen.Accepted {
+		return m.history.Refuse(evidence)
+	}
+	if seen.Accepted {
+		m.log.Warn("going on with metadata that is older than this broker's data", "reason", seen.Rollback)
+		if err := m.repairRollback(ctx, &r); err != nil {
+			return err
+		}
+	}
+	m.history.Settle()
+	return nil
+}
+
+// repairRollback ends with a new election, after which any controller has read the znodes again.
+func (m *Member) repairRollback(ctx context.Context, r *storage.Rollback) error {
+	for _, l := range r.Logs {
+		err := m.rewrite(ctx, znode.PartitionStatePath(l.Topic, l.Partition), func(data []byte) ([]byte, error) {
+			state, err := znode.DecodePartitionState(data)
+			epoch, ok := meta.EpochAfterRollback(l.Epoch)
+			if !ok {
+				return nil, fmt.Errorf("no leader epoch is left above %d", l.Epoch)
+			}
+			if state.LeaderEpoch < l.Epoch {
+				state.LeaderEpoch = epoch
+			}
+			return state.Encode(), err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if r.NextProducerID > 0 {
+		err := m.rewrite(ctx, znode.ProducerIDBlockPath, func(data []byte) ([]byte, error) {
+			block, err := znode.DecodeProducerIDBlock(data)
+			block.End = max(block.End, r.NextProducerID-1)
+			return block.Next(m.id).Encode(), err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := m.store().Delete(ctx, znode.ControllerPath, zkclient.AnyVersion); !isAbsent(err) {
+		return err
+	}
+	return nil
+}
+
+// rewrite changes a znode's data, and tries again if another writer comes between.
+func (m *Member) rewrite(ctx context.Context, path string, change func([]byte) ([]byte, error)) error {
+	for {
+		data, stat, err := m.store().Get(ctx, path, false)
+		if err != nil {
+			return err
+		}
+		if data, err = change(data); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		if _, err := m.store().Set(ctx, path, data, stat.Version); !isConflict(err) {
+			return err
+		}
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

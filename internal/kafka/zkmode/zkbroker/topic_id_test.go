@@ -1,0 +1,131 @@
+package zkbroker_test
+
+import (
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/znode"
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+const topicIDFile = "/data/t-0/partition.metadata"
+
+// runWithUnreadableTopicID restarts a broker that has the record "a" in t, and calls whileStopped in between.
+// One read of the log's topic id fails. The first two reads belong to the inspection.
+func runWithUnreadableTopicID(t *testing.T, whileStopped, check func(*testing.T, *clustertest.Cluster)) {
+	for _, errno := range []syscall.Errno{syscall.ENFILE, syscall.EIO, syscall.EACCES} {
+		for nth := 3; nth <= 4; nth++ {
+			t.Run(fmt.Sprint(errno, " at read ", nth), func(t *testing.T) {
+				run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+					n := c.Node(1)
+					c.CreateTopicOn("t", []int32{1})
+					c.Produce("t", 0, "a")
+					n.Stop()
+					whileStopped(t, c)
+					n.Launch()
+					n.Faults().Fail(vfs.OpOpen, topicIDFile, nth, vfs.Fault{Err: errno})
+					must(t, n.AwaitStarted())
+					time.Sleep(time.Minute)
+					check(t, c)
+				})
+			})
+		}
+	}
+}
+
+func TestUnreadableTopicID_DoesNotLetANewIDReplaceTheLog(t *testing.T) {
+	runWithUnreadableTopicID(t, func(t *testing.T, c *clustertest.Cluster) {
+		putZnode(t, c, znode.TopicPath("t"), []byte(`{"version":1,"partitions":{"0":[1]}}`))
+	}, func(t *testing.T, c *clustertest.Cluster) {
+		n := c.Node(1)
+		n.Faults().ClearRules()
+		if n.Server().Ready() == nil {
+			t.Fatalf("the broker is ready, and serves %q", c.Consume("t", 0))
+		}
+		n.Stop()
+		must(t, n.Disk.Remove(topicIDFile))
+		n.Start()
+		wantValues(t, c, "t", "a")
+	})
+}
+
+func TestUnreadableTopicID_DoesNotLetStopReplicaDeleteAnotherTopic(t *testing.T) {
+	runWithUnreadableTopicID(t, func(t *testing.T, c *clustertest.Cluster) {
+		putZnode(t, c, znode.TopicPath("t"),
+			[]byte(`{"version":3,"topic_id":"AAECAwQFBgcICQoLDA0ODw","partitions":{"0":[1]}}`))
+		putZnode(t, c, znode.DeleteTopicPath("t"), nil)
+	}, wantStray)
+}
+
+func wantStray(t *testing.T, c *clustertest.Cluster) {
+	entries, err := c.Node(1).Disk.ReadDir("/data")
+	must(t, err)
+	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-stray") }) {
+		t.Error("the log was deleted")
+	}
+}
+
+func TestUnreadableTopicID_IsReadAgainWhenDescriptorsAreFree(t *testing.T) {
+	run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		n := c.Node(1)
+		c.CreateTopicOn("t", []int32{1})
+		c.Produce("t", 0, "a")
+		n.Stop()
+		n.Launch()
+		n.Faults().Fail(vfs.OpOpen, topicIDFile, 3, vfs.Fault{Err: syscall.ENFILE, Forever: true})
+		time.Sleep(2 * time.Minute)
+		n.Faults().ClearRules()
+		must(t, n.AwaitStarted())
+		wantValues(t, c, "t", "a")
+	})
+}
+
+func TestUnreadableTopicID_StopsNeitherOtherReplicasNorTheDeletion(t *testing.T) {
+	run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		n := c.Node(1)
+		for _, topic := range []string{"t", "intact"} {
+			c.CreateTopicOn(topic, []int32{1})
+			c.Produce(topic, 0, "a")
+		}
+		n.Stop()
+		must(t, vfs.WriteFile(n.Disk, topicIDFile, []byte("damaged")))
+		n.Start()
+		wantValues(t, c, "intact", "a")
+		putZnode(t, c, znode.DeleteTopicPath("t"), nil)
+		c.AwaitNoZnode(znode.TopicPath("t"))
+	})
+}
+
+// A restored ZooKeeper repeats the deletion of the older topic in /one. The present topic's log is in /data.
+func TestStopReplica_ReadsTheTopicIDOfEveryFolder(t *testing.T) {
+	const olderID = "BwAAAAAAAAAAAAAAAAAAAA"
+	for _, damaged := range []bool{false, true} {
+		t.Run(fmt.Sprint("damaged=", damaged), func(t *testing.T) {
+			run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				n := c.Node(1)
+				c.CreateTopicOn("t", []int32{1})
+				c.Produce("t", 0, "a")
+				n.Stop()
+				n.Properties = append(n.Properties, "log.dirs=/one,/data")
+				n.Start()
+				n.Stop()
+				must(t, n.Disk.MkdirAll("/one/t-0", 0o755),
+					vfs.WriteFile(n.Disk, "/one/t-0/partition.metadata", []byte("version: 0\ntopic_id: "+olderID)))
+				if damaged {
+					must(t, vfs.WriteFile(n.Disk, topicIDFile, []byte("damaged")))
+				}
+				putZnode(t, c, znode.TopicPath("t"), []byte(`{"version":3,"topic_id":"`+olderID+`","partitions":{"0":[1]}}`))
+				putZnode(t, c, znode.DeleteTopicPath("t"), nil)
+				n.Start()
+				c.AwaitNoZnode(znode.TopicPath("t"))
+				wantStray(t, c)
+			})
+		})
+	}
+}

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+
+	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// loadSecurity runs before any socket is bound.
+func (n *Node) loadSecurity(ctx context.Context) (err error) {
+	n.security, err = authn.NewNode(ctx, authn.NodeConfig{
+		Server: n.cfg, Dynamic: n.dynamic(), Properties: n.properties, Image: n.source.newestImage,
+		Network: n.network, Log: n.logs.Named("security"),
+	})
+	return err
+}
+
+func (n *kraftNode) controllerNetwork() *authn.Client {
+	return n.security.Client(n.cfg.ControllerListenerNames[0])
+}
+
+func (n *Node) reconfigureSecurity() {
+	if err := n.security.Reconfigure(n.running, n.cfg.WithSecrets(n.dynamic())); err != nil {
+		n.log.Error("cannot apply the dynamic security settings; keeping the previous ones", "error", err)
+	}
+}
+
+func (n *Node) registerAuthentication() {
+	const prefix = "kafka_server_socket_server_metrics_"
+	descs := []*obs.Desc{
+		counter(prefix+"successful_authentication_total", "Connections that authenticated.", "listener"),
+		counter(prefix+"failed_authentication_total", "Failed TLS handshakes and SASL logins.", "listener"),
+		counter(prefix+"successful_reauthentication_total", "SASL sessions that were renewed.", "listener"),
+		counter(prefix+"failed_reauthentication_total", "Failed renewals of SASL sessions.", "listener"),
+		counter(prefix+"successful_authentication_no_reauth_total",
+			"Logins of clients that are too old to re-authenticate.", "listener"),
+		counter(prefix+"expired_connections_killed_count",
+			"Connections closed because their SASL session had expired.", "listener"),
+		counter(prefix+"authentication_timeout_total",
+			"Connections that did not authenticate in time.", "listener"),
+	}
+	n.reg.OnScrape(func(emit func(obs.Sample)) {
+		for listener, m := range n.security.Metrics() {
+			labels := []string{listener}
+			for i, c := range authCounters(m) {
+				emit(obs.Sample{Desc: descs[i], Values: labels, Value: float64(c.Load())})
+			}
+			if c := n.security.Certificate(listener); c != nil {
+				emit(obs.Sample{Desc: obs.CertificateExpiry, Values: labels, Value: float64(c.NotAfter.Unix())})
+			}
+		}
+	})
+}
+
+func authCounters(m *wire.AuthMetrics) []*obs.Counter {
+	return []*obs.Counter{
+		&m.Succeeded, &m.Failed, &m.Reauthenticated, &m.ReauthFailed, &m.WithoutReauth, &m.Expired, &m.TimedOut,
+	}
+}

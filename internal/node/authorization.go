@@ -1,0 +1,86 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// newAuthorizer returns nil if the configuration names no authorizer.
+func newAuthorizer(c *config.Server, logs *obs.Logs) *authorizer.Authorizer {
+	if !c.HasAuthorizer() {
+		return nil
+	}
+	policy := acl.Policy{SuperUsers: c.SuperUsers(), AllowIfNoACL: c.Bool("allow.everyone.if.no.acl.found")}
+	return authorizer.New(policy, logs.Named("authorizer"))
+}
+
+func tokenRules(c *config.Server) meta.TokenRules {
+	return meta.TokenRules{
+		Secret:      []byte(c.String("delegation.token.secret.key")),
+		MaxLifetime: c.Int64("delegation.token.max.lifetime.ms"),
+		RenewPeriod: c.Int64("delegation.token.expiry.time.ms"),
+	}
+}
+
+// publish takes an image from the quorum, which delivers the first once it has caught up. The ACLs take
+// effect at once: a revocation must not wait while the applier recovers logs.
+func (n *kraftNode) publish(img *meta.Image, d *meta.Delta) {
+	n.authorizer.Update(img.ACLIndex())
+	n.applier.submit(img, d)
+}
+
+// publish takes an image from the broker's view, which has read the ACLs before it delivers the first.
+func (n *zooKeeperNode) publish(img *meta.Image, d *meta.Delta) {
+	n.authorizer.Update(img.ACLIndex())
+	n.setImage(img, d)
+}
+
+func (n *kraftNode) newestImage() *meta.Image { return n.applier.submitted() }
+
+func (n *zooKeeperNode) newestImage() *meta.Image { return n.image.Load() }
+
+// maxACLAge is long enough for a usual election of a controller.
+const maxACLAge = 5 * time.Second
+
+// checkACLs trusts an active controller, which resigns 1.5 fetch timeouts after it loses its majority.
+// The listeners' dynamic settings, which may hold passwords, also have to pass the applier.
+func (n *kraftNode) checkACLs() error {
+	if n.applier.lag() >= maxACLAge {
+		return fmt.Errorf("it has been applying a change of the metadata for more than %v", maxACLAge)
+	}
+	leads := n.quorum.Stalled() < maxACLAge && n.quorum.Status().Active
+	if leads || n.quorum.IsCurrentSince(time.Now().Add(-maxACLAge)) {
+		return nil
+	}
+	return fmt.Errorf("it has not caught up with an active controller in the last %v", maxACLAge)
+}
+
+func (n *zooKeeperNode) checkACLs() error { return n.member.CheckSettings() }
+
+// serveControllerListeners serves the listeners of early.start.listeners now, and the others once the ACLs
+// are loaded.
+func (n *kraftNode) serveControllerListeners() error {
+	var early, late []config.Listener
+	for _, l := range n.cfg.ControllerListeners {
+		if n.cfg.StartsEarly(l.Name) {
+			early = append(early, l)
+		} else {
+			late = append(late, l)
+		}
+	}
+	table := n.controllerTable()
+	n.spawn(func(ctx context.Context) error {
+		if !n.applier.await(ctx, func(img *meta.Image) bool { return img.Offset >= 0 }) {
+			return nil
+		}
+		return n.serve(late, table)
+	})
+	return n.serve(early, table)
+}

@@ -1,0 +1,147 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web"
+	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/web/pages"
+	"github.com/kalda/kalda/internal/web/zkquery"
+)
+
+// startConsole opens the HTTP listener, if there is one. zooKeeper is Options.ZooKeeper.
+func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
+	if n.cfg.HTTPListener == "" {
+		return nil
+	}
+	gate, tlsConfig, err := n.httpSecurity()
+	if err != nil {
+		return err
+	}
+	queries := kafkaquery.Config{Image: n.image.Load, Addr: n.brokerAddr, Self: meta.NodeID(n.cfg.NodeID)}
+	if network, err := n.security.BrokerClient(n.running); err == nil {
+		queries.Network = network
+	} else {
+		n.log.Warn("the web console of this controller cannot call the brokers", "error", err)
+		queries.Addr = func(meta.NodeID) (string, error) { return "", kafkaquery.ErrNoRoute }
+	}
+	kafka := &pages.Kafka{ClusterID: n.id.cluster, MinISR: n.minISR, DescribeTopic: n.describeTopic}
+	switch mode := n.source.(type) {
+	case *kraftNode:
+		queries.QuorumLeader, queries.ControllerNetwork = mode.quorumLeaderAddr, mode.controllerNetwork()
+	case *zooKeeperNode:
+		remote := zkquery.NewRemote(mode.session)
+		n.closeAtStop(remote.Close)
+		zooKeeper, kafka.Controller = func() zkquery.Source { return remote }, mode.member.ControllerID
+	}
+	withoutACLs := kafkaquery.New(queries)
+	n.closeAtStop(withoutACLs.Close)
+	queries.CheckACLs = n.checkAccessRules
+	kafka.Cluster = kafkaquery.New(queries)
+	n.closeAtStop(kafka.Close)
+	if n.cfg.String("kalda.metrics.detail") == "all" {
+		n.register(withoutACLs)
+	} else {
+		n.register(kafka.Cluster)
+	}
+	cfg := web.Config{
+		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
+		Log: n.logs.Named("console"),
+	}
+	if n.cfg.Bool("kalda.console.enable") {
+		cfg.Pages = pages.New(pages.Config{
+			Node: fmt.Sprint("node ", n.cfg.NodeID), Ready: n.Ready, Gate: gate, ZooKeeper: zooKeeper,
+			Contents: access.Contents(n.cfg.String("kalda.console.contents")),
+			Kafka:    kafka,
+		})
+	}
+	n.console, err = web.Start(cfg)
+	if err != nil && n.cfg.Path == "" { // The port is only a default, which another node may have taken.
+		n.log.Warn("no metrics and health over HTTP", "error", err)
+		return nil
+	}
+	return err
+}
+
+// checkAccessRules returns the reason, if any, why the node may have missed a revocation. Logins depend on
+// the metadata as ACLs do: it holds the SCRAM credentials, the tokens and the listeners' dynamic settings.
+func (n *Node) checkAccessRules() error {
+	if err := n.source.checkACLs(); err != nil && (n.authorizer != nil || n.needsLogin()) {
+		return err
+	}
+	return nil
+}
+
+func (n *Node) closeAtStop(closeClient func()) {
+	n.wg.Go(func() {
+		<-n.running.Done()
+		closeClient()
+	})
+}
+
+// ConsoleURL is where a browser on this machine finds the web console, or empty.
+func (n *Node) ConsoleURL() string { return n.console.PagesURL() }
+
+func (n *Node) minISR(topic string) int {
+	t, _ := n.cfg.Topic(n.image.Load().Config(meta.ConfigTopic, topic), n.dynamic()) // Brokers log the error.
+	return t.MinInsyncReplicas
+}
+
+func (n *Node) describeTopic(overrides map[string]string) []config.Entry {
+	return n.cfg.DescribeTopic(overrides, n.dynamic())
+}
+
+// brokerAddr returns where the console calls a broker. A controller need not know the name of the
+// inter-broker listener, and then takes the first with the right protocol.
+func (n *Node) brokerAddr(id meta.NodeID) (string, error) {
+	b := n.image.Load().Broker(id)
+	if b == nil {
+		return "", errors.New("not registered")
+	}
+	listener, protocol := n.cfg.InterBrokerListener, n.cfg.ProtocolOf(n.cfg.InterBrokerListener)
+	usable := slices.DeleteFunc(slices.Clone(b.Endpoints), func(e meta.Endpoint) bool {
+		return e.Protocol != protocol
+	})
+	if len(usable) == 0 {
+		return "", kafkaquery.ErrNoRoute
+	}
+	e := usable[max(0, slices.IndexFunc(usable, func(e meta.Endpoint) bool { return e.Name == listener }))]
+	return cmp.Or(n.ownAddr(id, e.Name), net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))), nil
+}
+
+func (n *kraftNode) quorumLeaderAddr() (string, error) {
+	s := n.quorum.Status()
+	addr := cmp.Or(n.ownAddr(s.Leader, n.cfg.ControllerListenerNames[0]), s.LeaderAddr)
+	if addr == "" {
+		return "", errors.New("the quorum has no leader")
+	}
+	return addr, nil
+}
+
+// ownAddr returns the bound address of a plaintext listener if id is this node, and else "". In a container
+// the advertised address may work only from outside; but TLS and Kerberos need its host name.
+func (n *Node) ownAddr(id meta.NodeID, listener string) string {
+	for _, l := range n.Listeners() {
+		if id != meta.NodeID(n.cfg.NodeID) || l.Name != listener || l.Protocol != config.Plaintext {
+			continue
+		}
+		at := n.wire.Addr(listener)
+		if at == nil { // It is being moved.
+			break
+		}
+		bound := *at
+		if bound.IP.IsUnspecified() {
+			bound.IP = net.IPv4(127, 0, 0, 1)
+		}
+		return bound.String()
+	}
+	return ""
+}

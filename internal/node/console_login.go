@@ -1,0 +1,79 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/principal"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/web/access"
+)
+
+// httpSecurity returns how the HTTP listener identifies users, and its TLS configuration if it has one.
+func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
+	gate := &access.Gate{
+		Anonymous: n.anonymousUser, PlaintextLogin: n.cfg.Bool("kalda.http.plaintext.login.enable"),
+	}
+	if n.security.HasPasswords() {
+		log := obs.RateLimited(n.logs.Named("console"))
+		gate.Password = func(name, password string, client netip.Addr) *access.User {
+			if n.security.CheckPassword(name, password) == nil {
+				return n.namedUser(name, client)
+			}
+			log.Warn("failed login over HTTP", "remote", client) // The name might be a mistyped password.
+			return nil
+		}
+	}
+	if !n.cfg.Bool("kalda.http.ssl.enable") {
+		return gate, nil, nil
+	}
+	https, stores, err := n.security.HTTPS()
+	if err != nil {
+		return nil, nil, fmt.Errorf("kalda.http.ssl.enable: %w", err)
+	}
+	n.reg.Func(obs.CertificateExpiry, func() float64 { return float64(stores.Leaf().NotAfter.Unix()) }, "http")
+	if https.CertificateUser != nil {
+		gate.Anonymous = nil
+		gate.Certificate = func(c *x509.Certificate, client netip.Addr) *access.User {
+			if name, err := https.CertificateUser(c); err == nil {
+				return n.namedUser(name, client)
+			}
+			return nil
+		}
+	}
+	return gate, https.TLS, nil
+}
+
+func (n *Node) namedUser(name string, client netip.Addr) *access.User {
+	return &access.User{Name: name, Kafka: n.authorizer.Session(principal.User(name), client).Allows}
+}
+
+func (n *Node) anonymousUser(client netip.Addr) *access.User {
+	if n.needsLogin() {
+		return nil
+	}
+	return &access.User{Kafka: n.authorizer.Session(principal.Anonymous(), client).Allows}
+}
+
+// needsLogin reports whether any listener of this node or of a broker authenticates its clients. Of a TLS
+// listener that only other nodes have, that is assumed.
+func (n *Node) needsLogin() bool {
+	own, settings := map[string]int16{}, n.cfg.With(n.dynamic())
+	for _, l := range n.Listeners() {
+		onlyEncrypts := l.Protocol == config.SSL && settings.OnListener(l.Name).String("ssl.client.auth") == "none"
+		if own[l.Name] = l.Protocol; l.Protocol != config.Plaintext && !onlyEncrypts {
+			return true
+		}
+	}
+	for b := range n.image.Load().Brokers() {
+		for _, e := range b.Endpoints {
+			if e.Protocol != config.Plaintext && e.Protocol != own[e.Name] {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,125 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/storage"
+)
+
+// applyImage brings the node up to an image. It runs on the applier's goroutine.
+func (n *kraftNode) applyImage(img *meta.Image, d *meta.Delta) error {
+	check := img.CheckFeatures
+	if n.ctl != nil {
+		check = img.CheckController
+	}
+	if err := check(n.quorum.Status().KRaftVersion); err != nil {
+		return err
+	}
+	n.setImage(img, d)
+	if n.watcher != nil && len(d.Brokers) > 0 {
+		n.watcher.Update(n.running, img)
+	}
+	if n.broker == nil {
+		n.recordHistory(img, d)
+		return nil
+	}
+	first := n.broker.Image().Offset < 0
+	switch other := img.Broker(meta.NodeID(n.cfg.NodeID)); {
+	case first && !n.isRegistered(img):
+		// The broker's first image is one that holds this run's registration. That proves it newer than
+		// anything an earlier run acted on, even if it came from a deposed leader, so an outdated assignment
+		// never deletes a log. It also holds none of the earlier run's leaderships, which the logs may no
+		// longer be able to back after a power loss.
+		return nil
+	case first:
+		if err := storage.CheckTiered(img, n.cfg); err != nil {
+			return err
+		}
+		if usable, err := n.checkRollback(img); !usable {
+			return err
+		}
+		d = img.Whole()
+	case other != nil && !n.isRegistered(img):
+		return fmt.Errorf("another process has registered as broker %d; node.id must be unique", other.ID)
+	case other == nil && d.Snapshot:
+		// It may be that of an unrelated log. A running broker would delete the topics that it lacks.
+		return n.checkKnown(img)
+	}
+	// The next start judges the folders by the local metadata log, also after a power cut. So that log must
+	// durably hold this registration's directories, and the reasons for which folders are set aside or deleted.
+	if first || n.mayRemoveReplicas(img, d) {
+		if err := n.quorum.Sync(n.running); err != nil {
+			return fmt.Errorf("syncing the metadata log: %w", err)
+		}
+	}
+	n.recordHistory(img, d)
+	newController := img.Epoch != n.broker.Image().Epoch
+	n.broker.ApplyImage(img, d)
+	// A broker that is shutting down waits until all others report this offset, and a changed
+	// cordoned.log.dirs reaches the controller only in a heartbeat. A new controller defers the registration
+	// of a restarted broker until it has heard from others.
+	own := meta.ConfigResource{Kind: meta.ConfigBroker, Name: strconv.Itoa(int(n.cfg.NodeID))}
+	_, reconfigured := d.Configs[own]
+	if !first && (len(d.Brokers) > 0 || reconfigured || d.Features || newController) {
+		n.life.HeartbeatNow()
+	}
+	return nil
+}
+
+// mayRemoveReplicas reports whether applying d may delete a log of this broker.
+func (n *kraftNode) mayRemoveReplicas(img *meta.Image, d *meta.Delta) bool {
+	table, self := n.broker.Host().Table(), meta.NodeID(n.cfg.NodeID)
+	for id := range d.Topics {
+		hosted := table.TopicByID(id)
+		if hosted == nil {
+			continue
+		}
+		topic := img.TopicByID(id)
+		for i, p := range hosted.Partitions {
+			state := topic.Partition(int32(i))
+			if p != nil && (state == nil || !slices.Contains(state.Replicas, self)) {
+				return true
+			}
+		}
+	}
+	isHosted := func(t *meta.Topic) bool { return table.TopicByID(t.ID) != nil }
+	return d.Snapshot || slices.ContainsFunc(d.Deleted, isHosted)
+}
+
+// setImage applies what an image means to the node as a whole, whatever its source.
+func (n *Node) setImage(img *meta.Image, d *meta.Delta) {
+	n.image.Store(img)
+	if d.Snapshot || len(d.Configs) > 0 {
+		n.applySettings(n.cfg.With(n.dynamic()))
+	}
+}
+
+func (n *Node) applySettings(now config.Scope) {
+	n.verifyTxns.Store(now.Bool("transaction.partition.verification.enable"))
+	n.groupBuffer.Store(int64(now.Int("group.coordinator.cached.buffer.max.bytes")))
+	n.shareBuffer.Store(int64(now.Int("share.coordinator.cached.buffer.max.bytes")))
+	n.reconfigureSecurity()
+	n.reconfigureListeners()
+	n.limitConnections(now)
+}
+
+// isRegistered reports whether img holds the registration of this run of the broker.
+func (n *Node) isRegistered(img *meta.Image) bool {
+	b := img.Broker(meta.NodeID(n.cfg.NodeID))
+	return b != nil && b.Incarnation == n.incarnation
+}
+
+func (n *Node) isUnfenced(img *meta.Image) bool {
+	return n.isRegistered(img) && !img.Broker(meta.NodeID(n.cfg.NodeID)).Fenced
+}
+
+// dynamic returns the broker settings that were changed at run time.
+func (n *Node) dynamic() config.Dynamic { return n.dynamicIn(n.image.Load()) }
+
+func (n *Node) dynamicIn(img *meta.Image) config.Dynamic {
+	return config.Dynamic(img.BrokerConfigs(meta.NodeID(n.cfg.NodeID)))
+}

@@ -1,0 +1,144 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/kafka/broker"
+	"github.com/kalda/kalda/internal/kafka/controllerapi"
+	"github.com/kalda/kalda/internal/kafka/controllerclient"
+	"github.com/kalda/kalda/internal/kafka/interbroker"
+	"github.com/kalda/kalda/internal/kafka/lifecycle"
+	"github.com/kalda/kalda/internal/kafka/liveness"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+// buildMembership connects the node to the active controller. The sockets are bound and the quorum is open.
+func (n *kraftNode) buildMembership() {
+	if n.ctl != nil {
+		n.ctl.Attach(n.quorum)
+		n.ctlAPI = &controllerapi.Server{
+			ClusterID: n.id.cluster, NodeID: n.cfg.NodeID, Quorum: n.quorum, Controller: n.ctl,
+			Authorizer: n.authorizer, AlterLoggers: n.controllerDescriber().AlterLoggers,
+		}
+	}
+	if n.ctl != nil && n.cfg.Bool(fastFailoverKey) {
+		n.watcher = liveness.New(liveness.Config{
+			Self: meta.NodeID(n.cfg.NodeID), Network: n.network, Report: n.ctl.OnConnection,
+			Listener: strings.ToUpper(n.cfg.String("inter.broker.listener.name")),
+			Own:      n.advertise(advertisedControllers(n.cfg)).Endpoints,
+		})
+	}
+	n.channel = controllerclient.New(controllerclient.Config{
+		NodeID: meta.NodeID(n.cfg.NodeID), Network: n.controllerNetwork(), Quorum: n.quorum, Local: n.ctlAPI,
+		Timeout: millis(n.cfg.Scope, "request.timeout.ms"), AwaitApplied: n.applier.flush, ClusterID: n.id.cluster,
+	})
+	if n.broker == nil {
+		return
+	}
+	n.life = lifecycle.NewBroker(lifecycle.BrokerConfig{
+		Identity: n.advertise(n.cfg.Advertised), ClusterID: n.id.cluster, Rack: n.cfg.String("broker.rack"),
+		Call: n.channel.Call, Replicas: n.broker, Stalled: n.quorum.Stalled, Log: n.logs.Named("lifecycle"),
+		Linger: n.broker.ShutdownLinger, CallBroker: n.callBroker,
+		IsCurrentSince: n.isCurrentSince, Suspend: n.suspendListeners, Resume: n.resumeListeners,
+
+		HeartbeatInterval:   millis(n.cfg.Scope, "broker.heartbeat.interval.ms"),
+		SessionTimeout:      millis(n.cfg.Scope, "broker.session.timeout.ms"),
+		RegistrationTimeout: millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"),
+	})
+}
+
+// isCurrentSince reports whether the node has applied all metadata that was committed at time t.
+func (n *kraftNode) isCurrentSince(ctx context.Context, t time.Time) bool {
+	if !n.quorum.IsCurrentSince(t) {
+		return false
+	}
+	n.applier.flush(ctx)
+	return ctx.Err() == nil
+}
+
+// callBroker sends one request to another broker, on a connection of its own.
+func (n *kraftNode) callBroker(ctx context.Context, id meta.NodeID, req kmsg.Request) (kmsg.Response, error) {
+	listener := n.cfg.InterBrokerListener
+	client := peer.New(peer.Config{
+		Addr:    func() (string, error) { return interbroker.Address(n.broker.Image(), id, listener) },
+		Network: n.security.Client(listener), Identity: peer.Expect(n.id.cluster, id),
+		ClientID: fmt.Sprintf("broker-%d-lifecycle", n.cfg.NodeID),
+	})
+	defer client.Close()
+	return client.Call(ctx, req)
+}
+
+// advertise returns what this node registers for the given listeners.
+func (n *Node) advertise(listeners []config.Listener) lifecycle.Identity {
+	id := lifecycle.Identity{NodeID: meta.NodeID(n.cfg.NodeID), Incarnation: n.incarnation}
+	for _, l := range listeners {
+		if bound := n.wire.Addr(l.Name); l.Port == 0 && bound != nil {
+			l.Port = bound.Port
+		}
+		id.Endpoints = append(id.Endpoints,
+			meta.Endpoint{Name: l.Name, Host: n.hostOf(l.Host), Port: uint16(l.Port), Protocol: l.Protocol})
+	}
+	return id
+}
+
+// warnOfUnknownDirs compares the log directories with the previous run's registration, before this run
+// replaces it. The metadata places replicas by directory.id.
+func (n *Node) warnOfUnknownDirs() {
+	previous := n.image.Load().Broker(meta.NodeID(n.cfg.NodeID))
+	if previous == nil || len(previous.LogDirs) == 0 {
+		return
+	}
+	isPartition := func(e os.DirEntry) bool { return e.IsDir() && e.Name() != "__cluster_metadata-0" }
+	for i, dir := range n.id.logDirs {
+		if slices.Contains(previous.LogDirs, n.id.dirs[i]) {
+			continue
+		}
+		if entries, _ := n.fs.ReadDir(dir); slices.ContainsFunc(entries, isPartition) {
+			n.log.Warn("a log directory with data has a directory.id that this node last did not register: "+
+				"was it offline, its meta.properties changed, or the folder copied from elsewhere?",
+				"file", filepath.Join(dir, "meta.properties"), "directory.id", n.id.dirs[i].String())
+		}
+	}
+}
+
+// warnOfIgnoredDefaults names the settings in this broker's file that promise more copies than topics get.
+func (n *Node) warnOfIgnoredDefaults() {
+	const minISR, factor = "min.insync.replicas", "default.replication.factor"
+	if inForce := n.cfg.With(n.dynamic()).Int(minISR); inForce < n.cfg.Int(minISR) {
+		n.log.Warn("the cluster overrides this node's "+minISR+"; change it with kafka-configs "+
+			"--entity-type brokers --entity-default", "configured", n.cfg.Int(minISR), "inForce", inForce)
+	}
+	if !n.cfg.Controller && n.cfg.Int(factor) > 1 {
+		n.log.Warn(factor + " on a broker applies only to automatically created topics; set it on the controllers")
+	}
+}
+
+func (n *kraftNode) controllerTable() *wire.Table {
+	return n.ctlAPI.Table(n.controllerDescriber().APIs()...)
+}
+
+func (n *kraftNode) controllerDescriber() *broker.Describer {
+	return &broker.Describer{
+		NodeID: meta.NodeID(n.cfg.NodeID), Node: n.cfg, Logs: n.logs, Image: n.ctl.Image,
+		Authorizer: n.authorizer, Tokens: tokenRules(n.cfg),
+	}
+}
+
+// forwarder gives the broker the controller client, which is built after it.
+type forwarder struct{ n *kraftNode }
+
+// Forward implements broker.Forward.
+func (f forwarder) Forward(req kmsg.Request, from broker.Origin, reply func(kmsg.Response)) {
+	f.n.channel.Forward(req, from, reply)
+}

@@ -1,0 +1,108 @@
+package node
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/kafka/coordinator"
+	"github.com/kalda/kalda/internal/obs"
+)
+
+const (
+	groupMetrics = "kafka_server_group_coordinator_metrics_"
+	shareMetrics = "kafka_server_share_coordinator_metrics_"
+)
+
+// scrapeGroups is how long a scrape waits for shards that are busy; what they have is missing then.
+const scrapeGroups = time.Second
+
+// groupStates are the states that Apache counts groups of a type by.
+var groupStates = []struct {
+	kind   string
+	states []string
+}{
+	{"classic", []string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}},
+	{"consumer", []string{"Empty", "Assigning", "Reconciling", "Stable", "Dead"}},
+	{"share", []string{"Empty", "Stable", "Dead"}},
+	{"streams", []string{"Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"}},
+}
+
+// registerGroups exposes the group coordinator's counters.
+func (n *Node) registerGroups() {
+	m := &n.groups.Metrics
+	n.registerShards(groupMetrics, m)
+	n.reg.Counter(counter(groupMetrics+"loaded_records_total", "Records read when partitions were taken over."),
+		&m.LoadedRecords)
+	n.reg.Counter(counter(groupMetrics+"append_failures_total", "Batches that the log refused."),
+		&m.AppendFailures)
+	for _, c := range []struct {
+		name, help string
+		count      *obs.Counter
+	}{
+		{"offset_commit_count", "Offsets committed.", &n.groups.Wrote.Offsets},
+		{
+			"consumer_group_rebalance_count", "Epochs that members began of consumer groups.",
+			&n.groups.Wrote.ConsumerRebalances,
+		},
+		{
+			"share_group_rebalance_count", "Epochs that members began of share groups.",
+			&n.groups.Wrote.ShareRebalances,
+		},
+		{
+			"streams_group_rebalance_count", "Epochs that members began of streams groups.",
+			&n.groups.Wrote.StreamsRebalances,
+		},
+	} {
+		n.reg.Counter(counter(groupMetrics+c.name, c.help), c.count)
+	}
+}
+
+// writeGroupCounts writes the number of groups by type and by state.
+func writeGroupCounts(w *obs.TextWriter, listed []group.ListedGroup) {
+	count := map[[2]string]float64{}
+	for _, g := range listed {
+		count[[2]string{g.Type}]++
+		count[[2]string{g.Type, g.State}]++
+	}
+	w.Family(groupMetrics+"group_count", "gauge", "Groups, by protocol.")
+	for _, t := range groupStates {
+		w.Sample(groupMetrics+"group_count", count[[2]string{t.kind}], "protocol", t.kind)
+	}
+	for _, t := range groupStates {
+		name := groupMetrics + t.kind + "_group_count"
+		w.Family(name, "gauge", "Groups of type "+t.kind+", by state.")
+		for _, state := range t.states {
+			w.Sample(name, count[[2]string{t.kind, state}], "state", state)
+		}
+	}
+}
+
+// registerShards shows how many partitions of its topic a coordinator has.
+func (n *Node) registerShards(of string, m *coordinator.Metrics) {
+	shards := gauge(of+"num_partitions", "Partitions of the coordinator's topic led here.", "state")
+	n.reg.Gauge(shards, &m.Loading, "loading")
+	n.reg.Gauge(shards, &m.Active, "active")
+	n.reg.Gauge(shards, &m.Failed, "failed")
+}
+
+// registerShares shows what the share coordinator does.
+func (n *Node) registerShares() {
+	n.registerShards(shareMetrics, &n.shares.Metrics)
+	writes := &n.metrics.broker.ShareWrites
+	n.reg.Func(counter(shareMetrics+"write_total", "Writes of states."),
+		func() float64 { return float64(writes.Count()) })
+	latency := &obs.Desc{Name: shareMetrics + "write_latency", Help: "Their time, ms.", Kind: obs.KindTimer}
+	n.reg.Histogram(latency, writes)
+}
+
+// listGroups returns the groups coordinated here. Some are missing while a shard is loading or busy.
+func (n *Node) listGroups() (groups []group.ListedGroup, complete bool) {
+	listed := make(chan *group.Listed, 1) // A late answer must not block its shard.
+	n.groups.List(&group.List{}, func(l *group.Listed) { listed <- l })
+	select {
+	case all := <-listed:
+		return all.Groups, all.Code == 0
+	case <-time.After(scrapeGroups):
+		return nil, false
+	}
+}

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/exporter"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+)
+
+// nobody is the scraper that may see no details.
+var nobody = new(access.User)
+
+// scraper returns the user whose permissions decide which details a scrape gets.
+func (n *Node) scraper(ctx context.Context) *access.User {
+	switch n.cfg.String("kalda.metrics.detail") {
+	case "all":
+		return access.Unrestricted()
+	case "authorized":
+		return cmp.Or(access.FromContext(ctx), nobody)
+	}
+	return nobody
+}
+
+// registerTopics exposes the series that name topics and groups, as far as the scraper may see those.
+func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
+	detail, log := n.cfg.String("kalda.metrics.detail"), obs.RateLimited(n.logs.Named("console"))
+	n.reg.Hide = func(ctx context.Context, label, value string) bool { // for share groups and clients' metrics
+		return label == "topic" && !n.scraper(ctx).SeesTopic(value) ||
+			(label == "group" || label == "group_id") && !n.scraper(ctx).SeesGroup(value)
+	}
+	n.reg.Stream(func(ctx context.Context, w *obs.TextWriter) {
+		user := n.scraper(ctx)
+		m := &n.metrics.broker
+		totals := exporter.Totals{
+			MessagesIn: m.MessagesIn.Load(), BytesIn: m.BytesIn.Load(), BytesOut: m.BytesOut.Load(),
+			Produces: m.ProducePartitions.Load(), Fetches: m.FetchPartitions.Load(),
+			FailedProduces: m.FailedProduce.Load(), FailedFetches: m.Partition.FailedFetch.Load(),
+		}
+		table, inTotals := n.broker.Host().Table(), n.cfg.Bool("kalda.metrics.topics.in.totals")
+		exporter.WriteTopics(w, totals, table, user, inTotals)
+		if remote := n.broker.RemoteTier(); remote != nil {
+			exporter.WriteRemote(w, remote, table, user, inTotals)
+		}
+		listed, complete := n.listGroups()
+		if writeGroupCounts(w, listed); user == nobody {
+			exporter.WriteLagComplete(w, detail == "none")
+			return
+		}
+		groups, self := make([]*kafkaquery.Group, len(listed)), meta.NodeID(n.cfg.NodeID)
+		for i, g := range listed {
+			groups[i] = &kafkaquery.Group{Name: g.Group, Type: g.Type, State: g.State, Coordinator: self}
+		}
+		err := exporter.WriteGroups(ctx, w, cluster, groups, user)
+		if exporter.WriteLagComplete(w, complete && err == nil); err != nil {
+			log.Warn("the lag of some groups is missing from the metrics", "error", err)
+		}
+	})
+}

@@ -1,0 +1,258 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/kafka/authorizer"
+	"github.com/kalda/kalda/internal/kafka/broker"
+	"github.com/kalda/kalda/internal/kafka/controller"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/kafka/remotelog"
+	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/web"
+	"github.com/kalda/kalda/internal/web/zkquery"
+)
+
+// Node is one running process. Start makes it, Stop ends it.
+type Node struct {
+	remoteStore objectstore.Store
+	authorizer  *authorizer.Authorizer // nil: none is configured
+
+	cfg  *config.Server
+	logs *obs.Logs
+	log  *slog.Logger
+	reg  *obs.Registry
+	id   identity
+	fs   vfs.FS
+
+	reserves map[string]*seglog.Reserve // by directory
+
+	network    transport.Network // without security; calls to other nodes use security.Client
+	security   *authn.Node
+	properties map[string]string
+
+	hostNameOnce sync.Once
+	hostName     string // see hostOf
+
+	source  metadataSource
+	wire    *wire.Server
+	ctl     *controller.Controller // nil without the controller role
+	broker  *broker.Broker         // nil without the broker role
+	groups  groups
+	txns    transactions
+	shares  shares
+	console *web.Server // nil when off
+	metrics metrics
+
+	unready atomic.Pointer[string] // why the node does not serve yet or any more; nil while it does
+
+	image      atomic.Pointer[meta.Image] // the newest that the source has delivered
+	verifyTxns atomic.Bool                // transaction.partition.verification.enable
+	// what quiet coordinators keep: group.coordinator.cached.buffer.max.bytes, and that of share groups
+	groupBuffer, shareBuffer atomic.Int64
+	listeners                brokerListeners
+	conns                    connLimits
+	memory                   memory
+	descriptors              *descriptors
+
+	incarnation meta.UUID
+	fatal       chan error      // what the node can't go on after
+	running     context.Context // ends when the node stops
+	cancel      context.CancelFunc
+	wg          sync.WaitGroup
+}
+
+// Options is what a node is started with.
+type Options struct {
+	Config  *config.Server
+	Logs    *obs.Logs
+	FS      vfs.FS            // nil: the operating system's
+	Network transport.Network // nil: the operating system's
+
+	// RemoteStore, if set, takes the place of the configured store of tiered storage.
+	RemoteStore objectstore.Store
+
+	// Properties are Java's system properties, which name the JAAS and Kerberos files.
+	Properties map[string]string
+	// MemoryLimit is the number of bytes that the node fits its buffers into; 0: kalda.memory.limit.
+	MemoryLimit int64
+	// Opened, if set, is called when the ports are bound and the directories checked and locked, before the
+	// node waits for the controllers.
+	Opened func()
+	// ZooKeeper, if set, returns a server in this process for the web console to show, or nil.
+	ZooKeeper func() zkquery.Source
+}
+
+// Start makes a node and returns when it serves. On an error nothing is left running.
+func Start(ctx context.Context, o Options) (*Node, error) {
+	n := &Node{
+		fs: cmp.Or(o.FS, vfs.OS()), network: cmp.Or(o.Network, transport.OS()),
+		cfg: o.Config, logs: o.Logs, log: o.Logs.Named("node"), reg: new(obs.Registry),
+		incarnation: storage.NewID(), fatal: make(chan error, 1), properties: o.Properties,
+		remoteStore: o.RemoteStore,
+	}
+	n.running, n.cancel = context.WithCancel(context.Background())
+	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
+	n.image.Store(meta.Empty())
+	n.unready.Store(new("starting"))
+	n.authorizer = newAuthorizer(n.cfg, n.logs)
+	n.source = newSource(n)
+	err := n.source.identify(ctx)
+	if err == nil {
+		err = n.build()
+	}
+	if err == nil {
+		err = n.startConsole(o.ZooKeeper)
+	}
+	if err == nil {
+		n.keepReserves()
+		if o.Opened != nil {
+			o.Opened()
+		}
+		err = n.source.run(ctx)
+	}
+	if err != nil {
+		n.abort()
+		return nil, err
+	}
+	n.unready.Store(nil)
+	return n, nil
+}
+
+// Fatal delivers the fault that the node can't go on after, if there is one.
+func (n *Node) Fatal() <-chan error { return n.fatal }
+
+// fail reports a fault that the node can't go on after.
+func (n *Node) fail(err error) {
+	n.log.Error("the node can't go on", "error", err)
+	select {
+	case n.fatal <- err:
+	default:
+	}
+}
+
+// build makes the parts. Sockets are bound, nothing runs yet.
+func (n *Node) build() error {
+	n.listeners.applied.Store(n.cfg)
+	n.listeners.bound = n.cfg.BrokerListeners
+	n.buildReserves()
+	n.descriptors = newDescriptors(platform.MaxOpenFiles())
+	if n.cfg.Broker {
+		if err := n.buildBroker(); err != nil {
+			return err
+		}
+	}
+	w, err := wireConfig(n.cfg, n.cfg.Scope)
+	if err != nil {
+		return err
+	}
+	n.bound(&w)
+	for i := range w.Listeners {
+		n.security.Secure(&w.Listeners[i])
+	}
+	w.Log, w.Metrics, w.Network = n.logs.Named("network"), &n.metrics.wire, n.network
+	if n.broker != nil {
+		w.Quotas = n.broker.Quotas()
+	}
+	if n.wire, err = wire.Listen(w); err != nil {
+		return err
+	}
+	n.descriptors.connections.Store(new(n.wire.Connections))
+	return n.source.open()
+}
+
+func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
+	c := controllerConfig(n.cfg, n.id)
+	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
+	c.TokenCheckInterval = millis(n.cfg.Scope, "delegation.token.expiry.check.interval.ms")
+	c.Fault, c.Logger = n.fail, n.logs.Named("controller")
+	c.Validate = func(res meta.ConfigResource, values map[string]string) error {
+		before := image().Config(res.Kind, res.Name)
+		if f := n.cfg.Validate(config.Resource(res.Kind), res.Name, before, values); f != nil {
+			return f
+		}
+		return nil
+	}
+	c.DescribeTopic = func(overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
+		return broker.CreatedTopicConfigs(n.cfg.DescribeTopic(overrides, n.dynamicIn(image())), overrides)
+	}
+	c.ListKeys = func(kind meta.ConfigKind, name string) (string, bool) {
+		return n.cfg.ListDefault(config.Resource(kind), name, n.dynamicIn(image()))
+	}
+	return c
+}
+
+func (n *Node) buildBroker() error {
+	c := brokerConfig(n.cfg, n.id)
+	c.Incarnation, c.Network = n.incarnation, n.security.Client(n.cfg.InterBrokerListener)
+	c.LogFiles = n.descriptors.logs
+	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
+	c.Announced = map[string]bool{}
+	for _, l := range n.cfg.BrokerListeners {
+		c.Announced[l.Name] = n.cfg.Registers(l.Name)
+	}
+	c.Reserves = n.reserves
+	c.Topic, c.FS, c.UnpackBytes = n.topicConfig, n.fs, n.memory.unpacked()
+	c.ValidateSecurity = func(values map[string]string) error { return n.validateSettings(n.running, values) }
+	n.groups = n.buildGroups()
+	c.Groups = n.groups
+	n.txns = n.buildTransactions()
+	c.Transactions, c.VerifyTransactions = n.txns, n.verifyTxns.Load
+	n.shares = n.buildShares()
+	c.Shares, c.ShareSessions = n.shares, n.cfg.Int("group.share.max.share.sessions")
+	c.ShareWait = 2 * millis(n.cfg.Scope, "share.coordinator.write.timeout.ms")
+	c.ShareRefresh = millis(n.cfg.Scope, "share.coordinator.cold.partition.snapshot.interval.ms")
+	c.SharePrune = millis(n.cfg.Scope, "share.coordinator.state.topic.prune.interval.ms")
+	c.TxnRetry = millis(n.cfg.Scope, "add.partitions.to.txn.retry.backoff.ms")
+	c.TxnRetryMax = orNever(millis(n.cfg.Scope, "add.partitions.to.txn.retry.backoff.max.ms"))
+	c.Logs, c.Log, c.Metrics = n.logs, n.logs.Named("broker"), &n.metrics.broker
+	n.source.configureBroker(&c)
+	c.Forward = producerIDGuard{c.Forward, n}
+	var err error
+	if c.RemoteStore = n.remoteStore; c.RemoteStore == nil && n.cfg.RemoteStore != nil {
+		if c.RemoteStore, err = remotelog.OpenStore(n.fs, n.cfg.RemoteStore); err != nil {
+			return err
+		}
+	}
+	if n.broker, err = broker.New(c); err != nil {
+		return err
+	}
+	n.txns.Attach(n.broker)
+	return nil
+}
+
+// topicConfig is a topic's effective configuration, with what is set dynamically now.
+func (n *Node) topicConfig(overrides map[string]string) config.TopicConfig {
+	t, err := n.cfg.Topic(overrides, n.dynamic())
+	if err != nil {
+		n.log.Error("a topic's configuration can't be used as it is", "error", err)
+	}
+	return t
+}
+
+// Addr is where a listener listens, nil if there is none of that name.
+func (n *Node) Addr(listener string) *net.TCPAddr { return n.wire.Addr(listener) }
+
+// HTTPAddr is where metrics and health are served, or nil.
+func (n *Node) HTTPAddr() net.Addr {
+	if n.console == nil {
+		return nil
+	}
+	return n.console.Addr()
+}

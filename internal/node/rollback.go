@@ -1,0 +1,201 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/quorum"
+)
+
+// A broker does not use metadata that has gone back in time, as after a restore of the controllers:
+//
+//  1. Before it registers, the leader must show the last batch that the broker recorded (verifyHistory). If
+//     it has only a snapshot of that time, the metadata must know the broker (checkKnown).
+//  2. The image with its registration must have reached its epochs and producer ids (checkRollback).
+//  3. If the operator has accepted the loss, it has the controller catch up with both (repairRollback).
+
+const (
+	// verifyInterval is how often a running broker repeats step 1.
+	verifyInterval = 5 * time.Second
+	// maxRaisedPartitions bounds one request to raise leader epochs.
+	maxRaisedPartitions = 1000
+)
+
+func (n *kraftNode) awaitVerifiedHistory(ctx context.Context) error {
+	verified := make(chan struct{})
+	n.spawn(func(ctx context.Context) error { return n.verifyHistory(ctx, verified) })
+	return n.wait(ctx, verified, quorumLeader)
+}
+
+// verifyControllerHistory is step 1 for a node without the broker role, whose start does not wait for it.
+func (n *kraftNode) verifyControllerHistory(ctx context.Context) error {
+	if err := n.verifyHistory(ctx, make(chan struct{})); err != nil {
+		return err
+	}
+	n.id.history.Settle()
+	return nil
+}
+
+// verifyHistory closes verified after step 1. A broker without the controller role then keeps repeating it,
+// because the controllers may be restored while it runs. A voter's own log protects it from that.
+func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{}) error {
+	v := n.quorum.NewVerifier(obs.RateLimited(n.logs.Named("raft")))
+	defer v.Close()
+	verify := func(s storage.Seen) error {
+		if s.Offset == 0 {
+			return nil
+		}
+		err := v.Verify(ctx, quorum.Position{Offset: s.Offset, Epoch: s.Epoch, Timestamp: s.Timestamp})
+		if stopped := n.quorum.Err(); stopped != nil && errors.Is(err, quorum.ErrClosed) {
+			return fmt.Errorf("metadata quorum: %w", stopped)
+		}
+		if errors.Is(err, quorum.ErrHistoryTrimmed) {
+			n.historyTrimmed.Store(true)
+			return nil
+		}
+		if !errors.Is(err, quorum.ErrHistoryLost) {
+			return err
+		}
+		if n.broker == nil {
+			return fmt.Errorf("%w, so most voters have lost metadata. To keep it, stop all nodes and run "+
+				"`kalda recover-quorum` on this one. To give it up, run `kalda recover-quorum --join`", err)
+		}
+		if err = n.id.history.Refuse(err.Error()); n.ctl != nil {
+			return fmt.Errorf("%w If this controller's own log has that batch, give it up with "+
+				"`kalda recover-quorum --join` instead, or rebuild the quorum from it", err)
+		}
+		return err
+	}
+	if err := verify(n.id.history.Seen()); err != nil {
+		return err
+	}
+	n.quorum.MarkVerified()
+	for close(verified); n.ctl == nil; {
+		seen, img := n.id.history.Seen(), n.image.Load()
+		if !clock.Sleep(ctx.Done(), verifyInterval) {
+			return nil
+		}
+		// A log with the newest batch has the recorded one too. That may be days old in an idle cluster, and
+		// Apache's controllers would answer with up to 8 MiB of what follows it, whatever the request allows.
+		newest := quorum.Position{Offset: img.Offset, Epoch: img.Epoch, Timestamp: img.Timestamp}
+		if img.Offset > seen.Offset && v.Verify(ctx, newest) == nil {
+			continue
+		}
+		if err := verify(seen); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkKnown refuses metadata that could not be verified and has no registration of this broker, which has
+// acted on some before. A quorum keeps a registration until an operator removes it.
+func (n *kraftNode) checkKnown(img *meta.Image) error {
+	if img.Broker(meta.NodeID(n.cfg.NodeID)) != nil {
+		return nil
+	}
+	return n.id.history.Refuse("it is a snapshot that lacks this broker's registration, so either the broker " +
+		"was unregistered, or most voters have lost metadata")
+}
+
+// recordHistory notes an image that the node is about to act on, unless only NoOp records lead to it. A new
+// epoch counts as a change, since a restored quorum would use it again.
+func (n *kraftNode) recordHistory(img *meta.Image, d *meta.Delta) {
+	if d.Empty() && img.Epoch == n.id.history.Seen().Epoch {
+		return
+	}
+	n.id.history.Record(func(s *storage.Seen) {
+		s.NextProducerID = max(s.NextProducerID, img.NextProducerID())
+		if !d.Snapshot { // A snapshot does not tell its last batch exactly.
+			s.Offset, s.Epoch, s.Timestamp = img.Offset, img.Epoch, img.Timestamp
+		}
+	})
+}
+
+func (n *kraftNode) rollbackIn(img *meta.Image) storage.Rollback {
+	return n.id.history.Compare(img, meta.NodeID(n.cfg.NodeID), img.NextProducerID())
+}
+
+// checkRollback is step 2. Without an error, an image that is not usable waits for step 3.
+func (n *kraftNode) checkRollback(img *meta.Image) (usable bool, err error) {
+	switch r := n.rollbackIn(img); {
+	case r.Evidence() == "":
+		n.id.history.Settle()
+		return true, nil
+	case !n.id.history.Seen().Accepted:
+		return false, n.id.history.Refuse(r.Evidence())
+	}
+	return false, nil
+}
+
+// repairRollback is step 3. The node's image has this run's registration.
+func (n *kraftNode) repairRollback(ctx context.Context) error {
+	if n.broker.Image().Offset >= 0 {
+		return nil
+	}
+	img := n.image.Load()
+	r, self := n.rollbackIn(img), img.Broker(meta.NodeID(n.cfg.NodeID))
+	if r.Evidence() == "" || !n.isRegistered(img) {
+		return nil
+	}
+	n.log.Warn("advancing metadata that is older than this broker's data", "reason", r.Evidence())
+	ctx, cancel := context.WithTimeout(ctx, millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"))
+	defer cancel()
+	for logs := range slices.Chunk(r.Logs, maxRaisedPartitions) {
+		if err := n.raiseLeaderEpochs(ctx, self, logs); err != nil {
+			return fmt.Errorf("raising the leader epochs after the loss of metadata: %w", err)
+		}
+	}
+	// The blocks that were handed out in the lost history are allocated again, and dropped.
+	for next := img.NextProducerID(); next < r.NextProducerID; {
+		resp, err := n.channel.Call(ctx,
+			&kmsg.AllocateProducerIDsRequest{BrokerID: int32(self.ID), BrokerEpoch: self.Epoch})
+		block, ok := resp.(*kmsg.AllocateProducerIDsResponse)
+		if ok && block.ErrorCode != 0 {
+			err = kerr.Code(block.ErrorCode)
+		}
+		if err != nil {
+			return fmt.Errorf("skipping the producer ids from %d to %d; another start continues: %w",
+				next, r.NextProducerID, err)
+		}
+		next = block.ProducerIDStart + int64(block.ProducerIDLen)
+	}
+	return nil
+}
+
+func (n *kraftNode) raiseLeaderEpochs(ctx context.Context, self *meta.Broker, logs []storage.LogAhead) error {
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.BrokerID, req.BrokerEpoch = int32(self.ID), self.Epoch
+	req.UnknownTags.Set(meta.RaiseEpochsTag, []byte{})
+	for _, l := range logs {
+		req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{
+			Topic: l.Topic, TopicID: l.TopicID,
+			// No partition has this partition epoch, so a controller that ignores the tag changes nothing.
+			Partitions: []kmsg.AlterPartitionRequestTopicPartition{
+				{Partition: l.Partition, LeaderEpoch: l.Epoch, PartitionEpoch: -1},
+			},
+		})
+	}
+	resp, err := n.channel.Call(ctx, req)
+	if err != nil {
+		return err
+	}
+	switch r := resp.(*kmsg.AlterPartitionResponse); {
+	case r.ErrorCode != 0:
+		return kerr.Code(r.ErrorCode)
+	case len(r.Topics) > 0:
+		return fmt.Errorf("the active controller cannot do that for %s and %d more logs: "+
+			"run this release of Kalda on the controllers", logs[0].TopicPartition, len(logs)-1)
+	}
+	return nil
+}

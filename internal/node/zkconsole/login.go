@@ -1,0 +1,55 @@
+package zkconsole
+
+import (
+	"crypto/x509"
+	"net/netip"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/security/sasl"
+	"github.com/kalda/kalda/internal/web/access"
+)
+
+// gate admits to the console whoever could authenticate on a client port.
+func (c *Console) gate() *access.Gate {
+	clients, https := &c.security.Clients, c.security.Console != nil
+	gate := &access.Gate{PlaintextLogin: c.config.Bool("kalda.http.plaintext.login.enable")}
+	if !clients.Authenticates() {
+		gate.Anonymous = func(netip.Addr) *access.User { return new(access.User) }
+	}
+	if https || !clients.NeedsCertificate() { // With HTTPS, the handshake has demanded that certificate.
+		gate.Password = func(name, password string, _ netip.Addr) *access.User {
+			return c.admit(name, c.passwordIdentities(name, password))
+		}
+	}
+	if https && clients.AsksForCertificates() {
+		gate.Certificate = func(cert *x509.Certificate, _ netip.Addr) *access.User {
+			return c.admit(cert.Subject.String(), clients.CertificateIdentities(cert))
+		}
+	}
+	return gate
+}
+
+func (c *Console) admit(name string, ids []jute.ID) *access.User {
+	if len(ids) == 0 || !c.security.Clients.Admits(ids) {
+		c.server.Metrics().AuthFailed.Inc()
+		return nil
+	}
+	return &access.User{Name: name, ZooKeeper: ids}
+}
+
+// passwordIdentities returns what a password proves. Any password yields some digest identity, so that alone
+// is a login only where the server asks for no more.
+func (c *Console) passwordIdentities(name, password string) []jute.ID {
+	clients := &c.security.Clients
+	packet := jute.AuthPacket{Scheme: "digest", Auth: []byte(name + ":" + password)}
+	ids, _ := c.server.Authenticate(&packet)
+	switch {
+	case clients.SASL != nil && sasl.Passwords(clients.SASL.Passwords).Match(name, password):
+		return append(ids, clients.SASLIdentities(name)...)
+	case !clients.Authenticates(), slices.Contains(clients.Required, "digest"),
+		slices.Contains(ids, jute.ID{Scheme: "super"}):
+		return ids
+	}
+	return nil
+}

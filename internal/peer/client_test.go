@@ -1,0 +1,197 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/kafka/wire"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/transport/memnet"
+)
+
+// serveOldRelease serves BrokerHeartbeat up to v1 and Fetch up to v14. A heartbeat is answered as caught up if it
+// has no tag of v2; a Fetch gets its replica id back as the session id, or no answer if it may wait.
+func serveOldRelease(t *testing.T, host *memnet.Host) {
+	s, err := wire.Listen(wire.Config{Network: host, Listeners: []wire.Listener{{Name: "L", Port: 1}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Shutdown(t.Context()) })
+	err = s.Serve("L", wire.NewTable(
+		wire.API{Key: int16(kmsg.ApiVersions), Access: wire.Public, Serve: func(r *wire.Request) {
+			r.Reply(&kmsg.ApiVersionsResponse{ApiKeys: r.Conn.Table().Rows()})
+		}},
+		wire.API{Key: int16(kmsg.BrokerHeartbeat), Max: 1, Access: wire.Public, Serve: func(r *wire.Request) {
+			if req := kmsg.NewPtrBrokerHeartbeatRequest(); r.Decode(req) {
+				r.Reply(&kmsg.BrokerHeartbeatResponse{IsCaughtUp: req.CordonedLogDirs == nil})
+			}
+		}},
+		wire.API{Key: int16(kmsg.Fetch), Min: 4, Max: 14, Access: wire.Public, Serve: func(r *wire.Request) {
+			if req := kmsg.NewPtrFetchRequest(); r.Decode(req) && req.MaxWaitMillis == 0 {
+				r.Reply(&kmsg.FetchResponse{SessionID: req.ReplicaID})
+			}
+		}},
+	))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func withClient(t *testing.T, cfg Config, test func(*testing.T, *Client, *memnet.Network)) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		serveOldRelease(t, network.Host("server"))
+		cfg.Network, cfg.Addr = network.Host("client"), At("server:1")
+		c := New(cfg)
+		defer c.Close()
+		test(t, c, network)
+	})
+}
+
+// handshaking is a network whose Dial waits for a handshake that the first address does not answer.
+type handshaking struct{ transport.Network }
+
+func (n handshaking) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if transport.Rotate(ctx, []string{"hangs", "serves"})[0] == "hangs" {
+		transport.RecordAccepted(ctx, "hangs")
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return n.Network.Dial(ctx, addr)
+}
+
+func TestUnansweredHandshakeLeadsToTheNextAddress(t *testing.T) {
+	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		c.cfg.Network = handshaking{c.cfg.Network}
+		if first, second := heartbeat(t, c), heartbeat(t, c); first == nil || second != nil {
+			t.Errorf("two calls: %v, then %v", first, second)
+		}
+	})
+}
+
+// A partition says nothing against the address that is dialed first.
+func TestDialThatNoAddressAcceptedKeepsTheOrder(t *testing.T) {
+	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		network := &unreachable{Network: c.cfg.Network}
+		c.cfg.Network = network
+		for range 4 {
+			_ = heartbeat(t, c)
+		}
+		if len(network.first) < 2 || slices.Contains(network.first, "b") {
+			t.Errorf("the dials began with %v", network.first)
+		}
+	})
+}
+
+type unreachable struct {
+	transport.Network
+	first []string
+}
+
+func (n *unreachable) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	n.first = append(n.first, transport.Rotate(ctx, []string{"a", "b"})[0])
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func heartbeat(t *testing.T, c *Client) error {
+	_, err := c.Call(t.Context(), kmsg.NewPtrBrokerHeartbeatRequest())
+	return err
+}
+
+func TestRequestsFitThePeersVersions(t *testing.T) {
+	cfg := Config{MaxVersions: map[kmsg.Key]int16{kmsg.Fetch: 13}}
+	withClient(t, cfg, func(t *testing.T, c *Client, _ *memnet.Network) {
+		resp, err := c.Call(t.Context(), &kmsg.BrokerHeartbeatRequest{CordonedLogDirs: [][16]byte{}})
+		if err != nil || resp.GetVersion() != 1 || !resp.(*kmsg.BrokerHeartbeatResponse).IsCaughtUp {
+			t.Errorf("heartbeat: %+v, %v", resp, err)
+		}
+		fetch, fetched := kmsg.NewPtrFetchRequest(), kmsg.NewPtrFetchResponse()
+		fetch.ReplicaState.ID = 7
+		if err := c.CallInto(t.Context(), fetch, fetched); err != nil || fetched.Version != 13 || fetched.SessionID != 7 {
+			t.Errorf("fetch: %+v, %v", fetched, err)
+		}
+		for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.Vote} {
+			if _, err := c.Version(t.Context(), key, 3); !errors.Is(err, ErrUnsupportedVersion) {
+				t.Errorf("%s up to v3: %v", key.Name(), err)
+			}
+		}
+	})
+}
+
+func TestOnlyIdempotentRequestsAreResent(t *testing.T) {
+	for _, idempotent := range []bool{false, true} {
+		withClient(t, Config{Idempotent: idempotent}, func(t *testing.T, c *Client, network *memnet.Network) {
+			before := heartbeat(t, c)
+			network.Reset("client", "server")
+			if err := heartbeat(t, c); IsDisconnect(err) == idempotent {
+				t.Errorf("idempotent %t: %v", idempotent, err)
+			}
+			if err := errors.Join(before, heartbeat(t, c)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestFailuresBackOffUntilThePeerMoves(t *testing.T) {
+	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		c.cfg.Addr = At("server:2")
+		began := time.Now()
+		for range 4 {
+			if err := heartbeat(t, c); !IsRefused(err) {
+				t.Fatal(err)
+			}
+		}
+		c.cfg.Addr = At("server:1")
+		if err := heartbeat(t, c); err != nil || time.Since(began) != (1+2+4)*minBackoff {
+			t.Errorf("after %v on the virtual clock: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestConnectingAloneDoesNotEndTheBackoff(t *testing.T) {
+	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		c.cfg.Adapt = func(kmsg.Request) error { return ErrUnsupportedVersion }
+		began := time.Now()
+		for range 4 {
+			if _, err := c.Version(t.Context(), kmsg.BrokerHeartbeat, 0); err != nil || heartbeat(t, c) == nil {
+				t.Fatalf("want a connection and a failed request: %v", err)
+			}
+		}
+		if waited := time.Since(began); waited != (1+2+4)*minBackoff {
+			t.Errorf("waited %v on the virtual clock", waited)
+		}
+	})
+}
+
+func TestTheContextAndCloseInterruptACall(t *testing.T) {
+	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		unanswered := &kmsg.FetchRequest{MaxWaitMillis: 1}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := c.Call(ctx, unanswered); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+		time.AfterFunc(time.Second, c.Close)
+		if _, err := c.Call(t.Context(), unanswered); !errors.Is(err, ErrClosed) {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAnOversizedResponseIsRefused(t *testing.T) {
+	withClient(t, Config{MaxResponseBytes: 8}, func(t *testing.T, c *Client, _ *memnet.Network) {
+		if err := heartbeat(t, c); err == nil || !strings.Contains(err.Error(), "response size") {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/security/tlsinfo"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// The errors of a connection whose two sides disagree about security. Trying again does not help.
+var (
+	ErrTLS  = errors.New("TLS handshake failed")
+	ErrSASL = errors.New("SASL authentication failed")
+)
+
+// SecureNetwork is a Config.Network that carries a client's security. Its Dial includes the TLS handshake.
+type SecureNetwork interface {
+	transport.Network
+	// Mechanism returns the SASL login, or nil.
+	Mechanism() sasl.Mechanism
+	// Rejected is told of each ErrTLS and ErrSASL, because callers retry quietly.
+	Rejected(addr string, err error)
+}
+
+// Verify connects and authenticates. Without a SASL login, it makes sure that the peer requires none.
+func (c *Client) Verify(ctx context.Context) error {
+	return c.do(ctx, int16(kmsg.ApiVersions), func() error {
+		c.disconnect()
+		c.probeSASL = true
+		return c.connect(ctx)
+	})
+}
+
+// mechanism returns the current SASL login, or nil.
+func (c *Client) mechanism() sasl.Mechanism {
+	if secure, ok := c.cfg.Network.(SecureNetwork); ok {
+		return secure.Mechanism()
+	}
+	return nil
+}
+
+// setUp negotiates versions on a new connection, and authenticates it if there is a mechanism.
+func (c *conn) setUp(ctx context.Context, mechanism sasl.Mechanism, addr string, probeSASL bool) error {
+	if err := c.negotiate(ctx); err != nil {
+		// In TLS 1.3, a client learns only from its first read that its certificate was refused.
+		if tlsinfo.IsAlert(err) {
+			return fmt.Errorf("%w: %w", ErrTLS, tlsinfo.ExplainHandshake(err))
+		}
+		if IsRejected(err) {
+			return err
+		}
+		return fmt.Errorf("negotiating versions: %w", err)
+	}
+	if mechanism != nil {
+		return c.authenticate(ctx, mechanism, addr)
+	}
+	if _, served := c.versions[int16(kmsg.SASLHandshake)]; served && probeSASL {
+		return c.handshake(ctx, "")
+	}
+	return nil
+}
+
+// handshake chooses a mechanism. The empty one succeeds only on a listener without SASL.
+func (c *conn) handshake(ctx context.Context, mechanism string) error {
+	const withoutSASL = "%w: the listener does not use SASL; check the security protocol"
+	var resp kmsg.SASLHandshakeResponse
+	err := c.call(ctx, &kmsg.SASLHandshakeRequest{Mechanism: mechanism}, &resp)
+	switch code := kerr.Code(resp.ErrorCode); {
+	case errors.Is(err, ErrUnsupportedVersion), code == kerr.IllegalSaslState && mechanism != "":
+		return fmt.Errorf(withoutSASL, ErrSASL)
+	case err != nil, code == kerr.None, code == kerr.IllegalSaslState:
+		return err
+	case mechanism == "":
+		return fmt.Errorf("%w: the listener requires SASL with one of %v; check the security protocol",
+			ErrSASL, resp.SupportedMechanisms)
+	}
+	return fmt.Errorf("%w: Client SASL mechanism '%s' not enabled in the server, enabled mechanisms are %v",
+		ErrSASL, mechanism, resp.SupportedMechanisms)
+}
+
+func (c *conn) authenticate(ctx context.Context, mechanism sasl.Mechanism, addr string) error {
+	if err := c.handshake(ctx, mechanism.Name()); err != nil {
+		return err
+	}
+	session, message, err := mechanism.Authenticate(ctx, addr)
+	for done := false; err == nil && (!done || len(message) > 0); {
+		var resp kmsg.SASLAuthenticateResponse
+		sent := time.Now()
+		if err := c.call(ctx, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: message}, &resp); err != nil {
+			return err
+		}
+		if ms := min(resp.SessionLifetimeMillis, math.MaxInt32); ms > 0 {
+			c.renewAt = sent.Add(time.Duration(ms) * time.Millisecond * renewPercent / 100)
+		}
+		switch message = nil; {
+		case resp.ErrorCode != 0 && resp.ErrorMessage != nil:
+			err = errors.New(*resp.ErrorMessage)
+		case resp.ErrorCode != 0:
+			err = kerr.Code(resp.ErrorCode)
+		case resp.SessionLifetimeMillis == 1: // A server accepts a token within its clock skew, for no time.
+			err = errors.New("the session ended at once: the token has expired by the server's clock")
+		case !done:
+			done, message, err = session.Challenge(resp.SASLAuthBytes)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrSASL, err)
+	}
+	return nil
+}
+
+// renewPercent is how much of a SASL session's lifetime passes before the next request renews it.
+const renewPercent = 85
+
+// renewSession authenticates again on the same connection (KIP-368), which a server allows even after the
+// session has expired. It refuses another principal or mechanism, and a second renewal within a second.
+func (c *Client) renewSession(ctx context.Context) error {
+	mechanism := c.mechanism()
+	if mechanism == nil {
+		return fmt.Errorf("%w: this node no longer has a login", ErrSASL)
+	}
+	c.conn.renewAt = time.Time{} // The new session may have no end.
+	return c.conn.authenticate(ctx, mechanism, c.addr)
+}
+
+func (c *conn) sessionEnds() bool { return !c.renewAt.IsZero() && time.Now().After(c.renewAt) }
+
+func (c *conn) call(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
+	version, err := c.highestVersion(req.Key(), req.MaxVersion())
+	if err != nil {
+		return err
+	}
+	req.SetVersion(version)
+	resp.SetVersion(version)
+	body, err := c.roundTrip(ctx, req, false)
+	if err != nil {
+		return err
+	}
+	return DecodeResponse(resp, body)
+}
+
+// IsRejected reports whether err is an ErrTLS or an ErrSASL.
+func IsRejected(err error) bool { return errors.Is(err, ErrTLS) || errors.Is(err, ErrSASL) }

@@ -1,0 +1,212 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
+)
+
+// Position identifies a committed batch. A quorum that was restored from a backup uses its offsets and
+// epochs again, so it takes the timestamp to tell the two histories apart.
+type Position struct {
+	Offset    int64 // of the last record
+	Epoch     int32
+	Timestamp int64
+}
+
+// ErrHistoryLost means that the quorum's leader lacks a batch that was committed.
+var ErrHistoryLost = errors.New("the controllers' log lacks a committed batch")
+
+// ErrHistoryTrimmed means that the leader has replaced a batch's part of its log by a snapshot, and so can
+// neither show nor rule out that it had the batch.
+var ErrHistoryTrimmed = errors.New("the controllers' log no longer reaches back to a committed batch")
+
+const (
+	verifyPause = 25 * time.Millisecond
+	// commitsOfLiveLeader is how often a leader's high watermark must rise before it counts as not deposed. A
+	// voter that has moved on can raise it once more, by a fetch that was already on its way.
+	commitsOfLiveLeader = 10
+)
+
+// Verifier asks the quorum's leader whether it still has a committed batch. It fetches as a client does,
+// because a follower cannot notice that an offset and epoch were used twice, and because it ignores a
+// leader whose epoch is below its own. One goroutine at a time uses it.
+type Verifier struct {
+	q    *Quorum
+	link *link
+	log  *slog.Logger
+
+	// What was seen of a leader whose epoch is below the batch's.
+	oldEpoch         kraft.Epoch
+	oldHighWatermark kraft.Offset
+	oldCommits       int
+}
+
+// NewVerifier returns a Verifier that connects on demand. The quorum need not have started. It logs each
+// failed attempt, so log should limit its rate.
+func (q *Quorum) NewVerifier(log *slog.Logger) *Verifier {
+	return &Verifier{q: q, link: q.peers.newLink(), log: log}
+}
+
+// MarkVerified lets the node append a leader's records, once a Verifier has found Config.Committed.
+func (q *Quorum) MarkVerified() {
+	q.post(func(now time.Time) { q.engine.Step(now, kraft.Verified{}) })
+}
+
+// Close closes the connection.
+func (v *Verifier) Close() { v.link.client.Close() }
+
+// Verify waits for a leader's answer. It returns nil if the leader has the batch. A healthy quorum may
+// cause ErrHistoryTrimmed, but never ErrHistoryLost: every leader of the batch's epoch or a later one has had
+// the batch, and no leader of an earlier epoch can go on committing.
+func (v *Verifier) Verify(ctx context.Context, at Position) error {
+	v.oldCommits = 0
+	for turn := 0; ; turn++ {
+		status := v.q.Status()
+		attempt, cancel := context.WithCancel(ctx)
+		go func() {
+			defer cancel()
+			_, _ = v.q.Await(attempt, func(s Status) bool {
+				return s.LeaderAddr != status.LeaderAddr || s.Epoch != status.Epoch
+			})
+		}()
+		addrs := v.addresses(&status)
+		decided, err := v.ask(attempt, addrs[turn%len(addrs)], kraft.Epoch(max(status.Epoch, at.Epoch)), at)
+		if !decided {
+			if !clock.Sleep(attempt.Done(), verifyPause) {
+				turn = -1 // The new leader comes first.
+			}
+		}
+		cancel()
+		select {
+		case <-v.q.done:
+			return ErrClosed
+		default:
+		}
+		if decided || ctx.Err() != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+	}
+}
+
+// addresses returns the leader's address, which may be empty, and then those of all known controllers.
+func (v *Verifier) addresses(s *Status) []string {
+	addrs := []string{s.LeaderAddr}
+	for _, voter := range v.q.Voters() {
+		for _, e := range voter.Endpoints {
+			if e.Name == v.q.cfg.listener() {
+				addrs = append(addrs, address(e))
+			}
+		}
+	}
+	for _, voter := range v.q.cfg.Voters {
+		if addr := address(kraft.Endpoint{Host: voter.Host, Port: voter.Port}); !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	for _, server := range v.q.cfg.BootstrapServers {
+		addrs = append(addrs, strings.TrimSpace(server))
+	}
+	return addrs
+}
+
+func address(e kraft.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
+
+// ask fetches from addr, and once more if that names another leader or epoch.
+func (v *Verifier) ask(ctx context.Context, addr string, epoch kraft.Epoch, at Position) (bool, error) {
+	for range 2 {
+		req := &kraft.FetchRequest{
+			From: kraft.Key{ID: kraft.NoID}, Epoch: epoch, HighWatermark: kraft.NoHighWatermark, MaxBytes: 1,
+		}
+		if int32(epoch) >= at.Epoch {
+			req.Offset, req.LastEpoch = kraft.Offset(at.Offset), kraft.Epoch(at.Epoch)
+		}
+		resp := v.fetch(ctx, addr, req)
+		switch {
+		case resp != nil && (resp.Top == kraft.WrongClusterID || resp.Top == kraft.ClusterAuthFailed):
+			return true, nil // Replication meets the same refusal, and stops the node with its own advice.
+		case resp == nil || resp.Top != kraft.None || resp.Error != kraft.None && resp.Leader == kraft.NoID:
+			return false, nil
+		case resp.Error == kraft.None && int32(epoch) >= at.Epoch:
+			return compare(resp, at)
+		case resp.Error == kraft.None:
+			return v.watchOldLeader(epoch, resp.HighWatermark, at)
+		}
+		if epoch = resp.Epoch; len(resp.At) > 0 {
+			addr = address(resp.At[0])
+		}
+	}
+	return false, nil
+}
+
+// fetch returns nil after any failure.
+func (v *Verifier) fetch(ctx context.Context, addr string, req *kraft.FetchRequest) *kraft.FetchResponse {
+	if addr == "" {
+		return nil
+	}
+	if old := v.link.addr.Load(); old != nil && *old != addr {
+		v.Close()
+		v.link = v.q.peers.newLink()
+	}
+	v.link.addr.Store(&addr)
+	ctx, cancel := context.WithTimeout(ctx, v.q.cfg.RequestTimeout)
+	defer cancel()
+	resp, err := v.link.client.Call(ctx, v.q.peers.encoder.request(req))
+	var body kraft.Response
+	if err == nil {
+		body, err = v.q.peers.encoder.answer(resp, v.q.cfg.listener())
+	}
+	fetched, _ := body.(*kraft.FetchResponse)
+	if fetched != nil && fetched.Top != kraft.None {
+		err = kerr.Code(fetched.Top)
+	}
+	if err != nil && !errors.Is(err, context.Canceled) {
+		v.log.Warn("cannot ask a controller for its log; retrying", "address", addr, "error", err)
+	}
+	return fetched
+}
+
+// compare judges the response of a leader whose epoch is at least the batch's.
+func compare(resp *kraft.FetchResponse, at Position) (decided bool, err error) {
+	switch {
+	case resp.Snapshot != nil && int64(resp.Snapshot.Offset) < at.Offset: // It is offered for its later epoch.
+		return true, fmt.Errorf("%w: it has left epoch %d before offset %d", ErrHistoryLost, at.Epoch, at.Offset)
+	case resp.Snapshot != nil:
+		return true, ErrHistoryTrimmed
+	case resp.Diverging != nil:
+		return true, fmt.Errorf("%w: it has no offset %d in epoch %d", ErrHistoryLost, at.Offset, at.Epoch)
+	case len(resp.Batches) == 0:
+		return false, nil
+	}
+	b := resp.Batches[0]
+	if (Position{int64(b.Last), int32(b.Epoch), batch.View(b.Data).MaxTimestamp()}) != at {
+		return true, fmt.Errorf("%w: it has another one at offset %d", ErrHistoryLost, at.Offset)
+	}
+	return true, nil
+}
+
+// watchOldLeader tells a deposed leader from that of a quorum that has gone back to an earlier epoch.
+func (v *Verifier) watchOldLeader(epoch kraft.Epoch, hw kraft.Offset, at Position) (decided bool, err error) {
+	if epoch != v.oldEpoch {
+		v.oldEpoch, v.oldHighWatermark, v.oldCommits = epoch, hw, 0
+	} else if hw > v.oldHighWatermark {
+		v.oldHighWatermark, v.oldCommits = hw, v.oldCommits+1
+	}
+	if v.oldCommits < commitsOfLiveLeader {
+		return false, nil
+	}
+	return true, fmt.Errorf("%w: it is being written in epoch %d, but had reached offset %d in epoch %d",
+		ErrHistoryLost, epoch, at.Offset, at.Epoch)
+}

@@ -1,0 +1,137 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+const (
+	// maxResponse bounds a response: the largest fetch plus one batch, with room to spare.
+	maxResponse = 20 << 20
+	// maxReconnectBackoff is short because an election waits for it.
+	maxReconnectBackoff = 100 * time.Millisecond
+)
+
+// peers sends the core's requests, one at a time to each destination. A new request abandons the previous
+// one and its connection, so that a parked Fetch never delays a Vote.
+type peers struct {
+	cfg     *Config
+	ctx     context.Context
+	stop    context.CancelFunc
+	encoder encoder
+	deliver func(kraft.Input)
+	calls   sync.WaitGroup
+	idle    chan func()        // received from by workers that have no request
+	links   map[kraft.ID]*link // owned by the quorum's goroutine
+}
+
+// link is the connection to one destination.
+type link struct {
+	client  *peer.Client
+	addr    atomic.Pointer[string]
+	abandon context.CancelFunc // cancels the latest request
+	failing atomic.Bool        // the latest request failed, and that was logged
+}
+
+func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
+	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}, idle: make(chan func())}
+	p.ctx, p.stop = context.WithCancel(context.Background())
+	if cfg.ClusterID != "" {
+		p.encoder.clusterID = &cfg.ClusterID
+	}
+	return p
+}
+
+func (p *peers) newLink() *link {
+	l := &link{abandon: func() {}}
+	var traffic *peer.Traffic
+	if p.cfg.Metrics != nil {
+		traffic = &p.cfg.Metrics.Channel
+	}
+	l.client = peer.New(peer.Config{
+		Addr: func() (string, error) { return *l.addr.Load(), nil }, Network: p.cfg.Network,
+		ClientID: "raft-client-" + strconv.Itoa(int(p.cfg.NodeID)), Adapt: requirePreVoteSupport,
+		Idempotent: true, MaxResponseBytes: maxResponse, MaxBackoff: maxReconnectBackoff, Traffic: traffic,
+	})
+	return l
+}
+
+// requirePreVoteSupport keeps a pre-vote from a peer older than Kafka 4.0, which would take it for a vote.
+func requirePreVoteSupport(req kmsg.Request) error {
+	if r, ok := req.(*kmsg.VoteRequest); ok && r.Version < 2 && r.Topics[0].Partitions[0].PreVote {
+		return fmt.Errorf("%w: a pre-vote needs Vote v2", peer.ErrUnsupportedVersion)
+	}
+	return nil
+}
+
+// send never blocks. The outcome goes to deliver.
+func (p *peers) send(s kraft.Send) {
+	l := p.links[s.To]
+	if l == nil {
+		l = p.newLink()
+		p.links[s.To] = l
+	}
+	l.abandon()
+	l.addr.Store(new(net.JoinHostPort(s.At.Host, strconv.Itoa(int(s.At.Port)))))
+	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.RequestTimeout)
+	l.abandon = cancel
+	request := func() {
+		defer cancel()
+		p.deliver(p.call(ctx, l, &s))
+	}
+	select {
+	case p.idle <- request:
+	default:
+		p.calls.Go(func() { p.work(request) })
+	}
+}
+
+// work runs requests until close. A new goroutine for each would grow its stack on the way of every commit.
+// There are as many workers as requests were ever in flight at once.
+func (p *peers) work(request func()) {
+	for {
+		request()
+		select {
+		case request = <-p.idle:
+		case <-p.ctx.Done():
+			return
+		}
+	}
+}
+
+func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
+	var body kraft.Response
+	resp, err := l.client.Call(ctx, p.encoder.request(s.Body))
+	if err == nil {
+		body, err = p.encoder.answer(resp, p.cfg.listener())
+	}
+	if err == nil {
+		l.failing.Store(false)
+		return kraft.Answered{Tag: s.Tag, Body: body}
+	}
+	unsupported := errors.Is(err, peer.ErrUnsupportedVersion)
+	if !unsupported && !errors.Is(err, context.Canceled) && !l.failing.Swap(true) {
+		p.cfg.Logger.Warn("cannot reach a member of the quorum; retrying", "error", err)
+	}
+	return kraft.Failed{Tag: s.Tag, Unsupported: unsupported, Refused: peer.IsRefused(err)}
+}
+
+// close abandons all requests and waits for their goroutines.
+func (p *peers) close() {
+	p.stop()
+	p.calls.Wait()
+	for _, l := range p.links {
+		l.client.Close()
+	}
+}

@@ -1,0 +1,224 @@
+package clustertest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/peer"
+)
+
+const (
+	offsetsTopic    = "__consumer_offsets"
+	txnStateTopic   = "__transaction_state"
+	shareStateTopic = "__share_group_state"
+)
+
+// coordinatorCluster has four brokers, 2 to 5, that can fail without disturbing the controller.
+var coordinatorCluster = Config{Controllers: 1, Brokers: 4}
+
+// placeCoordinators gives each kind of coordinator one partition, with a leader of its own: broker 2 for
+// groups, 3 for transactions and 4 for share state. Broker 5 leads the topic t.
+func placeCoordinators(c *Cluster) (topicID [16]byte) {
+	c.CreateTopicOn(offsetsTopic, []int32{2, 3, 4}, "min.insync.replicas=2")
+	c.CreateTopicOn(txnStateTopic, []int32{3, 4, 5}, "min.insync.replicas=2")
+	c.CreateTopicOn(shareStateTopic, []int32{4, 5, 2}, "min.insync.replicas=2")
+	c.CreateTopicOn("t", []int32{5, 2, 3}, "min.insync.replicas=2")
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
+	return askLeader(c, "t", req, func(r *kmsg.MetadataResponse) int16 { return r.Topics[0].ErrorCode }).Topics[0].TopicID
+}
+
+// askLeader repeats a request at the leader of a topic's first partition until code is 0. The version of req
+// is an upper limit unless it is 0.
+func askLeader[R kmsg.Response](c *Cluster, topic string, req kmsg.Request, code func(R) int16) (resp R) {
+	limit := map[kmsg.Key]int16{kmsg.Key(req.Key()): cmp.Or(req.GetVersion(), req.MaxVersion())}
+	c.Eventually(func(ctx context.Context) error {
+		client := peer.New(peer.Config{
+			Addr: peer.At(c.Leader(topic, 0).Addr()), Network: c.Net.Host(ClientHost), MaxVersions: limit,
+		})
+		defer client.Close()
+		answer, err := client.Call(ctx, req)
+		if err != nil {
+			return err
+		}
+		resp = answer.(R)
+		if err := kerr.ErrorForCode(code(resp)); err != nil {
+			return fmt.Errorf("%s: %w", kmsg.NameForKey(req.Key()), err)
+		}
+		return nil
+	})
+	return resp
+}
+
+// commitOffset commits an offset of t-0 for the group g.
+func commitOffset(c *Cluster, member string, generation int32, offset int64) {
+	req := &kmsg.OffsetCommitRequest{
+		Version: 9, Group: "g", MemberID: member, Generation: generation,
+		Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}},
+		},
+	}
+	askLeader(c, offsetsTopic, req, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+}
+
+// wantCommitted waits until no transaction is pending on the group's offset of t-0, and checks that offset.
+func wantCommitted(t *testing.T, c *Cluster, want int64) {
+	t.Helper()
+	req := &kmsg.OffsetFetchRequest{
+		Version: 7, Group: "g", RequireStable: true,
+		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}},
+	}
+	resp := askLeader(c, offsetsTopic, req, func(r *kmsg.OffsetFetchResponse) int16 {
+		if r.ErrorCode != 0 {
+			return r.ErrorCode
+		}
+		return r.Topics[0].Partitions[0].ErrorCode
+	})
+	if got := resp.Topics[0].Partitions[0].Offset; got != want {
+		t.Fatalf("the committed offset is %d, want %d", got, want)
+	}
+}
+
+func TestClassicGroupSurvivesItsCoordinator(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		placeCoordinators(c)
+		joined := askLeader(c, offsetsTopic, &kmsg.JoinGroupRequest{
+			Version: 3, Group: "g", SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 30_000,
+			ProtocolType: "test", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "p"}},
+		}, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
+		askLeader(c, offsetsTopic,
+			&kmsg.SyncGroupRequest{Version: 3, Group: "g", MemberID: joined.MemberID, Generation: joined.Generation},
+			func(r *kmsg.SyncGroupResponse) int16 { return r.ErrorCode })
+		commitOffset(c, joined.MemberID, joined.Generation, 7)
+		c.PowerOff(LoseUnsynced, c.Node(2))
+		wantCommitted(t, c, 7)
+		commitOffset(c, joined.MemberID, joined.Generation, 8) // without joining again
+	})
+}
+
+func TestConsumerGroupSurvivesItsCoordinator(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		placeCoordinators(c)
+		code := func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode }
+		beat := &kmsg.ConsumerGroupHeartbeatRequest{
+			Group: "g", MemberID: "m", RebalanceTimeoutMillis: 30_000, SubscribedTopicNames: []string{"t"},
+			Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+		time.Sleep(time.Second) // until every broker knows t
+		beat.MemberEpoch = askLeader(c, offsetsTopic, beat, code).MemberEpoch
+		commitOffset(c, "m", beat.MemberEpoch, 7)
+		c.PowerOff(LoseUnsynced, c.Node(2))
+		wantCommitted(t, c, 7)
+		if got := askLeader(c, offsetsTopic, beat, code); got.MemberEpoch != beat.MemberEpoch || len(got.Assignment.Topics) != 1 {
+			t.Errorf("the member had epoch %d; the new coordinator says %+v", beat.MemberEpoch, got)
+		}
+	})
+}
+
+// findCoordinators asks a broker for a coordinator of each kind, which creates the internal topics.
+func findCoordinators(ctx context.Context, n *Node) (all error) {
+	for kind := range int8(3) {
+		req := &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKeys: []string{"g:" + ClusterID + ":0"}}
+		resp, err := req.RequestWith(ctx, n)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.Coordinators[0].ErrorCode)
+		}
+		all = errors.Join(all, err)
+	}
+	return all
+}
+
+func awaitInternalTopics(c *Cluster, minISR string, isr ...int32) {
+	for _, topic := range []string{offsetsTopic, txnStateTopic, shareStateTopic} {
+		c.AwaitISR(topic, 0, isr...)
+	}
+	admin := c.Admin()
+	c.Eventually(func(ctx context.Context) error {
+		topics, err := admin.DescribeTopicConfigs(ctx, txnStateTopic, shareStateTopic)
+		for _, t := range topics {
+			if !slices.ContainsFunc(t.Configs, func(c kadm.Config) bool {
+				return c.Key == "min.insync.replicas" && c.MaybeValue() == minISR
+			}) {
+				return fmt.Errorf("min.insync.replicas of %s is not %s", t.Name, minISR)
+			}
+		}
+		return err
+	})
+}
+
+func TestInternalTopicsGrowWhenBrokersJoin(t *testing.T) {
+	config := Config{Controllers: 1, Brokers: 1, Properties: []string{"offsets.topic.num.partitions=1"}}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		c.CreateTopic("t", 1, 1)
+		c.Eventually(func(ctx context.Context) error { return findCoordinators(ctx, c.Node(2)) })
+		awaitInternalTopics(c, "1", 2)
+		commitOffset(c, "", -1, 7)
+		c.Add(3, Broker).Start()
+		awaitInternalTopics(c, "1", 2, 3)
+		c.Add(4, Broker).Start()
+		awaitInternalTopics(c, "2", 2, 3, 4)
+		c.Node(2).Wipe()
+		wantCommitted(t, c, 7)
+	})
+}
+
+func TestFirstBrokerOfAClusterCreatesNoInternalTopic(t *testing.T) {
+	config := Config{Controllers: 3, Brokers: 1}
+	Run(t, config, func(t *testing.T, c *Cluster) {
+		first := c.Node(4)
+		for _, id := range []int32{5, 6} {
+			if err := findCoordinators(t.Context(), first); !errors.Is(err, kerr.CoordinatorNotAvailable) {
+				t.Fatalf("with %d brokers: %v", id-4, err)
+			}
+			c.Add(id, Broker).Start()
+		}
+		if !strings.Contains(first.Log(), "start more brokers") || strings.Contains(first.Log(), "created topic") {
+			t.Error("the log must explain the refusal, and no topic may exist yet")
+		}
+		c.Node(6).Stop() // A broker that is down still gets its replicas.
+		c.Eventually(func(ctx context.Context) error { return findCoordinators(ctx, first) })
+		awaitInternalTopics(c, "2", 4, 5)
+		c.AwaitPartition(offsetsTopic, 0, func(p Partition) bool { return len(p.Replicas) == 3 })
+	})
+}
+
+// A client can be sent back to a coordinator that has not yet learned of its successor.
+func TestDeposedCoordinatorServesNoOldOffsets(t *testing.T) {
+	Run(t, coordinatorCluster, func(t *testing.T, c *Cluster) {
+		placeCoordinators(c)
+		commitOffset(c, "", -1, 7)
+		deposed := c.Node(2)
+		fetch := func() *kmsg.OffsetFetchResponseGroup {
+			req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{
+				Group: "g", MemberEpoch: -1,
+				Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: idOfTopic(t, deposed, "t"), Partitions: []int32{0}}},
+			}}}
+			resp, err := req.RequestWith(t.Context(), deposed)
+			c.must(err)
+			return &resp.Groups[0]
+		}
+		for _, idle := range []time.Duration{0, 10 * time.Millisecond, time.Minute} {
+			time.Sleep(idle)
+			start := time.Now() // on the virtual clock
+			if g := fetch(); g.ErrorCode != 0 || time.Since(start) > 100*time.Millisecond {
+				t.Fatalf("after %v of silence, the coordinator took %v for %+v", idle, time.Since(start), g)
+			}
+		}
+		c.Isolate(deposed)
+		c.AwaitISR(offsetsTopic, 0, 3, 4)
+		commitOffset(c, "", -1, 8)
+		if g := fetch(); g.ErrorCode != kerr.CoordinatorNotAvailable.Code {
+			t.Errorf("the deposed coordinator answered %+v", g)
+		}
+		wantCommitted(t, c, 8)
+	})
+}

@@ -1,0 +1,233 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/kafka/objectstore"
+	"github.com/kalda/kalda/internal/node"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/transport/memnet"
+)
+
+// process is one run of a node. Goroutines cannot be killed, so a crash cuts the process off from its network
+// and its disk, and then stops it: nothing that it does on the way out has any effect.
+type process struct {
+	host       *memnet.Host
+	disk       *vfs.Faults
+	files      *vfs.Mem // under disk
+	resumeDisk func()   // ends StallDisk
+
+	alive           context.Context // ends with a crash
+	crash, stop     context.CancelFunc
+	started, exited chan struct{}
+	server          *node.Node // set before started closes
+	err             error      // set before exited closes
+}
+
+// unlockedFS takes no file locks, which the kernel would release when their process dies.
+type unlockedFS struct{ vfs.FS }
+
+func (unlockedFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// Start starts the node and waits until it serves.
+func (n *Node) Start() {
+	n.cluster.t.Helper()
+	n.cluster.Start(n)
+}
+
+// Launch starts the node in the background, unless it is running.
+func (n *Node) Launch() {
+	c := n.cluster
+	c.t.Helper()
+	if n.Running() {
+		return
+	}
+	c.Logf("%s: start", n.Host)
+	c.must(n.loadConfig())
+	c.must(n.formatIfEmpty())
+	p := &process{
+		host: c.Net.Host(n.Host), disk: vfs.NewFaults(unlockedFS{n.Disk}), files: n.Disk,
+		resumeDisk: func() {}, started: make(chan struct{}), exited: make(chan struct{}),
+	}
+	var running context.Context
+	p.alive, p.crash = context.WithCancel(context.Background())
+	running, p.stop = context.WithCancel(p.alive)
+	n.process, n.network = p, p.host
+	if crashAt := n.CrashAt; crashAt != nil {
+		p.disk.HaltWhen(func(op vfs.Op, name string) bool { return p.crashNow(crashAt(op, name)) })
+	}
+	go p.run(running, &n.serving, node.Options{
+		Config: n.config, Logs: obs.NewLogs(processLog{n, p.alive}, slog.LevelInfo), FS: p.disk, Network: p.host,
+		Properties: jaas.SystemProperties(c.config.JVMFlags), RemoteStore: n.remoteStore(p),
+	})
+}
+
+// remoteStore returns nil for a node without tiered storage. Each call to the store counts as a file
+// operation on "/store/OPERATION/KEY", so that CrashAt sees it and a crashed process cannot make it.
+func (n *Node) remoteStore(p *process) objectstore.Store {
+	if n.config.RemoteStore == nil {
+		return nil
+	}
+	crashAt := n.CrashAt
+	return n.cluster.Store.Client(n.Host, func(operation, key string) error {
+		if crashAt != nil && p.alive.Err() == nil && p.crashNow(crashAt(vfs.OpSync, "/store/"+operation+"/"+key)) {
+			p.disk.HaltAfter(0)
+		}
+		return p.alive.Err()
+	})
+}
+
+// run does what the server command does: it serves until it is told to stop or meets a fatal error.
+func (p *process) run(ctx context.Context, serving *atomic.Pointer[process], options node.Options) {
+	defer close(p.exited)
+	defer p.disk.HaltAfter(0)
+	defer p.host.Kill()
+	if p.server, p.err = node.Start(ctx, options); p.err != nil {
+		return
+	}
+	serving.Store(p)
+	close(p.started)
+	select {
+	case <-ctx.Done():
+	case p.err = <-p.server.Fatal():
+	}
+	ctx, cancel := context.WithTimeout(p.alive, Patience/2)
+	defer cancel()
+	p.err = errors.Join(p.err, p.server.Stop(ctx))
+}
+
+// Crash is what Node.CrashAt asks for.
+type Crash int
+
+// The crashes.
+const (
+	NoCrash Crash = iota
+	ProcessKilled
+	PowerLost
+)
+
+// crashNow ends the process from within one of its file operations, and reports whether it did.
+func (p *process) crashNow(how Crash) bool {
+	switch how {
+	case ProcessKilled:
+		p.host.Kill()
+	case PowerLost:
+		p.host.PowerOff()
+	default:
+		return false
+	}
+	p.crash()
+	return true
+}
+
+// AwaitStarted waits until a launched node serves, or returns why it does not.
+func (n *Node) AwaitStarted() error {
+	select {
+	case <-n.process.started:
+		return nil
+	case <-n.process.exited:
+		return n.process.err
+	case <-time.After(Patience):
+		return fmt.Errorf("still starting after %v", Patience)
+	}
+}
+
+// AwaitExit waits until the node's process has ended, and returns its error.
+func (n *Node) AwaitExit() error {
+	n.cluster.t.Helper()
+	select {
+	case <-n.process.exited:
+	case <-time.After(Patience):
+		n.cluster.t.Fatalf("%s is still running after %v", n.Host, Patience)
+	}
+	return n.process.err
+}
+
+// Running reports whether the node has a process, which may still be starting.
+func (n *Node) Running() bool { return n.process != nil && !closed(n.process.exited) }
+
+// Server returns the node's server, or nil unless it has started and is running. Any goroutine may call it.
+func (n *Node) Server() *node.Node {
+	if p := n.serving.Load(); p != nil && !closed(p.exited) {
+		return p.server
+	}
+	return nil
+}
+
+// LastDisk returns the disk of the node's latest process that served, or nil. Unlike Disk, any goroutine may
+// use it.
+func (n *Node) LastDisk() *vfs.Mem {
+	if p := n.serving.Load(); p != nil {
+		return p.files
+	}
+	return nil
+}
+
+func closed(ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+		return true
+	default:
+		return false
+	}
+}
+
+// Stop shuts the node down as SIGTERM does, and fails the test if that reports an error.
+func (n *Node) Stop() {
+	n.cluster.t.Helper()
+	n.Terminate()
+	n.cluster.must(n.AwaitExit())
+}
+
+// Terminate begins a shutdown and does not wait for it.
+func (n *Node) Terminate() {
+	n.cluster.Logf("%s: stop", n.Host)
+	n.process.stop()
+}
+
+// Kill ends the node as SIGKILL does. Its unsynced writes survive, unless a PowerOff follows.
+func (n *Node) Kill() {
+	if n.Running() {
+		n.process.host.Kill()
+		n.freeze("kill")
+		n.reap()
+	}
+}
+
+// freeze takes the disk from a process that has lost its network. The order matters: a process that saw the
+// crash first could still write a clean-shutdown marker.
+func (n *Node) freeze(why string) {
+	n.cluster.Logf("%s: %s", n.Host, why)
+	if p := n.process; p != nil {
+		p.resumeDisk()
+		p.disk.HaltAfter(0)
+		p.crash()
+	}
+}
+
+func (n *Node) reap() {
+	if n.process != nil {
+		<-n.process.exited
+	}
+}
+
+// Faults scripts disk errors for the node's current process. A restart clears them.
+func (n *Node) Faults() *vfs.Faults { return n.process.disk }
+
+// StallDisk blocks the node's next write, and all disk operations behind it, until resume is called or the
+// node crashes. It needs the real clock.
+func (n *Node) StallDisk() (resume func()) {
+	p := n.process
+	var stalled context.Context
+	stalled, p.resumeDisk = context.WithCancel(p.alive)
+	p.disk.Watch(func(int, vfs.Op, string) { <-stalled.Done() })
+	return p.resumeDisk
+}

@@ -1,0 +1,74 @@
+package clustertest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/tiering"
+	"github.com/kalda/kalda/internal/kafka/partition"
+)
+
+func countLocalSegments(n *Node, dir string) (count int) {
+	entries, _ := n.Disk.ReadDir(dir + "/t-0")
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".log") {
+			count++
+		}
+	}
+	return count
+}
+
+// A move leaves more segments without snapshots than the directory's reserve has inodes.
+func TestTiered_LocalRetentionFreesInodesAfterAMove(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		const segments = 14
+		n := c.Node(2)
+		n.Stop()
+		n.Properties = []string{"log.dirs=/data,/two"}
+		n.Start()
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{3, 2}, "remote.storage.enable=true", "segment.bytes=1048576")
+		for range segments + 1 {
+			c.Produce("t", 0, incompressible(900_000))
+		}
+		c.awaitOffset(partition.LatestTiered, segments-1)
+		dir := "/two"
+		if countLocalSegments(n, dir) > 0 {
+			dir = "/data"
+		}
+		moveTo(c.Cluster, n, dir)
+		time.Sleep(3 * time.Minute)
+		n.Disk.SetLimit(vfs.Usage{Inodes: n.Disk.Usage().Inodes})
+		defer n.Disk.SetLimit(vfs.Usage{})
+		c.must(c.alter("local.retention.bytes=1"))
+		time.Sleep(3 * time.Minute)
+		if got := countLocalSegments(n, dir); got == 0 || got > 2 {
+			t.Errorf("the follower has %d segments", got)
+		}
+	})
+}
+
+func TestTiered_LocalRetentionGoesUpToDamageThatAwaitsARepair(t *testing.T) {
+	runWithStore(t, threeBrokers, func(t *testing.T, c tieredCluster) {
+		c.CreateTopicOn(tiering.MetadataTopic, []int32{4}, "retention.ms=-1")
+		c.CreateTopicOn("t", []int32{2, 3}, "remote.storage.enable=true", "segment.ms=1000")
+		for _, v := range []string{"a", "b", "c", "victim", "e", "f"} {
+			c.Produce("t", 0, v)
+			time.Sleep(2 * time.Second)
+		}
+		c.awaitOffset(partition.LatestTiered, 4)
+		c.Node(3).Stop()
+		n := c.Node(2)
+		n.Stop()
+		editSegment(t, n, "/data/t-0/00000000000000000003.log", corruptText("victim"))
+		n.Start()
+		time.Sleep(time.Minute)
+		c.must(c.alter("local.retention.bytes=1"))
+		time.Sleep(time.Minute)
+		if got := countLocalSegments(n, "/data"); got != 3 {
+			t.Errorf("%d segments remain, want the damaged one and the two after it", got)
+		}
+	})
+}

@@ -1,0 +1,255 @@
+package explorer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+func (r *run) finish() { r.inStages(r.verify, r.stopAll, r.checkEpochFiles) }
+
+// verify heals the cluster and checks it. The replicas are compared before anything new is written, because
+// new records can repair the states that an idle partition would keep.
+func (r *run) verify() {
+	r.inStages(r.settle, r.drainClients, r.settle, r.awaitBalancer, r.endTransactions, r.checkReplicas,
+		r.checkGroups, r.checkMetadata, r.checkProgress, r.checkTiers, r.checkReplicas)
+}
+
+// inStages calls each function until there is a violation.
+func (r *run) inStages(stages ...func()) {
+	for _, stage := range stages {
+		if r.ctx.Err() == nil {
+			stage()
+		}
+	}
+}
+
+func (r *run) clientNames() []string { return slices.Sorted(maps.Keys(r.clients)) }
+
+func (r *run) drainClients() {
+	for _, name := range r.clientNames() {
+		r.await(name, func(*client) error { return nil })
+	}
+}
+
+// endTransactions starts a new producer for each transactional id, which aborts what the others left open.
+func (r *run) endTransactions() {
+	for _, id := range r.transactionalIDsUsed() {
+		r.await("last-"+id, func(c *client) error {
+			c.producer.transactionalID = &id
+			c.history.usesTransactionalID(id, c.name)
+			return c.initProducer()
+		})
+	}
+}
+
+func (r *run) transactionalIDsUsed() (ids []string) {
+	for _, s := range r.Steps {
+		if id := cmp.Or(s.Text("id"), s.Text("client")); s[0] == "transact" && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (r *run) userTopics() []string {
+	return slices.DeleteFunc(r.topicNames(), func(name string) bool { return strings.HasPrefix(name, "__") })
+}
+
+// checkReplicas reads every replica of every topic. They may need time to agree, and to repair damage.
+func (r *run) checkReplicas() {
+	r.await("checker", func(c *client) error {
+		for _, topic := range r.topicNames() {
+			deadline := time.Now().Add(2 * recoveryLimit)
+			logs, v := c.readReplicas(topic)
+			for pause := 100 * time.Millisecond; v != nil && time.Now().Before(deadline); pause *= 2 {
+				if time.Sleep(pause); r.ctx.Err() != nil {
+					return r.ctx.Err()
+				}
+				logs, v = c.readReplicas(topic)
+			}
+			if v != nil && v.Kind == replicasDiffer {
+				r.history.report(v.Kind, "%s", v.Detail)
+			} else if v != nil {
+				r.history.reportUnlessLost(anyTopic, v.Kind, "%s", v.Detail)
+			}
+			for _, log := range logs {
+				r.history.checkReplica(topic, r.policy(topic), log)
+			}
+		}
+		return nil
+	})
+}
+
+// readReplicas returns the logs of a topic's replicas if they are readable, complete and equal.
+func (c *client) readReplicas(topic string) (logs []replicaLog, _ *Violation) {
+	for _, n := range c.nodesOf(c.partition(topic).Replicas...) {
+		log, err := c.readLog(n, topic, true, 1<<20)
+		switch {
+		case err != nil:
+			return nil, newViolation(noProgress, "reading %s from %s: %v", topic, n.Host, err)
+		case log.lastStable < log.highWatermark:
+			return nil, newViolation(transactionOpen, "%s has %s stable up to offset %d of %d",
+				n.Host, topic, log.lastStable, log.highWatermark)
+		}
+		for _, other := range logs {
+			if err := compareReplicas(other, log, c.policy(topic) == "compact"); err != nil {
+				return nil, newViolation(replicasDiffer, "%s on %s and %s: %v", topic, other.host, log.host, err)
+			}
+		}
+		logs = append(logs, log)
+	}
+	return logs, nil
+}
+
+// compareReplicas allows for retention and compaction, which replicas do independently.
+func compareReplicas(a, b replicaLog, compacted bool) error {
+	if a.highWatermark != b.highWatermark {
+		return fmt.Errorf("the high watermarks are %d and %d", a.highWatermark, b.highWatermark)
+	}
+	for _, pair := range [][2]replicaLog{{a, b}, {b, a}} {
+		others := map[int64]entry{}
+		for _, e := range pair[1].entries {
+			others[e.offset] = e
+		}
+		for _, e := range pair[0].entries {
+			other, ok := others[e.offset]
+			if ok && (other.write != e.write || other.leaderEpoch != e.leaderEpoch) {
+				return fmt.Errorf("one has %+v, the other %+v", e, other)
+			}
+			if !ok && !compacted && e.offset >= pair[1].start {
+				return fmt.Errorf("only %s has %+v", pair[0].host, e)
+			}
+		}
+	}
+	return nil
+}
+
+// checkGroups reads the offsets that the steps may have committed, and what the share group has left.
+func (r *run) checkGroups() {
+	reads := map[string]Step{}
+	for _, s := range r.Steps {
+		switch {
+		case s[0] == "commit":
+			read := step("offsets group=%s topic=%s version=%d", s.Text("client"), s.Text("topic"),
+				s.Number("version"))
+			reads[read.String()] = read
+		case s[0] == "transact" && s.Text("offset") != "":
+			group := transactionGroup(cmp.Or(s.Text("id"), s.Text("client")))
+			read := step("offsets group=%s topic=%s", group, s.Text("offset"))
+			reads[read.String()] = read
+		case s[0] == "share":
+			reads["share"] = step("share topic=%s", s.Text("topic"))
+		}
+	}
+	r.awaitUnlessLost("checker", func(c *client) (err error) {
+		for _, s := range reads {
+			if len(r.partition(s.Text("topic")).Replicas) == 0 {
+				continue
+			}
+			if s[0] == "share" {
+				err = errors.Join(err, c.consumeShare(s), c.consumeShare(s))
+			} else {
+				err = errors.Join(err, c.checkOffset(s))
+			}
+		}
+		return err
+	})
+}
+
+// awaitUnlessLost is await for requests that can fail for ever once a coordinator has lost records.
+func (r *run) awaitUnlessLost(name string, fn func(*client) error) {
+	r.await(name, func(c *client) error {
+		if err := fn(c); err != nil {
+			r.history.reportUnlessLost(anyTopic, noProgress, "client %s fails on a healthy cluster: %v", name, err)
+		}
+		return nil
+	})
+}
+
+func (r *run) checkMetadata() {
+	for _, n := range r.brokers() {
+		r.history.checkQuotas(n.Host, func(clientID string) bool {
+			for quota := range imageOf(n).Quotas() {
+				if name := quota.Entity[0].Name; name != nil && *name == clientID {
+					return true
+				}
+			}
+			return false
+		})
+	}
+}
+
+// checkProgress checks that new requests of each kind succeed.
+func (r *run) checkProgress() {
+	topics := slices.DeleteFunc(r.userTopics(), func(name string) bool { return r.policy(name) == "recreated" })
+	r.await("last-producer", func(c *client) (err error) {
+		c.producer.initialized = false // An allowed loss may have taken the batches of an earlier check.
+		for _, topic := range topics {
+			err = errors.Join(err, c.produce(step("produce topic=%s", topic)))
+		}
+		return err
+	})
+	r.await("last-group", func(c *client) error { return c.commitOffset(step("commit topic=%s", topics[0])) })
+	for _, id := range r.transactionalIDsUsed() {
+		r.awaitUnlessLost("last-"+id, func(c *client) error {
+			return c.transact(step("transact id=%s topics=%s offset=%s repeat=1", id, strings.Join(topics, ","),
+				topics[0]))
+		})
+	}
+}
+
+// checkEpochFiles checks the files that a clean stop leaves, and that Apache's broker would believe.
+func (r *run) checkEpochFiles() {
+	for _, n := range r.brokers() {
+		if _, err := n.Disk.Stat("/data/.kafka_cleanshutdown"); err != nil {
+			continue // It has a folder that it never recovered, so the next start recovers all.
+		}
+		r.history.count("clean stop")
+		for _, topic := range r.topicNames() {
+			if err := checkEpochFile(n, topic); err != nil {
+				r.history.report(epochFileWrong, "%s on %s: %v", topic, n.Host, err)
+			}
+		}
+	}
+}
+
+func checkEpochFile(n *clustertest.Node, topic string) error {
+	text, err := vfs.ReadFile(n.Disk, partitionDir(topic)+"/leader-epoch-checkpoint")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	type epochStart struct {
+		epoch batch.Epoch
+		start batch.Offset
+	}
+	var starts []epochStart
+	for line := range strings.Lines(string(text)) {
+		var e epochStart // The header lines have only one number.
+		if _, err := fmt.Sscanf(line, "%d %d\n", &e.epoch, &e.start); err == nil {
+			starts = append(starts, e)
+		}
+	}
+	for _, name := range segmentFiles(n.Disk, topic) {
+		rest, _ := vfs.ReadFile(n.Disk, name)
+		for v, rest, err := batch.Next(rest); err == nil; v, rest, err = batch.Next(rest) {
+			after := slices.IndexFunc(starts, func(e epochStart) bool { return e.start > v.LastOffset() })
+			if after < 0 {
+				after = len(starts)
+			}
+			if after > 0 && starts[after-1].epoch != v.LeaderEpoch() {
+				return fmt.Errorf("offset %d has epoch %d, but the file has %v", v.BaseOffset(), v.LeaderEpoch(), starts)
+			}
+		}
+	}
+	return err
+}

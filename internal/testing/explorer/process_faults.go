@@ -1,0 +1,144 @@
+package explorer
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+// machine is what the run remembers about a node.
+type machine struct {
+	// down means that a step ended the process. A process that ends otherwise has failed by itself.
+	down bool
+	// mayExit means that its disk has reported errors, after which the process may stop.
+	mayExit bool
+	// mayRefuse means that its files were tampered with or are out of date, so it may refuse to start.
+	mayRefuse bool
+	// advertised is the name under which the other nodes dial it.
+	advertised string
+}
+
+// beginFault returns the nodes that a step names, and notes that the cluster is disturbed.
+func (r *run) beginFault(s Step) []*clustertest.Node {
+	r.disturbed = true
+	return r.selectNodes(s.List("node"))
+}
+
+// markDown notes that a step has ended the nodes' processes, and arranges the restart that it asks for.
+func (r *run) markDown(s Step, nodes ...*clustertest.Node) {
+	for _, n := range nodes {
+		r.machines[n].down = true
+		r.progress.change(func(f faults) { f.down[n.Host] = true })
+	}
+	if s.Text("restart") != "" {
+		r.after(s.Duration("restart"), func() { r.launch(nodes) })
+	}
+}
+
+func (r *run) kill(s Step) { r.killNodes(s, r.beginFault(s)...) }
+
+func (r *run) killNodes(s Step, nodes ...*clustertest.Node) {
+	for _, n := range nodes {
+		r.checkExit(n)
+		r.progress.crashed[n.Host] = r.progress.crashed[n.Host] || n.Running() || r.triggers.crashing(n)
+		n.Kill()
+	}
+	r.markDown(s, nodes...)
+}
+
+// stop shuts nodes down, and waits for that. Without a controller it can take a minute.
+func (r *run) stop(s Step) {
+	nodes := r.beginFault(s)
+	for _, n := range nodes {
+		r.checkExit(n)
+		r.machines[n].down = true
+		n.Terminate()
+	}
+	r.waitUntil(shutdownLimit, func() bool {
+		for _, n := range nodes {
+			if n.Running() {
+				return false
+			}
+		}
+		return true
+	})
+	r.killNodes(s, nodes...)
+}
+
+func (r *run) powerOff(s Step) {
+	nodes := r.selectNodes(s.List("node"))
+	for _, n := range nodes {
+		r.checkExit(n)
+	}
+	r.powerOffNodes(s, nodes...)
+}
+
+// powerOffNodes only kills the nodes if the schedule does not allow the loss that could follow.
+func (r *run) powerOffNodes(s Step, nodes ...*clustertest.Node) {
+	if r.Cluster.Number("flush") > 0 || r.destroy(nodes...) {
+		for _, n := range nodes {
+			r.progress.crashed[n.Host], r.progress.lostData[n.Host] = true, true
+		}
+		r.cluster.PowerOff(uint64(s.Number("seed")), nodes...)
+		r.markDown(s, nodes...)
+	} else {
+		r.killNodes(s, nodes...)
+	}
+	r.disturbed = true
+}
+
+func (r *run) start(s Step) { r.launch(r.selectNodes(s.List("node"))) }
+
+func (r *run) launch(nodes []*clustertest.Node) {
+	for _, n := range nodes {
+		if !n.Running() && !r.triggers.crashing(n) {
+			r.checkExit(n)
+			r.machines[n].down, r.machines[n].mayExit = false, false
+			n.Launch()
+			r.progress.change(func(f faults) {
+				delete(f.down, n.Host)
+				delete(f.unwritable, n.Host)
+				delete(f.diskFailed, n.Host)
+			})
+		}
+	}
+}
+
+// checkExit reports a process that has ended by itself without a reason. If it refused files that were
+// tampered with, the operator follows its advice.
+func (r *run) checkExit(n *clustertest.Node) {
+	m := r.machines[n]
+	if n.Running() || m.down || r.triggers.crashing(n) {
+		return
+	}
+	m.down = true
+	switch err := n.AwaitExit(); {
+	case m.mayExit:
+	case strings.Contains(fmt.Sprint(err), "zookeeper.connection.timeout.ms"),
+		strings.Contains(fmt.Sprint(err), "initial.broker.registration.timeout.ms"): // Apache's start fails too.
+	case strings.Contains(fmt.Sprint(err), "meta.properties.tmp: no space left"),
+		strings.Contains(fmt.Sprint(err), "mkdir /data: no space left"): // A new disk was already full.
+	case strings.Contains(fmt.Sprint(err), "write /data/.kalda_doubt: no space left"):
+		// Only fillDisk fails this empty write. A start that cannot record a loss must not use the directory.
+	case r.progress.now().unwritable[n.Host] &&
+		strings.Contains(fmt.Sprint(err), "write /data/__cluster_metadata-0/partition.metadata.tmp: no space"):
+		// fillDisk fails the writes into the reserve too, so a damaged metadata log cannot be replaced.
+	case m.mayRefuse && strings.Contains(fmt.Sprint(err), "--accept-loss"):
+		r.cluster.Logf("%s refused its files: %v", n.Host, err)
+		r.history.count("start refused")
+		n.AcceptLosses()
+	default:
+		r.history.report(nodeFailed, "%s ended: %v", n.Host, err)
+	}
+}
+
+func (r *run) restartZooKeeper(s Step) {
+	r.disturbed = true
+	for _, z := range r.cluster.ZooKeepers {
+		z.Stop()
+		r.progress.interrupt(func(f faults) { f.down[z.Host] = true })
+		r.wait(s.Duration("for"))
+		z.Start()
+	}
+}

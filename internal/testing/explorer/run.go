@@ -1,0 +1,165 @@
+package explorer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+// run is the state of one Schedule while it executes. Clients use the fields up to history; the others belong
+// to the goroutine that performs the steps.
+type run struct {
+	Schedule
+	ctx     context.Context // ends at the first violation
+	cluster *clustertest.Cluster
+	// topics are the lines that describe the topics: those of the setup, and the create steps so far.
+	topics       atomic.Pointer[[]Step]
+	timers       atomic.Int32 // the calls of after whose functions have yet to return
+	movesPending atomic.Int32 // see moving
+	history      *history
+
+	t        *testing.T
+	machines map[*clustertest.Node]*machine
+	clients  map[string]*client
+	working  sync.WaitGroup // the clients' goroutines
+	deferred chan func()    // what timers and triggers ask this goroutine to do
+	triggers triggers
+	loss     lossModel
+	progress progressModel
+	backup   *backup
+	balancer []string // the properties that turn it on; nil while it is off
+	// disturbed means that a fault other than a refusal has happened since the cluster last settled.
+	disturbed bool
+}
+
+// Run executes a schedule, and fails the test at the first violation. Because that ends the test's goroutine,
+// the result goes to a function.
+func Run(t *testing.T, s Schedule, done func(Result)) {
+	t.Helper()
+	h := newHistory()
+	config := clusterConfig(s.Cluster)
+	config.OnLog = h.countRecoveryPaths
+	clustertest.Run(t, config, func(t *testing.T, c *clustertest.Cluster) {
+		r := &run{
+			Schedule: s, cluster: c, history: h, t: t, machines: map[*clustertest.Node]*machine{},
+			clients: map[string]*client{}, deferred: make(chan func(), len(s.Steps)+1),
+		}
+		r.ctx, h.endRun = context.WithCancel(t.Context())
+		defer r.working.Wait()
+		defer h.endRun()
+		r.topics.Store(&s.Setup)
+		r.progress = r.newProgressModel()
+		r.setUp()
+		for _, step := range s.Steps {
+			if r.ctx.Err() == nil {
+				c.Logf("step: %s", step)
+				actions[step[0]].perform(r, step)
+			}
+		}
+		r.finish()
+		result := h.result()
+		if done(result); result.Violation != nil {
+			c.Logf("violation: %s", result.Violation)
+			t.Error(result.Violation)
+		}
+	})
+}
+
+// wait lets virtual time pass, and meanwhile does what timers and triggers ask for.
+func (r *run) wait(d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	for {
+		select {
+		case fn := <-r.deferred:
+			fn()
+			r.timers.Add(-1)
+		case <-timer.C:
+			r.checkNobodyFenced()
+			return
+		case <-r.ctx.Done():
+			return
+		}
+	}
+}
+
+// waitUntil reports whether the condition became true within the limit. It looks often at first, so that the
+// next step follows a quick event closely.
+func (r *run) waitUntil(limit time.Duration, condition func() bool) bool {
+	began := time.Now()
+	for !condition() {
+		if r.ctx.Err() != nil || time.Since(began) >= limit {
+			return false
+		}
+		r.wait(min(time.Millisecond+time.Since(began)/8, 200*time.Millisecond))
+	}
+	return true
+}
+
+// after has the steps' goroutine call fn once the delay has passed. Any goroutine may call it.
+func (r *run) after(delay time.Duration, fn func()) {
+	r.timers.Add(1)
+	time.AfterFunc(delay, func() {
+		select {
+		case r.deferred <- fn:
+		case <-r.ctx.Done():
+		}
+	})
+}
+
+// awaitEvent waits until a partition has a new leader or a different ISR, or any replica is being moved.
+func (r *run) awaitEvent(s Step) {
+	if s.Text("event") == "move" {
+		r.awaitMove(s.Duration("for"))
+		return
+	}
+	topic := topicName(s.Text("topic"))
+	before := r.partition(topic)
+	r.waitUntil(s.Duration("for"), func() bool {
+		now := r.partition(topic)
+		if s.Text("event") == "isr" {
+			return len(now.ISR) != len(before.ISR)
+		}
+		return now.Leader >= 0 && now.LeaderEpoch > before.LeaderEpoch && now.Leader != before.Leader
+	})
+}
+
+func (r *run) zooKeeperMode() bool { return r.Cluster.Text("mode") == "zookeeper" }
+
+func (r *run) minISR() int { return cmp.Or(r.Cluster.Number("minisr"), 2) }
+
+// clusterConfig keeps the protocols' timeouts, and shortens the periods of background work so that a run of a
+// few virtual minutes sees retention, compaction and expired transactions.
+func clusterConfig(s Step) clustertest.Config {
+	config := clustertest.Config{
+		Combined: s.Number("combined"), Controllers: s.Number("controllers"), Brokers: s.Number("brokers"),
+		Stopped: true,
+		Properties: strings.Fields(`metadata.max.idle.interval.ms=5000 log.initial.task.delay.ms=1000
+			log.retention.check.interval.ms=2000 log.cleaner.backoff.ms=2000 log.segment.delete.delay.ms=3000
+			auto.create.topics.enable=false transaction.abort.timed.out.transaction.cleanup.interval.ms=1000`),
+	}
+	if s.Text("mode") == "zookeeper" {
+		config.ZooKeepers = 1
+	}
+	if lag := s.Duration("lag"); lag > 0 {
+		config.Properties = append(config.Properties, fmt.Sprint("replica.lag.time.max.ms=", lag.Milliseconds()))
+	}
+	if linger := s.Duration("linger"); linger > 0 {
+		config.Properties = append(config.Properties,
+			fmt.Sprint("group.coordinator.append.linger.ms=", linger.Milliseconds()))
+	}
+	if s.Number("tiered") > 0 {
+		config.Properties = append(config.Properties, tieringProperties...)
+	}
+	if s.Number("flush") > 0 {
+		config.Properties = append(config.Properties, "log.flush.interval.messages=1")
+	}
+	return config
+}

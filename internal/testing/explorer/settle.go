@@ -1,0 +1,74 @@
+package explorer
+
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+// The limits, in virtual time.
+const (
+	shutdownLimit = 70 * time.Second
+	// recoveryLimit is how long a healed cluster may take to recover, or to complete a request.
+	recoveryLimit = 150 * time.Second
+	// drainLimit is how long a client may take for all that it has queued.
+	drainLimit = 30 * time.Minute
+	// stablePeriod is how long a cluster must stay healthy to count as settled.
+	stablePeriod = 1500 * time.Millisecond
+)
+
+// settle ends all faults, starts all nodes, and waits until the cluster is healthy.
+func (r *run) settle() {
+	r.triggers.disarm()
+	r.heal()
+	// A log directory that has failed stays offline until its broker is restarted.
+	r.killNodes(Step{"kill"}, r.nodesWhere(func(n *clustertest.Node) bool { return r.machines[n].mayExit })...)
+	if !r.awaitHealthy() && r.forceElections() {
+		r.awaitHealthy()
+	}
+	if err := r.unhealthy(); err != nil {
+		r.history.report(noRecovery, "%v", err)
+	}
+	r.checkReplicationFactors()
+	r.disturbed, r.loss.destroyed, r.loss.survivorsMayLag = false, nil, false
+	r.history.settleDeletions()
+	r.resetProgressModel()
+}
+
+func (r *run) awaitHealthy() bool {
+	healthySince := time.Now()
+	return r.waitUntil(recoveryLimit, func() bool {
+		r.launch(r.cluster.Nodes) // A supervisor restarts what ends.
+		// Without a controller, the next one may yet commit a fence that a fault has caused.
+		if r.unhealthy() != nil || r.triggers.anyCrashing() || len(r.resolve("controller")) == 0 {
+			healthySince = time.Now()
+		}
+		return time.Since(healthySince) >= stablePeriod
+	})
+}
+
+// forceElections does what an operator must do when a leader that has lost records logs that it cannot tell
+// which replica has the committed ones. It reports whether there was such a partition.
+func (r *run) forceElections() (forced bool) {
+	for _, topic := range r.topicNames() {
+		if r.history.askedForOperator(topic) {
+			forced = true
+			r.await("operator", func(c *client) error { return c.enableUncleanElections(topic) })
+		}
+	}
+	return forced
+}
+
+// stopAll shuts the brokers down cleanly, and reports one that fails to.
+func (r *run) stopAll() {
+	r.disturbed = true
+	brokers := r.brokers()
+	for _, n := range brokers {
+		n.Terminate()
+	}
+	for _, n := range brokers {
+		if err := n.AwaitExit(); err != nil && n.Roles == clustertest.Broker {
+			r.history.report(nodeFailed, "%s stopped with: %v", n.Host, err)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package explorer
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+// A trigger crashes the first of its nodes on which an event happens. Faults that are placed by time find a
+// node at rest; a trigger finds it between two file operations.
+type trigger struct {
+	Step
+	nodes []*clustertest.Node
+	skip  int               // events still to ignore
+	fired *clustertest.Node // where the event has happened
+	ops   int               // file operations of that node still to allow
+}
+
+// triggers is shared with the nodes' goroutines.
+type triggers struct {
+	mu      sync.Mutex
+	armed   []*trigger
+	crashed []*clustertest.Node // crashed by a trigger; the steps' goroutine has yet to complete that
+}
+
+// triggerEvents recognize the events by the file operation with which they begin.
+var triggerEvents = map[string]func(op vfs.Op, name string) bool{
+	"any":        func(vfs.Op, string) bool { return true },
+	"start":      func(_ vfs.Op, file string) bool { return path.Base(file) == ".kalda_boot" },
+	"metadata":   func(op vfs.Op, file string) bool { return op == vfs.OpWrite && isMetadata(file) },
+	"append":     func(op vfs.Op, file string) bool { return op == vfs.OpWrite && isSegment(file) },
+	"truncate":   func(op vfs.Op, file string) bool { return op == vfs.OpTruncate && isSegment(file) },
+	"roll":       func(op vfs.Op, file string) bool { return op == vfs.OpOpen && isSegment(file) },
+	"delete":     func(op vfs.Op, file string) bool { return removes(op) && isSegment(file) },
+	"compaction": func(op vfs.Op, file string) bool { return removes(op) && strings.Contains(file, ".cleaned") },
+	"checkpoint": func(op vfs.Op, file string) bool { return removes(op) && isCheckpoint(file) },
+	"upload":     func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/put/") },
+	"download":   func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/get/") },
+	"expire":     func(_ vfs.Op, name string) bool { return strings.HasPrefix(name, "/store/delete/") },
+	"decision": func(op vfs.Op, name string) bool {
+		return op == vfs.OpWrite && isSegment(name) && strings.Contains(name, transactionsTopic)
+	},
+}
+
+func removes(op vfs.Op) bool { return op == vfs.OpRemove || op == vfs.OpRename }
+
+func isCheckpoint(name string) bool { return strings.Contains(name, "checkpoint") }
+
+func isMetadata(name string) bool { return strings.Contains(name, "__cluster_metadata") }
+
+func isSegment(name string) bool { return path.Ext(name) == ".log" && !isMetadata(name) }
+
+func (r *run) armTrigger(s Step) {
+	if triggerEvents[s.Text("on")] == nil {
+		r.t.Fatalf("%s: unknown event", s)
+	}
+	t := &trigger{Step: s, nodes: r.selectNodes(s.List("node")), skip: s.Number("skip"), ops: s.Number("ops")}
+	r.triggers.locked(func() { r.triggers.armed = append(r.triggers.armed, t) })
+}
+
+// crashHook returns a node's clustertest.Node.CrashAt.
+func (r *run) crashHook(n *clustertest.Node) func(vfs.Op, string) clustertest.Crash {
+	return func(op vfs.Op, name string) clustertest.Crash {
+		t := r.triggers.due(n, op, name)
+		if t == nil {
+			return clustertest.NoCrash
+		}
+		r.cluster.Logf("%s: triggered by %s %s", n.Host, op, name)
+		r.history.count("trigger on " + t.Text("on"))
+		r.after(t.Duration("delay"), func() { r.completeCrash(t.Step, n) })
+		if t.Duration("delay") > 0 {
+			return clustertest.NoCrash
+		}
+		r.triggers.locked(func() { r.triggers.crashed = append(r.triggers.crashed, n) })
+		if t.Text("crash") == "power" {
+			return clustertest.PowerLost
+		}
+		return clustertest.ProcessKilled
+	}
+}
+
+func (r *run) completeCrash(s Step, n *clustertest.Node) {
+	if s.Text("crash") == "power" {
+		r.powerOffNodes(s, n)
+	} else {
+		r.killNodes(s, n)
+	}
+	r.disturbed = true
+	r.triggers.locked(func() {
+		r.triggers.crashed = slices.DeleteFunc(r.triggers.crashed, func(o *clustertest.Node) bool { return o == n })
+	})
+}
+
+func (ts *triggers) locked(fn func()) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	fn()
+}
+
+// due counts a file operation, and returns the trigger that it sets off, or nil.
+func (ts *triggers) due(n *clustertest.Node, op vfs.Op, name string) *trigger {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for i, t := range ts.armed {
+		if t.fired == nil && slices.Contains(t.nodes, n) && triggerEvents[t.Text("on")](op, name) {
+			if t.skip--; t.skip < 0 {
+				t.fired = n
+			}
+		}
+		if t.fired != n {
+			continue
+		}
+		if t.ops--; t.ops < 0 {
+			ts.armed = slices.Delete(ts.armed, i, i+1)
+			return t
+		}
+	}
+	return nil
+}
+
+func (ts *triggers) crashing(n *clustertest.Node) (is bool) {
+	ts.locked(func() { is = slices.Contains(ts.crashed, n) })
+	return is
+}
+
+func (ts *triggers) anyCrashing() (is bool) {
+	ts.locked(func() { is = len(ts.crashed) > 0 })
+	return is
+}
+
+func (ts *triggers) disarm() { ts.locked(func() { ts.armed = nil }) }

@@ -1,0 +1,158 @@
+package explorer
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/testing/clustertest"
+)
+
+// The explorer reads the nodes' metadata images directly, to aim faults and to route requests. Any goroutine
+// may call the functions of this file.
+
+// imageOf returns a node's metadata, which is empty while it does not serve.
+func imageOf(n *clustertest.Node) *meta.Image {
+	if server := n.Server(); server != nil {
+		return server.Image()
+	}
+	return meta.Empty()
+}
+
+func (r *run) nodesWhere(keep func(*clustertest.Node) bool) []*clustertest.Node {
+	return slices.DeleteFunc(slices.Clone(r.cluster.Nodes), func(n *clustertest.Node) bool { return !keep(n) })
+}
+
+func (r *run) brokers() []*clustertest.Node {
+	return r.nodesWhere(func(n *clustertest.Node) bool { return n.Roles != clustertest.Controller })
+}
+
+func (r *run) nodesOf(ids ...meta.NodeID) (nodes []*clustertest.Node) {
+	for _, id := range ids {
+		nodes = append(nodes, r.nodesWhere(func(n *clustertest.Node) bool { return meta.NodeID(n.ID) == id })...)
+	}
+	return nodes
+}
+
+// partition returns the newest state of a topic's partition that any running node knows.
+func (r *run) partition(topic string) *meta.Partition {
+	newest := &meta.Partition{Leader: meta.NoNode, LeaderEpoch: -1}
+	for _, n := range r.cluster.Nodes {
+		p := imageOf(n).Topic(topic).Partition(0)
+		if p != nil && (p.LeaderEpoch > newest.LeaderEpoch ||
+			p.LeaderEpoch == newest.LeaderEpoch && p.PartitionEpoch > newest.PartitionEpoch) {
+			newest = p
+		}
+	}
+	return newest
+}
+
+// hasDeposedLeader reports whether a broker still takes itself for a partition's leader after it was
+// replaced. As in Apache Kafka, it can refuse a producer's request because of its outdated state.
+func (r *run) hasDeposedLeader() bool {
+	for _, topic := range r.topicNames() {
+		newest := r.partition(topic)
+		for _, n := range r.brokers() {
+			p := imageOf(n).Topic(topic).Partition(0)
+			if p != nil && p.Leader == meta.NodeID(n.ID) && p.LeaderEpoch < newest.LeaderEpoch {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// selectNodes resolves a comma-separated list of selectors, which may match no node: an id, all, brokers,
+// controller, down, adding, leader:TOPIC, isr:TOPIC, followers:TOPIC, follower1:TOPIC or follower2:TOPIC.
+func (r *run) selectNodes(selectors []string) (nodes []*clustertest.Node) {
+	for _, selector := range selectors {
+		for _, n := range r.resolve(selector) {
+			if !slices.Contains(nodes, n) {
+				nodes = append(nodes, n)
+			}
+		}
+	}
+	return nodes
+}
+
+func (r *run) resolve(selector string) []*clustertest.Node {
+	role, topic, _ := strings.Cut(selector, ":")
+	p := r.partition(topicName(topic))
+	followers := r.nodesOf(slices.DeleteFunc(slices.Clone(p.Replicas), func(id meta.NodeID) bool {
+		return id == p.Leader
+	})...)
+	switch role {
+	case "all":
+		return r.cluster.Nodes
+	case "brokers":
+		return r.brokers()
+	case "controller":
+		return r.nodesWhere(func(n *clustertest.Node) bool {
+			server := n.Server()
+			return server != nil && server.IsActiveController()
+		})
+	case "down":
+		return r.nodesWhere(func(n *clustertest.Node) bool { return n.Server() == nil })
+	case "adding":
+		destinations := r.destinations()
+		return destinations[:min(1, len(destinations))]
+	case "leader":
+		return r.nodesOf(p.Leader)
+	case "isr":
+		return r.nodesOf(p.ISR...)
+	case "followers":
+		return followers
+	case "follower1":
+		return followers[:min(1, len(followers))]
+	case "follower2":
+		return followers[max(0, len(followers)-1):]
+	}
+	id, _ := strconv.Atoi(role)
+	return r.nodesOf(meta.NodeID(id))
+}
+
+// unhealthyBrokers returns nil if all nodes serve, and every broker knows that all brokers are active.
+func (r *run) unhealthyBrokers() error {
+	if down := r.resolve("down"); len(down) > 0 {
+		return fmt.Errorf("%s does not serve", down[0].Host)
+	}
+	for _, n := range r.brokers() {
+		for _, other := range r.brokers() {
+			if !imageOf(n).Broker(meta.NodeID(other.ID)).Active() {
+				return fmt.Errorf("%s does not see %s as active", n.Host, other.Host)
+			}
+		}
+	}
+	return nil
+}
+
+// unhealthy returns nil if, in addition, all brokers agree that each partition is led and fully in sync.
+func (r *run) unhealthy() error {
+	if err := r.unhealthyBrokers(); err != nil {
+		return err
+	}
+	for _, topic := range r.topicNames() {
+		newest := r.partition(topic)
+		for _, n := range r.brokers() {
+			p := imageOf(n).Topic(topic).Partition(0)
+			if p == nil && r.policy(topic) == "recreated" && newest.LeaderEpoch < 0 {
+				continue // The operator gave up between the deletion and the creation.
+			}
+			if p == nil || p.Leader == meta.NoNode || p.Leader != newest.Leader || p.Recovering ||
+				len(p.ISR) < len(p.Replicas) || len(p.Adding)+len(p.Removing) > 0 {
+				return fmt.Errorf("%s has for %s: %s", n.Host, topic, describe(p))
+			}
+		}
+	}
+	return nil
+}
+
+func describe(p *meta.Partition) string {
+	if p == nil {
+		return "nothing"
+	}
+	return fmt.Sprintf("leader %d in epoch %d, replicas %v, ISR %v, ELR %v, last ELR %v, recovering %v",
+		p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR, p.LastELR, p.Recovering)
+}

@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/transport"
+)
+
+// authentication loads the node's TLS and SASL settings, as its start does.
+func (x *examination) authentication(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	var err error
+	x.security, err = authn.NewNode(ctx, authn.NodeConfig{
+		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)), Image: meta.Empty,
+		Network: x.host.network(), Log: slog.New(slog.DiscardHandler),
+	})
+	if err == nil && x.cfg.HTTPListener != "" && x.cfg.Bool("kalda.http.ssl.enable") {
+		if _, _, err = x.security.HTTPS(); err != nil {
+			err = fmt.Errorf("kalda.http.ssl.enable: %w", err)
+		}
+	}
+	if err != nil {
+		x.add(Error, "security", x.o.File, err.Error(),
+			"Correct it, or run the doctor with the node's user and KAFKA_OPTS.")
+	}
+	settings := x.cfg.WithSecrets(x.dynamicSettings())
+	if x.security != nil {
+		if err := x.security.Reconfigure(ctx, settings); err != nil {
+			x.add(Error, "security", "the broker's dynamic configuration", err.Error(),
+				"Put a valid file at that place. Once the broker runs, change the setting with kafka-configs.")
+		}
+	}
+	x.checkKafkaCertificates(settings)
+}
+
+// dynamicSettings reads what kafka-configs has set for this node from its copy of the metadata log. Other
+// checks report a log that cannot be read.
+func (x *examination) dynamicSettings() config.Dynamic {
+	if x.cfg.ZooKeeper != nil {
+		return config.Dynamic{}
+	}
+	folder := seglog.SurveyFolder(x.host.FS, filepath.Join(x.cfg.MetadataLogDir, "__cluster_metadata-0"))
+	log, err := storage.ReadMetadataLog(x.host.FS, folder)
+	if err != nil {
+		return config.Dynamic{}
+	}
+	return config.Dynamic(log.Image.BrokerConfigs(meta.NodeID(x.cfg.NodeID)))
+}
+
+// controllerNetwork connects to controllers with the node's own credentials.
+func (x *examination) controllerNetwork() transport.Network {
+	if x.security == nil {
+		return x.plainNetwork()
+	}
+	return x.security.Client(x.cfg.ControllerListenerNames[0])
+}

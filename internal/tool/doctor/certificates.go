@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"net"
+	"slices"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/kafka/authn"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// checkKafkaCertificates inspects the stores of every TLS listener, and those for connecting to controllers
+// or ZooKeeper.
+func (x *examination) checkKafkaCertificates(settings config.Scope) {
+	c := x.cfg
+	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
+	for _, l := range slices.Concat(c.BrokerListeners, c.ControllerListeners) {
+		if l.Protocol != config.SSL && l.Protocol != config.SASLSSL {
+			continue
+		}
+		internal := l.Name == c.InterBrokerListener || slices.Contains(c.ControllerListenerNames, l.Name)
+		use := certs.Use{Hosts: x.listenerHosts(l.Name), BetweenNodes: internal}
+		options := authn.TLSOptions(settings.OnListener(l.Name), l.Protocol, properties)
+		x.inspectCertificates("listener "+l.Name, options, use)
+	}
+	if !c.Controller && len(c.ControllerListenerNames) > 0 {
+		name := c.ControllerListenerNames[0]
+		if protocol := c.ProtocolOf(name); protocol == config.SSL || protocol == config.SASLSSL {
+			options := authn.TLSOptions(settings.OnListener(name), protocol, properties)
+			x.inspectCertificates("connections to listener "+name, options, certs.Use{})
+		}
+	}
+	if c.Bool("kalda.http.ssl.enable") {
+		options := authn.TLSOptions(c.OnListener("HTTP"), config.SASLSSL, properties)
+		host, _, _ := net.SplitHostPort(c.HTTPListener)
+		use := httpsUse(host, x.listenerHosts(c.InterBrokerListener))
+		x.inspectCertificates("kalda.http.listener", options, use)
+	}
+	if c.ZooKeeper != nil {
+		if s, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), nil); err == nil && s.TLS != nil {
+			x.inspectCertificates("zookeeper.ssl.*", s.TLSOptions, certs.Use{})
+		}
+	}
+}
+
+// listenerHosts returns the names under which others connect to a listener.
+func (x *examination) listenerHosts(name string) (hosts []string) {
+	for _, v := range x.cfg.Voters {
+		if v.ID == x.cfg.NodeID && slices.Index(x.cfg.ControllerListenerNames, name) == 0 {
+			return namedHosts(v.Host)
+		}
+	}
+	for _, l := range slices.Concat(x.cfg.Advertised, x.cfg.AdvertisedControllers) {
+		if namedHosts(l.Host) == nil && !x.alone() {
+			l.Host, _ = x.host.Hostname()
+		}
+		if l.Name == name {
+			hosts = append(hosts, namedHosts(l.Host)...)
+		}
+	}
+	return hosts
+}
+
+// inspectCertificates reports on one pair of stores. where names their keys.
+func (x *examination) inspectCertificates(where string, options certs.Options, use certs.Use) {
+	for _, p := range certs.Inspect(options, use, x.host.Now()) {
+		severity := Warning
+		if p.Fatal {
+			severity = Error
+		}
+		x.once(severity, "tls", x.file(where), p.What, p.Remedy)
+	}
+	x.checked("certificates of "+where, problemAt("tls", x.file(where)))
+}
+
+// namedHosts returns host, or nothing for a wildcard.
+func namedHosts(host string) []string {
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		return nil
+	}
+	return []string{host}
+}
+
+// httpsUse expects an HTTPS listener's certificate to have the host name that the listener is bound to. One
+// that is bound to an address is presumably reached under the server's other names.
+func httpsUse(bound string, otherNames []string) certs.Use {
+	if bound == "" || net.ParseIP(bound) != nil {
+		return certs.Use{Hosts: otherNames}
+	}
+	return certs.Use{Hosts: []string{bound}}
+}

@@ -1,0 +1,91 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/kafka/storage"
+)
+
+const rebuildAdvice = "If most voters are lost for good or were formatted anew, stop all nodes, compare " +
+	"their logs with `kalda recover-quorum --dry-run %[1]s`, and run `kalda recover-quorum %[1]s` on one " +
+	"controller."
+
+// FindLeader returns the active controller of the cluster that a node belongs to, or -1 if no controller that
+// the node's configuration or log names can show one.
+func FindLeader(ctx context.Context, o *Options) (int32, error) {
+	x := newExamination(o)
+	if x.loadConfig(ctx); x.cfg == nil {
+		return -1, errors.New("the file is not a valid configuration of a Kafka node; run kalda doctor on it")
+	}
+	if p, err := seglog.LoadProperties(x.host.FS, x.cfg.MetadataLogDir); err == nil {
+		x.cluster = p.ClusterID
+	}
+	x.authentication(ctx)
+	leaders, _ := x.askControllers(ctx, x.recordedVoters())
+	return append(leaders, -1)[0], nil
+}
+
+// recordedVoters returns the voters in the node's metadata log, or nil if they are static or unknown.
+func (x *examination) recordedVoters() []record.Voter {
+	if x.cfg.ZooKeeper != nil {
+		return nil
+	}
+	return storage.ReadOwnLog(x.host.FS, storage.NodeOf(x.cfg)).Voters
+}
+
+func (x *examination) voterAddr(v *record.Voter) string {
+	for _, e := range v.Endpoints {
+		if strings.EqualFold(e.Name, x.cfg.ControllerListenerNames[0]) {
+			return hostPort(e.Host, int(e.Port))
+		}
+	}
+	return ""
+}
+
+// checkOwnVoter compares this node with the entry that has its id among the recorded voters.
+func (x *examination) checkOwnVoter(voters []record.Voter) {
+	i := slices.IndexFunc(voters, func(v record.Voter) bool { return v.ID == x.cfg.NodeID })
+	props, err := seglog.LoadProperties(x.host.FS, x.cfg.MetadataLogDir)
+	if i < 0 || err != nil {
+		return
+	}
+	remove := fmt.Sprintf("`kalda metadata-quorum remove-controller -i %d -d %s`", voters[i].ID,
+		record.UUID(voters[i].Dir))
+	switch {
+	case !x.cfg.Controller:
+		x.add(Warning, "quorum", x.file("process.roles"), "the metadata log names this node as a voter, but it "+
+			"lacks the controller role, so the quorum tolerates one failure less",
+			"Restore the role, or run "+remove+".")
+	case record.UUID(voters[i].Dir).String() != props.DirectoryID:
+		x.add(Warning, "quorum", x.cfg.MetadataLogDir, "the voter with this node's id has another directory id, "+
+			"so the quorum tolerates one failure less", "Run "+remove+", and then add-controller.")
+	}
+}
+
+// reportNoLeader explains a quorum of which some node runs and none leads.
+func (x *examination) reportNoLeader(addrs []string, voters []record.Voter) {
+	what := "the quorum has no leader, so no metadata can change"
+	var entries []string
+	for _, v := range voters {
+		entries = append(entries, fmt.Sprintf("%d at %s (directory %s)", v.ID, x.voterAddr(&v), record.UUID(v.Dir)))
+	}
+	if len(entries) > 0 {
+		what += "; the voters in this node's log are " + strings.Join(entries, ", ")
+	}
+	x.add(Error, "quorum", few(addrs), what, "Start a majority of the voters with their data. If they have "+
+		"moved, list their new addresses in controller.quorum.* on all nodes. "+
+		fmt.Sprintf(rebuildAdvice, x.configFileName()))
+}
+
+func (x *examination) configFileName() string {
+	if x.o == nil || x.o.File == "" {
+		return "server.properties"
+	}
+	return x.o.File
+}

@@ -1,0 +1,229 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+	"github.com/kalda/kalda/internal/peer"
+)
+
+const (
+	controllerEndpoints = 2 // DescribeCluster's endpoint type
+	maxVoterLag         = 10 * time.Second
+)
+
+// controllerAddrs returns the controllers that the configuration names, unless that is only this node.
+func (x *examination) controllerAddrs() (addrs []string) {
+	for _, v := range x.cfg.Voters {
+		addrs = append(addrs, net.JoinHostPort(v.Host, strconv.Itoa(v.Port)))
+	}
+	for _, b := range x.cfg.BootstrapServers {
+		addrs = append(addrs, net.JoinHostPort(b.Host, strconv.Itoa(b.Port)))
+	}
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	if len(addrs) == 1 && x.cfg.Controller && (len(x.cfg.Voters) == 1 || x.cfg.AsksItself()) {
+		return nil
+	}
+	return addrs
+}
+
+// controllers checks that the configured controllers form one quorum of this node's cluster.
+func (x *examination) controllers(ctx context.Context) {
+	x.checkVoterAddresses()
+	addrs, voters := x.controllerAddrs(), x.recordedVoters()
+	x.checkOwnVoter(voters)
+	leaders, answered := x.askControllers(ctx, voters)
+	switch {
+	case len(leaders) > 1:
+		x.add(Error, "quorum", few(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
+			"If this lasts, they are separate clusters. Only one node may be formatted with --standalone, and "+
+				"all need the same controller.quorum.voters.")
+	case len(leaders) == 0 && (answered || len(x.busy) > 0 && (len(addrs) > 0 || len(voters) > 1)):
+		x.reportNoLeader(addrs, voters)
+	}
+}
+
+// askControllers returns the controllers that lead, and whether any of this cluster has answered. Only a
+// leader's own answer counts, because the others keep naming the last leader that they knew.
+func (x *examination) askControllers(
+	ctx context.Context, voters []record.Voter,
+) (leaders []int32, answered bool) {
+	var candidates []string
+	for _, addr := range x.controllerAddrs() {
+		if cluster := x.describeController(ctx, addr); cluster != nil {
+			candidates = append(candidates, addr)
+			answered = answered || kerr.Code(cluster.ErrorCode) != kerr.ClusterAuthorizationFailed
+			for _, c := range cluster.Brokers {
+				if c.NodeID == cluster.ControllerID {
+					candidates = append(candidates, hostPort(c.Host, int(c.Port)))
+				}
+			}
+		}
+	}
+	for _, v := range voters {
+		// A recorded address may be another cluster's by now.
+		if addr := x.voterAddr(&v); !slices.Contains(x.controllerAddrs(), addr) && x.isOwnController(ctx, addr) {
+			candidates = append(candidates, addr)
+		}
+	}
+	slices.Sort(candidates)
+	for _, addr := range slices.Compact(candidates) {
+		quorum := describeQuorum(x.ask(ctx, x.controllerNetwork(), addr, quorumRequest()))
+		if quorum != nil && !slices.Contains(leaders, quorum.LeaderID) {
+			leaders = append(leaders, quorum.LeaderID)
+		}
+	}
+	return leaders, answered
+}
+
+func (x *examination) isOwnController(ctx context.Context, addr string) bool {
+	resp, err := x.ask(ctx, x.controllerNetwork(), addr, controllersRequest())
+	return err == nil && resp.(*kmsg.DescribeClusterResponse).ClusterID == x.cluster
+}
+
+func controllersRequest() kmsg.Request {
+	return &kmsg.DescribeClusterRequest{EndpointType: controllerEndpoints}
+}
+
+// checkVoterAddresses finds mistakes in controller.quorum.voters that show without a running cluster.
+func (x *examination) checkVoterAddresses() {
+	where, owners := x.file("controller.quorum.voters"), map[string]int32{}
+	for _, v := range x.cfg.Voters {
+		addr := hostPort(v.Host, v.Port)
+		if other, taken := owners[addr]; taken {
+			x.add(Error, "quorum", where, fmt.Sprintf("voters %d and %d both have the address %s", other, v.ID, addr),
+				"Give each voter its own host or port.")
+		}
+		owners[addr] = v.ID
+		onPort := func(l config.Listener) bool { return l.Port == v.Port }
+		if len(x.cfg.Voters) > 1 && v.ID == x.cfg.NodeID && slices.ContainsFunc(x.cfg.BrokerListeners, onPort) &&
+			!slices.ContainsFunc(slices.Concat(x.cfg.ControllerListeners, x.cfg.AdvertisedControllers), onPort) {
+			x.add(Error, "quorum", where, fmt.Sprintf("voter %d has the port of its broker listener", v.ID),
+				"Use the port of the listener in controller.listener.names.")
+		}
+	}
+}
+
+// describeController returns the answer of a configured controller, or reports why there is none at addr.
+func (x *examination) describeController(ctx context.Context, addr string) *kmsg.DescribeClusterResponse {
+	resp, err := x.ask(ctx, x.controllerNetwork(), addr, controllersRequest())
+	if err != nil {
+		severity := Warning
+		if len(x.busy) == 0 && !peer.IsRejected(err) { // The whole cluster may be stopped on purpose.
+			severity = Info
+		}
+		x.add(severity, "quorum", addr, "the controller does not answer: "+reason(err).Error(),
+			"Start it, or correct controller.quorum.*.")
+		return nil
+	}
+	switch r := resp.(*kmsg.DescribeClusterResponse); {
+	case kerr.Code(r.ErrorCode) == kerr.MismatchedEndpointType:
+		x.add(Error, "quorum", addr, "this is a broker's listener",
+			"In controller.quorum.*, use the port of the listener in controller.listener.names.")
+	case r.ErrorCode != 0: // It has no metadata yet, or a metadata.version before KIP-919.
+		return r
+	case x.cluster != "" && r.ClusterID != x.cluster:
+		x.add(Error, "quorum", addr, fmt.Sprintf("its cluster.id is %s, and this node's is %s", r.ClusterID,
+			x.cluster), "Correct controller.quorum.*, or format all nodes of a new cluster with the same id.")
+	default:
+		return r
+	}
+	return nil
+}
+
+func quorumRequest() kmsg.Request {
+	return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+	}}
+}
+
+// describeQuorum unpacks the answer to quorumRequest. It returns nil unless the leader gave it.
+func describeQuorum(resp kmsg.Response, err error) *kmsg.DescribeQuorumResponseTopicPartition {
+	if err != nil {
+		return nil
+	}
+	for _, t := range resp.(*kmsg.DescribeQuorumResponse).Topics {
+		if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == 0 {
+			return &t.Partitions[0]
+		}
+	}
+	return nil
+}
+
+// voters asks a running cluster for the voters that do not follow the leader.
+func (x *examination) voters(ctx context.Context, cluster kmsg.Requestor) {
+	ctx, cancel := context.WithTimeout(ctx, onlineTimeout/2)
+	defer cancel()
+	resp, err := cluster.Request(ctx, quorumRequest())
+	if r, ok := resp.(*kmsg.DescribeQuorumResponse); ok && err == nil &&
+		kerr.Code(r.ErrorCode) == kerr.ClusterAuthorizationFailed {
+		x.add(Warning, "quorum", x.o.Bootstrap, "this user may not describe the quorum",
+			"Grant it DESCRIBE on the cluster.")
+		return
+	}
+	quorum := describeQuorum(resp, err)
+	if quorum == nil {
+		x.reportNoLeader([]string{x.o.Bootstrap}, nil)
+		return
+	}
+	x.compareStaticVoters(quorum.CurrentVoters)
+	var newest int64 // by the leader's clock
+	for _, v := range quorum.CurrentVoters {
+		newest = max(newest, v.LastCaughtUpTimestamp)
+	}
+	for _, v := range quorum.CurrentVoters {
+		if newest-v.LastCaughtUpTimestamp > maxVoterLag.Milliseconds() {
+			where := fmt.Sprintf("voter %d, directory %s", v.ReplicaID, record.UUID(v.ReplicaDirectoryID))
+			x.add(Warning, "quorum", where,
+				"it does not keep up with the leader, so the quorum tolerates one failure less",
+				"Start it. If its disk was replaced, remove the voter and add it again.")
+		}
+	}
+}
+
+// compareStaticVoters checks the file's voters against the leader's. Only dynamic voters have directory ids.
+func (x *examination) compareStaticVoters(voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	if x.cfg == nil || x.o.File == "" {
+		return
+	}
+	var listed, counted []int32
+	for _, v := range x.cfg.Voters {
+		listed = append(listed, v.ID)
+	}
+	for _, v := range voters {
+		if v.ReplicaDirectoryID != [16]byte{} {
+			return
+		}
+		counted = append(counted, v.ReplicaID)
+	}
+	slices.Sort(listed)
+	if slices.Sort(counted); len(listed) > 0 && !slices.Equal(listed, counted) {
+		x.add(Error, "quorum", x.file("controller.quorum.voters"),
+			fmt.Sprintf("it lists the nodes %v, and the active controller counts %v", listed, counted),
+			"Use the active controller's list everywhere. To change voters, upgrade to kraft.version=1.")
+	}
+}
+
+// checkStaticVotersAreSet examines a node whose quorum-state file was last written in a static quorum.
+func (x *examination) checkStaticVotersAreSet(file string) {
+	const what = "the metadata was made with controller.quorum.voters, which isn't set now"
+	switch {
+	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.recordedVoters()) > 0:
+	case x.cfg.AsksItself():
+		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers is this node itself: "+
+			"nobody may vote, and the node doesn't start", x.cfg.NameVoter(x.o.File))
+	default:
+		x.add(Warning, "data", file, what+": this controller has no vote",
+			"Set that key again. Remove it only after `kalda features upgrade --feature kraft.version=1`.")
+	}
+}

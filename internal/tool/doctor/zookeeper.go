@@ -1,0 +1,288 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/disk/zklog"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/platform"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/zookeeper/security"
+)
+
+// examineZooKeeper examines a zoo.cfg, its data directories and the servers that it lists.
+func (x *examination) examineZooKeeper(ctx context.Context) {
+	if script := zoocfg.UnreadScript(x.o.File, x.host.Getenv); script != "" {
+		x.add(Warning, "config", script, "the server's flags in this script were not examined",
+			"Run the doctor with ZOOCFGDIR="+filepath.Dir(script)+" to have it read the script.")
+	}
+	z, warnings, err := zoocfg.Load(x.o.File, zoocfg.JVMFlags(x.host.Getenv))
+	if err != nil {
+		for _, e := range flatten(err) {
+			x.badConfig(e)
+		}
+		return
+	}
+	x.checked("configuration "+x.file("as a ZooKeeper server would read it"), problemIn("config"))
+	for _, w := range warnings {
+		where, text := x.split(w)
+		x.add(Warning, "config", where, text, "Correct it, unless it is intended.")
+	}
+	_, running, _ := x.host.Holder(filepath.Join(z.DataDir, "version-2", ".lock"))
+	x.inspectZooKeeperData(z, running)
+	x.checkServerAddresses(z)
+	if !running {
+		x.checkZooKeeperPorts(z)
+	}
+	if quorum := x.checkZooKeeperSecurity(ctx, z); quorum != nil && !z.Standalone {
+		x.checkEnsemble(ctx, z, quorum, running)
+	}
+}
+
+// inspectZooKeeperData runs the inspection that a start runs.
+func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
+	for _, dir := range slices.Compact([]string{z.DataDir, z.DataLogDir}) {
+		at, err := existing(x.host.FS.Stat, dir)
+		if err == nil {
+			err = x.host.Writable(at)
+		}
+		if err != nil {
+			x.add(Error, "data", dir, "the directory is not writable: "+reason(err).Error(),
+				"Give it to the user that the server runs as.")
+		} else if v, err := x.host.Volume(at); err == nil {
+			x.kind(dir, &v)
+			if v.Free < leastFree {
+				x.add(Warning, "disk", dir, size(v.Free)+" are free", "Run zkCleanup, and set autopurge.purgeInterval.")
+			}
+		}
+	}
+	found, err := zklog.Inspect(zklog.Options{
+		FS: x.host.FS, DataDir: z.DataDir, LogDir: z.DataLogDir, TrustEmpty: z.Bool("snapshot.trust.empty"),
+		NoAutoCreate: !z.Bool("datadir.autocreate"), Live: running, Member: !z.Standalone,
+	})
+	switch {
+	case err != nil:
+		x.add(Error, "data", z.DataDir, err.Error(), "The server refuses to start until this is corrected.")
+		return
+	case found.Empty:
+		x.add(Info, "data", z.DataDir, "there are no snapshots or logs",
+			"Nothing, if this is a new server. Otherwise check dataDir and its mount.")
+	}
+	for _, w := range found.Warnings {
+		x.add(Warning, "data", z.DataDir, w,
+			"The server starts. Unless it has crashed or was restored, check the disk.")
+	}
+	x.checked(fmt.Sprintf("data in %s: complete up to zxid %v", z.DataDir, found.Last), problemIn("data"))
+}
+
+// checkServerAddresses finds an election address that another server uses too. Servers may share a quorum
+// address, which only the leader binds.
+func (x *examination) checkServerAddresses(z *zoocfg.Config) {
+	for i, s := range z.Servers {
+		for _, other := range z.Servers[:i] {
+			for _, addr := range slices.Concat(s.QuorumAddrs(), s.ElectionAddrs()) {
+				if slices.Contains(other.ElectionAddrs(), addr) ||
+					slices.Contains(other.QuorumAddrs(), addr) && slices.Contains(s.ElectionAddrs(), addr) {
+					x.add(Error, "ensemble", x.file(fmt.Sprint("server.", s.ID)),
+						fmt.Sprintf("server.%d also has the address %s", other.ID, addr),
+						"Give each server its own host or ports.")
+				}
+			}
+		}
+	}
+}
+
+// checkZooKeeperPorts binds what a stopped server would bind. The server line that myid selects must name
+// this machine, and no other server may be using it.
+func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
+	inUse := Error
+	for _, port := range []struct{ key, addr string }{
+		{"clientPort", z.ClientAddr}, {"secureClientPort", z.SecureAddr},
+	} {
+		if port.addr == "" {
+			continue
+		}
+		if err := x.host.Listen(port.addr); errors.Is(err, platform.ErrAddrInUse) {
+			inUse = Warning // Apache's server does not lock its folder, so it may be the one.
+			x.add(inUse, "ports", x.file(port.key), port.addr+" is in use",
+				"Unless Apache's server is running on this folder, stop what holds the port (ss -ltnp).")
+		} else if err != nil {
+			x.add(Error, "ports", x.file(port.key), err.Error(), "Correct the client address.")
+		}
+	}
+	if z.Standalone {
+		return
+	}
+	myid := filepath.Join(z.DataDir, "myid")
+	for _, a := range z.Self().Addrs {
+		addr := hostPort(a.Host, a.ElectionPort)
+		switch err := x.host.Listen(addr); {
+		case errors.Is(err, platform.ErrAddrInUse):
+			x.add(inUse, "ensemble", myid, fmt.Sprintf("myid is %d, but %s is already in use", z.MyID, addr),
+				"Check that no other server has this id.")
+		case err != nil && !z.Bool("quorumListenOnAllIPs"):
+			x.add(Error, "ensemble", myid,
+				fmt.Sprintf("myid is %d, but this machine cannot listen on %s: %v", z.MyID, addr, reason(err)),
+				"Write the N of this machine's server.N line to myid. Behind NAT, set quorumListenOnAllIPs=true.")
+		}
+	}
+}
+
+// checkEnsemble asks every server for its state and its server list.
+func (x *examination) checkEnsemble(ctx context.Context, z *zoocfg.Config, q *security.Quorum, running bool) {
+	var looking []int64
+	led := false
+	for _, s := range z.Servers {
+		if s.ID == z.MyID && !running {
+			continue
+		}
+		where := x.file(fmt.Sprint("server.", s.ID))
+		for _, a := range s.Addrs {
+			addr := hostPort(a.Host, a.ElectionPort)
+			vote, err := x.askVote(ctx, addr, q)
+			if err != nil {
+				x.add(Warning, "ensemble", where,
+					fmt.Sprintf("server %d is unreachable at its election port %s: %v", s.ID, addr, reason(err)),
+					"Start it, or check the address, its myid, its sslQuorum setting and any firewall.")
+				continue
+			}
+			if vote.State == jute.Looking {
+				looking = append(looking, s.ID)
+			}
+			x.checked(fmt.Sprintf("server %d at %s: %v", s.ID, addr, vote.State), func(f Finding) bool {
+				// A finding at the file is about the whole ensemble: its lists disagree, or it has no leader.
+				return problemAt("ensemble", where)(f) || problemAt("ensemble", x.o.File)(f)
+			})
+			x.compareServerLists(z, s.ID, vote.Config)
+			if led = led || vote.State != jute.Looking; vote.State == jute.Leading {
+				x.checkLeader(ctx, where, s.ID, vote.Vote.Leader, hostPort(a.Host, a.QuorumPort))
+			}
+		}
+	}
+	switch {
+	case len(looking) == 0:
+	case led:
+		for _, id := range slices.Compact(looking) {
+			x.add(Warning, "ensemble", x.file(fmt.Sprint("server.", id)),
+				fmt.Sprintf("server %d is running but has not joined the leader", id),
+				"Unless it has only just started, read the warnings in its log.")
+		}
+	default:
+		x.add(Error, "ensemble", x.o.File, "no server that answers has a leader, so none accepts writes",
+			"Start a quorum of the voters, and let them reach each other's two ports.")
+	}
+}
+
+// checkLeader checks what only a leader reveals: its id, and that its quorum port is open.
+func (x *examination) checkLeader(ctx context.Context, where string, listed, actual int64, addr string) {
+	if listed != actual {
+		x.add(Error, "ensemble", where, fmt.Sprintf("the server at this address has myid %d", actual),
+			"Correct its myid, or this line.")
+	}
+	if err := x.host.Dial(ctx, addr); err != nil {
+		x.add(Error, "ensemble", where,
+			fmt.Sprintf("the leader is unreachable at its quorum port %s: %v", addr, reason(err)),
+			"Check the port and any firewall.")
+	}
+}
+
+func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text string) {
+	theirs, err := zoocfg.ParseMembers(text)
+	if err != nil || len(theirs.Servers) == 0 { // ZooKeeper 3.4 sends no list.
+		return
+	}
+	severity, advice := Error, "Give all servers the same lines: different lists can elect two leaders."
+	if z.Bool("reconfigEnabled") && theirs.Version != z.Version {
+		severity, advice = Warning, "The server with the older configuration adopts the newer one when it joins."
+	}
+	report := func(s Severity, difference string) {
+		what := fmt.Sprintf("the list of server %d disagrees: %s", peer, difference)
+		x.once(s, "ensemble", x.o.File, what, advice)
+	}
+	for _, s := range slices.Concat(z.Servers, theirs.Servers) {
+		here, listedHere := z.Server(s.ID)
+		there, listedThere := theirs.Server(s.ID)
+		switch {
+		case !listedHere:
+			report(severity, fmt.Sprintf("it also has server.%d=%v", s.ID, there.String()))
+		case !listedThere:
+			report(severity, fmt.Sprintf("it lacks server.%d", s.ID))
+		case here.Observer != there.Observer:
+			report(severity, fmt.Sprintf("it has another role in server.%d=%v", s.ID, there.String()))
+		case !slices.EqualFunc(here.Addrs, there.Addrs, sameAddress): // Both may lead to the same server.
+			report(Warning, fmt.Sprintf("it has another address in server.%d=%v", s.ID, there.String()))
+		}
+	}
+	sameSet := func(a, b []int64) bool {
+		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	}
+	if !maps.Equal(z.Weights, theirs.Weights) || !maps.EqualFunc(z.Groups, theirs.Groups, sameSet) {
+		report(severity, fmt.Sprintf("it has the groups %v and the weights %v", theirs.Groups, theirs.Weights))
+	}
+}
+
+// sameAddress allows for the wildcard that a server often has in its own line.
+func sameAddress(a, b zoocfg.Address) bool {
+	if net.ParseIP(a.Host).IsUnspecified() || net.ParseIP(b.Host).IsUnspecified() {
+		a.Host = b.Host
+	}
+	return a == b
+}
+
+// askVote gives each other address of the name its turn after a timeout.
+func (x *examination) askVote(
+	ctx context.Context, addr string, q *security.Quorum,
+) (jute.Notification, error) {
+	var rotation transport.Rotation
+	for {
+		vote, err := x.host.AskVote(transport.WithRotation(ctx, &rotation), addr, q)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !rotation.Advance() {
+			return vote, err
+		}
+	}
+}
+
+// askVote connects to an election port as a server that is not a voter. Such a server cannot influence an
+// election, and is told the current vote and configuration even when there is no quorum.
+func askVote(ctx context.Context, addr string, q *security.Quorum) (jute.Notification, error) {
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := transport.OS().Dial(dialing, addr)
+	if err != nil {
+		return jute.Notification{}, err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
+	// A server keeps only connections from higher ids. The highest has a special meaning.
+	hello := jute.ElectionHello{Server: math.MaxInt64 - 1, Addrs: []string{conn.LocalAddr().String()}}
+	question := jute.Notification{
+		State: jute.Looking, Vote: jute.Vote{Leader: math.MinInt64, Zxid: math.MinInt64, Epoch: math.MinInt64},
+	}
+	stream, err := q.Connect(ctx, conn, addr, hello.Append(nil))
+	if err == nil {
+		_, err = stream.Write(question.AppendFrame(nil))
+	}
+	if err == nil {
+		err = security.Mismatch(stream)
+	}
+	if err != nil {
+		return jute.Notification{}, err
+	}
+	// Apache's server first repeats what it last sent to this id, so a second answer supersedes the first.
+	vote, err := jute.ReadNotification(stream)
+	_ = conn.SetDeadline(time.Now().Add(dialTimeout / 10))
+	if newer, err := jute.ReadNotification(stream); err == nil {
+		vote = newer
+	}
+	return vote, err
+}

@@ -1,0 +1,92 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/disk/seglog"
+	"github.com/kalda/kalda/internal/kafka/storage"
+	"github.com/kalda/kalda/internal/kafka/zkmode/zkbroker"
+	"github.com/kalda/kalda/internal/security/jaas"
+	"github.com/kalda/kalda/internal/zkclient"
+)
+
+// zooKeeperMode compares a broker's directories with its ZooKeeper, as a start does, and writes nothing.
+func (x *examination) zooKeeperMode(ctx context.Context) {
+	if x.cfg.ZooKeeper == nil {
+		return
+	}
+	stored := x.storedIdentity()
+	connect := x.cfg.String("zookeeper.connect")
+	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
+	session, err := zkbroker.SessionConfig(x.cfg, properties, slog.New(slog.DiscardHandler))
+	if err != nil {
+		x.add(Error, "zookeeper", x.file("zookeeper.*"), err.Error(), "Correct it: the broker does not start.")
+		return
+	}
+	session.Network = x.host.Network
+	store := zkbroker.Store{Session: zkclient.Open(session)}
+	defer store.Close()
+	ctx, cancel := context.WithTimeout(ctx, onlineTimeout)
+	defer cancel()
+	if err := store.WaitConnected(ctx); err != nil {
+		x.add(Warning, "zookeeper", connect, "ZooKeeper does not answer: "+err.Error(),
+			"Start a majority of its servers, or correct zookeeper.connect.")
+	} else if err := x.readZooKeeper(ctx, store, stored); err != nil {
+		x.add(Error, "zookeeper", connect, err.Error(), "Correct it: the broker does not start.")
+	}
+}
+
+// storedIdentity takes no locks, so it works beside a running broker. folders reports any disagreement.
+func (x *examination) storedIdentity() (stored storage.Stored) {
+	for _, dir := range x.cfg.LogDirs {
+		if p, err := seglog.LoadProperties(x.host.FS, dir); err == nil {
+			if stored.ClusterID = cmp.Or(stored.ClusterID, p.ClusterID); x.cfg.NodeID < 0 {
+				x.cfg = x.cfg.WithNodeID(p.NodeID)
+			}
+		}
+	}
+	return stored
+}
+
+func (x *examination) readZooKeeper(ctx context.Context, store zkbroker.Store, stored storage.Stored) error {
+	connect := x.cfg.String("zookeeper.connect")
+	id, err := store.ClusterID(ctx)
+	if err := cmp.Or(err, stored.CheckCluster(connect, id)); err != nil {
+		return err
+	}
+	view, malformed, err := store.ReadView(ctx, x.cfg, meta.UUID{})
+	if err != nil {
+		return err
+	}
+	x.metadata = view.Image()
+	x.checked(fmt.Sprintf("ZooKeeper at %s: %d topics", connect, x.metadata.TopicCount()),
+		problemIn("zookeeper"))
+	for _, err := range malformed {
+		x.add(Error, "zookeeper", connect, err.Error(), "Correct or delete the znode: brokers skip it.")
+	}
+	switch registered := x.metadata.Broker(meta.NodeID(x.cfg.NodeID)) != nil; {
+	case registered && len(x.busy) == 0:
+		x.add(Warning, "zookeeper", x.file("broker.id"),
+			"the id is registered, but no broker uses these directories",
+			"After a crash this ends with the session. Otherwise another broker has the same id.")
+	case !registered && len(x.busy) > 0:
+		x.add(Error, "zookeeper", connect, "the broker runs, but is not registered", "Look at its log.")
+	}
+	return nil
+}
+
+// hasQuorum reports whether a running cluster is in KRaft mode.
+func hasQuorum(ctx context.Context, cluster kmsg.Requestor) bool {
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cluster)
+	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(api kmsg.ApiVersionsResponseApiKey) bool {
+		return api.ApiKey == int16(kmsg.DescribeQuorum)
+	})
+}

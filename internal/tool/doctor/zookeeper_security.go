@@ -1,0 +1,64 @@
+package doctor
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/security/certs"
+	"github.com/kalda/kalda/internal/zookeeper/security"
+)
+
+// checkZooKeeperSecurity loads what a start would load and inspects the certificates. It returns the
+// settings for connecting to the other servers, or nil if they cannot be loaded.
+func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Config) *security.Quorum {
+	s, err := security.Load(z, slog.New(slog.DiscardHandler))
+	if err != nil {
+		x.add(Error, "security", x.o.File, err.Error(), "The server does not start until this is corrected.")
+		return nil
+	}
+	var own []string
+	for _, a := range z.Self().Addrs {
+		own = append(own, namedHosts(a.Host)...)
+	}
+	forClients := own
+	if host, _, _ := net.SplitHostPort(z.SecureAddr); len(own) == 0 {
+		forClients = namedHosts(host)
+	}
+	inspect := func(t *security.TLS, use certs.Use) {
+		if t != nil {
+			x.inspectCertificates(t.Prefix+"*", t.Options, use)
+		}
+	}
+	inspect(s.Clients.TLS, certs.Use{Hosts: forClients})
+	consoleHost, _, _ := net.SplitHostPort(z.Text("kalda.http.listener"))
+	inspect(s.Console, httpsUse(consoleHost, forClients))
+	inspect(s.Metrics, httpsUse(z.Text("metricsProvider.httpHost"), forClients))
+	inspect(s.Admin, httpsUse(z.Text("admin.serverAddress"), forClients))
+	if t := s.Quorum.TLS; t != nil {
+		inspect(t, certs.Use{Hosts: x.certifiedAddresses(ctx, t, own), BetweenNodes: true})
+	}
+	return &s.Quorum
+}
+
+// certifiedAddresses replaces a host by its address if the certificate has that: the quorum accepts either.
+func (x *examination) certifiedAddresses(ctx context.Context, t *security.TLS, hosts []string) []string {
+	pairs, err := t.Options.KeyStore.KeyPairs()
+	if err != nil {
+		return hosts
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	hosts = slices.Clone(hosts)
+	for i, host := range hosts {
+		addrs, _ := x.host.Lookup(ctx, host)
+		for _, addr := range addrs {
+			if certs.VerifyHostname(pairs[0].Leaf, addr) == nil {
+				hosts[i] = addr
+			}
+		}
+	}
+	return hosts
+}

@@ -1,0 +1,104 @@
+package exporter
+
+import (
+	"github.com/kalda/kalda/internal/kafka/partition"
+	"github.com/kalda/kalda/internal/kafka/remotelog"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/web/access"
+)
+
+const topicMetrics = "kafka_server_brokertopicmetrics_"
+
+// remoteTopic is a tiered topic with the usage of the partitions that this broker leads.
+type remoteTopic struct {
+	name     string
+	counters *remotelog.Counters
+	led      []*remotelog.Usage
+}
+
+// WriteRemote writes the series of tiered storage. inTotals is as for WriteTopics.
+func WriteRemote(
+	w *obs.TextWriter, remote *remotelog.Tier, table *partition.Table, user *access.User, inTotals bool,
+) {
+	var visible []remoteTopic
+	var led []*remotelog.Usage
+	for t := range table.Topics() {
+		topic := remoteTopic{name: t.Name, counters: remote.Counters(t.ID)}
+		if topic.counters == nil || table.Topic(t.Name) != t {
+			continue
+		}
+		for _, p := range t.Partitions {
+			if p == nil || !p.IsLeader() {
+				continue
+			}
+			if usage := remote.Usage(p); usage != nil {
+				topic.led, led = append(topic.led, usage), append(led, usage)
+			}
+		}
+		if user.SeesTopic(t.Name) {
+			visible = append(visible, topic)
+		}
+	}
+	writeRemoteCounters(w, remote.Totals(), visible, inTotals)
+	writeRemoteGauges(w, led, visible)
+}
+
+func writeRemoteCounters(w *obs.TextWriter, totals *remotelog.Counters, topics []remoteTopic, inTotals bool) {
+	type counters = *remotelog.Counters
+	for _, c := range []struct {
+		name, help string
+		counter    func(counters) *obs.Counter
+	}{
+		{"remotecopybytes", "Bytes copied.", func(c counters) *obs.Counter { return &c.CopyBytes }},
+		{"remotecopyrequests", "Attempts to copy.", func(c counters) *obs.Counter { return &c.CopyRequests }},
+		{"remotecopyerrors", "Copies that failed.", func(c counters) *obs.Counter { return &c.CopyErrors }},
+		{"remotefetchbytes", "Remote bytes served.", func(c counters) *obs.Counter { return &c.FetchBytes }},
+		{"remotefetchrequests", "Remote reads served.", func(c counters) *obs.Counter { return &c.FetchRequests }},
+		{"remotefetcherrors", "Remote reads that failed.", func(c counters) *obs.Counter { return &c.FetchErrors }},
+		{"remotedeleterequests", "Attempts to delete.", func(c counters) *obs.Counter { return &c.DeleteRequests }},
+		{"remotedeleteerrors", "Deletions that failed.", func(c counters) *obs.Counter { return &c.DeleteErrors }},
+		{
+			"buildremotelogauxstaterequests", "Attempts to restore a follower from remote storage.",
+			func(c counters) *obs.Counter { return &c.RestoreRequests },
+		},
+		{
+			"buildremotelogauxstateerrors", "Restores that failed.",
+			func(c counters) *obs.Counter { return &c.RestoreErrors },
+		},
+	} {
+		name := beginTopicCounter(w, c.name, c.help, c.counter(totals).Load(), inTotals)
+		for _, t := range topics {
+			w.Sample(name, float64(c.counter(t.counters).Load()), "topic", t.name)
+		}
+	}
+}
+
+func writeRemoteGauges(w *obs.TextWriter, led []*remotelog.Usage, topics []remoteTopic) {
+	type usage = *remotelog.Usage
+	for _, g := range []struct {
+		name, help string
+		value      func(usage) int64
+	}{
+		{"remotecopylagbytes", "Sealed bytes to be copied.", func(u usage) int64 { return u.CopyLagBytes }},
+		{"remotecopylagsegments", "Segments to be copied.", func(u usage) int64 { return u.CopyLagSegments }},
+		{"remotedeletelagbytes", "Expired bytes not yet deleted.", func(u usage) int64 { return u.DeleteLagBytes }},
+		{
+			"remotedeletelagsegments", "Expired segments not yet deleted.",
+			func(u usage) int64 { return u.DeleteLagSegments },
+		},
+		{"remotelogsizebytes", "Bytes in remote storage.", func(u usage) int64 { return u.Bytes }},
+		{"remotelogmetadatacount", "Segments in the metadata.", func(u usage) int64 { return u.MetadataCount }},
+	} {
+		sum := func(list []*remotelog.Usage) (total float64) {
+			for _, u := range list {
+				total += float64(g.value(u))
+			}
+			return total
+		}
+		w.Family(topicMetrics+g.name, "gauge", g.help+" It covers the partitions that this broker leads.")
+		w.Sample(topicMetrics+g.name, sum(led))
+		for _, t := range topics {
+			w.Sample(topicMetrics+g.name, sum(t.led), "topic", t.name)
+		}
+	}
+}

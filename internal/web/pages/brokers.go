@@ -1,0 +1,149 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+)
+
+var brokerColumns = columns[brokerRow]{
+	"broker":   by(func(b brokerRow) meta.NodeID { return b.ID }),
+	"state":    by(func(b brokerRow) level { return -b.Status.Level }),
+	"address":  by(func(b brokerRow) string { return b.Addr }),
+	"leaders":  by(func(b brokerRow) int { return b.Leaders }),
+	"replicas": by(func(b brokerRow) int { return b.Replicas }),
+	"stored":   by(func(b brokerRow) int64 { return b.Size }),
+	"disk":     by(func(b brokerRow) int64 { return b.DiskPercent }),
+}
+
+// needsCluster refuses a user who may not describe the cluster.
+func (r *request) needsCluster() error {
+	if !r.User.MayOnCluster(acl.Describe) {
+		return refuse(http.StatusForbidden, "You lack the %v permission on the cluster.", acl.Describe)
+	}
+	return nil
+}
+
+// brokersPage is the overview's part about brokers.
+func brokersPage(ctx context.Context, r *request) (any, error) {
+	if err := r.needsCluster(); err != nil {
+		return nil, err
+	}
+	o, brokers := new(overview), r.Kafka.Brokers(ctx)
+	o.addBrokers(r, brokers)
+	o.addCharts(brokers)
+	return o, nil
+}
+
+type brokerDetail struct {
+	overview  // of this broker alone
+	Endpoints []meta.Endpoint
+	Dirs      []dirRow
+	Replicas  []replicaRow
+	Pager     pager
+	Settings  []settingRow
+}
+
+type dirRow struct {
+	Path              string
+	Status            status
+	Replicas          int
+	Size, Free, Total int64
+}
+
+type replicaRow struct {
+	kafkaquery.Partition
+	Role status
+	Dir  string
+	Size int64
+}
+
+var replicaColumns = columns[replicaRow]{
+	"topic":     func(a, b replicaRow) int { return a.Compare(b.Partition) },
+	"role":      by(func(r replicaRow) string { return r.Role.Text }),
+	"directory": by(func(r replicaRow) string { return r.Dir }),
+	"size":      by(func(r replicaRow) int64 { return r.Size }),
+}
+
+func brokerPage(ctx context.Context, r *request) (any, error) {
+	if err := r.needsCluster(); err != nil {
+		return nil, err
+	}
+	id := r.http.PathValue("broker")
+	brokers := slices.DeleteFunc(r.Kafka.Brokers(ctx), func(b *kafkaquery.Broker) bool {
+		return strconv.Itoa(int(b.ID)) != id
+	})
+	if len(brokers) == 0 {
+		return nil, refuse(http.StatusNotFound, "There is no broker %s.", id)
+	}
+	b := brokers[0]
+	r.Title = "Broker " + id
+	d := &brokerDetail{Endpoints: b.Endpoints}
+	d.addBrokers(r, brokers)
+	d.addCharts(brokers)
+	stored := d.addDirs(b)
+	var rows []replicaRow
+	for t := range r.Kafka.Image().Topics() {
+		for i, p := range t.Partitions {
+			if !slices.Contains(p.Replicas, b.ID) || !r.User.SeesTopic(t.Name) {
+				continue
+			}
+			name := kafkaquery.Partition{Topic: t.Name, Index: int32(i)}
+			row := cmp.Or(stored[name], replicaRow{Partition: name, Size: kafkaquery.Unknown})
+			row.Role = replicaRole(p, b.ID)
+			rows = append(rows, row)
+		}
+	}
+	replicaColumns.sort(r, rows)
+	d.Replicas, d.Pager = paginate(r, "page", rows)
+	if !b.Fenced && r.User.MayOnCluster(acl.DescribeConfigs) {
+		settings, err := r.Kafka.BrokerSettings(ctx, b.ID)
+		r.warn(err)
+		isDefault := func(s settingRow) bool { return s.source == kmsg.ConfigSourceDefaultConfig }
+		d.Settings = slices.DeleteFunc(settingRows(settings), isDefault)
+	}
+	return d, nil
+}
+
+// addDirs adds the log directories, and returns the place and size of each replica.
+func (d *brokerDetail) addDirs(b *kafkaquery.Broker) map[kafkaquery.Partition]replicaRow {
+	stored := map[kafkaquery.Partition]replicaRow{}
+	for _, dir := range b.Dirs {
+		row := dirRow{Path: dir.Dir, Status: status{good, "online"}, Free: dir.UsableBytes, Total: dir.TotalBytes}
+		if dir.ErrorCode != 0 {
+			row.Status = status{critical, "offline"}
+		}
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				row.Replicas, row.Size = row.Replicas+1, row.Size+p.Size
+				if name := (kafkaquery.Partition{Topic: t.Topic, Index: p.Partition}); !p.IsFuture {
+					stored[name] = replicaRow{Partition: name, Dir: dir.Dir, Size: p.Size}
+				}
+			}
+		}
+		d.Dirs = append(d.Dirs, row)
+	}
+	return stored
+}
+
+func replicaRole(p *meta.Partition, id meta.NodeID) status {
+	switch {
+	case p.Leader == id:
+		return status{good, "leader"}
+	case p.Leader == meta.NoNode:
+		return status{critical, "offline"}
+	case slices.Contains(p.ISR, id):
+		return status{neutral, "follower"}
+	case slices.Contains(p.Adding, id):
+		return status{neutral, "being added"}
+	}
+	return status{warning, "out of sync"}
+}

@@ -1,0 +1,308 @@
+// Package pages is the read-only web console. Each page is a function that gathers a model within the user's
+// ACLs, and an html/template that shows it. The only script is static/console.js, and nothing is loaded from
+// elsewhere.
+//
+// Whatever a client of the cluster wrote passes through printable or preview, which bound its length and make
+// control characters visible, and then through the templates' escaping. A download has the whole
+// text, as JSON strings.
+package pages
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+	"github.com/kalda/kalda/internal/web/zkquery"
+)
+
+//go:embed templates static
+var files embed.FS
+
+const (
+	maxRendering = 4  // pages that are being built
+	maxScanning  = 2  // searches and downloads, which do not count as pages being built
+	maxAdmitted  = 24 // requests in progress; the listener's other connections stay free for health checks
+	pageTimeout  = 8 * time.Second
+	writeTimeout = 20 * time.Second // for a client to take the page, once it is built
+
+	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; " +
+		"connect-src 'self'; form-action 'self'; base-uri 'self'; frame-ancestors 'none'"
+)
+
+// Config says what a console shows.
+type Config struct {
+	Node     string // this node's name, such as "node 1"
+	Ready    func() error
+	Gate     *access.Gate
+	Contents access.Contents
+
+	Kafka *Kafka // nil on a ZooKeeper server
+	// ZooKeeper returns the ensemble that belongs to this node, or nil.
+	ZooKeeper func() zkquery.Source
+}
+
+// Kafka is the cluster of a Kafka node.
+type Kafka struct {
+	*kafkaquery.Cluster
+	ClusterID string
+	MinISR    func(topic string) int
+	// DescribeTopic returns a topic's settings as this node would report them, without secrets.
+	DescribeTopic func(overrides map[string]string) []config.Entry
+	// Controller returns the broker that is the controller. It is nil unless in ZooKeeper mode.
+	Controller func() meta.NodeID
+}
+
+type console struct {
+	Config
+	templates           func() *template.Template
+	admitted            atomic.Int32
+	rendering, scanning chan struct{}
+}
+
+// New returns the console's handler. It parses the templates at the first request.
+func New(cfg Config) http.Handler {
+	c := &console{Config: cfg, rendering: make(chan struct{}, maxRendering)}
+	c.scanning = make(chan struct{}, maxScanning)
+	c.templates = sync.OnceValue(func() *template.Template {
+		return template.Must(template.New("").Funcs(templateFuncs()).ParseFS(files, "templates/*.html"))
+	})
+	mux := http.NewServeMux()
+	if cfg.Kafka != nil {
+		mux.Handle("GET /{$}", c.healthPage("Overview", "overview", overviewPage))
+		mux.Handle("GET /topics", c.page("Topics", "topics", topicsPage))
+		mux.Handle("GET /topics/{topic}", c.page("Topics", "topic", topicPage))
+		mux.Handle("GET /topics/{topic}/records", c.page("Topics", "records", recordsPage))
+		mux.Handle("GET /topics/{topic}/search", c.scan("search", searchPage))
+		mux.Handle("GET /topics/{topic}/tail", c.scan("tail", tailPage))
+		mux.Handle("GET /topics/{topic}/download", c.scan("", download))
+		mux.Handle("GET /brokers", c.healthPage("Brokers", "brokers", brokersPage))
+		mux.Handle("GET /brokers/{broker}", c.healthPage("Brokers", "broker", brokerPage))
+		mux.Handle("GET /moves", c.page("Moves", "moves", movesPage))
+		mux.Handle("GET /acls", c.page("ACLs", "acls", aclsPage))
+		mux.Handle("GET /groups", c.page("Groups", "groups", groupsPage))
+		mux.Handle("GET /group", c.page("Groups", "group", groupPage)) // A name such as ".." fits no path.
+	} else {
+		mux.Handle("GET /{$}", c.page("Ensemble", "ensemble", ensemblePage))
+	}
+	mux.Handle("GET /ensemble", c.healthPage("Ensemble", "ensemble", ensemblePage))
+	mux.Handle("GET /znodes", c.page("Znodes", "znode", znodePage))
+	mux.Handle("GET /static/console.css", staticFile("text/css; charset=utf-8"))
+	mux.Handle("GET /static/console.js", staticFile("text/javascript; charset=utf-8"))
+	mux.Handle("GET /static/icon.svg", staticFile("image/svg+xml"))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", securityPolicy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("Cache-Control", "no-store")
+		h.Set("Connection", "close") // Browsers' idle connections would use up the listener's.
+		mux.ServeHTTP(w, r)
+	})
+}
+
+func staticFile(contentType string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", contentType)
+		w.Header().Set("Cache-Control", "max-age=300")
+		http.ServeFileFS(w, r, files, r.URL.Path)
+	}
+}
+
+// request is one page in the making. The templates see its exported fields and methods.
+type request struct {
+	*Config
+	http      *http.Request
+	response  http.ResponseWriter
+	templates *template.Template
+
+	Query url.Values
+	User  *access.User // nil if the request is refused
+
+	Section, Title string
+	Scans          bool // The page may read many records, so it does not offer to refresh itself.
+	Now            time.Time
+	Model          any
+
+	mu       sync.Mutex
+	Warnings []string
+}
+
+// builder gathers a page's model.
+type builder func(context.Context, *request) (model any, err error)
+
+// route is how one path is served.
+type route struct {
+	section  string
+	template string // empty if build writes the whole response
+	build    builder
+	slots    chan struct{} // one is held while build runs
+	timeout  time.Duration // of build
+	health   bool          // served even while the node's ACLs may be outdated
+}
+
+func (c *console) page(section, templateName string, build builder) http.HandlerFunc {
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, false})
+}
+
+// healthPage serves a route that an operator needs when the node has lost its source of metadata. The page
+// then lacks what other brokers would answer.
+func (c *console) healthPage(section, templateName string, build builder) http.HandlerFunc {
+	return c.serve(route{section, templateName, build, c.rendering, pageTimeout, true})
+}
+
+// scan serves a route that may read many records.
+func (c *console) scan(templateName string, build builder) http.HandlerFunc {
+	return c.serve(route{"Topics", templateName, build, c.scanning, scanTimeout, false})
+}
+
+func (c *console) serve(route route) http.HandlerFunc {
+	return func(w http.ResponseWriter, hr *http.Request) {
+		defer c.admitted.Add(-1)
+		if c.admitted.Add(1) > maxAdmitted {
+			http.Error(w, errBusy.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		r := &request{
+			Config: &c.Config, http: hr, response: w, templates: c.templates(), Query: hr.URL.Query(),
+			Section: route.section, Title: route.section, Scans: route.slots == c.scanning, Now: time.Now(),
+		}
+		var out bytes.Buffer
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		if err := c.render(&out, r, route); err != nil {
+			refusal, ok := errors.AsType[*access.Refusal](err)
+			if !ok {
+				refusal = &access.Refusal{Status: http.StatusServiceUnavailable, Reason: oneLine(err)}
+			}
+			r.Title, r.Model = http.StatusText(refusal.Status), refusal.Reason
+			refusal.WriteHeader(w)
+			out.Reset()
+			_ = c.templates().ExecuteTemplate(&out, "error.html", r) // The status tells of the failure.
+		}
+		_, _ = out.WriteTo(w)
+	}
+}
+
+var errBusy = errors.New("the console is busy; try again")
+
+func (c *console) render(out *bytes.Buffer, r *request, route route) (err error) {
+	var refusal *access.Refusal
+	if r.User, refusal = c.Gate.Identify(r.http); refusal != nil {
+		return refusal
+	}
+	select {
+	case route.slots <- struct{}{}:
+		defer func() { <-route.slots }()
+	case <-r.http.Context().Done():
+		return errBusy
+	case <-time.After(pageTimeout):
+		return errBusy
+	}
+	if c.Kafka != nil && !route.health {
+		if err := c.Kafka.CheckACLs(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.http.Context(), route.timeout)
+	defer cancel()
+	// The listener's deadline began before the wait for a slot. A test's recorder has none.
+	_ = http.NewResponseController(r.response).SetWriteDeadline(time.Now().Add(route.timeout + writeTimeout))
+	if r.Model, err = route.build(ctx, r); err != nil || route.template == "" {
+		return err
+	}
+	return c.templates().ExecuteTemplate(out, route.template+".html", r)
+}
+
+// send writes a part of the page at once. After that, the builder must not fail.
+func (r *request) send(templateName string, data any) {
+	r.response.Header().Set("X-Accel-Buffering", "no") // for nginx
+	// If the client is gone, the request's context ends.
+	_ = r.templates.ExecuteTemplate(r.response, templateName, data)
+	_ = http.NewResponseController(r.response).Flush()
+}
+
+func refuse(status int, format string, args ...any) error {
+	return &access.Refusal{Status: status, Reason: fmt.Sprintf(format, args...)}
+}
+
+// oneLine returns the distinct lines of a joined error, separated by semicolons.
+func oneLine(err error) string {
+	var lines []string
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "; ")
+}
+
+const maxWarnings = 5
+
+// warn notes why a part of the page is missing.
+func (r *request) warn(err error) {
+	if err == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		if len(r.Warnings) < maxWarnings && !slices.Contains(r.Warnings, line) {
+			r.Warnings = append(r.Warnings, line)
+		}
+	}
+}
+
+// whyNoContents returns the reason why this request gets no records or znode data, or "".
+func (r *request) whyNoContents() string {
+	switch {
+	case r.Contents.ShownTo(r.http):
+		return ""
+	case r.Contents == access.ContentsLoopback:
+		return "Contents are shown only at localhost on the node's own machine. " +
+			"kalda.console.contents=all shows them to other clients too."
+	}
+	return "Contents are hidden. Set kalda.console.contents to loopback or all to show them."
+}
+
+// With returns a link to this page with one parameter changed, or removed if the value is empty.
+func (r *request) With(name string, value any) string {
+	query := r.http.URL.Query()
+	if query.Set(name, fmt.Sprint(value)); value == "" {
+		query.Del(name)
+	}
+	return r.Self() + "?" + query.Encode()
+}
+
+// Root is the console's root, relative to this page. It is the base of all links, so that they also work
+// below a proxy's sub-path.
+func (r *request) Root() string {
+	return "./" + strings.Repeat("../", strings.Count(r.http.URL.EscapedPath(), "/")-1)
+}
+
+// Self is this page's path, relative to Root.
+func (r *request) Self() string { return "." + r.http.URL.EscapedPath() }
+
+// SeesCluster reports whether the user may open the pages about brokers, moves and ACLs.
+func (r *request) SeesCluster() bool { return r.needsCluster() == nil }
+
+// HasZooKeeper reports whether there are ZooKeeper pages.
+func (r *request) HasZooKeeper() bool { return r.ZooKeeper != nil && r.ZooKeeper() != nil }
+
+// matches reports whether a name passes the page's search field.
+func (r *request) matches(name string) bool {
+	search := r.Query.Get("q")
+	return search == "" || strings.Contains(strings.ToLower(name), strings.ToLower(search))
+}

@@ -1,0 +1,178 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+)
+
+// How many of a record's headers are shown.
+const (
+	maxListedHeaders = 4
+	maxHeaders       = 100
+)
+
+type recordList struct {
+	kafkaquery.Partition
+	LastPartition     int
+	Start, End        int64
+	From, Older, Next int64
+	Single            bool // one record, at length
+	Records           []recordRow
+}
+
+type recordRow struct {
+	kafkaquery.Partition
+	Offset, Timestamp int64
+	Key, Value        value
+	Headers           []headerRow
+	MoreHeaders       int
+	Transactional     bool
+	Note              string // instead of key and value
+}
+
+type headerRow struct {
+	Key   string
+	Value value
+}
+
+// readableTopic returns the topic that the path names, if this request may get its records.
+func (r *request) readableTopic() (*meta.Topic, error) {
+	t, err := r.topic(acl.Read)
+	if err != nil {
+		return nil, err
+	}
+	if reason := r.whyNoContents(); reason != "" {
+		return nil, refuse(http.StatusForbidden, "%s", reason)
+	}
+	return t, nil
+}
+
+func recordsPage(ctx context.Context, r *request) (any, error) {
+	t, err := r.readableTopic()
+	if err != nil {
+		return nil, err
+	}
+	l := &recordList{LastPartition: len(t.Partitions) - 1, Single: r.Query.Has("single")}
+	index, err := strconv.Atoi(cmp.Or(r.Query.Get("partition"), "0"))
+	if err != nil || index < 0 || index > l.LastPartition {
+		return nil, refuse(http.StatusBadRequest, "The partition must be a number from 0 to %d.", l.LastPartition)
+	}
+	l.Partition = kafkaquery.Partition{Topic: t.Name, Index: int32(index)}
+	if r.Query.Get("partition") == "" {
+		l.Partition = firstWithRecords(ctx, r, partitionsOf(t))
+	}
+	if err := l.seek(ctx, r); err != nil {
+		return nil, err
+	}
+	l.Older = max(l.Start, l.From-pageSize)
+	l.Next, err = r.Kafka.ReadRecords(ctx, l.Partition, l.From, func(rec *kafkaquery.Record) bool {
+		if !r.Query.Has("raw") {
+			rec = decodeInternal(t.Name, rec)
+		}
+		row := newRecordRow(l.Partition, rec, l.Single)
+		if l.Single && !r.Query.Has("raw") {
+			row.Value.indentJSON(rec.Value)
+		}
+		l.Records = append(l.Records, row)
+		return !l.Single && len(l.Records) < pageSize
+	})
+	r.warn(err)
+	return l, nil
+}
+
+func firstWithRecords(ctx context.Context, r *request, among []kafkaquery.Partition) kafkaquery.Partition {
+	ends, _ := r.Kafka.Offsets(ctx, among, kafkaquery.Latest) // Only the chosen one has to be available.
+	for _, p := range among {
+		if ends[p] > 0 {
+			return p
+		}
+	}
+	return among[0]
+}
+
+// seek finds the log's ends and the first offset to show: by time, by offset, or else of the newest page.
+func (l *recordList) seek(ctx context.Context, r *request) (err error) {
+	offsetAt := func(timestamp int64) int64 {
+		offsets, lookupErr := r.Kafka.Offsets(ctx, []kafkaquery.Partition{l.Partition}, timestamp)
+		err = cmp.Or(err, lookupErr)
+		return offsets[l.Partition]
+	}
+	l.Start, l.End = offsetAt(kafkaquery.Earliest), offsetAt(kafkaquery.Latest)
+	switch at, offset := strings.TrimSpace(r.Query.Get("time")), strings.TrimSpace(r.Query.Get("offset")); {
+	case err != nil:
+	case at != "":
+		timestamp, ok := parseTime(at, r.Now)
+		if !ok {
+			return errBadTime
+		}
+		if l.From = offsetAt(max(0, timestamp)); l.From < 0 {
+			l.From = l.End
+		}
+	case offset != "":
+		if l.From, err = strconv.ParseInt(strings.ReplaceAll(offset, ",", ""), 10, 64); err != nil || l.From < 0 {
+			return refuse(http.StatusBadRequest, "The offset must be a whole number, 0 or more.")
+		}
+	default:
+		l.From = l.End - pageSize
+	}
+	l.From = max(l.Start, min(l.From, l.End))
+	return err
+}
+
+var errBadTime = refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30, "+
+	"2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
+
+func parseTime(text string, now time.Time) (ms int64, ok bool) {
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return ms, ms >= 0
+	}
+	if ago, err := time.ParseDuration(text); err == nil {
+		return now.Add(-ago.Abs()).UnixMilli(), true
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
+			return t.UnixMilli(), true
+		}
+	}
+	return 0, false
+}
+
+// noteOn returns what stands in place of the key and value of a marker or an unreadable batch, or "".
+func noteOn(rec *kafkaquery.Record) string {
+	switch {
+	case rec.Err != nil:
+		return rec.Err.Error()
+	case rec.Control: // Its key is a version and a type, of two bytes each.
+		markers := map[string]string{"\x00\x00\x00\x00": "abort marker", "\x00\x00\x00\x01": "commit marker"}
+		return cmp.Or(markers[string(rec.Key)], "control record")
+	}
+	return ""
+}
+
+func newRecordRow(p kafkaquery.Partition, rec *kafkaquery.Record, atLength bool) recordRow {
+	row := recordRow{Partition: p, Offset: rec.Offset, Timestamp: rec.Timestamp, Note: noteOn(rec)}
+	if row.Note != "" {
+		return row
+	}
+	limit, headers := maxPreview, min(rec.Headers.Len(), maxListedHeaders)
+	if atLength {
+		limit, headers = maxValue, min(rec.Headers.Len(), maxHeaders)
+	}
+	row.Key, row.Value = preview(rec.Key, limit/4), preview(rec.Value, limit)
+	row.Transactional, row.MoreHeaders = rec.Transactional, rec.Headers.Len()-headers
+	for i, h := range rec.Headers.All() {
+		if i == headers {
+			break
+		}
+		row.Headers = append(row.Headers, headerRow{printable(h.Key), preview(h.Value, min(limit/4, maxPreview))})
+	}
+	return row
+}

@@ -1,0 +1,278 @@
+package pages
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/web/access"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+)
+
+// The limits of one search, one poll of a live tail, or one download.
+const (
+	scanTimeout = 30 * time.Second
+	maxScanMiB  = 1024
+	maxTailMiB  = 64
+	// maxScanPartitions keeps a link with a cursor within the 8 KiB that proxies accept.
+	maxScanPartitions = 1000
+	// loginInterval is how often a scan checks the password again, which may cost more than a fetch.
+	loginInterval = time.Second
+)
+
+var errRecreated = errors.New("the topic was deleted and created again")
+
+// selection is the records that the query parameters of a search, a live tail or a download ask for.
+type selection struct {
+	Topic      string
+	MaxBytes   int64
+	partitions []kafkaquery.Partition
+
+	key, value, headerValue []byte // substrings
+	headerName              string // empty for any
+	from, to                int64  // milliseconds, inclusive
+	late                    bool   // read past the first record that is newer than to
+	raw                     bool   // do not decode internal topics
+
+	after, before cursor
+	topicID       string // of the topic to which the offsets of a cursor belong
+}
+
+// cursor holds an offset, or Unknown, for each partition of a selection.
+type cursor []int64
+
+// parseCursor reads what String wrote. Partitions that were added since then get Unknown.
+func parseCursor(text string, partitions int) (cursor, error) {
+	c := cursor(slices.Repeat([]int64{kafkaquery.Unknown}, partitions))
+	for i, field := range strings.Split(text, ".") {
+		if field == "" {
+			continue
+		}
+		offset, err := strconv.ParseInt(field, 36, 64)
+		if err != nil || offset < 0 || i >= partitions {
+			return nil, refuse(http.StatusBadRequest, "The position in this link does not fit the topic.")
+		}
+		c[i] = offset
+	}
+	return c, nil
+}
+
+func (c cursor) String() string {
+	fields := make([]string, len(c))
+	for i, offset := range c {
+		if offset >= 0 {
+			fields[i] = strconv.FormatInt(offset, 36)
+		}
+	}
+	return strings.Join(fields, ".")
+}
+
+// newSelection checks the ACLs and the rule for contents, and then the parameters.
+func newSelection(r *request, maxMiB int) (*selection, error) {
+	t, err := r.readableTopic()
+	if err != nil {
+		return nil, err
+	}
+	if access.FromAnotherSite(r.http) { // How long a search takes tells whether it found something.
+		return nil, refuse(http.StatusForbidden, "Another site's page may link to this one, but not load it.")
+	}
+	q := r.Query
+	headerName, headerValue, _ := strings.Cut(q.Get("header"), "=")
+	s := &selection{
+		Topic: t.Name, key: []byte(q.Get("key")), value: []byte(q.Get("value")), headerName: headerName,
+		headerValue: []byte(headerValue), late: q.Has("late"), raw: q.Has("raw"), topicID: t.ID.String(),
+	}
+	if isOfEarlierTopic(r, t) {
+		return nil, refuse(http.StatusGone, "The position in this link belongs to a deleted topic of this name.")
+	}
+	mib, err := strconv.Atoi(cmp.Or(strings.TrimSpace(q.Get("mib")), strconv.Itoa(maxMiB)))
+	if err != nil || mib < 1 || mib > maxMiB {
+		return nil, refuse(http.StatusBadRequest, "The limit must be a number of MiB from 1 to %d.", maxMiB)
+	}
+	s.MaxBytes = int64(mib) << 20
+	if s.partitions, err = selectPartitions(t, strings.TrimSpace(q.Get("partition"))); err != nil {
+		return nil, err
+	}
+	var errs [4]error
+	s.from, errs[0] = r.timeParameter("from", math.MinInt64)
+	s.to, errs[1] = r.timeParameter("to", math.MaxInt64)
+	s.after, errs[2] = parseCursor(q.Get("after"), len(s.partitions))
+	s.before, errs[3] = parseCursor(q.Get("before"), len(s.partitions))
+	if err := cmp.Or(errs[:]...); err != nil {
+		return nil, err
+	}
+	if s.from > s.to {
+		return nil, refuse(http.StatusBadRequest, "The time range ends before it begins.")
+	}
+	return s, nil
+}
+
+// isOfEarlierTopic reports whether the request's cursor was made before the topic was deleted and created
+// again.
+func isOfEarlierTopic(r *request, t *meta.Topic) bool {
+	return r.Query.Has("id") && r.Query.Get("id") != t.ID.String()
+}
+
+func (r *request) timeParameter(name string, missing int64) (int64, error) {
+	text := strings.TrimSpace(r.Query.Get(name))
+	if text == "" {
+		return missing, nil
+	}
+	ms, ok := parseTime(text, r.Now)
+	if !ok {
+		return 0, errBadTime
+	}
+	return max(0, ms), nil
+}
+
+// selectPartitions reads a number, a range such as 0-9, or nothing for all partitions.
+func selectPartitions(t *meta.Topic, text string) ([]kafkaquery.Partition, error) {
+	all := partitionsOf(t)
+	if text != "" {
+		firstText, lastText, isRange := strings.Cut(text, "-")
+		if !isRange {
+			lastText = firstText
+		}
+		first, firstErr := strconv.Atoi(firstText)
+		last, lastErr := strconv.Atoi(lastText)
+		if firstErr != nil || lastErr != nil || first > last || last >= len(all) {
+			return nil, refuse(http.StatusBadRequest,
+				"The partition must be a number from 0 to %d, or a range such as 0-%[1]d.", len(all)-1)
+		}
+		all = all[first : last+1]
+	}
+	if len(all) > maxScanPartitions {
+		return nil, refuse(http.StatusBadRequest, "At most %d partitions are read at once. "+
+			"Add a range to the address, such as ?partition=0-%d.", maxScanPartitions, maxScanPartitions-1)
+	}
+	return all, nil
+}
+
+// match returns the record as it is shown, or nil if it is not selected. An unreadable batch is always
+// selected, because it might hold a match.
+func (s *selection) match(rec *kafkaquery.Record) *kafkaquery.Record {
+	switch {
+	case rec.Err != nil:
+		return rec
+	case rec.Timestamp < s.from || rec.Timestamp > s.to, rec.Control && len(s.key)+len(s.value) > 0:
+		return nil
+	case !s.raw:
+		rec = decodeInternal(s.Topic, rec)
+	}
+	if !bytes.Contains(rec.Key, s.key) || !bytes.Contains(rec.Value, s.value) {
+		return nil
+	}
+	if (s.headerName != "" || len(s.headerValue) > 0) && !s.matchesAnyHeader(rec.Headers) {
+		return nil
+	}
+	return rec
+}
+
+func (s *selection) matchesAnyHeader(headers batch.PackedHeaders) bool {
+	for _, h := range headers.All() {
+		if (s.headerName == "" || h.Key == s.headerName) && bytes.Contains(h.Value, s.headerValue) {
+			return true
+		}
+	}
+	return false
+}
+
+// ranges returns the offsets to read. It leaves out the partitions whose leaders do not answer, and says why.
+func (s *selection) ranges(ctx context.Context, k *Kafka) ([]kafkaquery.Range, error) {
+	startTime := int64(kafkaquery.Earliest)
+	if s.from > 0 {
+		startTime = s.from
+	}
+	// The ends come first. Then no record below them can be newer than a lookup by time that found nothing.
+	ends, endErr := k.Offsets(ctx, s.partitions, kafkaquery.Latest)
+	starts, startErr := k.Offsets(ctx, s.partitions, startTime)
+	tooNew, newErr := ends, error(nil)
+	if s.to < math.MaxInt64 && !s.late {
+		tooNew, newErr = k.Offsets(ctx, s.partitions, s.to+1)
+	}
+	var ranges []kafkaquery.Range
+	for i, p := range s.partitions {
+		start, hasStart := starts[p]
+		end, hasEnd := ends[p]
+		firstTooNew, hasTooNew := tooNew[p]
+		if !hasStart || !hasEnd || !hasTooNew {
+			continue
+		}
+		for _, bound := range []int64{firstTooNew, s.before[i]} {
+			if bound >= 0 {
+				end = min(end, bound)
+			}
+		}
+		if start < 0 { // All records are older than from.
+			start = end
+		}
+		ranges = append(ranges, kafkaquery.Range{Partition: p, Start: max(start, s.after[i]), End: end})
+	}
+	err := errors.Join(endErr, startErr, newErr)
+	if err == nil && len(ranges) < len(s.partitions) {
+		err = errors.New("a leader did not report all of its partitions")
+	}
+	return ranges, err
+}
+
+// newScan returns a scan that ends when the user may no longer read the topic.
+func (s *selection) newScan(r *request, ranges []kafkaquery.Range) *kafkaquery.Scan {
+	scan, identified := r.Kafka.NewScan(ranges, s.MaxBytes), r.Now
+	scan.Authorize = func() error {
+		if time.Since(identified) >= loginInterval {
+			if _, refusal := r.Gate.Identify(r.http); refusal != nil {
+				return refusal
+			}
+			identified = time.Now()
+		}
+		t, err := r.readableTopic()
+		if err == nil && t.ID.String() != s.topicID {
+			err = errRecreated
+		}
+		return cmp.Or(r.Kafka.CheckACLs(), err)
+	}
+	return scan
+}
+
+// advance returns a copy of a cursor with an offset from each range. Other partitions keep their positions.
+func (s *selection) advance(c cursor, ranges []kafkaquery.Range, offset func(kafkaquery.Range) int64) cursor {
+	c = slices.Clone(c)
+	for _, r := range ranges {
+		c[r.Index-s.partitions[0].Index] = offset(r)
+	}
+	return c
+}
+
+func startOf(r kafkaquery.Range) int64 { return r.Start }
+func endOf(r kafkaquery.Range) int64   { return r.End }
+
+// link returns the address of a view of this selection, with at most one cursor. Times such as 15m become
+// absolute, so that the next page covers the same range.
+func (s *selection) link(r *request, view, cursorName string, c cursor) string {
+	q := r.http.URL.Query()
+	for name := range q {
+		ofCursor := name == "after" || name == "before" || name == "id"
+		if ofCursor || q.Get(name) == "" && name != "raw" && name != "late" {
+			q.Del(name)
+		}
+	}
+	for name, ms := range map[string]int64{"from": s.from, "to": s.to} {
+		if _, err := time.ParseDuration(strings.TrimSpace(q.Get(name))); err == nil {
+			q.Set(name, time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+		}
+	}
+	if c != nil {
+		q.Set(cursorName, c.String())
+		q.Set("id", s.topicID)
+	}
+	return view + "?" + q.Encode()
+}

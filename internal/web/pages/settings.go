@@ -1,0 +1,70 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+)
+
+type settingRow struct {
+	Name      string
+	Value     value
+	Sensitive bool
+	source    kmsg.ConfigSource
+}
+
+// Source says where the value is set.
+func (s settingRow) Source() string {
+	switch s.source {
+	case kmsg.ConfigSourceDynamicTopicConfig:
+		return "this topic"
+	case kmsg.ConfigSourceDynamicBrokerConfig:
+		return "broker, dynamic"
+	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+		return "cluster, dynamic"
+	case kmsg.ConfigSourceStaticBrokerConfig:
+		return "broker's file"
+	case kmsg.ConfigSourceDefaultConfig:
+		return "default"
+	default:
+		return unknown
+	}
+}
+
+// settingRows puts the most specific source first, which is the order of the protocol's values.
+func settingRows(settings []kafkaquery.Setting) (rows []settingRow) {
+	for _, s := range settings {
+		row := settingRow{Name: s.Name, Value: value{Null: true}, Sensitive: s.IsSensitive, source: s.Source}
+		if s.Value != nil && !s.IsSensitive {
+			row.Value = preview(append([]byte{}, *s.Value...), maxValue)
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, func(a, b settingRow) int {
+		return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.Name, b.Name))
+	})
+	return rows
+}
+
+// topicSettings returns a topic's effective settings or, if no leader answers, only its overrides. Those
+// pass through the broker's rules for sensitive values.
+func topicSettings(ctx context.Context, r *request, t *meta.Topic) []settingRow {
+	settings, err := r.Kafka.TopicSettings(ctx, t)
+	if r.warn(err); err != nil {
+		for _, e := range r.Kafka.DescribeTopic(r.Kafka.Image().Config(meta.ConfigTopic, t.Name)) {
+			if e.Source == config.SourceTopic {
+				settings = append(settings, kafkaquery.Setting{
+					Name: e.Key.Name, Value: e.Value, IsSensitive: e.Key.Sensitive(),
+					Source: kmsg.ConfigSourceDynamicTopicConfig,
+				})
+			}
+		}
+	}
+	return settingRows(settings)
+}

@@ -1,0 +1,226 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/core/acl"
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/web/kafkaquery"
+)
+
+type topicList struct {
+	Topics []topicRow
+	Pager  pager
+}
+
+type topicRow struct {
+	*meta.Topic
+	Internal                 bool
+	Factor, InSync, Replicas int
+	State                    partitionState // the worst
+	Records, Size            int64
+}
+
+func newTopicRow(t *meta.Topic, states []partitionState) topicRow {
+	row := topicRow{Topic: t, Internal: strings.HasPrefix(t.Name, "__")}
+	for i, p := range t.Partitions {
+		row.Factor = max(row.Factor, len(p.Replicas)-len(p.Adding))
+		row.InSync, row.Replicas = row.InSync+len(p.ISR), row.Replicas+len(p.Replicas)
+		row.State = max(row.State, states[i])
+	}
+	return row
+}
+
+var topicColumns = columns[topicRow]{
+	"topic":       by(func(t topicRow) string { return t.Name }),
+	"state":       by(func(t topicRow) partitionState { return -t.State }),
+	"partitions":  by(func(t topicRow) int { return len(t.Partitions) }),
+	"replication": by(func(t topicRow) int { return t.Factor }),
+	"records":     by(func(t topicRow) int64 { return t.Records }),
+	"size":        by(func(t topicRow) int64 { return t.Size }),
+}
+
+func topicsPage(ctx context.Context, r *request) (any, error) {
+	var rows, internal []topicRow
+	for t := range r.Kafka.Image().Topics() {
+		if !r.matches(t.Name) || !r.User.SeesTopic(t.Name) {
+			continue
+		}
+		switch row := newTopicRow(t, partitionStatesOf(t, r.Kafka.MinISR)); {
+		case r.Query.Has("unhealthy") && row.State < underReplicated:
+		case row.Internal:
+			internal = append(internal, row)
+		default:
+			rows = append(rows, row)
+		}
+	}
+	rows = append(rows, internal...)
+	// The leaders are asked about the other pages' topics only to sort by their answers.
+	column, _ := r.sortedBy()
+	needsAll := column == "records" || column == "size"
+	if needsAll {
+		loadTotals(ctx, r, rows)
+	}
+	topicColumns.sort(r, rows)
+	var list topicList
+	if list.Topics, list.Pager = paginate(r, "page", rows); !needsAll {
+		loadTotals(ctx, r, list.Topics)
+	}
+	return &list, nil
+}
+
+func loadTotals(ctx context.Context, r *request, rows []topicRow) {
+	var partitions []kafkaquery.Partition
+	for _, row := range rows {
+		partitions = append(partitions, partitionsOf(row.Topic)...)
+	}
+	logs := loadLogs(ctx, r, partitions)
+	for i := range rows {
+		rows[i].addTotals(logs)
+	}
+}
+
+func partitionsOf(t *meta.Topic) []kafkaquery.Partition {
+	partitions := make([]kafkaquery.Partition, len(t.Partitions))
+	for i := range partitions {
+		partitions[i] = kafkaquery.Partition{Topic: t.Name, Index: int32(i)}
+	}
+	return partitions
+}
+
+// logExtent is what a partition holds. Each field may be unknown.
+type logExtent struct{ Start, End, Records, Size int64 }
+
+func loadLogs(ctx context.Context, r *request, of []kafkaquery.Partition) map[kafkaquery.Partition]logExtent {
+	var sizes map[kafkaquery.Partition]int64
+	var err error
+	if r.User.MayOnCluster(acl.Describe) { // as for DescribeLogDirs
+		sizes, err = r.Kafka.Sizes(ctx, of)
+		r.warn(err)
+	}
+	starts, err := r.Kafka.Offsets(ctx, of, kafkaquery.Earliest)
+	r.warn(err)
+	ends, err := r.Kafka.Offsets(ctx, of, kafkaquery.Latest)
+	r.warn(err)
+	logs := make(map[kafkaquery.Partition]logExtent, len(of))
+	for _, p := range of {
+		log := logExtent{orUnknown(starts, p), orUnknown(ends, p), kafkaquery.Unknown, orUnknown(sizes, p)}
+		if log.Start >= 0 && log.End >= 0 {
+			log.Records = log.End - log.Start
+		}
+		logs[p] = log
+	}
+	return logs
+}
+
+func orUnknown(values map[kafkaquery.Partition]int64, p kafkaquery.Partition) int64 {
+	if v, ok := values[p]; ok {
+		return v
+	}
+	return kafkaquery.Unknown
+}
+
+// addKnown returns a sum, or Unknown if one of its parts is.
+func addKnown(a, b int64) int64 {
+	if a < 0 || b < 0 {
+		return kafkaquery.Unknown
+	}
+	return a + b
+}
+
+func (t *topicRow) addTotals(logs map[kafkaquery.Partition]logExtent) {
+	for _, p := range partitionsOf(t.Topic) {
+		t.Records, t.Size = addKnown(t.Records, logs[p].Records), addKnown(t.Size, logs[p].Size)
+	}
+}
+
+type topicDetail struct {
+	Topic      topicRow
+	Settings   []settingRow
+	Partitions []partitionRow
+	Pager      pager
+	Groups     *groupList
+	Tiered     bool
+	RemoteSize int64 // of all partitions; it may be unknown
+}
+
+type partitionRow struct {
+	*meta.Partition
+	Index int
+	State partitionState
+	Log   logExtent
+	// These two may be unknown.
+	LocalStart, RemoteSize int64
+}
+
+var partitionColumns = columns[partitionRow]{
+	"partition": by(func(p partitionRow) int { return p.Index }),
+	"state":     by(func(p partitionRow) partitionState { return -p.State }),
+	"leader":    by(func(p partitionRow) meta.NodeID { return p.Leader }),
+	"start":     by(func(p partitionRow) int64 { return p.Log.Start }),
+	"end":       by(func(p partitionRow) int64 { return p.Log.End }),
+	"size":      by(func(p partitionRow) int64 { return p.Log.Size }),
+}
+
+// topic returns the topic that the path names. It checks the ACLs first, which hides whether it exists.
+func (r *request) topic(op acl.Operation) (*meta.Topic, error) {
+	name := r.http.PathValue("topic")
+	if !r.User.May(op, acl.Topic, name) {
+		return nil, refuse(http.StatusForbidden, "You lack the %v permission on topic %s.", op, name)
+	}
+	t := r.Kafka.Image().Topic(name)
+	if t == nil {
+		return nil, refuse(http.StatusNotFound, "There is no topic %s.", name)
+	}
+	r.Title = name
+	return t, nil
+}
+
+func topicPage(ctx context.Context, r *request) (any, error) {
+	t, err := r.topic(acl.Describe)
+	if err != nil {
+		return nil, err
+	}
+	partitions, states := partitionsOf(t), partitionStatesOf(t, r.Kafka.MinISR)
+	logs := loadLogs(ctx, r, partitions)
+	d := &topicDetail{Topic: newTopicRow(t, states)}
+	d.Topic.addTotals(logs)
+	if r.User.May(acl.DescribeConfigs, acl.Topic, t.Name) {
+		d.Settings = topicSettings(ctx, r, t)
+	}
+	rows := make([]partitionRow, len(partitions))
+	for i, p := range partitions {
+		rows[i] = partitionRow{t.Partitions[i], i, states[i], logs[p], kafkaquery.Unknown, kafkaquery.Unknown}
+	}
+	if d.Tiered = config.IsTiered(r.Kafka.Image().Config(meta.ConfigTopic, t.Name)); d.Tiered {
+		d.RemoteSize = addTiers(ctx, r, partitions, rows)
+	}
+	slices.SortStableFunc(rows, func(a, b partitionRow) int { return cmp.Compare(b.State, a.State) })
+	partitionColumns.sort(r, rows)
+	d.Partitions, d.Pager = paginate(r, "page", rows)
+
+	groups := groupsByLag(ctx, r, func(topic string) bool { return topic == t.Name })
+	groups = slices.DeleteFunc(groups, func(g *kafkaquery.Group) bool { return len(g.Offsets) == 0 })
+	d.Groups = listGroups(ctx, r, "groups", groups)
+	return d, nil
+}
+
+// addTiers fills in the rows of a tiered topic's partitions, and returns its remote size.
+func addTiers(ctx context.Context, r *request, of []kafkaquery.Partition, rows []partitionRow) (total int64) {
+	if !r.User.MayOnCluster(acl.Describe) { // as for DescribeLogDirs
+		return kafkaquery.Unknown
+	}
+	all := r.Kafka.Tiers(ctx, of)
+	for i, p := range of {
+		if tiers, known := all[p]; known {
+			rows[i].LocalStart, rows[i].RemoteSize = tiers.LocalStart, tiers.RemoteBytes
+		}
+		total = addKnown(total, rows[i].RemoteSize)
+	}
+	return total
+}

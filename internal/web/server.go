@@ -1,0 +1,154 @@
+// Package web is the HTTP listener of a Kafka node or a ZooKeeper server, kalda.http.listener.
+//
+//	/metrics       metrics in Prometheus' text format
+//	/health/live   200 while the process can answer at all
+//	/health/ready  200 while the node does its job, else 503 with the reason
+//	all others     the web console of package pages
+//
+// It allows few connections and short waits, and reads no request bodies. Package access identifies users.
+package web
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/kalda/kalda/internal/obs"
+)
+
+// The bounds of the server.
+const (
+	maxConns      = 64
+	maxHeader     = 16 << 10
+	headerTimeout = 5 * time.Second
+	writeTimeout  = 30 * time.Second
+	idleTimeout   = 60 * time.Second
+	closeTimeout  = 500 * time.Millisecond // A connection that a browser opened in advance counts as busy.
+)
+
+// Config is what the console shows.
+type Config struct {
+	Addr    string       // host:port, kalda.http.listener
+	Metrics http.Handler // obs.Registry.Handler
+	Pages   http.Handler // nil without the web console
+	TLS     *tls.Config  // nil for plain HTTP
+	// Ready says why the node isn't ready; nil: it is.
+	Ready func() error
+	Log   *slog.Logger
+}
+
+// Server is a listening console.
+type Server struct {
+	http *http.Server
+	l    net.Listener
+	done chan struct{}
+	cfg  Config
+}
+
+// Start listens and serves until Close.
+func Start(cfg Config) (*Server, error) {
+	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", cfg.Addr)
+	if err != nil {
+		return nil, fmt.Errorf("kalda.http.listener=%s: %w", cfg.Addr, err)
+	}
+	s := &Server{l: newLimited(l, maxConns), done: make(chan struct{}), cfg: cfg}
+	if cfg.TLS != nil {
+		s.l = tls.NewListener(s.l, cfg.TLS)
+	}
+	s.http = &http.Server{
+		Handler:           handler(cfg),
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       headerTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeader,
+	}
+	if cfg.Log != nil {
+		s.http.ErrorLog = slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug)
+	}
+	go func() { // ends with Close
+		defer close(s.done)
+		if err := s.http.Serve(s.l); !errors.Is(err, http.ErrServerClosed) && cfg.Log != nil {
+			cfg.Log.Error("the console stopped", "error", err)
+		}
+	}()
+	return s, nil
+}
+
+// Addr is where the console listens.
+func (s *Server) Addr() net.Addr { return s.l.Addr() }
+
+// PagesURL is where a browser on this machine finds the web console, or empty. s may be nil.
+func (s *Server) PagesURL() string {
+	if s == nil || s.cfg.Pages == nil {
+		return ""
+	}
+	scheme, host := "http", s.Addr().String()
+	if s.cfg.TLS != nil {
+		scheme = "https"
+	}
+	if a, ok := s.Addr().(*net.TCPAddr); ok && a.IP.IsUnspecified() {
+		host = fmt.Sprint("localhost:", a.Port)
+	}
+	return scheme + "://" + host + "/"
+}
+
+// RegisterReady exposes the answer of /health/ready as a metric.
+func RegisterReady(registry *obs.Registry, ready func() error) {
+	desc := &obs.Desc{Name: "kalda_ready", Help: "1 while /health/ready answers 200.", Kind: obs.KindGauge}
+	registry.Func(desc, func() float64 {
+		if ready() != nil {
+			return 0
+		}
+		return 1
+	})
+}
+
+// Close stops the console; answers under way get closeTimeout, or until ctx ends.
+func (s *Server) Close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	err := s.http.Shutdown(ctx)
+	if err != nil {
+		err = s.http.Close()
+	}
+	<-s.done
+	return err
+}
+
+func handler(cfg Config) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", cfg.Metrics)
+	mux.HandleFunc("GET "+
+		"/health/live", func(w http.ResponseWriter, _ *http.Request) { text(w, http.StatusOK, "live") })
+	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
+		if cfg.Ready != nil {
+			if err := cfg.Ready(); err != nil {
+				text(w, http.StatusServiceUnavailable, err.Error())
+				return
+			}
+		}
+		text(w, http.StatusOK, "ready")
+	})
+	if cfg.Pages != nil {
+		mux.Handle("GET /", cfg.Pages)
+		return mux
+	}
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		text(w, http.StatusOK, "/metrics\n/health/live\n/health/ready")
+	})
+	return mux
+}
+
+func text(w http.ResponseWriter, status int, s string) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, s+"\n")
+}

@@ -1,0 +1,301 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/zookeeper/security"
+)
+
+// defaultMetricsPort is the one of Apache's provider.
+const defaultMetricsPort = "7000"
+
+// limitedCommand is the state of a rate-limited command.
+type limitedCommand struct {
+	mu      sync.Mutex
+	at      time.Time // of the last run
+	limited obs.Counter
+	failed  obs.Counter
+}
+
+// allow reports whether the command may run now, and if so starts a new interval.
+func (o *limitedCommand) allow(interval time.Duration) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.at.IsZero() && time.Since(o.at) < interval {
+		o.limited.Inc()
+		return false
+	}
+	o.at = time.Now()
+	return true
+}
+
+// Endpoints are the HTTP listeners of a server.
+type Endpoints struct {
+	servers []*http.Server
+	done    sync.WaitGroup
+	// These are where they listen; nil when they are off, or could not be bound.
+	Admin, Metrics, SecureMetrics net.Addr
+}
+
+// Listen starts the HTTP endpoints that the configuration enables. A port that cannot be bound is logged, and
+// does not stop the server.
+func (a *Admin) Listen(ctx context.Context, protection *security.Settings) *Endpoints {
+	z, o := a.config, &Endpoints{}
+	if z.Bool("admin.enableServer") {
+		idle := time.Duration(z.Int("admin.idleTimeout")) * time.Millisecond
+		addr := net.JoinHostPort(z.Text("admin.serverAddress"), strconv.Itoa(z.Int("admin.serverPort")))
+		h := a.newHandler()
+		h.needsCredentials = protection.Clients.NeedsCredentials()
+		o.Admin = o.serve(ctx, a.log, listener{
+			what: "AdminServer", addr: addr, handler: h, idle: idle,
+			tls: protection.Admin, allowPlain: !z.Bool("admin.forceHttps"),
+		})
+	}
+	if a.registry != nil {
+		RegisterCertificateExpiry(a.registry, protection)
+		mux := http.NewServeMux()
+		mux.Handle("GET /metrics", a.registry.Handler())
+		port := defaultMetricsPort
+		if z.IsSet("metricsProvider.httpPort") {
+			port = strconv.Itoa(z.Int("metricsProvider.httpPort"))
+		}
+		host := z.Text("metricsProvider.httpHost")
+		l := listener{what: "metrics", addr: net.JoinHostPort(host, port), handler: mux, idle: time.Minute}
+		if protection.Metrics == nil || z.IsSet("metricsProvider.httpPort") {
+			o.Metrics = o.serve(ctx, a.log, l)
+		}
+		if l.tls = protection.Metrics; l.tls != nil {
+			l.addr = net.JoinHostPort(host, strconv.Itoa(z.Int("metricsProvider.httpsPort")))
+			o.SecureMetrics = o.serve(ctx, a.log, l)
+		}
+	}
+	return o
+}
+
+type listener struct {
+	what, addr string
+	handler    http.Handler
+	idle       time.Duration
+	tls        *security.TLS // nil for HTTP only
+	allowPlain bool          // beside HTTPS
+}
+
+func (o *Endpoints) serve(ctx context.Context, log *slog.Logger, l listener) net.Addr {
+	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", l.addr)
+	if err != nil {
+		log.Warn("cannot bind the "+l.what+" port; continuing without it", "address", l.addr, "error", err)
+		return nil
+	}
+	protocol := "HTTP"
+	if l.tls != nil {
+		limited := obs.RateLimited(log)
+		ln, protocol = &unifiedListener{ln, l.tls, limited}, "HTTP and HTTPS"
+		if !l.allowPlain {
+			l.handler, protocol = requireHTTPS(l.handler, limited), "HTTPS"
+		}
+	}
+	server := &http.Server{
+		Handler: l.handler, ReadHeaderTimeout: l.idle, IdleTimeout: l.idle, MaxHeaderBytes: 64 << 10,
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn), ConnContext: withConn,
+	}
+	o.servers = append(o.servers, server)
+	log.Info(l.what+" over "+protocol, "address", ln.Addr())
+	o.done.Go(func() {
+		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+			log.Error(l.what+" over HTTP ended", "error", err)
+		}
+	})
+	return ln.Addr()
+}
+
+// Close stops the listeners and aborts running requests.
+func (o *Endpoints) Close() {
+	for _, s := range o.servers {
+		_ = s.Close()
+	}
+	o.done.Wait()
+}
+
+// handler is the AdminServer.
+type handler struct {
+	*Admin
+	url           string
+	initialConfig any // the text of zoo.cfg at the start, or nil
+
+	needsCredentials bool // the client ports keep strangers out
+}
+
+func (a *Admin) newHandler() *handler {
+	h := &handler{Admin: a, url: strings.TrimRight(path.Join("/", a.config.Text("admin.commandURL")), "/")}
+	if text, err := os.ReadFile(a.config.Path); err == nil {
+		h.initialConfig = zoocfg.Redact(text)
+	}
+	return h
+}
+
+// ServeHTTP implements http.Handler.
+func (a *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, ok := strings.CutPrefix(r.URL.Path, a.url)
+	if !ok || name != "" && name[0] != '/' {
+		http.NotFound(w, r)
+		return
+	}
+	name = strings.Trim(name, "/")
+	allow := "GET, HEAD"
+	if slices.Contains(restoreNames, name) {
+		allow = http.MethodPost
+	}
+	if !slices.Contains(strings.Split(allow, ", "), r.Method) {
+		w.Header().Set("Allow", allow)
+		http.Error(w, "405 method not allowed", http.StatusMethodNotAllowed)
+		return
+	}
+	if name == "" {
+		a.list(w)
+		return
+	}
+	a.run(w, r, name)
+}
+
+// list is a page of links to the commands.
+func (a *handler) list(w http.ResponseWriter) {
+	var links []string
+	for i := range commands() {
+		name := commands()[i].names[0]
+		links = append(links, fmt.Sprintf("<a href=\"%s/%s\">%s</a>", a.url, name, name))
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	_, _ = io.WriteString(w, strings.Join(links, "\n<br/>\n"))
+}
+
+// request is a command that is being answered.
+type request struct {
+	*handler
+	role   Role
+	http   *http.Request
+	out    object
+	status int
+	header http.Header
+	stream io.ReadCloser // instead of out
+}
+
+func (q *request) fail(status int, text string) {
+	q.status = status
+	q.out.set("error", text)
+}
+
+// refuse is fail before the command has run. Apache then prints the command's name first.
+func (q *request) refuse(status int, command, text string) {
+	q.out.put("command", command)
+	q.fail(status, text)
+}
+
+func (a *handler) run(w http.ResponseWriter, r *http.Request, name string) {
+	q := &request{handler: a, role: a.server.Role(), http: r, status: http.StatusOK, header: w.Header()}
+	all := commands()
+	at := slices.IndexFunc(all, func(c command) bool { return slices.Contains(c.names, name) })
+	switch {
+	case at < 0:
+		q.out = object{{"command", name}, {"error", "Unknown command: " + name}}
+	case !q.role.Serving && all[at].access != always:
+		q.refuse(http.StatusOK, all[at].names[0], notServing)
+	case all[at].access == authorized:
+		if status, why := q.authorize(); why != "" {
+			q.refuse(status, all[at].names[0], why)
+			break
+		}
+		all[at].run(q)
+	default:
+		all[at].run(q)
+	}
+	if q.stream != nil {
+		defer q.stream.Close()
+		w.Header().Set("Content-Type", "application/octet-stream")
+		if _, err := io.Copy(w, q.stream); err != nil {
+			a.log.Warn("sending a snapshot failed", "error", err)
+		}
+		return
+	}
+	if at >= 0 {
+		q.out.set("command", all[at].names[0])
+		if !q.out.has("error") {
+			q.out.put("error", nil)
+		}
+	}
+	b := appendJSON(nil, q.out, 0)
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(b)))
+	w.WriteHeader(q.status)
+	_, _ = w.Write(b)
+}
+
+// identities authenticates the request by the one scheme that its Authorization header names. Unlike on a
+// client's connection, the address counts only if that scheme is ip.
+func (q *request) identities(header string) ([]jute.ID, bool) {
+	scheme, credentials, found := strings.Cut(header, " ")
+	if scheme == "x509" {
+		cert, _ := tlsState(q.http)
+		ids := q.server.CertificateIdentities(cert)
+		return ids, len(ids) > 0
+	}
+	if scheme != "ip" {
+		ids, ok := q.server.Authenticate(&jute.AuthPacket{Scheme: scheme, Auth: []byte(credentials)})
+		return ids, ok && found && len(ids) > 0
+	}
+	remote, err := netip.ParseAddrPort(q.http.RemoteAddr)
+	addr := remote.Addr()
+	if forwarded := q.http.Header.Get("X-Forwarded-For"); forwarded != "" &&
+		q.config.Bool("IPAuthenticationProvider.usexforwardedfor") {
+		client, _, _ := strings.Cut(forwarded, ",")
+		addr, err = netip.ParseAddr(strings.TrimSpace(client))
+	}
+	return []jute.ID{{Scheme: "ip", ID: addr.Unmap().WithZone("").String()}}, err == nil
+}
+
+// authorize returns the refusal for a request that lacks any permission on the root.
+//
+// Where clients must authenticate, world:anyone means anyone who has. A made-up digest password must not
+// read or replace the whole tree there, so the caller needs a verified certificate or an entry of its own.
+func (q *request) authorize() (status int, refusal string) {
+	header := q.http.Header.Get("Authorization")
+	if header == "" {
+		return http.StatusUnauthorized, "Auth info is missing for the command"
+	}
+	ids, ok := q.identities(header)
+	if !ok {
+		q.metrics.AuthFailed.Inc()
+		return http.StatusUnauthorized, "Auth check failed for the command"
+	}
+	v := q.server.View()
+	root, _ := v.Lookup("/")
+	cert, _ := tlsState(q.http)
+	for _, perm := range []int32{
+		jute.PermRead, jute.PermWrite, jute.PermCreate, jute.PermDelete, jute.PermAdmin,
+	} {
+		if !v.Permits(root.ACL(), perm, ids) {
+			return http.StatusForbidden, "Not authorized for the command"
+		}
+		if q.needsCredentials && cert == nil && !v.Grants(root.ACL(), perm, ids) {
+			return http.StatusForbidden, "Not authorized for the command: this server enforces authentication, " +
+				"so use the superDigest user or an identity that the ACL of / names"
+		}
+	}
+	return 0, ""
+}

@@ -1,0 +1,7 @@
+package ensemble
+
+// For tests that need packages above this one.
+var (
+	ServeTLS  = serveTLS
+	RequestAs = requestAs
+)

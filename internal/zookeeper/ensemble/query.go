@@ -1,0 +1,341 @@
+package ensemble
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/zookeeper/metrics"
+)
+
+// query is a request that changes nothing.
+type query struct {
+	xid  int32
+	op   jute.OpCode
+	body []byte
+	auth []jute.ID
+	code jute.Code // not OK: the answer, whatever the rest
+
+	expected int // estimated size of the reply, while it waits behind a write
+}
+
+// watching says that the query is about watches, so that it is answered under their lock.
+func (q *query) watching() bool {
+	switch q.op {
+	case jute.OpExists, jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
+		if q.code != jute.OK || len(q.body) < 5 {
+			return false
+		}
+		n := int64(int32(binary.BigEndian.Uint32(q.body))) + 4
+		return n >= 4 && n < int64(len(q.body)) && q.body[n] != 0
+	case jute.OpCheckWatches, jute.OpRemoveWatches, jute.OpSetWatches, jute.OpSetWatches2, jute.OpAddWatch:
+		return q.code == jute.OK
+	}
+	return false
+}
+
+// reader decodes queries without an allocation. Strings alias the frame.
+type reader struct {
+	dec jute.Decoder
+	pw  jute.PathWatch
+	po  jute.PathOnly
+
+	tally metrics.Tally // of what was read with it
+	sizes obs.Batch     // of the replies
+
+	watchMu *sync.Mutex // the server's, while it is held for just the present query
+}
+
+func (rd *reader) lockWatches(s *Server) {
+	rd.watchMu = &s.watchMu
+	rd.watchMu.Lock()
+}
+
+// unlockWatches undoes lockWatches, if that is still to do.
+func (rd *reader) unlockWatches() {
+	if rd.watchMu != nil {
+		rd.watchMu.Unlock()
+		rd.watchMu = nil
+	}
+}
+
+// count adds to the shared counters what was counted here.
+func (rd *reader) count(m *metrics.Set) {
+	rd.tally.Flush()
+	rd.sizes.Flush(&m.ReplySize)
+}
+
+// answer adds the reply to a query. The lock of the watches is held if it is about them.
+func (s *Server) answer(rd *reader, dst []byte, c *conn, q *query, v *ztree.View) []byte {
+	code := q.code
+	rd.dec.Reset(q.body)
+	rd.dec.Alias(true)
+	a := asked{s: s, c: c, q: q, v: v, rd: rd}
+	restores := q.op == jute.OpSetWatches || q.op == jute.OpSetWatches2
+	if restores {
+		dst, code = a.restore(dst)
+	}
+	at := len(dst)
+	xid := q.xid
+	if q.op == jute.OpPing {
+		xid = jute.XidPing // whatever the client sent
+	}
+	dst = beginReply(dst, xid, v.Zxid(), code)
+	if code == jute.OK && !restores {
+		if dst, code = a.answer(dst); code != jute.OK {
+			dst = beginReply(dst[:at], xid, v.Zxid(), code)
+		}
+	}
+	rd.sizes.Observe(int64(len(dst) - at - 4))
+	return endFrame(dst, at)
+}
+
+// asked is a query being answered.
+type asked struct {
+	s  *Server
+	c  *conn
+	q  *query
+	v  *ztree.View
+	rd *reader
+}
+
+func (a *asked) answer(dst []byte) ([]byte, jute.Code) {
+	switch a.q.op {
+	case jute.OpPing, jute.OpCloseSession: // Closing a local session needs no transaction.
+		return dst, jute.OK
+	case jute.OpExists, jute.OpGetData, jute.OpGetChildren, jute.OpGetChildren2:
+		return a.node(dst)
+	case jute.OpGetACL, jute.OpSync, jute.OpGetAllChildrenNumber:
+		return a.path(dst)
+	case jute.OpMultiRead:
+		return a.multi(dst)
+	case jute.OpGetEphemerals:
+		var r jute.GetEphemeralsRequest
+		if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+			return dst, jute.MarshallingError
+		}
+		return jute.AppendStrings(dst, a.v.Ephemerals(a.c.session, r.Prefix.S)), jute.OK
+	case jute.OpWhoAmI:
+		return a.whoAmI(dst), jute.OK
+	}
+	return a.watches(dst)
+}
+
+// node answers the four queries that may set a watch.
+func (a *asked) node(dst []byte) ([]byte, jute.Code) {
+	r := &a.rd.pw
+	if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+		return dst, jute.MarshallingError
+	}
+	if a.q.op == jute.OpExists && strings.IndexByte(r.Path, 0) >= 0 { // which the others just don't find
+		return dst, jute.BadArguments
+	}
+	if r.Watch && a.full(r.Path) {
+		return dst, jute.QuotaExceeded
+	}
+	n, code := a.v.Read(r.Path, a.q.auth)
+	if r.Watch && (code == jute.OK || code == jute.NoNode && a.q.op == jute.OpExists) {
+		kind := ztree.WatchChild
+		if a.q.op == jute.OpExists || a.q.op == jute.OpGetData {
+			kind = ztree.WatchData
+		}
+		a.add(r.Path, kind)
+	}
+	a.rd.unlockWatches() // The engine must not wait while a long list of children is encoded.
+	if code != jute.OK {
+		return dst, code
+	}
+	return a.appendResult(slices.Grow(dst, resultSize(a.q.op, n)), a.q.op, r.Path, n), jute.OK
+}
+
+// resultSize is the number of bytes that appendResult adds.
+func resultSize(op jute.OpCode, n ztree.Node) int {
+	switch op {
+	case jute.OpGetData:
+		return 4 + n.DataLen() + jute.StatSize
+	case jute.OpGetChildren:
+		return n.ChildrenSize()
+	case jute.OpGetChildren2:
+		return n.ChildrenSize() + jute.StatSize
+	}
+	return jute.StatSize
+}
+
+// appendResult adds what exists, getData, getChildren or getChildren2 returns for a znode.
+func (a *asked) appendResult(dst []byte, op jute.OpCode, path string, n ztree.Node) []byte {
+	at := len(dst)
+	switch op {
+	case jute.OpGetData:
+		dst = n.AppendData(dst)
+	case jute.OpGetChildren, jute.OpGetChildren2:
+		dst = n.AppendChildren(dst)
+	}
+	if op != jute.OpGetChildren {
+		dst = n.AppendStat(dst)
+	}
+	a.counted(path, op, n, len(dst)-at)
+	return dst
+}
+
+// tooLarge reports whether the reply to a multiRead has to be refused for its size. Other replies are not:
+// they name nothing twice, and a folder that cannot be listed cannot be emptied either.
+func (a *asked) tooLarge(size int) bool {
+	limit := max(a.s.opts.maxOut, a.s.opts.maxFrame)
+	if size > limit {
+		a.s.limitedLog.Warn("refusing a multiRead whose reply would exceed kalda.maxOutgoingBytes",
+			"remote", a.c.remote, "session", a.c.session, "limit", limit)
+	}
+	return size > limit
+}
+
+// counted notes what was read as Apache counts it: the path, data or names, and a stat in any case.
+func (a *asked) counted(path string, op jute.OpCode, n ztree.Node, reply int) {
+	size := len(path) + jute.StatSize
+	switch op {
+	case jute.OpGetData:
+		size += n.DataLen()
+	case jute.OpGetChildren:
+		size += reply - 4 - 4*n.NumChildren() // without the lengths
+	case jute.OpGetChildren2:
+		size += reply - jute.StatSize - 4 - 4*n.NumChildren()
+	}
+	a.s.metrics.Namespaces.Count(&a.rd.tally, path, size)
+}
+
+// minWatchedLongPathBytes is what a connection's watches on long paths may take under any limit.
+const minWatchedLongPathBytes = 64 << 20
+
+// full reports whether watching these paths too would exceed the connection's limit. Each path counts once,
+// and their order does not matter, so a client can restore all that it had. Watched paths need not exist, so
+// long ones are also bounded by their bytes: they may take as many as the permitted number of short ones can.
+func (a *asked) full(paths ...string) bool {
+	limit, id, w := a.s.opts.maxWatches, ztree.WatcherID(a.c.id), a.s.watches
+	if limit == 0 {
+		return false
+	}
+	count, longBytes := w.CountUnwatched(id, paths)
+	maxBytes := max(minWatchedLongPathBytes, int64(limit)*ztree.ShortPath)
+	return w.CountOf(id)+count > limit || int64(w.LongPathBytesOf(id)+longBytes) > maxBytes
+}
+
+func (a *asked) add(path string, kind ztree.Kind) {
+	if !a.c.gone {
+		a.s.watches.Add(ztree.WatcherID(a.c.id), path, kind)
+	}
+}
+
+// path answers what is about a path alone.
+func (a *asked) path(dst []byte) ([]byte, jute.Code) {
+	r := &a.rd.po
+	if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+		return dst, jute.MarshallingError
+	}
+	switch a.q.op {
+	case jute.OpGetACL:
+		acl, stat, code := a.v.ReadACL(r.Path, a.q.auth)
+		if code != jute.OK {
+			return dst, code
+		}
+		return stat.Append(jute.AppendACLs(dst, acl)), jute.OK
+	case jute.OpGetAllChildrenNumber:
+		n, code := a.v.Descendants(r.Path, a.q.auth)
+		return jute.AppendInt(dst, n), code
+	}
+	return jute.AppendString(dst, r.Path), jute.OK
+}
+
+// multi answers each read on its own. A small request can name a large znode many times, so the reply is
+// measured before it is built.
+func (a *asked) multi(dst []byte) ([]byte, jute.Code) {
+	const headerSize, errorSize = 9, 4
+	record, err := jute.DecodeRequest(jute.OpMultiRead, &a.rd.dec)
+	if err != nil {
+		return dst, jute.MarshallingError
+	}
+	ops, size := record.(*jute.MultiRequest).Ops, headerSize
+	for _, o := range ops {
+		if n, code := a.v.Read(o.Body.(*jute.PathWatch).Path, a.q.auth); code == jute.OK {
+			size += headerSize + resultSize(o.Type, n)
+		} else {
+			size += headerSize + errorSize
+		}
+		if a.tooLarge(size) {
+			return dst, jute.QuotaExceeded
+		}
+	}
+	dst = slices.Grow(dst, size)
+	for _, o := range ops {
+		path := o.Body.(*jute.PathWatch).Path
+		if n, code := a.v.Read(path, a.q.auth); code == jute.OK {
+			dst = a.appendResult((&jute.MultiHeader{Type: o.Type}).Append(dst), o.Type, path, n)
+		} else {
+			dst = (&jute.OpResult{Type: jute.OpError, Err: code}).Append(dst)
+		}
+	}
+	return jute.AppendMultiEnd(dst), jute.OK
+}
+
+// whoAmI tells the identities; of digest ones, the user alone.
+func (a *asked) whoAmI(dst []byte) []byte {
+	var r jute.WhoAmIResponse
+	for _, id := range a.q.auth {
+		r.Clients = append(r.Clients, jute.ClientInfo{Scheme: id.Scheme, User: userOf(id)})
+	}
+	return r.Append(dst)
+}
+
+// watches answers what is about watches alone.
+func (a *asked) watches(dst []byte) ([]byte, jute.Code) {
+	record, err := jute.DecodeRequest(a.q.op, &a.rd.dec)
+	if err != nil {
+		return dst, jute.MarshallingError
+	}
+	id := ztree.WatcherID(a.c.id)
+	switch r := record.(type) {
+	case *jute.WatchesRequest:
+		if a.q.op == jute.OpRemoveWatches {
+			return dst, a.s.watches.Remove(id, r.Path, r.Type)
+		}
+		return dst, a.s.watches.Check(id, r.Path, r.Type)
+	case *jute.AddWatchRequest:
+		kind := ztree.WatchPersistent
+		switch r.Mode {
+		case jute.AddPersistent:
+		case jute.AddPersistentRecursive:
+			kind = ztree.WatchRecursive
+		default:
+			return dst, jute.MarshallingError
+		}
+		if a.full(r.Path) {
+			return dst, jute.QuotaExceeded
+		}
+		a.add(r.Path, kind)
+		return jute.AppendInt(dst, 0), jute.OK
+	}
+	return dst, jute.Unimplemented
+}
+
+// restore is setWatches: it adds the events of what was missed, as frames of their own.
+func (a *asked) restore(dst []byte) ([]byte, jute.Code) {
+	r := jute.SetWatches{Two: a.q.op == jute.OpSetWatches2}
+	if r.Decode(&a.rd.dec); a.rd.dec.Err() != nil {
+		return dst, jute.MarshallingError
+	}
+	if a.full(slices.Concat(r.Data, r.Exist, r.Child, r.Persistent, r.PersistentRecursive)...) {
+		a.s.limitedLog.Warn("refusing to restore more watches than kalda.maxWatchesPerConnection allows; "+
+			"the client may not notice that they never fire", "remote", a.c.remote, "session", a.c.session)
+		return dst, jute.QuotaExceeded
+	}
+	if a.c.gone {
+		return dst, jute.OK
+	}
+	for _, e := range a.s.watches.Restore(ztree.WatcherID(a.c.id), a.v, &r, a.q.auth) {
+		at := len(dst)
+		dst = endFrame(e.Append(beginReply(dst, jute.XidNotification, -1, jute.OK)), at)
+	}
+	return dst, jute.OK
+}

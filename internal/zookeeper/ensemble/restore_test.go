@@ -1,0 +1,240 @@
+package ensemble_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/disk/zklog"
+	"github.com/kalda/kalda/internal/format/jute"
+	"github.com/kalda/kalda/internal/zkclient"
+	"github.com/kalda/kalda/internal/zookeeper/ensemble"
+)
+
+// post sends a body to a command, as a super user or as who the last argument says.
+func post(t *testing.T, url, body string, who ...string) (int, string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Authorization", append([]string{"digest super:test"}, who...)[len(who)])
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var b strings.Builder
+	_ = resp.Write(&b)
+	return resp.StatusCode, b.String()
+}
+
+const superTest = "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=\n"
+
+// TestRestore: a snapshot that was taken over HTTP takes the place of the tree, for everybody and for good. Who
+// had a session then has it again, with what it owned.
+func TestRestore(t *testing.T) {
+	s, o := serve(t, superTest+"admin.rateLimiterIntervalInMS=0\n")
+	c := zkclient.Open(zkclient.Config{Servers: []string{s.Addr().String()}, SessionTimeout: 30 * time.Second})
+	t.Cleanup(c.Close)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	create := func(path, data string, flags int32) {
+		t.Helper()
+		_, err := c.Create(t.Context(), zkclient.Node{Path: path, Data: []byte(data), ACL: jute.OpenACL(), Flags: flags})
+		must(err)
+	}
+	create("/a", "then", 0)
+	create("/mine", "", jute.FlagEphemeral)
+	base := "http://" + o.Admin.String() + "/commands/"
+	_, _, snapshot := fetch(t, base+"snapshot", "Authorization", "digest super:test")
+	_, err := c.Set(t.Context(), "/a", []byte("now"), -1)
+	must(err)
+	must(c.Delete(t.Context(), "/mine", -1))
+	create("/b", "", 0)
+	before := s.View().Zxid()
+
+	for name, r := range map[string]struct {
+		status int
+		body   string
+	}{
+		"junk": {http.StatusInternalServerError, "junk"}, "nothing": {http.StatusBadRequest, ""},
+		"half of one": {http.StatusInternalServerError, snapshot[:len(snapshot)/2]},
+		"one without its end": {
+			http.StatusInternalServerError, snapshot[:strings.Index(snapshot, "\x00\x00\x00\x01/")+5+13],
+		},
+	} {
+		if status, text := post(t, base+"restore", r.body); status != r.status || s.View().Zxid() != before {
+			t.Errorf("%s: %s", name, text)
+		}
+	}
+	if status, text := post(t, base+"rest", snapshot, "digest u:p"); status != http.StatusOK {
+		t.Errorf("who may do everything at the root: %s", text)
+	}
+	if status, text := post(t, base+"restore", snapshot); status != http.StatusOK || !strings.Contains(text, `"last_zxid" : `) {
+		t.Fatal(text)
+	}
+	if z := s.View().Zxid(); z <= before {
+		t.Errorf("zxid %v, and %v was before", z, before)
+	}
+	data, _, err := c.Get(t.Context(), "/a", false)
+	if must(err); string(data) != "then" {
+		t.Errorf("/a is %q", data)
+	}
+	if own, err := c.Ephemerals(t.Context(), "/"); err != nil || len(own) != 1 {
+		t.Errorf("the session has %v (%v)", own, err)
+	}
+	create("/c", "", 0)
+	if names, _, err := c.Children(t.Context(), "/", false); err != nil || strings.Join(names, " ") != "a c mine zookeeper" {
+		t.Errorf("%v %v", names, err)
+	}
+	if text := ask(t, s, "mntr"); !strings.Contains(text, "zk_restore_error_count\t3\n") ||
+		!strings.Contains(text, "zk_cnt_restore_time\t2\n") {
+		t.Error("the metrics don't know of it")
+	}
+}
+
+// TestRestore_Lasts over a restart, with what was written since.
+func TestRestore_Lasts(t *testing.T) {
+	disk := vfs.NewMem()
+	other := onDisk(t, vfs.NewMem(), "")
+	a := session(t, other)
+	if code, err := a.call(jute.OpCreate, &jute.CreateRequest{Path: "/restored", ACL: jute.OpenACL()}, nil); err != nil || code != 0 {
+		t.Fatal(code, err)
+	}
+	s := onDisk(t, disk, "")
+	b := session(t, s)
+	for range 5 {
+		if code, err := b.call(jute.OpCreate, &jute.CreateRequest{
+			Path: "/old", ACL: jute.OpenACL(), Flags: jute.FlagPersistentSequential,
+		}, nil); err != nil || code != 0 {
+			t.Fatal(code, err)
+		}
+	}
+	if _, err := s.Restore(bytes.NewReader(snapshotOf(t, other))); err != nil {
+		t.Fatal(err)
+	}
+	b = session(t, s)
+	if code, err := b.call(jute.OpCreate, &jute.CreateRequest{Path: "/new", ACL: jute.OpenACL()}, nil); err != nil || code != 0 {
+		t.Fatal(code, err)
+	}
+	digest := s.View().Digest()
+	if err := s.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	s = onDisk(t, disk, "")
+	if got := s.View().Digest(); got != digest {
+		t.Errorf("another tree after a restart: digest %x, not %x", got, digest)
+	}
+	if _, ok := s.View().Lookup("/old0000000001"); ok {
+		t.Error("what was before the restore is back")
+	}
+}
+
+// TestRestore_AmongWrites of clients that come back at once: each restore says where its own tree stands, whatever
+// is written by then.
+func TestRestore_AmongWrites(t *testing.T) {
+	disk := vfs.NewMem()
+	s := onDisk(t, disk, "-Dzookeeper.maxBatchSize=2")
+	snapshot := snapshotOf(t, s)
+	stop := make(chan struct{})
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			for {
+				c, err := dial(s.Addr().String(), nil)
+				for i := 0; err == nil; i++ {
+					_, _, err = c.create(fmt.Sprintf("/n%d", i), jute.FlagPersistentSequential, "")
+					select {
+					case <-stop:
+						c.close()
+						return
+					default:
+					}
+				}
+				c.close()
+			}
+		})
+	}
+	for range 30 {
+		zxid, err := s.Restore(bytes.NewReader(snapshot))
+		if err == nil {
+			_, err = disk.Stat(fmt.Sprintf("/zk/version-2/snapshot.%x", int64(zxid)))
+		}
+		if err != nil {
+			t.Error(err)
+		}
+		time.Sleep(5 * time.Millisecond) // they write on
+	}
+	close(stop)
+	wg.Wait()
+}
+
+// snapshotOf is what a server's tree is saved as.
+func snapshotOf(t *testing.T, s *ensemble.Server) []byte {
+	t.Helper()
+	v := s.View()
+	zxid := v.Zxid()
+	var b bytes.Buffer
+	snap := zklog.Snapshot{Sessions: v.Sessions(), ACLs: v.ACLs(), Nodes: v.Nodes(), Last: &zxid}
+	if err := snap.Encode(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// TestRestore_Fails at the disk's last word: the tree is as it was, also after a restart, with what was written
+// since.
+func TestRestore_Fails(t *testing.T) {
+	snapshot := snapshotOf(t, onDisk(t, vfs.NewMem(), ""))
+	disk := vfs.NewFaults(vfs.NewMem())
+	s := onDisk(t, disk, "")
+	c := session(t, s)
+	create := func(path string) {
+		t.Helper()
+		if _, code, err := c.create(path, 0, ""); err != nil || code != jute.OK {
+			t.Fatal(path, code, err)
+		}
+	}
+	create("/before")
+	disk.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: syscall.EIO})
+	if _, err := s.Restore(bytes.NewReader(snapshot)); !errors.Is(err, syscall.EIO) {
+		t.Fatal(err)
+	}
+	create("/after")
+	digest := s.View().Digest()
+	if err := s.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	if got := onDisk(t, disk, "").View().Digest(); got != digest {
+		t.Errorf("another tree after a restart: digest %x, not %x", got, digest)
+	}
+}
+
+// TestRestore_Off as the configuration says, or too soon.
+func TestRestore_Off(t *testing.T) {
+	for lines, want := range map[string]int{
+		"admin.restore.enabled=false\n": http.StatusServiceUnavailable, "": http.StatusTooManyRequests,
+	} {
+		_, o := serve(t, superTest+lines)
+		url := "http://" + o.Admin.String() + "/commands/restore"
+		post(t, url, "junk")
+		if status, text := post(t, url, "junk"); status != want {
+			t.Errorf("%q: %s", lines, text)
+		}
+		if status, _, _ := fetch(t, url); status != http.StatusMethodNotAllowed {
+			t.Errorf("GET: %d", status)
+		}
+	}
+}

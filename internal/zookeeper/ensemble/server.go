@@ -1,0 +1,211 @@
+package ensemble
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalda/kalda/internal/config/zoocfg"
+	"github.com/kalda/kalda/internal/core/ztree"
+	"github.com/kalda/kalda/internal/disk/zklog"
+	"github.com/kalda/kalda/internal/obs"
+	"github.com/kalda/kalda/internal/transport"
+	"github.com/kalda/kalda/internal/zookeeper/admin"
+	"github.com/kalda/kalda/internal/zookeeper/metrics"
+	"github.com/kalda/kalda/internal/zookeeper/security"
+	"github.com/kalda/kalda/internal/zookeeper/zabnet"
+)
+
+// Server is one ZooKeeper server.
+type Server struct {
+	zoo     *zoocfg.Config
+	opts    settings
+	log     *slog.Logger
+	store   *zklog.Store
+	clock   clock
+	started time.Time
+	metrics metrics.Set
+
+	view    atomic.Pointer[ztree.View]
+	watchMu sync.Mutex // guards watches, and that no change slips between a read and its watch
+	watches *ztree.Watches
+
+	sessionClock sessionClock
+
+	engine      *engine
+	service     atomic.Pointer[service]
+	outstanding atomic.Int64 // requests in the pipeline
+	large       atomic.Int64 // bytes of the large ones among them
+	admission   connectionThrottle
+	table       table
+	snaps       snapshots
+	admin       *admin.Admin
+	limitedLog  *slog.Logger // for messages that clients can provoke
+
+	security               *security.Settings
+	clients, secureClients zabnet.Port
+
+	ready  chan struct{} // closed when Start is done
+	stop   chan struct{}
+	once   sync.Once
+	ended  sync.Once
+	endErr error
+	fatal  chan error
+	wg     sync.WaitGroup // connections, the engine, its storage and maintenance
+	failed atomic.Bool
+}
+
+// ErrDataDir says that the data directory can't be used.
+var ErrDataDir = errors.New("unable to access datadir")
+
+// Start loads the data directory and opens the ports. It does not wait for a quorum.
+func Start(_ context.Context, o Options) (*Server, error) {
+	s := &Server{
+		zoo: o.Config, opts: newSettings(o), log: o.Log, clock: clock{time.Now()}, started: time.Now(),
+		watches: ztree.NewWatches(), stop: make(chan struct{}), fatal: make(chan error, 1),
+	}
+	var err error
+	if s.security, err = security.Load(o.Config, o.Log); err != nil {
+		return nil, err
+	}
+	s.sessionClock.start(s.clock, s.opts.tick)
+	s.table.init()
+	s.admission.init(o.Config)
+	s.admin, s.limitedLog = admin.New(s, &s.metrics, o.Config, o.Log), obs.RateLimited(o.Log)
+	s.ready = make(chan struct{})
+	sockets := cmp.Or(o.Network, transport.OS())
+	s.clients = zabnet.Port{Network: sockets, Log: s.limitedLog, Accept: s.acceptPlain}
+	s.secureClients = zabnet.Port{Network: sockets, Log: s.limitedLog, Accept: s.acceptSecure}
+	s.setService(&service{refusal: noQuorum})
+	store, err := zklog.Open(storeOptions(o.Config, o.FS))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDataDir, err)
+	}
+	s.store = store
+	if err = s.open(o.Opened); err != nil {
+		s.quit()
+	}
+	if close(s.ready); err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
+	return s, nil
+}
+
+func (s *Server) open(opened func()) error {
+	db, err := s.loadDatabase()
+	if err != nil {
+		return err
+	}
+	if !s.zoo.Standalone {
+		intended, err := s.store.TakeInitialize()
+		if err != nil {
+			return err
+		}
+		if db.blank = db.recovery.Empty && !intended && !s.zoo.Bool("db.autocreate"); db.blank {
+			s.log.Warn("no data and no initialize file: this server votes only after a leader has sent it data")
+		}
+	}
+	if s.zoo.ClientAddr != "" {
+		if err := s.clients.Bind(s.zoo.ClientAddr); err != nil {
+			return fmt.Errorf("clientPort: %w", err)
+		}
+	}
+	if s.zoo.SecureAddr != "" {
+		if err := s.secureClients.Bind(s.zoo.SecureAddr); err != nil {
+			return fmt.Errorf("secureClientPort: %w", err)
+		}
+		s.log.Info("listening for TLS clients", "address", s.SecureAddr())
+	}
+	if err := s.firstSnapshot(db); err != nil {
+		return err
+	}
+	if s.engine, err = newEngine(s, db); err != nil {
+		return err
+	}
+	if opened != nil {
+		opened()
+	}
+	s.wg.Go(s.engine.run)
+	s.wg.Go(s.engine.disk.run)
+	s.startMaintenance()
+	return nil
+}
+
+func (s *Server) stopping() bool {
+	select {
+	case <-s.stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// Addr is where clients connect, nil without a client port.
+func (s *Server) Addr() *net.TCPAddr { return s.clients.Addr() }
+
+// SecureAddr is where clients connect with TLS, nil without secureClientPort.
+func (s *Server) SecureAddr() *net.TCPAddr { return s.secureClients.Addr() }
+
+// Fatal delivers the error that made the server stop serving.
+func (s *Server) Fatal() <-chan error { return s.fatal }
+
+// fail ends service: nothing that isn't on disk may be acknowledged.
+func (s *Server) fail(err error) {
+	if s.failed.Swap(true) {
+		return
+	}
+	s.log.Error("the server can't go on: no more writes are acknowledged, and it stops", "error", err)
+	s.quit()
+	s.fatal <- err
+}
+
+// quit closes the ports and connections. The sessions stay, for their clients to resume.
+func (s *Server) quit() {
+	s.once.Do(func() {
+		close(s.stop)
+		s.clients.Close()
+		s.secureClients.Close()
+		for _, c := range s.table.close() {
+			c.kill()
+		}
+	})
+}
+
+// Stop disconnects the clients, finishes the queued disk writes and unlocks the data directory.
+func (s *Server) Stop() error {
+	s.ended.Do(func() {
+		s.quit()
+		s.wg.Wait()
+		s.snaps.wg.Wait()
+		s.endErr = s.store.Close()
+	})
+	return s.endErr
+}
+
+func (s *Server) acceptPlain(nc net.Conn) { s.accept(nc, false) }
+
+func (s *Server) acceptSecure(nc net.Conn) { s.accept(nc, true) }
+
+func (s *Server) accept(nc net.Conn, securePort bool) {
+	if tcp, ok := nc.(*net.TCPConn); ok && !s.opts.keepAlive {
+		_ = tcp.SetKeepAlive(false)
+	}
+	c := newConn(s, nc)
+	c.securePort = securePort
+	if why := s.table.admit(c, s.opts.maxPerIP, s.opts.maxConns); why != "" {
+		s.metrics.Rejected.Inc()
+		s.limitedLog.Warn("connection refused", "remote", c.remote, "reason", why)
+		_ = nc.Close()
+		return
+	}
+	s.wg.Go(func() {
+		<-s.ready
+		c.serve()
+	})
+}
