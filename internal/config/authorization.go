@@ -67,8 +67,7 @@ func (l *loader) authorization() {
 	}
 	for _, p := range l.SuperUsers() {
 		if p.Type != "User" || strings.Contains(p.Name, "User:") {
-			l.warn("super.users", "no client is "+p.String()+": write User:NAME, with semicolons between the "+
-				"principals and without quotes")
+			l.warn("super.users", "no client is "+p.String()+": write User:NAME, with semicolons between the principals and without quotes")
 		}
 	}
 	// Reading the ACLs from another ensemble than the one that has them could open every resource.

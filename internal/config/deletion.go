@@ -90,8 +90,7 @@ func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(valu
 // ends, so the request must say that it means that.
 func checkTieringDisabled(before, after map[string]string) *Refusal {
 	if IsTiered(before) && !IsTiered(after) && !isTrue(after["remote.log.delete.on.disable"]) {
-		return &Refusal{invalidConfig, "Turning remote.storage.enable off deletes the topic's remote segments. " +
-			"To do that, set remote.log.delete.on.disable=true with it."}
+		return &Refusal{invalidConfig, "Turning remote.storage.enable off deletes the topic's remote segments. To do that, set remote.log.delete.on.disable=true with it."}
 	}
 	return nil
 }

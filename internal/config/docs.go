@@ -11,9 +11,7 @@ var docSections = [...]struct {
 	table        *[]Key
 }{
 	{"Node, quorum and registration", "", &kraftKeys},
-	{"Listeners, sockets and requests", "Each listener can have its own value of a key of sockets, " +
-		"connections, TLS " +
-		"or SASL under `listener.name.<name>.`, the name in lower case.", &networkKeys},
+	{"Listeners, sockets and requests", "Each listener can have its own value of a key of sockets, connections, TLS or SASL under `listener.name.<name>.`, the name in lower case.", &networkKeys},
 	{"Log", "", &logKeys},
 	{"Replicas and reading", "", &replicationKeys},
 	{"Groups", "", &coordinatorKeys},
@@ -23,17 +21,14 @@ var docSections = [...]struct {
 	{"Metrics and quotas", "", &metricsKeys},
 	{"Tiered storage", "", &remoteKeys},
 	{"Kalda's own", "Apache Kafka warns that it does not know these and starts all the same.", &kaldaKeys},
-	{"Topics", "Set when a topic is created, or with `kafka-configs --entity-type topics`. A topic without a " +
-		"value of " +
-		"its own takes the broker's, from the first key under *broker key* that is set.", &topicKeys},
+	{"Topics", "Set when a topic is created, or with `kafka-configs --entity-type topics`. A topic without a value of its own takes the broker's, from the first key under *broker key* that is set.", &topicKeys},
 	{
 		"ZooKeeper mode", "In [ZooKeeper mode](zookeeper-mode.md) these rows add to or replace those above.",
 		&zooKeeperKeys,
 	},
 	{"Topics in ZooKeeper mode", "", &zooKeeperTopicKeys},
 	{"Groups' own", "Set with `kafka-configs --entity-type groups`.", &groupKeys},
-	{"Client metrics subscriptions", "Set with `kafka-configs --entity-type " +
-		"client-metrics`.", &clientMetricsKeys},
+	{"Client metrics subscriptions", "Set with `kafka-configs --entity-type client-metrics`.", &clientMetricsKeys},
 }
 
 const docIntro = `# Configuration
@@ -71,8 +66,7 @@ func Markdown() string {
 			s.table == &zooKeeperTopicKeys {
 			last = "broker key"
 		}
-		fmt.Fprintf(&b, "| key | type | default | range | %s | act | what it does "+
-			"|\n|---|---|---|---|---|---|---|\n", last)
+		fmt.Fprintf(&b, "| key | type | default | range | %s | act | what it does |\n|---|---|---|---|---|---|---|\n", last)
 		for i := range *s.table {
 			k := &(*s.table)[i]
 			cell := k.ChangeCell()

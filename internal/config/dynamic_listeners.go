@@ -109,8 +109,7 @@ func (s *Server) CheckListenerChange(now Scope) (*Server, error) {
 	}
 	for _, e := range next.BrokerListeners {
 		if old, ok := FindListener(s.BrokerListeners, e.Name); ok && old.Protocol != e.Protocol {
-			return nil, fmt.Errorf("the security protocol of listener %s cannot change; add a listener with "+
-				"another name, and then remove this one", e.Name)
+			return nil, fmt.Errorf("the security protocol of listener %s cannot change; add a listener with another name, and then remove this one", e.Name)
 		}
 	}
 	return next, s.checkControllerListeners(now)

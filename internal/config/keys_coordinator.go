@@ -14,8 +14,8 @@ var coordinatorKeys = []Key{
 	{
 		Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",
 		Mode: ClusterWide,
-		Doc: "Least time between two assignments of a consumer group. Unless it is set, small groups wait less: " +
-			"a quarter of a millisecond for each member.",
+		Doc: "Least time between two assignments of a consumer group. " +
+			"Unless it is set, small groups wait less: a quarter of a millisecond for each member.",
 	},
 	{
 		Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,
@@ -74,8 +74,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.coordinator.append.linger.ms", Type: Int, Default: "-1", Valid: "-1..",
-		Doc: "How long group changes are gathered before they are written; -1 is as long as it takes to " +
-			"handle what waits.",
+		Doc: "How long group changes are gathered before they are written; -1 is as long as it takes to handle what waits.",
 	},
 	{
 		Name: "group.coordinator.background.threads", Type: Int, Default: "2", Valid: "1..",
@@ -94,8 +93,7 @@ var coordinatorKeys = []Key{
 	},
 	{
 		Name: "group.coordinator.threads", Type: Int, Default: "4", Valid: "1..", Status: Nothing,
-		Doc: "Apache's threads of the group coordinator. Each partition of __consumer_offsets has its own " +
-			"goroutine here.",
+		Doc: "Apache's threads of the group coordinator. Each partition of __consumer_offsets has its own goroutine here.",
 	},
 	{
 		Name: "group.initial.rebalance.delay.ms", Type: Int, Default: "3000",
@@ -116,8 +114,8 @@ var coordinatorKeys = []Key{
 	{
 		Name: "group.share.assignment.interval.ms", Type: Int, Default: "1000", Valid: "0..",
 		Mode: ClusterWide,
-		Doc: "Least time between two assignments of a share group. Unless it is set, small groups wait less: " +
-			"a quarter of a millisecond for each member.",
+		Doc: "Least time between two assignments of a share group. " +
+			"Unless it is set, small groups wait less: a quarter of a millisecond for each member.",
 	},
 	{
 		Name: "group.share.assignor.offload.enable", Type: Boolean, Default: "true", Mode: ClusterWide,

@@ -8,13 +8,12 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.enable", Type: Boolean, Default: "false",
-		Doc: "The active controller balances the cluster and rebuilds the replicas of dead brokers; see " +
-			"docs/balancing.md. Only controllers read the kalda.balancer keys. An error in ZooKeeper mode.",
+		Doc: "The active controller balances the cluster and rebuilds the replicas of dead brokers; see docs/balancing.md. " +
+			"Only controllers read the kalda.balancer keys. An error in ZooKeeper mode.",
 	},
 	{
 		Name: "kalda.balancer.interval.ms", Type: Long, Default: "30000", Valid: "1000..86400000",
-		Doc: "How often an idle balancer looks at the cluster, and how long the set of brokers must be unchanged " +
-			"before it balances.",
+		Doc: "How often an idle balancer looks at the cluster, and how long the set of brokers must be unchanged before it balances.",
 	},
 	{
 		Name: "kalda.balancer.max.disk.percent", Type: Int, Default: "85", Valid: "1..100",
@@ -34,13 +33,12 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.balancer.throttle.bytes.per.second", Type: Long, Default: "50000000", Valid: "10000..",
-		Doc: "What each broker may send, and receive, for the balancer's moves, unless it has a replication " +
-			"throttle of the operator's.",
+		Doc: "What each broker may send, and receive, for the balancer's moves, unless it has a replication throttle of the operator's.",
 	},
 	{
 		Name: "kalda.console.contents", Type: Str, Default: "none", Valid: "one:none,loopback,all",
-		Doc: "To whom the web console shows records and znode data, within their ACLs. A server without a " +
-			"configuration file has loopback: only to clients on this machine that ask for localhost.",
+		Doc: "To whom the web console shows records and znode data, within their ACLs. " +
+			"A server without a configuration file has loopback: only to clients on this machine that ask for localhost.",
 	},
 	{
 		Name: "kalda.console.enable", Type: Boolean, Default: "true",
@@ -48,8 +46,8 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.fast.failover.enable", Type: Boolean, Default: "true",
-		Doc: "Fence a broker, or elect a new active controller, as soon as its connections are closed and its " +
-			"port refuses new ones. When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",
+		Doc: "Fence a broker, or elect a new active controller, as soon as its connections are closed and its port refuses new ones. " +
+			"When false, a dead node is noticed only by its timeouts, as in Apache Kafka.",
 	},
 	{
 		Name: "kalda.http.listener", Type: Str, Valid: "word", Default: "",
@@ -69,23 +67,24 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.log.scrub.bytes.per.second", Type: Long, Default: "8388608", Valid: "0..",
-		Doc: "Rate at which the checksums of replicated logs are verified in the background, so that damage is " +
-			"repaired from another replica. The scrub runs at most a tenth of the time. 0 turns it off.",
+		Doc: "Rate at which the checksums of replicated logs are verified in the background, so that damage is repaired from another replica. " +
+			"The scrub runs at most a tenth of the time. 0 turns it off.",
 	},
 	{
 		Name: "kalda.max.producer.ids.per.partition", Type: Int, Default: "20000", Valid: "0..",
-		Doc: "Most producers that a partition remembers, about 400 bytes each; of more, those that were idle " +
-			"longest are forgotten, as after producer.id.expiration.ms. 0 is no bound.",
+		Doc: "Most producers that a partition remembers, about 400 bytes each; " +
+			"of more, those that were idle longest are forgotten, as after producer.id.expiration.ms. 0 is no bound.",
 	},
 	{
 		Name: "kalda.max.quota.clients", Type: Int, Default: "10000", Valid: "1..",
-		Doc: "Most clients whose use is counted for each kind of quota, about 500 bytes each; further ones share " +
-			"one account. Those that did nothing for a window are forgotten first.",
+		Doc: "Most clients whose use is counted for each kind of quota, about 500 bytes each; " +
+			"further ones share one account. Those that did nothing for a window are forgotten first.",
 	},
 	{
 		Name: "kalda.max.telemetry.clients", Type: Int, Default: "1000", Valid: "0..",
-		Doc: "Most clients whose own metrics are kept for /metrics (KIP-714); those that were silent longest are " +
-			"forgotten first. 0, or no kalda.http.listener: clients aren't asked for them.",
+		Doc: "Most clients whose own metrics are kept for /metrics (KIP-714); " +
+			"those that were silent longest are forgotten first. " +
+			"0, or no kalda.http.listener: clients aren't asked for them.",
 	},
 	{
 		Name: "kalda.max.telemetry.metrics.per.client", Type: Int, Default: "1000", Valid: "1..",
@@ -93,19 +92,18 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.memory.limit", Type: Long, Default: "-1", Valid: "-1..",
-		Doc: "Most memory of the process, in bytes. Requests may take a quarter of it, unless " +
-			"queued.max.request.bytes is set; at the bound the node reads slower. -1 is what GOMEMLIMIT or the " +
-			"container's limit says, if either does; 0 is no limit.",
+		Doc: "Most memory of the process, in bytes. " +
+			"Requests may take a quarter of it, unless queued.max.request.bytes is set; " +
+			"at the bound the node reads slower. -1 is what GOMEMLIMIT or the container's limit says, if either does; 0 is no limit.",
 	},
 	{
 		Name: "kalda.metrics.detail", Type: Str, Default: "authorized", Valid: "one:authorized,all,none",
-		Doc: "Which topics, partitions and groups have series at /metrics: those that the web console would show " +
-			"to the scraper, all even without a login, or none.",
+		Doc: "Which topics, partitions and groups have series at /metrics: those that the web console would show to the scraper, all even without a login, or none.",
 	},
 	{
 		Name: "kalda.metrics.topics.in.totals", Type: Boolean, Default: "false",
-		Doc: "Publish each topic's traffic and requests in bytesin_total and the other _total families, beside " +
-			"the broker's total, instead of in bytesinpersec and the like. Strimzi's Kafka dashboard needs this.",
+		Doc: "Publish each topic's traffic and requests in bytesin_total and the other _total families, beside the broker's total, instead of in bytesinpersec and the like. " +
+			"Strimzi's Kafka dashboard needs this.",
 	},
 	{
 		Name: "kalda.remote.cache.bytes", Type: Long, Default: "33554432", Valid: "4194304..",
@@ -146,13 +144,11 @@ var kaldaKeys = []Key{
 	},
 	{
 		Name: "kalda.remote.storage.url", Type: Str, Default: "",
-		Doc: "Where remote segments are kept: s3://BUCKET/PREFIX, or file:///PATH for a folder that all brokers " +
-			"share.",
+		Doc: "Where remote segments are kept: s3://BUCKET/PREFIX, or file:///PATH for a folder that all brokers share.",
 	},
 	{
 		Name: "kalda.request.slow.ms", Type: Long, Default: "30000", Valid: "1000..",
-		Doc: "While memory is short, a connection is closed if its request has taken this long at less than " +
-			"16 KiB a second, or has waited this long for memory, or if its reply has made no progress for this long.",
+		Doc: "While memory is short, a connection is closed if its request has taken this long at less than 16 KiB a second, or has waited this long for memory, or if its reply has made no progress for this long.",
 	},
 }
 

@@ -30,8 +30,7 @@ var kraftKeys = []Key{
 	},
 	{
 		Name: "controller.quorum.append.linger.ms", Type: Int, Default: "25", Valid: "0..", Status: Nothing,
-		Doc: "Time that Apache gathers records before it writes them. " +
-			"Here all that has come is written at once, with one sync.",
+		Doc: "Time that Apache gathers records before it writes them. Here all that has come is written at once, with one sync.",
 	},
 	{
 		Name: "controller.quorum.auto.join.enable", Type: Boolean, Default: "false",
@@ -123,8 +122,7 @@ var kraftKeys = []Key{
 	},
 	{
 		Name: "metadata.max.retention.ms", Type: Long, Default: "604800000",
-		Doc: "Age at which old metadata snapshots and the log before them are deleted; negative is no " +
-			"limit.",
+		Doc: "Age at which old metadata snapshots and the log before them are deleted; negative is no limit.",
 	},
 	{
 		Name: "node.id", Type: Int, Default: Required, Valid: "0..",

@@ -76,8 +76,7 @@ var logKeys = []Key{
 	{
 		Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: "9223372036854775807",
 		Valid: "1..", Mode: ClusterWide,
-		Doc: "A record waits at most this long before it can be compacted. " +
-			"One in the active segment also waits for the next write.",
+		Doc: "A record waits at most this long before it can be compacted. One in the active segment also waits for the next write.",
 	},
 	{
 		Name: "log.cleaner.min.cleanable.ratio", Type: Double, Default: "0.5", Valid: "0..1",
@@ -172,8 +171,7 @@ var logKeys = []Key{
 	},
 	{
 		Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Valid: "-1..", Mode: ClusterWide,
-		Doc: "Bytes behind the log's end before a segment is copied to remote storage; -1 is the local " +
-			"retention.",
+		Doc: "Bytes behind the log's end before a segment is copied to remote storage; -1 is the local retention.",
 	},
 	{
 		Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", Valid: "-1..", Mode: ClusterWide,
@@ -189,8 +187,7 @@ var logKeys = []Key{
 	},
 	{
 		Name: "log.retention.hours", Type: Int, Default: "168",
-		Doc: "How long a segment is kept, if neither log.retention.minutes nor log.retention.ms is set; " +
-			"negative is for ever.",
+		Doc: "How long a segment is kept, if neither log.retention.minutes nor log.retention.ms is set; negative is for ever.",
 	},
 	{
 		Name: "log.retention.minutes", Type: Int, Default: Null,
@@ -229,8 +226,8 @@ var logKeys = []Key{
 	{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Valid: "1..2147483639",
 		Mode: ClusterWide,
-		Doc: "Most bytes of one record of a compressed batch, once decompressed. The whole batch may expand to " +
-			"an eighth of the node's memory limit or, without one, to 256 MiB or eight times the largest batch.",
+		Doc: "Most bytes of one record of a compressed batch, once decompressed. " +
+			"The whole batch may expand to an eighth of the node's memory limit or, without one, to 256 MiB or eight times the largest batch.",
 	},
 	{
 		Name: "message.max.bytes", Type: Int, Default: "1048588", Valid: "0..", Mode: ClusterWide,
@@ -265,7 +262,6 @@ var logKeys = []Key{
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Mode: ClusterWide,
-		Doc: "Allow a replica that is not in sync to lead when no other is left, at the price of lost " +
-			"records.",
+		Doc: "Allow a replica that is not in sync to lead when no other is left, at the price of lost records.",
 	},
 }

@@ -39,8 +39,7 @@ var metricsKeys = []Key{
 	},
 	{
 		Name: "metrics.num.samples", Type: Int, Default: "2", Valid: "1..", Status: Nothing,
-		Doc: "Samples of Java's rate metrics. Counters are exported and rates are taken by whoever scrapes " +
-			"them.",
+		Doc: "Samples of Java's rate metrics. Counters are exported and rates are taken by whoever scrapes them.",
 	},
 	{
 		Name: "metrics.recording.level", Type: Str, Default: "INFO", Status: Nothing,

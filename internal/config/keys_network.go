@@ -35,8 +35,7 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "early.start.listeners", Type: List, Default: Null, Valid: "list",
-		Doc: "Listeners that open before the authorizer has loaded its ACLs; by default those of " +
-			"controllers.",
+		Doc: "Listeners that open before the authorizer has loaded its ACLs; by default those of controllers.",
 	},
 	{
 		Name: "inter.broker.listener.name", Type: Str, Valid: "word", Default: Null,
@@ -50,8 +49,7 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://:9092", Valid: "list+", Mode: PerBroker,
-		Doc: "Endpoints to bind, as NAME://host:port. No host binds all interfaces, port 0 takes any free " +
-			"one.",
+		Doc: "Endpoints to bind, as NAME://host:port. No host binds all interfaces, port 0 takes any free one.",
 	},
 	{
 		Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Valid: "0..",
@@ -61,8 +59,8 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "max.connections", Type: Int, Default: "2147483647", Valid: "0..", Mode: ClusterWide,
-		Doc: "Most open connections of the broker, as far as open files (ulimit -n) and kalda.memory.limit " +
-			"allow; each listener can have its own limit under its prefix.",
+		Doc: "Most open connections of the broker, as far as open files (ulimit -n) and kalda.memory.limit allow; " +
+			"each listener can have its own limit under its prefix.",
 	},
 	{
 		Name: "max.connections.per.ip", Type: Int, Default: "2147483647", Valid: "0..", Mode: ClusterWide,
@@ -74,24 +72,21 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "num.io.threads", Type: Int, Default: "8", Valid: "1..", Mode: ClusterWide, Status: Nothing,
-		Doc: "Size of Apache's pool of request handlers. Requests are handled by the goroutine of their " +
-			"connection here.",
+		Doc: "Size of Apache's pool of request handlers. Requests are handled by the goroutine of their connection here.",
 	},
 	{
 		Name: "num.network.threads", Type: Int, Default: "3", Valid: "1..", Mode: ClusterWide,
 		Status: Nothing,
-		Doc: "Size of Apache's pool of network threads of a listener. Each connection has its own " +
-			"goroutine here.",
+		Doc:    "Size of Apache's pool of network threads of a listener. Each connection has its own goroutine here.",
 	},
 	{
 		Name: "queued.max.request.bytes", Type: Long, Default: "-1",
-		Doc: "Memory for requests and replies that are read, handled and sent, over all connections; -1 is a " +
-			"quarter of kalda.memory.limit, or 256 MiB without one.",
+		Doc: "Memory for requests and replies that are read, handled and sent, over all connections; " +
+			"-1 is a quarter of kalda.memory.limit, or 256 MiB without one.",
 	},
 	{
 		Name: "queued.max.requests", Type: Int, Default: "500", Valid: "1..", Status: Nothing,
-		Doc: "Most requests that wait for a handler. A connection has at most one request in work here, so " +
-			"max.connections is the bound.",
+		Doc: "Most requests that wait for a handler. A connection has at most one request in work here, so max.connections is the bound.",
 	},
 	{
 		Name: "request.timeout.ms", Type: Int, Default: "30000",
@@ -117,13 +112,11 @@ var networkKeys = []Key{
 	},
 	{
 		Name: "socket.listen.backlog.size", Type: Int, Default: "50", Valid: "1..",
-		Doc: "Length of the queue of connections that wait to be accepted, within the limits of the " +
-			"operating system.",
+		Doc: "Length of the queue of connections that wait to be accepted, within the limits of the operating system.",
 	},
 	{
 		Name: "socket.receive.buffer.bytes", Type: Int, Default: "102400",
-		Doc: "Receive buffer of a server socket; -1, or no value, leaves it to the operating system, which gives " +
-			"busy connections more.",
+		Doc: "Receive buffer of a server socket; -1, or no value, leaves it to the operating system, which gives busy connections more.",
 	},
 	{
 		Name: "socket.request.max.bytes", Type: Int, Default: "104857600", Valid: "1..",

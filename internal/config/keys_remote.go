@@ -120,8 +120,7 @@ var remoteKeys = []Key{
 	},
 	{
 		Name: "remote.log.storage.manager.class.name", Type: Str, Default: Null, Valid: "nonempty",
-		Doc: "May name Aiven's plug-in, whose settings then choose the store in place of " +
-			"kalda.remote.storage.url.",
+		Doc: "May name Aiven's plug-in, whose settings then choose the store in place of kalda.remote.storage.url.",
 	},
 	{
 		Name: "remote.log.storage.manager.class.path", Type: Str, Default: Null, Status: Nothing,

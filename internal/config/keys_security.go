@@ -4,8 +4,8 @@ package config
 var securityKeys = []Key{
 	{
 		Name: "authorizer.class.name", Type: Str, Valid: "word", Default: "",
-		Doc: "The authorizer: empty is off; org.apache.kafka.metadata.authorizer.StandardAuthorizer keeps " +
-			"ACLs in the metadata log, and kafka.security.authorizer.AclAuthorizer in ZooKeeper.",
+		Doc: "The authorizer: empty is off; " +
+			"org.apache.kafka.metadata.authorizer.StandardAuthorizer keeps ACLs in the metadata log, and kafka.security.authorizer.AclAuthorizer in ZooKeeper.",
 	},
 	{
 		Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: "3600000", Valid: "1..",

@@ -82,14 +82,13 @@ var topicKeys = []Key{
 	{
 		Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", Valid: "1..",
 		Synonyms: []Synonym{{"log.cleaner.max.compaction.lag.ms", 1}},
-		Doc: "A record waits at most this long before it can be compacted. " +
-			"One in the active segment also waits for the next write.",
+		Doc:      "A record waits at most this long before it can be compacted. One in the active segment also waits for the next write.",
 	},
 	{
 		Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Valid: "1..2147483639",
 		Synonyms: []Synonym{{"max.decompressed.message.bytes", 1}},
-		Doc: "Most bytes of one record of a compressed batch, once decompressed. The whole batch may expand to " +
-			"an eighth of the node's memory limit or, without one, to 256 MiB or eight times the largest batch.",
+		Doc: "Most bytes of one record of a compressed batch, once decompressed. " +
+			"The whole batch may expand to an eighth of the node's memory limit or, without one, to 256 MiB or eight times the largest batch.",
 	},
 	{
 		Name: "max.message.bytes", Type: Int, Default: "1048588", Valid: "0..",
@@ -135,8 +134,7 @@ var topicKeys = []Key{
 	{
 		Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", Valid: "-1..",
 		Synonyms: []Synonym{{"log.remote.copy.lag.bytes", 1}},
-		Doc: "Bytes behind the log's end before a segment is copied to remote storage; -1 is the local " +
-			"retention.",
+		Doc:      "Bytes behind the log's end before a segment is copied to remote storage; -1 is the local retention.",
 	},
 	{
 		Name: "remote.copy.lag.ms", Type: Long, Default: "0", Valid: "-1..",
@@ -192,7 +190,6 @@ var topicKeys = []Key{
 	{
 		Name: "unclean.leader.election.enable", Type: Boolean, Default: "false",
 		Synonyms: []Synonym{{"unclean.leader.election.enable", 1}},
-		Doc: "Allow a replica that is not in sync to lead when no other is left, at the price of lost " +
-			"records.",
+		Doc:      "Allow a replica that is not in sync to lead when no other is left, at the price of lost records.",
 	},
 }

@@ -12,8 +12,7 @@ var transactionKeys = []Key{
 	},
 	{
 		Name: "share.coordinator.append.linger.ms", Type: Int, Default: "-1", Valid: "-1..",
-		Doc: "How long share state is gathered before it is written; -1 is as long as it takes to handle " +
-			"what waits.",
+		Doc: "How long share state is gathered before it is written; -1 is as long as it takes to handle what waits.",
 	},
 	{
 		Name: "share.coordinator.cached.buffer.max.bytes", Type: Int, Default: "1048588",

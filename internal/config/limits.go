@@ -41,8 +41,7 @@ func (l *loader) limits() {
 		{
 			l.Int64("connection.failed.authentication.delay.ms") >= idle && idle >= 0,
 			"connection.failed.authentication.delay.ms",
-			fmt.Sprintf("should always be less than connections.max.idle.ms=%d to prevent failed authentication "+
-				"responses from timing out", idle),
+			fmt.Sprintf("should always be less than connections.max.idle.ms=%d to prevent failed authentication responses from timing out", idle),
 		},
 		{
 			queued > 0 && queued < l.Int64("socket.request.max.bytes"),
@@ -54,14 +53,11 @@ func (l *loader) limits() {
 		},
 		{
 			l.Int64("replica.fetch.wait.max.ms") > l.Int64("replica.socket.timeout.ms"),
-			"replica.socket.timeout.ms", "should always be at least replica.fetch.wait.max.ms to prevent " +
-				"unnecessary " +
-				"socket timeouts",
+			"replica.socket.timeout.ms", "should always be at least replica.fetch.wait.max.ms to prevent unnecessary socket timeouts",
 		},
 		{
 			l.Int64("replica.fetch.wait.max.ms") > l.Int64("replica.lag.time.max.ms"),
-			"replica.fetch.wait.max.ms", "should always be less than or equal to replica.lag.time.max.ms to prevent " +
-				"frequent changes in ISR",
+			"replica.fetch.wait.max.ms", "should always be less than or equal to replica.lag.time.max.ms to prevent frequent changes in ISR",
 		},
 		{
 			l.Int("max.connections.per.ip") == 0 && l.String("max.connections.per.ip.overrides") == "",

@@ -49,20 +49,15 @@ func (l *loader) roleListeners() bool {
 	n := len(l.errs)
 	switch {
 	case !l.Controller && len(l.ControllerListeners) > 0:
-		l.fail("listeners", "controller.listener.names must not contain a value appearing in the 'listeners' "+
-			"configuration when running KRaft with just the broker role")
+		l.fail("listeners", "controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role")
 	case l.Controller && len(l.ControllerListeners) == 0:
-		l.fail("listeners", "controller.listener.names must contain at least one value appearing in the "+
-			"'listeners' configuration when running the KRaft controller role, as in listeners="+l.withController())
+		l.fail("listeners", "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role, as in listeners="+l.withController())
 	case l.Controller && !l.Broker && len(l.BrokerListeners) > 0:
-		l.fail("listeners", "The listeners config must only contain KRaft controller listeners from "+
-			"controller.listener.names when process.roles=controller")
+		l.fail("listeners", "The listeners config must only contain KRaft controller listeners from controller.listener.names when process.roles=controller")
 	case l.Controller && len(l.ControllerListeners) < len(l.ControllerListenerNames):
-		l.fail("controller.listener.names", "controller.listener.names must only contain values appearing in the "+
-			"'listeners' configuration when running the KRaft controller role")
+		l.fail("controller.listener.names", "controller.listener.names must only contain values appearing in the 'listeners' configuration when running the KRaft controller role")
 	case l.Broker && len(l.BrokerListeners) == 0:
-		l.fail("listeners", "There must be at least one broker listener. "+
-			"Perhaps all listeners appear in controller.listener.names?")
+		l.fail("listeners", "There must be at least one broker listener. Perhaps all listeners appear in controller.listener.names?")
 	}
 	return len(l.errs) == n
 }
@@ -107,8 +102,7 @@ func (l *loader) advertised() {
 		return
 	}
 	if len(l.Advertised) == 0 {
-		l.fail(key, "There must be at least one broker advertised listener. "+
-			"Perhaps all listeners appear in controller.listener.names?")
+		l.fail(key, "There must be at least one broker advertised listener. Perhaps all listeners appear in controller.listener.names?")
 		return
 	}
 	for _, e := range l.Advertised {
@@ -175,9 +169,7 @@ func (l *loader) interBroker() {
 		key = byName
 		l.InterBrokerListener = strings.ToUpper(l.String(byName))
 		if _, ok := l.protocolOf(l.InterBrokerListener); !ok {
-			l.fail(byName, "Listener with name "+l.InterBrokerListener+" defined in inter.broker.listener.name not "+
-				"found "+
-				"in listener.security.protocol.map.")
+			l.fail(byName, "Listener with name "+l.InterBrokerListener+" defined in inter.broker.listener.name not found in listener.security.protocol.map.")
 			return
 		}
 	}
@@ -189,9 +181,8 @@ func (l *loader) interBroker() {
 			l.InterBrokerListener = l.Advertised[0].Name // nothing else can be meant
 			return
 		}
-		l.fail(key, "inter.broker.listener.name must be a listener name defined in advertised.listeners. The "+
-			"valid options "+
-			"based on currently configured listeners are "+names(l.Advertised))
+		l.fail(key, "inter.broker.listener.name must be a listener name defined in advertised.listeners. "+
+			"The valid options based on currently configured listeners are "+names(l.Advertised))
 	}
 }
 

@@ -151,8 +151,7 @@ func (store *RemoteStore) parseURL(text string) error {
 		}
 		return nil
 	}
-	return errors.New("it must be s3://BUCKET/PREFIX or file:///PATH; a server's address belongs in " +
-		"kalda.remote.storage.s3.endpoint")
+	return errors.New("it must be s3://BUCKET/PREFIX or file:///PATH; a server's address belongs in kalda.remote.storage.s3.endpoint")
 }
 
 // credentialsProviders maps the classes of AWS's Java SDK to sources. Of its default chain only the

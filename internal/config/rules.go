@@ -33,8 +33,7 @@ func (l *loader) roles() {
 	l.Broker, l.Controller = slices.Contains(roles, "broker"), slices.Contains(roles, "controller")
 	switch {
 	case l.IsSet("node.id") && l.IsSet("broker.id") && l.Int("node.id") != l.Int("broker.id"):
-		l.fail("broker.id", "`node.id` and `broker.id` must be set to the same value. "+
-			"`broker.id` is deprecated, please use `node.id` instead.")
+		l.fail("broker.id", "`node.id` and `broker.id` must be set to the same value. `broker.id` is deprecated, please use `node.id` instead.")
 	case l.IsSet("node.id"):
 		l.NodeID = int32(l.Int("node.id"))
 		l.values["broker.id"] = l.values["node.id"] // DescribeConfigs shows both
@@ -52,8 +51,7 @@ func (l *loader) quorum() {
 		host, port, ok := splitHostPort(addr)
 		n, err := strconv.ParseInt(id, 10, 32)
 		if !ok || err != nil || n < 0 {
-			l.fail("controller.quorum.voters", "Invalid configuration value for controller.quorum.voters. "+
-				"Each entry should be in the form `{id}@{host}:{port}`: "+e)
+			l.fail("controller.quorum.voters", "Invalid configuration value for controller.quorum.voters. Each entry should be in the form `{id}@{host}:{port}`: "+e)
 			return
 		}
 		if slices.ContainsFunc(l.Voters, func(v Voter) bool { return v.ID == int32(n) }) {
@@ -74,23 +72,16 @@ func (l *loader) quorum() {
 	}
 	if len(l.Voters) == 0 {
 		if len(l.BootstrapServers) == 0 {
-			l.fail("controller.quorum.voters", "If using process.roles, either controller.quorum.bootstrap.servers "+
-				"must "+
-				"contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of "+
-				"controllers.")
+			l.fail("controller.quorum.voters", "If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of controllers.")
 		}
 		return
 	}
 	voter := slices.ContainsFunc(l.Voters, func(v Voter) bool { return v.ID == l.NodeID })
 	switch {
 	case l.Controller && !voter:
-		l.fail("controller.quorum.voters", fmt.Sprintf("If process.roles contains the 'controller' role, the "+
-			"node id %d "+
-			"must be included in the set of voters controller.quorum.voters=%s", l.NodeID, l.voterIDs()))
+		l.fail("controller.quorum.voters", fmt.Sprintf("If process.roles contains the 'controller' role, the node id %d must be included in the set of voters controller.quorum.voters=%s", l.NodeID, l.voterIDs()))
 	case !l.Controller && voter:
-		l.fail("controller.quorum.voters", fmt.Sprintf("If process.roles contains just the 'broker' role, the "+
-			"node id %d "+
-			"must not be included in the set of voters controller.quorum.voters=%s", l.NodeID, l.voterIDs()))
+		l.fail("controller.quorum.voters", fmt.Sprintf("If process.roles contains just the 'broker' role, the node id %d must not be included in the set of voters controller.quorum.voters=%s", l.NodeID, l.voterIDs()))
 	}
 }
 

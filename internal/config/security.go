@@ -107,8 +107,7 @@ func isListenerSecurity(k *Key) bool {
 func (l *loader) authentication() {
 	for _, name := range l.ControllerListenerNames {
 		if _, known := l.protocolOf(name); !known && l.secured() {
-			l.fail("controller.listener.names", "Controller listener with name "+name+" defined in "+
-				"controller.listener.names not found in listener.security.protocol.map")
+			l.fail("controller.listener.names", "Controller listener with name "+name+" defined in controller.listener.names not found in listener.security.protocol.map")
 		}
 	}
 	for _, name := range l.keys() {

@@ -175,8 +175,7 @@ func (s *Server) Topic(overrides map[string]string, dyn Dynamic) (TopicConfig, e
 		bad = append(bad, fmt.Errorf("retention and compaction are off until this is corrected: %w", err))
 		c.keepAllRecords()
 	} else if c.Tiering.Enabled && c.CleanupCompact {
-		bad = append(bad, errors.New("a tiered topic cannot be compacted; it keeps all records until "+
-			"cleanup.policy is corrected"))
+		bad = append(bad, errors.New("a tiered topic cannot be compacted; it keeps all records until cleanup.policy is corrected"))
 		c.keepAllRecords()
 	} else if c.Tiering.Unavailable {
 		c.keepAllRecords()

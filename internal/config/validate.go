@@ -94,8 +94,7 @@ func (s *Server) validateTopic(changed []string, before, after map[string]string
 	case !IsTiered(after):
 		return nil
 	case !IsTiered(before) && !s.Tiers():
-		return &Refusal{invalidConfig, "Tiered Storage functionality is disabled in the broker. " +
-			"Topic cannot be configured with remote log storage."}
+		return &Refusal{invalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."}
 	}
 	return validateTiered(v)
 }
@@ -162,8 +161,7 @@ func (s *Server) validateBrokerWhole(after map[string]string) *Refusal {
 	lo, hi := scope.Int64("log.cleaner.min.compaction.lag.ms"), scope.Int64("log.cleaner.max.compaction.lag.ms")
 	if lo > hi {
 		return &Refusal{invalidRequest, fmt.Sprintf(
-			"conflict config setting log.cleaner.min.compaction.lag.ms (%d) > log.cleaner.max.compaction.lag.ms "+
-				"(%d)", lo, hi)}
+			"conflict config setting log.cleaner.min.compaction.lag.ms (%d) > log.cleaner.max.compaction.lag.ms (%d)", lo, hi)}
 	}
 	if n := scope.Int64("log.retention.ms"); scope.IsSet("log.retention.ms") && n == 0 {
 		return &Refusal{invalidRequest, "log.retention.ms must be unlimited (-1) or, greater than or equal to 1"}
@@ -184,8 +182,7 @@ func (s *Server) validateGroup(changed []string, after map[string]string) *Refus
 			return f
 		}
 		if k.Name == "streams.assignor.name" && strings.TrimSpace(after[name]) != "sticky" {
-			return &Refusal{invalidConfig, fmt.Sprintf("%s '%s' is not a registered task assignor. Registered "+
-				"assignors are: [sticky].", k.Name, after[name])}
+			return &Refusal{invalidConfig, fmt.Sprintf("%s '%s' is not a registered task assignor. Registered assignors are: [sticky].", k.Name, after[name])}
 		}
 		if k.Name == "errors.deadletterqueue.topic.name" && strings.HasPrefix(after[name], "__") {
 			return &Refusal{invalidConfig, k.Name + ": DLQ topic name must not start with '__'"}
@@ -220,8 +217,7 @@ func (s *Server) groupBounds(k *Key, value string) *Refusal {
 		return nil
 	}
 	if least, most := s.Int64(lo), s.Int64(hi); n < least || n > most {
-		return &Refusal{invalidConfig, fmt.Sprintf("%s must be in the range %d to %d "+
-			"inclusive.", k.Name, least, most)}
+		return &Refusal{invalidConfig, fmt.Sprintf("%s must be in the range %d to %d inclusive.", k.Name, least, most)}
 	}
 	return nil
 }

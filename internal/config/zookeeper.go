@@ -35,8 +35,7 @@ func overlay(base, changes []Key) []Key {
 
 // zooKeeperIgnored is for whoever adds zookeeper.connect to the KRaft sample, following an older guide.
 const zooKeeperIgnored = "zookeeper.connect has no effect, because process.roles selects KRaft. " +
-	"For ZooKeeper mode, remove process.roles, the controller.* keys and the controller's listener, " +
-	"or start from config/zookeeper/server.properties"
+	"For ZooKeeper mode, remove process.roles, the controller.* keys and the controller's listener, or start from config/zookeeper/server.properties"
 
 func isZooKeeperMode(values map[string]string) bool {
 	_, connect := values["zookeeper.connect"]

@@ -42,8 +42,7 @@ func (n *kraftNode) checkAddressStillFree() error {
 }
 
 func addressTaken(other *meta.Broker, own meta.Endpoint) error {
-	return fmt.Errorf("broker %d is already registered at %s: give each broker an address of its own in "+
-		"advertised.listeners", other.ID, net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port))))
+	return fmt.Errorf("broker %d is already registered at %s: give each broker an address of its own in advertised.listeners", other.ID, net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port))))
 }
 
 // addressHolder returns an unfenced broker other than self that advertises the address of own, or nil.

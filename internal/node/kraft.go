@@ -219,11 +219,10 @@ func (n *kraftNode) ready() error {
 		return errors.New("the voter with this node's id has another directory id, so the quorum lacks a vote; " +
 			"run metadata-quorum remove-controller for it, then add-controller")
 	case n.lacksStaticVoters(s):
-		return errors.New("the quorum is static (kraft.version 0) and controller.quorum.voters is not set, so " +
-			"this controller has no vote; set that key until kraft.version has been upgraded to 1")
+		return errors.New("the quorum is static (kraft.version 0) and controller.quorum.voters is not set, so this controller has no vote; " +
+			"set that key until kraft.version has been upgraded to 1")
 	case s.AddressPending:
-		return errors.New("the quorum's leader has not reached this voter at its advertised controller address; " +
-			"check advertised.listeners")
+		return errors.New("the quorum's leader has not reached this voter at its advertised controller address; check advertised.listeners")
 	case n.broker == nil && !s.InSync:
 		return errors.New("not in sync with a leader of the metadata quorum")
 	case n.broker == nil:

@@ -113,8 +113,7 @@ func (n *Node) replaceListeners(wanted []config.Listener, now config.Scope) erro
 			Name: e.Name, Host: e.Host, Port: e.Port, MaxConns: now.OnListener(e.Name).Int("max.connections"),
 		}
 		if n.security.Secure(&sockets[i]); sockets[i].Protocol != e.Protocol {
-			return fmt.Errorf("the security settings of listener %s cannot be loaded, or the dynamic "+
-				"listener.security.protocol.map gives it another protocol than it has", e.Name)
+			return fmt.Errorf("the security settings of listener %s cannot be loaded, or the dynamic listener.security.protocol.map gives it another protocol than it has", e.Name)
 		}
 	}
 	unbindable := n.probeAddresses(added)

@@ -105,8 +105,7 @@ func (n *Node) warnOfUnknownDirs() {
 			continue
 		}
 		if entries, _ := n.fs.ReadDir(dir); slices.ContainsFunc(entries, isPartition) {
-			n.log.Warn("a log directory with data has a directory.id that this node last did not register: "+
-				"was it offline, its meta.properties changed, or the folder copied from elsewhere?",
+			n.log.Warn("a log directory with data has a directory.id that this node last did not register: was it offline, its meta.properties changed, or the folder copied from elsewhere?",
 				"file", filepath.Join(dir, "meta.properties"), "directory.id", n.id.dirs[i].String())
 		}
 	}
@@ -116,8 +115,8 @@ func (n *Node) warnOfUnknownDirs() {
 func (n *Node) warnOfIgnoredDefaults() {
 	const minISR, factor = "min.insync.replicas", "default.replication.factor"
 	if inForce := n.cfg.With(n.dynamic()).Int(minISR); inForce < n.cfg.Int(minISR) {
-		n.log.Warn("the cluster overrides this node's "+minISR+"; change it with kafka-configs "+
-			"--entity-type brokers --entity-default", "configured", n.cfg.Int(minISR), "inForce", inForce)
+		n.log.Warn("the cluster overrides this node's "+minISR+"; change it with kafka-configs --entity-type brokers --entity-default",
+			"configured", n.cfg.Int(minISR), "inForce", inForce)
 	}
 	if !n.cfg.Controller && n.cfg.Int(factor) > 1 {
 		n.log.Warn(factor + " on a broker applies only to automatically created topics; set it on the controllers")

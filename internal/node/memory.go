@@ -65,8 +65,7 @@ func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.
 		}
 		if most := m.limit / frameShare; int64(w.MaxFrame) > most {
 			w.MaxFrame = int32(most)
-			log.Warn(fmt.Sprintf("requests of more than %d bytes are refused: socket.request.max.bytes is more than "+
-				"half of the memory", most))
+			log.Warn(fmt.Sprintf("requests of more than %d bytes are refused: socket.request.max.bytes is more than half of the memory", most))
 		}
 		w.MaxBody = int(min(max(m.limit/bodyShare, minBody), maxBody))
 	}

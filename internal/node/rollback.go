@@ -67,12 +67,11 @@ func (n *kraftNode) verifyHistory(ctx context.Context, verified chan<- struct{})
 			return err
 		}
 		if n.broker == nil {
-			return fmt.Errorf("%w, so most voters have lost metadata. To keep it, stop all nodes and run "+
-				"`kalda recover-quorum` on this one. To give it up, run `kalda recover-quorum --join`", err)
+			return fmt.Errorf("%w, so most voters have lost metadata. To keep it, stop all nodes and run `kalda recover-quorum` on this one. "+
+				"To give it up, run `kalda recover-quorum --join`", err)
 		}
 		if err = n.id.history.Refuse(err.Error()); n.ctl != nil {
-			return fmt.Errorf("%w If this controller's own log has that batch, give it up with "+
-				"`kalda recover-quorum --join` instead, or rebuild the quorum from it", err)
+			return fmt.Errorf("%w If this controller's own log has that batch, give it up with `kalda recover-quorum --join` instead, or rebuild the quorum from it", err)
 		}
 		return err
 	}
@@ -104,8 +103,7 @@ func (n *kraftNode) checkKnown(img *meta.Image) error {
 	if img.Broker(meta.NodeID(n.cfg.NodeID)) != nil {
 		return nil
 	}
-	return n.id.history.Refuse("it is a snapshot that lacks this broker's registration, so either the broker " +
-		"was unregistered, or most voters have lost metadata")
+	return n.id.history.Refuse("it is a snapshot that lacks this broker's registration, so either the broker was unregistered, or most voters have lost metadata")
 }
 
 // recordHistory notes an image that the node is about to act on, unless only NoOp records lead to it. A new
@@ -194,8 +192,7 @@ func (n *kraftNode) raiseLeaderEpochs(ctx context.Context, self *meta.Broker, lo
 	case r.ErrorCode != 0:
 		return kerr.Code(r.ErrorCode)
 	case len(r.Topics) > 0:
-		return fmt.Errorf("the active controller cannot do that for %s and %d more logs: "+
-			"run this release of Kalda on the controllers", logs[0].TopicPartition, len(logs)-1)
+		return fmt.Errorf("the active controller cannot do that for %s and %d more logs: run this release of Kalda on the controllers", logs[0].TopicPartition, len(logs)-1)
 	}
 	return nil
 }

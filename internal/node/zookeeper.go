@@ -45,8 +45,7 @@ func (n *zooKeeperNode) identify(ctx context.Context) error {
 	n.image.Store(n.member.Image())
 	effective, err := cfg.WithListeners(cfg.With(n.dynamic()))
 	if err != nil {
-		return fmt.Errorf("the listeners in /config/brokers/%d cannot be used; correct them with "+
-			"kafka-configs --zookeeper: %w", cfg.NodeID, err)
+		return fmt.Errorf("the listeners in /config/brokers/%d cannot be used; correct them with kafka-configs --zookeeper: %w", cfg.NodeID, err)
 	}
 	n.cfg = effective
 	return n.loadSecurity(ctx)

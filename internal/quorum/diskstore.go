@@ -326,8 +326,7 @@ func (s *diskStore) Truncate(to kraft.Offset) error {
 		return err
 	}
 	if end != to {
-		return fmt.Errorf("%s: the leader's log has a batch that ends before offset %d, and this one has not; "+
-			"they were written by different quorums", s.dir, to)
+		return fmt.Errorf("%s: the leader's log has a batch that ends before offset %d, and this one has not; they were written by different quorums", s.dir, to)
 	}
 	return s.patiently(func() error { return s.log.TruncateTo(to) })
 }

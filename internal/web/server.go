@@ -125,8 +125,9 @@ func (s *Server) Close(ctx context.Context) error {
 func handler(cfg Config) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", cfg.Metrics)
-	mux.HandleFunc("GET "+
-		"/health/live", func(w http.ResponseWriter, _ *http.Request) { text(w, http.StatusOK, "live") })
+	mux.HandleFunc("GET /health/live", func(w http.ResponseWriter, _ *http.Request) {
+		text(w, http.StatusOK, "live")
+	})
 	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
 		if cfg.Ready != nil {
 			if err := cfg.Ready(); err != nil {

@@ -118,8 +118,7 @@ func (k *Key) checkString(value string) error {
 		}
 	case "reset":
 		if _, back := ParseResetDuration(value); value != "latest" && value != "earliest" && !back {
-			return invalid(k, value, "Invalid value `"+value+"` for configuration "+k.Name+". The value must be "+
-				"either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.")
+			return invalid(k, value, "Invalid value `"+value+"` for configuration "+k.Name+". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.")
 		}
 	}
 	return nil
@@ -156,8 +155,7 @@ func (k *Key) checkReplicas(values []string) error {
 	for _, v := range values {
 		p, b, ok := strings.Cut(v, ":")
 		if !ok || !digits(p) || !digits(b) {
-			return invalid(k, "["+strings.Join(values, ", ")+"]", k.Name+" must be the literal '*' or a list of "+
-				"replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...")
+			return invalid(k, "["+strings.Join(values, ", ")+"]", k.Name+" must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...")
 		}
 	}
 	return nil

@@ -41,9 +41,7 @@ func (g Guards) Read(k *Key, p textfile.Property) (value, warning string, err er
 	const why = ", as in Apache's software, because the key controls access"
 	switch value = Trim(p.JavaValue()); {
 	case p.HiddenFromJava:
-		return "", "", fmt.Errorf("%s controls access, and Apache's software reads this setting differently: "+
-			"remove the byte order mark or the invisible character before or after its name, or at the start of "+
-			"a continuation line", k.Name)
+		return "", "", fmt.Errorf("%s controls access, and Apache's software reads this setting differently: remove the byte order mark or the invisible character before or after its name, or at the start of a continuation line", k.Name)
 	case value != Trim(p.Value) && k.Type == Password && !strings.Contains(k.Name, ".super"):
 		warning = k.Name + ": the characters outside ASCII are read as Latin-1, as in Apache's software, and " +
 			`also as UTF-8; write \uXXXX for a Unicode character`

@@ -155,8 +155,8 @@ func (l *loader) deriveIdentity() {
 		l.errs = append(l.errs, textfile.InFile(path, err))
 	case !listed && l.Version != 0:
 		l.fail("dynamicConfigFile", "server %d (from %s) is not a member: it was removed, or not yet added. "+
-			"If it is running, add it with reconfig -add. To start it, replace dynamicConfigFile by the members' "+
-			"server lines and its own", id, path)
+			"If it is running, add it with reconfig -add. "+
+			"To start it, replace dynamicConfigFile by the members' server lines and its own", id, path)
 	case !listed:
 		l.fail("", "%s says that this is server %d, but there is no server.%[2]d line", path, id)
 	case l.IsSet("peerType") && l.Observer != (l.Text("peerType") == "observer"):
@@ -172,13 +172,12 @@ func (l *loader) checkFormerMember() {
 		return
 	}
 	if key := "dynamicConfigFile"; l.Text(key) != "" && len(l.Servers) == 0 {
-		l.fail(key, "%s has no server lines, but the data is that of an ensemble's member: put the lines "+
-			"back, or remove %s to run standalone", l.Text(key), key)
+		l.fail(key, "%s has no server lines, but the data is that of an ensemble's member: put the lines back, or remove %s to run standalone", l.Text(key), key)
 		return
 	}
-	l.warn("dataDir", "running standalone on the data of an ensemble's member. If that ensemble still exists, "+
-		"restore the server lines and move version-2 away before this server rejoins; otherwise remove "+
-		"acceptedEpoch and currentEpoch from %s", filepath.Dir(epochFile))
+	l.warn("dataDir", "running standalone on the data of an ensemble's member. "+
+		"If that ensemble still exists, restore the server lines and move version-2 away before this server rejoins; "+
+		"otherwise remove acceptedEpoch and currentEpoch from %s", filepath.Dir(epochFile))
 }
 
 // checkWildcards warns of an address that works only as long as each server keeps its own list.
@@ -188,8 +187,8 @@ func (l *loader) checkWildcards() {
 	}
 	for _, s := range l.Servers {
 		if slices.ContainsFunc(s.Addrs, func(a Address) bool { return net.ParseIP(a.Host).IsUnspecified() }) {
-			l.warn("reconfigEnabled", "server.%d has a wildcard address, which other machines cannot reach once "+
-				"reconfigEnabled copies it to them; name the host and set quorumListenOnAllIPs=true", s.ID)
+			l.warn("reconfigEnabled", "server.%d has a wildcard address, which other machines cannot reach once reconfigEnabled copies it to them; "+
+				"name the host and set quorumListenOnAllIPs=true", s.ID)
 		}
 	}
 }
@@ -211,12 +210,10 @@ func (l *loader) checkSessionPrefixes() {
 func (l *loader) checkUnsupportedModes() {
 	voters := l.countVoters()
 	if key := "oraclePath"; l.Text(key) != "" && voters == 2 {
-		l.fail(key, "%s is not supported, so the loss of either voter would stop writes; "+
-			"add a third voter, or remove the key to accept that", key)
+		l.fail(key, "%s is not supported, so the loss of either voter would stop writes; add a third voter, or remove the key to accept that", key)
 	}
 	if key := "observerMasterPort"; l.Int(key) > 0 && !l.Observer && voters < len(l.Servers) {
-		l.warn(key, "%s stays closed: Apache's observers that have this key cannot use this server; "+
-			"remove it from their files, or replace them first", key)
+		l.warn(key, "%s stays closed: Apache's observers that have this key cannot use this server; remove it from their files, or replace them first", key)
 	}
 }
 

@@ -105,8 +105,7 @@ func checkFlagSpelling(flags, flag, name string) error {
 	_, closed := Guards.Closed(k, value)
 	quoted := len(strings.Fields(flag)) == 1 && !slices.Contains(strings.FieldsFunc(flags, isShellSpace), flag)
 	if !closed && (quoted || value != schema.Trim(value)) {
-		return fmt.Errorf("%s controls access, and Apache's scripts would pass its quotes or padding to Java as "+
-			"part of the value; remove them", property)
+		return fmt.Errorf("%s controls access, and Apache's scripts would pass its quotes or padding to Java as part of the value; remove them", property)
 	}
 	return nil
 }

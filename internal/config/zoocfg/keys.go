@@ -156,8 +156,7 @@ var dataKeys = []schema.Key{
 	},
 	{
 		Name: "flushDelay", Type: schema.Long, Default: "0", Status: schema.Nothing,
-		Doc: "Milliseconds that a sync may wait for more transactions. Here one takes all that came " +
-			"while the last one ran.",
+		Doc: "Milliseconds that a sync may wait for more transactions. Here one takes all that came while the last one ran.",
 	},
 	{
 		Name: "forceSnapshotSync", Type: schema.Boolean, Default: "false",
@@ -251,8 +250,8 @@ var ensembleKeys = []schema.Key{
 	},
 	{
 		Name: "kalda.maxQuorumQueueBytes", Type: schema.Int, Default: "268435456", Valid: "4194304..",
-		Doc: "Bytes that may wait for one learner's connection or disk; beyond that it is dropped and " +
-			"synchronizes again. At least 16 MiB, and 8 MiB more than four times jute.maxbuffer, are used.",
+		Doc: "Bytes that may wait for one learner's connection or disk; beyond that it is dropped and synchronizes again. " +
+			"At least 16 MiB, and 8 MiB more than four times jute.maxbuffer, are used.",
 	},
 	{
 		Name: "leader.closeSocketAsync", Type: schema.Boolean, Default: "false", Status: schema.Nothing,

@@ -90,19 +90,17 @@ var clientKeys = []schema.Key{
 	},
 	{
 		Name: "kalda.maxIdentitiesPerConnection", Type: schema.Int, Default: "1000", Valid: "1..",
-		Doc: "Identities that one connection may have, its address among them; one more fails and " +
-			"disconnects it. Together they may have 1 MiB.",
+		Doc: "Identities that one connection may have, its address among them; one more fails and disconnects it. Together they may have 1 MiB.",
 	},
 	{
 		Name: "kalda.maxOutgoingBytes", Type: schema.Int, Default: "67108864", Valid: "65536..",
-		Doc: "Bytes of replies and notifications that wait for one client to read them; beyond that it is " +
-			"disconnected. A multiRead whose reply exceeds this and jute.maxbuffer gets QUOTAEXCEEDED.",
+		Doc: "Bytes of replies and notifications that wait for one client to read them; beyond that it is disconnected. " +
+			"A multiRead whose reply exceeds this and jute.maxbuffer gets QUOTAEXCEEDED.",
 	},
 	{
 		Name: "kalda.maxWatchesPerConnection", Type: schema.Int, Default: "1000000", Valid: "0..",
-		Doc: "Paths that one connection may watch; one more gets QUOTAEXCEEDED. Paths of over 256 bytes " +
-			"may total 256 bytes times this, and at least 64 MiB. Apache's clients ignore that error when they " +
-			"restore their watches, so use one value on all servers. 0 is no limit.",
+		Doc: "Paths that one connection may watch; " +
+			"one more gets QUOTAEXCEEDED. Paths of over 256 bytes may total 256 bytes times this, and at least 64 MiB. Apache's clients ignore that error when they restore their watches, so use one value on all servers. 0 is no limit.",
 	},
 	{
 		Name: "largeRequestMaxBytes", Type: schema.Int, Default: "104857600", Valid: "1..",
@@ -255,8 +253,8 @@ var adminKeys = []schema.Key{
 	},
 	{
 		Name: "kalda.console.contents", Type: schema.Str, Default: "none", Valid: "one:none,loopback,all",
-		Doc: "To whom the web console shows znode data, within their ACLs. A server without a " +
-			"configuration file has loopback: only to clients on this machine that ask for localhost.",
+		Doc: "To whom the web console shows znode data, within their ACLs. " +
+			"A server without a configuration file has loopback: only to clients on this machine that ask for localhost.",
 	},
 	{
 		Name: "kalda.console.enable", Type: schema.Boolean, Default: "true",

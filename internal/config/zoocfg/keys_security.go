@@ -65,8 +65,7 @@ var securityKeys = []schema.Key{
 	},
 	{
 		Name: "fips-mode", Type: schema.Boolean, Default: "true",
-		Doc: "When false, a name in a certificate may have only one wildcard. Host name verification and " +
-			"DIGEST-MD5 work whatever this says.",
+		Doc: "When false, a name in a certificate may have only one wildcard. Host name verification and DIGEST-MD5 work whatever this says.",
 	},
 	{
 		Name: "kerberos.canonicalizeHostNames", Type: schema.Boolean, Default: "false",

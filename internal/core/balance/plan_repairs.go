@@ -76,8 +76,7 @@ func (l *layout) whyNoDestination(p *part, from *broker) string {
 		}
 		why = fmt.Sprintf("leaving broker %d in rack %s would lower its number of racks", from.ID, from.Rack)
 		if i := slices.IndexFunc(p.at, func(b *broker) bool { return b.rackUnknown }); i >= 0 {
-			why = fmt.Sprintf("a move might lower its number of racks, as the rack of broker %d, which is down, "+
-				"is unknown", p.at[i].ID)
+			why = fmt.Sprintf("a move might lower its number of racks, as the rack of broker %d, which is down, is unknown", p.at[i].ID)
 		}
 	}
 	return why
@@ -101,8 +100,7 @@ func (l *layout) repairRacks() {
 			to := l.destination(p, from, 1)
 			if to == nil {
 				if slices.ContainsFunc(l.open, func(b *broker) bool { return p.rackGain(from, b) > 0 }) {
-					p.blocked = fmt.Sprintf("it could use another rack, but would fill each disk there nearly to %d%% "+
-						"or beyond", l.goals.MaxDiskPercent)
+					p.blocked = fmt.Sprintf("it could use another rack, but would fill each disk there nearly to %d%% or beyond", l.goals.MaxDiskPercent)
 				}
 				break
 			}

@@ -111,8 +111,8 @@ func (c *Core) upgraded(g *group, m *member) (*consumer, *refusal) {
 	assigned, userData, assignmentOK := parseAssignment(m.assignment)
 	switch {
 	case assignmentOK && len(userData) > 0:
-		return nil, refuseUpgrade(g, "an unsupported custom assignor is in use. Please refer to the documentation "+
-			"or switch to a default assignor before re-attempting the upgrade.")
+		return nil, refuseUpgrade(g, "an unsupported custom assignor is in use. "+
+			"Please refer to the documentation or switch to a default assignor before re-attempting the upgrade.")
 	case !assignmentOK || !subscriptionOK:
 		return nil, refuseUpgrade(g, "the embedded consumer protocol is malformed.")
 	}

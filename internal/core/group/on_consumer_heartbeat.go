@@ -75,8 +75,7 @@ func (c *Core) checkConsumer(in *ConsumerHeartbeat) *refusal {
 		case in.Owned == nil || len(in.Owned) > 0:
 			return refuse(kerr.InvalidRequest, "TopicPartitions must be empty when (re-)joining.")
 		case in.Topics == nil && in.Regex == nil:
-			return refuse(kerr.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be "+
-				"non-null when (re-)joining.")
+			return refuse(kerr.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 		}
 	}
 	if a := in.Assignor; a != nil && !slices.Contains(c.cfg.Assignors, *a) {
@@ -230,8 +229,8 @@ func checkEpoch(m *consumer, in *ConsumerHeartbeat) *refusal {
 		}
 		word = "smaller"
 	}
-	return refuse(kerr.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one "+
-		"known by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
+	return refuse(kerr.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
+		"The member must abandon all its partitions and rejoin.",
 		word, in.Epoch, m.epoch)
 }
 
@@ -248,8 +247,7 @@ func (c *Core) staticOf(g *group, in *ConsumerHeartbeat) (*consumer, *refusal) {
 		return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.",
 			in.Member, *in.Instance, m.id)
 	case m.epoch != leftForNow && m.classic == nil: // a classic one can't say that it leaves for now
-		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group "+
-			"because the instance id is owned by %s member.", in.Member, *in.Instance, m.id)
+		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", in.Member, *in.Instance, m.id)
 	}
 	return m, nil
 }

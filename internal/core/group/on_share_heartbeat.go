@@ -107,13 +107,12 @@ func (c *Core) sharerBeats(in *ShareHeartbeat) (*ShareBeat, *refusal) {
 
 func (m *sharer) fence(epoch int32) *refusal {
 	if epoch > m.epoch {
-		return refuse(kerr.FencedMemberEpoch, "The share group member has a greater member epoch (%d) than the "+
-			"one known by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
+		return refuse(kerr.FencedMemberEpoch, "The share group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
+			"The member must abandon all its partitions and rejoin.",
 			epoch, m.epoch)
 	}
-	return refuse(kerr.FencedMemberEpoch, "The share group member has a smaller member epoch (%d) than the one "+
-		"known by the group coordinator (%d), and it does not match the previous member epoch (%d). The member "+
-		"must abandon all its partitions and rejoin.", epoch, m.epoch, m.previous)
+	return refuse(kerr.FencedMemberEpoch, "The share group member has a smaller member epoch (%d) than the one known by the group coordinator (%d), and it does not match the previous member epoch (%d). "+
+		"The member must abandon all its partitions and rejoin.", epoch, m.epoch, m.previous)
 }
 
 // update is what the request says about the member. nil is unchanged.

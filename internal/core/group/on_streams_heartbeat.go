@@ -274,8 +274,7 @@ func (s *streamsGroup) statuses(m *streamsMember, delay string) (all []streams.S
 		add(problem.Code, "%.2000s", problem.Detail)
 	}
 	if s.shutdownBy != "" {
-		add(streams.ShutdownApplication, "Streams group member %.200s encountered a fatal error and requested a "+
-			"shutdown for the entire application.", s.shutdownBy)
+		add(streams.ShutdownApplication, "Streams group member %.200s encountered a fatal error and requested a shutdown for the entire application.", s.shutdownBy)
 	}
 	return all
 }
@@ -287,8 +286,7 @@ func (m *streamsMember) missingTags(required []string) *streams.Status {
 	if len(missing) == 0 {
 		return nil
 	}
-	const format = "Missing required client tags for rack-aware standby assignment: [%.2000s]. " +
-		"Configure them via 'client.tag.<tagKey>' in your Streams config."
+	const format = "Missing required client tags for rack-aware standby assignment: [%.2000s]. Configure them via 'client.tag.<tagKey>' in your Streams config."
 	detail := fmt.Sprintf(format, strings.Join(missing, ", "))
 	return &streams.Status{Code: streams.MissingClientTags, Detail: detail}
 }

@@ -59,8 +59,7 @@ func (in *StreamsHeartbeat) checkJoin() *refusal {
 		s := &in.Topology.Subtopologies[i]
 		for _, topic := range s.Changelogs {
 			if topic.Partitions != 0 {
-				return refuse(kerr.StreamsInvalidTopology, "Changelog topic %s must have an undefined partition "+
-					"count, but it is set to %d.", topic.Name, topic.Partitions)
+				return refuse(kerr.StreamsInvalidTopology, "Changelog topic %s must have an undefined partition count, but it is set to %d.", topic.Name, topic.Partitions)
 			}
 		}
 		if len(s.SourceRegexes) > 0 {
@@ -135,8 +134,7 @@ func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMe
 		return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.",
 			in.Member, *in.Instance, static.id)
 	case static.epoch != leftForNow || m != nil:
-		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group "+
-			"because the instance id is owned by %s member.", in.Member, *in.Instance, static.id)
+		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", in.Member, *in.Instance, static.id)
 	default:
 		return static, nil
 	}
@@ -163,8 +161,7 @@ func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refus
 		}
 		relation = "smaller"
 	}
-	return refuse(kerr.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) "+
-		"than the one known by the group coordinator (%d). "+
+	return refuse(kerr.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
 		"The member must abandon all its partitions and rejoin.", relation, epoch, m.epoch)
 }
 
@@ -200,8 +197,7 @@ func checkOwned(layout *streams.Layout, m *streamsMember, owned streams.Assignme
 		if !known {
 			return refuse(kerr.InvalidRequest, "Subtopology %s does not exist in the topology.", r.Subtopology)
 		}
-		return refuse(kerr.InvalidRequest, "Task %d for subtopology %s is invalid. Number of tasks for this "+
-			"subtopology: %d", r.Partition, r.Subtopology, tasks)
+		return refuse(kerr.InvalidRequest, "Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d", r.Partition, r.Subtopology, tasks)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (c *Core) onForeignCluster(at Endpoint) {
 		grace = foreignGrace
 	}
 	if c.learned == NoOffset && len(c.foreign) > len(c.contacts())/2 && c.now.Sub(c.foreignSince) >= grace {
-		c.fatal("the controllers have another cluster id than this node's meta.properties "+
-			"(%w); check controller.quorum.* and the id that the node was formatted with", ErrForeignCluster)
+		c.fatal("the controllers have another cluster id than this node's meta.properties (%w); "+
+			"check controller.quorum.* and the id that the node was formatted with", ErrForeignCluster)
 	}
 }

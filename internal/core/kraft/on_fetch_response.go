@@ -33,8 +33,8 @@ func (c *Core) cut(end EpochEnd) {
 		return
 	}
 	if end.End < c.hw || to < c.hw {
-		c.fatal("the leader's log ends epoch %d at %d, below the high watermark %d, so it lacks committed "+
-			"metadata; copy this node's directories before you start it again", end.Epoch, end.End, c.hw)
+		c.fatal("the leader's log ends epoch %d at %d, below the high watermark %d, so it lacks committed metadata; "+
+			"copy this node's directories before you start it again", end.Epoch, end.End, c.hw)
 		return
 	}
 	c.note("truncating the log from %d to %d: epoch %d ends at %d", c.log.End, to, end.Epoch, end.End)

@@ -81,8 +81,7 @@ func (c *Core) usable(p *peer, r Response) bool {
 	}
 	if s.Top != None {
 		if s.Top == ClusterAuthFailed {
-			c.fatal("not authorized to take part in the cluster: add this node's principal, which the " +
-				"controller logs with the denial, to the controllers' super.users")
+			c.fatal("not authorized to take part in the cluster: add this node's principal, which the controller logs with the denial, to the controllers' super.users")
 		}
 		if s.Top == WrongClusterID {
 			c.onForeignCluster(p.at)

@@ -68,8 +68,8 @@ func (c *Core) stopIfRebuiltWithout(to Offset) bool {
 	if !c.predatesRebuild() || !c.cfg.CanVote && to >= c.hw {
 		return false
 	}
-	c.fatal("the quorum was rebuilt without the offsets %d to %d of this node's metadata log. To set that log "+
-		"aside and follow the new quorum, run `kalda recover-quorum --join` on this node's configuration file. "+
+	c.fatal("the quorum was rebuilt without the offsets %d to %d of this node's metadata log. "+
+		"To set that log aside and follow the new quorum, run `kalda recover-quorum --join` on this node's configuration file. "+
 		"To keep those changes, rebuild again with --from a copy of this node's log and --ignore-own-log",
 		to, c.log.End-1)
 	return true
@@ -107,9 +107,8 @@ func (c *Core) stopIfLeaderLacks(from, committed Offset) bool {
 	if !c.cfg.CanVote { // The controller's own log may have the later epoch, and would then be chosen.
 		rebuild = "`kalda recover-quorum --ignore-own-log --from` on a controller, with a copy of this node's log"
 	}
-	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's, so most voters have lost "+
-		"metadata. To keep it, stop all nodes and run %s. To give it up, run `kalda recover-quorum --join` on "+
-		"this node", from, committed-1, rebuild)
+	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's, so most voters have lost metadata. "+
+		"To keep it, stop all nodes and run %s. To give it up, run `kalda recover-quorum --join` on this node", from, committed-1, rebuild)
 	return true
 }
 
@@ -120,7 +119,7 @@ func (c *Core) stopBeforeRebuiltSnapshot() bool {
 	if !c.predatesRebuild() || !c.cfg.CanVote && c.learned == NoOffset {
 		return false
 	}
-	c.fatal("the quorum was rebuilt, and its log no longer reaches back to this node's. To set this node's " +
-		"log aside and follow the new quorum, run `kalda recover-quorum --join` on its configuration file")
+	c.fatal("the quorum was rebuilt, and its log no longer reaches back to this node's. " +
+		"To set this node's log aside and follow the new quorum, run `kalda recover-quorum --join` on its configuration file")
 	return true
 }

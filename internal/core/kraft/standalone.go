@@ -21,8 +21,8 @@ func (c *Core) fromRivalQuorum(k Key) bool {
 
 func (c *Core) onRivalQuorum() {
 	if c.soleStaticVoter() {
-		c.fatal("controller.quorum.voters names only this node, but other nodes list more and have elected a " +
-			"leader of their own; keep the side that has your topics, and give the other empty directories")
+		c.fatal("controller.quorum.voters names only this node, but other nodes list more and have elected a leader of their own; " +
+			"keep the side that has your topics, and give the other empty directories")
 		return
 	}
 	c.fatal("this node was formatted as the only voter (--standalone), but its cluster has a quorum already; " +

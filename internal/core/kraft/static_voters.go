@@ -30,9 +30,8 @@ func (c *Core) checkStaticVoters(previous []ID) error {
 	if !c.isStaticVoter() || c.log.End == 0 || len(previous) == 0 || majoritiesIntersect(previous, own) {
 		return nil
 	}
-	return fmt.Errorf("controller.quorum.voters has changed from the nodes %v to %v, "+
-		"which could elect a second leader and overwrite the metadata. "+
-		"Restore the list; to change voters, upgrade to kraft.version=1. "+
+	return fmt.Errorf("controller.quorum.voters has changed from the nodes %v to %v, which could elect a second leader and overwrite the metadata. Restore the list; "+
+		"to change voters, upgrade to kraft.version=1. "+
 		"If the former voters are lost for good, move __cluster_metadata-0/quorum-state away",
 		previous, own)
 }
@@ -59,8 +58,7 @@ func (c *Core) compareStaticVoters() {
 	c.comparedEpoch = c.log.lastEpoch()
 	own := c.voterIDs()
 	if slices.Sort(own); !slices.Equal(own, counted) {
-		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list counts, "+
-			"and all nodes need the same", own, counted, c.leader)
+		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list counts, and all nodes need the same", own, counted, c.leader)
 	}
 }
 

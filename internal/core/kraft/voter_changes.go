@@ -96,8 +96,7 @@ func checkVersion(v *Voter, version int16) refusal {
 func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
 	no := cmp.Or(c.checkChange(r.Voter.ReplicaKey, 1), c.checkListener(&r.Voter))
 	if no.code == None && voterByID(c.voters(), r.Voter.ID) != nil {
-		no = refuse(DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter "+
-			"with the old directory id first.", r.Voter.ID)
+		no = refuse(DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter with the old directory id first.", r.Voter.ID)
 	}
 	if no.code != None {
 		c.replyVoter(in, no)
@@ -139,8 +138,7 @@ func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 		c.appendVoters(remaining)
 		change.phase, change.deadline = committing, c.now.Add(c.cfg.RequestTimeout)
 	case expired:
-		c.finishChange(refuse(InvalidRequest, "Removing node %d would end the quorum, because the voters %v do "+
-			"not answer. Start them, or remove them first.", change.voter.ID, silent))
+		c.finishChange(refuse(InvalidRequest, "Removing node %d would end the quorum, because the voters %v do not answer. Start them, or remove them first.", change.voter.ID, silent))
 	default:
 		c.requestConfirmation(change.afterTag)
 	}
@@ -288,8 +286,7 @@ func (c *Core) UpgradeVersion(now time.Time, validateOnly bool) error {
 		v, ok := c.lead.reported[id]
 		no := checkVersion(&v, 1)
 		if !ok {
-			no = refuse(InvalidRequest, "Voter %d has not reported to the leader. It must be running, "+
-				"reachable at its advertised listener, and of Kafka 4.1 or later.", id)
+			no = refuse(InvalidRequest, "Voter %d has not reported to the leader. It must be running, reachable at its advertised listener, and of Kafka 4.1 or later.", id)
 		}
 		if no.code != None {
 			return errors.New(no.message)

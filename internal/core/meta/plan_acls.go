@@ -55,8 +55,7 @@ func (p *Planner) checkACL(b acl.Binding) Failure {
 	case max(len(b.Name), len(b.Principal), len(b.Host)) > maxStringBytes:
 		return failf(kerr.InvalidRequest, "A name, principal or host is longer than %d bytes", maxStringBytes)
 	case !strings.Contains(b.Principal, ":"):
-		return failf(kerr.InvalidRequest, "Could not parse principal from `%s` "+
-			"(no colon is present separating the principal type from the principal name)", b.Principal)
+		return failf(kerr.InvalidRequest, "Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", b.Principal)
 	}
 	return p.checkACLHost(b.Host)
 }

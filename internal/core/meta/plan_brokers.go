@@ -50,8 +50,7 @@ func (p *Planner) CheckRegistration(in *Registration) Failure {
 	}
 	if old != nil && old.Incarnation != in.Broker.Incarnation && !in.Fresh {
 		return failf(kerr.DuplicateBrokerRegistration, "Another broker is registered with that broker id. "+
-			"If the broker was recently restarted this should self-resolve once the "+
-			"heartbeat manager expires the broker's session.")
+			"If the broker was recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
 	}
 	if in.Migrating {
 		return failf(kerr.BrokerIDNotRegistered, "Controller does not support registering ZK brokers.")
@@ -94,8 +93,8 @@ func (p *Planner) checkFeatures(supported map[string]FeatureRange) Failure {
 	for _, name := range sortedKeys(p.Image.Features()) {
 		level, r := p.Image.Feature(name), supported[name]
 		if level != 0 && (level < r.Min || level > r.Max) {
-			return failf(kerr.UnsupportedVersion, "Unable to register because the broker does not support "+
-				"finalized version %d of %s. The broker wants a version between %d and %d, inclusive.",
+			return failf(kerr.UnsupportedVersion, "Unable to register because the broker does not support finalized version %d of %s. "+
+				"The broker wants a version between %d and %d, inclusive.",
 				level, name, r.Min, r.Max)
 		}
 	}

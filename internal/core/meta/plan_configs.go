@@ -135,8 +135,7 @@ func (p *Planner) alterConfig(o *output, in *ResourceChange) (f Failure, minISR 
 		}
 	}
 	if in.Direct && in.Resource.Kind == ConfigBroker && cordonsMore(old, values) {
-		return failf(kerr.InvalidConfig, "When updating cordoned.log.dirs via controllers, the new value must "+
-			"be a subset of the current configuration value."), false
+		return failf(kerr.InvalidConfig, "When updating cordoned.log.dirs via controllers, the new value must be a subset of the current configuration value."), false
 	}
 	if f = p.validateConfig(in.Resource, values); !f.OK() {
 		return f, false
@@ -200,8 +199,7 @@ func (p *Planner) putConfigs(
 
 func (p *Planner) checkMinISR(res ConfigResource, name string, has bool) Failure {
 	if name == keyCordoned && !p.Image.Cordons() {
-		return failf(kerr.InvalidConfig, "The cordoned.log.dirs configuration value cannot be set because it "+
-			"requires metadata.version >= %d", mvCordoned)
+		return failf(kerr.InvalidConfig, "The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= %d", mvCordoned)
 	}
 	if name != keyMinISR || res.Kind != ConfigBroker || !p.elr() {
 		return Failure{}

@@ -80,8 +80,7 @@ func (p *Planner) refuseFeature(u *FeatureUpdate, levels map[string]int16) strin
 	}
 	switch {
 	case u.Level < now && u.Kind == UpgradeOnly:
-		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or " +
-			"unsafe downgrade."
+		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
 	case u.Level > now && u.Kind != UpgradeOnly:
 		return "Can't downgrade to a newer version."
 	}

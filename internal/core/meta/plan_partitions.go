@@ -64,11 +64,9 @@ func (p *Planner) addPartitions(o *output, in *MorePartitions, place *placer) Fa
 		return failf(kerr.InvalidPartitions,
 			"The topic %s currently has %d partition(s); %d would not be an increase.", in.Name, have, in.Count)
 	case IsInternalTopic(in.Name):
-		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where "+
-			"each coordinator's state is, so offsets and transactions would be lost.", in.Name)
+		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where each coordinator's state is, so offsets and transactions would be lost.", in.Name)
 	case in.Name == "__remote_log_metadata":
-		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where "+
-			"each remote segment is recorded, so tiered records would become unreadable.", in.Name)
+		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where each remote segment is recorded, so tiered records would become unreadable.", in.Name)
 	case in.Assigned && len(in.Assignments) != int(in.Count)-have:
 		return badAssignment(
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
@@ -99,13 +97,11 @@ func (p *Planner) checkAssignments(in [][]NodeID, rf, first int) Failure {
 			return f
 		}
 		if len(replicas) != rf {
-			return badAssignment("The manual partition assignment includes a partition with %d "+
-				"replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
+			return badAssignment("The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
 				len(replicas), rf)
 		}
 		if !slices.ContainsFunc(replicas, p.active) {
-			return badAssignment("All brokers specified in the manual partition assignment for "+
-				"partition %d are fenced or in controlled shutdown.", first+i)
+			return badAssignment("All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", first+i)
 		}
 	}
 	return Failure{}

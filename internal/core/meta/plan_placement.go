@@ -135,8 +135,7 @@ func (pl *placer) spread(partitions, replicas int) ([][]NodeID, Failure) {
 	case pl.unfenced == 0:
 		return fail("All brokers are currently fenced, or have all their log directories cordoned.")
 	case replicas > pl.brokers:
-		return fail("The target replication factor of %d cannot be reached because only %d broker(s) are "+
-			"registered or some brokers have all their log directories cordoned.", replicas, pl.brokers)
+		return fail("The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.", replicas, pl.brokers)
 	}
 	out := make([][]NodeID, partitions)
 	for i := range out {

@@ -98,8 +98,7 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 		return failf(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
 	}
 	if len(c.old.Adding) > 0 && c.leaderMayCopyFromNewReplicas() {
-		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d "+
-			"while its leader is recovering, because it may need records that only the new replicas have. "+
+		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d while its leader is recovering, because it may need records that only the new replicas have. "+
 			"Try again when the partition serves.", in.Topic, in.Partition)
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
@@ -109,8 +108,7 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 		return Failure{}
 	}
 	if !c.p.unclean(c.topic.Name) || len(c.replicas) == 0 {
-		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d "+
-			"because it would require an unclean leader election.", in.Topic, in.Partition)
+		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", in.Topic, in.Partition)
 	}
 	c.isr, c.recovering = c.replicas[:1], true
 	return Failure{}

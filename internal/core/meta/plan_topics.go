@@ -189,13 +189,11 @@ func (p *Planner) manual(in []Assignment) ([][]NodeID, Failure) {
 			return nil, f
 		}
 		if len(a.Replicas) != len(in[0].Replicas) {
-			return nil, badAssignment("The manual partition assignment includes a partition with %d "+
-				"replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
+			return nil, badAssignment("The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
 				len(a.Replicas), len(in[0].Replicas))
 		}
 		if !slices.ContainsFunc(a.Replicas, p.active) {
-			return nil, badAssignment("All brokers specified in the manual partition assignment for "+
-				"partition %d are fenced or in controlled shutdown.", a.Partition)
+			return nil, badAssignment("All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", a.Partition)
 		}
 		if a.Partition < 0 || int(a.Partition) >= len(in) {
 			return nil, badAssignment("partitions should be a consecutive 0-based integer sequence")
@@ -215,12 +213,10 @@ func (p *Planner) checkAssignment(replicas []NodeID, known ...NodeID) Failure {
 	}
 	for i, n := range replicas {
 		if p.Image.Broker(n) == nil && !slices.Contains(known, n) {
-			return badAssignment("The manual partition assignment includes broker %d, "+
-				"but no such broker is registered.", n)
+			return badAssignment("The manual partition assignment includes broker %d, but no such broker is registered.", n)
 		}
 		if p.Image.Broker(n).allCordoned() {
-			return badAssignment("The manual partition assignment includes broker %d, "+
-				"but all its log directories are cordoned.", n)
+			return badAssignment("The manual partition assignment includes broker %d, but all its log directories are cordoned.", n)
 		}
 		if slices.Contains(replicas[:i], n) {
 			return badAssignment("The manual partition assignment includes the broker %d more than once.", n)

@@ -35,13 +35,11 @@ func (i *Image) CheckFeatures(kraftVersion int16) error {
 func (i *Image) CheckMigration() error {
 	const advice = "Run Apache Kafka 3.9 on the controllers until every broker is in KRaft mode"
 	if i.zkState == preMigration {
-		return fmt.Errorf("%w: a migration from ZooKeeper (KIP-866) has begun, and has not copied the metadata "+
-			"yet. %s", ErrUnsupported, advice)
+		return fmt.Errorf("%w: a migration from ZooKeeper (KIP-866) has begun, and has not copied the metadata yet. %s", ErrUnsupported, advice)
 	}
 	for b := range i.Brokers() {
 		if b.Migrating && i.zkState != postMigration {
-			return fmt.Errorf("%w: a migration from ZooKeeper (KIP-866) is under way, and broker %d is registered "+
-				"in ZooKeeper mode. %s, or is unregistered", ErrUnsupported, b.ID, advice)
+			return fmt.Errorf("%w: a migration from ZooKeeper (KIP-866) is under way, and broker %d is registered in ZooKeeper mode. %s, or is unregistered", ErrUnsupported, b.ID, advice)
 		}
 	}
 	return nil

@@ -195,8 +195,7 @@ func (l *Layout) copartitionGroup(s *record.Subtopology, g *record.CopartitionGr
 	}
 	for _, topic := range fixed {
 		if l.partitions(topic) != n {
-			return wrongPartitions("Number of partitions [%d] of repartition topic [%s] doesn't match number of "+
-				"partitions [%d] of the source topic.", l.partitions(topic), topic, n)
+			return wrongPartitions("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", l.partitions(topic), topic, n)
 		}
 	}
 	for _, topic := range slices.Concat(fixed, flexible) {

@@ -114,8 +114,7 @@ func (l *learner) extendDeadline() {
 
 func (l *learner) onLeaderInfo(epoch int64) error {
 	if epoch < l.acceptedEpoch {
-		return fmt.Errorf("its epoch %d is older than the accepted epoch %d; if this lasts, the other servers "+
-			"have lost data that this one may have", epoch, l.acceptedEpoch)
+		return fmt.Errorf("its epoch %d is older than the accepted epoch %d; if this lasts, the other servers have lost data that this one may have", epoch, l.acceptedEpoch)
 	}
 	// An epoch is promised once. The answer -1 tells the leader not to count this server.
 	current, last := int64(-1), l.lastZxid()

@@ -36,8 +36,7 @@ func (l *Log) damaged(h *handle, c *scan, pos int64) error {
 	if c.back && c.gapPos >= 0 { // the jump forward was the damage
 		pos = c.gapPos
 	}
-	return fmt.Errorf("%s: %w: no good batch at position %d, but a whole one at position %d of %s: not cutting "+
-		"what isn't a torn end", file, ErrCorrupt, pos, at, found)
+	return fmt.Errorf("%s: %w: no good batch at position %d, but a whole one at position %d of %s: not cutting what isn't a torn end", file, ErrCorrupt, pos, at, found)
 }
 
 // firstWhole is nextWhole from the start of a segment.

@@ -341,8 +341,7 @@ func (s *inspected) noBatch(f vfs.File) error {
 		return err
 	}
 	if len(bytes.TrimLeft(b, "\x00")) == 0 {
-		return fmt.Errorf("%w: zeros (room made in advance, or data that a power cut kept from the "+
-			"disk)", ErrCorrupt)
+		return fmt.Errorf("%w: zeros (room made in advance, or data that a power cut kept from the disk)", ErrCorrupt)
 	}
 	return fmt.Errorf("%w: no whole batch at %d", ErrCorrupt, s.pos)
 }

@@ -64,8 +64,7 @@ func (l *Log) addHole(h *HoleError) {
 	l.lastDamage.Store(max(l.lastDamage.Load(), int64(h.Next)))
 	l.holes.Store(&all)
 	l.holeChanges++
-	l.dir.o.Logger.Error("damaged records in the log: they can't be read, what is before and behind them can; "+
-		"kalda doctor tells more", "file", h.File, "position", h.Pos, "bytes", h.End-h.Pos,
+	l.dir.o.Logger.Error("damaged records in the log: they can't be read, what is before and behind them can; kalda doctor tells more", "file", h.File, "position", h.Pos, "bytes", h.End-h.Pos,
 		"firstOffset", h.First, "lastOffset", h.Next-1)
 }
 
@@ -391,9 +390,9 @@ func (l *Log) correct(h *handle, c *scan, pos int64) (int64, error) {
 		return 0, err
 	}
 	if c.overflows(&b, &next, ok) {
-		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment. Several "+
-			"base offsets are damaged, or a cleaner before Apache Kafka 0.11 wrote it. If another replica is intact, "+
-			"move this partition's folder away", file, ErrCorrupt, b.last)
+		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment. "+
+			"Several base offsets are damaged, or a cleaner before Apache Kafka 0.11 wrote it. "+
+			"If another replica is intact, move this partition's folder away", file, ErrCorrupt, b.last)
 	}
 	limit, n := c.next, b.last-b.base
 	if ok {
@@ -463,8 +462,7 @@ func (l *Log) countLost(h *handle, c *scan, pos int64) error {
 		n, last, pos = n+1, max(last, hd.last), at+hd.size
 	}
 	if n > 0 || c.next < math.MaxInt64 {
-		l.dir.o.Logger.Error("the machine stopped and left damage in what wasn't synced yet: acknowledged "+
-			"records behind it are taken out of the log and kept in *.damaged files", "file", c.s.name(suffixLog),
+		l.dir.o.Logger.Error("the machine stopped and left damage in what wasn't synced yet: acknowledged records behind it are taken out of the log and kept in *.damaged files", "file", c.s.name(suffixLog),
 			"firstOffset", c.end, "lastOffset", last, "batches", n, "laterSegments", c.next < math.MaxInt64)
 	}
 	return nil

@@ -155,8 +155,8 @@ func (r *Reserve) setDepleted(bytes, inodes bool) {
 		return
 	}
 	if depleted {
-		r.log.Warn("the disk is out of space or inodes: only metadata and deletions are written, from the "+
-			"reserve; delete a topic or lower its retention", "reserve", r.path)
+		r.log.Warn("the disk is out of space or inodes: only metadata and deletions are written, from the reserve; "+
+			"delete a topic or lower its retention", "reserve", r.path)
 	} else {
 		r.log.Info("the disk's reserve is complete again", "reserve", r.path)
 	}

@@ -9,8 +9,7 @@ import (
 )
 
 // errAmbiguousGap leaves a log as it is until it is opened with its topic's configuration.
-var errAmbiguousGap = errors.New("only the topic's cleanup.policy shows whether compaction or a power cut " +
-	"left a gap between segments")
+var errAmbiguousGap = errors.New("only the topic's cleanup.policy shows whether compaction or a power cut left a gap between segments")
 
 // unverified lists the logs and copies that nobody has opened or recovered in this run. The caller holds mu.
 func (d *Dir) unverified() []TopicPartition {

@@ -8,8 +8,7 @@ import (
 
 // Advice in a refusal must lead to a start, so what depends on the files is offered only if it does.
 
-const restoreAdvice = "put the original files back or, on one member of a healthy ensemble, move the " +
-	"version-2 directories away so that it copies the leader's data"
+const restoreAdvice = "put the original files back or, on one member of a healthy ensemble, move the version-2 directories away so that it copies the leader's data"
 
 // trustEmptyAdvice offers a start without a snapshot, unless the oldest logs are evidently gone.
 func (in *inspection) trustEmptyAdvice() string {
@@ -17,8 +16,7 @@ func (in *inspection) trustEmptyAdvice() string {
 	if err != nil || len(logs) == 0 || !contiguous(0, logs[0].zxid) {
 		return ""
 	}
-	return "; if the logs go back to the first transaction, snapshot.trust.empty=true in zoo.cfg starts from " +
-		"them alone"
+	return "; if the logs go back to the first transaction, snapshot.trust.empty=true in zoo.cfg starts from them alone"
 }
 
 // acceptLossAdvice lists every step to a start with the history that has been read so far. badLog is the log
@@ -34,8 +32,7 @@ func (in *inspection) acceptLossAdvice(badLog string) string {
 	for _, f := range logs {
 		switch {
 		case f.path == badLog && f.path == in.newest:
-			steps = append(steps, fmt.Sprintf("run `zkTxnLogToolkit.sh --chop --zxid %d %s`, put its output in "+
-				"that log's place", int64(in.Last), f.path))
+			steps = append(steps, fmt.Sprintf("run `zkTxnLogToolkit.sh --chop --zxid %d %s`, put its output in that log's place", int64(in.Last), f.path))
 		case f.path == badLog || f.zxid > in.Last:
 			away = append(away, f.path)
 		}

@@ -80,8 +80,7 @@ func (s *Store) readEpoch(e Epoch) (int64, error) {
 	text, _, _ := strings.Cut(string(b), "\n")
 	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("%s: %.20q is not an epoch: %w; while the other servers have a leader, remove the "+
-			"file to have it rebuilt", path, text, ErrCorrupt)
+		return 0, fmt.Errorf("%s: %.20q is not an epoch: %w; while the other servers have a leader, remove the file to have it rebuilt", path, text, ErrCorrupt)
 	}
 	return int64(n), nil
 }

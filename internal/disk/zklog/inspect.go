@@ -68,8 +68,7 @@ func (s *Store) checkLayout() error {
 				return err
 			}
 			if len(files) > 0 {
-				return fmt.Errorf("%s is misplaced: by %s, the %s* files belong in %s; move them there, or "+
-					"correct dataDir and dataLogDir", files[0].path, kind.key, kind.prefix, kind.home)
+				return fmt.Errorf("%s is misplaced: by %s, the %s* files belong in %s; move them there, or correct dataDir and dataLogDir", files[0].path, kind.key, kind.prefix, kind.home)
 			}
 		}
 	}
@@ -101,8 +100,8 @@ func (s *Store) checkLogsExist(snapshots []file) error {
 	if !slices.ContainsFunc(snapshots, func(f file) bool { return 0 < f.zxid && f.zxid < newest.zxid }) {
 		return nil
 	}
-	return fmt.Errorf("%s has no transaction log, so any write after %s is missing: correct dataLogDir or put "+
-		"the logs back; to start from one snapshot alone, move the others away", s.logDir, newest.path)
+	return fmt.Errorf("%s has no transaction log, so any write after %s is missing: correct dataLogDir or put the logs back; "+
+		"to start from one snapshot alone, move the others away", s.logDir, newest.path)
 }
 
 // checkLogSuffixes refuses a newest log that exists only as, say, log.1f.fixed. Apache's server would read
@@ -183,8 +182,7 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 	in.Empty = in.Info == nil && in.Txns == 0
 	if in.Empty && epochs.Current > 0 && !s.opts.TrustEmpty {
 		// Its epoch could win this server an election, and the others would adopt its empty tree.
-		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: put those back, or empty "+
-			"the directory so that the server copies the leader's data", s.snapDir)
+		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: put those back, or empty the directory so that the server copies the leader's data", s.snapDir)
 	}
 	return in, in.checkSnapshotName()
 }
@@ -295,8 +293,7 @@ func (in *inspection) replay(r Restorer) error {
 // checkNext verifies that nothing is missing before the transaction with this zxid, which is in log.
 func (in *inspection) checkNext(zxid jute.Zxid, log string) error {
 	if s := in.store; in.Info == nil && !s.opts.TrustEmpty {
-		return fmt.Errorf("%s holds transactions, but there is no snapshot in %s: correct dataDir, "+
-			"or %s%s", s.logDir, s.snapDir, restoreAdvice, in.trustEmptyAdvice())
+		return fmt.Errorf("%s holds transactions, but there is no snapshot in %s: correct dataDir, or %s%s", s.logDir, s.snapDir, restoreAdvice, in.trustEmptyAdvice())
 	}
 	if !contiguous(in.Last, zxid) {
 		return in.missing(fmt.Sprintf("%s continues at %v", log, zxid), log)

@@ -33,8 +33,7 @@ func (s *Store) LoadMembers() (m Members, err error) {
 		return m, err
 	}
 	if err := json.Unmarshal(b, &m); err != nil {
-		return m, fmt.Errorf("%s: %w: %w; while the other servers have a leader, remove the file to have it "+
-			"rebuilt", s.membersPath(), err, ErrCorrupt)
+		return m, fmt.Errorf("%s: %w: %w; while the other servers have a leader, remove the file to have it rebuilt", s.membersPath(), err, ErrCorrupt)
 	}
 	return m, nil
 }

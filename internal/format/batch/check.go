@@ -283,8 +283,7 @@ func (l *limits) explainRecords(v View, raw []byte, r *Rules, now int64) *Reject
 			rej.add(i, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")
 		case ts != -1 && (ts < l.low || ts > l.high):
 			rej.Code = kerr.InvalidTimestamp
-			rej.add(i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. "+
-				"The timestamp should be within [%d, %d]", ts, rec.OffsetDelta, l.low, l.high))
+			rej.add(i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", ts, rec.OffsetDelta, l.low, l.high))
 		}
 	}
 	if rej.Code == kerr.InvalidTimestamp {

@@ -11,8 +11,7 @@ import (
 )
 
 // ErrEncrypted is returned for a segment that the plug-in has encrypted.
-var ErrEncrypted = errors.New("the segment is encrypted (rsm.config.encryption.enabled), " +
-	"which Kalda does not support")
+var ErrEncrypted = errors.New("the segment is encrypted (rsm.config.encryption.enabled), which Kalda does not support")
 
 // chunkSize is the unit in which the plug-in fetches the segments that Kalda has copied.
 const chunkSize = 4 << 20

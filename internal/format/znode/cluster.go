@@ -13,8 +13,8 @@ func EncodeClusterID(id string) []byte {
 }
 
 // ErrConverted is what DecodeClusterID returns for the body of EncodeConvertedClusterID.
-var ErrConverted = errors.New("the cluster was converted to KRaft; start the broker with the file that " +
-	"`kalda migrate` writes for it, or go back with `kalda migrate --to zookeeper`")
+var ErrConverted = errors.New("the cluster was converted to KRaft; " +
+	"start the broker with the file that `kalda migrate` writes for it, or go back with `kalda migrate --to zookeeper`")
 
 // EncodeConvertedClusterID returns a body for ClusterIDPath that has no "id". A broker of any release fails
 // on it before it opens a log.

@@ -164,8 +164,7 @@ func (n *Node) link(s settings, l *listener, p *certs.Provider) (*clientSecurity
 				l.mechanismKey, mechanism, enabled)
 		}
 		if l.mechanismKey == controllerMechanismKey && strings.HasPrefix(mechanism, "SCRAM") {
-			s.log.Warn("several controllers cannot elect their first leader over SCRAM, whose credentials are in " +
-				"the metadata log; choose another " + controllerMechanismKey)
+			s.log.Warn("several controllers cannot elect their first leader over SCRAM, whose credentials are in the metadata log; choose another " + controllerMechanismKey)
 		}
 	}
 	if p != nil && l.bound {

@@ -85,8 +85,7 @@ func builtInFor(mechanism string) (builtIn, error) {
 		b.clientHandlers = []string{oauthPackage + "internals.OAuthBearerSaslClientCallbackHandler"}
 		b.logins = []string{oauthPackage + "internals.OAuthBearerRefreshingLogin"}
 	default:
-		return b, fmt.Errorf("the SASL mechanism %q is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, "+
-			"OAUTHBEARER or GSSAPI", mechanism)
+		return b, fmt.Errorf("the SASL mechanism %q is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI", mechanism)
 	}
 	return b, nil
 }
@@ -134,8 +133,7 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 			return modules, checkModules(s.properties[jaasFileProperty]+": "+section, modules)
 		}
 	}
-	return nil, fmt.Errorf("could not find a '%s' entry in the JAAS configuration: set %s, or name a file "+
-		"that has the entry with -D%s in KAFKA_OPTS", strings.Join(sections, "' or '"), key, jaasFileProperty)
+	return nil, fmt.Errorf("could not find a '%s' entry in the JAAS configuration: set %s, or name a file that has the entry with -D%s in KAFKA_OPTS", strings.Join(sections, "' or '"), key, jaasFileProperty)
 }
 
 // hideProvided replaces an error of a mechanism if it may quote what a config provider read for a client.
@@ -143,8 +141,7 @@ func (s settings) hideProvided(err error) error {
 	if !s.IsProvidedDynamically(jaasKey) {
 		return err
 	}
-	return cmp.Or(s.Unresolved(jaasKey), fmt.Errorf("%s does not load; the reason may quote a config "+
-		"provider's secret, so put the setting in a file and run kalda doctor to see it", s.Spelling(jaasKey)))
+	return cmp.Or(s.Unresolved(jaasKey), fmt.Errorf("%s does not load; the reason may quote a config provider's secret, so put the setting in a file and run kalda doctor to see it", s.Spelling(jaasKey)))
 }
 
 func checkModules(where string, modules []jaas.Module) error {
@@ -180,8 +177,7 @@ func (s settings) loginModule(mechanism string) (jaas.Module, error) {
 		return modules[i], nil
 	}
 	if b, _ := builtInFor(mechanism); mechanism == sasl.GSSAPI || mechanism == sasl.OAuthBearer {
-		return jaas.Module{}, fmt.Errorf("the JAAS entry has no %s; to use another mechanism, name it in the "+
-			"sasl.mechanism settings, whose default is GSSAPI", b.module)
+		return jaas.Module{}, fmt.Errorf("the JAAS entry has no %s; to use another mechanism, name it in the sasl.mechanism settings, whose default is GSSAPI", b.module)
 	}
 	return modules[0], nil
 }

@@ -64,8 +64,7 @@ func (v *View) checkEnoughRemain(ids []int32) error {
 		}
 		moves := slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(p.Replicas, id) })
 		if moves && factor > places {
-			return fmt.Errorf("%v has %d replicas, but the remaining brokers could hold only %d: start or add a "+
-				"broker, or lower the replication factor", p.ID, factor, places)
+			return fmt.Errorf("%v has %d replicas, but the remaining brokers could hold only %d: start or add a broker, or lower the replication factor", p.ID, factor, places)
 		}
 	}
 	return nil
@@ -89,11 +88,9 @@ func (b *Balancer) checkAllTopicsAreVisible(ctx context.Context) error {
 	}
 	switch {
 	case denied[random]:
-		return Permanent(errors.New("this user may not describe all topics, and so cannot tell whether a " +
-			"broker is empty"))
+		return Permanent(errors.New("this user may not describe all topics, and so cannot tell whether a broker is empty"))
 	case len(denied) > 0:
-		return Permanent(fmt.Errorf("this user may not describe topic %s, of which a broker has a log, and so "+
-			"cannot tell whether a broker is empty", slices.Sorted(maps.Keys(denied))[0]))
+		return Permanent(fmt.Errorf("this user may not describe topic %s, of which a broker has a log, and so cannot tell whether a broker is empty", slices.Sorted(maps.Keys(denied))[0]))
 	}
 	clear(b.unlisted)
 	return nil
@@ -179,8 +176,7 @@ func (b *Balancer) markDecommissioned(ctx context.Context, id int32) error {
 	} else if err != nil {
 		return err
 	}
-	b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, which needs metadata.version 4.3-IV0. "+
-		"Replicas that it gets meanwhile are moved too. %s", id, outcome))
+	b.events.Notice(fmt.Sprintf("Broker %d cannot be cordoned, which needs metadata.version 4.3-IV0. Replicas that it gets meanwhile are moved too. %s", id, outcome))
 	return nil
 }
 
@@ -206,8 +202,7 @@ func (b *Balancer) finish(ctx context.Context, ids []int32, unregister bool) (em
 				b.events.Notice(fmt.Sprintf("No broker %d is registered, and no partition names it.", id))
 				left = slices.DeleteFunc(left, func(other int32) bool { return other == id })
 			case !unregister:
-				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Once it is stopped, repeat this command "+
-					"to unregister it.", id))
+				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Once it is stopped, repeat this command to unregister it.", id))
 			case running:
 				told[id] = true
 				b.events.Notice(fmt.Sprintf("Broker %d holds no replicas. Stop it now; waiting for that.", id))

@@ -59,15 +59,13 @@ func (q quorum) checkRemovable(view *View, ids []int32) error {
 			continue
 		}
 		if _, isBroker := view.registered[id]; !isBroker && !view.holdsAny([]int32{id}) {
-			return Permanent(fmt.Errorf("node %d is a voter, and not known as a broker: use `kalda metadata-quorum "+
-				"remove-controller`", id))
+			return Permanent(fmt.Errorf("node %d is a voter, and not known as a broker: use `kalda metadata-quorum remove-controller`", id))
 		}
 		if !slices.ContainsFunc(q.voters, func(v voter) bool { return !slices.Contains(ids, v.ReplicaID) }) {
 			return Permanent(errors.New("no voter of the metadata quorum would remain: add one first"))
 		}
 		if v.ReplicaDirectoryID == [16]byte{} {
-			return Permanent(fmt.Errorf("node %d is a voter of a static quorum, which cannot shrink: first run "+
-				"`kalda features upgrade --feature kraft.version=1`", id))
+			return Permanent(fmt.Errorf("node %d is a voter of a static quorum, which cannot shrink: first run `kalda features upgrade --feature kraft.version=1`", id))
 		}
 	}
 	return nil

@@ -110,8 +110,8 @@ func parseShareKey(s string) (k share.Key, ok bool) {
 }
 
 // badRequest is what Apache says of every request that can't be meant.
-const badRequest = "This most likely occurs because of a request being malformed by the client library or " +
-	"the message was sent to an incompatible broker. See the broker logs for more details."
+const badRequest = "This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. " +
+	"See the broker logs for more details."
 
 func (b *Broker) coordinators(
 	r *wire.Request, req *kmsg.FindCoordinatorRequest, keys []string,

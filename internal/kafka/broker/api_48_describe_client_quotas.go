@@ -49,8 +49,7 @@ func checkFilter(req *kmsg.DescribeClientQuotasRequest) (kerr.Code, string) {
 		}
 	}
 	if seen[meta.QuotaIP] && len(seen) > 1 {
-		return kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should not " +
-			"be used with user or clientId filter component."
+		return kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component."
 	}
 	return kerr.None, ""
 }

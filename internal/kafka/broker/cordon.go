@@ -14,8 +14,7 @@ func (b *Broker) judgeCordoned(c *change, value string) {
 	for _, path := range list {
 		path = strings.TrimSpace(path)
 		if path == "*" && len(list) > 1 {
-			c.refuse(kerr.InvalidRequest, "requirement failed: When cordoned.log.dirs is set to *, it must not "+
-				"contain other values")
+			c.refuse(kerr.InvalidRequest, "requirement failed: When cordoned.log.dirs is set to *, it must not contain other values")
 			return
 		}
 		if _, known := b.LogDirs().Find(logdirs.CordonedPath(path)); !known && path != "*" && path != "" {
@@ -23,7 +22,6 @@ func (b *Broker) judgeCordoned(c *change, value string) {
 		}
 	}
 	if len(missing) > 0 {
-		c.refuse(kerr.InvalidRequest, "requirement failed: All entries in cordoned.log.dirs must be present in "+
-			"log.dirs or log.dir. Missing entries : "+strings.Join(missing, ", "))
+		c.refuse(kerr.InvalidRequest, "requirement failed: All entries in cordoned.log.dirs must be present in log.dirs or log.dir. Missing entries : "+strings.Join(missing, ", "))
 	}
 }

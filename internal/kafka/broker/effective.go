@@ -39,9 +39,9 @@ func (b *Broker) topicConfig(img *meta.Image, topic string) config.TopicConfig {
 		c.Tiering = config.TopicTiering{}
 	}
 	if c.Tiering.Unavailable {
-		b.log.Error("the topic uses tiered storage (remote.storage.enable=true), which is off on this broker. Its "+
-			"replicas here keep their records, but neither lead nor follow. The broker does not start again until "+
-			"it has tiered storage, or the topic is reassigned", "topic", topic)
+		b.log.Error("the topic uses tiered storage (remote.storage.enable=true), which is off on this broker. "+
+			"Its replicas here keep their records, but neither lead nor follow. "+
+			"The broker does not start again until it has tiered storage, or the topic is reassigned", "topic", topic)
 	}
 	return c
 }
@@ -90,8 +90,7 @@ func (b *Broker) noteIdle(img *meta.Image, d *meta.Delta) {
 				b.idle = map[string]bool{}
 			}
 			b.idle[name] = true
-			b.log.Warn("a config was set that has no effect while this release "+
-				"runs", "key", name, "resource", res.Name)
+			b.log.Warn("a config was set that has no effect while this release runs", "key", name, "resource", res.Name)
 		}
 	}
 }

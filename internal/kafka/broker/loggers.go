@@ -83,8 +83,7 @@ func (d *Describer) alterLoggers(c *change, validateOnly bool) {
 			case !exists:
 				c.refuse(kerr.InvalidConfig, "Logger "+k.name+" does not exist!")
 			case !ok:
-				c.refuse(kerr.InvalidConfig, "Cannot set the log level of "+k.name+" to "+*k.value+" as it is not a "+
-					"supported log level. Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN")
+				c.refuse(kerr.InvalidConfig, "Cannot set the log level of "+k.name+" to "+*k.value+" as it is not a supported log level. Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN")
 			}
 			levels[k.name] = level
 		case kmsg.IncrementalAlterConfigOpDelete:

@@ -46,8 +46,7 @@ func (s *Server) serveDescribeCluster(r *wire.Request) {
 		fail(kerr.UnsupportedEndpointType, "Unsupported endpoint type "+strconv.Itoa(int(kind)))
 		return
 	case !img.RegistersControllers():
-		fail(kerr.UnsupportedVersion, "Direct-to-controller communication is not supported with the current "+
-			"MetadataVersion.")
+		fail(kerr.UnsupportedVersion, "Direct-to-controller communication is not supported with the current MetadataVersion.")
 		return
 	}
 	for c := range img.Controllers() {

@@ -49,8 +49,7 @@ func (b *Broker) suspendIfFenced(ctx context.Context) {
 	if slices.ContainsFunc(resp.(*kmsg.MetadataResponse).Brokers, isSelf) {
 		return
 	}
-	b.cfg.Log.Error("refusing connections until the metadata disk works again: this broker has been fenced, "+
-		"and cannot follow the metadata", "reportedBy", other)
+	b.cfg.Log.Error("refusing connections until the metadata disk works again: this broker has been fenced, and cannot follow the metadata", "reportedBy", other)
 	b.suspended = true
 	b.cfg.Suspend()
 }

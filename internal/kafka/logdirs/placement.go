@@ -128,8 +128,7 @@ func (s *Set) place(p *partition.Partition, open []*Dir, isNew bool, deadline ti
 		d := s.currentHolder(name, holders, assigned)
 		// Opening a folder gives it p's topic id, after which no start could tell it from the log.
 		if slices.Contains(withoutID, d) && (len(withoutID) < len(holders) || s.anyFailed.Load() && !isNew) {
-			s.log.Error("a folder without partition.metadata is not used, because the log may be in another "+
-				"log directory", "partition", p.String(), "path", d.path)
+			s.log.Error("a folder without partition.metadata is not used, because the log may be in another log directory", "partition", p.String(), "path", d.path)
 			return nil
 		}
 		return d

@@ -70,8 +70,7 @@ func (s *Set) recoverUnopened() {
 	hosted := func(name seglog.TopicPartition) bool { return s.hosted(name) != nil }
 	for _, d := range s.online() {
 		if err := d.disk.RecoverUnopened(hosted); err != nil {
-			s.log.Error("cannot recover a log that is not in use; every stop counts as a power loss until its folder "+
-				"is repaired or moved away", "path", d.path, "error", err)
+			s.log.Error("cannot recover a log that is not in use; every stop counts as a power loss until its folder is repaired or moved away", "path", d.path, "error", err)
 		}
 	}
 }

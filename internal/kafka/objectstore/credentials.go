@@ -59,8 +59,7 @@ func (c *CredentialsConfig) open(region string) (*credentials.Credentials, error
 			"S3 needs both an access key id and a secret access key")
 	case SourceEnvironment:
 		return staticCredentials(os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"),
-			os.Getenv("AWS_SESSION_TOKEN"), "there are no credentials for S3: configure keys or a credentials "+
-				"file, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a source of a role's credentials")
+			os.Getenv("AWS_SESSION_TOKEN"), "there are no credentials for S3: configure keys or a credentials file, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a source of a role's credentials")
 	case SourceFile:
 		creds := credentials.New(&fileProvider{path: c.File})
 		_, err := creds.GetWithContext(nil)
@@ -70,8 +69,7 @@ func (c *CredentialsConfig) open(region string) (*credentials.Credentials, error
 	}
 	// The library picks among these three by the environment, and falls back to the instance's address.
 	if implied := roleSourceOfEnvironment(); implied != source {
-		return nil, fmt.Errorf("the source of S3 credentials is %s, but the environment is set up for %s "+
-			"(AWS_WEB_IDENTITY_TOKEN_FILE means %s, AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI means %s)",
+		return nil, fmt.Errorf("the source of S3 credentials is %s, but the environment is set up for %s (AWS_WEB_IDENTITY_TOKEN_FILE means %s, AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI means %s)",
 			source, implied, SourceWebIdentity, SourceContainer)
 	}
 	client := &http.Client{Timeout: roleTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -116,8 +114,7 @@ func (p *fileProvider) RetrieveWithCredContext(*credentials.CredContext) (creden
 	profile := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
 	value := parseCredentials(string(text), profile)
 	if value.AccessKeyID == "" || value.SecretAccessKey == "" {
-		return value, fmt.Errorf("the credentials file %s lacks aws_access_key_id or aws_secret_access_key "+
-			"for the profile %s", p.path, profile)
+		return value, fmt.Errorf("the credentials file %s lacks aws_access_key_id or aws_secret_access_key for the profile %s", p.path, profile)
 	}
 	p.SetExpiration(time.Now().Add(fileRefresh), 0)
 	return value, nil

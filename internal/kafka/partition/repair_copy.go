@@ -98,8 +98,7 @@ func (p *Partition) checkReopensNothing(hole *seglog.HoleError, entries []byte) 
 	if first >= hole.First && removed.end <= first && !laterHole {
 		return nil
 	}
-	return fmt.Errorf("the copy is compacted differently, and would leave the transaction at offset %d "+
-		"without its marker", first)
+	return fmt.Errorf("the copy is compacted differently, and would leave the transaction at offset %d without its marker", first)
 }
 
 // removals finds the last place in a sequence of batches where compaction may have removed a marker.

@@ -82,7 +82,8 @@ func (t *Tier) checkStored(r *replica, s *tier.Segment) error {
 	if s.End <= r.LogStart() {
 		return nil
 	}
-	return fmt.Errorf("this broker's store lacks a segment that broker %d has copied. Give all brokers the "+
-		"same store, and move the objects there; or give up the offsets before %d with kafka-delete-records: %w",
+	return fmt.Errorf("this broker's store lacks a segment that broker %d has copied. "+
+		"Give all brokers the same store, and move the objects there; "+
+		"or give up the offsets before %d with kafka-delete-records: %w",
 		s.Broker, s.End, err)
 }

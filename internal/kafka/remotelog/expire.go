@@ -97,8 +97,8 @@ func (t *Tier) checkDeleted(c *catalog, r *replica, first batch.Offset) error {
 		return fmt.Errorf("checking that the offsets before %d were deleted: %w", first, err)
 	}
 	if found != "" {
-		return fmt.Errorf("the metadata has no finished segment for offset %d, but the store has %s. Restore %s, "+
-			"or give up those records with kafka-delete-records", first-1, found, tiering.MetadataTopic)
+		return fmt.Errorf("the metadata has no finished segment for offset %d, but the store has %s. "+
+			"Restore %s, or give up those records with kafka-delete-records", first-1, found, tiering.MetadataTopic)
 	}
 	return nil
 }

@@ -46,8 +46,7 @@ func (t *Tier) export(r *replica, u *upload) (*seglog.Export, *tiering.Indexes, 
 
 func (t *Tier) describe(r *replica, u *upload, e *seglog.Export) (err error) {
 	if u.Epochs = toEpochStarts(e.Epochs); len(u.Epochs) == 0 {
-		return fmt.Errorf("the records before offset %d have a format without leader epochs, and cannot be "+
-			"tiered; delete them with kafka-delete-records", u.End)
+		return fmt.Errorf("the records before offset %d have a format without leader epochs, and cannot be tiered; delete them with kafka-delete-records", u.End)
 	}
 	if u.MaxTimestamp, err = u.source.Timestamp(t.cfg.Now().UnixMilli()); err != nil {
 		return err

@@ -21,8 +21,7 @@ const (
 	restoreInterval = 200 * time.Millisecond
 )
 
-const overrideAdvice = "to lead with what the running replicas have, and risk losing acknowledged records, " +
-	"set unclean.leader.election.enable=true on the topic"
+const overrideAdvice = "to lead with what the running replicas have, and risk losing acknowledged records, set unclean.leader.election.enable=true on the topic"
 
 // catchUpLoop drives the replica.Recovery of elected replicas.
 func (r *repairer) catchUpLoop(ctx context.Context) {
@@ -173,8 +172,7 @@ func (r *repairer) reportStall(p *partition.Partition, epoch int32, step replica
 	switch {
 	case known && last.leaderEpoch == epoch && last.action == step.Action:
 	case step.Action == replica.RecoveryConflict:
-		log.Error("partition waits for an operator: its leader may have lost records, and cannot tell "+
-			"which of the other replicas' records were committed in their place", "offset", step.Offset)
+		log.Error("partition waits for an operator: its leader may have lost records, and cannot tell which of the other replicas' records were committed in their place", "offset", step.Offset)
 	case cause != nil:
 		log.Error("partition waits for replicas that cannot send records which its leader lacks",
 			"replicas", step.Missing, "error", cause)

@@ -216,8 +216,8 @@ func (p *Partition) warnIfAheadOfLog() {
 	if logEnd < 0 || !p.core.AheadOf(logEnd) || !p.leads() { // A former leader may have truncated its log.
 		return
 	}
-	p.cache.cfg.Log.Warn("a share group is ahead of the log and may skip new records; stop its consumers and "+
-		"reset its offsets with kalda share-groups --reset-offsets",
+	p.cache.cfg.Log.Warn("a share group is ahead of the log and may skip new records; "+
+		"stop its consumers and reset its offsets with kalda share-groups --reset-offsets",
 		"group", p.key.Group, "partition", p.log.String(), "group_start", p.core.Start(),
 		"group_end", p.core.End(), "log_end", logEnd)
 }

@@ -163,9 +163,9 @@ func (c *Checked) checkIdentity(n *Node, d *directory) error {
 	case c.ClusterID != "" && p.ClusterID != "" && p.ClusterID != c.ClusterID:
 		return refuse("Invalid cluster.id in: %s. Expected %s, but read %s", file, c.ClusterID, p.ClusterID)
 	case p.NodeID >= 0 && p.NodeID != n.ID:
-		return refuse("Stored node id %d doesn't match previous node id %d in %s. If you moved your data, make "+
-			"sure your configured node id matches. If you intend to create a new node, you should remove all data "+
-			"in your data directories.", p.NodeID, n.ID, file)
+		return refuse("Stored node id %d doesn't match previous node id %d in %s. "+
+			"If you moved your data, make sure your configured node id matches. "+
+			"If you intend to create a new node, you should remove all data in your data directories.", p.NodeID, n.ID, file)
 	case p.DirectoryID != "" && d.id.Reserved():
 		return refuse("Invalid reserved directory ID %s found in %s", p.DirectoryID, file)
 	}
@@ -177,8 +177,7 @@ func (in *Inspection) notFormatted() error {
 	if len(in.failed) == 0 && !slices.ContainsFunc(in.dirs, func(d *directory) bool { return d.props != nil }) {
 		return fmt.Errorf("%w: No readable meta.properties files found in %s", ErrNotFormatted, in.dirs[0].Path)
 	}
-	return fmt.Errorf("%w: No `meta.properties` found in %s "+
-		"(have you run `kafka-storage.sh` to format the directory?)", ErrNotFormatted, in.node.metadataDir())
+	return fmt.Errorf("%w: No `meta.properties` found in %s (have you run `kafka-storage.sh` to format the directory?)", ErrNotFormatted, in.node.metadataDir())
 }
 
 // prepare writes what the inspection decided for a directory.

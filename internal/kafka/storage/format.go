@@ -133,8 +133,7 @@ func checkSiblings(fsys vfs.FS, o *Options) error {
 				filepath.Join(dir, "meta.properties"), o.ClusterID, p.ClusterID)
 		}
 		if _, err := fsys.Stat(filepath.Join(dir, metadataDir)); err == nil && dir != o.metadataDir() {
-			return refuse("The metadata log is in %s, not in %s. Put that directory first in log.dirs, or set "+
-				"metadata.log.dir to it.", dir, o.metadataDir())
+			return refuse("The metadata log is in %s, not in %s. Put that directory first in log.dirs, or set metadata.log.dir to it.", dir, o.metadataDir())
 		}
 	}
 	return nil
@@ -170,8 +169,7 @@ func unformatted(fsys vfs.FS, o *Options, out io.Writer) (todo []string, err err
 			fmt.Fprintf(out, "I/O error trying to read log directory %s. Ignoring...\n", dir)
 			bad++
 		case has && !o.Ignore:
-			return nil, refuse("Log directory %s is already formatted. Use --ignore-formatted to ignore "+
-				"this directory and format the others.", dir)
+			return nil, refuse("Log directory %s is already formatted. Use --ignore-formatted to ignore this directory and format the others.", dir)
 		case !has:
 			todo = append(todo, dir)
 		}
@@ -277,17 +275,14 @@ func (o *Options) checkQuorum() (dynamic bool, err error) {
 	}
 	switch {
 	case count > 1:
-		return false, refuse("argument -s/--standalone: not allowed with argument -N/--no-initial-controllers or " +
-			"-I/--initial-controllers")
+		return false, refuse("argument -s/--standalone: not allowed with argument -N/--no-initial-controllers or -I/--initial-controllers")
 	case o.StaticVoters && (o.Standalone || o.Initial != ""):
-		return false, refuse("You cannot specify controller.quorum.voters and format the node with " +
-			"--initial-controllers or --standalone. If you want to use dynamic quorum, please remove " +
-			"controller.quorum.voters and specify controller.quorum.bootstrap.servers instead.")
+		return false, refuse("You cannot specify controller.quorum.voters and format the node with --initial-controllers or --standalone. " +
+			"If you want to use dynamic quorum, please remove controller.quorum.voters and specify controller.quorum.bootstrap.servers instead.")
 	case o.Standalone && !o.Controller:
 		return false, refuse("You can only use --standalone on a controller.")
 	case o.Controller && !o.StaticVoters && count == 0:
-		return false, refuse("Because controller.quorum.voters is not set on this controller, you must specify " +
-			"one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
+		return false, refuse("Because controller.quorum.voters is not set on this controller, you must specify one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
 	}
 	return !o.StaticVoters && count > 0, nil
 }
@@ -319,13 +314,11 @@ func (o *Options) features(dynamic bool) (map[string]int16, error) {
 	}
 	switch {
 	case dynamic && kraft == 0:
-		return nil, refuse("Cannot set kraft.version to 0 if controller.quorum.voters is empty and one of the " +
-			"flags --standalone, --initial-controllers, or --no-initial-controllers is used. For dynamic " +
-			"controllers support, try removing the --feature flag for kraft.version.")
+		return nil, refuse("Cannot set kraft.version to 0 if controller.quorum.voters is empty and one of the flags --standalone, --initial-controllers, or --no-initial-controllers is used. " +
+			"For dynamic controllers support, try removing the --feature flag for kraft.version.")
 	case !dynamic && kraft > 0:
-		return nil, refuse("Cannot set kraft.version to %d unless controller.quorum.voters is empty and one of "+
-			"the flags --standalone, --initial-controllers, or --no-initial-controllers is used. For dynamic "+
-			"controllers support, try using one of --standalone, --initial-controllers, or --no-initial-controllers.",
+		return nil, refuse("Cannot set kraft.version to %d unless controller.quorum.voters is empty and one of the flags --standalone, --initial-controllers, or --no-initial-controllers is used. "+
+			"For dynamic controllers support, try using one of --standalone, --initial-controllers, or --no-initial-controllers.",
 			kraft)
 	}
 	return levels, nil

@@ -26,11 +26,9 @@ const historyWriteTimeout = 2 * time.Second
 // ErrRollback means that the controllers or ZooKeeper have lost metadata that this broker has acted on.
 var ErrRollback = errors.New("the cluster's metadata is older than this broker's data")
 
-const rollbackRemedy = "If the controllers or ZooKeeper were restored from a backup, restore a copy " +
-	"as new as this broker's last run; in KRaft mode, `kalda recover-quorum --ignore-own-log --from` on a " +
-	"controller takes it from this broker's directory. To go on with the older metadata instead, run " +
-	"`kalda doctor --accept-loss` on the configuration file: the older configs and ISRs then apply, and the " +
-	"logs of topics that it lacks are kept, but not served."
+const rollbackRemedy = "If the controllers or ZooKeeper were restored from a backup, restore a copy as new as this broker's last run; " +
+	"in KRaft mode, `kalda recover-quorum --ignore-own-log --from` on a controller takes it from this broker's directory. " +
+	"To go on with the older metadata instead, run `kalda doctor --accept-loss` on the configuration file: the older configs and ISRs then apply, and the logs of topics that it lacks are kept, but not served."
 
 // Seen is how far a node has seen the cluster's metadata get. It holds only what was committed, and is
 // written afterwards. So after any crash it may be behind the cluster, but never ahead of a healthy one.

@@ -37,8 +37,7 @@ func Info(fsys vfs.FS, n *Node, out io.Writer) bool {
 			problems = append(problems, "Mismatched node IDs between storage directories.")
 		}
 		if p.Version == 0 {
-			problems = append(problems, "The kafka configuration file appears to be for a cluster in KRaft mode, but "+
-				"the directories are formatted for legacy mode.")
+			problems = append(problems, "The kafka configuration file appears to be for a cluster in KRaft mode, but the directories are formatted for legacy mode.")
 		}
 		last = p
 	}

@@ -118,19 +118,16 @@ func (d *directory) hasData() bool {
 
 // checkLayout finds what is wrong whatever the metadata says.
 func (in *Inspection) checkLayout() {
-	restore := "Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` " +
-		"with the cluster's id writes a new one and keeps the data."
+	restore := "Restore it. If the data is certainly this node's, `kafka-storage format --ignore-formatted` with the cluster's id writes a new one and keeps the data."
 	if in.node.ZooKeeper {
-		restore = "Restore it. If the data is certainly this broker's, write one with the lines version=0, " +
-			"broker.id=ID and cluster.id=CLUSTER, with the id that the znode /cluster/id holds. " +
+		restore = "Restore it. If the data is certainly this broker's, write one with the lines version=0, broker.id=ID and cluster.id=CLUSTER, with the id that the znode /cluster/id holds. " +
 			lostZooKeeperAdvice("CLUSTER")
 	}
 	for _, d := range in.dirs {
 		if d.MetadataLog != nil && d.Path != in.node.metadataDir() {
 			in.report(Conflict, d.MetadataLog.Path,
 				"a metadata log lies outside the metadata directory "+in.node.metadataDir(),
-				fmt.Sprintf("Put %s first in log.dirs again, or set metadata.log.dir to it. "+
-					"If this is an unwanted copy, move it out of the log directories.", d.Path))
+				fmt.Sprintf("Put %s first in log.dirs again, or set metadata.log.dir to it. If this is an unwanted copy, move it out of the log directories.", d.Path))
 		}
 		if d.props == nil && d.hasData() {
 			in.report(Conflict, filepath.Join(d.Path, "meta.properties"),

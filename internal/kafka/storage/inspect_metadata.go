@@ -37,13 +37,11 @@ func newLocalMetadata() *localMetadata {
 }
 
 const (
-	restoreMetadata = "This node is the only controller, so restore the metadata log, or correct " +
-		"metadata.log.dir, log.dirs or the mounts."
+	restoreMetadata = "This node is the only controller, so restore the metadata log, or correct metadata.log.dir, log.dirs or the mounts."
 
 	unsupportedMetadata = "The log is not damaged: keep it, and start the software that wrote it."
 
-	refetchMetadata = "Restore it. If other controllers hold the log, move " + metadataDir + " away instead, " +
-		"and it is fetched again. Otherwise `kalda doctor --repair` cuts a damaged log and keeps what it cuts."
+	refetchMetadata = "Restore it. If other controllers hold the log, move " + metadataDir + " away instead, and it is fetched again. Otherwise `kalda doctor --repair` cuts a damaged log and keeps what it cuts."
 )
 
 // checkMetadataLog replays the metadata log. If there is no other copy, it must also be whole.
@@ -98,8 +96,7 @@ func (in *Inspection) checkMetadataLog() {
 	switch {
 	case m.end == 0 && slices.ContainsFunc(in.dirs, (*directory).hasPartitions):
 		in.report(Conflict, path, "the metadata log is missing or empty, but there are partitions with records",
-			restoreMetadata+" Folders from ZooKeeper mode must first be converted with `kalda migrate`. "+
-				"To start a new cluster, move the partitions away.")
+			restoreMetadata+" Folders from ZooKeeper mode must first be converted with `kalda migrate`. To start a new cluster, move the partitions away.")
 	case m.end < reached:
 		in.report(Loss, path, fmt.Sprintf("the metadata log ends at offset %d, but had reached %d, says %s",
 			m.end, reached, evidence), m.likelyCause()+restoreMetadata)

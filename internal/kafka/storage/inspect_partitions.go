@@ -145,12 +145,10 @@ func (in *Inspection) checkExpected(f *seglog.Folder) {
 			"Give the folder its former name, or move it out of the log directories.")
 	case topic.Partition(f.Partition) != nil, m.deleted[id]:
 	case m.complete && f.Err != nil:
-		in.report(Loss, f.Path, "the metadata log does not know the partition, and its folder would be renamed "+
-			"to -stray, but cannot be read: "+f.Err.Error(),
+		in.report(Loss, f.Path, "the metadata log does not know the partition, and its folder would be renamed to -stray, but cannot be read: "+f.Err.Error(),
 			"Check the disk and the permissions, or move the folder out of the log directories.")
 	case m.complete:
-		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know "+
-			"(topic id "+id.String()+"), and would be renamed to -stray",
+		in.report(Loss, f.Path, "it holds records of a partition that the metadata log does not know (topic id "+id.String()+"), and would be renamed to -stray",
 			m.likelyCause()+"If the metadata log is older than the data, restore the newer one. "+
 				"Otherwise correct the folder's partition.metadata, or move the folder out of the log directories.")
 	case m.image.Topic(f.Topic) != nil: // it may have replaced this node's replica
@@ -198,16 +196,14 @@ func (in *Inspection) checkReplica(r *replica) {
 		_, listed := other.dir.RecoveryPoints[r.TopicPartition]
 		mayBeOlderTopic := lacksTopicID(used.Folder) && other.TopicID != used.TopicID
 		if other.dir.Clean && !listed || other.End() > used.End() || mayBeOlderTopic {
-			in.report(Conflict, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, "+
-				"where it ends at %d", used.End(), other.Path, other.End()),
+			in.report(Conflict, used.Path, fmt.Sprintf("the partition ends at offset %d here, and is also in %s, where it ends at %d", used.End(), other.Path, other.End()),
 				"Move one of the two out of the log directories.")
 			return
 		}
 	}
 	if used.Err != nil && used.TopicID == [16]byte{} && len(in.failed) == 0 && in.mayBeOutside(r, used.dir) {
 		// If the error passes and this is an older topic's folder, the broker replaces it with an empty log.
-		in.reportLoss(r, used.Path, "its topic id cannot be read, and the partition may have been in another log "+
-			"directory: "+used.Err.Error(), "Check the disk, the permissions, log.dirs and the mounts.")
+		in.reportLoss(r, used.Path, "its topic id cannot be read, and the partition may have been in another log directory: "+used.Err.Error(), "Check the disk, the permissions, log.dirs and the mounts.")
 		return
 	}
 	if used.Err != nil {
@@ -373,8 +369,7 @@ func (in *Inspection) checkRestoredDirs() {
 			for _, f := range d.Folders {
 				in.doubt(f.TopicPartition)
 			}
-			in.report(Warning, d.Path, fmt.Sprintf("the directory is older than the metadata log: it was closed in "+
-				"broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch),
+			in.report(Warning, d.Path, fmt.Sprintf("the directory is older than the metadata log: it was closed in broker epoch %d, and the last run had epoch %d", d.BrokerEpoch, self.Epoch),
 				"If it was restored from a backup, the records written since then are missing.")
 		}
 	}

@@ -127,11 +127,9 @@ func (r *Rebuild) chooseSource(fsys vfs.FS, n *Node, o *RebuildOptions, clusterI
 	r.findReplaced(fsys, n)
 	switch {
 	case own.Err != nil && !errors.Is(own.Err, errEmptyLog) && !o.IgnoreOwn:
-		return errors.New("this node's log cannot be read, and may be the newest: try `kalda doctor --repair`, " +
-			"or pass --ignore-own-log and name another node's log with --from")
+		return errors.New("this node's log cannot be read, and may be the newest: try `kalda doctor --repair`, or pass --ignore-own-log and name another node's log with --from")
 	case r.Source == nil:
-		return errors.New("there is no log to continue: name a copy of another controller's or a broker's " +
-			"metadata directory with --from")
+		return errors.New("there is no log to continue: name a copy of another controller's or a broker's metadata directory with --from")
 	}
 	return nil
 }
@@ -164,8 +162,7 @@ func (r *Rebuild) missingTopics() []string {
 // plan decides the new epoch and the records that it begins with.
 func (r *Rebuild) plan(n *Node, props *seglog.Properties) (*kraft.Takeover, error) {
 	if !n.Controller {
-		return nil, errors.New("this node lacks the controller role: copy its metadata directory to a " +
-			"controller, and name it there with --from")
+		return nil, errors.New("this node lacks the controller role: copy its metadata directory to a controller, and name it there with --from")
 	}
 	dirID, err := record.ParseUUID(props.DirectoryID)
 	if err != nil || props.NodeID != n.ID {

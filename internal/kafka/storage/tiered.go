@@ -11,8 +11,7 @@ import (
 // could not serve the offsets in between, nor restore a follower from them.
 const (
 	tieredProblem = "the topic uses tiered storage (remote.storage.enable=true), which is off on this broker"
-	tieredRemedy  = "Set remote.log.storage.system.enable=true and the cluster's store (KRaft mode only), " +
-		"or reassign the topic to brokers that have them. Its files are unchanged."
+	tieredRemedy  = "Set remote.log.storage.system.enable=true and the cluster's store (KRaft mode only), or reassign the topic to brokers that have them. Its files are unchanged."
 )
 
 // CheckTiered refuses the start of a broker without tiered storage that has a replica of a tiered topic in

@@ -42,15 +42,14 @@ func ReadStored(fsys vfs.FS, n Node) (Stored, error) {
 // CheckCluster refuses a ZooKeeper that is not the one these directories were used with. clusterID is empty
 // if ZooKeeper has none.
 func (s Stored) CheckCluster(connect, clusterID string) error {
-	const advice = "Check the servers and the chroot in zookeeper.connect, or restore ZooKeeper's data. " +
-		"Nothing was changed."
+	const advice = "Check the servers and the chroot in zookeeper.connect, or restore ZooKeeper's data. Nothing was changed."
 	switch {
 	case clusterID == "" && s.ClusterID != "":
 		return refuse("ZooKeeper holds no Kafka cluster at %s, but the log directories belong to cluster %s. %s %s",
 			connect, s.ClusterID, advice, lostZooKeeperAdvice(s.ClusterID))
 	case clusterID == "" && s.HasData:
-		return refuse("ZooKeeper holds no Kafka cluster at %s, but the log directories hold data. %s %s "+
-			"Then add cluster.id=CLUSTER to each meta.properties.", connect, advice, lostZooKeeperAdvice("CLUSTER"))
+		return refuse("ZooKeeper holds no Kafka cluster at %s, but the log directories hold data. "+
+			"%s %s Then add cluster.id=CLUSTER to each meta.properties.", connect, advice, lostZooKeeperAdvice("CLUSTER"))
 	case s.ClusterID != "" && s.ClusterID != clusterID:
 		return refuse("ZooKeeper holds cluster %s at %s, but the log directories belong to cluster %s. %s",
 			clusterID, connect, s.ClusterID, advice)

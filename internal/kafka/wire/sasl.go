@@ -78,8 +78,7 @@ func (c *Conn) sessionAdmits(r *Request) bool {
 		replyIllegalState(r)
 		return false
 	}
-	c.failSASL(fmt.Errorf("unexpected %s request before authentication; this listener requires SASL, "+
-		"so check the client's security.protocol", kmsg.NameForKey(r.Key)))
+	c.failSASL(fmt.Errorf("unexpected %s request before authentication; this listener requires SASL, so check the client's security.protocol", kmsg.NameForKey(r.Key)))
 	return false
 }
 
@@ -143,8 +142,7 @@ func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHand
 	switch i := slices.Index(resp.SupportedMechanisms, req.Mechanism); {
 	case req.Mechanism == "": // the probe of a Kalda tool or node that has no login
 		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
-		c.failSASL(errors.New("the client does not use SASL; this listener requires SASL, " +
-			"so check the client's security.protocol"))
+		c.failSASL(errors.New("the client does not use SASL; this listener requires SASL, so check the client's security.protocol"))
 		return
 	case i < 0:
 		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
@@ -153,8 +151,7 @@ func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHand
 		return
 	case s.isReauth() && req.Mechanism != s.mechanism.Name:
 		s.exchange = func([]byte) ([]byte, *sasl.Identity, error) {
-			return nil, nil, sasl.Rejectf("SASL mechanism '%s' requested by client is not supported for "+
-				"re-authentication of mechanism '%s'", req.Mechanism, s.mechanism.Name)
+			return nil, nil, sasl.Rejectf("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", req.Mechanism, s.mechanism.Name)
 		}
 	default:
 		s.mechanism, s.exchange = offered[i], offered[i].Start()

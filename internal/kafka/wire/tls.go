@@ -19,8 +19,7 @@ import (
 // blocking, and its records collect in a pooled buffer. That preserves what a plaintext connection has: no
 // request buffer while idle, one write for many records, and replies sent by the goroutine that made them.
 
-var errNotTLS = errors.New("the client does not use TLS, which this listener requires; " +
-	"check its security.protocol")
+var errNotTLS = errors.New("the client does not use TLS, which this listener requires; check its security.protocol")
 
 // tlsStream is the TLS layer of a connection.
 type tlsStream struct {

@@ -28,8 +28,8 @@ func (f *Folder) checkSettingsFile(file string) error {
 	if !hasFile(f.Dir, "kafka-*/meta.properties", "zookeeper-*/myid") {
 		return nil
 	}
-	return fmt.Errorf("%s is missing, but the folder holds a cluster. Write it again with two lines: "+
-		"nodes= and their number, and the cluster.id line of any Kafka node's meta.properties", file)
+	return fmt.Errorf("%s is missing, but the folder holds a cluster. "+
+		"Write it again with two lines: nodes= and their number, and the cluster.id line of any Kafka node's meta.properties", file)
 }
 
 // checkMajority refuses a cluster in which most servers have lost their data. They would start empty, could

@@ -41,8 +41,8 @@ var aesKeySizes = map[string]int{
 }
 
 func unsupportedEncryption(oid string) error {
-	return fmt.Errorf("the encryption algorithm %.40s is not supported; convert the key with "+
-		"openssl pkcs8 -topk8 -v2 aes256, or the store with keytool -importkeystore", oid)
+	return fmt.Errorf("the encryption algorithm %.40s is not supported; "+
+		"convert the key with openssl pkcs8 -topk8 -v2 aes256, or the store with keytool -importkeystore", oid)
 }
 
 func checkIterations(count *element) error {

@@ -226,14 +226,13 @@ func (f *pkcs12File) trusted() (all [][]byte, err error) {
 	case f.locked:
 		return nil, errNeedsPassword
 	case len(f.certs) > 0:
-		return nil, fmt.Errorf("none of its %d certificates is marked as trusted, so Java ignores them too; "+
-			"import them with keytool -importcert", len(f.certs))
+		return nil, fmt.Errorf("none of its %d certificates is marked as trusted, so Java ignores them too; import them with keytool -importcert", len(f.certs))
 	}
 	return nil, nil
 }
 
-var errUndecidedTrust = errors.New("it has both keys and trusted certificates, and its old encryption " +
-	"hides which are trusted; convert it with keytool -importkeystore of Java 17 or later")
+var errUndecidedTrust = errors.New("it has both keys and trusted certificates, and its old encryption hides which are trusted; " +
+	"convert it with keytool -importkeystore of Java 17 or later")
 
 // inferMarked finds the marked certificates in a safe that has at least one. keytool stores each key's chain
 // and each trusted certificate separately, so the marked ones are left when the chains are taken away. If

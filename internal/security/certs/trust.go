@@ -125,8 +125,8 @@ func (a *anchors) checkSignatureAlgorithms(chain []*x509.Certificate) error {
 			break
 		}
 		if c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1 {
-			return fmt.Errorf("certificate %s is signed with SHA-1, which can be forged and which Kalda's nodes "+
-				"do not accept; have it issued with SHA-256, or add it to every node's trust store", tlsinfo.SubjectName(c))
+			return fmt.Errorf("certificate %s is signed with SHA-1, which can be forged and which Kalda's nodes do not accept; "+
+				"have it issued with SHA-256, or add it to every node's trust store", tlsinfo.SubjectName(c))
 		}
 	}
 	return nil

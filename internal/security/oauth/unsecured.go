@@ -61,8 +61,7 @@ func UnsecuredSource(options map[string]string) (Source, error) {
 		}
 	}
 	if subject := cmp.Or(options["unsecuredLoginPrincipalClaimName"], "sub"); fixed[subject] == nil {
-		return nil, fmt.Errorf("an OAUTHBEARER login needs sasl.oauthbearer.token.endpoint.url, "+
-			"or the JAAS option unsecuredLoginStringClaim_%s", subject)
+		return nil, fmt.Errorf("an OAUTHBEARER login needs sasl.oauthbearer.token.endpoint.url, or the JAAS option unsecuredLoginStringClaim_%s", subject)
 	}
 	return func(context.Context) (string, error) {
 		claims, now := maps.Clone(fixed), time.Now().Unix()

@@ -33,8 +33,7 @@ func (validate TokenValidator) Start() Exchange {
 			return []byte(status), nil, nil
 		}
 		if authorizationID != "" && authorizationID != id.User {
-			return nil, nil, Rejectf("Authentication failed: Client requested an authorization id (%.256s) that is "+
-				"different from the token's principal name (%s)", authorizationID, id.User)
+			return nil, nil, Rejectf("Authentication failed: Client requested an authorization id (%.256s) that is different from the token's principal name (%s)", authorizationID, id.User)
 		}
 		return []byte{}, &id, nil
 	}

@@ -47,8 +47,7 @@ type Rejection string
 // Error implements error.
 func (r Rejection) Error() string { return string(r) }
 
-const errAuthorizationID Rejection = "Authentication failed: Client requested an authorization id that is " +
-	"different from username"
+const errAuthorizationID Rejection = "Authentication failed: Client requested an authorization id that is different from username"
 
 // Rejectf formats a Rejection.
 func Rejectf(format string, args ...any) error { return Rejection(fmt.Sprintf(format, args...)) }

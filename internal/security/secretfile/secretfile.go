@@ -23,8 +23,7 @@ const hiddenName = "[hidden]"
 // its file belongs, so a path that leads nowhere is shown only if it is evidently a path.
 func Name(path string) string {
 	const longestPath = 255
-	extensions := strings.Fields(".jks .p12 .pfx .pkcs12 .keystore .truststore .pem .crt .cer .key .keytab " +
-		".conf .config .cfg .ini .jaas .properties .security .json .jwt .txt")
+	extensions := strings.Fields(".jks .p12 .pfx .pkcs12 .keystore .truststore .pem .crt .cer .key .keytab .conf .config .cfg .ini .jaas .properties .security .json .jwt .txt")
 	if _, err := os.Lstat(path); err == nil || errors.Is(err, os.ErrPermission) {
 		return path
 	}

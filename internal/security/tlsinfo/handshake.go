@@ -70,8 +70,7 @@ func ExplainCertificate(err error) error {
 	case strings.HasSuffix(err.Error(), "client didn't provide a certificate"):
 		return fmt.Errorf(withheld+": %w", err)
 	case alert == "bad certificate": // Kalda's one alert for whatever its verification refuses
-		return fmt.Errorf("the peer did not get a certificate that it accepts; ours may be expired or untrusted, "+
-			"and the peer's log says which: %w", err)
+		return fmt.Errorf("the peer did not get a certificate that it accepts; ours may be expired or untrusted, and the peer's log says which: %w", err)
 	case strings.Contains(alert, "certificate"):
 		return fmt.Errorf("the peer did not get a certificate that it accepts: %w", err)
 	}

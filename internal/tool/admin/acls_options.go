@@ -27,15 +27,12 @@ func aclSpec() *opt.Spec {
 		opt.Value("transactional-id", "id", "A transactional id, or * for all."),
 		opt.Value("delegation-token", "id", "A delegation token, or * for all."),
 		opt.Value("user-principal", "principal", "A user whose tokens are created or described."),
-		opt.Value("resource-pattern-type", "type", "literal (default) or prefixed. To list or remove, also any "+
-			"(both of those) or match (every pattern that applies to the name)."),
+		opt.Value("resource-pattern-type", "type", "literal (default) or prefixed. To list or remove, also any (both of those) or match (every pattern that applies to the name)."),
 		opt.Value("allow-principal", "principal", "Whom to allow, as Type:name; User:* is everybody. Repeatable."),
 		opt.Value("deny-principal", "principal", "Whom to deny, whatever else allows them. Repeatable."),
 		opt.Value("allow-host", "address", "An address or CIDR block for --allow-principal (default *)."),
 		opt.Value("deny-host", "address", "An address or CIDR block for --deny-principal (default *)."),
-		opt.Value("operation", "name", "All (default), Read, Write, Create, Delete, Alter, Describe, "+
-			"ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or "+
-			"TwoPhaseCommit. Repeatable."),
+		opt.Value("operation", "name", "All (default), Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or TwoPhaseCommit. Repeatable."),
 		{Name: "producer", Help: "Write, Describe and Create on topics; Write and Describe on transactional ids."},
 		{Name: "idempotent", Help: "With --producer, also IdempotentWrite on the cluster."},
 		{Name: "consumer", Help: "Read and Describe on topics, and Read on groups."},
@@ -70,8 +67,7 @@ func checkACLOptions(o *opt.Options) error {
 		return cli.Usagef("The --idempotent option is only available if --producer is set")
 	case o.Has("consumer") &&
 		(o.Count("topic", "group") < 2 || !o.Has("producer") && o.Has("cluster", "transactional-id")):
-		return cli.Usagef("With --consumer you must specify a --topic and a --group and no --cluster or " +
-			"--transactional-id option should be specified.")
+		return cli.Usagef("With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should be specified.")
 	}
 	return nil
 }
@@ -142,8 +138,7 @@ func aclPatterns(o *opt.Options) (patterns []acl.Pattern, err error) {
 		patterns = append(patterns, acl.Pattern{Resource: acl.Cluster, Type: acl.Literal, Name: acl.ClusterName})
 	}
 	if len(patterns) == 0 && !o.Has("list") {
-		return nil, cli.Usagef("You must provide at least one resource: --topic <topic> or --cluster or " +
-			"--group <group> or --delegation-token <Delegation Token ID>")
+		return nil, cli.Usagef("You must provide at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>")
 	}
 	return patterns, nil
 }

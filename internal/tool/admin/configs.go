@@ -19,8 +19,7 @@ import (
 
 func configsSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, " +
-			"client-metrics or group",
+		About: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group",
 		Flags: []opt.Flag{
 			{Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...", Help: "The brokers to ask."},
 			{Name: "bootstrap-controller", Arity: opt.Required, Arg: "host:port,...", Help: "The controllers to ask."},
@@ -219,9 +218,7 @@ func checkConfigs(o *opt.Options) ([]entity, error) {
 	seen := make(map[string]bool)
 	for _, e := range entities {
 		if !strings.Contains(", "+entityKinds+",", ", "+e.kind+",") {
-			return nil, fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with a "+
-				"--bootstrap-server "+
-				"or --bootstrap-controller argument", e.kind, entityKinds)
+			return nil, fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument", e.kind, entityKinds)
 		}
 		if seen[e.kind] {
 			return nil, fmt.Errorf("Duplicate entity type(s) specified: %s", e.kind)
@@ -243,9 +240,7 @@ func checkConfigs(o *opt.Options) ([]entity, error) {
 		}
 	}
 	if o.Has("alter") && !o.Has("add-config", "add-config-file", "delete-config") {
-		return nil, errors.New("At least one of --add-config, --add-config-file, or --delete-config must be " +
-			"specified " +
-			"with --alter")
+		return nil, errors.New("At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter")
 	}
 	if o.Has("add-config") && o.Has("add-config-file") {
 		return nil, errors.New("Only one of --add-config or --add-config-file must be specified")
@@ -273,8 +268,7 @@ func checkEntity(o *opt.Options, e entity) error {
 		}
 	default:
 		if !e.named && !e.isDefault {
-			return fmt.Errorf("An entity-name or default entity must be specified with --alter of users, clients, " +
-				"brokers or ips")
+			return fmt.Errorf("An entity-name or default entity must be specified with --alter of users, clients, brokers or ips")
 		}
 	}
 	return nil
@@ -317,8 +311,7 @@ func parseSettings(text string) ([]setting, error) {
 		}
 		k, v, ok := strings.Cut(part, "=")
 		if !ok {
-			return opt.Errorf("Invalid entity config: all configs to be added must be in the format \"key=val\" or  " +
-				"\"key=[val1,val2]\" to group values which contain commas.")
+			return opt.Errorf("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.")
 		}
 		v = strings.TrimSpace(v)
 		if strings.HasPrefix(v, "[") && strings.HasSuffix(v, "]") {

@@ -267,9 +267,7 @@ func (c *configsRun) describeScram(ctx context.Context, e entity) error {
 func (c *configsRun) alterScram(ctx context.Context, set []setting, remove []string) error {
 	e := c.entities[0]
 	if e.isDefault {
-		return opt.Errorf("The use of --entity-default or --user-defaults is not allowed with User SCRAM " +
-			"Credentials " +
-			"using --bootstrap-server.")
+		return opt.Errorf("The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server.")
 	}
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for _, s := range set {

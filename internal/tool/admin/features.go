@@ -96,8 +96,7 @@ func describeFeatures(ctx context.Context, env *cli.Env, c *cluster, o *opt.Opti
 			}
 			return strconv.Itoa(int(n))
 		}
-		fmt.Fprintf(env.Out, "Feature: %-40s  SupportedMinVersion: %-15s  SupportedMaxVersion: %-15s  "+
-			"FinalizedVersionLevel: %-15s  Epoch: %s\n", f.Name, level(f.MinVersion), level(f.MaxVersion),
+		fmt.Fprintf(env.Out, "Feature: %-40s  SupportedMinVersion: %-15s  SupportedMaxVersion: %-15s  FinalizedVersionLevel: %-15s  Epoch: %s\n", f.Name, level(f.MinVersion), level(f.MaxVersion),
 			level(finalized[f.Name]), epoch)
 	}
 	return nil

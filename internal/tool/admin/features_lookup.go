@@ -78,8 +78,7 @@ func printDependencies(env *cli.Env, spec string) error {
 	name, text, ok := strings.Cut(spec, "=")
 	n, err := strconv.ParseInt(text, 10, 16)
 	if !ok || err != nil {
-		return fmt.Errorf("Invalid feature format: %s. Expected format: 'feature=version' (e.g. "+
-			"'group.version=1')", spec)
+		return fmt.Errorf("Invalid feature format: %s. Expected format: 'feature=version' (e.g. 'group.version=1')", spec)
 	}
 	level := int16(n)
 	r, known := meta.Supported()[name]

@@ -123,8 +123,7 @@ func changeFeatures(ctx context.Context, env *cli.Env, at *cluster, o *opt.Optio
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		if levels[name] < 1 && c.kind == meta.UpgradeOnly {
 			return cli.Handledf(env,
-				"The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the "+
-					"provided maxVersionLevel:%d is < 1.", levels[name])
+				"The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided maxVersionLevel:%d is < 1.", levels[name])
 		}
 	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()

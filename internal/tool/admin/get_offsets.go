@@ -36,8 +36,7 @@ func getOffsetsSpec() *opt.Spec {
 		{Name: "partitions", Arity: opt.Required, Arg: "p,p,...", Help: "Partitions, with or without --topic."},
 		{
 			Name: "time", Arity: opt.Required, Arg: "time",
-			Help: "A timestamp in ms, or -1 latest (default), -2 earliest, -3 max-timestamp, -4 earliest-local, " +
-				"-5 latest-tiered, -6 earliest-pending-upload.",
+			Help: "A timestamp in ms, or -1 latest (default), -2 earliest, -3 max-timestamp, -4 earliest-local, -5 latest-tiered, -6 earliest-pending-upload.",
 		},
 		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
 		{Name: "exclude-internal-topics", Help: "Leave internal topics out."},
@@ -118,11 +117,8 @@ func timeSpec(text string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("Malformed time argument %s. Please use -1 or latest / -2 or earliest / -3 or "+
-			"max-timestamp "+
-			"/ -4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload, or a specified long "+
-			"format "+
-			"timestamp", text)
+		return 0, fmt.Errorf("Malformed time argument %s. "+
+			"Please use -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered / -6 or earliest-pending-upload, or a specified long format timestamp", text)
 	}
 	return n, nil
 }
@@ -147,8 +143,7 @@ func offsetsFilter(o *opt.Options) (kclient.PartitionFilter, error) {
 	for word := range strings.SplitSeq(list, ",") {
 		n, err := strconv.ParseInt(strings.TrimSpace(word), 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("--partitions expects a comma separated list of numeric partition ids, but "+
-				"received: %s",
+			return nil, fmt.Errorf("--partitions expects a comma separated list of numeric partition ids, but received: %s",
 				list)
 		}
 		ids[int32(n)] = true

@@ -19,8 +19,8 @@ import (
 
 func leaderElectionSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections " +
-			"supported are preferred replicas and unclean replicas.",
+		About: "This tool attempts to elect a new leader for a set of topic partitions. " +
+			"The type of elections supported are preferred replicas and unclean replicas.",
 		Flags: []opt.Flag{
 			{
 				Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port",
@@ -74,8 +74,7 @@ func wantedElection(env *cli.Env, o *opt.Options) (*kmsg.ElectLeadersRequest, er
 	}
 	if o.Count("topic", "all-topic-partitions", "path-to-json-file") != 1 {
 		return nil, cli.Usagef(
-			"One and only one of the following options is required: topic, all-topic-partitions, " +
-				"path-to-json-file")
+			"One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file")
 	}
 	req := kmsg.NewPtrElectLeadersRequest()
 	switch kind := o.Or("election-type", ""); strings.ToLower(kind) {

@@ -62,8 +62,7 @@ func describeLogDirs(ctx context.Context, env *cli.Env, client *kgo.Client, o *o
 		}
 	}
 	if len(unknown) > 0 {
-		return fmt.Errorf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent "+
-			"brokers: %s",
+		return fmt.Errorf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s",
 			cli.Commas(unknown), cli.Commas(all))
 	}
 	if len(ids) == 0 {

@@ -131,8 +131,7 @@ func (q *quorumView) checkRemoval(v *voter) error {
 	if len(silent) == 0 || remaining-len(silent) > remaining/2 {
 		return nil
 	}
-	return fmt.Errorf("Removing node %d would end the quorum, because the voters %v do not fetch. Start them, "+
-		"or remove them first.", v.id, silent)
+	return fmt.Errorf("Removing node %d would end the quorum, because the voters %v do not fetch. Start them, or remove them first.", v.id, silent)
 }
 
 func (q *quorumView) leader() quorumReplica {

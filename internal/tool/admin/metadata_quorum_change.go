@@ -63,8 +63,7 @@ type voter struct {
 func addController(env *cli.Env, o *opt.Options) int {
 	return onQuorum(env, o, func(p kclient.Props) error {
 		if !o.Has("command-config") {
-			return errors.New("You must supply the configuration file of the controller you are adding when using " +
-				"add-controller.")
+			return errors.New("You must supply the configuration file of the controller you are adding when using add-controller.")
 		}
 		v, err := newVoter(p)
 		if err != nil {
@@ -301,8 +300,7 @@ func removeVoter(ctx context.Context, env *cli.Env, at kmsg.Requestor, v *voter,
 		err = unregisterAt(ctx, at, v.id)
 	}
 	if err != nil {
-		return fmt.Errorf("Failed to %s %d: %s. To unregister the controller from the cluster, run "+
-			"`kafka-cluster.sh unregister-controller --id %d`.", what, v.id, java.Message(err, "removeRaftVoter"),
+		return fmt.Errorf("Failed to %s %d: %s. To unregister the controller from the cluster, run `kafka-cluster.sh unregister-controller --id %d`.", what, v.id, java.Message(err, "removeRaftVoter"),
 			v.id)
 	}
 	fmt.Fprintf(env.Out, "Unregistered KRaft controller %d\n", v.id)

@@ -29,10 +29,8 @@ func reassignSpec() *opt.Spec {
 			{Name: "cancel", Help: "Stop it."},
 			{Name: "list", Help: "List the partitions on their way to other brokers."},
 			opt.Value("reassignment-json-file", "file",
-				"Where partitions are to go: {\"version\": 1, \"partitions\": "+
-					"[{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": "+
-					"[\"/data/b\", \"any\"]}]}. "+
-					"log_dirs may be left out; a path moves the replica to that log directory of its broker."),
+				"Where partitions are to go: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1, 2], \"log_dirs\": [\"/data/b\", \"any\"]}]}. log_dirs may be left out; "+
+					"a path moves the replica to that log directory of its broker."),
 			opt.Value("topics-to-move-json-file", "file",
 				"For --generate: {\"version\": 1, \"topics\": [{\"topic\": \"foo\"}]}"),
 			opt.Value("broker-list", "id,...", "For --generate: the brokers that the partitions may go to."),
@@ -175,8 +173,8 @@ func onReassign(env *cli.Env, o *opt.Options, action *reassignAction) error {
 			"Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
 		return withZooKeeper(env, o, (&reassign{Env: env, Options: o}).runOnZooKeeper)
 	} else if o.Has("zookeeper") {
-		fmt.Fprintln(env.Out, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was "+
-			"specified.  The --zookeeper option will be removed in a future version of Kafka.")
+		fmt.Fprintln(env.Out, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was specified. "+
+			" The --zookeeper option will be removed in a future version of Kafka.")
 	}
 	p := make(kclient.Props)
 	if file := o.Or("command-config", ""); file != "" {

@@ -90,8 +90,7 @@ func (r *reassign) readAssignment() (*assignment, error) {
 				dirs = append(dirs, file.text(dir))
 			}
 			if len(dirs) != len(replicas) {
-				file.fail(list, "Size of replicas list [%s] is different from size of log dirs list [%s] for "+
-					"partition %s", join(replicas, ", "), strings.Join(dirs, ", "), p)
+				file.fail(list, "Size of replicas list [%s] is different from size of log dirs list [%s] for partition %s", join(replicas, ", "), strings.Join(dirs, ", "), p)
 			}
 		}
 		a.order = append(a.order, p)
@@ -337,8 +336,8 @@ func (r *reassign) generateArgs() (ids []int32, topics []string, err error) {
 	return ids, topics, nil
 }
 
-var errMissingRacks = errors.New("Not all brokers have rack information. Add --disable-rack-aware in " +
-	"command line to make replica assignment without rack information.")
+var errMissingRacks = errors.New("Not all brokers have rack information. " +
+	"Add --disable-rack-aware in command line to make replica assignment without rack information.")
 
 // racks are the brokers of --broker-list that there are, with their racks unless those don't matter.
 func (r *reassign) racks(ctx context.Context, ids []int32) ([]*meta.Broker, error) {

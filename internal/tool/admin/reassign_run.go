@@ -36,12 +36,11 @@ func plural(n int) string {
 	return "s"
 }
 
-const errReassigning = terseError("Cannot execute because there is an existing partition assignment.  Use " +
-	"--additional to override this and create a new partition assignment in addition to the existing one. The " +
-	"--additional flag can also be used to change the throttle by resubmitting the current reassignment.")
+const errReassigning = terseError("Cannot execute because there is an existing partition assignment. " +
+	" Use --additional to override this and create a new partition assignment in addition to the existing one. " +
+	"The --additional flag can also be used to change the throttle by resubmitting the current reassignment.")
 
-const rollbackFormat = "Current partition replica assignment\n\n%s\n\nSave this to use as the " +
-	"--reassignment-json-file option during rollback\n"
+const rollbackFormat = "Current partition replica assignment\n\n%s\n\nSave this to use as the --reassignment-json-file option during rollback\n"
 
 const startedFormat = "Successfully started partition reassignment%s for %s\n"
 
@@ -335,8 +334,7 @@ func (r *reassign) printStatus(want, now *assignment, moving movements, done str
 		case slices.Equal(now.replicas[p], want.replicas[p]):
 			fmt.Fprintf(r.Out, "Reassignment of partition %s is %s.\n", p, done)
 		default:
-			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather "+
-				"than %s.\n", p, cli.Commas(now.replicas[p]), cli.Commas(want.replicas[p]))
+			fmt.Fprintf(r.Out, "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, cli.Commas(now.replicas[p]), cli.Commas(want.replicas[p]))
 		}
 	}
 }
@@ -359,8 +357,7 @@ func (r *reassign) verifyMoves(ctx context.Context, want *assignment) (done bool
 		switch {
 		case w.now == "":
 			done = false
-			fmt.Fprintf(r.Out, "Partition %s is not found in any live log dir on broker %d. There is likely "+
-				"an offline log directory on the broker.\n", at.partition, at.broker)
+			fmt.Fprintf(r.Out, "Partition %s is not found in any live log dir on broker %d. There is likely an offline log directory on the broker.\n", at.partition, at.broker)
 		case w.next == to:
 			done = false
 			fmt.Fprintf(r.Out, "Reassignment of replica %s is still in progress.\n", at)
@@ -408,8 +405,7 @@ func (r *reassign) throttle(ctx context.Context, want, now *assignment, moving m
 	if err = cli.FirstError(err, err2); err != nil || between < 0 && inside < 0 {
 		return err
 	}
-	fmt.Fprintln(r.Out, "Warning: You must run --verify periodically, until the reassignment completes, to "+
-		"ensure the throttle is removed.")
+	fmt.Fprintln(r.Out, "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.")
 	if between >= 0 {
 		if err := r.throttleRoutes(ctx, routes(want, now, moving), fmt.Sprint(between)); err != nil {
 			return err

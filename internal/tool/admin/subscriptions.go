@@ -37,8 +37,7 @@ func subscriptionsSpec() *opt.Spec {
 			opt.Value("name", "name", "The subscription."),
 			{Name: "generate-name", Help: "With --alter: think of a name."},
 			opt.Value("interval", "ms", "How often clients push; empty: the default."),
-			opt.Value("match", "k1=v1,k2=v2", "Which clients: expressions for client_id, client_instance_id, "+
-				"client_software_name, client_software_version, client_source_address, client_source_port."),
+			opt.Value("match", "k1=v1,k2=v2", "Which clients: expressions for client_id, client_instance_id, client_software_name, client_software_version, client_source_address, client_source_port."),
 			opt.Value("metrics", "m1,m2", "Which metrics: the beginnings of their names."),
 		},
 	}

@@ -145,9 +145,7 @@ func checkTopics(o *opt.Options) error {
 	}
 	if o.Has("alter") {
 		if o.Has("config") {
-			return cli.Usagef("Option combination \"[[bootstrap-server], [config]]\" can't be used with option " +
-				"\"[alter]\"" +
-				" (To alter topic configurations, the kafka-configs tool can be used.)")
+			return cli.Usagef("Option combination \"[[bootstrap-server], [config]]\" can't be used with option \"[alter]\" (To alter topic configurations, the kafka-configs tool can be used.)")
 		}
 		if err := o.Need("partitions"); err != nil {
 			return cli.AsUsage(err)
@@ -197,12 +195,10 @@ func (t *topicsRun) run(ctx context.Context) (call string, err error) {
 	return "describeTopicPartitions", t.describe(ctx)
 }
 
-const collisionWarning = "WARNING: Due to limitations in metric names, topics with a period ('.') or " +
-	"underscore " +
-	"('_') could collide. To avoid issues it is best to use either, but not both."
+const collisionWarning = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. " +
+	"To avoid issues it is best to use either, but not both."
 
-var errConfigFormat = errors.New("requirement failed: Invalid topic config: " +
-	"all configs to be added must be in the format \"key=val\".")
+var errConfigFormat = errors.New("requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\".")
 
 func (t *topicsRun) create(ctx context.Context) error {
 	name, err := t.One("topic")

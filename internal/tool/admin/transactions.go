@@ -22,8 +22,8 @@ import (
 func Transactions(env *cli.Env, args []string) int {
 	env.Name = "kafka-transactions.sh" // as Apache's calls itself in its complaints
 	global := &opt.Spec{
-		About: "This tool is used to analyze the transactional state of producers in the cluster. It can be used " +
-			"to detect and recover from hanging transactions.",
+		About: "This tool is used to analyze the transactional state of producers in the cluster. " +
+			"It can be used to detect and recover from hanging transactions.",
 		Flags: []opt.Flag{
 			{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
 			{
@@ -198,11 +198,9 @@ func (t *txnRun) describe(ctx context.Context) error {
 	err := t.described(ctx, []string{id}, func(at int32, x *txnState) error {
 		switch {
 		case x.ErrorCode == kerr.TransactionalIDNotFound.Code:
-			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed because the ID could not "+
-				"be found", id)
+			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed because the ID could not be found", id)
 		case x.ErrorCode != 0:
-			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed due to unexpected "+
-				"error", id)
+			return fmt.Errorf("DescribeTransactions request for transactionalId `%s` failed due to unexpected error", id)
 		}
 		start, duration := any("None"), any("None")
 		if x.StartTimestamp >= 0 {

@@ -109,8 +109,7 @@ func (t *txnRun) describeProducers(ctx context.Context) error {
 func (t *txnRun) findHanging(ctx context.Context) error {
 	switch {
 	case !t.Has("topic") && !t.Has("broker-id"):
-		return errors.New("The `find-hanging` command requires either --topic or --broker-id to limit the scope " +
-			"of the search")
+		return errors.New("The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search")
 	case t.Has("partition") && !t.Has("topic"):
 		return errors.New("The --partition argument requires --topic to be provided")
 	}
@@ -272,8 +271,7 @@ func (t *txnRun) abort(ctx context.Context) error {
 		err = java.ErrorFor(resp.Markers[0].Topics[0].Partitions[0].ErrorCode, nil)
 	}
 	if err != nil {
-		return txnFailure(err, "abort transaction AbortTransactionSpec(topicPartition=%s-%d, producerId=%d, "+
-			"producerEpoch=%d, coordinatorEpoch=%d)", topic, n, m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch)
+		return txnFailure(err, "abort transaction AbortTransactionSpec(topicPartition=%s-%d, producerId=%d, producerEpoch=%d, coordinatorEpoch=%d)", topic, n, m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch)
 	}
 	return nil
 }
@@ -309,8 +307,7 @@ func (t *txnRun) startingAt(
 // spelledOut is how transactions are named to brokers that don't tell of their producers.
 func (t *txnRun) spelledOut(m *kmsg.WriteTxnMarkersRequestMarker) error {
 	if !t.Has("producer-id") {
-		return errors.New("The transaction to abort must be identified either with --start-offset (for brokers " +
-			"on 3.0 or above) or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)")
+		return errors.New("The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)")
 	}
 	for _, name := range []string{"producer-epoch", "coordinator-epoch"} {
 		if !t.Has(name) {

@@ -23,8 +23,8 @@ import (
 // The zk_*.go files are the --zookeeper forms of the tools. They talk to no broker, and print what Kafka 2.8,
 // the last release that had them all, prints.
 
-const zooKeeperWarning = "Warning: --zookeeper is deprecated and will be removed in a future version of " +
-	"Kafka.\nUse --bootstrap-server instead to specify a broker to connect to."
+const zooKeeperWarning = "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.\n" +
+	"Use --bootstrap-server instead to specify a broker to connect to."
 
 // maxZKPartitions is more than the 1 MB of a topic's znode can hold.
 const maxZKPartitions = 100_000
@@ -190,9 +190,8 @@ func (z zkAdmin) formatConfig(ctx context.Context, e znode.Entity) (string, erro
 
 func warnOfMessageFormat(env *cli.Env, settings []setting) {
 	if version, set := configOf(settings)["message.format.version"]; set {
-		fmt.Fprintf(env.Out, "WARNING: The configuration message.format.version=%s is specified. This "+
-			"configuration will be ignored if the version is newer than the "+
-			"inter.broker.protocol.version specified in the broker.\n",
+		fmt.Fprintf(env.Out, "WARNING: The configuration message.format.version=%s is specified. "+
+			"This configuration will be ignored if the version is newer than the inter.broker.protocol.version specified in the broker.\n",
 			version)
 	}
 }

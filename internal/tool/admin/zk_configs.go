@@ -28,8 +28,7 @@ func checkZKConfigs(o *opt.Options, entities []entity) error {
 	}
 	for _, e := range entities {
 		if !slices.Contains(znode.EntityTypes(), znode.EntityType(e.kind)) {
-			return fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with the "+
-				"--zookeeper argument",
+			return fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with the --zookeeper argument",
 				e.kind, join(znode.EntityTypes(), ","))
 		}
 		if problem := meta.TopicNameError(e.name); e.kind == "topics" && e.named && problem != "" {
@@ -215,9 +214,8 @@ func (c zkConfigs) prepareBroker(ctx context.Context, e znode.Entity, all []sett
 		return nil, err
 	}
 	if len(offline) > 0 && (slices.Contains(live, e.Name) || e.Name == znode.DefaultName && len(live) > 0) {
-		return nil, fmt.Errorf("requirement failed: --bootstrap-server option must be specified to update broker "+
-			"configs HashSet(%s). Only throttles can be changed through ZooKeeper while a broker that they apply to "+
-			"is running.", strings.Join(offline, ", "))
+		return nil, fmt.Errorf("requirement failed: --bootstrap-server option must be specified to update broker configs HashSet(%s). "+
+			"Only throttles can be changed through ZooKeeper while a broker that they apply to is running.", strings.Join(offline, ", "))
 	}
 	id := strings.TrimPrefix(e.Name, znode.DefaultName)
 	if refusal := c.zk.rules.Validate(config.ResourceBroker, id, nil, configOf(add)); refusal != nil {

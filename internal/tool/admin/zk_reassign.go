@@ -35,8 +35,8 @@ func (r *reassign) runOnZooKeeper(ctx context.Context, zk zkAdmin) error {
 	case err != nil || movingErr != nil:
 		return cmp.Or(err, movingErr)
 	case r.Has("verify"):
-		fmt.Fprintln(r.Out, "Warning: because you are using the deprecated --zookeeper option, the results may be "+
-			"incomplete.  Use --bootstrap-server instead for more accurate results.")
+		fmt.Fprintln(r.Out, "Warning: because you are using the deprecated --zookeeper option, the results may be incomplete. "+
+			" Use --bootstrap-server instead for more accurate results.")
 		if r.printStatus(want, now, moving, "complete"); len(moving) > 0 || r.Has("preserve-throttles") {
 			return nil
 		}

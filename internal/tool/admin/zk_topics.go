@@ -205,8 +205,7 @@ func (t *zkTopics) alter(ctx context.Context, name string) error {
 	if meta.IsInternalTopic(name) {
 		return fmt.Errorf("The number of partitions for the internal topic %s cannot be changed.", name)
 	}
-	fmt.Fprintln(t.Out, "WARNING: If partitions are increased for a topic that has a key, the partition "+
-		"logic or ordering of the messages will be affected")
+	fmt.Fprintln(t.Out, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
 	a, version, err := t.zk.topic(ctx, name)
 	if err != nil {
 		return err
@@ -232,8 +231,8 @@ func (t *zkTopics) alterConfig(ctx context.Context, e znode.Entity) error {
 			return fmt.Errorf("Unknown topic config name: %s", key)
 		}
 	}
-	fmt.Fprintln(t.Out, "WARNING: Altering topic configuration from this script has been deprecated and may be "+
-		"removed in future releases.\n         Going forward, please use kafka-configs.sh for this functionality")
+	fmt.Fprintln(t.Out, "WARNING: Altering topic configuration from this script has been deprecated and may be removed in future releases.\n"+
+		"         Going forward, please use kafka-configs.sh for this functionality")
 	if err := t.zk.alterConfig(ctx, e, t.configs, t.All("delete-config")); err != nil {
 		return err
 	}
@@ -249,8 +248,7 @@ func (t *zkTopics) newPartitions(name string, existing, factor int) ([][]int32, 
 	case totalErr != nil || err != nil:
 		return nil, cmp.Or(totalErr, err)
 	case total <= existing:
-		return nil, fmt.Errorf("The number of partitions for a topic can only be increased. Topic %s currently "+
-			"has %d partitions, %d would not be an increase.", name, existing, total)
+		return nil, fmt.Errorf("The number of partitions for a topic can only be increased. Topic %s currently has %d partitions, %d would not be an increase.", name, existing, total)
 	case given == nil:
 		return placeReplicas(t.Options, t.brokers, total-existing, factor)
 	case len(given) != total || len(given[0]) != factor:
@@ -260,8 +258,7 @@ func (t *zkTopics) newPartitions(name string, existing, factor int) ([][]int32, 
 	live := idsOf(t.brokers)
 	for i := existing; i < total; i++ {
 		if slices.ContainsFunc(given[i], func(id int32) bool { return !slices.Contains(live, id) }) {
-			return nil, fmt.Errorf("Some brokers specified for partition id %d are not available. Specified brokers: "+
-				"%s, available brokers: %s.", i, join(given[i], ", "), join(live, ", "))
+			return nil, fmt.Errorf("Some brokers specified for partition id %d are not available. Specified brokers: %s, available brokers: %s.", i, join(given[i], ", "), join(live, ", "))
 		}
 	}
 	return given[existing:], nil

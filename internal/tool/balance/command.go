@@ -33,14 +33,11 @@ func spec(about string, own ...opt.Flag) *opt.Spec {
 		opt.Value("bootstrap-server", "host:port,...", "The brokers to connect to. Required."),
 		opt.Value("command-config", "file", "Properties of the admin client, such as those for TLS and SASL."),
 	}, own, []opt.Flag{
-		opt.Value("throttle", "bytes/s", fmt.Sprintf("What each broker may send, and receive, for moves. "+
-			"0 means no limit. Default: %d.", balance.DefaultRate)),
-		opt.Value("moves-per-broker", "count", fmt.Sprintf("How many replicas a broker may send, and receive, "+
-			"at a time. Default: %d.", balance.DefaultMovesPerBroker)),
+		opt.Value("throttle", "bytes/s", fmt.Sprintf("What each broker may send, and receive, for moves. 0 means no limit. Default: %d.", balance.DefaultRate)),
+		opt.Value("moves-per-broker", "count", fmt.Sprintf("How many replicas a broker may send, and receive, at a time. Default: %d.", balance.DefaultMovesPerBroker)),
 		opt.Value("max-disk-percent", "percent", fmt.Sprintf("How full a move may make a disk. Default: %d.",
 			balance.DefaultMaxDiskPercent)),
-		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down, and "+
-			"for a move that cannot end. Default: %.0f.", balance.DefaultDownTimeout.Seconds())),
+		opt.Value("down-timeout", "seconds", fmt.Sprintf("How long to wait for a broker that goes down, and for a move that cannot end. Default: %.0f.", balance.DefaultDownTimeout.Seconds())),
 	})}
 }
 

@@ -131,8 +131,7 @@ func (p *printer) announce(plan *balance.Plan, view *balancer.View, rate int64) 
 			p.notice(fmt.Sprintf("Broker %d has a throttle of its own, which applies instead.", b.ID))
 		}
 	}
-	p.notice("If you interrupt this, the moves in flight continue. Run it again to finish and " +
-		"remove the throttles.")
+	p.notice("If you interrupt this, the moves in flight continue. Run it again to finish and remove the throttles.")
 }
 
 func (p *printer) progress(s balance.Status) {
@@ -141,8 +140,8 @@ func (p *printer) progress(s balance.Status) {
 		p.notice("Waiting: " + s.Waiting + ".")
 	}
 	if s.Stalled && !p.shown.Stalled {
-		p.notice("The bytes left have not fallen for a minute. If the partitions grow faster than they are " +
-			"copied, run this again with a higher --throttle.")
+		p.notice("The bytes left have not fallen for a minute. " +
+			"If the partitions grow faster than they are copied, run this again with a higher --throttle.")
 	}
 	ends := s.Finished == total && p.shown.Finished < total
 	p.shown = s

@@ -74,8 +74,7 @@ func (env *Env) Deprecated(o *opt.Options, format string, pairs ...string) error
 // Renamed tells who uses an option's old name.
 func (env *Env) Renamed(o *opt.Options, old, now string) {
 	if o.Has(old) {
-		fmt.Fprintf(env.Out, "Option --%s has been deprecated and will be removed in a future version. Use --%s "+
-			"instead.\n", old, now)
+		fmt.Fprintf(env.Out, "Option --%s has been deprecated and will be removed in a future version. Use --%s instead.\n", old, now)
 	}
 }
 

@@ -34,9 +34,7 @@ func ParseUUID(text string) (id [16]byte, err error) {
 		return id, fmt.Errorf("Input string with prefix `%s` is too long to be decoded as a base64 UUID", text[:24])
 	}
 	if len(raw) != len(id) {
-		return id, fmt.Errorf("Input string `%s` decoded as %d bytes, which is not equal to the expected 16 "+
-			"bytes of"+
-			" a base64-encoded UUID", text, len(raw))
+		return id, fmt.Errorf("Input string `%s` decoded as %d bytes, which is not equal to the expected 16 bytes of a base64-encoded UUID", text, len(raw))
 	}
 	return [16]byte(raw), nil
 }

@@ -62,9 +62,7 @@ func consumerSpec() *opt.Spec {
 			},
 			{
 				Name: "formatter-property", Arity: opt.Required, Arg: "name=value",
-				Help: "print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, " +
-					"print.epoch, " +
-					"print.delivery, key.separator, line.separator, headers.separator, null.literal and deserializers.",
+				Help: "print.timestamp, print.key, print.value, print.offset, print.partition, print.headers, print.epoch, print.delivery, key.separator, line.separator, headers.separator, null.literal and deserializers.",
 			},
 			{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "The old name of --formatter-property."},
 			{Name: "formatter-config", Arity: opt.Required, Arg: "file", Help: "Formatter properties in a file."},
@@ -174,8 +172,7 @@ func checkConsumer(env *cli.Env, o *opt.Options) (p kclient.Props, group string,
 	if o.Count("topic", "include") != 1 {
 		return nil, "", cli.Usagef("Exactly one of the following arguments is required: [topic], [include]")
 	}
-	err = env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s "+
-		"instead.",
+	err = env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s instead.",
 		"consumer-property", "command-property", "property", "formatter-property", "consumer.config",
 		"command-config")
 	if err != nil {
@@ -224,8 +221,7 @@ func consumerProps(env *cli.Env, o *opt.Options) (p kclient.Props, group string,
 	}
 	if o.Has("from-beginning") {
 		if v, set := p["auto.offset.reset"]; set && v != "earliest" {
-			return nil, "", cli.Usagef("Can't simultaneously specify --from-beginning and 'auto.offset.reset=%s', "+
-				"please remove one option", v)
+			return nil, "", cli.Usagef("Can't simultaneously specify --from-beginning and 'auto.offset.reset=%s', please remove one option", v)
 		}
 		p["auto.offset.reset"] = "earliest"
 	}
@@ -254,8 +250,7 @@ func groupOf(flags []string, property, file kclient.Props) (string, error) {
 		add(g)
 	}
 	if len(ids) > 1 {
-		return "", cli.Usagef("The group ids provided in different places (directly using '--group', via "+
-			"'--consumer-property', or via '--consumer.config') do not match. Detected group ids: '%s'",
+		return "", cli.Usagef("The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. Detected group ids: '%s'",
 			strings.Join(ids, "', '"))
 	}
 	if len(ids) == 0 {
@@ -294,8 +289,7 @@ func startOffset(o *opt.Options) (kgo.Offset, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
 		return kgo.NewOffset(), cli.Usagef(
-			"The provided offset value '%s' is incorrect. Valid values are 'earliest', "+
-				"'latest', or a non-negative long.", text)
+			"The provided offset value '%s' is incorrect. Valid values are 'earliest', 'latest', or a non-negative long.", text)
 	}
 	return kgo.NewOffset().At(n), nil
 }

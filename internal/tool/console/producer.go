@@ -82,8 +82,7 @@ func producerReaderFlags() []opt.Flag {
 		},
 		{
 			Name: "reader-property", Arity: opt.Required, Arg: "name=value",
-			Help: "How lines become records: parse.key, key.separator, parse.headers, headers.delimiter, " +
-				"headers.separator, headers.key.separator, null.marker, ignore.error.",
+			Help: "How lines become records: parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error.",
 		},
 		{Name: "property", Arity: opt.Required, Arg: "name=value", Help: "The old name of --reader-property."},
 		{Name: "reader-config", Arity: opt.Required, Arg: "file", Help: "Reader properties in a file."},
@@ -115,8 +114,7 @@ func produceLines(env *cli.Env, o *opt.Options) (int, error) {
 		return 0, err
 	}
 	if p["transactional.id"] != "" {
-		return 0, errors.New("java.lang.IllegalStateException: The console producer uses no transactions. " +
-			"Remove transactional.id.")
+		return 0, errors.New("java.lang.IllegalStateException: The console producer uses no transactions. Remove transactional.id.")
 	}
 	s, err := kclient.NewSender(env, p, 0)
 	if err != nil {
@@ -153,8 +151,7 @@ func checkProducer(env *cli.Env, o *opt.Options) error {
 	if kclient.BootstrapOf(o) == "" {
 		return cli.Usagef("Error while validating the bootstrap address\n")
 	}
-	return env.Deprecated(o, "Warning: --%s is deprecated and will be removed in a future version. Use --%s "+
-		"instead.",
+	return env.Deprecated(o, "Warning: --%s is deprecated and will be removed in a future version. Use --%s instead.",
 		"property", "reader-property", "producer-property", "command-property", "producer.config", "command-config")
 }
 
@@ -214,8 +211,7 @@ func pump(env *cli.Env, s *kclient.Sender, r *lineReader, wait bool) error {
 	done := func(rec *kgo.Record, err error) {
 		if err != nil {
 			err = java.NameDenied(err, r.topic, "")
-			fmt.Fprintf(env.Err, "ERROR Error when sending message to topic %s with key: %s, value: %s with "+
-				"error:\n%s\n",
+			fmt.Fprintf(env.Err, "ERROR Error when sending message to topic %s with key: %s, value: %s with error:\n%s\n",
 				r.topic, sizeText(rec.Key), sizeText(rec.Value), java.Throwable(err, "produce"))
 		}
 	}

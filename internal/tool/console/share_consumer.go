@@ -17,8 +17,7 @@ import (
 // shareConsumerSpec has those flags of the console consumer that a share group has a use for, and its own.
 func shareConsumerSpec() *opt.Spec {
 	spec := &opt.Spec{
-		About: "This tool helps to read data from Kafka topics using share groups and outputs it to standard " +
-			"output.",
+		About: "This tool helps to read data from Kafka topics using share groups and outputs it to standard output.",
 	}
 	common := []string{
 		"bootstrap-server", "command-config", "command-property", "consumer-property",
@@ -76,8 +75,7 @@ func checkShareConsumer(env *cli.Env, o *opt.Options) (kclient.Props, error) {
 	if !o.Has("topic") {
 		return nil, cli.Usagef("--topic is a required argument")
 	}
-	err := env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s "+
-		"instead.",
+	err := env.Deprecated(o, "Option --%s is deprecated and will be removed in a future version. Use --%s instead.",
 		"consumer-property", "command-property", "property", "formatter-property", "consumer-config",
 		"command-config")
 	if err != nil {

@@ -34,8 +34,7 @@ func verifiableConsumerSpec() *opt.Spec {
 			{Name: "enable-autocommit", Help: "Commit offsets now and then, not after each poll."},
 			opt.Value("close-timeout", "ms", "How long leaving may take (default 30000)."),
 			opt.Value("reset-policy", "policy", "Where to start without offsets: earliest (default), latest or none."),
-			opt.Value("assignment-strategy", "class", "With the classic protocol: Apache's class name of the "+
-				"assignor (default: range)."),
+			opt.Value("assignment-strategy", "class", "With the classic protocol: Apache's class name of the assignor (default: range)."),
 			opt.Value("consumer.config", "file", "The old name of --command-config."),
 			opt.Value("command-config", "file", "Consumer properties in a file; the options win over them."),
 		},
@@ -92,8 +91,7 @@ func verifiableConsumerOf(env *cli.Env, o *opt.Options) (*watchedRun, kclient.Pr
 	p["bootstrap.servers"], p["group.id"] = o.Or("bootstrap-server", ""), o.Or("group-id", "")
 	p["group.protocol"] = strings.ToUpper(o.Or("group-protocol", "classic"))
 	if p["group.protocol"] != "CLASSIC" && p["group.protocol"] != "CONSUMER" {
-		return nil, nil, uncaught(fmt.Errorf("java.lang.IllegalArgumentException: No enum constant "+
-			"org.apache.kafka.clients.consumer.GroupProtocol.%s", p["group.protocol"]))
+		return nil, nil, uncaught(fmt.Errorf("java.lang.IllegalArgumentException: No enum constant org.apache.kafka.clients.consumer.GroupProtocol.%s", p["group.protocol"]))
 	}
 	if p["group.protocol"] == "CONSUMER" {
 		if name := o.Or("group-remote-assignor", ""); name != "" {

@@ -27,12 +27,10 @@ func verifiableShareSpec() *opt.Spec {
 			opt.Value("group-id", "id", "REQUIRED: the share group."),
 			opt.Value("max-messages", "number", "End after so many acknowledgements; -1 (the default): on a signal."),
 			{Name: "verbose", Help: "Print every record."},
-			opt.Value("acknowledgement-mode", "mode", "auto (the default), sync or async. In every mode, the records "+
-				"of one poll are acknowledged before the next poll."),
-			opt.Value("ack-pattern", "types", "With sync or async: a comma-separated cycle of accept, release, "+
-				"reject and renew. A record's offset selects its entry, and a renewed record gets the next one."),
-			opt.Value("offset-reset-strategy", "strategy", "First set the group's share.auto.offset.reset: earliest "+
-				"or latest."),
+			opt.Value("acknowledgement-mode", "mode", "auto (the default), sync or async. In every mode, the records of one poll are acknowledged before the next poll."),
+			opt.Value("ack-pattern", "types", "With sync or async: a comma-separated cycle of accept, release, reject and renew. "+
+				"A record's offset selects its entry, and a renewed record gets the next one."),
+			opt.Value("offset-reset-strategy", "strategy", "First set the group's share.auto.offset.reset: earliest or latest."),
 			opt.Value("command-config", "file", "Client properties in a file; the options win over them."),
 		},
 	}

@@ -84,8 +84,8 @@ func (e *environment) role() (string, error) {
 		"ZOOKEEPER_SERVERS", "ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT")
 	switch {
 	case len(kafka) > 0 && len(identity) > 0:
-		return "", fmt.Errorf("%s is for ZooKeeper and %s is for Kafka; remove one kind, or choose with the "+
-			"command `/etc/kafka/docker/run kafka` or `/etc/kafka/docker/run zookeeper`", identity[0], kafka[0])
+		return "", fmt.Errorf("%s is for ZooKeeper and %s is for Kafka; "+
+			"remove one kind, or choose with the command `/etc/kafka/docker/run kafka` or `/etc/kafka/docker/run zookeeper`", identity[0], kafka[0])
 	case len(kafka) > 0:
 		e.warnIgnored(zooKeeper, "this container runs Kafka")
 		return "kafka", nil

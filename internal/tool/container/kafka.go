@@ -134,8 +134,7 @@ func format(env *cli.Env, args []string) int {
 func formatAdvice(message string) string {
 	switch {
 	case strings.Contains(message, fs.ErrPermission.Error()):
-		return fmt.Sprintf("this container runs as user %d and group %d; give them the data folder, or set "+
-			"`user` to its owner", os.Getuid(), os.Getgid())
+		return fmt.Sprintf("this container runs as user %d and group %d; give them the data folder, or set `user` to its owner", os.Getuid(), os.Getgid())
 	case strings.Contains(message, " --"): // It names an option.
 		return "KALDA_FORMAT_ARGS takes more arguments for formatting"
 	}

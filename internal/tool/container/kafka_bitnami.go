@@ -113,8 +113,7 @@ func (e *environment) useSampleReplication(settings map[string]string, sign bitn
 		settings[key] = "1"
 	}
 	if !sign.certain && len(keys) > 0 {
-		e.warn("%s is Bitnami's, so 1 is the default of %s, as in that image; set them if this "+
-			"service comes from another image", sign.name, strings.Join(keys, ", "))
+		e.warn("%s is Bitnami's, so 1 is the default of %s, as in that image; set them if this service comes from another image", sign.name, strings.Join(keys, ", "))
 	}
 }
 

@@ -78,8 +78,7 @@ func (e *environment) planBitnamiSecurity(plan *kafkaPlan, sign bitnamiSign) err
 	case open && e.vars["ALLOW_PLAINTEXT_LISTENER"] != "":
 		return errors.New("ALLOW_PLAINTEXT_LISTENER forbids the PLAINTEXT listener in KAFKA_CFG_LISTENERS")
 	case open && len(unused) > 0:
-		return fmt.Errorf("%s would protect nothing: no listener in KAFKA_CFG_LISTENERS uses SASL or TLS. Change "+
-			"the listeners, or set ALLOW_PLAINTEXT_LISTENER=yes", unused[0])
+		return fmt.Errorf("%s would protect nothing: no listener in KAFKA_CFG_LISTENERS uses SASL or TLS. Change the listeners, or set ALLOW_PLAINTEXT_LISTENER=yes", unused[0])
 	case !sign.certain: // Another image would add no login and no TLS setting.
 		return nil
 	}
@@ -165,8 +164,7 @@ func (e *environment) checkBitnamiTLSVariables(plan *kafkaPlan) error {
 	}
 	for _, name := range e.present(e.vars.SettingNames("KAFKA_TLS_")...) {
 		if !slices.Contains(known, name) && !strings.EqualFold(e.vars[name], "none") {
-			return fmt.Errorf("%s would have no effect; remove it, or use KAFKA_TLS_<listener>_CLIENT_AUTH "+
-				"with the name of a listener", name)
+			return fmt.Errorf("%s would have no effect; remove it, or use KAFKA_TLS_<listener>_CLIENT_AUTH with the name of a listener", name)
 		}
 	}
 	return nil

@@ -81,11 +81,9 @@ func (e *environment) checkIgnoredSpellings(plan *kafkaPlan, sign bitnamiSign) e
 		case hasPlain && hasPrefixed || !couldOpenOrDelete(key, plan.settings[key]):
 		case !hasFile && isWithinDefault(key, plan.settings[key], sign):
 		case hasPlain && sign.certain && !slices.Contains(readByAll, key):
-			return fmt.Errorf("%s is for Bitnami's image, which ignores %s; remove one of them, or rename the "+
-				"second to %s", sign.name, plain, prefixed)
+			return fmt.Errorf("%s is for Bitnami's image, which ignores %s; remove one of them, or rename the second to %s", sign.name, plain, prefixed)
 		case hasPrefixed && !sign.certain:
-			return fmt.Errorf("only Bitnami's image reads %s, and the other variables may be for another image; "+
-				"remove it, or rename it to %s", prefixed, plain)
+			return fmt.Errorf("only Bitnami's image reads %s, and the other variables may be for another image; remove it, or rename it to %s", prefixed, plain)
 		}
 	}
 	return nil

@@ -127,8 +127,8 @@ func (e *environment) checkNotHidden(dir string) error {
 	if len(above) < 2 || !above[0].anonymous || above[1].anonymous {
 		return nil
 	}
-	return fmt.Errorf("this image declares a volume at %[1]s, which is empty and hides whatever the mount at "+
-		"%[2]s has there; mount that subfolder at %[1]s too", above[0].point, above[1].point)
+	return fmt.Errorf("this image declares a volume at %[1]s, which is empty and hides whatever the mount at %[2]s has there; "+
+		"mount that subfolder at %[1]s too", above[0].point, above[1].point)
 }
 
 // readMounts returns nothing where there is no /proc.
@@ -171,8 +171,7 @@ func (e *environment) chooseLogDirs(settings map[string]string, usual layout) er
 func (e *environment) checkLogDir(dir, setting string, earlier ...layout) error {
 	for _, l := range earlier {
 		if has, _ := e.holdsData(l); has && !schema.SameFile(dir, e.path(l.data)) {
-			return fmt.Errorf("%s holds data, and %s names another folder; set KAFKA_LOG_DIRS to the one that is "+
-				"wanted", l.data, setting)
+			return fmt.Errorf("%s holds data, and %s names another folder; set KAFKA_LOG_DIRS to the one that is wanted", l.data, setting)
 		}
 	}
 	return nil
@@ -217,8 +216,7 @@ func (e *environment) checkZooKeeperDirs() error {
 	} {
 		named := e.vars[ignored.variable]
 		if named != "" && !hasFiles(named, zooKeeperFiles) && hasFiles(e.path(ignored.dir), zooKeeperFiles) {
-			return fmt.Errorf("%s holds data, and %s names a folder without any; remove the variable, or move "+
-				"the data", ignored.dir, ignored.variable)
+			return fmt.Errorf("%s holds data, and %s names a folder without any; remove the variable, or move the data", ignored.dir, ignored.variable)
 		}
 	}
 	return nil

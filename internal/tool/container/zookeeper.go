@@ -111,8 +111,7 @@ func (e *environment) checkUnusedZooKeeperVariables(used []string) error {
 	vital := regexp.MustCompile(`AUTH|SASL|SSL|TLS|ACL|SECUR|PASSWORD|USER|_DIR$|_SERVERS$|PEER_TYPE|^ZOO_CFG_`)
 	for _, name := range unused {
 		if on, err := e.isYes(name); vital.MatchString(name) && (on || err != nil) {
-			return fmt.Errorf("%s would have no effect: no image knows it, or the other variables are for another "+
-				"image; remove it", name)
+			return fmt.Errorf("%s would have no effect: no image knows it, or the other variables are for another image; remove it", name)
 		}
 	}
 	e.warnIgnored(unused, "unknown, or meant for another image than the other variables")
@@ -195,9 +194,8 @@ func (e *environment) checkZooKeeperConfig(env *cli.Env, plan *zooKeeperPlan, pa
 func (e *environment) refuseRequireScheme() error {
 	for _, name := range e.present(slices.Sorted(maps.Keys(e.vars))...) {
 		if name == requireSchemeVariable || strings.Contains(name+"="+e.vars[name], "requireClientAuthScheme=") {
-			return fmt.Errorf("%s asks for logins with requireClientAuthScheme, which keeps nobody out, here or "+
-				"in Apache ZooKeeper. To require them, add -Dzookeeper.sessionRequireClientSASLAuth=true to "+
-				"KAFKA_OPTS or JVMFLAGS; to go on accepting clients without a login, remove the setting", name)
+			return fmt.Errorf("%s asks for logins with requireClientAuthScheme, which keeps nobody out, here or in Apache ZooKeeper. "+
+				"To require them, add -Dzookeeper.sessionRequireClientSASLAuth=true to KAFKA_OPTS or JVMFLAGS; to go on accepting clients without a login, remove the setting", name)
 		}
 	}
 	return nil

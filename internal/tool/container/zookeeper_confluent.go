@@ -87,8 +87,8 @@ func (e *environment) planConfluentZooKeeper(plan *zooKeeperPlan) error {
 		case key == "dataDir" || key == "dataLogDir":
 			if value = strings.TrimSuffix(value, "/"); value != confluentZooKeeperData.data &&
 				value != confluentZooKeeperData.log {
-				return fmt.Errorf("Confluent's image ignores %s, so its data is in %s; remove the variable, or name "+
-					"other folders with ZOO_DATA_DIR and ZOO_DATA_LOG_DIR", name, confluentZooKeeperData.data)
+				return fmt.Errorf("Confluent's image ignores %s, so its data is in %s; "+
+					"remove the variable, or name other folders with ZOO_DATA_DIR and ZOO_DATA_LOG_DIR", name, confluentZooKeeperData.data)
 			}
 		case key != "":
 			plan.set(key, value, name)

@@ -37,8 +37,7 @@ func doctorSpec() *opt.Spec {
 		{Name: "deep", Help: "Verify all batches of the logs, not only those past the recovery points."},
 		{
 			Name: "repair",
-			Help: "Cut a metadata log that is damaged before its end, with which the node doesn't start. What is " +
-				"cut off is kept beside it.",
+			Help: "Cut a metadata log that is damaged before its end, with which the node doesn't start. What is cut off is kept beside it.",
 		},
 		{
 			Name: "accept-loss",

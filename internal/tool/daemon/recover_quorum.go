@@ -27,13 +27,11 @@ const maxListedNames = 20
 func recoverQuorumSpec() *opt.Spec {
 	return &opt.Spec{About: recoverQuorumAbout, Flags: []opt.Flag{
 		{Name: "dry-run", Help: "Show the logs and what may be lost, and change nothing. Works on a broker too."},
-		opt.Value("from", "directory", "A copy of another controller's or a broker's metadata directory, with "+
-			"meta.properties and "+storage.MetadataFolder+"; repeatable."),
+		opt.Value("from", "directory", "A copy of another controller's or a broker's metadata directory, with meta.properties and "+storage.MetadataFolder+"; repeatable."),
 		{Name: "ignore-own-log", Help: "Choose only among the logs of --from."},
 		{
 			Name: "join",
-			Help: "For any other node, once the rebuilt controller runs: set this node's metadata log aside, and " +
-				"accept the loss of the changes that only it has seen.",
+			Help: "For any other node, once the rebuilt controller runs: set this node's metadata log aside, and accept the loss of the changes that only it has seen.",
 		},
 		opt.Value("override", "key=value", "Replaces one property of the file; repeatable."),
 	}}
@@ -77,13 +75,12 @@ func recoverQuorum(ctx context.Context, out io.Writer, o *opt.Options) error {
 		return errors.New("no controller in controller.quorum.* leads; start the rebuilt controller first")
 	case o.Has("join"):
 		if err = storage.JoinQuorum(vfs.OS(), node, dryRun); err == nil {
-			fmt.Fprintf(out, "The node's metadata log is kept as %s.*-stray. At its next start the node fetches "+
-				"that of controller %d.\n", storage.MetadataFolder, leader)
+			fmt.Fprintf(out, "The node's metadata log is kept as %s.*-stray. At its next start the node fetches that of controller %d.\n", storage.MetadataFolder, leader)
 		}
 		return err
 	case leader >= 0:
-		return fmt.Errorf("controller %d is running and leads the quorum, and a second quorum would split the "+
-			"cluster. To make this node follow it, use --join; to rebuild, stop all controllers first", leader)
+		return fmt.Errorf("controller %d is running and leads the quorum, and a second quorum would split the cluster. "+
+			"To make this node follow it, use --join; to rebuild, stop all controllers first", leader)
 	}
 	r, err := storage.RebuildQuorum(vfs.OS(), node, &storage.RebuildOptions{
 		From: o.All("from"), IgnoreOwn: o.Has("ignore-own-log"), DryRun: dryRun,
@@ -131,8 +128,9 @@ func printCopy(out io.Writer, c *storage.LogCopy) {
 func printRebuild(out io.Writer, r *storage.Rebuild, node *storage.Node) {
 	fmt.Fprintf(out, "Node %d continues %s as the only voter, in epoch %d.\n", node.ID, r.Source.Path, r.Epoch)
 	if r.Dynamic && r.Source.Voters == nil {
-		fmt.Fprintln(out, "The quorum becomes dynamic (kraft.version=1). To keep it static, list only this node "+
-			"in controller.quorum.voters before the rebuild; it then stays the only controller.")
+		fmt.Fprintln(out, "The quorum becomes dynamic (kraft.version=1). "+
+			"To keep it static, list only this node in controller.quorum.voters before the rebuild; "+
+			"it then stays the only controller.")
 	}
 	fmt.Fprintf(out, `What may be lost: every change of metadata after %s.
 Look for a log with a higher epoch, or the same epoch and a higher end offset. Brokers hold copies too.

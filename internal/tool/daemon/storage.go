@@ -94,8 +94,7 @@ func storageNode(env *cli.Env, o *opt.Options, action string) (*config.Server, s
 		return nil, none, fmt.Errorf("%s", java.Throwable(err, ""))
 	}
 	if strings.TrimSpace(raw["process.roles"]) == "" && action == "format" {
-		return nil, none, fmt.Errorf("The kafka configuration file appears to be for a legacy cluster. " +
-			"Formatting is only supported for clusters in KRaft mode.")
+		return nil, none, fmt.Errorf("The kafka configuration file appears to be for a legacy cluster. Formatting is only supported for clusters in KRaft mode.")
 	}
 	c, warnings, err := config.Load(path, nil)
 	if err != nil {
@@ -124,8 +123,7 @@ func storageInfo(env *cli.Env, o *opt.Options) int {
 func storageFormat(env *cli.Env, o *opt.Options) int {
 	c, n, err := storageNode(env, o, "format")
 	if err == nil && o.Count("standalone", "no-initial-controllers", "initial-controllers") > 1 {
-		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be " +
-			"given.")
+		err = fmt.Errorf("Only one of --standalone, --no-initial-controllers and --initial-controllers can be given.")
 	}
 	if err == nil {
 		err = storage.Format(vfs.OS(), &storage.Options{

@@ -268,8 +268,7 @@ func (z *zkServerRun) status() int {
 	}
 	fmt.Fprintln(z.env.Out, "Error contacting service. It is probably not running.")
 	if strings.Contains(answer, "not currently serving requests") { // Scripts expect Apache's line even then.
-		fmt.Fprintf(z.env.Err, "The server is running but is not part of a quorum. See its log, or run: "+
-			"kalda doctor %s\n", z.file)
+		fmt.Fprintf(z.env.Err, "The server is running but is not part of a quorum. See its log, or run: kalda doctor %s\n", z.file)
 	}
 	return 1
 }

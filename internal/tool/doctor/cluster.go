@@ -89,9 +89,8 @@ func (x *examination) brokers(ctx context.Context, list kadm.BrokerDetails) {
 		}
 		seen[addr] = b.NodeID
 		if _, err := x.host.Lookup(ctx, b.Host); err != nil && net.ParseIP(b.Host) == nil {
-			x.add(Error, "cluster", where, fmt.Sprintf("it advertises %s, which doesn't resolve here: clients on "+
-				"this "+
-				"machine can't use it", addr), "Correct its advertised.listeners, or make the name known.")
+			x.add(Error, "cluster", where, fmt.Sprintf("it advertises %s, which doesn't resolve here: clients on this machine can't use it", addr),
+				"Correct its advertised.listeners, or make the name known.")
 			continue
 		}
 		if err := x.host.Dial(ctx, addr); err != nil {
@@ -114,8 +113,7 @@ func (x *examination) sameCluster(md *kadm.Metadata) {
 		return
 	}
 	if !slices.ContainsFunc(md.Brokers, func(b kadm.BrokerDetail) bool { return b.NodeID == x.cfg.NodeID }) {
-		x.add(Error, "cluster", x.o.Bootstrap, fmt.Sprintf("this node (%d) runs, and isn't among the "+
-			"cluster's live brokers",
+		x.add(Error, "cluster", x.o.Bootstrap, fmt.Sprintf("this node (%d) runs, and isn't among the cluster's live brokers",
 			x.cfg.NodeID), "Look at its log: it can't reach the controller, or is fenced.")
 	}
 }
@@ -192,8 +190,7 @@ func describeTopicConfigs(
 // topicFactors looks for topics that have fewer replicas than min.insync.replicas asks for.
 func (x *examination) topicFactors(all kadm.ResourceConfigs, err error, md *kadm.Metadata) {
 	if err != nil {
-		x.add(Info, "cluster", x.o.Bootstrap, "configurations of topics can't be read: "+err.Error(), "Look "+
-			"at its log.")
+		x.add(Info, "cluster", x.o.Bootstrap, "configurations of topics can't be read: "+err.Error(), "Look at its log.")
 		return
 	}
 	for _, c := range all {
@@ -207,9 +204,7 @@ func (x *examination) topicFactors(all kadm.ResourceConfigs, err error, md *kadm
 				continue
 			}
 			if n := t.Partitions.NumReplicas(); least > n {
-				x.add(Error, "replication", "topic "+c.Name, fmt.Sprintf("min.insync.replicas=%d, and it has %d "+
-					"replicas: "+
-					"acks=all is acknowledged with fewer copies than that", least, n),
+				x.add(Error, "replication", "topic "+c.Name, fmt.Sprintf("min.insync.replicas=%d, and it has %d replicas: acks=all is acknowledged with fewer copies than that", least, n),
 					"Lower min.insync.replicas of the topic (kafka-configs), or give it more replicas.")
 			}
 		}
@@ -237,8 +232,7 @@ func (x *examination) clusterFactors(brokers int) {
 		if c.s == Warning {
 			what = "only a lone node creates the internal topic with fewer replicas; a cluster waits for brokers"
 		}
-		x.add(c.s, "replication", x.file(c.key), fmt.Sprintf("%s=%d, and %d brokers are alive: "+
-			"%s", c.key, n, brokers, what),
+		x.add(c.s, "replication", x.file(c.key), fmt.Sprintf("%s=%d, and %d brokers are alive: %s", c.key, n, brokers, what),
 			"Start more brokers, or lower it.")
 	}
 }
@@ -256,8 +250,7 @@ func (x *examination) drift(all kadm.ResourceConfigs, err error) {
 		}
 		theirs, mine := c.MaybeValue(), strings.TrimSpace(mine)
 		if mine != theirs && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
-			x.add(Info, "config", x.file(c.Key), fmt.Sprintf("the running node has %s=%s, set at run time; the "+
-				"file says %s",
+			x.add(Info, "config", x.file(c.Key), fmt.Sprintf("the running node has %s=%s, set at run time; the file says %s",
 				c.Key, theirs, mine), "Remove one of them, so that nobody is misled.")
 		}
 	}
@@ -282,8 +275,7 @@ func (x *examination) brokerClock(ctx context.Context, addr string) {
 	}
 	// The header has whole seconds.
 	if d := theirs.Sub(x.host.Now()).Abs(); d > 5*time.Second {
-		x.add(Warning, "clock", "broker at "+addr, fmt.Sprintf("its clock and this one differ by "+
-			"%s", d.Round(time.Second)),
+		x.add(Warning, "clock", "broker at "+addr, fmt.Sprintf("its clock and this one differ by %s", d.Round(time.Second)),
 			"Run a time service (chrony, systemd-timesyncd) on both machines.")
 	}
 }

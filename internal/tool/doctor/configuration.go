@@ -116,8 +116,7 @@ func (x *examination) keys() {
 		}
 		switch {
 		case isJava(k) && value != "":
-			x.add(Warning, "jvm", x.file(name), name+" names Java classes ("+value+"), and there is no JVM to "+
-				"load them",
+			x.add(Warning, "jvm", x.file(name), name+" names Java classes ("+value+"), and there is no JVM to load them",
 				"Remove it; what they did has to be done another way. "+k.Doc)
 		case k.Status == config.Later:
 			x.add(Warning, "config", x.file(name), name+" has no effect in this release", "Don't rely on it: "+k.Doc)
@@ -150,15 +149,13 @@ func (x *examination) factors() {
 		{"transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
 	} {
 		if n, least := x.cfg.Int(p.factor), x.cfg.Int(p.least); least > n && n > 0 {
-			x.add(Error, "replication", x.file(p.least), fmt.Sprintf("%s=%d is more than %s=%d: acks=all is "+
-				"acknowledged with fewer copies than that", p.least, least, p.factor, n),
+			x.add(Error, "replication", x.file(p.least), fmt.Sprintf("%s=%d is more than %s=%d: acks=all is acknowledged with fewer copies than that", p.least, least, p.factor, n),
 				"Lower "+p.least+", or raise "+p.factor+".")
 		}
 	}
 	if n := x.cfg.Int("default.replication.factor"); n > 1 && x.alone() {
 		x.add(Warning, "replication", x.file("default.replication.factor"),
-			fmt.Sprintf("default.replication.factor=%d, "+
-				"and this node is its own only controller: alone it can't make a topic", n),
+			fmt.Sprintf("default.replication.factor=%d, and this node is its own only controller: alone it can't make a topic", n),
 			"Set it to 1, or start enough brokers before topics are made.")
 	}
 }

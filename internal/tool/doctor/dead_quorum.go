@@ -12,9 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
 
-const rebuildAdvice = "If most voters are lost for good or were formatted anew, stop all nodes, compare " +
-	"their logs with `kalda recover-quorum --dry-run %[1]s`, and run `kalda recover-quorum %[1]s` on one " +
-	"controller."
+const rebuildAdvice = "If most voters are lost for good or were formatted anew, stop all nodes, compare their logs with `kalda recover-quorum --dry-run %[1]s`, and run `kalda recover-quorum %[1]s` on one controller."
 
 // FindLeader returns the active controller of the cluster that a node belongs to, or -1 if no controller that
 // the node's configuration or log names can show one.
@@ -59,12 +57,10 @@ func (x *examination) checkOwnVoter(voters []record.Voter) {
 		record.UUID(voters[i].Dir))
 	switch {
 	case !x.cfg.Controller:
-		x.add(Warning, "quorum", x.file("process.roles"), "the metadata log names this node as a voter, but it "+
-			"lacks the controller role, so the quorum tolerates one failure less",
+		x.add(Warning, "quorum", x.file("process.roles"), "the metadata log names this node as a voter, but it lacks the controller role, so the quorum tolerates one failure less",
 			"Restore the role, or run "+remove+".")
 	case record.UUID(voters[i].Dir).String() != props.DirectoryID:
-		x.add(Warning, "quorum", x.cfg.MetadataLogDir, "the voter with this node's id has another directory id, "+
-			"so the quorum tolerates one failure less", "Run "+remove+", and then add-controller.")
+		x.add(Warning, "quorum", x.cfg.MetadataLogDir, "the voter with this node's id has another directory id, so the quorum tolerates one failure less", "Run "+remove+", and then add-controller.")
 	}
 }
 
@@ -78,8 +74,7 @@ func (x *examination) reportNoLeader(addrs []string, voters []record.Voter) {
 	if len(entries) > 0 {
 		what += "; the voters in this node's log are " + strings.Join(entries, ", ")
 	}
-	x.add(Error, "quorum", few(addrs), what, "Start a majority of the voters with their data. If they have "+
-		"moved, list their new addresses in controller.quorum.* on all nodes. "+
+	x.add(Error, "quorum", few(addrs), what, "Start a majority of the voters with their data. If they have moved, list their new addresses in controller.quorum.* on all nodes. "+
 		fmt.Sprintf(rebuildAdvice, x.configFileName()))
 }
 

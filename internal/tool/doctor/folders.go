@@ -37,20 +37,16 @@ func (x *examination) held(file, dir string, pid int) {
 	}
 	switch {
 	case pid <= 0:
-		x.add(Warning, "data", file, "it is locked by a process that can't be seen from here: on another "+
-			"machine, or "+
-			"outside this container", "If no node uses this data, the lock is stale: end its holder, or remount "+
-			"the folder.")
+		x.add(Warning, "data", file, "it is locked by a process that can't be seen from here: on another machine, or outside this container",
+			"If no node uses this data, the lock is stale: end its holder, or remount the folder.")
 	case cmd == "":
-		x.add(Warning, "data", file, fmt.Sprintf("it is locked by process %d, which isn't there any more as "+
-			"far as "+
-			"can be seen", pid), "If no node uses this data, the lock is stale: remount the folder.")
+		x.add(Warning, "data", file, fmt.Sprintf("it is locked by process %d, which isn't there any more as far as can be seen", pid),
+			"If no node uses this data, the lock is stale: remount the folder.")
 	case strings.Contains(cmd, "kalda") || strings.Contains(cmd, "kafka"):
 		x.add(Info, "data", file, fmt.Sprintf("a node is running on it: process %d", pid),
 			"Nothing: what it is writing now isn't judged.")
 	default:
-		x.add(Warning, "data", file, fmt.Sprintf("it is locked by process %d, which doesn't look like a node: "+
-			"%.80s",
+		x.add(Warning, "data", file, fmt.Sprintf("it is locked by process %d, which doesn't look like a node: %.80s",
 			pid, cmd), "No node can start on it before that process ends.")
 	}
 }
@@ -144,9 +140,8 @@ func (x *examination) unformatted(bare []string, formatted int) {
 			x.add(Info, "data", dir, "it isn't formatted", "Nothing: the first start does that.")
 		case formatted == 0 || dir == x.cfg.MetadataLogDir:
 			x.add(Error, "data", dir, "it isn't formatted: there is no meta.properties",
-				"kafka-storage format --config "+x.o.File+" --cluster-id $(kafka-storage random-uuid), with "+
-					"--standalone for a first controller without controller.quorum.voters. To join a cluster, as after "+
-					"replacing a disk, give its id instead, and such a controller --no-initial-controllers")
+				"kafka-storage format --config "+x.o.File+" --cluster-id $(kafka-storage random-uuid), with --standalone for a first controller without controller.quorum.voters. "+
+					"To join a cluster, as after replacing a disk, give its id instead, and such a controller --no-initial-controllers")
 		default:
 			x.add(Info, "data", dir, "it isn't formatted, and others are",
 				"Nothing if it is new and empty: the next start adds it.")
@@ -168,13 +163,11 @@ func (x *examination) identity(file string, p *seglog.Properties, ids map[string
 	case x.cluster == "":
 		x.cluster = p.ClusterID
 	case p.ClusterID != x.cluster:
-		x.add(Error, "data", file, fmt.Sprintf("cluster.id is %s, and %s in another "+
-			"folder", p.ClusterID, x.cluster),
+		x.add(Error, "data", file, fmt.Sprintf("cluster.id is %s, and %s in another folder", p.ClusterID, x.cluster),
 			"One of the folders belongs to another cluster: correct log.dirs or the mounts.")
 	}
 	if p.NodeID != x.cfg.NodeID && (p.Version > 0 || p.NodeID >= 0) {
-		x.add(Error, "data", file, fmt.Sprintf("node.id is %d, and %d in the "+
-			"configuration", p.NodeID, x.cfg.NodeID),
+		x.add(Error, "data", file, fmt.Sprintf("node.id is %d, and %d in the configuration", p.NodeID, x.cfg.NodeID),
 			"Set node.id to the number that the data has, or mount the right data.")
 	}
 	switch other := ids[p.DirectoryID]; {
@@ -197,8 +190,7 @@ func (x *examination) inspect(dir string) {
 	pid, live := x.busy[dir]
 	found, err := seglog.Inspect(x.host.FS, dir, seglog.InspectOptions{Deep: x.o.Deep, Live: live})
 	if err != nil {
-		x.add(Error, "data", dir, "it can't be read: "+err.Error(), "Look at dmesg for errors of the disk, "+
-			"and at rights.")
+		x.add(Error, "data", dir, "it can't be read: "+err.Error(), "Look at dmesg for errors of the disk, and at rights.")
 		return
 	}
 	x.logs += len(found.Logs)
@@ -210,8 +202,7 @@ func (x *examination) inspect(dir string) {
 		how = "never in use"
 	case !found.Clean:
 		how = "not stopped cleanly"
-		x.add(Info, "data", dir, "the last stop wasn't clean", "Nothing: the next start verifies the ends of "+
-			"the logs.")
+		x.add(Info, "data", dir, "the last stop wasn't clean", "Nothing: the next start verifies the ends of the logs.")
 	}
 	x.checked(fmt.Sprintf("data in %s: %d partitions, %d segments, %s, %s", dir, len(found.Logs), found.Segments,
 		size(uint64(found.Bytes)), how), problemAt("data", dir))
@@ -232,12 +223,9 @@ func (x *examination) metadataDamage(d *seglog.Damage) bool {
 		return false
 	}
 	if _, live := x.busy[dir]; !x.o.Repair || live {
-		x.add(Error, "data", d.File, fmt.Sprintf("the metadata log is damaged at byte %d, and good batches "+
-			"follow: the node doesn't start: %v", d.At, d.Err),
-			"Check the disk (dmesg, smartctl). With other controllers: delete "+log.String()+" while the node is "+
-				"down, and it is fetched again. Without: restore the file; or kalda doctor --repair cuts it there, "+
-				"which takes back every change of metadata behind it: the logs of topics made since are put aside "+
-				"(-stray), not deleted.")
+		x.add(Error, "data", d.File, fmt.Sprintf("the metadata log is damaged at byte %d, and good batches follow: the node doesn't start: %v", d.At, d.Err),
+			"Check the disk (dmesg, smartctl). With other controllers: delete "+log.String()+" while the node is down, and it is fetched again. Without: restore the file; "+
+				"or kalda doctor --repair cuts it there, which takes back every change of metadata behind it: the logs of topics made since are put aside (-stray), not deleted.")
 		return true
 	}
 	cut, ok, err := x.cutOff(dir, log)
@@ -278,8 +266,7 @@ func (x *examination) aside(path string) {
 				"If nobody misses its records, delete it: nothing else will.")
 		return
 	}
-	x.add(Info, "data", path, "it is a log on its way from another folder", "Nothing: the move goes on or "+
-		"is undone.")
+	x.add(Info, "data", path, "it is a log on its way from another folder", "Nothing: the move goes on or is undone.")
 }
 
 func (x *examination) damage(d *seglog.Damage, clean bool) {
@@ -290,25 +277,19 @@ func (x *examination) damage(d *seglog.Damage, clean bool) {
 		if clean {
 			s = Error // nothing was to be cut
 		}
-		x.add(s, "data", d.File, fmt.Sprintf("from byte %d on, %d bytes are no whole batches: "+
-			"%s", d.At, d.Bytes, why),
-			"The next start cuts them off; a cluster's other replicas have what was acknowledged by all. Copy "+
-				"the file "+
-				"first if this is the only one.")
+		x.add(s, "data", d.File, fmt.Sprintf("from byte %d on, %d bytes are no whole batches: %s", d.At, d.Bytes, why),
+			"The next start cuts them off; a cluster's other replicas have what was acknowledged by all. "+
+				"Copy the file first if this is the only one.")
 	case seglog.DamageBody, seglog.DamageInside:
 		if x.metadataDamage(d) {
 			return
 		}
-		x.add(Error, "data", d.File, fmt.Sprintf("records that were on disk are damaged, from byte %d on: "+
-			"%s", d.At, why),
-			"Check the disk (dmesg, smartctl). With other replicas: delete this partition's folder while the node "+
-				"is down, and it is copied again. Without: restore the file, or let the node start: what is before "+
-				"and behind the damage is served, and reads in it get CORRUPT_MESSAGE. Only what a power cut left "+
-				"in what wasn't synced yet is cut off.")
+		x.add(Error, "data", d.File, fmt.Sprintf("records that were on disk are damaged, from byte %d on: %s", d.At, why),
+			"Check the disk (dmesg, smartctl). "+
+				"With other replicas: delete this partition's folder while the node is down, and it is copied again. "+
+				"Without: restore the file, or let the node start: what is before and behind the damage is served, and reads in it get CORRUPT_MESSAGE. Only what a power cut left in what wasn't synced yet is cut off.")
 	case seglog.DamageEnd:
-		x.add(Error, "data", d.File, why, "Somebody changed the file since the stop, or it was restored in "+
-			"part: restore "+
-			"it.")
+		x.add(Error, "data", d.File, why, "Somebody changed the file since the stop, or it was restored in part: restore it.")
 	case seglog.DamageCheckpoint:
 		x.add(Warning, "data", d.File, "it can't be understood: "+why,
 			"Nothing: the next start makes it again, and takes longer.")
@@ -319,8 +300,7 @@ func (x *examination) damage(d *seglog.Damage, clean bool) {
 		x.add(Warning, "data", d.File, "it can't be an index: "+why,
 			"Delete it while the node is down: it is made again.")
 	case seglog.DamageSnapshot:
-		x.add(Error, "data", d.File, "the snapshot is damaged: "+why, "With other controllers: delete "+
-			"__cluster_metadata-0 while the node is down, and it is fetched again. Without: restore it.")
+		x.add(Error, "data", d.File, "the snapshot is damaged: "+why, "With other controllers: delete __cluster_metadata-0 while the node is down, and it is fetched again. Without: restore it.")
 	}
 }
 
@@ -343,9 +323,7 @@ func (x *examination) quorumState() {
 	}
 	if err != nil {
 		x.add(Error, "data", file, "it can't be understood: "+err.Error(),
-			"Restore it. If that can't be: a voter without it may vote twice in one epoch, so remove the node "+
-				"from the "+
-				"quorum, format it, and add it again.")
+			"Restore it. If that can't be: a voter without it may vote twice in one epoch, so remove the node from the quorum, format it, and add it again.")
 		return
 	}
 	if *s.Version == 0 && *s.Epoch > 0 {

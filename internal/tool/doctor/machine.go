@@ -22,8 +22,7 @@ func (x *examination) limits() {
 		return
 	}
 	if err != nil {
-		x.add(Info, "limits", "RLIMIT_NOFILE", "the limit of open files can't be told: "+err.Error(), "Look "+
-			"at ulimit -n.")
+		x.add(Info, "limits", "RLIMIT_NOFILE", "the limit of open files can't be told: "+err.Error(), "Look at ulimit -n.")
 		return
 	}
 	conns := uint64(spareFiles)
@@ -34,16 +33,13 @@ func (x *examination) limits() {
 	need := uint64(x.logs) + max(uint64(x.logs), conns+baseFiles)
 	x.checked(fmt.Sprintf("open files: %d allowed, %d partitions", n, x.logs),
 		problemAt("limits", "RLIMIT_NOFILE"))
-	do := fmt.Sprintf("Allow at least %d: LimitNOFILE= in the systemd unit, nofile in "+
-		"/etc/security/limits.conf, or "+
-		"--ulimit nofile= of the container.", need)
+	do := fmt.Sprintf("Allow at least %d: LimitNOFILE= in the systemd unit, nofile in /etc/security/limits.conf, or --ulimit nofile= of the container.", need)
 	switch {
 	case n < baseFiles:
 		x.add(Error, "limits", "RLIMIT_NOFILE",
 			fmt.Sprintf("%d open files are allowed, which is too few to run a node", n), do)
 	case n < need:
-		x.add(Warning, "limits", "RLIMIT_NOFILE", fmt.Sprintf("%d open files are allowed; %d partitions and %d "+
-			"connections need up to %d, or else logs are slower and connections are limited",
+		x.add(Warning, "limits", "RLIMIT_NOFILE", fmt.Sprintf("%d open files are allowed; %d partitions and %d connections need up to %d, or else logs are slower and connections are limited",
 			n, x.logs, conns, need), do)
 	}
 }
@@ -55,13 +51,11 @@ func (x *examination) memory() {
 		return
 	}
 	if n := x.cfg.Int64("queued.max.request.bytes"); n > limit/2 {
-		x.add(Warning, "limits", x.file("queued.max.request.bytes"), fmt.Sprintf("requests may take %s, and "+
-			"all memory is %s: there isn't room for both and the rest", size(uint64(n)), size(uint64(limit))),
+		x.add(Warning, "limits", x.file("queued.max.request.bytes"), fmt.Sprintf("requests may take %s, and all memory is %s: there isn't room for both and the rest", size(uint64(n)), size(uint64(limit))),
 			"Remove it, for a quarter of kalda.memory.limit, or set it to at most half of that.")
 	}
 	if n := int64(x.cfg.Int("socket.request.max.bytes")); n > limit/2 {
-		x.add(Warning, "limits", x.file("socket.request.max.bytes"), fmt.Sprintf("it is %s, and requests of "+
-			"more than half of kalda.memory.limit (%s) are refused", size(uint64(n)), size(uint64(limit))),
+		x.add(Warning, "limits", x.file("socket.request.max.bytes"), fmt.Sprintf("it is %s, and requests of more than half of kalda.memory.limit (%s) are refused", size(uint64(n)), size(uint64(limit))),
 			"Raise kalda.memory.limit to twice the largest request, or lower socket.request.max.bytes.")
 	}
 }
@@ -73,15 +67,12 @@ const maxAhead = time.Minute
 func (x *examination) clock() {
 	now := x.host.Now()
 	if now.Year() < 2024 {
-		x.add(Error, "clock", "system clock", "it is "+now.Format(time.DateTime)+" here, which can't be: "+
-			"retention and "+
-			"record timestamps go by it", "Set the clock, and run a time service (chrony, systemd-timesyncd).")
+		x.add(Error, "clock", "system clock", "it is "+now.Format(time.DateTime)+" here, which can't be: retention and record timestamps go by it",
+			"Set the clock, and run a time service (chrony, systemd-timesyncd).")
 	}
 	ok, err := x.host.Synced()
 	if err == nil && !ok {
-		x.add(Info, "clock", "system clock", "the kernel says that no time service keeps the clock (a "+
-			"container may not "+
-			"see it)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
+		x.add(Info, "clock", "system clock", "the kernel says that no time service keeps the clock (a container may not see it)", "Run a time service (chrony, systemd-timesyncd) on the machine.")
 	}
 	// Even the remark counts here: a clock that no service keeps is not known to be right.
 	x.checked("clock", func(f Finding) bool { return f.Check == "clock" })
@@ -90,9 +81,7 @@ func (x *examination) clock() {
 // ahead tells of a file from the future.
 func (x *examination) ahead(file string, t time.Time) {
 	if d := t.Sub(x.host.Now()); d > maxAhead {
-		x.add(Warning, "clock", file, fmt.Sprintf("the newest file was written %s from now: the clock went "+
-			"back, or this "+
-			"machine's differs from the file server's", d.Round(time.Second)),
+		x.add(Warning, "clock", file, fmt.Sprintf("the newest file was written %s from now: the clock went back, or this machine's differs from the file server's", d.Round(time.Second)),
 			"Set the clock right before the node starts: retention by time goes by it.")
 	}
 }
@@ -151,9 +140,7 @@ func (x *examination) space(dir string, v *Volume) {
 	const do = "Make room, or shorten retention (log.retention.bytes, log.retention.hours)."
 	switch {
 	case v.ReadOnly:
-		x.add(Error, "disk", dir, "the file system is mounted read-only", "Mount it writable; look at dmesg "+
-			"for why it "+
-			"isn't: a disk error does that.")
+		x.add(Error, "disk", dir, "the file system is mounted read-only", "Mount it writable; look at dmesg for why it isn't: a disk error does that.")
 	case v.Free < noneFree:
 		x.add(Error, "disk", dir, size(v.Free)+" are free: the disk is as good as full", do)
 	case v.Free < leastFree || v.Free < v.Total/leastShare:
@@ -168,16 +155,12 @@ func (x *examination) space(dir string, v *Volume) {
 func (x *examination) kind(dir string, v *Volume) {
 	switch v.Kind {
 	case "nfs", "smb", "ceph", "9p", "afs", "lustre", "gfs2", "ocfs2", "fuse":
-		x.add(Warning, "disk", dir, "it is on a network file system ("+v.Kind+"): locks, syncs and renames "+
-			"may not hold "+
-			"what they promise, and every write waits for the network", "Use a local disk.")
+		x.add(Warning, "disk", dir, "it is on a network file system ("+v.Kind+"): locks, syncs and renames may not hold what they promise, and every write waits for the network", "Use a local disk.")
 	case "tmpfs", "ramfs":
-		x.add(Warning, "disk", dir, "it is in memory ("+v.Kind+"): all of it is gone after a restart of the "+
-			"machine",
+		x.add(Warning, "disk", dir, "it is in memory ("+v.Kind+"): all of it is gone after a restart of the machine",
 			"Use a disk, unless that is meant.")
 	case "overlay":
-		x.add(Warning, "disk", dir, "it is in a container's own layer (overlay): it is slow and goes with the "+
-			"container",
+		x.add(Warning, "disk", dir, "it is in a container's own layer (overlay): it is slow and goes with the container",
 			"Mount a volume there.")
 	}
 }

@@ -117,20 +117,15 @@ func remote(addr string) bool {
 func (x *examination) ownName(ctx context.Context) {
 	name, err := x.host.Hostname()
 	if err != nil {
-		x.add(Warning, "names", "hostname", "this machine's name can't be told: "+err.Error(), "Set "+
-			"advertised.listeners.")
+		x.add(Warning, "names", "hostname", "this machine's name can't be told: "+err.Error(), "Set advertised.listeners.")
 		return
 	}
 	addrs, err := x.host.Lookup(ctx, name)
 	if err != nil || len(addrs) == 0 {
-		x.once(x.unlessAlone(Error), "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so "+
-			"this "+
-			"machine's name is registered, and %s doesn't resolve", name),
+		x.once(x.unlessAlone(Error), "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so this machine's name is registered, and %s doesn't resolve", name),
 			"Set advertised.listeners to what clients and other nodes reach this one by.")
 	} else if !slices.ContainsFunc(addrs, remote) && !x.alone() {
-		x.once(Warning, "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so this "+
-			"machine's name "+
-			"is registered, and %s is %s here", name, strings.Join(addrs, ", ")),
+		x.once(Warning, "names", "hostname", fmt.Sprintf("advertised.listeners names no host, so this machine's name is registered, and %s is %s here", name, strings.Join(addrs, ", ")),
 			"Set advertised.listeners to what clients and other nodes reach this one by.")
 	}
 }
@@ -170,11 +165,8 @@ func (x *examination) bind(key, name, addr string) {
 		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: the port is taken", name, addr),
 			"Find who has it (ss -ltnp), stop it, or choose another port.")
 	case errors.Is(err, platform.ErrAddrNotAvail):
-		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: no interface of this machine "+
-			"has that "+
-			"address", name, addr), "Listen on 0.0.0.0 or on an address of this machine; tell clients another "+
-			"one with "+
-			"advertised.listeners.")
+		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: no interface of this machine has that address", name, addr),
+			"Listen on 0.0.0.0 or on an address of this machine; tell clients another one with advertised.listeners.")
 	case errors.Is(err, syscall.EACCES):
 		x.add(Error, "ports", x.file(key), fmt.Sprintf("%s can't listen on %s: not allowed", name, addr),
 			"Choose a port from 1024 up, or grant CAP_NET_BIND_SERVICE.")

@@ -46,8 +46,8 @@ func (x *examination) controllers(ctx context.Context) {
 	switch {
 	case len(leaders) > 1:
 		x.add(Error, "quorum", few(addrs), fmt.Sprintf("the controllers name different leaders: %v", leaders),
-			"If this lasts, they are separate clusters. Only one node may be formatted with --standalone, and "+
-				"all need the same controller.quorum.voters.")
+			"If this lasts, they are separate clusters. "+
+				"Only one node may be formatted with --standalone, and all need the same controller.quorum.voters.")
 	case len(leaders) == 0 && (answered || len(x.busy) > 0 && (len(addrs) > 0 || len(voters) > 1)):
 		x.reportNoLeader(addrs, voters)
 	}
@@ -220,8 +220,7 @@ func (x *examination) checkStaticVotersAreSet(file string) {
 	switch {
 	case !x.cfg.Controller || len(x.cfg.Voters) > 0 || len(x.recordedVoters()) > 0:
 	case x.cfg.AsksItself():
-		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers is this node itself: "+
-			"nobody may vote, and the node doesn't start", x.cfg.NameVoter(x.o.File))
+		x.add(Error, "data", file, what+", and controller.quorum.bootstrap.servers is this node itself: nobody may vote, and the node doesn't start", x.cfg.NameVoter(x.o.File))
 	default:
 		x.add(Warning, "data", file, what+": this controller has no vote",
 			"Set that key again. Remove it only after `kalda features upgrade --feature kraft.version=1`.")

@@ -64,8 +64,7 @@ func decoderClass(class string) (func([]byte) ([]byte, error), error) {
 	case "IntegerDecoder":
 		return number(4), nil
 	}
-	return nil, fmt.Errorf("java.lang.RuntimeException: Failed to load decoder class\nCaused by: "+
-		"java.lang.ClassNotFoundException: %s", class)
+	return nil, fmt.Errorf("java.lang.RuntimeException: Failed to load decoder class\nCaused by: java.lang.ClassNotFoundException: %s", class)
 }
 
 func decodeOffsets(rec *batch.Record, offset int64) (key, payload []byte, err error) {
@@ -85,9 +84,7 @@ func decodeTyped(rec *batch.Record, offset int64, types []string, special layout
 	err error,
 ) {
 	if len(rec.Key) < 2 {
-		return nil, nil, fmt.Errorf("java.lang.RuntimeException: Failed to decode message at offset %d using "+
-			"offset "+
-			"topic decoder (message had a missing key)", offset)
+		return nil, nil, fmt.Errorf("java.lang.RuntimeException: Failed to decode message at offset %d using offset topic decoder (message had a missing key)", offset)
 	}
 	typ := int(int16(binary.BigEndian.Uint16(rec.Key)))
 	if typ < 0 || typ >= len(types) || types[typ] == "" {
@@ -139,8 +136,7 @@ func framed(b []byte) (typ, version int, rest []byte, err error) {
 			return 0, 0, nil, fmt.Errorf("Error while reading the frame: %w", layout.ErrShort)
 		}
 		if i == 0 && v != 1 {
-			return 0, 0, nil, fmt.Errorf("Could not deserialize metadata record due to unknown frame version %d(only "+
-				"frame version 1 is supported)", v)
+			return 0, 0, nil, fmt.Errorf("Could not deserialize metadata record due to unknown frame version %d(only frame version 1 is supported)", v)
 		}
 		head[i], b = v, b[n:]
 	}

@@ -16,11 +16,8 @@ import (
 )
 
 func dumpSpec() *opt.Spec {
-	return &opt.Spec{About: "This tool helps to parse a log file and dump its contents to the console, " +
-		"useful for " +
-		"debugging a seemingly corrupt log segment.", Flags: []opt.Flag{
-		{Name: "files", Arity: opt.Required, Arg: "file,...", Help: "REQUIRED: segments, indexes, snapshots to " +
-			"dump."},
+	return &opt.Spec{About: "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt log segment.", Flags: []opt.Flag{
+		{Name: "files", Arity: opt.Required, Arg: "file,...", Help: "REQUIRED: segments, indexes, snapshots to dump."},
 		{Name: "print-data-log", Help: "Print keys and values; any decoder implies it."},
 		{Name: "deep-iteration", Help: "Go through the records of each batch; --print-data-log implies it."},
 		{Name: "verify-index-only", Help: "Check indexes against their segments without printing them."},

@@ -54,9 +54,7 @@ func (d *dump) sane(file string, data []byte, width int, base int64) error {
 		}
 	}
 	if !whole || last < base {
-		return fmt.Errorf("org.apache.kafka.storage.internals.log.CorruptIndexException: Index file %s is "+
-			"corrupt, "+
-			"found %d bytes which is neither positive nor a multiple of %d.", file, len(data), width)
+		return fmt.Errorf("org.apache.kafka.storage.internals.log.CorruptIndexException: Index file %s is corrupt, found %d bytes which is neither positive nor a multiple of %d.", file, len(data), width)
 	}
 	fmt.Fprintf(d.out, "%s passed sanity check.\n", file)
 	return nil
@@ -83,8 +81,7 @@ func (d *dump) offsetIndex(file string) error {
 			return nil // not written yet: files are made at their full length
 		}
 		if pos > x.seg.size {
-			return fmt.Errorf("java.lang.IllegalArgumentException: Slice from position %d exceeds end position of "+
-				"FileRecords(size=%d, file=%s, start=0, end=2147483647)", pos, x.seg.size,
+			return fmt.Errorf("java.lang.IllegalArgumentException: Slice from position %d exceeds end position of FileRecords(size=%d, file=%s, start=0, end=2147483647)", pos, x.seg.size,
 				strings.TrimSuffix(x.path, ".index")+".log")
 		}
 		v, err := x.seg.at(pos)
@@ -249,8 +246,7 @@ func (d *dump) producers(file string) error {
 		if p.TxnFirstOffset >= 0 {
 			first = fmt.Sprintf("OptionalLong[%d]", p.TxnFirstOffset)
 		}
-		fmt.Fprintf(d.out, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %s "+
-			"lastTimestamp: %d", p.ID, p.Epoch, p.CoordinatorEpoch, first, p.Timestamp)
+		fmt.Fprintf(d.out, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %s lastTimestamp: %d", p.ID, p.Epoch, p.CoordinatorEpoch, first, p.Timestamp)
 		if last := p.LastSequence; last >= 0 {
 			fmt.Fprintf(d.out, " firstSequence: %d lastSequence: %d lastOffset: %d offsetDelta: %d timestamp: %d",
 				sequence(last, -p.OffsetDelta), last, p.LastOffset, p.OffsetDelta, p.Timestamp)

@@ -93,9 +93,7 @@ func (r *remoteRecord) show(typ int) string {
 	for _, e := range r.SegmentLeaderEpochs {
 		epochs = append(epochs, fmt.Sprintf("%d=%d", e.LeaderEpoch, e.Offset))
 	}
-	return fmt.Sprintf("{%s, startOffset=%d, endOffset=%d, brokerId=%d, maxTimestampMs=%d, "+
-		"eventTimestampMs=%d, "+
-		"segmentLeaderEpochs={%s}, segmentSizeInBytes=%d, customMetadata=%s, state=%s, txnIdxEmpty=%t}", id,
+	return fmt.Sprintf("{%s, startOffset=%d, endOffset=%d, brokerId=%d, maxTimestampMs=%d, eventTimestampMs=%d, segmentLeaderEpochs={%s}, segmentSizeInBytes=%d, customMetadata=%s, state=%s, txnIdxEmpty=%t}", id,
 		r.StartOffset, r.EndOffset, r.BrokerID, r.MaxTimestampMs, r.EventTimestampMs, strings.Join(epochs, ", "),
 		r.SegmentSizeInBytes, custom, state, r.TxnIndexEmpty)
 }

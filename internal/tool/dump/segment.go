@@ -47,9 +47,7 @@ func (s *segmentFile) at(pos int64) (batch.View, error) {
 	}
 	size := int64(int32(binary.BigEndian.Uint32(s.head[8:]))) + batch.LogOverhead
 	if size < 14+batch.LogOverhead {
-		return nil, fmt.Errorf("org.apache.kafka.common.errors.CorruptRecordException: Found record size %d "+
-			"smaller "+
-			"than minimum record overhead (14) in file %s.", size-batch.LogOverhead, s.f.Name())
+		return nil, fmt.Errorf("org.apache.kafka.common.errors.CorruptRecordException: Found record size %d smaller than minimum record overhead (14) in file %s.", size-batch.LogOverhead, s.f.Name())
 	}
 	if size > s.size-pos {
 		return nil, io.EOF
@@ -147,10 +145,7 @@ func (d *dump) batch(v batch.View, pos int64) {
 	if v.BaseSequence() >= 0 {
 		last = sequence(v.BaseSequence(), v.LastOffsetDelta())
 	}
-	fmt.Fprintf(d.out, "baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d "+
-		"producerId: %d "+
-		"producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %t isControl: %t deleteHorizonMs: %s "+
-		"position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
+	fmt.Fprintf(d.out, "baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %t isControl: %t deleteHorizonMs: %s position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
 		v.BaseOffset(), v.LastOffset(), v.Count(), v.BaseSequence(), last, v.ProducerID(), v.ProducerEpoch(),
 		v.LeaderEpoch(), v.Transactional(), v.Control(), horizon, pos, timestampName(v), v.MaxTimestamp(), v.Size(),
 		v.Magic(), codecName(v.Codec()), v.CRC(), v.CRC() == v.Checksum())
@@ -240,8 +235,8 @@ func (d *dump) payload(rec *batch.Record, offset int64, prefix string) error {
 // control prints what a control record says.
 func (d *dump) control(rec *batch.Record) error {
 	if len(rec.Key) < 4 {
-		return fmt.Errorf("org.apache.kafka.common.InvalidRecordException: Invalid value size found for control "+
-			"record key. Must have at least 4 bytes, but found only %d", len(rec.Key))
+		return fmt.Errorf("org.apache.kafka.common.InvalidRecordException: Invalid value size found for control record key. "+
+			"Must have at least 4 bytes, but found only %d", len(rec.Key))
 	}
 	typ := int16(binary.BigEndian.Uint16(rec.Key[2:]))
 	switch typ {

@@ -55,8 +55,7 @@ func groupsSpecOf(kind string, without ...string) *opt.Spec {
 		{Name: "execute", Help: resets + "do it; nothing changes without."},
 		{Name: "export", Help: resets + "print the plan as CSV."},
 		opt.Value("to-offset", "offset", resets+"to this offset."),
-		opt.Value("to-datetime", "datetime", resets+"to the first record since YYYY-MM-DDThh:mm:ss.sss, with or "+
-			"without a zone."),
+		opt.Value("to-datetime", "datetime", resets+"to the first record since YYYY-MM-DDThh:mm:ss.sss, with or without a zone."),
 		opt.Value("by-duration", "PnDTnHnMnS", resets+"to the first record since so long ago."),
 		{Name: "to-earliest", Help: resets + "to the oldest record."},
 		{Name: "to-latest", Help: resets + "to the end."},
@@ -163,11 +162,9 @@ func (g *groupsRun) run(ctx context.Context) (call string, err error) {
 	return "deleteConsumerGroupOffsets", g.deleteOffsets(ctx)
 }
 
-const executeWarning = "WARN: No action will be performed as the --execute option is missing. In version " +
-	"5.0, this " +
-	"command will require either --dry-run or --execute to be specified. You should add the --dry-run option " +
-	"explicitly if you are scripting this command and want to keep the current default behavior without " +
-	"prompting."
+const executeWarning = "WARN: No action will be performed as the --execute option is missing. " +
+	"In version 5.0, this command will require either --dry-run or --execute to be specified. " +
+	"You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting."
 
 // scenarios are the ways to reset; Apache names them in this order.
 func scenarios() []string {
@@ -211,8 +208,7 @@ func checkGroups(env *cli.Env, o *opt.Options) error {
 	}
 	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets", "validate-regex") == 0 {
 		return cli.Usagef(
-			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, " +
-				"--delete-offsets, --validate-regex")
+			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets, --validate-regex")
 	}
 	if !o.Has("validate-regex") {
 		if err := o.Need("bootstrap-server"); err != nil {

@@ -25,8 +25,7 @@ func ListAllGroups(env *cli.Env, args []string) int {
 		},
 		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Properties for the admin client."},
 		{Name: "list", Help: "List the groups."},
-		{Name: "group-type", Arity: opt.Required, Arg: "type", Help: "Only classic, consumer, share or streams " +
-			"groups."},
+		{Name: "group-type", Arity: opt.Required, Arg: "type", Help: "Only classic, consumer, share or streams groups."},
 		{Name: "protocol", Arity: opt.Required, Arg: "protocol", Help: "Only groups of that protocol type."},
 		{Name: "consumer", Help: "Only consumer groups, classic and simple ones too."},
 		{Name: "share", Help: "Only share groups."},

@@ -139,8 +139,7 @@ func (g *groupsRun) partitionsOf(ctx context.Context, words []string) (kclient.T
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.ParseInt(text, 10, 32)
 			if err != nil {
-				return nil, fmt.Errorf("Invalid topic arg '%s', expected either a topic name or a comma separated list "+
-					"of partitions", word)
+				return nil, fmt.Errorf("Invalid topic arg '%s', expected either a topic name or a comma separated list of partitions", word)
 			}
 			scope[topic] = append(scope[topic], int32(n))
 		}
@@ -225,12 +224,10 @@ func (g *groupsRun) listOffsets(ctx context.Context, scope kclient.TopicPartitio
 func (g *groupsRun) clamp(t string, p int32, offset int64, b bound) int64 {
 	switch {
 	case offset > b.end:
-		fmt.Fprintf(g.Err, "WARN New offset (%d) is higher than latest offset for topic partition %s-%d. "+
-			"Value will be set to %d\n", offset, t, p, b.end)
+		fmt.Fprintf(g.Err, "WARN New offset (%d) is higher than latest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, b.end)
 		return b.end
 	case offset < b.start:
-		fmt.Fprintf(g.Err, "WARN New offset (%d) is lower than earliest offset for topic partition %s-%d. "+
-			"Value will be set to %d\n", offset, t, p, b.start)
+		fmt.Fprintf(g.Err, "WARN New offset (%d) is lower than earliest offset for topic partition %s-%d. Value will be set to %d\n", offset, t, p, b.start)
 		return b.start
 	}
 	return offset
@@ -321,8 +318,7 @@ func (g *groupsRun) instant() (int64, error) {
 // parseDatetime reads YYYY-MM-DDThh:mm:ss.sss; without a zone it is UTC.
 func parseDatetime(text string) (int64, error) {
 	if !strings.Contains(text, "T") {
-		return 0, errors.New("java.text.ParseException: Error parsing timestamp. " +
-			"It does not contain a 'T' according to ISO8601 format")
+		return 0, errors.New("java.text.ParseException: Error parsing timestamp. It does not contain a 'T' according to ISO8601 format")
 	}
 	for _, layout := range []string{
 		"2006-01-02T15:04:05.000", "2006-01-02T15:04:05.000Z07:00",

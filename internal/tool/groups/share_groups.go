@@ -49,8 +49,7 @@ func checkShareGroups(_ *cli.Env, o *opt.Options) error {
 	}
 	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets") == 0 {
 		return cli.Usagef(
-			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, " +
-				"--delete-offsets.")
+			"Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets.")
 	}
 	err := cli.AsUsage(o.Need("bootstrap-server"))
 	if err == nil {

@@ -42,8 +42,7 @@ func (g *streamsRun) topicsToDelete(v *streamsView) []string {
 		return slices.DeleteFunc(own, func(topic string) bool { return !slices.Contains(named, topic) })
 	}
 	for _, topic := range others {
-		groupError(g.Env, "The internal topic '%s' is not inferred as internal and thus will not be deleted "+
-			"with the group '%s'.", topic, v.Group)
+		groupError(g.Env, "The internal topic '%s' is not inferred as internal and thus will not be deleted with the group '%s'.", topic, v.Group)
 	}
 	return own
 }
@@ -93,8 +92,7 @@ func (g *streamsRun) delete(ctx context.Context) error {
 		for _, topic := range failed {
 			fmt.Fprintf(g.Out, "Failed to delete internal topic: %s\n", topic)
 		}
-		topicFailures = append(topicFailures, fmt.Sprintf("* Internal topics of the streams group '%s' could not "+
-			"be deleted due to: %s", id, java.Throwable(err, "deleteTopics")))
+		topicFailures = append(topicFailures, fmt.Sprintf("* Internal topics of the streams group '%s' could not be deleted due to: %s", id, java.Throwable(err, "deleteTopics")))
 	}
 	g.showDeletion(groups, ".")
 	if len(topicFailures) > 0 {
@@ -111,8 +109,7 @@ func (g *streamsRun) delete(ctx context.Context) error {
 func (g *streamsRun) deleteIfEmpty(ctx context.Context, id, state string) (topics []string, _ error) {
 	switch state {
 	case "":
-		return nil, fmt.Errorf("java.lang.IllegalArgumentException: Group '%s' does not exist or is not a "+
-			"streams group.", id)
+		return nil, fmt.Errorf("java.lang.IllegalArgumentException: Group '%s' does not exist or is not a streams group.", id)
 	case "Empty":
 	default:
 		message := "Streams group '" + id + "' is not EMPTY."

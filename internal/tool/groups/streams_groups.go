@@ -74,8 +74,7 @@ func checkStreamsGroups(_ *cli.Env, o *opt.Options) error {
 		return cli.AsUsage(err)
 	}
 	if o.Count("list", "describe", "delete", "reset-offsets", "delete-offsets") != 1 {
-		return cli.Usagef("Command must include exactly one action: --list, --describe, --delete, " +
-			"--reset-offsets, or --delete-offsets.")
+		return cli.Usagef("Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.")
 	}
 	if o.Has("reset-offsets") {
 		if !o.Has("input-topic", "all-input-topics", "from-file") {
@@ -92,8 +91,7 @@ func checkStreamsAction(o *opt.Options) error {
 	hasGroups, hasTopics := o.Has("group", "all-groups"), o.Has("input-topic", "all-input-topics")
 	switch {
 	case o.Has("describe") && hasGroups && o.Count("members", "offsets", "state", "topology") > 1:
-		return cli.Usagef("Option [describe] takes at most one of these options: [members], [offsets], [state], " +
-			"[topology]")
+		return cli.Usagef("Option [describe] takes at most one of these options: [members], [offsets], [state], [topology]")
 	case o.Has("describe"):
 		return checkDescribe(o)
 	case o.Has("delete") && !hasGroups:
@@ -101,8 +99,7 @@ func checkStreamsAction(o *opt.Options) error {
 	case o.Has("delete") && hasTopics:
 		return cli.Usagef("Kafka Streams does not support topic-specific offset deletion from a streams group.")
 	case o.Has("delete-offsets") && (!o.Has("group") || !hasTopics):
-		return cli.Usagef("Option [delete-offsets] takes the [group] and one of these options: " +
-			"[all-input-topics], [input-topic]")
+		return cli.Usagef("Option [delete-offsets] takes the [group] and one of these options: [all-input-topics], [input-topic]")
 	case o.Has("delete-offsets") && len(o.All("group")) > 1:
 		return cli.Usagef("Option [delete-offsets] supports only one [group] at a time, but found: [%s]",
 			strings.Join(o.All("group"), ", "))

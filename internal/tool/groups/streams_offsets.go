@@ -92,8 +92,7 @@ func (g *streamsRun) checkNamedTopics(views map[string]*streamsView) error {
 	}
 	for _, topic := range g.All("delete-internal-topic") {
 		if !slices.Contains(all, topic) {
-			return fmt.Errorf("'%s' is not an internal topic of the group, so nothing was changed. "+
-				"Its internal topics are %s.", topic, sortedList(all))
+			return fmt.Errorf("'%s' is not an internal topic of the group, so nothing was changed. Its internal topics are %s.", topic, sortedList(all))
 		}
 	}
 	return nil

@@ -25,10 +25,9 @@ import (
 
 func streamsResetSpec() *opt.Spec {
 	return &opt.Spec{
-		About: "This tool has a stopped Kafka Streams application start anew: it moves the offsets of its input " +
-			"topics, back to the oldest record unless told otherwise, and deletes its internal topics. Output " +
-			"topics stay. Local state stays too: call KafkaStreams#cleanUp() in every instance, or delete its " +
-			"state directory, or results will be wrong. What --dry-run shows can't be undone once it is done.",
+		About: "This tool has a stopped Kafka Streams application start anew: it moves the offsets of its input topics, back to the oldest record unless told otherwise, and deletes its internal topics. Output topics stay. " +
+			"Local state stays too: call KafkaStreams#cleanUp() in every instance, or delete its state directory, or results will be wrong. " +
+			"What --dry-run shows can't be undone once it is done.",
 		Flags: []opt.Flag{
 			opt.Value("application-id", "id", "REQUIRED: the application.id."),
 			{
@@ -48,8 +47,7 @@ func streamsResetSpec() *opt.Spec {
 			opt.Value("shift-by", "number", "Move offsets by so many records, back if negative."),
 			opt.Value("config-file", "file", "The old name of --command-config."),
 			opt.Value("command-config", "file", "Properties for the clients."),
-			{Name: "force", Help: "Remove the group's members first: of an application that is stopped, but whose " +
-				"session time-out is long."},
+			{Name: "force", Help: "Remove the group's members first: of an application that is stopped, but whose session time-out is long."},
 			{Name: "dry-run", Help: "Only show what would be done."},
 		},
 	}
@@ -147,8 +145,7 @@ func (s *streamsReset) run(ctx context.Context) (code int, err error) {
 	}
 	s.topics = listed.Names()
 	if s.Has("dry-run") {
-		fmt.Fprintln(s.Out, "----Dry run displays the actions which will be performed when running Streams Reset "+
-			"Tool----")
+		fmt.Fprintln(s.Out, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
 	code, err = s.moveOffsets(ctx)
 	if err != nil {
@@ -174,9 +171,9 @@ func (s *streamsReset) alone(ctx context.Context) error {
 			for i := range views[0].members {
 				members = append(members, views[0].members[i].String())
 			}
-			return fmt.Errorf("java.lang.IllegalStateException: Consumer group '%s' is still active and has "+
-				"following members: %s. Make sure to stop all running application instances before running the reset "+
-				"tool. You can use option '--force' to remove active members from the group.", s.group,
+			return fmt.Errorf("java.lang.IllegalStateException: Consumer group '%s' is still active and has following members: %s. "+
+				"Make sure to stop all running application instances before running the reset tool. "+
+				"You can use option '--force' to remove active members from the group.", s.group,
 				javaList(members))
 		}
 		fmt.Fprintln(s.Out, "Force deleting all active members in the group: "+s.group)
@@ -205,8 +202,7 @@ func (m *memberView) String() string {
 	if m.hasTarget {
 		target, epoch, upgraded = "Optional["+set(m.target)+"]", m.epoch, strconv.FormatBool(m.upgraded)
 	}
-	return fmt.Sprintf("(memberId=%s, groupInstanceId=%s, rackId=null, clientId=%s, host=%s, assignment=%s, "+
-		"targetAssignment=%s, memberEpoch=%s, upgraded=%s)", m.id, instance, m.client, m.host, set(m.assigned),
+	return fmt.Sprintf("(memberId=%s, groupInstanceId=%s, rackId=null, clientId=%s, host=%s, assignment=%s, targetAssignment=%s, memberEpoch=%s, upgraded=%s)", m.id, instance, m.client, m.host, set(m.assigned),
 		target, epoch, upgraded)
 }
 
@@ -386,8 +382,7 @@ func (s *streamsReset) timed(ctx context.Context, scope kclient.TopicPartitions)
 		if offset, ok := found[t][p]; ok {
 			return offset, nil
 		}
-		fmt.Fprintf(s.Out, "Partition %d from topic %s is empty, without a committed record. Falling back to "+
-			"latest known offset.\n", p, t)
+		fmt.Fprintf(s.Out, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", p, t)
 		return b.end, nil
 	}, err
 }
@@ -462,9 +457,9 @@ func (s *streamsReset) deleteInternal(ctx context.Context) error {
 	if named := listOf(s.Options, "internal-topics"); len(named) > 0 {
 		for _, t := range named {
 			if !slices.Contains(own, t) {
-				return errors.New("java.lang.IllegalArgumentException: Invalid topic specified in the " +
-					"--internal-topics option. Ensure that the topics specified are all internal topics. Do a dry run " +
-					"without the --internal-topics option to see the list of all internal topics that can be deleted.")
+				return errors.New("java.lang.IllegalArgumentException: Invalid topic specified in the --internal-topics option. " +
+					"Ensure that the topics specified are all internal topics. " +
+					"Do a dry run without the --internal-topics option to see the list of all internal topics that can be deleted.")
 			}
 		}
 		how, gone = "specified", named

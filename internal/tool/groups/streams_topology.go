@@ -33,8 +33,7 @@ func (g *streamsRun) showTopology(v *streamsView) error {
 	case v.TopologyDescriptionStatus == descriptionNotStored:
 		groupError(g.Env, "No topology description is stored for streams group '%s'.", v.Group)
 	case v.TopologyDescriptionStatus == descriptionFailed:
-		groupError(g.Env, "The broker failed to fetch the topology description for streams group '%s'. "+
-			"See the broker logs for details.", v.Group)
+		groupError(g.Env, "The broker failed to fetch the topology description for streams group '%s'. See the broker logs for details.", v.Group)
 	default:
 		groupError(g.Env, "No topology description is available for streams group '%s' (status: NOT_REQUESTED).",
 			v.Group)

@@ -53,8 +53,7 @@ func migrateACLs(ctx context.Context, env *cli.Env, o *opt.Options) error {
 		return err
 	}
 	if !security.Authenticates() {
-		return errors.New("this tool needs a ZooKeeper identity: name a JAAS file with a Client section in " +
-			"KAFKA_OPTS (-Djava.security.auth.login.config), or a key store in --zk-tls-config-file")
+		return errors.New("this tool needs a ZooKeeper identity: name a JAAS file with a Client section in KAFKA_OPTS (-Djava.security.auth.login.config), or a key store in --zk-tls-config-file")
 	}
 	connecting, cancel := context.WithTimeout(ctx, time.Duration(connectMs)*time.Millisecond)
 	defer cancel()

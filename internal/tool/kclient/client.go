@@ -121,8 +121,7 @@ func awaitServer(env *cli.Env, s *settings, client *kgo.Client, wantBroker bool)
 		client.Close()
 	}
 	if err == nil && wantBroker && !serves(served, kmsg.Metadata.Int16()) { // Controllers lack that API.
-		fmt.Fprintln(env.Err, "WARN The remote node is not a BROKER: the bootstrap server is a controller's "+
-			"listener. Use a broker's port.")
+		fmt.Fprintln(env.Err, "WARN The remote node is not a BROKER: the bootstrap server is a controller's listener. Use a broker's port.")
 	}
 	return err
 }
@@ -145,8 +144,7 @@ func retry(ctx context.Context, env *cli.Env, s *settings, call func(context.Con
 			return err
 		}
 		if isClosed(err) && !warned {
-			fmt.Fprintln(env.Err, "WARN The server closes connections at once. It may be about to start, or want "+
-				"TLS or SASL: see security.protocol.")
+			fmt.Fprintln(env.Err, "WARN The server closes connections at once. It may be about to start, or want TLS or SASL: see security.protocol.")
 			warned = true
 		}
 		if env.NoWait && isUnreachable(err) {
@@ -261,13 +259,12 @@ func (d *connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, con
 		return
 	}
 	if _, unknown := errors.AsType[*net.DNSError](err); unknown && id >= 0 {
-		fmt.Fprintf(d.env.Err, "WARN Error connecting to node %s (id: %d): java.net.UnknownHostException: %s. The "+
-			"broker says that clients reach it there: see its advertised.listeners.\n", addr, id, b.Host)
+		fmt.Fprintf(d.env.Err, "WARN Error connecting to node %s (id: %d): java.net.UnknownHostException: %s. "+
+			"The broker says that clients reach it there: see its advertised.listeners.\n", addr, id, b.Host)
 		return
 	}
 	// The cause follows Apache's sentences, which scripts look for.
-	fmt.Fprintf(d.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be "+
-		"available.%s\n", id, addr, cause)
+	fmt.Fprintf(d.env.Err, "WARN Connection to node %d (%s) could not be established. Node may not be available.%s\n", id, addr, cause)
 }
 
 // Controller is asked only what it serves: else it closes the connection. The client sees to that with

@@ -219,8 +219,8 @@ func partitionerClass(v string) string {
 func resetPolicy(v string) string {
 	_, timed := lookback(v)
 	return unless(timed || v == "earliest" || v == "latest" || v == "none",
-		"Invalid value `"+v+"` for configuration auto.offset.reset. The value must be either 'earliest', "+
-			"'latest', 'none' or of the format 'by_duration:<PnDTnHnMn.nS.>'.")
+		"Invalid value `"+v+"` for configuration auto.offset.reset. "+
+			"The value must be either 'earliest', 'latest', 'none' or of the format 'by_duration:<PnDTnHnMn.nS.>'.")
 }
 
 // lookback parses a reset policy of the form by_duration:PT1H (KIP-1106).

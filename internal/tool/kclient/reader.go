@@ -39,8 +39,7 @@ func (p Props) CheckForShareGroup() error {
 		"group.protocol", "group.remote.assignor",
 	} {
 		if _, set := p[key]; set {
-			return fmt.Errorf("org.apache.kafka.common.config.ConfigException: %s cannot be set when using a "+
-				"share group.", key)
+			return fmt.Errorf("org.apache.kafka.common.config.ConfigException: %s cannot be set when using a share group.", key)
 		}
 	}
 	return nil
@@ -138,8 +137,7 @@ func (r *Reader) handleFetchError(topic string, partition int32, err error) erro
 	_, truncated := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange) && !truncated:
-		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset "+
-			"with no reset policy for partitions: [%s-%d]", topic, partition)
+		return fmt.Errorf("org.apache.kafka.clients.consumer.NoOffsetForPartitionException: Undefined offset with no reset policy for partitions: [%s-%d]", topic, partition)
 	case errors.Is(err, kerr.UnknownTopicID) && topic != "" && r.sub.Partitions == nil:
 		// franz-go does not follow a topic that was deleted and created again.
 		r.positions.removeTopic(topic)

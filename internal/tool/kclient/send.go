@@ -206,15 +206,13 @@ func (s *Sender) javaError(r *kgo.Record, err error) error {
 		return as(kerr.RequestTimedOut, "Topic %s not present in metadata after %d ms.", r.Topic,
 			s.maxBlock.Milliseconds())
 	case errors.Is(err, context.Canceled):
-		return fmt.Errorf("org.apache.kafka.clients.producer.BufferExhaustedException: Failed to allocate %d "+
-			"bytes within the configured max blocking time %d ms.", sizeOf(r), s.maxBlock.Milliseconds())
+		return fmt.Errorf("org.apache.kafka.clients.producer.BufferExhaustedException: Failed to allocate %d bytes within the configured max blocking time %d ms.", sizeOf(r), s.maxBlock.Milliseconds())
 	}
 	return err
 }
 
 func tooLarge(size int64, limit string) error {
-	return fmt.Errorf("org.apache.kafka.common.errors.RecordTooLargeException: The message is %d bytes when "+
-		"serialized which is larger than %s configuration.", size, limit)
+	return fmt.Errorf("org.apache.kafka.common.errors.RecordTooLargeException: The message is %d bytes when serialized which is larger than %s configuration.", size, limit)
 }
 
 // ThrottleDelay is the pause after a record that keeps the rate at perSecond. A negative rate is unlimited.

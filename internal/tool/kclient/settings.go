@@ -83,8 +83,7 @@ func (s *settings) deriveIdempotence() error {
 	}
 	conflict := cmp.Or(
 		unless(s.number("retries") > 0, "Must set retries to non-zero when using the idempotent producer."),
-		unless(s.values["acks"] == "-1", "Must set acks to all in order to use the idempotent producer. "+
-			"Otherwise we cannot guarantee idempotence."))
+		unless(s.values["acks"] == "-1", "Must set acks to all in order to use the idempotent producer. Otherwise we cannot guarantee idempotence."))
 	switch inFlight := s.number("max.in.flight.requests.per.connection"); {
 	case !s.enabled("enable.idempotence"):
 	case conflict != "" && s.isSet("enable.idempotence"):
@@ -92,8 +91,7 @@ func (s *settings) deriveIdempotence() error {
 	case conflict != "":
 		s.values["enable.idempotence"] = "false"
 	case inFlight > 5:
-		return configError("To use the idempotent producer, max.in.flight.requests.per.connection must be set "+
-			"to at most 5. Current value is %d.", inFlight)
+		return configError("To use the idempotent producer, max.in.flight.requests.per.connection must be set to at most 5. Current value is %d.", inFlight)
 	}
 	if s.isSet("transactional.id") && !s.enabled("enable.idempotence") {
 		return configError("Cannot set a transactional.id without also enabling idempotence.")

@@ -17,16 +17,12 @@ func describePartition(p *meta.Partition) entry {
 	if p.Recovering {
 		state = "RECOVERING"
 	}
-	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, "+
-		"addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, "+
-		"partitionEpoch=%d)", list(p.Replicas), list(p.Dirs), list(p.ISR), list(p.Removing), list(p.Adding),
+	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)", list(p.Replicas), list(p.Dirs), list(p.ISR), list(p.Removing), list(p.Adding),
 		list(p.ELR), list(p.LastELR), p.Leader, state, p.LeaderEpoch, p.PartitionEpoch))
 }
 
 func describeBroker(b *meta.Broker) (string, entry) {
-	return fmt.Sprint(b.ID), file(fmt.Sprintf("BrokerRegistration(id=%d, epoch=%d, incarnationId=%s, "+
-		"listeners=%s, supportedFeatures=%s, rack=%s, fenced=%t, inControlledShutdown=%t, "+
-		"isMigratingZkBroker=false, directories=%s, cordonedDirectories=%s)",
+	return fmt.Sprint(b.ID), file(fmt.Sprintf("BrokerRegistration(id=%d, epoch=%d, incarnationId=%s, listeners=%s, supportedFeatures=%s, rack=%s, fenced=%t, inControlledShutdown=%t, isMigratingZkBroker=false, directories=%s, cordonedDirectories=%s)",
 		b.ID, b.Epoch, b.Incarnation, endpoints(b.Endpoints), ranges(b.Features), optional(b.Rack), b.Fenced,
 		b.InControlledShutdown, list(b.LogDirs), list(b.CordonedLogDirs)))
 }
@@ -40,18 +36,15 @@ func describeController(c *meta.Controller) (string, entry) {
 func describeACL(a *record.AccessControlEntry) (string, entry) {
 	const (
 		resources  = "UNKNOWN ANY TOPIC GROUP CLUSTER TRANSACTIONAL_ID DELEGATION_TOKEN USER"
-		operations = "UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION DESCRIBE_CONFIGS " +
-			"ALTER_CONFIGS IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT"
+		operations = "UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT"
 	)
-	return a.ID.String(), file(fmt.Sprintf("StandardAcl[resourceType=%s, resourceName=%s, patternType=%s, "+
-		"principal=%s, host=%s, operation=%s, permissionType=%s]", nameOf(a.ResourceType, resources),
+	return a.ID.String(), file(fmt.Sprintf("StandardAcl[resourceType=%s, resourceName=%s, patternType=%s, principal=%s, host=%s, operation=%s, permissionType=%s]", nameOf(a.ResourceType, resources),
 		a.ResourceName, nameOf(a.PatternType, "UNKNOWN ANY MATCH LITERAL PREFIXED"), a.Principal, a.Host,
 		nameOf(a.Operation, operations), nameOf(a.PermissionType, "UNKNOWN ANY DENY ALLOW")))
 }
 
 func describeToken(t *record.DelegationToken) (string, entry) {
-	return t.TokenID, file(fmt.Sprintf("DelegationTokenData(tokenId=%s, owner=%s, tokenRequester=%s, "+
-		"renewers=%s, issueTimestamp=%d, maxTimestamp=%d, expiryTimestamp=%d)",
+	return t.TokenID, file(fmt.Sprintf("DelegationTokenData(tokenId=%s, owner=%s, tokenRequester=%s, renewers=%s, issueTimestamp=%d, maxTimestamp=%d, expiryTimestamp=%d)",
 		t.TokenID, t.Owner, t.Requester, list(t.Renewers), t.IssueTime, t.MaxTime, t.ExpirationTime))
 }
 

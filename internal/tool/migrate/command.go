@@ -21,14 +21,11 @@ func spec() *opt.Spec {
 	return &opt.Spec{About: about, Flags: []opt.Flag{
 		opt.Value("to", "mode", "kraft (the default) or zookeeper."),
 		{Name: "dry-run", Help: "Check everything and print the steps, but change nothing."},
-		opt.Value("controllers", "id@host:port,...", "The brokers that also become controllers. Needed only on "+
-			"the first host, and not if all brokers are on this one."),
+		opt.Value("controllers", "id@host:port,...", "The brokers that also become controllers. Needed only on the first host, and not if all brokers are on this one."),
 		{Name: "dedicated", Help: "The nodes in --controllers are new, and will not be brokers."},
 		opt.Value("override", "key=value", "Sets a property in the new configuration files; repeatable."),
-		opt.Value("output-dir", "folder", "Write node-ID.properties there instead of NAME.kraft.properties "+
-			"beside each file."),
-		opt.Value("secret-from", "server.properties", "The file of a broker on another host, for its "+
-			"password.encoder.secret; repeatable."),
+		opt.Value("output-dir", "folder", "Write node-ID.properties there instead of NAME.kraft.properties beside each file."),
+		opt.Value("secret-from", "server.properties", "The file of a broker on another host, for its password.encoder.secret; repeatable."),
 	}}
 }
 

@@ -24,8 +24,7 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	}
 	if chosen := m.state.Controllers; chosen != nil {
 		if voters != nil && (!slices.Equal(voters, chosen) || m.dedicated != m.state.Dedicated) {
-			return fmt.Errorf("the conversion began with the controllers %s (dedicated: %t); leave out "+
-				"--controllers, or go back with --to zookeeper", formatControllers(chosen), m.state.Dedicated)
+			return fmt.Errorf("the conversion began with the controllers %s (dedicated: %t); leave out --controllers, or go back with --to zookeeper", formatControllers(chosen), m.state.Dedicated)
 		}
 		return nil
 	}
@@ -48,8 +47,8 @@ func (m *migration) chooseControllers(image *meta.Image) error {
 	}
 	// Without a majority that exists, KRaft could not start and the way back could not be completed.
 	if 2*len(unknown) >= len(voters) {
-		m.refuse("the controllers %v are not among the brokers that hold replicas, %v. Correct the ids, or use "+
-			"--dedicated for new nodes. If they are empty brokers, create a topic on them first", unknown, brokers)
+		m.refuse("the controllers %v are not among the brokers that hold replicas, %v. "+
+			"Correct the ids, or use --dedicated for new nodes. If they are empty brokers, create a topic on them first", unknown, brokers)
 	}
 	m.state.Controllers, m.state.Dedicated = voters, m.dedicated
 	m.note("the controllers are %s", formatControllers(voters))

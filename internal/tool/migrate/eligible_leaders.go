@@ -61,8 +61,8 @@ func (m *migration) minISRAfterOverrides(n *node) int {
 func (m *migration) checkMinISR(n *node, target *config.Server) {
 	own := target.Int(minISRKey)
 	if m.state.MinISR > 0 && own != m.state.MinISR && m.state.isBroker(n.id) && !n.hasDirIn(kraftMode) {
-		m.refuse("broker %d has %s=%d, but the first host has made %d the cluster's value. Accept it with "+
-			"--override %[2]s=%[4]d; kafka-configs can change it after the start",
+		m.refuse("broker %d has %s=%d, but the first host has made %d the cluster's value. "+
+			"Accept it with --override %[2]s=%[4]d; kafka-configs can change it after the start",
 			n.id, minISRKey, own, m.state.MinISR)
 	}
 }

@@ -18,8 +18,7 @@ func (m *migration) adoptDynamicListeners(n *node) error {
 	stored := m.storedBrokerConfig(strconv.Itoa(int(n.id)))
 	effective, err := n.config.WithListeners(n.config.With(config.Dynamic{Broker: stored}))
 	if err != nil {
-		return fmt.Errorf("the listeners in /config/brokers/%d cannot be used; correct them with "+
-			"kafka-configs --zookeeper: %w", n.id, err)
+		return fmt.Errorf("the listeners in /config/brokers/%d cannot be used; correct them with kafka-configs --zookeeper: %w", n.id, err)
 	}
 	n.config = effective
 	return nil
@@ -87,8 +86,8 @@ func (m *migration) checkControllerHost(target *config.Server) {
 			continue
 		}
 		own.Host = ""
-		m.refuse("--controllers: controller %d cannot listen at its address: %v. Correct it, or, if it is "+
-			"forwarded to this machine, add --override listeners=%s,%s",
+		m.refuse("--controllers: controller %d cannot listen at its address: %v. "+
+			"Correct it, or, if it is forwarded to this machine, add --override listeners=%s,%s",
 			target.NodeID, err, formatListeners(target.BrokerListeners), own)
 	}
 }

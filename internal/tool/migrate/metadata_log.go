@@ -60,8 +60,8 @@ func findMetadataLog(fsys vfs.FS, dir *seglog.Survey) (*metadataLog, error) {
 		}
 	}
 	if l.retired != nil && l.live != nil {
-		return nil, fmt.Errorf("the node was started after an interrupted conversion, and has a second metadata "+
-			"log; move the older one, %s, out of the log directories", l.retired.Path)
+		return nil, fmt.Errorf("the node was started after an interrupted conversion, and has a second metadata log; "+
+			"move the older one, %s, out of the log directories", l.retired.Path)
 	}
 	return l, nil
 }

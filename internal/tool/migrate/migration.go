@@ -147,8 +147,7 @@ func (m *migration) plan(ctx context.Context) error {
 	}
 	// After the way back is complete, brokers may run while the last hosts are converted.
 	if live := m.tree.Children(znode.BrokersPath); len(live) > 0 && (!m.back || m.state.Fenced) {
-		return fmt.Errorf("brokers are running: %s. Stop them; one that was killed stays registered until its "+
-			"ZooKeeper session expires", strings.Join(live, ", "))
+		return fmt.Errorf("brokers are running: %s. Stop them; one that was killed stays registered until its ZooKeeper session expires", strings.Join(live, ", "))
 	}
 	if m.back {
 		return m.planToZooKeeper(ctx)
@@ -164,8 +163,7 @@ func (m *migration) readZooKeeper(ctx context.Context) error {
 		return err
 	}
 	if cfg.Bool("zookeeper.set.acl") && !security.Authenticates() {
-		return errors.New("zookeeper.set.acl is true, so this command needs the brokers' ZooKeeper identity; " +
-			"set KAFKA_OPTS as for a broker")
+		return errors.New("zookeeper.set.acl is true, so this command needs the brokers' ZooKeeper identity; set KAFKA_OPTS as for a broker")
 	}
 	m.zk, err = kafkazk.Connect(ctx, connect, zkclient.Config{
 		Network: m.network, Security: security, OnRefused: m.onRefused,

@@ -19,16 +19,16 @@ import (
 // are in the metadata log, so they take effect only after an election.
 func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
 	if target.String("authorizer.class.name") != "" && target.String("super.users") == "" {
-		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, "+
-			"or with --override", n.config.Path)
+		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, or with --override", n.config.Path)
 	}
 	usesSASL := slices.ContainsFunc(target.Protocols, func(p config.Protocol) bool {
 		return p.Listener == target.ControllerListenerNames[0] && p.Protocol >= config.SASLPlaintext
 	})
 	if usesSASL && len(m.state.Controllers) > 1 &&
 		strings.HasPrefix(target.String("sasl.mechanism.controller.protocol"), "SCRAM") {
-		m.refuse("%s: controllers cannot use SCRAM with each other. Configure another "+
-			"sasl.mechanism.controller.protocol there, or with --override; docs/migration.md has an example",
+		m.refuse("%s: controllers cannot use SCRAM with each other. "+
+			"Configure another sasl.mechanism.controller.protocol there, or with --override; "+
+			"docs/migration.md has an example",
 			n.config.Path)
 	}
 }
@@ -60,8 +60,8 @@ func (m *migration) checkLogin(ctx context.Context, n *node, target *config.Serv
 		m.refuse("%s: the node could not log in to the listener %s: %v", path, listener, err)
 	case name == "" || !target.HasAuthorizer() || slices.ContainsFunc(target.SuperUsers(), user.Is):
 	case user.Is(principal.Anonymous()):
-		m.refuse("%s: the listener %s does not authenticate nodes, and %s is not in super.users. Give it SASL or "+
-			"client certificates; adding that user gives every unauthenticated client all rights",
+		m.refuse("%s: the listener %s does not authenticate nodes, and %s is not in super.users. "+
+			"Give it SASL or client certificates; adding that user gives every unauthenticated client all rights",
 			path, listener, user)
 	default:
 		m.refuse("%s: the node logs in to the controllers as %s; add that to super.users", path, user)

@@ -74,8 +74,7 @@ func (m *migration) planToKRaft(ctx context.Context) error {
 func (m *migration) newState() error {
 	// Apache's zookeeper-security-migration creates this znode without data; a controller never does.
 	if len(m.tree[znode.MigrationPath].Data) > 0 {
-		return errors.New("an online migration has begun (/migration holds its progress); finish it, " +
-			"or revert it and then delete that znode")
+		return errors.New("an online migration has begun (/migration holds its progress); finish it, or revert it and then delete that znode")
 	}
 	if _, exists := m.tree[znode.ControllerPath]; exists {
 		return errors.New("a controller is running (/controller exists); stop it")
@@ -142,8 +141,7 @@ func (m *migration) planNodeToKRaft(n *node, c *conversion) {
 		m.planTopicIDs(n, c.image)
 		if m.state.isController(n.id) && log.live == nil {
 			if c.digest != m.state.Digest {
-				m.refuse("the metadata in ZooKeeper has changed since the first host was converted; run with " +
-					"--to zookeeper on every host, and begin again")
+				m.refuse("the metadata in ZooKeeper has changed since the first host was converted; run with --to zookeeper on every host, and begin again")
 			}
 			m.addFileStep(func() error { return log.install(c.image) }, "write the metadata to %s",
 				log.path(liveFolder))
@@ -179,8 +177,8 @@ func (m *migration) planTopicIDs(n *node, image *meta.Image) {
 		case id == meta.UUID{}:
 			lacking = append(lacking, f)
 		case id != topic.ID:
-			m.refuse("%s has the topic id %s, which is not the one in ZooKeeper. If its records belong to the "+
-				"present topic, delete its partition.metadata; otherwise move the folder away", f.Path, id)
+			m.refuse("%s has the topic id %s, which is not the one in ZooKeeper. "+
+				"If its records belong to the present topic, delete its partition.metadata; otherwise move the folder away", f.Path, id)
 		}
 		present[f.TopicPartition] = true
 	}

@@ -88,8 +88,8 @@ func (m *migration) checkLostStates(image *meta.Image) {
 		for index := range int32(len(t.Partitions)) {
 			p := t.Partitions[index]
 			if len(p.ISR) == 0 && len(p.Replicas) > 0 || zkmeta.MayHaveLostState(m.tree, t.Name, index) {
-				m.refuse("%s was deleted or never written, so the in-sync replicas are unknown; start all brokers, "+
-					"and wait until all replicas are in sync. If no leader appears, hold an unclean election",
+				m.refuse("%s was deleted or never written, so the in-sync replicas are unknown; "+
+					"start all brokers, and wait until all replicas are in sync. If no leader appears, hold an unclean election",
 					znode.PartitionStatePath(t.Name, index))
 				break
 			}
@@ -100,8 +100,7 @@ func (m *migration) checkLostStates(image *meta.Image) {
 // settleAdminRequests deals with the requests that the last controller did not finish.
 func (m *migration) settleAdminRequests(tree znode.Tree) {
 	if _, exists := tree[znode.ReassignmentsPath]; exists {
-		m.refuse("a reassignment is in progress (%s exists); start the brokers and let it finish, "+
-			"or cancel it with kafka-reassign-partitions", znode.ReassignmentsPath)
+		m.refuse("a reassignment is in progress (%s exists); start the brokers and let it finish, or cancel it with kafka-reassign-partitions", znode.ReassignmentsPath)
 	}
 	if _, exists := tree[znode.PreferredElectionPath]; exists {
 		m.note("the pending preferred leader election is dropped")

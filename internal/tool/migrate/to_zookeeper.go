@@ -30,8 +30,8 @@ func (m *migration) planToZooKeeper(ctx context.Context) error {
 	if m.stateVersion < 0 {
 		return errors.New("this cluster was not converted by kalda migrate")
 	}
-	m.advice = "This host is converted, and ZooKeeper holds the metadata. When all hosts are converted, start " +
-		"the brokers with their ZooKeeper-mode files."
+	m.advice = "This host is converted, and ZooKeeper holds the metadata. " +
+		"When all hosts are converted, start the brokers with their ZooKeeper-mode files."
 	for _, n := range m.nodes {
 		m.checkFoldersForOldRelease(n)
 		if log := n.log; log.blockerEpoch == 0 && (n.hasDirIn(kraftMode) || cmp.Or(log.live, log.retired) != nil) {
@@ -93,8 +93,7 @@ func (m *migration) planReport(ctx context.Context) error {
 	if len(next.Reported) > len(m.state.Reported) {
 		m.addStep(func(ctx context.Context) error { return m.commit(ctx, next) }, "report this host's controllers")
 	}
-	m.advice = fmt.Sprintf("This host is converted. No broker can start until this command has also "+
-		"completed for %d more of the controllers %s.", max(missing, 1), formatControllers(next.Controllers))
+	m.advice = fmt.Sprintf("This host is converted. No broker can start until this command has also completed for %d more of the controllers %s.", max(missing, 1), formatControllers(next.Controllers))
 	return nil
 }
 

@@ -21,8 +21,7 @@ import (
 const (
 	probeTimeout = 5 * time.Second
 	// oldReleaseAdvice ends the refusals that do not apply to every broker.
-	oldReleaseAdvice = "If only Kalda or Apache Kafka 3.7 to 3.9 will run, say so with " +
-		"inter.broker.protocol.version in the ZooKeeper-mode files"
+	oldReleaseAdvice = "If only Kalda or Apache Kafka 3.7 to 3.9 will run, say so with inter.broker.protocol.version in the ZooKeeper-mode files"
 )
 
 // mayRunOldRelease reports whether the files leave open that Kafka 2.8 to 3.6 will run. Without the key,

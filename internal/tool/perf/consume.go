@@ -35,8 +35,7 @@ func consumePerfSpec() *opt.Spec {
 			Help: "Bytes fetched of a partition at once (default 1048576).",
 		},
 		{Name: "from-latest", Help: "Start at the end of the log where the group has no offset."},
-		{Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes", Help: "The socket's buffer (default " +
-			"2097152)."},
+		{Name: "socket-buffer-size", Arity: opt.Required, Arg: "bytes", Help: "The socket's buffer (default 2097152)."},
 		{Name: "timeout", Arity: opt.Optional, Arg: "ms", Help: "The longest wait for a record (default 10000)."},
 		{Name: "print-metrics", Help: "Print the client's metrics at the end."},
 		{Name: "show-detailed-stats", Help: "Report once an interval."},
@@ -140,8 +139,7 @@ func (t *consumeTest) run(o *opt.Options) error {
 		if t.detailed {
 			head = "time, threadId, "
 		}
-		fmt.Fprintln(t.Out, head+"data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, "+
-			"rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
+		fmt.Fprintln(t.Out, head+"data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
 	}
 	if err := t.numbers(o); err != nil {
 		return err
@@ -227,8 +225,8 @@ func (t *consumeLimits) numbers(o *opt.Options) error {
 }
 
 func (t *consumeLimits) warnOfTimeout(w io.Writer) {
-	fmt.Fprintf(w, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) "+
-		"exceeded. You can use the --timeout option to increase the timeout.\n", t.timeout.Milliseconds())
+	fmt.Fprintf(w, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) exceeded. "+
+		"You can use the --timeout option to increase the timeout.\n", t.timeout.Milliseconds())
 }
 
 // onRebalance notes that an assignment is gone, or has come.

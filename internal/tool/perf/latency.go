@@ -23,9 +23,7 @@ import (
 )
 
 func latencySpec() *opt.Spec {
-	return &opt.Spec{About: "This tool measures end-to-end latency in Kafka by sending messages and timing " +
-		"their " +
-		"reception.", Flags: []opt.Flag{
+	return &opt.Spec{About: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.", Flags: []opt.Flag{
 		{
 			Name: "bootstrap-server", Arity: opt.Required, Arg: "host:port,...",
 			Help: "REQUIRED: the brokers to ask.",
@@ -34,8 +32,7 @@ func latencySpec() *opt.Spec {
 		{Name: "num-records", Arity: opt.Required, Arg: "count", Help: "REQUIRED: how many records to send."},
 		{Name: "producer-acks", Arity: opt.Required, Arg: "1|all", Help: "REQUIRED: acks of the producer."},
 		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "REQUIRED: the size of each value."},
-		{Name: "record-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of the key (default 0: " +
-			"none)."},
+		{Name: "record-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of the key (default 0: none)."},
 		{Name: "record-header-key-size", Arity: opt.Optional, Arg: "bytes", Help: "The size of a header's key."},
 		{
 			Name: "record-header-size", Arity: opt.Optional, Arg: "bytes",
@@ -93,13 +90,9 @@ func namedArguments(env *cli.Env, args []string) ([]string, error) {
 	case n == 0:
 		return args, nil
 	case n < 5 || n > 6:
-		return nil, fmt.Errorf("Invalid number of arguments. Expected 5 or 6 positional arguments, but got %d. "+
-			"Usage: %s [optional] command-config", n, form)
+		return nil, fmt.Errorf("Invalid number of arguments. Expected 5 or 6 positional arguments, but got %d. Usage: %s [optional] command-config", n, form)
 	}
-	fmt.Fprintln(env.Out, "WARNING: Positional argument usage is deprecated and will be removed in Apache "+
-		"Kafka "+
-		"5.0. Please use named arguments instead: --bootstrap-server, --topic, --num-records, --producer-acks, "+
-		"--record-size, --command-config")
+	fmt.Fprintln(env.Out, "WARNING: Positional argument usage is deprecated and will be removed in Apache Kafka 5.0. Please use named arguments instead: --bootstrap-server, --topic, --num-records, --producer-acks, --record-size, --command-config")
 	var named []string
 	for i, a := range args {
 		named = append(named, "--"+names[i], a)
@@ -150,8 +143,7 @@ func (t *latencyTest) read(o *opt.Options) error {
 		return cli.Usagef("Value for --num-headers must be a non-negative integer.")
 	case t.acks != "1" && t.acks != "all":
 		return cli.Usagef(
-			"Invalid value for --producer-acks. Latency testing requires synchronous acknowledgement. " +
-				"Please use '1' or 'all'.")
+			"Invalid value for --producer-acks. Latency testing requires synchronous acknowledgement. Please use '1' or 'all'.")
 	}
 	return nil
 }
@@ -203,8 +195,7 @@ func (t *latencyTest) ends(at string, p kclient.Props) (map[string]map[int32]kgo
 		return nil, err
 	}
 	if len(parts) == 0 {
-		fmt.Fprintf(t.Out, "Topic \"%s\" does not exist. Will create topic with 1 partition(s) and replication "+
-			"factor = 1\n", t.topic)
+		fmt.Fprintf(t.Out, "Topic \"%s\" does not exist. Will create topic with 1 partition(s) and replication factor = 1\n", t.topic)
 		if err := createPlain(ctx, client, t.topic); err != nil {
 			return nil, err
 		}

@@ -28,8 +28,7 @@ func producePerfSpec() *opt.Spec {
 			Name: "throughput", Arity: opt.Required, Arg: "records/s",
 			Help: "About how many records to send a second; -1 for no limit.",
 		},
-		{Name: "producer-props", Arity: opt.Many, Arg: "name=value ...", Help: "The old name of " +
-			"--command-property."},
+		{Name: "producer-props", Arity: opt.Many, Arg: "name=value ...", Help: "The old name of --command-property."},
 		{Name: "command-property", Arity: opt.Many, Arg: "name=value ...", Help: "Properties of the producer."},
 		{Name: "producer.config", Arity: opt.Required, Arg: "file", Help: "The old name of --command-config."},
 		{Name: "command-config", Arity: opt.Required, Arg: "file", Help: "Producer properties in a file."},
@@ -50,11 +49,8 @@ func producePerfSpec() *opt.Spec {
 			Help: "No keys (the default), one after the other, or at random.",
 		},
 		{Name: "random-seed", Arity: opt.Required, Arg: "number", Help: "What keys and payloads are drawn from."},
-		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "Size of a payload: one of this, " +
-			"--payload-file and --payload-monotonic is needed."},
-		{Name: "payload-file", Arity: opt.Required, Arg: "file", Help: "A file of payloads, one of which is " +
-			"drawn " +
-			"for each record."},
+		{Name: "record-size", Arity: opt.Required, Arg: "bytes", Help: "Size of a payload: one of this, --payload-file and --payload-monotonic is needed."},
+		{Name: "payload-file", Arity: opt.Required, Arg: "file", Help: "A file of payloads, one of which is drawn for each record."},
 		{Name: "payload-monotonic", Help: "The payload is the record's number."},
 	}}
 }
@@ -142,8 +138,7 @@ func (t *produceTest) check(o *opt.Options) error {
 		}
 		return cli.Usagef("argument --payload-monotonic: not allowed with argument --%s", first)
 	case !o.Has("bootstrap-server", "command-property", "producer-props", "producer.config", "command-config"):
-		return cli.Usagef("At least one of --bootstrap-server, --command-property, --producer-props, " +
-			"--producer.config or --command-config must be specified.")
+		return cli.Usagef("At least one of --bootstrap-server, --command-property, --producer-props, --producer.config or --command-config must be specified.")
 	case o.Has("command-property") && o.Has("producer-props"):
 		return cli.Usagef("--command-property and --producer-props cannot be specified together.")
 	case o.Has("command-config") && o.Has("producer.config"):
@@ -152,8 +147,7 @@ func (t *produceTest) check(o *opt.Options) error {
 		return cli.Usagef("--num-records should be greater than zero.")
 	case t.warmup >= t.records:
 		return cli.Usagef(
-			"The value for --warmup-records must be strictly fewer than the number of records in the " +
-				"test, --num-records.")
+			"The value for --warmup-records must be strictly fewer than the number of records in the test, --num-records.")
 	case t.interval <= 0:
 		return cli.Usagef("--reporting-interval should be greater than zero.")
 	}
@@ -211,8 +205,7 @@ func (t *produceTest) run(p kclient.Props) error {
 	}
 	defer t.Close()
 	if t.warmup > 0 {
-		fmt.Fprintf(t.Out, "Warmup first %d records. Steady state results will print after the complete test "+
-			"summary.\n", t.warmup)
+		fmt.Fprintf(t.Out, "Warmup first %d records. Steady state results will print after the complete test summary.\n", t.warmup)
 	}
 	t.stats = newProduceStats(t.Out, t.interval, t.warmup)
 	if err := t.loop(); err != nil {

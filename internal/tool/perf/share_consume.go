@@ -66,8 +66,7 @@ type shareMember struct {
 func (t *shareTest) run(o *opt.Options) error {
 	t.detailed = o.Has("show-detailed-stats")
 	if !o.Has("hide-header") {
-		fmt.Fprintln(t.Out, "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, "+
-			"fetch.time.ms")
+		fmt.Fprintln(t.Out, "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
 	}
 	if err := t.numbers(o); err != nil {
 		return err

@@ -101,8 +101,7 @@ func (s *produceStats) printWindow(now time.Time) {
 		fmt.Fprintln(s.out, "In steady state.")
 	}
 	records, mb := s.window.rates(now)
-	fmt.Fprintf(s.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max "+
-		"latency.\n", s.window.n, records, mb, s.window.mean(), float64(s.window.max))
+	fmt.Fprintf(s.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n", s.window.n, records, mb, s.window.mean(), float64(s.window.max))
 	counts := s.window.counts
 	clear(counts)
 	s.window = span{start: now, latencies: latencies{counts: counts}}
@@ -121,8 +120,6 @@ func (s *produceStats) printTotal(steady bool) {
 	if t.n > 0 {
 		avg = fmt.Sprintf("%.2f", t.mean())
 	}
-	fmt.Fprintf(s.out, "%d %srecords sent, %f records/sec (%.2f MB/sec), %s ms avg latency, %.2f ms max "+
-		"latency, "+
-		"%d ms 50th, %d ms 95th, %d ms 99th, %d ms 99.9th.\n", t.n, what, records, mb, avg, float64(t.max),
+	fmt.Fprintf(s.out, "%d %srecords sent, %f records/sec (%.2f MB/sec), %s ms avg latency, %.2f ms max latency, %d ms 50th, %d ms 95th, %d ms 99th, %d ms 99.9th.\n", t.n, what, records, mb, avg, float64(t.max),
 		t.percentile(0.5), t.percentile(0.95), t.percentile(0.99), t.percentile(0.999))
 }

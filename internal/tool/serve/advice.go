@@ -22,8 +22,7 @@ func adviceFor(err error) string {
 		return "This machine has no such address: listen on one of its own, and advertise the public one."
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file) && exists(file.Path):
 		// The path may hold data, so another folder is no remedy. A run as root leaves such files.
-		return "This user has no access to " + file.Path + ". Start the server as its owner, or change " +
-			"the owner of this and the server's other files (`chown -R`)."
+		return "This user has no access to " + file.Path + ". Start the server as its owner, or change the owner of this and the server's other files (`chown -R`)."
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return "This user can't write there: choose another folder, or have its owner changed."
 	}

@@ -53,8 +53,7 @@ func wrapped(err error) string {
 	case jute.ReconfigInProgress:
 		return "Another reconfiguration is in progress -- concurrent reconfigs not supported (yet)"
 	case jute.NewConfigNoQuorum:
-		return "No quorum of new config is connected and up-to-date with the leader of last commmitted config - " +
-			"try invoking reconfiguration after new servers are connected and synced"
+		return "No quorum of new config is connected and up-to-date with the leader of last commmitted config - try invoking reconfiguration after new servers are connected and synced"
 	case jute.QuotaExceeded:
 		return "Quota has exceeded : " + path
 	default:

@@ -153,8 +153,7 @@ func doSet(s *shell, p *parsed) error {
 
 func doDelete(s *shell, p *parsed) error {
 	if len(p.args) > 2 {
-		fmt.Fprintln(s.err, "'delete path [version]' has been deprecated. "+
-			"Please use 'delete [-v version] path' instead.")
+		fmt.Fprintln(s.err, "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' instead.")
 	}
 	version, err := versionOf(p)
 	if err != nil {

@@ -26,11 +26,9 @@ func find(name string) *command {
 }
 
 const (
-	addWatchArgs = "[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - " +
-		"default is PERSISTENT_RECURSIVE"
-	reconfigArgs = "[-s] [-v version] [[-file path] | [-members serverID=host:port1:port2;port3[,...]*]] | " +
-		"[-add serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]"
-	quotaNeed = "[-n num soft quota, -b bytes soft quota, -N num hard quota, -B bytes hard quota]"
+	addWatchArgs = "[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - default is PERSISTENT_RECURSIVE"
+	reconfigArgs = "[-s] [-v version] [[-file path] | [-members serverID=host:port1:port2;port3[,...]*]] | [-add serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]"
+	quotaNeed    = "[-n num soft quota, -b bytes soft quota, -N num hard quota, -B bytes hard quota]"
 
 	getDetails = "\n -b   Output data in base64 format\n -s   Print znode stats additionally\n" +
 		" -w   Watch for changes on the znode\n -x   Output data in hexdump format\n"

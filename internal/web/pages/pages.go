@@ -39,8 +39,7 @@ const (
 	pageTimeout  = 8 * time.Second
 	writeTimeout = 20 * time.Second // for a client to take the page, once it is built
 
-	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; " +
-		"connect-src 'self'; form-action 'self'; base-uri 'self'; frame-ancestors 'none'"
+	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'self'; frame-ancestors 'none'"
 )
 
 // Config says what a console shows.
@@ -271,8 +270,7 @@ func (r *request) whyNoContents() string {
 	case r.Contents.ShownTo(r.http):
 		return ""
 	case r.Contents == access.ContentsLoopback:
-		return "Contents are shown only at localhost on the node's own machine. " +
-			"kalda.console.contents=all shows them to other clients too."
+		return "Contents are shown only at localhost on the node's own machine. kalda.console.contents=all shows them to other clients too."
 	}
 	return "Contents are hidden. Set kalda.console.contents to loopback or all to show them."
 }

@@ -127,8 +127,7 @@ func (l *recordList) seek(ctx context.Context, r *request) (err error) {
 	return err
 }
 
-var errBadTime = refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30, "+
-	"2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
+var errBadTime = refuse(http.StatusBadRequest, "The time must look like 2025-03-01 14:30, 2025-03-01T14:30:00+01:00, 15m (ago) or 1740839400000 (milliseconds since 1970).")
 
 func parseTime(text string, now time.Time) (ms int64, ok bool) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {

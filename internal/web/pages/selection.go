@@ -151,8 +151,7 @@ func selectPartitions(t *meta.Topic, text string) ([]kafkaquery.Partition, error
 		all = all[first : last+1]
 	}
 	if len(all) > maxScanPartitions {
-		return nil, refuse(http.StatusBadRequest, "At most %d partitions are read at once. "+
-			"Add a range to the address, such as ?partition=0-%d.", maxScanPartitions, maxScanPartitions-1)
+		return nil, refuse(http.StatusBadRequest, "At most %d partitions are read at once. Add a range to the address, such as ?partition=0-%d.", maxScanPartitions, maxScanPartitions-1)
 	}
 	return all, nil
 }

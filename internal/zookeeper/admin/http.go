@@ -293,8 +293,7 @@ func (q *request) authorize() (status int, refusal string) {
 			return http.StatusForbidden, "Not authorized for the command"
 		}
 		if q.needsCredentials && cert == nil && !v.Grants(root.ACL(), perm, ids) {
-			return http.StatusForbidden, "Not authorized for the command: this server enforces authentication, " +
-				"so use the superDigest user or an identity that the ACL of / names"
+			return http.StatusForbidden, "Not authorized for the command: this server enforces authentication, so use the superDigest user or an identity that the ACL of / names"
 		}
 	}
 	return 0, ""

@@ -104,8 +104,7 @@ func (d *storage) Truncate(zxid jute.Zxid) {
 		}
 		e.post(func() {
 			if db != nil {
-				d.s.log.Warn("moved the transactions that the leader lacks to version-2/superseded.N; they were "+
-					"never acknowledged, unless a majority of the servers has lost its data", "after", zxid)
+				d.s.log.Warn("moved the transactions that the leader lacks to version-2/superseded.N; they were never acknowledged, unless a majority of the servers has lost its data", "after", zxid)
 				e.replaceTree(db.tree, db.digests)
 			}
 			e.node.Truncated(e.now, zxid, db != nil)
@@ -132,9 +131,7 @@ func (d *storage) InstallSnapshot(link zab.LinkID, committed []zab.Proposal) {
 		}
 		d.s.snaps.record(view.Zxid(), began)
 		if oldZxid > 0 { // Zxids cannot tell whether the leader's history includes ours.
-			d.s.log.Warn("the leader's snapshot replaced this server's history, which moved to "+
-				"version-2/superseded.N; if a majority of the servers has lost its data, that is the only copy: "+
-				"save it before a purge",
+			d.s.log.Warn("the leader's snapshot replaced this server's history, which moved to version-2/superseded.N; if a majority of the servers has lost its data, that is the only copy: save it before a purge",
 				"old_zxid", oldZxid, "old_nodes", oldNodes, "zxid", view.Zxid(), "nodes", view.NodeCount())
 		}
 		return nil

@@ -36,8 +36,7 @@ var ErrSilent = errors.New("the other side sent nothing")
 
 var (
 	errPeerUsesTLS  = errors.New("the other server uses TLS, but sslQuorum is off here")
-	errPeerUsesSASL = errors.New("the other server uses SASL, but quorum.auth.enableSasl " +
-		"or quorum.auth.learnerRequireSasl is off here")
+	errPeerUsesSASL = errors.New("the other server uses SASL, but quorum.auth.enableSasl or quorum.auth.learnerRequireSasl is off here")
 )
 
 func (l *loader) loadQuorum(q *Quorum) (err error) {

@@ -36,8 +36,7 @@ func (m *Member) addressConflict(registrations znode.Tree) error {
 		for _, theirs := range other.Endpoints {
 			for _, own := range m.registration.Load().Endpoints {
 				if strings.EqualFold(own.Host, theirs.Host) && own.Port == theirs.Port {
-					return fmt.Errorf("broker %s is already registered at %s: give each broker addresses of its own in "+
-						"advertised.listeners", path.Base(at), net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port))))
+					return fmt.Errorf("broker %s is already registered at %s: give each broker addresses of its own in advertised.listeners", path.Base(at), net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port))))
 				}
 			}
 		}

@@ -179,8 +179,8 @@ func (m *Member) assignTopic(t zkview.Topic, stored storedIDs) kmsg.LeaderAndISR
 			code = m.view.OnLeaderAndISR(t.Name, t.ID, p, storedID)
 		}
 		if code == kerr.InconsistentTopicID {
-			m.log.Error("a replica's log has another topic id than the controller sent; stop the broker, then delete "+
-				"its partition.metadata if it is this topic's log, or move its folder away if it is a deleted topic's",
+			m.log.Error("a replica's log has another topic id than the controller sent; "+
+				"stop the broker, then delete its partition.metadata if it is this topic's log, or move its folder away if it is a deleted topic's",
 				"partition", name.String(), "topicID", t.ID.String())
 		}
 		result.Partitions = append(result.Partitions,

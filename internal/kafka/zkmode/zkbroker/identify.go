@@ -59,8 +59,7 @@ func isTransient(err error) bool {
 
 func explainAccess(err error) error {
 	if code := zkclient.CodeOf(err); code == jute.NoAuth || code == jute.InvalidACL {
-		return fmt.Errorf("%w: with zookeeper.set.acl, all brokers need the same ZooKeeper identity, from the "+
-			"Client section of the JAAS file or from zookeeper.ssl.keystore.location", err)
+		return fmt.Errorf("%w: with zookeeper.set.acl, all brokers need the same ZooKeeper identity, from the Client section of the JAAS file or from zookeeper.ssl.keystore.location", err)
 	}
 	return err
 }

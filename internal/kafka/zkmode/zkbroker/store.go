@@ -27,8 +27,7 @@ func SessionConfig(
 ) (zkclient.Config, error) {
 	security, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), log)
 	if err == nil && c.Bool("zookeeper.set.acl") && !security.Authenticates() {
-		err = errors.New("zookeeper.set.acl is true, but the broker has no ZooKeeper identity: " +
-			"add a Client section to the JAAS file, or set zookeeper.ssl.keystore.location")
+		err = errors.New("zookeeper.set.acl is true, but the broker has no ZooKeeper identity: add a Client section to the JAAS file, or set zookeeper.ssl.keystore.location")
 	}
 	servers, chroot := zkclient.ParseConnectString(c.String("zookeeper.connect"))
 	return zkclient.Config{
@@ -91,8 +90,7 @@ func (s Store) ClusterID(ctx context.Context) (string, error) {
 	}
 	tree, err := s.read(ctx, znode.ClusterIDPath, znode.ControllerPath)
 	if c, _ := znode.DecodeController(tree[znode.ControllerPath].Data); c.KRaftEpoch > 0 {
-		return "", errors.New("the cluster in ZooKeeper has moved to KRaft: start with the configuration that " +
-			"`kalda migrate` wrote, or convert the cluster back")
+		return "", errors.New("the cluster in ZooKeeper has moved to KRaft: start with the configuration that `kalda migrate` wrote, or convert the cluster back")
 	}
 	node, exists := tree[znode.ClusterIDPath]
 	if !exists {

@@ -94,8 +94,7 @@ func (l *leader) restoreState(ctx context.Context, t *topicZnode, index int32, s
 	if err := l.zk.write(ctx, zkmeta.RestoreWrites(t.name, index, s)...); err != nil {
 		return err
 	}
-	l.log.Warn("restored a deleted state znode; if the ISR is empty, the partition needs all its replicas "+
-		"running or an unclean election",
+	l.log.Warn("restored a deleted state znode; if the ISR is empty, the partition needs all its replicas running or an unclean election",
 		"path", znode.PartitionStatePath(t.name, index), "leader_epoch", s.LeaderEpoch, "isr", s.ISR)
 	t.states[index] = s
 	return nil
