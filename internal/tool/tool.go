@@ -85,7 +85,7 @@ func find(word string) *Tool {
 	case "--help", "-h", "-help":
 		return &Tool{Name: "help", Run: help}
 	case "--version", "-v", "-version":
-		return &Tool{Name: "version", Run: version}
+		return &Tool{Name: "version", Run: printVersion}
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func TestZooKeeper(t *testing.T) {
 	v.as("carol", "x").expect("/znodes?path=/digest", `^401`)
 	v.as("carol", "c").expect("/znodes?path=/digest", `^200 .* digest:carol:cdrwa `)
 
-	second, err := zkconsole.Start(server, server.Addr().String(), log)
+	second, err := zkconsole.Start(server, server.Addr().String(), slog.New(slog.DiscardHandler))
 	if err != nil || second.URL() != "" {
 		t.Fatalf("a default port that is taken: %v", err)
 	}

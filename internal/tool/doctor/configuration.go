@@ -149,7 +149,8 @@ func (x *examination) factors() {
 		{"transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
 	} {
 		if n, least := x.cfg.Int(p.factor), x.cfg.Int(p.least); least > n && n > 0 {
-			x.add(Error, "replication", x.file(p.least), fmt.Sprintf("%s=%d is more than %s=%d: acks=all is acknowledged with fewer copies than that", p.least, least, p.factor, n),
+			x.add(Error, "replication", x.file(p.least),
+				fmt.Sprintf("%s=%d is more than %s=%d: acks=all is acknowledged with fewer copies than that", p.least, least, p.factor, n),
 				"Lower "+p.least+", or raise "+p.factor+".")
 		}
 	}
