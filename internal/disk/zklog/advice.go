@@ -6,51 +6,53 @@ import (
 	"strings"
 )
 
-// Advice in a refusal must lead to a start, so what depends on the files is offered only if it does.
+// When a start is refused, following the advice in the error must let the server start. Advice that depends
+// on the files is therefore offered only if the files allow it.
 
-const restoreAdvice = "put the original files back or, on one member of a healthy ensemble, move the version-2 directories away so that it copies the leader's data"
+const restoreAdvice = "restore the original files or, on one member of a healthy ensemble, move the version-2 directories away so that it copies the leader's data"
 
-// trustEmptyAdvice offers a start without a snapshot, unless the oldest logs are evidently gone.
+// trustEmptyAdvice suggests starting without a snapshot. It returns "" if the oldest logs are known to be
+// missing.
 func (in *inspection) trustEmptyAdvice() string {
-	logs, err := list(in.store.fs, in.store.logDir, logPrefix)
+	logs, err := listFiles(in.store.fs, in.store.logDir, logPrefix)
 	if err != nil || len(logs) == 0 || !contiguous(0, logs[0].zxid) {
 		return ""
 	}
 	return "; if the logs go back to the first transaction, snapshot.trust.empty=true in zoo.cfg starts from them alone"
 }
 
-// acceptLossAdvice lists every step to a start with the history that has been read so far. badLog is the log
-// in which the replay had to stop, or "" if it reached the end.
+// acceptLossAdvice lists the steps that let the server start with only the history that has been read so far.
+// badLog is the path of the log in which the replay stopped, or "" if the replay reached the end.
 func (in *inspection) acceptLossAdvice(badLog string) string {
 	s := in.store
-	logs, logsErr := list(s.fs, s.logDir, logPrefix)
-	snapshots, err := list(s.fs, s.snapDir, snapPrefix)
+	logs, logsErr := listFiles(s.fs, s.logDir, logPrefix)
+	snapshots, err := listFiles(s.fs, s.snapDir, snapPrefix)
 	if logsErr != nil || err != nil || in.Info == nil && in.Txns == 0 {
 		return ""
 	}
-	var steps, away []string
+	var steps, moveAway []string
 	for _, f := range logs {
 		switch {
-		case f.path == badLog && f.path == in.newest:
+		case f.path == badLog && f.path == in.newestLog:
 			steps = append(steps, fmt.Sprintf("run `zkTxnLogToolkit.sh --chop --zxid %d %s`, put its output in that log's place", int64(in.Last), f.path))
 		case f.path == badLog || f.zxid > in.Last:
-			away = append(away, f.path)
+			moveAway = append(moveAway, f.path)
 		}
 	}
-	if len(away) == len(logs) && in.manifest.Epochs.Current <= 0 { // See checkLogsExist.
+	if len(moveAway) == len(logs) && in.manifest.Epochs.Current <= 0 { // See checkLogsExist.
 		for _, f := range snapshots {
 			if 0 < f.zxid && f.zxid < in.Last {
-				away = append(away, f.path)
+				moveAway = append(moveAway, f.path)
 			}
 		}
 	}
 	for _, r := range in.required {
-		if r.zxid > in.Last && !slices.Contains(away, r.witness) {
-			away = append(away, r.witness)
+		if r.zxid > in.Last && !slices.Contains(moveAway, r.provenBy) {
+			moveAway = append(moveAway, r.provenBy)
 		}
 	}
-	if len(away) > 0 {
-		steps = append(steps, "move these files away: "+strings.Join(away, " "))
+	if len(moveAway) > 0 {
+		steps = append(steps, "move these files away: "+strings.Join(moveAway, " "))
 	}
 	return fmt.Sprintf("; to give up everything after %v instead, %s", in.Last, strings.Join(steps, ", and "))
 }

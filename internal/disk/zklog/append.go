@@ -16,64 +16,67 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// appender writes the newest log file.
+// appender writes the newest log file. Only the goroutine that appends may use it, except for lastZxid and
+// the fields that mu guards.
 //
-// A batch is one write. What follows it in the file are zeros, and in their midst a note of how far the file
-// was synced when the batch was written (see note), which the next batch overwrites. The zeros are real for
-// a stretch ahead, then a hole up to the preallocated size: overwriting them is all that a sync has to make
-// durable. Writes go past the page cache (vfs.Direct), so they are of whole blocks: the last one's records
-// are written again, and zeros behind the note.
+// Each batch is one write. The write ends with a sync marker (see appendSyncMarker), which records how far
+// the file was synced at that time. The next batch overwrites the marker. After it, the file has a stretch of
+// zeros that were really written, and then a hole up to the preallocated size. An append only overwrites
+// those zeros, so a sync has no metadata to make durable.
+//
+// Writes bypass the page cache (vfs.Direct) and must therefore cover whole blocks. Each write repeats the
+// records that are already in the last block, and pads the final block with zeros.
 type appender struct {
 	store  *Store
-	f      vfs.File // nil: the next append starts a file
-	name   string
-	rolled bool // the next append starts a file; f stays open in case that is impossible
+	f      vfs.File // If it is nil, the next append creates a file.
+	path   string
+	rolled bool // The next append creates a file. f stays open in case no descriptor is available.
 
-	end    int64 // of the records
-	synced int64 // up to here they are durable
-	zeroed int64 // up to here the file has been written
-	size   int64
+	recordsEnd int64 // The records end at this offset.
+	syncedEnd  int64 // The records are durable up to this offset.
+	writtenEnd int64 // Records or zeros have been written up to this offset.
+	fileSize   int64 // The file's size, which includes the preallocated hole.
 
-	unrecorded []jute.Zxid // for the manifest, once they are durable
-	failed     error
-	last       atomic.Int64
-	tail       []byte // the records in the last block, if that isn't full
-	batch      Batch  // Append's
+	manifestPending []jute.Zxid // These are added to the manifest once they are durable.
+	failed          error       // Once it is set, every append and sync returns it.
+	lastZxid        atomic.Int64
+	partialBlock    []byte // The bytes in the last block, if that is not full.
+	batch           Batch  // Append reuses this batch.
 
-	mu     sync.Mutex // of what readers look at
-	active string
-	bound  int64
+	mu         sync.Mutex // mu guards the fields below, which readers use.
+	activePath string     // The file that is being written, or "" after a roll.
+	readLimit  int64      // Readers may read that file up to this offset.
 }
 
 const (
-	zeroStep  = 256 << 10 // real zeros are written in steps of this
-	allocNear = 4096      // the file grows when its end is as near as this, as Apache's does
+	zeroFillStep   = 256 << 10 // Zeros are written ahead in steps of this size.
+	preallocMargin = 4096      // As in Apache ZooKeeper, the file grows when this little space is left.
 
-	// A note is 16 bytes of zeros, which end the file for any reader, then this many bytes.
-	noteZeros = 16
-	noteSize  = 16
-	noteMagic = 0x4b5a4c4e // "KZLN"
+	// A sync marker is preceded by 16 zero bytes, which every reader takes for the end of the records.
+	syncMarkerPadding = 16
+	syncMarkerSize    = 16
+	syncMarkerMagic   = 0x4b5a4c4e // "KZLN"
 )
 
-// ErrFailed is what an append or a sync gets after one failed: what is on the disk is not known any more,
-// and only a restart, which reads it, can tell.
-var ErrFailed = errors.New("the transaction log failed before")
+// ErrFailed is returned by every append and sync after one has failed. The content of the disk is unknown
+// from then on, until a restart reads it.
+var ErrFailed = errors.New("an earlier operation on the transaction log failed")
 
-// Append writes transactions, each one's bytes, in one go. They are durable after the next Sync. Zxids
-// ascend.
+// Append writes encoded transactions with a single write. They are durable after the next Sync. Their zxids
+// must be ascending.
 func (s *Store) Append(batch ...[]byte) error {
 	b := &s.log.batch
 	b.Reset()
 	for _, data := range batch {
-		b.Add(raw(data))
+		b.Add(encodedTxn(data))
 	}
 	return s.append(b, false)
 }
 
-// raw is a transaction's bytes.
-type raw []byte
+// encodedTxn is a transaction that is already encoded.
+type encodedTxn []byte
 
-func (r raw) Append(dst []byte) []byte { return append(dst, r...) }
+func (r encodedTxn) Append(dst []byte) []byte { return append(dst, r...) }
 
 // Commit writes a batch and makes everything that was appended durable.
 func (s *Store) Commit(b *Batch) error {
@@ -85,77 +88,82 @@ func (s *Store) Commit(b *Batch) error {
 
 func (s *Store) append(b *Batch, durable bool) error {
 	a := &s.log
-	switch last := jute.Zxid(a.last.Load()); {
+	switch last := jute.Zxid(a.lastZxid.Load()); {
 	case a.failed != nil:
 		return a.failed
 	case b.err != nil:
 		return b.err
-	case b.n == 0:
+	case b.count == 0:
 		return nil
 	case b.first <= last:
-		return fmt.Errorf("transaction %v can't be logged after %v", b.first, last)
+		return fmt.Errorf("cannot log transaction %v after %v: zxids must increase", b.first, last)
 	}
 	if err := a.write(b, durable); err != nil {
 		return a.fail("write", err)
 	}
-	if last := jute.Zxid(a.last.Swap(int64(b.last))); b.from == headerSize || last.Epoch() != b.last.Epoch() {
-		a.unrecorded = append(a.unrecorded, last, b.last)
+	last := jute.Zxid(a.lastZxid.Swap(int64(b.last)))
+	if b.offset == fileHeaderSize || last.Epoch() != b.last.Epoch() {
+		a.manifestPending = append(a.manifestPending, last, b.last)
 	}
 	return nil
 }
 
-func (a *appender) fail(what string, err error) error {
-	a.failed = fmt.Errorf("%w: %s: %w", ErrFailed, what, err)
-	return fmt.Errorf("transaction log: %s: %w", what, err)
+// fail makes all later appends and syncs return ErrFailed, and returns the error for the current operation.
+func (a *appender) fail(operation string, err error) error {
+	a.failed = fmt.Errorf("%w: %s: %w", ErrFailed, operation, err)
+	return fmt.Errorf("transaction log: %s: %w", operation, err)
 }
 
-// write writes a batch, and syncs it at once if asked to and if there is nothing else to be synced.
+// write writes a batch. If durable is set and nothing else in the file needs a sync, it uses a synchronous
+// write.
 func (a *appender) write(batch *Batch, durable bool) error {
 	if a.f == nil || a.rolled {
 		if err := a.startFile(batch.first); err != nil {
 			return err
 		}
 	}
-	// With two unsynced writes, a power cut could leave valid records after a torn one and no note.
+	// With two unsynced writes, a power cut could leave valid records after a torn one, and no sync marker.
 	if err := a.sync(); err != nil {
 		return err
 	}
 	a.store.Place(batch)
-	b, at, end := a.finish(batch.buf, a.synced), batch.from-int64(batch.skip), batch.from+int64(batch.Size())
-	zeros, err := a.extend(at + int64(len(b)))
+	b := a.appendTrailer(batch.buf, a.syncedEnd)
+	offset, end := batch.offset-int64(batch.prefixLen), batch.offset+int64(batch.Size())
+	wroteZeros, err := a.preallocate(offset + int64(len(b)))
 	if err != nil {
 		return err
 	}
-	if durable = durable && !zeros && a.synced == a.end && !a.store.opts.NoSync; durable {
-		err = vfs.WriteSync(a.f, b, at)
+	if durable = durable && !wroteZeros && a.syncedEnd == a.recordsEnd && !a.store.opts.NoSync; durable {
+		err = vfs.WriteSync(a.f, b, offset)
 	} else {
-		_, err = a.f.WriteAt(b, at)
+		_, err = a.f.WriteAt(b, offset)
 	}
 	if err != nil {
 		return err
 	}
-	a.zeroed = max(a.zeroed, at+int64(len(b)))
-	if a.end = end; durable {
-		a.synced = end
+	a.writtenEnd = max(a.writtenEnd, offset+int64(len(b)))
+	if a.recordsEnd = end; durable {
+		a.syncedEnd = end
 	}
-	a.tail = append(a.tail[:0], b[end/vfs.Block*vfs.Block-at:end-at]...)
-	a.publish()
+	a.partialBlock = append(a.partialBlock[:0], b[end/vfs.Block*vfs.Block-offset:end-offset]...)
+	a.publishReadLimit()
 	return nil
 }
 
-// next is where the next batch's records go, and what is before them in their block.
-func (a *appender) next() (end int64, tail []byte) {
+// nextPosition returns the offset of the next batch's records, and the bytes that precede them in their
+// block.
+func (a *appender) nextPosition() (end int64, blockPrefix []byte) {
 	if a.f == nil || a.rolled {
-		return headerSize, appendHeader(nil)
+		return fileHeaderSize, appendFileHeader(nil)
 	}
-	return a.end, a.tail
+	return a.recordsEnd, a.partialBlock
 }
 
-// finish adds a note, unless nobody knows what the system has written, and fills the last block: not where a
-// file is to end with its records.
-func (a *appender) finish(b []byte, synced int64) []byte {
+// appendTrailer adds a sync marker and pads b to whole blocks. With NoSync there is no marker, because it is
+// unknown what has reached the disk. Without preallocation there is no padding.
+func (a *appender) appendTrailer(b []byte, synced int64) []byte {
 	if !a.store.opts.NoSync {
-		b = appendNote(b, synced)
+		b = appendSyncMarker(b, synced)
 	}
 	if a.store.opts.PreAlloc > 0 {
 		b = append(b, make([]byte, -len(b)&(vfs.Block-1))...)
@@ -179,15 +187,15 @@ func awaitDescriptor(try func() error) error {
 	}
 }
 
-// startFile switches to a new file. Without a descriptor for it, the log stays in the old one until the next
-// roll.
+// startFile switches to a new file. If no file descriptor is available for it, appends continue in the old
+// file until the next roll.
 func (a *appender) startFile(zxid jute.Zxid) error {
 	old := a.f
 	a.rolled = false
 	if old == nil {
-		return awaitDescriptor(func() error { return a.create(zxid) })
+		return awaitDescriptor(func() error { return a.createFile(zxid) })
 	}
-	if err := a.create(zxid); outOfDescriptors(err) {
+	if err := a.createFile(zxid); outOfDescriptors(err) {
 		return nil
 	} else if err != nil {
 		return err
@@ -195,8 +203,8 @@ func (a *appender) startFile(zxid jute.Zxid) error {
 	return old.Close()
 }
 
-// create makes the file that is named by its first transaction.
-func (a *appender) create(zxid jute.Zxid) error {
+// createFile creates the log file whose first transaction is zxid.
+func (a *appender) createFile(zxid jute.Zxid) error {
 	path := filepath.Join(a.store.logDir, logName(zxid))
 	flag := os.O_RDWR | os.O_CREATE | os.O_EXCL
 	if a.store.opts.PreAlloc > 0 {
@@ -211,59 +219,62 @@ func (a *appender) create(zxid jute.Zxid) error {
 			return errors.Join(err, f.Close(), a.store.fs.Remove(path))
 		}
 	}
-	a.f, a.name, a.end, a.tail = f, path, headerSize, appendHeader(nil)
-	a.synced, a.zeroed, a.size = 0, 0, 0
+	a.f, a.path, a.recordsEnd, a.partialBlock = f, path, fileHeaderSize, appendFileHeader(nil)
+	a.syncedEnd, a.writtenEnd, a.fileSize = 0, 0, 0
 	return nil
 }
 
-// extend makes room up to end: the file's size by whole steps of the preallocation, and real zeros behind
-// end, if it says so: they are worth a sync of their own. They don't pay where batches are as large as their
-// steps.
-func (a *appender) extend(end int64) (zeros bool, err error) {
+// preallocate prepares the file for a write that ends at end. It grows the file in multiples of
+// Options.PreAlloc. It also writes zeros after end when few are left, and reports whether it did, because
+// they then need a sync of the whole file. Large batches get no zeros, since they would use them up too fast
+// to gain anything.
+func (a *appender) preallocate(end int64) (wroteZeros bool, err error) {
 	step := a.store.opts.PreAlloc
 	if step <= 0 {
 		return false, nil
 	}
-	if end+allocNear >= a.size {
-		size := a.size + step*((end+allocNear-a.size)/step+1)
+	if end+preallocMargin >= a.fileSize {
+		size := a.fileSize + step*((end+preallocMargin-a.fileSize)/step+1)
 		if err := a.f.Truncate(size); err != nil {
 			return false, err
 		}
-		a.size = size
+		a.fileSize = size
 	}
-	if end+zeroStep/4 < a.zeroed || end-a.end > zeroStep/16 {
+	if end+zeroFillStep/4 < a.writtenEnd || end-a.recordsEnd > zeroFillStep/16 {
 		return false, nil
 	}
-	from := max(a.zeroed, end)
-	to := min(a.size, (from+zeroStep/4)/zeroStep*zeroStep+zeroStep)
-	blank := vfs.Aligned(int(min(to-from, 64<<10)))
+	from := max(a.writtenEnd, end)
+	to := min(a.fileSize, (from+zeroFillStep/4)/zeroFillStep*zeroFillStep+zeroFillStep)
+	zeros := vfs.Aligned(int(min(to-from, 64<<10)))
 	for from < to {
-		n, err := a.f.WriteAt(blank[:min(to-from, int64(len(blank)))], from)
+		n, err := a.f.WriteAt(zeros[:min(to-from, int64(len(zeros)))], from)
 		if err != nil {
 			return false, err
 		}
 		from += int64(n)
 	}
-	a.zeroed = to
+	a.writtenEnd = to
 	return true, nil
 }
 
-// appendNote adds the zeros that end a file and, behind them, how far it is synced.
-func appendNote(dst []byte, synced int64) []byte {
-	dst = append(dst, make([]byte, noteZeros)...)
+// appendSyncMarker appends the zeros that end the records, and then the sync marker: a magic number, the
+// offset up to which the file is synced, and a checksum of both.
+func appendSyncMarker(dst []byte, synced int64) []byte {
+	dst = append(dst, make([]byte, syncMarkerPadding)...)
 	at := len(dst)
-	dst = binary.BigEndian.AppendUint32(dst, noteMagic)
+	dst = binary.BigEndian.AppendUint32(dst, syncMarkerMagic)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(synced))
 	return binary.BigEndian.AppendUint32(dst, adler.Checksum(dst[at:]))
 }
 
-// parseNote reads what appendNote wrote.
-func parseNote(b []byte) (synced int64, ok bool) {
-	if len(b) < noteZeros+noteSize || !allZero(b[:noteZeros]) {
+// parseSyncMarker decodes what appendSyncMarker wrote.
+func parseSyncMarker(b []byte) (synced int64, ok bool) {
+	if len(b) < syncMarkerPadding+syncMarkerSize || !allZero(b[:syncMarkerPadding]) {
 		return 0, false
 	}
-	b = b[noteZeros : noteZeros+noteSize]
-	if binary.BigEndian.Uint32(b) != noteMagic || binary.BigEndian.Uint32(b[12:]) != adler.Checksum(b[:12]) {
+	b = b[syncMarkerPadding : syncMarkerPadding+syncMarkerSize]
+	if binary.BigEndian.Uint32(b) != syncMarkerMagic ||
+		binary.BigEndian.Uint32(b[12:]) != adler.Checksum(b[:12]) {
 		return 0, false
 	}
 	return int64(binary.BigEndian.Uint64(b[4:])), true
@@ -282,73 +293,74 @@ func (s *Store) Sync() error {
 }
 
 func (a *appender) sync() error {
-	if a.f != nil && a.synced < a.end && a.end > headerSize && !a.store.opts.NoSync {
+	if a.f != nil && a.syncedEnd < a.recordsEnd && a.recordsEnd > fileHeaderSize && !a.store.opts.NoSync {
 		if err := a.f.Datasync(); err != nil {
 			return err
 		}
-		a.synced = a.end
+		a.syncedEnd = a.recordsEnd
 	}
-	if len(a.unrecorded) > 0 {
+	if len(a.manifestPending) > 0 {
 		a.store.updateManifest(func(m *manifest) {
-			for _, zxid := range a.unrecorded {
+			for _, zxid := range a.manifestPending {
 				m.add(zxid)
 			}
 		})
-		a.unrecorded = nil
+		a.manifestPending = nil
 	}
 	return nil
 }
 
-// Roll syncs and ends the newest file: the next Append starts one.
+// Roll syncs and finishes the newest log file. The next append starts a new one.
 func (s *Store) Roll() error {
 	a := &s.log
 	if err := s.Sync(); err != nil || a.f == nil || a.rolled {
 		return err
 	}
-	var b Batch // empty, for a note that covers the last batch too
-	b.place(a.end, a.tail)
-	if _, err := a.f.WriteAt(a.finish(b.buf, a.end), a.end-int64(b.skip)); err != nil {
+	var b Batch // An empty batch writes a sync marker that covers the last records too.
+	b.positionAt(a.recordsEnd, a.partialBlock)
+	if _, err := a.f.WriteAt(a.appendTrailer(b.buf, a.recordsEnd), a.recordsEnd-int64(b.prefixLen)); err != nil {
 		return a.fail("write", err)
 	}
 	a.rolled = true
-	a.publish()
+	a.publishReadLimit()
 	return nil
 }
 
-// release syncs and closes the newest file.
-func (a *appender) release() error {
+// syncAndClose syncs and closes the newest log file. The next append starts a new one.
+func (a *appender) syncAndClose() error {
 	if a.f == nil {
 		return a.failed
 	}
-	a.unrecorded = append(a.unrecorded, jute.Zxid(a.last.Load()))
+	a.manifestPending = append(a.manifestPending, jute.Zxid(a.lastZxid.Load()))
 	err := errors.Join(a.store.Roll(), a.f.Close())
 	a.f = nil
 	return err
 }
 
-// reset makes the log continue after last.
-func (a *appender) reset(last jute.Zxid) { a.last.Store(int64(last)) }
+// setLastZxid makes the log continue after last.
+func (a *appender) setLastZxid(last jute.Zxid) { a.lastZxid.Store(int64(last)) }
 
-// FileSize is how many bytes of records the newest file holds: txnLogSizeLimitInKb is about them.
+// FileSize returns the size of the newest log file without its preallocated space. That is the size which
+// txnLogSizeLimitInKb limits.
 func (s *Store) FileSize() int64 {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
-	return s.log.bound
+	return s.log.readLimit
 }
 
-// publish tells readers how far the newest file may be read.
-func (a *appender) publish() {
+// publishReadLimit tells readers how far they may read the newest file.
+func (a *appender) publishReadLimit() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.active, a.bound = a.name, a.end
+	a.activePath, a.readLimit = a.path, a.recordsEnd
 	if a.rolled {
-		a.active, a.bound = "", 0
+		a.activePath, a.readLimit = "", 0
 	}
 }
 
 func (a *appender) close() (err error) {
 	if a.failed == nil {
-		err = a.release()
+		err = a.syncAndClose()
 		a.failed = errors.New("the data directory is closed")
 	} else if a.f != nil {
 		err, a.f = a.f.Close(), nil

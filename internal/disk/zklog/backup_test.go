@@ -20,10 +20,10 @@ func TestBackupUnderAnotherName(t *testing.T) {
 	}
 	for _, method := range []string{"", "gz", "snappy"} {
 		var backup bytes.Buffer
-		if err := compress(&backup, method, snap); err != nil {
+		if err := encodeCompressed(&backup, method, snap); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := ReadSnapshot(bytes.NewReader(backup.Bytes()[:9]), discard{}); !errors.Is(err, ErrCorrupt) {
+		if _, err := ReadSnapshot(bytes.NewReader(backup.Bytes()[:9]), discardRestorer{}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%q, cut short: %v", method, err)
 		}
 		for zxid, want := range map[jute.Zxid]string{

@@ -9,93 +9,94 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Batch is what one Commit makes durable, put together as it will be in the file. The zero value follows what
-// the log holds when it is committed.
+// Batch holds the transactions of one Commit, laid out as they will be in the file. The zero value is an
+// empty batch, which is positioned at the end of the log when it is committed.
 type Batch struct {
-	buf  []byte // the records that begin the file's block that it begins in, then its own
-	skip int    // how long the former are
-	from int64  // where its own begin in the file
-	n    int
+	buf       []byte // The earlier bytes of the batch's first block, followed by the batch's records.
+	prefixLen int    // The number of those earlier bytes.
+	offset    int64  // The file offset of the batch's first record.
+	count     int
 
 	first, last jute.Zxid
 	err         error
 }
 
-// appendable is a transaction: its bytes are TxnHeader, body, and a digest if it has one.
-type appendable interface{ Append(dst []byte) []byte }
+// txnEncoder appends the bytes of a transaction: the TxnHeader, the body and the optional digest.
+type txnEncoder interface{ Append(dst []byte) []byte }
 
-// Add adds a transaction. Zxids ascend.
-func (b *Batch) Add(txn appendable) {
+// Add adds a transaction. Zxids must be ascending. Commit returns the error for an invalid transaction.
+func (b *Batch) Add(txn txnEncoder) {
 	at := len(b.buf)
-	b.grow(frameHead)
-	b.buf = b.buf[:at+frameHead]
+	b.grow(recordHeaderSize)
+	b.buf = b.buf[:at+recordHeaderSize]
 	b.buf = append(txn.Append(b.buf), endMark)
 	b.grow(0)
-	data := b.buf[at+frameHead : len(b.buf)-1]
-	if len(data) < txnHeader {
-		b.err = fmt.Errorf("a transaction of %d bytes can't be logged", len(data))
+	data := b.buf[at+recordHeaderSize : len(b.buf)-1]
+	if len(data) < txnHeaderSize {
+		b.err = fmt.Errorf("cannot log a transaction of %d bytes: it is shorter than a transaction header", len(data))
 		return
 	}
 	binary.BigEndian.PutUint64(b.buf[at:], uint64(adler.Checksum(data)))
 	binary.BigEndian.PutUint32(b.buf[at+8:], uint32(len(data)))
 	zxid := EntryZxid(data)
-	if b.n > 0 && zxid <= b.last && b.err == nil {
-		b.err = fmt.Errorf("transaction %v can't be logged after %v", zxid, b.last)
+	if b.count > 0 && zxid <= b.last && b.err == nil {
+		b.err = fmt.Errorf("cannot log transaction %v after %v: zxids must increase", zxid, b.last)
 	}
-	if b.n == 0 {
+	if b.count == 0 {
 		b.first = zxid
 	}
-	b.n, b.last = b.n+1, zxid
+	b.count, b.last = b.count+1, zxid
 }
 
-// trailer is room for a note, and for zeros up to the end of a block.
-const trailer = noteZeros + noteSize + vfs.Block
+// maxTrailerSize is the space for a sync marker and for the padding up to the end of a block.
+const maxTrailerSize = syncMarkerPadding + syncMarkerSize + vfs.Block
 
-// grow makes room for n bytes more and what follows the last record, in memory that Direct files can be
-// written from.
+// grow ensures that the buffer has space for n more bytes and the trailer, and that it is aligned for direct
+// I/O.
 func (b *Batch) grow(n int) {
-	if need := len(b.buf) + n + trailer; cap(b.buf) < need || !vfs.IsAligned(b.buf) {
+	if need := len(b.buf) + n + maxTrailerSize; cap(b.buf) < need || !vfs.IsAligned(b.buf) {
 		b.buf = append(vfs.Aligned(max(2*need, 4*vfs.Block))[:0], b.buf...)
 	}
 }
 
-// Len is how many transactions it has.
-func (b *Batch) Len() int { return b.n }
+// Len returns the number of transactions in the batch.
+func (b *Batch) Len() int { return b.count }
 
-// Size is how many bytes its transactions take in the log.
-func (b *Batch) Size() int { return len(b.buf) - b.skip }
+// Size returns the number of bytes that the batch's records take in the log.
+func (b *Batch) Size() int { return len(b.buf) - b.prefixLen }
 
-// Reset empties it. What it has allocated is kept, up to a limit, and if a good part of it was needed.
+// Reset empties the batch. It keeps the buffer, unless that is very large or was mostly unused.
 func (b *Batch) Reset() {
 	buf := b.buf[:0]
-	if cap(buf) > maxKept || cap(buf) > minKept && len(b.buf) < cap(buf)/16 {
+	if cap(buf) > maxKeptBytes || cap(buf) > minKeptBytes && len(b.buf) < cap(buf)/16 {
 		buf = nil
 	}
 	*b = Batch{buf: buf}
 }
 
-// An empty Batch holds no more memory than maxKept, and less isn't given back below minKept.
+// Reset always keeps a buffer of up to minKeptBytes, and never one of more than maxKeptBytes.
 const (
-	minKept = 64 << 10
-	maxKept = 2 << 20
+	minKeptBytes = 64 << 10
+	maxKeptBytes = 2 << 20
 )
 
-// Place puts a batch at the end of the log. What is added then is in its place at once; what had been added
-// is moved.
+// Place positions a batch at the end of the log. Transactions that the batch already holds are moved within
+// memory, so calling it before Add saves a copy.
 func (s *Store) Place(b *Batch) {
-	if end, tail := s.log.next(); b.from != end {
-		b.place(end, tail)
+	if end, blockPrefix := s.log.nextPosition(); b.offset != end {
+		b.positionAt(end, blockPrefix)
 	}
 }
 
-// place puts what b has behind the records that begin the block of from.
-func (b *Batch) place(from int64, tail []byte) {
-	own := b.buf[b.skip:]
-	if len(own) == 0 && cap(b.buf) >= len(tail)+trailer {
-		b.buf = append(b.buf[:0], tail...)
+// positionAt makes the batch start at the file offset from. blockPrefix holds the bytes that precede that
+// offset in its block.
+func (b *Batch) positionAt(from int64, blockPrefix []byte) {
+	records := b.buf[b.prefixLen:]
+	if len(records) == 0 && cap(b.buf) >= len(blockPrefix)+maxTrailerSize {
+		b.buf = append(b.buf[:0], blockPrefix...)
 	} else {
-		buf := vfs.Aligned(max(len(tail)+len(own)+trailer, 4*vfs.Block))
-		b.buf = append(append(buf[:0], tail...), own...)
+		buf := vfs.Aligned(max(len(blockPrefix)+len(records)+maxTrailerSize, 4*vfs.Block))
+		b.buf = append(append(buf[:0], blockPrefix...), records...)
 	}
-	b.from, b.skip = from, len(tail)
+	b.offset, b.prefixLen = from, len(blockPrefix)
 }

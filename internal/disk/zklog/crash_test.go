@@ -13,25 +13,26 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// txn is a transaction of some size: a header, and a body that only its zxid decides.
-func txn(zxid jute.Zxid, size int) []byte {
-	b := make([]byte, txnHeader, txnHeader+size)
-	binary.BigEndian.PutUint64(b[zxidAt:], uint64(zxid))
+// testTxn encodes a transaction with a body of size bytes, whose content depends only on zxid.
+func testTxn(zxid jute.Zxid, size int) []byte {
+	b := make([]byte, txnHeaderSize, txnHeaderSize+size)
+	binary.BigEndian.PutUint64(b[zxidOffset:], uint64(zxid))
 	for i := range size {
 		b = append(b, byte(int(zxid)*31+i)|1)
 	}
 	return b
 }
 
-// tree is the smallest state that shows whether it was restored: the sum of what was applied.
-type tree struct {
+// fakeTree is a minimal Restorer. Its sum over the applied zxids shows whether exactly the right transactions
+// were restored.
+type fakeTree struct {
 	last jute.Zxid
 	sum  int64
 }
 
-func (t *tree) apply(zxid jute.Zxid) { t.last, t.sum = zxid, t.sum+int64(zxid)*int64(zxid) }
+func (t *fakeTree) apply(zxid jute.Zxid) { t.last, t.sum = zxid, t.sum+int64(zxid)*int64(zxid) }
 
-func (t *tree) snapshot() *Snapshot {
+func (t *fakeTree) snapshot() *Snapshot {
 	s := *t
 	return &Snapshot{
 		Zxid: t.last, Last: &s.last, Digest: &Digest{s.last, uint64(s.sum)},
@@ -43,39 +44,40 @@ func (t *tree) snapshot() *Snapshot {
 	}
 }
 
-func (t *tree) Begin() SnapshotVisitor        { *t = tree{}; return t }
-func (t *tree) Loaded(*SnapshotInfo) error    { return nil }
-func (t *tree) Session(jute.SessionID, int32) {}
-func (t *tree) ACL(int64, []jute.ACL)         {}
-func (t *tree) Node(_ string, n *jute.DataNode) error {
+func (t *fakeTree) Begin() SnapshotVisitor        { *t = fakeTree{}; return t }
+func (t *fakeTree) Loaded(*SnapshotInfo) error    { return nil }
+func (t *fakeTree) Session(jute.SessionID, int32) {}
+func (t *fakeTree) ACL(int64, []jute.ACL)         {}
+func (t *fakeTree) Node(_ string, n *jute.DataNode) error {
 	t.sum, t.last = n.Stat.Ctime, n.Stat.Mzxid
 	return nil
 }
 
-func (t *tree) Txn(e Entry) error {
-	if e.Zxid != t.last+1 || !bytes.Equal(e.Data, txn(e.Zxid, len(e.Data)-txnHeader)) {
+func (t *fakeTree) Txn(e Entry) error {
+	if e.Zxid != t.last+1 || !bytes.Equal(e.Data, testTxn(e.Zxid, len(e.Data)-txnHeaderSize)) {
 		return fmt.Errorf("%v after %v", e.Zxid, t.last)
 	}
 	t.apply(e.Zxid)
 	return nil
 }
 
-// want is the state after a transaction.
-func want(zxid jute.Zxid) (t tree) {
+// treeAfter returns the state after the transactions 1 to zxid.
+func treeAfter(zxid jute.Zxid) (t fakeTree) {
 	for z := jute.Zxid(1); z <= zxid; z++ {
 		t.apply(z)
 	}
 	return t
 }
 
-// life is a scripted history on a file system. acked is what was synced, sent what was written.
-type life struct {
-	tree        tree
+// workload is a fixed sequence of appends, syncs, rolls, snapshots and a purge. sent is the last zxid that it
+// tried to append, and acked the last that it synced.
+type workload struct {
+	tree        fakeTree
 	acked, sent jute.Zxid
-	killed      bool // it ends without closing, its last batch not synced
+	killed      bool // The run ends without Close, so its last batch is not synced.
 }
 
-func (l *life) run(fsys vfs.FS) error {
+func (l *workload) run(fsys vfs.FS) error {
 	s, err := Open(Options{FS: fsys, DataDir: "/d", PreAlloc: 8 << 10})
 	if err != nil {
 		return err
@@ -96,27 +98,27 @@ func (l *life) run(fsys vfs.FS) error {
 		var batch [][]byte
 		for i := range 1 + round%3 {
 			l.sent++
-			batch = append(batch, txn(l.sent, 10+round*37%500+i*200))
+			batch = append(batch, testTxn(l.sent, 10+round*37%500+i*200))
 		}
 		if err := s.Append(batch...); err != nil {
 			return err
 		}
 		if round%4 == 1 {
-			continue // two appends, one sync
+			continue // This batch is synced together with the next one.
 		}
 		if err := s.Sync(); err != nil {
 			return err
 		}
 		l.acked = l.sent
-		if err := l.after(s, round); err != nil {
+		if err := l.maintain(s, round); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// after does what a server does now and then: rolls, snapshots, purges.
-func (l *life) after(s *Store, round int) error {
+// maintain applies the synced transactions and, in some rounds, rolls the log, saves a snapshot or purges.
+func (l *workload) maintain(s *Store, round int) error {
 	for l.tree.last < l.acked {
 		l.tree.apply(l.tree.last + 1)
 	}
@@ -136,11 +138,11 @@ func (l *life) after(s *Store, round int) error {
 	return nil
 }
 
-// TestPowerCutAtEveryOperation: whatever is lost of what wasn't synced, a start finds all that was, in order, and
-// the next start finds the same.
+// Whichever unsynced writes a power cut loses, a start recovers every synced transaction in order, and so
+// does the start after that.
 func TestPowerCutAtEveryOperation(t *testing.T) {
 	total := vfs.NewFaults(vfs.NewMem())
-	if err := new(life).run(total); err != nil {
+	if err := new(workload).run(total); err != nil {
 		t.Fatal(err)
 	}
 	for n := range total.Ops() {
@@ -148,16 +150,16 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 			mem := vfs.NewMem()
 			faults := vfs.NewFaults(mem)
 			faults.HaltAfter(n)
-			l := &life{}
+			l := &workload{}
 			_ = l.run(faults)
 			disk := mem.Crash(seed)
 			for again := range 2 {
-				var got tree
-				last, err := restart(disk, &got)
+				var got fakeTree
+				last, err := recoverAndAppend(disk, &got)
 				if err != nil {
 					t.Fatalf("operation %d, seed %d, start %d: acked %v: %v", n, seed, again, l.acked, err)
 				}
-				if last < l.acked || last > l.sent+jute.Zxid(again) || got != want(last) {
+				if last < l.acked || last > l.sent+jute.Zxid(again) || got != treeAfter(last) {
 					t.Fatalf("operation %d, seed %d, start %d: got %v of %v..%v", n, seed, again, last, l.acked, l.sent)
 				}
 				disk, l.acked = disk.Crash(seed+1), last
@@ -166,8 +168,8 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 	}
 }
 
-// restart recovers and logs one more transaction.
-func restart(fsys vfs.FS, into *tree) (jute.Zxid, error) {
+// recoverAndAppend recovers a store, logs one more transaction, and returns the last zxid that was recovered.
+func recoverAndAppend(fsys vfs.FS, into *fakeTree) (jute.Zxid, error) {
 	s, err := Open(Options{FS: fsys, DataDir: "/d", PreAlloc: 8 << 10})
 	if err != nil {
 		return 0, err
@@ -181,22 +183,22 @@ func restart(fsys vfs.FS, into *tree) (jute.Zxid, error) {
 			return 0, err
 		}
 	}
-	if err := errors.Join(s.Append(txn(rec.Last+1, 20)), s.Sync()); err != nil {
+	if err := errors.Join(s.Append(testTxn(rec.Last+1, 20)), s.Sync()); err != nil {
 		return 0, err
 	}
 	return rec.Last, nil
 }
 
-// TestOneByteFlipped: a byte changed anywhere is refused, or nothing that was synced is lost.
+// If any one byte is changed, either the start is refused or no synced transaction is lost.
 func TestOneByteFlipped(t *testing.T) {
 	for _, kill := range []bool{false, true} {
 		base := vfs.NewMem()
-		l := &life{killed: kill}
+		l := &workload{killed: kill}
 		if err := l.run(base); err != nil {
 			t.Fatal(err)
 		}
-		if covered := newestNoteCoversAll(t, base); covered == kill || kill && l.acked == l.sent {
-			t.Fatalf("killed %v, the newest log's note covers all: %v, acked %v of %v", kill, covered, l.acked, l.sent)
+		if covered := syncMarkerCoversAll(t, base); covered == kill || kill && l.acked == l.sent {
+			t.Fatalf("killed %v: the sync marker covers all records: %v; acked %v of %v", kill, covered, l.acked, l.sent)
 		}
 		entries, err := base.ReadDir("/d/version-2")
 		if err != nil {
@@ -204,16 +206,16 @@ func TestOneByteFlipped(t *testing.T) {
 		}
 		for _, e := range entries {
 			if e.Name() != lockName {
-				flipAll(t, base, e.Name(), l)
+				checkFlippedBytes(t, base, e.Name(), l)
 			}
 		}
 	}
 }
 
-// newestNoteCoversAll says whether the newest log file's note counts all its records as synced.
-func newestNoteCoversAll(t *testing.T, fsys vfs.FS) bool {
+// syncMarkerCoversAll reports whether the sync marker of the newest log counts all its records as synced.
+func syncMarkerCoversAll(t *testing.T, fsys vfs.FS) bool {
 	t.Helper()
-	files, err := list(fsys, "/d/version-2", logPrefix)
+	files, err := listFiles(fsys, "/d/version-2", logPrefix)
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
@@ -226,59 +228,59 @@ func newestNoteCoversAll(t *testing.T, fsys vfs.FS) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	synced, ok, err := w.note(data)
+	synced, ok, err := w.findSyncMarker(data)
 	if err != nil || !ok {
-		t.Fatal("no note", err)
+		t.Fatal("no sync marker:", err)
 	}
-	end := int64(headerSize)
+	end := int64(fileHeaderSize)
 	for {
-		b, err := w.frame(end)
+		b, err := w.readRecord(end)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if b == nil {
 			return synced == end
 		}
-		end += frameSize(b)
+		end += recordSize(b)
 	}
 }
 
-func flipAll(t *testing.T, base *vfs.Mem, name string, l *life) {
+func checkFlippedBytes(t *testing.T, base *vfs.Mem, name string, l *workload) {
 	t.Helper()
 	path := "/d/version-2/" + name
-	whole, err := vfs.ReadFile(base, path)
+	intact, err := vfs.ReadFile(base, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for at := range whole {
-		if at > 60 && at%3 != 0 {
-			continue // records are of odd lengths: each of their fields' bytes comes up in some
+	for offset := range intact {
+		if offset > 60 && offset%3 != 0 {
+			continue // Record lengths vary, so every byte of every field is still hit in some record.
 		}
-		if at > 40 && at < len(whole)-40 && allZero(whole[at-40:at+40]) {
-			continue // zeros ahead: one of them stands for all
+		if offset > 40 && offset < len(intact)-40 && allZero(intact[offset-40:offset+40]) {
+			continue // The middle of the preallocated zeros is no different from their edges.
 		}
-		for _, mask := range []byte{1 << (at % 8), whole[at]} {
+		for _, mask := range []byte{1 << (offset % 8), intact[offset]} {
 			if mask == 0 {
 				continue
 			}
 			disk := base.Crash(1)
-			b := slices.Clone(whole)
-			b[at] ^= mask
+			b := slices.Clone(intact)
+			b[offset] ^= mask
 			if err := vfs.WriteNew(disk, path, b, true); err != nil {
 				t.Fatal(err)
 			}
-			var got tree
-			s := open(t, disk)
+			var got fakeTree
+			s := openStore(t, disk)
 			rec, err := s.Recover(&got)
 			switch {
 			case errors.Is(err, ErrCorrupt):
 				if !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "offset") {
-					t.Fatalf("%s, byte %d: %v", name, at, err)
+					t.Fatalf("%s, byte %d: %v", name, offset, err)
 				}
 			case err != nil:
-				t.Fatalf("%s, byte %d: %v", name, at, err)
-			case got != want(rec.Last) || rec.Last < l.acked:
-				t.Fatalf("%s, byte %d ^ %#x: %v instead of %v: %v", name, at, mask, rec.Last, l.acked, rec.Warnings)
+				t.Fatalf("%s, byte %d: %v", name, offset, err)
+			case got != treeAfter(rec.Last) || rec.Last < l.acked:
+				t.Fatalf("%s, byte %d ^ %#x: %v instead of %v: %v", name, offset, mask, rec.Last, l.acked, rec.Warnings)
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

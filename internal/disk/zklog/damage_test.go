@@ -13,13 +13,13 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// histories makes a directory with three logs, transactions 1 to 30, and snapshots at 0, 10 and 20.
-// Like Apache's, it has no manifest.
-func histories(t *testing.T) *vfs.Mem {
+// threeLogs returns a directory with the transactions 1 to 30 in three logs, and snapshots at 0, 10 and 20.
+// Like a directory of Apache's server, it has no manifest.
+func threeLogs(t *testing.T) *vfs.Mem {
 	t.Helper()
 	mem := vfs.NewMem()
-	s := open(t, mem)
-	k := tree{}
+	s := openStore(t, mem)
+	k := fakeTree{}
 	if _, err := s.Recover(&k); err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func histories(t *testing.T) *vfs.Mem {
 				t.Fatal(err)
 			}
 		}
-		if err := errors.Join(s.Append(txn(zxid, 20+int(zxid))), s.Sync()); err != nil {
+		if err := errors.Join(s.Append(testTxn(zxid, 20+int(zxid))), s.Sync()); err != nil {
 			t.Fatal(err)
 		}
 		k.apply(zxid)
@@ -45,175 +45,174 @@ func histories(t *testing.T) *vfs.Mem {
 	return mem.Kill()
 }
 
-// at is where the record of a transaction begins in its log, by its bytes.
-func at(t *testing.T, file []byte, zxid jute.Zxid) int {
+// recordOffset finds the record of a transaction in the content of a log that threeLogs wrote.
+func recordOffset(t *testing.T, file []byte, zxid jute.Zxid) int {
 	t.Helper()
-	i := bytes.Index(file, txn(zxid, 20+int(zxid)))
+	i := bytes.Index(file, testTxn(zxid, 20+int(zxid)))
 	if i < 0 {
 		t.Fatalf("no transaction %v", zxid)
 	}
-	return i - frameHead
+	return i - recordHeaderSize
 }
 
-// bare takes our note off a file: then it is as Apache's server leaves it.
-func bare(file []byte) []byte {
+// withoutSyncMarker erases the sync marker, so that the log looks as if Apache's server had written it.
+func withoutSyncMarker(file []byte) []byte {
 	i := bytes.LastIndex(file, []byte("KZLN"))
 	if i < 0 {
 		return file
 	}
-	clear(file[i : i+noteSize])
+	clear(file[i : i+syncMarkerSize])
 	return file
 }
 
-// TestDamage: what a start does about a log that can't be read whole. want is the last transaction; 0: it refuses, naming
-// the file and where.
+// A start either truncates a log that is not fully readable, or refuses it and names the file and the offset.
 func TestDamage(t *testing.T) {
 	cases := []struct {
-		name   string
-		file   string
-		change func(t *testing.T, b []byte) []byte
-		want   jute.Zxid
-		where  jute.Zxid // the record that a refusal or warning is about
+		name        string
+		dataFile    string
+		change      func(t *testing.T, b []byte) []byte
+		treeAfter   jute.Zxid // The last zxid that is recovered, or 0 if the start is refused.
+		namedRecord jute.Zxid // The record that the error or the warning names.
 	}{
-		{"a bit in the middle of the newest", "log.15", func(t *testing.T, b []byte) []byte {
-			b[at(t, b, 25)+40] ^= 4
+		{"a flipped bit in the middle of the newest log", "log.15", func(t *testing.T, b []byte) []byte {
+			b[recordOffset(t, b, 25)+40] ^= 4
 			return b
 		}, 0, 25},
-		{"the same, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			b[at(t, b, 25)+40] ^= 4
-			return bare(b)
+		{"a flipped bit in the middle, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			b[recordOffset(t, b, 25)+40] ^= 4
+			return withoutSyncMarker(b)
 		}, 0, 25},
-		{"a bit in a record's length, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			b[at(t, b, 25)+9] ^= 1
-			return bare(b)
+		{"a flipped bit in a record's length, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			b[recordOffset(t, b, 25)+9] ^= 1
+			return withoutSyncMarker(b)
 		}, 0, 25},
-		{"a bit in the end mark, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			b[at(t, b, 26)-1] ^= 1
-			return bare(b)
+		{"a flipped bit in an end mark, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			b[recordOffset(t, b, 26)-1] ^= 1
+			return withoutSyncMarker(b)
 		}, 0, 25},
-		{"the last record of a file that our note covers", "log.15", func(t *testing.T, b []byte) []byte {
-			b[at(t, b, 30)+20] ^= 4
+		{"a flipped bit in the last record, which the sync marker covers", "log.15", func(t *testing.T, b []byte) []byte {
+			b[recordOffset(t, b, 30)+20] ^= 4
 			return b
 		}, 0, 30},
-		{"the last record torn, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			clear(b[at(t, b, 30)+20:])
-			return bare(b)
+		{"the last record torn, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			clear(b[recordOffset(t, b, 30)+20:])
+			return withoutSyncMarker(b)
 		}, 29, 30},
 		{"the file cut within the last record", "log.15", func(t *testing.T, b []byte) []byte {
-			return b[:at(t, b, 30)+20]
+			return b[:recordOffset(t, b, 30)+20]
 		}, 29, 30},
 		{"the file cut within a record's header", "log.15", func(t *testing.T, b []byte) []byte {
-			return b[:at(t, b, 30)+5]
+			return b[:recordOffset(t, b, 30)+5]
 		}, 29, 30},
-		{"a hole before valid records, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			from := at(t, b, 27)
-			clear(b[from+15 : from+frameHead+txnHeader+20+27+1])
-			return bare(b)
+		{"a hole before valid records, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			from := recordOffset(t, b, 27)
+			clear(b[from+15 : from+recordHeaderSize+txnHeaderSize+20+27+1])
+			return withoutSyncMarker(b)
 		}, 0, 27},
-		{"a whole record zeroed, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			clear(b[at(t, b, 27):at(t, b, 28)])
-			return bare(b)
+		{"a whole record zeroed, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			clear(b[recordOffset(t, b, 27):recordOffset(t, b, 28)])
+			return withoutSyncMarker(b)
 		}, 0, 27},
-		{"the beginning zeroed, left by Apache", "log.15", func(t *testing.T, b []byte) []byte {
-			clear(b[:at(t, b, 28)])
-			return bare(b)
+		{"the beginning zeroed, no sync marker", "log.15", func(t *testing.T, b []byte) []byte {
+			clear(b[:recordOffset(t, b, 28)])
+			return withoutSyncMarker(b)
 		}, 0, 0},
-		{"the end of an older log cut, and the next goes on behind it", "log.b", func(t *testing.T, b []byte) []byte {
-			return b[:at(t, b, 20)+20]
+		{"an older log truncated, leaving a gap before the next", "log.b", func(t *testing.T, b []byte) []byte {
+			return b[:recordOffset(t, b, 20)+20]
 		}, 0, 20},
-		{"the end of an older log zeros, left by Apache", "log.b", func(t *testing.T, b []byte) []byte {
-			clear(b[at(t, b, 20)+20:])
-			return bare(b)
+		{"the end of an older log zeroed, no sync marker", "log.b", func(t *testing.T, b []byte) []byte {
+			clear(b[recordOffset(t, b, 20)+20:])
+			return withoutSyncMarker(b)
 		}, 0, 20},
 		{"nothing but zeros", "log.15", func(_ *testing.T, b []byte) []byte { clear(b); return b }, 20, 0},
-		{"nothing", "log.15", func(*testing.T, []byte) []byte { return nil }, 20, 0},
+		{"an empty file", "log.15", func(*testing.T, []byte) []byte { return nil }, 20, 0},
 		{"less than a header", "log.15", func(_ *testing.T, b []byte) []byte { return b[:7] }, 20, 0},
-		{"no log", "log.15", func(_ *testing.T, b []byte) []byte { copy(b, "nope"); return b }, 0, 0},
-		{"an older log, not needed", "log.b", func(t *testing.T, b []byte) []byte {
-			b[at(t, b, 15)+40] ^= 4
+		{"a wrong magic number", "log.15", func(_ *testing.T, b []byte) []byte { copy(b, "nope"); return b }, 0, 0},
+		{"a flipped bit in a log that the snapshot covers", "log.b", func(t *testing.T, b []byte) []byte {
+			b[recordOffset(t, b, 15)+40] ^= 4
 			return b
 		}, 30, 0},
 	}
-	base := histories(t)
+	base := threeLogs(t)
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			fsys := base.Kill()
-			path := "/d/version-2/" + c.file
+			path := "/d/version-2/" + c.dataFile
 			b, err := vfs.ReadFile(fsys, path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c.file == "log.b" && c.want == 0 { // without the snapshot behind it, it is needed
+			if c.dataFile == "log.b" && c.treeAfter == 0 { // The log is needed only without the snapshot that covers it.
 				if err := fsys.Remove("/d/version-2/snapshot.14"); err != nil {
 					t.Fatal(err)
 				}
 			}
 			offset := 0
-			if c.where != 0 {
-				offset = at(t, b, c.where)
+			if c.namedRecord != 0 {
+				offset = recordOffset(t, b, c.namedRecord)
 			}
 			if err := vfs.WriteNew(fsys, path, c.change(t, b), true); err != nil {
 				t.Fatal(err)
 			}
-			var got tree
-			s := open(t, fsys)
+			var got fakeTree
+			s := openStore(t, fsys)
 			rec, err := s.Recover(&got)
-			if c.want == 0 {
+			if c.treeAfter == 0 {
 				if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("%s: offset %d:", path, offset)) {
 					t.Fatalf("%v", err)
 				}
 				return
 			}
-			if err != nil || rec.Last != c.want || got != want(c.want) {
+			if err != nil || rec.Last != c.treeAfter || got != treeAfter(c.treeAfter) {
 				t.Fatalf("%+v %v", rec, err)
 			}
-			if c.where != 0 && (len(rec.Warnings) != 1 || !strings.Contains(rec.Warnings[0], fmt.Sprintf("%s: offset %d:", path, offset))) {
+			if c.namedRecord != 0 && (len(rec.Warnings) != 1 || !strings.Contains(rec.Warnings[0], fmt.Sprintf("%s: offset %d:", path, offset))) {
 				t.Errorf("%q", rec.Warnings)
 			}
-			if err := errors.Join(s.Append(txn(c.want+1, 5)), s.Sync(), s.Close()); err != nil {
+			if err := errors.Join(s.Append(testTxn(c.treeAfter+1, 5)), s.Sync(), s.Close()); err != nil {
 				t.Fatal(err)
 			}
-			s = open(t, fsys)
-			if rec, err = s.Recover(&got); err != nil || rec.Last != c.want+1 || len(rec.Warnings) > 0 {
+			s = openStore(t, fsys)
+			if rec, err = s.Recover(&got); err != nil || rec.Last != c.treeAfter+1 || len(rec.Warnings) > 0 {
 				t.Errorf("the next start: %+v %v", rec, err)
 			}
 		})
 	}
 }
 
-// TestDamage_LaterEpoch: a tail that was torn may be left behind when a later leader's log goes on without it.
+// A torn tail in an older log is accepted if the next log starts a later epoch.
 func TestDamage_LaterEpoch(t *testing.T) {
-	mem := histories(t)
+	mem := threeLogs(t)
 	path := "/d/version-2/log.15"
 	b, err := vfs.ReadFile(mem, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := appendFrame(appendHeader(nil), txn(0x100000001, 5))
-	err = errors.Join(vfs.WriteNew(mem, path, b[:at(t, b, 30)+20], true),
+	next := appendRecord(appendFileHeader(nil), testTxn(0x100000001, 5))
+	err = errors.Join(vfs.WriteNew(mem, path, b[:recordOffset(t, b, 30)+20], true),
 		vfs.WriteNew(mem, "/d/version-2/log.100000001", next, true))
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &kept{}
-	s := open(t, mem)
+	k := &recorder{}
+	s := openStore(t, mem)
 	rec, err := s.Recover(k)
 	if err != nil || rec.Last != 0x100000001 || len(k.txns) != 10 || len(rec.Warnings) != 1 {
 		t.Errorf("%+v %d %v", rec, len(k.txns), err)
 	}
 }
 
-// TestDamage_LargeRecords: what is right and wrong behind a bad record is found across any buffer.
+// Valid records after a damaged one are found even if the records are larger than the read buffer.
 func TestDamage_LargeRecords(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		size   int
-		change func(b []byte, records []int64) []byte
-		want   jute.Zxid
+		name      string
+		size      int
+		change    func(b []byte, records []int64) []byte
+		treeAfter jute.Zxid
 	}{
-		{"a bit", 400 << 10, func(b []byte, r []int64) []byte { b[r[1]+200<<10] ^= 1; return b }, 0},
+		{"a flipped bit", 400 << 10, func(b []byte, r []int64) []byte { b[r[1]+200<<10] ^= 1; return b }, 0},
 		{"a page of zeros", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[1]+100<<10:][:8<<10]); return b }, 0},
-		{"the last one's end", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[2]+300<<10:]); return b }, 2},
+		{"the last record torn", 400 << 10, func(b []byte, r []int64) []byte { clear(b[r[2]+300<<10:]); return b }, 2},
 		{"a length too long", 300, func(b []byte, r []int64) []byte { b[r[1]+9] = 0x40; return b }, 0},
 		{"a length too short", 300, func(b []byte, r []int64) []byte { b[r[1]+10] = 0; return b }, 0},
 		{"no length", 300, func(b []byte, r []int64) []byte { clear(b[r[1]+8:][:4]); return b }, 0},
@@ -224,29 +223,29 @@ func TestDamage_LargeRecords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, starts := appendHeader(nil), []int64{}
+		b, starts := appendFileHeader(nil), []int64{}
 		for zxid := jute.Zxid(1); zxid <= 3; zxid++ {
 			starts = append(starts, int64(len(b)))
-			b = appendFrame(b, txn(zxid, c.size))
+			b = appendRecord(b, testTxn(zxid, c.size))
 		}
 		b = c.change(append(b, make([]byte, 300<<10)...), starts)
 		if err := vfs.WriteNew(fsys, "/d/version-2/log.1", b, true); err != nil {
 			t.Fatal(err)
 		}
-		var got tree
+		var got fakeTree
 		rec, err := s.Recover(&got)
 		switch {
-		case c.want == 0:
+		case c.treeAfter == 0:
 			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), fmt.Sprintf("log.1: offset %d:", starts[1])) {
 				t.Errorf("%s: %+v %v", c.name, rec, err)
 			}
-		case err != nil || rec.Last != c.want || got != want(c.want):
+		case err != nil || rec.Last != c.treeAfter || got != treeAfter(c.treeAfter):
 			t.Errorf("%s: %+v %v", c.name, rec, err)
 		}
 	}
 }
 
-// TestDamage_SnapshotFields: a snapshot whose seals are right, and whose content can't be, is refused where it is wrong.
+// A snapshot with an impossible field is refused, and the error names the offset.
 func TestDamage_SnapshotFields(t *testing.T) {
 	head := jute.AppendLong(jute.AppendInt(jute.AppendInt(nil, snapMagic), fileVersion), snapDBID)
 	ints := func(b []byte, n ...int32) []byte {
@@ -258,61 +257,61 @@ func TestDamage_SnapshotFields(t *testing.T) {
 	}
 	root := (&jute.DataNode{ACL: -1}).Append(jute.AppendString(ints(head, 0, 0), ""))
 	for name, b := range map[string][]byte{
-		"another file":            []byte("nope, nothing of the kind"),
-		"negative sessions":       ints(head, -5),
-		"negative lists":          ints(head, 0, -1),
-		"a list of -7 entries":    ints(head, 0, 1, 0, 3, -7),
-		"a scheme of -1":          ints(head, 0, 1, 0, 3, 1, 31, -1),
-		"a path of -9":            ints(root, -9),
-		"a path of 2 GiB":         ints(root, 1<<31-1),
-		"data of -2":              ints(jute.AppendString(bytes.Clone(root), "/a"), -2),
-		"data of 2 GiB":           ints(jute.AppendString(bytes.Clone(root), "/a"), 1<<31-1),
-		"nothing behind a path":   jute.AppendString(bytes.Clone(root), "/a"),
-		"a seal of another sum":   ints(jute.AppendString(bytes.Clone(root), "/"), 0, 5, 1),
-		"a seal of another text":  jute.AppendString(jute.AppendLong(jute.AppendString(bytes.Clone(root), "/"), 5), "#"),
-		"a million million lists": ints(head, 0, 1<<31-1),
+		"wrong magic number":     []byte("nope, nothing of the kind"),
+		"negative session count": ints(head, -5),
+		"negative ACL count":     ints(head, 0, -1),
+		"ACL of -7 entries":      ints(head, 0, 1, 0, 3, -7),
+		"scheme of length -1":    ints(head, 0, 1, 0, 3, 1, 31, -1),
+		"path of length -9":      ints(root, -9),
+		"path of 2 GiB":          ints(root, 1<<31-1),
+		"data of length -2":      ints(jute.AppendString(bytes.Clone(root), "/a"), -2),
+		"data of 2 GiB":          ints(jute.AppendString(bytes.Clone(root), "/a"), 1<<31-1),
+		"ends after a path":      jute.AppendString(bytes.Clone(root), "/a"),
+		"wrong checksum in seal": ints(jute.AppendString(bytes.Clone(root), "/"), 0, 5, 1),
+		"wrong marker in seal":   jute.AppendString(jute.AppendLong(jute.AppendString(bytes.Clone(root), "/"), 5), "#"),
+		"two billion ACLs":       ints(head, 0, 1<<31-1),
 	} {
-		_, err := ReadSnapshot(bytes.NewReader(b), &kept{})
+		_, err := ReadSnapshot(bytes.NewReader(b), &recorder{})
 		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "offset ") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	var whole bytes.Buffer
-	if err := largeSnapshot(3).Encode(&whole); err != nil {
+	var intact bytes.Buffer
+	if err := largeSnapshot(3).Encode(&intact); err != nil {
 		t.Fatal(err)
 	}
-	odd := errors.New("odd")
-	if _, err := ReadSnapshot(bytes.NewReader(whole.Bytes()), refuser{odd}); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "odd") {
+	errRejected := errors.New("rejected")
+	if _, err := ReadSnapshot(bytes.NewReader(intact.Bytes()), rejectingVisitor{errRejected}); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "rejected") {
 		t.Error(err)
 	}
-	if _, err := ReadSnapshot(bytes.NewReader(append(whole.Bytes(), make([]byte, 50)...)), &kept{}); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("bytes behind it: %v", err)
+	if _, err := ReadSnapshot(bytes.NewReader(append(intact.Bytes(), make([]byte, 50)...)), &recorder{}); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("trailing bytes: %v", err)
 	}
-	if err := largeSnapshot(3).Encode(&limited{200 << 10}); !errors.Is(err, syscall.ENOSPC) {
+	if err := largeSnapshot(3).Encode(&limitedWriter{200 << 10}); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a full disk: %v", err)
 	}
 }
 
-type refuser struct{ err error }
+type rejectingVisitor struct{ err error }
 
-func (refuser) Session(jute.SessionID, int32)       {}
-func (refuser) ACL(int64, []jute.ACL)               {}
-func (r refuser) Node(string, *jute.DataNode) error { return r.err }
+func (rejectingVisitor) Session(jute.SessionID, int32)       {}
+func (rejectingVisitor) ACL(int64, []jute.ACL)               {}
+func (r rejectingVisitor) Node(string, *jute.DataNode) error { return r.err }
 
-// limited takes so many bytes.
-type limited struct{ left int }
+// limitedWriter fails with ENOSPC once it has received more than left bytes.
+type limitedWriter struct{ left int }
 
-func (l *limited) Write(p []byte) (int, error) {
+func (l *limitedWriter) Write(p []byte) (int, error) {
 	if l.left -= len(p); l.left < 0 {
 		return 0, syscall.ENOSPC
 	}
 	return len(p), nil
 }
 
-// TestDamage_OlderSnapshots: bad snapshots are passed over as long as the logs after an older one are whole.
+// Damaged snapshots are skipped as long as the logs after an older snapshot are complete.
 func TestDamage_OlderSnapshots(t *testing.T) {
-	base := histories(t)
-	cut := func(fsys *vfs.Mem, name string) {
+	base := threeLogs(t)
+	flipBit := func(fsys *vfs.Mem, name string) {
 		path := "/d/version-2/" + name
 		b, err := vfs.ReadFile(fsys, path)
 		if err == nil {
@@ -325,25 +324,25 @@ func TestDamage_OlderSnapshots(t *testing.T) {
 	}
 	fsys := base.Kill()
 	for i, name := range []string{"snapshot.14", "snapshot.a"} {
-		cut(fsys, name)
-		var got tree
-		rec, err := open(t, fsys.Kill()).Recover(&got)
-		if err != nil || rec.Last != 30 || got != want(30) || rec.Txns != 20+10*i || len(rec.Warnings) != i+1 {
+		flipBit(fsys, name)
+		var got fakeTree
+		rec, err := openStore(t, fsys.Kill()).Recover(&got)
+		if err != nil || rec.Last != 30 || got != treeAfter(30) || rec.Txns != 20+10*i || len(rec.Warnings) != i+1 {
 			t.Errorf("without %s: %+v %v", name, rec, err)
 		}
 	}
-	if err := fsys.Remove("/d/version-2/log.b"); err != nil { // purged, say
+	if err := fsys.Remove("/d/version-2/log.b"); err != nil { // as a purge would
 		t.Fatal(err)
 	}
-	if _, err := open(t, fsys).Recover(new(tree)); err == nil {
-		t.Error("transactions are missing, and nobody minds")
+	if _, err := openStore(t, fsys).Recover(new(fakeTree)); err == nil {
+		t.Error("the start succeeded although transactions are missing")
 	}
 	fsys = base.Kill()
-	cut(fsys, "snapshot.14")
+	flipBit(fsys, "snapshot.14")
 	if err := fsys.Remove("/d/version-2/log.b"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := open(t, fsys).Recover(new(tree)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "0xb on are missing") {
+	if _, err := openStore(t, fsys).Recover(new(fakeTree)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "0xb on are missing") {
 		t.Error(err)
 	}
 	fsys = base.Kill()
@@ -352,24 +351,24 @@ func TestDamage_OlderSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := open(t, fsys).Recover(new(tree)); err == nil || !strings.Contains(err.Error(), "snapshot.trust.empty") {
+	if _, err := openStore(t, fsys).Recover(new(fakeTree)); err == nil || !strings.Contains(err.Error(), "snapshot.trust.empty") {
 		t.Errorf("logs without a snapshot: %v", err)
 	}
 }
 
-// TestDamage_RestoredSnapshot: a snapshot that took the place of what was before, of this epoch or a later one,
-// can't be passed over: what is logged after it is of its tree alone.
+// A damaged snapshot that was restored from a backup, of the same epoch or a later one, must not be skipped.
+// The transactions after it apply only to its tree, not to the tree of an older snapshot.
 func TestDamage_RestoredSnapshot(t *testing.T) {
 	for _, last := range []jute.Zxid{3, 5<<32 | 7} {
 		fsys := vfs.NewMem()
-		s := open(t, fsys)
-		if _, err := s.Recover(new(tree)); err != nil {
+		s := openStore(t, fsys)
+		if _, err := s.Recover(new(fakeTree)); err != nil {
 			t.Fatal(err)
 		}
-		_, _, first := s.SaveSnapshot(new(tree).snapshot())
-		before := errors.Join(s.Append(txn(1, 5), txn(2, 5)), s.Sync())
-		path, _, restored := s.SaveSnapshot((&tree{last: last}).snapshot())
-		after := errors.Join(s.Append(txn(last+1, 5)), s.Sync())
+		_, _, first := s.SaveSnapshot(new(fakeTree).snapshot())
+		before := errors.Join(s.Append(testTxn(1, 5), testTxn(2, 5)), s.Sync())
+		path, _, restored := s.SaveSnapshot((&fakeTree{last: last}).snapshot())
+		after := errors.Join(s.Append(testTxn(last+1, 5)), s.Sync())
 		b, err := vfs.ReadFile(fsys, path)
 		if err := errors.Join(first, before, restored, after, err); err != nil {
 			t.Fatal(err)
@@ -378,19 +377,19 @@ func TestDamage_RestoredSnapshot(t *testing.T) {
 		if err := vfs.WriteNew(fsys, path, b, true); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := open(t, fsys.Kill()).Recover(new(tree)); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("what comes after it is put on the tree before it: %v", err)
+		if _, err := openStore(t, fsys.Kill()).Recover(new(fakeTree)); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("later transactions were applied to the tree from before the restore: %v", err)
 		}
 	}
 }
 
-// TestDamage_UnreadableIsNoDamage: a disk that gives no bytes says nothing about them. Nothing is cut or passed over.
-func TestDamage_UnreadableIsNoDamage(t *testing.T) {
-	base := histories(t)
+// An I/O error is not corruption, so nothing is truncated or skipped because of it.
+func TestDamage_IOErrorIsNotCorruption(t *testing.T) {
+	base := threeLogs(t)
 	total := vfs.NewFaults(base.Kill())
 	if s, err := Open(Options{FS: total, DataDir: "/d"}); err != nil {
 		t.Fatal(err)
-	} else if _, err := s.Recover(new(tree)); err != nil {
+	} else if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
 	for _, op := range []vfs.Op{vfs.OpRead, vfs.OpOpen, vfs.OpStat, vfs.OpReadDir} {
@@ -400,26 +399,26 @@ func TestDamage_UnreadableIsNoDamage(t *testing.T) {
 			faults.Fail(op, "", nth+1, vfs.Fault{Err: syscall.EIO})
 			s, err := Open(Options{FS: faults, DataDir: "/d"})
 			if err == nil {
-				_, err = s.Recover(new(tree))
+				_, err = s.Recover(new(fakeTree))
 			}
 			if err != nil && (!errors.Is(err, syscall.EIO) || errors.Is(err, ErrCorrupt)) {
 				t.Errorf("%s %d: %v", op, nth, err)
 			}
-			var got tree
-			if rec, err := open(t, fsys.Kill()).Recover(&got); err != nil || rec.Last != 30 || got != want(30) || len(rec.Warnings) > 0 {
+			var got fakeTree
+			if rec, err := openStore(t, fsys.Kill()).Recover(&got); err != nil || rec.Last != 30 || got != treeAfter(30) || len(rec.Warnings) > 0 {
 				t.Fatalf("%s %d, the next start: %+v %v", op, nth, rec, err)
 			}
 		}
 	}
 }
 
-// TestTruncateTo: what is later is gone, for every start from then on, also when the power goes within it: then all of it
-// is there still, or a part from the end is gone, but nothing below.
+// After TruncateTo, no start finds a later transaction. A power cut during it leaves a prefix of the history
+// that reaches at least the requested zxid.
 func TestTruncateTo(t *testing.T) {
-	base := histories(t)
+	base := threeLogs(t)
 	for _, zxid := range []jute.Zxid{0, 9, 10, 11, 20, 25, 29} {
 		ops := vfs.NewFaults(base.Kill())
-		if _, err := truncate(ops, zxid); err != nil {
+		if _, err := recoverAndTruncate(ops, zxid); err != nil {
 			t.Fatalf("to %v: %v", zxid, err)
 		}
 		for n := range ops.Ops() + 1 {
@@ -428,25 +427,25 @@ func TestTruncateTo(t *testing.T) {
 			if n < ops.Ops() {
 				faults.HaltAfter(n)
 			}
-			done, err := truncate(faults, zxid)
+			done, err := recoverAndTruncate(faults, zxid)
 			after := disk.Crash(uint64(n))
-			var got tree
-			rec, rerr := open(t, after).Recover(&got)
+			var got fakeTree
+			rec, rerr := openStore(t, after).Recover(&got)
 			if rerr != nil {
 				t.Fatalf("to %v, operation %d: %v", zxid, n, rerr)
 			}
-			if got != want(rec.Last) || rec.Last < zxid || rec.Last > 30 || done && rec.Last != zxid {
+			if got != treeAfter(rec.Last) || rec.Last < zxid || rec.Last > 30 || done && rec.Last != zxid {
 				t.Fatalf("to %v, operation %d (%v): %+v", zxid, n, err, rec)
 			}
-			for _, name := range names(t, after) {
+			for _, name := range fileNames(t, after) {
 				if z, _, ok := parseName(name, snapPrefix); ok && done && z > zxid {
-					t.Errorf("to %v: %s is there", zxid, name)
+					t.Errorf("to %v: %s still exists", zxid, name)
 				}
 			}
 		}
 	}
-	s := open(t, base.Kill())
-	if _, err := s.Recover(new(tree)); err != nil {
+	s := openStore(t, base.Kill())
+	if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.TruncateTo(31); !errors.Is(err, ErrNotFound) || s.LastLogged() != 30 {
@@ -454,7 +453,7 @@ func TestTruncateTo(t *testing.T) {
 	}
 }
 
-func names(t *testing.T, fsys vfs.FS) (out []string) {
+func fileNames(t *testing.T, fsys vfs.FS) (out []string) {
 	t.Helper()
 	entries, err := fsys.ReadDir("/d/version-2")
 	if err != nil {
@@ -466,13 +465,13 @@ func names(t *testing.T, fsys vfs.FS) (out []string) {
 	return out
 }
 
-// truncate recovers, cuts and recovers again; done says that it was cut.
-func truncate(fsys vfs.FS, zxid jute.Zxid) (done bool, err error) {
+// recoverAndTruncate recovers, truncates and recovers again. done reports that TruncateTo succeeded.
+func recoverAndTruncate(fsys vfs.FS, zxid jute.Zxid) (done bool, err error) {
 	s, err := Open(Options{FS: fsys, DataDir: "/d", PreAlloc: 8 << 10})
 	if err != nil {
 		return false, err
 	}
-	var got tree
+	var got fakeTree
 	if _, err := s.Recover(&got); err != nil {
 		return false, err
 	}
@@ -480,7 +479,7 @@ func truncate(fsys vfs.FS, zxid jute.Zxid) (done bool, err error) {
 		return false, err
 	}
 	rec, err := s.Recover(&got)
-	if err == nil && (rec.Last != zxid || got != want(zxid)) {
+	if err == nil && (rec.Last != zxid || got != treeAfter(zxid)) {
 		err = fmt.Errorf("%+v", rec)
 	}
 	return true, err

@@ -8,11 +8,12 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// ReadDiff reads what a learner whose last zxid is after needs to reach through (Zab's DIFF). base is the
-// newest zxid of this history at or below after: if it is lower, the learner has to truncate. The entries
-// follow base and belong to the caller.
+// ReadDiff reads the transactions that take a learner from its last zxid, after, to the zxid through (Zab's
+// DIFF). The first result is the base: the newest zxid of this server's history at or below after. If the
+// base is lower than after, the learner has to truncate. The entries follow the base and belong to the
+// caller.
 //
-// It returns ErrNotFound if they take more than maxBytes, or if the logs cannot be shown to hold them all.
+// It returns ErrNotFound if they exceed maxBytes, or if the logs cannot be shown to hold them all.
 // Below the snapshot that this run started from, an earlier SNAP may have left gaps and proposals that were
 // never committed, so only consecutive zxids are trusted there.
 func (s *Store) ReadDiff(after, through jute.Zxid, maxBytes int64) (jute.Zxid, []Entry, error) {
@@ -29,7 +30,7 @@ func (s *Store) ReadDiff(after, through jute.Zxid, maxBytes int64) (jute.Zxid, [
 		base = verified
 	}
 	var entries []Entry
-	last, logged := base, false // logged: last was read from a log, so no purged file lies after it
+	last, logged := base, false // If last was read from a log, no later file has been purged.
 	for e := (Entry{}); last < max(through, verified) && r.Next(&e); {
 		switch {
 		case e.Zxid < last:
@@ -39,7 +40,7 @@ func (s *Store) ReadDiff(after, through jute.Zxid, maxBytes int64) (jute.Zxid, [
 		case e.Zxid != last+1 && (!logged || last < verified || e.Zxid == last || !contiguous(last, e.Zxid)):
 			return 0, nil, ErrNotFound
 		case e.Zxid <= through:
-			if maxBytes -= frameSize(e.Data); maxBytes < 0 {
+			if maxBytes -= recordSize(e.Data); maxBytes < 0 {
 				return 0, nil, ErrNotFound
 			}
 			entries = append(entries, Entry{e.Zxid, bytes.Clone(e.Data)})

@@ -1,16 +1,23 @@
-// Package zklog is ZooKeeper's data directory: transaction logs, snapshots and the small files beside them,
-// byte for byte as Apache ZooKeeper 3.9 writes them (and reading what 3.4 to 3.8 wrote).
+// Package zklog manages ZooKeeper's data directory: the transaction logs, the snapshots and the small files
+// beside them. It writes the formats of Apache ZooKeeper 3.9 byte for byte, and also reads those of 3.4 to
+// 3.8.
 //
 //	<dataDir>/myid, initialize, version-2/snapshot.<zxid>[.gz|.snappy], acceptedEpoch, currentEpoch
 //	<dataLogDir>/version-2/log.<zxid>
 //
-// A log file is a header of 16 bytes, records (Adler-32, length, transaction, 'B') and zeros, written ahead
-// so that a sync of little changes no metadata. A transaction here is its bytes: TxnHeader, body, and the
-// digest if there is one, exactly what was proposed. What was synced is either read back or reported: see
-// tail.go for what is a torn tail, which is cut, and what is damage, which is refused with file and offset.
+// A log file consists of a 16-byte file header, the records, and preallocated zeros. A record is an Adler-32
+// checksum, a length, a transaction and the end mark 'B'. The zeros are written in advance, so that syncing a
+// small append does not change the file's metadata. This package treats a transaction as bytes: the
+// TxnHeader, the body and the optional digest, exactly as the leader proposed them.
 //
-// A start reads everything before it changes anything (inspect.go). Beside Apache's files it may leave a
-// manifest (manifest.go), a history that a leader's snapshot replaced (install.go), and a saved torn tail.
+// A transaction that was synced is either read back or reported as lost. A torn tail, which was never synced,
+// is truncated. Any other unreadable record prevents the start, with an error that names the file and the
+// offset. torn_tail.go tells the two apart.
 //
-// One goroutine appends, syncs, rolls and truncates; snapshots, purges and readers may run beside it.
+// A start reads and checks everything before it changes anything (inspect.go). Besides Apache's files, the
+// directory may contain a manifest (manifest.go), a stored membership (members.go), the history that a
+// leader's SNAP or TRUNC replaced (superseded.go), and a copy of a torn tail (recover.go).
+//
+// One goroutine appends, syncs, rolls and truncates. Snapshots, purges and readers may run concurrently with
+// it.
 package zklog

@@ -14,7 +14,8 @@ import (
 // Epoch names one of the two epoch files of an ensemble's member.
 type Epoch string
 
-// The epoch files: the promise made, and the history adopted.
+// AcceptedEpoch holds the newest epoch that the server has promised to a leader. CurrentEpoch holds the epoch
+// of the leader whose history it has adopted.
 const (
 	AcceptedEpoch Epoch = "acceptedEpoch"
 	CurrentEpoch  Epoch = "currentEpoch"
@@ -49,15 +50,17 @@ func (s *Store) LoadEpochs() (Epochs, error) {
 	return e, err
 }
 
-// HasCurrentEpoch reports whether that file exists. A standalone server writes neither epoch file.
+// HasCurrentEpoch reports whether the currentEpoch file exists. A standalone server writes neither epoch
+// file.
 func (s *Store) HasCurrentEpoch() bool {
 	return !s.isMissing(filepath.Join(s.snapDir, string(CurrentEpoch)))
 }
 
-// LoadAcceptedEpoch returns the value of that file, or -1 if it is missing. It writes nothing.
+// LoadAcceptedEpoch returns the value of the acceptedEpoch file, or -1 if it is missing. It writes nothing.
 func (s *Store) LoadAcceptedEpoch() (int64, error) { return s.readEpoch(AcceptedEpoch) }
 
-// readEpochs reads both files. It ignores temporary ones: nobody was told of an unfinished change.
+// readEpochs reads both epoch files. It ignores temporary files, because an unfinished change was never
+// acknowledged to another server.
 func (s *Store) readEpochs() (Epochs, error) {
 	accepted, acceptedErr := s.readEpoch(AcceptedEpoch)
 	current, err := s.readEpoch(CurrentEpoch)
@@ -103,8 +106,8 @@ func (s *Store) StoreEpoch(e Epoch, n int64) error {
 	return nil
 }
 
-// TakeInitialize reports whether the directory holds the mark that an empty database is meant, and removes
-// it.
+// TakeInitialize removes the file "initialize" from dataDir, and reports whether it existed. An operator
+// creates that file to declare that the database is meant to be empty.
 func (s *Store) TakeInitialize() (bool, error) {
 	err := s.fs.Remove(filepath.Join(s.opts.DataDir, "initialize"))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -9,17 +9,17 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// FuzzSnapshot: any bytes are read, or refused; what was read is written as it was, up to what may be left out.
+// Any input is either refused or read. What was read can be written and read again, with the same digest.
 func FuzzSnapshot(f *testing.F) {
 	for _, name := range []string{"snapshot.0", "snapshot.23"} {
-		b, err := os.ReadFile(filepath.Join(golden, versionDir, name))
+		b, err := os.ReadFile(filepath.Join(goldenDir, versionDir, name))
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		k := &kept{}
+		k := &recorder{}
 		info, err := ReadSnapshot(bytes.NewReader(b), k)
 		if err != nil {
 			return
@@ -29,16 +29,16 @@ func FuzzSnapshot(f *testing.F) {
 		if err := k.snapshot().Encode(&out); err != nil {
 			t.Fatal(err)
 		}
-		again := &kept{}
+		again := &recorder{}
 		if _, err := ReadSnapshot(&out, again); err != nil || again.digest() != k.digest() {
-			t.Fatalf("written again, it can't be read: %v", err)
+			t.Fatalf("the rewritten snapshot is unreadable or has another digest: %v", err)
 		}
 	})
 }
 
-// FuzzLog: any bytes as the newest log are read, cut or refused, and after a cut read to the same end.
+// Any content of the newest log is read, truncated or refused. A second recovery ends at the same zxid.
 func FuzzLog(f *testing.F) {
-	b, err := os.ReadFile(filepath.Join(golden, versionDir, "log.24"))
+	b, err := os.ReadFile(filepath.Join(goldenDir, versionDir, "log.24"))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -54,9 +54,9 @@ func FuzzLog(f *testing.F) {
 		if err := vfs.WriteNew(fsys, "/d/version-2/log.24", b, false); err != nil {
 			t.Fatal(err)
 		}
-		_, _, err = s.SaveSnapshot((&tree{last: 0x23}).snapshot())
+		_, _, err = s.SaveSnapshot((&fakeTree{last: 0x23}).snapshot())
 		must(t, err)
-		k := &kept{}
+		k := &recorder{}
 		rec, err := s.Recover(k)
 		if err != nil {
 			return

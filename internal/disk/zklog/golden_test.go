@@ -19,10 +19,10 @@ import (
 	"github.com/kalda/kalda/internal/format/snappystream"
 )
 
-const golden = "testdata/golden"
+const goldenDir = "testdata/golden"
 
-// kept is all that a snapshot and the logs said, to be compared or written again.
-type kept struct {
+// recorder is a Restorer that keeps everything it receives, so that a test can compare it or write it again.
+type recorder struct {
 	sessions []session
 	acls     []aclEntry
 	paths    []string
@@ -41,23 +41,23 @@ type aclEntry struct {
 	acl []jute.ACL
 }
 
-func (k *kept) Begin() SnapshotVisitor          { *k = kept{}; return k }
-func (k *kept) Loaded(info *SnapshotInfo) error { k.info = info; return nil }
-func (k *kept) Txn(e Entry) error               { k.txns = append(k.txns, bytes.Clone(e.Data)); return nil }
+func (k *recorder) Begin() SnapshotVisitor          { *k = recorder{}; return k }
+func (k *recorder) Loaded(info *SnapshotInfo) error { k.info = info; return nil }
+func (k *recorder) Txn(e Entry) error               { k.txns = append(k.txns, bytes.Clone(e.Data)); return nil }
 
-func (k *kept) Session(id jute.SessionID, timeout int32) {
+func (k *recorder) Session(id jute.SessionID, timeout int32) {
 	k.sessions = append(k.sessions, session{id, timeout})
 }
-func (k *kept) ACL(key int64, acl []jute.ACL) { k.acls = append(k.acls, aclEntry{key, acl}) }
+func (k *recorder) ACL(key int64, acl []jute.ACL) { k.acls = append(k.acls, aclEntry{key, acl}) }
 
-func (k *kept) Node(path string, n *jute.DataNode) error {
+func (k *recorder) Node(path string, n *jute.DataNode) error {
 	c := *n
 	c.Data = bytes.Clone(n.Data)
 	k.paths, k.nodes = append(k.paths, path), append(k.nodes, c)
 	return nil
 }
 
-func (k *kept) snapshot() *Snapshot {
+func (k *recorder) snapshot() *Snapshot {
 	return &Snapshot{
 		Zxid: k.info.Zxid, Digest: k.info.Digest, Last: k.info.Last,
 		Sessions: func(yield func(jute.SessionID, int32) bool) {
@@ -70,11 +70,11 @@ func (k *kept) snapshot() *Snapshot {
 				yield(a.key, a.acl)
 			}
 		},
-		Nodes: k.each(),
+		Nodes: k.allNodes(),
 	}
 }
 
-func (k *kept) each() iter.Seq2[string, jute.DataNode] {
+func (k *recorder) allNodes() iter.Seq2[string, jute.DataNode] {
 	return func(yield func(string, jute.DataNode) bool) {
 		for i := range k.paths {
 			if !yield(k.paths[i], k.nodes[i]) {
@@ -84,9 +84,9 @@ func (k *kept) each() iter.Seq2[string, jute.DataNode] {
 	}
 }
 
-// digest is ZooKeeper's sum over a tree.
-func (k *kept) digest() (sum uint64) {
-	for path, n := range k.each() {
+// digest computes ZooKeeper's digest of the recorded tree.
+func (k *recorder) digest() (sum uint64) {
+	for path, n := range k.allNodes() {
 		if strings.HasPrefix(path, "/zookeeper/") {
 			continue
 		}
@@ -102,8 +102,8 @@ func (k *kept) digest() (sum uint64) {
 	return sum
 }
 
-// uncompressed is a golden snapshot's content.
-func uncompressed(t *testing.T, path string) []byte {
+// readUncompressed returns the decompressed content of a snapshot file.
+func readUncompressed(t *testing.T, path string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -126,13 +126,13 @@ func uncompressed(t *testing.T, path string) []byte {
 }
 
 func TestGolden_SnapshotsAreWrittenAsTheyWereRead(t *testing.T) {
-	paths, _ := filepath.Glob(golden + "/version-2/snapshot.*")
+	paths, _ := filepath.Glob(goldenDir + "/version-2/snapshot.*")
 	if len(paths) != 4 {
 		t.Fatal(paths)
 	}
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			k := &kept{}
+			k := &recorder{}
 			info, err := ReadSnapshotFile(path, k)
 			if err != nil {
 				t.Fatal(err)
@@ -142,7 +142,7 @@ func TestGolden_SnapshotsAreWrittenAsTheyWereRead(t *testing.T) {
 			if err := k.snapshot().Encode(&out); err != nil {
 				t.Fatal(err)
 			}
-			if want := uncompressed(t, path); !bytes.Equal(out.Bytes(), want) {
+			if want := readUncompressed(t, path); !bytes.Equal(out.Bytes(), want) {
 				t.Errorf("written again: %d bytes, read: %d", out.Len(), len(want))
 			}
 			if info.Digest == nil || info.Last == nil || *info.Last != info.Zxid {
@@ -158,14 +158,15 @@ func TestGolden_SnapshotsAreWrittenAsTheyWereRead(t *testing.T) {
 	}
 }
 
-// goldenMem is a memory file system with a copy of the golden directory in /d.
-func goldenMem(t *testing.T, skip ...string) *vfs.Mem {
+// goldenFS returns an in-memory file system whose /d is a copy of the golden directory, without the files in
+// skip.
+func goldenFS(t *testing.T, skip ...string) *vfs.Mem {
 	t.Helper()
 	fsys := vfs.NewMem()
 	if err := fsys.MkdirAll("/d/version-2", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	paths, _ := filepath.Glob(golden + "/version-2/*")
+	paths, _ := filepath.Glob(goldenDir + "/version-2/*")
 	for _, path := range paths {
 		if slices.Contains(skip, filepath.Base(path)) {
 			continue
@@ -181,7 +182,7 @@ func goldenMem(t *testing.T, skip ...string) *vfs.Mem {
 	return fsys
 }
 
-func open(t *testing.T, fsys vfs.FS) *Store {
+func openStore(t *testing.T, fsys vfs.FS) *Store {
 	t.Helper()
 	s, err := Open(Options{FS: fsys, DataDir: "/d", PreAlloc: 16 << 10})
 	if err != nil {
@@ -197,9 +198,9 @@ func TestGolden_RecoversWithAnyOfTheSnapshots(t *testing.T) {
 		from jute.Zxid
 	}{{"", 3, 0x26}, {"snapshot.26.snappy snapshot.26.gz", 6, 0x23}, {"snapshot.26.snappy snapshot.26.gz snapshot.23", 41, 0}} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			fsys := goldenMem(t, strings.Fields(c.skip)...)
-			s := open(t, fsys)
-			k := &kept{}
+			fsys := goldenFS(t, strings.Fields(c.skip)...)
+			s := openStore(t, fsys)
+			k := &recorder{}
 			rec, err := s.Recover(k)
 			if err != nil {
 				t.Fatal(err)
@@ -214,17 +215,17 @@ func TestGolden_RecoversWithAnyOfTheSnapshots(t *testing.T) {
 	}
 }
 
-// TestGolden_LogsAreWrittenAsTheyWereRead: what Apache logged, logged by us, is the same file up to the zeros.
+// Appending the transactions of Apache's logs produces the same bytes, up to the sync marker.
 func TestGolden_LogsAreWrittenAsTheyWereRead(t *testing.T) {
 	for _, name := range []string{"log.1", "log.24", "log.27"} {
-		want, err := os.ReadFile(filepath.Join(golden, versionDir, name))
+		want, err := os.ReadFile(filepath.Join(goldenDir, versionDir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		zxid, _, _ := parseName(name, logPrefix)
-		k := readAll(t, open(t, goldenMem(t)), zxid, want)
+		k := readTxns(t, openStore(t, goldenFS(t)), zxid, want)
 		fsys := vfs.NewMem()
-		s := open(t, fsys)
+		s := openStore(t, fsys)
 		if err := s.Append(k...); err != nil {
 			t.Fatal(err)
 		}
@@ -235,25 +236,25 @@ func TestGolden_LogsAreWrittenAsTheyWereRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		end := int(s.log.end)
-		if !bytes.Equal(got[:end+noteZeros], want[:end+noteZeros]) || !allZero(want[end:]) {
+		end := int(s.log.recordsEnd)
+		if !bytes.Equal(got[:end+syncMarkerPadding], want[:end+syncMarkerPadding]) || !allZero(want[end:]) {
 			t.Errorf("%s differs", name)
 		}
 	}
 }
 
-// readAll gives the transactions of a log file, each of which is also decoded and encoded.
-func readAll(t *testing.T, s *Store, from jute.Zxid, file []byte) (out [][]byte) {
+// readTxns returns the transactions of one log file, and checks that each survives decoding and encoding.
+func readTxns(t *testing.T, s *Store, from jute.Zxid, file []byte) (out [][]byte) {
 	t.Helper()
 	r, err := s.Read(from)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	size := int64(headerSize)
+	size := int64(fileHeaderSize)
 	var e Entry
-	for r.Next(&e) && size+frameSize(e.Data) <= int64(len(file)) && bytes.Contains(file, e.Data) {
-		size += frameSize(e.Data)
+	for r.Next(&e) && size+recordSize(e.Data) <= int64(len(file)) && bytes.Contains(file, e.Data) {
+		size += recordSize(e.Data)
 		out = append(out, bytes.Clone(e.Data))
 		txn, err := jute.DecodeTxn(e.Data)
 		if err != nil {

@@ -22,53 +22,53 @@ func Inspect(o Options) (*Recovery, error) {
 	if err := s.checkLayout(); err != nil {
 		return nil, err
 	}
-	found, err := s.inspect(discard{})
+	found, err := s.inspect(discardRestorer{})
 	if err != nil {
 		return nil, err
 	}
 	return &found.Recovery, nil
 }
 
-// discard is a Restorer that keeps nothing.
-type discard struct{}
+// discardRestorer is a Restorer that keeps nothing.
+type discardRestorer struct{}
 
-func (discard) Begin() SnapshotVisitor            { return discard{} }
-func (discard) Loaded(*SnapshotInfo) error        { return nil }
-func (discard) Txn(Entry) error                   { return nil }
-func (discard) Session(jute.SessionID, int32)     {}
-func (discard) ACL(int64, []jute.ACL)             {}
-func (discard) Node(string, *jute.DataNode) error { return nil }
+func (discardRestorer) Begin() SnapshotVisitor            { return discardRestorer{} }
+func (discardRestorer) Loaded(*SnapshotInfo) error        { return nil }
+func (discardRestorer) Txn(Entry) error                   { return nil }
+func (discardRestorer) Session(jute.SessionID, int32)     {}
+func (discardRestorer) ACL(int64, []jute.ACL)             {}
+func (discardRestorer) Node(string, *jute.DataNode) error { return nil }
 
 // checkLayout refuses files in the wrong directory, which a start would not see.
 func (s *Store) checkLayout() error {
-	for _, kind := range []struct{ prefix, key, home, other string }{
+	for _, kind := range []struct{ prefix, key, dir, otherDir string }{
 		{snapPrefix, "dataDir", s.snapDir, s.logDir},
 		{logPrefix, "dataLogDir", s.logDir, s.snapDir},
 	} {
-		if link := s.brokenLink(kind.home); link != "" {
+		if link := s.brokenLink(kind.dir); link != "" {
 			return fmt.Errorf("%s: %s is a broken link: mount or restore its target", kind.key, link)
 		}
-		if s.opts.NoAutoCreate && s.isMissing(kind.home) {
+		if s.opts.NoAutoCreate && s.isMissing(kind.dir) {
 			return fmt.Errorf("missing data directory %s, and datadir.autocreate is false: create it",
 				strings.Join(slices.DeleteFunc(s.dirs(), func(d string) bool { return !s.isMissing(d) }), " and "))
 		}
-		files, err := list(s.fs, kind.home, kind.prefix)
+		files, err := listFiles(s.fs, kind.dir, kind.prefix)
 		if err != nil {
 			return err
 		}
-		var wrong []string
-		if kind.other != kind.home {
-			wrong = append(wrong, kind.other)
+		var wrongDirs []string
+		if kind.otherDir != kind.dir {
+			wrongDirs = append(wrongDirs, kind.otherDir)
 		}
 		if len(files) == 0 { // They may have been copied one level too high or too low.
-			wrong = append(wrong, filepath.Dir(kind.home), filepath.Join(kind.home, versionDir))
+			wrongDirs = append(wrongDirs, filepath.Dir(kind.dir), filepath.Join(kind.dir, versionDir))
 		}
-		for _, dir := range wrong {
-			if files, err = list(s.fs, dir, kind.prefix); err != nil {
+		for _, dir := range wrongDirs {
+			if files, err = listFiles(s.fs, dir, kind.prefix); err != nil {
 				return err
 			}
 			if len(files) > 0 {
-				return fmt.Errorf("%s is misplaced: by %s, the %s* files belong in %s; move them there, or correct dataDir and dataLogDir", files[0].path, kind.key, kind.prefix, kind.home)
+				return fmt.Errorf("%s is misplaced: according to %s, the %s* files belong in %s; move them there, or correct dataDir and dataLogDir", files[0].path, kind.key, kind.prefix, kind.dir)
 			}
 		}
 	}
@@ -91,23 +91,23 @@ func (s *Store) brokenLink(path string) string {
 // checkLogsExist refuses a standalone server's snapshots without any log. One snapshot besides snapshot.0
 // may be a restored backup, but only logged transactions lead to a second. (A member of an ensemble can get
 // several from its leader.)
-func (s *Store) checkLogsExist(snapshots []file) error {
-	logs, err := list(s.fs, s.logDir, logPrefix)
+func (s *Store) checkLogsExist(snapshots []dataFile) error {
+	logs, err := listFiles(s.fs, s.logDir, logPrefix)
 	if err != nil || len(logs) > 0 || len(snapshots) == 0 {
 		return err
 	}
 	newest := snapshots[len(snapshots)-1]
-	if !slices.ContainsFunc(snapshots, func(f file) bool { return 0 < f.zxid && f.zxid < newest.zxid }) {
+	if !slices.ContainsFunc(snapshots, func(f dataFile) bool { return 0 < f.zxid && f.zxid < newest.zxid }) {
 		return nil
 	}
-	return fmt.Errorf("%s has no transaction log, so any write after %s is missing: correct dataLogDir or put the logs back; "+
+	return fmt.Errorf("%s has no transaction log, so any write after %s is missing: correct dataLogDir or restore the logs; "+
 		"to start from one snapshot alone, move the others away", s.logDir, newest.path)
 }
 
 // checkLogSuffixes refuses a newest log that exists only as, say, log.1f.fixed. Apache's server would read
 // that file, and without a manifest nothing else shows that it is needed.
 func (s *Store) checkLogSuffixes() error {
-	logs, err := list(s.fs, s.logDir, logPrefix)
+	logs, err := listFiles(s.fs, s.logDir, logPrefix)
 	if err != nil || s.isMissing(s.logDir) {
 		return err
 	}
@@ -126,19 +126,19 @@ func (s *Store) checkLogSuffixes() error {
 type inspection struct {
 	Recovery
 	store    *Store
-	required []requirement // not yet seen in the logs, ascending
-	manifest manifest      // of what was found
+	required []requiredTxn // Those that have not been seen in the logs yet, in ascending order.
+	manifest manifest      // Describes the history that has been read.
 
-	// What Recover has to do afterwards.
-	incoming *file // a snapshot whose installation was interrupted
-	cuts     []cut
-	newest   string // the log that holds the last transaction
+	// The remaining fields tell Recover what to repair.
+	incoming  *dataFile // A snapshot whose installation was interrupted.
+	tornTails []truncationPoint
+	newestLog string // The path of the log that holds the last transaction.
 }
 
-// requirement is a transaction that the history must contain, and the file that proves it.
-type requirement struct {
-	zxid    jute.Zxid
-	witness string
+// requiredTxn is a transaction that the history must contain, and the path of the file that proves it.
+type requiredTxn struct {
+	zxid     jute.Zxid
+	provenBy string
 }
 
 func (in *inspection) warn(format string, args ...any) {
@@ -152,7 +152,7 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 		return nil, err
 	}
 	in := &inspection{store: s, manifest: manifest{Epochs: epochs}}
-	incoming, err := list(s.fs, s.snapDir, incomingPrefix(epochs)+snapPrefix)
+	incoming, err := listFiles(s.fs, s.snapDir, incomingPrefix(epochs)+snapPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -160,14 +160,14 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 		in.incoming = &incoming[0]
 		return in, in.loadSnapshot(r, incoming[:1], false)
 	}
-	snapshots, err := list(s.fs, s.snapDir, snapPrefix)
+	snapshots, err := listFiles(s.fs, s.snapDir, snapPrefix)
 	if err != nil {
 		return nil, err
 	}
 	if err := in.loadSnapshot(r, snapshots, s.opts.TrustEmpty); err != nil {
 		return nil, err
 	}
-	if err := in.loadRequirements(); err != nil {
+	if err := in.loadRequiredTxns(); err != nil {
 		return nil, err
 	}
 	hasManifest := len(in.manifest.Durable) > 0
@@ -182,14 +182,14 @@ func (s *Store) inspect(r Restorer) (*inspection, error) {
 	in.Empty = in.Info == nil && in.Txns == 0
 	if in.Empty && epochs.Current > 0 && !s.opts.TrustEmpty {
 		// Its epoch could win this server an election, and the others would adopt its empty tree.
-		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: put those back, or empty the directory so that the server copies the leader's data", s.snapDir)
+		return nil, fmt.Errorf("%s has epoch files but neither snapshots nor logs: restore them, or empty the directory so that the server copies the leader's data", s.snapDir)
 	}
 	return in, in.checkSnapshotName()
 }
 
-// checkSnapshotName refuses a backup that a member was given under too low a zxid, such as snapshot.0. It
-// would pass for an empty or outdated server, and the others would never get its data. Within an epoch a low
-// name proves nothing, because Apache's snapshots are fuzzy.
+// checkSnapshotName refuses a backup that was restored on an ensemble's member under too low a zxid, such as
+// snapshot.0. The member would look empty or outdated, and the others would never get its data. Within an
+// epoch a low name proves nothing, because Apache's snapshots are fuzzy.
 func (in *inspection) checkSnapshotName() error {
 	if !in.store.opts.Member || in.Txns > 0 || in.Info == nil || in.Info.Last == nil {
 		return nil
@@ -202,10 +202,11 @@ func (in *inspection) checkSnapshotName() error {
 	return nil
 }
 
-// loadSnapshot tries the files from the newest on. The logs have to make up for those that are damaged.
-func (in *inspection) loadSnapshot(r Restorer, files []file, optional bool) error {
+// loadSnapshot loads the newest valid snapshot among files. The logs must then reach the zxid of every
+// damaged snapshot that it skipped. If all files are damaged, it fails unless optional is set.
+func (in *inspection) loadSnapshot(r Restorer, files []dataFile, optional bool) error {
 	var damaged error
-	for _, f := range slices.Backward(files[max(0, len(files)-maxSnapshots):]) {
+	for _, f := range slices.Backward(files[max(0, len(files)-maxSnapshotsTried):]) {
 		info, err := readNamedSnapshot(in.store.fs, f, r.Begin())
 		if err == nil {
 			in.Snapshot, in.Info, in.Last = f.path, info, info.Zxid
@@ -217,7 +218,7 @@ func (in *inspection) loadSnapshot(r Restorer, files []file, optional bool) erro
 		if damaged == nil {
 			damaged = err
 		}
-		in.required = append(in.required, requirement{f.zxid, f.path})
+		in.required = append(in.required, requiredTxn{f.zxid, f.path})
 		in.warn("skipping a damaged snapshot: %v", err)
 	}
 	if damaged != nil && !optional {
@@ -228,8 +229,8 @@ func (in *inspection) loadSnapshot(r Restorer, files []file, optional bool) erro
 	return r.Loaded(nil)
 }
 
-// loadRequirements adds the manifest's requirements, and drops all that the snapshot satisfies.
-func (in *inspection) loadRequirements() error {
+// loadRequiredTxns adds the manifest's zxids to in.required, and removes those that the snapshot covers.
+func (in *inspection) loadRequiredTxns() error {
 	durable, err := in.store.loadManifest(in.manifest.Epochs)
 	if err == nil && len(durable) == 0 {
 		err = in.store.checkLogSuffixes()
@@ -238,10 +239,10 @@ func (in *inspection) loadRequirements() error {
 		if zxid <= in.Last {
 			in.manifest.add(zxid)
 		}
-		in.required = append(in.required, requirement{zxid, in.store.manifestPath()})
+		in.required = append(in.required, requiredTxn{zxid, in.store.manifestPath()})
 	}
-	in.required = slices.DeleteFunc(in.required, func(r requirement) bool { return r.zxid <= in.Last })
-	slices.SortStableFunc(in.required, func(a, b requirement) int { return cmp.Compare(a.zxid, b.zxid) })
+	in.required = slices.DeleteFunc(in.required, func(r requiredTxn) bool { return r.zxid <= in.Last })
+	slices.SortStableFunc(in.required, func(a, b requiredTxn) int { return cmp.Compare(a.zxid, b.zxid) })
 	return err
 }
 
@@ -250,6 +251,7 @@ func contiguous(prev, next jute.Zxid) bool {
 	return next <= prev+1 || next.Epoch() > prev.Epoch() && next.Counter() <= 1
 }
 
+// replay passes the transactions after the snapshot to r, and verifies that none is missing.
 func (in *inspection) replay(r Restorer) error {
 	reader, err := in.store.Read(in.Last + 1)
 	if err != nil {
@@ -260,64 +262,64 @@ func (in *inspection) replay(r Restorer) error {
 		in.warn("%s has no transaction log: any write after %s is missing", in.store.logDir, in.Snapshot)
 	}
 	for e := (Entry{}); reader.Next(&e); {
-		in.cuts = reader.cuts
-		if err := in.checkNext(e.Zxid, reader.cur.path); err != nil {
+		in.tornTails = reader.tornTails
+		if err := in.checkNoGapBefore(e.Zxid, reader.current.path); err != nil {
 			return err
 		}
 		if err := r.Txn(e); err != nil {
-			at := reader.pos - frameSize(e.Data)
-			return fmt.Errorf("%s: offset %d: transaction %v: %w", reader.cur.path, at, e.Zxid, err)
+			at := reader.pos - recordSize(e.Data)
+			return fmt.Errorf("%s: offset %d: transaction %v: %w", reader.current.path, at, e.Zxid, err)
 		}
 		in.Txns++
-		in.Last, in.newest = max(in.Last, e.Zxid), reader.cur.path
+		in.Last, in.newestLog = max(in.Last, e.Zxid), reader.current.path
 		in.manifest.add(e.Zxid)
 	}
-	in.cuts = reader.cuts
+	in.tornTails = reader.tornTails
 	switch err := reader.Err(); {
 	case in.store.opts.Live && len(reader.files) == 0 && len(in.required) == 0 &&
 		(err == nil || errors.Is(err, ErrCorrupt)):
 		return nil
 	case errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("%w; %s%s", err, restoreAdvice, in.acceptLossAdvice(reader.cur.path))
+		return fmt.Errorf("%w; %s%s", err, restoreAdvice, in.acceptLossAdvice(reader.current.path))
 	case err != nil:
 		return err
 	case len(in.required) > 0:
-		return in.unmet("")
+		return in.missingRequiredError("")
 	}
-	for _, c := range in.cuts {
-		in.warn("%s: offset %d: torn tail, not replayed (%s)", c.file.path, c.at, c.reason)
+	for _, c := range in.tornTails {
+		in.warn("%s: offset %d: torn tail, not replayed (%s)", c.file.path, c.offset, c.reason)
 	}
 	return nil
 }
 
-// checkNext verifies that nothing is missing before the transaction with this zxid, which is in log.
-func (in *inspection) checkNext(zxid jute.Zxid, log string) error {
+// checkNoGapBefore verifies that nothing is missing before the transaction with this zxid, which is in log.
+func (in *inspection) checkNoGapBefore(zxid jute.Zxid, log string) error {
 	if s := in.store; in.Info == nil && !s.opts.TrustEmpty {
 		return fmt.Errorf("%s holds transactions, but there is no snapshot in %s: correct dataDir, or %s%s", s.logDir, s.snapDir, restoreAdvice, in.trustEmptyAdvice())
 	}
 	if !contiguous(in.Last, zxid) {
-		return in.missing(fmt.Sprintf("%s continues at %v", log, zxid), log)
+		return in.missingHistoryError(fmt.Sprintf("%s continues at %v", log, zxid), log)
 	}
 	for ; len(in.required) > 0 && in.required[0].zxid <= zxid; in.required = in.required[1:] {
 		if in.required[0].zxid < zxid {
-			return in.unmet(log)
+			return in.missingRequiredError(log)
 		}
 	}
 	return nil
 }
 
-// unmet is the error for the first requirement.
-func (in *inspection) unmet(badLog string) error {
+// missingRequiredError returns the error for the first required transaction, which the logs do not contain.
+func (in *inspection) missingRequiredError(badLog string) error {
 	r := in.required[0]
-	return in.missing(fmt.Sprintf("%s shows that the history reached %v", r.witness, r.zxid), badLog)
+	return in.missingHistoryError(fmt.Sprintf("%s shows that the history reached %v", r.provenBy, r.zxid), badLog)
 }
 
-// missing is the error for a history that breaks off after in.Last.
-func (in *inspection) missing(evidence, badLog string) error {
+// missingHistoryError returns the error for a history that breaks off after the last zxid that was read.
+func (in *inspection) missingHistoryError(evidence, badLog string) error {
 	where := in.store.logDir
-	if n := len(in.cuts); n > 0 {
-		c := in.cuts[n-1]
-		where = fmt.Sprintf("%s: offset %d: %s", c.file.path, c.at, c.reason)
+	if n := len(in.tornTails); n > 0 {
+		c := in.tornTails[n-1]
+		where = fmt.Sprintf("%s: offset %d: %s", c.file.path, c.offset, c.reason)
 	}
 	return fmt.Errorf("%s: transactions from %v on are missing (%s): %w; check dataDir and dataLogDir, and %s%s",
 		where, in.Last+1, strings.Join(append([]string{evidence}, in.Warnings...), "; "), ErrCorrupt,

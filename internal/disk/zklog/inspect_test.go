@@ -12,15 +12,16 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// threeEpochs is a member's folder with one snapshot and two logs for each of three epochs.
+// threeEpochs returns the directory of an ensemble's member: one snapshot, and two logs for each of three
+// epochs.
 func threeEpochs(t *testing.T) *vfs.Mem {
 	fsys := vfs.NewMem()
-	s := recovered(t, fsys)
-	_, _, err := s.SaveSnapshot(new(tree).snapshot())
+	s := recoverStore(t, fsys)
+	_, _, err := s.SaveSnapshot(new(fakeTree).snapshot())
 	must(t, err)
 	for n, epoch := range []jute.Zxid{epoch1, epoch2, epoch3} {
 		must(t, s.StoreEpoch(AcceptedEpoch, int64(n+1)), s.StoreEpoch(CurrentEpoch, int64(n+1)),
-			s.Append(txn(epoch+1, 5)), s.Roll(), s.Append(txn(epoch+2, 5)), s.Roll())
+			s.Append(testTxn(epoch+1, 5)), s.Roll(), s.Append(testTxn(epoch+2, 5)), s.Roll())
 	}
 	return fsys.Kill()
 }
@@ -90,35 +91,35 @@ func TestInspect(t *testing.T) {
 // A power cut may lose one page of the last batch and keep the later ones.
 func TestRecover_SavesRecordsAfterATornOne(t *testing.T) {
 	const path = "/d/version-2/log.1f"
-	fsys := histories(t)
-	s := recovered(t, fsys)
-	must(t, s.Append(txn(31, 51)), s.Sync(), s.Append(txn(32, 52), txn(33, 53)))
+	fsys := threeLogs(t)
+	s := recoverStore(t, fsys)
+	must(t, s.Append(testTxn(31, 51)), s.Sync(), s.Append(testTxn(32, 52), testTxn(33, 53)))
 	b, err := vfs.ReadFile(fsys, path)
-	clear(b[at(t, b, 32):][:30])
+	clear(b[recordOffset(t, b, 32):][:30])
 	fsys = fsys.Kill()
 	must(t, err, vfs.WriteFile(fsys, path, b))
-	last := recovered(t, fsys).LastLogged()
-	if saved, err := vfs.ReadFile(fsys, "/d/version-2/torn.log.1f.1"); last != 31 || !bytes.Contains(saved, txn(33, 53)) {
+	last := recoverStore(t, fsys).LastLogged()
+	if saved, err := vfs.ReadFile(fsys, "/d/version-2/torn.log.1f.1"); last != 31 || !bytes.Contains(saved, testTxn(33, 53)) {
 		t.Errorf("ends at %v, saved %d bytes: %v", last, len(saved), err)
 	}
 }
 
 // Whichever operation fails, the next start finds the old history, the new one, or a step between them.
 func TestSynchronization_WithDiskErrors(t *testing.T) {
-	base := histories(t)
+	base := threeLogs(t)
 	for nth := 1; ; nth++ {
 		disk := base.Kill()
 		faults := vfs.NewFaults(disk)
-		s := recovered(t, faults)
+		s := recoverStore(t, faults)
 		faults.Fail(vfs.OpAny, "", nth, vfs.Fault{Err: syscall.EIO})
-		leader := want(40)
+		leader := treeAfter(40)
 		_, epochErr := s.LoadEpochs()
 		_, _, diffErr := s.ReadDiff(25, 30, 1<<20)
 		_, purgeErr := s.Purge(MinRetain)
 		err := errors.Join(epochErr, diffErr, purgeErr, s.TruncateTo(15), s.InstallSnapshot(leader.snapshot()))
-		var got tree
-		last, startErr := restart(disk.Kill(), &got)
-		if startErr != nil || got != want(last) || last < 15 || !errors.Is(err, syscall.EIO) && last != 40 {
+		var got fakeTree
+		last, startErr := recoverAndAppend(disk.Kill(), &got)
+		if startErr != nil || got != treeAfter(last) || last < 15 || !errors.Is(err, syscall.EIO) && last != 40 {
 			t.Fatalf("%q (%v): ends at %v, %v", faults.Hits(), err, last, startErr)
 		}
 		if len(faults.Hits()) == 0 {
@@ -127,11 +128,11 @@ func TestSynchronization_WithDiskErrors(t *testing.T) {
 	}
 }
 
-// On a real file system, where logs are sparse and paths can be links.
+// This test uses the real file system, where logs are sparse and paths can be links.
 func TestInspect_LinksAndHoles(t *testing.T) {
 	root := t.TempDir()
 	o := Options{DataDir: root + "/data", LogDir: root + "/alias", TrustEmpty: true}
-	log := logFile(t, 5)
+	log := writeLogFile(t, 5)
 	must(t, os.MkdirAll(root+"/data/version-2", 0o755), os.Symlink(o.DataDir, o.LogDir),
 		os.Symlink(log, root+"/data/version-2/log.1"), os.Truncate(log, 8<<20))
 	if found, err := Inspect(o); err != nil || found.Last != 5 || len(found.Warnings) > 0 {
@@ -139,7 +140,7 @@ func TestInspect_LinksAndHoles(t *testing.T) {
 	}
 	f, err := os.OpenFile(log, os.O_WRONLY, 0)
 	must(t, err)
-	_, err = f.WriteAt(appendFrame(nil, txn(900, 5)), 1<<20)
+	_, err = f.WriteAt(appendRecord(nil, testTxn(900, 5)), 1<<20)
 	must(t, err, f.Close())
 	if _, err := Inspect(o); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a record beyond a hole: %v", err)
@@ -159,11 +160,11 @@ func TestInspect_BrokenLinkToDataDir(t *testing.T) {
 	}
 }
 
-// A folder of Apache's server has no manifest that would reveal a forgotten dataLogDir.
+// A directory of Apache's server has no manifest that would reveal a forgotten dataLogDir.
 func TestInspect_SnapshotsWithoutLogs(t *testing.T) {
 	fsys := vfs.NewMem()
-	s := recovered(t, fsys)
-	for _, state := range []tree{want(0), want(10), want(20)} {
+	s := recoverStore(t, fsys)
+	for _, state := range []fakeTree{treeAfter(0), treeAfter(10), treeAfter(20)} {
 		_, _, err := s.SaveSnapshot(state.snapshot())
 		must(t, err)
 	}

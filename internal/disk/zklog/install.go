@@ -6,16 +6,17 @@ import (
 )
 
 // incomingPrefix precedes the name of a snapshot that is being installed. It includes the current epoch, so
-// that a leftover has no effect once an Apache server, which ignores it, has taken the folder further.
+// that a leftover file has no effect once an Apache server, which ignores it, has reached a later epoch in
+// this directory.
 func incomingPrefix(e Epochs) string { return fmt.Sprintf("incoming.%d.", e.Current) }
 
 // InstallSnapshot replaces the whole history by snap (Zab's SNAP), atomically and durably. The old logs may
 // hold proposals that were never committed and must not be replayed or sent to a learner. They move to a
 // subdirectory with the old snapshots, and stay there until a purge.
 func (s *Store) InstallSnapshot(snap *Snapshot) error {
-	s.snapshots.Lock()
-	defer s.snapshots.Unlock()
-	if err := s.log.release(); err != nil {
+	s.snapshotMu.Lock()
+	defer s.snapshotMu.Unlock()
+	if err := s.log.syncAndClose(); err != nil {
 		return err
 	}
 	epochs, err := s.readEpochs()
@@ -31,13 +32,14 @@ func (s *Store) InstallSnapshot(snap *Snapshot) error {
 	if _, err := s.finishInstall(incoming); err != nil {
 		return s.log.fail("install a snapshot", err)
 	}
-	s.log.reset(snap.Zxid)
+	s.log.setLastZxid(snap.Zxid)
 	s.updateManifest(func(m *manifest) { m.add(snap.Zxid) })
 	return nil
 }
 
-// finishInstall moves the old history aside and gives the incoming snapshot its final path.
-func (s *Store) finishInstall(incoming file) (string, error) {
+// finishInstall moves the old history to a superseded directory, and renames the incoming snapshot to its
+// final path, which it returns.
+func (s *Store) finishInstall(incoming dataFile) (string, error) {
 	if err := s.retractManifest(0); err != nil {
 		return "", err
 	}

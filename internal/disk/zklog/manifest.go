@@ -22,13 +22,13 @@ const ManifestName = "kalda.manifest"
 const maxManifestEpochs = 256
 
 // manifest lists transactions that are known to be durable. Zxids reveal a gap within an epoch, but not the
-// loss of an epoch's end: without the manifest, a folder that lost its newest log would look complete.
+// loss of an epoch's end: without the manifest, a directory that lost its newest log would look complete.
 //
 // It is a lower bound, updated when a log file or an epoch begins and at shutdown. An old, torn or missing
 // manifest therefore does no harm, and it is written without a sync.
 type manifest struct {
 	// Epochs are the epoch files at the time of writing. If they differ now, an Apache server has used the
-	// folder since and may have truncated the log, so the manifest no longer applies.
+	// directory since and may have truncated the log, so the manifest no longer applies.
 	Epochs Epochs `json:"epochs"`
 	// Durable holds the newest known zxid of each epoch, ascending.
 	Durable  []jute.Zxid `json:"durable"`
@@ -87,7 +87,8 @@ func (s *Store) updateManifest(change func(*manifest)) {
 	}
 }
 
-// retractManifest durably withdraws the claims above zxid. It precedes every deliberate loss of history.
+// retractManifest durably removes the manifest file, and forgets the zxids above zxid. It must be called
+// before history is deliberately discarded.
 func (s *Store) retractManifest(zxid jute.Zxid) error {
 	s.manifestMu.Lock()
 	defer s.manifestMu.Unlock()

@@ -14,9 +14,10 @@ import (
 // Apache's servers ignore it.
 const MembersName = "kalda.members"
 
-// Members is that file. Each field is a membership as /zookeeper/config shows it.
+// Members is the content of the MembersName file. Each field is a membership in the format of
+// /zookeeper/config.
 type Members struct {
-	Configured string `json:"configured"` // what zoo.cfg says; the file applies only while it does
+	Configured string `json:"configured"` // The file applies only while zoo.cfg has this membership.
 	Active     string `json:"active"`
 	Proposed   string `json:"proposed,omitempty"`
 }
@@ -52,5 +53,5 @@ func (s *Store) RemoveMembers() error {
 	if s.isMissing(s.membersPath()) {
 		return nil
 	}
-	return s.remove(file{path: s.membersPath()})
+	return s.removeDurably(dataFile{path: s.membersPath()})
 }

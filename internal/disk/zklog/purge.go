@@ -12,23 +12,23 @@ import (
 // MinRetain is the least number of snapshots that a purge may keep.
 const MinRetain = 3
 
-// Purge removes old snapshots and logs: all but the keep newest valid snapshots and the logs that may hold
-// what comes after the oldest of them. It returns the paths of what went.
+// Purge removes old snapshots and logs, and returns their paths. It retains the keep newest valid snapshots,
+// and every log that may hold a transaction after the oldest of them.
 func (s *Store) Purge(keep int) ([]string, error) {
-	s.snapshots.Lock()
-	defer s.snapshots.Unlock()
+	s.snapshotMu.Lock()
+	defer s.snapshotMu.Unlock()
 	return purge(s.fs, s.snapDir, s.logDir, keep)
 }
 
-// PurgeDirs is Purge on the directories of a server that may run, given as dataDir and dataLogDir. removing
-// is told of each file before it goes.
+// PurgeDirs is Purge for the dataDir and dataLogDir of a server that may be running. It calls removing before
+// it removes each file.
 func PurgeDirs(dataDir, logDir string, keep int, removing func(path string)) error {
 	fsys := vfs.OS()
-	victims, err := victims(fsys, filepath.Join(dataDir, versionDir), filepath.Join(logDir, versionDir), keep)
+	paths, err := pathsToPurge(fsys, filepath.Join(dataDir, versionDir), filepath.Join(logDir, versionDir), keep)
 	if err != nil {
 		return err
 	}
-	for _, path := range victims {
+	for _, path := range paths {
 		removing(path)
 		if err := fsys.RemoveAll(path); err != nil {
 			return err
@@ -38,7 +38,7 @@ func PurgeDirs(dataDir, logDir string, keep int, removing func(path string)) err
 }
 
 func purge(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
-	paths, err := victims(fsys, snapDir, logDir, keep)
+	paths, err := pathsToPurge(fsys, snapDir, logDir, keep)
 	if err != nil {
 		return nil, err
 	}
@@ -50,19 +50,19 @@ func purge(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	return paths, nil
 }
 
-// victims lists what a purge removes: logs, then snapshots, each from the oldest on, then superseded
-// histories. A snapshot counts only if its checksums are right.
-func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
+// pathsToPurge lists what a purge removes: logs and then snapshots, each oldest first, and then superseded
+// histories. A snapshot counts toward keep only if its checksums are right.
+func pathsToPurge(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	if keep < MinRetain {
-		return nil, fmt.Errorf("%d snapshots are to be kept: at least %d must be", keep, MinRetain)
+		return nil, fmt.Errorf("cannot keep only %d snapshots: the minimum is %d", keep, MinRetain)
 	}
-	snaps, err := list(fsys, snapDir, snapPrefix)
+	snaps, err := listFiles(fsys, snapDir, snapPrefix)
 	if err != nil {
 		return nil, err
 	}
 	oldest, found := len(snaps), 0
 	for i := len(snaps) - 1; i >= 0 && found < keep; i-- {
-		if _, err := readNamedSnapshot(fsys, snaps[i], discard{}); err == nil {
+		if _, err := readNamedSnapshot(fsys, snaps[i], discardRestorer{}); err == nil {
 			oldest, found = i, found+1
 		} else if !errors.Is(err, ErrCorrupt) {
 			return nil, err
@@ -86,9 +86,9 @@ func victims(fsys vfs.FS, snapDir, logDir string, keep int) ([]string, error) {
 	return append(paths, superseded...), err
 }
 
-// oldLogs are the log files whose successor starts at or before zxid.
+// oldLogs returns the log files whose successor starts at or before zxid.
 func oldLogs(fsys vfs.FS, dir string, zxid jute.Zxid) ([]string, error) {
-	logs, err := list(fsys, dir, logPrefix)
+	logs, err := listFiles(fsys, dir, logPrefix)
 	if err != nil {
 		return nil, err
 	}

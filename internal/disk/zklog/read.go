@@ -7,60 +7,63 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Reader goes through the transactions of the logs in order.
+// Reader iterates over the transactions of the logs in order.
 type Reader struct {
-	s     *Store
-	from  jute.Zxid
-	files []file
-	w     *window
-	cur   file
-	pos   int64
+	store   *Store
+	from    jute.Zxid
+	files   []dataFile  // The files that have not been opened yet.
+	window  *fileWindow // The open file, or nil between two files.
+	current dataFile
+	pos     int64 // The offset of the next record in the open file.
 
-	active string // the file being written, and how far it may be read
-	bound  int64
+	activePath string // The file that is being written.
+	readLimit  int64  // That file may be read up to this offset.
 
-	cuts []cut
-	err  error
+	tornTails []truncationPoint
+	err       error
 }
 
-// cut is a torn tail.
-type cut struct {
-	file file
-	damage
-	recordsEnd int64 // if valid records follow the damage, where the data of the file ends
+// truncationPoint is the position at which a log file is to be truncated: the start of a torn tail, or the
+// first record that TruncateTo removes.
+type truncationPoint struct {
+	file dataFile
+	unreadableRecord
+	recordsEnd int64 // Where the file's data ends, if valid records follow a torn one. Otherwise 0.
 }
 
-// Read begins at the first transaction with zxid from or a later one. It sees what was appended before the
-// call.
+// Read returns a Reader that starts at the first transaction whose zxid is at least from. The Reader sees
+// what was appended before the call.
 func (s *Store) Read(from jute.Zxid) (*Reader, error) {
 	s.log.mu.Lock()
-	active, bound := s.log.active, s.log.bound
+	active, bound := s.log.activePath, s.log.readLimit
 	s.log.mu.Unlock()
-	files, err := list(s.fs, s.logDir, logPrefix)
+	files, err := listFiles(s.fs, s.logDir, logPrefix)
 	if err != nil {
 		return nil, err
 	}
 	first := sort.Search(len(files), func(i int) bool { return files[i].zxid > from })
-	return &Reader{s: s, from: from, files: files[max(0, first-1):], active: active, bound: bound}, nil
+	files = files[max(0, first-1):]
+	return &Reader{store: s, from: from, files: files, activePath: active, readLimit: bound}, nil
 }
 
-// Next reads the next transaction. Its Data is valid until the call after.
+// Next reads the next transaction into e, and reports whether there was one. e.Data is valid until the next
+// call.
 func (r *Reader) Next(e *Entry) bool {
 	for r.err == nil {
-		if r.w == nil && !r.open() {
+		if r.window == nil && !r.openNextFile() {
 			return false
 		}
-		data, err := r.w.frame(r.pos)
+		data, err := r.window.readRecord(r.pos)
 		if data == nil {
-			r.endFile(err)
+			r.finishFile(err)
 			continue
 		}
 		zxid := EntryZxid(data)
-		if r.pos == headerSize && zxid != r.cur.zxid {
-			r.err = corrupt(r.cur.path, r.pos, "it begins at %v and was renamed from %s", zxid, logName(zxid))
+		if r.pos == fileHeaderSize && zxid != r.current.zxid {
+			r.err = corruptError(r.current.path, r.pos, "the log begins at %v, so it was renamed from %s", zxid, logName(zxid))
 			break
 		}
-		r.pos += frameSize(data)
+		r.pos += recordSize(data)
 		if zxid >= r.from {
 			e.Zxid, e.Data = zxid, data
 			return true
@@ -69,58 +72,60 @@ func (r *Reader) Next(e *Entry) bool {
 	return false
 }
 
-// open takes the next file; false when there is none, or an error.
-func (r *Reader) open() bool {
+// openNextFile opens the next log file. It returns false if there is none, or after an error.
+func (r *Reader) openNextFile() bool {
 	if len(r.files) == 0 {
 		return false
 	}
-	r.cur, r.files = r.files[0], r.files[1:]
-	w, err := openWindow(r.s.fs, r.cur.path)
+	r.current, r.files = r.files[0], r.files[1:]
+	w, err := openWindow(r.store.fs, r.current.path)
 	if err != nil {
 		r.err = err
 		return false
 	}
-	r.w, r.pos = w, headerSize
-	if r.cur.path == r.active {
-		w.size = min(w.size, r.bound)
+	r.window, r.pos = w, fileHeaderSize
+	if r.current.path == r.activePath {
+		w.size = min(w.size, r.readLimit)
 	}
-	if err := w.header(); err != nil {
-		r.endFile(err)
-		return r.err == nil && (r.w != nil || r.open())
+	if err := w.checkFileHeader(); err != nil {
+		r.finishFile(err)
+		return r.err == nil && (r.window != nil || r.openNextFile())
 	}
 	return true
 }
 
-// endFile leaves a file whose records have ended: at zeros if cause is nil, else at damage or a failed read.
-func (r *Reader) endFile(cause error) {
+// finishFile closes a file that has no more readable records. cause is nil if the reader met zeros or the end
+// of the file, and otherwise an *unreadableRecord or an I/O error. A torn tail is added to r.tornTails.
+// Damage and I/O errors set r.err.
+func (r *Reader) finishFile(cause error) {
 	defer r.closeFile()
-	d := &damage{r.pos, "zeros in place of a record"}
-	if cause == nil && r.pos > headerSize {
+	d := &unreadableRecord{r.pos, "found zeros where a record was expected"}
+	if cause == nil && r.pos > fileHeaderSize {
 		var clean bool
-		if clean, r.err = r.w.endsAt(r.pos); clean || r.err != nil {
+		if clean, r.err = r.window.endsCleanlyAt(r.pos); clean || r.err != nil {
 			return
 		}
 	} else if cause != nil && !errors.As(cause, &d) {
 		r.err = cause
 		return
 	}
-	c := cut{file: r.cur, damage: *d}
-	if r.err = r.w.checkTorn(&c); r.err == nil {
-		r.cuts = append(r.cuts, c)
+	c := truncationPoint{file: r.current, unreadableRecord: *d}
+	if r.err = r.window.checkTornTail(&c); r.err == nil {
+		r.tornTails = append(r.tornTails, c)
 	}
 }
 
 func (r *Reader) closeFile() {
-	if r.w != nil {
-		r.w.f.Close()
-		r.w = nil
+	if r.window != nil {
+		r.window.f.Close()
+		r.window = nil
 	}
 }
 
-// Err is why Next ended, nil at the end of the logs.
+// Err returns the error that stopped Next, or nil if Next reached the end of the logs.
 func (r *Reader) Err() error { return r.err }
 
-// Close lets go of the open file.
+// Close closes the log file that is being read.
 func (r *Reader) Close() error {
 	r.closeFile()
 	return nil

@@ -12,32 +12,33 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Restorer is what a data directory is restored into.
+// Restorer receives the state that Recover reads. Recover calls Begin for each snapshot that it tries, then
+// Loaded once, and then Txn for each later transaction.
 type Restorer interface {
-	// Begin forgets all and says what takes the next snapshot that is tried.
+	// Begin discards all state, and returns the visitor for the next snapshot that is tried.
 	Begin() SnapshotVisitor
-	// Loaded comes once, after the last Begin: the visitor has got a whole snapshot; or none, if info is nil.
+	// Loaded reports that the latest visitor has received a whole snapshot, or none if info is nil.
 	Loaded(info *SnapshotInfo) error
-	// Txn applies a transaction past the snapshot. It may have been applied already, as snapshots are fuzzy.
-	// Data is valid during the call only.
+	// Txn applies a transaction after the snapshot. The snapshot may already include it, because snapshots are
+	// fuzzy. e.Data is valid only during the call.
 	Txn(e Entry) error
 }
 
-// Recovery is what Recover found.
+// Recovery describes what Recover found.
 type Recovery struct {
-	Empty    bool          // nothing was there: a new server
-	Snapshot string        // the path of the snapshot that was taken
-	Info     *SnapshotInfo // and what it says; nil without one
-	Last     jute.Zxid     // the newest transaction
-	Txns     int           // how many were replayed
-	Warnings []string      // what was wrong but does not prevent a start: file, offset and reason
+	Empty    bool          // There was no snapshot and no transaction, as on a new server.
+	Snapshot string        // The path of the snapshot that was loaded.
+	Info     *SnapshotInfo // Describes that snapshot. It is nil if there was none.
+	Last     jute.Zxid     // The zxid of the newest transaction.
+	Txns     int           // The number of transactions that were replayed.
+	Warnings []string      // Problems that do not prevent a start, each with file, offset and reason.
 }
 
 // Recover restores the newest valid snapshot and all transactions after it. If anything durable is damaged or
 // missing, it changes nothing, and the error names the file and the remedy. Only when the whole history has
-// been read does it clear away what a crash left behind.
+// been read does it repair what a crash left behind.
 func (s *Store) Recover(r Restorer) (*Recovery, error) {
-	if err := s.log.release(); err != nil {
+	if err := s.log.syncAndClose(); err != nil {
 		return nil, err
 	}
 	found, err := s.inspect(r)
@@ -50,7 +51,7 @@ func (s *Store) Recover(r Restorer) (*Recovery, error) {
 	if found.Info != nil {
 		s.verifiedFrom.Store(int64(found.Info.Zxid))
 	}
-	s.log.reset(found.Last)
+	s.log.setLastZxid(found.Last)
 	found.manifest.add(found.Last)
 	s.updateManifest(func(m *manifest) { *m = found.manifest })
 	return &found.Recovery, nil
@@ -58,28 +59,28 @@ func (s *Store) Recover(r Restorer) (*Recovery, error) {
 
 // repair finishes or undoes what a crash interrupted.
 func (s *Store) repair(found *inspection) (err error) {
-	s.snapshots.Lock()
-	defer s.snapshots.Unlock()
+	s.snapshotMu.Lock()
+	defer s.snapshotMu.Unlock()
 	if found.incoming != nil {
 		if found.Snapshot, err = s.finishInstall(*found.incoming); err != nil {
 			return err
 		}
 	}
-	for _, c := range found.cuts {
+	for _, c := range found.tornTails {
 		if c.recordsEnd > 0 {
-			path, err := s.saveTail(c)
+			path, err := s.saveTornTail(c)
 			if err != nil {
 				return err
 			}
 			found.warn("the unsynced records after the torn one are kept in %s", path)
 		}
-		if err := s.cutTail(c.file, c.at); err != nil {
+		if err := s.truncateLog(c.file, c.offset); err != nil {
 			return err
 		}
 	}
-	if found.newest != "" && !s.opts.NoSync {
+	if found.newestLog != "" && !s.opts.NoSync {
 		// A killed process may have left records in the page cache, and from now on they count as durable.
-		f, err := s.fs.OpenFile(found.newest, os.O_RDONLY, 0)
+		f, err := s.fs.OpenFile(found.newestLog, os.O_RDONLY, 0)
 		if err != nil {
 			return err
 		}
@@ -87,17 +88,17 @@ func (s *Store) repair(found *inspection) (err error) {
 			return err
 		}
 	}
-	return s.dropTmp()
+	return s.removeTempSnapshots()
 }
 
-// saveTail copies a torn tail, which is at most one batch, to a new file.
-func (s *Store) saveTail(c cut) (string, error) {
+// saveTornTail copies a torn tail, which is at most one batch, to a new file, and returns its path.
+func (s *Store) saveTornTail(c truncationPoint) (string, error) {
 	w, err := openWindow(s.fs, c.file.path)
 	if err != nil {
 		return "", err
 	}
 	defer w.f.Close()
-	tail, readErr := w.at(c.at, int(c.recordsEnd-c.at))
+	tail, readErr := w.read(c.offset, int(c.recordsEnd-c.offset))
 	path, err := s.unusedPath(filepath.Join(s.logDir, "torn."+c.file.name+"."))
 	if err := errors.Join(readErr, err); err != nil {
 		return "", err
@@ -117,32 +118,33 @@ func (s *Store) unusedPath(prefix string) (string, error) {
 	}
 }
 
-// remove deletes a file durably.
-func (s *Store) remove(f file) error {
+// removeDurably deletes a file and syncs its directory.
+func (s *Store) removeDurably(f dataFile) error {
 	if err := s.fs.Remove(f.path); err != nil {
 		return err
 	}
 	return s.fs.SyncDir(filepath.Dir(f.path))
 }
 
-// cutTail ends a log file at an offset. A file without a record is removed: the next one may need its name.
-func (s *Store) cutTail(f file, at int64) error {
-	if at <= headerSize {
-		return s.remove(f)
+// truncateLog truncates a log file at an offset. If no record would remain, it removes the file, because the
+// next log may need its name.
+func (s *Store) truncateLog(f dataFile, offset int64) error {
+	if offset <= fileHeaderSize {
+		return s.removeDurably(f)
 	}
 	w, err := s.fs.OpenFile(f.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	err = w.Truncate(at)
+	err = w.Truncate(offset)
 	if err == nil {
 		err = w.Sync()
 	}
 	return errors.Join(err, w.Close())
 }
 
-// dropTmp removes snapshots that were being written when the last run ended.
-func (s *Store) dropTmp() error {
+// removeTempSnapshots removes snapshots that were being written when the last run ended.
+func (s *Store) removeTempSnapshots() error {
 	entries, err := s.fs.ReadDir(s.snapDir)
 	if err != nil {
 		return err

@@ -13,64 +13,65 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Record is a record of a log file, as tools see it.
+// Record is a record of a log file, as Scan reports it.
 type Record struct {
 	Entry
-	At    int64 // in the file
-	Valid bool  // its checksum matches
+	At    int64 // The record's offset in the file.
+	Valid bool  // The record's checksum matches.
 }
 
-// Scan shows the records of one log file, also those whose checksum is wrong; a record without an end
-// mark ends the file, with an error if valid ones follow it.
-// Data is valid during the call only.
+// Scan calls visit for each record of one log file, including those whose checksum is wrong. A record with an
+// impossible length or without an end mark ends the scan, with an error if valid records follow it. Data is
+// valid only during the call of visit.
 func Scan(path string, visit func(Record) error) error {
 	w, err := openWindow(vfs.OS(), path)
 	if err != nil {
 		return err
 	}
 	defer w.f.Close()
-	if err := w.header(); err != nil {
-		if d, ok := errors.AsType[*damage](err); ok {
-			return corrupt(path, d.at, "%s", d.reason)
+	if err := w.checkFileHeader(); err != nil {
+		if d, ok := errors.AsType[*unreadableRecord](err); ok {
+			return corruptError(path, d.offset, "%s", d.reason)
 		}
 		return err
 	}
-	for pos := int64(headerSize); ; {
-		head, err := w.at(pos, frameHead)
-		if err != nil || len(head) < frameHead {
+	for pos := int64(fileHeaderSize); ; {
+		head, err := w.read(pos, recordHeaderSize)
+		if err != nil || len(head) < recordHeaderSize {
 			return err
 		}
 		sum, n := binary.BigEndian.Uint64(head), int64(int32(binary.BigEndian.Uint32(head[8:])))
-		if n < txnHeader || n > w.size-pos-frameHead-frameEnd {
-			return w.checkEnd(path, pos)
+		if n < txnHeaderSize || n > w.size-pos-recordHeaderSize-endMarkSize {
+			return w.checkNoRecordsAfter(path, pos)
 		}
-		b, err := w.at(pos, frameHead+int(n)+frameEnd)
+		b, err := w.read(pos, recordHeaderSize+int(n)+endMarkSize)
 		if err != nil {
 			return err
 		}
-		if b[frameHead+n] != endMark {
-			return w.checkEnd(path, pos)
+		if b[recordHeaderSize+n] != endMark {
+			return w.checkNoRecordsAfter(path, pos)
 		}
-		data := b[frameHead : frameHead+n]
+		data := b[recordHeaderSize : recordHeaderSize+n]
 		r := Record{Entry{EntryZxid(data), data}, pos, uint64(adler.Checksum(data)) == sum}
-		pos += frameSize(data)
+		pos += recordSize(data)
 		if err := visit(r); err != nil {
 			return err
 		}
 	}
 }
 
-// checkEnd fails if valid records follow pos, so that a tool does not present a part of a log as all of it.
-func (w *window) checkEnd(path string, pos int64) error {
+// checkNoRecordsAfter fails if valid records follow pos, so that a tool does not present a part of a log as
+// all of it.
+func (w *fileWindow) checkNoRecordsAfter(path string, pos int64) error {
 	end, err := w.dataEnd(pos)
 	if err != nil {
 		return err
 	}
-	next, err := w.findFrame(pos+1, end)
+	next, err := w.findValidRecord(pos+1, end)
 	if err != nil || next < 0 {
 		return err
 	}
-	return corrupt(path, pos, "an unreadable record, and valid records follow at offset %d", next)
+	return corruptError(path, pos, "the record is unreadable, and valid records follow at offset %d", next)
 }
 
 // Chop copies a log file up to and including a transaction to a new file, and returns the number of records.
@@ -78,7 +79,7 @@ func Chop(path, to string, last jute.Zxid) (records int, err error) {
 	var end int64
 	err = Scan(path, func(r Record) error {
 		if !r.Valid {
-			return corrupt(path, r.At, "a record's checksum doesn't match")
+			return corruptError(path, r.At, "the record's checksum does not match")
 		}
 		if records++; r.Zxid == last {
 			end = r.End()
@@ -102,19 +103,20 @@ func Chop(path, to string, last jute.Zxid) (records int, err error) {
 	return records, errors.Join(err, out.Sync(), out.Close())
 }
 
-// Rewrite copies a log file to a new one with right checksums and nothing after its records.
+// Rewrite copies the records of a log file to a new file, with recomputed checksums and no preallocated
+// space.
 func Rewrite(path, to string) (err error) {
 	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if _, err := f.Write(appendHeader(nil)); err != nil {
+	if _, err := f.Write(appendFileHeader(nil)); err != nil {
 		return err
 	}
 	var buf []byte
 	err = Scan(path, func(r Record) error {
-		buf = appendFrame(buf[:0], r.Data)
+		buf = appendRecord(buf[:0], r.Data)
 		_, err := f.Write(buf)
 		return err
 	})
@@ -124,5 +126,5 @@ func Rewrite(path, to string) (err error) {
 	return f.Sync()
 }
 
-// End is where the next record begins.
-func (r *Record) End() int64 { return r.At + frameSize(r.Data) }
+// End returns the offset at which the next record begins.
+func (r *Record) End() int64 { return r.At + recordSize(r.Data) }

@@ -6,18 +6,19 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// logFile writes a log of the transactions 1 to n to a real folder, as tools read it, and gives its path.
-func logFile(t *testing.T, n jute.Zxid) string {
+// writeLogFile writes a log of the transactions 1 to n to the real file system, and returns its path.
+func writeLogFile(t *testing.T, n jute.Zxid) string {
 	t.Helper()
-	b := appendHeader(nil)
+	b := appendFileHeader(nil)
 	for zxid := jute.Zxid(1); zxid <= n; zxid++ {
-		b = appendFrame(b, txn(zxid, 10*int(zxid)))
+		b = appendRecord(b, testTxn(zxid, 10*int(zxid)))
 	}
 	path := filepath.Join(t.TempDir(), "log.1")
 	if err := os.WriteFile(path, append(b, make([]byte, 100)...), 0o600); err != nil {
@@ -35,18 +36,18 @@ func scanAll(path string) (out []Record, err error) {
 	return out, err
 }
 
-// TestScan_ShowsBadRecordsToo, and Rewrite gives them right checksums.
-func TestScan_ShowsBadRecordsToo(t *testing.T) {
-	path := logFile(t, 5)
+// Scan reports records with a wrong checksum too, and Rewrite corrects their checksums.
+func TestScan_ReportsRecordsWithWrongChecksums(t *testing.T) {
+	path := writeLogFile(t, 5)
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole, err := scanAll(path)
-	if err != nil || len(whole) != 5 || whole[0].At != headerSize || whole[4].Zxid != 5 || whole[4].End() != int64(len(b)-100) {
-		t.Fatalf("%+v %v", whole, err)
+	intact, err := scanAll(path)
+	if err != nil || len(intact) != 5 || intact[0].At != fileHeaderSize || intact[4].Zxid != 5 || intact[4].End() != int64(len(b)-100) {
+		t.Fatalf("%+v %v", intact, err)
 	}
-	b[whole[2].At+frameHead+txnHeader] ^= 1
+	b[intact[2].At+recordHeaderSize+txnHeaderSize] ^= 1
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -68,17 +69,17 @@ func TestScan_ShowsBadRecordsToo(t *testing.T) {
 		t.Errorf("%+v %v", fixed, err)
 	}
 	if info, err := os.Stat(to); err != nil || info.Size() != fixed[4].End() {
-		t.Errorf("%v: something is behind its records", info.Size())
+		t.Errorf("the rewritten file has %v bytes, more than its records", info.Size())
 	}
 	if err := Rewrite(path, to); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("written over: %v", err)
+		t.Errorf("over an existing file: %v", err)
 	}
 }
 
-// TestScan_Ends where no record can be, with an error only where the file is no log.
-func TestScan_Ends(t *testing.T) {
-	path := logFile(t, 3)
-	whole, err := os.ReadFile(path)
+// Scan stops at an incomplete last record. It returns an error only if the file header is invalid.
+func TestScan_StopsAtIncompleteRecord(t *testing.T) {
+	path := writeLogFile(t, 3)
+	intact, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,26 +89,26 @@ func TestScan_Ends(t *testing.T) {
 	}
 	last := records[2]
 	for name, c := range map[string]struct {
-		change func(b []byte) []byte
-		want   int
-		bad    bool
+		change    func(b []byte) []byte
+		treeAfter int
+		bad       bool
 	}{
-		"empty":                {func([]byte) []byte { return nil }, 0, true},
-		"zeros":                {func([]byte) []byte { return make([]byte, 50) }, 0, true},
-		"another file":         {func(b []byte) []byte { return append([]byte("ZKSN"), b[4:]...) }, 0, true},
-		"header alone":         {func(b []byte) []byte { return b[:headerSize] }, 0, false},
-		"no zeros behind":      {func(b []byte) []byte { return b[:last.End()] }, 3, false},
-		"torn":                 {func(b []byte) []byte { return b[:last.End()-1] }, 2, false},
-		"torn header":          {func(b []byte) []byte { return b[:last.At+5] }, 2, false},
-		"no end mark":          {func(b []byte) []byte { b[last.End()-1] = 0; return b }, 2, false},
-		"a negative length":    {func(b []byte) []byte { b[last.At+8] = 0xff; return b }, 2, false},
-		"a length past an end": {func(b []byte) []byte { b[last.At+9] = 0xff; return b }, 2, false},
+		"empty":              {func([]byte) []byte { return nil }, 0, true},
+		"zeros":              {func([]byte) []byte { return make([]byte, 50) }, 0, true},
+		"wrong magic number": {func(b []byte) []byte { return append([]byte("ZKSN"), b[4:]...) }, 0, true},
+		"header alone":       {func(b []byte) []byte { return b[:fileHeaderSize] }, 0, false},
+		"no trailing zeros":  {func(b []byte) []byte { return b[:last.End()] }, 3, false},
+		"torn":               {func(b []byte) []byte { return b[:last.End()-1] }, 2, false},
+		"torn header":        {func(b []byte) []byte { return b[:last.At+5] }, 2, false},
+		"no end mark":        {func(b []byte) []byte { b[last.End()-1] = 0; return b }, 2, false},
+		"a negative length":  {func(b []byte) []byte { b[last.At+8] = 0xff; return b }, 2, false},
+		"a length too large": {func(b []byte) []byte { b[last.At+9] = 0xff; return b }, 2, false},
 	} {
-		if err := os.WriteFile(path, c.change(bytes.Clone(whole)), 0o600); err != nil {
+		if err := os.WriteFile(path, c.change(bytes.Clone(intact)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		got, err := scanAll(path)
-		if len(got) != c.want || errors.Is(err, ErrCorrupt) != c.bad || err != nil && !c.bad {
+		if len(got) != c.treeAfter || errors.Is(err, ErrCorrupt) != c.bad || err != nil && !c.bad {
 			t.Errorf("%s: %d records, %v", name, len(got), err)
 		}
 		if err := Rewrite(path, path+name); (err != nil) != c.bad {
@@ -117,7 +118,7 @@ func TestScan_Ends(t *testing.T) {
 	if _, err := scanAll(path + "-"); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
-	if err := os.WriteFile(path, whole, 0o600); err != nil {
+	if err := os.WriteFile(path, intact, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	enough := errors.New("enough")
@@ -126,8 +127,8 @@ func TestScan_Ends(t *testing.T) {
 	}
 }
 
-// TestPurgeDirs: what is needed to start from the oldest snapshot kept stays, and files that nobody can start from
-// don't count.
+// A purge keeps the logs that a start from the oldest retained snapshot needs. Unreadable snapshots do not
+// count as retained.
 func TestPurgeDirs(t *testing.T) {
 	dir := t.TempDir()
 	snaps, logs := filepath.Join(dir, "s"), filepath.Join(dir, "l")
@@ -141,74 +142,62 @@ func TestPurgeDirs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var whole bytes.Buffer
-	if err := (&tree{last: 0x50}).snapshot().Encode(&whole); err != nil {
+	var intact bytes.Buffer
+	if err := (&fakeTree{last: 0x50}).snapshot().Encode(&intact); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"snapshot.5", "snapshot.20", "snapshot.30", "snapshot.50"} {
-		write(snaps, name, whole.Bytes())
+		write(snaps, name, intact.Bytes())
 	}
-	write(snaps, "snapshot.60", whole.Bytes()[:whole.Len()-3]) // torn
+	write(snaps, "snapshot.60", intact.Bytes()[:intact.Len()-3]) // torn
 	write(snaps, "snapshot.70", nil)
-	write(snaps, "snapshot.80", whole.Bytes()) // renamed
-	write(snaps, "snapshot.40", append(make([]byte, 8), whole.Bytes()[8:]...))
+	write(snaps, "snapshot.80", intact.Bytes()) // renamed
+	write(snaps, "snapshot.40", append(make([]byte, 8), intact.Bytes()[8:]...))
 	write(snaps, "snapshot.35.gz", []byte("no such compression"))
-	write(snaps, "snapshot.xyz", whole.Bytes())
+	write(snaps, "snapshot.xyz", intact.Bytes())
 	for _, name := range []string{"log.1", "log.6", "log.1f", "log.21", "log.51"} {
-		write(logs, name, appendHeader(nil))
+		write(logs, name, appendFileHeader(nil))
 	}
-	var gone []string
-	removing := func(path string) { gone = append(gone, filepath.Base(path)) }
-	if err := PurgeDirs(snaps, logs, 2, removing); err == nil || gone != nil {
-		t.Errorf("fewer than three kept: %v %q", err, gone)
+	var removed []string
+	removing := func(path string) { removed = append(removed, filepath.Base(path)) }
+	if err := PurgeDirs(snaps, logs, 2, removing); err == nil || removed != nil {
+		t.Errorf("fewer than three kept: %v %q", err, removed)
 	}
 	if err := PurgeDirs(snaps, logs, 3, removing); err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"log.1", "log.6", "snapshot.5"}; !equal(gone, want) {
-		t.Errorf("%q went, not %q", gone, want)
+	if want := []string{"log.1", "log.6", "snapshot.5"}; !slices.Equal(removed, want) {
+		t.Errorf("removed %q, want %q", removed, want)
 	}
-	for _, name := range gone {
+	for _, name := range removed {
 		for _, root := range []string{snaps, logs} {
 			if _, err := os.Stat(filepath.Join(root, versionDir, name)); err == nil {
-				t.Errorf("%s is there", name)
+				t.Errorf("%s still exists", name)
 			}
 		}
 	}
-	gone = nil
+	removed = nil
 	for _, dir := range []string{snaps, filepath.Join(dir, "nothing")} {
-		if err := PurgeDirs(dir, logs, 3, removing); err != nil || gone != nil {
-			t.Errorf("%s again: %v %q", dir, err, gone)
+		if err := PurgeDirs(dir, logs, 3, removing); err != nil || removed != nil {
+			t.Errorf("%s again: %v %q", dir, err, removed)
 		}
 	}
 }
 
-func equal(a, b []string) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
-}
-
-// TestSnapshots lists those that look whole, and Sizes counts all bytes.
-func TestSnapshots(t *testing.T) {
+// Snapshots lists only the files that look complete, and Sizes counts the bytes of all files.
+func TestSnapshotsAndSizes(t *testing.T) {
 	fsys := vfs.NewMem()
 	s, err := Open(Options{FS: fsys, DataDir: "/d", LogDir: "/l", PreAlloc: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := tree{}
+	k := fakeTree{}
 	if _, err := s.Recover(&k); err != nil {
 		t.Fatal(err)
 	}
 	sizes := map[string]int64{}
 	for zxid := jute.Zxid(1); zxid <= 3; zxid++ {
-		if err := errors.Join(s.Append(txn(zxid, 5)), s.Sync()); err != nil {
+		if err := errors.Join(s.Append(testTxn(zxid, 5)), s.Sync()); err != nil {
 			t.Fatal(err)
 		}
 		k.apply(zxid)
@@ -235,13 +224,13 @@ func TestSnapshots(t *testing.T) {
 		sum += f.Size
 	}
 	snapshots, logs, err := s.Sizes()
-	if want := headerSize + 3*frameSize(txn(1, 5)) + noteZeros + noteSize; err != nil || snapshots != sum || logs != want {
+	if want := fileHeaderSize + 3*recordSize(testTxn(1, 5)) + syncMarkerPadding + syncMarkerSize; err != nil || snapshots != sum || logs != want {
 		t.Errorf("%d of %d, %d of %d: %v", snapshots, sum, logs, want, err)
 	}
 	if s.SnapDir() != "/d/version-2" || s.LogDir() != "/l/version-2" || s.LastLogged() != 3 {
 		t.Errorf("%s, %s, %v", s.SnapDir(), s.LogDir(), s.LastLogged())
 	}
-	if n := s.FileSize(); n != headerSize+3*frameSize(txn(1, 5)) {
+	if n := s.FileSize(); n != fileHeaderSize+3*recordSize(testTxn(1, 5)) {
 		t.Errorf("%d bytes of records", n)
 	}
 	if err := errors.Join(s.Roll(), s.Sync(), s.Roll(), s.Sync()); err != nil || s.FileSize() != 0 {
@@ -250,7 +239,7 @@ func TestSnapshots(t *testing.T) {
 }
 
 func TestChop_CopiesWhatPrecedesDamage(t *testing.T) {
-	path := logFile(t, 5)
+	path := writeLogFile(t, 5)
 	records, scanErr := scanAll(path)
 	b, err := os.ReadFile(path)
 	must(t, scanErr, err)

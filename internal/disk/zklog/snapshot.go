@@ -14,38 +14,38 @@ const (
 	digestVersion = 2
 )
 
-// Snapshot is what a snapshot file is written from.
+// Snapshot is the content of a snapshot that is to be written.
 type Snapshot struct {
-	Zxid     jute.Zxid // the last transaction that is surely in it; it names the file
+	Zxid     jute.Zxid // All transactions up to this one are included. It names the file.
 	Sessions iter.Seq2[jute.SessionID, int32]
 	ACLs     iter.Seq2[int64, []jute.ACL]
-	Nodes    iter.Seq2[string, jute.DataNode] // parents before children; the root's path is ""
-	Digest   *Digest                          // nil: left out
-	Last     *jute.Zxid                       // the last transaction, again, at the end; nil: left out
+	Nodes    iter.Seq2[string, jute.DataNode] // Parents precede their children. The root's path is "".
+	Digest   *Digest                          // It is omitted if nil.
+	Last     *jute.Zxid                       // The lastProcessedZxid at the end. It is omitted if nil.
 }
 
-// Digest is the sum over a tree, and the transaction that it was taken after. Apache writes zeros as long as
-// it has not applied a transaction since its start: a Zxid of 0 says that there is none.
+// Digest is the digest of a tree, and the transaction after which it was computed. Apache's server writes
+// zeros until it has applied a transaction since its start, so a Zxid of 0 means that there is no digest.
 type Digest struct {
 	Zxid  jute.Zxid
 	Value uint64
 }
 
-// sealed writes a snapshot's bytes and, where a seal goes, the checksum of all before it.
-type sealed struct {
+// snapshotEncoder buffers a snapshot's bytes and keeps their checksum.
+type snapshotEncoder struct {
 	w   io.Writer
 	sum uint32
 	buf []byte
 	err error
 }
 
-const flushAt = 64 << 10
+const flushThreshold = 64 << 10
 
-func newSealed(w io.Writer) *sealed {
-	return &sealed{w: w, sum: adler.Empty, buf: make([]byte, 0, flushAt+4096)}
+func newSnapshotEncoder(w io.Writer) *snapshotEncoder {
+	return &snapshotEncoder{w: w, sum: adler.Empty, buf: make([]byte, 0, flushThreshold+4096)}
 }
 
-func (s *sealed) flush() {
+func (s *snapshotEncoder) flush() {
 	if s.err == nil && len(s.buf) > 0 {
 		s.sum = adler.Update(s.sum, s.buf)
 		_, s.err = s.w.Write(s.buf)
@@ -53,7 +53,9 @@ func (s *sealed) flush() {
 	s.buf = s.buf[:0]
 }
 
-func (s *sealed) seal() {
+// appendSeal ends a section with what ZooKeeper calls a seal: the Adler-32 checksum of all preceding bytes,
+// and the string "/".
+func (s *snapshotEncoder) appendSeal() {
 	s.flush()
 	s.buf = jute.AppendLong(s.buf, int64(s.sum))
 	s.buf = jute.AppendString(s.buf, "/")
@@ -61,50 +63,50 @@ func (s *sealed) seal() {
 
 // Encode writes the snapshot, uncompressed.
 func (s *Snapshot) Encode(w io.Writer) error {
-	o := newSealed(w)
-	o.buf = jute.AppendInt(jute.AppendInt(o.buf, snapMagic), fileVersion)
-	o.buf = jute.AppendLong(o.buf, snapDBID)
-	s.encodeTree(o)
-	o.seal()
+	enc := newSnapshotEncoder(w)
+	enc.buf = jute.AppendInt(jute.AppendInt(enc.buf, snapMagic), fileVersion)
+	enc.buf = jute.AppendLong(enc.buf, snapDBID)
+	s.encodeTree(enc)
+	enc.appendSeal()
 	if d := s.Digest; d != nil {
-		o.buf = jute.AppendInt(jute.AppendLong(o.buf, int64(d.Zxid)), digestVersion)
-		o.buf = jute.AppendLong(o.buf, int64(d.Value))
-		o.seal()
+		enc.buf = jute.AppendInt(jute.AppendLong(enc.buf, int64(d.Zxid)), digestVersion)
+		enc.buf = jute.AppendLong(enc.buf, int64(d.Value))
+		enc.appendSeal()
 	}
 	if s.Last != nil {
-		o.buf = jute.AppendLong(o.buf, int64(*s.Last))
-		o.seal()
+		enc.buf = jute.AppendLong(enc.buf, int64(*s.Last))
+		enc.appendSeal()
 	}
-	o.flush()
-	return o.err
+	enc.flush()
+	return enc.err
 }
 
-func (s *sealed) step() {
-	if len(s.buf) >= flushAt {
+func (s *snapshotEncoder) flushIfFull() {
+	if len(s.buf) >= flushThreshold {
 		s.flush()
 	}
 }
 
 // encodeTree writes the sessions, the ACLs and the nodes.
-func (s *Snapshot) encodeTree(o *sealed) {
-	var table []byte // written after the number of its rows
+func (s *Snapshot) encodeTree(enc *snapshotEncoder) {
+	var table []byte // A table is encoded aside, because the number of its rows precedes it.
 	n := int32(0)
 	for id, timeout := range s.Sessions {
 		table = jute.AppendInt(jute.AppendLong(table, int64(id)), timeout)
 		n++
 	}
-	o.buf = append(jute.AppendInt(o.buf, n), table...)
+	enc.buf = append(jute.AppendInt(enc.buf, n), table...)
 	table, n = table[:0], 0
 	for key, acl := range s.ACLs {
 		table = jute.AppendACLs(jute.AppendLong(table, key), acl)
 		n++
 	}
-	o.buf = append(jute.AppendInt(o.buf, n), table...)
+	enc.buf = append(jute.AppendInt(enc.buf, n), table...)
 	for path, node := range s.Nodes {
-		o.buf = node.Append(jute.AppendString(o.buf, path))
-		if o.step(); o.err != nil {
+		enc.buf = node.Append(jute.AppendString(enc.buf, path))
+		if enc.flushIfFull(); enc.err != nil {
 			return
 		}
 	}
-	o.buf = jute.AppendString(o.buf, "/")
+	enc.buf = jute.AppendString(enc.buf, "/")
 }

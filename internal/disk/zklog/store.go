@@ -15,50 +15,50 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Options say where and how a server keeps its data. The zero values but for the directory are ZooKeeper's
-// defaults.
+// Options configure where and how a server keeps its data. DataDir is required. The zero values of the other
+// fields are ZooKeeper's defaults.
 type Options struct {
-	FS      vfs.FS // nil: the operating system's
-	DataDir string // holds version-2/snapshot.*
-	LogDir  string // holds version-2/log.*; empty: DataDir
+	FS      vfs.FS // nil means the operating system's file system.
+	DataDir string // It holds version-2/snapshot.*.
+	LogDir  string // It holds version-2/log.*. Empty means DataDir.
 
-	PreAlloc     int64  // what a log file grows by ahead of need; 0: 64 MiB, negative: not at all
+	PreAlloc     int64  // Log files grow by this many bytes. 0 means 64 MiB; a negative value disables it.
 	NoSync       bool   // forceSync=no
-	NoAutoCreate bool   // refuse directories that aren't there (zookeeper.datadir.autocreate=false)
-	TrustEmpty   bool   // logs without any snapshot are whole (zookeeper.snapshot.trust.empty)
-	Compression  string // of snapshots: "", gz or snappy
-	Member       bool   // of an ensemble, whose servers compare their zxids
+	NoAutoCreate bool   // Missing directories are an error (zookeeper.datadir.autocreate=false).
+	TrustEmpty   bool   // Logs without any snapshot are accepted (zookeeper.snapshot.trust.empty).
+	Compression  string // The compression of snapshots: "", "gz" or "snappy".
+	Member       bool   // The server belongs to an ensemble, whose members compare their zxids.
 
-	Live bool // for Inspect: a server is writing, so the newest log may end anywhere
+	Live bool // For Inspect: a server is writing, so the newest log may end anywhere.
 }
 
 const defaultPreAlloc = 64 << 20
 
-// lockName is the file that keeps a second process off a directory. Apache's servers take no notice of it.
+// lockName is the file whose lock keeps a second process out of a directory. Apache's servers ignore it.
 const lockName = ".lock"
 
 // Store is an open data directory.
 type Store struct {
-	fs        vfs.FS
-	opts      Options
-	snapDir   string
-	logDir    string
-	locks     []io.Closer
-	log       appender
-	snapshots sync.Mutex // one is written, or a purge runs, at a time
+	fs         vfs.FS
+	opts       Options
+	snapDir    string
+	logDir     string
+	locks      []io.Closer
+	log        appender
+	snapshotMu sync.Mutex // It is held while snapshots are written, moved or purged.
 
-	verifiedFrom atomic.Int64 // from this zxid on, the logs are known to be one history without gaps
+	verifiedFrom atomic.Int64 // From this zxid on, the logs are known to be one history without gaps.
 	manifestMu   sync.Mutex
 	manifest     manifest
 }
 
-// Open takes hold of a data directory, making it unless told otherwise. Recover has to come next.
+// Open locks a data directory, and creates it unless NoAutoCreate is set. The caller must call Recover next.
 func Open(o Options) (*Store, error) {
 	s, err := newStore(o)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.prepare(); err != nil {
+	if err := s.checkAndLockDirs(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -79,7 +79,7 @@ func newStore(o Options) (*Store, error) {
 		s.opts.PreAlloc = defaultPreAlloc
 	}
 	if o.Compression != "" && o.Compression != "gz" && o.Compression != "snappy" {
-		return nil, fmt.Errorf("unknown compression of snapshots %q: gz and snappy are known", o.Compression)
+		return nil, fmt.Errorf("unknown snapshot compression method %q: use gz or snappy", o.Compression)
 	}
 	s.snapDir = filepath.Join(o.DataDir, versionDir)
 	s.logDir = filepath.Join(s.opts.LogDir, versionDir)
@@ -90,14 +90,14 @@ func newStore(o Options) (*Store, error) {
 	return s, nil
 }
 
-// prepare makes, checks and locks the directories.
-func (s *Store) prepare() error {
+// checkAndLockDirs checks the directories, creates those that are missing, and locks them.
+func (s *Store) checkAndLockDirs() error {
 	if err := s.checkLayout(); err != nil {
 		return err
 	}
 	// A missing directory may be a volume that is not mounted. Creating it must not hide that.
 	if slices.ContainsFunc(s.dirs(), s.isMissing) {
-		if _, err := s.inspect(discard{}); err != nil {
+		if _, err := s.inspect(discardRestorer{}); err != nil {
 			return err
 		}
 	}
@@ -137,10 +137,10 @@ func (s *Store) makeDir(dir string) error {
 	if _, err := s.fs.Stat(dir); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	// What holds a new directory has to be synced, up to what was there already.
-	holders := []string{dir}
+	// Every new directory has to be synced, and so does the first ancestor that already exists.
+	toSync := []string{dir}
 	for d := filepath.Dir(dir); ; d = filepath.Dir(d) {
-		holders = append(holders, d)
+		toSync = append(toSync, d)
 		if _, err := s.fs.Stat(d); err == nil || d == "." || d == filepath.Dir(d) {
 			break
 		}
@@ -148,7 +148,7 @@ func (s *Store) makeDir(dir string) error {
 	if err := s.fs.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for _, d := range holders {
+	for _, d := range toSync {
 		if err := s.fs.SyncDir(d); err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ func (s *Store) makeDir(dir string) error {
 	return nil
 }
 
-// Close syncs what was appended and lets go of the directory.
+// Close syncs what was appended and unlocks the directories.
 func (s *Store) Close() error {
 	err := s.log.close()
 	for _, l := range s.locks {
@@ -166,7 +166,8 @@ func (s *Store) Close() error {
 	return err
 }
 
-// Sizes are the bytes of the snapshots and of the logs, as the four-letter word dirs tells them.
+// Sizes returns the number of bytes in the snapshot directory and in the log directory, for the four-letter
+// word dirs.
 func (s *Store) Sizes() (snapshots, logs int64, err error) {
 	for _, f := range []struct {
 		dir string
@@ -185,12 +186,11 @@ func (s *Store) Sizes() (snapshots, logs int64, err error) {
 	return snapshots, logs, nil
 }
 
-// SnapDir and LogDir are the version-2 directories.
+// SnapDir returns the version-2 directory that holds the snapshots.
 func (s *Store) SnapDir() string { return s.snapDir }
 
-// LogDir is where the logs are.
+// LogDir returns the version-2 directory that holds the logs.
 func (s *Store) LogDir() string { return s.logDir }
 
-// LastLogged is the zxid of the newest transaction in the logs, 0 when they hold none. It is known after
-// Recover.
-func (s *Store) LastLogged() jute.Zxid { return jute.Zxid(s.log.last.Load()) }
+// LastLogged returns the zxid at which the history ends, or 0 if it is empty. It is valid after Recover.
+func (s *Store) LastLogged() jute.Zxid { return jute.Zxid(s.log.lastZxid.Load()) }

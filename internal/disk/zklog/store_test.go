@@ -3,6 +3,7 @@ package zklog
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,15 +12,15 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestOpen_Refuses what can't be right, and says what to do.
-func TestOpen_Refuses(t *testing.T) {
+// Open refuses invalid options and misplaced files, and its error says what to do.
+func TestOpen_RefusesInvalidSetup(t *testing.T) {
 	for _, c := range []struct {
-		opts  Options
-		files []string
-		want  string
+		opts      Options
+		files     []string
+		treeAfter string
 	}{
 		{Options{}, nil, "dataDir is not set"},
-		{Options{DataDir: "/d", Compression: "lz4"}, nil, "gz and snappy are known"},
+		{Options{DataDir: "/d", Compression: "lz4"}, nil, "use gz or snappy"},
 		{Options{DataDir: "/new", NoAutoCreate: true}, nil, "create it"},
 		{Options{DataDir: "/d", LogDir: "/l"}, []string{"/d/version-2/log.5"}, "dataDir"},
 		{Options{DataDir: "/d", LogDir: "/l"}, []string{"/l/version-2/snapshot.5.gz"}, "dataLogDir"},
@@ -38,25 +39,25 @@ func TestOpen_Refuses(t *testing.T) {
 		}
 		c.opts.FS = fsys
 		s, err := Open(c.opts)
-		if c.want == "" && err == nil {
+		if c.treeAfter == "" && err == nil {
 			if _, err := Open(c.opts); err == nil {
-				t.Error("two have the directory")
+				t.Error("a second Open succeeded on a locked directory")
 			}
 			if err := s.Close(); err != nil {
 				t.Error(err)
 			}
 			continue
 		}
-		if err == nil || !strings.Contains(err.Error(), c.want) {
+		if err == nil || !strings.Contains(err.Error(), c.treeAfter) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
 
-// The mark of an intended empty start counts once.
+// The file "initialize" counts only once.
 func TestTakeInitialize(t *testing.T) {
 	fsys := vfs.NewMem()
-	s := open(t, fsys)
+	s := openStore(t, fsys)
 	write := func(name, text string) {
 		t.Helper()
 		if err := vfs.WriteNew(fsys, "/d/"+name, []byte(text), true); err != nil {
@@ -71,9 +72,8 @@ func TestTakeInitialize(t *testing.T) {
 	}
 }
 
-// TestFailed: after a write or a sync that failed nothing more is taken, and nothing is said to be durable: only a start,
-// which reads the disk, can tell what is on it. It finds all that was synced before.
-func TestFailed(t *testing.T) {
+// After a failed write or sync, every further operation fails. A restart recovers all that was synced before.
+func TestStore_StaysFailedAfterDiskError(t *testing.T) {
 	for _, c := range []struct {
 		op    vfs.Op
 		short int
@@ -91,10 +91,10 @@ func TestFailed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.Recover(new(tree)); err != nil {
+		if _, err := s.Recover(new(fakeTree)); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(s.Append(txn(1, 5)), s.Sync()); err != nil {
+		if err := errors.Join(s.Append(testTxn(1, 5)), s.Sync()); err != nil {
 			t.Fatal(err)
 		}
 		if c.op == vfs.OpOpen {
@@ -103,61 +103,61 @@ func TestFailed(t *testing.T) {
 			}
 		}
 		faults.Fail(c.op, "log.", 1, vfs.Fault{Err: c.err, Short: c.short})
-		err = s.Append(txn(2, 9000))
+		err = s.Append(testTxn(2, 9000))
 		if c.op == vfs.OpSync {
 			err = s.Sync()
 		}
 		if !errors.Is(err, c.err) {
 			t.Errorf("%+v: %v", c, err)
 		}
-		for what, err := range map[string]error{"append": s.Append(txn(3, 5)), "sync": s.Sync(), "roll": s.Roll(), "truncate": s.TruncateTo(1)} {
+		for what, err := range map[string]error{"append": s.Append(testTxn(3, 5)), "sync": s.Sync(), "roll": s.Roll(), "truncate": s.TruncateTo(1)} {
 			if !errors.Is(err, ErrFailed) || !errors.Is(err, c.err) {
 				t.Errorf("%+v, %s: %v", c, what, err)
 			}
 		}
 		_ = s.Close()
 		for seed := range uint64(4) {
-			var got tree
+			var got fakeTree
 			s, err := Open(Options{FS: mem.Crash(seed), DataDir: "/d", TrustEmpty: true})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if rec, err := s.Recover(&got); err != nil || rec.Last < 1 || rec.Last > 2 || got != want(rec.Last) {
+			if rec, err := s.Recover(&got); err != nil || rec.Last < 1 || rec.Last > 2 || got != treeAfter(rec.Last) {
 				t.Errorf("%+v, after a restart: %+v %v", c, rec, err)
 			}
 		}
 	}
 }
 
-// TestAppend_Refuses what would make a log that can't be read.
-func TestAppend_Refuses(t *testing.T) {
-	s := open(t, vfs.NewMem())
-	if _, err := s.Recover(new(tree)); err != nil {
+// Append refuses transactions that would make the log unreadable.
+func TestAppend_RefusesInvalidTransactions(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.Append(), s.Append(txn(5, 5)), s.Sync(), s.Sync()); err != nil {
+	if err := errors.Join(s.Append(), s.Append(testTxn(5, 5)), s.Sync(), s.Sync()); err != nil {
 		t.Fatal(err)
 	}
 	for name, batch := range map[string][][]byte{
-		"too short": {make([]byte, txnHeader-1)}, "backwards": {txn(4, 1)}, "again": {txn(5, 1)},
-		"backwards within": {txn(7, 1), txn(6, 1)}, "twice": {txn(7, 1), txn(7, 1)},
+		"too short": {make([]byte, txnHeaderSize-1)}, "backwards": {testTxn(4, 1)}, "again": {testTxn(5, 1)},
+		"backwards within": {testTxn(7, 1), testTxn(6, 1)}, "twice": {testTxn(7, 1), testTxn(7, 1)},
 	} {
 		if err := s.Append(batch...); err == nil {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: Append succeeded", name)
 		}
 	}
-	if err := errors.Join(s.Append(txn(6, 5)), s.Sync()); err != nil {
-		t.Error("refused ones spoil the log:", err)
+	if err := errors.Join(s.Append(testTxn(6, 5)), s.Sync()); err != nil {
+		t.Error("a refused batch made the log unusable:", err)
 	}
 	if err := errors.Join(s.Close(), s.Close()); err != nil {
 		t.Error(err)
 	}
-	if err := s.Append(txn(8, 5)); err == nil {
-		t.Error("taken by a closed one")
+	if err := s.Append(testTxn(8, 5)); err == nil {
+		t.Error("Append succeeded after Close")
 	}
 }
 
-// TestNoSync: forceSync=no asks the disk for nothing, and the files are the same.
+// With forceSync=no the log is never synced, and it is recovered as usual.
 func TestNoSync(t *testing.T) {
 	fsys := vfs.NewMem()
 	faults := vfs.NewFaults(fsys)
@@ -165,24 +165,24 @@ func TestNoSync(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Recover(new(tree)); err != nil {
+	if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
 	faults.Fail(vfs.OpSync, "log.", 1, vfs.Fault{Err: syscall.EIO, Forever: true})
-	if err := errors.Join(s.Append(txn(1, 1)), s.Sync(), s.Roll(), s.Sync(), s.Append(txn(2, 1)), s.Sync(), s.Close()); err != nil {
+	if err := errors.Join(s.Append(testTxn(1, 1)), s.Sync(), s.Roll(), s.Sync(), s.Append(testTxn(2, 1)), s.Sync(), s.Close()); err != nil {
 		t.Error(err)
 	}
-	var got tree
+	var got fakeTree
 	if s, err = Open(Options{FS: fsys, DataDir: "/d", TrustEmpty: true}); err != nil {
 		t.Fatal(err)
 	}
-	if rec, err := s.Recover(&got); err != nil || rec.Last != 2 || got != want(2) {
+	if rec, err := s.Recover(&got); err != nil || rec.Last != 2 || got != treeAfter(2) {
 		t.Errorf("%+v %v", rec, err)
 	}
 }
 
-// TestNoSync_PowerCut: with forceSync=no the system writes the log when it likes, and in any order. A hole that a
-// power cut leaves cannot be told from damage, so the records after it are not cut off.
+// With forceSync=no the operating system writes the log at any time and in any order. A hole that a power cut
+// leaves cannot be told from damage, so the start is refused and the records after the hole are kept.
 func TestNoSync_PowerCut(t *testing.T) {
 	const path = "/d/version-2/log.1"
 	fsys := vfs.NewMem()
@@ -190,24 +190,24 @@ func TestNoSync_PowerCut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Recover(new(tree)); err != nil {
+	if _, err := s.Recover(new(fakeTree)); err != nil {
 		t.Fatal(err)
 	}
 	for zxid := range jute.Zxid(30) {
-		if err := errors.Join(s.Append(txn(zxid+1, 600)), s.Sync()); err != nil {
+		if err := errors.Join(s.Append(testTxn(zxid+1, 600)), s.Sync()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	whole, err := vfs.ReadFile(fsys, path)
+	intact, err := vfs.ReadFile(fsys, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	clear(whole[vfs.Block : 2*vfs.Block]) // never got to the disk, and the blocks around it did
+	clear(intact[vfs.Block : 2*vfs.Block]) // This block never reached the disk, but its neighbors did.
 	disk := fsys.Kill()
-	if err := vfs.WriteNew(disk, path, whole, true); err != nil {
+	if err := vfs.WriteNew(disk, path, intact, true); err != nil {
 		t.Fatal(err)
 	}
-	var got tree
+	var got fakeTree
 	if s, err = Open(Options{FS: disk, DataDir: "/d", NoSync: true, TrustEmpty: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -216,16 +216,16 @@ func TestNoSync_PowerCut(t *testing.T) {
 	}
 }
 
-// TestCompressed: each way to write snapshots is read again, also a large one, and a cut or changed one is passed over
-// for the one before it.
-func TestCompressed(t *testing.T) {
+// A large snapshot is read back with every compression method. If it is truncated, the previous snapshot is
+// loaded instead.
+func TestSnapshotCompression(t *testing.T) {
 	for _, method := range []string{"", "gz", "snappy"} {
 		fsys := vfs.NewMem()
 		s, err := Open(Options{FS: fsys, DataDir: "/d", Compression: method})
 		if err != nil {
 			t.Fatal(err)
 		}
-		must(t, s.Append(txn(1, 5), txn(2, 5)))
+		must(t, s.Append(testTxn(1, 5), testTxn(2, 5)))
 		var paths []string
 		for zxid := jute.Zxid(1); zxid <= 2; zxid++ {
 			path, size, err := s.SaveSnapshot(largeSnapshot(zxid))
@@ -234,17 +234,17 @@ func TestCompressed(t *testing.T) {
 			}
 			paths = append(paths, path)
 		}
-		k := &kept{}
+		k := &recorder{}
 		rec, err := s.Recover(k)
-		if err != nil || rec.Snapshot != paths[1] || rec.Info.Nodes != 402 || !equal(k.paths, largePaths()) {
+		if err != nil || rec.Snapshot != paths[1] || rec.Info.Nodes != 402 || !slices.Equal(k.paths, largePaths()) {
 			t.Fatalf("%s: %+v %v", method, rec, err)
 		}
-		whole, err := vfs.ReadFile(fsys, paths[1])
+		intact, err := vfs.ReadFile(fsys, paths[1])
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, n := range []int{0, 5, 100, len(whole) / 2, len(whole) - 1} {
-			if err := vfs.WriteNew(fsys, paths[1], whole[:n], true); err != nil {
+		for _, n := range []int{0, 5, 100, len(intact) / 2, len(intact) - 1} {
+			if err := vfs.WriteNew(fsys, paths[1], intact[:n], true); err != nil {
 				t.Fatal(err)
 			}
 			rec, err := s.Recover(k)
@@ -252,7 +252,7 @@ func TestCompressed(t *testing.T) {
 				t.Errorf("%q cut to %d: %+v %v", method, n, rec, err)
 			}
 		}
-		if err := errors.Join(vfs.WriteNew(fsys, paths[1], whole[:50], true), vfs.WriteNew(fsys, paths[0], whole[:90], true)); err != nil {
+		if err := errors.Join(vfs.WriteNew(fsys, paths[1], intact[:50], true), vfs.WriteNew(fsys, paths[0], intact[:90], true)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := s.Recover(k); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), paths[1]) {
@@ -261,7 +261,8 @@ func TestCompressed(t *testing.T) {
 	}
 }
 
-// largePaths and largeSnapshot are larger than any buffer: small nodes, and some of 100 KiB.
+// largePaths returns the paths of largeSnapshot, which is larger than any buffer. Most of its znodes are
+// small, and some have 100 KiB.
 func largePaths() (out []string) {
 	out = []string{"", "/n"}
 	for i := range 400 {

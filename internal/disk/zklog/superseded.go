@@ -16,10 +16,10 @@ import (
 // history. Each operation has a higher number than all before it.
 const supersededPrefix = "superseded."
 
-// supersededFiles collects the files of one such operation.
+// supersededFiles collects the files that one InstallSnapshot or TruncateTo takes out of the history.
 type supersededFiles struct {
 	store   *Store
-	name    string // of its subdirectories: the logs and the snapshots may be on different disks
+	name    string // The subdirectory's name. Logs and snapshots may be on different disks and get one each.
 	created []string
 }
 
@@ -33,23 +33,23 @@ func (s *Store) newSuperseded() (*supersededFiles, error) {
 }
 
 // dirBeside returns the operation's subdirectory in the directory of f, and creates it at first use.
-func (a *supersededFiles) dirBeside(f file) (string, error) {
+func (sf *supersededFiles) dirBeside(f dataFile) (string, error) {
 	parent := filepath.Dir(f.path)
-	dir := filepath.Join(parent, a.name)
-	if slices.Contains(a.created, dir) {
+	dir := filepath.Join(parent, sf.name)
+	if slices.Contains(sf.created, dir) {
 		return dir, nil
 	}
-	a.created = append(a.created, dir)
-	return dir, errors.Join(a.store.fs.MkdirAll(dir, 0o755), a.store.fs.SyncDir(parent))
+	sf.created = append(sf.created, dir)
+	return dir, errors.Join(sf.store.fs.MkdirAll(dir, 0o755), sf.store.fs.SyncDir(parent))
 }
 
 // move takes files of one directory out of the history, durably.
-func (a *supersededFiles) move(files ...file) error {
-	dir, err := a.dirBeside(files[0])
+func (sf *supersededFiles) move(files ...dataFile) error {
+	dir, err := sf.dirBeside(files[0])
 	if err != nil {
 		return err
 	}
-	fsys := a.store.fs
+	fsys := sf.store.fs
 	for _, f := range files {
 		if err := fsys.Rename(f.path, filepath.Join(dir, f.name)); err != nil {
 			return err
@@ -60,15 +60,15 @@ func (a *supersededFiles) move(files ...file) error {
 
 // supersedeAll takes all logs and snapshots out of the history.
 func (s *Store) supersedeAll() error {
-	aside, err := s.newSuperseded()
+	superseded, err := s.newSuperseded()
 	if err != nil {
 		return err
 	}
 	for _, dir := range s.dirs() {
-		logs, logsErr := list(s.fs, dir, logPrefix)
-		snapshots, err := list(s.fs, dir, snapPrefix)
+		logs, logsErr := listFiles(s.fs, dir, logPrefix)
+		snapshots, err := listFiles(s.fs, dir, snapPrefix)
 		if err = errors.Join(logsErr, err); err == nil && len(logs)+len(snapshots) > 0 {
-			err = aside.move(append(logs, snapshots...)...)
+			err = superseded.move(append(logs, snapshots...)...)
 		}
 		if err != nil {
 			return err
@@ -77,13 +77,13 @@ func (s *Store) supersedeAll() error {
 	return nil
 }
 
-// supersededDir is one of these directories.
+// supersededDir is a directory named superseded.N.
 type supersededDir struct {
 	path   string
 	number int
 }
 
-// listSuperseded finds those in the parents, from the newest on.
+// listSuperseded returns the superseded directories in parents, newest first.
 func listSuperseded(fsys vfs.FS, parents []string) (dirs []supersededDir, err error) {
 	for _, parent := range parents {
 		entries, err := fsys.ReadDir(parent)
@@ -101,16 +101,17 @@ func listSuperseded(fsys vfs.FS, parents []string) (dirs []supersededDir, err er
 	return dirs, nil
 }
 
-// oldSuperseded lists the directories of all operations but the keep newest that hold a snapshot and the keep
-// newest that do not. They are counted apart so that the tail of a log never displaces a whole tree.
+// oldSuperseded lists the superseded directories to purge. It retains the keep newest operations that hold a
+// snapshot, and the keep newest that do not. They are counted separately, so that the tail of a log never
+// displaces a whole tree.
 func oldSuperseded(fsys vfs.FS, snapDir, logDir string, keep int) (paths []string, err error) {
 	dirs, err := listSuperseded(fsys, slices.Compact([]string{snapDir, logDir}))
 	if err != nil {
 		return nil, err
 	}
-	seen := map[bool]int{} // operations, by whether they hold a snapshot
+	seen := map[bool]int{} // It counts operations by whether they hold a snapshot.
 	for i, dir := range dirs {
-		snapshots, err := list(fsys, filepath.Join(snapDir, filepath.Base(dir.path)), snapPrefix)
+		snapshots, err := listFiles(fsys, filepath.Join(snapDir, filepath.Base(dir.path)), snapPrefix)
 		if err != nil {
 			return nil, err
 		}

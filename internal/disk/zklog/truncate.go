@@ -17,17 +17,17 @@ var ErrNotFound = errors.New("not in this server's history")
 
 // TruncateTo makes zxid the last transaction (Zab's TRUNC). It removes later snapshots and records,
 // newest first, so that a crash leaves a prefix of the history. If the state at zxid could not be rebuilt
-// afterwards, it changes nothing and returns ErrNotFound. Recover has to come next.
+// afterwards, it changes nothing and returns ErrNotFound. The caller must call Recover next.
 //
 // What it removes stays in a subdirectory until a purge. If a majority of the servers has lost its data, the
 // leader also lacks acknowledged transactions, and these files may be their only copy.
 func (s *Store) TruncateTo(zxid jute.Zxid) error {
-	s.snapshots.Lock()
-	defer s.snapshots.Unlock()
-	if err := s.log.release(); err != nil || zxid == s.LastLogged() {
+	s.snapshotMu.Lock()
+	defer s.snapshotMu.Unlock()
+	if err := s.log.syncAndClose(); err != nil || zxid == s.LastLogged() {
 		return err
 	}
-	snapshots, err := list(s.fs, s.snapDir, snapPrefix)
+	snapshots, err := listFiles(s.fs, s.snapDir, snapPrefix)
 	if err != nil {
 		return err
 	}
@@ -38,14 +38,14 @@ func (s *Store) TruncateTo(zxid jute.Zxid) error {
 	if err := s.truncate(snapshots, tail, zxid); err != nil {
 		return s.log.fail("truncate", err)
 	}
-	s.log.reset(min(zxid, s.LastLogged()))
+	s.log.setLastZxid(min(zxid, s.LastLogged()))
 	return nil
 }
 
 // findTruncation verifies that a snapshot and the logs lead up to zxid. It returns the position of the first
 // later record, or nil if there is none.
-func (s *Store) findTruncation(snapshots []file, zxid jute.Zxid) (*cut, error) {
-	last, err := s.newestValid(snapshots, zxid)
+func (s *Store) findTruncation(snapshots []dataFile, zxid jute.Zxid) (*truncationPoint, error) {
+	last, err := s.newestValidSnapshot(snapshots, zxid)
 	if err != nil {
 		return nil, err
 	}
@@ -54,10 +54,11 @@ func (s *Store) findTruncation(snapshots []file, zxid jute.Zxid) (*cut, error) {
 		return nil, err
 	}
 	defer r.closeFile()
-	var tail *cut
+	var tail *truncationPoint
 	for e := (Entry{}); r.Next(&e); last = max(last, e.Zxid) {
 		if e.Zxid > zxid {
-			tail = &cut{file: r.cur, damage: damage{at: r.pos - frameSize(e.Data)}}
+			tail = &truncationPoint{file: r.current}
+			tail.offset = r.pos - recordSize(e.Data)
 			break
 		}
 		if !contiguous(last, e.Zxid) {
@@ -71,31 +72,31 @@ func (s *Store) findTruncation(snapshots []file, zxid jute.Zxid) (*cut, error) {
 	return tail, r.Err()
 }
 
-// newestValid returns the zxid of the newest readable snapshot at or below limit.
-func (s *Store) newestValid(snapshots []file, limit jute.Zxid) (jute.Zxid, error) {
+// newestValidSnapshot returns the zxid of the newest readable snapshot at or below limit.
+func (s *Store) newestValidSnapshot(snapshots []dataFile, limit jute.Zxid) (jute.Zxid, error) {
 	for _, f := range slices.Backward(snapshots) {
 		if f.zxid > limit {
 			continue
 		}
-		if _, err := readNamedSnapshot(s.fs, f, discard{}); !errors.Is(err, ErrCorrupt) {
+		if _, err := readNamedSnapshot(s.fs, f, discardRestorer{}); !errors.Is(err, ErrCorrupt) {
 			return f.zxid, err
 		}
 	}
 	return 0, ErrNotFound
 }
 
-func (s *Store) truncate(snapshots []file, tail *cut, zxid jute.Zxid) error {
+func (s *Store) truncate(snapshots []dataFile, tail *truncationPoint, zxid jute.Zxid) error {
 	if err := s.retractManifest(zxid); err != nil {
 		return err
 	}
-	logs, err := list(s.fs, s.logDir, logPrefix)
+	logs, err := listFiles(s.fs, s.logDir, logPrefix)
 	if err != nil {
 		return err
 	}
 	// Going backwards through both kinds at once never leaves a log without the snapshot that it builds on.
 	files := slices.Concat(logs, snapshots)
 	slices.SortStableFunc(files, byZxid)
-	aside, err := s.newSuperseded()
+	superseded, err := s.newSuperseded()
 	if err != nil {
 		return err
 	}
@@ -103,21 +104,22 @@ func (s *Store) truncate(snapshots []file, tail *cut, zxid jute.Zxid) error {
 		if f.zxid <= zxid {
 			break
 		}
-		if err := aside.move(f); err != nil {
+		if err := superseded.move(f); err != nil {
 			return err
 		}
 	}
 	if tail == nil || tail.file.zxid > zxid {
 		return nil
 	}
-	if err := s.copyRecords(aside, tail.file, zxid); err != nil {
+	if err := s.copyRecordsAfter(superseded, tail.file, zxid); err != nil {
 		return err
 	}
-	return s.cutTail(tail.file, tail.at)
+	return s.truncateLog(tail.file, tail.offset)
 }
 
-// copyRecords writes the records of the newest log that follow zxid to a log of their own.
-func (s *Store) copyRecords(aside *supersededFiles, newest file, zxid jute.Zxid) error {
+// copyRecordsAfter copies the records of the newest log that follow zxid to a log in the superseded
+// directory.
+func (s *Store) copyRecordsAfter(superseded *supersededFiles, newest dataFile, zxid jute.Zxid) error {
 	r, err := s.Read(zxid + 1)
 	if err != nil {
 		return err
@@ -127,7 +129,7 @@ func (s *Store) copyRecords(aside *supersededFiles, newest file, zxid jute.Zxid)
 	if !r.Next(&e) {
 		return r.Err()
 	}
-	dir, err := aside.dirBeside(newest)
+	dir, err := superseded.dirBeside(newest)
 	if err != nil {
 		return err
 	}
@@ -136,9 +138,9 @@ func (s *Store) copyRecords(aside *supersededFiles, newest file, zxid jute.Zxid)
 		return err
 	}
 	w := bufio.NewWriter(io.NewOffsetWriter(f, 0))
-	_, _ = w.Write(appendHeader(nil)) // Flush returns the error.
+	_, _ = w.Write(appendFileHeader(nil)) // Flush returns the error.
 	for more := true; more; more = r.Next(&e) {
-		_, _ = w.Write(appendFrame(w.AvailableBuffer(), e.Data))
+		_, _ = w.Write(appendRecord(w.AvailableBuffer(), e.Data))
 	}
 	return errors.Join(r.Err(), w.Flush(), f.Sync(), f.Close(), s.fs.SyncDir(dir))
 }

@@ -11,23 +11,23 @@ import (
 
 // A leader that has lost its data truncates acknowledged transactions, so they must be recoverable.
 func TestTruncatedHistoryCanBePutBack(t *testing.T) {
-	const dir, aside = "/d/version-2", "/d/version-2/superseded.1"
+	const dir, superseded = "/d/version-2", "/d/version-2/superseded.1"
 	for _, zxid := range []jute.Zxid{0, 9, 10, 11, 25, 29} {
-		disk := histories(t)
-		if _, err := truncate(disk, zxid); err != nil {
+		disk := threeLogs(t)
+		if _, err := recoverAndTruncate(disk, zxid); err != nil {
 			t.Fatal(err)
 		}
 		disk = disk.Crash(uint64(zxid))
-		entries, err := disk.ReadDir(aside)
+		entries, err := disk.ReadDir(superseded)
 		for _, e := range entries {
-			err = errors.Join(err, disk.Rename(filepath.Join(aside, e.Name()), filepath.Join(dir, e.Name())))
+			err = errors.Join(err, disk.Rename(filepath.Join(superseded, e.Name()), filepath.Join(dir, e.Name())))
 		}
 		if err != nil {
 			t.Fatalf("to %v: %v", zxid, err)
 		}
 		removeSnapshotsAfterFirst(t, disk)
-		var got tree
-		if rec, err := open(t, disk).Recover(&got); err != nil || rec.Txns != 30 || got != want(30) {
+		var got fakeTree
+		if rec, err := openStore(t, disk).Recover(&got); err != nil || rec.Txns != 30 || got != treeAfter(30) {
 			t.Errorf("to %v: %+v, %v", zxid, rec, err)
 		}
 	}

@@ -16,20 +16,20 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// restored is a tree made of a data directory, as a server makes it.
-type restored struct {
+// treeRestorer builds a ztree.Tree from a data directory, as a server does.
+type treeRestorer struct {
 	loader  *ztree.Loader
 	tree    *ztree.Tree
-	digests int // of transactions, compared
+	digests int // The number of transaction digests that were compared.
 	cfg     ztree.Config
 }
 
-func (r *restored) Begin() zklog.SnapshotVisitor {
+func (r *treeRestorer) Begin() zklog.SnapshotVisitor {
 	r.loader = ztree.NewLoader(r.cfg)
 	return r.loader
 }
 
-func (r *restored) Loaded(info *zklog.SnapshotInfo) (err error) {
+func (r *treeRestorer) Loaded(info *zklog.SnapshotInfo) (err error) {
 	if info == nil {
 		r.tree = ztree.New(r.cfg)
 		return nil
@@ -43,7 +43,7 @@ func (r *restored) Loaded(info *zklog.SnapshotInfo) (err error) {
 	return nil
 }
 
-func (r *restored) Txn(e zklog.Entry) error {
+func (r *treeRestorer) Txn(e zklog.Entry) error {
 	txn, err := jute.DecodeTxn(e.Data)
 	if err != nil {
 		return err
@@ -57,8 +57,9 @@ func (r *restored) Txn(e zklog.Entry) error {
 	return nil
 }
 
-// describe is all that a tree holds: ACLs by what they say, as their keys are a server's own.
-func describe(v *ztree.View) (out []string) {
+// describeTree lists the content of a tree. It shows the entries of ACLs, because their keys differ between
+// servers.
+func describeTree(v *ztree.View) (out []string) {
 	for path, d := range v.Nodes() {
 		n, _ := v.Lookup(path)
 		if path == "/zookeeper/config" {
@@ -73,8 +74,8 @@ func describe(v *ztree.View) (out []string) {
 	return out
 }
 
-// restore copies the directory without the named files, and makes a tree of it.
-func restore(t *testing.T, dir string, without []string) (*restored, *zklog.Recovery) {
+// restore builds a tree from a copy of the directory that lacks the named files.
+func restore(t *testing.T, dir string, without []string) (*treeRestorer, *zklog.Recovery) {
 	t.Helper()
 	fsys := vfs.NewMem()
 	if err := fsys.MkdirAll("/d/version-2", 0o755); err != nil {
@@ -101,7 +102,7 @@ func restore(t *testing.T, dir string, without []string) (*restored, *zklog.Reco
 		t.Fatal(err)
 	}
 	defer s.Close()
-	r := &restored{cfg: ztree.Config{Digest: true, ExtendedTypes: true}}
+	r := &treeRestorer{cfg: ztree.Config{Digest: true, ExtendedTypes: true}}
 	rec, err := s.Recover(r)
 	if err != nil {
 		t.Fatal(err)
@@ -112,15 +113,15 @@ func restore(t *testing.T, dir string, without []string) (*restored, *zklog.Reco
 	return r, rec
 }
 
-// TestGoldenVersions: what each older ZooKeeper wrote is read, and its snapshots and its logs make one tree: the last
-// snapshot alone, and every older one (or none) with the logs after it. From 3.6 on the logs tell the digest after
+// The directories of older ZooKeeper versions are readable. The last snapshot alone gives the same tree as
+// every older snapshot, or none, with the logs after it. From 3.6 on, the logs also hold the digest after
 // each transaction.
 func TestGoldenVersions(t *testing.T) {
 	for _, c := range []struct {
 		version   string
 		snapshots []string // the newest first
 		last      jute.Zxid
-		digests   int // in the logs
+		digests   int // The number of digests in the logs.
 	}{
 		{"3.4.14", []string{"snapshot.d"}, 0x1e, 0},
 		{"3.5.10", []string{"snapshot.20", "snapshot.1a", "snapshot.0"}, 0x20, 0},
@@ -142,12 +143,12 @@ func TestGoldenVersions(t *testing.T) {
 				if i == len(c.snapshots) && r.digests != c.digests {
 					t.Errorf("%d digests", r.digests)
 				}
-				got := describe(r.tree.View())
+				got := describeTree(r.tree.View())
 				if first == nil {
 					first = got
 				}
 				if diff := cmp.Diff(first, got); diff != "" {
-					t.Errorf("without %v it is another tree:\n%s", c.snapshots[:i], diff)
+					t.Errorf("without %v the tree differs:\n%s", c.snapshots[:i], diff)
 				}
 				checkVersionsTree(t, r.tree.View(), c.version != "3.4.14")
 			}
@@ -155,8 +156,8 @@ func TestGoldenVersions(t *testing.T) {
 	}
 }
 
-// checkVersionsTree looks for what Versions.java made.
-func checkVersionsTree(t *testing.T, v *ztree.View, kinds bool) {
+// checkVersionsTree checks the znodes that Versions.java created.
+func checkVersionsTree(t *testing.T, v *ztree.View, hasContainersAndTTL bool) {
 	t.Helper()
 	for path, want := range map[string]string{
 		"/plain": "again", "/täst": "ü€", "/seq": "s", "/eph": "mine", "/eph2": "theirs", "/acl": "secret",
@@ -168,7 +169,7 @@ func checkVersionsTree(t *testing.T, v *ztree.View, kinds bool) {
 	}
 	for _, path := range []string{"/null", "/gone", "/never", "/theirs", "/seq/n-0000000001", "/seq/x-0000000004"} {
 		if _, ok := v.Lookup(path); ok {
-			t.Errorf("%s is there", path)
+			t.Errorf("%s exists", path)
 		}
 	}
 	var owners []string
@@ -179,17 +180,17 @@ func checkVersionsTree(t *testing.T, v *ztree.View, kinds bool) {
 		owners = append(owners, strings.Join(paths, " "))
 	}
 	if want := []string{"/eph /multi/e /seq/e-0000000003", "/eph2"}; !slices.Equal(owners, want) {
-		t.Errorf("%q own", owners)
+		t.Errorf("the sessions own %q", owners)
 	}
-	var idle []string
-	if kinds {
-		idle = []string{"/ttl"}
+	var expired []string
+	if hasContainersAndTTL {
+		expired = []string{"/ttl"}
 		if n, ok := v.Lookup("/container"); !ok || n.Stat().EphemeralOwner != 0 {
 			t.Errorf("/container: %v", ok)
 		}
 	}
-	if got := v.Idle(1<<50, 10); !slices.Equal(got, idle) {
-		t.Errorf("%q are idle", got)
+	if got := v.Idle(1<<50, 10); !slices.Equal(got, expired) {
+		t.Errorf("the expired znodes are %q", got)
 	}
 	n, _ := v.Lookup("/acl2")
 	if acl := n.ACL(); len(acl) != 2 || acl[0].ID.Scheme != "ip" || acl[1].ID.ID != "user:tpUq/4Pn5A64fVZyQ0gOJ8ZWqkY=" {

@@ -22,10 +22,10 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-func recovered(t *testing.T, fsys vfs.FS) *Store {
+func recoverStore(t *testing.T, fsys vfs.FS) *Store {
 	t.Helper()
-	s := open(t, fsys)
-	_, err := s.Recover(discard{})
+	s := openStore(t, fsys)
+	_, err := s.Recover(discardRestorer{})
 	must(t, err)
 	return s
 }
@@ -34,36 +34,36 @@ const epoch1, epoch2, epoch3 jute.Zxid = 1 << 32, 2 << 32, 3 << 32
 
 func TestLoadEpochs(t *testing.T) {
 	for name, c := range map[string]struct {
-		files   map[string]string
-		want    Epochs
-		refusal string
+		files     map[string]string
+		treeAfter Epochs
+		refusal   string
 	}{
-		"missing":         {nil, Epochs{2, 2}, ""},
-		"edited":          {map[string]string{"acceptedEpoch": "7\r\n", "currentEpoch": "5\n"}, Epochs{7, 5}, ""},
-		"torn temporary":  {map[string]string{"currentEpoch": "12", "currentEpoch.tmp": "1"}, Epochs{12, 12}, ""},
-		"behind the log":  {map[string]string{"acceptedEpoch": "3", "currentEpoch": "1"}, Epochs{3, 2}, ""},
-		"empty":           {map[string]string{"currentEpoch": ""}, Epochs{}, "currentEpoch"},
-		"zeroed":          {map[string]string{"acceptedEpoch": "\x00"}, Epochs{}, "acceptedEpoch"},
-		"promise too low": {map[string]string{"acceptedEpoch": "1", "currentEpoch": "12"}, Epochs{}, "is below"},
+		"missing":          {nil, Epochs{2, 2}, ""},
+		"edited":           {map[string]string{"acceptedEpoch": "7\r\n", "currentEpoch": "5\n"}, Epochs{7, 5}, ""},
+		"torn temporary":   {map[string]string{"currentEpoch": "12", "currentEpoch.tmp": "1"}, Epochs{12, 12}, ""},
+		"behind the log":   {map[string]string{"acceptedEpoch": "3", "currentEpoch": "1"}, Epochs{3, 2}, ""},
+		"empty":            {map[string]string{"currentEpoch": ""}, Epochs{}, "currentEpoch"},
+		"zeroed":           {map[string]string{"acceptedEpoch": "\x00"}, Epochs{}, "acceptedEpoch"},
+		"accepted too low": {map[string]string{"acceptedEpoch": "1", "currentEpoch": "12"}, Epochs{}, "is below"},
 	} {
-		fsys := histories(t)
-		s := recovered(t, fsys)
-		must(t, s.Append(txn(epoch2+1, 5)), s.Sync())
+		fsys := threeLogs(t)
+		s := recoverStore(t, fsys)
+		must(t, s.Append(testTxn(epoch2+1, 5)), s.Sync())
 		for file, text := range c.files {
 			must(t, vfs.WriteFile(fsys, "/d/version-2/"+file, []byte(text)))
 		}
 		got, err := s.LoadEpochs()
-		if got != c.want || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+		if got != c.treeAfter || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
-		if stored, _ := open(t, fsys.Crash(0)).readEpochs(); err == nil && stored != got {
+		if stored, _ := openStore(t, fsys.Crash(0)).readEpochs(); err == nil && stored != got {
 			t.Errorf("%s: %+v after a power cut", name, stored)
 		}
 	}
 }
 
 func TestLoadAcceptedEpoch_WritesNoCurrentEpoch(t *testing.T) {
-	s := recovered(t, histories(t))
+	s := recoverStore(t, threeLogs(t))
 	must(t, s.StoreEpoch(AcceptedEpoch, 7))
 	if got, err := s.LoadAcceptedEpoch(); got != 7 || err != nil || s.HasCurrentEpoch() {
 		t.Errorf("%d, %v; has currentEpoch: %v", got, err, s.HasCurrentEpoch())
@@ -72,16 +72,16 @@ func TestLoadAcceptedEpoch_WritesNoCurrentEpoch(t *testing.T) {
 
 // The logs hold 1 to 30, then a gap that a SNAP into Apache's server left, then two more epochs.
 func TestReadDiff(t *testing.T) {
-	fsys := histories(t)
-	s := recovered(t, fsys)
-	_, _, err := s.SaveSnapshot((&tree{last: epoch2 + 2}).snapshot())
-	must(t, err, s.Append(txn(epoch2+1, 5), txn(epoch2+2, 5), txn(epoch2+3, 5)), s.Close())
-	s = recovered(t, fsys)
-	must(t, s.Append(txn(epoch3+1, 5), txn(epoch3+2, 5)))
+	fsys := threeLogs(t)
+	s := recoverStore(t, fsys)
+	_, _, err := s.SaveSnapshot((&fakeTree{last: epoch2 + 2}).snapshot())
+	must(t, err, s.Append(testTxn(epoch2+1, 5), testTxn(epoch2+2, 5), testTxn(epoch2+3, 5)), s.Close())
+	s = recoverStore(t, fsys)
+	must(t, s.Append(testTxn(epoch3+1, 5), testTxn(epoch3+2, 5)))
 	for name, c := range map[string]struct {
 		after, through jute.Zxid
 		maxBytes       int64
-		want           []jute.Zxid // the base and the entries; nil: ErrNotFound
+		treeAfter      []jute.Zxid // The base, then the entries. nil means ErrNotFound.
 	}{
 		"up to date":         {epoch3 + 2, epoch3 + 2, 0, []jute.Zxid{epoch3 + 2}},
 		"ahead":              {epoch3 + 9, epoch3 + 1, 0, []jute.Zxid{epoch3 + 1}},
@@ -98,26 +98,26 @@ func TestReadDiff(t *testing.T) {
 		for _, e := range entries {
 			got = append(got, EntryZxid(e.Data))
 		}
-		if c.want == nil && !errors.Is(err, ErrNotFound) || c.want != nil && !slices.Equal(got, c.want) {
+		if c.treeAfter == nil && !errors.Is(err, ErrNotFound) || c.treeAfter != nil && !slices.Equal(got, c.treeAfter) {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
 }
 
-func TestStream(t *testing.T) {
+func TestSnapshotStream(t *testing.T) {
 	var b bytes.Buffer
 	must(t, largeSnapshot(1).EncodeStream(&b))
 	body := b.String()
 	for _, size := range []int{16, 4096, 1 << 20} {
 		r := bufio.NewReaderSize(iotest.HalfReader(strings.NewReader(body+"next packet")), size)
-		k := &kept{}
+		k := &recorder{}
 		must(t, ReadStream(r, k))
-		if rest, _ := io.ReadAll(r); string(rest) != "next packet" || !equal(k.paths, largePaths()) {
+		if rest, _ := io.ReadAll(r); string(rest) != "next packet" || !slices.Equal(k.paths, largePaths()) {
 			t.Errorf("buffer of %d: %d nodes, then %q", size, len(k.paths), rest)
 		}
 	}
 	for _, bad := range []string{"", body[:len(body)/2], body[:len(body)-1] + "x"} {
-		if err := ReadStream(bufio.NewReader(strings.NewReader(bad)), discard{}); !errors.Is(err, ErrCorrupt) {
+		if err := ReadStream(bufio.NewReader(strings.NewReader(bad)), discardRestorer{}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%d bytes: %v", len(bad), err)
 		}
 	}
@@ -125,22 +125,22 @@ func TestStream(t *testing.T) {
 
 // A power cut at any step leaves the old history or the new one, whether that is shorter or longer.
 func TestInstallSnapshot_IsAtomic(t *testing.T) {
-	base := histories(t)
-	for _, leader := range []tree{{15, -1}, {30, -1}, {epoch2, -1}} {
+	base := threeLogs(t)
+	for _, leader := range []fakeTree{{15, -1}, {30, -1}, {epoch2, -1}} {
 		for n, done := 0, false; !done; n++ {
 			disk := base.Kill()
 			faults := vfs.NewFaults(disk)
-			s := recovered(t, faults)
+			s := recoverStore(t, faults)
 			faults.HaltAfter(n)
 			done = s.InstallSnapshot(leader.snapshot()) == nil
 			for seed := range uint64(5) {
-				var got tree
+				var got fakeTree
 				after := disk.Crash(seed)
-				last, err := restart(after, &got)
-				if err != nil || got != leader && (done || got != want(30)) {
+				last, err := recoverAndAppend(after, &got)
+				if err != nil || got != leader && (done || got != treeAfter(30)) {
 					t.Fatalf("%+v, step %d, seed %d: %+v, %v", leader, n, seed, got, err)
 				}
-				if next := recovered(t, after.Crash(0)).LastLogged(); next != last+1 {
+				if next := recoverStore(t, after.Crash(0)).LastLogged(); next != last+1 {
 					t.Fatalf("%+v, step %d, seed %d: the next start ends at %v", leader, n, seed, next)
 				}
 			}
@@ -149,14 +149,14 @@ func TestInstallSnapshot_IsAtomic(t *testing.T) {
 }
 
 func TestInstallSnapshot_KeepsTheOldHistoryUntilPurged(t *testing.T) {
-	fsys := histories(t)
-	s := recovered(t, fsys)
-	must(t, s.InstallSnapshot((&tree{last: 40}).snapshot()))
+	fsys := threeLogs(t)
+	s := recoverStore(t, fsys)
+	must(t, s.InstallSnapshot((&fakeTree{last: 40}).snapshot()))
 	if err := s.TruncateTo(25); !errors.Is(err, ErrNotFound) {
 		t.Errorf("truncating below the snapshot: %v", err)
 	}
 	for _, zxid := range []jute.Zxid{41, 42} {
-		_, _, saveErr := s.SaveSnapshot((&tree{last: zxid}).snapshot())
+		_, _, saveErr := s.SaveSnapshot((&fakeTree{last: zxid}).snapshot())
 		_, err := s.Purge(MinRetain)
 		must(t, saveErr, err)
 		if _, err := fsys.Stat("/d/version-2/superseded.1/log.15"); (err == nil) != (zxid == 41) {
@@ -165,15 +165,15 @@ func TestInstallSnapshot_KeepsTheOldHistoryUntilPurged(t *testing.T) {
 	}
 }
 
-// A quiet server that is sent one snapshot after the other never has three of its own.
+// A server with few writes that receives one snapshot after another never has three snapshots of its own.
 func TestPurge_BoundsSupersededHistories(t *testing.T) {
-	fsys := histories(t)
-	s := recovered(t, fsys)
+	fsys := threeLogs(t)
+	s := recoverStore(t, fsys)
 	for round := range 6 {
 		zxid := jute.Zxid(40 + round)
-		must(t, s.InstallSnapshot((&tree{last: zxid}).snapshot()))
+		must(t, s.InstallSnapshot((&fakeTree{last: zxid}).snapshot()))
 		for range 3 {
-			must(t, s.Append(txn(zxid+1, 5)), s.Sync(), s.TruncateTo(zxid))
+			must(t, s.Append(testTxn(zxid+1, 5)), s.Sync(), s.TruncateTo(zxid))
 		}
 		_, err := s.Purge(MinRetain)
 		must(t, err)
@@ -191,15 +191,15 @@ func TestPurge_BoundsSupersededHistories(t *testing.T) {
 
 func TestAppend_SurvivesALackOfDescriptors(t *testing.T) {
 	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpSyncDir} {
-		disk := histories(t)
+		disk := threeLogs(t)
 		faults := vfs.NewFaults(disk)
-		s := recovered(t, faults)
+		s := recoverStore(t, faults)
 		faults.Fail(op, "", 1, vfs.Fault{Err: syscall.EMFILE})
-		must(t, s.Append(txn(31, 5)), s.Roll())
+		must(t, s.Append(testTxn(31, 5)), s.Roll())
 		faults.Fail(op, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
-		must(t, s.Append(txn(32, 5)), s.Sync())
-		var got tree
-		if _, err := restart(disk.Crash(0), &got); err != nil || got != want(32) {
+		must(t, s.Append(testTxn(32, 5)), s.Sync())
+		var got fakeTree
+		if _, err := recoverAndAppend(disk.Crash(0), &got); err != nil || got != treeAfter(32) {
 			t.Errorf("%s: %+v, %v", op, got, err)
 		}
 	}

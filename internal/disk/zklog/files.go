@@ -14,33 +14,35 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// ErrCorrupt is what every error about bytes that can't be is; its text names the file and the offset.
+// ErrCorrupt is wrapped by every error about damaged or missing data. The error's text names the file and,
+// where there is one, the offset.
 var ErrCorrupt = errors.New("corrupt")
 
-func corrupt(file string, at int64, format string, args ...any) error {
-	return fmt.Errorf("%s: offset %d: %s: %w", file, at, fmt.Sprintf(format, args...), ErrCorrupt)
+func corruptError(path string, offset int64, format string, args ...any) error {
+	return fmt.Errorf("%s: offset %d: %s: %w", path, offset, fmt.Sprintf(format, args...), ErrCorrupt)
 }
 
-// versionDir holds the logs and snapshots: the version of their format.
+// versionDir is the subdirectory that holds the logs and snapshots. It is named after their format version.
 const versionDir = "version-2"
 
-// file is a log or a snapshot by its name.
-type file struct {
-	name   string // within the directory
+// dataFile describes a log file or a snapshot file. Its zxid is the one in the file name: that of the first
+// record for a log, and that of the last transaction known to be included for a snapshot.
+type dataFile struct {
+	name   string // without the directory
 	path   string
-	zxid   jute.Zxid // in the name: of a log's first record; of a snapshot, the last transaction known in it
-	suffix string    // .gz or .snappy
+	zxid   jute.Zxid
+	suffix string // "", ".gz" or ".snappy"
 	size   int64
 }
 
-// parseName takes log.1f or snapshot.1f.gz apart.
+// parseName splits a file name such as log.1f or snapshot.1f.gz into its zxid and its suffix.
 func parseName(name, prefix string) (zxid jute.Zxid, suffix string, ok bool) {
 	hex, ok := strings.CutPrefix(name, prefix)
 	if !ok {
 		return 0, "", false
 	}
-	hex, suffix, some := strings.Cut(hex, ".")
-	if some {
+	hex, suffix, hasSuffix := strings.Cut(hex, ".")
+	if hasSuffix {
 		suffix = "." + suffix
 	}
 	if suffix != "" && (prefix == logPrefix || suffix != ".gz" && suffix != ".snappy") {
@@ -55,8 +57,9 @@ const (
 	snapPrefix = "snapshot."
 )
 
-// list finds the files of a kind in a directory, by zxid.
-func list(fsys vfs.FS, dir, prefix string) ([]file, error) {
+// listFiles returns the files in dir whose names consist of prefix and a zxid, in ascending order of zxid. A
+// missing directory has no files.
+func listFiles(fsys vfs.FS, dir, prefix string) ([]dataFile, error) {
 	entries, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -64,7 +67,7 @@ func list(fsys vfs.FS, dir, prefix string) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []file
+	var out []dataFile
 	for _, e := range entries {
 		zxid, suffix, ok := parseName(e.Name(), prefix)
 		if !ok || e.IsDir() {
@@ -76,18 +79,18 @@ func list(fsys vfs.FS, dir, prefix string) ([]file, error) {
 			return nil, fmt.Errorf("%s is a broken link: restore its target: %w", path, err)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // purged meanwhile
+			continue // A purge has just removed it.
 		}
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, file{name: e.Name(), path: path, zxid: zxid, suffix: suffix, size: info.Size()})
+		out = append(out, dataFile{name: e.Name(), path: path, zxid: zxid, suffix: suffix, size: info.Size()})
 	}
 	slices.SortStableFunc(out, byZxid)
 	return out, nil
 }
 
-func byZxid(a, b file) int { return cmp.Compare(a.zxid, b.zxid) }
+func byZxid(a, b dataFile) int { return cmp.Compare(a.zxid, b.zxid) }
 
 func logName(zxid jute.Zxid) string { return logPrefix + strconv.FormatUint(uint64(zxid), 16) }
 

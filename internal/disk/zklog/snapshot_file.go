@@ -17,19 +17,19 @@ import (
 	"github.com/kalda/kalda/internal/format/snappystream"
 )
 
-// maxSnapshots is how many snapshots a start tries.
-const maxSnapshots = 100
+// maxSnapshotsTried is the number of snapshots that a start tries to load before it gives up.
+const maxSnapshotsTried = 100
 
-// SaveSnapshot writes a snapshot: all of it, durably, or nothing. It returns its path and size.
+// SaveSnapshot writes a snapshot file atomically and durably. It returns the file's path and size.
 func (s *Store) SaveSnapshot(snap *Snapshot) (path string, size int64, err error) {
-	s.snapshots.Lock()
-	defer s.snapshots.Unlock()
+	s.snapshotMu.Lock()
+	defer s.snapshotMu.Unlock()
 	f, err := s.writeSnapshot("", snap)
 	return f.path, f.size, err
 }
 
 // writeSnapshot writes snap through a temporary file, with prefix before its usual name.
-func (s *Store) writeSnapshot(prefix string, snap *Snapshot) (file, error) {
+func (s *Store) writeSnapshot(prefix string, snap *Snapshot) (dataFile, error) {
 	suffix := ""
 	if s.opts.Compression != "" {
 		suffix = "." + s.opts.Compression
@@ -38,34 +38,34 @@ func (s *Store) writeSnapshot(prefix string, snap *Snapshot) (file, error) {
 	path, tmp := filepath.Join(s.snapDir, prefix+name), filepath.Join(s.snapDir, name+tmpSuffix)
 	f, err := s.fs.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
-		return file{}, err
+		return dataFile{}, err
 	}
-	w := &atWriter{f: f}
-	err = compress(w, s.opts.Compression, snap)
+	w := &sequentialWriter{f: f}
+	err = encodeCompressed(w, s.opts.Compression, snap)
 	if err == nil {
 		err = f.Sync()
 	}
-	_, old := s.fs.Stat(path)
-	left := tmp
+	_, statErr := s.fs.Stat(path)
+	removeOnError := tmp
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = s.fs.Rename(tmp, path)
 	}
 	if err == nil {
-		if errors.Is(old, fs.ErrNotExist) { // else what was there is gone, and this says the same
-			left = path
+		if errors.Is(statErr, fs.ErrNotExist) { // A file that replaced an equivalent one must stay.
+			removeOnError = path
 		}
 		err = s.fs.SyncDir(s.snapDir)
 	}
 	if err != nil {
-		return file{}, errors.Join(fmt.Errorf("snapshot %v: %w", snap.Zxid, err), s.fs.Remove(left))
+		return dataFile{}, errors.Join(fmt.Errorf("snapshot %v: %w", snap.Zxid, err), s.fs.Remove(removeOnError))
 	}
-	return file{name: prefix + name, path: path, zxid: snap.Zxid, suffix: suffix, size: w.pos}, nil
+	return dataFile{name: prefix + name, path: path, zxid: snap.Zxid, suffix: suffix, size: w.pos}, nil
 }
 
 const tmpSuffix = ".tmp"
 
-// compress writes the snapshot through a compressor.
-func compress(w io.Writer, method string, snap *Snapshot) error {
+// encodeCompressed writes the snapshot to w, compressed with method. An empty method means no compression.
+func encodeCompressed(w io.Writer, method string, snap *Snapshot) error {
 	var c io.WriteCloser
 	switch method {
 	case "gz":
@@ -83,7 +83,8 @@ func compress(w io.Writer, method string, snap *Snapshot) error {
 
 const gzipMagic = "\x1f\x8b"
 
-// decompress goes by the first bytes, because a snapshot that was downloaded has lost its file name.
+// decompress detects the compression from the first bytes, because a downloaded snapshot has lost its file
+// name.
 func decompress(r io.Reader) (io.Reader, error) {
 	buffered := bufio.NewReader(r)
 	switch first, err := buffered.Peek(len(snappystream.Magic)); {
@@ -97,13 +98,13 @@ func decompress(r io.Reader) (io.Reader, error) {
 	return buffered, nil
 }
 
-// atWriter appends to a file.
-type atWriter struct {
+// sequentialWriter is an io.Writer that writes a file from its start and counts the bytes.
+type sequentialWriter struct {
 	f   vfs.File
 	pos int64
 }
 
-func (w *atWriter) Write(p []byte) (int, error) {
+func (w *sequentialWriter) Write(p []byte) (int, error) {
 	n, err := w.f.WriteAt(p, w.pos)
 	w.pos += int64(n)
 	return n, err
@@ -116,27 +117,28 @@ type SnapshotFile struct {
 	Size int64
 }
 
-// Snapshots lists the snapshot files that look whole, the newest first.
+// Snapshots lists the snapshot files that look complete, newest first. It does not verify their checksums.
 func (s *Store) Snapshots() ([]SnapshotFile, error) {
-	files, err := list(s.fs, s.snapDir, snapPrefix)
+	files, err := listFiles(s.fs, s.snapDir, snapPrefix)
 	if err != nil {
 		return nil, err
 	}
 	var out []SnapshotFile
 	for _, f := range slices.Backward(files) {
-		whole, err := looksWhole(s.fs, f)
+		complete, err := looksComplete(s.fs, f)
 		if err != nil {
 			return nil, err
 		}
-		if whole {
+		if complete {
 			out = append(out, SnapshotFile{f.path, f.zxid, f.size})
 		}
 	}
 	return out, nil
 }
 
-// looksWhole is a quick test: a snapshot ends in a seal, a compressed one at least begins as it should.
-func looksWhole(fsys vfs.FS, f file) (bool, error) {
+// looksComplete checks cheaply that an uncompressed snapshot ends with a seal, or that a compressed one
+// begins with the magic number of its format.
+func looksComplete(fsys vfs.FS, f dataFile) (bool, error) {
 	if f.size < 10 {
 		return false, nil
 	}
@@ -162,22 +164,22 @@ func looksWhole(fsys vfs.FS, f file) (bool, error) {
 	return bytes.Equal(got, want), nil
 }
 
-// readNamedSnapshot also verifies that the file holds all that its name promises.
-func readNamedSnapshot(fsys vfs.FS, f file, v SnapshotVisitor) (*SnapshotInfo, error) {
+// readNamedSnapshot reads a snapshot file, and verifies that its content reaches the zxid in its name.
+func readNamedSnapshot(fsys vfs.FS, f dataFile, v SnapshotVisitor) (*SnapshotInfo, error) {
 	info, err := readSnapshotFile(fsys, f, v)
 	if err == nil && info.Last != nil && *info.Last < f.zxid {
-		return nil, corrupt(f.path, 0, "it ends at %v and was renamed from %s", *info.Last, snapName(*info.Last))
+		return nil, corruptError(f.path, 0, "the snapshot ends at %v, so it was renamed from %s", *info.Last, snapName(*info.Last))
 	}
 	return info, err
 }
 
-// ReadSnapshotFile reads the snapshot at a path; its name tells the zxid.
+// ReadSnapshotFile reads the snapshot at path. It takes the zxid from the file name.
 func ReadSnapshotFile(path string, v SnapshotVisitor) (*SnapshotInfo, error) {
 	zxid, suffix, _ := parseName(filepath.Base(path), snapPrefix)
-	return readSnapshotFile(vfs.OS(), file{path: path, zxid: zxid, suffix: suffix}, v)
+	return readSnapshotFile(vfs.OS(), dataFile{path: path, zxid: zxid, suffix: suffix}, v)
 }
 
-func readSnapshotFile(fsys vfs.FS, f file, v SnapshotVisitor) (*SnapshotInfo, error) {
+func readSnapshotFile(fsys vfs.FS, f dataFile, v SnapshotVisitor) (*SnapshotInfo, error) {
 	r, err := fsys.OpenFile(f.path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
@@ -195,13 +197,13 @@ func readSnapshotFile(fsys vfs.FS, f file, v SnapshotVisitor) (*SnapshotInfo, er
 	return info, nil
 }
 
-// ioErrors remembers the error of a read that failed: it says nothing about the bytes.
-type ioErrors struct {
+// ioErrorRecorder remembers the error of a failed read, so that an I/O error is not mistaken for corruption.
+type ioErrorRecorder struct {
 	r   io.Reader
 	err error
 }
 
-func (e *ioErrors) Read(p []byte) (int, error) {
+func (e *ioErrorRecorder) Read(p []byte) (int, error) {
 	n, err := e.r.Read(p)
 	if err != nil && err != io.EOF {
 		e.err = err

@@ -1,0 +1,136 @@
+package zklog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+)
+
+// endsCleanlyAt reports whether the zeros at pos are the regular end of the records. A sync marker there
+// proves it, because a later batch that was synced would have overwritten the marker.
+func (w *fileWindow) endsCleanlyAt(pos int64) (bool, error) {
+	b, err := w.read(pos, syncMarkerPadding+syncMarkerSize)
+	if _, ok := parseSyncMarker(b); ok || err != nil {
+		return ok, err
+	}
+	end, err := w.dataEnd(pos)
+	return end == pos, err
+}
+
+// checkTornTail returns an error unless the unreadable record at c starts a torn tail. A torn tail is a write
+// that was never synced, and so never acknowledged.
+//
+//   - If the file ends with a sync marker, the record is torn if it is at or after the synced offset. The
+//     pages of the last batch reach the disk in any order, so valid records may follow it. checkTornTail then
+//     sets c.recordsEnd, and Recover saves them.
+//   - Apache's server writes no sync markers. Without one, the record is torn only if no valid record follows
+//     it.
+func (w *fileWindow) checkTornTail(c *truncationPoint) error {
+	end, err := w.dataEnd(c.offset)
+	if err != nil || end <= fileHeaderSize {
+		return err
+	}
+	synced, hasMarker, err := w.findSyncMarker(end)
+	if err != nil {
+		return err
+	}
+	next, err := w.findValidRecord(max(c.offset+1, fileHeaderSize), end)
+	switch {
+	case err != nil:
+		return err
+	case hasMarker && c.offset < synced, !hasMarker && c.offset < fileHeaderSize:
+		return corruptError(c.file.path, c.offset, "%s", c.reason)
+	case !hasMarker && next >= 0:
+		return corruptError(c.file.path, c.offset, "%s, and valid records follow at offset %d", c.reason, next)
+	case next >= 0:
+		c.recordsEnd = end
+	}
+	return nil
+}
+
+// findSyncMarker decodes the sync marker whose last nonzero byte precedes end, if there is one. It tries four
+// positions, because the marker's checksum may end with up to three zero bytes.
+func (w *fileWindow) findSyncMarker(end int64) (synced int64, ok bool, err error) {
+	const size = syncMarkerPadding + syncMarkerSize
+	for at := max(fileHeaderSize, end-size); at <= end-size+3; at++ {
+		b, err := w.read(at, size)
+		if err != nil {
+			return 0, false, err
+		}
+		if synced, ok := parseSyncMarker(b); ok {
+			return synced, true, nil
+		}
+	}
+	return 0, false, nil
+}
+
+// findValidRecord returns the offset of the first valid record between pos and end, or -1. It tries every
+// byte.
+func (w *fileWindow) findValidRecord(pos, end int64) (int64, error) {
+	for pos+recordHeaderSize+txnHeaderSize < end {
+		b, err := w.read(pos, windowSize)
+		if err != nil {
+			return 0, err
+		}
+		b = bytes.Clone(b) // readRecord below overwrites the window's buffer.
+		for i := 0; i+recordHeaderSize <= len(b); i++ {
+			at := pos + int64(i)
+			n := plausibleTxnLength(b[i:], end-at)
+			if n == 0 || w.byteAt(at+recordHeaderSize+n) != endMark {
+				continue
+			}
+			data, err := w.readRecord(at)
+			if bad := (*unreadableRecord)(nil); err != nil && !errors.As(err, &bad) {
+				return 0, err
+			}
+			if data != nil {
+				return at, nil
+			}
+		}
+		pos += int64(max(1, len(b)-recordHeaderSize+1))
+	}
+	return -1, nil
+}
+
+// plausibleTxnLength returns the transaction's length if b could start a record of at most maxSize bytes, and
+// otherwise 0.
+func plausibleTxnLength(b []byte, maxSize int64) int64 {
+	n := int64(int32(binary.BigEndian.Uint32(b[8:])))
+	if b[0]|b[1]|b[2]|b[3] != 0 || n < txnHeaderSize || recordHeaderSize+n+endMarkSize > maxSize {
+		return 0
+	}
+	return n
+}
+
+// byteAt reads one byte without moving the window. If the read fails, it returns the end mark, so that the
+// caller reads the whole record and gets the error.
+func (w *fileWindow) byteAt(pos int64) byte {
+	if pos >= w.bufOffset && pos < w.bufOffset+int64(len(w.buf)) {
+		return w.buf[pos-w.bufOffset]
+	}
+	var one [1]byte
+	if n, _ := w.f.ReadAt(one[:], pos); n == 0 {
+		return endMark
+	}
+	return one[0]
+}
+
+// dataEnd returns where the zeros at the end of the file begin, at pos or later.
+func (w *fileWindow) dataEnd(pos int64) (int64, error) {
+	end := pos
+	for ; pos < w.size; pos = w.skipHole(pos + windowSize) {
+		b, err := w.read(pos, windowSize)
+		if err != nil {
+			return 0, err
+		}
+		if bytes.Count(b, []byte{0}) < len(b) {
+			end = pos + int64(len(bytes.TrimRight(b, "\x00")))
+		}
+	}
+	return end, nil
+}
+
+// skipHole returns the first offset from pos on that may hold data. Most of a preallocated log is a hole.
+func (w *fileWindow) skipHole(pos int64) int64 { return vfs.SkipHole(w.f, pos, w.size) }
