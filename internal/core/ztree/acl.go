@@ -7,62 +7,64 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// openKey is the key of the ACL that lets everybody do everything, which stands in no table.
-const openKey = -1
+// openACLKey is the key of the ACL that grants every permission to everybody. That ACL is not stored in the
+// table.
+const openACLKey = -1
 
-// aclEntry is an ACL that any number of nodes share. Only the tree's goroutine looks at refs.
+// aclEntry is an ACL that any number of znodes share. Only the tree's goroutine uses refs.
 type aclEntry struct {
-	key  int64
-	list []jute.ACL
-	text string // its bytes, which it is found by
-	refs int
+	key     int64
+	list    []jute.ACL
+	encoded string // The jute encoding of list, which is its key in aclTable.
+	refs    int
 }
 
-// aclTable shares equal ACLs. Keys are this server's own.
+// aclTable lets znodes with equal ACLs share one entry. The keys are local to this server.
 type aclTable struct {
-	byText map[string]*aclEntry
-	next   int64
-	open   *aclEntry
+	byEncoding map[string]*aclEntry
+	nextKey    int64
+	open       *aclEntry
 }
 
 func newACLTable() aclTable {
 	open := jute.OpenACL()
 	return aclTable{
-		byText: map[string]*aclEntry{}, next: 1,
-		open: &aclEntry{key: openKey, list: open, text: string(jute.AppendACLs(nil, open))},
+		byEncoding: map[string]*aclEntry{}, nextKey: 1,
+		open: &aclEntry{key: openACLKey, list: open, encoded: string(jute.AppendACLs(nil, open))},
 	}
 }
 
-// acquire finds or makes the entry of an ACL. Null is open, as Apache has it.
-func (t *Tree) acquire(list []jute.ACL) *aclEntry {
+// acquireACL finds or creates the entry of an ACL, and adds a reference to it. As in Apache ZooKeeper, a null
+// ACL is the open ACL.
+func (t *Tree) acquireACL(list []jute.ACL) *aclEntry {
 	if list == nil {
 		return t.acls.open
 	}
 	t.scratch = jute.AppendACLs(t.scratch[:0], list)
-	if string(t.scratch) == t.acls.open.text {
+	if string(t.scratch) == t.acls.open.encoded {
 		return t.acls.open
 	}
-	e := t.acls.byText[string(t.scratch)]
+	e := t.acls.byEncoding[string(t.scratch)]
 	if e == nil {
-		e = &aclEntry{key: t.acls.next, list: cloneACL(list), text: string(t.scratch)}
-		t.acls.next++
-		t.acls.byText[e.text] = e
-		t.aclKeys.change().Set(e.key, e)
+		e = &aclEntry{key: t.acls.nextKey, list: cloneACL(list), encoded: string(t.scratch)}
+		t.acls.nextKey++
+		t.acls.byEncoding[e.encoded] = e
+		t.aclKeys.mutable().Set(e.key, e)
 	}
 	e.refs++
 	return e
 }
 
-// release gives an entry back.
-func (t *Tree) release(e *aclEntry) {
-	if e == nil || e.key == openKey {
+// releaseACL drops a reference to an entry, and removes the entry when no reference is left.
+func (t *Tree) releaseACL(e *aclEntry) {
+	if e == nil || e.key == openACLKey {
 		return
 	}
 	if e.refs--; e.refs == 0 {
-		if t.acls.byText[e.text] == e {
-			delete(t.acls.byText, e.text)
+		if t.acls.byEncoding[e.encoded] == e {
+			delete(t.acls.byEncoding, e.encoded)
 		}
-		t.aclKeys.change().Delete(e.key)
+		t.aclKeys.mutable().Delete(e.key)
 	}
 }
 
@@ -75,23 +77,23 @@ func cloneACL(list []jute.ACL) []jute.ACL {
 	return out
 }
 
-// guard decides who may what.
-type guard struct {
-	skip    bool
+// aclChecker validates ACLs and checks permissions against them.
+type aclChecker struct {
+	skipACL bool
 	schemes Schemes
 }
 
-func newGuard(cfg *Config) guard {
-	g := guard{skip: cfg.SkipACL, schemes: cfg.Schemes}
+func newACLChecker(cfg *Config) aclChecker {
+	g := aclChecker{skipACL: cfg.SkipACL, schemes: cfg.Schemes}
 	if g.schemes == nil {
 		g.schemes = Builtin{}
 	}
 	return g
 }
 
-// permits says whether ids have any of perms.
-func (g *guard) permits(acl []jute.ACL, perms int32, ids []jute.ID) bool {
-	if g.skip || len(acl) == 0 {
+// permits reports whether acl gives any of perms to a connection with the identities ids.
+func (g *aclChecker) permits(acl []jute.ACL, perms int32, ids []jute.ID) bool {
+	if g.skipACL || len(acl) == 0 {
 		return true
 	}
 	for i := range acl {
@@ -103,14 +105,14 @@ func (g *guard) permits(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 }
 
 // grants reports whether one of ids is a super user, or is named by an entry with any of perms.
-func (g *guard) grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
-	for _, who := range ids {
-		if who.Scheme == "super" {
+func (g *aclChecker) grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
+	for _, identity := range ids {
+		if identity.Scheme == "super" {
 			return true
 		}
 		for i := range acl {
 			e := &acl[i]
-			if e.Perms&perms != 0 && e.ID.Scheme == who.Scheme && g.schemes.Matches(who, e.ID) {
+			if e.Perms&perms != 0 && e.ID.Scheme == identity.Scheme && g.schemes.Matches(identity, e.ID) {
 				return true
 			}
 		}
@@ -118,9 +120,9 @@ func (g *guard) grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
 	return false
 }
 
-// fix makes the ACL that is stored of the one a client gave: without doubles, "auth" replaced by who the
-// client is. nil: it is not valid.
-func (g *guard) fix(acl []jute.ACL, ids []jute.ID) []jute.ACL {
+// fixup returns the ACL to store for the one that a client sent, or nil if that is invalid. It removes
+// duplicates, and replaces each "auth" entry by the client's authenticated identities.
+func (g *aclChecker) fixup(acl []jute.ACL, ids []jute.ID) []jute.ACL {
 	var out []jute.ACL
 	for _, e := range distinct(acl) {
 		switch {
@@ -161,8 +163,9 @@ func distinct(acl []jute.ACL) []jute.ACL {
 	})
 }
 
-// expansionSize is at least the number of bytes that fix puts in place of the "auth" entries.
-func (g *guard) expansionSize(acl []jute.ACL, ids []jute.ID) (size int) {
+// expansionSize returns an upper bound for the number of bytes that fixup puts in place of the "auth"
+// entries.
+func (g *aclChecker) expansionSize(acl []jute.ACL, ids []jute.ID) (size int) {
 	const overhead = 12 // the permissions and two lengths
 	for _, e := range acl {
 		if e.ID.Scheme != "auth" {
@@ -177,8 +180,8 @@ func (g *guard) expansionSize(acl []jute.ACL, ids []jute.ID) (size int) {
 	return size
 }
 
-// mask hides what follows the user's name in digest entries.
-func mask(acl []jute.ACL) []jute.ACL {
+// maskDigests returns a copy of acl in which the password hashes of digest entries are hidden.
+func maskDigests(acl []jute.ACL) []jute.ACL {
 	out := slices.Clone(acl)
 	for i := range out {
 		if id := &out[i].ID; id.Scheme == "digest" {
@@ -189,13 +192,13 @@ func mask(acl []jute.ACL) []jute.ACL {
 	return out
 }
 
-// Builtin are Apache's schemes. The zero value has those that every server has: digest and ip.
+// Builtin implements Apache ZooKeeper's own ACL schemes. The zero value supports digest and ip.
 type Builtin struct {
 	NoDigest, X509, SASL bool
 	AnySASLUser          string // letAnySaslUserDoX: an entry with this name matches every SASL user
 }
 
-// Valid says whether id is well-formed in an ACL.
+// Valid implements Schemes.
 func (b Builtin) Valid(id jute.ID) bool {
 	switch id.Scheme {
 	case "digest":
@@ -212,24 +215,24 @@ func (b Builtin) Valid(id jute.ID) bool {
 	return false
 }
 
-// Matches says whether who is whom an entry of the same scheme names.
-func (b Builtin) Matches(who, entry jute.ID) bool {
-	switch who.Scheme {
+// Matches implements Schemes.
+func (b Builtin) Matches(identity, entry jute.ID) bool {
+	switch identity.Scheme {
 	case "ip":
-		return matchPrefix(who.ID, entry.ID)
+		return matchPrefix(identity.ID, entry.ID)
 	case "digest":
-		return !b.NoDigest && who.ID == entry.ID
+		return !b.NoDigest && identity.ID == entry.ID
 	case "x509":
-		return b.X509 && who.ID == entry.ID
+		return b.X509 && identity.ID == entry.ID
 	case "sasl":
 		// As in Apache ZooKeeper, the SASL user "super" matches every sasl entry.
 		anyUser := b.AnySASLUser != "" && entry.ID == b.AnySASLUser
-		return b.SASL && (who.ID == entry.ID || who.ID == "super" || anyUser)
+		return b.SASL && (identity.ID == entry.ID || identity.ID == "super" || anyUser)
 	}
 	return false
 }
 
-// Expands says whether identities of that scheme stand in for "auth".
+// Expands implements Schemes.
 func (b Builtin) Expands(scheme string) bool {
 	switch scheme {
 	case "digest":
@@ -244,5 +247,5 @@ func (b Builtin) Expands(scheme string) bool {
 
 // Grants is Permits without the rules that let everybody in: world:anyone, an empty ACL and skipACL.
 func (v *View) Grants(acl []jute.ACL, perms int32, ids []jute.ID) bool {
-	return v.guard.grants(acl, perms, ids)
+	return v.aclChecker.grants(acl, perms, ids)
 }

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// parsePrefix reads "address" or "address/bits": 4 or 16 bytes, and how many bits count.
+// parsePrefix parses "address" or "address/bits" into an address of 4 or 16 bytes and a prefix length.
 func parsePrefix(s string) (addr []byte, bits int, ok bool) {
-	text, length, cut := strings.Cut(s, "/")
+	text, length, hasLength := strings.Cut(s, "/")
 	if addr = parseAddress(text); addr == nil {
 		return nil, 0, false
 	}
 	bits = len(addr) * 8
-	if cut {
+	if hasLength {
 		n, err := strconv.Atoi(length)
 		if err != nil || n < 0 || n > bits {
 			return nil, 0, false
@@ -22,7 +22,7 @@ func parsePrefix(s string) (addr []byte, bits int, ok bool) {
 	return addr, bits, true
 }
 
-// matchPrefix says whether an address is in a prefix of the same family.
+// matchPrefix reports whether an address matches a prefix of the same address family.
 func matchPrefix(address, prefix string) bool {
 	p, bits, ok := parsePrefix(prefix)
 	if !ok {
@@ -41,30 +41,30 @@ func matchPrefix(address, prefix string) bool {
 	return true
 }
 
-// parseAddress reads an IPv4 or IPv6 address (a zone is dropped); nil when it is none.
+// parseAddress parses an IPv4 or IPv6 address, ignoring any zone. It returns nil if s is not an address.
 func parseAddress(s string) []byte {
 	if !strings.Contains(s, ":") {
 		return parseIPv4(s)
 	}
 	s, _, _ = strings.Cut(s, "%")
-	head, tail, gap := strings.Cut(s, "::")
-	front, ok := parseGroups(head, !gap)
+	head, tail, hasGap := strings.Cut(s, "::")
+	front, ok := parseIPv6Groups(head, !hasGap)
 	if !ok {
 		return nil
 	}
-	if !gap {
+	if !hasGap {
 		if len(front) != 16 {
 			return nil
 		}
 		return front
 	}
-	back, ok := parseGroups(tail, true)
-	if !ok || len(front)+len(back) > 14 {
+	reloaded, ok := parseIPv6Groups(tail, true)
+	if !ok || len(front)+len(reloaded) > 14 {
 		return nil
 	}
 	out := make([]byte, 16)
 	copy(out, front)
-	copy(out[16-len(back):], back)
+	copy(out[16-len(reloaded):], reloaded)
 	return out
 }
 
@@ -84,16 +84,17 @@ func parseIPv4(s string) []byte {
 	return out
 }
 
-// parseGroups reads groups of 16 bits; the last may be an IPv4 address where it ends the text.
-func parseGroups(s string, end bool) (out []byte, ok bool) {
+// parseIPv6Groups parses colon-separated groups of 16 bits. If s ends the address, its last part may be an
+// IPv4 address.
+func parseIPv6Groups(s string, endsAddress bool) (out []byte, ok bool) {
 	if s == "" {
 		return nil, true
 	}
 	parts := strings.Split(s, ":")
 	for i, p := range parts {
-		if end && i == len(parts)-1 && strings.Contains(p, ".") {
-			four := parseIPv4(p)
-			return append(out, four...), four != nil && len(out) <= 12
+		if endsAddress && i == len(parts)-1 && strings.Contains(p, ".") {
+			ipv4 := parseIPv4(p)
+			return append(out, ipv4...), ipv4 != nil && len(out) <= 12
 		}
 		n, err := strconv.ParseUint(p, 16, 16)
 		if err != nil || len(p) > 4 {

@@ -8,11 +8,11 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestPrefixes: addresses and prefixes of both families.
-func TestPrefixes(t *testing.T) {
+// The ip scheme validates and matches IPv4 and IPv6 addresses and prefixes.
+func TestIPPrefixes(t *testing.T) {
 	for _, c := range []struct {
-		address, prefix string
-		valid, matches  bool
+		address, prefix          string
+		valid, checkModelVersion bool
 	}{
 		{"10.1.2.3", "10.1.2.3", true, true},
 		{"10.1.2.3", "10.1.2.4", true, false},
@@ -53,19 +53,19 @@ func TestPrefixes(t *testing.T) {
 	} {
 		b := Builtin{}
 		entry := jute.ID{Scheme: "ip", ID: c.prefix}
-		if b.Valid(entry) != c.valid || b.Matches(jute.ID{Scheme: "ip", ID: c.address}, entry) != c.matches {
-			t.Errorf("%s in %s: valid %v, matches %v", c.address, c.prefix, b.Valid(entry), !c.matches)
+		if b.Valid(entry) != c.valid || b.Matches(jute.ID{Scheme: "ip", ID: c.address}, entry) != c.checkModelVersion {
+			t.Errorf("%s in %s: valid %v, matches %v", c.address, c.prefix, b.Valid(entry), !c.checkModelVersion)
 		}
 	}
 }
 
-// TestSchemes: those that are switched off are unknown; world, auth and super are nobody's to add.
+// A disabled scheme is treated as unknown, and the scheme super is never valid in an ACL.
 func TestSchemes(t *testing.T) {
 	all, none := Builtin{X509: true, SASL: true}, Builtin{NoDigest: true}
 	for _, c := range []struct {
-		id             string
-		scheme         string
-		all, none, exp bool
+		id                 string
+		scheme             string
+		all, none, expands bool
 	}{
 		{"u:h", "digest", true, false, true},
 		{":h", "digest", false, false, true},
@@ -81,7 +81,7 @@ func TestSchemes(t *testing.T) {
 		{"127.0.0.1", "ip", true, true, false},
 	} {
 		id := jute.ID{Scheme: c.scheme, ID: c.id}
-		if all.Valid(id) != c.all || none.Valid(id) != c.none || all.Expands(c.scheme) != c.exp || none.Expands(c.scheme) {
+		if all.Valid(id) != c.all || none.Valid(id) != c.none || all.Expands(c.scheme) != c.expands || none.Expands(c.scheme) {
 			t.Errorf("%+v: %v %v %v", id, all.Valid(id), none.Valid(id), all.Expands(c.scheme))
 		}
 		if c.all && (!all.Matches(id, id) || all.Matches(id, jute.ID{Scheme: c.scheme, ID: "9"}) || none.Matches(id, id) != c.none) {
@@ -90,7 +90,6 @@ func TestSchemes(t *testing.T) {
 	}
 }
 
-// TestPermits: who may what.
 func TestPermits(t *testing.T) {
 	acl := []jute.ACL{
 		{Perms: jute.PermRead, ID: jute.ID{Scheme: "world", ID: "anyone"}},
@@ -123,11 +122,10 @@ func TestPermits(t *testing.T) {
 	}
 }
 
-// TestFix: what is stored of an access list that a client sends.
-func TestFix(t *testing.T) {
+func TestFixupACL(t *testing.T) {
 	id := func(scheme, id string) jute.ID { return jute.ID{Scheme: scheme, ID: id} }
 	ids := []jute.ID{id("ip", "127.0.0.1"), id("digest", "u:h"), id("digest", "v:h")}
-	g := newGuard(&Config{})
+	g := newACLChecker(&Config{})
 	for _, c := range []struct {
 		acl, want []jute.ACL
 		ids       []jute.ID
@@ -145,20 +143,20 @@ func TestFix(t *testing.T) {
 		{[]jute.ACL{{Perms: 1, ID: id("ip", "10.0.0.0/40")}}, nil, ids},
 		{[]jute.ACL{{Perms: 1, ID: id("what", "ever")}}, nil, ids},
 	} {
-		if diff := cmp.Diff(c.want, g.fix(c.acl, c.ids)); diff != "" {
+		if diff := cmp.Diff(c.want, g.fixup(c.acl, c.ids)); diff != "" {
 			t.Errorf("%v: %s", c.acl, diff)
 		}
 	}
 }
 
-// TestACLsAreShared: equal lists are one entry, which goes with its last node; keys are not given out twice.
+// Znodes with equal ACLs share one entry, which is removed with the last of them.
 func TestACLsAreShared(t *testing.T) {
-	m := newMachine()
+	m := newHarness()
 	base := m.tree.View().ACLCount()
-	mine := []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "ip", ID: "10.0.0.0/8"}}}
+	shared := []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "ip", ID: "10.0.0.0/8"}}}
 	for _, path := range []string{"/a", "/b"} {
 		r := createOpen(path)
-		r.ACL = mine
+		r.ACL = shared
 		m.prep(1, jute.OpCreate, r, "OK "+path)
 	}
 	m.applyAll()
@@ -169,10 +167,10 @@ func TestACLsAreShared(t *testing.T) {
 	m.prep(1, jute.OpDelete, &jute.PathVersion{Path: "/b", Version: -1}, "OK ")
 	m.applyAll()
 	if n := []int{both.ACLCount(), one.ACLCount(), m.tree.View().ACLCount()}; !cmp.Equal(n, []int{base + 1, base + 1, base}) {
-		t.Errorf("%d at first, then %v", base, n)
+		t.Errorf("the table had %d ACLs at first, then %v", base, n)
 	}
 	for key, acl := range both.ACLs() {
-		if n, _ := both.Lookup("/a"); n.n.acl.key == key && !cmp.Equal(acl, mine) {
+		if n, _ := both.Lookup("/a"); n.n.acl.key == key && !cmp.Equal(acl, shared) {
 			t.Errorf("%d is %v", key, acl)
 		}
 	}

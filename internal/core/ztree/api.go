@@ -2,90 +2,93 @@ package ztree
 
 import "github.com/kalda/kalda/internal/format/jute"
 
-// Short names for what everything here is about.
+// These aliases shorten the two most frequent types.
 type (
 	// Zxid numbers transactions.
 	Zxid = jute.Zxid
-	// SessionID names a session.
+	// SessionID identifies a session.
 	SessionID = jute.SessionID
 )
 
-// Config is what an operator may choose. The zero value is usable; Apache's defaults have Digest true.
+// Config holds the operator's settings. The zero value is usable, but Apache's default for Digest is true.
 type Config struct {
-	ExtendedTypes     bool    // TTL nodes (zookeeper.extendedTypesEnabled)
-	Emulate353TTL     bool    // their older encoding (zookeeper.emulate353TTLNodes)
-	SkipACL           bool    // everybody may everything (skipACL)
-	EnforceQuota      bool    // hard limits refuse (enforceQuota)
-	Digest            bool    // transactions carry the tree's digest (zookeeper.digest.enabled)
-	OmitClosePaths    bool    // closeSession without its paths (zookeeper.closeSessionTxn.enabled=false)
-	NeverUsedInterval int64   // containers that never had a child go after that many ms; 0: never
-	ReconfigEnabled   bool    // the ensemble may be changed by clients (reconfigEnabled)
-	Schemes           Schemes // of ACLs, beside world and auth; nil: Builtin{}
+	ExtendedTypes     bool    // TTL znodes are allowed (zookeeper.extendedTypesEnabled).
+	Emulate353TTL     bool    // Their encoding of 3.5.3 is recognized (zookeeper.emulate353TTLNodes).
+	SkipACL           bool    // Permissions are not checked (skipACL).
+	EnforceQuota      bool    // Requests that exceed a hard limit are refused (enforceQuota).
+	Digest            bool    // Transactions carry the tree's digest (zookeeper.digest.enabled).
+	OmitClosePaths    bool    // closeSession lists no paths (zookeeper.closeSessionTxn.enabled=false).
+	NeverUsedInterval int64   // A container that never had a child expires after this many ms, unless it is 0.
+	ReconfigEnabled   bool    // Clients may change the ensemble's membership (reconfigEnabled).
+	Schemes           Schemes // The ACL schemes other than world and auth. nil means the built-in defaults.
 }
 
-// Schemes knows the schemes of ACLs.
+// Schemes implements the schemes of ACLs, like ZooKeeper's authentication providers.
 type Schemes interface {
-	// Valid says whether id is well-formed in an ACL. False also for an unknown scheme.
+	// Valid reports whether id is well-formed in an ACL. It returns false for an unknown scheme.
 	Valid(id jute.ID) bool
-	// Matches says whether who, an identity of a connection, is whom the ACL's entry names. Their schemes are
-	// equal.
-	Matches(who, entry jute.ID) bool
-	// Expands says whether identities of that scheme stand in for "auth".
+	// Matches reports whether an identity of a connection matches an ACL entry of the same scheme.
+	Matches(identity, entry jute.ID) bool
+	// Expands reports whether identities of the scheme replace an "auth" entry.
 	Expands(scheme string) bool
 }
 
-// Request is a write, decoded (or closeSession, createSession, deleteContainer, which servers make).
+// Request is a decoded write. It comes from a client, or is a createSession, closeSession or deleteContainer
+// of the server itself.
 type Request struct {
 	Session SessionID
 	Cxid    int32
 	Op      jute.OpCode
 	Body    jute.Record
-	Auth    []jute.ID // the connection's identities, its address as ("ip", text) among them
-	Owner   Owner     // who brought it; 0: a server itself, which needs no session
+	Auth    []jute.ID // The connection's identities, including its address in the scheme ip.
+	Owner   Owner     // Where the request arrived. 0 is the server itself, which needs no session.
 }
 
-// Owner is who serves a session now: a number the driver chooses (this server, or the handler of a learner).
+// Owner identifies what currently serves a session: a connection of this server, or a learner. The driver
+// chooses the numbers.
 type Owner int64
 
-// Result is what applying a transaction did.
+// Result describes the effect of applying a transaction.
 type Result struct {
 	Header  jute.TxnHeader
 	Code    jute.Code
-	Path    string    // of the node created
-	Stat    jute.Stat // after creates (but plain create), setData, setACL
-	Data    []byte    // the new configuration, after reconfig
+	Path    string    // The path of the created znode.
+	Stat    jute.Stat // It is set by the creates, setData and setACL.
+	Data    []byte    // The new configuration, after a reconfig.
 	Multi   []jute.OpResult
 	Changes []Change
 }
 
-// Change is what watches care for.
+// Change describes a change of one znode that can trigger watches.
 type Change struct {
-	Type      jute.EventType // NodeCreated, NodeDeleted, NodeDataChanged
+	Type      jute.EventType // NodeCreated, NodeDeleted or NodeDataChanged.
 	Path      string
-	Size      int        // of the data that the node has now
-	ACL       []jute.ACL // of the node (of a deleted one: that it had)
-	ParentACL []jute.ACL // created and deleted: the parent's
+	Size      int        // The length of the znode's data after the change.
+	ACL       []jute.ACL // The znode's ACL, which for a deleted znode is the last one it had.
+	ParentACL []jute.ACL // It is set if the znode was created or deleted.
 }
 
-// Quota is what a part of the tree may hold, and holds; -1 is no limit. It is the hard limit if there is one.
+// Quota holds the limits and the usage of a subtree. Each limit is the hard one if that is set, otherwise the
+// soft one, and -1 if there is neither.
 type Quota struct {
 	CountLimit, BytesLimit int64
 	Count, Bytes           int64
-	Limits, Counts         bool // which of its two nodes are there
+	Limits, Counts         bool // Whether the znodes zookeeper_limits and zookeeper_stats exist.
 }
 
-// Breach is a limit that a request went over, or would have.
+// Breach describes a quota limit that a request exceeded, or would have exceeded had it not been refused.
 type Breach struct {
-	Path       string // the quota's
-	Name       string // Apache's, of the limit: softCountLimit, hardByteLimit
+	Path       string // The subtree that the quota applies to.
+	Name       string // Apache's name for the limit, such as softCountLimit or hardByteLimit.
 	Limit, Now int64
 	Refused    bool
 }
 
-// WatcherID is a connection, as the driver numbers it.
+// WatcherID identifies a connection. The driver chooses the numbers.
 type WatcherID int64
 
-// Notice is one event and the connections that are to get it, if they may read what has that ACL.
+// Notice is a watch event and the connections that watch for it. The driver sends it to those that ACL allows
+// to read.
 type Notice struct {
 	Zxid     Zxid
 	Event    jute.WatcherEvent

@@ -6,81 +6,83 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Apply does a transaction. It never fails: what cannot be done, which only replay meets, is left out, and
-// Code says why. A zxid not above the last one is done too (replay starts below what a fuzzy snapshot
-// holds), and moves nothing back. The result is valid until the next one.
+// Apply applies a transaction. It never fails: an operation that is impossible, which happens only in a
+// replay, is skipped, and Result.Code says why. A transaction at or below the last zxid is applied too,
+// because a replay starts before the end of a fuzzy snapshot, but the tree's zxid never decreases. The result
+// is valid until the next change of the tree.
 func (t *Tree) Apply(txn *jute.Txn) *Result { return t.ApplyPlanned(txn, Kept{}) }
 
-// ApplyPlanned is Apply for a transaction fresh from a planner, with what that kept of it.
-func (t *Tree) ApplyPlanned(txn *jute.Txn, kept Kept) *Result {
-	r := t.begin(txn.Header)
-	a := applier{t: t, h: &txn.Header, r: r, kept: kept}
+// ApplyPlanned is Apply with a hint that saves work for a setData.
+func (t *Tree) ApplyPlanned(txn *jute.Txn, hint Kept) *Result {
+	r := t.beginChange(txn.Header)
+	a := applier{tree: t, header: &txn.Header, result: r, hint: hint}
 	switch body := txn.Body.(type) {
 	case *jute.MultiTxn:
-		a.multi(body)
+		a.applyMulti(body)
 	case *jute.CreateSessionTxn:
-		t.sessions.change().Set(txn.Header.ClientID, body.Timeout)
+		t.sessions.mutable().Set(txn.Header.ClientID, body.Timeout)
 	case *jute.CloseSessionTxn:
 		a.closeSession(body.Paths)
 	case nil:
 		a.closeSession(nil)
 	case *jute.SetDataTxn:
-		a.one(txn.Header.Type, body)
+		a.applyOp(txn.Header.Type, body)
 		if txn.Header.Type == jute.OpReconfig {
 			r.Data = body.Data
 		}
 	default:
-		a.one(txn.Header.Type, body)
+		a.applyOp(txn.Header.Type, body)
 	}
 	t.zxid = max(t.zxid, txn.Header.Zxid)
 	return r
 }
 
-// begin gives the result of the next change, whose memory is the last one's.
-func (t *Tree) begin(h jute.TxnHeader) *Result {
-	t.last = nil
+// beginChange invalidates the cached View, and returns an empty Result that reuses the previous one's memory.
+func (t *Tree) beginChange(h jute.TxnHeader) *Result {
+	t.cachedView = nil
 	changes := t.result.Changes
-	if clear(changes); cap(changes) > maxSpare { // the end of a session with very many ephemerals
+	if clear(changes); cap(changes) > maxFreeRecords { // A session with very many ephemerals was closed.
 		changes = nil
 	}
 	t.result = Result{Header: h, Changes: changes[:0]}
 	return &t.result
 }
 
-// DropSession deletes a session and its ephemerals without a transaction: those a snapshot left without a
-// session.
+// DropSession deletes a session and its ephemeral znodes without a transaction. It is for ephemerals that a
+// snapshot contains without their session.
 func (t *Tree) DropSession(id SessionID, zxid Zxid) *Result {
-	r := t.begin(jute.TxnHeader{ClientID: id, Zxid: zxid, Type: jute.OpCloseSession})
-	a := applier{t: t, h: &r.Header, r: r}
+	r := t.beginChange(jute.TxnHeader{ClientID: id, Zxid: zxid, Type: jute.OpCloseSession})
+	a := applier{tree: t, header: &r.Header, result: r}
 	a.closeSession(nil)
 	return r
 }
 
-// applier applies one transaction. Path, Stat and Code of r are those of the operation at hand.
+// applier applies one transaction. In a multi, the result's Path, Stat and Code describe the current
+// operation.
 type applier struct {
-	t    *Tree
-	h    *jute.TxnHeader
-	r    *Result
-	kept Kept
+	tree   *Tree
+	header *jute.TxnHeader
+	result *Result
+	hint   Kept
 }
 
-// one does an operation that may stand in a multi too.
-func (a *applier) one(op jute.OpCode, body jute.Record) {
+// applyOp applies one operation, alone or as part of a multi.
+func (a *applier) applyOp(op jute.OpCode, body jute.Record) {
 	switch b := body.(type) {
 	case *jute.CreateTxn:
 		owner := int64(0)
 		if b.Ephemeral {
-			owner = int64(a.h.ClientID)
+			owner = int64(a.header.ClientID)
 		}
-		a.create(created{b.Path, b.Data, b.ACL, b.ParentCVersion, owner})
+		a.create(createArgs{b.Path, b.Data, b.ACL, b.ParentCVersion, owner})
 	case *jute.CreateContainerTxn:
-		a.create(created{b.Path, b.Data, b.ACL, b.ParentCVersion, containerOwner})
+		a.create(createArgs{b.Path, b.Data, b.ACL, b.ParentCVersion, containerOwner})
 	case *jute.CreateTTLTxn:
-		owner := int64(0) // whatever else was logged is a plain node
-		if a.t.cfg.ExtendedTypes && validTTL(b.TTL) {
+		owner := int64(0) // With an invalid TTL, or without extended types, the znode is persistent.
+		if a.tree.cfg.ExtendedTypes && validTTL(b.TTL) {
 			owner = ttlOwner | b.TTL
 		}
-		a.create(created{b.Path, b.Data, b.ACL, b.ParentCVersion, owner})
+		a.create(createArgs{b.Path, b.Data, b.ACL, b.ParentCVersion, owner})
 	case *jute.DeleteTxn:
 		a.delete(b.Path)
 	case *jute.SetDataTxn:
@@ -88,48 +90,48 @@ func (a *applier) one(op jute.OpCode, body jute.Record) {
 	case *jute.SetACLTxn:
 		a.setACL(b)
 	case *jute.ErrorTxn:
-		a.r.Code = b.Err
+		a.result.Code = b.Err
 	}
 }
 
-// multi does all or, when one is an error, nothing.
-func (a *applier) multi(m *jute.MultiTxn) {
+// applyMulti applies all operations, or none if one of them is an error.
+func (a *applier) applyMulti(m *jute.MultiTxn) {
 	failed := slices.ContainsFunc(m.Txns, func(s jute.SubTxn) bool { return s.Type == jute.OpError })
-	a.r.Multi = make([]jute.OpResult, 0, len(m.Txns))
-	past := false
+	a.result.Multi = make([]jute.OpResult, 0, len(m.Txns))
+	afterFailure := false
 	for _, s := range m.Txns {
 		res := jute.OpResult{Type: s.Type}
 		switch {
 		case failed:
 			res.Type = jute.OpError
 			if e, ok := s.Body.(*jute.ErrorTxn); ok {
-				res.Err, past = e.Err, true
-			} else if past {
+				res.Err, afterFailure = e.Err, true
+			} else if afterFailure {
 				res.Err = jute.RuntimeInconsistency
 			}
 		default:
-			a.r.Code, a.r.Path, a.r.Stat = jute.OK, "", jute.Stat{}
-			a.one(s.Type, s.Body)
-			res = a.result(s.Type)
+			a.result.Code, a.result.Path, a.result.Stat = jute.OK, "", jute.Stat{}
+			a.applyOp(s.Type, s.Body)
+			res = a.opResult(s.Type)
 		}
-		a.r.Multi = append(a.r.Multi, res)
+		a.result.Multi = append(a.result.Multi, res)
 	}
-	a.r.Code, a.r.Path, a.r.Stat = jute.OK, "", jute.Stat{}
+	a.result.Code, a.result.Path, a.result.Stat = jute.OK, "", jute.Stat{}
 }
 
-// result is that of the operation just done, as a multi's reply has it.
-func (a *applier) result(op jute.OpCode) jute.OpResult {
-	if a.r.Code != jute.OK {
-		return jute.OpResult{Type: jute.OpError, Err: a.r.Code}
+// opResult returns the result of the latest operation, in the form of a multi's reply.
+func (a *applier) opResult(op jute.OpCode) jute.OpResult {
+	if a.result.Code != jute.OK {
+		return jute.OpResult{Type: jute.OpError, Err: a.result.Code}
 	}
 	if op == jute.OpCreateContainer || op == jute.OpCreateTTL {
 		op = jute.OpCreate2
 	}
-	return jute.OpResult{Type: op, Path: a.r.Path, Stat: a.r.Stat}
+	return jute.OpResult{Type: op, Path: a.result.Path, Stat: a.result.Stat}
 }
 
-// created is what the three transactions that create have in common.
-type created struct {
+// createArgs holds the fields that the three kinds of create transaction have in common.
+type createArgs struct {
 	path           string
 	data           []byte
 	acl            []jute.ACL
@@ -137,48 +139,48 @@ type created struct {
 	owner          int64
 }
 
-func (a *applier) create(c created) {
-	t, z := a.t, a.h.Zxid
-	if a.r.Path = c.path; !hasParent(c.path) {
-		a.r.Code = jute.BadArguments
+func (a *applier) create(c createArgs) {
+	t, zxid := a.tree, a.header.Zxid
+	if a.result.Path = c.path; !canSplitPath(c.path) {
+		a.result.Code = jute.BadArguments
 		return
 	}
-	parentPath, name := split(c.path)
-	parent := parentAt(t.root, parentPath)
+	parentPath, name := splitPath(c.path)
+	parent := lookupParent(t.root, parentPath)
 	if parent == nil || name == "" {
-		a.r.Code = jute.NoNode // it was deleted later in the range that the snapshot holds
+		a.result.Code = jute.NoNode // The fuzzy snapshot already includes the parent's later deletion.
 		return
 	}
 	cversion := c.parentCVersion
 	if cversion == -1 {
 		cversion = parent.cversion + 1
 	}
-	there := parent.child(name)
-	// Counters run in a circle, so that the parent of 2^31 children goes on counting.
+	existing := parent.child(name)
+	// The comparison allows for wraparound, so that a parent keeps counting after 2^31 children.
 	if cversion-parent.cversion > 0 {
-		parent = t.edit(parentPath, func(n *node) {
-			n.cversion, n.pzxid = cversion, max(n.pzxid, z)
+		parent = t.updatePath(parentPath, func(n *node) {
+			n.cversion, n.pzxid = cversion, max(n.pzxid, zxid)
 		})
 	}
-	if there != nil {
-		a.r.Code = jute.NodeExists
-		a.putACL(c.path, c.acl)
+	if existing != nil {
+		a.result.Code = jute.NodeExists
+		a.replaceACL(c.path, c.acl)
 		return
 	}
 	n := &node{
-		mark: t.fresh(), czxid: z, mzxid: z, pzxid: z, ctime: a.h.Time, mtime: a.h.Time, owner: c.owner,
-		acl: t.acquire(c.acl),
+		genBits: t.newGenBits(), czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: a.header.Time,
+		mtime: a.header.Time, owner: c.owner, acl: t.acquireACL(c.acl),
 	}
 	n.setData(c.data)
 	t.insert(c.path, n)
-	a.r.Stat = t.statOf(n)
-	a.quotaOfNew(c.path, n)
-	a.changed(jute.EventNodeCreated, c.path, n, parent)
+	a.result.Stat = t.statOf(n)
+	a.updateQuotaOnCreate(c.path, n)
+	a.recordChange(jute.EventNodeCreated, c.path, n, parent)
 }
 
-func (t *Tree) statOf(n *node) jute.Stat { return Node{n, &t.kinds}.Stat() }
+func (t *Tree) statOf(n *node) jute.Stat { return Node{n, &t.types}.Stat() }
 
-func (a *applier) changed(e jute.EventType, path string, n, parent *node) {
+func (a *applier) recordChange(e jute.EventType, path string, n, parent *node) {
 	c := Change{Type: e, Path: path, ACL: n.acl.list}
 	if e != jute.EventNodeDeleted {
 		c.Size = int(n.data.size)
@@ -186,96 +188,96 @@ func (a *applier) changed(e jute.EventType, path string, n, parent *node) {
 	if parent != nil {
 		c.ParentACL = parent.acl.list
 	}
-	a.r.Changes = append(a.r.Changes, c)
+	a.result.Changes = append(a.result.Changes, c)
 }
 
-// putACL gives a node that ACL, and changes nothing else.
-func (a *applier) putACL(path string, acl []jute.ACL) {
-	t := a.t
-	entry := t.acquire(acl)
-	n := t.own(path)
-	t.release(n.acl)
+// replaceACL sets a znode's ACL without changing its aversion.
+func (a *applier) replaceACL(path string, acl []jute.ACL) {
+	t := a.tree
+	entry := t.acquireACL(acl)
+	n := t.mutableNode(path)
+	t.releaseACL(n.acl)
 	n.acl = entry
 }
 
 func (a *applier) delete(path string) {
-	t := a.t
-	if !hasParent(path) || path == "/" {
-		a.r.Code = jute.NoNode
+	t := a.tree
+	if !canSplitPath(path) || path == "/" {
+		a.result.Code = jute.NoNode
 		return
 	}
-	parentPath, name := split(path)
-	parent := parentAt(t.root, parentPath)
+	parentPath, name := splitPath(path)
+	parent := lookupParent(t.root, parentPath)
 	if parent == nil {
-		a.r.Code = jute.NoNode
+		a.result.Code = jute.NoNode
 		return
 	}
 	if n := parent.child(name); n != nil {
 		t.remove(path, n)
-		a.quotaOfGone(path, n)
-		a.changed(jute.EventNodeDeleted, path, n, parent)
+		a.updateQuotaOnDelete(path, n)
+		a.recordChange(jute.EventNodeDeleted, path, n, parent)
 	} else {
-		a.r.Code = jute.NoNode
+		a.result.Code = jute.NoNode
 	}
-	if parent.pzxid < a.h.Zxid {
-		t.edit(parentPath, func(n *node) { n.pzxid = a.h.Zxid })
+	if parent.pzxid < a.header.Zxid {
+		t.updatePath(parentPath, func(n *node) { n.pzxid = a.header.Zxid })
 	}
 }
 
 func (a *applier) setData(path string, data []byte, version int32) {
-	t := a.t
+	t := a.tree
 	var n *node
-	if a.kept.planned || a.kept.shared {
-		n = t.renew(path)
+	if a.hint.planned || a.hint.shared {
+		n = t.replaceWithCopy(path)
 	} else {
-		n = t.own(path)
+		n = t.mutableNode(path)
 	}
 	if n == nil {
-		a.r.Code = jute.NoNode
+		a.result.Code = jute.NoNode
 		return
 	}
-	before := int64(n.data.size)
+	oldSize := int64(n.data.size)
 	set := func(n *node) {
-		if a.kept.shared {
-			n.data, n.mark = a.kept.data, n.mark&^nullData
+		if a.hint.shared {
+			n.data, n.genBits = a.hint.data, n.genBits&^nullDataBit
 		} else {
 			n.setData(data)
-			n.data.sum = a.kept.data.sum
+			n.data.crc = a.hint.data.crc
 		}
-		n.mzxid, n.mtime, n.version = a.h.Zxid, a.h.Time, version
+		n.mzxid, n.mtime, n.version = a.header.Zxid, a.header.Time, version
 	}
-	if a.kept.planned {
+	if a.hint.planned {
 		set(n)
-		t.dataSize += int64(n.data.size) - before
-		t.digest += a.kept.digest
+		t.dataSize += int64(n.data.size) - oldSize
+		t.digest += a.hint.digestDelta
 	} else {
-		t.change(rootless(path), n, set)
+		t.updateNode(pathKey(path), n, set)
 	}
-	a.r.Stat = t.statOf(n)
-	a.quotaOfData(path, int64(n.data.size)-before)
-	a.changed(jute.EventNodeDataChanged, path, n, nil)
+	a.result.Stat = t.statOf(n)
+	a.updateQuotaOnSetData(path, int64(n.data.size)-oldSize)
+	a.recordChange(jute.EventNodeDataChanged, path, n, nil)
 }
 
 func (a *applier) setACL(b *jute.SetACLTxn) {
-	t := a.t
+	t := a.tree
 	if lookup(t.root, b.Path) == nil {
-		a.r.Code = jute.NoNode
+		a.result.Code = jute.NoNode
 		return
 	}
-	a.putACL(b.Path, b.ACL)
-	n := t.edit(rootless(b.Path), func(n *node) { n.aversion = b.Version })
-	a.r.Stat = t.statOf(n)
+	a.replaceACL(b.Path, b.ACL)
+	n := t.updatePath(pathKey(b.Path), func(n *node) { n.aversion = b.Version })
+	a.result.Stat = t.statOf(n)
 }
 
-// closeSession deletes what the transaction names, then what else the session owns.
+// closeSession removes the session. It deletes the given paths, and then any other ephemeral of the session.
 func (a *applier) closeSession(paths []string) {
-	id := a.h.ClientID
-	a.t.sessions.change().Delete(id)
+	id := a.header.ClientID
+	a.tree.sessions.mutable().Delete(id)
 	for _, p := range paths {
 		a.delete(p)
 	}
-	for _, p := range ephemerals(a.t.owned.m, &a.t.kinds, id, "/") {
+	for _, p := range ephemeralsOf(a.tree.owned.m, &a.tree.types, id, "/") {
 		a.delete(p)
 	}
-	a.r.Code = jute.OK
+	a.result.Code = jute.OK
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// BenchmarkSetData is what a server does in memory for a write: plan it, apply it, and show it with others.
+// BenchmarkSetData measures the in-memory work of a write: planning it, applying it, and publishing its batch
+// in a View.
 func BenchmarkSetData(b *testing.B) {
 	t := New(Config{Digest: true})
 	p := NewPlanner(t.View(), NewSessions(0, 0, 1000))
@@ -27,16 +28,16 @@ func BenchmarkSetData(b *testing.B) {
 	t.View()
 	data := make([]byte, 1024)
 	const batch = 64
-	txns, kept := make([]*jute.Txn, batch), make([]Kept, batch)
+	txns, hints := make([]*jute.Txn, batch), make([]Kept, batch)
 	b.ReportAllocs()
 	for n := 0; n < b.N; n += batch {
 		for i := range txns {
 			path := paths[(n+i)*7%nodes]
 			txns[i] = do(jute.OpSetData, &jute.SetDataRequest{Path: path, Data: data, Version: -1})
-			kept[i] = p.Kept()
+			hints[i] = p.Kept()
 		}
 		for i, txn := range txns {
-			if r := t.ApplyPlanned(txn, kept[i]); r.Code != jute.OK {
+			if r := t.ApplyPlanned(txn, hints[i]); r.Code != jute.OK {
 				b.Fatal(r.Code)
 			}
 		}

@@ -8,21 +8,23 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// summer sums nodes up, if the tree has a digest. One goroutine uses it at a time.
-type summer struct {
-	on      bool
+// digestCalculator computes each znode's contribution to the tree's digest. It is not safe for concurrent
+// use.
+type digestCalculator struct {
+	enabled bool
 	scratch []byte
 }
 
-// hash is a node's part of the tree's digest, which is the sum of all parts, wrapping. What is below
-// /zookeeper has none, as servers change quota statistics there without transactions.
-func (s *summer) hash(path string, n *node) uint64 {
-	if !s.on || strings.HasPrefix(path, systemPath+"/") {
+// nodeDigest returns a znode's contribution to the tree's digest, which is the wrapping sum of all
+// contributions. Znodes below /zookeeper contribute nothing, because servers change quota statistics there
+// without transactions.
+func (s *digestCalculator) nodeDigest(path string, n *node) uint64 {
+	if !s.enabled || strings.HasPrefix(path, systemPath+"/") {
 		return 0
 	}
-	sum := n.data.sum
+	sum := n.data.crc
 	if sum == 0 {
-		sum = sumOf(path, n)
+		sum = pathAndDataCRC(path, n)
 	}
 	b := s.scratch[:0]
 	for _, v := range [...]int64{int64(n.czxid), int64(n.mzxid), int64(n.pzxid), n.ctime, n.mtime} {
@@ -36,16 +38,16 @@ func (s *summer) hash(path string, n *node) uint64 {
 	return uint64(crc32.Update(sum, crc32.IEEETable, b))
 }
 
-// hashNew is hash for a node that nobody else has seen: it keeps the sum, which is most of the work, for when
-// the node changes again.
-func (s *summer) hashNew(path string, n *node) uint64 {
-	if s.on && n.data.sum == 0 {
-		n.data.sum = sumOf(path, n)
+// nodeDigestCached is nodeDigest for a znode that no view shares. It also stores the CRC of the path and the
+// data, which is most of the work, in the znode for its next change.
+func (s *digestCalculator) nodeDigestCached(path string, n *node) uint64 {
+	if s.enabled && n.data.crc == 0 {
+		n.data.crc = pathAndDataCRC(path, n)
 	}
-	return s.hash(path, n)
+	return s.nodeDigest(path, n)
 }
 
-func sumOf(path string, n *node) uint32 {
+func pathAndDataCRC(path string, n *node) uint32 {
 	sum := crc32.ChecksumIEEE(jute.AsBytes(path))
 	return crc32.Update(sum, crc32.IEEETable, jute.AsBytes(n.data.String()))
 }

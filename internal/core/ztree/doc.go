@@ -1,29 +1,32 @@
-// Package ztree is ZooKeeper's state: znodes with their stats, ACLs and quotas, sessions, watches; and the
-// decisions that turn a request into a transaction. Pure: no clock, no lock, no goroutine.
+// Package ztree holds ZooKeeper's state: the znodes with their stats, ACLs and quotas, the sessions and the
+// watches. It also turns write requests into transactions. The package is pure: it uses no clock, lock or
+// goroutine.
 //
-// Role, in four parts that a driver puts together:
+// A driver, the server around this package, combines these parts:
 //
-//   - Tree applies transactions, in zxid order. Every server has one, and all get the same.
-//   - View is an immutable state of it, in O(1). Reads need nothing else, so they need no lock: the driver
-//     keeps the newest in an atomic pointer.
-//   - Planner (leader and standalone) checks a request against a View overlaid with what is planned and not
-//     in there yet, and makes the transaction: sequence numbers, versions, expanded ACLs, the time and the
-//     digest are decided there, so that applying never fails. It may plan while others are applied.
-//   - Sessions (leader and standalone) knows who is alive, and who owns a session; Watches, on every server,
-//     who waits for what.
+//   - Tree applies transactions in zxid order. Every server has one, and all apply the same transactions.
+//   - View is an immutable state of a Tree, taken in O(1). Reads need nothing else, so they need no lock: the
+//     driver keeps the newest View in an atomic pointer.
+//   - Planner runs on a leader or a standalone server, like ZooKeeper's PrepRequestProcessor. It checks a
+//     request against a View and the outstanding changes, which are planned but not in that View yet, and
+//     creates the transaction. Sequence numbers, versions, expanded ACLs, the time and the digest are all
+//     decided here, so that applying never fails. It may run while earlier transactions are applied.
+//   - Sessions runs on a leader or a standalone server. It tracks when each session expires and which
+//     connection or learner owns it.
+//   - Watches runs on every server, and holds the watches of that server's connections.
 //
-// # Publishing
+// # Publishing changes
 //
-// A reply that shows a change must come after the change's notifications, and no change may slip between a
-// read and its watch. Two rules give both, with one lock of the driver's:
+// A reply that shows a change must follow the change's notifications, and no change may come between a read
+// and the registration of its watch. The driver guarantees both with one lock:
 //
-//	apply: t.Apply(each txn); lock { w.Trigger(each change), notices into queues; view.Store(t.View()) }
-//	watching read: lock { v := view.Load(); read v; w.Add(...) }
-//	plain read: view.Load(), no lock
+//	apply:           t.Apply(each txn); lock { queue w.Trigger(each change); view.Store(t.View()) }
+//	read with watch: lock { v := view.Load(); read v; w.Add(...) }
+//	plain read:      view.Load(), without the lock
 //
-// # Never
+// # Errors
 //
-// An applied transaction never fails: what replay over a fuzzy snapshot may meet (a node that is there
-// already, or gone already) is tolerated, so that the replay converges. A broken invariant panics, bad
-// input never does.
+// Applying a transaction never fails. A replay over a fuzzy snapshot may create a znode that already exists,
+// or change one that is already deleted. Both are tolerated, so that the replay converges. A broken invariant
+// causes a panic, but invalid input never does.
 package ztree

@@ -6,10 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// bytesOf hands out a fuzz input, then zeros.
-type bytesOf []byte
+// fuzzInput turns the bytes of a fuzz input into choices. Once it is used up, every choice is 0.
+type fuzzInput []byte
 
-func (b *bytesOf) next(n int) int {
+func (b *fuzzInput) next(n int) int {
 	if len(*b) == 0 {
 		return 0
 	}
@@ -21,8 +21,8 @@ func (b *bytesOf) next(n int) int {
 var fuzzPaths = []string{
 	"/a", "/b", "/a/a", "/a/b", "/a/a/a", "/b/a", "", "/", "//", "/a/", "a", "/a//b", "/.", "/a/..",
 	"/\x00", "/\ufffe",
-	systemPath, configPath, quotaPath, quotaPath + "/a", quotaPath + "/a/" + limitName,
-	quotaPath + "/a/" + statName,
+	systemPath, configPath, quotaPath, quotaPath + "/a", quotaPath + "/a/" + limitsNodeName,
+	quotaPath + "/a/" + statsNodeName,
 }
 
 var fuzzACLs = [][]jute.ACL{
@@ -35,8 +35,8 @@ var fuzzACLs = [][]jute.ACL{
 	{{Perms: 1, ID: jute.ID{Scheme: "nobody", ID: ":"}}},
 }
 
-// op is any operation, sensible or not.
-func (b *bytesOf) op() jute.Op {
+// op returns an arbitrary operation, which may be invalid.
+func (b *fuzzInput) op() jute.Op {
 	path, version := fuzzPaths[b.next(len(fuzzPaths))], int32(b.next(5)-2)
 	data := [][]byte{nil, {}, []byte("x"), []byte("count=1,bytes=2=;countHardLimit=1")}[b.next(4)]
 	create := jute.CreateRequest{Path: path, Data: data, ACL: fuzzACLs[b.next(len(fuzzACLs))]}
@@ -61,8 +61,8 @@ func (b *bytesOf) op() jute.Op {
 	return jute.Op{Type: jute.OpCheck, Body: &jute.PathVersion{Path: path, Version: version}}
 }
 
-// request is one of a session, or, one time in eight, of the server itself.
-func (b *bytesOf) request() *Request {
+// request returns a request of a session or, one time in eight, of the server itself.
+func (b *fuzzInput) request() *Request {
 	r := &Request{Session: SessionID(1 + b.next(3)), Owner: Owner(min(1, b.next(8)))}
 	if b.next(2) == 1 {
 		r.Auth = []jute.ID{{Scheme: "ip", ID: "10.1.2.3"}, {Scheme: "digest", ID: "u:p"}}
@@ -85,48 +85,48 @@ func (b *bytesOf) request() *Request {
 	return r
 }
 
-// FuzzPlan: any requests, planned several ahead, become transactions that apply to exactly what was planned,
-// and that are the same after their bytes. A tree that goes by what the planner kept comes to the same.
+// Arbitrary requests, planned several at a time, become transactions that have exactly the planned effect,
+// also after encoding and decoding. A tree that uses the planner's hints reaches the same state.
 func FuzzPlan(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 7, 0, 0, 0, 0, 1, 0, 0, 1, 7})
 	f.Add([]byte("0000000000001007&80002"))
 	f.Add([]byte("a multi or two of them, with a session that closes and some that stay; then it all again"))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		b := bytesOf(in)
+		b := fuzzInput(in)
 		tree := New(Config{Digest: true, ExtendedTypes: b.next(2) == 0, EnforceQuota: b.next(2) == 0})
-		live := NewSessions(1, 0, 10)
+		sessions := NewSessions(1, 0, 10)
 		for id := range SessionID(3) {
-			live.Add(id+1, 100, 1, 0)
+			sessions.Add(id+1, 100, 1, 0)
 		}
-		p, quick := NewPlanner(tree.View(), live), New(tree.Config())
+		p, hinted := NewPlanner(tree.View(), sessions), New(tree.Config())
 		var pending []*jute.Txn
 		zxid := Zxid(0)
 		for len(b) > 0 && zxid < 200 {
 			zxid++
 			txn := p.Prep(b.request(), zxid, int64(zxid))
 			pending = append(pending, txn)
-			quick.ApplyPlanned(txn, p.Kept())
-			if txn.Digest != nil && txn.Digest.Tree != quick.Digest() {
-				t.Fatalf("%+v: planned digest %#x, applied at once %#x", txn.Header, txn.Digest.Tree, quick.Digest())
+			hinted.ApplyPlanned(txn, p.Kept())
+			if txn.Digest != nil && txn.Digest.Tree != hinted.Digest() {
+				t.Fatalf("%+v: planned digest %#x, applied at once %#x", txn.Header, txn.Digest.Tree, hinted.Digest())
 			}
 			if b.next(4) == 0 {
-				applyPlanned(t, tree, p, pending)
-				quick.View()
+				applyAndCompare(t, tree, p, pending)
+				hinted.View()
 				pending = nil
 			}
 		}
-		applyPlanned(t, tree, p, pending)
-		if a, b := tree.View(), quick.View(); a.DataSize() != b.DataSize() || a.NodeCount() != b.NodeCount() {
-			t.Fatalf("%d bytes in %d nodes, else %d in %d", b.DataSize(), b.NodeCount(), a.DataSize(), a.NodeCount())
+		applyAndCompare(t, tree, p, pending)
+		if a, b := tree.View(), hinted.View(); a.DataSize() != b.DataSize() || a.NodeCount() != b.NodeCount() {
+			t.Fatalf("with hints: %d bytes in %d nodes; without: %d in %d", b.DataSize(), b.NodeCount(), a.DataSize(), a.NodeCount())
 		}
-		sameReloaded(t, quick)
+		checkSnapshotRoundTrip(t, hinted)
 	})
 }
 
-func applyPlanned(t *testing.T, tree *Tree, p *Planner, txns []*jute.Txn) {
+func applyAndCompare(t *testing.T, tree *Tree, p *Planner, txns []*jute.Txn) {
 	t.Helper()
-	planned := map[string]record{} // copies: the planner uses its own again
-	for path, rec := range p.newest {
+	planned := map[string]changeRecord{} // These are copies, because the planner reuses its records.
+	for path, rec := range p.byPath {
 		c := *rec
 		if c.n != nil {
 			n := *c.n
@@ -135,35 +135,35 @@ func applyPlanned(t *testing.T, tree *Tree, p *Planner, txns []*jute.Txn) {
 		planned[path] = c
 	}
 	for _, txn := range txns {
-		back, err := jute.DecodeTxn(txn.Append(nil))
+		decoded, err := jute.DecodeTxn(txn.Append(nil))
 		if err != nil {
 			t.Fatalf("%v is not read back: %v", txn.Header, err)
 		}
-		tree.Apply(back)
+		tree.Apply(decoded)
 		p.Rebase(tree.View())
 		if txn.Digest != nil && txn.Digest.Tree != tree.Digest() {
 			t.Fatalf("%+v: planned digest %#x, applied %#x", txn.Header, txn.Digest.Tree, tree.Digest())
 		}
 	}
-	if p.Pending() != 0 || len(p.newest) != 0 {
-		t.Fatalf("%d changes, %d paths still pending", p.Pending(), len(p.newest))
+	if p.Pending() != 0 || len(p.byPath) != 0 {
+		t.Fatalf("%d changes, %d paths still pending", p.Pending(), len(p.byPath))
 	}
 	for path, rec := range planned {
 		n := lookup(tree.root, path)
 		switch {
 		case n == nil || rec.n == nil:
 			if n != nil || rec.n != nil {
-				t.Fatalf("%q: planned there %v, applied %v", path, rec.n != nil, n != nil)
+				t.Fatalf("%q: exists as planned: %v, as applied: %v", path, rec.n != nil, n != nil)
 			}
-		case n.persisted() != rec.n.persisted() || n.numKids() != rec.kids:
-			t.Fatalf("%q: planned %+v, %d children; applied %+v, %d", path, rec.n.persisted(), rec.kids,
-				n.persisted(), n.numKids())
+		case n.persisted() != rec.n.persisted() || n.numChildren() != rec.numChildren:
+			t.Fatalf("%q: planned %+v, %d children; applied %+v, %d", path, rec.n.persisted(), rec.numChildren,
+				n.persisted(), n.numChildren())
 		}
 	}
 }
 
-// FuzzApply: any transactions, those too that no planner makes, apply without a panic, and to a tree that a snapshot
-// of it makes again. Each is two bytes of length and its bytes.
+// Arbitrary transactions, including those that no planner creates, apply without a panic, and the resulting
+// tree survives a snapshot. In the input, each transaction follows its length in two bytes.
 func FuzzApply(f *testing.F) {
 	var all []byte
 	for _, txn := range goldenTxns(f) {
@@ -189,12 +189,12 @@ func FuzzApply(f *testing.F) {
 		if v.Digest() != tree.Digest() {
 			t.Fatal("the view has another digest")
 		}
-		sameReloaded(t, tree)
+		checkSnapshotRoundTrip(t, tree)
 	})
 }
 
-// sameReloaded makes a tree of a tree's snapshot: all totals are the same.
-func sameReloaded(t *testing.T, tree *Tree) {
+// checkSnapshotRoundTrip loads a second tree from a snapshot of tree, and compares their totals.
+func checkSnapshotRoundTrip(t *testing.T, tree *Tree) {
 	t.Helper()
 	v := tree.View()
 	l := NewLoader(tree.Config())
@@ -209,11 +209,11 @@ func sameReloaded(t *testing.T, tree *Tree) {
 			t.Fatal(err)
 		}
 	}
-	back, err := l.Finish(v.Zxid())
+	reloaded, err := l.Finish(v.Zxid())
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := back.View()
+	w := reloaded.View()
 	if w.Digest() != v.Digest() || w.EphemeralCount() != v.EphemeralCount() || w.SessionCount() != v.SessionCount() {
 		t.Fatalf("digest %#x and %#x, %d and %d ephemerals, %d and %d sessions", v.Digest(), w.Digest(),
 			v.EphemeralCount(), w.EphemeralCount(), v.SessionCount(), w.SessionCount())

@@ -12,20 +12,20 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-const golden = "../../format/jute/testdata/golden/client/"
+const goldenDir = "../../format/jute/testdata/golden/client/"
 
 func goldenLines(t testing.TB, name string) (out [][2]string) {
 	t.Helper()
-	text, err := os.ReadFile(golden + name)
+	text, err := os.ReadFile(goldenDir + name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		who, bytes, cut := strings.Cut(strings.TrimSpace(line), " ")
+		sender, bytes, cut := strings.Cut(strings.TrimSpace(line), " ")
 		if !cut {
-			who, bytes = "", who
+			sender, bytes = "", sender
 		}
-		out = append(out, [2]string{who, bytes})
+		out = append(out, [2]string{sender, bytes})
 	}
 	return out
 }
@@ -53,7 +53,7 @@ func goldenTxns(t testing.TB) (out []*jute.Txn) {
 
 var goldenConfig = Config{Digest: true, ExtendedTypes: true, EnforceQuota: true}
 
-// TestGoldenReplay: Apache's log makes a tree with Apache's digest after every transaction.
+// Replaying Apache's log gives Apache's digest after every transaction.
 func TestGoldenReplay(t *testing.T) {
 	tree := New(goldenConfig)
 	for _, txn := range goldenTxns(t) {
@@ -66,25 +66,25 @@ func TestGoldenReplay(t *testing.T) {
 
 // goldenServer answers the captured requests in their order, with the log's zxids and times.
 type goldenServer struct {
-	t       *testing.T
-	tree    *Tree
-	plan    *Planner
-	live    *Sessions
-	watches *Watches
-	auth    map[string][]jute.ID
-	ids     map[string]SessionID
-	txns    []*jute.Txn
-	out     map[string][]string // what each connection gets
+	t        *testing.T
+	tree     *Tree
+	planner  *Planner
+	sessions *Sessions
+	watches  *Watches
+	auth     map[string][]jute.ID
+	ids      map[string]SessionID
+	txns     []*jute.Txn
+	out      map[string][]string // The frames sent to each connection.
 }
 
-// TestGoldenConversation: each request of Apache's client becomes Apache's transaction, and gets Apache's
-// reply and notifications, byte for byte.
+// Each request that Apache's client sent produces the same transaction, reply and notifications as on
+// Apache's server, byte for byte.
 func TestGoldenConversation(t *testing.T) {
 	s := &goldenServer{
-		t: t, tree: New(goldenConfig), live: NewSessions(1, 0, 2000), watches: NewWatches(), auth: map[string][]jute.ID{},
+		t: t, tree: New(goldenConfig), sessions: NewSessions(1, 0, 2000), watches: NewWatches(), auth: map[string][]jute.ID{},
 		ids: map[string]SessionID{}, txns: goldenTxns(t), out: map[string][]string{},
 	}
-	s.plan = NewPlanner(s.tree.View(), s.live)
+	s.planner = NewPlanner(s.tree.View(), s.sessions)
 	want := map[string][]string{}
 	for _, line := range goldenLines(t, "frames.txt") {
 		if conn := line[0][1:]; line[0][0] == 'C' {
@@ -94,11 +94,11 @@ func TestGoldenConversation(t *testing.T) {
 		}
 	}
 	if len(s.txns) > 0 {
-		t.Errorf("%d transactions of Apache's were not asked for here", len(s.txns))
+		t.Errorf("%d of Apache's transactions have no matching request", len(s.txns))
 	}
 	for conn := range want {
 		for i := range min(len(want[conn]), len(s.out[conn])) {
-			if got := s.out[conn][i]; sorted(t, got) != sorted(t, want[conn][i]) {
+			if got := s.out[conn][i]; normalizeFrame(t, got) != normalizeFrame(t, want[conn][i]) {
 				t.Errorf("session %s, frame %d:\n%s, Apache's:\n%s", conn, i+1, got, want[conn][i])
 			}
 		}
@@ -108,8 +108,9 @@ func TestGoldenConversation(t *testing.T) {
 	}
 }
 
-// sorted makes replies comparable in which names come in any order: their bytes, sorted.
-func sorted(t *testing.T, frame string) string {
+// normalizeFrame decodes a frame for comparison. If it lists children, whose order is arbitrary, it sorts the
+// bytes.
+func normalizeFrame(t *testing.T, frame string) string {
 	b := unhex(t, frame)
 	if text := string(b); strings.Contains(text, "s-0") || strings.Contains(text, "zookeeper") {
 		slices.Sort(b)
@@ -170,12 +171,12 @@ func (s *goldenServer) write(conn string, h jute.RequestHeader, body jute.Record
 	want := s.txns[0]
 	s.txns = s.txns[1:]
 	owner := Owner(1)
-	got := s.plan.Prep(&Request{s.ids[conn], h.Xid, h.Type, body, s.auth[conn], owner}, want.Header.Zxid, want.Header.Time)
-	if diff := cmp.Diff(want, inOrderOf(want, got)); diff != "" {
+	got := s.planner.Prep(&Request{s.ids[conn], h.Xid, h.Type, body, s.auth[conn], owner}, want.Header.Zxid, want.Header.Time)
+	if diff := cmp.Diff(want, withApachePathOrder(want, got)); diff != "" {
 		s.t.Fatalf("the transaction (-Apache's +ours):\n%s", diff)
 	}
 	r := s.tree.Apply(got)
-	s.plan.Rebase(s.tree.View())
+	s.planner.Rebase(s.tree.View())
 	if d := got.Digest; d != nil && d.Tree != s.tree.Digest() {
 		s.t.Fatalf("%v: planned digest %#x, applied %#x", got.Header.Zxid, d.Tree, s.tree.Digest())
 	}
@@ -193,8 +194,8 @@ func (s *goldenServer) write(conn string, h jute.RequestHeader, body jute.Record
 	return r
 }
 
-// inOrderOf gives what a closed session deletes in Apache's order, that of a hash.
-func inOrderOf(want, got *jute.Txn) *jute.Txn {
+// withApachePathOrder puts the paths of a closeSession in the order of Apache's hash set.
+func withApachePathOrder(want, got *jute.Txn) *jute.Txn {
 	w, ok := want.Body.(*jute.CloseSessionTxn)
 	g, both := got.Body.(*jute.CloseSessionTxn)
 	if ok && both && slices.Equal(slices.Sorted(slices.Values(w.Paths)), g.Paths) {
@@ -204,32 +205,32 @@ func inOrderOf(want, got *jute.Txn) *jute.Txn {
 }
 
 func (s *goldenServer) read(conn string, op jute.OpCode, body jute.Record) ([]byte, jute.Code) {
-	v, me, who := s.tree.View(), WatcherID(conn[0]-'0'), s.auth[conn]
+	v, watcher, ids := s.tree.View(), WatcherID(conn[0]-'0'), s.auth[conn]
 	switch b := body.(type) {
 	case *jute.PathWatch:
-		return s.readNode(me, op, b, who)
+		return s.readNode(watcher, op, b, ids)
 	case *jute.PathOnly:
 		switch op {
 		case jute.OpSync:
 			return b.Append(nil), jute.OK
 		case jute.OpGetACL:
-			acl, stat, code := v.ReadACL(b.Path, who)
+			acl, stat, code := v.ReadACL(b.Path, ids)
 			return (&jute.GetACLResponse{ACL: acl, Stat: stat}).Append(nil), code
 		}
-		n, code := v.Descendants(b.Path, who)
+		n, code := v.Descendants(b.Path, ids)
 		return jute.AppendInt(nil, n), code
 	case *jute.GetEphemeralsRequest:
 		return jute.AppendStrings(nil, v.Ephemerals(s.ids[conn], b.Prefix.S)), jute.OK
 	case *jute.AddWatchRequest:
-		s.watches.Add(me, b.Path, map[jute.AddWatchMode]Kind{0: WatchPersistent, 1: WatchRecursive}[b.Mode])
+		s.watches.Add(watcher, b.Path, map[jute.AddWatchMode]Kind{0: WatchPersistent, 1: WatchRecursive}[b.Mode])
 		return jute.AppendInt(nil, 0), jute.OK
 	case *jute.WatchesRequest:
 		if op == jute.OpCheckWatches {
-			return nil, s.watches.Check(me, b.Path, b.Type)
+			return nil, s.watches.Check(watcher, b.Path, b.Type)
 		}
-		return nil, s.watches.Remove(me, b.Path, b.Type)
+		return nil, s.watches.Remove(watcher, b.Path, b.Type)
 	case *jute.MultiRequest:
-		return s.multiRead(b, who), jute.OK
+		return s.multiRead(b, ids), jute.OK
 	}
 	if op == jute.OpWhoAmI {
 		r := jute.WhoAmIResponse{Clients: []jute.ClientInfo{{Scheme: "digest", User: "bob"}, {Scheme: "ip", User: "127.0.0.1"}}}
@@ -238,14 +239,14 @@ func (s *goldenServer) read(conn string, op jute.OpCode, body jute.Record) ([]by
 	return nil, jute.OK
 }
 
-func (s *goldenServer) readNode(me WatcherID, op jute.OpCode, b *jute.PathWatch, who []jute.ID) ([]byte, jute.Code) {
-	n, code := s.tree.View().Read(b.Path, who)
+func (s *goldenServer) readNode(watcher WatcherID, op jute.OpCode, b *jute.PathWatch, ids []jute.ID) ([]byte, jute.Code) {
+	n, code := s.tree.View().Read(b.Path, ids)
 	if b.Watch && (code == jute.OK || op == jute.OpExists && code == jute.NoNode) {
 		kind := WatchData
 		if op == jute.OpGetChildren || op == jute.OpGetChildren2 {
 			kind = WatchChild
 		}
-		s.watches.Add(me, b.Path, kind)
+		s.watches.Add(watcher, b.Path, kind)
 	}
 	if code != jute.OK {
 		return nil, code
@@ -261,10 +262,10 @@ func (s *goldenServer) readNode(me WatcherID, op jute.OpCode, b *jute.PathWatch,
 	return n.AppendChildren(nil), code
 }
 
-func (s *goldenServer) multiRead(m *jute.MultiRequest, who []jute.ID) []byte {
+func (s *goldenServer) multiRead(m *jute.MultiRequest, ids []jute.ID) []byte {
 	var out []byte
 	for _, op := range m.Ops {
-		n, code := s.tree.View().Read(op.Body.(*jute.PathWatch).Path, who)
+		n, code := s.tree.View().Read(op.Body.(*jute.PathWatch).Path, ids)
 		r := jute.OpResult{Type: op.Type}
 		switch {
 		case code != jute.OK:

@@ -6,103 +6,104 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Loader builds a tree from a snapshot: sessions, ACLs, nodes (parents first, the root as ""), Finish.
+// Loader builds a tree from a snapshot. Add the sessions, then the ACLs, then the znodes, and call Finish.
+// Parents must precede their children, and the root's path is "".
 type Loader struct {
-	t    *Tree
+	tree *Tree
 	acls map[int64][]jute.ACL
 
-	parentPath string // of the last node: snapshots have siblings together
+	parentPath string // The parent of the latest znode is cached, because siblings often follow each other.
 	parent     *node
 }
 
 // NewLoader starts an empty tree.
-func NewLoader(cfg Config) *Loader { return &Loader{t: newTree(cfg), acls: map[int64][]jute.ACL{}} }
+func NewLoader(cfg Config) *Loader { return &Loader{tree: newTree(cfg), acls: map[int64][]jute.ACL{}} }
 
 // Session adds a session.
-func (l *Loader) Session(id SessionID, timeout int32) { l.t.sessions.change().Set(id, timeout) }
+func (l *Loader) Session(id SessionID, timeout int32) { l.tree.sessions.mutable().Set(id, timeout) }
 
 // ACL adds an entry of the snapshot's table.
 func (l *Loader) ACL(key int64, acl []jute.ACL) { l.acls[key] = acl }
 
-// Node adds a node. The data is copied. An error: no parent, or there already.
+// Node adds a znode and copies its data. It fails if the parent is missing or the znode already exists.
 func (l *Loader) Node(path string, d *jute.DataNode) error {
-	t := l.t
+	t := l.tree
 	if path == "/" {
-		return nil // what ends the list
+		return nil // This path only ends the list of znodes.
 	}
 	n := &node{
-		mark: t.fresh(), czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid, pzxid: d.Stat.Pzxid, ctime: d.Stat.Ctime,
+		genBits: t.newGenBits(), czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid, pzxid: d.Stat.Pzxid, ctime: d.Stat.Ctime,
 		mtime: d.Stat.Mtime, owner: d.Stat.EphemeralOwner, version: d.Stat.Version, cversion: d.Stat.Cversion,
 		aversion: d.Stat.Aversion,
 	}
 	n.setData(d.Data)
-	n.acl = l.entry(d.ACL)
+	n.acl = l.aclFor(d.ACL)
 	if path == "" {
 		if t.root != nil {
-			return fmt.Errorf("znode %q: there twice", path)
+			return fmt.Errorf("znode %q appears twice", path)
 		}
 		t.root = n
-		t.count(path, n, 1)
+		t.updateTotals(path, n, 1)
 		return nil
 	}
-	return l.below(path, n)
+	return l.addChild(path, n)
 }
 
-// below puts a node under its parent.
-func (l *Loader) below(path string, n *node) error {
-	t := l.t
+// addChild adds a znode to its parent.
+func (l *Loader) addChild(path string, n *node) error {
+	t := l.tree
 	if t.root == nil || path[0] != '/' {
-		return fmt.Errorf("znode %q: before the root", path)
+		return fmt.Errorf("znode %q appears before the root", path)
 	}
-	parent, name := split(path)
+	parent, name := splitPath(path)
 	if l.parent == nil || parent != l.parentPath {
-		l.parentPath, l.parent = parent, parentAt(t.root, parent)
+		l.parentPath, l.parent = parent, lookupParent(t.root, parent)
 	}
 	if l.parent == nil || name == "" {
-		return fmt.Errorf("znode %q: before its parent", path)
+		return fmt.Errorf("znode %q appears before its parent", path)
 	}
-	if _, twice := t.ownKids(l.parent).m.Set(cloneString(name), n); twice {
-		return fmt.Errorf("znode %q: there twice", path)
+	if _, replaced := t.mutableChildren(l.parent).m.Set(cloneString(name), n); replaced {
+		return fmt.Errorf("znode %q appears twice", path)
 	}
-	t.count(path, n, 1)
+	t.updateTotals(path, n, 1)
 	return nil
 }
 
-// entry is the ACL of a key. A fuzzy snapshot may lack one that a transaction to come brings: nobody may do
-// anything until then.
-func (l *Loader) entry(key int64) *aclEntry {
-	t := l.t
-	if key == openKey {
+// aclFor returns the entry for an ACL key of the snapshot. A fuzzy snapshot may lack an ACL that a later
+// transaction supplies. Until that is replayed, the znode's ACL denies everything.
+func (l *Loader) aclFor(key int64) *aclEntry {
+	t := l.tree
+	if key == openACLKey {
 		return t.acls.open
 	}
 	list, ok := l.acls[key]
 	if !ok {
-		t.acls.next = max(t.acls.next, key+1)
+		t.acls.nextKey = max(t.acls.nextKey, key+1)
 		return &aclEntry{key: key, list: []jute.ACL{{}}, refs: 1}
 	}
 	if list == nil {
 		list = []jute.ACL{}
 	}
-	return t.acquire(list)
+	return t.acquireACL(list)
 }
 
-// Finish gives the tree, as it is at zxid. The nodes that every tree has are made where they are missing
-// (old snapshots have no /zookeeper/config).
+// Finish returns the tree, whose last transaction is zxid. It creates the system znodes that are missing,
+// because old snapshots have no /zookeeper/config.
 func (l *Loader) Finish(zxid Zxid) (*Tree, error) {
-	t := l.t
+	t := l.tree
 	if t.root == nil {
-		return nil, fmt.Errorf("a snapshot without a root")
+		return nil, fmt.Errorf("the snapshot has no root znode")
 	}
 	for _, path := range []string{systemPath, quotaPath, configPath} {
 		if lookup(t.root, path) == nil {
-			n := &node{mark: t.fresh(), acl: t.acls.open}
+			n := &node{genBits: t.newGenBits(), acl: t.acls.open}
 			if path == configPath {
-				n = t.newConfig()
+				n = t.newConfigNode()
 			}
 			t.insert(path, n)
 		}
 	}
-	t.recountAll()
+	t.recountAllQuotas()
 	t.zxid = zxid
 	return t, nil
 }

@@ -9,22 +9,21 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-func dataNode(data string) *jute.DataNode { return &jute.DataNode{Data: []byte(data), ACL: openKey} }
+func dataNode(data string) *jute.DataNode { return &jute.DataNode{Data: []byte(data), ACL: openACLKey} }
 
-// TestLoad_Refuses what no tree can hold.
-func TestLoad_Refuses(t *testing.T) {
+func TestLoad_RefusesInvalidTrees(t *testing.T) {
 	for _, c := range []struct {
 		paths []string
 		want  string
 	}{
 		{[]string{"/a"}, "before the root"},
 		{[]string{"", "a"}, "before the root"},
-		{[]string{"", ""}, "there twice"},
+		{[]string{"", ""}, "appears twice"},
 		{[]string{"", "/a/b"}, "before its parent"},
-		{[]string{"", "/a", "/a"}, "there twice"},
+		{[]string{"", "/a", "/a"}, "appears twice"},
 		{[]string{"", "/a", "/a/"}, "before its parent"},
-		{nil, "without a root"},
-		{[]string{"/"}, "without a root"},
+		{nil, "no root znode"},
+		{[]string{"/"}, "no root znode"},
 	} {
 		l := NewLoader(Config{})
 		var err error
@@ -42,9 +41,9 @@ func TestLoad_Refuses(t *testing.T) {
 	}
 }
 
-// TestLoad_WhatIsMissing: nodes of the system that old snapshots lack are made; quotas are counted anew; an ACL that
-// a fuzzy snapshot lacks denies all until the log brings it.
-func TestLoad_WhatIsMissing(t *testing.T) {
+// Loading creates the system znodes that old snapshots lack, and recounts quotas. An ACL that a fuzzy
+// snapshot lacks denies everything until the log supplies it.
+func TestLoad_CompletesOldAndFuzzySnapshots(t *testing.T) {
 	l := NewLoader(Config{Digest: true})
 	l.Session(5, 4000)
 	l.ACL(3, []jute.ACL{{Perms: jute.PermRead, ID: jute.ID{Scheme: "world", ID: "anyone"}}})
@@ -85,60 +84,60 @@ func TestLoad_WhatIsMissing(t *testing.T) {
 		t.Errorf("%s: %v", configPath, ok)
 	}
 	if n, _ := v.Lookup("/zookeeper/quota/a/zookeeper_stats"); string(n.Data()) != "count=2,bytes=5" {
-		t.Errorf("counted anew: %q", n.Data())
+		t.Errorf("the recounted usage is %q", n.Data())
 	}
-	who := []jute.ID{{Scheme: "digest", ID: "u:p"}}
+	ids := []jute.ID{{Scheme: "digest", ID: "u:p"}}
 	for path, want := range map[string]jute.Code{"/lost": jute.NoAuth, "/null": jute.OK, "/a/b": jute.OK, "/x": jute.NoNode} {
-		if _, code := v.Read(path, who); code != want {
+		if _, code := v.Read(path, ids); code != want {
 			t.Errorf("%s: %v", path, code)
 		}
 	}
-	if _, _, code := v.ReadACL("/lost", who); code != jute.NoAuth {
+	if _, _, code := v.ReadACL("/lost", ids); code != jute.NoAuth {
 		t.Errorf("/lost: %v", code)
 	}
-	// The log goes on where the snapshot began: it creates what is there already, with its ACL.
+	// The replay starts before the end of the snapshot. It creates the existing znode again, with its ACL.
 	tree.Apply(&jute.Txn{
 		Header: jute.TxnHeader{Zxid: 0x6f, Type: jute.OpCreate},
 		Body:   &jute.CreateTxn{Path: "/lost", ACL: jute.OpenACL(), ParentCVersion: -1},
 	})
-	if _, code := tree.View().Read("/lost", who); code != jute.OK || tree.Zxid() != 0x70 {
+	if _, code := tree.View().Read("/lost", ids); code != jute.OK || tree.Zxid() != 0x70 {
 		t.Errorf("/lost: %v, zxid %v", code, tree.Zxid())
 	}
-	if v.ACLCount() != 2 || v.SessionCount() != 1 { // 3 is what the configuration has too, and the null one
+	if v.ACLCount() != 2 || v.SessionCount() != 1 { // Key 3, which /zookeeper/config shares, and the empty ACL of key 4.
 		var keys []int64
 		for key := range v.ACLs() {
 			keys = append(keys, key)
 		}
-		t.Errorf("%d access lists %v, %d sessions", v.ACLCount(), keys, v.SessionCount())
+		t.Errorf("%d ACLs with the keys %v, %d sessions", v.ACLCount(), keys, v.SessionCount())
 	}
 }
 
-// TestOwnersOfOld353: what 3.5.3 wrote for nodes with a time to live is read when asked to.
-func TestOwnersOfOld353(t *testing.T) {
+// The TTL encoding of ZooKeeper 3.5.3 is recognized only if it is enabled.
+func TestTTLEncodingOf353(t *testing.T) {
 	const old = int64(-1<<63 | 5000)
 	for _, c := range []struct {
-		k    kinds
-		own  int64
-		ttl  int64
-		sess SessionID
+		k     ephemeralTypes
+		owner int64
+		ttl   int64
+		sess  SessionID
 	}{
-		{kinds{true, false}, ttlOwner | 5000, 5000, 0},
-		{kinds{true, false}, old, 0, SessionID(old)},
-		{kinds{true, true}, old, 5000, 0},
-		{kinds{false, false}, ttlOwner | 5000, 0, SessionID(ttlOwner | 5000)},
-		{kinds{true, true}, containerOwner, 0, 0},
-		{kinds{true, false}, 7, 0, 7},
-		{kinds{}, 0, 0, 0},
+		{ephemeralTypes{true, false}, ttlOwner | 5000, 5000, 0},
+		{ephemeralTypes{true, false}, old, 0, SessionID(old)},
+		{ephemeralTypes{true, true}, old, 5000, 0},
+		{ephemeralTypes{false, false}, ttlOwner | 5000, 0, SessionID(ttlOwner | 5000)},
+		{ephemeralTypes{true, true}, containerOwner, 0, 0},
+		{ephemeralTypes{true, false}, 7, 0, 7},
+		{ephemeralTypes{}, 0, 0, 0},
 	} {
-		ttl, ok := c.k.ttl(c.own)
-		if ttl != c.ttl || ok != (c.ttl > 0) || c.k.session(c.own) != c.sess {
-			t.Errorf("%+v, %x: %d, session %v", c.k, uint64(c.own), ttl, c.k.session(c.own))
+		ttl, ok := c.k.ttl(c.owner)
+		if ttl != c.ttl || ok != (c.ttl > 0) || c.k.sessionOf(c.owner) != c.sess {
+			t.Errorf("%+v, %x: %d, session %v", c.k, uint64(c.owner), ttl, c.k.sessionOf(c.owner))
 		}
 	}
 }
 
-// TestReplayOverFuzzy: transactions that the snapshot holds already, in part, converge to the same tree.
-func TestReplayOverFuzzy(t *testing.T) {
+// Replaying transactions that a fuzzy snapshot already partly includes converges to the same tree.
+func TestReplayOverFuzzySnapshot(t *testing.T) {
 	tree := New(Config{Digest: true})
 	apply := func(zxid Zxid, op jute.OpCode, body jute.Record) *Result {
 		return tree.Apply(&jute.Txn{Header: jute.TxnHeader{Zxid: zxid, Type: op, ClientID: 3, Time: int64(zxid)}, Body: body})
@@ -150,17 +149,17 @@ func TestReplayOverFuzzy(t *testing.T) {
 		body jute.Record
 		want jute.Code
 	}{
-		{"create below what is gone", jute.OpCreate, &jute.CreateTxn{Path: "/gone/x"}, jute.NoNode},
+		{"create below a deleted parent", jute.OpCreate, &jute.CreateTxn{Path: "/gone/x"}, jute.NoNode},
 		{"create without a slash", jute.OpCreate, &jute.CreateTxn{Path: "x"}, jute.BadArguments},
-		{"create of a parent", jute.OpCreate, &jute.CreateTxn{Path: "/p/"}, jute.NoNode},
+		{"create with an empty name", jute.OpCreate, &jute.CreateTxn{Path: "/p/"}, jute.NoNode},
 		{"create again", jute.OpCreate2, &jute.CreateTxn{Path: "/p", ParentCVersion: 1}, jute.NodeExists},
-		{"delete what is gone", jute.OpDelete, &jute.DeleteTxn{Path: "/p/x"}, jute.NoNode},
-		{"delete below what is gone", jute.OpDelete, &jute.DeleteTxn{Path: "/gone/x"}, jute.NoNode},
+		{"delete a deleted znode", jute.OpDelete, &jute.DeleteTxn{Path: "/p/x"}, jute.NoNode},
+		{"delete below a deleted parent", jute.OpDelete, &jute.DeleteTxn{Path: "/gone/x"}, jute.NoNode},
 		{"delete the root", jute.OpDelete, &jute.DeleteTxn{Path: "/"}, jute.NoNode},
-		{"set what is gone", jute.OpSetData, &jute.SetDataTxn{Path: "/gone"}, jute.NoNode},
-		{"access to what is gone", jute.OpSetACL, &jute.SetACLTxn{Path: "/gone"}, jute.NoNode},
+		{"setData on a deleted znode", jute.OpSetData, &jute.SetDataTxn{Path: "/gone"}, jute.NoNode},
+		{"setACL on a deleted znode", jute.OpSetACL, &jute.SetACLTxn{Path: "/gone"}, jute.NoNode},
 		{"an error", jute.OpError, &jute.ErrorTxn{Err: jute.NoAuth}, jute.NoAuth},
-		{"no time to live", jute.OpCreateTTL, &jute.CreateTTLTxn{Path: "/plain", TTL: -5}, jute.OK},
+		{"create with an invalid TTL", jute.OpCreateTTL, &jute.CreateTTLTxn{Path: "/plain", TTL: -5}, jute.OK},
 	} {
 		if r := apply(tree.Zxid()+1, c.op, c.body); r.Code != c.want {
 			t.Errorf("%s: %v", c.name, r.Code)
@@ -173,7 +172,7 @@ func TestReplayOverFuzzy(t *testing.T) {
 	if n, _ := v.Lookup("/plain"); n.n.owner != 0 || n.NumChildren() != 0 || n.DataLen() != 0 {
 		t.Errorf("/plain: %+v", n.Stat())
 	}
-	// A folder that the snapshot shows with what was created later goes with all of it.
+	// If the snapshot already has children that were created later, deleting the parent removes them too.
 	apply(20, jute.OpCreate, &jute.CreateTxn{Path: "/p/a", ParentCVersion: 1, Ephemeral: true})
 	apply(21, jute.OpCreate, &jute.CreateTxn{Path: "/p/b", Data: []byte("x"), ParentCVersion: 2})
 	before := tree.View()
@@ -187,15 +186,15 @@ func TestReplayOverFuzzy(t *testing.T) {
 		Header: jute.TxnHeader{Zxid: 12, Type: jute.OpCreateTTL, Time: 12},
 		Body:   &jute.CreateTTLTxn{Path: "/plain", ParentCVersion: 1},
 	})
-	again.edit("", func(n *node) { n.pzxid = v.root.pzxid })
+	again.updatePath("", func(n *node) { n.pzxid = v.root.pzxid })
 	if again.Digest() != tree.Digest() {
-		t.Errorf("digest %x, of the same tree %x:\n%s\n%s", tree.Digest(), again.Digest(), dump(v), dump(again.View()))
+		t.Errorf("digest %x, but %x for an equal tree:\n%s\n%s", tree.Digest(), again.Digest(), dump(v), dump(again.View()))
 	}
 }
 
-// TestLongNamesGo: a name of a megabyte that was deleted is nowhere in memory any more, though its parents were
-// changed by its path.
-func TestLongNamesGo(t *testing.T) {
+// A very long name does not stay in memory after its znode is deleted, although its path was used to change
+// the parent.
+func TestDeletedLongNamesAreFreed(t *testing.T) {
 	const parents, long = 64, 1 << 18
 	tree := New(Config{})
 	zxid := Zxid(0)
@@ -204,7 +203,7 @@ func TestLongNamesGo(t *testing.T) {
 		if r := tree.Apply(&jute.Txn{Header: jute.TxnHeader{Zxid: zxid, Type: op}, Body: body}); r.Code != jute.OK {
 			t.Fatalf("%v: %v", op, r.Code)
 		}
-		tree.View() // what is shared is copied by the next change
+		tree.View() // This makes the next change copy the nodes on its path.
 	}
 	heap := func() uint64 {
 		var m runtime.MemStats
@@ -221,7 +220,7 @@ func TestLongNamesGo(t *testing.T) {
 		apply(jute.OpDelete, &jute.DeleteTxn{Path: child})
 	}
 	if after := heap(); after > before+8*long {
-		t.Errorf("%d bytes stay for %d nodes without data", after-before, parents)
+		t.Errorf("%d bytes stay in memory for %d nodes without data", after-before, parents)
 	}
 	runtime.KeepAlive(tree)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestClose_KeepsNothing: the end of a session with very many ephemerals leaves no memory behind.
-func TestClose_KeepsNothing(t *testing.T) {
+// Closing a session with very many ephemerals leaves no memory behind.
+func TestCloseSession_FreesMemory(t *testing.T) {
 	heap := func() int64 {
 		runtime.GC()
 		var m runtime.MemStats

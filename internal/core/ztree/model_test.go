@@ -13,27 +13,27 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// twin is the tree as one would write it first: a map from paths to nodes, changed at once by each request,
-// in order.
-type twin map[string]*twinNode
+// model is a naive implementation of the tree: a map from paths to znodes, which each request changes
+// immediately.
+type model map[string]*modelNode
 
-type twinNode struct {
-	data                 string
-	version, made, below int32 // made counts children ever made
-	owner                int64
-	czxid, mzxid, pzxid  Zxid
+type modelNode struct {
+	data                           string
+	version, cversion, numChildren int32 // cversion counts the children ever created.
+	owner                          int64
+	czxid, mzxid, pzxid            Zxid
 }
 
-func newTwin() twin {
-	m := twin{}
+func newModel() model {
+	m := model{}
 	for _, p := range []string{"", systemPath, quotaPath, configPath} {
-		m[p] = &twinNode{below: map[string]int32{"": 1, systemPath: 2}[p]}
+		m[p] = &modelNode{numChildren: map[string]int32{"": 1, systemPath: 2}[p]}
 	}
 	return m
 }
 
-func (m twin) clone() twin {
-	out := twin{}
+func (m model) clone() model {
+	out := model{}
 	for p, n := range m {
 		c := *n
 		out[p] = &c
@@ -41,8 +41,8 @@ func (m twin) clone() twin {
 	return out
 }
 
-// do is one operation of a session; the final path for a create.
-func (m twin) do(op jute.OpCode, body jute.Record, id SessionID, z Zxid) (string, jute.Code) {
+// do executes one operation of a session. For a create it returns the final path.
+func (m model) do(op jute.OpCode, body jute.Record, id SessionID, z Zxid) (string, jute.Code) {
 	switch b := body.(type) {
 	case *jute.CreateRequest:
 		return m.create(op, b, id, z)
@@ -52,7 +52,7 @@ func (m twin) do(op jute.OpCode, body jute.Record, id SessionID, z Zxid) (string
 			if n == nil {
 				return "", jute.NoNode
 			}
-			return "", matches(n.version, b.Version)
+			return "", checkModelVersion(n.version, b.Version)
 		}
 		return "", m.delete(b, z)
 	case *jute.SetDataRequest:
@@ -60,7 +60,7 @@ func (m twin) do(op jute.OpCode, body jute.Record, id SessionID, z Zxid) (string
 		if n == nil {
 			return "", jute.NoNode
 		}
-		if code := matches(n.version, b.Version); code != jute.OK {
+		if code := checkModelVersion(n.version, b.Version); code != jute.OK {
 			return "", code
 		}
 		n.data, n.version, n.mzxid = string(b.Data), n.version+1, z
@@ -69,22 +69,22 @@ func (m twin) do(op jute.OpCode, body jute.Record, id SessionID, z Zxid) (string
 	panic("no such operation")
 }
 
-func matches(have, want int32) jute.Code {
+func checkModelVersion(have, want int32) jute.Code {
 	if want != -1 && want != have {
 		return jute.BadVersion
 	}
 	return jute.OK
 }
 
-func (m twin) create(op jute.OpCode, b *jute.CreateRequest, id SessionID, z Zxid) (string, jute.Code) {
-	parent, _ := split(b.Path)
+func (m model) create(op jute.OpCode, b *jute.CreateRequest, id SessionID, z Zxid) (string, jute.Code) {
+	parent, _ := splitPath(b.Path)
 	p := m[parent]
 	if p == nil {
 		return "", jute.NoNode
 	}
 	path, owner := b.Path, int64(0)
 	if b.Flags&2 != 0 {
-		path += fmt.Sprintf("%010d", p.made)
+		path += fmt.Sprintf("%010d", p.cversion)
 	}
 	if b.Flags&1 != 0 {
 		owner = int64(id)
@@ -98,30 +98,30 @@ func (m twin) create(op jute.OpCode, b *jute.CreateRequest, id SessionID, z Zxid
 	if p.owner != 0 && p.owner != containerOwner {
 		return "", jute.NoChildrenForEphemerals
 	}
-	p.made, p.below, p.pzxid = p.made+1, p.below+1, z
-	m[path] = &twinNode{data: string(b.Data), owner: owner, czxid: z, mzxid: z, pzxid: z}
+	p.cversion, p.numChildren, p.pzxid = p.cversion+1, p.numChildren+1, z
+	m[path] = &modelNode{data: string(b.Data), owner: owner, czxid: z, mzxid: z, pzxid: z}
 	return path, jute.OK
 }
 
-func (m twin) delete(b *jute.PathVersion, z Zxid) jute.Code {
-	parent, _ := split(b.Path)
+func (m model) delete(b *jute.PathVersion, z Zxid) jute.Code {
+	parent, _ := splitPath(b.Path)
 	n := m[b.Path]
 	if n == nil {
 		return jute.NoNode
 	}
-	if code := matches(n.version, b.Version); code != jute.OK {
+	if code := checkModelVersion(n.version, b.Version); code != jute.OK {
 		return code
 	}
-	if n.below > 0 {
+	if n.numChildren > 0 {
 		return jute.NotEmpty
 	}
 	delete(m, b.Path)
-	m[parent].below--
+	m[parent].numChildren--
 	m[parent].pzxid = z
 	return jute.OK
 }
 
-func (m twin) close(id SessionID, z Zxid) {
+func (m model) close(id SessionID, z Zxid) {
 	for _, path := range slices.Sorted(maps.Keys(m)) {
 		if m[path].owner == int64(id) {
 			m.delete(&jute.PathVersion{Path: path, Version: -1}, z)
@@ -129,47 +129,47 @@ func (m twin) close(id SessionID, z Zxid) {
 	}
 }
 
-func (m twin) String() string {
+func (m model) String() string {
 	var b strings.Builder
 	for _, path := range slices.Sorted(maps.Keys(m)) {
 		n := m[path]
-		fmt.Fprintf(&b, "%s %q v%d made %d below %d owner %#x c%d m%d p%d\n", path, n.data, n.version, n.made, n.below,
+		fmt.Fprintf(&b, "%s %q v%d cversion %d children %d owner %#x c%d m%d p%d\n", path, n.data, n.version, n.cversion, n.numChildren,
 			n.owner, n.czxid, n.mzxid, n.pzxid)
 	}
 	return b.String()
 }
 
-// dump is a view in the twin's words.
+// dump formats a view as model.String does.
 func dump(v *View) string {
-	m := twin{}
+	m := model{}
 	for path, d := range v.Nodes() {
 		n, _ := v.Lookup(path)
-		m[path] = &twinNode{
-			data: string(d.Data), version: d.Stat.Version, made: d.Stat.Cversion, below: int32(n.NumChildren()),
+		m[path] = &modelNode{
+			data: string(d.Data), version: d.Stat.Version, cversion: d.Stat.Cversion, numChildren: int32(n.NumChildren()),
 			owner: d.Stat.EphemeralOwner, czxid: d.Stat.Czxid, mzxid: d.Stat.Mzxid, pzxid: d.Stat.Pzxid,
 		}
 	}
 	return m.String()
 }
 
-// machine is the tree and its twin under the same requests. Several are planned before any is applied.
-type machine struct {
-	tree    *Tree
-	plan    *Planner
-	live    *Sessions
-	twin    twin
-	zxid    Zxid
-	pending []*jute.Txn
-	want    []string // what each of pending should say
-	history []*jute.Txn
-	views   map[*View]string
+// harness sends the same requests to a tree and to the model. It plans several before it applies any.
+type harness struct {
+	tree     *Tree
+	planner  *Planner
+	sessions *Sessions
+	model    model
+	zxid     Zxid
+	pending  []*jute.Txn
+	want     []string // The expected code and path of each pending transaction.
+	history  []*jute.Txn
+	views    map[*View]string
 }
 
-func newMachine() *machine {
-	m := &machine{
-		tree: New(Config{Digest: true}), live: NewSessions(1, 0, 10), twin: newTwin(), views: map[*View]string{},
+func newHarness() *harness {
+	m := &harness{
+		tree: New(Config{Digest: true}), sessions: NewSessions(1, 0, 10), model: newModel(), views: map[*View]string{},
 	}
-	m.plan = NewPlanner(m.tree.View(), m.live)
+	m.planner = NewPlanner(m.tree.View(), m.sessions)
 	for id := range SessionID(2) {
 		m.prep(id+1, jute.OpCreateSession, &jute.CreateSessionTxn{Timeout: 100}, "OK ")
 	}
@@ -177,20 +177,20 @@ func newMachine() *machine {
 	return m
 }
 
-func (m *machine) prep(id SessionID, op jute.OpCode, body jute.Record, want string) {
+func (m *harness) prep(id SessionID, op jute.OpCode, body jute.Record, want string) {
 	m.zxid++
-	txn := m.plan.Prep(&Request{Session: id, Op: op, Body: body, Owner: 1}, m.zxid, int64(m.zxid))
+	txn := m.planner.Prep(&Request{Session: id, Op: op, Body: body, Owner: 1}, m.zxid, int64(m.zxid))
 	m.pending, m.want = append(m.pending, txn), append(m.want, want)
 }
 
-func (m *machine) applyAll() (mismatch string) {
+func (m *harness) applyAll() (mismatch string) {
 	for i, txn := range m.pending {
 		r := m.tree.Apply(txn)
-		if txn.Header.Zxid%3 == 0 { // else it plans on what an older view has
-			m.plan.Rebase(m.tree.View())
+		if txn.Header.Zxid%3 == 0 { // In between, the planner works from an older view.
+			m.planner.Rebase(m.tree.View())
 		}
 		if got := r.Code.String() + " " + r.Path; got != m.want[i] {
-			return fmt.Sprintf("%v: %s, the twin %s", txn.Header.Zxid, got, m.want[i])
+			return fmt.Sprintf("%v: got %s, the model has %s", txn.Header.Zxid, got, m.want[i])
 		}
 		if txn.Digest != nil && txn.Digest.Tree != m.tree.Digest() {
 			return fmt.Sprintf("%v: planned digest %#x, applied %#x", txn.Header.Zxid, txn.Digest.Tree, m.tree.Digest())
@@ -219,21 +219,21 @@ func genOp(t *rapid.T) (jute.OpCode, jute.Record) {
 	return jute.OpCheck, &jute.PathVersion{Path: path, Version: version}
 }
 
-func (m *machine) one(t *rapid.T) {
+func (m *harness) singleOp(t *rapid.T) {
 	op, body := genOp(t)
 	if op == jute.OpCheck {
 		m.multi(t)
 		return
 	}
 	id := SessionID(rapid.IntRange(1, 2).Draw(t, "session"))
-	path, code := m.twin.do(op, body, id, m.zxid+1)
+	path, code := m.model.do(op, body, id, m.zxid+1)
 	m.prep(id, op, body, code.String()+" "+path)
 }
 
-func (m *machine) multi(t *rapid.T) {
+func (m *harness) multi(t *rapid.T) {
 	id := SessionID(rapid.IntRange(1, 2).Draw(t, "session"))
 	r := &jute.MultiRequest{}
-	after := m.twin.clone()
+	after := m.model.clone()
 	failed := false
 	for range rapid.IntRange(0, 4).Draw(t, "ops") {
 		op, body := genOp(t)
@@ -244,28 +244,28 @@ func (m *machine) multi(t *rapid.T) {
 		}
 	}
 	if !failed {
-		m.twin = after
+		m.model = after
 	}
 	m.prep(id, jute.OpMulti, r, "OK ")
 }
 
-func (m *machine) closeSession(t *rapid.T) {
+func (m *harness) closeSession(t *rapid.T) {
 	id := SessionID(rapid.IntRange(1, 2).Draw(t, "session"))
-	m.twin.close(id, m.zxid+1)
+	m.model.close(id, m.zxid+1)
 	m.prep(id, jute.OpCloseSession, nil, "OK ")
 	m.applyAll()
-	m.live.Remove(id)
+	m.sessions.Remove(id)
 	m.prep(id, jute.OpCreateSession, &jute.CreateSessionTxn{Timeout: 100}, "OK ")
 }
 
-// TestModel: the tree is its twin, whatever is planned ahead; views stay as they were; a snapshot and the
-// log after it, also one that begins before it, make the same tree.
+// The tree matches the model, however many requests are planned ahead, and views never change. A snapshot and
+// the log after it give the same tree, even if the replay starts before the snapshot.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := newMachine()
+		m := newHarness()
 		t.Repeat(map[string]func(*rapid.T){
-			"one":   m.one,
-			"two":   m.one,
+			"one":   m.singleOp,
+			"two":   m.singleOp,
 			"multi": m.multi,
 			"close": func(t *rapid.T) {
 				if s := m.applyAll(); s != "" {
@@ -278,8 +278,8 @@ func TestModel(t *testing.T) {
 					t.Fatal(s)
 				}
 				v := m.tree.View()
-				if diff := cmp.Diff(m.twin.String(), dump(v)); diff != "" {
-					t.Fatalf("the tree is not its twin (-twin +tree):\n%s", diff)
+				if diff := cmp.Diff(m.model.String(), dump(v)); diff != "" {
+					t.Fatalf("the tree differs from the model (-model +tree):\n%s", diff)
 				}
 				m.views[v] = dump(v)
 			},
@@ -287,11 +287,11 @@ func TestModel(t *testing.T) {
 		if s := m.applyAll(); s != "" {
 			t.Fatal(s)
 		}
-		m.finish(t)
+		m.checkViewsAndSnapshots(t)
 	})
 }
 
-func (m *machine) finish(t *rapid.T) {
+func (m *harness) checkViewsAndSnapshots(t *rapid.T) {
 	end := m.tree.View()
 	for v, was := range m.views {
 		if diff := cmp.Diff(was, dump(v)); diff != "" {
@@ -299,22 +299,22 @@ func (m *machine) finish(t *rapid.T) {
 		}
 		from := rapid.IntRange(0, len(m.history)).Draw(t, "from")
 		for _, first := range []int{int(v.Zxid()), min(from, int(v.Zxid()))} {
-			back := reload(t, v)
+			reloaded := reload(t, v)
 			for _, txn := range m.history[first:] {
-				back.Apply(txn)
+				reloaded.Apply(txn)
 			}
-			if diff := cmp.Diff(dump(end), dump(back.View())); diff != "" {
+			if diff := cmp.Diff(dump(end), dump(reloaded.View())); diff != "" {
 				t.Fatalf("snapshot at %v, log from %d:\n%s", v.Zxid(), first, diff)
 			}
-			if back.Digest() != end.Digest() || back.View().NodeCount() != end.NodeCount() ||
-				back.View().DataSize() != end.DataSize() || back.View().EphemeralCount() != end.EphemeralCount() {
-				t.Fatalf("snapshot at %v, log from %d: other totals", v.Zxid(), first)
+			if reloaded.Digest() != end.Digest() || reloaded.View().NodeCount() != end.NodeCount() ||
+				reloaded.View().DataSize() != end.DataSize() || reloaded.View().EphemeralCount() != end.EphemeralCount() {
+				t.Fatalf("snapshot at %v, log from %d: the totals differ", v.Zxid(), first)
 			}
 		}
 	}
 }
 
-// reload makes a tree of a view as a snapshot would.
+// reload builds a tree from a view, as saving and loading a snapshot would.
 func reload(t *rapid.T, v *View) *Tree {
 	l := NewLoader(*v.cfg)
 	for id, timeout := range v.Sessions() {

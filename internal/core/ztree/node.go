@@ -9,86 +9,87 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// node is one znode. It fits a size class of 96 bytes, and there may be millions: think before adding a
-// field.
+// node is one znode. There may be millions, and it just fits the allocator's size class of 96 bytes, so
+// another field is expensive.
 //
-// A node may be changed while its mark is the tree's present epoch: nobody else has seen it then. Any other
-// belongs to some view, and is copied first.
+// Nodes are copied on write. A node of the tree's current generation is in no View, and may be changed in
+// place. A node of an older generation may be in a View, and must be copied first.
 type node struct {
 	czxid, mzxid, pzxid         Zxid
 	ctime, mtime                int64
-	owner                       int64 // a session, or a kind: see owner.go
-	version, cversion, aversion int32 // cversion is the raw one: children ever made
-	mark                        uint32
+	owner                       int64 // A session id, or the type of a special znode: see owner.go.
+	version, cversion, aversion int32 // cversion counts the children ever created, as on disk.
+	genBits                     uint32
 	acl                         *aclEntry
-	data                        text
-	kids                        *kids // nil: none ever
+	data                        nodeData
+	children                    *childMap // It is nil until the first child is created.
 }
 
-// The lowest bit of a mark says that the data is null, the others are the epoch the node was made or copied
-// in.
-const nullData = 1
+// nullDataBit is the lowest bit of node.genBits, and is set if the data is null. The other bits hold the
+// generation in which the node was created or copied.
+const nullDataBit = 1
 
-// text is a string with a checksum, in the space of a string.
-type text struct {
-	at   *byte
-	size uint32
-	sum  uint32 // of the node's path and data; 0: not known
+// nodeData holds a znode's data and a checksum in the 16 bytes that a string would take.
+type nodeData struct {
+	start *byte
+	size  uint32
+	crc   uint32 // The CRC-32 of the znode's path and data, or 0 if it has not been computed.
 }
 
-func newText(s string) text { return text{at: jute.Start(s), size: uint32(len(s))} }
+func newNodeData(s string) nodeData { return nodeData{start: jute.Start(s), size: uint32(len(s))} }
 
-func (t *text) String() string { return jute.TextAt(t.at, t.size) }
+func (t *nodeData) String() string { return jute.TextAt(t.start, t.size) }
 
 func (n *node) setData(data []byte) {
 	n.borrowData(data)
-	n.data = newText(string(data))
+	n.data = newNodeData(string(data))
 }
 
-// borrowData is setData without a copy, for a node that goes before data may change.
+// borrowData is setData without the copy. The node must be discarded before data changes.
 func (n *node) borrowData(data []byte) {
-	n.mark &^= nullData
+	n.genBits &^= nullDataBit
 	if data == nil {
-		n.mark |= nullData
+		n.genBits |= nullDataBit
 	}
-	n.data = newText(jute.AsText(data))
+	n.data = newNodeData(jute.AsText(data))
 }
 
-// bytes is a copy of the data, nil for null.
-func (n *node) bytes() []byte {
-	if n.mark&nullData != 0 {
+// copyData returns a copy of the data, or nil if it is null.
+func (n *node) copyData() []byte {
+	if n.genBits&nullDataBit != 0 {
 		return nil
 	}
 	return []byte(n.data.String())
 }
 
-func (n *node) numKids() int {
-	if n.kids == nil {
+func (n *node) numChildren() int {
+	if n.children == nil {
 		return 0
 	}
-	return n.kids.m.Len()
+	return n.children.m.Len()
 }
 
 func (n *node) child(name string) *node {
-	if n.kids == nil {
+	if n.children == nil {
 		return nil
 	}
-	c, _ := n.kids.m.Get(name)
+	c, _ := n.children.m.Get(name)
 	return c
 }
 
-// kids are a node's children by name, with the same rule of epochs. They are few to most parents and a
-// million to some.
-type kids struct {
-	epoch uint32
-	m     *btree.Map[string, *node]
+// childMap holds a znode's children by name. Like a node, it is copied on write by generation. Most parents
+// have few children, but some have a million.
+type childMap struct {
+	generation uint32
+	m          *btree.Map[string, *node]
 }
 
-// kidsDegree makes leaves of at most 31 entries, 744 bytes: what one write to a large folder has to copy a
-// few times.
-const kidsDegree = 16
+// childMapDegree gives the B-tree leaves of at most 31 entries, or 744 bytes. A write below a parent with
+// many children copies a few such blocks.
+const childMapDegree = 16
 
-// lookup finds a node by its path. "" is the root too. No path is checked: an odd one just misses.
+// lookup returns the znode at path, or nil. Both "" and "/" name the root. The path is not validated: an
+// invalid one is simply not found.
 func lookup(root *node, path string) *node {
 	if path == "" || path == "/" {
 		return root
@@ -106,29 +107,31 @@ func lookup(root *node, path string) *node {
 	}
 }
 
-// parentAt is lookup for a parent that split gave. "//x" isn't the x below the root.
-func parentAt(root *node, parent string) *node {
+// lookupParent is lookup for a parent path from splitPath. It rejects "/", so that "//x" does not name "/x".
+func lookupParent(root *node, parent string) *node {
 	if parent == "/" {
 		return nil
 	}
 	return lookup(root, parent)
 }
 
-// split gives parent ("" is the root) and name. The path has a slash.
-func split(path string) (parent, name string) {
+// splitPath returns the parent's path, which is "" for the root, and the last name. path must contain a
+// slash.
+func splitPath(path string) (parent, name string) {
 	i := strings.LastIndexByte(path, '/')
-	if parent, name = path[:i], path[i+1:]; len(name) > keySlack {
+	if parent, name = path[:i], path[i+1:]; len(name) > maxPinnedBytes {
 		parent = cloneString(parent)
 	}
 	return parent, name
 }
 
-// keySlack is how much longer a path may be than a name in it that becomes a key and keeps all of the path in
-// memory. Else a child with a name of a megabyte, long deleted, could stay with each of its parents.
-const keySlack = 64
+// maxPinnedBytes limits wasted memory. A name that is a substring of a path and becomes a map key keeps the
+// whole path in memory, so it is cloned if the path is longer by more than this. Otherwise a deleted child
+// with a name of a megabyte could stay in memory for each of its ancestors.
+const maxPinnedBytes = 64
 
-// rootless is the key of the root wherever paths are keys.
-func rootless(path string) string {
+// pathKey returns path in the form that maps and the digest use, in which the root is "".
+func pathKey(path string) string {
 	if path == "/" {
 		return ""
 	}
@@ -136,11 +139,11 @@ func rootless(path string) string {
 }
 
 func (n *node) stat() jute.Stat {
-	kids := int32(n.numKids())
+	numChildren := int32(n.numChildren())
 	s := jute.Stat{
 		Czxid: n.czxid, Mzxid: n.mzxid, Ctime: n.ctime, Mtime: n.mtime,
-		Version: n.version, Cversion: 2*n.cversion - kids, Aversion: n.aversion,
-		DataLength: int32(n.data.size), NumChildren: kids, Pzxid: n.pzxid,
+		Version: n.version, Cversion: 2*n.cversion - numChildren, Aversion: n.aversion,
+		DataLength: int32(n.data.size), NumChildren: numChildren, Pzxid: n.pzxid,
 	}
 	return s
 }
@@ -153,72 +156,72 @@ func (n *node) persisted() jute.StatPersisted {
 	}
 }
 
-// walk gives the node and all below it, parents first. The path handed out is the buffer's content at that
-// moment.
+// walk visits n and all its descendants, parents first, until visit returns false. The path passed to visit
+// is valid only during that call.
 func (n *node) walk(path []byte, visit func(path []byte, n *node) bool) bool {
 	if !visit(path, n) {
 		return false
 	}
-	if n.kids == nil {
+	if n.children == nil {
 		return true
 	}
 	ok := true
-	n.kids.m.Scan(func(name string, c *node) bool {
+	n.children.m.Scan(func(name string, c *node) bool {
 		ok = c.walk(append(append(path, '/'), name...), visit)
 		return ok
 	})
 	return ok
 }
 
-// Node is one znode of a view. The zero Node is none.
+// Node is one znode of a View. The zero Node refers to no znode.
 type Node struct {
 	n     *node
-	kinds *kinds
+	types *ephemeralTypes
 }
 
-// Stat is what clients see.
+// Stat returns the stat as clients see it.
 func (n Node) Stat() jute.Stat {
 	s := n.n.stat()
-	s.EphemeralOwner = n.kinds.session(n.n.owner)
+	s.EphemeralOwner = n.types.sessionOf(n.n.owner)
 	return s
 }
 
-// Data is a copy, nil for null.
-func (n Node) Data() []byte { return n.n.bytes() }
+// Data returns a copy of the data, or nil if it is null.
+func (n Node) Data() []byte { return n.n.copyData() }
 
-// DataLen is the length of the data.
+// DataLen returns the length of the data.
 func (n Node) DataLen() int { return int(n.n.data.size) }
 
-// ACL must not be changed.
+// ACL returns the znode's ACL, which the caller must not change.
 func (n Node) ACL() []jute.ACL { return n.n.acl.list }
 
-// NumChildren counts children.
-func (n Node) NumChildren() int { return n.n.numKids() }
+// NumChildren returns the number of children.
+func (n Node) NumChildren() int { return n.n.numChildren() }
 
-// Children are the names, sorted.
+// Children yields the names of the children in sorted order.
 func (n Node) Children() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		if n.n.kids != nil {
-			n.n.kids.m.Scan(func(name string, _ *node) bool { return yield(name) })
+		if n.n.children != nil {
+			n.n.children.m.Scan(func(name string, _ *node) bool { return yield(name) })
 		}
 	}
 }
 
-// AppendData adds the data as a buffer.
+// AppendData appends the data as a jute buffer.
 func (n Node) AppendData(dst []byte) []byte {
-	if n.n.mark&nullData != 0 {
+	if n.n.genBits&nullDataBit != 0 {
 		return jute.AppendNull(dst)
 	}
 	return jute.AppendString(dst, n.n.data.String())
 }
 
-// AppendStat adds the stat.
+// AppendStat appends the stat in its jute encoding.
 func (n Node) AppendStat(dst []byte) []byte {
 	s := n.Stat()
 	return s.Append(dst)
 }
 
-// ChildrenSize is the number of bytes that AppendChildren adds.
+// ChildrenSize returns the number of bytes that AppendChildren appends.
 func (n Node) ChildrenSize() int {
 	size := 4
 	for name := range n.Children() {
@@ -227,11 +230,11 @@ func (n Node) ChildrenSize() int {
 	return size
 }
 
-// AppendChildren adds the names as a vector.
+// AppendChildren appends the names of the children as a jute vector.
 func (n Node) AppendChildren(dst []byte) []byte {
-	dst = jute.AppendInt(dst, int32(n.n.numKids()))
-	if n.n.kids != nil {
-		n.n.kids.m.Scan(func(name string, _ *node) bool {
+	dst = jute.AppendInt(dst, int32(n.n.numChildren()))
+	if n.n.children != nil {
+		n.n.children.m.Scan(func(name string, _ *node) bool {
 			dst = jute.AppendString(dst, name)
 			return true
 		})
@@ -239,7 +242,7 @@ func (n Node) AppendChildren(dst []byte) []byte {
 	return dst
 }
 
-func newKids() *btree.Map[string, *node] { return btree.NewMap[string, *node](kidsDegree) }
+func newChildTree() *btree.Map[string, *node] { return btree.NewMap[string, *node](childMapDegree) }
 
-// cloneString frees a name from the longer text it was cut from, which nothing else may need.
+// cloneString copies a name, so that it does not keep the longer string that it was cut from in memory.
 func cloneString(s string) string { return strings.Clone(s) }

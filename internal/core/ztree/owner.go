@@ -2,26 +2,29 @@ package ztree
 
 import "math"
 
-// What a node is stands in the number of its owner, in memory as on disk: 0 is persistent, containerOwner a
-// container, a number that begins with ff (when extended types are on) a node with a time to live, any other
-// a session's.
+// A znode's type is encoded in its ephemeralOwner, in memory as on disk:
+//
+//   - 0 is a persistent znode.
+//   - containerOwner is a container.
+//   - If extended types are enabled, a value whose top byte is 0xff is a TTL znode.
+//   - Any other value is the id of the session that owns an ephemeral znode.
 const (
-	containerOwner int64 = math.MinInt64
-	ttlOwner       int64 = -1 << 56     // ff00000000000000
-	maxTTL         int64 = 1<<40 - 1    // what stands in an owner of that form
-	max353TTL      int64 = 1<<60 - 1    // and in one of the form of 3.5.3
-	reserved             = 0xffff << 40 // bits that are 0 in the first form
+	containerOwner  int64 = math.MinInt64
+	ttlOwner        int64 = -1 << 56     // 0xff00000000000000
+	maxTTL          int64 = 1<<40 - 1    // The low 40 bits hold the TTL.
+	max353TTL       int64 = 1<<60 - 1    // ZooKeeper 3.5.3 used the low 60 bits.
+	ttlReservedBits       = 0xffff << 40 // These bits are 0 in the current encoding of a TTL.
 )
 
-// kinds reads owners, as the configuration says.
-type kinds struct{ extended, emulate353 bool }
+// ephemeralTypes decodes an ephemeralOwner according to the configuration.
+type ephemeralTypes struct{ extended, emulate353 bool }
 
-// ttl is the time to live of a TTL node, in ms.
-func (k *kinds) ttl(owner int64) (int64, bool) {
+// ttl returns the time to live in ms, and whether owner marks a TTL znode.
+func (k *ephemeralTypes) ttl(owner int64) (int64, bool) {
 	switch {
 	case !k.extended || owner >= 0 || owner == containerOwner:
 		return 0, false
-	case owner >= ttlOwner && owner&reserved == 0:
+	case owner >= ttlOwner && owner&ttlReservedBits == 0:
 		return owner & maxTTL, true
 	case k.emulate353:
 		return owner & max353TTL, true
@@ -29,8 +32,8 @@ func (k *kinds) ttl(owner int64) (int64, bool) {
 	return 0, false
 }
 
-// session is the session that owns an ephemeral, 0 for any other kind.
-func (k *kinds) session(owner int64) SessionID {
+// sessionOf returns the session that owns an ephemeral znode, or 0 for any other type.
+func (k *ephemeralTypes) sessionOf(owner int64) SessionID {
 	if owner == 0 || owner == containerOwner {
 		return 0
 	}
@@ -40,8 +43,10 @@ func (k *kinds) session(owner int64) SessionID {
 	return SessionID(owner)
 }
 
-// reapable says whether the node may go by itself: a container or one with a time to live.
-func (k *kinds) reapable(owner int64) bool { return owner != 0 && k.session(owner) == 0 }
+// isContainerOrTTL reports whether owner marks a znode that the server deletes when it expires.
+func (k *ephemeralTypes) isContainerOrTTL(owner int64) bool {
+	return owner != 0 && k.sessionOf(owner) == 0
+}
 
-// validTTL says whether a node may have that time to live.
+// validTTL reports whether ttl is positive and can be encoded.
 func validTTL(ttl int64) bool { return ttl > 0 && ttl <= maxTTL }

@@ -2,9 +2,10 @@ package ztree
 
 import "strings"
 
-// CheckPath is Apache's rule for legal paths: from a slash, without a trailing one, without empty, "." or
-// ".." components, without control characters, surrogates, private use and specials. As the rule is about
-// 16-bit units, every character beyond them is illegal.
+// CheckPath reports whether path is valid by Apache ZooKeeper's rules. A path starts with a slash and, except
+// for the root, does not end with one. It has no empty, "." or ".." component, and no control character,
+// surrogate, private-use character or Unicode special. Because the rules apply to UTF-16 units, every
+// character above U+FFFF is invalid too.
 func CheckPath(path string) bool {
 	if path == "/" {
 		return true
@@ -19,19 +20,19 @@ func CheckPath(path string) bool {
 		}
 	}
 	for _, c := range path {
-		if badInPath(c) {
+		if invalidInPath(c) {
 			return false
 		}
 	}
 	return true
 }
 
-func badInPath(c rune) bool {
+func invalidInPath(c rune) bool {
 	return c < 0x20 || c >= 0x7f && c <= 0x9f || c >= 0xd800 && c <= 0xf8ff || c >= 0xfff0
 }
 
-// hasParent says whether a request's path can be taken apart: all that is asked before the parent is looked
-// for.
-func hasParent(path string) bool {
+// canSplitPath reports whether path has a slash and no NUL. That is the only check before a request's parent
+// is looked up.
+func canSplitPath(path string) bool {
 	return strings.IndexByte(path, '/') >= 0 && strings.IndexByte(path, 0) < 0
 }

@@ -6,191 +6,200 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Planner makes transactions of requests, against a View overlaid with what was planned and isn't in it yet.
-// It never looks at the tree itself, which others may change meanwhile.
+// Planner turns requests into transactions. It checks them against a View and the outstanding changes, which
+// are planned but not in that View yet. It never reads the Tree, which another goroutine may be changing.
 type Planner struct {
-	v *View
-	s *Sessions
+	view     *View
+	sessions *Sessions
 
-	newest map[string]*record // by path ("" is the root): what the path will be
-	queue  []*record          // all that the View hasn't, in order
-	spare  []*record          // to be used again
-	digest uint64             // of the tree when all of queue is applied
-	sums   summer
-	breach *Breach // of the last request
-	kept   Kept
+	byPath      map[string]*changeRecord // The newest outstanding change of each path, by pathKey.
+	outstanding []*changeRecord          // All outstanding changes, in zxid order.
+	free        []*changeRecord          // Records that can be reused.
+	digest      uint64                   // The tree's digest after all outstanding changes.
+	digests     digestCalculator
+	breach      *Breach // The limit that the latest request exceeded, if any.
+	hint        Kept
 
 	ephemerals plannedEphemerals
 }
 
-// record is what one operation will make of a path. kids is how many children it will have.
-type record struct {
-	zxid  Zxid
-	path  string
-	n     *node // what node holds; nil: deleted
-	kids  int
-	older *record // that it stands in front of, if the View hasn't that either
-	node  node
+// changeRecord is an outstanding change: the state of one path after a planned operation.
+type changeRecord struct {
+	zxid        Zxid
+	path        string
+	n           *node // It points to storage, or is nil if the znode is deleted.
+	numChildren int
+	previous    *changeRecord // The outstanding change of this path that came before, for a rollback.
+	storage     node
 }
 
-// maxSpare is how many records are kept to be used again: as many as are often planned at once.
-const maxSpare = 1024
+// maxFreeRecords bounds the records that are kept for reuse. It covers the number that is usually
+// outstanding.
+const maxFreeRecords = 1024
 
-// NewPlanner plans for the tree that v is of; s may be changed by the driver too.
+// NewPlanner returns a Planner that starts from v. It shares the session table s with the driver.
 func NewPlanner(v *View, s *Sessions) *Planner {
-	return &Planner{v: v, s: s, newest: map[string]*record{}, digest: v.digest, sums: summer{on: v.cfg.Digest}}
+	return &Planner{
+		view: v, sessions: s, byPath: map[string]*changeRecord{}, digest: v.digest,
+		digests: digestCalculator{enabled: v.cfg.Digest},
+	}
 }
 
-// Pending is how many changes are planned that the View hasn't.
-func (p *Planner) Pending() int { return len(p.queue) }
+// Pending returns the number of outstanding changes.
+func (p *Planner) Pending() int { return len(p.outstanding) }
 
-// Prep makes the transaction of a request, an error's too: it uses the zxid in any case. Data in it aliases
-// the request's, which must stay as it is: the tree may keep it. now is the wall clock in ms, monotonic where
-// it can be.
+// Prep returns the transaction for a request. A request that fails gets an error transaction, so zxid is
+// always used. The transaction's data aliases the request's, and the tree may keep it, so the caller must
+// never change it. now is the wall clock in ms, and should not run backwards.
 func (p *Planner) Prep(r *Request, zxid Zxid, now int64) *jute.Txn {
-	if len(p.queue) == 0 {
-		p.digest = p.v.digest // whatever changed the tree without a transaction is in there too
+	if len(p.outstanding) == 0 {
+		p.digest = p.view.digest // This picks up changes that were made without a transaction.
 	}
-	p.breach, p.kept = nil, Kept{}
-	var m *made
-	pl := plan{p: p, r: r, zxid: zxid, now: now}
+	p.breach, p.hint = nil, Kept{}
+	var alloc *txnAlloc
+	pl := requestPlan{planner: p, req: r, zxid: zxid, now: now}
 	if r.Op == jute.OpSetData {
-		more := &madeSet{}
-		m, pl.set = &more.made, &more.set
+		withBody := &setDataAlloc{}
+		alloc, pl.setDataBody = &withBody.txnAlloc, &withBody.body
 	} else {
-		m = &made{}
+		alloc = &txnAlloc{}
 	}
-	txn := &m.txn
+	txn := &alloc.txn
 	txn.Header = jute.TxnHeader{ClientID: r.Session, Cxid: r.Cxid, Zxid: zxid, Time: now, Type: r.Op}
 	var code jute.Code
 	switch r.Op {
 	case jute.OpMulti:
 		txn.Body = p.planMulti(r, zxid, now)
 	default:
-		if txn.Body, code = pl.one(r.Op, r.Body); code != jute.OK {
+		if txn.Body, code = pl.planOp(r.Op, r.Body); code != jute.OK {
 			txn.Header.Type, txn.Body = jute.OpError, &jute.ErrorTxn{Err: code}
 		}
 	}
-	if p.v.cfg.Digest && txn.Header.Type != jute.OpError {
-		m.digest = jute.TxnDigest{Version: jute.DigestVersion, Tree: p.digest}
-		txn.Digest = &m.digest
+	if p.view.cfg.Digest && txn.Header.Type != jute.OpError {
+		alloc.digest = jute.TxnDigest{Version: jute.DigestVersion, Tree: p.digest}
+		txn.Digest = &alloc.digest
 	}
 	return txn
 }
 
-// made is what a transaction needs in memory, at once; madeSet that of the most frequent one.
+// txnAlloc puts a transaction and its digest in one allocation. setDataAlloc adds the body of a setData,
+// which is the most frequent write.
 type (
-	made struct {
+	txnAlloc struct {
 		txn    jute.Txn
 		digest jute.TxnDigest
 	}
-	madeSet struct {
-		made
-		set jute.SetDataTxn
+	setDataAlloc struct {
+		txnAlloc
+		body jute.SetDataTxn
 	}
 )
 
-// Breach is the quota that the last request went over, if there is one: also if it is soft, or not enforced.
+// Breach returns the quota limit that the latest request exceeded, or nil. It includes limits that are soft
+// or not enforced.
 func (p *Planner) Breach() *Breach { return p.breach }
 
-// Fail makes the transaction of a request that fails for a reason of the driver's (what it could not decode).
+// Fail returns the error transaction for a request that the driver rejects, such as one that it cannot
+// decode.
 func (p *Planner) Fail(r *Request, code jute.Code, zxid Zxid, now int64) *jute.Txn {
 	q := *r
 	q.Op, q.Body = jute.OpError, &jute.ErrorTxn{Err: code}
 	return p.Prep(&q, zxid, now)
 }
 
-// Rebase goes on from a newer View, and forgets what was planned and is in there.
+// Rebase switches to a newer View, and forgets the outstanding changes that it includes.
 func (p *Planner) Rebase(v *View) {
-	if v == p.v {
+	if v == p.view {
 		return
 	}
-	p.v = v
+	p.view = v
 	p.ephemerals.forgetThrough(v.zxid)
 	n := 0
-	for ; n < len(p.queue) && p.queue[n].zxid <= v.zxid; n++ {
-		rec := p.queue[n]
-		if p.newest[rec.path] == rec {
-			delete(p.newest, rec.path)
+	for ; n < len(p.outstanding) && p.outstanding[n].zxid <= v.zxid; n++ {
+		rec := p.outstanding[n]
+		if p.byPath[rec.path] == rec {
+			delete(p.byPath, rec.path)
 		}
-		p.queue[n] = nil
-		*rec = record{} // newer ones may still point to it, and never look there again
-		if len(p.spare) < maxSpare {
-			p.spare = append(p.spare, rec)
+		p.outstanding[n] = nil
+		*rec = changeRecord{} // Newer records may still point to it, but never read it again.
+		if len(p.free) < maxFreeRecords {
+			p.free = append(p.free, rec)
 		}
 	}
-	rest := copy(p.queue, p.queue[n:])
-	clear(p.queue[rest:])
-	if p.queue = p.queue[:rest]; rest == 0 && cap(p.queue) > maxSpare {
-		if cap(p.queue) > 64*maxSpare { // a map doesn't shrink
-			p.newest = map[string]*record{}
+	rest := copy(p.outstanding, p.outstanding[n:])
+	clear(p.outstanding[rest:])
+	if p.outstanding = p.outstanding[:rest]; rest == 0 && cap(p.outstanding) > maxFreeRecords {
+		if cap(p.outstanding) > 64*maxFreeRecords { // A map never shrinks, so it is replaced.
+			p.byPath = map[string]*changeRecord{}
 		}
-		p.queue = nil
+		p.outstanding = nil
 	}
 }
 
-// Reset forgets all that was planned (leadership lost).
+// Reset forgets all outstanding changes. It is for a server that has lost its leadership.
 func (p *Planner) Reset() {
-	clear(p.newest)
-	p.queue, p.digest, p.ephemerals = nil, p.v.digest, plannedEphemerals{}
+	clear(p.byPath)
+	p.outstanding, p.digest, p.ephemerals = nil, p.view.digest, plannedEphemerals{}
 }
 
-// head is what a path will be when all planned is applied: nil when it will not be there.
-func (p *Planner) head(path string) (*node, int) {
-	path = rootless(path)
-	if rec := p.newest[path]; rec != nil {
-		return rec.n, rec.kids
+// plannedNode returns the znode at path and its number of children as they will be after all outstanding
+// changes. The znode is nil if it will not exist.
+func (p *Planner) plannedNode(path string) (*node, int) {
+	path = pathKey(path)
+	if rec := p.byPath[path]; rec != nil {
+		return rec.n, rec.numChildren
 	}
-	n := lookup(p.v.root, path)
+	n := lookup(p.view.root, path)
 	if n == nil {
 		return nil, 0
 	}
-	return n, n.numKids()
+	return n, n.numChildren()
 }
 
-// put plans what a path will be instead of old, its head; nil: not there.
-func (p *Planner) put(zxid Zxid, path string, old, n *node, kids int) {
-	path = rootless(path)
+// addChange records that the znode at path changes from old, which plannedNode returned, to n. A nil znode
+// does not exist.
+func (p *Planner) addChange(zxid Zxid, path string, old, n *node, numChildren int) {
+	path = pathKey(path)
 	if old != nil {
-		p.digest -= p.sums.hash(path, old)
+		p.digest -= p.digests.nodeDigest(path, old)
 	}
 	if n != nil {
-		p.digest += p.sums.hashNew(path, n)
+		p.digest += p.digests.nodeDigestCached(path, n)
 	}
-	rec := p.record()
-	rec.zxid, rec.path, rec.kids, rec.older = zxid, path, kids, p.newest[path]
+	rec := p.newRecord()
+	rec.zxid, rec.path, rec.numChildren, rec.previous = zxid, path, numChildren, p.byPath[path]
 	if n != nil {
-		rec.node = *n
-		rec.n = &rec.node
+		rec.storage = *n
+		rec.n = &rec.storage
 	}
-	p.newest[path] = rec
-	p.queue = append(p.queue, rec)
+	p.byPath[path] = rec
+	p.outstanding = append(p.outstanding, rec)
 }
 
-func (p *Planner) record() *record {
-	last := len(p.spare) - 1
+func (p *Planner) newRecord() *changeRecord {
+	last := len(p.free) - 1
 	if last < 0 {
-		return &record{}
+		return &changeRecord{}
 	}
-	rec := p.spare[last]
-	p.spare[last], p.spare = nil, p.spare[:last]
+	rec := p.free[last]
+	p.free[last], p.free = nil, p.free[:last]
 	return rec
 }
 
-// Kept is what a planner found out about a transaction that sets one node's data, and the tree needn't again:
-// what it does to the digest, and the data with its checksum. The zero value is none.
+// Kept saves the tree from repeating work when it applies a setData. It holds the data with its checksum, and
+// the effect on the digest. The zero value is an empty hint.
 type Kept struct {
-	planned bool
-	shared  bool   // data is in the request's memory, all of which stays with it: not where much of that is path
-	digest  uint64 // is added
-	data    text
+	planned     bool   // A Planner made the hint, so digestDelta is valid.
+	shared      bool   // The tree keeps data instead of copying it. See worthSharing.
+	digestDelta uint64 // The transaction adds this to the tree's digest.
+	data        nodeData
 }
 
-// Adopt lets the tree keep the data of a setData instead of copying it. The transaction must have been
-// decoded from a buffer of its own that never changes.
+// Adopt returns a hint that lets the tree keep the data of a setData instead of copying it. The transaction
+// must have been decoded from a buffer of its own that never changes.
 func Adopt(txn *jute.Txn) Kept {
 	if b, ok := txn.Body.(*jute.SetDataTxn); ok && worthSharing(b.Path, b.Data) {
-		return Kept{shared: true, data: newText(jute.AsText(b.Data))}
+		return Kept{shared: true, data: newNodeData(jute.AsText(b.Data))}
 	}
 	return Kept{}
 }
@@ -201,47 +210,47 @@ func worthSharing(path string, data []byte) bool {
 	return len(data) >= 8*(len(path)+overhead)
 }
 
-// Kept is that of the last request.
-func (p *Planner) Kept() Kept { return p.kept }
+// Kept returns the hint for the latest transaction that was planned.
+func (p *Planner) Kept() Kept { return p.hint }
 
-// rollback takes back all that was planned under zxid, the last one.
+// rollback removes the outstanding changes of zxid, which must be the latest transaction.
 func (p *Planner) rollback(zxid Zxid) {
-	for i := len(p.queue) - 1; i >= 0 && p.queue[i].zxid == zxid; i-- {
-		rec := p.queue[i]
-		if p.newest[rec.path] = rec.older; rec.older == nil {
-			delete(p.newest, rec.path)
+	for i := len(p.outstanding) - 1; i >= 0 && p.outstanding[i].zxid == zxid; i-- {
+		rec := p.outstanding[i]
+		if p.byPath[rec.path] = rec.previous; rec.previous == nil {
+			delete(p.byPath, rec.path)
 		}
-		p.queue[i] = nil
-		p.queue = p.queue[:i]
+		p.outstanding[i] = nil
+		p.outstanding = p.outstanding[:i]
 	}
 }
 
-// plan is one request being planned.
-type plan struct {
-	p    *Planner
-	r    *Request
-	zxid Zxid
-	now  int64
-	set  *jute.SetDataTxn // where to put that; nil: anywhere
+// requestPlan holds the state of one request while it is planned.
+type requestPlan struct {
+	planner     *Planner
+	req         *Request
+	zxid        Zxid
+	now         int64
+	setDataBody *jute.SetDataTxn // Preallocated space for the body of a setData, or nil.
 
-	expanded int // bytes that the request's "auth" entries have become so far
+	expandedACLBytes int // The size to which the request's "auth" entries have expanded so far.
 }
 
 // MaxExpandedACLBytes bounds what the "auth" entries of one request expand to. Each stands for all identities
 // of the connection, so a multi could otherwise make a transaction of gigabytes.
 const MaxExpandedACLBytes = 8 << 20
 
-// fixACL returns the ACL to store, or nil if the request's is invalid.
-func (pl *plan) fixACL(acl []jute.ACL) []jute.ACL {
-	g := pl.p.v.guard
-	if pl.expanded += g.expansionSize(acl, pl.r.Auth); pl.expanded > MaxExpandedACLBytes {
+// fixupACL returns the ACL to store, or nil if the request's ACL is invalid or expands too far.
+func (pl *requestPlan) fixupACL(acl []jute.ACL) []jute.ACL {
+	g := pl.planner.view.aclChecker
+	if pl.expandedACLBytes += g.expansionSize(acl, pl.req.Auth); pl.expandedACLBytes > MaxExpandedACLBytes {
 		return nil
 	}
-	return g.fix(acl, pl.r.Auth)
+	return g.fixup(acl, pl.req.Auth)
 }
 
-// one plans an operation, alone or in a multi. Nothing was planned when the code is not OK.
-func (pl *plan) one(op jute.OpCode, body jute.Record) (jute.Record, jute.Code) {
+// planOp plans one operation, alone or as part of a multi. If the code is not OK, it has recorded no change.
+func (pl *requestPlan) planOp(op jute.OpCode, body jute.Record) (jute.Record, jute.Code) {
 	switch b := body.(type) {
 	case *jute.CreateRequest:
 		return pl.create(op, b, -1)
@@ -263,8 +272,8 @@ func (pl *plan) one(op jute.OpCode, body jute.Record) (jute.Record, jute.Code) {
 	case *jute.PathOnly:
 		return pl.deleteContainer(b.Path)
 	case *jute.CreateSessionTxn:
-		if !pl.p.s.Has(pl.r.Session) { // else the driver added it, by a clock of its own
-			pl.p.s.Add(pl.r.Session, b.Timeout, pl.r.Owner, pl.now)
+		if !pl.planner.sessions.Has(pl.req.Session) { // The driver may have added it already, using its own clock.
+			pl.planner.sessions.Add(pl.req.Session, b.Timeout, pl.req.Owner, pl.now)
 		}
 		return b, jute.OK
 	case *jute.ErrorTxn:
@@ -276,124 +285,125 @@ func (pl *plan) one(op jute.OpCode, body jute.Record) (jute.Record, jute.Code) {
 	return nil, jute.Unimplemented
 }
 
-// session is the check that comes first. What a server asks for itself has no session.
-func (pl *plan) session() jute.Code {
-	if pl.r.Owner == 0 {
+// checkSession verifies that the request's session is alive and has not moved. The server's own requests have
+// no session.
+func (pl *requestPlan) checkSession() jute.Code {
+	if pl.req.Owner == 0 {
 		return jute.OK
 	}
-	return pl.p.s.Check(pl.r.Session, pl.r.Owner)
+	return pl.planner.sessions.Check(pl.req.Session, pl.req.Owner)
 }
 
-func (pl *plan) may(n *node, perm int32) bool {
-	return pl.p.v.guard.permits(n.acl.list, perm, pl.r.Auth)
+func (pl *requestPlan) permits(n *node, perm int32) bool {
+	return pl.planner.view.aclChecker.permits(n.acl.list, perm, pl.req.Auth)
 }
 
-// version checks a counter against what the client expects, and gives the next one. -1 expects nothing, so
-// no counter ever is -1.
-func version(now, expected int32) (int32, bool) {
-	if expected != -1 && expected != now {
+// checkAndIncVersion compares a version with the one that the client expects, and returns the next version.
+// An expected version of -1 matches any, so the count skips -1.
+func checkAndIncVersion(current, expected int32) (int32, bool) {
+	if expected != -1 && expected != current {
 		return 0, false
 	}
-	if now++; now == -1 {
-		now = 0
+	if current++; current == -1 {
+		current = 0
 	}
-	return now, true
+	return current, true
 }
 
-func (pl *plan) delete(b *jute.PathVersion) (jute.Record, jute.Code) {
-	if code := pl.session(); code != jute.OK {
+func (pl *requestPlan) delete(b *jute.PathVersion) (jute.Record, jute.Code) {
+	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
-	if !hasParent(b.Path) || slices.Contains([]string{"/", systemPath, quotaPath, configPath}, b.Path) {
+	if !canSplitPath(b.Path) || slices.Contains([]string{"/", systemPath, quotaPath, configPath}, b.Path) {
 		return nil, jute.BadArguments
 	}
-	parentPath, _ := split(b.Path)
-	parent, kids := pl.p.head(parentPath)
+	parentPath, _ := splitPath(b.Path)
+	parent, siblings := pl.planner.plannedNode(parentPath)
 	if parent == nil {
 		return nil, jute.NoNode
 	}
-	if !pl.may(parent, jute.PermDelete) {
+	if !pl.permits(parent, jute.PermDelete) {
 		return nil, jute.NoAuth
 	}
-	n, below := pl.p.head(b.Path)
+	n, numChildren := pl.planner.plannedNode(b.Path)
 	switch {
 	case n == nil:
 		return nil, jute.NoNode
 	case b.Version != -1 && b.Version != n.version:
 		return nil, jute.BadVersion
-	case below > 0:
+	case numChildren > 0:
 		return nil, jute.NotEmpty
 	}
-	pl.gone(parentPath, parent, kids)
-	pl.p.put(pl.zxid, b.Path, n, nil, 0)
+	pl.planChildRemoval(parentPath, parent, siblings)
+	pl.planner.addChange(pl.zxid, b.Path, n, nil, 0)
 	return &jute.DeleteTxn{Path: b.Path}, jute.OK
 }
 
-// gone plans what a deletion does to the parent.
-func (pl *plan) gone(path string, parent *node, kids int) {
-	if rec := pl.p.newest[rootless(path)]; rec != nil && rec.zxid == pl.zxid && parent.pzxid >= pl.zxid {
-		rec.kids-- // This transaction has changed its children before.
+// planChildRemoval records the change of a parent, at path, from which a child is deleted.
+func (pl *requestPlan) planChildRemoval(path string, parent *node, numChildren int) {
+	if rec := pl.planner.byPath[pathKey(path)]; rec != nil && rec.zxid == pl.zxid && parent.pzxid >= pl.zxid {
+		rec.numChildren-- // This transaction already has a record for the parent.
 		return
 	}
-	c := *parent
-	c.pzxid = max(c.pzxid, pl.zxid)
-	pl.p.put(pl.zxid, path, parent, &c, kids-1)
+	updated := *parent
+	updated.pzxid = max(updated.pzxid, pl.zxid)
+	pl.planner.addChange(pl.zxid, path, parent, &updated, numChildren-1)
 }
 
-func (pl *plan) deleteContainer(path string) (jute.Record, jute.Code) {
-	if pl.r.Op != jute.OpDeleteContainer || pl.r.Owner != 0 {
+func (pl *requestPlan) deleteContainer(path string) (jute.Record, jute.Code) {
+	if pl.req.Op != jute.OpDeleteContainer || pl.req.Owner != 0 {
 		return nil, jute.Unimplemented
 	}
-	if !hasParent(path) || path == "/" {
+	if !canSplitPath(path) || path == "/" {
 		return nil, jute.BadArguments
 	}
-	n, below := pl.p.head(path)
+	n, numChildren := pl.planner.plannedNode(path)
 	switch {
 	case n == nil:
 		return nil, jute.NoNode
-	case below > 0:
+	case numChildren > 0:
 		return nil, jute.NotEmpty
-	case !pl.p.v.kinds.reapable(n.owner):
+	case !pl.planner.view.types.isContainerOrTTL(n.owner):
 		return nil, jute.BadVersion
 	}
-	parentPath, _ := split(path)
-	parent, kids := pl.p.head(parentPath)
-	pl.gone(parentPath, parent, kids)
-	pl.p.put(pl.zxid, path, n, nil, 0)
+	parentPath, _ := splitPath(path)
+	parent, siblings := pl.planner.plannedNode(parentPath)
+	pl.planChildRemoval(parentPath, parent, siblings)
+	pl.planner.addChange(pl.zxid, path, n, nil, 0)
 	return &jute.DeleteTxn{Path: path}, jute.OK
 }
 
-func (pl *plan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) {
-	if code := pl.session(); code != jute.OK {
+func (pl *requestPlan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) {
+	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
 	if !CheckPath(b.Path) {
 		return nil, jute.BadArguments
 	}
-	n, kids := pl.p.head(b.Path)
+	n, numChildren := pl.planner.plannedNode(b.Path)
 	if n == nil {
 		return nil, jute.NoNode
 	}
-	if !pl.may(n, jute.PermWrite) {
+	if !pl.permits(n, jute.PermWrite) {
 		return nil, jute.NoAuth
 	}
-	if code := pl.p.admits(b.Path, int64(len(b.Data)-int(n.data.size)), 0); code != jute.OK {
+	if code := pl.planner.checkQuota(b.Path, int64(len(b.Data)-int(n.data.size)), 0); code != jute.OK {
 		return nil, code
 	}
-	next, ok := version(n.version, b.Version)
+	next, ok := checkAndIncVersion(n.version, b.Version)
 	if !ok {
 		return nil, jute.BadVersion
 	}
-	c := *n
-	c.borrowData(b.Data)
-	c.version, c.mzxid, c.mtime = next, pl.zxid, pl.now
-	before := pl.p.digest
-	pl.p.put(pl.zxid, b.Path, n, &c, kids)
-	if pl.r.Op == jute.OpSetData {
-		shared := worthSharing(b.Path, b.Data)
-		pl.p.kept = Kept{planned: true, shared: shared, digest: pl.p.digest - before, data: c.data}
+	updated := *n
+	updated.borrowData(b.Data)
+	updated.version, updated.mzxid, updated.mtime = next, pl.zxid, pl.now
+	oldDigest := pl.planner.digest
+	pl.planner.addChange(pl.zxid, b.Path, n, &updated, numChildren)
+	if pl.req.Op == jute.OpSetData {
+		shared, delta := worthSharing(b.Path, b.Data), pl.planner.digest-oldDigest
+		pl.planner.hint = Kept{planned: true, shared: shared, digestDelta: delta, data: updated.data}
 	}
-	set := pl.set
+	set := pl.setDataBody
 	if set == nil {
 		set = &jute.SetDataTxn{}
 	}
@@ -401,52 +411,52 @@ func (pl *plan) setData(b *jute.SetDataRequest) (jute.Record, jute.Code) {
 	return set, jute.OK
 }
 
-func (pl *plan) setACL(b *jute.SetACLRequest) (jute.Record, jute.Code) {
-	if code := pl.session(); code != jute.OK {
+func (pl *requestPlan) setACL(b *jute.SetACLRequest) (jute.Record, jute.Code) {
+	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
 	if !CheckPath(b.Path) {
 		return nil, jute.BadArguments
 	}
-	acl := pl.fixACL(b.ACL)
+	acl := pl.fixupACL(b.ACL)
 	if len(acl) == 0 {
 		return nil, jute.InvalidACL
 	}
-	n, kids := pl.p.head(b.Path)
+	n, numChildren := pl.planner.plannedNode(b.Path)
 	if n == nil {
 		return nil, jute.NoNode
 	}
-	if !pl.may(n, jute.PermAdmin) {
+	if !pl.permits(n, jute.PermAdmin) {
 		return nil, jute.NoAuth
 	}
-	next, ok := version(n.aversion, b.Version)
+	next, ok := checkAndIncVersion(n.aversion, b.Version)
 	if !ok {
 		return nil, jute.BadVersion
 	}
-	c := *n
-	c.acl, c.aversion = &aclEntry{list: acl}, next
-	pl.p.put(pl.zxid, b.Path, n, &c, kids)
+	updated := *n
+	updated.acl, updated.aversion = &aclEntry{list: acl}, next
+	pl.planner.addChange(pl.zxid, b.Path, n, &updated, numChildren)
 	return &jute.SetACLTxn{Path: b.Path, ACL: acl, Version: next}, jute.OK
 }
 
-func (pl *plan) check(b *jute.PathVersion) (jute.Record, jute.Code) {
-	if pl.r.Op != jute.OpMulti {
+func (pl *requestPlan) check(b *jute.PathVersion) (jute.Record, jute.Code) {
+	if pl.req.Op != jute.OpMulti {
 		return nil, jute.Unimplemented
 	}
-	if code := pl.session(); code != jute.OK {
+	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
 	if !CheckPath(b.Path) {
 		return nil, jute.BadArguments
 	}
-	n, _ := pl.p.head(b.Path)
+	n, _ := pl.planner.plannedNode(b.Path)
 	if n == nil {
 		return nil, jute.NoNode
 	}
-	if !pl.may(n, jute.PermRead) {
+	if !pl.permits(n, jute.PermRead) {
 		return nil, jute.NoAuth
 	}
-	next, ok := version(n.version, b.Version)
+	next, ok := checkAndIncVersion(n.version, b.Version)
 	if !ok {
 		return nil, jute.BadVersion
 	}
@@ -460,23 +470,23 @@ type Reconfig struct {
 	Config []byte // the new configuration, if Code is OK
 }
 
-func (pl *plan) reconfig(b *Reconfig) (jute.Record, jute.Code) {
-	if !pl.p.v.cfg.ReconfigEnabled {
+func (pl *requestPlan) reconfig(b *Reconfig) (jute.Record, jute.Code) {
+	if !pl.planner.view.cfg.ReconfigEnabled {
 		return nil, jute.ReconfigDisabled
 	}
-	if code := pl.session(); code != jute.OK {
+	if code := pl.checkSession(); code != jute.OK {
 		return nil, code
 	}
 	if b.Code != jute.OK {
 		return nil, b.Code
 	}
-	n, kids := pl.p.head(configPath)
-	if !pl.may(n, jute.PermWrite) {
+	n, numChildren := pl.planner.plannedNode(configPath)
+	if !pl.permits(n, jute.PermWrite) {
 		return nil, jute.NoAuth
 	}
-	c := *n
-	c.borrowData(b.Config)
-	c.version, c.mzxid, c.mtime = -1, pl.zxid, pl.now
-	pl.p.put(pl.zxid, configPath, n, &c, kids)
+	updated := *n
+	updated.borrowData(b.Config)
+	updated.version, updated.mzxid, updated.mtime = -1, pl.zxid, pl.now
+	pl.planner.addChange(pl.zxid, configPath, n, &updated, numChildren)
 	return &jute.SetDataTxn{Path: configPath, Data: b.Config, Version: -1}, jute.OK
 }

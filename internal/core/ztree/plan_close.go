@@ -31,25 +31,25 @@ func (e *plannedEphemerals) forgetThrough(zxid Zxid) {
 	}
 }
 
-// closeSession names what the session will own by then: what it owns or is about to create, except what is
-// about to be deleted.
-func (pl *plan) closeSession() jute.Record {
-	p, id := pl.p, pl.r.Session
-	p.s.Close(id)
-	candidates := append(ephemerals(p.v.owned, p.v.kinds, id, "/"), p.ephemerals.paths[id]...)
+// closeSession plans the deletion of every ephemeral znode that the session will own after the outstanding
+// changes, and lists their paths in the transaction.
+func (pl *requestPlan) closeSession() jute.Record {
+	p, id := pl.planner, pl.req.Session
+	p.sessions.Close(id)
+	candidates := append(ephemeralsOf(p.view.owned, p.view.types, id, "/"), p.ephemerals.paths[id]...)
 	paths := candidates[:0]
 	for _, path := range candidates {
-		n, _ := p.head(path)
-		if n == nil || p.v.kinds.session(n.owner) != id {
+		n, _ := p.plannedNode(path)
+		if n == nil || p.view.types.sessionOf(n.owner) != id {
 			continue
 		}
-		parentPath, _ := split(path)
-		parent, kids := p.head(parentPath)
-		pl.gone(parentPath, parent, kids)
-		p.put(pl.zxid, path, n, nil, 0)
+		parentPath, _ := splitPath(path)
+		parent, numChildren := p.plannedNode(parentPath)
+		pl.planChildRemoval(parentPath, parent, numChildren)
+		p.addChange(pl.zxid, path, n, nil, 0)
 		paths = append(paths, path)
 	}
-	if p.v.cfg.OmitClosePaths {
+	if p.view.cfg.OmitClosePaths {
 		return nil
 	}
 	return &jute.CloseSessionTxn{Paths: pathsThatFit(paths)}

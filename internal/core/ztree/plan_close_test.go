@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-func TestCloseSession_NamesWhatItWillOwn(t *testing.T) {
+func TestCloseSession_ListsPlannedEphemerals(t *testing.T) {
 	tree, sessions := New(Config{Digest: true}), NewSessions(1, 0, 100)
 	p := NewPlanner(tree.View(), sessions)
 	var planned []*jute.Txn

@@ -6,103 +6,104 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// wanted is what kind of node a create asks for.
-type wanted struct {
+// createMode is the type of znode that a create request asks for.
+type createMode struct {
 	owner      int64
 	ephemeral  bool
 	sequential bool
 	ttl        int64
 }
 
-// kindOf decides by opcode, flags and time to live together: only what clients in use send is taken.
-func (pl *plan) kindOf(op jute.OpCode, flags int32, ttl int64) (w wanted, code jute.Code) {
+// checkMode derives the mode from the opcode, the flags and the TTL, and then checks the session. It
+// accepts only the combinations that existing clients send.
+func (pl *requestPlan) checkMode(op jute.OpCode, flags int32, ttl int64) (mode createMode, code jute.Code) {
 	if flags < jute.FlagPersistent || flags > jute.FlagPersistentSequentialTTL {
-		return w, jute.BadArguments
+		return mode, jute.BadArguments
 	}
 	isTTL := flags == jute.FlagPersistentTTL || flags == jute.FlagPersistentSequentialTTL
 	switch {
-	case isTTL && !pl.p.v.cfg.ExtendedTypes:
-		return w, jute.Unimplemented
+	case isTTL && !pl.planner.view.cfg.ExtendedTypes:
+		return mode, jute.Unimplemented
 	case isTTL != (op == jute.OpCreateTTL), isTTL && !validTTL(ttl), !isTTL && ttl >= 0:
-		return w, jute.BadArguments
+		return mode, jute.BadArguments
 	case op == jute.OpCreateContainer && flags != jute.FlagContainer:
-		return w, jute.BadArguments
+		return mode, jute.BadArguments
 	case flags == jute.FlagContainer && op != jute.OpCreateContainer:
-		return w, pl.session() // the opcode makes the kind: a plain node, which go-zookeeper relies on
+		return mode, pl.checkSession() // The opcode wins and the znode is persistent. go-zookeeper relies on that.
 	}
 	switch flags {
 	case jute.FlagEphemeral, jute.FlagEphemeralSequential:
-		w.ephemeral, w.owner = true, int64(pl.r.Session)
+		mode.ephemeral, mode.owner = true, int64(pl.req.Session)
 	case jute.FlagContainer:
-		w.owner = containerOwner
+		mode.owner = containerOwner
 	case jute.FlagPersistentTTL, jute.FlagPersistentSequentialTTL:
-		w.ttl, w.owner = ttl, ttlOwner|ttl
+		mode.ttl, mode.owner = ttl, ttlOwner|ttl
 	}
 	switch flags {
 	case jute.FlagPersistentSequential, jute.FlagEphemeralSequential, jute.FlagPersistentSequentialTTL:
-		w.sequential = true
+		mode.sequential = true
 	}
-	return w, pl.session()
+	return mode, pl.checkSession()
 }
 
-func (pl *plan) create(op jute.OpCode, b *jute.CreateRequest, ttl int64) (jute.Record, jute.Code) {
-	w, code := pl.kindOf(op, b.Flags, ttl)
+func (pl *requestPlan) create(op jute.OpCode, b *jute.CreateRequest, ttl int64) (jute.Record, jute.Code) {
+	mode, code := pl.checkMode(op, b.Flags, ttl)
 	if code != jute.OK {
 		return nil, code
 	}
-	if !hasParent(b.Path) {
+	if !canSplitPath(b.Path) {
 		return nil, jute.BadArguments
 	}
-	acl := pl.fixACL(b.ACL)
+	acl := pl.fixupACL(b.ACL)
 	if len(acl) == 0 {
 		return nil, jute.InvalidACL
 	}
-	parentPath, _ := split(b.Path)
-	parent, kids := pl.p.head(parentPath)
-	path, code := pl.place(b.Path, parent, w.sequential)
+	parentPath, _ := splitPath(b.Path)
+	parent, numChildren := pl.planner.plannedNode(parentPath)
+	path, code := pl.checkNewPath(b.Path, parent, mode.sequential)
 	if code != jute.OK {
 		return nil, code
 	}
-	if code := pl.p.admits(path, int64(len(b.Data)), 1); code != jute.OK {
+	if code := pl.planner.checkQuota(path, int64(len(b.Data)), 1); code != jute.OK {
 		return nil, code
 	}
-	up := *parent
-	up.cversion++
-	up.pzxid = pl.zxid
-	pl.p.put(pl.zxid, parentPath, parent, &up, kids+1)
+	newParent := *parent
+	newParent.cversion++
+	newParent.pzxid = pl.zxid
+	pl.planner.addChange(pl.zxid, parentPath, parent, &newParent, numChildren+1)
 	n := &node{
-		czxid: pl.zxid, mzxid: pl.zxid, pzxid: pl.zxid, ctime: pl.now, mtime: pl.now, owner: w.owner,
+		czxid: pl.zxid, mzxid: pl.zxid, pzxid: pl.zxid, ctime: pl.now, mtime: pl.now, owner: mode.owner,
 		acl: &aclEntry{list: acl},
 	}
 	n.borrowData(b.Data)
-	pl.p.put(pl.zxid, path, nil, n, 0)
-	if w.ephemeral {
-		pl.p.ephemerals.add(pl.zxid, pl.r.Session, path)
+	pl.planner.addChange(pl.zxid, path, nil, n, 0)
+	if mode.ephemeral {
+		pl.planner.ephemerals.add(pl.zxid, pl.req.Session, path)
 	}
-	return w.txn(op, &jute.CreateTxn{
-		Path: path, Data: b.Data, ACL: acl, Ephemeral: w.ephemeral, ParentCVersion: up.cversion,
+	return mode.txnBody(op, &jute.CreateTxn{
+		Path: path, Data: b.Data, ACL: acl, Ephemeral: mode.ephemeral, ParentCVersion: newParent.cversion,
 	}), jute.OK
 }
 
-// txn is the transaction of the kind of node.
-func (w *wanted) txn(op jute.OpCode, c *jute.CreateTxn) jute.Record {
+// txnBody converts c to the type of transaction that op requires.
+func (mode *createMode) txnBody(op jute.OpCode, c *jute.CreateTxn) jute.Record {
 	switch op {
 	case jute.OpCreateContainer:
 		return &jute.CreateContainerTxn{Path: c.Path, Data: c.Data, ACL: c.ACL, ParentCVersion: c.ParentCVersion}
 	case jute.OpCreateTTL:
 		return &jute.CreateTTLTxn{
-			Path: c.Path, Data: c.Data, ACL: c.ACL, ParentCVersion: c.ParentCVersion, TTL: w.ttl,
+			Path: c.Path, Data: c.Data, ACL: c.ACL, ParentCVersion: c.ParentCVersion, TTL: mode.ttl,
 		}
 	}
 	return c
 }
 
-// place gives the final path, with its suffix, and says whether a node may come there.
-func (pl *plan) place(path string, parent *node, sequential bool) (string, jute.Code) {
+// checkNewPath returns the path of the new znode, with any sequence number, if it may be created there.
+func (pl *requestPlan) checkNewPath(path string, parent *node, sequential bool) (string, jute.Code) {
 	if parent == nil {
 		return "", jute.NoNode
 	}
-	if !pl.may(parent, jute.PermCreate) {
+	if !pl.permits(parent, jute.PermCreate) {
 		return "", jute.NoAuth
 	}
 	if sequential {
@@ -111,10 +112,10 @@ func (pl *plan) place(path string, parent *node, sequential bool) (string, jute.
 	if !CheckPath(path) {
 		return "", jute.BadArguments
 	}
-	if n, _ := pl.p.head(path); n != nil {
+	if n, _ := pl.planner.plannedNode(path); n != nil {
 		return "", jute.NodeExists
 	}
-	if pl.p.v.kinds.session(parent.owner) != 0 {
+	if pl.planner.view.types.sessionOf(parent.owner) != 0 {
 		return "", jute.NoChildrenForEphemerals
 	}
 	return path, jute.OK

@@ -2,27 +2,27 @@ package ztree
 
 import "github.com/kalda/kalda/internal/format/jute"
 
-// planMulti plans all operations, or none: one that fails leaves an error for itself and for all after it,
-// and what was planned before it is taken back. The transaction keeps the bodies before the failure, as
-// Apache's does; whoever applies it does nothing when it finds an error.
+// planMulti plans all operations of a multi, or none. If one fails, it and all later ones become errors, and
+// the changes of the earlier ones are rolled back. As in Apache ZooKeeper, the transaction keeps the bodies
+// of the earlier ones. Tree.Apply skips them all when it finds an error.
 func (p *Planner) planMulti(r *Request, zxid Zxid, now int64) jute.Record {
 	m, ok := r.Body.(*jute.MultiRequest)
 	if !ok {
 		return &jute.MultiTxn{Txns: []jute.SubTxn{}}
 	}
-	pl := plan{p: p, r: r, zxid: zxid, now: now}
+	pl := requestPlan{planner: p, req: r, zxid: zxid, now: now}
 	out := make([]jute.SubTxn, 0, len(m.Ops))
-	before, failed := p.digest, false
+	oldDigest, failed := p.digest, false
 	for _, op := range m.Ops {
 		if failed {
 			out = append(out, jute.SubTxn{Type: jute.OpError, Body: &jute.ErrorTxn{Err: jute.RuntimeInconsistency}})
 			continue
 		}
-		body, code := pl.one(op.Type, op.Body)
+		body, code := pl.planOp(op.Type, op.Body)
 		if code != jute.OK {
 			failed = true
 			p.rollback(zxid)
-			p.digest = before
+			p.digest = oldDigest
 			out = append(out, jute.SubTxn{Type: jute.OpError, Body: &jute.ErrorTxn{Err: code}})
 			continue
 		}

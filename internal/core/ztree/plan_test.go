@@ -7,9 +7,10 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestPlan_Refuses: checks in Apache's order, those that no golden conversation and no scenario shows.
-func TestPlan_Refuses(t *testing.T) {
-	m := newMachine()
+// Invalid requests get the codes that Apache's order of checks gives. These cases appear in neither the
+// golden conversation nor the scenarios.
+func TestPlan_RefusesInvalidRequests(t *testing.T) {
+	m := newHarness()
 	m.prep(1, jute.OpCreate, createOpen("/a"), "OK /a")
 	m.prep(1, jute.OpCreate, createOpen("/a/b"), "OK /a/b")
 	locked := createOpen("/locked")
@@ -31,98 +32,99 @@ func TestPlan_Refuses(t *testing.T) {
 		body    jute.Record
 		want    jute.Code
 	}{
-		{"delete of no session", 9, 1, jute.OpDelete, &jute.PathVersion{Path: "/a"}, jute.SessionExpired},
-		{"set of no session", 9, 1, jute.OpSetData, &jute.SetDataRequest{Path: "/a"}, jute.SessionExpired},
-		{"access of no session", 9, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/a"}, jute.SessionExpired},
-		{"of a moved session", 1, 8, jute.OpCreate, createOpen("/c"), jute.SessionMoved},
+		{"delete with an unknown session", 9, 1, jute.OpDelete, &jute.PathVersion{Path: "/a"}, jute.SessionExpired},
+		{"setData with an unknown session", 9, 1, jute.OpSetData, &jute.SetDataRequest{Path: "/a"}, jute.SessionExpired},
+		{"setACL with an unknown session", 9, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/a"}, jute.SessionExpired},
+		{"create with a moved session", 1, 8, jute.OpCreate, createOpen("/c"), jute.SessionMoved},
 		{"delete without a slash", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "a"}, jute.BadArguments},
 		{"delete with a NUL", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "/a\x00"}, jute.BadArguments},
 		{"delete of the configuration", 1, 1, jute.OpDelete, &jute.PathVersion{Path: configPath}, jute.BadArguments},
-		{"delete below nothing", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "/x/y", Version: -1}, jute.NoNode},
+		{"delete below a missing parent", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "/x/y", Version: -1}, jute.NoNode},
 		{"delete of a parent", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "/a", Version: -1}, jute.NotEmpty},
-		{"delete in the locked", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "/locked/x", Version: -1}, jute.NoAuth},
-		{"set in an odd path", 1, 1, jute.OpSetData, &jute.SetDataRequest{Path: "/a/"}, jute.BadArguments},
-		{"set of the locked", 1, 1, jute.OpSetData, &jute.SetDataRequest{Path: "/locked"}, jute.NoAuth},
-		{"access in an odd path", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "//"}, jute.BadArguments},
-		{"no access list", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/a"}, jute.InvalidACL},
-		{"access to nothing", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/x", ACL: jute.OpenACL()}, jute.NoNode},
-		{"access to the locked", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/locked", ACL: jute.OpenACL()}, jute.NoAuth},
-		{"a version of access", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/a", ACL: jute.OpenACL(), Version: 4}, jute.BadVersion},
+		{"delete without permission", 1, 1, jute.OpDelete, &jute.PathVersion{Path: "/locked/x", Version: -1}, jute.NoAuth},
+		{"setData with an invalid path", 1, 1, jute.OpSetData, &jute.SetDataRequest{Path: "/a/"}, jute.BadArguments},
+		{"setData without permission", 1, 1, jute.OpSetData, &jute.SetDataRequest{Path: "/locked"}, jute.NoAuth},
+		{"setACL with an invalid path", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "//"}, jute.BadArguments},
+		{"setACL with an empty ACL", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/a"}, jute.InvalidACL},
+		{"setACL of a missing znode", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/x", ACL: jute.OpenACL()}, jute.NoNode},
+		{"setACL without permission", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/locked", ACL: jute.OpenACL()}, jute.NoAuth},
+		{"setACL with a wrong version", 1, 1, jute.OpSetACL, &jute.SetACLRequest{Path: "/a", ACL: jute.OpenACL(), Version: 4}, jute.BadVersion},
 		{"check outside a multi", 1, 1, jute.OpCheck, &jute.PathVersion{Path: "/a"}, jute.Unimplemented},
-		{"a client's deleteContainer", 1, 1, jute.OpDeleteContainer, &jute.PathOnly{Path: "/a"}, jute.Unimplemented},
-		{"no path to reap", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/"}, jute.BadArguments},
-		{"nothing to reap", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/x"}, jute.NoNode},
-		{"a parent to reap", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/a"}, jute.NotEmpty},
-		{"no container to reap", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/a/b"}, jute.BadVersion},
-		{"reconfig, switched off", 9, 1, jute.OpReconfig, &jute.ReconfigRequest{}, jute.ReconfigDisabled},
-		{"nothing known", 1, 1, jute.OpSync, nil, jute.Unimplemented},
-		{"another body", 1, 1, jute.OpCreate, &jute.SetWatches{}, jute.Unimplemented},
+		{"deleteContainer from a client", 1, 1, jute.OpDeleteContainer, &jute.PathOnly{Path: "/a"}, jute.Unimplemented},
+		{"deleteContainer of the root", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/"}, jute.BadArguments},
+		{"deleteContainer of a missing znode", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/x"}, jute.NoNode},
+		{"deleteContainer of a parent", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/a"}, jute.NotEmpty},
+		{"deleteContainer of a persistent znode", 1, 0, jute.OpDeleteContainer, &jute.PathOnly{Path: "/a/b"}, jute.BadVersion},
+		{"reconfig while it is disabled", 9, 1, jute.OpReconfig, &jute.ReconfigRequest{}, jute.ReconfigDisabled},
+		{"an opcode that is not a write", 1, 1, jute.OpSync, nil, jute.Unimplemented},
+		{"a body of the wrong type", 1, 1, jute.OpCreate, &jute.SetWatches{}, jute.Unimplemented},
 		{"a multi without a body", 1, 1, jute.OpMulti, nil, none},
-		{"check of nothing", 1, 1, jute.OpMulti, check("/x"), jute.NoNode},
-		{"check of the unreadable", 1, 1, jute.OpMulti, check("/hidden"), jute.NoAuth},
-		{"check of a version", 1, 1, jute.OpMulti, check("/a"), jute.BadVersion},
-		{"check of no session", 9, 1, jute.OpMulti, check("/a"), jute.SessionExpired},
+		{"check of a missing znode", 1, 1, jute.OpMulti, check("/x"), jute.NoNode},
+		{"check without permission", 1, 1, jute.OpMulti, check("/hidden"), jute.NoAuth},
+		{"check with a wrong version", 1, 1, jute.OpMulti, check("/a"), jute.BadVersion},
+		{"check with an unknown session", 9, 1, jute.OpMulti, check("/a"), jute.SessionExpired},
 	} {
 		before := m.tree.Digest()
 		m.zxid++
-		txn := m.plan.Prep(&Request{Session: c.session, Owner: c.owner, Op: c.op, Body: c.body}, m.zxid, 1)
+		txn := m.planner.Prep(&Request{Session: c.session, Owner: c.owner, Op: c.op, Body: c.body}, m.zxid, 1)
 		r := m.tree.Apply(txn)
-		m.plan.Rebase(m.tree.View())
+		m.planner.Rebase(m.tree.View())
 		got := r.Code
 		if len(r.Multi) > 0 {
 			got = r.Multi[0].Err
 		}
-		if got != c.want || m.tree.Digest() != before || m.tree.Zxid() != m.zxid || m.plan.Pending() != 0 {
+		if got != c.want || m.tree.Digest() != before || m.tree.Zxid() != m.zxid || m.planner.Pending() != 0 {
 			t.Errorf("%s: %v", c.name, got)
 		}
 		if moved := c.want == jute.SessionMoved; r.Moved() != moved {
 			t.Errorf("%s: moved %v", c.name, r.Moved())
 		}
 		if len(r.Response(nil)) > 0 && c.op != jute.OpMulti {
-			t.Errorf("%s: there is a body", c.name)
+			t.Errorf("%s: the error reply has a body", c.name)
 		}
 	}
 }
 
-// TestMovedInMulti: the connection is closed then, so the driver has to see it.
-func TestMovedInMulti(t *testing.T) {
-	m := newMachine()
+// The driver must notice a moved session inside a multi, because it has to close the connection.
+func TestSessionMovedInMulti(t *testing.T) {
+	m := newHarness()
 	ops := []jute.Op{{Type: jute.OpDelete, Body: &jute.PathVersion{Path: "/a"}}}
-	r := m.tree.Apply(m.plan.Prep(&Request{Session: 1, Owner: 8, Op: jute.OpMulti, Body: &jute.MultiRequest{Ops: ops}}, 9, 9))
+	r := m.tree.Apply(m.planner.Prep(&Request{Session: 1, Owner: 8, Op: jute.OpMulti, Body: &jute.MultiRequest{Ops: ops}}, 9, 9))
 	if r.Code != jute.OK || !r.Moved() {
 		t.Errorf("%+v", r)
 	}
 }
 
-// TestFailAndReset: a request that the driver refuses uses a zxid; and what a leader planned goes with its leadership.
+// A request that the driver rejects uses a zxid, and Reset forgets all outstanding changes.
 func TestFailAndReset(t *testing.T) {
-	m := newMachine()
-	txn := m.plan.Fail(&Request{Session: 1, Cxid: 5, Op: jute.OpCreate}, jute.MarshallingError, 3, 30)
+	m := newHarness()
+	txn := m.planner.Fail(&Request{Session: 1, Cxid: 5, Op: jute.OpCreate}, jute.MarshallingError, 3, 30)
 	want := jute.TxnHeader{ClientID: 1, Cxid: 5, Zxid: 3, Time: 30, Type: jute.OpError}
 	if r := m.tree.Apply(txn); txn.Header != want || r.Code != jute.MarshallingError || m.tree.Zxid() != 3 {
 		t.Errorf("%+v", txn)
 	}
-	m.plan.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a")}, 4, 4)
-	m.plan.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 5, 5)
-	if m.plan.Pending() != 4 {
-		t.Errorf("%d changes pending", m.plan.Pending())
+	m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a")}, 4, 4)
+	m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 5, 5)
+	if m.planner.Pending() != 4 {
+		t.Errorf("%d changes pending", m.planner.Pending())
 	}
-	m.plan.Reset()
-	txn = m.plan.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 4, 4)
+	m.planner.Reset()
+	txn = m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/a/b")}, 4, 4)
 	if r := m.tree.Apply(txn); r.Code != jute.NoNode {
-		t.Errorf("what was forgotten is there: %v", r.Code)
+		t.Errorf("the parent planned before Reset still exists: %v", r.Code)
 	}
-	txn = m.plan.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/b")}, 5, 5)
+	txn = m.planner.Prep(&Request{Session: 1, Owner: 1, Op: jute.OpCreate, Body: createOpen("/b")}, 5, 5)
 	if m.tree.Apply(txn); txn.Digest.Tree != m.tree.Digest() {
-		t.Error("the digest begins where the tree doesn't")
+		t.Error("after Reset the planned digest differs from the tree's")
 	}
 }
 
-// TestConfig: /zookeeper/config changes without a transaction, and by reconfig's; its stat is literal.
-func TestConfig(t *testing.T) {
+// /zookeeper/config changes both without a transaction and by a reconfig. Its version stays -1, and its mzxid
+// is the configuration's version.
+func TestConfigZnode(t *testing.T) {
 	tree := New(Config{Digest: true, ReconfigEnabled: true})
 	if !tree.Config().ReconfigEnabled {
-		t.Error("another configuration")
+		t.Error("Config does not return the tree's configuration")
 	}
 	old := tree.View()
 	tree.SetConfig([]byte("server.1=x"), 0x100000003)
@@ -132,7 +134,7 @@ func TestConfig(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	if n, _ := old.Lookup(configPath); n.DataLen() != 0 || old.Digest() != tree.Digest() {
-		t.Error("the view before it changed, or the digest")
+		t.Error("SetConfig changed an earlier view or the digest")
 	}
 	r := tree.Apply(&jute.Txn{
 		Header: jute.TxnHeader{Zxid: 0x200000001, Type: jute.OpReconfig, Time: 5},
@@ -153,25 +155,25 @@ func TestConfig(t *testing.T) {
 	tree.Apply(&jute.Txn{Header: jute.TxnHeader{Zxid: 0x200000003, Type: jute.OpDelete}, Body: &jute.DeleteTxn{Path: configPath}})
 	tree.SetConfig([]byte("z"), 1)
 	if _, ok := tree.View().Lookup(configPath); ok {
-		t.Error("what replay took away came back")
+		t.Error("SetConfig recreated the znode that a replay had deleted")
 	}
 }
 
-// TestCounters go round without stopping at -1, which expects nothing; so do the names of sequential
-// nodes, past 2^31.
-func TestCounters(t *testing.T) {
-	for _, c := range []struct{ now, next int32 }{{0, 1}, {1<<31 - 1, -1 << 31}, {-2, 0}} {
-		if next, ok := version(c.now, c.now); !ok || next != c.next {
-			t.Errorf("after %d comes %d", c.now, next)
+// Versions wrap around and skip -1, which matches any version. The numbers of sequential znodes wrap around
+// at 2^31.
+func TestVersionsWrapAround(t *testing.T) {
+	for _, c := range []struct{ usage, next int32 }{{0, 1}, {1<<31 - 1, -1 << 31}, {-2, 0}} {
+		if next, ok := checkAndIncVersion(c.usage, c.usage); !ok || next != c.next {
+			t.Errorf("after %d comes %d", c.usage, next)
 		}
 	}
-	if _, ok := version(3, 2); ok {
-		t.Error("2 is not 3")
+	if _, ok := checkAndIncVersion(3, 2); ok {
+		t.Error("the expected version 2 matched version 3")
 	}
-	m := newMachine()
-	m.tree.edit("", func(n *node) { n.cversion = 1<<31 - 1 })
-	m.tree.last = nil
-	m.plan.Rebase(m.tree.View())
+	m := newHarness()
+	m.tree.updatePath("", func(n *node) { n.cversion = 1<<31 - 1 })
+	m.tree.cachedView = nil
+	m.planner.Rebase(m.tree.View())
 	for _, want := range []string{"/n-2147483647", "/n--2147483648", "/n--2147483647"} {
 		r := createOpen("/n-")
 		r.Flags = jute.FlagPersistentSequential
@@ -182,11 +184,10 @@ func TestCounters(t *testing.T) {
 	}
 }
 
-// TestCloseWithPending: the transaction of a session's end names what is there by then, and says nothing where it is
-// told not to.
-func TestCloseWithPending(t *testing.T) {
+// A closeSession lists the ephemerals that exist after the outstanding changes, or none with OmitClosePaths.
+func TestCloseSession_WithOutstandingChanges(t *testing.T) {
 	for _, omit := range []bool{false, true} {
-		m := newMachine()
+		m := newHarness()
 		m.tree.cfg.OmitClosePaths = omit
 		for _, path := range []string{"/a", "/b", "/c"} {
 			r := createOpen(path)
@@ -214,32 +215,32 @@ func TestCloseWithPending(t *testing.T) {
 	}
 }
 
-// TestKeptData: a node gets the data that its own transaction planned, whatever was planned for it since, and
-// the checksum that belongs to that. A tree that replays the transactions copies it.
-func TestKeptData(t *testing.T) {
-	made, replayed := New(Config{Digest: true}), New(Config{Digest: true})
-	p := NewPlanner(made.View(), NewSessions(1, 0, 2000))
+// With a hint, a znode gets the data and the checksum of its own transaction, even if later ones are already
+// planned. Without a hint, the tree copies the data.
+func TestApplyHint(t *testing.T) {
+	hinted, replayed := New(Config{Digest: true}), New(Config{Digest: true})
+	p := NewPlanner(hinted.View(), NewSessions(1, 0, 2000))
 	bodies := []jute.Record{&jute.CreateRequest{Path: "/a", ACL: jute.OpenACL()}}
 	for _, c := range []string{"x", "y", "z"} {
 		data := []byte(strings.Repeat(c, 100))
 		bodies = append(bodies, &jute.SetDataRequest{Path: "/a", Data: data, Version: -1})
 	}
 	var txns []*jute.Txn
-	var kept []Kept
+	var hints []Kept
 	for i, body := range bodies {
 		op := jute.OpSetData
 		if i == 0 {
 			op = jute.OpCreate
 		}
-		txns, kept = append(txns, p.Prep(&Request{Op: op, Body: body}, Zxid(i+1), 1)), append(kept, p.Kept())
-		if (kept[i] == Kept{}) != (i == 0) {
-			t.Errorf("transaction %d keeps %v", i, kept[i])
+		txns, hints = append(txns, p.Prep(&Request{Op: op, Body: body}, Zxid(i+1), 1)), append(hints, p.Kept())
+		if (hints[i] == Kept{}) != (i == 0) {
+			t.Errorf("transaction %d has the hint %v", i, hints[i])
 		}
 	}
 	for i, txn := range txns {
-		for _, tree := range []*Tree{made, replayed} {
-			if tree == made {
-				tree.ApplyPlanned(txn, kept[i])
+		for _, tree := range []*Tree{hinted, replayed} {
+			if tree == hinted {
+				tree.ApplyPlanned(txn, hints[i])
 			} else {
 				tree.Apply(txn)
 			}
@@ -251,25 +252,25 @@ func TestKeptData(t *testing.T) {
 				t.Errorf("transaction %d: digest %x, planned %x", i, tree.Digest(), txn.Digest.Tree)
 			}
 		}
-		p.Rebase(made.View())
+		p.Rebase(hinted.View())
 	}
 	last := bodies[3].(*jute.SetDataRequest).Data
 	clear(last)
 	if n, _ := replayed.View().Lookup("/a"); n.Data()[0] != 'z' {
-		t.Error("a replayed transaction's memory is the node's")
+		t.Error("the znode shares its data with a replayed transaction")
 	}
 }
 
-// TestPrep_SetDataAllocates: a transaction with its body at once, and what is planned until the View has it.
-func TestPrep_SetDataAllocates(t *testing.T) {
-	m := newMachine()
+// Planning a setData allocates twice: the transaction with its body, and the outstanding change.
+func TestPlan_SetDataAllocations(t *testing.T) {
+	m := newHarness()
 	m.prep(1, jute.OpCreate, createOpen("/a"), "OK /a")
 	m.applyAll()
 	r := &Request{Session: 1, Owner: 1, Op: jute.OpSetData, Body: &jute.SetDataRequest{Path: "/a", Version: -1}}
 	zxid := m.zxid
 	if n := testing.AllocsPerRun(500, func() {
 		zxid++
-		m.plan.Prep(r, zxid, 1)
+		m.planner.Prep(r, zxid, 1)
 	}); n > 2 {
 		t.Errorf("%v allocations", n)
 	}

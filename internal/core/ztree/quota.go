@@ -9,21 +9,22 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// The nodes of a quota: what clients allow, and what servers count.
+// A quota consists of two znodes: one with the limits that a client sets, and one with the usage that servers
+// count.
 const (
-	limitName = "zookeeper_limits"
-	statName  = "zookeeper_stats"
+	limitsNodeName = "zookeeper_limits"
+	statsNodeName  = "zookeeper_stats"
 )
 
-// quota is the text of either: -1 is no limit.
-type quota struct {
+// quotaValues is the parsed data of either znode of a quota. -1 means that a value is not set.
+type quotaValues struct {
 	count, bytes         int64
 	hardCount, hardBytes int64
 }
 
-// parseQuota reads "count=N,bytes=M", and hard limits after "=;". What it does not know it skips.
-func parseQuota(text string) quota {
-	q := quota{-1, -1, -1, -1}
+// parseQuota parses "count=N,bytes=M" and the hard limits that may follow "=;". It skips unknown fields.
+func parseQuota(text string) quotaValues {
+	q := quotaValues{-1, -1, -1, -1}
 	for part := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || c == ';' }) {
 		key, value, _ := strings.Cut(part, "=")
 		n, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(value), "="), 10, 64)
@@ -44,8 +45,8 @@ func parseQuota(text string) quota {
 	return q
 }
 
-// String is the text.
-func (q quota) String() string {
+// String returns the text that parseQuota reads.
+func (q quotaValues) String() string {
 	s := fmt.Sprintf("count=%d,bytes=%d", q.count, q.bytes)
 	if q.hardCount > -1 || q.hardBytes > -1 {
 		s += fmt.Sprintf("=;byteHardLimit=%d;countHardLimit=%d", q.hardBytes, q.hardCount)
@@ -53,64 +54,70 @@ func (q quota) String() string {
 	return s
 }
 
-// governing is the longest prefix of the path that has limits: the only one that counts it. "" is none. The
-// quota tree itself is the index. Most servers have none, and don't ask.
-func governing(root *node, path string) string {
+// quotaPrefix returns the longest prefix of path that has limits, or "" if there is none. A znode counts only
+// toward that prefix. The tree below /zookeeper/quota serves as the index, and callers skip the search while
+// it is empty.
+func quotaPrefix(root *node, path string) string {
 	n := lookup(root, quotaPath)
 	best, end := "", 0
 	for rest := path; rest != "" && rest != "/"; {
 		var name string
-		name, rest = cutFirst(rest)
+		name, rest = cutFirstName(rest)
 		if n = n.child(name); n == nil {
 			break
 		}
 		end += 1 + len(name)
-		if n.child(limitName) != nil {
+		if n.child(limitsNodeName) != nil {
 			best = path[:end]
 		}
 	}
 	return best
 }
 
-func (a *applier) quotaOfNew(path string, n *node) {
-	if of, ok := strings.CutPrefix(path, quotaPath); ok {
-		if prefix, ok := strings.CutSuffix(of, "/"+statName); ok {
-			a.t.recount(prefix)
+// updateQuotaOnCreate counts a new znode. If that is itself a quota's stats znode, it computes the usage.
+func (a *applier) updateQuotaOnCreate(path string, n *node) {
+	if rest, ok := strings.CutPrefix(path, quotaPath); ok {
+		if prefix, ok := strings.CutSuffix(rest, "/"+statsNodeName); ok {
+			a.tree.recountQuota(prefix)
 		}
 	}
-	a.t.charge(path, int64(n.data.size), 1)
+	a.tree.addQuotaUsage(path, int64(n.data.size), 1)
 }
 
-func (a *applier) quotaOfGone(path string, n *node) { a.t.charge(path, -int64(n.data.size), -1) }
+func (a *applier) updateQuotaOnDelete(path string, n *node) {
+	a.tree.addQuotaUsage(path, -int64(n.data.size), -1)
+}
 
-func (a *applier) quotaOfData(path string, by int64) { a.t.charge(path, by, 0) }
+func (a *applier) updateQuotaOnSetData(path string, delta int64) {
+	a.tree.addQuotaUsage(path, delta, 0)
+}
 
-// charge adds to the statistics that the path counts in. They change without version or zxid.
-func (t *Tree) charge(path string, bytes, count int64) {
-	if t.quotas == 0 {
+// addQuotaUsage adds to the usage of the quota that covers path. The stats znode keeps its version and zxid.
+func (t *Tree) addQuotaUsage(path string, bytes, count int64) {
+	if t.quotaNodes == 0 {
 		return
 	}
-	prefix := governing(t.root, path)
+	prefix := quotaPrefix(t.root, path)
 	if prefix == "" {
 		return
 	}
-	at := quotaPath + prefix + "/" + statName
-	n := lookup(t.root, at)
+	statsPath := quotaPath + prefix + "/" + statsNodeName
+	n := lookup(t.root, statsPath)
 	if n == nil {
 		return
 	}
 	q := parseQuota(n.data.String())
 	q.count, q.bytes = q.count+count, q.bytes+bytes
-	t.edit(at, func(n *node) { n.setData([]byte(q.String())) })
+	t.updatePath(statsPath, func(n *node) { n.setData([]byte(q.String())) })
 }
 
-// recount makes the statistics of a prefix anew: itself and all below it.
-func (t *Tree) recount(prefix string) {
-	at := quotaPath + prefix + "/" + statName
-	if lookup(t.root, at) == nil {
+// recountQuota recomputes the usage of the subtree at prefix, including its root.
+func (t *Tree) recountQuota(prefix string) {
+	statsPath := quotaPath + prefix + "/" + statsNodeName
+	if lookup(t.root, statsPath) == nil {
 		return
 	}
-	q := quota{0, 0, -1, -1}
+	q := quotaValues{0, 0, -1, -1}
 	if n := lookup(t.root, prefix); n != nil {
 		n.walk(nil, func(_ []byte, n *node) bool {
 			q.count++
@@ -118,58 +125,58 @@ func (t *Tree) recount(prefix string) {
 			return true
 		})
 	}
-	t.edit(at, func(n *node) { n.setData([]byte(q.String())) })
+	t.updatePath(statsPath, func(n *node) { n.setData([]byte(q.String())) })
 }
 
-// recountAll does so for every quota, after a snapshot was loaded.
-func (t *Tree) recountAll() {
+// recountAllQuotas recomputes the usage of every quota, after a snapshot was loaded.
+func (t *Tree) recountAllQuotas() {
 	q := lookup(t.root, quotaPath)
-	if q == nil || q.numKids() == 0 {
+	if q == nil || q.numChildren() == 0 {
 		return
 	}
 	var prefixes []string
 	q.walk(nil, func(path []byte, n *node) bool {
-		if n.child(limitName) != nil {
+		if n.child(limitsNodeName) != nil {
 			prefixes = append(prefixes, string(path))
 		}
 		return true
 	})
 	for _, p := range prefixes {
-		t.recount(p)
+		t.recountQuota(p)
 	}
 }
 
-// admits says whether a create or setData keeps the hard limits, where they are enforced. Whatever limit it
-// goes over is noted.
-func (p *Planner) admits(path string, bytes, count int64) jute.Code {
-	if p.v.quotas == 0 {
+// checkQuota returns QuotaExceeded if adding bytes and count at path exceeds a hard limit that is enforced.
+// It records any exceeded limit, enforced or not, in p.breach.
+func (p *Planner) checkQuota(path string, bytes, count int64) jute.Code {
+	if p.view.quotaNodes == 0 {
 		return jute.OK
 	}
-	prefix := governing(p.v.root, path)
+	prefix := quotaPrefix(p.view.root, path)
 	if prefix == "" {
 		return jute.OK
 	}
-	limits := lookup(p.v.root, quotaPath+prefix+"/"+limitName)
-	stats := lookup(p.v.root, quotaPath+prefix+"/"+statName)
+	limits := lookup(p.view.root, quotaPath+prefix+"/"+limitsNodeName)
+	stats := lookup(p.view.root, quotaPath+prefix+"/"+statsNodeName)
 	if limits == nil || stats == nil {
 		return jute.OK
 	}
-	limit, now := parseQuota(limits.data.String()), parseQuota(stats.data.String())
+	limit, usage := parseQuota(limits.data.String()), parseQuota(stats.data.String())
 	for _, l := range []struct {
-		name       string
-		limit, now int64
-		changes    bool
+		name         string
+		limit, usage int64
+		changes      bool
 	}{
-		{"hardCountLimit", limit.hardCount, now.count + count, count != 0},
-		{"softCountLimit", limit.count, now.count + count, count != 0},
-		{"hardByteLimit", limit.hardBytes, now.bytes + bytes, bytes != 0},
-		{"softByteLimit", limit.bytes, now.bytes + bytes, bytes != 0},
+		{"hardCountLimit", limit.hardCount, usage.count + count, count != 0},
+		{"softCountLimit", limit.count, usage.count + count, count != 0},
+		{"hardByteLimit", limit.hardBytes, usage.bytes + bytes, bytes != 0},
+		{"softByteLimit", limit.bytes, usage.bytes + bytes, bytes != 0},
 	} {
-		if !l.changes || l.limit < 0 || l.now <= l.limit {
+		if !l.changes || l.limit < 0 || l.usage <= l.limit {
 			continue
 		}
-		refused := p.v.cfg.EnforceQuota && strings.HasPrefix(l.name, "hard")
-		p.breach = &Breach{Path: prefix, Name: l.name, Limit: l.limit, Now: l.now, Refused: refused}
+		refused := p.view.cfg.EnforceQuota && strings.HasPrefix(l.name, "hard")
+		p.breach = &Breach{Path: prefix, Name: l.name, Limit: l.limit, Now: l.usage, Refused: refused}
 		if refused {
 			return jute.QuotaExceeded
 		}
@@ -177,22 +184,22 @@ func (p *Planner) admits(path string, bytes, count int64) jute.Code {
 	return jute.OK
 }
 
-// Quotas are all that there are, by the path that they are about.
+// Quotas yields every quota, with the path of the subtree that it applies to.
 func (v *View) Quotas() iter.Seq2[string, Quota] {
 	return func(yield func(string, Quota) bool) {
 		q := lookup(v.root, quotaPath)
-		if q == nil || q.numKids() == 0 {
+		if q == nil || q.numChildren() == 0 {
 			return
 		}
 		q.walk(nil, func(path []byte, n *node) bool {
-			limits, stats := n.child(limitName), n.child(statName)
+			limits, stats := n.child(limitsNodeName), n.child(statsNodeName)
 			if limits == nil && stats == nil {
 				return true
 			}
 			out := Quota{Limits: limits != nil, Counts: stats != nil}
 			if out.Counts {
-				now := parseQuota(stats.data.String())
-				out.Count, out.Bytes = now.count, now.bytes
+				usage := parseQuota(stats.data.String())
+				out.Count, out.Bytes = usage.count, usage.bytes
 			}
 			if out.Limits {
 				l := parseQuota(limits.data.String())

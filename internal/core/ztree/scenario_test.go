@@ -11,46 +11,54 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestScenarios: each file tells a story. A line is a request or a look; what came of it is printed below.
+// TestScenarios runs the files in testdata/scenarios. Each input line is a request or a query, and the output
+// repeats it with its result.
 //
-//	as ID [scheme:id ...]                 the session that speaks from here on, and who it is
+//	as ID [scheme:id ...]   use this session and these identities from here on
 //	create PATH [data=] [flags=] [ttl=] [acl=perms:scheme:id,...]
-//	set PATH DATA [VERSION] | delete PATH [VERSION] | acl PATH ACL | close | reap PATH
-//	get PATH | ls PATH | getacl PATH | tree
-//	watch KIND PATH (data, child, persistent, recursive; of the session) | idle NOW | due NOW
+//	set PATH DATA [VERSION]
+//	delete PATH [VERSION]
+//	acl PATH ACL            setACL
+//	close                   close the session
+//	reap PATH               the server's deleteContainer
+//	get PATH, getacl PATH   read a znode or its ACL
+//	tree                    list all znodes
+//	watch KIND PATH         set a data, child, persistent or recursive watch for the session
+//	idle NOW                list the containers and TTL znodes that have expired at NOW
+//	due NOW                 list the sessions whose time is up at NOW
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		s := &stage{}
+		s := &scenario{}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "new" {
-				s = newStage(d)
+				s = newScenario(d)
 				return ""
 			}
 			var out strings.Builder
 			for line := range strings.Lines(d.Input) {
 				line = strings.TrimSpace(line)
-				fmt.Fprintf(&out, "%s\n%s", line, s.line(t, strings.Fields(line)))
+				fmt.Fprintf(&out, "%s\n%s", line, s.runLine(t, strings.Fields(line)))
 			}
 			return out.String()
 		})
 	})
 }
 
-type stage struct {
-	tree    *Tree
-	plan    *Planner
-	live    *Sessions
-	watches *Watches
-	id      SessionID
-	auth    []jute.ID
-	zxid    Zxid
-	clock   int64
+type scenario struct {
+	tree     *Tree
+	planner  *Planner
+	sessions *Sessions
+	watches  *Watches
+	id       SessionID
+	auth     []jute.ID
+	zxid     Zxid
+	clock    int64
 }
 
-func newStage(d *datadriven.TestData) *stage {
+func newScenario(d *datadriven.TestData) *scenario {
 	cfg := Config{Digest: true, ExtendedTypes: d.HasArg("extended"), EnforceQuota: d.HasArg("enforce")}
-	s := &stage{tree: New(cfg), live: NewSessions(1, 0, 10), watches: NewWatches(), clock: 1000}
-	s.plan = NewPlanner(s.tree.View(), s.live)
+	s := &scenario{tree: New(cfg), sessions: NewSessions(1, 0, 10), watches: NewWatches(), clock: 1000}
+	s.planner = NewPlanner(s.tree.View(), s.sessions)
 	return s
 }
 
@@ -78,14 +86,14 @@ func parseACL(text string) (out []jute.ACL) {
 	return out
 }
 
-func optional(words []string, i int) int32 {
+func optionalVersion(words []string, i int) int32 {
 	if len(words) > i {
 		return int32(number(words[i]))
 	}
 	return -1
 }
 
-func (s *stage) line(t *testing.T, w []string) string {
+func (s *scenario) runLine(t *testing.T, w []string) string {
 	switch w[0] {
 	case "as":
 		s.id, s.auth = SessionID(number(w[1])), nil
@@ -93,7 +101,7 @@ func (s *stage) line(t *testing.T, w []string) string {
 			scheme, id, _ := strings.Cut(id, ":")
 			s.auth = append(s.auth, jute.ID{Scheme: scheme, ID: id})
 		}
-		if s.live.Check(s.id, 1) != jute.OK {
+		if s.sessions.Check(s.id, 1) != jute.OK {
 			return s.write(jute.OpCreateSession, &jute.CreateSessionTxn{Timeout: 100})
 		}
 		return ""
@@ -108,9 +116,9 @@ func (s *stage) line(t *testing.T, w []string) string {
 		}
 		return s.write(jute.OpCreate2, &r)
 	case "set":
-		return s.write(jute.OpSetData, &jute.SetDataRequest{Path: w[1], Data: []byte(w[2]), Version: optional(w, 3)})
+		return s.write(jute.OpSetData, &jute.SetDataRequest{Path: w[1], Data: []byte(w[2]), Version: optionalVersion(w, 3)})
 	case "delete":
-		return s.write(jute.OpDelete, &jute.PathVersion{Path: w[1], Version: optional(w, 2)})
+		return s.write(jute.OpDelete, &jute.PathVersion{Path: w[1], Version: optionalVersion(w, 2)})
 	case "acl":
 		return s.write(jute.OpSetACL, &jute.SetACLRequest{Path: w[1], ACL: parseACL(w[2]), Version: -1})
 	case "close":
@@ -118,18 +126,18 @@ func (s *stage) line(t *testing.T, w []string) string {
 	case "reap":
 		return s.write(jute.OpDeleteContainer, &jute.PathOnly{Path: w[1]})
 	}
-	return s.look(t, w)
+	return s.query(t, w)
 }
 
-func (s *stage) write(op jute.OpCode, body jute.Record) string {
+func (s *scenario) write(op jute.OpCode, body jute.Record) string {
 	s.zxid++
 	s.clock++
 	r := &Request{Session: s.id, Op: op, Body: body, Auth: s.auth, Owner: 1}
 	if op == jute.OpDeleteContainer {
 		r.Session, r.Owner = 0, 0
 	}
-	res := s.tree.Apply(s.plan.Prep(r, s.zxid, s.clock))
-	s.plan.Rebase(s.tree.View())
+	res := s.tree.Apply(s.planner.Prep(r, s.zxid, s.clock))
+	s.planner.Rebase(s.tree.View())
 	var out strings.Builder
 	for i := range res.Changes {
 		for _, n := range s.watches.Trigger(s.zxid, &res.Changes[i]) {
@@ -137,14 +145,14 @@ func (s *stage) write(op jute.OpCode, body jute.Record) string {
 		}
 	}
 	if op == jute.OpCloseSession {
-		s.live.Remove(s.id)
+		s.sessions.Remove(s.id)
 		s.watches.Drop(WatcherID(s.id))
 	}
 	fmt.Fprintf(&out, "  %v %s\n", res.Code, res.Path)
 	return strings.ReplaceAll(out.String(), " \n", "\n")
 }
 
-func (s *stage) look(t *testing.T, w []string) string {
+func (s *scenario) query(t *testing.T, w []string) string {
 	v := s.tree.View()
 	switch w[0] {
 	case "get":
@@ -173,31 +181,31 @@ func (s *stage) look(t *testing.T, w []string) string {
 	case "idle":
 		return fmt.Sprintf("  %v\n", v.Idle(number(w[1]), 10))
 	case "due":
-		return fmt.Sprintf("  %v\n", s.live.Due(number(w[1])))
+		return fmt.Sprintf("  %v\n", s.sessions.Due(number(w[1])))
 	}
-	t.Fatalf("what is %q?", w[0])
+	t.Fatalf("unknown command %q", w[0])
 	return ""
 }
 
-// TestFresh: the counts of a fresh tree are those that Apache's four-letter words tell.
-func TestFresh(t *testing.T) {
+// A new tree has the counts that Apache's four-letter words report.
+func TestNewTreeCounts(t *testing.T) {
 	v := New(Config{Digest: true}).View()
 	if v.NodeCount() != 5 || v.DataSize() != 44 || v.EphemeralCount() != 0 {
 		t.Errorf("nodes %d, data %d, ephemerals %d", v.NodeCount(), v.DataSize(), v.EphemeralCount())
 	}
 }
 
-// TestRenumber: when epochs run out, views keep what they had.
-func TestRenumber(t *testing.T) {
-	m := newMachine()
-	m.tree.epoch = maxEpoch - 1
+// Views keep their content when the generations run out and start again.
+func TestRestartGenerations(t *testing.T) {
+	m := newHarness()
+	m.tree.generation = maxGeneration - 1
 	m.prep(1, jute.OpCreate, &jute.CreateRequest{Path: "/a", ACL: jute.OpenACL()}, "OK /a")
 	m.applyAll()
 	v := m.tree.View()
 	was := dump(v)
 	m.prep(1, jute.OpSetData, &jute.SetDataRequest{Path: "/a", Data: []byte("x"), Version: -1}, "OK ")
 	m.applyAll()
-	if m.tree.epoch > 2 || dump(v) != was || dump(m.tree.View()) == was {
-		t.Errorf("epoch %d, the view was\n%s and is\n%s", m.tree.epoch, was, dump(v))
+	if m.tree.generation > 2 || dump(v) != was || dump(m.tree.View()) == was {
+		t.Errorf("generation %d, the view was\n%s and is\n%s", m.tree.generation, was, dump(v))
 	}
 }

@@ -9,13 +9,18 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Sessions is the leader's (or a standalone server's) table of live sessions: who is alive until when, and
-// who serves whom. Its times are any clock in ms that only goes forward.
+// Sessions tracks when each session expires and what owns it, on a leader or a standalone server. All times
+// are in ms, from any monotonic clock. Expiry times are rounded up to buckets of one tick, so a session
+// expires at most one tick after its timeout.
 //
-// Time is cut into buckets of a tick: a session goes between its timeout and a tick later.
+// A session is in one of three states:
+//
+//   - Alive: it is in the bucket of its expiry time. Touch moves it to a later bucket.
+//   - Due: the method Due has taken it out of its bucket. Touch or Postpone makes it alive again.
+//   - Closing: Close was called, and its requests fail. Remove forgets it once its closeSession is applied.
 type Sessions struct {
 	tick    int64
-	next    SessionID
+	nextID  SessionID
 	byID    map[SessionID]*session
 	buckets *btree.Map[int64, map[SessionID]struct{}]
 }
@@ -24,82 +29,83 @@ type session struct {
 	timeout int32
 	closing bool
 	owner   Owner
-	bucket  int64 // when it is due; 0: in none
+	bucket  int64 // The expiry time, or 0 if the session is in no bucket.
 
-	postponed int // ticks, since it was last touched
+	postponed int // The number of calls of Postpone since the last Touch.
 }
 
-// NewSessions starts a table whose ids begin with the server's; tick is the length of a bucket in ms.
+// NewSessions returns an empty table. The session ids that it allocates have server in their top byte. tick
+// is the length of a bucket in ms.
 func NewSessions(server uint8, now, tick int64) *Sessions {
 	first := int64(uint64(now)<<24>>8) | int64(server)<<56
 	if first == math.MinInt64 {
-		first++ // means a container in an owner's place
+		first++ // As an ephemeralOwner, that value would mark a container.
 	}
 	return &Sessions{
-		tick: max(1, tick), next: SessionID(first), byID: map[SessionID]*session{},
+		tick: max(1, tick), nextID: SessionID(first), byID: map[SessionID]*session{},
 		buckets: btree.NewMap[int64, map[SessionID]struct{}](0),
 	}
 }
 
-// NextID allots an id.
+// NextID allocates a session id.
 func (s *Sessions) NextID() SessionID {
-	id := s.next
-	s.next++
+	id := s.nextID
+	s.nextID++
 	return id
 }
 
-// Len is the number of sessions known.
+// Len returns the number of sessions in the table.
 func (s *Sessions) Len() int { return len(s.byID) }
 
-// Has says whether a session is known.
+// Has reports whether a session is in the table.
 func (s *Sessions) Has(id SessionID) bool { return s.byID[id] != nil }
 
-// Add makes a session known and alive: a new one, a restored one (owner 0). One that is known keeps its
-// owner unless a new one is given.
+// Add adds a session and touches it. owner is 0 for a session that was restored from the tree. If the session
+// is already in the table, an owner of 0 leaves its owner unchanged.
 func (s *Sessions) Add(id SessionID, timeout int32, owner Owner, now int64) {
-	x := s.byID[id]
-	if x == nil {
-		x = &session{}
-		s.byID[id] = x
+	sess := s.byID[id]
+	if sess == nil {
+		sess = &session{}
+		s.byID[id] = sess
 	}
-	x.timeout = timeout
+	sess.timeout = timeout
 	if owner != 0 {
-		x.owner = owner
+		sess.owner = owner
 	}
 	s.Touch(id, now)
 }
 
-// Touch postpones expiry; false when the session is gone or closing.
+// Touch restarts a session's timeout at now. It returns false if the session is unknown or closing.
 func (s *Sessions) Touch(id SessionID, now int64) bool {
-	x := s.byID[id]
-	if x == nil || x.closing {
+	sess := s.byID[id]
+	if sess == nil || sess.closing {
 		return false
 	}
-	x.postponed = 0
-	s.listAfter(id, x, now+int64(x.timeout))
+	sess.postponed = 0
+	s.scheduleAfter(id, sess, now+int64(sess.timeout))
 	return true
 }
 
-// Postpone has a session that IsDue become due again at the next tick. It reports false, and does nothing, if
-// that has happened limit times since the session was last touched.
+// Postpone makes a due session become due again at the next tick. It returns false, and does nothing, if that
+// has happened limit times since the session was last touched.
 func (s *Sessions) Postpone(id SessionID, now int64, limit int) bool {
-	x := s.byID[id]
-	if x.postponed >= limit {
+	sess := s.byID[id]
+	if sess.postponed >= limit {
 		return false
 	}
-	x.postponed++
-	s.listAfter(id, x, now)
+	sess.postponed++
+	s.scheduleAfter(id, sess, now)
 	return true
 }
 
-// listAfter moves a session to the first bucket after a time, unless it is in a later one.
-func (s *Sessions) listAfter(id SessionID, x *session, at int64) {
+// scheduleAfter moves a session to the first bucket after a time, unless it is in a later one.
+func (s *Sessions) scheduleAfter(id SessionID, sess *session, at int64) {
 	due := (at/s.tick + 1) * s.tick
-	if due <= x.bucket {
+	if due <= sess.bucket {
 		return
 	}
-	s.unlist(id, x)
-	x.bucket = due
+	s.unschedule(id, sess)
+	sess.bucket = due
 	b, ok := s.buckets.Get(due)
 	if !ok {
 		b = map[SessionID]struct{}{}
@@ -108,68 +114,69 @@ func (s *Sessions) listAfter(id SessionID, x *session, at int64) {
 	b[id] = struct{}{}
 }
 
-func (s *Sessions) unlist(id SessionID, x *session) {
-	if b, ok := s.buckets.Get(x.bucket); ok {
+func (s *Sessions) unschedule(id SessionID, sess *session) {
+	if b, ok := s.buckets.Get(sess.bucket); ok {
 		if delete(b, id); len(b) == 0 {
-			s.buckets.Delete(x.bucket)
+			s.buckets.Delete(sess.bucket)
 		}
 	}
-	x.bucket = 0
+	sess.bucket = 0
 }
 
-// Own makes owner the one that serves the session (a reconnect), which has the timeout that he asked for
-// from then on; false when it is gone or closing.
+// Own moves a session to a new owner when its client reconnects, and applies the newly negotiated timeout. It
+// returns false if the session is unknown or closing.
 func (s *Sessions) Own(id SessionID, timeout int32, owner Owner, now int64) bool {
-	x := s.byID[id]
-	if x == nil || x.closing {
+	sess := s.byID[id]
+	if sess == nil || sess.closing {
 		return false
 	}
-	x.timeout, x.owner = timeout, owner
-	s.unlist(id, x) // it may be due earlier now
+	sess.timeout, sess.owner = timeout, owner
+	s.unschedule(id, sess) // The new timeout may be shorter.
 	return s.Touch(id, now)
 }
 
-// OwnerOf returns who serves a session, or 0 if that is not known.
+// OwnerOf returns the owner of a session, or 0 if that is not known.
 func (s *Sessions) OwnerOf(id SessionID) Owner {
-	if x := s.byID[id]; x != nil {
-		return x.owner
+	if sess := s.byID[id]; sess != nil {
+		return sess.owner
 	}
 	return 0
 }
 
-// Check is the session check of every request: OK, SessionExpired or SessionMoved. Who asks first about a
-// session without an owner becomes it.
+// Check verifies the session of a request, and returns OK, SessionExpired or SessionMoved. A session without
+// an owner is assigned to the first owner that it is checked for.
 func (s *Sessions) Check(id SessionID, owner Owner) jute.Code {
-	x := s.byID[id]
+	sess := s.byID[id]
 	switch {
-	case x == nil || x.closing:
+	case sess == nil || sess.closing:
 		return jute.SessionExpired
-	case x.owner == 0:
-		x.owner = owner
-	case x.owner != owner:
+	case sess.owner == 0:
+		sess.owner = owner
+	case sess.owner != owner:
 		return jute.SessionMoved
 	}
 	return jute.OK
 }
 
-// Close marks a session as closing: it takes no more requests.
+// Close marks a session as closing. Its requests fail from then on.
 func (s *Sessions) Close(id SessionID) {
-	if x := s.byID[id]; x != nil {
-		s.unlist(id, x)
-		x.closing = true
+	if sess := s.byID[id]; sess != nil {
+		s.unschedule(id, sess)
+		sess.closing = true
 	}
 }
 
-// Remove forgets a session (its closeSession was applied).
+// Remove forgets a session after its closeSession was applied.
 func (s *Sessions) Remove(id SessionID) {
-	if x := s.byID[id]; x != nil {
-		s.unlist(id, x)
+	if sess := s.byID[id]; sess != nil {
+		s.unschedule(id, sess)
 		delete(s.byID, id)
 	}
 }
 
-// Due are the sessions whose time is up, by id; each is to be closed (Close, then a closeSession request),
-// or touched with the time it was really heard from. The driver need not touch on every request, only here.
+// Due returns the sessions whose time is up, sorted by id. The driver either closes each one, with Close and
+// a closeSession request, or touches it with the time of its last activity. So the driver need not call Touch
+// for every request.
 func (s *Sessions) Due(now int64) []SessionID {
 	var out []SessionID
 	for {
@@ -189,17 +196,17 @@ func (s *Sessions) Due(now int64) []SessionID {
 
 // IsDue reports whether Due has returned a session, and nothing has happened to it since.
 func (s *Sessions) IsDue(id SessionID) bool {
-	x := s.byID[id]
-	return x != nil && !x.closing && x.bucket == 0
+	sess := s.byID[id]
+	return sess != nil && !sess.closing && sess.bucket == 0
 }
 
-// Deadline is when Due has something to look at.
+// Deadline returns the time at which the next session becomes due, if there is one.
 func (s *Sessions) Deadline() (int64, bool) {
 	at, _, ok := s.buckets.Min()
 	return at, ok
 }
 
-// ByDeadline are the buckets: when, and who is due then (dump).
+// ByDeadline visits each bucket with its expiry time and its sessions, for the four-letter word dump.
 func (s *Sessions) ByDeadline(visit func(at int64, ids []SessionID)) {
 	s.buckets.Scan(func(at int64, b map[SessionID]struct{}) bool {
 		ids := make([]SessionID, 0, len(b))
@@ -212,8 +219,9 @@ func (s *Sessions) ByDeadline(visit func(at int64, ids []SessionID)) {
 	})
 }
 
-// Password is what a session's holder proves it by: 16 bytes of java.util.Random from the id. That anybody
-// can compute them is ZooKeeper's protocol: any server of an ensemble must know what another gave out.
+// Password returns the password with which a client resumes a session: 16 bytes from java.util.Random, seeded
+// with the id. Anybody can compute it. ZooKeeper's protocol requires that, because every server of an
+// ensemble must know the password that another one issued.
 func Password(id SessionID) (out [16]byte) {
 	const mask = 1<<48 - 1
 	seed := (uint64(id) ^ 0xB3415C00 ^ 0x5DEECE66D) & mask

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// TestSessionIDs checks Apache's layout: the server's id on top, the time below it, and never the number that
-// means a container.
+// Session ids have Apache's layout: the server's id in the top byte, and the time below it. The value that
+// marks a container is skipped.
 func TestSessionIDs(t *testing.T) {
 	s := NewSessions(1, 0x123456789a, 2000)
 	if a, b := s.NextID(), s.NextID(); a != 0x0112_3456_789a_0000 || b != a+1 {
@@ -23,13 +23,13 @@ func TestSessionIDs(t *testing.T) {
 	}
 }
 
-// TestSessionLife: owners, expiry between the timeout and a tick later, and closing.
-func TestSessionLife(t *testing.T) {
+// This covers a session's owner, its expiry within a tick after the timeout, and closing it.
+func TestSessionLifecycle(t *testing.T) {
 	s := NewSessions(1, 0, 10)
 	if _, ok := s.Deadline(); ok {
-		t.Error("nobody is due, and there is a deadline")
+		t.Error("an empty table has a deadline")
 	}
-	s.Add(1, 95, 0, 1000) // restored, so nobody's yet
+	s.Add(1, 95, 0, 1000) // A restored session has no owner yet.
 	s.Add(2, 95, 5, 1000)
 	s.Add(3, 300, 5, 1000)
 	if at, _ := s.Deadline(); at != 1100 || s.Len() != 3 {
@@ -53,7 +53,7 @@ func TestSessionLife(t *testing.T) {
 	}
 	if !s.Own(2, 90, 7, 1001) || s.Check(2, 7) != jute.OK || s.Check(2, 5) != jute.SessionMoved ||
 		s.Own(9, 90, 7, 1001) {
-		t.Error("a reconnect moves the session, if there is one")
+		t.Error("a reconnect must move an existing session, and fail for an unknown one")
 	}
 	got := map[int64][]SessionID{}
 	s.ByDeadline(func(at int64, ids []SessionID) { got[at] = ids })
@@ -66,25 +66,25 @@ func TestSessionLife(t *testing.T) {
 	if due := s.Due(1100); !slices.Equal(due, []SessionID{1, 2}) {
 		t.Errorf("%v are due", due)
 	}
-	if !s.Touch(1, 1100) { // it was heard from, in truth
-		t.Error("1 is gone")
+	if !s.Touch(1, 1100) { // Its client was active after all.
+		t.Error("the due session 1 cannot be touched")
 	}
 	s.Close(2)
 	if s.Touch(2, 1100) || s.Own(2, 90, 7, 1100) || s.Check(2, 7) != jute.SessionExpired {
-		t.Error("a session that closes is taken")
+		t.Error("a closing session is still accepted")
 	}
 	s.Remove(2)
 	s.Remove(2)
 	s.Close(2)
-	s.Touch(3, 500) // out of order: it takes no time away
+	s.Touch(3, 500) // An earlier time does not bring the expiry forward.
 	if due := s.Due(5000); !slices.Equal(due, []SessionID{1, 3}) || s.Len() != 2 {
 		t.Errorf("%v are due, %d sessions", due, s.Len())
 	}
 }
 
-// TestDeadSessions: ephemerals whose session no snapshot names go at a start, without a transaction.
+// Ephemerals whose session is not in the snapshot are deleted at a start, without a transaction.
 func TestDeadSessions(t *testing.T) {
-	m := newMachine()
+	m := newHarness()
 	eph := func(id SessionID, path string) {
 		r := createOpen(path)
 		r.Flags = jute.FlagEphemeral
@@ -103,8 +103,8 @@ func TestDeadSessions(t *testing.T) {
 	for range m.tree.View().EphemeralOwners() {
 		break
 	}
-	m.tree.sessions.change().Delete(1)
-	m.tree.last = nil
+	m.tree.sessions.mutable().Delete(1)
+	m.tree.cachedView = nil
 	v := m.tree.View()
 	if dead := v.DeadSessions(); !slices.Equal(dead, []SessionID{1}) || v.SessionCount() != 1 {
 		t.Errorf("%v are dead of %d", dead, v.SessionCount())

@@ -8,193 +8,196 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// The nodes every tree has.
+// Every tree has these znodes.
 const (
 	systemPath = "/zookeeper"
 	quotaPath  = "/zookeeper/quota"
 	configPath = "/zookeeper/config"
 )
 
-// Tree is the state that transactions change. One goroutine owns it.
+// Tree is the state that transactions change. Only one goroutine may use it.
 type Tree struct {
-	cfg   Config
-	kinds kinds
-	guard guard
+	cfg        Config
+	types      ephemeralTypes
+	aclChecker aclChecker
 
-	root   *node
-	epoch  uint32 // of the nodes nobody else has seen
-	zxid   Zxid
-	digest uint64
+	root       *node
+	generation uint32 // Nodes of this generation are in no View. Each new View starts the next one.
+	zxid       Zxid
+	digest     uint64
 
-	nodes      int   // the root once
-	ephemerals int   // nodes whose owner is a session
-	dataSize   int64 // bytes of paths and data
-	quotas     int   // nodes that are about them
+	nodes      int   // The number of znodes, with the root counted once.
+	ephemerals int   // The number of znodes that a session owns.
+	dataSize   int64 // The total length of all paths and data.
+	quotaNodes int   // The number of znodes below /zookeeper/quota.
 
 	acls     aclTable
-	aclKeys  cow[int64, *aclEntry]
-	sessions cow[SessionID, int32]
-	owned    cow[string, struct{}] // nodes with an owner of any kind, by owner and path
+	aclKeys  cowMap[int64, *aclEntry]
+	sessions cowMap[SessionID, int32]
+	owned    cowMap[string, struct{}] // The ephemeral, container and TTL znodes, by ownedKey.
 
-	last    *View // what View gave, while nothing changed
-	peek    View
-	result  Result // of the last change
-	sums    summer
-	scratch []byte
+	cachedView *View // The latest View, or nil if the tree has changed since.
+	peek       View
+	result     Result // The result of the latest change.
+	digests    digestCalculator
+	scratch    []byte
 }
 
-// maxEpoch is the largest that a mark holds.
-const maxEpoch = math.MaxUint32 >> 1
+// maxGeneration is the largest generation that node.genBits can hold.
+const maxGeneration = math.MaxUint32 >> 1
 
-// New is a fresh tree, with /zookeeper and its two children.
+// New returns a tree with only the root, /zookeeper and its two children.
 func New(cfg Config) *Tree {
 	t := newTree(cfg)
-	t.insert("", &node{mark: t.fresh(), acl: t.acls.open})
-	t.insert(systemPath, &node{mark: t.fresh(), acl: t.acls.open})
-	t.insert(quotaPath, &node{mark: t.fresh(), acl: t.acls.open})
-	t.insert(configPath, t.newConfig())
+	t.insert("", &node{genBits: t.newGenBits(), acl: t.acls.open})
+	t.insert(systemPath, &node{genBits: t.newGenBits(), acl: t.acls.open})
+	t.insert(quotaPath, &node{genBits: t.newGenBits(), acl: t.acls.open})
+	t.insert(configPath, t.newConfigNode())
 	return t
 }
 
-// newConfig is /zookeeper/config: only a super user changes it, and its ACL's version is -1.
-func (t *Tree) newConfig() *node {
+// newConfigNode returns the znode /zookeeper/config. Only a super user may change it, and its aversion is -1.
+func (t *Tree) newConfigNode() *node {
 	readOnly := []jute.ACL{{Perms: jute.PermRead, ID: jute.ID{Scheme: "world", ID: "anyone"}}}
-	return &node{mark: t.fresh(), aversion: -1, acl: t.acquire(readOnly)}
+	return &node{genBits: t.newGenBits(), aversion: -1, acl: t.acquireACL(readOnly)}
 }
 
 func newTree(cfg Config) *Tree {
 	return &Tree{
-		cfg: cfg, kinds: kinds{cfg.ExtendedTypes, cfg.Emulate353TTL}, guard: newGuard(&cfg),
-		sums: summer{on: cfg.Digest}, acls: newACLTable(), aclKeys: newCow[int64, *aclEntry](),
-		sessions: newCow[SessionID, int32](), owned: newCow[string, struct{}](),
+		cfg: cfg, types: ephemeralTypes{cfg.ExtendedTypes, cfg.Emulate353TTL}, aclChecker: newACLChecker(&cfg),
+		digests: digestCalculator{enabled: cfg.Digest}, acls: newACLTable(), aclKeys: newCowMap[int64, *aclEntry](),
+		sessions: newCowMap[SessionID, int32](), owned: newCowMap[string, struct{}](),
 	}
 }
 
-// Config is what the tree was made with.
+// Config returns the configuration that the tree was created with.
 func (t *Tree) Config() Config { return t.cfg }
 
-// Zxid is the last transaction applied.
+// Zxid returns the zxid of the last transaction that was applied.
 func (t *Tree) Zxid() Zxid { return t.zxid }
 
-// Digest is the tree's digest now.
+// Digest returns the tree's current digest.
 func (t *Tree) Digest() uint64 { return t.digest }
 
-// SetZxid moves on without a transaction: to the start of a new epoch.
-func (t *Tree) SetZxid(zxid Zxid) { t.zxid, t.last = zxid, nil }
+// SetZxid sets the last zxid without a transaction, at the start of a new epoch.
+func (t *Tree) SetZxid(zxid Zxid) { t.zxid, t.cachedView = zxid, nil }
 
-// View is the state now, in O(1).
+// View returns an immutable view of the current state, in O(1).
 func (t *Tree) View() *View {
-	if t.last != nil {
-		return t.last
+	if t.cachedView != nil {
+		return t.cachedView
 	}
-	t.last = &View{
-		cfg: &t.cfg, kinds: &t.kinds, guard: &t.guard, root: t.root, zxid: t.zxid, digest: t.digest,
-		nodes: t.nodes, ephemerals: t.ephemerals, dataSize: t.dataSize, quotas: t.quotas,
+	t.cachedView = &View{
+		cfg: &t.cfg, types: &t.types, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid, digest: t.digest,
+		nodes: t.nodes, ephemerals: t.ephemerals, dataSize: t.dataSize, quotaNodes: t.quotaNodes,
 		acls: t.aclKeys.share(), sessions: t.sessions.share(), owned: t.owned.share(),
 	}
-	if t.epoch++; t.epoch == maxEpoch {
-		t.renumber()
+	if t.generation++; t.generation == maxGeneration {
+		t.restartGenerations()
 	}
-	return t.last
+	return t.cachedView
 }
 
-// Peek is the state now, for the tree's owner alone and until the next change: unlike a View it costs that
-// change nothing.
+// Peek returns the current state for the tree's own goroutine, valid until the next change. Unlike View, it
+// does not make that change copy any nodes.
 func (t *Tree) Peek() *View {
-	if t.last != nil {
-		return t.last
+	if t.cachedView != nil {
+		return t.cachedView
 	}
 	t.peek = View{
-		cfg: &t.cfg, kinds: &t.kinds, guard: &t.guard, root: t.root, zxid: t.zxid, digest: t.digest,
-		nodes: t.nodes, ephemerals: t.ephemerals, dataSize: t.dataSize, quotas: t.quotas,
+		cfg: &t.cfg, types: &t.types, aclChecker: &t.aclChecker, root: t.root, zxid: t.zxid, digest: t.digest,
+		nodes: t.nodes, ephemerals: t.ephemerals, dataSize: t.dataSize, quotaNodes: t.quotaNodes,
 		acls: t.aclKeys.m, sessions: t.sessions.m, owned: t.owned.m,
 	}
 	return &t.peek
 }
 
-// renumber makes room for more epochs: once in two thousand million views.
-func (t *Tree) renumber() {
-	t.epoch = 1
-	t.root = copyAll(t.root)
+// restartGenerations copies the whole tree, so that the generations can start again at 1. That is needed once
+// in two billion views.
+func (t *Tree) restartGenerations() {
+	t.generation = 1
+	t.root = copySubtree(t.root)
 }
 
-// copyAll copies a node and all below it into epoch 0.
-func copyAll(n *node) *node {
+// copySubtree copies a node and all its descendants into generation 0.
+func copySubtree(n *node) *node {
 	c := *n
-	c.mark &= nullData
-	if n.kids != nil {
-		c.kids = &kids{m: n.kids.m.Copy()}
-		n.kids.m.Scan(func(name string, k *node) bool {
-			c.kids.m.Set(name, copyAll(k))
+	c.genBits &= nullDataBit
+	if n.children != nil {
+		c.children = &childMap{m: n.children.m.Copy()}
+		n.children.m.Scan(func(name string, k *node) bool {
+			c.children.m.Set(name, copySubtree(k))
 			return true
 		})
 	}
 	return &c
 }
 
-// fresh is the mark of a node that no view has.
-func (t *Tree) fresh() uint32 { return t.epoch << 1 }
+// newGenBits returns the genBits of a node of the current generation.
+func (t *Tree) newGenBits() uint32 { return t.generation << 1 }
 
-func (t *Tree) isOwn(n *node) bool { return n.mark>>1 == t.epoch }
+func (t *Tree) isMutable(n *node) bool { return n.genBits>>1 == t.generation }
 
-// ownCopy is the node to change in place of n.
-func (t *Tree) ownCopy(n *node) *node {
+// mutableCopy returns a copy of n in the current generation.
+func (t *Tree) mutableCopy(n *node) *node {
 	c := *n
-	c.mark = t.fresh() | n.mark&nullData
+	c.genBits = t.newGenBits() | n.genBits&nullDataBit
 	return &c
 }
 
-// own finds a node, as lookup does, to change it: it and all above it are this epoch's from then on.
-func (t *Tree) own(path string) *node {
-	if !t.isOwn(t.root) {
-		t.root = t.ownCopy(t.root)
+// mutableNode returns the znode at path for changing, or nil. It copies the znode and its ancestors into the
+// current generation where necessary.
+func (t *Tree) mutableNode(path string) *node {
+	if !t.isMutable(t.root) {
+		t.root = t.mutableCopy(t.root)
 	}
-	n, rest := t.root, rootless(path)
+	n, rest := t.root, pathKey(path)
 	if rest != "" && rest[0] != '/' {
 		return nil
 	}
 	for n != nil && rest != "" {
 		var name string
-		name, rest = cutFirst(rest)
+		name, rest = cutFirstName(rest)
 		c := n.child(name)
-		if c != nil && !t.isOwn(c) {
-			c = t.ownCopy(c)
-			if len(path) > len(name)+keySlack {
+		if c != nil && !t.isMutable(c) {
+			c = t.mutableCopy(c)
+			if len(path) > len(name)+maxPinnedBytes {
 				name = cloneString(name)
 			}
-			t.ownKids(n).m.Set(name, c)
+			t.mutableChildren(n).m.Set(name, c)
 		}
 		n = c
 	}
 	return n
 }
 
-// renew is own for a node that is there, and wasn't changed of late: it is looked for once, not twice.
-func (t *Tree) renew(path string) *node {
-	if rootless(path) == "" {
-		return t.own(path)
+// replaceWithCopy is like mutableNode, but always copies the znode. That takes one search of the parent's
+// children instead of two, which is faster for a znode that exists and has not been changed recently.
+func (t *Tree) replaceWithCopy(path string) *node {
+	if pathKey(path) == "" {
+		return t.mutableNode(path)
 	}
-	parentPath, name := split(path)
-	parent := t.own(parentPath)
+	parentPath, name := splitPath(path)
+	parent := t.mutableNode(parentPath)
 	if parent == nil {
 		return nil
 	}
-	if len(path) > len(name)+keySlack {
+	if len(path) > len(name)+maxPinnedBytes {
 		name = cloneString(name)
 	}
-	kids, n := t.ownKids(parent), &node{}
-	old, ok := kids.m.Set(name, n)
+	children, n := t.mutableChildren(parent), &node{}
+	old, ok := children.m.Set(name, n)
 	if !ok {
-		kids.m.Delete(name)
+		children.m.Delete(name)
 		return nil
 	}
 	*n = *old
-	n.mark = t.fresh() | old.mark&nullData
+	n.genBits = t.newGenBits() | old.genBits&nullDataBit
 	return n
 }
 
-// cutFirst takes the first name off a path: "/a/b" is a and "/b".
-func cutFirst(path string) (name, rest string) {
+// cutFirstName splits off the first name of a path: "/a/b" gives "a" and "/b".
+func cutFirstName(path string) (name, rest string) {
 	for i := 1; i < len(path); i++ {
 		if path[i] == '/' {
 			return path[1:i], path[i:]
@@ -203,71 +206,72 @@ func cutFirst(path string) (name, rest string) {
 	return path[1:], ""
 }
 
-// ownKids are the children of a node of this epoch, to change them.
-func (t *Tree) ownKids(n *node) *kids {
+// mutableChildren returns the children of n for changing. n must be of the current generation.
+func (t *Tree) mutableChildren(n *node) *childMap {
 	switch {
-	case n.kids == nil:
-		n.kids = &kids{epoch: t.epoch, m: newKids()}
-	case n.kids.epoch != t.epoch:
-		n.kids = &kids{epoch: t.epoch, m: n.kids.m.Copy()}
+	case n.children == nil:
+		n.children = &childMap{generation: t.generation, m: newChildTree()}
+	case n.children.generation != t.generation:
+		n.children = &childMap{generation: t.generation, m: n.children.m.Copy()}
 	}
-	return n.kids
+	return n.children
 }
 
-// insert puts a new node at a path whose parent is there, and counts it.
+// insert adds a new znode at path. Its parent must exist.
 func (t *Tree) insert(path string, n *node) {
 	if path == "" {
 		t.root = n
 	} else {
-		parent, name := split(path)
-		t.ownKids(t.own(parent)).m.Set(cloneString(name), n)
+		parent, name := splitPath(path)
+		t.mutableChildren(t.mutableNode(parent)).m.Set(cloneString(name), n)
 	}
-	t.count(path, n, 1)
+	t.updateTotals(path, n, 1)
 }
 
-// remove takes a node out, and whatever is below it, which only replay over a fuzzy snapshot may find there.
+// remove deletes a znode and its descendants. It has descendants only in a replay over a fuzzy snapshot.
 func (t *Tree) remove(path string, n *node) {
-	parent, name := split(path)
-	t.ownKids(t.own(parent)).m.Delete(name)
-	if n.numKids() == 0 {
-		t.count(path, n, -1)
-		t.release(n.acl)
+	parent, name := splitPath(path)
+	t.mutableChildren(t.mutableNode(parent)).m.Delete(name)
+	if n.numChildren() == 0 {
+		t.updateTotals(path, n, -1)
+		t.releaseACL(n.acl)
 		return
 	}
 	n.walk([]byte(path), func(path []byte, n *node) bool {
-		t.count(string(path), n, -1)
-		t.release(n.acl)
+		t.updateTotals(string(path), n, -1)
+		t.releaseACL(n.acl)
 		return true
 	})
 }
 
-// count keeps the totals, the digest and the list of owned nodes: by is 1 for a node that comes, -1 for one
-// that goes.
-func (t *Tree) count(path string, n *node, by int) {
-	t.nodes += by
-	t.dataSize += int64(by) * int64(len(path)+int(n.data.size))
+// updateTotals updates the counters, the digest and the index of owned znodes. delta is 1 for a znode that is
+// added, and -1 for one that is removed.
+func (t *Tree) updateTotals(path string, n *node, delta int) {
+	t.nodes += delta
+	t.dataSize += int64(delta) * int64(len(path)+int(n.data.size))
 	if strings.HasPrefix(path, quotaPath+"/") {
-		t.quotas += by
+		t.quotaNodes += delta
 	}
-	if by > 0 {
-		t.digest += t.sums.hashNew(path, n)
+	if delta > 0 {
+		t.digest += t.digests.nodeDigestCached(path, n)
 	} else {
-		t.digest -= t.sums.hash(path, n)
+		t.digest -= t.digests.nodeDigest(path, n)
 	}
 	if n.owner == 0 {
 		return
 	}
-	if t.kinds.session(n.owner) != 0 {
-		t.ephemerals += by
+	if t.types.sessionOf(n.owner) != 0 {
+		t.ephemerals += delta
 	}
-	if by > 0 {
-		t.owned.change().Set(ownedKey(n.owner, path), struct{}{})
+	if delta > 0 {
+		t.owned.mutable().Set(ownedKey(n.owner, path), struct{}{})
 	} else {
-		t.owned.change().Delete(ownedKey(n.owner, path))
+		t.owned.mutable().Delete(ownedKey(n.owner, path))
 	}
 }
 
-// ownedKey sorts by owner, containers before times to live before sessions, then by path.
+// ownedKey returns a key that sorts by owner as a signed number, and then by path. Containers and TTL znodes
+// therefore come before the sessions with positive ids.
 func ownedKey(owner int64, path string) string {
 	b := make([]byte, 0, 8+len(path))
 	return string(append(binary.BigEndian.AppendUint64(b, ownerRank(owner)), path...))
@@ -279,28 +283,30 @@ func splitOwnedKey(key string) (owner int64, path string) {
 	return int64(binary.BigEndian.Uint64([]byte(key[:8])) ^ 1<<63), key[8:]
 }
 
-// edit changes a node that is there and keeps the totals right. Its owner and place stay as they are.
-func (t *Tree) edit(path string, change func(n *node)) *node {
-	n := t.own(path)
-	t.change(path, n, change)
+// updatePath calls change on the existing znode at path, and keeps the digest and the data size up to date.
+// change must not alter the owner.
+func (t *Tree) updatePath(path string, change func(n *node)) *node {
+	n := t.mutableNode(path)
+	t.updateNode(path, n, change)
 	return n
 }
 
-func (t *Tree) change(path string, n *node, change func(n *node)) {
-	t.digest -= t.sums.hash(path, n)
+// updateNode is updatePath for a znode that is already mutable.
+func (t *Tree) updateNode(path string, n *node, change func(n *node)) {
+	t.digest -= t.digests.nodeDigest(path, n)
 	t.dataSize -= int64(n.data.size)
 	change(n)
 	t.dataSize += int64(n.data.size)
-	t.digest += t.sums.hashNew(path, n)
+	t.digest += t.digests.nodeDigestCached(path, n)
 }
 
 // SetConfig writes /zookeeper/config locally, without a transaction.
 func (t *Tree) SetConfig(data []byte, version Zxid) {
-	t.last = nil
+	t.cachedView = nil
 	if lookup(t.root, configPath) == nil {
 		return
 	}
-	t.edit(configPath, func(n *node) {
+	t.updatePath(configPath, func(n *node) {
 		n.setData(data)
 		n.version, n.mzxid = -1, version
 	})

@@ -13,63 +13,63 @@ import (
 // View is an immutable state of the tree. Any number of goroutines may read it.
 type View struct {
 	cfg        *Config
-	kinds      *kinds
-	guard      *guard
+	types      *ephemeralTypes
+	aclChecker *aclChecker
 	root       *node
 	zxid       Zxid
 	digest     uint64
 	nodes      int
 	ephemerals int
 	dataSize   int64
-	quotas     int
+	quotaNodes int
 	acls       *btree.Map[int64, *aclEntry]
 	sessions   *btree.Map[SessionID, int32]
 	owned      *btree.Map[string, struct{}]
 }
 
-// Zxid is the last transaction in the view.
+// Zxid returns the zxid of the last transaction in the view.
 func (v *View) Zxid() Zxid { return v.zxid }
 
-// Digest is the tree's digest.
+// Digest returns the tree's digest.
 func (v *View) Digest() uint64 { return v.digest }
 
-// NodeCount is as Apache counts: the root twice.
+// NodeCount returns the number of znodes. Like Apache ZooKeeper, it counts the root twice.
 func (v *View) NodeCount() int { return v.nodes + 1 }
 
-// EphemeralCount is the number of ephemerals.
+// EphemeralCount returns the number of ephemeral znodes.
 func (v *View) EphemeralCount() int { return v.ephemerals }
 
-// DataSize is about the bytes of paths and data, the root twice.
+// DataSize returns the total length of all paths and data. Like NodeCount, it counts the root twice.
 func (v *View) DataSize() int64 { return v.dataSize + 1 }
 
-// SessionCount is the number of sessions.
+// SessionCount returns the number of sessions.
 func (v *View) SessionCount() int { return v.sessions.Len() }
 
-// Sessions are all sessions and their timeouts, by id.
+// Sessions yields every session and its timeout, sorted by id.
 func (v *View) Sessions() iter.Seq2[SessionID, int32] {
 	return func(yield func(SessionID, int32) bool) { v.sessions.Scan(yield) }
 }
 
-// SessionTimeout is one session's.
+// SessionTimeout returns the timeout of a session, and whether the session exists.
 func (v *View) SessionTimeout(id SessionID) (int32, bool) { return v.sessions.Get(id) }
 
-// ACLCount is the number of ACLs in the table.
+// ACLCount returns the number of ACLs in the table.
 func (v *View) ACLCount() int { return v.acls.Len() }
 
-// ACLs is the table of ACLs that nodes refer to by key, the open one (-1) left out.
+// ACLs yields the ACLs that znodes refer to, with their keys. It omits the open ACL, whose key is -1.
 func (v *View) ACLs() iter.Seq2[int64, []jute.ACL] {
 	return func(yield func(int64, []jute.ACL) bool) {
 		v.acls.Scan(func(key int64, e *aclEntry) bool { return yield(key, e.list) })
 	}
 }
 
-// Nodes are all nodes, parents first; the root's path is "". Data is valid until the next one.
+// Nodes yields every znode, parents first. The root's path is "". Data is valid until the next iteration.
 func (v *View) Nodes() iter.Seq2[string, jute.DataNode] {
 	return func(yield func(string, jute.DataNode) bool) {
 		data := []byte{}
 		v.root.walk(nil, func(path []byte, n *node) bool {
 			d := jute.DataNode{ACL: n.acl.key, Stat: n.persisted()}
-			if n.mark&nullData == 0 {
+			if n.genBits&nullDataBit == 0 {
 				data = append(data[:0], n.data.String()...)
 				d.Data = data
 			}
@@ -78,41 +78,41 @@ func (v *View) Nodes() iter.Seq2[string, jute.DataNode] {
 	}
 }
 
-// Lookup finds a node without a check.
+// Lookup finds a znode without checking its ACL.
 func (v *View) Lookup(path string) (Node, bool) {
 	n := lookup(v.root, path)
-	return Node{n, v.kinds}, n != nil
+	return Node{n, v.types}, n != nil
 }
 
-// Read finds a node that ids may read: getData, getChildren, getChildren2, exists.
+// Read finds a znode and checks that ids may read it, for getData, getChildren, getChildren2 and exists.
 func (v *View) Read(path string, ids []jute.ID) (Node, jute.Code) {
 	n := lookup(v.root, path)
 	if n == nil {
 		return Node{}, jute.NoNode
 	}
-	if !v.guard.permits(n.acl.list, jute.PermRead, ids) {
+	if !v.aclChecker.permits(n.acl.list, jute.PermRead, ids) {
 		return Node{}, jute.NoAuth
 	}
-	return Node{n, v.kinds}, jute.OK
+	return Node{n, v.types}, jute.OK
 }
 
-// ReadACL is getACL: passwords masked unless ids may administer.
+// ReadACL implements getACL. It hides password hashes unless ids have the admin permission.
 func (v *View) ReadACL(path string, ids []jute.ID) ([]jute.ACL, jute.Stat, jute.Code) {
 	n := lookup(v.root, path)
 	if n == nil {
 		return nil, jute.Stat{}, jute.NoNode
 	}
 	acl := n.acl.list
-	if !v.guard.permits(acl, jute.PermRead|jute.PermAdmin, ids) {
+	if !v.aclChecker.permits(acl, jute.PermRead|jute.PermAdmin, ids) {
 		return nil, jute.Stat{}, jute.NoAuth
 	}
-	if !v.guard.permits(acl, jute.PermAdmin, ids) {
-		acl = mask(acl)
+	if !v.aclChecker.permits(acl, jute.PermAdmin, ids) {
+		acl = maskDigests(acl)
 	}
-	return acl, Node{n, v.kinds}.Stat(), jute.OK
+	return acl, Node{n, v.types}.Stat(), jute.OK
 }
 
-// Descendants is getAllChildrenNumber.
+// Descendants implements getAllChildrenNumber.
 func (v *View) Descendants(path string, ids []jute.ID) (int32, jute.Code) {
 	n, code := v.Read(path, ids)
 	if code != jute.OK {
@@ -126,17 +126,17 @@ func (v *View) Descendants(path string, ids []jute.ID) (int32, jute.Code) {
 	return count, jute.OK
 }
 
-// Ephemerals are a session's, whose path begins with prefix, sorted.
+// Ephemerals returns the sorted paths of a session's ephemeral znodes that begin with prefix.
 func (v *View) Ephemerals(id SessionID, prefix string) []string {
 	if strings.TrimSpace(prefix) == "" {
 		prefix = "/"
 	}
-	return ephemerals(v.owned, v.kinds, id, prefix)
+	return ephemeralsOf(v.owned, v.types, id, prefix)
 }
 
-func ephemerals(m *btree.Map[string, struct{}], k *kinds, id SessionID, prefix string) []string {
+func ephemeralsOf(m *btree.Map[string, struct{}], k *ephemeralTypes, id SessionID, prefix string) []string {
 	out := []string{}
-	if k.session(int64(id)) != id {
+	if k.sessionOf(int64(id)) != id {
 		return out
 	}
 	from := ownedKey(int64(id), prefix)
@@ -150,7 +150,8 @@ func ephemerals(m *btree.Map[string, struct{}], k *kinds, id SessionID, prefix s
 	return out
 }
 
-// EphemeralOwners are the sessions that own ephemerals, and their paths (dump).
+// EphemeralOwners yields each session that owns ephemeral znodes, with their paths, for the four-letter word
+// dump.
 func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 	return func(yield func(SessionID, []string) bool) {
 		var last SessionID
@@ -158,7 +159,7 @@ func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 		more := true
 		v.owned.Scan(func(key string, _ struct{}) bool {
 			owner, path := splitOwnedKey(key)
-			id := v.kinds.session(owner)
+			id := v.types.sessionOf(owner)
 			if id == 0 {
 				return true
 			}
@@ -175,12 +176,13 @@ func (v *View) EphemeralOwners() iter.Seq2[SessionID, []string] {
 	}
 }
 
-// DeadSessions own ephemerals, and are not in the table of sessions. It looks at one znode of each owner.
+// DeadSessions returns the sessions that own ephemeral znodes but are not in the session table. It visits
+// only one znode of each owner.
 func (v *View) DeadSessions() (dead []SessionID) {
 	keys := v.owned.Iter()
 	for more := keys.First(); more; {
 		owner, _ := splitOwnedKey(keys.Key())
-		if id := v.kinds.session(owner); id != 0 {
+		if id := v.types.sessionOf(owner); id != 0 {
 			if _, alive := v.sessions.Get(id); !alive {
 				dead = append(dead, id)
 			}
@@ -190,16 +192,16 @@ func (v *View) DeadSessions() (dead []SessionID) {
 	return dead
 }
 
-// Idle are containers and TTL nodes to delete at now, at most limit. The driver asks for each to be deleted
-// by a deleteContainer request, which looks again.
+// Idle returns at most limit containers and TTL znodes that have expired at now. The driver submits a
+// deleteContainer request for each, which checks again that the znode has no children.
 func (v *View) Idle(now int64, limit int) []string {
 	var out []string
 	v.owned.Scan(func(key string, _ struct{}) bool {
 		owner, path := splitOwnedKey(key)
 		if owner > 0 {
-			return false // sessions from here on
+			return false // All remaining keys belong to sessions.
 		}
-		if v.kinds.reapable(owner) && v.idle(lookup(v.root, path), now) {
+		if v.types.isContainerOrTTL(owner) && v.hasExpired(lookup(v.root, path), now) {
 			out = append(out, path)
 		}
 		return len(out) < limit
@@ -207,11 +209,11 @@ func (v *View) Idle(now int64, limit int) []string {
 	return out
 }
 
-func (v *View) idle(n *node, now int64) bool {
-	if n == nil || n.numKids() > 0 {
+func (v *View) hasExpired(n *node, now int64) bool {
+	if n == nil || n.numChildren() > 0 {
 		return false
 	}
-	if ttl, ok := v.kinds.ttl(n.owner); ok {
+	if ttl, ok := v.types.ttl(n.owner); ok {
 		return now-n.mtime > ttl
 	}
 	if n.cversion > 0 {
@@ -220,7 +222,7 @@ func (v *View) idle(n *node, now int64) bool {
 	return v.cfg.NeverUsedInterval > 0 && now-n.mtime > v.cfg.NeverUsedInterval
 }
 
-// Permits says whether ids have any of perms on what has that ACL.
+// Permits reports whether acl gives any of perms to a connection with the identities ids.
 func (v *View) Permits(acl []jute.ACL, perms int32, ids []jute.ID) bool {
-	return v.guard.permits(acl, perms, ids)
+	return v.aclChecker.permits(acl, perms, ids)
 }

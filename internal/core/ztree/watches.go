@@ -9,36 +9,37 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// Kind is how a watch was set.
+// Kind is a set of watch types, one bit for each.
 type Kind uint8
 
-// The kinds of watches. A connection may have all of them at one path.
+// A connection may have all four types of watch on one path.
 const (
-	WatchData       Kind = 1 << iota // getData, exists: goes with the first event
-	WatchChild                       // getChildren, getChildren2: goes with the first event
-	WatchPersistent                  // addWatch mode 0
-	WatchRecursive                   // addWatch mode 1: for all below the path too
+	WatchData       Kind = 1 << iota // Set by getData and exists. It fires once.
+	WatchChild                       // Set by getChildren and getChildren2. It fires once.
+	WatchPersistent                  // Set by addWatch with mode 0.
+	WatchRecursive                   // Set by addWatch with mode 1. It also covers all descendants.
 )
 
 const (
-	anyKind = WatchData | WatchChild | WatchPersistent | WatchRecursive
-	ofData  = WatchData | WatchPersistent | WatchRecursive // who hears of the node itself
-	ofChild = WatchChild | WatchPersistent                 // who hears of its children
+	anyKind         = WatchData | WatchChild | WatchPersistent | WatchRecursive
+	dataTableKinds  = WatchData | WatchPersistent | WatchRecursive // These get events about the znode itself.
+	childTableKinds = WatchChild | WatchPersistent                 // These get events about its children.
 )
 
-// Watches is who waits for what on this server. The driver's lock guards it (see the package's comment).
+// Watches holds the watches of this server's connections. The driver's lock guards it, as the package comment
+// describes.
 //
-// Apache has two tables, for nodes and for their children. Here it is one, and a connection's kinds at a
-// path say in which of the two it would be.
+// Apache ZooKeeper has two tables, one for data watches and one for child watches. Here there is one table,
+// and the masks dataTableKinds and childTableKinds tell in which of Apache's a watch would be.
 type Watches struct {
-	paths     map[string][]watcher // by id
+	paths     map[string][]watcher // Each list is sorted by id.
 	byID      map[WatcherID]map[string]struct{}
-	recursive int // watches of that kind: without any, nobody looks at parents
+	recursive int // The number of recursive watches. If it is 0, ancestors are not searched.
 	count     int
-	longBytes map[WatcherID]int // of the watched paths that are longer than ShortPath
+	longBytes map[WatcherID]int // The total length of each connection's long paths.
 
-	ids     []WatcherID // what notices point into
-	notices []Notice
+	ids           []WatcherID // The notifications of the latest Trigger point into this slice.
+	notifications []Notice
 }
 
 type watcher struct {
@@ -46,44 +47,44 @@ type watcher struct {
 	kinds Kind
 }
 
-// NewWatches is an empty table.
+// NewWatches returns an empty table.
 func NewWatches() *Watches {
 	return &Watches{
 		paths: map[string][]watcher{}, byID: map[WatcherID]map[string]struct{}{}, longBytes: map[WatcherID]int{},
 	}
 }
 
-// ShortPath is the length up to which a limit on the number of watches also limits their memory well enough.
+// ShortPath is the length up to which a limit on the number of watches also bounds their memory well enough.
+// Longer paths are counted by their bytes too.
 const ShortPath = 256
 
-// countLongPath keeps longBytes: by is 1 for a path that a connection begins to watch, -1 for one that it
-// ends.
-func (w *Watches) countLongPath(id WatcherID, path string, by int) {
+// countLongPath updates longBytes. delta is 1 when a connection starts to watch path, and -1 when it stops.
+func (w *Watches) countLongPath(id WatcherID, path string, delta int) {
 	if len(path) <= ShortPath {
 		return
 	}
-	if w.longBytes[id] += by * len(path); w.longBytes[id] == 0 {
+	if w.longBytes[id] += delta * len(path); w.longBytes[id] == 0 {
 		delete(w.longBytes, id)
 	}
 }
 
-func find(list []watcher, id WatcherID) (int, bool) {
+func findWatcher(list []watcher, id WatcherID) (int, bool) {
 	return slices.BinarySearchFunc(list, id, func(w watcher, id WatcherID) int { return cmp.Compare(w.id, id) })
 }
 
-// tables is in how many of Apache's tables the kinds are.
-func tables(k Kind) (n int) {
-	if k&ofData != 0 {
+// apacheWatchCount returns the number of Apache's two tables in which the kinds k would have an entry.
+func apacheWatchCount(k Kind) (n int) {
+	if k&dataTableKinds != 0 {
 		n++
 	}
-	if k&ofChild != 0 {
+	if k&childTableKinds != 0 {
 		n++
 	}
 	return n
 }
 
-// named is the path that events have: the root's other name is "".
-func named(path string) string {
+// eventPath returns path in the form that events use, in which the root is "/" and never "".
+func eventPath(path string) string {
 	if path == "" {
 		return "/"
 	}
@@ -92,28 +93,28 @@ func named(path string) string {
 
 // Add sets a watch. The path is copied.
 func (w *Watches) Add(id WatcherID, path string, kind Kind) {
-	path = named(path)
+	path = eventPath(path)
 	list := w.paths[path]
-	i, there := find(list, id)
-	if !there {
+	i, found := findWatcher(list, id)
+	if !found {
 		path = strings.Clone(path)
 		w.paths[path] = slices.Insert(list, i, watcher{id: id})
 		list = w.paths[path]
-		mine := w.byID[id]
-		if mine == nil {
-			mine = map[string]struct{}{}
-			w.byID[id] = mine
+		watchedPaths := w.byID[id]
+		if watchedPaths == nil {
+			watchedPaths = map[string]struct{}{}
+			w.byID[id] = watchedPaths
 		}
-		mine[path] = struct{}{}
+		watchedPaths[path] = struct{}{}
 		w.countLongPath(id, path, 1)
 	}
-	w.account(list[i].kinds, list[i].kinds|kind)
+	w.updateTotals(list[i].kinds, list[i].kinds|kind)
 	list[i].kinds |= kind
 }
 
-// account keeps the totals when a connection's kinds at a path change.
-func (w *Watches) account(from, to Kind) {
-	w.count += tables(to) - tables(from)
+// updateTotals updates the counters when a connection's kinds of watch on a path change.
+func (w *Watches) updateTotals(from, to Kind) {
+	w.count += apacheWatchCount(to) - apacheWatchCount(from)
 	switch {
 	case to&WatchRecursive > from&WatchRecursive:
 		w.recursive++
@@ -122,7 +123,7 @@ func (w *Watches) account(from, to Kind) {
 	}
 }
 
-// kindsOf translates what a client may ask about; 0 is unknown.
+// kindsOf converts the watcher type of a request. It returns 0 for an unknown type.
 func kindsOf(t jute.WatcherType) Kind {
 	switch t {
 	case jute.WatcherChildren:
@@ -139,37 +140,37 @@ func kindsOf(t jute.WatcherType) Kind {
 	return 0
 }
 
-// Check is checkWatches: OK, NoWatcher, or MarshallingError for an unknown type.
+// Check implements checkWatches. It returns OK, NoWatcher, or MarshallingError for an unknown type.
 func (w *Watches) Check(id WatcherID, path string, t jute.WatcherType) jute.Code {
 	kinds := kindsOf(t)
 	if kinds == 0 {
 		return jute.MarshallingError
 	}
-	list := w.paths[named(path)]
-	if i, there := find(list, id); there && list[i].kinds&kinds != 0 {
+	list := w.paths[eventPath(path)]
+	if i, found := findWatcher(list, id); found && list[i].kinds&kinds != 0 {
 		return jute.OK
 	}
 	return jute.NoWatcher
 }
 
-// Remove is removeWatches, with Check's codes.
+// Remove implements removeWatches. It returns the same codes as Check.
 func (w *Watches) Remove(id WatcherID, path string, t jute.WatcherType) jute.Code {
 	if code := w.Check(id, path, t); code != jute.OK {
 		return code
 	}
-	w.take(named(path), kindsOf(t), func(x WatcherID) bool { return x == id })
+	w.removeKinds(eventPath(path), kindsOf(t), func(x WatcherID) bool { return x == id })
 	return jute.OK
 }
 
-// take removes kinds at a path from the watchers chosen.
-func (w *Watches) take(path string, kinds Kind, from func(WatcherID) bool) {
+// removeKinds removes the given kinds of watch on path from each watcher for which selected returns true.
+func (w *Watches) removeKinds(path string, kinds Kind, selected func(WatcherID) bool) {
 	list := w.paths[path]
 	kept := list[:0]
 	for _, x := range list {
-		if x.kinds&kinds != 0 && from(x.id) {
-			w.account(x.kinds, x.kinds&^kinds)
+		if x.kinds&kinds != 0 && selected(x.id) {
+			w.updateTotals(x.kinds, x.kinds&^kinds)
 			if x.kinds &^= kinds; x.kinds == 0 {
-				w.forget(x.id, path)
+				w.removeFromIndex(x.id, path)
 				continue
 			}
 		}
@@ -180,110 +181,114 @@ func (w *Watches) take(path string, kinds Kind, from func(WatcherID) bool) {
 	case len(kept) == 0:
 		delete(w.paths, path)
 	default:
-		w.paths[strings.Clone(path)] = kept // a map takes the newest key: this one may be part of a frame
+		w.paths[strings.Clone(path)] = kept // The map adopts this key, and path may alias a request's buffer.
 	}
 }
 
-func (w *Watches) forget(id WatcherID, path string) {
+func (w *Watches) removeFromIndex(id WatcherID, path string) {
 	w.countLongPath(id, path, -1)
-	mine := w.byID[id]
-	if delete(mine, path); len(mine) == 0 {
+	watchedPaths := w.byID[id]
+	if delete(watchedPaths, path); len(watchedPaths) == 0 {
 		delete(w.byID, id)
 	}
 }
 
-// Drop takes all watches of a connection away.
+// Drop removes all watches of a connection.
 func (w *Watches) Drop(id WatcherID) {
 	w.DropSome(id, len(w.byID[id]))
 }
 
-// DropSome takes the watches of at most that many paths away, so that who has very many doesn't hold the
-// lock for long; true: there are more.
-func (w *Watches) DropSome(id WatcherID, paths int) bool {
-	mine := w.byID[id]
-	for path := range mine {
-		if paths--; paths < 0 {
+// DropSome removes a connection's watches on at most maxPaths paths, and reports whether any remain. It lets
+// the driver release its lock between steps when a connection has very many watches.
+func (w *Watches) DropSome(id WatcherID, maxPaths int) bool {
+	watchedPaths := w.byID[id]
+	for path := range watchedPaths {
+		if maxPaths--; maxPaths < 0 {
 			return true
 		}
 		list := w.paths[path]
-		i, _ := find(list, id)
-		w.account(list[i].kinds, 0)
+		i, _ := findWatcher(list, id)
+		w.updateTotals(list[i].kinds, 0)
 		if list = slices.Delete(list, i, i+1); len(list) == 0 {
 			delete(w.paths, path)
 		} else {
 			w.paths[path] = list
 		}
-		delete(mine, path)
+		delete(watchedPaths, path)
 		w.countLongPath(id, path, -1)
 	}
 	delete(w.byID, id)
 	return false
 }
 
-// Trigger gives the notices of one change, in order, and uses up the watches that one event uses up. Who may
-// not read is in there too: the driver leaves them out by Notice.ACL. All is valid until the next call.
+// Trigger returns the notifications for one change, in order, and removes the one-shot watches that have
+// fired. It does not check permissions: the driver skips the watchers that a notification's ACL does not
+// allow to read. The result is valid until the next call.
 func (w *Watches) Trigger(zxid Zxid, c *Change) []Notice {
-	w.ids, w.notices = w.ids[:0], w.notices[:0]
+	w.ids, w.notifications = w.ids[:0], w.notifications[:0]
 	if len(w.paths) == 0 {
 		return nil
 	}
-	told := w.fire(c.notice(zxid, c.Type), WatchData, nil)
+	notified := w.fire(c.notification(zxid, c.Type), WatchData, nil)
 	if c.Type == jute.EventNodeDataChanged {
-		return w.notices
+		return w.notifications
 	}
 	if c.Type == jute.EventNodeDeleted {
-		w.fire(c.notice(zxid, c.Type), WatchChild, told)
+		w.fire(c.notification(zxid, c.Type), WatchChild, notified)
 	}
-	w.fire(c.notice(zxid, jute.EventNodeChildrenChanged), WatchChild, nil)
-	return w.notices
+	w.fire(c.notification(zxid, jute.EventNodeChildrenChanged), WatchChild, nil)
+	return w.notifications
 }
 
-// notice is what there is to tell of a change, to nobody yet. That of children is about the parent.
-func (c *Change) notice(zxid Zxid, e jute.EventType) Notice {
+// notification returns the notification for a change, without watchers. A NodeChildrenChanged event has the
+// path and the ACL of the parent.
+func (c *Change) notification(zxid Zxid, e jute.EventType) Notice {
 	n := Notice{Zxid: zxid, ACL: c.ACL}
 	n.Event = jute.WatcherEvent{Type: e, State: jute.StateSyncConnected, Path: c.Path}
 	if e == jute.EventNodeChildrenChanged {
 		n.ACL = c.ParentACL
-		parent, _ := split(c.Path)
-		n.Event.Path = named(parent)
+		parent, _ := splitPath(c.Path)
+		n.Event.Path = eventPath(parent)
 	}
 	return n
 }
 
-// fire is an event in one of Apache's tables, named by its one-shot kind. told hear nothing again.
-func (w *Watches) fire(n Notice, table Kind, told []WatcherID) []WatcherID {
-	path, hear := n.Event.Path, ofChild
+// fire triggers an event in one of Apache's two tables: WatchData selects the data watches, and WatchChild
+// the child watches. It skips the watchers in the sorted list notified, and returns the event's watchers.
+func (w *Watches) fire(n Notice, table Kind, notified []WatcherID) []WatcherID {
+	path, tableKinds := n.Event.Path, childTableKinds
 	if table == WatchData {
-		hear = ofData
+		tableKinds = dataTableKinds
 	}
 	from, oneShot := len(w.ids), false
 	for _, x := range w.paths[path] {
-		if x.kinds&hear == 0 {
+		if x.kinds&tableKinds == 0 {
 			continue
 		}
 		oneShot = oneShot || x.kinds&table != 0
-		if _, dup := slices.BinarySearch(told, x.id); !dup {
+		if _, dup := slices.BinarySearch(notified, x.id); !dup {
 			w.ids = append(w.ids, x.id)
 		}
 	}
 	if oneShot {
-		w.take(path, table, func(WatcherID) bool { return true })
+		w.removeKinds(path, table, func(WatcherID) bool { return true })
 	}
 	if table == WatchData && w.recursive > 0 {
-		w.fireAbove(path, from)
+		w.addRecursiveWatchers(path, from)
 	}
 	if n.Watchers = w.ids[from:len(w.ids):len(w.ids)]; len(n.Watchers) > 0 {
-		w.notices = append(w.notices, n)
+		w.notifications = append(w.notifications, n)
 	}
 	return n.Watchers
 }
 
-// fireAbove adds who watches a parent with all below it, each once.
-func (w *Watches) fireAbove(path string, from int) {
+// addRecursiveWatchers adds those with a recursive watch on an ancestor of path to w.ids[from:], without
+// duplicates.
+func (w *Watches) addRecursiveWatchers(path string, from int) {
 	n := len(w.ids)
 	for path != "/" {
-		path, _ = split(path)
-		path = named(path)
+		path, _ = splitPath(path)
+		path = eventPath(path)
 		for _, x := range w.paths[path] {
 			if x.kinds&WatchRecursive != 0 {
 				w.ids = append(w.ids, x.id)
@@ -296,28 +301,29 @@ func (w *Watches) fireAbove(path string, from int) {
 	}
 }
 
-// Restore is setWatches: registers what a reconnected client had, and gives the events of what happened
-// meanwhile, in order, those of nodes it may not read left out.
+// Restore implements setWatches for a client that has reconnected. It returns, in order, the events that the
+// client has missed, except those for znodes that it may not read. It registers the watches that have not
+// fired.
 func (w *Watches) Restore(id WatcherID, v *View, r *jute.SetWatches, ids []jute.ID) []jute.WatcherEvent {
 	var out []jute.WatcherEvent
-	tell := func(e jute.EventType, path string, n *node) {
-		if n == nil || v.guard.permits(n.acl.list, jute.PermRead, ids) {
+	addEvent := func(e jute.EventType, path string, n *node) {
+		if n == nil || v.aclChecker.permits(n.acl.list, jute.PermRead, ids) {
 			out = append(out, jute.WatcherEvent{Type: e, State: jute.StateSyncConnected, Path: path})
 		}
 	}
 	for _, path := range r.Data {
 		switch n := lookup(v.root, path); {
 		case n == nil:
-			tell(jute.EventNodeDeleted, path, nil)
+			addEvent(jute.EventNodeDeleted, path, nil)
 		case n.mzxid > r.RelativeZxid:
-			tell(jute.EventNodeDataChanged, path, n)
+			addEvent(jute.EventNodeDataChanged, path, n)
 		default:
 			w.Add(id, path, WatchData)
 		}
 	}
 	for _, path := range r.Exist {
 		if n := lookup(v.root, path); n != nil {
-			tell(jute.EventNodeCreated, path, n)
+			addEvent(jute.EventNodeCreated, path, n)
 		} else {
 			w.Add(id, path, WatchData)
 		}
@@ -325,9 +331,9 @@ func (w *Watches) Restore(id WatcherID, v *View, r *jute.SetWatches, ids []jute.
 	for _, path := range r.Child {
 		switch n := lookup(v.root, path); {
 		case n == nil:
-			tell(jute.EventNodeDeleted, path, nil)
+			addEvent(jute.EventNodeDeleted, path, nil)
 		case n.pzxid > r.RelativeZxid:
-			tell(jute.EventNodeChildrenChanged, path, n)
+			addEvent(jute.EventNodeChildrenChanged, path, n)
 		default:
 			w.Add(id, path, WatchChild)
 		}
@@ -341,17 +347,18 @@ func (w *Watches) Restore(id WatcherID, v *View, r *jute.SetWatches, ids []jute.
 	return out
 }
 
-// Count is the number of watches as Apache counts: a persistent one is in both its tables.
+// Count returns the number of watches. Like Apache ZooKeeper, it counts a persistent watch twice, once for
+// each table.
 func (w *Watches) Count() int { return w.count }
 
-// CountOf is the number of paths a connection watches, to bound it.
+// CountOf returns the number of paths that a connection watches, so that the driver can limit it.
 func (w *Watches) CountOf(id WatcherID) int { return len(w.byID[id]) }
 
 // CountUnwatched returns what watching these paths too would add to CountOf and to LongPathBytesOf.
 func (w *Watches) CountUnwatched(id WatcherID, paths []string) (count, longPathBytes int) {
 	unwatched := map[string]bool{}
 	for _, path := range paths {
-		path = named(path)
+		path = eventPath(path)
 		if _, watched := w.byID[id][path]; watched || unwatched[path] {
 			continue
 		}
@@ -363,17 +370,19 @@ func (w *Watches) CountUnwatched(id WatcherID, paths []string) (count, longPathB
 	return len(unwatched), longPathBytes
 }
 
-// LongPathBytesOf is the total length of the unusually long paths that a connection watches, to bound it.
+// LongPathBytesOf returns the total length of the long paths that a connection watches, so that the driver
+// can limit it.
 func (w *Watches) LongPathBytesOf(id WatcherID) int { return w.longBytes[id] }
 
-// ByPath yields the watched paths in any order, each with the watchers of the node: none if only its children
-// are watched. The table may change between two paths, as a map may during a range.
+// ByPath yields the watched paths in any order, each with the connections that watch the znode itself. That
+// list is empty if only its children are watched. The table may change between two iterations, as a map may
+// during a range loop.
 func (w *Watches) ByPath() iter.Seq2[string, []WatcherID] {
 	return func(yield func(string, []WatcherID) bool) {
 		for path, list := range w.paths {
 			var ids []WatcherID
 			for _, x := range list {
-				if x.kinds&ofData != 0 {
+				if x.kinds&dataTableKinds != 0 {
 					ids = append(ids, x.id)
 				}
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/jute"
 )
 
-// told are events as text: type and path.
-func told(events []jute.WatcherEvent) (out []string) {
+// formatEvents returns the type and the path of each event.
+func formatEvents(events []jute.WatcherEvent) (out []string) {
 	for _, e := range events {
 		out = append(out, e.Type.String()+" "+e.Path)
 	}
@@ -23,11 +23,11 @@ func createOpen(path string) *jute.CreateRequest {
 	return &jute.CreateRequest{Path: path, ACL: jute.OpenACL()}
 }
 
-// TestRestore covers SetWatches: what a client that comes back is told at once, in the order of its lists,
-// and what it waits for again.
-func TestRestore(t *testing.T) {
-	m := newMachine()
-	me := []jute.ID{{Scheme: "ip", ID: "10.0.0.1"}}
+// After setWatches, a reconnected client gets the events that it missed, in the order of its lists, and its
+// other watches are registered again.
+func TestRestoreWatches(t *testing.T) {
+	m := newHarness()
+	ids := []jute.ID{{Scheme: "ip", ID: "10.0.0.1"}}
 	for _, path := range []string{"/old", "/changed", "/parent", "/still"} {
 		m.prep(1, jute.OpCreate, createOpen(path), "OK "+path)
 	}
@@ -42,13 +42,13 @@ func TestRestore(t *testing.T) {
 	m.applyAll()
 
 	w := NewWatches()
-	got := told(w.Restore(7, m.tree.View(), &jute.SetWatches{
+	got := formatEvents(w.Restore(7, m.tree.View(), &jute.SetWatches{
 		RelativeZxid: seen,
 		Data:         []string{"/old", "/changed", "/gone", "/secret"},
 		Exist:        []string{"/new", "/absent", "/secret"},
 		Child:        []string{"/parent", "/still", "/gone"},
 		Persistent:   []string{"/changed"}, PersistentRecursive: []string{"/"},
-	}, me))
+	}, ids))
 	want := []string{
 		"NodeDataChanged /changed", "NodeDeleted /gone", "NodeCreated /new", "NodeChildrenChanged /parent",
 		"NodeDeleted /gone",
@@ -62,7 +62,7 @@ func TestRestore(t *testing.T) {
 		want jute.Code
 	}{
 		{"/old", jute.WatcherData, jute.OK},
-		{"/secret", jute.WatcherData, jute.OK}, // it hadn't changed
+		{"/secret", jute.WatcherData, jute.OK}, // It had not changed.
 		{"/changed", jute.WatcherData, jute.NoWatcher},
 		{"/changed", jute.WatcherPersistent, jute.OK},
 		{"/absent", jute.WatcherData, jute.OK},
@@ -82,12 +82,12 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestWatchLists are those of the four-letter words: watches of nodes by path, by watcher, and their number.
+// ByPath lists the watchers of each znode for the four-letter words, and follows their removal.
 func TestWatchLists(t *testing.T) {
 	w := NewWatches()
 	w.Add(2, "/a", WatchData)
 	w.Add(1, "/a", WatchPersistent)
-	w.Add(1, "/b", WatchChild) // of children: in no list
+	w.Add(1, "/b", WatchChild) // ByPath does not list child watches.
 	w.Add(3, "", WatchRecursive)
 	w.Add(3, "/a", WatchChild|WatchData)
 	if got, want := maps.Collect(w.ByPath()), map[string][]WatcherID{"/": {3}, "/a": {1, 2, 3}, "/b": nil}; !cmp.Equal(got, want) {
@@ -98,7 +98,7 @@ func TestWatchLists(t *testing.T) {
 	}
 	if w.Remove(1, "/a", jute.WatcherData) != jute.NoWatcher || w.Remove(1, "/a", jute.WatcherPersistent) != jute.OK ||
 		w.Remove(1, "/a", jute.WatcherAny) != jute.NoWatcher || w.Remove(9, "/a", jute.WatcherAny) != jute.NoWatcher {
-		t.Error("removed what wasn't there, or not what was")
+		t.Error("Remove removed a missing watch, or failed to remove an existing one")
 	}
 	w.Drop(3)
 	w.Drop(99)
@@ -112,7 +112,7 @@ func TestWatchLists(t *testing.T) {
 	}
 }
 
-// TestDropSome: who has very many watches leaves in steps, and what is left of it meanwhile is right.
+// A connection's watches can be removed in steps, and the counts are right after each step.
 func TestDropSome(t *testing.T) {
 	w := NewWatches()
 	for i := range 25 {
@@ -126,12 +126,12 @@ func TestDropSome(t *testing.T) {
 		}
 	}
 	if w.DropSome(1, 10) || w.CountOf(2) != 25 || w.recursive != 25 {
-		t.Errorf("%d are left of 2's", w.CountOf(2))
+		t.Errorf("connection 2 has %d watches left", w.CountOf(2))
 	}
 }
 
-// TestWatchPathsAreCopied: a request's path is part of a frame, which the next one overwrites. That one who
-// watches a path leaves must not put it into the table for those who stay.
+// A request's path aliases its frame, which the next request overwrites. Removing one watcher must not make
+// that path the key for the remaining ones.
 func TestWatchPathsAreCopied(t *testing.T) {
 	w := NewWatches()
 	frame := jute.AppendString(nil, "/a")
@@ -158,14 +158,14 @@ func TestWatchPathsAreCopied(t *testing.T) {
 	}
 }
 
-// TestWatchOfRoot: the root has one name in events, whichever a client used.
+// Events call the root "/", even if the client watched it as "".
 func TestWatchOfRoot(t *testing.T) {
-	m := newMachine()
+	m := newHarness()
 	w := NewWatches()
 	w.Add(1, "", WatchChild)
 	w.Add(2, "/", WatchPersistent)
 	if w.Check(1, "", jute.WatcherChildren) != jute.OK || w.Check(1, "/", jute.WatcherChildren) != jute.OK {
-		t.Error("the root's names are two")
+		t.Error(`"" and "/" do not name the same watch`)
 	}
 	m.prep(1, jute.OpCreate, createOpen("/x"), "OK /x")
 	r := m.tree.Apply(m.pending[0])
@@ -177,7 +177,7 @@ func TestWatchOfRoot(t *testing.T) {
 		got = append(got, n.Watchers...)
 	}
 	if !slices.Equal(got, []WatcherID{1, 2}) || w.Check(1, "/", jute.WatcherAny) != jute.NoWatcher {
-		t.Errorf("%v are told", got)
+		t.Errorf("the notified watchers are %v", got)
 	}
 }
 
