@@ -9,9 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Split cuts a run of raw batches up, checks their checksums and decodes their control records. It returns
-// the whole good batches in front; err tells what is wrong with the rest. A batch that the bytes end in isn't
-// an error: a fetch is cut anywhere by some servers.
+// Split splits raw bytes into batches, verifies their checksums and decodes their control records. It returns
+// the valid batches at the start, and an error if an invalid one follows. An incomplete last batch is not an
+// error, because some servers cut a Fetch response at any byte.
 func Split(raw []byte) (batches []Batch, err error) {
 	for len(raw) > 0 {
 		v, rest, err := batch.Next(raw)
@@ -21,7 +21,7 @@ func Split(raw []byte) (batches []Batch, err error) {
 		if err != nil {
 			return batches, err
 		}
-		b, err := parse(v)
+		b, err := parseBatch(v)
 		if err != nil {
 			return batches, err
 		}
@@ -31,7 +31,7 @@ func Split(raw []byte) (batches []Batch, err error) {
 	return batches, nil
 }
 
-func parse(v batch.View) (Batch, error) {
+func parseBatch(v batch.View) (Batch, error) {
 	b := Batch{Base: v.BaseOffset(), Last: v.LastOffset(), Epoch: v.LeaderEpoch(), Data: v}
 	if v.Magic() != 2 || v.CRC() != v.Checksum() || v.LastOffsetDelta() < 0 {
 		return b, fmt.Errorf("%w: at offset %d: magic %d, checksum %#x, computed %#x", batch.ErrCorrupt, b.Base,

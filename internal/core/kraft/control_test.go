@@ -9,9 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Split cuts up what Apache's leader wrote, wherever the answer to a fetch ends, and finds every flipped bit
-// that a checksum covers.
-func TestSplitOnApachesLog(t *testing.T) {
+// A log that Apache's leader wrote is split into batches wherever a Fetch response ends, and every flipped
+// bit that a checksum covers is detected.
+func TestParseBatchesOnApachesLog(t *testing.T) {
 	raw, err := os.ReadFile("../../quorum/testdata/golden/standalone/__cluster_metadata-0/00000000000000000000.log")
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestSplitOnApachesLog(t *testing.T) {
 	}
 	var version int16
 	var voters []Voter
-	ends, end := map[int]int{0: 0}, 0
+	batchesByEnd, end := map[int]int{0: 0}, 0
 	for i, b := range all {
 		if i > 0 && b.Base != all[i-1].Last+1 {
 			t.Fatalf("batch at %d after %d", b.Base, all[i-1].Last)
@@ -37,19 +37,19 @@ func TestSplitOnApachesLog(t *testing.T) {
 			}
 		}
 		end += len(b.Data)
-		ends[end] = i + 1
+		batchesByEnd[end] = i + 1
 	}
 	if version != 1 || len(voters) != 1 || voters[0].Endpoints[0].Name != "CONTROLLER" {
 		t.Errorf("kraft.version %d, voters %+v", version, voters)
 	}
-	whole := 0
+	complete := 0
 	for n := range min(len(raw), 2000) {
-		whole = max(whole, ends[n])
-		if got, err := Split(raw[:n]); err != nil || len(got) != whole {
-			t.Fatalf("%d bytes: %d batches, %v; want %d", n, len(got), err, whole)
+		complete = max(complete, batchesByEnd[n])
+		if got, err := Split(raw[:n]); err != nil || len(got) != complete {
+			t.Fatalf("%d bytes: %d batches, %v; want %d", n, len(got), err, complete)
 		}
 	}
-	for at := 21; at < len(all[0].Data); at++ { // from the attributes on
+	for at := 21; at < len(all[0].Data); at++ { // The checksum covers the bytes from the attributes on.
 		bad := bytes.Clone(raw)
 		bad[at] ^= 1
 		if got, err := Split(bad); !errors.Is(err, batch.ErrCorrupt) || len(got) != 0 {

@@ -7,148 +7,151 @@ import (
 	"time"
 )
 
-// Core is one replica of the quorum. Not safe for concurrent use.
+// Core is one replica of the quorum. It is not safe for concurrent use.
 type Core struct {
-	cfg     Config
-	rng     *rand.Rand
-	log     Log
-	synced  Offset // the log is durable below
-	history voterHistory
-	hw      Offset // NoOffset until one is known; never falls
-	learned Offset // State.Learned
+	cfg       Config
+	rng       *rand.Rand
+	log       Log
+	syncedEnd Offset // The log is durable below this offset.
+	history   voterHistory
+	hw        Offset // The high watermark, or NoOffset until one is known. It never decreases.
+	firstHW   Offset // The first high watermark that a leader reported in this run, or NoOffset.
 
-	currentAt time.Time // CurrentAt
+	caughtUpAt time.Time // When the latest fetch that reached the leader's high watermark was sent.
 
-	verified bool // a leader has shown the batch of Config.Committed
+	historyVerified bool // A leader has shown that it has the batch of Config.Committed.
 
-	role    Role
-	epoch   Epoch
-	leader  ID // NoID: not known
-	at      []Endpoint
-	voted   Key
-	saved   Election // what was last handed out to be made durable
-	stopped bool     // Shutdown was asked for
+	role            Role
+	epoch           Epoch
+	leader          ID // NoID if the leader of this epoch is not known.
+	leaderEndpoints []Endpoint
+	votedFor        Key
+	savedElection   Election // The election state that Drain last asked the driver to store.
+	shuttingDown    bool     // A Shutdown input has arrived.
 
+	// The comments below name the states in which a field is used.
 	now               time.Time
-	electionAt        time.Time // Unattached, Prospective, Candidate, Resigned; zero: never
-	fetchAt           time.Time // Follower
-	heard             bool      // Follower: a fetch from this epoch's leader has succeeded
-	leaderGone        bool      // Follower, Prospective: the leader resigned, or seems to have died
-	leaderUnreachable bool      // Follower: the latest request to the leader's address was not served
-	votes             map[ID]bool
-	lead              *leadership // Leader
-	ended             map[ID]bool // Resigned: voters that know
-	successors        []Key       // Resigned
+	electionDeadline  time.Time    // Unattached, Prospective, Candidate, Resigned.
+	fetchDeadline     time.Time    // Follower: when the leader counts as lost.
+	fetchedFromLeader bool         // Follower: a fetch from this epoch's leader has succeeded.
+	leaderSuspected   bool         // Follower, Prospective: the leader resigned or seems to have died.
+	leaderUnreachable bool         // Follower: the latest request to the leader's address failed.
+	votes             map[ID]bool  // Prospective, Candidate: the answers so far, true if granted.
+	leading           *leaderState // Leader. It is nil in every other state.
+	resignationAcks   map[ID]bool  // Resigned: the voters that need no further EndQuorumEpoch.
+	successors        []Key        // Resigned: the preferred successors, best first.
 
 	peers    map[ID]*peer
 	routes   map[ID]route
-	lastTag  uint64
-	fetching uint64 // tag of the Fetch or FetchSnapshot in flight, 0: none
-	download *download
+	lastTag  uint64 // The tag of the latest request. Tags only increase.
+	fetchTag uint64 // The tag of the Fetch or FetchSnapshot in flight, or 0.
+	download *snapshotDownload
 
-	nextContact   int        // the contact that is asked next for the leader
-	unanswered    Endpoint   // where the latest Fetch went, if it failed
-	foreign       []Endpoint // controllers that have another cluster id
-	foreignSince  time.Time  // when the latest of those was added
-	lastWarning   string
-	comparedEpoch Epoch // the last one whose leader's voters were compared with the static ones
+	nextContact     int        // Selects the contact that is asked for the leader next.
+	lastFailedFetch Endpoint   // Where the latest Fetch went, if it failed.
+	foreignContacts []Endpoint // The controllers that have another cluster id.
+	foreignSince    time.Time  // When the latest of those was added.
+	lastWarning     string
+	comparedEpoch   Epoch // The last epoch whose leader's voters were compared with the static ones.
 
 	membership membership
-	wasVoter   bool // a committed voter set has named this node since it caught up
+	wasVoter   bool // A committed voter set has included this node since it caught up.
 
 	out Effects
 }
 
-// New is a replica that starts with what the disk held. Its first Drain hands out the election even when
-// nothing changed, so that the file exists from then on.
+// New returns a replica that starts from the state on disk. Its first Drain returns the election state even
+// if that has not changed, so that the quorum-state file exists from then on.
 func New(cfg Config, disk Loaded, now time.Time) (*Core, error) {
 	c := &Core{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, uint64(uint32(cfg.Self.ID)))), log: disk.Log,
-		synced:  disk.Log.End,
-		history: voterHistory{static: cfg.Static}, hw: NoOffset, learned: NoOffset, now: now, peers: map[ID]*peer{},
-		voted: Key{ID: NoID}, leader: NoID, saved: Election{Epoch: -1}, routes: map[ID]route{},
+		syncedEnd: disk.Log.End,
+		history:   voterHistory{static: cfg.Static}, hw: NoOffset, firstHW: NoOffset, now: now,
+		peers: map[ID]*peer{}, votedFor: Key{ID: NoID}, leader: NoID, savedElection: Election{Epoch: -1},
+		routes: map[ID]route{},
 	}
 	c.history.add(disk.Control)
-	if s, ok := c.log.latest(); ok {
+	if s, ok := c.log.latestSnapshot(); ok {
 		c.hw = s.Offset
 	}
 	if v := c.voterIDs(); len(v) == 0 && len(cfg.Bootstrap) == 0 {
-		return nil, fmt.Errorf("no voters: neither static ones, nor in the log, nor servers to ask")
+		return nil, fmt.Errorf("cannot find the quorum: no voters are configured or recorded in the log, and there are no bootstrap servers")
 	}
 	if err := c.checkStaticVoters(disk.Election.Voters); err != nil {
 		return nil, err
 	}
 	c.nextContact = c.rng.IntN(1 << 16)
-	c.start(disk.Election)
+	c.enterInitialState(disk.Election)
 	return c, nil
 }
 
-// start picks the first state.
-func (c *Core) start(e Election) {
-	c.epoch, c.leader, c.voted = e.Epoch, e.Leader, e.Voted
+// enterInitialState chooses the state after a start from the stored election state.
+func (c *Core) enterInitialState(e Election) {
+	c.epoch, c.leader, c.votedFor = e.Epoch, e.Leader, e.Voted
 	if last := c.log.lastEpoch(); last > c.epoch {
-		c.epoch, c.leader, c.voted = last, NoID, Key{ID: NoID}
+		c.epoch, c.leader, c.votedFor = last, NoID, Key{ID: NoID}
 	}
 	c.role = Unattached
-	c.electionAt = c.randomElection()
-	ends := c.endpointsOf(c.leader)
+	c.electionDeadline = c.randomElectionDeadline()
+	endpoints := c.endpointsOf(c.leader)
 	switch {
 	case !c.isVoter():
-		if len(ends) > 0 && c.leader != c.cfg.Self.ID {
-			c.role, c.at, c.fetchAt = Follower, ends, c.now.Add(c.cfg.FetchTimeout)
+		if len(endpoints) > 0 && c.leader != c.cfg.Self.ID {
+			c.role, c.leaderEndpoints, c.fetchDeadline = Follower, endpoints, c.now.Add(c.cfg.FetchTimeout)
 		}
-	case c.founding():
-		c.electionAt = c.now.Add(c.cfg.FetchTimeout)
+	case c.isBootstrappingAlone():
+		c.electionDeadline = c.now.Add(c.cfg.FetchTimeout)
 	case len(c.voters()) == 1:
 		// Nobody else can hold a vote or a longer log, so there is nothing to wait for.
-		c.electionAt = c.now
+		c.electionDeadline = c.now
 	case c.leader == c.cfg.Self.ID:
-		// The old leadership can't go on (KAFKA-10527): the tail of the log may not be what it acknowledged.
-		c.role, c.ended = Resigned, map[ID]bool{}
-	case c.leader == NoID && c.voted.ID == c.cfg.Self.ID && matches(&Voter{ReplicaKey: c.voted}, c.cfg.Self):
+		// A leader must not resume its epoch (KAFKA-10527), because its log may have lost an unsynced tail.
+		c.role, c.resignationAcks = Resigned, map[ID]bool{}
+	case c.leader == NoID && c.votedFor.ID == c.cfg.Self.ID &&
+		voterMatches(&Voter{ReplicaKey: c.votedFor}, c.cfg.Self):
 		c.role, c.votes = Candidate, map[ID]bool{c.cfg.Self.ID: true}
-	case len(ends) > 0:
-		c.role, c.at, c.fetchAt = Follower, ends, c.now.Add(c.cfg.FetchTimeout)
+	case len(endpoints) > 0:
+		c.role, c.leaderEndpoints, c.fetchDeadline = Follower, endpoints, c.now.Add(c.cfg.FetchTimeout)
 	}
 }
 
-// Step takes one input, nil for the passage of time alone.
+// Step processes one input. A nil input only advances the time.
 func (c *Core) Step(now time.Time, in Input) {
 	c.now = now
 	if c.out.Fatal != nil {
 		return
 	}
-	founding, epoch := c.founding(), c.epoch
+	bootstrapping, epoch := c.isBootstrappingAlone(), c.epoch
 	switch in := in.(type) {
 	case nil:
 	case Received:
 		c.onRequest(in)
 	case Answered:
-		c.onAnswer(in)
+		c.onResponse(in)
 	case Failed:
 		c.onFailure(in)
 	case Synced:
-		c.synced = max(c.synced, min(in.End, c.log.End))
+		c.syncedEnd = max(c.syncedEnd, min(in.End, c.log.End))
 	case Installed:
-		c.onInstalled(in)
+		c.onSnapshotInstalled(in)
 	case Taken:
 		c.log.addSnapshot(in.ID)
 	case Trimmed:
 		c.log.trim(in.Start)
 		c.history.trim(in.Start)
 	case Verified:
-		c.verified = true
+		c.historyVerified = true
 	case Resign:
 		if c.role == Leader && c.epoch == in.Epoch {
-			c.becomeResigned("asked to")
+			c.becomeResigned("the node was asked to resign")
 		}
 	case Shutdown:
-		c.stopped = true
+		c.shuttingDown = true
 		if c.role == Leader {
-			c.becomeResigned("shutting down")
+			c.becomeResigned("the node is shutting down")
 		}
 	}
-	if founding && (c.epoch > epoch || c.role == Follower) {
+	if bootstrapping && (c.epoch > epoch || c.role == Follower) {
 		c.onRivalQuorum()
 		return
 	}
@@ -160,9 +163,9 @@ func (c *Core) onRequest(in Received) {
 	case *VoteRequest:
 		c.onVote(in, r)
 	case *BeginRequest:
-		c.onBegin(in, r)
+		c.onBeginQuorumEpoch(in, r)
 	case *EndRequest:
-		c.onEnd(in, r)
+		c.onEndQuorumEpoch(in, r)
 	case *FetchRequest:
 		c.onFetch(in, r)
 	case *SnapshotRequest:
@@ -184,22 +187,22 @@ func (c *Core) onRequest(in Received) {
 	}
 }
 
-func (c *Core) onAnswer(in Answered) {
+func (c *Core) onResponse(in Answered) {
 	p := c.peerByTag(in.Tag)
 	if p == nil {
-		return // of an earlier state, or given up
+		return // The request belongs to an earlier state, or has timed out.
 	}
 	p.tag = 0
-	if c.fetching == in.Tag {
-		c.fetching = 0
+	if c.fetchTag == in.Tag {
+		c.fetchTag = 0
 	}
 	switch r := in.Body.(type) {
 	case *VoteResponse:
 		c.onVoteResponse(p, r)
 	case *BeginResponse:
-		c.onBeginResponse(p, in.Tag, r)
+		c.onBeginQuorumEpochResponse(p, in.Tag, r)
 	case *EndResponse:
-		c.onEndResponse(p, r)
+		c.onEndQuorumEpochResponse(p, r)
 	case *FetchResponse:
 		c.onFetchResponse(p, r)
 	case *SnapshotResponse:
@@ -210,7 +213,7 @@ func (c *Core) onAnswer(in Answered) {
 		if c.role == Leader {
 			c.onVersionsResponse(r)
 		} else if r.Top == None {
-			c.onNamesakeAlive(p)
+			c.onOldVoterAlive(p)
 		}
 	}
 }
@@ -221,27 +224,27 @@ func (c *Core) onFailure(in Failed) {
 		return
 	}
 	if in.Unsupported && c.role == Prospective {
-		// A peer that can't be asked for a pre-vote: only real votes get an election through a half-upgraded
-		// quorum.
+		// The peer does not support pre-votes, as during a rolling upgrade. Only a real election can then find a
+		// leader.
 		c.becomeCandidate()
 		return
 	}
-	c.giveUp(p)
+	c.abandonRequest(p)
 	if in.Refused {
-		c.onRefused(p)
+		c.onConnectionRefused(p)
 	}
 	if in.Unsupported && p.id == sideChannel {
 		c.onVoterResponse(p, &VoterResponse{Status: Status{Error: UnsupportedVersion}})
 	}
 }
 
-// poll does what the time, or what was just learned, calls for. A sole voter goes from Unattached to Leader
-// in one call.
+// poll acts on expired timers and on what the latest input changed, until the state is stable. A sole voter
+// goes from Unattached to Leader in one call.
 func (c *Core) poll() {
 	c.expireRequests()
 	c.warnOfLostRole()
 	c.wasVoter = c.wasVoter || c.isVoter() && c.caughtUp() && c.votersCommitted()
-	for range roles {
+	for range numRoles {
 		role, epoch := c.role, c.epoch
 		switch c.role {
 		case Unattached:
@@ -256,7 +259,7 @@ func (c *Core) poll() {
 			c.pollFollower()
 		case Resigned:
 			c.pollResigned()
-		case roles: // how many there are
+		case numRoles: // This is not a state.
 		}
 		if role == c.role && epoch == c.epoch || c.out.Fatal != nil {
 			break
@@ -264,13 +267,13 @@ func (c *Core) poll() {
 	}
 }
 
-// Drain hands out what has to be done, see Effects. Call it until it is empty.
+// Drain returns what the driver has to do next. Call it repeatedly until the Effects are empty.
 func (c *Core) Drain() Effects {
 	if c.role == Leader {
-		c.settle()
+		c.advanceLeader()
 	}
-	if e := c.election(); !sameElection(e, c.saved) {
-		c.saved = e
+	if e := c.election(); !sameElection(e, c.savedElection) {
+		c.savedElection = e
 		c.out.Election = &e
 	}
 	out := c.out
@@ -279,10 +282,10 @@ func (c *Core) Drain() Effects {
 }
 
 func (c *Core) election() Election {
-	e := Election{Epoch: c.epoch, Leader: c.leader, Voted: c.voted, Version: c.history.version()}
+	e := Election{Epoch: c.epoch, Leader: c.leader, Voted: c.votedFor, Version: c.history.version()}
 	e.Voters = c.voterIDs()
 	if e.Leader == c.cfg.Self.ID {
-		e.Voted = Key{ID: NoID} // a leader's own vote says nothing more, and Apache doesn't write it
+		e.Voted = Key{ID: NoID} // A leader's own vote is implied, and Apache Kafka does not store it.
 	}
 	return e
 }
@@ -291,49 +294,50 @@ func sameElection(a, b Election) bool {
 	return a.Epoch == b.Epoch && a.Leader == b.Leader && a.Voted == b.Voted
 }
 
-// Deadline is when Step must be called at the latest; zero: no need.
+// Deadline returns the time by which Step must be called again, or the zero time if no timer is running.
 func (c *Core) Deadline() time.Time {
 	var next time.Time
-	want := func(t time.Time) {
+	consider := func(t time.Time) {
 		if t.After(c.now) && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
 	}
 	for _, p := range c.peers {
-		want(p.until)
+		consider(p.busyUntil)
 	}
 	switch c.role {
 	case Follower:
-		want(c.fetchAt)
+		consider(c.fetchDeadline)
 	case Leader:
-		want(c.lead.beginAt)
-		want(c.lead.checkAt)
-		if c.lead.change != nil {
-			want(c.lead.change.deadline)
+		consider(c.leading.nextBeginEpoch)
+		consider(c.leading.checkQuorumAt)
+		if c.leading.change != nil {
+			consider(c.leading.change.deadline)
 		}
-		if c.lead.transfer != nil {
-			want(c.lead.transfer.deadline)
+		if c.leading.transfer != nil {
+			consider(c.leading.transfer.deadline)
 		}
-		for i := range c.lead.parked {
-			want(c.lead.parked[i].until)
+		for i := range c.leading.parkedFetches {
+			consider(c.leading.parkedFetches[i].deadline)
 		}
 	default:
-		want(c.electionAt)
+		consider(c.electionDeadline)
 	}
 	return next
 }
 
-// Quiet says that a shutdown need not wait any longer: only a leader has something to tell the other voters.
+// Quiet reports whether a graceful shutdown may finish. Only a leader has to wait, until it has resigned and
+// the other voters know that.
 func (c *Core) Quiet() bool {
 	if c.role != Resigned {
 		return c.role != Leader
 	}
 	return !slices.ContainsFunc(c.voters(), func(v Voter) bool {
-		return v.ID != c.cfg.Self.ID && !c.ended[v.ID]
+		return v.ID != c.cfg.Self.ID && !c.resignationAcks[v.ID]
 	})
 }
 
-// State is what the outside may want to know.
+// State is the part of a replica's state that its driver may read.
 type State struct {
 	Role          Role
 	Observer      bool
@@ -343,35 +347,36 @@ type State struct {
 	Voted         Key
 	HighWatermark Offset
 	Version       int16  // kraft.version
-	EpochStart    Offset // Leader: of its LeaderChange record
-	Established   bool   // Leader: the high watermark is this epoch's own
-	Transferring  bool   // Leader: it is handing over, and takes no appends
-	InSync        bool   // an established leader, or a follower that has caught up and hears its leader
-	Learned       Offset // the first high watermark that a leader knew since the start; NoOffset before
-	Log           Log    // shared: not to be changed
+	EpochStart    Offset // Leader: the offset of its LeaderChange record.
+	Established   bool   // Leader: it has committed a record of its epoch.
+	Transferring  bool   // Leader: a transfer is in progress, so appends are refused.
+	InSync        bool   // It is an established leader, or a caught-up follower of a live one.
+	Learned       Offset // The first one that a leader reported in this run, or NoOffset.
+	Log           Log    // It shares memory with the Core and must not be changed.
 }
 
-// State is the core's state now.
+// State returns the replica's current state.
 func (c *Core) State() State {
 	s := State{
-		Role: c.role, Observer: !c.isVoter(), Epoch: c.epoch, Leader: c.leader, LeaderAt: c.at, Voted: c.voted,
-		HighWatermark: c.hw, Learned: c.learned, Version: c.history.version(), Log: c.log,
+		Role: c.role, Observer: !c.isVoter(), Epoch: c.epoch, Leader: c.leader, LeaderAt: c.leaderEndpoints,
+		Voted: c.votedFor, HighWatermark: c.hw, Learned: c.firstHW, Version: c.history.version(),
+		Log: c.log,
 	}
-	if c.lead != nil {
-		s.EpochStart, s.Established, s.Transferring = c.lead.start, c.lead.known, c.lead.transfer != nil
+	if l := c.leading; l != nil {
+		s.EpochStart, s.Established, s.Transferring = l.epochStart, l.established, l.transfer != nil
 	}
-	s.InSync = s.Established || c.heard && c.caughtUp()
+	s.InSync = s.Established || c.fetchedFromLeader && c.caughtUp()
 	return s
 }
 
 // CurrentAt returns when this node sent the latest fetch that brought it up to its leader's high watermark.
-func (c *Core) CurrentAt() time.Time { return c.currentAt }
+func (c *Core) CurrentAt() time.Time { return c.caughtUpAt }
 
-// Voters is the voter set in force. Shared: not to be changed.
+// Voters returns the voter set that is in force. The caller must not change it.
 func (c *Core) Voters() []Voter { return c.voters() }
 
-// ControlAt is the voter set and kraft.version that a snapshot ending at end must hold.
-func (c *Core) ControlAt(end Offset) ([]Voter, int16) { return c.history.at(end) }
+// ControlAt returns the voter set and the kraft.version for a snapshot that ends at end.
+func (c *Core) ControlAt(end Offset) ([]Voter, int16) { return c.history.asOf(end) }
 
 func (c *Core) voters() []Voter {
 	v, _ := c.history.latest()
@@ -405,11 +410,12 @@ func (c *Core) fatal(format string, args ...any) {
 	}
 }
 
-func (c *Core) note(format string, args ...any) {
+// info adds a message for the driver to log.
+func (c *Core) info(format string, args ...any) {
 	c.out.Notes = append(c.out.Notes, fmt.Sprintf(format, args...))
 }
 
-// warn logs a message unless it repeats the previous warning.
+// warn adds a warning for the driver to log, unless it repeats the previous warning.
 func (c *Core) warn(format string, args ...any) {
 	if message := fmt.Sprintf(format, args...); message != c.lastWarning {
 		c.lastWarning = message
@@ -421,18 +427,19 @@ func (c *Core) reply(in Received, body Response) {
 	c.out.Replies = append(c.out.Replies, Reply{in.Tag, body})
 }
 
-// status opens a response: what this node takes for the truth.
-func (c *Core) status(in Received, code Code) Status {
+// responseStatus returns the Status for a response: the code, and this node's view of the epoch and the
+// leader.
+func (c *Core) responseStatus(in Received, code Code) Status {
 	s := Status{Error: code, Leader: c.leader, Epoch: c.epoch}
 	listener := in.Listener
 	if listener == "" {
 		listener = c.cfg.Listener
 	}
-	ends := c.at
+	endpoints := c.leaderEndpoints
 	if c.leader == c.cfg.Self.ID {
-		ends = c.cfg.Endpoints
+		endpoints = c.cfg.Endpoints
 	}
-	if e, ok := endpointOf(ends, listener); ok {
+	if e, ok := endpointOf(endpoints, listener); ok {
 		s.At = []Endpoint{e}
 	} else if e, ok := endpointOf(c.endpointsOf(c.leader), listener); ok {
 		s.At = []Endpoint{e}

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// How long a node waits for names to be corrected before it gives up on another cluster's controllers. A log
-// shows that its cluster id was right before, so it outlasts the 30 s for which Kubernetes caches a name.
+// A node whose contacts belong to another cluster waits this long for DNS names to be corrected, and then
+// stops. If it has a log, its cluster id was right before, so it waits longer than the 30 s for which
+// Kubernetes caches a name.
 const (
 	foreignGraceWhenNew = 5 * time.Second
 	foreignGrace        = 40 * time.Second
@@ -16,10 +17,10 @@ const (
 // ErrForeignCluster is the fatal error of a node whose contacts belong to another cluster.
 var ErrForeignCluster = errors.New("INCONSISTENT_CLUSTER_ID")
 
-// contact is a controller that can be asked who leads.
+// contact is a controller that can be asked for the leader. Its id is negative if only its address is known.
 type contact struct {
-	id ID
-	at Endpoint
+	id       ID
+	endpoint Endpoint
 }
 
 func sameAddress(a, b Endpoint) bool { return a.Host == b.Host && a.Port == b.Port }
@@ -37,7 +38,7 @@ func (c *Core) contacts() []contact {
 		configured = append(configured, v.Endpoints...)
 	}
 	for i, at := range configured {
-		if !slices.ContainsFunc(all, func(o contact) bool { return sameAddress(o.at, at) }) {
+		if !slices.ContainsFunc(all, func(o contact) bool { return sameAddress(o.endpoint, at) }) {
 			all = append(all, contact{NoID - 1 - ID(i), at})
 		}
 	}
@@ -45,11 +46,12 @@ func (c *Core) contacts() []contact {
 }
 
 func (c *Core) isSelf(o contact) bool {
-	return o.id == c.cfg.Self.ID || hasAddress(c.cfg.Endpoints, o.at)
+	return o.id == c.cfg.Self.ID || hasAddress(c.cfg.Endpoints, o.endpoint)
 }
 
-// fetchFromAnybody asks the contacts in turn: one that does not lead answers with the leader it knows.
-func (c *Core) fetchFromAnybody() {
+// fetchFromAnyContact sends a Fetch to the contacts in turn. One that is not the leader answers with the
+// leader that it knows.
+func (c *Core) fetchFromAnyContact() {
 	if !c.mayFetch() || c.download != nil {
 		return
 	}
@@ -58,34 +60,35 @@ func (c *Core) fetchFromAnybody() {
 		o := others[c.nextContact%len(others)]
 		c.nextContact++
 		// Asking a silent node twice in a row would cost another request timeout.
-		if c.ready(o.id) && (len(others) == 1 || !sameAddress(o.at, c.unanswered)) {
-			c.sendFetch(o.id, o.at)
+		if c.canSendTo(o.id) && (len(others) == 1 || !sameAddress(o.endpoint, c.lastFailedFetch)) {
+			c.sendFetch(o.id, o.endpoint)
 			return
 		}
 	}
 }
 
-// leaderEndpoint is where a Follower reaches its leader.
+// leaderEndpoint returns the address at which a Follower reaches its leader.
 func (c *Core) leaderEndpoint() Endpoint {
-	if at, ok := endpointOf(c.at, c.cfg.Listener); ok {
+	if at, ok := endpointOf(c.leaderEndpoints, c.cfg.Listener); ok {
 		return at
 	}
-	return c.at[0]
+	return c.leaderEndpoints[0]
 }
 
-// onForeignCluster notes a controller with another cluster id. Either side may be the misconfigured one, or
-// a name may still have an address that has gone to another cluster. So this node stops only if it has never
-// heard a leader, and most of its contacts keep disagreeing with it.
+// onForeignCluster records a controller with another cluster id. Either side may be misconfigured, or a DNS
+// name may still point to an address that another cluster now uses. So this node stops only if it has not
+// heard from a leader in this run, and most of its contacts keep disagreeing with it.
 func (c *Core) onForeignCluster(at Endpoint) {
-	if !hasAddress(c.foreign, at) {
+	if !hasAddress(c.foreignContacts, at) {
 		c.warn("the controller at %s:%d has another cluster id than this node", at.Host, at.Port)
-		c.foreign, c.foreignSince = append(c.foreign, at), c.now
+		c.foreignContacts, c.foreignSince = append(c.foreignContacts, at), c.now
 	}
 	grace := foreignGraceWhenNew
 	if c.log.End > 0 {
 		grace = foreignGrace
 	}
-	if c.learned == NoOffset && len(c.foreign) > len(c.contacts())/2 && c.now.Sub(c.foreignSince) >= grace {
+	if c.firstHW == NoOffset && len(c.foreignContacts) > len(c.contacts())/2 &&
+		c.now.Sub(c.foreignSince) >= grace {
 		c.fatal("the controllers have another cluster id than this node's meta.properties (%w); "+
 			"check controller.quorum.* and the id that the node was formatted with", ErrForeignCluster)
 	}

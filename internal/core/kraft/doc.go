@@ -1,21 +1,31 @@
-// Package kraft decides for one replica of a KRaft quorum: elections with pre-votes, epochs, log
-// reconciliation, the high watermark, snapshot transfer, changes of the voter set, linearizable reads and
-// leadership transfer. See KIP-595, KIP-630, KIP-853 and KIP-996.
+// Package kraft implements the consensus protocol for one replica of a KRaft quorum: elections with
+// pre-votes, log reconciliation, the high watermark, snapshot transfer, changes of the voter set,
+// linearizable reads and leadership transfer. See KIP-595, KIP-630, KIP-853 and KIP-996.
 //
-// It is a pure state machine. Time comes in with every Step, chance is seeded, and what must happen outside
-// leaves through Drain, in this order: make the election durable, do the disk operations in order, send
-// replies and requests. The driver reports a finished sync with the Synced input; until then the core neither
-// fetches on (a follower's fetch acknowledges what it holds) nor counts the leader's own log towards the high
-// watermark. So a leader's disk works while its followers fetch, and yet nothing is committed that a majority
-// hasn't on disk. (Apache's leader counts itself before its sync.)
+// Core is a pure state machine. It never reads a clock, a file or a socket, its randomness comes from a seed,
+// and the only records that it decodes are control records. A driver passes each input and the current time
+// to Step, calls Drain, and carries out the Effects in this order:
 //
-// States are Unattached, Prospective, Candidate, Leader, Follower and Resigned; see states.go for the moves.
-// "Voted" is an Unattached with a vote, an observer is any replica that the newest voter set doesn't name:
-// Unattached or Follower only, once its removal is committed.
+//  1. Make the election state durable.
+//  2. Perform the disk operations in order.
+//  3. Send the replies and the requests.
+//  4. Sync the log, and report that with a LogSynced input.
 //
-// Invariants: an epoch never falls; a vote given or a leader known in an epoch is kept within it; the high
-// watermark never falls; nothing below it is truncated; two leaders in one epoch stop the node
-// (Effects.Fatal).
+// Until the last step, a follower does not fetch again, because a fetch acknowledges everything before its
+// offset, and a leader does not count its own new records toward the high watermark. So a leader syncs while
+// its followers fetch, and yet nothing is committed before a majority has it on disk. Apache Kafka's leader
+// counts itself before its sync.
 //
-// The core never sees record contents, except control records; never reads a clock, a file or a socket.
+// # States
+//
+// A replica is Unattached, Prospective, Candidate, Leader, Follower or Resigned, and states.go lists the
+// allowed transitions. The state Voted of KIP-595 is Unattached with a vote. An observer is a replica that is
+// not in the newest voter set. Once its removal is committed, it is only ever Unattached or a Follower.
+//
+// # Invariants
+//
+//   - The epoch never decreases.
+//   - Within an epoch, a replica never forgets its vote or the leader.
+//   - The high watermark never decreases, and nothing below it is truncated.
+//   - A replica that learns of two leaders in one epoch stops, through Effects.Fatal.
 package kraft

@@ -4,18 +4,18 @@ import "time"
 
 // Fast failover: when the leader that a follower has been fetching from refuses a connection, its process has
 // most likely died, and the follower does not wait out the fetch timeout. Only timers change. If the guess is
-// wrong, the voters that still hear the leader reject the pre-vote and the leader stays.
+// wrong, the voters that still fetch from the leader reject the pre-vote, and the leader stays.
 
-// suspectLeader stops protecting the leader from pre-votes, and stands for election after delay at the
-// latest.
+// suspectLeader makes this node grant pre-votes from now on, and start an election after delay at the latest.
 func (c *Core) suspectLeader(delay time.Duration) {
-	c.heard, c.leaderGone = false, true
-	if at := c.now.Add(delay); at.Before(c.fetchAt) {
-		c.fetchAt = at
+	c.fetchedFromLeader, c.leaderSuspected = false, true
+	if at := c.now.Add(delay); at.Before(c.fetchDeadline) {
+		c.fetchDeadline = at
 	}
 }
 
-// failoverDelay spaces the surviving voters out by id. They all notice at once and would split the vote.
+// failoverDelay staggers the surviving voters by id. They all notice the failure at once, and would otherwise
+// split the vote.
 func (c *Core) failoverDelay() (delay time.Duration) {
 	for _, v := range c.voters() {
 		if v.ID != c.leader && v.ID < c.cfg.Self.ID {
@@ -25,12 +25,12 @@ func (c *Core) failoverDelay() (delay time.Duration) {
 	return delay
 }
 
-func (c *Core) onRefused(p *peer) {
+func (c *Core) onConnectionRefused(p *peer) {
 	switch {
-	case c.role == Resigned && c.stopped:
-		c.ended[p.id] = true // It is down, so a shutdown need not wait to tell it.
-	case c.cfg.FastFailover && c.role == Follower && c.heard && p.id == c.leader:
-		c.note("leader %d refuses connections", c.leader)
+	case c.role == Resigned && c.shuttingDown:
+		c.resignationAcks[p.id] = true // It is down, so a shutdown need not wait to tell it.
+	case c.cfg.FastFailover && c.role == Follower && c.fetchedFromLeader && p.id == c.leader:
+		c.info("leader %d refuses connections and has probably stopped", c.leader)
 		c.suspectLeader(c.failoverDelay())
 	}
 }

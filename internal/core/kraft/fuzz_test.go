@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// FuzzStep throws arbitrary messages at a voter: it may stop (two leaders in one epoch), but never panics,
-// and its epoch and high watermark never fall.
+// FuzzStep sends arbitrary messages to a voter. It may stop, for example at two leaders in one epoch, but it
+// never panics, and its epoch and high watermark never decrease.
 func FuzzStep(f *testing.F) {
 	f.Add([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16})
 	f.Add([]byte("\x08\x08\x08\x00\x01\x00\x01\x08\x02\x02\x01\x01\x00\x03\x09\x09\x05\x05\x01\x02\x03"))
@@ -29,12 +29,12 @@ func FuzzStep(f *testing.F) {
 		var tags []uint64
 		for len(r.b) > 0 {
 			before := c.State()
-			now = now.Add(time.Duration(r.n(4)) * 300 * time.Millisecond)
+			now = now.Add(time.Duration(r.intN(4)) * 300 * time.Millisecond)
 			c.Step(now, r.input(tags))
 			for round := 0; ; round++ {
 				e := c.Drain()
 				if round > 100 {
-					t.Fatalf("no end of effects: %+v %+v", e, c.State())
+					t.Fatalf("Drain never becomes empty: %+v %+v", e, c.State())
 				}
 				if e.Fatal != nil {
 					return
@@ -50,7 +50,7 @@ func FuzzStep(f *testing.F) {
 						c.Step(now, Installed{ID: i.ID})
 					}
 				}
-				if r.n(2) == 0 {
+				if r.intN(2) == 0 {
 					c.Step(now, Synced{c.log.End})
 				}
 			}
@@ -64,7 +64,7 @@ func FuzzStep(f *testing.F) {
 
 type fuzzReader struct{ b []byte }
 
-func (r *fuzzReader) n(limit int) int {
+func (r *fuzzReader) intN(limit int) int {
 	if len(r.b) == 0 {
 		return 0
 	}
@@ -75,8 +75,8 @@ func (r *fuzzReader) n(limit int) int {
 
 func (r *fuzzReader) status() Status {
 	codes := [...]Code{None, None, None, None, NotLeader, FencedEpoch, UnknownEpoch, InvalidRequest}
-	s := Status{Error: codes[r.n(len(codes))]}
-	s.Leader, s.Epoch = ID(r.n(4))-1, Epoch(r.n(6))
+	s := Status{Error: codes[r.intN(len(codes))]}
+	s.Leader, s.Epoch = ID(r.intN(4))-1, Epoch(r.intN(6))
 	if s.Leader > 0 {
 		s.At = []Endpoint{{Name: "C", Host: "h", Port: 7}}
 	}
@@ -84,62 +84,62 @@ func (r *fuzzReader) status() Status {
 }
 
 func (r *fuzzReader) input(tags []uint64) Input {
-	in := Received{Tag: uint64(r.n(200))}
-	k := func() Key { return Key{ID: ID(r.n(5)) - 1} }
-	switch r.n(10) {
+	in := Received{Tag: uint64(r.intN(200))}
+	k := func() Key { return Key{ID: ID(r.intN(5)) - 1} }
+	switch r.intN(10) {
 	case 0:
 		in.Body = &VoteRequest{
-			Candidate: k(), Voter: k(), Epoch: Epoch(r.n(6)), LastEpoch: Epoch(r.n(6)),
-			End: Offset(r.n(9)), Pre: r.n(2) == 0,
+			Candidate: k(), Voter: k(), Epoch: Epoch(r.intN(6)), LastEpoch: Epoch(r.intN(6)),
+			End: Offset(r.intN(9)), Pre: r.intN(2) == 0,
 		}
 	case 1:
-		in.Body = &BeginRequest{Voter: k(), Leader: k().ID, Epoch: Epoch(r.n(6))}
+		in.Body = &BeginRequest{Voter: k(), Leader: k().ID, Epoch: Epoch(r.intN(6))}
 	case 2:
-		in.Body = &EndRequest{Leader: k().ID, Epoch: Epoch(r.n(6)), Successors: []Key{k(), k()}}
+		in.Body = &EndRequest{Leader: k().ID, Epoch: Epoch(r.intN(6)), Successors: []Key{k(), k()}}
 	case 3:
 		in.Body = &FetchRequest{
-			From: k(), Epoch: Epoch(r.n(6)), Offset: Offset(r.n(9)), LastEpoch: Epoch(r.n(6)),
-			MaxWait: time.Duration(r.n(2)) * time.Second,
+			From: k(), Epoch: Epoch(r.intN(6)), Offset: Offset(r.intN(9)), LastEpoch: Epoch(r.intN(6)),
+			MaxWait: time.Duration(r.intN(2)) * time.Second,
 		}
 	case 4:
-		in.Body = &SnapshotRequest{From: k(), Epoch: Epoch(r.n(6)), ID: SnapshotID{Offset(r.n(4)), Epoch(r.n(4))}}
+		in.Body = &SnapshotRequest{From: k(), Epoch: Epoch(r.intN(6)), ID: SnapshotID{Offset(r.intN(4)), Epoch(r.intN(4))}}
 	case 5:
 		in.Body = DescribeRequest{}
 	case 6:
-		return Resign{Epoch(r.n(6))}
+		return Resign{Epoch(r.intN(6))}
 	default:
 		if len(tags) == 0 {
 			return nil
 		}
-		return Answered{Tag: tags[max(0, len(tags)-1-r.n(3))], Body: r.response()}
+		return Answered{Tag: tags[max(0, len(tags)-1-r.intN(3))], Body: r.response()}
 	}
 	return in
 }
 
 func (r *fuzzReader) response() Response {
 	s := r.status()
-	switch r.n(6) {
+	switch r.intN(6) {
 	case 0, 1:
-		return &VoteResponse{Status: s, Granted: r.n(3) > 0}
+		return &VoteResponse{Status: s, Granted: r.intN(3) > 0}
 	case 2:
 		return &BeginResponse{s}
 	case 3:
 		return &EndResponse{s}
 	case 4:
-		id := SnapshotID{Offset(r.n(9)), Epoch(r.n(4))}
+		id := SnapshotID{Offset(r.intN(9)), Epoch(r.intN(4))}
 		return &SnapshotResponse{
-			Status: s, ID: id, Size: int64(r.n(3)), Position: int64(r.n(2)), Data: make([]byte, r.n(3)),
+			Status: s, ID: id, Size: int64(r.intN(3)), Position: int64(r.intN(2)), Data: make([]byte, r.intN(3)),
 		}
 	}
-	f := &FetchResponse{Status: s, HighWatermark: Offset(r.n(9)) - 1}
-	switch r.n(4) {
+	f := &FetchResponse{Status: s, HighWatermark: Offset(r.intN(9)) - 1}
+	switch r.intN(4) {
 	case 0:
-		f.Diverging = &EpochEnd{Epoch(r.n(6)), Offset(r.n(9))}
+		f.Diverging = &EpochEnd{Epoch(r.intN(6)), Offset(r.intN(9))}
 	case 1:
-		f.Snapshot = &SnapshotID{Offset(r.n(9)), Epoch(r.n(4))}
+		f.Snapshot = &SnapshotID{Offset(r.intN(9)), Epoch(r.intN(4))}
 	default:
-		o := Offset(r.n(9))
-		f.Batches = []Batch{{Base: o, Last: o + Offset(r.n(2)), Epoch: Epoch(r.n(6))}}
+		o := Offset(r.intN(9))
+		f.Batches = []Batch{{Base: o, Last: o + Offset(r.intN(2)), Epoch: Epoch(r.intN(6))}}
 	}
 	return f
 }

@@ -9,75 +9,77 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// observerSession is how long DescribeQuorum lists an observer that doesn't fetch.
-const observerSession = 300 * time.Second
+// observerTimeout is how long DescribeQuorum still lists an observer that has stopped fetching.
+const observerTimeout = 300 * time.Second
 
 // maxObservers bounds the observers that a leader tracks. Further ones are served but not listed.
 const maxObservers = 10000
 
-// recordOverhead is about how many bytes a record takes beside its value.
+// recordOverhead is the approximate size of a record without its value.
 const recordOverhead = 14
 
 // maxScratchRecords bounds the memory that Append keeps between calls.
 const maxScratchRecords = 1024
 
-// leadership is what a leader knows.
-type leadership struct {
-	start     Offset // of the LeaderChange record: committed is only what follows one of this epoch's own
-	known     bool   // the high watermark has moved in this epoch
-	replicas  []*replica
-	observers map[Key]*replica
-	beginAt   time.Time
-	checkAt   time.Time   // when to resign unless a majority has fetched; zero with a sole voter
-	active    map[ID]bool // voters that have fetched since checkAt was set
-	parked    []parkedFetch
-	change    *voterChange
-	reported  map[ID]Voter   // kraft.version 0: what each voter has said of itself
-	scratch   []batch.Record // reused by Append
+// leaderState is the state that exists only while this node is the leader.
+type leaderState struct {
+	epochStart     Offset // The offset of this epoch's LeaderChange record.
+	established    bool   // A record of this epoch is committed, so the high watermark is current.
+	voters         []*replicaState
+	observers      map[Key]*replicaState
+	nextBeginEpoch time.Time   // When BeginQuorumEpoch is next sent to the voters that do not fetch.
+	checkQuorumAt  time.Time   // When to resign unless a majority has fetched. Zero for a sole voter.
+	activeVoters   map[ID]bool // The voters that have fetched since that deadline was set.
+	parkedFetches  []parkedFetch
+	change         *voterChange
+	reportedVoters map[ID]Voter   // With kraft.version 0, each voter's latest UpdateVoter.
+	scratch        []batch.Record // Append reuses this slice.
 
 	transfer   *transfer
-	reads      []pendingRead // oldest first
-	readOffset Offset        // the high watermark that the latest read was given
+	reads      []pendingRead // The oldest read is first.
+	readOffset Offset        // The high watermark that the latest read was given.
 }
 
-// replica is what a leader knows of one voter or observer.
-type replica struct {
-	key      Key
-	end      Offset // NoOffset before its first fetch
-	fetched  time.Time
-	caughtUp time.Time
-	sawEnd   Offset // the leader's end at the fetch before
+// replicaState is what the leader knows about one voter or observer.
+type replicaState struct {
+	key              Key
+	endOffset        Offset // Its log end offset, or NoOffset before its first fetch.
+	lastFetch        time.Time
+	lastCaughtUp     time.Time
+	leaderEndAtFetch Offset // The leader's log end offset at the replica's latest fetch.
 
-	confirmedTag uint64 // of the latest BeginQuorumEpoch that it accepted
+	confirmedTag uint64 // The tag of the latest BeginQuorumEpoch that it accepted.
 }
 
-func (l *leadership) replica(id ID) *replica {
-	for _, r := range l.replicas {
+// voter returns the state of a voter, or a blank state that is not tracked if id is not a voter.
+func (l *leaderState) voter(id ID) *replicaState {
+	for _, r := range l.voters {
 		if r.key.ID == id {
 			return r
 		}
 	}
-	return &replica{end: NoOffset}
+	return &replicaState{endOffset: NoOffset}
 }
 
-// becomeLeader opens the epoch with a LeaderChange record.
+// becomeLeader starts the epoch with a LeaderChange record.
 func (c *Core) becomeLeader() {
 	granted := c.votes
-	c.move(Leader, "elected")
-	c.leader, c.at = c.cfg.Self.ID, c.cfg.Endpoints
-	c.lead = &leadership{
-		start: c.log.End, observers: map[Key]*replica{}, beginAt: c.now, active: map[ID]bool{},
-		reported: map[ID]Voter{},
+	c.transitionTo(Leader, "won the election")
+	c.leader, c.leaderEndpoints = c.cfg.Self.ID, c.cfg.Endpoints
+	c.leading = &leaderState{
+		epochStart: c.log.End, observers: map[Key]*replicaState{}, nextBeginEpoch: c.now,
+		activeVoters: map[ID]bool{}, reportedVoters: map[ID]Voter{},
 	}
-	c.lead.trackVoters(c.voters())
-	c.restartCheck()
-	c.appendControl(c.openingRecords(granted))
+	c.leading.trackVoters(c.voters())
+	c.resetCheckQuorum()
+	c.appendControl(c.epochStartRecords(granted))
 }
 
-// openingRecords are LeaderChange and, where the voter set isn't in the log yet or wrong about this node, the
-// voter set.
-func (c *Core) openingRecords(granted map[ID]bool) ([]batch.Record, []Control) {
-	voters, at := c.history.latest()
+// epochStartRecords returns the first records of this leader's epoch, encoded and decoded. The first is a
+// LeaderChange. With kraft.version 1, the version and the voter set follow if the set is not in the log yet,
+// or has outdated endpoints for this node.
+func (c *Core) epochStartRecords(granted map[ID]bool) ([]batch.Record, []Control) {
+	voters, votersOffset := c.history.latest()
 	change := record.LeaderChange{Leader: c.cfg.Self.ID}
 	for _, v := range voters {
 		change.Voters = append(change.Voters, v.ReplicaKey)
@@ -91,13 +93,13 @@ func (c *Core) openingRecords(granted map[ID]bool) ([]batch.Record, []Control) {
 		return recs, control
 	}
 	self := findVoter(voters, c.cfg.Self)
-	fresh := self == nil || len(c.cfg.Endpoints) == 0 || slices.Equal(self.Endpoints, c.cfg.Endpoints)
-	if at != NoOffset && fresh {
+	upToDate := self == nil || len(c.cfg.Endpoints) == 0 || slices.Equal(self.Endpoints, c.cfg.Endpoints)
+	if votersOffset != NoOffset && upToDate {
 		return recs, control
 	}
 	voters = slices.Clone(voters)
 	for i := range voters {
-		if !fresh && matches(&voters[i], c.cfg.Self) {
+		if !upToDate && voterMatches(&voters[i], c.cfg.Self) {
 			voters[i].Endpoints = c.cfg.Endpoints
 		}
 	}
@@ -116,182 +118,188 @@ func (c *Core) appendControl(recs []batch.Record, control []Control) {
 	c.appendBatch(recs, true, control)
 }
 
-// Append adds one batch of data records to the leader's log and says where it ends; false when not leader.
-// The batch leaves with the next Drain.
+// Append adds one batch of data records to the leader's log, and returns the offset of its last record. The
+// next Drain passes the batch to the driver. ok is false if this node is not the leader, is transferring the
+// leadership or has failed, or if there are no records.
 func (c *Core) Append(now time.Time, records [][]byte) (last Offset, ok bool) {
-	if c.role != Leader || c.lead.transfer != nil || len(records) == 0 || c.out.Fatal != nil {
+	if c.role != Leader || c.leading.transfer != nil || len(records) == 0 || c.out.Fatal != nil {
 		return NoOffset, false
 	}
 	c.now = now
-	recs := slices.Grow(c.lead.scratch, len(records))[:len(records)]
+	recs := slices.Grow(c.leading.scratch, len(records))[:len(records)]
 	for i, r := range records {
 		recs[i] = batch.Record{Value: r}
 	}
 	c.appendBatch(recs, false, nil)
 	if cap(recs) <= maxScratchRecords {
 		clear(recs)
-		c.lead.scratch = recs[:0]
+		c.leading.scratch = recs[:0]
 	}
 	return c.log.End - 1, true
 }
 
-func (c *Core) appendBatch(recs []batch.Record, control bool, ctl []Control) {
+func (c *Core) appendBatch(recs []batch.Record, isControl bool, controls []Control) {
 	size := batch.HeaderSize
 	for i := range recs {
 		size += len(recs[i].Value) + recordOverhead
 		recs[i].OffsetDelta = int32(i)
 	}
 	m := batch.NoProducer(c.log.End, c.epoch, c.now.UnixMilli())
-	m.Control = control
+	m.Control = isControl
 	data, err := batch.Build(make([]byte, 0, size), m, recs)
 	if err != nil {
-		panic("kraft: an uncompressed batch can't fail: " + err.Error())
+		panic("kraft: building an uncompressed batch failed: " + err.Error())
 	}
-	b := Batch{Base: c.log.End, Epoch: c.epoch, Data: data, Control: ctl}
+	b := Batch{Base: c.log.End, Epoch: c.epoch, Data: data, Control: controls}
 	b.Last = b.Base + Offset(len(recs)) - 1
-	c.history.add(ctl)
+	c.history.add(controls)
 	c.log.append(&b)
 	c.out.Disk = append(c.out.Disk, Append{b})
 }
 
 func (c *Core) pollLeader() {
-	if !c.lead.checkAt.IsZero() && !c.now.Before(c.lead.checkAt) {
-		c.becomeResigned("a majority of the voters is silent")
+	if !c.leading.checkQuorumAt.IsZero() && !c.now.Before(c.leading.checkQuorumAt) {
+		c.becomeResigned("a majority of the voters has stopped fetching")
 		return
 	}
-	if !c.now.Before(c.lead.beginAt) {
-		c.lead.beginAt = c.now.Add(c.cfg.FetchTimeout / 2)
-		c.sendBegin()
+	if !c.now.Before(c.leading.nextBeginEpoch) {
+		c.leading.nextBeginEpoch = c.now.Add(c.cfg.FetchTimeout / 2)
+		c.sendBeginQuorumEpoch()
 	}
 }
 
-// sendBegin tells those voters that this node leads who haven't fetched for a while.
-func (c *Core) sendBegin() {
+// sendBeginQuorumEpoch announces this leader to the voters that have not fetched recently.
+func (c *Core) sendBeginQuorumEpoch() {
 	for i := range c.voters() {
 		v := &c.voters()[i]
-		if v.ID == c.cfg.Self.ID || c.now.Sub(c.lead.replica(v.ID).fetched) < c.cfg.FetchTimeout/2 {
+		if v.ID == c.cfg.Self.ID || c.now.Sub(c.leading.voter(v.ID).lastFetch) < c.cfg.FetchTimeout/2 {
 			continue
 		}
-		c.sendBeginTo(v)
+		c.sendBeginQuorumEpochTo(v)
 	}
 }
 
-func (c *Core) sendBeginTo(v *Voter) {
+func (c *Core) sendBeginQuorumEpochTo(v *Voter) {
 	c.sendToVoter(v, &BeginRequest{
 		Voter: v.ReplicaKey, Leader: c.cfg.Self.ID, Epoch: c.epoch, At: c.cfg.Endpoints,
 	})
 }
 
-func (c *Core) restartCheck() {
-	clear(c.lead.active)
-	c.lead.checkAt = time.Time{}
+// resetCheckQuorum starts a new period in which a majority of the voters must fetch, or the leader resigns.
+func (c *Core) resetCheckQuorum() {
+	clear(c.leading.activeVoters)
+	c.leading.checkQuorumAt = time.Time{}
 	if len(c.voters()) > 1 || !c.isVoter() {
-		c.lead.checkAt = c.now.Add(c.cfg.FetchTimeout * 3 / 2)
+		c.leading.checkQuorumAt = c.now.Add(c.cfg.FetchTimeout * 3 / 2)
 	}
 }
 
-// sign notes a sign of life of a voter.
-func (c *Core) sign(k Key) {
+// markVoterActive records a Fetch or FetchSnapshot of a voter for the check-quorum timer.
+func (c *Core) markVoterActive(k Key) {
 	voters := c.voters()
 	if findVoter(voters, k) == nil {
 		return
 	}
-	c.lead.active[k.ID] = true
-	n := len(c.lead.active)
+	c.leading.activeVoters[k.ID] = true
+	n := len(c.leading.activeVoters)
 	if c.isVoter() {
 		n++
 	}
 	if n > len(voters)/2 {
-		c.restartCheck()
+		c.resetCheckQuorum()
 	}
 }
 
-// settle moves the high watermark and answers the fetches that waited for something.
-func (c *Core) settle() {
-	c.commit()
-	c.advanceChange()
+// advanceLeader advances the high watermark, and then everything that may be waiting: a voter change, reads,
+// parked fetches, this leader's own removal, and a leadership transfer.
+func (c *Core) advanceLeader() {
+	c.advanceHighWatermark()
+	c.advanceVoterChange()
 	c.advanceReads()
-	c.unpark()
-	if !c.isVoter() && c.lead.known && c.votersCommitted() {
-		c.becomeResigned("removed from the voters")
+	c.completeParkedFetches()
+	if !c.isVoter() && c.leading.established && c.votersCommitted() {
+		c.becomeResigned("this node was removed from the voters")
 		c.poll()
 		return
 	}
 	c.advanceTransfer()
 }
 
-// commit moves the high watermark to what a majority holds, once that includes a record of this epoch.
-// This node counts with what is on its disk.
-func (c *Core) commit() {
+// advanceHighWatermark moves the high watermark to the offset that a majority has reached, once that includes
+// a record of this epoch. Of this node's own log, only the synced part counts.
+func (c *Core) advanceHighWatermark() {
 	voters := c.voters()
-	ends := make([]Offset, 0, 8)
+	endOffsets := make([]Offset, 0, 8)
 	for i := range voters {
-		end := c.lead.replica(voters[i].ID).end
-		if matches(&voters[i], c.cfg.Self) {
-			end = c.synced
+		end := c.leading.voter(voters[i].ID).endOffset
+		if voterMatches(&voters[i], c.cfg.Self) {
+			end = c.syncedEnd
 		}
-		ends = append(ends, end)
+		endOffsets = append(endOffsets, end)
 	}
-	slices.Sort(ends)
-	candidate := ends[len(ends)-1-len(ends)/2]
-	if candidate <= c.lead.start && c.cfg.Canary != CanaryOldEpochs {
+	slices.Sort(endOffsets)
+	majorityEnd := endOffsets[len(endOffsets)-1-len(endOffsets)/2]
+	if majorityEnd <= c.leading.epochStart && c.cfg.Canary != CanaryOldEpochs {
 		return
 	}
-	if candidate > c.hw {
-		c.hw, c.lead.known = candidate, true
-	} else if candidate == c.hw {
-		c.lead.known = true
+	if majorityEnd > c.hw {
+		c.hw, c.leading.established = majorityEnd, true
+	} else if majorityEnd == c.hw {
+		c.leading.established = true
 	}
-	if c.lead.known {
-		c.heardHW(c.hw)
-	}
-}
-
-// heardHW takes a leader's high watermark. Everything that was ever known to be committed lies below it.
-func (c *Core) heardHW(hw Offset) {
-	if c.learned == NoOffset {
-		c.learned = hw
+	if c.leading.established {
+		c.recordFirstHW(c.hw)
 	}
 }
 
+// recordFirstHW remembers the first high watermark that a leader reports. Everything that was known to be
+// committed before this run is below it.
+func (c *Core) recordFirstHW(hw Offset) {
+	if c.firstHW == NoOffset {
+		c.firstHW = hw
+	}
+}
+
+// reportedHW returns the high watermark for responses. A leader reports none until it has committed a record
+// of its epoch.
 func (c *Core) reportedHW() Offset {
-	if c.lead != nil && !c.lead.known {
+	if c.leading != nil && !c.leading.established {
 		return NoOffset
 	}
 	return c.hw
 }
 
-// progress records where a replica is: its fetch position acknowledges everything below.
-func (c *Core) progress(k Key, offset Offset) {
-	r := c.lead.observers[k]
-	if findVoter(c.voters(), k) != nil && !c.isDuplicate(k) {
-		r = c.lead.replica(k.ID)
+// updateReplica records a replica's fetch offset, which acknowledges everything below it.
+func (c *Core) updateReplica(k Key, offset Offset) {
+	r := c.leading.observers[k]
+	if findVoter(c.voters(), k) != nil && !c.isDuplicateVoter(k) {
+		r = c.leading.voter(k.ID)
 		r.key = k
-		delete(c.lead.observers, k)
-		c.sign(k)
+		delete(c.leading.observers, k)
+		c.markVoterActive(k)
 		if c.cfg.Canary == CanaryFetchConfirmsRead {
 			c.lastTag++
 			r.confirmedTag = c.lastTag
 		}
 	} else if r == nil {
-		r = &replica{key: k}
-		if c.expireObservers(); len(c.lead.observers) < maxObservers {
-			c.lead.observers[k] = r
+		r = &replicaState{key: k}
+		if c.expireObservers(); len(c.leading.observers) < maxObservers {
+			c.leading.observers[k] = r
 		}
 	}
 	if offset >= c.log.End {
-		r.caughtUp = c.now
-	} else if !r.fetched.IsZero() && offset >= r.sawEnd {
-		r.caughtUp = r.fetched
+		r.lastCaughtUp = c.now
+	} else if !r.lastFetch.IsZero() && offset >= r.leaderEndAtFetch {
+		r.lastCaughtUp = r.lastFetch
 	}
-	r.end, r.fetched, r.sawEnd = offset, c.now, c.log.End
+	r.endOffset, r.lastFetch, r.leaderEndAtFetch = offset, c.now, c.log.End
 }
 
-// isDuplicate reports whether a second node fetches under the id of a static voter. Only the first counts
-// while it keeps fetching, or one voter's acknowledgements would be spread over two disks.
-func (c *Core) isDuplicate(k Key) bool {
-	r := c.lead.replica(k.ID)
-	if matches(&Voter{ReplicaKey: r.key}, k) || c.now.Sub(r.fetched) >= c.cfg.FetchTimeout {
+// isDuplicateVoter reports whether a second node fetches under the id of a static voter. Only the first
+// counts while it keeps fetching. Otherwise one voter's acknowledgements would be spread over two disks.
+func (c *Core) isDuplicateVoter(k Key) bool {
+	r := c.leading.voter(k.ID)
+	if voterMatches(&Voter{ReplicaKey: r.key}, k) || c.now.Sub(r.lastFetch) >= c.cfg.FetchTimeout {
 		return false
 	}
 	c.warn("node.id %d fetches with a second directory id: its disk was replaced, or two nodes share it", k.ID)
@@ -299,7 +307,7 @@ func (c *Core) isDuplicate(k Key) bool {
 }
 
 func (c *Core) expireObservers() {
-	maps.DeleteFunc(c.lead.observers, func(_ Key, o *replica) bool {
-		return c.now.Sub(o.fetched) > observerSession
+	maps.DeleteFunc(c.leading.observers, func(_ Key, o *replicaState) bool {
+		return c.now.Sub(o.lastFetch) > observerTimeout
 	})
 }

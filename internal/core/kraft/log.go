@@ -2,42 +2,41 @@ package kraft
 
 import "slices"
 
-// Log is the shape of the log on disk: what the core must know to compare it with others'. It holds no
-// records.
+// Log describes the log on disk as far as the core needs to compare it with other logs. It holds no records.
 type Log struct {
 	Start, End Offset
-	Epochs     []EpochStart // ascending, the epochs that have records at or after Start
-	Snapshots  []SnapshotID // ascending; the bootstrap snapshot 0-0 doesn't count
+	Epochs     []EpochStart // The epochs that have records at or after Start, in ascending order.
+	Snapshots  []SnapshotID // In ascending order, without the bootstrap snapshot 0-0.
 }
 
-// lastEpoch is the epoch of the last record, of the snapshot when the log is empty, or 0.
+// lastEpoch returns the epoch of the last record. For an empty log it is that of the latest snapshot, or 0.
 func (l *Log) lastEpoch() Epoch {
 	if n := len(l.Epochs); n > 0 {
 		return l.Epochs[n-1].Epoch
 	}
-	if s, ok := l.latest(); ok {
+	if s, ok := l.latestSnapshot(); ok {
 		return s.Epoch
 	}
 	return 0
 }
 
-func (l *Log) latest() (SnapshotID, bool) {
+func (l *Log) latestSnapshot() (SnapshotID, bool) {
 	if n := len(l.Snapshots); n > 0 {
 		return l.Snapshots[n-1], true
 	}
 	return SnapshotID{}, false
 }
 
-func (l *Log) earliest() (SnapshotID, bool) {
+func (l *Log) earliestSnapshot() (SnapshotID, bool) {
 	if len(l.Snapshots) > 0 {
 		return l.Snapshots[0], true
 	}
 	return SnapshotID{}, false
 }
 
-// endOf is the largest epoch known that isn't above e, and where it ends. An e below the first known epoch is
-// taken to end where that starts: what lies there is the snapshot that the log starts at.
-func (l *Log) endOf(e Epoch) EpochEnd {
+// endOfEpoch returns the largest known epoch that is at most e, and its end offset. If e precedes every known
+// epoch, it is taken to end where the first one starts, which is the end of the snapshot before the log.
+func (l *Log) endOfEpoch(e Epoch) EpochEnd {
 	i, _ := slices.BinarySearchFunc(l.Epochs, e+1, func(s EpochStart, e Epoch) int {
 		return int(s.Epoch) - int(e)
 	})
@@ -62,19 +61,19 @@ func (l *Log) truncate(to Offset) {
 	l.Epochs = slices.DeleteFunc(l.Epochs, func(e EpochStart) bool { return e.Start >= to })
 }
 
-// install makes the log empty at a snapshot.
-func (l *Log) install(id SnapshotID) {
+// resetToSnapshot empties the log, and makes it start at the end of a snapshot.
+func (l *Log) resetToSnapshot(id SnapshotID) {
 	l.Start, l.End, l.Epochs = id.Offset, id.Offset, nil
 	l.Snapshots = []SnapshotID{id}
 }
 
 func (l *Log) addSnapshot(id SnapshotID) {
-	if s, ok := l.latest(); !ok || s.Offset < id.Offset {
+	if s, ok := l.latestSnapshot(); !ok || s.Offset < id.Offset {
 		l.Snapshots = append(l.Snapshots, id)
 	}
 }
 
-// trim forgets what lies below start.
+// trim forgets the epochs and snapshots below start.
 func (l *Log) trim(start Offset) {
 	l.Start = max(l.Start, start)
 	for len(l.Epochs) > 1 && l.Epochs[1].Start <= start {
@@ -86,34 +85,35 @@ func (l *Log) trim(start Offset) {
 	l.Snapshots = slices.DeleteFunc(l.Snapshots, func(s SnapshotID) bool { return s.Offset < start })
 }
 
-// position is how a fetch position relates to this log: it diverges, needs a snapshot, or fits. At most one
-// result is set.
-func (l *Log) position(offset Offset, last Epoch) (*EpochEnd, *SnapshotID) {
-	latest, some := l.latest()
-	if offset == 0 && some {
+// validateFetchPosition compares a follower's fetch offset and last epoch with this log. It returns the
+// diverging epoch if the follower must truncate, the snapshot if it must fetch one, and otherwise two nils.
+func (l *Log) validateFetchPosition(offset Offset, lastEpoch Epoch) (*EpochEnd, *SnapshotID) {
+	latest, hasSnapshot := l.latestSnapshot()
+	if offset == 0 && hasSnapshot {
 		return nil, &latest
 	}
 	if l.Start == 0 && offset == 0 {
 		return nil, nil
 	}
-	if first, ok := l.earliest(); ok {
-		if offset < l.Start || offset == l.Start && last != first.Epoch || last < first.Epoch {
+	if first, ok := l.earliestSnapshot(); ok {
+		if offset < l.Start || offset == l.Start && lastEpoch != first.Epoch || lastEpoch < first.Epoch {
 			return nil, &latest
 		}
 	}
-	end := l.endOf(last)
-	if end.Epoch != last || end.End < offset {
+	end := l.endOfEpoch(lastEpoch)
+	if end.Epoch != lastEpoch || end.End < offset {
 		return &end, nil
 	}
 	return nil, nil
 }
 
-// reconcile is where this log must be cut when a leader's log ends the epoch at end.End.
-func (l *Log) reconcile(end EpochEnd) Offset {
+// truncationOffset returns the offset at which this log must be truncated, given the leader's diverging
+// epoch.
+func (l *Log) truncationOffset(end EpochEnd) Offset {
 	if end.Epoch == 0 {
 		return min(l.End, end.End)
 	}
-	own := l.endOf(end.Epoch)
+	own := l.endOfEpoch(end.Epoch)
 	if own.Epoch == end.Epoch {
 		return min(own.End, end.End)
 	}

@@ -9,31 +9,32 @@ import (
 // This file is a follower's side of KIP-853: it keeps its own entry in the voter set up to date and, with
 // AutoJoin, asks to become a voter.
 
-// sideChannel is the destination of requests about voters. It is no node's id, so those requests get a
-// connection of their own and neither wait for a Fetch nor delay one (KAFKA-19255).
+// sideChannel is the peer id for requests about voters. It is no node's id, so those requests get a
+// connection of their own, and neither wait for a Fetch nor delay one (KAFKA-19255).
 const sideChannel ID = math.MinInt32
 
-// membership is a follower's progress in those requests. It starts over with every leader.
+// membership is a follower's progress in those requests. It is reset at every change of state.
 type membership struct {
-	reported       bool // the leader has this voter's current endpoints and versions
-	namesakeSilent bool // replaceNamesake has asked, and had no answer
+	reported       bool // The leader has this voter's current endpoints and versions.
+	oldVoterProbed bool // A probe went to the old voter with this node's id, and it has not answered.
 	backoff        time.Duration
 }
 
-// self is this node's entry for a voter set.
-func (c *Core) self() Voter {
+// selfAsVoter returns this node's entry for a voter set.
+func (c *Core) selfAsVoter() Voter {
 	return Voter{ReplicaKey: c.cfg.Self, Endpoints: c.cfg.Endpoints, MaxVersion: MaxVersion}
 }
 
-// sameAdvertisement compares versions and endpoints, in any order.
+// sameAdvertisement reports whether two entries have the same versions and the same endpoints, in any order.
 func sameAdvertisement(a, b *Voter) bool {
 	return a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion &&
 		len(a.Endpoints) == len(b.Endpoints) &&
 		!slices.ContainsFunc(a.Endpoints, func(e Endpoint) bool { return !slices.Contains(b.Endpoints, e) })
 }
 
-// AddressPending reports whether the voter set has another address for this voter than it advertises. The
-// leader records the new one only once it answers, but this node would record it unchecked if elected.
+// AddressPending reports whether the voter set has another address for this voter than the one it advertises.
+// A leader records the new address only once the voter answers there, but this node would record it unchecked
+// if it were elected.
 func (c *Core) AddressPending() bool {
 	entry := findVoter(c.voters(), c.cfg.Self)
 	at, advertised := endpointOf(c.cfg.Endpoints, c.cfg.Listener)
@@ -41,14 +42,16 @@ func (c *Core) AddressPending() bool {
 		!slices.Contains(entry.Endpoints, at)
 }
 
-func (c *Core) caughtUp() bool { return c.learned != NoOffset && c.hw >= c.learned }
+// caughtUp reports whether this node has reached the first high watermark that a leader reported in this run.
+func (c *Core) caughtUp() bool { return c.firstHW != NoOffset && c.hw >= c.firstHW }
 
+// pollMembership sends the UpdateVoter, RemoveVoter or AddVoter request that this follower needs, if any.
 func (c *Core) pollMembership() {
 	c.membership.reported = c.membership.reported && c.isVoter() // It may be added again at another address.
-	if !c.cfg.CanVote || c.stopped || !c.heard || !c.caughtUp() || !c.ready(sideChannel) {
+	if !c.cfg.CanVote || c.shuttingDown || !c.fetchedFromLeader || !c.caughtUp() || !c.canSendTo(sideChannel) {
 		return
 	}
-	self, entry, dynamic := c.self(), voterByID(c.voters(), c.cfg.Self.ID), c.history.version() >= 1
+	self, entry, dynamic := c.selfAsVoter(), voterByID(c.voters(), c.cfg.Self.ID), c.history.version() >= 1
 	switch {
 	case c.isVoter():
 		if !c.membership.reported && (!dynamic || !sameAdvertisement(entry, &self)) {
@@ -57,26 +60,26 @@ func (c *Core) pollMembership() {
 	case !c.cfg.AutoJoin || !dynamic || c.wasVoter:
 	// A voter that an operator removed stays out until it is restarted (KAFKA-19850).
 	case entry != nil:
-		c.replaceNamesake(entry)
+		c.removeOldVoter(entry)
 	default:
 		c.send(sideChannel, c.leaderEndpoint(), &AddVoterRequest{Voter: self, Timeout: c.cfg.RequestTimeout})
 	}
 }
 
-// replaceNamesake removes the voter that has this node's id and another directory id, which normally means
-// that this node's disk was replaced. If it is at another address, it must first fail to answer there.
-func (c *Core) replaceNamesake(v *Voter) {
+// removeOldVoter removes the voter that has this node's id and another directory id, which normally means
+// that this node's disk was replaced. If that voter has another address, it must first fail to answer there.
+func (c *Core) removeOldVoter(v *Voter) {
 	at, ok := endpointOf(v.Endpoints, c.cfg.Listener)
-	if ok && !slices.Contains(c.cfg.Endpoints, at) && !c.membership.namesakeSilent {
-		c.membership.namesakeSilent = c.send(sideChannel, at, VersionsRequest{v.ID})
+	if ok && !slices.Contains(c.cfg.Endpoints, at) && !c.membership.oldVoterProbed {
+		c.membership.oldVoterProbed = c.send(sideChannel, at, VersionsRequest{v.ID})
 		return
 	}
 	c.send(sideChannel, c.leaderEndpoint(), &RemoveVoterRequest{Voter: v.ReplicaKey})
 }
 
-func (c *Core) onNamesakeAlive(p *peer) {
-	c.warn("not joining the voters: the voter at %s:%d has this node's id and is running", p.at.Host, p.at.Port)
-	c.membership.namesakeSilent, p.until = false, c.now.Add(3*c.cfg.FetchTimeout)
+func (c *Core) onOldVoterAlive(p *peer) {
+	c.warn("not joining the voters: the voter at %s:%d has this node's id and is running", p.endpoint.Host, p.endpoint.Port)
+	c.membership.oldVoterProbed, p.busyUntil = false, c.now.Add(3*c.cfg.FetchTimeout)
 }
 
 // onVoterResponse only paces the requests. Their effect, like a change of leader, shows in the next Fetch.
@@ -85,17 +88,17 @@ func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 	if r.Error == None || r.Error == UnsupportedVersion {
 		m.reported = c.isVoter()
 	} else if r.Message != "" {
-		c.note("the leader refused to change the voters: %s", r.Message)
+		c.info("the leader refused to change the voters: %s", r.Message)
 	}
 	m.backoff = min(max(2*m.backoff, c.cfg.FetchTimeout/16), 3*c.cfg.FetchTimeout)
-	p.until = c.now.Add(m.backoff)
+	p.busyUntil = c.now.Add(m.backoff)
 }
 
-// mayCampaign reports whether this node may stand for election. A removed voter still does until it knows
+// mayCampaign reports whether this node may start an election. A removed voter still does until it knows
 // that its removal is committed: it may hold the only copy of that record, and then nobody else can win
 // (section 4.2.2 of Ongaro's dissertation). Its own vote does not count.
 func (c *Core) mayCampaign() bool {
-	if c.stopped || !c.cfg.CanVote || c.excludedByLeader() {
+	if c.shuttingDown || !c.cfg.CanVote || c.excludedByLeader() {
 		return false
 	}
 	return c.isVoter() || !c.votersCommitted() && findVoter(c.history.previous(), c.cfg.Self) != nil

@@ -2,79 +2,80 @@ package kraft
 
 import "time"
 
-// Input is anything that happens to the core: a request, an answer, or news of the disk.
+// Input is an event for Core.Step: a request, a response, or a report or command from the driver.
 type Input interface{ input() }
 
-// Received is a request of another node. The reply carries the tag.
+// Received is a request from another node or from the driver. Its Reply carries the same tag.
 type Received struct {
 	Tag      uint64
-	Listener string // it came in on; empty: the default one
+	Listener string // The listener on which it arrived. Empty means Config.Listener.
 	Body     Request
 }
 
-// Answered is the response to the request that left under this tag.
+// Answered is the response to the request that was sent with this tag.
 type Answered struct {
 	Tag  uint64
 	Body Response
 }
 
-// Failed says that no response comes to the request that left under this tag.
+// Failed reports that the request that was sent with this tag will get no response.
 type Failed struct {
 	Tag         uint64
-	Unsupported bool // the peer doesn't know this version of the request
-	Refused     bool // nothing listens on its port
+	Unsupported bool // The peer does not support this version of the request.
+	Refused     bool // The peer refused the connection.
 }
 
-// Synced says that the log is durable below End.
+// Synced reports that the log is durable below End.
 type Synced struct{ End Offset }
 
-// Installed ends an Install: the log now starts and ends at ID.Offset. Control is what the snapshot held.
-// When Broken, the snapshot was no good and is gone, the log as before.
+// Installed reports the result of an InstallSnapshot. The log now starts and ends at ID.Offset, and Control
+// holds the snapshot's control records. If Corrupt is set, the snapshot was deleted and the log is unchanged.
 type Installed struct {
 	ID      SnapshotID
 	Control []Control
 	Broken  bool
 }
 
-// Taken says that a snapshot of this node's own state machine is on disk.
+// Taken reports that a snapshot of this node's own state machine is on disk.
 type Taken struct{ ID SnapshotID }
 
-// Trimmed says that the log now starts at Start, and that snapshots below it are gone.
+// Trimmed reports that the log now starts at Start, and that the snapshots below it were deleted.
 type Trimmed struct{ Start Offset }
 
-// Verified says that a leader has shown the batch of Config.Committed.
+// Verified reports that a leader has shown that it has the batch of Config.Committed.
 type Verified struct{}
 
-// Resign gives up leadership, if Epoch is still the current one.
+// Resign makes a leader resign, if Epoch is still the current epoch.
 type Resign struct{ Epoch Epoch }
 
-// Shutdown asks for a graceful end: a leader resigns, and no elections are started. Quiet tells when to stop.
+// Shutdown starts a graceful shutdown: a leader resigns, and the node starts no more elections. The driver
+// may stop once Core.ShutdownComplete returns true.
 type Shutdown struct{}
 
 // Request is one of the requests of the protocol.
 type Request interface{ request() }
 
-// Response is one of the answers.
+// Response is one of the responses of the protocol.
 type Response interface{ status() *Status }
 
-// Status opens every response.
+// Status is the part that all responses have in common.
 type Status struct {
-	Top    Code // of the whole request, when the partition was not even looked at
-	Error  Code // of the partition
-	Leader ID   // whom the responder takes for the leader; NoID when it knows none
+	Top    Code // The error of the whole request. If it is set, the other fields mean nothing.
+	Error  Code // The error of the metadata partition.
+	Leader ID   // The leader as the responder knows it, or NoID.
 	Epoch  Epoch
-	At     []Endpoint // of that leader on the request's listener
+	At     []Endpoint // The leader's endpoint for the listener of the request.
 }
 
 func (s *Status) status() *Status { return s }
 
-// VoteRequest asks for a vote, or for the promise of one.
+// VoteRequest asks for a vote, or for a pre-vote (KIP-996).
 type VoteRequest struct {
 	Candidate Key
-	Voter     Key // whom the candidate believes to ask; ID NoID or a zero Dir match anybody
+	Voter     Key // The intended recipient. The ID NoID and a zero Dir match any.
 	Epoch     Epoch
-	LastEpoch Epoch  // of the candidate's last record
-	End       Offset // of the candidate's log
+	LastEpoch Epoch  // The epoch of the candidate's last record.
+	End       Offset // The candidate's log end offset.
 	Pre       bool
 }
 
@@ -95,24 +96,24 @@ type BeginRequest struct {
 // BeginResponse answers a BeginRequest.
 type BeginResponse struct{ Status }
 
-// EndRequest says that a leader has resigned, and who should be next.
+// EndRequest announces that a leader has resigned, and names its preferred successors.
 type EndRequest struct {
 	Leader     ID
 	Epoch      Epoch
-	Successors []Key // best first
+	Successors []Key // The best successor is first.
 	At         []Endpoint
 }
 
 // EndResponse answers an EndRequest.
 type EndResponse struct{ Status }
 
-// FetchRequest asks for the log from Offset on and acknowledges everything below.
+// FetchRequest asks for the log from Offset on, and acknowledges everything below Offset.
 type FetchRequest struct {
-	From          Key // ID NoID: not a replica
+	From          Key // The ID is NoID if the sender is not a replica.
 	Epoch         Epoch
 	Offset        Offset
 	LastEpoch     Epoch
-	HighWatermark Offset // NoOffset: unknown; NoHighWatermark: a version without it
+	HighWatermark Offset // NoOffset if it is unknown. NoHighWatermark if the version lacks the field.
 	MaxWait       time.Duration
 	MaxBytes      int32
 }
@@ -120,8 +121,8 @@ type FetchRequest struct {
 // NoHighWatermark is the FetchRequest.HighWatermark of versions below 18.
 const NoHighWatermark Offset = 1<<63 - 1
 
-// FetchResponse answers a FetchRequest. A response that leaves the core names what to read of the log, one
-// that comes in brings the batches.
+// FetchResponse answers a FetchRequest. An outgoing response names the part of the log that the driver must
+// read. An incoming response carries the batches.
 type FetchResponse struct {
 	Status
 	HighWatermark Offset
@@ -129,16 +130,18 @@ type FetchResponse struct {
 	Diverging     *EpochEnd
 	Snapshot      *SnapshotID
 
-	Read     bool // out: the log from ReadFrom on, at most MaxBytes but at least a batch
+	// In an outgoing response with Read set, the driver reads the log from ReadFrom into Records. It reads at
+	// most MaxBytes, but at least one batch.
+	Read     bool
 	ReadFrom Offset
 	MaxBytes int32
-	Records  []byte // out: what the driver has read
+	Records  []byte
 
-	Batches []Batch // in: whole, with good checksums
-	Bad     bool    // in: something after Batches was unusable
+	Batches []Batch // Incoming: the complete batches with valid checksums.
+	Bad     bool    // Incoming: something invalid followed those batches.
 }
 
-// SnapshotRequest asks for bytes of a snapshot.
+// SnapshotRequest asks for a chunk of a snapshot (KIP-630).
 type SnapshotRequest struct {
 	From     Key
 	Epoch    Epoch
@@ -147,18 +150,18 @@ type SnapshotRequest struct {
 	MaxBytes int32
 }
 
-// SnapshotResponse answers a SnapshotRequest. Leaving with Error None, Size and Data are the driver's to fill
-// in (or the errors SnapshotNotFound and PositionOutOfRange to set).
+// SnapshotResponse answers a SnapshotRequest. In an outgoing response without an error, the driver fills in
+// Size and Data, or sets the error SnapshotNotFound or PositionOutOfRange.
 type SnapshotResponse struct {
 	Status
 	ID       SnapshotID
 	Size     int64
 	Position int64
 	Data     []byte
-	MaxBytes int32 // out
+	MaxBytes int32 // Outgoing: the limit for Data.
 }
 
-// DescribeRequest asks the leader how the replicas are.
+// DescribeRequest asks the leader for the progress of all replicas (DescribeQuorum).
 type DescribeRequest struct{}
 
 // DescribeResponse answers a DescribeRequest.
@@ -169,10 +172,10 @@ type DescribeResponse struct {
 	Observers     []Replica
 	Nodes         []Voter
 
-	VotersCommitted bool // not on the wire
+	VotersCommitted bool // This field is not sent on the wire.
 }
 
-// Replica is one line of a DescribeResponse; -1 is unknown, times are ms.
+// Replica is the progress of one replica in a DescribeResponse. Times are in Unix ms, and -1 means unknown.
 type Replica struct {
 	Key
 	End          Offset
@@ -180,11 +183,12 @@ type Replica struct {
 	LastCaughtUp int64
 }
 
-// AddVoterRequest asks the leader to make an observer a voter. The leader finds out its versions itself.
+// AddVoterRequest asks the leader to make an observer a voter. The leader asks that node for its supported
+// versions.
 type AddVoterRequest struct {
 	Voter            Voter
 	Timeout          time.Duration
-	AckWhenCommitted bool // false: answer once the new voter set is appended
+	AckWhenCommitted bool // If it is false, the leader answers once the new voter set is appended.
 }
 
 // RemoveVoterRequest asks the leader to make a voter an observer.
@@ -200,7 +204,7 @@ type UpdateVoterRequest struct {
 type VoterResponse struct {
 	Status
 	Message  string
-	Appended bool // the new voter set is in the log, and may commit despite an error; not on the wire
+	Appended bool // The new voter set is in the log and may commit despite an error. Not on the wire.
 }
 
 // TransferRequest asks the leader to resign in favor of a voter, or of any if To is NoID. A VoterResponse
@@ -210,7 +214,8 @@ type TransferRequest struct{ To ID }
 // ReadRequest asks the leader where a linearizable read may be served. It is not on the wire.
 type ReadRequest struct{}
 
-// ReadResponse answers a ReadRequest: whatever was committed before the request lies below HighWatermark.
+// ReadResponse answers a ReadRequest. Everything that was committed before the request is below
+// HighWatermark.
 type ReadResponse struct {
 	Status
 	HighWatermark Offset
@@ -249,44 +254,45 @@ func (TransferRequest) request()     {}
 func (ReadRequest) request()         {}
 func (VersionsRequest) request()     {}
 
-// Effects is what must happen now: Election made durable, then Disk in order, then Replies and Sends in any
-// order.
+// Effects lists what the driver has to do, in this order: make Election durable, perform the Disk operations
+// in order, and then send Replies and Sends in any order.
 type Effects struct {
 	Election *Election
 	Disk     []DiskOp
 	Replies  []Reply
 	Sends    []Send
-	Notes    []string // for the log
-	Warnings []string // likewise: an operator should look into these
-	Fatal    error    // the node must stop: going on would be unsafe
+	Notes    []string // Messages to log at the info level.
+	Warnings []string // Messages to log that need an operator's attention.
+	Fatal    error    // If it is set, the node must stop, because continuing would be unsafe.
 }
 
-// Empty says that there is nothing to do.
+// Empty reports whether there is nothing to do.
 func (e *Effects) Empty() bool {
 	return e.Election == nil && e.Fatal == nil &&
 		len(e.Disk)+len(e.Replies)+len(e.Sends)+len(e.Notes)+len(e.Warnings) == 0
 }
 
-// DiskOp is one of Append, Truncate, WritePart, Install, Discard.
+// DiskOp is one of Append, Truncate, WriteSnapshotChunk, InstallSnapshot and DiscardSnapshot.
 type DiskOp interface{ diskOp() }
 
-// Append adds a batch to the log. Whoever does it reports Synced.
+// Append adds a batch to the log. The driver reports LogSynced once it is durable.
 type Append struct{ Batch Batch }
 
 // Truncate removes everything at and after To.
 type Truncate struct{ To Offset }
 
-// WritePart adds bytes to the unfinished snapshot ID; Position 0 starts it anew.
+// WritePart adds bytes to the partial snapshot ID. Position 0 starts it from the beginning.
 type WritePart struct {
 	ID       SnapshotID
 	Position int64
 	Data     []byte
 }
 
-// Install makes the unfinished snapshot the state, and the log empty at its end. It is answered by Installed.
+// Install replaces the state and the log by the downloaded snapshot. The driver then reports
+// SnapshotInstalled.
 type Install struct{ ID SnapshotID }
 
-// Discard forgets an unfinished snapshot.
+// Discard deletes a partial snapshot.
 type Discard struct{ ID SnapshotID }
 
 func (Append) diskOp()    {}
@@ -301,7 +307,7 @@ type Reply struct {
 	Body Response
 }
 
-// Send is a request to another node. A new request to a node abandons the one before.
+// Send is a request to another node. It abandons any earlier request to that node.
 type Send struct {
 	Tag  uint64
 	To   ID

@@ -9,11 +9,11 @@ import "slices"
 // That is safe because Vote and BeginQuorumEpoch name their voter by id and directory id, and every other
 // node refuses them (KIP-853). An address decides only whether a request arrives, never whose answer counts.
 
-// route is where requests to one voter go. Unlike a peer, it outlives a change of state.
+// route is the address to which requests for one voter go. Unlike a peer, it survives a change of state.
 type route struct {
-	recorded Endpoint // the voter's address in the log when the route was made
-	at       Endpoint // where the latest request went
-	answered bool     // by the voter itself
+	recorded Endpoint // The voter's address in the log when the route was created.
+	current  Endpoint // Where the latest request went.
+	answered bool     // The voter itself has answered that request.
 }
 
 // routeTo returns the address for the next request to a voter: the same one if the voter answered there, and
@@ -21,14 +21,14 @@ type route struct {
 func (c *Core) routeTo(id ID, recorded Endpoint) Endpoint {
 	r := c.routes[id]
 	if r.recorded != recorded {
-		r = route{recorded: recorded, at: recorded}
+		r = route{recorded: recorded, current: recorded}
 	} else if !r.answered {
 		all := c.possibleAddresses(id, recorded)
-		r.at = all[(slices.Index(all, r.at)+1)%len(all)]
+		r.current = all[(slices.Index(all, r.current)+1)%len(all)]
 	}
 	r.answered = false
 	c.routes[id] = r
-	return r.at
+	return r.current
 }
 
 // possibleAddresses returns a voter's recorded address and the configured ones that may be its new one. The
@@ -58,7 +58,7 @@ func (c *Core) possibleAddresses(id ID, recorded Endpoint) []Endpoint {
 
 // confirmRoute keeps a voter's route unless the response shows that another node has received the request.
 func (c *Core) confirmRoute(p *peer, s *Status) {
-	if r, ok := c.routes[p.id]; ok && r.at == p.at {
+	if r, ok := c.routes[p.id]; ok && r.current == p.endpoint {
 		r.answered = s.Top == None && s.Error != InvalidVoterKey && s.Error != InvalidRequest
 		c.routes[p.id] = r
 	}

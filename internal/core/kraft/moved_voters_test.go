@@ -29,15 +29,15 @@ func TestRouteTo(t *testing.T) {
 		var tried []string
 		p := &peer{id: 2}
 		for range 4 {
-			p.at = c.routeTo(2, at("b"))
-			tried = append(tried, p.at.Host)
+			p.endpoint = c.routeTo(2, at("b"))
+			tried = append(tried, p.endpoint.Host)
 			c.confirmRoute(p, &Status{Error: InvalidVoterKey})
 		}
 		if got := strings.Join(tried, " "); got != tc.want {
 			t.Errorf("%+v: tried %s", tc, got)
 		}
-		if c.confirmRoute(p, &Status{}); c.routeTo(2, at("b")) != p.at {
-			t.Errorf("%+v: the voter answered at %v, and the next request went elsewhere", tc, p.at)
+		if c.confirmRoute(p, &Status{}); c.routeTo(2, at("b")) != p.endpoint {
+			t.Errorf("%+v: the voter answered at %v, and the next request went elsewhere", tc, p.endpoint)
 		}
 	}
 }

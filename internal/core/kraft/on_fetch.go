@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// maxFetchBytes caps what one response carries.
+// maxFetchBytes limits the data in one Fetch or FetchSnapshot response.
 const maxFetchBytes = 8 << 20
 
-// maxParked caps the fetches that wait; beyond it they are answered empty at once.
-const maxParked = 4096
+// maxParkedFetches limits the fetches that wait. Further ones get an empty response at once.
+const maxParkedFetches = 4096
 
-// parkedFetch waits for records, a larger high watermark, or the end of its patience.
+// parkedFetch is a Fetch that waits for new records, a higher high watermark, or its deadline.
 type parkedFetch struct {
-	in    Received
-	req   *FetchRequest
-	until time.Time
+	in       Received
+	req      *FetchRequest
+	deadline time.Time
 }
 
 // onFetch serves the log to a replica.
 func (c *Core) onFetch(in Received, r *FetchRequest) {
 	if code := c.checkFetch(r); code != None {
-		c.reply(in, &FetchResponse{Status: c.status(in, code), HighWatermark: NoOffset, LogStart: NoOffset})
+		c.reply(in, &FetchResponse{Status: c.responseStatus(in, code), HighWatermark: NoOffset, LogStart: NoOffset})
 		return
 	}
-	diverging, snapshot := c.log.position(r.Offset, r.LastEpoch)
+	diverging, snapshot := c.log.validateFetchPosition(r.Offset, r.LastEpoch)
 	if diverging == nil && snapshot == nil && r.From.ID != NoID {
-		c.progress(r.From, r.Offset)
-		c.commit()
+		c.updateReplica(r.From, r.Offset)
+		c.advanceHighWatermark()
 	}
-	wait := diverging == nil && snapshot == nil && r.MaxWait > 0 && !c.news(r)
-	if wait && len(c.lead.parked) < maxParked {
-		c.lead.parked = append(c.lead.parked, parkedFetch{in, r, c.now.Add(r.MaxWait)})
+	wait := diverging == nil && snapshot == nil && r.MaxWait > 0 && !c.hasUpdateFor(r)
+	if wait && len(c.leading.parkedFetches) < maxParkedFetches {
+		c.leading.parkedFetches = append(c.leading.parkedFetches, parkedFetch{in, r, c.now.Add(r.MaxWait)})
 		return
 	}
 	c.answerFetch(in, r)
@@ -50,7 +50,7 @@ func (c *Core) checkFetch(r *FetchRequest) Code {
 	return c.checkLeader(r.Epoch)
 }
 
-// checkLeader is for requests that only this epoch's leader serves.
+// checkLeader returns None if this node is the leader of epoch e, and otherwise the error for a request.
 func (c *Core) checkLeader(e Epoch) Code {
 	switch {
 	case e < c.epoch:
@@ -63,9 +63,10 @@ func (c *Core) checkLeader(e Epoch) Code {
 	return None
 }
 
-// news says that there is something to tell: records, or a high watermark that the follower doesn't have.
-func (c *Core) news(r *FetchRequest) bool {
-	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.lead.readOffset // A read may wait for it.
+// hasUpdateFor reports whether a fetch should be answered now, because there are new records or an urgent new
+// high watermark.
+func (c *Core) hasUpdateFor(r *FetchRequest) bool {
+	urgent := c.cfg.CommitNoticeDelay == 0 || r.HighWatermark < c.leading.readOffset // A read may wait for it.
 	return c.log.End > r.Offset || urgent && c.hasOldHighWatermark(r)
 }
 
@@ -74,9 +75,9 @@ func (c *Core) hasOldHighWatermark(r *FetchRequest) bool {
 }
 
 func (c *Core) answerFetch(in Received, r *FetchRequest) {
-	diverging, snapshot := c.log.position(r.Offset, r.LastEpoch)
+	diverging, snapshot := c.log.validateFetchPosition(r.Offset, r.LastEpoch)
 	resp := &FetchResponse{
-		Status: c.status(in, None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,
+		Status: c.responseStatus(in, None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,
 		Diverging: diverging, Snapshot: snapshot,
 	}
 	if diverging == nil && snapshot == nil && c.log.End > r.Offset {
@@ -88,16 +89,17 @@ func (c *Core) answerFetch(in Received, r *FetchRequest) {
 	c.reply(in, resp)
 }
 
-// unpark answers those that waited long enough or for something that is there now.
-func (c *Core) unpark() {
+// completeParkedFetches answers the parked fetches that have an update or have reached their deadline. A new
+// high watermark alone brings the deadline forward to Config.CommitNoticeDelay from now.
+func (c *Core) completeParkedFetches() {
 	noticeAt := c.now.Add(c.cfg.CommitNoticeDelay)
-	for i := range c.lead.parked {
-		if p := &c.lead.parked[i]; c.hasOldHighWatermark(p.req) && noticeAt.Before(p.until) {
-			p.until = noticeAt
+	for i := range c.leading.parkedFetches {
+		if p := &c.leading.parkedFetches[i]; c.hasOldHighWatermark(p.req) && noticeAt.Before(p.deadline) {
+			p.deadline = noticeAt
 		}
 	}
-	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parkedFetch) bool {
-		if !c.news(p.req) && c.now.Before(p.until) {
+	c.leading.parkedFetches = slices.DeleteFunc(c.leading.parkedFetches, func(p parkedFetch) bool {
+		if !c.hasUpdateFor(p.req) && c.now.Before(p.deadline) {
 			return false
 		}
 		c.answerFetch(p.in, p.req)
@@ -105,18 +107,18 @@ func (c *Core) unpark() {
 	})
 }
 
-// failParked is for a leader that stops leading; c.epoch may be the next one already.
-func (c *Core) failParked() {
-	for _, p := range c.lead.parked {
+// failParkedFetches answers all parked fetches with NotLeader. c.epoch may already be the next epoch.
+func (c *Core) failParkedFetches() {
+	for _, p := range c.leading.parkedFetches {
 		c.reply(p.in, &FetchResponse{
-			Status: c.status(p.in, NotLeader), HighWatermark: NoOffset, LogStart: NoOffset,
+			Status: c.responseStatus(p.in, NotLeader), HighWatermark: NoOffset, LogStart: NoOffset,
 		})
 	}
-	c.lead.parked = nil
+	c.leading.parkedFetches = nil
 }
 
-// fetchFromLeader asks the leader for more, or anybody while the leader doesn't answer. Not before everything
-// that came is on disk: a fetch acknowledges what precedes it.
+// fetchFromLeader sends the next Fetch or FetchSnapshot to the leader. While the leader does not answer, it
+// fetches from the other contacts.
 func (c *Core) fetchFromLeader() {
 	if !c.mayFetch() {
 		return
@@ -125,15 +127,17 @@ func (c *Core) fetchFromLeader() {
 		c.fetchSnapshot()
 		return
 	}
-	if c.ready(c.leader) {
+	if c.canSendTo(c.leader) {
 		c.sendFetch(c.leader, c.leaderEndpoint())
 		return
 	}
-	c.fetchFromAnybody()
+	c.fetchFromAnyContact()
 }
 
+// mayFetch is false until everything that was fetched is synced, because a Fetch acknowledges all that
+// precedes its offset.
 func (c *Core) mayFetch() bool {
-	return c.fetching == 0 && (c.synced >= c.log.End || c.cfg.Canary == CanaryEarlyFetch) && !c.installing()
+	return c.fetchTag == 0 && (c.syncedEnd >= c.log.End || c.cfg.Canary == CanaryEarlyFetch) && !c.installing()
 }
 
 func (c *Core) sendFetch(to ID, at Endpoint) {
@@ -142,6 +146,6 @@ func (c *Core) sendFetch(to ID, at Endpoint) {
 		MaxWait: c.cfg.FetchWait, MaxBytes: c.cfg.FetchMaxBytes,
 	})
 	if sent {
-		c.fetching, c.unanswered = c.lastTag, Endpoint{}
+		c.fetchTag, c.lastFailedFetch = c.lastTag, Endpoint{}
 	}
 }

@@ -1,13 +1,14 @@
 package kraft
 
-// onFetchResponse follows the leader: truncate, turn to a snapshot, or append.
+// onFetchResponse does what the leader's response requires: it truncates the log, starts to download a
+// snapshot, or appends batches.
 func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
-	if !c.usable(p, r) || c.role != Follower {
+	if !c.processStatus(p, r) || c.role != Follower {
 		return
 	}
 	switch {
 	case r.Diverging != nil:
-		c.cut(*r.Diverging)
+		c.truncateDiverged(*r.Diverging)
 	case r.Snapshot != nil:
 		if r.Snapshot.Offset < 0 || r.Snapshot.Epoch < 0 {
 			c.backOff(p)
@@ -17,18 +18,19 @@ func (c *Core) onFetchResponse(p *peer, r *FetchResponse) {
 			return
 		}
 		c.startDownload(*r.Snapshot)
-	case c.cfg.Committed.End > 0 && !c.verified:
+	case c.cfg.Committed.End > 0 && !c.historyVerified:
 		c.backOff(p) // Voters with new disks use offsets and epochs again, so these records may be unrelated.
 	default:
-		c.take(p, r)
+		c.appendFetched(p, r)
 	}
-	c.fetchAt = c.now.Add(c.cfg.FetchTimeout)
-	c.heard, c.leaderGone = true, false
+	c.fetchDeadline = c.now.Add(c.cfg.FetchTimeout)
+	c.fetchedFromLeader, c.leaderSuspected = true, false
 }
 
-// cut truncates to where the log agrees with the leader's.
-func (c *Core) cut(end EpochEnd) {
-	to := c.log.reconcile(end)
+// truncateDiverged truncates the log to where it agrees with the leader's, or stops the node if that would
+// remove committed records.
+func (c *Core) truncateDiverged(end EpochEnd) {
+	to := c.log.truncationOffset(end)
 	if c.stopIfRebuiltWithout(min(to, end.End)) || c.stopIfCommittedEarlier(to) {
 		return
 	}
@@ -37,16 +39,17 @@ func (c *Core) cut(end EpochEnd) {
 			"copy this node's directories before you start it again", end.Epoch, end.End, c.hw)
 		return
 	}
-	c.note("truncating the log from %d to %d: epoch %d ends at %d", c.log.End, to, end.Epoch, end.End)
+	c.info("truncating the log from offset %d to %d, because the leader's log ends epoch %d at offset %d", c.log.End, to, end.Epoch, end.End)
 	c.log.truncate(to)
 	c.history.truncate(to)
-	c.synced = min(c.synced, c.log.End)
+	c.syncedEnd = min(c.syncedEnd, c.log.End)
 	c.out.Disk = append(c.out.Disk, Truncate{to})
 }
 
-// take appends the batches that continue the log. What doesn't, and everything behind it, is left for the
-// next fetch: a slow answer may be raced by a new leader's (KAFKA-18723, KAFKA-18838).
-func (c *Core) take(p *peer, r *FetchResponse) {
+// appendFetched appends the batches that continue the log, and advances the high watermark. The first batch
+// that does not fit, and all after it, are left for the next fetch, because a new leader's response may have
+// overtaken a slow one (KAFKA-18723, KAFKA-18838).
+func (c *Core) appendFetched(p *peer, r *FetchResponse) {
 	for i := range r.Batches {
 		b := &r.Batches[i]
 		if b.Base != c.log.End || b.Last < b.Base || b.Epoch > c.epoch || b.Epoch < c.log.lastEpoch() {
@@ -58,14 +61,14 @@ func (c *Core) take(p *peer, r *FetchResponse) {
 		c.out.Disk = append(c.out.Disk, Append{*b})
 	}
 	if r.Bad {
-		c.note("unusable records from node %d at offset %d", p.id, c.log.End)
+		c.info("ignoring records from node %d that are corrupt or do not continue the log at offset %d", p.id, c.log.End)
 		c.backOff(p)
 	}
 	if r.HighWatermark != NoOffset {
 		c.hw = max(c.hw, min(c.log.End, r.HighWatermark))
-		c.heardHW(r.HighWatermark)
+		c.recordFirstHW(r.HighWatermark)
 		if c.hw >= r.HighWatermark {
-			c.currentAt = p.sent
+			c.caughtUpAt = p.sentAt
 		}
 		c.compareStaticVoters()
 	}

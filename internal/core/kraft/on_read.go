@@ -5,7 +5,7 @@ package kraft
 //
 // A Fetch cannot prove that: it may have been delayed in the network while its sender elected another leader.
 // So the leader sends BeginQuorumEpoch, which a voter accepts only while it is in no later epoch, and counts
-// only the answers to requests that left after the read arrived. Request tags give that order without a
+// only the answers to requests that it sent after the read arrived. Request tags give that order without a
 // clock. Reads that arrive during one round of requests share the next.
 
 // maxPendingReads bounds the reads that wait for confirmation. Further ones are refused.
@@ -13,35 +13,35 @@ const maxPendingReads = 4096
 
 type pendingRead struct {
 	in       Received
-	afterTag uint64 // of the last request sent before the read arrived
+	afterTag uint64 // The tag of the last request that was sent before the read arrived.
 }
 
 func (c *Core) onRead(in Received) {
 	switch {
 	case c.role != Leader:
 		c.replyRead(in, NotLeader)
-	case len(c.lead.reads) == maxPendingReads:
+	case len(c.leading.reads) == maxPendingReads:
 		c.replyRead(in, BrokerNotAvailable)
 	default:
-		c.lead.reads = append(c.lead.reads, pendingRead{in, c.lastTag})
+		c.leading.reads = append(c.leading.reads, pendingRead{in, c.lastTag})
 	}
 }
 
 func (c *Core) replyRead(in Received, code Code) {
-	c.reply(in, &ReadResponse{Status: c.status(in, code), HighWatermark: c.hw})
+	c.reply(in, &ReadResponse{Status: c.responseStatus(in, code), HighWatermark: c.hw})
 }
 
-func (c *Core) onBeginResponse(p *peer, tag uint64, r *BeginResponse) {
-	if c.usable(p, r) && c.role == Leader {
-		c.lead.replica(p.id).confirmedTag = tag
+func (c *Core) onBeginQuorumEpochResponse(p *peer, tag uint64, r *BeginResponse) {
+	if c.processStatus(p, r) && c.role == Leader {
+		c.leading.voter(p.id).confirmedTag = tag
 	}
 }
 
 // advanceReads answers the confirmed reads, and asks for confirmation of the others. Until a record of this
 // epoch is committed, the high watermark may be lower than the previous leader's.
 func (c *Core) advanceReads() {
-	l := c.lead
-	for l.known && len(l.reads) > 0 && c.majorityConfirmed(l.reads[0].afterTag) {
+	l := c.leading
+	for l.established && len(l.reads) > 0 && c.majorityConfirmed(l.reads[0].afterTag) {
 		c.replyRead(l.reads[0].in, None)
 		l.reads, l.readOffset = l.reads[1:], c.hw
 	}
@@ -50,10 +50,12 @@ func (c *Core) advanceReads() {
 	}
 }
 
+// majorityConfirmed reports whether a majority of the voters has accepted a BeginQuorumEpoch sent after
+// afterTag.
 func (c *Core) majorityConfirmed(afterTag uint64) bool {
 	n := 0
 	for _, v := range c.voters() {
-		if matches(&v, c.cfg.Self) || c.lead.replica(v.ID).confirmedTag > afterTag {
+		if voterMatches(&v, c.cfg.Self) || c.leading.voter(v.ID).confirmedTag > afterTag {
 			n++
 		}
 	}
@@ -62,14 +64,14 @@ func (c *Core) majorityConfirmed(afterTag uint64) bool {
 
 func (c *Core) requestConfirmation(afterTag uint64) {
 	for _, v := range c.voters() {
-		if v.ID != c.cfg.Self.ID && c.lead.replica(v.ID).confirmedTag <= afterTag {
-			c.sendBeginTo(&v)
+		if v.ID != c.cfg.Self.ID && c.leading.voter(v.ID).confirmedTag <= afterTag {
+			c.sendBeginQuorumEpochTo(&v)
 		}
 	}
 }
 
 func (c *Core) failReads() {
-	for _, r := range c.lead.reads {
+	for _, r := range c.leading.reads {
 		c.replyRead(r.in, NotLeader)
 	}
 }

@@ -1,15 +1,15 @@
 package kraft
 
-// download is a snapshot that is being fetched; position bytes of it are on disk.
-type download struct {
+// snapshotDownload is a snapshot that is being fetched. position is the number of bytes that have arrived.
+type snapshotDownload struct {
 	id       SnapshotID
 	position int64
-	done     bool // handed out to be installed
+	complete bool // It is complete, and the driver has been asked to install it.
 }
 
-func (c *Core) installing() bool { return c.download != nil && c.download.done }
+func (c *Core) installing() bool { return c.download != nil && c.download.complete }
 
-// onFetchSnapshot serves bytes of a snapshot. The driver finds out whether they exist.
+// onFetchSnapshot serves a chunk of a snapshot. The driver checks that the snapshot and the position exist.
 func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 	code := c.checkLeader(r.Epoch)
 	if code == None && r.ID.Offset == 0 && r.ID.Epoch == 0 {
@@ -18,9 +18,9 @@ func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 	if code == None && r.Position < 0 {
 		code = PositionOutOfRange
 	}
-	resp := &SnapshotResponse{Status: c.status(in, code), ID: r.ID, Position: r.Position}
+	resp := &SnapshotResponse{Status: c.responseStatus(in, code), ID: r.ID, Position: r.Position}
 	if code == None {
-		c.sign(r.From)
+		c.markVoterActive(r.From)
 		resp.MaxBytes = maxFetchBytes
 		if r.MaxBytes > 0 {
 			resp.MaxBytes = min(r.MaxBytes, maxFetchBytes)
@@ -30,13 +30,13 @@ func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 }
 
 func (c *Core) startDownload(id SnapshotID) {
-	c.note("fetching snapshot %v", id)
-	c.download = &download{id: id}
+	c.info("fetching snapshot %v", id)
+	c.download = &snapshotDownload{id: id}
 	c.out.Disk = append(c.out.Disk, WritePart{ID: id})
 }
 
-func (c *Core) dropDownload() {
-	if c.download == nil || c.download.done {
+func (c *Core) abortDownload() {
+	if c.download == nil || c.download.complete {
 		return
 	}
 	c.out.Disk = append(c.out.Disk, Discard{c.download.id})
@@ -49,46 +49,47 @@ func (c *Core) fetchSnapshot() {
 		MaxBytes: c.cfg.SnapshotMaxBytes,
 	})
 	if sent {
-		c.fetching = c.lastTag
+		c.fetchTag = c.lastTag
 	}
 }
 
 func (c *Core) onSnapshotResponse(p *peer, r *SnapshotResponse) {
 	gone := r.Error == SnapshotNotFound || r.Error == PositionOutOfRange
 	if gone && r.Epoch == c.epoch && r.Top == None {
-		// The leader has cleaned it away: the next Fetch tells of a newer one. It is alive, that is what the timer
-		// is for.
-		c.dropDownload()
-		c.fetchAt = c.now.Add(c.cfg.FetchTimeout)
+		// The leader has deleted the snapshot, and the next Fetch will name a newer one. The response shows that
+		// the leader is alive, so the fetch timer restarts.
+		c.abortDownload()
+		c.fetchDeadline = c.now.Add(c.cfg.FetchTimeout)
 		return
 	}
 	d := c.download
-	if !c.usable(p, r) || c.role != Follower || d == nil || d.done {
+	if !c.processStatus(p, r) || c.role != Follower || d == nil || d.complete {
 		return
 	}
-	c.fetchAt, c.heard = c.now.Add(c.cfg.FetchTimeout), true
+	c.fetchDeadline, c.fetchedFromLeader = c.now.Add(c.cfg.FetchTimeout), true
 	if r.ID != d.id || r.Position != d.position || len(r.Data) == 0 || d.position+int64(len(r.Data)) > r.Size {
-		c.dropDownload()
+		c.abortDownload()
 		c.backOff(p)
 		return
 	}
 	c.out.Disk = append(c.out.Disk, WritePart{ID: d.id, Position: d.position, Data: r.Data})
 	d.position += int64(len(r.Data))
 	if d.position == r.Size {
-		d.done = true
+		d.complete = true
 		c.out.Disk = append(c.out.Disk, Install{d.id})
 	}
 }
 
-// onInstalled goes on behind a snapshot, whatever state this node is in by now: the disk has changed.
-func (c *Core) onInstalled(in Installed) {
+// onSnapshotInstalled continues the log after the snapshot. It does so in any state, because the disk has
+// already changed.
+func (c *Core) onSnapshotInstalled(in Installed) {
 	c.download = nil
 	if in.Broken {
-		c.note("snapshot %v can't be used", in.ID)
+		c.info("discarded the fetched snapshot %v because it is unreadable", in.ID)
 		return
 	}
-	c.log.install(in.ID)
+	c.log.resetToSnapshot(in.ID)
 	c.history.reset(in.Control)
-	c.synced = in.ID.Offset
+	c.syncedEnd = in.ID.Offset
 	c.hw = max(c.hw, in.ID.Offset)
 }

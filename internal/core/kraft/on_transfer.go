@@ -5,38 +5,38 @@ import (
 	"time"
 )
 
-// transfer is a leadership transfer in progress (section 3.10 of Ongaro's dissertation). The leader takes no
-// appends meanwhile. It resigns only once its log is committed and the successor has all of it and has
-// answered a new request, so a transfer to a dead voter costs no election.
+// transfer is a leadership transfer in progress (section 3.10 of Ongaro's dissertation). The leader refuses
+// appends meanwhile. It resigns only once its whole log is committed, and the successor has all of it and has
+// answered a new request. So a transfer to a dead voter causes no election.
 type transfer struct {
 	in       Received
-	to       ID // NoID: any voter
-	afterTag uint64
+	to       ID     // NoID means any voter.
+	afterTag uint64 // The tag of the last request that was sent before the transfer began.
 	deadline time.Time
 }
 
 func (c *Core) onTransfer(in Received, r TransferRequest) {
-	switch no := c.checkChange(c.cfg.Self, 0); {
-	case no.code != None:
-		c.replyVoter(in, no)
+	switch refused := c.checkChangeAllowed(c.cfg.Self, 0); {
+	case refused.code != None:
+		c.replyVoterResponse(in, refused)
 	case r.To == c.cfg.Self.ID:
-		c.replyVoter(in, refusal{})
+		c.replyVoterResponse(in, refusal{})
 	case r.To != NoID && voterByID(c.voters(), r.To) == nil:
-		c.replyVoter(in, refuse(VoterNotFound, "Node %d is not a voter.", r.To))
+		c.replyVoterResponse(in, refuse(VoterNotFound, "Node %d is not a voter.", r.To))
 	default:
-		c.lead.transfer = &transfer{in, r.To, c.lastTag, c.now.Add(c.cfg.ElectionTimeout)}
+		c.leading.transfer = &transfer{in, r.To, c.lastTag, c.now.Add(c.cfg.ElectionTimeout)}
 	}
 }
 
 func (c *Core) advanceTransfer() {
-	t := c.lead.transfer
+	t := c.leading.transfer
 	if t == nil {
 		return
 	}
 	ranked := c.rankedVoters()
 	i := slices.IndexFunc(ranked, func(k Key) bool {
-		r := c.lead.replica(k.ID)
-		return (t.to == NoID || t.to == k.ID) && r.confirmedTag > t.afterTag && r.end == c.log.End
+		r := c.leading.voter(k.ID)
+		return (t.to == NoID || t.to == k.ID) && r.confirmedTag > t.afterTag && r.endOffset == c.log.End
 	})
 	switch {
 	case i >= 0 && c.hw == c.log.End:
@@ -52,8 +52,8 @@ func (c *Core) advanceTransfer() {
 }
 
 func (c *Core) finishTransfer(r refusal) {
-	if c.lead.transfer != nil {
-		c.replyVoter(c.lead.transfer.in, r)
-		c.lead.transfer = nil
+	if c.leading.transfer != nil {
+		c.replyVoterResponse(c.leading.transfer.in, r)
+		c.leading.transfer = nil
 	}
 }

@@ -1,35 +1,38 @@
 package kraft
 
-// onVote answers a candidate.
+// onVote answers a request for a vote or a pre-vote.
 func (c *Core) onVote(in Received, r *VoteRequest) {
-	// A new node that lists a sole static voter is told that it leads, so that it does not found a rival quorum.
-	isNew := c.soleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
-	if c.fromRivalQuorum(r.Voter) && !isNew { // This is not fatal: the candidate may have been removed long ago.
+	// A new node that lists a sole static voter is told who the leader is, so that it does not start a rival
+	// quorum.
+	isNew := c.isSoleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
+	if c.isFromRivalQuorum(r.Voter) && !isNew {
+		// This is not fatal: the candidate may have been removed long ago.
 		c.reply(in, &VoteResponse{Status: Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		return
 	}
 	code := c.checkVote(r)
 	if code != None {
-		c.reply(in, &VoteResponse{Status: c.status(in, code)})
+		c.reply(in, &VoteResponse{Status: c.responseStatus(in, code)})
 		return
 	}
 	if r.Epoch > c.epoch {
-		c.becomeUnattached(r.Epoch, NoID, "a vote was asked for")
+		c.becomeUnattached(r.Epoch, NoID, "received a vote request for a later epoch")
 	}
-	if !c.addressed(r.Voter) {
-		c.reply(in, &VoteResponse{Status: c.status(in, InvalidVoterKey)})
+	if !c.isAddressee(r.Voter) {
+		c.reply(in, &VoteResponse{Status: c.responseStatus(in, InvalidVoterKey)})
 		return
 	}
-	granted := c.grants(r)
+	granted := c.canGrantVote(r)
 	if granted && !r.Pre {
-		c.voted = r.Candidate
-		c.electionAt = c.randomElection()
+		c.votedFor = r.Candidate
+		c.electionDeadline = c.randomElectionDeadline()
 	}
-	c.reply(in, &VoteResponse{Status: c.status(in, None), Granted: granted})
+	c.reply(in, &VoteResponse{Status: c.responseStatus(in, None), Granted: granted})
 }
 
-// addressed says that a request for the voter k is for this node. Older versions don't say whom they mean.
-func (c *Core) addressed(k Key) bool {
+// isAddressee reports whether a request for the voter k is meant for this node. Older versions of the
+// requests name no voter.
+func (c *Core) isAddressee(k Key) bool {
 	return (k.ID == NoID || k.ID == c.cfg.Self.ID) && (k.Dir == [16]byte{} || k.Dir == c.cfg.Self.Dir)
 }
 
@@ -45,24 +48,24 @@ func (c *Core) checkVote(r *VoteRequest) Code {
 	return None
 }
 
-func (c *Core) grants(r *VoteRequest) bool {
+func (c *Core) canGrantVote(r *VoteRequest) bool {
 	last := c.log.lastEpoch()
-	logOK := r.LastEpoch > last || r.LastEpoch == last && r.End >= c.log.End
+	logUpToDate := r.LastEpoch > last || r.LastEpoch == last && r.End >= c.log.End
 	switch {
 	case c.role == Leader:
 		return false
 	case r.Pre:
-		// A follower that hears its leader protects it from a candidate that doesn't (KIP-996).
-		return logOK && !(c.role == Follower && c.heard)
+		// A follower that is fetching from its leader rejects pre-votes (KIP-996).
+		return logUpToDate && !(c.role == Follower && c.fetchedFromLeader)
 	case c.role != Unattached && c.role != Prospective:
 		return false
-	case c.voted.ID != NoID && c.cfg.Canary != CanaryForgetVote:
-		return matches(&Voter{ReplicaKey: c.voted}, r.Candidate)
+	case c.votedFor.ID != NoID && c.cfg.Canary != CanaryForgetVote:
+		return voterMatches(&Voter{ReplicaKey: c.votedFor}, r.Candidate)
 	}
-	return c.leader == NoID && logOK
+	return c.leader == NoID && logUpToDate
 }
 
-func (c *Core) askForVotes(pre bool) {
+func (c *Core) requestVotes(preVote bool) {
 	for i := range c.voters() {
 		v := &c.voters()[i]
 		if _, answered := c.votes[v.ID]; answered {
@@ -70,17 +73,17 @@ func (c *Core) askForVotes(pre bool) {
 		}
 		c.sendToVoter(v, &VoteRequest{
 			Candidate: c.cfg.Self, Voter: v.ReplicaKey, Epoch: c.epoch, LastEpoch: c.log.lastEpoch(),
-			End: c.log.End, Pre: pre,
+			End: c.log.End, Pre: preVote,
 		})
 	}
 }
 
 func (c *Core) onVoteResponse(p *peer, r *VoteResponse) {
-	if !c.usable(p, r) || c.votes == nil {
+	if !c.processStatus(p, r) || c.votes == nil {
 		return
 	}
-	if !r.Granted && c.leaderGone && p.id != c.leader {
-		c.backOff(p) // It may be about to notice too, so it is asked again.
+	if !r.Granted && c.leaderSuspected && p.id != c.leader {
+		c.backOff(p) // That voter may soon notice the leader's failure too, so it is asked again.
 		return
 	}
 	c.votes[p.id] = r.Granted

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// peer is the requests to one node: one at a time, then, after a failure, none for a while. Forgotten at
-// every move.
+// peer tracks the requests to one node. At most one is in flight, and a failure is followed by a backoff. All
+// peers are forgotten at every change of state.
 type peer struct {
-	id    ID
-	at    Endpoint
-	sent  time.Time // of the latest request
-	tag   uint64    // in flight; 0: none
-	until time.Time // in flight: when to give up; else: when the next may leave
+	id        ID
+	endpoint  Endpoint
+	sentAt    time.Time // When the latest request was sent.
+	tag       uint64    // The tag of the request in flight, or 0.
+	busyUntil time.Time // When the request in flight times out or, without one, when the backoff ends.
 }
 
 func (c *Core) peerByTag(tag uint64) *peer {
@@ -24,14 +24,14 @@ func (c *Core) peerByTag(tag uint64) *peer {
 	return nil
 }
 
-func (c *Core) ready(id ID) bool {
+func (c *Core) canSendTo(id ID) bool {
 	p := c.peers[id]
-	return p == nil || p.tag == 0 && !c.now.Before(p.until)
+	return p == nil || p.tag == 0 && !c.now.Before(p.busyUntil)
 }
 
-// send is false when the node isn't ready.
+// send queues a request. It returns false if a request to that node is in flight or backing off.
 func (c *Core) send(id ID, at Endpoint, body Request) bool {
-	if !c.ready(id) {
+	if !c.canSendTo(id) {
 		return false
 	}
 	p := c.peers[id]
@@ -40,70 +40,72 @@ func (c *Core) send(id ID, at Endpoint, body Request) bool {
 		c.peers[id] = p
 	}
 	c.lastTag++
-	p.at, p.tag, p.sent, p.until = at, c.lastTag, c.now, c.now.Add(c.cfg.RequestTimeout)
+	p.endpoint, p.tag, p.sentAt, p.busyUntil = at, c.lastTag, c.now, c.now.Add(c.cfg.RequestTimeout)
 	c.out.Sends = append(c.out.Sends, Send{Tag: p.tag, To: id, At: at, Body: body})
 	return true
 }
 
-// sendToVoter asks a voter at its default listener.
+// sendToVoter sends a request to a voter's endpoint for Config.Listener.
 func (c *Core) sendToVoter(v *Voter, body Request) bool {
 	at, ok := endpointOf(v.Endpoints, c.cfg.Listener)
-	return ok && c.ready(v.ID) && c.send(v.ID, c.routeTo(v.ID, at), body)
+	return ok && c.canSendTo(v.ID) && c.send(v.ID, c.routeTo(v.ID, at), body)
 }
 
-func (c *Core) giveUp(p *peer) {
+func (c *Core) abandonRequest(p *peer) {
 	c.leaderUnreachable = c.leaderUnreachable || p.id == c.leader
-	if p.tag == c.fetching {
-		c.fetching, c.unanswered = 0, p.at
+	if p.tag == c.fetchTag {
+		c.fetchTag, c.lastFailedFetch = 0, p.endpoint
 	}
 	c.backOff(p)
 }
 
 func (c *Core) backOff(p *peer) {
-	p.tag, p.until = 0, c.now.Add(c.cfg.RetryBackoff)
+	p.tag, p.busyUntil = 0, c.now.Add(c.cfg.RetryBackoff)
 }
 
 func (c *Core) expireRequests() {
 	for _, p := range c.peers {
-		if p.tag != 0 && !c.now.Before(p.until) {
-			c.giveUp(p)
+		if p.tag != 0 && !c.now.Before(p.busyUntil) {
+			c.abandonRequest(p)
 		}
 	}
 }
 
-// usable applies what every response means and says whether its own content counts.
-func (c *Core) usable(p *peer, r Response) bool {
+// processStatus applies the part that all responses share: errors, and news of an epoch or a leader. It
+// reports whether the caller should handle the rest of the response.
+func (c *Core) processStatus(p *peer, r Response) bool {
 	s := r.status()
-	p.until = time.Time{}
+	p.busyUntil = time.Time{}
 	role, epoch := c.role, c.epoch
 	if c.confirmRoute(p, s); p.id == c.leader {
 		c.leaderUnreachable = s.Top != None || s.Error != None
 	}
 	if s.Top != None {
 		if s.Top == ClusterAuthFailed {
-			c.fatal("not authorized to take part in the cluster: add this node's principal, which the controller logs with the denial, to the controllers' super.users")
+			c.fatal("this node is not authorized to take part in the cluster: add its principal, which the controller logs with the denial, to the controllers' super.users")
 		}
 		if s.Top == WrongClusterID {
-			c.onForeignCluster(p.at)
+			c.onForeignCluster(p.endpoint)
 		}
 		c.backOff(p)
 		return false
 	}
-	c.foreign = slices.DeleteFunc(c.foreign, func(e Endpoint) bool { return sameAddress(e, p.at) })
+	c.foreignContacts = slices.DeleteFunc(c.foreignContacts,
+		func(e Endpoint) bool { return sameAddress(e, p.endpoint) })
 	switch {
 	case s.Epoch < c.epoch || s.Error == UnknownEpoch:
 	case s.Epoch > c.epoch || s.Error == FencedEpoch || s.Error == NotLeader:
-		c.learn(s.Leader, s.Epoch, s.At)
+		c.observeLeader(s.Leader, s.Epoch, s.At)
 	default:
 		if s.Leader != NoID {
-			c.learn(s.Leader, s.Epoch, s.At)
+			c.observeLeader(s.Leader, s.Epoch, s.At)
 		}
 		if s.Error == None {
 			return c.out.Fatal == nil
 		}
 	}
 	if s.Error != None && role == c.role && epoch == c.epoch {
-		// The answer changed nothing: asking again at once would only spin.
+		// The response changed nothing, so an immediate retry would be a busy loop.
 		c.backOff(p)
 	}
 	return false

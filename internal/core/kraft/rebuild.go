@@ -8,12 +8,14 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// A quorum that has lost its majority for good is rebuilt offline: an operator appends a Takeover to the best
+// A quorum that has permanently lost its majority is rebuilt offline: an operator appends a Takeover to the
+// best
 // surviving log. The log keeps its offsets, so that the other nodes find out by the usual comparison of
 // epochs whether they hold records that it lacks.
 
-// RebuildEpochGap is how far at least a Takeover's epoch lies above those of all known logs. No election of
-// the lost history has reached it, and a follower tells a rebuild from an election by the size of the step.
+// RebuildEpochGap is the minimum distance between a Takeover's epoch and the epochs of all known logs. No
+// election of the lost history has reached that epoch, and a follower tells a rebuild from an election by the
+// size of the step.
 const RebuildEpochGap Epoch = 1_000_000
 
 // takeoverBatchBytes keeps the batches of a Takeover within one fetch.
@@ -23,8 +25,8 @@ const takeoverBatchBytes = 512 << 10
 type Takeover struct {
 	Voter   Voter
 	Epoch   Epoch
-	Dynamic bool     // the voter is written to the log; otherwise controller.quorum.voters must name it alone
-	Records [][]byte // for the state machine
+	Dynamic bool     // The voter is written to the log. Otherwise controller.quorum.voters must name only it.
+	Records [][]byte // Data records for the state machine, which follow the control records.
 }
 
 // Plan returns the batches that continue a log which ends at end, and the content of the quorum-state file.
@@ -69,7 +71,7 @@ func (c *Core) stopIfRebuiltWithout(to Offset) bool {
 		return false
 	}
 	c.fatal("the quorum was rebuilt without the offsets %d to %d of this node's metadata log. "+
-		"To set that log aside and follow the new quorum, run `kalda recover-quorum --join` on this node's configuration file. "+
+		"To keep that log as a backup and follow the new quorum, run `kalda recover-quorum --join` on this node's configuration file. "+
 		"To keep those changes, rebuild again with --from a copy of this node's log and --ignore-own-log",
 		to, c.log.End-1)
 	return true
@@ -91,11 +93,11 @@ func (c *Core) stopBeforeOlderSnapshot(id SnapshotID) bool {
 
 // committedEarlier returns the end of Config.Committed if the log has that batch, and otherwise NoOffset.
 func (c *Core) committedEarlier() Offset {
-	seen := c.cfg.Committed
-	if own := c.log.endOf(seen.Epoch); own.Epoch != seen.Epoch || own.End < seen.End {
+	committed := c.cfg.Committed
+	if own := c.log.endOfEpoch(committed.Epoch); own.Epoch != committed.Epoch || own.End < committed.End {
 		return NoOffset
 	}
-	return seen.End
+	return committed.End
 }
 
 // stopIfLeaderLacks stops the node if there are offsets in [from, committed), and reports whether it has.
@@ -103,23 +105,23 @@ func (c *Core) stopIfLeaderLacks(from, committed Offset) bool {
 	if from >= committed {
 		return false
 	}
-	rebuild := "`kalda recover-quorum` on this one"
+	rebuild := "`kalda recover-quorum` on this node"
 	if !c.cfg.CanVote { // The controller's own log may have the later epoch, and would then be chosen.
 		rebuild = "`kalda recover-quorum --ignore-own-log --from` on a controller, with a copy of this node's log"
 	}
-	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's, so most voters have lost metadata. "+
-		"To keep it, stop all nodes and run %s. To give it up, run `kalda recover-quorum --join` on this node", from, committed-1, rebuild)
+	c.fatal("the leader's log lacks the committed offsets %d to %d of this node's log, so most voters have lost metadata. "+
+		"To keep that metadata, stop all nodes and run %s. To give it up, run `kalda recover-quorum --join` on this node", from, committed-1, rebuild)
 	return true
 }
 
 // stopBeforeRebuiltSnapshot reports whether it has stopped the node instead of replacing its log by a
 // snapshot, which cannot show what the rebuilt quorum lacks. A broker that has been running would delete the
-// topics that are missing from it; one that is starting sets them aside.
+// topics that are missing from it. One that is starting keeps their directories as strays.
 func (c *Core) stopBeforeRebuiltSnapshot() bool {
-	if !c.predatesRebuild() || !c.cfg.CanVote && c.learned == NoOffset {
+	if !c.predatesRebuild() || !c.cfg.CanVote && c.firstHW == NoOffset {
 		return false
 	}
-	c.fatal("the quorum was rebuilt, and its log no longer reaches back to this node's. " +
-		"To set this node's log aside and follow the new quorum, run `kalda recover-quorum --join` on its configuration file")
+	c.fatal("the quorum was rebuilt, and its log no longer reaches back to the end of this node's log. " +
+		"To keep this node's log as a backup and follow the new quorum, run `kalda recover-quorum --join` on its configuration file")
 	return true
 }

@@ -53,7 +53,7 @@ func TestRebuiltQuorum_DoesNotTruncateWhatMayBeTheLastCopy(t *testing.T) {
 			cfg: Config{CanVote: tc.controller}, epoch: tc.epoch, hw: tc.hw,
 			log: Log{End: 20, Epochs: []EpochStart{{3, 0}}},
 		}
-		c.cut(EpochEnd{3, 10})
+		c.truncateDiverged(EpochEnd{3, 10})
 		stopped := c.out.Fatal != nil && strings.Contains(c.out.Fatal.Error(), "recover-quorum --join")
 		if stopped != tc.stops || stopped != (c.log.End == 20) {
 			t.Errorf("%+v: the log ends at %d, error %v", tc, c.log.End, c.out.Fatal)
@@ -61,23 +61,23 @@ func TestRebuiltQuorum_DoesNotTruncateWhatMayBeTheLastCopy(t *testing.T) {
 	}
 }
 
-func TestCut_KeepsWhatAnEarlierRunSawCommitted(t *testing.T) {
-	for seen, stops := range map[EpochEnd]bool{
+func TestTruncation_KeepsWhatAnEarlierRunSawCommitted(t *testing.T) {
+	for committed, stops := range map[EpochEnd]bool{
 		{}: false, {3, 10}: false, {3, 11}: true, {3, 20}: true, {3, 21}: false, {2, 15}: false, {4, 15}: false,
 	} {
-		c := &Core{cfg: Config{Committed: seen}, epoch: 5, log: Log{End: 20, Epochs: []EpochStart{{3, 0}}}}
-		c.cut(EpochEnd{3, 10})
+		c := &Core{cfg: Config{Committed: committed}, epoch: 5, log: Log{End: 20, Epochs: []EpochStart{{3, 0}}}}
+		c.truncateDiverged(EpochEnd{3, 10})
 		if stops != (c.out.Fatal != nil) || stops != (c.log.End == 20) {
-			t.Errorf("%+v: the log ends at %d, error %v", seen, c.log.End, c.out.Fatal)
+			t.Errorf("%+v: the log ends at %d, error %v", committed, c.log.End, c.out.Fatal)
 		}
 	}
 }
 
 func TestFollower_TakesNoSnapshotBelowACommittedRecord(t *testing.T) {
 	for _, tc := range []struct {
-		seen  EpochEnd
-		hw    Offset
-		stops bool
+		committed EpochEnd
+		hw        Offset
+		stops     bool
 	}{
 		{EpochEnd{}, NoOffset, false},
 		{EpochEnd{3, 10}, 10, false},
@@ -86,7 +86,7 @@ func TestFollower_TakesNoSnapshotBelowACommittedRecord(t *testing.T) {
 		{EpochEnd{}, 11, true},
 	} {
 		c := &Core{
-			cfg: Config{CanVote: true, Committed: tc.seen}, role: Follower, epoch: 5, leader: 1, hw: tc.hw,
+			cfg: Config{CanVote: true, Committed: tc.committed}, role: Follower, epoch: 5, leader: 1, hw: tc.hw,
 			log: Log{End: 20, Epochs: []EpochStart{{3, 0}}},
 		}
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
@@ -99,16 +99,16 @@ func TestFollower_TakesNoSnapshotBelowACommittedRecord(t *testing.T) {
 }
 
 func TestBroker_TakesNoSnapshotBelowItsHighWatermark(t *testing.T) {
-	for _, learned := range []Offset{NoOffset, 5} {
+	for _, firstHW := range []Offset{NoOffset, 5} {
 		c := &Core{
-			role: Follower, epoch: 5, leader: 1, hw: 11, learned: learned,
+			role: Follower, epoch: 5, leader: 1, hw: 11, firstHW: firstHW,
 			log: Log{End: 20, Epochs: []EpochStart{{3, 0}}},
 		}
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
 			Status: Status{Leader: NoID, Epoch: 5}, Snapshot: &SnapshotID{10, 4},
 		})
 		if c.out.Fatal == nil || c.download != nil || !strings.Contains(c.out.Fatal.Error(), "on a controller") {
-			t.Errorf("learned %d: download %v, error %v", learned, c.download, c.out.Fatal)
+			t.Errorf("first high watermark %d: download %v, error %v", firstHW, c.download, c.out.Fatal)
 		}
 	}
 }
@@ -123,8 +123,8 @@ func TestFollower_AppendsOnlyOnceItsHistoryIsVerified(t *testing.T) {
 			Status: Status{Leader: NoID, Epoch: 3}, HighWatermark: NoOffset,
 			Batches: []Batch{{Base: 20, Last: 20, Epoch: 3}},
 		})
-		if c.log.End != want || !c.heard {
-			t.Fatalf("the log ends at %d, want %d; heard %v", c.log.End, want, c.heard)
+		if c.log.End != want || !c.fetchedFromLeader {
+			t.Fatalf("the log ends at %d, want %d; fetched from the leader: %v", c.log.End, want, c.fetchedFromLeader)
 		}
 		c.Step(c.now, Verified{})
 	}
@@ -133,12 +133,12 @@ func TestFollower_AppendsOnlyOnceItsHistoryIsVerified(t *testing.T) {
 func TestRebuiltQuorum_SnapshotIsTakenOnlyByAStartingBrokerOrAnEmptyNode(t *testing.T) {
 	for _, tc := range []struct {
 		controller   bool
-		end, learned Offset
+		end, firstHW Offset
 		stops        bool
 	}{{true, 20, NoOffset, true}, {false, 20, 20, true}, {false, 20, NoOffset, false}, {true, 0, NoOffset, false}} {
 		c := &Core{
 			cfg: Config{CanVote: tc.controller}, role: Follower, epoch: RebuildEpochGap, leader: 1,
-			learned: tc.learned, log: Log{End: tc.end},
+			firstHW: tc.firstHW, log: Log{End: tc.end},
 		}
 		c.onFetchResponse(&peer{id: 1}, &FetchResponse{
 			Status: Status{Leader: NoID, Epoch: c.epoch}, Snapshot: &SnapshotID{100, c.epoch},

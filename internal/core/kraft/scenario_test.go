@@ -13,27 +13,33 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScenarios plays testdata/*.txt: a few cores, whose messages wait until the scenario delivers them.
+// TestScenarios runs testdata/*.txt on a few cores, whose messages wait until the scenario delivers them.
 // Rewrite the expected output with -rewrite, and review it as a diff.
 //
-//	new voters=(1,2,3) observers=(4)   a fresh cluster; logged: its voter set is in the log (KIP-853)
-//	expire N                           let node N's timers run until its state changes
-//	tick D                             let the time D pass for everybody
-//	pass A B D                         let the time D pass for A and B alone, who hear each other
-//	deliver [A B]                      deliver what A has for B, or everything, until nothing is left
-//	drop [A B]                         lose it instead
-//	append N words...                  node N, as leader, appends a batch for each word
-//	snapshot N, trim N                 node N snapshots at its high watermark; and cuts its log there
-//	lose-snapshots N                   without N's core knowing; spoil-snapshots N: they arrive broken
-//	fail A B [unsupported]             A's requests to B get no answer
-//	resign N, shutdown N
-//	restart N [port=P] [stateless]     keeps the disk alone, or not even the election; listens on P from now on
-//	describe N                         asks N how the replicas are
-//	state
+//	new voters=(1,2,3)         create a cluster
+//	expire N                   run node N's timers until its state changes
+//	tick D                     let the time D pass for all nodes
+//	pass A B D                 let the time D pass for A and B only, and deliver their messages to each other
+//	deliver [A B]              deliver the messages from A to B, or all messages, until none is left
+//	drop [A B]                 drop those messages instead
+//	fail A B                   fail A's requests to B
+//	append N words...          the leader N appends a batch for each word
+//	snapshot N                 N takes a snapshot at its high watermark
+//	trim N                     N deletes its log below its latest snapshot
+//	lose-snapshots N           delete N's snapshots without telling its core
+//	corrupt-snapshots N        every snapshot that N fetches is unreadable
+//	resign N, shutdown N       give N that input
+//	shutdown-complete N        print whether N's shutdown may finish
+//	restart N                  restart N from its disk
+//	state                      print the state of every node
 //
-// new also takes controllers=(4), observers that could vote, and the flags auto-join and fast-failover; fail
-// takes refused and foreign (another cluster id). With brief, a command prints only notes and what an operator
-// is told. For changes of the voters see operate.
+// new also takes observers=(4) for brokers, controllers=(4) for observers that could vote, and the flags
+// dynamic (the voter set is in the log, as in KIP-853), auto-join and fast-failover. fail takes the flags
+// unsupported, refused and foreign (another cluster id). restart takes port=P for a new address, and
+// stateless to lose the quorum-state file. runOperatorCommand lists further commands.
+//
+// Each output line starts with a node's id. "-> N" is a request to node N, and "=> N" a reply to it, where -1
+// is the operator. With the flag brief, a command prints only log messages and replies to the operator.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if !strings.HasSuffix(path, ".txt") {
@@ -52,40 +58,40 @@ func TestScenarios(t *testing.T) {
 }
 
 type scenario struct {
-	t     *testing.T
-	now   time.Time
-	nodes []*scNode
-	wires []wire
-	out   strings.Builder
+	t        *testing.T
+	now      time.Time
+	nodes    []*scenarioNode
+	inFlight []message
+	out      strings.Builder
 }
 
-type scNode struct {
-	core *Core
-	cfg  Config
-	disk Loaded
-	logs []Batch
-	tag  uint64
-	held map[uint64]wire
-	snap map[SnapshotID][]byte
-	part []byte
-	told []Control // of the snapshot that the log starts at
-	bad  bool      // no snapshot that arrives can be used
+type scenarioNode struct {
+	core             *Core
+	cfg              Config
+	disk             Loaded
+	batches          []Batch
+	tag              uint64
+	unanswered       map[uint64]message // The requests that await this node's reply, by tag.
+	snapshots        map[SnapshotID][]byte
+	partialSnapshot  []byte    // The snapshot that is being downloaded.
+	snapshotControl  []Control // The control records of the snapshot at which the log starts.
+	corruptSnapshots bool      // Every snapshot that this node fetches is unreadable.
 }
 
-// wire is a message under way.
-type wire struct {
+// message is a request or a response in flight.
+type message struct {
 	from, to ID
 	req      *Send
 	resp     Response
 	tag      uint64
 }
 
-// between is the messages from one node to another, or all.
-func between(ids []ID) func(wire) bool {
-	return func(w wire) bool { return len(ids) == 0 || w.from == ids[0] && w.to == ids[1] }
+// between selects the messages from ids[0] to ids[1], or all messages if ids is empty.
+func between(ids []ID) func(message) bool {
+	return func(w message) bool { return len(ids) == 0 || w.from == ids[0] && w.to == ids[1] }
 }
 
-func (s *scenario) node(id ID) *scNode {
+func (s *scenario) node(id ID) *scenarioNode {
 	for _, n := range s.nodes {
 		if n.cfg.Self.ID == id {
 			return n
@@ -111,11 +117,11 @@ func (s *scenario) run(d *datadriven.TestData) {
 	case "expire":
 		s.expire(s.node(ids[0]))
 	case "tick":
-		by, err := time.ParseDuration(words[0])
+		duration, err := time.ParseDuration(words[0])
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		s.now = s.now.Add(by)
+		s.now = s.now.Add(duration)
 		for _, n := range s.nodes {
 			s.step(n, nil)
 		}
@@ -124,7 +130,7 @@ func (s *scenario) run(d *datadriven.TestData) {
 	case "pass":
 		s.pass(ids, words[0])
 	case "drop":
-		s.wires = slices.DeleteFunc(s.wires, between(ids))
+		s.inFlight = slices.DeleteFunc(s.inFlight, between(ids))
 	case "append":
 		n := s.node(ids[0])
 		for _, w := range words {
@@ -136,13 +142,13 @@ func (s *scenario) run(d *datadriven.TestData) {
 	case "snapshot":
 		n := s.node(ids[0])
 		st := n.core.State()
-		id := SnapshotID{st.HighWatermark, st.Log.endOf(st.Epoch).Epoch}
-		n.snap[id] = []byte("snapshot " + id.String())
+		id := SnapshotID{st.HighWatermark, st.Log.endOfEpoch(st.Epoch).Epoch}
+		n.snapshots[id] = []byte("snapshot " + id.String())
 		s.step(n, Taken{id})
 	case "trim":
 		n := s.node(ids[0])
-		at, _ := n.core.log.latest()
-		n.logs = slices.DeleteFunc(n.logs, func(b Batch) bool { return b.Last < at.Offset })
+		at, _ := n.core.log.latestSnapshot()
+		n.batches = slices.DeleteFunc(n.batches, func(b Batch) bool { return b.Last < at.Offset })
 		s.step(n, Trimmed{at.Offset})
 	case "restart":
 		n := s.node(ids[0])
@@ -157,36 +163,36 @@ func (s *scenario) run(d *datadriven.TestData) {
 		}
 		s.restart(n)
 	case "state":
-		s.state()
+		s.printState()
 	default:
-		s.trouble(d, ids)
+		s.runFaultCommand(d, ids)
 	}
 }
 
-// trouble runs the commands for what goes wrong or ends.
-func (s *scenario) trouble(d *datadriven.TestData, ids []ID) {
+// runFaultCommand runs the commands that inject a fault or end a leadership.
+func (s *scenario) runFaultCommand(d *datadriven.TestData, ids []ID) {
 	n := s.node(ids[0])
 	switch d.Cmd {
 	case "lose-snapshots":
-		n.snap = map[SnapshotID][]byte{}
-	case "spoil-snapshots":
-		n.bad = true
+		n.snapshots = map[SnapshotID][]byte{}
+	case "corrupt-snapshots":
+		n.corruptSnapshots = true
 	case "fail":
-		for _, w := range s.wires {
+		for _, w := range s.inFlight {
 			if between(ids)(w) && w.req != nil {
 				s.step(n, failure(d, w.tag))
 			}
 		}
-		s.wires = slices.DeleteFunc(s.wires, between(ids))
+		s.inFlight = slices.DeleteFunc(s.inFlight, between(ids))
 	case "resign":
 		s.step(n, Resign{n.core.epoch})
 	case "shutdown":
 		s.step(n, Shutdown{})
-		fmt.Fprintf(&s.out, "quiet: %t\n", n.core.Quiet())
-	case "quiet":
+		fmt.Fprintf(&s.out, "shutdown complete: %t\n", n.core.Quiet())
+	case "shutdown-complete":
 		fmt.Fprintln(&s.out, n.core.Quiet())
 	default:
-		s.operate(d, ids)
+		s.runOperatorCommand(d, ids)
 	}
 }
 
@@ -197,17 +203,20 @@ func failure(d *datadriven.TestData, tag uint64) Input {
 	return Failed{Tag: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
 }
 
-// operate runs an operator's commands.
+// runOperatorCommand runs the commands of an operator.
 //
-//	add-voter N M, remove-voter N M   asks N to add or remove M
-//	read N, transfer N M              asks N for a linearizable read; to hand over to M
-//	upgrade N                         asks N to raise kraft.version
-//	wipe N                            restarts N with an empty disk and a new directory id
-func (s *scenario) operate(d *datadriven.TestData, ids []ID) {
-	n, subject := s.node(ids[0]), s.node(ids[len(ids)-1]).core.self()
+//	describe N         ask N to describe the quorum
+//	add-voter N M      ask N to add the voter M
+//	remove-voter N M   ask N to remove the voter M
+//	read N             ask N for a linearizable read
+//	transfer N M       ask N to transfer the leadership to M
+//	upgrade N          ask N to raise kraft.version
+//	wipe N             restart N with an empty disk and a new directory id
+func (s *scenario) runOperatorCommand(d *datadriven.TestData, ids []ID) {
+	n, subject := s.node(ids[0]), s.node(ids[len(ids)-1]).core.selfAsVoter()
 	ask := func(r Request) {
 		n.tag++
-		n.held[n.tag] = wire{from: NoID}
+		n.unanswered[n.tag] = message{from: NoID}
 		s.step(n, Received{Tag: n.tag, Body: r})
 	}
 	switch d.Cmd {
@@ -222,10 +231,10 @@ func (s *scenario) operate(d *datadriven.TestData, ids []ID) {
 	case "remove-voter":
 		ask(&RemoveVoterRequest{Voter: subject.ReplicaKey})
 	case "upgrade":
-		s.say(n, "error: %v", n.core.UpgradeVersion(s.now, false))
+		s.printf(n, "error: %v", n.core.UpgradeVersion(s.now, false))
 		s.flush(n)
 	case "wipe":
-		*n = scNode{cfg: n.cfg, disk: Loaded{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}}
+		*n = scenarioNode{cfg: n.cfg, disk: Loaded{Election: Election{Leader: NoID, Voted: Key{ID: NoID}}}}
 		n.cfg.Self.Dir[1]++
 		s.restart(n)
 	default:
@@ -244,14 +253,14 @@ func (s *scenario) create(d *datadriven.TestData) {
 	at := func(id int) Endpoint { return Endpoint{Name: "CONTROLLER", Host: fmt.Sprint("host", id), Port: 9093} }
 	for _, id := range voters {
 		v := Voter{ReplicaKey: Key{ID: ID(id)}, Endpoints: []Endpoint{at(id)}}
-		if d.HasArg("logged") {
+		if d.HasArg("dynamic") {
 			v.Dir[0], v.MaxVersion = byte(id), MaxVersion
 		}
 		set = append(set, v)
 	}
-	s.nodes, s.wires = nil, nil
+	s.nodes, s.inFlight = nil, nil
 	for _, id := range slices.Concat(voters, controllers, observers) {
-		n := &scNode{snap: map[SnapshotID][]byte{}}
+		n := &scenarioNode{snapshots: map[SnapshotID][]byte{}}
 		n.cfg = Config{
 			Self: Key{ID: ID(id), Dir: [16]byte{byte(id)}}, CanVote: !slices.Contains(observers, id),
 			AutoJoin: d.HasArg("auto-join"), FastFailover: d.HasArg("fast-failover"),
@@ -261,10 +270,10 @@ func (s *scenario) create(d *datadriven.TestData) {
 			RetryBackoff: 20 * time.Millisecond, FetchMaxBytes: 1 << 20, SnapshotMaxBytes: 8, Seed: 1,
 		}
 		n.disk.Election = Election{Leader: NoID, Voted: Key{ID: NoID}}
-		if d.HasArg("logged") { // as kafka-storage format writes it
+		if d.HasArg("dynamic") { // This is what kafka-storage format writes.
 			n.cfg.Static, n.cfg.Bootstrap = nil, []Endpoint{at(voters[0])}
 			if slices.Contains(voters, id) {
-				n.told = []Control{{Offset: -1, Version: 1}, {Offset: -1, Voters: set, Version: -1}}
+				n.snapshotControl = []Control{{Offset: -1, Version: 1}, {Offset: -1, Voters: set, Version: -1}}
 			}
 		}
 		s.nodes = append(s.nodes, n)
@@ -272,9 +281,9 @@ func (s *scenario) create(d *datadriven.TestData) {
 	}
 }
 
-func (s *scenario) restart(n *scNode) {
-	n.held, n.disk.Control = map[uint64]wire{}, slices.Clone(n.told)
-	for _, b := range n.logs {
+func (s *scenario) restart(n *scenarioNode) {
+	n.unanswered, n.disk.Control = map[uint64]message{}, slices.Clone(n.snapshotControl)
+	for _, b := range n.batches {
 		n.disk.Control = append(n.disk.Control, b.Control...)
 	}
 	if n.core != nil {
@@ -287,8 +296,8 @@ func (s *scenario) restart(n *scNode) {
 	s.step(n, nil)
 }
 
-// expire jumps from deadline to deadline, for this node alone.
-func (s *scenario) expire(n *scNode) {
+// expire advances the time from deadline to deadline and steps only this node, until its state changes.
+func (s *scenario) expire(n *scenarioNode) {
 	role := n.core.role
 	for range 100 {
 		if at := n.core.Deadline(); at.After(s.now) {
@@ -303,85 +312,86 @@ func (s *scenario) expire(n *scNode) {
 }
 
 func (s *scenario) pass(ids []ID, d string) {
-	by, err := time.ParseDuration(d)
+	duration, err := time.ParseDuration(d)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	quiet := s.out.String()
-	for end := s.now.Add(by); s.now.Before(end); s.now = s.now.Add(100 * time.Millisecond) {
+	before := s.out.String()
+	for end := s.now.Add(duration); s.now.Before(end); s.now = s.now.Add(100 * time.Millisecond) {
 		for i, id := range ids {
 			s.step(s.node(id), nil)
 			s.deliver([]ID{id, ids[1-i]})
 			s.deliver([]ID{ids[1-i], id})
 		}
 	}
-	lines := strings.Count(s.out.String(), "\n") - strings.Count(quiet, "\n")
+	lines := strings.Count(s.out.String(), "\n") - strings.Count(before, "\n")
 	s.out.Reset()
-	s.out.WriteString(quiet)
-	fmt.Fprintf(&s.out, "(%d lines)\n", lines)
+	s.out.WriteString(before)
+	fmt.Fprintf(&s.out, "(%d lines omitted)\n", lines)
 }
 
-// deliver is until the fetches that wait for news are all there is.
+// deliver delivers the selected messages, and those that they cause, until none is left. Parked fetches stay
+// with the leader.
 func (s *scenario) deliver(ids []ID) {
 	for range 300 {
-		i := slices.IndexFunc(s.wires, between(ids))
+		i := slices.IndexFunc(s.inFlight, between(ids))
 		if i < 0 {
 			return
 		}
-		w := s.wires[i]
-		s.wires = slices.Delete(s.wires, i, i+1)
+		w := s.inFlight[i]
+		s.inFlight = slices.Delete(s.inFlight, i, i+1)
 		n := s.node(w.to)
 		if w.req != nil {
 			n.tag++
-			n.held[n.tag] = w
+			n.unanswered[n.tag] = w
 			s.step(n, Received{Tag: n.tag, Body: w.req.Body})
 		} else {
 			s.step(n, Answered{Tag: w.tag, Body: w.resp})
 		}
 	}
-	fmt.Fprintln(&s.out, "there is no end to it")
+	fmt.Fprintln(&s.out, "the nodes never stop sending messages")
 }
 
-func (s *scenario) step(n *scNode, in Input) {
+func (s *scenario) step(n *scenarioNode, in Input) {
 	n.core.Step(s.now, in)
 	s.flush(n)
 }
 
-func (s *scenario) say(n *scNode, format string, args ...any) {
+func (s *scenario) printf(n *scenarioNode, format string, args ...any) {
 	fmt.Fprintf(&s.out, "%d: "+format+"\n", append([]any{n.cfg.Self.ID}, args...)...)
 }
 
-func (s *scenario) flush(n *scNode) {
+func (s *scenario) flush(n *scenarioNode) {
 	for {
 		e := n.core.Drain()
 		if e.Fatal != nil {
-			s.say(n, "FATAL %v", e.Fatal)
+			s.printf(n, "FATAL %v", e.Fatal)
 			return
 		}
 		if e.Empty() {
 			return
 		}
 		for _, note := range append(e.Notes, e.Warnings...) {
-			s.say(n, "%s", note)
+			s.printf(n, "%s", note)
 		}
 		if e.Election != nil {
 			n.disk.Election = *e.Election
-			s.say(n, "  saves epoch %d leader %d voted %d", e.Election.Epoch, e.Election.Leader, e.Election.Voted.ID)
+			s.printf(n, "  saves epoch %d leader %d voted %d", e.Election.Epoch, e.Election.Leader, e.Election.Voted.ID)
 		}
 		for _, op := range e.Disk {
-			s.disk(n, op)
+			s.performDiskOp(n, op)
 		}
 		for _, r := range e.Replies {
 			s.reply(n, r)
 		}
 		for _, m := range e.Sends {
 			to := m.To
-			if to < 0 { // a bootstrap server, whose id nobody knows yet
+			if to < 0 { // The id of a bootstrap server follows from its host name.
 				id, _ := strconv.Atoi(strings.TrimPrefix(m.At.Host, "host"))
 				to = ID(id)
 			}
-			s.say(n, "  -> %d %s", to, show(m.Body))
-			s.wires = append(s.wires, wire{from: n.cfg.Self.ID, to: to, req: &m, tag: m.Tag})
+			s.printf(n, "  -> %d %s", to, formatMessage(m.Body))
+			s.inFlight = append(s.inFlight, message{from: n.cfg.Self.ID, to: to, req: &m, tag: m.Tag})
 		}
 		if len(e.Disk) > 0 {
 			n.core.Step(s.now, Synced{n.core.log.End})
@@ -389,57 +399,58 @@ func (s *scenario) flush(n *scNode) {
 	}
 }
 
-func (s *scenario) disk(n *scNode, op DiskOp) {
+func (s *scenario) performDiskOp(n *scenarioNode, op DiskOp) {
 	switch op := op.(type) {
 	case Append:
-		s.say(n, "  appends %d-%d of epoch %d", op.Batch.Base, op.Batch.Last, op.Batch.Epoch)
-		n.logs = append(n.logs, op.Batch)
+		s.printf(n, "  appends %d-%d of epoch %d", op.Batch.Base, op.Batch.Last, op.Batch.Epoch)
+		n.batches = append(n.batches, op.Batch)
 	case Truncate:
-		s.say(n, "  truncates to %d", op.To)
-		n.logs = slices.DeleteFunc(n.logs, func(b Batch) bool { return b.Last >= op.To })
+		s.printf(n, "  truncates to %d", op.To)
+		n.batches = slices.DeleteFunc(n.batches, func(b Batch) bool { return b.Last >= op.To })
 	case WritePart:
-		s.say(n, "  writes %d bytes at %d of snapshot %v", len(op.Data), op.Position, op.ID)
-		n.part = append(n.part[:op.Position], op.Data...)
+		s.printf(n, "  writes %d bytes at %d of snapshot %v", len(op.Data), op.Position, op.ID)
+		n.partialSnapshot = append(n.partialSnapshot[:op.Position], op.Data...)
 	case Discard:
-		s.say(n, "  discards snapshot %v", op.ID)
+		s.printf(n, "  discards snapshot %v", op.ID)
 	case Install:
-		if n.bad {
-			s.say(n, "  can't install snapshot %v", op.ID)
+		if n.corruptSnapshots {
+			s.printf(n, "  cannot install snapshot %v", op.ID)
 			n.core.Step(s.now, Installed{ID: op.ID, Broken: true})
 			return
 		}
-		s.say(n, "  installs snapshot %v: %q", op.ID, n.part)
-		n.snap[op.ID], n.logs = n.part, nil
+		s.printf(n, "  installs snapshot %v: %q", op.ID, n.partialSnapshot)
+		n.snapshots[op.ID], n.batches = n.partialSnapshot, nil
 		n.core.Step(s.now, Installed{ID: op.ID})
 	}
 }
 
-// reply does what a driver does: read what the core named.
-func (s *scenario) reply(n *scNode, r Reply) {
-	w := n.held[r.Tag]
-	delete(n.held, r.Tag)
+// reply fills in the records or the snapshot chunk that the core named, as a driver does, and sends the
+// reply.
+func (s *scenario) reply(n *scenarioNode, r Reply) {
+	w := n.unanswered[r.Tag]
+	delete(n.unanswered, r.Tag)
 	switch b := r.Body.(type) {
 	case *FetchResponse:
-		for _, l := range n.logs {
+		for _, l := range n.batches {
 			if b.Read && l.Base >= b.ReadFrom {
 				b.Batches = append(b.Batches, l)
 			}
 		}
 	case *SnapshotResponse:
-		if data, ok := n.snap[b.ID]; ok && b.Error == None {
+		if data, ok := n.snapshots[b.ID]; ok && b.Error == None {
 			b.Size = int64(len(data))
 			b.Data = data[b.Position:min(b.Size, b.Position+int64(b.MaxBytes))]
 		} else if b.Error == None {
 			b.Error = SnapshotNotFound
 		}
 	}
-	s.say(n, "  => %d %s", w.from, show(r.Body))
+	s.printf(n, "  => %d %s", w.from, formatMessage(r.Body))
 	if w.from != NoID {
-		s.wires = append(s.wires, wire{from: n.cfg.Self.ID, to: w.from, resp: r.Body, tag: w.tag})
+		s.inFlight = append(s.inFlight, message{from: n.cfg.Self.ID, to: w.from, resp: r.Body, tag: w.tag})
 	}
 }
 
-func (s *scenario) state() {
+func (s *scenario) printState() {
 	for _, n := range s.nodes {
 		st := n.core.State()
 		role := st.Role.String()
@@ -452,61 +463,62 @@ func (s *scenario) state() {
 	}
 }
 
-func show(body any) string {
+func formatMessage(body any) string {
 	switch m := body.(type) {
 	case *VoteRequest:
-		kind := "vote"
+		kind := "Vote"
 		if m.Pre {
-			kind = "pre-vote"
+			kind = "PreVote"
 		}
-		return fmt.Sprintf("%s? epoch %d, log ends at %d of epoch %d", kind, m.Epoch, m.End, m.LastEpoch)
+		return fmt.Sprintf("%s: epoch %d, log end %d, last epoch %d", kind, m.Epoch, m.End, m.LastEpoch)
 	case *VoteResponse:
-		return fmt.Sprintf("granted %t%s", m.Granted, m.Status.show())
+		return fmt.Sprintf("Vote: granted %t%s", m.Granted, m.Status.format())
 	case *BeginRequest:
-		return fmt.Sprintf("begin: %d leads epoch %d", m.Leader, m.Epoch)
+		return fmt.Sprintf("BeginQuorumEpoch: leader %d, epoch %d", m.Leader, m.Epoch)
 	case *BeginResponse:
-		return "begun" + m.Status.show()
+		return "BeginQuorumEpoch" + m.Status.format()
 	case *EndRequest:
-		return fmt.Sprintf("end of %d's epoch %d, next of %v", m.Leader, m.Epoch, keyIDs(m.Successors))
+		return fmt.Sprintf("EndQuorumEpoch: leader %d, epoch %d, successors %v", m.Leader, m.Epoch, keyIDs(m.Successors))
 	case *EndResponse:
-		return "ended" + m.Status.show()
+		return "EndQuorumEpoch" + m.Status.format()
 	case *FetchRequest:
-		return fmt.Sprintf("fetch? epoch %d, from %d after epoch %d, hw %d", m.Epoch, m.Offset, m.LastEpoch,
+		return fmt.Sprintf("Fetch: epoch %d, offset %d, last epoch %d, hw %d", m.Epoch, m.Offset, m.LastEpoch,
 			m.HighWatermark)
 	case *FetchResponse:
-		return showFetch(m)
+		return formatFetchResponse(m)
 	case *SnapshotRequest:
-		return fmt.Sprintf("snapshot %v? from %d", m.ID, m.Position)
+		return fmt.Sprintf("FetchSnapshot: %v, position %d", m.ID, m.Position)
 	case *SnapshotResponse:
-		return fmt.Sprintf("snapshot %v, %d of %d bytes at %d%s", m.ID, len(m.Data), m.Size, m.Position,
-			m.Status.show())
+		return fmt.Sprintf("FetchSnapshot: %v, %d of %d bytes at %d%s", m.ID, len(m.Data), m.Size, m.Position,
+			m.Status.format())
 	case *AddVoterRequest:
-		return fmt.Sprint("add voter? ", m.Voter.ID)
+		return fmt.Sprint("AddVoter: ", m.Voter.ID)
 	case *RemoveVoterRequest:
-		return fmt.Sprint("remove voter? ", m.Voter.ID)
+		return fmt.Sprint("RemoveVoter: ", m.Voter.ID)
 	case *UpdateVoterRequest:
-		return fmt.Sprint("update voter? ", m.Voter.Endpoints)
+		return fmt.Sprint("UpdateVoter: ", m.Voter.Endpoints)
 	case *VoterResponse:
-		return cmp.Or(m.Message, "voter change") + m.Status.show()
+		return cmp.Or(m.Message, "accepted") + m.Status.format()
 	case *ReadResponse:
-		return fmt.Sprintf("read at %d%s", m.HighWatermark, m.Status.show())
+		return fmt.Sprintf("read at %d%s", m.HighWatermark, m.Status.format())
 	case VersionsRequest:
-		return "versions?"
+		return "ApiVersions"
 	case *VersionsResponse:
-		return fmt.Sprintf("versions %d to %d", m.Min, m.Max)
+		return fmt.Sprintf("ApiVersions: kraft.version %d to %d", m.Min, m.Max)
 	case *DescribeResponse:
-		out := fmt.Sprintf("hw %d, voters%s, observers%s, at", m.HighWatermark, showReplicas(m.Voters),
-			showReplicas(m.Observers))
+		out := fmt.Sprintf("DescribeQuorum: hw %d, voters%s, observers%s, endpoints", m.HighWatermark, formatReplicas(m.Voters),
+			formatReplicas(m.Observers))
 		for _, v := range m.Nodes {
 			out += fmt.Sprintf(" %s:%d", v.Endpoints[0].Host, v.Endpoints[0].Port)
 		}
-		return out + m.Status.show()
+		return out + m.Status.format()
 	}
 	return fmt.Sprintf("%+v", body)
 }
 
-// showReplicas tells of each how far it is, and when it fetched and was caught up, in ms since the start.
-func showReplicas(rs []Replica) (out string) {
+// formatReplicas shows each replica's log end offset, and the times of its last fetch and when it was last
+// caught up, in ms since the start.
+func formatReplicas(rs []Replica) (out string) {
 	at := func(ms int64) int64 { return max(ms-1_000_000, -1) }
 	for _, r := range rs {
 		out += fmt.Sprintf(" %d:%d (%d, %d)", r.ID, r.End, at(r.LastFetch), at(r.LastCaughtUp))
@@ -514,18 +526,18 @@ func showReplicas(rs []Replica) (out string) {
 	return out
 }
 
-func showFetch(m *FetchResponse) string {
-	out := fmt.Sprintf("%d batches, hw %d", len(m.Batches), m.HighWatermark)
+func formatFetchResponse(m *FetchResponse) string {
+	out := fmt.Sprintf("Fetch: %d batches, hw %d", len(m.Batches), m.HighWatermark)
 	if m.Diverging != nil {
-		out = fmt.Sprintf("diverging: epoch %d ends at %d", m.Diverging.Epoch, m.Diverging.End)
+		out = fmt.Sprintf("Fetch: diverging epoch %d ends at %d", m.Diverging.Epoch, m.Diverging.End)
 	}
 	if m.Snapshot != nil {
-		out = fmt.Sprintf("fetch snapshot %v", *m.Snapshot)
+		out = fmt.Sprintf("Fetch: use snapshot %v", *m.Snapshot)
 	}
-	return out + m.Status.show()
+	return out + m.Status.format()
 }
 
-func (s *Status) show() string {
+func (s *Status) format() string {
 	out := fmt.Sprintf(" (epoch %d, leader %d)", s.Epoch, s.Leader)
 	if s.Error != None {
 		out = fmt.Sprintf(" error %d%s", s.Error, out)

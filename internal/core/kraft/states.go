@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// moves is the table of allowed moves, a bit per target. Unattached to Unattached, and Follower to Follower,
-// change the epoch or what is known of the leader. Follower and Unattached alone are open to observers. Only
-// Prospective leads to Candidate, except at start-up, when a node goes on with an election that its own
-// durable vote began.
-var moves = [roles]uint8{
+// allowedTransitions has, for each state, one bit for each state that may follow it. A transition from
+// Unattached to Unattached, or from Follower to Follower, changes the epoch or what is known about the
+// leader. Observers use only those two states. Only Prospective leads to Candidate, except at a start, when a
+// node resumes the election in which it has durably voted for itself.
+var allowedTransitions = [numRoles]uint8{
 	Unattached:  1<<Unattached | 1<<Prospective | 1<<Follower,
 	Prospective: 1<<Unattached | 1<<Candidate | 1<<Follower,
 	Candidate:   1<<Unattached | 1<<Prospective | 1<<Leader | 1<<Follower,
@@ -19,184 +19,187 @@ var moves = [roles]uint8{
 	Resigned:    1<<Unattached | 1<<Follower,
 }
 
-// move changes the state and forgets what belonged to the old one. Requests in flight are forgotten too, so
-// that a late answer to a pre-vote is never counted as a vote.
-func (c *Core) move(to Role, why string) {
-	if moves[c.role]&(1<<to) == 0 {
-		panic(fmt.Sprintf("kraft: move from %v to %v", c.role, to))
+// transitionTo changes the state, and discards everything that belonged to the old one. That includes
+// requests in flight, so that a late answer to a pre-vote is never counted as a vote.
+func (c *Core) transitionTo(to Role, reason string) {
+	if allowedTransitions[c.role]&(1<<to) == 0 {
+		panic(fmt.Sprintf("kraft: illegal transition from %v to %v", c.role, to))
 	}
-	if c.lead != nil {
-		c.failParked()
+	if c.leading != nil {
+		c.failParkedFetches()
 		c.failReads()
 		c.finishTransfer(refuse(NotLeader, "The leader changed before the transfer."))
-		c.finishChange(refuse(NotLeader, "The leader changed before the new voter set was committed."))
+		c.finishVoterChange(refuse(NotLeader, "The leader changed before the new voter set was committed."))
 	}
-	c.note("%v to %v in epoch %d: %s", c.role, to, c.epoch, why)
-	c.role, c.lead, c.votes, c.ended, c.successors, c.heard = to, nil, nil, nil, nil, false
-	c.fetching, c.membership, c.leaderGone = 0, membership{}, c.leaderGone && to == Prospective
-	c.peers, c.leaderUnreachable = map[ID]*peer{}, false
-	c.dropDownload()
+	c.info("changing from %v to %v in epoch %d: %s", c.role, to, c.epoch, reason)
+	c.role, c.leading, c.votes, c.resignationAcks, c.successors = to, nil, nil, nil, nil
+	c.fetchTag, c.membership, c.leaderSuspected = 0, membership{}, c.leaderSuspected && to == Prospective
+	c.peers, c.leaderUnreachable, c.fetchedFromLeader = map[ID]*peer{}, false, false
+	c.abortDownload()
 }
 
-func (c *Core) randomElection() time.Time {
+func (c *Core) randomElectionDeadline() time.Time {
 	t := int64(c.cfg.ElectionTimeout)
 	return c.now.Add(time.Duration(t + c.rng.Int64N(t)))
 }
 
-// enterEpoch is for a larger epoch: votes and leaders of the old one don't count in it.
+// enterEpoch moves to a later epoch, and forgets the vote and the leader of the old one.
 func (c *Core) enterEpoch(e Epoch) {
-	c.epoch, c.leader, c.at, c.voted = e, NoID, nil, Key{ID: NoID}
+	c.epoch, c.leader, c.leaderEndpoints, c.votedFor = e, NoID, nil, Key{ID: NoID}
 }
 
-// becomeUnattached waits for a leader, of which at most the id is known. The election timer goes on where one
-// was running, so that a peer that bumps epochs can't keep this node from standing for election.
-func (c *Core) becomeUnattached(e Epoch, leader ID, why string) {
-	running := c.role != Follower && c.role != Leader && !c.electionAt.IsZero()
+// becomeUnattached waits for a leader, of which at most the id is known. An election timer that is running is
+// not restarted, so that a peer that keeps raising the epoch cannot stop this node from starting an election.
+func (c *Core) becomeUnattached(e Epoch, leader ID, reason string) {
+	timerRunning := c.role != Follower && c.role != Leader && !c.electionDeadline.IsZero()
 	if e > c.epoch {
 		c.enterEpoch(e)
 	}
 	if leader != NoID {
-		c.leader, c.at = leader, nil
+		c.leader, c.leaderEndpoints = leader, nil
 	}
-	c.move(Unattached, why)
-	if !running {
-		c.electionAt = c.randomElection()
+	c.transitionTo(Unattached, reason)
+	if !timerRunning {
+		c.electionDeadline = c.randomElectionDeadline()
 	}
 }
 
-func (c *Core) becomeFollower(e Epoch, leader ID, at []Endpoint, why string) {
-	heard := c.heard && e == c.epoch && c.leader == leader
+func (c *Core) becomeFollower(e Epoch, leader ID, endpoints []Endpoint, reason string) {
+	fetched := c.fetchedFromLeader && e == c.epoch && c.leader == leader
 	if e > c.epoch {
 		c.enterEpoch(e)
 	}
-	c.leader, c.at = leader, at
-	c.move(Follower, why)
-	c.heard = heard
-	c.fetchAt = c.now.Add(c.cfg.FetchTimeout)
-	c.electionAt = time.Time{}
+	c.leader, c.leaderEndpoints = leader, endpoints
+	c.transitionTo(Follower, reason)
+	c.fetchedFromLeader = fetched
+	c.fetchDeadline = c.now.Add(c.cfg.FetchTimeout)
+	c.electionDeadline = time.Time{}
 }
 
-// becomeProspective asks for pre-votes. Epoch, vote and leader stay: losing any would allow a second vote
-// after a crash.
-func (c *Core) becomeProspective(why string) {
-	c.move(Prospective, why)
+// becomeProspective starts asking for pre-votes. It keeps the epoch, the vote and the leader, because losing
+// any of them would allow a second vote after a crash.
+func (c *Core) becomeProspective(reason string) {
+	c.transitionTo(Prospective, reason)
 	c.votes = map[ID]bool{c.cfg.Self.ID: true}
-	c.electionAt = c.randomElection()
+	c.electionDeadline = c.randomElectionDeadline()
 }
 
 func (c *Core) becomeCandidate() {
 	c.enterEpoch(c.epoch + 1)
-	c.voted = c.cfg.Self
-	c.move(Candidate, "pre-votes suffice")
+	c.votedFor = c.cfg.Self
+	c.transitionTo(Candidate, "finished the pre-vote")
 	c.votes = map[ID]bool{c.cfg.Self.ID: true}
-	c.electionAt = c.randomElection()
+	c.electionDeadline = c.randomElectionDeadline()
 }
 
-func (c *Core) becomeResigned(why string) {
+func (c *Core) becomeResigned(reason string) {
 	successors := c.rankedVoters()
-	c.move(Resigned, why)
-	c.ended = map[ID]bool{}
+	c.transitionTo(Resigned, reason)
+	c.resignationAcks = map[ID]bool{}
 	c.successors = successors
-	c.electionAt = c.randomElection()
+	c.electionDeadline = c.randomElectionDeadline()
 }
 
-// learn is what any message's claim of an epoch and a leader means.
-func (c *Core) learn(leader ID, e Epoch, at []Endpoint) {
+// observeLeader applies the epoch, the leader and its endpoints that any message reports. leader may be NoID.
+func (c *Core) observeLeader(leader ID, e Epoch, endpoints []Endpoint) {
 	if e < c.epoch {
 		return
 	}
-	if leader != NoID && len(at) == 0 {
-		at = c.endpointsOf(leader)
+	if leader != NoID && len(endpoints) == 0 {
+		endpoints = c.endpointsOf(leader)
 	} else if c.role == Follower && c.leaderUnreachable && leader == c.leader && e == c.epoch {
-		c.at = at // The address came from a voter set that is older than the leader's move.
+		c.leaderEndpoints = endpoints // The old address came from a voter set from before the leader moved.
 	}
 	if leader == c.cfg.Self.ID {
-		at = nil
+		endpoints = nil
 		if e > c.epoch {
-			c.warn("epoch %d is led under this node's id: its disk was replaced, or two nodes share the id", e)
+			c.warn("the leader of epoch %d has this node's id: this node's disk was replaced, or two nodes share the id", e)
 		}
 	}
 	switch {
-	case e > c.epoch && len(at) > 0:
-		c.becomeFollower(e, leader, at, fmt.Sprintf("%d leads", leader))
+	case e > c.epoch && len(endpoints) > 0:
+		c.becomeFollower(e, leader, endpoints, fmt.Sprintf("node %d is the leader", leader))
 	case e > c.epoch:
-		c.becomeUnattached(e, leader, "a larger epoch")
+		c.becomeUnattached(e, leader, "learned of a later epoch")
 	case leader == NoID:
 	case c.leader != NoID && c.leader != leader:
-		c.fatal("both %d and %d lead it: the controllers disagree about the voters", c.leader, leader)
+		c.fatal("both node %d and node %d are leaders of this epoch: the controllers disagree about the voters", c.leader, leader)
 	case leader == c.cfg.Self.ID:
-	case len(at) > 0 && (c.leader == NoID || c.role == Unattached || len(at) > len(c.at)) && c.role != Resigned:
-		c.becomeFollower(e, leader, at, fmt.Sprintf("%d leads", leader))
+	case len(endpoints) > 0 &&
+		(c.leader == NoID || c.role == Unattached || len(endpoints) > len(c.leaderEndpoints)) &&
+		c.role != Resigned:
+		c.becomeFollower(e, leader, endpoints, fmt.Sprintf("node %d is the leader", leader))
 	case c.leader == NoID:
-		c.becomeUnattached(e, leader, "a leader without an address")
+		c.becomeUnattached(e, leader, "learned the leader's id, but not its address")
 	}
 }
 
 func (c *Core) pollUnattached() {
-	if c.mayCampaign() && !c.now.Before(c.electionAt) {
-		c.becomeProspective("no leader was heard of")
+	if c.mayCampaign() && !c.now.Before(c.electionDeadline) {
+		c.becomeProspective("found no leader to follow")
 		return
 	}
-	c.fetchFromAnybody()
+	c.fetchFromAnyContact()
 }
 
 func (c *Core) pollProspective() {
-	granted, lost := c.tally()
+	granted, lost := c.tallyVotes()
 	switch {
 	case granted:
 		c.becomeCandidate()
-	case lost || !c.now.Before(c.electionAt):
+	case lost || !c.now.Before(c.electionDeadline):
 		if lost {
-			c.electionAt = time.Time{} // the others are right to reject us: wait anew
+			c.electionDeadline = time.Time{} // A majority has rejected this node, so the timer starts again.
 		}
-		if c.leader != NoID && c.leader != c.cfg.Self.ID && len(c.at) > 0 {
-			c.becomeFollower(c.epoch, c.leader, c.at, "not elected, back to the known leader")
+		if c.leader != NoID && c.leader != c.cfg.Self.ID && len(c.leaderEndpoints) > 0 {
+			c.becomeFollower(c.epoch, c.leader, c.leaderEndpoints, "did not win the pre-vote, so returning to the known leader")
 		} else {
-			c.becomeUnattached(c.epoch, NoID, "not elected")
+			c.becomeUnattached(c.epoch, NoID, "did not win the pre-vote")
 		}
 	default:
-		c.askForVotes(true)
+		c.requestVotes(true)
 	}
 }
 
 func (c *Core) pollCandidate() {
-	granted, _ := c.tally()
+	granted, _ := c.tallyVotes()
 	switch {
 	case granted:
 		c.becomeLeader()
-	case !c.now.Before(c.electionAt):
-		c.becomeProspective("the election brought no leader")
+	case !c.now.Before(c.electionDeadline):
+		c.becomeProspective("the election timed out")
 	default:
-		c.askForVotes(false)
+		c.requestVotes(false)
 	}
 }
 
 func (c *Core) pollFollower() {
-	if c.now.Before(c.fetchAt) {
+	if c.now.Before(c.fetchDeadline) {
 		c.fetchFromLeader()
 		c.pollMembership()
 		return
 	}
 	if c.mayCampaign() {
-		c.becomeProspective("the leader is silent")
+		c.becomeProspective("the leader has resigned or stopped answering")
 		return
 	}
 	// An observer may be a voter in a set that it has not fetched, and must then grant pre-votes.
-	c.heard = false
-	c.dropDownload()
-	c.fetchFromAnybody()
+	c.fetchedFromLeader = false
+	c.abortDownload()
+	c.fetchFromAnyContact()
 }
 
 func (c *Core) pollResigned() {
-	if !c.stopped && !c.now.Before(c.electionAt) {
-		c.becomeUnattached(c.epoch+1, NoID, "resigned long enough")
+	if !c.shuttingDown && !c.now.Before(c.electionDeadline) {
+		c.becomeUnattached(c.epoch+1, NoID, "no successor appeared before the election timeout")
 		return
 	}
-	c.sendEnd()
+	c.sendEndQuorumEpoch()
 }
 
-// tally counts votes: who wins has more than half of the voters, who has lost can't get there any more.
-func (c *Core) tally() (won, lost bool) {
+// tallyVotes reports whether a majority has granted its vote, and whether so many have rejected that a
+// majority is impossible.
+func (c *Core) tallyVotes() (won, lost bool) {
 	grants, rejects := 0, 0
 	voters := c.voters()
 	for _, v := range voters {
@@ -209,7 +212,7 @@ func (c *Core) tally() (won, lost bool) {
 	return grants > len(voters)/2, rejects >= len(voters)-len(voters)/2
 }
 
-// rankedVoters are the other voters, those with the longest log first.
+// rankedVoters returns the other voters, those with the longest log first.
 func (c *Core) rankedVoters() []Key {
 	var keys []Key
 	for _, v := range c.voters() {
@@ -218,7 +221,7 @@ func (c *Core) rankedVoters() []Key {
 		}
 	}
 	slices.SortStableFunc(keys, func(a, b Key) int {
-		return int(c.lead.replica(b.ID).end - c.lead.replica(a.ID).end)
+		return int(c.leading.voter(b.ID).endOffset - c.leading.voter(a.ID).endOffset)
 	})
 	return keys
 }

@@ -36,15 +36,15 @@ func (c *Core) checkStaticVoters(previous []ID) error {
 		previous, own)
 }
 
-// excludedByLeader reports whether this node is a voter by its own list only, and could form a majority
-// without the voters that the last leader counted. It then leaves elections to those.
+// excludedByLeader reports whether this node is a voter only according to its own list, and could form a
+// majority without the voters that the last leader counted. It then leaves elections to those voters.
 func (c *Core) excludedByLeader() bool {
 	counted := c.history.leaderVoters()
 	if !c.isStaticVoter() || len(counted) == 0 || slices.Contains(counted, c.cfg.Self.ID) {
 		return false
 	}
 	own := c.voterIDs()
-	// If the list has none of them, an operator has replaced all voters, and nobody else can stand.
+	// If the list has none of them, an operator has replaced all voters, and no other node can be elected.
 	return slices.ContainsFunc(own, func(id ID) bool { return slices.Contains(counted, id) }) &&
 		!majoritiesIntersect(counted, own)
 }
@@ -58,9 +58,10 @@ func (c *Core) compareStaticVoters() {
 	c.comparedEpoch = c.log.lastEpoch()
 	own := c.voterIDs()
 	if slices.Sort(own); !slices.Equal(own, counted) {
-		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list counts, and all nodes need the same", own, counted, c.leader)
+		c.warn("controller.quorum.voters lists the nodes %v here, but %v on leader %d; the leader's list is in force, and all nodes need the same list", own, counted, c.leader)
 	}
 }
 
-// soleStaticVoter reports whether no other node should ever ask for this one's vote, or claim to lead it.
-func (c *Core) soleStaticVoter() bool { return len(c.voters()) == 1 && c.isStaticVoter() }
+// isSoleStaticVoter reports whether this node is the only voter of a static quorum. No other node should then
+// ask for its vote or claim to be its leader.
+func (c *Core) isSoleStaticVoter() bool { return len(c.voters()) == 1 && c.isStaticVoter() }

@@ -8,34 +8,34 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ID is a node.id. Negative: none (-1), or the n-th bootstrap server (-2-n) as the destination of a request.
+// ID is a node.id, or NoID. As the destination of a request, -2-n stands for the n-th bootstrap server.
 type ID = int32
 
-// NoID is the absent node.
+// NoID stands for no node, or an unknown one.
 const NoID ID = -1
 
-// Offset is a place in the metadata log. The formats own it, and the types below.
+// Offset is a position in the metadata log.
 type Offset = batch.Offset
 
-// Epoch is a leadership's number.
+// Epoch is a leader epoch, which Raft calls a term.
 type Epoch = batch.Epoch
 
-// Key is a replica: its id, and the directory that holds its log.
+// Key identifies a replica by its node id and the id of the directory that holds its log.
 type Key = record.ReplicaKey
 
 // Voter is one member of a voter set.
 type Voter = record.Voter
 
-// Endpoint is where a voter listens under one listener name.
+// Endpoint is a voter's address for one listener name.
 type Endpoint = record.VoterEndpoint
 
-// NoOffset is an offset that isn't known.
+// NoOffset stands for an unknown offset.
 const NoOffset Offset = -1
 
-// Code is a Kafka error code, as far as these requests use them.
+// Code is a Kafka error code.
 type Code int16
 
-// Error codes on the wire.
+// These are the error codes that the quorum's requests use.
 const (
 	Unknown            Code = -1
 	None               Code = 0
@@ -66,14 +66,15 @@ const (
 	Leader
 	Follower
 	Resigned
-	roles
+	numRoles
 )
 
 func (r Role) String() string {
 	return [...]string{"unattached", "prospective", "candidate", "leader", "follower", "resigned"}[r]
 }
 
-// SnapshotID names a snapshot: the state after every record below Offset, the last of which is of Epoch.
+// SnapshotID identifies a snapshot. It holds the state after all records below Offset, and Epoch is the epoch
+// of the last of them.
 type SnapshotID struct {
 	Offset Offset
 	Epoch  Epoch
@@ -87,31 +88,31 @@ type EpochStart struct {
 	Start Offset
 }
 
-// EpochEnd is the first offset past an epoch.
+// EpochEnd is an epoch and the offset that follows its last record.
 type EpochEnd struct {
 	Epoch Epoch
 	End   Offset
 }
 
-// Election is what the quorum-state file holds. Version is the finalized kraft.version, which picks the
+// Election is the content of the quorum-state file. Version is the finalized kraft.version, which selects the
 // file's format.
 type Election struct {
 	Epoch   Epoch
-	Leader  ID  // NoID: none
-	Voted   Key // ID NoID: none
+	Leader  ID  // NoID if no leader is known.
+	Voted   Key // Its ID is NoID if this node has not voted.
 	Version int16
-	Voters  []ID // of a static quorum; version 0 of the file lists them
+	Voters  []ID // The voters of a static quorum, which version 0 of the file lists.
 }
 
 // Control is a control record that the core must know about.
 type Control struct {
 	Offset       Offset
-	Voters       []Voter // nil: not a voter set
-	Version      int16   // -1: not a kraft.version
-	LeaderVoters []ID    // of a LeaderChange: those that its leader counts, ascending
+	Voters       []Voter // nil unless it is a voter set.
+	Version      int16   // -1 unless it is a kraft.version.
+	LeaderVoters []ID    // For a LeaderChange, the voters that its leader counts, in ascending order.
 }
 
-// Batch is one batch of the log, as bytes and by what the core needs to know of them.
+// Batch is one batch of the log: its bytes, its first and last offsets, its epoch and its control records.
 type Batch struct {
 	Base, Last Offset
 	Epoch      Epoch
@@ -122,22 +123,22 @@ type Batch struct {
 // Canary plants a bug, so that the simulation can show that it would find one.
 type Canary uint8
 
-// The bugs. Only the simulation's own test sets one.
+// These are the planted bugs. Only the simulation's own test sets one.
 const (
 	NoCanary                Canary = iota
-	CanaryOldEpochs                // a leader counts replicas for records of earlier epochs (Raft's figure 8)
-	CanaryForgetVote               // a vote given is no reason not to give another
-	CanaryEarlyFetch               // a follower acknowledges what it hasn't synced
-	CanaryConcurrentChanges        // a voter set is appended before the previous one is committed
-	CanaryFetchConfirmsRead        // a fetch that arrives after a read counts as proof of leadership
+	CanaryOldEpochs                // A leader commits records of earlier epochs by counting (Raft's figure 8).
+	CanaryForgetVote               // A voter votes more than once in an epoch.
+	CanaryEarlyFetch               // A follower acknowledges records that it has not synced.
+	CanaryConcurrentChanges        // A voter set is appended before the previous one is committed.
+	CanaryFetchConfirmsRead        // A fetch that arrives after a read counts as proof of leadership.
 )
 
 // Config is a replica's identity and settings. All timeouts must be positive.
 type Config struct {
 	Self      Key
-	CanVote   bool       // a controller; a broker is always an observer
-	Listener  string     // the controller listener's name that voters use among themselves
-	Endpoints []Endpoint // own, for the voter set
+	CanVote   bool       // It is set on a controller. A broker is always an observer.
+	Listener  string     // The name of the controller listener that the voters use among themselves.
+	Endpoints []Endpoint // This node's own endpoints, for the voter set.
 	Static    []Voter    // controller.quorum.voters
 	Bootstrap []Endpoint // controller.quorum.bootstrap.servers; Name is ignored
 
@@ -147,27 +148,27 @@ type Config struct {
 	ElectionTimeout time.Duration
 	BackoffMax      time.Duration
 	FetchTimeout    time.Duration
-	FetchWait       time.Duration // MaxWait of fetches, 500 ms
+	FetchWait       time.Duration // The MaxWait of this node's fetches, normally 500 ms.
 	RequestTimeout  time.Duration
 	RetryBackoff    time.Duration
 
-	// CommitNoticeDelay is how long a fetch may stay parked when the only news is a higher high watermark. The
-	// next append then finds the follower waiting, and both sync at the same time. Zero answers at once.
+	// CommitNoticeDelay is how long a fetch may stay parked when only the high watermark has advanced. The next
+	// append then finds the follower waiting, and both sync at the same time. Zero answers at once.
 	CommitNoticeDelay time.Duration
 
 	FetchMaxBytes    int32
 	SnapshotMaxBytes int32
 
 	// Committed is the end of a batch that an earlier run saw committed, or zero. The log may lack it.
-	// Unless it is zero, a follower appends nothing before the input Verified.
+	// Unless it is zero, a follower appends nothing before the input HistoryVerified.
 	Committed EpochEnd
 
 	Seed   uint64
 	Canary Canary
 }
 
-// Loaded is what the disk held. Control comes in log order, those of the latest snapshot first, at its end
-// offset - 1.
+// Loaded is the state that the driver has read from disk. Control is in log order. The control records of the
+// latest snapshot come first, with the snapshot's end offset minus 1 as their offset.
 type Loaded struct {
 	Election Election
 	Log      Log

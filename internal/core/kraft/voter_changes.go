@@ -21,13 +21,15 @@ const MaxVersion int16 = 1
 // maxChangeTimeout bounds how long a reply waits for a voter set to commit, whatever the request asks.
 const maxChangeTimeout = time.Minute
 
+// changePhase is the progress of a voterChange. AddVoter goes through probing, catchingUp and committing.
+// RemoveVoter goes through confirming and committing. UpdateVoter with a new address needs only probing.
 type changePhase uint8
 
 const (
-	probing    changePhase = iota // waiting for the voter to answer at the endpoint it named
-	catchingUp                    // waiting for a new voter to replicate the log
-	confirming                    // waiting for the voters that a removal leaves to answer
-	committing                    // appended; the reply waits for the commit
+	probing    changePhase = iota // The node must answer at the endpoint that it named.
+	catchingUp                    // The new voter must replicate the log.
+	confirming                    // A majority of the voters that would remain must answer.
+	committing                    // The new voter set is appended, and the reply waits for its commit.
 )
 
 // voterChange is the one request to change the voter set that has not been answered yet.
@@ -35,11 +37,11 @@ type voterChange struct {
 	in       Received
 	voter    Voter
 	phase    changePhase
-	deadline time.Time // of the phase
-	afterTag uint64    // confirming: of the last request sent before the removal was asked for
+	deadline time.Time // When the current phase times out.
+	afterTag uint64    // For confirming, the tag of the last request sent before the removal arrived.
 }
 
-// refusal is why a change cannot be made. The zero value accepts it.
+// refusal is the reason why a change cannot be made. The zero value means that it is accepted.
 type refusal struct {
 	code    Code
 	message string
@@ -49,12 +51,12 @@ func refuse(code Code, format string, args ...any) refusal {
 	return refusal{code, fmt.Sprintf(format, args...)}
 }
 
-func (c *Core) replyVoter(in Received, r refusal) {
-	c.reply(in, &VoterResponse{Status: c.status(in, r.code), Message: r.message})
+func (c *Core) replyVoterResponse(in Received, r refusal) {
+	c.reply(in, &VoterResponse{Status: c.responseStatus(in, r.code), Message: r.message})
 }
 
-// checkChange is what every change of the voter with key k requires.
-func (c *Core) checkChange(k Key, minVersion int16) refusal {
+// checkChangeAllowed checks the preconditions of any change to the voter k, and of a leadership transfer.
+func (c *Core) checkChangeAllowed(k Key, minVersion int16) refusal {
 	switch {
 	case c.role != Leader:
 		return refuse(NotLeader, "Node %d is not the leader of the quorum.", c.cfg.Self.ID)
@@ -63,11 +65,11 @@ func (c *Core) checkChange(k Key, minVersion int16) refusal {
 	case c.history.version() < minVersion:
 		return refuse(UnsupportedVersion, "The voters are static. Upgrade the feature kraft.version to 1 first.")
 	case c.cfg.Canary == CanaryConcurrentChanges:
-	case !c.lead.known:
+	case !c.leading.established:
 		return refuse(RequestTimedOut, "The leader has not committed a record of its epoch yet.")
-	case c.lead.transfer != nil:
+	case c.leading.transfer != nil:
 		return refuse(RequestTimedOut, "A leadership transfer is in progress.")
-	case c.lead.change != nil || !c.votersCommitted():
+	case c.leading.change != nil || !c.votersCommitted():
 		return refuse(RequestTimedOut, "Another change of the voters is in progress.")
 	}
 	return refusal{}
@@ -94,27 +96,27 @@ func checkVersion(v *Voter, version int16) refusal {
 }
 
 func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
-	no := cmp.Or(c.checkChange(r.Voter.ReplicaKey, 1), c.checkListener(&r.Voter))
-	if no.code == None && voterByID(c.voters(), r.Voter.ID) != nil {
-		no = refuse(DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter with the old directory id first.", r.Voter.ID)
+	refused := cmp.Or(c.checkChangeAllowed(r.Voter.ReplicaKey, 1), c.checkListener(&r.Voter))
+	if refused.code == None && voterByID(c.voters(), r.Voter.ID) != nil {
+		refused = refuse(DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter with the old directory id first.", r.Voter.ID)
 	}
-	if no.code != None {
-		c.replyVoter(in, no)
+	if refused.code != None {
+		c.replyVoterResponse(in, refused)
 		return
 	}
-	c.probe(in, r.Voter)
+	c.probeVoter(in, r.Voter)
 }
 
 func (c *Core) onRemoveVoter(in Received, r *RemoveVoterRequest) {
-	switch no := c.checkChange(r.Voter, 1); {
-	case no.code != None:
-		c.replyVoter(in, no)
+	switch refused := c.checkChangeAllowed(r.Voter, 1); {
+	case refused.code != None:
+		c.replyVoterResponse(in, refused)
 	case findVoter(c.voters(), r.Voter) == nil:
-		c.replyVoter(in, refuse(VoterNotFound, "No voter has node id %d and that directory id.", r.Voter.ID))
+		c.replyVoterResponse(in, refuse(VoterNotFound, "No voter has node id %d and that directory id.", r.Voter.ID))
 	case len(c.voters()) == 1:
-		c.replyVoter(in, refuse(VoterNotFound, "The last voter cannot be removed."))
+		c.replyVoterResponse(in, refuse(VoterNotFound, "The last voter cannot be removed."))
 	default:
-		c.lead.change = &voterChange{
+		c.leading.change = &voterChange{
 			in: in, voter: Voter{ReplicaKey: r.Voter}, phase: confirming, afterTag: c.lastTag,
 			deadline: c.now.Add(c.cfg.FetchTimeout),
 		}
@@ -127,18 +129,18 @@ func (c *Core) onRemoveVoter(in Received, r *RemoveVoterRequest) {
 func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 	remaining := slices.DeleteFunc(slices.Clone(c.voters()),
 		func(v Voter) bool { return v.ID == change.voter.ID })
-	var silent []ID
+	var unconfirmed []ID
 	for _, v := range remaining {
-		if v.ID != c.cfg.Self.ID && c.lead.replica(v.ID).confirmedTag <= change.afterTag {
-			silent = append(silent, v.ID)
+		if v.ID != c.cfg.Self.ID && c.leading.voter(v.ID).confirmedTag <= change.afterTag {
+			unconfirmed = append(unconfirmed, v.ID)
 		}
 	}
 	switch {
-	case len(remaining)-len(silent) > len(remaining)/2:
+	case len(remaining)-len(unconfirmed) > len(remaining)/2:
 		c.appendVoters(remaining)
 		change.phase, change.deadline = committing, c.now.Add(c.cfg.RequestTimeout)
 	case expired:
-		c.finishChange(refuse(InvalidRequest, "Removing node %d would end the quorum, because the voters %v do not answer. Start them, or remove them first.", change.voter.ID, silent))
+		c.finishVoterChange(refuse(InvalidRequest, "Removing node %d would end the quorum, because the voters %v do not answer. Start them, or remove them first.", change.voter.ID, unconfirmed))
 	default:
 		c.requestConfirmation(change.afterTag)
 	}
@@ -146,26 +148,26 @@ func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 
 func (c *Core) onUpdateVoter(in Received, r *UpdateVoterRequest) {
 	old := findVoter(c.voters(), r.Voter.ReplicaKey)
-	no := cmp.Or(refusal{code: c.checkLeader(r.Epoch)}, c.checkChange(r.Voter.ReplicaKey, 0),
+	refused := cmp.Or(refusal{code: c.checkLeader(r.Epoch)}, c.checkChangeAllowed(r.Voter.ReplicaKey, 0),
 		c.checkListener(&r.Voter), checkVersion(&r.Voter, c.history.version()))
 	at, _ := endpointOf(r.Voter.Endpoints, c.cfg.Listener)
 	switch {
-	case no.code != None:
-		c.replyVoter(in, no)
+	case refused.code != None:
+		c.replyVoterResponse(in, refused)
 	case old == nil || old.ID == c.cfg.Self.ID:
-		c.replyVoter(in, refusal{code: VoterNotFound})
+		c.replyVoterResponse(in, refusal{code: VoterNotFound})
 	case slices.Contains(old.Endpoints, at):
 		c.updateVoter(r.Voter)
-		c.replyVoter(in, refusal{})
+		c.replyVoterResponse(in, refusal{})
 	default:
-		c.probe(in, r.Voter) // An endpoint that cannot be reached would cut the voter off (KAFKA-20661).
+		c.probeVoter(in, r.Voter) // An endpoint that cannot be reached would cut the voter off (KAFKA-20661).
 	}
 }
 
-// updateVoter replaces a voter's entry. A static quorum only remembers it, for UpgradeVersion.
+// updateVoter replaces a voter's entry. In a static quorum it only remembers the entry for UpgradeVersion.
 func (c *Core) updateVoter(v Voter) {
 	if c.history.version() < 1 {
-		c.lead.reported[v.ID] = v
+		c.leading.reportedVoters[v.ID] = v
 		return
 	}
 	voters := slices.Clone(c.voters())
@@ -175,32 +177,33 @@ func (c *Core) updateVoter(v Voter) {
 	}
 }
 
-func (c *Core) probe(in Received, v Voter) {
-	c.lead.change = &voterChange{in: in, voter: v, deadline: c.now.Add(c.cfg.RequestTimeout)}
+// probeVoter starts a change by asking the node, at the endpoint that it named, for its supported versions.
+func (c *Core) probeVoter(in Received, v Voter) {
+	c.leading.change = &voterChange{in: in, voter: v, deadline: c.now.Add(c.cfg.RequestTimeout)}
 	at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
 	delete(c.peers, sideChannel)
 	c.send(sideChannel, at, VersionsRequest{v.ID})
 }
 
 func (c *Core) onVersionsResponse(r *VersionsResponse) {
-	change := c.lead.change
+	change := c.leading.change
 	if change == nil || change.phase != probing || r.Top != None {
 		return
 	}
 	change.voter.MinVersion, change.voter.MaxVersion = r.Min, r.Max
-	if no := checkVersion(&change.voter, c.history.version()); no.code != None {
-		c.finishChange(no)
+	if refused := checkVersion(&change.voter, c.history.version()); refused.code != None {
+		c.finishVoterChange(refused)
 	} else if _, adding := change.in.Body.(*AddVoterRequest); adding {
 		change.phase, change.deadline = catchingUp, c.now.Add(c.cfg.FetchTimeout)
 	} else {
 		c.updateVoter(change.voter)
-		c.finishChange(refusal{})
+		c.finishVoterChange(refusal{})
 	}
 }
 
-// advanceChange takes the pending change to its next phase, or fails it when the phase has run out of time.
-func (c *Core) advanceChange() {
-	change := c.lead.change
+// advanceVoterChange takes the pending change to its next phase, or fails it when the phase has timed out.
+func (c *Core) advanceVoterChange() {
+	change := c.leading.change
 	if change == nil {
 		return
 	}
@@ -208,7 +211,7 @@ func (c *Core) advanceChange() {
 	switch {
 	case change.phase == probing && c.peers[sideChannel].tag == 0:
 		at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
-		c.finishChange(refuse(RequestTimedOut, "The leader cannot reach node %d at %s:%d.", v.ID, at.Host, at.Port))
+		c.finishVoterChange(refuse(RequestTimedOut, "The leader cannot reach node %d at %s:%d.", v.ID, at.Host, at.Port))
 	case change.phase == confirming:
 		c.advanceRemoval(change, expired)
 	case change.phase == catchingUp && c.observerCaughtUp(v.ReplicaKey):
@@ -217,28 +220,28 @@ func (c *Core) advanceChange() {
 		change.phase = committing
 		change.deadline = c.now.Add(min(max(add.Timeout, time.Millisecond), maxChangeTimeout))
 		if !add.AckWhenCommitted {
-			c.finishChange(refusal{})
+			c.finishVoterChange(refusal{})
 		}
 	case change.phase == catchingUp && expired:
-		c.finishChange(refuse(RequestTimedOut, "Node %d with that directory id has not caught up.", v.ID))
+		c.finishVoterChange(refuse(RequestTimedOut, "Node %d with that directory id has not caught up.", v.ID))
 	case change.phase == committing && c.votersCommitted():
-		c.finishChange(refusal{})
+		c.finishVoterChange(refusal{})
 	case change.phase == committing && expired:
-		c.finishChange(refuse(RequestTimedOut, "The new voter set is not committed yet, but may still be."))
+		c.finishVoterChange(refuse(RequestTimedOut, "The new voter set is not committed yet, but may still be."))
 	}
 }
 
 func (c *Core) observerCaughtUp(k Key) bool {
-	o := c.lead.observers[k]
-	return o != nil && c.now.Sub(o.caughtUp) < c.cfg.FetchTimeout
+	o := c.leading.observers[k]
+	return o != nil && c.now.Sub(o.lastCaughtUp) < c.cfg.FetchTimeout
 }
 
-func (c *Core) finishChange(r refusal) {
-	if change := c.lead.change; change != nil {
+func (c *Core) finishVoterChange(r refusal) {
+	if change := c.leading.change; change != nil {
 		c.reply(change.in, &VoterResponse{
-			Status: c.status(change.in, r.code), Message: r.message, Appended: change.phase == committing,
+			Status: c.responseStatus(change.in, r.code), Message: r.message, Appended: change.phase == committing,
 		})
-		c.lead.change = nil
+		c.leading.change = nil
 	}
 }
 
@@ -253,21 +256,21 @@ func (c *Core) appendVoters(voters []Voter) {
 	control = append(control, Control{Offset: c.log.End + Offset(len(recs)), Voters: voters, Version: -1})
 	recs = append(recs, controlRecord(record.ControlKRaftVoters, record.EncodeKRaftVoters(voters)))
 	c.appendControl(recs, control)
-	c.note("the voters are now %v", c.voterIDs())
-	c.lead.trackVoters(voters)
-	c.restartCheck()
+	c.info("the voters are now %v", c.voterIDs())
+	c.leading.trackVoters(voters)
+	c.resetCheckQuorum()
 }
 
-// trackVoters keeps the progress of the replicas that stay or become voters.
-func (l *leadership) trackVoters(voters []Voter) {
-	var replicas []*replica
+// trackVoters rebuilds the list of voters' states. Replicas that stay or become voters keep their progress.
+func (l *leaderState) trackVoters(voters []Voter) {
+	var replicas []*replicaState
 	for _, v := range voters {
-		r := cmp.Or(l.observers[v.ReplicaKey], l.replica(v.ID))
+		r := cmp.Or(l.observers[v.ReplicaKey], l.voter(v.ID))
 		r.key = v.ReplicaKey
 		replicas = append(replicas, r)
 		delete(l.observers, v.ReplicaKey)
 	}
-	l.replicas = replicas
+	l.voters = replicas
 }
 
 // UpgradeVersion raises kraft.version from 0 to 1 by writing the static voters, with their directory ids, to
@@ -277,19 +280,19 @@ func (c *Core) UpgradeVersion(now time.Time, validateOnly bool) error {
 	if c.history.version() >= 1 {
 		return nil
 	}
-	if no := c.checkChange(c.cfg.Self, 0); no.code != None {
-		return errors.New(no.message)
+	if refused := c.checkChangeAllowed(c.cfg.Self, 0); refused.code != None {
+		return errors.New(refused.message)
 	}
-	c.lead.reported[c.cfg.Self.ID] = c.self()
+	c.leading.reportedVoters[c.cfg.Self.ID] = c.selfAsVoter()
 	var voters []Voter
 	for _, id := range c.voterIDs() {
-		v, ok := c.lead.reported[id]
-		no := checkVersion(&v, 1)
+		v, ok := c.leading.reportedVoters[id]
+		refused := checkVersion(&v, 1)
 		if !ok {
-			no = refuse(InvalidRequest, "Voter %d has not reported to the leader. It must be running, reachable at its advertised listener, and of Kafka 4.1 or later.", id)
+			refused = refuse(InvalidRequest, "Voter %d has not reported to the leader. It must be running, reachable at its advertised listener, and of Kafka 4.1 or later.", id)
 		}
-		if no.code != None {
-			return errors.New(no.message)
+		if refused.code != None {
+			return errors.New(refused.message)
 		}
 		voters = append(voters, v)
 	}

@@ -2,12 +2,13 @@ package kraft
 
 import "slices"
 
-// voterHistory is the voter sets and kraft.versions that the log holds, so that a truncation can go back.
+// voterHistory holds the voter sets and the kraft.versions in the log, so that a truncation can restore
+// earlier ones.
 type voterHistory struct {
 	static   []Voter
 	sets     []votersAt
 	versions []versionAt
-	leaders  []Control // the LeaderChange records
+	leaders  []Control // The LeaderChange records.
 }
 
 type votersAt struct {
@@ -34,14 +35,14 @@ func (h *voterHistory) add(control []Control) {
 	}
 }
 
-// truncate forgets what was at or after to.
+// truncate forgets the entries at or after the offset to.
 func (h *voterHistory) truncate(to Offset) {
 	h.sets = slices.DeleteFunc(h.sets, func(v votersAt) bool { return v.offset >= to })
 	h.versions = slices.DeleteFunc(h.versions, func(v versionAt) bool { return v.offset >= to })
 	h.leaders = slices.DeleteFunc(h.leaders, func(c Control) bool { return c.Offset >= to })
 }
 
-// trim forgets all but the newest of those below start: nothing below start can be truncated.
+// trim keeps only the newest entry of each kind below start, because the log is never truncated below start.
 func (h *voterHistory) trim(start Offset) {
 	for len(h.sets) > 1 && h.sets[1].offset < start {
 		h.sets = h.sets[1:]
@@ -54,13 +55,13 @@ func (h *voterHistory) trim(start Offset) {
 	}
 }
 
-// reset replaces everything by what a snapshot holds.
+// reset replaces all entries by the control records of a snapshot.
 func (h *voterHistory) reset(control []Control) {
 	h.sets, h.versions, h.leaders = nil, nil, nil
 	h.add(control)
 }
 
-// version is the newest kraft.version, committed or not.
+// version returns the newest kraft.version, committed or not.
 func (h *voterHistory) version() int16 {
 	if n := len(h.versions); n > 0 {
 		return h.versions[n-1].version
@@ -68,8 +69,8 @@ func (h *voterHistory) version() int16 {
 	return 0
 }
 
-// latest is the voter set in force, which is the newest one even while uncommitted, and where it stands in
-// the log.
+// latest returns the voter set that is in force, which is the newest one even if it is not committed, and its
+// offset. The offset of a static set is NoOffset.
 func (h *voterHistory) latest() ([]Voter, Offset) {
 	if n := len(h.sets); n > 0 && (h.version() >= 1 || len(h.static) == 0) {
 		return h.sets[n-1].voters, h.sets[n-1].offset
@@ -77,7 +78,8 @@ func (h *voterHistory) latest() ([]Voter, Offset) {
 	return h.static, NoOffset
 }
 
-// leaderVoters is the voters that the log's last leader counted, nil if a snapshot has replaced its record.
+// leaderVoters returns the voters that the log's last leader counted, or nil if a snapshot has replaced its
+// record.
 func (h *voterHistory) leaderVoters() []ID {
 	if n := len(h.leaders); n > 0 {
 		return h.leaders[n-1].LeaderVoters
@@ -85,7 +87,7 @@ func (h *voterHistory) leaderVoters() []ID {
 	return nil
 }
 
-// previous is the voter set that the latest one replaced, nil if the log holds none.
+// previous returns the voter set that the latest one replaced, or nil if the log holds none.
 func (h *voterHistory) previous() []Voter {
 	if n := len(h.sets); n > 1 {
 		return h.sets[n-2].voters
@@ -93,8 +95,8 @@ func (h *voterHistory) previous() []Voter {
 	return nil
 }
 
-// at is what the log below end says.
-func (h *voterHistory) at(end Offset) (voters []Voter, version int16) {
+// asOf returns the voter set and the kraft.version that the records below end establish.
+func (h *voterHistory) asOf(end Offset) (voters []Voter, version int16) {
 	for _, s := range h.sets {
 		if s.offset < end {
 			voters = s.voters
@@ -108,12 +110,15 @@ func (h *voterHistory) at(end Offset) (voters []Voter, version int16) {
 	return voters, version
 }
 
-// matches says that k may be the voter v: a voter without a known directory is anybody of its id.
-func matches(v *Voter, k Key) bool { return v.ID == k.ID && (v.Dir == [16]byte{} || v.Dir == k.Dir) }
+// voterMatches reports whether k is the voter v. A voter without a directory id matches every key with its
+// node id.
+func voterMatches(v *Voter, k Key) bool {
+	return v.ID == k.ID && (v.Dir == [16]byte{} || v.Dir == k.Dir)
+}
 
 func findVoter(voters []Voter, k Key) *Voter {
 	for i := range voters {
-		if matches(&voters[i], k) {
+		if voterMatches(&voters[i], k) {
 			return &voters[i]
 		}
 	}
@@ -129,8 +134,8 @@ func voterByID(voters []Voter, id ID) *Voter {
 	return nil
 }
 
-func endpointOf(ends []Endpoint, listener string) (Endpoint, bool) {
-	for _, e := range ends {
+func endpointOf(endpoints []Endpoint, listener string) (Endpoint, bool) {
+	for _, e := range endpoints {
 		if e.Name == listener {
 			return e, true
 		}

@@ -1,0 +1,83 @@
+package kraft
+
+import (
+	"slices"
+	"time"
+)
+
+// onBeginQuorumEpoch handles a leader's announcement of its epoch.
+func (c *Core) onBeginQuorumEpoch(in Received, r *BeginRequest) {
+	if c.isFromRivalQuorum(r.Voter) {
+		c.reply(in, &BeginResponse{Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.onRivalQuorum()
+		return
+	}
+	code := c.acceptLeader(r.Leader, r.Epoch, r.At)
+	if code == None && !c.isAddressee(r.Voter) {
+		code = InvalidVoterKey
+	}
+	c.reply(in, &BeginResponse{c.responseStatus(in, code)})
+}
+
+// acceptLeader checks and applies the epoch and the id that a leader states in its own request.
+func (c *Core) acceptLeader(leader ID, e Epoch, endpoints []Endpoint) Code {
+	switch {
+	case e < c.epoch:
+		return FencedEpoch
+	case leader < 0 || leader == c.cfg.Self.ID:
+		return InvalidRequest
+	}
+	c.observeLeader(leader, e, endpoints)
+	return None
+}
+
+// onEndQuorumEpoch handles a leader's resignation. A follower then starts an election after a delay that
+// depends on its rank among the successors.
+func (c *Core) onEndQuorumEpoch(in Received, r *EndRequest) {
+	if slices.ContainsFunc(r.Successors, c.isFromRivalQuorum) {
+		c.reply(in, &EndResponse{Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		return
+	}
+	code := c.acceptLeader(r.Leader, r.Epoch, r.At)
+	if code == None && c.role == Follower && c.leader == r.Leader {
+		c.suspectLeader(c.successorDelay(r.Successors))
+	}
+	c.reply(in, &EndResponse{c.responseStatus(in, code)})
+}
+
+// successorDelay lets the first successor start an election at once, and doubles the delay with each further
+// rank.
+func (c *Core) successorDelay(successors []Key) time.Duration {
+	if len(successors) == 0 && c.cfg.FastFailover { // The leader crashed and has already restarted.
+		return c.failoverDelay()
+	}
+	rank, n, limit := 0, len(successors), c.cfg.BackoffMax
+	for rank < n && !voterMatches(&Voter{ReplicaKey: successors[rank]}, c.cfg.Self) {
+		rank++
+	}
+	switch rank {
+	case n:
+		return limit
+	case 0:
+		return 0
+	}
+	return min(limit, (limit>>min(n-1, 62))<<min(rank-1, 32))
+}
+
+func (c *Core) sendEndQuorumEpoch() {
+	for i := range c.voters() {
+		v := &c.voters()[i]
+		if v.ID == c.cfg.Self.ID || c.resignationAcks[v.ID] {
+			continue
+		}
+		c.sendToVoter(v, &EndRequest{
+			Leader: c.cfg.Self.ID, Epoch: c.epoch, Successors: c.successors, At: c.cfg.Endpoints,
+		})
+	}
+}
+
+func (c *Core) onEndQuorumEpochResponse(p *peer, r *EndResponse) {
+	if c.processStatus(p, r) && c.role == Resigned {
+		c.resignationAcks[p.id] = true
+	}
+}
