@@ -9,9 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Split splits raw bytes into batches, verifies their checksums and decodes their control records. It returns
-// the valid batches at the start, and an error if an invalid one follows. An incomplete last batch is not an
-// error, because some servers cut a Fetch response at any byte.
+// Split splits raw bytes into batches, verifies their checksums and decodes their control records. It
+// returns the valid batches at the start, and an error if an invalid one follows. An incomplete last batch is
+// not an error, because some servers cut a Fetch response at any byte.
 func Split(raw []byte) (batches []Batch, err error) {
 	for len(raw) > 0 {
 		v, rest, err := batch.Next(raw)

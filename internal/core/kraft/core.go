@@ -29,8 +29,9 @@ type Core struct {
 	savedElection   Election // The election state that Drain last asked the driver to store.
 	shuttingDown    bool     // A Shutdown input has arrived.
 
+	now time.Time
+
 	// The comments below name the states in which a field is used.
-	now               time.Time
 	electionDeadline  time.Time    // Unattached, Prospective, Candidate, Resigned.
 	fetchDeadline     time.Time    // Follower: when the leader counts as lost.
 	fetchedFromLeader bool         // Follower: a fetch from this epoch's leader has succeeded.
@@ -326,8 +327,8 @@ func (c *Core) Deadline() time.Time {
 	return next
 }
 
-// Quiet reports whether a graceful shutdown may finish. Only a leader has to wait, until it has resigned and
-// the other voters know that.
+// Quiet reports whether a graceful shutdown may finish. Only a leader has to wait, until it has
+// resigned and the other voters know that.
 func (c *Core) Quiet() bool {
 	if c.role != Resigned {
 		return c.role != Leader
@@ -351,7 +352,7 @@ type State struct {
 	Established   bool   // Leader: it has committed a record of its epoch.
 	Transferring  bool   // Leader: a transfer is in progress, so appends are refused.
 	InSync        bool   // It is an established leader, or a caught-up follower of a live one.
-	Learned       Offset // The first one that a leader reported in this run, or NoOffset.
+	Learned       Offset // The first high watermark from a leader in this run, or NoOffset.
 	Log           Log    // It shares memory with the Core and must not be changed.
 }
 

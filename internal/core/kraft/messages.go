@@ -28,8 +28,9 @@ type Failed struct {
 // Synced reports that the log is durable below End.
 type Synced struct{ End Offset }
 
-// Installed reports the result of an InstallSnapshot. The log now starts and ends at ID.Offset, and Control
-// holds the snapshot's control records. If Corrupt is set, the snapshot was deleted and the log is unchanged.
+// Installed reports the result of an InstallSnapshot. The log now starts and ends at ID.Offset, and
+// Control holds the snapshot's control records. If Corrupt is set, the snapshot was deleted and the log is
+// unchanged.
 type Installed struct {
 	ID      SnapshotID
 	Control []Control
@@ -150,8 +151,8 @@ type SnapshotRequest struct {
 	MaxBytes int32
 }
 
-// SnapshotResponse answers a SnapshotRequest. In an outgoing response without an error, the driver fills in
-// Size and Data, or sets the error SnapshotNotFound or PositionOutOfRange.
+// SnapshotResponse answers a SnapshotRequest. In an outgoing response without an error, the driver
+// fills in Size and Data, or sets the error SnapshotNotFound or PositionOutOfRange.
 type SnapshotResponse struct {
 	Status
 	ID       SnapshotID

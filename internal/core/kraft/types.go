@@ -167,8 +167,8 @@ type Config struct {
 	Canary Canary
 }
 
-// Loaded is the state that the driver has read from disk. Control is in log order. The control records of the
-// latest snapshot come first, with the snapshot's end offset minus 1 as their offset.
+// Loaded is the state that the driver has read from disk. Control is in log order. The control records of
+// the latest snapshot come first, with the snapshot's end offset minus 1 as their offset.
 type Loaded struct {
 	Election Election
 	Log      Log

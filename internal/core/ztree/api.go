@@ -76,7 +76,8 @@ type Quota struct {
 	Limits, Counts         bool // Whether the znodes zookeeper_limits and zookeeper_stats exist.
 }
 
-// Breach describes a quota limit that a request exceeded, or would have exceeded had it not been refused.
+// Breach describes a quota limit that a request exceeded, or would have exceeded had it not been
+// refused.
 type Breach struct {
 	Path       string // The subtree that the quota applies to.
 	Name       string // Apache's name for the limit, such as softCountLimit or hardByteLimit.
@@ -87,8 +88,8 @@ type Breach struct {
 // WatcherID identifies a connection. The driver chooses the numbers.
 type WatcherID int64
 
-// Notice is a watch event and the connections that watch for it. The driver sends it to those that ACL allows
-// to read.
+// Notice is a watch event and the connections that watch for it. The driver sends it to those that ACL
+// allows to read.
 type Notice struct {
 	Zxid     Zxid
 	Event    jute.WatcherEvent

@@ -138,6 +138,7 @@ func pathKey(path string) string {
 	return path
 }
 
+// stat returns the stat without its owner. The cversion that clients see counts deleted children too.
 func (n *node) stat() jute.Stat {
 	numChildren := int32(n.numChildren())
 	s := jute.Stat{

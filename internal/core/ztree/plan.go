@@ -95,8 +95,8 @@ type (
 	}
 )
 
-// Breach returns the quota limit that the latest request exceeded, or nil. It includes limits that are soft
-// or not enforced.
+// Breach returns the quota limit that the latest request exceeded, or nil. It includes limits that are
+// soft or not enforced.
 func (p *Planner) Breach() *Breach { return p.breach }
 
 // Fail returns the error transaction for a request that the driver rejects, such as one that it cannot
@@ -186,8 +186,8 @@ func (p *Planner) newRecord() *changeRecord {
 	return rec
 }
 
-// Kept saves the tree from repeating work when it applies a setData. It holds the data with its checksum, and
-// the effect on the digest. The zero value is an empty hint.
+// Kept saves the tree from repeating work when it applies a setData. It holds the data with its
+// checksum, and the effect on the digest. The zero value is an empty hint.
 type Kept struct {
 	planned     bool   // A Planner made the hint, so digestDelta is valid.
 	shared      bool   // The tree keeps data instead of copying it. See worthSharing.
@@ -195,8 +195,8 @@ type Kept struct {
 	data        nodeData
 }
 
-// Adopt returns a hint that lets the tree keep the data of a setData instead of copying it. The transaction
-// must have been decoded from a buffer of its own that never changes.
+// Adopt returns a hint that lets the tree keep the data of a setData instead of copying it. The
+// transaction must have been decoded from a buffer of its own that never changes.
 func Adopt(txn *jute.Txn) Kept {
 	if b, ok := txn.Body.(*jute.SetDataTxn); ok && worthSharing(b.Path, b.Data) {
 		return Kept{shared: true, data: newNodeData(jute.AsText(b.Data))}

@@ -54,8 +54,8 @@ func NewWatches() *Watches {
 	}
 }
 
-// ShortPath is the length up to which a limit on the number of watches also bounds their memory well enough.
-// Longer paths are counted by their bytes too.
+// ShortPath is the length up to which a limit on the number of watches also bounds their memory well
+// enough. Longer paths are counted by their bytes too.
 const ShortPath = 256
 
 // countLongPath updates longBytes. delta is 1 when a connection starts to watch path, and -1 when it stops.

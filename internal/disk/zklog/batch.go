@@ -80,8 +80,8 @@ const (
 	maxKeptBytes = 2 << 20
 )
 
-// Place positions a batch at the end of the log. Transactions that the batch already holds are moved within
-// memory, so calling it before Add saves a copy.
+// Place positions a batch at the end of the log. Transactions that the batch already holds are moved
+// within memory, so calling it before Add saves a copy.
 func (s *Store) Place(b *Batch) {
 	if end, blockPrefix := s.log.nextPosition(); b.offset != end {
 		b.positionAt(end, blockPrefix)
