@@ -60,7 +60,7 @@ kalda.http.listener=
 	killLost()
 
 	await, kill = start(files[0])
-	await("not elected")
+	await("did not win the pre-vote")
 	advice := run(2, "the quorum has no leader", "doctor", files[0])
 	run(1, "stop the node first", "recover-quorum", files[0])
 	kill()
