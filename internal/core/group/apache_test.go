@@ -9,9 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// What Apache's coordinator left in its log is what ours knows after a replay, at every point: whole segments, and
-// then each of their prefixes, after which the group must go on.
-func TestReplayOfApache(t *testing.T) {
+// A replay of the log segments that Apache Kafka's coordinator wrote yields the groups that it had. After a
+// replay of any prefix of them, members still expire and the groups can be deleted.
+func TestReplayOfEveryPrefixOfApacheLogs(t *testing.T) {
 	for name, want := range map[string]string{
 		"15": "", "20": "", "25": "gold-kip848/consumer/Empty/consumer", "38": "mm/consumer/Stable/classic",
 		"18": "", "37": "gold-classic/consumer/Empty/classic",
@@ -35,7 +35,7 @@ func TestReplayOfApache(t *testing.T) {
 			if got := strings.Join(all, " "); n == len(recs) && got != want {
 				t.Errorf("%s: %q, want %q", name, got, want)
 			}
-			// All sessions end; then nobody is left, and the group can be deleted.
+			// All sessions expire, after which every group is empty and can be deleted.
 			c.Tick(now.Add(24 * time.Hour))
 			for _, id := range ids {
 				c.Step(now.Add(48*time.Hour), 2, &Delete{Group: id})

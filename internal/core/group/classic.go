@@ -9,52 +9,59 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-type state int8
+// classicState is the state of a classic group. The package comment lists the transitions.
+type classicState int8
 
 const (
-	empty state = iota
-	preparing
-	completing
-	stable
-	dead
+	stateEmpty classicState = iota
+	statePreparing
+	stateCompleting
+	stateStable
+	stateDead
 )
 
-func (s state) String() string {
+func (s classicState) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
 }
 
-// group is one group. Groups that only hold offsets (simple ones) have no protocol type and are always Empty.
+// group holds the offsets of a group of any type, and the state of the classic protocol. At most one of
+// streams, consumer and share is set, and the classic fields are then unused. A simple group, which only
+// stores offsets, is a classic group that has no protocol type and is always Empty.
 type group struct {
-	id           string
-	state        state
-	initial      bool  // preparing, coming from Empty: the initial delay runs
-	stateSince   int64 // ms; -1 unknown
-	generation   int32
-	protocolType string
-	protocol     *string
-	leader       string
-	members      []*member // in the order in which they joined
-	byID         map[string]*member
-	static       map[string]*member
-	pending      map[string]*timer // ids given out with MEMBER_ID_REQUIRED, until their clients join again
-	supported    counts            // protocol -> how many members speak it
-	awaiting     int               // members with a parked join
-	joinedAnew   bool              // while initial: the delay may be extended
-	remaining    time.Duration     // while initial: how far it may be
-	subscribed   map[string]struct{}
-	subscribes   bool // subscribed is known
-	joinTimer    *timer
-	syncTimer    *timer
-	recorded     bool // the log has a record of the classic protocol for it
-	offsets      map[TopicPartition]*offset
-	unstable     map[TopicPartition]pendingCommits // offsets of open transactions
-	streams      *streamsGroup                     // set in a streams group
-	consumers    *consumers                        // of consumer groups: no classic field is set then
-	shares       *sharing                          // of share groups: nothing but offsets is set then
+	id             string
+	state          classicState
+	inInitialDelay bool  // the rebalance began in the state Empty, and waits for more members
+	stateSince     int64 // in ms; -1 if unknown
+	generation     int32
+	protocolType   string
+	protocol       *string // selected for this generation; nil if it has no members
+	leader         string
+	members        []*classicMember // in the order in which they joined
+	membersByID    map[string]*classicMember
+	staticMembers  map[string]*classicMember // by instance id
+	// pendingMembers holds the ids that were returned with MEMBER_ID_REQUIRED, until their clients join with
+	// them or their timers fire.
+	pendingMembers    map[string]*timer
+	protocolCounts    nameCounts    // how many members support each protocol
+	awaitingJoin      int           // how many members have a parked JoinGroup
+	newMemberAdded    bool          // a member joined during the initial delay, which extends it
+	initialDelayLeft  time.Duration // how much further the initial delay may be extended
+	subscribedTopics  map[string]struct{}
+	subscriptionKnown bool   // subscribedTopics is valid
+	joinTimer         *timer // ends PreparingRebalance
+	syncTimer         *timer // removes the members that send no SyncGroup
+	hasClassicRecord  bool   // the log has a classic group record for it
+
+	offsets        map[TopicPartition]*committedOffset
+	pendingOffsets map[TopicPartition]pendingCommits // of open transactions
+
+	streams  *streamsGroup
+	consumer *consumerGroup
+	share    *shareGroup
 }
 
-// member is one member of a group.
-type member struct {
+// classicMember is a member of a classic group.
+type classicMember struct {
 	id                   string
 	instance             *string
 	clientID, clientHost string
@@ -62,49 +69,51 @@ type member struct {
 	rebalanceTimeout     time.Duration
 	protocols            []Protocol
 	assignment           []byte
-	join, sync           Ref
-	fresh                bool // hasn't completed a join yet: its session runs even while it waits
-	unsynced             bool // joined this generation, hasn't asked for its assignment
+	joinRef, syncRef     Ref  // the parked JoinGroup or SyncGroup request; 0 if there is none
+	isNew                bool // it has not completed a join yet, so it can time out even while parked
+	syncDue              bool // it is in this generation and has not sent SyncGroup yet
 	removed              bool
-	session              *timer
+	sessionTimer         *timer
 }
 
-func (g *group) member(id string) *member { return g.byID[id] }
+func (g *group) member(id string) *classicMember { return g.membersByID[id] }
 
-func (g *group) become(s state, ms int64) { g.state, g.stateSince = s, ms }
+func (g *group) setState(s classicState, ms int64) { g.state, g.stateSince = s, ms }
 
-func (g *group) add(m *member, protocolType string) {
+func (g *group) addMember(m *classicMember, protocolType string) {
 	if len(g.members) == 0 {
 		g.protocolType = protocolType
 	}
-	if g.byID == nil {
-		g.byID, g.static, g.supported = map[string]*member{}, map[string]*member{}, counts{}
+	if g.membersByID == nil {
+		g.membersByID, g.staticMembers = map[string]*classicMember{}, map[string]*classicMember{}
+		g.protocolCounts = nameCounts{}
 	}
 	if g.leader == "" {
 		g.leader = m.id
 	}
 	g.members = append(g.members, m)
-	g.byID[m.id] = m
+	g.membersByID[m.id] = m
 	if m.instance != nil {
-		g.static[*m.instance] = m
+		g.staticMembers[*m.instance] = m
 	}
-	g.supported.addProtocols(1, m.protocols)
-	if m.join != 0 {
-		g.awaiting++
+	g.protocolCounts.addProtocols(1, m.protocols)
+	if m.joinRef != 0 {
+		g.awaitingJoin++
 	}
 }
 
-// remove takes members out in one pass over the group. None of them has a parked join.
-func (g *group) remove(gone []*member) {
+// removeMembers removes members in one pass over the group, and replaces the leader if necessary. None of
+// them may have a parked join.
+func (g *group) removeMembers(gone []*classicMember) {
 	for _, m := range gone {
-		delete(g.byID, m.id)
-		if m.instance != nil && g.static[*m.instance] == m {
-			delete(g.static, *m.instance)
+		delete(g.membersByID, m.id)
+		if m.instance != nil && g.staticMembers[*m.instance] == m {
+			delete(g.staticMembers, *m.instance)
 		}
-		g.supported.addProtocols(-1, m.protocols)
+		g.protocolCounts.addProtocols(-1, m.protocols)
 		m.removed = true
 	}
-	g.members = slices.DeleteFunc(g.members, func(m *member) bool { return m.removed })
+	g.members = slices.DeleteFunc(g.members, func(m *classicMember) bool { return m.removed })
 	if g.member(g.leader) == nil {
 		g.leader = ""
 		if len(g.members) > 0 {
@@ -114,7 +123,7 @@ func (g *group) remove(gone []*member) {
 }
 
 // membersWhere returns the members that match, in the order in which they joined.
-func (g *group) membersWhere(match func(*member) bool) (found []*member) {
+func (g *group) membersWhere(match func(*classicMember) bool) (found []*classicMember) {
 	for _, m := range g.members {
 		if match(m) {
 			found = append(found, m)
@@ -123,37 +132,41 @@ func (g *group) membersWhere(match func(*member) bool) (found []*member) {
 	return found
 }
 
-// setProtocols is the member's new preference.
-func (g *group) setProtocols(m *member, ps []Protocol) {
-	g.supported.addProtocols(-1, m.protocols)
+// setProtocols replaces the protocols that a member supports.
+func (g *group) setProtocols(m *classicMember, ps []Protocol) {
+	g.protocolCounts.addProtocols(-1, m.protocols)
 	m.protocols = ps
-	g.supported.addProtocols(1, ps)
+	g.protocolCounts.addProtocols(1, ps)
 }
 
-// accepts says whether someone with this type and these protocols can be in the group.
-func (g *group) accepts(protocolType string, ps []Protocol) bool {
+// supportsProtocols reports whether a member with this protocol type and these protocols can join: unless the
+// group is empty, the type must match and all members must support one of the protocols.
+func (g *group) supportsProtocols(protocolType string, ps []Protocol) bool {
 	if protocolType == "" || len(ps) == 0 {
 		return false
 	}
-	if g.state == empty {
+	if g.state == stateEmpty {
 		return true
 	}
 	return protocolType == g.protocolType &&
-		slices.ContainsFunc(ps, func(p Protocol) bool { return g.supported[p.Name] == len(g.members) })
+		slices.ContainsFunc(ps, func(p Protocol) bool { return g.protocolCounts[p.Name] == len(g.members) })
 }
 
-// rename gives the member of a static instance a new id; the old one is fenced from now on.
-func (g *group) rename(m *member, id string) {
-	delete(g.byID, m.id)
+// replaceMemberID gives a static member a new member id, which fences the old one.
+func (g *group) replaceMemberID(m *classicMember, id string) {
+	delete(g.membersByID, m.id)
 	if g.leader == m.id {
 		g.leader = id
 	}
 	m.id = id
-	g.byID[id] = m
+	g.membersByID[id] = m
 }
 
-func (g *group) allJoined() bool { return g.awaiting == len(g.members) && len(g.pending) == 0 }
+func (g *group) allJoined() bool {
+	return g.awaitingJoin == len(g.members) && len(g.pendingMembers) == 0
+}
 
+// rebalanceTimeout returns the longest rebalance timeout of any member.
 func (g *group) rebalanceTimeout() (d time.Duration) {
 	for _, m := range g.members {
 		d = max(d, m.rebalanceTimeout)
@@ -161,13 +174,13 @@ func (g *group) rebalanceTimeout() (d time.Duration) {
 	return d
 }
 
-// electLeader makes sure that the leader is among those that wait for the next generation. False: nobody is.
+// electLeader makes sure that the leader is a member that has rejoined. It returns false if no member has.
 func (g *group) electLeader() bool {
-	if l := g.member(g.leader); l != nil && l.join != 0 {
+	if l := g.member(g.leader); l != nil && l.joinRef != 0 {
 		return true
 	}
 	for _, m := range g.members {
-		if m.join != 0 {
+		if m.joinRef != 0 {
 			g.leader = m.id
 			return true
 		}
@@ -175,24 +188,24 @@ func (g *group) electLeader() bool {
 	return false
 }
 
-// selectProtocol lets every member vote for what it likes best among that which all speak. Between equals,
-// what the member that joined first prefers.
+// selectProtocol returns the protocol with the most votes. Each member votes for the first of its protocols
+// that all members support. A tie goes to the protocol whose first voter joined earliest.
 func (g *group) selectProtocol() string {
 	votes := map[string]int{}
-	var ballot []string
+	var candidates []string
 	for _, m := range g.members {
 		for _, p := range m.protocols {
-			if g.supported[p.Name] != len(g.members) {
+			if g.protocolCounts[p.Name] != len(g.members) {
 				continue
 			}
 			if votes[p.Name]++; votes[p.Name] == 1 {
-				ballot = append(ballot, p.Name)
+				candidates = append(candidates, p.Name)
 			}
 			break
 		}
 	}
 	best := ""
-	for _, p := range ballot {
+	for _, p := range candidates {
 		if votes[p] > votes[best] {
 			best = p
 		}
@@ -200,32 +213,33 @@ func (g *group) selectProtocol() string {
 	return best
 }
 
-// nextGeneration starts a generation with the members there are.
+// nextGeneration starts a generation with the current members.
 func (g *group) nextGeneration(ms int64) {
 	g.generation++
 	for _, m := range g.members {
-		m.unsynced = false
+		m.syncDue = false
 	}
 	if len(g.members) == 0 {
 		g.protocol = nil
-		g.become(empty, ms)
+		g.setState(stateEmpty, ms)
 	} else {
 		p := g.selectProtocol()
 		g.protocol = &p
-		g.become(completing, ms)
+		g.setState(stateCompleting, ms)
 	}
-	g.initial = false
-	g.subscribe()
+	g.inInitialDelay = false
+	g.computeSubscribedTopics()
 }
 
-// subscribe works out which topics the members consume, as far as one can know.
-func (g *group) subscribe() {
-	g.subscribed, g.subscribes = nil, false
+// computeSubscribedTopics reads the subscribed topics from the members' metadata. They remain unknown if the
+// group has members that are not consumers, or metadata that cannot be parsed.
+func (g *group) computeSubscribedTopics() {
+	g.subscribedTopics, g.subscriptionKnown = nil, false
 	if g.protocolType == "" {
 		return
 	}
 	if len(g.members) == 0 {
-		g.subscribes = true
+		g.subscriptionKnown = true
 		return
 	}
 	if g.protocolType != consumerType || g.protocol == nil {
@@ -233,30 +247,32 @@ func (g *group) subscribe() {
 	}
 	topics := map[string]struct{}{}
 	for _, m := range g.members {
-		e := embedded{b: m.metadata(*g.protocol)}
-		version, names := e.subscription()
-		if e.bad || version < 0 {
+		e := embeddedReader{b: m.metadata(*g.protocol)}
+		version, names := e.versionAndTopics()
+		if e.malformed || version < 0 {
 			return
 		}
 		for _, t := range names {
 			topics[t] = struct{}{}
 		}
 	}
-	g.subscribed, g.subscribes = topics, true
+	g.subscribedTopics, g.subscriptionKnown = topics, true
 }
 
+// consumerType is the protocol type of consumers, and the group type of consumer groups.
 const consumerType = "consumer"
 
-// consumes says whether the group may still want its offsets of a topic. If one can't know it does.
-func (g *group) consumes(topic string) bool {
-	if !g.subscribes {
+// mayConsume reports whether the group may still need its offsets of a topic. If the subscription of a group
+// of consumers is unknown, it is assumed to include every topic.
+func (g *group) mayConsume(topic string) bool {
+	if !g.subscriptionKnown {
 		return g.protocolType == consumerType
 	}
-	_, ok := g.subscribed[topic]
+	_, ok := g.subscribedTopics[topic]
 	return ok
 }
 
-func (m *member) metadata(protocol string) []byte {
+func (m *classicMember) metadata(protocol string) []byte {
 	for _, p := range m.protocols {
 		if p.Name == protocol {
 			return p.Metadata
@@ -265,16 +281,17 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-func (m *member) speaks(ps []Protocol) bool {
+func (m *classicMember) hasSameProtocols(ps []Protocol) bool {
 	return slices.EqualFunc(m.protocols, ps, func(a, b Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
-// validate is the check of whoever claims to be a member.
-func (g *group) validate(id string, instance *string) kerr.Code {
+// validateMember checks that a request's member id belongs to the group, and matches its instance id if it
+// has one.
+func (g *group) validateMember(id string, instance *string) kerr.Code {
 	if instance != nil {
-		m := g.static[*instance]
+		m := g.staticMembers[*instance]
 		if m == nil {
 			return kerr.UnknownMemberID
 		}
@@ -288,7 +305,7 @@ func (g *group) validate(id string, instance *string) kerr.Code {
 	return kerr.None
 }
 
-func (g *group) record() []byte {
+func (g *group) encodeRecord() []byte {
 	v := record.GroupValue{
 		Version:        3,
 		ProtocolType:   g.protocolType,

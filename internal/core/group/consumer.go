@@ -11,130 +11,135 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// consumers is what a group of the consumer protocol (KIP-848) is besides its offsets. A member is a value
-// that is replaced, never changed: that is what makes taking back a step cheap.
-type consumers struct {
-	epoch           int32 // grows with every change of members, subscriptions or topics
-	hash            int64 // of the topics they subscribe to
-	assignmentEpoch int32 // the epoch that target was made for
-	assignedAt      int64 // ms, 0 unknown
-	recorded        bool  // the log has a record of the group itself
-	members         btree.Map[string, *consumer]
-	static          map[string]string // instance -> member
-	target          map[string]parts  // member -> what it shall have
-	owners          map[part]string   // who has a partition, or has yet to give it up
-	regexes         map[string]*regex
-	clocks          map[string]*clock
-	topicCounts     counts      // members that subscribe by name, plus regular expressions that match
-	regexCounts     counts      // members that subscribe with a regular expression
-	assignorCounts  counts      // members that prefer an assignor
-	protocolCounts  counts      // classic members that support a protocol
-	modern          int         // members that speak the consumer protocol themselves
-	seen            *meta.Image // hash was computed with
+// consumerGroup is the state of a consumer group (KIP-848) besides its offsets. Members are replaced and
+// never changed in place, so that a rollback only has to restore a pointer.
+type consumerGroup struct {
+	epoch           int32 // the group epoch, bumped when members, subscriptions or subscribed topics change
+	metadataHash    int64 // of the subscribed topics, as of the group epoch
+	assignmentEpoch int32 // the group epoch that target was computed for
+	assignedAt      int64 // when target was computed, in ms; 0 if unknown
+	hasGroupRecord  bool  // the log has the record with the group epoch
+	members         btree.Map[string, *consumerMember]
+	staticMembers   map[string]string         // instance id -> member id
+	target          map[string]partitionSet   // the target assignment, by member id
+	owners          map[Partition]string      // the member that has a partition, or has yet to revoke it
+	regexes         map[string]*resolvedRegex // by regular expression
+	timers          map[string]*memberTimers  // by member id
+
+	// swapMember and swapRegex maintain these counts.
+	topicCounts       nameCounts // members that subscribe by name, plus regular expressions that match
+	regexCounts       nameCounts // members that subscribe with a regular expression
+	assignorCounts    nameCounts // members that prefer an assignor
+	protocolCounts    nameCounts // classic members that support a protocol
+	nonClassicMembers int        // members that use the consumer protocol
+
+	hashedImage *meta.Image // the newest image that metadataHash was computed from or compared with
 }
 
-// Member states, as they stand in records.
+// Member states of consumer groups, as in their records.
 const (
 	memberStable     int8 = 0
-	memberUnrevoked  int8 = 1 // has to give up revoking before it moves to the next epoch
-	memberUnreleased int8 = 2 // waits for others to give up what it shall have
+	memberUnrevoked  int8 = 1 // It must revoke partitions before it gets a newer epoch.
+	memberUnreleased int8 = 2 // It waits for other members to revoke partitions of its target.
 )
 
-// leftForNow is the epoch of a static member that said it would be back.
-const leftForNow = -2
+// staticLeaveEpoch is the member epoch of a static member that has left temporarily and keeps its assignment.
+const staticLeaveEpoch = -2
 
-// consumer is one member.
-type consumer struct {
+// consumerMember is a member of a consumer group.
+type consumerMember struct {
 	id                   string
 	instance, rack       *string
 	clientID, clientHost string
-	topics               []string // in order
-	regex                string   // empty: none
+	topics               []string // subscribed by name, sorted
+	regex                string   // the subscribed regular expression, or empty
 	rebalanceTimeout     time.Duration
-	assignor             string // empty: no preference
-	classic              *classicConsumer
-	epoch, previous      int32
+	assignor             string           // the preferred server-side assignor, or empty
+	classic              *classicMetadata // nil if the member uses the consumer protocol
+	epoch, previousEpoch int32
 	state                int8
-	assigned             holding
-	revoking             holding
+	assigned             assignedSet
+	revoking             assignedSet // partitions that it has yet to revoke
 }
 
-// classicConsumer is a member that speaks the classic protocol in a group of the new one.
-type classicConsumer struct {
-	session   time.Duration
-	protocols []Protocol
+// classicMetadata is the additional state of a member that uses the classic protocol in a consumer group.
+type classicMetadata struct {
+	sessionTimeout time.Duration
+	protocols      []Protocol
 }
 
-// regex is an expression that members subscribe by, and what it stands for.
-type regex struct {
-	topics  []string
-	version int64 // offset of the metadata that it was last matched with
-	at      int64 // when, in ms
+// resolvedRegex holds the topics that a subscribed regular expression matches.
+type resolvedRegex struct {
+	topics      []string
+	imageOffset int64 // offset of the metadata image that it was last resolved with
+	resolvedAt  int64 // in ms
 }
 
-// clock is a member's timers.
-type clock struct {
+// memberTimers are the timers of a consumer group member. Each removes the member when it fires.
+type memberTimers struct {
 	session   *timer
-	rebalance *timer // the member has to revoke, or to join again, until then
-	sync      *timer // of classic members: has to ask for its assignment until then
+	rebalance *timer // the deadline to revoke partitions or, for a classic member, to rejoin
+	sync      *timer // the deadline for a classic member to send SyncGroup
 }
 
-func newConsumers() *consumers {
-	// A group starts in epoch 1: Apache writes no record of it until the first change.
-	return &consumers{
-		epoch: 1, assignmentEpoch: 1, static: map[string]string{}, target: map[string]parts{},
-		owners: map[part]string{}, regexes: map[string]*regex{}, clocks: map[string]*clock{},
-		topicCounts: counts{}, regexCounts: counts{}, assignorCounts: counts{}, protocolCounts: counts{},
+func newConsumerGroup() *consumerGroup {
+	// A new group starts in epoch 1. As in Apache Kafka, it has no record until its first change.
+	return &consumerGroup{
+		epoch: 1, assignmentEpoch: 1, staticMembers: map[string]string{}, target: map[string]partitionSet{},
+		owners: map[Partition]string{}, regexes: map[string]*resolvedRegex{}, timers: map[string]*memberTimers{},
+		topicCounts: nameCounts{}, regexCounts: nameCounts{}, assignorCounts: nameCounts{},
+		protocolCounts: nameCounts{},
 	}
 }
 
-func (s *consumers) member(id string) *consumer {
+func (s *consumerGroup) member(id string) *consumerMember {
 	m, _ := s.members.Get(id)
 	return m
 }
 
-func (s *consumers) all() []*consumer { return s.members.Values() }
+func (s *consumerGroup) allMembers() []*consumerMember { return s.members.Values() }
 
-func (s *consumers) instance(id string) *consumer { return s.member(s.static[id]) }
+func (s *consumerGroup) staticMember(id string) *consumerMember { return s.member(s.staticMembers[id]) }
 
-// swap puts m in the place of the member id, nil for nobody, and returns who was there.
-func (s *consumers) swap(id string, m *consumer) (old *consumer) {
+// swapMember stores m under id, or removes that member if m is nil. It updates the indexes and counts, and
+// returns the previous member.
+func (s *consumerGroup) swapMember(id string, m *consumerMember) (old *consumerMember) {
 	old = s.member(id)
 	s.topicCounts.replace(old.namedTopics(), m.namedTopics())
 	if old != nil {
 		s.members.Delete(id)
-		s.disown(old, old.assigned)
-		s.disown(old, old.revoking)
+		s.clearOwner(old, old.assigned)
+		s.clearOwner(old, old.revoking)
 		s.countPreferences(old, -1)
-		if old.instance != nil && s.static[*old.instance] == id {
-			delete(s.static, *old.instance)
+		if old.instance != nil && s.staticMembers[*old.instance] == id {
+			delete(s.staticMembers, *old.instance)
 		}
 	}
 	if m == nil {
 		return old
 	}
 	s.members.Set(id, m)
-	for _, h := range []holding{m.assigned, m.revoking} {
+	for _, h := range []assignedSet{m.assigned, m.revoking} {
 		for _, p := range h {
-			s.owners[p.part] = id
+			s.owners[p.Partition] = id
 		}
 	}
 	s.countPreferences(m, 1)
 	if m.instance != nil {
-		s.static[*m.instance] = id
+		s.staticMembers[*m.instance] = id
 	}
 	return old
 }
 
 // namedTopics returns the topics that m subscribes to by name. m may be nil.
-func (m *consumer) namedTopics() []string {
+func (m *consumerMember) namedTopics() []string {
 	if m == nil {
 		return nil
 	}
 	return m.topics
 }
 
-func (s *consumers) countPreferences(m *consumer, delta int) {
+func (s *consumerGroup) countPreferences(m *consumerMember, delta int) {
 	if m.regex != "" {
 		s.regexCounts.add(delta, m.regex)
 	}
@@ -142,7 +147,7 @@ func (s *consumers) countPreferences(m *consumer, delta int) {
 		s.assignorCounts.add(delta, m.assignor)
 	}
 	if m.classic == nil {
-		s.modern += delta
+		s.nonClassicMembers += delta
 	} else {
 		s.protocolCounts.addProtocols(delta, m.classic.protocols)
 	}
@@ -150,7 +155,7 @@ func (s *consumers) countPreferences(m *consumer, delta int) {
 
 // swapRegex stores the topics that an expression matches, or removes it if r is nil, and returns the
 // previous result.
-func (s *consumers) swapRegex(re string, r *regex) (old *regex) {
+func (s *consumerGroup) swapRegex(re string, r *resolvedRegex) (old *resolvedRegex) {
 	if old = s.regexes[re]; old != nil {
 		delete(s.regexes, re)
 		s.topicCounts.add(-1, old.topics...)
@@ -162,21 +167,21 @@ func (s *consumers) swapRegex(re string, r *regex) (old *regex) {
 	return old
 }
 
-func (s *consumers) disown(m *consumer, h holding) {
+func (s *consumerGroup) clearOwner(m *consumerMember, h assignedSet) {
 	for _, p := range h {
-		if s.owners[p.part] == m.id {
-			delete(s.owners, p.part)
+		if s.owners[p.Partition] == m.id {
+			delete(s.owners, p.Partition)
 		}
 	}
 }
 
-// others says whether somebody else has p still.
-func (s *consumers) others(m *consumer, p part) bool {
+// isOwnedByOther reports whether a member other than m has p, or has yet to revoke it.
+func (s *consumerGroup) isOwnedByOther(m *consumerMember, p Partition) bool {
 	id, ok := s.owners[p]
 	return ok && id != m.id
 }
 
-func (s *consumers) state() string {
+func (s *consumerGroup) state() string {
 	if s.members.Len() == 0 {
 		return "Empty"
 	}
@@ -184,7 +189,7 @@ func (s *consumers) state() string {
 		return "Assigning"
 	}
 	name := "Stable"
-	s.members.Scan(func(_ string, m *consumer) bool {
+	s.members.Scan(func(_ string, m *consumerMember) bool {
 		if m.epoch != s.assignmentEpoch || m.state != memberStable {
 			name = "Reconciling"
 		}
@@ -193,8 +198,8 @@ func (s *consumers) state() string {
 	return name
 }
 
-// topicsOf are all topics that m subscribes to, in order.
-func (s *consumers) topicsOf(m *consumer) []string {
+// topicsOf returns the topics that m subscribes to by name or by regular expression, sorted.
+func (s *consumerGroup) topicsOf(m *consumerMember) []string {
 	r := s.regexes[m.regex]
 	if m.regex == "" || r == nil || len(r.topics) == 0 {
 		return m.topics
@@ -204,18 +209,19 @@ func (s *consumers) topicsOf(m *consumer) []string {
 	return slices.Compact(all)
 }
 
-// subscribed are all topics that any member subscribes to, in order.
-func (s *consumers) subscribed() []string { return s.topicCounts.sortedNames() }
+// subscribedTopics returns the topics that any member subscribes to, sorted.
+func (s *consumerGroup) subscribedTopics() []string { return s.topicCounts.sortedNames() }
 
-func (s *consumers) wants(topic string) bool { return s.topicCounts[topic] > 0 }
+func (s *consumerGroup) isSubscribedTo(topic string) bool { return s.topicCounts[topic] > 0 }
 
-// bare says that there is nothing of the group in the log.
-func (s *consumers) bare() bool {
-	return !s.recorded && s.members.Len() == 0 && len(s.target) == 0 && len(s.regexes) == 0
+// isUnrecorded reports whether the log has no record of the consumer group.
+func (s *consumerGroup) isUnrecorded() bool {
+	return !s.hasGroupRecord && s.members.Len() == 0 && len(s.target) == 0 && len(s.regexes) == 0
 }
 
-// preferred is the assignor that most members ask for, the first one by default.
-func (s *consumers) preferred(cfg *Config) string {
+// preferredAssignor returns the assignor that most members prefer. A tie goes to the one that comes first in
+// group.consumer.assignors.
+func (s *consumerGroup) preferredAssignor(cfg *Config) string {
 	best := cfg.Assignors[0]
 	for _, name := range cfg.Assignors {
 		if s.assignorCounts[name] > s.assignorCounts[best] {
@@ -225,86 +231,88 @@ func (s *consumers) preferred(cfg *Config) string {
 	return best
 }
 
-// putConsumer makes m the member of its id.
-func (c *Core) putConsumer(g *group, m *consumer) {
-	old := g.consumers.swap(m.id, m)
-	c.onUndo(func() {
-		if g.consumers.swap(m.id, old); old == nil {
-			c.stopClock(g.consumers, m.id)
+// putConsumerMember adds or replaces a member in memory, and registers the undo. The caller writes the
+// records.
+func (c *Core) putConsumerMember(g *group, m *consumerMember) {
+	old := g.consumer.swapMember(m.id, m)
+	c.onRollback(func() {
+		if g.consumer.swapMember(m.id, old); old == nil {
+			c.stopMemberTimers(g.consumer, m.id)
 		}
 	})
 }
 
-// dropConsumer forgets a member and what it was to have, and buries its records.
-func (c *Core) dropConsumer(g *group, id string) {
+// deleteConsumerMember removes a member and its target assignment, and writes their tombstones.
+func (c *Core) deleteConsumerMember(g *group, id string) {
 	for _, k := range []record.GroupKind{
 		record.KindConsumerCurrent, record.KindConsumerTargetOf, record.KindConsumerMember,
 	} {
-		c.writeConsumer(g, k, id, nil)
+		c.writeRecord(g, k, id, nil)
 	}
-	s := g.consumers
-	old := s.swap(id, nil)
+	s := g.consumer
+	old := s.swapMember(id, nil)
 	target, had := s.target[id]
 	delete(s.target, id)
-	c.stopClock(s, id)
-	c.onUndo(func() {
-		s.swap(id, old)
+	c.stopMemberTimers(s, id)
+	c.onRollback(func() {
+		s.swapMember(id, old)
 		if had {
 			s.target[id] = target
 		}
-		c.touchConsumer(g, old)
+		c.renewConsumerSession(g, old)
 	})
 }
 
-// setEpochs gives the group new epochs, with a way back.
-func (c *Core) setEpochs(s *consumers, epoch, assignment int32, hash, at int64) {
-	oldEpoch, oldAssignment, oldHash, oldAt, oldRecorded := s.epoch, s.assignmentEpoch, s.hash, s.assignedAt,
-		s.recorded
-	s.epoch, s.assignmentEpoch, s.hash, s.assignedAt, s.recorded = epoch, assignment, hash, at, true
-	c.onUndo(func() {
-		s.epoch, s.assignmentEpoch, s.hash, s.assignedAt = oldEpoch, oldAssignment, oldHash, oldAt
-		s.recorded, s.seen = oldRecorded, nil
+// setConsumerEpochs sets the group's epochs in memory, and registers the undo. The caller writes the records.
+func (c *Core) setConsumerEpochs(s *consumerGroup, epoch, assignmentEpoch int32, hash, assignedAt int64) {
+	oldEpoch, oldAssignment, oldHash, oldAt, oldRecorded := s.epoch, s.assignmentEpoch, s.metadataHash,
+		s.assignedAt, s.hasGroupRecord
+	s.epoch, s.assignmentEpoch, s.metadataHash, s.assignedAt = epoch, assignmentEpoch, hash, assignedAt
+	s.hasGroupRecord = true
+	c.onRollback(func() {
+		s.epoch, s.assignmentEpoch, s.metadataHash, s.assignedAt = oldEpoch, oldAssignment, oldHash, oldAt
+		s.hasGroupRecord, s.hashedImage = oldRecorded, nil
 	})
 }
 
-// clock is the timers of a member, made when it has none.
-func (c *Core) clock(g *group, id string) *clock {
-	k := g.consumers.clocks[id]
-	if k == nil {
-		late := func() { c.onConsumerTimer(g, id) }
-		k = &clock{session: newTimer(late), rebalance: newTimer(late), sync: newTimer(late)}
-		g.consumers.clocks[id] = k
+// timersOf returns a member's timers, and creates them if needed.
+func (c *Core) timersOf(g *group, id string) *memberTimers {
+	timers := g.consumer.timers[id]
+	if timers == nil {
+		expire := func() { c.onConsumerMemberTimeout(g, id) }
+		timers = &memberTimers{session: newTimer(expire), rebalance: newTimer(expire), sync: newTimer(expire)}
+		g.consumer.timers[id] = timers
 	}
-	return k
+	return timers
 }
 
-func (c *Core) stopClock(s *consumers, id string) {
-	if k := s.clocks[id]; k != nil {
-		c.timers.cancel(k.session)
-		c.timers.cancel(k.rebalance)
-		c.timers.cancel(k.sync)
-		delete(s.clocks, id)
-	}
-}
-
-func (c *Core) stopClocks(s *consumers) {
-	for _, id := range slices.Sorted(maps.Keys(s.clocks)) {
-		c.stopClock(s, id)
+func (c *Core) stopMemberTimers(s *consumerGroup, id string) {
+	if timers := s.timers[id]; timers != nil {
+		c.timers.cancel(timers.session)
+		c.timers.cancel(timers.rebalance)
+		c.timers.cancel(timers.sync)
+		delete(s.timers, id)
 	}
 }
 
-// touchConsumer restarts a member's session.
-func (c *Core) touchConsumer(g *group, m *consumer) {
-	d := c.sessionTimeout(g.id)
+func (c *Core) stopAllMemberTimers(s *consumerGroup) {
+	for _, id := range slices.Sorted(maps.Keys(s.timers)) {
+		c.stopMemberTimers(s, id)
+	}
+}
+
+func (c *Core) renewConsumerSession(g *group, m *consumerMember) {
+	timeout := c.consumerSessionTimeout(g.id)
 	if m.classic != nil {
-		d = m.classic.session
+		timeout = m.classic.sessionTimeout
 	}
-	c.timers.set(c.clock(g, m.id).session, c.now.Add(d))
+	c.timers.set(c.timersOf(g, m.id).session, c.now.Add(timeout))
 }
 
-// onConsumerTimer ends a member that wasn't heard of, or that didn't do in time what all others wait for.
-func (c *Core) onConsumerTimer(g *group, id string) {
-	if c.group(g.id) == g && g.consumers.member(id) != nil {
-		c.removeConsumers(g, id)
+// onConsumerMemberTimeout removes a member whose session has expired, or that did not revoke, rejoin or sync
+// within its rebalance timeout.
+func (c *Core) onConsumerMemberTimeout(g *group, id string) {
+	if c.group(g.id) == g && g.consumer.member(id) != nil {
+		c.removeConsumerMembers(g, id)
 	}
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Members of the classic protocol in a group of the consumer protocol: while a group is upgraded or
-// downgraded one client at a time. To them every epoch of theirs is a generation of which they are
-// the only member; what the others do they learn by REBALANCE_IN_PROGRESS.
+// This file serves members that use the classic protocol in a consumer group, as they do while the clients
+// are upgraded or downgraded one at a time. Such a member sees its member epoch as the generation, and is
+// never the leader. When it has to reconcile, REBALANCE_IN_PROGRESS makes it rejoin.
 
-// joinConsumers is JoinGroup to such a group.
-func (c *Core) joinConsumers(g *group, in *Join) *Joined {
-	s := g.consumers
+// joinConsumerGroup handles JoinGroup for a consumer group. The request is answered at once, and never
+// parked.
+func (c *Core) joinConsumerGroup(g *group, in *Join) *Joined {
+	s := g.consumer
 	switch code := c.checkClassicJoin(s, in); code {
 	case kerr.None:
 	case kerr.MemberIDRequired:
@@ -25,77 +26,79 @@ func (c *Core) joinConsumers(g *group, in *Join) *Joined {
 	if !ok {
 		return &Joined{Code: kerr.InconsistentGroupProtocol, Generation: -1}
 	}
-	old, n := c.classicJoiner(g, in)
-	n.instance, n.rack = cmp.Or(in.Instance, n.instance), cmp.Or(sub.rack, n.rack)
-	n.clientID, n.clientHost, n.topics, n.regex = in.ClientID, in.ClientHost, sub.topics, ""
-	if n.rebalanceTimeout = in.RebalanceTimeout; in.RebalanceTimeout < 0 {
-		n.rebalanceTimeout = in.SessionTimeout
+	old, m := c.findOrCreateClassicJoiner(g, in)
+	m.instance, m.rack = cmp.Or(in.Instance, m.instance), cmp.Or(sub.rack, m.rack)
+	m.clientID, m.clientHost, m.topics, m.regex = in.ClientID, in.ClientHost, sub.topics, ""
+	if m.rebalanceTimeout = in.RebalanceTimeout; in.RebalanceTimeout < 0 {
+		m.rebalanceTimeout = in.SessionTimeout
 	}
-	n.classic = &classicConsumer{in.SessionTimeout, cloneProtocols(in.Protocols)}
-	r := &reconciling{told: true, owned: byID(c.image, sub.owned), mayDescribe: in.MayDescribe}
-	rollsBack := in.Instance != nil && old != nil && old.classic == nil
-	generation := s.epoch // The epoch that a new subscription starts is left to the classic rebalance.
-	c.updateSubscription(g, old, n, r)
-	if rollsBack && c.mayDowngrade(g, nil, c.joinBytes(g, n)) {
-		n = c.downgradeForStatic(g, generation, old, n, r)
+	m.classic = &classicMetadata{in.SessionTimeout, cloneProtocols(in.Protocols)}
+	r := &reconciler{ownedReported: true, owned: toTopicIDs(c.image, sub.owned), mayDescribe: in.MayDescribe}
+	revertsToClassic := in.Instance != nil && old != nil && old.classic == nil
+	// A downgrade uses the epoch from before this subscription, because the classic rebalance increments it.
+	generation := s.epoch
+	c.updateSubscription(g, old, m, r)
+	if revertsToClassic && c.mayDowngrade(g, nil, c.maxJoinBytes(g, m)) {
+		m = c.downgradeForStaticMember(g, generation, old, m, r)
 	} else {
-		c.assignIfDue(g)
-		n = c.reconcile(g, old, n, r)
-		k := c.clock(g, n.id)
-		c.timers.cancel(k.rebalance)
-		c.timers.set(k.sync, c.now.Add(n.rebalanceTimeout))
+		c.assignConsumersIfDue(g)
+		m = c.reconcile(g, old, m, r)
+		timers := c.timersOf(g, m.id)
+		c.timers.cancel(timers.rebalance)
+		c.timers.set(timers.sync, c.now.Add(m.rebalanceTimeout))
 	}
 	return &Joined{
-		Generation: n.epoch, ProtocolType: new(consumerType), Protocol: &n.classic.protocols[0].Name, Member: n.id,
+		Generation: m.epoch, ProtocolType: new(consumerType), Protocol: &m.classic.protocols[0].Name, Member: m.id,
 	}
 }
 
-func (c *Core) checkClassicJoin(s *consumers, in *Join) kerr.Code {
+func (c *Core) checkClassicJoin(s *consumerGroup, in *Join) kerr.Code {
 	switch {
 	case !c.cfg.Upgrade && !c.cfg.Downgrade:
 		return kerr.InconsistentGroupProtocol
 	case s.isFull(&c.cfg, in.Member, in.Instance):
 		return kerr.GroupMaxSizeReached
-	case in.ProtocolType != consumerType || !s.accepts(in):
+	case in.ProtocolType != consumerType || !s.supportsProtocols(in):
 		return kerr.InconsistentGroupProtocol
 	case in.Instance == nil && in.Member == "" && in.RequireMember:
 		return kerr.MemberIDRequired
 	case in.Instance != nil && in.Member != "":
-		_, code := s.identify(in.Member, in.Instance)
+		_, code := s.findMember(in.Member, in.Instance)
 		return code
 	}
 	return kerr.None
 }
 
-// accepts says whether all classic members can go on together should the group be downgraded.
-func (s *consumers) accepts(in *Join) bool {
-	classic := s.members.Len() - s.modern
+// supportsProtocols reports whether all classic members support one of the request's protocols. A downgrade
+// needs such a protocol.
+func (s *consumerGroup) supportsProtocols(in *Join) bool {
+	classic := s.members.Len() - s.nonClassicMembers
 	return slices.ContainsFunc(in.Protocols, func(p Protocol) bool {
 		return s.protocolCounts[p.Name] == classic
 	})
 }
 
-// classicJoiner returns the member that joins, nil if it is new, and a copy for the request to change. A
-// restarted static member first takes its predecessor's place.
-func (c *Core) classicJoiner(g *group, in *Join) (old, n *consumer) {
-	s, id := g.consumers, in.Member
+// findOrCreateClassicJoiner returns the stored member, which is nil for a new one, and a copy for the request
+// to change. A restarted static member first takes over from its predecessor.
+func (c *Core) findOrCreateClassicJoiner(g *group, in *Join) (old, updated *consumerMember) {
+	s, id := g.consumer, in.Member
 	if id == "" {
 		id = c.newMemberID(*cmp.Or(in.Instance, &in.ClientID))
-		if in.Instance != nil && s.instance(*in.Instance) != nil {
-			c.takePlace(g, s.instance(*in.Instance), id)
+		if in.Instance != nil && s.staticMember(*in.Instance) != nil {
+			c.replaceStaticConsumer(g, s.staticMember(*in.Instance), id)
 		}
 	}
 	if old = s.member(id); old == nil {
-		return nil, &consumer{id: id}
+		return nil, &consumerMember{id: id}
 	}
 	return old, new(*old)
 }
 
-// identify finds the member that a request of the classic protocol names.
-func (s *consumers) identify(id string, instance *string) (*consumer, kerr.Code) {
+// findMember returns the member that a request of the classic protocol identifies.
+func (s *consumerGroup) findMember(id string, instance *string) (*consumerMember, kerr.Code) {
 	m := s.member(id)
 	if instance != nil {
-		m = s.instance(*instance)
+		m = s.staticMember(*instance)
 	}
 	switch {
 	case m == nil:
@@ -106,38 +109,38 @@ func (s *consumers) identify(id string, instance *string) (*consumer, kerr.Code)
 	return m, kerr.None
 }
 
-// classicMember is the check of whoever claims to be a classic member.
-func (s *consumers) classicMember(id string, instance *string) (*consumer, kerr.Code) {
-	m, code := s.identify(id, instance)
+// findClassicMember is like findMember, but treats a member that uses the consumer protocol as unknown.
+func (s *consumerGroup) findClassicMember(id string, instance *string) (*consumerMember, kerr.Code) {
+	m, code := s.findMember(id, instance)
 	if m != nil && m.classic == nil {
 		return nil, kerr.UnknownMemberID
 	}
 	return m, code
 }
 
-func (c *Core) syncConsumers(g *group, in *Sync) Output {
-	m, code := g.consumers.classicMember(in.Member, in.Instance)
+func (c *Core) syncConsumerGroup(g *group, in *Sync) Output {
+	m, code := g.consumer.findClassicMember(in.Member, in.Instance)
 	if code == kerr.None {
-		code = g.consumers.checkSync(m, in)
+		code = g.consumer.checkSync(m, in)
 	}
 	if code == kerr.RebalanceInProgress {
-		c.awaitRejoin(g, m)
+		c.startRejoinTimer(g, m)
 	}
 	if code != kerr.None {
 		return in.Reject(code)
 	}
-	c.timers.cancel(c.clock(g, m.id).sync)
-	c.touchConsumer(g, m)
-	first := m.classic.protocols[0]
-	sub, _ := parseSubscription(first.Metadata)
-	t := consumerType
+	c.timers.cancel(c.timersOf(g, m.id).sync)
+	c.renewConsumerSession(g, m)
+	protocol := m.classic.protocols[0]
+	sub, _ := parseSubscription(protocol.Metadata)
+	protocolType := consumerType
 	return &Synced{
-		ProtocolType: &t, Protocol: &first.Name,
-		Assignment: encodeAssignment(sub.version, byName(c.image, m.assigned.parts())),
+		ProtocolType: &protocolType, Protocol: &protocol.Name,
+		Assignment: encodeAssignment(sub.version, toTopicNames(c.image, m.assigned.partitions())),
 	}
 }
 
-func (s *consumers) checkSync(m *consumer, in *Sync) kerr.Code {
+func (s *consumerGroup) checkSync(m *consumerMember, in *Sync) kerr.Code {
 	switch {
 	case in.Generation != m.epoch:
 		return kerr.IllegalGeneration
@@ -145,62 +148,63 @@ func (s *consumers) checkSync(m *consumer, in *Sync) kerr.Code {
 		in.Protocol != nil && *in.Protocol != m.classic.protocols[0].Name:
 		return kerr.InconsistentGroupProtocol
 	case m.epoch < s.assignmentEpoch && m.state != memberUnrevoked:
-		return kerr.RebalanceInProgress // it has to join again; one that revokes does that anyway
+		// The member must rejoin. One that is revoking partitions does so without being told.
+		return kerr.RebalanceInProgress
 	}
 	return kerr.None
 }
 
-func (c *Core) heartbeatConsumers(g *group, in *Heartbeat) kerr.Code {
-	s := g.consumers
-	m, code := s.classicMember(in.Member, in.Instance)
+func (c *Core) heartbeatConsumerGroup(g *group, in *Heartbeat) kerr.Code {
+	s := g.consumer
+	m, code := s.findClassicMember(in.Member, in.Instance)
 	if code != kerr.None {
 		return code
 	}
 	if in.Generation != m.epoch {
 		return kerr.IllegalGeneration
 	}
-	c.touchConsumer(g, m)
-	if s.modern == 0 { // else heartbeats of the new protocol do this
-		c.refreshHash(g)
-		c.assignIfDue(g)
+	c.renewConsumerSession(g, m)
+	if s.nonClassicMembers == 0 { // Otherwise the heartbeats of the other members do this.
+		c.bumpEpochIfTopicsChanged(g)
+		c.assignConsumersIfDue(g)
 	}
-	// To join again helps only once there is an assignment for the group's epoch: Apache's rule, too.
+	// As in Apache Kafka, a newer group epoch causes a rejoin only once its assignment is computed.
 	if m.state == memberUnrevoked || m.epoch < s.assignmentEpoch ||
-		m.state == memberUnreleased && !s.blocked(m) {
-		c.awaitRejoin(g, m)
+		m.state == memberUnreleased && !s.awaitsUnreleased(m) {
+		c.startRejoinTimer(g, m)
 		return kerr.RebalanceInProgress
 	}
 	return kerr.None
 }
 
-// awaitRejoin bounds how long a member may take to join again after it was first told to.
-func (c *Core) awaitRejoin(g *group, m *consumer) {
-	if k := c.clock(g, m.id); !k.rebalance.armed() {
-		c.timers.set(k.rebalance, c.now.Add(m.rebalanceTimeout))
+// startRejoinTimer gives a member its rebalance timeout to rejoin, counted from when it was first told to.
+func (c *Core) startRejoinTimer(g *group, m *consumerMember) {
+	if timers := c.timersOf(g, m.id); !timers.rebalance.armed() {
+		c.timers.set(timers.rebalance, c.now.Add(m.rebalanceTimeout))
 	}
 }
 
-// blocked reports whether another member still has a partition of m's target. m then waits, so that one
-// rejoin gets it all of them.
-func (s *consumers) blocked(m *consumer) bool {
-	return slices.ContainsFunc(s.target[m.id], func(p part) bool { return s.others(m, p) })
+// awaitsUnreleased reports whether another member still owns a partition of m's target. m is not told to
+// rejoin until then, so that one rejoin gets it all of them.
+func (s *consumerGroup) awaitsUnreleased(m *consumerMember) bool {
+	return slices.ContainsFunc(s.target[m.id], func(p Partition) bool { return s.isOwnedByOther(m, p) })
 }
 
-// leaveConsumers removes the named members in one change of the group. They may be of either protocol,
-// because administrators use LeaveGroup too.
-func (c *Core) leaveConsumers(g *group, in *Leave) *Left {
-	s, out := g.consumers, &Left{Codes: make([]kerr.Code, len(in.Members))}
+// leaveConsumerGroup handles LeaveGroup, and removes the members in one change of the group. They may use
+// either protocol, because administrators send LeaveGroup too.
+func (c *Core) leaveConsumerGroup(g *group, in *Leave) *Left {
+	s, out := g.consumer, &Left{Codes: make([]kerr.Code, len(in.Members))}
 	var ids []string
 	for i, l := range in.Members {
 		if l.Member == "" && l.Instance != nil {
-			l.Member = s.static[*l.Instance]
+			l.Member = s.staticMembers[*l.Instance]
 		}
-		if _, out.Codes[i] = s.identify(l.Member, l.Instance); out.Codes[i] == kerr.None {
+		if _, out.Codes[i] = s.findMember(l.Member, l.Instance); out.Codes[i] == kerr.None {
 			ids = append(ids, l.Member)
 		}
 	}
 	if slices.Sort(ids); len(ids) > 0 {
-		c.removeConsumers(g, slices.Compact(ids)...)
+		c.removeConsumerMembers(g, slices.Compact(ids)...)
 	}
 	return out
 }

@@ -2,93 +2,99 @@ package group
 
 import "slices"
 
-// reconciling is one look at one member: where it is, where it shall go, and what is in the way.
-type reconciling struct {
-	target  parts
-	epoch   int32           // that target was made for
-	owned   parts           // what the member says it has;
-	told    bool            // it said so
-	others  func(part) bool // somebody else has it still
-	changed bool            // it subscribes to other topics now
-	wants   func(UUID) bool // it subscribes to that topic
+// reconciler holds the inputs for one step of a member towards its target assignment.
+type reconciler struct {
+	target              partitionSet
+	targetEpoch         int32                // the assignment epoch
+	owned               partitionSet         // the partitions that the request reports as owned
+	ownedReported       bool                 // false if the request omits them
+	isOwnedByOther      func(Partition) bool // whether another member has yet to revoke the partition
+	subscriptionChanged bool                 // the request changed the subscription
+	isSubscribedTo      func(UUID) bool      // whether the member subscribes to the topic
 
-	mayDescribe func(topic string) bool // of the request
-	awaitsMatch bool                    // it replaced its expression by one that has yet to be matched
+	mayDescribe     func(topic string) bool // the client's authorization; nil allows all
+	regexUnresolved bool                    // the member replaced its expression by one that is not resolved
 }
 
-// next is where m goes (KIP-848). What isn't in the target any more must be given up, and that must be
-// said, before the member gets to the target's epoch; what others have still is left out until they gave it
-// up. That is the whole of "a partition has one owner".
-func (r *reconciling) next(m *consumer) *consumer {
+// nextState returns m after its next step towards the target, or m itself if it can take none (KIP-848). Two
+// rules ensure that a partition has one owner. A member gets the assignment epoch only after it has
+// acknowledged the revocation of the partitions that left its target. It gets a new partition only after the
+// previous owner has revoked it.
+func (r *reconciler) nextState(m *consumerMember) *consumerMember {
 	switch {
 	case m.state == memberUnrevoked:
-		if !r.owns(m.revoking) {
-			return r.compute(m)
+		if !r.ownsAnyOf(m.revoking) {
+			return r.moveTowardsTarget(m)
 		}
-	case m.state != memberStable || m.epoch != r.epoch:
-		if n := r.compute(m); !n.standsAs(m) {
+	case m.state != memberStable || m.epoch != r.targetEpoch:
+		if n := r.moveTowardsTarget(m); !n.hasSameCurrentAssignment(m) {
 			return n
 		}
 	}
-	if r.changed {
-		return r.unsubscribe(m)
+	if r.subscriptionChanged {
+		return r.revokeUnsubscribed(m)
 	}
 	return m
 }
 
-func (m *consumer) standsAs(n *consumer) bool {
-	return m.epoch == n.epoch && m.previous == n.previous && m.state == n.state &&
-		slices.Equal(m.assigned, n.assigned) && slices.Equal(m.revoking, n.revoking)
+func (m *consumerMember) hasSameCurrentAssignment(other *consumerMember) bool {
+	return m.epoch == other.epoch && m.previousEpoch == other.previousEpoch && m.state == other.state &&
+		slices.Equal(m.assigned, other.assigned) && slices.Equal(m.revoking, other.revoking)
 }
 
-// owns says whether the member has something of h still. One that doesn't say what it has, has it.
-func (r *reconciling) owns(h holding) bool {
-	if !r.told {
+// ownsAnyOf reports whether the member still owns a partition of h. If the request does not report the owned
+// partitions, the member is assumed to own them all.
+func (r *reconciler) ownsAnyOf(h assignedSet) bool {
+	if !r.ownedReported {
 		return len(h) > 0
 	}
 	for _, x := range h {
-		if r.owned.has(x.part) {
+		if r.owned.has(x.Partition) {
 			return true
 		}
 	}
 	return false
 }
 
-// compute takes m towards the target, without topics that it unsubscribed from since that was made.
-func (r *reconciling) compute(m *consumer) *consumer {
-	n := *m
-	kept, gone := m.assigned.split(func(p part) bool { return r.target.has(p) && r.wants(p.topic) })
-	if len(gone) > 0 && r.owns(gone) {
-		n.previous, n.state, n.assigned, n.revoking = m.epoch, memberUnrevoked, kept, gone
-		return &n
+// moveTowardsTarget first makes m revoke the partitions that are not in its target. When there are none left,
+// it gives m the assignment epoch and the released partitions of its target. Topics that m has unsubscribed
+// from since the target was computed do not count as part of it.
+func (r *reconciler) moveTowardsTarget(m *consumerMember) *consumerMember {
+	next := *m
+	kept, toRevoke := m.assigned.split(func(p Partition) bool {
+		return r.target.has(p) && r.isSubscribedTo(p.topic)
+	})
+	if len(toRevoke) > 0 && r.ownsAnyOf(toRevoke) {
+		next.previousEpoch, next.state, next.assigned, next.revoking = m.epoch, memberUnrevoked, kept, toRevoke
+		return &next
 	}
-	n.epoch, n.previous, n.state, n.revoking = r.epoch, m.epoch, memberStable, nil
-	var added holding
+	next.epoch, next.previousEpoch, next.state, next.revoking = r.targetEpoch, m.epoch, memberStable, nil
+	var added assignedSet
 	for _, p := range r.target {
-		if _, has := kept.find(p); has || !r.wants(p.topic) {
+		if _, has := kept.find(p); has || !r.isSubscribedTo(p.topic) {
 			continue
 		}
-		if r.others(p) {
-			n.state = memberUnreleased
+		if r.isOwnedByOther(p) {
+			next.state = memberUnreleased
 			continue
 		}
-		added = append(added, held{p, r.epoch})
+		added = append(added, assignedPartition{p, r.targetEpoch})
 	}
-	n.assigned = kept.merge(added)
-	return &n
+	next.assigned = kept.merge(added)
+	return &next
 }
 
-// unsubscribe makes the member give up topics that it doesn't subscribe to any more, before there is a new
-// assignment.
-func (r *reconciling) unsubscribe(m *consumer) *consumer {
-	kept, gone := m.assigned.split(func(p part) bool { return r.wants(p.topic) })
-	if len(gone) == 0 {
+// revokeUnsubscribed makes the member revoke the topics that it no longer subscribes to, without waiting for
+// a new target assignment.
+func (r *reconciler) revokeUnsubscribed(m *consumerMember) *consumerMember {
+	kept, toRevoke := m.assigned.split(func(p Partition) bool { return r.isSubscribedTo(p.topic) })
+	if len(toRevoke) == 0 {
 		return m
 	}
-	n := *m
-	n.previous, n.assigned = m.epoch, kept
-	if revoking := m.revoking.merge(gone); r.owns(revoking) {
-		n.state, n.revoking = memberUnrevoked, revoking
+	next := *m
+	next.previousEpoch, next.assigned = m.epoch, kept
+	if revoking := m.revoking.merge(toRevoke); r.ownsAnyOf(revoking) {
+		next.state, next.revoking = memberUnrevoked, revoking
 	}
-	return &n
+	return &next
 }

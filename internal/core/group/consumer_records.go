@@ -8,27 +8,29 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-func (c *Core) writeConsumer(g *group, kind record.GroupKind, name string, value []byte) {
+// writeRecord appends a record of a consumer, share or streams group, or a tombstone if value is nil. name is
+// the member id or the regular expression in its key, and is empty for a record of the whole group.
+func (c *Core) writeRecord(g *group, kind record.GroupKind, name string, value []byte) {
 	k := record.GroupKey{Kind: kind, Group: g.id, Name: name}
-	c.write(k.Encode(), value)
+	c.appendRecord(k.Encode(), value)
 }
 
-func (c *Core) writeConsumerGroup(g *group) {
-	v := record.ConsumerGroup{Epoch: g.consumers.epoch, MetadataHash: g.consumers.hash}
-	c.writeConsumer(g, record.KindConsumerGroup, "", v.Encode())
+func (c *Core) writeConsumerEpoch(g *group) {
+	v := record.ConsumerGroup{Epoch: g.consumer.epoch, MetadataHash: g.consumer.metadataHash}
+	c.writeRecord(g, record.KindConsumerGroup, "", v.Encode())
 }
 
-func (c *Core) writeTarget(g *group) {
-	v := record.ConsumerTarget{Epoch: g.consumers.assignmentEpoch, Timestamp: g.consumers.assignedAt}
-	c.writeConsumer(g, record.KindConsumerTarget, "", v.Encode())
+func (c *Core) writeAssignmentEpoch(g *group) {
+	v := record.ConsumerTarget{Epoch: g.consumer.assignmentEpoch, Timestamp: g.consumer.assignedAt}
+	c.writeRecord(g, record.KindConsumerTarget, "", v.Encode())
 }
 
-func (c *Core) writeTargetOf(g *group, id string) {
-	v := record.ConsumerTargetOf{Topics: g.consumers.target[id].asTopics()}
-	c.writeConsumer(g, record.KindConsumerTargetOf, id, v.Encode())
+func (c *Core) writeMemberTarget(g *group, id string) {
+	v := record.ConsumerTargetOf{Topics: g.consumer.target[id].toRecord()}
+	c.writeRecord(g, record.KindConsumerTargetOf, id, v.Encode())
 }
 
-func (c *Core) writeMember(g *group, m *consumer) {
+func (c *Core) writeMemberMetadata(g *group, m *consumerMember) {
 	v := record.ConsumerMember{
 		InstanceID: m.instance, RackID: m.rack, ClientID: m.clientID, ClientHost: m.clientHost,
 		Topics: m.topics, Regex: &m.regex, RebalanceTimeout: int32(m.rebalanceTimeout.Milliseconds()),
@@ -37,105 +39,106 @@ func (c *Core) writeMember(g *group, m *consumer) {
 		v.Assignor = &m.assignor
 	}
 	if m.classic != nil {
-		v.Classic = &record.ClassicMember{SessionTimeout: int32(m.classic.session.Milliseconds())}
+		v.Classic = &record.ClassicMember{SessionTimeout: int32(m.classic.sessionTimeout.Milliseconds())}
 		for _, p := range m.classic.protocols {
 			v.Classic.Protocols = append(v.Classic.Protocols, record.ClassicProtocol{
 				Name: p.Name, Metadata: p.Metadata,
 			})
 		}
 	}
-	c.writeConsumer(g, record.KindConsumerMember, m.id, v.Encode())
+	c.writeRecord(g, record.KindConsumerMember, m.id, v.Encode())
 }
 
-func (c *Core) writeCurrent(g *group, m *consumer) {
+func (c *Core) writeCurrentAssignment(g *group, m *consumerMember) {
 	v := record.ConsumerCurrent{
-		Epoch: m.epoch, PreviousEpoch: m.previous, State: m.state,
-		Assigned: m.assigned.asTopics(), Revoking: m.revoking.asTopics(),
+		Epoch: m.epoch, PreviousEpoch: m.previousEpoch, State: m.state,
+		Assigned: m.assigned.toRecord(), Revoking: m.revoking.toRecord(),
 	}
-	c.writeConsumer(g, record.KindConsumerCurrent, m.id, v.Encode())
+	c.writeRecord(g, record.KindConsumerCurrent, m.id, v.Encode())
 }
 
-// buryConsumers takes everything of the protocol out of the log, members first, as a later reader wants it.
-func (c *Core) buryConsumers(g *group) {
-	s := g.consumers
+// appendConsumerGroupTombstones deletes all records of a consumer group except its offsets. The members come
+// first, because a coordinator that replays the log expects the group to be empty when it is deleted.
+func (c *Core) appendConsumerGroupTombstones(g *group) {
+	s := g.consumer
 	ids := map[string]struct{}{}
 	for id := range s.target {
 		ids[id] = struct{}{}
 	}
-	for _, m := range s.all() {
+	for _, m := range s.allMembers() {
 		ids[m.id] = struct{}{}
 	}
 	for _, kind := range []record.GroupKind{
 		record.KindConsumerCurrent, record.KindConsumerTargetOf, record.KindConsumerMember,
 	} {
 		for _, id := range slices.Sorted(maps.Keys(ids)) {
-			c.writeConsumer(g, kind, id, nil)
+			c.writeRecord(g, kind, id, nil)
 		}
 	}
 	for _, re := range slices.Sorted(maps.Keys(s.regexes)) {
-		c.writeConsumer(g, record.KindConsumerRegex, re, nil)
+		c.writeRecord(g, record.KindConsumerRegex, re, nil)
 	}
-	c.writeConsumer(g, record.KindConsumerTarget, "", nil)
-	c.writeConsumer(g, record.KindConsumerPartitions, "", nil) // what nodes before 4.1 may have left
-	c.writeConsumer(g, record.KindConsumerGroup, "", nil)
+	c.writeRecord(g, record.KindConsumerTarget, "", nil)
+	c.writeRecord(g, record.KindConsumerPartitions, "", nil) // Brokers before Kafka 4.1 wrote this record.
+	c.writeRecord(g, record.KindConsumerGroup, "", nil)
 }
 
-// replayConsumer applies a record of kinds 3 to 8 and 16.
+// replayConsumer applies a record of a consumer group (kinds 3 to 8 and 16).
 func (c *Core) replayConsumer(k *record.GroupKey, value []byte) error {
 	g := c.group(k.Group)
 	if value == nil {
-		if g != nil && g.consumers != nil {
-			c.replayConsumerGone(g, k)
-			c.dropIfBare(g)
+		if g != nil && g.consumer != nil {
+			c.replayConsumerTombstone(g, k)
+			c.dropIfUnrecorded(g)
 		}
 		return nil
 	}
 	if g == nil {
 		g = c.newGroup(k.Group)
 	}
-	if g.consumers == nil {
-		c.clearGroup(g)
-		g.consumers, g.shares, g.streams = newConsumers(), nil, nil
+	if g.consumer == nil {
+		c.clearClassicState(g)
+		g.consumer, g.share, g.streams = newConsumerGroup(), nil, nil
 	}
 	err := c.replayConsumerValue(g, k, value)
-	c.dropIfBare(g)
+	c.dropIfUnrecorded(g)
 	return err
 }
 
-func (c *Core) replayConsumerGone(g *group, k *record.GroupKey) {
-	s := g.consumers
+func (c *Core) replayConsumerTombstone(g *group, k *record.GroupKey) {
+	s := g.consumer
 	switch k.Kind {
 	case record.KindConsumerGroup:
-		s.recorded = false
+		s.hasGroupRecord = false
 	case record.KindConsumerMember:
-		s.swap(k.Name, nil)
-		c.stopClock(s, k.Name)
+		s.swapMember(k.Name, nil)
+		c.stopMemberTimers(s, k.Name)
 	case record.KindConsumerTargetOf:
 		delete(s.target, k.Name)
 	case record.KindConsumerCurrent:
 		if m := s.member(k.Name); m != nil {
 			n := *m
-			n.epoch, n.previous, n.state, n.assigned, n.revoking = leftForNow, 0, memberStable, nil, nil
-			s.swap(k.Name, &n)
+			n.epoch, n.previousEpoch, n.state, n.assigned, n.revoking = staticLeaveEpoch, 0, memberStable, nil, nil
+			s.swapMember(k.Name, &n)
 		}
 	case record.KindConsumerRegex:
 		s.swapRegex(k.Name, nil)
-	default: // the target's epoch goes with the group, and kind 4 is nothing to us
+	default: // The assignment epoch goes with the group, and the partition metadata (kind 4) is not kept.
 	}
-	if s.bare() {
-		g.consumers = nil
+	if s.isUnrecorded() {
+		g.consumer = nil
 	}
 }
 
 func (c *Core) replayConsumerValue(g *group, k *record.GroupKey, value []byte) error {
-	s := g.consumers
+	s := g.consumer
 	switch k.Kind {
 	case record.KindConsumerGroup:
 		v, err := record.DecodeConsumerGroup(value)
 		if err != nil {
 			return err
 		}
-		s.epoch, s.hash, s.recorded = v.Epoch, v.MetadataHash, true
+		s.epoch, s.metadataHash, s.hasGroupRecord = v.Epoch, v.MetadataHash, true
 	case record.KindConsumerTarget:
 		v, err := record.DecodeConsumerTarget(value)
 		if err != nil {
@@ -147,7 +150,7 @@ func (c *Core) replayConsumerValue(g *group, k *record.GroupKey, value []byte) e
 		if err != nil {
 			return err
 		}
-		s.target[k.Name] = partsOf(v.Topics)
+		s.target[k.Name] = partitionSetFromRecord(v.Topics)
 	case record.KindConsumerMember, record.KindConsumerCurrent:
 		return replayConsumerMember(s, k, value)
 	case record.KindConsumerRegex:
@@ -156,15 +159,16 @@ func (c *Core) replayConsumerValue(g *group, k *record.GroupKey, value []byte) e
 			return err
 		}
 		topics := slices.Sorted(slices.Values(v.Topics))
-		s.swapRegex(k.Name, &regex{topics: topics, version: v.Version, at: v.Timestamp})
-	default: // kind 4, of before 4.1: the hash says the same
+		s.swapRegex(k.Name, &resolvedRegex{topics: topics, imageOffset: v.Version, resolvedAt: v.Timestamp})
+	default: // The metadata hash has replaced the partition metadata (kind 4) since Kafka 4.1.
 	}
 	return nil
 }
 
-// replayConsumerMember applies what a member said, or where it is. After compaction either may come first.
-func replayConsumerMember(s *consumers, k *record.GroupKey, value []byte) error {
-	m := consumer{id: k.Name}
+// replayConsumerMember applies a member's metadata or its current assignment. After compaction either record
+// may come first.
+func replayConsumerMember(s *consumerGroup, k *record.GroupKey, value []byte) error {
+	m := consumerMember{id: k.Name}
 	if old := s.member(k.Name); old != nil {
 		m = *old
 	}
@@ -173,27 +177,28 @@ func replayConsumerMember(s *consumers, k *record.GroupKey, value []byte) error 
 		if err != nil {
 			return err
 		}
-		m.epoch, m.previous, m.state = v.Epoch, v.PreviousEpoch, v.State
-		m.assigned, m.revoking = holdingOf(v.Assigned, v.Epoch), holdingOf(v.Revoking, v.Epoch)
+		m.epoch, m.previousEpoch, m.state = v.Epoch, v.PreviousEpoch, v.State
+		m.assigned = assignedSetFromRecord(v.Assigned, v.Epoch)
+		m.revoking = assignedSetFromRecord(v.Revoking, v.Epoch)
 	} else {
 		v, err := record.DecodeConsumerMember(value)
 		if err != nil {
 			return err
 		}
-		m.said(&v)
+		m.setMetadata(&v)
 	}
-	s.swap(m.id, &m)
+	s.swapMember(m.id, &m)
 	return nil
 }
 
-func (m *consumer) said(v *record.ConsumerMember) {
+func (m *consumerMember) setMetadata(v *record.ConsumerMember) {
 	m.instance, m.rack, m.clientID, m.clientHost = v.InstanceID, v.RackID, v.ClientID, v.ClientHost
 	m.topics = slices.Compact(slices.Sorted(slices.Values(v.Topics)))
 	m.regex, m.assignor = deref(v.Regex), deref(v.Assignor)
 	m.rebalanceTimeout = time.Duration(v.RebalanceTimeout) * time.Millisecond
 	m.classic = nil
 	if v.Classic != nil {
-		m.classic = &classicConsumer{session: time.Duration(v.Classic.SessionTimeout) * time.Millisecond}
+		m.classic = &classicMetadata{sessionTimeout: time.Duration(v.Classic.SessionTimeout) * time.Millisecond}
 		for _, p := range v.Classic.Protocols {
 			m.classic.protocols = append(m.classic.protocols, Protocol{p.Name, slices.Clone(p.Metadata)})
 		}
@@ -207,14 +212,15 @@ func deref(s *string) string {
 	return *s
 }
 
-// loadedConsumers starts the clocks of a group. It also notes the owners again: compaction during a load can
-// remove the record in which a member gave a partition up, and its later records then displace the owner.
-func (c *Core) loadedConsumers(g *group) {
-	for _, m := range g.consumers.all() {
-		g.consumers.swap(m.id, m)
-		c.touchConsumer(g, m)
+// resumeConsumerGroup starts the timers of a group after a load or a rollback. It also rebuilds the owners.
+// Compaction during a load can remove the record in which a member revoked a partition, and that member's
+// later records then displace the real owner.
+func (c *Core) resumeConsumerGroup(g *group) {
+	for _, m := range g.consumer.allMembers() {
+		g.consumer.swapMember(m.id, m)
+		c.renewConsumerSession(g, m)
 		if m.state == memberUnrevoked {
-			c.timers.set(c.clock(g, m.id).rebalance, c.now.Add(m.rebalanceTimeout))
+			c.timers.set(c.timersOf(g, m.id).rebalance, c.now.Add(m.rebalanceTimeout))
 		}
 	}
 }

@@ -17,18 +17,18 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// topicID gives a topic of a test an id that shows its name.
+// topicID returns a topic id that spells the topic's name.
 func topicID(name string) (id UUID) {
 	copy(id[:], name)
 	return id
 }
 
-// imageOf makes metadata of topics with so many partitions, and settings of the group g.
+// imageOf returns a metadata image with the given partition counts, and with settings for the group "g".
 func imageOf(offset int64, topics map[string]int32, settings map[string]string) *meta.Image {
-	return imageWith(offset, topics, settings, topicID)
+	return imageWithTopicIDs(offset, topics, settings, topicID)
 }
 
-func imageWith(
+func imageWithTopicIDs(
 	offset int64, topics map[string]int32, settings map[string]string, idOf func(string) UUID,
 ) *meta.Image {
 	var recs [][]byte
@@ -55,53 +55,53 @@ func imageWith(
 	return img
 }
 
-// topics changes the metadata that later requests come with: topics a=6 b=0.
-func (w *world) topics(p *words) {
-	for name, n := range p.keys {
+// setTopics changes the metadata for later requests. "topics a=6 b=0" gives a six partitions and deletes b.
+func (w *harness) setTopics(p *command) {
+	for name, n := range p.options {
 		i, _ := strconv.Atoi(n)
-		if w.have[name] = int32(i); i == 0 {
-			delete(w.have, name)
+		if w.partitionCounts[name] = int32(i); i == 0 {
+			delete(w.partitionCounts, name)
 		}
 	}
-	w.offset++
-	w.image = imageOf(w.offset, w.have, w.settings)
+	w.imageOffset++
+	w.image = imageOf(w.imageOffset, w.partitionCounts, w.settings)
 }
 
-func (w *world) setting(p *words) {
-	maps.Copy(w.settings, p.keys)
-	w.offset++
-	w.image = imageOf(w.offset, w.have, w.settings)
+func (w *harness) setGroupConfig(p *command) {
+	maps.Copy(w.settings, p.options)
+	w.imageOffset++
+	w.image = imageOf(w.imageOffset, w.partitionCounts, w.settings)
 }
 
-func (p *words) option(key string) *string {
-	if v, ok := p.keys[key]; ok {
+func (p *command) option(key string) *string {
+	if v, ok := p.options[key]; ok {
 		return &v
 	}
 	return nil
 }
 
-func list(s string) []string {
+func splitList(s string) []string {
 	return append([]string{}, strings.FieldsFunc(s, func(r rune) bool { return r == ',' })...)
 }
 
-func (w *world) beat(p *words, group string) *ConsumerHeartbeat {
+func (w *harness) consumerHeartbeat(p *command, group string) *ConsumerHeartbeat {
 	member := p.args[1]
 	in := &ConsumerHeartbeat{
 		Group: group, Member: member, Instance: p.instance(), Rack: p.option("rack"), Regex: p.option("regex"),
 		Assignor: p.option("assignor"), RebalanceTimeout: p.duration("rebalance", -1), ClientID: "c",
 		ClientHost: "/h", Image: w.image,
 	}
-	if in.Epoch = int32(p.int("epoch", 0)); p.keys["epoch"] == "" {
+	if in.Epoch = int32(p.int("epoch", 0)); p.options["epoch"] == "" {
 		in.Epoch = w.epochs[member]
 	}
-	if s, ok := p.keys["topics"]; ok {
-		in.Topics = list(s)
+	if s, ok := p.options["topics"]; ok {
+		in.Topics = splitList(s)
 	}
-	if s, ok := p.keys["owned"]; ok {
+	if s, ok := p.options["owned"]; ok {
 		in.Owned = []Partition{}
-		for _, x := range list(s) {
-			tp := partition(x)
-			in.Owned = append(in.Owned, part{topicID(tp.Topic), tp.Partition})
+		for _, x := range splitList(s) {
+			tp := parseTopicPartition(x)
+			in.Owned = append(in.Owned, Partition{topicID(tp.Topic), tp.Partition})
 		}
 	}
 	if len(p.args) > 3 && p.args[3] == "join" {
@@ -112,15 +112,15 @@ func (w *world) beat(p *words, group string) *ConsumerHeartbeat {
 
 func topicText(id UUID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
-func partsText(ps parts) string {
+func partitionsText(ps partitionSet) string {
 	var out []string
 	for _, p := range ps {
-		out = append(out, fmt.Sprintf("%s-%d", topicText(p.topic), p.n))
+		out = append(out, fmt.Sprintf("%s-%d", topicText(p.topic), p.number))
 	}
 	return "[" + strings.Join(out, " ") + "]"
 }
 
-func (w *world) beatText(o *ConsumerBeat) string {
+func (w *harness) consumerHeartbeatText(o *ConsumerBeat) string {
 	if o.Code != kerr.None {
 		return fmt.Sprintf("%v %s", o.Code, o.Message)
 	}
@@ -130,12 +130,12 @@ func (w *world) beatText(o *ConsumerBeat) string {
 		s += " next=" + o.Interval.String()
 	}
 	if o.Assignment != nil {
-		s += " " + partsText(o.Assignment)
+		s += " " + partitionsText(o.Assignment)
 	}
 	return s
 }
 
-func (w *world) consumersText(o *ConsumersDescribed) string {
+func (w *harness) consumerGroupText(o *ConsumersDescribed) string {
 	s := fmt.Sprintf("%v %s", o.Code, o.Message)
 	if o.Code != kerr.None {
 		return s
@@ -146,14 +146,14 @@ func (w *world) consumersText(o *ConsumersDescribed) string {
 		if m.Classic {
 			kind = " classic"
 		}
-		s += fmt.Sprintf("\n    %s%s epoch=%d has=%s target=%s", w.alias(m.Member), kind, m.Epoch, partsText(m.Has),
-			partsText(m.Target))
+		s += fmt.Sprintf("\n    %s%s epoch=%d has=%s target=%s", w.alias(m.Member), kind, m.Epoch, partitionsText(m.Has),
+			partitionsText(m.Target))
 	}
 	return s
 }
 
-// consumerRecord prints records of kinds 3 to 8 and 16.
-func (w *world) consumerRecord(k *record.GroupKey, value []byte) string {
+// consumerRecordText formats a record of a consumer group.
+func (w *harness) consumerRecordText(k *record.GroupKey, value []byte) string {
 	name := ""
 	if k.Name != "" {
 		name = " " + w.alias(k.Name)
@@ -175,56 +175,56 @@ func (w *world) consumerRecord(k *record.GroupKey, value []byte) string {
 		return fmt.Sprintf("%s epoch=%d", s, v.Epoch)
 	case record.KindConsumerTargetOf:
 		v, _ := record.DecodeConsumerTargetOf(value)
-		return s + " " + partsText(partsOf(v.Topics))
+		return s + " " + partitionsText(partitionSetFromRecord(v.Topics))
 	case record.KindConsumerCurrent:
 		v, _ := record.DecodeConsumerCurrent(value)
-		return fmt.Sprintf("%s epoch=%d was=%d state=%d %s -%s", s, v.Epoch, v.PreviousEpoch, v.State,
-			partsText(partsOf(v.Assigned)), partsText(partsOf(v.Revoking)))
+		return fmt.Sprintf("%s epoch=%d previous=%d state=%d %s revoking=%s", s, v.Epoch, v.PreviousEpoch, v.State,
+			partitionsText(partitionSetFromRecord(v.Assigned)), partitionsText(partitionSetFromRecord(v.Revoking)))
 	default:
 	}
 	v, _ := record.DecodeConsumerRegex(value)
 	return fmt.Sprintf("%s %v", s, v.Topics)
 }
 
-// flock drives a core with consumers that do as clients do: they have what they were told, give up what they
-// are told to give up some beats later, and start over when they are fenced.
-type flock struct {
-	core     *Core
-	cfg      Config
-	now      time.Time
-	log      []batch.Record
-	image    *meta.Image
-	have     map[string]int32
-	offset   int64
-	ref      Ref
-	members  []*sheep
-	settling bool
-	grown    int32 // the group's epoch can only grow
+// consumerSimulation drives a core with consumers that behave like clients. They adopt their assignments,
+// possibly some heartbeats later, and rejoin when they are fenced.
+type consumerSimulation struct {
+	core            *Core
+	cfg             Config
+	now             time.Time
+	log             []batch.Record
+	image           *meta.Image
+	partitionCounts map[string]int32
+	imageOffset     int64
+	ref             Ref
+	members         []*simulatedConsumer
+	settling        bool  // the final phase, without injected failures and delays
+	highestEpoch    int32 // the group epoch must never fall below it
 }
 
-type sheep struct {
-	id       string
-	instance *string
-	epoch    int32
-	in       bool
-	unsure   bool          // of what the group has heard: it says everything next time
-	has      map[part]bool // what it consumes
-	should   map[part]bool // what it was told to
-	topics   []string
-	regex    *string
+type simulatedConsumer struct {
+	id              string
+	instance        *string
+	epoch           int32
+	joined          bool
+	sendFullRequest bool               // the last heartbeat failed or its reply was lost
+	owned           map[Partition]bool // the partitions that it consumes
+	assigned        map[Partition]bool // the last assignment that it received
+	topics          []string
+	regex           *string
 }
 
-// TestConsumersRandom lets consumers come, go, fall silent and change their minds, topics grow and go, appends
-// fail, and the coordinator move. After every step no two clients consume the same partition; when the storm
-// is over all settle, and every partition somebody wants is consumed.
+// TestConsumersRandom lets consumers join, leave, crash and change their subscriptions, while topics change,
+// appends fail and the coordinator moves. After every step no two clients consume the same partition. When
+// the failures stop, the group becomes stable and every subscribed partition is consumed.
 func TestConsumersRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := &flock{cfg: Defaults(), now: time.UnixMilli(1e12), have: map[string]int32{"a": 4, "b": 3}}
+		f := &consumerSimulation{cfg: Defaults(), now: time.UnixMilli(1e12), partitionCounts: map[string]int32{"a": 4, "b": 3}}
 		f.cfg.AssignmentInterval.Default = rapid.SampledFrom([]time.Duration{0, time.Second}).Draw(t, "interval")
 		f.core = New(f.cfg, [32]byte{1})
-		f.renew()
+		f.updateImage()
 		for i := range 5 {
-			s := &sheep{id: fmt.Sprintf("m%d", i), topics: []string{"a"}}
+			s := &simulatedConsumer{id: fmt.Sprintf("m%d", i), topics: []string{"a"}}
 			if i == 4 {
 				s.instance = &s.id
 			}
@@ -238,14 +238,14 @@ func TestConsumersRandom(t *testing.T) {
 	})
 }
 
-func (f *flock) renew() {
-	f.offset++
-	f.image = imageOf(f.offset, f.have, nil)
+func (f *consumerSimulation) updateImage() {
+	f.imageOffset++
+	f.image = imageOf(f.imageOffset, f.partitionCounts, nil)
 }
 
-func (f *flock) step(t *rapid.T) {
+func (f *consumerSimulation) step(t *rapid.T) {
 	s := rapid.SampledFrom(f.members).Draw(t, "member")
-	switch rapid.IntRange(0, 15).Draw(t, "what") {
+	switch rapid.IntRange(0, 15).Draw(t, "action") {
 	case 0:
 		f.now = f.now.Add(rapid.SampledFrom([]time.Duration{time.Second, 20 * time.Second, 50 * time.Second}).
 			Draw(t, "wait"))
@@ -253,49 +253,51 @@ func (f *flock) step(t *rapid.T) {
 		f.drain(t, 0)
 	case 1:
 		name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "topic")
-		if f.have[name] = rapid.Int32Range(0, 6).Draw(t, "partitions"); f.have[name] == 0 {
-			delete(f.have, name)
+		if f.partitionCounts[name] = rapid.Int32Range(0, 6).Draw(t, "partitions"); f.partitionCounts[name] == 0 {
+			delete(f.partitionCounts, name)
 		}
-		f.renew()
+		f.updateImage()
 	case 2:
 		f.reload(t)
 	case 3:
-		if s.in {
-			f.beat(t, s, -1)
+		if s.joined {
+			f.heartbeat(t, s, -1)
 		}
 	case 4:
-		*s = sheep{id: s.id, instance: s.instance, topics: s.topics, regex: s.regex} // died, and started again
+		*s = simulatedConsumer{id: s.id, instance: s.instance, topics: s.topics, regex: s.regex} // It crashed and restarted.
 		if s.instance == nil {
 			s.id += "'"
 		}
 	case 5:
 		s.topics = rapid.SampledFrom([][]string{{"a"}, {"a", "b"}, {"b", "c"}, {}}).Draw(t, "topics")
 		re := rapid.SampledFrom([]string{"", "[ab]", "c.*"}).Draw(t, "regex")
-		if s.regex = &re; s.in {
-			f.beatWith(t, s, s.epoch, true)
+		if s.regex = &re; s.joined {
+			f.heartbeatWith(t, s, s.epoch, true)
 		}
 	default:
-		f.beat(t, s, s.epoch)
+		f.heartbeat(t, s, s.epoch)
 	}
 }
 
-func (f *flock) beat(t *rapid.T, s *sheep, epoch int32) { f.beatWith(t, s, epoch, false) }
+func (f *consumerSimulation) heartbeat(t *rapid.T, s *simulatedConsumer, epoch int32) {
+	f.heartbeatWith(t, s, epoch, false)
+}
 
-func (f *flock) beatWith(t *rapid.T, s *sheep, epoch int32, subscribe bool) {
+func (f *consumerSimulation) heartbeatWith(t *rapid.T, s *simulatedConsumer, epoch int32, subscribe bool) {
 	in := &ConsumerHeartbeat{
 		Group: "g", Member: s.id, Epoch: epoch, Instance: s.instance, RebalanceTimeout: -1, Image: f.image,
 	}
-	if !s.in && epoch >= 0 {
+	if !s.joined && epoch >= 0 {
 		in.Epoch, in.RebalanceTimeout, in.Owned, subscribe = 0, 30*time.Second, []Partition{}, true
-		s.has, s.should = map[part]bool{}, map[part]bool{}
-	} else if s.unsure && epoch >= 0 || f.settling || rapid.Bool().Draw(t, "tells") {
-		f.obey(s)
-		in.Owned = slices.SortedFunc(maps.Keys(s.has), compareParts)
+		s.owned, s.assigned = map[Partition]bool{}, map[Partition]bool{}
+	} else if s.sendFullRequest && epoch >= 0 || f.settling || rapid.Bool().Draw(t, "reports owned") {
+		f.adoptAssignment(s)
+		in.Owned = slices.SortedFunc(maps.Keys(s.owned), comparePartitions)
 		if in.Owned == nil {
 			in.Owned = []Partition{}
 		}
 	}
-	if s.unsure && epoch >= 0 {
+	if s.sendFullRequest && epoch >= 0 {
 		in.RebalanceTimeout, subscribe = 30*time.Second, true
 	}
 	if subscribe {
@@ -304,38 +306,38 @@ func (f *flock) beatWith(t *rapid.T, s *sheep, epoch int32, subscribe bool) {
 			in.Topics = []string{}
 		}
 	}
-	out := f.ask(t, in).(*ConsumerBeat)
-	s.unsure = false
+	out := f.send(t, in).(*ConsumerBeat)
+	s.sendFullRequest = false
 	lost := !f.settling && rapid.IntRange(0, 9).Draw(t, "lost") == 0
 	switch {
 	case out.Code == kerr.FencedMemberEpoch || out.Code == kerr.UnknownMemberID || out.Code == kerr.GroupIDNotFound ||
 		epoch < 0:
-		s.in, s.epoch, s.has, s.should = false, 0, nil, nil
+		s.joined, s.epoch, s.owned, s.assigned = false, 0, nil, nil
 	case out.Code != kerr.None || lost:
-		s.unsure = true
+		s.sendFullRequest = true
 	default:
-		s.in, s.epoch = true, out.Epoch
+		s.joined, s.epoch = true, out.Epoch
 		if out.Assignment != nil {
-			s.should = map[part]bool{}
+			s.assigned = map[Partition]bool{}
 			for _, p := range out.Assignment {
-				s.should[p] = true
+				s.assigned[p] = true
 			}
 		}
-		if f.settling || rapid.Bool().Draw(t, "quick") {
-			f.obey(s)
+		if f.settling || rapid.Bool().Draw(t, "adopts at once") {
+			f.adoptAssignment(s)
 		}
 	}
 }
 
-// obey makes a client do what it was told.
-func (f *flock) obey(s *sheep) {
-	s.has = maps.Clone(s.should)
-	if s.has == nil {
-		s.has = map[part]bool{}
+// adoptAssignment makes a client consume exactly the partitions of its last assignment.
+func (f *consumerSimulation) adoptAssignment(s *simulatedConsumer) {
+	s.owned = maps.Clone(s.assigned)
+	if s.owned == nil {
+		s.owned = map[Partition]bool{}
 	}
 }
 
-func (f *flock) ask(t *rapid.T, in Input) (out Output) {
+func (f *consumerSimulation) send(t *rapid.T, in Input) (out Output) {
 	f.ref++
 	mark := f.core.Mark()
 	f.core.Step(f.now, f.ref, in)
@@ -356,13 +358,13 @@ func (f *flock) ask(t *rapid.T, in Input) (out Output) {
 	return out
 }
 
-func (f *flock) drain(*rapid.T, int) {
+func (f *consumerSimulation) drain(*rapid.T, int) {
 	f.log = append(f.log, f.core.Drain().Append...)
 	f.core.Forget()
 }
 
-// reload moves the coordinator. What the log says must be what the core had.
-func (f *flock) reload(t *rapid.T) {
+// reload replaces the core by one that replays the log, and checks that it has the same state.
+func (f *consumerSimulation) reload(t *rapid.T) {
 	old := f.core
 	f.core = New(f.cfg, [32]byte{2})
 	for i, r := range f.log {
@@ -371,23 +373,23 @@ func (f *flock) reload(t *rapid.T) {
 		}
 	}
 	f.core.Loaded(f.now)
-	a, b := describeAll(old), describeAll(f.core)
+	a, b := describeConsumerGroup(old), describeConsumerGroup(f.core)
 	if a != b {
-		t.Fatalf("before the move:\n%s\nafter:\n%s", a, b)
+		t.Fatalf("before the reload:\n%s\nafter:\n%s", a, b)
 	}
 }
 
-func describeAll(c *Core) string {
+func describeConsumerGroup(c *Core) string {
 	g := c.group("g")
-	if g == nil || g.consumers == nil || g.consumers.bare() {
+	if g == nil || g.consumer == nil || g.consumer.isUnrecorded() {
 		return "none"
 	}
-	s := g.consumers
-	out := fmt.Sprintf("epoch %d assignment %d at %d hash %d\n", s.epoch, s.assignmentEpoch, s.assignedAt, s.hash)
-	for _, m := range s.all() {
-		out += fmt.Sprintf("%s %v %d %d %d %v %v %v %q\n", m.id, m.instance != nil, m.epoch, m.previous, m.state,
+	s := g.consumer
+	out := fmt.Sprintf("epoch %d assignment %d at %d hash %d\n", s.epoch, s.assignmentEpoch, s.assignedAt, s.metadataHash)
+	for _, m := range s.allMembers() {
+		out += fmt.Sprintf("%s %v %d %d %d %v %v %v %q\n", m.id, m.instance != nil, m.epoch, m.previousEpoch, m.state,
 			m.assigned, m.revoking, m.topics, m.regex)
-		out += partsText(s.target[m.id]) + "\n"
+		out += partitionsText(s.target[m.id]) + "\n"
 	}
 	for _, re := range slices.Sorted(maps.Keys(s.regexes)) {
 		out += fmt.Sprintf("%q %v\n", re, s.regexes[re].topics)
@@ -395,105 +397,105 @@ func describeAll(c *Core) string {
 	return out
 }
 
-// check looks at clients and core.
-func (f *flock) check(t *rapid.T) {
-	owner := map[part]string{}
+// check verifies the invariants of consumer groups, in the clients and in the core.
+func (f *consumerSimulation) check(t *rapid.T) {
+	owner := map[Partition]string{}
 	for _, s := range f.members {
-		if !s.in || !f.alive(s) {
+		if !s.joined || !f.isCurrentMember(s) {
 			continue
 		}
-		for p := range s.has {
+		for p := range s.owned {
 			if o, taken := owner[p]; taken {
-				t.Fatalf("%s-%d is consumed by %s and %s", topicText(p.topic), p.n, o, s.id)
+				t.Fatalf("%s-%d is consumed by %s and %s", topicText(p.topic), p.number, o, s.id)
 			}
 			owner[p] = s.id
 		}
 	}
 	g := f.core.group("g")
-	if g == nil || g.consumers == nil {
-		f.grown = 0
+	if g == nil || g.consumer == nil {
+		f.highestEpoch = 0
 		return
 	}
-	s := g.consumers
-	if s.epoch < f.grown || s.assignmentEpoch > s.epoch {
-		t.Fatalf("epoch %d after %d, assignment %d", s.epoch, f.grown, s.assignmentEpoch)
+	s := g.consumer
+	if s.epoch < f.highestEpoch || s.assignmentEpoch > s.epoch {
+		t.Fatalf("group epoch %d after %d, assignment epoch %d", s.epoch, f.highestEpoch, s.assignmentEpoch)
 	}
-	f.grown = s.epoch
-	held := map[part]string{}
-	for _, m := range s.all() {
+	f.highestEpoch = s.epoch
+	held := map[Partition]string{}
+	for _, m := range s.allMembers() {
 		for _, p := range m.assigned.merge(m.revoking) {
-			if o, taken := held[p.part]; taken {
-				t.Fatalf("%s-%d belongs to %s and %s", topicText(p.topic), p.n, o, m.id)
+			if o, taken := held[p.Partition]; taken {
+				t.Fatalf("%s-%d belongs to %s and %s", topicText(p.topic), p.number, o, m.id)
 			}
-			held[p.part] = m.id
+			held[p.Partition] = m.id
 		}
 		if m.epoch > s.assignmentEpoch {
-			t.Fatalf("%s is ahead of the target", m.id)
+			t.Fatalf("the epoch of %s is greater than the assignment epoch", m.id)
 		}
-		if !s.clocks[m.id].session.armed() {
+		if !s.timers[m.id].session.armed() {
 			t.Fatalf("%s has no session", m.id)
 		}
 	}
 	if !maps.Equal(held, s.owners) {
-		t.Fatalf("owners are off: %v, %v", held, s.owners)
+		t.Fatalf("the members have %v, but owners is %v", held, s.owners)
 	}
-	if len(s.clocks) != s.members.Len() {
-		t.Fatalf("%d clocks for %d members", len(s.clocks), s.members.Len())
+	if len(s.timers) != s.members.Len() {
+		t.Fatalf("%d sets of timers for %d members", len(s.timers), s.members.Len())
 	}
 }
 
-// alive says that the group has the client in the place where the client thinks it is. One that was fenced and
-// hasn't heard may consume what others have: that is what fencing commits is for.
-func (f *flock) alive(s *sheep) bool {
+// isCurrentMember reports whether the group has the client as a member in the client's epoch. A client that
+// does not know yet that it was fenced may consume the partitions of others, which is why commits are fenced.
+func (f *consumerSimulation) isCurrentMember(s *simulatedConsumer) bool {
 	g := f.core.group("g")
-	if g == nil || g.consumers == nil {
+	if g == nil || g.consumer == nil {
 		return false
 	}
-	m := g.consumers.member(s.id)
-	return m != nil && (m.epoch == s.epoch || m.previous == s.epoch)
+	m := g.consumer.member(s.id)
+	return m != nil && (m.epoch == s.epoch || m.previousEpoch == s.epoch)
 }
 
-// settle lets everybody beat until nothing changes any more.
-func (f *flock) settle(t *rapid.T) {
+// settle sends heartbeats from all clients until the group is stable.
+func (f *consumerSimulation) settle(t *rapid.T) {
 	f.settling = true
 	for round := range 60 {
 		f.now = f.now.Add(5 * time.Second)
 		f.core.Tick(f.now)
 		f.drain(t, 0)
 		for _, s := range f.members {
-			f.beat(t, s, s.epoch)
+			f.heartbeat(t, s, s.epoch)
 		}
 		f.check(t)
-		if g := f.core.group("g"); round > 15 && g.consumers.state() == "Stable" {
-			f.checkSettled(t, g.consumers)
+		if g := f.core.group("g"); round > 15 && g.consumer.state() == "Stable" {
+			f.checkSettled(t, g.consumer)
 			return
 		}
 	}
-	t.Fatalf("not settled: %s", describeAll(f.core))
+	t.Fatalf("the group did not become stable: %s", describeConsumerGroup(f.core))
 }
 
-func (f *flock) checkSettled(t *rapid.T, s *consumers) {
+func (f *consumerSimulation) checkSettled(t *rapid.T, s *consumerGroup) {
 	total := 0
-	for _, name := range s.subscribed() {
-		total += int(f.have[name])
+	for _, name := range s.subscribedTopics() {
+		total += int(f.partitionCounts[name])
 	}
-	has := 0
+	owned := 0
 	for _, m := range f.members {
-		if !m.in {
-			t.Fatalf("%s isn't in", m.id)
+		if !m.joined {
+			t.Fatalf("%s is not a member", m.id)
 		}
-		has += len(m.has)
-		if got, want := len(m.has), len(s.target[m.id]); got != want {
-			t.Fatalf("%s has %d of %d", m.id, got, want)
+		owned += len(m.owned)
+		if got, want := len(m.owned), len(s.target[m.id]); got != want {
+			t.Fatalf("%s owns %d of the %d partitions of its target", m.id, got, want)
 		}
 	}
-	if has != total {
-		t.Fatalf("%d of %d partitions are consumed", has, total)
+	if owned != total {
+		t.Fatalf("%d of %d partitions are consumed", owned, total)
 	}
 }
 
-// A large group is a matter of the partitions, not of members times partitions: what is bounded here is the
-// work, counted in records, and that all are served.
+// The work for a large group must not grow with the product of members and partitions. The test bounds the
+// number of records, and checks that all partitions are assigned.
 func TestConsumersLarge(t *testing.T) {
 	const members, partitions = 1000, 10_000
 	for _, mixed := range []bool{false, true} {
@@ -506,7 +508,7 @@ func TestConsumersLarge(t *testing.T) {
 		}
 		all := slices.Sorted(maps.Keys(counts))
 		img := imageOf(1, counts, nil)
-		epochs, has := make([]int32, members), make([]parts, members)
+		epochs, assigned := make([]int32, members), make([]partitionSet, members)
 		written := 0
 		for round := range 4 {
 			for i := range members {
@@ -519,7 +521,7 @@ func TestConsumersLarge(t *testing.T) {
 						in.Topics = all[i%10:]
 					}
 				} else {
-					in.Owned = append([]Partition{}, has[i]...)
+					in.Owned = append([]Partition{}, assigned[i]...)
 				}
 				c.Step(now, Ref(i+1), in)
 				e := c.Drain()
@@ -530,41 +532,41 @@ func TestConsumersLarge(t *testing.T) {
 					t.Fatal(out)
 				}
 				if epochs[i] = out.Epoch; out.Assignment != nil {
-					has[i] = out.Assignment
+					assigned[i] = out.Assignment
 				}
 			}
 			now = now.Add(5 * time.Second)
 		}
 		total, most := 0, 0
-		for i := range has {
-			total, most = total+len(has[i]), max(most, len(has[i]))
+		for i := range assigned {
+			total, most = total+len(assigned[i]), max(most, len(assigned[i]))
 		}
-		if total != partitions || !mixed && most != partitions/members || c.group("g").consumers.state() != "Stable" {
-			t.Fatalf("%d partitions assigned, %d to one, %s", total, most, c.group("g").consumers.state())
+		if total != partitions || !mixed && most != partitions/members || c.group("g").consumer.state() != "Stable" {
+			t.Fatalf("%d partitions assigned, at most %d to one member, state %s", total, most, c.group("g").consumer.state())
 		}
-		t.Logf("mixed %v: %d records, most %d", mixed, written, most)
+		t.Logf("mixed subscriptions %v: %d records, at most %d partitions per member", mixed, written, most)
 		if written > 20*members {
 			t.Errorf("%d records for %d members", written, members)
 		}
 	}
 }
 
-// Any spec: every partition that somebody wants goes to one who wants it, and nobody has more than one more
-// than who could have it too. What is assigned stays as it is when it is assigned again.
+// For any spec, every subscribed partition goes to exactly one subscriber. With the uniform assignor, its
+// owner has at most one partition more than any other subscriber. Assigning again changes nothing.
 func TestAssignors(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := &assignSpec{}
+		s := &assignmentSpec{}
 		for i := range rapid.IntRange(0, 5).Draw(t, "topics") {
-			s.topics = append(s.topics, assignTopic{topicID(string(rune('a' + i))), rapid.Int32Range(0, 9).Draw(t, "n")})
+			s.topics = append(s.topics, topicSpec{topicID(string(rune('a' + i))), rapid.Int32Range(0, 9).Draw(t, "n")})
 		}
 		for i := range rapid.IntRange(0, 6).Draw(t, "members") {
-			m := assignMember{id: fmt.Sprint(i)}
+			m := memberSpec{id: fmt.Sprint(i)}
 			for j := range s.topics {
-				if rapid.Bool().Draw(t, "wants") {
+				if rapid.Bool().Draw(t, "subscribes") {
 					m.topics = append(m.topics, j)
 				}
-				for n := range rapid.Int32Range(0, 9).Draw(t, "had") {
-					m.had = append(m.had, part{s.topics[j].id, n})
+				for n := range rapid.Int32Range(0, 9).Draw(t, "previous") {
+					m.previous = append(m.previous, Partition{s.topics[j].id, n})
 				}
 			}
 			s.members = append(s.members, m)
@@ -573,54 +575,54 @@ func TestAssignors(t *testing.T) {
 			first := assign(s)
 			checkAssignment(t, s, first, name == "uniform")
 			for i := range s.members {
-				s.members[i].had = first[i]
+				s.members[i].previous = first[i]
 			}
 			if again := assign(s); fmt.Sprint(again) != fmt.Sprint(first) {
-				t.Fatalf("%s: %v, then %v", name, first, again)
+				t.Fatalf("%s: assigned %v, and then %v", name, first, again)
 			}
 		}
 	})
 }
 
-func checkAssignment(t *rapid.T, s *assignSpec, got []parts, uniform bool) {
-	owner := map[part]int{}
+func checkAssignment(t *rapid.T, s *assignmentSpec, got []partitionSet, uniform bool) {
+	owner := map[Partition]int{}
 	for i, ps := range got {
 		for _, p := range ps {
 			if _, twice := owner[p]; twice {
-				t.Fatalf("%v twice", p)
+				t.Fatalf("%v is assigned twice", p)
 			}
 			owner[p] = i
 		}
-		if !slices.IsSortedFunc(ps, compareParts) {
-			t.Fatalf("%v out of order", ps)
+		if !slices.IsSortedFunc(ps, comparePartitions) {
+			t.Fatalf("%v is not sorted", ps)
 		}
 	}
 	for j, topic := range s.topics {
-		var wanting []int
+		var subscribers []int
 		for i := range s.members {
 			if slices.Contains(s.members[i].topics, j) {
-				wanting = append(wanting, i)
+				subscribers = append(subscribers, i)
 			}
 		}
-		for n := range topic.n {
-			i, ok := owner[part{topic.id, n}]
-			if ok != (len(wanting) > 0) || ok && !slices.Contains(wanting, i) {
-				t.Fatalf("%s-%d: %v, wanted by %v", topicText(topic.id), n, i, wanting)
+		for n := range topic.partitions {
+			i, ok := owner[Partition{topic.id, n}]
+			if ok != (len(subscribers) > 0) || ok && !slices.Contains(subscribers, i) {
+				t.Fatalf("%s-%d is assigned to member %v, and its subscribers are %v", topicText(topic.id), n, i, subscribers)
 			}
-			delete(owner, part{topic.id, n})
-			for _, other := range wanting {
+			delete(owner, Partition{topic.id, n})
+			for _, other := range subscribers {
 				if uniform && len(got[i]) > len(got[other])+1 {
-					t.Fatalf("%d has %d, %d has %d", i, len(got[i]), other, len(got[other]))
+					t.Fatalf("member %d has %d partitions, but member %d has %d", i, len(got[i]), other, len(got[other]))
 				}
 			}
 		}
 	}
 	if len(owner) > 0 {
-		t.Fatalf("assigned and not there: %v", owner)
+		t.Fatalf("assigned partitions that do not exist: %v", owner)
 	}
 }
 
-func TestGroupWithoutName(t *testing.T) {
+func TestEmptyGroupIDIsInvalid(t *testing.T) {
 	c := &Core{}
 	if out := c.onDescribeConsumers(&DescribeConsumers{}).(*ConsumersDescribed); out.Code != kerr.InvalidGroupID {
 		t.Error("describe:", out.Code)

@@ -7,14 +7,14 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// ConsumerHeartbeat is all that a member of the consumer protocol ever asks: to be in, to stay, to leave.
-// What is nil is as it was.
+// ConsumerHeartbeat is a ConsumerGroupHeartbeat request, with which a member joins a consumer group, renews
+// its session, or leaves. A nil field is unchanged since the previous heartbeat.
 type ConsumerHeartbeat struct {
 	Group, Member        string
-	Epoch                int32 // 0 joins, -1 leaves, -2 leaves for now (static members)
+	Epoch                int32 // 0 joins, -1 leaves, -2 leaves but keeps a static member's partitions
 	Instance, Rack       *string
 	ClientID, ClientHost string
-	RebalanceTimeout     time.Duration // < 0: as it was
+	RebalanceTimeout     time.Duration // negative: unchanged
 	Topics               []string
 	Regex, Assignor      *string
 	Owned                []Partition
@@ -23,17 +23,14 @@ type ConsumerHeartbeat struct {
 	MayDescribe func(topic string) bool
 }
 
-// Partition names a partition by its topic's id.
-type Partition = part
+// NewPartition returns the partition of a topic that has the given number.
+func NewPartition(topic UUID, number int32) Partition { return Partition{topic, number} }
 
-// NewPartition is partition n of a topic.
-func NewPartition(topic UUID, n int32) Partition { return part{topic, n} }
+// Topic returns the topic id.
+func (p Partition) Topic() UUID { return p.topic }
 
-// Topic is the topic's id.
-func (p part) Topic() UUID { return p.topic }
-
-// Number is the partition's.
-func (p part) Number() int32 { return p.n }
+// Number returns the partition number.
+func (p Partition) Number() int32 { return p.number }
 
 // ConsumerBeat is the reply to ConsumerHeartbeat.
 type ConsumerBeat struct {
@@ -42,10 +39,10 @@ type ConsumerBeat struct {
 	Member     string
 	Epoch      int32
 	Interval   time.Duration
-	Assignment []Partition // nil: as it was
+	Assignment []Partition // nil: unchanged
 }
 
-// DescribeConsumers tells about a group of the consumer protocol.
+// DescribeConsumers is a ConsumerGroupDescribe request for one group.
 type DescribeConsumers struct {
 	Group string
 	Image *meta.Image
@@ -69,42 +66,44 @@ type DescribedConsumer struct {
 	ClientID, ClientHost string
 	Topics               []string
 	Regex                string
-	Has, Target          []Partition
-	Classic              bool
+	Has, Target          []Partition // Assigned includes the partitions that it has yet to revoke.
+	Classic              bool        // The member uses the classic protocol.
 }
 
 func (*ConsumerBeat) output()       {}
 func (*ConsumersDescribed) output() {}
 
-// Reject is a ConsumerBeat.
-func (*ConsumerHeartbeat) Reject(c kerr.Code) Output { return &ConsumerBeat{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*ConsumerHeartbeat) Reject(c kerr.Code) Output {
+	return &ConsumerBeat{Code: mapMessageTooLarge(c)}
+}
 
-// Reject is a ConsumersDescribed.
+// Reject implements Input.
 func (*DescribeConsumers) Reject(c kerr.Code) Output { return &ConsumersDescribed{Code: c} }
 
 func (c *Core) onDescribeConsumers(in *DescribeConsumers) Output {
 	if in.Group == "" {
 		return &ConsumersDescribed{Code: kerr.InvalidGroupID}
 	}
-	c.see(in.Image)
+	c.observeImage(in.Image)
 	g := c.group(in.Group)
 	if g == nil {
 		return &ConsumersDescribed{Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " not found."}
 	}
-	if g.consumers == nil {
+	if g.consumer == nil {
 		return &ConsumersDescribed{
 			Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " is not a consumer group.",
 		}
 	}
-	s := g.consumers
+	s := g.consumer
 	out := &ConsumersDescribed{
-		State: s.state(), Epoch: s.epoch, AssignmentEpoch: s.assignmentEpoch, Assignor: s.preferred(&c.cfg),
+		State: s.state(), Epoch: s.epoch, AssignmentEpoch: s.assignmentEpoch, Assignor: s.preferredAssignor(&c.cfg),
 	}
-	for _, m := range s.all() {
+	for _, m := range s.allMembers() {
 		out.Members = append(out.Members, DescribedConsumer{
 			Member: m.id, Instance: m.instance, Rack: m.rack, Epoch: m.epoch, ClientID: m.clientID,
 			ClientHost: m.clientHost, Topics: m.topics, Regex: m.regex,
-			Has: m.assigned.merge(m.revoking).parts(), Target: s.target[m.id], Classic: m.classic != nil,
+			Has: m.assigned.merge(m.revoking).partitions(), Target: s.target[m.id], Classic: m.classic != nil,
 		})
 	}
 	return out

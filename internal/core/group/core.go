@@ -14,41 +14,41 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Core is the groups of one partition of __consumer_offsets.
+// Core holds the groups of one partition of __consumer_offsets. It is not safe for concurrent use.
 type Core struct {
-	cfg     Config
-	rng     *rand.ChaCha8
-	now     time.Time
-	groups  btree.Map[string, *group]
-	timers  timers
-	sweep   *timer
-	effects Effects
-	undo    []func()
-	order   uint64 // of offsets, as their records stand in the log
-	txns    map[int64]pendingPartitions
-	image   *meta.Image // the newest seen so far, nil before the first
+	cfg               Config
+	rng               *rand.ChaCha8
+	now               time.Time
+	groups            btree.Map[string, *group]
+	timers            timerHeap
+	expiryTimer       *timer                      // the next check for expired offsets and groups
+	effects           Effects                     // accumulated since the last Drain
+	undo              []func()                    // one function per change since the last Forget, oldest first
+	offsetSequence    uint64                      // counts the offset records, to compare their order in the log
+	pendingByProducer map[int64]pendingPartitions // by producer id: the offsets of its open transaction
+	image             *meta.Image                 // the newest seen so far, nil before the first
 
-	retryTombstones *timer
+	tombstoneTimer *timer // retries the tombstones for the offsets of deleted topics
 }
 
-// New makes an empty core. seed is for member ids.
+// New returns an empty core. The seed determines the member ids that it generates.
 func New(cfg Config, seed [32]byte) *Core {
-	c := &Core{cfg: cfg, rng: rand.NewChaCha8(seed), txns: map[int64]pendingPartitions{}}
+	c := &Core{cfg: cfg, rng: rand.NewChaCha8(seed), pendingByProducer: map[int64]pendingPartitions{}}
 	if c.cfg.Warn == nil {
 		c.cfg.Warn = func(string, ...any) {}
 	}
-	c.sweep, c.retryTombstones = newTimer(c.onSweep), newTimer(c.onRetryTombstones)
+	c.expiryTimer, c.tombstoneTimer = newTimer(c.onExpiryTimer), newTimer(c.onTombstoneTimer)
 	return c
 }
 
-// info logs a change of a group's membership.
-func (c *Core) info(g *group, msg string, args ...any) {
+// logInfo logs a change of a group's membership.
+func (c *Core) logInfo(g *group, msg string, args ...any) {
 	if c.cfg.Info != nil {
 		c.cfg.Info(msg, append([]any{"group", g.id}, args...)...)
 	}
 }
 
-// SetConfig replaces the configuration; running timers keep their times.
+// SetConfig replaces the configuration. Timers that are already set keep their deadlines.
 func (c *Core) SetConfig(cfg Config) {
 	if cfg.Warn == nil {
 		cfg.Warn = c.cfg.Warn
@@ -59,7 +59,8 @@ func (c *Core) SetConfig(cfg Config) {
 	c.cfg = cfg
 }
 
-// Step takes one input. ref comes back with its reply, now or after a later Step or Tick.
+// Step fires the timers that are due and then handles one input. The reply carries ref. It is produced now
+// or, for a parked request, by a later Step or Tick.
 func (c *Core) Step(now time.Time, ref Ref, in Input) {
 	c.Tick(now)
 	switch in := in.(type) {
@@ -103,41 +104,41 @@ func (c *Core) Step(now time.Time, ref Ref, in Input) {
 	default:
 		panic(fmt.Sprintf("group: unknown input %T", in))
 	}
-	c.armSweep()
+	c.scheduleExpiry()
 }
 
 // Tick fires the timers that are due.
 func (c *Core) Tick(now time.Time) {
-	c.observe(now)
-	for t := c.timers.next(now); t != nil; t = c.timers.next(now) {
-		c.split()
+	c.observeTimeAndImage(now)
+	for t := c.timers.popDue(now); t != nil; t = c.timers.popDue(now) {
+		c.allowBatchSplit()
 		t.fire()
 	}
 }
 
-// observe takes note of the time and of the current metadata.
-func (c *Core) observe(now time.Time) {
+// observeTimeAndImage updates the core's current time and metadata image.
+func (c *Core) observeTimeAndImage(now time.Time) {
 	c.now = now
 	if c.cfg.Image != nil {
-		c.see(c.cfg.Image())
+		c.observeImage(c.cfg.Image())
 	}
 }
 
-// Deadline is when Tick has something to do, zero if never.
+// Deadline returns the time at which the next timer is due, or the zero time if none is set.
 func (c *Core) Deadline() time.Time { return c.timers.deadline() }
 
-// Drain hands over the effects since the last Drain. The slices are the caller's.
+// Drain returns the effects since the last Drain. The caller owns the slices.
 func (c *Core) Drain() Effects {
 	e := c.effects
 	c.effects = Effects{}
 	return e
 }
 
-// Mark names the present for Rollback.
+// Mark identifies the current state, so that Rollback can return to it.
 func (c *Core) Mark() int { return len(c.undo) }
 
-// Rollback takes back what the records since mark told, because they weren't appended. Requests that were
-// parked on it are answered, through Drain.
+// Rollback undoes the changes since mark, newest first, because their records could not be appended. Parked
+// requests that depended on those changes are failed, and the next Drain returns their replies.
 func (c *Core) Rollback(now time.Time, mark int) {
 	c.now = now
 	for i := len(c.undo) - 1; i >= mark; i-- {
@@ -147,19 +148,21 @@ func (c *Core) Rollback(now time.Time, mark int) {
 	c.undo = c.undo[:min(mark, len(c.undo))]
 }
 
-// Forget says that everything drained so far was appended: there's no way back.
+// Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
+// were appended.
 func (c *Core) Forget() {
 	clear(c.undo)
 	c.undo = c.undo[:0]
 }
 
-// Groups counts the groups, for metrics.
+// Groups returns the number of groups, for metrics.
 func (c *Core) Groups() int { return c.groups.Len() }
 
-func (c *Core) onUndo(f func()) { c.undo = append(c.undo, f) }
+// onRollback registers the function that undoes a change.
+func (c *Core) onRollback(f func()) { c.undo = append(c.undo, f) }
 
-// split declares that the records so far describe a valid state without those that follow.
-func (c *Core) split() {
+// allowBatchSplit declares that the records so far describe a valid state without those that follow.
+func (c *Core) allowBatchSplit() {
 	if n := len(c.effects.Append); n > 0 {
 		c.effects.Splits = append(c.effects.Splits, Split{Records: n, Mark: c.Mark()})
 	}
@@ -171,20 +174,20 @@ func (c *Core) reply(ref Ref, out Output) {
 	}
 }
 
-func (c *Core) write(key, value []byte) {
+func (c *Core) appendRecord(key, value []byte) {
 	c.effects.Append = append(c.effects.Append, batch.Record{Key: key, Value: value})
 }
 
-// writeGroup appends the group's record as it is now.
-func (c *Core) writeGroup(g *group) {
-	g.recorded = true
-	c.writeGroupValue(g.id, g.record())
+// writeClassicGroup appends the record of a classic group in its current state.
+func (c *Core) writeClassicGroup(g *group) {
+	g.hasClassicRecord = true
+	c.writeClassicValue(g.id, g.encodeRecord())
 }
 
-// writeGroupValue with nil buries the group.
-func (c *Core) writeGroupValue(id string, value []byte) {
+// writeClassicValue appends a classic group's record, or its tombstone if value is nil.
+func (c *Core) writeClassicValue(id string, value []byte) {
 	k := record.GroupKey{Kind: record.KindClassicGroup, Group: id}
-	c.write(k.Encode(), value)
+	c.appendRecord(k.Encode(), value)
 }
 
 func (c *Core) group(id string) *group {
@@ -193,57 +196,58 @@ func (c *Core) group(id string) *group {
 }
 
 func (c *Core) newGroup(id string) *group {
-	g := &group{id: id, stateSince: c.millis(), offsets: map[TopicPartition]*offset{}}
+	g := &group{id: id, stateSince: c.nowMillis(), offsets: map[TopicPartition]*committedOffset{}}
 	g.joinTimer = newTimer(func() { c.onJoinTimer(g) })
 	g.syncTimer = newTimer(func() { c.onSyncTimer(g) })
 	c.groups.Set(id, g)
 	return g
 }
 
-// dropGroup forgets the group and its timers.
+// dropGroup removes the group from memory and stops its timers. It writes no record.
 func (c *Core) dropGroup(g *group) {
 	c.groups.Delete(g.id)
-	c.stopGroup(g)
+	c.stopGroupTimers(g)
 }
 
-func (c *Core) stopGroup(g *group) {
+func (c *Core) stopGroupTimers(g *group) {
 	c.timers.cancel(g.joinTimer)
 	c.timers.cancel(g.syncTimer)
 	for _, m := range g.members {
-		c.timers.cancel(m.session)
+		c.timers.cancel(m.sessionTimer)
 	}
-	for _, t := range g.pending {
+	for _, t := range g.pendingMembers {
 		c.timers.cancel(t)
 	}
-	clear(g.pending) // Their timers have stopped, so a rebalance after a rollback would wait for them.
-	if g.consumers != nil {
-		c.stopClocks(g.consumers)
+	clear(g.pendingMembers) // Without their timers, a rebalance after a rollback would wait for them.
+	if g.consumer != nil {
+		c.stopAllMemberTimers(g.consumer)
 	}
 	if g.streams != nil {
 		c.endStreamsSessions(g.streams)
 	}
-	if g.shares != nil {
-		for _, t := range g.shares.sessions {
+	if g.share != nil {
+		for _, t := range g.share.sessions {
 			c.timers.cancel(t)
 		}
-		clear(g.shares.sessions)
+		clear(g.share.sessions)
 	}
 }
 
-func (c *Core) millis() int64 {
+// nowMillis returns the current Unix time in ms, or -1 during a replay, when the time is not known yet.
+func (c *Core) nowMillis() int64 {
 	if c.now.IsZero() {
 		return -1
 	}
 	return c.now.UnixMilli()
 }
 
-func (c *Core) armSweep() {
-	if !c.sweep.armed() && c.groups.Len() > 0 {
-		c.timers.set(c.sweep, c.now.Add(c.cfg.RetentionCheckInterval))
+func (c *Core) scheduleExpiry() {
+	if !c.expiryTimer.armed() && c.groups.Len() > 0 {
+		c.timers.set(c.expiryTimer, c.now.Add(c.cfg.RetentionCheckInterval))
 	}
 }
 
-// newMemberID is the client's id, or the instance's, with a random UUID.
+// newMemberID returns prefix, which is a client id or an instance id, followed by a random UUID.
 func (c *Core) newMemberID(prefix string) string {
 	var u [16]byte
 	_, _ = c.rng.Read(u[:]) // never fails
@@ -253,12 +257,14 @@ func (c *Core) newMemberID(prefix string) string {
 	return prefix + "-" + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// maxString is the longest string that a record can hold, with room for the UUID of a member id.
-const maxString = 1<<15 - 1 - 37
+// maxStringBytes is the length of the longest string that a record can hold, less the 37 bytes that
+// newMemberID adds.
+const maxStringBytes = 1<<15 - 1 - 37
 
+// tooLong reports whether any of the strings is too long for a record.
 func tooLong(s ...string) bool {
 	for _, x := range s {
-		if len(x) > maxString {
+		if len(x) > maxStringBytes {
 			return true
 		}
 	}

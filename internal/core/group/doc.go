@@ -1,62 +1,76 @@
-// Package group decides for consumer groups: who is a member, which generation they are in, what offsets they
-// committed.
+// Package group is the state machine of the group coordinator. It manages the members, the assignments and
+// the committed offsets of classic, consumer (KIP-848), share (KIP-932) and streams (KIP-1071) groups.
 //
-// One Core holds the groups of one partition of __consumer_offsets. It is fed requests, records read back
-// from that partition, and the time; out of it come records to append and replies.
+// One Core holds the groups of one partition of __consumer_offsets. Its inputs are requests, the records that
+// are replayed from that partition, and the time. Its outputs are records to append and replies. The core
+// does no I/O and never reads a clock. The caller, called the driver here, does both; in a broker that is
+// package coordinator. The core knows topics from metadata images, which come with requests or from
+// Config.Image. It never deletes records of kinds that it does not understand.
 //
-// States of a classic group:
+// The core changes its state before the records of the change are committed. The driver therefore holds back
+// each reply until the records that were drained with it, and all earlier ones, are committed. If they cannot
+// be appended, the driver calls Rollback and rejects the held requests itself.
 //
-//	from                        event                                   to
-//	Empty                       first member joins                      PreparingRebalance (initial delay)
-//	Stable, CompletingRebalance a member joins, leaves, changes, dies   PreparingRebalance
-//	PreparingRebalance          all have joined, or the join timer      CompletingRebalance (none left: Empty)
-//	CompletingRebalance         the leader's assignment                 Stable
-//	any                         no members and no offsets, or deleted   Dead: the group is no more
+// # Classic groups
+//
+//	from                         event                                      to
+//	Empty                        the first member joins                     PreparingRebalance (initial delay)
+//	Stable, CompletingRebalance  a member joins, leaves, changes, expires   PreparingRebalance
+//	PreparingRebalance           all have joined, or the join timer fires   CompletingRebalance; Empty if no
+//	                                                                        member is left
+//	CompletingRebalance          the leader sends the assignment            Stable
+//	any                          no members and no offsets, or deletion     Dead: the group is removed
+//
+// A JoinGroup or SyncGroup request that cannot be answered yet is parked: the member keeps its Ref, and a
+// later Step or Tick replies to it.
 //
 // Invariants:
-//   - A member is awaiting at most one reply. A reference that came with a request is answered exactly once.
+//   - A member has at most one parked request. Every request that came with a Ref is answered exactly once.
 //   - Generations only grow.
-//   - An instance id names one member.
-//   - Nothing depends on the order of a Go map.
+//   - An instance id belongs to one member.
+//   - Nothing depends on the iteration order of a Go map.
 //
-// State changes before the records that tell of it are committed. The driver holds back every reply until all
-// records drained before it, and with it, are committed; if they can't be appended it calls Rollback, and
-// answers the held requests itself.
+// # Consumer groups
 //
-// A group of the consumer protocol (KIP-848) has no states that it moves through together: it has an epoch,
-// a target assignment made in an epoch, and members that go to it one by one, each in an epoch of its own:
+// The members of a consumer group do not rebalance in lockstep. The group has a group epoch and a target
+// assignment, which was computed for the assignment epoch. Each member has a member epoch, and reconciles
+// with the target on its own:
 //
-//	member       event                                          to
-//	Stable       the target has a newer epoch                   Unrevoked if it has what it shan't have,
-//	                                                            Unreleased if others have what it shall have,
-//	                                                            else Stable in that epoch
-//	Unrevoked    it says that it has given up                   as from Stable
-//	Unreleased   others have given up                           as from Stable
-//	any          its session, or its time to give up, ends      out of the group, whose epoch grows
+//	member state  event                                to
+//	Stable        the assignment epoch is newer        Unrevoked if it must revoke partitions; otherwise the
+//	                                                   new epoch, as Unreleased if other members still own
+//	                                                   partitions of its target, or else as Stable
+//	Unrevoked     it acknowledges the revocation       the same choice as from Stable
+//	Unreleased    other members revoke partitions      the same choice as from Stable
+//	any           its session or rebalance times out   removed from the group, whose epoch is bumped
 //
-// What the group shows is Empty without members, Assigning while the target's epoch is older than its own,
-// Reconciling while a member isn't Stable in the target's epoch, else Stable.
+// The group's state is derived. It is Empty without members, Assigning while the assignment epoch is older
+// than the group epoch, Reconciling while a member is not Stable in the assignment epoch, and otherwise
+// Stable.
 //
-// Invariants of the consumer protocol:
-//   - A partition that one member has, or was told to give up and has not yet, no other member has.
-//   - Epochs of a group only grow; no member is ahead of the target's.
-//   - Members of the classic protocol live by the same rules; to them an epoch of theirs is a generation.
+// Invariants:
+//   - A partition has at most one owner, counting a member that has yet to revoke it.
+//   - A group's epochs only grow, and no member epoch is greater than the assignment epoch.
+//   - Members that use the classic protocol follow the same rules. They see their member epoch as the
+//     generation.
 //
-// A share group (KIP-932) has epochs and a target too, and nothing to give up: its members have partitions
-// together, and go to the target's epoch at once. A partition is assigned when the share coordinator has
-// begun its state. The core says what that has to begin or forget; the driver has it done, and tells the
-// outcome:
+// # Share groups
 //
-//	of a topic, the share coordinator   then
-//	is asked to begin states            starting; ready when it has; asked again if it couldn't, or is silent
-//	is asked to forget them             leaving; gone when it has
+// A share group also has epochs and a target assignment. Its members may share partitions, so they revoke
+// nothing and move to the assignment epoch at once. A partition can be assigned only after the share
+// coordinator has initialized its state. A reply names the states to initialize or delete, the driver sends
+// that request to the share coordinator, and it passes the result back as another input:
 //
-// A streams group (KIP-1071) follows the consumer protocol's rules, with tasks in place of partitions. It is
-// NotReady until the topics of its topology exist. Package streams decides the tasks and the target.
+//	request      while it is pending          after it
+//	initialize   partitions are initializing  initialized; requested again after a failure or a timeout
+//	delete       the topic is deleting        the topic is removed from the group
+//
+// # Streams groups
+//
+// A streams group follows the rules of a consumer group, with tasks in place of partitions. It is NotReady
+// until the topics of its topology exist. Package streams computes the tasks and the target assignment.
+//
 // Invariants:
 //   - A task is active on one member at most, counting those that have yet to revoke it.
 //   - Within a process, one member at most has a task.
-//
-// The core never reads a clock, and never deletes records of kinds that it does not understand. It knows
-// topics from metadata images, which come with requests or from Config.Image.
 package group

@@ -9,12 +9,13 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// A group changes its protocol while it has members (KIP-848): upwards when the first member of the consumer
-// protocol joins, and downwards when the last one is gone. Its offsets stay.
+// This file implements the online migration of KIP-848. A classic group is upgraded to a consumer group when
+// the first member with the consumer protocol joins, and is downgraded when the last such member is gone. It
+// keeps its members and its offsets.
 
-// planUpgrade converts the members of a classic group that a member of the consumer protocol wants to join.
-// It changes nothing.
-func (c *Core) planUpgrade(g *group, in *ConsumerHeartbeat) ([]*consumer, *refusal) {
+// planUpgrade checks that a classic group can be upgraded, and returns its members converted for a consumer
+// group. It changes nothing.
+func (c *Core) planUpgrade(g *group, in *ConsumerHeartbeat) ([]*consumerMember, *refusal) {
 	switch {
 	case !c.cfg.Upgrade:
 		return nil, refuseUpgrade(g, "online upgrade is disabled.")
@@ -23,18 +24,18 @@ func (c *Core) planUpgrade(g *group, in *ConsumerHeartbeat) ([]*consumer, *refus
 	case len(g.members) > c.cfg.ConsumerMaxSize:
 		return nil, refuseUpgrade(g, "the group size exceeds the consumer group maximum size.")
 	}
-	ms := make([]*consumer, len(g.members))
+	members := make([]*consumerMember, len(g.members))
 	for i, m := range g.members {
-		var no *refusal
-		if ms[i], no = c.upgraded(g, m); no != nil {
-			return nil, no
+		var refused *refusal
+		if members[i], refused = c.toConsumerMember(g, m); refused != nil {
+			return nil, refused
 		}
 	}
-	replaces := g.member(in.Member) != nil || in.Instance != nil && g.static[*in.Instance] != nil
-	if !replaces && len(ms) == c.cfg.ConsumerMaxSize {
+	replaces := g.member(in.Member) != nil || in.Instance != nil && g.staticMembers[*in.Instance] != nil
+	if !replaces && len(members) == c.cfg.ConsumerMaxSize {
 		return nil, c.refuseFull()
 	}
-	return ms, nil
+	return members, nil
 }
 
 func refuseUpgrade(g *group, reason string) *refusal {
@@ -42,54 +43,54 @@ func refuseUpgrade(g *group, reason string) *refusal {
 		g.id, reason)
 }
 
-// upgrade replaces a classic group by one of the consumer protocol with the members that planUpgrade made.
-// The classic assignment becomes the target. If a rebalance was under way or due, the metadata hash stays 0,
-// so that a new epoch begins even for a static member that only changes its protocol.
-func (c *Core) upgrade(g *group, ms []*consumer) *group {
-	rebalancing := g.state != stable
-	n := c.replaceClassic(g)
-	s := n.consumers
+// upgrade replaces a classic group by a consumer group with the members that planUpgrade returned. The
+// classic assignment becomes the target. If a rebalance was in progress or due, the metadata hash stays 0, so
+// that a new epoch begins even for a static member that only changes its protocol.
+func (c *Core) upgrade(g *group, members []*consumerMember) *group {
+	rebalancing := g.state != stateStable
+	upgraded := c.replaceWithConsumerGroup(g)
+	s := upgraded.consumer
 	epoch := max(g.generation, 1)
-	for _, m := range ms {
-		m.epoch, m.previous = epoch, epoch
+	for _, m := range members {
+		m.epoch, m.previousEpoch = epoch, epoch
 		for i := range m.assigned {
 			m.assigned[i].epoch = epoch
 		}
-		c.putConsumer(n, m)
-		c.writeMember(n, m)
-		c.touchConsumer(n, m)
+		c.putConsumerMember(upgraded, m)
+		c.writeMemberMetadata(upgraded, m)
+		c.renewConsumerSession(upgraded, m)
 	}
 	var hash int64
-	if !rebalancing && allAssigned(c.image, s.subscribed(), ms) {
-		hash = metadataHash(c.image, s.subscribed())
+	if !rebalancing && allAssigned(c.image, s.subscribedTopics(), members) {
+		hash = metadataHash(c.image, s.subscribedTopics())
 	}
-	c.setEpochs(s, epoch, epoch, hash, 0)
-	c.writeConsumerGroup(n)
-	for _, m := range s.all() {
-		c.setTarget(n, m.id, m.assigned.parts())
+	c.setConsumerEpochs(s, epoch, epoch, hash, 0)
+	c.writeConsumerEpoch(upgraded)
+	for _, m := range s.allMembers() {
+		c.setConsumerTarget(upgraded, m.id, m.assigned.partitions())
 	}
-	c.writeTarget(n)
-	for _, m := range s.all() {
-		c.writeCurrent(n, m)
+	c.writeAssignmentEpoch(upgraded)
+	for _, m := range s.allMembers() {
+		c.writeCurrentAssignment(upgraded, m)
 	}
-	return n
+	return upgraded
 }
 
 // allAssigned reports whether each partition of the topics is assigned to a member that subscribes to it.
-func allAssigned(img *meta.Image, topics []string, members []*consumer) bool {
-	assigned := map[part]bool{}
+func allAssigned(img *meta.Image, topics []string, members []*consumerMember) bool {
+	assigned := map[Partition]bool{}
 	for _, m := range members {
 		for _, p := range m.assigned {
 			name, _ := topicName(img, p.topic)
 			if _, subscribed := slices.BinarySearch(m.topics, name); subscribed {
-				assigned[p.part] = true
+				assigned[p.Partition] = true
 			}
 		}
 	}
 	for _, name := range topics {
 		t := topicOf(img, name)
 		for i := 0; t != nil && i < len(t.Partitions); i++ {
-			if !assigned[part{UUID(t.ID), int32(i)}] {
+			if !assigned[Partition{UUID(t.ID), int32(i)}] {
 				return false
 			}
 		}
@@ -97,9 +98,9 @@ func allAssigned(img *meta.Image, topics []string, members []*consumer) bool {
 	return true
 }
 
-// upgraded is a classic member as one of a consumer group. An assignment with user data comes from an
-// assignor in the client, such as that of Kafka Streams, which the coordinator's cannot replace.
-func (c *Core) upgraded(g *group, m *member) (*consumer, *refusal) {
+// toConsumerMember converts a member of a classic group. It refuses an assignment with user data: that comes
+// from a client-side assignor, such as that of Kafka Streams, which a server-side assignor cannot replace.
+func (c *Core) toConsumerMember(g *group, m *classicMember) (*consumerMember, *refusal) {
 	var metadata []byte
 	if g.protocol != nil {
 		metadata = m.metadata(*g.protocol)
@@ -116,156 +117,163 @@ func (c *Core) upgraded(g *group, m *member) (*consumer, *refusal) {
 	case !assignmentOK || !subscriptionOK:
 		return nil, refuseUpgrade(g, "the embedded consumer protocol is malformed.")
 	}
-	n := &consumer{
+	converted := &consumerMember{
 		id: m.id, instance: m.instance, rack: sub.rack, clientID: m.clientID, clientHost: m.clientHost,
 		topics: sub.topics, rebalanceTimeout: m.rebalanceTimeout,
-		classic: &classicConsumer{m.sessionTimeout, m.protocols},
+		classic: &classicMetadata{m.sessionTimeout, m.protocols},
 	}
-	for _, p := range byID(c.image, assigned) {
-		n.assigned = append(n.assigned, held{part: p})
+	for _, p := range toTopicIDs(c.image, assigned) {
+		converted.assigned = append(converted.assigned, assignedPartition{Partition: p})
 	}
-	return n, nil
+	return converted, nil
 }
 
-// replaceClassic puts a group of the consumer protocol with the same offsets in g's place. Whoever waits in g
-// has to come again.
-func (c *Core) replaceClassic(g *group) *group {
-	n := c.succeed(g)
-	n.consumers = newConsumers()
-	if g.recorded {
-		c.writeGroupValue(g.id, nil)
+// replaceWithConsumerGroup replaces the classic group g by an empty consumer group with the same offsets, and
+// deletes the classic record.
+func (c *Core) replaceWithConsumerGroup(g *group) *group {
+	replacement := c.replaceGroupKeepingOffsets(g)
+	replacement.consumer = newConsumerGroup()
+	if g.hasClassicRecord {
+		c.writeClassicValue(g.id, nil)
 	}
-	return n
+	return replacement
 }
 
-// succeed makes a group with g's name and offsets, with a way back.
-func (c *Core) succeed(g *group) *group {
-	c.parked(g, kerr.RebalanceInProgress)
-	c.stopGroup(g)
-	n := c.newGroup(g.id)
-	n.offsets, n.unstable = g.offsets, g.unstable
-	if n.unstable == nil {
-		n.unstable = map[TopicPartition]pendingCommits{}
-		g.unstable = n.unstable
+// replaceGroupKeepingOffsets replaces g by an empty classic group with the same id and offsets, and registers
+// the undo. Requests that are parked in g fail with REBALANCE_IN_PROGRESS. The caller writes the records.
+func (c *Core) replaceGroupKeepingOffsets(g *group) *group {
+	c.failParkedRequests(g, kerr.RebalanceInProgress)
+	c.stopGroupTimers(g)
+	replacement := c.newGroup(g.id)
+	replacement.offsets, replacement.pendingOffsets = g.offsets, g.pendingOffsets
+	if replacement.pendingOffsets == nil {
+		replacement.pendingOffsets = map[TopicPartition]pendingCommits{}
+		g.pendingOffsets = replacement.pendingOffsets
 	}
-	c.onUndo(func() {
-		c.parked(n, kerr.CoordinatorNotAvailable)
-		c.dropGroup(n)
+	c.onRollback(func() {
+		c.failParkedRequests(replacement, kerr.CoordinatorNotAvailable)
+		c.dropGroup(replacement)
 		c.groups.Set(g.id, g)
-		c.resume(g)
+		c.resumeGroup(g)
 	})
-	return n
+	return replacement
 }
 
-// resume starts the clocks of a group that is back.
-func (c *Core) resume(g *group) {
+// resumeGroup restarts the timers of a group that a rollback has restored.
+func (c *Core) resumeGroup(g *group) {
 	for _, m := range g.members {
-		c.touch(m)
+		c.renewSession(m)
 	}
 	switch {
-	case g.consumers != nil:
-		c.loadedConsumers(g)
-	case g.state == preparing && g.initial:
+	case g.consumer != nil:
+		c.resumeConsumerGroup(g)
+	case g.state == statePreparing && g.inInitialDelay:
 		c.timers.set(g.joinTimer, c.now.Add(c.cfg.InitialRebalanceDelay))
-	case g.state == preparing:
+	case g.state == statePreparing:
 		c.timers.set(g.joinTimer, c.now.Add(g.rebalanceTimeout()))
-	case g.state == completing:
+	case g.state == stateCompleting:
 		c.timers.set(g.syncTimer, c.now.Add(g.rebalanceTimeout()))
 	}
 }
 
-// mayDowngrade reports whether the group becomes a classic one when the members in leaving are gone.
-// otherBytes is what else the step writes into the same batch.
+// mayDowngrade reports whether the group can become a classic one when the members in leaving are gone.
+// otherBytes is the size of the other records that the step writes into the same batch.
 func (c *Core) mayDowngrade(g *group, leaving []string, otherBytes int) bool {
-	s := g.consumers
-	modern := s.modern
+	s := g.consumer
+	nonClassic := s.nonClassicMembers
 	for _, id := range leaving {
 		if s.member(id).classic == nil {
-			modern--
+			nonClassic--
 		}
 	}
-	left := s.members.Len() - len(leaving)
-	return c.cfg.Downgrade && modern == 0 && left > 0 && left <= c.cfg.MaxSize &&
-		(c.cfg.MaxBatchBytes == nil || otherBytes+c.downgradeBytes(g) <= c.cfg.MaxBatchBytes())
+	remaining := s.members.Len() - len(leaving)
+	return c.cfg.Downgrade && nonClassic == 0 && remaining > 0 && remaining <= c.cfg.MaxSize &&
+		(c.cfg.MaxBatchBytes == nil || otherBytes+c.maxDowngradeBytes(g) <= c.cfg.MaxBatchBytes())
 }
 
-// These bound the bytes that a classic group's record adds to a member, and an assignment to a partition.
+// These are upper bounds for the fixed bytes per member in a classic group's record, and for the bytes per
+// partition in an assignment.
 const memberOverhead, partitionOverhead = 32, 32
 
-// joinBytes bounds the records of a join: those that the step has written, and m's assignment, which follows.
-func (c *Core) joinBytes(g *group, m *consumer) int {
-	partitions := len(g.consumers.target[m.id]) + len(m.assigned) + len(m.revoking)
+// maxJoinBytes bounds the size of a join's records: those that the step has written so far, and m's current
+// assignment, which follows.
+func (c *Core) maxJoinBytes(g *group, m *consumerMember) int {
+	partitions := len(g.consumer.target[m.id]) + len(m.assigned) + len(m.revoking)
 	assignment := memberOverhead + len(g.id) + len(m.id) + partitionOverhead*partitions
 	return batch.MaxRecordsSize(c.effects.Append) + batch.MaxRecordOverhead + assignment
 }
 
-// downgradeBytes bounds the size of a downgrade's records, which must be in one batch. If the log refused
+// maxDowngradeBytes bounds the size of a downgrade's records, which must be in one batch. If the log refused
 // them, the member whose departure causes the downgrade could never be removed.
-func (c *Core) downgradeBytes(g *group) int {
-	s := g.consumers
+func (c *Core) maxDowngradeBytes(g *group) int {
+	s := g.consumer
 	perRecord := batch.MaxRecordOverhead + len(g.id)
 	size := batch.HeaderSize + 8*perRecord // the group's own records
-	longest := 0                           // The record repeats one member's id and one protocol's name.
+	longest := 0                           // bounds the leader's id and the protocol name in the record
 	for re := range s.regexes {
 		size += perRecord + len(re)
 	}
-	for _, m := range s.all() {
+	for _, m := range s.allMembers() {
 		size += 3 * (perRecord + len(m.id))
 		if m.classic == nil {
 			continue
 		}
-		x, metadata := downgraded(c.image, m, s.target[m.id]), 0
-		for _, p := range x.protocols {
-			metadata, longest = max(metadata, len(p.Metadata)), max(longest, len(p.Name), len(x.id))
+		converted, metadata := toClassicMember(c.image, m, s.target[m.id]), 0
+		for _, p := range converted.protocols {
+			metadata, longest = max(metadata, len(p.Metadata)), max(longest, len(p.Name), len(converted.id))
 		}
-		size += memberOverhead + len(x.id) + len(x.clientID) + len(x.clientHost) + metadata + len(x.assignment)
-		if x.instance != nil {
-			size += len(*x.instance)
+		size += memberOverhead + len(converted.id) + len(converted.clientID) + len(converted.clientHost) +
+			metadata + len(converted.assignment)
+		if converted.instance != nil {
+			size += len(*converted.instance)
 		}
 	}
 	return size + 2*longest
 }
 
-// downgradeForStatic makes the group a classic one because its last member of the consumer protocol came back
-// with the classic protocol. It returns that member. The group rebalances unless every member has its target.
-func (c *Core) downgradeForStatic(g *group, generation int32, old, n *consumer, r *reconciling) *consumer {
-	s := g.consumers
+// downgradeForStaticMember downgrades the group because its last member with the consumer protocol, a static
+// one, has returned with the classic protocol. It returns that member. The group rebalances unless every
+// member has reached its target.
+func (c *Core) downgradeForStaticMember(
+	g *group, generation int32, old, m *consumerMember, r *reconciler,
+) *consumerMember {
+	s := g.consumer
 	if s.epoch == s.assignmentEpoch {
-		n = c.reconcile(g, old, n, r)
+		m = c.reconcile(g, old, m, r)
 	}
 	if classic := c.downgrade(g, generation, nil); s.state() != "Stable" {
-		c.prepare(classic)
+		c.prepareRebalance(classic)
 	}
-	return n
+	return m
 }
 
 // downgrade replaces a consumer group by a stable classic one, without the members in leaving.
 func (c *Core) downgrade(g *group, generation int32, leaving map[string]bool) *group {
-	s := g.consumers
-	c.buryConsumers(g)
-	n := c.succeed(g)
-	n.generation, n.protocolType = generation, consumerType
-	for _, m := range s.all() {
+	s := g.consumer
+	c.appendConsumerGroupTombstones(g)
+	classic := c.replaceGroupKeepingOffsets(g)
+	classic.generation, classic.protocolType = generation, consumerType
+	for _, m := range s.allMembers() {
 		if !leaving[m.id] {
-			x := downgraded(c.image, m, s.target[m.id])
-			x.session = newTimer(func() { c.onSession(n, x) })
-			n.add(x, consumerType)
-			c.touch(x)
+			converted := toClassicMember(c.image, m, s.target[m.id])
+			converted.sessionTimer = newTimer(func() { c.onSessionTimeout(classic, converted) })
+			classic.addMember(converted, consumerType)
+			c.renewSession(converted)
 		}
 	}
-	n.protocol = new(n.selectProtocol())
-	n.become(stable, c.millis())
-	n.subscribe()
-	c.writeGroup(n)
-	return n
+	classic.protocol = new(classic.selectProtocol())
+	classic.setState(stateStable, c.nowMillis())
+	classic.computeSubscribedTopics()
+	c.writeClassicGroup(classic)
+	return classic
 }
 
-func downgraded(img *meta.Image, m *consumer, target parts) *member {
+func toClassicMember(img *meta.Image, m *consumerMember, target partitionSet) *classicMember {
 	sub, _ := parseSubscription(m.classic.protocols[0].Metadata)
-	return &member{
+	return &classicMember{
 		id: m.id, instance: m.instance, clientID: m.clientID, clientHost: m.clientHost,
-		sessionTimeout: m.classic.session, rebalanceTimeout: max(m.rebalanceTimeout, time.Millisecond),
+		sessionTimeout: m.classic.sessionTimeout, rebalanceTimeout: max(m.rebalanceTimeout, time.Millisecond),
 		protocols:  m.classic.protocols,
-		assignment: encodeAssignment(sub.version, byName(img, target)),
+		assignment: encodeAssignment(sub.version, toTopicNames(img, target)),
 	}
 }

@@ -14,13 +14,13 @@ func (c *Core) onList(in *List) Output {
 		if g.streams != nil {
 			l.Type, l.ProtocolType, l.State = streamsType, streamsType, g.streams.state()
 		}
-		if g.consumers != nil {
-			l.Type, l.ProtocolType, l.State = consumerType, consumerType, g.consumers.state()
+		if g.consumer != nil {
+			l.Type, l.ProtocolType, l.State = consumerType, consumerType, g.consumer.state()
 		}
-		if g.shares != nil {
-			l.Type, l.ProtocolType, l.State = shareType, shareType, g.shares.state()
+		if g.share != nil {
+			l.Type, l.ProtocolType, l.State = shareType, shareType, g.share.state()
 		}
-		if in.wants(&l) {
+		if in.matches(&l) {
 			out.Groups = append(out.Groups, l)
 		}
 		return true
@@ -28,7 +28,7 @@ func (c *Core) onList(in *List) Output {
 	return out
 }
 
-func (in *List) wants(l *ListedGroup) bool {
+func (in *List) matches(l *ListedGroup) bool {
 	isState := func(name string) bool { return strings.EqualFold(strings.ReplaceAll(name, "_", ""), l.State) }
 	return (in.States == nil || slices.ContainsFunc(in.States, isState)) &&
 		(in.Types == nil || slices.Contains(in.Types, l.Type))
@@ -39,17 +39,17 @@ func (c *Core) onDescribe(in *Describe) Output {
 	if g == nil {
 		return &Described{
 			Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " not found.",
-			State: dead.String(),
+			State: stateDead.String(),
 		}
 	}
 	if !g.isClassic() {
 		return &Described{
 			Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " is not a classic group.",
-			State: dead.String(),
+			State: stateDead.String(),
 		}
 	}
 	out := &Described{State: g.state.String(), ProtocolType: g.protocolType}
-	known := g.state == stable && g.protocol != nil
+	known := g.state == stateStable && g.protocol != nil
 	if known {
 		out.Protocol = *g.protocol
 	}
@@ -69,14 +69,14 @@ func (c *Core) onDelete(in *Delete) Output {
 	switch {
 	case g == nil:
 		return &Deleted{Code: kerr.GroupIDNotFound}
-	case g.state != empty || g.hasNewProtocolMembers():
+	case g.state != stateEmpty || g.hasNewProtocolMembers():
 		return &Deleted{Code: kerr.NonEmptyGroup}
-	case g.shares != nil && g.shares.remembered(in.Forgotten):
-		if ps := c.forgetStates(g); len(ps) > 0 {
+	case g.share != nil && g.share.mayHaveShareState(in.Forgotten):
+		if ps := c.markAllTopicsDeleting(g); len(ps) > 0 {
 			return &Deleted{Forget: ps}
 		}
 	}
-	c.buryOffsets(g, g.partitionsWhere(func(TopicPartition) bool { return true }))
-	c.removeGroup(g)
+	c.deleteOffsets(g, g.partitionsWhere(func(TopicPartition) bool { return true }))
+	c.deleteGroup(g)
 	return &Deleted{}
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// refusal is an outcome with words; nil is none.
+// refusal is the error code and the message that a request fails with. A nil *refusal means success.
 type refusal struct {
-	code kerr.Code
-	text string
+	code    kerr.Code
+	message string
 }
 
 func refuse(code kerr.Code, format string, args ...any) *refusal {
@@ -26,31 +26,32 @@ func refuse(code kerr.Code, format string, args ...any) *refusal {
 }
 
 func (c *Core) onConsumerHeartbeat(in *ConsumerHeartbeat) Output {
-	c.see(in.Image)
-	out, no := &ConsumerBeat{}, c.checkConsumer(in)
+	c.observeImage(in.Image)
+	out, refused := &ConsumerBeat{}, c.checkConsumerHeartbeat(in)
 	switch {
-	case no != nil:
+	case refused != nil:
 	case in.Epoch < 0:
-		out, no = c.consumerLeaves(in)
+		out, refused = c.applyConsumerLeave(in)
 	default:
-		out, no = c.consumerBeats(in)
+		out, refused = c.applyConsumerHeartbeat(in)
 	}
-	if no != nil {
-		return &ConsumerBeat{Code: no.code, Message: no.text}
+	if refused != nil {
+		return &ConsumerBeat{Code: refused.code, Message: refused.message}
 	}
 	return out
 }
 
-// see takes note of changed metadata. Each new image has subscriptions matched and hashed again, and an idle
-// controller appends NoOp records all the time.
-func (c *Core) see(img *meta.Image) {
+// observeImage adopts img if it is newer than the current image and the metadata has changed. Each adopted
+// image causes subscriptions to be resolved and hashed again, so the NoOp records of an idle controller must
+// not count as changes.
+func (c *Core) observeImage(img *meta.Image) {
 	if img != nil && (c.image == nil || img.ChangedAfter(c.image.Offset)) {
 		c.image = img
 	}
 }
 
-// checkConsumer is what can be said about a request without its group.
-func (c *Core) checkConsumer(in *ConsumerHeartbeat) *refusal {
+// checkConsumerHeartbeat makes the checks that do not depend on the group's state.
+func (c *Core) checkConsumerHeartbeat(in *ConsumerHeartbeat) *refusal {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	switch {
 	case strings.TrimSpace(in.Member) == "":
@@ -61,12 +62,12 @@ func (c *Core) checkConsumer(in *ConsumerHeartbeat) *refusal {
 		return refuse(kerr.InvalidRequest, "InstanceId can't be empty.")
 	case blank(in.Rack):
 		return refuse(kerr.InvalidRequest, "RackId can't be empty.")
-	case in.Epoch < leftForNow:
+	case in.Epoch < staticLeaveEpoch:
 		return refuse(kerr.InvalidRequest, "MemberEpoch is invalid.")
-	case in.Epoch == leftForNow && in.Instance == nil:
+	case in.Epoch == staticLeaveEpoch && in.Instance == nil:
 		return refuse(kerr.InvalidRequest, "InstanceId can't be null.")
 	case tooLong(in.Group, in.Member, deref(in.Regex)):
-		return refuse(kerr.InvalidRequest, "Name too long.")
+		return refuse(kerr.InvalidRequest, "GroupId, MemberId or SubscribedTopicRegex is too long.")
 	}
 	if in.Epoch == 0 {
 		switch {
@@ -96,7 +97,8 @@ func (in *ConsumerHeartbeat) checkRegex() *refusal {
 	return nil
 }
 
-// compileRegex makes an expression that matches whole names. Go's dialect is RE2's, as Apache's (RE2/J).
+// compileRegex compiles an expression so that it matches only whole topic names. Go uses the RE2 syntax, as
+// does Apache Kafka (RE2/J).
 func compileRegex(s string) (*regexp.Regexp, error) {
 	parsed, err := syntax.Parse(s, syntax.Perl)
 	if err != nil {
@@ -108,99 +110,110 @@ func compileRegex(s string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + parsed.String() + `)\z`) // s itself may end inside a \Q quotation.
 }
 
-func (c *Core) consumerBeats(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
-	g, no := c.consumerGroup(in)
-	if no != nil {
-		return nil, no
+// applyConsumerHeartbeat handles a heartbeat that joins the group or renews a membership. The reply carries
+// the assignment only if the member is joining, sent a full request, or has different partitions now.
+func (c *Core) applyConsumerHeartbeat(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
+	g, refused := c.findOrCreateConsumerGroup(in)
+	if refused != nil {
+		return nil, refused
 	}
-	old, m, no := c.consumerOf(g, in)
-	if no != nil {
-		return nil, no
+	old, m, refused := c.findOrCreateConsumerMember(g, in)
+	if refused != nil {
+		return nil, refused
 	}
-	full := in.RebalanceTimeout >= 0 && in.Owned != nil && (in.Topics != nil || in.Regex != nil)
-	n := *m
-	in.update(&n)
-	r := reconciling{told: in.Owned != nil, owned: slices.Clone(in.Owned)}
-	slices.SortFunc(r.owned, compareParts)
+	isFullRequest := in.RebalanceTimeout >= 0 && in.Owned != nil && (in.Topics != nil || in.Regex != nil)
+	updated := *m
+	in.applyTo(&updated)
+	r := reconciler{ownedReported: in.Owned != nil, owned: slices.Clone(in.Owned)}
+	slices.SortFunc(r.owned, comparePartitions)
 	r.mayDescribe = in.MayDescribe
-	now := c.advance(g, old, &n, &r)
-	out := &ConsumerBeat{Member: n.id, Epoch: now.epoch, Interval: c.heartbeatInterval(g.id)}
-	if in.Epoch == 0 || full || !slices.Equal(now.assigned.parts(), m.assigned.parts()) {
-		out.Assignment = now.assigned.parts()
+	reconciled := c.advanceConsumer(g, old, &updated, &r)
+	out := &ConsumerBeat{
+		Member: updated.id, Epoch: reconciled.epoch, Interval: c.consumerHeartbeatInterval(g.id),
+	}
+	if in.Epoch == 0 || isFullRequest ||
+		!slices.Equal(reconciled.assigned.partitions(), m.assigned.partitions()) {
+		out.Assignment = reconciled.assigned.partitions()
 		if out.Assignment == nil {
-			out.Assignment = parts{}
+			out.Assignment = partitionSet{}
 		}
 	}
 	return out, nil
 }
 
-// consumerGroup finds the group, makes it, or makes it one of the consumer protocol.
-func (c *Core) consumerGroup(in *ConsumerHeartbeat) (*group, *refusal) {
+// findOrCreateConsumerGroup returns the request's group. A join creates it, or converts a classic group.
+func (c *Core) findOrCreateConsumerGroup(in *ConsumerHeartbeat) (*group, *refusal) {
 	g := c.group(in.Group)
 	switch {
-	case g != nil && g.consumers != nil:
+	case g != nil && g.consumer != nil:
 		return g, nil
 	case in.Epoch != 0 && g == nil:
 		return nil, refuse(kerr.GroupIDNotFound, "Consumer group %s not found.", in.Group)
 	case in.Epoch == 0 && (g == nil || g.isClassic()):
-		return c.becomeConsumerGroup(g, in)
+		return c.createConsumerGroup(g, in)
 	}
 	return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", in.Group)
 }
 
-// becomeConsumerGroup creates a consumer group in place of a classic one, or of none if g is nil.
-func (c *Core) becomeConsumerGroup(g *group, in *ConsumerHeartbeat) (*group, *refusal) {
-	var members []*consumer
-	var no *refusal
-	if g != nil && g.state != empty {
-		members, no = c.planUpgrade(g, in)
+// createConsumerGroup creates a consumer group. If g is not nil, it is the classic group to replace or, if
+// that has members, to upgrade.
+func (c *Core) createConsumerGroup(g *group, in *ConsumerHeartbeat) (*group, *refusal) {
+	var members []*consumerMember
+	var refused *refusal
+	if g != nil && g.state != stateEmpty {
+		members, refused = c.planUpgrade(g, in)
 	}
-	if no == nil {
-		no = in.checkRegex()
+	if refused == nil {
+		refused = in.checkRegex()
 	}
 	switch {
-	case no != nil:
-		return nil, no
+	case refused != nil:
+		return nil, refused
 	case g == nil:
 		g = c.newGroup(in.Group)
-		g.consumers = newConsumers()
-		c.onUndo(func() { c.dropGroup(g) })
+		g.consumer = newConsumerGroup()
+		c.onRollback(func() { c.dropGroup(g) })
 		return g, nil
-	case g.state == empty:
-		return c.replaceClassic(g), nil
+	case g.state == stateEmpty:
+		return c.replaceWithConsumerGroup(g), nil
 	}
 	return c.upgrade(g, members), nil
 }
 
-// consumerOf finds the member. old is what stands in the group under its id now, m what it starts from.
-func (c *Core) consumerOf(g *group, in *ConsumerHeartbeat) (old, m *consumer, no *refusal) {
-	s := g.consumers
+// findOrCreateConsumerMember validates the request's member. It returns the stored member as old, which is
+// nil for a new member, and the state to which the heartbeat is applied as m. A returning static member takes
+// over from its predecessor here.
+func (c *Core) findOrCreateConsumerMember(
+	g *group, in *ConsumerHeartbeat,
+) (old, m *consumerMember, refused *refusal) {
+	s := g.consumer
 	if s.isFull(&c.cfg, in.Member, in.Instance) {
 		return nil, nil, c.refuseFull()
 	}
 	if m = s.member(in.Member); in.Instance != nil {
-		if m, no = c.staticOf(g, in); no != nil {
-			return nil, nil, no
+		if m, refused = c.findStaticConsumer(g, in); refused != nil {
+			return nil, nil, refused
 		}
 	}
 	if m == nil {
 		if in.Epoch != 0 {
 			return nil, nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, g.id)
 		}
-		return nil, &consumer{id: in.Member, instance: in.Instance}, in.checkRegex()
+		return nil, &consumerMember{id: in.Member, instance: in.Instance}, in.checkRegex()
 	}
 	// A static member that changes the protocol starts again from epoch 0, even under its old member id.
 	replaces := m.id != in.Member || in.Epoch == 0 && m.classic != nil &&
-		in.Instance != nil && equal(m.instance, in.Instance)
-	if no = cmp.Or(checkEpoch(m, in), in.checkRegex()); no == nil && replaces {
-		m = c.takePlace(g, m, in.Member)
+		in.Instance != nil && equalOptional(m.instance, in.Instance)
+	if refused = cmp.Or(checkMemberEpoch(m, in), in.checkRegex()); refused == nil && replaces {
+		m = c.replaceStaticConsumer(g, m, in.Member)
 	}
-	return m, m, no
+	return m, m, refused
 }
 
-// isFull reports whether the group has no room for a member that it doesn't know by id or by instance.
-func (s *consumers) isFull(cfg *Config, id string, instance *string) bool {
-	known := s.member(id) != nil || instance != nil && s.instance(*instance) != nil
+// isFull reports whether the group has no room for a member. One that it knows by member id or by instance id
+// always has room.
+func (s *consumerGroup) isFull(cfg *Config, id string, instance *string) bool {
+	known := s.member(id) != nil || instance != nil && s.staticMember(*instance) != nil
 	return !known && s.members.Len() >= cfg.ConsumerMaxSize
 }
 
@@ -209,64 +222,68 @@ func (c *Core) refuseFull() *refusal {
 		c.cfg.ConsumerMaxSize)
 }
 
-// checkEpoch fences a member that isn't where we think it is. One epoch behind is fine if it has nothing that
-// it shouldn't: the reply that told it the newer one got lost.
-func checkEpoch(m *consumer, in *ConsumerHeartbeat) *refusal {
-	word := ""
+// checkMemberEpoch fences a member whose epoch differs from the coordinator's. The previous epoch passes if
+// the member owns only partitions that are still assigned to it, because only the reply with the new epoch
+// was lost.
+func checkMemberEpoch(m *consumerMember, in *ConsumerHeartbeat) *refusal {
+	relation := ""
 	switch {
 	case in.Epoch == 0 || in.Epoch == m.epoch:
 		return nil
 	case in.Epoch > m.epoch:
-		word = "greater"
+		relation = "greater"
 	default:
-		within := in.Owned != nil && in.Epoch == m.previous
+		ownsOnlyAssigned := in.Owned != nil && in.Epoch == m.previousEpoch
 		for _, p := range in.Owned {
 			_, has := m.assigned.find(p)
-			within = within && has
+			ownsOnlyAssigned = ownsOnlyAssigned && has
 		}
-		if within {
+		if ownsOnlyAssigned {
 			return nil
 		}
-		word = "smaller"
+		relation = "smaller"
 	}
 	return refuse(kerr.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
 		"The member must abandon all its partitions and rejoin.",
-		word, in.Epoch, m.epoch)
+		relation, in.Epoch, m.epoch)
 }
 
-// staticOf finds the member of an instance; it has another id if it may be replaced (KIP-848).
-func (c *Core) staticOf(g *group, in *ConsumerHeartbeat) (*consumer, *refusal) {
-	m := g.consumers.instance(*in.Instance)
+// findStaticConsumer returns the member that has the request's instance id. If that member has another member
+// id than the request, the request is a join that may replace it (KIP-848).
+func (c *Core) findStaticConsumer(g *group, in *ConsumerHeartbeat) (*consumerMember, *refusal) {
+	m := g.consumer.staticMember(*in.Instance)
 	switch {
 	case m == nil && in.Epoch != 0:
 		return nil, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *in.Instance)
 	case m == nil:
-		return g.consumers.member(in.Member), nil
+		return g.consumer.member(in.Member), nil
 	case m.id == in.Member:
 	case in.Epoch != 0:
 		return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.",
 			in.Member, *in.Instance, m.id)
-	case m.epoch != leftForNow && m.classic == nil: // a classic one can't say that it leaves for now
+	// A classic member has no way to leave temporarily, so it can always be replaced.
+	case m.epoch != staticLeaveEpoch && m.classic == nil:
 		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", in.Member, *in.Instance, m.id)
 	}
 	return m, nil
 }
 
-// takePlace gives what a static member had to the one that comes back under another id.
-func (c *Core) takePlace(g *group, old *consumer, id string) *consumer {
-	target := g.consumers.target[old.id]
-	c.dropConsumer(g, old.id)
-	n := *old
-	n.id, n.epoch, n.previous, n.state, n.revoking = id, 0, 0, memberStable, nil
-	c.putConsumer(g, &n)
-	c.writeMember(g, &n)
-	c.setTarget(g, id, target)
-	c.writeCurrent(g, &n)
-	return &n
+// replaceStaticConsumer moves a static member's assignment and target to a new member id, in epoch 0.
+func (c *Core) replaceStaticConsumer(g *group, old *consumerMember, id string) *consumerMember {
+	target := g.consumer.target[old.id]
+	c.deleteConsumerMember(g, old.id)
+	replacement := *old
+	replacement.id, replacement.epoch, replacement.previousEpoch = id, 0, 0
+	replacement.state, replacement.revoking = memberStable, nil
+	c.putConsumerMember(g, &replacement)
+	c.writeMemberMetadata(g, &replacement)
+	c.setConsumerTarget(g, id, target)
+	c.writeCurrentAssignment(g, &replacement)
+	return &replacement
 }
 
-// update is what the request says about the member. nil is unchanged.
-func (in *ConsumerHeartbeat) update(m *consumer) {
+// applyTo copies the fields that the request sets into m.
+func (in *ConsumerHeartbeat) applyTo(m *consumerMember) {
 	m.clientID, m.clientHost, m.classic = in.ClientID, in.ClientHost, nil
 	if in.Instance != nil {
 		m.instance = in.Instance
@@ -288,62 +305,70 @@ func (in *ConsumerHeartbeat) update(m *consumer) {
 	}
 }
 
-func (m *consumer) saysAs(n *consumer) bool {
-	return equal(m.instance, n.instance) && equal(m.rack, n.rack) && m.clientID == n.clientID &&
-		m.clientHost == n.clientHost && slices.Equal(m.topics, n.topics) && m.regex == n.regex &&
-		m.rebalanceTimeout == n.rebalanceTimeout && m.assignor == n.assignor && m.classic.equal(n.classic)
+// hasSameMetadata reports whether two members would have the same member metadata record.
+func (m *consumerMember) hasSameMetadata(other *consumerMember) bool {
+	return equalOptional(m.instance, other.instance) && equalOptional(m.rack, other.rack) &&
+		m.clientID == other.clientID && m.clientHost == other.clientHost && slices.Equal(m.topics, other.topics) &&
+		m.regex == other.regex && m.rebalanceTimeout == other.rebalanceTimeout &&
+		m.assignor == other.assignor && m.classic.equal(other.classic)
 }
 
-func equal(a, b *string) bool { return a == nil && b == nil || a != nil && b != nil && *a == *b }
+func equalOptional(a, b *string) bool {
+	return a == nil && b == nil || a != nil && b != nil && *a == *b
+}
 
-func (k *classicConsumer) equal(l *classicConsumer) bool {
-	if k == nil || l == nil {
-		return k == l
+func (m *classicMetadata) equal(other *classicMetadata) bool {
+	if m == nil || other == nil {
+		return m == other
 	}
-	return k.session == l.session && slices.EqualFunc(k.protocols, l.protocols, func(a, b Protocol) bool {
-		return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
-	})
+	return m.sessionTimeout == other.sessionTimeout &&
+		slices.EqualFunc(m.protocols, other.protocols, func(a, b Protocol) bool {
+			return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
+		})
 }
 
-// consumerLeaves ends a membership, or, with epoch -2, keeps a static member's place.
-func (c *Core) consumerLeaves(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
+// applyConsumerLeave removes a member. With epoch -2 it keeps a static member's assignment instead.
+func (c *Core) applyConsumerLeave(in *ConsumerHeartbeat) (*ConsumerBeat, *refusal) {
 	g := c.group(in.Group)
 	if g == nil {
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", in.Group)
 	}
-	if g.consumers == nil {
+	if g.consumer == nil {
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a consumer group.", in.Group)
 	}
-	m, no := g.consumers.member(in.Member), (*refusal)(nil)
+	m, refused := g.consumer.member(in.Member), (*refusal)(nil)
 	if in.Instance != nil {
-		if m, no = c.staticOf(g, in); no != nil {
-			return nil, no
+		if m, refused = c.findStaticConsumer(g, in); refused != nil {
+			return nil, refused
 		}
 	}
 	if m == nil {
 		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, g.id)
 	}
-	if in.Epoch == leftForNow {
-		c.leaveForNow(g, m)
+	if in.Epoch == staticLeaveEpoch {
+		c.leaveTemporarily(g, m)
 	} else {
-		c.removeConsumers(g, m.id)
+		c.removeConsumerMembers(g, m.id)
 	}
 	return &ConsumerBeat{Member: in.Member, Epoch: in.Epoch}, nil
 }
 
-func (c *Core) leaveForNow(g *group, m *consumer) {
-	n := *m
-	n.epoch, n.state, n.revoking, n.assigned = leftForNow, memberStable, nil, slices.Clone(m.assigned)
-	for i := range n.assigned {
-		n.assigned[i].epoch = 0 // who comes back may commit what was consumed in any epoch
+// leaveTemporarily keeps a static member's partitions for its successor, until its session expires.
+func (c *Core) leaveTemporarily(g *group, m *consumerMember) {
+	updated := *m
+	updated.epoch, updated.state, updated.revoking = staticLeaveEpoch, memberStable, nil
+	updated.assigned = slices.Clone(m.assigned)
+	for i := range updated.assigned {
+		updated.assigned[i].epoch = 0 // This lets the next member of the instance commit in any epoch.
 	}
-	c.putConsumer(g, &n)
-	c.writeCurrent(g, &n)
-	c.timers.cancel(c.clock(g, m.id).rebalance)
-	c.timers.cancel(c.clock(g, m.id).sync)
+	c.putConsumerMember(g, &updated)
+	c.writeCurrentAssignment(g, &updated)
+	c.timers.cancel(c.timersOf(g, m.id).rebalance)
+	c.timers.cancel(c.timersOf(g, m.id).sync)
 }
 
-// metadataHash stands for all that assignments depend on of the topics that exist.
+// metadataHash hashes what an assignment depends on: the ids and partition counts of those topics that exist.
+// It returns 0 if none exists.
 func metadataHash(img *meta.Image, topics []string) int64 {
 	h := fnv.New64a()
 	found := false
@@ -359,10 +384,10 @@ func metadataHash(img *meta.Image, topics []string) int64 {
 	return int64(h.Sum64())
 }
 
-func (c *Core) sessionTimeout(id string) time.Duration {
+func (c *Core) consumerSessionTimeout(id string) time.Duration {
 	return c.groupSetting(id, "consumer.session.timeout.ms", &c.cfg.ConsumerSession)
 }
 
-func (c *Core) heartbeatInterval(id string) time.Duration {
+func (c *Core) consumerHeartbeatInterval(id string) time.Duration {
 	return c.groupSetting(id, "consumer.heartbeat.interval.ms", &c.cfg.ConsumerHeartbeat)
 }

@@ -7,40 +7,41 @@ import (
 )
 
 func (c *Core) onJoin(ref Ref, in *Join) {
-	c.see(in.Image)
+	c.observeImage(in.Image)
 	switch code, g := c.checkJoin(in), c.group(in.Group); {
 	case code != kerr.None:
 		c.reply(ref, in.Reject(code))
-	case g != nil && (g.shares != nil || g.streams != nil && g.hasNewProtocolMembers()):
+	case g != nil && (g.share != nil || g.streams != nil && g.hasNewProtocolMembers()):
 		c.reply(ref, &Joined{Code: kerr.InconsistentGroupProtocol, Generation: -1})
 	case g != nil && g.isClassic():
-		c.joinGroup(g, ref, in)
+		c.joinClassicGroup(g, ref, in)
 	case g != nil && g.hasNewProtocolMembers():
-		c.reply(ref, c.joinConsumers(g, in))
+		c.reply(ref, c.joinConsumerGroup(g, in))
 	case in.Member != "":
 		c.reply(ref, in.Reject(kerr.UnknownMemberID))
 	default:
-		c.joinGroup(c.createGroup(in.Group), ref, in)
+		c.joinClassicGroup(c.createClassicGroup(in.Group), ref, in)
 	}
 }
 
-// createGroup makes a classic group, which replaces an empty consumer or streams group of that name. It is
-// recorded at once, so that it isn't lost if its coordinator moves before the first generation.
-func (c *Core) createGroup(id string) *group {
+// createClassicGroup creates a classic group, which replaces an empty consumer or streams group with that id.
+// Its record is written at once, so that the group survives a change of coordinator before the first
+// generation.
+func (c *Core) createClassicGroup(id string) *group {
 	g := c.group(id)
 	switch {
 	case g == nil:
 		g = c.newGroup(id)
 	case g.streams != nil:
 		c.appendStreamsTombstones(g)
-		g = c.succeed(g)
+		g = c.replaceGroupKeepingOffsets(g)
 	default:
-		c.buryConsumers(g)
-		g = c.succeed(g)
+		c.appendConsumerGroupTombstones(g)
+		g = c.replaceGroupKeepingOffsets(g)
 	}
-	c.writeGroup(g)
-	c.onUndo(func() {
-		c.parked(g, kerr.CoordinatorNotAvailable)
+	c.writeClassicGroup(g)
+	c.onRollback(func() {
+		c.failParkedRequests(g, kerr.CoordinatorNotAvailable)
 		c.dropGroup(g)
 	})
 	return g
@@ -64,46 +65,47 @@ func (c *Core) checkJoin(in *Join) kerr.Code {
 	return kerr.None
 }
 
-func (c *Core) joinGroup(g *group, ref Ref, in *Join) {
+func (c *Core) joinClassicGroup(g *group, ref Ref, in *Join) {
 	switch {
 	case !c.hasRoom(g, in.Member):
 		if m := g.member(in.Member); m != nil {
 			c.removeMembers(g, kerr.GroupMaxSizeReached, m)
 		}
-		c.dropPending(g, in.Member)
+		c.removePendingMember(g, in.Member)
 		c.reply(ref, &Joined{Code: kerr.GroupMaxSizeReached, Generation: -1})
-	case !g.accepts(in.ProtocolType, in.Protocols):
+	case !g.supportsProtocols(in.ProtocolType, in.Protocols):
 		c.reply(ref, in.Reject(kerr.InconsistentGroupProtocol))
 	case in.Member == "":
-		c.joinNew(g, ref, in)
+		c.joinNewMember(g, ref, in)
 	default:
-		c.joinKnown(g, ref, in)
+		c.joinExistingMember(g, ref, in)
 	}
-	// A join may be what a rebalance waited for; the initial one has its own delay.
-	if g.state == preparing && !g.initial {
+	// This join may be the last one that the rebalance waited for. The initial delay ends only by its timer.
+	if g.state == statePreparing && !g.inInitialDelay {
 		c.maybeCompleteJoin(g)
 	}
 }
 
-// hasRoom applies group.max.size: to those already back when a rebalance gathers members, else to the members
-// there are.
+// hasRoom applies group.max.size. During PreparingRebalance the limit counts the members that have rejoined,
+// and otherwise all members.
 func (c *Core) hasRoom(g *group, id string) bool {
 	m := g.member(id)
 	switch g.state {
-	case preparing:
-		return m != nil && m.join != 0 || g.awaiting < c.cfg.MaxSize
-	case completing, stable:
+	case statePreparing:
+		return m != nil && m.joinRef != 0 || g.awaitingJoin < c.cfg.MaxSize
+	case stateCompleting, stateStable:
 		return m != nil || len(g.members) < c.cfg.MaxSize
-	case empty, dead:
+	case stateEmpty, stateDead:
 	}
 	return true
 }
 
-func (c *Core) joinNew(g *group, ref Ref, in *Join) {
+// joinNewMember handles a JoinGroup without a member id.
+func (c *Core) joinNewMember(g *group, ref Ref, in *Join) {
 	if in.Instance != nil {
 		id := c.newMemberID(*in.Instance)
-		if m := g.static[*in.Instance]; m != nil {
-			c.replaceStatic(g, m, id, ref, in)
+		if m := g.staticMembers[*in.Instance]; m != nil {
+			c.replaceStaticMember(g, m, id, ref, in)
 		} else {
 			c.addMember(g, id, ref, in)
 		}
@@ -115,53 +117,55 @@ func (c *Core) joinNew(g *group, ref Ref, in *Join) {
 		return
 	}
 	t := newTimer(func() {
-		c.dropPending(g, id)
+		c.removePendingMember(g, id)
 		c.maybeCompleteJoin(g)
 	})
-	if g.pending == nil {
-		g.pending = map[string]*timer{}
+	if g.pendingMembers == nil {
+		g.pendingMembers = map[string]*timer{}
 	}
-	g.pending[id] = t
+	g.pendingMembers[id] = t
 	c.timers.set(t, c.now.Add(in.SessionTimeout))
 	c.reply(ref, &Joined{Code: kerr.MemberIDRequired, Generation: -1, Member: id})
 }
 
-func (c *Core) dropPending(g *group, id string) bool {
-	t, found := g.pending[id]
+// removePendingMember reports whether id was a pending member, and removes it.
+func (c *Core) removePendingMember(g *group, id string) bool {
+	t, found := g.pendingMembers[id]
 	c.timers.cancel(t)
-	delete(g.pending, id)
+	delete(g.pendingMembers, id)
 	return found
 }
 
-func (c *Core) joinKnown(g *group, ref Ref, in *Join) {
-	if in.Instance == nil && c.dropPending(g, in.Member) {
+// joinExistingMember handles a JoinGroup with a member id, which may be that of a pending member.
+func (c *Core) joinExistingMember(g *group, ref Ref, in *Join) {
+	if in.Instance == nil && c.removePendingMember(g, in.Member) {
 		c.addMember(g, in.Member, ref, in)
 		return
 	}
-	if code := g.validate(in.Member, in.Instance); code != kerr.None {
+	if code := g.validateMember(in.Member, in.Instance); code != kerr.None {
 		c.reply(ref, in.Reject(code))
 		return
 	}
 	m := g.member(in.Member)
 	switch g.state {
-	case preparing:
+	case statePreparing:
 		c.rejoin(g, m, ref, in)
-	case completing:
-		if !m.speaks(in.Protocols) {
+	case stateCompleting:
+		if !m.hasSameProtocols(in.Protocols) {
 			c.rejoin(g, m, ref, in)
 			return
 		}
-		// The reply to its earlier request got lost.
-		c.touch(m)
-		c.reply(ref, c.joined(g, m))
-	case stable:
-		if m.id == g.leader || !m.speaks(in.Protocols) {
-			// The leader asks for a rebalance when metadata changed that we can't see.
+		// Nothing has changed, so the client must have missed the reply to its earlier request.
+		c.renewSession(m)
+		c.reply(ref, c.joinReply(g, m))
+	case stateStable:
+		if m.id == g.leader || !m.hasSameProtocols(in.Protocols) {
+			// The leader rejoins to force a rebalance, after a metadata change that only clients can see.
 			c.rejoin(g, m, ref, in)
 			return
 		}
-		c.touch(m)
-		out := c.joined(g, m)
+		c.renewSession(m)
+		out := c.joinReply(g, m)
 		out.Members = nil
 		c.reply(ref, out)
 	default:
@@ -170,33 +174,33 @@ func (c *Core) joinKnown(g *group, ref Ref, in *Join) {
 }
 
 func (c *Core) addMember(g *group, id string, ref Ref, in *Join) {
-	m := &member{
+	m := &classicMember{
 		id:         id,
 		instance:   in.Instance,
 		clientID:   in.ClientID,
 		clientHost: in.ClientHost,
-		join:       ref,
-		fresh:      true,
+		joinRef:    ref,
+		isNew:      true,
 	}
-	m.configure(in)
+	m.setTimeouts(in)
 	m.protocols = cloneProtocols(in.Protocols)
-	m.session = newTimer(func() { c.onSession(g, m) })
-	if g.state == preparing && g.initial {
-		g.joinedAnew = true
+	m.sessionTimer = newTimer(func() { c.onSessionTimeout(g, m) })
+	if g.state == statePreparing && g.inInitialDelay {
+		g.newMemberAdded = true
 	}
-	g.add(m, in.ProtocolType)
-	c.timers.set(m.session, c.now.Add(newMemberJoinTimeout))
-	c.rebalance(g)
+	g.addMember(m, in.ProtocolType)
+	c.timers.set(m.sessionTimer, c.now.Add(newMemberJoinTimeout))
+	c.startOrCompleteRebalance(g)
 }
 
-func (m *member) configure(in *Join) {
+func (m *classicMember) setTimeouts(in *Join) {
 	m.sessionTimeout, m.rebalanceTimeout = in.SessionTimeout, in.RebalanceTimeout
 	if m.rebalanceTimeout < 0 {
 		m.rebalanceTimeout = in.SessionTimeout
 	}
 }
 
-// cloneProtocols keeps what a request brought beyond the request's life.
+// cloneProtocols copies protocols out of the request's buffer, so that the group can keep them.
 func cloneProtocols(ps []Protocol) []Protocol {
 	out := make([]Protocol, len(ps))
 	for i, p := range ps {
@@ -205,155 +209,159 @@ func cloneProtocols(ps []Protocol) []Protocol {
 	return out
 }
 
-// rejoin parks a member's join, with whatever changed since its last one.
-func (c *Core) rejoin(g *group, m *member, ref Ref, in *Join) {
-	c.park(g, m, ref, in)
-	c.rebalance(g)
+// rejoin updates a member from its JoinGroup, parks the request, and starts or completes a rebalance.
+func (c *Core) rejoin(g *group, m *classicMember, ref Ref, in *Join) {
+	c.parkJoin(g, m, ref, in)
+	c.startOrCompleteRebalance(g)
 }
 
-func (c *Core) park(g *group, m *member, ref Ref, in *Join) {
+func (c *Core) parkJoin(g *group, m *classicMember, ref Ref, in *Join) {
 	g.setProtocols(m, cloneProtocols(in.Protocols))
-	m.configure(in)
-	// An older join of the same member can only come from a connection that its client gave up.
-	c.finishJoin(g, m, &Joined{Code: kerr.RebalanceInProgress, Generation: -1, Member: m.id})
-	m.join = ref
+	m.setTimeouts(in)
+	// An earlier parked join of this member can only come from a connection that its client has abandoned.
+	c.answerParkedJoin(g, m, &Joined{Code: kerr.RebalanceInProgress, Generation: -1, Member: m.id})
+	m.joinRef = ref
 	if ref != 0 {
-		g.awaiting++
+		g.awaitingJoin++
 	}
 }
 
-// replaceStatic lets a restarted instance take over its member: its old id is fenced (KIP-345). In a stable
-// group whose protocol it doesn't change it gets its old assignment without a rebalance (KIP-814).
-func (c *Core) replaceStatic(g *group, m *member, id string, ref Ref, in *Join) {
+// replaceStaticMember lets a restarted instance take over its member under a new id, and fences the old id
+// (KIP-345). If the group is stable and its selected protocol does not change, the member keeps its
+// assignment without a rebalance (KIP-814).
+func (c *Core) replaceStaticMember(g *group, m *classicMember, id string, ref Ref, in *Join) {
 	old := *m
 	leader := g.leader
-	c.finishJoin(g, m, &Joined{Code: kerr.FencedInstanceID, Generation: -1, Member: old.id})
-	c.finishSync(m, &Synced{Code: kerr.FencedInstanceID})
-	g.rename(m, id)
-	m.fresh = false
+	c.answerParkedJoin(g, m, &Joined{Code: kerr.FencedInstanceID, Generation: -1, Member: old.id})
+	c.answerParkedSync(m, &Synced{Code: kerr.FencedInstanceID})
+	g.replaceMemberID(m, id)
+	m.isNew = false
 	g.setProtocols(m, cloneProtocols(in.Protocols))
-	m.configure(in)
-	c.touch(m)
-	if g.state != stable || g.protocol == nil || g.selectProtocol() != *g.protocol {
+	m.setTimeouts(in)
+	c.renewSession(m)
+	if g.state != stateStable || g.protocol == nil || g.selectProtocol() != *g.protocol {
 		c.rejoin(g, m, ref, in)
 		return
 	}
-	out := c.joined(g, m)
+	out := c.joinReply(g, m)
 	if in.CanSkip {
 		out.SkipAssignment = g.leader == id
 	} else {
-		// The old id makes the client a follower: it won't compute an assignment that nobody asked for.
+		// The old leader id makes the client act as a follower, so it computes no assignment that would be ignored.
 		out.Leader, out.Members = leader, nil
 	}
-	c.writeGroup(g)
+	c.writeClassicGroup(g)
 	c.reply(ref, out)
-	c.onUndo(func() { c.revertStatic(g, m, &old) })
+	c.onRollback(func() { c.revertStaticReplacement(g, m, &old) })
 }
 
-// revertStatic gives the instance back to the id that is on record.
-func (c *Core) revertStatic(g *group, m, old *member) {
+// revertStaticReplacement gives the instance back to the member id that the log has.
+func (c *Core) revertStaticReplacement(g *group, m, old *classicMember) {
 	if c.group(g.id) != g || g.member(m.id) != m {
 		return
 	}
 	g.setProtocols(m, old.protocols)
-	g.rename(m, old.id)
+	g.replaceMemberID(m, old.id)
 	m.sessionTimeout, m.rebalanceTimeout = old.sessionTimeout, old.rebalanceTimeout
-	c.touch(m)
+	c.renewSession(m)
 }
 
-// joined tells m of the generation; the leader also of everybody else.
-func (c *Core) joined(g *group, m *member) *Joined {
-	t := g.protocolType
+// joinReply describes the current generation to m. The leader's reply also lists all members.
+func (c *Core) joinReply(g *group, m *classicMember) *Joined {
+	protocolType := g.protocolType
 	out := &Joined{
 		Generation:   g.generation,
-		ProtocolType: &t,
+		ProtocolType: &protocolType,
 		Protocol:     g.protocol,
 		Leader:       g.leader,
 		Member:       m.id,
 	}
 	if m.id == g.leader {
 		out.Members = make([]JoinedMember, len(g.members))
-		for i, x := range g.members {
-			out.Members[i] = JoinedMember{Member: x.id, Instance: x.instance}
+		for i, other := range g.members {
+			out.Members[i] = JoinedMember{Member: other.id, Instance: other.instance}
 			if g.protocol != nil {
-				out.Members[i].Metadata = x.metadata(*g.protocol)
+				out.Members[i].Metadata = other.metadata(*g.protocol)
 			}
 		}
 	}
 	return out
 }
 
-func (c *Core) finishJoin(g *group, m *member, out *Joined) {
-	if m.join != 0 {
-		c.reply(m.join, out)
-		m.join = 0
-		g.awaiting--
+func (c *Core) answerParkedJoin(g *group, m *classicMember, out *Joined) {
+	if m.joinRef != 0 {
+		c.reply(m.joinRef, out)
+		m.joinRef = 0
+		g.awaitingJoin--
 	}
 }
 
-func (c *Core) finishSync(m *member, out *Synced) {
-	if m.sync != 0 {
-		c.reply(m.sync, out)
-		m.sync = 0
+func (c *Core) answerParkedSync(m *classicMember, out *Synced) {
+	if m.syncRef != 0 {
+		c.reply(m.syncRef, out)
+		m.syncRef = 0
 	}
 }
 
-// touch restarts a member's session.
-func (c *Core) touch(m *member) { c.timers.set(m.session, c.now.Add(m.sessionTimeout)) }
+func (c *Core) renewSession(m *classicMember) {
+	c.timers.set(m.sessionTimer, c.now.Add(m.sessionTimeout))
+}
 
-// removeMembers takes members out of the group, and answers their parked requests with code.
-func (c *Core) removeMembers(g *group, code kerr.Code, gone ...*member) {
+// removeMembers removes members from the group, and fails their parked requests with code.
+func (c *Core) removeMembers(g *group, code kerr.Code, gone ...*classicMember) {
 	for _, m := range gone {
-		c.finishJoin(g, m, &Joined{Code: code, Generation: -1})
-		c.finishSync(m, &Synced{Code: code})
-		c.timers.cancel(m.session)
-		c.info(g, "member removed", "member", m.id)
+		c.answerParkedJoin(g, m, &Joined{Code: code, Generation: -1})
+		c.answerParkedSync(m, &Synced{Code: code})
+		c.timers.cancel(m.sessionTimer)
+		c.logInfo(g, "member removed", "member", m.id)
 	}
-	g.remove(gone)
+	g.removeMembers(gone)
 }
 
-// rebalance starts a rebalance, or looks whether the one that runs can be completed.
-func (c *Core) rebalance(g *group) {
+// startOrCompleteRebalance starts a rebalance or, if one is being prepared, completes it if all have joined.
+func (c *Core) startOrCompleteRebalance(g *group) {
 	switch g.state {
-	case empty, completing, stable:
-		c.prepare(g)
+	case stateEmpty, stateCompleting, stateStable:
+		c.prepareRebalance(g)
 	default:
 		c.maybeCompleteJoin(g)
 	}
 }
 
-func (c *Core) prepare(g *group) {
-	if g.state == completing {
-		c.failSyncs(g, kerr.RebalanceInProgress)
+// prepareRebalance moves the group to PreparingRebalance.
+func (c *Core) prepareRebalance(g *group) {
+	if g.state == stateCompleting {
+		c.resetAssignments(g, kerr.RebalanceInProgress)
 	}
 	c.timers.cancel(g.syncTimer)
-	g.initial = g.state == empty
-	g.become(preparing, c.millis())
-	c.info(g, "rebalance started", "generation", g.generation, "members", len(g.members))
-	if !g.initial {
+	g.inInitialDelay = g.state == stateEmpty
+	g.setState(statePreparing, c.nowMillis())
+	c.logInfo(g, "rebalance started", "generation", g.generation, "members", len(g.members))
+	if !g.inInitialDelay {
 		c.maybeCompleteJoin(g)
 		return
 	}
-	// More members will come in a moment: without a delay each of them would cause a rebalance of its own
-	// (KIP-134).
-	g.joinedAnew = false
-	g.remaining = max(g.rebalanceTimeout()-c.cfg.InitialRebalanceDelay, 0)
+	// More members are likely to follow the first. Without a delay each would cause its own rebalance (KIP-134).
+	g.newMemberAdded = false
+	g.initialDelayLeft = max(g.rebalanceTimeout()-c.cfg.InitialRebalanceDelay, 0)
 	c.timers.set(g.joinTimer, c.now.Add(c.cfg.InitialRebalanceDelay))
 }
 
-func (c *Core) failSyncs(g *group, code kerr.Code) {
+// resetAssignments clears the assignments of all members, and fails the parked SyncGroup requests with code.
+func (c *Core) resetAssignments(g *group, code kerr.Code) {
 	for _, m := range g.members {
 		m.assignment = nil
-		if m.sync != 0 {
-			c.touch(m) // its session may have ended while it waited, which didn't count
-			c.finishSync(m, &Synced{Code: code})
+		if m.syncRef != 0 {
+			c.renewSession(m) // Its session timer may have fired, without effect, while it was parked.
+			c.answerParkedSync(m, &Synced{Code: code})
 		}
 	}
 }
 
-// maybeCompleteJoin ends the gathering when nobody is missing; else it makes sure that it ends some time.
+// maybeCompleteJoin completes the join phase if all members have rejoined. Otherwise it makes sure that the
+// join timer is set.
 func (c *Core) maybeCompleteJoin(g *group) {
-	if g.state != preparing || g.initial {
+	if g.state != statePreparing || g.inInitialDelay {
 		return
 	}
 	if g.allJoined() {
@@ -363,69 +371,73 @@ func (c *Core) maybeCompleteJoin(g *group) {
 	}
 }
 
+// onJoinTimer extends the initial delay if new members keep arriving, and otherwise completes the join phase.
 func (c *Core) onJoinTimer(g *group) {
-	if g.state != preparing {
+	if g.state != statePreparing {
 		return
 	}
-	if g.initial && g.joinedAnew && g.remaining > 0 {
-		g.joinedAnew = false
-		d := min(c.cfg.InitialRebalanceDelay, g.remaining)
-		g.remaining -= d
+	if g.inInitialDelay && g.newMemberAdded && g.initialDelayLeft > 0 {
+		g.newMemberAdded = false
+		d := min(c.cfg.InitialRebalanceDelay, g.initialDelayLeft)
+		g.initialDelayLeft -= d
 		c.timers.set(g.joinTimer, c.now.Add(d))
 		return
 	}
 	c.completeJoin(g)
 }
 
+// completeJoin removes the dynamic members that have not rejoined, starts the next generation, and answers
+// the parked joins.
 func (c *Core) completeJoin(g *group) {
 	c.timers.cancel(g.joinTimer)
-	absent := g.membersWhere(func(m *member) bool { return m.join == 0 && m.instance == nil })
+	absent := g.membersWhere(func(m *classicMember) bool { return m.joinRef == 0 && m.instance == nil })
 	c.removeMembers(g, kerr.UnknownMemberID, absent...)
 	if len(g.members) > 0 && !g.electLeader() {
-		// Only static members, none of them here: they keep their places until their sessions end.
+		// Only static members are left and none has rejoined. They stay in the group until their sessions expire.
 		c.timers.set(g.joinTimer, c.now.Add(g.rebalanceTimeout()))
 		return
 	}
-	g.nextGeneration(c.millis())
-	c.info(g, "new generation", "generation", g.generation, "members", len(g.members))
-	if g.state == empty {
-		c.writeGroup(g)
+	g.nextGeneration(c.nowMillis())
+	c.logInfo(g, "new generation", "generation", g.generation, "members", len(g.members))
+	if g.state == stateEmpty {
+		c.writeClassicGroup(g)
 		return
 	}
 	for _, m := range g.members {
-		c.finishJoin(g, m, c.joined(g, m))
-		c.touch(m)
-		m.fresh, m.unsynced = false, true
+		c.answerParkedJoin(g, m, c.joinReply(g, m))
+		c.renewSession(m)
+		m.isNew, m.syncDue = false, true
 	}
 	c.timers.set(g.syncTimer, c.now.Add(g.rebalanceTimeout()))
 }
 
-// onSession ends a member that wasn't heard of. One that waits for us is alive as far as we can know, unless
-// it is fresh.
-func (c *Core) onSession(g *group, m *member) {
-	if !m.fresh && (m.join != 0 || m.sync != 0) {
+// onSessionTimeout removes a member whose session has expired. A member with a parked request cannot send
+// heartbeats, so it stays, unless it is new and has exceeded newMemberJoinTimeout.
+func (c *Core) onSessionTimeout(g *group, m *classicMember) {
+	if !m.isNew && (m.joinRef != 0 || m.syncRef != 0) {
 		return
 	}
-	c.info(g, "session timed out", "member", m.id)
+	c.logInfo(g, "session timed out", "member", m.id)
 	c.removeMembers(g, kerr.UnknownMemberID, m)
-	c.shrunk(g)
+	c.rebalanceAfterRemoval(g)
 }
 
-// shrunk continues after members left.
-func (c *Core) shrunk(g *group) {
+// rebalanceAfterRemoval starts a rebalance after members were removed, or completes the one that waited for
+// them.
+func (c *Core) rebalanceAfterRemoval(g *group) {
 	switch g.state {
-	case completing, stable:
-		c.prepare(g)
-	case preparing:
+	case stateCompleting, stateStable:
+		c.prepareRebalance(g)
+	case statePreparing:
 		c.maybeCompleteJoin(g)
-	case empty, dead: // nobody is left to wait for
+	case stateEmpty, stateDead: // There are no members to rebalance.
 	}
 }
 
-// parked answers everybody who waits in the group with code.
-func (c *Core) parked(g *group, code kerr.Code) {
+// failParkedRequests answers all parked JoinGroup and SyncGroup requests of the group with code.
+func (c *Core) failParkedRequests(g *group, code kerr.Code) {
 	for _, m := range g.members {
-		c.finishJoin(g, m, &Joined{Code: code, Generation: -1, Member: m.id})
-		c.finishSync(m, &Synced{Code: code})
+		c.answerParkedJoin(g, m, &Joined{Code: code, Generation: -1, Member: m.id})
+		c.answerParkedSync(m, &Synced{Code: code})
 	}
 }

@@ -13,23 +13,23 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// offset is one committed offset.
-type offset struct {
-	at        int64
-	epoch     int32
-	metadata  string
-	committed int64 // ms
-	expires   int64 // ms; record.NoExpiry
-	topicID   UUID
-	order     uint64 // where its record stands in the log, compared with the others
-	deleted   bool   // Its topic was deleted. A rollback of its tombstone leaves this set.
+// committedOffset is the offset that a group, or an open transaction, has committed for one partition.
+type committedOffset struct {
+	offset       int64
+	leaderEpoch  int32
+	metadata     string
+	commitTime   int64  // in ms
+	expireTime   int64  // in ms, or record.NoExpiry
+	topicID      UUID   // zero if the offset was stored without one
+	sequence     uint64 // orders its record among the other offset records of the log
+	topicDeleted bool   // A rollback of its tombstone leaves this set.
 }
 
-// tombstoneRetry is the pause after the log has refused the tombstones of a deleted topic's offsets.
-const tombstoneRetry = time.Second
+// tombstoneRetryDelay is the pause after the log has refused the tombstones of a deleted topic's offsets.
+const tombstoneRetryDelay = time.Second
 
 // pendingCommits are the offsets that open transactions will commit for one partition, by producer id.
-type pendingCommits map[int64]*offset
+type pendingCommits map[int64]*committedOffset
 
 // pendingPartitions are the partitions for which one producer has an entry in a group's pendingCommits. A
 // group with such entries is never removed.
@@ -54,7 +54,7 @@ func (c *Core) onCommit(in *Commit) Output {
 	}
 	created := g == nil
 	out := &Codes{Each: make([]kerr.Code, len(in.Offsets))}
-	undo := make([]undoOffset, 0, len(in.Offsets))
+	undo := make([]offsetUndo, 0, len(in.Offsets))
 	for i := range in.Offsets {
 		o := &in.Offsets[i]
 		if c.metadataTooLarge(in, o.Metadata) {
@@ -64,17 +64,17 @@ func (c *Core) onCommit(in *Commit) Output {
 		if g == nil {
 			g = c.newGroup(in.Group)
 		}
-		undo = append(undo, undoOffset{TopicPartition: o.TopicPartition, old: g.offsets[o.TopicPartition]})
-		c.putOffset(g, o, in.Retention)
+		undo = append(undo, offsetUndo{TopicPartition: o.TopicPartition, old: g.offsets[o.TopicPartition]})
+		c.commitOffset(g, o, in.Retention)
 	}
 	if g == nil {
 		return out
 	}
-	if m := g.member(in.Member); m != nil && (g.state == stable || g.state == preparing) {
-		c.touch(m)
+	if m := g.member(in.Member); m != nil && (g.state == stateStable || g.state == statePreparing) {
+		c.renewSession(m)
 	}
 	if len(undo) > 0 {
-		c.onUndo(func() { c.revertOffsets(g, undo, created) })
+		c.onRollback(func() { c.revertOffsets(g, undo, created) })
 	}
 	return out
 }
@@ -92,38 +92,39 @@ func (c *Core) metadataTooLarge(in *Commit, metadata string) bool {
 	return units > c.cfg.MaxMetadata
 }
 
+// checkCommit checks that the client may commit offsets for the group. g may be nil.
 func (c *Core) checkCommit(g *group, in *Commit) kerr.Code {
 	if g == nil {
 		switch {
 		case in.Generation < 0:
-			return kerr.None // a simple group is made
+			return kerr.None // The commit creates a simple group.
 		case in.Epochs:
 			return kerr.GroupIDNotFound
 		}
 		return kerr.IllegalGeneration
 	}
-	if g.shares != nil { // The share coordinator has its position.
+	if g.share != nil { // The share coordinator stores the offsets of share groups.
 		return kerr.GroupIDNotFound
 	}
 	if g.streams != nil {
 		return c.checkStreamsCommit(g.streams, in)
 	}
-	if g.consumers != nil {
-		return c.checkConsumerCommit(g.consumers, in)
+	if g.consumer != nil {
+		return c.checkConsumerCommit(g.consumer, in)
 	}
-	if in.Generation < 0 && g.state == empty {
-		return kerr.None // an administrator, or a consumer that assigns itself
+	if in.Generation < 0 && g.state == stateEmpty {
+		return kerr.None // The client is an administrator, or a consumer with a manual assignment.
 	}
 	if in.Generation < 0 && in.Member == "" && in.Instance == nil {
-		return kerr.UnknownMemberID // not while somebody else is responsible
+		return kerr.UnknownMemberID // Only members may commit while the group has members.
 	}
-	if code := g.validate(in.Member, in.Instance); code != kerr.None {
+	if code := g.validateMember(in.Member, in.Instance); code != kerr.None {
 		return code
 	}
 	if in.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
-	if g.state == completing {
+	if g.state == stateCompleting {
 		return kerr.RebalanceInProgress
 	}
 	return kerr.None
@@ -138,68 +139,72 @@ func (c *Core) offsetVersion() int16 {
 	return 4
 }
 
-func (c *Core) putOffset(g *group, o *CommitOffset, retention time.Duration) {
-	c.order++
-	x := &offset{
-		at:        o.Offset,
-		epoch:     o.LeaderEpoch,
-		metadata:  o.Metadata,
-		committed: c.millis(),
-		expires:   record.NoExpiry,
-		topicID:   o.TopicID,
-		order:     c.order,
+// commitOffset stores an offset and appends its record. A retention that is not negative gives it an explicit
+// expiry time, which only version 1 of the record can hold.
+func (c *Core) commitOffset(g *group, o *CommitOffset, retention time.Duration) {
+	c.offsetSequence++
+	stored := &committedOffset{
+		offset:      o.Offset,
+		leaderEpoch: o.LeaderEpoch,
+		metadata:    o.Metadata,
+		commitTime:  c.nowMillis(),
+		expireTime:  record.NoExpiry,
+		topicID:     o.TopicID,
+		sequence:    c.offsetSequence,
 	}
 	if o.CommitTime > 0 {
-		x.committed = o.CommitTime
+		stored.commitTime = o.CommitTime
 	}
 	v := record.OffsetValue{
 		Version:         c.offsetVersion(),
-		Offset:          x.at,
-		LeaderEpoch:     x.epoch,
-		Metadata:        x.metadata,
-		CommitTimestamp: x.committed,
-		TopicID:         x.topicID,
+		Offset:          stored.offset,
+		LeaderEpoch:     stored.leaderEpoch,
+		Metadata:        stored.metadata,
+		CommitTimestamp: stored.commitTime,
+		TopicID:         stored.topicID,
 	}
 	if retention >= 0 {
-		x.expires = x.committed + retention.Milliseconds()
-		v.Version, v.ExpireTimestamp = 1, x.expires
+		stored.expireTime = stored.commitTime + retention.Milliseconds()
+		v.Version, v.ExpireTimestamp = 1, stored.expireTime
 	}
-	g.offsets[o.TopicPartition] = x
+	g.offsets[o.TopicPartition] = stored
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: o.Topic, Partition: o.Partition}
-	c.write(k.Encode(), v.Encode())
+	c.appendRecord(k.Encode(), v.Encode())
 }
 
-// buryOffset forgets an offset, and what open transactions wanted to make of it.
-func (c *Core) buryOffset(g *group, tp TopicPartition) undoOffset {
+// deleteOffset writes a tombstone for a partition, which removes its committed offset and its pending ones.
+func (c *Core) deleteOffset(g *group, tp TopicPartition) offsetUndo {
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: tp.Topic, Partition: tp.Partition}
-	c.write(k.Encode(), nil)
-	u := undoOffset{tp, g.offsets[tp], c.dropUnstable(g, tp)}
+	c.appendRecord(k.Encode(), nil)
+	u := offsetUndo{tp, g.offsets[tp], c.takePendingOffsets(g, tp)}
 	delete(g.offsets, tp)
 	return u
 }
 
-// undoOffset is what stood where a commit or a tombstone is now; nil is nothing.
-type undoOffset struct {
+// offsetUndo holds a partition's offsets from before a commit or a tombstone. A nil field means there was
+// none.
+type offsetUndo struct {
 	TopicPartition
-	old     *offset
+	old     *committedOffset
 	pending pendingCommits
 }
 
-func (c *Core) revertOffsets(g *group, undo []undoOffset, created bool) {
+// revertOffsets undoes commits and tombstones. If they created the group, it removes that too.
+func (c *Core) revertOffsets(g *group, undo []offsetUndo, created bool) {
 	for _, u := range slices.Backward(undo) {
 		if u := u; u.old != nil {
 			g.offsets[u.TopicPartition] = u.old
-			c.retryIfDeleted(u.old)
+			c.scheduleTombstoneRetry(u.old)
 		} else {
 			delete(g.offsets, u.TopicPartition)
 		}
 		for producer, o := range u.pending {
-			c.pend(g, u.TopicPartition, producer, o)
-			c.retryIfDeleted(o)
+			c.setPendingOffset(g, u.TopicPartition, producer, o)
+			c.scheduleTombstoneRetry(o)
 		}
 	}
 	if created {
-		c.parked(g, kerr.CoordinatorNotAvailable)
+		c.failParkedRequests(g, kerr.CoordinatorNotAvailable)
 		c.dropGroup(g)
 	}
 }
@@ -211,8 +216,8 @@ func (c *Core) onFetch(in *Fetch) Output {
 			return &Fetched{Code: code}
 		}
 	}
-	if g != nil && g.consumers != nil {
-		if code := g.consumers.checkFetch(in); code != kerr.None {
+	if g != nil && g.consumer != nil {
+		if code := g.consumer.checkFetch(in); code != kerr.None {
 			return &Fetched{Code: code}
 		}
 	}
@@ -222,37 +227,37 @@ func (c *Core) onFetch(in *Fetch) Output {
 		out.Omitted = out.Omitted || gone
 		return gone
 	}
-	ask := in.Partitions
+	partitions := in.Partitions
 	if in.All {
-		ask = nil
+		partitions = nil
 		if g != nil {
-			ask = slices.DeleteFunc(g.committed(), omit)
+			partitions = slices.DeleteFunc(g.committedPartitions(), omit)
 		}
 	}
-	out.Offsets = make([]FetchedOffset, len(ask))
-	for i, tp := range ask {
+	out.Offsets = make([]FetchedOffset, len(partitions))
+	for i, tp := range partitions {
 		o := &out.Offsets[i]
 		*o = FetchedOffset{TopicPartition: tp, Offset: -1, LeaderEpoch: -1}
 		if g == nil {
 			continue
 		}
-		if in.RequireStable && g.unstable[tp] != nil {
+		if in.RequireStable && g.pendingOffsets[tp] != nil {
 			o.Code = kerr.UnstableOffsetCommit
-		} else if x := g.offsets[tp]; x != nil && !omit(tp) {
-			o.Offset, o.LeaderEpoch, o.Metadata = x.at, x.epoch, x.metadata
+		} else if stored := g.offsets[tp]; stored != nil && !omit(tp) {
+			o.Offset, o.LeaderEpoch, o.Metadata = stored.offset, stored.leaderEpoch, stored.metadata
 		}
 	}
 	return out
 }
 
 // isOfDeletedTopic reports whether the offset's topic was seen to be deleted, or has an id that img lacks.
-// No coordinator may have been able to write tombstones, and a new topic may have the name by now.
-func (o *offset) isOfDeletedTopic(img *meta.Image) bool {
-	return o.deleted || img != nil && o.topicID != UUID{} && img.TopicByID(o.topicID) == nil
+// It is possible that no coordinator could write its tombstone, and that a new topic has the name by now.
+func (o *committedOffset) isOfDeletedTopic(img *meta.Image) bool {
+	return o.topicDeleted || img != nil && o.topicID != UUID{} && img.TopicByID(o.topicID) == nil
 }
 
-// committed are the partitions that have an offset, in order.
-func (g *group) committed() []TopicPartition {
+// committedPartitions returns the partitions that have a committed offset, sorted.
+func (g *group) committedPartitions() []TopicPartition {
 	tps := make([]TopicPartition, 0, len(g.offsets))
 	for tp := range g.offsets {
 		tps = append(tps, tp)
@@ -266,56 +271,56 @@ func (c *Core) onDeleteOffsets(in *DeleteOffsets) Output {
 		return &Codes{Code: kerr.InvalidGroupID}
 	}
 	g := c.group(in.Group)
-	if g == nil || g.shares != nil {
+	if g == nil || g.share != nil {
 		return &Codes{Code: kerr.GroupIDNotFound}
 	}
-	if g.state != empty && g.protocolType != consumerType { // never so in groups of the newer protocols
+	if g.state != stateEmpty && g.protocolType != consumerType { // Only classic groups have another state.
 		return &Codes{Code: kerr.NonEmptyGroup}
 	}
 	out := &Codes{Each: make([]kerr.Code, len(in.Partitions))}
-	var gone []TopicPartition
+	var deletable []TopicPartition
 	for i, tp := range in.Partitions {
-		if g.wants(tp.Topic) {
+		if g.isSubscribedTo(tp.Topic) {
 			out.Each[i] = kerr.GroupSubscribedToTopic
 		} else {
-			gone = append(gone, tp)
+			deletable = append(deletable, tp)
 		}
 	}
-	c.buryOffsets(g, gone)
+	c.deleteOffsets(g, deletable)
 	return out
 }
 
-// wants says whether members of whatever protocol may need the group's offsets of a topic.
-func (g *group) wants(topic string) bool {
+// isSubscribedTo reports whether the members of a group of any type may need its offsets of a topic.
+func (g *group) isSubscribedTo(topic string) bool {
 	if g.streams != nil {
-		return g.streams.wants(topic)
+		return g.streams.isSubscribedTo(topic)
 	}
-	if g.consumers != nil {
-		return g.consumers.wants(topic)
+	if g.consumer != nil {
+		return g.consumer.isSubscribedTo(topic)
 	}
-	return g.state != empty && g.consumes(topic)
+	return g.state != stateEmpty && g.mayConsume(topic)
 }
 
-// buryOffsets writes tombstones for those partitions that have a committed or a pending offset. Each is a
-// change of its own, so their number is not limited by a batch.
-func (c *Core) buryOffsets(g *group, tps []TopicPartition) {
+// deleteOffsets writes tombstones for those partitions that have a committed or a pending offset. Each is an
+// independent change, so their number is not limited by the size of a batch.
+func (c *Core) deleteOffsets(g *group, tps []TopicPartition) {
 	for _, tp := range tps {
-		if g.offsets[tp] != nil || g.unstable[tp] != nil {
-			undo := []undoOffset{c.buryOffset(g, tp)}
-			c.onUndo(func() { c.revertOffsets(g, undo, false) })
-			c.split()
+		if g.offsets[tp] != nil || g.pendingOffsets[tp] != nil {
+			undo := []offsetUndo{c.deleteOffset(g, tp)}
+			c.onRollback(func() { c.revertOffsets(g, undo, false) })
+			c.allowBatchSplit()
 		}
 	}
 }
 
-// partitionsWhere returns the matching partitions that have a committed or a pending offset, in order.
+// partitionsWhere returns the matching partitions that have a committed or a pending offset, sorted.
 func (g *group) partitionsWhere(match func(TopicPartition) bool) (found []TopicPartition) {
 	for tp := range g.offsets {
 		if match(tp) {
 			found = append(found, tp)
 		}
 	}
-	for tp := range g.unstable {
+	for tp := range g.pendingOffsets {
 		if g.offsets[tp] == nil && match(tp) {
 			found = append(found, tp)
 		}
@@ -324,36 +329,37 @@ func (g *group) partitionsWhere(match func(TopicPartition) bool) (found []TopicP
 	return found
 }
 
-// onTopicsDeleted may come after commits for a new topic of the same name, whose offsets must stay.
+// onTopicsDeleted deletes the offsets of deleted topics. The event may arrive after commits for a new topic
+// with the same name, whose offsets must stay.
 func (c *Core) onTopicsDeleted(in *TopicsDeleted) {
 	names, ids := setOf(in.Topics), setOf(in.IDs)
 	c.groups.Scan(func(_ string, g *group) bool {
 		for _, tp := range g.partitionsWhere(func(tp TopicPartition) bool { return names[tp.Topic] }) {
-			for _, o := range append(slices.Collect(maps.Values(g.unstable[tp])), g.offsets[tp]) {
+			for _, o := range append(slices.Collect(maps.Values(g.pendingOffsets[tp])), g.offsets[tp]) {
 				if o != nil && (o.topicID == UUID{} || ids[o.topicID]) {
-					o.deleted = true
+					o.topicDeleted = true
 				}
 			}
 		}
-		c.buryOffsets(g, g.partitionsWhere(g.allOffsetsDeleted))
-		if g.shares != nil {
-			c.dropStates(g, ids)
-			c.split()
+		c.deleteOffsets(g, g.partitionsWhere(g.allOffsetsDeleted))
+		if g.share != nil {
+			c.dropDeletedTopics(g, ids)
+			c.allowBatchSplit()
 		}
 		return true
 	})
 }
 
-// retryIfDeleted schedules another tombstone if o, which may be nil, belongs to a deleted topic.
-func (c *Core) retryIfDeleted(o *offset) {
-	if o != nil && o.deleted {
-		c.timers.set(c.retryTombstones, c.now.Add(tombstoneRetry))
+// scheduleTombstoneRetry schedules another tombstone if o, which may be nil, belongs to a deleted topic.
+func (c *Core) scheduleTombstoneRetry(o *committedOffset) {
+	if o != nil && o.topicDeleted {
+		c.timers.set(c.tombstoneTimer, c.now.Add(tombstoneRetryDelay))
 	}
 }
 
-func (c *Core) onRetryTombstones() {
+func (c *Core) onTombstoneTimer() {
 	c.groups.Scan(func(_ string, g *group) bool {
-		c.buryOffsets(g, g.partitionsWhere(g.allOffsetsDeleted))
+		c.deleteOffsets(g, g.partitionsWhere(g.allOffsetsDeleted))
 		return true
 	})
 }
@@ -369,8 +375,8 @@ func setOf[T comparable](elements []T) map[T]bool {
 // allOffsetsDeleted reports whether a partition's committed and pending offsets all belong to deleted topics.
 // One tombstone removes them all.
 func (g *group) allOffsetsDeleted(tp TopicPartition) bool {
-	survives := func(o *offset) bool { return o != nil && !o.deleted }
-	for _, o := range g.unstable[tp] {
+	survives := func(o *committedOffset) bool { return o != nil && !o.topicDeleted }
+	for _, o := range g.pendingOffsets[tp] {
 		if survives(o) {
 			return false
 		}
@@ -378,61 +384,65 @@ func (g *group) allOffsetsDeleted(tp TopicPartition) bool {
 	return !survives(g.offsets[tp])
 }
 
-// onSweep expires offsets, and forgets groups that have nothing left (KIP-211).
-func (c *Core) onSweep() {
-	now := c.millis()
+// onExpiryTimer deletes expired offsets, and then the groups without members and offsets (KIP-211). Share
+// groups never expire.
+func (c *Core) onExpiryTimer() {
+	now := c.nowMillis()
 	var groups []*group
 	c.groups.Scan(func(_ string, g *group) bool {
 		groups = append(groups, g)
 		return true
 	})
 	for _, g := range groups {
-		c.buryOffsets(g, g.partitionsWhere(func(tp TopicPartition) bool { return c.expired(g, tp, now) }))
-		if g.state == empty && len(g.pending) == 0 && len(g.offsets) == 0 && len(g.unstable) == 0 &&
-			g.shares == nil && !g.hasNewProtocolMembers() {
-			c.removeGroup(g)
-			c.split()
+		c.deleteOffsets(g, g.partitionsWhere(func(tp TopicPartition) bool { return c.isOffsetExpired(g, tp, now) }))
+		if g.state == stateEmpty && len(g.pendingMembers) == 0 && len(g.offsets) == 0 &&
+			len(g.pendingOffsets) == 0 && g.share == nil && !g.hasNewProtocolMembers() {
+			c.deleteGroup(g)
+			c.allowBatchSplit()
 		}
 	}
-	c.armSweep()
+	c.scheduleExpiry()
 }
 
-// removeGroup buries a group that has no members.
-func (c *Core) removeGroup(g *group) {
-	c.info(g, "deleted group")
+// deleteGroup writes the tombstones of a group that has no members, and removes it.
+func (c *Core) deleteGroup(g *group) {
+	c.logInfo(g, "deleted group")
 	switch {
-	case g.consumers != nil:
-		c.buryConsumers(g)
-	case g.shares != nil:
-		c.buryShares(g)
+	case g.consumer != nil:
+		c.appendConsumerGroupTombstones(g)
+	case g.share != nil:
+		c.appendShareGroupTombstones(g)
 	case g.streams != nil:
 		c.appendStreamsTombstones(g)
 	default:
-		c.writeGroupValue(g.id, nil)
+		c.writeClassicValue(g.id, nil)
 	}
 	c.dropGroup(g)
-	c.onUndo(func() { c.groups.Set(g.id, g) })
+	c.onRollback(func() { c.groups.Set(g.id, g) })
 }
 
-func (c *Core) expired(g *group, tp TopicPartition, now int64) bool {
+// isOffsetExpired applies the retention rules of KIP-211. An offset never expires while the group subscribes
+// to its topic, or while a transaction has a pending offset for the partition.
+func (c *Core) isOffsetExpired(g *group, tp TopicPartition, now int64) bool {
 	o := g.offsets[tp]
-	if g.unstable[tp] != nil || g.wants(tp.Topic) {
+	if g.pendingOffsets[tp] != nil || g.isSubscribedTo(tp.Topic) {
 		return false
 	}
-	since := o.committed
+	since := o.commitTime
 	switch {
-	case g.streams != nil || g.consumers != nil || g.protocolType == "":
-		// by the time of the commit
-	case g.state == empty:
+	case g.streams != nil || g.consumer != nil || g.protocolType == "":
+		// The retention counts from the commit.
+	case g.state == stateEmpty: // The retention counts from when the group became empty.
 		if g.stateSince >= 0 {
 			since = g.stateSince
 		}
-	case g.state == stable && g.protocolType == consumerType && g.subscribes:
-	default:
+	case g.state == stateStable && g.protocolType == consumerType && g.subscriptionKnown:
+		// No member subscribes to the topic, and the retention counts from the commit.
+	default: // The group is rebalancing, or its subscription is unknown.
 		return false
 	}
-	if o.expires != record.NoExpiry {
-		return now >= o.expires
+	if o.expireTime != record.NoExpiry {
+		return now >= o.expireTime
 	}
 	return now-since >= c.cfg.OffsetsRetention.Milliseconds()
 }

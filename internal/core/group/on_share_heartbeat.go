@@ -9,35 +9,35 @@ import (
 )
 
 func (c *Core) onShareHeartbeat(in *ShareHeartbeat) Output {
-	c.see(in.Image)
-	out, no := &ShareBeat{}, in.check()
+	c.observeImage(in.Image)
+	out, refused := &ShareBeat{}, in.check()
 	switch {
-	case no != nil:
+	case refused != nil:
 	case in.Epoch < 0:
-		out, no = c.sharerLeaves(in)
+		out, refused = c.applyShareLeave(in)
 	default:
-		out, no = c.sharerBeats(in)
+		out, refused = c.applyShareHeartbeat(in)
 	}
-	if no != nil {
-		return &ShareBeat{Code: no.code, Message: no.text}
+	if refused != nil {
+		return &ShareBeat{Code: refused.code, Message: refused.message}
 	}
 	return out
 }
 
-// maxShareMember is the longest id of a member: that of a UUID's text.
-const maxShareMember = 36
+// maxShareMemberIDBytes limits a member id to the length of a UUID in text form.
+const maxShareMemberIDBytes = 36
 
-// check is what can be said about a request without its group.
+// check makes the checks that do not depend on the group's state.
 func (in *ShareHeartbeat) check() *refusal {
 	switch {
 	case strings.TrimSpace(in.Group) == "":
 		return refuse(kerr.InvalidRequest, "GroupId can't be empty.")
-	case in.Member == "" || len(in.Member) > maxShareMember:
+	case in.Member == "" || len(in.Member) > maxShareMemberIDBytes:
 		return &refusal{code: kerr.InvalidRequest}
 	case strings.TrimSpace(in.Member) == "":
 		return refuse(kerr.InvalidRequest, "MemberId can't be empty.")
 	case tooLong(in.Group):
-		return refuse(kerr.InvalidRequest, "Name too long.")
+		return refuse(kerr.InvalidRequest, "GroupId is too long.")
 	case in.Epoch < -1:
 		return refuse(kerr.InvalidRequest, "MemberEpoch is invalid.")
 	case in.Rack != nil && strings.TrimSpace(*in.Rack) == "":
@@ -48,35 +48,37 @@ func (in *ShareHeartbeat) check() *refusal {
 	return nil
 }
 
-func (c *Core) newShareGroup(id string) *group {
+func (c *Core) createShareGroup(id string) *group {
 	g := c.newGroup(id)
-	g.shares = newSharing()
-	c.onUndo(func() { c.dropGroup(g) })
+	g.share = newShareGroup()
+	c.onRollback(func() { c.dropGroup(g) })
 	return g
 }
 
-// sharesOf finds a share group, or makes it for its first member.
-func (c *Core) sharesOf(in *ShareHeartbeat) (*group, *refusal) {
+// findOrCreateShareGroup returns the request's group. A join creates it if necessary.
+func (c *Core) findOrCreateShareGroup(in *ShareHeartbeat) (*group, *refusal) {
 	g := c.group(in.Group)
 	switch {
 	case g == nil && in.Epoch == 0:
-		return c.newShareGroup(in.Group), nil
+		return c.createShareGroup(in.Group), nil
 	case g == nil && in.Epoch > 0:
 		return nil, refuse(kerr.GroupIDNotFound, "Share group %s not found.", in.Group)
 	case g == nil:
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", in.Group)
-	case g.shares == nil:
+	case g.share == nil:
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a share group.", in.Group)
 	}
 	return g, nil
 }
 
-func (c *Core) sharerBeats(in *ShareHeartbeat) (*ShareBeat, *refusal) {
-	g, no := c.sharesOf(in)
-	if no != nil {
-		return nil, no
+// applyShareHeartbeat handles a heartbeat that joins the group or renews a membership. The member's previous
+// epoch is accepted too, because the reply with the new one may have been lost.
+func (c *Core) applyShareHeartbeat(in *ShareHeartbeat) (*ShareBeat, *refusal) {
+	g, refused := c.findOrCreateShareGroup(in)
+	if refused != nil {
+		return nil, refused
 	}
-	s := g.shares
+	s := g.share
 	old := s.member(in.Member)
 	switch {
 	case old == nil && s.members.Len() >= c.cfg.ShareMaxSize:
@@ -84,39 +86,39 @@ func (c *Core) sharerBeats(in *ShareHeartbeat) (*ShareBeat, *refusal) {
 			"The share group has reached its maximum capacity of %d members.", c.cfg.ShareMaxSize)
 	case old == nil && in.Epoch != 0:
 		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, g.id)
-	case old != nil && in.Epoch != 0 && in.Epoch != old.epoch && in.Epoch != old.previous:
-		return nil, old.fence(in.Epoch)
+	case old != nil && in.Epoch != 0 && in.Epoch != old.epoch && in.Epoch != old.previousEpoch:
+		return nil, old.refuseEpoch(in.Epoch)
 	}
-	n := sharer{id: in.Member}
+	updated := shareMember{id: in.Member}
 	if old != nil {
-		n = *old
+		updated = *old
 	}
-	in.update(&n)
-	now := c.advanceSharer(g, old, &n)
+	in.applyTo(&updated)
+	reconciled := c.advanceShareMember(g, old, &updated)
 	out := &ShareBeat{
-		Member: n.id, Epoch: now.epoch, Begin: c.beginStates(g),
+		Member: updated.id, Epoch: reconciled.epoch, Begin: c.requestInitialization(g),
 		Interval: c.groupSetting(g.id, "share.heartbeat.interval.ms", &c.cfg.ShareHeartbeat),
 	}
-	if in.Topics != nil || !slices.Equal(now.assigned, n.assigned) {
-		if out.Assignment = now.assigned; out.Assignment == nil {
-			out.Assignment = parts{}
+	if in.Topics != nil || !slices.Equal(reconciled.assigned, updated.assigned) {
+		if out.Assignment = reconciled.assigned; out.Assignment == nil {
+			out.Assignment = partitionSet{}
 		}
 	}
 	return out, nil
 }
 
-func (m *sharer) fence(epoch int32) *refusal {
+func (m *shareMember) refuseEpoch(epoch int32) *refusal {
 	if epoch > m.epoch {
 		return refuse(kerr.FencedMemberEpoch, "The share group member has a greater member epoch (%d) than the one known by the group coordinator (%d). "+
 			"The member must abandon all its partitions and rejoin.",
 			epoch, m.epoch)
 	}
 	return refuse(kerr.FencedMemberEpoch, "The share group member has a smaller member epoch (%d) than the one known by the group coordinator (%d), and it does not match the previous member epoch (%d). "+
-		"The member must abandon all its partitions and rejoin.", epoch, m.epoch, m.previous)
+		"The member must abandon all its partitions and rejoin.", epoch, m.epoch, m.previousEpoch)
 }
 
-// update is what the request says about the member. nil is unchanged.
-func (in *ShareHeartbeat) update(m *sharer) {
+// applyTo copies the fields that the request sets into m.
+func (in *ShareHeartbeat) applyTo(m *shareMember) {
 	m.clientID, m.clientHost = in.ClientID, in.ClientHost
 	if in.Rack != nil {
 		m.rack = in.Rack
@@ -126,68 +128,82 @@ func (in *ShareHeartbeat) update(m *sharer) {
 	}
 }
 
-// advanceSharer is what a heartbeat does: the member is n now, who was old; the group's epoch moves if that
-// matters to the assignment, the assignment is made anew if it is due, and the member goes there at once.
-func (c *Core) advanceSharer(g *group, old, n *sharer) *sharer {
-	s := g.shares
-	subscribes := old == nil || !slices.Equal(old.topics, n.topics)
-	if subscribes || !equal(old.rack, n.rack) || old.clientID != n.clientID || old.clientHost != n.clientHost {
-		c.putSharer(s, n)
-		v := record.ShareMember{RackID: n.rack, ClientID: n.clientID, ClientHost: n.clientHost, Topics: n.topics}
-		c.writeConsumer(g, record.KindShareMember, n.id, v.Encode())
-	}
-	changed := subscribes || s.epoch <= s.assignmentEpoch && s.unassigned(c.image) || c.topicsChanged(s)
-	if changed {
-		c.bumpShares(g)
-	}
-	c.assignShares(g)
-	now := n
-	if changed || n.epoch != s.assignmentEpoch { // It loses deleted topics even before the next assignment.
-		x := *n
-		if x.epoch != s.assignmentEpoch {
-			x.previous, x.epoch = n.epoch, s.assignmentEpoch
+// advanceShareMember applies a heartbeat that has passed all checks, and returns the resulting member. old is
+// the stored member, or nil, and updated is a copy with the fields of the request.
+//
+//  1. It stores the member's metadata.
+//  2. It bumps the group epoch if anything has changed that the assignment depends on.
+//  3. It computes the target assignment for that epoch, if that is due.
+//  4. It gives the member its target and the assignment epoch at once.
+func (c *Core) advanceShareMember(g *group, old, updated *shareMember) *shareMember {
+	s := g.share
+	resubscribed := old == nil || !slices.Equal(old.topics, updated.topics)
+	if resubscribed || !equalOptional(old.rack, updated.rack) ||
+		old.clientID != updated.clientID || old.clientHost != updated.clientHost {
+		c.putShareMember(s, updated)
+		v := record.ShareMember{
+			RackID: updated.rack, ClientID: updated.clientID, ClientHost: updated.clientHost, Topics: updated.topics,
 		}
-		x.assigned = c.wanted(n, s.target[n.id])
-		now = &x
+		c.writeRecord(g, record.KindShareMember, updated.id, v.Encode())
 	}
-	if now != n && (old == nil || now.epoch != n.epoch || !slices.Equal(now.assigned, n.assigned)) {
-		c.putSharer(s, now)
-		v := record.ShareCurrent{Epoch: now.epoch, PreviousEpoch: now.previous, Assigned: now.assigned.asTopics()}
-		c.writeConsumer(g, record.KindShareCurrent, now.id, v.Encode())
+	changed := resubscribed || s.epoch <= s.assignmentEpoch && s.hasUnassignedPartitions(c.image) ||
+		c.shareTopicsChanged(s)
+	if changed {
+		c.bumpShareEpoch(g)
 	}
-	c.touchSharer(g, now.id)
-	return now
+	c.assignSharesIfDue(g)
+	reconciled := updated
+	// The member loses deleted topics even before the next assignment.
+	if changed || updated.epoch != s.assignmentEpoch {
+		next := *updated
+		if next.epoch != s.assignmentEpoch {
+			next.previousEpoch, next.epoch = updated.epoch, s.assignmentEpoch
+		}
+		next.assigned = c.subscribedPartitions(updated, s.target[updated.id])
+		reconciled = &next
+	}
+	if reconciled != updated &&
+		(old == nil || reconciled.epoch != updated.epoch || !slices.Equal(reconciled.assigned, updated.assigned)) {
+		c.putShareMember(s, reconciled)
+		v := record.ShareCurrent{
+			Epoch: reconciled.epoch, PreviousEpoch: reconciled.previousEpoch, Assigned: reconciled.assigned.toRecord(),
+		}
+		c.writeRecord(g, record.KindShareCurrent, reconciled.id, v.Encode())
+	}
+	c.renewShareSession(g, reconciled.id)
+	return reconciled
 }
 
-// topicsChanged says whether topics that matter have changed since the group's epoch began.
-func (c *Core) topicsChanged(s *sharing) bool {
-	if c.image == nil || s.seen == c.image {
+// shareTopicsChanged reports whether a subscribed topic was created, deleted or expanded since the last group
+// epoch. It checks each metadata image only once.
+func (c *Core) shareTopicsChanged(s *shareGroup) bool {
+	if c.image == nil || s.hashedImage == c.image {
 		return false
 	}
-	s.seen = c.image
-	return metadataHash(c.image, s.subscribed()) != s.hash
+	s.hashedImage = c.image
+	return metadataHash(c.image, s.subscribedTopics()) != s.metadataHash
 }
 
-// wanted are those of ps whose topics the member still subscribes to.
-func (c *Core) wanted(m *sharer, ps parts) (out parts) {
+// subscribedPartitions returns those of ps whose topics exist and are in the member's subscription.
+func (c *Core) subscribedPartitions(m *shareMember, ps partitionSet) (out partitionSet) {
 	for _, p := range ps {
 		name, ok := topicName(c.image, p.topic)
-		if _, sub := slices.BinarySearch(m.topics, name); ok && sub {
+		if _, subscribed := slices.BinarySearch(m.topics, name); ok && subscribed {
 			out = append(out, p)
 		}
 	}
 	return out
 }
 
-func (c *Core) sharerLeaves(in *ShareHeartbeat) (*ShareBeat, *refusal) {
-	g, no := c.sharesOf(in)
-	if no != nil {
-		return nil, no
+func (c *Core) applyShareLeave(in *ShareHeartbeat) (*ShareBeat, *refusal) {
+	g, refused := c.findOrCreateShareGroup(in)
+	if refused != nil {
+		return nil, refused
 	}
-	if g.shares.member(in.Member) == nil {
+	if g.share.member(in.Member) == nil {
 		return nil, refuse(kerr.UnknownMemberID, "Member %s is not a member of group %s.", in.Member, g.id)
 	}
-	c.removeSharer(g, in.Member)
+	c.removeShareMember(g, in.Member)
 	return &ShareBeat{Member: in.Member, Epoch: in.Epoch}, nil
 }
 
@@ -198,14 +214,14 @@ func (c *Core) onDescribeShare(in *DescribeShare) Output {
 		return &ShareDescribed{Code: kerr.InvalidGroupID}
 	case g == nil:
 		return &ShareDescribed{Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " not found."}
-	case g.shares == nil:
+	case g.share == nil:
 		return &ShareDescribed{
 			Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " is not a share group.",
 		}
 	}
-	s := g.shares
+	s := g.share
 	out := &ShareDescribed{State: s.state(), Epoch: s.epoch, AssignmentEpoch: s.assignmentEpoch}
-	s.members.Scan(func(_ string, m *sharer) bool {
+	s.members.Scan(func(_ string, m *shareMember) bool {
 		out.Members = append(out.Members, DescribedSharer{
 			Member: m.id, Rack: m.rack, Epoch: m.epoch, ClientID: m.clientID, ClientHost: m.clientHost,
 			Topics: m.topics, Has: m.assigned,

@@ -13,25 +13,25 @@ import (
 )
 
 func (c *Core) onStreamsHeartbeat(in *StreamsHeartbeat) Output {
-	c.see(in.Image)
-	out, no := c.checkAndApplyStreamsHeartbeat(in)
-	if no != nil {
-		return &StreamsHeartbeatReply{Code: no.code, Message: no.text}
+	c.observeImage(in.Image)
+	out, refused := c.checkAndApplyStreamsHeartbeat(in)
+	if refused != nil {
+		return &StreamsHeartbeatReply{Code: refused.code, Message: refused.message}
 	}
 	return out
 }
 
 func (c *Core) checkAndApplyStreamsHeartbeat(in *StreamsHeartbeat) (*StreamsHeartbeatReply, *refusal) {
-	if no := in.check(); no != nil {
-		return nil, no
+	if refused := in.check(); refused != nil {
+		return nil, refused
 	}
-	s, no := c.findStreamsGroup(in)
-	if no != nil {
-		return nil, no
+	s, refused := c.findStreamsGroup(in)
+	if refused != nil {
+		return nil, refused
 	}
-	m, no := s.findMember(in, c.cfg.Streams.MaxSize)
-	if no != nil {
-		return nil, no
+	m, refused := s.findMember(in, c.cfg.Streams.MaxSize)
+	if refused != nil {
+		return nil, refused
 	}
 	if in.Epoch < 0 {
 		c.leaveStreamsGroup(c.group(in.Group), m, in)
@@ -41,32 +41,33 @@ func (c *Core) checkAndApplyStreamsHeartbeat(in *StreamsHeartbeat) (*StreamsHear
 	if in.Owned[streams.Active] != nil {
 		owned = streams.AssignmentOf(&in.Owned)
 	}
-	if no = m.checkEpoch(in.Epoch, owned); no != nil {
-		return nil, no
+	if refused = m.checkEpoch(in.Epoch, owned); refused != nil {
+		return nil, refused
 	}
-	layout, no := c.checkTopology(s, in)
-	if no == nil {
-		no = checkOwned(layout.Layout, m, owned)
+	layout, refused := c.checkTopology(s, in)
+	if refused == nil {
+		refused = checkOwned(layout.Layout, m, owned)
 	}
-	if no != nil {
-		return nil, no
+	if refused != nil {
+		return nil, refused
 	}
 	s.setLayout(layout)
 	return c.applyStreamsHeartbeat(c.storeStreamsGroup(in.Group, s), m, in, owned), nil
 }
 
-// storeStreamsGroup makes s the state of the group, unless it is already. A classic group leaves its offsets.
+// storeStreamsGroup makes s the state of the group, unless it is already. If it replaces an empty classic
+// group, the offsets are kept.
 func (c *Core) storeStreamsGroup(id string, s *streamsGroup) *group {
 	g := c.group(id)
 	switch {
 	case g == nil:
 		g = c.newGroup(id)
-		c.onUndo(func() { c.dropGroup(g) })
+		c.onRollback(func() { c.dropGroup(g) })
 	case g.streams == nil:
-		if g.recorded {
-			c.writeGroupValue(id, nil)
+		if g.hasClassicRecord {
+			c.writeClassicValue(id, nil)
 		}
-		g = c.succeed(g)
+		g = c.replaceGroupKeepingOffsets(g)
 	}
 	g.streams = s
 	return g
@@ -74,8 +75,8 @@ func (c *Core) storeStreamsGroup(id string, s *streamsGroup) *group {
 
 // applyStreamsHeartbeat handles a request that has passed all checks. old is nil for a new member.
 //
-//  1. It stores what the member says about itself, and the first topology.
-//  2. It raises the group's epoch if anything has changed that the assignment depends on.
+//  1. It stores the member's metadata, and the group's first topology.
+//  2. It bumps the group epoch if anything has changed that the assignment depends on.
 //  3. It computes the target assignment for that epoch, if that is due.
 //  4. It moves the member one step towards the target.
 func (c *Core) applyStreamsHeartbeat(
@@ -92,31 +93,31 @@ func (c *Core) applyStreamsHeartbeat(
 	}
 	c.streamsSession(g, m.id).storeOffsets(in, s.layout.Layout)
 	if next := s.nextMetadata(&settings); affectsAssignment || !sameStreamsMetadata(&next, &s.metadata) {
-		c.raiseStreamsEpoch(g, next)
+		c.bumpStreamsEpoch(g, next)
 	}
 	delay := c.assignTasksIfDue(g, settings.standbys)
-	now := s.reconcile(m, owned)
-	if now != m {
-		c.setCurrentTasks(g, now)
+	reconciled := s.reconcile(m, owned)
+	if reconciled != m {
+		c.setCurrentTasks(g, reconciled)
 		c.timers.cancel(c.streamsSession(g, m.id).revocation) // Each revocation has the whole timeout.
 	}
-	c.renewStreamsSession(g, now)
+	c.renewStreamsSession(g, reconciled)
 	if in.Shutdown {
 		s.shutdownBy = cmp.Or(s.shutdownBy, m.id)
 	}
 
 	out := &StreamsHeartbeatReply{
-		Epoch: now.epoch, Statuses: s.statuses(now, delay), MissingTopics: s.layout.Missing,
+		Epoch: reconciled.epoch, Statuses: s.statuses(reconciled, delay), MissingTopics: s.layout.Missing,
 		Interval: settings.heartbeatInterval, TaskOffsetInterval: settings.taskOffsetInterval,
 		AcceptableRecoveryLag: settings.acceptableLag, EndpointEpoch: s.endpointEpoch,
 	}
-	if status := now.missingTags(settings.rackTags); status != nil && in.KnowsTagStatus {
+	if status := reconciled.missingTags(settings.rackTags); status != nil && in.KnowsTagStatus {
 		out.Statuses = append(out.Statuses, *status)
 	}
 	// A member that reports other tasks may have missed a reply. Clients report them after every failure.
-	disagrees := owned != nil && !slices.Equal(owned, now.assigned)
-	if in.Epoch == 0 || disagrees || !slices.Equal(now.assigned, m.assigned) {
-		out.Tasks = new(now.assigned.ByRole(nil))
+	disagrees := owned != nil && !slices.Equal(owned, reconciled.assigned)
+	if in.Epoch == 0 || disagrees || !slices.Equal(reconciled.assigned, m.assigned) {
+		out.Tasks = new(reconciled.assigned.ByRole(nil))
 	}
 	if in.EndpointEpoch != s.endpointEpoch {
 		out.Endpoints = s.endpointPartitions(c.image)
@@ -124,7 +125,8 @@ func (c *Core) applyStreamsHeartbeat(
 	return out
 }
 
-// updateStreamsMember stores what the member says about itself.
+// updateStreamsMember stores the member's metadata from the request, and reports whether the change affects
+// the assignment.
 func (c *Core) updateStreamsMember(
 	g *group, old *streamsMember, in *StreamsHeartbeat,
 ) (updated *streamsMember, affectsAssignment bool) {
@@ -132,17 +134,18 @@ func (c *Core) updateStreamsMember(
 	if old != nil {
 		m = *old
 	}
-	in.update(&m.StreamsMember)
+	in.applyTo(&m.StreamsMember)
 	if old == nil {
 		c.setStreamsMetadata(g, &m)
 		return &m, true
 	}
 	changed := !bytes.Equal(m.Encode(), old.Encode())
 	switch {
-	case old.epoch == leftForNow: // A static member is back, normally with a new id, and keeps its tasks.
+	// A static member has returned, normally with a new id, and keeps its tasks.
+	case old.epoch == staticLeaveEpoch:
 		target := g.streams.target[old.id]
 		c.deleteStreamsMember(g, old.id)
-		m.id, m.epoch, m.previous, m.state = in.Member, 0, 0, streamsStable
+		m.id, m.epoch, m.previousEpoch, m.state = in.Member, 0, 0, streamsStable
 		m.assigned = slices.DeleteFunc(slices.Clone(m.assigned), func(r streams.Replica) bool {
 			return g.streams.isUnreleased(&m, r) // It may have returned in a process that has the task.
 		})
@@ -158,10 +161,11 @@ func (c *Core) updateStreamsMember(
 		return &m, changed
 	}
 	return &m, m.TopologyEpoch != old.TopologyEpoch || m.ProcessID != old.ProcessID ||
-		!equal(m.RackID, old.RackID) || !equalPairs(m.ClientTags, old.ClientTags)
+		!equalOptional(m.RackID, old.RackID) || !equalPairs(m.ClientTags, old.ClientTags)
 }
 
-func (in *StreamsHeartbeat) update(m *record.StreamsMember) {
+// applyTo copies the fields that the request sets into m.
+func (in *StreamsHeartbeat) applyTo(m *record.StreamsMember) {
 	m.ClientID, m.ClientHost = in.ClientID, in.ClientHost
 	m.InstanceID, m.RackID = cmp.Or(in.Instance, m.InstanceID), cmp.Or(in.Rack, m.RackID)
 	m.ProcessID = *cmp.Or(in.Process, &m.ProcessID)
@@ -230,8 +234,8 @@ func sameStreamsMetadata(a, b *record.StreamsGroup) bool {
 		equalPairs(a.AssignmentConfigs, b.AssignmentConfigs)
 }
 
-// assignTasksIfDue computes the target assignment for the group's epoch, or returns the setting that delays
-// it. Nobody gets a task while the layout has a problem.
+// assignTasksIfDue computes the target assignment for the group epoch, or returns the name of the setting
+// that delays it. No member gets a task while the layout has a problem.
 func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 	s := g.streams
 	const key = "streams.assignment.interval.ms"
@@ -240,7 +244,7 @@ func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 		return "initial rebalance delay"
 	case s.assignment.Epoch >= s.metadata.Epoch:
 		return ""
-	case !c.mayAssign(g.id, key, &c.cfg.Streams.Assignment, s.members.Len(), s.assignment.Timestamp):
+	case !c.isAssignmentDue(g.id, key, &c.cfg.Streams.Assignment, s.members.Len(), s.assignment.Timestamp):
 		return "assignment interval"
 	}
 	members := s.members.Values()
@@ -251,11 +255,11 @@ func (c *Core) assignTasksIfDue(g *group, standbys int) (delay string) {
 		}
 	}
 	for i, tasks := range s.layout.Assign(specs, standbys) {
-		if had, ok := s.target[members[i].id]; !ok || !slices.Equal(had, tasks) {
+		if old, ok := s.target[members[i].id]; !ok || !slices.Equal(old, tasks) {
 			c.setStreamsTarget(g, members[i].id, tasks)
 		}
 	}
-	c.setStreamsAssignmentEpoch(g, c.millis())
+	c.setStreamsAssignmentEpoch(g, c.nowMillis())
 	return ""
 }
 
@@ -297,21 +301,22 @@ func (c *Core) leaveStreamsGroup(g *group, m *streamsMember, in *StreamsHeartbea
 	if in.Shutdown {
 		g.streams.shutdownBy = cmp.Or(g.streams.shutdownBy, m.id)
 	}
-	if in.Epoch != leftForNow {
+	if in.Epoch != staticLeaveEpoch {
 		c.removeStreamsMember(g, m.id)
 		return
 	}
-	n := *m
-	n.epoch, n.state, n.revoking = leftForNow, streamsStable, nil
-	n.assignedIn = map[streams.Task]int32{} // Epoch 0 for all tasks lets the next member commit in any epoch.
-	c.setCurrentTasks(g, &n)
+	updated := *m
+	updated.epoch, updated.state, updated.revoking = staticLeaveEpoch, streamsStable, nil
+	// Epoch 0 for all tasks lets the next member of the instance commit in any epoch.
+	updated.assignedIn = map[streams.Task]int32{}
+	c.setCurrentTasks(g, &updated)
 	c.timers.cancel(c.streamsSession(g, m.id).revocation)
 }
 
 func (c *Core) removeStreamsMember(g *group, id string) {
-	c.info(g, "member removed", "member", id)
+	c.logInfo(g, "member removed", "member", id)
 	c.deleteStreamsMember(g, id)
-	c.raiseStreamsEpoch(g, g.streams.metadata)
+	c.bumpStreamsEpoch(g, g.streams.metadata)
 	if g.streams.members.Len() == 0 {
 		c.setStreamsAssignmentEpoch(g, 0)
 	}

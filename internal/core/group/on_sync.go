@@ -16,21 +16,22 @@ func (c *Core) onSync(ref Ref, in *Sync) {
 		c.reply(ref, in.Reject(code))
 		return
 	}
-	if g.consumers != nil {
-		c.reply(ref, c.syncConsumers(g, in))
+	if g.consumer != nil {
+		c.reply(ref, c.syncConsumerGroup(g, in))
 		return
 	}
 	m := g.member(in.Member)
-	m.unsynced = false
-	if g.state == stable {
-		c.touch(m)
-		c.reply(ref, c.synced(g, m))
+	m.syncDue = false
+	if g.state == stateStable {
+		c.renewSession(m)
+		c.reply(ref, c.syncReply(g, m))
 		return
 	}
-	c.finishSync(m, &Synced{Code: kerr.RebalanceInProgress}) // an older one, as in park
-	m.sync = ref
+	// An earlier parked SyncGroup can only come from a connection that its client has abandoned.
+	c.answerParkedSync(m, &Synced{Code: kerr.RebalanceInProgress})
+	m.syncRef = ref
 	if m.id == g.leader {
-		c.assign(g, in.Assignments)
+		c.applyLeaderAssignment(g, in.Assignments)
 	}
 }
 
@@ -38,10 +39,10 @@ func checkSync(g *group, in *Sync) kerr.Code {
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
-	if g.consumers != nil {
-		return kerr.None // it looks for itself
+	if g.consumer != nil {
+		return kerr.None // syncConsumerGroup makes its own checks.
 	}
-	if code := g.validate(in.Member, in.Instance); code != kerr.None {
+	if code := g.validateMember(in.Member, in.Instance); code != kerr.None {
 		return code
 	}
 	if in.Generation != g.generation {
@@ -52,57 +53,58 @@ func checkSync(g *group, in *Sync) kerr.Code {
 		return kerr.InconsistentGroupProtocol
 	}
 	switch g.state {
-	case empty, dead:
+	case stateEmpty, stateDead:
 		return kerr.UnknownMemberID
-	case preparing:
+	case statePreparing:
 		return kerr.RebalanceInProgress
-	case completing, stable:
+	case stateCompleting, stateStable:
 	}
 	return kerr.None
 }
 
-// assign makes the generation stable with what the leader decided. The record goes to the log before anybody
-// hears of it; if that fails, all who waited fail with it and start over.
-func (c *Core) assign(g *group, as []Assignment) {
+// applyLeaderAssignment stores the leader's assignments, makes the group Stable, and answers the parked
+// SyncGroup requests. The driver sends those replies only after the record is committed. If the append fails,
+// they fail too, and the group rebalances again.
+func (c *Core) applyLeaderAssignment(g *group, assignments []Assignment) {
 	for _, m := range g.members {
 		m.assignment = []byte{}
 	}
-	for _, a := range as {
+	for _, a := range assignments {
 		if m := g.member(a.Member); m != nil {
 			m.assignment = bytes.Clone(a.Data)
 		}
 	}
-	c.writeGroup(g)
-	g.become(stable, c.millis())
+	c.writeClassicGroup(g)
+	g.setState(stateStable, c.nowMillis())
 	for _, m := range g.members {
-		if m.sync != 0 {
-			c.touch(m)
-			c.finishSync(m, c.synced(g, m))
+		if m.syncRef != 0 {
+			c.renewSession(m)
+			c.answerParkedSync(m, c.syncReply(g, m))
 		}
 	}
 	generation := g.generation
-	c.onUndo(func() {
-		if c.group(g.id) == g && g.state == stable && g.generation == generation {
-			c.failSyncs(g, kerr.RebalanceInProgress)
-			c.prepare(g)
+	c.onRollback(func() {
+		if c.group(g.id) == g && g.state == stateStable && g.generation == generation {
+			c.resetAssignments(g, kerr.RebalanceInProgress)
+			c.prepareRebalance(g)
 		}
 	})
 }
 
-func (c *Core) synced(g *group, m *member) *Synced {
-	t := g.protocolType
-	return &Synced{ProtocolType: &t, Protocol: g.protocol, Assignment: m.assignment}
+func (c *Core) syncReply(g *group, m *classicMember) *Synced {
+	protocolType := g.protocolType
+	return &Synced{ProtocolType: &protocolType, Protocol: g.protocol, Assignment: m.assignment}
 }
 
-// onSyncTimer removes those who took the generation and never asked for their share: the others wait for them
-// (KAFKA-12890).
+// onSyncTimer removes the members that joined the generation but sent no SyncGroup within the rebalance
+// timeout. They would otherwise hold up the other members (KAFKA-12890).
 func (c *Core) onSyncTimer(g *group) {
-	if g.state != completing && g.state != stable {
+	if g.state != stateCompleting && g.state != stateStable {
 		return
 	}
-	if late := g.membersWhere(func(m *member) bool { return m.unsynced }); len(late) > 0 {
+	if late := g.membersWhere(func(m *classicMember) bool { return m.syncDue }); len(late) > 0 {
 		c.removeMembers(g, kerr.UnknownMemberID, late...)
-		c.shrunk(g)
+		c.rebalanceAfterRemoval(g)
 	}
 }
 
@@ -114,17 +116,17 @@ func (c *Core) onHeartbeat(in *Heartbeat) kerr.Code {
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
-	if g.consumers != nil {
-		return c.heartbeatConsumers(g, in)
+	if g.consumer != nil {
+		return c.heartbeatConsumerGroup(g, in)
 	}
-	if code := g.validate(in.Member, in.Instance); code != kerr.None {
+	if code := g.validateMember(in.Member, in.Instance); code != kerr.None {
 		return code
 	}
 	if in.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
-	c.touch(g.member(in.Member))
-	if g.state == preparing {
+	c.renewSession(g.member(in.Member))
+	if g.state == statePreparing {
 		return kerr.RebalanceInProgress
 	}
 	return kerr.None
@@ -135,36 +137,37 @@ func (c *Core) onLeave(in *Leave) Output {
 		return &Left{Code: code}
 	}
 	g := c.group(in.Group)
-	if g != nil && g.consumers != nil {
-		return c.leaveConsumers(g, in)
+	if g != nil && g.consumer != nil {
+		return c.leaveConsumerGroup(g, in)
 	}
 	out := &Left{Codes: make([]kerr.Code, len(in.Members))}
-	gone := false
+	anyLeft := false
 	for i, l := range in.Members {
-		out.Codes[i] = c.leave(g, l)
-		gone = gone || out.Codes[i] == kerr.None
+		out.Codes[i] = c.leaveMember(g, l)
+		anyLeft = anyLeft || out.Codes[i] == kerr.None
 	}
-	if gone {
-		c.shrunk(g)
+	if anyLeft {
+		c.rebalanceAfterRemoval(g)
 	}
 	return out
 }
 
-func (c *Core) leave(g *group, l LeaveMember) kerr.Code {
+// leaveMember removes one member from a classic group. g may be nil.
+func (c *Core) leaveMember(g *group, l LeaveMember) kerr.Code {
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
 	if l.Member == "" {
-		if l.Instance == nil || g.static[*l.Instance] == nil {
+		if l.Instance == nil || g.staticMembers[*l.Instance] == nil {
 			return kerr.UnknownMemberID
 		}
-		c.removeMembers(g, kerr.UnknownMemberID, g.static[*l.Instance])
+		c.removeMembers(g, kerr.UnknownMemberID, g.staticMembers[*l.Instance])
 		return kerr.None
 	}
-	if c.dropPending(g, l.Member) {
+	if c.removePendingMember(g, l.Member) {
 		return kerr.None
 	}
-	if code := g.validate(l.Member, l.Instance); code != kerr.None {
+	if code := g.validateMember(l.Member, l.Instance); code != kerr.None {
 		return code
 	}
 	c.removeMembers(g, kerr.UnknownMemberID, g.member(l.Member))

@@ -7,16 +7,16 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Txn is a producer's transaction, as far as the log under the groups needs to know.
+// Txn identifies the producer's transaction that a batch of records belongs to.
 type Txn struct {
 	ProducerID    int64
 	ProducerEpoch int16
-	Guard         uint64 // what lets the transaction's first batch in; see replica.Guard
-	Marker        bool   // the records end it
-	Version       int8   // of a marker: transaction.version
+	Guard         uint64 // shows that the transaction was verified, for its first batch; see replica.Guard
+	Marker        bool   // the record is the marker that ends the transaction
+	Version       int8   // transaction.version, for a marker
 }
 
-// TxnCommit is Commit inside of a producer's transaction: the offsets count when it is committed.
+// TxnCommit is a TxnOffsetCommit request. Its offsets are pending until the transaction ends.
 type TxnCommit struct {
 	Commit
 	ProducerID    int64
@@ -24,7 +24,7 @@ type TxnCommit struct {
 	Guard         uint64
 }
 
-// EndTxn ends a producer's transaction here.
+// EndTxn writes the marker that ends a producer's transaction in this partition of __consumer_offsets.
 type EndTxn struct {
 	ProducerID       int64
 	ProducerEpoch    int16
@@ -33,10 +33,10 @@ type EndTxn struct {
 	Version          int8
 }
 
-// Reject is a Status.
-func (*EndTxn) Reject(c kerr.Code) Output { return &Status{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*EndTxn) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }
 
-// onTxnCommit notes offsets that the end of the producer's transaction decides about (KIP-98).
+// onTxnCommit stores pending offsets, which take effect if the producer's transaction commits (KIP-98).
 func (c *Core) onTxnCommit(in *TxnCommit) Output {
 	if tooLong(in.Group) {
 		return &Codes{Code: kerr.InvalidGroupID}
@@ -47,7 +47,7 @@ func (c *Core) onTxnCommit(in *TxnCommit) Output {
 	}
 	created := g == nil
 	out := &Codes{Each: make([]kerr.Code, len(in.Offsets))}
-	var undo []undoPending
+	var undo []pendingOffsetUndo
 	for i := range in.Offsets {
 		o := &in.Offsets[i]
 		if c.metadataTooLarge(&in.Commit, o.Metadata) {
@@ -57,24 +57,24 @@ func (c *Core) onTxnCommit(in *TxnCommit) Output {
 		if g == nil {
 			g = c.newGroup(in.Group)
 		}
-		old := g.unstable[o.TopicPartition][in.ProducerID]
-		undo = append(undo, undoPending{o.TopicPartition, old})
-		c.pendOffset(g, o, in.ProducerID)
+		old := g.pendingOffsets[o.TopicPartition][in.ProducerID]
+		undo = append(undo, pendingOffsetUndo{o.TopicPartition, old})
+		c.writePendingOffset(g, o, in.ProducerID)
 	}
 	if len(undo) == 0 {
 		return out
 	}
 	c.effects.Txn = &Txn{ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Guard: in.Guard}
-	c.onUndo(func() { c.revertPending(g, in.ProducerID, undo, created) })
+	c.onRollback(func() { c.revertPendingOffsets(g, in.ProducerID, undo, created) })
 	return out
 }
 
-// checkTxnCommit differs from checkCommit in three ways. A producer that asserts no membership may commit in
-// any state, as before KIP-447. The group need not have completed its rebalance. And every version serves
-// members of the consumer protocol, though the old ones call a stale epoch an illegal generation.
+// checkTxnCommit differs from checkCommit in three ways. A producer that names no member may commit in any
+// state, as before KIP-447. The group need not have completed its rebalance. Members of consumer groups may
+// use every request version, although old versions report a stale epoch as ILLEGAL_GENERATION.
 func (c *Core) checkTxnCommit(g *group, in *TxnCommit) kerr.Code {
 	commit := in.Commit
-	if g == nil || g.shares != nil {
+	if g == nil || g.share != nil {
 		return c.checkCommit(g, &commit)
 	}
 	if in.Generation < 0 && in.Member == "" && in.Instance == nil {
@@ -91,33 +91,33 @@ func (c *Core) checkTxnCommit(g *group, in *TxnCommit) kerr.Code {
 	}
 }
 
-func (c *Core) pendOffset(g *group, o *CommitOffset, producer int64) {
-	c.order++
-	x := &offset{
-		at: o.Offset, epoch: o.LeaderEpoch, metadata: o.Metadata, committed: c.millis(),
-		expires: record.NoExpiry, topicID: o.TopicID, order: c.order,
+func (c *Core) writePendingOffset(g *group, o *CommitOffset, producer int64) {
+	c.offsetSequence++
+	pending := &committedOffset{
+		offset: o.Offset, leaderEpoch: o.LeaderEpoch, metadata: o.Metadata, commitTime: c.nowMillis(),
+		expireTime: record.NoExpiry, topicID: o.TopicID, sequence: c.offsetSequence,
 	}
 	v := record.OffsetValue{
-		Version: c.offsetVersion(), Offset: x.at, LeaderEpoch: x.epoch, Metadata: x.metadata,
-		CommitTimestamp: x.committed, TopicID: x.topicID,
+		Version: c.offsetVersion(), Offset: pending.offset, LeaderEpoch: pending.leaderEpoch,
+		Metadata: pending.metadata, CommitTimestamp: pending.commitTime, TopicID: pending.topicID,
 	}
-	c.pend(g, o.TopicPartition, producer, x)
+	c.setPendingOffset(g, o.TopicPartition, producer, pending)
 	k := record.GroupKey{Kind: record.KindOffsetCommit, Group: g.id, Topic: o.Topic, Partition: o.Partition}
-	c.write(k.Encode(), v.Encode())
+	c.appendRecord(k.Encode(), v.Encode())
 }
 
-// undoPending is what a transaction wanted to commit before; nil is nothing.
-type undoPending struct {
+// pendingOffsetUndo holds the pending offset that a TxnOffsetCommit replaced, or nil if there was none.
+type pendingOffsetUndo struct {
 	TopicPartition
-	old *offset
+	old *committedOffset
 }
 
-func (c *Core) revertPending(g *group, producer int64, undo []undoPending, created bool) {
+func (c *Core) revertPendingOffsets(g *group, producer int64, undo []pendingOffsetUndo, created bool) {
 	for _, u := range slices.Backward(undo) {
 		if u.old != nil {
-			c.pend(g, u.TopicPartition, producer, u.old)
+			c.setPendingOffset(g, u.TopicPartition, producer, u.old)
 		} else {
-			c.unpend(g, u.TopicPartition, producer)
+			c.removePendingOffset(g, u.TopicPartition, producer)
 		}
 	}
 	if created {
@@ -125,48 +125,48 @@ func (c *Core) revertPending(g *group, producer int64, undo []undoPending, creat
 	}
 }
 
-// unpend takes one offset out of a producer's transaction.
-func (c *Core) unpend(g *group, tp TopicPartition, producer int64) {
-	delete(c.txns[producer], groupPartition{g.id, tp})
-	if len(c.txns[producer]) == 0 {
-		delete(c.txns, producer)
+// removePendingOffset removes a partition's offset from a producer's open transaction.
+func (c *Core) removePendingOffset(g *group, tp TopicPartition, producer int64) {
+	delete(c.pendingByProducer[producer], groupPartition{g.id, tp})
+	if len(c.pendingByProducer[producer]) == 0 {
+		delete(c.pendingByProducer, producer)
 	}
-	if delete(g.unstable[tp], producer); len(g.unstable[tp]) == 0 {
-		delete(g.unstable, tp)
+	if delete(g.pendingOffsets[tp], producer); len(g.pendingOffsets[tp]) == 0 {
+		delete(g.pendingOffsets, tp)
 	}
 }
 
-// onEndTxn writes the marker, with which the transaction's offsets count or are gone.
+// onEndTxn writes the transaction's marker, and applies or discards its pending offsets.
 func (c *Core) onEndTxn(in *EndTxn) Output {
 	r := record.TxnMarker(in.Committed, in.CoordinatorEpoch)
-	c.write(r.Key, r.Value)
+	c.appendRecord(r.Key, r.Value)
 	c.effects.Txn = &Txn{
 		ProducerID: in.ProducerID, ProducerEpoch: in.ProducerEpoch, Marker: true, Version: in.Version,
 	}
-	var undo []undoEnd
-	for gp := range c.txns[in.ProducerID] { // every one is about another partition: the order doesn't matter
+	var undo []endTxnUndo
+	for gp := range c.pendingByProducer[in.ProducerID] { // The partitions are distinct, so any order will do.
 		g, tp := c.group(gp.group), gp.TopicPartition
-		undo = append(undo, undoEnd{g, tp, g.offsets[tp], g.unstable[tp][in.ProducerID]})
+		undo = append(undo, endTxnUndo{g, tp, g.offsets[tp], g.pendingOffsets[tp][in.ProducerID]})
 	}
-	c.onUndo(func() { c.revertEnd(in.ProducerID, undo) })
+	c.onRollback(func() { c.revertEndTxn(in.ProducerID, undo) })
 	c.ReplayEnd(in.ProducerID, in.Committed)
 	return &Status{}
 }
 
-// undoEnd is an offset that the end of a transaction decided about.
-type undoEnd struct {
+// endTxnUndo holds a partition's committed and pending offset from before a transaction's marker.
+type endTxnUndo struct {
 	g *group
 	TopicPartition
-	old, pending *offset
+	old, pending *committedOffset
 }
 
-func (c *Core) revertEnd(producer int64, undo []undoEnd) {
+func (c *Core) revertEndTxn(producer int64, undo []endTxnUndo) {
 	for _, u := range undo {
 		if u.old != nil {
 			u.g.offsets[u.TopicPartition] = u.old
 		} else {
 			delete(u.g.offsets, u.TopicPartition)
 		}
-		c.pend(u.g, u.TopicPartition, producer, u.pending)
+		c.setPendingOffset(u.g, u.TopicPartition, producer, u.pending)
 	}
 }

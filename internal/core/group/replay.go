@@ -9,21 +9,21 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Replay applies a record read from the log. producer is the transaction's, or -1. Records of kinds that
-// don't exist yet are skipped with a warning, as is what can't be decoded: one bad record mustn't take all
-// groups of the partition away.
-func (c *Core) Replay(at, producer int64, key, value []byte) error {
+// Replay applies a record read from the log. producer is the producer id of its transaction, or -1. A record
+// of an unknown kind is skipped with a warning. One that cannot be decoded returns an error, and the caller
+// may skip it too, so that one bad record does not make all groups of the partition unavailable.
+func (c *Core) Replay(offset, producer int64, key, value []byte) error {
 	k, err := record.DecodeGroupKey(key)
 	if err != nil {
-		return fmt.Errorf("offset %d: %w", at, err)
+		return fmt.Errorf("offset %d: %w", offset, err)
 	}
 	switch {
 	case !k.Known():
-		c.cfg.Warn("record of an unknown kind skipped", "kind", int16(k.Kind), "offset", at)
+		c.cfg.Warn("skipped a group coordinator record of an unknown kind", "kind", int16(k.Kind), "offset", offset)
 	case k.Kind <= record.KindOffsetCommit:
 		err = c.replayOffset(&k, producer, value)
 	case k.Kind == record.KindClassicGroup:
-		err = c.replayGroup(k.Group, value)
+		err = c.replayClassicGroup(k.Group, value)
 	case k.Kind <= record.KindConsumerLast || k.Kind == record.KindConsumerRegex:
 		err = c.replayConsumer(&k, value)
 	case k.Kind >= record.KindShareFirst && k.Kind <= record.KindShareLast:
@@ -32,7 +32,7 @@ func (c *Core) Replay(at, producer int64, key, value []byte) error {
 		err = c.replayStreams(&k, value)
 	}
 	if err != nil {
-		return fmt.Errorf("offset %d, group %q: %w", at, k.Group, err)
+		return fmt.Errorf("offset %d, group %q: %w", offset, k.Group, err)
 	}
 	return nil
 }
@@ -40,12 +40,12 @@ func (c *Core) Replay(at, producer int64, key, value []byte) error {
 func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) error {
 	tp := TopicPartition{k.Topic, k.Partition}
 	g := c.group(k.Group)
-	c.order++
+	c.offsetSequence++
 	if value == nil {
 		if g != nil {
 			delete(g.offsets, tp)
-			c.dropUnstable(g, tp)
-			c.dropIfBare(g)
+			c.takePendingOffsets(g, tp)
+			c.dropIfUnrecorded(g)
 		}
 		return nil
 	}
@@ -56,87 +56,88 @@ func (c *Core) replayOffset(k *record.GroupKey, producer int64, value []byte) er
 	if g == nil {
 		g = c.newGroup(k.Group)
 	}
-	o := &offset{
-		at:        v.Offset,
-		epoch:     v.LeaderEpoch,
-		metadata:  v.Metadata,
-		committed: v.CommitTimestamp,
-		expires:   v.ExpireTimestamp,
-		topicID:   v.TopicID,
-		order:     c.order,
+	o := &committedOffset{
+		offset:      v.Offset,
+		leaderEpoch: v.LeaderEpoch,
+		metadata:    v.Metadata,
+		commitTime:  v.CommitTimestamp,
+		expireTime:  v.ExpireTimestamp,
+		topicID:     v.TopicID,
+		sequence:    c.offsetSequence,
 	}
 	if producer < 0 {
 		g.offsets[tp] = o
 		return nil
 	}
-	c.pend(g, tp, producer, o)
+	c.setPendingOffset(g, tp, producer, o)
 	return nil
 }
 
-// ReplayEnd ends the producer's transaction: its offsets count, or never happened. An offset that was
-// committed later in the log, outside of the transaction, stays. So does a group without offsets, until the
-// next sweep: a member may be joining it.
+// ReplayEnd applies a transaction's marker: a commit makes the producer's pending offsets the committed ones,
+// and an abort discards them. An offset that was committed later in the log, outside the transaction, stays.
+// A group that is left without offsets also stays until the next expiry check, because a member may be
+// joining it.
 func (c *Core) ReplayEnd(producer int64, commit bool) {
-	for gp := range c.txns[producer] { // every one is about another partition: the order doesn't matter
+	for gp := range c.pendingByProducer[producer] { // The partitions are distinct, so any order will do.
 		g, tp := c.group(gp.group), gp.TopicPartition
-		o := g.unstable[tp][producer]
-		c.unpend(g, tp, producer)
-		if old := g.offsets[tp]; commit && (old == nil || old.order < o.order) {
+		o := g.pendingOffsets[tp][producer]
+		c.removePendingOffset(g, tp, producer)
+		if old := g.offsets[tp]; commit && (old == nil || old.sequence < o.sequence) {
 			g.offsets[tp] = o
 		}
-		c.retryIfDeleted(g.offsets[tp]) // The pending offset may have kept its tombstone back.
+		c.scheduleTombstoneRetry(g.offsets[tp]) // The pending offset may have prevented its tombstone.
 	}
 }
 
-// dropUnstable takes a partition out of all open transactions, and returns what it took.
-func (c *Core) dropUnstable(g *group, tp TopicPartition) pendingCommits {
-	taken := maps.Clone(g.unstable[tp])
+// takePendingOffsets removes a partition's offsets from all open transactions, and returns them.
+func (c *Core) takePendingOffsets(g *group, tp TopicPartition) pendingCommits {
+	taken := maps.Clone(g.pendingOffsets[tp])
 	for producer := range taken {
-		c.unpend(g, tp, producer)
+		c.removePendingOffset(g, tp, producer)
 	}
 	return taken
 }
 
-// pend makes o what the producer's transaction will commit.
-func (c *Core) pend(g *group, tp TopicPartition, producer int64, o *offset) {
-	if c.txns[producer] == nil {
-		c.txns[producer] = pendingPartitions{}
+// setPendingOffset makes o the offset that the producer's transaction will commit for the partition.
+func (c *Core) setPendingOffset(g *group, tp TopicPartition, producer int64, o *committedOffset) {
+	if c.pendingByProducer[producer] == nil {
+		c.pendingByProducer[producer] = pendingPartitions{}
 	}
-	if g.unstable == nil {
-		g.unstable = map[TopicPartition]pendingCommits{}
+	if g.pendingOffsets == nil {
+		g.pendingOffsets = map[TopicPartition]pendingCommits{}
 	}
-	if g.unstable[tp] == nil {
-		g.unstable[tp] = pendingCommits{}
+	if g.pendingOffsets[tp] == nil {
+		g.pendingOffsets[tp] = pendingCommits{}
 	}
-	c.txns[producer][groupPartition{g.id, tp}] = struct{}{}
-	g.unstable[tp][producer] = o
+	c.pendingByProducer[producer][groupPartition{g.id, tp}] = struct{}{}
+	g.pendingOffsets[tp][producer] = o
 }
 
-// classic says whether a record of the classic protocol stands for the group.
-func (g *group) classic() bool { return g.recorded || len(g.members) > 0 }
+// hasClassicState reports whether the group has a classic group record or classic members.
+func (g *group) hasClassicState() bool { return g.hasClassicRecord || len(g.members) > 0 }
 
-// isClassic reports whether the group is of none of the newer protocols. It may consist only of offsets.
-func (g *group) isClassic() bool { return g.consumers == nil && g.shares == nil && g.streams == nil }
+// isClassic reports whether the group is not a consumer, share or streams group. It may be a simple group.
+func (g *group) isClassic() bool { return g.consumer == nil && g.share == nil && g.streams == nil }
 
 // hasNewProtocolMembers reports whether a consumer, share or streams group has members.
 func (g *group) hasNewProtocolMembers() bool {
-	return g.consumers != nil && g.consumers.members.Len() > 0 ||
-		g.shares != nil && g.shares.members.Len() > 0 || g.streams != nil && g.streams.members.Len() > 0
+	return g.consumer != nil && g.consumer.members.Len() > 0 ||
+		g.share != nil && g.share.members.Len() > 0 || g.streams != nil && g.streams.members.Len() > 0
 }
 
-// dropIfBare forgets a group of which the log holds nothing any more.
-func (c *Core) dropIfBare(g *group) {
-	if g.isClassic() && len(g.offsets) == 0 && len(g.unstable) == 0 && !g.classic() {
+// dropIfUnrecorded removes a group from memory if tombstones have deleted all of its records.
+func (c *Core) dropIfUnrecorded(g *group) {
+	if g.isClassic() && len(g.offsets) == 0 && len(g.pendingOffsets) == 0 && !g.hasClassicState() {
 		c.dropGroup(g)
 	}
 }
 
-func (c *Core) replayGroup(id string, value []byte) error {
+func (c *Core) replayClassicGroup(id string, value []byte) error {
 	g := c.group(id)
 	if value == nil {
 		if g != nil {
-			c.clearGroup(g)
-			c.dropIfBare(g)
+			c.clearClassicState(g)
+			c.dropIfUnrecorded(g)
 		}
 		return nil
 	}
@@ -147,30 +148,30 @@ func (c *Core) replayGroup(id string, value []byte) error {
 	if g == nil {
 		g = c.newGroup(id)
 	}
-	c.clearGroup(g)
-	g.recorded, g.consumers, g.shares, g.streams = true, nil, nil, nil
+	c.clearClassicState(g)
+	g.hasClassicRecord, g.consumer, g.share, g.streams = true, nil, nil, nil
 	g.protocolType, g.generation, g.protocol = v.ProtocolType, v.Generation, v.Protocol
 	for i := range v.Members {
-		c.replayMember(g, &v, &v.Members[i])
+		c.replayClassicMember(g, &v, &v.Members[i])
 	}
 	g.leader = ""
 	if v.Leader != nil {
 		g.leader = *v.Leader
 	}
 	g.protocolType = v.ProtocolType
-	g.become(empty, v.StateTimestamp)
+	g.setState(stateEmpty, v.StateTimestamp)
 	if len(g.members) > 0 {
-		g.state = stable
+		g.state = stateStable
 	}
-	g.subscribe()
+	g.computeSubscribedTopics()
 	return nil
 }
 
-func (c *Core) replayMember(g *group, v *record.GroupValue, r *record.GroupMember) {
+func (c *Core) replayClassicMember(g *group, v *record.GroupValue, r *record.GroupMember) {
 	if g.member(r.ID) != nil {
 		return
 	}
-	m := &member{
+	m := &classicMember{
 		id:               r.ID,
 		instance:         r.InstanceID,
 		clientID:         r.ClientID,
@@ -185,40 +186,41 @@ func (c *Core) replayMember(g *group, v *record.GroupValue, r *record.GroupMembe
 	if v.Protocol != nil {
 		m.protocols = []Protocol{{strings.Clone(*v.Protocol), append([]byte{}, r.Subscription...)}}
 	}
-	m.session = newTimer(func() { c.onSession(g, m) })
-	g.add(m, v.ProtocolType)
+	m.sessionTimer = newTimer(func() { c.onSessionTimeout(g, m) })
+	g.addMember(m, v.ProtocolType)
 }
 
-// clearGroup forgets what the classic protocol knows of a group.
-func (c *Core) clearGroup(g *group) {
-	g.remove(g.members) // During a replay no request is parked and no session runs.
-	g.recorded, g.state, g.generation, g.protocolType, g.protocol = false, empty, 0, "", nil
-	g.subscribe()
+// clearClassicState resets the state of the classic protocol, and keeps the offsets.
+func (c *Core) clearClassicState(g *group) {
+	g.removeMembers(g.members) // During a replay no request is parked and no session runs.
+	g.hasClassicRecord, g.state, g.generation, g.protocolType, g.protocol = false, stateEmpty, 0, "", nil
+	g.computeSubscribedTopics()
 }
 
-// Loaded starts the clocks after the last replay. Members have a whole session to find the new coordinator.
+// Loaded starts the timers, after the last record was replayed. Members get a full session timeout to find
+// the new coordinator.
 func (c *Core) Loaded(now time.Time) {
-	c.observe(now)
+	c.observeTimeAndImage(now)
 	c.groups.Scan(func(_ string, g *group) bool {
 		for _, m := range g.members {
-			c.touch(m)
+			c.renewSession(m)
 		}
-		if g.consumers != nil {
-			c.loadedConsumers(g)
+		if g.consumer != nil {
+			c.resumeConsumerGroup(g)
 		}
 		if g.streams != nil {
-			c.loadedStreams(g)
+			c.resumeStreamsGroup(g)
 		}
-		if g.shares != nil {
-			g.shares.members.Scan(func(id string, _ *sharer) bool {
-				c.touchSharer(g, id)
+		if g.share != nil {
+			g.share.members.Scan(func(id string, _ *shareMember) bool {
+				c.renewShareSession(g, id)
 				return true
 			})
 		}
 		if len(g.members) > c.cfg.MaxSize {
-			c.prepare(g)
+			c.prepareRebalance(g)
 		}
 		return true
 	})
-	c.armSweep()
+	c.scheduleExpiry()
 }

@@ -16,8 +16,8 @@ func classicJoin() *Join {
 	}
 }
 
-// refuse steps the inputs, with references from 1 on, as one batch that the log refuses.
-func (s *scaleCore) refuse(ins ...Input) []Reply {
+// stepAndRollBack handles the inputs, with references from 1 on, as one batch that the log refuses.
+func (s *scaleHarness) stepAndRollBack(ins ...Input) []Reply {
 	mark := s.core.Mark()
 	for i, in := range ins {
 		s.core.Step(s.now, Ref(i+1), in)
@@ -26,8 +26,8 @@ func (s *scaleCore) refuse(ins ...Input) []Reply {
 	return s.core.Drain().Replies
 }
 
-// wait lets time pass, and returns the replies that timers gave.
-func (s *scaleCore) wait(d time.Duration) []Reply {
+// wait advances the time, and returns the replies that timers produced.
+func (s *scaleHarness) wait(d time.Duration) []Reply {
 	for end := s.now.Add(d); s.now.Before(end); {
 		s.now = s.now.Add(time.Second)
 		s.core.Tick(s.now)
@@ -37,11 +37,11 @@ func (s *scaleCore) wait(d time.Duration) []Reply {
 }
 
 func TestARefusedDeletionLetsUnusedMemberIDsExpire(t *testing.T) {
-	s, first := newScaleCore(1, 1), classicJoin()
+	s, first := newScaleHarness(1, 1), classicJoin()
 	first.RequireMember = true
 	s.step(s.commitAll("g"))
 	s.step(first) // Its client never returns.
-	s.refuse(&Delete{Group: "g"})
+	s.stepAndRollBack(&Delete{Group: "g"})
 	s.wait(time.Hour)
 	s.step(classicJoin())
 	joined := s.wait(10 * time.Second)[0].Out.(*Joined)
@@ -54,19 +54,19 @@ func TestARefusedDeletionLetsUnusedMemberIDsExpire(t *testing.T) {
 }
 
 func TestARefusedFirstCommitAnswersAParkedJoin(t *testing.T) {
-	s, join := newScaleCore(1, 1), classicJoin()
+	s, join := newScaleHarness(1, 1), classicJoin()
 	join.Instance = new("i")
-	if replies := append(s.refuse(s.commitAll("g"), join), s.wait(time.Hour)...); len(replies) != 2 {
+	if replies := append(s.stepAndRollBack(s.commitAll("g"), join), s.wait(time.Hour)...); len(replies) != 2 {
 		t.Errorf("%d of 2 requests are answered after an hour", len(replies))
 	}
 }
 
 func TestARefusedUpgradeKeepsTheInitialDelay(t *testing.T) {
-	s, join := newScaleCore(1, 1), classicJoin()
+	s, join := newScaleHarness(1, 1), classicJoin()
 	join.RequireMember = true
 	join.Member = s.step(join).(*Joined).Member
 	s.step(join)
-	s.refuse(&ConsumerHeartbeat{Group: "g", Member: "m", Topics: s.topics, Owned: []Partition{}, Image: s.image})
+	s.stepAndRollBack(&ConsumerHeartbeat{Group: "g", Member: "m", Topics: s.topics, Owned: []Partition{}, Image: s.image})
 	s.step(join)
 	if replies := s.wait(30 * time.Second); len(replies) != 1 || replies[0].Out.(*Joined).Code != kerr.None {
 		t.Errorf("after 30 seconds the replies are %v", replies)

@@ -8,22 +8,23 @@ import (
 	"time"
 )
 
-// scaleCore is a core with metadata for many topics. Its steps are all appended.
-type scaleCore struct {
-	*world
+// scaleHarness is a harness with the topics t0, t1 and so on. Its step method treats every append as
+// successful.
+type scaleHarness struct {
+	*harness
 	topics []string
 }
 
-func newScaleCore(topics int, partitions int32) *scaleCore {
-	s := &scaleCore{world: newWorld(Defaults())}
+func newScaleHarness(topics int, partitions int32) *scaleHarness {
+	s := &scaleHarness{harness: newHarness(Defaults())}
 	for i := range topics {
-		s.have[fmt.Sprint("t", i)] = partitions
+		s.partitionCounts[fmt.Sprint("t", i)] = partitions
 	}
-	s.topics, s.image = slices.Sorted(maps.Keys(s.have)), imageOf(1, s.have, nil)
+	s.topics, s.image = slices.Sorted(maps.Keys(s.partitionCounts)), imageOf(1, s.partitionCounts, nil)
 	return s
 }
 
-func (s *scaleCore) step(in Input) Output {
+func (s *scaleHarness) step(in Input) Output {
 	s.core.Step(s.now, 1, in)
 	s.core.Forget()
 	if replies := s.core.Drain().Replies; len(replies) > 0 {
@@ -33,17 +34,17 @@ func (s *scaleCore) step(in Input) Output {
 }
 
 // commitAll returns a commit for every partition.
-func (s *scaleCore) commitAll(group string) *Commit {
+func (s *scaleHarness) commitAll(group string) *Commit {
 	in := &Commit{Group: group, Generation: -1, Retention: -1}
 	for _, topic := range s.topics {
-		for n := range s.have[topic] {
+		for n := range s.partitionCounts[topic] {
 			in.Offsets = append(in.Offsets, CommitOffset{TopicPartition: TopicPartition{topic, n}})
 		}
 	}
 	return in
 }
 
-func (s *scaleCore) joinConsumers(members int) {
+func (s *scaleHarness) joinConsumers(members int) {
 	for i := range members {
 		s.step(&ConsumerHeartbeat{
 			Group: "g", Member: fmt.Sprint("m", i), Topics: s.topics, Owned: []Partition{}, Image: s.image,
@@ -51,14 +52,14 @@ func (s *scaleCore) joinConsumers(members int) {
 	}
 }
 
-// The expiry sweep visits each offset once. It used to collect the subscriptions of all members for each of
-// them, which shows as allocations.
-func TestSweepDoesNotVisitMembers(t *testing.T) {
-	s := newScaleCore(20, 50)
+// The expiry check visits each offset once. Collecting the subscriptions of all members for each offset would
+// show as allocations.
+func TestOffsetExpiryDoesNotVisitMembers(t *testing.T) {
+	s := newScaleHarness(20, 50)
 	s.step(s.commitAll("g"))
 	s.joinConsumers(100)
-	if allocs := testing.AllocsPerRun(1, s.core.onSweep); allocs > 10 {
-		t.Errorf("a sweep over 1,000 offsets allocates %v times", allocs)
+	if allocs := testing.AllocsPerRun(1, s.core.onExpiryTimer); allocs > 10 {
+		t.Errorf("an expiry check of 1,000 offsets allocates %v times", allocs)
 	}
 	if n := len(s.core.group("g").offsets); n != 1000 {
 		t.Errorf("%d offsets are left", n)
@@ -68,21 +69,21 @@ func TestSweepDoesNotVisitMembers(t *testing.T) {
 // scaleWorkloads build a state of size n and run the work that depends on it.
 var scaleWorkloads = map[string]func(n int){
 	"groups": func(n int) {
-		s := newScaleCore(1, 4)
+		s := newScaleHarness(1, 4)
 		for i := range n {
 			s.step(s.commitAll(fmt.Sprint("g", i)))
 		}
 		s.core.Tick(s.now.Add(30 * 24 * time.Hour))
 	},
 	"offsets-and-members": func(n int) {
-		s := newScaleCore(10, int32(n/10))
+		s := newScaleHarness(10, int32(n/10))
 		s.step(s.commitAll("g"))
 		s.joinConsumers(n)
-		s.core.onSweep()
+		s.core.onExpiryTimer()
 		s.core.Tick(s.now.Add(30 * 24 * time.Hour))
 	},
 	"transactions-and-deleted-topics": func(n int) {
-		s := newScaleCore(n, 1)
+		s := newScaleHarness(n, 1)
 		for i, o := range s.commitAll("g").Offsets {
 			one := Commit{Group: "g", Generation: -1, Offsets: []CommitOffset{o}}
 			s.step(&TxnCommit{Commit: one, ProducerID: int64(i)})
@@ -90,20 +91,20 @@ var scaleWorkloads = map[string]func(n int){
 		s.step(&TopicsDeleted{Topics: s.topics})
 	},
 	"classic-members": func(n int) {
-		s := newScaleCore(1, 1)
-		join := s.join(&words{}, "g", "")
+		s := newScaleHarness(1, 1)
+		join := s.join(&command{}, "g", "")
 		var ids []string
 		for range n {
 			ids = append(ids, s.step(join).(*Joined).Member)
 		}
 		for _, id := range ids {
-			s.step(s.join(&words{}, "g", id))
+			s.step(s.join(&command{}, "g", id))
 		}
 		s.core.Tick(s.now.Add(time.Minute))
 		s.core.Tick(s.now.Add(time.Hour))
 	},
 	"share-partitions": func(n int) {
-		s := newScaleCore(1, int32(n))
+		s := newScaleHarness(1, int32(n))
 		beat := &ShareHeartbeat{Group: "g", Member: "m", Topics: s.topics, Image: s.image}
 		begun := &ShareBegun{Group: "g"}
 		for _, p := range s.step(beat).(*ShareBeat).Begin {

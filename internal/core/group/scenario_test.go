@@ -16,11 +16,27 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Scenarios are text: each line of a `run` block is a request or a passage of time, and what the core does
-// about it is printed below. -rewrite writes what it does now.
+// TestScenarios runs the files in testdata/scenarios. "new" starts over with a new core and the settings that
+// configure knows. Each line of a "run" block is a command, and the expected output follows the block. The
+// -rewrite flag replaces the expected output by the actual one.
+//
+// A request has the form "API LABEL GROUP key=value...". The label marks its reply in the output, and is also
+// the member id in consumer and share heartbeats. The group "-" is the empty group id, "v" is the request
+// version, and a#1 is the first member id that was generated for the client or instance a. The prefix "fail"
+// makes the log refuse the command's records. The other commands are:
+//
+//	wait 5s            advances the time and fires the timers
+//	reload             moves the coordinator: a new core replays the log
+//	state g            prints a classic group
+//	topics a=6 b=0     sets partition counts in the metadata; 0 deletes the topic
+//	setting key=value  sets a config of the group g
+//	txn ...            replays the records of a transaction; see replayTransaction
+//
+// The output has a "write" line for each record, and a line for each reply. In a record, "topics=true" means
+// that the metadata hash is set. In a heartbeat reply, "next" is the heartbeat interval.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		w := newWorld(Defaults())
+		w := newHarness(Defaults())
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			w.out.Reset()
 			switch d.Cmd {
@@ -29,13 +45,13 @@ func TestScenarios(t *testing.T) {
 				for _, a := range d.CmdArgs {
 					configure(t, &cfg, a.Key, a.Vals[0])
 				}
-				w = newWorld(cfg)
+				w = newHarness(cfg)
 			case "run":
 				for line := range strings.SplitSeq(d.Input, "\n") {
-					w.line(t, line)
+					w.runLine(t, line)
 				}
 			case "matrix":
-				matrix(t, &w.out)
+				printMatrix(t, &w.out)
 			default:
 				t.Fatalf("unknown command %s", d.Cmd)
 			}
@@ -56,7 +72,7 @@ func configure(t *testing.T, cfg *Config, key, value string) {
 		cfg.ConsumerMaxSize = n
 	case "interval":
 		cfg.AssignmentInterval.Default, cfg.ShareAssignment.Default = d, d
-	case "member": // bounds the interval
+	case "member": // the assignment interval per member
 		cfg.AssignmentInterval.PerMember, cfg.ShareAssignment.PerMember = d, d
 	case "policy":
 		cfg.Upgrade = value == "upgrade" || value == "bidirectional"
@@ -72,70 +88,70 @@ func configure(t *testing.T, cfg *Config, key, value string) {
 	}
 }
 
-// world is a core with its log.
-type world struct {
-	cfg    Config
-	core   *Core
-	now    time.Time
-	log    []batch.Record
-	labels []string          // by ref
-	ids    map[string]string // member id <-> alias, both ways
-	out    strings.Builder
+// harness is a core with its log, clock and metadata. It runs scenario commands and collects their output.
+type harness struct {
+	cfg     Config
+	core    *Core
+	now     time.Time
+	log     []batch.Record
+	labels  []string          // the label of each request, indexed by its Ref
+	aliases map[string]string // maps member ids to aliases, and aliases to member ids
+	out     strings.Builder
 
-	have     map[string]int32 // topics
-	settings map[string]string
-	image    *meta.Image
-	offset   int64
-	epochs   map[string]int32       // that members of the newer protocols heard of
-	begin    map[string][]ShareInit // what the share coordinator was asked for, by group
+	partitionCounts map[string]int32 // by topic
+	settings        map[string]string
+	image           *meta.Image
+	imageOffset     int64
+	epochs          map[string]int32       // the last member epoch that each member received
+	initRequests    map[string][]ShareInit // unanswered requests to the share coordinator, by group
 }
 
-func newWorld(cfg Config) *world {
-	w := &world{cfg: cfg, now: time.UnixMilli(1_000_000), ids: map[string]string{}, labels: []string{""}}
+func newHarness(cfg Config) *harness {
+	w := &harness{cfg: cfg, now: time.UnixMilli(1_000_000), aliases: map[string]string{}, labels: []string{""}}
 	w.cfg.Image = func() *meta.Image { return w.image }
 	w.core = New(w.cfg, [32]byte{7})
-	w.begin = map[string][]ShareInit{}
-	w.have, w.settings, w.epochs = map[string]int32{}, map[string]string{}, map[string]int32{}
+	w.initRequests = map[string][]ShareInit{}
+	w.partitionCounts, w.settings, w.epochs = map[string]int32{}, map[string]string{}, map[string]int32{}
 	return w
 }
 
-func (w *world) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
+func (w *harness) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
 
-// alias is a short name for a member id: its prefix and a number.
-func (w *world) alias(id string) string {
+// alias returns a short name for a generated member id, which consists of its prefix and a number.
+func (w *harness) alias(id string) string {
 	if id == "" || len(id) < 37 {
 		return id
 	}
-	if a, ok := w.ids[id]; ok {
+	if a, ok := w.aliases[id]; ok {
 		return a
 	}
 	for i := 1; ; i++ {
 		a := fmt.Sprintf("%s#%d", id[:len(id)-37], i)
-		if _, taken := w.ids[a]; !taken {
-			w.ids[a], w.ids[id] = id, a
+		if _, taken := w.aliases[a]; !taken {
+			w.aliases[a], w.aliases[id] = id, a
 			return a
 		}
 	}
 }
 
-func (w *world) id(alias string) string {
-	if id, ok := w.ids[alias]; ok {
+func (w *harness) memberID(alias string) string {
+	if id, ok := w.aliases[alias]; ok {
 		return id
 	}
 	return alias
 }
 
-// words are a line's parts: those with = by key, the others in order.
-type words struct {
-	args []string
-	keys map[string]string
+// command is a parsed scenario line. Words of the form key=value are options, and the others are args.
+type command struct {
+	args    []string
+	options map[string]string
 }
 
-func parse(line string) words {
-	p := words{keys: map[string]string{}}
+func parseCommand(line string) command {
+	p := command{options: map[string]string{}}
 	for f := range strings.FieldsSeq(line) {
 		if k, v, ok := strings.Cut(f, "="); ok {
-			p.keys[k] = v
+			p.options[k] = v
 		} else {
 			p.args = append(p.args, f)
 		}
@@ -143,33 +159,33 @@ func parse(line string) words {
 	return p
 }
 
-func (p *words) duration(key string, def time.Duration) time.Duration {
-	if d, err := time.ParseDuration(p.keys[key]); err == nil {
+func (p *command) duration(key string, def time.Duration) time.Duration {
+	if d, err := time.ParseDuration(p.options[key]); err == nil {
 		return d
 	}
 	return def
 }
 
-func (p *words) int(key string, def int) int {
-	if n, err := strconv.Atoi(p.keys[key]); err == nil {
+func (p *command) int(key string, def int) int {
+	if n, err := strconv.Atoi(p.options[key]); err == nil {
 		return n
 	}
 	return def
 }
 
-func (p *words) instance() *string {
-	if i, ok := p.keys["instance"]; ok {
+func (p *command) instance() *string {
+	if i, ok := p.options["instance"]; ok {
 		return &i
 	}
 	return nil
 }
 
-func (w *world) line(t *testing.T, line string) {
+func (w *harness) runLine(t *testing.T, line string) {
 	failing := false
 	if rest, ok := strings.CutPrefix(line, "fail "); ok {
 		line, failing = rest, true
 	}
-	p := parse(line)
+	p := parseCommand(line)
 	switch p.args[0] {
 	case "wait":
 		d, err := time.ParseDuration(p.args[1])
@@ -182,16 +198,16 @@ func (w *world) line(t *testing.T, line string) {
 		w.reload(t)
 		return
 	case "state":
-		w.state(p.args[1])
+		w.printState(p.args[1])
 		return
 	case "topics":
-		w.topics(&p)
+		w.setTopics(&p)
 		return
 	case "setting":
-		w.setting(&p)
+		w.setGroupConfig(&p)
 		return
 	case "txn":
-		w.transaction(t, &p)
+		w.replayTransaction(t, &p)
 		return
 	}
 	in := w.input(t, &p)
@@ -201,7 +217,7 @@ func (w *world) line(t *testing.T, line string) {
 	w.drain(failing, mark)
 }
 
-func (w *world) wait(d time.Duration, failing bool) {
+func (w *harness) wait(d time.Duration, failing bool) {
 	end := w.now.Add(d)
 	for {
 		at := w.core.Deadline()
@@ -219,15 +235,15 @@ func (w *world) wait(d time.Duration, failing bool) {
 	w.now = end
 }
 
-// drain prints the effects; failing says that they can't be appended.
-func (w *world) drain(failing bool, mark int) {
+// drain prints the effects. If failing is set, the log refuses the records and the core rolls back to mark.
+func (w *harness) drain(failing bool, mark int) {
 	e := w.core.Drain()
 	for _, r := range e.Append {
 		if e.Txn != nil && e.Txn.Marker {
 			w.printf("  write marker")
 			continue
 		}
-		w.printf("  write %s", w.record(&r))
+		w.printf("  write %s", w.recordText(&r))
 	}
 	if failing && len(e.Append) > 0 {
 		for _, r := range e.Replies {
@@ -240,11 +256,11 @@ func (w *world) drain(failing bool, mark int) {
 	w.log = append(w.log, e.Append...)
 	w.core.Forget()
 	for _, r := range e.Replies {
-		w.printf("  %s: %s", w.labels[r.Ref], w.output(r.Out))
+		w.printf("  %s: %s", w.labels[r.Ref], w.replyText(r.Out))
 	}
 }
 
-func (w *world) reload(t *testing.T) {
+func (w *harness) reload(t *testing.T) {
 	w.core = New(w.cfg, [32]byte{8})
 	for i, r := range w.log {
 		if err := w.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
@@ -255,15 +271,16 @@ func (w *world) reload(t *testing.T) {
 	w.drain(false, 0)
 }
 
-// transaction replays what a producer's transaction left in the log: txn 7 GROUP t-0=5, then txn 7 commit.
-func (w *world) transaction(t *testing.T, p *words) {
+// replayTransaction replays a record of a transaction: "txn 7 GROUP t-0=5" is an offset of producer 7, and
+// "txn 7 commit" or "txn 7 abort" is its marker.
+func (w *harness) replayTransaction(t *testing.T, p *command) {
 	producer, _ := strconv.ParseInt(p.args[1], 10, 64)
 	if p.args[2] == "commit" || p.args[2] == "abort" {
 		w.core.ReplayEnd(producer, p.args[2] == "commit")
 		return
 	}
-	for tp, at := range p.keys {
-		o := partition(tp)
+	for tp, at := range p.options {
+		o := parseTopicPartition(tp)
 		k := record.GroupKey{
 			Kind: record.KindOffsetCommit, Group: p.args[2], Topic: o.Topic,
 			Partition: o.Partition,
@@ -276,35 +293,35 @@ func (w *world) transaction(t *testing.T, p *words) {
 	}
 }
 
-func (w *world) state(id string) {
+func (w *harness) printState(id string) {
 	g := w.core.group(id)
 	if g == nil {
 		w.printf("  no group")
 		return
 	}
 	w.printf("  %v generation=%d leader=%s awaiting=%d pending=%d offsets=%d", g.state, g.generation,
-		w.alias(g.leader), g.awaiting,
-		len(g.pending), len(g.offsets))
+		w.alias(g.leader), g.awaitingJoin,
+		len(g.pendingMembers), len(g.offsets))
 	for _, m := range g.members {
-		w.printf("    %s join=%v sync=%v session=%v assignment=%q", w.alias(m.id), m.join != 0, m.sync != 0,
-			m.session.at.Sub(w.now), m.assignment)
+		w.printf("    %s join=%v sync=%v session=%v assignment=%q", w.alias(m.id), m.joinRef != 0, m.syncRef != 0,
+			m.sessionTimer.at.Sub(w.now), m.assignment)
 	}
 }
 
-func partition(s string) TopicPartition {
+func parseTopicPartition(s string) TopicPartition {
 	i := strings.LastIndexByte(s, '-')
 	n, _ := strconv.Atoi(s[i+1:])
 	return TopicPartition{s[:i], int32(n)}
 }
 
-func partitions(s string) (tps []TopicPartition) {
+func parseTopicPartitions(s string) (tps []TopicPartition) {
 	for x := range strings.SplitSeq(s, ",") {
-		tps = append(tps, partition(x))
+		tps = append(tps, parseTopicPartition(x))
 	}
 	return tps
 }
 
-func (w *world) input(t *testing.T, p *words) Input {
+func (w *harness) input(t *testing.T, p *command) Input {
 	group := ""
 	if len(p.args) > 2 {
 		group = p.args[2]
@@ -312,35 +329,35 @@ func (w *world) input(t *testing.T, p *words) Input {
 	if group == "-" {
 		group = ""
 	}
-	member := w.id(p.keys["member"])
+	member := w.memberID(p.options["member"])
 	generation := int32(p.int("gen", -1))
 	switch p.args[0] {
 	case "join":
 		return w.join(p, group, member)
-	case "beat":
-		return w.beat(p, group)
-	case "consumers":
+	case "consumer-heartbeat":
+		return w.consumerHeartbeat(p, group)
+	case "consumer-describe":
 		return &DescribeConsumers{Group: group, Image: w.image}
 	case "sync":
 		in := &Sync{Group: group, Member: member, Instance: p.instance(), Generation: generation}
-		if v, ok := p.keys["type"]; ok {
+		if v, ok := p.options["type"]; ok {
 			in.ProtocolType = &v
 		}
-		if v, ok := p.keys["protocol"]; ok {
+		if v, ok := p.options["protocol"]; ok {
 			in.Protocol = &v
 		}
-		for _, a := range strings.FieldsFunc(p.keys["assign"], func(r rune) bool { return r == ',' }) {
+		for _, a := range strings.FieldsFunc(p.options["assign"], func(r rune) bool { return r == ',' }) {
 			m, data, _ := strings.Cut(a, ":")
-			in.Assignments = append(in.Assignments, Assignment{w.id(m), assignmentBytes(data)})
+			in.Assignments = append(in.Assignments, Assignment{w.memberID(m), assignmentBytes(data)})
 		}
 		return in
 	case "heartbeat":
 		return &Heartbeat{Group: group, Member: member, Instance: p.instance(), Generation: generation}
 	case "leave":
 		in := &Leave{Group: group}
-		for m := range strings.SplitSeq(p.keys["members"], ",") {
+		for m := range strings.SplitSeq(p.options["members"], ",") {
 			id, instance, static := strings.Cut(m, "@")
-			l := LeaveMember{Member: w.id(id)}
+			l := LeaveMember{Member: w.memberID(id)}
 			if static {
 				l.Instance = &instance
 			}
@@ -354,10 +371,10 @@ func (w *world) input(t *testing.T, p *words) Input {
 	return w.offsetInput(t, p, group, member, generation)
 }
 
-func (w *world) join(p *words, group, member string) *Join {
-	client := p.keys["client"]
+func (w *harness) join(p *command, group, member string) *Join {
+	client := p.options["client"]
 	if client == "" {
-		client, _, _ = strings.Cut(p.keys["member"], "#")
+		client, _, _ = strings.Cut(p.options["member"], "#")
 	}
 	in := &Join{
 		Image: w.image,
@@ -366,38 +383,39 @@ func (w *world) join(p *words, group, member string) *Join {
 			time.Minute),
 		ProtocolType: "consumer", RequireMember: p.int("v", 9) >= 4, CanSkip: p.int("v", 9) >= 9,
 	}
-	if v, ok := p.keys["type"]; ok {
+	if v, ok := p.options["type"]; ok {
 		in.ProtocolType = v
 	}
 	names := "range"
-	if v, ok := p.keys["protocols"]; ok {
+	if v, ok := p.options["protocols"]; ok {
 		names = v
 	}
 	for _, n := range strings.FieldsFunc(names, func(r rune) bool { return r == ',' }) {
 		name, topics, _ := strings.Cut(n, ":")
-		in.Protocols = append(in.Protocols, Protocol{name, subscription(strings.FieldsFunc(topics,
+		in.Protocols = append(in.Protocols, Protocol{name, encodeSubscription(strings.FieldsFunc(topics,
 			func(r rune) bool { return r == '+' }))})
 	}
 	return in
 }
 
-// assignmentBytes is the text itself. @a-0+a-1 is a consumer's assignment, and @a-0/x one with user data.
+// assignmentBytes encodes an assignment of a scenario. "@a-0+a-1" is a consumer's assignment, and "@a-0/x" is
+// one with the user data x. Any other text stands for its own bytes.
 func assignmentBytes(text string) []byte {
 	rest, structured := strings.CutPrefix(text, "@")
 	if !structured {
 		return []byte(text)
 	}
 	assigned, userData, _ := strings.Cut(rest, "/")
-	var ts []topicParts
-	for _, tp := range partitions(strings.ReplaceAll(assigned, "+", ",")) {
-		ts = append(ts, topicParts{tp.Topic, []int32{tp.Partition}})
+	var ts []namedPartitions
+	for _, tp := range parseTopicPartitions(strings.ReplaceAll(assigned, "+", ",")) {
+		ts = append(ts, namedPartitions{tp.Topic, []int32{tp.Partition}})
 	}
 	b := encodeAssignment(0, ts)
 	return append(append(b[:len(b)-4], 0, 0, 0, byte(len(userData))), userData...)
 }
 
-// subscription is a consumer's, version 0.
-func subscription(topics []string) []byte {
+// encodeSubscription encodes a consumer's subscription in version 0.
+func encodeSubscription(topics []string) []byte {
 	b := []byte{0, 0, 0, 0, 0, byte(len(topics))}
 	for _, t := range topics {
 		b = append(b, 0, byte(len(t)))
@@ -406,7 +424,7 @@ func subscription(topics []string) []byte {
 	return append(b, 0xff, 0xff, 0xff, 0xff)
 }
 
-func (w *world) offsetInput(t *testing.T, p *words, group, member string, generation int32) Input {
+func (w *harness) offsetInput(t *testing.T, p *command, group, member string, generation int32) Input {
 	switch p.args[0] {
 	case "commit":
 		in := &Commit{
@@ -414,41 +432,41 @@ func (w *world) offsetInput(t *testing.T, p *words, group, member string, genera
 			Epochs:    p.int("v", 9) >= 9,
 			Retention: p.duration("retention", -1),
 		}
-		for o := range strings.SplitSeq(p.keys["offsets"], ",") {
+		for o := range strings.SplitSeq(p.options["offsets"], ",") {
 			tp, at, _ := strings.Cut(o, ":")
 			n, _ := strconv.ParseInt(at, 10, 64)
 			in.Offsets = append(in.Offsets, CommitOffset{
-				TopicPartition: partition(tp), TopicID: topicID(partition(tp).Topic), Offset: n, LeaderEpoch: -1,
-				Metadata: p.keys["metadata"],
+				TopicPartition: parseTopicPartition(tp), TopicID: topicID(parseTopicPartition(tp).Topic), Offset: n, LeaderEpoch: -1,
+				Metadata: p.options["metadata"],
 			})
 		}
 		return in
 	case "fetch":
 		in := &Fetch{
-			Group: group, Member: p.keys["member"], MemberEpoch: int32(p.int("epoch", -1)),
-			RequireStable: p.keys["stable"] != "", EmptyMember: equal(p.option("member"), new("")),
+			Group: group, Member: p.options["member"], MemberEpoch: int32(p.int("epoch", -1)),
+			RequireStable: p.options["stable"] != "", EmptyMember: equalOptional(p.option("member"), new("")),
 		}
-		if in.All = p.keys["partitions"] == ""; !in.All {
-			in.Partitions = partitions(p.keys["partitions"])
+		if in.All = p.options["partitions"] == ""; !in.All {
+			in.Partitions = parseTopicPartitions(p.options["partitions"])
 		}
 		return in
 	case "txncommit":
-		commit := w.offsetInput(t, &words{args: []string{"commit"}, keys: p.keys}, group, member, generation)
+		commit := w.offsetInput(t, &command{args: []string{"commit"}, options: p.options}, group, member, generation)
 		return &TxnCommit{Commit: *commit.(*Commit), ProducerID: 7, ProducerEpoch: 1}
 	case "endtxn":
-		return &EndTxn{ProducerID: 7, Committed: p.keys["commit"] == "yes", CoordinatorEpoch: 3, Version: 2}
+		return &EndTxn{ProducerID: 7, Committed: p.options["commit"] == "yes", CoordinatorEpoch: 3, Version: 2}
 	case "deleteoffsets":
-		return &DeleteOffsets{Group: group, Partitions: partitions(p.keys["partitions"])}
+		return &DeleteOffsets{Group: group, Partitions: parseTopicPartitions(p.options["partitions"])}
 	case "delete":
-		return &Delete{Group: group, Forgotten: slices.Contains(p.args, "forgotten")}
+		return &Delete{Group: group, Forgotten: slices.Contains(p.args, "state-deleted")}
 	case "describe":
 		return &Describe{Group: group}
 	case "list":
 		in := &List{}
-		if s := p.keys["states"]; s != "" {
+		if s := p.options["states"]; s != "" {
 			in.States = strings.Split(s, ",")
 		}
-		if s := p.keys["types"]; s != "" {
+		if s := p.options["types"]; s != "" {
 			in.Types = strings.Split(s, ",")
 		}
 		return in
@@ -463,7 +481,7 @@ func (w *world) offsetInput(t *testing.T, p *words, group, member string, genera
 	return nil
 }
 
-func (w *world) record(r *batch.Record) string {
+func (w *harness) recordText(r *batch.Record) string {
 	k, err := record.DecodeGroupKey(r.Key)
 	if err != nil {
 		return err.Error()
@@ -479,16 +497,16 @@ func (w *world) record(r *batch.Record) string {
 		}
 		return s
 	case k.Kind >= record.KindConsumerFirst && k.Kind <= record.KindConsumerLast, k.Kind == record.KindConsumerRegex:
-		return w.consumerRecord(&k, r.Value)
+		return w.consumerRecordText(&k, r.Value)
 	case k.Kind >= record.KindShareFirst && k.Kind <= record.KindShareLast:
-		return shareRecord(&k, r.Value)
+		return shareRecordText(&k, r.Value)
 	case r.Value == nil:
 		return fmt.Sprintf("group %s kind=%d tombstone", k.Group, k.Kind)
 	}
 	v, _ := record.DecodeGroupValue(r.Value)
 	s := fmt.Sprintf("group %s generation=%d type=%q protocol=%s leader=%s members=[", k.Group, v.Generation,
 		v.ProtocolType,
-		text(v.Protocol), w.alias(text(v.Leader)))
+		textOrNil(v.Protocol), w.alias(textOrNil(v.Leader)))
 	for i, m := range v.Members {
 		if i > 0 {
 			s += " "
@@ -498,14 +516,14 @@ func (w *world) record(r *batch.Record) string {
 	return s + "]"
 }
 
-func text(s *string) string {
+func textOrNil(s *string) string {
 	if s == nil {
 		return "nil"
 	}
 	return *s
 }
 
-func codes(code kerr.Code, each []kerr.Code) string {
+func codesText(code kerr.Code, each []kerr.Code) string {
 	s := code.String()
 	for _, c := range each {
 		s += " " + c.String()
@@ -513,13 +531,13 @@ func codes(code kerr.Code, each []kerr.Code) string {
 	return s
 }
 
-func (w *world) output(out Output) string {
+func (w *harness) replyText(out Output) string {
 	switch o := out.(type) {
 	case *Joined:
 		if o.Code != kerr.None {
 			return fmt.Sprintf("%v member=%q", o.Code, w.alias(o.Member))
 		}
-		s := fmt.Sprintf("joined generation=%d protocol=%s leader=%s member=%s", o.Generation, text(o.Protocol),
+		s := fmt.Sprintf("joined generation=%d protocol=%s leader=%s member=%s", o.Generation, textOrNil(o.Protocol),
 			w.alias(o.Leader),
 			w.alias(o.Member))
 		if o.SkipAssignment {
@@ -530,17 +548,17 @@ func (w *world) output(out Output) string {
 		}
 		return s
 	case *ConsumerBeat:
-		return w.beatText(o)
+		return w.consumerHeartbeatText(o)
 	case *ConsumersDescribed:
-		return w.consumersText(o)
+		return w.consumerGroupText(o)
 	case *Synced:
 		return fmt.Sprintf("sync %v %q", o.Code, o.Assignment)
 	case *Status:
 		return strings.TrimSpace(o.Code.String() + " " + o.Message)
 	case *Left:
-		return codes(o.Code, o.Codes)
+		return codesText(o.Code, o.Codes)
 	case *Codes:
-		return codes(o.Code, o.Each)
+		return codesText(o.Code, o.Each)
 	case *Fetched:
 		s := o.Code.String()
 		for _, f := range o.Offsets {
@@ -563,13 +581,13 @@ func (w *world) output(out Output) string {
 		}
 		return s
 	}
-	return w.shareOutput(out)
+	return w.shareReplyText(out)
 }
 
-// matrix prints how every API answers in every state to a member, a stranger, a member of another generation
-// and one whose instance was taken over. The group has a dynamic member d#1 and a static one s#1.
-func matrix(t *testing.T, out *strings.Builder) {
-	claims := []struct{ name, args string }{
+// printMatrix prints how each API answers each kind of caller in each state of a classic group. The group has
+// the dynamic member d#1 and the static member s#1.
+func printMatrix(t *testing.T, out *strings.Builder) {
+	callers := []struct{ name, args string }{
 		{"member", "member=d#1 gen=%d"},
 		{"static member", "member=s#1 instance=s gen=%d"},
 		{"unknown member", "member=nobody gen=%d"},
@@ -581,8 +599,8 @@ func matrix(t *testing.T, out *strings.Builder) {
 	apis := []string{"join", "sync", "heartbeat", "leave", "commit"}
 	for _, st := range []string{"none", "Empty", "PreparingRebalance", "CompletingRebalance", "Stable"} {
 		for _, api := range apis {
-			for _, c := range claims {
-				w, gen := inState(t, st)
+			for _, c := range callers {
+				w, gen := harnessInState(t, st)
 				args := c.args
 				if strings.Contains(args, "%d") {
 					args = fmt.Sprintf(args, gen)
@@ -592,22 +610,22 @@ func matrix(t *testing.T, out *strings.Builder) {
 				case "commit":
 					line += " offsets=t-0:1"
 				case "leave":
-					p := parse(args)
-					line += " members=" + p.keys["member"]
-					if i, ok := p.keys["instance"]; ok {
+					p := parseCommand(args)
+					line += " members=" + p.options["member"]
+					if i, ok := p.options["instance"]; ok {
 						line += "@" + i
 					}
 				}
 				w.out.Reset()
-				w.line(t, line)
-				fmt.Fprintf(out, "%-20s %-10s %-17s %s\n", st, api, c.name, answer(w.out.String()))
+				w.runLine(t, line)
+				fmt.Fprintf(out, "%-20s %-10s %-17s %s\n", st, api, c.name, extractReply(w.out.String()))
 			}
 		}
 	}
 }
 
-// answer is X's reply in an output.
-func answer(out string) string {
+// extractReply returns the reply with the label X from a scenario's output.
+func extractReply(out string) string {
 	for l := range strings.SplitSeq(out, "\n") {
 		if a, ok := strings.CutPrefix(l, "  X: "); ok {
 			return a
@@ -616,11 +634,11 @@ func answer(out string) string {
 	return "(waits)"
 }
 
-func inState(t *testing.T, name string) (*world, int) {
-	w := newWorld(Defaults())
+func harnessInState(t *testing.T, name string) (*harness, int) {
+	w := newHarness(Defaults())
 	run := func(lines ...string) {
 		for _, l := range lines {
-			w.line(t, l)
+			w.runLine(t, l)
 		}
 	}
 	if name == "none" {

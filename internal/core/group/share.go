@@ -10,68 +10,74 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// shareType is the protocol type, and the type, of share groups.
+// shareType is both the protocol type and the group type of share groups.
 const shareType = "share"
 
-// sharing is what a share group (KIP-932) is. Members and the states of topics are values that are replaced,
-// never changed: that is what makes taking back a step cheap.
-type sharing struct {
-	epoch           int32 // grows with members, subscriptions, topics, and what can be assigned
-	hash            int64 // of the topics they subscribe to
-	assignmentEpoch int32 // the epoch that target was made for
-	assignedAt      int64 // ms, 0 unknown
-	recorded        bool  // the log has a record of the group itself
-	members         btree.Map[string, *sharer]
-	target          map[string]parts // member -> what it shall have
-	sessions        map[string]*timer
-	states          map[UUID]*shareTopic // nil: the log has no record of them
-	asked           map[UUID]time.Time   // when the share coordinator was last asked to begin states of a topic
-	seen            *meta.Image          // hash was computed with
-	topicCounts     counts               // members that subscribe to a topic
-	version         int                  // grows when subscriptions, target or states change
-	settled, begun  look                 // when nothing waited to be assigned; when no state was missing
+// shareGroup is the state of a share group (KIP-932). Members and topic states are replaced and never changed
+// in place, so that a rollback only has to restore a pointer.
+type shareGroup struct {
+	// epoch is the group epoch. It is bumped when members, subscriptions, subscribed topics or initialized
+	// partitions change.
+	epoch           int32
+	metadataHash    int64 // of the subscribed topics, as of the group epoch
+	assignmentEpoch int32 // the group epoch that target was computed for
+	assignedAt      int64 // when target was computed, in ms; 0 if unknown
+	hasGroupRecord  bool  // the log has the record with the group epoch
+	members         btree.Map[string, *shareMember]
+	target          map[string]partitionSet   // the target assignment, by member id
+	sessions        map[string]*timer         // by member id
+	topicStates     map[UUID]*shareTopicState // nil if the log has no record of them
+	initRequestedAt map[UUID]time.Time        // when a topic's initialization was last requested
+	hashedImage     *meta.Image               // the newest image that metadataHash was checked against
+	topicCounts     nameCounts                // members that subscribe to a topic
+	version         int                       // incremented when subscriptions, target or topicStates change
+
+	// These hold when every initialized partition was last found to be assigned, and when every subscribed
+	// partition was last found to be initialized. Heartbeats skip those checks until something changes.
+	allAssignedAt, allInitializedAt stateVersion
 }
 
-// look is a moment at which something was found to be so. It is so until something changes.
-type look struct {
-	img     *meta.Image
+// stateVersion identifies a metadata image together with a version of a share group.
+type stateVersion struct {
+	image   *meta.Image
 	version int
 }
 
-// sharer is one member.
-type sharer struct {
+// shareMember is a member of a share group.
+type shareMember struct {
 	id                   string
 	rack                 *string
 	clientID, clientHost string
-	topics               []string // in order
-	epoch, previous      int32
-	assigned             parts
+	topics               []string // its subscription, sorted
+	epoch, previousEpoch int32
+	assigned             partitionSet
 }
 
-func newSharing() *sharing {
-	return &sharing{ // in epoch 1: Apache writes no record of it until the first change
-		epoch: 1, assignmentEpoch: 1, target: map[string]parts{}, sessions: map[string]*timer{},
-		asked: map[UUID]time.Time{}, topicCounts: counts{}, version: 1,
+func newShareGroup() *shareGroup {
+	// A new group starts in epoch 1. As in Apache Kafka, it has no record until its first change.
+	return &shareGroup{
+		epoch: 1, assignmentEpoch: 1, target: map[string]partitionSet{}, sessions: map[string]*timer{},
+		initRequestedAt: map[UUID]time.Time{}, topicCounts: nameCounts{}, version: 1,
 	}
 }
 
-func (s *sharing) member(id string) *sharer {
+func (s *shareGroup) member(id string) *shareMember {
 	m, _ := s.members.Get(id)
 	return m
 }
 
-func (s *sharing) state() string {
+func (s *shareGroup) state() string {
 	if s.members.Len() == 0 {
 		return "Empty"
 	}
 	return "Stable"
 }
 
-// subscribed are all topics that any member subscribes to, in order.
-func (s *sharing) subscribed() []string { return s.topicCounts.sortedNames() }
+// subscribedTopics returns the topics that any member subscribes to, sorted.
+func (s *shareGroup) subscribedTopics() []string { return s.topicCounts.sortedNames() }
 
-// swap stores m as the member with that id, or removes the member if m is nil, and returns the previous one.
-func (s *sharing) swap(id string, m *sharer) (old *sharer) {
+// swapMember stores m under id, or removes that member if m is nil. It returns the previous member.
+func (s *shareGroup) swapMember(id string, m *shareMember) (old *shareMember) {
 	var before, after []string
 	if old, _ = s.members.Delete(id); old != nil {
 		before = old.topics
@@ -87,162 +93,164 @@ func (s *sharing) swap(id string, m *sharer) (old *sharer) {
 	return old
 }
 
-// bare says that there is nothing of the group in the log.
-func (s *sharing) bare() bool {
-	return !s.recorded && s.members.Len() == 0 && len(s.target) == 0 && s.states == nil
+// isUnrecorded reports whether the log has no record of the share group.
+func (s *shareGroup) isUnrecorded() bool {
+	return !s.hasGroupRecord && s.members.Len() == 0 && len(s.target) == 0 && s.topicStates == nil
 }
 
-// putSharer makes m the member of its id.
-func (c *Core) putSharer(s *sharing, m *sharer) {
-	old := s.swap(m.id, m)
-	c.onUndo(func() {
-		if s.swap(m.id, old); old == nil {
-			c.stopSharer(s, m.id)
+// putShareMember adds or replaces a member in memory, and registers the undo. The caller writes the records.
+func (c *Core) putShareMember(s *shareGroup, m *shareMember) {
+	old := s.swapMember(m.id, m)
+	c.onRollback(func() {
+		if s.swapMember(m.id, old); old == nil {
+			c.endShareSession(s, m.id)
 		}
 	})
 }
 
-// removeSharer ends a membership. Nobody waits for what the member had: its partitions are shared, and its
-// records come back when their locks end.
-func (c *Core) removeSharer(g *group, id string) {
-	c.info(g, "member removed", "member", id)
-	s := g.shares
+// removeShareMember removes a member and bumps the group epoch. No other member has to wait for it:
+// partitions are shared, and the records that it acquired become available when their locks expire.
+func (c *Core) removeShareMember(g *group, id string) {
+	c.logInfo(g, "member removed", "member", id)
+	s := g.share
 	for _, k := range []record.GroupKind{
 		record.KindShareCurrent, record.KindShareTargetOf, record.KindShareMember,
 	} {
-		c.writeConsumer(g, k, id, nil)
+		c.writeRecord(g, k, id, nil)
 	}
-	old := s.swap(id, nil)
+	old := s.swapMember(id, nil)
 	target, had := s.target[id]
 	delete(s.target, id)
-	c.stopSharer(s, id)
-	c.onUndo(func() {
-		if s.swap(id, old); had {
+	c.endShareSession(s, id)
+	c.onRollback(func() {
+		if s.swapMember(id, old); had {
 			s.target[id] = target
 		}
-		c.touchSharer(g, id)
+		c.renewShareSession(g, id)
 	})
-	c.bumpShares(g)
+	c.bumpShareEpoch(g)
 	if s.members.Len() == 0 {
-		c.setShareEpochs(s, s.epoch, s.epoch, s.hash, 0)
-		c.writeShareTarget(g)
+		c.setShareEpochs(s, s.epoch, s.epoch, s.metadataHash, 0)
+		c.writeShareAssignmentEpoch(g)
 	}
 }
 
-// touchSharer restarts a member's session.
-func (c *Core) touchSharer(g *group, id string) {
-	s := g.shares
+func (c *Core) renewShareSession(g *group, id string) {
+	s := g.share
 	if s.sessions[id] == nil {
 		s.sessions[id] = newTimer(func() {
-			if c.group(g.id) == g && g.shares == s && s.member(id) != nil {
-				c.removeSharer(g, id)
+			if c.group(g.id) == g && g.share == s && s.member(id) != nil {
+				c.removeShareMember(g, id)
 			}
 		})
 	}
-	d := c.groupSetting(g.id, "share.session.timeout.ms", &c.cfg.ShareSession)
-	c.timers.set(s.sessions[id], c.now.Add(d))
+	timeout := c.groupSetting(g.id, "share.session.timeout.ms", &c.cfg.ShareSession)
+	c.timers.set(s.sessions[id], c.now.Add(timeout))
 }
 
-func (c *Core) stopSharer(s *sharing, id string) {
+func (c *Core) endShareSession(s *shareGroup, id string) {
 	c.timers.cancel(s.sessions[id])
 	delete(s.sessions, id)
 }
 
-// setShareEpochs gives the group new epochs, with a way back.
-func (c *Core) setShareEpochs(s *sharing, epoch, assignment int32, hash, at int64) {
-	oldEpoch, oldAssignment, oldHash, oldAt, oldRecorded := s.epoch, s.assignmentEpoch, s.hash, s.assignedAt,
-		s.recorded
-	s.epoch, s.assignmentEpoch, s.hash, s.assignedAt, s.recorded = epoch, assignment, hash, at, true
-	c.onUndo(func() {
-		s.epoch, s.assignmentEpoch, s.hash, s.assignedAt = oldEpoch, oldAssignment, oldHash, oldAt
-		s.recorded, s.seen = oldRecorded, nil
+// setShareEpochs sets the group's epochs in memory, and registers the undo. The caller writes the records.
+func (c *Core) setShareEpochs(s *shareGroup, epoch, assignmentEpoch int32, hash, assignedAt int64) {
+	oldEpoch, oldAssignment, oldHash, oldAt, oldRecorded := s.epoch, s.assignmentEpoch, s.metadataHash,
+		s.assignedAt, s.hasGroupRecord
+	s.epoch, s.assignmentEpoch, s.metadataHash, s.assignedAt = epoch, assignmentEpoch, hash, assignedAt
+	s.hasGroupRecord = true
+	c.onRollback(func() {
+		s.epoch, s.assignmentEpoch, s.metadataHash, s.assignedAt = oldEpoch, oldAssignment, oldHash, oldAt
+		s.hasGroupRecord, s.hashedImage = oldRecorded, nil
 	})
 }
 
-// bumpShares starts a new epoch of the group.
-func (c *Core) bumpShares(g *group) {
-	s := g.shares
-	hash := s.hash
+// bumpShareEpoch increments the group epoch, and records it with the current metadata hash.
+func (c *Core) bumpShareEpoch(g *group) {
+	s := g.share
+	hash := s.metadataHash
 	if c.image != nil {
-		hash = metadataHash(c.image, s.subscribed())
+		hash = metadataHash(c.image, s.subscribedTopics())
 	}
 	c.setShareEpochs(s, s.epoch+1, s.assignmentEpoch, hash, s.assignedAt)
-	c.info(g, "new group epoch", "epoch", s.epoch, "members", s.members.Len())
-	s.seen = c.image
-	v := record.ShareGroup{Epoch: s.epoch, MetadataHash: s.hash}
-	c.writeConsumer(g, record.KindShareGroup, "", v.Encode())
+	c.logInfo(g, "new group epoch", "epoch", s.epoch, "members", s.members.Len())
+	s.hashedImage = c.image
+	v := record.ShareGroup{Epoch: s.epoch, MetadataHash: s.metadataHash}
+	c.writeRecord(g, record.KindShareGroup, "", v.Encode())
 }
 
-// assignShares makes a target assignment for the group's epoch, if it is due.
-func (c *Core) assignShares(g *group) {
-	s := g.shares
+// assignSharesIfDue computes the target assignment for the group epoch, unless it is up to date or the
+// assignment interval has not passed yet.
+func (c *Core) assignSharesIfDue(g *group) {
+	s := g.share
 	if s.epoch <= s.assignmentEpoch || c.image == nil {
 		return
 	}
 	const key = "share.assignment.interval.ms"
-	if !c.mayAssign(g.id, key, &c.cfg.ShareAssignment, s.members.Len(), s.assignedAt) {
+	if !c.isAssignmentDue(g.id, key, &c.cfg.ShareAssignment, s.members.Len(), s.assignedAt) {
 		return
 	}
-	next := s.plan(c.image)
-	s.members.Scan(func(id string, _ *sharer) bool {
-		if had, ok := s.target[id]; !ok || !slices.Equal(had, next[id]) {
+	next := s.computeTarget(c.image)
+	s.members.Scan(func(id string, _ *shareMember) bool {
+		if old, ok := s.target[id]; !ok || !slices.Equal(old, next[id]) {
 			c.setShareTarget(g, id, next[id])
 		}
 		return true
 	})
-	c.setShareEpochs(s, s.epoch, s.epoch, s.hash, c.millis())
-	c.writeShareTarget(g)
+	c.setShareEpochs(s, s.epoch, s.epoch, s.metadataHash, c.nowMillis())
+	c.writeShareAssignmentEpoch(g)
 }
 
-func (c *Core) setShareTarget(g *group, id string, ps parts) {
-	s := g.shares
+func (c *Core) setShareTarget(g *group, id string, ps partitionSet) {
+	s := g.share
 	old, had := s.target[id]
 	s.target[id] = ps
 	s.version++
-	c.onUndo(func() {
+	c.onRollback(func() {
 		if delete(s.target, id); had {
 			s.target[id] = old
 		}
 		s.version++
 	})
-	v := record.ConsumerTargetOf{Topics: ps.asTopics()}
-	c.writeConsumer(g, record.KindShareTargetOf, id, v.Encode())
+	v := record.ConsumerTargetOf{Topics: ps.toRecord()}
+	c.writeRecord(g, record.KindShareTargetOf, id, v.Encode())
 }
 
-func (c *Core) writeShareTarget(g *group) {
-	v := record.ConsumerTarget{Epoch: g.shares.assignmentEpoch, Timestamp: g.shares.assignedAt}
-	c.writeConsumer(g, record.KindShareTarget, "", v.Encode())
+func (c *Core) writeShareAssignmentEpoch(g *group) {
+	v := record.ConsumerTarget{Epoch: g.share.assignmentEpoch, Timestamp: g.share.assignedAt}
+	c.writeRecord(g, record.KindShareTarget, "", v.Encode())
 }
 
-// unassigned says whether there are partitions whose state is ready now, or gone, since the target was made.
-func (s *sharing) unassigned(img *meta.Image) bool {
-	now := look{img, s.version}
-	if img == nil || s.settled == now {
+// hasUnassignedPartitions reports whether a subscribed topic has an initialized partition that the target
+// assignment lacks.
+func (s *shareGroup) hasUnassignedPartitions(img *meta.Image) bool {
+	current := stateVersion{img, s.version}
+	if img == nil || s.allAssignedAt == current {
 		return false
 	}
-	given := map[part]struct{}{}
+	assigned := map[Partition]struct{}{}
 	for _, ps := range s.target {
 		for _, p := range ps {
-			given[p] = struct{}{}
+			assigned[p] = struct{}{}
 		}
 	}
-	for _, name := range s.subscribed() {
-		id, ready := s.readyOf(img, name)
-		for _, n := range ready {
-			if _, ok := given[part{id, n}]; !ok {
+	for _, name := range s.subscribedTopics() {
+		id, initialized := s.initializedPartitions(img, name)
+		for _, n := range initialized {
+			if _, ok := assigned[Partition{id, n}]; !ok {
 				return true
 			}
 		}
 	}
-	s.settled = now
+	s.allAssignedAt = current
 	return false
 }
 
-// readyOf are the partitions of a topic that can be assigned.
-func (s *sharing) readyOf(img *meta.Image, name string) (UUID, []int32) {
+// initializedPartitions returns a topic's id and those of its partitions that can be assigned.
+func (s *shareGroup) initializedPartitions(img *meta.Image, name string) (UUID, []int32) {
 	if t := topicOf(img, name); t != nil {
-		if x := s.states[UUID(t.ID)]; x != nil {
-			return UUID(t.ID), x.ready
+		if x := s.topicStates[UUID(t.ID)]; x != nil {
+			return UUID(t.ID), x.initialized
 		}
 	}
 	return UUID{}, nil

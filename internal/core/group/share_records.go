@@ -7,55 +7,55 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// replayShare applies a record of kinds 9 to 15.
+// replayShare applies a record of a share group (kinds 9 to 15).
 func (c *Core) replayShare(k *record.GroupKey, value []byte) error {
 	g := c.group(k.Group)
 	if value == nil {
-		if g != nil && g.shares != nil {
-			c.replayShareGone(g, k)
-			c.dropIfBare(g)
+		if g != nil && g.share != nil {
+			c.replayShareTombstone(g, k)
+			c.dropIfUnrecorded(g)
 		}
 		return nil
 	}
 	if g == nil {
 		g = c.newGroup(k.Group)
 	}
-	if g.shares == nil {
-		c.clearGroup(g)
-		g.consumers, g.shares, g.streams = nil, newSharing(), nil
+	if g.share == nil {
+		c.clearClassicState(g)
+		g.consumer, g.share, g.streams = nil, newShareGroup(), nil
 	}
-	err := replayShareValue(g.shares, k, value)
-	c.dropIfBare(g)
+	err := replayShareValue(g.share, k, value)
+	c.dropIfUnrecorded(g)
 	return err
 }
 
-func (c *Core) replayShareGone(g *group, k *record.GroupKey) {
-	s := g.shares
+func (c *Core) replayShareTombstone(g *group, k *record.GroupKey) {
+	s := g.share
 	s.version++
 	switch k.Kind {
 	case record.KindShareGroup:
-		s.recorded = false
+		s.hasGroupRecord = false
 	case record.KindShareMember:
-		s.swap(k.Name, nil)
-		c.stopSharer(s, k.Name)
+		s.swapMember(k.Name, nil)
+		c.endShareSession(s, k.Name)
 	case record.KindShareTargetOf:
 		delete(s.target, k.Name)
 	case record.KindShareCurrent:
 		if m := s.member(k.Name); m != nil {
 			n := *m
-			n.epoch, n.previous, n.assigned = 0, 0, nil
-			s.swap(k.Name, &n)
+			n.epoch, n.previousEpoch, n.assigned = 0, 0, nil
+			s.swapMember(k.Name, &n)
 		}
 	case record.KindShareTopics:
-		s.states = nil
-	default: // the target's epoch goes with the group, and kind 9 is nothing to us
+		s.topicStates = nil
+	default: // The assignment epoch goes with the group, and the partition metadata (kind 9) is not kept.
 	}
-	if s.bare() {
-		g.shares = nil
+	if s.isUnrecorded() {
+		g.share = nil
 	}
 }
 
-func replayShareValue(s *sharing, k *record.GroupKey, value []byte) error {
+func replayShareValue(s *shareGroup, k *record.GroupKey, value []byte) error {
 	s.version++
 	switch k.Kind {
 	case record.KindShareGroup:
@@ -63,7 +63,7 @@ func replayShareValue(s *sharing, k *record.GroupKey, value []byte) error {
 		if err != nil {
 			return err
 		}
-		s.epoch, s.hash, s.recorded = v.Epoch, v.MetadataHash, true
+		s.epoch, s.metadataHash, s.hasGroupRecord = v.Epoch, v.MetadataHash, true
 	case record.KindShareTarget:
 		v, err := record.DecodeConsumerTarget(value)
 		if err != nil {
@@ -75,23 +75,24 @@ func replayShareValue(s *sharing, k *record.GroupKey, value []byte) error {
 		if err != nil {
 			return err
 		}
-		s.target[k.Name] = partsOf(v.Topics)
+		s.target[k.Name] = partitionSetFromRecord(v.Topics)
 	case record.KindShareMember, record.KindShareCurrent:
-		return replaySharer(s, k, value)
+		return replayShareMember(s, k, value)
 	case record.KindShareTopics:
 		v, err := record.DecodeShareTopics(value)
 		if err != nil {
 			return err
 		}
-		s.states = statesIn(&v)
-	default: // kind 9, of before 4.1: the hash says the same
+		s.topicStates = topicStatesFromRecord(&v)
+	default: // The metadata hash has replaced the partition metadata (kind 9) since Kafka 4.1.
 	}
 	return nil
 }
 
-// replaySharer applies what a member said, or where it is. After compaction either may come first.
-func replaySharer(s *sharing, k *record.GroupKey, value []byte) error {
-	m := sharer{id: k.Name}
+// replayShareMember applies a member's metadata or its current assignment. After compaction either record may
+// come first.
+func replayShareMember(s *shareGroup, k *record.GroupKey, value []byte) error {
+	m := shareMember{id: k.Name}
 	if old := s.member(k.Name); old != nil {
 		m = *old
 	}
@@ -100,7 +101,7 @@ func replaySharer(s *sharing, k *record.GroupKey, value []byte) error {
 		if err != nil {
 			return err
 		}
-		m.epoch, m.previous, m.assigned = v.Epoch, v.PreviousEpoch, partsOf(v.Assigned)
+		m.epoch, m.previousEpoch, m.assigned = v.Epoch, v.PreviousEpoch, partitionSetFromRecord(v.Assigned)
 	} else {
 		v, err := record.DecodeShareMember(value)
 		if err != nil {
@@ -109,38 +110,39 @@ func replaySharer(s *sharing, k *record.GroupKey, value []byte) error {
 		m.rack, m.clientID, m.clientHost = v.RackID, v.ClientID, v.ClientHost
 		m.topics = slices.Compact(slices.Sorted(slices.Values(v.Topics)))
 	}
-	s.swap(m.id, &m)
+	s.swapMember(m.id, &m)
 	return nil
 }
 
-func statesIn(v *record.ShareTopics) map[UUID]*shareTopic {
-	states := map[UUID]*shareTopic{}
-	at := func(t *record.ShareTopic) *shareTopic {
-		x := states[UUID(t.TopicID)]
-		if x == nil {
-			x = &shareTopic{name: t.Name}
-			states[UUID(t.TopicID)] = x
+func topicStatesFromRecord(v *record.ShareTopics) map[UUID]*shareTopicState {
+	states := map[UUID]*shareTopicState{}
+	stateOf := func(t *record.ShareTopic) *shareTopicState {
+		state := states[UUID(t.TopicID)]
+		if state == nil {
+			state = &shareTopicState{name: t.Name}
+			states[UUID(t.TopicID)] = state
 		}
-		return x
+		return state
 	}
 	for i := range v.Initializing {
-		x := at(&v.Initializing[i])
-		x.starting = union(x.starting, v.Initializing[i].Partitions)
+		state := stateOf(&v.Initializing[i])
+		state.initializing = union(state.initializing, v.Initializing[i].Partitions)
 	}
 	for i := range v.Initialized {
-		x := at(&v.Initialized[i])
-		x.ready = union(x.ready, v.Initialized[i].Partitions)
+		state := stateOf(&v.Initialized[i])
+		state.initialized = union(state.initialized, v.Initialized[i].Partitions)
 	}
 	for i := range v.Deleting {
-		at(&v.Deleting[i]).leaving = true
+		stateOf(&v.Deleting[i]).deleting = true
 	}
 	return states
 }
 
-// buryShares takes everything of the protocol out of the log, members first, as a later reader wants it.
-func (c *Core) buryShares(g *group) {
-	ids := maps.Clone(g.shares.target)
-	g.shares.members.Scan(func(id string, _ *sharer) bool {
+// appendShareGroupTombstones deletes all records of a share group. The members come first, because a
+// coordinator that replays the log expects the group to be empty when it is deleted.
+func (c *Core) appendShareGroupTombstones(g *group) {
+	ids := maps.Clone(g.share.target)
+	g.share.members.Scan(func(id string, _ *shareMember) bool {
 		ids[id] = nil
 		return true
 	})
@@ -148,10 +150,10 @@ func (c *Core) buryShares(g *group) {
 		record.KindShareCurrent, record.KindShareTargetOf, record.KindShareMember,
 	} {
 		for _, id := range slices.Sorted(maps.Keys(ids)) {
-			c.writeConsumer(g, kind, id, nil)
+			c.writeRecord(g, kind, id, nil)
 		}
 	}
-	c.writeConsumer(g, record.KindShareTarget, "", nil)
-	c.writeConsumer(g, record.KindShareTopics, "", nil)
-	c.writeConsumer(g, record.KindShareGroup, "", nil)
+	c.writeRecord(g, record.KindShareTarget, "", nil)
+	c.writeRecord(g, record.KindShareTopics, "", nil)
+	c.writeRecord(g, record.KindShareGroup, "", nil)
 }

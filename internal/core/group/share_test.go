@@ -18,67 +18,67 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// shareInput makes requests about share groups: share M g [join] topics=a, shares D g, begun G g, alter A g
-// a-0=5, forget F g a, forgotten F g a, states S g.
-func (w *world) shareInput(p *words, group string) Input {
+// shareInput returns the input for a command about share groups, or nil for any other command. "initialized"
+// reports success for the group's pending initializations, or failure if the word "failed" follows.
+func (w *harness) shareInput(p *command, group string) Input {
 	switch p.args[0] {
-	case "share":
+	case "share-heartbeat":
 		in := &ShareHeartbeat{
 			Group: group, Member: p.args[1], Epoch: w.epochs[p.args[1]], Rack: p.option("rack"), ClientID: "c",
 			ClientHost: "/h", Image: w.image,
 		}
-		if e, ok := p.keys["epoch"]; ok {
+		if e, ok := p.options["epoch"]; ok {
 			_, _ = fmt.Sscan(e, &in.Epoch)
 		}
-		if s, ok := p.keys["topics"]; ok {
-			in.Topics = list(s)
+		if s, ok := p.options["topics"]; ok {
+			in.Topics = splitList(s)
 		}
 		if len(p.args) > 3 {
 			in.Epoch = map[string]int32{"join": 0, "leave": -1}[p.args[3]]
 		}
 		return in
-	case "shares":
+	case "share-describe":
 		return &DescribeShare{Group: group}
-	case "begun":
+	case "initialized":
 		in := &ShareBegun{Group: group}
-		for _, b := range w.begin[group] {
-			if slices.Contains(p.args, "not") {
+		for _, b := range w.initRequests[group] {
+			if slices.Contains(p.args, "failed") {
 				in.Not = append(in.Not, b.Partition)
 			} else {
 				in.Done = append(in.Done, b.Partition)
 			}
 		}
-		delete(w.begin, group)
+		delete(w.initRequests, group)
 		return in
-	case "alter":
+	case "alter-share-offsets":
 		in := &AlterShare{Group: group, Image: w.image}
-		for _, tp := range slices.Sorted(maps.Keys(p.keys)) {
-			in.Each = append(in.Each, ShareStart{partition(tp), int64(p.int(tp, 0))})
+		for _, tp := range slices.Sorted(maps.Keys(p.options)) {
+			in.Each = append(in.Each, ShareStart{parseTopicPartition(tp), int64(p.int(tp, 0))})
 		}
 		return in
-	case "forget":
+	case "delete-share-offsets":
 		return &ForgetShare{Group: group, Topics: p.args[3:], Image: w.image}
-	case "forgotten":
+	case "state-deleted":
 		in := &ShareForgotten{Group: group}
 		for _, t := range p.args[3:] {
 			in.Topics = append(in.Topics, topicID(t))
 		}
 		return in
-	case "states":
+	case "list-share-partitions":
 		return &ShareStates{Group: group}
 	}
 	return nil
 }
 
-func (w *world) beginText(group string, begin []ShareInit) (s string) {
-	for _, b := range begin {
-		s += fmt.Sprintf(" begin %s-%d epoch=%d at=%d", topicText(b.topic), b.n, b.Epoch, b.Start)
+func (w *harness) recordInitRequests(group string, requests []ShareInit) (s string) {
+	for _, b := range requests {
+		s += fmt.Sprintf(" initialize %s-%d epoch=%d start=%d", topicText(b.topic), b.number, b.Epoch, b.Start)
 	}
-	w.begin[group] = append(w.begin[group], begin...)
+	w.initRequests[group] = append(w.initRequests[group], requests...)
 	return s
 }
 
-func (w *world) shareOutput(out Output) string {
+func (w *harness) shareReplyText(out Output) string {
 	switch o := out.(type) {
 	case *ShareBeat:
 		if o.Code != kerr.None {
@@ -90,40 +90,40 @@ func (w *world) shareOutput(out Output) string {
 			s += " next=" + o.Interval.String()
 		}
 		if o.Assignment != nil {
-			s += " " + partsText(o.Assignment)
+			s += " " + partitionsText(o.Assignment)
 		}
-		return s + w.beginText("g", o.Begin)
+		return s + w.recordInitRequests("g", o.Begin)
 	case *ShareDescribed:
 		s := strings.TrimSpace(o.Code.String() + " " + o.Message)
 		if o.Code == kerr.None {
 			s += fmt.Sprintf(" %s epoch=%d assignment=%d", o.State, o.Epoch, o.AssignmentEpoch)
 		}
 		for _, m := range o.Members {
-			s += fmt.Sprintf("\n    %s epoch=%d %v has=%s", m.Member, m.Epoch, m.Topics, partsText(m.Has))
+			s += fmt.Sprintf("\n    %s epoch=%d %v has=%s", m.Member, m.Epoch, m.Topics, partitionsText(m.Has))
 		}
 		return s
 	case *ShareParts:
-		return o.Code.String() + " " + partsText(o.Parts)
+		return o.Code.String() + " " + partitionsText(o.Parts)
 	case *ShareAltered:
-		return strings.TrimSpace(codes(o.Code, o.Each)+" "+o.Message) + w.beginText("g", o.Begin)
+		return strings.TrimSpace(codesText(o.Code, o.Each)+" "+o.Message) + w.recordInitRequests("g", o.Begin)
 	case *ShareForgetting:
 		s := strings.TrimSpace(o.Code.String() + " " + o.Message)
 		for _, t := range o.Each {
 			s += " " + strings.TrimSpace(t.Code.String()+" "+t.Message)
 		}
-		return s + " forget " + partsText(o.Parts)
+		return s + " delete-state " + partitionsText(o.Parts)
 	case *Deleted:
 		s := strings.TrimSpace(o.Code.String() + " " + o.Message)
 		if o.Forget != nil {
-			s += " forget " + partsText(o.Forget)
+			s += " delete-state " + partitionsText(o.Forget)
 		}
 		return s
 	}
 	return ""
 }
 
-// shareRecord prints records of kinds 9 to 15.
-func shareRecord(k *record.GroupKey, value []byte) string {
+// shareRecordText formats a record of a share group.
+func shareRecordText(k *record.GroupKey, value []byte) string {
 	what := map[record.GroupKind]string{10: "member", 11: "group", 12: "target", 13: "target", 14: "current", 15: "topics"}
 	s := strings.TrimSpace("share " + what[k.Kind] + " " + k.Name)
 	if value == nil {
@@ -138,20 +138,20 @@ func shareRecord(k *record.GroupKey, value []byte) string {
 		return fmt.Sprintf("%s epoch=%d topics=%v", s, v.Epoch, v.MetadataHash != 0)
 	case record.KindShareTarget:
 		v, _ := record.DecodeConsumerTarget(value)
-		return fmt.Sprintf("%s epoch=%d at=%v", s, v.Epoch, v.Timestamp != 0)
+		return fmt.Sprintf("%s epoch=%d timestamp=%v", s, v.Epoch, v.Timestamp != 0)
 	case record.KindShareTargetOf:
 		v, _ := record.DecodeConsumerTargetOf(value)
-		return s + " " + partsText(partsOf(v.Topics))
+		return s + " " + partitionsText(partitionSetFromRecord(v.Topics))
 	case record.KindShareCurrent:
 		v, _ := record.DecodeShareCurrent(value)
-		return fmt.Sprintf("%s epoch=%d was=%d %s", s, v.Epoch, v.PreviousEpoch, partsText(partsOf(v.Assigned)))
+		return fmt.Sprintf("%s epoch=%d previous=%d %s", s, v.Epoch, v.PreviousEpoch, partitionsText(partitionSetFromRecord(v.Assigned)))
 	default:
 	}
 	v, _ := record.DecodeShareTopics(value)
 	for _, l := range []struct {
 		name   string
 		topics []record.ShareTopic
-	}{{"begins", v.Initializing}, {"ready", v.Initialized}, {"leaves", v.Deleting}} {
+	}{{"initializing", v.Initializing}, {"initialized", v.Initialized}, {"deleting", v.Deleting}} {
 		slices.SortFunc(l.topics, func(a, b record.ShareTopic) int { return strings.Compare(a.Name, b.Name) })
 		for _, t := range l.topics {
 			s += fmt.Sprintf(" %s %s%v", l.name, t.Name, t.Partitions)
@@ -160,9 +160,10 @@ func shareRecord(k *record.GroupKey, value []byte) string {
 	return s
 }
 
-// TestSharesAsApache sends what was sent to Apache's coordinator, at the same times, and wants the same
-// records. The hash of topics is ours, and the order of topics in a record is any.
-func TestSharesAsApache(t *testing.T) {
+// TestShareGroupRecordsMatchApache sends the requests that produced the golden log on Apache Kafka, at the
+// same times, and expects the same records. It ignores the value of the metadata hash, and the order of
+// topics in a record.
+func TestShareGroupRecordsMatchApache(t *testing.T) {
 	ids := map[string]UUID{}
 	for name, s := range map[string]string{"st": "JPIK7PCCSlaScGGfrHYSLQ", "su": "hRD17H6VSRiyzeA737px6g"} {
 		b, err := base64.RawURLEncoding.DecodeString(s)
@@ -171,7 +172,7 @@ func TestSharesAsApache(t *testing.T) {
 		}
 		ids[name] = UUID(b)
 	}
-	img := imageWith(1, map[string]int32{"st": 2, "su": 1}, nil, func(name string) UUID { return ids[name] })
+	img := imageWithTopicIDs(1, map[string]int32{"st": 2, "su": 1}, nil, func(name string) UUID { return ids[name] })
 	c, rack := New(Defaults(), [32]byte{1}), "r1"
 	beat := func(member string, epoch int32, topics ...string) Input {
 		in := &ShareHeartbeat{
@@ -183,7 +184,7 @@ func TestSharesAsApache(t *testing.T) {
 		}
 		return in
 	}
-	su, st0, st1 := part{ids["su"], 0}, part{ids["st"], 0}, part{ids["st"], 1}
+	su, st0, st1 := Partition{ids["su"], 0}, Partition{ids["st"], 0}, Partition{ids["st"], 1}
 	var got []string
 	for _, step := range []struct {
 		at int64 // ms
@@ -215,7 +216,7 @@ func TestSharesAsApache(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got = append(got, shareRecord(&k, r.Value))
+			got = append(got, shareRecordText(&k, r.Value))
 		}
 		if b, ok := e.Replies[0].Out.(*ShareBeat); ok && b.Code != kerr.None {
 			t.Errorf("at %d: %v %s", step.at, b.Code, b.Message)
@@ -227,94 +228,94 @@ func TestSharesAsApache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want = append(want, shareRecord(&k, r.Value))
+		want = append(want, shareRecordText(&k, r.Value))
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("-Apache +ours\n%s", d)
 	}
 }
 
-// TestSharePlan checks assignments of members that subscribe alike: every partition has as many members as it
-// takes to give each member one, no member has two more than another, and who already has its share keeps it.
-func TestSharePlan(t *testing.T) {
+// With equal subscriptions, every partition has the number of members that it takes to give each member one,
+// and the members differ by one partition at most. Assigning again changes nothing.
+func TestShareAssignorIsBalancedAndSticky(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Int32Range(1, 9).Draw(t, "partitions")
 		img := imageOf(1, map[string]int32{"a": n}, nil)
-		s := newSharing()
-		s.states = map[UUID]*shareTopic{topicID("a"): {name: "a"}}
+		s := newShareGroup()
+		s.topicStates = map[UUID]*shareTopicState{topicID("a"): {name: "a"}}
 		for p := range n {
-			s.states[topicID("a")].ready = append(s.states[topicID("a")].ready, p)
+			s.topicStates[topicID("a")].initialized = append(s.topicStates[topicID("a")].initialized, p)
 		}
 		for range rapid.IntRange(1, 5).Draw(t, "rounds") {
 			for i := range 12 {
 				id := fmt.Sprint("m", i)
-				if rapid.Bool().Draw(t, "in") {
-					s.swap(id, &sharer{id: id, topics: []string{"a"}})
+				if rapid.Bool().Draw(t, "is member") {
+					s.swapMember(id, &shareMember{id: id, topics: []string{"a"}})
 				} else {
-					s.swap(id, nil)
+					s.swapMember(id, nil)
 					delete(s.target, id)
 				}
 			}
 			if s.members.Len() == 0 {
 				continue
 			}
-			next := s.plan(img)
-			checkPlan(t, int(n), next)
+			next := s.computeTarget(img)
+			checkShareAssignment(t, int(n), next)
 			s.target = next
-			if d := cmp.Diff(next, s.plan(img), cmp.AllowUnexported(part{})); d != "" {
-				t.Fatalf("moved without a reason: %s", d)
+			if d := cmp.Diff(next, s.computeTarget(img), cmp.AllowUnexported(Partition{})); d != "" {
+				t.Fatalf("a second assignment moved partitions: %s", d)
 			}
 		}
 	})
 }
 
-func checkPlan(t *rapid.T, n int, next map[string]parts) {
-	holders, least, most := map[part]int{}, 1<<30, 0
+func checkShareAssignment(t *rapid.T, n int, next map[string]partitionSet) {
+	holders, least, most := map[Partition]int{}, 1<<30, 0
 	for id, ps := range next {
 		if len(slices.Compact(slices.Clone(ps))) != len(ps) {
-			t.Fatalf("%s has one twice: %s", id, partsText(ps))
+			t.Fatalf("%s has a partition twice: %s", id, partitionsText(ps))
 		}
 		for _, p := range ps {
 			holders[p]++
 		}
 		least, most = min(least, len(ps)), max(most, len(ps))
 	}
-	each := (len(next) + n - 1) / n
+	perPartition := (len(next) + n - 1) / n
 	for p, h := range holders {
-		if h != each {
-			t.Fatalf("%d members have partition %d, want %d", h, p.n, each)
+		if h != perPartition {
+			t.Fatalf("%d members have partition %d, want %d", h, p.number, perPartition)
 		}
 	}
 	if len(holders) != n || most > least+1 {
-		t.Fatalf("%d of %d partitions with members, which have %d to %d", len(holders), n, least, most)
+		t.Fatalf("%d of %d partitions are assigned, and members have between %d and %d", len(holders), n, least, most)
 	}
 }
 
-// herd drives a core with members of a share group that do as clients do.
-type herd struct {
-	core   *Core
-	now    time.Time
-	log    []batch.Record
-	image  *meta.Image
-	have   map[string]int32
-	most   map[string]int32 // a topic made again keeps its id here, so it never has fewer partitions
-	offset int64
-	epochs map[string]int32
-	begin  []ShareInit
-	calm   bool
+// shareSimulation drives a core with share group members that behave like clients.
+type shareSimulation struct {
+	core            *Core
+	now             time.Time
+	log             []batch.Record
+	image           *meta.Image
+	partitionCounts map[string]int32
+	maxPartitions   map[string]int32 // a recreated topic keeps its id here, so it must not shrink
+	imageOffset     int64
+	epochs          map[string]int32
+	initRequests    []ShareInit
+	settling        bool // the final phase, without injected failures
 }
 
-// TestSharesRandom lets members come, go, fall silent and change their minds, topics grow and go, appends and
-// the share coordinator fail, and the group coordinator move. What the log says is always what the core has;
-// when the storm is over, somebody has every partition that somebody subscribes to.
-func TestSharesRandom(t *testing.T) {
+// TestShareGroupsRandom lets members join, leave, time out and change their subscriptions, while topics
+// change, appends and the share coordinator fail, and the group coordinator moves. A replay of the log always
+// yields the core's state. When the failures stop, every subscribed partition is assigned.
+func TestShareGroupsRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &herd{
+		h := &shareSimulation{
 			now: time.UnixMilli(1e12), epochs: map[string]int32{},
-			have: map[string]int32{"a": 4, "b": 3}, most: map[string]int32{"a": 4, "b": 3},
+			partitionCounts: map[string]int32{"a": 4, "b": 3}, maxPartitions: map[string]int32{"a": 4, "b": 3},
 		}
 		h.core = New(Defaults(), [32]byte{1})
-		h.renew()
+		h.updateImage()
 		for range rapid.IntRange(1, 80).Draw(t, "steps") {
 			h.step(t)
 		}
@@ -322,14 +323,14 @@ func TestSharesRandom(t *testing.T) {
 	})
 }
 
-func (h *herd) renew() {
-	h.offset++
-	h.image = imageOf(h.offset, h.have, nil)
+func (h *shareSimulation) updateImage() {
+	h.imageOffset++
+	h.image = imageOf(h.imageOffset, h.partitionCounts, nil)
 }
 
-func (h *herd) step(t *rapid.T) {
+func (h *shareSimulation) step(t *rapid.T) {
 	member := rapid.SampledFrom([]string{"m1", "m2", "m3", "m4"}).Draw(t, "member")
-	switch rapid.IntRange(0, 11).Draw(t, "what") {
+	switch rapid.IntRange(0, 11).Draw(t, "action") {
 	case 0:
 		h.now = h.now.Add(rapid.SampledFrom([]time.Duration{time.Second, 20 * time.Second, 50 * time.Second}).
 			Draw(t, "wait"))
@@ -339,74 +340,74 @@ func (h *herd) step(t *rapid.T) {
 	case 1:
 		name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "topic")
 		if n := rapid.Int32Range(0, 6).Draw(t, "partitions"); n == 0 {
-			delete(h.have, name)
-			h.renew()
-			h.ask(t, &TopicsDeleted{Topics: []string{name}, IDs: []UUID{topicID(name)}})
+			delete(h.partitionCounts, name)
+			h.updateImage()
+			h.send(t, &TopicsDeleted{Topics: []string{name}, IDs: []UUID{topicID(name)}})
 		} else {
-			h.most[name] = max(n, h.most[name])
-			h.have[name] = h.most[name]
-			h.renew()
+			h.maxPartitions[name] = max(n, h.maxPartitions[name])
+			h.partitionCounts[name] = h.maxPartitions[name]
+			h.updateImage()
 		}
 	case 2:
 		h.reload(t)
 	case 3:
-		h.beat(t, member, -1, nil)
+		h.heartbeat(t, member, -1, nil)
 	case 4:
-		h.beat(t, member, 0, rapid.SampledFrom([][]string{{"a"}, {"a", "b"}, {"c"}}).Draw(t, "topics"))
+		h.heartbeat(t, member, 0, rapid.SampledFrom([][]string{{"a"}, {"a", "b"}, {"c"}}).Draw(t, "topics"))
 	case 5, 6:
-		h.begun(t)
+		h.answerInitRequests(t)
 	case 7:
-		h.ask(t, &AlterShare{Group: "g", Each: []ShareStart{{TopicPartition{"a", 1}, 7}}, Image: h.image})
+		h.send(t, &AlterShare{Group: "g", Each: []ShareStart{{TopicPartition{"a", 1}, 7}}, Image: h.image})
 	case 8:
-		out := h.ask(t, &Delete{Group: "g"}).(*Deleted)
-		if out.Forget != nil && rapid.Bool().Draw(t, "forgotten") {
-			h.ask(t, &Delete{Group: "g", Forgotten: true})
+		out := h.send(t, &Delete{Group: "g"}).(*Deleted)
+		if out.Forget != nil && rapid.Bool().Draw(t, "state deleted") {
+			h.send(t, &Delete{Group: "g", Forgotten: true})
 		}
 	default:
-		h.beat(t, member, h.epochs[member], nil)
+		h.heartbeat(t, member, h.epochs[member], nil)
 	}
 }
 
-func (h *herd) beat(t *rapid.T, member string, epoch int32, topics []string) {
+func (h *shareSimulation) heartbeat(t *rapid.T, member string, epoch int32, topics []string) {
 	if epoch == 0 && topics == nil {
 		topics = []string{"a"}
 	}
-	out, ok := h.ask(t, &ShareHeartbeat{
+	out, ok := h.send(t, &ShareHeartbeat{
 		Group: "g", Member: member, Epoch: epoch, Topics: topics, Image: h.image,
 	}).(*ShareBeat)
 	if h.epochs[member] = 0; ok && out.Code == kerr.None && epoch >= 0 {
 		h.epochs[member] = out.Epoch
-		h.begin = append(h.begin, out.Begin...)
+		h.initRequests = append(h.initRequests, out.Begin...)
 	}
 }
 
-func (h *herd) begun(t *rapid.T) {
+func (h *shareSimulation) answerInitRequests(t *rapid.T) {
 	in := &ShareBegun{Group: "g"}
-	for _, b := range h.begin {
-		if h.calm || rapid.IntRange(0, 3).Draw(t, "begun") > 0 {
+	for _, b := range h.initRequests {
+		if h.settling || rapid.IntRange(0, 3).Draw(t, "initialized") > 0 {
 			in.Done = append(in.Done, b.Partition)
 		} else {
 			in.Not = append(in.Not, b.Partition)
 		}
 	}
-	h.begin = nil
-	h.ask(t, in)
+	h.initRequests = nil
+	h.send(t, in)
 }
 
-func (h *herd) ask(t *rapid.T, in Input) (out Output) {
-	mark, before := h.core.Mark(), describeShares(h.core)
+func (h *shareSimulation) send(t *rapid.T, in Input) (out Output) {
+	mark, before := h.core.Mark(), describeShareGroup(h.core)
 	h.core.Tick(h.now)
 	if e := h.core.Drain(); len(e.Append) > 0 {
 		h.log = append(h.log, e.Append...)
 		h.core.Forget()
-		mark, before = h.core.Mark(), describeShares(h.core)
+		mark, before = h.core.Mark(), describeShareGroup(h.core)
 	}
 	h.core.Step(h.now, 1, in)
 	e := h.core.Drain()
-	if len(e.Append) > 0 && !h.calm && rapid.IntRange(0, 9).Draw(t, "fails") == 0 {
+	if len(e.Append) > 0 && !h.settling && rapid.IntRange(0, 9).Draw(t, "fails") == 0 {
 		h.core.Rollback(h.now, mark)
-		if after := describeShares(h.core); after != before {
-			t.Fatalf("not taken back: before\n%s\nafter\n%s", before, after)
+		if after := describeShareGroup(h.core); after != before {
+			t.Fatalf("the rollback did not restore the state: before\n%s\nafter\n%s", before, after)
 		}
 		return in.Reject(kerr.CoordinatorNotAvailable)
 	}
@@ -415,59 +416,59 @@ func (h *herd) ask(t *rapid.T, in Input) (out Output) {
 	return e.Replies[0].Out
 }
 
-func (h *herd) reload(t *rapid.T) {
+func (h *shareSimulation) reload(t *rapid.T) {
 	old := h.core
-	h.core, h.begin = New(Defaults(), [32]byte{2}), nil
+	h.core, h.initRequests = New(Defaults(), [32]byte{2}), nil
 	for i, r := range h.log {
 		if err := h.core.Replay(int64(i), -1, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
 	h.core.Loaded(h.now)
-	if a, b := describeShares(old), describeShares(h.core); a != b {
-		t.Fatalf("before the move:\n%s\nafter:\n%s", a, b)
+	if a, b := describeShareGroup(old), describeShareGroup(h.core); a != b {
+		t.Fatalf("before the reload:\n%s\nafter:\n%s", a, b)
 	}
 }
 
-func describeShares(c *Core) string {
+func describeShareGroup(c *Core) string {
 	g := c.group("g")
-	if g == nil || g.shares.bare() {
+	if g == nil || g.share.isUnrecorded() {
 		return "none"
 	}
-	s := g.shares
-	out := fmt.Sprintf("epoch %d assignment %d at %d hash %d", s.epoch, s.assignmentEpoch, s.assignedAt, s.hash)
-	s.members.Scan(func(_ string, m *sharer) bool {
-		out += fmt.Sprintf("\n%s %d %d %v %v %v", m.id, m.epoch, m.previous, m.assigned, m.topics, s.target[m.id])
+	s := g.share
+	out := fmt.Sprintf("epoch %d assignment %d at %d hash %d", s.epoch, s.assignmentEpoch, s.assignedAt, s.metadataHash)
+	s.members.Scan(func(_ string, m *shareMember) bool {
+		out += fmt.Sprintf("\n%s %d %d %v %v %v", m.id, m.epoch, m.previousEpoch, m.assigned, m.topics, s.target[m.id])
 		return true
 	})
-	for _, id := range s.statesInOrder() {
-		out += fmt.Sprintf("\n%+v", *s.states[id])
+	for _, id := range s.sortedTopicIDs() {
+		out += fmt.Sprintf("\n%+v", *s.topicStates[id])
 	}
 	return out
 }
 
-func (h *herd) settle(t *rapid.T) {
-	h.calm = true
-	h.beat(t, "m1", 0, []string{"a", "b"})
+func (h *shareSimulation) settle(t *rapid.T) {
+	h.settling = true
+	h.heartbeat(t, "m1", 0, []string{"a", "b"})
 	for range 6 {
-		h.now = h.now.Add(31 * time.Second) // past what is asked for again
+		h.now = h.now.Add(31 * time.Second) // longer than the retry interval of an initialization
 		for _, m := range []string{"m1", "m2"} {
-			h.beat(t, m, h.epochs[m], nil)
+			h.heartbeat(t, m, h.epochs[m], nil)
 		}
-		h.begun(t)
+		h.answerInitRequests(t)
 	}
-	given := map[part]bool{}
-	s := h.core.group("g").shares
-	s.members.Scan(func(_ string, m *sharer) bool {
+	assigned := map[Partition]bool{}
+	s := h.core.group("g").share
+	s.members.Scan(func(_ string, m *shareMember) bool {
 		for _, p := range m.assigned {
-			given[p] = true
+			assigned[p] = true
 		}
 		return true
 	})
-	for _, name := range s.subscribed() {
-		for n := range h.have[name] {
-			if !given[part{topicID(name), n}] {
-				t.Fatalf("nobody has %s-%d:\n%s", name, n, describeShares(h.core))
+	for _, name := range s.subscribedTopics() {
+		for n := range h.partitionCounts[name] {
+			if !assigned[Partition{topicID(name), n}] {
+				t.Fatalf("no member has %s-%d:\n%s", name, n, describeShareGroup(h.core))
 			}
 		}
 	}

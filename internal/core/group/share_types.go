@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// ShareHeartbeat is all that a member of a share group ever asks here: to be in, to stay, to leave. What is
-// nil is as it was.
+// ShareHeartbeat is a ShareGroupHeartbeat request, with which a member joins a share group, renews its
+// session, or leaves. A nil field is unchanged since the previous heartbeat.
 type ShareHeartbeat struct {
 	Group, Member        string
 	Epoch                int32 // 0 joins, -1 leaves
@@ -26,11 +26,13 @@ type ShareBeat struct {
 	Member     string
 	Epoch      int32
 	Interval   time.Duration
-	Assignment []Partition // nil: as it was
-	Begin      []ShareInit // for the share coordinator, not for the member; then comes ShareBegun
+	Assignment []Partition // nil: unchanged
+	// Begin is not for the member. The driver sends it to the share coordinator, and reports the result
+	// with ShareBegun.
+	Begin []ShareInit
 }
 
-// DescribeShare tells about a share group.
+// DescribeShare is a ShareGroupDescribe request for one group.
 type DescribeShare struct{ Group string }
 
 // ShareDescribed is the reply to DescribeShare.
@@ -52,21 +54,22 @@ type DescribedSharer struct {
 	Has                  []Partition
 }
 
-// ShareInit is a share partition whose state is to begin, or to begin anew.
+// ShareInit asks the share coordinator to initialize or reset the state of one share partition.
 type ShareInit struct {
 	Partition
-	Epoch int32 // of the group
-	Start int64 // -1: the partition's leader will say
+	Epoch int32 // the group epoch, which becomes the state epoch
+	Start int64 // the start offset; -1 lets the partition's leader choose it
 }
 
-// ShareBegun tells what became of states that were to begin.
+// ShareBegun reports the share coordinator's results for the partitions that it was asked to
+// initialize.
 type ShareBegun struct {
 	Group string
 	Done  []Partition
-	Not   []Partition // they may be asked for again
+	Not   []Partition // A later heartbeat may request these again.
 }
 
-// ShareStates asks which partitions a share group has a state of.
+// ShareStates asks for the initialized partitions of a share group.
 type ShareStates struct{ Group string }
 
 // ShareParts is the reply to ShareStates.
@@ -75,7 +78,7 @@ type ShareParts struct {
 	Parts []Partition
 }
 
-// AlterShare sets where a share group without members goes on. One that isn't there is made.
+// AlterShare sets the start offsets of an empty share group. It creates the group if necessary.
 type AlterShare struct {
 	Group string
 	Each  []ShareStart
@@ -88,8 +91,8 @@ type ShareStart struct {
 	Start int64
 }
 
-// ShareAltered is the reply to AlterShare. Nothing has changed until the share coordinator has begun the new
-// states; then comes ShareBegun.
+// ShareAltered is the reply to AlterShare. The offsets change only when the driver has sent
+// ToInitialize to the share coordinator. It then reports the result with ShareBegun.
 type ShareAltered struct {
 	Code    kerr.Code
 	Message string
@@ -97,15 +100,15 @@ type ShareAltered struct {
 	Begin   []ShareInit
 }
 
-// ForgetShare drops where a share group without members is in topics.
+// ForgetShare deletes an empty share group's state for the given topics.
 type ForgetShare struct {
 	Group  string
 	Topics []string
 	Image  *meta.Image
 }
 
-// ShareForgetting is the reply to ForgetShare. The share coordinator has to forget Parts; then comes
-// ShareForgotten.
+// ShareForgetting is the reply to ForgetShare. The driver sends StateToDelete to the share
+// coordinator, and then reports the result with ShareForgotten.
 type ShareForgetting struct {
 	Code    kerr.Code
 	Message string
@@ -113,32 +116,32 @@ type ShareForgetting struct {
 	Parts   []Partition
 }
 
-// ShareTopicStatus is the outcome for one topic.
+// ShareTopicStatus is the result for one topic.
 type ShareTopicStatus struct {
 	ID      UUID
 	Code    kerr.Code
 	Message string
 }
 
-// ShareForgotten says of which topics the share coordinator knows nothing any more.
+// ShareForgotten reports the topics whose state the share coordinator has deleted.
 type ShareForgotten struct {
 	Group  string
 	Topics []UUID
 }
 
-// shareInput is a request about share groups.
+// shareInput is an input that concerns only share groups.
 type shareInput interface {
 	Input
-	share()
+	isShareInput()
 }
 
-func (*ShareHeartbeat) share() {}
-func (*DescribeShare) share()  {}
-func (*ShareBegun) share()     {}
-func (*ShareStates) share()    {}
-func (*AlterShare) share()     {}
-func (*ForgetShare) share()    {}
-func (*ShareForgotten) share() {}
+func (*ShareHeartbeat) isShareInput() {}
+func (*DescribeShare) isShareInput()  {}
+func (*ShareBegun) isShareInput()     {}
+func (*ShareStates) isShareInput()    {}
+func (*AlterShare) isShareInput()     {}
+func (*ForgetShare) isShareInput()    {}
+func (*ShareForgotten) isShareInput() {}
 
 func (c *Core) onShare(in shareInput) Output {
 	switch in := in.(type) {
@@ -147,15 +150,15 @@ func (c *Core) onShare(in shareInput) Output {
 	case *DescribeShare:
 		return c.onDescribeShare(in)
 	case *ShareBegun:
-		return c.onShareBegun(in)
+		return c.onShareStateInitialized(in)
 	case *ShareStates:
-		return c.onShareStates(in)
+		return c.onListSharePartitions(in)
 	case *AlterShare:
-		return c.onAlterShare(in)
+		return c.onAlterShareOffsets(in)
 	case *ForgetShare:
-		return c.onForgetShare(in)
+		return c.onDeleteShareOffsets(in)
 	case *ShareForgotten:
-		return c.onShareForgotten(in)
+		return c.onShareStateDeleted(in)
 	}
 	panic(fmt.Sprintf("group: unknown input %T", in))
 }
@@ -166,23 +169,29 @@ func (*ShareParts) output()      {}
 func (*ShareAltered) output()    {}
 func (*ShareForgetting) output() {}
 
-// Reject is a ShareBeat.
-func (*ShareHeartbeat) Reject(c kerr.Code) Output { return &ShareBeat{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*ShareHeartbeat) Reject(c kerr.Code) Output {
+	return &ShareBeat{Code: mapMessageTooLarge(c)}
+}
 
-// Reject is a ShareDescribed.
+// Reject implements Input.
 func (*DescribeShare) Reject(c kerr.Code) Output { return &ShareDescribed{Code: c} }
 
-// Reject is a Status.
-func (*ShareBegun) Reject(c kerr.Code) Output { return &Status{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*ShareBegun) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }
 
-// Reject is ShareParts.
+// Reject implements Input.
 func (*ShareStates) Reject(c kerr.Code) Output { return &ShareParts{Code: c} }
 
-// Reject is a ShareAltered.
-func (*AlterShare) Reject(c kerr.Code) Output { return &ShareAltered{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*AlterShare) Reject(c kerr.Code) Output {
+	return &ShareAltered{Code: mapMessageTooLarge(c)}
+}
 
-// Reject is a ShareForgetting.
-func (*ForgetShare) Reject(c kerr.Code) Output { return &ShareForgetting{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*ForgetShare) Reject(c kerr.Code) Output {
+	return &ShareForgetting{Code: mapMessageTooLarge(c)}
+}
 
-// Reject is a Status.
-func (*ShareForgotten) Reject(c kerr.Code) Output { return &Status{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*ShareForgotten) Reject(c kerr.Code) Output { return &Status{Code: mapMessageTooLarge(c)} }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Apache Kafka 4.4 goes on showing the client id and host with which an instance first joined.
+// Apache Kafka 4.4 keeps showing the client id and host with which an instance first joined.
 func TestReplacedStaticMemberKeepsItsClientID(t *testing.T) {
-	s := newScaleCore(1, 1)
+	s := newScaleHarness(1, 1)
 	member := func(client string) DescribedMember {
 		s.step(&Join{
 			Group: "g", Instance: new("i"), ClientID: client, ClientHost: "/" + client, SessionTimeout: time.Minute,

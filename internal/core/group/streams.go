@@ -20,26 +20,27 @@ type streamsGroup struct {
 	members btree.Map[string, *streamsMember]
 	target  map[string]streams.Assignment // by member
 
-	// Indexes of members, which swap maintains.
-	static  map[string]string         // instance -> member
-	holders map[streams.Task][]holder // who has a task, or has yet to revoke it
+	// Indexes of members, which swapMember maintains.
+	staticMembers map[string]string             // instance id -> member id
+	holders       map[streams.Task][]taskHolder // the members that have a task, or have yet to revoke it
 
-	// The rest is not in the log, and a rollback leaves it.
+	// The remaining fields are not in the log, and a rollback does not restore them.
 	sessions    map[string]*streamsSession
 	layout      cachedLayout
 	assignAfter time.Time // the end of the initial rebalance delay
 	shutdownBy  string    // the member that asked the application to shut down, until the group is empty
-	// endpointEpoch changes whenever endpoints, the partitions that each endpoint serves, may have changed.
+	// endpointEpoch changes whenever endpoints, which lists the partitions that each endpoint serves, may have
+	// changed.
 	endpointEpoch int32
 	endpoints     []EndpointPartitions // nil: not computed for this epoch
 }
 
 // streamsHeader is the recorded state that belongs to no member. A rollback restores it as a whole.
 type streamsHeader struct {
-	metadata   record.StreamsGroup
-	recorded   bool // the log has metadata
-	assignment record.ConsumerTarget
-	topology   *streams.Topology // nil only if the log has lost it
+	metadata       record.StreamsGroup
+	hasGroupRecord bool // the log has the record with metadata
+	assignment     record.ConsumerTarget
+	topology       *streams.Topology // nil only if the log has lost it
 }
 
 // Member states of streams groups, as in their records.
@@ -53,10 +54,10 @@ const (
 type streamsMember struct {
 	id string
 	record.StreamsMember
-	epoch, previous    int32
-	state              int8
-	assigned, revoking streams.Assignment
-	assignedIn         map[streams.Task]int32 // the epoch in which it got each active task of those two
+	epoch, previousEpoch int32
+	state                int8
+	assigned, revoking   streams.Assignment
+	assignedIn           map[streams.Task]int32 // the assignment epoch of each active task of both
 }
 
 // holds reports whether the member has a task in any role, or has yet to revoke it.
@@ -66,12 +67,13 @@ func (m *streamsMember) holds(t streams.Task) bool {
 	return assigned || revoking
 }
 
-type holder struct {
+// taskHolder is a member that has a task in some role, or has yet to revoke it.
+type taskHolder struct {
 	member, process string
 	role            streams.Role
 }
 
-// streamsSession is what only this coordinator knows about a member.
+// streamsSession holds the state of a member that is not in the log.
 type streamsSession struct {
 	expiry, revocation  *timer
 	offsets, endOffsets map[streams.Task]int64 // as last reported
@@ -83,7 +85,7 @@ type cachedLayout struct {
 	err      error
 	hash     int64 // of the topology's topics
 	topology *streams.Topology
-	offset   int64 // of the image, which an idle group must not keep alive
+	offset   int64 // of the image; a pointer would let an idle group keep the image alive
 }
 
 // refreshed returns the layout for a topology and an image. It is computed again only if their topics differ.
@@ -112,8 +114,8 @@ func partitionCount(img *meta.Image, name string) int32 {
 
 func newStreamsGroup() *streamsGroup {
 	s := &streamsGroup{
-		target: map[string]streams.Assignment{}, static: map[string]string{},
-		holders: map[streams.Task][]holder{}, sessions: map[string]*streamsSession{},
+		target: map[string]streams.Assignment{}, staticMembers: map[string]string{},
+		holders: map[streams.Task][]taskHolder{}, sessions: map[string]*streamsSession{},
 	}
 	s.metadata = record.NewStreamsGroup()
 	s.metadata.Epoch, s.assignment.Epoch = 1, 1 // as in Apache Kafka
@@ -130,29 +132,29 @@ func (s *streamsGroup) staticMember(instance *string) *streamsMember {
 	if instance == nil {
 		return nil
 	}
-	return s.member(s.static[*instance])
+	return s.member(s.staticMembers[*instance])
 }
 
-// swap stores m under id, or removes that member if m is nil. It returns the previous one.
-func (s *streamsGroup) swap(id string, m *streamsMember) (old *streamsMember) {
+// swapMember stores m under id, or removes that member if m is nil. It returns the previous member.
+func (s *streamsGroup) swapMember(id string, m *streamsMember) (old *streamsMember) {
 	if old, _ = s.members.Delete(id); old != nil {
 		for _, r := range slices.Concat(old.assigned, old.revoking) {
-			s.holders[r.Task] = slices.DeleteFunc(s.holders[r.Task], func(h holder) bool { return h.member == id })
+			s.holders[r.Task] = slices.DeleteFunc(s.holders[r.Task], func(h taskHolder) bool { return h.member == id })
 			if len(s.holders[r.Task]) == 0 {
 				delete(s.holders, r.Task)
 			}
 		}
 		if s.staticMember(old.InstanceID) == nil {
-			delete(s.static, deref(old.InstanceID))
+			delete(s.staticMembers, deref(old.InstanceID))
 		}
 	}
 	if m != nil {
 		s.members.Set(id, m)
 		for _, r := range slices.Concat(m.assigned, m.revoking) {
-			s.holders[r.Task] = append(s.holders[r.Task], holder{id, m.ProcessID, r.Role})
+			s.holders[r.Task] = append(s.holders[r.Task], taskHolder{id, m.ProcessID, r.Role})
 		}
 		if m.InstanceID != nil {
-			s.static[*m.InstanceID] = id
+			s.staticMembers[*m.InstanceID] = id
 		}
 	}
 	if !servesSameQueries(old, m) {
@@ -188,8 +190,9 @@ func (s *streamsGroup) state() string {
 	return "Stable"
 }
 
-// wants reports whether members read a topic.
-func (s *streamsGroup) wants(topic string) bool {
+// isSubscribedTo reports whether the group has members and its topology reads the topic. An unknown topology
+// is assumed to read every topic.
+func (s *streamsGroup) isSubscribedTo(topic string) bool {
 	if s.topology == nil {
 		return s.members.Len() > 0
 	}
@@ -234,9 +237,9 @@ func (c *Core) endStreamsSessions(s *streamsGroup) {
 	}
 }
 
-// loadedStreams starts the sessions of a group that was read from the log. Members have an endpoint epoch
-// from the previous coordinator, so this one continues from a random number.
-func (c *Core) loadedStreams(g *group) {
+// resumeStreamsGroup starts the sessions of a group that was read from the log. Members have an endpoint
+// epoch from the previous coordinator, so this one continues from a random number.
+func (c *Core) resumeStreamsGroup(g *group) {
 	g.streams.endpointEpoch = int32(c.rng.Uint64() >> 34)
 	for _, m := range g.streams.members.Values() {
 		c.renewStreamsSession(g, m)

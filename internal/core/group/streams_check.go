@@ -13,7 +13,7 @@ import (
 
 // These checks of a streams heartbeat all run before it changes anything.
 
-// check finds the faults that show without the group.
+// check makes the checks that do not depend on the group's state.
 func (in *StreamsHeartbeat) check() *refusal {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	switch {
@@ -26,14 +26,14 @@ func (in *StreamsHeartbeat) check() *refusal {
 	case blank(in.Rack):
 		return refuse(kerr.InvalidRequest, "RackId can't be empty.")
 	case in.hasUnloadableString():
-		return refuse(kerr.InvalidRequest, "A name or a value is not UTF-8, or longer than %d bytes.", maxString)
-	case in.ownsTooMuch():
+		return refuse(kerr.InvalidRequest, "A name or a value is not UTF-8, or longer than %d bytes.", maxStringBytes)
+	case in.reportsTooManyTasks():
 		return refuse(kerr.InvalidRequest, "The member reports more tasks, or longer ids, than are allowed.")
 	case in.Epoch == 0:
 		return in.checkJoin()
-	case in.Epoch == leftForNow && in.Instance == nil:
+	case in.Epoch == staticLeaveEpoch && in.Instance == nil:
 		return refuse(kerr.InvalidRequest, "InstanceId can't be null.")
-	case in.Epoch < leftForNow:
+	case in.Epoch < staticLeaveEpoch:
 		return refuse(kerr.InvalidRequest, "MemberEpoch is %d, but must be greater than or equal to -2.", in.Epoch)
 	case (in.Owned[0] == nil) != (in.Owned[1] == nil) || (in.Owned[0] == nil) != (in.Owned[2] == nil):
 		return refuse(kerr.InvalidRequest, "If one task-type is non-null, all must be non-null.")
@@ -69,8 +69,9 @@ func (in *StreamsHeartbeat) checkJoin() *refusal {
 	return nil
 }
 
-// ownsTooMuch bounds the work of sorting the reported tasks. A member may report each in two roles.
-func (in *StreamsHeartbeat) ownsTooMuch() bool {
+// reportsTooManyTasks reports whether the owned tasks exceed the limits, which bound the work of sorting
+// them. A member may report each task in two roles.
+func (in *StreamsHeartbeat) reportsTooManyTasks() bool {
 	n := 0
 	for _, t := range slices.Concat(in.Owned[:]...) {
 		if n += len(t.Partitions); n > 2*streams.MaxTasks || len(t.Subtopology) > streams.MaxIDBytes {
@@ -112,7 +113,7 @@ func (c *Core) findStreamsGroup(in *StreamsHeartbeat) (*streamsGroup, *refusal) 
 	switch g := c.group(in.Group); {
 	case g != nil && g.streams != nil:
 		return g.streams, nil
-	case in.Epoch == 0 && (g == nil || g.isClassic() && g.state == empty):
+	case in.Epoch == 0 && (g == nil || g.isClassic() && g.state == stateEmpty):
 		return newStreamsGroup(), nil
 	case g == nil && in.Epoch < 0:
 		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", in.Group)
@@ -133,7 +134,7 @@ func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMe
 	case in.Epoch != 0:
 		return nil, refuse(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.",
 			in.Member, *in.Instance, static.id)
-	case static.epoch != leftForNow || m != nil:
+	case static.epoch != staticLeaveEpoch || m != nil:
 		return nil, refuse(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", in.Member, *in.Instance, static.id)
 	default:
 		return static, nil
@@ -148,15 +149,15 @@ func (s *streamsGroup) findMember(in *StreamsHeartbeat, maxSize int) (*streamsMe
 	return m, nil
 }
 
-// checkEpoch fences a member that has another epoch. The previous one passes if the member owns nothing that
-// it should not, because only the reply with the new epoch was lost.
+// checkEpoch fences a member whose epoch differs from the coordinator's. The previous epoch passes if the
+// member owns only tasks that are still assigned to it, because only the reply with the new epoch was lost.
 func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refusal {
 	if epoch == 0 || epoch == m.epoch {
 		return nil
 	}
 	relation := "greater"
 	if epoch < m.epoch {
-		if _, excess := owned.Split(m.assigned); epoch == m.previous && owned != nil && len(excess) == 0 {
+		if _, excess := owned.Split(m.assigned); epoch == m.previousEpoch && owned != nil && len(excess) == 0 {
 			return nil
 		}
 		relation = "smaller"
@@ -165,7 +166,8 @@ func (m *streamsMember) checkEpoch(epoch int32, owned streams.Assignment) *refus
 		"The member must abandon all its partitions and rejoin.", relation, epoch, m.epoch)
 }
 
-// checkTopology returns the layout that the group has with this request.
+// checkTopology validates the request's topology against the group's, and returns the layout that the group
+// will have if the request is applied.
 func (c *Core) checkTopology(s *streamsGroup, in *StreamsHeartbeat) (cachedLayout, *refusal) {
 	t := cmp.Or(s.topology, in.Topology)
 	isHidden := func(topic string) bool { return in.MayDescribe != nil && !in.MayDescribe(topic) }

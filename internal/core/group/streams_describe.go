@@ -10,7 +10,7 @@ import (
 )
 
 func (c *Core) onDescribeStreams(in *DescribeStreams) Output {
-	c.see(in.Image)
+	c.observeImage(in.Image)
 	g := c.group(in.Group)
 	switch {
 	case in.Group == "":
@@ -18,7 +18,7 @@ func (c *Core) onDescribeStreams(in *DescribeStreams) Output {
 	case g == nil:
 		return &StreamsDescribed{Code: kerr.GroupIDNotFound, Message: "Group " + in.Group + " not found."}
 	case g.streams == nil:
-		return &StreamsDescribed{Code: kerr.GroupIDNotFound, Message: notAStreamsGroup(in.Group).text}
+		return &StreamsDescribed{Code: kerr.GroupIDNotFound, Message: notAStreamsGroup(in.Group).message}
 	}
 	s := g.streams
 	out := &StreamsDescribed{

@@ -5,13 +5,13 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// checkStreamsCommit is checkConsumerCommit for tasks: an earlier member epoch is good for the partitions
+// checkStreamsCommit checks the member epoch of a commit. An earlier epoch is accepted for the partitions
 // whose active task the member has had since that epoch.
 func (c *Core) checkStreamsCommit(s *streamsGroup, in *Commit) kerr.Code {
 	m := s.member(in.Member)
 	switch {
 	case in.Generation < 0 && s.members.Len() == 0:
-		return kerr.None // an administrator
+		return kerr.None // The client is an administrator.
 	case m == nil:
 		return kerr.UnknownMemberID
 	case !in.Epochs:

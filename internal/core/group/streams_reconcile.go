@@ -7,7 +7,7 @@ import (
 )
 
 // reconcile returns m after its next step towards the target assignment, or m itself if it can take none.
-// owned is what the member says that it has, or nil if it does not say.
+// owned holds the tasks that the request reports, and is nil if it omits them.
 //
 // A member first revokes what the target lacks, and only then gets the target's epoch and new tasks. A task
 // that only changes its role never leaves the member's assignment, because the client would drop its state.
@@ -16,23 +16,23 @@ func (s *streamsGroup) reconcile(m *streamsMember, owned streams.Assignment) *st
 		m.state == streamsUnrevoked && !m.hasRevoked(owned) {
 		return m
 	}
-	n := *m
-	n.previous = m.epoch
-	if n.assigned, n.revoking = s.planRevocation(m); !n.hasRevoked(owned) {
-		if n.state = streamsUnrevoked; m.state == streamsUnrevoked {
-			n.epoch = min(m.epoch+1, s.assignment.Epoch) // It has completed one revocation.
+	next := *m
+	next.previousEpoch = m.epoch
+	if next.assigned, next.revoking = s.planRevocation(m); !next.hasRevoked(owned) {
+		if next.state = streamsUnrevoked; m.state == streamsUnrevoked {
+			next.epoch = min(m.epoch+1, s.assignment.Epoch) // It has completed one revocation.
 		}
-		return &n
+		return &next
 	}
-	n.epoch, n.revoking = s.assignment.Epoch, nil
-	s.grantReleased(&n)
-	if n.epoch == m.epoch && n.state == m.state && slices.Equal(n.assigned, m.assigned) {
+	next.epoch, next.revoking = s.assignment.Epoch, nil
+	s.grantReleased(&next)
+	if next.epoch == m.epoch && next.state == m.state && slices.Equal(next.assigned, m.assigned) {
 		return m
 	}
-	return &n
+	return &next
 }
 
-// hasRevoked reports whether a member that owns these tasks has done what revoking asks for.
+// hasRevoked reports whether a member that reports these owned tasks has revoked all of m.revoking.
 func (m *streamsMember) hasRevoked(owned streams.Assignment) bool {
 	return !slices.ContainsFunc(m.revoking, func(r streams.Replica) bool {
 		_, ownsTask := owned.Find(r.Task)
@@ -41,8 +41,9 @@ func (m *streamsMember) hasRevoked(owned streams.Assignment) bool {
 	})
 }
 
-// planRevocation divides a member's tasks. An active task that becomes a standby gets that role at once, and
-// the old one must be revoked. A standby stays until grantReleased replaces it.
+// planRevocation divides a member's tasks into those that it keeps and those that it must revoke. An active
+// task that becomes a standby gets that role at once, and the old role must be revoked. A standby stays until
+// grantReleased replaces it.
 func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.Assignment) {
 	for _, r := range m.assigned {
 		next, wanted := s.target[m.id].Find(r.Task)
@@ -57,7 +58,8 @@ func (s *streamsGroup) planRevocation(m *streamsMember) (kept, revoking streams.
 	return streams.NewAssignment(kept), revoking
 }
 
-// grantReleased gives m the tasks of its target that no other member holds up, in m's epoch.
+// grantReleased gives m the tasks of its target that no other member has yet to revoke. New active tasks get
+// m's epoch as their assignment epoch.
 func (s *streamsGroup) grantReleased(m *streamsMember) {
 	var assigned streams.Assignment
 	assignedIn := map[streams.Task]int32{}
@@ -82,7 +84,7 @@ func (s *streamsGroup) grantReleased(m *streamsMember) {
 // isUnreleased reports whether m must wait for another member before it gets r. A task is active on one
 // member at most, and on one member of a process at most, because its threads share the state directory.
 func (s *streamsGroup) isUnreleased(m *streamsMember, r streams.Replica) bool {
-	return slices.ContainsFunc(s.holders[r.Task], func(h holder) bool {
+	return slices.ContainsFunc(s.holders[r.Task], func(h taskHolder) bool {
 		bothActive := h.role == streams.Active && r.Role == streams.Active
 		return h.member != m.id && (h.process == m.ProcessID || bothActive)
 	})

@@ -14,55 +14,56 @@ import (
 // saveStreamsHeader makes a rollback restore the header as it is now.
 func (c *Core) saveStreamsHeader(s *streamsGroup) {
 	old := s.streamsHeader
-	c.onUndo(func() { s.streamsHeader = old })
+	c.onRollback(func() { s.streamsHeader = old })
 }
 
 func (c *Core) setTopology(g *group, t *streams.Topology) {
 	c.saveStreamsHeader(g.streams)
 	g.streams.topology = t
-	c.writeConsumer(g, record.KindStreamsTopology, "", t.Encode())
+	c.writeRecord(g, record.KindStreamsTopology, "", t.Encode())
 }
 
-// raiseStreamsEpoch stores next as the group's metadata, in a new epoch.
-func (c *Core) raiseStreamsEpoch(g *group, next record.StreamsGroup) {
+// bumpStreamsEpoch stores next as the group's metadata, in a new group epoch.
+func (c *Core) bumpStreamsEpoch(g *group, next record.StreamsGroup) {
 	s := g.streams
 	c.saveStreamsHeader(s)
 	next.Epoch = s.metadata.Epoch + 1
-	s.metadata, s.recorded = next, true
-	c.info(g, "new group epoch", "epoch", next.Epoch, "members", s.members.Len())
-	c.writeConsumer(g, record.KindStreamsGroup, "", next.Encode())
+	s.metadata, s.hasGroupRecord = next, true
+	c.logInfo(g, "new group epoch", "epoch", next.Epoch, "members", s.members.Len())
+	c.writeRecord(g, record.KindStreamsGroup, "", next.Encode())
 }
 
-// setStreamsAssignmentEpoch declares the target assignment to be that of the group's epoch.
+// setStreamsAssignmentEpoch records that the target assignment was computed for the current group epoch.
 func (c *Core) setStreamsAssignmentEpoch(g *group, millis int64) {
 	s := g.streams
 	c.saveStreamsHeader(s)
 	s.assignment = record.ConsumerTarget{Epoch: s.metadata.Epoch, Timestamp: millis}
-	c.writeConsumer(g, record.KindStreamsTarget, "", s.assignment.Encode())
+	c.writeRecord(g, record.KindStreamsTarget, "", s.assignment.Encode())
 }
 
 func (c *Core) setStreamsTarget(g *group, id string, tasks streams.Assignment) {
 	c.saveStreamsTarget(g.streams, id)
 	g.streams.target[id] = tasks
 	v := record.StreamsTargetOf{Tasks: tasks.ByRole(nil)}
-	c.writeConsumer(g, record.KindStreamsTargetOf, id, v.Encode())
+	c.writeRecord(g, record.KindStreamsTargetOf, id, v.Encode())
 }
 
+// saveStreamsTarget makes a rollback restore a member's target assignment as it is now.
 func (c *Core) saveStreamsTarget(s *streamsGroup, id string) {
 	old, had := s.target[id]
-	c.onUndo(func() {
+	c.onRollback(func() {
 		if delete(s.target, id); had {
 			s.target[id] = old
 		}
 	})
 }
 
-// swapStreamsMember is streamsGroup.swap with an undo, which also puts the member's timers right.
+// swapStreamsMember calls swapMember and registers the undo, which also restores the member's timers.
 func (c *Core) swapStreamsMember(g *group, id string, m *streamsMember) {
 	s := g.streams
-	old := s.swap(id, m)
-	c.onUndo(func() {
-		if s.swap(id, old); old == nil {
+	old := s.swapMember(id, m)
+	c.onRollback(func() {
+		if s.swapMember(id, old); old == nil {
 			c.endStreamsSession(s, id)
 		} else {
 			c.renewStreamsSession(g, old)
@@ -73,24 +74,25 @@ func (c *Core) swapStreamsMember(g *group, id string, m *streamsMember) {
 // setStreamsMetadata stores a member whose record.StreamsMember has changed.
 func (c *Core) setStreamsMetadata(g *group, m *streamsMember) {
 	c.swapStreamsMember(g, m.id, m)
-	c.writeConsumer(g, record.KindStreamsMember, m.id, m.Encode())
+	c.writeRecord(g, record.KindStreamsMember, m.id, m.Encode())
 }
 
 // setCurrentTasks stores a member whose epoch, state or tasks have changed.
 func (c *Core) setCurrentTasks(g *group, m *streamsMember) {
 	c.swapStreamsMember(g, m.id, m)
 	v := record.StreamsCurrent{
-		Epoch: m.epoch, PreviousEpoch: m.previous, State: m.state,
+		Epoch: m.epoch, PreviousEpoch: m.previousEpoch, State: m.state,
 		Assigned: m.assigned.ByRole(m.assignedIn), Revoking: m.revoking.ByRole(m.assignedIn),
 	}
-	c.writeConsumer(g, record.KindStreamsCurrent, m.id, v.Encode())
+	c.writeRecord(g, record.KindStreamsCurrent, m.id, v.Encode())
 }
 
-// deleteStreamsMember writes the tombstones in the only order that Apache Kafka loads.
+// deleteStreamsMember removes a member. It writes the tombstones in the only order that Apache Kafka can
+// load.
 func (c *Core) deleteStreamsMember(g *group, id string) {
-	c.writeConsumer(g, record.KindStreamsCurrent, id, nil)
-	c.writeConsumer(g, record.KindStreamsTargetOf, id, nil)
-	c.writeConsumer(g, record.KindStreamsMember, id, nil)
+	c.writeRecord(g, record.KindStreamsCurrent, id, nil)
+	c.writeRecord(g, record.KindStreamsTargetOf, id, nil)
+	c.writeRecord(g, record.KindStreamsMember, id, nil)
 	c.saveStreamsTarget(g.streams, id)
 	delete(g.streams.target, id)
 	c.swapStreamsMember(g, id, nil)
@@ -100,15 +102,15 @@ func (c *Core) deleteStreamsMember(g *group, id string) {
 // appendStreamsTombstones deletes the records of a group without members. The caller drops or replaces g.
 func (c *Core) appendStreamsTombstones(g *group) {
 	for _, id := range slices.Sorted(maps.Keys(g.streams.target)) {
-		c.writeConsumer(g, record.KindStreamsTargetOf, id, nil)
+		c.writeRecord(g, record.KindStreamsTargetOf, id, nil)
 	}
-	c.writeConsumer(g, record.KindStreamsTarget, "", nil)
-	c.writeConsumer(g, record.KindStreamsGroup, "", nil)
-	c.writeConsumer(g, record.KindStreamsTopology, "", nil)
+	c.writeRecord(g, record.KindStreamsTarget, "", nil)
+	c.writeRecord(g, record.KindStreamsGroup, "", nil)
+	c.writeRecord(g, record.KindStreamsTopology, "", nil)
 }
 
-// replayStreams applies a record of kinds 17 to 23. After compaction they may come in any order, and after
-// the group's offsets (KAFKA-20254).
+// replayStreams applies a record of a streams group (kinds 17 to 23). After compaction they may come in any
+// order, and after the group's offsets (KAFKA-20254).
 func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 	g := c.group(k.Group)
 	if value == nil && (g == nil || g.streams == nil) {
@@ -118,8 +120,8 @@ func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 		g = c.newGroup(k.Group)
 	}
 	if g.streams == nil {
-		c.clearGroup(g)
-		g.streams, g.consumers, g.shares = newStreamsGroup(), nil, nil
+		c.clearClassicState(g)
+		g.streams, g.consumer, g.share = newStreamsGroup(), nil, nil
 	}
 	s := g.streams
 	if value == nil {
@@ -127,9 +129,9 @@ func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 	} else {
 		err = s.replayValue(k, value)
 	}
-	if !s.recorded && s.topology == nil && s.members.Len() == 0 && len(s.target) == 0 {
+	if !s.hasGroupRecord && s.topology == nil && s.members.Len() == 0 && len(s.target) == 0 {
 		g.streams = nil
-		c.dropIfBare(g)
+		c.dropIfUnrecorded(g)
 	}
 	return err
 }
@@ -137,16 +139,16 @@ func (c *Core) replayStreams(k *record.GroupKey, value []byte) (err error) {
 func (s *streamsGroup) replayTombstone(k *record.GroupKey) {
 	switch k.Kind {
 	case record.KindStreamsGroup:
-		s.recorded = false
+		s.hasGroupRecord = false
 	case record.KindStreamsTopology:
 		s.topology = nil
 	case record.KindStreamsTargetOf:
 		delete(s.target, k.Name)
 	case record.KindStreamsMember:
-		s.swap(k.Name, nil)
+		s.swapMember(k.Name, nil)
 	case record.KindStreamsCurrent:
 		if m := s.member(k.Name); m != nil {
-			s.swap(k.Name, &streamsMember{id: m.id, StreamsMember: m.StreamsMember, state: streamsStable})
+			s.swapMember(k.Name, &streamsMember{id: m.id, StreamsMember: m.StreamsMember, state: streamsStable})
 		}
 	default: // The assignment epoch goes with the group.
 	}
@@ -160,7 +162,7 @@ func (s *streamsGroup) replayValue(k *record.GroupKey, value []byte) error {
 	switch k.Kind {
 	case record.KindStreamsGroup:
 		return replayDecoded(value, record.DecodeStreamsGroup, func(v record.StreamsGroup) {
-			s.metadata, s.recorded = v, true
+			s.metadata, s.hasGroupRecord = v, true
 		})
 	case record.KindStreamsTopology:
 		return replayDecoded(value, record.DecodeStreamsTopology, func(v record.StreamsTopology) {
@@ -175,14 +177,14 @@ func (s *streamsGroup) replayValue(k *record.GroupKey, value []byte) error {
 	case record.KindStreamsMember:
 		return replayDecoded(value, record.DecodeStreamsMember, func(v record.StreamsMember) {
 			m.StreamsMember = v
-			s.swap(m.id, &m)
+			s.swapMember(m.id, &m)
 		})
 	case record.KindStreamsCurrent:
 		return replayDecoded(value, record.DecodeStreamsCurrent, func(v record.StreamsCurrent) {
-			m.epoch, m.previous, m.state = v.Epoch, v.PreviousEpoch, v.State
+			m.epoch, m.previousEpoch, m.state = v.Epoch, v.PreviousEpoch, v.State
 			m.assigned, m.revoking = streams.AssignmentOf(&v.Assigned), streams.AssignmentOf(&v.Revoking)
 			m.assignedIn = assignmentEpochs(&v)
-			s.swap(m.id, &m)
+			s.swapMember(m.id, &m)
 		})
 	default: // Kind 18 is unused.
 		return nil
@@ -197,8 +199,8 @@ func replayDecoded[T any](value []byte, decode func([]byte) (T, error), apply fu
 	return err
 }
 
-// assignmentEpochs reads in which epoch each active task was assigned. Older records do not say, and the
-// member's epoch then counts.
+// assignmentEpochs reads the epoch in which each active task was assigned. Older records lack it, and their
+// tasks get the member epoch.
 func assignmentEpochs(v *record.StreamsCurrent) map[streams.Task]int32 {
 	epochs := map[streams.Task]int32{}
 	for _, t := range slices.Concat(v.Assigned[streams.Active], v.Revoking[streams.Active]) {

@@ -18,20 +18,21 @@ import (
 
 // streamsApp drives the group "g" with simulated stream threads. Its topology reads "in" and has the changelog "log".
 type streamsApp struct {
-	t      *testing.T
-	core   *Core
-	now    time.Time
-	image  *meta.Image
-	log    []batch.Record
-	refuse bool // The log refuses the records of the next step.
+	t            *testing.T
+	core         *Core
+	now          time.Time
+	image        *meta.Image
+	log          []batch.Record
+	refuseAppend bool // The log refuses the records of the next step.
 }
 
-// streamThread is a client. It runs owned, and obeys told when it next works.
+// streamThread simulates a client. It runs the tasks in owned. It starts newly assigned tasks at once, and
+// revokes the others only in a later step.
 type streamThread struct {
-	id, process string
-	instance    *string
-	epoch       int32
-	owned, told streams.Assignment
+	id, process     string
+	instance        *string
+	epoch           int32
+	owned, assigned streams.Assignment
 }
 
 func newStreamsApp(t *testing.T) *streamsApp {
@@ -80,7 +81,7 @@ func (a *streamsApp) step(in Input) (out Output) {
 		a.core.Step(a.now, 1, in)
 	}
 	e := a.core.Drain()
-	if refuse := a.refuse && len(e.Append) > 0; refuse {
+	if refuse := a.refuseAppend && len(e.Append) > 0; refuse {
 		a.core.Rollback(a.now, 0)
 		if a.core.Drain(); in == nil {
 			return nil
@@ -123,23 +124,23 @@ func (th *streamThread) receive(t *testing.T, out *StreamsHeartbeatReply) {
 	switch out.Code {
 	case kerr.None:
 		if th.epoch = out.Epoch; out.Tasks != nil {
-			th.told = streams.AssignmentOf(out.Tasks)
-			th.owned = streams.NewAssignment(slices.Concat(th.owned, th.told)) // It revokes only later.
+			th.assigned = streams.AssignmentOf(out.Tasks)
+			th.owned = streams.NewAssignment(slices.Concat(th.owned, th.assigned)) // It revokes only later.
 		}
 	case kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound:
-		th.epoch, th.owned, th.told = 0, nil, nil
+		th.epoch, th.owned, th.assigned = 0, nil, nil
 	case kerr.CoordinatorNotAvailable, kerr.UnreleasedInstanceID:
 	default:
 		t.Fatalf("%s: %v %s", th.id, out.Code, out.Message)
 	}
 }
 
-// settle lets the threads send heartbeats and obey, often enough for any rebalance.
+// settle lets the threads send heartbeats and adopt their assignments, often enough for any rebalance.
 func (a *streamsApp) settle(threads ...*streamThread) {
 	for range 8 {
 		for _, th := range threads {
 			th.receive(a.t, a.send(th.heartbeat()))
-			th.owned = th.told
+			th.owned = th.assigned
 		}
 	}
 }
@@ -148,16 +149,16 @@ func (a *streamsApp) describe() *StreamsDescribed {
 	return a.core.onDescribeStreams(&DescribeStreams{Group: "g"}).(*StreamsDescribed)
 }
 
-// recordedState is all that a new coordinator must find in the log.
+// recordedState formats the state that a new coordinator must recover from the log.
 func (a *streamsApp) recordedState() string {
 	g := a.core.group("g")
 	if g == nil || g.streams == nil {
 		return "none"
 	}
 	s := g.streams
-	text := fmt.Sprintln(s.metadata, s.assignment, string(s.topology.Encode()), s.target, s.static, len(s.sessions))
+	text := fmt.Sprintln(s.metadata, s.assignment, string(s.topology.Encode()), s.target, s.staticMembers, len(s.sessions))
 	for _, m := range s.members.Values() {
-		text += fmt.Sprintln(m.id, string(m.Encode()), m.epoch, m.previous, m.state, m.assigned.ByRole(m.assignedIn),
+		text += fmt.Sprintln(m.id, string(m.Encode()), m.epoch, m.previousEpoch, m.state, m.assigned.ByRole(m.assignedIn),
 			m.revoking.ByRole(m.assignedIn))
 	}
 	return text
@@ -187,21 +188,21 @@ func (a *streamsApp) checkExclusive(threads []*streamThread) {
 }
 
 func (a *streamsApp) randomStep(r *rand.Rand, th *streamThread) {
-	a.refuse = r.IntN(10) == 0
+	a.refuseAppend = r.IntN(10) == 0
 	switch n := r.IntN(40); {
 	case n < 20:
 		th.receive(a.t, a.send(th.heartbeat()))
 	case n < 22: // The reply is lost.
 		a.send(th.heartbeat())
 	case n < 32:
-		th.owned = th.told
+		th.owned = th.assigned
 	case n < 34: // The thread ends, and another one takes its place.
 		leave := &StreamsHeartbeat{Group: "g", Member: th.id, Epoch: -1, Instance: th.instance}
 		if th.instance != nil && r.IntN(2) == 0 {
-			leave.Epoch = leftForNow
+			leave.Epoch = staticLeaveEpoch
 		}
 		a.send(leave)
-		if th.id, th.epoch, th.owned, th.told = th.id+"'", 0, nil, nil; th.instance != nil {
+		if th.id, th.epoch, th.owned, th.assigned = th.id+"'", 0, nil, nil; th.instance != nil {
 			th.process = []string{"a", "b"}[r.IntN(2)]
 		}
 	case n < 36:
@@ -216,7 +217,7 @@ func (a *streamsApp) randomStep(r *rand.Rand, th *streamThread) {
 			a.t.Fatalf("before the load:\n%safter it:\n%s", before, a.recordedState())
 		}
 	}
-	a.refuse = false
+	a.refuseAppend = false
 }
 
 func TestStreamsGroupUnderRandomEvents(t *testing.T) {
@@ -234,7 +235,7 @@ func TestStreamsGroupUnderRandomEvents(t *testing.T) {
 				a.checkExclusive(threads)
 			}
 			a.setTopics(map[string]int32{"in": 5, "log": 5}, 1)
-			for range 6 { // Members that have ended unnoticed expire.
+			for range 6 { // Members that stopped without leaving expire.
 				a.now = a.now.Add(10 * time.Second)
 				a.settle(threads...)
 			}
@@ -263,9 +264,9 @@ func TestStreamsCommitsAreFencedByTheEpochOfTheTask(t *testing.T) {
 	a.settle(first, second)
 	kept, moved := first.owned[0].Partition, second.owned[0].Partition
 	for i, k := range []struct {
-		th               *streamThread
-		epoch, partition int32
-		want             kerr.Code
+		th                         *streamThread
+		epoch, parseTopicPartition int32
+		want                       kerr.Code
 	}{
 		{first, first.epoch, kept, kerr.None},
 		{first, old, kept, kerr.None},
@@ -274,7 +275,7 @@ func TestStreamsCommitsAreFencedByTheEpochOfTheTask(t *testing.T) {
 		{second, old, moved, kerr.StaleMemberEpoch},
 		{&streamThread{}, -1, kept, kerr.UnknownMemberID},
 	} {
-		if got := a.commit(k.th, k.epoch, k.partition); got != k.want {
+		if got := a.commit(k.th, k.epoch, k.parseTopicPartition); got != k.want {
 			t.Errorf("%d: %v, want %v", i, got, k.want)
 		}
 	}
@@ -393,7 +394,7 @@ func TestStreamsStatusesAndEndpoints(t *testing.T) {
 	want("Assigning", streams.AssignmentDelayed)
 }
 
-// A client drops the state of an in-memory store with its task.
+// If a task left the member, the client would drop the state of its in-memory stores.
 func TestATaskChangesItsRoleWithoutLeavingTheMember(t *testing.T) {
 	a := newStreamsApp(t)
 	threads := []*streamThread{{id: "a", process: "a"}, {id: "b", process: "b"}}
@@ -403,15 +404,15 @@ func TestATaskChangesItsRoleWithoutLeavingTheMember(t *testing.T) {
 		for range 5 {
 			for _, each := range threads {
 				each.receive(t, a.send(each.heartbeat()))
-				if each.owned = each.told; len(th.told) != 4 {
-					t.Fatalf("%s has only %v", th.id, th.told)
+				if each.owned = each.assigned; len(th.assigned) != 4 {
+					t.Fatalf("%s has only %v", th.id, th.assigned)
 				}
 			}
 		}
 	}
 	wantAllTasks(threads[0], threads...)
 	a.send(&StreamsHeartbeat{Group: "g", Member: "a", Epoch: -1})
-	if wantAllTasks(threads[1], threads[1]); threads[1].told[3].Role != streams.Active {
-		t.Errorf("%v", threads[1].told)
+	if wantAllTasks(threads[1], threads[1]); threads[1].assigned[3].Role != streams.Active {
+		t.Errorf("%v", threads[1].assigned)
 	}
 }

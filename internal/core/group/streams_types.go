@@ -21,7 +21,8 @@ type StreamsConfig struct {
 	RackTags              []string
 }
 
-// StreamsHeartbeat joins a streams group, keeps a membership, or ends it. A nil field is unchanged.
+// StreamsHeartbeat is a StreamsGroupHeartbeat request, with which a member joins a streams group, renews its
+// session, or leaves. A nil field is unchanged since the previous heartbeat.
 type StreamsHeartbeat struct {
 	Group, Member           string
 	Epoch                   int32 // 0 joins, -1 leaves, -2 leaves but keeps a static member's tasks
@@ -35,7 +36,7 @@ type StreamsHeartbeat struct {
 	Offsets, EndOffsets     map[streams.Task]int64
 	EndpointEpoch           int32 // of the endpoints that the member knows
 	Shutdown                bool  // asks all members to end the application
-	KnowsTagStatus          bool  // The version allows streams.MissingClientTags.
+	KnowsTagStatus          bool  // The request version allows streams.MissingClientTags.
 	Image                   *meta.Image
 	// MayDescribe reports whether the client may see a topic; nil allows all.
 	MayDescribe func(topic string) bool
@@ -52,10 +53,10 @@ type StreamsHeartbeatReply struct {
 	Tasks                        *record.TasksByRole // nil: unchanged
 	EndpointEpoch                int32
 	Endpoints                    []EndpointPartitions  // nil: unchanged; shared, and not to be changed
-	MissingTopics                []record.StreamsTopic // for the driver to create as the client; also shared
+	MissingTopics                []record.StreamsTopic // the driver creates them for the client; also shared
 }
 
-// EndpointPartitions tells interactive queries which input partitions a member has the state of.
+// EndpointPartitions lists the input partitions whose state a member serves to interactive queries.
 type EndpointPartitions struct {
 	Host            string
 	Port            uint16
@@ -97,16 +98,16 @@ type DescribedStreamsMember struct {
 func (*StreamsHeartbeatReply) output() {}
 func (*StreamsDescribed) output()      {}
 
-// Reject is a StreamsHeartbeatReply.
+// Reject implements Input.
 func (*StreamsHeartbeat) Reject(c kerr.Code) Output {
 	if c == kerr.MessageTooLarge {
 		return &StreamsHeartbeatReply{
-			Code:    tooLarge(c),
+			Code:    mapMessageTooLarge(c),
 			Message: "The topology or the assignment exceeds max.message.bytes of __consumer_offsets.",
 		}
 	}
 	return &StreamsHeartbeatReply{Code: c}
 }
 
-// Reject is a StreamsDescribed.
+// Reject implements Input.
 func (*DescribeStreams) Reject(c kerr.Code) Output { return &StreamsDescribed{Code: c} }

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// timer is something to do at a time. Timers that are due together fire in the order in which they were set,
-// so that a run can be repeated.
+// timer calls a function at a deadline. Timers with the same deadline fire in the order in which they were
+// set, so that runs are deterministic.
 type timer struct {
 	at    time.Time
-	seq   uint64
-	index int // in the heap, -1 when not set
+	seq   uint64 // breaks ties between equal deadlines
+	index int    // position in the heap; -1 if the timer is not set
 	fire  func()
 }
 
@@ -18,13 +18,13 @@ func newTimer(fire func()) *timer { return &timer{index: -1, fire: fire} }
 
 func (t *timer) armed() bool { return t.index >= 0 }
 
-// timers is the heap of all set timers. Moving a timer costs no allocation: heartbeats do it all day.
-type timers struct {
+// timerHeap holds all timers that are set. Moving a timer allocates nothing, because every heartbeat does it.
+type timerHeap struct {
 	heap []*timer
 	seq  uint64
 }
 
-func (t *timers) set(x *timer, at time.Time) {
+func (t *timerHeap) set(x *timer, at time.Time) {
 	t.seq++
 	x.at, x.seq = at, t.seq
 	if x.armed() {
@@ -34,31 +34,31 @@ func (t *timers) set(x *timer, at time.Time) {
 	}
 }
 
-func (t *timers) cancel(x *timer) {
+func (t *timerHeap) cancel(x *timer) {
 	if x != nil && x.armed() {
 		heap.Remove(t, x.index)
 	}
 }
 
-// next takes the first timer that is due.
-func (t *timers) next(now time.Time) *timer {
+// popDue removes and returns the earliest timer if it is due, and otherwise returns nil.
+func (t *timerHeap) popDue(now time.Time) *timer {
 	if len(t.heap) == 0 || t.heap[0].at.After(now) {
 		return nil
 	}
 	return heap.Pop(t).(*timer)
 }
 
-func (t *timers) deadline() time.Time {
+func (t *timerHeap) deadline() time.Time {
 	if len(t.heap) == 0 {
 		return time.Time{}
 	}
 	return t.heap[0].at
 }
 
-// Len, Less, Swap, Push and Pop are for container/heap.
-func (t *timers) Len() int { return len(t.heap) }
+// Len, Less, Swap, Push and Pop implement heap.Interface.
+func (t *timerHeap) Len() int { return len(t.heap) }
 
-func (t *timers) Less(i, j int) bool {
+func (t *timerHeap) Less(i, j int) bool {
 	a, b := t.heap[i], t.heap[j]
 	if !a.at.Equal(b.at) {
 		return a.at.Before(b.at)
@@ -66,18 +66,18 @@ func (t *timers) Less(i, j int) bool {
 	return a.seq < b.seq
 }
 
-func (t *timers) Swap(i, j int) {
+func (t *timerHeap) Swap(i, j int) {
 	t.heap[i], t.heap[j] = t.heap[j], t.heap[i]
 	t.heap[i].index, t.heap[j].index = i, j
 }
 
-func (t *timers) Push(x any) {
+func (t *timerHeap) Push(x any) {
 	y := x.(*timer)
 	y.index = len(t.heap)
 	t.heap = append(t.heap, y)
 }
 
-func (t *timers) Pop() any {
+func (t *timerHeap) Pop() any {
 	n := len(t.heap) - 1
 	x := t.heap[n]
 	t.heap[n] = nil

@@ -73,7 +73,7 @@ func TestRefusedTombstoneIsRetriedAroundATransaction(t *testing.T) {
 		c.Rollback(now, mark)
 		for _, in := range steps.after {
 			c.Step(now, 0, in)
-			now = now.Add(tombstoneRetry)
+			now = now.Add(tombstoneRetryDelay)
 		}
 		c.Tick(now.Add(time.Minute))
 		if records := c.Drain().Append; len(records) == 0 || records[len(records)-1].Value != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// UUID is a topic's id; zero is unknown.
+// UUID is a topic id. The zero value means that the id is unknown.
 type UUID = [16]byte
 
-// Config is what the server's configuration says about groups.
+// Config holds the broker's settings for groups.
 type Config struct {
 	// LegacyRecords reports whether a broker in ZooKeeper mode may have to load the records; nil means no.
 	LegacyRecords func() bool
@@ -29,15 +29,15 @@ type Config struct {
 	OffsetsRetention       time.Duration // offsets.retention.minutes
 	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
 	MaxMetadata            int           // offset.metadata.max.bytes
-	ConsumerSession        Bounds        // group.consumer.session.timeout.ms, and what groups may choose
+	ConsumerSession        Bounds        // group.consumer.session.timeout.ms
 	ConsumerHeartbeat      Bounds        // group.consumer.heartbeat.interval.ms
 	AssignmentInterval     Interval      // group.consumer.assignment.interval.ms
-	Node                   string        // the broker's id: its configs are in the image
+	Node                   string        // names the broker's dynamic configs in the image
 	ConsumerMaxSize        int           // group.consumer.max.size
 	Assignors              []string      // group.consumer.assignors; the first is the default
 	RegexRefresh           time.Duration // group.consumer.regex.refresh.interval.ms
 	Upgrade, Downgrade     bool          // group.consumer.migration.policy
-	ShareSession           Bounds        // group.share.session.timeout.ms, and what groups may choose
+	ShareSession           Bounds        // group.share.session.timeout.ms
 	ShareHeartbeat         Bounds        // group.share.heartbeat.interval.ms
 	ShareAssignment        Interval      // group.share.assignment.interval.ms
 	ShareMaxSize           int           // group.share.max.size
@@ -46,20 +46,20 @@ type Config struct {
 	Warn, Info             func(msg string, args ...any)
 }
 
-// Bounds is a setting that a group may have a value of its own for.
+// Bounds describes a setting that a group may override: the broker's default, and the allowed range.
 type Bounds struct{ Default, Min, Max time.Duration }
 
-// Interval is the least time between two assignments of a group.
+// Interval is the minimum time between two computations of a group's target assignment.
 type Interval struct {
 	Bounds
 
-	// PerMember bounds the default, unless it is 0. The interval is there so that a crowd of members doesn't
-	// have an assignment made for each of them; in a small group, who joins can be told at once what to read,
-	// instead of with the next heartbeat.
+	// PerMember, unless it is 0, caps the default interval at PerMember times the number of members. The
+	// interval exists so that many joining members do not each cause a new assignment. In a small group that is
+	// cheap, and a new member can get its partitions at once instead of with its next heartbeat.
 	PerMember time.Duration
 }
 
-// Defaults are Apache's.
+// Defaults returns the default settings of Apache Kafka.
 func Defaults() Config {
 	return Config{
 		MinSessionTimeout:      6 * time.Second,
@@ -93,21 +93,21 @@ func Defaults() Config {
 	}
 }
 
-// newMemberJoinTimeout bounds how long a member that was added without MEMBER_ID_REQUIRED may stay unheard of
-// while it waits for a rebalance to complete: its client may be gone, and without its id it can't heartbeat
-// (KAFKA-9752).
+// newMemberJoinTimeout bounds how long a new member may wait for its first rebalance to complete. If it was
+// added without MEMBER_ID_REQUIRED, it cannot send heartbeats because it does not know its id, so nothing
+// else would show that its client is gone (KAFKA-9752).
 const newMemberJoinTimeout = 5 * time.Minute
 
-// Ref names a request to its driver. 0 is none.
+// Ref is the driver's identifier for a request, and comes back with the reply. Ref 0 gets no reply.
 type Ref uint64
 
-// Input is a request, or an event of the cluster.
+// Input is a request, or an event in the cluster such as the deletion of a topic.
 type Input interface {
-	// Reject is the reply to the request that says only that it failed.
+	// Reject returns the reply that fails the whole request with an error code.
 	Reject(kerr.Code) Output
 }
 
-// Output is a reply.
+// Output is the body of a reply.
 type Output interface{ output() }
 
 // Reply answers a request.
@@ -116,27 +116,28 @@ type Reply struct {
 	Out Output
 }
 
-// Effects are what the driver does for the core, in this order: append, wait for the commit, reply.
+// Effects are the work that the core leaves to the driver. The driver appends the records, waits until they
+// are committed, and then sends the replies.
 type Effects struct {
 	Append  []batch.Record
-	Txn     *Txn // whose transaction Append is part of, or ends; nil: none's
+	Txn     *Txn // the transaction that Append belongs to or ends; nil if there is none
 	Replies []Reply
 	Splits  []Split
 }
 
-// Split is a place between two independent changes. The driver may end a batch there, and nowhere else.
+// Split is a boundary between two independent changes. The driver may end a batch there, and nowhere else.
 type Split struct {
 	Records int // how many elements of Append precede it
-	Mark    int // for Rollback
+	Mark    int // the argument for Rollback that undoes the changes after it
 }
 
-// Protocol is one of the protocols that a member can speak, best first.
+// Protocol is one of the protocols that a classic member supports. Members list them in order of preference.
 type Protocol struct {
 	Name     string
 	Metadata []byte
 }
 
-// Join asks for membership in the group's next generation.
+// Join is a JoinGroup request, which asks for membership in the group's next generation.
 type Join struct {
 	Group, Member    string
 	Instance         *string // static membership (KIP-345)
@@ -146,8 +147,8 @@ type Join struct {
 	RebalanceTimeout time.Duration
 	ProtocolType     string
 	Protocols        []Protocol
-	RequireMember    bool // v4+: the member must come back with the id that MEMBER_ID_REQUIRED told it (KIP-394)
-	CanSkip          bool // v9+: understands SkipAssignment (KIP-814)
+	RequireMember    bool // v4+: a new member first gets MEMBER_ID_REQUIRED (KIP-394)
+	CanSkip          bool // v9+: the client understands SkipAssignment (KIP-814)
 	Image            *meta.Image
 	// MayDescribe filters the topics that regular expressions match; nil allows all.
 	MayDescribe func(topic string) bool
@@ -161,28 +162,29 @@ type Joined struct {
 	Protocol       *string
 	Leader, Member string
 	SkipAssignment bool
-	Members        []JoinedMember // to the leader only
+	Members        []JoinedMember // set only for the leader
 }
 
-// JoinedMember tells the leader of a member.
+// JoinedMember describes a member to the group's leader.
 type JoinedMember struct {
 	Member   string
 	Instance *string
 	Metadata []byte
 }
 
-// Assignment is one member's share.
+// Assignment is what the leader assigned to one member.
 type Assignment struct {
 	Member string
 	Data   []byte
 }
 
-// Sync asks for the member's assignment; the leader's brings all of them.
+// Sync is a SyncGroup request, which asks for the member's assignment. The leader's request carries the
+// assignments of all members.
 type Sync struct {
 	Group, Member string
 	Instance      *string
 	Generation    int32
-	ProtocolType  *string // nil: not asserted
+	ProtocolType  *string // nil: not checked, and likewise for Protocol
 	Protocol      *string
 	Assignments   []Assignment
 }
@@ -195,32 +197,33 @@ type Synced struct {
 	Assignment   []byte
 }
 
-// Heartbeat keeps a member's session.
+// Heartbeat renews the session of a classic member.
 type Heartbeat struct {
 	Group, Member string
 	Instance      *string
 	Generation    int32
 }
 
-// Status is the reply to requests that have nothing but an outcome.
+// Status is the reply to requests whose only result is an error code.
 type Status struct {
 	Code    kerr.Code
 	Message string
 }
 
-// Leave takes members out of the group.
+// Leave is a LeaveGroup request, which removes members from the group.
 type Leave struct {
 	Group   string
 	Members []LeaveMember
 }
 
-// LeaveMember names one by its id, or by its instance with an empty id (an administrator's removal).
+// LeaveMember identifies a member by its member id. An administrator may instead give only the instance id.
 type LeaveMember struct {
 	Member   string
 	Instance *string
 }
 
-// Left is the reply to Leave; Codes is by the request's order, nil if Code isn't None.
+// Left is the reply to Leave. Codes has one element per requested member, in the same order. It is nil
+// unless Code is None.
 type Left struct {
 	Code  kerr.Code
 	Codes []kerr.Code
@@ -232,13 +235,13 @@ type TopicPartition struct {
 	Partition int32
 }
 
-// Commit stores offsets.
+// Commit is an OffsetCommit request.
 type Commit struct {
 	Group, Member string
 	Instance      *string
-	Generation    int32         // < 0: no membership
-	Epochs        bool          // the version knows GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
-	Retention     time.Duration // < 0: the broker's
+	Generation    int32         // or the member epoch; negative if the client is not a member
+	Epochs        bool          // the version has GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH
+	Retention     time.Duration // negative: offsets.retention.minutes applies
 	Offsets       []CommitOffset
 }
 
@@ -249,36 +252,37 @@ type CommitOffset struct {
 	Offset      int64
 	LeaderEpoch int32
 	Metadata    string
-	CommitTime  int64 // in ms, from OffsetCommit v1; unless it is positive, the coordinator's clock counts
+	CommitTime  int64 // in ms, from OffsetCommit v1; unless it is positive, the coordinator's time is used
 }
 
-// Codes is the reply to Commit and DeleteOffsets. If Code isn't None the request failed as a whole; else Each
-// is by the request's order.
+// Codes is the reply to Commit and DeleteOffsets. If Code is not None, the whole request failed.
+// Otherwise PerPartition has one element per requested partition, in the same order.
 type Codes struct {
 	Code kerr.Code
 	Each []kerr.Code
 }
 
-// Fetch reads offsets.
+// Fetch is an OffsetFetch request for one group.
 type Fetch struct {
 	Group         string
 	Member        string
-	EmptyMember   bool  // the request has the empty member id, rather than none
-	MemberEpoch   int32 // < 0: not asserted
-	All           bool  // every offset of the group, instead of Partitions
+	EmptyMember   bool  // the member id of the request is empty rather than null
+	MemberEpoch   int32 // negative: the request has none
+	All           bool  // fetch every offset of the group, instead of Partitions
 	Partitions    []TopicPartition
 	RequireStable bool
-	Image         *meta.Image // offsets of topics that are not in it are left out; nil: none are
+	Image         *meta.Image // offsets of topics that it lacks are omitted; nil omits none
 }
 
-// Fetched is the reply to Fetch: by the request's order, or all by topic and partition.
+// Fetched is the reply to Fetch. Offsets is in the order of the request or, for Fetch.All, sorted by topic
+// and partition.
 type Fetched struct {
 	Code    kerr.Code
 	Offsets []FetchedOffset
 	Omitted bool // an offset was left out because its topic is not in Fetch.Image
 }
 
-// FetchedOffset is one answer of Fetched; Offset -1 is none.
+// FetchedOffset is the result for one partition. Offset is -1 if none is committed.
 type FetchedOffset struct {
 	TopicPartition
 	Offset      int64
@@ -287,16 +291,18 @@ type FetchedOffset struct {
 	Code        kerr.Code
 }
 
-// DeleteOffsets forgets offsets of partitions that the group isn't subscribed to.
+// DeleteOffsets is an OffsetDelete request. It deletes only offsets of topics that the group is not
+// subscribed to.
 type DeleteOffsets struct {
 	Group      string
 	Partitions []TopicPartition
 }
 
-// Delete forgets a group.
+// Delete deletes a group. A share group takes two requests: the first reply names the state that the share
+// coordinator must delete, and the second request confirms that it has.
 type Delete struct {
 	Group string
-	// Forgotten says that the share coordinator has forgotten what an earlier reply named.
+	// Forgotten confirms that the share coordinator has deleted the partitions that an earlier reply named.
 	Forgotten bool
 }
 
@@ -304,14 +310,15 @@ type Delete struct {
 type Deleted struct {
 	Code    kerr.Code
 	Message string
-	// Forget is what the share coordinator has to forget of a share group first. The group is still there.
+	// Forget lists the partitions of a share group whose state the share coordinator must delete first.
+	// If there are any, the group still exists.
 	Forget []Partition
 }
 
-// List names the groups. Filters are lower case; nil is no filter.
+// List is a ListGroups request. Its filters are in lower case, and a nil filter matches every group.
 type List struct{ States, Types []string }
 
-// Listed is the reply to List, by name.
+// Listed is the reply to List. Groups is sorted by group id.
 type Listed struct {
 	Code   kerr.Code
 	Groups []ListedGroup
@@ -320,7 +327,7 @@ type Listed struct {
 // ListedGroup is one group of Listed.
 type ListedGroup struct{ Group, ProtocolType, State, Type string }
 
-// Describe tells about a group.
+// Describe is a DescribeGroups request for one classic group.
 type Describe struct{ Group string }
 
 // Described is the reply to Describe.
@@ -341,8 +348,8 @@ type DescribedMember struct {
 	Metadata, Assignment []byte
 }
 
-// TopicsDeleted drops the offsets of topics that are no more. The names decide only about offsets that were
-// stored without a topic id.
+// TopicsDeleted deletes the offsets of topics that were deleted. An offset that was stored with a topic id
+// must match IDs; the name alone decides only for offsets without one.
 type TopicsDeleted struct {
 	Topics []string
 	IDs    []UUID
@@ -358,25 +365,26 @@ func (*Fetched) output()   {}
 func (*Listed) output()    {}
 func (*Described) output() {}
 
-// tooLarge is what a member hears whose records didn't fit into a batch.
-func tooLarge(c kerr.Code) kerr.Code {
+// mapMessageTooLarge returns the error code for the client. MESSAGE_TOO_LARGE means that the coordinator's
+// own records did not fit into a batch, which clients see as UNKNOWN_SERVER_ERROR.
+func mapMessageTooLarge(c kerr.Code) kerr.Code {
 	if c == kerr.MessageTooLarge {
 		return kerr.UnknownServerError
 	}
 	return c
 }
 
-// Reject is a Joined. It tells the member id back, unless the reply that is withdrawn would have been the
-// first to tell it.
+// Reject implements Input. The reply repeats the member id of the request, so a new member does not learn an
+// id that was rolled back.
 func (j *Join) Reject(c kerr.Code) Output {
-	return &Joined{Code: tooLarge(c), Generation: -1, Member: j.Member}
+	return &Joined{Code: mapMessageTooLarge(c), Generation: -1, Member: j.Member}
 }
 
-// Reject is a Synced.
-func (*Sync) Reject(c kerr.Code) Output { return &Synced{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*Sync) Reject(c kerr.Code) Output { return &Synced{Code: mapMessageTooLarge(c)} }
 
-// Reject is a Status. A heartbeat is fine while the group is being loaded: the client would only lose its
-// time.
+// Reject implements Input. A heartbeat succeeds while the coordinator is loading, because an error would only
+// delay the client.
 func (*Heartbeat) Reject(c kerr.Code) Output {
 	if c == kerr.CoordinatorLoadInProgress {
 		c = kerr.None
@@ -384,10 +392,10 @@ func (*Heartbeat) Reject(c kerr.Code) Output {
 	return &Status{Code: c}
 }
 
-// Reject is a Left.
-func (*Leave) Reject(c kerr.Code) Output { return &Left{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*Leave) Reject(c kerr.Code) Output { return &Left{Code: mapMessageTooLarge(c)} }
 
-// Reject is Codes. What is too large for a batch has its own code here.
+// Reject implements Input. Offsets that do not fit into a batch have an error code of their own.
 func (*Commit) Reject(c kerr.Code) Output {
 	if c == kerr.MessageTooLarge {
 		c = kerr.InvalidCommitOffsetSize
@@ -395,16 +403,17 @@ func (*Commit) Reject(c kerr.Code) Output {
 	return &Codes{Code: c}
 }
 
-// Reject is a Fetched.
+// Reject implements Input.
 func (*Fetch) Reject(c kerr.Code) Output { return &Fetched{Code: c} }
 
-// Reject is Codes.
-func (*DeleteOffsets) Reject(c kerr.Code) Output { return &Codes{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*DeleteOffsets) Reject(c kerr.Code) Output { return &Codes{Code: mapMessageTooLarge(c)} }
 
-// Reject is Deleted.
-func (*Delete) Reject(c kerr.Code) Output { return &Deleted{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*Delete) Reject(c kerr.Code) Output { return &Deleted{Code: mapMessageTooLarge(c)} }
 
-// Reject is a Listed. A partition that moved away has no groups to list; that is no error.
+// Reject implements Input. If the partition has moved to another coordinator, the list is empty and there is
+// no error.
 func (*List) Reject(c kerr.Code) Output {
 	if c == kerr.NotCoordinator {
 		c = kerr.None
@@ -412,8 +421,8 @@ func (*List) Reject(c kerr.Code) Output {
 	return &Listed{Code: c}
 }
 
-// Reject is a Described.
+// Reject implements Input.
 func (*Describe) Reject(c kerr.Code) Output { return &Described{Code: c} }
 
-// Reject is a Status, which nobody waits for.
+// Reject implements Input. No client waits for this reply.
 func (*TopicsDeleted) Reject(c kerr.Code) Output { return &Status{Code: c} }

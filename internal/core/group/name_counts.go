@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// counts holds how many members name each topic, regular expression, assignor or protocol. Groups update it
-// whenever a member changes, so that a request about one member or one offset never visits all members.
-type counts map[string]int
+// nameCounts holds how many members name each topic, regular expression, assignor or protocol. Groups update
+// it whenever a member changes, so that a request about one member or one offset never visits all members.
+type nameCounts map[string]int
 
 // add changes the count of each name by delta. A name whose count falls to zero is removed.
-func (c counts) add(delta int, names ...string) {
+func (c nameCounts) add(delta int, names ...string) {
 	for _, name := range names {
 		if c[name] += delta; c[name] == 0 {
 			delete(c, name)
@@ -19,7 +19,7 @@ func (c counts) add(delta int, names ...string) {
 }
 
 // replace removes one count from each name in before and adds one to each name in after.
-func (c counts) replace(before, after []string) {
+func (c nameCounts) replace(before, after []string) {
 	if !slices.Equal(before, after) {
 		c.add(-1, before...)
 		c.add(1, after...)
@@ -27,7 +27,7 @@ func (c counts) replace(before, after []string) {
 }
 
 // addProtocols changes the count of a member's protocols by delta. One that is listed twice counts once.
-func (c counts) addProtocols(delta int, protocols []Protocol) {
+func (c nameCounts) addProtocols(delta int, protocols []Protocol) {
 	names := make([]string, len(protocols))
 	for i, p := range protocols {
 		names[i] = p.Name
@@ -36,4 +36,4 @@ func (c counts) addProtocols(delta int, protocols []Protocol) {
 	c.add(delta, slices.Compact(names)...)
 }
 
-func (c counts) sortedNames() []string { return slices.Sorted(maps.Keys(c)) }
+func (c nameCounts) sortedNames() []string { return slices.Sorted(maps.Keys(c)) }

@@ -15,23 +15,24 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// model drives a core with random clients, and a twin with the same inputs: both must do the same.
-type model struct {
+// classicSimulation drives a core with random clients of the classic protocol. A twin gets the same inputs
+// and must have the same effects, which shows that the core is deterministic.
+type classicSimulation struct {
 	core, twin *Core
 	now        time.Time
 	log        []batch.Record
 	ref        Ref
 	waiting    map[Ref]bool
-	ids        []string // member ids ever told
+	ids        []string // all member ids that replies have contained
 	generation map[string]int32
 }
 
-// TestRandom checks the invariants of doc.go after every step.
-func TestRandom(t *testing.T) {
+// TestClassicGroupsRandom checks the package comment's invariants for classic groups after every step.
+func TestClassicGroupsRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Defaults()
 		cfg.OffsetsRetention, cfg.RetentionCheckInterval, cfg.MaxSize = 50*time.Second, 20*time.Second, 4
-		m := &model{
+		m := &classicSimulation{
 			core: New(cfg, [32]byte{1}), twin: New(cfg, [32]byte{1}), now: time.UnixMilli(1e12),
 			waiting:    map[Ref]bool{},
 			generation: map[string]int32{}, ids: []string{"", "nobody"},
@@ -44,9 +45,9 @@ func TestRandom(t *testing.T) {
 	})
 }
 
-func (m *model) step(t *rapid.T) {
+func (m *classicSimulation) step(t *rapid.T) {
 	mark := m.core.Mark()
-	if rapid.IntRange(0, 3).Draw(t, "what") == 0 {
+	if rapid.IntRange(0, 3).Draw(t, "action") == 0 {
 		d := rapid.SampledFrom([]time.Duration{
 			time.Second, 3 * time.Second, 11 * time.Second,
 			time.Minute,
@@ -64,10 +65,10 @@ func (m *model) step(t *rapid.T) {
 	m.drain(t, mark, rapid.IntRange(0, 9).Draw(t, "fails") == 0)
 }
 
-func (m *model) drain(t *rapid.T, mark int, fails bool) {
+func (m *classicSimulation) drain(t *rapid.T, mark int, fails bool) {
 	e, twin := m.core.Drain(), m.twin.Drain()
 	if d := cmp.Diff(e, twin); d != "" {
-		t.Fatalf("the same inputs, other effects:\n%s", d)
+		t.Fatalf("the same inputs had different effects:\n%s", d)
 	}
 	for _, r := range e.Replies {
 		if !m.waiting[r.Ref] {
@@ -89,7 +90,7 @@ func (m *model) drain(t *rapid.T, mark int, fails bool) {
 	m.twin.Forget()
 }
 
-func (m *model) input(t *rapid.T) Input {
+func (m *classicSimulation) input(t *rapid.T) Input {
 	id := rapid.SampledFrom([]string{"g", "h"}).Draw(t, "group")
 	member := rapid.SampledFrom(m.ids[max(0, len(m.ids)-6):]).Draw(t, "member")
 	generation := int32(-1)
@@ -115,7 +116,7 @@ func (m *model) input(t *rapid.T) Input {
 			ProtocolType:     "consumer", RequireMember: rapid.Bool().Draw(t, "v4"), CanSkip: true,
 		}
 		for _, n := range names {
-			in.Protocols = append(in.Protocols, Protocol{string(n), subscription([]string{"t"})})
+			in.Protocols = append(in.Protocols, Protocol{string(n), encodeSubscription([]string{"t"})})
 		}
 		return in
 	case 4, 5, 6:
@@ -146,8 +147,8 @@ func (m *model) input(t *rapid.T) Input {
 	return in
 }
 
-// check looks at the core from inside.
-func (m *model) check(t *rapid.T) {
+// check verifies the core's internal state, and that every unanswered request is parked.
+func (m *classicSimulation) check(t *rapid.T) {
 	parked := map[Ref]bool{}
 	m.core.groups.Scan(func(id string, g *group) bool {
 		m.checkGroup(t, g, parked)
@@ -161,21 +162,21 @@ func (m *model) check(t *rapid.T) {
 		t.Fatalf("waiting %v, parked %v", m.waiting, parked)
 	}
 	if len(m.core.undo) > 0 {
-		t.Fatal("undo left over")
+		t.Fatal("the undo log is not empty")
 	}
 }
 
-func (m *model) checkGroup(t *rapid.T, g *group, parked map[Ref]bool) {
+func (m *classicSimulation) checkGroup(t *rapid.T, g *group, parked map[Ref]bool) {
 	awaiting, supported, static := 0, map[string]int{}, 0
 	for _, x := range g.members {
-		if x.join != 0 {
+		if x.joinRef != 0 {
 			awaiting++
-			parked[x.join] = true
+			parked[x.joinRef] = true
 		}
-		if x.sync != 0 {
-			parked[x.sync] = true
+		if x.syncRef != 0 {
+			parked[x.syncRef] = true
 		}
-		if x.join != 0 && x.sync != 0 {
+		if x.joinRef != 0 && x.syncRef != 0 {
 			t.Fatalf("%s waits for two replies", x.id)
 		}
 		for _, p := range x.protocols {
@@ -183,87 +184,87 @@ func (m *model) checkGroup(t *rapid.T, g *group, parked map[Ref]bool) {
 		}
 		if x.instance != nil {
 			static++
-			if g.static[*x.instance] != x {
-				t.Fatalf("instance %s isn't %s's", *x.instance, x.id)
+			if g.staticMembers[*x.instance] != x {
+				t.Fatalf("instance %s does not map to member %s", *x.instance, x.id)
 			}
 		}
-		if g.byID[x.id] != x {
-			t.Fatalf("%s isn't found", x.id)
+		if g.membersByID[x.id] != x {
+			t.Fatalf("%s is missing from membersByID", x.id)
 		}
-		if !x.session.armed() && x.join == 0 && x.sync == 0 {
+		if !x.sessionTimer.armed() && x.joinRef == 0 && x.syncRef == 0 {
 			t.Fatalf("%s has no session", x.id)
 		}
-		if x.join != 0 && g.state != preparing || x.sync != 0 && g.state != completing {
-			t.Fatalf("%s waits in %v", x.id, g.state)
+		if x.joinRef != 0 && g.state != statePreparing || x.syncRef != 0 && g.state != stateCompleting {
+			t.Fatalf("%s has a parked request in the state %v", x.id, g.state)
 		}
 	}
-	if awaiting != g.awaiting || len(g.byID) != len(g.members) || static != len(g.static) {
-		t.Fatalf("%s: counts are off", g.id)
+	if awaiting != g.awaitingJoin || len(g.membersByID) != len(g.members) || static != len(g.staticMembers) {
+		t.Fatalf("%s: the indexes or awaitingJoin disagree with the members", g.id)
 	}
-	if len(supported) > 0 && !maps.Equal(supported, g.supported) {
-		t.Fatalf("%s: protocols %v, counted %v", g.id, supported, g.supported)
+	if len(supported) > 0 && !maps.Equal(supported, g.protocolCounts) {
+		t.Fatalf("%s: protocols %v, counted %v", g.id, supported, g.protocolCounts)
 	}
-	if (g.state == empty) != (len(g.members) == 0) && g.state != preparing {
+	if (g.state == stateEmpty) != (len(g.members) == 0) && g.state != statePreparing {
 		t.Fatalf("%s: %v with %d members", g.id, g.state, len(g.members))
 	}
 	if len(g.members) > 0 && g.member(g.leader) == nil {
-		t.Fatalf("%s: leader %q is no member", g.id, g.leader)
+		t.Fatalf("%s: leader %q is not a member", g.id, g.leader)
 	}
-	if g.state == preparing && !g.joinTimer.armed() {
-		t.Fatalf("%s: a rebalance without an end", g.id)
+	if g.state == statePreparing && !g.joinTimer.armed() {
+		t.Fatalf("%s: PreparingRebalance without a join timer", g.id)
 	}
 }
 
-// checkReplay rebuilds the state from the log: no offset is lost or revived, and stable generations are as
-// they were.
-func (m *model) checkReplay(t *rapid.T, cfg Config) {
-	again := New(cfg, [32]byte{2})
+// checkReplay rebuilds the state from the log. No offset may be lost or restored after its deletion, and
+// stable groups must have the same generation and members.
+func (m *classicSimulation) checkReplay(t *rapid.T, cfg Config) {
+	reloaded := New(cfg, [32]byte{2})
 	for i, r := range m.log {
-		if err := again.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := reloaded.Replay(int64(i), -1, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
-	again.Loaded(m.now)
+	reloaded.Loaded(m.now)
 	m.core.groups.Scan(func(id string, g *group) bool {
-		h := again.group(id)
-		if h == nil && g.state != stable && len(g.offsets) == 0 {
-			return true // nothing to lose: its members, if any, are only gathering
+		replayed := reloaded.group(id)
+		if replayed == nil && g.state != stateStable && len(g.offsets) == 0 {
+			return true // The group had neither offsets nor a completed generation to lose.
 		}
-		if h == nil {
+		if replayed == nil {
 			t.Fatalf("group %s is lost", id)
 		}
-		if d := cmp.Diff(g.offsetsAsText(), h.offsetsAsText()); d != "" {
+		if d := cmp.Diff(g.offsetsAsText(), replayed.offsetsAsText()); d != "" {
 			t.Fatalf("offsets of %s:\n%s", id, d)
 		}
-		if g.state != stable {
+		if g.state != stateStable {
 			return true
 		}
-		if h.state != stable || h.generation != g.generation || len(h.members) != len(g.members) ||
-			h.leader != g.leader {
-			t.Fatalf("group %s: %v %d %d, was stable %d %d", id, h.state, h.generation, len(h.members), g.generation,
+		if replayed.state != stateStable || replayed.generation != g.generation || len(replayed.members) != len(g.members) ||
+			replayed.leader != g.leader {
+			t.Fatalf("group %s: %v %d %d, was stable %d %d", id, replayed.state, replayed.generation, len(replayed.members), g.generation,
 				len(g.members))
 		}
 		for _, x := range g.members {
-			if y := h.member(x.id); y == nil || string(y.assignment) != string(x.assignment) || h.validate(x.id,
+			if y := replayed.member(x.id); y == nil || string(y.assignment) != string(x.assignment) || replayed.validateMember(x.id,
 				x.instance) != kerr.None {
 				t.Fatalf("member %s differs after the reload", x.id)
 			}
 		}
 		return true
 	})
-	if again.Groups() > m.core.Groups() {
-		t.Fatalf("%d groups revived", again.Groups()-m.core.Groups())
+	if reloaded.Groups() > m.core.Groups() {
+		t.Fatalf("the reload restored %d deleted groups", reloaded.Groups()-m.core.Groups())
 	}
 }
 
 func (g *group) offsetsAsText() (out []string) {
-	for _, tp := range g.committed() {
-		out = append(out, fmt.Sprint(tp, g.offsets[tp].at))
+	for _, tp := range g.committedPartitions() {
+		out = append(out, fmt.Sprint(tp, g.offsets[tp].offset))
 	}
 	return out
 }
 
-// FuzzReplay feeds a core with any records: it may refuse them, and must go on.
+// FuzzReplay replays arbitrary records. The core may refuse them, but must keep serving requests.
 func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 1, 'g', 0, 1, 't', 0, 0, 0, 0}, []byte(nil), int64(-1))
 	f.Add([]byte{0, 2, 0, 1, 'g'}, []byte{
@@ -286,9 +287,9 @@ func FuzzReplay(f *testing.F) {
 	})
 }
 
-// FuzzEmbedded reads what consumers of the classic protocol tell each other through the coordinator.
+// FuzzEmbedded decodes arbitrary subscriptions and assignments of the embedded consumer protocol.
 func FuzzEmbedded(f *testing.F) {
-	assigned := encodeAssignment(3, []topicParts{{topic: "t", parts: []int32{0, 2}}, {topic: "u"}})
+	assigned := encodeAssignment(3, []namedPartitions{{topic: "t", partitions: []int32{0, 2}}, {topic: "u"}})
 	f.Add(assigned)
 	f.Add([]byte{0, 1, 0, 0, 0, 2, 0, 1, 't', 0, 1, 'u', 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 1, 0, 1, 't', 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -297,8 +298,8 @@ func FuzzEmbedded(f *testing.F) {
 		}
 		if ts, _, ok := parseAssignment(b); ok && len(b) > 0 {
 			again, _, ok := parseAssignment(encodeAssignment(int16(b[1]), ts))
-			if !ok || !cmp.Equal(ts, again, cmp.AllowUnexported(topicParts{}), cmpopts.EquateEmpty()) {
-				t.Fatalf("%v, then %v", ts, again)
+			if !ok || !cmp.Equal(ts, again, cmp.AllowUnexported(namedPartitions{}), cmpopts.EquateEmpty()) {
+				t.Fatalf("decoded %v, and %v after encoding it again", ts, again)
 			}
 		}
 	})
@@ -306,7 +307,7 @@ func FuzzEmbedded(f *testing.F) {
 
 // A subscription carries the member's rack from version 3 on.
 func TestSubscriptionRack(t *testing.T) {
-	b := append(subscription([]string{"t"}), 0, 0, 0, 0, 0, 0, 0, 7, 0, 2, 'r', '1')
+	b := append(encodeSubscription([]string{"t"}), 0, 0, 0, 0, 0, 0, 0, 7, 0, 2, 'r', '1')
 	for version, want := range []string{"", "", "", "r1", "r1"} {
 		b[1] = byte(version)
 		if s, ok := parseSubscription(b); !ok || deref(s.rack) != want {

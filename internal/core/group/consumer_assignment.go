@@ -1,0 +1,307 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// groupSetting returns the duration that applies to a group: its dynamic setting if there is one, and
+// otherwise the broker's static default.
+func (c *Core) groupSetting(id, key string, b *Bounds) time.Duration {
+	if v, ok := c.dynamicSetting(id, key, b); ok {
+		return v
+	}
+	return b.Default
+}
+
+// dynamicSetting looks for a value in the group's config, then in this broker's dynamic config, and then in
+// the cluster-wide default. The value is clamped to the bounds.
+func (c *Core) dynamicSetting(id, key string, b *Bounds) (time.Duration, bool) {
+	if c.image == nil {
+		return 0, false
+	}
+	for _, r := range [...]struct {
+		kind      meta.ConfigKind
+		name, key string
+	}{
+		{meta.ConfigGroup, id, key},
+		{meta.ConfigBroker, c.cfg.Node, "group." + key},
+		{meta.ConfigBroker, "", "group." + key},
+	} {
+		if ms, err := strconv.ParseInt(c.image.Config(r.kind, r.name)[r.key], 10, 32); err == nil {
+			return min(max(time.Duration(ms)*time.Millisecond, b.Min), b.Max), true
+		}
+	}
+	return 0, false
+}
+
+// isAssignmentDue reports whether a group's assignment interval has passed since assignedAt. A time in the
+// future, from a coordinator with another clock, does not delay the assignment.
+func (c *Core) isAssignmentDue(id, key string, limits *Interval, members int, assignedAt int64) bool {
+	interval, isDynamic := c.dynamicSetting(id, key, &limits.Bounds)
+	if !isDynamic {
+		if interval = limits.Default; limits.PerMember > 0 {
+			interval = min(interval, time.Duration(members)*limits.PerMember)
+		}
+	}
+	since := c.nowMillis() - assignedAt
+	return since < 0 || since >= interval.Milliseconds()
+}
+
+// advanceConsumer applies a heartbeat that has passed all checks, and returns the resulting member. old is
+// the stored member, or nil, and updated is a copy with the fields of the request.
+//
+//  1. It stores the member's metadata, and bumps the group epoch if the assignment depends on the change.
+//  2. It computes the target assignment for that epoch, if that is due.
+//  3. It moves the member as far towards the target as it can.
+//  4. It resolves the member's regular expression.
+func (c *Core) advanceConsumer(g *group, old, updated *consumerMember, r *reconciler) *consumerMember {
+	c.updateSubscription(g, old, updated, r)
+	c.assignConsumersIfDue(g)
+	reconciled := c.reconcile(g, old, updated, r)
+	// As in Apache Kafka this comes last, so the member gets the matching topics with its next heartbeat.
+	if c.resolveRegex(g, updated.regex, r.mayDescribe) || r.regexUnresolved {
+		c.bumpConsumerEpoch(g)
+	}
+	return reconciled
+}
+
+// updateSubscription stores a member's metadata, and bumps the group epoch if the assignment depends on the
+// change. A regular expression that is not resolved yet bumps it only later, in advanceConsumer.
+func (c *Core) updateSubscription(g *group, old, updated *consumerMember, r *reconciler) {
+	s := g.consumer
+	before := cmp.Or(old, &consumerMember{})
+	assignor := s.preferredAssignor(&c.cfg)
+	if old == nil || !old.hasSameMetadata(updated) {
+		c.putConsumerMember(g, updated)
+		c.writeMemberMetadata(g, updated)
+	}
+	namesChanged := !slices.Equal(before.topics, updated.topics)
+	r.subscriptionChanged = namesChanged || before.regex != updated.regex
+	regexTookEffect := before.regex != updated.regex && (updated.regex == "" || s.regexes[updated.regex] != nil)
+	r.regexUnresolved = before.regex != updated.regex && before.regex != "" && !regexTookEffect
+	c.dropUnusedRegex(g, before.regex)
+	if namesChanged || regexTookEffect || s.preferredAssignor(&c.cfg) != assignor {
+		c.bumpConsumerEpoch(g)
+	} else if !r.regexUnresolved {
+		c.bumpEpochIfTopicsChanged(g)
+	}
+}
+
+// reconcile moves a member towards its target assignment and restarts its timers.
+func (c *Core) reconcile(g *group, old, updated *consumerMember, r *reconciler) *consumerMember {
+	s := g.consumer
+	r.target, r.targetEpoch = s.target[updated.id], s.assignmentEpoch
+	r.isOwnedByOther = func(p Partition) bool { return s.isOwnedByOther(updated, p) }
+	topics := s.topicsOf(updated)
+	var lastTopic UUID // Partitions are sorted by topic, so caching one lookup is enough.
+	subscribed := false
+	r.isSubscribedTo = func(id UUID) bool {
+		if id != lastTopic {
+			name, ok := topicName(c.image, id)
+			_, found := slices.BinarySearch(topics, name)
+			lastTopic, subscribed = id, ok && found
+		}
+		return subscribed
+	}
+	reconciled := r.nextState(updated)
+	if reconciled != updated {
+		c.putConsumerMember(g, reconciled)
+	}
+	if reconciled != updated || old == nil {
+		c.writeCurrentAssignment(g, reconciled)
+	}
+	c.renewConsumerSession(g, reconciled)
+	c.updateRevocationTimer(g, updated, reconciled)
+	return reconciled
+}
+
+// updateRevocationTimer gives a member its rebalance timeout to revoke partitions, or stops the timer if it
+// has none to revoke.
+func (c *Core) updateRevocationTimer(g *group, before, after *consumerMember) {
+	timers := c.timersOf(g, after.id)
+	switch {
+	case after.state != memberUnrevoked:
+		c.timers.cancel(timers.rebalance)
+	case before.state != memberUnrevoked || before.epoch != after.epoch || !timers.rebalance.armed():
+		c.timers.set(timers.rebalance, c.now.Add(after.rebalanceTimeout))
+	}
+}
+
+// bumpConsumerEpoch increments the group epoch, and records it with the current metadata hash.
+func (c *Core) bumpConsumerEpoch(g *group) {
+	s := g.consumer
+	hash := s.metadataHash
+	if c.image != nil {
+		hash = metadataHash(c.image, s.subscribedTopics())
+	}
+	c.setConsumerEpochs(s, s.epoch+1, s.assignmentEpoch, hash, s.assignedAt)
+	c.logInfo(g, "new group epoch", "epoch", s.epoch, "members", s.members.Len())
+	s.hashedImage = c.image
+	c.writeConsumerEpoch(g)
+}
+
+// bumpEpochIfTopicsChanged bumps the group epoch if a subscribed topic was created, deleted or expanded.
+func (c *Core) bumpEpochIfTopicsChanged(g *group) {
+	s := g.consumer
+	if c.image == nil || s.hashedImage == c.image {
+		return
+	}
+	s.hashedImage = c.image
+	if metadataHash(c.image, s.subscribedTopics()) != s.metadataHash {
+		c.bumpConsumerEpoch(g)
+	}
+}
+
+// assignConsumersIfDue computes the target assignment for the group epoch, unless it is up to date or the
+// assignment interval has not passed yet.
+func (c *Core) assignConsumersIfDue(g *group) {
+	s := g.consumer
+	if s.epoch <= s.assignmentEpoch || c.image == nil {
+		return
+	}
+	const key = "consumer.assignment.interval.ms"
+	if !c.isAssignmentDue(g.id, key, &c.cfg.AssignmentInterval, s.members.Len(), s.assignedAt) {
+		return
+	}
+	spec, ids := s.buildAssignmentSpec(c.image)
+	next := assignors[s.preferredAssignor(&c.cfg)](spec)
+	for i, id := range ids {
+		if old, ok := s.target[id]; !ok || !slices.Equal(old, next[i]) {
+			c.setConsumerTarget(g, id, next[i])
+		}
+	}
+	c.setConsumerEpochs(s, s.epoch, s.epoch, s.metadataHash, c.nowMillis())
+	c.writeAssignmentEpoch(g)
+}
+
+func (c *Core) setConsumerTarget(g *group, id string, ps partitionSet) {
+	s := g.consumer
+	old, had := s.target[id]
+	s.target[id] = ps
+	c.onRollback(func() {
+		if delete(s.target, id); had {
+			s.target[id] = old
+		}
+	})
+	c.writeMemberTarget(g, id)
+}
+
+// buildAssignmentSpec returns the input for an assignor, and the member ids in the order of its members.
+func (s *consumerGroup) buildAssignmentSpec(img *meta.Image) (*assignmentSpec, []string) {
+	spec := &assignmentSpec{}
+	topicIndex := map[string]int{}
+	var found []*meta.Topic
+	for _, name := range s.subscribedTopics() {
+		if t := img.Topic(name); t != nil {
+			found = append(found, t)
+		}
+	}
+	slices.SortFunc(found, func(a, b *meta.Topic) int {
+		return comparePartitions(Partition{topic: UUID(a.ID)}, Partition{topic: UUID(b.ID)})
+	})
+	for i, t := range found {
+		topicIndex[t.Name] = i
+		spec.topics = append(spec.topics, topicSpec{UUID(t.ID), int32(len(t.Partitions))})
+	}
+	var ids []string
+	for _, m := range s.allMembers() {
+		a := memberSpec{id: m.id, instance: m.instance, previous: s.target[m.id]}
+		for _, name := range s.topicsOf(m) {
+			if i, ok := topicIndex[name]; ok {
+				a.topics = append(a.topics, i)
+			}
+		}
+		slices.Sort(a.topics)
+		spec.members, ids = append(spec.members, a), append(ids, m.id)
+	}
+	return spec, ids
+}
+
+// resolveRegex matches a member's regular expression against the topics, if it is new or a refresh is due. It
+// reports whether the set of matching topics has changed. The expressions of other members wait for their own
+// heartbeats, because those members may be authorized to describe other topics.
+func (c *Core) resolveRegex(g *group, re string, mayDescribe func(string) bool) (changed bool) {
+	old := g.consumer.regexes[re]
+	if re == "" || c.image == nil || old != nil && !c.isRefreshDue(old) {
+		return false
+	}
+	r := &resolvedRegex{
+		topics: matchingTopics(c.image, re, mayDescribe), imageOffset: c.image.Offset, resolvedAt: c.nowMillis(),
+	}
+	if old != nil && slices.Equal(r.topics, old.topics) {
+		*old = *r // This needs no record. Without one, the next coordinator merely refreshes it sooner.
+		return false
+	}
+	c.setRegex(g, re, r)
+	return old != nil || len(r.topics) > 0
+}
+
+func (c *Core) isRefreshDue(r *resolvedRegex) bool {
+	since := c.now.Sub(time.UnixMilli(r.resolvedAt)).Abs() // The previous coordinator's clock may be ahead.
+	return since >= c.cfg.RegexRefresh || since >= regexMinRefresh && r.imageOffset < c.image.Offset
+}
+
+// regexMinRefresh is the minimum time between two resolutions of an expression while the metadata changes.
+const regexMinRefresh = 10 * time.Second
+
+func matchingTopics(img *meta.Image, re string, mayDescribe func(string) bool) (names []string) {
+	compiled, err := compileRegex(re)
+	if err != nil {
+		return nil // Another coordinator accepted this expression. Here it matches nothing.
+	}
+	for t := range img.Topics() {
+		if compiled.MatchString(t.Name) && (mayDescribe == nil || mayDescribe(t.Name)) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// setRegex stores and records the topics that an expression matches. A nil r deletes the expression.
+func (c *Core) setRegex(g *group, re string, r *resolvedRegex) {
+	var value []byte
+	if r != nil {
+		v := record.ConsumerRegex{Topics: r.topics, Version: r.imageOffset, Timestamp: r.resolvedAt}
+		value = v.Encode()
+	}
+	c.writeRecord(g, record.KindConsumerRegex, re, value)
+	old := g.consumer.swapRegex(re, r)
+	c.onRollback(func() { g.consumer.swapRegex(re, old) })
+}
+
+// removeConsumerMembers removes members and bumps the group epoch. If only classic members remain, it
+// downgrades the group instead, where that is allowed.
+func (c *Core) removeConsumerMembers(g *group, ids ...string) {
+	for _, id := range ids {
+		c.logInfo(g, "member removed", "member", id)
+	}
+	s := g.consumer
+	if c.mayDowngrade(g, ids, 0) {
+		c.prepareRebalance(c.downgrade(g, s.epoch, setOf(ids)))
+		return
+	}
+	for _, id := range ids {
+		re := s.member(id).regex
+		c.deleteConsumerMember(g, id)
+		c.dropUnusedRegex(g, re)
+	}
+	if s.members.Len() > 0 {
+		c.bumpConsumerEpoch(g)
+		return
+	}
+	c.setConsumerEpochs(s, s.epoch+1, s.epoch+1, 0, 0)
+	c.writeConsumerEpoch(g)
+	c.writeAssignmentEpoch(g)
+}
+
+func (c *Core) dropUnusedRegex(g *group, re string) {
+	if s := g.consumer; s.regexes[re] != nil && s.regexCounts[re] == 0 {
+		c.setRegex(g, re, nil)
+	}
+}

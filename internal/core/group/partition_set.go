@@ -1,0 +1,116 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// Partition identifies a partition by topic id and partition number.
+type Partition struct {
+	topic  UUID
+	number int32
+}
+
+func comparePartitions(a, b Partition) int {
+	return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.number, b.number))
+}
+
+// partitionSet is a sorted list of partitions without duplicates. Once a group stores one, it is never
+// changed.
+type partitionSet []Partition
+
+func (ps partitionSet) has(p Partition) bool {
+	_, ok := slices.BinarySearchFunc(ps, p, comparePartitions)
+	return ok
+}
+
+// assignedPartition is a partition of a member, with the epoch in which it was assigned (KIP-1251).
+type assignedPartition struct {
+	Partition
+	epoch int32
+}
+
+// assignedSet is a partitionSet that also holds the assignment epoch of each partition.
+type assignedSet []assignedPartition
+
+func (h assignedSet) find(p Partition) (assignedPartition, bool) {
+	i, ok := slices.BinarySearchFunc(h, p, func(x assignedPartition, p Partition) int {
+		return comparePartitions(x.Partition, p)
+	})
+	if !ok {
+		return assignedPartition{}, false
+	}
+	return h[i], true
+}
+
+// split divides h into the partitions for which keep returns true, and the rest.
+func (h assignedSet) split(keep func(Partition) bool) (kept, rest assignedSet) {
+	for _, x := range h {
+		if keep(x.Partition) {
+			kept = append(kept, x)
+		} else {
+			rest = append(rest, x)
+		}
+	}
+	return kept, rest
+}
+
+func (h assignedSet) partitions() partitionSet {
+	ps := make(partitionSet, len(h))
+	for i := range h {
+		ps[i] = h[i].Partition
+	}
+	return ps
+}
+
+// merge returns the sorted union of both sets.
+func (h assignedSet) merge(other assignedSet) assignedSet {
+	out := append(slices.Clone(h), other...)
+	slices.SortFunc(out, func(a, b assignedPartition) int { return comparePartitions(a.Partition, b.Partition) })
+	return slices.CompactFunc(out, func(a, b assignedPartition) bool { return a.Partition == b.Partition })
+}
+
+// toRecord groups the partitions by topic, as records store them.
+func (h assignedSet) toRecord() (out []record.TopicPartitions) {
+	for _, x := range h {
+		if n := len(out); n == 0 || out[n-1].TopicID != record.UUID(x.topic) {
+			out = append(out, record.TopicPartitions{TopicID: record.UUID(x.topic)})
+		}
+		t := &out[len(out)-1]
+		t.Partitions, t.Epochs = append(t.Partitions, x.number), append(t.Epochs, x.epoch)
+	}
+	return out
+}
+
+func (ps partitionSet) toRecord() (out []record.TopicPartitions) {
+	for _, p := range ps {
+		if n := len(out); n == 0 || out[n-1].TopicID != record.UUID(p.topic) {
+			out = append(out, record.TopicPartitions{TopicID: record.UUID(p.topic)})
+		}
+		t := &out[len(out)-1]
+		t.Partitions = append(t.Partitions, p.number)
+	}
+	return out
+}
+
+// assignedSetFromRecord reads the partitions of a record. Records of older brokers have no assignment epochs,
+// and their partitions get the given epoch.
+func assignedSetFromRecord(ts []record.TopicPartitions, epoch int32) (h assignedSet) {
+	for _, t := range ts {
+		for i, n := range t.Partitions {
+			x := assignedPartition{Partition{UUID(t.TopicID), n}, epoch}
+			if i < len(t.Epochs) {
+				x.epoch = t.Epochs[i]
+			}
+			h = append(h, x)
+		}
+	}
+	return h.merge(nil)
+}
+
+func partitionSetFromRecord(ts []record.TopicPartitions) partitionSet {
+	return assignedSetFromRecord(ts, 0).partitions()
+}

@@ -1,0 +1,101 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+)
+
+// computeTarget implements the simple assignor (KIP-932). Members share partitions if there are fewer
+// partitions than members, and otherwise each partition has one member. Topics with the same subscribers are
+// assigned together, so that members with the same subscription differ by one partition at most.
+func (s *shareGroup) computeTarget(img *meta.Image) map[string]partitionSet {
+	members := s.members.Values()
+	var pools []*sharePool
+	byMembers := map[string]*sharePool{}
+	for _, name := range s.subscribedTopics() {
+		id, initialized := s.initializedPartitions(img, name)
+		if len(initialized) == 0 {
+			continue
+		}
+		key := make([]byte, len(members))
+		var subscribers []int
+		for i, m := range members {
+			if _, ok := slices.BinarySearch(m.topics, name); ok {
+				key[i], subscribers = 1, append(subscribers, i)
+			}
+		}
+		p := byMembers[string(key)]
+		if p == nil {
+			p = &sharePool{members: subscribers}
+			byMembers[string(key)], pools = p, append(pools, p)
+		}
+		for _, n := range initialized {
+			p.partitions = append(p.partitions, Partition{id, n})
+		}
+	}
+	assigned := make([]partitionSet, len(members))
+	for _, p := range pools {
+		slices.SortFunc(p.partitions, comparePartitions)
+		p.assign(assigned, func(i int) partitionSet { return s.target[members[i].id] })
+	}
+	next := make(map[string]partitionSet, len(members))
+	for i, m := range members {
+		slices.SortFunc(assigned[i], comparePartitions)
+		next[m.id] = assigned[i]
+	}
+	return next
+}
+
+// sharePool holds the partitions of all topics that have the same subscribers.
+type sharePool struct {
+	members    []int // indexes into the group's members
+	partitions partitionSet
+}
+
+// assign adds the pool's partitions to assigned, which is indexed by member. Every partition goes to the same
+// number of members, which is the smallest that gives each member one. Members first keep their previous
+// partitions up to their quota, and the least loaded ones then get the rest.
+func (p *sharePool) assign(assigned []partitionSet, previous func(member int) partitionSet) {
+	perPartition := (len(p.members) + len(p.partitions) - 1) / len(p.partitions)
+	minQuota := perPartition * len(p.partitions) / len(p.members)
+	extra := perPartition * len(p.partitions) % len(p.members) // how many members get one more than minQuota
+	holders := make([]int, len(p.partitions))
+	count := make(map[int]int, len(p.members))
+	for _, m := range p.members {
+		for _, partition := range previous(m) {
+			i, ok := slices.BinarySearchFunc(p.partitions, partition, comparePartitions)
+			if !ok || holders[i] == perPartition || count[m] > minQuota || count[m] == minQuota && extra == 0 {
+				continue
+			}
+			if count[m]++; count[m] > minQuota {
+				extra--
+			}
+			holders[i]++
+			assigned[m] = append(assigned[m], partition)
+		}
+	}
+	for i, partition := range p.partitions {
+		for ; holders[i] < perPartition; holders[i]++ {
+			m := p.leastLoaded(assigned, count, partition, holders[i] > 0)
+			assigned[m], count[m] = append(assigned[m], partition), count[m]+1
+		}
+	}
+}
+
+// leastLoaded returns a member that does not have x yet. It prefers the fewest partitions of this
+// pool, and then the fewest overall. There always is one, because a partition that needs another holder has
+// fewer holders than the pool has members.
+func (p *sharePool) leastLoaded(assigned []partitionSet, count map[int]int, x Partition, hasHolder bool) int {
+	best := -1
+	for _, m := range p.members {
+		if best >= 0 && (count[m] > count[best] ||
+			count[m] == count[best] && len(assigned[m]) >= len(assigned[best])) {
+			continue
+		}
+		if !hasHolder || !slices.Contains(assigned[m], x) {
+			best = m
+		}
+	}
+	return best
+}

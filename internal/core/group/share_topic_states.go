@@ -1,0 +1,367 @@
+package group
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/kalda/kalda/internal/core/meta"
+	"github.com/kalda/kalda/internal/format/kerr"
+	"github.com/kalda/kalda/internal/format/record"
+)
+
+// shareTopicState tracks the state that the share coordinator has for one topic of a share group.
+type shareTopicState struct {
+	name         string
+	initializing []int32 // partitions whose state it was asked to initialize or reset
+	initialized  []int32 // partitions that have a state, and so can be assigned
+	deleting     bool    // it was asked to delete the topic's state
+}
+
+func (t *shareTopicState) empty() bool {
+	return len(t.initializing) == 0 && len(t.initialized) == 0 && !t.deleting
+}
+
+// union returns the sorted numbers of both lists, without duplicates.
+func union(a, b []int32) []int32 {
+	out := append(slices.Clone(a), b...)
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// splitBy divides partitions into those that are in the sorted list and the rest.
+func splitBy(partitions, sorted []int32) (listed, rest []int32) {
+	for _, n := range partitions {
+		if _, found := slices.BinarySearch(sorted, n); found {
+			listed = append(listed, n)
+		} else {
+			rest = append(rest, n)
+		}
+	}
+	return listed, rest
+}
+
+func partitionNumbers(t *meta.Topic) []int32 {
+	ns := make([]int32, len(t.Partitions))
+	for i := range ns {
+		ns[i] = int32(i)
+	}
+	return ns
+}
+
+// numbersByTopic groups partitions by topic, and sorts each topic's.
+func numbersByTopic(ps []Partition) map[UUID][]int32 {
+	byTopic := map[UUID][]int32{}
+	for _, p := range slices.SortedFunc(slices.Values(ps), comparePartitions) {
+		byTopic[p.topic] = append(byTopic[p.topic], p.number)
+	}
+	return byTopic
+}
+
+// setTopicStates applies changes to the topic states, where nil removes a topic, and writes the record that
+// holds them all.
+func (c *Core) setTopicStates(g *group, changed map[UUID]*shareTopicState) {
+	s := g.share
+	old := s.topicStates
+	s.topicStates = maps.Clone(old)
+	if s.topicStates == nil {
+		s.topicStates = map[UUID]*shareTopicState{}
+	}
+	for id, t := range changed {
+		if s.topicStates[id] = t; t == nil || t.empty() {
+			delete(s.topicStates, id)
+		}
+	}
+	s.version++
+	c.onRollback(func() {
+		s.topicStates = old
+		s.version++
+		clear(s.initRequestedAt)
+	})
+	v := s.topicStatesRecord()
+	c.writeRecord(g, record.KindShareTopics, "", v.Encode())
+}
+
+func (s *shareGroup) topicStatesRecord() (v record.ShareTopics) {
+	for _, id := range s.sortedTopicIDs() {
+		t := s.topicStates[id]
+		entry := record.ShareTopic{TopicID: record.UUID(id), Name: t.name}
+		if len(t.initializing) > 0 {
+			entry.Partitions = t.initializing
+			v.Initializing = append(v.Initializing, entry)
+		}
+		if len(t.initialized) > 0 {
+			entry.Partitions = t.initialized
+			v.Initialized = append(v.Initialized, entry)
+		}
+		if t.deleting {
+			entry.Partitions = nil
+			v.Deleting = append(v.Deleting, entry)
+		}
+	}
+	return v
+}
+
+func (s *shareGroup) sortedTopicIDs() []UUID {
+	return slices.SortedFunc(maps.Keys(s.topicStates), func(a, b UUID) int { return bytes.Compare(a[:], b[:]) })
+}
+
+// requestInitialization marks the uninitialized partitions of the subscribed topics as initializing, and
+// returns the requests for the share coordinator. A request is repeated if it got no result within the retry
+// interval, or if the previous group coordinator made it.
+func (c *Core) requestInitialization(g *group) (requests []ShareInit) {
+	s, current := g.share, stateVersion{c.image, g.share.version}
+	if s.allInitializedAt == current {
+		return nil
+	}
+	changed, allInitialized := map[UUID]*shareTopicState{}, true
+	for _, name := range s.subscribedTopics() {
+		t := topicOf(c.image, name)
+		if t == nil {
+			continue
+		}
+		id := UUID(t.ID)
+		state := shareTopicState{name: name}
+		if old := s.topicStates[id]; old != nil {
+			state = *old
+		}
+		if len(state.initialized) == len(t.Partitions) {
+			continue
+		}
+		allInitialized = false
+		missing := c.partitionsToInitialize(s, t, &state)
+		if missing == nil {
+			continue
+		}
+		start := int64(-1)
+		if len(state.initialized) > 0 {
+			start = 0 // The partition was added to a topic that the group reads, so no record may be skipped.
+		}
+		for _, n := range missing {
+			requests = append(requests, ShareInit{Partition{id, n}, s.epoch, start})
+		}
+		state.initializing = union(state.initializing, missing)
+		changed[id], s.initRequestedAt[id] = &state, c.now
+	}
+	if len(changed) > 0 {
+		c.setTopicStates(g, changed)
+	}
+	if allInitialized {
+		s.allInitializedAt = current
+	}
+	return requests
+}
+
+// partitionsToInitialize returns the partitions of a topic that are not initialized, and for which no recent
+// request is pending.
+func (c *Core) partitionsToInitialize(
+	s *shareGroup, t *meta.Topic, state *shareTopicState,
+) (missing []int32) {
+	covered := state.initialized
+	if at, ok := s.initRequestedAt[UUID(t.ID)]; ok && c.now.Sub(at) < c.cfg.ShareRetry {
+		covered = union(state.initialized, state.initializing)
+	}
+	_, missing = splitBy(partitionNumbers(t), covered)
+	return missing
+}
+
+func (c *Core) onShareStateInitialized(in *ShareBegun) Output {
+	g := c.group(in.Group)
+	if g == nil || g.share == nil {
+		return &Status{}
+	}
+	s, changed := g.share, map[UUID]*shareTopicState{}
+	succeeded := numbersByTopic(in.Done)
+	for id, answered := range numbersByTopic(slices.Concat(in.Done, in.Not)) {
+		old := s.topicStates[id]
+		if old == nil {
+			continue // The topic was deleted in the meantime.
+		}
+		state := *old
+		answered, state.initializing = splitBy(old.initializing, answered)
+		initialized, _ := splitBy(answered, succeeded[id])
+		state.initialized = union(state.initialized, initialized)
+		changed[id] = &state
+		if len(answered) > 0 {
+			delete(s.initRequestedAt, id)
+		}
+	}
+	if len(changed) > 0 {
+		c.setTopicStates(g, changed)
+	}
+	return &Status{}
+}
+
+func (c *Core) onListSharePartitions(in *ShareStates) Output {
+	out := &ShareParts{}
+	if g := c.group(in.Group); g != nil && g.share != nil {
+		for _, id := range g.share.sortedTopicIDs() {
+			for _, n := range g.share.topicStates[id].initialized {
+				out.Parts = append(out.Parts, Partition{id, n})
+			}
+		}
+	}
+	return out
+}
+
+func (c *Core) onAlterShareOffsets(in *AlterShare) Output {
+	c.observeImage(in.Image)
+	g, refused := c.findEmptyShareGroup(in.Group, true)
+	if refused != nil {
+		return &ShareAltered{Code: refused.code, Message: refused.message}
+	}
+	out := &ShareAltered{Each: make([]kerr.Code, len(in.Each))}
+	changed := map[UUID]*shareTopicState{}
+	for i, p := range in.Each {
+		t := topicOf(c.image, p.Topic)
+		if t == nil || p.Partition < 0 || int(p.Partition) >= len(t.Partitions) {
+			out.Each[i] = kerr.UnknownTopicOrPartition
+			continue
+		}
+		id := UUID(t.ID)
+		state := changed[id]
+		if state == nil {
+			state = &shareTopicState{name: p.Topic}
+			if old := g.share.topicStates[id]; old != nil {
+				*state = *old
+				state.initializing = slices.Clone(old.initializing)
+			}
+			changed[id], g.share.initRequestedAt[id] = state, c.now
+		}
+		state.initializing = append(state.initializing, p.Partition)
+		out.Begin = append(out.Begin,
+			ShareInit{Partition{id, p.Partition}, g.share.epoch, p.Start})
+	}
+	for _, state := range changed {
+		state.initializing = union(state.initializing, nil)
+	}
+	switch {
+	case len(changed) > 0:
+		c.setTopicStates(g, changed)
+	case g.share.isUnrecorded():
+		c.dropGroup(g) // The request created the group and stored nothing in it.
+	}
+	return out
+}
+
+// findEmptyShareGroup returns a share group, and refuses one that has members. If there is no such group and
+// create is set, it creates one.
+func (c *Core) findEmptyShareGroup(id string, create bool) (*group, *refusal) {
+	g := c.group(id)
+	switch {
+	case id == "" || tooLong(id):
+		return nil, refuse(kerr.InvalidGroupID, "The group id is invalid.")
+	case g == nil && !create:
+		return nil, refuse(kerr.GroupIDNotFound, "Group %s not found.", id)
+	case g == nil:
+		return c.createShareGroup(id), nil
+	case g.share == nil:
+		return nil, refuse(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
+	case g.share.members.Len() > 0:
+		return nil, refuse(kerr.NonEmptyGroup, "The group is not empty.")
+	}
+	return g, nil
+}
+
+func (c *Core) onDeleteShareOffsets(in *ForgetShare) Output {
+	c.observeImage(in.Image)
+	g, refused := c.findEmptyShareGroup(in.Group, false)
+	if refused != nil {
+		return &ShareForgetting{Code: refused.code, Message: refused.message}
+	}
+	out := &ShareForgetting{Each: make([]ShareTopicStatus, len(in.Topics))}
+	changed := map[UUID]*shareTopicState{}
+	for i, name := range in.Topics {
+		status, t := &out.Each[i], topicOf(c.image, name)
+		if t == nil {
+			status.Code, status.Message = kerr.UnknownTopicOrPartition, "This server does not host this topic-partition."
+			continue
+		}
+		id := UUID(t.ID)
+		state := g.share.topicStates[id]
+		if state == nil || len(state.initialized) == 0 && !state.deleting {
+			status.Code, status.Message = kerr.UnknownTopicOrPartition, "There is no offset information to delete."
+			continue
+		}
+		if status.ID = id; changed[id] == nil {
+			changed[id] = &shareTopicState{name: state.name, deleting: true}
+			out.Parts = append(out.Parts, c.partitionsWithState(id, state)...)
+		}
+	}
+	if len(changed) > 0 {
+		c.setTopicStates(g, changed)
+	}
+	return out
+}
+
+// mayHaveShareState reports whether the share coordinator may still have state for the group. stateDeleted
+// says that it has confirmed the deletion of the topics that are marked as deleting.
+func (s *shareGroup) mayHaveShareState(stateDeleted bool) bool {
+	for _, t := range s.topicStates {
+		if !stateDeleted || len(t.initialized) > 0 || len(t.initializing) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// markAllTopicsDeleting marks every topic of the group as deleting, and returns the partitions whose state
+// the share coordinator must delete.
+func (c *Core) markAllTopicsDeleting(g *group) (ps []Partition) {
+	changed := map[UUID]*shareTopicState{}
+	for _, id := range g.share.sortedTopicIDs() {
+		state := g.share.topicStates[id]
+		ps = append(ps, c.partitionsWithState(id, state)...)
+		changed[id] = &shareTopicState{name: state.name, deleting: true}
+	}
+	if len(ps) > 0 {
+		c.setTopicStates(g, changed)
+	}
+	return ps
+}
+
+// partitionsWithState returns the partitions of a topic for which the share coordinator may have state. The
+// record lists no partitions for a topic that is being deleted, so then all partitions in the metadata count.
+func (c *Core) partitionsWithState(id UUID, state *shareTopicState) (ps []Partition) {
+	numbers := union(state.initialized, state.initializing)
+	if c.image != nil && state.deleting {
+		if t := c.image.TopicByID(meta.UUID(id)); t != nil {
+			numbers = union(numbers, partitionNumbers(t))
+		}
+	}
+	for _, n := range numbers {
+		ps = append(ps, Partition{id, n})
+	}
+	return ps
+}
+
+func (c *Core) onShareStateDeleted(in *ShareForgotten) Output {
+	if g := c.group(in.Group); g != nil && g.share != nil {
+		changed := map[UUID]*shareTopicState{}
+		for _, id := range in.Topics {
+			if old := g.share.topicStates[id]; old != nil && old.deleting {
+				updated := *old
+				updated.deleting = false
+				changed[id] = &updated
+			}
+		}
+		if len(changed) > 0 {
+			c.setTopicStates(g, changed)
+		}
+	}
+	return &Status{}
+}
+
+// dropDeletedTopics removes deleted topics from the group. The share coordinator learns of the deletion from
+// the metadata, and needs no request.
+func (c *Core) dropDeletedTopics(g *group, deleted map[UUID]bool) {
+	changed := map[UUID]*shareTopicState{}
+	for id := range g.share.topicStates {
+		if deleted[id] {
+			changed[id] = nil
+		}
+	}
+	if len(changed) > 0 {
+		c.setTopicStates(g, changed)
+	}
+}
