@@ -7,11 +7,11 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// What is remembered of neighbouring records comes as batches. A list of them is in order when each begins
-// after the one before it ends.
+// The share coordinator stores a state batch for each range of records with the same state and delivery
+// count. In this file, a list of batches is sorted if each batch begins after the previous one ends.
 
-// sound says whether somebody who knows the rules may have made the batches.
-func sound(batches []record.ShareBatch) bool {
+// areValid reports whether all batches have a valid range and delivery count, and a state that may be stored.
+func areValid(batches []record.ShareBatch) bool {
 	for i := range batches {
 		b := &batches[i]
 		known := b.State == record.ShareAvailable || b.State == record.ShareAcknowledged ||
@@ -23,8 +23,8 @@ func sound(batches []record.ShareBatch) bool {
 	return true
 }
 
-// inOrder is a list in order, whatever the given one is.
-func inOrder(batches []record.ShareBatch) []record.ShareBatch {
+// sortAndMerge returns a sorted copy of batches that may be out of order or overlap.
+func sortAndMerge(batches []record.ShareBatch) []record.ShareBatch {
 	for i := 1; i < len(batches); i++ {
 		if batches[i].First > batches[i-1].Last {
 			continue
@@ -38,8 +38,8 @@ func inOrder(batches []record.ShareBatch) []record.ShareBatch {
 	return slices.Clone(batches)
 }
 
-// merge combines two lists in order into one. Where they overlap, the batch that is further along holds, as
-// in Apache Kafka: the one with more deliveries, and among those the one with the later state. So the result
+// merge combines two sorted lists into one. Where they overlap, the batch that is further along wins, as in
+// Apache Kafka: the one with more deliveries, and among those the one with the later state. So the result
 // does not depend on the order of writes, and a release that arrives late undoes no acknowledgement.
 func merge(a, b []record.ShareBatch) []record.ShareBatch {
 	out := make([]record.ShareBatch, 0, len(a)+2*len(b))
@@ -73,9 +73,9 @@ func trimThrough(batches []record.ShareBatch, last int64) []record.ShareBatch {
 	return batches
 }
 
-// join drops what is before start from a list in order, and makes one of neighbours that are alike. The list
-// is the caller's to give away.
-func join(batches []record.ShareBatch, start int64) []record.ShareBatch {
+// trimAndCoalesce drops the offsets before start from a sorted list, and joins adjacent batches with the same
+// state and delivery count. It overwrites the list.
+func trimAndCoalesce(batches []record.ShareBatch, start int64) []record.ShareBatch {
 	out := batches[:0]
 	for _, b := range batches {
 		if b.First = max(b.First, start); b.Last < b.First {
@@ -91,7 +91,7 @@ func join(batches []record.ShareBatch, start int64) []record.ShareBatch {
 	return out
 }
 
-// sortBatches puts batches that don't overlap in order.
+// sortBatches returns a sorted copy of batches that do not overlap.
 func sortBatches(batches []record.ShareBatch) []record.ShareBatch {
 	return slices.SortedFunc(slices.Values(batches), func(a, b record.ShareBatch) int {
 		return cmp.Compare(a.First, b.First)

@@ -21,7 +21,7 @@ func storedAfter(writes []record.ShareBatch) []record.ShareBatch {
 }
 
 func TestALateReleaseUndoesNoAcknowledgement(t *testing.T) {
-	is(t, storedAfter([]record.ShareBatch{
+	wantText(t, storedAfter([]record.ShareBatch{
 		{First: 1, Last: 2, State: record.ShareAcknowledged, DeliveryCount: 1},
 		{First: 0, Last: 3, State: record.ShareAvailable, DeliveryCount: 1},
 	}), "[{0 0 0 1 []} {1 2 2 1 []} {3 3 0 1 []}]")

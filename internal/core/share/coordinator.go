@@ -9,31 +9,35 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// States is the share coordinator, which remembers: the share partitions of one partition of
-// __share_group_state. A snapshot has all of one of them, updates what changed since.
+// States is the share coordinator for one partition of __share_group_state. It stores each share
+// partition as a snapshot record with the whole state, followed by update records with the changes. Its
+// driver, the caller that does the I/O, appends the records and holds back each reply until they are
+// committed.
 //
-// Two epochs fence who writes: the state epoch is the group's, and older ones are of before the state was
-// deleted or reset; the leader epoch is the partition's, and older ones are of a leader that was replaced.
+// Two epochs fence writers. The state epoch comes from the group, and an older one dates from before the
+// state was deleted or reset. The leader epoch comes from the partition, and an older one belongs to a leader
+// that was replaced.
 type States struct {
-	perSnapshot int
-	states      map[record.ShareKey]*state
-	undo        []func()
-	effects     Effects
-	spots       spots
+	updatesPerSnapshot int
+	states             map[record.ShareKey]*partitionState
+	undo               []func()
+	effects            Effects
+	snapshots          snapshotIndex
 }
 
-// state is one share partition's. It is replaced, never changed.
-type state struct {
+// partitionState is the stored state of one share partition. It is replaced and never changed in place, so
+// that a rollback can restore it.
+type partitionState struct {
 	record.ShareState
-	updates int // since the snapshot
+	updates int // the number of update records since the snapshot
 }
 
-// Ref names a request to its driver. 0 is none.
+// Ref is the driver's identifier for a request, and comes back with the reply. Ref 0 gets no reply.
 type Ref uint64
 
-// Input is a request to States.
+// Input is a request to the share coordinator.
 type Input interface {
-	// Reject is the reply to the request that says only that it failed.
+	// Reject returns the reply that fails the request with an error code.
 	Reject(kerr.Code) *Answer
 }
 
@@ -43,20 +47,22 @@ type Reply struct {
 	Out *Answer
 }
 
-// Effects are what the driver does: append, wait for the commit, reply.
+// Effects are the work that the coordinator leaves to the driver. The driver appends the records, waits until
+// they are committed, and then sends the replies.
 type Effects struct {
 	Append  []batch.Record
 	Replies []Reply
 	Splits  []Split
 }
 
-// Split is a place between two independent changes. The driver may end a batch there, and nowhere else.
+// Split is a boundary between two independent changes. The driver may end a batch there, and nowhere else.
 type Split struct {
 	Records int // how many elements of Append precede it
-	Mark    int // for Rollback
+	Mark    int // the argument for Rollback that undoes the changes after it
 }
 
-// Answer is the reply to every request; State is Read's and Summary's, Offset is Needed's.
+// Answer is the reply to every request. Only Read and Summary set State, and only FirstNeededOffset sets
+// Offset.
 type Answer struct {
 	Code    kerr.Code
 	Message string
@@ -64,85 +70,86 @@ type Answer struct {
 	Offset  int64
 }
 
-// Key names a share partition.
+// Key identifies a share partition.
 type Key struct {
 	Group     string
 	TopicID   record.UUID
 	Partition int32
 }
 
-// Initialize makes the state of a share partition, or resets it.
+// Initialize creates or resets the state of a share partition (InitializeShareGroupState).
 type Initialize struct {
 	Key
 	StateEpoch int32
-	Start      int64 // -1: the leader will say
+	Start      int64 // -1 lets the partition's leader choose the start offset
 }
 
-// Read is a leader's first question.
+// Read returns the state to a partition's leader, and fences earlier leaders (ReadShareGroupState).
 type Read struct {
 	Key
 	LeaderEpoch int32
 }
 
-// Summary is a question of who only wants to know where the group is.
+// Summary returns the state without its batches, and fences no leader (ReadShareGroupStateSummary).
 type Summary struct{ Key }
 
-// Write remembers a Plan.
+// Write stores a Plan (WriteShareGroupState).
 type Write struct {
 	Key
 	StateEpoch, LeaderEpoch int32
-	Start                   int64 // -1: as it was
+	Start                   int64 // -1: unchanged
 	Complete                int32
 	Batches                 []record.ShareBatch
 }
 
-// Delete forgets a share partition.
+// Delete deletes the state of a share partition (DeleteShareGroupState).
 type Delete struct{ Key }
 
-// DeleteTopics forgets the share partitions of topics that are gone.
+// DeleteTopics deletes the state of all share partitions of deleted topics.
 type DeleteTopics struct{ Gone func(record.UUID) bool }
 
-// Refresh writes snapshots of what nobody wrote to for so long, so that the records before them can go. When
-// all is as quiet it writes nothing: there is nothing to be gained.
+// Refresh writes a new snapshot of each share partition whose last one is at least OlderThan old, so
+// that the records before it can be pruned. It writes nothing if no share partition has changed since its
+// last such snapshot, because that would not shorten the log.
 type Refresh struct{ Older time.Duration }
 
-// Needed asks which record is the first that a new coordinator would need.
+// Needed asks for the offset of the first record that a new coordinator would have to replay.
 type Needed struct{}
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Initialize) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Read) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Summary) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Write) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Delete) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*DeleteTopics) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Refresh) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// Reject is an Answer.
+// Reject implements Input.
 func (*Needed) Reject(c kerr.Code) *Answer { return &Answer{Code: c} }
 
-// NewStates makes an empty coordinator that writes a snapshot after so many updates
+// NewStates returns an empty coordinator that writes a snapshot after the given number of updates
 // (share.coordinator.snapshot.update.records.per.snapshot).
-func NewStates(perSnapshot int) *States {
+func NewStates(updatesPerSnapshot int) *States {
 	return &States{
-		perSnapshot: perSnapshot, states: map[record.ShareKey]*state{},
-		spots: spots{at: map[record.ShareKey]int64{}},
+		updatesPerSnapshot: updatesPerSnapshot, states: map[record.ShareKey]*partitionState{},
+		snapshots: snapshotIndex{offsets: map[record.ShareKey]int64{}},
 	}
 }
 
-// Step takes one request; its answer comes with the next Drain.
+// Step handles one request. The next Drain returns its reply.
 func (s *States) Step(now time.Time, ref Ref, in Input) {
 	var out *Answer
 	switch in := in.(type) {
@@ -155,13 +162,13 @@ func (s *States) Step(now time.Time, ref Ref, in Input) {
 	case *Initialize:
 		out = s.onInitialize(now, in)
 	case *Delete:
-		out = s.onDelete(in.record())
+		out = s.onDelete(in.recordKey())
 	case *DeleteTopics:
 		out = s.onDeleteTopics(in)
 	case *Refresh:
-		out = s.onRefresh(now, in)
+		out = s.onSnapshotCold(now, in)
 	case *Needed:
-		out = &Answer{Offset: s.spots.needed()}
+		out = &Answer{Offset: s.snapshots.firstNeededOffset()}
 	default:
 		panic(fmt.Sprintf("share: unknown input %T", in))
 	}
@@ -170,17 +177,17 @@ func (s *States) Step(now time.Time, ref Ref, in Input) {
 	}
 }
 
-// Drain hands over what Step left to do. The slices are the caller's.
+// Drain returns the effects since the last Drain. The caller owns the slices.
 func (s *States) Drain() Effects {
 	e := s.effects
 	s.effects = Effects{}
 	return e
 }
 
-// Mark names the present for Rollback.
+// Mark identifies the current state, so that Rollback can return to it.
 func (s *States) Mark() int { return len(s.undo) }
 
-// Rollback takes back what wasn't appended since a mark.
+// Rollback undoes the changes since mark, because their records could not be appended.
 func (s *States) Rollback(_ time.Time, mark int) {
 	for i := len(s.undo) - 1; i >= mark; i-- {
 		s.undo[i]()
@@ -189,202 +196,210 @@ func (s *States) Rollback(_ time.Time, mark int) {
 	s.undo = s.undo[:min(mark, len(s.undo))]
 }
 
-// Forget says that everything drained so far was appended.
+// Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
+// were appended.
 func (s *States) Forget() {
 	clear(s.undo)
 	s.undo = s.undo[:0]
 }
 
-// Placed tells where the next n records that Drain gave were appended.
-func (s *States) Placed(first int64, n int) { s.spots.placed(first, n) }
+// Placed reports that the next n drained records were appended at the offsets from first on.
+func (s *States) Placed(first int64, n int) { s.snapshots.place(first, n) }
 
-// Count is how many share partitions are remembered.
+// Count returns the number of share partitions that have a state.
 func (s *States) Count() int { return len(s.states) }
 
-func (k *Key) record() record.ShareKey {
+func (k *Key) recordKey() record.ShareKey {
 	return record.ShareKey{
 		Kind: record.KindShareSnapshot, Group: k.Group, TopicID: k.TopicID, Partition: k.Partition,
 	}
 }
 
-// Coordinator is the partition of __share_group_state, which has n, that k's state is in.
-func (k *Key) Coordinator(n int32) int32 {
-	key := k.record()
-	return key.Coordinator(n)
+// Coordinator returns the partition of __share_group_state that stores k, given that topic's
+// partition count.
+func (k *Key) Coordinator(partitions int32) int32 {
+	key := k.recordKey()
+	return key.Coordinator(partitions)
 }
 
-func (s *States) put(key record.ShareKey, x *state) {
+func (s *States) setWithUndo(key record.ShareKey, state *partitionState) {
 	old := s.states[key]
-	s.set(key, x)
+	s.set(key, state)
 	s.undo = append(s.undo, func() { s.set(key, old) })
 }
 
-func (s *States) set(key record.ShareKey, x *state) {
-	if x == nil {
+func (s *States) set(key record.ShareKey, state *partitionState) {
+	if state == nil {
 		delete(s.states, key)
 	} else {
-		s.states[key] = x
+		s.states[key] = state
 	}
 }
 
-func (s *States) write(key record.ShareKey, kind record.ShareKind, value []byte) {
-	before := s.spots.given
-	s.undo = append(s.undo, func() { s.spots.takeBack(before) })
-	s.spots.give(spot{key, kind == record.KindShareSnapshot, value == nil})
+func (s *States) appendRecord(key record.ShareKey, kind record.ShareKind, value []byte) {
+	before := s.snapshots.writtenCount
+	s.undo = append(s.undo, func() { s.snapshots.rollBackTo(before) })
+	s.snapshots.addUnplaced(indexEntry{key, kind == record.KindShareSnapshot, value == nil})
 	key.Kind = kind
 	s.effects.Append = append(s.effects.Append, batch.Record{Key: key.Encode(), Value: value})
 }
 
-// split declares that the records so far describe a valid state without those that follow.
-func (s *States) split() {
+// allowBatchSplit declares that the records so far describe a valid state without those that follow.
+func (s *States) allowBatchSplit() {
 	s.effects.Splits = append(s.effects.Splits, Split{Records: len(s.effects.Append), Mark: s.Mark()})
 }
 
-// snapshot makes x all that is known.
-func (s *States) snapshot(key record.ShareKey, x *state) {
-	x.updates = 0
-	s.put(key, x)
-	s.write(key, record.KindShareSnapshot, x.Encode(record.KindShareSnapshot))
+// writeSnapshot stores a state, and appends the snapshot record that supersedes the earlier records of key.
+func (s *States) writeSnapshot(key record.ShareKey, state *partitionState) {
+	state.updates = 0
+	s.setWithUndo(key, state)
+	s.appendRecord(key, record.KindShareSnapshot, state.Encode(record.KindShareSnapshot))
 }
 
-// fresh gives a snapshot its number and times, as one that has something new to say.
-func (x *state) fresh(now time.Time, number int32) {
-	x.SnapshotEpoch, x.CreateTimestamp, x.WriteTimestamp = number, now.UnixMilli(), now.UnixMilli()
+// stampNewSnapshot sets the epoch and the timestamps of a snapshot with new content. The two timestamps are
+// equal, which tells it from a snapshot that SnapshotCold only repeated.
+func (s *partitionState) stampNewSnapshot(now time.Time, snapshotEpoch int32) {
+	s.SnapshotEpoch, s.CreateTimestamp, s.WriteTimestamp = snapshotEpoch, now.UnixMilli(), now.UnixMilli()
 }
 
 func (s *States) onInitialize(now time.Time, in *Initialize) *Answer {
-	key := in.record()
-	x := &state{ShareState: record.ShareState{StateEpoch: in.StateEpoch, StartOffset: in.Start}}
+	key := in.recordKey()
+	state := &partitionState{ShareState: record.ShareState{StateEpoch: in.StateEpoch, StartOffset: in.Start}}
 	if in.Start == -1 {
-		x.DeliveryComplete = -1 // unknown, until the leader says where it starts
+		state.DeliveryComplete = -1 // It is unknown until the leader chooses the start offset.
 	}
-	number := int32(0)
+	snapshotEpoch := int32(0)
 	if old := s.states[key]; old != nil {
 		if in.StateEpoch < old.StateEpoch {
 			return in.Reject(kerr.FencedStateEpoch)
 		}
-		number, x.LeaderEpoch = old.SnapshotEpoch+1, old.LeaderEpoch
+		snapshotEpoch, state.LeaderEpoch = old.SnapshotEpoch+1, old.LeaderEpoch
 	}
-	x.fresh(now, number)
-	s.snapshot(key, x)
+	state.stampNewSnapshot(now, snapshotEpoch)
+	s.writeSnapshot(key, state)
 	return &Answer{}
 }
 
-// uninitialized is Apache's words: only a group coordinator begins a state.
-func uninitialized(what string) *Answer {
+// rejectUninitialized returns Apache Kafka's error for a share partition without a state. Only the group
+// coordinator may create one.
+func rejectUninitialized(operation string) *Answer {
 	return &Answer{
-		Code: kerr.InvalidRequest, Message: what + " operation on uninitialized share partition not allowed.",
+		Code: kerr.InvalidRequest, Message: operation + " operation on uninitialized share partition not allowed.",
 	}
 }
 
 func (s *States) onWrite(now time.Time, in *Write) *Answer {
-	key := in.record()
+	key := in.recordKey()
 	old := s.states[key]
 	switch {
 	case old == nil:
-		return uninitialized("Write")
+		return rejectUninitialized("Write")
 	case in.LeaderEpoch < old.LeaderEpoch:
 		return in.Reject(kerr.FencedLeaderEpoch)
 	case in.StateEpoch < old.StateEpoch:
 		return in.Reject(kerr.FencedStateEpoch)
-	case !sound(in.Batches):
-		return &Answer{Code: kerr.InvalidRequest, Message: "The state batches can't be as they are told."}
+	case !areValid(in.Batches):
+		return &Answer{
+			Code:    kerr.InvalidRequest,
+			Message: "A state batch has an invalid offset range, delivery state or delivery count.",
+		}
 	}
 	start := max(in.Start, old.StartOffset)
-	u := record.ShareState{
+	update := record.ShareState{
 		SnapshotEpoch: old.SnapshotEpoch, LeaderEpoch: old.LeaderEpoch, StartOffset: start,
-		Batches: join(inOrder(in.Batches), start), DeliveryComplete: in.Complete,
+		Batches: trimAndCoalesce(sortAndMerge(in.Batches), start), DeliveryComplete: in.Complete,
 	}
-	if in.Start >= 0 && in.Start < start { // A late write counts from an offset that the start has passed.
-		u.DeliveryComplete = old.DeliveryComplete
+	// The count in a late write is relative to a start offset that is out of date.
+	if in.Start >= 0 && in.Start < start {
+		update.DeliveryComplete = old.DeliveryComplete
 	}
-	x := old.with(&u)
-	if x.updates > s.perSnapshot {
-		x.fresh(now, old.SnapshotEpoch+1)
-		s.snapshot(key, x)
+	state := old.withUpdate(&update)
+	if state.updates > s.updatesPerSnapshot {
+		state.stampNewSnapshot(now, old.SnapshotEpoch+1)
+		s.writeSnapshot(key, state)
 		return &Answer{}
 	}
-	s.put(key, x)
-	s.write(key, record.KindShareUpdate, u.Encode(record.KindShareUpdate))
+	s.setWithUndo(key, state)
+	s.appendRecord(key, record.KindShareUpdate, update.Encode(record.KindShareUpdate))
 	return &Answer{}
 }
 
-// with is x after an update.
-func (x *state) with(u *record.ShareState) *state {
-	n := *x
-	n.LeaderEpoch, n.DeliveryComplete = u.LeaderEpoch, u.DeliveryComplete
-	n.StartOffset = max(x.StartOffset, u.StartOffset)
-	n.Batches = join(merge(x.Batches, u.Batches), n.StartOffset)
-	n.updates++
-	return &n
+// withUpdate returns a copy of the state with an update record applied.
+func (s *partitionState) withUpdate(update *record.ShareState) *partitionState {
+	next := *s
+	next.LeaderEpoch, next.DeliveryComplete = update.LeaderEpoch, update.DeliveryComplete
+	next.StartOffset = max(s.StartOffset, update.StartOffset)
+	next.Batches = trimAndCoalesce(merge(s.Batches, update.Batches), next.StartOffset)
+	next.updates++
+	return &next
 }
 
-// onRead tells a leader what is remembered, and from then on its predecessors are fenced.
+// onRead returns the stored state. It records a newer leader epoch, which fences the previous leaders.
 func (s *States) onRead(in *Read) *Answer {
-	key := in.record()
-	x := s.states[key]
+	key := in.recordKey()
+	state := s.states[key]
 	switch {
-	case x == nil:
-		return uninitialized("Read")
-	case in.LeaderEpoch < x.LeaderEpoch:
+	case state == nil:
+		return rejectUninitialized("Read")
+	case in.LeaderEpoch < state.LeaderEpoch:
 		return in.Reject(kerr.FencedLeaderEpoch)
-	case in.LeaderEpoch > x.LeaderEpoch:
-		u := record.ShareState{
-			SnapshotEpoch: x.SnapshotEpoch, LeaderEpoch: in.LeaderEpoch, StartOffset: x.StartOffset,
-			DeliveryComplete: x.DeliveryComplete,
+	case in.LeaderEpoch > state.LeaderEpoch:
+		update := record.ShareState{
+			SnapshotEpoch: state.SnapshotEpoch, LeaderEpoch: in.LeaderEpoch, StartOffset: state.StartOffset,
+			DeliveryComplete: state.DeliveryComplete,
 		}
-		x = x.with(&u)
-		s.put(key, x)
-		s.write(key, record.KindShareUpdate, u.Encode(record.KindShareUpdate))
+		state = state.withUpdate(&update)
+		s.setWithUndo(key, state)
+		s.appendRecord(key, record.KindShareUpdate, update.Encode(record.KindShareUpdate))
 	}
-	return &Answer{State: x.ShareState}
+	return &Answer{State: state.ShareState}
 }
 
 func (s *States) onSummary(in *Summary) *Answer {
-	x := s.states[in.record()]
-	if x == nil {
+	state := s.states[in.recordKey()]
+	if state == nil {
 		return &Answer{State: record.ShareState{StartOffset: -1, DeliveryComplete: -1}}
 	}
-	out := &Answer{State: x.ShareState}
+	out := &Answer{State: state.ShareState}
 	out.State.Batches = nil
 	return out
 }
 
 func (s *States) onDelete(key record.ShareKey) *Answer {
 	if s.states[key] != nil {
-		s.put(key, nil)
-		s.write(key, record.KindShareSnapshot, nil)
+		s.setWithUndo(key, nil)
+		s.appendRecord(key, record.KindShareSnapshot, nil)
 	}
 	return &Answer{}
 }
 
 func (s *States) onDeleteTopics(in *DeleteTopics) *Answer {
-	for _, key := range s.keys() {
+	for _, key := range s.sortedKeys() {
 		if in.Gone(key.TopicID) {
 			s.onDelete(key)
-			s.split()
+			s.allowBatchSplit()
 		}
 	}
 	return &Answer{}
 }
 
-func (s *States) onRefresh(now time.Time, in *Refresh) *Answer {
+func (s *States) onSnapshotCold(now time.Time, in *Refresh) *Answer {
 	active := false
-	for _, x := range s.states {
-		active = active || x.updates > 0 || x.CreateTimestamp == x.WriteTimestamp
+	for _, state := range s.states {
+		active = active || state.updates > 0 || state.CreateTimestamp == state.WriteTimestamp
 	}
 	if !active {
 		return &Answer{}
 	}
-	for _, key := range s.keys() {
+	for _, key := range s.sortedKeys() {
 		old := s.states[key]
 		if now.UnixMilli()-old.WriteTimestamp < in.Older.Milliseconds() {
 			continue
 		}
-		x := *old
-		x.SnapshotEpoch, x.WriteTimestamp = old.SnapshotEpoch+1, now.UnixMilli()
-		s.snapshot(key, &x)
-		s.split()
+		state := *old
+		state.SnapshotEpoch, state.WriteTimestamp = old.SnapshotEpoch+1, now.UnixMilli()
+		s.writeSnapshot(key, &state)
+		s.allowBatchSplit()
 	}
 	return &Answer{}
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// golden are the records of a segment of Apache's, with their times.
-func golden(t *testing.T, name string, each func(r *batch.Record, at time.Time)) {
+// forEachGoldenRecord calls each with every record of a segment that Apache Kafka wrote, and its batch's
+// time.
+func forEachGoldenRecord(t *testing.T, name string, each func(r *batch.Record, at time.Time)) {
 	t.Helper()
 	b, err := os.ReadFile("../../format/record/testdata/golden/share/" + name)
 	if err != nil {
@@ -41,13 +42,13 @@ func golden(t *testing.T, name string, each func(r *batch.Record, at time.Time))
 	}
 }
 
-// The requests that made Apache's coordinator write its records make ours write the same bytes; both are read
-// alike.
-func TestStatesAsApache(t *testing.T) {
+// The requests that made Apache Kafka's coordinator write these records produce the same bytes here. A replay
+// of the records yields the same state as the requests.
+func TestCoordinatorRecordsMatchApache(t *testing.T) {
 	for _, name := range []string{"share_group_state-11.log", "share_group_state-12.log"} {
-		s, again := NewStates(500), NewStates(500)
+		s, replayed := NewStates(500), NewStates(500)
 		n, leader := 0, int32(0)
-		golden(t, name, func(r *batch.Record, at time.Time) {
+		forEachGoldenRecord(t, name, func(r *batch.Record, at time.Time) {
 			k, err := record.DecodeShareKey(r.Key)
 			if err != nil {
 				t.Fatal(err)
@@ -79,10 +80,10 @@ func TestStatesAsApache(t *testing.T) {
 			if string(got.Key) != string(r.Key) || string(got.Value) != string(r.Value) {
 				t.Errorf("%s, record %d:\n%q %q\nApache's:\n%q %q", name, n, got.Key, got.Value, r.Key, r.Value)
 			}
-			if err := again.Replay(int64(n), -1, r.Key, r.Value); err != nil {
+			if err := replayed.Replay(int64(n), -1, r.Key, r.Value); err != nil {
 				t.Fatal(err)
 			}
-			if d := cmp.Diff(texts(s), texts(again)); d != "" {
+			if d := cmp.Diff(stateTexts(s), stateTexts(replayed)); d != "" {
 				t.Errorf("%s, record %d:\n%s", name, n, d)
 			}
 			n++
@@ -90,7 +91,7 @@ func TestStatesAsApache(t *testing.T) {
 	}
 }
 
-func texts(s *States) (out []string) {
+func stateTexts(s *States) (out []string) {
 	for k, x := range s.states {
 		out = append(out, fmt.Sprintf("%v %+v %d", k, x.ShareState, x.updates))
 	}
@@ -98,12 +99,13 @@ func texts(s *States) (out []string) {
 	return out
 }
 
-// Who was replaced can't write; a reset fences those who don't know of it.
+// An old leader epoch or state epoch is fenced. Each result shows the error code, the state epoch and leader
+// epoch, the start offset, the batches, and the number of records written.
 func TestFencing(t *testing.T) {
 	s := NewStates(2)
 	now := time.UnixMilli(1e12)
 	k := Key{"g", record.UUID{1}, 3}
-	ask := func(in Input) string {
+	send := func(in Input) string {
 		s.Step(now, 1, in)
 		e := s.Drain()
 		s.Forget()
@@ -111,97 +113,97 @@ func TestFencing(t *testing.T) {
 		return fmt.Sprintf("%v %d/%d @%d %v +%d", a.Code, a.State.StateEpoch, a.State.LeaderEpoch, a.State.StartOffset,
 			a.State.Batches, len(e.Append))
 	}
-	ones := []record.ShareBatch{{First: 0, Last: 4, State: 2, DeliveryCount: 1}}
-	is(t, ask(&Read{k, 1}), "INVALID_REQUEST 0/0 @0 [] +0")
-	is(t, ask(&Write{Key: k, LeaderEpoch: 1}), "INVALID_REQUEST 0/0 @0 [] +0")
-	is(t, ask(&Initialize{k, 5, 0}), "NONE 0/0 @0 [] +1")
-	is(t, ask(&Initialize{k, 4, 0}), "FENCED_STATE_EPOCH 0/0 @0 [] +0")
-	is(t, ask(&Read{k, 7}), "NONE 5/7 @0 [] +1")
-	is(t, ask(&Read{k, 7}), "NONE 5/7 @0 [] +0")
-	is(t, ask(&Read{k, 6}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
-	is(t, ask(&Write{k, 5, 6, 0, 5, ones}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
-	is(t, ask(&Write{k, 4, 7, 0, 5, ones}), "FENCED_STATE_EPOCH 0/0 @0 [] +0")
-	is(t, ask(&Write{k, 5, 7, -1, 5, ones}), "NONE 0/0 @0 [] +1")
-	is(t, ask(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 6, State: 0, DeliveryCount: 2}}}),
+	acknowledged := []record.ShareBatch{{First: 0, Last: 4, State: 2, DeliveryCount: 1}}
+	wantText(t, send(&Read{k, 1}), "INVALID_REQUEST 0/0 @0 [] +0")
+	wantText(t, send(&Write{Key: k, LeaderEpoch: 1}), "INVALID_REQUEST 0/0 @0 [] +0")
+	wantText(t, send(&Initialize{k, 5, 0}), "NONE 0/0 @0 [] +1")
+	wantText(t, send(&Initialize{k, 4, 0}), "FENCED_STATE_EPOCH 0/0 @0 [] +0")
+	wantText(t, send(&Read{k, 7}), "NONE 5/7 @0 [] +1")
+	wantText(t, send(&Read{k, 7}), "NONE 5/7 @0 [] +0")
+	wantText(t, send(&Read{k, 6}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
+	wantText(t, send(&Write{k, 5, 6, 0, 5, acknowledged}), "FENCED_LEADER_EPOCH 0/0 @0 [] +0")
+	wantText(t, send(&Write{k, 4, 7, 0, 5, acknowledged}), "FENCED_STATE_EPOCH 0/0 @0 [] +0")
+	wantText(t, send(&Write{k, 5, 7, -1, 5, acknowledged}), "NONE 0/0 @0 [] +1")
+	wantText(t, send(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 6, State: 0, DeliveryCount: 2}}}),
 		"NONE 0/0 @0 [] +1")
-	is(t, ask(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 3}}}), "INVALID_REQUEST 0/0 @0 [] +0")
-	is(t, ask(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 4, State: 5}}}), "INVALID_REQUEST 0/0 @0 [] +0")
-	is(t, ask(&Summary{k}), "NONE 5/7 @3 [] +0")
-	is(t, ask(&Read{k, 8}), "NONE 5/8 @3 [{3 3 2 1 []} {4 6 0 2 []}] +1")
-	is(t, ask(&Write{k, 5, 8, 1, 5, nil}), "NONE 0/0 @0 [] +1") // nothing goes back
-	is(t, ask(&Summary{k}), "NONE 5/8 @3 [] +0")
-	is(t, ask(&Delete{k}), "NONE 0/0 @0 [] +1")
-	is(t, ask(&Delete{k}), "NONE 0/0 @0 [] +0")
-	is(t, ask(&Summary{k}), "NONE 0/0 @-1 [] +0")
-	is(t, ask(&Initialize{k, 5, 0}), "NONE 0/0 @0 [] +1")
-	is(t, ask(&DeleteTopics{func(id record.UUID) bool { return id == record.UUID{2} }}), "NONE 0/0 @0 [] +0")
-	is(t, ask(&DeleteTopics{func(id record.UUID) bool { return id == record.UUID{1} }}), "NONE 0/0 @0 [] +1")
+	wantText(t, send(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 3}}}), "INVALID_REQUEST 0/0 @0 [] +0")
+	wantText(t, send(&Write{k, 5, 7, 3, 5, []record.ShareBatch{{First: 4, Last: 4, State: 5}}}), "INVALID_REQUEST 0/0 @0 [] +0")
+	wantText(t, send(&Summary{k}), "NONE 5/7 @3 [] +0")
+	wantText(t, send(&Read{k, 8}), "NONE 5/8 @3 [{3 3 2 1 []} {4 6 0 2 []}] +1")
+	wantText(t, send(&Write{k, 5, 8, 1, 5, nil}), "NONE 0/0 @0 [] +1") // The start offset never moves back.
+	wantText(t, send(&Summary{k}), "NONE 5/8 @3 [] +0")
+	wantText(t, send(&Delete{k}), "NONE 0/0 @0 [] +1")
+	wantText(t, send(&Delete{k}), "NONE 0/0 @0 [] +0")
+	wantText(t, send(&Summary{k}), "NONE 0/0 @-1 [] +0")
+	wantText(t, send(&Initialize{k, 5, 0}), "NONE 0/0 @0 [] +1")
+	wantText(t, send(&DeleteTopics{func(id record.UUID) bool { return id == record.UUID{2} }}), "NONE 0/0 @0 [] +0")
+	wantText(t, send(&DeleteTopics{func(id record.UUID) bool { return id == record.UUID{1} }}), "NONE 0/0 @0 [] +1")
 }
 
-// The log is needed from the oldest of the newest snapshots on. A quiet share partition, whose snapshot holds
-// the others up, gets a new one, but not for ever.
-func TestNeeded(t *testing.T) {
+// The log is needed from the oldest current snapshot on. An idle share partition gets a new snapshot so that
+// the log can be pruned, but that stops once all share partitions are idle.
+func TestFirstNeededOffset(t *testing.T) {
 	s := NewStates(3)
-	now, at := time.UnixMilli(1e12), int64(0)
-	ask := func(in Input, fails bool) int64 {
+	now, logEnd := time.UnixMilli(1e12), int64(0)
+	send := func(in Input, fails bool) int64 {
 		mark := s.Mark()
 		s.Step(now, 1, in)
 		e := s.Drain()
 		if fails {
 			s.Rollback(now, mark)
 		} else {
-			s.Placed(at, len(e.Append))
-			at += int64(len(e.Append))
+			s.Placed(logEnd, len(e.Append))
+			logEnd += int64(len(e.Append))
 		}
 		s.Forget()
 		return e.Replies[0].Out.Offset
 	}
-	needed := func(want int64) {
+	wantFirstNeeded := func(want int64) {
 		t.Helper()
-		if got := ask(&Needed{}, false); got != want {
-			t.Fatalf("needed from %d of %d, want %d", got, at, want)
+		if got := send(&Needed{}, false); got != want {
+			t.Fatalf("the first needed offset is %d with log end %d, want %d", got, logEnd, want)
 		}
 	}
 	quiet, busy := Key{"quiet", record.UUID{1}, 0}, Key{"busy", record.UUID{1}, 0}
-	needed(0)
-	ask(&Initialize{quiet, 0, 0}, false)
-	ask(&Initialize{busy, 0, 0}, false)
+	wantFirstNeeded(0)
+	send(&Initialize{quiet, 0, 0}, false)
+	send(&Initialize{busy, 0, 0}, false)
 	for i := range int64(10) {
 		now = now.Add(time.Second)
 		w := &Write{Key: busy, Batches: []record.ShareBatch{{First: i, Last: i, State: 2, DeliveryCount: 1}}}
-		ask(w, true)
-		ask(w, false)
+		send(w, true)
+		send(w, false)
 	}
-	needed(0)
-	ask(&Refresh{5 * time.Second}, false)
-	needed(9) // 1 and two updates, 5, 9 and two updates; 12 is of the quiet one
-	is(t, at, "13")
+	wantFirstNeeded(0)
+	send(&Refresh{5 * time.Second}, false)
+	wantFirstNeeded(9) // The busy partition has snapshots at 1, 5 and 9, and the quiet one now at 12.
+	wantText(t, logEnd, "13")
 	now = now.Add(5 * time.Second)
-	ask(&Refresh{5 * time.Second}, false)
-	needed(13)
+	send(&Refresh{5 * time.Second}, false)
+	wantFirstNeeded(13)
 	for range 3 {
 		now = now.Add(5 * time.Second)
-		ask(&Refresh{5 * time.Second}, false)
+		send(&Refresh{5 * time.Second}, false)
 	}
-	is(t, at, "15")
-	ask(&Delete{quiet}, false)
-	needed(13) // the busy one's
-	ask(&Delete{busy}, false)
-	needed(17)
+	wantText(t, logEnd, "15")
+	send(&Delete{quiet}, false)
+	wantFirstNeeded(13) // the busy partition's snapshot
+	send(&Delete{busy}, false)
+	wantFirstNeeded(17)
 }
 
-// TestStatesRandom: after any writes, failed appends among them, the log says what the coordinator knows, and
-// that is what a map of single records says.
-func TestStatesRandom(t *testing.T) {
+// After any sequence of writes and failed appends, a replay of the log yields the coordinator's state, and
+// that equals a map with the state of each record.
+func TestCoordinatorAgainstRandomModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := NewStates(rapid.IntRange(1, 5).Draw(t, "per"))
+		s := NewStates(rapid.IntRange(1, 5).Draw(t, "updates per snapshot"))
 		k := Key{"g", record.UUID{1}, 0}
 		var log []batch.Record
 		model, start := map[int64]int8{}, int64(-1)
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			var in Input
 			w := &Write{Key: k, StateEpoch: 1, Start: max(start, 0) + rapid.Int64Range(0, 3).Draw(t, "ahead")}
-			kind := rapid.IntRange(0, 9).Draw(t, "what")
+			kind := rapid.IntRange(0, 9).Draw(t, "action")
 			switch kind {
 			case 0:
 				in = &Delete{k}
@@ -233,7 +235,7 @@ func TestStatesRandom(t *testing.T) {
 				model, start = map[int64]int8{}, int64(kind-1)
 			case start < 0:
 				if e.Replies[0].Out.Code != kerr.InvalidRequest || len(e.Append) > 0 {
-					t.Fatalf("a write before there is anything: %+v", e)
+					t.Fatalf("a write to an uninitialized share partition was not refused: %+v", e)
 				}
 			default:
 				start = w.Start
@@ -250,13 +252,13 @@ func TestStatesRandom(t *testing.T) {
 }
 
 func compareStates(t *rapid.T, s *States, log []batch.Record, model map[int64]int8) {
-	again := NewStates(s.perSnapshot)
+	replayed := NewStates(s.updatesPerSnapshot)
 	for i, r := range log {
-		if err := again.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+		if err := replayed.Replay(int64(i), -1, r.Key, r.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if d := cmp.Diff(texts(s), texts(again)); d != "" {
+	if d := cmp.Diff(stateTexts(s), stateTexts(replayed)); d != "" {
 		t.Fatal(d)
 	}
 	got := map[int64]int8{}

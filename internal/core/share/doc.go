@@ -1,39 +1,39 @@
-// Package share decides for share groups (KIP-932): which records of a partition are with which member, how
-// often they were, and what of that is remembered.
+// Package share has the two state machines that track the delivery of records to share groups (KIP-932).
+// Partition runs at a partition's leader, and knows which member has acquired each record and how often it
+// was delivered. Coordinator is the share coordinator, which stores that state in one partition of
+// __share_group_state, in Apache Kafka's snapshot and update records.
 //
-// A Partition is one partition as one share group sees it, at the partition's leader. Its records from the
-// share-partition start offset to the end are in flight; before are those that are done with, after
-// those that nobody had yet:
+// A Partition is one share partition: a topic partition as one share group sees it. The records from the
+// share-partition start offset to the end offset are in flight. Those before the start are complete, and
+// those after the end were never delivered. A record changes state as follows:
 //
-//	from          event                                                        to
-//	(past the end) a member fetches                                            Acquired
-//	Available     a member fetches                                             Acquired, one delivery more
-//	Available     a fetch finds no record there, or an aborted one             Archived
-//	Acquired      accepted                                                     Acknowledged
-//	Acquired      rejected; isn't there (a gap)                                Archived
-//	Acquired      released, lock's time is over, session ends                  Available; Archived after the
-//	                                                                           last delivery that is allowed
-//	Acquired      renewed                                                      Acquired, with a new lock
-//	Archiving     its letter is written, or can't be                           Archived
-//	any           the log starts after it                                      done with
+//	from            event                                            to
+//	(past the end)  a member fetches it                              Acquired
+//	Available       a member fetches it                              Acquired, with one more delivery
+//	Available       a fetch finds a gap or an aborted record         Archived
+//	Acquired        the member accepts it                            Acknowledged
+//	Acquired        the member rejects it, or reports a gap          Archived
+//	Acquired        it is released, or its lock or session ends      Available; Archived after the last
+//	                                                                 allowed delivery
+//	Acquired        the member renews it                             Acquired, with a new lock
+//	Archiving       its dead letter is written, or cannot be         Archived
+//	any             the log start offset moves past it               complete
 //
-// A group with a dead-letter topic has Archiving where the table has Archived after a rejection or the last
-// delivery (KIP-1191): such records block the start until a letter about them is written.
+// If the group has a dead-letter topic (KIP-1191), a rejection or the end of the last delivery leads to
+// Archiving instead of Archived. Such a record holds back the start offset until its dead letter is written.
 //
-// A change that must be remembered is planned first: the records stay Acquired, and nobody can change them
-// again, until the driver says that the share coordinator has them (Commit), or couldn't (Fail). Then the
-// start offset moves over what is Acknowledged or Archived.
+// A change that must be durable takes two steps. First the Partition returns a Plan. The records stay
+// Acquired and cannot be changed again while the caller sends the plan to the share coordinator. Then the
+// caller reports the result with Commit or Fail, and the start offset moves past the records that are
+// Acknowledged or Archived.
 //
 // Invariants:
-//   - A record is with one member at most.
-//   - A record is delivered at most as often as is allowed, but for deliveries that a moved leader forgot.
-//   - In flight are never more records than configured: memory is bounded by that.
+//   - A record is acquired by one member at most.
+//   - A record's deliveries do not exceed the limit, apart from those that a previous leader never stored.
+//   - The number of records in flight is limited by the configuration, which bounds the memory.
 //   - An acknowledgement other than a renewal succeeds only on stored state. A gap or the log start moves the
 //     start without a plan, so an acknowledgement of such offsets stores the start first.
-//   - A member that is gone keeps nothing: its session's end or its locks' give all back.
-//
-// States is the share coordinator, which remembers: one for each partition of __share_group_state, in
-// snapshots and updates as Apache's.
+//   - A member that is gone keeps no records: they are released when its session ends or their locks expire.
 //
 // The package never reads a clock, a log or a configuration: times, offsets and limits are arguments.
 package share

@@ -8,44 +8,46 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Limits are what a group's configuration says. They may change at any time.
+// Limits are the settings of a share group. They may change at any time.
 type Limits struct {
 	Lock       time.Duration // share.record.lock.duration.ms
 	Deliveries int16         // share.delivery.count.limit
 	InFlight   int64         // share.partition.max.record.locks
-	Letters    bool          // what is given up goes to a dead-letter topic (KIP-1191)
+	Letters    bool          // rejected and undeliverable records go to that topic (KIP-1191)
 }
 
-// Range is neighbouring offsets, the last one included.
+// Range is a range of offsets that includes both First and Last.
 type Range struct{ First, Last int64 }
 
-// Batch is a batch of the log.
+// Batch is the offset range of a record batch in the log.
 type Batch struct {
 	Range
-	Void bool // nobody may see its records
+	Void bool // no consumer may see its records, as in an aborted or a control batch
 }
 
-// Found is what a read of the log found: its batches from an offset on, in order. Offsets between them have
-// no records.
+// Found lists the batches that a read of the log found from an offset on, in order. The offsets between
+// them have no records.
 type Found struct {
 	From    int64
 	Batches []Batch
 }
 
-// Demand is what a fetch asks for.
+// Demand say how many records a ShareFetch asks for.
 type Demand struct {
-	Records   int
-	Strict    bool // Records is a limit; otherwise whole batches are given, as clients decode them anyway
-	BatchSize int  // unless Strict, new records are reported in ranges of whole batches of about this size
+	Records int
+	// Strict makes MaxRecords a hard limit. Otherwise whole batches are acquired, because clients decode them
+	// anyway.
+	Strict    bool
+	BatchSize int // unless Strict, new records are reported in ranges of whole batches of about this size
 }
 
-// Acquired is what a fetch got.
+// Acquired is a range of records that a fetch has acquired.
 type Acquired struct {
 	Range
-	Deliveries int16 // this one included
+	Deliveries int16 // the delivery count, including this delivery
 }
 
-// AckType is what a member says about a record.
+// AckType is the way in which a member acknowledges a record.
 type AckType int8
 
 // The types of acknowledgements, as on the wire.
@@ -57,57 +59,63 @@ const (
 	Renew   AckType = 4
 )
 
-// Ack is an acknowledgement of neighbouring records: of one type, or of one type each.
+// Ack acknowledges a range of records. Types has either one element for all of them, or one for each.
 type Ack struct {
 	Range
 	Types []AckType
 }
 
-// run is neighbouring records in flight that are alike.
-type run struct {
+// offsetRun is a range of in-flight offsets that all have the same state.
+type offsetRun struct {
 	Range
-	state      int8
+	state      int8 // one of record.ShareAvailable, record.ShareAcquired and so on
 	deliveries int16
-	of         int32  // records that were given together first; 0: not given yet, or none
-	member     string // of Acquired ones
-	deadline   time.Time
-	planned    uint64 // the plan that changes it, 0 for none
-	next       int8   // and what into
-	rejected   bool   // by its member, which is why
+	// firstDeliverySize is how many records were acquired together in the first delivery of these. It is 0 if
+	// they were never delivered or do not exist.
+	firstDeliverySize int32
+	member            string // the member that has acquired the records
+	lockDeadline      time.Time
+	planID            uint64 // the pending plan that changes the run, or 0
+	plannedState      int8   // the state that the run has when that plan is committed
+	rejected          bool   // the planned change is due to a rejection by the member
 }
 
-func (r *run) alike(o *run) bool {
-	return r.state == o.state && r.deliveries == o.deliveries && r.of == o.of && r.member == o.member &&
-		r.deadline.Equal(o.deadline) && r.planned == o.planned && r.next == o.next && r.rejected == o.rejected
+func (r *offsetRun) hasSameState(o *offsetRun) bool {
+	return r.state == o.state && r.deliveries == o.deliveries && r.firstDeliverySize == o.firstDeliverySize &&
+		r.member == o.member && r.lockDeadline.Equal(o.lockDeadline) && r.planID == o.planID &&
+		r.plannedState == o.plannedState && r.rejected == o.rejected
 }
 
-func (r *run) len() int64 { return r.Last - r.First + 1 }
+func (r *offsetRun) len() int64 { return r.Last - r.First + 1 }
 
-func (r *run) held() bool { return r.state == record.ShareAcquired && r.planned == 0 }
+// isLocked reports whether the run is acquired and no plan is pending for it. Only then can it be
+// acknowledged or released.
+func (r *offsetRun) isLocked() bool { return r.state == record.ShareAcquired && r.planID == 0 }
 
-func terminal(state int8) bool {
+func isTerminal(state int8) bool {
 	return state == record.ShareAcknowledged || state == record.ShareArchived
 }
 
-// Partition is one partition of one share group. Its runs cover [start, end) without a hole.
+// Partition is one partition of one share group. Its runs are sorted, and cover [start, end) without a hole.
+// It is not safe for concurrent use.
 type Partition struct {
 	limits     Limits
 	start, end int64
-	runs       []run
-	plans      uint64
+	runs       []offsetRun
+	lastPlanID uint64
 
 	// storedStart is the highest start that the share coordinator is known to have. The offsets from there to
-	// start may be done with only in memory, because this leader's log no longer has their records.
+	// start may be complete only in memory, because this leader's log no longer has their records.
 	storedStart int64
 }
 
-// New makes a partition that starts at an offset, with nothing in flight.
+// New returns a partition with the given start offset and no records in flight.
 func New(start int64, limits Limits) *Partition {
 	return &Partition{limits: limits, start: start, end: start, storedStart: start}
 }
 
-// Load makes a partition as the share coordinator remembers it. What was with members when that was written,
-// and hasn't come back, is available again.
+// Load returns a partition with the state that the share coordinator has stored. Acquisitions are not stored,
+// so records that were acquired and never acknowledged are available again.
 func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 	p := New(start, limits)
 	for _, b := range sortBatches(batches) {
@@ -115,10 +123,12 @@ func Load(start int64, batches []record.ShareBatch, limits Limits) *Partition {
 		if b.Last < first {
 			continue
 		}
-		p.extend(first-1, run{state: record.ShareAvailable})
-		p.extend(b.Last, run{state: b.State, deliveries: b.DeliveryCount, of: int32(b.Last - b.First + 1)})
+		p.extend(first-1, offsetRun{state: record.ShareAvailable})
+		p.extend(b.Last, offsetRun{
+			state: b.State, deliveries: b.DeliveryCount, firstDeliverySize: int32(b.Last - b.First + 1),
+		})
 	}
-	p.advance()
+	p.advanceStart()
 	return p
 }
 
@@ -130,8 +140,8 @@ func (p *Partition) MarkStartUnstored() { p.storedStart = 0 }
 // group may never get the records that are appended at those offsets.
 func (p *Partition) AheadOf(logEnd int64) bool { return p.end > logEnd }
 
-// extend puts what is past the end up to last in flight.
-func (p *Partition) extend(last int64, r run) {
+// extend appends a run with r's state for the offsets from the end through last, if there are any.
+func (p *Partition) extend(last int64, r offsetRun) {
 	if last >= p.end {
 		r.First, r.Last = p.end, last
 		p.runs = append(p.runs, r)
@@ -139,186 +149,192 @@ func (p *Partition) extend(last int64, r run) {
 	}
 }
 
-// SetLimits changes the limits for what happens from now on.
+// SetLimits replaces the limits. Existing locks and plans are not affected.
 func (p *Partition) SetLimits(l Limits) { p.limits = l }
 
-// Start is the share-partition start offset: all before is done with.
+// Start returns the share-partition start offset. All records before it are complete.
 func (p *Partition) Start() int64 { return p.start }
 
-// End is the offset after the last that is, or was, with a member.
+// End returns the offset after the last record that is, or was, in flight.
 func (p *Partition) End() int64 { return p.end }
 
-// Next is where a fetch should read: the first record that is available, else what nobody had yet. False: all
-// that may be in flight is.
+// Next returns the offset at which a fetch should read: the first available record, or else the
+// end. It returns false if no record is available and the limit on records in flight is reached.
 func (p *Partition) Next() (int64, bool) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == record.ShareAvailable {
 			return r.First, true
 		}
 	}
-	return p.end, p.room() > 0
+	return p.end, p.inFlightCapacity() > 0
 }
 
-// room is how many more records may be in flight. Offsets without a record don't count: they may be many, and
-// cost nothing.
-func (p *Partition) room() int64 {
-	room := p.limits.InFlight
+// inFlightCapacity returns how many more records may be in flight. Offsets without a record do not count,
+// because there may be very many and they take no memory.
+func (p *Partition) inFlightCapacity() int64 {
+	capacity := p.limits.InFlight
 	for i := range p.runs {
-		if r := &p.runs[i]; r.deliveries > 0 || !terminal(r.state) {
-			room -= r.len()
+		if r := &p.runs[i]; r.deliveries > 0 || !isTerminal(r.state) {
+			capacity -= r.len()
 		}
 	}
-	return room
+	return capacity
 }
 
-// Acquire gives records to a member, of what was found in the log from Next on. A whole batch may go past the
-// limit of what is in flight. Records that nobody could cope with so far come alone, and fewer and fewer of
-// them, so that a bad one doesn't take good ones along when it is given up.
-func (p *Partition) Acquire(now time.Time, member string, f Found, d Demand) []Acquired {
-	t := taking{p: p, now: now, member: member, left: int64(d.Records), demand: d}
+// Acquire locks available records for a member, and returns their ranges. read must begin at NextFetchOffset.
+// The last batch may exceed the limit on records in flight. Records that were delivered many times are not
+// mixed with others, and come in ever smaller ranges, so that a bad record does not cause good ones to be
+// archived with it.
+func (p *Partition) Acquire(now time.Time, member string, read Found, options Demand) []Acquired {
+	acq := acquisition{p: p, now: now, member: member, remaining: int64(options.Records), options: options}
 	end := int64(math.MaxInt64)
-	if room := p.room(); room > 0 {
-		t.left = min(t.left, room)
+	if capacity := p.inFlightCapacity(); capacity > 0 {
+		acq.remaining = min(acq.remaining, capacity)
 	} else {
 		end = p.end - 1
 	}
-	from := f.From
-	for _, b := range f.Batches {
-		if t.left <= 0 {
+	from := read.From
+	for _, b := range read.Batches {
+		if acq.remaining <= 0 {
 			break
 		}
-		// The gap is skipped even if there is no room for the batch: it may be what fills the window.
-		p.skip(Range{from, b.First - 1})
+		// The gap is archived even without capacity for the batch, because its offsets may fill the capacity.
+		p.archiveGap(Range{from, b.First - 1})
 		if b.First > end {
 			break
 		}
 		from = b.Last + 1
 		if b.Void {
-			p.skip(b.Range)
+			p.archiveGap(b.Range)
 			continue
 		}
 		b.Last = min(b.Last, end)
-		p.extend(b.Last, run{state: record.ShareAvailable})
-		t.take(b.Range)
+		p.extend(b.Last, offsetRun{state: record.ShareAvailable})
+		acq.acquireRange(b.Range)
 	}
-	t.together()
-	p.tidy()
-	p.advance()
-	return t.got
+	acq.recordFirstDeliverySize()
+	p.mergeRuns()
+	p.advanceStart()
+	return acq.acquired
 }
 
-// skip archives offsets that nobody will ever see a record of.
-func (p *Partition) skip(in Range) {
+// archiveGap archives the available offsets of a range that has no visible records.
+func (p *Partition) archiveGap(in Range) {
 	if in.Last < max(in.First, p.start) {
 		return
 	}
-	p.extend(in.Last, run{state: record.ShareAvailable})
-	p.each(in, func(r *run) {
+	p.extend(in.Last, offsetRun{state: record.ShareAvailable})
+	p.forEachRun(in, func(r *offsetRun) {
 		if r.state == record.ShareAvailable {
-			r.state, r.deliveries, r.of = record.ShareArchived, 0, 0
+			r.state, r.deliveries, r.firstDeliverySize = record.ShareArchived, 0, 0
 		}
 	})
 }
 
-// taking is an Acquire under way.
-type taking struct {
-	p      *Partition
-	now    time.Time
-	member string
-	left   int64
-	demand Demand
-	got    []Acquired
+// acquisition holds the state of one call of Acquire.
+type acquisition struct {
+	p         *Partition
+	now       time.Time
+	member    string
+	remaining int64 // how many more records may be acquired
+	options   Demand
+	acquired  []Acquired
 
-	suspects bool // takes those, which come alone
+	throttled bool // it acquires only records to which redeliveryLimit applies
 }
 
-// take takes what is available in a range.
-func (t *taking) take(in Range) {
-	p := t.p
-	most := int64(math.MaxInt64)
-	if t.demand.Strict {
-		most = t.left
+// acquireRange acquires the available records of one batch. It ends the acquisition rather than mix throttled
+// records with others.
+func (a *acquisition) acquireRange(in Range) {
+	p := a.p
+	limit := int64(math.MaxInt64)
+	if a.options.Strict {
+		limit = a.remaining
 	}
-	p.cut(in.First)
-	p.cut(in.Last + 1)
-	for i := p.find(in.First); i < len(p.runs) && p.runs[i].First <= in.Last && most > 0; i++ {
+	p.splitRunAt(in.First)
+	p.splitRunAt(in.Last + 1)
+	for i := p.findRun(in.First); i < len(p.runs) && p.runs[i].First <= in.Last && limit > 0; i++ {
 		r := &p.runs[i]
 		if r.state != record.ShareAvailable {
 			continue
 		}
-		few := p.suspects(r)
-		if few > 0 && t.got == nil {
-			most, t.left, t.suspects = min(most, few), 0, true
+		throttle := p.redeliveryLimit(r)
+		if throttle > 0 && a.acquired == nil {
+			limit, a.remaining, a.throttled = min(limit, throttle), 0, true
 		}
-		if (few > 0) != t.suspects {
-			t.left = 0
+		if (throttle > 0) != a.throttled {
+			a.remaining = 0
 			return
 		}
-		if r.len() > most {
-			p.cut(r.First + most)
+		if r.len() > limit {
+			p.splitRunAt(r.First + limit)
 			r = &p.runs[i]
 		}
-		r.state, r.member, r.deadline = record.ShareAcquired, t.member, t.now.Add(p.limits.Lock)
+		r.state, r.member, r.lockDeadline = record.ShareAcquired, a.member, a.now.Add(p.limits.Lock)
 		r.deliveries++
-		most -= r.len()
-		t.left -= r.len()
-		t.note(r, r.First == in.First)
+		limit -= r.len()
+		a.remaining -= r.len()
+		a.addToResult(r, r.First == in.First)
 	}
 }
 
-// suspects is how many records may be given together with the first of r, 0 for any: half of those that were
-// at first after half of the deliveries that are allowed, then half of that, and at last one.
-func (p *Partition) suspects(r *run) int64 {
-	since := max(2, (p.limits.Deliveries+1)/2)
+// redeliveryLimit returns how many records may be acquired together with the first of r, or 0 for no limit.
+// Once half of the allowed deliveries are used, the limit is half of firstDeliverySize, and it halves again
+// with each delivery. The last delivery has a single record.
+func (p *Partition) redeliveryLimit(r *offsetRun) int64 {
+	threshold := max(2, (p.limits.Deliveries+1)/2)
 	switch {
-	case r.deliveries < since:
+	case r.deliveries < threshold:
 		return 0
 	case r.deliveries >= p.limits.Deliveries-1:
 		return 1
 	}
-	return max(int64(r.of)>>min(r.deliveries-since+1, 31), 1)
+	return max(int64(r.firstDeliverySize)>>min(r.deliveries-threshold+1, 31), 1)
 }
 
-// note adds a run to the result, as part of the previous range if it continues that.
-func (t *taking) note(r *run, startsBatch bool) {
-	if k := len(t.got); k > 0 && t.got[k-1].Last+1 == r.First && t.got[k-1].Deliveries == r.deliveries {
-		last, size := &t.got[k-1], int64(t.demand.BatchSize)
-		full := !t.demand.Strict && size > 0 && r.deliveries == 1 && r.First-last.First >= size
+// addToResult adds a run to the result. It extends the previous range if it can, unless that has reached
+// BatchSize and the run starts a batch.
+func (a *acquisition) addToResult(r *offsetRun, startsBatch bool) {
+	if k := len(a.acquired); k > 0 && a.acquired[k-1].Last+1 == r.First &&
+		a.acquired[k-1].Deliveries == r.deliveries {
+		last, size := &a.acquired[k-1], int64(a.options.BatchSize)
+		full := !a.options.Strict && size > 0 && r.deliveries == 1 && r.First-last.First >= size
 		if !full || !startsBatch {
 			last.Last = r.Last
 			return
 		}
 	}
-	t.got = append(t.got, Acquired{r.Range, r.deliveries})
+	a.acquired = append(a.acquired, Acquired{r.Range, r.deliveries})
 }
 
-// together notes how many records were given together for the first time.
-func (t *taking) together() {
-	n, p := int64(0), t.p
-	for _, a := range t.got {
-		if a.Deliveries == 1 {
-			n += a.Last - a.First + 1
+// recordFirstDeliverySize stores, in the runs that were acquired for the first time, how many such records
+// this acquisition has.
+func (a *acquisition) recordFirstDeliverySize() {
+	n, p := int64(0), a.p
+	for _, got := range a.acquired {
+		if got.Deliveries == 1 {
+			n += got.Last - got.First + 1
 		}
 	}
-	for _, a := range t.got {
-		if a.Deliveries == 1 {
-			p.each(a.Range, func(r *run) { r.of = int32(n) })
+	for _, got := range a.acquired {
+		if got.Deliveries == 1 {
+			p.forEachRun(got.Range, func(r *offsetRun) { r.firstDeliverySize = int32(n) })
 		}
 	}
 }
 
-// each cuts the runs at the ends of in and calls f for those inside.
-func (p *Partition) each(in Range, f func(*run)) {
-	p.cut(in.First)
-	p.cut(in.Last + 1)
-	for i := p.find(in.First); i < len(p.runs) && p.runs[i].First <= in.Last; i++ {
+// forEachRun splits the runs at both ends of a range, and calls f for each run inside it.
+func (p *Partition) forEachRun(in Range, f func(*offsetRun)) {
+	p.splitRunAt(in.First)
+	p.splitRunAt(in.Last + 1)
+	for i := p.findRun(in.First); i < len(p.runs) && p.runs[i].First <= in.Last; i++ {
 		f(&p.runs[i])
 	}
 }
 
-// find is the first run that ends at or after an offset.
-func (p *Partition) find(offset int64) int {
-	i, _ := slices.BinarySearchFunc(p.runs, offset, func(r run, o int64) int {
+// findRun returns the index of the first run that ends at or after an offset.
+func (p *Partition) findRun(offset int64) int {
+	i, _ := slices.BinarySearchFunc(p.runs, offset, func(r offsetRun, o int64) int {
 		if r.Last < o {
 			return -1
 		}
@@ -327,9 +343,9 @@ func (p *Partition) find(offset int64) int {
 	return i
 }
 
-// cut makes a run begin at an offset.
-func (p *Partition) cut(offset int64) {
-	i := p.find(offset)
+// splitRunAt splits the run that contains an offset, so that a run begins there.
+func (p *Partition) splitRunAt(offset int64) {
+	i := p.findRun(offset)
 	if i == len(p.runs) || p.runs[i].First >= offset {
 		return
 	}
@@ -338,11 +354,11 @@ func (p *Partition) cut(offset int64) {
 	p.runs = slices.Insert(p.runs, i+1, second)
 }
 
-// tidy joins neighbours that are alike.
-func (p *Partition) tidy() {
+// mergeRuns merges adjacent runs that have the same state.
+func (p *Partition) mergeRuns() {
 	out := p.runs[:0]
 	for _, r := range p.runs {
-		if n := len(out); n > 0 && out[n-1].alike(&r) {
+		if n := len(out); n > 0 && out[n-1].hasSameState(&r) {
 			out[n-1].Last = r.Last
 		} else {
 			out = append(out, r)
@@ -352,10 +368,10 @@ func (p *Partition) tidy() {
 	p.runs = out
 }
 
-// advance moves the start over what is done with.
-func (p *Partition) advance() {
+// advanceStart moves the start offset past the leading runs that are Acknowledged or Archived.
+func (p *Partition) advanceStart() {
 	i := 0
-	for i < len(p.runs) && terminal(p.runs[i].state) {
+	for i < len(p.runs) && isTerminal(p.runs[i].state) {
 		p.start = p.runs[i].Last + 1
 		i++
 	}
@@ -363,33 +379,34 @@ func (p *Partition) advance() {
 	p.end = max(p.end, p.start)
 }
 
-// LogStart says that the log has nothing before an offset any more.
+// LogStart drops the records before the log start offset, whatever their state.
 func (p *Partition) LogStart(offset int64) {
 	if offset <= p.start {
 		return
 	}
-	p.cut(offset)
-	p.runs = slices.Delete(p.runs, 0, p.find(offset))
+	p.splitRunAt(offset)
+	p.runs = slices.Delete(p.runs, 0, p.findRun(offset))
 	p.start, p.end = offset, max(p.end, offset)
-	p.advance()
+	p.advanceStart()
 }
 
-// Deadline is when the first lock's time is over, zero if there is none.
+// Deadline returns the time at which the next acquisition lock expires, or the zero time if there is none.
 func (p *Partition) Deadline() (at time.Time) {
 	for i := range p.runs {
-		if r := &p.runs[i]; r.held() && (at.IsZero() || r.deadline.Before(at)) {
-			at = r.deadline
+		if r := &p.runs[i]; r.isLocked() && (at.IsZero() || r.lockDeadline.Before(at)) {
+			at = r.lockDeadline
 		}
 	}
 	return at
 }
 
-// InFlight is how many offsets are in flight, and in how many ranges that are alike, for metrics.
+// InFlight returns the number of offsets in flight and the number of runs that hold them, for metrics.
 func (p *Partition) InFlight() (offsets, ranges int64) { return p.end - p.start, int64(len(p.runs)) }
 
-// malformed tells that acknowledgements can't be meant: their ranges are out of order or begin before -1, as
-// in Apache, or have types that don't exist or too many of them.
-func malformed(acks []Ack) bool {
+// areMalformed reports whether acknowledgements are invalid in any state. That is so if their ranges are
+// empty, out of order or, as in Apache Kafka, begin before -1, or if they have unknown types or the wrong
+// number of types.
+func areMalformed(acks []Ack) bool {
 	last := int64(-1)
 	for _, a := range acks {
 		n := a.Last - a.First + 1

@@ -14,11 +14,10 @@ import (
 
 var limits = Limits{Lock: 30 * time.Second, Deliveries: 3, InFlight: 40}
 
-// tell is what a member says of one type.
-func tell(first, last int64, types ...AckType) Ack { return Ack{Range{first, last}, types} }
+func ack(first, last int64, types ...AckType) Ack { return Ack{Range{first, last}, types} }
 
-// found is a read of whole batches from an offset on.
-func found(from int64, batches ...Range) Found {
+// logRead returns a read that found these batches from an offset on.
+func logRead(from int64, batches ...Range) Found {
 	f := Found{From: from}
 	for _, b := range batches {
 		f.Batches = append(f.Batches, Batch{Range: b})
@@ -26,99 +25,102 @@ func found(from int64, batches ...Range) Found {
 	return f
 }
 
-// The walk that Apache 4.4's share partition was taken through, with what it stored.
-func TestAsApache(t *testing.T) {
+// These requests were sent to Apache Kafka 4.4, and the plans are what it stored.
+func TestAcquireAndAcknowledgeMatchApache(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	p := New(0, Limits{Lock: 30 * time.Second, Deliveries: 5, InFlight: 2000})
-	got := p.Acquire(now, "A", found(0, Range{0, 9}), Demand{Records: 500})
-	is(t, got, "[{{0 9} 1}]")
-	plan, code := p.Acknowledge(now, "A", []Ack{tell(0, 2, Accept)})
-	is(t, code, "<nil>")
-	is(t, *plan, "{1 0 [{0 2 2 1 []}] 3 []}")
+	got := p.Acquire(now, "A", logRead(0, Range{0, 9}), Demand{Records: 500})
+	wantText(t, got, "[{{0 9} 1}]")
+	plan, refused := p.Acknowledge(now, "A", []Ack{ack(0, 2, Accept)})
+	wantText(t, refused, "<nil>")
+	wantText(t, *plan, "{1 0 [{0 2 2 1 []}] 3 []}")
 	p.Commit(plan)
-	plan, _ = p.Acknowledge(now, "A", []Ack{tell(5, 5, Release), tell(6, 6, Reject), tell(7, 8, Accept, Release)})
-	is(t, *plan, "{2 3 [{5 5 0 1 []} {6 6 4 1 []} {7 7 2 1 []} {8 8 0 1 []}] 2 []}")
+	plan, _ = p.Acknowledge(now, "A", []Ack{ack(5, 5, Release), ack(6, 6, Reject), ack(7, 8, Accept, Release)})
+	wantText(t, *plan, "{2 3 [{5 5 0 1 []} {6 6 4 1 []} {7 7 2 1 []} {8 8 0 1 []}] 2 []}")
 	p.Commit(plan)
-	is(t, p.Acquire(now, "A", found(5, Range{0, 9}), Demand{Records: 500}), "[{{5 5} 2} {{8 8} 2}]")
-	plan, code = p.Acknowledge(now, "A", []Ack{tell(2, 4, Accept)})
-	is(t, code, "<nil>")
-	is(t, *plan, "{3 3 [{3 4 2 1 []}] 4 []}")
+	wantText(t, p.Acquire(now, "A", logRead(5, Range{0, 9}), Demand{Records: 500}), "[{{5 5} 2} {{8 8} 2}]")
+	plan, refused = p.Acknowledge(now, "A", []Ack{ack(2, 4, Accept)})
+	wantText(t, refused, "<nil>")
+	wantText(t, *plan, "{3 3 [{3 4 2 1 []}] 4 []}")
 	p.Commit(plan)
-	plan, code = p.Acknowledge(now.Add(time.Second), "A", []Ack{tell(5, 5, Renew)})
-	is(t, code, "<nil>")
+	plan, refused = p.Acknowledge(now.Add(time.Second), "A", []Ack{ack(5, 5, Renew)})
+	wantText(t, refused, "<nil>")
 	if plan != nil {
-		t.Fatalf("a renewal is remembered: %+v", plan)
+		t.Fatalf("a renewal returned a plan: %+v", plan)
 	}
-	_, code = p.Acknowledge(now, "A", []Ack{tell(5, 5, Accept), tell(3, 3, Accept)})
-	is(t, code, "&{INVALID_REQUEST }")
-	_, code = p.Acknowledge(now, "A", []Ack{tell(7, 8, Accept, Accept), tell(9, 9, Gap)})
-	is(t, code, "&{INVALID_RECORD_STATE The offset cannot be acknowledged. The offset is not acquired.}")
-	_, code = p.Acknowledge(now, "B", []Ack{tell(9, 9, Accept)})
-	is(t, code, "&{INVALID_RECORD_STATE Member is not the owner of batch record}")
-	_, code = p.Acknowledge(now, "A", []Ack{tell(9, 10, Accept)})
-	is(t, code, "&{INVALID_REQUEST Batch record not found. The last offset in request is past acquired records.}")
-	plan, _ = p.Acknowledge(now, "A", []Ack{tell(9, 9, Accept)})
-	is(t, *plan, "{5 5 [{9 9 2 1 []}] 3 []}")
+	_, refused = p.Acknowledge(now, "A", []Ack{ack(5, 5, Accept), ack(3, 3, Accept)})
+	wantText(t, refused, "&{INVALID_REQUEST }")
+	_, refused = p.Acknowledge(now, "A", []Ack{ack(7, 8, Accept, Accept), ack(9, 9, Gap)})
+	wantText(t, refused, "&{INVALID_RECORD_STATE The offset cannot be acknowledged. The offset is not acquired.}")
+	_, refused = p.Acknowledge(now, "B", []Ack{ack(9, 9, Accept)})
+	wantText(t, refused, "&{INVALID_RECORD_STATE Member is not the owner of batch record}")
+	_, refused = p.Acknowledge(now, "A", []Ack{ack(9, 10, Accept)})
+	wantText(t, refused, "&{INVALID_REQUEST Batch record not found. The last offset in request is past acquired records.}")
+	plan, _ = p.Acknowledge(now, "A", []Ack{ack(9, 9, Accept)})
+	wantText(t, *plan, "{5 5 [{9 9 2 1 []}] 3 []}")
 	p.Commit(plan)
 	plan = p.Leave("A")
-	is(t, *plan, "{6 5 [{5 5 0 2 []} {8 8 0 2 []}] 3 []}")
+	wantText(t, *plan, "{6 5 [{5 5 0 2 []} {8 8 0 2 []}] 3 []}")
 	p.Commit(plan)
-	is(t, p.Acquire(now, "B", found(5, Range{5, 9}), Demand{Records: 500}), "[{{5 5} 3} {{8 8} 3}]")
+	wantText(t, p.Acquire(now, "B", logRead(5, Range{5, 9}), Demand{Records: 500}), "[{{5 5} 3} {{8 8} 3}]")
 }
 
-// While a group has nothing in flight, Apache 4.4 says so of whatever isn't before its start.
-func TestPartition_NothingInFlight(t *testing.T) {
+// While nothing is in flight, Apache Kafka 4.4 gives this error for every offset that is not before the
+// start.
+func TestAcknowledgementWithNothingInFlight(t *testing.T) {
 	now := time.UnixMilli(0)
 	p := New(3, limits)
-	for _, told := range []Ack{tell(3, 3, Accept), tell(900, 900, Accept), tell(2, 3, Accept), tell(3, 9, Release)} {
-		_, code := p.Acknowledge(now, "A", []Ack{tell(0, 0, Accept), told})
-		is(t, code, "&{INVALID_RECORD_STATE Batch record not found. "+
+	for _, outside := range []Ack{ack(3, 3, Accept), ack(900, 900, Accept), ack(2, 3, Accept), ack(3, 9, Release)} {
+		_, refused := p.Acknowledge(now, "A", []Ack{ack(0, 0, Accept), outside})
+		wantText(t, refused, "&{INVALID_RECORD_STATE Batch record not found. "+
 			"The request batch offsets are not found in the cache.}")
 	}
-	_, code := p.Acknowledge(now, "A", []Ack{tell(0, 2, Accept)})
-	is(t, code, "<nil>")
+	_, refused := p.Acknowledge(now, "A", []Ack{ack(0, 2, Accept)})
+	wantText(t, refused, "<nil>")
 }
 
-// Members that acknowledge at once: whatever is remembered last tells of all that is done with. If the earlier
-// plan is, that is put right.
-func TestPartition_PlansTogether(t *testing.T) {
+// When two members acknowledge concurrently, the later plan counts the complete records of both. If the
+// earlier plan is stored last, its count is corrected.
+func TestConcurrentPlansCorrectTheCompleteCount(t *testing.T) {
 	now := time.UnixMilli(0)
 	p := New(0, limits)
-	p.Acquire(now, "A", found(0, Range{0, 9}), Demand{Records: 5, Strict: true})
-	p.Acquire(now, "B", found(5, Range{5, 9}), Demand{Records: 5, Strict: true})
-	a, _ := p.Acknowledge(now, "A", []Ack{tell(0, 4, Accept)})
-	b, _ := p.Acknowledge(now, "B", []Ack{tell(5, 9, Accept)})
-	is(t, []int32{a.Complete, b.Complete}, "[5 10]")
+	p.Acquire(now, "A", logRead(0, Range{0, 9}), Demand{Records: 5, Strict: true})
+	p.Acquire(now, "B", logRead(5, Range{5, 9}), Demand{Records: 5, Strict: true})
+	a, _ := p.Acknowledge(now, "A", []Ack{ack(0, 4, Accept)})
+	b, _ := p.Acknowledge(now, "B", []Ack{ack(5, 9, Accept)})
+	wantText(t, []int32{a.Complete, b.Complete}, "[5 10]")
 	p.Commit(b)
-	if more := p.Correct(b); more != nil {
-		t.Errorf("A has records: %+v", more)
+	if correction := p.Correct(b); correction != nil {
+		t.Errorf("got a correction while A has acquired records: %+v", correction)
 	}
 	p.Commit(a)
-	more := p.Correct(a)
-	is(t, *more, "{3 10 [] 0 []}")
-	if p.Commit(more); p.Correct(more) != nil {
-		t.Error("put right twice")
+	correction := p.Correct(a)
+	wantText(t, *correction, "{3 10 [] 0 []}")
+	if p.Commit(correction); p.Correct(correction) != nil {
+		t.Error("the count was corrected twice")
 	}
 }
 
-// What compaction took out between two records may be more than a count holds.
-func TestPartition_LongGap(t *testing.T) {
+// A gap that compaction leaves between two records may be longer than the int32 count can hold.
+func TestCompleteCountSaturatesOverALongGap(t *testing.T) {
 	const far = 3 << 30
 	p := New(0, limits)
-	got := p.Acquire(time.UnixMilli(0), "A", found(0, Range{0, 0}, Range{far, far}), Demand{Records: 9, Strict: true})
-	is(t, got, "[{{0 0} 1} {{3221225472 3221225472} 1}]")
-	plan, _ := p.Acknowledge(time.UnixMilli(0), "A", []Ack{tell(far, far, Accept)})
-	is(t, plan.Complete, "2147483647")
+	got := p.Acquire(time.UnixMilli(0), "A", logRead(0, Range{0, 0}, Range{far, far}), Demand{Records: 9, Strict: true})
+	wantText(t, got, "[{{0 0} 1} {{3221225472 3221225472} 1}]")
+	plan, _ := p.Acknowledge(time.UnixMilli(0), "A", []Ack{ack(far, far, Accept)})
+	wantText(t, plan.Complete, "2147483647")
 }
 
-func is(t *testing.T, got any, want string) {
+// wantText fails the test unless got prints as want.
+func wantText(t *testing.T, got any, want string) {
 	t.Helper()
 	if s := fmt.Sprint(got); s != want {
 		t.Fatalf("%s, want %s", s, want)
 	}
 }
 
-// What was with a member when the leader moved is available again; what isn't in the log is done with.
+// Records that were acquired under the previous leader are available again. Offsets without a record are
+// complete.
 func TestLoadAndGaps(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	p := Load(0, []record.ShareBatch{
@@ -126,69 +128,69 @@ func TestLoadAndGaps(t *testing.T) {
 		{First: 0, Last: 2, State: record.ShareAcknowledged, DeliveryCount: 1},
 		{First: 3, Last: 3, State: record.ShareArchived, DeliveryCount: 3},
 	}, limits)
-	is(t, fmt.Sprint(p.Start(), p.End()), "4 8")
-	f := found(4, Range{5, 5}, Range{7, 9}, Range{12, 14})
-	is(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{5 5} 1}]")
-	is(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{7 7} 3}]") // for the last time: by itself
-	is(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{8 9} 1} {{12 14} 1}]")
-	is(t, p.Start(), "5")
-	plan, _ := p.Acknowledge(now, "A", []Ack{tell(5, 5, Accept)})
+	wantText(t, fmt.Sprint(p.Start(), p.End()), "4 8")
+	f := logRead(4, Range{5, 5}, Range{7, 9}, Range{12, 14})
+	wantText(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{5 5} 1}]")
+	wantText(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{7 7} 3}]") // The last delivery comes alone.
+	wantText(t, p.Acquire(now, "A", f, Demand{Records: 100}), "[{{8 9} 1} {{12 14} 1}]")
+	wantText(t, p.Start(), "5")
+	plan, _ := p.Acknowledge(now, "A", []Ack{ack(5, 5, Accept)})
 	p.Commit(plan)
-	is(t, p.Start(), "7")
+	wantText(t, p.Start(), "7")
 	p.LogStart(13)
-	is(t, fmt.Sprint(p.Start(), p.End()), "13 15")
-	_, code := p.Acknowledge(now, "A", []Ack{tell(7, 14, Accept)})
-	is(t, code, "<nil>")
+	wantText(t, fmt.Sprint(p.Start(), p.End()), "13 15")
+	_, refused := p.Acknowledge(now, "A", []Ack{ack(7, 14, Accept)})
+	wantText(t, refused, "<nil>")
 }
 
-// What Apache 4.4 gives of batches of 30, to who wants so many, when so many may be in flight.
-func TestLimits(t *testing.T) {
+// The expected ranges are what Apache Kafka 4.4 acquires under these fetch sizes and in-flight limits.
+func TestFetchAndInFlightLimits(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	log := func(from int64) Found {
-		return found(from, Range{0, 89}, Range{90, 119}, Range{120, 149}, Range{150, 249})
+		return logRead(from, Range{0, 89}, Range{90, 119}, Range{120, 149}, Range{150, 249})
 	}
 	p := New(0, Limits{Lock: time.Second, Deliveries: 5, InFlight: 100})
-	take := func(strict bool, want string) {
+	acquire := func(strict bool, want string) {
 		t.Helper()
 		from, _ := p.Next()
-		is(t, p.Acquire(now, "A", log(from), Demand{Records: 500, Strict: strict}), want)
+		wantText(t, p.Acquire(now, "A", log(from), Demand{Records: 500, Strict: strict}), want)
 	}
-	accept := func(first, last int64, how AckType) {
+	acknowledge := func(first, last int64, ackType AckType) {
 		t.Helper()
-		plan, no := p.Acknowledge(now, "A", []Ack{tell(first, last, how)})
-		is(t, no, "<nil>")
+		plan, refused := p.Acknowledge(now, "A", []Ack{ack(first, last, ackType)})
+		wantText(t, refused, "<nil>")
 		p.Commit(plan)
 	}
-	take(false, "[{{0 119} 1}]")
+	acquire(false, "[{{0 119} 1}]")
 	if _, ok := p.Next(); ok {
-		t.Fatal("room for more")
+		t.Fatal("a fetch is allowed although the in-flight limit is reached")
 	}
-	accept(0, 30, Accept)
-	take(false, "[{{120 149} 1}]")
-	accept(31, 89, Accept)
-	take(false, "[{{150 249} 1}]")
-	accept(95, 100, Release)
-	take(false, "[{{95 100} 2}]")
+	acknowledge(0, 30, Accept)
+	acquire(false, "[{{120 149} 1}]")
+	acknowledge(31, 89, Accept)
+	acquire(false, "[{{150 249} 1}]")
+	acknowledge(95, 100, Release)
+	acquire(false, "[{{95 100} 2}]")
 	p = New(0, p.limits)
-	take(true, "[{{0 99} 1}]")
-	take(true, "[{{100 119} 1}]") // the rest of a batch that was begun
-	accept(0, 30, Accept)
-	take(true, "[{{120 130} 1}]")
-	accept(31, 89, Accept)
-	take(true, "[{{131 170} 1}]")
-	is(t, New(5, limits).Acquire(now, "A", found(5, Range{5, 9}, Range{10, 19}), Demand{Records: 7, Strict: true}), "[{{5 11} 1}]")
-	f := found(5, Range{5, 9}, Range{10, 19}, Range{20, 29})
-	is(t, New(5, limits).Acquire(now, "A", f, Demand{Records: 7}), "[{{5 19} 1}]")
+	acquire(true, "[{{0 99} 1}]")
+	acquire(true, "[{{100 119} 1}]") // the rest of a partly acquired batch
+	acknowledge(0, 30, Accept)
+	acquire(true, "[{{120 130} 1}]")
+	acknowledge(31, 89, Accept)
+	acquire(true, "[{{131 170} 1}]")
+	wantText(t, New(5, limits).Acquire(now, "A", logRead(5, Range{5, 9}, Range{10, 19}), Demand{Records: 7, Strict: true}), "[{{5 11} 1}]")
+	f := logRead(5, Range{5, 9}, Range{10, 19}, Range{20, 29})
+	wantText(t, New(5, limits).Acquire(now, "A", f, Demand{Records: 7}), "[{{5 19} 1}]")
 	p = New(0, limits)
-	is(t, p.Acquire(now, "A", found(0, Range{0, 0}, Range{1e9, 1e9 + 1}), Demand{Records: 500}), "[{{0 0} 1} {{1000000000 1000000001} 1}]")
+	wantText(t, p.Acquire(now, "A", logRead(0, Range{0, 0}, Range{1e9, 1e9 + 1}), Demand{Records: 500}), "[{{0 0} 1} {{1000000000 1000000001} 1}]")
 	_, ok := p.Next()
-	is(t, ok, "true") // what isn't there doesn't count
+	wantText(t, ok, "true") // Offsets without a record do not count against the limit.
 	f = Found{0, []Batch{{Range{0, 2}, false}, {Range{3, 5}, true}, {Range{6, 6}, false}}}
-	is(t, New(0, limits).Acquire(now, "A", f, Demand{Records: 500}), "[{{0 2} 1} {{6 6} 1}]")
+	wantText(t, New(0, limits).Acquire(now, "A", f, Demand{Records: 500}), "[{{0 2} 1} {{6 6} 1}]")
 }
 
-// Records that are released again and again come in smaller and smaller parts, as Apache 4.4 gives them.
-func TestSuspects(t *testing.T) {
+// Records that are released repeatedly are delivered in ever smaller ranges, as by Apache Kafka 4.4.
+func TestRedeliveriesAreThrottled(t *testing.T) {
 	for limit, want := range map[int16]string{
 		2:  "0-159*1 0-159*2 ",
 		3:  "0-159*1 0-159*2 0-0*3 1-1*3 2-2*3 3-3*3 4-4*3 ",
@@ -201,7 +203,7 @@ func TestSuspects(t *testing.T) {
 		p := New(0, Limits{Lock: time.Second, Deliveries: limit, InFlight: 2000})
 		for len(got) < len(want) {
 			from, _ := p.Next()
-			parts := p.Acquire(now, "A", found(from, Range{0, 99}, Range{100, 159}), Demand{Records: 500})
+			parts := p.Acquire(now, "A", logRead(from, Range{0, 99}, Range{100, 159}), Demand{Records: 500})
 			if parts == nil {
 				break
 			}
@@ -216,39 +218,40 @@ func TestSuspects(t *testing.T) {
 	}
 }
 
-// world is a log with holes, its members, and what a slow reading of the rules makes of each record.
-type world struct {
-	p       *Partition
-	now     time.Time
-	log     []Range
-	hole    map[int64]bool
-	with    map[int64]string
-	until   map[int64]time.Time
-	count   map[int64]int16
-	done    map[int64]bool
-	planned map[int64]*Plan
-	plans   []*Plan
-	next    map[*Plan]map[int64]int8
-	up      int8           // what becomes of what is given up
-	dying   map[int64]bool // its letter isn't buried yet
-	letters []Letter
+// model has a log with gaps, and applies the delivery rules to each record separately. Its maps are keyed by
+// offset.
+type model struct {
+	p             *Partition
+	now           time.Time
+	log           []Range
+	isGap         map[int64]bool
+	owner         map[int64]string
+	lockDeadline  map[int64]time.Time
+	deliveries    map[int64]int16
+	done          map[int64]bool
+	planned       map[int64]*Plan
+	plans         []*Plan
+	plannedStates map[*Plan]map[int64]int8
+	givenUpState  int8           // the state after a rejection or the last delivery
+	archiving     map[int64]bool // the record waits for its dead letter
+	deadLetters   []Letter
 }
 
-// TestRandom holds the runs against single records, through acquisitions, acknowledgements, time-outs, sessions'
-// ends, plans that fail or take long, retention, and leaders that move.
-func TestRandom(t *testing.T) {
+// TestPartitionAgainstRandomModel compares the runs with the model through acquisitions, acknowledgements,
+// expired locks, ended sessions, slow or failed plans, and retention.
+func TestPartitionAgainstRandomModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &world{now: time.UnixMilli(1e12), hole: map[int64]bool{}, dying: map[int64]bool{}}
+		w := &model{now: time.UnixMilli(1e12), isGap: map[int64]bool{}, archiving: map[int64]bool{}}
 		l := limits
-		if w.up, l.Letters = record.ShareArchived, rapid.Bool().Draw(t, "letters"); l.Letters {
-			w.up = record.ShareArchiving
+		if w.givenUpState, l.Letters = record.ShareArchived, rapid.Bool().Draw(t, "letters"); l.Letters {
+			w.givenUpState = record.ShareArchiving
 		}
 		w.p = New(0, l)
-		w.forget()
-		w.done, w.count = map[int64]bool{}, map[int64]int16{}
+		w.resetLeaderState()
+		w.done, w.deliveries = map[int64]bool{}, map[int64]int16{}
 		for at := int64(0); at < 120; {
-			if rapid.IntRange(0, 5).Draw(t, "hole") == 0 {
-				w.hole[at] = true
+			if rapid.IntRange(0, 5).Draw(t, "gap") == 0 {
+				w.isGap[at] = true
 				at++
 				continue
 			}
@@ -260,35 +263,35 @@ func TestRandom(t *testing.T) {
 			w.step(t)
 			w.check(t)
 		}
-		w.finish(t)
+		w.consumeRest(t)
 	})
 }
 
-// forget is what a new leader doesn't know.
-func (w *world) forget() {
-	w.with, w.until, w.planned = map[int64]string{}, map[int64]time.Time{}, map[int64]*Plan{}
-	w.plans, w.next = nil, map[*Plan]map[int64]int8{}
+// resetLeaderState clears the locks and pending plans, which only the partition's leader knows.
+func (w *model) resetLeaderState() {
+	w.owner, w.lockDeadline, w.planned = map[int64]string{}, map[int64]time.Time{}, map[int64]*Plan{}
+	w.plans, w.plannedStates = nil, map[*Plan]map[int64]int8{}
 }
 
-func (w *world) step(t *rapid.T) {
+func (w *model) step(t *rapid.T) {
 	member := rapid.SampledFrom([]string{"A", "B", "C"}).Draw(t, "member")
-	switch rapid.IntRange(0, 10).Draw(t, "what") {
+	switch rapid.IntRange(0, 10).Draw(t, "action") {
 	case 0, 1, 2:
 		w.fetch(t, member, rapid.IntRange(1, 20).Draw(t, "max"), rapid.Bool().Draw(t, "strict"))
 	case 3, 4, 5:
 		w.acknowledge(t, member)
 	case 6:
 		w.now = w.now.Add(rapid.SampledFrom([]time.Duration{time.Second, 31 * time.Second}).Draw(t, "wait"))
-		w.expect(t, w.p.Expire(w.now), func(at int64) bool { return !w.until[at].After(w.now) })
+		w.expectRelease(t, w.p.Expire(w.now), func(at int64) bool { return !w.lockDeadline[at].After(w.now) })
 	case 7:
-		w.expect(t, w.p.Leave(member), func(at int64) bool { return w.with[at] == member })
+		w.expectRelease(t, w.p.Leave(member), func(at int64) bool { return w.owner[at] == member })
 	case 8:
 		if len(w.plans) > 0 {
-			w.end(rapid.IntRange(0, len(w.plans)-1).Draw(t, "plan"), rapid.Bool().Draw(t, "commit"))
+			w.finishPlan(rapid.IntRange(0, len(w.plans)-1).Draw(t, "plan"), rapid.Bool().Draw(t, "commit"))
 		}
 	case 9:
-		if len(w.letters) > 0 {
-			w.bury(t, rapid.IntRange(0, len(w.letters)-1).Draw(t, "letter"))
+		if len(w.deadLetters) > 0 {
+			w.archiveDeadLetter(t, rapid.IntRange(0, len(w.deadLetters)-1).Draw(t, "letter"))
 		}
 	default:
 		start := w.p.Start() + rapid.Int64Range(0, 2).Draw(t, "retention")
@@ -299,7 +302,7 @@ func (w *world) step(t *rapid.T) {
 	}
 }
 
-func (w *world) fetch(t *rapid.T, member string, most int, strict bool) {
+func (w *model) fetch(t *rapid.T, member string, maxRecords int, strict bool) {
 	from, ok := w.p.Next()
 	read := Found{From: from}
 	for _, b := range w.log {
@@ -309,28 +312,28 @@ func (w *world) fetch(t *rapid.T, member string, most int, strict bool) {
 	}
 	read.Batches = read.Batches[:min(len(read.Batches), 4)]
 	total := 0
-	for _, a := range w.p.Acquire(w.now, member, read, Demand{Records: most, Strict: strict}) {
+	for _, a := range w.p.Acquire(w.now, member, read, Demand{Records: maxRecords, Strict: strict}) {
 		for at := a.First; at <= a.Last; at++ {
-			if w.with[at] != "" || w.done[at] || w.hole[at] || w.dying[at] {
-				t.Fatalf("%d is given to %s: with %q, done %v, hole %v", at, member, w.with[at], w.done[at], w.hole[at])
+			if w.owner[at] != "" || w.done[at] || w.isGap[at] || w.archiving[at] {
+				t.Fatalf("offset %d was acquired by %s: owner %q, complete %v, gap %v", at, member, w.owner[at], w.done[at], w.isGap[at])
 			}
-			w.with[at], w.until[at] = member, w.now.Add(limits.Lock)
-			w.count[at]++
-			if w.count[at] != a.Deliveries || a.Deliveries > limits.Deliveries {
-				t.Fatalf("%d: delivery %d told as %d", at, w.count[at], a.Deliveries)
+			w.owner[at], w.lockDeadline[at] = member, w.now.Add(limits.Lock)
+			w.deliveries[at]++
+			if w.deliveries[at] != a.Deliveries || a.Deliveries > limits.Deliveries {
+				t.Fatalf("offset %d: delivery %d was reported as %d", at, w.deliveries[at], a.Deliveries)
 			}
 			total++
 		}
 	}
-	if strict && total > most {
-		t.Fatalf("%d records instead of %d", total, most)
+	if strict && total > maxRecords {
+		t.Fatalf("%d records instead of %d", total, maxRecords)
 	}
 	for at := w.p.Start(); at < w.p.End(); at++ {
-		w.done[at] = w.done[at] || w.hole[at]
+		w.done[at] = w.done[at] || w.isGap[at]
 	}
 }
 
-func (w *world) acknowledge(t *rapid.T, member string) {
+func (w *model) acknowledge(t *rapid.T, member string) {
 	first := max(w.p.Start()+rapid.Int64Range(-2, 20).Draw(t, "first"), 0)
 	n := rapid.Int64Range(1, 6).Draw(t, "n")
 	a := Ack{Range: Range{first, first + n - 1}}
@@ -339,76 +342,76 @@ func (w *world) acknowledge(t *rapid.T, member string) {
 	}
 	allowed := a.Last < w.p.End() || a.Last < w.p.Start()
 	for at := max(first, w.p.Start()); at <= a.Last; at++ {
-		allowed = allowed && w.with[at] == member && w.planned[at] == nil
+		allowed = allowed && w.owner[at] == member && w.planned[at] == nil
 	}
-	plan, no := w.p.Acknowledge(w.now, member, []Ack{a})
-	if allowed != (no == nil) {
-		t.Fatalf("%+v by %s: %v", a, member, no)
+	plan, refused := w.p.Acknowledge(w.now, member, []Ack{a})
+	if allowed != (refused == nil) {
+		t.Fatalf("%+v by %s: %v", a, member, refused)
 	}
 	if !allowed {
 		return
 	}
 	if plan != nil {
-		w.plans, w.next[plan] = append(w.plans, plan), map[int64]int8{}
+		w.plans, w.plannedStates[plan] = append(w.plans, plan), map[int64]int8{}
 	}
 	for i := range n {
 		at, kind := first+i, a.Types[min(int(i), len(a.Types)-1)]
 		switch {
 		case at < w.p.Start():
 		case kind == Renew:
-			w.until[at] = w.now.Add(limits.Lock)
-		case kind == Release && w.count[at] < limits.Deliveries:
-			w.planned[at], w.next[plan][at] = plan, record.ShareAvailable
+			w.lockDeadline[at] = w.now.Add(limits.Lock)
+		case kind == Release && w.deliveries[at] < limits.Deliveries:
+			w.planned[at], w.plannedStates[plan][at] = plan, record.ShareAvailable
 		case kind == Accept:
-			w.planned[at], w.next[plan][at] = plan, record.ShareAcknowledged
+			w.planned[at], w.plannedStates[plan][at] = plan, record.ShareAcknowledged
 		case kind == Gap:
-			w.planned[at], w.next[plan][at] = plan, record.ShareArchived
+			w.planned[at], w.plannedStates[plan][at] = plan, record.ShareArchived
 		default:
-			w.planned[at], w.next[plan][at] = plan, w.up
+			w.planned[at], w.plannedStates[plan][at] = plan, w.givenUpState
 		}
 	}
-	w.same(t, plan)
+	w.checkPlan(t, plan)
 }
 
-// expect is a plan to give back what gone says.
-func (w *world) expect(t *rapid.T, plan *Plan, gone func(int64) bool) {
+// expectRelease checks that a plan releases exactly the locked offsets for which released returns true.
+func (w *model) expectRelease(t *rapid.T, plan *Plan, released func(int64) bool) {
 	next := map[int64]int8{}
-	for at := range w.with {
-		if at < w.p.Start() || w.with[at] == "" || w.planned[at] != nil || !gone(at) {
+	for at := range w.owner {
+		if at < w.p.Start() || w.owner[at] == "" || w.planned[at] != nil || !released(at) {
 			continue
 		}
-		if next[at] = record.ShareAvailable; w.count[at] >= limits.Deliveries {
-			next[at] = w.up
+		if next[at] = record.ShareAvailable; w.deliveries[at] >= limits.Deliveries {
+			next[at] = w.givenUpState
 		}
 	}
-	w.planToBe(t, plan, next)
+	w.expectPlan(t, plan, next)
 }
 
-// bury ends a letter: what the log doesn't have any more needs none.
-func (w *world) bury(t *rapid.T, i int) {
-	l, next := w.letters[i], map[int64]int8{}
-	w.letters = append(w.letters[:i:i], w.letters[i+1:]...)
+// archiveDeadLetter archives the records of a dead letter, except those that retention has deleted.
+func (w *model) archiveDeadLetter(t *rapid.T, i int) {
+	l, next := w.deadLetters[i], map[int64]int8{}
+	w.deadLetters = append(w.deadLetters[:i:i], w.deadLetters[i+1:]...)
 	for at := max(l.First, w.p.Start()); at <= l.Last; at++ {
 		next[at] = record.ShareArchived
 	}
-	w.planToBe(t, w.p.Bury([]Letter{l}), next)
+	w.expectPlan(t, w.p.Bury([]Letter{l}), next)
 }
 
-func (w *world) planToBe(t *rapid.T, plan *Plan, next map[int64]int8) {
+func (w *model) expectPlan(t *rapid.T, plan *Plan, next map[int64]int8) {
 	if (plan == nil) != (len(next) == 0) {
 		t.Fatalf("plan %+v, expected %v", plan, next)
 	}
 	if plan == nil {
 		return
 	}
-	w.plans, w.next[plan] = append(w.plans, plan), next
+	w.plans, w.plannedStates[plan] = append(w.plans, plan), next
 	for at := range next {
 		w.planned[at] = plan
 	}
-	w.same(t, plan)
+	w.checkPlan(t, plan)
 }
 
-func (w *world) same(t *rapid.T, plan *Plan) {
+func (w *model) checkPlan(t *rapid.T, plan *Plan) {
 	if plan == nil {
 		return
 	}
@@ -416,88 +419,88 @@ func (w *world) same(t *rapid.T, plan *Plan) {
 	for _, b := range plan.Batches {
 		for at := b.First; at <= b.Last; at++ {
 			got[at] = b.State
-			if w.count[at] != b.DeliveryCount {
-				t.Fatalf("%d was delivered %d times, remembered %d", at, w.count[at], b.DeliveryCount)
+			if w.deliveries[at] != b.DeliveryCount {
+				t.Fatalf("offset %d was delivered %d times, but the plan stores %d", at, w.deliveries[at], b.DeliveryCount)
 			}
 		}
 	}
-	if !maps.Equal(got, w.next[plan]) {
-		t.Fatalf("plan %v, expected %v", got, w.next[plan])
+	if !maps.Equal(got, w.plannedStates[plan]) {
+		t.Fatalf("plan %v, expected %v", got, w.plannedStates[plan])
 	}
 }
 
-func (w *world) end(i int, commit bool) {
+func (w *model) finishPlan(i int, commit bool) {
 	plan := w.plans[i]
 	w.plans = append(w.plans[:i:i], w.plans[i+1:]...)
-	for at, state := range w.next[plan] {
+	for at, state := range w.plannedStates[plan] {
 		delete(w.planned, at)
 		if commit {
-			delete(w.with, at)
-			w.dying[at] = state == record.ShareArchiving
-			w.done[at] = w.done[at] || state != record.ShareAvailable && !w.dying[at]
-		} else if w.dying[at] {
-			w.letters = append(w.letters, Letter{Range: Range{at, at}}) // whose burial is to be tried again
+			delete(w.owner, at)
+			w.archiving[at] = state == record.ShareArchiving
+			w.done[at] = w.done[at] || state != record.ShareAvailable && !w.archiving[at]
+		} else if w.archiving[at] {
+			w.deadLetters = append(w.deadLetters, Letter{Range: Range{at, at}}) // Its archiving is tried again.
 		}
 	}
-	if delete(w.next, plan); commit {
-		w.letters = append(w.letters, plan.Letters...)
+	if delete(w.plannedStates, plan); commit {
+		w.deadLetters = append(w.deadLetters, plan.Letters...)
 		w.p.Commit(plan)
 	} else {
 		w.p.Fail(plan)
 	}
 }
 
-func (w *world) check(t *rapid.T) {
+func (w *model) check(t *rapid.T) {
 	at := w.p.Start()
 	for _, r := range w.p.runs {
 		if r.First != at || r.Last < r.First {
-			t.Fatalf("a hole before %+v", r)
+			t.Fatalf("the runs have a hole before %+v", r)
 		}
 		for ; at <= r.Last; at++ {
 			want := record.ShareAvailable
 			switch {
 			case w.done[at]:
 				want = record.ShareArchived
-			case w.dying[at]:
+			case w.archiving[at]:
 				want = record.ShareArchiving
-			case w.with[at] != "":
+			case w.owner[at] != "":
 				want = record.ShareAcquired
 			}
-			if terminal(r.state) != (want == record.ShareArchived) || !terminal(r.state) && r.state != want {
-				t.Fatalf("%d is %d, should be %d", at, r.state, want)
+			if isTerminal(r.state) != (want == record.ShareArchived) || !isTerminal(r.state) && r.state != want {
+				t.Fatalf("offset %d has state %d, want %d", at, r.state, want)
 			}
 		}
 	}
-	if at != w.p.End() || w.p.End()-w.p.Start() > limits.InFlight+120 { // holes, and a batch, may come on top
-		t.Fatalf("[%d, %d) in flight, runs to %d", w.p.Start(), w.p.End(), at)
+	if at != w.p.End() || w.p.End()-w.p.Start() > limits.InFlight+120 { // Gaps and one batch may exceed the limit.
+		t.Fatalf("[%d, %d) is in flight, and the runs end at %d", w.p.Start(), w.p.End(), at)
 	}
 }
 
-// finish lets one member take the rest: nothing is left behind, whatever became of the others.
-func (w *world) finish(t *rapid.T) {
+// consumeRest lets one member consume the rest of the log, and checks that no record stays in flight.
+func (w *model) consumeRest(t *rapid.T) {
 	for range 200 {
 		for len(w.plans) > 0 {
-			w.end(0, true)
+			w.finishPlan(0, true)
 		}
 		w.now = w.now.Add(31 * time.Second)
-		w.expect(t, w.p.Expire(w.now), func(int64) bool { return true })
+		w.expectRelease(t, w.p.Expire(w.now), func(int64) bool { return true })
 		for len(w.plans) > 0 {
-			w.end(0, true)
+			w.finishPlan(0, true)
 		}
-		for len(w.letters) > 0 {
-			w.bury(t, 0)
+		for len(w.deadLetters) > 0 {
+			w.archiveDeadLetter(t, 0)
 		}
 		for len(w.plans) > 0 {
-			w.end(0, true)
+			w.finishPlan(0, true)
 		}
 		w.fetch(t, "Z", 50, false)
 		for at := w.p.Start(); at < w.p.End(); at++ {
-			if w.with[at] == "Z" {
+			if w.owner[at] == "Z" {
 				w.done[at] = true
-				delete(w.with, at)
-				plan, no := w.p.Acknowledge(w.now, "Z", []Ack{tell(at, at, Accept)})
-				if no != nil {
-					t.Fatal(no)
+				delete(w.owner, at)
+				plan, refused := w.p.Acknowledge(w.now, "Z", []Ack{ack(at, at, Accept)})
+				if refused != nil {
+					t.Fatal(refused)
 				}
 				w.p.Commit(plan)
 			}
@@ -505,72 +508,72 @@ func (w *world) finish(t *rapid.T) {
 		w.check(t)
 	}
 	if last := w.log[len(w.log)-1].Last; w.p.Start() <= last {
-		t.Fatalf("stuck at %d of %d", w.p.Start(), last)
+		t.Fatalf("the start offset is stuck at %d, and the log ends at %d", w.p.Start(), last)
 	}
 }
 
-// What a group with a dead-letter topic gives up waits for a letter, also at the next leader, and keeps the
-// start where it is; what isn't there needs none.
-func TestLetters(t *testing.T) {
+// With a dead-letter topic, a rejected or undeliverable record holds back the start until its dead letter is
+// written, also under the next leader. A gap needs no dead letter.
+func TestDeadLetters(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	l := Limits{Lock: time.Second, Deliveries: 2, InFlight: 100, Letters: true}
 	p := New(0, l)
-	is(t, p.Acquire(now, "A", found(0, Range{0, 5}), Demand{Records: 500}), "[{{0 5} 1}]")
-	plan, _ := p.Acknowledge(now, "A", []Ack{tell(0, 1, Reject), tell(2, 2, Gap), tell(3, 3, Accept), tell(4, 5, Release)})
-	is(t, *plan, "{1 0 [{0 1 3 1 []} {2 2 4 1 []} {3 3 2 1 []} {4 5 0 1 []}] 2 [{{0 1} 1 true}]}")
+	wantText(t, p.Acquire(now, "A", logRead(0, Range{0, 5}), Demand{Records: 500}), "[{{0 5} 1}]")
+	plan, _ := p.Acknowledge(now, "A", []Ack{ack(0, 1, Reject), ack(2, 2, Gap), ack(3, 3, Accept), ack(4, 5, Release)})
+	wantText(t, *plan, "{1 0 [{0 1 3 1 []} {2 2 4 1 []} {3 3 2 1 []} {4 5 0 1 []}] 2 [{{0 1} 1 true}]}")
 	p.Commit(plan)
-	is(t, p.Acquire(now, "A", found(4, Range{0, 5}), Demand{Records: 500, Strict: true}), "[{{4 5} 2}]")
+	wantText(t, p.Acquire(now, "A", logRead(4, Range{0, 5}), Demand{Records: 500, Strict: true}), "[{{4 5} 2}]")
 	plan = p.Expire(now.Add(time.Second))
-	is(t, *plan, "{2 0 [{4 5 3 2 []}] 2 [{{4 5} 2 false}]}")
+	wantText(t, *plan, "{2 0 [{4 5 3 2 []}] 2 [{{4 5} 2 false}]}")
 	p.Commit(plan)
-	_, no := p.Acknowledge(now, "A", []Ack{tell(0, 0, Accept)})
-	is(t, no.Code, "INVALID_RECORD_STATE")
-	is(t, p.Start(), "0")
+	_, refused := p.Acknowledge(now, "A", []Ack{ack(0, 0, Accept)})
+	wantText(t, refused.Code, "INVALID_RECORD_STATE")
+	wantText(t, p.Start(), "0")
 	next := Load(0, []record.ShareBatch{
 		{First: 0, Last: 1, State: record.ShareArchiving, DeliveryCount: 1},
 		{First: 2, Last: 3, State: record.ShareArchived, DeliveryCount: 1},
 		{First: 4, Last: 5, State: record.ShareArchiving, DeliveryCount: 2},
 	}, l)
 	for _, p := range []*Partition{p, next} {
-		is(t, p.Letters(), "[{{0 1} 1 true} {{4 5} 2 false}]")
+		wantText(t, p.Letters(), "[{{0 1} 1 true} {{4 5} 2 false}]")
 		plan = p.Bury([]Letter{{Range: Range{0, 1}}})
-		is(t, plan.Batches, "[{0 1 4 1 []}]")
+		wantText(t, plan.Batches, "[{0 1 4 1 []}]")
 		p.Fail(plan)
-		is(t, p.Start(), "0")
+		wantText(t, p.Start(), "0")
 		p.Commit(p.Bury([]Letter{{Range: Range{0, 1}}}))
-		is(t, p.Start(), "4")
+		wantText(t, p.Start(), "4")
 		p.LogStart(6)
 		if plan := p.Bury([]Letter{{Range: Range{4, 5}}}); plan != nil {
-			t.Fatalf("buried after it is gone: %+v", plan)
+			t.Fatalf("got a plan to archive deleted records: %+v", plan)
 		}
 	}
 }
 
 // A fetch's batch size divides new records into ranges, at the boundaries of the log's batches.
 func TestBatchSize(t *testing.T) {
-	f := found(0, Range{0, 0}, Range{1, 2}, Range{3, 9}, Range{10, 10}, Range{11, 11})
+	f := logRead(0, Range{0, 0}, Range{1, 2}, Range{3, 9}, Range{10, 10}, Range{11, 11})
 	for want, d := range map[string]Demand{
 		"[{{0 0} 1} {{1 2} 1} {{3 9} 1}]":   {Records: 5, BatchSize: 1},
 		"[{{0 2} 1} {{3 9} 1} {{10 11} 1}]": {Records: 50, BatchSize: 3},
 		"[{{0 4} 1}]":                       {Records: 5, BatchSize: 1, Strict: true},
 	} {
-		is(t, New(0, limits).Acquire(time.UnixMilli(0), "A", f, d), want)
+		wantText(t, New(0, limits).Acquire(time.UnixMilli(0), "A", f, d), want)
 	}
 }
 
 func TestAcknowledgementOfADeletedRecordStoresTheStart(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	p := New(4, Limits{Lock: time.Second, Deliveries: 5, InFlight: 100})
-	p.Acquire(now, "A", found(4, Range{4, 4}), Demand{Records: 1})
+	p.Acquire(now, "A", logRead(4, Range{4, 4}), Demand{Records: 1})
 	p.LogStart(5)
 	for _, finish := range []func(*Plan){p.Fail, p.Commit} {
-		plan, refusal := p.Acknowledge(now, "A", []Ack{tell(4, 4, Accept)})
+		plan, refusal := p.Acknowledge(now, "A", []Ack{ack(4, 4, Accept)})
 		if refusal != nil || plan == nil || plan.Start != 5 {
 			t.Fatalf("got %+v, %v; want a plan that stores the start 5", plan, refusal)
 		}
 		finish(plan)
 	}
-	if plan, _ := p.Acknowledge(now, "A", []Ack{tell(4, 4, Accept)}); plan != nil {
+	if plan, _ := p.Acknowledge(now, "A", []Ack{ack(4, 4, Accept)}); plan != nil {
 		t.Errorf("the start is stored again: %+v", plan)
 	}
 }
@@ -578,13 +581,13 @@ func TestAcknowledgementOfADeletedRecordStoresTheStart(t *testing.T) {
 func TestAcknowledgementBeforeAnUnstoredStartStoresIt(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	for name, moveStart := range map[string]func(*Partition){
-		"compacted": func(p *Partition) { p.Acquire(now, "B", found(3, Range{5, 5}), Demand{Records: 1}) },
+		"compacted": func(p *Partition) { p.Acquire(now, "B", logRead(3, Range{5, 5}), Demand{Records: 1}) },
 		"emptied batch": func(p *Partition) {
 			p.Acquire(now, "B", Found{3, []Batch{{Range{3, 4}, true}}}, Demand{Records: 1})
 		},
 		"compacted after a record in flight": func(p *Partition) {
-			p.Acquire(now, "B", found(3, Range{3, 3}, Range{5, 5}), Demand{Records: 2})
-			plan, _ := p.Acknowledge(now, "B", []Ack{tell(3, 3, Accept)})
+			p.Acquire(now, "B", logRead(3, Range{3, 3}, Range{5, 5}), Demand{Records: 2})
+			plan, _ := p.Acknowledge(now, "B", []Ack{ack(3, 3, Accept)})
 			p.Commit(plan)
 		},
 		"chosen by the leader": func(p *Partition) {
@@ -594,10 +597,10 @@ func TestAcknowledgementBeforeAnUnstoredStartStoresIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := New(3, limits)
-			p.Acquire(now, "A", found(3, Range{3, 4}), Demand{Records: 2})
+			p.Acquire(now, "A", logRead(3, Range{3, 4}), Demand{Records: 2})
 			p.Commit(p.Expire(now.Add(limits.Lock)))
 			moveStart(p)
-			late := []Ack{tell(0, 0, Accept), tell(4, 4, Accept)}
+			late := []Ack{ack(0, 0, Accept), ack(4, 4, Accept)}
 			for _, finish := range []func(*Plan){p.Fail, p.Commit} {
 				plan, refusal := p.Acknowledge(now, "A", late)
 				if refusal != nil || plan == nil || plan.Start != 5 {
@@ -617,14 +620,14 @@ func TestFullWindowPassesRecordsThatAreGone(t *testing.T) {
 	windows := map[string]func() *Partition{
 		"released": func() *Partition {
 			p := New(0, limits)
-			p.Acquire(now, "A", found(0, Range{0, 39}), Demand{Records: 40})
+			p.Acquire(now, "A", logRead(0, Range{0, 39}), Demand{Records: 40})
 			p.Commit(p.Leave("A"))
 			return p
 		},
 		"one slow record": func() *Partition {
 			p := New(0, limits)
-			p.Acquire(now, "A", found(0, Range{0, 39}), Demand{Records: 40})
-			plan, _ := p.Acknowledge(now, "A", []Ack{tell(1, 39, Accept)})
+			p.Acquire(now, "A", logRead(0, Range{0, 39}), Demand{Records: 40})
+			plan, _ := p.Acknowledge(now, "A", []Ack{ack(1, 39, Accept)})
 			p.Commit(plan)
 			p.Commit(p.Leave("A"))
 			return p
@@ -647,7 +650,7 @@ func TestFullWindowPassesRecordsThatAreGone(t *testing.T) {
 					rest := slices.DeleteFunc(slices.Clone(all), func(b Batch) bool { return b.Last < from })
 					got = append(got, p.Acquire(now, "B", Found{from, rest}, Demand{Records: 10})...)
 				}
-				is(t, got, "[{{100 104} 1}]")
+				wantText(t, got, "[{{100 104} 1}]")
 			})
 		}
 	}
@@ -657,17 +660,17 @@ func TestFullWindowPassesRecordsThatAreGone(t *testing.T) {
 func TestFullWindowPassesAGapAtTheLogEnd(t *testing.T) {
 	now := time.UnixMilli(1e12)
 	p := New(0, limits)
-	p.Acquire(now, "A", found(0, Range{0, 39}), Demand{Records: 40})
+	p.Acquire(now, "A", logRead(0, Range{0, 39}), Demand{Records: 40})
 	p.Commit(p.Leave("A"))
-	is(t, p.Acquire(now, "B", Found{0, []Batch{{Range{90, 99}, true}}}, Demand{Records: 10}), "[]")
-	is(t, fmt.Sprint(p.Next()), "90 true")
-	is(t, p.Acquire(now, "B", Found{90, []Batch{{Range{90, 99}, true}}}, Demand{Records: 10}), "[]")
-	is(t, p.Start(), "100")
+	wantText(t, p.Acquire(now, "B", Found{0, []Batch{{Range{90, 99}, true}}}, Demand{Records: 10}), "[]")
+	wantText(t, fmt.Sprint(p.Next()), "90 true")
+	wantText(t, p.Acquire(now, "B", Found{90, []Batch{{Range{90, 99}, true}}}, Demand{Records: 10}), "[]")
+	wantText(t, p.Start(), "100")
 }
 
 func TestAheadOf(t *testing.T) {
 	p := New(5, limits)
-	is(t, []bool{p.AheadOf(4), p.AheadOf(5)}, "[true false]")
+	wantText(t, []bool{p.AheadOf(4), p.AheadOf(5)}, "[true false]")
 	p = Load(5, []record.ShareBatch{{First: 7, Last: 8, State: record.ShareAcknowledged, DeliveryCount: 1}}, limits)
-	is(t, []bool{p.AheadOf(8), p.AheadOf(9)}, "[true false]")
+	wantText(t, []bool{p.AheadOf(8), p.AheadOf(9)}, "[true false]")
 }

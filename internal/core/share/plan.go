@@ -9,33 +9,34 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Plan is a change that has to be remembered before it counts.
+// Plan is a change that takes effect only after the share coordinator has stored it.
 type Plan struct {
 	id uint64
 
-	// Start, Batches and Complete are for WriteShareGroupState.
+	// Start, Batches and DeliveryComplete are the fields of WriteShareGroupState.
 	Start    int64
 	Batches  []record.ShareBatch
-	Complete int32 // records in flight that will be done with
+	Complete int32 // how many in-flight records will be Acknowledged or Archived
 
-	// Letters are to be written to the dead-letter topic once the plan holds, and then buried.
+	// Letters must be written to the dead-letter topic after the plan is committed, and then be passed to
+	// ArchiveDeadLetters.
 	Letters []Letter
 }
 
-// Letter is neighbouring records that were given up.
+// Letter is a range of records for the dead-letter topic.
 type Letter struct {
 	Range
 	Deliveries int16
-	Rejected   bool // by a member; else they were delivered as often as is allowed
+	Rejected   bool // a member rejected them; otherwise they reached the delivery limit
 }
 
-// Refusal is why acknowledgements aren't taken, in Apache's words.
+// Refusal is the error with which acknowledgements fail. Its message is that of Apache Kafka.
 type Refusal struct {
 	Code    kerr.Code
 	Message string
 }
 
-// The ways to refuse.
+// The reasons for refusing acknowledgements.
 var (
 	errMalformed = &Refusal{kerr.InvalidRequest, ""}
 	errPastFirst = &Refusal{
@@ -44,47 +45,49 @@ var (
 	errPastLast = &Refusal{
 		kerr.InvalidRequest, "Batch record not found. The last offset in request is past acquired records.",
 	}
-	errNotOwner = &Refusal{kerr.InvalidRecordState, "Member is not the owner of batch record"}
-	errNotHeld  = &Refusal{
+	errNotOwner    = &Refusal{kerr.InvalidRecordState, "Member is not the owner of batch record"}
+	errNotAcquired = &Refusal{
 		kerr.InvalidRecordState, "The offset cannot be acknowledged. The offset is not acquired.",
 	}
-	// ErrNothing is for what nobody can have: nothing is in flight, or the partition's state isn't known yet.
+	// ErrNothing refuses records that no member can have acquired, because nothing is in flight or the
+	// partition's state is not loaded yet.
 	ErrNothing = &Refusal{
 		kerr.InvalidRecordState, "Batch record not found. The request batch offsets are not found in the cache.",
 	}
 )
 
-// Acknowledge plans what a member says about its records: all of it, or, with a refusal, nothing. A plan of
-// nil is nothing to remember. What is before the start is done with whatever anybody says.
+// Acknowledge returns the plan for a member's acknowledgements. It accepts either all of them or, with a
+// refusal, none. A nil plan without a refusal means that there is nothing to store. Offsets before the start
+// are already complete, and any acknowledgement of them succeeds.
 func (p *Partition) Acknowledge(now time.Time, member string, acks []Ack) (*Plan, *Refusal) {
-	if malformed(acks) {
+	if areMalformed(acks) {
 		return nil, errMalformed
 	}
 	for i, a := range acks {
 		if i > 0 && a.First == acks[i-1].Last && a.First >= p.start {
-			return nil, errNotHeld // said twice
+			return nil, errNotAcquired // Two ranges acknowledge the same offset.
 		}
-		if no := p.refuse(member, a.Range); no != nil {
-			return nil, no
+		if refused := p.checkOwnership(member, a.Range); refused != nil {
+			return nil, refused
 		}
 	}
-	id := p.newPlan()
+	id := p.newPlanID()
 	for _, a := range acks {
 		if len(a.Types) == 1 {
-			p.say(now, id, a.Range, a.Types[0])
+			p.applyAck(now, id, a.Range, a.Types[0])
 			continue
 		}
 		for i := 0; i < len(a.Types); {
 			from := i
-			for i++; i < len(a.Types) && a.Types[i] == a.Types[from]; i++ { // of neighbours with one type
+			for i++; i < len(a.Types) && a.Types[i] == a.Types[from]; i++ { // Find the end of this type's range.
 			}
-			p.say(now, id, Range{a.First + int64(from), a.First + int64(i) - 1}, a.Types[from])
+			p.applyAck(now, id, Range{a.First + int64(from), a.First + int64(i) - 1}, a.Types[from])
 		}
 	}
-	plan := p.plan(id)
+	plan := p.buildPlan(id)
 	if plan == nil && slices.ContainsFunc(acks, p.reliesOnUnstoredStart) {
 		// The next leader may still have records that were deleted or compacted here, and would deliver them again.
-		plan = &Plan{id: id, Start: p.start, Complete: p.complete()}
+		plan = &Plan{id: id, Start: p.start, Complete: p.completeCount()}
 	}
 	return plan, nil
 }
@@ -95,8 +98,8 @@ func (p *Partition) reliesOnUnstoredStart(a Ack) bool {
 	return max(a.First, p.storedStart) <= min(a.Last, p.start-1)
 }
 
-// refuse says why not all of in that isn't done with is the member's; nil if it is.
-func (p *Partition) refuse(member string, in Range) *Refusal {
+// checkOwnership returns a refusal unless the member has locked every offset of the range from the start on.
+func (p *Partition) checkOwnership(member string, in Range) *Refusal {
 	switch {
 	case in.Last < p.start:
 		return nil
@@ -107,52 +110,55 @@ func (p *Partition) refuse(member string, in Range) *Refusal {
 	case in.Last >= p.end:
 		return errPastLast
 	}
-	for i := p.find(in.First); i < len(p.runs) && p.runs[i].First <= in.Last; i++ {
+	for i := p.findRun(in.First); i < len(p.runs) && p.runs[i].First <= in.Last; i++ {
 		switch r := &p.runs[i]; {
 		case r.state == record.ShareAcquired && r.member != member:
 			return errNotOwner
-		case !r.held():
-			return errNotHeld
+		case !r.isLocked():
+			return errNotAcquired
 		}
 	}
 	return nil
 }
 
-func (p *Partition) say(now time.Time, id uint64, in Range, t AckType) {
-	p.each(in, func(r *run) {
+// applyAck renews the locks of a range at once, or adds its new state to the plan with that id.
+func (p *Partition) applyAck(now time.Time, id uint64, in Range, t AckType) {
+	p.forEachRun(in, func(r *offsetRun) {
 		switch t {
 		case Renew:
-			r.deadline = now.Add(p.limits.Lock)
+			r.lockDeadline = now.Add(p.limits.Lock)
 		case Accept:
-			r.planned, r.next = id, record.ShareAcknowledged
+			r.planID, r.plannedState = id, record.ShareAcknowledged
 		case Release:
-			p.release(r, id)
+			p.planRelease(r, id)
 		case Reject:
-			p.giveUp(r, id)
+			p.planArchival(r, id)
 			r.rejected = true
 		default:
-			r.planned, r.next = id, record.ShareArchived
+			r.planID, r.plannedState = id, record.ShareArchived
 		}
 	})
 }
 
-// release plans to give a run back, or up.
-func (p *Partition) release(r *run, id uint64) {
-	r.planned, r.next = id, record.ShareAvailable
+// planRelease plans to make a run available again, or to archive it if it has reached the delivery limit.
+func (p *Partition) planRelease(r *offsetRun, id uint64) {
+	r.planID, r.plannedState = id, record.ShareAvailable
 	if r.deliveries >= p.limits.Deliveries {
-		p.giveUp(r, id)
+		p.planArchival(r, id)
 	}
 }
 
-func (p *Partition) giveUp(r *run, id uint64) {
-	r.planned, r.next = id, record.ShareArchived
+// planArchival plans to end the delivery of a run. With a dead-letter topic, it first becomes Archiving.
+func (p *Partition) planArchival(r *offsetRun, id uint64) {
+	r.planID, r.plannedState = id, record.ShareArchived
 	if p.limits.Letters {
-		r.next = record.ShareArchiving
+		r.plannedState = record.ShareArchiving
 	}
 }
 
-// Letters are those that a leader before this one left, right after Load. Why they were given up isn't
-// remembered: the deliveries tell, as they do in Apache.
+// Letters returns the records in the state Archiving. It is called right after Load, to find the
+// dead letters that the previous leader left unwritten. Their cause is not stored, so it is inferred from the
+// delivery count, as in Apache Kafka.
 func (p *Partition) Letters() (all []Letter) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == record.ShareArchiving {
@@ -162,57 +168,57 @@ func (p *Partition) Letters() (all []Letter) {
 	return all
 }
 
-// Bury plans the end of letters that were written, or can't be.
+// Bury plans to archive records whose dead letters were written, or cannot be written.
 func (p *Partition) Bury(letters []Letter) *Plan {
-	id := p.newPlan()
+	id := p.newPlanID()
 	for _, l := range letters {
-		p.each(l.Range, func(r *run) {
-			if r.state == record.ShareArchiving && r.planned == 0 {
-				r.planned, r.next = id, record.ShareArchived
+		p.forEachRun(l.Range, func(r *offsetRun) {
+			if r.state == record.ShareArchiving && r.planID == 0 {
+				r.planID, r.plannedState = id, record.ShareArchived
 			}
 		})
 	}
-	return p.plan(id)
+	return p.buildPlan(id)
 }
 
-// Leave plans to give back all that a member has: its session is over.
+// Leave plans to release all records of a member whose share session has ended.
 func (p *Partition) Leave(member string) *Plan {
-	id := p.newPlan()
+	id := p.newPlanID()
 	for i := range p.runs {
-		if r := &p.runs[i]; r.held() && r.member == member {
-			p.release(r, id)
+		if r := &p.runs[i]; r.isLocked() && r.member == member {
+			p.planRelease(r, id)
 		}
 	}
-	return p.plan(id)
+	return p.buildPlan(id)
 }
 
-// Expire plans to give back what was locked for too long.
+// Expire plans to release the records whose acquisition locks have expired.
 func (p *Partition) Expire(now time.Time) *Plan {
-	id := p.newPlan()
+	id := p.newPlanID()
 	for i := range p.runs {
-		if r := &p.runs[i]; r.held() && !r.deadline.After(now) {
-			p.release(r, id)
+		if r := &p.runs[i]; r.isLocked() && !r.lockDeadline.After(now) {
+			p.planRelease(r, id)
 		}
 	}
-	return p.plan(id)
+	return p.buildPlan(id)
 }
 
-func (p *Partition) newPlan() uint64 {
-	p.plans++
-	return p.plans
+func (p *Partition) newPlanID() uint64 {
+	p.lastPlanID++
+	return p.lastPlanID
 }
 
-// plan is what has to be remembered of id, nil if nothing.
-func (p *Partition) plan(id uint64) *Plan {
-	p.tidy()
-	plan := &Plan{id: id, Start: p.start, Complete: p.complete()}
+// buildPlan collects the runs that are marked with a plan id. It returns nil if there are none.
+func (p *Partition) buildPlan(id uint64) *Plan {
+	p.mergeRuns()
+	plan := &Plan{id: id, Start: p.start, Complete: p.completeCount()}
 	for i := range p.runs {
 		r := &p.runs[i]
-		if r.planned == id {
+		if r.planID == id {
 			plan.Batches = append(plan.Batches, record.ShareBatch{
-				First: r.First, Last: r.Last, State: r.next, DeliveryCount: r.deliveries,
+				First: r.First, Last: r.Last, State: r.plannedState, DeliveryCount: r.deliveries,
 			})
-			if r.next == record.ShareArchiving {
+			if r.plannedState == record.ShareArchiving {
 				plan.Letters = append(plan.Letters, Letter{r.Range, r.deliveries, r.rejected})
 			}
 		}
@@ -223,53 +229,55 @@ func (p *Partition) plan(id uint64) *Plan {
 	return plan
 }
 
-// complete is how many offsets in flight are done with once all plans hold.
-func (p *Partition) complete() int32 {
+// completeCount returns how many in-flight offsets are Acknowledged or Archived once all pending plans are
+// committed.
+func (p *Partition) completeCount() int32 {
 	n := int64(0)
 	for i := range p.runs {
-		if r := &p.runs[i]; terminal(r.state) || r.planned != 0 && terminal(r.next) {
+		if r := &p.runs[i]; isTerminal(r.state) || r.planID != 0 && isTerminal(r.plannedState) {
 			n += r.len()
 		}
 	}
-	return int32(min(n, math.MaxInt32)) // a compacted log's gaps are as long as they like
+	return int32(min(n, math.MaxInt32)) // A gap in a compacted log can be arbitrarily long.
 }
 
-// Correct is a plan to tell again how much is done with, nil if that isn't needed. last is the plan that is
-// remembered last: those that were under way together may have come in another order, or failed. While a
-// member has records nothing is corrected: what becomes of them tells.
+// Correct returns a plan that stores the count of complete records again, or nil if the stored
+// count is right. last is the plan that was stored last. Its count may be wrong, because concurrent plans may
+// have been stored in another order, or have failed. While any record is acquired there is no correction,
+// because the plan for that record will store the count.
 func (p *Partition) Correct(last *Plan) *Plan {
 	for i := range p.runs {
 		if p.runs[i].state == record.ShareAcquired {
 			return nil
 		}
 	}
-	if n := p.complete(); p.start+int64(n) != last.Start+int64(last.Complete) {
-		return &Plan{id: p.newPlan(), Start: p.start, Complete: n}
+	if n := p.completeCount(); p.start+int64(n) != last.Start+int64(last.Complete) {
+		return &Plan{id: p.newPlanID(), Start: p.start, Complete: n}
 	}
 	return nil
 }
 
-// Commit makes a plan true.
-func (p *Partition) Commit(plan *Plan) { p.finish(plan, true) }
+// Commit applies a plan that the share coordinator has stored.
+func (p *Partition) Commit(plan *Plan) { p.finishPlan(plan, true) }
 
-// Fail gives a plan up: the records are as they were before. What was locked too long meanwhile is for the
-// next Expire.
-func (p *Partition) Fail(plan *Plan) { p.finish(plan, false) }
+// Fail cancels a plan that could not be stored, and its records keep their previous state. Locks that have
+// expired in the meantime are released by the next ExpireLocks.
+func (p *Partition) Fail(plan *Plan) { p.finishPlan(plan, false) }
 
-func (p *Partition) finish(plan *Plan, commit bool) {
+func (p *Partition) finishPlan(plan *Plan, commit bool) {
 	if commit {
 		p.storedStart = max(p.storedStart, plan.Start)
 	}
 	for i := range p.runs {
 		r := &p.runs[i]
-		if r.planned != plan.id {
+		if r.planID != plan.id {
 			continue
 		}
-		if r.planned = 0; commit {
-			r.state, r.member, r.deadline = r.next, "", time.Time{}
+		if r.planID = 0; commit {
+			r.state, r.member, r.lockDeadline = r.plannedState, "", time.Time{}
 		}
-		r.next, r.rejected = 0, false
+		r.plannedState, r.rejected = 0, false
 	}
-	p.tidy()
-	p.advance()
+	p.mergeRuns()
+	p.advanceStart()
 }

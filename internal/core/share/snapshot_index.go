@@ -9,63 +9,65 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// spots knows where in the log each share partition's newest snapshot is: what is before all of them isn't
-// needed any more. Records get their offsets after they were drained, in the same order.
-type spots struct {
-	at             map[record.ShareKey]int64
-	waiting        []spot
-	given, settled uint64 // records ever drained, and told where
-	end            int64  // after the last record
+// snapshotIndex tracks the log offset of each share partition's newest snapshot. The records before the
+// oldest of those are no longer needed. The offset of a record is known only after the driver has appended
+// it, so entries wait in unplaced, in the order of their records, until place is called.
+type snapshotIndex struct {
+	offsets                   map[record.ShareKey]int64
+	unplaced                  []indexEntry
+	writtenCount, placedCount uint64 // how many records were ever written, and how many were placed
+	end                       int64  // the offset after the last placed or replayed record
 }
 
-// spot is a record that was drained.
-type spot struct {
-	key            record.ShareKey
-	snapshot, gone bool
+// indexEntry describes one record of __share_group_state.
+type indexEntry struct {
+	key                     record.ShareKey
+	isSnapshot, isTombstone bool
 }
 
-func (s *spots) give(x spot) {
-	s.waiting = append(s.waiting, x)
-	s.given++
+func (s *snapshotIndex) addUnplaced(entry indexEntry) {
+	s.unplaced = append(s.unplaced, entry)
+	s.writtenCount++
 }
 
-// takeBack forgets the records given after so many: they weren't appended.
-func (s *spots) takeBack(given uint64) {
-	s.given = max(given, s.settled)
-	s.waiting = s.waiting[:min(int(s.given-s.settled), len(s.waiting))]
+// rollBackTo drops the entries that were added since writtenCount was count. Their records were not appended.
+func (s *snapshotIndex) rollBackTo(count uint64) {
+	s.writtenCount = max(count, s.placedCount)
+	s.unplaced = s.unplaced[:min(int(s.writtenCount-s.placedCount), len(s.unplaced))]
 }
 
-func (s *spots) placed(first int64, n int) {
-	n = min(n, len(s.waiting))
-	for i, x := range s.waiting[:n] {
-		s.put(x, first+int64(i))
+// place assigns the offsets from first on to the oldest n unplaced entries.
+func (s *snapshotIndex) place(first int64, n int) {
+	n = min(n, len(s.unplaced))
+	for i, entry := range s.unplaced[:n] {
+		s.apply(entry, first+int64(i))
 	}
-	clear(s.waiting[:n])
-	s.waiting = slices.Delete(s.waiting, 0, n)
-	s.settled += uint64(n)
+	clear(s.unplaced[:n])
+	s.unplaced = slices.Delete(s.unplaced, 0, n)
+	s.placedCount += uint64(n)
 }
 
-func (s *spots) put(x spot, at int64) {
-	s.end = at + 1
+func (s *snapshotIndex) apply(entry indexEntry, offset int64) {
+	s.end = offset + 1
 	switch {
-	case x.gone:
-		delete(s.at, x.key)
-	case x.snapshot:
-		s.at[x.key] = at
+	case entry.isTombstone:
+		delete(s.offsets, entry.key)
+	case entry.isSnapshot:
+		s.offsets[entry.key] = offset
 	}
 }
 
-// needed is the offset of the first record that is.
-func (s *spots) needed() int64 {
+// firstNeededOffset returns the offset of the oldest current snapshot, or the log end if there is none.
+func (s *snapshotIndex) firstNeededOffset() int64 {
 	first := s.end
-	for _, at := range s.at {
+	for _, at := range s.offsets {
 		first = min(first, at)
 	}
 	return first
 }
 
-// keys are those of all share partitions, in one order: what follows from a seed must be the same each time.
-func (s *States) keys() []record.ShareKey {
+// sortedKeys returns the keys of all share partitions in a fixed order, so that runs are deterministic.
+func (s *States) sortedKeys() []record.ShareKey {
 	keys := make([]record.ShareKey, 0, len(s.states))
 	for k := range s.states {
 		keys = append(keys, k)
@@ -77,36 +79,36 @@ func (s *States) keys() []record.ShareKey {
 	return keys
 }
 
-// Replay applies a record of the log.
-func (s *States) Replay(at, _ int64, key, value []byte) error {
+// Replay applies a record read from the log. An update applies only to the snapshot with its snapshot epoch.
+func (s *States) Replay(offset, _ int64, key, value []byte) error {
 	k, err := record.DecodeShareKey(key)
 	if err != nil {
-		return fmt.Errorf("offset %d: %w", at, err)
+		return fmt.Errorf("offset %d: %w", offset, err)
 	}
-	s.spots.end = at + 1
+	s.snapshots.end = offset + 1
 	if !k.Known() {
-		return nil // a newer node's
+		return nil // A newer broker wrote this kind of record.
 	}
 	kind := k.Kind
 	k.Kind = record.KindShareSnapshot
 	if value == nil {
 		if kind == record.KindShareSnapshot {
 			delete(s.states, k)
-			s.spots.put(spot{k, true, true}, at)
+			s.snapshots.apply(indexEntry{k, true, true}, offset)
 		}
 		return nil
 	}
 	v, err := record.DecodeShareState(kind, value)
 	if err != nil {
-		return fmt.Errorf("offset %d, group %q: %w", at, k.Group, err)
+		return fmt.Errorf("offset %d, group %q: %w", offset, k.Group, err)
 	}
-	x := s.states[k]
+	current := s.states[k]
 	switch {
 	case kind == record.KindShareSnapshot:
-		s.states[k] = &state{ShareState: v}
-		s.spots.put(spot{k, true, false}, at)
-	case x != nil && v.SnapshotEpoch == x.SnapshotEpoch:
-		s.states[k] = x.with(&v)
+		s.states[k] = &partitionState{ShareState: v}
+		s.snapshots.apply(indexEntry{k, true, false}, offset)
+	case current != nil && v.SnapshotEpoch == current.SnapshotEpoch:
+		s.states[k] = current.withUpdate(&v)
 	}
 	return nil
 }
