@@ -7,13 +7,13 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// A start in the future must not keep a transaction open, and its read_committed consumers waiting.
+// A start time in the future must not keep a transaction open, which would block read_committed consumers.
 func TestTimeoutUnderANewCoordinatorWithAnotherClock(t *testing.T) {
 	for shift, wantLeft := range map[time.Duration]time.Duration{
 		-time.Hour: time.Minute, 0: time.Minute, 40 * time.Second: 20 * time.Second, time.Hour: 0,
 	} {
-		w := newWorld()
-		w.line(t, "put x Ongoing parts=a-0") // with a timeout of one minute
+		w := newHarness()
+		w.runLine(t, "put-record x Ongoing parts=a-0") // with a timeout of one minute
 		w.now = w.now.Add(shift)
 		w.reload(t)
 		if w.wait(wantLeft, false); w.core.get("x").status != record.TxnOngoing {

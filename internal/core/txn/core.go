@@ -11,63 +11,69 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Core is the transactional ids of one partition of __transaction_state.
+// Core holds the transactional ids of one partition of __transaction_state. It is not safe for concurrent
+// use.
 type Core struct {
-	cfg     Config
-	now     time.Time
-	ids     btree.Map[string, *state]
-	ongoing btree.Set[string]
-	parked  map[string]parked // requests that wait for a producer id, by transactional id
-	sending map[string]bool   // ids whose markers were handed to the driver, until MarkersDone
-	resend  time.Time         // when to send the markers of prepared ids that are not in sending; zero: none
-	abortAt time.Time         // the next look for transactions that take too long; zero: none is open
-	expire  time.Time         // the next look for what is unused; zero: there is nothing
-	effects Effects
-	undo    []undo
+	cfg            Config
+	now            time.Time
+	ids            btree.Map[string, *txnState]
+	ongoing        btree.Set[string]        // the ids in the state Ongoing
+	awaitingID     map[string]parkedRequest // requests that wait for a producer id, by transactional id
+	sendingMarkers map[string]bool          // ids whose markers the driver has, until MarkersDone
+	// At resendAt, Tick sends the markers of the prepared ids that are not in sendingMarkers. Like the next two
+	// times, it is zero if nothing is scheduled.
+	resendAt time.Time
+	abortAt  time.Time   // the next check for transactions that have timed out
+	expireAt time.Time   // the next check for expired transactional ids
+	effects  Effects     // accumulated since the last Drain
+	undo     []undoEntry // one entry per change since the last Forget, oldest first
 }
 
-// state is one transactional id. Immutable: a change is another state, and going back is the old one.
-type state struct {
-	producer  int64
-	epoch     int16
-	lastEpoch int16 // before epoch, as its client knew it; -1: unknown. Not on record
-	previous  int64 // producer id before the last change
-	next      int64 // producer id after the end of the transaction, -1: the same
-	timeout   int32 // ms
-	status    record.TxnStatus
-	topics    []record.TxnTopic // sorted, like their partitions
-	updated   int64             // ms
-	start     int64             // ms; -1: never
-	client    int16
-	// began is start on the monotonic clock, while the transaction is ongoing. It is not on record.
-	began time.Time
+// txnState is the state of one transactional id. It is replaced and never changed in place, so that a
+// rollback can restore it.
+type txnState struct {
+	producerID    int64
+	epoch         int16
+	lastEpoch     int16 // the client's epoch before the last bump, or -1; not in the log
+	previousID    int64 // the producer id before the last change
+	nextID        int64 // the producer id after this transaction, or -1 if it stays
+	timeoutMs     int32
+	status        record.TxnStatus
+	topics        []record.TxnTopic // sorted by topic and partition
+	updateTime    int64             // in ms
+	startTime     int64             // in ms; -1 if there was no transaction
+	clientVersion int16             // the transaction.version that the client uses
+	// monotonicStart is startTime on the monotonic clock, while the transaction is ongoing. It is not in the
+	// log.
+	monotonicStart time.Time
 }
 
-// undo is what was before a change; nil was is nothing.
-type undo struct {
-	id   string
-	was  *state
-	sent bool // the change was that markers were sent
+// undoEntry holds the state of a transactional id before a change. old is nil if the id did not exist.
+type undoEntry struct {
+	id          string
+	old         *txnState
+	sentMarkers bool // the change was to hand the markers to the driver
 }
 
-type parked struct {
+// parkedRequest is an InitProducerId or EndTxn request that waits for a new producer id.
+type parkedRequest struct {
 	ref Ref
 	in  Input
 }
 
-// lastEpoch is the last epoch that a client gets; the one after it is for fencing it (KIP-360).
-const lastEpoch = math.MaxInt16 - 1
+// maxClientEpoch is the highest epoch that a client gets. The one after it is reserved for fencing (KIP-360).
+const maxClientEpoch = math.MaxInt16 - 1
 
-func (s *state) exhausted() bool { return s.epoch >= lastEpoch }
+func (s *txnState) isEpochExhausted() bool { return s.epoch >= maxClientEpoch }
 
-func (s *state) preparing() bool {
+func (s *txnState) isPreparing() bool {
 	return s.status == record.TxnPrepareCommit || s.status == record.TxnPrepareAbort
 }
 
-// resendAfter is how long after a failed append markers are sent again.
-const resendAfter = time.Second
+// markerResendDelay is the time from a failed append until markers are sent again.
+const markerResendDelay = time.Second
 
-// New makes an empty core.
+// New returns an empty core.
 func New(cfg Config) *Core {
 	if cfg.Warn == nil {
 		cfg.Warn = func(string, ...any) {}
@@ -75,15 +81,16 @@ func New(cfg Config) *Core {
 	if cfg.Level == nil {
 		cfg.Level = func() int16 { return 2 }
 	}
-	return &Core{cfg: cfg, parked: map[string]parked{}, sending: map[string]bool{}}
+	return &Core{cfg: cfg, awaitingID: map[string]parkedRequest{}, sendingMarkers: map[string]bool{}}
 }
 
-// Step takes one input. ref comes back with its reply, now or after a later Step.
+// Step does the work that is due and then handles one input. The reply carries ref. It is produced now or, if
+// the request waits for a producer id, by a later Step.
 func (c *Core) Step(now time.Time, ref Ref, in Input) {
 	c.Tick(now)
 	switch in := in.(type) {
 	case *Add:
-		c.reply(ref, c.onAdd(in))
+		c.reply(ref, c.onAddPartitions(in))
 	case *End:
 		c.onEnd(ref, in, -1)
 	case *MarkersDone:
@@ -92,7 +99,7 @@ func (c *Core) Step(now time.Time, ref Ref, in Input) {
 	case *Init:
 		c.onInit(ref, in, -1)
 	case *GotID:
-		c.onGotID(in)
+		c.onProducerIDAllocated(in)
 		c.reply(ref, &Done{})
 	case *Describe:
 		c.reply(ref, c.onDescribe(in))
@@ -103,45 +110,46 @@ func (c *Core) Step(now time.Time, ref Ref, in Input) {
 	}
 }
 
-// Tick does what is due.
+// Tick does the periodic work that is due: it resends markers, expires transactional ids, and aborts
+// transactions that have timed out.
 func (c *Core) Tick(now time.Time) {
 	c.now = now
-	if due(c.resend, now) {
-		c.resend = time.Time{}
-		c.ids.Scan(func(id string, s *state) bool {
-			if s.preparing() && !c.sending[id] {
-				c.send(id, s)
+	if isDue(c.resendAt, now) {
+		c.resendAt = time.Time{}
+		c.ids.Scan(func(id string, s *txnState) bool {
+			if s.isPreparing() && !c.sendingMarkers[id] {
+				c.sendMarkers(id, s)
 			}
 			return true
 		})
 	}
-	if due(c.expire, now) {
-		c.expire = time.Time{}
-		c.onExpiry()
+	if isDue(c.expireAt, now) {
+		c.expireAt = time.Time{}
+		c.expireUnusedIDs()
 	}
-	if due(c.abortAt, now) { // This comes last, because its records may be too large for the log.
+	if isDue(c.abortAt, now) { // This comes last, because its records may be too large for the log.
 		c.abortAt = time.Time{}
-		c.onTimeouts()
+		c.abortTimedOut()
 	}
-	c.arm()
+	c.scheduleChecks()
 }
 
-func due(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
+func isDue(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 
-// arm sets the next looks, where there is something to look at.
-func (c *Core) arm() {
+// scheduleChecks schedules the checks for timeouts and for expiry, if there is anything to check.
+func (c *Core) scheduleChecks() {
 	if c.abortAt.IsZero() && c.ongoing.Len() > 0 {
 		c.abortAt = c.now.Add(c.cfg.AbortEvery)
 	}
-	if c.expire.IsZero() && c.ids.Len() > 0 {
-		c.expire = c.now.Add(c.cfg.ExpireEvery)
+	if c.expireAt.IsZero() && c.ids.Len() > 0 {
+		c.expireAt = c.now.Add(c.cfg.ExpireEvery)
 	}
 }
 
-// Deadline is when Tick has something to do, zero if never.
+// Deadline returns the time at which Tick next has work, or the zero time if it has none.
 func (c *Core) Deadline() time.Time {
-	next := c.resend
-	for _, at := range []time.Time{c.abortAt, c.expire} {
+	next := c.resendAt
+	for _, at := range []time.Time{c.abortAt, c.expireAt} {
 		if next.IsZero() || !at.IsZero() && at.Before(next) {
 			next = at
 		}
@@ -149,40 +157,41 @@ func (c *Core) Deadline() time.Time {
 	return next
 }
 
-// Drain hands over the effects since the last Drain. The slices are the caller's.
+// Drain returns the effects since the last Drain. The caller owns the slices.
 func (c *Core) Drain() Effects {
 	e := c.effects
 	c.effects = Effects{}
 	return e
 }
 
-// Mark names the present for Rollback.
+// Mark identifies the current state, so that Rollback can return to it.
 func (c *Core) Mark() int { return len(c.undo) }
 
-// Rollback takes back what the records since mark told, because they weren't appended.
+// Rollback undoes the changes since mark, because their records could not be appended.
 func (c *Core) Rollback(now time.Time, mark int) {
 	c.now = now
 	for i := len(c.undo) - 1; i >= mark; i-- {
 		u := c.undo[i]
-		c.set(u.id, u.was)
-		if u.sent {
-			delete(c.sending, u.id) // the driver drops markers together with the records
+		c.set(u.id, u.old)
+		if u.sentMarkers {
+			delete(c.sendingMarkers, u.id) // The driver drops the markers together with the records.
 		}
-		if u.was != nil && u.was.preparing() { // no MarkersDone will come for it
-			c.resend = now.Add(resendAfter)
+		if u.old != nil && u.old.isPreparing() { // No MarkersDone will arrive for it.
+			c.resendAt = now.Add(markerResendDelay)
 		}
 	}
 	c.undo = c.undo[:min(mark, len(c.undo))]
-	c.arm()
+	c.scheduleChecks()
 }
 
-// Forget says that everything drained so far was appended: there's no way back.
+// Forget discards the undo log, and so invalidates all marks. The driver calls it when all drained records
+// were appended.
 func (c *Core) Forget() {
 	clear(c.undo)
 	c.undo = c.undo[:0]
 }
 
-// Len counts the transactional ids, for metrics.
+// Len returns the number of transactional ids, for metrics.
 func (c *Core) Len() int { return c.ids.Len() }
 
 func (c *Core) reply(ref Ref, out Output) {
@@ -191,14 +200,14 @@ func (c *Core) reply(ref Ref, out Output) {
 	}
 }
 
-// get is an id's state, nil for none.
-func (c *Core) get(id string) *state {
+// get returns the state of a transactional id, or nil.
+func (c *Core) get(id string) *txnState {
 	s, _ := c.ids.Get(id)
 	return s
 }
 
-// set makes s, or nothing, the id's state.
-func (c *Core) set(id string, s *state) {
+// set stores the state of a transactional id in memory, or removes the id if s is nil.
+func (c *Core) set(id string, s *txnState) {
 	if s == nil {
 		c.ids.Delete(id)
 		c.ongoing.Delete(id)
@@ -208,31 +217,32 @@ func (c *Core) set(id string, s *state) {
 	if s.status == record.TxnOngoing {
 		c.ongoing.Insert(id)
 	} else {
-		s.began = time.Time{}
+		s.monotonicStart = time.Time{}
 		c.ongoing.Delete(id)
 	}
 }
 
-// change makes s the id's state and writes it; nil buries the id.
-func (c *Core) change(id string, s *state) {
+// writeState stores the state of a transactional id, appends its record, and registers the undo. If s is nil,
+// it deletes the id with a tombstone.
+func (c *Core) writeState(id string, s *txnState) {
 	if e := &c.effects; len(e.Append) > 0 {
 		e.Splits = append(e.Splits, Split{Records: len(e.Append), Send: len(e.Send), Mark: c.Mark()})
 	}
-	c.undo = append(c.undo, undo{id: id, was: c.get(id)})
+	c.undo = append(c.undo, undoEntry{id: id, old: c.get(id)})
 	c.set(id, s)
 	var value []byte
 	if s != nil {
-		value = s.record(c.cfg.Level())
+		value = s.encodeRecord(c.cfg.Level())
 	}
 	c.effects.Append = append(c.effects.Append, batch.Record{Key: record.TxnKey(id), Value: value})
-	c.arm()
+	c.scheduleChecks()
 }
 
-func (s *state) record(level int16) []byte {
+func (s *txnState) encodeRecord(txnVersion int16) []byte {
 	v := record.TxnValue{
-		Version: min(level, 1), ProducerID: s.producer, ProducerEpoch: s.epoch, Timeout: s.timeout,
-		Status: s.status, LastUpdate: s.updated, Start: s.start,
-		PreviousID: s.previous, NextID: s.next, ClientVersion: s.client, NextEpoch: -1,
+		Version: min(txnVersion, 1), ProducerID: s.producerID, ProducerEpoch: s.epoch, Timeout: s.timeoutMs,
+		Status: s.status, LastUpdate: s.updateTime, Start: s.startTime,
+		PreviousID: s.previousID, NextID: s.nextID, ClientVersion: s.clientVersion, NextEpoch: -1,
 	}
 	if s.status != record.TxnEmpty {
 		v.Topics = s.topics
@@ -243,25 +253,25 @@ func (s *state) record(level int16) []byte {
 	return v.Encode()
 }
 
-// send hands a transaction's markers to the driver. They must not be under way twice: before
+// sendMarkers hands a transaction's markers to the driver. They must not be in transit twice: before
 // transaction.version 2, a late duplicate would end the producer's next transaction.
-func (c *Core) send(id string, s *state) {
-	c.sending[id] = true
-	c.undo = append(c.undo, undo{id: id, was: s, sent: true})
+func (c *Core) sendMarkers(id string, s *txnState) {
+	c.sendingMarkers[id] = true
+	c.undo = append(c.undo, undoEntry{id: id, old: s, sentMarkers: true})
 	c.effects.Send = append(c.effects.Send, Markers{
-		ID: id, ProducerID: s.producer, ProducerEpoch: s.epoch,
-		Commit: s.status == record.TxnPrepareCommit, Client: s.client, Topics: s.topics,
+		ID: id, ProducerID: s.producerID, ProducerEpoch: s.epoch,
+		Commit: s.status == record.TxnPrepareCommit, Client: s.clientVersion, Topics: s.topics,
 	})
 }
 
 // Replay applies a record read from the log.
-func (c *Core) Replay(at, _ int64, key, value []byte) error {
+func (c *Core) Replay(offset, _ int64, key, value []byte) error {
 	id, known, err := record.DecodeTxnKey(key)
 	switch {
 	case err != nil:
-		return fmt.Errorf("offset %d: %w", at, err)
+		return fmt.Errorf("offset %d: %w", offset, err)
 	case !known:
-		c.cfg.Warn("record of an unknown kind skipped", "offset", at)
+		c.cfg.Warn("skipped a transaction coordinator record of an unknown kind", "offset", offset)
 		return nil
 	case value == nil:
 		c.set(id, nil)
@@ -272,26 +282,29 @@ func (c *Core) Replay(at, _ int64, key, value []byte) error {
 		err = fmt.Errorf("%w: status %d", record.ErrCorrupt, v.Status)
 	}
 	if err != nil {
-		return fmt.Errorf("offset %d, transactional id %q: %w", at, id, err)
+		return fmt.Errorf("offset %d, transactional id %q: %w", offset, id, err)
 	}
-	c.set(id, &state{
-		producer: v.ProducerID, epoch: v.ProducerEpoch, lastEpoch: -1,
-		previous: v.PreviousID, next: v.NextID, timeout: v.Timeout, status: v.Status, topics: sorted(v.Topics),
-		updated: v.LastUpdate, start: v.Start, client: v.ClientVersion,
+	c.set(id, &txnState{
+		producerID: v.ProducerID, epoch: v.ProducerEpoch, lastEpoch: -1,
+		previousID: v.PreviousID, nextID: v.NextID, timeoutMs: v.Timeout, status: v.Status,
+		topics:     sortedPartitions(v.Topics),
+		updateTime: v.LastUpdate, startTime: v.Start, clientVersion: v.ClientVersion,
 	})
 	return nil
 }
 
-// ReplayEnd is for markers, which __transaction_state has none of.
+// ReplayEnd does nothing, because __transaction_state contains no transaction markers.
 func (c *Core) ReplayEnd(int64, bool) {}
 
-// Loaded is called once, after the last replay. Outcomes that were decided before are carried out now.
+// Loaded is called once, after the last record was replayed. It makes the next Tick send the markers of all
+// prepared transactions.
 func (c *Core) Loaded(now time.Time) {
-	c.now, c.resend = now, now
+	c.now, c.resendAt = now, now
 	c.ongoing.Scan(func(id string) bool {
 		s := c.get(id)
-		s.began = now.Add(-max(now.Sub(time.UnixMilli(s.start)), 0)) // The writer's clock may have been ahead.
+		// The clock of the coordinator that wrote the record may have been ahead.
+		s.monotonicStart = now.Add(-max(now.Sub(time.UnixMilli(s.startTime)), 0))
 		return true
 	})
-	c.arm()
+	c.scheduleChecks()
 }

@@ -5,130 +5,137 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// onInit gives out a producer id and epoch (KIP-360). fresh is an unused producer id, -1 for none.
-func (c *Core) onInit(ref Ref, in *Init, fresh int64) {
+// onInit gives the client a producer id and epoch (KIP-360). newID is an unused producer id, or -1. If one is
+// needed and there is none, the request is parked and handled again later.
+func (c *Core) onInit(ref Ref, in *Init, newID int64) {
 	if in.Timeout <= 0 || in.Timeout > c.cfg.MaxTimeout {
 		c.reply(ref, in.Reject(kerr.InvalidTransactionTimeout))
 		return
 	}
-	if _, waits := c.parked[in.ID]; waits {
+	if _, isParked := c.awaitingID[in.ID]; isParked {
 		c.reply(ref, in.Reject(kerr.ConcurrentTransactions))
 		return
 	}
 	s := c.get(in.ID)
-	if fresh < 0 && (s == nil || s.rotates(in)) {
-		c.park(ref, in.ID, in)
+	if newID < 0 && (s == nil || s.needsNewProducerID(in)) {
+		c.parkForProducerID(ref, in.ID, in)
 		return
 	}
 	if s == nil {
-		s = &state{producer: fresh, epoch: -1, lastEpoch: -1, previous: fresh, next: -1, start: -1}
+		s = &txnState{producerID: newID, epoch: -1, lastEpoch: -1, previousID: newID, nextID: -1, startTime: -1}
 	}
-	next, code := c.planInit(s, in, fresh)
+	next, code := c.planInit(s, in, newID)
 	if next != nil {
-		c.change(in.ID, next)
+		c.writeState(in.ID, next)
 	}
 	if code != kerr.None {
-		if next != nil && next.preparing() {
-			c.send(in.ID, next)
+		if next != nil && next.isPreparing() {
+			c.sendMarkers(in.ID, next)
 		}
 		c.reply(ref, in.Reject(code))
 		return
 	}
-	c.reply(ref, &Inited{ProducerID: next.producer, Epoch: next.epoch})
+	c.reply(ref, &Inited{ProducerID: next.producerID, Epoch: next.epoch})
 }
 
-// park has a request wait for a producer id.
-func (c *Core) park(ref Ref, id string, in Input) {
-	c.parked[id] = parked{ref, in}
+// parkForProducerID asks the driver for a new producer id, and keeps the request until that arrives.
+func (c *Core) parkForProducerID(ref Ref, id string, in Input) {
+	c.awaitingID[id] = parkedRequest{ref, in}
 	c.effects.NeedIDs = append(c.effects.NeedIDs, id)
 }
 
-// onGotID goes on with who waited: from the start, because much may have happened.
-func (c *Core) onGotID(in *GotID) {
-	p, waits := c.parked[in.ID]
-	if !waits {
+// onProducerIDAllocated resumes the parked request. It is handled again from the start, because the state may
+// have changed in the meantime.
+func (c *Core) onProducerIDAllocated(in *GotID) {
+	p, isParked := c.awaitingID[in.ID]
+	if !isParked {
 		return
 	}
-	delete(c.parked, in.ID)
+	delete(c.awaitingID, in.ID)
 	if in.Code != kerr.None {
 		c.reply(p.ref, p.in.Reject(in.Code))
 		return
 	}
-	c.again(p, in.ProducerID)
+	c.retryParked(p, in.ProducerID)
 }
 
-func (c *Core) again(p parked, fresh int64) {
+func (c *Core) retryParked(p parkedRequest, newID int64) {
 	switch in := p.in.(type) {
 	case *Init:
-		c.onInit(p.ref, in, fresh)
+		c.onInit(p.ref, in, newID)
 	case *End:
-		c.onEnd(p.ref, in, fresh)
+		c.onEnd(p.ref, in, newID)
 	}
 }
 
-// rotates says whether the id needs another producer id, because this one has no more epochs.
-func (s *state) rotates(in *Init) bool {
-	idle := !s.preparing() && !s.open()
-	fenced := in.Epoch == s.lastEpoch && s.epoch > lastEpoch // what comes after the last isn't for clients
-	return idle && s.exhausted() && s.owns(in) && (in.ProducerID == -1 || in.Epoch == s.epoch || fenced)
+// needsNewProducerID reports whether a valid request must get a new producer id, because the current one has
+// no epochs left.
+func (s *txnState) needsNewProducerID(in *Init) bool {
+	idle := !s.isPreparing() && !s.isOngoing()
+	// The client was fenced with the reserved epoch, which it cannot be given.
+	fenced := in.Epoch == s.lastEpoch && s.epoch > maxClientEpoch
+	return idle && s.isEpochExhausted() && s.acceptsProducer(in) &&
+		(in.ProducerID == -1 || in.Epoch == s.epoch || fenced)
 }
 
-// owns says whether the client may speak for the transactional id: it has nothing yet, or the current
-// producer id, or the one before whose epochs are used up, when the answer with the new one got lost.
-func (s *state) owns(in *Init) bool {
-	return in.ProducerID == -1 || s.epoch < 0 || in.ProducerID == s.producer ||
-		in.ProducerID == s.previous && in.Epoch >= lastEpoch
+// acceptsProducer reports whether the request's producer id is valid for the transactional id. The client may
+// have none or the current one. It may also have the previous one with an exhausted epoch, if the reply with
+// the new id was lost.
+func (s *txnState) acceptsProducer(in *Init) bool {
+	return in.ProducerID == -1 || s.epoch < 0 || in.ProducerID == s.producerID ||
+		in.ProducerID == s.previousID && in.Epoch >= maxClientEpoch
 }
 
-// planInit decides what becomes of the id; with a state and an error, the state is written all the same.
-func (c *Core) planInit(s *state, in *Init, fresh int64) (*state, kerr.Code) {
+// planInit returns the next state of the transactional id. If it returns both a state and an error, the state
+// must be written although the request fails.
+func (c *Core) planInit(s *txnState, in *Init, newID int64) (*txnState, kerr.Code) {
 	switch {
-	case s.preparing():
+	case s.isPreparing():
 		return nil, kerr.ConcurrentTransactions
-	case !s.owns(in):
+	case !s.acceptsProducer(in):
 		return nil, kerr.ProducerFenced
-	case s.open():
-		// The transaction is aborted first, with an epoch that nobody is told. The client comes again.
-		n := c.planFence(s)
-		if !bumps(c.cfg.Level()) {
-			n.lastEpoch = -1 // Before transaction.version 2, the fenced producer cannot ask for the new epoch.
+	case s.isOngoing():
+		// The transaction is aborted first, with an epoch that no client is given. The client then retries.
+		next := c.planFencingAbort(s)
+		if !bumpsEpochAtEnd(c.cfg.Level()) {
+			next.lastEpoch = -1 // Before transaction.version 2, the fenced producer cannot ask for the new epoch.
 		}
-		return n, kerr.ConcurrentTransactions
+		return next, kerr.ConcurrentTransactions
 	}
-	n := *s
-	n.timeout = int32(in.Timeout.Milliseconds())
-	n.status, n.topics, n.start, n.updated = record.TxnEmpty, nil, -1, c.now.UnixMilli()
-	n.previous, n.next, n.client = s.producer, -1, 0
-	asserts := in.ProducerID != -1
+	next := *s
+	next.timeoutMs = int32(in.Timeout.Milliseconds())
+	next.status, next.topics, next.startTime, next.updateTime = record.TxnEmpty, nil, -1, c.now.UnixMilli()
+	next.previousID, next.nextID, next.clientVersion = s.producerID, -1, 0
+	hasProducerID := in.ProducerID != -1
 	switch {
-	case s.rotates(in):
-		n.producer, n.epoch, n.lastEpoch = fresh, 0, -1
-		if asserts {
-			n.lastEpoch = in.Epoch
+	case s.needsNewProducerID(in):
+		next.producerID, next.epoch, next.lastEpoch = newID, 0, -1
+		if hasProducerID {
+			next.lastEpoch = in.Epoch
 		}
-	case !asserts:
-		n.epoch, n.lastEpoch = s.epoch+1, -1
+	case !hasProducerID:
+		next.epoch, next.lastEpoch = s.epoch+1, -1
 	case s.epoch < 0, in.Epoch == s.epoch:
-		n.epoch, n.lastEpoch = s.epoch+1, s.epoch
+		next.epoch, next.lastEpoch = s.epoch+1, s.epoch
 	case in.Epoch == s.lastEpoch:
-		n.previous = s.previous // again: its first answer got lost
+		next.previousID = s.previousID // This is a retry, whose first reply was lost.
 	default:
 		return nil, kerr.ProducerFenced
 	}
-	return &n, kerr.None
+	return &next, kerr.None
 }
 
-// planFence aborts a transaction over its producer's head: the epoch is bumped, once in every
-// transaction.version (KAFKA-19367). With the epoch that it had the producer may ask for the new one: who
-// only took too long goes on.
-func (c *Core) planFence(s *state) *state {
-	n := *s
-	n.status, n.updated = record.TxnPrepareAbort, c.now.UnixMilli()
-	n.epoch, n.lastEpoch, n.previous, n.next = s.epoch+1, s.epoch, s.producer, -1
-	if s.epoch > lastEpoch {
+// planFencingAbort returns the state that aborts a transaction without its producer's request. The epoch is
+// bumped exactly once, in every transaction.version (KAFKA-19367). The producer may present its old epoch to
+// InitProducerId to get the new one, so that one that only timed out can continue.
+func (c *Core) planFencingAbort(s *txnState) *txnState {
+	next := *s
+	next.status, next.updateTime = record.TxnPrepareAbort, c.now.UnixMilli()
+	next.epoch, next.lastEpoch, next.previousID, next.nextID = s.epoch+1, s.epoch, s.producerID, -1
+	if s.epoch > maxClientEpoch {
 		// Older releases could open a transaction in this epoch. It cannot be bumped, and partitions accept a
 		// marker with the epoch of the data only by the rules of transaction.version 1.
-		n.epoch, n.client = s.epoch, 0
+		next.epoch, next.clientVersion = s.epoch, 0
 	}
-	return &n
+	return &next
 }

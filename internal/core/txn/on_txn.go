@@ -5,124 +5,129 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// onAdd makes partitions part of the transaction.
-func (c *Core) onAdd(in *Add) Output {
+func (c *Core) onAddPartitions(in *Add) Output {
 	s := c.get(in.ID)
 	switch {
-	case s != nil && s.preparing() && (!in.VerifyOnly || in.ProducerID == s.next):
+	case s != nil && s.isPreparing() && (!in.VerifyOnly || in.ProducerID == s.nextID):
 		// This comes first, because the client may already use the producer id that follows this transaction.
 		return &Added{Code: kerr.ConcurrentTransactions}
-	case s == nil || s.producer != in.ProducerID:
+	case s == nil || s.producerID != in.ProducerID:
 		return &Added{Code: kerr.InvalidProducerIDMapping}
 	case !s.isCurrentEpoch(in.Epoch):
 		return &Added{Code: kerr.ProducerFenced}
-	case s.preparing():
+	case s.isPreparing():
 		return &Added{Code: kerr.ConcurrentTransactions}
 	}
-	missing := without(in.Topics, s.topics)
+	missing := missingPartitions(in.Topics, s.topics)
 	if in.VerifyOnly {
 		return &Added{Missing: missing}
 	}
 	if s.status == record.TxnOngoing && len(missing) == 0 {
 		return &Added{}
 	}
-	n := *s
-	n.updated = c.now.UnixMilli()
+	next := *s
+	next.updateTime = c.now.UnixMilli()
 	if s.status != record.TxnOngoing {
-		n.status, n.start, n.began = record.TxnOngoing, n.updated, c.now
+		next.status, next.startTime, next.monotonicStart = record.TxnOngoing, next.updateTime, c.now
 	}
-	n.previous, n.client = s.producer, in.Client
-	n.topics = union(s.topics, missing)
-	c.change(in.ID, &n)
+	next.previousID, next.clientVersion = s.producerID, in.Client
+	next.topics = unionOfPartitions(s.topics, missing)
+	c.writeState(in.ID, &next)
 	return &Added{}
 }
 
-// bumps says whether a client, or a transaction, gets another epoch at each end (KIP-890, part 2).
-func bumps(client int16) bool { return client >= 2 }
+// bumpsEpochAtEnd reports whether every transaction ends with an epoch bump in this transaction.version
+// (KIP-890, part 2).
+func bumpsEpochAtEnd(txnVersion int16) bool { return txnVersion >= 2 }
 
-// onEnd decides a transaction (KIP-98, KIP-890). fresh is an unused producer id, -1 for none.
-func (c *Core) onEnd(ref Ref, in *End, fresh int64) {
+// onEnd commits or aborts a transaction (KIP-98, KIP-890). newID is an unused producer id, or -1. If one is
+// needed and there is none, the request is parked and handled again later.
+func (c *Core) onEnd(ref Ref, in *End, newID int64) {
 	s := c.get(in.ID)
-	code, acts := planEnd(s, in)
+	code, changesState := checkEnd(s, in)
 	if code != kerr.None {
 		c.reply(ref, in.Reject(code))
 		return
 	}
 	// The reply names the epoch of the next transaction, which must not be the one reserved for fencing.
-	needsID := bumps(in.Client) && s.exhausted() && (acts || s.epoch > lastEpoch)
-	_, waits := c.parked[in.ID]
+	needsID := bumpsEpochAtEnd(in.Client) && s.isEpochExhausted() &&
+		(changesState || s.epoch > maxClientEpoch)
+	_, isParked := c.awaitingID[in.ID]
 	switch {
-	case !acts && !needsID:
-		c.reply(ref, &Ended{ProducerID: s.producer, Epoch: s.epoch})
-	case waits:
+	case !changesState && !needsID:
+		c.reply(ref, &Ended{ProducerID: s.producerID, Epoch: s.epoch})
+	case isParked:
 		c.reply(ref, in.Reject(kerr.ConcurrentTransactions))
-	case needsID && fresh < 0:
-		c.park(ref, in.ID, in)
-	case acts:
-		c.end(ref, in, s, fresh)
-	default: // The coordinator has aborted the transaction of the last epoch.
-		n := *s
-		n.producer, n.epoch, n.previous, n.updated = fresh, 0, s.producer, c.now.UnixMilli()
-		c.change(in.ID, &n)
-		c.reply(ref, &Ended{ProducerID: n.producer, Epoch: n.epoch})
+	case needsID && newID < 0:
+		c.parkForProducerID(ref, in.ID, in)
+	case changesState:
+		c.prepareEnd(ref, in, s, newID)
+	default: // The coordinator has aborted the transaction with the reserved epoch, so only the id changes.
+		next := *s
+		next.producerID, next.epoch, next.previousID, next.updateTime = newID, 0, s.producerID, c.now.UnixMilli()
+		c.writeState(in.ID, &next)
+		c.reply(ref, &Ended{ProducerID: next.producerID, Epoch: next.epoch})
 	}
 }
 
-func (c *Core) end(ref Ref, in *End, s *state, fresh int64) {
-	n := *s
-	n.status = record.TxnPrepareAbort
+// prepareEnd writes PrepareCommit or PrepareAbort, sends the markers, and replies. The reply does not wait
+// until the markers are written.
+func (c *Core) prepareEnd(ref Ref, in *End, s *txnState, newID int64) {
+	next := *s
+	next.status = record.TxnPrepareAbort
 	if in.Commit {
-		n.status = record.TxnPrepareCommit
+		next.status = record.TxnPrepareCommit
 	}
-	n.updated, n.previous, n.client = c.now.UnixMilli(), s.producer, in.Client
-	if !s.open() {
-		n.start, n.topics = n.updated, nil
+	next.updateTime, next.previousID, next.clientVersion = c.now.UnixMilli(), s.producerID, in.Client
+	if !s.isOngoing() {
+		next.startTime, next.topics = next.updateTime, nil
 	}
-	out := &Ended{ProducerID: s.producer, Epoch: s.epoch}
-	if bumps(in.Client) {
-		n.epoch, n.lastEpoch = s.epoch+1, s.epoch
-		out.Epoch = n.epoch
-		if s.exhausted() {
-			n.next = fresh
-			out.ProducerID, out.Epoch = fresh, 0
+	out := &Ended{ProducerID: s.producerID, Epoch: s.epoch}
+	if bumpsEpochAtEnd(in.Client) {
+		next.epoch, next.lastEpoch = s.epoch+1, s.epoch
+		out.Epoch = next.epoch
+		if s.isEpochExhausted() {
+			next.nextID = newID
+			out.ProducerID, out.Epoch = newID, 0
 		}
 	}
-	c.change(in.ID, &n)
-	c.send(in.ID, &n)
+	c.writeState(in.ID, &next)
+	c.sendMarkers(in.ID, &next)
 	c.reply(ref, out)
 }
 
-// planEnd says whether the request changes anything, or why it may not. A retry changes nothing.
-func planEnd(s *state, in *End) (code kerr.Code, acts bool) {
+// checkEnd validates an EndTxn request, and reports whether it changes the state. A retry changes nothing.
+func checkEnd(s *txnState, in *End) (code kerr.Code, changesState bool) {
 	if s == nil {
 		return kerr.InvalidProducerIDMapping, false
 	}
-	if !bumps(in.Client) {
-		return planOldEnd(s, in)
+	if !bumpsEpochAtEnd(in.Client) {
+		return checkEndBeforeVersion2(s, in)
 	}
-	same := s.producer == in.ProducerID && s.isCurrentEpoch(in.Epoch)
-	bumped := s.producer == in.ProducerID && s.epoch-1 == in.Epoch
-	overflowed := s.producer != in.ProducerID && s.epoch == 0 &&
-		s.previous == in.ProducerID && in.Epoch == lastEpoch
+	isCurrent := s.producerID == in.ProducerID && s.isCurrentEpoch(in.Epoch)
+	bumped := s.producerID == in.ProducerID && s.epoch-1 == in.Epoch
+	overflowed := s.producerID != in.ProducerID && s.epoch == 0 &&
+		s.previousID == in.ProducerID && in.Epoch == maxClientEpoch
 	switch {
-	case s.preparing():
+	case s.isPreparing():
 		// This comes first, because the client may already use the epoch or producer id of its next transaction.
 		return kerr.ConcurrentTransactions, false
-	case s.producer != in.ProducerID && !overflowed:
+	case s.producerID != in.ProducerID && !overflowed:
 		return kerr.InvalidProducerIDMapping, false
-	case s.completed() && (bumped || overflowed):
+	case s.isCompleted() && (bumped || overflowed):
 		return s.checkRetry(in), false
-	case !same:
+	case !isCurrent:
 		return kerr.ProducerFenced, false
-	case !s.open() && in.Commit:
+	case !s.isOngoing() && in.Commit:
 		return kerr.InvalidTxnState, false
 	}
-	// An abort needs no open transaction: a batch that was sent, but not added yet, must not turn up later.
+	// An abort needs no open transaction. It must fence a batch whose partition has not been added yet.
 	return kerr.None, true
 }
 
-// checkRetry answers a request about a transaction that is over: it succeeds if it names the outcome.
-func (s *state) checkRetry(in *End) kerr.Code {
+// checkRetry answers a request to end a transaction that is not ongoing. It succeeds if the transaction was
+// completed with the requested outcome.
+func (s *txnState) checkRetry(in *End) kerr.Code {
 	if in.Commit && s.status == record.TxnCompleteCommit || !in.Commit && s.status == record.TxnCompleteAbort {
 		return kerr.None
 	}
@@ -130,55 +135,57 @@ func (s *state) checkRetry(in *End) kerr.Code {
 }
 
 // isCurrentEpoch reports whether a client may write with that epoch.
-func (s *state) isCurrentEpoch(epoch int16) bool { return epoch == s.epoch && epoch <= lastEpoch }
+func (s *txnState) isCurrentEpoch(epoch int16) bool {
+	return epoch == s.epoch && epoch <= maxClientEpoch
+}
 
-func (s *state) open() bool { return s.status == record.TxnOngoing }
+func (s *txnState) isOngoing() bool { return s.status == record.TxnOngoing }
 
-func (s *state) completed() bool {
+func (s *txnState) isCompleted() bool {
 	return s.status == record.TxnCompleteCommit || s.status == record.TxnCompleteAbort
 }
 
-// planOldEnd is planEnd for clients from before KIP-890's second part.
-func planOldEnd(s *state, in *End) (code kerr.Code, acts bool) {
+// checkEndBeforeVersion2 is checkEnd for clients before transaction.version 2, which keep their epoch.
+func checkEndBeforeVersion2(s *txnState, in *End) (code kerr.Code, changesState bool) {
 	switch {
-	case s.producer != in.ProducerID:
+	case s.producerID != in.ProducerID:
 		return kerr.InvalidProducerIDMapping, false
 	case !s.isCurrentEpoch(in.Epoch):
 		return kerr.ProducerFenced, false
-	case s.open():
+	case s.isOngoing():
 		return kerr.None, true
-	case s.preparing():
+	case s.isPreparing():
 		return kerr.ConcurrentTransactions, false
 	}
 	return s.checkRetry(in), false
 }
 
-// onMarkersDone completes a transaction. Late news about an older one changes nothing.
+// onMarkersDone completes a prepared transaction. A late report about an earlier transaction is ignored.
 func (c *Core) onMarkersDone(in *MarkersDone) {
 	s := c.get(in.ID)
-	if s == nil || !s.preparing() || s.producer != in.ProducerID || s.epoch != in.ProducerEpoch {
+	if s == nil || !s.isPreparing() || s.producerID != in.ProducerID || s.epoch != in.ProducerEpoch {
 		return
 	}
-	delete(c.sending, in.ID)
+	delete(c.sendingMarkers, in.ID)
 	if in.StaleEpoch {
 		c.cfg.Warn("a partition refused a transaction marker because it knows a higher producer epoch",
-			"transactional.id", in.ID, "producer.id", s.producer, "epoch", s.epoch, "state", s.status)
-		// A commit stands. The partition that refused has ended this transaction before a later one began.
-		if s.status == record.TxnPrepareAbort && s.epoch <= lastEpoch {
+			"transactional.id", in.ID, "producer.id", s.producerID, "epoch", s.epoch, "state", s.status)
+		// A commit is never reverted. The refusing partition ended this transaction before a later one began.
+		if s.status == record.TxnPrepareAbort && s.epoch <= maxClientEpoch {
 			c.retireProducerID(in.ID, s)
 			return
 		}
 	}
-	n := *s
-	n.status = record.TxnCompleteAbort
+	next := *s
+	next.status = record.TxnCompleteAbort
 	if s.status == record.TxnPrepareCommit {
-		n.status = record.TxnCompleteCommit
+		next.status = record.TxnCompleteCommit
 	}
-	n.topics, n.updated, n.previous = nil, c.now.UnixMilli(), s.producer
-	if s.next >= 0 {
-		n.producer, n.epoch, n.next = s.next, 0, -1
+	next.topics, next.updateTime, next.previousID = nil, c.now.UnixMilli(), s.producerID
+	if s.nextID >= 0 {
+		next.producerID, next.epoch, next.nextID = s.nextID, 0, -1
 	}
-	c.change(in.ID, &n)
+	c.writeState(in.ID, &next)
 }
 
 // retireProducerID repeats an abort that a partition refused because it knows later epochs than the
@@ -186,10 +193,10 @@ func (c *Core) onMarkersDone(in *MarkersDone) {
 // the forgotten transactions. An abort with the highest epoch ends whatever they left open, and makes the
 // next InitProducerId take a new id.
 //
-// A deposed coordinator gets here too, but cannot commit this record and so sends nothing.
-func (c *Core) retireProducerID(id string, s *state) {
-	n := c.planFence(s)
-	n.epoch = lastEpoch + 1
-	c.change(id, n)
-	c.send(id, n)
+// A coordinator that has been replaced gets here too, but cannot commit this record and so sends nothing.
+func (c *Core) retireProducerID(id string, s *txnState) {
+	next := c.planFencingAbort(s)
+	next.epoch = maxClientEpoch + 1
+	c.writeState(id, next)
+	c.sendMarkers(id, next)
 }

@@ -8,16 +8,18 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-func byTopic(t record.TxnTopic, name string) int { return strings.Compare(t.Topic, name) }
+func compareTopicName(t record.TxnTopic, name string) int { return strings.Compare(t.Topic, name) }
 
-// sorted is topics in order, each once, with their partitions in order.
-func sorted(topics []record.TxnTopic) []record.TxnTopic { return union(nil, topics) }
+// sortedPartitions returns the topics and their partitions sorted, and without duplicates.
+func sortedPartitions(topics []record.TxnTopic) []record.TxnTopic {
+	return unionOfPartitions(nil, topics)
+}
 
-// union is all partitions of both; nothing of a is changed.
-func union(a, b []record.TxnTopic) []record.TxnTopic {
+// unionOfPartitions returns the sorted partitions of both lists. a must be sorted, and is not changed.
+func unionOfPartitions(a, b []record.TxnTopic) []record.TxnTopic {
 	out := slices.Clone(a)
 	for _, t := range b {
-		i, found := slices.BinarySearchFunc(out, t.Topic, byTopic)
+		i, found := slices.BinarySearchFunc(out, t.Topic, compareTopicName)
 		if !found {
 			out = slices.Insert(out, i, record.TxnTopic{Topic: t.Topic})
 		}
@@ -28,21 +30,21 @@ func union(a, b []record.TxnTopic) []record.TxnTopic {
 	return out
 }
 
-// without is what of topics isn't in the sorted a.
-func without(topics, a []record.TxnTopic) (missing []record.TxnTopic) {
+// missingPartitions returns the partitions of topics that are not in sorted.
+func missingPartitions(topics, sorted []record.TxnTopic) (missing []record.TxnTopic) {
 	for _, t := range topics {
 		var have []int32
-		if i, found := slices.BinarySearchFunc(a, t.Topic, byTopic); found {
-			have = a[i].Partitions
+		if i, found := slices.BinarySearchFunc(sorted, t.Topic, compareTopicName); found {
+			have = sorted[i].Partitions
 		}
-		lacks := record.TxnTopic{Topic: t.Topic}
+		absent := record.TxnTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			if _, found := slices.BinarySearchFunc(have, p, cmp.Compare[int32]); !found {
-				lacks.Partitions = append(lacks.Partitions, p)
+				absent.Partitions = append(absent.Partitions, p)
 			}
 		}
-		if len(lacks.Partitions) > 0 {
-			missing = append(missing, lacks)
+		if len(absent.Partitions) > 0 {
+			missing = append(missing, absent)
 		}
 	}
 	return missing

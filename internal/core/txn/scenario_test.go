@@ -17,22 +17,38 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Scenarios are text: each line of a `run` block is a request or a passage of time, and what the core does
-// about it is printed below. -rewrite writes what it does now.
+// TestScenarios runs the files in testdata/scenarios. "new" starts over with a new core. Each line of a "run"
+// block is a command, and the expected output follows the block. The -rewrite flag replaces the expected
+// output by the actual one.
+//
+// A request has the form "API TRANSACTIONAL-ID key=value...", where pid is the producer id and tv is the
+// client's transaction.version. The prefix "fail" makes the log refuse the command's records. The other
+// commands are:
+//
+//	markers-done x       reports that all markers are written
+//	markers-stale x      does the same, but a partition knew a higher producer epoch
+//	wait 5s              advances the time
+//	reload               moves the coordinator: a new core replays the log
+//	put-record x STATE   adds a record to the log, as another coordinator may have left it
+//	txn-version 1        sets the cluster's transaction.version
+//	hold-ids             delays the allocation of producer ids
+//	release-ids          completes the delayed allocations, or fails them with code=N
+//
+// The output shows records as "write", markers as "send", and the reply to an event as "ok".
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		w := newWorld()
+		w := newHarness()
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			w.out.Reset()
 			switch d.Cmd {
 			case "new":
-				w = newWorld()
+				w = newHarness()
 			case "run":
 				for line := range strings.SplitSeq(d.Input, "\n") {
-					w.line(t, line)
+					w.runLine(t, line)
 				}
 			case "matrix":
-				matrix(t, &w.out)
+				printMatrix(t, &w.out)
 			default:
 				t.Fatalf("unknown command %s", d.Cmd)
 			}
@@ -41,44 +57,44 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// world is a core with its log.
-type world struct {
-	core  *Core
-	level int16
-	now   time.Time
-	log   []batch.Record
-	ids   int64 // producer ids given out
-	ref   Ref
-	hold  bool // producer ids don't come
-	want  []string
-	out   strings.Builder
+// harness is a core with its log and clock. It runs scenario commands and collects their output.
+type harness struct {
+	core           *Core
+	txnVersion     int16
+	now            time.Time
+	log            []batch.Record
+	nextProducerID int64
+	ref            Ref
+	holdIDs        bool     // allocations of producer ids are delayed
+	awaitingID     []string // the transactional ids whose allocations are delayed
+	out            strings.Builder
 }
 
-func newWorld() *world {
-	w := &world{level: 2, now: time.UnixMilli(1_000_000), ids: 100}
+func newHarness() *harness {
+	w := &harness{txnVersion: 2, now: time.UnixMilli(1_000_000), nextProducerID: 100}
 	w.core = New(w.config())
 	return w
 }
 
-func (w *world) config() Config {
+func (w *harness) config() Config {
 	cfg := Defaults()
-	cfg.Level = func() int16 { return w.level }
+	cfg.Level = func() int16 { return w.txnVersion }
 	return cfg
 }
 
-func (w *world) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
+func (w *harness) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+"\n", args...) }
 
-// words are a line's parts: those with = by key, the others in order.
-type words struct {
-	args []string
-	keys map[string]string
+// command is a parsed scenario line. Words of the form key=value are options, and the others are args.
+type command struct {
+	args    []string
+	options map[string]string
 }
 
-func parse(line string) words {
-	p := words{keys: map[string]string{}}
+func parseCommand(line string) command {
+	p := command{options: map[string]string{}}
 	for f := range strings.FieldsSeq(line) {
 		if k, v, ok := strings.Cut(f, "="); ok {
-			p.keys[k] = v
+			p.options[k] = v
 		} else {
 			p.args = append(p.args, f)
 		}
@@ -86,14 +102,14 @@ func parse(line string) words {
 	return p
 }
 
-func (p *words) int(key string, def int64) int64 {
-	if n, err := strconv.ParseInt(p.keys[key], 10, 64); err == nil {
+func (p *command) int(key string, def int64) int64 {
+	if n, err := strconv.ParseInt(p.options[key], 10, 64); err == nil {
 		return n
 	}
 	return def
 }
 
-func topicsOf(text string) (topics []record.TxnTopic) {
+func parsePartitions(text string) (topics []record.TxnTopic) {
 	for f := range strings.SplitSeq(text, ",") {
 		name, n, ok := strings.Cut(f, "-")
 		if !ok {
@@ -105,7 +121,7 @@ func topicsOf(text string) (topics []record.TxnTopic) {
 	return topics
 }
 
-func textOf(topics []record.TxnTopic) string {
+func partitionsText(topics []record.TxnTopic) string {
 	var all []string
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -115,12 +131,12 @@ func textOf(topics []record.TxnTopic) string {
 	return strings.Join(all, ",")
 }
 
-func (w *world) line(t *testing.T, line string) {
+func (w *harness) runLine(t *testing.T, line string) {
 	failing := false
 	if rest, ok := strings.CutPrefix(line, "fail "); ok {
 		line, failing = rest, true
 	}
-	p := parse(line)
+	p := parseCommand(line)
 	switch p.args[0] {
 	case "wait":
 		d, err := time.ParseDuration(p.args[1])
@@ -130,21 +146,21 @@ func (w *world) line(t *testing.T, line string) {
 		w.wait(d, failing)
 	case "reload":
 		w.reload(t)
-	case "level":
+	case "txn-version":
 		n, _ := strconv.Atoi(p.args[1])
-		w.level = int16(n)
-	case "hold":
-		w.hold = true
-	case "ids": // those that were held back come, or don't
-		w.hold = false
-		want := w.want
-		w.want = nil
-		for _, id := range want {
+		w.txnVersion = int16(n)
+	case "hold-ids":
+		w.holdIDs = true
+	case "release-ids":
+		w.holdIDs = false
+		awaiting := w.awaitingID
+		w.awaitingID = nil
+		for _, id := range awaiting {
 			code := kerr.Code(p.int("code", 0))
-			w.step(&GotID{ID: id, ProducerID: w.ids, Code: code}, false)
-			w.ids++
+			w.step(&GotID{ID: id, ProducerID: w.nextProducerID, Code: code}, false)
+			w.nextProducerID++
 		}
-	case "put": // a record, as another coordinator may have left it
+	case "put-record":
 		v := record.TxnValue{
 			Version: 1, ProducerID: p.int("pid", 7), ProducerEpoch: int16(p.int("epoch", 0)), Timeout: 60_000,
 			LastUpdate: w.now.UnixMilli(), Start: w.now.UnixMilli(), PreviousID: p.int("previous", 7),
@@ -152,7 +168,7 @@ func (w *world) line(t *testing.T, line string) {
 		}
 		v.Status, _ = record.ParseTxnStatus(p.args[2])
 		if v.Status != record.TxnEmpty {
-			v.Topics = append([]record.TxnTopic{}, topicsOf(p.keys["parts"])...)
+			v.Topics = append([]record.TxnTopic{}, parsePartitions(p.options["parts"])...)
 		}
 		w.log = append(w.log, batch.Record{Key: record.TxnKey(p.args[1]), Value: v.Encode()})
 	default:
@@ -160,7 +176,7 @@ func (w *world) line(t *testing.T, line string) {
 	}
 }
 
-func (w *world) input(t *testing.T, p *words) Input {
+func (w *harness) input(t *testing.T, p *command) Input {
 	id := ""
 	if len(p.args) > 1 {
 		id = p.args[1]
@@ -175,21 +191,21 @@ func (w *world) input(t *testing.T, p *words) Input {
 	case "add", "verify":
 		return &Add{
 			ID: id, ProducerID: pid, Epoch: epoch, Client: client, VerifyOnly: p.args[0] == "verify",
-			Topics: topicsOf(p.args[2]),
+			Topics: parsePartitions(p.args[2]),
 		}
 	case "commit", "abort":
 		return &End{ID: id, ProducerID: pid, Epoch: epoch, Client: client, Commit: p.args[0] == "commit"}
-	case "marked", "stale":
-		return &MarkersDone{ID: id, ProducerID: pid, ProducerEpoch: epoch, StaleEpoch: p.args[0] == "stale"}
+	case "markers-done", "markers-stale":
+		return &MarkersDone{ID: id, ProducerID: pid, ProducerEpoch: epoch, StaleEpoch: p.args[0] == "markers-stale"}
 	case "describe":
 		return &Describe{ID: id}
 	case "list":
 		in := &List{LongerThan: time.Duration(p.int("longer", -1)) * time.Second}
-		if s, ok := p.keys["state"]; ok {
+		if s, ok := p.options["state"]; ok {
 			status, _ := record.ParseTxnStatus(s)
 			in.States = []record.TxnStatus{status}
 		}
-		if p.keys["pid"] != "" {
+		if p.options["pid"] != "" {
 			in.ProducerIDs = []int64{pid}
 		}
 		return in
@@ -198,14 +214,14 @@ func (w *world) input(t *testing.T, p *words) Input {
 	return nil
 }
 
-func (w *world) step(in Input, failing bool) {
+func (w *harness) step(in Input, failing bool) {
 	w.ref++
 	mark := w.core.Mark()
 	w.core.Step(w.now, w.ref, in)
 	w.drain(failing, mark)
 }
 
-func (w *world) wait(d time.Duration, failing bool) {
+func (w *harness) wait(d time.Duration, failing bool) {
 	end := w.now.Add(d)
 	for {
 		at := w.core.Deadline()
@@ -223,8 +239,8 @@ func (w *world) wait(d time.Duration, failing bool) {
 	w.now = end
 }
 
-// drain prints the effects; failing says that they can't be appended.
-func (w *world) drain(failing bool, mark int) {
+// drain prints the effects. If failing is set, the log refuses the records and the core rolls back to mark.
+func (w *harness) drain(failing bool, mark int) {
 	e := w.core.Drain()
 	for _, r := range e.Append {
 		w.printf("  write %s", recordText(&r))
@@ -242,19 +258,19 @@ func (w *world) drain(failing bool, mark int) {
 			outcome = "commit"
 		}
 		w.printf("  send %s %s pid=%d epoch=%d tv=%d to %s", m.ID, outcome, m.ProducerID, m.ProducerEpoch, m.Client,
-			textOf(m.Topics))
+			partitionsText(m.Topics))
 	}
 	for _, r := range e.Replies {
 		w.printf("  %s", replyText(r.Out))
 	}
 	for _, id := range e.NeedIDs {
-		if w.hold {
+		if w.holdIDs {
 			w.printf("  needs a producer id for %s", id)
-			w.want = append(w.want, id)
+			w.awaitingID = append(w.awaitingID, id)
 			continue
 		}
-		w.ids++
-		w.step(&GotID{ID: id, ProducerID: w.ids - 1}, failing)
+		w.nextProducerID++
+		w.step(&GotID{ID: id, ProducerID: w.nextProducerID - 1}, failing)
 	}
 }
 
@@ -277,7 +293,7 @@ func recordText(r *batch.Record) string {
 	if v.Version >= 1 {
 		text += fmt.Sprintf(" tv=%d", v.ClientVersion)
 	}
-	return text + " " + textOf(v.Topics)
+	return text + " " + partitionsText(v.Topics)
 }
 
 func replyText(out Output) string {
@@ -288,12 +304,12 @@ func replyText(out Output) string {
 		return fmt.Sprintf("%v pid=%d epoch=%d", out.Code, out.ProducerID, out.Epoch)
 	case *Added:
 		if out.Missing != nil {
-			return fmt.Sprintf("%v missing %s", out.Code, textOf(out.Missing))
+			return fmt.Sprintf("%v missing %s", out.Code, partitionsText(out.Missing))
 		}
 		return out.Code.Error()
 	case *Described:
 		return fmt.Sprintf("%v %v pid=%d epoch=%d timeout=%v start=%d %s", out.Code, out.Status, out.ProducerID, out.Epoch,
-			out.Timeout, out.Start, textOf(out.Topics))
+			out.Timeout, out.Start, partitionsText(out.Topics))
 	case *Listing:
 		var all []string
 		for _, l := range out.IDs {
@@ -304,8 +320,8 @@ func replyText(out Output) string {
 	return "ok"
 }
 
-// reload makes a new core of the log, as the next coordinator does, and holds its state against the old one's.
-func (w *world) reload(t *testing.T) {
+// reload replays the log into a new core, as the next coordinator does, and compares it with the old core.
+func (w *harness) reload(t *testing.T) {
 	old := w.core
 	w.core = New(w.config())
 	for i, r := range w.log {
@@ -314,15 +330,15 @@ func (w *world) reload(t *testing.T) {
 		}
 	}
 	w.core.Loaded(w.now)
-	old.ids.Scan(func(id string, was *state) bool {
-		is := w.core.get(id)
-		if is == nil {
+	old.ids.Scan(func(id string, before *txnState) bool {
+		after := w.core.get(id)
+		if after == nil {
 			t.Errorf("%s is lost by a reload", id)
 			return true
 		}
-		a, b := *was, *is
-		a.lastEpoch, b.lastEpoch = 0, 0 // in memory only
-		if fmt.Sprint(a) != fmt.Sprint(b) && w.level > 0 {
+		a, b := *before, *after
+		a.lastEpoch, b.lastEpoch = 0, 0 // It is not in the log.
+		if fmt.Sprint(a) != fmt.Sprint(b) && w.txnVersion > 0 {
 			t.Errorf("%s is %v after a reload, was %v", id, b, a)
 		}
 		return true
@@ -330,8 +346,8 @@ func (w *world) reload(t *testing.T) {
 	w.wait(0, false)
 }
 
-// matrix prints what becomes of every request by every kind of producer in every state.
-func matrix(t *testing.T, out *strings.Builder) {
+// printMatrix prints the result of every request from every kind of producer in every state.
+func printMatrix(t *testing.T, out *strings.Builder) {
 	producers := map[string]string{
 		"current": "pid=7 epoch=5", "older": "pid=7 epoch=4", "newer": "pid=7 epoch=6", "other": "pid=8 epoch=5",
 	}
@@ -339,18 +355,18 @@ func matrix(t *testing.T, out *strings.Builder) {
 		for _, status := range []string{
 			"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort",
 		} {
-			for _, who := range slices.SortedFunc(maps.Keys(producers), cmp.Compare[string]) {
-				fmt.Fprintf(out, "%s tv=%s, %s:", status, tv, who)
+			for _, producer := range slices.SortedFunc(maps.Keys(producers), cmp.Compare[string]) {
+				fmt.Fprintf(out, "%s tv=%s, %s:", status, tv, producer)
 				for _, op := range []string{"add x a-0", "add x b-0", "verify x a-0", "commit x", "abort x", "init x"} {
-					w := newWorld()
+					w := newHarness()
 					parts := " parts=a-0"
 					if strings.HasPrefix(status, "Complete") || status == "Empty" {
 						parts = ""
 					}
-					w.line(t, "put x "+status+" pid=7 epoch=5 tv="+tv+parts)
+					w.runLine(t, "put-record x "+status+" pid=7 epoch=5 tv="+tv+parts)
 					w.reload(t)
 					w.out.Reset()
-					w.line(t, op+" tv="+tv+" "+producers[who])
+					w.runLine(t, op+" tv="+tv+" "+producers[producer])
 					name := strings.Fields(op)[0]
 					if op == "add x b-0" {
 						name = "extend"

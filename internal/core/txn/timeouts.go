@@ -7,47 +7,48 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// twoPhaseTimeout marks a transaction whose outcome an outside coordinator decides (KIP-939). Apache's
-// coordinators can leave one in the log. It may be committed elsewhere already, so it never times out.
+// twoPhaseTimeout marks a transaction whose outcome an external coordinator decides (KIP-939). Apache Kafka
+// can leave one in the log. It may be committed elsewhere already, so it never times out.
 const twoPhaseTimeout = math.MaxInt32
 
-// onTimeouts aborts the transactions that take too long, and fences whoever still works on them
+// abortTimedOut aborts the transactions that have exceeded their timeouts, and fences their producers
 // (KIP-98).
-func (c *Core) onTimeouts() {
-	var late []string
+func (c *Core) abortTimedOut() {
+	var timedOut []string
 	c.ongoing.Scan(func(id string) bool {
 		s := c.get(id)
-		if s.timeout != twoPhaseTimeout && c.now.Sub(s.began).Milliseconds() > int64(s.timeout) {
-			late = append(late, id)
+		if s.timeoutMs != twoPhaseTimeout && c.now.Sub(s.monotonicStart).Milliseconds() > int64(s.timeoutMs) {
+			timedOut = append(timedOut, id)
 		}
 		return true
 	})
-	// A record that the log refuses for its size takes the later ones with it, so the largest go last.
-	sizes := make(map[string]int, len(late))
-	for _, id := range late {
-		sizes[id] = len(id) + len(c.get(id).record(c.cfg.Level()))
+	// If the log refuses a record as too large, the later ones are rolled back too, so the largest go last.
+	sizes := make(map[string]int, len(timedOut))
+	for _, id := range timedOut {
+		sizes[id] = len(id) + len(c.get(id).encodeRecord(c.cfg.Level()))
 	}
-	slices.SortStableFunc(late, func(a, b string) int { return sizes[a] - sizes[b] })
-	for _, id := range late {
-		n := c.planFence(c.get(id))
-		c.change(id, n)
-		c.send(id, n)
+	slices.SortStableFunc(timedOut, func(a, b string) int { return sizes[a] - sizes[b] })
+	for _, id := range timedOut {
+		next := c.planFencingAbort(c.get(id))
+		c.writeState(id, next)
+		c.sendMarkers(id, next)
 	}
 }
 
-// onExpiry forgets the transactional ids that nobody used for long.
-func (c *Core) onExpiry() {
-	now, keep := c.now.UnixMilli(), c.cfg.Expiration.Milliseconds()
-	var old []string
-	c.ids.Scan(func(id string, s *state) bool {
-		_, wanted := c.parked[id]
-		idle := s.status == record.TxnEmpty || s.completed()
-		if idle && !wanted && now-s.updated >= keep {
-			old = append(old, id)
+// expireUnusedIDs deletes the transactional ids that have had no transaction and no update for
+// transactional.id.expiration.ms.
+func (c *Core) expireUnusedIDs() {
+	now, expiration := c.now.UnixMilli(), c.cfg.Expiration.Milliseconds()
+	var expired []string
+	c.ids.Scan(func(id string, s *txnState) bool {
+		_, isParked := c.awaitingID[id]
+		idle := s.status == record.TxnEmpty || s.isCompleted()
+		if idle && !isParked && now-s.updateTime >= expiration {
+			expired = append(expired, id)
 		}
 		return true
 	})
-	for _, id := range old {
-		c.change(id, nil)
+	for _, id := range expired {
+		c.writeState(id, nil)
 	}
 }

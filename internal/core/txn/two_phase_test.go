@@ -8,10 +8,10 @@ import (
 )
 
 func TestTwoPhaseTransactionNeverTimesOut(t *testing.T) {
-	w := newWorld()
-	w.line(t, "put x Ongoing parts=a-0")
+	w := newHarness()
+	w.runLine(t, "put-record x Ongoing parts=a-0")
 	w.reload(t)
-	w.core.get("x").timeout = twoPhaseTimeout
+	w.core.get("x").timeoutMs = twoPhaseTimeout
 	w.now = w.now.Add(30 * 24 * time.Hour)
 	if w.wait(2*w.config().AbortEvery, false); w.core.get("x").status != record.TxnOngoing {
 		t.Error("the transaction was aborted")

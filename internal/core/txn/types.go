@@ -8,17 +8,17 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Config is what the server's configuration says about transactions.
+// Config holds the broker's settings for transactions.
 type Config struct {
 	MaxTimeout  time.Duration // transaction.max.timeout.ms
 	AbortEvery  time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms
 	ExpireEvery time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms
 	Expiration  time.Duration // transactional.id.expiration.ms
-	Level       func() int16  // the finalized transaction.version
+	Level       func() int16  // returns the finalized level of transaction.version
 	Warn        func(msg string, args ...any)
 }
 
-// Defaults are Apache's.
+// Defaults returns the default settings of Apache Kafka.
 func Defaults() Config {
 	return Config{
 		MaxTimeout:  15 * time.Minute,
@@ -28,16 +28,16 @@ func Defaults() Config {
 	}
 }
 
-// Ref names a request to its driver. 0 is none.
+// Ref is the driver's identifier for a request, and comes back with the reply. Ref 0 gets no reply.
 type Ref uint64
 
-// Input is a request, or an event.
+// Input is a client's request, or an event with which the driver reports the result of its work.
 type Input interface {
-	// Reject is the reply to the request that says only that it failed.
+	// Reject returns the reply that fails the input with an error code.
 	Reject(kerr.Code) Output
 }
 
-// Output is a reply.
+// Output is the body of a reply.
 type Output interface{ output() }
 
 // Reply answers a request.
@@ -46,37 +46,41 @@ type Reply struct {
 	Out Output
 }
 
-// Markers are to be written, once what was drained before is committed, to every partition of Topics. When
-// all are, the driver steps MarkersDone.
+// Markers asks the driver to write a transaction's marker to every partition in Topics, once the records that
+// were drained before are committed. When all are written, the driver passes MarkersDone to Step.
 type Markers struct {
 	ID            string
 	ProducerID    int64
 	ProducerEpoch int16
 	Commit        bool
-	Client        int16 // transaction.version as the client speaks it
+	Client        int16 // the transaction.version that the client uses
 	Topics        []record.TxnTopic
 }
 
-// Effects are what the driver does for the core, in this order: append, wait for the commit, send, reply.
+// Effects are the work that the core leaves to the driver. The driver appends the records, waits until they
+// are committed, sends the markers, and then sends the replies.
 type Effects struct {
-	Append  []batch.Record
-	Send    []Markers
-	NeedIDs []string // transactional ids for which GotID brings a fresh producer id; nothing to wait for
+	Append []batch.Record
+	Send   []Markers
+	// NeedIDs lists the transactional ids that need a new producer id. The driver allocates these without
+	// waiting for the commit, and reports each with GotID.
+	NeedIDs []string
 	Replies []Reply
 	Splits  []Split
 }
 
-// Split is a place between two independent changes. The driver may end a batch there, and nowhere else.
+// Split is a boundary between two independent changes. The driver may end a batch there, and nowhere else.
 type Split struct {
 	Records, Send int // how many elements of Append and Send precede it
-	Mark          int // for Rollback
+	Mark          int // the argument for Rollback that undoes the changes after it
 }
 
-// Init asks for a producer id and epoch, fencing whoever had the transactional id before.
+// Init is an InitProducerId request. It asks for a producer id and epoch, and fences the previous owner of
+// the transactional id.
 type Init struct {
 	ID         string
 	Timeout    time.Duration
-	ProducerID int64 // what the client has, -1: nothing
+	ProducerID int64 // the client's current producer id, or -1 if it has none
 	Epoch      int16
 }
 
@@ -87,47 +91,48 @@ type Inited struct {
 	Epoch      int16
 }
 
-// GotID brings a producer id that nobody ever had, or the reason why there is none.
+// GotID delivers a producer id that was never used, or the error that prevented its allocation.
 type GotID struct {
 	ID         string
 	Code       kerr.Code
 	ProducerID int64
 }
 
-// Add makes partitions part of the transaction, which it begins if need be; or only looks whether they are.
+// Add is an AddPartitionsToTxn request. It adds partitions to the transaction, which it begins if
+// necessary. With VerifyOnly it only checks that the transaction includes them.
 type Add struct {
 	ID         string
 	ProducerID int64
 	Epoch      int16
-	Client     int16 // transaction.version as the client speaks it
+	Client     int16 // the transaction.version that the client uses
 	VerifyOnly bool
 	Topics     []record.TxnTopic
 }
 
-// Added is the reply to Add. With VerifyOnly and Code None, Missing are the partitions that aren't
-// part of the transaction.
+// Added is the reply to AddPartitions. If a VerifyOnly request has no error, Missing lists the
+// partitions that are not part of the transaction.
 type Added struct {
 	Code    kerr.Code
 	Missing []record.TxnTopic
 }
 
-// End commits or aborts.
+// End is an EndTxn request, which commits or aborts the transaction.
 type End struct {
 	ID         string
 	ProducerID int64
 	Epoch      int16
 	Commit     bool
-	Client     int16
+	Client     int16 // the transaction.version that the client uses
 }
 
-// Ended is the reply to End: how it went, and what the client is to use from here on.
+// Ended is the reply to End. It has the producer id and epoch for the client's next transaction.
 type Ended struct {
 	Code       kerr.Code
 	ProducerID int64
 	Epoch      int16
 }
 
-// MarkersDone tells that all Markers of a transaction are written.
+// MarkersDone reports that all markers of a transaction are written.
 type MarkersDone struct {
 	ID            string
 	ProducerID    int64
@@ -135,39 +140,40 @@ type MarkersDone struct {
 	StaleEpoch    bool // some partition refused its marker because it knows a higher producer epoch
 }
 
-// Done is the reply to events: whether they were taken.
+// Done is the reply to GotID and MarkersDone. Its code is None if the core handled the
+// event.
 type Done struct{ Code kerr.Code }
 
-// Describe tells about a transactional id.
+// Describe is a DescribeTransactions request for one transactional id.
 type Describe struct{ ID string }
 
 // Described is the reply to Describe.
 type Described struct {
 	Code    kerr.Code
 	Timeout time.Duration
-	Start   int64 // ms; -1: never
+	Start   int64 // when the transaction began, in ms; -1 if there was none
 	Listed
 	Topics []record.TxnTopic
 }
 
-// List names transactional ids. Nil is no filter.
+// List is a ListTransactions request. A nil filter matches every transactional id.
 type List struct {
 	States      []record.TxnStatus
 	ProducerIDs []int64
-	LongerThan  time.Duration // begun longer ago; negative: no filter
+	LongerThan  time.Duration // matches transactions that began longer ago; negative matches all
 	Match       func(id string) bool
-	// At is the time up to which LongerThan counts, or zero for that of the step. The time of a core that
-	// answers for a stalled shard stands still.
+	// At is the time up to which LongerThan counts, or zero for the time of the Step. The broker sets it,
+	// because the time does not advance in a copy of the core that answers for a stalled partition.
 	At time.Time
 }
 
-// Listing is the reply to List, by id.
+// Listing is the reply to List. IDs is sorted by transactional id.
 type Listing struct {
 	Code kerr.Code
 	IDs  []Listed
 }
 
-// Listed is one transactional id.
+// Listed holds the producer and the state of one transactional id.
 type Listed struct {
 	ID         string
 	ProducerID int64
@@ -182,33 +188,41 @@ func (*Done) output()      {}
 func (*Described) output() {}
 func (*Listing) output()   {}
 
-// tooLarge is what a client hears whose record didn't fit into a batch.
-func tooLarge(c kerr.Code) kerr.Code {
+// mapMessageTooLarge returns the error code for the client. MESSAGE_TOO_LARGE means that the coordinator's
+// own record did not fit into a batch, which clients see as UNKNOWN_SERVER_ERROR.
+func mapMessageTooLarge(c kerr.Code) kerr.Code {
 	if c == kerr.MessageTooLarge {
 		return kerr.UnknownServerError
 	}
 	return c
 }
 
-// Reject is an Inited.
-func (*Init) Reject(c kerr.Code) Output { return &Inited{Code: tooLarge(c), ProducerID: -1, Epoch: -1} }
+// Reject implements Input.
+func (*Init) Reject(c kerr.Code) Output {
+	return &Inited{Code: mapMessageTooLarge(c), ProducerID: -1, Epoch: -1}
+}
 
-// Reject is an Added.
-func (*Add) Reject(c kerr.Code) Output { return &Added{Code: tooLarge(c)} }
+// Reject implements Input.
+func (*Add) Reject(c kerr.Code) Output {
+	return &Added{Code: mapMessageTooLarge(c)}
+}
 
-// Reject is an Ended.
-func (*End) Reject(c kerr.Code) Output { return &Ended{Code: tooLarge(c), ProducerID: -1, Epoch: -1} }
+// Reject implements Input.
+func (*End) Reject(c kerr.Code) Output {
+	return &Ended{Code: mapMessageTooLarge(c), ProducerID: -1, Epoch: -1}
+}
 
-// Reject is Done.
+// Reject implements Input.
 func (*GotID) Reject(c kerr.Code) Output { return &Done{Code: c} }
 
-// Reject is Done. If this node doesn't coordinate any more, who does sends the markers again.
+// Reject implements Input. If this node is no longer the coordinator, the new one sends the markers again.
 func (*MarkersDone) Reject(c kerr.Code) Output { return &Done{Code: c} }
 
-// Reject is a Described.
+// Reject implements Input.
 func (*Describe) Reject(c kerr.Code) Output { return &Described{Code: c} }
 
-// Reject is a Listing. A partition that moved away has nothing to list; that is no error.
+// Reject implements Input. If the partition has moved to another coordinator, the list is empty and there is
+// no error.
 func (*List) Reject(c kerr.Code) Output {
 	if c == kerr.NotCoordinator {
 		c = kerr.None
