@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"encoding/json"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -58,14 +59,20 @@ func exchange(ctx context.Context, client *peer.Client, req request) (resp respo
 		_, err = client.Version(ctx, kmsg.Envelope, 0)
 	}
 	if err != nil {
-		return failure(retriable, "%v", err)
+		return failure(retriable, "%s", describeCallError(err))
 	}
 	answer, err := client.Call(ctx, &kmsg.EnvelopeRequest{RequestData: data})
 	if err == nil {
 		err = json.Unmarshal(answer.(*kmsg.EnvelopeResponse).ResponseData, &resp)
 	}
 	if err != nil {
-		return failure(unknown, "the request was sent, and no answer came (%v)", err)
+		return failure(unknown, "the request was sent, and no answer came (%s)", describeCallError(err))
 	}
 	return resp
+}
+
+// describeCallError returns the text of an error from peer.Client without the name of the Kafka request that
+// carried the call, which means nothing to a user of this package.
+func describeCallError(err error) string {
+	return strings.Replace(err.Error(), "Envelope to ", "call to ", 1)
 }
