@@ -1,12 +1,13 @@
 // Package peer is the client that a node uses to call other nodes: for Raft, for requests to the active
 // controller, for replication and for transaction markers.
 //
-// A Client uses one connection, dials it on demand, and negotiates API versions on it. A request is written
-// and its response read by the caller. Concurrent callers take turns, so traffic that must not wait behind
-// other requests, such as heartbeats, needs a Client of its own.
+// A Client uses one connection. It dials that on demand and negotiates API versions on it. The calling
+// goroutine writes the request and reads the response. Concurrent calls run one at a time, so traffic that
+// must not wait behind other requests, such as heartbeats, needs a Client of its own.
 //
-// A peer at its connection limit gives a free slot to the next client in its backlog. So a Client renews a
-// SASL session in place, and keeps a connection that may be misrouted until it has another.
+// A Client avoids giving up its connection, because a peer at its connection limit would hand the freed slot
+// to the next client in its backlog. So it renews a SASL session on the same connection, and it keeps a
+// connection that may lead to the wrong node until a replacement is ready.
 package peer
 
 import (
@@ -24,13 +25,13 @@ import (
 )
 
 var (
-	// ErrClosed is returned by calls that Close interrupted or preceded.
+	// ErrClosed is returned by calls that were in progress when Close was called, or began afterwards.
 	ErrClosed = errors.New("peer client is closed")
 	// ErrUnsupportedVersion means that the two nodes have no version of the request in common. The request
 	// was not sent.
 	ErrUnsupportedVersion = errors.New("no common API version")
-	// ErrDropped means that the check of an idle connection failed. The request was not sent.
-	ErrDropped = errors.New("the idle connection no longer answers")
+	// ErrDropped means that an idle connection failed the check of Config.CheckIdle. The request was not sent.
+	ErrDropped = errors.New("the peer no longer answers on a connection that was idle")
 )
 
 const (
@@ -39,20 +40,21 @@ const (
 	defaultMaxBackoff  = 500 * time.Millisecond
 	// connectTimeout bounds a dial and its handshake, however long the caller is prepared to wait.
 	connectTimeout = 10 * time.Second
-	// See Config.CheckIdle.
+	// Config.CheckIdle checks a connection that has been idle for checkAfterIdle, and waits checkTimeout for the
+	// answer.
 	checkAfterIdle = 5 * time.Second
 	checkTimeout   = 2 * time.Second
 )
 
 // Config describes one peer. Only Addr is required.
 type Config struct {
-	// Addr returns the peer's current "host:port". It is asked before every request, and the client
-	// reconnects when the answer changes.
+	// Addr returns the peer's current "host:port". It is called before every request, and the client reconnects
+	// when the result changes.
 	Addr     func() (string, error)
-	Network  transport.Network // nil: the operating system's
+	Network  transport.Network // default: the operating system's network
 	ClientID string
-	// Identity, if set, returns the node that is expected at Addr. Each new connection is checked against it,
-	// possibly on another goroutine than the caller's.
+	// Identity, if set, returns the node that is expected at Addr. Each new connection is checked against it. It
+	// may be called on a goroutine other than the caller's.
 	Identity func() Identity
 
 	// MaxVersions caps the version of some APIs. The others use the highest that both sides know.
@@ -64,8 +66,9 @@ type Config struct {
 	// Without it a request is sent at most once.
 	Idempotent bool
 	// CheckIdle sends ApiVersions before a request on a connection that has been idle, because a firewall may
-	// have dropped it silently. Without a prompt answer the call fails unsent, and the next one dials again:
-	// the caller's reasons for sending the request now may have changed during the wait.
+	// have dropped the connection silently. Without a prompt answer, the call fails without sending the request,
+	// and the next call dials again. The call does not continue on a new connection, because the caller's
+	// reasons for sending the request may have changed during the wait.
 	CheckIdle bool
 
 	MaxResponseBytes int           // default 128 MiB
@@ -74,10 +77,11 @@ type Config struct {
 	Traffic *Traffic // if set, counts the requests; several Clients may share one
 }
 
-// Traffic counts whole frames, those of handshakes included, without the overhead of TLS.
+// Traffic counts complete frames and their bytes. It includes those of version negotiation and SASL, but not
+// the overhead of TLS.
 type Traffic struct{ Requests, Responses, BytesOut, BytesIn atomic.Int64 }
 
-// At returns a Config.Addr for a peer that never moves.
+// At returns a Config.Addr for a peer whose address never changes.
 func At(addr string) func() (string, error) {
 	return func() (string, error) { return addr, nil }
 }
@@ -85,22 +89,24 @@ func At(addr string) func() (string, error) {
 // Client calls one peer. It is safe for concurrent use.
 type Client struct {
 	cfg    Config
-	closed context.Context
+	closed context.Context // canceled by Close
 	close  context.CancelFunc
 
 	replacements sync.WaitGroup // the goroutines of replaceConn
 
-	turn    chan struct{} // whoever put the token in owns the fields below
-	conn    *conn
-	addr    string
-	backoff time.Duration
-	retryAt time.Time
-	// probeSASL makes the next connection ask whether the listener requires SASL. One that does closes a
-	// connection at its first request, without saying why.
+	// callLock is a mutex that can be awaited in a select: sending locks it, and receiving unlocks it. It is
+	// held for the whole of a call, and guards all fields below.
+	turn    chan struct{}
+	conn    *conn         // nil while disconnected
+	addr    string        // the last address that Config.Addr returned
+	backoff time.Duration // the pause after the last failure; 0 after a success
+	retryAt time.Time     // when that pause ends
+	// probeSASL makes the next connection ask whether the listener requires SASL. It is set when a connection
+	// was closed at its first request, which is what such a listener does, without saying why.
 	probeSASL bool
 
-	rotation    transport.Rotation
-	refusalTime time.Duration // how long refusals are tolerated before the next dial; 0: minRefusalTime
+	rotation    transport.Rotation // which of a name's addresses is dialed first
+	refusalTime time.Duration      // see recordOutcome; 0 means minRefusalTolerance
 }
 
 // New returns a Client that has not connected yet.
@@ -115,9 +121,9 @@ func New(cfg Config) *Client {
 	return c
 }
 
-// Call sets the version of req, sends it and returns the response, which owns its memory. Only ctx limits
-// the wait for a response. After a failure the next call first waits out a backoff, so callers may retry in a
-// plain loop until ctx ends or the error is ErrClosed.
+// Call sets the version of req, sends it and returns the response, which shares no memory with the client.
+// Only ctx limits the wait for a response. After a failure, the next call first waits for a backoff period,
+// so callers may retry in a plain loop until ctx ends or the error is ErrClosed.
 func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	if err := c.do(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, false) }); err != nil {
@@ -126,8 +132,8 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	return resp, nil
 }
 
-// CallInto is Call for hot paths. It decodes into resp from a buffer that the client reuses: byte slices in
-// resp are valid only until the next CallInto.
+// CallInto is like Call, but avoids allocations. It decodes into resp from a buffer that the client reuses,
+// so byte slices in resp are valid only until the next CallInto.
 func (c *Client) CallInto(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
 	return c.do(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, true) })
 }
@@ -152,7 +158,8 @@ func (c *Client) Close() {
 	c.replacements.Wait()
 }
 
-// do runs attempt in its turn, and keeps the backoff.
+// do runs attempt while it holds callLock, and repeats it once if Config.Idempotent allows. After a failure
+// it increases the backoff, and adds the name of the API and the peer's address to the error.
 func (c *Client) do(ctx context.Context, key int16, attempt func() error) error {
 	select {
 	case c.turn <- struct{}{}:
@@ -179,6 +186,8 @@ func (c *Client) do(ctx context.Context, key int16, attempt func() error) error 
 	return fmt.Errorf("%s to %s: %w", kmsg.NameForKey(key), cmp.Or(c.addr, "an unknown address"), err)
 }
 
+// exchange connects if necessary, sends req in the highest common version and decodes the response into resp.
+// The caller holds callLock.
 func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
 	if err := c.connect(ctx); err != nil {
 		return err
@@ -217,7 +226,8 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 	return err
 }
 
-// version counts an API that the peer does not serve as a refusal: it may be another kind of listener.
+// version returns the highest common version of an API, up to limit. If there is none, that counts as a
+// refusal (see misrouted.go), because the connection may have reached another kind of listener.
 func (c *Client) version(key, limit int16) (int16, error) {
 	version, err := c.conn.highestVersion(key, limit)
 	if err != nil {
@@ -226,12 +236,15 @@ func (c *Client) version(key, limit int16) (int16, error) {
 	return version, err
 }
 
-// connect leaves c.conn connected to the peer's current address.
+// connect makes sure that c.conn is a usable connection to the peer's current address. It also waits for the
+// backoff of an earlier failure. The caller holds callLock.
 func (c *Client) connect(ctx context.Context) error {
 	addr, addrErr := c.cfg.Addr()
 	if addrErr == nil && addr != c.addr {
 		if c.conn != nil && !c.conn.refusingSince.IsZero() {
-			c.rotation.Advance() // A caller that alternates between names never waits out the refusals.
+			// A caller that alternates between names would never stay long enough for replaceConn to try another
+			// address.
+			c.rotation.Advance()
 		}
 		c.disconnect()
 		c.addr, c.backoff = addr, 0
@@ -256,9 +269,10 @@ func (c *Client) connect(ctx context.Context) error {
 	return err
 }
 
-// refresh renews a SASL session that is about to end, and applies Config.CheckIdle. A renewal serves as the
-// check, because an expired session allows no other request. If it fails, as it does when the node's login
-// has changed, refresh disconnects, and a new connection logs in.
+// refresh renews a SASL session that is about to expire, and applies Config.CheckIdle. A renewal takes the
+// place of the idle check, because an expired session allows no other request. If the renewal fails, as it
+// does when the node's credentials have changed, refresh disconnects so that a new connection authenticates
+// from the start.
 func (c *Client) refresh(ctx context.Context) error {
 	idle := time.Since(c.conn.usedAt) >= checkAfterIdle
 	mustCheck := idle && c.cfg.CheckIdle
@@ -282,7 +296,8 @@ func (c *Client) refresh(ctx context.Context) error {
 	return nil
 }
 
-// dial returns a connection that is ready for requests. It uses no field that needs the turn.
+// dial returns a connection that is ready for requests. It uses no field that callLock guards, so it can run
+// in the background.
 func (c *Client) dial(
 	ctx context.Context, addr string, rotation *transport.Rotation, probeSASL bool,
 ) (*conn, error) {
@@ -301,7 +316,8 @@ func (c *Client) dial(
 		}
 		fresh.close()
 	}
-	// An address has accepted the connection. If the Dial timed out after that, a TLS handshake was silent.
+	// The next dial starts with another address only if this one accepted the connection and then failed. If
+	// Dial timed out after the connection was accepted, the TLS handshake went unanswered.
 	silent := rotation.Accepted() && errors.Is(err, context.DeadlineExceeded)
 	if connected || IsRejected(err) || silent {
 		rotation.Advance()

@@ -17,8 +17,9 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// serveOldRelease serves BrokerHeartbeat up to v1 and Fetch up to v14. A heartbeat is answered as caught up if it
-// has no tag of v2; a Fetch gets its replica id back as the session id, or no answer if it may wait.
+// serveOldRelease serves BrokerHeartbeat up to v1 and Fetch up to v14. A heartbeat is answered as caught up
+// if it lacks the tagged field of v2. A Fetch gets its replica id back as the session id, or no answer if it
+// has a maximum wait.
 func serveOldRelease(t *testing.T, host *memnet.Host) {
 	s, err := wire.Listen(wire.Config{Network: host, Listeners: []wire.Listener{{Name: "L", Port: 1}}})
 	if err != nil {
@@ -56,7 +57,8 @@ func withClient(t *testing.T, cfg Config, test func(*testing.T, *Client, *memnet
 	})
 }
 
-// handshaking is a network whose Dial waits for a handshake that the first address does not answer.
+// handshaking is a network with two addresses. The first accepts the connection but never answers the
+// handshake, so Dial blocks.
 type handshaking struct{ transport.Network }
 
 func (n handshaking) Dial(ctx context.Context, addr string) (net.Conn, error) {
@@ -77,7 +79,8 @@ func TestUnansweredHandshakeLeadsToTheNextAddress(t *testing.T) {
 	})
 }
 
-// A partition says nothing against the address that is dialed first.
+// If no address accepts the connection, as in a network partition, there is no reason to prefer another
+// address.
 func TestDialThatNoAddressAcceptedKeepsTheOrder(t *testing.T) {
 	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
 		network := &unreachable{Network: c.cfg.Network}
@@ -91,6 +94,7 @@ func TestDialThatNoAddressAcceptedKeepsTheOrder(t *testing.T) {
 	})
 }
 
+// unreachableNetwork never connects, and records which address each dial would try first.
 type unreachable struct {
 	transport.Network
 	first []string

@@ -19,8 +19,8 @@ import (
 
 const (
 	readAhead = 8 << 10
-	// A reused buffer larger than keepBytes is released after shrinkAfter consecutive responses that would
-	// have fitted into keepBytes, so that one burst does not pin its memory.
+	// A reused response buffer larger than maxKeptBuffer is released after shrinkAfterResponses consecutive
+	// responses that would have fitted into maxKeptBuffer, so that one burst does not keep its memory allocated.
 	keepBytes   = 64 << 10
 	shrinkAfter = 64
 )
@@ -30,22 +30,23 @@ type conn struct {
 	socket      net.Conn
 	in          *bufio.Reader
 	format      *kmsg.RequestFormatter
-	interrupt   func()
-	detach      func() bool // from the client's Close
+	interrupt   func()      // closes the socket, which ends a blocked read or write
+	detach      func() bool // stops Client.Close from calling interrupt
 	maxResponse int
 	traffic     *Traffic // may be nil
 	versions    map[int16]kmsg.ApiVersionsResponseApiKey
 	renewAt     time.Time // shortly before the SASL session expires; zero if it never does
 	usedAt      time.Time // when the latest round trip ended
-	answered    bool      // a caller's request got its response
-	// refusingSince is the first of the refusals that the peer has given in a row; zero after any other answer.
+	answered    bool      // at least one caller's request has had a response
+	// refusingSince is when the peer began to refuse every request, or when replaceConn last started. It is zero
+	// after any other answer.
 	refusingSince time.Time
 	beingReplaced bool // replaceConn is dialing
 
 	correlationID     int32
-	header            [8]byte
-	request, response []byte
-	smallResponses    int
+	header            [8]byte // the size and correlation id of the last response
+	request, response []byte  // reused buffers
+	smallResponses    int     // consecutive responses that fitted into maxKeptBuffer
 }
 
 func newConn(closed context.Context, socket net.Conn, cfg *Config) *conn {
@@ -96,8 +97,8 @@ func (c *conn) highestVersion(key, limit int16) (int16, error) {
 	return version, nil
 }
 
-// roundTrip returns what follows the correlation id in the response. After an error the connection is
-// unusable.
+// roundTrip sends req and returns the bytes of the response that follow the correlation id. With reuseBuffer,
+// they are valid only until the next such call. After an error the connection is unusable.
 func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (body []byte, err error) {
 	stop := context.AfterFunc(ctx, c.interrupt)
 	defer func() {

@@ -15,6 +15,7 @@ import (
 // droppedConn loses what is written, like a connection that a firewall has forgotten.
 type droppedConn struct{ net.Conn }
 
+// droppedConn discards what is written, like a connection that a firewall has dropped silently.
 func (droppedConn) Write(b []byte) (int, error) { return len(b), nil }
 
 func TestAnIdleConnectionIsReplacedOnlyIfItWasDropped(t *testing.T) {

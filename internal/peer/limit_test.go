@@ -40,7 +40,8 @@ func serveHeartbeats(t *testing.T, host *memnet.Host, l wire.Listener, code kerr
 	}
 }
 
-// wantPromptAnswersAtTheLimit connects, queues another client for the only slot, and calls at each interval.
+// wantPromptAnswersAtTheLimit connects to a server with one connection slot, and queues another client for
+// that slot. It then calls at every interval, and expects immediate answers.
 func wantPromptAnswersAtTheLimit(t *testing.T, c *Client, interval time.Duration) {
 	for i := range 30 {
 		began := time.Now()
@@ -204,7 +205,7 @@ func TestACallThatWasCanceledBeforeItBeganKeepsTheConnection(t *testing.T) {
 		time.Sleep(time.Minute)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		for range 30 { // A call chooses at random between its turn and the context.
+		for range 30 { // A call chooses at random between the call lock and the ended context.
 			if _, err := c.Call(ctx, kmsg.NewPtrBrokerHeartbeatRequest()); err == nil || c.conn == nil {
 				t.Fatalf("connection %v, error %v", c.conn, err)
 			}

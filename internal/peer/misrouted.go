@@ -13,14 +13,15 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// A connection can reach another node than the intended one: a name still has a previous address that now
-// belongs to another pod, or stands for several nodes. It would stay open for ever, so the client resolves
-// the name again and starts with its next address in two cases:
+// A connection can reach a node other than the intended one. A DNS name may still resolve to an old address
+// that now belongs to another pod, or it may stand for several nodes. Such a connection would stay open
+// forever, so in two cases the client resolves the name again and starts with its next address:
 //
-//  1. The peer says that it is another node. Kafka 4.4's brokers and Kalda's nodes can be asked (KIP-1242).
-//  2. The peer has refused every request for a while. This covers the nodes that cannot be asked, and
-//     destinations whose id is unknown. The right node refuses too, for example a fenced producer, so the
-//     connection stays in use until another is ready.
+//  1. The peer says that it is another node. Kafka 4.4's brokers and Kalda's nodes can be asked for that
+//     (KIP-1242).
+//  2. The peer has refused every request for a while, by answering with errors only. This covers nodes that
+//     cannot be asked, and destinations whose node id is unknown. The right node can refuse requests too, for
+//     example those of a fenced producer, so the connection stays in use until another one is ready.
 
 // ErrWrongNode means that another node answers at the peer's address. The request was not sent.
 var ErrWrongNode = errors.New("another node answers at this address")
@@ -58,8 +59,8 @@ func (id Identity) Check(req *kmsg.ApiVersionsRequest) kerr.Code {
 	return kerr.None
 }
 
-// checkIdentity asks the peer whether it is the node want, if it can be asked. It follows authentication,
-// before which Apache accepts only one ApiVersions request.
+// checkIdentity asks the peer whether it is the node want, if the peer supports that question. It must run
+// after authentication, because Apache Kafka accepts only one ApiVersions request before that.
 func (c *conn) checkIdentity(ctx context.Context, want Identity) error {
 	if want.ClusterID == "" || want.NodeID < 0 ||
 		c.versions[int16(kmsg.ApiVersions)].MaxVersion < firstVersionWithNodeID {
@@ -75,7 +76,8 @@ func (c *conn) checkIdentity(ctx context.Context, want Identity) error {
 	return err
 }
 
-// Redial drops the connection, for a caller that knows that it has reached another node.
+// Redial closes the connection, so that the next call dials the name's next address. It is for a caller that
+// knows that it has reached the wrong node.
 func (c *Client) Redial() {
 	c.turn <- struct{}{}
 	c.abandonAddress()
@@ -88,7 +90,8 @@ func (c *Client) abandonAddress() {
 	c.rotation.Advance()
 }
 
-// recordOutcome notes whether the peer has refused a whole request, and applies case 2.
+// recordOutcome records whether the peer has refused a whole request. When refusals have lasted for
+// c.refusalTolerance, it starts to replace the connection (case 2 above). The caller holds callLock.
 func (c *Client) recordOutcome(refused bool) {
 	limit := cmp.Or(c.refusalTime, minRefusalTime)
 	switch {
@@ -102,8 +105,9 @@ func (c *Client) recordOutcome(refused bool) {
 	}
 }
 
-// replaceConn dials in the background, because a peer at its connection limit lets the attempt time out. The
-// new connection takes over between two calls, if the old one is still in use and still refuses.
+// replaceConn dials the name's next address. It does so in the background, because the attempt lasts until
+// its timeout if the peer is at its connection limit. The new connection takes over between two calls,
+// provided that the old one is still in use and its peer still refuses every request.
 func (c *Client) replaceConn() {
 	old, addr, rotation := c.conn, c.addr, c.rotation
 	old.beingReplaced = true
@@ -115,7 +119,7 @@ func (c *Client) replaceConn() {
 		old.beingReplaced = false
 		needed := c.conn == old && !old.refusingSince.IsZero()
 		if needed {
-			c.rotation = rotation // also after a failure, so that the next attempt begins with another address
+			c.rotation = rotation // Even after a failure, so that the next attempt starts with another address.
 		}
 		switch {
 		case err == nil && needed:
@@ -134,7 +138,7 @@ func refusesAll(resp kmsg.Response) bool {
 		refused, _ := outcomeOf(reflect.ValueOf(resp).Elem())
 		return refused
 	}
-	refused := fetch.ErrorCode != 0 // Replication avoids the cost of reflection.
+	refused := fetch.ErrorCode != 0 // Fetch is checked by hand, to spare replication the cost of reflection.
 	for i := range fetch.Topics {
 		for j := range fetch.Topics[i].Partitions {
 			if refused = fetch.Topics[i].Partitions[j].ErrorCode != 0; !refused {
@@ -145,7 +149,8 @@ func refusesAll(resp kmsg.Response) bool {
 	return refused
 }
 
-// outcomeOf judges a struct of a response by its field ErrorCode and by its lists of structs. One without any
+// outcomeOf classifies a struct of a response by its ErrorCode field and by its lists of structs. It is
+// refused if it has an error, or if some of its parts are refused and none is served. A struct without any
 // error code, such as a node's address, is neither refused nor served.
 func outcomeOf(v reflect.Value) (refused, served bool) {
 	code := v.FieldByName("ErrorCode")

@@ -15,22 +15,26 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// The errors of a connection whose two sides disagree about security. Trying again does not help.
+// These errors mean that the two sides of a connection disagree about security. Retrying does not help.
 var (
 	ErrTLS  = errors.New("TLS handshake failed")
 	ErrSASL = errors.New("SASL authentication failed")
 )
 
-// SecureNetwork is a Config.Network that carries a client's security. Its Dial includes the TLS handshake.
+// SecureNetwork is a Config.Network that also has the client's security settings. Its Dial includes the TLS
+// handshake.
 type SecureNetwork interface {
 	transport.Network
-	// Mechanism returns the SASL login, or nil.
+	// Mechanism returns the SASL mechanism with the client's credentials, or nil if the client does not use
+	// SASL.
 	Mechanism() sasl.Mechanism
-	// Rejected is told of each ErrTLS and ErrSASL, because callers retry quietly.
+	// Rejected is called with each ErrTLS and ErrSASL, so that it can be logged. The callers of a Client retry
+	// without logging.
 	Rejected(addr string, err error)
 }
 
-// Verify connects and authenticates. Without a SASL login, it makes sure that the peer requires none.
+// Verify opens a new connection and authenticates it. If the client does not use SASL, Verify checks that the
+// peer does not require it.
 func (c *Client) Verify(ctx context.Context) error {
 	return c.do(ctx, int16(kmsg.ApiVersions), func() error {
 		c.disconnect()
@@ -39,7 +43,7 @@ func (c *Client) Verify(ctx context.Context) error {
 	})
 }
 
-// mechanism returns the current SASL login, or nil.
+// mechanism returns the current SASL mechanism, or nil if the client does not use SASL.
 func (c *Client) mechanism() sasl.Mechanism {
 	if secure, ok := c.cfg.Network.(SecureNetwork); ok {
 		return secure.Mechanism()
@@ -68,7 +72,8 @@ func (c *conn) setUp(ctx context.Context, mechanism sasl.Mechanism, addr string,
 	return nil
 }
 
-// handshake chooses a mechanism. The empty one succeeds only on a listener without SASL.
+// handshake sends a SaslHandshake request for a mechanism. An empty name is a probe, which succeeds only on a
+// listener without SASL.
 func (c *conn) handshake(ctx context.Context, mechanism string) error {
 	const withoutSASL = "%w: the listener does not use SASL; check the security protocol"
 	var resp kmsg.SASLHandshakeResponse
@@ -105,8 +110,10 @@ func (c *conn) authenticate(ctx context.Context, mechanism sasl.Mechanism, addr 
 			err = errors.New(*resp.ErrorMessage)
 		case resp.ErrorCode != 0:
 			err = kerr.Code(resp.ErrorCode)
-		case resp.SessionLifetimeMillis == 1: // A server accepts a token within its clock skew, for no time.
-			err = errors.New("the session ended at once: the token has expired by the server's clock")
+		// A server accepts an expired token within its allowed clock skew, but grants it the shortest possible
+		// session.
+		case resp.SessionLifetimeMillis == 1:
+			err = errors.New("the session ended immediately, because the token has expired by the server's clock")
 		case !done:
 			done, message, err = session.Challenge(resp.SASLAuthBytes)
 		}
@@ -121,18 +128,21 @@ func (c *conn) authenticate(ctx context.Context, mechanism sasl.Mechanism, addr 
 const renewPercent = 85
 
 // renewSession authenticates again on the same connection (KIP-368), which a server allows even after the
-// session has expired. It refuses another principal or mechanism, and a second renewal within a second.
+// session has expired. The server refuses a change of principal or mechanism, and a second renewal within one
+// second.
 func (c *Client) renewSession(ctx context.Context) error {
 	mechanism := c.mechanism()
 	if mechanism == nil {
-		return fmt.Errorf("%w: this node no longer has a login", ErrSASL)
+		return fmt.Errorf("%w: cannot renew the session, because this node no longer has SASL credentials", ErrSASL)
 	}
-	c.conn.renewAt = time.Time{} // The new session may have no end.
+	c.conn.renewAt = time.Time{} // The new session may never expire.
 	return c.conn.authenticate(ctx, mechanism, c.addr)
 }
 
 func (c *conn) sessionEnds() bool { return !c.renewAt.IsZero() && time.Now().After(c.renewAt) }
 
+// call sends a request of the connection's setup in the highest common version, and decodes the response into
+// resp.
 func (c *conn) call(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
 	version, err := c.highestVersion(req.Key(), req.MaxVersion())
 	if err != nil {

@@ -7,19 +7,20 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// A shard gathers the records of several steps into one batch, under two rules.
+// A shard collects the records of several steps of its core into one batch. It follows two rules.
 //
-// A step is appended whole or not at all. A batch is the only unit that a crash or a failover cannot cut, so
-// a step never spans two, except at a Split that the core has declared.
+// First, a step is appended completely or not at all. A batch is the only unit that a crash or a failover
+// cannot cut, so a step never spans two batches, except at a Split that the core has declared.
 //
-// A request fails only for its own reasons. A step that the log may refuse for what it contains (it belongs
-// to a producer's transaction, or is larger than the limit) is appended alone, before the next step runs.
-// Any other request that a failed append takes with it gets a retriable error.
+// Second, a request never gets an error that was meant for another request. The log may refuse a step because
+// of its contents, if it belongs to a producer's transaction or is larger than the limit. Such a step is
+// appended in a batch of its own, before the next step runs. Any other request that is rolled back by a
+// failed append gets a retriable error.
 
-// noRequest is the reference of a step that timers or a rollback caused.
+// noRequest is the request reference of a step that was caused by a timer or a rollback.
 const noRequest uint64 = 0
 
-// openBatch is the batch being gathered, with everything that depends on it.
+// openBatch is the batch that is being collected, with the actions and replies that depend on it.
 type openBatch[Out any] struct {
 	records []batch.Record
 	size    int       // upper bound of the records' encoded size
@@ -31,7 +32,8 @@ type openBatch[Out any] struct {
 	replies []Reply[Out]
 }
 
-// take gathers the effects of the step that began at mark and served the request ref.
+// take drains the core and adds the effects of its last step to the open batch. That step began at mark and
+// served the request ref. A step that is too large for one batch is divided at its splits.
 func (s *shard[In, Out]) take(now time.Time, mark int, ref uint64) {
 	e := s.core.Drain()
 	if f := s.rt.needsNoCommit; f != nil && len(e.Append) == 0 && len(e.Replies) == 1 &&
@@ -51,18 +53,20 @@ func (s *shard[In, Out]) take(now time.Time, mark int, ref uint64) {
 		}
 	}
 	e.Append, e.Then = e.Append[from.Records:], e.Then[from.Then:]
-	_ = s.add(now, from.Mark, ref, e) // add has rejected the replies if it failed.
+	_ = s.add(now, from.Mark, ref, e) // If this fails, it has already rejected the replies.
 }
 
-// add puts the effects of one atomic change, which began at mark, into a batch. If it returns an error, the
-// change is rolled back and its replies are rejected.
+// add adds the effects of one atomic change, which began at mark, to the open batch. It flushes that batch
+// first if the change does not fit into it or must be appended alone. If it returns an error, the change has
+// been rolled back and its replies have been rejected.
 func (s *shard[In, Out]) add(now time.Time, mark int, ref uint64, e Effects[Out]) kerr.Code {
 	b, size := &s.open, batch.MaxRecordsSize(e.Append)
 	alone := size > 0 && (e.Txn != nil || !s.fits(size))
 	switch {
 	case size == 0:
 	case alone || len(b.records) == 0 || !s.fits(b.size+size):
-		// Without records, flush only passes on the replies of earlier steps, which must not fail with this one.
+		// Flush even a batch without records. That passes on the replies of earlier steps, which must not fail
+		// together with this step.
 		if code := s.flush(now); code != kerr.None {
 			s.reject(e.Replies, retriable(code))
 			return code
@@ -84,8 +88,9 @@ func (s *shard[In, Out]) fits(size int) bool {
 	return batch.HeaderSize+size <= min(s.rt.cfg.MaxBatch, s.log.MaxBatchBytes())
 }
 
-// flush appends the open batch, whose replies then wait for the commit. If the log refuses it, the core goes
-// back to the batch's mark, which also undoes every later step, and the replies become rejections.
+// flush appends the open batch, whose replies then wait for the commit. If the log refuses the batch, the
+// core is rolled back to the batch's mark, which also undoes every later step, and the batch's requests are
+// rejected.
 func (s *shard[In, Out]) flush(now time.Time) kerr.Code {
 	b := s.open
 	s.open = openBatch[Out]{records: b.records[:0]}
@@ -99,7 +104,7 @@ func (s *shard[In, Out]) flush(now time.Time) kerr.Code {
 		return kerr.None
 	}
 	s.rt.Metrics.AppendFailures.Inc()
-	s.rt.limitedLog.Warn("append failed", "topic", s.rt.cfg.Name, "partition", s.n, "error", code)
+	s.rt.limitedLog.Warn("append failed on a coordinator's partition; rolled back the changes and rejected their requests", "topic", s.rt.cfg.Name, "partition", s.n, "error", code)
 	s.core.Rollback(now, b.mark)
 	code = outcome(code)
 	for i, r := range b.replies {
@@ -113,7 +118,8 @@ func (s *shard[In, Out]) flush(now time.Time) kerr.Code {
 	return code
 }
 
-// retriable is the outcome for a request that failed because of another one's records.
+// retriable returns the error for a request that was rolled back because the records of another request
+// failed with code.
 func retriable(code kerr.Code) kerr.Code {
 	if code == kerr.NotCoordinator {
 		return kerr.NotCoordinator
@@ -121,6 +127,8 @@ func retriable(code kerr.Code) kerr.Code {
 	return kerr.CoordinatorNotAvailable
 }
 
+// appendRecords encodes records as one batch and appends it to the log. t is the transaction that the batch
+// belongs to, or nil.
 func (s *shard[In, Out]) append(now time.Time, records []batch.Record, t *Txn) kerr.Code {
 	for i := range records {
 		records[i].OffsetDelta = int32(i)
@@ -136,7 +144,7 @@ func (s *shard[In, Out]) append(now time.Time, records []batch.Record, t *Txn) k
 	}
 	b, err := batch.Build(s.buf[:0], m, records)
 	if err != nil {
-		s.rt.cfg.Log.Error("batch not built", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
+		s.rt.cfg.Log.Error("cannot encode a batch of coordinator records", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
 		return kerr.UnknownServerError
 	}
 	s.buf = b
@@ -166,5 +174,5 @@ func (s *shard[In, Out]) put(b []byte, t *Txn) (batch.Offset, kerr.Code) {
 	return s.log.AppendTxn(b, t.Guard)
 }
 
-// placer is a core that wants to know where the records are that it drained.
+// placer is implemented by a core that needs to know at which offsets its records were appended.
 type placer interface{ Placed(first int64, n int) }

@@ -24,7 +24,8 @@ const (
 	strictLimit    = 1000
 )
 
-// strictLog refuses batches above strictLimit, the batches of zombieProducer, and its failAt-th append.
+// strictLog refuses batches above strictLimit and the batches of zombieProducer. It also refuses one append,
+// counted by failAt from 1.
 type strictLog struct {
 	memLog
 	failMu sync.Mutex // The shard's timers append too.
@@ -62,7 +63,8 @@ func commitMany(id string, first, count int32) *group.Commit {
 	return in
 }
 
-// submitTogether relies on the shard's linger time to put the requests into one batch.
+// submitTogether submits the requests and returns their error codes. It relies on the shard's linger time to
+// put them into one batch.
 func submitTogether(g *Groups, inputs ...group.Input) []kerr.Code {
 	codes := slices.Repeat([]kerr.Code{kerr.RequestTimedOut}, len(inputs))
 	for i, in := range inputs {
@@ -120,37 +122,41 @@ func TestAFailedSharedBatchIsRetriableForAll(t *testing.T) {
 }
 
 func TestAStepIsAppendedWholeOrNotAtAll(t *testing.T) {
-	for count := range int32(40) {
-		g, log := newGroups(t, Config{}), &strictLog{failAt: 2}
-		g.Lead(0, 0, log)
-		want := int(count)
-		if do[*group.Codes](t, g, 0, commitMany("a", 0, count)).Code != kerr.None {
-			want = 0
+	synctest.Test(t, func(t *testing.T) {
+		for count := range int32(40) {
+			g, log := newGroups(t, Config{}), &strictLog{failAt: 2}
+			g.Lead(0, 0, log)
+			want := int(count)
+			if do[*group.Codes](t, g, 0, commitMany("a", 0, count)).Code != kerr.None {
+				want = 0
+			}
+			g.Lead(0, 1, log)
+			if got := len(offsets(t, g, "a")); got != want || log.appends() > 1 {
+				t.Errorf("a commit of %d offsets left %d in %d batches, want %d", count, got, log.appends(), want)
+			}
 		}
-		g.Lead(0, 1, log)
-		if got := len(offsets(t, g, "a")); got != want || log.appends() > 1 {
-			t.Errorf("a commit of %d offsets left %d in %d batches, want %d", count, got, log.appends(), want)
-		}
-	}
+	})
 }
 
 // Whichever batch of a large deletion fails, the state in memory is the state in the log.
 func TestALargeDeletionMatchesTheLog(t *testing.T) {
-	for failAt := range 5 {
-		g, log := newGroups(t, Config{}), &strictLog{}
-		g.Lead(0, 0, log)
-		for i := range int32(20) {
-			do[*group.Codes](t, g, 0, commitMany("a", 10*i, 10))
+	synctest.Test(t, func(t *testing.T) {
+		for failAt := range 5 {
+			g, log := newGroups(t, Config{}), &strictLog{}
+			g.Lead(0, 0, log)
+			for i := range int32(20) {
+				do[*group.Codes](t, g, 0, commitMany("a", 10*i, 10))
+			}
+			log.failAt = failAt
+			code := do[*group.Deleted](t, g, 0, &group.Delete{Group: "a"}).Code
+			served := len(offsets(t, g, "a"))
+			g.Lead(0, 1, log)
+			if loaded := len(offsets(t, g, "a")); loaded != served || (code == kerr.None) != (served == 0) ||
+				(code == kerr.None) != (failAt == 0) {
+				t.Errorf("append %d failed: %v, %d offsets served, %d in the log", failAt, code, served, loaded)
+			}
 		}
-		log.failAt = failAt
-		code := do[*group.Deleted](t, g, 0, &group.Delete{Group: "a"}).Code
-		served := len(offsets(t, g, "a"))
-		g.Lead(0, 1, log)
-		if loaded := len(offsets(t, g, "a")); loaded != served || (code == kerr.None) != (served == 0) ||
-			(code == kerr.None) != (failAt == 0) {
-			t.Errorf("append %d failed: %v, %d offsets served, %d in the log", failAt, code, served, loaded)
-		}
-	}
+	})
 }
 
 func TestManyTimeoutsSendEachMarkerOnce(t *testing.T) {
@@ -183,20 +189,22 @@ func TestManyTimeoutsSendEachMarkerOnce(t *testing.T) {
 }
 
 func TestShareStateOfALargeTopicIsDeleted(t *testing.T) {
-	s := NewShares(Config{Log: slog.New(slog.DiscardHandler)}, 10)
-	defer s.Close()
-	s.Lead(0, 0, &strictLog{})
-	ask := func(in share.Input) *share.Answer {
-		answer := make(chan *share.Answer, 1)
-		s.Submit(0, in, func(a *share.Answer) { answer <- a })
-		return <-answer
-	}
-	for n := range int32(100) {
-		ask(&share.Initialize{Key: share.Key{Group: "g", Partition: n}})
-	}
-	code := ask(&share.DeleteTopics{Gone: func(record.UUID) bool { return true }}).Code
-	if last := ask(&share.Summary{Key: share.Key{Group: "g", Partition: 99}}); code != kerr.None ||
-		last.State.StartOffset != -1 {
-		t.Errorf("%v, and the last partition has %+v", code, last)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := NewShares(Config{Log: slog.New(slog.DiscardHandler)}, 10)
+		defer s.Close()
+		s.Lead(0, 0, &strictLog{})
+		ask := func(in share.Input) *share.Answer {
+			answer := make(chan *share.Answer, 1)
+			s.Submit(0, in, func(a *share.Answer) { answer <- a })
+			return <-answer
+		}
+		for n := range int32(100) {
+			ask(&share.Initialize{Key: share.Key{Group: "g", Partition: n}})
+		}
+		code := ask(&share.DeleteTopics{Gone: func(record.UUID) bool { return true }}).Code
+		if last := ask(&share.Summary{Key: share.Key{Group: "g", Partition: 99}}); code != kerr.None ||
+			last.State.StartOffset != -1 {
+			t.Errorf("%v, and the last partition has %+v", code, last)
+		}
+	})
 }

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// holedLog is a log that can't be read at some offsets.
+// holedLog is a log whose offsets [from, to) cannot be read.
 type holedLog struct {
 	*memLog
 	at, behind batch.Offset
@@ -26,37 +27,42 @@ func (l *holedLog) ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, er
 		return nil, fmt.Errorf("read: %w", hole(l.behind))
 	}
 	if from < l.at {
-		max = 1 // never beyond the hole
+		max = 1 // Read one batch at a time, so that no read crosses the hole.
 	}
 	return l.memLog.ReadLocal(from, max, dst)
 }
 
-// A damaged batch among committed offsets costs what it held and nothing else: it isn't replayed, it is told
-// of, and the groups go on with what they had committed before.
+// A damaged batch loses the offset commits that it held and nothing else. It is skipped and counted, and its
+// groups continue from what they had committed before.
 func TestDamagedBatchIsNotReplayed(t *testing.T) {
-	for damaged := range 3 {
-		for _, how := range []string{"payload", "counts", "hole"} {
-			for _, chunk := range []int{1, 1 << 20} {
-				if how != "counts" || chunk > 1 { // alone, it takes the log to tell where it ends
-					damagedLoad(t, damaged, how, chunk)
+	synctest.Test(t, func(t *testing.T) {
+		for damaged := range 3 {
+			for _, how := range []string{"payload", "counts", "hole"} {
+				for _, chunk := range []int{1, 1 << 20} {
+					// If a batch with a damaged header is read alone, only a real log can tell where it ends.
+					if how != "counts" || chunk > 1 {
+						damagedLoad(t, damaged, how, chunk)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // An unclean election can truncate a log to an offset whose predecessors compaction has removed.
 func TestLogThatEndsInAGapLoads(t *testing.T) {
-	g, log := newGroups(t, Config{}), &memLog{}
-	g.Lead(0, 0, log)
-	if c := do[*group.Codes](t, g, 0, commit("a", 7)); c.Code != kerr.None {
-		t.Fatal(c.Code)
-	}
-	g = newGroups(t, Config{})
-	g.Lead(0, 0, &memLog{batches: log.batches, leo: log.leo + 2})
-	if got := do[*group.Fetched](t, g, 0, fetch("a")); len(got.Offsets) != 1 || got.Offsets[0].Offset != 7 {
-		t.Errorf("got %+v, want offset 7", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g, log := newGroups(t, Config{}), &memLog{}
+		g.Lead(0, 0, log)
+		if c := do[*group.Codes](t, g, 0, commit("a", 7)); c.Code != kerr.None {
+			t.Fatal(c.Code)
+		}
+		g = newGroups(t, Config{})
+		g.Lead(0, 0, &memLog{batches: log.batches, leo: log.leo + 2})
+		if got := do[*group.Fetched](t, g, 0, fetch("a")); len(got.Offsets) != 1 || got.Offsets[0].Offset != 7 {
+			t.Errorf("got %+v, want offset 7", got)
+		}
+	})
 }
 
 func damagedLoad(t *testing.T, damaged int, how string, chunk int) {
@@ -102,7 +108,7 @@ func damagedLoad(t *testing.T, damaged int, how string, chunk int) {
 		}
 	}
 	if g.Metrics.Skipped.Load() == 0 {
-		t.Errorf("batch %d, %s: not told", damaged, how)
+		t.Errorf("batch %d, %s: the damage was not counted", damaged, how)
 	}
 	if c := do[*group.Codes](t, g, 0, commit("a", 99)); c.Code != kerr.None {
 		t.Error(c.Code)

@@ -28,7 +28,7 @@ func TestADeletionIsNotRefusedByAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, release := newGroups(t, Config{QueueSize: 1}), make(chan struct{})
 		g.Lead(0, 0, &memLog{})
-		g.Submit(0, commit("a", 1), func(group.Output) { <-release }) // holds the shard up
+		g.Submit(0, commit("a", 1), func(group.Output) { <-release }) // This blocks the shard's goroutine.
 		synctest.Wait()
 		g.Submit(0, commit("b", 1), func(group.Output) {})
 		g.Deleted(&group.TopicsDeleted{Topics: []string{"t"}})

@@ -1,14 +1,15 @@
-// Package coordinator is the one runtime for everything that coordinates over an internal topic: groups,
-// transactions, and what share groups have of their partitions.
+// Package coordinator is the runtime that the group, transaction and share coordinators have in common. Each
+// of them keeps its state in an internal topic.
 //
-// A Runtime has a shard for each partition of the topic that this node leads. A shard owns a core (a pure
-// state machine) and the partition's log, and runs one loop: take all queued requests, step the core with
-// each, append what it drained as one batch, wait for the high watermark, reply. State is rebuilt from the
-// log when leadership comes, and dropped when it goes.
+// A Runtime has one shard for each partition of that topic that this node leads. A shard owns a core, which
+// is a pure state machine, and uses the partition's log. It runs one loop: it takes all queued requests,
+// steps the core with each, appends the resulting records as one batch, and sends the replies once the high
+// watermark has passed that batch. The core is rebuilt from the log when the node becomes the partition's
+// leader, and dropped when it stops being the leader.
 //
-// A shard's goroutine exists only while there is something to do: the first request (or timer) of a quiet
-// shard starts it, and it ends when the queue is empty. Fifty quiet partitions cost fifty small structs and,
-// where groups have sessions, one runtime timer each; a shard whose log is empty has not even a core. The
-// rejected designs: a goroutine and channel for each shard (400 KiB of stacks on every idle node), and one
-// goroutine for all of them (one slow disk would stop every group).
+// A shard has a goroutine only while it has work. The first request or timer of an idle shard starts the
+// goroutine, and it ends when the queue is empty. Fifty idle partitions therefore cost fifty small structs,
+// plus one timer each where groups have sessions. A shard whose log is empty does not even have a core. A
+// permanent goroutine and channel for each shard would cost 400 KiB of stacks on every idle node, and with
+// one goroutine for all shards, one slow disk would stop every group.
 package coordinator

@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// preparedLog ends with a PrepareCommit of the transactional id x.
+// preparedLog returns a log that ends with a PrepareCommit of the transactional id x.
 func preparedLog(t *testing.T) *memLog {
 	x, o := newTransactions(t)
 	o.keep = true
@@ -31,7 +31,7 @@ func TestNewLeaderSendsNoMarkersForAnUnreplicatedDecision(t *testing.T) {
 			x, o := newTransactions(t)
 			x.Lead(0, 2, log)
 			d := submit[*txn.Described](t, x, &txn.Describe{ID: "x"})
-			if d.Status != record.TxnPrepareCommit || o.markers() != 0 { // Apache too shows what it has loaded.
+			if d.Status != record.TxnPrepareCommit || o.markers() != 0 { // Apache Kafka also shows what it has loaded.
 				t.Fatalf("before the commit: %+v, %d markers", d, o.markers())
 			}
 			log.commit(outcome)
@@ -67,15 +67,17 @@ func TestMarkersAreNeverUnderWayTwice(t *testing.T) {
 }
 
 func TestLeadershipReturnsWithoutAResign(t *testing.T) {
-	a, b, log := newGroups(t, Config{}), newGroups(t, Config{}), &memLog{}
-	a.Lead(0, 1, log)
-	do[*group.Codes](t, a, 0, commit("g", 1))
-	b.Lead(0, 2, log)
-	do[*group.Codes](t, b, 0, commit("g", 2))
-	a.Lead(0, 3, log)
-	if got := offsets(t, a, "g"); !slices.Equal(got, []int64{2}) {
-		t.Errorf("offsets %v, want the other leader's commit", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b, log := newGroups(t, Config{}), newGroups(t, Config{}), &memLog{}
+		a.Lead(0, 1, log)
+		do[*group.Codes](t, a, 0, commit("g", 1))
+		b.Lead(0, 2, log)
+		do[*group.Codes](t, b, 0, commit("g", 2))
+		a.Lead(0, 3, log)
+		if got := offsets(t, a, "g"); !slices.Equal(got, []int64{2}) {
+			t.Errorf("offsets %v, want the other leader's commit", got)
+		}
+	})
 }
 
 func TestDamageIsSkippedOnlyWithoutAnotherReplica(t *testing.T) {
@@ -93,7 +95,7 @@ func TestDamageIsSkippedOnlyWithoutAnotherReplica(t *testing.T) {
 		log.replicated.Store(false)
 		time.Sleep(2 * loadRetryPause)
 		if got := offsets(t, g, "g"); !slices.Equal(got, []int64{1}) {
-			t.Errorf("offsets %v as the last replica", got)
+			t.Errorf("offsets %v when no other replica exists, want the commit before the damage", got)
 		}
 	})
 }
@@ -107,7 +109,7 @@ func TestNothingRunsAfterClose(t *testing.T) {
 		x.Close()
 		x.Lead(0, 2, log)
 		before := log.appends()
-		time.Sleep(time.Hour) // the open transaction would time out
+		time.Sleep(time.Hour) // A running shard would abort the open transaction by now.
 		if log.appends() != before || o.markers() != 0 {
 			t.Errorf("%d appends and %d markers after Close", log.appends()-before, o.markers())
 		}

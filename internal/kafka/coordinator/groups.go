@@ -11,20 +11,22 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// Groups is the runtime of __consumer_offsets.
+// Groups is the group coordinator, which runs over __consumer_offsets.
 type Groups struct {
 	*Runtime[group.Input, group.Output]
 	Wrote *GroupMetrics
 }
 
-// GroupMetrics is what the records that are written tell.
+// GroupMetrics holds the counters that are derived from the records that the group coordinator writes.
 type GroupMetrics struct {
-	Offsets                                                obs.Counter // committed
-	ConsumerRebalances, ShareRebalances, StreamsRebalances obs.Counter // epochs that members' requests began
+	Offsets obs.Counter // offsets committed
+	// These count the group epochs that were started by requests of members.
+	ConsumerRebalances, ShareRebalances, StreamsRebalances obs.Counter
 }
 
-// count takes note of records that belong together. An epoch that begins because a member is gone is no
-// rebalance, as in Apache; such a record comes right after the member's tombstones.
+// count updates the counters from the records of one step. As in Apache Kafka, an epoch that begins because a
+// member was removed does not count as a rebalance. The record of such an epoch comes right after the
+// member's tombstones.
 func (m *GroupMetrics) count(recs []batch.Record) {
 	gone := false
 	for i := range recs {
@@ -48,7 +50,7 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 	}
 }
 
-// NewGroups makes the group coordinator. seed makes the seed of each shard's core.
+// NewGroups returns the group coordinator. seed returns the random seed for each new core.
 func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 	cfg.Name = "__consumer_offsets"
 	cfg.fill()
@@ -66,14 +68,16 @@ func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 	return &Groups{r, m}
 }
 
-// isHeartbeat selects a reply that grants nothing: it confirms a generation, or makes the member give it up.
+// isHeartbeat selects the requests whose replies need not wait for a commit. The reply to a Heartbeat grants
+// nothing new: it either confirms the member's generation or makes the member give it up.
 func isHeartbeat(in group.Input) bool {
 	_, ok := in.(*group.Heartbeat)
 	return ok
 }
 
-// classifyZooKeeperGroupInput adds requests for stable offsets. The last commit has every acknowledged offset
-// of a transaction, and keeps it pending until its marker is committed.
+// classifyZooKeeperGroupInput is like classifyGroupInput, but also treats an OffsetFetch that requires stable
+// offsets as a committedRead. That is safe because the committed state has every acknowledged offset of a
+// transaction, and keeps it pending until the transaction's marker is committed.
 func classifyZooKeeperGroupInput(in group.Input) readKind {
 	if _, ok := in.(*group.Fetch); ok {
 		return committedRead
@@ -81,7 +85,8 @@ func classifyZooKeeperGroupInput(in group.Input) readKind {
 	return classifyGroupInput(in)
 }
 
-// classifyGroupInput names the requests that Apache Kafka answers from committed state.
+// classifyGroupInput identifies topic deletions, and the reads that Apache Kafka answers from committed
+// state.
 func classifyGroupInput(in group.Input) readKind {
 	switch in := in.(type) {
 	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare, *group.ShareStates,
@@ -97,7 +102,8 @@ func classifyGroupInput(in group.Input) readKind {
 	return notARead
 }
 
-// List asks every shard for its groups. The first error of a shard is the list's.
+// List asks every shard for its groups, and calls done with all of them. If shards fail, the result carries
+// the error of the lowest such partition.
 func (g *Groups) List(in *group.List, done func(*group.Listed)) {
 	g.Each(in, false, func(outs []group.Output) {
 		all := &group.Listed{}
@@ -112,12 +118,12 @@ func (g *Groups) List(in *group.List, done func(*group.Listed)) {
 	})
 }
 
-// Deleted drops the offsets of topics that are gone.
+// Deleted removes the committed offsets of deleted topics from all groups.
 func (g *Groups) Deleted(in *group.TopicsDeleted) {
 	g.Each(in, true, func([]group.Output) {})
 }
 
-// groupCore fits the pure core to the runtime.
+// groupCore adapts group.Core to the Core interface.
 type groupCore struct {
 	*group.Core
 	wrote *GroupMetrics

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/core/group"
 )
 
-// Whoever joins begins a rebalance; that somebody left, or was silent for too long, isn't counted as one.
+// A member that joins counts as a rebalance. One that leaves, or whose session expires, does not.
 func TestGroupMetrics_LeavingIsNoRebalance(t *testing.T) {
 	c := &groupCore{group.New(group.Defaults(), [32]byte{}), new(GroupMetrics)}
 	now := time.Unix(1, 0)

@@ -13,10 +13,11 @@ import (
 // loadRetryPause is how long a shard stays failed before its log is read again.
 const loadRetryPause = 5 * time.Second
 
-// load rebuilds the core from the log, and then lets requests in. It runs as the shard's goroutine.
+// load rebuilds the core from the log, and then makes the shard active. If that fails, it schedules another
+// attempt. The caller has set s.running and added one to the runtime's WaitGroup.
 //
 // A new leader's log may end with records that no other replica has. They are replayed, but no reply and no
-// transaction marker leaves before the high watermark has passed them.
+// transaction marker is sent before the high watermark has passed them.
 func (s *shard[In, Out]) load() {
 	defer s.rt.wg.Done()
 	clock := s.rt.cfg.Clock
@@ -40,7 +41,7 @@ func (s *shard[In, Out]) load() {
 	switch {
 	case s.state == closed:
 	case err != nil:
-		s.setState(failed) // queued calls keep waiting for a load that succeeds
+		s.setState(failed) // Calls that are already queued keep waiting for a load that succeeds.
 		s.timer = clock.AfterFunc(loadRetryPause, s.retryLoad)
 		return
 	default:
@@ -57,7 +58,7 @@ func (s *shard[In, Out]) setState(to status) {
 	s.count(1)
 }
 
-// loadInTurn loads once fewer than maxLoads other shards do.
+// loadInTurn calls load as soon as fewer than maxConcurrentLoads other shards are loading.
 func (s *shard[In, Out]) loadInTurn() {
 	s.rt.loads <- struct{}{}
 	defer func() { <-s.rt.loads }()
@@ -75,7 +76,8 @@ func (s *shard[In, Out]) retryLoad() {
 	}
 }
 
-// replay reads [from, end) into a new core; none if there is nothing.
+// replay returns a new core with the records at the offsets [from, end) applied, or nil if that range is
+// empty. It stops early, without an error, if ctx ends.
 func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Core[In, Out], error) {
 	if from >= end {
 		return nil, nil
@@ -85,7 +87,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 	var buf []byte
 	for from < end && ctx.Err() == nil {
 		var err error
-		// The buffer grows to what the log really holds, up to the configured chunk.
+		// The buffer grows only as far as the log's contents require, and at most to about Config.LoadBuffer.
 		var damage damaged
 		if buf, err = s.log.ReadLocal(from, s.rt.cfg.LoadBuffer, buf[:0]); errors.As(err, &damage) {
 			if err := s.skipDamage(from, damage); err != nil {
@@ -104,35 +106,38 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 			return nil, err
 		}
 		if next == from {
-			return nil, fmt.Errorf("log ends at offset %d, not %d", from, end)
+			return nil, fmt.Errorf("the log has no readable batch at offset %d, although it should end at %d", from, end)
 		}
 		from = next
 	}
 	return core, nil
 }
 
-// damaged is an error of ReadLocal: what is at the offset can't be read, and what is at Behind can.
+// damaged is an error from Log.ReadLocal that reports unreadable records at the requested offset. Its method
+// returns the next offset that can be read.
 type damaged interface {
 	error
 	Behind() batch.Offset
 }
 
-// skipDamage decides about records that cannot be read. If another replica may have them, the load fails
-// until the repair. Otherwise they are lost and skipped: a group then consumes again from its previous
-// commit, whereas refusing the partition would stop every group on it.
+// skipDamage decides what happens to records that cannot be read. If another replica may have them, it
+// returns an error, and the load fails until the log is repaired. Otherwise the records are lost, and it
+// returns nil so that they are skipped. A group then consumes again from its previous commit, whereas
+// refusing to load the partition would stop every group on it.
 func (s *shard[In, Out]) skipDamage(at batch.Offset, err error) error {
 	if s.log.ReportDamage(at) {
-		return fmt.Errorf("offset %d must be fetched again from another replica: %w", at, err)
+		return fmt.Errorf("the records at offset %d are damaged and must first be repaired from another replica: %w", at, err)
 	}
 	s.rt.Metrics.Skipped.Inc()
-	s.rt.cfg.Log.Error("damaged records: what they changed is lost, and older state stands", "partition",
+	s.rt.cfg.Log.Error("skipped damaged records that no other replica has; the coordinator keeps the state from before their changes", "partition",
 		fmt.Sprintf("%s-%d", s.rt.cfg.Name, s.n), "offset", at, "error", err)
 	return nil
 }
 
 func (s *shard[In, Out]) isClosed() bool { return s.term.Err() != nil }
 
-// replayChunk applies the whole batches that begin before end, and returns the offset after them.
+// replayChunk applies the complete batches in b that begin before end, and returns the offset that follows
+// them.
 func (s *shard[In, Out]) replayChunk(
 	core Core[In, Out], b []byte, from, end batch.Offset,
 ) (batch.Offset, error) {
@@ -149,7 +154,8 @@ func (s *shard[In, Out]) replayChunk(
 			if err := s.skipDamage(from, err); err != nil {
 				return from, err
 			}
-			if len(rest) == 0 { // else the next batch tells where to go on: this one's header may lie
+			// The damaged header may be wrong, so it is used only if no later batch in b gives the next offset.
+			if len(rest) == 0 {
 				from += batch.Offset(max(min(v.LastOffsetDelta()+1, v.Count()), 1))
 			}
 			continue
@@ -188,15 +194,16 @@ func (s *shard[In, Out]) replayBatch(core Core[In, Out], v batch.View, from batc
 		if v.Control() {
 			replayMarker(core, producer, rec.Key)
 		} else if err := core.Replay(int64(at), producer, rec.Key, rec.Value); err != nil {
-			// One bad record mustn't take everything else of the partition away.
+			// One invalid record must not make the rest of the partition unavailable.
 			s.rt.Metrics.Skipped.Inc()
-			s.rt.cfg.Log.Warn("record skipped", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
+			s.rt.cfg.Log.Warn("skipped a record that the coordinator cannot apply", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
 		}
 	}
 	return r.Err()
 }
 
-// replayMarker ends a transaction. Control records of other types aren't for us.
+// replayMarker applies a transaction marker, whose type is 0 for abort and 1 for commit. It ignores other
+// control records.
 func replayMarker[In Input[Out], Out any](core Core[In, Out], producer int64, key []byte) {
 	t, err := record.DecodeControlKey(key)
 	if err == nil && t <= 1 {

@@ -17,7 +17,9 @@ type Runtime[In Input[Out], Out any] struct {
 	newCore func(*shard[In, Out]) Core[In, Out]
 	Metrics Metrics
 
-	classify func(In) readKind // nil: a stalled shard answers nothing
+	// classify tells how a stalled shard treats a request; see stall.go. If it is nil, every request is an
+	// ordinaryRequest.
+	classify func(In) readKind
 	// needsNoCommit, if set, selects requests whose replies do not wait for a commit.
 	needsNoCommit func(In) bool
 
@@ -26,19 +28,19 @@ type Runtime[In Input[Out], Out any] struct {
 	mu     sync.RWMutex
 	closed bool
 	shards map[int32]*shard[In, Out]
-	wg     sync.WaitGroup // of shards' goroutines
-	loads  chan struct{}  // bounds how many logs are read at the same time, and their buffers
+	wg     sync.WaitGroup // counts the goroutines of all shards
+	loads  chan struct{}  // a semaphore that limits concurrent loads, and so their buffers
 }
 
-// maxLoads is how many shards load at the same time.
+// maxLoads is how many shards may load at the same time.
 const maxLoads = 4
 
-// inlineLoad is how many offsets a log may span to be loaded before Lead returns. Reading that little is a
-// matter of microseconds, and the first requests after a start find their groups instead of
+// inlineLoad is the most offsets that a log may span to be loaded before Lead returns. Reading that little
+// takes microseconds, and the first requests after a start then find their groups instead of getting
 // COORDINATOR_LOAD_IN_PROGRESS.
 const inlineLoad = 2000
 
-// newRuntime makes a Runtime that leads nothing yet.
+// newRuntime returns a Runtime without shards.
 func newRuntime[In Input[Out], Out any](
 	cfg Config, newCore func(*shard[In, Out]) Core[In, Out],
 ) *Runtime[In, Out] {
@@ -49,10 +51,11 @@ func newRuntime[In Input[Out], Out any](
 	}
 }
 
-// Lead tells that this node leads partition n in an epoch. The shard is loaded from log and then serves.
+// Lead tells the runtime that this node leads a partition in the given leader epoch. The partition's shard is
+// loaded from log and then serves requests.
 //
-// Every new epoch loads the shard again, even without a Resign in between: a metadata snapshot can hide that
-// another node led and wrote meanwhile.
+// Every new epoch loads the shard again, even without a Resign in between, because a metadata snapshot can
+// hide that another node led the partition and wrote to it meanwhile.
 func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
 	r.mu.Lock()
 	old := r.shards[n]
@@ -77,7 +80,7 @@ func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
 	}
 	s.term, s.endTerm = context.WithCancel(context.Background())
 	r.shards[n] = s
-	r.wg.Add(1) // s is running: it loads
+	r.wg.Add(1) // The shard is created as running, and load calls Done.
 	r.mu.Unlock()
 	r.Metrics.Loading.Add(1)
 	if log.LEO()-log.LogStart() <= inlineLoad {
@@ -87,8 +90,9 @@ func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
 	go s.loadInTurn()
 }
 
-// Resign tells that this node doesn't lead partition n any more since an epoch. Everything that waits is
-// answered with NOT_COORDINATOR. Late news about an older epoch is ignored.
+// Resign tells the runtime that this node no longer leads a partition as of the given leader epoch. All
+// waiting requests are answered with NOT_COORDINATOR. The call is ignored if the shard belongs to a later
+// epoch.
 func (r *Runtime[In, Out]) Resign(n, epoch int32) {
 	r.mu.Lock()
 	s := r.shards[n]
@@ -101,8 +105,8 @@ func (r *Runtime[In, Out]) Resign(n, epoch int32) {
 	r.mu.Unlock()
 }
 
-// Submit gives in to partition n's shard. done gets the reply, perhaps before Submit returns, on any
-// goroutine; it must not block.
+// Submit queues a request for the shard of a partition. done is called with the reply, on any goroutine and
+// possibly before Submit returns. It must not block.
 func (r *Runtime[In, Out]) Submit(n int32, in In, done func(Out)) {
 	r.mu.RLock()
 	s := r.shards[n]
@@ -119,8 +123,9 @@ func (r *Runtime[In, Out]) Submit(n int32, in In, done func(Out)) {
 	r.Metrics.Requests.Inc()
 }
 
-// Each gives in to every shard that may hold something, and tells all replies, by partition. Shards whose log
-// was always empty aren't asked. patient waits for those that are loading.
+// Each queues a request for every shard that may have state, and calls done with all replies in the order of
+// their partitions. Shards that have never had a core are left out. If mustDeliver is set, the request waits
+// for shards that are loading, and is not refused by a full queue.
 func (r *Runtime[In, Out]) Each(in In, patient bool, done func([]Out)) {
 	r.mu.RLock()
 	shards := make([]*shard[In, Out], 0, len(r.shards))
@@ -154,7 +159,7 @@ func (r *Runtime[In, Out]) Each(in In, patient bool, done func([]Out)) {
 	}
 }
 
-// Close resigns from everything and waits until nothing runs.
+// Close closes all shards, as Resign does, and waits for their goroutines to end.
 func (r *Runtime[In, Out]) Close() {
 	r.mu.Lock()
 	shards := make([]*shard[In, Out], 0, len(r.shards))
@@ -170,7 +175,8 @@ func (r *Runtime[In, Out]) Close() {
 	r.wg.Wait()
 }
 
-// outcome is what a failed append means to whoever asked for it.
+// outcome translates the error of a failed append or commit into the error that the coordinator's client
+// gets.
 func outcome(code kerr.Code) kerr.Code {
 	switch code {
 	case kerr.None:
@@ -183,7 +189,7 @@ func outcome(code kerr.Code) kerr.Code {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidFetchSize:
 		return kerr.MessageTooLarge
 	case kerr.InvalidProducerEpoch, kerr.InvalidTxnState, kerr.TransactionCoordinatorFenced:
-		return code // of a producer, as it is
+		return code // These concern the producer's transaction, and are passed on unchanged.
 	}
 	return kerr.UnknownServerError
 }

@@ -13,21 +13,25 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// call is a request that hasn't been answered.
+// call is a request that has not been answered yet, and the function that receives its reply.
 type call[In Input[Out], Out any] struct {
 	in   In
 	done func(Out)
 }
 
-// held is what waits until everything below upTo is committed. Replies don't wait past the deadline.
+// held holds actions and replies that wait until all offsets below endOffset are committed. The replies time
+// out at the deadline, whereas the actions keep waiting.
 type held[Out any] struct {
 	upTo     batch.Offset
-	from     batch.Offset // what was committed when the wait began
+	from     batch.Offset // the committed offset when the wait began
 	deadline time.Time
 	then     []func()
 	replies  []Reply[Out]
 }
 
+// shardState is the state of a shard. A shard begins as loading, and becomes active when its log has been
+// replayed. If the replay fails, it is failed for loadRetryPause and then loading again. From any state it
+// becomes closed when its leader epoch ends, and that is final. Only an active shard serves requests.
 type status int8
 
 const (
@@ -37,8 +41,8 @@ const (
 	closed
 )
 
-// shard is one partition. Fields above the line are guarded by mu; those below belong to the goroutine that
-// runs it, which is whoever set running.
+// shard runs the core of one partition during one leader epoch. At most one goroutine runs a shard at a time,
+// and running is true while there is one.
 type shard[In Input[Out], Out any] struct {
 	rt        *Runtime[In, Out]
 	n         int32
@@ -46,47 +50,51 @@ type shard[In Input[Out], Out any] struct {
 	term      context.Context // ends when the shard is closed
 	endTerm   context.CancelFunc
 	log       Log
-	committed atomic.Int64 // everything below is
-	lost      atomic.Int32 // why nothing more will commit in this epoch; None normally
+	committed atomic.Int64 // all offsets below it are committed
+	lost      atomic.Int32 // a kerr.Code: why nothing more will commit in this epoch; normally None
 
+	// mu guards the fields from queue to deletions.
 	mu      sync.Mutex
 	queue   []call[In, Out]
 	state   status
 	running bool
-	wake    bool // something other than the queue wants attention
-	busy    bool // has, or had, a core
+	wake    bool // the loop must run even if the queue is empty, as after a timer or a commit
+	busy    bool // the shard has, or has had, a core
 
-	// deletions are those of topics whose tombstones may be refused or uncommitted. Neither the second core nor
-	// the shard of this leader's next epoch can learn of them from the log. The slice is replaced, not changed.
+	// deletions are the topic deletions whose tombstones may have been refused or may be uncommitted. Neither
+	// the read core (see stall.go) nor the shard of this leader's next epoch can learn of them from the log. The
+	// slice is replaced on every change, never modified in place.
 	deletions []deletion[In]
 
-	// ------
+	// Only the goroutine that runs the shard uses the remaining fields.
 
-	core    Core[In, Out] // nil until needed
-	refs    map[uint64]call[In, Out]
+	core    Core[In, Out]            // nil until the log has records or a request arrives
+	refs    map[uint64]call[In, Out] // the calls that the core has been given, by request reference
 	lastRef uint64
-	spare   []call[In, Out]
+	spare   []call[In, Out] // an empty slice that is reused as the next queue
 
 	open openBatch[Out]
-	buf  []byte
-	end  batch.Offset // of what was appended
-	held []held[Out]
+	buf  []byte       // reused for encoding batches
+	end  batch.Offset // the offset after the last record that was loaded or appended
+	held []held[Out]  // ordered by deadline
 
 	inheritedEnd batch.Offset    // see Log.InheritedEnd
 	stall        *stall[In, Out] // nil while the partition commits
 
 	timer   Timer
-	timerAt time.Time // when it will fire, zero if it won't
+	timerAt time.Time // when timer fires; zero if it is not set
 }
 
+// mayHaveState reports false only for an active shard that has never had a core and has nothing queued.
 func (s *shard[In, Out]) used() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.busy || s.state != active || len(s.queue) > 0
 }
 
-// submit queues a call, or tells why not. A patient call waits for the end of loading, and may exceed the
-// queue's limit because nobody repeats it. There is at most one for each change of the metadata.
+// submit queues a call, or returns the error code with which the caller must reject it. A call with
+// mustDeliver set waits for the end of loading and may exceed the queue's limit, because its sender does not
+// retry. There is at most one such call for each change of the metadata.
 func (s *shard[In, Out]) submit(in In, patient bool, done func(Out)) kerr.Code {
 	s.mu.Lock()
 	code := kerr.None
@@ -105,8 +113,8 @@ func (s *shard[In, Out]) submit(in In, patient bool, done func(Out)) kerr.Code {
 	return code
 }
 
-// notify queues the result of work that this shard's core started. The core bounds that work and relies on
-// the result, so the queue's limit does not apply.
+// notify queues the result of work that this shard's core has started. The queue's limit does not apply,
+// because the core bounds that work and depends on the result.
 func (s *shard[In, Out]) notify(in In) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +124,7 @@ func (s *shard[In, Out]) notify(in In) {
 	}
 }
 
-// startLocked makes sure that a goroutine looks after the shard, if there is something to look at.
+// startLocked starts the shard's goroutine if there is work and none is running. The caller holds mu.
 func (s *shard[In, Out]) startLocked(work bool) {
 	if work && !s.running {
 		s.running = true
@@ -125,7 +133,7 @@ func (s *shard[In, Out]) startLocked(work bool) {
 	}
 }
 
-// poke is how timers and commits get attention.
+// poke makes the shard run its loop once more. Timers and commits call it, from any goroutine.
 func (s *shard[In, Out]) poke() {
 	s.mu.Lock()
 	s.wake = true
@@ -144,7 +152,7 @@ func (s *shard[In, Out]) close() {
 	s.mu.Unlock()
 }
 
-// count keeps the gauge of the shard's state.
+// count adds delta to the gauge of the shard's current state.
 func (s *shard[In, Out]) count(by int64) {
 	m := &s.rt.Metrics
 	switch s.state {
@@ -157,7 +165,7 @@ func (s *shard[In, Out]) count(by int64) {
 	}
 }
 
-// run is the shard's goroutine while there is work.
+// run is the shard's goroutine. It returns when there is no work left.
 func (s *shard[In, Out]) run() {
 	defer s.rt.wg.Done()
 	for {
@@ -186,7 +194,13 @@ func (s *shard[In, Out]) run() {
 	}
 }
 
-// turn is the loop's body: step everything that is queued, append once, reply, and set the alarm.
+// turn is one iteration of the shard's loop. In this order, it:
+//
+//  1. steps the core with each queued request, and with any timers that are due;
+//  2. appends the open batch, unless that may linger for more records;
+//  3. sends the replies whose records are committed, and times out those that have waited too long;
+//  4. answers the reads that were diverted during a stall;
+//  5. sets the timer for the next deadline.
 func (s *shard[In, Out]) turn(q []call[In, Out]) {
 	now := s.rt.cfg.Clock.Now()
 	if s.core == nil && len(q) > 0 {
@@ -198,10 +212,13 @@ func (s *shard[In, Out]) turn(q []call[In, Out]) {
 			if s.divertRead(q[i]) || s.refuseWhileStalled(q[i]) {
 				continue
 			}
-			s.tick(now) // first and by itself: what follows may belong to a transaction
+			// Due timers run first and as a step of their own, because the request's records may belong to a
+			// transaction.
+			s.tick(now)
 			deletes := s.rt.classify != nil && s.rt.classify(q[i].in) == topicDeletion
 			if deletes || s.isAdvisory(q[i].in) {
-				// A refusal of the open batch would take a read with it, or restore offsets that a deletion missed.
+				// If the open batch were refused later, its rollback would fail this read too, or would restore offsets
+				// that this deletion has missed.
 				s.flushAll(now)
 			}
 			s.lastRef++
@@ -224,13 +241,13 @@ func (s *shard[In, Out]) turn(q []call[In, Out]) {
 	s.alarm(now)
 }
 
-// flushAll leaves no batch open.
+// flushAll flushes until no batch is open.
 func (s *shard[In, Out]) flushAll(now time.Time) {
 	for s.flush(now) != kerr.None { // A rollback may leave replies and records of its own.
 	}
 }
 
-// lingerDeadline is when the batch being gathered stops waiting for more; zero if none waits.
+// lingerDeadline returns when the open batch stops waiting for more records, or zero if it does not wait.
 func (s *shard[In, Out]) lingerDeadline() time.Time {
 	if len(s.open.records) == 0 || s.rt.cfg.Linger <= 0 {
 		return time.Time{}
@@ -238,7 +255,7 @@ func (s *shard[In, Out]) lingerDeadline() time.Time {
 	return s.open.since.Add(s.rt.cfg.Linger)
 }
 
-// tick does what time alone makes due.
+// tick runs the core's timers if any are due.
 func (s *shard[In, Out]) tick(now time.Time) {
 	if d := s.core.Deadline(); !d.IsZero() && !d.After(now) {
 		mark := s.core.Mark()
@@ -253,7 +270,7 @@ func (s *shard[In, Out]) awaitCommit(end batch.Offset) {
 	s.log.Await(end, func(code kerr.Code) { s.onCommit(end, code) })
 }
 
-// onCommit takes note, on whatever goroutine.
+// onCommit records the result of Log.Await and wakes the shard. It may run on any goroutine.
 func (s *shard[In, Out]) onCommit(end batch.Offset, code kerr.Code) {
 	if code != kerr.None {
 		s.lost.Store(int32(code))
@@ -268,7 +285,8 @@ func (s *shard[In, Out]) onCommit(end batch.Offset, code kerr.Code) {
 	s.poke()
 }
 
-// hold keeps what follows an append until all that was appended before it is committed.
+// hold keeps actions and replies until everything that has been appended so far is committed. If that is
+// already so, and nothing earlier is waiting, it completes them at once.
 func (s *shard[In, Out]) hold(now time.Time, then []func(), replies []Reply[Out]) {
 	if len(then) == 0 && len(replies) == 0 {
 		return
@@ -281,7 +299,8 @@ func (s *shard[In, Out]) hold(now time.Time, then []func(), replies []Reply[Out]
 	s.held = append(s.held, held[Out]{s.end, committed, now.Add(s.rt.cfg.WriteTimeout), then, replies})
 }
 
-// goOn does what waited for a commit. What it sets off comes before what the replies make clients ask for.
+// goOn runs the actions and delivers the replies that waited for a commit. The actions run first, so that the
+// work that they start precedes the requests that clients send after the replies.
 func (s *shard[In, Out]) goOn(then []func(), replies []Reply[Out]) {
 	for _, f := range then {
 		f()
@@ -289,8 +308,11 @@ func (s *shard[In, Out]) goOn(then []func(), replies []Reply[Out]) {
 	s.deliver(replies)
 }
 
-// release gives out what has been committed, and gives up on what wasn't in time. Its records may be
-// committed later: the state stays, and so does what follows from it; the client asks again.
+// release completes the waits whose records are committed, fails all others if nothing more can commit in
+// this epoch, and times out replies that are past their deadline. It also begins and ends stalls.
+//
+// The records of a reply that has timed out may still be committed later. So the core is not rolled back, the
+// actions keep waiting, and the client retries.
 func (s *shard[In, Out]) release(now time.Time) {
 	code := kerr.Code(s.lost.Load())
 	committed := batch.Offset(s.committed.Load())
@@ -325,9 +347,10 @@ func (s *shard[In, Out]) release(now time.Time) {
 	s.held = kept
 }
 
-// timeOut rejects replies that have waited too long, and returns those that wait on: reads that a stalled
-// shard can answer and, while commits are only slow, all reads. They keep their place, because a stall
-// may end before its second core is loaded, and a read that began again would wait for later writes.
+// timeOut rejects replies that have waited too long, and returns those that keep waiting. During a stall,
+// those are the reads that the read core can answer. While commits are merely slow, they are all reads. They
+// keep waiting for the same offset, because a stall may end before its read core is loaded, and a read that
+// started over would also have to wait for later writes.
 func (s *shard[In, Out]) timeOut(replies []Reply[Out]) (reads []Reply[Out]) {
 	s.rt.Metrics.WriteTimeouts.Add(int64(len(replies)))
 	for i, r := range replies {
@@ -346,7 +369,7 @@ func (s *shard[In, Out]) timeOut(replies []Reply[Out]) (reads []Reply[Out]) {
 	return reads
 }
 
-// replyDeadline is when the first reply has waited for too long, zero if none waits.
+// replyDeadline returns when the first waiting reply times out, or zero if none is waiting.
 func (s *shard[In, Out]) replyDeadline() time.Time {
 	for i := range s.held {
 		if len(s.held[i].replies) > 0 {
@@ -374,8 +397,8 @@ func (s *shard[In, Out]) reject(replies []Reply[Out], code kerr.Code) {
 	}
 }
 
-// alarm makes sure that the shard wakes up in time. A timer that is set too early costs one look, so it isn't
-// moved for every heartbeat.
+// alarm makes sure that the timer fires no later than the shard's next deadline. A timer that fires too early
+// costs only one idle iteration, so it is never postponed, which would otherwise happen with every heartbeat.
 func (s *shard[In, Out]) alarm(now time.Time) {
 	var at time.Time
 	if s.core != nil {
@@ -387,7 +410,7 @@ func (s *shard[In, Out]) alarm(now time.Time) {
 		}
 	}
 	if !s.timerAt.IsZero() && !s.timerAt.After(now) {
-		s.timerAt = time.Time{} // it has fired
+		s.timerAt = time.Time{} // The timer has already fired.
 	}
 	if at.IsZero() || !s.timerAt.IsZero() && !at.Before(s.timerAt) {
 		return
@@ -401,7 +424,8 @@ func (s *shard[In, Out]) alarm(now time.Time) {
 	}
 }
 
-// shut answers everybody when leadership is gone.
+// shut rejects all unanswered calls of a closed shard, including those in queued, with NOT_COORDINATOR, and
+// drops the core.
 func (s *shard[In, Out]) shut(q []call[In, Out]) {
 	if s.timer != nil {
 		s.timer.Stop()

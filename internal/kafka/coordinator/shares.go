@@ -6,12 +6,13 @@ import (
 	"github.com/kalda/kalda/internal/core/share"
 )
 
-// Shares is the runtime of __share_group_state.
+// Shares is the share coordinator, which runs over __share_group_state.
 type Shares struct {
 	*Runtime[share.Input, *share.Answer]
 }
 
-// NewShares makes the share coordinator, which writes a snapshot after so many updates.
+// NewShares returns the share coordinator. It writes a snapshot of a share partition after updatesPerSnapshot
+// updates.
 func NewShares(cfg Config, perSnapshot int) *Shares {
 	cfg.Name = "__share_group_state"
 	return &Shares{newRuntime(cfg, func(*shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
@@ -19,8 +20,8 @@ func NewShares(cfg Config, perSnapshot int) *Shares {
 	})}
 }
 
-// shareCore fits the pure core to the runtime. Nothing in it is due at a time: what there is to do now and
-// then comes as requests.
+// shareCore adapts share.States to the Core interface. It has no timers: its periodic work arrives as
+// requests.
 type shareCore struct{ *share.States }
 
 func (c *shareCore) Step(now time.Time, ref uint64, in share.Input) {

@@ -9,24 +9,30 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// A core includes uncommitted records, so even a read waits for the commit. While a partition commits
-// nothing, as below min.insync.replicas, reads are therefore answered by a second core, replayed from the log
-// up to the last commit. It is loaded when the first read needs it, and dropped with the next commit.
+// A shard's core includes uncommitted records, so even the reply to a read waits for a commit. A partition
+// can stop committing for a long time, for example while it is below min.insync.replicas. This file calls
+// that a stall.
+//
+// During a stall, reads are answered by a second core, the read core, which is replayed from the log up to
+// the last commit. It is loaded when the first read needs it, and dropped with the next commit.
 
-// readKind says whether the second core may answer a request.
+// readKind says how a stalled shard treats a request.
 type readKind int8
 
 const (
+	// ordinaryRequest goes to the shard's own core, and its reply waits for a commit or times out.
 	notARead readKind = iota
-	// committedRead must see committed records only.
+	// committedRead may be answered by the read core, provided that this has only committed records.
 	committedRead
-	// advisoryRead may also see the records that the leader inherited, before it knows which are committed.
-	// Leaving them out could hide what the previous leader acknowledged.
+	// advisoryRead may be answered by the read core even if that includes records that this leader inherited and
+	// does not yet know to be committed. Leaving those out could hide what the previous leader acknowledged.
 	advisoryRead
-	// topicDeletion is no read. It takes effect in the second core too, without waiting for its tombstones.
+	// topicDeletion is a write that also takes effect in the read core, without waiting for its tombstones to be
+	// committed.
 	topicDeletion
-	// sharedRequest is no read either. A stalled shard refuses it at once, because brokers send it in one
-	// request with those for other shards, one request at a time.
+	// multiShardWrite is a write that a stalled shard refuses at once. Brokers send it in one request together
+	// with writes for other shards, and only one such request at a time, so waiting would delay those shards
+	// too.
 	sharedRequest
 )
 
@@ -36,9 +42,10 @@ type deletion[In any] struct {
 	end batch.Offset
 }
 
-// keepDeletion remembers a deletion until a record that follows it is committed. One that changed nothing
-// matters only beside uncommitted records, which may have removed offsets that the last commit still has.
-// Beyond QueueSize deletions the oldest is forgotten, with the same effect as a change of coordinator.
+// keepDeletion remembers a topic deletion until a record that follows it is committed. A deletion that did
+// not change the core matters only if there are uncommitted records, because those may have removed offsets
+// that the last commit still has. Beyond Config.QueueSize deletions the oldest is forgotten, which has the
+// same effect as a change of coordinator.
 func (s *shard[In, Out]) keepDeletion(in In, changedCore bool) {
 	committed := batch.Offset(s.committed.Load())
 	if !changedCore && s.end <= committed && len(s.open.records) == 0 {
@@ -56,8 +63,9 @@ func (s *shard[In, Out]) keepDeletion(in In, changedCore bool) {
 	}
 }
 
-// repeatDeletions queues the deletions of earlier epochs whose tombstones were refused. If a record follows
-// one, it may belong to a new topic of the same name. The caller holds mu.
+// repeatDeletions queues again the deletions of earlier epochs whose tombstones were refused. It leaves out a
+// deletion that a record follows, because that record may belong to a new topic of the same name. The caller
+// holds mu.
 func (s *shard[In, Out]) repeatDeletions() {
 	for _, d := range s.deletions {
 		if d.end == s.end {
@@ -66,7 +74,8 @@ func (s *shard[In, Out]) repeatDeletions() {
 	}
 }
 
-// applyDeletions steps the deletions that follow all of the second core's records, and drops their effects.
+// applyDeletions steps the read core with the deletions that follow all of its records, and discards the
+// effects.
 func (s *shard[In, Out]) applyDeletions(st *stall[In, Out]) {
 	for _, d := range s.deletions {
 		if d.end >= max(st.readEnd, s.inheritedEnd) {
@@ -86,25 +95,28 @@ func (s *shard[In, Out]) isRead(in In) bool {
 	return s.isAdvisory(in) || s.rt.classify != nil && s.rt.classify(in) == committedRead
 }
 
-// isAdvisory reports whether a request lists or describes. Other requests' writes must not make it fail,
-// because Apache's admin client gives up on ListTransactions after COORDINATOR_NOT_AVAILABLE.
+// isAdvisory reports whether a request is an advisoryRead, which lists or describes something. The writes of
+// other requests must not make it fail, because Apache's admin client does not retry ListTransactions after
+// COORDINATOR_NOT_AVAILABLE.
 func (s *shard[In, Out]) isAdvisory(in In) bool {
 	return s.rt.classify != nil && s.rt.classify(in) == advisoryRead
 }
 
 // stall is a period in which the shard's committed offset has not moved for at least WriteTimeout.
 type stall[In Input[Out], Out any] struct {
-	committed batch.Offset
-	readEnd   batch.Offset // the high watermark at its start. The shard may not have been told of that commit.
-	since     time.Time
-	waiting   []call[In, Out] // reads that wait for the load, at most QueueSize
-	overdue   bool            // reads among the held replies wait for it too
+	committed batch.Offset // the offset at which commits have stopped
+	// readEnd is the high watermark when the stall began. It can be above committed, if the shard has not been
+	// notified of that commit.
+	readEnd batch.Offset
+	since   time.Time
+	waiting []call[In, Out] // reads that wait for readCore to load, at most Config.QueueSize
+	overdue bool            // timed-out reads in shard.commitWaits are waiting for it too
 
 	cancel context.CancelFunc // ends the load; nil until it starts
-	loaded chan struct{}      // closed once core is set
+	loaded chan struct{}      // closed when the load has finished
 	core   Core[In, Out]      // nil if the load failed
 
-	hasDeletions bool // core has stepped the shard's deletions
+	hasDeletions bool // readCore has been stepped with the shard's deletions
 }
 
 // beginStall is called when a reply times out and nothing was committed while it waited.
@@ -115,7 +127,7 @@ func (s *shard[In, Out]) beginStall(now time.Time, committed batch.Offset) {
 	}
 }
 
-// endStall drops the second core, and queues the reads that waited for it again.
+// endStall drops the read core, and queues the reads that were waiting for it again as ordinary calls.
 func (s *shard[In, Out]) endStall() {
 	st := s.stall
 	if s.stall = nil; st == nil || st.cancel == nil {
@@ -129,7 +141,7 @@ func (s *shard[In, Out]) endStall() {
 	}
 }
 
-// refuseWhileStalled rejects a sharedRequest during a stall, and reports whether it did.
+// refuseWhileStalled rejects a multiShardWrite during a stall, and reports whether it did.
 func (s *shard[In, Out]) refuseWhileStalled(c call[In, Out]) bool {
 	if s.stall == nil || s.rt.classify == nil || s.rt.classify(c.in) != sharedRequest ||
 		s.stall.committed != batch.Offset(s.committed.Load()) {
@@ -139,7 +151,7 @@ func (s *shard[In, Out]) refuseWhileStalled(c call[In, Out]) bool {
 	return true
 }
 
-// divertRead takes over a call that the second core can answer, and reports whether it did.
+// divertRead sets a call aside for the read core if that may answer it, and reports whether it did.
 func (s *shard[In, Out]) divertRead(c call[In, Out]) bool {
 	if !s.mayDivert(c.in) {
 		return false
@@ -149,7 +161,7 @@ func (s *shard[In, Out]) divertRead(c call[In, Out]) bool {
 	return true
 }
 
-// mayDivert reports whether the shard is stalled, and the second core can answer a request.
+// mayDivert reports whether the shard is stalled and the read core may answer a request.
 func (s *shard[In, Out]) mayDivert(in In) bool {
 	st := s.stall
 	if st == nil || s.rt.classify == nil || len(st.waiting) >= s.rt.cfg.QueueSize {
@@ -159,7 +171,7 @@ func (s *shard[In, Out]) mayDivert(in In) bool {
 	return kind == advisoryRead || kind == committedRead && st.readEnd >= s.inheritedEnd
 }
 
-// divertHeldReads takes over the reads whose replies wait for a commit.
+// divertHeldReads diverts the reads whose replies are already waiting for a commit to the read core.
 func (s *shard[In, Out]) divertHeldReads() {
 	for i := range s.held {
 		s.held[i].replies = slices.DeleteFunc(s.held[i].replies, func(r Reply[Out]) bool {
@@ -173,7 +185,7 @@ func (s *shard[In, Out]) divertHeldReads() {
 	}
 }
 
-// startLoadForReads begins to load the second core, once in a stall.
+// startLoadForReads starts loading the read core, unless that has already begun in this stall.
 func (s *shard[In, Out]) startLoadForReads() {
 	if st := s.stall; st.cancel == nil {
 		var ctx context.Context
@@ -183,7 +195,8 @@ func (s *shard[In, Out]) startLoadForReads() {
 	}
 }
 
-// loadForReads has a goroutine of its own, so that the shard resumes at once when the stall ends.
+// loadForReads replays the log up to end into the read core. It runs on a goroutine of its own, so that the
+// shard can continue at once when the stall ends.
 func (s *shard[In, Out]) loadForReads(ctx context.Context, st *stall[In, Out], end batch.Offset) {
 	select {
 	case s.rt.loads <- struct{}{}:
@@ -191,14 +204,14 @@ func (s *shard[In, Out]) loadForReads(ctx context.Context, st *stall[In, Out], e
 	case <-ctx.Done():
 		return
 	}
-	s.rt.limitedLog.Warn("the coordinator's partition commits nothing; answering reads from its last commit",
+	s.rt.limitedLog.Warn("writes to the coordinator's partition are not being committed; answering reads from the last committed state",
 		"topic", s.rt.cfg.Name, "partition", s.n, "offset", end)
 	core, err := s.replay(ctx, s.log.LogStart(), end)
 	switch {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		s.rt.limitedLog.Error("cannot load the last commit", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
+		s.rt.limitedLog.Error("cannot load the last committed state of the coordinator's partition; reads will fail until it commits again", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
 	case core == nil:
 		core = s.rt.newCore(s)
 	}
@@ -207,8 +220,8 @@ func (s *shard[In, Out]) loadForReads(ctx context.Context, st *stall[In, Out], e
 	s.poke()
 }
 
-// answerReads serves the diverted reads once the second core is loaded. That core is never told Loaded and
-// its time stands still, so it runs no timer and writes nothing.
+// answerReads answers the diverted reads once the read core is loaded. That core's Loaded method is never
+// called and its time stands still, so it runs no timers and writes nothing.
 func (s *shard[In, Out]) answerReads() {
 	st := s.stall
 	if st == nil {

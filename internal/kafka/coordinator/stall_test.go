@@ -25,7 +25,8 @@ func listedGroups(t *testing.T, g *Groups) (names []string) {
 	return names
 }
 
-// stalledLog has committed offset 1 of group a. Its offset 2 and all of group b are not committed.
+// stalledLog makes g lead a log that has stopped committing. Offset 1 of group a is committed, whereas its
+// offset 2 and all of group b are not.
 func stalledLog(t *testing.T, g *Groups) *memLog {
 	log := &memLog{}
 	g.Lead(0, 0, log)
@@ -135,7 +136,7 @@ func TestAListingOutwaitsSlowCommits(t *testing.T) {
 	}
 }
 
-// Each commit comes just after the write timeout, and ends the stall before the second core is loaded.
+// Each commit comes just after the write timeout, and ends the stall before the read core is loaded.
 func TestAReadKeepsItsPlaceThroughShortStalls(t *testing.T) {
 	for _, read := range []group.Input{&group.List{}, fetch("a")} {
 		synctest.Test(t, func(t *testing.T) {
@@ -171,7 +172,8 @@ func TestAReadKeepsItsPlaceThroughShortStalls(t *testing.T) {
 	}
 }
 
-// The first commit does not reach the read, and comes before the write timeout or ends a short stall.
+// The first commit does not cover the offset that the read waits for. It comes either before the write
+// timeout, or after it, where it ends a short stall.
 func TestAnOffsetFetchOutwaitsSlowCommits(t *testing.T) {
 	for _, pause := range []time.Duration{4 * time.Second, 6 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
@@ -208,7 +210,7 @@ func (c countingCore) Step(now time.Time, ref uint64, in group.Input) {
 	c.Core.Step(now, ref, in)
 }
 
-// Each step of a deletion scans all offsets of the shard.
+// Stepping a deletion scans all offsets of the shard, so it must not be repeated.
 func TestAStalledShardStepsADeletionOnceInEachCore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const topics = 200

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Outbox is what a transaction coordinator needs from its node. The methods block for half a second at
-// most, and call done at most once, on any goroutine.
+// Outbox performs the transaction coordinator's calls to other parts of the cluster. Its methods block for at
+// most half a second, and call done at most once, on any goroutine.
 type Outbox interface {
 	// WriteMarkers writes m to all its partitions and then calls done. It keeps trying until ctx ends.
 	WriteMarkers(ctx context.Context, m *txn.Markers, coordinatorEpoch int32, done func(*txn.MarkersDone))
@@ -18,13 +18,13 @@ type Outbox interface {
 	NewProducerID(done func(id int64, code kerr.Code))
 }
 
-// Transactions is the runtime of __transaction_state.
+// Transactions is the transaction coordinator, which runs over __transaction_state.
 type Transactions struct {
 	*Runtime[txn.Input, txn.Output]
 	out Outbox
 }
 
-// NewTransactions makes the transaction coordinator. Attach comes before it leads anything.
+// NewTransactions returns the transaction coordinator. Attach must be called before the first Lead.
 func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 	cfg.Name, cfg.Sequence, cfg.Codec = "__transaction_state", -1, batch.None
 	cfg.fill()
@@ -37,8 +37,9 @@ func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 	return t
 }
 
-// classifyTxnInput names the requests that Apache Kafka answers from memory, which holds what its coordinator
-// has loaded or committed, and the one that partition leaders batch.
+// classifyTxnInput identifies two kinds of request. Apache Kafka answers ListTransactions and
+// DescribeTransactions from memory, which holds what its coordinator has loaded or committed. Partition
+// leaders send AddPartitionsToTxn for several shards in one request.
 func classifyTxnInput(in txn.Input) readKind {
 	switch in.(type) {
 	case *txn.List, *txn.Describe:
@@ -49,10 +50,11 @@ func classifyTxnInput(in txn.Input) readKind {
 	return notARead
 }
 
-// Attach says where markers and requests for producer ids go.
+// Attach sets the Outbox that writes markers and allocates producer ids.
 func (t *Transactions) Attach(out Outbox) { t.out = out }
 
-// txnCore fits the pure core to the runtime.
+// txnCore adapts txn.Core to the Core interface, and passes the core's markers and requests for producer ids
+// to the Outbox.
 type txnCore struct {
 	*txn.Core
 	out   Outbox

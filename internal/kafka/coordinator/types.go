@@ -10,52 +10,56 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// Log is the partition under a shard, during one leader epoch: after it, appends and Await fail. Every method
-// may be called from any goroutine.
+// Log is a shard's partition during one leader epoch. When that epoch is over, appends and Await fail. Every
+// method may be called from any goroutine.
 type Log interface {
-	// AppendLocal appends one batch, stamping offsets and leader epoch, if this node leads and enough replicas
-	// are in sync. It doesn't keep the slice.
+	// AppendLocal appends one batch and assigns its offsets and leader epoch, if this node is the leader and
+	// enough replicas are in sync. It does not keep b.
 	AppendLocal(b []byte) (base batch.Offset, code kerr.Code)
-	// AppendTxn is AppendLocal for a batch of a producer's transaction, which guard lets in if it is the first.
+	// AppendTxn is like AppendLocal, for a batch of a producer's transaction. The transaction's first batch on
+	// the partition is accepted only with a valid verification guard.
 	AppendTxn(b []byte, guard replica.Guard) (base batch.Offset, code kerr.Code)
 	// AppendMarker appends the marker that ends a producer's transaction.
 	AppendMarker(b []byte, version int8) (base batch.Offset, code kerr.Code)
-	// Await calls fn once, with None when everything below offset is committed, or with the reason why that
-	// won't be known here. It may call fn before it returns, or later while holding locks: fn only takes note.
+	// Await calls fn once: with None when all offsets below offset are committed, or with an error code when
+	// this node can no longer find that out. It may call fn before it returns, or later while it holds locks, so
+	// fn must only record the result.
 	Await(offset batch.Offset, fn func(kerr.Code))
-	// ReadLocal appends whole batches from the one that holds from to dst: about max bytes, at least one batch
-	// if there is one.
+	// ReadLocal appends whole batches to dst, starting with the one that contains the offset from. It reads
+	// about max bytes, but at least one batch if there is any.
 	ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, error)
 	// HoldDeletes keeps compaction from removing tombstones and markers until release is called.
 	HoldDeletes() (release func())
-	// ReportDamage says that the batch at an offset is corrupt. It returns whether another replica has a copy.
+	// ReportDamage reports that the batch at an offset is corrupt. It returns whether another replica may have a
+	// copy.
 	ReportDamage(at batch.Offset) (repairable bool)
 	// MaxBatchBytes is the size of the largest batch that the log accepts.
 	MaxBatchBytes() int
 	// InheritedEnd is where the log ended when this node became its leader, which may be several epochs ago.
-	// Another leader may have acknowledged the records before it, whatever HW says.
+	// Another leader may have acknowledged the records before it, even those above this node's high watermark.
 	InheritedEnd() batch.Offset
-	HW() batch.Offset
-	LogStart() batch.Offset
-	LEO() batch.Offset
+	HW() batch.Offset       // the high watermark
+	LogStart() batch.Offset // the log start offset
+	LEO() batch.Offset      // the log end offset
 }
 
-// Input is a request that a core understands. Reject is its reply when the runtime or the log can't serve it;
-// codes of failed appends come as coordinator outcomes, MessageTooLarge for whatever didn't
-// fit.
+// Input is a request to a core. Reject returns its reply for when the runtime or the log cannot serve it. The
+// code of a failed append has been translated by clientError, so records that do not fit always give
+// MessageTooLarge.
 type Input[Out any] interface{ Reject(kerr.Code) Out }
 
-// Reply answers the request that came with Ref.
+// Reply answers the request that was passed to Core.Step with the reference Ref.
 type Reply[Out any] struct {
 	Ref uint64
 	Out Out
 }
 
-// Effects are what a core wants done: append, wait for the commit, go on, reply.
+// Effects are the work that a core hands to its shard. The shard appends the records, waits for their commit,
+// runs the actions, and then sends the replies.
 type Effects[Out any] struct {
 	Append  []batch.Record
-	Txn     *Txn     // whose transaction Append is part of, or ends; nil: none's
-	Then    []func() // to be run when everything drained so far is committed, on the shard's goroutine
+	Txn     *Txn     // the transaction that Append belongs to or ends; nil if there is none
+	Then    []func() // run on the shard's goroutine once everything drained so far is committed
 	Replies []Reply[Out]
 	Splits  []Split // in order
 }
@@ -63,17 +67,17 @@ type Effects[Out any] struct {
 // Split is a place between two independent changes of one step, such as two expired offsets. A step that is
 // larger than a batch is divided there, and nowhere else.
 type Split struct {
-	Records, Then int // how many elements of Append and Then precede it
+	Records, Then int // how many elements of Append and AfterCommit precede it
 	Mark          int // the core's mark at this place
 }
 
-// Txn is a producer's transaction. Marker says that the records end it.
+// Txn identifies a producer's transaction. Marker means that the records end the transaction.
 type Txn struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	Guard         replica.Guard
 	Marker        bool
-	Version       int8 // of a marker: transaction.version
+	Version       int8 // the transaction.version of a marker
 }
 
 // Core is the state machine of a shard. One goroutine at a time calls it.
@@ -84,20 +88,21 @@ type Core[In Input[Out], Out any] interface {
 	ReplayEnd(producer int64, commit bool)
 	// Loaded is called once, after the last replay.
 	Loaded(now time.Time)
+	// Step applies a request. Its reply carries ref, and comes from this or a later Drain.
 	Step(now time.Time, ref uint64, in In)
-	// Tick does what time alone makes due. Deadline is when that will be next; zero is never.
+	// Tick runs the timers that are due. Deadline returns when the next one is due, or zero if there is none.
 	Tick(now time.Time)
 	Deadline() time.Time
-	// Drain hands over what Step and Tick left to do.
+	// Drain returns the effects of the calls since the last Drain.
 	Drain() Effects[Out]
-	// Mark names the present; Rollback goes back to a mark after an append failed; Forget drops what Rollback
-	// would need.
+	// Mark returns a number that identifies the current state. Rollback returns to the state of a mark, after an
+	// append has failed. Forget discards the undo information, which invalidates all marks.
 	Mark() int
 	Rollback(now time.Time, mark int)
 	Forget()
 }
 
-// Clock is time for a Runtime; the simulator has its own.
+// Clock is a Runtime's source of time, which a simulation can replace.
 type Clock interface {
 	Now() time.Time
 	// AfterFunc runs f in its own goroutine after d.
@@ -110,20 +115,22 @@ type Timer interface {
 	Reset(d time.Duration) bool
 }
 
-// Config bounds a Runtime.
+// Config configures a Runtime.
 type Config struct {
-	Name         string        // of the topic, for logs
-	QueueSize    int           // requests queued per shard; past it COORDINATOR_NOT_AVAILABLE
+	Name         string        // the internal topic, for log messages
+	QueueSize    int           // requests queued per shard; further ones get COORDINATOR_NOT_AVAILABLE
 	LoadBuffer   int           // bytes read at once when loading: offsets.load.buffer.size
 	WriteTimeout time.Duration // how long replies wait for a commit: offsets.commit.timeout.ms
-	MaxBatch     int           // bytes up to which steps are gathered into one batch
+	MaxBatch     int           // bytes up to which steps are collected into one batch
 	Codec        batch.Codec   // offsets.topic.compression.codec
-	Sequence     int32         // base sequence of plain batches: 0, or -1 as in __transaction_state
-	Linger       time.Duration // how long a batch waits for more; 0 or less: not once all that came is handled
-	KeepBuffer   func() int    // the largest buffer that a quiet shard keeps; nil: 64 KiB
-	ZooKeeper    bool          // The broker is in ZooKeeper mode.
-	Clock        Clock         // nil: the real one
-	Log          *slog.Logger  // nil: slog.Default()
+	Sequence     int32         // base sequence of batches: 0, or -1 in __transaction_state
+	// Linger is how long an open batch waits for more records. If it is zero or less, the batch is appended as
+	// soon as the queued requests have been stepped.
+	Linger     time.Duration
+	KeepBuffer func() int   // the largest encoding buffer that a shard keeps; default: 64 KiB
+	ZooKeeper  bool         // the broker is in ZooKeeper mode
+	Clock      Clock        // default: the real clock
+	Log        *slog.Logger // default: slog.Default()
 }
 
 func (c *Config) fill() {
@@ -156,13 +163,13 @@ func (realClock) Now() time.Time { return time.Now() }
 
 func (realClock) AfterFunc(d time.Duration, f func()) Timer { return time.AfterFunc(d, f) }
 
-// Metrics is what a Runtime counts. The zero value is ready.
+// Metrics holds a Runtime's counters. The zero value is ready to use.
 type Metrics struct {
-	Loading, Active, Failed obs.Gauge     // shards: partition-count by state
-	Requests, Rejected      obs.Counter   // taken, and refused before a core saw them
-	Appends, Records        obs.Counter   // batches and their records
+	Loading, Active, Failed obs.Gauge     // the number of shards in each state
+	Requests, Rejected      obs.Counter   // requests that Submit queued, and that it refused
+	Appends, Records        obs.Counter   // batches appended, and the records in them
 	AppendFailures          obs.Counter   // batches that the log refused
 	WriteTimeouts           obs.Counter   // replies that waited too long for a commit
 	LoadTime                obs.Histogram // microseconds
-	LoadedRecords, Skipped  obs.Counter   // Skipped couldn't be understood
+	LoadedRecords, Skipped  obs.Counter   // records replayed, and records or ranges skipped as unreadable
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/principal"
 )
 
-// priority orders connections when max.connections is reached. A new connection replaces one of a lower
-// priority, so that clients cannot keep followers, brokers and voters out.
+// priority ranks connections when max.connections is reached. A new connection then evicts one of a lower
+// priority, so that clients cannot lock out followers, brokers and voters.
 type priority uint8
 
 const (
@@ -32,7 +32,8 @@ func (s *Server) priorityOf(l *listener, table *Table) priority {
 	return clientPriority
 }
 
-// source is what max.connections.per.ip applies to. A node's broker and its controller count separately.
+// source identifies the connections that count together towards max.connections.per.ip. Connections to a
+// node's broker and to its controller are counted separately.
 type source struct {
 	ip           netip.Addr
 	toController bool
@@ -42,15 +43,15 @@ func (c *Conn) source() source {
 	return source{c.Remote.Addr().Unmap(), c.priority == controllerPriority}
 }
 
-// accept takes a listener's connections until it is unbound or the server stops.
+// accept accepts a listener's connections until the listener is unbound or the server stops.
 func (s *Server) accept(l *listener, table *Table) {
 	for s.awaitSlot(l, s.priorityOf(l, table)) {
 		nc, err := l.socket.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // out of descriptors, most likely: Accept would fail again at once
-			s.refusals.Error("can't accept", "listener", l.Name, "error", err)
+		if err != nil { // The process is probably out of file descriptors, so an immediate retry would fail too.
+			s.refusals.Error("cannot accept a connection; will retry", "listener", l.Name, "error", err)
 			if !clock.Sleep(s.stop, 100*time.Millisecond) {
 				return
 			}
@@ -78,6 +79,8 @@ func (s *Server) accept(l *listener, table *Table) {
 	}
 }
 
+// connectionDelay charges a new connection to the connection rate quota of its address. A positive result
+// means that the quota is exceeded.
 func (s *Server) connectionDelay(c *Conn) time.Duration {
 	if s.cfg.Quotas == nil {
 		return 0
@@ -85,7 +88,8 @@ func (s *Server) connectionDelay(c *Conn) time.Duration {
 	return s.cfg.Quotas.Connect(c.Remote.Addr().Unmap())
 }
 
-// awaitSlot waits until max.connections allows another connection. It returns false if the listener closes.
+// awaitSlot waits until the server's and the listener's limits allow another connection of priority p. It
+// returns false if the listener is unbound or the server stops first.
 func (s *Server) awaitSlot(l *listener, p priority) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +114,8 @@ func (s *Server) maxConns() int {
 	return limit
 }
 
-// countAtOrAbove returns how many connections one of priority p cannot replace. The caller holds mu.
+// countAtOrAbove returns the number of connections that a new one of priority p cannot evict. The caller
+// holds mu.
 func (s *Server) countAtOrAbove(p priority) int {
 	n := 0
 	for _, count := range s.perPriority[p:] {
@@ -119,8 +124,8 @@ func (s *Server) countAtOrAbove(p priority) int {
 	return n
 }
 
-// evictBelow closes the least recently active connection of the lowest priority, if that is below p. The
-// caller holds mu.
+// evictBelow closes one connection whose priority is below p, if there is any. It chooses the lowest
+// priority, and within that the least recently active connection. The caller holds mu.
 func (s *Server) evictBelow(p priority) {
 	var victim *Conn
 	for c := range s.conns {
@@ -139,8 +144,8 @@ func (s *Server) evictBelow(p priority) {
 	}
 }
 
-// Limit applies c's limits on connections: in total, for a listener and for an address. Connections that are
-// open already stay open.
+// Limit replaces the limits on connections (in total, per listener and per address) with those in c.
+// Connections that are already open stay open.
 func (s *Server) Limit(c *Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,8 +177,9 @@ func (s *Server) newConn(l *listener, nc net.Conn, table *Table) *Conn {
 	return c
 }
 
-// admit registers c, unless its address has too many connections already. A throttled connection will not be
-// served, so it is refused where it would have to replace another.
+// admit adds c to the server's connections, and evicts another one if max.connections is reached. It returns
+// false if c's address has too many connections, or the listener has closed. A throttled connection will
+// never be served, so it is refused rather than allowed to evict another.
 func (s *Server) admit(l *listener, c *Conn, throttled bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +192,7 @@ func (s *Server) admit(l *listener, c *Conn, throttled bool) bool {
 		limit = s.cfg.MaxConnsPerIP
 	}
 	if (limit > 0 || over) && s.perIP[from] >= limit {
-		s.refusals.Info("too many connections from one address", "remote", c.Remote, "limit", limit)
+		s.refusals.Info("refusing connection: too many connections from one address (max.connections.per.ip)", "remote", c.Remote, "limit", limit)
 		return false
 	}
 	if len(s.conns) >= s.maxConns() {
@@ -204,7 +210,7 @@ func (s *Server) admit(l *listener, c *Conn, throttled bool) bool {
 	return true
 }
 
-// forget unregisters c.
+// forget removes c from the server's connections, and wakes the listeners that wait for a free slot.
 func (s *Server) forget(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,7 @@ func startCombined(t *testing.T, cfg Config) *fixture {
 	return f
 }
 
-// touch makes c the most recently active connection.
+// touch advances the clock and completes a request, which makes c the most recently active connection.
 func (c *client) touch() *client {
 	c.t.Helper()
 	time.Sleep(time.Second)
@@ -48,7 +48,7 @@ func TestNodesReplaceClientsAtMaxConnections(t *testing.T) {
 		f.dialListener("CONTROLLER").touch()
 		f.closed(follower, "")
 
-		f.dialListener("BROKERS").send(frame(keyEcho, 0, 1, nil)) // There is nothing left to replace.
+		f.dialListener("BROKERS").send(frame(keyEcho, 0, 1, nil)) // No connection is left to evict.
 		secondFollower.touch()
 		voter.touch()
 		if n := f.Connections(); n > 4 { // A listener that is already in Accept takes one more.

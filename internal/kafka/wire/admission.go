@@ -11,11 +11,13 @@ import (
 // This file decides which share of the budget a request uses, and how much of it.
 
 const (
-	// smallFrame holds eight batches of a producer's default batch.size.
+	// smallFrame is the largest frame that uses smallProduceFrames. It holds eight batches of a producer's
+	// default batch.size.
 	smallFrame = 128 << 10
-	// largeFrame is twice the default of a producer's max.request.size.
+	// largeFrame is the size above which a client's frame uses largeFrames. It is twice a producer's default
+	// max.request.size.
 	largeFrame = 2 << 20
-	// fastUpload is the longest that a frame of a fast connection takes to arrive.
+	// fastUpload is the longest time that a frame may take to arrive and still count as fast.
 	fastUpload = time.Second
 	// shortReply is the longest reply that needs no reservation: 64 KiB of records and their headers.
 	shortReply = 68 << 10
@@ -25,13 +27,15 @@ const (
 	decodeFactor = 64
 	// fetchReplyFactor is how much more memory a partition takes in a Fetch reply than in the request.
 	fetchReplyFactor = 5
-	// crowdedFetchBytes bounds the records in a fetch reply while its share is crowded. See MaxFetchBytes.
+	// contendedFetchBytes limits the records in a Fetch reply while its share is more than half full. See
+	// Request.MaxFetchBytes.
 	crowdedFetchBytes = 1 << 20
-	// slowReaderPenalty is explained at waitFor.
+	// slowReaderPenalty is the factor by which the time to send a connection's last long reply moves it back in
+	// a queue. See waitForMemory.
 	slowReaderPenalty = 4
 )
 
-// traffic is a kind of request. Each kind has shares of its own.
+// traffic is a kind of request. The kind decides which shares of the budget the request uses.
 type traffic uint8
 
 const (
@@ -41,6 +45,8 @@ const (
 	nodeTraffic // see Table.IdentifyNodes
 )
 
+// sharesOf gives the shares that each kind of request uses for its frame, its reply, copied records and its
+// decoded body.
 var sharesOf = [...]struct{ frames, replies, copies, decoding share }{
 	otherTraffic:   {otherFrames, otherReplies, copies, decoding},
 	produceTraffic: {produceFrames, otherReplies, copies, decoding},
@@ -51,7 +57,7 @@ var sharesOf = [...]struct{ frames, replies, copies, decoding share }{
 // trafficOf classifies a request by its header.
 func (c *Conn) trafficOf(r *Request) traffic {
 	switch {
-	case r.api == nil, c.authDeadline.Load() != 0: // The principal is not known yet.
+	case r.api == nil, c.authDeadline.Load() != 0: // The API or the principal is not known.
 		return otherTraffic
 	case c.table.isFromNode != nil && c.table.isFromNode(r):
 		return nodeTraffic
@@ -65,7 +71,8 @@ func (c *Conn) trafficOf(r *Request) traffic {
 
 func isFetch(key int16) bool { return key == int16(kmsg.Fetch) || key == int16(kmsg.ShareFetch) }
 
-// isListing reports whether a short request of an API can have a long reply that is not records.
+// isListing reports whether an API lists or describes things, so that a short request can have a long reply.
+// Fetches, whose replies are long because of records, are not listings.
 func isListing(key int16) bool {
 	switch kmsg.Key(key) {
 	case kmsg.Metadata, kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ListGroups, kmsg.DescribeACLs,
@@ -78,8 +85,8 @@ func isListing(key int16) bool {
 	return false
 }
 
-// frameShare returns the share for the frame of size bytes that begins with prefix. No request is in
-// progress, so c.req is free to take the header.
+// frameShare returns the share for a partial frame. prefix is the part that has arrived, and size is the size
+// of the whole frame. No request is in progress, so the header can be parsed into c.req.
 func (c *Conn) frameShare(prefix []byte, size int) share {
 	kind := otherTraffic
 	if c.parseHeader(c.req, prefix[4:]) == "" {
@@ -97,8 +104,9 @@ func (c *Conn) frameShare(prefix []byte, size int) share {
 	return sharesOf[kind].frames
 }
 
-// recordUpload notes how quickly a whole frame has arrived. Stalled and slow uploads cannot be recognized in
-// advance, so a connection has to show that it is fast, and one slow frame ends that.
+// recordUpload records whether a complete frame arrived quickly. A stalled or slow upload cannot be
+// recognized in advance, so a connection earns the use of fastProduceFrames by sending a frame quickly, and
+// loses it with a single slow frame. Time that the frame spent waiting for memory does not count.
 func (c *Conn) recordUpload(size int, wasPartial bool) {
 	if wasPartial &&
 		c.srv.ticks(c.now)-c.inbound.began.Load()-c.inbound.waited.Load() > fastUpload.Milliseconds() {
@@ -108,11 +116,12 @@ func (c *Conn) recordUpload(size int, wasPartial bool) {
 	}
 }
 
-// waitFor reserves n bytes of a queued share, on the connection's goroutine. It returns false if the
-// connection ended first.
+// waitFor reserves n bytes of a queued share, and blocks the connection's goroutine until they are granted.
+// It returns false if the connection closed first.
 //
-// A connection is ranked as if it had arrived later, by a multiple of the time that its last long reply took
-// to send. Fast readers thus overtake slow ones, and a slow one is overtaken only for that long.
+// The connection is queued as if it had arrived later, by slowReaderPenalty times as long as its last long
+// reply took to send. Fast readers therefore overtake slow ones, but only for that long, so that slow ones do
+// not starve.
 func (c *Conn) waitFor(r *reservation, s share, n int) bool {
 	b := &c.srv.budget
 	if b.tryAcquire(r, s, n) {
@@ -125,7 +134,7 @@ func (c *Conn) waitFor(r *reservation, s share, n int) bool {
 		<-c.wake
 	}
 	c.parked.Store(false)
-	c.recordActivity() // The silence was the node's, not the client's.
+	c.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
 	c.waitsForMemory.Store(false)
 	if c.dead.Load() {
 		b.release(r)
@@ -141,7 +150,7 @@ func (c *Conn) estimateReply(r *Request) int {
 	n := 0
 	switch {
 	case c.table.vital:
-	case isFetch(r.Key): // In a session the request is short, and the last reply is the better guide.
+	case isFetch(r.Key): // In a fetch session the request is short, so the last reply predicts better.
 		n = max(fetchReplyFactor*len(r.Body), c.lastFetchReply)
 	case isListing(r.Key):
 		n = int(c.srv.recentReplySize(r).Load())
@@ -152,8 +161,9 @@ func (c *Conn) estimateReply(r *Request) int {
 	return n
 }
 
-// recentReplySize returns the estimate for a listing. Every client needs the Metadata of its own topics, so
-// that is not judged by the listings of all topics, and does not wait behind their readers.
+// recentReplySize returns the variable that estimates the reply size of a listing. Metadata requests for
+// named topics have their own estimate. Every client needs them, so they must not be sized like a listing of
+// all topics and then wait behind its slow readers.
 func (s *Server) recentReplySize(r *Request) *atomic.Int64 {
 	if r.namesTopics {
 		return &s.recentNamedMetadata
@@ -161,7 +171,8 @@ func (s *Server) recentReplySize(r *Request) *atomic.Int64 {
 	return &s.recentListing[r.Key]
 }
 
-// namesTopics reports whether r is a Metadata request for certain topics, or for none.
+// namesTopics reports whether r is a Metadata request for specific topics or for none, rather than for all
+// topics.
 func namesTopics(r *Request) bool {
 	switch {
 	case r.Key != int16(kmsg.Metadata) || len(r.Body) < 4:
@@ -173,8 +184,8 @@ func namesTopics(r *Request) bool {
 	return count > 0 || count == 0 && r.Version > 0
 }
 
-// learnReplySize updates the estimates with a finished reply. The estimate for a listing rises at once and
-// falls slowly.
+// learnReplySize updates the estimates with the n bytes that a finished reply required. The estimate for a
+// listing rises at once, and falls by an eighth of the difference with each shorter reply.
 func (c *Conn) learnReplySize(r *Request, n int) {
 	if isFetch(r.Key) {
 		c.lastFetchReply = n
@@ -188,20 +199,22 @@ func (c *Conn) learnReplySize(r *Request, n int) {
 	}
 }
 
-// reserveReply waits for the memory of the current request's reply. It returns false if the connection ended
+// reserveReply waits for the memory of the current request's reply. It returns false if the connection closed
 // first.
 func (c *Conn) reserveReply() bool {
 	return c.replyEstimate == 0 || c.waitFor(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
 }
 
-// tryReserveReply is reserveReply for another goroutine, which must not wait.
+// tryReserveReply is like reserveReply, but returns false instead of waiting. It is for goroutines other than
+// the connection's, which must not block.
 func (c *Conn) tryReserveReply() bool {
 	return c.replyEstimate == 0 ||
 		c.srv.budget.tryAcquire(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
 }
 
-// MaxFetchBytes lowers a fetch's limit on records if its reply needs a share that is crowded. Slow readers
-// then hold that share for seconds instead of minutes, and the queue for it keeps moving.
+// MaxFetchBytes returns how many bytes of records a fetch that asks for limit may return. It lowers the limit
+// if the reply needs a reservation in a share that is more than half full. Slow readers then hold that share
+// for seconds instead of minutes, and its queue keeps moving.
 func (r *Request) MaxFetchBytes(limit int) int {
 	if c := r.Conn; c.replyEstimate > 0 && c.srv.budget.usedAbove(sharesOf[c.traffic].replies, 2) {
 		return min(limit, crowdedFetchBytes)
@@ -209,15 +222,16 @@ func (r *Request) MaxFetchBytes(limit int) int {
 	return limit
 }
 
-// MaxCopiedBytes bounds the records of a reply that cannot be sent from a file, so that Out.Grow finds room
-// for them in the share for copies. If slow readers hold all of that, it allows a short reply.
+// MaxCopiedBytes returns how many bytes of records a reply may hold if they cannot be sent from a file. The
+// limit is chosen so that ReplyWriter.Grow finds room in the share for copies. Even if slow readers hold all
+// of that share, it allows a short reply.
 func (c *Conn) MaxCopiedBytes() int {
 	const least, most = 64 << 10, 4 << 20
 	s := &c.srv.budget.shares[sharesOf[c.traffic].copies]
 	return int(min(max((s.capacity-s.used.Load())/3, least), most))
 }
 
-// reserveDecoding waits for the memory to decode a body. It returns false if the connection ended first.
+// reserveDecoding waits for the memory to decode a body. It returns false if the connection closed first.
 func (c *Conn) reserveDecoding(bodyBytes int) bool {
 	if bodyBytes <= smallBody {
 		return true
@@ -226,8 +240,8 @@ func (c *Conn) reserveDecoding(bodyBytes int) bool {
 	return c.waitFor(&c.decodeMemory, sharesOf[c.traffic].decoding, bodyBytes*decodeFactor)
 }
 
-// releaseRequestMemory releases the queued shares that a request needed until its handler returned. If it
-// still waits for its answer, what it was decoded into counts for the connection instead.
+// releaseRequestMemory releases the queued shares that a request needed until its handler returned. If the
+// request is not answered yet, its decoded body is still in use, and is moved to the perConnection share.
 func (c *Conn) releaseRequestMemory(answered bool) {
 	if n := c.decodeMemory.bytes; n > 0 && !answered {
 		c.srv.budget.record(&c.decodeMemory, perConnection, n)

@@ -19,8 +19,8 @@ import (
 
 const (
 	testBudget   = 8 << 20
-	listingBytes = 400 << 10 // more than a connection in memory buffers
-	wideFetch    = 15 << 10  // a body whose reply needs a reservation
+	listingBytes = 400 << 10 // more than an in-memory connection buffers
+	wideFetch    = 15 << 10  // the size of a Fetch body whose reply needs a reservation
 )
 
 // zeroRange is a range of a file that holds zeros.
@@ -40,7 +40,8 @@ func (removedRange) Removed() bool { return true }
 // removedFetch is the size of a body that serveFetch answers from a deleted file.
 const removedFetch = 7
 
-// serveFetch answers as a broker does: headers in proportion to the body, copies if allowed, and a file.
+// serveFetch answers as a broker does: with headers in proportion to the body, copied records if the budget
+// allows, and a range of a file for the rest.
 func serveFetch(r *Request) {
 	headers, records := fetchReplyFactor*len(r.Body), r.MaxFetchBytes(2<<20)
 	o, copied := r.Begin(), 0
@@ -56,6 +57,7 @@ func serveFetch(r *Request) {
 	r.End(o)
 }
 
+// zeroFrame returns a request whose body is that many zero bytes.
 func zeroFrame(key int16, bodyBytes int) []byte {
 	if key == 0 {
 		return frame(key, 3, 1, make([]byte, bodyBytes))
@@ -63,6 +65,7 @@ func zeroFrame(key int16, bodyBytes int) []byte {
 	return frame(key, 0, 1, make([]byte, bodyBytes))
 }
 
+// fromNode gives a request the client id by which the fixture recognizes other nodes.
 func fromNode(frame []byte) []byte { return bytes.Replace(frame, []byte("test"), []byte("node"), 1) }
 
 // withSmallBudget runs a test on the virtual clock, in plaintext and over TLS.
@@ -83,7 +86,8 @@ func (f *fixture) dialPatiently() *client {
 	return c
 }
 
-// sendInBackground sends on a new connection what the server may not read.
+// sendInBackground opens a connection and writes b on another goroutine, because the server may not read it
+// all. It returns when every goroutine is blocked.
 func (f *fixture) sendInBackground(b []byte) *client {
 	c := f.dialPatiently()
 	go c.Write(b)
@@ -115,7 +119,7 @@ func (f *fixture) fill(shares ...share) (release func()) {
 	return release
 }
 
-// consumeSlowly fetches again and again, and reads 64 KiB a second, until stop is set.
+// consumeSlowly fetches in a loop and reads the replies at 64 KiB a second, until stop is set.
 func (c *client) consumeSlowly(stop *atomic.Bool) (err error) {
 	defer c.Close()
 	var size [4]byte
@@ -131,7 +135,7 @@ func (c *client) consumeSlowly(stop *atomic.Bool) (err error) {
 	return err
 }
 
-// firstInQueue returns the connection whose reply is granted next.
+// firstInQueue returns the connection whose reply is first in the queue of a share.
 func (f *fixture) firstInQueue(s share) *Conn {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -171,13 +175,14 @@ func TestSlowConsumersKeepWorkingAndStarveNobody(t *testing.T) {
 				t.Errorf("the %s had to wait", name)
 			}
 		}
-		// This one needs the same share. It overtakes the queue, and waits only for one reply to end.
+		// A fast consumer of many partitions needs the same share. It overtakes the queue, and waits only for one
+		// reply to end.
 		fast, began := f.sendInBackground(zeroFrame(keyFetch, wideFetch)), time.Now()
 		if first := f.firstInQueue(fetchReplies); first.Remote.String() != fast.LocalAddr().String() {
 			t.Error("a fast consumer of many partitions is queued behind slow ones")
 		}
 		if fast.reply(1); time.Since(began) > crowdedFetchBytes/(64<<10)*time.Second {
-			t.Errorf("it waited for %v", time.Since(began))
+			t.Errorf("the fast consumer waited for %v", time.Since(began))
 		}
 		if used := f.MemoryUsed(); used > testBudget {
 			t.Errorf("%d bytes used", used)

@@ -9,35 +9,36 @@ import (
 // maxKey is the largest API key of Kafka 4.4.
 const maxKey = 94
 
-// keyApiVersions is the one API with rules of its own: its reply header is never flexible, and an unknown
-// version of it is answered instead of closing.
+// keyApiVersions is the key of ApiVersions, which has two rules of its own. Its response header never has
+// tagged fields, and a request of an unknown version is answered instead of closing the connection.
 const keyApiVersions = 18
 
-// API is one row of a listener's table: what serves a request kind, and in which versions.
+// API is one entry of a listener's Table: the handler of an API key, and the versions that it serves.
 type API struct {
 	Key, Min, Max int16
-	// Access declares who may send the request. Package authorizer makes the values other than Public.
+	// Access declares which clients may send the request. Package authorizer provides the values other than
+	// Public.
 	Access Access
 	// Serve handles one request on the connection's goroutine. See Request for how it answers.
 	Serve func(*Request)
-	// AdvertiseMin, if set, is the minimum that ApiVersions reports instead of Min (KAFKA-18659: librdkafka
-	// turns features off unless it sees Produce v0, which nobody serves).
+	// AdvertiseMin, if set, is the minimum version that ApiVersions reports instead of Min. librdkafka turns
+	// features off unless it sees Produce v0, although no broker serves that any more (KAFKA-18659).
 	AdvertiseMin *int16
-	// MaxBody bounds the body; 0 is Config.MaxBody, the bound of requests that are decoded to structures.
+	// MaxBody limits the size of the request body. If it is 0, Config.MaxBody applies.
 	MaxBody int
-	// Reuse says that Serve answers before it returns, or parks: the connection then uses its Request again.
-	// Others get a Request of their own each time, so that a second answer, given in error, can't reach a later
-	// request.
+	// Reuse promises that Serve answers, defers or parks before it returns. The connection then uses the same
+	// Request value for the next request, which saves an allocation. Other APIs get a new Request each time, so
+	// that a mistaken second answer cannot reach a later request.
 	Reuse bool
 	// Pipelined requests are served while the replies to earlier ones are still deferred. See Request.Defer.
 	Pipelined bool
-	// Hidden rows are served but not listed by ApiVersions.
+	// Hidden APIs are served, but ApiVersions does not list them.
 	Hidden bool
 }
 
 // Access is the authorization that an API declares.
 type Access interface {
-	// Admit reports whether the request goes on to its handler. If not, Admit has answered it.
+	// Admit reports whether the request may reach its handler. If it returns false, it has answered the request.
 	Admit(*Request) bool
 }
 
@@ -46,13 +47,13 @@ const Public = public(0)
 
 type public int
 
-// Admit admits everybody.
+// Admit admits every request.
 func (public) Admit(*Request) bool { return true }
 
 // Access returns what the request's API declared.
 func (r *Request) Access() Access { return r.api.Access }
 
-// guard returns serve behind the API's access check.
+// guard returns a handler that calls serve only for the requests that access admits.
 func guard(access Access, serve func(*Request)) func(*Request) {
 	return func(r *Request) {
 		if access.Admit(r) {
@@ -61,37 +62,39 @@ func guard(access Access, serve func(*Request)) func(*Request) {
 	}
 }
 
-// defaultMaxBody bounds bodies that are decoded into structures, which are larger than their bytes. Only
-// Produce, whose bytes stay bytes, takes frames up to socket.request.max.bytes.
+// defaultMaxBody limits bodies that are decoded into structures, which take more memory than their bytes.
+// Only Produce, whose records are not decoded, accepts frames up to socket.request.max.bytes.
 const defaultMaxBody = 16 << 20
 
-// Table is the APIs of a listener, by key.
+// Table holds the APIs that a listener serves, indexed by API key.
 type Table struct {
 	apis       [maxKey + 1]*API
 	vital      bool
 	isFromNode func(*Request) bool
 }
 
-// IdentifyNodes sets the test for requests from other nodes of the cluster, which use memory that clients
-// cannot. The test runs for every request of an authenticated connection. It may look at the header and the
-// connection, but not at the body, which may not have arrived.
+// IdentifyNodes sets the function that recognizes requests from other nodes of the cluster. Those use shares
+// of the memory budget that clients cannot. The function runs for every request of an authenticated
+// connection. It may look at the header and the connection, but not at the body, which may not have arrived.
 func (t *Table) IdentifyNodes(isFromNode func(*Request) bool) *Table {
 	t.isFromNode = isFromNode
 	return t
 }
 
-// Vital exempts the requests of a controller's table from quotas, and from waiting for reply memory.
+// Vital marks t as the table of a controller listener. Its requests are exempt from quotas and never wait for
+// reply memory. Its connections have the highest priority, and Server.Suspend leaves them open.
 func (t *Table) Vital() *Table {
 	t.vital = true
 	return t
 }
 
-// NewTable makes a table. A key given twice or out of range, or a row without Access, is a programming error.
+// NewTable returns a table of the given APIs. It panics if a key is repeated or out of range, or if an API
+// has no handler, no versions or no Access.
 func NewTable(apis ...API) *Table {
 	t := new(Table)
 	for _, a := range apis {
 		if a.Key < 0 || a.Key > maxKey || t.apis[a.Key] != nil || a.Serve == nil || a.Min > a.Max {
-			panic(fmt.Sprintf("wire: bad or repeated API %d", a.Key))
+			panic(fmt.Sprintf("wire: API %d is repeated or out of range, or has no handler or no versions", a.Key))
 		}
 		if a.Access == nil {
 			panic(fmt.Sprintf("wire: API %d declares no Access", a.Key))
@@ -125,7 +128,7 @@ func (t *Table) whyUnsupported(key, version int16) string {
 	return fmt.Sprintf("%s v%d is not supported (newest: v%d)", name, version, a.Max)
 }
 
-// Rows returns what ApiVersions reports about the table, in order of key.
+// Rows returns the version ranges that ApiVersions reports for the table, ordered by API key.
 func (t *Table) Rows() []kmsg.ApiVersionsResponseApiKey {
 	rows := make([]kmsg.ApiVersionsResponseApiKey, 0, maxKey+1)
 	for _, a := range t.apis {
@@ -147,7 +150,8 @@ func (a *API) row() kmsg.ApiVersionsResponseApiKey {
 // never marks APIs that have no flexible version.
 const never = 127
 
-// flexibleFrom is the first version with tagged fields in the header, by key.
+// flexibleFrom gives, by API key, the first version whose header has tagged fields. The keys above 60 are
+// flexible from version 0.
 var flexibleFrom = [maxKey + 1]int8{
 	0: 9, 1: 12, 2: 6, 3: 9, 4: 4, 5: 2, 6: 6, 7: 3, 8: 8, 9: 6, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 5, 16: 3,
 	17: never, 18: 3, 19: 5, 20: 4, 21: 2, 22: 2, 23: 4, 24: 3, 25: 3, 26: 3, 27: 1, 28: 3, 29: 2, 30: 2, 31: 2,
@@ -155,5 +159,5 @@ var flexibleFrom = [maxKey + 1]int8{
 	47: never, 48: 1, 49: 1, 50: 0, 51: 0, 52: 0, 53: 1, 54: 1, 55: 0, 56: 0, 57: 0, 58: 0, 59: 0, 60: 0,
 }
 
-// flexible reports whether the request and reply of key have tagged fields at version.
+// flexible reports whether the requests and responses of an API have tagged fields at the given version.
 func flexible(key, version int16) bool { return version >= int16(flexibleFrom[key]) }

@@ -7,21 +7,28 @@ import (
 	"time"
 )
 
-// While a request waits for its answer, the connection's goroutine serves no other, but it blocks in the read
-// for the next one. The goroutine that makes the answer, an appender or a coordinator, also writes it. So an
-// answer does not wake the connection's goroutine, which the client's next bytes will do anyway. Only ranges
-// of files, and what the socket does not take at once, are left to it.
+// This file handles a request whose handler has returned without answering it.
+//
+// While the request waits, the connection's goroutine serves no other request, but it already blocks in the
+// read for the next one. The goroutine that produces the answer, such as one that appends to a log or runs a
+// coordinator, also writes it to the socket. An answer therefore need not wake the connection's goroutine,
+// which the client's next bytes will do anyway. That goroutine is woken to write only if the reply is long,
+// contains ranges of files, or is not accepted by the socket at once.
 
-// Conn.turn says which goroutine may run the waiting request's resume function.
+// The values of Conn.resumeOwner, which ensures that the waiting request's resume function runs on one
+// goroutine at a time.
 const (
-	turnOwn   int32 = iota // only the connection's goroutine
-	turnFree               // any goroutine that takes the turn
-	turnTaken              // the goroutine that is running it now
+	turnOwn   int32 = iota // only the connection's goroutine may run it
+	turnFree               // that goroutine is waiting, and any other may claim the right to run it
+	turnTaken              // another goroutine has claimed that right
 )
 
-// await sends the earlier replies and waits until r is answered. It returns false if the connection ended.
+// await sends the earlier replies and then waits until r is answered. It returns false if the connection
+// closed.
 func (c *Conn) await(r *Request) bool {
-	if r.state.CompareAndSwap(pending, flushing) { // Otherwise the answer is being appended to those replies.
+	// If the swap fails, another goroutine has begun to append the answer to c.out, so c.out must not be flushed
+	// now.
+	if r.state.CompareAndSwap(pending, flushing) {
 		if c.flush() != nil {
 			c.dead.Store(true)
 		}
@@ -54,7 +61,8 @@ func (c *Conn) await(r *Request) bool {
 	return !c.dead.Load()
 }
 
-// resume runs r's resume function. The caller has the turn, and has reserved memory for the reply.
+// resume runs r's resume function, and releases the memory for the reply if r is still unanswered. The caller
+// has reserved that memory, and has the right to run the function (see Conn.resumeOwner).
 func (c *Conn) resume(r *Request) {
 	r.resume(r)
 	if c.replyEstimate > 0 && r.state.Load() == pending {
@@ -62,7 +70,9 @@ func (c *Conn) resume(r *Request) {
 	}
 }
 
-// waitForEvent waits until r is answered or woken, the client sends something, or the connection ends.
+// waitForEvent waits until r is answered or woken, the client sends something, or the connection closes. It
+// waits in a read if the read buffer is empty and the client can still send, and otherwise on the wakeup
+// channel.
 func (c *Conn) waitForEvent(r *Request) {
 	canRead := c.r == c.w && !c.readClosed
 	c.notReading.Store(!canRead)
@@ -73,7 +83,7 @@ func (c *Conn) waitForEvent(r *Request) {
 			c.listen()
 		}
 		c.listening.Store(false)
-		if state != replying { // A replier that did not see us listening will signal.
+		if state != replying { // In that state, wait below: the replying goroutine will signal.
 			return
 		}
 	}
@@ -84,7 +94,7 @@ func (c *Conn) waitForEvent(r *Request) {
 	c.parked.Store(false)
 }
 
-// listen reads what the client sends while its last request still waits.
+// listen reads what the client sends while its last request is still waiting.
 func (c *Conn) listen() {
 	switch err := c.fill(); {
 	case err == nil:
@@ -96,7 +106,8 @@ func (c *Conn) listen() {
 	}
 }
 
-// takeTurn ends the time in which others may resume the request.
+// takeTurn takes back the exclusive right to run the resume function. If another goroutine is running the
+// function, it waits for that to return.
 func (c *Conn) takeTurn() {
 	for !c.turn.CompareAndSwap(turnFree, turnOwn) {
 		c.parked.Store(true)
@@ -107,18 +118,18 @@ func (c *Conn) takeTurn() {
 	}
 }
 
-// Wake makes the waiting request's resume run, on the connection's goroutine. See Request.Park.
+// Wake makes the waiting request's resume function run on the connection's goroutine. See Request.Park.
 func (c *Conn) Wake() {
 	c.woken.Store(true)
 	c.interrupt()
 }
 
-// Resume is Wake, but runs resume on the caller's goroutine if it can. The caller must hold no lock that
-// resume may want, or that others mustn't wait long for.
+// Resume is like Wake, but runs the resume function on the caller's goroutine if it can. The caller must hold
+// no lock that the function takes, and none that other goroutines need promptly.
 func (c *Conn) Resume() { c.Offer(nil) }
 
-// Offer is Resume, and gives resume something that it may use while it runs, if it runs here: see
-// Request.Offered.
+// Offer is like Resume, and passes a value to the resume function if that runs on the caller's goroutine. The
+// function gets it from Request.ResumeValue, and may use it only until it returns.
 func (c *Conn) Offer(what any) {
 	c.woken.Store(true)
 	for c.woken.Load() && !c.dead.Load() && c.turn.CompareAndSwap(turnFree, turnTaken) {
@@ -132,7 +143,7 @@ func (c *Conn) Offer(what any) {
 			}
 		}
 		c.turn.Store(turnFree)
-		if lacksMemory { // Only the connection's goroutine may wait for it.
+		if lacksMemory { // Only the connection's goroutine may wait for memory.
 			c.Wake()
 			return
 		}
@@ -140,7 +151,8 @@ func (c *Conn) Offer(what any) {
 	}
 }
 
-// interrupt makes the connection's goroutine check its state, whether it waits in a read or on wake.
+// interrupt makes the connection's goroutine check its state again, whether it is blocked in a read or on the
+// wakeup channel.
 func (c *Conn) interrupt() {
 	if c.listening.Load() {
 		c.interruptRead()
@@ -148,7 +160,8 @@ func (c *Conn) interrupt() {
 	c.signal()
 }
 
-// wasInterrupted reports whether a read ended because of interrupt.
+// wasInterrupted reports whether a read failed only because of interrupt, so that the connection can read
+// again. It clears the deadline that interrupt has set.
 func (c *Conn) wasInterrupted(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
@@ -157,7 +170,7 @@ func (c *Conn) wasInterrupted(err error) bool {
 	return !c.draining.Load()
 }
 
-// signal wakes the connection's goroutine if it waits on wake.
+// signal wakes the connection's goroutine if it is blocked on the wakeup channel.
 func (c *Conn) signal() {
 	if c.parked.Load() {
 		select {
@@ -167,7 +180,9 @@ func (c *Conn) signal() {
 	}
 }
 
-// abandon gives up r. If another goroutine is writing its answer, abandon waits for that.
+// abandon gives up on r because the connection is closing. It runs a parked request's resume function one
+// last time, so that the handler can release what it holds. If another goroutine is building the answer,
+// abandon waits for it to finish.
 func (c *Conn) abandon(r *Request) {
 	c.gone = true
 	if r.resume != nil && r.state.Load() == pending {
@@ -186,8 +201,8 @@ func (c *Conn) abandon(r *Request) {
 	r.late.discard()
 }
 
-// sendDirect writes a short reply in c.out from the goroutine that made it. It returns false if something is
-// left for the connection's goroutine to write.
+// sendDirect writes a short reply in c.out on the goroutine that produced it, without blocking. It returns
+// false if something is left for the connection's goroutine to write.
 func (c *Conn) sendDirect() bool {
 	o := &c.out
 	size := len(o.B) + len(o.borrowed)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -14,8 +15,8 @@ import (
 	"time"
 )
 
-// hub parks requests that ask for so many bytes, and resumes and wakes them from several goroutines at once, too often
-// and too late.
+// hub is a handler that parks every request, and answers it after the number of resumes that the request asks
+// for. Several goroutines resume and wake its connections at random, also too often and after the answer.
 type hub struct {
 	t     testing.TB
 	mu    sync.Mutex
@@ -25,14 +26,15 @@ type hub struct {
 	gone  atomic.Int32
 }
 
-// parkedReply is one parked request's state. Resume never runs twice at a time: what it touches is plain.
+// parkedReply is the state of one parked request. It has no lock, so that the race detector notices if the
+// resume function runs on two goroutines at once.
 type parkedReply struct {
 	size, left int
 	over       bool
 }
 
 func (h *hub) serve(r *Request) {
-	p := &parkedReply{size: int(binary.BigEndian.Uint32(r.Body)), left: int(r.Body[4])}
+	p := &parkedReply{size: int(binary.BigEndian.Uint32(r.Body)), left: int(binary.BigEndian.Uint32(r.Body[4:]))}
 	h.mu.Lock()
 	if !slices.Contains(h.conns, r.Waker()) {
 		h.conns = append(h.conns, r.Waker())
@@ -40,7 +42,7 @@ func (h *hub) serve(r *Request) {
 	h.mu.Unlock()
 	r.Park(time.Now().Add(10*time.Second), func(r *Request) {
 		if p.over {
-			h.t.Error("resumed after the end")
+			h.t.Error("a request was resumed after it was answered or abandoned")
 			return
 		}
 		if r.Gone() {
@@ -63,11 +65,11 @@ func (h *hub) serve(r *Request) {
 		o.Lend(all[p.size/3 : p.size/2])
 		o.B = append(o.B, all[p.size/2:]...)
 		r.End(o)
-		clear(all) // what was lent is the lender's again
+		clear(all) // After End, the reply must no longer depend on the borrowed bytes.
 	})
 }
 
-// poke resumes and wakes until the test is over.
+// poke resumes and wakes random connections until the test ends.
 func (h *hub) poke(seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for {
@@ -116,19 +118,20 @@ func startHub(t testing.TB) (*hub, *Server) {
 		close(h.stop)
 		h.wg.Wait()
 		if n := s.MemoryUsed(); n != 0 {
-			t.Errorf("%d bytes of memory not given back", n)
+			t.Errorf("%d bytes of memory were not released", n)
 		}
 	})
 	return h, s
 }
 
+// askHub returns a request that the hub answers with size bytes, after that many resumes.
 func askHub(corr int32, size, left int) []byte {
-	body := append(binary.BigEndian.AppendUint32(nil, uint32(size)), byte(left))
+	body := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(size)), uint32(left))
 	return frame(keyPark, 0, corr, body)
 }
 
-// A parked request may be resumed by anybody at any time: each is answered once, whole and in order, also when the
-// client sends ahead and when the socket takes only a part of the reply.
+// Any goroutine may resume a parked request at any time. Each request is answered once, completely and in
+// order, even if the client sends further requests ahead and the socket accepts only part of a reply.
 func TestParkedRequestsAreAnsweredByWhoResumesThem(t *testing.T) {
 	_, s := startHub(t)
 	var wg sync.WaitGroup
@@ -140,7 +143,7 @@ func TestParkedRequestsAreAnsweredByWhoResumesThem(t *testing.T) {
 				return
 			}
 			defer nc.Close()
-			_ = nc.SetDeadline(time.Now().Add(60 * time.Second))
+			_ = nc.SetDeadline(time.Now().Add(hangTimeout))
 			c := &client{nc, t}
 			ahead := 1 + conn%2*3
 			sizes := []int{1, 100, 60 << 10, 5000, 200 << 10}
@@ -160,28 +163,31 @@ func TestParkedRequestsAreAnsweredByWhoResumesThem(t *testing.T) {
 	wg.Wait()
 }
 
-// Clients that leave while their requests wait: each is told to let go, once.
+// When a client resets its connection, the resume function of its parked request is told so exactly once.
 func TestParkedRequestsOfGoneClientsAreGivenUp(t *testing.T) {
 	h, s := startHub(t)
 	const clients = 20
-	for range clients {
+	for i := range clients {
 		nc, err := net.Dial("tcp", s.Addr("L").String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = nc.Write(askHub(1, 100, 255))
-		_ = nc.(*net.TCPConn).SetLinger(0) // a reset, which a read that waits sees
-		if _, err := nc.Write(nil); err != nil {
-			t.Fatal(err)
-		}
-		time.AfterFunc(time.Millisecond, func() { nc.Close() })
+		(&client{nc, t}).send(askHub(1, 100, math.MaxInt32))
+		waitUntil(t, "the request is parked", func() bool {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			return len(h.conns) > i
+		})
+		_ = nc.(*net.TCPConn).SetLinger(0) // Close then sends a reset, which the server's read reports.
+		nc.Close()
 	}
-	for s.Connections() > 0 || h.gone.Load() == 0 {
-		time.Sleep(time.Millisecond)
+	waitUntil(t, "all connections are closed", func() bool { return s.Connections() == 0 })
+	if n := h.gone.Load(); n != clients {
+		t.Errorf("%d requests were abandoned, want %d", n, clients)
 	}
 }
 
-// A client that has said all that it will say still gets the answer.
+// A client that has closed its sending side still gets the answer.
 func TestHalfClosedClientsAreAnswered(t *testing.T) {
 	_, s := startHub(t)
 	nc, err := net.Dial("tcp", s.Addr("L").String())
@@ -189,7 +195,7 @@ func TestHalfClosedClientsAreAnswered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = nc.SetDeadline(time.Now().Add(hangTimeout))
 	c := &client{nc, t}
 	c.send(askHub(7, 100, 200))
 	_ = nc.(*net.TCPConn).CloseWrite()

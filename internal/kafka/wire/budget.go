@@ -8,28 +8,32 @@ import (
 )
 
 // budget bounds the memory of all requests and replies. It is divided into shares of fixed capacity, so that
-// one kind of traffic cannot use up the memory of another. It never blocks: a caller whose reservation is
-// queued waits on its own channel.
+// one kind of traffic cannot use up the memory of another. Its methods never block: a caller whose
+// reservation is queued waits on its own channel.
 //
-// Invariant, for each share:
+// Each share keeps this invariant:
 //
-//  1. used is the sum of its held reservations.
-//  2. No grant takes used above the capacity, except that a queued share with no holder grants one
-//     reservation of any size. (record is not a grant: it counts memory that exists already.)
-//  3. If reservations are queued, the first one cannot be granted.
+//  1. Its used bytes are the sum of its held reservations.
+//  2. No grant takes the used bytes above the capacity, with one exception: a queued share that is empty
+//     grants one reservation of any size. (forceAcquire is not a grant. It counts memory that is already
+//     allocated.)
+//  3. If its queue is not empty, the first reservation in the queue does not fit.
 //
-// Connections cannot deadlock on it, because they keep three rules:
+// Connections cannot deadlock on the budget, because they follow three rules:
 //
-//   - They wait for shares in one order: frames, then replies, then decoding. A connection reserves a frame
-//     in one step, and holds at most one reservation of each of the three kinds.
-//   - They hold no queued share while they wait for another connection, for another node or for a quota. A
-//     Produce with acks=all that waits for a follower's fetch, and a forwarded request that waits for the
-//     controller, have released theirs.
-//   - While they hold a queued share they may wait for their own client, under a deadline (deadline.go).
+//   - They wait for shares in a fixed order: first for the frame, then for the reply, then for decoding. A
+//     connection reserves a whole frame in one step, and holds at most one reservation of each of the three
+//     kinds.
+//   - They hold no queued share while they wait for another connection, another node or a quota. For example,
+//     a Produce with acks=all has released its shares when it waits for a follower's fetch, and so has a
+//     forwarded request when it waits for the controller.
+//   - They may wait for their own client while they hold a queued share, but only until a deadline (see
+//     deadline.go).
 //
-// So a holder of decoding memory is running and will release it. A holder of reply memory waits at most for
-// decoding memory and for its client, and a holder of frame memory at most for those two and for its client.
-// Each share therefore drains, and by (2) and (3) an empty share grants its first reservation.
+// It follows that a holder of decoding memory is running, and will release it. A holder of reply memory waits
+// at most for decoding memory and for its client. A holder of frame memory waits at most for the other two
+// kinds and for its client. Every share therefore drains, and by (2) and (3) an empty share grants the first
+// reservation in its queue.
 type budget struct {
 	shares [shareCount]shareState
 }
@@ -38,29 +42,31 @@ type budget struct {
 type share uint8
 
 const (
-	// perConnection counts what each connection may have without asking: one small read buffer, a short reply,
-	// its deferred replies and the request that waits for its answer. max.connections bounds it.
+	// perConnection counts the memory that every connection may use without asking: one small read buffer, a
+	// short reply, its deferred replies, and the request that waits for its answer. This share has no capacity
+	// of its own; max.connections bounds it.
 	perConnection share = iota
 
-	// Optional shares only make a connection faster. Nobody waits for them: a caller that is refused does
-	// without.
+	// Optional shares only make a connection faster. They have no queue: a caller that is refused continues
+	// without the memory.
 	readAhead  // read buffers above the smallest size
-	copies     // records copied into replies, and large pieces of files on their way to TLS
-	nodeCopies // the same for other nodes
+	copies     // records copied into replies, and large pieces of files that are being encrypted
+	nodeCopies // like clientCopies, for requests from other nodes
 
-	// Queued shares are needed to make progress, so a caller that is refused waits.
-	produceFrames      // whole requests that got no readAhead
-	smallProduceFrames // those up to smallFrame, which must not queue behind slow uploads of megabytes
-	fastProduceFrames  // those of connections that have just sent a similar one quickly; see recordUpload
-	fetchFrames
-	otherFrames
-	largeFrames // those of any client API above largeFrame
-	nodeFrames
-	fetchReplies // replies above shortReply, without their records
-	otherReplies
-	nodeReplies
-	decoding // the structures that large bodies are decoded into
-	nodeDecoding
+	// Queued shares are needed to make progress, so a caller that is refused waits in the share's queue. The
+	// shares for frames hold whole requests that found no room in readAhead.
+	produceFrames      // Produce requests that belong to none of the more specific shares
+	smallProduceFrames // Produce up to smallFrame, which must not queue behind slow uploads of megabytes
+	fastProduceFrames  // Produce from a connection that sent a similar frame quickly; see recordUploadSpeed
+	fetchFrames        // Fetch and ShareFetch requests
+	otherFrames        // requests of all other APIs
+	largeFrames        // a client's requests of any API above largeFrame
+	nodeFrames         // requests from other nodes
+	fetchReplies       // Fetch and ShareFetch replies above shortReply, not counting their records
+	otherReplies       // other replies above shortReply
+	nodeReplies        // replies above shortReply to other nodes
+	decoding           // the structures that large request bodies are decoded into
+	nodeDecoding       // like clientDecoding, for requests from other nodes
 
 	shareCount
 )
@@ -84,18 +90,19 @@ type shareState struct {
 	queue []waiter // ordered by rank
 }
 
+// waiter is an entry in the queue of a share. A lower rank is granted first.
 type waiter struct {
 	reservation *reservation
 	rank        int64
 	granted     chan<- struct{}
 }
 
-// reservation is one claim on a share. The zero value is released.
+// reservation is one claim on a share. The zero value is in the state released. The state changes as follows:
 //
-//	released -> held      tryAcquire, record, or acquire if there is room
-//	released -> queued    acquire
-//	queued   -> held      another reservation is released
-//	any      -> released  release
+//   - From released to held, through tryAcquire, forceAcquire, or acquire if the share has room.
+//   - From released to queued, through acquire if the share has no room.
+//   - From queued to held, when the release of another reservation makes room.
+//   - From any state to released, through release.
 type reservation struct {
 	state reservationState // in a queued share it changes only under the share's mutex
 	share share
@@ -116,7 +123,8 @@ func (b *budget) init(limit int64) {
 	}
 }
 
-// tryAcquire reserves n bytes if that needs no waiting and overtakes nobody. r must be released.
+// tryAcquire reserves n bytes if they are available now and no other reservation is queued for the share. It
+// reports whether it did. r must be in the state released.
 func (b *budget) tryAcquire(r *reservation, s share, n int) bool {
 	state := &b.shares[s]
 	if s.isQueued() {
@@ -150,9 +158,9 @@ func (s *shareState) canGrant(n int) bool {
 	return used == 0 || used+int64(n) <= s.capacity
 }
 
-// acquire asks for n bytes of a queued share. r must be released. Reservations are granted in the order of
-// their ranks, and of their arrival within a rank. When isHeld becomes true, granted gets a value if it has
-// room for one.
+// acquire asks for n bytes of a queued share. r must be in the state released. Reservations are granted in
+// the order of their ranks, and in the order of arrival within a rank. When r is granted, isHeld becomes true
+// and a value is sent on granted, unless that channel is full.
 func (b *budget) acquire(r *reservation, s share, n int, rank int64, granted chan<- struct{}) {
 	state := &b.shares[s]
 	state.mu.Lock()
@@ -171,7 +179,8 @@ func (b *budget) isHeld(r *reservation) bool {
 	return r.state == held
 }
 
-// grantQueued restores part 3 of the invariant. The caller holds mu.
+// grantQueued grants reservations from the head of the queue while they fit, which restores part 3 of the
+// invariant. The caller holds mu.
 func (s *shareState) grantQueued() {
 	n := 0
 	for ; n < len(s.queue) && s.canGrant(s.queue[n].reservation.bytes); n++ {
@@ -186,10 +195,11 @@ func (s *shareState) grantQueued() {
 	s.queue = slices.Delete(s.queue, 0, n)
 }
 
-// record makes r hold n bytes that exist already, such as a reply that is longer than its estimate. That may
-// exceed the capacity, and then delays later grants. r must not be queued.
+// record makes r hold n bytes that are already allocated, such as a reply that is longer than its estimate,
+// in place of what r held before. That may exceed the share's capacity, and then delays later grants. r must
+// not be in the state queued.
 func (b *budget) record(r *reservation, s share, n int) {
-	// The new bytes are added first, so that nobody is granted the old ones in between.
+	// The new bytes are added before the old ones are released, so that no waiter is granted memory in between.
 	state := &b.shares[s]
 	if s.isQueued() {
 		state.mu.Lock()
@@ -203,7 +213,8 @@ func (b *budget) record(r *reservation, s share, n int) {
 	}
 }
 
-// release returns a reservation's bytes, or takes it out of its queue.
+// release gives a held reservation's bytes back to its share, or takes a queued one out of its queue. It does
+// nothing to one that is already released.
 func (b *budget) release(r *reservation) {
 	if r.bytes == 0 {
 		return

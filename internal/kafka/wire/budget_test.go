@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// budgetModel drives a budget at random, and checks its invariant against its own list of claims.
+// budgetModel performs random operations on a budget, and checks the invariant against its own list of
+// claims.
 type budgetModel struct {
 	t      *testing.T
 	seed   uint64
@@ -40,7 +41,7 @@ func (m *budgetModel) require(ok bool, what string) {
 	}
 }
 
-// size is mostly a part of a share, and sometimes more than the whole budget.
+// size returns a random size that usually fits into a share, and sometimes exceeds the whole budget.
 func (m *budgetModel) size() int {
 	if m.random.IntN(10) == 0 {
 		return 1 + m.random.IntN(2*modelLimit)
@@ -63,7 +64,7 @@ func (m *budgetModel) step(shares []share) {
 	case op < 4 || !s.isQueued():
 		hadQueue := m.budget.queueLength(s) > 0
 		ok := m.budget.tryAcquire(&c.reservation, s, m.size())
-		m.require(ok == (c.state == held) && !(ok && hadQueue), "tryAcquire overtook, or misreported")
+		m.require(ok == (c.state == held) && !(ok && hadQueue), "tryAcquire overtook the queue, or its result does not match the reservation")
 	default:
 		c.rank, c.arrival = m.steps/8+m.random.Int64N(3), m.steps
 		m.budget.acquire(&c.reservation, s, m.size(), c.rank, c.granted)
@@ -108,7 +109,7 @@ func (m *budgetModel) checkShares() {
 		m.require(len(state.queue) == waiting[s], "the queue is not the set of queued reservations")
 		if waiting[s] > 0 {
 			first := int64(state.queue[0].reservation.bytes)
-			m.require(used[s] > 0 && used[s]+first > state.capacity, "the first of a queue could be granted")
+			m.require(used[s] > 0 && used[s]+first > state.capacity, "the first reservation in a queue fits, but was not granted")
 		}
 	}
 }
@@ -127,7 +128,7 @@ func TestBudgetKeepsItsInvariant(t *testing.T) {
 }
 
 // Each claim is one stage of a request that takes frame, reply and decoding memory in that order, and then
-// releases all. Whatever the sizes and the schedule, all requests finish.
+// releases all three. Whatever the sizes and the schedule, all requests finish.
 func TestBudgetCannotDeadlockInTheOrderOfConnections(t *testing.T) {
 	const stages = 3
 	for seed := range uint64(200) {
@@ -136,7 +137,7 @@ func TestBudgetCannotDeadlockInTheOrderOfConnections(t *testing.T) {
 			runnable := slices.DeleteFunc(slices.Collect(slices.Chunk(m.claims[:], stages)), func(r []claim) bool {
 				return slices.ContainsFunc(r, func(c claim) bool { return c.state == queued })
 			})
-			m.require(len(runnable) > 0, "every request waits")
+			m.require(len(runnable) > 0, "deadlock: every request is waiting")
 			request, kind := runnable[m.random.IntN(len(runnable))], sharesOf[m.random.IntN(len(sharesOf))]
 			if next := slices.IndexFunc(request, func(c claim) bool { return c.state == released }); next >= 0 {
 				s := [stages]share{kind.frames, kind.replies, kind.decoding}[next]

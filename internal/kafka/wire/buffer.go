@@ -9,12 +9,12 @@ import (
 // each power of two, so that a large frame wastes at most a quarter of its size.
 const (
 	smallBuffer       = 4 << 10
-	busyBuffer        = 256 << 10 // what a busy connection reads at once: a few batches, within a core's cache
+	busyBuffer        = 256 << 10 // the read size of a busy connection: a few batches, within a core's cache
 	powerOfTwoClasses = 7
 	classes           = powerOfTwoClasses + 4*14
 )
 
-// buffer is a pooled byte slice. Its user accounts for it in the budget.
+// buffer is a byte slice from a pool. The code that takes one is responsible for counting it in the budget.
 type buffer struct {
 	b     []byte
 	class int
@@ -22,7 +22,7 @@ type buffer struct {
 
 var bufferPools [classes]sync.Pool
 
-// classOf returns the smallest class of at least n bytes, and its size.
+// classOf returns the smallest size class that holds n bytes, and the size of its buffers.
 func classOf(n int) (class, size int) {
 	if n <= busyBuffer {
 		class = bits.Len(uint(max(n-1, 0) / smallBuffer))

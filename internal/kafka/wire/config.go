@@ -8,64 +8,73 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// Config configures a Server. A zero value selects the default in its comment.
+// Config configures a Server. Where a field's comment names a default, the zero value selects it.
 type Config struct {
 	Listeners []Listener
-	Network   transport.Network // the operating system's
+	Network   transport.Network // default: the operating system's network
 
-	// Descriptors, if set, returns how many connections the open files allow now. That lowers MaxConns.
+	// Descriptors returns how many connections the limit on open files allows at the moment. The lower of that
+	// and MaxConns applies. It may be nil.
 	Descriptors func() int
-	// InterBrokerListener names the listener whose connections replace clients' when MaxConns is reached.
+	// InterBrokerListener names the listener whose new connections evict client connections when MaxConns is
+	// reached.
 	InterBrokerListener string
 
-	MaxFrame        int32          // socket.request.max.bytes; 100 MiB
-	MaxBody         int            // longest body that is decoded into structures; 16 MiB. See API.MaxBody
-	MaxRequestBytes int64          // memory for requests and replies, all connections together; 256 MiB
-	MaxConns        int            // max.connections; no limit
-	MaxConnsPerIP   int            // max.connections.per.ip; no limit. See PerIP
-	PerIP           map[string]int // max.connections.per.ip.overrides, by address text
-	MaxIdle         time.Duration  // connections.max.idle.ms; 10 min; negative: never
-	SlowFrame       time.Duration  // kalda.request.slow.ms; 30 s. See deadline.go
-	Backlog         int            // socket.listen.backlog.size; the OS's
-	SendBuffer      int            // socket.send.buffer.bytes; <= 0: the OS's
-	AutoSizeTLS     bool           // TLS connections get the OS's send buffer, whatever SendBuffer says
-	ReceiveBuffer   int            // socket.receive.buffer.bytes; <= 0: the OS's
+	MaxFrame int32 // socket.request.max.bytes; default: 100 MiB
+	// MaxBody limits the request bodies of APIs that do not set API.MaxBody. The default is 16 MiB.
+	MaxBody int
+	// MaxRequestBytes is the memory for the requests and replies of all connections. The default is 256 MiB.
+	MaxRequestBytes int64
+
+	MaxConns      int            // max.connections; default: no limit
+	MaxConnsPerIP int            // max.connections.per.ip; default: no limit
+	PerIP         map[string]int // max.connections.per.ip.overrides, keyed by IP address
+
+	MaxIdle   time.Duration // connections.max.idle.ms; default: 10 min; negative: no limit
+	SlowFrame time.Duration // kalda.request.slow.ms; default: 30 s; see deadline.go
+
+	// For these sizes, zero or less leaves the choice to the operating system.
+	Backlog       int  // socket.listen.backlog.size
+	SendBuffer    int  // socket.send.buffer.bytes
+	AutoSizeTLS   bool // TLS connections ignore SendBuffer and let the operating system choose
+	ReceiveBuffer int  // socket.receive.buffer.bytes
 
 	// BareGSSAPI admits the Kerberos clients of Kafka 0.9, which send no SaslHandshake.
 	BareGSSAPI bool
 
-	Quotas Quotas // nil: nobody is slowed down
+	Quotas Quotas // nil: no client is throttled
 
 	Log     *slog.Logger // default: slog.Default()
-	Metrics *Metrics     // default: not kept
+	Metrics *Metrics     // default: a private Metrics that nothing exports
 }
 
 // Listener is one address to listen on.
 type Listener struct {
 	Name     string // upper case, e.g. PLAINTEXT
 	Host     string // empty: all interfaces
-	Port     int    // 0: an ephemeral one
+	Port     int    // 0: an ephemeral port
 	MaxConns int    // listener.name.<l>.max.connections; 0: no limit
 
-	Protocol int16 // the number of its security protocol
-	// Security is asked at each new connection, so its answer may change. nil: PLAINTEXT.
+	Protocol int16 // the id of its security protocol
+	// Security is called for each new connection, so its result may change over time. It is nil for a PLAINTEXT
+	// listener.
 	Security func() *Security
 }
 
-// Metrics is what the sockets count. The zero value is ready.
+// Metrics holds a server's counters. The zero value is ready to use.
 type Metrics struct {
 	Accepted, Refused, IdleClosed obs.Counter
 	Connections                   obs.Gauge
 	RequestBytes, ReplyBytes      obs.Counter
 	BadFrames                     obs.Counter
-	MemoryUsed                    obs.Gauge // of Config.MaxRequestBytes; read by obs from the server
+	MemoryUsed                    obs.Gauge // bytes of the memory budget in use
 	Requests                      [maxKey + 1]RequestMetrics
 }
 
-// RequestMetrics is what is counted for one API key.
+// RequestMetrics holds the counters of one API.
 type RequestMetrics struct {
 	Count obs.Counter
-	Total obs.Histogram // from the arrival of the bytes to the reply being ready
+	Total obs.Histogram // time from the arrival of a request until its reply is ready
 }
 
 func (c *Config) fill() {

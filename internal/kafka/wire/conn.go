@@ -13,7 +13,25 @@ import (
 	"github.com/kalda/kalda/internal/platform"
 )
 
-// Conn is one client connection.
+// Conn is one client connection. Its goroutine (see serve) is always in one of these states:
+//
+//   - Handshaking. On a TLS listener it first completes the TLS handshake. SASL follows as ordinary requests,
+//     which saslAllowsRequest restricts until the client has authenticated.
+//   - Reading. It blocks until the client sends more bytes.
+//   - Serving. It runs the handler of a complete request.
+//   - Waiting for an answer. A handler has returned without answering, and awaitingReply is set. The
+//     goroutine serves no other request, but it reads if it can, to notice when the client leaves.
+//   - Waiting for deferred replies. The next request or write must follow replies that are still in the
+//     pipeline. This sets awaitingReply too.
+//   - Waiting for memory. Its reservation is in the queue of a share, and waitsForMemory is set.
+//   - Writing. It sends the replies that have collected in out.
+//   - Throttled. The client has exceeded a quota, and throttled is set until the delay is over.
+//   - Closing. Any goroutine can set closing, through kill. That ends every read, write and wait above, after
+//     which the goroutine releases its memory and closes the socket.
+//
+// Outside a read or a write, the goroutine waits on the wakeup channel. It sets blockedOnWakeup first and
+// then checks its condition, whereas other goroutines change the condition first and then call signalWakeup.
+// With that order no wakeup is lost. A wakeup can be spurious, so every wait is a loop.
 type Conn struct {
 	ID                     int64
 	Listener               string
@@ -26,87 +44,92 @@ type Conn struct {
 	table    *Table
 	priority priority
 	nc       net.Conn
-	raw      syscall.RawConn // nil: only nc's own Read and Write
+	raw      syscall.RawConn // nil if the socket has no file descriptor
 
 	security     *Security    // nil on a PLAINTEXT listener
 	tls          *tlsStream   // nil without TLS
 	sasl         *saslSession // nil without SASL
-	maxFrame     int32
-	authDeadline atomic.Int64 // in ticks; 0 unless the client is authenticating
+	maxFrame     int32        // the current size limit, which is lower until SASL has succeeded
+	authDeadline atomic.Int64 // in uptimeMs; 0 unless the client is authenticating
 
-	// These belong to the connection's goroutine.
-	in             *buffer // the read buffer; see read_buffer.go
-	r, w           int     // in.b[r:w] is not handled yet
-	need           int     // the size of the partial frame at r, with its size field; 0 if there is none
-	readSize       int     // the size of the next read buffer
-	shortReads     int     // consecutive reads that would have fitted a quarter of readSize
-	sawFrame       bool    // a whole frame has arrived
-	fastFrame      int     // the largest frame since the last slow one; see recordUpload
-	readMemory     reservation
-	nextReadMemory reservation // for the buffer that is about to replace in
-	decodeMemory   reservation
-	lastSendMs     int64 // how long the last long reply took to send
-	req            *Request
-	traffic        traffic // of the current request
-	replyEstimate  int     // what to reserve before the current request is served or resumed
-	clientID       string
-	now            time.Time // of the last read
-	timer          *time.Timer
+	// Only the connection's goroutine uses these.
+	in             *buffer     // see read_buffer.go
+	r, w           int         // readBuffer.b[readPos:writePos] has been read but not handled
+	need           int         // of the incomplete frame at readPos, including its size field; else 0
+	readSize       int         // the size of the next read buffer
+	shortReads     int         // consecutive reads that would have fitted a quarter of nextReadSize
+	sawFrame       bool        // at least one complete frame has arrived
+	fastFrame      int         // the largest frame since the last slow one; see recordUploadSpeed
+	readMemory     reservation // for readBuffer
+	nextReadMemory reservation // for the buffer that is about to replace readBuffer
+	decodeMemory   reservation // for the decoded body of the current request
+	lastSendMs     int64       // how long the last long reply took to send
+	req            *Request    // what the next frame is parsed into
+	traffic        traffic     // of the current request
+	replyEstimate  int         // bytes to reserve before the current request is served or resumed
+	clientID       string      // of the last request, kept to avoid an allocation for each
+	now            time.Time
+	timer          *time.Timer // resumes a parked request at its deadline
 	io             ioState
 
-	// These belong to the goroutine that answers the current request, and otherwise to the connection's.
-	out            Out
-	replyBuffer    *buffer // in which out.B began; nil while out is empty
-	replySizeHint  int     // the size of the next reply buffer
-	replyMemory    reservation
-	copyMemory     reservation // see Out.Grow
+	// These belong to the goroutine that is answering the current request, and at all other times to the
+	// connection's goroutine.
+	out            Out         // the replies that have not been written yet
+	replyBuffer    *buffer     // the pooled buffer in which out.B began; nil while out is empty
+	replySizeHint  int         // the size of the next reply buffer
+	replyMemory    reservation // for out
+	copyMemory     reservation // for records copied into out; see ReplyWriter.Grow
 	pieceMemory    reservation // see pieceSize
 	lastFetchReply int         // the memory that the last fetch's reply required
-	failure        string      // why the connection is to be closed
+	failure        string      // if not empty, the connection closes and logs this reason
 
 	pipeline pipeline
 
-	Grants   any // the authorizer's cache
-	Refusals any // the batches that Produce has refused
+	// Other packages keep their state for this connection here. This package does not read it.
+	Grants   any // the authorizer's cache of permissions
+	Refusals any // the batches that the Produce handler has refused
 
 	onClose  func()
 	onHangUp func()
 
-	offered    any      // see Offer
-	readClosed bool     // the client has closed its side
-	gone       bool     // the waiting request is abandoned
-	awaited    *Request // the waiting request
+	// These describe the request that waits for its answer; see await.go.
+	offered    any  // see ResumeWith
+	readClosed bool // the client has closed its sending side
+	gone       bool // the connection is closing, so no answer will be sent
+	awaited    *Request
 
+	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
 	wake           chan struct{}
-	turn           atomic.Int32 // see await.go
-	listening      atomic.Bool  // the goroutine blocks in a read although a request waits
-	waiting        atomic.Bool  // a request waits for its answer
-	notReading     atomic.Bool  // while it waits, no read would show that the client has gone
+	turn           atomic.Int32 // which goroutine may run the waiting request's resume function
+	listening      atomic.Bool  // the goroutine is in a read, although a request is waiting
+	waiting        atomic.Bool  // it waits for an answer or for deferred replies
+	notReading     atomic.Bool  // it waits without reading, so it would miss a close by the client
 	waitsForMemory atomic.Bool
-	paused         atomic.Bool // the goroutine waits for a quota
-	parked         atomic.Bool // the goroutine waits for wake
-	draining       atomic.Bool // a read that times out was ended by stopReading
-	woken          atomic.Bool // the waiting request is to be resumed
+	paused         atomic.Bool // it waits out a quota's delay
+	parked         atomic.Bool // it is, or is about to be, blocked on wakeup
+	draining       atomic.Bool // stopReading was called, so a read timeout is final
+	woken          atomic.Bool // the waiting request's resume function should run
 	dead           atomic.Bool
-	muted          atomic.Int64 // nothing is handled until this many ns after the server's start; 0: not muted
+	muted          atomic.Int64 // end of the throttle delay in ns since Server.started; 0: none
 
-	// The deadline checker reads these.
-	last     atomic.Int64 // ticks at the last bytes in or out
+	// The deadline checker reads these; see deadline.go.
+	last     atomic.Int64 // uptimeMs when bytes were last read or written
 	inbound  requestTransfer
 	outbound transfer
 	sending  filesInTransit
 
-	separatedReplies int // since the read buffer was last empty; see MaySeparateReply
+	separatedReplies int // counts pauses among the requests of one read; see MaySeparateReply
 }
 
 // Table returns the APIs that this connection's listener serves.
 func (c *Conn) Table() *Table { return c.table }
 
-// OnClose sets the function that is called once, on the connection's goroutine, when it closes. Only a
-// handler that has a request of the connection may call it.
+// OnClose sets a function that is called once, on the connection's goroutine, when the connection closes.
+// Only the handler of one of the connection's requests may call OnClose.
 func (c *Conn) OnClose(fn func()) { c.onClose = fn }
 
-// kill ends the connection from any goroutine. Its own goroutine notices that and cleans up.
+// kill makes the connection close, and may be called from any goroutine. The connection's own goroutine
+// notices and cleans up.
 func (c *Conn) kill() {
 	if !c.dead.Swap(true) {
 		c.stopReading()
@@ -115,7 +138,7 @@ func (c *Conn) kill() {
 	c.signal()
 }
 
-// alarm wakes the connection after d.
+// alarm calls Resume after d. It replaces any earlier call that is still scheduled.
 func (c *Conn) alarm(d time.Duration) {
 	if c.timer == nil {
 		c.timer = time.AfterFunc(d, c.Resume)
@@ -124,7 +147,8 @@ func (c *Conn) alarm(d time.Duration) {
 	c.timer.Reset(d)
 }
 
-// serve is the connection's goroutine.
+// serve is the connection's goroutine. It reads, serves the complete requests and writes their replies, until
+// the connection ends.
 func (c *Conn) serve() {
 	defer c.srv.forget(c)
 	defer c.cleanup()
@@ -133,7 +157,7 @@ func (c *Conn) serve() {
 	}
 	for {
 		if err := c.fill(); err != nil {
-			if errors.Is(err, io.EOF) { // a client that has closed its half may still read
+			if errors.Is(err, io.EOF) { // A client that has closed only its sending side still expects replies.
 				c.awaitDeferred(0)
 			}
 			c.logEnd(err)
@@ -152,6 +176,7 @@ func (c *Conn) serve() {
 	}
 }
 
+// logDisconnect logs why the connection ended. An ordinary close or reset is logged at debug level only.
 func (c *Conn) logEnd(err error) {
 	switch {
 	case c.failure != "":
@@ -191,8 +216,8 @@ func (c *Conn) cleanup() {
 	}
 }
 
-// OnHangUp is like OnClose, but also calls fn when the client closes its side while a request waits. The
-// connection then stays open until that request is answered.
+// OnHangUp is like OnClose, but calls fn earlier if the client closes its sending side while a request is
+// waiting. The connection then stays open until that request is answered.
 func (c *Conn) OnHangUp(fn func()) { c.onHangUp = fn }
 
 func (c *Conn) reportHangUp() {
@@ -202,7 +227,8 @@ func (c *Conn) reportHangUp() {
 	}
 }
 
-// fill waits for bytes and reads what is there, in one call.
+// fill waits for bytes, and reads those that have arrived into the read buffer with one call. If another
+// goroutine interrupts the wait, it returns nil without having read anything.
 func (c *Conn) fill() error {
 	if c.dead.Load() {
 		return io.EOF

@@ -7,54 +7,70 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Clients want many times the memory that there is: some finish larger and larger requests, some die in the
-// middle of one, some are closed by the server wherever they are. The others get through, and every byte
-// is released.
+// The clients need many times the budget. A third of them send larger and larger requests, a third disconnect
+// in the middle of a request, and the server closes the rest at random moments. The first third must be
+// served, and afterwards all memory must be released.
+//
+// The test uses real sockets inside a synctest bubble. The bubble's clock stands still while the listener is
+// in Accept, so no connection can miss a progress deadline, however slow the machine is.
 func TestCrowdsLeaveNothingBehind(t *testing.T) {
-	const seed = 1
-	f := start(t, Config{MaxRequestBytes: 1 << 20})
-	var wg sync.WaitGroup
-	for i := range uint64(90) {
-		c, rnd := f.dial(), rand.New(rand.NewPCG(seed, i))
-		wg.Go(func() {
-			switch i % 3 {
-			case 0:
-				if err := c.grow(rnd, 4); err != nil {
-					t.Errorf("client %d of seed %d: %v", i, seed, err)
+	const seed, clients = 1, 90
+	var killTimers [clients]<-chan time.Time // They are created outside the bubble, so that they fire.
+	for i := range killTimers {
+		killTimers[i] = time.After(time.Duration(i) * time.Millisecond)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, Config{MaxRequestBytes: 1 << 20})
+		var wg sync.WaitGroup
+		for i := range uint64(clients) {
+			c, rnd := f.dial(), rand.New(rand.NewPCG(seed, i))
+			wg.Go(func() {
+				switch i % 3 {
+				case 0:
+					if err := c.grow(rnd, 4); err != nil {
+						t.Errorf("client %d of seed %d: %v", i, seed, err)
+					}
+				case 1:
+					_ = c.grow(rnd, rnd.IntN(3))
+					b := frame(0, 3, 0, make([]byte, rnd.IntN(1<<20)))
+					_, _ = c.Write(b[:rnd.IntN(len(b))])
+					_ = c.Conn.(*net.TCPConn).SetLinger(rnd.IntN(2) - 1) // Close with a reset, or normally.
+				default:
+					wg.Go(func() {
+						<-killTimers[i]
+						f.kill(c)
+					})
+					_ = c.grow(rnd, 100)
 				}
-			case 1:
-				_ = c.grow(rnd, rnd.IntN(3))
-				b := frame(0, 3, 0, make([]byte, rnd.IntN(1<<20)))
-				_, _ = c.Write(b[:rnd.IntN(len(b))])
-				_ = c.Conn.(*net.TCPConn).SetLinger(rnd.IntN(2) - 1) // a reset, or all that was sent still comes
-			default:
-				time.AfterFunc(time.Duration(rnd.IntN(100))*time.Millisecond, func() { f.kill(c) })
-				_ = c.grow(rnd, 100)
-			}
-			c.Close()
-		})
-	}
-	wg.Wait()
-	for f.Connections() > 0 {
-		time.Sleep(time.Millisecond)
-	}
-	if n := f.MemoryUsed(); n != 0 || f.budget.contention() != (contention{}) {
-		t.Errorf("seed %d: %d bytes used, queues %v", seed, n, f.budget.contention())
-	}
+				c.Close()
+			})
+		}
+		wg.Wait()
+		f.mu.Lock()
+		for len(f.conns) > 0 {
+			f.change.Wait()
+		}
+		f.mu.Unlock()
+		if n := f.MemoryUsed(); n != 0 || f.budget.contention() != (contention{}) {
+			t.Errorf("seed %d: %d bytes used, queues %v", seed, n, f.budget.contention())
+		}
+	})
 }
 
-// grow sends requests, most of them larger than the one before, in pieces.
+// grow sends requests in pieces of random size, and reads their replies. Most requests are larger than the
+// one before.
 func (c *client) grow(rnd *rand.Rand, requests int) error {
 	size := 1 + rnd.IntN(20_000)
 	for i := range requests {
 		b := frame(0, 3, int32(i), make([]byte, size))
 		if rnd.IntN(4) == 0 {
-			b = frame(3, 1, int32(i), names(min(size, 100_000)/12)) // takes 64 times as much to be decoded
+			b = frame(3, 1, int32(i), names(min(size, 100_000)/12)) // Decoding it reserves 64 times its size.
 		}
 		for len(b) > 0 {
 			n := min(len(b), 1+rnd.IntN(200_000))
@@ -75,7 +91,7 @@ func (c *client) grow(rnd *rand.Rand, requests int) error {
 	return nil
 }
 
-// names is the body of a Metadata request for n topics.
+// names returns the body of a Metadata request for n topics.
 func names(n int) []byte {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 1
@@ -87,7 +103,7 @@ func names(n int) []byte {
 	return req.AppendTo(nil)
 }
 
-// kill has the server close c's connection.
+// kill makes the server close c's connection.
 func (f *fixture) kill(c *client) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

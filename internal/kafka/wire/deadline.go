@@ -8,33 +8,36 @@ import (
 	"time"
 )
 
-// Every frame in transit has a progress deadline. It is Config.MaxIdle after the last byte, unless the frame
-// holds memory that other connections wait for. Then requestOverdue and replyOverdue apply. A reply that
-// holds the disk space of a deleted file has the same deadline as one that holds memory.
+// Every frame that is being received or sent must make progress. Normally its connection is closed
+// Config.MaxIdle after the last byte. If the frame holds memory that other connections are waiting for, the
+// shorter deadlines of requestOverdue and replyOverdue apply. A reply that keeps the disk space of a deleted
+// file in use has the same deadline as one that holds such memory.
 
 const (
 	// requestStallTimeout is how long a partial request may make no progress.
 	requestStallTimeout = 5 * time.Second
-	// minRequestRate is the lowest average rate, in bytes a second, of a request older than Config.SlowFrame.
+	// minRequestRate is the lowest average rate, in bytes a second, at which a request may arrive once it is
+	// older than Config.SlowFrame.
 	minRequestRate = 16 << 10
 )
 
-// transfer tells the deadline checker which share is held by a frame that waits for its client.
+// transfer tells the deadline checker which share a frame holds while the connection waits for the client to
+// send or read that frame.
 type transfer struct {
-	share atomic.Uint32 // perConnection: there is no such frame, or it holds nothing that others could need
+	share atomic.Uint32 // perConnection if there is no such frame, or it holds nothing that others need
 }
 
 func (t *transfer) start(s share) { t.share.Store(uint32(s)) }
 
 func (t *transfer) stop() { t.share.Store(uint32(perConnection)) }
 
-// requestTransfer is the transfer of a partial request. Its times are in ticks.
+// requestTransfer is the frameInTransit of a partial request, with a record of its progress.
 type requestTransfer struct {
 	transfer
-	began       atomic.Int64
-	received    atomic.Int64 // bytes
-	waited      atomic.Int64 // for how long the node did not read it
-	queuedUntil atomic.Int64 // when its wait for memory ends at the latest; 0 unless it waits
+	began       atomic.Int64 // uptimeMs when its first bytes arrived
+	received    atomic.Int64
+	waited      atomic.Int64 // how long the node did not read it, while it waited for memory
+	queuedUntil atomic.Int64 // uptimeMs when its wait for memory times out; 0 unless it is waiting
 }
 
 // filesInTransit shows the deadline checker the ranges of files in the replies that are being sent.
@@ -55,20 +58,20 @@ func (t *filesInTransit) anyRemoved() bool {
 	return slices.ContainsFunc(t.files, func(f fileAt) bool { return f.f.Removed() })
 }
 
-// contention says for each share whether its holders keep other connections waiting.
+// contention says for each share whether other connections are waiting because of its holders.
 type contention [shareCount]bool
 
 func (b *budget) contention() (c contention) {
 	for s := produceFrames; s < shareCount; s++ {
 		c[s] = b.queueLength(s) > 0
-		// A request waits for a frames share only because readAhead was full.
+		// A request waits for one of the shares for frames only because readAhead was full.
 		c[readAhead] = c[readAhead] || c[s] && s <= nodeFrames
 	}
 	return c
 }
 
-// enforceDeadlines checks all connections periodically. A timer for each would have to be moved on every
-// request.
+// enforceDeadlines is the deadline checker. It inspects all connections periodically, because a timer for
+// each connection would have to be reset on every request.
 func (s *Server) enforceDeadlines() {
 	every := time.Second
 	if s.cfg.MaxIdle > 0 {
@@ -82,7 +85,7 @@ func (s *Server) enforceDeadlines() {
 			return
 		case now := <-tick.C:
 			s.closeOverdue(s.ticks(now))
-			s.change.Broadcast() // Config.Descriptors may allow more connections by now.
+			s.change.Broadcast() // The limit on open files may allow more connections by now.
 		}
 	}
 }
@@ -106,13 +109,14 @@ func (s *Server) closeOverdue(now int64) {
 	}
 }
 
-// frameOverdue returns which deadline a frame of the connection has missed, or "". The reasons name only
-// configured times, so that the log's rate limit sees them as repetitions.
+// frameOverdue describes the deadline that a frame of the connection has missed, or returns "". The
+// descriptions contain only configured times, not measured ones, so that the log's rate limit recognizes them
+// as repetitions.
 func (c *Conn) frameOverdue(now int64, contended *contention) string {
-	// Stalled requests cannot be recognized before they are read. Without this limit, a queue of thousands
-	// would take requestStallTimeout for each few of them.
+	// A stalled request cannot be recognized until it is read. Without this limit, a queue of thousands of them
+	// would advance by only a few requests every requestStallTimeout.
 	if until := c.inbound.queuedUntil.Load(); until != 0 && now > until {
-		return fmt.Sprintf("no memory for its request within %v", c.srv.cfg.SlowFrame)
+		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrame)
 	}
 	switch limit := c.srv.cfg.SlowFrame; {
 	case c.silence(now) > limit && c.sending.anyRemoved():
@@ -125,8 +129,10 @@ func (c *Conn) frameOverdue(now int64, contended *contention) string {
 	return ""
 }
 
+// requestOverdue applies the deadlines of a partial request that holds contended memory.
 func (c *Conn) requestOverdue(now int64) string {
-	// While the node did not read, the client's TCP may have backed off, for about as long again.
+	// While the node was not reading, the client's TCP may have backed off, so it may need about as long again
+	// to resume.
 	waited := time.Duration(c.inbound.waited.Load()) * time.Millisecond
 	age := time.Duration(now-c.inbound.began.Load())*time.Millisecond - waited
 	switch slow := c.srv.cfg.SlowFrame; {
@@ -138,8 +144,9 @@ func (c *Conn) requestOverdue(now int64) string {
 	return ""
 }
 
-// replyOverdue allows more time than requestOverdue, because a write sees progress only each time the client
-// has read a large part of the socket's buffer. For the same reason it needs no minimum rate.
+// replyOverdue applies the deadline of a reply that holds contended memory. It allows more time than
+// requestOverdue, because a write makes progress only after the client has read a large part of the socket's
+// buffer. For the same reason it needs no minimum rate.
 func (c *Conn) replyOverdue(now int64) string {
 	if limit := c.srv.cfg.SlowFrame; c.silence(now) > limit {
 		return fmt.Sprintf("no progress on a reply for %v while memory is short", limit)
@@ -147,8 +154,9 @@ func (c *Conn) replyOverdue(now int64) string {
 	return ""
 }
 
-// isIdle reports whether the client has been silent for Config.MaxIdle, and not because of the node. A
-// waiting request counts only while the client is known to be there, because a fetch can wait for days.
+// isIdle reports whether the connection has been silent for Config.MaxIdle without the node being the cause.
+// A request that waits for its answer keeps the connection open only while a read would reveal that the
+// client has left, because a fetch can wait for days.
 func (c *Conn) isIdle(now int64) bool {
 	awaitsReply := c.waiting.Load() && !c.notReading.Load() || c.HasDeferred()
 	waitsForNode := c.waitsForMemory.Load() || c.paused.Load() || awaitsReply && !c.pipeline.blocked.Load()
@@ -159,5 +167,5 @@ func (c *Conn) silence(now int64) time.Duration {
 	return time.Duration(now-c.last.Load()) * time.Millisecond
 }
 
-// recordActivity restarts the time of silence.
+// recordActivity restarts the connection's idle time.
 func (c *Conn) recordActivity() { c.last.Store(c.srv.ticks(time.Now())) }

@@ -11,7 +11,7 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// contend makes a share look as if another connection waited for it.
+// contend fills a share and queues a reservation for it, as if another connection were waiting.
 func (f *fixture) contend(s share) {
 	waiter := new(reservation)
 	release := f.fill(s)
@@ -22,7 +22,8 @@ func (f *fixture) contend(s share) {
 	})
 }
 
-// expectClosed checks whether the only connection was closed, and for which reason. "" means that it is open.
+// expectClosed checks that the only connection was closed and that the log gives the reason. An empty reason
+// means that the connection must still be open.
 func (f *fixture) expectClosed(reason string) {
 	f.t.Helper()
 	if open := f.Connections() == 1; open != (reason == "") || !strings.Contains(f.logs.String(), reason) {
@@ -53,7 +54,8 @@ func TestRequestDeadline(t *testing.T) {
 				}
 				request := zeroFrame(0, 630<<10)
 				conn := f.sendInBackground(request[:c.first])
-				// A check that coincides with the arrival of a byte skips the connection, which is not waiting then.
+				// Shift the writes away from the deadline checks. A check that coincides with the arrival of a byte skips
+				// the connection, because that is not waiting for its client then.
 				time.Sleep(time.Second / 2)
 				for range c.seconds {
 					time.Sleep(time.Second)
@@ -121,7 +123,7 @@ func TestUnreadReplyDoesNotKeepADeletedFile(t *testing.T) {
 func TestUnreadListingsAreBounded(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
 		request := zeroFrame(keyList, 0)
-		f.dial().roundTrip(request) // The server learns how long they are.
+		f.dial().roundTrip(request) // The server learns the size of the reply.
 		var clients []*client
 		for range 10 {
 			clients = append(clients, f.sendInBackground(slices.Concat(request, request)))

@@ -1,15 +1,36 @@
-// Package wire serves Kafka's sockets: listeners, framing, request headers, connection limits, the memory
-// budget, and replies that are sent in one write or straight from a file.
+// Package wire serves the Kafka protocol on a node's sockets. It owns the listeners, TLS and SASL, framing,
+// request headers, the limits on connections and memory, and the writing of replies. Other packages supply
+// the handlers, in a [Table].
 //
-// A connection has one goroutine. It reads what has arrived in one call, handles every whole request in it,
-// and answers all of them in one write. A handler that cannot answer yet returns. The connection then sends
-// the earlier replies and waits for that one, which any goroutine may give, before it handles the next
-// request. So replies keep the order of requests.
+// # Connections
 //
-// Produce is the exception to that wait. Its handler appends at once and defers only the reply (see
-// Request.Defer), so a connection's next batches replicate together with the earlier ones. The goroutine that
-// moves the high watermark then writes the replies, still in order.
+// Each connection has one goroutine. It reads all bytes that have arrived in one system call, serves the
+// complete requests among them one after another, and sends their replies in one write. The comment on [Conn]
+// lists the states that a connection passes through.
 //
-// An idle connection holds no buffer. budget.go bounds the memory of the others, admission.go decides which
-// share of it a request uses, and deadline.go closes connections that hold it without making progress.
+// # Reply ordering
+//
+// Kafka's clients require replies in the order of their requests. A handler answers in one of three ways, and
+// each of them keeps that order:
+//
+//  1. It answers before it returns. The reply is appended to the connection's reply buffer, after the earlier
+//     replies.
+//  2. It returns without an answer, which any goroutine may give later. The connection sends the earlier
+//     replies, and serves no further request until this one is answered. See await.go.
+//  3. It finishes its work and defers only the reply, with [Request.Defer]. The connection queues that reply
+//     and serves further requests of Pipelined APIs, while a request of any other API waits until the queue
+//     is empty. Replies leave only from the head of the queue. See pipeline.go.
+//
+// Produce uses the third way, so that a connection's next batches replicate together with its earlier ones.
+// The goroutine that advances the high watermark then writes the replies.
+//
+// # Memory
+//
+// The requests and replies of all connections draw on one memory budget. It is divided into fixed parts,
+// called shares, so that one kind of traffic cannot starve another. (They have nothing to do with Kafka's
+// share groups.) When a share is full, a connection that needs it either continues in a slower way or waits
+// in the share's queue, and is not read while it waits. An idle connection holds no buffer.
+//
+// budget.go defines the shares and explains why waiting for them cannot deadlock. admission.go decides which
+// share a request uses. deadline.go closes connections that hold memory without making progress.
 package wire

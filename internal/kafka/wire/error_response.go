@@ -10,9 +10,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// errorResponse fails a request of any API without its handler. If the response has an error code for the
-// whole request at this version, only that is set. Otherwise each topic, partition or group of the request
-// gets the code. It uses reflection, because kmsg names these fields alike in all APIs and speed is no issue.
+// errorResponse builds a response that fails a request of any API, without calling its handler. If the
+// response has a top-level error code at this version, only that is set. Otherwise each topic, partition or
+// group of the request gets the code. It uses reflection, because kmsg gives these fields the same names in
+// all APIs and speed does not matter here.
 func errorResponse(req kmsg.Request, code kerr.Code) kmsg.Response {
 	resp := req.ResponseKind()
 	out, success := reflect.ValueOf(resp).Elem(), resp.AppendTo(nil)
@@ -22,7 +23,8 @@ func errorResponse(req kmsg.Request, code kerr.Code) kmsg.Response {
 	return resp
 }
 
-// requestItems returns the request, or its items in the shape of its response where that differs.
+// requestItems returns a struct whose lists correspond to those of the response. For most APIs that is the
+// request itself.
 func requestItems(req kmsg.Request) reflect.Value {
 	switch q := req.(type) {
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
@@ -53,7 +55,8 @@ func setErrorCode(out reflect.Value, code kerr.Code) bool {
 	return field.IsValid()
 }
 
-// failItems fills the lists of a response struct from those of the request struct in.
+// failItems adds an item with the error code to a list of the response struct for each item in the
+// corresponding list of the request struct.
 func failItems(out, in reflect.Value, code kerr.Code) {
 	for field, list := range out.Fields() {
 		if list.Kind() != reflect.Slice || field.Type.Elem().Kind() != reflect.Struct {
@@ -63,7 +66,7 @@ func failItems(out, in reflect.Value, code kerr.Code) {
 			item := reflect.New(field.Type.Elem())
 			item.Interface().(interface{ Default() }).Default()
 			copyIdentity(item.Elem(), asked)
-			if !setErrorCode(item.Elem(), code) || field.Name == "Entries" { // A list names a quota entry.
+			if !setErrorCode(item.Elem(), code) || field.Name == "Entries" { // A quota entry is named by a list.
 				failItems(item.Elem(), asked, code)
 			}
 			list.Set(reflect.Append(list, item.Elem()))
@@ -71,12 +74,14 @@ func failItems(out, in reflect.Value, code kerr.Code) {
 	}
 }
 
-// requestLists names the request's lists for those lists of a response that are called otherwise.
+// requestLists maps the name of a response's list to the names of the corresponding request lists, where
+// those differ.
 var requestLists = map[string][]string{
 	"Topics": {"TopicNames"}, "Groups": {"GroupIDs"}, "Coordinators": {"CoordinatorKeys"},
 	"Results": {"Creations", "Filters"}, "TransactionStates": {"TransactionalIDs"},
 }
 
+// requestItemsFor returns the items of a request struct that the response's list of the given name answers.
 func itemsFor(in reflect.Value, responseList string) (items []reflect.Value) {
 	if in.Kind() != reflect.Struct {
 		return nil
@@ -91,13 +96,14 @@ func itemsFor(in reflect.Value, responseList string) (items []reflect.Value) {
 	return items
 }
 
-// identityFields say which item of a request an item of its response answers.
+// identityFields are the fields that tell which item of a request an item of the response answers.
 var identityFields = []string{
 	"Topic", "TopicID", "Partition", "Group", "GroupID", "Key", "TransactionalID", "ProducerID",
 	"ResourceType", "ResourceName", "Type", "Name", "User",
 }
 
-// copyIdentity names a response's item after in, which is a struct, or just a name or a number.
+// copyIdentity copies the identityFields of a request's item to a response's item. The request's item is a
+// struct, or just a name or a number.
 func copyIdentity(out, in reflect.Value) {
 	for _, name := range identityFields {
 		to, from := out.FieldByName(name), in

@@ -37,9 +37,11 @@ func callsDuringSASL(t testing.TB) (calls []recordedCall) {
 	return calls
 }
 
+// errorOrName matches, in JSON, the error codes and the names and ids that the recorded requests use.
 var errorOrName = regexp.MustCompile(`"ErrorCode":\d+|"\w+":("n"|7|\[9)`)
 
-// errorsIn returns a response's overall error, or else the errors and names of its items.
+// errorsIn returns a response's top-level error code if it has one, and otherwise the error codes and names
+// of its items.
 func errorsIn(t *testing.T, key, version int16, body []byte) string {
 	resp := kmsg.ResponseForKey(key)
 	resp.SetVersion(version)
@@ -91,7 +93,7 @@ func TestEveryVersionOfEveryAPIHasAnErrorResponse(t *testing.T) {
 		for version := range req.MaxVersion() + 1 {
 			req.SetVersion(version)
 			got := errorsIn(t, key, version, errorResponse(req, kerr.IllegalSaslState).AppendTo(nil))
-			// DescribeLogDirs has only the errors of directories before v3, and its request names none.
+			// Before v3, DescribeLogDirs has error codes only for directories, and its request names no directories.
 			if want := key != int16(kmsg.DescribeLogDirs) || version >= 3; strings.Contains(got, "34") != want {
 				t.Errorf("%s v%d: %s", kmsg.NameForKey(key), version, got)
 			}

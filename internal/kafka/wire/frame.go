@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// process handles every whole request in the read buffer. If it returns false, the connection closes after
-// the replies so far are sent.
+// process serves every complete request in the read buffer. If it returns false, the caller sends the replies
+// so far and closes the connection.
 func (c *Conn) process() bool {
 	isNew := c.need == 0
 	c.separatedReplies = 0
@@ -47,11 +47,12 @@ func (c *Conn) process() bool {
 	return true
 }
 
-// maxSeparatedReplies bounds the pauses among the requests of one read, which would otherwise add up.
+// maxSeparatedReplies limits how many of the requests from one read may pause, because their pauses add up.
 const maxSeparatedReplies = 4
 
-// MaySeparateReply reports whether replies to earlier requests wait to be written with this one's, and the
-// request may pause so that they leave first. Only Serve may call it.
+// MaySeparateReply reports whether the current request may pause briefly, so that its reply is written
+// separately from earlier ones. That is so if earlier replies are still unwritten, and fewer than
+// maxSeparatedReplies requests from the same read have paused. Only Serve may call it.
 func (c *Conn) MaySeparateReply() bool {
 	if len(c.out.B) == 0 {
 		return false
@@ -60,14 +61,16 @@ func (c *Conn) MaySeparateReply() bool {
 	return c.separatedReplies <= maxSeparatedReplies
 }
 
-// mustFlush reports whether the replies so far have to be sent before the next request is served. Only short
-// replies are collected, so a request never waits for memory behind a reservation of its own connection.
+// mustFlush reports whether the replies so far must be sent before the next request is served. Only short
+// replies are collected. A request therefore never waits for memory that its own connection has reserved for
+// an earlier reply.
 func (c *Conn) mustFlush() bool {
 	return c.replyMemory.state == held || c.copyMemory.state == held ||
 		len(c.out.B) >= shortReply/2 || len(c.out.files) >= 64
 }
 
-// recordPartial notes for the deadline checker that n bytes of a frame have arrived.
+// recordPartial tells the deadline checker that n bytes of an incomplete frame have arrived. isNew means that
+// the frame has just begun.
 func (c *Conn) recordPartial(n int, isNew bool) {
 	if n == 0 {
 		return
@@ -79,14 +82,16 @@ func (c *Conn) recordPartial(n int, isNew bool) {
 	c.inbound.received.Store(int64(n))
 }
 
-// rejectFrame makes the connection close for what its client sent. It returns false.
+// rejectFrame marks the connection to be closed because of an invalid frame. It always returns false, for the
+// caller to return.
 func (c *Conn) rejectFrame(reason string) bool {
 	c.failure = reason
 	c.srv.cfg.Metrics.BadFrames.Inc()
 	return false
 }
 
-// handle serves one frame, and waits for its answer. It returns false if the connection is to be closed.
+// handle serves one frame and waits until it is answered or its reply is deferred. It returns false if the
+// connection must close.
 func (c *Conn) handle(frame []byte) bool {
 	if c.awaitsBareToken() || c.beginBareGSSAPI(frame) {
 		return c.serveBareToken(frame)
@@ -110,7 +115,7 @@ func (c *Conn) handle(frame []byte) bool {
 		maxBody = c.srv.cfg.MaxBody
 	}
 	if len(r.Body) > maxBody {
-		return c.rejectFrame(fmt.Sprintf("body of %d bytes for API %d (at most %d)", len(r.Body), r.Key, maxBody))
+		return c.rejectFrame(fmt.Sprintf("request body of %d bytes is too large for API %d (at most %d)", len(r.Body), r.Key, maxBody))
 	}
 	r.namesTopics = namesTopics(r)
 	c.traffic, c.replyEstimate = c.trafficOf(r), c.estimateReply(r)
@@ -134,7 +139,7 @@ func (c *Conn) handle(frame []byte) bool {
 	return c.failure == ""
 }
 
-// serveRequest calls Serve and, if there are quotas, measures its time.
+// serveRequest calls the API's Serve function. If a request quota applies, it measures how long that takes.
 func (c *Conn) serveRequest(r *Request) {
 	if !r.began.IsZero() {
 		r.began = time.Time{}
@@ -151,10 +156,11 @@ func (c *Conn) serveRequest(r *Request) {
 	}
 }
 
-// parseHeader reads the request header into r. It returns what is wrong with it, or "".
+// parseHeader parses the request header at the start of b into r. It returns why the header is invalid, or ""
+// if it is valid. It leaves r.api nil if the listener does not serve that API and version.
 func (c *Conn) parseHeader(r *Request, b []byte) string {
 	if len(b) < 10 {
-		return fmt.Sprintf("request header cut off after %d bytes", len(b))
+		return fmt.Sprintf("request header is truncated after %d bytes", len(b))
 	}
 	r.Conn = c
 	r.Key = int16(binary.BigEndian.Uint16(b))
@@ -167,7 +173,7 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 	n := int(int16(binary.BigEndian.Uint16(b[8:])))
 	b = b[10:]
 	if n > len(b) || n < -1 {
-		return fmt.Sprintf("client id of %d bytes in a frame with %d left", n, len(b))
+		return fmt.Sprintf("request header announces a client id of %d bytes, but the frame has %d bytes left", n, len(b))
 	}
 	if n = max(n, 0); string(b[:n]) != c.clientID {
 		c.clientID = string(b[:n])
@@ -177,15 +183,15 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 	if flexible(r.Key, r.Version) {
 		var ok bool
 		if b, ok = SkipTags(b); !ok {
-			return "tagged fields of the request header are cut off"
+			return "the tagged fields of the request header are truncated"
 		}
 	}
 	r.Body = b
 	return ""
 }
 
-// refuseApiVersions answers a version of ApiVersions that isn't served: in version 0, with just the row of
-// ApiVersions, so that the client can choose again.
+// refuseApiVersions answers an ApiVersions request of an unsupported version. The reply is in version 0 and
+// lists only the supported versions of ApiVersions itself, so that the client can retry with one of them.
 func (c *Conn) refuseApiVersions(r *Request) {
 	row := c.table.apis[keyApiVersions].row()
 	r.Version = 0
@@ -201,7 +207,7 @@ func (c *Conn) refuseApiVersions(r *Request) {
 	r.End(o)
 }
 
-// SkipTags skips a section of tagged fields.
+// SkipTags returns what follows the tagged fields at the start of b. ok is false if they are malformed.
 func SkipTags(b []byte) (rest []byte, ok bool) {
 	n, k := binary.Uvarint(b)
 	if k <= 0 {

@@ -8,9 +8,10 @@ import (
 
 type listener struct {
 	Listener
-	socket  net.Listener
-	unbound bool   // under Server.mu; a listener that is unbound and still has its name is suspended
-	table   *Table // under Server.mu; nil before Serve
+	socket net.Listener
+	// Server.mu guards unbound and table.
+	unbound bool   // the socket is closed; if Server.listeners still has the listener, it is suspended
+	table   *Table // nil until Serve is called
 }
 
 // Open binds a listener whose name is not in use. Nothing is accepted before Serve.
@@ -23,7 +24,7 @@ func (s *Server) Open(l Listener) error {
 	defer s.mu.Unlock()
 	if s.stopped || s.listeners[l.Name] != nil {
 		_ = socket.Close()
-		return fmt.Errorf("listener %s is open already, or the server has stopped", l.Name)
+		return fmt.Errorf("cannot open listener %s: it is already open, or the server has stopped", l.Name)
 	}
 	s.listeners[l.Name] = &listener{Listener: l, socket: socket}
 	return nil
@@ -54,7 +55,7 @@ func (s *Server) bind(l Listener) (net.Listener, error) {
 	return tcp, nil
 }
 
-// Addr returns where a listener listens, or nil if there is none of that name.
+// Addr returns the address that a listener is bound to, or nil if no listener has that name.
 func (s *Server) Addr(name string) *net.TCPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,13 +76,13 @@ func (s *Server) ListenerConnections() map[string]int {
 	return counts
 }
 
-// Serve starts to accept connections of a listener and to serve them from table.
+// Serve starts accepting connections on a listener, and serves their requests with the handlers in table.
 func (s *Server) Serve(name string, table *Table) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.listeners[name]
 	if l == nil {
-		return fmt.Errorf("no listener %s", name)
+		return fmt.Errorf("cannot serve listener %s: it is not open", name)
 	}
 	l.table = table
 	if !s.stopped {
@@ -105,7 +106,7 @@ func (s *Server) Unbind(name string) {
 	}
 }
 
-// Disconnect ends the connections of a listener, after the requests that have arrived.
+// Disconnect closes the connections of a listener, each after it has served the requests that have arrived.
 func (s *Server) Disconnect(name string) {
 	s.mu.Lock()
 	for c := range s.conns {
@@ -116,8 +117,9 @@ func (s *Server) Disconnect(name string) {
 	s.mu.Unlock()
 }
 
-// Suspend closes the sockets and the connections of all served listeners but the controller's. To a client
-// the server then looks stopped. Closing accepted connections instead would be fatal for some clients.
+// Suspend closes the sockets and connections of all listeners that are being served, except controller
+// listeners. To a client the broker then looks stopped. If it kept accepting connections and closed each one,
+// some clients would treat that as a fatal error.
 func (s *Server) Suspend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +137,8 @@ func (s *Server) Suspend() {
 	}
 }
 
-// Resume binds and serves the suspended listeners again, on the ports that they had. It must not run beside
-// Open or Unbind.
+// Resume binds and serves the suspended listeners again, on the ports that they had. It must not run
+// concurrently with Open or Unbind.
 func (s *Server) Resume() error {
 	var suspended []listener
 	s.mu.Lock()

@@ -7,26 +7,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Quotas slows clients down. Its methods are called from many goroutines.
+// Quotas decides how long clients are throttled. Its methods are called concurrently.
 type Quotas interface {
-	// On reports whether there is any quota on requests. Without one, their time is not measured.
+	// On reports whether any request quota is configured. Without one, the time of requests is not measured.
 	On() bool
-	// Busy counts the time that a client's request kept a thread busy and returns how long the client has to
-	// wait.
+	// Busy charges the time that a request kept a thread busy to its client, and returns the client's throttle
+	// time.
 	Busy(r *Request, busy time.Duration) time.Duration
-	// Connect counts a connection from an address and returns how long it has to be delayed.
+	// Connect charges a new connection to its address, and returns how long the connection must be delayed.
 	Connect(from netip.Addr) time.Duration
 }
 
-// Mute keeps the connection from handling further requests for d, from the reply to this one on: the client
-// has been told to wait, and is not read if it does not (KIP-219). It is called before the reply is ended.
+// Mute keeps the connection from serving further requests until d has passed. The reply to r is still sent at
+// once and tells the client to wait; a client that sends more anyway is not read (KIP-219). Mute must be
+// called before the reply is finished.
 func (r *Request) Mute(d time.Duration) {
 	if d > 0 {
 		r.Conn.muted.Store(int64(time.Since(r.Conn.srv.started) + d))
 	}
 }
 
-// Busy is how long the request kept a thread busy so far: until its Serve function returned, if it has.
+// Busy returns how long the request has kept a thread busy: the duration of its Serve function, or the time
+// so far if that is still running. It returns 0 if the time is not being measured.
 func (r *Request) Busy() time.Duration {
 	if d := r.busy.Load(); d > 0 {
 		return time.Duration(d)
@@ -37,7 +39,8 @@ func (r *Request) Busy() time.Duration {
 	return time.Since(r.began)
 }
 
-// throttle charges a decoded request to its client, reports the throttle time and mutes the connection.
+// throttle charges the request to its client's request quota. If the client must be throttled, it sets the
+// throttle time in resp and mutes the connection.
 func (r *Request) throttle(resp kmsg.Response) {
 	q := r.Conn.srv.cfg.Quotas
 	if q == nil || r.Conn.table.vital {
@@ -47,7 +50,7 @@ func (r *Request) throttle(resp kmsg.Response) {
 	if !ok {
 		return
 	}
-	ms, _ := throttled.Throttle() // the controller's
+	ms, _ := throttled.Throttle() // A forwarded request already has the controller's throttle time.
 	d := max(q.Busy(r, r.Busy()), time.Duration(ms)*time.Millisecond)
 	if d <= 0 {
 		return
@@ -58,8 +61,8 @@ func (r *Request) throttle(resp kmsg.Response) {
 	r.Mute(d)
 }
 
-// pause sends the replies so far and waits while the connection is muted. It returns false if the connection
-// ended.
+// pause does nothing unless the connection is muted. If it is, it sends the replies so far and waits until
+// the throttle time is over. It returns false if the connection closed.
 func (c *Conn) pause() bool {
 	until := c.muted.Swap(0)
 	if until == 0 {
@@ -91,8 +94,8 @@ func (c *Conn) pause() bool {
 	return false
 }
 
-// hold keeps a connection that exceeds its address's rate open for d without reading it, and then closes it.
-// That slows down a client that connects in a loop.
+// hold keeps a connection that exceeds its address's connection rate open for d without reading it, and then
+// closes it. That slows down a client that reconnects in a loop.
 func (s *Server) hold(c *Conn, d time.Duration) {
 	defer s.forget(c)
 	timer := time.NewTimer(d)

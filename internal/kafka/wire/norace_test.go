@@ -2,5 +2,5 @@
 
 package wire
 
-// allocBudget is what a request may allocate, on average of many.
+// allocBudget is how many allocations a request may cause on average.
 const allocBudget = 0.1

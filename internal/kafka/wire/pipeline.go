@@ -15,7 +15,7 @@ const (
 	maxDeferredBytes = 256 << 10
 )
 
-// DeferredReply is the reply to a request whose work is done and whose outcome is not known yet, such as a
+// DeferredReply is the reply to a request whose work is done but whose outcome is not known yet, such as a
 // Produce that waits for the high watermark.
 type DeferredReply interface {
 	// Ready reports whether the outcome is known. It must not block or take a lock.
@@ -25,6 +25,7 @@ type DeferredReply interface {
 	AppendBody(dst []byte) []byte
 }
 
+// deferredEntry is a DeferredReply in the pipeline, with the request's header fields and times.
 type deferred struct {
 	reply              DeferredReply
 	key, version       int16
@@ -33,20 +34,26 @@ type deferred struct {
 	memory             reservation
 }
 
-// pipeline holds a connection's deferred replies in request order. While it is not empty, only its sender
-// writes to the socket. The sender is whichever goroutine finds the first reply ready.
+// pipeline holds a connection's deferred replies in the order of their requests. A reply is due when it is
+// ready, its deadline has passed or the connection is closing. Only replies at the head of the queue are
+// sent, so one that is due waits for all earlier ones.
+//
+// Whichever goroutine finds the first reply due becomes the sender, and stays the sender until the head of
+// the queue is no longer due. There is at most one sender at a time. While the pipeline is not empty, no
+// other goroutine writes to the socket.
 type pipeline struct {
 	count    atomic.Int32 // replies not yet written
-	retained atomic.Int64 // memory that they hold
+	retained atomic.Int64 // bytes of memory that those replies hold
 	blocked  atomic.Bool  // the sender waits for the client to read
 
+	// mu guards the fields from queue to timerDeadline.
 	mu      sync.Mutex
 	queue   []deferred
 	sending bool
 	timer   *time.Timer
 	timerAt time.Time // zero while the timer is not set
 
-	batch []deferred // the sender's: what it is writing
+	batch []deferred // the replies that the sender is writing; only the sender uses it
 }
 
 func (p *pipeline) empty() bool { return p.count.Load() == 0 }
@@ -55,11 +62,11 @@ func (p *pipeline) hasRoom() bool {
 	return p.count.Load() < maxDeferred && p.retained.Load() < maxDeferredBytes
 }
 
-// Defer answers with a reply that is sent once it is ready, or at the deadline. Meanwhile the connection goes
-// on to serve requests of Pipelined APIs. retained is about how many bytes reply holds. Whoever makes the
-// reply ready calls SendReady.
+// Defer answers with a reply that is sent once it is ready, or at the deadline. Meanwhile the connection
+// continues to serve requests of Pipelined APIs. retained is roughly how many bytes of memory reply holds.
+// The goroutine that makes the reply ready must call Conn.SendReady.
 //
-// Only Serve and a parked request's resume may call Defer. It ends the life of Body.
+// Only Serve and a parked request's resume function may call Defer. Body is invalid afterwards.
 func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
 	c, p := r.Conn, &r.Conn.pipeline
 	if r.claimAnswer() != pending {
@@ -81,8 +88,8 @@ func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
 	c.signal()
 }
 
-// HasDeferred reports whether deferred replies are outstanding. An ordinary answer would then stop the
-// connection until they are sent, so a handler does better to defer even a reply that is ready.
+// HasDeferred reports whether deferred replies are outstanding. An ordinary answer would then block the
+// connection until they are sent, so a handler should defer even a reply that is already ready.
 func (c *Conn) HasDeferred() bool { return !c.pipeline.empty() }
 
 // SendReady writes the deferred replies that are ready, in one write on the caller's goroutine. It never
@@ -93,19 +100,20 @@ func (c *Conn) SendReady() {
 	}
 }
 
+// becomeSender makes the caller the sender if there is none and a reply is due. It reports whether it did.
 func (c *Conn) becomeSender() bool {
 	p := &c.pipeline
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.sending { // the sender checks again before it stops
+	if p.sending { // The current sender checks the queue again before it stops.
 		return false
 	}
 	p.sending = c.countDue() > 0
 	return p.sending
 }
 
-// countDue returns how many replies at the head of the queue can be sent, and makes sure that the timer fires
-// by the deadline of the one behind them. The caller holds pipeline.mu.
+// countDue returns how many replies at the head of the queue are due. It also makes sure that the timer fires
+// no later than the deadline of the first reply that is not. The caller holds pipeline.mu.
 func (c *Conn) countDue() int {
 	p := &c.pipeline
 	for i := range p.queue {
@@ -114,7 +122,7 @@ func (c *Conn) countDue() int {
 			continue
 		}
 		if !p.timerAt.IsZero() && !p.timerAt.After(d.deadline) {
-			return i // the common case: a busy connection sets its timer once per timeout
+			return i // This is the common case, so a busy connection sets its timer only once per timeout.
 		}
 		if left := time.Until(d.deadline); left > 0 {
 			p.stopTimer()
@@ -132,7 +140,8 @@ func (p *pipeline) stopTimer() {
 	p.timer, p.timerAt = nil, time.Time{}
 }
 
-// expireDeferred sends the replies whose deadline has passed, or all of them if the connection is dead.
+// expireDeferred sends the replies whose deadline has passed. If the connection is closing, all of them are
+// due.
 func (c *Conn) expireDeferred() {
 	c.pipeline.mu.Lock()
 	c.pipeline.stopTimer()
@@ -140,8 +149,9 @@ func (c *Conn) expireDeferred() {
 	c.SendReady()
 }
 
-// sendDeferred writes replies until none is due. What the socket does not take at once is left to a new
-// goroutine: the caller may be serving a follower, which a slow producer must not delay.
+// sendDeferred writes replies until none is due. The caller is the sender. If the socket does not accept
+// everything at once, a new goroutine takes over as the sender, because the caller may be serving a follower,
+// which a slow producer must not delay.
 func (c *Conn) sendDeferred() {
 	for c.takeBatch() {
 		buf := newBuffer(smallBuffer)
@@ -162,7 +172,8 @@ func (c *Conn) sendDeferred() {
 	}
 }
 
-// takeBatch moves the replies that are due into batch. If there are none, the caller stops being the sender.
+// takeBatch moves the replies that are due from the queue to pipeline.writing. If there are none, it returns
+// false and the caller stops being the sender.
 func (c *Conn) takeBatch() bool {
 	p := &c.pipeline
 	p.mu.Lock()
@@ -188,6 +199,8 @@ func (c *Conn) encodeBatch(b []byte) []byte {
 	return b
 }
 
+// releaseSentReplies releases the memory of the replies in pipeline.writing, and wakes the connection's
+// goroutine, which may be waiting for them.
 func (c *Conn) finishBatch(buf *buffer) {
 	p, retained := &c.pipeline, 0
 	for i := range p.batch {
@@ -201,8 +214,9 @@ func (c *Conn) finishBatch(buf *buffer) {
 	c.signal()
 }
 
-// mayServe reports whether the request in frame can be served now. Those of APIs that are not Pipelined wait
-// for all earlier replies, so that, for example, an EndTxn never overtakes the commit of a Produce.
+// mayServe reports whether the request in frame can be served now. A request of a Pipelined API waits only
+// for room in the pipeline. Any other request waits for all earlier replies, so that, for example, an EndTxn
+// never overtakes the commit of a Produce.
 func (c *Conn) mayServe(frame []byte) bool {
 	if c.pipeline.empty() || len(frame) < 4 {
 		return true
@@ -211,11 +225,11 @@ func (c *Conn) mayServe(frame []byte) bool {
 	return api != nil && api.Pipelined && c.pipeline.hasRoom()
 }
 
-// awaitOneDeferred blocks until one more deferred reply is sent, if there is any.
+// awaitOneDeferred blocks until one more deferred reply has been sent. It returns at once if there is none.
 func (c *Conn) awaitOneDeferred() { c.awaitDeferred(max(c.pipeline.count.Load()-1, 0)) }
 
-// awaitDeferred blocks the connection's goroutine until at most limit deferred replies are left. It may move
-// the read buffer.
+// awaitDeferred blocks the connection's goroutine until at most limit deferred replies are left. It may
+// replace the read buffer, so slices of that buffer are invalid afterwards.
 func (c *Conn) awaitDeferred(limit int32) {
 	p := &c.pipeline
 	if p.count.Load() <= limit {

@@ -14,6 +14,7 @@ import (
 
 const deferTimeout = time.Hour // longer than a connection may be idle
 
+// testReply is a DeferredReply that becomes ready when the test calls complete.
 type testReply struct {
 	conn    *Conn
 	body    atomic.Pointer[[]byte]
@@ -35,6 +36,7 @@ func (d *testReply) complete(body []byte) {
 	d.conn.SendReady()
 }
 
+// serveDeferred echoes a body that begins with a non-zero byte at once, and defers the reply to any other.
 func (f *fixture) serveDeferred(r *Request) {
 	if len(r.Body) > 0 && r.Body[0] != 0 {
 		r.ReplyRaw(func(b []byte) []byte { return append(b, r.Body...) })

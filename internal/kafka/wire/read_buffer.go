@@ -2,14 +2,18 @@ package wire
 
 import "time"
 
-// A connection's read buffer is in one of four states, which its reservation tells apart:
+// A connection's read buffer is in one of four states. The share of its reservation, Conn.readMemory, tells
+// which:
 //
-//	none            nothing has arrived, or everything is handled
-//	perConnection   the smallest buffer, which is always available
-//	readAhead       a larger buffer, sized by the bytes that have arrived and not by those that were announced
-//	a frames share  room for exactly one whole request, waited for because readAhead was full
+//   - There is no buffer and no reservation, because nothing has arrived or everything has been handled.
+//   - In perConnection, it is the smallest buffer, which is always available.
+//   - In readAhead, it is a larger buffer. That grows with the bytes that have arrived, not with the size
+//     that the frame announces, so that a client cannot reserve memory without sending data.
+//   - In one of the shares for frames, it has room for exactly one whole request. The connection waited for
+//     it because readAhead was full.
 
-// readSpace returns where the next read goes. It takes a buffer if there is none.
+// readSpace returns the part of the read buffer that the next read fills. It takes a buffer from the pool if
+// there is none.
 func (c *Conn) readSpace() []byte {
 	if c.in == nil {
 		if c.readSize <= smallBuffer || !c.srv.budget.tryAcquire(&c.readMemory, readAhead, c.readSize) {
@@ -32,7 +36,8 @@ func (c *Conn) readSpace() []byte {
 	return c.in.b[c.w:end]
 }
 
-// adaptReadSize chooses the size of the next buffer, after a read of n bytes into space bytes.
+// adaptReadSize chooses the size of the next read buffer, after a read that returned n bytes and had room for
+// space. One full read quadruples the size, and 16 short reads in a row quarter it.
 func (c *Conn) adaptReadSize(n, space int) {
 	switch {
 	case n == space && space >= c.readSize && c.readSize < busyBuffer:
@@ -46,7 +51,8 @@ func (c *Conn) adaptReadSize(n, space int) {
 	}
 }
 
-// makeRoom makes room for more of the partial frame at c.r. It returns false if the connection ended first.
+// makeRoom makes room to read more of the partial frame, by moving it to the start of the buffer or into a
+// larger one. It may wait for memory, and returns false if the connection closed first.
 func (c *Conn) makeRoom() bool {
 	have, size := c.w-c.r, len(c.in.b)
 	switch {
@@ -72,11 +78,12 @@ func (c *Conn) makeRoom() bool {
 	return true
 }
 
-// reserveWholeFrame waits until c.nextReadMemory has room for all of the partial frame. It returns false if
-// the connection ended first.
+// reserveWholeFrame waits until c.nextReadMemory holds enough memory for the whole of the partial frame. It
+// returns false if the connection closed first.
 func (c *Conn) reserveWholeFrame() bool {
 	began := c.srv.ticks(time.Now())
-	// Deferred replies wait for other nodes, so the request must not wait for them while it holds a share.
+	// Deferred replies depend on other nodes, and a connection must not wait for another node while it holds a
+	// queued share. So it waits for those replies first.
 	for !c.mayServe(c.in.b[c.r+4 : c.w]) {
 		if c.awaitOneDeferred(); c.dead.Load() {
 			return false
@@ -114,9 +121,9 @@ func (c *Conn) trimReadBuffer() {
 	case have < smallBuffer:
 		c.srv.budget.record(&c.nextReadMemory, perConnection, smallBuffer)
 		c.replaceReadBuffer()
-		c.inbound.stop() // It holds nothing that others could wait for.
+		c.inbound.stop() // The connection no longer holds memory that others could be waiting for.
 	case have <= size/8 && c.srv.budget.usedAbove(readAhead, 2):
-		// One byte more, because a read into no space would look like the end of the stream.
+		// The buffer gets one spare byte, because a read of zero bytes would look like the end of the stream.
 		c.srv.budget.record(&c.nextReadMemory, readAhead, bufferSize(have+1))
 		c.replaceReadBuffer()
 	}

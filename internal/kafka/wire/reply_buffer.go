@@ -2,55 +2,58 @@ package wire
 
 import "slices"
 
-// fileRangeBytes is about the memory that one range of a file takes in a reply.
+// fileRangeBytes approximates the memory that one FileRange takes in a reply.
 const fileRangeBytes = 96
 
 // FileRange is a part of a reply that is stored in a file.
 type FileRange interface {
 	Len() int
-	// ReadAt reads from off within the range.
+	// ReadAt reads at offset off from the start of the range.
 	ReadAt(p []byte, off int64) (int, error)
-	// Descriptor returns the file's descriptor and the range's position in it; ok is false when there is none
-	// to send from.
+	// Descriptor returns the file's descriptor and the position of the range in the file. ok is false if there
+	// is no descriptor for sendfile to use.
 	Descriptor() (fd uintptr, pos int64, ok bool)
-	// Removed reports whether the file has been deleted, so that only its readers keep its space in use. It may
-	// be called beside the other methods, but not beside Release.
+	// Removed reports whether the file has been deleted, so that only its readers keep its disk space in use. It
+	// may be called concurrently with every method except Release.
 	Removed() bool
 	// Release is called once, when the range has been sent or dropped.
 	Release()
 }
 
-// Out is a reply being written: append to B, and call File where a range of a file belongs.
+// Out collects replies before they are written to the socket. A handler appends the bytes of its reply to B,
+// and calls AppendFile where a range of a file belongs.
 type Out struct {
 	B     []byte
 	files []fileAt
-	conn  *Conn // set if this is the connection's own Out, whose B begins in a pooled buffer
+	conn  *Conn // set only for Conn.out, whose B begins in a pooled buffer
 
 	// These describe the current reply. Earlier ones may precede it in B and files.
 	start     int  // the position of its size field in B
 	firstFile int  // the index of its first range in files
-	external  int  // its bytes that are not in B
-	copied    int  // its optional bytes; see Grow
-	wanted    bool // false if nobody will send it
+	external  int  // the size of its file ranges and borrowed bytes, which are not in B
+	copied    int  // the size of its copied records; see Grow
+	wanted    bool // false if the request was already answered or abandoned
 
-	borrowed    []byte // see Lend
+	borrowed    []byte // see AppendBorrowed
 	borrowedAt  int    // where it belongs in B
 	filesBefore int    // how many of files precede it
 }
 
+// fileInsertion is a range of a file and the place in a reply where it is sent.
 type fileAt struct {
-	at int // in B
+	at int // in ReplyWriter.B
 	f  FileRange
 }
 
-// File puts a range of a file at the end of what B holds now.
+// File adds a range of a file to the reply, after the bytes that B holds now.
 func (o *Out) File(f FileRange) {
 	o.files = append(o.files, fileAt{len(o.B), f})
 	o.external += f.Len()
 }
 
-// Grow makes room in B for required more bytes and, if the budget allows, for optional further ones. It
-// reports whether they were allowed. Optional bytes are copies of records that File could send as well.
+// Grow makes room in B for required more bytes and, if the budget allows, for optional bytes beyond those. It
+// reports whether the optional bytes were allowed. They are for copies of records that could also be sent
+// from their file.
 func (o *Out) Grow(required, optional int) bool {
 	c, size := o.conn, len(o.B)+required+optional
 	if c == nil {
@@ -70,8 +73,8 @@ func (o *Out) Grow(required, optional int) bool {
 	return true
 }
 
-// Lend puts b at the end of what B holds now. It is not copied if the reply can be sent at once. b must stay
-// valid until End returns.
+// Lend adds b to the reply, after the bytes that B holds now. b is not copied if the reply can be sent at
+// once, so it must stay valid until Request.End returns.
 func (o *Out) Lend(b []byte) {
 	if o.borrowed != nil {
 		o.B = append(o.B, b...)
@@ -81,7 +84,7 @@ func (o *Out) Lend(b []byte) {
 	o.external += len(b)
 }
 
-// copyBorrowed copies into B what Lend was given.
+// copyBorrowed copies the borrowed bytes into their place in B.
 func (o *Out) copyBorrowed() {
 	if o.borrowed != nil {
 		o.B = slices.Insert(o.B, o.borrowedAt, o.borrowed...)
@@ -135,12 +138,13 @@ func (c *Conn) growReplyBuffer(n int) {
 	}
 }
 
-// recordReplyMemory replaces the estimate with what the replies in c.out really hold.
+// recordReplyMemory replaces the estimated reservation with the memory that the replies in c.out really use.
 func (c *Conn) recordReplyMemory() {
 	o := &c.out
 	n := cap(o.B) + len(o.files)*fileRangeBytes - c.copyMemory.bytes
 	s := perConnection
-	if n > 2*shortReply || n > shortReply && c.replyEstimate > 0 { // A buffer may be half empty.
+	// The limit is doubled for a reply that was expected to be short, because it may fill only half its buffer.
+	if n > 2*shortReply || n > shortReply && c.replyEstimate > 0 {
 		s = sharesOf[c.traffic].replies
 	}
 	c.srv.budget.record(&c.replyMemory, s, n)

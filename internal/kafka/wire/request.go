@@ -8,42 +8,48 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Request is one request. Its Serve function answers it exactly once, at once or later and from any
-// goroutine, with one of Reply, ReplyRaw, Begin+End, NoReply or Close; or it parks it with Park and answers
-// when resumed. After answering, or after handing it to another goroutine, it must not touch the Request
-// again.
+// Request is one request from a client. The API's Serve function must see to it that the request is answered
+// exactly once, with Reply, ReplyRaw, Begin and End, Defer, NoReply or Close. It may answer before it
+// returns, hand the request to another goroutine that answers later, or call Park and answer when it is
+// resumed.
+//
+// After answering, or after handing the Request to another goroutine, the handler must not use it again.
 type Request struct {
 	Conn          *Conn
 	Key, Version  int16
 	CorrelationID int32
 	ClientID      string
-	Received      time.Time // when its bytes had arrived
+	Received      time.Time // when its last bytes were read
 	Size          int       // bytes of the frame
-	// Body is the frame after the header. It aliases the connection's buffer: valid, and free to be changed,
-	// until Serve returns. Decode makes a copy, and so must a handler that keeps parts of it.
+	// Body is the part of the frame after the header. It points into the connection's read buffer, so it is
+	// valid only until Serve returns, and may be modified until then. Decode makes a copy, and so must a handler
+	// that keeps parts of it.
 	Body []byte
 
 	namesTopics bool // see recentReplySize
 
 	api    *API
 	state  atomic.Int32
-	began  time.Time      // when Serve was called; kept where there are quotas
-	busy   atomic.Int64   // ns that Serve took, 0 until it returned
-	resume func(*Request) // while parked with Park
-	late   Out            // a reply that came while the connection was writing those before it
+	began  time.Time      // when Serve was called; zero unless a request quota applies
+	busy   atomic.Int64   // how long Serve took, if it returned without answering; else 0
+	resume func(*Request) // set by Park
+	late   Out            // holds an answer that began in the state requestFlushing
 }
 
-// The states of a Request.
+// The states of a Request. It begins as pending. If its handler returns without an answer, it is flushing
+// while the connection writes the earlier replies, and then pending again. From either state, claimAnswer
+// moves it to replying, and it ends as answered. A pending request whose connection closes ends as abandoned.
 const (
-	pending   int32 = iota
-	flushing        // unanswered, and the connection is writing the replies before it
-	replying        // between Begin and End
-	done            // answered
-	abandoned       // the connection is gone: a late reply is dropped
+	pending  int32 = iota
+	flushing       // Conn.out is being written, so an answer must go to replyDuringFlush
+	replying       // one goroutine has claimed the right to answer, and is building the reply
+	done
+	abandoned // a later answer is dropped
 )
 
-// Decode reads the body into req, whose version it sets. req owns its bytes. If Decode returns false,
-// the connection is closing and the request needs no answer. Only Serve may call it.
+// Decode sets the version of req and decodes a copy of the body into it, so req stays valid after Serve
+// returns. If Decode returns false, the connection is closing and the request needs no answer. Only Serve may
+// call it.
 func (r *Request) Decode(req kmsg.Request) bool {
 	req.SetVersion(r.Version)
 	if !r.Conn.reserveDecoding(len(r.Body)) {
@@ -51,7 +57,7 @@ func (r *Request) Decode(req kmsg.Request) bool {
 	}
 	body := append([]byte(nil), r.Body...)
 	if err := req.ReadFrom(body); err != nil {
-		r.Close("body of " + kmsg.NameForKey(r.Key) + " can't be read: " + err.Error())
+		r.Close("cannot decode the " + kmsg.NameForKey(r.Key) + " request: " + err.Error())
 		return false
 	}
 	return true
@@ -71,7 +77,7 @@ func (r *Request) ReplyRaw(fn func(dst []byte) []byte) {
 	r.End(o)
 }
 
-// Begin starts a reply: what is then appended to it is the body. End finishes it.
+// Begin starts a reply and writes its header. The caller appends the body to the result, and then calls End.
 func (r *Request) Begin() *Out {
 	var o *Out
 	switch r.claimAnswer() {
@@ -114,8 +120,8 @@ func (r *Request) End(o *Out) {
 	r.finish()
 }
 
-// claimAnswer takes the right to answer, and returns the previous state. Unless that is pending or flushing,
-// the request is answered or abandoned already.
+// claimAnswer tries to take the right to answer, and returns the previous state. It has succeeded if that
+// state is pending or flushing. Otherwise the request is already answered, being answered or abandoned.
 func (r *Request) claimAnswer() int32 {
 	for {
 		state := r.state.Load()
@@ -132,7 +138,8 @@ func (r *Request) NoReply() {
 	}
 }
 
-// Close finishes the request by closing its connection, after the replies before it are out, and logs why.
+// Close finishes the request by closing its connection once the earlier replies have been sent. It logs
+// reason.
 func (r *Request) Close(reason string) {
 	if state := r.claimAnswer(); state == pending || state == flushing {
 		r.Conn.failure = reason
@@ -140,7 +147,9 @@ func (r *Request) Close(reason string) {
 	}
 }
 
-// finish ends the request, whose answer is complete. After it, r may be in use for another one.
+// finish marks the request as answered. If the connection's goroutine is blocked in a read, finish tries to
+// write the reply itself, and interrupts the read only if that goroutine has something left to do. Afterwards
+// r may be reused for the next request.
 func (r *Request) finish() {
 	c := r.Conn
 	m := &c.srv.cfg.Metrics.Requests[r.Key]
@@ -156,9 +165,11 @@ func (r *Request) finish() {
 	}
 }
 
-// Park keeps the request unanswered: resume is called when Wake or Resume was called or until has come (zero:
-// never), until the request is answered. Serve and resume never run at the same time, so what they share
-// needs no lock. When Gone, resume must let go of what it holds and return.
+// Park leaves the request unanswered, and arranges for resume to be called after each Conn.Wake or
+// Conn.Resume, and at the time until unless that is zero. The calls stop once the request is answered. Serve
+// and resume never run at the same time, so the state that they share needs no lock.
+//
+// If Abandoned reports true, resume must release what it holds and return.
 func (r *Request) Park(until time.Time, resume func(*Request)) {
 	r.resume = resume
 	if !until.IsZero() {
@@ -166,12 +177,13 @@ func (r *Request) Park(until time.Time, resume func(*Request)) {
 	}
 }
 
-// Waker is what wakes or resumes a parked request. It may be called from any goroutine, also too late or too
-// often: resume must check what it waited for.
+// Waker returns the connection whose Wake or Resume method continues this request after Park. Those methods
+// may be called from any goroutine, also too often or after the request was answered, so the resume function
+// must check whether its condition holds.
 func (r *Request) Waker() *Conn { return r.Conn }
 
-// Offered is what Conn.Offer gave to the resume that runs now; nil if nothing did.
+// Offered returns the value that Conn.ResumeWith passed to the running resume function, or nil.
 func (r *Request) Offered() any { return r.Conn.offered }
 
-// Gone tells resume that nobody waits for the answer any more: the connection is closed or closing.
+// Gone tells a resume function that the connection is closing, so no answer will be sent.
 func (r *Request) Gone() bool { return r.Conn.gone }

@@ -25,6 +25,10 @@ const (
 	maxVersionRequests = 4
 )
 
+// saslState says which frames a connection may send next. It begins at awaitHandshake. A SaslHandshake moves
+// it to awaitAuthenticate or awaitBareToken, depending on the version, and a successful exchange to
+// authenticated. Re-authentication (KIP-368) repeats those steps from authenticated. A failed exchange closes
+// the connection.
 type saslState uint8
 
 const (
@@ -34,21 +38,21 @@ const (
 	authenticated
 )
 
-// saslSession is a connection's authentication. Only the connection's goroutine uses it.
+// saslSession is the state of a connection's SASL authentication. Only the connection's goroutine uses it.
 type saslSession struct {
-	current         func() *Security // re-authentication uses the credentials of its own time
+	current         func() *Security // re-authentication checks the credentials that are valid by then
 	state           saslState
-	versionRequests int
+	versionRequests int // ApiVersions requests before the handshake
 	mechanism       sasl.Mechanism
 	exchange        sasl.Exchange
-	expires         time.Time // zero: never
+	expires         time.Time // zero if the session never expires
 	reauthBegan     time.Time // zero before the first re-authentication
 }
 
 func (s *saslSession) isReauth() bool { return !s.reauthBegan.IsZero() }
 
-// SASLAPIs are the rows of SaslHandshake and SaslAuthenticate. Every listener has them, so that a client that
-// uses SASL by mistake gets an error that says so.
+// SASLAPIs returns the table entries of SaslHandshake and SaslAuthenticate. Every listener has them, so that
+// a client that uses SASL by mistake gets an error that says so.
 func SASLAPIs() []API {
 	return []API{
 		{Key: keySaslHandshake, Max: 1, Access: Public, Serve: serveSaslHandshake, MaxBody: smallBody},
@@ -56,8 +60,8 @@ func SASLAPIs() []API {
 	}
 }
 
-// sessionAdmits reports whether a request of a SASL listener may reach its handler. If not, the connection
-// closes.
+// sessionAdmits reports whether the state of the SASL session lets a request reach its handler. If it does
+// not, the connection closes.
 func (c *Conn) sessionAdmits(r *Request) bool {
 	s := c.sasl
 	switch {
@@ -82,8 +86,8 @@ func (c *Conn) sessionAdmits(r *Request) bool {
 	return false
 }
 
-// replyIllegalState answers a request that interrupts the exchange, as Apache Kafka does. A large one is not
-// worth decoding for an unknown client, and gets no answer.
+// replyIllegalState answers a request that interrupts the SASL exchange with ILLEGAL_SASL_STATE, as Apache
+// Kafka does. A large request gets no answer, because it is not worth decoding for an unauthenticated client.
 func replyIllegalState(r *Request) {
 	req := kmsg.RequestForKey(r.Key)
 	if req == nil || r.Version < 0 || r.Version > req.MaxVersion() || len(r.Body) > smallBody {
@@ -100,7 +104,8 @@ func replyIllegalState(r *Request) {
 	r.ReplyRaw(errorResponse(req, kerr.IllegalSaslState).AppendTo)
 }
 
-// failSASL makes the connection close after the current request.
+// failSASL counts a failed authentication, waits for Security.FailureDelay, and makes the connection close
+// after the current request.
 func (c *Conn) failSASL(err error) {
 	if c.sasl.isReauth() {
 		c.security.Metrics.ReauthFailed.Inc()
@@ -118,7 +123,7 @@ func serveSaslHandshake(r *Request) {
 	}
 	resp.ErrorCode = int16(kerr.IllegalSaslState)
 	switch s := c.sasl; {
-	case s == nil && req.Mechanism == "": // a probe, which only asks whether the listener uses SASL
+	case s == nil && req.Mechanism == "": // This is a probe, which only asks whether the listener uses SASL.
 	case s == nil:
 		c.srv.refusals.Warn("the client uses SASL, and this listener does not; check its security.protocol",
 			"remote", c.Remote, "listener", c.Listener, "client", c.clientID)
@@ -134,13 +139,14 @@ func serveSaslHandshake(r *Request) {
 	r.Reply(resp)
 }
 
+// beginExchange starts the mechanism that a SaslHandshake request names, and fills in the response.
 func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHandshakeResponse) {
 	s, offered := c.sasl, c.sasl.current().Mechanisms
 	for _, m := range offered {
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
 	}
 	switch i := slices.Index(resp.SupportedMechanisms, req.Mechanism); {
-	case req.Mechanism == "": // the probe of a Kalda tool or node that has no login
+	case req.Mechanism == "": // A Kalda tool or node without SASL credentials is probing the listener.
 		resp.ErrorCode = int16(kerr.UnsupportedSaslMechanism)
 		c.failSASL(errors.New("the client does not use SASL; this listener requires SASL, so check the client's security.protocol"))
 		return
@@ -164,7 +170,8 @@ func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHand
 
 func serveSaslAuthenticate(r *Request) {
 	c, resp := r.Conn, kmsg.NewPtrSASLAuthenticateResponse()
-	// Request.Decode would reserve many times the body's size, for a client that is not known yet.
+	// The body is parsed by hand, because Request.Decode would reserve many times its size for a client that has
+	// not authenticated yet.
 	body := kbin.Reader{Src: r.Body}
 	readMessage := body.Bytes
 	if flexible(r.Key, r.Version) {
@@ -187,7 +194,8 @@ func serveSaslAuthenticate(r *Request) {
 	r.Reply(resp)
 }
 
-// serveBareToken is SaslAuthenticate before KIP-152, which had no way to report an error.
+// serveBareToken handles a SASL message that has no request header, as clients sent it before KIP-152. That
+// format cannot report an error, so a failure only closes the connection.
 func (c *Conn) serveBareToken(message []byte) bool {
 	reply, err := c.stepExchange(message, false)
 	if reply != nil {
@@ -197,8 +205,8 @@ func (c *Conn) serveBareToken(message []byte) bool {
 	return err == nil
 }
 
-// beginBareGSSAPI starts an exchange if the connection's first frame is a Kerberos token. No request begins
-// with that byte (KIP-43).
+// beginBareGSSAPI starts an exchange without a SaslHandshake if the frame is a Kerberos token, and reports
+// whether it did. The token's first byte identifies it, because no request begins with that byte (KIP-43).
 func (c *Conn) beginBareGSSAPI(frame []byte) bool {
 	const initialContextToken = 0x60 // RFC 2743, section 3.1
 	s := c.sasl
@@ -215,7 +223,9 @@ func (c *Conn) beginBareGSSAPI(frame []byte) bool {
 
 func (c *Conn) awaitsBareToken() bool { return c.sasl != nil && c.sasl.state == awaitBareToken }
 
-// stepExchange gives the mechanism a message, and ends the authentication if that decides it.
+// stepExchange passes a client's message to the mechanism and returns the mechanism's reply. If that
+// completes the exchange, it establishes the session or fails the connection. supportsReauth means that the
+// client's protocol version can be told the session's lifetime.
 func (c *Conn) stepExchange(message []byte, knowsLifetime bool) ([]byte, error) {
 	s := c.sasl
 	reply, id, err := s.exchange(slices.Clone(message))
@@ -252,7 +262,8 @@ func (c *Conn) establishSession(id *sasl.Identity, knowsLifetime bool) {
 	}
 }
 
-// publicReason is what the client may know of a failure.
+// publicReason returns the error message that the client is sent. Only a sasl.Rejection is passed on, because
+// other errors may reveal too much.
 func (s *saslSession) publicReason(err error) string {
 	if rejection, ok := errors.AsType[sasl.Rejection](err); ok {
 		return string(rejection)

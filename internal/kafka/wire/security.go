@@ -19,13 +19,14 @@ import (
 // Security says how a listener authenticates its clients. It is immutable.
 type Security struct {
 	TLS *tls.Config // nil: no encryption
-	// CertificateUser names the owner of a verified client certificate. With SASL it is not asked.
+	// CertificateUser returns the user name for a verified client certificate. It is not called on a listener
+	// with SASL.
 	CertificateUser func(*x509.Certificate) (string, error)
 	Mechanisms      []sasl.Mechanism // empty: no SASL
 
-	MaxFrame     int32         // until SASL has succeeded
-	Timeout      time.Duration // for the TLS handshake and SASL together
-	FailureDelay time.Duration // before a failure is answered, which slows down guessing
+	MaxFrame     int32         // limits the size of frames until SASL has succeeded
+	Timeout      time.Duration // limits the TLS handshake and SASL together
+	FailureDelay time.Duration // delays the answer to a failure, to slow down password guessing
 
 	Metrics *AuthMetrics
 }
@@ -53,7 +54,8 @@ func (c *Conn) secure(l *listener) {
 	}
 }
 
-// startTLS runs the handshake and, on a listener without SASL, identifies the client by its certificate.
+// startTLS runs the handshake and, on a listener without SASL, identifies the client by its certificate. It
+// returns false if the connection must close.
 func (c *Conn) startTLS() bool {
 	err := c.handshakeTLS()
 	if err == nil && c.sasl == nil {
@@ -64,7 +66,7 @@ func (c *Conn) startTLS() bool {
 		return true
 	case c.dead.Load(), c.draining.Load(),
 		!c.tls.socket.answered && (errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset)):
-		c.logEnd(io.EOF) // Health checks connect and leave.
+		c.logEnd(io.EOF) // This is no failure: health checks connect and leave at once.
 	default:
 		c.security.Metrics.Failed.Inc()
 		c.srv.refusals.Warn("TLS handshake failed", "remote", c.Remote, "listener", c.Listener, "error", err)
@@ -91,8 +93,9 @@ func (c *Conn) delayFailure() {
 	clock.Sleep(c.srv.stop, c.security.FailureDelay)
 }
 
-// expireAuthentication closes the connection if it is still authenticating at its deadline. That is not worth
-// a warning: controllers hold silent connections to brokers, in order to notice their death.
+// expireAuthentication closes the connection if it is still authenticating at its deadline. That is logged at
+// debug level only, because controllers keep silent connections to brokers open in order to notice when a
+// broker dies.
 func (c *Conn) expireAuthentication(now int64) {
 	if deadline := c.authDeadline.Load(); deadline > 0 && now > deadline && !c.dead.Load() {
 		c.security.Metrics.TimedOut.Inc()
@@ -108,10 +111,10 @@ func (c *Conn) refuseSize(size int32, b []byte) bool {
 		_ = c.writeConn([]byte(tlsinfo.MismatchAlert))
 		return c.rejectFrame("the client uses TLS, and this listener does not; check its security.protocol")
 	case size <= c.maxFrame:
-		return c.rejectFrame(fmt.Sprintf("frame of %d bytes, too short for a Kafka request", size))
+		return c.rejectFrame(fmt.Sprintf("frame of %d bytes is too short for a Kafka request", size))
 	case c.maxFrame < c.srv.cfg.MaxFrame:
 		return c.rejectFrame(fmt.Sprintf(
-			"frame of %d bytes before authentication (sasl.server.max.receive.size is %d)", size, c.maxFrame))
+			"frame of %d bytes is too large before authentication (sasl.server.max.receive.size is %d)", size, c.maxFrame))
 	}
-	return c.rejectFrame(fmt.Sprintf("frame of %d bytes (socket.request.max.bytes is %d)", size, c.maxFrame))
+	return c.rejectFrame(fmt.Sprintf("frame of %d bytes is too large (socket.request.max.bytes is %d)", size, c.maxFrame))
 }

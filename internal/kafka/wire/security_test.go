@@ -24,7 +24,7 @@ import (
 const sessionLifetime = time.Minute
 
 func startSecured(t testing.TB, cfg Config, s *Security) *fixture {
-	s.MaxFrame, s.Timeout, s.Metrics = 1000, 15*time.Second, new(AuthMetrics)
+	s.MaxFrame, s.Timeout, s.Metrics = 1000, timeoutOn(cfg.Network, 15*time.Second), new(AuthMetrics)
 	cfg.Listeners = []Listener{{Name: "L", Host: "127.0.0.1", Security: func() *Security { return s }}}
 	f := start(t, cfg)
 	f.auth = s.Metrics
@@ -182,7 +182,8 @@ func TestFailedReauthenticationClosesAfterTheDelay(t *testing.T) {
 	})
 }
 
-// Replies that other goroutines encrypt must arrive whole and once, although the socket is full.
+// Replies that are encrypted by other goroutines must arrive complete and exactly once, even if the socket is
+// full.
 func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 	f := startWithTLS(t, Config{SendBuffer: 4 << 10})
 	c := f.dial()
@@ -195,9 +196,7 @@ func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 		if i >= 8 {
 			c.send(frame(keyPark, 0, i, nil))
 			r := <-f.parked
-			for !r.Conn.listening.Load() {
-				time.Sleep(time.Millisecond)
-			}
+			waitUntil(t, "the connection is reading", r.Conn.listening.Load)
 			o := r.Begin()
 			o.Lend(body(i))
 			r.End(o)

@@ -14,28 +14,28 @@ import (
 type Server struct {
 	cfg       Config
 	started   time.Time
-	refusals  *slog.Logger // rate-limited, for what clients can provoke
+	refusals  *slog.Logger // rate-limited, for messages that clients can trigger at will
 	nextID    atomic.Int64
-	connCount atomic.Int64 // len(conns)
+	connCount atomic.Int64 // len(conns), readable without mu
 
 	budget              budget
-	recentListing       [maxKey + 1]atomic.Int64 // the size of recent replies, by API; see estimateReply
+	recentListing       [maxKey + 1]atomic.Int64 // by API key; see recentReplySize
 	recentNamedMetadata atomic.Int64             // see recentReplySize
 
 	mu          sync.Mutex
-	change      sync.Cond // of listeners, conns and stopping
+	change      sync.Cond // broadcast when a listener or a connection slot may have changed
 	listeners   map[string]*listener
 	conns       map[*Conn]struct{}
 	perIP       map[source]int
 	perPriority [priorityCount]int
 	perName     map[string]int
-	stop        chan struct{}
+	stop        chan struct{} // closed by Shutdown
 	stopped     bool
 	wg          sync.WaitGroup
 }
 
-// Listen binds every listener. Nothing is accepted before Serve; clients that come earlier wait in the
-// backlog.
+// Listen binds every listener. No connection is accepted before Serve is called, so clients that connect
+// earlier wait in the backlog.
 func Listen(cfg Config) (*Server, error) {
 	cfg.fill()
 	s := &Server{
@@ -83,7 +83,7 @@ func (s *Server) Shutdown(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	finished := make(chan struct{})
-	go func() { // This ends with the last connection, at the latest after the kills below.
+	go func() { // This goroutine ends with the last connection, at the latest after the kills below.
 		s.wg.Wait()
 		close(finished)
 	}()
@@ -100,8 +100,8 @@ func (s *Server) Shutdown(ctx context.Context) {
 	<-finished
 }
 
-// drain makes the connection end after the requests that have arrived. A request that waits for something to
-// happen is abandoned.
+// drain makes the connection close once it has served the requests that have arrived. If it is waiting for an
+// answer, a quota or a deferred reply, it is killed instead, because that wait could be long.
 func (c *Conn) drain() {
 	if c.waiting.Load() || c.paused.Load() || c.HasDeferred() {
 		c.kill()

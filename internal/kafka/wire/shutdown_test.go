@@ -18,7 +18,7 @@ func TestShutdownDropsBufferedRequestsAtItsLimit(t *testing.T) {
 	err = s.Serve("L", NewTable(API{Key: keyQuiet, Access: Public, Serve: func(r *Request) {
 		if served.Add(1) == 1 {
 			close(began)
-			for !r.Conn.dead.Load() { // A slow request, such as a write with flush.messages=1.
+			for !r.Conn.dead.Load() { // This imitates a slow request, such as a write with flush.messages=1.
 				time.Sleep(time.Millisecond)
 			}
 		}

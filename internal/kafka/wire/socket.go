@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// This file is the I/O that works on any net.Conn. A connection with a descriptor (Conn.raw) takes the fast
-// paths of socket_unix.go and socket_linux.go instead.
+// This file has the I/O that works on any net.Conn. A connection with a file descriptor (Conn.raw) takes the
+// faster paths in socket_unix.go and socket_linux.go instead.
 
 // read waits for bytes and reads them into readSpace.
 func (c *Conn) read() (int, error) {
@@ -15,7 +15,8 @@ func (c *Conn) read() (int, error) {
 		return c.readRaw()
 	}
 	if c.r == c.w {
-		c.releaseReadBuffer() // Read holds its buffer while it waits, so an idle connection gets the smallest.
+		// Read keeps its buffer while it blocks, so an idle connection switches to the smallest one.
+		c.releaseReadBuffer()
 	}
 	stream := c.nc
 	if c.tls != nil {
@@ -39,7 +40,8 @@ func (c *Conn) write(b []byte, more bool) error {
 	return c.writeConn(b)
 }
 
-// tryWrite writes what the socket takes at once of a, b and z.
+// tryWrite writes as much of first, second and third as the socket accepts without blocking, and returns the
+// number of bytes written.
 func (c *Conn) tryWrite(a, b, z []byte) int {
 	if c.tls != nil {
 		return c.tryWriteTLS(a, b, z)
@@ -47,7 +49,8 @@ func (c *Conn) tryWrite(a, b, z []byte) int {
 	return c.tryWriteRaw(a, b, z)
 }
 
-// writeAside is write for a goroutine other than the connection's, which may be reading.
+// writeAside is like write, for a goroutine other than the connection's. It avoids writeRaw, which shares
+// fields with a read that may be in progress.
 func (c *Conn) writeAside(b []byte) error {
 	if c.tls != nil {
 		return c.writeTLS(b, false, smallPiece)
@@ -55,7 +58,8 @@ func (c *Conn) writeAside(b []byte) error {
 	return c.writeConn(b)
 }
 
-// writeConn writes in pieces, so that a slow reader of a long reply is seen to make progress.
+// writeConn writes all of b with net.Conn.Write. It writes in pieces, so that the deadline checker sees a
+// slow reader of a long reply make progress.
 func (c *Conn) writeConn(b []byte) error {
 	for len(b) > 0 {
 		n, err := c.nc.Write(b[:min(len(b), shortReply)])

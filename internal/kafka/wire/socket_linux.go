@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// msgMore keeps the kernel from sending a short packet when a range of a file follows.
+// msgMore is MSG_MORE. It keeps the kernel from sending a short packet when a range of a file follows.
 const msgMore = 0x8000
 
 func sendBytes(fd int, b []byte, more bool) (int, error) {
@@ -22,7 +22,7 @@ func sendBytes(fd int, b []byte, more bool) (int, error) {
 	return transport.WriteNonBlocking(fd, b)
 }
 
-// maxSendfile is what one call is asked for: Linux moves at most this much.
+// maxSendfile is the most bytes that Linux transfers in one call of sendfile.
 const maxSendfile = 0x7ffff000
 
 // sendFile sends a range from the page cache to the socket.
@@ -42,6 +42,8 @@ func (c *Conn) sendFile(f FileRange) error {
 	return err
 }
 
+// sendfileUntilBlocked continues to send c.rawIO.file. It returns false if the socket is full, and true when
+// the range has been sent or an error has occurred.
 func (c *Conn) sendReady(fd int) bool {
 	f := c.io.file
 	src, base, _ := f.Descriptor()
@@ -65,8 +67,8 @@ func (c *Conn) sendReady(fd int) bool {
 	return true
 }
 
-// maxUnsentBytes bounds the bytes that wait in a socket whose send buffer the kernel sizes. Bytes in flight
-// are not counted, so it does not limit the rate on a long link.
+// maxUnsentBytes limits the unsent bytes in a socket whose send buffer the kernel sizes. Bytes in flight are
+// not counted, so it does not limit the throughput of a link with high latency.
 const maxUnsentBytes = 512 << 10
 
 // limitUnsentBytes keeps slow readers from filling send buffers of megabytes each. A thousand of those reach

@@ -16,7 +16,8 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// plainNetwork accepts connections that have the methods of net.Conn and no others.
+// plainNetwork accepts connections that have only the methods of net.Conn, so they have no file descriptor
+// and cannot be half closed.
 type plainNetwork struct{ transport.Network }
 
 type plainListener struct{ net.Listener }

@@ -11,18 +11,19 @@ import (
 	"github.com/kalda/kalda/internal/transport"
 )
 
-// ioState is what the callbacks of RawConn work on; the callbacks are made once, so that no read or write
-// allocates.
+// ioState holds the arguments and results of the callbacks that are passed to syscall.RawConn. The callbacks
+// are created once for each connection, so that no read or write allocates.
 type ioState struct {
 	onRead, onWrite func(fd uintptr) bool
 	n               int
 	err             error
-	b               []byte // to write
-	more            bool   // more follows at once: don't send a short packet
-	file            FileRange
-	off             int
+	b               []byte    // the bytes that are left to write
+	more            bool      // another write follows at once, so the kernel should not send a short packet
+	file            FileRange // if set, onWrite sends this instead of unwritten
+	off             int       // how much of file has been sent
 
-	// For tryWrite, which isn't called by the connection's goroutine, which may be reading.
+	// tryWriteRaw has fields of its own, because other goroutines call it while the connection's goroutine may
+	// be reading.
 	onTry func(fd uintptr) bool
 	try   [3][]byte
 	tried int
@@ -44,7 +45,8 @@ func (c *Conn) initIO() error {
 	return nil
 }
 
-// readRaw reads what is there into readSpace, waiting for something without holding a buffer.
+// readRaw reads the bytes that have arrived into readSpace. If there are none, it waits for them, and holds a
+// buffer meanwhile only if that contains a partial frame.
 func (c *Conn) readRaw() (int, error) {
 	c.io.n, c.io.err = 0, nil
 	if err := c.raw.Read(c.io.onRead); err != nil {
@@ -53,6 +55,8 @@ func (c *Conn) readRaw() (int, error) {
 	return c.io.n, c.io.err
 }
 
+// onReadable is the callback of RawConn.Read. It returns false to be called again when the socket is
+// readable.
 func (c *Conn) readReady(fd uintptr) bool {
 	for {
 		b := c.readSpace()
@@ -93,6 +97,8 @@ func (c *Conn) writeRaw(b []byte, more bool) error {
 	return c.io.err
 }
 
+// onWritable is the callback of RawConn.Write. It returns false to be called again when the socket is
+// writable.
 func (c *Conn) writeReady(fd uintptr) bool {
 	if c.io.file != nil {
 		return c.sendReady(int(fd))
@@ -113,13 +119,13 @@ func (c *Conn) writeReady(fd uintptr) bool {
 	return true
 }
 
-// tryWriteRaw writes what the socket takes at once of a, b and z.
+// tryWriteRaw is tryWrite without TLS. It writes nothing if the socket has no file descriptor.
 func (c *Conn) tryWriteRaw(a, b, z []byte) int {
 	if c.raw == nil {
 		return 0
 	}
 	c.io.try, c.io.tried = [3][]byte{a, b, z}, 0
-	_ = c.raw.Write(c.io.onTry) // if it fails, so will the goroutine's own write
+	_ = c.raw.Write(c.io.onTry) // After an error, the blocking write that follows fails too.
 	c.io.try = [3][]byte{}
 	return c.io.tried
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
 
-// crypto/tls blocks in Read while it holds the caller's buffer, and makes a system call for each record of
-// 16 KiB that it writes. So after the handshake it is kept away from the socket: its reads fail instead of
-// blocking, and its records collect in a pooled buffer. That preserves what a plaintext connection has: no
-// request buffer while idle, one write for many records, and replies sent by the goroutine that made them.
+// crypto/tls blocks in Read while it holds the caller's buffer, and makes one system call for each record of
+// 16 KiB that it writes. After the handshake, tlsTransport therefore stands between it and the socket: reads
+// fail instead of blocking, and written records collect in a pooled buffer. A TLS connection thus keeps three
+// properties of a plaintext one. It holds no request buffer while idle, it sends many records in one write,
+// and the goroutine that produces a reply can send it.
 
 var errNotTLS = errors.New("the client does not use TLS, which this listener requires; check its security.protocol")
 
@@ -25,14 +26,14 @@ var errNotTLS = errors.New("the client does not use TLS, which this listener req
 type tlsStream struct {
 	conn   *tls.Conn
 	socket recordSocket
-	err    error // ends the stream once the bytes before it are handled
+	err    error // returned by the next read, after the bytes that preceded it are handled
 
 	// These belong to whichever goroutine has the right to write.
-	unsent     records // taken from socket, and not accepted by the kernel yet
-	sealedSize int     // how much of the next write is in unsent already; see tryWriteTLS
+	unsent     records // taken from transport, but not yet accepted by the kernel
+	sealedSize int     // leading bytes of the next write that are encrypted; see tryWriteTLS
 }
 
-// records is ciphertext in a pooled buffer.
+// records holds encrypted TLS records in a pooled buffer.
 type records struct {
 	buf   *buffer
 	bytes []byte
@@ -55,18 +56,19 @@ func (r *records) free() {
 	*r = records{}
 }
 
-// recordSocket is what crypto/tls takes for the network.
+// recordSocket is the net.Conn that crypto/tls reads from and writes to.
 type recordSocket struct {
 	net.Conn
 	established bool // false during the handshake, which uses Conn directly
-	answered    bool // the handshake got as far as a reply
+	answered    bool // the server has sent a handshake message
 
-	readNow func(fd int, b []byte) (int, error) // nil without a descriptor: reads block
+	readNow func(fd int, b []byte) (int, error) // nil without a descriptor, and then reads block
 	fd      int
 	drained bool // the last read emptied the socket
-	hasData bool // the reader has plaintext to return, and will not wait
+	hasData bool // the caller already has bytes to return, so it will not wait for more
 
-	mu     sync.Mutex // the reader writes too, when it answers a KeyUpdate
+	// mu guards encrypted. The reading goroutine writes too, when it answers a KeyUpdate.
+	mu     sync.Mutex
 	sealed records
 }
 
@@ -95,21 +97,23 @@ func (s *recordSocket) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.sealed.bytes)+len(b) > busyBuffer {
-		return 0, errors.New("too many TLS records wait to be sent")
+		return 0, errors.New("too many TLS records are waiting to be sent")
 	}
 	s.sealed.grow(len(b))
 	s.sealed.bytes = append(s.sealed.bytes, b...)
 	return len(b), nil
 }
 
-// expect makes room for the records of n bytes of plaintext, so that they are not moved as they collect.
+// expect makes room for the records of n bytes of plaintext, so that the buffer need not grow while they
+// collect.
 func (s *recordSocket) expect(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sealed.grow(n + n/64)
 }
 
-// SetWriteDeadline implements net.Conn. It keeps tls.Conn.CloseWrite from ending the socket's writes.
+// SetWriteDeadline implements net.Conn. It does nothing, because tls.Conn.CloseWrite sets a deadline that
+// would make later writes to the socket fail.
 func (*recordSocket) SetWriteDeadline(time.Time) error { return nil }
 
 func (s *recordSocket) take() (r records) {
@@ -133,8 +137,8 @@ func (c *Conn) handshakeTLS() error {
 	return tlsinfo.ExplainCertificate(err)
 }
 
-// readAvailable decrypts what has arrived into b. Its results are those of read(2), which it calls readNow
-// for.
+// readAvailable decrypts the bytes that have arrived into b, without blocking. It reads the socket with
+// readNonBlocking, and its results follow read(2): 0 at the end of the stream, and -1 with an error.
 func (t *tlsStream) readAvailable(fd int, b []byte, readNow func(int, []byte) (int, error)) (int, error) {
 	t.socket.readNow, t.socket.fd, t.socket.drained = readNow, fd, false
 	total, err := 0, t.err
@@ -153,7 +157,8 @@ func (t *tlsStream) readAvailable(fd int, b []byte, readNow func(int, []byte) (i
 	return -1, err
 }
 
-// seal encrypts b, except for what an incomplete tryWriteTLS has encrypted before.
+// seal encrypts b into the transport's buffer. It skips the leading bytes that an incomplete tryWriteTLS has
+// already encrypted.
 func (t *tlsStream) seal(b []byte) error {
 	skip := min(t.sealedSize, len(b))
 	if t.sealedSize -= skip; skip == len(b) {
@@ -164,9 +169,9 @@ func (t *tlsStream) seal(b []byte) error {
 	return err
 }
 
-// writeTLS is write for a TLS connection. It encrypts pieceSize bytes between two writes.
+// writeTLS is write for a TLS connection. It encrypts and sends pieceSize bytes at a time.
 func (c *Conn) writeTLS(b []byte, more bool, pieceSize int) error {
-	if more && len(b) <= smallBuffer { // the header in front of a range of a file
+	if more && len(b) <= smallBuffer { // This header is sent together with the file range after it.
 		return c.tls.seal(b)
 	}
 	for piece := range slices.Chunk(b, max(pieceSize, 1)) {
@@ -180,8 +185,8 @@ func (c *Conn) writeTLS(b []byte, more bool, pieceSize int) error {
 	return nil
 }
 
-// tryWriteTLS is tryWrite for a TLS connection. Encryption cannot be taken back, so it reports all or
-// nothing, and after nothing the next write must begin with the same bytes.
+// tryWriteTLS is tryWrite for a TLS connection. Encryption cannot be undone, so it reports either all bytes
+// as written or none. After it has reported none, the next write must begin with the same bytes.
 func (c *Conn) tryWriteTLS(pieces ...[]byte) int {
 	size := 0
 	for _, b := range pieces {
@@ -202,7 +207,8 @@ func (c *Conn) tryWriteTLS(pieces ...[]byte) int {
 	return size
 }
 
-// trySendRecords writes what the socket takes at once, and reports whether that was everything.
+// trySendRecords writes as many encrypted records as the socket accepts without blocking, and reports whether
+// that was all of them.
 func (c *Conn) trySendRecords() bool {
 	for r := &c.tls.unsent; ; r.free() {
 		if r.buf == nil {
@@ -227,7 +233,7 @@ func (c *Conn) sendRecords() error {
 	return nil
 }
 
-// closeTLS sends close_notify if the socket takes it at once.
+// closeTLS sends close_notify if the socket accepts it without blocking.
 func (c *Conn) closeTLS() {
 	if c.tls.socket.established && c.tls.unsent.buf == nil && c.tls.conn.CloseWrite() == nil {
 		c.trySendRecords()

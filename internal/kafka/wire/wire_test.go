@@ -18,10 +18,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/transport"
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// logBuffer keeps what was logged.
+// logBuffer collects log output from several goroutines.
 type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -39,20 +40,45 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// The API keys of the tests' table: any will do for the framing.
+// The API keys of the fixture's table. The framing does not depend on what a key means in Kafka. The table
+// also serves key 0, which answers with the size of its body, and Metadata (3) and ApiVersions (18).
 const (
-	keyEcho  = 10 // answers with the body it got
-	keyPark  = 12 // answers when the test says so
+	keyEcho  = 10 // answers with the request's body
+	keyPark  = 12 // hands the request to the test, through fixture.unanswered
 	keyFile  = 13 // answers with a range of a file
-	keyQuiet = 14 // never answers
-	keyDefer = 11 // defers its reply, unless it has a text to echo
-	keyAlarm = 8  // parks with a deadline
+	keyQuiet = 14 // finishes without a reply
+	keyDefer = 11 // see serveDeferred
+	keyAlarm = 8  // parks the request and answers at its deadline
 
 	keyFetch         = 1  // see serveFetch
-	keyList          = 16 // answers with listingBytes
-	keyDecodeAndPark = 19 // keyPark with the body of a Metadata request
+	keyList          = 16 // answers with listingBytes bytes
+	keyDecodeAndPark = 19 // decodes a Metadata request, and then behaves like keyHandOver
 )
 
+// hangTimeout bounds every wait on the real clock. It only ends a test that hangs, so no result depends on
+// the speed of the machine.
+const hangTimeout = 5 * time.Minute
+
+// timeoutOn returns virtual for an in-memory network, whose tests run on the virtual clock, and hangTimeout
+// for real sockets.
+func timeoutOn(network transport.Network, virtual time.Duration) time.Duration {
+	if _, ok := network.(*memnet.Host); ok {
+		return virtual
+	}
+	return hangTimeout
+}
+
+// waitUntil polls a condition in a test that uses real sockets.
+func waitUntil(t testing.TB, description string, condition func() bool) {
+	t.Helper()
+	for began := time.Now(); !condition(); time.Sleep(time.Millisecond) {
+		if time.Since(began) > hangTimeout {
+			t.Fatalf("timed out waiting until %s", description)
+		}
+	}
+}
+
+// fixture is a Server whose listener L serves the APIs above.
 type fixture struct {
 	*Server
 	t      testing.TB
@@ -90,7 +116,7 @@ func start(t testing.TB, cfg Config) *fixture {
 			t.Errorf("%d connections after the shutdown", n)
 		}
 		if n := s.MemoryUsed(); n != 0 {
-			t.Errorf("%d bytes of memory not given back", n)
+			t.Errorf("%d bytes of memory were not released", n)
 		}
 	})
 	return f
@@ -181,7 +207,7 @@ func (f *fixture) dialListener(name string) *client {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(timeoutOn(f.cfg.Network, 20*time.Second)))
 	if f.wrap != nil {
 		return &client{f.wrap(c), f.t}
 	}
@@ -193,7 +219,7 @@ type client struct {
 	t testing.TB
 }
 
-// frame makes a request with a header of version 1 or 2.
+// frame returns a request with a header of version 1 or 2, and the client id "test".
 func frame(key, version int16, corr int32, body []byte) []byte {
 	b := []byte{0, 0, 0, 0}
 	b = binary.BigEndian.AppendUint16(b, uint16(key))
@@ -232,14 +258,14 @@ func (c *client) reply(corr int32) []byte {
 	return b
 }
 
-// closed expects the end of the connection, and the reason in the log.
+// closed checks that the server closes c without sending anything more, and that it has logged reason.
 func (f *fixture) closed(c *client, reason string) {
 	f.t.Helper()
 	if b, err := io.ReadAll(c); len(b) > 0 || (err != nil && !strings.Contains(err.Error(), "reset")) {
-		f.t.Fatalf("got %q, %v; want the end", b, err)
+		f.t.Fatalf("read %q, %v; want a closed connection", b, err)
 	}
 	if reason != "" && !strings.Contains(f.logs.String(), reason) {
-		f.t.Fatalf("the log doesn't tell %q:\n%s", reason, f.logs)
+		f.t.Fatalf("the log does not contain %q:\n%s", reason, f.logs)
 	}
 }
 
@@ -247,7 +273,7 @@ func TestRepliesKeepTheOrder(t *testing.T) {
 	f := start(t, Config{})
 	c := f.dial()
 	var all []byte
-	for i := range int32(300) { // more than one buffer of each size
+	for i := range int32(300) { // The requests fill several read buffers of each size.
 		all = append(all, frame(keyEcho, 3, i, bytes.Repeat([]byte{byte(i)}, int(i*i%5000)))...)
 		if i%50 == 49 {
 			all = append(all, frame(keyPark, 0, 1000+i, nil)...)
@@ -323,17 +349,17 @@ func TestFileRanges(t *testing.T) {
 		got := c.reply(int32(i))
 		want := "head" + string(content[10:10+n]) + "tail"
 		if string(got) != want {
-			t.Fatalf("range of %d bytes came out wrong", n)
+			t.Fatalf("the reply with a range of %d bytes has the wrong contents", n)
 		}
 	}
 	c.send(frame(keyFile, 0, 9, binary.BigEndian.AppendUint32(nil, 4<<20))) // longer than the file
 	var head [8]byte
 	_, _ = io.ReadFull(c, head[:])
 	if b, _ := io.ReadAll(c); len(b) > 3<<20 {
-		t.Fatalf("%d bytes of a file that is shorter", len(b))
+		t.Fatalf("got %d bytes, more than the file has", len(b))
 	}
 	if !strings.Contains(f.logs.String(), "unexpected EOF") {
-		t.Fatalf("the log is silent about it: %s", f.logs)
+		t.Fatalf("the log does not mention the short file: %s", f.logs)
 	}
 }
 
@@ -347,22 +373,22 @@ func TestBadInputCloses(t *testing.T) {
 		"zero length":     {size(0), "frame of 0 bytes"},
 		"over the limit":  {size(1<<20 + 1), "socket.request.max.bytes is 1048576"},
 		"HTTP":            {[]byte("GET / HTTP/1.1\r\n\r\n"), "frame of 1195725856 bytes"},
-		"short header":    {append(size(9), 0, 3, 0, 0, 0, 0, 0, 0, 0), "cut off after 9 bytes"},
+		"short header":    {append(size(9), 0, 3, 0, 0, 0, 0, 0, 0, 0), "truncated after 9 bytes"},
 		"unknown key":     {frame(95, 0, 1, nil), "unknown API 95"},
 		"negative key":    {frame(-1, 0, 1, nil), "unknown API -1"},
-		"key not here":    {frame(4, 0, 1, nil), "(API 4) is not supported on this listener"},
+		"key not served":  {frame(4, 0, 1, nil), "(API 4) is not supported on this listener"},
 		"unknown version": {frame(3, 14, 1, nil), "Metadata v14 is not supported (newest: v13)"},
 		"Produce below 3": {frame(0, 2, 1, nil), "Produce v2 is not supported (oldest: v3); upgrade the client"},
-		"client id lies": {
+		"client id longer than the frame": {
 			append(size(12), 0, 3, 0, 0, 0, 0, 0, 1, 1, 0, 'x', 'x'),
 			"client id of 256 bytes",
 		},
-		"header tags lie": {append(size(13), 0, 3, 0, 12, 0, 0, 0, 1, 0xff, 0xff, 1, 0, 200), "tagged fields"},
-		"truncated body":  {frame(3, 0, 1, []byte{0, 0, 0, 2, 0, 1, 'x'}), "body of Metadata can't be read"},
-		"absurd count":    {frame(3, 1, 1, []byte{0x7f, 0xff, 0xff, 0xff}), "body of Metadata can't be read"},
-		"absurd compact count": {
+		"truncated header tags": {append(size(13), 0, 3, 0, 12, 0, 0, 0, 1, 0xff, 0xff, 1, 0, 200), "tagged fields"},
+		"truncated body":        {frame(3, 0, 1, []byte{0, 0, 0, 2, 0, 1, 'x'}), "cannot decode the Metadata request"},
+		"huge array count":      {frame(3, 1, 1, []byte{0x7f, 0xff, 0xff, 0xff}), "cannot decode the Metadata request"},
+		"huge compact array count": {
 			frame(3, 12, 1, []byte{0xff, 0xff, 0xff, 0xff, 0x0f}),
-			"body of Metadata can't be read",
+			"cannot decode the Metadata request",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -405,7 +431,7 @@ func TestApiVersionsAnswersUnknownVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 		if k := resp.ApiKeys[0]; k.ApiKey != 0 || k.MinVersion != 0 || k.MaxVersion != 13 {
-			t.Errorf("Produce is told as %+v", k)
+			t.Errorf("Produce is advertised as %+v, want v0 to v13", k)
 		}
 	}
 }
@@ -447,14 +473,10 @@ func TestConnectionLimits(t *testing.T) {
 	}
 	f.closed(f.dial(), "too many connections from one address")
 	a.Close()
-	for { // the place is free once the server has seen the end
-		c := f.dial()
-		_, _ = c.Write(frame(keyEcho, 0, 1, nil))
-		var b [1]byte
-		if _, err := c.Read(b[:]); err == nil {
-			break
-		}
-	}
+	waitUntil(t, "the closed connection is released", func() bool { return f.Connections() == 1 })
+	replacement := f.dial()
+	replacement.send(frame(keyEcho, 0, 1, nil))
+	replacement.reply(1)
 	g := start(t, Config{PerIP: map[string]int{"127.0.0.1": 0}})
 	g.closed(g.dial(), "limit=0")
 }
@@ -480,23 +502,33 @@ func TestShutdownFinishesWhatArrived(t *testing.T) {
 	f.Shutdown(ctx)
 	f.closed(idle, "")
 	f.closed(parked, "")
-	r.ReplyRaw(func(b []byte) []byte { return append(b, "too late"...) }) // goes nowhere, harms nobody
+	r.ReplyRaw(func(b []byte) []byte { return append(b, "too late"...) }) // A late answer is dropped.
 	r.ReplyRaw(func(b []byte) []byte { return append(b, "again"...) })
 }
 
 func TestShutdownClosesAClientThatDoesNotRead(t *testing.T) {
-	f := start(t, Config{MaxIdle: -1, SlowFrame: time.Hour})
-	c := f.dial()
-	c.send(frame(keyPark, 0, 1, nil))
-	r := <-f.parked
-	go r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, 32<<20)...) })
-	if _, err := c.Read(make([]byte, 1)); err != nil { // The reply has begun.
-		t.Fatal(err)
+	shutDownDuringReply := func(ctx context.Context, t *testing.T, network transport.Network) {
+		f := start(t, Config{Network: network, MaxIdle: -1, SlowFrame: time.Hour})
+		c := f.dial()
+		c.send(frame(keyPark, 0, 1, nil))
+		r := <-f.parked
+		go r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, 32<<20)...) })
+		if _, err := c.Read(make([]byte, 1)); err != nil { // The reply has begun.
+			t.Fatal(err)
+		}
+		f.Shutdown(ctx)
+		if n := f.Connections(); n != 0 {
+			t.Errorf("%d connections are left", n)
+		}
 	}
-	f.Shutdown(context.Background())
-	if n := f.Connections(); n != 0 {
-		t.Errorf("%d connections are left", n)
-	}
+	t.Run("at drainTimeout", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { shutDownDuringReply(t.Context(), t, memnet.New().Host("h")) })
+	})
+	t.Run("when the context ends", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		shutDownDuringReply(ctx, t, transport.OS())
+	})
 }
 
 func TestSecondAnswerIsDropped(t *testing.T) {
@@ -534,16 +566,16 @@ func TestNoAllocationPerRequest(t *testing.T) {
 	}
 }
 
-// TestIdleConnectionsAreSmall: whatever a connection has carried, while it is silent it is a goroutine and a
-// few structures, and holds no buffer.
+// Whatever a connection has carried before, while it is idle it costs only a goroutine and a few structures,
+// and holds no buffer.
 func TestIdleConnectionsAreSmall(t *testing.T) {
-	const conns, each = 200, 12 << 10 // with the client's half, which is in this process too
+	const conns, each = 200, 12 << 10 // each includes the client's side, which is in this process too
 	f := start(t, Config{MaxFrame: 1 << 20})
 	big := frame(keyEcho, 3, 1, bytes.Repeat([]byte("x"), 200<<10))
 	reply := make([]byte, 4+4+1+200<<10)
 	measure := func() uint64 {
 		var m runtime.MemStats
-		for range 3 { // pools let go of what they hold in the second
+		for range 3 { // A sync.Pool drops its items only in the second collection.
 			runtime.GC()
 		}
 		runtime.ReadMemStats(&m)
@@ -559,9 +591,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); f.MemoryUsed() > 0 && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
+	waitUntil(t, "all buffers are released", func() bool { return f.MemoryUsed() == 0 })
 	if after := measure(); after > before+conns*each {
 		t.Errorf("%d bytes a connection", (after-before)/conns)
 	}
@@ -577,7 +607,7 @@ func TestSizeClasses(t *testing.T) {
 			t.Fatalf("%d bytes: class %d of %d", n, class, size)
 		}
 		if c, s := classOf(size); c != class || s != size {
-			t.Fatalf("class %d of %d bytes isn't its own", class, size)
+			t.Fatalf("class %d has %d bytes, but that size maps to another class", class, size)
 		}
 	}
 }

@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// Without sendfile, a reply passes through memory in pieces, which a slow reader pins. Large pieces are
-// faster, and are used when the budget allows. A piece's TLS records fit in the next size of buffer.
+// Without sendfile, a reply is copied through memory in pieces, and a slow reader keeps one piece allocated.
+// Large pieces are faster, and are used when the budget allows. Each size is a little below a size class of
+// buffers, so that the TLS records of a piece fit into that class.
 const (
 	largePiece = 240 << 10
 	smallPiece = 15 << 10
 )
 
-// flush sends the replies in c.out and releases their memory. It makes one write, or alternates between
-// writes and sendfile where there are ranges of files.
+// flush sends the replies in c.out and releases their memory. It first waits for all deferred replies, which
+// belong to earlier requests.
 func (c *Conn) flush() error {
 	defer c.releaseReplyBuffer()
 	if len(c.out.B) == 0 {
@@ -36,9 +37,11 @@ func (c *Conn) flush() error {
 	return err
 }
 
+// writeReplies sends o in one write or, if it contains ranges of files, by alternating between writes and
+// sendfile.
 func (c *Conn) send(o *Out) error {
 	if len(o.files) > 0 {
-		c.recordActivity() // A fetch may have waited for longer than the deadline.
+		c.recordActivity() // The fetch may have waited for records for longer than the reply's deadline.
 		c.sending.set(o.files)
 		defer c.sending.set(nil)
 	}
@@ -75,7 +78,8 @@ func (c *Conn) pieceSize(n int) int {
 	return min(n, largePiece)
 }
 
-// copyFile sends a range from off on through memory, where sendfile cannot be used.
+// copyFile sends a range of a file, starting at offset off within it, by reading it into memory. It is used
+// where sendfile cannot be.
 func (c *Conn) copyFile(f FileRange, off int) error {
 	piece := c.pieceSize(f.Len() - off)
 	b := newBuffer(piece)
