@@ -88,25 +88,25 @@ func At(addr string) func() (string, error) {
 
 // Client calls one peer. It is safe for concurrent use.
 type Client struct {
-	cfg    Config
-	closed context.Context // canceled by Close
-	close  context.CancelFunc
+	cfg        Config
+	closed     context.Context // canceled by Close
+	markClosed context.CancelFunc
 
 	replacements sync.WaitGroup // the goroutines of replaceConn
 
 	// callLock is a mutex that can be awaited in a select: sending locks it, and receiving unlocks it. It is
 	// held for the whole of a call, and guards all fields below.
-	turn    chan struct{}
-	conn    *conn         // nil while disconnected
-	addr    string        // the last address that Config.Addr returned
-	backoff time.Duration // the pause after the last failure; 0 after a success
-	retryAt time.Time     // when that pause ends
+	callLock chan struct{}
+	conn     *conn         // nil while disconnected
+	addr     string        // the last address that Config.Addr returned
+	backoff  time.Duration // the pause after the last failure; 0 after a success
+	retryAt  time.Time     // when that pause ends
 	// probeSASL makes the next connection ask whether the listener requires SASL. It is set when a connection
 	// was closed at its first request, which is what such a listener does, without saying why.
 	probeSASL bool
 
-	rotation    transport.Rotation // which of a name's addresses is dialed first
-	refusalTime time.Duration      // see recordOutcome; 0 means minRefusalTolerance
+	rotation         transport.Rotation // which of a name's addresses is dialed first
+	refusalTolerance time.Duration      // see recordOutcome; 0 means minRefusalTolerance
 }
 
 // New returns a Client that has not connected yet.
@@ -116,8 +116,8 @@ func New(cfg Config) *Client {
 	}
 	cfg.MaxResponseBytes = cmp.Or(cfg.MaxResponseBytes, defaultMaxResponse)
 	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, defaultMaxBackoff)
-	c := &Client{cfg: cfg, turn: make(chan struct{}, 1)}
-	c.closed, c.close = context.WithCancel(context.Background())
+	c := &Client{cfg: cfg, callLock: make(chan struct{}, 1)}
+	c.closed, c.markClosed = context.WithCancel(context.Background())
 	return c
 }
 
@@ -126,7 +126,7 @@ func New(cfg Config) *Client {
 // so callers may retry in a plain loop until ctx ends or the error is ErrClosed.
 func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	if err := c.do(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, false) }); err != nil {
+	if err := c.runCall(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, false) }); err != nil {
 		return nil, err
 	}
 	return resp, nil
@@ -135,14 +135,14 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 // CallInto is like Call, but avoids allocations. It decodes into resp from a buffer that the client reuses,
 // so byte slices in resp are valid only until the next CallInto.
 func (c *Client) CallInto(ctx context.Context, req kmsg.Request, resp kmsg.Response) error {
-	return c.do(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, true) })
+	return c.runCall(ctx, req.Key(), func() error { return c.exchange(ctx, req, resp, true) })
 }
 
 // Version returns the highest version of an API, up to limit, that the peer serves.
 func (c *Client) Version(ctx context.Context, key kmsg.Key, limit int16) (version int16, err error) {
-	err = c.do(ctx, int16(key), func() (err error) {
+	err = c.runCall(ctx, int16(key), func() (err error) {
 		if err = c.connect(ctx); err == nil {
-			version, err = c.version(int16(key), limit)
+			version, err = c.commonVersion(int16(key), limit)
 		}
 		return err
 	})
@@ -151,19 +151,19 @@ func (c *Client) Version(ctx context.Context, key kmsg.Key, limit int16) (versio
 
 // Close interrupts the calls in progress and closes the connection.
 func (c *Client) Close() {
-	c.close()
-	c.turn <- struct{}{}
+	c.markClosed()
+	c.callLock <- struct{}{}
 	c.disconnect()
-	<-c.turn
+	<-c.callLock
 	c.replacements.Wait()
 }
 
-// do runs attempt while it holds callLock, and repeats it once if Config.Idempotent allows. After a failure
-// it increases the backoff, and adds the name of the API and the peer's address to the error.
-func (c *Client) do(ctx context.Context, key int16, attempt func() error) error {
+// runCall runs attempt while it holds callLock, and repeats it once if Config.Idempotent allows. After a
+// failure it increases the backoff, and adds the name of the API and the peer's address to the error.
+func (c *Client) runCall(ctx context.Context, key int16, attempt func() error) error {
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.callLock <- struct{}{}:
+		defer func() { <-c.callLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -188,7 +188,7 @@ func (c *Client) do(ctx context.Context, key int16, attempt func() error) error 
 
 // exchange connects if necessary, sends req in the highest common version and decodes the response into resp.
 // The caller holds callLock.
-func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuse bool) error {
+func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Response, reuseBuffer bool) error {
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 	if v, ok := c.cfg.MaxVersions[kmsg.Key(req.Key())]; ok {
 		limit = min(limit, v)
 	}
-	version, err := c.version(req.Key(), limit)
+	version, err := c.commonVersion(req.Key(), limit)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 		}
 	}
 	dropNewerTags(req)
-	body, err := c.conn.roundTrip(ctx, req, reuse)
+	body, err := c.conn.roundTrip(ctx, req, reuseBuffer)
 	c.probeSASL = err != nil && !c.conn.answered && IsDisconnect(err)
 	if err == nil {
 		c.conn.answered = true
@@ -226,9 +226,9 @@ func (c *Client) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respo
 	return err
 }
 
-// version returns the highest common version of an API, up to limit. If there is none, that counts as a
+// commonVersion returns the highest common version of an API, up to limit. If there is none, that counts as a
 // refusal (see misrouted.go), because the connection may have reached another kind of listener.
-func (c *Client) version(key, limit int16) (int16, error) {
+func (c *Client) commonVersion(key, limit int16) (int16, error) {
 	version, err := c.conn.highestVersion(key, limit)
 	if err != nil {
 		c.recordOutcome(true)
@@ -250,7 +250,7 @@ func (c *Client) connect(ctx context.Context) error {
 		c.addr, c.backoff = addr, 0
 	}
 	if c.conn != nil && ctx.Err() == nil { // A round trip with an ended context would close the connection.
-		if err := c.refresh(ctx); err != nil {
+		if err := c.renewOrCheckConn(ctx); err != nil {
 			return err
 		}
 	}
@@ -269,18 +269,18 @@ func (c *Client) connect(ctx context.Context) error {
 	return err
 }
 
-// refresh renews a SASL session that is about to expire, and applies Config.CheckIdle. A renewal takes the
-// place of the idle check, because an expired session allows no other request. If the renewal fails, as it
-// does when the node's credentials have changed, refresh disconnects so that a new connection authenticates
-// from the start.
-func (c *Client) refresh(ctx context.Context) error {
+// renewOrCheckConn renews a SASL session that is about to expire, and applies Config.CheckIdle. A renewal
+// takes the place of the idle check, because an expired session allows no other request. If the renewal
+// fails, as it does when the node's credentials have changed, the client disconnects so that a new connection
+// authenticates from the start.
+func (c *Client) renewOrCheckConn(ctx context.Context) error {
 	idle := time.Since(c.conn.usedAt) >= checkAfterIdle
 	mustCheck := idle && c.cfg.CheckIdle
-	if !mustCheck && !c.conn.sessionEnds() {
+	if !mustCheck && !c.conn.sessionNeedsRenewal() {
 		return nil
 	}
-	check, timeout := c.conn.negotiate, connectTimeout
-	if c.conn.sessionEnds() {
+	check, timeout := c.conn.negotiateVersions, connectTimeout
+	if c.conn.sessionNeedsRenewal() {
 		check = c.renewSession
 	}
 	if idle {
@@ -318,8 +318,8 @@ func (c *Client) dial(
 	}
 	// The next dial starts with another address only if this one accepted the connection and then failed. If
 	// Dial timed out after the connection was accepted, the TLS handshake went unanswered.
-	silent := rotation.Accepted() && errors.Is(err, context.DeadlineExceeded)
-	if connected || IsRejected(err) || silent {
+	handshakeTimedOut := rotation.Accepted() && errors.Is(err, context.DeadlineExceeded)
+	if connected || IsRejected(err) || handshakeTimedOut {
 		rotation.Advance()
 	}
 	if secure, ok := c.cfg.Network.(SecureNetwork); ok && IsRejected(err) {

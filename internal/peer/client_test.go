@@ -57,11 +57,11 @@ func withClient(t *testing.T, cfg Config, test func(*testing.T, *Client, *memnet
 	})
 }
 
-// handshaking is a network with two addresses. The first accepts the connection but never answers the
-// handshake, so Dial blocks.
-type handshaking struct{ transport.Network }
+// hangingHandshakeNetwork is a network with two addresses. The first accepts the connection but never answers
+// the handshake, so Dial blocks.
+type hangingHandshakeNetwork struct{ transport.Network }
 
-func (n handshaking) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (n hangingHandshakeNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if transport.Rotate(ctx, []string{"hangs", "serves"})[0] == "hangs" {
 		transport.RecordAccepted(ctx, "hangs")
 		<-ctx.Done()
@@ -72,7 +72,7 @@ func (n handshaking) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 func TestUnansweredHandshakeLeadsToTheNextAddress(t *testing.T) {
 	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
-		c.cfg.Network = handshaking{c.cfg.Network}
+		c.cfg.Network = hangingHandshakeNetwork{c.cfg.Network}
 		if first, second := heartbeat(t, c), heartbeat(t, c); first == nil || second != nil {
 			t.Errorf("two calls: %v, then %v", first, second)
 		}
@@ -81,27 +81,27 @@ func TestUnansweredHandshakeLeadsToTheNextAddress(t *testing.T) {
 
 // If no address accepts the connection, as in a network partition, there is no reason to prefer another
 // address.
-func TestDialThatNoAddressAcceptedKeepsTheOrder(t *testing.T) {
+func TestAFailedDialKeepsTheOrderOfAddresses(t *testing.T) {
 	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
-		network := &unreachable{Network: c.cfg.Network}
+		network := &unreachableNetwork{Network: c.cfg.Network}
 		c.cfg.Network = network
 		for range 4 {
 			_ = heartbeat(t, c)
 		}
-		if len(network.first) < 2 || slices.Contains(network.first, "b") {
-			t.Errorf("the dials began with %v", network.first)
+		if len(network.firstAddresses) < 2 || slices.Contains(network.firstAddresses, "b") {
+			t.Errorf("the dials began with %v", network.firstAddresses)
 		}
 	})
 }
 
 // unreachableNetwork never connects, and records which address each dial would try first.
-type unreachable struct {
+type unreachableNetwork struct {
 	transport.Network
-	first []string
+	firstAddresses []string
 }
 
-func (n *unreachable) Dial(ctx context.Context, _ string) (net.Conn, error) {
-	n.first = append(n.first, transport.Rotate(ctx, []string{"a", "b"})[0])
+func (n *unreachableNetwork) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	n.firstAddresses = append(n.firstAddresses, transport.Rotate(ctx, []string{"a", "b"})[0])
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
@@ -146,7 +146,7 @@ func TestOnlyIdempotentRequestsAreResent(t *testing.T) {
 	}
 }
 
-func TestFailuresBackOffUntilThePeerMoves(t *testing.T) {
+func TestFailuresBackOffUntilTheAddressChanges(t *testing.T) {
 	withClient(t, Config{}, func(t *testing.T, c *Client, _ *memnet.Network) {
 		c.cfg.Addr = At("server:2")
 		began := time.Now()

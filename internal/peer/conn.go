@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	readAhead = 8 << 10
+	readBufferSize = 8 << 10
 	// A reused response buffer larger than maxKeptBuffer is released after shrinkAfterResponses consecutive
 	// responses that would have fitted into maxKeptBuffer, so that one burst does not keep its memory allocated.
-	keepBytes   = 64 << 10
-	shrinkAfter = 64
+	maxKeptBuffer        = 64 << 10
+	shrinkAfterResponses = 64
 )
 
 // conn is one connection and the versions negotiated on it.
 type conn struct {
 	socket      net.Conn
-	in          *bufio.Reader
-	format      *kmsg.RequestFormatter
+	reader      *bufio.Reader
+	formatter   *kmsg.RequestFormatter
 	interrupt   func()      // closes the socket, which ends a blocked read or write
 	detach      func() bool // stops Client.Close from calling interrupt
 	maxResponse int
@@ -51,8 +51,8 @@ type conn struct {
 
 func newConn(closed context.Context, socket net.Conn, cfg *Config) *conn {
 	c := &conn{
-		socket: socket, in: bufio.NewReaderSize(socket, readAhead), maxResponse: cfg.MaxResponseBytes,
-		format:    kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
+		socket: socket, reader: bufio.NewReaderSize(socket, readBufferSize), maxResponse: cfg.MaxResponseBytes,
+		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
 		interrupt: func() { _ = socket.Close() }, traffic: cfg.Traffic,
 	}
 	c.detach = context.AfterFunc(closed, c.interrupt)
@@ -64,8 +64,8 @@ func (c *conn) close() {
 	c.interrupt()
 }
 
-// negotiate asks for the peer's versions with ApiVersions v0, which every release serves.
-func (c *conn) negotiate(ctx context.Context) error {
+// negotiateVersions asks for the peer's versions with ApiVersions v0, which every release serves.
+func (c *conn) negotiateVersions(ctx context.Context) error {
 	body, err := c.roundTrip(ctx, kmsg.NewPtrApiVersionsRequest(), false)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (c *conn) highestVersion(key, limit int16) (int16, error) {
 
 // roundTrip sends req and returns the bytes of the response that follow the correlation id. With reuseBuffer,
 // they are valid only until the next such call. After an error the connection is unusable.
-func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (body []byte, err error) {
+func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuseBuffer bool) (body []byte, err error) {
 	stop := context.AfterFunc(ctx, c.interrupt)
 	defer func() {
 		if c.usedAt = time.Now(); !stop() {
@@ -107,8 +107,8 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 		}
 	}()
 	c.correlationID++
-	frame := c.format.AppendRequest(c.request[:0], req, c.correlationID)
-	if cap(frame) <= keepBytes {
+	frame := c.formatter.AppendRequest(c.request[:0], req, c.correlationID)
+	if cap(frame) <= maxKeptBuffer {
 		c.request = frame
 	}
 	if _, err := c.socket.Write(frame); err != nil {
@@ -118,7 +118,7 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 		c.traffic.Requests.Add(1)
 		c.traffic.BytesOut.Add(int64(len(frame)))
 	}
-	if _, err := io.ReadFull(c.in, c.header[:]); c.isTLSAlert() {
+	if _, err := io.ReadFull(c.reader, c.header[:]); c.isTLSAlert() {
 		return nil, fmt.Errorf("%w: the listener requires TLS; check the security protocol", ErrTLS)
 	} else if err != nil {
 		return nil, err
@@ -130,12 +130,12 @@ func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, reuse bool) (bod
 	if id := int32(binary.BigEndian.Uint32(c.header[4:])); id != c.correlationID {
 		return nil, fmt.Errorf("response has correlation id %d, expected %d", id, c.correlationID)
 	}
-	if reuse {
+	if reuseBuffer {
 		body = c.responseBuffer(size - 4)
 	} else {
 		body = make([]byte, size-4)
 	}
-	if _, err = io.ReadFull(c.in, body); err == nil && c.traffic != nil {
+	if _, err = io.ReadFull(c.reader, body); err == nil && c.traffic != nil {
 		c.traffic.Responses.Add(1)
 		c.traffic.BytesIn.Add(int64(len(c.header) + len(body)))
 	}
@@ -147,10 +147,10 @@ func (c *conn) isTLSAlert() bool { return c.correlationID == 1 && string(c.heade
 
 func (c *conn) responseBuffer(size int) []byte {
 	c.smallResponses++
-	if size > keepBytes {
+	if size > maxKeptBuffer {
 		c.smallResponses = 0
 	}
-	if size > cap(c.response) || c.smallResponses == shrinkAfter && cap(c.response) > keepBytes {
+	if size > cap(c.response) || c.smallResponses == shrinkAfterResponses && cap(c.response) > maxKeptBuffer {
 		c.response = make([]byte, size+size/4)
 	}
 	return c.response[:size]

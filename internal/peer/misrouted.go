@@ -30,8 +30,8 @@ const (
 	firstVersionWithNodeID = 5 // of ApiVersions
 	// The time for which refusals are tolerated doubles with each attempt to replace the connection, so that a
 	// long election does not make all nodes reconnect every second.
-	minRefusalTime = time.Second
-	maxRefusalTime = 4 * time.Second
+	minRefusalTolerance = time.Second
+	maxRefusalTolerance = 4 * time.Second
 )
 
 // Identity names a node.
@@ -79,9 +79,9 @@ func (c *conn) checkIdentity(ctx context.Context, want Identity) error {
 // Redial closes the connection, so that the next call dials the name's next address. It is for a caller that
 // knows that it has reached the wrong node.
 func (c *Client) Redial() {
-	c.turn <- struct{}{}
+	c.callLock <- struct{}{}
 	c.abandonAddress()
-	<-c.turn
+	<-c.callLock
 }
 
 // abandonAddress disconnects, and makes the next dial begin with another address of the name.
@@ -93,14 +93,14 @@ func (c *Client) abandonAddress() {
 // recordOutcome records whether the peer has refused a whole request. When refusals have lasted for
 // c.refusalTolerance, it starts to replace the connection (case 2 above). The caller holds callLock.
 func (c *Client) recordOutcome(refused bool) {
-	limit := cmp.Or(c.refusalTime, minRefusalTime)
+	limit := cmp.Or(c.refusalTolerance, minRefusalTolerance)
 	switch {
 	case !refused:
-		c.conn.refusingSince, c.refusalTime = time.Time{}, 0
+		c.conn.refusingSince, c.refusalTolerance = time.Time{}, 0
 	case c.conn.refusingSince.IsZero():
 		c.conn.refusingSince = time.Now()
 	case time.Since(c.conn.refusingSince) >= limit && !c.conn.beingReplaced:
-		c.conn.refusingSince, c.refusalTime = time.Now(), min(2*limit, maxRefusalTime)
+		c.conn.refusingSince, c.refusalTolerance = time.Now(), min(2*limit, maxRefusalTolerance)
 		c.replaceConn()
 	}
 }
@@ -114,8 +114,8 @@ func (c *Client) replaceConn() {
 	rotation.Advance()
 	c.replacements.Go(func() {
 		fresh, err := c.dial(c.closed, addr, &rotation, false)
-		c.turn <- struct{}{}
-		defer func() { <-c.turn }()
+		c.callLock <- struct{}{}
+		defer func() { <-c.callLock }()
 		old.beingReplaced = false
 		needed := c.conn == old && !old.refusingSince.IsZero()
 		if needed {

@@ -36,7 +36,7 @@ type SecureNetwork interface {
 // Verify opens a new connection and authenticates it. If the client does not use SASL, Verify checks that the
 // peer does not require it.
 func (c *Client) Verify(ctx context.Context) error {
-	return c.do(ctx, int16(kmsg.ApiVersions), func() error {
+	return c.runCall(ctx, int16(kmsg.ApiVersions), func() error {
 		c.disconnect()
 		c.probeSASL = true
 		return c.connect(ctx)
@@ -53,7 +53,7 @@ func (c *Client) mechanism() sasl.Mechanism {
 
 // setUp negotiates versions on a new connection, and authenticates it if there is a mechanism.
 func (c *conn) setUp(ctx context.Context, mechanism sasl.Mechanism, addr string, probeSASL bool) error {
-	if err := c.negotiate(ctx); err != nil {
+	if err := c.negotiateVersions(ctx); err != nil {
 		// In TLS 1.3, a client learns only from its first read that its certificate was refused.
 		if tlsinfo.IsAlert(err) {
 			return fmt.Errorf("%w: %w", ErrTLS, tlsinfo.ExplainHandshake(err))
@@ -67,14 +67,14 @@ func (c *conn) setUp(ctx context.Context, mechanism sasl.Mechanism, addr string,
 		return c.authenticate(ctx, mechanism, addr)
 	}
 	if _, served := c.versions[int16(kmsg.SASLHandshake)]; served && probeSASL {
-		return c.handshake(ctx, "")
+		return c.saslHandshake(ctx, "")
 	}
 	return nil
 }
 
-// handshake sends a SaslHandshake request for a mechanism. An empty name is a probe, which succeeds only on a
-// listener without SASL.
-func (c *conn) handshake(ctx context.Context, mechanism string) error {
+// saslHandshake sends a SaslHandshake request for a mechanism. An empty name is a probe, which succeeds only
+// on a listener without SASL.
+func (c *conn) saslHandshake(ctx context.Context, mechanism string) error {
 	const withoutSASL = "%w: the listener does not use SASL; check the security protocol"
 	var resp kmsg.SASLHandshakeResponse
 	err := c.call(ctx, &kmsg.SASLHandshakeRequest{Mechanism: mechanism}, &resp)
@@ -92,7 +92,7 @@ func (c *conn) handshake(ctx context.Context, mechanism string) error {
 }
 
 func (c *conn) authenticate(ctx context.Context, mechanism sasl.Mechanism, addr string) error {
-	if err := c.handshake(ctx, mechanism.Name()); err != nil {
+	if err := c.saslHandshake(ctx, mechanism.Name()); err != nil {
 		return err
 	}
 	session, message, err := mechanism.Authenticate(ctx, addr)
@@ -139,7 +139,7 @@ func (c *Client) renewSession(ctx context.Context) error {
 	return c.conn.authenticate(ctx, mechanism, c.addr)
 }
 
-func (c *conn) sessionEnds() bool { return !c.renewAt.IsZero() && time.Now().After(c.renewAt) }
+func (c *conn) sessionNeedsRenewal() bool { return !c.renewAt.IsZero() && time.Now().After(c.renewAt) }
 
 // call sends a request of the connection's setup in the highest common version, and decodes the response into
 // resp.

@@ -22,69 +22,71 @@ const noRequest uint64 = 0
 
 // openBatch is the batch that is being collected, with the actions and replies that depend on it.
 type openBatch[Out any] struct {
-	records []batch.Record
-	size    int       // upper bound of the records' encoded size
-	since   time.Time // when the first record was added
-	mark    int       // the core's mark before the first record
-	owner   uint64    // the request that wrote all of the records, or noRequest
-	txn     *Txn
-	then    []func()
-	replies []Reply[Out]
+	records         []batch.Record
+	size            int // upper bound of the records' encoded size
+	firstRecordTime time.Time
+	mark            int    // the core's mark before the first record
+	owner           uint64 // the request that wrote all of the records, or noRequest
+	txn             *Txn
+	afterCommit     []func()
+	replies         []Reply[Out]
 }
 
-// take drains the core and adds the effects of its last step to the open batch. That step began at mark and
-// served the request ref. A step that is too large for one batch is divided at its splits.
-func (s *shard[In, Out]) take(now time.Time, mark int, ref uint64) {
+// collectEffects drains the core and adds the effects of its last step to the open batch. That step began at
+// mark and served the request ref. A step that is too large for one batch is divided at its splits.
+func (s *shard[In, Out]) collectEffects(now time.Time, mark int, ref uint64) {
 	e := s.core.Drain()
 	if f := s.rt.needsNoCommit; f != nil && len(e.Append) == 0 && len(e.Replies) == 1 &&
-		e.Replies[0].Ref == ref && f(s.refs[ref].in) {
+		e.Replies[0].Ref == ref && f(s.pending[ref].request) {
 		s.deliver(e.Replies)
 		e.Replies = nil
 	}
 	from := Split{Mark: mark}
-	if len(e.Splits) > 0 && e.Txn == nil && !s.fits(batch.MaxRecordsSize(e.Append)) {
+	if len(e.Splits) > 0 && e.Txn == nil && !s.fitsInBatch(batch.MaxRecordsSize(e.Append)) {
 		for _, to := range e.Splits {
-			part := Effects[Out]{Append: e.Append[from.Records:to.Records], Then: e.Then[from.Then:to.Then]}
-			if code := s.add(now, from.Mark, ref, part); code != kerr.None {
-				s.reject(e.Replies, retriable(code)) // The rollback has undone the later parts too.
+			part := Effects[Out]{
+				Append: e.Append[from.Records:to.Records], AfterCommit: e.AfterCommit[from.AfterCommit:to.AfterCommit],
+			}
+			if code := s.addToBatch(now, from.Mark, ref, part); code != kerr.None {
+				s.reject(e.Replies, retriableError(code)) // The rollback has undone the later parts too.
 				return
 			}
 			from = to
 		}
 	}
-	e.Append, e.Then = e.Append[from.Records:], e.Then[from.Then:]
-	_ = s.add(now, from.Mark, ref, e) // If this fails, it has already rejected the replies.
+	e.Append, e.AfterCommit = e.Append[from.Records:], e.AfterCommit[from.AfterCommit:]
+	_ = s.addToBatch(now, from.Mark, ref, e) // If this fails, it has already rejected the replies.
 }
 
-// add adds the effects of one atomic change, which began at mark, to the open batch. It flushes that batch
-// first if the change does not fit into it or must be appended alone. If it returns an error, the change has
-// been rolled back and its replies have been rejected.
-func (s *shard[In, Out]) add(now time.Time, mark int, ref uint64, e Effects[Out]) kerr.Code {
-	b, size := &s.open, batch.MaxRecordsSize(e.Append)
-	alone := size > 0 && (e.Txn != nil || !s.fits(size))
+// addToBatch adds the effects of one atomic change, which began at mark, to the open batch. It flushes that
+// batch first if the change does not fit into it or must be appended alone. If it returns an error, the
+// change has been rolled back and its replies have been rejected.
+func (s *shard[In, Out]) addToBatch(now time.Time, mark int, ref uint64, e Effects[Out]) kerr.Code {
+	b, size := &s.openBatch, batch.MaxRecordsSize(e.Append)
+	needsOwnBatch := size > 0 && (e.Txn != nil || !s.fitsInBatch(size))
 	switch {
 	case size == 0:
-	case alone || len(b.records) == 0 || !s.fits(b.size+size):
+	case needsOwnBatch || len(b.records) == 0 || !s.fitsInBatch(b.size+size):
 		// Flush even a batch without records. That passes on the replies of earlier steps, which must not fail
 		// together with this step.
 		if code := s.flush(now); code != kerr.None {
-			s.reject(e.Replies, retriable(code))
+			s.reject(e.Replies, retriableError(code))
 			return code
 		}
-		b.mark, b.since, b.owner, b.txn = mark, now, ref, e.Txn
+		b.mark, b.firstRecordTime, b.owner, b.txn = mark, now, ref, e.Txn
 	case b.owner != ref:
 		b.owner = noRequest
 	}
 	b.records, b.size = append(b.records, e.Append...), b.size+size
-	b.then, b.replies = append(b.then, e.Then...), append(b.replies, e.Replies...)
-	if alone {
+	b.afterCommit, b.replies = append(b.afterCommit, e.AfterCommit...), append(b.replies, e.Replies...)
+	if needsOwnBatch {
 		return s.flush(now)
 	}
 	return kerr.None
 }
 
-// fits reports whether records of that size are certain to fit into one batch.
-func (s *shard[In, Out]) fits(size int) bool {
+// fitsInBatch reports whether records of that size are certain to fit into one batch.
+func (s *shard[In, Out]) fitsInBatch(size int) bool {
 	return batch.HeaderSize+size <= min(s.rt.cfg.MaxBatch, s.log.MaxBatchBytes())
 }
 
@@ -92,35 +94,36 @@ func (s *shard[In, Out]) fits(size int) bool {
 // core is rolled back to the batch's mark, which also undoes every later step, and the batch's requests are
 // rejected.
 func (s *shard[In, Out]) flush(now time.Time) kerr.Code {
-	b := s.open
-	s.open = openBatch[Out]{records: b.records[:0]}
+	b := s.openBatch
+	s.openBatch = openBatch[Out]{records: b.records[:0]}
 	code := kerr.None
 	if len(b.records) > 0 {
-		code = s.append(now, b.records, b.txn)
+		code = s.appendRecords(now, b.records, b.txn)
 		clear(b.records)
 	}
 	if code == kerr.None {
-		s.hold(now, b.then, b.replies)
+		s.holdUntilCommit(now, b.afterCommit, b.replies)
 		return kerr.None
 	}
 	s.rt.Metrics.AppendFailures.Inc()
-	s.rt.limitedLog.Warn("append failed on a coordinator's partition; rolled back the changes and rejected their requests", "topic", s.rt.cfg.Name, "partition", s.n, "error", code)
+	s.rt.limitedLog.Warn("append failed on a coordinator's partition; rolled back the changes and rejected their requests",
+		"topic", s.rt.cfg.Name, "partition", s.partition, "error", code)
 	s.core.Rollback(now, b.mark)
-	code = outcome(code)
+	code = clientError(code)
 	for i, r := range b.replies {
 		if r.Ref == b.owner {
 			s.reject(b.replies[i:i+1], code)
 		} else {
-			s.reject(b.replies[i:i+1], retriable(code))
+			s.reject(b.replies[i:i+1], retriableError(code))
 		}
 	}
-	s.take(now, s.core.Mark(), noRequest)
+	s.collectEffects(now, s.core.Mark(), noRequest)
 	return code
 }
 
-// retriable returns the error for a request that was rolled back because the records of another request
+// retriableError returns the error for a request that was rolled back because the records of another request
 // failed with code.
-func retriable(code kerr.Code) kerr.Code {
+func retriableError(code kerr.Code) kerr.Code {
 	if code == kerr.NotCoordinator {
 		return kerr.NotCoordinator
 	}
@@ -129,7 +132,7 @@ func retriable(code kerr.Code) kerr.Code {
 
 // appendRecords encodes records as one batch and appends it to the log. t is the transaction that the batch
 // belongs to, or nil.
-func (s *shard[In, Out]) append(now time.Time, records []batch.Record, t *Txn) kerr.Code {
+func (s *shard[In, Out]) appendRecords(now time.Time, records []batch.Record, t *Txn) kerr.Code {
 	for i := range records {
 		records[i].OffsetDelta = int32(i)
 	}
@@ -142,29 +145,30 @@ func (s *shard[In, Out]) append(now time.Time, records []batch.Record, t *Txn) k
 			m.BaseSequence, m.Codec = -1, batch.None
 		}
 	}
-	b, err := batch.Build(s.buf[:0], m, records)
+	b, err := batch.Build(s.encodeBuffer[:0], m, records)
 	if err != nil {
-		s.rt.cfg.Log.Error("cannot encode a batch of coordinator records", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
+		s.rt.cfg.Log.Error("cannot encode a batch of coordinator records",
+			"topic", s.rt.cfg.Name, "partition", s.partition, "error", err)
 		return kerr.UnknownServerError
 	}
-	s.buf = b
+	s.encodeBuffer = b
 	if cap(b) > s.rt.cfg.KeepBuffer() {
-		s.buf = nil
+		s.encodeBuffer = nil
 	}
-	base, code := s.put(b, t)
+	base, code := s.appendToLog(b, t)
 	if code != kerr.None {
 		return code
 	}
 	s.rt.Metrics.Appends.Inc()
 	s.rt.Metrics.Records.Add(int64(len(records)))
-	if core, ok := s.core.(placer); ok {
+	if core, ok := s.core.(offsetListener); ok {
 		core.Placed(int64(base), len(records))
 	}
-	s.awaitCommit(base + batch.Offset(len(records)))
+	s.watchCommit(base + batch.Offset(len(records)))
 	return kerr.None
 }
 
-func (s *shard[In, Out]) put(b []byte, t *Txn) (batch.Offset, kerr.Code) {
+func (s *shard[In, Out]) appendToLog(b []byte, t *Txn) (batch.Offset, kerr.Code) {
 	switch {
 	case t == nil:
 		return s.log.AppendLocal(b)
@@ -174,5 +178,5 @@ func (s *shard[In, Out]) put(b []byte, t *Txn) (batch.Offset, kerr.Code) {
 	return s.log.AppendTxn(b, t.Guard)
 }
 
-// placer is implemented by a core that needs to know at which offsets its records were appended.
-type placer interface{ Placed(first int64, n int) }
+// offsetListener is implemented by a core that needs to know at which offsets its records were appended.
+type offsetListener interface{ Placed(first int64, n int) }

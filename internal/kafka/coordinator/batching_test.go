@@ -19,6 +19,9 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
+// The shard finds this method by a type assertion, which would fail silently if the method were renamed.
+var _ offsetListener = (*shareCore)(nil)
+
 const (
 	zombieProducer = 13
 	strictLimit    = 1000
@@ -54,7 +57,7 @@ func (l *strictLog) AppendTxn(b []byte, _ replica.Guard) (batch.Offset, kerr.Cod
 
 func (l *strictLog) AppendMarker(b []byte, _ int8) (batch.Offset, kerr.Code) { return l.AppendLocal(b) }
 
-func commitMany(id string, first, count int32) *group.Commit {
+func commitManyRequest(id string, first, count int32) *group.Commit {
 	in := &group.Commit{Group: id, Generation: -1, Retention: -1}
 	for n := range count {
 		in.Offsets = append(in.Offsets,
@@ -82,9 +85,9 @@ func TestARefusalReachesOnlyItsOwnRequest(t *testing.T) {
 		in   group.Input
 		want kerr.Code
 	}{
-		"fenced offsets": {&group.TxnCommit{Commit: *commit("z", 1), ProducerID: zombieProducer}, kerr.InvalidProducerEpoch},
+		"fenced offsets": {&group.TxnCommit{Commit: *commitRequest("z", 1), ProducerID: zombieProducer}, kerr.InvalidProducerEpoch},
 		"fenced marker":  {&group.EndTxn{ProducerID: zombieProducer}, kerr.InvalidProducerEpoch},
-		"too large":      {commitMany("z", 0, 100), kerr.InvalidCommitOffsetSize},
+		"too large":      {commitManyRequest("z", 0, 100), kerr.InvalidCommitOffsetSize},
 	} {
 		for at := range 6 {
 			t.Run(fmt.Sprint(name, at), func(t *testing.T) {
@@ -92,14 +95,14 @@ func TestARefusalReachesOnlyItsOwnRequest(t *testing.T) {
 					g := newGroups(t, Config{Linger: time.Millisecond})
 					g.Lead(0, 0, &strictLog{})
 					inputs := []group.Input{
-						commit("a", 1), &group.TxnCommit{Commit: *commit("b", 2), ProducerID: 1}, fetch("a"),
-						&group.EndTxn{ProducerID: 1, Committed: true}, commit("a", 3),
+						commitRequest("a", 1), &group.TxnCommit{Commit: *commitRequest("b", 2), ProducerID: 1}, fetchRequest("a"),
+						&group.EndTxn{ProducerID: 1, Committed: true}, commitRequest("a", 3),
 					}
 					got := submitTogether(g, slices.Insert(inputs, at, refused.in)...)
 					if want := slices.Insert(make([]kerr.Code, 5), at, refused.want); !slices.Equal(got, want) {
 						t.Errorf("codes %v, want %v", got, want)
 					}
-					stored := slices.Concat(offsets(t, g, "a"), offsets(t, g, "b"), offsets(t, g, "z"))
+					stored := slices.Concat(fetchOffsets(t, g, "a"), fetchOffsets(t, g, "b"), fetchOffsets(t, g, "z"))
 					if !slices.Equal(stored, []int64{3, 2}) {
 						t.Errorf("offsets %v", stored)
 					}
@@ -113,8 +116,8 @@ func TestAFailedSharedBatchIsRetriableForAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{Linger: time.Millisecond}), &memLog{}
 		g.Lead(0, 0, log)
-		log.fail(kerr.MessageTooLarge)
-		got := submitTogether(g, commit("a", 1), fetch("a"), commit("b", 1), &group.EndTxn{ProducerID: 1})
+		log.failAppends(kerr.MessageTooLarge)
+		got := submitTogether(g, commitRequest("a", 1), fetchRequest("a"), commitRequest("b", 1), &group.EndTxn{ProducerID: 1})
 		if !slices.Equal(got, slices.Repeat([]kerr.Code{kerr.CoordinatorNotAvailable}, 4)) {
 			t.Errorf("codes %v", got)
 		}
@@ -127,12 +130,12 @@ func TestAStepIsAppendedWholeOrNotAtAll(t *testing.T) {
 			g, log := newGroups(t, Config{}), &strictLog{failAt: 2}
 			g.Lead(0, 0, log)
 			want := int(count)
-			if do[*group.Codes](t, g, 0, commitMany("a", 0, count)).Code != kerr.None {
+			if ask[*group.Codes](t, g, 0, commitManyRequest("a", 0, count)).Code != kerr.None {
 				want = 0
 			}
 			g.Lead(0, 1, log)
-			if got := len(offsets(t, g, "a")); got != want || log.appends() > 1 {
-				t.Errorf("a commit of %d offsets left %d in %d batches, want %d", count, got, log.appends(), want)
+			if got := len(fetchOffsets(t, g, "a")); got != want || log.batchCount() > 1 {
+				t.Errorf("a commit of %d offsets left %d in %d batches, want %d", count, got, log.batchCount(), want)
 			}
 		}
 	})
@@ -145,13 +148,13 @@ func TestALargeDeletionMatchesTheLog(t *testing.T) {
 			g, log := newGroups(t, Config{}), &strictLog{}
 			g.Lead(0, 0, log)
 			for i := range int32(20) {
-				do[*group.Codes](t, g, 0, commitMany("a", 10*i, 10))
+				ask[*group.Codes](t, g, 0, commitManyRequest("a", 10*i, 10))
 			}
 			log.failAt = failAt
-			code := do[*group.Deleted](t, g, 0, &group.Delete{Group: "a"}).Code
-			served := len(offsets(t, g, "a"))
+			code := ask[*group.Deleted](t, g, 0, &group.Delete{Group: "a"}).Code
+			served := len(fetchOffsets(t, g, "a"))
 			g.Lead(0, 1, log)
-			if loaded := len(offsets(t, g, "a")); loaded != served || (code == kerr.None) != (served == 0) ||
+			if loaded := len(fetchOffsets(t, g, "a")); loaded != served || (code == kerr.None) != (served == 0) ||
 				(code == kerr.None) != (failAt == 0) {
 				t.Errorf("append %d failed: %v, %d offsets served, %d in the log", failAt, code, served, loaded)
 			}
@@ -165,12 +168,12 @@ func TestManyTimeoutsSendEachMarkerOnce(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x, o := newTransactions(t)
 			log := &strictLog{}
-			o.keep = true
+			o.neverComplete = true
 			x.Lead(0, 0, log)
 			for i := range count {
 				id := fmt.Sprint("x", i)
-				p := submit[*txn.Inited](t, x, &txn.Init{ID: id, Timeout: time.Second, ProducerID: -1, Epoch: -1})
-				submit[*txn.Added](t, x, &txn.Add{ID: id, ProducerID: p.ProducerID, Topics: oneTopic})
+				p := askTxn[*txn.Inited](t, x, &txn.Init{ID: id, Timeout: time.Second, ProducerID: -1, Epoch: -1})
+				askTxn[*txn.Added](t, x, &txn.Add{ID: id, ProducerID: p.ProducerID, Topics: oneTopic})
 			}
 			log.failMu.Lock()
 			log.failAt = failAt
@@ -193,16 +196,16 @@ func TestShareStateOfALargeTopicIsDeleted(t *testing.T) {
 		s := NewShares(Config{Log: slog.New(slog.DiscardHandler)}, 10)
 		defer s.Close()
 		s.Lead(0, 0, &strictLog{})
-		ask := func(in share.Input) *share.Answer {
+		askShares := func(in share.Input) *share.Answer {
 			answer := make(chan *share.Answer, 1)
 			s.Submit(0, in, func(a *share.Answer) { answer <- a })
 			return <-answer
 		}
 		for n := range int32(100) {
-			ask(&share.Initialize{Key: share.Key{Group: "g", Partition: n}})
+			askShares(&share.Initialize{Key: share.Key{Group: "g", Partition: n}})
 		}
-		code := ask(&share.DeleteTopics{Gone: func(record.UUID) bool { return true }}).Code
-		if last := ask(&share.Summary{Key: share.Key{Group: "g", Partition: 99}}); code != kerr.None ||
+		code := askShares(&share.DeleteTopics{Gone: func(record.UUID) bool { return true }}).Code
+		if last := askShares(&share.Summary{Key: share.Key{Group: "g", Partition: 99}}); code != kerr.None ||
 			last.State.StartOffset != -1 {
 			t.Errorf("%v, and the last partition has %+v", code, last)
 		}

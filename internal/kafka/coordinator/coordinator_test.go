@@ -25,14 +25,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // memLog is a partition in memory.
 type memLog struct {
-	mu      sync.Mutex
-	batches [][]byte
-	start   batch.Offset
-	leo     batch.Offset
-	hold    bool              // while it is set, nothing commits
-	code    kerr.Code         // if set, every append fails with it
-	waiting []func(kerr.Code) // the callbacks of Await that are held back
-	slow    chan struct{}     // if set, reads block until it is closed
+	mu          sync.Mutex
+	batches     [][]byte
+	start       batch.Offset
+	leo         batch.Offset
+	holdCommits bool              // while it is set, nothing commits
+	appendError kerr.Code         // if set, every append fails with it
+	waiting     []func(kerr.Code) // the callbacks of Await that are held back
+	readGate    chan struct{}     // if set, reads block until it is closed
 
 	replicated atomic.Bool // another replica could repair damage
 }
@@ -42,8 +42,8 @@ func (l *memLog) ReportDamage(batch.Offset) bool { return l.replicated.Load() }
 func (l *memLog) AppendLocal(b []byte) (batch.Offset, kerr.Code) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.code != kerr.None {
-		return -1, l.code
+	if l.appendError != kerr.None {
+		return -1, l.appendError
 	}
 	v := batch.View(bytes.Clone(b))
 	batch.Stamp(v, l.leo, 1)
@@ -61,7 +61,7 @@ func (l *memLog) AppendMarker(b []byte, _ int8) (batch.Offset, kerr.Code) { retu
 
 func (l *memLog) Await(_ batch.Offset, fn func(kerr.Code)) {
 	l.mu.Lock()
-	if l.hold {
+	if l.holdCommits {
 		l.waiting = append(l.waiting, fn)
 		l.mu.Unlock()
 		return
@@ -70,11 +70,11 @@ func (l *memLog) Await(_ batch.Offset, fn func(kerr.Code)) {
 	fn(kerr.None)
 }
 
-// commit lets the log commit again, and calls the callbacks that were held back with code.
-func (l *memLog) commit(code kerr.Code) {
+// releaseCommits lets the log commit again, and calls the callbacks that were held back with code.
+func (l *memLog) releaseCommits(code kerr.Code) {
 	l.mu.Lock()
 	fns := l.waiting
-	l.waiting, l.hold = nil, false
+	l.waiting, l.holdCommits = nil, false
 	l.mu.Unlock()
 	for _, fn := range fns {
 		fn(code)
@@ -82,15 +82,15 @@ func (l *memLog) commit(code kerr.Code) {
 }
 
 // failAppends makes all further appends fail with code, or succeed again if that is None.
-func (l *memLog) fail(code kerr.Code) {
+func (l *memLog) failAppends(code kerr.Code) {
 	l.mu.Lock()
-	l.code = code
+	l.appendError = code
 	l.mu.Unlock()
 }
 
 func (l *memLog) ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, error) {
-	if l.slow != nil {
-		<-l.slow
+	if l.readGate != nil {
+		<-l.readGate
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,7 +121,7 @@ func (l *memLog) LEO() batch.Offset {
 	return l.leo
 }
 
-func (l *memLog) appends() int {
+func (l *memLog) batchCount() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.batches)
@@ -138,7 +138,7 @@ func newGroups(t *testing.T, cfg Config) *Groups {
 }
 
 // ask submits a request to the shard of a partition and waits for its reply.
-func do[T group.Output](t *testing.T, g *Groups, n int32, in group.Input) T {
+func ask[T group.Output](t *testing.T, g *Groups, n int32, in group.Input) T {
 	t.Helper()
 	ch := make(chan group.Output, 1)
 	g.Submit(n, in, func(out group.Output) { ch <- out })
@@ -151,49 +151,49 @@ func do[T group.Output](t *testing.T, g *Groups, n int32, in group.Input) T {
 	panic("unreachable")
 }
 
-func commit(id string, offset int64) *group.Commit {
+func commitRequest(id string, offset int64) *group.Commit {
 	return &group.Commit{Group: id, Generation: -1, Retention: -1, Offsets: []group.CommitOffset{
 		{TopicPartition: group.TopicPartition{Topic: "t"}, Offset: offset, LeaderEpoch: -1},
 	}}
 }
 
-func fetch(id string) *group.Fetch { return &group.Fetch{Group: id, MemberEpoch: -1, All: true} }
+func fetchRequest(id string) *group.Fetch { return &group.Fetch{Group: id, MemberEpoch: -1, All: true} }
 
-func offsets(t *testing.T, g *Groups, id string) (at []int64) {
+func fetchOffsets(t *testing.T, g *Groups, id string) (at []int64) {
 	t.Helper()
-	for _, o := range do[*group.Fetched](t, g, 0, fetch(id)).Offsets {
+	for _, o := range ask[*group.Fetched](t, g, 0, fetchRequest(id)).Offsets {
 		at = append(at, o.Offset)
 	}
 	return at
 }
 
-func TestLeadServeResign(t *testing.T) {
+func TestAShardServesOnlyBetweenLeadAndResign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
-		if c := do[*group.Codes](t, g, 0, commit("a", 1)); c.Code != kerr.NotCoordinator {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.NotCoordinator {
 			t.Fatalf("before leadership: %v", c.Code)
 		}
 		log := &memLog{}
 		g.Lead(0, 3, log)
-		if c := do[*group.Codes](t, g, 0, commit("a", 5)); c.Code != kerr.None || c.Each[0] != kerr.None {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 5)); c.Code != kerr.None || c.Each[0] != kerr.None {
 			t.Fatalf("commit: %+v", c)
 		}
 		g.Resign(0, 2) // This epoch is stale, so the call is ignored.
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{5}) {
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{5}) {
 			t.Fatalf("fetched %v", at)
 		}
 		g.Resign(0, 3)
-		if c := do[*group.Codes](t, g, 0, commit("a", 1)); c.Code != kerr.NotCoordinator {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.NotCoordinator {
 			t.Fatalf("after resignation: %v", c.Code)
 		}
 		g.Lead(0, 5, log)
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{5}) {
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{5}) {
 			t.Fatalf("fetched %v after loading", at)
 		}
 	})
 }
 
-func TestJoinSyncOverTimers(t *testing.T) {
+func TestAGroupBecomesStableAfterJoinAndSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
 		g.Lead(0, 0, &memLog{})
@@ -202,11 +202,11 @@ func TestJoinSyncOverTimers(t *testing.T) {
 			ProtocolType: "consumer",
 			Protocols:    []group.Protocol{{Name: "range"}},
 		}
-		j := do[*group.Joined](t, g, 0, join)
+		j := ask[*group.Joined](t, g, 0, join)
 		if j.Code != kerr.None || j.Generation != 1 || j.Leader != j.Member || len(j.Members) != 1 {
 			t.Fatalf("joined %+v", j)
 		}
-		s := do[*group.Synced](t, g, 0, &group.Sync{
+		s := ask[*group.Synced](t, g, 0, &group.Sync{
 			Group: "g", Member: j.Member, Generation: 1,
 			Assignments: []group.Assignment{{Member: j.Member, Data: []byte("all")}},
 		})
@@ -226,14 +226,14 @@ func TestJoinSyncOverTimers(t *testing.T) {
 func TestRepliesWaitForCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
-		log := &memLog{hold: true}
+		log := &memLog{holdCommits: true}
 		g.Lead(0, 0, log)
 		got := make(chan kerr.Code, 4)
-		g.Submit(0, commit("a", 1), func(out group.Output) { got <- out.(*group.Codes).Code })
+		g.Submit(0, commitRequest("a", 1), func(out group.Output) { got <- out.(*group.Codes).Code })
 		// A read waits too, because it sees the uncommitted offset.
-		g.Submit(0, fetch("a"), func(out group.Output) { got <- out.(*group.Fetched).Code })
+		g.Submit(0, fetchRequest("a"), func(out group.Output) { got <- out.(*group.Fetched).Code })
 		synctest.Wait()
-		if log.appends() == 0 {
+		if log.batchCount() == 0 {
 			t.Fatal("the offset commit was not appended")
 		}
 		select {
@@ -241,7 +241,7 @@ func TestRepliesWaitForCommit(t *testing.T) {
 			t.Fatal("a reply was sent before the commit")
 		default:
 		}
-		log.commit(kerr.None)
+		log.releaseCommits(kerr.None)
 		for range 2 {
 			if c := <-got; c != kerr.None {
 				t.Fatalf("reply %v", c)
@@ -250,25 +250,25 @@ func TestRepliesWaitForCommit(t *testing.T) {
 	})
 }
 
-func TestWriteTimeoutAndLoss(t *testing.T) {
+func TestWaitingRepliesFailOnTimeoutAndOnLossOfLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{WriteTimeout: 20 * time.Millisecond})
-		log := &memLog{hold: true}
+		log := &memLog{holdCommits: true}
 		g.Lead(0, 0, log)
-		if c := do[*group.Codes](t, g, 0, commit("a", 1)); c.Code != kerr.CoordinatorNotAvailable {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.CoordinatorNotAvailable {
 			t.Fatalf("timed out: %v", c.Code)
 		}
-		log.commit(kerr.None)
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
+		log.releaseCommits(kerr.None)
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
 			t.Fatalf("the late commit is lost: %v", at)
 		}
 		log.mu.Lock()
-		log.hold = true
+		log.holdCommits = true
 		log.mu.Unlock()
 		got := make(chan kerr.Code, 1)
-		g.Submit(0, commit("a", 2), func(out group.Output) { got <- out.(*group.Codes).Code })
+		g.Submit(0, commitRequest("a", 2), func(out group.Output) { got <- out.(*group.Codes).Code })
 		synctest.Wait()
-		log.commit(kerr.NotLeaderOrFollower)
+		log.releaseCommits(kerr.NotLeaderOrFollower)
 		if c := <-got; c != kerr.NotCoordinator {
 			t.Fatalf("after the loss of leadership: %v", c)
 		}
@@ -280,24 +280,24 @@ func TestFailedAppendRollsBack(t *testing.T) {
 		g := newGroups(t, Config{})
 		log := &memLog{}
 		g.Lead(0, 0, log)
-		do[*group.Codes](t, g, 0, commit("a", 1))
+		ask[*group.Codes](t, g, 0, commitRequest("a", 1))
 		for from, want := range map[kerr.Code]kerr.Code{
 			kerr.NotEnoughReplicas: kerr.CoordinatorNotAvailable, kerr.NotLeaderOrFollower: kerr.NotCoordinator,
 			kerr.MessageTooLarge: kerr.InvalidCommitOffsetSize, kerr.KafkaStorageError: kerr.NotCoordinator,
 		} {
-			log.fail(from)
-			if c := do[*group.Codes](t, g, 0, commit("a", 2)); c.Code != want {
+			log.failAppends(from)
+			if c := ask[*group.Codes](t, g, 0, commitRequest("a", 2)); c.Code != want {
 				t.Errorf("append %v: commit %v, want %v", from, c.Code, want)
 			}
-			if c := do[*group.Codes](t, g, 0, commit("b", 2)); c.Code != want {
+			if c := ask[*group.Codes](t, g, 0, commitRequest("b", 2)); c.Code != want {
 				t.Errorf("append %v: commit of a new group %v, want %v", from, c.Code, want)
 			}
 		}
-		log.fail(kerr.None)
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
+		log.failAppends(kerr.None)
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
 			t.Errorf("offset %v after the failures", at)
 		}
-		if d := do[*group.Described](t, g, 0, &group.Describe{Group: "b"}); d.Code != kerr.GroupIDNotFound {
+		if d := ask[*group.Described](t, g, 0, &group.Describe{Group: "b"}); d.Code != kerr.GroupIDNotFound {
 			t.Errorf("group b exists: %+v", d)
 		}
 	})
@@ -305,7 +305,7 @@ func TestFailedAppendRollsBack(t *testing.T) {
 
 // Many requests are queued at once. Each gets its reply, no batch exceeds the limit, and after a reload each
 // group has the offset that was acknowledged last.
-func TestBatchingAndSplitting(t *testing.T) {
+func TestConcurrentCommitsAreBatchedWithinTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, max := range []int{0, 300} {
 			g := newGroups(t, Config{MaxBatch: max})
@@ -314,7 +314,7 @@ func TestBatchingAndSplitting(t *testing.T) {
 			var wg sync.WaitGroup
 			for i := range 500 {
 				wg.Add(1)
-				g.Submit(0, commit(fmt.Sprint("g", i%50), int64(i)), func(out group.Output) {
+				g.Submit(0, commitRequest(fmt.Sprint("g", i%50), int64(i)), func(out group.Output) {
 					if c := out.(*group.Codes); c.Code != kerr.None {
 						t.Errorf("commit %d: %v", i, c.Code)
 					}
@@ -325,7 +325,7 @@ func TestBatchingAndSplitting(t *testing.T) {
 			g.Resign(0, 0)
 			g.Lead(0, 1, log)
 			for i := range 50 {
-				if at := offsets(t, g, fmt.Sprint("g", i)); !slices.Equal(at, []int64{int64(450 + i)}) {
+				if at := fetchOffsets(t, g, fmt.Sprint("g", i)); !slices.Equal(at, []int64{int64(450 + i)}) {
 					t.Fatalf("group %d at %v", i, at)
 				}
 			}
@@ -340,11 +340,11 @@ func TestBatchingAndSplitting(t *testing.T) {
 	})
 }
 
-func TestLoading(t *testing.T) {
+func TestRequestsWhileAShardIsLoading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{LoadBuffer: 100})
-		log := &memLog{slow: make(chan struct{})}
-		for i := range inlineLoad + 1 {
+		log := &memLog{readGate: make(chan struct{})}
+		for i := range maxInlineLoadOffsets + 1 {
 			b, err := batch.Build(nil, batch.NoProducer(0, 0, 1), []batch.Record{{Key: []byte{0, 99, byte(i)}}})
 			if err != nil {
 				t.Fatal(err)
@@ -352,19 +352,19 @@ func TestLoading(t *testing.T) {
 			log.AppendLocal(b)
 		}
 		g.Lead(0, 0, log)
-		if c := do[*group.Codes](t, g, 0, commit("a", 1)); c.Code != kerr.CoordinatorLoadInProgress {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.CoordinatorLoadInProgress {
 			t.Fatalf("commit while loading: %v", c.Code)
 		}
-		if s := do[*group.Status](t, g, 0, &group.Heartbeat{Group: "a"}); s.Code != kerr.None {
+		if s := ask[*group.Status](t, g, 0, &group.Heartbeat{Group: "a"}); s.Code != kerr.None {
 			t.Fatalf("heartbeat while loading: %v", s.Code)
 		}
 		g.Deleted(&group.TopicsDeleted{Topics: []string{"t"}}) // It waits for the load.
-		close(log.slow)
+		close(log.readGate)
 		synctest.Wait()
-		if c := do[*group.Codes](t, g, 0, commit("a", 1)); c.Code != kerr.None {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 1)); c.Code != kerr.None {
 			t.Fatalf("commit after loading: %v", c.Code)
 		}
-		if g.Metrics.LoadedRecords.Load() != inlineLoad+1 || g.Metrics.Active.Load() != 1 ||
+		if g.Metrics.LoadedRecords.Load() != maxInlineLoadOffsets+1 || g.Metrics.Active.Load() != 1 ||
 			g.Metrics.Loading.Load() != 0 {
 			t.Errorf("metrics: %+v", &g.Metrics)
 		}
@@ -372,7 +372,7 @@ func TestLoading(t *testing.T) {
 }
 
 // A request that waits inside the core, such as a JoinGroup, is answered when the node resigns.
-func TestParkedAreAnsweredOnResign(t *testing.T) {
+func TestWaitingRequestsAreAnsweredOnResign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
 		g.Lead(0, 0, &memLog{})
@@ -383,7 +383,7 @@ func TestParkedAreAnsweredOnResign(t *testing.T) {
 				Protocols:    []group.Protocol{{Name: "range"}},
 			}
 		}
-		do[*group.Joined](t, g, 0, join())
+		ask[*group.Joined](t, g, 0, join())
 		got := make(chan group.Output, 1)
 		g.Submit(0, join(), func(out group.Output) { got <- out }) // It waits for the first member to rejoin.
 		g.Resign(0, 0)
@@ -395,7 +395,7 @@ func TestParkedAreAnsweredOnResign(t *testing.T) {
 
 // Segments that Apache Kafka has written load without skipping a record, and every group has its state and
 // its offsets.
-func TestLoadApache(t *testing.T) {
+func TestApacheSegmentsLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
 		for _, n := range []int32{7, 25, 28, 29, 37, 45} {
@@ -427,11 +427,11 @@ func TestLoadApache(t *testing.T) {
 			{28, "gold-txn-0", "Empty", []int64{20}},
 			{29, "gold-txn-1", "Empty", nil},
 		} {
-			if d := do[*group.Described](t, g, want.n, &group.Describe{Group: want.id}); d.State != want.state {
+			if d := ask[*group.Described](t, g, want.n, &group.Describe{Group: want.id}); d.State != want.state {
 				t.Errorf("%s: %+v", want.id, d)
 			}
 			var at []int64
-			for _, o := range do[*group.Fetched](t, g, want.n, fetch(want.id)).Offsets {
+			for _, o := range ask[*group.Fetched](t, g, want.n, fetchRequest(want.id)).Offsets {
 				at = append(at, o.Offset)
 			}
 			if !slices.Equal(at, want.offset) {

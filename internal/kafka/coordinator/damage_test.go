@@ -7,26 +7,30 @@ import (
 	"testing/synctest"
 
 	"github.com/kalda/kalda/internal/core/group"
+	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// holedLog is a log whose offsets [from, to) cannot be read.
+// The loader finds this method by a type assertion, which would fail silently if the method were renamed.
+var _ damagedRangeError = (*seglog.HoleError)(nil)
+
+// holedLog is a log whose offsets [holeStart, holeEnd) cannot be read.
 type holedLog struct {
 	*memLog
-	at, behind batch.Offset
+	holeStart, holeEnd batch.Offset
 }
 
-type hole batch.Offset
+type holeError batch.Offset
 
-func (h hole) Error() string        { return "damaged" }
-func (h hole) Behind() batch.Offset { return batch.Offset(h) }
+func (h holeError) Error() string        { return "damaged" }
+func (h holeError) Behind() batch.Offset { return batch.Offset(h) }
 
 func (l *holedLog) ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, error) {
-	if from >= l.at && from < l.behind {
-		return nil, fmt.Errorf("read: %w", hole(l.behind))
+	if from >= l.holeStart && from < l.holeEnd {
+		return nil, fmt.Errorf("read: %w", holeError(l.holeEnd))
 	}
-	if from < l.at {
+	if from < l.holeStart {
 		max = 1 // Read one batch at a time, so that no read crosses the hole.
 	}
 	return l.memLog.ReadLocal(from, max, dst)
@@ -37,11 +41,11 @@ func (l *holedLog) ReadLocal(from batch.Offset, max int, dst []byte) ([]byte, er
 func TestDamagedBatchIsNotReplayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for damaged := range 3 {
-			for _, how := range []string{"payload", "counts", "hole"} {
+			for _, damageKind := range []string{"payload", "counts", "hole"} {
 				for _, chunk := range []int{1, 1 << 20} {
 					// If a batch with a damaged header is read alone, only a real log can tell where it ends.
-					if how != "counts" || chunk > 1 {
-						damagedLoad(t, damaged, how, chunk)
+					if damageKind != "counts" || chunk > 1 {
+						checkLoadWithDamage(t, damaged, damageKind, chunk)
 					}
 				}
 			}
@@ -54,25 +58,25 @@ func TestLogThatEndsInAGapLoads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{}), &memLog{}
 		g.Lead(0, 0, log)
-		if c := do[*group.Codes](t, g, 0, commit("a", 7)); c.Code != kerr.None {
+		if c := ask[*group.Codes](t, g, 0, commitRequest("a", 7)); c.Code != kerr.None {
 			t.Fatal(c.Code)
 		}
 		g = newGroups(t, Config{})
 		g.Lead(0, 0, &memLog{batches: log.batches, leo: log.leo + 2})
-		if got := do[*group.Fetched](t, g, 0, fetch("a")); len(got.Offsets) != 1 || got.Offsets[0].Offset != 7 {
+		if got := ask[*group.Fetched](t, g, 0, fetchRequest("a")); len(got.Offsets) != 1 || got.Offsets[0].Offset != 7 {
 			t.Errorf("got %+v, want offset 7", got)
 		}
 	})
 }
 
-func damagedLoad(t *testing.T, damaged int, how string, chunk int) {
+func checkLoadWithDamage(t *testing.T, damaged int, damageKind string, chunk int) {
 	t.Helper()
 	g := newGroups(t, Config{})
 	log := &memLog{}
 	g.Lead(0, 0, log)
 	want := map[string]int64{}
 	for i, id := range []string{"a", "b", "a"} {
-		if c := do[*group.Codes](t, g, 0, commit(id, int64(10*i))); c.Code != kerr.None {
+		if c := ask[*group.Codes](t, g, 0, commitRequest(id, int64(10*i))); c.Code != kerr.None {
 			t.Fatal(c.Code)
 		}
 		if i != damaged {
@@ -83,34 +87,34 @@ func damagedLoad(t *testing.T, damaged int, how string, chunk int) {
 		t.Fatal(len(log.batches))
 	}
 	b := bytes.Clone(log.batches[damaged])
-	again := Log(&memLog{batches: append(append([][]byte(nil), log.batches...), nil)[:3], leo: log.leo})
-	switch how {
+	reloaded := Log(&memLog{batches: append(append([][]byte(nil), log.batches...), nil)[:3], leo: log.leo})
+	switch damageKind {
 	case "payload":
 		b[len(b)-10] ^= 1
 	case "counts":
 		b[24] ^= 1
 	default:
 		v := batch.View(b)
-		again = &holedLog{again.(*memLog), v.BaseOffset(), v.LastOffset() + 1}
+		reloaded = &holedLog{reloaded.(*memLog), v.BaseOffset(), v.LastOffset() + 1}
 	}
-	if m, ok := again.(*memLog); ok {
+	if m, ok := reloaded.(*memLog); ok {
 		m.batches[damaged] = b
 	}
 	g = newGroups(t, Config{LoadBuffer: chunk})
-	g.Lead(0, 0, again)
+	g.Lead(0, 0, reloaded)
 	for _, id := range []string{"a", "b"} {
 		at := int64(-1)
-		for _, o := range do[*group.Fetched](t, g, 0, fetch(id)).Offsets {
+		for _, o := range ask[*group.Fetched](t, g, 0, fetchRequest(id)).Offsets {
 			at = o.Offset
 		}
 		if w, ok := want[id]; ok && at != w || !ok && at >= 0 {
-			t.Errorf("batch %d, %s, chunks of %d: %s is at %d; want %v", damaged, how, chunk, id, at, want)
+			t.Errorf("batch %d, %s, chunks of %d: %s is at %d; want %v", damaged, damageKind, chunk, id, at, want)
 		}
 	}
 	if g.Metrics.Skipped.Load() == 0 {
-		t.Errorf("batch %d, %s: the damage was not counted", damaged, how)
+		t.Errorf("batch %d, %s: the damage was not counted", damaged, damageKind)
 	}
-	if c := do[*group.Codes](t, g, 0, commit("a", 99)); c.Code != kerr.None {
+	if c := ask[*group.Codes](t, g, 0, commitRequest("a", 99)); c.Code != kerr.None {
 		t.Error(c.Code)
 	}
 }

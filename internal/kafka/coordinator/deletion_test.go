@@ -13,12 +13,12 @@ func TestADeletionSurvivesTheRollbackOfAnEarlierCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{Linger: 5 * time.Millisecond}), &memLog{}
 		g.Lead(0, 0, log)
-		do[*group.Codes](t, g, 0, commit("a", 1))
-		log.fail(kerr.NotEnoughReplicas)
-		submitTogether(g, commit("a", 2), &group.TopicsDeleted{Topics: []string{"t"}})
-		log.fail(kerr.None)
+		ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+		log.failAppends(kerr.NotEnoughReplicas)
+		submitTogether(g, commitRequest("a", 2), &group.TopicsDeleted{Topics: []string{"t"}})
+		log.failAppends(kerr.None)
 		time.Sleep(time.Minute)
-		if at := offsets(t, g, "a"); len(at) > 0 {
+		if at := fetchOffsets(t, g, "a"); len(at) > 0 {
 			t.Errorf("the deleted topic has offsets %v", at)
 		}
 	})
@@ -28,13 +28,13 @@ func TestADeletionIsNotRefusedByAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, release := newGroups(t, Config{QueueSize: 1}), make(chan struct{})
 		g.Lead(0, 0, &memLog{})
-		g.Submit(0, commit("a", 1), func(group.Output) { <-release }) // This blocks the shard's goroutine.
+		g.Submit(0, commitRequest("a", 1), func(group.Output) { <-release }) // This blocks the shard's goroutine.
 		synctest.Wait()
-		g.Submit(0, commit("b", 1), func(group.Output) {})
+		g.Submit(0, commitRequest("b", 1), func(group.Output) {})
 		g.Deleted(&group.TopicsDeleted{Topics: []string{"t"}})
 		close(release)
 		time.Sleep(time.Minute)
-		if at := offsets(t, g, "a"); len(at) > 0 {
+		if at := fetchOffsets(t, g, "a"); len(at) > 0 {
 			t.Errorf("the deleted topic has offsets %v", at)
 		}
 	})

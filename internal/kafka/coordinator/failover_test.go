@@ -15,10 +15,10 @@ import (
 // preparedLog returns a log that ends with a PrepareCommit of the transactional id x.
 func preparedLog(t *testing.T) *memLog {
 	x, o := newTransactions(t)
-	o.keep = true
+	o.neverComplete = true
 	log := &memLog{}
 	x.Lead(0, 1, log)
-	submit[*txn.Ended](t, x, begin(t, x))
+	askTxn[*txn.Ended](t, x, beginTxn(t, x))
 	x.Close()
 	return log
 }
@@ -27,33 +27,33 @@ func TestNewLeaderSendsNoMarkersForAnUnreplicatedDecision(t *testing.T) {
 	for outcome, want := range map[kerr.Code]int{kerr.None: 1, kerr.NotLeaderOrFollower: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			log := preparedLog(t)
-			log.hold = true
+			log.holdCommits = true
 			x, o := newTransactions(t)
 			x.Lead(0, 2, log)
-			d := submit[*txn.Described](t, x, &txn.Describe{ID: "x"})
-			if d.Status != record.TxnPrepareCommit || o.markers() != 0 { // Apache Kafka also shows what it has loaded.
-				t.Fatalf("before the commit: %+v, %d markers", d, o.markers())
+			d := askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"})
+			if d.Status != record.TxnPrepareCommit || o.markerCount() != 0 { // Apache Kafka also shows what it has loaded.
+				t.Fatalf("before the commit: %+v, %d markers", d, o.markerCount())
 			}
-			log.commit(outcome)
+			log.releaseCommits(outcome)
 			synctest.Wait()
-			d = submit[*txn.Described](t, x, &txn.Describe{ID: "x"})
-			if o.markers() != want || (d.Code == kerr.None) != (outcome == kerr.None) {
-				t.Errorf("after %v: %v, %d markers", outcome, d.Code, o.markers())
+			d = askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"})
+			if o.markerCount() != want || (d.Code == kerr.None) != (outcome == kerr.None) {
+				t.Errorf("after %v: %v, %d markers", outcome, d.Code, o.markerCount())
 			}
 		})
 	}
 }
 
-func TestMarkersAreNeverUnderWayTwice(t *testing.T) {
+func TestMarkersAreResentOnlyIfTheirCompletionFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := preparedLog(t)
 		x, o := newTransactions(t)
-		o.keep = true
+		o.neverComplete = true
 		x.Lead(0, 2, log)
-		y := submit[*txn.Inited](t, x, &txn.Init{ID: "y", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
-		end := submit[*txn.Ended](t, x, &txn.End{ID: "y", ProducerID: y.ProducerID, Epoch: y.Epoch, Client: 2})
-		log.fail(kerr.NotEnoughReplicas)
-		submit[*txn.Done](t, x, &txn.MarkersDone{ID: "y", ProducerID: y.ProducerID, ProducerEpoch: end.Epoch})
+		y := askTxn[*txn.Inited](t, x, &txn.Init{ID: "y", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
+		end := askTxn[*txn.Ended](t, x, &txn.End{ID: "y", ProducerID: y.ProducerID, Epoch: y.Epoch, Client: 2})
+		log.failAppends(kerr.NotEnoughReplicas)
+		askTxn[*txn.Done](t, x, &txn.MarkersDone{ID: "y", ProducerID: y.ProducerID, ProducerEpoch: end.Epoch})
 		time.Sleep(time.Minute)
 		x.Close()
 		var ids []string
@@ -70,11 +70,11 @@ func TestLeadershipReturnsWithoutAResign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, log := newGroups(t, Config{}), newGroups(t, Config{}), &memLog{}
 		a.Lead(0, 1, log)
-		do[*group.Codes](t, a, 0, commit("g", 1))
+		ask[*group.Codes](t, a, 0, commitRequest("g", 1))
 		b.Lead(0, 2, log)
-		do[*group.Codes](t, b, 0, commit("g", 2))
+		ask[*group.Codes](t, b, 0, commitRequest("g", 2))
 		a.Lead(0, 3, log)
-		if got := offsets(t, a, "g"); !slices.Equal(got, []int64{2}) {
+		if got := fetchOffsets(t, a, "g"); !slices.Equal(got, []int64{2}) {
 			t.Errorf("offsets %v, want the other leader's commit", got)
 		}
 	})
@@ -84,17 +84,17 @@ func TestDamageIsSkippedOnlyWithoutAnotherReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, log := newGroups(t, Config{}), &memLog{}
 		g.Lead(0, 1, log)
-		do[*group.Codes](t, g, 0, commit("g", 1))
-		do[*group.Codes](t, g, 0, commit("g", 2))
+		ask[*group.Codes](t, g, 0, commitRequest("g", 1))
+		ask[*group.Codes](t, g, 0, commitRequest("g", 2))
 		log.batches[1][70] ^= 1
 		log.replicated.Store(true)
 		g.Lead(0, 2, log)
-		if got := do[*group.Fetched](t, g, 0, fetch("g")); got.Code != kerr.CoordinatorNotAvailable {
+		if got := ask[*group.Fetched](t, g, 0, fetchRequest("g")); got.Code != kerr.CoordinatorNotAvailable {
 			t.Fatalf("served %+v although another replica has the newer commit", got)
 		}
 		log.replicated.Store(false)
 		time.Sleep(2 * loadRetryPause)
-		if got := offsets(t, g, "g"); !slices.Equal(got, []int64{1}) {
+		if got := fetchOffsets(t, g, "g"); !slices.Equal(got, []int64{1}) {
 			t.Errorf("offsets %v when no other replica exists, want the commit before the damage", got)
 		}
 	})
@@ -105,13 +105,13 @@ func TestNothingRunsAfterClose(t *testing.T) {
 		x, o := newTransactions(t)
 		log := &memLog{}
 		x.Lead(0, 1, log)
-		begin(t, x)
+		beginTxn(t, x)
 		x.Close()
 		x.Lead(0, 2, log)
-		before := log.appends()
+		before := log.batchCount()
 		time.Sleep(time.Hour) // A running shard would abort the open transaction by now.
-		if log.appends() != before || o.markers() != 0 {
-			t.Errorf("%d appends and %d markers after Close", log.appends()-before, o.markers())
+		if log.batchCount() != before || o.markerCount() != 0 {
+			t.Errorf("%d appends and %d markers after Close", log.batchCount()-before, o.markerCount())
 		}
 	})
 }

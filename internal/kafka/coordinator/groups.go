@@ -24,11 +24,11 @@ type GroupMetrics struct {
 	ConsumerRebalances, ShareRebalances, StreamsRebalances obs.Counter
 }
 
-// count updates the counters from the records of one step. As in Apache Kafka, an epoch that begins because a
-// member was removed does not count as a rebalance. The record of such an epoch comes right after the
-// member's tombstones.
-func (m *GroupMetrics) count(recs []batch.Record) {
-	gone := false
+// countRecords updates the counters from the records of one step. As in Apache Kafka, an epoch that begins
+// because a member was removed does not count as a rebalance. The record of such an epoch comes right after
+// the member's tombstones.
+func (m *GroupMetrics) countRecords(recs []batch.Record) {
+	memberRemoved := false
 	for i := range recs {
 		if len(recs[i].Key) < 2 {
 			continue
@@ -36,15 +36,15 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 		kind := record.GroupKind(binary.BigEndian.Uint16(recs[i].Key))
 		switch {
 		case kind == record.KindConsumerMember, kind == record.KindShareMember, kind == record.KindStreamsMember:
-			gone = recs[i].Value == nil
+			memberRemoved = recs[i].Value == nil
 		case recs[i].Value == nil:
 		case kind == record.KindOffsetCommit:
 			m.Offsets.Inc()
-		case kind == record.KindConsumerGroup && !gone:
+		case kind == record.KindConsumerGroup && !memberRemoved:
 			m.ConsumerRebalances.Inc()
-		case kind == record.KindShareGroup && !gone:
+		case kind == record.KindShareGroup && !memberRemoved:
 			m.ShareRebalances.Inc()
-		case kind == record.KindStreamsGroup && !gone:
+		case kind == record.KindStreamsGroup && !memberRemoved:
 			m.StreamsRebalances.Inc()
 		}
 	}
@@ -53,13 +53,13 @@ func (m *GroupMetrics) count(recs []batch.Record) {
 // NewGroups returns the group coordinator. seed returns the random seed for each new core.
 func NewGroups(cfg Config, groups group.Config, seed func() [32]byte) *Groups {
 	cfg.Name = "__consumer_offsets"
-	cfg.fill()
+	cfg.applyDefaults()
 	groups.Warn, groups.Info = cfg.Log.Warn, cfg.Log.Info
 	m := new(GroupMetrics)
 	r := newRuntime(cfg, func(s *shard[group.Input, group.Output]) Core[group.Input, group.Output] {
-		own := groups
-		own.MaxBatchBytes = func() int { return s.log.MaxBatchBytes() }
-		return &groupCore{group.New(own, seed()), m}
+		shardConfig := groups
+		shardConfig.MaxBatchBytes = func() int { return s.log.MaxBatchBytes() }
+		return &groupCore{group.New(shardConfig, seed()), m}
 	})
 	r.classify = classifyGroupInput
 	if cfg.ZooKeeper { // In that mode Apache answers heartbeats and every OffsetFetch from memory.
@@ -78,7 +78,7 @@ func isHeartbeat(in group.Input) bool {
 // classifyZooKeeperGroupInput is like classifyGroupInput, but also treats an OffsetFetch that requires stable
 // offsets as a committedRead. That is safe because the committed state has every acknowledged offset of a
 // transaction, and keeps it pending until the transaction's marker is committed.
-func classifyZooKeeperGroupInput(in group.Input) readKind {
+func classifyZooKeeperGroupInput(in group.Input) requestKind {
 	if _, ok := in.(*group.Fetch); ok {
 		return committedRead
 	}
@@ -87,7 +87,7 @@ func classifyZooKeeperGroupInput(in group.Input) readKind {
 
 // classifyGroupInput identifies topic deletions, and the reads that Apache Kafka answers from committed
 // state.
-func classifyGroupInput(in group.Input) readKind {
+func classifyGroupInput(in group.Input) requestKind {
 	switch in := in.(type) {
 	case *group.List, *group.Describe, *group.DescribeConsumers, *group.DescribeShare, *group.ShareStates,
 		*group.DescribeStreams:
@@ -99,7 +99,7 @@ func classifyGroupInput(in group.Input) readKind {
 			return committedRead
 		}
 	}
-	return notARead
+	return ordinaryRequest
 }
 
 // List asks every shard for its groups, and calls done with all of them. If shards fail, the result carries
@@ -126,7 +126,7 @@ func (g *Groups) Deleted(in *group.TopicsDeleted) {
 // groupCore adapts group.Core to the Core interface.
 type groupCore struct {
 	*group.Core
-	wrote *GroupMetrics
+	metrics *GroupMetrics
 }
 
 func (c *groupCore) Step(now time.Time, ref uint64, in group.Input) {
@@ -135,7 +135,7 @@ func (c *groupCore) Step(now time.Time, ref uint64, in group.Input) {
 
 func (c *groupCore) Drain() Effects[group.Output] {
 	e := c.Core.Drain()
-	c.wrote.count(e.Append)
+	c.metrics.countRecords(e.Append)
 	out := Effects[group.Output]{Append: e.Append}
 	for _, at := range e.Splits {
 		out.Splits = append(out.Splits, Split{Records: at.Records, Mark: at.Mark})

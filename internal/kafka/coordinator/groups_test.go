@@ -29,7 +29,7 @@ func TestGroupMetrics_LeavingIsNoRebalance(t *testing.T) {
 	step(&group.ShareHeartbeat{Group: "s", Member: "a", Epoch: -1})
 	c.Tick(now.Add(time.Hour))
 	c.Drain()
-	if a, b := c.wrote.ConsumerRebalances.Load(), c.wrote.ShareRebalances.Load(); a != 3 || b != 3 {
+	if a, b := c.metrics.ConsumerRebalances.Load(), c.metrics.ShareRebalances.Load(); a != 3 || b != 3 {
 		t.Errorf("3 members joined each group, and left: %d and %d rebalances", a, b)
 	}
 }
@@ -40,8 +40,8 @@ func TestGroupChangesAreLogged(t *testing.T) {
 		g := NewGroups(Config{Log: slog.New(slog.NewTextHandler(&logged, nil))}, group.Defaults(),
 			func() [32]byte { return [32]byte{} })
 		g.Lead(0, 0, &memLog{})
-		do[group.Output](t, g, 0, &group.ShareHeartbeat{Group: "s", Member: "m", Topics: []string{"t"}})
-		do[group.Output](t, g, 0, &group.Join{
+		ask[group.Output](t, g, 0, &group.ShareHeartbeat{Group: "s", Member: "m", Topics: []string{"t"}})
+		ask[group.Output](t, g, 0, &group.Join{
 			Group: "g", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
 			ProtocolType: "consumer", Protocols: []group.Protocol{{Name: "range"}},
 		})

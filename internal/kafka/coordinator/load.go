@@ -23,21 +23,21 @@ func (s *shard[In, Out]) load() {
 	clock := s.rt.cfg.Clock
 	start := clock.Now()
 	end := s.log.LEO()
-	core, err := s.replay(s.term, s.log.LogStart(), end)
+	core, err := s.replay(s.epochCtx, s.log.LogStart(), end)
 	now := clock.Now()
 	s.rt.Metrics.LoadTime.ObserveDuration(now.Sub(start))
 	if err != nil && !s.isClosed() {
 		s.rt.limitedLog.Error("cannot load the coordinator's partition; will retry", "topic", s.rt.cfg.Name,
-			"partition", s.n, "error", err)
+			"partition", s.partition, "error", err)
 	}
 	if core != nil {
-		s.awaitCommit(end)
+		s.watchCommit(end)
 		core.Loaded(now)
 		s.core, s.inheritedEnd = core, min(s.log.InheritedEnd(), end)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.busy, s.running = core != nil, false
+	s.hadCore, s.running = core != nil, false
 	switch {
 	case s.state == closed:
 	case err != nil:
@@ -48,20 +48,20 @@ func (s *shard[In, Out]) load() {
 		s.setState(active)
 		s.repeatDeletions()
 	}
-	s.wake = s.wake || core != nil
-	s.startLocked(s.wake || len(s.queue) > 0)
+	s.wakeRequested = s.wakeRequested || core != nil
+	s.startLocked(s.wakeRequested || len(s.queue) > 0)
 }
 
-func (s *shard[In, Out]) setState(to status) {
-	s.count(-1)
+func (s *shard[In, Out]) setState(to shardState) {
+	s.updateStateGauge(-1)
 	s.state = to
-	s.count(1)
+	s.updateStateGauge(1)
 }
 
-// loadInTurn calls load as soon as fewer than maxConcurrentLoads other shards are loading.
-func (s *shard[In, Out]) loadInTurn() {
-	s.rt.loads <- struct{}{}
-	defer func() { <-s.rt.loads }()
+// loadWhenSlotIsFree calls load as soon as fewer than maxConcurrentLoads other shards are loading.
+func (s *shard[In, Out]) loadWhenSlotIsFree() {
+	s.rt.loadSlots <- struct{}{}
+	defer func() { <-s.rt.loadSlots }()
 	s.load()
 }
 
@@ -72,7 +72,7 @@ func (s *shard[In, Out]) retryLoad() {
 		s.setState(loading)
 		s.timer, s.running = nil, true
 		s.rt.wg.Add(1)
-		go s.loadInTurn()
+		go s.loadWhenSlotIsFree()
 	}
 }
 
@@ -88,7 +88,7 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 	for from < end && ctx.Err() == nil {
 		var err error
 		// The buffer grows only as far as the log's contents require, and at most to about Config.LoadBuffer.
-		var damage damaged
+		var damage damagedRangeError
 		if buf, err = s.log.ReadLocal(from, s.rt.cfg.LoadBuffer, buf[:0]); errors.As(err, &damage) {
 			if err := s.skipDamage(from, damage); err != nil {
 				return nil, err
@@ -113,9 +113,9 @@ func (s *shard[In, Out]) replay(ctx context.Context, from, end batch.Offset) (Co
 	return core, nil
 }
 
-// damaged is an error from Log.ReadLocal that reports unreadable records at the requested offset. Its method
-// returns the next offset that can be read.
-type damaged interface {
+// damagedRangeError is an error from Log.ReadLocal that reports unreadable records at the requested offset.
+// Its method returns the next offset that can be read.
+type damagedRangeError interface {
 	error
 	Behind() batch.Offset
 }
@@ -129,12 +129,12 @@ func (s *shard[In, Out]) skipDamage(at batch.Offset, err error) error {
 		return fmt.Errorf("the records at offset %d are damaged and must first be repaired from another replica: %w", at, err)
 	}
 	s.rt.Metrics.Skipped.Inc()
-	s.rt.cfg.Log.Error("skipped damaged records that no other replica has; the coordinator keeps the state from before their changes", "partition",
-		fmt.Sprintf("%s-%d", s.rt.cfg.Name, s.n), "offset", at, "error", err)
+	s.rt.cfg.Log.Error("skipped damaged records that no other replica has; the coordinator keeps the state from before their changes",
+		"partition", fmt.Sprintf("%s-%d", s.rt.cfg.Name, s.partition), "offset", at, "error", err)
 	return nil
 }
 
-func (s *shard[In, Out]) isClosed() bool { return s.term.Err() != nil }
+func (s *shard[In, Out]) isClosed() bool { return s.epochCtx.Err() != nil }
 
 // replayChunk applies the complete batches in b that begin before end, and returns the offset that follows
 // them.
@@ -196,7 +196,8 @@ func (s *shard[In, Out]) replayBatch(core Core[In, Out], v batch.View, from batc
 		} else if err := core.Replay(int64(at), producer, rec.Key, rec.Value); err != nil {
 			// One invalid record must not make the rest of the partition unavailable.
 			s.rt.Metrics.Skipped.Inc()
-			s.rt.cfg.Log.Warn("skipped a record that the coordinator cannot apply", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
+			s.rt.cfg.Log.Warn("skipped a record that the coordinator cannot apply",
+				"topic", s.rt.cfg.Name, "partition", s.partition, "error", err)
 		}
 	}
 	return r.Err()

@@ -19,35 +19,35 @@ type Runtime[In Input[Out], Out any] struct {
 
 	// classify tells how a stalled shard treats a request; see stall.go. If it is nil, every request is an
 	// ordinaryRequest.
-	classify func(In) readKind
+	classify func(In) requestKind
 	// needsNoCommit, if set, selects requests whose replies do not wait for a commit.
 	needsNoCommit func(In) bool
 
 	limitedLog *slog.Logger // for failures that repeat with every request
 
-	mu     sync.RWMutex
-	closed bool
-	shards map[int32]*shard[In, Out]
-	wg     sync.WaitGroup // counts the goroutines of all shards
-	loads  chan struct{}  // a semaphore that limits concurrent loads, and so their buffers
+	mu        sync.RWMutex
+	closed    bool
+	shards    map[int32]*shard[In, Out]
+	wg        sync.WaitGroup // counts the goroutines of all shards
+	loadSlots chan struct{}  // a semaphore that limits concurrent loads, and so their buffers
 }
 
-// maxLoads is how many shards may load at the same time.
-const maxLoads = 4
+// maxConcurrentLoads is how many shards may load at the same time.
+const maxConcurrentLoads = 4
 
-// inlineLoad is the most offsets that a log may span to be loaded before Lead returns. Reading that little
-// takes microseconds, and the first requests after a start then find their groups instead of getting
+// maxInlineLoadOffsets is the most offsets that a log may span to be loaded before Lead returns. Reading that
+// little takes microseconds, and the first requests after a start then find their groups instead of getting
 // COORDINATOR_LOAD_IN_PROGRESS.
-const inlineLoad = 2000
+const maxInlineLoadOffsets = 2000
 
 // newRuntime returns a Runtime without shards.
 func newRuntime[In Input[Out], Out any](
 	cfg Config, newCore func(*shard[In, Out]) Core[In, Out],
 ) *Runtime[In, Out] {
-	cfg.fill()
+	cfg.applyDefaults()
 	return &Runtime[In, Out]{
 		cfg: cfg, newCore: newCore, shards: map[int32]*shard[In, Out]{},
-		loads: make(chan struct{}, maxLoads), limitedLog: obs.RateLimited(cfg.Log),
+		loadSlots: make(chan struct{}, maxConcurrentLoads), limitedLog: obs.RateLimited(cfg.Log),
 	}
 }
 
@@ -56,60 +56,60 @@ func newRuntime[In Input[Out], Out any](
 //
 // Every new epoch loads the shard again, even without a Resign in between, because a metadata snapshot can
 // hide that another node led the partition and wrote to it meanwhile.
-func (r *Runtime[In, Out]) Lead(n, epoch int32, log Log) {
+func (r *Runtime[In, Out]) Lead(partition, epoch int32, log Log) {
 	r.mu.Lock()
-	old := r.shards[n]
+	old := r.shards[partition]
 	if r.closed || old != nil && old.epoch >= epoch {
 		r.mu.Unlock()
 		return
 	}
 	s := &shard[In, Out]{
-		rt:      r,
-		n:       n,
-		epoch:   epoch,
-		log:     log,
-		running: true,
-		state:   loading,
-		refs:    map[uint64]call[In, Out]{},
+		rt:        r,
+		partition: partition,
+		epoch:     epoch,
+		log:       log,
+		running:   true,
+		state:     loading,
+		pending:   map[uint64]call[In, Out]{},
 	}
 	if old != nil {
 		old.close()
 		old.mu.Lock()
-		s.deletions = old.deletions // Without a Resign the log was not truncated, so their offsets still apply.
+		s.deletions = old.deletions // Without a Resign the log was not truncated, so each logEnd still applies.
 		old.mu.Unlock()
 	}
-	s.term, s.endTerm = context.WithCancel(context.Background())
-	r.shards[n] = s
+	s.epochCtx, s.cancelEpoch = context.WithCancel(context.Background())
+	r.shards[partition] = s
 	r.wg.Add(1) // The shard is created as running, and load calls Done.
 	r.mu.Unlock()
 	r.Metrics.Loading.Add(1)
-	if log.LEO()-log.LogStart() <= inlineLoad {
+	if log.LEO()-log.LogStart() <= maxInlineLoadOffsets {
 		s.load()
 		return
 	}
-	go s.loadInTurn()
+	go s.loadWhenSlotIsFree()
 }
 
 // Resign tells the runtime that this node no longer leads a partition as of the given leader epoch. All
 // waiting requests are answered with NOT_COORDINATOR. The call is ignored if the shard belongs to a later
 // epoch.
-func (r *Runtime[In, Out]) Resign(n, epoch int32) {
+func (r *Runtime[In, Out]) Resign(partition, epoch int32) {
 	r.mu.Lock()
-	s := r.shards[n]
+	s := r.shards[partition]
 	if s == nil || s.epoch > epoch {
 		r.mu.Unlock()
 		return
 	}
-	delete(r.shards, n)
+	delete(r.shards, partition)
 	s.close()
 	r.mu.Unlock()
 }
 
 // Submit queues a request for the shard of a partition. done is called with the reply, on any goroutine and
 // possibly before Submit returns. It must not block.
-func (r *Runtime[In, Out]) Submit(n int32, in In, done func(Out)) {
+func (r *Runtime[In, Out]) Submit(partition int32, in In, done func(Out)) {
 	r.mu.RLock()
-	s := r.shards[n]
+	s := r.shards[partition]
 	r.mu.RUnlock()
 	code := kerr.NotCoordinator
 	if s != nil {
@@ -126,35 +126,35 @@ func (r *Runtime[In, Out]) Submit(n int32, in In, done func(Out)) {
 // Each queues a request for every shard that may have state, and calls done with all replies in the order of
 // their partitions. Shards that have never had a core are left out. If mustDeliver is set, the request waits
 // for shards that are loading, and is not refused by a full queue.
-func (r *Runtime[In, Out]) Each(in In, patient bool, done func([]Out)) {
+func (r *Runtime[In, Out]) Each(in In, mustDeliver bool, done func([]Out)) {
 	r.mu.RLock()
 	shards := make([]*shard[In, Out], 0, len(r.shards))
 	for _, s := range r.shards {
-		if s.used() {
+		if s.mayHaveState() {
 			shards = append(shards, s)
 		}
 	}
 	r.mu.RUnlock()
-	slices.SortFunc(shards, func(a, b *shard[In, Out]) int { return int(a.n) - int(b.n) })
+	slices.SortFunc(shards, func(a, b *shard[In, Out]) int { return int(a.partition) - int(b.partition) })
 	if len(shards) == 0 {
 		done(nil)
 		return
 	}
 	var mu sync.Mutex
-	outs, left := make([]Out, len(shards)), len(shards)
+	outs, remaining := make([]Out, len(shards)), len(shards)
 	for i, s := range shards {
-		take := func(out Out) {
+		collect := func(out Out) {
 			mu.Lock()
 			outs[i] = out
-			left--
-			last := left == 0
+			remaining--
+			last := remaining == 0
 			mu.Unlock()
 			if last {
 				done(outs)
 			}
 		}
-		if code := s.submit(in, patient, take); code != kerr.None {
-			take(in.Reject(code))
+		if code := s.submit(in, mustDeliver, collect); code != kerr.None {
+			collect(in.Reject(code))
 		}
 	}
 }
@@ -175,9 +175,9 @@ func (r *Runtime[In, Out]) Close() {
 	r.wg.Wait()
 }
 
-// outcome translates the error of a failed append or commit into the error that the coordinator's client
+// clientError translates the error of a failed append or commit into the error that the coordinator's client
 // gets.
-func outcome(code kerr.Code) kerr.Code {
+func clientError(code kerr.Code) kerr.Code {
 	switch code {
 	case kerr.None:
 		return kerr.None

@@ -13,10 +13,10 @@ type Shares struct {
 
 // NewShares returns the share coordinator. It writes a snapshot of a share partition after updatesPerSnapshot
 // updates.
-func NewShares(cfg Config, perSnapshot int) *Shares {
+func NewShares(cfg Config, updatesPerSnapshot int) *Shares {
 	cfg.Name = "__share_group_state"
 	return &Shares{newRuntime(cfg, func(*shard[share.Input, *share.Answer]) Core[share.Input, *share.Answer] {
-		return &shareCore{share.NewStates(perSnapshot)}
+		return &shareCore{share.NewStates(updatesPerSnapshot)}
 	})}
 }
 

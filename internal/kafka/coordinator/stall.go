@@ -10,19 +10,19 @@ import (
 )
 
 // A shard's core includes uncommitted records, so even the reply to a read waits for a commit. A partition
-// can stop committing for a long time, for example while it is below min.insync.replicas. This file calls
-// that a stall.
+// can stop committing for a long time, for example while it is below min.insync.replicas. Such a period is
+// called a stall.
 //
 // During a stall, reads are answered by a second core, the read core, which is replayed from the log up to
 // the last commit. It is loaded when the first read needs it, and dropped with the next commit.
 
-// readKind says how a stalled shard treats a request.
-type readKind int8
+// requestKind says how a stalled shard treats a request.
+type requestKind int8
 
 const (
 	// ordinaryRequest goes to the shard's own core, and its reply waits for a commit or times out.
-	notARead readKind = iota
-	// committedRead may be answered by the read core, provided that this has only committed records.
+	ordinaryRequest requestKind = iota
+	// committedRead may be answered by the read core, provided that it holds only committed records.
 	committedRead
 	// advisoryRead may be answered by the read core even if that includes records that this leader inherited and
 	// does not yet know to be committed. Leaving those out could hide what the previous leader acknowledged.
@@ -33,30 +33,30 @@ const (
 	// multiShardWrite is a write that a stalled shard refuses at once. Brokers send it in one request together
 	// with writes for other shards, and only one such request at a time, so waiting would delay those shards
 	// too.
-	sharedRequest
+	multiShardWrite
 )
 
-// deletion is a topicDeletion that was stepped when the log ended at end.
+// deletion is a topicDeletion that was stepped when the log ended at logEnd.
 type deletion[In any] struct {
-	in  In
-	end batch.Offset
+	request In
+	logEnd  batch.Offset
 }
 
-// keepDeletion remembers a topic deletion until a record that follows it is committed. A deletion that did
-// not change the core matters only if there are uncommitted records, because those may have removed offsets
-// that the last commit still has. Beyond Config.QueueSize deletions the oldest is forgotten, which has the
-// same effect as a change of coordinator.
-func (s *shard[In, Out]) keepDeletion(in In, changedCore bool) {
+// rememberDeletion remembers a topic deletion until a record that follows it is committed. A deletion that
+// did not change the core matters only if there are uncommitted records, because those may have removed
+// offsets that the last commit still has. Beyond Config.QueueSize deletions the oldest is forgotten, which
+// has the same effect as a change of coordinator.
+func (s *shard[In, Out]) rememberDeletion(in In, changedCore bool) {
 	committed := batch.Offset(s.committed.Load())
-	if !changedCore && s.end <= committed && len(s.open.records) == 0 {
+	if !changedCore && s.appendedEnd <= committed && len(s.openBatch.records) == 0 {
 		return
 	}
 	kept := slices.DeleteFunc(slices.Clone(s.deletions), func(d deletion[In]) bool {
-		return d.end < committed || any(d.in) == any(in)
+		return d.logEnd < committed || any(d.request) == any(in)
 	})
 	kept = kept[max(0, len(kept)+1-s.rt.cfg.QueueSize):]
 	s.mu.Lock()
-	s.deletions = append(kept, deletion[In]{in, s.end})
+	s.deletions = append(kept, deletion[In]{in, s.appendedEnd})
 	s.mu.Unlock()
 	if st := s.stall; st != nil && st.hasDeletions {
 		st.stepDeletion(in)
@@ -68,8 +68,8 @@ func (s *shard[In, Out]) keepDeletion(in In, changedCore bool) {
 // holds mu.
 func (s *shard[In, Out]) repeatDeletions() {
 	for _, d := range s.deletions {
-		if d.end == s.end {
-			s.queue = append(s.queue, call[In, Out]{d.in, func(Out) {}})
+		if d.logEnd == s.appendedEnd {
+			s.queue = append(s.queue, call[In, Out]{d.request, func(Out) {}})
 		}
 	}
 }
@@ -78,19 +78,20 @@ func (s *shard[In, Out]) repeatDeletions() {
 // effects.
 func (s *shard[In, Out]) applyDeletions(st *stall[In, Out]) {
 	for _, d := range s.deletions {
-		if d.end >= max(st.readEnd, s.inheritedEnd) {
-			st.stepDeletion(d.in)
+		if d.logEnd >= max(st.readEnd, s.inheritedEnd) {
+			st.stepDeletion(d.request)
 		}
 	}
 	st.hasDeletions = true
 }
 
 func (st *stall[In, Out]) stepDeletion(in In) {
-	st.core.Step(st.since, noRequest, in)
-	st.core.Drain()
+	st.readCore.Step(st.since, noRequest, in)
+	st.readCore.Drain()
 }
 
-// isRead reports whether Apache Kafka answers a request from committed state, however slow commits are.
+// isRead reports whether a request is a committedRead or an advisoryRead. Apache Kafka answers those from
+// committed state however slow commits are, so slow commits must not make them time out.
 func (s *shard[In, Out]) isRead(in In) bool {
 	return s.isAdvisory(in) || s.rt.classify != nil && s.rt.classify(in) == committedRead
 }
@@ -107,14 +108,14 @@ type stall[In Input[Out], Out any] struct {
 	committed batch.Offset // the offset at which commits have stopped
 	// readEnd is the high watermark when the stall began. It can be above committed, if the shard has not been
 	// notified of that commit.
-	readEnd batch.Offset
-	since   time.Time
-	waiting []call[In, Out] // reads that wait for readCore to load, at most Config.QueueSize
-	overdue bool            // timed-out reads in shard.commitWaits are waiting for it too
+	readEnd         batch.Offset
+	since           time.Time
+	divertedReads   []call[In, Out] // reads that wait for readCore to load, at most Config.QueueSize
+	hasOverdueReads bool            // timed-out reads in shard.commitWaits are waiting for it too
 
-	cancel context.CancelFunc // ends the load; nil until it starts
-	loaded chan struct{}      // closed when the load has finished
-	core   Core[In, Out]      // nil if the load failed
+	cancelLoad context.CancelFunc // ends the load; nil until it starts
+	loaded     chan struct{}      // closed when the load has finished
+	readCore   Core[In, Out]      // nil if the load failed
 
 	hasDeletions bool // readCore has been stepped with the shard's deletions
 }
@@ -122,7 +123,7 @@ type stall[In Input[Out], Out any] struct {
 // beginStall is called when a reply times out and nothing was committed while it waited.
 func (s *shard[In, Out]) beginStall(now time.Time, committed batch.Offset) {
 	if s.stall == nil {
-		readEnd := max(committed, min(s.log.HW(), s.end))
+		readEnd := max(committed, min(s.log.HW(), s.appendedEnd))
 		s.stall = &stall[In, Out]{committed: committed, readEnd: readEnd, since: now, loaded: make(chan struct{})}
 	}
 }
@@ -130,99 +131,100 @@ func (s *shard[In, Out]) beginStall(now time.Time, committed batch.Offset) {
 // endStall drops the read core, and queues the reads that were waiting for it again as ordinary calls.
 func (s *shard[In, Out]) endStall() {
 	st := s.stall
-	if s.stall = nil; st == nil || st.cancel == nil {
+	if s.stall = nil; st == nil || st.cancelLoad == nil {
 		return
 	}
-	st.cancel()
-	for _, c := range st.waiting {
-		if code := s.submit(c.in, false, c.done); code != kerr.None {
-			c.done(c.in.Reject(code))
+	st.cancelLoad()
+	for _, c := range st.divertedReads {
+		if code := s.submit(c.request, false, c.done); code != kerr.None {
+			c.done(c.request.Reject(code))
 		}
 	}
 }
 
 // refuseWhileStalled rejects a multiShardWrite during a stall, and reports whether it did.
 func (s *shard[In, Out]) refuseWhileStalled(c call[In, Out]) bool {
-	if s.stall == nil || s.rt.classify == nil || s.rt.classify(c.in) != sharedRequest ||
+	if s.stall == nil || s.rt.classify == nil || s.rt.classify(c.request) != multiShardWrite ||
 		s.stall.committed != batch.Offset(s.committed.Load()) {
 		return false
 	}
-	c.done(c.in.Reject(kerr.CoordinatorNotAvailable))
+	c.done(c.request.Reject(kerr.CoordinatorNotAvailable))
 	return true
 }
 
 // divertRead sets a call aside for the read core if that may answer it, and reports whether it did.
 func (s *shard[In, Out]) divertRead(c call[In, Out]) bool {
-	if !s.mayDivert(c.in) {
+	if !s.mayDivert(c.request) {
 		return false
 	}
-	s.stall.waiting = append(s.stall.waiting, c)
-	s.startLoadForReads()
+	s.stall.divertedReads = append(s.stall.divertedReads, c)
+	s.startLoadingReadCore()
 	return true
 }
 
 // mayDivert reports whether the shard is stalled and the read core may answer a request.
 func (s *shard[In, Out]) mayDivert(in In) bool {
 	st := s.stall
-	if st == nil || s.rt.classify == nil || len(st.waiting) >= s.rt.cfg.QueueSize {
+	if st == nil || s.rt.classify == nil || len(st.divertedReads) >= s.rt.cfg.QueueSize {
 		return false
 	}
 	kind := s.rt.classify(in)
 	return kind == advisoryRead || kind == committedRead && st.readEnd >= s.inheritedEnd
 }
 
-// divertHeldReads diverts the reads whose replies are already waiting for a commit to the read core.
-func (s *shard[In, Out]) divertHeldReads() {
-	for i := range s.held {
-		s.held[i].replies = slices.DeleteFunc(s.held[i].replies, func(r Reply[Out]) bool {
-			c, ok := s.refs[r.Ref]
+// divertWaitingReads diverts the reads whose replies are already waiting for a commit to the read core.
+func (s *shard[In, Out]) divertWaitingReads() {
+	for i := range s.commitWaits {
+		s.commitWaits[i].replies = slices.DeleteFunc(s.commitWaits[i].replies, func(r Reply[Out]) bool {
+			c, ok := s.pending[r.Ref]
 			if !ok || !s.divertRead(c) {
 				return false
 			}
-			delete(s.refs, r.Ref)
+			delete(s.pending, r.Ref)
 			return true
 		})
 	}
 }
 
-// startLoadForReads starts loading the read core, unless that has already begun in this stall.
-func (s *shard[In, Out]) startLoadForReads() {
-	if st := s.stall; st.cancel == nil {
+// startLoadingReadCore starts loading the read core, unless that has already begun in this stall.
+func (s *shard[In, Out]) startLoadingReadCore() {
+	if st := s.stall; st.cancelLoad == nil {
 		var ctx context.Context
-		ctx, st.cancel = context.WithCancel(s.term)
+		ctx, st.cancelLoad = context.WithCancel(s.epochCtx)
 		end := max(st.readEnd, s.inheritedEnd)
-		s.rt.wg.Go(func() { s.loadForReads(ctx, st, end) })
+		s.rt.wg.Go(func() { s.loadReadCore(ctx, st, end) })
 	}
 }
 
-// loadForReads replays the log up to end into the read core. It runs on a goroutine of its own, so that the
+// loadReadCore replays the log up to end into the read core. It runs on a goroutine of its own, so that the
 // shard can continue at once when the stall ends.
-func (s *shard[In, Out]) loadForReads(ctx context.Context, st *stall[In, Out], end batch.Offset) {
+func (s *shard[In, Out]) loadReadCore(ctx context.Context, st *stall[In, Out], end batch.Offset) {
 	select {
-	case s.rt.loads <- struct{}{}:
-		defer func() { <-s.rt.loads }()
+	case s.rt.loadSlots <- struct{}{}:
+		defer func() { <-s.rt.loadSlots }()
 	case <-ctx.Done():
 		return
 	}
 	s.rt.limitedLog.Warn("writes to the coordinator's partition are not being committed; answering reads from the last committed state",
-		"topic", s.rt.cfg.Name, "partition", s.n, "offset", end)
+		"topic", s.rt.cfg.Name, "partition", s.partition, "offset", end)
 	core, err := s.replay(ctx, s.log.LogStart(), end)
 	switch {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		s.rt.limitedLog.Error("cannot load the last committed state of the coordinator's partition; reads will fail until it commits again", "topic", s.rt.cfg.Name, "partition", s.n, "error", err)
+		s.rt.limitedLog.Error("cannot load the last committed state of the coordinator's partition; reads will fail until it commits again",
+			"topic", s.rt.cfg.Name, "partition", s.partition, "error", err)
 	case core == nil:
 		core = s.rt.newCore(s)
 	}
-	st.core = core
+	st.readCore = core
 	close(st.loaded)
-	s.poke()
+	s.wake()
 }
 
-// answerReads answers the diverted reads once the read core is loaded. That core's Loaded method is never
-// called and its time stands still, so it runs no timers and writes nothing.
-func (s *shard[In, Out]) answerReads() {
+// answerDivertedReads answers the diverted reads once the read core is loaded. That core's Loaded method is
+// never called and its time stands still, so it runs no timers and writes nothing.
+func (s *shard[In, Out]) answerDivertedReads() {
 	st := s.stall
 	if st == nil {
 		return
@@ -232,20 +234,20 @@ func (s *shard[In, Out]) answerReads() {
 	default:
 		return
 	}
-	if st.core != nil && !st.hasDeletions {
+	if st.readCore != nil && !st.hasDeletions {
 		s.applyDeletions(st)
 	}
-	if st.overdue {
-		st.overdue = false
-		s.divertHeldReads()
+	if st.hasOverdueReads {
+		st.hasOverdueReads = false
+		s.divertWaitingReads()
 	}
-	for _, c := range st.waiting {
-		if st.core == nil {
-			c.done(c.in.Reject(kerr.CoordinatorNotAvailable))
+	for _, c := range st.divertedReads {
+		if st.readCore == nil {
+			c.done(c.request.Reject(kerr.CoordinatorNotAvailable))
 			continue
 		}
-		st.core.Step(st.since, noRequest+1, c.in)
-		c.done(st.core.Drain().Replies[0].Out)
+		st.readCore.Step(st.since, noRequest+1, c.request)
+		c.done(st.readCore.Drain().Replies[0].Out)
 	}
-	st.waiting = nil
+	st.divertedReads = nil
 }

@@ -15,7 +15,7 @@ import (
 
 func listedGroups(t *testing.T, g *Groups) (names []string) {
 	t.Helper()
-	listed := do[*group.Listed](t, g, 0, &group.List{})
+	listed := ask[*group.Listed](t, g, 0, &group.List{})
 	if listed.Code != kerr.None {
 		t.Fatalf("list: %v", listed.Code)
 	}
@@ -30,10 +30,10 @@ func listedGroups(t *testing.T, g *Groups) (names []string) {
 func stalledLog(t *testing.T, g *Groups) *memLog {
 	log := &memLog{}
 	g.Lead(0, 0, log)
-	do[*group.Codes](t, g, 0, commit("a", 1))
-	log.hold = true
+	ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+	log.holdCommits = true
 	for _, id := range []string{"a", "b"} {
-		g.Submit(0, commit(id, 2), func(group.Output) {})
+		g.Submit(0, commitRequest(id, 2), func(group.Output) {})
 	}
 	synctest.Wait()
 	return log
@@ -43,16 +43,16 @@ func TestStalledShardReadsItsLastCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
 		log := stalledLog(t, g)
-		if names, at := listedGroups(t, g), offsets(t, g, "a"); len(names) != 1 || !slices.Equal(at, []int64{1}) {
+		if names, at := listedGroups(t, g), fetchOffsets(t, g, "a"); len(names) != 1 || !slices.Equal(at, []int64{1}) {
 			t.Errorf("stalled: groups %v, offsets %v", names, at)
 		}
-		stable := fetch("a")
+		stable := fetchRequest("a")
 		stable.RequireStable = true
-		if got := do[*group.Fetched](t, g, 0, stable); got.Code != kerr.CoordinatorNotAvailable {
+		if got := ask[*group.Fetched](t, g, 0, stable); got.Code != kerr.CoordinatorNotAvailable {
 			t.Errorf("stable offsets: %+v", got)
 		}
-		log.commit(kerr.None)
-		if names, at := listedGroups(t, g), offsets(t, g, "a"); len(names) != 2 || !slices.Equal(at, []int64{2}) {
+		log.releaseCommits(kerr.None)
+		if names, at := listedGroups(t, g), fetchOffsets(t, g, "a"); len(names) != 2 || !slices.Equal(at, []int64{2}) {
 			t.Errorf("recovered: groups %v, offsets %v", names, at)
 		}
 	})
@@ -65,7 +65,7 @@ func TestStalledNewLeaderListsGroupsButServesNoOffsets(t *testing.T) {
 		if names := listedGroups(t, g); len(names) != 2 {
 			t.Errorf("groups %v", names)
 		}
-		if got := do[*group.Fetched](t, g, 0, fetch("a")); got.Code != kerr.CoordinatorNotAvailable {
+		if got := ask[*group.Fetched](t, g, 0, fetchRequest("a")); got.Code != kerr.CoordinatorNotAvailable {
 			t.Errorf("offsets: %+v", got)
 		}
 	})
@@ -76,14 +76,14 @@ func TestReadsThatWaitForTheLastCommitAreAnsweredWhenTheStallEnds(t *testing.T) 
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroups(t, Config{})
 			log := stalledLog(t, g)
-			log.slow = make(chan struct{})
-			defer close(log.slow)
-			do[*group.Codes](t, g, 0, commit("a", 3)) // times out
+			log.readGate = make(chan struct{})
+			defer close(log.readGate)
+			ask[*group.Codes](t, g, 0, commitRequest("a", 3)) // times out
 			reply := make(chan group.Output, 1)
-			g.Submit(0, fetch("a"), func(out group.Output) { reply <- out })
+			g.Submit(0, fetchRequest("a"), func(out group.Output) { reply <- out })
 			synctest.Wait()
 			if want == kerr.None {
-				log.commit(kerr.None)
+				log.releaseCommits(kerr.None)
 			} else {
 				g.Resign(0, 0)
 			}
@@ -100,8 +100,8 @@ func TestAListingDoesNotFailWithARefusedWrite(t *testing.T) {
 		x, _ := newTransactions(t)
 		log := &memLog{}
 		x.Lead(0, 1, log)
-		end := begin(t, x)
-		log.fail(kerr.NotEnoughReplicas)
+		end := beginTxn(t, x)
+		log.failAppends(kerr.NotEnoughReplicas)
 		listing := make(chan txn.Output, 1)
 		x.Submit(0, &txn.Describe{ID: "x"}, func(txn.Output) { // The shard takes both in its next turn.
 			x.Submit(0, end, func(txn.Output) {})
@@ -113,11 +113,11 @@ func TestAListingDoesNotFailWithARefusedWrite(t *testing.T) {
 	})
 }
 
-func TestAListingOutwaitsSlowCommits(t *testing.T) {
+func TestAListingDoesNotTimeOutWhileCommitsAreSlow(t *testing.T) {
 	for commits := 1; commits <= 3; commits++ {
 		synctest.Test(t, func(t *testing.T) {
 			x, _ := newTransactions(t)
-			log := &memLog{hold: true}
+			log := &memLog{holdCommits: true}
 			x.Lead(0, 1, log)
 			for _, id := range []string{"a", "b", "c"} {
 				x.Submit(0, &txn.Init{ID: id, Timeout: time.Minute, ProducerID: -1, Epoch: -1}, func(txn.Output) {})
@@ -138,18 +138,18 @@ func TestAListingOutwaitsSlowCommits(t *testing.T) {
 
 // Each commit comes just after the write timeout, and ends the stall before the read core is loaded.
 func TestAReadKeepsItsPlaceThroughShortStalls(t *testing.T) {
-	for _, read := range []group.Input{&group.List{}, fetch("a")} {
+	for _, read := range []group.Input{&group.List{}, fetchRequest("a")} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroups(t, Config{})
 			log := stalledLog(t, g)
-			log.slow = make(chan struct{})
-			defer close(log.slow)
+			log.readGate = make(chan struct{})
+			defer close(log.readGate)
 			reply := make(chan group.Output, 1)
 			g.Submit(0, read, func(out group.Output) { reply <- out })
 			for range 10 {
 				synctest.Wait()
 				replicated := log.waiting[len(log.waiting)-1]
-				g.Submit(0, commit("a", 3), func(group.Output) {})
+				g.Submit(0, commitRequest("a", 3), func(group.Output) {})
 				time.Sleep(g.cfg.WriteTimeout + time.Second)
 				replicated(kerr.None)
 			}
@@ -174,18 +174,18 @@ func TestAReadKeepsItsPlaceThroughShortStalls(t *testing.T) {
 
 // The first commit does not cover the offset that the read waits for. It comes either before the write
 // timeout, or after it, where it ends a short stall.
-func TestAnOffsetFetchOutwaitsSlowCommits(t *testing.T) {
+func TestAnOffsetFetchDoesNotTimeOutWhileCommitsAreSlow(t *testing.T) {
 	for _, pause := range []time.Duration{4 * time.Second, 6 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroups(t, Config{WriteTimeout: 5 * time.Second})
 				log := stalledLog(t, g)
-				log.slow = make(chan struct{})
-				defer close(log.slow)
-				g.Submit(0, commit("a", 3), func(group.Output) {})
+				log.readGate = make(chan struct{})
+				defer close(log.readGate)
+				g.Submit(0, commitRequest("a", 3), func(group.Output) {})
 				synctest.Wait()
 				reply := make(chan group.Output, 1)
-				g.Submit(0, fetch("a"), func(out group.Output) { reply <- out })
+				g.Submit(0, fetchRequest("a"), func(out group.Output) { reply <- out })
 				for _, replicated := range log.waiting[len(log.waiting)-2:] {
 					time.Sleep(pause)
 					replicated(kerr.None)
@@ -241,7 +241,7 @@ func TestAStalledShardKeepsItsLatestDeletions(t *testing.T) {
 		}
 		var kept []string
 		for _, d := range g.shards[0].deletions {
-			kept = append(kept, d.in.(*group.TopicsDeleted).Topics...)
+			kept = append(kept, d.request.(*group.TopicsDeleted).Topics...)
 		}
 		if !slices.Equal(kept, []string{"2", "3", "4"}) {
 			t.Errorf("kept the deletions of %v", kept)

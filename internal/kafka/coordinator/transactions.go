@@ -21,17 +21,17 @@ type Outbox interface {
 // Transactions is the transaction coordinator, which runs over __transaction_state.
 type Transactions struct {
 	*Runtime[txn.Input, txn.Output]
-	out Outbox
+	outbox Outbox
 }
 
 // NewTransactions returns the transaction coordinator. Attach must be called before the first Lead.
 func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 	cfg.Name, cfg.Sequence, cfg.Codec = "__transaction_state", -1, batch.None
-	cfg.fill()
+	cfg.applyDefaults()
 	txns.Warn = cfg.Log.Warn
 	t := &Transactions{}
 	t.Runtime = newRuntime(cfg, func(s *shard[txn.Input, txn.Output]) Core[txn.Input, txn.Output] {
-		return &txnCore{txn.New(txns), t.out, s}
+		return &txnCore{txn.New(txns), t.outbox, s}
 	})
 	t.classify = classifyTxnInput
 	return t
@@ -40,25 +40,25 @@ func NewTransactions(cfg Config, txns txn.Config) *Transactions {
 // classifyTxnInput identifies two kinds of request. Apache Kafka answers ListTransactions and
 // DescribeTransactions from memory, which holds what its coordinator has loaded or committed. Partition
 // leaders send AddPartitionsToTxn for several shards in one request.
-func classifyTxnInput(in txn.Input) readKind {
+func classifyTxnInput(in txn.Input) requestKind {
 	switch in.(type) {
 	case *txn.List, *txn.Describe:
 		return advisoryRead
 	case *txn.Add:
-		return sharedRequest
+		return multiShardWrite
 	}
-	return notARead
+	return ordinaryRequest
 }
 
 // Attach sets the Outbox that writes markers and allocates producer ids.
-func (t *Transactions) Attach(out Outbox) { t.out = out }
+func (t *Transactions) Attach(out Outbox) { t.outbox = out }
 
 // txnCore adapts txn.Core to the Core interface, and passes the core's markers and requests for producer ids
 // to the Outbox.
 type txnCore struct {
 	*txn.Core
-	out   Outbox
-	shard *shard[txn.Input, txn.Output]
+	outbox Outbox
+	shard  *shard[txn.Input, txn.Output]
 }
 
 func (c *txnCore) Step(now time.Time, ref uint64, in txn.Input) { c.Core.Step(now, txn.Ref(ref), in) }
@@ -67,16 +67,17 @@ func (c *txnCore) Drain() Effects[txn.Output] {
 	e := c.Core.Drain()
 	out := Effects[txn.Output]{Append: e.Append}
 	for _, at := range e.Splits {
-		out.Splits = append(out.Splits, Split{Records: at.Records, Then: at.Send, Mark: at.Mark})
+		out.Splits = append(out.Splits, Split{Records: at.Records, AfterCommit: at.Send, Mark: at.Mark})
 	}
 	for i := range e.Send {
 		m := &e.Send[i]
-		out.Then = append(out.Then, func() {
-			c.out.WriteMarkers(c.shard.term, m, c.shard.epoch, func(done *txn.MarkersDone) { c.shard.notify(done) })
+		out.AfterCommit = append(out.AfterCommit, func() {
+			c.outbox.WriteMarkers(c.shard.epochCtx, m, c.shard.epoch,
+				func(done *txn.MarkersDone) { c.shard.notify(done) })
 		})
 	}
 	for _, id := range e.NeedIDs {
-		c.out.NewProducerID(func(producer int64, code kerr.Code) {
+		c.outbox.NewProducerID(func(producer int64, code kerr.Code) {
 			c.shard.notify(&txn.GotID{ID: id, ProducerID: producer, Code: code})
 		})
 	}

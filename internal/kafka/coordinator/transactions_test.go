@@ -16,48 +16,48 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// outbox is an Outbox that allocates producer ids and records the markers that it is given. It reports them
-// as written at once, unless neverComplete is set.
-type outbox struct {
-	mu   sync.Mutex
-	keep bool
-	sent []txn.Markers
-	next int64
+// fakeOutbox is an Outbox that allocates producer ids and records the markers that it is given. It reports
+// them as written at once, unless neverComplete is set.
+type fakeOutbox struct {
+	mu            sync.Mutex
+	neverComplete bool
+	sent          []txn.Markers
+	lastID        int64
 }
 
-func (o *outbox) WriteMarkers(_ context.Context, m *txn.Markers, _ int32, done func(*txn.MarkersDone)) {
+func (o *fakeOutbox) WriteMarkers(_ context.Context, m *txn.Markers, _ int32, done func(*txn.MarkersDone)) {
 	o.mu.Lock()
 	o.sent = append(o.sent, *m)
-	keep := o.keep
+	keep := o.neverComplete
 	o.mu.Unlock()
 	if !keep {
 		done(&txn.MarkersDone{ID: m.ID, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch})
 	}
 }
 
-func (o *outbox) NewProducerID(done func(int64, kerr.Code)) {
+func (o *fakeOutbox) NewProducerID(done func(int64, kerr.Code)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.next++
-	done(o.next, kerr.None)
+	o.lastID++
+	done(o.lastID, kerr.None)
 }
 
-func (o *outbox) markers() int {
+func (o *fakeOutbox) markerCount() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.sent)
 }
 
-func newTransactions(t *testing.T) (*Transactions, *outbox) {
+func newTransactions(t *testing.T) (*Transactions, *fakeOutbox) {
 	t.Helper()
 	x := NewTransactions(Config{Log: slog.New(slog.DiscardHandler), WriteTimeout: 50 * time.Millisecond}, txn.Defaults())
-	o := &outbox{}
+	o := &fakeOutbox{}
 	x.Attach(o)
 	t.Cleanup(x.Close)
 	return x, o
 }
 
-func submit[T txn.Output](t *testing.T, x *Transactions, in txn.Input) T {
+func askTxn[T txn.Output](t *testing.T, x *Transactions, in txn.Input) T {
 	t.Helper()
 	ch := make(chan txn.Output, 1)
 	x.Submit(0, in, func(out txn.Output) { ch <- out })
@@ -72,14 +72,14 @@ func submit[T txn.Output](t *testing.T, x *Transactions, in txn.Input) T {
 
 var oneTopic = []record.TxnTopic{{Topic: "t", Partitions: []int32{0}}}
 
-// begin opens a transaction with the transactional id x, and returns the request that commits it.
-func begin(t *testing.T, x *Transactions) *txn.End {
+// beginTxn opens a transaction with the transactional id x, and returns the request that commits it.
+func beginTxn(t *testing.T, x *Transactions) *txn.End {
 	t.Helper()
-	i := submit[*txn.Inited](t, x, &txn.Init{ID: "x", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
+	i := askTxn[*txn.Inited](t, x, &txn.Init{ID: "x", Timeout: time.Minute, ProducerID: -1, Epoch: -1})
 	if i.Code != kerr.None {
 		t.Fatal(i.Code)
 	}
-	a := submit[*txn.Added](t, x, &txn.Add{ID: "x", ProducerID: i.ProducerID, Epoch: i.Epoch, Client: 2, Topics: oneTopic})
+	a := askTxn[*txn.Added](t, x, &txn.Add{ID: "x", ProducerID: i.ProducerID, Epoch: i.Epoch, Client: 2, Topics: oneTopic})
 	if a.Code != kerr.None {
 		t.Fatal(a.Code)
 	}
@@ -92,14 +92,14 @@ func TestTransactions_CompleteBeforeTheReply(t *testing.T) {
 		x, _ := newTransactions(t)
 		log := &memLog{}
 		x.Lead(0, 1, log)
-		end := begin(t, x)
+		end := beginTxn(t, x)
 		for range 20 {
-			e := submit[*txn.Ended](t, x, end)
+			e := askTxn[*txn.Ended](t, x, end)
 			if e.Code != kerr.None {
 				t.Fatal(e.Code)
 			}
 			end.ProducerID, end.Epoch = e.ProducerID, e.Epoch
-			a := submit[*txn.Added](t, x, &txn.Add{
+			a := askTxn[*txn.Added](t, x, &txn.Add{
 				ID: "x", ProducerID: e.ProducerID, Epoch: e.Epoch, Client: 2, Topics: oneTopic,
 			})
 			if a.Code != kerr.None {
@@ -121,39 +121,39 @@ func TestTransactions_MarkersWaitForTheCommit(t *testing.T) {
 		x, o := newTransactions(t)
 		log := &memLog{}
 		x.Lead(0, 1, log)
-		end := begin(t, x)
+		end := beginTxn(t, x)
 		log.mu.Lock()
-		log.hold = true
+		log.holdCommits = true
 		log.mu.Unlock()
-		if e := submit[*txn.Ended](t, x, end); e.Code != kerr.CoordinatorNotAvailable || o.markers() != 0 {
-			t.Fatalf("uncommitted: %v, %d markers", e.Code, o.markers())
+		if e := askTxn[*txn.Ended](t, x, end); e.Code != kerr.CoordinatorNotAvailable || o.markerCount() != 0 {
+			t.Fatalf("uncommitted: %v, %d markers", e.Code, o.markerCount())
 		}
-		log.commit(kerr.None)
+		log.releaseCommits(kerr.None)
 		synctest.Wait()
-		if d := submit[*txn.Described](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit || o.markers() != 1 {
-			t.Errorf("%v, %d markers", d.Status, o.markers())
+		if d := askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit || o.markerCount() != 1 {
+			t.Errorf("%v, %d markers", d.Status, o.markerCount())
 		}
 	})
 }
 
 // The next coordinator sends the markers of a transaction that the previous one has decided.
-func TestTransactions_NextCoordinatorGoesOn(t *testing.T) {
+func TestTransactions_NextCoordinatorSendsTheMarkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x, o := newTransactions(t)
 		log := &memLog{}
 		x.Lead(0, 1, log)
-		o.keep = true
-		end := begin(t, x)
-		if e := submit[*txn.Ended](t, x, end); e.Code != kerr.None {
+		o.neverComplete = true
+		end := beginTxn(t, x)
+		if e := askTxn[*txn.Ended](t, x, end); e.Code != kerr.None {
 			t.Fatal(e.Code)
 		}
 		x.Resign(0, 1)
 		o.mu.Lock()
-		o.keep = false
+		o.neverComplete = false
 		o.mu.Unlock()
 		x.Lead(0, 2, log)
 		synctest.Wait()
-		if d := submit[*txn.Described](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit {
+		if d := askTxn[*txn.Described](t, x, &txn.Describe{ID: "x"}); d.Status != record.TxnCompleteCommit {
 			t.Errorf("the next coordinator left the transaction in the state %v", d.Status)
 		}
 	})
@@ -164,25 +164,25 @@ func TestTransactions_NextCoordinatorGoesOn(t *testing.T) {
 func TestGroups_BatchesOfTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(t, Config{})
-		log := &memLog{hold: true}
+		log := &memLog{holdCommits: true}
 		g.Lead(0, 0, log)
 		var wg sync.WaitGroup
-		put := func(in group.Input) {
+		submit := func(in group.Input) {
 			wg.Add(1)
 			g.Submit(0, in, func(group.Output) { wg.Done() })
 		}
-		put(commit("a", 1)) // The requests that arrive while this is written are stepped together.
+		submit(commitRequest("a", 1)) // The requests that arrive while this is written are stepped together.
 		for producer := range int64(2) {
 			for range 2 {
-				c := &group.TxnCommit{Commit: *commit("a", 10+producer), ProducerID: producer, ProducerEpoch: 3}
-				put(c)
+				c := &group.TxnCommit{Commit: *commitRequest("a", 10+producer), ProducerID: producer, ProducerEpoch: 3}
+				submit(c)
 			}
 		}
-		put(&group.EndTxn{ProducerID: 0, ProducerEpoch: 4, Committed: true, CoordinatorEpoch: 9, Version: 2})
-		put(&group.EndTxn{ProducerID: 1, ProducerEpoch: 4, CoordinatorEpoch: 9, Version: 2})
-		log.commit(kerr.None)
+		submit(&group.EndTxn{ProducerID: 0, ProducerEpoch: 4, Committed: true, CoordinatorEpoch: 9, Version: 2})
+		submit(&group.EndTxn{ProducerID: 1, ProducerEpoch: 4, CoordinatorEpoch: 9, Version: 2})
+		log.releaseCommits(kerr.None)
 		wg.Wait()
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{10}) {
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{10}) {
 			t.Errorf("offsets %v", at)
 		}
 		markers := 0
@@ -202,7 +202,7 @@ func TestGroups_BatchesOfTransactions(t *testing.T) {
 		}
 		g.Resign(0, 0)
 		g.Lead(0, 1, log)
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{10}) {
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{10}) {
 			t.Errorf("offsets %v after loading", at)
 		}
 	})
@@ -214,29 +214,29 @@ func TestGroups_TransactionsRollBack(t *testing.T) {
 		g := newGroups(t, Config{})
 		log := &memLog{}
 		g.Lead(0, 0, log)
-		do[*group.Codes](t, g, 0, commit("a", 1))
-		c := &group.TxnCommit{Commit: *commit("a", 7), ProducerID: 1}
+		ask[*group.Codes](t, g, 0, commitRequest("a", 1))
+		c := &group.TxnCommit{Commit: *commitRequest("a", 7), ProducerID: 1}
 		end := &group.EndTxn{ProducerID: 1, Committed: true}
-		log.fail(kerr.InvalidProducerEpoch)
-		if got := do[*group.Codes](t, g, 0, c); got.Code != kerr.InvalidProducerEpoch {
+		log.failAppends(kerr.InvalidProducerEpoch)
+		if got := ask[*group.Codes](t, g, 0, c); got.Code != kerr.InvalidProducerEpoch {
 			t.Errorf("commit: %v", got.Code)
 		}
-		log.fail(kerr.None)
-		do[*group.Status](t, g, 0, end)
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
+		log.failAppends(kerr.None)
+		ask[*group.Status](t, g, 0, end)
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
 			t.Errorf("offsets %v of a commit that was refused", at)
 		}
-		do[*group.Codes](t, g, 0, c)
-		log.fail(kerr.TransactionCoordinatorFenced)
-		if got := do[*group.Status](t, g, 0, end); got.Code != kerr.TransactionCoordinatorFenced {
+		ask[*group.Codes](t, g, 0, c)
+		log.failAppends(kerr.TransactionCoordinatorFenced)
+		if got := ask[*group.Status](t, g, 0, end); got.Code != kerr.TransactionCoordinatorFenced {
 			t.Errorf("end: %v", got.Code)
 		}
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{1}) {
 			t.Errorf("offsets %v of a marker that was refused", at)
 		}
-		log.fail(kerr.None)
-		do[*group.Status](t, g, 0, end)
-		if at := offsets(t, g, "a"); !slices.Equal(at, []int64{7}) {
+		log.failAppends(kerr.None)
+		ask[*group.Status](t, g, 0, end)
+		if at := fetchOffsets(t, g, "a"); !slices.Equal(at, []int64{7}) {
 			t.Errorf("offsets %v", at)
 		}
 	})
@@ -247,17 +247,17 @@ func TestTransactions_StalledShardRefusesAddsAtOnce(t *testing.T) {
 		x, _ := newTransactions(t)
 		log := &memLog{}
 		x.Lead(0, 1, log)
-		end := begin(t, x)
-		log.hold = true
+		end := beginTxn(t, x)
+		log.holdCommits = true
 		add := &txn.Add{ID: end.ID, ProducerID: end.ProducerID, Epoch: end.Epoch}
 		add.Topics = []record.TxnTopic{{Topic: "other", Partitions: []int32{0}}}
-		submit[*txn.Added](t, x, add) // This one times out.
+		askTxn[*txn.Added](t, x, add) // This one times out.
 		began := time.Now()
-		if got := submit[*txn.Added](t, x, add); got.Code != kerr.CoordinatorNotAvailable || time.Since(began) > 0 {
+		if got := askTxn[*txn.Added](t, x, add); got.Code != kerr.CoordinatorNotAvailable || time.Since(began) > 0 {
 			t.Errorf("stalled: %v after %v", got.Code, time.Since(began))
 		}
-		log.commit(kerr.None)
-		if got := submit[*txn.Added](t, x, add); got.Code != kerr.None {
+		log.releaseCommits(kerr.None)
+		if got := askTxn[*txn.Added](t, x, add); got.Code != kerr.None {
 			t.Errorf("recovered: %v", got.Code)
 		}
 	})

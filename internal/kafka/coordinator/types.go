@@ -57,18 +57,18 @@ type Reply[Out any] struct {
 // Effects are the work that a core hands to its shard. The shard appends the records, waits for their commit,
 // runs the actions, and then sends the replies.
 type Effects[Out any] struct {
-	Append  []batch.Record
-	Txn     *Txn     // the transaction that Append belongs to or ends; nil if there is none
-	Then    []func() // run on the shard's goroutine once everything drained so far is committed
-	Replies []Reply[Out]
-	Splits  []Split // in order
+	Append      []batch.Record
+	Txn         *Txn     // the transaction that Append belongs to or ends; nil if there is none
+	AfterCommit []func() // run on the shard's goroutine once everything drained so far is committed
+	Replies     []Reply[Out]
+	Splits      []Split // in order
 }
 
 // Split is a place between two independent changes of one step, such as two expired offsets. A step that is
 // larger than a batch is divided there, and nowhere else.
 type Split struct {
-	Records, Then int // how many elements of Append and AfterCommit precede it
-	Mark          int // the core's mark at this place
+	Records, AfterCommit int // how many elements of Append and AfterCommit precede it
+	Mark                 int // the core's mark at this place
 }
 
 // Txn identifies a producer's transaction. Marker means that the records end the transaction.
@@ -133,7 +133,7 @@ type Config struct {
 	Log        *slog.Logger // default: slog.Default()
 }
 
-func (c *Config) fill() {
+func (c *Config) applyDefaults() {
 	if c.QueueSize <= 0 {
 		c.QueueSize = 10_000
 	}

@@ -15,7 +15,7 @@ func startCombined(t *testing.T, cfg Config) *fixture {
 	t.Helper()
 	cfg.Network, cfg.InterBrokerListener = memnet.New().Host("h"), "BROKERS"
 	cfg.Listeners = []Listener{{Name: "L"}, {Name: "BROKERS"}, {Name: "CONTROLLER"}}
-	f := start(t, cfg)
+	f := startServer(t, cfg)
 	for name, table := range map[string]*Table{"BROKERS": f.table(), "CONTROLLER": f.table().Vital()} {
 		if err := f.Serve(name, table); err != nil {
 			t.Fatal(err)
@@ -29,11 +29,11 @@ func (c *client) touch() *client {
 	c.t.Helper()
 	time.Sleep(time.Second)
 	c.send(frame(keyEcho, 0, 1, nil))
-	c.reply(1)
+	c.readReply(1)
 	return c
 }
 
-func TestNodesReplaceClientsAtMaxConnections(t *testing.T) {
+func TestNodesEvictClientsAtMaxConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startCombined(t, Config{MaxConns: 3})
 		follower, active, idle := f.dialListener("BROKERS").touch(), f.dial().touch(), f.dial().touch()
@@ -41,12 +41,12 @@ func TestNodesReplaceClientsAtMaxConnections(t *testing.T) {
 		f.dial().send(frame(keyEcho, 0, 1, nil)) // This one stays in the backlog.
 
 		voter := f.dialListener("CONTROLLER").touch()
-		f.closed(idle, "a node needs its slot")
+		f.wantClosed(idle, "a node needs its slot")
 		active.touch()
 		secondFollower := f.dialListener("BROKERS").touch()
-		f.closed(active, "")
+		f.wantClosed(active, "")
 		f.dialListener("CONTROLLER").touch()
-		f.closed(follower, "")
+		f.wantClosed(follower, "")
 
 		f.dialListener("BROKERS").send(frame(keyEcho, 0, 1, nil)) // No connection is left to evict.
 		secondFollower.touch()
@@ -62,7 +62,7 @@ func TestFewerDescriptorsLowerMaxConnections(t *testing.T) {
 		f := startCombined(t, Config{MaxConns: 100, Descriptors: func() int { return 2 }})
 		idle, active := f.dial().touch(), f.dial().touch()
 		f.dialListener("BROKERS").touch()
-		f.closed(idle, "a node needs its slot")
+		f.wantClosed(idle, "a node needs its slot")
 		active.touch()
 	})
 }
@@ -102,14 +102,14 @@ func (q *connectionQuota) Connect(netip.Addr) time.Duration {
 	return 0
 }
 
-func TestAConnectionOverItsRateReplacesNobody(t *testing.T) {
+func TestAConnectionOverItsRateQuotaEvictsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quota := new(connectionQuota)
 		f := startCombined(t, Config{MaxConns: 2, Quotas: quota})
 		clients := []*client{f.dial().touch(), f.dial().touch()}
 		quota.exceeded.Store(true)
 		for _, listener := range []string{"BROKERS", "CONTROLLER"} {
-			f.closed(f.dialListener(listener), "")
+			f.wantClosed(f.dialListener(listener), "")
 		}
 		for _, c := range clients {
 			c.touch()
@@ -117,11 +117,11 @@ func TestAConnectionOverItsRateReplacesNobody(t *testing.T) {
 	})
 }
 
-func TestControllerCountsAddressesSeparately(t *testing.T) {
+func TestPerIPLimitCountsTheControllerSeparately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startCombined(t, Config{MaxConnsPerIP: 1})
 		f.dial().touch()
 		f.dialListener("CONTROLLER").touch()
-		f.closed(f.dialListener("CONTROLLER"), "too many connections from one address")
+		f.wantClosed(f.dialListener("CONTROLLER"), "too many connections from one address")
 	})
 }

@@ -29,17 +29,17 @@ const (
 	fetchReplyFactor = 5
 	// contendedFetchBytes limits the records in a Fetch reply while its share is more than half full. See
 	// Request.MaxFetchBytes.
-	crowdedFetchBytes = 1 << 20
+	contendedFetchBytes = 1 << 20
 	// slowReaderPenalty is the factor by which the time to send a connection's last long reply moves it back in
 	// a queue. See waitForMemory.
 	slowReaderPenalty = 4
 )
 
-// traffic is a kind of request. The kind decides which shares of the budget the request uses.
-type traffic uint8
+// trafficKind is a kind of request. The kind decides which shares of the budget the request uses.
+type trafficKind uint8
 
 const (
-	otherTraffic traffic = iota
+	otherTraffic trafficKind = iota
 	produceTraffic
 	fetchTraffic
 	nodeTraffic // see Table.IdentifyNodes
@@ -48,14 +48,14 @@ const (
 // sharesOf gives the shares that each kind of request uses for its frame, its reply, copied records and its
 // decoded body.
 var sharesOf = [...]struct{ frames, replies, copies, decoding share }{
-	otherTraffic:   {otherFrames, otherReplies, copies, decoding},
-	produceTraffic: {produceFrames, otherReplies, copies, decoding},
-	fetchTraffic:   {fetchFrames, fetchReplies, copies, decoding},
+	otherTraffic:   {otherFrames, otherReplies, clientCopies, clientDecoding},
+	produceTraffic: {produceFrames, otherReplies, clientCopies, clientDecoding},
+	fetchTraffic:   {fetchFrames, fetchReplies, clientCopies, clientDecoding},
 	nodeTraffic:    {nodeFrames, nodeReplies, nodeCopies, nodeDecoding},
 }
 
 // trafficOf classifies a request by its header.
-func (c *Conn) trafficOf(r *Request) traffic {
+func (c *Conn) trafficOf(r *Request) trafficKind {
 	switch {
 	case r.api == nil, c.authDeadline.Load() != 0: // The API or the principal is not known.
 		return otherTraffic
@@ -98,45 +98,45 @@ func (c *Conn) frameShare(prefix []byte, size int) share {
 		return largeFrames
 	case kind == produceTraffic && size <= smallFrame:
 		return smallProduceFrames
-	case kind == produceTraffic && size <= 2*c.fastFrame:
+	case kind == produceTraffic && size <= 2*c.largestFastFrame:
 		return fastProduceFrames
 	}
 	return sharesOf[kind].frames
 }
 
-// recordUpload records whether a complete frame arrived quickly. A stalled or slow upload cannot be
+// recordUploadSpeed records whether a complete frame arrived quickly. A stalled or slow upload cannot be
 // recognized in advance, so a connection earns the use of fastProduceFrames by sending a frame quickly, and
 // loses it with a single slow frame. Time that the frame spent waiting for memory does not count.
-func (c *Conn) recordUpload(size int, wasPartial bool) {
-	if wasPartial &&
-		c.srv.ticks(c.now)-c.inbound.began.Load()-c.inbound.waited.Load() > fastUpload.Milliseconds() {
-		c.fastFrame = 0
+func (c *Conn) recordUploadSpeed(size int, wasPartial bool) {
+	if wasPartial && c.srv.uptimeMs(c.lastReadTime)-c.inbound.startMs.Load()-c.inbound.memoryWaitMs.Load() >
+		fastUpload.Milliseconds() {
+		c.largestFastFrame = 0
 	} else {
-		c.fastFrame = max(c.fastFrame, size)
+		c.largestFastFrame = max(c.largestFastFrame, size)
 	}
 }
 
-// waitFor reserves n bytes of a queued share, and blocks the connection's goroutine until they are granted.
-// It returns false if the connection closed first.
+// waitForMemory reserves n bytes of a queued share, and blocks the connection's goroutine until they are
+// granted. It returns false if the connection closed first.
 //
 // The connection is queued as if it had arrived later, by slowReaderPenalty times as long as its last long
 // reply took to send. Fast readers therefore overtake slow ones, but only for that long, so that slow ones do
 // not starve.
-func (c *Conn) waitFor(r *reservation, s share, n int) bool {
+func (c *Conn) waitForMemory(r *reservation, s share, n int) bool {
 	b := &c.srv.budget
 	if b.tryAcquire(r, s, n) {
 		return true
 	}
 	c.waitsForMemory.Store(true)
-	c.parked.Store(true)
-	b.acquire(r, s, n, c.srv.ticks(time.Now())+slowReaderPenalty*c.lastSendMs, c.wake)
-	for !b.isHeld(r) && !c.dead.Load() {
-		<-c.wake
+	c.blockedOnWakeup.Store(true)
+	b.acquire(r, s, n, c.srv.uptimeMs(time.Now())+slowReaderPenalty*c.lastSendMs, c.wakeup)
+	for !b.isHeld(r) && !c.closing.Load() {
+		<-c.wakeup
 	}
-	c.parked.Store(false)
+	c.blockedOnWakeup.Store(false)
 	c.recordActivity() // The node caused this wait, so it does not count as the client's idle time.
 	c.waitsForMemory.Store(false)
-	if c.dead.Load() {
+	if c.closing.Load() {
 		b.release(r)
 		return false
 	}
@@ -149,9 +149,9 @@ func (c *Conn) waitFor(r *reservation, s share, n int) bool {
 func (c *Conn) estimateReply(r *Request) int {
 	n := 0
 	switch {
-	case c.table.vital:
+	case c.table.isController:
 	case isFetch(r.Key): // In a fetch session the request is short, so the last reply predicts better.
-		n = max(fetchReplyFactor*len(r.Body), c.lastFetchReply)
+		n = max(fetchReplyFactor*len(r.Body), c.lastFetchReplySize)
 	case isListing(r.Key):
 		n = int(c.srv.recentReplySize(r).Load())
 	}
@@ -166,9 +166,9 @@ func (c *Conn) estimateReply(r *Request) int {
 // all topics and then wait behind its slow readers.
 func (s *Server) recentReplySize(r *Request) *atomic.Int64 {
 	if r.namesTopics {
-		return &s.recentNamedMetadata
+		return &s.recentNamedMetadataSize
 	}
-	return &s.recentListing[r.Key]
+	return &s.recentListingSize[r.Key]
 }
 
 // namesTopics reports whether r is a Metadata request for specific topics or for none, rather than for all
@@ -177,7 +177,7 @@ func namesTopics(r *Request) bool {
 	switch {
 	case r.Key != int16(kmsg.Metadata) || len(r.Body) < 4:
 		return false
-	case flexible(r.Key, r.Version):
+	case isFlexible(r.Key, r.Version):
 		return r.Body[0] != 0 // The null array means all topics.
 	}
 	count := int32(binary.BigEndian.Uint32(r.Body))
@@ -188,21 +188,21 @@ func namesTopics(r *Request) bool {
 // listing rises at once, and falls by an eighth of the difference with each shorter reply.
 func (c *Conn) learnReplySize(r *Request, n int) {
 	if isFetch(r.Key) {
-		c.lastFetchReply = n
+		c.lastFetchReplySize = n
 		return
 	}
 	recent := c.srv.recentReplySize(r)
-	if was := recent.Load(); int64(n) > was {
+	if previous := recent.Load(); int64(n) > previous {
 		recent.Store(int64(n))
-	} else if was > shortReply {
-		recent.Store(was - (was-int64(n))/8)
+	} else if previous > shortReply {
+		recent.Store(previous - (previous-int64(n))/8)
 	}
 }
 
 // reserveReply waits for the memory of the current request's reply. It returns false if the connection closed
 // first.
 func (c *Conn) reserveReply() bool {
-	return c.replyEstimate == 0 || c.waitFor(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
+	return c.replyEstimate == 0 || c.waitForMemory(&c.replyMemory, sharesOf[c.traffic].replies, c.replyEstimate)
 }
 
 // tryReserveReply is like reserveReply, but returns false instead of waiting. It is for goroutines other than
@@ -216,8 +216,8 @@ func (c *Conn) tryReserveReply() bool {
 // if the reply needs a reservation in a share that is more than half full. Slow readers then hold that share
 // for seconds instead of minutes, and its queue keeps moving.
 func (r *Request) MaxFetchBytes(limit int) int {
-	if c := r.Conn; c.replyEstimate > 0 && c.srv.budget.usedAbove(sharesOf[c.traffic].replies, 2) {
-		return min(limit, crowdedFetchBytes)
+	if c := r.Conn; c.replyEstimate > 0 && c.srv.budget.usageExceedsFraction(sharesOf[c.traffic].replies, 2) {
+		return min(limit, contendedFetchBytes)
 	}
 	return limit
 }
@@ -237,14 +237,14 @@ func (c *Conn) reserveDecoding(bodyBytes int) bool {
 		return true
 	}
 	c.srv.budget.release(&c.decodeMemory)
-	return c.waitFor(&c.decodeMemory, sharesOf[c.traffic].decoding, bodyBytes*decodeFactor)
+	return c.waitForMemory(&c.decodeMemory, sharesOf[c.traffic].decoding, bodyBytes*decodeFactor)
 }
 
 // releaseRequestMemory releases the queued shares that a request needed until its handler returned. If the
 // request is not answered yet, its decoded body is still in use, and is moved to the perConnection share.
 func (c *Conn) releaseRequestMemory(answered bool) {
 	if n := c.decodeMemory.bytes; n > 0 && !answered {
-		c.srv.budget.record(&c.decodeMemory, perConnection, n)
+		c.srv.budget.forceAcquire(&c.decodeMemory, perConnection, n)
 	} else {
 		c.srv.budget.release(&c.decodeMemory)
 	}

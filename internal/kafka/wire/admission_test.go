@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	testBudget   = 8 << 20
-	listingBytes = 400 << 10 // more than an in-memory connection buffers
-	wideFetch    = 15 << 10  // the size of a Fetch body whose reply needs a reservation
+	testBudget     = 8 << 20
+	listingBytes   = 400 << 10 // more than an in-memory connection buffers
+	wideFetchBytes = 15 << 10  // the size of a Fetch body whose reply needs a reservation
 )
 
 // zeroRange is a range of a file that holds zeros.
@@ -37,8 +37,8 @@ type removedRange struct{ zeroRange }
 
 func (removedRange) Removed() bool { return true }
 
-// removedFetch is the size of a body that serveFetch answers from a deleted file.
-const removedFetch = 7
+// removedFetchBytes is the size of a body that serveFetch answers from a deleted file.
+const removedFetchBytes = 7
 
 // serveFetch answers as a broker does: with headers in proportion to the body, copied records if the budget
 // allows, and a range of a file for the rest.
@@ -49,7 +49,7 @@ func serveFetch(r *Request) {
 		copied = 100 << 10
 	}
 	o.B = append(o.B, make([]byte, headers+copied)...)
-	if file := zeroRange(records - copied); len(r.Body) == removedFetch {
+	if file := zeroRange(records - copied); len(r.Body) == removedFetchBytes {
 		o.File(removedRange{file})
 	} else {
 		o.File(file)
@@ -70,7 +70,7 @@ func fromNode(frame []byte) []byte { return bytes.Replace(frame, []byte("test"),
 
 // withSmallBudget runs a test on the virtual clock, in plaintext and over TLS.
 func withSmallBudget(t *testing.T, test func(*testing.T, *fixture)) {
-	for name, start := range map[string]func(testing.TB, Config) *fixture{"plaintext": start, "tls": startWithTLS} {
+	for name, start := range map[string]func(testing.TB, Config) *fixture{"plaintext": startServer, "tls": startWithTLS} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				test(t, start(t, Config{Network: memnet.New().Host("h"), MaxRequestBytes: testBudget}))
@@ -79,8 +79,8 @@ func withSmallBudget(t *testing.T, test func(*testing.T, *fixture)) {
 	}
 }
 
-// dialPatiently returns a client without a deadline.
-func (f *fixture) dialPatiently() *client {
+// dialWithoutDeadline returns a client without a deadline.
+func (f *fixture) dialWithoutDeadline() *client {
 	c := f.dial()
 	_ = c.SetDeadline(time.Time{})
 	return c
@@ -89,7 +89,7 @@ func (f *fixture) dialPatiently() *client {
 // sendInBackground opens a connection and writes b on another goroutine, because the server may not read it
 // all. It returns when every goroutine is blocked.
 func (f *fixture) sendInBackground(b []byte) *client {
-	c := f.dialPatiently()
+	c := f.dialWithoutDeadline()
 	go c.Write(b)
 	synctest.Wait()
 	return c
@@ -100,15 +100,15 @@ func (c *client) roundTrip(request []byte) time.Duration {
 	c.t.Helper()
 	began := time.Now()
 	c.send(request)
-	c.reply(1)
+	c.readReply(1)
 	return time.Since(began)
 }
 
-// fill uses up shares until the returned function is called, or the test ends.
-func (f *fixture) fill(shares ...share) (release func()) {
+// exhaustShares uses up shares until the returned function is called, or the test ends.
+func (f *fixture) exhaustShares(shares ...share) (release func()) {
 	reservations := make([]reservation, len(shares))
 	for i, s := range shares {
-		f.budget.record(&reservations[i], s, testBudget)
+		f.budget.forceAcquire(&reservations[i], s, testBudget)
 	}
 	release = func() {
 		for i := range reservations {
@@ -124,7 +124,7 @@ func (c *client) consumeSlowly(stop *atomic.Bool) (err error) {
 	defer c.Close()
 	var size [4]byte
 	for err == nil && !stop.Load() {
-		if _, err = c.Write(zeroFrame(keyFetch, wideFetch)); err == nil {
+		if _, err = c.Write(zeroFrame(keyFetch, wideFetchBytes)); err == nil {
 			_, err = io.ReadFull(c, size[:])
 		}
 		for left := int64(binary.BigEndian.Uint32(size[:])); err == nil && left > 0 && !stop.Load(); left -= 64 << 10 {
@@ -150,12 +150,12 @@ func (f *fixture) firstInQueue(s share) *Conn {
 	return nil
 }
 
-func TestSlowConsumersKeepWorkingAndStarveNobody(t *testing.T) {
+func TestSlowConsumersKeepWorkingAndStarveNoOtherClient(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
 		var stop atomic.Bool
 		var consumers sync.WaitGroup
 		for i := range 30 {
-			c := f.dialPatiently()
+			c := f.dialWithoutDeadline()
 			consumers.Go(func() {
 				if err := c.consumeSlowly(&stop); err != nil {
 					t.Errorf("slow consumer %d: %v", i, err)
@@ -168,7 +168,7 @@ func TestSlowConsumersKeepWorkingAndStarveNobody(t *testing.T) {
 			t.Error("the slow consumers do not exhaust their share")
 		}
 		for name, request := range map[string][]byte{
-			"follower": fromNode(zeroFrame(keyFetch, wideFetch)), "producer": zeroFrame(0, 900<<10),
+			"follower": fromNode(zeroFrame(keyFetch, wideFetchBytes)), "producer": zeroFrame(0, 900<<10),
 			"consumer of few partitions": zeroFrame(keyFetch, 100), "listing": zeroFrame(keyList, 0),
 		} {
 			if c := f.dial(); c.roundTrip(request)+c.roundTrip(request) > 0 {
@@ -177,11 +177,11 @@ func TestSlowConsumersKeepWorkingAndStarveNobody(t *testing.T) {
 		}
 		// A fast consumer of many partitions needs the same share. It overtakes the queue, and waits only for one
 		// reply to end.
-		fast, began := f.sendInBackground(zeroFrame(keyFetch, wideFetch)), time.Now()
+		fast, began := f.sendInBackground(zeroFrame(keyFetch, wideFetchBytes)), time.Now()
 		if first := f.firstInQueue(fetchReplies); first.Remote.String() != fast.LocalAddr().String() {
 			t.Error("a fast consumer of many partitions is queued behind slow ones")
 		}
-		if fast.reply(1); time.Since(began) > crowdedFetchBytes/(64<<10)*time.Second {
+		if fast.readReply(1); time.Since(began) > contendedFetchBytes/(64<<10)*time.Second {
 			t.Errorf("the fast consumer waited for %v", time.Since(began))
 		}
 		if used := f.MemoryUsed(); used > testBudget {
@@ -194,10 +194,10 @@ func TestSlowConsumersKeepWorkingAndStarveNobody(t *testing.T) {
 
 func TestOnlyNodesUseTheirShares(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
-		f.fill(readAhead, copies, produceFrames, fetchFrames, otherFrames, largeFrames, fetchReplies, otherReplies,
-			decoding)
+		f.exhaustShares(readAhead, clientCopies, produceFrames, fetchFrames, otherFrames, largeFrames, fetchReplies, otherReplies,
+			clientDecoding)
 		for _, request := range [][]byte{
-			zeroFrame(keyFetch, wideFetch), zeroFrame(keyFetch, 3<<20), frame(3, 1, 1, names(5000)),
+			zeroFrame(keyFetch, wideFetchBytes), zeroFrame(keyFetch, 3<<20), frame(3, 1, 1, metadataBody(5000)),
 		} {
 			f.sendInBackground(request)
 			if f.dial().roundTrip(fromNode(request)) > 0 {
@@ -212,23 +212,23 @@ func TestOnlyNodesUseTheirShares(t *testing.T) {
 	})
 }
 
-// An acks=all request waits for a follower's fetch, a JoinGroup for the other members, and a forwarded request
-// for the controller. None of them may hold what those requests could need.
+// An acks=all request waits for a follower's fetch, a JoinGroup for the other members, and a forwarded
+// request for the controller. None of them may hold what those requests could need.
 func TestWaitingRequestsHoldNoQueuedShare(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
-		f.fill(readAhead)
+		f.exhaustShares(readAhead)
 		large := zeroFrame(keyDefer, 100<<10)
 		for _, requests := range [][]byte{
-			slices.Concat(zeroFrame(keyPark, 100<<10), large),
-			frame(keyDecodeAndPark, 0, 1, names(5000)),
-			frame(keyDecodeAndPark, 0, 1, names(5000)),
+			slices.Concat(zeroFrame(keyHandOver, 100<<10), large),
+			frame(keyDecodeAndHandOver, 0, 1, metadataBody(5000)),
+			frame(keyDecodeAndHandOver, 0, 1, metadataBody(5000)),
 			slices.Concat(large, zeroFrame(keyEcho, 100<<10)),
 			slices.Concat(bytes.Repeat(zeroFrame(keyDefer, 0), maxDeferred), large),
 		} {
 			f.sendInBackground(requests)
 		}
-		if len(f.parked) != 3 || len(f.deferred) != 1+maxDeferred {
-			t.Errorf("%d requests are parked and %d deferred", len(f.parked), len(f.deferred))
+		if len(f.unanswered) != 3 || len(f.deferred) != 1+maxDeferred {
+			t.Errorf("%d requests are parked and %d deferred", len(f.unanswered), len(f.deferred))
 		}
 		for s := produceFrames; s < shareCount; s++ {
 			if n := f.budget.shares[s].used.Load(); n != 0 {
@@ -250,7 +250,7 @@ func TestPartialFramesHoldMemoryOnlyForWhatArrived(t *testing.T) {
 	})
 }
 
-func TestProducersPassStalledLargeFrames(t *testing.T) {
+func TestProducersOvertakeStalledLargeFrames(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
 		partial := zeroFrame(0, 100<<10)
 		binary.BigEndian.PutUint32(partial, 4<<20)
@@ -267,9 +267,9 @@ func TestProducersPassStalledLargeFrames(t *testing.T) {
 	})
 }
 
-func TestSmallProduceRequestsPassSlowUploads(t *testing.T) {
+func TestSmallProduceRequestsOvertakeSlowUploads(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
-		f.fill(readAhead)
+		f.exhaustShares(readAhead)
 		for range 5 {
 			f.sendInBackground(zeroFrame(0, 1<<20)[:20_000])
 		}
@@ -279,10 +279,10 @@ func TestSmallProduceRequestsPassSlowUploads(t *testing.T) {
 	})
 }
 
-func TestFastProducersPassStalledUploads(t *testing.T) {
+func TestFastProducersOvertakeStalledUploads(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
 		request := zeroFrame(0, 600<<10)
-		fast, slow := f.dialPatiently(), f.dialPatiently()
+		fast, slow := f.dialWithoutDeadline(), f.dialWithoutDeadline()
 		fast.roundTrip(request)
 		slow.send(request[:20_000])
 		time.Sleep(3 * time.Second)
@@ -301,7 +301,7 @@ func TestFastProducersPassStalledUploads(t *testing.T) {
 }
 
 // An admin tool lists all topics, and then reads a long description of them slowly.
-func TestMetadataOfNamedTopicsPassesASlowListing(t *testing.T) {
+func TestMetadataOfNamedTopicsOvertakesASlowListing(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
 		all, named := kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataRequest()
 		all.Version, named.Version, named.Topics = 12, 12, []kmsg.MetadataRequestTopic{{Topic: new("t")}}
@@ -311,7 +311,7 @@ func TestMetadataOfNamedTopicsPassesASlowListing(t *testing.T) {
 		if n := f.budget.queueLength(otherReplies); n != 1 {
 			t.Errorf("%d listings of all topics wait, want 1", n)
 		}
-		if waited := f.dialPatiently().roundTrip(frame(3, 12, 1, named.AppendTo(nil))); waited > 0 {
+		if waited := f.dialWithoutDeadline().roundTrip(frame(3, 12, 1, named.AppendTo(nil))); waited > 0 {
 			t.Errorf("the request for one topic waited for %v", waited)
 		}
 	})
@@ -331,7 +331,7 @@ func TestManyProducersShareLittleMemory(t *testing.T) {
 						t.Errorf("%d bytes used", used)
 					}
 				}
-				c.reply(1)
+				c.readReply(1)
 			})
 		}
 		producers.Wait()

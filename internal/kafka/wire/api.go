@@ -53,8 +53,8 @@ func (public) Admit(*Request) bool { return true }
 // Access returns what the request's API declared.
 func (r *Request) Access() Access { return r.api.Access }
 
-// guard returns a handler that calls serve only for the requests that access admits.
-func guard(access Access, serve func(*Request)) func(*Request) {
+// withAccessCheck returns a handler that calls serve only for the requests that access admits.
+func withAccessCheck(access Access, serve func(*Request)) func(*Request) {
 	return func(r *Request) {
 		if access.Admit(r) {
 			serve(r)
@@ -68,9 +68,9 @@ const defaultMaxBody = 16 << 20
 
 // Table holds the APIs that a listener serves, indexed by API key.
 type Table struct {
-	apis       [maxKey + 1]*API
-	vital      bool
-	isFromNode func(*Request) bool
+	apis         [maxKey + 1]*API
+	isController bool
+	isFromNode   func(*Request) bool
 }
 
 // IdentifyNodes sets the function that recognizes requests from other nodes of the cluster. Those use shares
@@ -84,7 +84,7 @@ func (t *Table) IdentifyNodes(isFromNode func(*Request) bool) *Table {
 // Vital marks t as the table of a controller listener. Its requests are exempt from quotas and never wait for
 // reply memory. Its connections have the highest priority, and Server.Suspend leaves them open.
 func (t *Table) Vital() *Table {
-	t.vital = true
+	t.isController = true
 	return t
 }
 
@@ -99,7 +99,7 @@ func NewTable(apis ...API) *Table {
 		if a.Access == nil {
 			panic(fmt.Sprintf("wire: API %d declares no Access", a.Key))
 		}
-		a.Serve = guard(a.Access, a.Serve)
+		a.Serve = withAccessCheck(a.Access, a.Serve)
 		t.apis[a.Key] = &a
 	}
 	return t
@@ -116,8 +116,8 @@ func (t *Table) find(key, version int16) *API {
 	return nil
 }
 
-// whyUnsupported explains why find returned nil for a valid key.
-func (t *Table) whyUnsupported(key, version int16) string {
+// unsupportedReason explains why find returned nil for a valid key.
+func (t *Table) unsupportedReason(key, version int16) string {
 	name, a := kmsg.NameForKey(key), t.apis[key]
 	switch {
 	case a == nil:
@@ -133,13 +133,13 @@ func (t *Table) Rows() []kmsg.ApiVersionsResponseApiKey {
 	rows := make([]kmsg.ApiVersionsResponseApiKey, 0, maxKey+1)
 	for _, a := range t.apis {
 		if a != nil && !a.Hidden {
-			rows = append(rows, a.row())
+			rows = append(rows, a.versionRange())
 		}
 	}
 	return rows
 }
 
-func (a *API) row() kmsg.ApiVersionsResponseApiKey {
+func (a *API) versionRange() kmsg.ApiVersionsResponseApiKey {
 	row := kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.Min, MaxVersion: a.Max}
 	if a.AdvertiseMin != nil {
 		row.MinVersion = *a.AdvertiseMin
@@ -147,17 +147,18 @@ func (a *API) row() kmsg.ApiVersionsResponseApiKey {
 	return row
 }
 
-// never marks APIs that have no flexible version.
-const never = 127
+// neverFlexible marks APIs that have no flexible version.
+const neverFlexible = 127
 
-// flexibleFrom gives, by API key, the first version whose header has tagged fields. The keys above 60 are
-// flexible from version 0.
-var flexibleFrom = [maxKey + 1]int8{
-	0: 9, 1: 12, 2: 6, 3: 9, 4: 4, 5: 2, 6: 6, 7: 3, 8: 8, 9: 6, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 5, 16: 3,
-	17: never, 18: 3, 19: 5, 20: 4, 21: 2, 22: 2, 23: 4, 24: 3, 25: 3, 26: 3, 27: 1, 28: 3, 29: 2, 30: 2, 31: 2,
-	32: 4, 33: 2, 34: 2, 35: 2, 36: 2, 37: 2, 38: 2, 39: 2, 40: 2, 41: 2, 42: 2, 43: 2, 44: 1, 45: 0, 46: 0,
-	47: never, 48: 1, 49: 1, 50: 0, 51: 0, 52: 0, 53: 1, 54: 1, 55: 0, 56: 0, 57: 0, 58: 0, 59: 0, 60: 0,
+// firstFlexibleVersion gives, by API key, the first version whose header has tagged fields. The keys above 60
+// are flexible from version 0.
+var firstFlexibleVersion = [maxKey + 1]int8{
+	0: 9, 1: 12, 2: 6, 3: 9, 4: 4, 5: 2, 6: 6, 7: 3, 8: 8, 9: 6, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 5,
+	16: 3, 17: neverFlexible, 18: 3, 19: 5, 20: 4, 21: 2, 22: 2, 23: 4, 24: 3, 25: 3, 26: 3, 27: 1, 28: 3,
+	29: 2, 30: 2, 31: 2, 32: 4, 33: 2, 34: 2, 35: 2, 36: 2, 37: 2, 38: 2, 39: 2, 40: 2, 41: 2, 42: 2,
+	43: 2, 44: 1, 45: 0, 46: 0, 47: neverFlexible, 48: 1, 49: 1, 50: 0, 51: 0, 52: 0, 53: 1, 54: 1, 55: 0,
+	56: 0, 57: 0, 58: 0, 59: 0, 60: 0,
 }
 
-// flexible reports whether the requests and responses of an API have tagged fields at the given version.
-func flexible(key, version int16) bool { return version >= int16(flexibleFrom[key]) }
+// isFlexible reports whether the requests and responses of an API have tagged fields at the given version.
+func isFlexible(key, version int16) bool { return version >= int16(firstFlexibleVersion[key]) }

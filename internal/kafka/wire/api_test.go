@@ -2,7 +2,7 @@ package wire
 
 import "testing"
 
-func TestARowMustDeclareItsAccess(t *testing.T) {
+func TestAnAPIMustDeclareItsAccess(t *testing.T) {
 	defer func() {
 		if got := recover(); got != "wire: API 3 declares no Access" {
 			t.Errorf("got %v", got)

@@ -18,54 +18,55 @@ import (
 // The values of Conn.resumeOwner, which ensures that the waiting request's resume function runs on one
 // goroutine at a time.
 const (
-	turnOwn   int32 = iota // only the connection's goroutine may run it
-	turnFree               // that goroutine is waiting, and any other may claim the right to run it
-	turnTaken              // another goroutine has claimed that right
+	ownedByConn  int32 = iota // only the connection's goroutine may run it
+	ownedByNone               // that goroutine is waiting, and any other may claim the right to run it
+	ownedByOther              // another goroutine has claimed that right
 )
 
-// await sends the earlier replies and then waits until r is answered. It returns false if the connection
-// closed.
-func (c *Conn) await(r *Request) bool {
+// waitForAnswer sends the earlier replies and then waits until r is answered. It returns false if the
+// connection closed.
+func (c *Conn) waitForAnswer(r *Request) bool {
 	// If the swap fails, another goroutine has begun to append the answer to c.out, so c.out must not be flushed
 	// now.
-	if r.state.CompareAndSwap(pending, flushing) {
-		if c.flush() != nil {
-			c.dead.Store(true)
+	if r.state.CompareAndSwap(requestPending, requestFlushing) {
+		if c.flushReplies() != nil {
+			c.closing.Store(true)
 		}
 		c.trimReadBuffer()
-		r.state.CompareAndSwap(flushing, pending)
+		r.state.CompareAndSwap(requestFlushing, requestPending)
 	}
-	c.waiting.Store(true)
-	c.awaited = r
-	for r.state.Load() != done {
-		c.turn.Store(turnFree)
+	c.awaitingReply.Store(true)
+	c.waitingRequest = r
+	for r.state.Load() != requestAnswered {
+		c.resumeOwner.Store(ownedByNone)
 		c.waitForEvent(r)
-		c.takeTurn()
+		c.reclaimResume()
 		switch {
-		case c.dead.Load():
+		case c.closing.Load():
 			c.abandon(r)
 			return false
-		case c.woken.Swap(false) && r.resume != nil && r.state.Load() == pending && c.reserveReply():
-			c.resume(r)
+		case c.resumeRequested.Swap(false) && r.resume != nil && r.state.Load() == requestPending &&
+			c.reserveReply():
+			c.runResume(r)
 		}
 	}
-	c.waiting.Store(false)
-	c.notReading.Store(false)
-	if r.resume != nil && c.timer != nil {
-		c.timer.Stop()
+	c.awaitingReply.Store(false)
+	c.cannotDetectClose.Store(false)
+	if r.resume != nil && c.parkTimer != nil {
+		c.parkTimer.Stop()
 	}
-	if len(r.late.B) > 0 {
+	if len(r.replyDuringFlush.B) > 0 {
 		c.ensureReplyBuffer()
-		c.out.moveFrom(&r.late)
+		c.out.moveFrom(&r.replyDuringFlush)
 	}
-	return !c.dead.Load()
+	return !c.closing.Load()
 }
 
-// resume runs r's resume function, and releases the memory for the reply if r is still unanswered. The caller
-// has reserved that memory, and has the right to run the function (see Conn.resumeOwner).
-func (c *Conn) resume(r *Request) {
+// runResume runs r's resume function, and releases the memory for the reply if r is still unanswered. The
+// caller has reserved that memory, and has the right to run the function (see Conn.resumeOwner).
+func (c *Conn) runResume(r *Request) {
 	r.resume(r)
-	if c.replyEstimate > 0 && r.state.Load() == pending {
+	if c.replyEstimate > 0 && r.state.Load() == requestPending {
 		c.srv.budget.release(&c.replyMemory)
 	}
 }
@@ -74,53 +75,53 @@ func (c *Conn) resume(r *Request) {
 // waits in a read if the read buffer is empty and the client can still send, and otherwise on the wakeup
 // channel.
 func (c *Conn) waitForEvent(r *Request) {
-	canRead := c.r == c.w && !c.readClosed
-	c.notReading.Store(!canRead)
+	canRead := c.readPos == c.writePos && !c.readClosed
+	c.cannotDetectClose.Store(!canRead)
 	if canRead {
-		c.listening.Store(true)
+		c.readingWhileWaiting.Store(true)
 		state := r.state.Load()
-		if state == pending && !c.woken.Load() && !c.dead.Load() {
-			c.listen()
+		if state == requestPending && !c.resumeRequested.Load() && !c.closing.Load() {
+			c.readWhileWaiting()
 		}
-		c.listening.Store(false)
-		if state != replying { // In that state, wait below: the replying goroutine will signal.
+		c.readingWhileWaiting.Store(false)
+		if state != requestReplying { // In that state, wait below: the replying goroutine will signal.
 			return
 		}
 	}
-	c.parked.Store(true)
-	if r.state.Load() != done && !c.woken.Load() && !c.dead.Load() {
-		<-c.wake
+	c.blockedOnWakeup.Store(true)
+	if r.state.Load() != requestAnswered && !c.resumeRequested.Load() && !c.closing.Load() {
+		<-c.wakeup
 	}
-	c.parked.Store(false)
+	c.blockedOnWakeup.Store(false)
 }
 
-// listen reads what the client sends while its last request is still waiting.
-func (c *Conn) listen() {
-	switch err := c.fill(); {
+// readWhileWaiting reads what the client sends while its last request is still waiting.
+func (c *Conn) readWhileWaiting() {
+	switch err := c.readMore(); {
 	case err == nil:
 	case errors.Is(err, io.EOF): // The client may still be waiting for the answer.
 		c.readClosed = true
 		c.reportHangUp()
 	default:
-		c.dead.Store(true)
+		c.closing.Store(true)
 	}
 }
 
-// takeTurn takes back the exclusive right to run the resume function. If another goroutine is running the
-// function, it waits for that to return.
-func (c *Conn) takeTurn() {
-	for !c.turn.CompareAndSwap(turnFree, turnOwn) {
-		c.parked.Store(true)
-		if c.turn.Load() == turnTaken {
-			<-c.wake
+// reclaimResume takes back the exclusive right to run the resume function. If another goroutine is running
+// the function, it waits for that to return.
+func (c *Conn) reclaimResume() {
+	for !c.resumeOwner.CompareAndSwap(ownedByNone, ownedByConn) {
+		c.blockedOnWakeup.Store(true)
+		if c.resumeOwner.Load() == ownedByOther {
+			<-c.wakeup
 		}
-		c.parked.Store(false)
+		c.blockedOnWakeup.Store(false)
 	}
 }
 
 // Wake makes the waiting request's resume function run on the connection's goroutine. See Request.Park.
 func (c *Conn) Wake() {
-	c.woken.Store(true)
+	c.resumeRequested.Store(true)
 	c.interrupt()
 }
 
@@ -130,34 +131,35 @@ func (c *Conn) Resume() { c.Offer(nil) }
 
 // Offer is like Resume, and passes a value to the resume function if that runs on the caller's goroutine. The
 // function gets it from Request.ResumeValue, and may use it only until it returns.
-func (c *Conn) Offer(what any) {
-	c.woken.Store(true)
-	for c.woken.Load() && !c.dead.Load() && c.turn.CompareAndSwap(turnFree, turnTaken) {
-		c.woken.Store(false)
+func (c *Conn) Offer(value any) {
+	c.resumeRequested.Store(true)
+	for c.resumeRequested.Load() && !c.closing.Load() &&
+		c.resumeOwner.CompareAndSwap(ownedByNone, ownedByOther) {
+		c.resumeRequested.Store(false)
 		lacksMemory := false
-		if r := c.awaited; r.resume != nil && r.state.Load() == pending {
+		if r := c.waitingRequest; r.resume != nil && r.state.Load() == requestPending {
 			if lacksMemory = !c.tryReserveReply(); !lacksMemory {
-				c.offered = what
-				c.resume(r)
-				c.offered = nil
+				c.resumeValue = value
+				c.runResume(r)
+				c.resumeValue = nil
 			}
 		}
-		c.turn.Store(turnFree)
+		c.resumeOwner.Store(ownedByNone)
 		if lacksMemory { // Only the connection's goroutine may wait for memory.
 			c.Wake()
 			return
 		}
-		c.signal()
+		c.signalWakeup()
 	}
 }
 
 // interrupt makes the connection's goroutine check its state again, whether it is blocked in a read or on the
 // wakeup channel.
 func (c *Conn) interrupt() {
-	if c.listening.Load() {
+	if c.readingWhileWaiting.Load() {
 		c.interruptRead()
 	}
-	c.signal()
+	c.signalWakeup()
 }
 
 // wasInterrupted reports whether a read failed only because of interrupt, so that the connection can read
@@ -166,15 +168,15 @@ func (c *Conn) wasInterrupted(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
 	}
-	_ = c.nc.SetReadDeadline(time.Time{})
-	return !c.draining.Load()
+	_ = c.socket.SetReadDeadline(time.Time{})
+	return !c.readStopped.Load()
 }
 
-// signal wakes the connection's goroutine if it is blocked on the wakeup channel.
-func (c *Conn) signal() {
-	if c.parked.Load() {
+// signalWakeup wakes the connection's goroutine if it is blocked on the wakeup channel.
+func (c *Conn) signalWakeup() {
+	if c.blockedOnWakeup.Load() {
 		select {
-		case c.wake <- struct{}{}:
+		case c.wakeup <- struct{}{}:
 		default:
 		}
 	}
@@ -184,26 +186,26 @@ func (c *Conn) signal() {
 // last time, so that the handler can release what it holds. If another goroutine is building the answer,
 // abandon waits for it to finish.
 func (c *Conn) abandon(r *Request) {
-	c.gone = true
-	if r.resume != nil && r.state.Load() == pending {
+	c.waitAbandoned = true
+	if r.resume != nil && r.state.Load() == requestPending {
 		r.resume(r)
 	}
-	if r.state.CompareAndSwap(pending, abandoned) {
+	if r.state.CompareAndSwap(requestPending, requestAbandoned) {
 		return
 	}
-	for r.state.Load() == replying {
-		c.parked.Store(true)
-		if r.state.Load() == replying {
-			<-c.wake
+	for r.state.Load() == requestReplying {
+		c.blockedOnWakeup.Store(true)
+		if r.state.Load() == requestReplying {
+			<-c.wakeup
 		}
-		c.parked.Store(false)
+		c.blockedOnWakeup.Store(false)
 	}
-	r.late.discard()
+	r.replyDuringFlush.discard()
 }
 
-// sendDirect writes a short reply in c.out on the goroutine that produced it, without blocking. It returns
-// false if something is left for the connection's goroutine to write.
-func (c *Conn) sendDirect() bool {
+// trySendFromCaller writes a short reply in c.out on the goroutine that produced it, without blocking. It
+// returns false if something is left for the connection's goroutine to write.
+func (c *Conn) trySendFromCaller() bool {
 	o := &c.out
 	size := len(o.B) + len(o.borrowed)
 	if len(o.files) > 0 || size > shortReply || c.HasDeferred() {

@@ -15,45 +15,46 @@ import (
 	"time"
 )
 
-// hub is a handler that parks every request, and answers it after the number of resumes that the request asks
-// for. Several goroutines resume and wake its connections at random, also too often and after the answer.
-type hub struct {
-	t     testing.TB
-	mu    sync.Mutex
-	conns []*Conn
-	stop  chan struct{}
-	wg    sync.WaitGroup
-	gone  atomic.Int32
+// parkingHandler is a handler that parks every request, and answers it after the number of resumes that the
+// request asks for. Several goroutines resume and wake its connections at random, also too often and after
+// the answer.
+type parkingHandler struct {
+	t         testing.TB
+	mu        sync.Mutex
+	conns     []*Conn
+	stop      chan struct{}
+	wg        sync.WaitGroup
+	abandoned atomic.Int32
 }
 
 // parkedReply is the state of one parked request. It has no lock, so that the race detector notices if the
 // resume function runs on two goroutines at once.
 type parkedReply struct {
-	size, left int
-	over       bool
+	size, resumesLeft int
+	finished          bool
 }
 
-func (h *hub) serve(r *Request) {
-	p := &parkedReply{size: int(binary.BigEndian.Uint32(r.Body)), left: int(binary.BigEndian.Uint32(r.Body[4:]))}
+func (h *parkingHandler) serve(r *Request) {
+	p := &parkedReply{size: int(binary.BigEndian.Uint32(r.Body)), resumesLeft: int(binary.BigEndian.Uint32(r.Body[4:]))}
 	h.mu.Lock()
 	if !slices.Contains(h.conns, r.Waker()) {
 		h.conns = append(h.conns, r.Waker())
 	}
 	h.mu.Unlock()
 	r.Park(time.Now().Add(10*time.Second), func(r *Request) {
-		if p.over {
+		if p.finished {
 			h.t.Error("a request was resumed after it was answered or abandoned")
 			return
 		}
 		if r.Gone() {
-			p.over = true
-			h.gone.Add(1)
+			p.finished = true
+			h.abandoned.Add(1)
 			return
 		}
-		if p.left--; p.left > 0 {
+		if p.resumesLeft--; p.resumesLeft > 0 {
 			return
 		}
-		p.over = true
+		p.finished = true
 		all := bytes.Repeat([]byte{byte(p.size)}, p.size)
 		o := r.Begin()
 		if r.Offered() == nil {
@@ -69,8 +70,8 @@ func (h *hub) serve(r *Request) {
 	})
 }
 
-// poke resumes and wakes random connections until the test ends.
-func (h *hub) poke(seed uint64) {
+// resumeAtRandom resumes and wakes random connections until the test ends.
+func (h *parkingHandler) resumeAtRandom(seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for {
 		select {
@@ -96,8 +97,8 @@ func (h *hub) poke(seed uint64) {
 	}
 }
 
-func startHub(t testing.TB) (*hub, *Server) {
-	h := &hub{t: t, stop: make(chan struct{})}
+func startParkingServer(t testing.TB) (*parkingHandler, *Server) {
+	h := &parkingHandler{t: t, stop: make(chan struct{})}
 	s, err := Listen(Config{
 		Listeners: []Listener{{Name: "L", Host: "127.0.0.1"}}, SendBuffer: 4 << 10,
 		Log: slog.New(slog.DiscardHandler),
@@ -105,11 +106,11 @@ func startHub(t testing.TB) (*hub, *Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Serve("L", NewTable(API{Key: keyPark, Reuse: true, Access: Public, Serve: h.serve})); err != nil {
+	if err := s.Serve("L", NewTable(API{Key: keyHandOver, Reuse: true, Access: Public, Serve: h.serve})); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {
-		h.wg.Go(func() { h.poke(uint64(i)) })
+		h.wg.Go(func() { h.resumeAtRandom(uint64(i)) })
 	}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -124,16 +125,16 @@ func startHub(t testing.TB) (*hub, *Server) {
 	return h, s
 }
 
-// askHub returns a request that the hub answers with size bytes, after that many resumes.
-func askHub(corr int32, size, left int) []byte {
-	body := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(size)), uint32(left))
-	return frame(keyPark, 0, corr, body)
+// parkingRequest returns a request that the hub answers with size bytes, after that many resumes.
+func parkingRequest(correlationID int32, size, resumes int) []byte {
+	body := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(size)), uint32(resumes))
+	return frame(keyHandOver, 0, correlationID, body)
 }
 
 // Any goroutine may resume a parked request at any time. Each request is answered once, completely and in
 // order, even if the client sends further requests ahead and the socket accepts only part of a reply.
-func TestParkedRequestsAreAnsweredByWhoResumesThem(t *testing.T) {
-	_, s := startHub(t)
+func TestParkedRequestsSurviveConcurrentResumes(t *testing.T) {
+	_, s := startParkingServer(t)
 	var wg sync.WaitGroup
 	for conn := range 4 {
 		wg.Go(func() {
@@ -150,10 +151,10 @@ func TestParkedRequestsAreAnsweredByWhoResumesThem(t *testing.T) {
 			for i := range 60 {
 				if i%ahead == 0 {
 					for j := range ahead {
-						c.send(askHub(int32(i+j), sizes[(i+j)%len(sizes)], (i+j)%3))
+						c.send(parkingRequest(int32(i+j), sizes[(i+j)%len(sizes)], (i+j)%3))
 					}
 				}
-				got := c.reply(int32(i))
+				got := c.readReply(int32(i))
 				if want := sizes[i%len(sizes)]; len(got) != want || got[0] != byte(want) {
 					t.Errorf("reply of %d bytes, want %d", len(got), want)
 				}
@@ -164,15 +165,15 @@ func TestParkedRequestsAreAnsweredByWhoResumesThem(t *testing.T) {
 }
 
 // When a client resets its connection, the resume function of its parked request is told so exactly once.
-func TestParkedRequestsOfGoneClientsAreGivenUp(t *testing.T) {
-	h, s := startHub(t)
+func TestParkedRequestsAreAbandonedWhenTheClientResets(t *testing.T) {
+	h, s := startParkingServer(t)
 	const clients = 20
 	for i := range clients {
 		nc, err := net.Dial("tcp", s.Addr("L").String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		(&client{nc, t}).send(askHub(1, 100, math.MaxInt32))
+		(&client{nc, t}).send(parkingRequest(1, 100, math.MaxInt32))
 		waitUntil(t, "the request is parked", func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -182,14 +183,14 @@ func TestParkedRequestsOfGoneClientsAreGivenUp(t *testing.T) {
 		nc.Close()
 	}
 	waitUntil(t, "all connections are closed", func() bool { return s.Connections() == 0 })
-	if n := h.gone.Load(); n != clients {
+	if n := h.abandoned.Load(); n != clients {
 		t.Errorf("%d requests were abandoned, want %d", n, clients)
 	}
 }
 
 // A client that has closed its sending side still gets the answer.
 func TestHalfClosedClientsAreAnswered(t *testing.T) {
-	_, s := startHub(t)
+	_, s := startParkingServer(t)
 	nc, err := net.Dial("tcp", s.Addr("L").String())
 	if err != nil {
 		t.Fatal(err)
@@ -197,9 +198,9 @@ func TestHalfClosedClientsAreAnswered(t *testing.T) {
 	defer nc.Close()
 	_ = nc.SetDeadline(time.Now().Add(hangTimeout))
 	c := &client{nc, t}
-	c.send(askHub(7, 100, 200))
+	c.send(parkingRequest(7, 100, 200))
 	_ = nc.(*net.TCPConn).CloseWrite()
-	if got := c.reply(7); len(got) != 100 {
+	if got := c.readReply(7); len(got) != 100 {
 		t.Errorf("reply of %d bytes", len(got))
 	}
 }

@@ -49,9 +49,9 @@ const (
 
 	// Optional shares only make a connection faster. They have no queue: a caller that is refused continues
 	// without the memory.
-	readAhead  // read buffers above the smallest size
-	copies     // records copied into replies, and large pieces of files that are being encrypted
-	nodeCopies // like clientCopies, for requests from other nodes
+	readAhead    // read buffers above the smallest size
+	clientCopies // records copied into replies, and large pieces of files that are being encrypted
+	nodeCopies   // like clientCopies, for requests from other nodes
 
 	// Queued shares are needed to make progress, so a caller that is refused waits in the share's queue. The
 	// shares for frames hold whole requests that found no room in readAhead.
@@ -65,7 +65,7 @@ const (
 	fetchReplies       // Fetch and ShareFetch replies above shortReply, not counting their records
 	otherReplies       // other replies above shortReply
 	nodeReplies        // replies above shortReply to other nodes
-	decoding           // the structures that large request bodies are decoded into
+	clientDecoding     // the structures that large request bodies are decoded into
 	nodeDecoding       // like clientDecoding, for requests from other nodes
 
 	shareCount
@@ -73,10 +73,10 @@ const (
 
 // shareParts gives the capacity of each share in 32nds of the budget.
 var shareParts = [shareCount]int64{
-	readAhead: 3, copies: 3,
+	readAhead: 3, clientCopies: 3,
 	produceFrames: 3, smallProduceFrames: 2, fastProduceFrames: 2,
 	fetchFrames: 1, otherFrames: 1, largeFrames: 3,
-	fetchReplies: 5, otherReplies: 2, decoding: 2,
+	fetchReplies: 5, otherReplies: 2, clientDecoding: 2,
 	nodeCopies: 1, nodeFrames: 1, nodeReplies: 2, nodeDecoding: 1,
 }
 
@@ -195,10 +195,10 @@ func (s *shareState) grantQueued() {
 	s.queue = slices.Delete(s.queue, 0, n)
 }
 
-// record makes r hold n bytes that are already allocated, such as a reply that is longer than its estimate,
-// in place of what r held before. That may exceed the share's capacity, and then delays later grants. r must
-// not be in the state queued.
-func (b *budget) record(r *reservation, s share, n int) {
+// forceAcquire makes r hold n bytes that are already allocated, such as a reply that is longer than its
+// estimate, in place of what r held before. That may exceed the share's capacity, and then delays later
+// grants. r must not be in the state queued.
+func (b *budget) forceAcquire(r *reservation, s share, n int) {
 	// The new bytes are added before the old ones are released, so that no waiter is granted memory in between.
 	state := &b.shares[s]
 	if s.isQueued() {
@@ -236,8 +236,8 @@ func (b *budget) release(r *reservation) {
 	state.grantQueued()
 }
 
-// usedAbove reports whether more than 1/divisor of a share is in use.
-func (b *budget) usedAbove(s share, divisor int64) bool {
+// usageExceedsFraction reports whether more than 1/divisor of a share is in use.
+func (b *budget) usageExceedsFraction(s share, divisor int64) bool {
 	return b.shares[s].used.Load() > b.shares[s].capacity/divisor
 }
 

@@ -57,7 +57,7 @@ func (m *budgetModel) step(shares []share) {
 	switch op := m.random.IntN(10); {
 	case op == 0 && c.state != queued:
 		recorded = c
-		m.budget.record(&c.reservation, s, m.size())
+		m.budget.forceAcquire(&c.reservation, s, m.size())
 	case c.state != released:
 		m.budget.release(&c.reservation)
 		m.require(c.reservation == reservation{}, "release left a reservation")
@@ -129,7 +129,7 @@ func TestBudgetKeepsItsInvariant(t *testing.T) {
 
 // Each claim is one stage of a request that takes frame, reply and decoding memory in that order, and then
 // releases all three. Whatever the sizes and the schedule, all requests finish.
-func TestBudgetCannotDeadlockInTheOrderOfConnections(t *testing.T) {
+func TestBudgetCannotDeadlockWhenSharesAreTakenInOrder(t *testing.T) {
 	const stages = 3
 	for seed := range uint64(200) {
 		m := newBudgetModel(t, seed)

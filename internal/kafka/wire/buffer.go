@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// Buffers come in size classes: the powers of two from smallBuffer to busyBuffer, and then four classes for
+// Buffers come in size classes: the powers of two from smallBuffer to largeBuffer, and then four classes for
 // each power of two, so that a large frame wastes at most a quarter of its size.
 const (
 	smallBuffer       = 4 << 10
-	busyBuffer        = 256 << 10 // the read size of a busy connection: a few batches, within a core's cache
+	largeBuffer       = 256 << 10 // the read size of a busy connection: a few batches, within a core's cache
 	powerOfTwoClasses = 7
-	classes           = powerOfTwoClasses + 4*14
+	sizeClassCount    = powerOfTwoClasses + 4*14
 )
 
 // buffer is a byte slice from a pool. The code that takes one is responsible for counting it in the budget.
@@ -20,11 +20,11 @@ type buffer struct {
 	class int
 }
 
-var bufferPools [classes]sync.Pool
+var bufferPools [sizeClassCount]sync.Pool
 
-// classOf returns the smallest size class that holds n bytes, and the size of its buffers.
-func classOf(n int) (class, size int) {
-	if n <= busyBuffer {
+// sizeClassOf returns the smallest size class that holds n bytes, and the size of its buffers.
+func sizeClassOf(n int) (class, size int) {
+	if n <= largeBuffer {
 		class = bits.Len(uint(max(n-1, 0) / smallBuffer))
 		return class, smallBuffer << class
 	}
@@ -36,12 +36,12 @@ func classOf(n int) (class, size int) {
 
 // bufferSize returns the size of the buffer that newBuffer(n) returns.
 func bufferSize(n int) int {
-	_, size := classOf(n)
+	_, size := sizeClassOf(n)
 	return size
 }
 
 func newBuffer(n int) *buffer {
-	class, size := classOf(n)
+	class, size := sizeClassOf(n)
 	if b, ok := bufferPools[class].Get().(*buffer); ok {
 		return b
 	}

@@ -77,7 +77,7 @@ type RequestMetrics struct {
 	Total obs.Histogram // time from the arrival of a request until its reply is ready
 }
 
-func (c *Config) fill() {
+func (c *Config) applyDefaults() {
 	if c.MaxFrame <= 0 {
 		c.MaxFrame = 100 << 20
 	}

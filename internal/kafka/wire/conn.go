@@ -43,7 +43,7 @@ type Conn struct {
 	srv      *Server
 	table    *Table
 	priority priority
-	nc       net.Conn
+	socket   net.Conn
 	raw      syscall.RawConn // nil if the socket has no file descriptor
 
 	security     *Security    // nil on a PLAINTEXT listener
@@ -53,35 +53,35 @@ type Conn struct {
 	authDeadline atomic.Int64 // in uptimeMs; 0 unless the client is authenticating
 
 	// Only the connection's goroutine uses these.
-	in             *buffer     // see read_buffer.go
-	r, w           int         // readBuffer.b[readPos:writePos] has been read but not handled
-	need           int         // of the incomplete frame at readPos, including its size field; else 0
-	readSize       int         // the size of the next read buffer
-	shortReads     int         // consecutive reads that would have fitted a quarter of nextReadSize
-	sawFrame       bool        // at least one complete frame has arrived
-	fastFrame      int         // the largest frame since the last slow one; see recordUploadSpeed
-	readMemory     reservation // for readBuffer
-	nextReadMemory reservation // for the buffer that is about to replace readBuffer
-	decodeMemory   reservation // for the decoded body of the current request
-	lastSendMs     int64       // how long the last long reply took to send
-	req            *Request    // what the next frame is parsed into
-	traffic        traffic     // of the current request
-	replyEstimate  int         // bytes to reserve before the current request is served or resumed
-	clientID       string      // of the last request, kept to avoid an allocation for each
-	now            time.Time
-	timer          *time.Timer // resumes a parked request at its deadline
-	io             ioState
+	readBuffer        *buffer     // see read_buffer.go
+	readPos, writePos int         // readBuffer.b[readPos:writePos] has been read but not handled
+	partialFrameSize  int         // of the incomplete frame at readPos, including its size field; else 0
+	nextReadSize      int         // the size of the next read buffer
+	shortReads        int         // consecutive reads that would have fitted a quarter of nextReadSize
+	sawFrame          bool        // at least one complete frame has arrived
+	largestFastFrame  int         // the largest frame since the last slow one; see recordUploadSpeed
+	readMemory        reservation // for readBuffer
+	nextReadMemory    reservation // for the buffer that is about to replace readBuffer
+	decodeMemory      reservation // for the decoded body of the current request
+	lastSendMs        int64       // how long the last long reply took to send
+	req               *Request    // what the next frame is parsed into
+	traffic           trafficKind // of the current request
+	replyEstimate     int         // bytes to reserve before the current request is served or resumed
+	clientID          string      // of the last request, kept to avoid an allocation for each
+	lastReadTime      time.Time
+	parkTimer         *time.Timer // resumes a parked request at its deadline
+	rawIO             ioState
 
 	// These belong to the goroutine that is answering the current request, and at all other times to the
 	// connection's goroutine.
-	out            Out         // the replies that have not been written yet
-	replyBuffer    *buffer     // the pooled buffer in which out.B began; nil while out is empty
-	replySizeHint  int         // the size of the next reply buffer
-	replyMemory    reservation // for out
-	copyMemory     reservation // for records copied into out; see ReplyWriter.Grow
-	pieceMemory    reservation // see pieceSize
-	lastFetchReply int         // the memory that the last fetch's reply required
-	failure        string      // if not empty, the connection closes and logs this reason
+	out                Out         // the replies that have not been written yet
+	replyBuffer        *buffer     // the pooled buffer in which out.B began; nil while out is empty
+	replySizeHint      int         // the size of the next reply buffer
+	replyMemory        reservation // for out
+	copyMemory         reservation // for records copied into out; see ReplyWriter.Grow
+	pieceMemory        reservation // see pieceSize
+	lastFetchReplySize int         // the memory that the last fetch's reply required
+	closeReason        string      // if not empty, the connection closes and logs this reason
 
 	pipeline pipeline
 
@@ -93,30 +93,30 @@ type Conn struct {
 	onHangUp func()
 
 	// These describe the request that waits for its answer; see await.go.
-	offered    any  // see ResumeWith
-	readClosed bool // the client has closed its sending side
-	gone       bool // the connection is closing, so no answer will be sent
-	awaited    *Request
+	resumeValue    any  // see ResumeWith
+	readClosed     bool // the client has closed its sending side
+	waitAbandoned  bool // the connection is closing, so no answer will be sent
+	waitingRequest *Request
 
 	// Other goroutines use these to find out what the connection's goroutine is doing, and to wake it.
-	wake           chan struct{}
-	turn           atomic.Int32 // which goroutine may run the waiting request's resume function
-	listening      atomic.Bool  // the goroutine is in a read, although a request is waiting
-	waiting        atomic.Bool  // it waits for an answer or for deferred replies
-	notReading     atomic.Bool  // it waits without reading, so it would miss a close by the client
-	waitsForMemory atomic.Bool
-	paused         atomic.Bool // it waits out a quota's delay
-	parked         atomic.Bool // it is, or is about to be, blocked on wakeup
-	draining       atomic.Bool // stopReading was called, so a read timeout is final
-	woken          atomic.Bool // the waiting request's resume function should run
-	dead           atomic.Bool
-	muted          atomic.Int64 // end of the throttle delay in ns since Server.started; 0: none
+	wakeup              chan struct{}
+	resumeOwner         atomic.Int32 // which goroutine may run the waiting request's resume function
+	readingWhileWaiting atomic.Bool  // the goroutine is in a read, although a request is waiting
+	awaitingReply       atomic.Bool  // it waits for an answer or for deferred replies
+	cannotDetectClose   atomic.Bool  // it waits without reading, so it would miss a close by the client
+	waitsForMemory      atomic.Bool
+	throttled           atomic.Bool // it waits out a quota's delay
+	blockedOnWakeup     atomic.Bool // it is, or is about to be, blocked on wakeup
+	readStopped         atomic.Bool // stopReading set a read deadline, so a timeout is final
+	resumeRequested     atomic.Bool // the waiting request's resume function should run
+	closing             atomic.Bool
+	mutedUntil          atomic.Int64 // end of the throttle delay in ns since Server.started; 0: none
 
 	// The deadline checker reads these; see deadline.go.
-	last     atomic.Int64 // uptimeMs when bytes were last read or written
-	inbound  requestTransfer
-	outbound transfer
-	sending  filesInTransit
+	lastActivityMs atomic.Int64 // uptimeMs when bytes were last read or written
+	inbound        requestInTransit
+	outbound       frameInTransit
+	outboundFiles  filesInTransit
 
 	separatedReplies int // counts pauses among the requests of one read; see MaySeparateReply
 }
@@ -131,77 +131,77 @@ func (c *Conn) OnClose(fn func()) { c.onClose = fn }
 // kill makes the connection close, and may be called from any goroutine. The connection's own goroutine
 // notices and cleans up.
 func (c *Conn) kill() {
-	if !c.dead.Swap(true) {
+	if !c.closing.Swap(true) {
 		c.stopReading()
 		c.stopWriting()
 	}
-	c.signal()
+	c.signalWakeup()
 }
 
-// alarm calls Resume after d. It replaces any earlier call that is still scheduled.
-func (c *Conn) alarm(d time.Duration) {
-	if c.timer == nil {
-		c.timer = time.AfterFunc(d, c.Resume)
+// resumeAfter calls Resume after d. It replaces any earlier call that is still scheduled.
+func (c *Conn) resumeAfter(d time.Duration) {
+	if c.parkTimer == nil {
+		c.parkTimer = time.AfterFunc(d, c.Resume)
 		return
 	}
-	c.timer.Reset(d)
+	c.parkTimer.Reset(d)
 }
 
 // serve is the connection's goroutine. It reads, serves the complete requests and writes their replies, until
 // the connection ends.
 func (c *Conn) serve() {
-	defer c.srv.forget(c)
+	defer c.srv.unregister(c)
 	defer c.cleanup()
 	if c.tls != nil && !c.startTLS() {
 		return
 	}
 	for {
-		if err := c.fill(); err != nil {
+		if err := c.readMore(); err != nil {
 			if errors.Is(err, io.EOF) { // A client that has closed only its sending side still expects replies.
-				c.awaitDeferred(0)
+				c.waitForDeferredReplies(0)
 			}
-			c.logEnd(err)
+			c.logDisconnect(err)
 			return
 		}
-		ok := c.process()
-		if err := c.flush(); err != nil {
-			c.logEnd(err)
+		ok := c.serveBufferedFrames()
+		if err := c.flushReplies(); err != nil {
+			c.logDisconnect(err)
 			return
 		}
 		if !ok {
-			c.logFailure()
-			c.awaitDeferred(0)
+			c.logCloseReason()
+			c.waitForDeferredReplies(0)
 			return
 		}
 	}
 }
 
 // logDisconnect logs why the connection ended. An ordinary close or reset is logged at debug level only.
-func (c *Conn) logEnd(err error) {
+func (c *Conn) logDisconnect(err error) {
 	switch {
-	case c.failure != "":
-		c.logFailure()
-	case c.draining.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
+	case c.closeReason != "":
+		c.logCloseReason()
+	case c.readStopped.Load(), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed),
 		errors.Is(err, platform.ErrConnReset), errors.Is(err, platform.ErrBrokenPipe):
 		c.srv.cfg.Log.Debug("connection ended", "remote", c.Remote, "listener", c.Listener)
 	default:
-		c.srv.refusals.Info("connection failed", "remote", c.Remote, "listener", c.Listener, "error", err)
+		c.srv.limitedLog.Info("connection failed", "remote", c.Remote, "listener", c.Listener, "error", err)
 	}
 }
 
-func (c *Conn) logFailure() {
-	if c.failure != "" {
-		c.srv.refusals.Warn("closing connection", "remote", c.Remote, "listener", c.Listener, "client", c.clientID,
-			"reason", c.failure)
+func (c *Conn) logCloseReason() {
+	if c.closeReason != "" {
+		c.srv.limitedLog.Warn("closing connection", "remote", c.Remote, "listener", c.Listener,
+			"client", c.clientID, "reason", c.closeReason)
 	}
 }
 
 // cleanup releases all memory and closes the socket.
 func (c *Conn) cleanup() {
-	c.dead.Store(true)
+	c.closing.Store(true)
 	c.closePipeline()
-	if c.timer != nil {
-		c.timer.Stop()
+	if c.parkTimer != nil {
+		c.parkTimer.Stop()
 	}
 	c.releaseReplyBuffer()
 	c.releaseReadBuffer()
@@ -209,7 +209,7 @@ func (c *Conn) cleanup() {
 	if c.tls != nil {
 		c.closeTLS()
 	}
-	_ = c.nc.Close()
+	_ = c.socket.Close()
 	c.reportHangUp()
 	if c.onClose != nil {
 		c.onClose()
@@ -227,14 +227,14 @@ func (c *Conn) reportHangUp() {
 	}
 }
 
-// fill waits for bytes, and reads those that have arrived into the read buffer with one call. If another
+// readMore waits for bytes, and reads those that have arrived into the read buffer with one call. If another
 // goroutine interrupts the wait, it returns nil without having read anything.
-func (c *Conn) fill() error {
-	if c.dead.Load() {
+func (c *Conn) readMore() error {
+	if c.closing.Load() {
 		return io.EOF
 	}
-	if c.r < c.w {
-		if !c.makeRoom() {
+	if c.readPos < c.writePos {
+		if !c.ensureReadSpace() {
 			return io.EOF
 		}
 		c.inbound.start(c.readMemory.share)
@@ -247,9 +247,9 @@ func (c *Conn) fill() error {
 		}
 		return err
 	}
-	c.w += n
-	c.now = time.Now()
-	c.last.Store(c.srv.ticks(c.now))
+	c.writePos += n
+	c.lastReadTime = time.Now()
+	c.lastActivityMs.Store(c.srv.uptimeMs(c.lastReadTime))
 	c.srv.cfg.Metrics.RequestBytes.Add(int64(n))
 	return nil
 }

@@ -21,32 +21,32 @@ const (
 	minRequestRate = 16 << 10
 )
 
-// transfer tells the deadline checker which share a frame holds while the connection waits for the client to
-// send or read that frame.
-type transfer struct {
+// frameInTransit tells the deadline checker which share a frame holds while the connection waits for the
+// client to send or read that frame.
+type frameInTransit struct {
 	share atomic.Uint32 // perConnection if there is no such frame, or it holds nothing that others need
 }
 
-func (t *transfer) start(s share) { t.share.Store(uint32(s)) }
+func (t *frameInTransit) start(s share) { t.share.Store(uint32(s)) }
 
-func (t *transfer) stop() { t.share.Store(uint32(perConnection)) }
+func (t *frameInTransit) stop() { t.share.Store(uint32(perConnection)) }
 
-// requestTransfer is the frameInTransit of a partial request, with a record of its progress.
-type requestTransfer struct {
-	transfer
-	began       atomic.Int64 // uptimeMs when its first bytes arrived
-	received    atomic.Int64
-	waited      atomic.Int64 // how long the node did not read it, while it waited for memory
-	queuedUntil atomic.Int64 // uptimeMs when its wait for memory times out; 0 unless it is waiting
+// requestInTransit is the frameInTransit of a partial request, with a record of its progress.
+type requestInTransit struct {
+	frameInTransit
+	startMs          atomic.Int64 // uptimeMs when its first bytes arrived
+	receivedBytes    atomic.Int64
+	memoryWaitMs     atomic.Int64 // how long the node did not read it, while it waited for memory
+	memoryDeadlineMs atomic.Int64 // uptimeMs when its wait for memory times out; 0 unless it is waiting
 }
 
 // filesInTransit shows the deadline checker the ranges of files in the replies that are being sent.
 type filesInTransit struct {
 	mu    sync.Mutex
-	files []fileAt
+	files []fileInsertion
 }
 
-func (t *filesInTransit) set(files []fileAt) {
+func (t *filesInTransit) set(files []fileInsertion) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.files = files
@@ -55,7 +55,7 @@ func (t *filesInTransit) set(files []fileAt) {
 func (t *filesInTransit) anyRemoved() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.ContainsFunc(t.files, func(f fileAt) bool { return f.f.Removed() })
+	return slices.ContainsFunc(t.files, func(f fileInsertion) bool { return f.file.Removed() })
 }
 
 // contention says for each share whether other connections are waiting because of its holders.
@@ -73,37 +73,37 @@ func (b *budget) contention() (c contention) {
 // enforceDeadlines is the deadline checker. It inspects all connections periodically, because a timer for
 // each connection would have to be reset on every request.
 func (s *Server) enforceDeadlines() {
-	every := time.Second
+	interval := time.Second
 	if s.cfg.MaxIdle > 0 {
-		every = min(every, max(s.cfg.MaxIdle/4, 10*time.Millisecond))
+		interval = min(interval, max(s.cfg.MaxIdle/4, 10*time.Millisecond))
 	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-s.stop:
 			return
-		case now := <-tick.C:
-			s.closeOverdue(s.ticks(now))
-			s.change.Broadcast() // The limit on open files may allow more connections by now.
+		case now := <-ticker.C:
+			s.closeOverdueConns(s.uptimeMs(now))
+			s.changed.Broadcast() // The limit on open files may allow more connections by now.
 		}
 	}
 }
 
-func (s *Server) closeOverdue(now int64) {
+func (s *Server) closeOverdueConns(now int64) {
 	contended := s.budget.contention()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if c.expireAuthentication(now); c.dead.Load() {
+		if c.expireAuthentication(now); c.closing.Load() {
 			continue
 		}
 		if reason := c.frameOverdue(now, &contended); reason != "" {
-			s.refusals.Warn("closing connection: "+reason, "remote", c.Remote, "listener", c.Listener)
+			s.limitedLog.Warn("closing connection: "+reason, "remote", c.Remote, "listener", c.Listener)
 			c.kill()
 		} else if c.isIdle(now) {
 			s.cfg.Metrics.IdleClosed.Inc()
-			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "silent", c.silence(now))
+			s.cfg.Log.Debug("closing idle connection", "remote", c.Remote, "silent", c.idleTime(now))
 			c.kill()
 		}
 	}
@@ -115,11 +115,11 @@ func (s *Server) closeOverdue(now int64) {
 func (c *Conn) frameOverdue(now int64, contended *contention) string {
 	// A stalled request cannot be recognized until it is read. Without this limit, a queue of thousands of them
 	// would advance by only a few requests every requestStallTimeout.
-	if until := c.inbound.queuedUntil.Load(); until != 0 && now > until {
+	if until := c.inbound.memoryDeadlineMs.Load(); until != 0 && now > until {
 		return fmt.Sprintf("no memory for its request became available within %v (see queued.max.request.bytes)", c.srv.cfg.SlowFrame)
 	}
 	switch limit := c.srv.cfg.SlowFrame; {
-	case c.silence(now) > limit && c.sending.anyRemoved():
+	case c.idleTime(now) > limit && c.outboundFiles.anyRemoved():
 		return fmt.Sprintf("no progress on a reply from a deleted segment for %v", limit)
 	case contended[c.inbound.share.Load()]:
 		return c.requestOverdue(now)
@@ -133,12 +133,12 @@ func (c *Conn) frameOverdue(now int64, contended *contention) string {
 func (c *Conn) requestOverdue(now int64) string {
 	// While the node was not reading, the client's TCP may have backed off, so it may need about as long again
 	// to resume.
-	waited := time.Duration(c.inbound.waited.Load()) * time.Millisecond
-	age := time.Duration(now-c.inbound.began.Load())*time.Millisecond - waited
+	waited := time.Duration(c.inbound.memoryWaitMs.Load()) * time.Millisecond
+	age := time.Duration(now-c.inbound.startMs.Load())*time.Millisecond - waited
 	switch slow := c.srv.cfg.SlowFrame; {
-	case c.silence(now) > requestStallTimeout+min(waited, slow):
+	case c.idleTime(now) > requestStallTimeout+min(waited, slow):
 		return fmt.Sprintf("no progress on a partial request for %v while memory is short", requestStallTimeout)
-	case age > slow && float64(c.inbound.received.Load()) < age.Seconds()*minRequestRate:
+	case age > slow && float64(c.inbound.receivedBytes.Load()) < age.Seconds()*minRequestRate:
 		return fmt.Sprintf("a request arrives at less than %d KiB/s while memory is short", minRequestRate>>10)
 	}
 	return ""
@@ -148,7 +148,7 @@ func (c *Conn) requestOverdue(now int64) string {
 // requestOverdue, because a write makes progress only after the client has read a large part of the socket's
 // buffer. For the same reason it needs no minimum rate.
 func (c *Conn) replyOverdue(now int64) string {
-	if limit := c.srv.cfg.SlowFrame; c.silence(now) > limit {
+	if limit := c.srv.cfg.SlowFrame; c.idleTime(now) > limit {
 		return fmt.Sprintf("no progress on a reply for %v while memory is short", limit)
 	}
 	return ""
@@ -158,14 +158,15 @@ func (c *Conn) replyOverdue(now int64) string {
 // A request that waits for its answer keeps the connection open only while a read would reveal that the
 // client has left, because a fetch can wait for days.
 func (c *Conn) isIdle(now int64) bool {
-	awaitsReply := c.waiting.Load() && !c.notReading.Load() || c.HasDeferred()
-	waitsForNode := c.waitsForMemory.Load() || c.paused.Load() || awaitsReply && !c.pipeline.blocked.Load()
-	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.silence(now) > c.srv.cfg.MaxIdle
+	awaitsReply := c.awaitingReply.Load() && !c.cannotDetectClose.Load() || c.HasDeferred()
+	waitsForNode := c.waitsForMemory.Load() || c.throttled.Load() ||
+		awaitsReply && !c.pipeline.senderBlocked.Load()
+	return !waitsForNode && c.srv.cfg.MaxIdle > 0 && c.idleTime(now) > c.srv.cfg.MaxIdle
 }
 
-func (c *Conn) silence(now int64) time.Duration {
-	return time.Duration(now-c.last.Load()) * time.Millisecond
+func (c *Conn) idleTime(now int64) time.Duration {
+	return time.Duration(now-c.lastActivityMs.Load()) * time.Millisecond
 }
 
 // recordActivity restarts the connection's idle time.
-func (c *Conn) recordActivity() { c.last.Store(c.srv.ticks(time.Now())) }
+func (c *Conn) recordActivity() { c.lastActivityMs.Store(c.srv.uptimeMs(time.Now())) }

@@ -11,10 +11,10 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// contend fills a share and queues a reservation for it, as if another connection were waiting.
-func (f *fixture) contend(s share) {
+// addWaiter fills a share and queues a reservation for it, as if another connection were waiting.
+func (f *fixture) addWaiter(s share) {
 	waiter := new(reservation)
-	release := f.fill(s)
+	release := f.exhaustShares(s)
 	f.budget.acquire(waiter, s, 1, 0, nil)
 	f.t.Cleanup(func() {
 		release()
@@ -22,9 +22,9 @@ func (f *fixture) contend(s share) {
 	})
 }
 
-// expectClosed checks that the only connection was closed and that the log gives the reason. An empty reason
-// means that the connection must still be open.
-func (f *fixture) expectClosed(reason string) {
+// wantOnlyConnClosed checks that the only connection was closed and that the log gives the reason. An empty
+// reason means that the connection must still be open.
+func (f *fixture) wantOnlyConnClosed(reason string) {
 	f.t.Helper()
 	if open := f.Connections() == 1; open != (reason == "") || !strings.Contains(f.logs.String(), reason) {
 		f.t.Errorf("open: %v, want the reason %q:\n%s", open, reason, f.logs)
@@ -50,7 +50,7 @@ func TestRequestDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withSmallBudget(t, func(t *testing.T, f *fixture) {
 				if c.contended {
-					f.contend(otherFrames)
+					f.addWaiter(otherFrames)
 				}
 				request := zeroFrame(0, 630<<10)
 				conn := f.sendInBackground(request[:c.first])
@@ -61,20 +61,20 @@ func TestRequestDeadline(t *testing.T) {
 					time.Sleep(time.Second)
 					_, _ = conn.Write(request[:c.perSecond])
 				}
-				f.expectClosed(c.reason)
+				f.wantOnlyConnClosed(c.reason)
 			})
 		})
 	}
 }
 
-func TestTimeSpentWaitingForMemoryIsNotTheClients(t *testing.T) {
+func TestWaitingForMemoryDoesNotCountAgainstTheClient(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
-		f.fill(readAhead)
-		release, request := f.fill(produceFrames), zeroFrame(0, 200<<10)
+		f.exhaustShares(readAhead)
+		release, request := f.exhaustShares(produceFrames), zeroFrame(0, 200<<10)
 		c := f.sendInBackground(request[:20_000])
 		time.Sleep(20 * time.Second)
 		release()
-		f.contend(produceFrames)
+		f.addWaiter(produceFrames)
 		time.Sleep(20 * time.Second) // The client's TCP has backed off.
 		c.roundTrip(request[20_000:])
 	})
@@ -96,26 +96,26 @@ func TestReplyDeadline(t *testing.T) {
 			withSmallBudget(t, func(t *testing.T, f *fixture) {
 				conn := f.sendInBackground(zeroFrame(keyList, 0))
 				if c.contended {
-					f.contend(otherReplies)
+					f.addWaiter(otherReplies)
 				}
 				for range c.seconds {
 					time.Sleep(time.Second)
 					_, _ = io.CopyN(io.Discard, conn, c.perSecond)
 				}
-				f.expectClosed(c.reason)
+				f.wantOnlyConnClosed(c.reason)
 			})
 		})
 	}
 }
 
 func TestUnreadReplyDoesNotKeepADeletedFile(t *testing.T) {
-	for body, reason := range map[int]string{0: "", removedFetch: "from a deleted segment for 30s"} {
+	for body, reason := range map[int]string{0: "", removedFetchBytes: "from a deleted segment for 30s"} {
 		withSmallBudget(t, func(_ *testing.T, f *fixture) {
 			f.sendInBackground(zeroFrame(1, body))
 			time.Sleep(29 * time.Second)
-			f.expectClosed("")
+			f.wantOnlyConnClosed("")
 			time.Sleep(3 * time.Second)
-			f.expectClosed(reason)
+			f.wantOnlyConnClosed(reason)
 		})
 	}
 }
@@ -133,7 +133,7 @@ func TestUnreadListingsAreBounded(t *testing.T) {
 		}
 		for range 2 {
 			for _, c := range clients {
-				c.reply(1)
+				c.readReply(1)
 			}
 		}
 	})
@@ -143,8 +143,8 @@ func TestStalledFramesEndAtTheIdleTimeout(t *testing.T) {
 	withSmallBudget(t, func(t *testing.T, f *fixture) {
 		f.sendInBackground(zeroFrame(0, 100<<10)[:20_000])
 		f.sendInBackground(zeroFrame(keyList, 0))
-		f.fill(decoding)
-		f.sendInBackground(frame(3, 1, 1, names(5000))) // It waits for the node, so it is not idle.
+		f.exhaustShares(clientDecoding)
+		f.sendInBackground(frame(3, 1, 1, metadataBody(5000))) // It waits for the node, so it is not idle.
 		time.Sleep(f.cfg.MaxIdle + 2*time.Second)
 		if open, closed := f.Connections(), f.cfg.Metrics.IdleClosed.Load(); open != 1 || closed != 2 {
 			t.Errorf("%d connections are open, and %d were closed as idle", open, closed)
@@ -152,7 +152,7 @@ func TestStalledFramesEndAtTheIdleTimeout(t *testing.T) {
 	})
 }
 
-func TestWaitingRequestKeepsOnlyAConnectionWhoseClientIsThere(t *testing.T) {
+func TestWaitingRequestPreventsIdleCloseOnlyWhileTheClientIsConnected(t *testing.T) {
 	for name, test := range map[string]struct {
 		pipelined, closed bool
 		want              int64
@@ -163,10 +163,10 @@ func TestWaitingRequestKeepsOnlyAConnectionWhoseClientIsThere(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := start(t, Config{Network: memnet.New().Host("h"), MaxIdle: time.Second})
+				f := startServer(t, Config{Network: memnet.New().Host("h"), MaxIdle: time.Second})
 				c := f.dial()
-				c.send(frame(keyPark, 0, 1, nil))
-				<-f.parked
+				c.send(frame(keyHandOver, 0, 1, nil))
+				<-f.unanswered
 				if test.pipelined {
 					c.send(frame(keyEcho, 0, 2, nil))
 				}

@@ -16,9 +16,9 @@ import (
 // all APIs and speed does not matter here.
 func errorResponse(req kmsg.Request, code kerr.Code) kmsg.Response {
 	resp := req.ResponseKind()
-	out, success := reflect.ValueOf(resp).Elem(), resp.AppendTo(nil)
-	if setErrorCode(out, code); bytes.Equal(resp.AppendTo(nil), success) {
-		failItems(out, requestItems(req), code)
+	fields, withoutError := reflect.ValueOf(resp).Elem(), resp.AppendTo(nil)
+	if setErrorCode(fields, code); bytes.Equal(resp.AppendTo(nil), withoutError) {
+		failItems(fields, requestItems(req), code)
 	}
 	return resp
 }
@@ -47,8 +47,8 @@ func requestItems(req kmsg.Request) reflect.Value {
 	return reflect.ValueOf(req).Elem()
 }
 
-func setErrorCode(out reflect.Value, code kerr.Code) bool {
-	field := out.FieldByName("ErrorCode")
+func setErrorCode(response reflect.Value, code kerr.Code) bool {
+	field := response.FieldByName("ErrorCode")
 	if field.IsValid() {
 		field.SetInt(int64(code))
 	}
@@ -57,37 +57,37 @@ func setErrorCode(out reflect.Value, code kerr.Code) bool {
 
 // failItems adds an item with the error code to a list of the response struct for each item in the
 // corresponding list of the request struct.
-func failItems(out, in reflect.Value, code kerr.Code) {
-	for field, list := range out.Fields() {
+func failItems(response, request reflect.Value, code kerr.Code) {
+	for field, list := range response.Fields() {
 		if list.Kind() != reflect.Slice || field.Type.Elem().Kind() != reflect.Struct {
 			continue
 		}
-		for _, asked := range itemsFor(in, field.Name) {
+		for _, requestItem := range requestItemsFor(request, field.Name) {
 			item := reflect.New(field.Type.Elem())
 			item.Interface().(interface{ Default() }).Default()
-			copyIdentity(item.Elem(), asked)
+			copyIdentity(item.Elem(), requestItem)
 			if !setErrorCode(item.Elem(), code) || field.Name == "Entries" { // A quota entry is named by a list.
-				failItems(item.Elem(), asked, code)
+				failItems(item.Elem(), requestItem, code)
 			}
 			list.Set(reflect.Append(list, item.Elem()))
 		}
 	}
 }
 
-// requestLists maps the name of a response's list to the names of the corresponding request lists, where
+// requestListNames maps the name of a response's list to the names of the corresponding request lists, where
 // those differ.
-var requestLists = map[string][]string{
+var requestListNames = map[string][]string{
 	"Topics": {"TopicNames"}, "Groups": {"GroupIDs"}, "Coordinators": {"CoordinatorKeys"},
 	"Results": {"Creations", "Filters"}, "TransactionStates": {"TransactionalIDs"},
 }
 
 // requestItemsFor returns the items of a request struct that the response's list of the given name answers.
-func itemsFor(in reflect.Value, responseList string) (items []reflect.Value) {
-	if in.Kind() != reflect.Struct {
+func requestItemsFor(request reflect.Value, responseList string) (items []reflect.Value) {
+	if request.Kind() != reflect.Struct {
 		return nil
 	}
-	for field, list := range in.Fields() {
-		if field.Name == responseList || slices.Contains(requestLists[responseList], field.Name) {
+	for field, list := range request.Fields() {
+		if field.Name == responseList || slices.Contains(requestListNames[responseList], field.Name) {
 			for _, item := range list.Seq2() {
 				items = append(items, item)
 			}
@@ -104,11 +104,11 @@ var identityFields = []string{
 
 // copyIdentity copies the identityFields of a request's item to a response's item. The request's item is a
 // struct, or just a name or a number.
-func copyIdentity(out, in reflect.Value) {
+func copyIdentity(responseItem, requestItem reflect.Value) {
 	for _, name := range identityFields {
-		to, from := out.FieldByName(name), in
-		if in.Kind() == reflect.Struct {
-			from = in.FieldByName(name)
+		to, from := responseItem.FieldByName(name), requestItem
+		if requestItem.Kind() == reflect.Struct {
+			from = requestItem.FieldByName(name)
 		}
 		switch {
 		case !to.IsValid() || !from.IsValid():

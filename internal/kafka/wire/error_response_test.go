@@ -61,15 +61,15 @@ func TestRequestsDuringSASLGetApachesError(t *testing.T) {
 			c := f.dial()
 			c.handshake(1, "PLAIN")
 			c.send(frame(call.key, call.version, 2, call.request))
-			body := c.reply(2)
-			if flexible(call.key, call.version) && call.key != keyApiVersions {
+			body := c.readReply(2)
+			if isFlexible(call.key, call.version) && call.key != keyApiVersions {
 				body = body[1:]
 			}
 			got, want := errorsIn(t, call.key, call.version, body), errorsIn(t, call.key, call.version, call.response)
 			if got != want {
 				t.Errorf("%s: got %s, want %s", kmsg.NameForKey(call.key), got, want)
 			}
-			f.closed(c, "during authentication")
+			f.wantClosed(c, "during authentication")
 		}
 	})
 }

@@ -8,39 +8,39 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// process serves every complete request in the read buffer. If it returns false, the caller sends the replies
-// so far and closes the connection.
-func (c *Conn) process() bool {
-	isNew := c.need == 0
+// serveBufferedFrames serves every complete request in the read buffer. If it returns false, the caller sends
+// the replies so far and closes the connection.
+func (c *Conn) serveBufferedFrames() bool {
+	isNew := c.partialFrameSize == 0
 	c.separatedReplies = 0
-	for ; c.in != nil; isNew = true {
-		b := c.in.b[c.r:c.w]
-		c.need = 0
+	for ; c.readBuffer != nil; isNew = true {
+		b := c.readBuffer.b[c.readPos:c.writePos]
+		c.partialFrameSize = 0
 		if len(b) < 4 {
-			c.recordPartial(len(b), true)
+			c.recordPartialFrame(len(b), true)
 			return true
 		}
 		size := int32(binary.BigEndian.Uint32(b))
 		if size < 0 || size > c.maxFrame || size == 0 && !c.awaitsBareToken() {
-			return c.refuseSize(size, b)
+			return c.rejectFrameSize(size, b)
 		}
 		if len(b)-4 < int(size) {
-			c.need = int(size) + 4
-			c.recordPartial(len(b), isNew)
+			c.partialFrameSize = int(size) + 4
+			c.recordPartialFrame(len(b), isNew)
 			return true
 		}
-		c.recordUpload(int(size)+4, !isNew)
-		if !c.mayServe(b[4 : 4+size]) {
-			if c.awaitOneDeferred(); c.dead.Load() {
+		c.recordUploadSpeed(int(size)+4, !isNew)
+		if !c.canServeNow(b[4 : 4+size]) {
+			if c.waitForOneDeferredReply(); c.closing.Load() {
 				return false
 			}
 			continue
 		}
-		c.r += int(size) + 4
+		c.readPos += int(size) + 4
 		c.sawFrame = true
-		ok := c.handle(b[4 : 4+size])
+		ok := c.serveFrame(b[4 : 4+size])
 		c.releaseRequestMemory(true)
-		if !ok || c.dead.Load() || !c.pause() || c.mustFlush() && c.flush() != nil {
+		if !ok || c.closing.Load() || !c.waitWhileMuted() || c.mustFlush() && c.flushReplies() != nil {
 			return false
 		}
 	}
@@ -69,30 +69,30 @@ func (c *Conn) mustFlush() bool {
 		len(c.out.B) >= shortReply/2 || len(c.out.files) >= 64
 }
 
-// recordPartial tells the deadline checker that n bytes of an incomplete frame have arrived. isNew means that
-// the frame has just begun.
-func (c *Conn) recordPartial(n int, isNew bool) {
+// recordPartialFrame tells the deadline checker that n bytes of an incomplete frame have arrived. isNew means
+// that the frame has just begun.
+func (c *Conn) recordPartialFrame(n int, isNew bool) {
 	if n == 0 {
 		return
 	}
 	if isNew {
-		c.inbound.began.Store(c.srv.ticks(time.Now()))
-		c.inbound.waited.Store(0)
+		c.inbound.startMs.Store(c.srv.uptimeMs(time.Now()))
+		c.inbound.memoryWaitMs.Store(0)
 	}
-	c.inbound.received.Store(int64(n))
+	c.inbound.receivedBytes.Store(int64(n))
 }
 
 // rejectFrame marks the connection to be closed because of an invalid frame. It always returns false, for the
 // caller to return.
 func (c *Conn) rejectFrame(reason string) bool {
-	c.failure = reason
+	c.closeReason = reason
 	c.srv.cfg.Metrics.BadFrames.Inc()
 	return false
 }
 
-// handle serves one frame and waits until it is answered or its reply is deferred. It returns false if the
-// connection must close.
-func (c *Conn) handle(frame []byte) bool {
+// serveFrame serves one frame and waits until it is answered or its reply is deferred. It returns false if
+// the connection must close.
+func (c *Conn) serveFrame(frame []byte) bool {
 	if c.awaitsBareToken() || c.beginBareGSSAPI(frame) {
 		return c.serveBareToken(frame)
 	}
@@ -100,14 +100,14 @@ func (c *Conn) handle(frame []byte) bool {
 	if reason := c.parseHeader(r, frame); reason != "" {
 		return c.rejectFrame(reason)
 	}
-	if c.sasl != nil && !c.sessionAdmits(r) {
+	if c.sasl != nil && !c.saslAllowsRequest(r) {
 		return false
 	}
 	if r.api == nil {
 		if r.Key != keyApiVersions || c.table.apis[keyApiVersions] == nil {
-			return c.rejectFrame(c.table.whyUnsupported(r.Key, r.Version))
+			return c.rejectFrame(c.table.unsupportedReason(r.Key, r.Version))
 		}
-		c.refuseApiVersions(r)
+		c.replyUnsupportedApiVersions(r)
 		return true
 	}
 	maxBody := r.api.MaxBody
@@ -122,37 +122,37 @@ func (c *Conn) handle(frame []byte) bool {
 	if !c.reserveReply() {
 		return false
 	}
-	r.Received, r.Size = c.now, len(frame)
+	r.Received, r.Size = c.lastReadTime, len(frame)
 	r.resume = nil
-	r.state.Store(pending)
-	c.woken.Store(false)
+	r.state.Store(requestPending)
+	c.resumeRequested.Store(false)
 	if !r.api.Reuse {
 		c.req = new(Request)
 	}
 	c.serveRequest(r)
 	r.Body = nil
-	if r.state.Load() != done {
-		if c.releaseRequestMemory(false); !c.await(r) {
+	if r.state.Load() != requestAnswered {
+		if c.releaseRequestMemory(false); !c.waitForAnswer(r) {
 			return false
 		}
 	}
-	return c.failure == ""
+	return c.closeReason == ""
 }
 
 // serveRequest calls the API's Serve function. If a request quota applies, it measures how long that takes.
 func (c *Conn) serveRequest(r *Request) {
-	if !r.began.IsZero() {
-		r.began = time.Time{}
-		r.busy.Store(0)
+	if !r.serveStart.IsZero() {
+		r.serveStart = time.Time{}
+		r.serveNanos.Store(0)
 	}
-	if q := c.srv.cfg.Quotas; q == nil || c.table.vital || !q.On() {
+	if q := c.srv.cfg.Quotas; q == nil || c.table.isController || !q.On() {
 		r.api.Serve(r)
 		return
 	}
-	r.began = time.Now()
+	r.serveStart = time.Now()
 	r.api.Serve(r)
-	if r.state.Load() != done {
-		r.busy.Store(int64(max(time.Since(r.began), 1)))
+	if r.state.Load() != requestAnswered {
+		r.serveNanos.Store(int64(max(time.Since(r.serveStart), 1)))
 	}
 }
 
@@ -180,7 +180,7 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 	}
 	r.ClientID = c.clientID
 	b = b[n:]
-	if flexible(r.Key, r.Version) {
+	if isFlexible(r.Key, r.Version) {
 		var ok bool
 		if b, ok = SkipTags(b); !ok {
 			return "the tagged fields of the request header are truncated"
@@ -190,20 +190,21 @@ func (c *Conn) parseHeader(r *Request, b []byte) string {
 	return ""
 }
 
-// refuseApiVersions answers an ApiVersions request of an unsupported version. The reply is in version 0 and
-// lists only the supported versions of ApiVersions itself, so that the client can retry with one of them.
-func (c *Conn) refuseApiVersions(r *Request) {
-	row := c.table.apis[keyApiVersions].row()
+// replyUnsupportedApiVersions answers an ApiVersions request of an unsupported version. The reply is in
+// version 0 and lists only the supported versions of ApiVersions itself, so that the client can retry with
+// one of them.
+func (c *Conn) replyUnsupportedApiVersions(r *Request) {
+	supported := c.table.apis[keyApiVersions].versionRange()
 	r.Version = 0
-	r.Received = c.now
+	r.Received = c.lastReadTime
 	r.resume = nil
-	r.state.Store(pending)
+	r.state.Store(requestPending)
 	o := r.Begin()
 	o.B = binary.BigEndian.AppendUint16(o.B, uint16(kerr.UnsupportedVersion))
 	o.B = binary.BigEndian.AppendUint32(o.B, 1)
-	o.B = binary.BigEndian.AppendUint16(o.B, uint16(row.ApiKey))
-	o.B = binary.BigEndian.AppendUint16(o.B, uint16(row.MinVersion))
-	o.B = binary.BigEndian.AppendUint16(o.B, uint16(row.MaxVersion))
+	o.B = binary.BigEndian.AppendUint16(o.B, uint16(supported.ApiKey))
+	o.B = binary.BigEndian.AppendUint16(o.B, uint16(supported.MinVersion))
+	o.B = binary.BigEndian.AppendUint16(o.B, uint16(supported.MaxVersion))
 	r.End(o)
 }
 

@@ -71,7 +71,7 @@ func (s *Server) ListenerConnections() map[string]int {
 	defer s.mu.Unlock()
 	counts := make(map[string]int, len(s.listeners))
 	for name := range s.listeners {
-		counts[name] = s.perName[name]
+		counts[name] = s.connsPerListener[name]
 	}
 	return counts
 }
@@ -86,7 +86,7 @@ func (s *Server) Serve(name string, table *Table) error {
 	}
 	l.table = table
 	if !s.stopped {
-		s.wg.Go(func() { s.accept(l, table) })
+		s.wg.Go(func() { s.acceptLoop(l, table) })
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (s *Server) Unbind(name string) {
 	if l != nil {
 		l.unbound = true
 		delete(s.listeners, name)
-		s.change.Broadcast()
+		s.changed.Broadcast()
 	}
 	s.mu.Unlock()
 	if l != nil {
@@ -124,14 +124,14 @@ func (s *Server) Suspend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.listeners {
-		if l.table != nil && !l.table.vital {
+		if l.table != nil && !l.table.isController {
 			l.unbound = true
 			_ = l.socket.Close()
 		}
 	}
-	s.change.Broadcast()
+	s.changed.Broadcast()
 	for c := range s.conns {
-		if !c.table.vital {
+		if !c.table.isController {
 			c.kill()
 		}
 	}

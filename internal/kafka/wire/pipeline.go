@@ -26,7 +26,7 @@ type DeferredReply interface {
 }
 
 // deferredEntry is a DeferredReply in the pipeline, with the request's header fields and times.
-type deferred struct {
+type deferredEntry struct {
 	reply              DeferredReply
 	key, version       int16
 	correlationID      int32
@@ -42,18 +42,18 @@ type deferred struct {
 // the queue is no longer due. There is at most one sender at a time. While the pipeline is not empty, no
 // other goroutine writes to the socket.
 type pipeline struct {
-	count    atomic.Int32 // replies not yet written
-	retained atomic.Int64 // bytes of memory that those replies hold
-	blocked  atomic.Bool  // the sender waits for the client to read
+	count         atomic.Int32 // replies not yet written
+	retained      atomic.Int64 // bytes of memory that those replies hold
+	senderBlocked atomic.Bool  // the sender waits for the client to read
 
 	// mu guards the fields from queue to timerDeadline.
-	mu      sync.Mutex
-	queue   []deferred
-	sending bool
-	timer   *time.Timer
-	timerAt time.Time // zero while the timer is not set
+	mu            sync.Mutex
+	queue         []deferredEntry
+	hasSender     bool
+	timer         *time.Timer
+	timerDeadline time.Time // zero while the timer is not set
 
-	batch []deferred // the replies that the sender is writing; only the sender uses it
+	writing []deferredEntry // the replies that the sender is writing; only the sender uses it
 }
 
 func (p *pipeline) empty() bool { return p.count.Load() == 0 }
@@ -69,23 +69,24 @@ func (p *pipeline) hasRoom() bool {
 // Only Serve and a parked request's resume function may call Defer. Body is invalid afterwards.
 func (r *Request) Defer(reply DeferredReply, deadline time.Time, retained int) {
 	c, p := r.Conn, &r.Conn.pipeline
-	if r.claimAnswer() != pending {
+	if r.claimAnswer() != requestPending {
 		panic("wire: Defer of a request that is already answered")
 	}
-	if c.flush() != nil {
+	if c.flushReplies() != nil {
 		c.kill()
 	}
 	var memory reservation
-	c.srv.budget.record(&memory, perConnection, retained)
+	c.srv.budget.forceAcquire(&memory, perConnection, retained)
 	p.retained.Add(int64(retained))
 	p.count.Add(1)
 	p.mu.Lock()
-	p.queue = append(p.queue, deferred{reply, r.Key, r.Version, r.CorrelationID, r.Received, deadline, memory})
+	p.queue = append(p.queue,
+		deferredEntry{reply, r.Key, r.Version, r.CorrelationID, r.Received, deadline, memory})
 	p.mu.Unlock()
 	c.SendReady()
-	c.waiting.Store(false)
-	r.state.Store(done)
-	c.signal()
+	c.awaitingReply.Store(false)
+	r.state.Store(requestAnswered)
+	c.signalWakeup()
 }
 
 // HasDeferred reports whether deferred replies are outstanding. An ordinary answer would then block the
@@ -105,11 +106,11 @@ func (c *Conn) becomeSender() bool {
 	p := &c.pipeline
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.sending { // The current sender checks the queue again before it stops.
+	if p.hasSender { // The current sender checks the queue again before it stops.
 		return false
 	}
-	p.sending = c.countDue() > 0
-	return p.sending
+	p.hasSender = c.countDue() > 0
+	return p.hasSender
 }
 
 // countDue returns how many replies at the head of the queue are due. It also makes sure that the timer fires
@@ -118,15 +119,15 @@ func (c *Conn) countDue() int {
 	p := &c.pipeline
 	for i := range p.queue {
 		d := &p.queue[i]
-		if d.reply.Ready() || c.dead.Load() {
+		if d.reply.Ready() || c.closing.Load() {
 			continue
 		}
-		if !p.timerAt.IsZero() && !p.timerAt.After(d.deadline) {
+		if !p.timerDeadline.IsZero() && !p.timerDeadline.After(d.deadline) {
 			return i // This is the common case, so a busy connection sets its timer only once per timeout.
 		}
 		if left := time.Until(d.deadline); left > 0 {
 			p.stopTimer()
-			p.timer, p.timerAt = time.AfterFunc(left, c.expireDeferred), d.deadline
+			p.timer, p.timerDeadline = time.AfterFunc(left, c.expireDeferred), d.deadline
 			return i
 		}
 	}
@@ -137,7 +138,7 @@ func (p *pipeline) stopTimer() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.timer, p.timerAt = nil, time.Time{}
+	p.timer, p.timerDeadline = nil, time.Time{}
 }
 
 // expireDeferred sends the replies whose deadline has passed. If the connection is closing, all of them are
@@ -153,71 +154,71 @@ func (c *Conn) expireDeferred() {
 // everything at once, a new goroutine takes over as the sender, because the caller may be serving a follower,
 // which a slow producer must not delay.
 func (c *Conn) sendDeferred() {
-	for c.takeBatch() {
+	for c.takeDueReplies() {
 		buf := newBuffer(smallBuffer)
-		out := c.encodeBatch(buf.b[:0])
+		out := c.encodeDueReplies(buf.b[:0])
 		if rest := out[c.tryWrite(nil, nil, out):]; len(rest) > 0 {
 			c.srv.wg.Go(func() {
-				c.pipeline.blocked.Store(true)
-				if c.writeAside(rest) != nil {
+				c.pipeline.senderBlocked.Store(true)
+				if c.writeFromOtherGoroutine(rest) != nil {
 					c.kill()
 				}
-				c.pipeline.blocked.Store(false)
-				c.finishBatch(buf)
+				c.pipeline.senderBlocked.Store(false)
+				c.releaseSentReplies(buf)
 				c.sendDeferred()
 			})
 			return
 		}
-		c.finishBatch(buf)
+		c.releaseSentReplies(buf)
 	}
 }
 
-// takeBatch moves the replies that are due from the queue to pipeline.writing. If there are none, it returns
-// false and the caller stops being the sender.
-func (c *Conn) takeBatch() bool {
+// takeDueReplies moves the replies that are due from the queue to pipeline.writing. If there are none, it
+// returns false and the caller stops being the sender.
+func (c *Conn) takeDueReplies() bool {
 	p := &c.pipeline
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := c.countDue()
-	p.batch = append(p.batch[:0], p.queue[:n]...)
+	p.writing = append(p.writing[:0], p.queue[:n]...)
 	p.queue = slices.Delete(p.queue, 0, n)
-	p.sending = n > 0
-	return p.sending
+	p.hasSender = n > 0
+	return p.hasSender
 }
 
-func (c *Conn) encodeBatch(b []byte) []byte {
+func (c *Conn) encodeDueReplies(b []byte) []byte {
 	now, metrics := time.Now(), c.srv.cfg.Metrics
-	for i := range c.pipeline.batch {
-		d, start := &c.pipeline.batch[i], len(b)
+	for i := range c.pipeline.writing {
+		d, start := &c.pipeline.writing[i], len(b)
 		b = d.reply.AppendBody(appendReplyHeader(b, d.key, d.version, d.correlationID))
 		binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 		metrics.Requests[d.key].Count.Inc()
 		metrics.Requests[d.key].Total.ObserveDuration(now.Sub(d.received))
 	}
 	metrics.ReplyBytes.Add(int64(len(b)))
-	c.last.Store(c.srv.ticks(now))
+	c.lastActivityMs.Store(c.srv.uptimeMs(now))
 	return b
 }
 
 // releaseSentReplies releases the memory of the replies in pipeline.writing, and wakes the connection's
 // goroutine, which may be waiting for them.
-func (c *Conn) finishBatch(buf *buffer) {
+func (c *Conn) releaseSentReplies(buf *buffer) {
 	p, retained := &c.pipeline, 0
-	for i := range p.batch {
-		retained += p.batch[i].memory.bytes
-		c.srv.budget.release(&p.batch[i].memory)
+	for i := range p.writing {
+		retained += p.writing[i].memory.bytes
+		c.srv.budget.release(&p.writing[i].memory)
 	}
-	clear(p.batch)
+	clear(p.writing)
 	buf.free()
 	p.retained.Add(-int64(retained))
-	p.count.Add(-int32(len(p.batch)))
-	c.signal()
+	p.count.Add(-int32(len(p.writing)))
+	c.signalWakeup()
 }
 
-// mayServe reports whether the request in frame can be served now. A request of a Pipelined API waits only
+// canServeNow reports whether the request in frame can be served now. A request of a Pipelined API waits only
 // for room in the pipeline. Any other request waits for all earlier replies, so that, for example, an EndTxn
 // never overtakes the commit of a Produce.
-func (c *Conn) mayServe(frame []byte) bool {
+func (c *Conn) canServeNow(frame []byte) bool {
 	if c.pipeline.empty() || len(frame) < 4 {
 		return true
 	}
@@ -225,27 +226,28 @@ func (c *Conn) mayServe(frame []byte) bool {
 	return api != nil && api.Pipelined && c.pipeline.hasRoom()
 }
 
-// awaitOneDeferred blocks until one more deferred reply has been sent. It returns at once if there is none.
-func (c *Conn) awaitOneDeferred() { c.awaitDeferred(max(c.pipeline.count.Load()-1, 0)) }
+// waitForOneDeferredReply blocks until one more deferred reply has been sent. It returns at once if there is
+// none.
+func (c *Conn) waitForOneDeferredReply() { c.waitForDeferredReplies(max(c.pipeline.count.Load()-1, 0)) }
 
-// awaitDeferred blocks the connection's goroutine until at most limit deferred replies are left. It may
-// replace the read buffer, so slices of that buffer are invalid afterwards.
-func (c *Conn) awaitDeferred(limit int32) {
+// waitForDeferredReplies blocks the connection's goroutine until at most limit deferred replies are left. It
+// may replace the read buffer, so slices of that buffer are invalid afterwards.
+func (c *Conn) waitForDeferredReplies(limit int32) {
 	p := &c.pipeline
 	if p.count.Load() <= limit {
 		return
 	}
 	c.trimReadBuffer()
-	c.waiting.Store(true)
-	c.parked.Store(true)
+	c.awaitingReply.Store(true)
+	c.blockedOnWakeup.Store(true)
 	for p.count.Load() > limit {
-		if c.dead.Load() {
+		if c.closing.Load() {
 			c.SendReady()
 		}
-		<-c.wake
+		<-c.wakeup
 	}
-	c.parked.Store(false)
-	c.waiting.Store(false)
+	c.blockedOnWakeup.Store(false)
+	c.awaitingReply.Store(false)
 }
 
 // closePipeline drops the deferred replies of a connection that has ended.
@@ -254,5 +256,5 @@ func (c *Conn) closePipeline() {
 		c.stopWriting()
 	}
 	c.expireDeferred()
-	c.awaitDeferred(0)
+	c.waitForDeferredReplies(0)
 }

@@ -67,7 +67,7 @@ func TestPipelineKeepsTheOrderOfMixedRequests(t *testing.T) {
 		c := f.dial()
 		c.send(frames)
 		for i := range int32(requests) {
-			if got := c.reply(i); string(got) != "ok" {
+			if got := c.readReply(i); string(got) != "ok" {
 				t.Fatalf("reply %d is %q", i, got)
 			}
 		}
@@ -89,12 +89,12 @@ func TestPipelineIsBounded(t *testing.T) {
 
 func TestOtherRequestsWaitForDeferredReplies(t *testing.T) {
 	inMemory(t, func(t *testing.T, f *fixture) {
-		f.dial().send(slices.Concat(frame(keyDefer, 0, 1, nil), frame(keyPark, 0, 2, nil)))
-		if synctest.Wait(); len(f.parked) > 0 {
+		f.dial().send(slices.Concat(frame(keyDefer, 0, 1, nil), frame(keyHandOver, 0, 2, nil)))
+		if synctest.Wait(); len(f.unanswered) > 0 {
 			t.Fatal("a request overtook a deferred reply")
 		}
 		(<-f.deferred).complete(nil)
-		<-f.parked
+		<-f.unanswered
 	})
 }
 
@@ -107,7 +107,7 @@ func TestDeferredRepliesTimeOutOnAHalfClosedConnection(t *testing.T) {
 		c.send(frame(keyDefer, 0, 1, nil))
 		_ = c.Conn.(halfCloser).CloseWrite()
 		for i, want := range []time.Duration{deferTimeout, deferTimeout * 3 / 2} {
-			if got := c.reply(int32(i)); string(got) != "timed out" || time.Since(start) != want {
+			if got := c.readReply(int32(i)); string(got) != "timed out" || time.Since(start) != want {
 				t.Errorf("reply %d is %q after %v", i, got, time.Since(start))
 			}
 		}
@@ -121,7 +121,7 @@ func TestSendReadyDoesNotWaitForTheClient(t *testing.T) {
 		replies := []*testReply{<-f.deferred, <-f.deferred, <-f.deferred}
 		replies[0].complete(long)
 		replies[1].complete(long)
-		if got := c.reply(1); len(got) != len(long) {
+		if got := c.readReply(1); len(got) != len(long) {
 			t.Errorf("got %d bytes, want %d", len(got), len(long))
 		}
 		f.Shutdown(context.Background())

@@ -15,62 +15,62 @@ import "time"
 // readSpace returns the part of the read buffer that the next read fills. It takes a buffer from the pool if
 // there is none.
 func (c *Conn) readSpace() []byte {
-	if c.in == nil {
-		if c.readSize <= smallBuffer || !c.srv.budget.tryAcquire(&c.readMemory, readAhead, c.readSize) {
-			c.srv.budget.record(&c.readMemory, perConnection, smallBuffer)
+	if c.readBuffer == nil {
+		if c.nextReadSize <= smallBuffer || !c.srv.budget.tryAcquire(&c.readMemory, readAhead, c.nextReadSize) {
+			c.srv.budget.forceAcquire(&c.readMemory, perConnection, smallBuffer)
 		}
-		c.in = newBuffer(c.readMemory.bytes)
+		c.readBuffer = newBuffer(c.readMemory.bytes)
 	}
-	if c.r == c.w {
-		c.r, c.w = 0, 0
+	if c.readPos == c.writePos {
+		c.readPos, c.writePos = 0, 0
 	}
-	end := len(c.in.b)
+	end := len(c.readBuffer.b)
 	switch {
 	// Stop at the end of the frame. Bytes of the next one would have to be moved, or would keep a queued share
 	// reserved after this request.
-	case c.need > busyBuffer/2, c.readMemory.share.isQueued():
-		end = min(end, c.r+c.need)
-	case c.r == c.w:
-		end = min(end, busyBuffer)
+	case c.partialFrameSize > largeBuffer/2, c.readMemory.share.isQueued():
+		end = min(end, c.readPos+c.partialFrameSize)
+	case c.readPos == c.writePos:
+		end = min(end, largeBuffer)
 	}
-	return c.in.b[c.w:end]
+	return c.readBuffer.b[c.writePos:end]
 }
 
 // adaptReadSize chooses the size of the next read buffer, after a read that returned n bytes and had room for
 // space. One full read quadruples the size, and 16 short reads in a row quarter it.
 func (c *Conn) adaptReadSize(n, space int) {
 	switch {
-	case n == space && space >= c.readSize && c.readSize < busyBuffer:
-		c.readSize, c.shortReads = max(c.readSize, smallBuffer)*4, 0
-	case n <= c.readSize/4:
+	case n == space && space >= c.nextReadSize && c.nextReadSize < largeBuffer:
+		c.nextReadSize, c.shortReads = max(c.nextReadSize, smallBuffer)*4, 0
+	case n <= c.nextReadSize/4:
 		if c.shortReads++; c.shortReads >= 16 {
-			c.readSize, c.shortReads = max(c.readSize/4, smallBuffer), 0
+			c.nextReadSize, c.shortReads = max(c.nextReadSize/4, smallBuffer), 0
 		}
 	default:
 		c.shortReads = 0
 	}
 }
 
-// makeRoom makes room to read more of the partial frame, by moving it to the start of the buffer or into a
-// larger one. It may wait for memory, and returns false if the connection closed first.
-func (c *Conn) makeRoom() bool {
-	have, size := c.w-c.r, len(c.in.b)
+// ensureReadSpace makes room to read more of the partial frame, by moving it to the start of the buffer or
+// into a larger one. It may wait for memory, and returns false if the connection closed first.
+func (c *Conn) ensureReadSpace() bool {
+	buffered, size := c.writePos-c.readPos, len(c.readBuffer.b)
 	switch {
-	case c.need > 0 && c.r+c.need <= size, c.r == 0 && c.w < size:
+	case c.partialFrameSize > 0 && c.readPos+c.partialFrameSize <= size, c.readPos == 0 && c.writePos < size:
 		return true
-	case have < size:
-		copy(c.in.b, c.in.b[c.r:c.w])
-		c.r, c.w = 0, have
+	case buffered < size:
+		copy(c.readBuffer.b, c.readBuffer.b[c.readPos:c.writePos])
+		c.readPos, c.writePos = 0, buffered
 		return true
 	}
-	n := c.need
-	if n > 8*have {
-		n = 2 * have
-		if have >= busyBuffer { // Larger steps save copies.
-			n = 4 * have
+	n := c.partialFrameSize
+	if n > 8*buffered {
+		n = 2 * buffered
+		if buffered >= largeBuffer { // Larger steps save copies.
+			n = 4 * buffered
 		}
 	}
-	if !c.srv.budget.tryAcquire(&c.nextReadMemory, readAhead, bufferSize(max(n, c.readSize))) &&
+	if !c.srv.budget.tryAcquire(&c.nextReadMemory, readAhead, bufferSize(max(n, c.nextReadSize))) &&
 		!c.reserveWholeFrame() {
 		return false
 	}
@@ -81,59 +81,59 @@ func (c *Conn) makeRoom() bool {
 // reserveWholeFrame waits until c.nextReadMemory holds enough memory for the whole of the partial frame. It
 // returns false if the connection closed first.
 func (c *Conn) reserveWholeFrame() bool {
-	began := c.srv.ticks(time.Now())
+	began := c.srv.uptimeMs(time.Now())
 	// Deferred replies depend on other nodes, and a connection must not wait for another node while it holds a
 	// queued share. So it waits for those replies first.
-	for !c.mayServe(c.in.b[c.r+4 : c.w]) {
-		if c.awaitOneDeferred(); c.dead.Load() {
+	for !c.canServeNow(c.readBuffer.b[c.readPos+4 : c.writePos]) {
+		if c.waitForOneDeferredReply(); c.closing.Load() {
 			return false
 		}
 	}
-	s := c.frameShare(c.in.b[c.r:c.w], c.need)
-	c.inbound.queuedUntil.Store(c.srv.ticks(time.Now().Add(c.srv.cfg.SlowFrame)))
-	ok := c.waitFor(&c.nextReadMemory, s, bufferSize(c.need))
-	c.inbound.queuedUntil.Store(0)
+	s := c.frameShare(c.readBuffer.b[c.readPos:c.writePos], c.partialFrameSize)
+	c.inbound.memoryDeadlineMs.Store(c.srv.uptimeMs(time.Now().Add(c.srv.cfg.SlowFrame)))
+	ok := c.waitForMemory(&c.nextReadMemory, s, bufferSize(c.partialFrameSize))
+	c.inbound.memoryDeadlineMs.Store(0)
 	c.recordActivity()
-	c.inbound.waited.Add(c.srv.ticks(time.Now()) - began)
+	c.inbound.memoryWaitMs.Add(c.srv.uptimeMs(time.Now()) - began)
 	return ok
 }
 
 // replaceReadBuffer moves the unhandled bytes into a buffer of the size that c.nextReadMemory holds.
 func (c *Conn) replaceReadBuffer() {
 	in := newBuffer(c.nextReadMemory.bytes)
-	have := copy(in.b, c.in.b[c.r:c.w])
+	buffered := copy(in.b, c.readBuffer.b[c.readPos:c.writePos])
 	c.releaseReadBuffer()
-	c.in, c.w = in, have
+	c.readBuffer, c.writePos = in, buffered
 	c.readMemory, c.nextReadMemory = c.nextReadMemory, reservation{}
 }
 
 // trimReadBuffer releases the read buffer if it is empty, and shrinks it if it is nearly empty.
 func (c *Conn) trimReadBuffer() {
-	if c.in == nil {
+	if c.readBuffer == nil {
 		return
 	}
-	have, size := c.w-c.r, len(c.in.b)
+	buffered, size := c.writePos-c.readPos, len(c.readBuffer.b)
 	switch {
-	case have == 0:
+	case buffered == 0:
 		c.releaseReadBuffer()
-		c.need = 0
+		c.partialFrameSize = 0
 	case c.readMemory.share != readAhead || size <= 4*smallBuffer:
-	case have < smallBuffer:
-		c.srv.budget.record(&c.nextReadMemory, perConnection, smallBuffer)
+	case buffered < smallBuffer:
+		c.srv.budget.forceAcquire(&c.nextReadMemory, perConnection, smallBuffer)
 		c.replaceReadBuffer()
 		c.inbound.stop() // The connection no longer holds memory that others could be waiting for.
-	case have <= size/8 && c.srv.budget.usedAbove(readAhead, 2):
+	case buffered <= size/8 && c.srv.budget.usageExceedsFraction(readAhead, 2):
 		// The buffer gets one spare byte, because a read of zero bytes would look like the end of the stream.
-		c.srv.budget.record(&c.nextReadMemory, readAhead, bufferSize(have+1))
+		c.srv.budget.forceAcquire(&c.nextReadMemory, readAhead, bufferSize(buffered+1))
 		c.replaceReadBuffer()
 	}
 }
 
 func (c *Conn) releaseReadBuffer() {
-	if c.in != nil {
-		c.in.free()
-		c.in = nil
+	if c.readBuffer != nil {
+		c.readBuffer.free()
+		c.readBuffer = nil
 		c.srv.budget.release(&c.readMemory)
 	}
-	c.r, c.w = 0, 0
+	c.readPos, c.writePos = 0, 0
 }

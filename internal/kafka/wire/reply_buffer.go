@@ -24,15 +24,15 @@ type FileRange interface {
 // and calls AppendFile where a range of a file belongs.
 type Out struct {
 	B     []byte
-	files []fileAt
+	files []fileInsertion
 	conn  *Conn // set only for Conn.out, whose B begins in a pooled buffer
 
 	// These describe the current reply. Earlier ones may precede it in B and files.
-	start     int  // the position of its size field in B
-	firstFile int  // the index of its first range in files
-	external  int  // the size of its file ranges and borrowed bytes, which are not in B
-	copied    int  // the size of its copied records; see Grow
-	wanted    bool // false if the request was already answered or abandoned
+	start         int  // the position of its size field in B
+	firstFile     int  // the index of its first range in files
+	externalBytes int  // the size of its file ranges and borrowed bytes, which are not in B
+	optionalBytes int  // the size of its copied records; see Grow
+	willBeSent    bool // false if the request was already answered or abandoned
 
 	borrowed    []byte // see AppendBorrowed
 	borrowedAt  int    // where it belongs in B
@@ -40,15 +40,15 @@ type Out struct {
 }
 
 // fileInsertion is a range of a file and the place in a reply where it is sent.
-type fileAt struct {
-	at int // in ReplyWriter.B
-	f  FileRange
+type fileInsertion struct {
+	position int // in ReplyWriter.B
+	file     FileRange
 }
 
 // File adds a range of a file to the reply, after the bytes that B holds now.
 func (o *Out) File(f FileRange) {
-	o.files = append(o.files, fileAt{len(o.B), f})
-	o.external += f.Len()
+	o.files = append(o.files, fileInsertion{len(o.B), f})
+	o.externalBytes += f.Len()
 }
 
 // Grow makes room in B for required more bytes and, if the budget allows, for optional bytes beyond those. It
@@ -69,7 +69,7 @@ func (o *Out) Grow(required, optional int) bool {
 		c.copyMemory = grant
 	}
 	c.growReplyBuffer(size)
-	o.copied += optional
+	o.optionalBytes += optional
 	return true
 }
 
@@ -81,7 +81,7 @@ func (o *Out) Lend(b []byte) {
 		return
 	}
 	o.borrowed, o.borrowedAt, o.filesBefore = b, len(o.B), len(o.files)
-	o.external += len(b)
+	o.externalBytes += len(b)
 }
 
 // copyBorrowed copies the borrowed bytes into their place in B.
@@ -89,7 +89,7 @@ func (o *Out) copyBorrowed() {
 	if o.borrowed != nil {
 		o.B = slices.Insert(o.B, o.borrowedAt, o.borrowed...)
 		for i := o.filesBefore; i < len(o.files); i++ {
-			o.files[i].at += len(o.borrowed)
+			o.files[i].position += len(o.borrowed)
 		}
 		o.borrowed, o.borrowedAt = nil, 0
 	}
@@ -97,14 +97,14 @@ func (o *Out) copyBorrowed() {
 
 // requiredMemory returns the memory that the current reply would take without its optional bytes.
 func (o *Out) requiredMemory() int {
-	return max(len(o.B)-o.start-o.copied, 0) + (len(o.files)-o.firstFile)*fileRangeBytes
+	return max(len(o.B)-o.start-o.optionalBytes, 0) + (len(o.files)-o.firstFile)*fileRangeBytes
 }
 
 // discard empties o and releases its files.
 func (o *Out) discard() {
 	for i := range o.files {
-		o.files[i].f.Release()
-		o.files[i].f = nil
+		o.files[i].file.Release()
+		o.files[i].file = nil
 	}
 	o.files = o.files[:0]
 	o.B = o.B[:0]
@@ -114,7 +114,7 @@ func (o *Out) discard() {
 // moveFrom appends the contents of other, and empties it.
 func (o *Out) moveFrom(other *Out) {
 	for _, f := range other.files {
-		o.files = append(o.files, fileAt{len(o.B) + f.at, f.f})
+		o.files = append(o.files, fileInsertion{len(o.B) + f.position, f.file})
 	}
 	o.B = append(o.B, other.B...)
 	*other = Out{}
@@ -147,13 +147,13 @@ func (c *Conn) recordReplyMemory() {
 	if n > 2*shortReply || n > shortReply && c.replyEstimate > 0 {
 		s = sharesOf[c.traffic].replies
 	}
-	c.srv.budget.record(&c.replyMemory, s, n)
+	c.srv.budget.forceAcquire(&c.replyMemory, s, n)
 }
 
 // releaseReplyBuffer discards c.out, and releases all memory for replies.
 func (c *Conn) releaseReplyBuffer() {
 	if c.replyBuffer != nil {
-		c.replySizeHint = min(len(c.out.B), busyBuffer/4)
+		c.replySizeHint = min(len(c.out.B), largeBuffer/4)
 		c.out.discard()
 		c.replyBuffer.free()
 		c.replyBuffer, c.out.B = nil, nil

@@ -14,7 +14,7 @@ type bytesRange struct {
 
 func (r bytesRange) Len() int { return len(r.content) }
 
-func TestOut_KeepsTheOrderOfCopiedLentAndFileBytes(t *testing.T) {
+func TestReplyKeepsTheOrderOfCopiedBorrowedAndFileBytes(t *testing.T) {
 	for seed := range uint64(500) {
 		random, o := rand.New(rand.NewPCG(seed, 0)), new(Out)
 		var want, got []byte
@@ -34,8 +34,8 @@ func TestOut_KeepsTheOrderOfCopiedLentAndFileBytes(t *testing.T) {
 		}
 		at := 0
 		for _, f := range o.files {
-			got = append(append(got, o.B[at:f.at]...), f.f.(bytesRange).content...)
-			at = f.at
+			got = append(append(got, o.B[at:f.position]...), f.file.(bytesRange).content...)
+			at = f.position
 		}
 		if got = append(got, o.B[at:]...); !bytes.Equal(got, want) {
 			t.Fatalf("seed %d: the output is %v, want %v", seed, got, want)

@@ -28,23 +28,23 @@ type Request struct {
 
 	namesTopics bool // see recentReplySize
 
-	api    *API
-	state  atomic.Int32
-	began  time.Time      // when Serve was called; zero unless a request quota applies
-	busy   atomic.Int64   // how long Serve took, if it returned without answering; else 0
-	resume func(*Request) // set by Park
-	late   Out            // holds an answer that began in the state requestFlushing
+	api              *API
+	state            atomic.Int32
+	serveStart       time.Time      // when Serve was called; zero unless a request quota applies
+	serveNanos       atomic.Int64   // how long Serve took, if it returned without answering; else 0
+	resume           func(*Request) // set by Park
+	replyDuringFlush Out            // holds an answer that began in the state requestFlushing
 }
 
 // The states of a Request. It begins as pending. If its handler returns without an answer, it is flushing
 // while the connection writes the earlier replies, and then pending again. From either state, claimAnswer
 // moves it to replying, and it ends as answered. A pending request whose connection closes ends as abandoned.
 const (
-	pending  int32 = iota
-	flushing       // Conn.out is being written, so an answer must go to replyDuringFlush
-	replying       // one goroutine has claimed the right to answer, and is building the reply
-	done
-	abandoned // a later answer is dropped
+	requestPending  int32 = iota
+	requestFlushing       // Conn.out is being written, so an answer must go to replyDuringFlush
+	requestReplying       // one goroutine has claimed the right to answer, and is building the reply
+	requestAnswered
+	requestAbandoned // a later answer is dropped
 )
 
 // Decode sets the version of req and decodes a copy of the body into it, so req stays valid after Serve
@@ -81,15 +81,15 @@ func (r *Request) ReplyRaw(fn func(dst []byte) []byte) {
 func (r *Request) Begin() *Out {
 	var o *Out
 	switch r.claimAnswer() {
-	case pending:
+	case requestPending:
 		r.Conn.ensureReplyBuffer()
 		o = &r.Conn.out
-	case flushing:
-		o = &r.late
+	case requestFlushing:
+		o = &r.replyDuringFlush
 	default:
 		return new(Out) // The request is abandoned or answered, so this is never sent.
 	}
-	o.start, o.firstFile, o.external, o.copied, o.wanted = len(o.B), len(o.files), 0, 0, true
+	o.start, o.firstFile, o.externalBytes, o.optionalBytes, o.willBeSent = len(o.B), len(o.files), 0, 0, true
 	o.B = appendReplyHeader(o.B, r.Key, r.Version, r.CorrelationID)
 	return o
 }
@@ -97,7 +97,7 @@ func (r *Request) Begin() *Out {
 // appendReplyHeader appends room for the frame's size, and the response header.
 func appendReplyHeader(b []byte, key, version int16, correlationID int32) []byte {
 	b = binary.BigEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(correlationID))
-	if flexible(key, version) && key != keyApiVersions {
+	if isFlexible(key, version) && key != keyApiVersions {
 		b = append(b, 0)
 	}
 	return b
@@ -105,16 +105,17 @@ func appendReplyHeader(b []byte, key, version int16, correlationID int32) []byte
 
 // End finishes the reply that Begin returned.
 func (r *Request) End(o *Out) {
-	if !o.wanted {
+	if !o.willBeSent {
 		o.discard()
 		return
 	}
 	c := r.Conn
-	binary.BigEndian.PutUint32(o.B[o.start:], uint32(len(o.B)-o.start-4+o.external))
+	binary.BigEndian.PutUint32(o.B[o.start:], uint32(len(o.B)-o.start-4+o.externalBytes))
 	if isFetch(r.Key) || isListing(r.Key) {
 		c.learnReplySize(r, o.requiredMemory())
 	}
-	if o.borrowed != nil && (o == &r.late || !c.listening.Load() || c.failure != "" || !c.sendDirect()) {
+	if o.borrowed != nil && (o == &r.replyDuringFlush || !c.readingWhileWaiting.Load() ||
+		c.closeReason != "" || !c.trySendFromCaller()) {
 		o.copyBorrowed()
 	}
 	r.finish()
@@ -125,7 +126,7 @@ func (r *Request) End(o *Out) {
 func (r *Request) claimAnswer() int32 {
 	for {
 		state := r.state.Load()
-		if state != pending && state != flushing || r.state.CompareAndSwap(state, replying) {
+		if state != requestPending && state != requestFlushing || r.state.CompareAndSwap(state, requestReplying) {
 			return state
 		}
 	}
@@ -133,7 +134,7 @@ func (r *Request) claimAnswer() int32 {
 
 // NoReply finishes a request that has no answer (Produce with acks=0).
 func (r *Request) NoReply() {
-	if state := r.claimAnswer(); state == pending || state == flushing {
+	if state := r.claimAnswer(); state == requestPending || state == requestFlushing {
 		r.finish()
 	}
 }
@@ -141,8 +142,8 @@ func (r *Request) NoReply() {
 // Close finishes the request by closing its connection once the earlier replies have been sent. It logs
 // reason.
 func (r *Request) Close(reason string) {
-	if state := r.claimAnswer(); state == pending || state == flushing {
-		r.Conn.failure = reason
+	if state := r.claimAnswer(); state == requestPending || state == requestFlushing {
+		r.Conn.closeReason = reason
 		r.finish()
 	}
 }
@@ -155,13 +156,13 @@ func (r *Request) finish() {
 	m := &c.srv.cfg.Metrics.Requests[r.Key]
 	m.Count.Inc()
 	m.Total.ObserveDuration(time.Since(r.Received))
-	unsent := c.listening.Load() && (c.failure != "" || len(c.out.B) > 0 && !c.sendDirect())
-	c.waiting.Store(false)
-	r.state.Store(done)
+	unsent := c.readingWhileWaiting.Load() && (c.closeReason != "" || len(c.out.B) > 0 && !c.trySendFromCaller())
+	c.awaitingReply.Store(false)
+	r.state.Store(requestAnswered)
 	if unsent {
 		c.interrupt()
 	} else {
-		c.signal()
+		c.signalWakeup()
 	}
 }
 
@@ -173,7 +174,7 @@ func (r *Request) finish() {
 func (r *Request) Park(until time.Time, resume func(*Request)) {
 	r.resume = resume
 	if !until.IsZero() {
-		r.Conn.alarm(time.Until(until))
+		r.Conn.resumeAfter(time.Until(until))
 	}
 }
 
@@ -183,7 +184,7 @@ func (r *Request) Park(until time.Time, resume func(*Request)) {
 func (r *Request) Waker() *Conn { return r.Conn }
 
 // Offered returns the value that Conn.ResumeWith passed to the running resume function, or nil.
-func (r *Request) Offered() any { return r.Conn.offered }
+func (r *Request) Offered() any { return r.Conn.resumeValue }
 
 // Gone tells a resume function that the connection is closing, so no answer will be sent.
-func (r *Request) Gone() bool { return r.Conn.gone }
+func (r *Request) Gone() bool { return r.Conn.waitAbandoned }

@@ -40,7 +40,7 @@ const (
 
 // saslSession is the state of a connection's SASL authentication. Only the connection's goroutine uses it.
 type saslSession struct {
-	current         func() *Security // re-authentication checks the credentials that are valid by then
+	currentSecurity func() *Security // re-authentication checks the credentials that are valid by then
 	state           saslState
 	versionRequests int // ApiVersions requests before the handshake
 	mechanism       sasl.Mechanism
@@ -60,18 +60,18 @@ func SASLAPIs() []API {
 	}
 }
 
-// sessionAdmits reports whether the state of the SASL session lets a request reach its handler. If it does
-// not, the connection closes.
-func (c *Conn) sessionAdmits(r *Request) bool {
+// saslAllowsRequest reports whether the state of the SASL session lets a request reach its handler. If it
+// does not, the connection closes.
+func (c *Conn) saslAllowsRequest(r *Request) bool {
 	s := c.sasl
 	switch {
 	case r.Key == keySaslHandshake, r.Key == keySaslAuthenticate && s.state == awaitAuthenticate:
 		return true
-	case s.state == authenticated && (s.expires.IsZero() || !c.now.After(s.expires)):
+	case s.state == authenticated && (s.expires.IsZero() || !c.lastReadTime.After(s.expires)):
 		return true
 	case s.state == authenticated:
 		c.security.Metrics.Expired.Inc()
-		c.failure = "the SASL session of " + c.Principal.String() + " expired without re-authentication"
+		c.closeReason = "the SASL session of " + c.Principal.String() + " expired without re-authentication"
 		return false
 	case r.Key == keyApiVersions && s.state == awaitHandshake && s.versionRequests < maxVersionRequests &&
 		len(r.Body) <= smallBody:
@@ -99,8 +99,8 @@ func replyIllegalState(r *Request) {
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 		return
 	}
-	r.Received, r.resume = r.Conn.now, nil
-	r.state.Store(pending)
+	r.Received, r.resume = r.Conn.lastReadTime, nil
+	r.state.Store(requestPending)
 	r.ReplyRaw(errorResponse(req, kerr.IllegalSaslState).AppendTo)
 }
 
@@ -112,7 +112,7 @@ func (c *Conn) failSASL(err error) {
 	} else {
 		c.security.Metrics.Failed.Inc()
 	}
-	c.failure = "SASL authentication failed: " + err.Error()
+	c.closeReason = "SASL authentication failed: " + err.Error()
 	c.delayFailure()
 }
 
@@ -125,15 +125,15 @@ func serveSaslHandshake(r *Request) {
 	switch s := c.sasl; {
 	case s == nil && req.Mechanism == "": // This is a probe, which only asks whether the listener uses SASL.
 	case s == nil:
-		c.srv.refusals.Warn("the client uses SASL, and this listener does not; check its security.protocol",
+		c.srv.limitedLog.Warn("the client uses SASL, and this listener does not; check its security.protocol",
 			"remote", c.Remote, "listener", c.Listener, "client", c.clientID)
 	case s.state == awaitHandshake:
 		c.beginExchange(req, resp)
 	case s.state != authenticated:
 		c.failSASL(errors.New("unexpected SaslHandshake request during authentication"))
-	case !s.expires.IsZero() && c.now.Sub(s.reauthBegan) >= minReauthInterval:
-		s.reauthBegan, c.maxFrame = c.now, min(c.maxFrame, c.security.MaxFrame)
-		c.authDeadline.Store(c.srv.ticks(time.Now().Add(c.security.Timeout)))
+	case !s.expires.IsZero() && c.lastReadTime.Sub(s.reauthBegan) >= minReauthInterval:
+		s.reauthBegan, c.maxFrame = c.lastReadTime, min(c.maxFrame, c.security.MaxFrame)
+		c.authDeadline.Store(c.srv.uptimeMs(time.Now().Add(c.security.Timeout)))
 		c.beginExchange(req, resp)
 	}
 	r.Reply(resp)
@@ -141,7 +141,7 @@ func serveSaslHandshake(r *Request) {
 
 // beginExchange starts the mechanism that a SaslHandshake request names, and fills in the response.
 func (c *Conn) beginExchange(req *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHandshakeResponse) {
-	s, offered := c.sasl, c.sasl.current().Mechanisms
+	s, offered := c.sasl, c.sasl.currentSecurity().Mechanisms
 	for _, m := range offered {
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, m.Name)
 	}
@@ -174,7 +174,7 @@ func serveSaslAuthenticate(r *Request) {
 	// not authenticated yet.
 	body := kbin.Reader{Src: r.Body}
 	readMessage := body.Bytes
-	if flexible(r.Key, r.Version) {
+	if isFlexible(r.Key, r.Version) {
 		readMessage = body.CompactBytes
 	}
 	message := readMessage()
@@ -187,7 +187,8 @@ func serveSaslAuthenticate(r *Request) {
 		resp.ErrorCode = int16(kerr.IllegalSaslState)
 		resp.ErrorMessage = new("SaslAuthenticate request received after successful authentication")
 	} else if resp.SASLAuthBytes, err = c.stepExchange(message, r.Version > 0); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SaslAuthenticationFailed), new(c.sasl.publicReason(err))
+		resp.ErrorCode, resp.ErrorMessage = int16(kerr.SaslAuthenticationFailed),
+			new(c.sasl.clientErrorMessage(err))
 	} else if c.sasl.state == authenticated && !c.sasl.expires.IsZero() {
 		resp.SessionLifetimeMillis = max(time.Until(c.sasl.expires).Round(time.Millisecond).Milliseconds(), 1)
 	}
@@ -213,7 +214,7 @@ func (c *Conn) beginBareGSSAPI(frame []byte) bool {
 	if s == nil || s.state != awaitHandshake || !c.srv.cfg.BareGSSAPI || frame[0] != initialContextToken {
 		return false
 	}
-	for _, m := range s.current().Mechanisms {
+	for _, m := range s.currentSecurity().Mechanisms {
 		if m.Name == "GSSAPI" {
 			s.mechanism, s.exchange, s.state = m, m.Start(), awaitBareToken
 		}
@@ -226,7 +227,7 @@ func (c *Conn) awaitsBareToken() bool { return c.sasl != nil && c.sasl.state == 
 // stepExchange passes a client's message to the mechanism and returns the mechanism's reply. If that
 // completes the exchange, it establishes the session or fails the connection. supportsReauth means that the
 // client's protocol version can be told the session's lifetime.
-func (c *Conn) stepExchange(message []byte, knowsLifetime bool) ([]byte, error) {
+func (c *Conn) stepExchange(message []byte, supportsReauth bool) ([]byte, error) {
 	s := c.sasl
 	reply, id, err := s.exchange(slices.Clone(message))
 	if err == nil && id != nil && s.isReauth() && id.User != c.Principal.Name {
@@ -238,12 +239,12 @@ func (c *Conn) stepExchange(message []byte, knowsLifetime bool) ([]byte, error) 
 		return nil, err
 	}
 	if id != nil {
-		c.establishSession(id, knowsLifetime)
+		c.establishSession(id, supportsReauth)
 	}
 	return reply, nil
 }
 
-func (c *Conn) establishSession(id *sasl.Identity, knowsLifetime bool) {
+func (c *Conn) establishSession(id *sasl.Identity, supportsReauth bool) {
 	s, metrics := c.sasl, c.security.Metrics
 	c.Principal, c.maxFrame = principal.User(id.User), c.srv.cfg.MaxFrame
 	c.Principal.TokenAuthenticated = id.DelegationToken
@@ -257,14 +258,14 @@ func (c *Conn) establishSession(id *sasl.Identity, knowsLifetime bool) {
 	} else {
 		metrics.Succeeded.Inc()
 	}
-	if !knowsLifetime {
+	if !supportsReauth {
 		metrics.WithoutReauth.Inc()
 	}
 }
 
-// publicReason returns the error message that the client is sent. Only a sasl.Rejection is passed on, because
-// other errors may reveal too much.
-func (s *saslSession) publicReason(err error) string {
+// clientErrorMessage returns the error message that the client is sent. Only a sasl.Rejection is passed on,
+// because other errors may reveal too much.
+func (s *saslSession) clientErrorMessage(err error) string {
 	if rejection, ok := errors.AsType[sasl.Rejection](err); ok {
 		return string(rejection)
 	}

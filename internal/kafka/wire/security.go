@@ -38,19 +38,19 @@ type AuthMetrics struct {
 	WithoutReauth, Expired, TimedOut obs.Counter
 }
 
-// secure prepares a new connection for the authentication that its listener requires.
-func (c *Conn) secure(l *listener) {
+// initSecurity prepares a new connection for the authentication that its listener requires.
+func (c *Conn) initSecurity(l *listener) {
 	c.Protocol, c.maxFrame = l.Protocol, c.srv.cfg.MaxFrame
 	if l.Security == nil {
 		return
 	}
 	c.security = l.Security()
-	c.authDeadline.Store(c.srv.ticks(time.Now().Add(c.security.Timeout)))
+	c.authDeadline.Store(c.srv.uptimeMs(time.Now().Add(c.security.Timeout)))
 	if c.security.TLS != nil {
 		c.tls = new(tlsStream)
 	}
 	if len(c.security.Mechanisms) > 0 {
-		c.sasl, c.maxFrame = &saslSession{current: l.Security}, min(c.maxFrame, c.security.MaxFrame)
+		c.sasl, c.maxFrame = &saslSession{currentSecurity: l.Security}, min(c.maxFrame, c.security.MaxFrame)
 	}
 }
 
@@ -64,12 +64,12 @@ func (c *Conn) startTLS() bool {
 	switch {
 	case err == nil:
 		return true
-	case c.dead.Load(), c.draining.Load(),
-		!c.tls.socket.answered && (errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset)):
-		c.logEnd(io.EOF) // This is no failure: health checks connect and leave at once.
+	case c.closing.Load(), c.readStopped.Load(),
+		!c.tls.transport.serverReplied && (errors.Is(err, io.EOF) || errors.Is(err, platform.ErrConnReset)):
+		c.logDisconnect(io.EOF) // This is not a failure: health checks connect and leave at once.
 	default:
 		c.security.Metrics.Failed.Inc()
-		c.srv.refusals.Warn("TLS handshake failed", "remote", c.Remote, "listener", c.Listener, "error", err)
+		c.srv.limitedLog.Warn("TLS handshake failed", "remote", c.Remote, "listener", c.Listener, "error", err)
 		c.delayFailure()
 	}
 	return false
@@ -97,15 +97,15 @@ func (c *Conn) delayFailure() {
 // debug level only, because controllers keep silent connections to brokers open in order to notice when a
 // broker dies.
 func (c *Conn) expireAuthentication(now int64) {
-	if deadline := c.authDeadline.Load(); deadline > 0 && now > deadline && !c.dead.Load() {
+	if deadline := c.authDeadline.Load(); deadline > 0 && now > deadline && !c.closing.Load() {
 		c.security.Metrics.TimedOut.Inc()
 		c.srv.cfg.Log.Debug("closing a connection that did not authenticate in time", "remote", c.Remote)
 		c.kill()
 	}
 }
 
-// refuseSize rejects a frame whose size is out of range. b begins with the frame.
-func (c *Conn) refuseSize(size int32, b []byte) bool {
+// rejectFrameSize rejects a frame whose size is out of range. b begins with the frame.
+func (c *Conn) rejectFrameSize(size int32, b []byte) bool {
 	switch {
 	case c.tls == nil && !c.sawFrame && tlsinfo.LooksLikeTLS(b):
 		_ = c.writeConn([]byte(tlsinfo.MismatchAlert))

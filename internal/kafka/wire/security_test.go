@@ -26,7 +26,7 @@ const sessionLifetime = time.Minute
 func startSecured(t testing.TB, cfg Config, s *Security) *fixture {
 	s.MaxFrame, s.Timeout, s.Metrics = 1000, timeoutOn(cfg.Network, 15*time.Second), new(AuthMetrics)
 	cfg.Listeners = []Listener{{Name: "L", Host: "127.0.0.1", Security: func() *Security { return s }}}
-	f := start(t, cfg)
+	f := startServer(t, cfg)
 	f.auth = s.Metrics
 	return f
 }
@@ -38,7 +38,7 @@ func startWithTLS(t testing.TB, cfg Config) *fixture {
 		t.Fatal(err)
 	}
 	f := startSecured(t, cfg, &Security{TLS: p.ServerConfig()})
-	f.wrap = func(c net.Conn) net.Conn { return tls.Client(c, p.ClientConfig("localhost")) }
+	f.wrapClient = func(c net.Conn) net.Conn { return tls.Client(c, p.ClientConfig("localhost")) }
 	return f
 }
 
@@ -60,7 +60,7 @@ func requestFrame(req kmsg.Request) []byte {
 func (c *client) handshake(version int16, mechanism string) kerr.Code {
 	_ = c.SetDeadline(time.Now().Add(time.Hour))
 	c.send(requestFrame(&kmsg.SASLHandshakeRequest{Version: version, Mechanism: mechanism}))
-	return kerr.Code(binary.BigEndian.Uint16(c.reply(1)))
+	return kerr.Code(binary.BigEndian.Uint16(c.readReply(1)))
 }
 
 func (c *client) login(mechanism, message string) *kmsg.SASLAuthenticateResponse {
@@ -70,7 +70,7 @@ func (c *client) login(mechanism, message string) *kmsg.SASLAuthenticateResponse
 	}
 	c.send(requestFrame(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(message)}))
 	resp := &kmsg.SASLAuthenticateResponse{Version: 1}
-	if err := resp.ReadFrom(c.reply(1)); err != nil {
+	if err := resp.ReadFrom(c.readReply(1)); err != nil {
 		c.t.Fatal(err)
 	}
 	return resp
@@ -78,7 +78,7 @@ func (c *client) login(mechanism, message string) *kmsg.SASLAuthenticateResponse
 
 func (c *client) echo(size int) {
 	c.t.Helper()
-	if c.send(frame(keyEcho, 0, 2, make([]byte, size))); len(c.reply(2)) != size {
+	if c.send(frame(keyEcho, 0, 2, make([]byte, size))); len(c.readReply(2)) != size {
 		c.t.Error("wrong echo")
 	}
 }
@@ -98,13 +98,13 @@ func TestNothingIsServedBeforeAuthentication(t *testing.T) {
 			"not in sasl.enabled.mechanisms": requestFrame(&kmsg.SASLHandshakeRequest{Mechanism: "GSSAPI"}),
 		} {
 			c := f.dial()
-			c.send(slices.Concat(before, frame(keyPark, 0, 2, nil)))
+			c.send(slices.Concat(before, frame(keyHandOver, 0, 2, nil)))
 			_, _ = io.ReadAll(c)
-			if f.closed(c, logged); len(f.parked) > 0 {
+			if f.wantClosed(c, logged); len(f.unanswered) > 0 {
 				t.Fatalf("%s: the request was served", logged)
 			}
 		}
-		if f.closed(f.dial(), ""); f.auth.TimedOut.Load() != 1 || f.auth.Failed.Load() != 7 {
+		if f.wantClosed(f.dial(), ""); f.auth.TimedOut.Load() != 1 || f.auth.Failed.Load() != 7 {
 			t.Errorf("%d timeouts, %d failures", f.auth.TimedOut.Load(), f.auth.Failed.Load())
 		}
 	})
@@ -156,7 +156,7 @@ func TestSessionsExpireUnlessRenewed(t *testing.T) {
 		}
 		time.Sleep(sessionLifetime + time.Second)
 		c.send(frame(keyEcho, 0, 2, nil))
-		f.closed(c, "User:alice expired")
+		f.wantClosed(c, "User:alice expired")
 		if m := f.auth; m.Succeeded.Load() != 1 || m.Reauthenticated.Load() != 3 || m.Expired.Load() != 1 {
 			t.Errorf("%+v", m)
 		}
@@ -177,7 +177,7 @@ func TestFailedReauthenticationClosesAfterTheDelay(t *testing.T) {
 				!strings.Contains(*resp.ErrorMessage, want) || time.Since(began) != time.Second {
 				t.Errorf("got %+v after %v, want %q", resp, time.Since(began), want)
 			}
-			f.closed(c, want)
+			f.wantClosed(c, want)
 		}
 	})
 }
@@ -194,14 +194,14 @@ func TestTLSRepliesSurviveAFullSocket(t *testing.T) {
 	}
 	for i := range int32(16) {
 		if i >= 8 {
-			c.send(frame(keyPark, 0, i, nil))
-			r := <-f.parked
-			waitUntil(t, "the connection is reading", r.Conn.listening.Load)
+			c.send(frame(keyHandOver, 0, i, nil))
+			r := <-f.unanswered
+			waitUntil(t, "the connection is reading", r.Conn.readingWhileWaiting.Load)
 			o := r.Begin()
 			o.Lend(body(i))
 			r.End(o)
 		}
-		if !bytes.Equal(c.reply(i), body(i)) {
+		if !bytes.Equal(c.readReply(i), body(i)) {
 			t.Fatalf("reply %d is damaged", i)
 		}
 	}
@@ -216,9 +216,9 @@ func FuzzBeforeAuthentication(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		withSASL(t, func(t *testing.T, f *fixture) {
 			c := f.dial()
-			_, _ = c.Write(slices.Concat(input, frame(keyPark, 0, 2, nil)))
+			_, _ = c.Write(slices.Concat(input, frame(keyHandOver, 0, 2, nil)))
 			_, _ = io.ReadAll(c)
-			if synctest.Wait(); f.auth.Succeeded.Load() == 0 && len(f.parked)+f.Connections() > 0 {
+			if synctest.Wait(); f.auth.Succeeded.Load() == 0 && len(f.unanswered)+f.Connections() > 0 {
 				t.Error("an unauthenticated connection was served or kept")
 			}
 		})

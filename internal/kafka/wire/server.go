@@ -12,38 +12,38 @@ import (
 
 // Server owns the listeners and their connections.
 type Server struct {
-	cfg       Config
-	started   time.Time
-	refusals  *slog.Logger // rate-limited, for messages that clients can trigger at will
-	nextID    atomic.Int64
-	connCount atomic.Int64 // len(conns), readable without mu
+	cfg        Config
+	started    time.Time
+	limitedLog *slog.Logger // rate-limited, for messages that clients can trigger at will
+	nextID     atomic.Int64
+	connCount  atomic.Int64 // len(conns), readable without mu
 
-	budget              budget
-	recentListing       [maxKey + 1]atomic.Int64 // by API key; see recentReplySize
-	recentNamedMetadata atomic.Int64             // see recentReplySize
+	budget                  budget
+	recentListingSize       [maxKey + 1]atomic.Int64 // by API key; see recentReplySize
+	recentNamedMetadataSize atomic.Int64             // see recentReplySize
 
-	mu          sync.Mutex
-	change      sync.Cond // broadcast when a listener or a connection slot may have changed
-	listeners   map[string]*listener
-	conns       map[*Conn]struct{}
-	perIP       map[source]int
-	perPriority [priorityCount]int
-	perName     map[string]int
-	stop        chan struct{} // closed by Shutdown
-	stopped     bool
-	wg          sync.WaitGroup
+	mu               sync.Mutex
+	changed          sync.Cond // broadcast when a listener or a connection slot may have changed
+	listeners        map[string]*listener
+	conns            map[*Conn]struct{}
+	connsPerIP       map[perIPKey]int
+	connsPerPriority [priorityCount]int
+	connsPerListener map[string]int
+	stop             chan struct{} // closed by Shutdown
+	stopped          bool
+	wg               sync.WaitGroup
 }
 
 // Listen binds every listener. No connection is accepted before Serve is called, so clients that connect
 // earlier wait in the backlog.
 func Listen(cfg Config) (*Server, error) {
-	cfg.fill()
+	cfg.applyDefaults()
 	s := &Server{
 		cfg: cfg, listeners: map[string]*listener{}, conns: map[*Conn]struct{}{},
-		perIP: map[source]int{}, perName: map[string]int{}, stop: make(chan struct{}),
-		started: time.Now(), refusals: obs.RateLimited(cfg.Log),
+		connsPerIP: map[perIPKey]int{}, connsPerListener: map[string]int{}, stop: make(chan struct{}),
+		started: time.Now(), limitedLog: obs.RateLimited(cfg.Log),
 	}
-	s.change.L = &s.mu
+	s.changed.L = &s.mu
 	s.budget.init(cfg.MaxRequestBytes)
 	for _, l := range cfg.Listeners {
 		if err := s.Open(l); err != nil {
@@ -77,7 +77,7 @@ func (s *Server) Shutdown(ctx context.Context) {
 		s.stopped = true
 		close(s.stop)
 	}
-	s.change.Broadcast()
+	s.changed.Broadcast()
 	for c := range s.conns {
 		c.drain()
 	}
@@ -103,7 +103,7 @@ func (s *Server) Shutdown(ctx context.Context) {
 // drain makes the connection close once it has served the requests that have arrived. If it is waiting for an
 // answer, a quota or a deferred reply, it is killed instead, because that wait could be long.
 func (c *Conn) drain() {
-	if c.waiting.Load() || c.paused.Load() || c.HasDeferred() {
+	if c.awaitingReply.Load() || c.throttled.Load() || c.HasDeferred() {
 		c.kill()
 		return
 	}

@@ -14,11 +14,11 @@ func (c *Conn) read() (int, error) {
 	if c.raw != nil {
 		return c.readRaw()
 	}
-	if c.r == c.w {
+	if c.readPos == c.writePos {
 		// Read keeps its buffer while it blocks, so an idle connection switches to the smallest one.
 		c.releaseReadBuffer()
 	}
-	stream := c.nc
+	stream := c.socket
 	if c.tls != nil {
 		stream = c.tls.conn
 	}
@@ -42,16 +42,16 @@ func (c *Conn) write(b []byte, more bool) error {
 
 // tryWrite writes as much of first, second and third as the socket accepts without blocking, and returns the
 // number of bytes written.
-func (c *Conn) tryWrite(a, b, z []byte) int {
+func (c *Conn) tryWrite(first, second, third []byte) int {
 	if c.tls != nil {
-		return c.tryWriteTLS(a, b, z)
+		return c.tryWriteTLS(first, second, third)
 	}
-	return c.tryWriteRaw(a, b, z)
+	return c.tryWriteRaw(first, second, third)
 }
 
-// writeAside is like write, for a goroutine other than the connection's. It avoids writeRaw, which shares
-// fields with a read that may be in progress.
-func (c *Conn) writeAside(b []byte) error {
+// writeFromOtherGoroutine is like write, for a goroutine other than the connection's. It avoids writeRaw,
+// which shares fields with a read that may be in progress.
+func (c *Conn) writeFromOtherGoroutine(b []byte) error {
 	if c.tls != nil {
 		return c.writeTLS(b, false, smallPiece)
 	}
@@ -62,7 +62,7 @@ func (c *Conn) writeAside(b []byte) error {
 // slow reader of a long reply make progress.
 func (c *Conn) writeConn(b []byte) error {
 	for len(b) > 0 {
-		n, err := c.nc.Write(b[:min(len(b), shortReply)])
+		n, err := c.socket.Write(b[:min(len(b), shortReply)])
 		if err != nil {
 			return err
 		}
@@ -80,24 +80,24 @@ type halfCloser interface {
 
 // stopReading ends the current read and all later ones. Replies can still be written.
 func (c *Conn) stopReading() {
-	if half, ok := c.nc.(halfCloser); ok {
+	if half, ok := c.socket.(halfCloser); ok {
 		_ = half.CloseRead()
 		return
 	}
-	c.draining.Store(true)
+	c.readStopped.Store(true)
 	c.interruptRead()
 }
 
 // interruptRead makes the current or next read time out. See wasInterrupted.
-func (c *Conn) interruptRead() { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }
+func (c *Conn) interruptRead() { _ = c.socket.SetReadDeadline(time.Unix(1, 0)) }
 
 // stopWriting makes the current write and all later ones fail.
 func (c *Conn) stopWriting() {
-	if half, ok := c.nc.(halfCloser); ok {
+	if half, ok := c.socket.(halfCloser); ok {
 		_ = half.CloseWrite()
 		return
 	}
-	_ = c.nc.SetWriteDeadline(time.Unix(1, 0))
+	_ = c.socket.SetWriteDeadline(time.Unix(1, 0))
 }
 
 func addrPort(addr net.Addr) netip.AddrPort { return addr.(*net.TCPAddr).AddrPort() }

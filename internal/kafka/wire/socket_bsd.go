@@ -10,8 +10,8 @@ import (
 
 func sendBytes(fd int, b []byte, _ bool) (int, error) { return transport.WriteNonBlocking(fd, b) }
 
-func (c *Conn) sendFile(f FileRange) error { return c.copyFile(f, 0) }
+func (c *Conn) sendFile(f FileRange) error { return c.sendFileByCopy(f, 0) }
 
-func (c *Conn) sendReady(int) bool { return true }
+func (c *Conn) sendfileUntilBlocked(int) bool { return true }
 
 func limitUnsentBytes(*net.TCPConn) {}

@@ -28,39 +28,39 @@ const maxSendfile = 0x7ffff000
 // sendFile sends a range from the page cache to the socket.
 func (c *Conn) sendFile(f FileRange) error {
 	if _, _, ok := f.Descriptor(); !ok || c.raw == nil || c.tls != nil || f.Len() == 0 {
-		return c.copyFile(f, 0)
+		return c.sendFileByCopy(f, 0)
 	}
-	c.io.file, c.io.off, c.io.err = f, 0, nil
-	err := c.raw.Write(c.io.onWrite)
-	c.io.file = nil
+	c.rawIO.file, c.rawIO.fileOffset, c.rawIO.err = f, 0, nil
+	err := c.raw.Write(c.rawIO.onWrite)
+	c.rawIO.file = nil
 	if err == nil {
-		err = c.io.err
+		err = c.rawIO.err
 	}
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOSYS) { // The file system lacks sendfile.
-		return c.copyFile(f, c.io.off)
+		return c.sendFileByCopy(f, c.rawIO.fileOffset)
 	}
 	return err
 }
 
 // sendfileUntilBlocked continues to send c.rawIO.file. It returns false if the socket is full, and true when
 // the range has been sent or an error has occurred.
-func (c *Conn) sendReady(fd int) bool {
-	f := c.io.file
+func (c *Conn) sendfileUntilBlocked(fd int) bool {
+	f := c.rawIO.file
 	src, base, _ := f.Descriptor()
-	for c.io.off < f.Len() {
-		pos := base + int64(c.io.off)
-		n, err := syscall.Sendfile(fd, int(src), &pos, min(f.Len()-c.io.off, maxSendfile))
+	for c.rawIO.fileOffset < f.Len() {
+		pos := base + int64(c.rawIO.fileOffset)
+		n, err := syscall.Sendfile(fd, int(src), &pos, min(f.Len()-c.rawIO.fileOffset, maxSendfile))
 		switch {
 		case n > 0:
-			c.io.off += n
+			c.rawIO.fileOffset += n
 		case errors.Is(err, syscall.EAGAIN):
 			c.recordActivity()
 			return false
 		case err == nil:
-			c.io.err = fmt.Errorf("reading the log for a reply: %w", io.ErrUnexpectedEOF)
+			c.rawIO.err = fmt.Errorf("reading the log for a reply: %w", io.ErrUnexpectedEOF)
 			return true
 		case !errors.Is(err, syscall.EINTR):
-			c.io.err = err
+			c.rawIO.err = err
 			return true
 		}
 	}

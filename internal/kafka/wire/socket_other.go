@@ -18,7 +18,7 @@ func (c *Conn) writeRaw([]byte, bool) error { return errors.ErrUnsupported }
 
 func (c *Conn) tryWriteRaw(_, _, _ []byte) int { return 0 }
 
-func (c *Conn) sendFile(f FileRange) error { return c.copyFile(f, 0) }
+func (c *Conn) sendFile(f FileRange) error { return c.sendFileByCopy(f, 0) }
 
 func setBacklog(*net.TCPListener, int) error { return nil }
 

@@ -33,15 +33,15 @@ func (l plainListener) Accept() (net.Conn, error) {
 }
 
 func onEveryNetwork(t *testing.T, test func(*testing.T, *fixture)) {
-	t.Run("descriptor", func(t *testing.T) { test(t, start(t, Config{})) })
-	t.Run("plain", func(t *testing.T) { test(t, start(t, Config{Network: plainNetwork{transport.OS()}})) })
+	t.Run("descriptor", func(t *testing.T) { test(t, startServer(t, Config{})) })
+	t.Run("plain", func(t *testing.T) { test(t, startServer(t, Config{Network: plainNetwork{transport.OS()}})) })
 	t.Run("tls", func(t *testing.T) { test(t, startWithTLS(t, Config{})) })
 	t.Run("tls-plain", func(t *testing.T) { test(t, startWithTLS(t, Config{Network: plainNetwork{transport.OS()}})) })
 	t.Run("memory", func(t *testing.T) { inMemory(t, test) })
 }
 
 func inMemory(t *testing.T, test func(*testing.T, *fixture)) {
-	synctest.Test(t, func(t *testing.T) { test(t, start(t, Config{Network: memnet.New().Host("h")})) })
+	synctest.Test(t, func(t *testing.T) { test(t, startServer(t, Config{Network: memnet.New().Host("h")})) })
 }
 
 func TestEveryKindOfReplyOnEveryNetwork(t *testing.T) {
@@ -63,25 +63,25 @@ func TestEveryKindOfReplyOnEveryNetwork(t *testing.T) {
 			want string
 		}{
 			{keyEcho, long, string(long)},
-			{keyAlarm, nil, "late"},
+			{keyParkUntilDeadline, nil, "late"},
 			{keyFile, binary.BigEndian.AppendUint32(nil, 300_000), "head" + string(long[10:300_010]) + "tail"},
 		} {
 			c.send(frame(x.key, 0, 1, x.body))
-			if got := c.reply(1); string(got) != x.want {
+			if got := c.readReply(1); string(got) != x.want {
 				t.Errorf("API %d: got %.20q (%d bytes), want %.20q (%d)", x.key, got, len(got), x.want, len(x.want))
 			}
 		}
 		f.Shutdown(context.Background())
-		f.closed(c, "")
+		f.wantClosed(c, "")
 	})
 }
 
 func TestTrimmedReadBufferHasRoomToRead(t *testing.T) {
-	for have, want := range map[int]int{1: smallBuffer, smallBuffer: 2 * smallBuffer, busyBuffer / 2: busyBuffer} {
-		c := &Conn{srv: new(Server), in: newBuffer(busyBuffer), w: have}
-		c.srv.budget.record(&c.readMemory, readAhead, busyBuffer)
-		if c.trimReadBuffer(); len(c.readSpace()) == 0 || c.w != have || c.srv.MemoryUsed() != int64(want) {
-			t.Errorf("%d bytes: %d are kept in %d, want %d", have, c.w, c.srv.MemoryUsed(), want)
+	for buffered, want := range map[int]int{1: smallBuffer, smallBuffer: 2 * smallBuffer, largeBuffer / 2: largeBuffer} {
+		c := &Conn{srv: new(Server), readBuffer: newBuffer(largeBuffer), writePos: buffered}
+		c.srv.budget.forceAcquire(&c.readMemory, readAhead, largeBuffer)
+		if c.trimReadBuffer(); len(c.readSpace()) == 0 || c.writePos != buffered || c.srv.MemoryUsed() != int64(want) {
+			t.Errorf("%d bytes: %d are kept in %d, want %d", buffered, c.writePos, c.srv.MemoryUsed(), want)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func TestRepeatedRefusalsAreRateLimited(t *testing.T) {
 		refuse := func(logged string) {
 			c := f.dial()
 			c.send(frame(0, 2, 1, nil))
-			f.closed(c, logged)
+			f.wantClosed(c, logged)
 		}
 		for range 100 {
 			refuse("Produce v2")

@@ -15,22 +15,22 @@ import (
 // are created once for each connection, so that no read or write allocates.
 type ioState struct {
 	onRead, onWrite func(fd uintptr) bool
-	n               int
+	bytesRead       int
 	err             error
-	b               []byte    // the bytes that are left to write
+	unwritten       []byte    // the bytes that are left to write
 	more            bool      // another write follows at once, so the kernel should not send a short packet
 	file            FileRange // if set, onWrite sends this instead of unwritten
-	off             int       // how much of file has been sent
+	fileOffset      int       // how much of file has been sent
 
 	// tryWriteRaw has fields of its own, because other goroutines call it while the connection's goroutine may
 	// be reading.
-	onTry func(fd uintptr) bool
-	try   [3][]byte
-	tried int
+	onTryWrite func(fd uintptr) bool
+	tryBuffers [3][]byte
+	tryWritten int
 }
 
 func (c *Conn) initIO() error {
-	socket, ok := c.nc.(syscall.Conn)
+	socket, ok := c.socket.(syscall.Conn)
 	if !ok {
 		return nil
 	}
@@ -39,41 +39,41 @@ func (c *Conn) initIO() error {
 		return err
 	}
 	c.raw = raw
-	c.io.onRead = c.readReady
-	c.io.onWrite = c.writeReady
-	c.io.onTry = c.tryReady
+	c.rawIO.onRead = c.onReadable
+	c.rawIO.onWrite = c.onWritable
+	c.rawIO.onTryWrite = c.writeOnce
 	return nil
 }
 
 // readRaw reads the bytes that have arrived into readSpace. If there are none, it waits for them, and holds a
 // buffer meanwhile only if that contains a partial frame.
 func (c *Conn) readRaw() (int, error) {
-	c.io.n, c.io.err = 0, nil
-	if err := c.raw.Read(c.io.onRead); err != nil {
+	c.rawIO.bytesRead, c.rawIO.err = 0, nil
+	if err := c.raw.Read(c.rawIO.onRead); err != nil {
 		return 0, err
 	}
-	return c.io.n, c.io.err
+	return c.rawIO.bytesRead, c.rawIO.err
 }
 
 // onReadable is the callback of RawConn.Read. It returns false to be called again when the socket is
 // readable.
-func (c *Conn) readReady(fd uintptr) bool {
+func (c *Conn) onReadable(fd uintptr) bool {
 	for {
 		b := c.readSpace()
 		n, err := c.readAvailable(int(fd), b)
 		switch {
 		case n > 0:
 			c.adaptReadSize(n, len(b))
-			c.io.n = n
+			c.rawIO.bytesRead = n
 			return true
 		case n == 0:
-			c.io.err = io.EOF
+			c.rawIO.err = io.EOF
 			return true
 		case errors.Is(err, syscall.EAGAIN):
 			c.trimReadBuffer()
 			return false
 		case !errors.Is(err, syscall.EINTR):
-			c.io.err = err
+			c.rawIO.err = err
 			return true
 		}
 	}
@@ -88,31 +88,31 @@ func (c *Conn) readAvailable(fd int, b []byte) (int, error) {
 
 // writeRaw writes all of b.
 func (c *Conn) writeRaw(b []byte, more bool) error {
-	c.io.b, c.io.more, c.io.file, c.io.err = b, more, nil, nil
-	err := c.raw.Write(c.io.onWrite)
-	c.io.b = nil
+	c.rawIO.unwritten, c.rawIO.more, c.rawIO.file, c.rawIO.err = b, more, nil, nil
+	err := c.raw.Write(c.rawIO.onWrite)
+	c.rawIO.unwritten = nil
 	if err != nil {
 		return err
 	}
-	return c.io.err
+	return c.rawIO.err
 }
 
 // onWritable is the callback of RawConn.Write. It returns false to be called again when the socket is
 // writable.
-func (c *Conn) writeReady(fd uintptr) bool {
-	if c.io.file != nil {
-		return c.sendReady(int(fd))
+func (c *Conn) onWritable(fd uintptr) bool {
+	if c.rawIO.file != nil {
+		return c.sendfileUntilBlocked(int(fd))
 	}
-	for len(c.io.b) > 0 {
-		n, err := sendBytes(int(fd), c.io.b, c.io.more)
+	for len(c.rawIO.unwritten) > 0 {
+		n, err := sendBytes(int(fd), c.rawIO.unwritten, c.rawIO.more)
 		switch {
 		case n > 0:
-			c.io.b = c.io.b[n:]
+			c.rawIO.unwritten = c.rawIO.unwritten[n:]
 		case errors.Is(err, syscall.EAGAIN):
 			c.recordActivity()
 			return false
 		case !errors.Is(err, syscall.EINTR):
-			c.io.err = err
+			c.rawIO.err = err
 			return true
 		}
 	}
@@ -120,19 +120,19 @@ func (c *Conn) writeReady(fd uintptr) bool {
 }
 
 // tryWriteRaw is tryWrite without TLS. It writes nothing if the socket has no file descriptor.
-func (c *Conn) tryWriteRaw(a, b, z []byte) int {
+func (c *Conn) tryWriteRaw(first, second, third []byte) int {
 	if c.raw == nil {
 		return 0
 	}
-	c.io.try, c.io.tried = [3][]byte{a, b, z}, 0
-	_ = c.raw.Write(c.io.onTry) // After an error, the blocking write that follows fails too.
-	c.io.try = [3][]byte{}
-	return c.io.tried
+	c.rawIO.tryBuffers, c.rawIO.tryWritten = [3][]byte{first, second, third}, 0
+	_ = c.raw.Write(c.rawIO.onTryWrite) // After an error, the blocking write that follows fails too.
+	c.rawIO.tryBuffers = [3][]byte{}
+	return c.rawIO.tryWritten
 }
 
-func (c *Conn) tryReady(fd uintptr) bool {
-	n, _ := transport.WritevNonBlocking(int(fd), &c.io.try)
-	c.io.tried = max(n, 0)
+func (c *Conn) writeOnce(fd uintptr) bool {
+	n, _ := transport.WritevNonBlocking(int(fd), &c.rawIO.tryBuffers)
+	c.rawIO.tryWritten = max(n, 0)
 	return true
 }
 

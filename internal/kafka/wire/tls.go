@@ -24,63 +24,63 @@ var errNotTLS = errors.New("the client does not use TLS, which this listener req
 
 // tlsStream is the TLS layer of a connection.
 type tlsStream struct {
-	conn   *tls.Conn
-	socket recordSocket
-	err    error // returned by the next read, after the bytes that preceded it are handled
+	conn      *tls.Conn
+	transport tlsTransport
+	err       error // returned by the next read, after the bytes that preceded it are handled
 
 	// These belong to whichever goroutine has the right to write.
-	unsent     records // taken from transport, but not yet accepted by the kernel
-	sealedSize int     // leading bytes of the next write that are encrypted; see tryWriteTLS
+	unsent           ciphertext // taken from transport, but not yet accepted by the kernel
+	alreadyEncrypted int        // leading bytes of the next write that are encrypted; see tryWriteTLS
 }
 
-// records holds encrypted TLS records in a pooled buffer.
-type records struct {
+// ciphertext holds encrypted TLS records in a pooled buffer.
+type ciphertext struct {
 	buf   *buffer
 	bytes []byte
 }
 
 // grow makes room for n more bytes.
-func (r *records) grow(n int) {
+func (r *ciphertext) grow(n int) {
 	if size := len(r.bytes) + n; size > cap(r.bytes) {
 		buf := newBuffer(size)
-		grown := records{buf, append(buf.b[:0], r.bytes...)}
+		grown := ciphertext{buf, append(buf.b[:0], r.bytes...)}
 		r.free()
 		*r = grown
 	}
 }
 
-func (r *records) free() {
+func (r *ciphertext) free() {
 	if r.buf != nil {
 		r.buf.free()
 	}
-	*r = records{}
+	*r = ciphertext{}
 }
 
-// recordSocket is the net.Conn that crypto/tls reads from and writes to.
-type recordSocket struct {
+// tlsTransport is the net.Conn that crypto/tls reads from and writes to.
+type tlsTransport struct {
 	net.Conn
-	established bool // false during the handshake, which uses Conn directly
-	answered    bool // the server has sent a handshake message
+	established   bool // false during the handshake, which uses Conn directly
+	serverReplied bool // the server has sent a handshake message
 
-	readNow func(fd int, b []byte) (int, error) // nil without a descriptor, and then reads block
-	fd      int
-	drained bool // the last read emptied the socket
-	hasData bool // the caller already has bytes to return, so it will not wait for more
+	readNonBlocking func(fd int, b []byte) (int, error) // nil without a descriptor, and then reads block
+	fd              int
+	drained         bool // the last read emptied the socket
+	hasPlaintext    bool // the caller already has bytes to return, so it will not wait for more
 
 	// mu guards encrypted. The reading goroutine writes too, when it answers a KeyUpdate.
-	mu     sync.Mutex
-	sealed records
+	mu        sync.Mutex
+	encrypted ciphertext
 }
 
 // Read implements net.Conn. crypto/tls resumes after a temporary error such as EAGAIN.
-func (s *recordSocket) Read(b []byte) (int, error) {
-	if s.readNow == nil {
+func (s *tlsTransport) Read(b []byte) (int, error) {
+	if s.readNonBlocking == nil {
 		return s.Conn.Read(b)
 	}
-	if s.drained && s.hasData {
+	if s.drained && s.hasPlaintext {
 		return 0, syscall.EAGAIN
 	}
-	n, err := s.readNow(s.fd, b)
+	n, err := s.readNonBlocking(s.fd, b)
 	s.drained = n < len(b)
 	if n == 0 {
 		err = io.EOF
@@ -89,62 +89,64 @@ func (s *recordSocket) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (s *recordSocket) Write(b []byte) (int, error) {
+func (s *tlsTransport) Write(b []byte) (int, error) {
 	if !s.established {
-		s.answered = true
+		s.serverReplied = true
 		return s.Conn.Write(b)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.sealed.bytes)+len(b) > busyBuffer {
+	if len(s.encrypted.bytes)+len(b) > largeBuffer {
 		return 0, errors.New("too many TLS records are waiting to be sent")
 	}
-	s.sealed.grow(len(b))
-	s.sealed.bytes = append(s.sealed.bytes, b...)
+	s.encrypted.grow(len(b))
+	s.encrypted.bytes = append(s.encrypted.bytes, b...)
 	return len(b), nil
 }
 
-// expect makes room for the records of n bytes of plaintext, so that the buffer need not grow while they
+// reserve makes room for the records of n bytes of plaintext, so that the buffer need not grow while they
 // collect.
-func (s *recordSocket) expect(n int) {
+func (s *tlsTransport) reserve(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sealed.grow(n + n/64)
+	s.encrypted.grow(n + n/64)
 }
 
 // SetWriteDeadline implements net.Conn. It does nothing, because tls.Conn.CloseWrite sets a deadline that
 // would make later writes to the socket fail.
-func (*recordSocket) SetWriteDeadline(time.Time) error { return nil }
+func (*tlsTransport) SetWriteDeadline(time.Time) error { return nil }
 
-func (s *recordSocket) take() (r records) {
+func (s *tlsTransport) takeEncrypted() (r ciphertext) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, s.sealed = s.sealed, records{}
+	r, s.encrypted = s.encrypted, ciphertext{}
 	return r
 }
 
 // handshakeTLS runs the TLS handshake. Security.Timeout bounds its duration.
 func (c *Conn) handshakeTLS() error {
 	t := c.tls
-	t.socket.Conn = c.nc
-	t.conn = tls.Server(&t.socket, c.security.TLS)
+	t.transport.Conn = c.socket
+	t.conn = tls.Server(&t.transport, c.security.TLS)
 	err := t.conn.HandshakeContext(context.Background())
 	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && header.Conn != nil {
-		_, _ = c.nc.Write([]byte(tlsinfo.MismatchAlert))
+		_, _ = c.socket.Write([]byte(tlsinfo.MismatchAlert))
 		return errNotTLS
 	}
-	t.socket.established = err == nil
+	t.transport.established = err == nil
 	return tlsinfo.ExplainCertificate(err)
 }
 
 // readAvailable decrypts the bytes that have arrived into b, without blocking. It reads the socket with
 // readNonBlocking, and its results follow read(2): 0 at the end of the stream, and -1 with an error.
-func (t *tlsStream) readAvailable(fd int, b []byte, readNow func(int, []byte) (int, error)) (int, error) {
-	t.socket.readNow, t.socket.fd, t.socket.drained = readNow, fd, false
+func (t *tlsStream) readAvailable(
+	fd int, b []byte, readNonBlocking func(int, []byte) (int, error),
+) (int, error) {
+	t.transport.readNonBlocking, t.transport.fd, t.transport.drained = readNonBlocking, fd, false
 	total, err := 0, t.err
 	for total < len(b) && err == nil {
 		var n int
-		t.socket.hasData = total > 0
+		t.transport.hasPlaintext = total > 0
 		n, err = t.conn.Read(b[total:])
 		total += n
 	}
@@ -157,14 +159,14 @@ func (t *tlsStream) readAvailable(fd int, b []byte, readNow func(int, []byte) (i
 	return -1, err
 }
 
-// seal encrypts b into the transport's buffer. It skips the leading bytes that an incomplete tryWriteTLS has
-// already encrypted.
-func (t *tlsStream) seal(b []byte) error {
-	skip := min(t.sealedSize, len(b))
-	if t.sealedSize -= skip; skip == len(b) {
+// encrypt encrypts b into the transport's buffer. It skips the leading bytes that an incomplete tryWriteTLS
+// has already encrypted.
+func (t *tlsStream) encrypt(b []byte) error {
+	skip := min(t.alreadyEncrypted, len(b))
+	if t.alreadyEncrypted -= skip; skip == len(b) {
 		return nil
 	}
-	t.socket.expect(len(b) - skip)
+	t.transport.reserve(len(b) - skip)
 	_, err := t.conn.Write(b[skip:])
 	return err
 }
@@ -172,10 +174,10 @@ func (t *tlsStream) seal(b []byte) error {
 // writeTLS is write for a TLS connection. It encrypts and sends pieceSize bytes at a time.
 func (c *Conn) writeTLS(b []byte, more bool, pieceSize int) error {
 	if more && len(b) <= smallBuffer { // This header is sent together with the file range after it.
-		return c.tls.seal(b)
+		return c.tls.encrypt(b)
 	}
 	for piece := range slices.Chunk(b, max(pieceSize, 1)) {
-		if err := c.tls.seal(piece); err != nil {
+		if err := c.tls.encrypt(piece); err != nil {
 			return err
 		}
 		if err := c.sendRecords(); err != nil {
@@ -196,12 +198,12 @@ func (c *Conn) tryWriteTLS(pieces ...[]byte) int {
 		return 0
 	}
 	for _, b := range pieces {
-		if c.tls.seal(b) != nil {
+		if c.tls.encrypt(b) != nil {
 			return 0 // The next write fails in the same way.
 		}
 	}
 	if !c.trySendRecords() {
-		c.tls.sealedSize = size
+		c.tls.alreadyEncrypted = size
 		return 0
 	}
 	return size
@@ -212,7 +214,7 @@ func (c *Conn) tryWriteTLS(pieces ...[]byte) int {
 func (c *Conn) trySendRecords() bool {
 	for r := &c.tls.unsent; ; r.free() {
 		if r.buf == nil {
-			if *r = c.tls.socket.take(); r.buf == nil {
+			if *r = c.tls.transport.takeEncrypted(); r.buf == nil {
 				return true
 			}
 		}
@@ -235,7 +237,7 @@ func (c *Conn) sendRecords() error {
 
 // closeTLS sends close_notify if the socket accepts it without blocking.
 func (c *Conn) closeTLS() {
-	if c.tls.socket.established && c.tls.unsent.buf == nil && c.tls.conn.CloseWrite() == nil {
+	if c.tls.transport.established && c.tls.unsent.buf == nil && c.tls.conn.CloseWrite() == nil {
 		c.trySendRecords()
 	}
 	c.tls.unsent.free()

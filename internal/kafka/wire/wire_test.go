@@ -43,16 +43,16 @@ func (l *logBuffer) String() string {
 // The API keys of the fixture's table. The framing does not depend on what a key means in Kafka. The table
 // also serves key 0, which answers with the size of its body, and Metadata (3) and ApiVersions (18).
 const (
-	keyEcho  = 10 // answers with the request's body
-	keyPark  = 12 // hands the request to the test, through fixture.unanswered
-	keyFile  = 13 // answers with a range of a file
-	keyQuiet = 14 // finishes without a reply
-	keyDefer = 11 // see serveDeferred
-	keyAlarm = 8  // parks the request and answers at its deadline
+	keyEcho              = 10 // answers with the request's body
+	keyHandOver          = 12 // hands the request to the test, through fixture.unanswered
+	keyFile              = 13 // answers with a range of a file
+	keyNoReply           = 14 // finishes without a reply
+	keyDefer             = 11 // see serveDeferred
+	keyParkUntilDeadline = 8  // parks the request and answers at its deadline
 
-	keyFetch         = 1  // see serveFetch
-	keyList          = 16 // answers with listingBytes bytes
-	keyDecodeAndPark = 19 // decodes a Metadata request, and then behaves like keyHandOver
+	keyFetch             = 1  // see serveFetch
+	keyList              = 16 // answers with listingBytes bytes
+	keyDecodeAndHandOver = 19 // decodes a Metadata request, and then behaves like keyHandOver
 )
 
 // hangTimeout bounds every wait on the real clock. It only ends a test that hangs, so no result depends on
@@ -81,19 +81,19 @@ func waitUntil(t testing.TB, description string, condition func() bool) {
 // fixture is a Server whose listener L serves the APIs above.
 type fixture struct {
 	*Server
-	t      testing.TB
-	logs   *logBuffer
-	parked chan *Request
-	file   *os.File
+	t          testing.TB
+	logs       *logBuffer
+	unanswered chan *Request
+	file       *os.File
 
-	deferred chan *testReply
-	auth     *AuthMetrics
-	wrap     func(net.Conn) net.Conn // adds the client's TLS
+	deferred   chan *testReply
+	auth       *AuthMetrics
+	wrapClient func(net.Conn) net.Conn // adds the client's TLS
 }
 
-func start(t testing.TB, cfg Config) *fixture {
+func startServer(t testing.TB, cfg Config) *fixture {
 	t.Helper()
-	f := &fixture{t: t, logs: new(logBuffer), parked: make(chan *Request, 100)}
+	f := &fixture{t: t, logs: new(logBuffer), unanswered: make(chan *Request, 100)}
 	cfg.Log = slog.New(slog.NewTextHandler(f.logs, nil))
 	f.deferred = make(chan *testReply, 2*maxDeferred)
 	cfg.Metrics = new(Metrics)
@@ -136,7 +136,7 @@ func (f *fixture) table() *Table {
 			o.B = append(o.B, r.Body...)
 			r.End(o)
 		}},
-		API{Key: keyPark, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { f.parked <- r }},
+		API{Key: keyHandOver, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { f.unanswered <- r }},
 		API{Key: keyFile, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) {
 			o := r.Begin()
 			o.B = append(o.B, "head"...)
@@ -148,14 +148,14 @@ func (f *fixture) table() *Table {
 		API{Key: keyList, Max: 0, Access: Public, Serve: func(r *Request) {
 			r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, listingBytes)...) })
 		}},
-		API{Key: keyDecodeAndPark, Max: 0, Access: Public, Serve: func(r *Request) {
+		API{Key: keyDecodeAndHandOver, Max: 0, Access: Public, Serve: func(r *Request) {
 			if r.Decode(kmsg.NewPtrMetadataRequest()) {
-				f.parked <- r
+				f.unanswered <- r
 			}
 		}},
 		API{Key: keyDefer, Reuse: true, Pipelined: true, Access: Public, Serve: f.serveDeferred},
-		API{Key: keyQuiet, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { r.NoReply() }},
-		API{Key: keyAlarm, Min: 0, Max: 0, Reuse: true, Access: Public, Serve: func(r *Request) {
+		API{Key: keyNoReply, Min: 0, Max: 0, Access: Public, Serve: func(r *Request) { r.NoReply() }},
+		API{Key: keyParkUntilDeadline, Min: 0, Max: 0, Reuse: true, Access: Public, Serve: func(r *Request) {
 			until := time.Now().Add(5 * time.Millisecond)
 			r.Park(until, func(r *Request) {
 				if r.Gone() || time.Now().Before(until) {
@@ -208,8 +208,8 @@ func (f *fixture) dialListener(name string) *client {
 	}
 	f.t.Cleanup(func() { c.Close() })
 	_ = c.SetDeadline(time.Now().Add(timeoutOn(f.cfg.Network, 20*time.Second)))
-	if f.wrap != nil {
-		return &client{f.wrap(c), f.t}
+	if f.wrapClient != nil {
+		return &client{f.wrapClient(c), f.t}
 	}
 	return &client{c, f.t}
 }
@@ -220,13 +220,13 @@ type client struct {
 }
 
 // frame returns a request with a header of version 1 or 2, and the client id "test".
-func frame(key, version int16, corr int32, body []byte) []byte {
+func frame(key, version int16, correlationID int32, body []byte) []byte {
 	b := []byte{0, 0, 0, 0}
 	b = binary.BigEndian.AppendUint16(b, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
-	b = binary.BigEndian.AppendUint32(b, uint32(corr))
+	b = binary.BigEndian.AppendUint32(b, uint32(correlationID))
 	b = append(b, 0, 4, 't', 'e', 's', 't')
-	if key >= 0 && key <= maxKey && flexible(key, version) {
+	if key >= 0 && key <= maxKey && isFlexible(key, version) {
 		b = append(b, 0)
 	}
 	b = append(b, body...)
@@ -241,15 +241,15 @@ func (c *client) send(b []byte) {
 	}
 }
 
-// reply reads one reply and checks its correlation id.
-func (c *client) reply(corr int32) []byte {
+// readReply reads one reply and checks its correlation id.
+func (c *client) readReply(correlationID int32) []byte {
 	c.t.Helper()
 	var head [8]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
 		c.t.Fatal(err)
 	}
-	if got := int32(binary.BigEndian.Uint32(head[4:])); got != corr {
-		c.t.Fatalf("reply to %d, want %d", got, corr)
+	if got := int32(binary.BigEndian.Uint32(head[4:])); got != correlationID {
+		c.t.Fatalf("reply to %d, want %d", got, correlationID)
 	}
 	b := make([]byte, binary.BigEndian.Uint32(head[:])-4)
 	if _, err := io.ReadFull(c, b); err != nil {
@@ -258,8 +258,8 @@ func (c *client) reply(corr int32) []byte {
 	return b
 }
 
-// closed checks that the server closes c without sending anything more, and that it has logged reason.
-func (f *fixture) closed(c *client, reason string) {
+// wantClosed checks that the server closes c without sending anything more, and that it has logged reason.
+func (f *fixture) wantClosed(c *client, reason string) {
 	f.t.Helper()
 	if b, err := io.ReadAll(c); len(b) > 0 || (err != nil && !strings.Contains(err.Error(), "reset")) {
 		f.t.Fatalf("read %q, %v; want a closed connection", b, err)
@@ -269,25 +269,25 @@ func (f *fixture) closed(c *client, reason string) {
 	}
 }
 
-func TestRepliesKeepTheOrder(t *testing.T) {
-	f := start(t, Config{})
+func TestRepliesKeepTheOrderOfRequests(t *testing.T) {
+	f := startServer(t, Config{})
 	c := f.dial()
 	var all []byte
 	for i := range int32(300) { // The requests fill several read buffers of each size.
 		all = append(all, frame(keyEcho, 3, i, bytes.Repeat([]byte{byte(i)}, int(i*i%5000)))...)
 		if i%50 == 49 {
-			all = append(all, frame(keyPark, 0, 1000+i, nil)...)
+			all = append(all, frame(keyHandOver, 0, 1000+i, nil)...)
 		}
 	}
 	go c.Write(all)
 	for i := range int32(300) {
-		if got := c.reply(i); len(got) != int(i*i%5000)+1 {
+		if got := c.readReply(i); len(got) != int(i*i%5000)+1 {
 			t.Fatalf("reply %d has %d bytes", i, len(got))
 		}
 		if i%50 == 49 {
-			r := <-f.parked
+			r := <-f.unanswered
 			go r.ReplyRaw(func(b []byte) []byte { return append(b, "parked"...) })
-			if got := c.reply(1000 + i); string(got) != "parked" {
+			if got := c.readReply(1000 + i); string(got) != "parked" {
 				t.Fatalf("parked reply %q", got)
 			}
 		}
@@ -295,12 +295,12 @@ func TestRepliesKeepTheOrder(t *testing.T) {
 }
 
 func TestFramesOfAllSizes(t *testing.T) {
-	f := start(t, Config{MaxRequestBytes: 8 << 20})
+	f := startServer(t, Config{MaxRequestBytes: 8 << 20})
 	for _, n := range []int{0, 1, 4000, 4096, 65536, 65550, 262144, 1 << 20, 5 << 20, 20 << 20} {
 		c := f.dial()
 		for i := range int32(3) {
 			go c.Write(frame(0, 3, i, make([]byte, n)))
-			if got := c.reply(i); int(binary.BigEndian.Uint32(got)) != n {
+			if got := c.readReply(i); int(binary.BigEndian.Uint32(got)) != n {
 				t.Fatalf("body of %d bytes arrived as %v", n, got)
 			}
 		}
@@ -308,28 +308,28 @@ func TestFramesOfAllSizes(t *testing.T) {
 	}
 }
 
-func TestQuietRequestsHaveNoReply(t *testing.T) {
-	f := start(t, Config{})
+func TestNoReplySendsNothing(t *testing.T) {
+	f := startServer(t, Config{})
 	c := f.dial()
-	c.send(append(frame(keyQuiet, 0, 1, nil), frame(keyEcho, 0, 2, []byte("x"))...))
-	if got := c.reply(2); string(got) != "x" {
+	c.send(append(frame(keyNoReply, 0, 1, nil), frame(keyEcho, 0, 2, []byte("x"))...))
+	if got := c.readReply(2); string(got) != "x" {
 		t.Fatalf("%q", got)
 	}
 }
 
-func TestAlarmWakesAParkedRequest(t *testing.T) {
-	f := start(t, Config{})
+func TestAParkedRequestIsResumedAtItsDeadline(t *testing.T) {
+	f := startServer(t, Config{})
 	c := f.dial()
 	for i := range int32(3) {
-		c.send(frame(keyAlarm, 0, i, nil))
-		if got := c.reply(i); string(got) != "late" {
+		c.send(frame(keyParkUntilDeadline, 0, i, nil))
+		if got := c.readReply(i); string(got) != "late" {
 			t.Fatalf("%q", got)
 		}
 	}
 }
 
 func TestFileRanges(t *testing.T) {
-	f := start(t, Config{})
+	f := startServer(t, Config{})
 	content := make([]byte, 3<<20)
 	for i := range content {
 		content[i] = byte(i / 3)
@@ -346,7 +346,7 @@ func TestFileRanges(t *testing.T) {
 	c := f.dial()
 	for i, n := range []int{0, 1, 100000, 3<<20 - 10} {
 		c.send(frame(keyFile, 0, int32(i), binary.BigEndian.AppendUint32(nil, uint32(n))))
-		got := c.reply(int32(i))
+		got := c.readReply(int32(i))
 		want := "head" + string(content[10:10+n]) + "tail"
 		if string(got) != want {
 			t.Fatalf("the reply with a range of %d bytes has the wrong contents", n)
@@ -363,7 +363,7 @@ func TestFileRanges(t *testing.T) {
 	}
 }
 
-func TestBadInputCloses(t *testing.T) {
+func TestMalformedInputClosesTheConnection(t *testing.T) {
 	size := func(n int32) []byte { return binary.BigEndian.AppendUint32(nil, uint32(n)) }
 	for name, c := range map[string]struct {
 		in     []byte
@@ -392,26 +392,26 @@ func TestBadInputCloses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := start(t, Config{MaxFrame: 1 << 20})
+			f := startServer(t, Config{MaxFrame: 1 << 20})
 			conn := f.dial()
 			conn.send(append(frame(keyEcho, 0, 7, []byte("before")), c.in...))
-			if got := conn.reply(7); string(got) != "before" {
+			if got := conn.readReply(7); string(got) != "before" {
 				t.Fatalf("the request before it got %q", got)
 			}
-			f.closed(conn, c.reason)
+			f.wantClosed(conn, c.reason)
 		})
 	}
 }
 
 func TestBodiesAreBounded(t *testing.T) {
-	f := start(t, Config{})
+	f := startServer(t, Config{})
 	c := f.dial()
 	go c.Write(frame(3, 1, 1, make([]byte, defaultMaxBody+1)))
-	f.closed(c, "at most 16777216")
+	f.wantClosed(c, "at most 16777216")
 }
 
 func TestApiVersionsAnswersUnknownVersions(t *testing.T) {
-	f := start(t, Config{})
+	f := startServer(t, Config{})
 	c := f.dial()
 	for _, v := range []int16{5, 32767, -1} {
 		b := frame(18, v, 3, nil)
@@ -419,7 +419,7 @@ func TestApiVersionsAnswersUnknownVersions(t *testing.T) {
 			b = frame(18, v, 3, []byte{1, 2, 3})
 		}
 		c.send(b)
-		if got := c.reply(3); string(got) != "\x00\x23\x00\x00\x00\x01\x00\x12\x00\x00\x00\x04" {
+		if got := c.readReply(3); string(got) != "\x00\x23\x00\x00\x00\x01\x00\x12\x00\x00\x00\x04" {
 			t.Fatalf("version %d: %q", v, got)
 		}
 	}
@@ -427,7 +427,7 @@ func TestApiVersionsAnswersUnknownVersions(t *testing.T) {
 		c.send(frame(18, v, 4, []byte{2, 'x', 2, 'y', 0}))
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.Version = v
-		if err := resp.ReadFrom(c.reply(4)); err != nil {
+		if err := resp.ReadFrom(c.readReply(4)); err != nil {
 			t.Fatal(err)
 		}
 		if k := resp.ApiKeys[0]; k.ApiKey != 0 || k.MinVersion != 0 || k.MaxVersion != 13 {
@@ -436,7 +436,7 @@ func TestApiVersionsAnswersUnknownVersions(t *testing.T) {
 	}
 }
 
-func TestFlexibleVersionsAreKmsgs(t *testing.T) {
+func TestFlexibleVersionsMatchKmsg(t *testing.T) {
 	for k := range int16(maxKey + 1) {
 		req := kmsg.RequestForKey(k)
 		if req == nil {
@@ -444,74 +444,74 @@ func TestFlexibleVersionsAreKmsgs(t *testing.T) {
 		}
 		for v := int16(0); v <= req.MaxVersion(); v++ {
 			req.SetVersion(v)
-			if req.IsFlexible() != flexible(k, v) {
-				t.Errorf("key %d version %d: flexible %v, kmsg says %v", k, v, flexible(k, v), req.IsFlexible())
+			if req.IsFlexible() != isFlexible(k, v) {
+				t.Errorf("key %d version %d: flexible %v, kmsg says %v", k, v, isFlexible(k, v), req.IsFlexible())
 			}
 		}
 	}
 }
 
-func TestIdleConnectionsEnd(t *testing.T) {
+func TestIdleConnectionsAreClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, Config{Network: memnet.New().Host("h"), MaxIdle: 50 * time.Millisecond})
+		f := startServer(t, Config{Network: memnet.New().Host("h"), MaxIdle: 50 * time.Millisecond})
 		silent, half := f.dial(), f.dial()
 		half.send(frame(keyEcho, 0, 1, make([]byte, 100))[:50])
-		f.closed(silent, "")
-		f.closed(half, "")
+		f.wantClosed(silent, "")
+		f.wantClosed(half, "")
 		if n := f.cfg.Metrics.IdleClosed.Load(); n != 2 {
 			t.Errorf("%d closed as idle, want 2", n)
 		}
 	})
 }
 
-func TestConnectionLimits(t *testing.T) {
-	f := start(t, Config{MaxConnsPerIP: 2})
+func TestPerIPConnectionLimits(t *testing.T) {
+	f := startServer(t, Config{MaxConnsPerIP: 2})
 	a, b := f.dial(), f.dial()
 	for _, c := range []*client{a, b} {
 		c.send(frame(keyEcho, 0, 1, nil))
-		c.reply(1)
+		c.readReply(1)
 	}
-	f.closed(f.dial(), "too many connections from one address")
+	f.wantClosed(f.dial(), "too many connections from one address")
 	a.Close()
 	waitUntil(t, "the closed connection is released", func() bool { return f.Connections() == 1 })
 	replacement := f.dial()
 	replacement.send(frame(keyEcho, 0, 1, nil))
-	replacement.reply(1)
-	g := start(t, Config{PerIP: map[string]int{"127.0.0.1": 0}})
-	g.closed(g.dial(), "limit=0")
+	replacement.readReply(1)
+	g := startServer(t, Config{PerIP: map[string]int{"127.0.0.1": 0}})
+	g.wantClosed(g.dial(), "limit=0")
 }
 
-func TestMaxConnectionsWaits(t *testing.T) {
-	f := start(t, Config{MaxConns: 1})
+func TestClientsWaitInTheBacklogAtMaxConnections(t *testing.T) {
+	f := startServer(t, Config{MaxConns: 1})
 	a := f.dial()
 	a.send(frame(keyEcho, 0, 1, nil))
-	a.reply(1)
+	a.readReply(1)
 	b := f.dial() // in the backlog
 	b.send(frame(keyEcho, 0, 2, nil))
 	a.Close()
-	b.reply(2)
+	b.readReply(2)
 }
 
-func TestShutdownFinishesWhatArrived(t *testing.T) {
-	f := start(t, Config{})
+func TestShutdownClosesIdleAndWaitingConnections(t *testing.T) {
+	f := startServer(t, Config{})
 	parked, idle := f.dial(), f.dial()
-	parked.send(frame(keyPark, 0, 1, nil))
-	r := <-f.parked
+	parked.send(frame(keyHandOver, 0, 1, nil))
+	r := <-f.unanswered
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	f.Shutdown(ctx)
-	f.closed(idle, "")
-	f.closed(parked, "")
+	f.wantClosed(idle, "")
+	f.wantClosed(parked, "")
 	r.ReplyRaw(func(b []byte) []byte { return append(b, "too late"...) }) // A late answer is dropped.
 	r.ReplyRaw(func(b []byte) []byte { return append(b, "again"...) })
 }
 
 func TestShutdownClosesAClientThatDoesNotRead(t *testing.T) {
 	shutDownDuringReply := func(ctx context.Context, t *testing.T, network transport.Network) {
-		f := start(t, Config{Network: network, MaxIdle: -1, SlowFrame: time.Hour})
+		f := startServer(t, Config{Network: network, MaxIdle: -1, SlowFrame: time.Hour})
 		c := f.dial()
-		c.send(frame(keyPark, 0, 1, nil))
-		r := <-f.parked
+		c.send(frame(keyHandOver, 0, 1, nil))
+		r := <-f.unanswered
 		go r.ReplyRaw(func(b []byte) []byte { return append(b, make([]byte, 32<<20)...) })
 		if _, err := c.Read(make([]byte, 1)); err != nil { // The reply has begun.
 			t.Fatal(err)
@@ -532,23 +532,23 @@ func TestShutdownClosesAClientThatDoesNotRead(t *testing.T) {
 }
 
 func TestSecondAnswerIsDropped(t *testing.T) {
-	f := start(t, Config{})
+	f := startServer(t, Config{})
 	c := f.dial()
-	c.send(append(frame(keyPark, 0, 1, nil), frame(keyPark, 0, 2, nil)...))
-	first := <-f.parked
+	c.send(append(frame(keyHandOver, 0, 1, nil), frame(keyHandOver, 0, 2, nil)...))
+	first := <-f.unanswered
 	say := func(s string) func([]byte) []byte { return func(b []byte) []byte { return append(b, s...) } }
 	first.ReplyRaw(say("one"))
-	c.reply(1)
-	second := <-f.parked
+	c.readReply(1)
+	second := <-f.unanswered
 	first.ReplyRaw(say("stray"))
 	second.ReplyRaw(say("two"))
-	if got := c.reply(2); string(got) != "two" {
+	if got := c.readReply(2); string(got) != "two" {
 		t.Fatalf("%q", got)
 	}
 }
 
 func TestNoAllocationPerRequest(t *testing.T) {
-	f := start(t, Config{})
+	f := startServer(t, Config{})
 	c := f.dial()
 	req := frame(keyEcho, 3, 1, []byte("0123456789"))
 	got := make([]byte, 4+4+1+10)
@@ -569,8 +569,8 @@ func TestNoAllocationPerRequest(t *testing.T) {
 // Whatever a connection has carried before, while it is idle it costs only a goroutine and a few structures,
 // and holds no buffer.
 func TestIdleConnectionsAreSmall(t *testing.T) {
-	const conns, each = 200, 12 << 10 // each includes the client's side, which is in this process too
-	f := start(t, Config{MaxFrame: 1 << 20})
+	const conns, bytesPerConn = 200, 12 << 10 // each includes the client's side, which is in this process too
+	f := startServer(t, Config{MaxFrame: 1 << 20})
 	big := frame(keyEcho, 3, 1, bytes.Repeat([]byte("x"), 200<<10))
 	reply := make([]byte, 4+4+1+200<<10)
 	measure := func() uint64 {
@@ -592,7 +592,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 		}
 	}
 	waitUntil(t, "all buffers are released", func() bool { return f.MemoryUsed() == 0 })
-	if after := measure(); after > before+conns*each {
+	if after := measure(); after > before+conns*bytesPerConn {
 		t.Errorf("%d bytes a connection", (after-before)/conns)
 	}
 	if used := f.MemoryUsed(); used > 0 {
@@ -602,52 +602,52 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 
 func TestSizeClasses(t *testing.T) {
 	for n := 1; n < 300<<20; n = n*9/8 + 1 {
-		class, size := classOf(n)
-		if size < n || class >= classes || (n > busyBuffer && size > n+n/4+1) {
+		class, size := sizeClassOf(n)
+		if size < n || class >= sizeClassCount || (n > largeBuffer && size > n+n/4+1) {
 			t.Fatalf("%d bytes: class %d of %d", n, class, size)
 		}
-		if c, s := classOf(size); c != class || s != size {
+		if c, s := sizeClassOf(size); c != class || s != size {
 			t.Fatalf("class %d has %d bytes, but that size maps to another class", class, size)
 		}
 	}
 }
 
-func FuzzProcess(f *testing.F) {
+func FuzzServeBufferedFrames(f *testing.F) {
 	f.Add([]byte("\x16\x03\x000")) // TLS, which is answered with an alert
 	f.Add(frame(keyEcho, 3, 1, []byte("x")))
 	f.Add(frame(3, 12, 1, []byte{1, 0, 0, 0, 0}))
 	f.Add(append(frame(18, 9, 1, nil), frame(0, 13, 2, nil)...))
 	s := &Server{cfg: Config{MaxFrame: 1 << 20, Log: slog.New(slog.DiscardHandler)}}
-	s.cfg.fill()
+	s.cfg.applyDefaults()
 	s.budget.init(1 << 30)
-	fix := &fixture{parked: make(chan *Request, 1)}
+	fix := &fixture{unanswered: make(chan *Request, 1)}
 	table := fix.table()
-	table.apis[keyFetch], table.apis[keyDecodeAndPark] = nil, nil
-	table.apis[keyPark], table.apis[keyFile], table.apis[keyAlarm] = nil, nil, nil
+	table.apis[keyFetch], table.apis[keyDecodeAndHandOver] = nil, nil
+	table.apis[keyHandOver], table.apis[keyFile], table.apis[keyParkUntilDeadline] = nil, nil, nil
 	f.Fuzz(func(t *testing.T, b []byte) {
 		nc, client := net.Pipe()
 		client.Close()
 		defer nc.Close()
-		c := &Conn{srv: s, nc: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request), wake: make(chan struct{}, 1)}
-		c.in, c.w = newBuffer(len(b)), len(b)
-		copy(c.in.b, b)
-		c.process()
-		if c.r > c.w || c.need < 0 {
-			t.Fatal(fmt.Sprint(c.r, c.w, c.need))
+		c := &Conn{srv: s, socket: nc, maxFrame: s.cfg.MaxFrame, table: table, req: new(Request), wakeup: make(chan struct{}, 1)}
+		c.readBuffer, c.writePos = newBuffer(len(b)), len(b)
+		copy(c.readBuffer.b, b)
+		c.serveBufferedFrames()
+		if c.readPos > c.writePos || c.partialFrameSize < 0 {
+			t.Fatal(fmt.Sprint(c.readPos, c.writePos, c.partialFrameSize))
 		}
 	})
 }
 
-func TestLimitsChange(t *testing.T) {
-	f := start(t, Config{MaxConns: 1})
+func TestConnectionLimitsChangeAtRuntime(t *testing.T) {
+	f := startServer(t, Config{MaxConns: 1})
 	a := f.dial()
 	a.send(frame(keyEcho, 0, 1, nil))
-	a.reply(1)
+	a.readReply(1)
 	b := f.dial() // in the backlog
 	b.send(frame(keyEcho, 0, 2, nil))
 	f.Limit(&Config{MaxConnsPerIP: 2})
-	b.reply(2)
-	f.closed(f.dial(), "too many connections from one address")
+	b.readReply(2)
+	f.wantClosed(f.dial(), "too many connections from one address")
 	a.send(frame(keyEcho, 0, 3, nil))
-	a.reply(3)
+	a.readReply(3)
 }

@@ -15,52 +15,52 @@ const (
 	smallPiece = 15 << 10
 )
 
-// flush sends the replies in c.out and releases their memory. It first waits for all deferred replies, which
-// belong to earlier requests.
-func (c *Conn) flush() error {
+// flushReplies sends the replies in c.out and releases their memory. It first waits for all deferred replies,
+// which belong to earlier requests.
+func (c *Conn) flushReplies() error {
 	defer c.releaseReplyBuffer()
 	if len(c.out.B) == 0 {
 		return nil
 	}
-	c.awaitDeferred(0)
+	c.waitForDeferredReplies(0)
 	c.recordReplyMemory()
 	defer c.srv.budget.release(&c.pieceMemory)
 	if c.replyEstimate == 0 && !c.replyMemory.share.isQueued() {
-		return c.send(&c.out)
+		return c.writeReplies(&c.out)
 	}
 	c.recordActivity()
-	began := c.last.Load()
+	began := c.lastActivityMs.Load()
 	c.outbound.start(c.replyMemory.share)
-	err := c.send(&c.out)
+	err := c.writeReplies(&c.out)
 	c.outbound.stop()
-	c.lastSendMs = c.srv.ticks(time.Now()) - began
+	c.lastSendMs = c.srv.uptimeMs(time.Now()) - began
 	return err
 }
 
 // writeReplies sends o in one write or, if it contains ranges of files, by alternating between writes and
 // sendfile.
-func (c *Conn) send(o *Out) error {
+func (c *Conn) writeReplies(o *Out) error {
 	if len(o.files) > 0 {
 		c.recordActivity() // The fetch may have waited for records for longer than the reply's deadline.
-		c.sending.set(o.files)
-		defer c.sending.set(nil)
+		c.outboundFiles.set(o.files)
+		defer c.outboundFiles.set(nil)
 	}
-	at, total := 0, len(o.B)
+	written, total := 0, len(o.B)
 	for i := range o.files {
 		f := &o.files[i]
-		if f.at > at {
-			if err := c.write(o.B[at:f.at], f.f.Len() > 0); err != nil {
+		if f.position > written {
+			if err := c.write(o.B[written:f.position], f.file.Len() > 0); err != nil {
 				return err
 			}
-			at = f.at
+			written = f.position
 		}
-		if err := c.sendFile(f.f); err != nil {
+		if err := c.sendFile(f.file); err != nil {
 			return err
 		}
-		total += f.f.Len()
+		total += f.file.Len()
 	}
-	if at < len(o.B) {
-		if err := c.write(o.B[at:], false); err != nil {
+	if written < len(o.B) {
+		if err := c.write(o.B[written:], false); err != nil {
 			return err
 		}
 	}
@@ -72,15 +72,15 @@ func (c *Conn) send(o *Out) error {
 // piece and its TLS records is held until the end of the flush.
 func (c *Conn) pieceSize(n int) int {
 	if n > smallPiece && c.pieceMemory.state != held &&
-		!c.srv.budget.tryAcquire(&c.pieceMemory, sharesOf[c.traffic].copies, 2*busyBuffer) {
+		!c.srv.budget.tryAcquire(&c.pieceMemory, sharesOf[c.traffic].copies, 2*largeBuffer) {
 		return smallPiece
 	}
 	return min(n, largePiece)
 }
 
-// copyFile sends a range of a file, starting at offset off within it, by reading it into memory. It is used
-// where sendfile cannot be.
-func (c *Conn) copyFile(f FileRange, off int) error {
+// sendFileByCopy sends a range of a file, starting at offset off within it, by reading it into memory. It is
+// used where sendfile cannot be.
+func (c *Conn) sendFileByCopy(f FileRange, off int) error {
 	piece := c.pieceSize(f.Len() - off)
 	b := newBuffer(piece)
 	defer b.free()

@@ -59,7 +59,7 @@ func wantPromptAnswersAtTheLimit(t *testing.T, c *Client, interval time.Duration
 	}
 }
 
-func TestRefusalsDoNotCostTheConnectionToAPeerAtItsLimit(t *testing.T) {
+func TestRefusalsDoNotDropTheConnectionToAPeerAtItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		serveHeartbeats(t, network.Host("server"), wire.Listener{MaxConns: 1}, kerr.ProducerFenced)
@@ -69,7 +69,7 @@ func TestRefusalsDoNotCostTheConnectionToAPeerAtItsLimit(t *testing.T) {
 	})
 }
 
-func TestRefusalsLeadPastAHungAddressToTheOneThatServes(t *testing.T) {
+func TestRefusalsMoveTheClientPastAHungAddressToOneThatServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		network.SetName("name", "refuses", "hangs", "serves")
@@ -84,7 +84,7 @@ func TestRefusalsLeadPastAHungAddressToTheOneThatServes(t *testing.T) {
 		defer c.Close()
 		for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 			resp, err := c.Call(t.Context(), kmsg.NewPtrBrokerHeartbeatRequest())
-			if err != nil || time.Since(began) > connectTimeout+2*minRefusalTime {
+			if err != nil || time.Since(began) > connectTimeout+2*minRefusalTolerance {
 				t.Fatalf("after %v: %v", time.Since(began), err)
 			}
 			if !refusesAll(resp) {
@@ -100,7 +100,7 @@ func TestAConnectionThatServesAgainIsNotReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := c.conn
-		first.refusingSince = time.Now().Add(-maxRefusalTime)
+		first.refusingSince = time.Now().Add(-maxRefusalTolerance)
 		network.Delay("client", "server", time.Second)
 		c.recordOutcome(true)
 		err := heartbeat(t, c)
@@ -162,7 +162,7 @@ func TestASessionIsRenewedOnItsConnectionEvenAfterItExpired(t *testing.T) {
 	}
 }
 
-func TestARenewedSessionMayHaveNoEnd(t *testing.T) {
+func TestARenewedSessionMayNeverExpire(t *testing.T) {
 	withSession(t, Config{}, func(t *testing.T, c *Client, login *loginNetwork) {
 		login.session.Store(0)
 		wantPromptAnswersAtTheLimit(t, c, time.Second)
@@ -178,7 +178,7 @@ func TestAFailedRenewalReconnectsWithinTheCall(t *testing.T) {
 		withSession(t, Config{}, func(t *testing.T, c *Client, login *loginNetwork) {
 			prepare(c, login)
 			for range 50 {
-				if time.Sleep(time.Second / 3); !c.conn.sessionEnds() {
+				if time.Sleep(time.Second / 3); !c.conn.sessionNeedsRenewal() {
 					continue
 				}
 				if err := heartbeat(t, c); err != nil {

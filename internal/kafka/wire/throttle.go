@@ -23,27 +23,27 @@ type Quotas interface {
 // called before the reply is finished.
 func (r *Request) Mute(d time.Duration) {
 	if d > 0 {
-		r.Conn.muted.Store(int64(time.Since(r.Conn.srv.started) + d))
+		r.Conn.mutedUntil.Store(int64(time.Since(r.Conn.srv.started) + d))
 	}
 }
 
 // Busy returns how long the request has kept a thread busy: the duration of its Serve function, or the time
 // so far if that is still running. It returns 0 if the time is not being measured.
 func (r *Request) Busy() time.Duration {
-	if d := r.busy.Load(); d > 0 {
+	if d := r.serveNanos.Load(); d > 0 {
 		return time.Duration(d)
 	}
-	if r.began.IsZero() {
+	if r.serveStart.IsZero() {
 		return 0
 	}
-	return time.Since(r.began)
+	return time.Since(r.serveStart)
 }
 
 // throttle charges the request to its client's request quota. If the client must be throttled, it sets the
 // throttle time in resp and mutes the connection.
 func (r *Request) throttle(resp kmsg.Response) {
 	q := r.Conn.srv.cfg.Quotas
-	if q == nil || r.Conn.table.vital {
+	if q == nil || r.Conn.table.isController {
 		return
 	}
 	throttled, ok := resp.(kmsg.ThrottleResponse)
@@ -61,32 +61,32 @@ func (r *Request) throttle(resp kmsg.Response) {
 	r.Mute(d)
 }
 
-// pause does nothing unless the connection is muted. If it is, it sends the replies so far and waits until
-// the throttle time is over. It returns false if the connection closed.
-func (c *Conn) pause() bool {
-	until := c.muted.Swap(0)
+// waitWhileMuted does nothing unless the connection is muted. If it is, it sends the replies so far and waits
+// until the throttle time is over. It returns false if the connection closed.
+func (c *Conn) waitWhileMuted() bool {
+	until := c.mutedUntil.Swap(0)
 	if until == 0 {
 		return true
 	}
-	if c.flush() != nil {
+	if c.flushReplies() != nil {
 		return false
 	}
 	c.trimReadBuffer()
-	c.paused.Store(true)
-	defer c.paused.Store(false)
+	c.throttled.Store(true)
+	defer c.throttled.Store(false)
 	timer := time.NewTimer(time.Until(c.srv.started.Add(time.Duration(until))))
 	defer timer.Stop()
-	for !c.dead.Load() {
-		c.parked.Store(true)
-		if c.dead.Load() {
-			c.parked.Store(false)
+	for !c.closing.Load() {
+		c.blockedOnWakeup.Store(true)
+		if c.closing.Load() {
+			c.blockedOnWakeup.Store(false)
 			break
 		}
 		select {
-		case <-c.wake:
-			c.parked.Store(false)
+		case <-c.wakeup:
+			c.blockedOnWakeup.Store(false)
 		case <-timer.C:
-			c.parked.Store(false)
+			c.blockedOnWakeup.Store(false)
 			c.recordActivity()
 			return true
 		}
@@ -94,15 +94,15 @@ func (c *Conn) pause() bool {
 	return false
 }
 
-// hold keeps a connection that exceeds its address's connection rate open for d without reading it, and then
-// closes it. That slows down a client that reconnects in a loop.
-func (s *Server) hold(c *Conn, d time.Duration) {
-	defer s.forget(c)
+// closeAfterDelay keeps a connection that exceeds its address's connection rate open for d without reading
+// it, and then closes it. That slows down a client that reconnects in a loop.
+func (s *Server) closeAfterDelay(c *Conn, d time.Duration) {
+	defer s.unregister(c)
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-s.stop:
 	case <-timer.C:
 	}
-	_ = c.nc.Close()
+	_ = c.socket.Close()
 }

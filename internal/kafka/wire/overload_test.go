@@ -19,34 +19,33 @@ import (
 //
 // The test uses real sockets inside a synctest bubble. The bubble's clock stands still while the listener is
 // in Accept, so no connection can miss a progress deadline, however slow the machine is.
-func TestCrowdsLeaveNothingBehind(t *testing.T) {
+func TestOverloadServesClientsAndReleasesAllMemory(t *testing.T) {
 	const seed, clients = 1, 90
-	var killTimers [clients]<-chan time.Time // They are created outside the bubble, so that they fire.
-	for i := range killTimers {
-		killTimers[i] = time.After(time.Duration(i) * time.Millisecond)
-	}
+	killTicker := time.NewTicker(3 * time.Millisecond) // It is created outside the bubble, so that it ticks.
+	defer killTicker.Stop()
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, Config{MaxRequestBytes: 1 << 20})
+		f := startServer(t, Config{MaxRequestBytes: 1 << 20})
 		var wg sync.WaitGroup
 		for i := range uint64(clients) {
 			c, rnd := f.dial(), rand.New(rand.NewPCG(seed, i))
 			wg.Go(func() {
 				switch i % 3 {
 				case 0:
-					if err := c.grow(rnd, 4); err != nil {
+					if err := c.sendGrowingRequests(rnd, 4); err != nil {
 						t.Errorf("client %d of seed %d: %v", i, seed, err)
 					}
 				case 1:
-					_ = c.grow(rnd, rnd.IntN(3))
+					_ = c.sendGrowingRequests(rnd, rnd.IntN(3))
 					b := frame(0, 3, 0, make([]byte, rnd.IntN(1<<20)))
 					_, _ = c.Write(b[:rnd.IntN(len(b))])
 					_ = c.Conn.(*net.TCPConn).SetLinger(rnd.IntN(2) - 1) // Close with a reset, or normally.
 				default:
+					_ = c.sendGrowingRequests(rnd, 1) // The server must have accepted the connection to close it.
 					wg.Go(func() {
-						<-killTimers[i]
+						<-killTicker.C
 						f.kill(c)
 					})
-					_ = c.grow(rnd, 100)
+					_ = c.sendGrowingRequests(rnd, 100)
 				}
 				c.Close()
 			})
@@ -54,7 +53,7 @@ func TestCrowdsLeaveNothingBehind(t *testing.T) {
 		wg.Wait()
 		f.mu.Lock()
 		for len(f.conns) > 0 {
-			f.change.Wait()
+			f.changed.Wait()
 		}
 		f.mu.Unlock()
 		if n := f.MemoryUsed(); n != 0 || f.budget.contention() != (contention{}) {
@@ -63,14 +62,14 @@ func TestCrowdsLeaveNothingBehind(t *testing.T) {
 	})
 }
 
-// grow sends requests in pieces of random size, and reads their replies. Most requests are larger than the
-// one before.
-func (c *client) grow(rnd *rand.Rand, requests int) error {
+// sendGrowingRequests sends requests in pieces of random size, and reads their replies. Most requests are
+// larger than the one before.
+func (c *client) sendGrowingRequests(rnd *rand.Rand, requests int) error {
 	size := 1 + rnd.IntN(20_000)
 	for i := range requests {
 		b := frame(0, 3, int32(i), make([]byte, size))
 		if rnd.IntN(4) == 0 {
-			b = frame(3, 1, int32(i), names(min(size, 100_000)/12)) // Decoding it reserves 64 times its size.
+			b = frame(3, 1, int32(i), metadataBody(min(size, 100_000)/12)) // Decoding it reserves 64 times its size.
 		}
 		for len(b) > 0 {
 			n := min(len(b), 1+rnd.IntN(200_000))
@@ -91,8 +90,8 @@ func (c *client) grow(rnd *rand.Rand, requests int) error {
 	return nil
 }
 
-// names returns the body of a Metadata request for n topics.
-func names(n int) []byte {
+// metadataBody returns the body of a Metadata request for n topics.
+func metadataBody(n int) []byte {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 1
 	for i := range n {
