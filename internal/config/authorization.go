@@ -5,20 +5,16 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/principal"
 )
 
-const (
-	authorizerKey = "authorizer.class.name"
-	earlyStartKey = "early.start.listeners"
-)
-
 // HasAuthorizer reports whether the node checks ACLs.
-func (s *Server) HasAuthorizer() bool { return s.String(authorizerKey) != "" }
+func (s *Server) HasAuthorizer() bool { return s.String(setting.AuthorizerClassName) != "" }
 
 // SuperUsers returns the principals of super.users.
 func (s *Server) SuperUsers() []principal.Principal {
-	users, _ := parseSuperUsers(s.String("super.users"))
+	users, _ := parseSuperUsers(s.String(setting.SuperUsers))
 	return users
 }
 
@@ -37,18 +33,19 @@ func parseSuperUsers(list string) (users []principal.Principal, malformed string
 
 // StartsEarly reports whether a controller listener is served before the ACLs are loaded.
 func (s *Server) StartsEarly(listener string) bool {
-	return !s.HasAuthorizer() || !s.IsSet(earlyStartKey) ||
-		slices.ContainsFunc(s.List(earlyStartKey), func(l string) bool { return strings.EqualFold(l, listener) })
+	return !s.HasAuthorizer() || !s.IsSet(setting.EarlyStartListeners) ||
+		slices.ContainsFunc(s.List(setting.EarlyStartListeners),
+			func(l string) bool { return strings.EqualFold(l, listener) })
 }
 
 // authorization refuses an authorizer whose decisions Kalda could not reproduce.
 func (l *loader) authorization() {
 	listeners := slices.Concat(l.BrokerListeners, l.ControllerListeners)
-	for _, name := range l.List(earlyStartKey) {
+	for _, name := range l.List(setting.EarlyStartListeners) {
 		name = strings.ToUpper(name)
 		if !slices.Contains(l.ControllerListenerNames, name) &&
 			!slices.ContainsFunc(listeners, func(x Listener) bool { return x.Name == name }) {
-			l.fail(earlyStartKey, "listener "+name+" is in neither listeners nor controller.listener.names")
+			l.fail(setting.EarlyStartListeners.Name(), "listener "+name+" is in neither listeners nor controller.listener.names")
 		}
 	}
 	if !l.HasAuthorizer() {
@@ -59,10 +56,10 @@ func (l *loader) authorization() {
 		mode = "ZooKeeper"
 		classes = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
 	}
-	if !slices.Contains(classes, l.String(authorizerKey)) {
-		l.fail(authorizerKey, "Kalda cannot load Java classes; its authorizer in "+mode+" mode is "+classes[0])
+	if !slices.Contains(classes, l.String(setting.AuthorizerClassName)) {
+		l.fail(setting.AuthorizerClassName.Name(), "Kalda cannot load Java classes; its authorizer in "+mode+" mode is "+classes[0])
 	}
-	if _, malformed := parseSuperUsers(l.String("super.users")); malformed != "" {
+	if _, malformed := parseSuperUsers(l.String(setting.SuperUsers)); malformed != "" {
 		l.fail("super.users", "expected a string in format principalType:principalName but got "+malformed)
 	}
 	for _, p := range l.SuperUsers() {
@@ -72,7 +69,7 @@ func (l *loader) authorization() {
 	}
 	// Reading the ACLs from another ensemble than the one that has them could open every resource.
 	const ensembleKey = "authorizer.zookeeper.url"
-	if url, set := l.values[ensembleKey]; set && l.zooKeeper && url != l.String("zookeeper.connect") {
-		l.fail(authorizerKey, "Kalda reads ACLs only from zookeeper.connect, and "+ensembleKey+" differs from it")
+	if url, set := l.values[ensembleKey]; set && l.zooKeeper && url != l.String(setting.ZooKeeperConnect) {
+		l.fail(setting.AuthorizerClassName.Name(), "Kalda reads ACLs only from zookeeper.connect, and "+ensembleKey+" differs from it")
 	}
 }

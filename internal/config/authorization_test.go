@@ -7,11 +7,11 @@ import (
 )
 
 func TestAuthorizerSettings(t *testing.T) {
-	const standard = authorizerKey + "=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	const standard = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 	for setting, want := range map[string]string{
-		authorizerKey + "=com.example.Authorizer":                  "com.example.Authorizer",
-		authorizerKey + "=kafka.security.authorizer.AclAuthorizer": "in KRaft mode is",
-		"super.users=User:a;root":                                  "but got root",
+		"authorizer.class.name=com.example.Authorizer":                  "com.example.Authorizer",
+		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer": "in KRaft mode is",
+		"super.users=User:a;root":                                       "but got root",
 	} {
 		if _, _, err := Embedded(t.TempDir(), []string{standard, setting}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", setting, err)

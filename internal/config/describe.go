@@ -1,6 +1,10 @@
 package config
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/config/setting"
+)
 
 // Entry is one effective value as DescribeConfigs shows it.
 type Entry struct {
@@ -100,7 +104,7 @@ func (s *Server) DescribeBroker(dyn Dynamic) []Entry {
 		for i := range *t {
 			k := &(*t)[i]
 			hidden := k.Internal || k.Mode == DynamicOnly || t == &authorizerKeys
-			if !hidden || scope.IsSet(k.Name) {
+			if !hidden || scope.IsSet(setting.Key(k.Name)) {
 				list = append(list, s.brokerEntry(scope, k.Name, dyn))
 			}
 		}

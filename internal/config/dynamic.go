@@ -40,14 +40,14 @@ func (l *loader) localRetention(unit string) {
 	_, value := l.synonym(l.Scope, TopicKey("retention."+unit))
 	total, _ := strconv.ParseInt(value, 10, 64)
 	localKey, lagKey := "log.local.retention."+unit, "log.remote.copy.lag."+unit
-	local := l.Int64(localKey)
+	local := l.integer(localKey)
 	if local == sameAsTotal {
 		local = total
 	}
 	if total >= 0 && (local == unlimited || local > total) {
 		l.fail(localKey, fmt.Sprintf("must not be more than log.retention.%s, which is %d", unit, total))
 	}
-	if local >= 0 && l.Int64(lagKey) > local {
+	if local >= 0 && l.integer(lagKey) > local {
 		l.fail(lagKey, fmt.Sprintf("must not exceed %s, which is %d", localKey, local))
 	}
 }

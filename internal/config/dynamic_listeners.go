@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // ListenerKeys are the keys that say what a broker binds and advertises. They can be set at run time.
@@ -37,7 +39,7 @@ func (s *Server) WithListeners(now Scope) (*Server, error) {
 		return s, nil
 	}
 	l := s.listenerLoader(now)
-	entries := slices.DeleteFunc(l.List("listeners"), func(entry string) bool {
+	entries := slices.DeleteFunc(l.List(setting.Listeners), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "://")
 		return l.isController(strings.ToUpper(name))
 	})
@@ -133,7 +135,7 @@ func (s *Server) hasValidListeners(stored map[string]string) bool {
 // checkControllerListeners refuses dynamic listeners that drop or change a controller listener of this node.
 func (s *Server) checkControllerListeners(now Scope) error {
 	l := s.listenerLoader(now)
-	asked, _ := l.endpoints("listeners", l.List("listeners"), true)
+	asked, _ := l.endpoints("listeners", l.List(setting.Listeners), true)
 	for _, own := range s.ControllerListeners {
 		if len(l.errs) == 0 && !slices.Contains(asked, own) {
 			return fmt.Errorf("listeners must keep %s: a controller listener can change only in the file", own)

@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/kalda/kalda/internal/config/setting"
+)
 
 func TestWith_TakesTheSecuritySettingsThatApacheTakes(t *testing.T) {
 	for _, c := range []struct {
@@ -19,8 +23,8 @@ func TestWith_TakesTheSecuritySettingsThatApacheTakes(t *testing.T) {
 		{"ssl.truststore.location", "/a", false, false},
 	} {
 		stored := map[string]string{c.key: c.value}
-		ofBroker := Scope{values: map[string]string{}}.With(Dynamic{Broker: stored}).IsSet(c.key)
-		ofAllNodes := Scope{values: map[string]string{}}.With(Dynamic{Default: stored}).IsSet(c.key)
+		ofBroker := Scope{values: map[string]string{}}.With(Dynamic{Broker: stored}).IsSet(setting.Key(c.key))
+		ofAllNodes := Scope{values: map[string]string{}}.With(Dynamic{Default: stored}).IsSet(setting.Key(c.key))
 		if ofBroker != c.ofBroker || ofAllNodes != c.ofAllNodes {
 			t.Errorf("%s applies for one broker: %t, as the cluster's default: %t", c.key, ofBroker, ofAllNodes)
 		}

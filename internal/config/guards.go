@@ -10,12 +10,12 @@ import (
 
 // Guards are the keys of server.properties that control access, besides the passwords.
 var Guards = schema.Guards{
-	authorizerKey: "org.apache.kafka.metadata.authorizer.StandardAuthorizer|" +
+	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer|" +
 		"kafka.security.authorizer.AclAuthorizer|kafka.security.auth.SimpleAclAuthorizer",
 	"allow.everyone.if.no.acl.found":                  "false",
 	"alter.config.policy.class.name":                  "",
 	"create.topic.policy.class.name":                  "",
-	earlyStartKey:                                     "",
+	"early.start.listeners":                           "",
 	"principal.builder.class":                         "",
 	"sasl.enabled.mechanisms":                         "",
 	"sasl.kerberos.principal.to.local.rules":          "",

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 func TestGuardsHaveJavasReading(t *testing.T) {
@@ -37,7 +38,7 @@ func TestGuardsThatJavaDoesNotFind(t *testing.T) {
 		t.Error("an override with a padded key was accepted")
 	}
 	s, _, err := parse("f", "\ufeffssl.client.auth=required\nssl.key.password=voilà\n"+embeddedFile, nil)
-	if err != nil || s.String("ssl.client.auth") != "required" || s.String("ssl.key.password") != "voilÃ\u00a0" {
+	if err != nil || s.String(setting.SSLClientAuth) != "required" || s.String(setting.SSLKeyPassword) != "voilÃ\u00a0" {
 		t.Errorf("a closed value after a byte order mark, or a password that ends in byte A0: %v", err)
 	}
 }

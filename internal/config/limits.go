@@ -2,10 +2,12 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // retention checks the families of keys of which the finest unit that is set wins.
@@ -31,44 +33,44 @@ func (l *loader) retention() {
 
 // limits checks rules between two keys.
 func (l *loader) limits() {
-	idle := l.Int64("connections.max.idle.ms")
-	queued := l.Int64("queued.max.request.bytes")
-	threads := max(l.Int64("log.cleaner.threads"), 1)
+	idle := l.Int64(setting.ConnectionsMaxIdleMs)
+	queued := l.Int64(setting.QueuedMaxRequestBytes)
+	threads := max(l.Int64(setting.LogCleanerThreads), 1)
 	for _, r := range []struct {
 		bad         bool
 		key, reason string
 	}{
 		{
-			l.Int64("connection.failed.authentication.delay.ms") >= idle && idle >= 0,
+			l.Int64(setting.ConnectionFailedAuthenticationDelayMs) >= idle && idle >= 0,
 			"connection.failed.authentication.delay.ms",
 			fmt.Sprintf("should always be less than connections.max.idle.ms=%d to prevent failed authentication responses from timing out", idle),
 		},
 		{
-			queued > 0 && queued < l.Int64("socket.request.max.bytes"),
+			queued > 0 && queued < l.Int64(setting.SocketRequestMaxBytes),
 			"queued.max.request.bytes", "must be larger or equal to socket.request.max.bytes",
 		},
 		{
-			l.Int64("log.cleaner.dedupe.buffer.size")/threads <= 1<<20,
+			l.Int64(setting.LogCleanerDedupeBufferSize)/threads <= 1<<20,
 			"log.cleaner.dedupe.buffer.size", "must be at least 1MB per cleaner thread.",
 		},
 		{
-			l.Int64("replica.fetch.wait.max.ms") > l.Int64("replica.socket.timeout.ms"),
+			l.Int64(setting.ReplicaFetchWaitMaxMs) > l.Int64(setting.ReplicaSocketTimeoutMs),
 			"replica.socket.timeout.ms", "should always be at least replica.fetch.wait.max.ms to prevent unnecessary socket timeouts",
 		},
 		{
-			l.Int64("replica.fetch.wait.max.ms") > l.Int64("replica.lag.time.max.ms"),
+			l.Int64(setting.ReplicaFetchWaitMaxMs) > l.Int64(setting.ReplicaLagTimeMaxMs),
 			"replica.fetch.wait.max.ms", "should always be less than or equal to replica.lag.time.max.ms to prevent frequent changes in ISR",
 		},
 		{
-			l.Int("max.connections.per.ip") == 0 && l.String("max.connections.per.ip.overrides") == "",
+			l.Int(setting.MaxConnectionsPerIP) == 0 && l.String(setting.MaxConnectionsPerIPOverrides) == "",
 			"max.connections.per.ip", "can be set to zero only if max.connections.per.ip.overrides property is set.",
 		},
 		{
-			l.Int("offsets.topic.compression.codec") < 0 || l.Int("offsets.topic.compression.codec") > 4,
+			l.Int(setting.OffsetsTopicCompressionCodec) < 0 || l.Int(setting.OffsetsTopicCompressionCodec) > 4,
 			"offsets.topic.compression.codec", "Unknown compression type id",
 		},
 		{
-			!strings.Contains(","+strings.Join(l.List("group.coordinator.rebalance.protocols"), ",")+",", ",classic,"),
+			!slices.Contains(l.List(setting.GroupCoordinatorRebalanceProtocols), "classic"),
 			"group.coordinator.rebalance.protocols", "Disabling the 'classic' protocol is not supported.",
 		},
 	} {
@@ -77,16 +79,16 @@ func (l *loader) limits() {
 		}
 	}
 	for _, least := range []string{"group.min.session.timeout.ms", "log.cleaner.min.compaction.lag.ms"} {
-		if most := strings.Replace(least, ".min.", ".max.", 1); l.Int64(least) > l.Int64(most) {
+		if most := strings.Replace(least, ".min.", ".max.", 1); l.integer(least) > l.integer(most) {
 			l.warn(least, least+" is greater than "+most) // Apache Kafka starts all the same
 		}
 	}
-	for _, name := range l.List("group.consumer.assignors") {
+	for _, name := range l.List(setting.GroupConsumerAssignors) {
 		if AssignorName(name) == "" {
 			l.fail("group.consumer.assignors", name+" is not an assignor: uniform and range are")
 		}
 	}
-	if _, err := ParseIPOverrides(l.String("max.connections.per.ip.overrides")); err != nil {
+	if _, err := ParseIPOverrides(l.String(setting.MaxConnectionsPerIPOverrides)); err != nil {
 		l.fail("max.connections.per.ip.overrides", err.Error())
 	}
 }
@@ -118,17 +120,17 @@ func (l *loader) bounds() {
 	} {
 		for _, name := range kind.names {
 			key, lo, hi := kind.prefix+name, kind.prefix+"min."+name, kind.prefix+"max."+name
-			switch n := l.Int64(key); {
-			case l.Int64(hi) < l.Int64(lo):
+			switch n := l.integer(key); {
+			case l.integer(hi) < l.integer(lo):
 				l.fail(hi, "must be greater than or equal to "+lo)
-			case n < l.Int64(lo):
+			case n < l.integer(lo):
 				l.fail(key, "must be greater than or equal to "+lo)
-			case n > l.Int64(hi):
+			case n > l.integer(hi):
 				l.fail(key, "must be less than or equal to "+hi)
 			}
 		}
 		beat, session := kind.prefix+"heartbeat.interval.ms", kind.prefix+"session.timeout.ms"
-		if l.Int64(beat) >= l.Int64(session) {
+		if l.integer(beat) >= l.integer(session) {
 			l.fail(beat, "must be less than "+session)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // listeners reads listeners and advertised.listeners and divides them by role.
@@ -15,7 +17,7 @@ func (l *loader) listeners() {
 			`Missing required configuration "controller.listener.names" which has no default value.`)
 		return
 	}
-	bound, ok := l.endpoints("listeners", l.List("listeners"), true)
+	bound, ok := l.endpoints("listeners", l.List(setting.Listeners), true)
 	if !ok {
 		return
 	}
@@ -35,7 +37,7 @@ func (l *loader) listeners() {
 			l.Advertised[i].Host = ""
 		}
 	}
-	if l.IsSet("advertised.listeners") {
+	if l.IsSet(setting.AdvertisedListeners) {
 		l.advertised()
 	}
 }
@@ -70,21 +72,21 @@ func (l *loader) withController() string {
 			at = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
 		}
 	}
-	return strings.Join(l.List("listeners"), ",") + "," + l.ControllerListenerNames[0] + "://" + at
+	return strings.Join(l.List(setting.Listeners), ",") + "," + l.ControllerListenerNames[0] + "://" + at
 }
 
 func (l *loader) advertised() {
-	const key = "advertised.listeners"
-	all, ok := l.endpoints(key, l.List(key), false)
+	key := setting.AdvertisedListeners
+	all, ok := l.endpoints(key.Name(), l.List(key), false)
 	if !ok {
 		return
 	}
 	l.Advertised = nil
 	for _, e := range all {
 		if isUnspecified(e.Host) && strings.Contains(e.Host, ":") { // Apache Kafka refuses only 0.0.0.0
-			l.warn(key, key+": other machines cannot connect to "+e.Host)
+			l.warn(key.Name(), key.Name()+": other machines cannot connect to "+e.Host)
 		} else if isUnspecified(e.Host) {
-			l.fail(key, key+" cannot use the nonroutable meta-address "+e.Host+". Use a routable IP address.")
+			l.fail(key.Name(), key.Name()+" cannot use the nonroutable meta-address "+e.Host+". Use a routable IP address.")
 			return
 		}
 		if !l.isController(e.Name) {
@@ -102,12 +104,12 @@ func (l *loader) advertised() {
 		return
 	}
 	if len(l.Advertised) == 0 {
-		l.fail(key, "There must be at least one broker advertised listener. Perhaps all listeners appear in controller.listener.names?")
+		l.fail(key.Name(), "There must be at least one broker advertised listener. Perhaps all listeners appear in controller.listener.names?")
 		return
 	}
 	for _, e := range l.Advertised {
 		if !slices.ContainsFunc(l.BrokerListeners, func(b Listener) bool { return b.Name == e.Name }) {
-			l.fail(key, "advertised.listeners may only name listeners that are in listeners, and "+e.Name+" is not. "+
+			l.fail(key.Name(), "advertised.listeners may only name listeners that are in listeners, and "+e.Name+" is not. "+
 				"The valid options based on currently configured listeners are "+names(l.BrokerListeners))
 			return
 		}
@@ -158,9 +160,9 @@ func isUnspecified(host string) bool {
 }
 
 func (l *loader) interBroker() {
-	const byName, byProtocol = "inter.broker.listener.name", "security.inter.broker.protocol"
+	byName, byProtocol := setting.InterBrokerListenerName, setting.SecurityInterBrokerProtocol
 	if l.IsSet(byName) && l.IsSet(byProtocol) {
-		l.fail(byName, "Only one of inter.broker.listener.name and security.inter.broker.protocol should be set.")
+		l.fail(byName.Name(), "Only one of inter.broker.listener.name and security.inter.broker.protocol should be set.")
 		return
 	}
 	key := byProtocol
@@ -169,7 +171,7 @@ func (l *loader) interBroker() {
 		key = byName
 		l.InterBrokerListener = strings.ToUpper(l.String(byName))
 		if _, ok := l.protocolOf(l.InterBrokerListener); !ok {
-			l.fail(byName, "Listener with name "+l.InterBrokerListener+" defined in inter.broker.listener.name not found in listener.security.protocol.map.")
+			l.fail(byName.Name(), "Listener with name "+l.InterBrokerListener+" defined in inter.broker.listener.name not found in listener.security.protocol.map.")
 			return
 		}
 	}
@@ -181,7 +183,7 @@ func (l *loader) interBroker() {
 			l.InterBrokerListener = l.Advertised[0].Name // nothing else can be meant
 			return
 		}
-		l.fail(key, "inter.broker.listener.name must be a listener name defined in advertised.listeners. "+
+		l.fail(key.Name(), "inter.broker.listener.name must be a listener name defined in advertised.listeners. "+
 			"The valid options based on currently configured listeners are "+names(l.Advertised))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -105,7 +106,7 @@ func parse(path, text string, overrides []string) (*Server, Warnings, error) {
 	if len(l.errs) == 0 {
 		l.derive()
 	}
-	if len(l.errs) > 0 && l.IsSet("zookeeper.connect") && !l.zooKeeper {
+	if len(l.errs) > 0 && l.IsSet(setting.ZooKeeperConnect) && !l.zooKeeper {
 		l.errs = slices.Insert(l.errs, 0, errors.New(l.prefix("zookeeper.connect")+zooKeeperIgnored))
 	}
 	if len(l.errs) > 0 {

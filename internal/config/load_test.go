@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // combined is the file that the cases of golden/load.txt change.
@@ -148,13 +150,13 @@ socket.connection.setup.timeout.ms=1
 	if diff := cmp.Diff([]string{"/c", "/b"}, s.LogDirs); diff != "" {
 		t.Error(diff)
 	}
-	if s.MetadataLogDir != "/c" || s.Int("num.partitions") != 4 || s.Int("broker.id") != 7 {
-		t.Error(s.MetadataLogDir, s.Int("num.partitions"))
+	if s.MetadataLogDir != "/c" || s.Int(setting.NumPartitions) != 4 || s.Int(setting.BrokerID) != 7 {
+		t.Error(s.MetadataLogDir, s.Int(setting.NumPartitions))
 	}
-	if n := s.OnListener("INTERNAL").Int("max.connections"); n != 5 {
+	if n := s.OnListener("INTERNAL").Int(setting.MaxConnections); n != 5 {
 		t.Error(n)
 	}
-	if n := s.OnListener("PLAINTEXT").Int("max.connections"); n != 1<<31-1 {
+	if n := s.OnListener("PLAINTEXT").Int(setting.MaxConnections); n != 1<<31-1 {
 		t.Error(n)
 	}
 	want := Warnings{

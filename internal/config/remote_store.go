@@ -10,13 +10,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 const (
-	keyRemoteSystem = "remote.log.storage.system.enable"
-	keyRemoteURL    = "kalda.remote.storage.url"
-	keyRemotePlugin = "remote.log.storage.manager.class.name"
-
 	aivenPlugin = "io.aiven.kafka.tieredstorage.RemoteStorageManager"
 	aivenFolder = "io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage"
 	aivenS3     = "io.aiven.kafka.tieredstorage.storage.s3.S3Storage"
@@ -39,12 +37,12 @@ type RemoteStore struct {
 
 // Tiers reports whether tiered storage is on. A controller only needs to know that the brokers have a store.
 func (s *Server) Tiers() bool {
-	return s.RemoteStore != nil || !s.zooKeeper && !s.Broker && s.Bool(keyRemoteSystem)
+	return s.RemoteStore != nil || !s.zooKeeper && !s.Broker && s.Bool(setting.RemoteLogStorageSystemEnable)
 }
 
 // pluginSetting returns a setting of Aiven's plug-in, or "".
 func (s Scope) pluginSetting(name string) string {
-	return strings.TrimSpace(s.values[s.String("remote.log.storage.manager.impl.prefix")+name])
+	return strings.TrimSpace(s.values[s.String(setting.RemoteLogStorageManagerImplPrefix)+name])
 }
 
 // MetadataTopicSetting returns a setting of __remote_log_metadata, such as "num.partitions".
@@ -56,7 +54,7 @@ func (s Scope) MetadataTopicSetting(name string, fallback int) int {
 }
 
 func (s Scope) metadataTopicSetting(name string) (n int, err error) {
-	key := s.String("remote.log.metadata.manager.impl.prefix") + "remote.log.metadata.topic." + name
+	key := s.String(setting.RemoteLogMetadataManagerImplPrefix) + "remote.log.metadata.topic." + name
 	if value, set := s.values[key]; set {
 		if n, err = strconv.Atoi(strings.TrimSpace(value)); err != nil || n < 1 || n > math.MaxInt16 {
 			return 0, fmt.Errorf("%s=%s is not a number from 1 to 32767", key, value)
@@ -67,43 +65,45 @@ func (s Scope) metadataTopicSetting(name string) (n int, err error) {
 
 // remoteStore derives Server.RemoteStore.
 func (l *loader) remoteStore() {
-	switch named := l.String(keyRemoteURL)+l.String(keyRemotePlugin) != ""; {
-	case !l.Bool(keyRemoteSystem):
-		if l.String(keyRemoteURL) != "" {
-			l.warn(keyRemoteURL, keyRemoteURL+" has no effect without "+keyRemoteSystem+"=true")
+	system, storeURL := setting.RemoteLogStorageSystemEnable, l.String(setting.KaldaRemoteStorageURL)
+	switch named := storeURL+l.String(setting.RemoteLogStorageManagerClassName) != ""; {
+	case !l.Bool(system):
+		if storeURL != "" {
+			l.warn(setting.KaldaRemoteStorageURL.Name(), "kalda.remote.storage.url has no effect without remote.log.storage.system.enable=true")
 		}
 	case l.zooKeeper:
-		l.warn(keyRemoteSystem, keyRemoteSystem+" has no effect: tiered storage needs KRaft mode")
+		l.warn(system.Name(), "remote.log.storage.system.enable has no effect: tiered storage needs KRaft mode")
 	case l.Broker && !named: // Release 5baad62 starts with such a file.
-		l.warn(keyRemoteSystem, keyRemoteSystem+" has no effect until "+keyRemoteURL+" names a store")
+		l.warn(system.Name(), "remote.log.storage.system.enable has no effect until kalda.remote.storage.url names a store")
 	case l.Broker:
 		l.readRemoteStore()
 	}
 }
 
 func (l *loader) readRemoteStore() {
-	const metadataPlugin = "remote.log.metadata.manager.class.name"
-	if l.String(metadataPlugin) != l.Key(metadataPlugin).Default {
-		l.fail(metadataPlugin, "Kalda runs no Java plug-ins, and keeps this metadata in __remote_log_metadata")
+	metadataPlugin := setting.RemoteLogMetadataManagerClassName
+	if l.String(metadataPlugin) != l.Key(metadataPlugin.Name()).Default {
+		l.fail(metadataPlugin.Name(), "Kalda runs no Java plug-ins, and keeps this metadata in __remote_log_metadata")
 	}
 	for _, name := range []string{"num.partitions", "replication.factor", "min.isr"} {
 		if _, err := l.metadataTopicSetting(name); err != nil {
-			l.fail(keyRemoteSystem, err.Error())
+			l.fail(setting.RemoteLogStorageSystemEnable.Name(), err.Error())
 		}
 	}
 	store := l.s3Settings()
-	switch plugin := l.String(keyRemotePlugin); {
+	switch plugin := l.String(setting.RemoteLogStorageManagerClassName); {
 	case plugin != "" && plugin != aivenPlugin:
-		l.fail(keyRemotePlugin, "Kalda runs no Java plug-ins, and only knows the objects of "+aivenPlugin)
-	case plugin != "" && l.String(keyRemoteURL) != "":
-		l.fail(keyRemoteURL, "only one of this key and "+keyRemotePlugin+" may name the store")
+		l.fail(setting.RemoteLogStorageManagerClassName.Name(), "Kalda runs no Java plug-ins, and only knows the objects of "+aivenPlugin)
+	case plugin != "" && l.String(setting.KaldaRemoteStorageURL) != "":
+		l.fail(setting.KaldaRemoteStorageURL.Name(), "only one of this key and remote.log.storage.manager.class.name may name the store")
 	case plugin != "":
 		if err := l.readPluginStore(store); err != nil {
-			l.fail(keyRemotePlugin, err.Error())
+			l.fail(setting.RemoteLogStorageManagerClassName.Name(), err.Error())
 		}
 	default:
-		if err := store.parseURL(l.String(keyRemoteURL)); err != nil {
-			l.errs = append(l.errs, errors.New(l.prefix(keyRemoteURL)+keyRemoteURL+": "+err.Error()))
+		if err := store.parseURL(l.String(setting.KaldaRemoteStorageURL)); err != nil {
+			key := setting.KaldaRemoteStorageURL.Name()
+			l.errs = append(l.errs, errors.New(l.prefix(key)+key+": "+err.Error()))
 		}
 	}
 	l.RemoteStore = store
@@ -113,19 +113,19 @@ func (l *loader) readRemoteStore() {
 func (l *loader) s3Settings() *RemoteStore {
 	plugin := func(name string) string { return l.pluginSetting("storage." + name) }
 	store := &RemoteStore{
-		Endpoint: cmp.Or(l.String("kalda.remote.storage.s3.endpoint"), plugin("s3.endpoint.url"),
+		Endpoint: cmp.Or(l.String(setting.KaldaRemoteStorageS3Endpoint), plugin("s3.endpoint.url"),
 			os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")),
-		Region: cmp.Or(l.String("kalda.remote.storage.s3.region"), plugin("s3.region"), os.Getenv("AWS_REGION"),
+		Region: cmp.Or(l.String(setting.KaldaRemoteStorageS3Region), plugin("s3.region"), os.Getenv("AWS_REGION"),
 			os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
 		StorageClass:    plugin("s3.storage.class"),
 		SkipCertificate: strings.EqualFold(plugin("aws.certificate.check.enabled"), "false"),
 
-		CredentialsSource:   l.String("kalda.remote.storage.s3.credentials.source"),
-		CredentialsEndpoint: l.String("kalda.remote.storage.s3.credentials.endpoint"),
-		CredentialsFile: cmp.Or(l.String("kalda.remote.storage.s3.credentials.file"),
+		CredentialsSource:   l.String(setting.KaldaRemoteStorageS3CredentialsSource),
+		CredentialsEndpoint: l.String(setting.KaldaRemoteStorageS3CredentialsEndpoint),
+		CredentialsFile: cmp.Or(l.String(setting.KaldaRemoteStorageS3CredentialsFile),
 			plugin("aws.credentials.file")),
-		KeyID: cmp.Or(l.String("kalda.remote.storage.s3.access.key.id"), plugin("aws.access.key.id")),
-		SecretKey: cmp.Or(l.String("kalda.remote.storage.s3.secret.access.key"),
+		KeyID: cmp.Or(l.String(setting.KaldaRemoteStorageS3AccessKeyID), plugin("aws.access.key.id")),
+		SecretKey: cmp.Or(l.String(setting.KaldaRemoteStorageS3SecretAccessKey),
 			plugin("aws.secret.access.key")),
 		SessionToken: plugin("aws.session.token"),
 	}
@@ -166,7 +166,7 @@ var credentialsProviders = map[string]string{
 }
 
 func (l *loader) readPluginStore(store *RemoteStore) error {
-	prefix := l.String("remote.log.storage.manager.impl.prefix")
+	prefix := l.String(setting.RemoteLogStorageManagerImplPrefix)
 	unsupported := func(name string) error {
 		return fmt.Errorf("Kalda does not support %s%s=%s", prefix, name, l.pluginSetting(name))
 	}
@@ -210,7 +210,7 @@ func (l *loader) readPluginStore(store *RemoteStore) error {
 
 // isTieringPluginKey reports whether a key configures one of tiered storage's two plug-ins, while that is on.
 func (l *loader) isTieringPluginKey(name string) bool {
-	return !l.zooKeeper && isTrue(l.values[keyRemoteSystem]) &&
-		(strings.HasPrefix(name, l.String("remote.log.storage.manager.impl.prefix")) ||
-			strings.HasPrefix(name, l.String("remote.log.metadata.manager.impl.prefix")))
+	return !l.zooKeeper && isTrue(l.values[setting.RemoteLogStorageSystemEnable.Name()]) &&
+		(strings.HasPrefix(name, l.String(setting.RemoteLogStorageManagerImplPrefix)) ||
+			strings.HasPrefix(name, l.String(setting.RemoteLogMetadataManagerImplPrefix)))
 }

@@ -9,7 +9,7 @@ const (
 	tieredNode = "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n" +
 		"listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.quorum.voters=1@localhost:9093\n" +
 		"remote.log.storage.system.enable=true\n"
-	aivenOnS3 = keyRemotePlugin + "=" + aivenPlugin + "\nrsm.config.storage.backend.class=" + aivenS3 +
+	aivenOnS3 = "remote.log.storage.manager.class.name=" + aivenPlugin + "\nrsm.config.storage.backend.class=" + aivenS3 +
 		"\nrsm.config.storage.s3.bucket.name=b\n"
 )
 
@@ -42,7 +42,7 @@ func TestRemoteStore_WhatIsUnsupportedStopsTheStartByName(t *testing.T) {
 		"kalda.remote.storage.url=s3://id:hunter2@b":                            "s3://BUCKET/PREFIX",
 		"kalda.remote.storage.url=s3://b/p # comment":                           "s3://BUCKET/PREFIX",
 		"kalda.remote.storage.url=file://relative":                              "file:///PATH",
-		keyRemotePlugin + "=com.example.Store":                                  "com.example.Store",
+		"remote.log.storage.manager.class.name=com.example.Store":               "com.example.Store",
 		aivenOnS3 + "kalda.remote.storage.url=s3://b":                           "only one",
 		aivenOnS3 + "rsm.config.encryption.enabled=true":                        "encrypted",
 		aivenOnS3 + "rsm.config.segment.format=iceberg":                         "iceberg",
@@ -82,7 +82,7 @@ func TestTieredTopic_KeepsItsRecordsWhenASettingIsUnusable(t *testing.T) {
 
 func TestRemoteStore_MissingLeavesTieringOff(t *testing.T) {
 	s, warnings, err := Parse("server.properties", tieredNode, nil)
-	if err != nil || s.Tiers() || !strings.Contains(strings.Join(warnings, ""), keyRemoteURL) {
+	if err != nil || s.Tiers() || !strings.Contains(strings.Join(warnings, ""), "kalda.remote.storage.url") {
 		t.Errorf("got %q, %v", warnings, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // derive fills the typed fields and checks what concerns several keys. The texts are close to Apache's:
@@ -25,20 +26,22 @@ func (l *loader) derive() {
 }
 
 func (l *loader) roles() {
-	if !l.IsSet("process.roles") {
+	if !l.IsSet(setting.ProcessRoles) {
 		l.fail("process.roles", `Missing required configuration "process.roles" which has no default value.`)
 		return
 	}
-	roles := l.List("process.roles")
+	roles := l.List(setting.ProcessRoles)
 	l.Broker, l.Controller = slices.Contains(roles, "broker"), slices.Contains(roles, "controller")
 	switch {
-	case l.IsSet("node.id") && l.IsSet("broker.id") && l.Int("node.id") != l.Int("broker.id"):
+	case l.IsSet(setting.NodeID) && l.IsSet(setting.BrokerID) &&
+		l.Int(setting.NodeID) != l.Int(setting.BrokerID):
 		l.fail("broker.id", "`node.id` and `broker.id` must be set to the same value. `broker.id` is deprecated, please use `node.id` instead.")
-	case l.IsSet("node.id"):
-		l.NodeID = int32(l.Int("node.id"))
+	case l.IsSet(setting.NodeID):
+		l.NodeID = int32(l.Int(setting.NodeID))
 		l.values["broker.id"] = l.values["node.id"] // DescribeConfigs shows both
-	case l.IsSet("broker.id") && l.Int("broker.id") >= 0:
-		l.NodeID = int32(l.Int("broker.id"))
+	case l.IsSet(setting.BrokerID) &&
+		l.Int(setting.BrokerID) >= 0:
+		l.NodeID = int32(l.Int(setting.BrokerID))
 		l.values["node.id"] = l.values["broker.id"]
 	default:
 		l.fail("node.id", `Missing required configuration "node.id" which has no default value.`)
@@ -46,7 +49,7 @@ func (l *loader) roles() {
 }
 
 func (l *loader) quorum() {
-	for _, e := range l.List("controller.quorum.voters") {
+	for _, e := range l.List(setting.ControllerQuorumVoters) {
 		id, addr, _ := strings.Cut(e, "@")
 		host, port, ok := splitHostPort(addr)
 		n, err := strconv.ParseInt(id, 10, 32)
@@ -60,7 +63,7 @@ func (l *loader) quorum() {
 		}
 		l.Voters = append(l.Voters, Voter{int32(n), host, port})
 	}
-	for _, e := range l.List("controller.quorum.bootstrap.servers") {
+	for _, e := range l.List(setting.ControllerQuorumBootstrapServers) {
 		host, port, ok := splitHostPort(e)
 		if !ok {
 			l.fail("controller.quorum.bootstrap.servers", "Failed to parse host name from entry "+e+
@@ -100,22 +103,22 @@ var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"
 func ProtocolName(protocol int16) string { return protocolNames[protocol] }
 
 func (l *loader) protocols() {
-	const key = "listener.security.protocol.map"
+	key := setting.ListenerSecurityProtocolMap
 	for _, e := range parsePairs(l.String(key)) {
 		at := strings.LastIndexByte(e, ':')
 		if at < 0 {
-			l.fail(key, "each entry should be in the form NAME:PROTOCOL: "+e)
+			l.fail(key.Name(), "each entry should be in the form NAME:PROTOCOL: "+e)
 			return
 		}
 		name, protocol := strings.TrimSpace(e[:at]), strings.TrimSpace(e[at+1:])
 		n := slices.Index(protocolNames[:], strings.ToUpper(protocol))
 		if n < 0 {
-			l.fail(key, "Invalid security protocol `"+protocol+"` defined in "+key)
+			l.fail(key.Name(), "Invalid security protocol `"+protocol+"` defined in "+key.Name())
 			return
 		}
 		l.Protocols = append(l.Protocols, Protocol{strings.ToUpper(name), int16(n)})
 	}
-	for _, name := range l.List("controller.listener.names") {
+	for _, name := range l.List(setting.ControllerListenerNames) {
 		name = strings.ToUpper(name)
 		l.ControllerListenerNames = append(l.ControllerListenerNames, name)
 		if _, known := l.protocolOf(name); !known && !l.IsSet(key) && !l.secured() {
@@ -127,7 +130,7 @@ func (l *loader) protocols() {
 // secured reports whether listeners name anything but PLAINTEXT: then a controller's listener has to be
 // mapped by hand, rather than stay open by default.
 func (l *loader) secured() bool {
-	for _, key := range []string{"listeners", "advertised.listeners"} {
+	for _, key := range []setting.List{setting.Listeners, setting.AdvertisedListeners} {
 		for _, e := range l.List(key) {
 			name, _, _ := strings.Cut(strings.ToUpper(e), "://")
 			if name == "SSL" || strings.HasPrefix(name, "SASL_") {
@@ -148,9 +151,9 @@ func (l *loader) protocolOf(listener string) (int16, bool) {
 }
 
 func (l *loader) dirs() {
-	key, dirs := "log.dirs", l.List("log.dirs")
+	key, dirs := "log.dirs", l.List(setting.LogDirs)
 	if len(dirs) == 0 {
-		key, dirs = "log.dir", l.List("log.dir")
+		key, dirs = "log.dir", l.List(setting.LogDir)
 	}
 	if len(dirs) == 0 {
 		l.fail(key, "At least one log directory must be defined via log.dirs or log.dir.")
@@ -162,19 +165,19 @@ func (l *loader) dirs() {
 		}
 	}
 	l.MetadataLogDir = l.LogDirs[0]
-	if m := l.String("metadata.log.dir"); m != "" && !l.zooKeeper {
+	if m := l.String(setting.MetadataLogDir); m != "" && !l.zooKeeper {
 		l.MetadataLogDir = absolute(m)
 	}
 }
 
 func (l *loader) http() {
-	const key = "kalda.http.listener"
+	key := setting.KaldaHTTPListener
 	if l.HTTPListener = l.String(key); l.HTTPListener == "" {
 		return
 	}
 	host, port, ok := splitHostPort(l.HTTPListener)
 	if !ok {
-		l.fail(key, "host:port is expected")
+		l.fail(key.Name(), "host:port is expected")
 	}
 	l.HTTPListener = net.JoinHostPort(host, strconv.Itoa(port))
 }

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // Scope reads typed values: of a whole node, of one of its listeners, or with the dynamic values laid over
-// them. The getters look a row of the table up on every call and panic when it does not exist or has
-// another type, which is a mistake of the caller; keep what is needed often.
+// them. The getters take the keys that package setting declares. They look a row of the table up on every
+// call, so keep what is needed often.
 type Scope struct {
 	values    map[string]string
 	prefix    string // listener.name.x. or empty
@@ -26,7 +27,7 @@ type Scope struct {
 
 // raw returns what is set, or the default; ok is false for null.
 func (s Scope) raw(k *Key, name string) (value string, ok bool) {
-	if v, ok := s.values[s.Spelling(name)]; ok {
+	if v, ok := s.values[s.spelling(name)]; ok {
 		return v, true
 	}
 	if k.Default == Null || k.Default == Required {
@@ -47,59 +48,67 @@ func (s Scope) get(name string, types ...Type) (string, bool) {
 }
 
 // IsSet reports whether a value is set, by a file, an override or at run time.
-func (s Scope) IsSet(key string) bool {
-	if _, ok := s.values[s.prefix+key]; ok {
+func (s Scope) IsSet(key setting.Any) bool {
+	if _, ok := s.values[s.prefix+key.Name()]; ok {
 		return true
 	}
-	_, ok := s.values[key]
+	_, ok := s.values[key.Name()]
 	return ok
 }
 
 // Int returns the value of an int or a short; 0 for null.
-func (s Scope) Int(key string) int {
-	v, _ := s.get(key, Int, Short)
+func (s Scope) Int(key setting.Int) int {
+	v, _ := s.get(key.Name(), Int, Short)
 	n, _ := schema.ParseInt(Int, v)
 	return int(n)
 }
 
-// Int64 returns the value of a long, an int or a short; 0 for null.
-func (s Scope) Int64(key string) int64 {
-	v, _ := s.get(key, Long, Int, Short)
+// Int64 returns the value of a long, an int or a short; 0 for null. A time is in the unit of its key.
+func (s Scope) Int64(key setting.Integer) int64 { return s.integer(key.Name()) }
+
+// integer is Int64 for the rules that compute the names of their keys.
+func (s Scope) integer(name string) int64 {
+	v, _ := s.get(name, Long, Int, Short)
 	n, _ := schema.ParseInt(Long, v)
 	return n
 }
 
 // Duration returns the value of a key that counts units of time, at most schema.MaxDuration.
-func (s Scope) Duration(key string, unit time.Duration) time.Duration {
-	return schema.Duration(s.Int64(key), unit)
+func (s Scope) Duration(key setting.Time) time.Duration {
+	return schema.Duration(s.Int64(key), key.Unit())
 }
 
 // Float returns the value of a double.
-func (s Scope) Float(key string) float64 {
-	v, _ := s.get(key, Double)
+func (s Scope) Float(key setting.Float) float64 {
+	v, _ := s.get(key.Name(), Double)
 	f, _ := schema.ParseFloat(v)
 	return f
 }
 
 // Bool returns the value of a boolean.
-func (s Scope) Bool(key string) bool {
-	v, _ := s.get(key, Boolean)
+func (s Scope) Bool(key setting.Bool) bool {
+	v, _ := s.get(key.Name(), Boolean)
 	b, _ := schema.ParseBool(v)
 	return b
 }
 
 // String returns the value of a string, a class or a password; "" for null.
-func (s Scope) String(key string) string {
-	v, _ := s.get(key, Str, Class, Password)
-	if Guards.Has(s.plainKey(key)) {
+func (s Scope) String(key setting.String) string { return s.text(key.Name()) }
+
+// StringOf is String for code that walks the key table.
+func (s Scope) StringOf(k *Key) string { return s.text(k.Name) }
+
+func (s Scope) text(name string) string {
+	v, _ := s.get(name, Str, Class, Password)
+	if Guards.Has(s.plainKey(name)) {
 		return schema.Trim(v)
 	}
 	return strings.TrimSpace(v)
 }
 
 // List returns the elements of a list; nil for null.
-func (s Scope) List(key string) []string {
-	v, _ := s.get(key, List)
+func (s Scope) List(key setting.List) []string {
+	v, _ := s.get(key.Name(), List)
 	return schema.ParseList(v)
 }
 

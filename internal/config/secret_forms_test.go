@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/kalda/kalda/internal/config/setting"
+)
 
 func TestVotersWithASchemeAreNotAURLWithAPassword(t *testing.T) {
 	const voters = "1@CONTROLLER://127.0.0.1:9093,2@CONTROLLER://127.0.0.2:9093,3@CONTROLLER://[::1]:9093"
@@ -8,7 +12,7 @@ func TestVotersWithASchemeAreNotAURLWithAPassword(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := s.List("controller.quorum.voters"); len(got) != 3 {
+	if got := s.List(setting.ControllerQuorumVoters); len(got) != 3 {
 		t.Errorf("the voters are %q", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/security/sasl"
 )
@@ -40,7 +41,7 @@ func ClientScope(values map[string]string) (Scope, error) {
 
 // ClientFlag reads a boolean that only clients have, and that is false by default.
 func (s Scope) ClientFlag(key string) bool {
-	on, _ := schema.ParseBool(s.values[s.Spelling(key)])
+	on, _ := schema.ParseBool(s.values[s.spelling(key)])
 	return on
 }
 
@@ -58,7 +59,9 @@ func (s Scope) OnMechanism(name string) Scope {
 }
 
 // Spelling returns the key with the prefixes under which its value in this scope is set.
-func (s Scope) Spelling(key string) string {
+func (s Scope) Spelling(key setting.Any) string { return s.spelling(key.Name()) }
+
+func (s Scope) spelling(key string) string {
 	if s.prefix == "" {
 		return key
 	}
@@ -155,16 +158,16 @@ func (l *loader) failClosed() {
 	if !l.usesSecurity() && !l.zooKeeper {
 		return
 	}
-	for _, key := range []string{
-		"create.topic.policy.class.name", "alter.config.policy.class.name", "client.quota.callback.class",
+	for _, key := range []setting.String{
+		setting.CreateTopicPolicyClassName, setting.AlterConfigPolicyClassName, setting.ClientQuotaCallbackClass,
 	} {
 		if l.String(key) != "" {
-			l.fail(key, "Kalda cannot load Java classes, so it would allow what this one forbids; remove the key")
+			l.fail(key.Name(), "Kalda cannot load Java classes, so it would allow what this one forbids; remove the key")
 		}
 	}
-	for _, key := range []string{"delegation.token.secret.key", "delegation.token.master.key"} {
+	for _, key := range []setting.String{setting.DelegationTokenSecretKey, setting.DelegationTokenMasterKey} {
 		if err := l.Unresolved(key); err != nil {
-			l.fail(key, err.Error())
+			l.fail(key.Name(), err.Error())
 		}
 	}
 }
@@ -177,11 +180,11 @@ type reference struct {
 }
 
 // IsReadAsLatin1 reports whether a secret is written in UTF-8 in the file, and has Java's reading of that.
-func (s Scope) IsReadAsLatin1(key string) bool { return s.references[s.Spelling(key)].latin1 }
+func (s Scope) IsReadAsLatin1(key setting.String) bool { return s.references[s.Spelling(key)].latin1 }
 
 // WithUTF8Reading returns the scope in which some secrets have their textfile.UTF8Reading, and whether that
 // changes any.
-func (s Scope) WithUTF8Reading(keys ...string) (_ Scope, differs bool) {
+func (s Scope) WithUTF8Reading(keys ...setting.String) (_ Scope, differs bool) {
 	s.values = maps.Clone(s.values)
 	for _, key := range keys {
 		name := s.Spelling(key)
@@ -194,11 +197,13 @@ func (s Scope) WithUTF8Reading(keys ...string) (_ Scope, differs bool) {
 
 // Unresolved returns why a secret still holds a reference to a config provider. Such a value must not become
 // a credential: everybody who has seen the configuration knows it.
-func (s Scope) Unresolved(key string) error { return s.references[s.Spelling(key)].err }
+func (s Scope) Unresolved(key setting.String) error { return s.references[s.Spelling(key)].err }
 
 // IsProvidedDynamically reports whether a client chose the files or variables that a secret was read from.
 // An error that quoted any part of it would let that client read them.
-func (s Scope) IsProvidedDynamically(key string) bool { return s.references[s.Spelling(key)].dynamic }
+func (s Scope) IsProvidedDynamically(key setting.String) bool {
+	return s.references[s.Spelling(key)].dynamic
+}
 
 // WithSecrets is With, and resolves the references to config providers in dynamic passwords. Other values
 // are left alone, because errors quote them.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 func TestKeyMaterialOnItsOwnLineIsNotShown(t *testing.T) {
@@ -55,7 +57,7 @@ func TestMisplacedSecretsAreNotShown(t *testing.T) {
 		s, warnings, err := parse("f", embeddedFile+text, nil)
 		shown := fmt.Sprint(warnings, err)
 		if err == nil {
-			shown += fmt.Sprint(s.Keys(), s.String("ssl.keystore.type"))
+			shown += fmt.Sprint(s.Keys(), s.String(setting.SSLKeystoreType))
 		}
 		if strings.Contains(shown, "hunt") || !strings.Contains(shown, want) {
 			t.Errorf("%q: got %s, want %q", text, shown, want)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // ShareConfig is the effective configuration of a share group, as the leaders of its partitions need it.
@@ -32,15 +33,17 @@ type LetterConfig struct {
 // broker's bounds counts as the bound.
 func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 	v := &values{groupKeys, overrides, s, s.With(dyn)}
-	within := func(name, least, most string) int { return min(max(v.int(name), s.Int(least)), s.Int(most)) }
+	within := func(name string, least, most setting.Integer) int {
+		return min(max(v.int(name), int(s.Int64(least))), int(s.Int64(most)))
+	}
 	lock := within("share.record.lock.duration.ms",
-		"group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms")
+		setting.GroupShareMinRecordLockDurationMs, setting.GroupShareMaxRecordLockDurationMs)
 	c := ShareConfig{
 		Lock: time.Duration(lock) * time.Millisecond,
 		Deliveries: within("share.delivery.count.limit",
-			"group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"),
+			setting.GroupShareMinDeliveryCountLimit, setting.GroupShareMaxDeliveryCountLimit),
 		Locks: within("share.partition.max.record.locks",
-			"group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"),
+			setting.GroupShareMinPartitionMaxRecordLocks, setting.GroupShareMaxPartitionMaxRecordLocks),
 		ReadCommitted: v.raw("share.isolation.level") == "read_committed",
 		Renew:         v.bool("share.renew.acknowledge.enable"),
 		Reset:         v.raw("share.auto.offset.reset"),
@@ -48,12 +51,12 @@ func (s *Server) Share(overrides map[string]string, dyn Dynamic) ShareConfig {
 	if back, ok := schema.ParseResetDuration(c.Reset); ok {
 		c.Reset, c.Back = "by_duration", back
 	}
-	if s.String("group.share.dlq.manager.class.name") == letterClass {
+	if s.String(setting.GroupShareDLQManagerClassName) == letterClass {
 		c.Letters = LetterConfig{
 			Topic:  v.raw("errors.deadletterqueue.topic.name"),
 			Copy:   v.bool("errors.deadletterqueue.copy.record.enable"),
-			Prefix: v.scope.String("errors.deadletterqueue.topic.name.prefix"),
-			Create: v.scope.Bool("errors.deadletterqueue.auto.create.topics.enable"),
+			Prefix: v.scope.String(setting.ErrorsDeadletterqueueTopicNamePrefix),
+			Create: v.scope.Bool(setting.ErrorsDeadletterqueueAutoCreateTopicsEnable),
 		}
 	}
 	return c

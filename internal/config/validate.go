@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // Refusal is an altered configuration that can't be accepted, with the error code and the text of the answer.
@@ -158,12 +159,13 @@ func perListenerOnly(k *Key) bool {
 
 func (s *Server) validateBrokerWhole(after map[string]string) *Refusal {
 	scope := s.With(Dynamic{Broker: after})
-	lo, hi := scope.Int64("log.cleaner.min.compaction.lag.ms"), scope.Int64("log.cleaner.max.compaction.lag.ms")
+	lo := scope.Int64(setting.LogCleanerMinCompactionLagMs)
+	hi := scope.Int64(setting.LogCleanerMaxCompactionLagMs)
 	if lo > hi {
 		return &Refusal{invalidRequest, fmt.Sprintf(
 			"conflict config setting log.cleaner.min.compaction.lag.ms (%d) > log.cleaner.max.compaction.lag.ms (%d)", lo, hi)}
 	}
-	if n := scope.Int64("log.retention.ms"); scope.IsSet("log.retention.ms") && n == 0 {
+	if n := scope.Int64(setting.LogRetentionMs); scope.IsSet(setting.LogRetentionMs) && n == 0 {
 		return &Refusal{invalidRequest, "log.retention.ms must be unlimited (-1) or, greater than or equal to 1"}
 	}
 	return nil
@@ -206,7 +208,7 @@ func (s *Server) groupBounds(k *Key, value string) *Refusal {
 	}
 	n, _ := schema.ParseInt(k.Type, value)
 	if protocol == "streams" && (rest == "num.standby.replicas" || rest == "num.warmup.replicas") {
-		hi := s.Int64("group.streams.max." + strings.TrimPrefix(rest, "num."))
+		hi := s.integer("group.streams.max." + strings.TrimPrefix(rest, "num."))
 		if n > hi {
 			return &Refusal{invalidConfig, fmt.Sprintf("%s must be less than or equal to %d", k.Name, hi)}
 		}
@@ -216,7 +218,7 @@ func (s *Server) groupBounds(k *Key, value string) *Refusal {
 	if s.plainKey(lo) == nil || s.plainKey(hi) == nil {
 		return nil
 	}
-	if least, most := s.Int64(lo), s.Int64(hi); n < least || n > most {
+	if least, most := s.integer(lo), s.integer(hi); n < least || n > most {
 		return &Refusal{invalidConfig, fmt.Sprintf("%s must be in the range %d to %d inclusive.", k.Name, least, most)}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -114,7 +115,7 @@ func (l *loader) isUnusedOverride(name string) bool {
 }
 
 func (l *loader) listenerNames() (names []string) {
-	for _, endpoint := range l.List("listeners") {
+	for _, endpoint := range l.List(setting.Listeners) {
 		name, _, _ := strings.Cut(endpoint, "://")
 		names = append(names, name)
 	}

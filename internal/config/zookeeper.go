@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/znode"
 )
 
@@ -84,11 +85,11 @@ func (s *Server) ZooKeeperSettings() map[string]string {
 
 // PasswordEncoder returns the password.encoder.* settings of a broker in ZooKeeper mode.
 func (s *Server) PasswordEncoder() znode.PasswordEncoder {
-	const prefix = "password.encoder."
 	return znode.PasswordEncoder{
-		Secret: s.String(prefix + "secret"), OldSecret: s.String(prefix + "old.secret"),
-		KeyFactory: s.String(prefix + "keyfactory.algorithm"), Cipher: s.String(prefix + "cipher.algorithm"),
-		KeyLength: s.Int(prefix + "key.length"), Iterations: s.Int(prefix + "iterations"),
+		Secret: s.String(setting.PasswordEncoderSecret), OldSecret: s.String(setting.PasswordEncoderOldSecret),
+		KeyFactory: s.String(setting.PasswordEncoderKeyFactoryAlgorithm),
+		Cipher:     s.String(setting.PasswordEncoderCipherAlgorithm),
+		KeyLength:  s.Int(setting.PasswordEncoderKeyLength), Iterations: s.Int(setting.PasswordEncoderIterations),
 	}
 }
 
@@ -102,28 +103,28 @@ func (l *loader) metadataSteps() []func() {
 
 func (l *loader) zooKeeperMode() {
 	l.Broker, l.ZooKeeper = true, new(ZooKeeper)
-	if servers, _, _ := strings.Cut(l.String("zookeeper.connect"), "/"); strings.Trim(servers, ", ") == "" {
+	if servers, _, _ := strings.Cut(l.String(setting.ZooKeeperConnect), "/"); strings.Trim(servers, ", ") == "" {
 		l.fail("zookeeper.connect", "host:port[,host:port...][/chroot] is expected")
 	} else if strings.ContainsAny(servers, `"'#`) {
 		l.fail("zookeeper.connect", "quotes and comments would be part of the address; remove them")
 	}
-	if l.Bool("kalda.balancer.enable") {
+	if l.Bool(setting.KaldaBalancerEnable) {
 		l.fail("kalda.balancer.enable", "the balancer does not run in ZooKeeper mode; use `kalda balance`")
 	}
-	if l.Bool("zookeeper.metadata.migration.enable") {
+	if l.Bool(setting.ZooKeeperMetadataMigrationEnable) {
 		l.fail("zookeeper.metadata.migration.enable",
 			"online migration is not supported; stop the cluster and run `kalda migrate`")
-	} else if len(l.List("controller.listener.names")) > 0 {
+	} else if len(l.List(setting.ControllerListenerNames)) > 0 {
 		l.fail("controller.listener.names", "must be empty in ZooKeeper mode; for KRaft, set process.roles")
 	}
 }
 
 func (l *loader) brokerID() {
-	id, alias, limit := l.Int("broker.id"), l.Int("node.id"), l.Int("reserved.broker.max.id")
+	id, alias, limit := l.Int(setting.BrokerID), l.Int(setting.NodeID), l.Int(setting.ReservedBrokerMaxID)
 	if id == -1 {
 		id = alias
 	}
-	switch generate := l.Bool("broker.id.generation.enable"); {
+	switch generate := l.Bool(setting.BrokerIDGenerationEnable); {
 	case alias != -1 && alias != id:
 		l.fail("broker.id", "`node.id` and `broker.id` must be set to the same value.")
 	case generate && (id < -1 || id > limit):
@@ -135,11 +136,11 @@ func (l *loader) brokerID() {
 }
 
 func (l *loader) protocolVersion() {
-	const key = "inter.broker.protocol.version"
+	key := setting.InterBrokerProtocolVersion
 	supportedProtocol := regexp.MustCompile(`^(2\.8|3\.[0-9])(-IV[0-9]|(\.[0-9]+)*)$`)
 	version := l.String(key)
 	if !supportedProtocol.MatchString(version) || version == "2.8-IV0" { // 2.8-IV1 sends topic ids.
-		l.fail(key, "versions 2.8 to 3.9 are supported; raise an older one on Apache's brokers first")
+		l.fail(key.Name(), "versions 2.8 to 3.9 are supported; raise an older one on Apache's brokers first")
 		return
 	}
 	l.ZooKeeper.Protocol, _ = strconv.Atoi(version[:1] + version[2:3])
@@ -150,22 +151,22 @@ func (l *loader) legacyKeys() {
 	endpoint := func(host string, port int) string {
 		return "PLAINTEXT://" + net.JoinHostPort(schema.NormalizeHost(host), strconv.Itoa(port))
 	}
-	host, port := l.String("host.name"), l.Int("port")
-	for key, legacy := range map[string]struct {
+	host, port := l.String(setting.HostName), l.Int(setting.Port)
+	for key, legacy := range map[setting.Any]struct {
 		set   bool
 		value string
 	}{
-		"listeners": {l.IsSet("host.name") || l.IsSet("port"), endpoint(host, port)},
-		"advertised.listeners": {
-			l.IsSet("advertised.host.name") || l.IsSet("advertised.port"),
-			endpoint(cmp.Or(l.String("advertised.host.name"), host), cmp.Or(l.Int("advertised.port"), port)),
+		setting.Listeners: {l.IsSet(setting.HostName) || l.IsSet(setting.Port), endpoint(host, port)},
+		setting.AdvertisedListeners: {
+			l.IsSet(setting.AdvertisedHostName) || l.IsSet(setting.AdvertisedPort),
+			endpoint(cmp.Or(l.String(setting.AdvertisedHostName), host), cmp.Or(l.Int(setting.AdvertisedPort), port)),
 		},
-		"delegation.token.secret.key": {
-			l.IsSet("delegation.token.master.key"), l.String("delegation.token.master.key"),
+		setting.DelegationTokenSecretKey: {
+			l.IsSet(setting.DelegationTokenMasterKey), l.String(setting.DelegationTokenMasterKey),
 		},
 	} {
 		if legacy.set && !l.IsSet(key) {
-			l.values[key] = legacy.value
+			l.values[key.Name()] = legacy.value
 		}
 	}
 }
@@ -174,11 +175,11 @@ func (l *loader) controlPlane() {
 	if !l.zooKeeper {
 		return
 	}
-	const key = "control.plane.listener.name"
+	key := setting.ControlPlaneListenerName
 	name := strings.ToUpper(l.String(key))
 	l.ZooKeeper.ControlListener = cmp.Or(name, l.InterBrokerListener)
 	if name != "" && !slices.ContainsFunc(l.Advertised, func(e Listener) bool { return e.Name == name }) {
-		l.fail(key, "must be one of the advertised listeners: "+names(l.Advertised))
+		l.fail(key.Name(), "must be one of the advertised listeners: "+names(l.Advertised))
 	}
 }
 

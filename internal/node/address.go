@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
@@ -20,7 +21,7 @@ func (n *kraftNode) awaitFreeAddress(ctx context.Context) error {
 		return nil
 	}
 	// Only the controller knows the session timeout, so this allows as long as for a duplicate node.id.
-	limited, cancel := context.WithTimeout(ctx, millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"))
+	limited, cancel := context.WithTimeout(ctx, n.cfg.Duration(setting.InitialBrokerRegistrationTimeoutMs))
 	defer cancel()
 	address := net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port)))
 	err := n.wait(limited, n.whenApplied(func(img *meta.Image) bool { return holder(img) == nil }),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
@@ -17,15 +18,15 @@ func newAuthorizer(c *config.Server, logs *obs.Logs) *authorizer.Authorizer {
 	if !c.HasAuthorizer() {
 		return nil
 	}
-	policy := acl.Policy{SuperUsers: c.SuperUsers(), AllowIfNoACL: c.Bool("allow.everyone.if.no.acl.found")}
+	policy := acl.Policy{SuperUsers: c.SuperUsers(), AllowIfNoACL: c.Bool(setting.AllowEveryoneIfNoACLFound)}
 	return authorizer.New(policy, logs.Named("authorizer"))
 }
 
 func tokenRules(c *config.Server) meta.TokenRules {
 	return meta.TokenRules{
-		Secret:      []byte(c.String("delegation.token.secret.key")),
-		MaxLifetime: c.Int64("delegation.token.max.lifetime.ms"),
-		RenewPeriod: c.Int64("delegation.token.expiry.time.ms"),
+		Secret:      []byte(c.String(setting.DelegationTokenSecretKey)),
+		MaxLifetime: c.Int64(setting.DelegationTokenMaxLifetimeMs),
+		RenewPeriod: c.Int64(setting.DelegationTokenExpiryTimeMs),
 	}
 }
 

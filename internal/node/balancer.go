@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/balance"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/balancer"
@@ -21,7 +22,7 @@ import (
 // buildBalancer prepares the balancer of a controller. It is an ordinary admin client of the brokers, with
 // the node's inter-broker login, so the ACLs apply to it as to anybody.
 func (n *kraftNode) buildBalancer() error {
-	if !n.cfg.Bool("kalda.balancer.enable") {
+	if !n.cfg.Bool(setting.KaldaBalancerEnable) {
 		return nil
 	}
 	if n.ctl == nil {
@@ -32,15 +33,15 @@ func (n *kraftNode) buildBalancer() error {
 	if err != nil {
 		return fmt.Errorf("kalda.balancer.enable needs the brokers' inter-broker security settings: %w", err)
 	}
-	delay := min(n.cfg.Int64("kalda.balancer.rebuild.delay.ms"), math.MaxInt64/int64(time.Millisecond))
+	delay := min(n.cfg.Int64(setting.KaldaBalancerRebuildDelayMs), math.MaxInt64/int64(time.Millisecond))
 	n.balancer = balancer.NewService(balancer.ServiceConfig{
 		LoopConfig: balance.LoopConfig{
-			MaxDiskPercent: n.cfg.Int("kalda.balancer.max.disk.percent"),
-			Rate:           n.cfg.Int64("kalda.balancer.throttle.bytes.per.second"),
-			MovesPerBroker: n.cfg.Int("kalda.balancer.moves.per.broker"),
-			Interval:       millis(n.cfg.Scope, "kalda.balancer.interval.ms"),
+			MaxDiskPercent: n.cfg.Int(setting.KaldaBalancerMaxDiskPercent),
+			Rate:           n.cfg.Int64(setting.KaldaBalancerThrottleBytesPerSecond),
+			MovesPerBroker: n.cfg.Int(setting.KaldaBalancerMovesPerBroker),
+			Interval:       n.cfg.Duration(setting.KaldaBalancerIntervalMs),
 			RebuildDelay:   time.Duration(delay) * time.Millisecond,
-			MaxDownPercent: n.cfg.Int("kalda.balancer.max.down.percent"),
+			MaxDownPercent: n.cfg.Int(setting.KaldaBalancerMaxDownPercent),
 		},
 		UncleanDefault: n.anyUncleanDefault,
 		Leadership: func() (int32, bool) {
@@ -60,7 +61,7 @@ func (n *kraftNode) buildBalancer() error {
 // anyUncleanDefault reports whether this node's file, or the dynamic configuration of any registered node,
 // enables unclean elections. A failover can make another node's value the one that counts.
 func (n *kraftNode) anyUncleanDefault() bool {
-	const key = "unclean.leader.election.enable"
+	key := setting.UncleanLeaderElectionEnable
 	image := n.image.Load()
 	nodes := []meta.NodeID{meta.NodeID(n.cfg.NodeID)}
 	for b := range image.Brokers() {
@@ -70,7 +71,8 @@ func (n *kraftNode) anyUncleanDefault() bool {
 		nodes = append(nodes, c.ID)
 	}
 	for _, id := range nodes {
-		if strings.EqualFold(strings.TrimSpace(image.Config(meta.ConfigBroker, fmt.Sprint(id))[key]), "true") {
+		value := image.Config(meta.ConfigBroker, fmt.Sprint(id))[key.Name()]
+		if strings.EqualFold(strings.TrimSpace(value), "true") {
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/platform"
 )
@@ -54,8 +55,8 @@ func limitsText(s config.Scope) string {
 
 // limitConnections sets how many connections there may be, by the values of s.
 func limitConnections(w *wire.Config, s config.Scope) error {
-	w.MaxConns, w.MaxConnsPerIP = s.Int("max.connections"), s.Int("max.connections.per.ip")
-	limits, err := config.ParseIPOverrides(s.String("max.connections.per.ip.overrides"))
+	w.MaxConns, w.MaxConnsPerIP = s.Int(setting.MaxConnections), s.Int(setting.MaxConnectionsPerIP)
+	limits, err := config.ParseIPOverrides(s.String(setting.MaxConnectionsPerIPOverrides))
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func limitConnections(w *wire.Config, s config.Scope) error {
 	}
 	for i := range w.Listeners {
 		l := &w.Listeners[i]
-		l.MaxConns = s.OnListener(l.Name).Int("max.connections")
+		l.MaxConns = s.OnListener(l.Name).Int(setting.MaxConnections)
 	}
 	return nil
 }

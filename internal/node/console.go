@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/web"
 	"github.com/kalda/kalda/internal/web/access"
@@ -47,7 +48,7 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 	queries.CheckACLs = n.checkAccessRules
 	kafka.Cluster = kafkaquery.New(queries)
 	n.closeAtStop(kafka.Close)
-	if n.cfg.String("kalda.metrics.detail") == "all" {
+	if n.cfg.String(setting.KaldaMetricsDetail) == "all" {
 		n.register(withoutACLs)
 	} else {
 		n.register(kafka.Cluster)
@@ -56,10 +57,10 @@ func (n *Node) startConsole(zooKeeper func() zkquery.Source) error {
 		Addr: n.cfg.HTTPListener, TLS: tlsConfig, Metrics: gate.Optional(n.reg.Handler()), Ready: n.Ready,
 		Log: n.logs.Named("console"),
 	}
-	if n.cfg.Bool("kalda.console.enable") {
+	if n.cfg.Bool(setting.KaldaConsoleEnable) {
 		cfg.Pages = pages.New(pages.Config{
 			Node: fmt.Sprint("node ", n.cfg.NodeID), Ready: n.Ready, Gate: gate, ZooKeeper: zooKeeper,
-			Contents: access.Contents(n.cfg.String("kalda.console.contents")),
+			Contents: access.Contents(n.cfg.String(setting.KaldaConsoleContents)),
 			Kafka:    kafka,
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/web/access"
@@ -15,7 +16,7 @@ import (
 // httpSecurity returns how the HTTP listener identifies users, and its TLS configuration if it has one.
 func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 	gate := &access.Gate{
-		Anonymous: n.anonymousUser, PlaintextLogin: n.cfg.Bool("kalda.http.plaintext.login.enable"),
+		Anonymous: n.anonymousUser, PlaintextLogin: n.cfg.Bool(setting.KaldaHTTPPlaintextLoginEnable),
 	}
 	if n.security.HasPasswords() {
 		log := obs.RateLimited(n.logs.Named("console"))
@@ -27,7 +28,7 @@ func (n *Node) httpSecurity() (*access.Gate, *tls.Config, error) {
 			return nil
 		}
 	}
-	if !n.cfg.Bool("kalda.http.ssl.enable") {
+	if !n.cfg.Bool(setting.KaldaHTTPSSLEnable) {
 		return gate, nil, nil
 	}
 	https, stores, err := n.security.HTTPS()
@@ -63,7 +64,8 @@ func (n *Node) anonymousUser(client netip.Addr) *access.User {
 func (n *Node) needsLogin() bool {
 	own, settings := map[string]int16{}, n.cfg.With(n.dynamic())
 	for _, l := range n.Listeners() {
-		onlyEncrypts := l.Protocol == config.SSL && settings.OnListener(l.Name).String("ssl.client.auth") == "none"
+		onlyEncrypts := l.Protocol == config.SSL &&
+			settings.OnListener(l.Name).String(setting.SSLClientAuth) == "none"
 		if own[l.Name] = l.Protocol; l.Protocol != config.Plaintext && !onlyEncrypts {
 			return true
 		}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/storage"
 )
@@ -99,9 +100,9 @@ func (n *Node) setImage(img *meta.Image, d *meta.Delta) {
 }
 
 func (n *Node) applySettings(now config.Scope) {
-	n.verifyTxns.Store(now.Bool("transaction.partition.verification.enable"))
-	n.groupBuffer.Store(int64(now.Int("group.coordinator.cached.buffer.max.bytes")))
-	n.shareBuffer.Store(int64(now.Int("share.coordinator.cached.buffer.max.bytes")))
+	n.verifyTxns.Store(now.Bool(setting.TransactionPartitionVerificationEnable))
+	n.groupBuffer.Store(int64(now.Int(setting.GroupCoordinatorCachedBufferMaxBytes)))
+	n.shareBuffer.Store(int64(now.Int(setting.ShareCoordinatorCachedBufferMaxBytes)))
 	n.reconfigureSecurity()
 	n.reconfigureListeners()
 	n.limitConnections(now)

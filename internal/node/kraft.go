@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/balancer"
 	"github.com/kalda/kalda/internal/kafka/broker"
@@ -209,7 +210,7 @@ func (n *kraftNode) whenApplied(ok func(*meta.Image) bool) <-chan struct{} {
 
 func (n *kraftNode) ready() error {
 	switch s := n.quorum.Status(); {
-	case n.quorum.Stalled() > millis(n.cfg.Scope, "controller.quorum.fetch.timeout.ms"),
+	case n.quorum.Stalled() > n.cfg.Duration(setting.ControllerQuorumFetchTimeoutMs),
 		n.metadataReserve().Depleted():
 		return errors.New("the metadata disk is stalled or full")
 	case n.ctl == nil && s.Displaced:
@@ -229,7 +230,7 @@ func (n *kraftNode) ready() error {
 		return nil
 	case !n.isUnfenced(n.broker.Image()):
 		return errors.New("the controller has fenced this broker")
-	case n.life.SinceContact() > millis(n.cfg.Scope, "broker.session.timeout.ms"):
+	case n.life.SinceContact() > n.cfg.Duration(setting.BrokerSessionTimeoutMs):
 		// A broker has caught up with the quorum before it is unfenced, and stays ready through an election.
 		return errors.New("no controller has accepted a heartbeat for a whole session")
 	}
@@ -245,7 +246,7 @@ func (n *kraftNode) brokerState() lifecycle.State { return n.life.State() }
 func (n *kraftNode) registerMetrics() { n.registerQuorum() }
 
 func (n *kraftNode) handOver(ctx context.Context) {
-	if n.life != nil && n.cfg.Bool("controlled.shutdown.enable") && n.quorum.Err() == nil {
+	if n.life != nil && n.cfg.Bool(setting.ControlledShutdownEnable) && n.quorum.Err() == nil {
 		n.handOverPartitions(ctx)
 	}
 	n.quorum.Resign(ctx) // while the controller listener is open: the successor may need this node's vote

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/wire"
 )
@@ -110,7 +111,7 @@ func (n *Node) replaceListeners(wanted []config.Listener, now config.Scope) erro
 	sockets := make([]wire.Listener, len(added))
 	for i, e := range added {
 		sockets[i] = wire.Listener{
-			Name: e.Name, Host: e.Host, Port: e.Port, MaxConns: now.OnListener(e.Name).Int("max.connections"),
+			Name: e.Name, Host: e.Host, Port: e.Port, MaxConns: now.OnListener(e.Name).Int(setting.MaxConnections),
 		}
 		if n.security.Secure(&sockets[i]); sockets[i].Protocol != e.Protocol {
 			return fmt.Errorf("the security settings of listener %s cannot be loaded, or the dynamic listener.security.protocol.map gives it another protocol than it has", e.Name)

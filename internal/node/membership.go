@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/controllerapi"
@@ -32,29 +33,29 @@ func (n *kraftNode) buildMembership() {
 			Authorizer: n.authorizer, AlterLoggers: n.controllerDescriber().AlterLoggers,
 		}
 	}
-	if n.ctl != nil && n.cfg.Bool(fastFailoverKey) {
+	if n.ctl != nil && n.cfg.Bool(setting.KaldaFastFailoverEnable) {
 		n.watcher = liveness.New(liveness.Config{
 			Self: meta.NodeID(n.cfg.NodeID), Network: n.network, Report: n.ctl.OnConnection,
-			Listener: strings.ToUpper(n.cfg.String("inter.broker.listener.name")),
+			Listener: strings.ToUpper(n.cfg.String(setting.InterBrokerListenerName)),
 			Own:      n.advertise(advertisedControllers(n.cfg)).Endpoints,
 		})
 	}
 	n.channel = controllerclient.New(controllerclient.Config{
 		NodeID: meta.NodeID(n.cfg.NodeID), Network: n.controllerNetwork(), Quorum: n.quorum, Local: n.ctlAPI,
-		Timeout: millis(n.cfg.Scope, "request.timeout.ms"), AwaitApplied: n.applier.flush, ClusterID: n.id.cluster,
+		Timeout: n.cfg.Duration(setting.RequestTimeoutMs), AwaitApplied: n.applier.flush, ClusterID: n.id.cluster,
 	})
 	if n.broker == nil {
 		return
 	}
 	n.life = lifecycle.NewBroker(lifecycle.BrokerConfig{
-		Identity: n.advertise(n.cfg.Advertised), ClusterID: n.id.cluster, Rack: n.cfg.String("broker.rack"),
+		Identity: n.advertise(n.cfg.Advertised), ClusterID: n.id.cluster, Rack: n.cfg.String(setting.BrokerRack),
 		Call: n.channel.Call, Replicas: n.broker, Stalled: n.quorum.Stalled, Log: n.logs.Named("lifecycle"),
 		Linger: n.broker.ShutdownLinger, CallBroker: n.callBroker,
 		IsCurrentSince: n.isCurrentSince, Suspend: n.suspendListeners, Resume: n.resumeListeners,
 
-		HeartbeatInterval:   millis(n.cfg.Scope, "broker.heartbeat.interval.ms"),
-		SessionTimeout:      millis(n.cfg.Scope, "broker.session.timeout.ms"),
-		RegistrationTimeout: millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"),
+		HeartbeatInterval:   n.cfg.Duration(setting.BrokerHeartbeatIntervalMs),
+		SessionTimeout:      n.cfg.Duration(setting.BrokerSessionTimeoutMs),
+		RegistrationTimeout: n.cfg.Duration(setting.InitialBrokerRegistrationTimeoutMs),
 	})
 }
 
@@ -113,13 +114,13 @@ func (n *Node) warnOfUnknownDirs() {
 
 // warnOfIgnoredDefaults names the settings in this broker's file that promise more copies than topics get.
 func (n *Node) warnOfIgnoredDefaults() {
-	const minISR, factor = "min.insync.replicas", "default.replication.factor"
+	minISR, factor := setting.MinInSyncReplicas, setting.DefaultReplicationFactor
 	if inForce := n.cfg.With(n.dynamic()).Int(minISR); inForce < n.cfg.Int(minISR) {
-		n.log.Warn("the cluster overrides this node's "+minISR+"; change it with kafka-configs --entity-type brokers --entity-default",
+		n.log.Warn("the cluster overrides this node's "+minISR.Name()+"; change it with kafka-configs --entity-type brokers --entity-default",
 			"configured", n.cfg.Int(minISR), "inForce", inForce)
 	}
 	if !n.cfg.Controller && n.cfg.Int(factor) > 1 {
-		n.log.Warn(factor + " on a broker applies only to automatically created topics; set it on the controllers")
+		n.log.Warn(factor.Name() + " on a broker applies only to automatically created topics; set it on the controllers")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/platform"
 )
@@ -58,7 +59,7 @@ const (
 
 // bound fits the bounds of the sockets into the memory, and into the files that may be open.
 func (m memory) bound(c *config.Server, w *wire.Config, files uint64, log *slog.Logger) {
-	w.MaxRequestBytes = c.Int64("queued.max.request.bytes")
+	w.MaxRequestBytes = c.Int64(setting.QueuedMaxRequestBytes)
 	if m.limit > 0 {
 		if w.MaxRequestBytes <= 0 {
 			w.MaxRequestBytes = m.limit / requestShare

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/web/access"
@@ -16,7 +17,7 @@ var nobody = new(access.User)
 
 // scraper returns the user whose permissions decide which details a scrape gets.
 func (n *Node) scraper(ctx context.Context) *access.User {
-	switch n.cfg.String("kalda.metrics.detail") {
+	switch n.cfg.String(setting.KaldaMetricsDetail) {
 	case "all":
 		return access.Unrestricted()
 	case "authorized":
@@ -27,7 +28,7 @@ func (n *Node) scraper(ctx context.Context) *access.User {
 
 // registerTopics exposes the series that name topics and groups, as far as the scraper may see those.
 func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
-	detail, log := n.cfg.String("kalda.metrics.detail"), obs.RateLimited(n.logs.Named("console"))
+	detail, log := n.cfg.String(setting.KaldaMetricsDetail), obs.RateLimited(n.logs.Named("console"))
 	n.reg.Hide = func(ctx context.Context, label, value string) bool { // for share groups and clients' metrics
 		return label == "topic" && !n.scraper(ctx).SeesTopic(value) ||
 			(label == "group" || label == "group_id") && !n.scraper(ctx).SeesGroup(value)
@@ -40,7 +41,7 @@ func (n *Node) registerTopics(cluster *kafkaquery.Cluster) {
 			Produces: m.ProducePartitions.Load(), Fetches: m.FetchPartitions.Load(),
 			FailedProduces: m.FailedProduce.Load(), FailedFetches: m.Partition.FailedFetch.Load(),
 		}
-		table, inTotals := n.broker.Host().Table(), n.cfg.Bool("kalda.metrics.topics.in.totals")
+		table, inTotals := n.broker.Host().Table(), n.cfg.Bool(setting.KaldaMetricsTopicsInTotals)
 		exporter.WriteTopics(w, totals, table, user, inTotals)
 		if remote := n.broker.RemoteTier(); remote != nil {
 			exporter.WriteRemote(w, remote, table, user, inTotals)

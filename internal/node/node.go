@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -108,7 +109,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		remoteStore: o.RemoteStore,
 	}
 	n.running, n.cancel = context.WithCancel(context.Background())
-	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64("kalda.memory.limit"), 0))
+	n.memory.limit = cmp.Or(o.MemoryLimit, max(n.cfg.Int64(setting.KaldaMemoryLimit), 0))
 	n.image.Store(meta.Empty())
 	n.unready.Store(new("starting"))
 	n.authorizer = newAuthorizer(n.cfg, n.logs)
@@ -180,7 +181,7 @@ func (n *Node) build() error {
 func (n *Node) controllerConfig(image func() *meta.Image) controller.Config {
 	c := controllerConfig(n.cfg, n.id)
 	c.Authorizer, c.Tokens = n.authorizer, tokenRules(n.cfg)
-	c.TokenCheckInterval = millis(n.cfg.Scope, "delegation.token.expiry.check.interval.ms")
+	c.TokenCheckInterval = n.cfg.Duration(setting.DelegationTokenExpiryCheckIntervalMs)
 	c.Fault, c.Logger = n.fail, n.logs.Named("controller")
 	c.Validate = func(res meta.ConfigResource, values map[string]string) error {
 		before := image().Config(res.Kind, res.Name)
@@ -215,12 +216,12 @@ func (n *Node) buildBroker() error {
 	n.txns = n.buildTransactions()
 	c.Transactions, c.VerifyTransactions = n.txns, n.verifyTxns.Load
 	n.shares = n.buildShares()
-	c.Shares, c.ShareSessions = n.shares, n.cfg.Int("group.share.max.share.sessions")
-	c.ShareWait = 2 * millis(n.cfg.Scope, "share.coordinator.write.timeout.ms")
-	c.ShareRefresh = millis(n.cfg.Scope, "share.coordinator.cold.partition.snapshot.interval.ms")
-	c.SharePrune = millis(n.cfg.Scope, "share.coordinator.state.topic.prune.interval.ms")
-	c.TxnRetry = millis(n.cfg.Scope, "add.partitions.to.txn.retry.backoff.ms")
-	c.TxnRetryMax = orNever(millis(n.cfg.Scope, "add.partitions.to.txn.retry.backoff.max.ms"))
+	c.Shares, c.ShareSessions = n.shares, n.cfg.Int(setting.GroupShareMaxShareSessions)
+	c.ShareWait = 2 * n.cfg.Duration(setting.ShareCoordinatorWriteTimeoutMs)
+	c.ShareRefresh = n.cfg.Duration(setting.ShareCoordinatorColdPartitionSnapshotIntervalMs)
+	c.SharePrune = n.cfg.Duration(setting.ShareCoordinatorStateTopicPruneIntervalMs)
+	c.TxnRetry = n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMs)
+	c.TxnRetryMax = orNever(n.cfg.Duration(setting.AddPartitionsToTxnRetryBackoffMaxMs))
 	c.Logs, c.Log, c.Metrics = n.logs, n.logs.Named("broker"), &n.metrics.broker
 	n.source.configureBroker(&c)
 	c.Forward = producerIDGuard{c.Forward, n}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/storage"
@@ -147,7 +148,7 @@ func (n *kraftNode) repairRollback(ctx context.Context) error {
 		return nil
 	}
 	n.log.Warn("advancing metadata that is older than this broker's data", "reason", r.Evidence())
-	ctx, cancel := context.WithTimeout(ctx, millis(n.cfg.Scope, "initial.broker.registration.timeout.ms"))
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.Duration(setting.InitialBrokerRegistrationTimeoutMs))
 	defer cancel()
 	for logs := range slices.Chunk(r.Logs, maxRaisedPartitions) {
 		if err := n.raiseLeaderEpochs(ctx, self, logs); err != nil {

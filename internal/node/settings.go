@@ -7,16 +7,13 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/controller"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/quorum"
 )
-
-const fastFailoverKey = "kalda.fast.failover.enable"
-
-func millis(s config.Scope, key string) time.Duration { return s.Duration(key, time.Millisecond) }
 
 // orNever is d, or negative where zero turns something off.
 func orNever(d time.Duration) time.Duration {
@@ -30,20 +27,21 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 	q := quorum.Config{
 		NodeID: quorum.NodeID(c.NodeID), ClusterID: id.cluster, DirectoryID: id.metadataDir,
 		Dir: c.MetadataLogDir, Controller: c.Controller,
-		AutoJoin: c.Bool("controller.quorum.auto.join.enable"), FastFailover: c.Bool(fastFailoverKey),
-		ElectionTimeout:       millis(c.Scope, "controller.quorum.election.timeout.ms"),
-		ElectionBackoffMax:    millis(c.Scope, "controller.quorum.election.backoff.max.ms"),
-		FetchTimeout:          millis(c.Scope, "controller.quorum.fetch.timeout.ms"),
-		RequestTimeout:        millis(c.Scope, "controller.quorum.request.timeout.ms"),
-		RetryBackoff:          millis(c.Scope, "controller.quorum.retry.backoff.ms"),
-		FetchMaxBytes:         int32(c.Int("controller.quorum.fetch.max.bytes")),
-		FetchSnapshotMaxBytes: int32(c.Int("controller.quorum.fetch.snapshot.max.bytes")),
-		SegmentBytes:          int64(c.Int("metadata.log.segment.bytes")),
-		SegmentTime:           millis(c.Scope, "metadata.log.segment.ms"),
-		SnapshotBytes:         c.Int64("metadata.log.max.record.bytes.between.snapshots"),
-		SnapshotInterval:      orNever(millis(c.Scope, "metadata.log.max.snapshot.interval.ms")),
-		RetentionBytes:        c.Int64("metadata.max.retention.bytes"),
-		Retention:             millis(c.Scope, "metadata.max.retention.ms"),
+		AutoJoin:              c.Bool(setting.ControllerQuorumAutoJoinEnable),
+		FastFailover:          c.Bool(setting.KaldaFastFailoverEnable),
+		ElectionTimeout:       c.Duration(setting.ControllerQuorumElectionTimeoutMs),
+		ElectionBackoffMax:    c.Duration(setting.ControllerQuorumElectionBackoffMaxMs),
+		FetchTimeout:          c.Duration(setting.ControllerQuorumFetchTimeoutMs),
+		RequestTimeout:        c.Duration(setting.ControllerQuorumRequestTimeoutMs),
+		RetryBackoff:          c.Duration(setting.ControllerQuorumRetryBackoffMs),
+		FetchMaxBytes:         int32(c.Int(setting.ControllerQuorumFetchMaxBytes)),
+		FetchSnapshotMaxBytes: int32(c.Int(setting.ControllerQuorumFetchSnapshotMaxBytes)),
+		SegmentBytes:          int64(c.Int(setting.MetadataLogSegmentBytes)),
+		SegmentTime:           c.Duration(setting.MetadataLogSegmentMs),
+		SnapshotBytes:         c.Int64(setting.MetadataLogMaxRecordBytesBetweenSnapshots),
+		SnapshotInterval:      orNever(c.Duration(setting.MetadataLogMaxSnapshotIntervalMs)),
+		RetentionBytes:        c.Int64(setting.MetadataMaxRetentionBytes),
+		Retention:             c.Duration(setting.MetadataMaxRetentionMs),
 	}
 	for _, v := range c.Voters {
 		q.Voters = append(q.Voters, quorum.Voter{ID: quorum.NodeID(v.ID), Host: v.Host, Port: uint16(v.Port)})
@@ -60,20 +58,20 @@ func quorumConfig(c *config.Server, id identity) quorum.Config {
 func controllerConfig(c *config.Server, id identity) controller.Config {
 	return controller.Config{
 		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Broker: c.Broker,
-		FastFailover:      c.Bool(fastFailoverKey),
-		SessionTimeout:    millis(c.Scope, "broker.session.timeout.ms"),
-		MaxIdle:           orNever(millis(c.Scope, "metadata.max.idle.interval.ms")),
-		Partitions:        int32(c.Int("num.partitions")),
-		ReplicationFactor: int16(c.Int("default.replication.factor")),
-		RebalanceInterval: c.Duration("leader.imbalance.check.interval.seconds", time.Second),
-		KeepLeaders:       !c.Bool("auto.leader.rebalance.enable"),
-		UncleanInterval:   millis(c.Scope, "unclean.leader.election.interval.ms"),
-		MinISR:            c.Int("min.insync.replicas"),
-		Unclean:           c.Bool("unclean.leader.election.enable"),
-		KeepTopics:        !c.Bool("delete.topic.enable"),
-		QuotaSamples:      c.Int("controller.quota.window.num"),
-		QuotaWindow:       time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
-		QuotaClients:      c.Int("kalda.max.quota.clients"),
+		FastFailover:      c.Bool(setting.KaldaFastFailoverEnable),
+		SessionTimeout:    c.Duration(setting.BrokerSessionTimeoutMs),
+		MaxIdle:           orNever(c.Duration(setting.MetadataMaxIdleIntervalMs)),
+		Partitions:        int32(c.Int(setting.NumPartitions)),
+		ReplicationFactor: int16(c.Int(setting.DefaultReplicationFactor)),
+		RebalanceInterval: c.Duration(setting.LeaderImbalanceCheckIntervalSeconds),
+		KeepLeaders:       !c.Bool(setting.AutoLeaderRebalanceEnable),
+		UncleanInterval:   c.Duration(setting.UncleanLeaderElectionIntervalMs),
+		MinISR:            c.Int(setting.MinInSyncReplicas),
+		Unclean:           c.Bool(setting.UncleanLeaderElectionEnable),
+		KeepTopics:        !c.Bool(setting.DeleteTopicEnable),
+		QuotaSamples:      c.Int(setting.ControllerQuotaWindowNum),
+		QuotaWindow:       c.Duration(setting.ControllerQuotaWindowSizeSeconds),
+		QuotaClients:      c.Int(setting.KaldaMaxQuotaClients),
 	}
 }
 
@@ -98,43 +96,43 @@ func advertisedControllers(c *config.Server) []config.Listener {
 
 func brokerConfig(c *config.Server, id identity) broker.Config {
 	return broker.Config{
-		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Rack: c.String("broker.rack"),
+		NodeID: meta.NodeID(c.NodeID), ClusterID: id.cluster, Rack: c.String(setting.BrokerRack),
 		LogDirs: id.logDirs, DirIDs: id.dirs, FailedDirs: id.failed, Node: c,
-		FetchMaxBytes:        int32(c.Int("fetch.max.bytes")),
-		FetchSessions:        orNone(c.Int("max.incremental.fetch.session.cache.slots")),
-		MaxRequestPartitions: int32(c.Int("max.request.partition.size.limit")),
-		ProducerExpiry:       millis(c.Scope, "producer.id.expiration.ms"),
-		ProducerExpiryCheck:  millis(c.Scope, "producer.id.expiration.check.interval.ms"),
-		HWCheckpoint:         millis(c.Scope, "replica.high.watermark.checkpoint.interval.ms"),
-		RecoveryCheckpoint: min(millis(c.Scope, "log.flush.offset.checkpoint.interval.ms"),
-			millis(c.Scope, "log.flush.start.offset.checkpoint.interval.ms")),
-		RetentionCheck:        millis(c.Scope, "log.retention.check.interval.ms"),
-		InitialTaskDelay:      max(millis(c.Scope, "log.initial.task.delay.ms"), 1), // 0 would mean the default
-		FlushCheck:            millis(c.Scope, "log.flush.scheduler.interval.ms"),
-		RecoveryThreads:       c.Int("num.recovery.threads.per.data.dir"),
-		AutoCreateTopics:      c.Bool("auto.create.topics.enable"),
-		DefaultPartitions:     int32(topicDefault(c, "num.partitions")),
-		DefaultReplication:    int16(topicDefault(c, "default.replication.factor")),
-		OffsetsPartitions:     int32(c.Int("offsets.topic.num.partitions")),
-		OffsetsReplication:    int16(c.Int("offsets.topic.replication.factor")),
-		TransactionPartitions: int32(c.Int("transaction.state.log.num.partitions")),
-		MaxProducers:          c.Int("kalda.max.producer.ids.per.partition"),
-		TelemetryMaxBytes:     c.Int("telemetry.max.bytes"),
+		FetchMaxBytes:        int32(c.Int(setting.FetchMaxBytes)),
+		FetchSessions:        orNone(c.Int(setting.MaxIncrementalFetchSessionCacheSlots)),
+		MaxRequestPartitions: int32(c.Int(setting.MaxRequestPartitionSizeLimit)),
+		ProducerExpiry:       c.Duration(setting.ProducerIDExpirationMs),
+		ProducerExpiryCheck:  c.Duration(setting.ProducerIDExpirationCheckIntervalMs),
+		HWCheckpoint:         c.Duration(setting.ReplicaHighWatermarkCheckpointIntervalMs),
+		RecoveryCheckpoint: min(c.Duration(setting.LogFlushOffsetCheckpointIntervalMs),
+			c.Duration(setting.LogFlushStartOffsetCheckpointIntervalMs)),
+		RetentionCheck:        c.Duration(setting.LogRetentionCheckIntervalMs),
+		InitialTaskDelay:      max(c.Duration(setting.LogInitialTaskDelayMs), 1), // 0 would mean the default
+		FlushCheck:            c.Duration(setting.LogFlushSchedulerIntervalMs),
+		RecoveryThreads:       c.Int(setting.NumRecoveryThreadsPerDataDir),
+		AutoCreateTopics:      c.Bool(setting.AutoCreateTopicsEnable),
+		DefaultPartitions:     int32(topicDefault(c, setting.NumPartitions)),
+		DefaultReplication:    int16(topicDefault(c, setting.DefaultReplicationFactor)),
+		OffsetsPartitions:     int32(c.Int(setting.OffsetsTopicNumPartitions)),
+		OffsetsReplication:    int16(c.Int(setting.OffsetsTopicReplicationFactor)),
+		TransactionPartitions: int32(c.Int(setting.TransactionStateLogNumPartitions)),
+		MaxProducers:          c.Int(setting.KaldaMaxProducerIDsPerPartition),
+		TelemetryMaxBytes:     c.Int(setting.TelemetryMaxBytes),
 		TelemetryClients:      telemetryClients(c),
 		TelemetryQuiet:        c.Path == "", // librdkafka tells its users of every first question, on stderr
-		TelemetryMetrics:      c.Int("kalda.max.telemetry.metrics.per.client"),
-		QuotaSamples:          c.Int("quota.window.num"),
-		QuotaWindow:           time.Duration(c.Int("quota.window.size.seconds")) * time.Second,
-		QuotaClients:          c.Int("kalda.max.quota.clients"),
+		TelemetryMetrics:      c.Int(setting.KaldaMaxTelemetryMetricsPerClient),
+		QuotaSamples:          c.Int(setting.QuotaWindowNum),
+		QuotaWindow:           c.Duration(setting.QuotaWindowSizeSeconds),
+		QuotaClients:          c.Int(setting.KaldaMaxQuotaClients),
 	}
 }
 
 // telemetryClients is how many clients' metrics are kept: none when nobody could see them.
 func telemetryClients(c *config.Server) int {
-	if c.String("kalda.http.listener") == "" {
+	if c.String(setting.KaldaHTTPListener) == "" {
 		return -1
 	}
-	return orNone(c.Int("kalda.max.telemetry.clients"))
+	return orNone(c.Int(setting.KaldaMaxTelemetryClients))
 }
 
 func orNone(n int) int {
@@ -147,16 +145,16 @@ func orNone(n int) int {
 // wireConfig is the sockets' configuration; limits are where those of connections are looked up.
 func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 	w := wire.Config{
-		MaxFrame:   int32(c.Int("socket.request.max.bytes")),
-		MaxIdle:    orNever(millis(c.Scope, "connections.max.idle.ms")),
-		SlowFrame:  millis(c.Scope, "kalda.request.slow.ms"),
-		Backlog:    c.Int("socket.listen.backlog.size"),
-		SendBuffer: c.Int("socket.send.buffer.bytes"),
+		MaxFrame:   int32(c.Int(setting.SocketRequestMaxBytes)),
+		MaxIdle:    orNever(c.Duration(setting.ConnectionsMaxIdleMs)),
+		SlowFrame:  c.Duration(setting.KaldaRequestSlowMs),
+		Backlog:    c.Int(setting.SocketListenBacklogSize),
+		SendBuffer: c.Int(setting.SocketSendBufferBytes),
 	}
 	w.InterBrokerListener = c.InterBrokerListener
 	w.BareGSSAPI = c.ZooKeeper != nil
-	w.AutoSizeTLS = !c.IsSet("socket.send.buffer.bytes")
-	if key := "socket.receive.buffer.bytes"; c.IsSet(key) { // with its default large batches come in pieces
+	w.AutoSizeTLS = !c.IsSet(setting.SocketSendBufferBytes)
+	if key := setting.SocketReceiveBufferBytes; c.IsSet(key) { // with its default large batches come in pieces
 		w.ReceiveBuffer = c.Int(key)
 	}
 	for _, list := range [][]config.Listener{c.BrokerListeners, c.ControllerListeners} {
@@ -169,7 +167,7 @@ func wireConfig(c *config.Server, limits config.Scope) (wire.Config, error) {
 
 // topicDefault returns a broker's own setting for topics that it creates on demand, or -1, which leaves the
 // choice to the controller (KIP-1211).
-func topicDefault(c *config.Server, key string) int {
+func topicDefault(c *config.Server, key setting.Int) int {
 	if !c.IsSet(key) {
 		return -1
 	}

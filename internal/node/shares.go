@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/coordinator"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -17,13 +18,13 @@ func (s shares) Lead(number, epoch int32, log partition.Leadership) {
 func (n *Node) buildShares() shares {
 	c := n.cfg
 	cfg := coordinator.Config{
-		LoadBuffer:   c.Int("share.coordinator.load.buffer.size"),
-		WriteTimeout: millis(c.Scope, "share.coordinator.write.timeout.ms"),
-		Linger:       millis(c.Scope, "share.coordinator.append.linger.ms"),
-		MaxBatch:     c.Int("message.max.bytes"),
-		Codec:        batch.Codec(c.Int("share.coordinator.state.topic.compression.codec")),
+		LoadBuffer:   c.Int(setting.ShareCoordinatorLoadBufferSize),
+		WriteTimeout: c.Duration(setting.ShareCoordinatorWriteTimeoutMs),
+		Linger:       c.Duration(setting.ShareCoordinatorAppendLingerMs),
+		MaxBatch:     c.Int(setting.MessageMaxBytes),
+		Codec:        batch.Codec(c.Int(setting.ShareCoordinatorStateTopicCompressionCodec)),
 		KeepBuffer:   func() int { return int(n.shareBuffer.Load()) },
 		Log:          n.logs.Named("share-coordinator"),
 	}
-	return shares{coordinator.NewShares(cfg, c.Int("share.coordinator.snapshot.update.records.per.snapshot"))}
+	return shares{coordinator.NewShares(cfg, c.Int(setting.ShareCoordinatorSnapshotUpdateRecordsPerSnapshot))}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/txn"
 	"github.com/kalda/kalda/internal/kafka/coordinator"
@@ -18,15 +19,15 @@ func (t transactions) Lead(number, epoch int32, log partition.Leadership) {
 func (n *Node) buildTransactions() transactions {
 	c := n.cfg
 	cfg := coordinator.Config{
-		LoadBuffer: c.Int("transaction.state.log.load.buffer.size"),
-		MaxBatch:   c.Int("message.max.bytes"),
+		LoadBuffer: c.Int(setting.TransactionStateLogLoadBufferSize),
+		MaxBatch:   c.Int(setting.MessageMaxBytes),
 		Log:        n.logs.Named("transaction-coordinator"),
 	}
 	t := txn.Defaults()
-	t.MaxTimeout = millis(c.Scope, "transaction.max.timeout.ms")
-	t.AbortEvery = millis(c.Scope, "transaction.abort.timed.out.transaction.cleanup.interval.ms")
-	t.ExpireEvery = millis(c.Scope, "transaction.remove.expired.transaction.cleanup.interval.ms")
-	t.Expiration = millis(c.Scope, "transactional.id.expiration.ms")
+	t.MaxTimeout = c.Duration(setting.TransactionMaxTimeoutMs)
+	t.AbortEvery = c.Duration(setting.TransactionAbortTimedOutTransactionCleanupIntervalMs)
+	t.ExpireEvery = c.Duration(setting.TransactionRemoveExpiredTransactionCleanupIntervalMs)
+	t.Expiration = c.Duration(setting.TransactionalIDExpirationMs)
 	t.Level = func() int16 { return n.image.Load().Feature(meta.FeatureTransaction) }
 	return transactions{coordinator.NewTransactions(cfg, t)}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -22,7 +23,7 @@ func (n *kraftNode) checkVoters() error {
 		n.cfg.MetadataLogDir)
 	if n.cfg.AsksItself() {
 		return fmt.Errorf("%s, and controller.quorum.bootstrap.servers=%s is this node itself: %w", what,
-			strings.Join(n.cfg.List("controller.quorum.bootstrap.servers"), ","), ErrNoVoters)
+			strings.Join(n.cfg.List(setting.ControllerQuorumBootstrapServers), ","), ErrNoVoters)
 	}
 	n.log.Warn(what + ": this controller has no vote, and follows the others")
 	return nil

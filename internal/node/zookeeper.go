@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/broker"
 	"github.com/kalda/kalda/internal/kafka/lifecycle"
@@ -67,7 +68,7 @@ func (n *zooKeeperNode) open() error {
 			c.Network = network
 			return peer.New(c)
 		},
-		RequestTimeout: millis(n.cfg.Scope, "controller.socket.timeout.ms"),
+		RequestTimeout: n.cfg.Duration(setting.ControllerSocketTimeoutMs),
 	})
 	n.ctl = n.controller.Controller()
 	rules.Logger = nil // A plan may be discarded, so it is not logged.
@@ -125,7 +126,7 @@ func (n *zooKeeperNode) registerMetrics() {
 
 func (n *zooKeeperNode) handOver(ctx context.Context) {
 	defer n.state.Store(int32(lifecycle.ShuttingDown))
-	if !n.cfg.Bool("controlled.shutdown.enable") {
+	if !n.cfg.Bool(setting.ControlledShutdownEnable) {
 		return
 	}
 	n.state.Store(int32(lifecycle.PendingControlledShutdown))

@@ -8,16 +8,17 @@ import (
 	"crypto/sha512"
 	"hash"
 	"strings"
-)
 
-const digestAlgKey = "DigestAuthenticationProvider.digestAlg"
+	"github.com/kalda/kalda/internal/config/zksetting"
+)
 
 // checkAccess makes sure that nothing is served with less protection than the configuration asks for.
 func (l *loader) checkAccess() {
 	l.checkJavaSecurity()
 	l.checkAuthentication()
-	if name := l.Text(digestAlgKey); NewDigest(name) == nil {
-		l.fail(digestAlgKey, "%s: %q is not MD5, SHA-1 or of the SHA-2 or SHA-3 family", digestAlgKey, name)
+	key := zksetting.DigestAuthenticationProviderDigestAlg
+	if name := l.Text(key); NewDigest(name) == nil {
+		l.fail(key.Name(), "%s: %q is not MD5, SHA-1 or of the SHA-2 or SHA-3 family", key, name)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -28,14 +29,14 @@ func (l *loader) failMissing(key string) {
 }
 
 func (l *loader) deriveDirs() {
-	dir := l.Text("dataDir")
+	dir := l.Text(zksetting.DataDir)
 	if dir == "" {
 		l.failMissing("dataDir")
 		return
 	}
 	var dataErr, logErr error
 	l.DataDir, dataErr = filepath.Abs(dir)
-	l.DataLogDir, logErr = filepath.Abs(cmp.Or(l.Text("dataLogDir"), dir))
+	l.DataLogDir, logErr = filepath.Abs(cmp.Or(l.Text(zksetting.DataLogDir), dir))
 	if err := cmp.Or(dataErr, logErr); err != nil {
 		l.fail("dataDir", "resolving the data directories: %v", err)
 	}
@@ -45,11 +46,11 @@ func (l *loader) deriveDirs() {
 }
 
 func (l *loader) deriveTimeouts() {
-	l.TickTime = l.Int("tickTime")
-	if l.MinSessionTimeout = l.Int("minSessionTimeout"); l.MinSessionTimeout == -1 {
+	l.TickTime = int(l.Long(zksetting.TickTime))
+	if l.MinSessionTimeout = int(l.Long(zksetting.MinSessionTimeout)); l.MinSessionTimeout == -1 {
 		l.MinSessionTimeout = 2 * min(l.TickTime, math.MaxInt32/20)
 	}
-	if l.MaxSessionTimeout = l.Int("maxSessionTimeout"); l.MaxSessionTimeout == -1 {
+	if l.MaxSessionTimeout = int(l.Long(zksetting.MaxSessionTimeout)); l.MaxSessionTimeout == -1 {
 		l.MaxSessionTimeout = 20 * min(l.TickTime, math.MaxInt32/20)
 	}
 	if l.MinSessionTimeout > l.MaxSessionTimeout {
@@ -66,7 +67,7 @@ func (l *loader) deriveMembers() {
 			list = append(list, textfile.Property{Key: name, Value: l.values[name], Line: l.entries[name].Line})
 		}
 	}
-	path := l.Text("dynamicConfigFile")
+	path := l.Text(zksetting.DynamicConfigFile)
 	if path == "" {
 		l.setMembers(l.Path, list)
 		return
@@ -122,16 +123,16 @@ func (l *loader) countVoters() (voters int) {
 // deriveMode decides between a standalone server and a member of an ensemble.
 func (l *loader) deriveMode() {
 	voters := l.countVoters()
-	l.Standalone = len(l.Servers) == 0 || voters == 1 && l.Bool("standaloneEnabled")
+	l.Standalone = len(l.Servers) == 0 || voters == 1 && l.Bool(zksetting.StandaloneEnabled)
 	switch {
 	case l.Standalone && len(l.Servers) > 1:
 		l.fail("standaloneEnabled", "with one voter only, observers need standaloneEnabled=false")
-	case l.Standalone && !l.Bool("standaloneEnabled"):
+	case l.Standalone && !l.Bool(zksetting.StandaloneEnabled):
 		l.warn("standaloneEnabled", "standaloneEnabled=false has no effect without server lines")
 	case l.Standalone:
-	case !l.IsSet("initLimit"):
+	case !l.IsSet(zksetting.InitLimit):
 		l.failMissing("initLimit")
-	case !l.IsSet("syncLimit"):
+	case !l.IsSet(zksetting.SyncLimit):
 		l.failMissing("syncLimit")
 	case voters == 0:
 		l.fail("", "the ensemble has no voter")
@@ -159,7 +160,7 @@ func (l *loader) deriveIdentity() {
 			"To start it, replace dynamicConfigFile by the members' server lines and its own", id, path)
 	case !listed:
 		l.fail("", "%s says that this is server %d, but there is no server.%[2]d line", path, id)
-	case l.IsSet("peerType") && l.Observer != (l.Text("peerType") == "observer"):
+	case l.IsSet(zksetting.PeerType) && l.Observer != (l.Text(zksetting.PeerType) == "observer"):
 		l.warn("peerType", "peerType is ignored: it contradicts the role in server.%d", id)
 	}
 }
@@ -171,8 +172,8 @@ func (l *loader) checkFormerMember() {
 	if _, err := os.Stat(epochFile); err != nil {
 		return
 	}
-	if key := "dynamicConfigFile"; l.Text(key) != "" && len(l.Servers) == 0 {
-		l.fail(key, "%s has no server lines, but the data is that of an ensemble's member: put the lines back, or remove %s to run standalone", l.Text(key), key)
+	if key := zksetting.DynamicConfigFile; l.Text(key) != "" && len(l.Servers) == 0 {
+		l.fail(key.Name(), "%s has no server lines, but the data is that of an ensemble's member: put the lines back, or remove %s to run standalone", l.Text(key), key)
 		return
 	}
 	l.warn("dataDir", "running standalone on the data of an ensemble's member. "+
@@ -182,7 +183,7 @@ func (l *loader) checkFormerMember() {
 
 // checkWildcards warns of an address that works only as long as each server keeps its own list.
 func (l *loader) checkWildcards() {
-	if l.Standalone || !l.Bool("reconfigEnabled") {
+	if l.Standalone || !l.Bool(zksetting.ReconfigEnabled) {
 		return
 	}
 	for _, s := range l.Servers {
@@ -209,11 +210,11 @@ func (l *loader) checkSessionPrefixes() {
 // checkUnsupportedModes reports the keys without which an existing ensemble would be less available.
 func (l *loader) checkUnsupportedModes() {
 	voters := l.countVoters()
-	if key := "oraclePath"; l.Text(key) != "" && voters == 2 {
-		l.fail(key, "%s is not supported, so the loss of either voter would stop writes; add a third voter, or remove the key to accept that", key)
+	if key := zksetting.OraclePath; l.Text(key) != "" && voters == 2 {
+		l.fail(key.Name(), "%s is not supported, so the loss of either voter would stop writes; add a third voter, or remove the key to accept that", key)
 	}
-	if key := "observerMasterPort"; l.Int(key) > 0 && !l.Observer && voters < len(l.Servers) {
-		l.warn(key, "%s stays closed: Apache's observers that have this key cannot use this server; remove it from their files, or replace them first", key)
+	if key := zksetting.ObserverMasterPort; l.Int(key) > 0 && !l.Observer && voters < len(l.Servers) {
+		l.warn(key.Name(), "%s stays closed: Apache's observers that have this key cannot use this server; remove it from their files, or replace them first", key)
 	}
 }
 
@@ -236,8 +237,9 @@ func (l *loader) deriveClientAddr() {
 	if len(l.Servers) == 1 {
 		self = l.Servers[0]
 	}
-	l.ClientAddr = l.listenAddr("clientPort", self.ID, self.ClientAddr)
-	l.SecureAddr = l.listenAddr("secureClientPort", self.ID, self.SecureAddr)
+	l.ClientAddr = l.listenAddr(zksetting.ClientPort, zksetting.ClientPortAddress, self.ID, self.ClientAddr)
+	l.SecureAddr = l.listenAddr(zksetting.SecureClientPort, zksetting.SecureClientPortAddress,
+		self.ID, self.SecureAddr)
 	if l.ClientAddr == "" && l.SecureAddr == "" {
 		l.warnAt(0, "clientPort is not set: no client can connect")
 	}
@@ -248,20 +250,20 @@ func (l *loader) deriveClientAddr() {
 
 // listenAddr combines a port's key and its address key with the address in this server's line.
 // If only one of them names a host, that host is bound.
-func (l *loader) listenAddr(key string, id int64, inLine string) string {
-	host, port := l.Text(key+"Address"), strconv.Itoa(l.Int(key))
+func (l *loader) listenAddr(key zksetting.Int, hostKey zksetting.String, id int64, inLine string) string {
+	host, port := l.Text(hostKey), strconv.Itoa(l.Int(key))
 	lineHost, linePort, _ := net.SplitHostPort(inLine)
 	switch {
 	case !l.IsSet(key) && host != "":
-		l.fail(key+"Address", "%sAddress is set but %[1]s is not set", key)
+		l.fail(hostKey.Name(), "%s is set but %s is not set", hostKey, key)
 	case !l.IsSet(key), linePort == port && (host == "" || net.ParseIP(host).IsUnspecified()):
 		return inLine
 	case linePort != "" && linePort != port && !l.Standalone:
-		l.fail(key, "%s=%s differs from %s in server.%d", key, port, inLine, id)
+		l.fail(key.Name(), "%s=%s differs from %s in server.%d", key, port, inLine, id)
 	}
 	addr := net.JoinHostPort(cmp.Or(host, lineHost), port)
 	if linePort != "" && addr != inLine {
-		l.warn(key, "listening on %s, although server.%d says %s", addr, id, inLine)
+		l.warn(key.Name(), "listening on %s, although server.%d says %s", addr, id, inLine)
 	}
 	return addr
 }

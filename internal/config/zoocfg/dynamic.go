@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -52,7 +53,7 @@ func (z *Config) Reconfigure(current Members, c Change) (next Members, err error
 		if !s.Observer {
 			voters++
 		}
-		if len(s.Addrs) > 1 && !z.Bool("multiAddress.enabled") {
+		if len(s.Addrs) > 1 && !z.Bool(zksetting.MultiAddressEnabled) {
 			return next, fmt.Errorf("server %d has several addresses, and multiAddress.enabled is false", s.ID)
 		}
 		for _, addr := range slices.Concat(s.QuorumAddrs(), s.ElectionAddrs(), []string{s.ClientAddr}) {
@@ -62,7 +63,7 @@ func (z *Config) Reconfigure(current Members, c Change) (next Members, err error
 			used[addr] = s.ID
 		}
 	}
-	if voters == 0 || voters == 1 && z.Bool("standaloneEnabled") {
+	if voters == 0 || voters == 1 && z.Bool(zksetting.StandaloneEnabled) {
 		return next, errors.New("an ensemble needs two voters, or one with standaloneEnabled=false")
 	}
 	return next, nil

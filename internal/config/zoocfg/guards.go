@@ -12,7 +12,7 @@ import (
 // Guards are the keys of zoo.cfg that control access or durability, besides the passwords.
 var Guards = schema.Guards{
 	"4lw.commands.whitelist":                    "",
-	digestAlgKey:                                "",
+	"DigestAuthenticationProvider.digestAlg":    "",
 	"DigestAuthenticationProvider.enabled":      "false",
 	"IPAuthenticationProvider.usexforwardedfor": "false",
 	"X509AuthenticationProvider.superUser":      "",

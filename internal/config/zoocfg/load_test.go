@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/zksetting"
 )
 
 func TestZooTable(t *testing.T) {
@@ -90,10 +91,10 @@ func TestZoo_Seed(t *testing.T) {
 		t.Fatal(w, err)
 	}
 	if z.DataDir != "/var/lib/zookeeper" || z.DataLogDir != "/var/log/zookeeper" || z.ClientAddr != ":2181" || !z.Standalone ||
-		z.MinSessionTimeout != 4000 || z.MaxSessionTimeout != 40000 || z.Int("autopurge.purgeInterval") != 24 {
+		z.MinSessionTimeout != 4000 || z.MaxSessionTimeout != 40000 || z.Long(zksetting.AutopurgePurgeInterval) != 24 {
 		t.Errorf("%+v", z)
 	}
-	if z.Int("snapCount") != 7 || z.Int("jute.maxbuffer") != 99 || z.Int("maxClientCnxns") != 100 || z.Bool("enforceQuota") {
+	if z.Int(zksetting.SnapCount) != 7 || z.Int(zksetting.JuteMaxBuffer) != 99 || z.Int(zksetting.MaxClientCnxns) != 100 || z.Bool(zksetting.EnforceQuota) {
 		t.Errorf("%v", z.values)
 	}
 }
@@ -157,7 +158,7 @@ func TestZoo_Complaints(t *testing.T) {
 			t.Errorf("%q: %v", c.text, err)
 		case !strings.Contains(all, c.warn), c.warn == "" && all != "":
 			t.Errorf("%q: %s", c.text, all)
-		case strings.HasSuffix(c.text, "snapCount=5") && z.Int("snapCount") != 5:
+		case strings.HasSuffix(c.text, "snapCount=5") && z.Int(zksetting.SnapCount) != 5:
 			t.Errorf("a flag beats the file")
 		}
 	}

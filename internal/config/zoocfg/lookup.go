@@ -3,8 +3,10 @@ package zoocfg
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/zksetting"
 )
 
 // tables are the keys of zoo.cfg, in the order of the documentation.
@@ -125,46 +127,52 @@ func (z *Config) get(name string, types ...schema.Type) (string, bool) {
 }
 
 // IsSet reports whether the file or a -D sets a key.
-func (z *Config) IsSet(name string) bool {
-	_, ok := z.values[name]
+func (z *Config) IsSet(key zksetting.Any) bool {
+	_, ok := z.values[key.Name()]
 	return ok
 }
 
-// Int returns the value of an int, 0 where it has none. Like the other getters it panics on a key that the
-// table doesn't have.
-func (z *Config) Int(name string) int {
-	v, _ := z.get(name, schema.Int)
+// Int returns the value of an int, 0 where it has none.
+func (z *Config) Int(key zksetting.Int) int {
+	v, _ := z.get(key.Name(), schema.Int)
 	n, _ := schema.ParseInt(schema.Int, v)
 	return int(n)
 }
 
-// Long returns the value of a long.
-func (z *Config) Long(name string) int64 {
-	v, _ := z.get(name, schema.Long)
+// Long returns the value of a long or an int. A time is in the unit of its key.
+func (z *Config) Long(key zksetting.Integer) int64 {
+	v, _ := z.get(key.Name(), schema.Long, schema.Int)
 	n, _ := schema.ParseInt(schema.Long, v)
 	return n
 }
 
+// Duration returns the value of a key that counts units of time, at most schema.MaxDuration.
+func (z *Config) Duration(key zksetting.Time) time.Duration {
+	return schema.Duration(z.Long(key), key.Unit())
+}
+
 // Float returns the value of a double.
-func (z *Config) Float(name string) float64 {
-	v, _ := z.get(name, schema.Double)
+func (z *Config) Float(key zksetting.Float) float64 {
+	v, _ := z.get(key.Name(), schema.Double)
 	f, _ := schema.ParseFloat(v)
 	return f
 }
 
 // Bool returns the value of a boolean.
-func (z *Config) Bool(name string) bool {
-	v, _ := z.get(name, schema.Boolean)
+func (z *Config) Bool(key zksetting.Bool) bool {
+	v, _ := z.get(key.Name(), schema.Boolean)
 	b, _ := schema.ParseBool(v)
 	return b
 }
 
 // String returns the value of a string or a password, and whether there is one.
-func (z *Config) String(name string) (string, bool) { return z.get(name, schema.Str, schema.Password) }
+func (z *Config) String(key zksetting.String) (string, bool) {
+	return z.get(key.Name(), schema.Str, schema.Password)
+}
 
 // Text is String without telling "" from nothing.
-func (z *Config) Text(name string) string {
-	v, _ := z.get(name, schema.Str, schema.Password)
+func (z *Config) Text(key zksetting.String) string {
+	v, _ := z.get(key.Name(), schema.Str, schema.Password)
 	return v
 }
 
@@ -172,8 +180,8 @@ func (z *Config) Text(name string) string {
 func (z *Config) Raw(name string) string { return z.values[name] }
 
 // List returns the elements of a list.
-func (z *Config) List(name string) []string {
-	v, _ := z.get(name, schema.List)
+func (z *Config) List(key zksetting.List) []string {
+	v, _ := z.get(key.Name(), schema.List)
 	return schema.ParseList(v)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -23,7 +24,7 @@ var providerSchemes = map[string]string{
 func (z *Config) HasScheme(scheme string) bool {
 	switch {
 	case scheme == "digest":
-		return z.Bool("DigestAuthenticationProvider.enabled")
+		return z.Bool(zksetting.DigestAuthenticationProviderEnabled)
 	case scheme == "ip", scheme == "x509" && z.ServesClientTLS():
 		return true
 	}
@@ -34,22 +35,22 @@ func (z *Config) HasScheme(scheme string) bool {
 // RequiredSchemes returns the schemes of which every client must use one, or nil.
 func (z *Config) RequiredSchemes() []string {
 	switch {
-	case z.Bool("sessionRequireClientSASLAuth"):
+	case z.Bool(zksetting.SessionRequireClientSASLAuth):
 		return []string{"sasl"}
-	case z.Bool("enforce.auth.enabled"):
-		return z.List("enforce.auth.schemes")
+	case z.Bool(zksetting.EnforceAuthEnabled):
+		return z.List(zksetting.EnforceAuthSchemes)
 	}
 	return nil
 }
 
 // ServesClientTLS reports whether a client port accepts TLS.
 func (z *Config) ServesClientTLS() bool {
-	return z.SecureAddr != "" || z.Bool("client.portUnification")
+	return z.SecureAddr != "" || z.Bool(zksetting.ClientPortUnification)
 }
 
 // ServesPrometheus reports whether metrics are served over HTTP or HTTPS.
 func (z *Config) ServesPrometheus() bool {
-	return strings.HasSuffix(z.Text("metricsProvider.className"), "PrometheusMetricsProvider")
+	return strings.HasSuffix(z.Text(zksetting.MetricsProviderClassName), "PrometheusMetricsProvider")
 }
 
 // isProtection reports whether a key must have a valid value. Java takes "yes" for false, and would start
@@ -68,11 +69,11 @@ func (l *loader) checkJavaSecurity() {
 			l.fail(key, "%s: Kalda cannot load the Java class %s", key, class)
 		}
 	}
-	if scheme := l.Text("ssl.authProvider"); scheme != "x509" {
+	if scheme := l.Text(zksetting.SSLAuthProvider); scheme != "x509" {
 		l.fail("ssl.authProvider", "ssl.authProvider: %q is not supported, only x509", scheme)
 	}
-	class := l.Text("audit.impl.class")
-	if l.Bool("audit.enable") && class != "" && !strings.HasPrefix(class, "org.apache.zookeeper.audit.") {
+	class := l.Text(zksetting.AuditImplClass)
+	if l.Bool(zksetting.AuditEnable) && class != "" && !strings.HasPrefix(class, "org.apache.zookeeper.audit.") {
 		l.fail("audit.impl.class", "audit.impl.class: Kalda cannot load the Java class %s", class)
 	}
 	if flag := "com.sun.net.ssl.checkRevocation"; strings.EqualFold(l.Properties[flag], "true") {
@@ -99,38 +100,38 @@ func enableSchemeAdvice(scheme string) string {
 
 // checkAuthentication refuses requirements that cannot be met.
 func (l *loader) checkAuthentication() {
-	key := "enforce.auth.enabled"
-	if l.Bool("sessionRequireClientSASLAuth") {
-		key = "sessionRequireClientSASLAuth"
+	key := zksetting.EnforceAuthEnabled
+	if l.Bool(zksetting.SessionRequireClientSASLAuth) {
+		key = zksetting.SessionRequireClientSASLAuth
 	}
 	if l.Bool(key) && len(l.RequiredSchemes()) == 0 {
-		l.fail(key, "%s needs enforce.auth.schemes", key)
+		l.fail(key.Name(), "%s needs enforce.auth.schemes", key)
 	}
 	for _, scheme := range l.RequiredSchemes() {
 		if !l.HasScheme(scheme) {
-			l.fail(key, "%s: the scheme %s is not available; %s", key, scheme, enableSchemeAdvice(scheme))
+			l.fail(key.Name(), "%s: the scheme %s is not available; %s", key, scheme, enableSchemeAdvice(scheme))
 		}
 	}
-	for _, pair := range [][2]string{
-		{"quorum.auth.serverRequireSasl", "quorum.auth.learnerRequireSasl"},
-		{"quorum.auth.learnerRequireSasl", "quorum.auth.enableSasl"},
+	for _, pair := range [][2]zksetting.Bool{
+		{zksetting.QuorumAuthServerRequireSASL, zksetting.QuorumAuthLearnerRequireSASL},
+		{zksetting.QuorumAuthLearnerRequireSASL, zksetting.QuorumAuthEnableSASL},
 	} {
 		if l.Bool(pair[0]) && !l.Bool(pair[1]) && !l.Standalone {
-			l.fail(pair[0], "%s needs %s=true", pair[0], pair[1])
+			l.fail(pair[0].Name(), "%s needs %s=true", pair[0], pair[1])
 		}
 	}
 	// Many guides recommend this key, but no release of Apache ZooKeeper has it.
-	if key := "requireClientAuthScheme"; l.IsSet(key) && len(l.RequiredSchemes()) == 0 {
+	if key := "requireClientAuthScheme"; l.IsSet(zksetting.Key(key)) && len(l.RequiredSchemes()) == 0 {
 		l.warn(key, "%s does not keep anyone out, nor does it in Apache ZooKeeper; set enforce.auth.enabled", key)
 	}
-	https := l.Bool("admin.forceHttps") || l.Bool("admin.portUnification")
-	if key := "admin.needClientAuth"; l.Bool(key) && l.Bool("admin.enableServer") && !https {
-		l.warn(key, "%s needs admin.forceHttps, so the AdminServer stays off", key)
+	https := l.Bool(zksetting.AdminForceHTTPS) || l.Bool(zksetting.AdminPortUnification)
+	if key := zksetting.AdminNeedClientAuth; l.Bool(key) && l.Bool(zksetting.AdminEnableServer) && !https {
+		l.warn(key.Name(), "%s needs admin.forceHttps, so the AdminServer stays off", key)
 		l.values["admin.enableServer"] = "false"
 	}
-	plainHTTP := l.Bool("admin.enableServer") && !l.Bool("admin.forceHttps")
-	if key := "admin.needClientAuth"; l.Bool(key) && plainHTTP {
-		l.warn(key, "%s keeps nobody out while plain HTTP is accepted too; set admin.forceHttps", key)
+	plainHTTP := l.Bool(zksetting.AdminEnableServer) && !l.Bool(zksetting.AdminForceHTTPS)
+	if key := zksetting.AdminNeedClientAuth; l.Bool(key) && plainHTTP {
+		l.warn(key.Name(), "%s keeps nobody out while plain HTTP is accepted too; set admin.forceHttps", key)
 	}
 }
 

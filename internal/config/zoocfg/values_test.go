@@ -33,7 +33,7 @@ func TestValuesMeanWhatTheyDoInJava(t *testing.T) {
 		{"admin.needClientAuth=true", "", "admin.enableServer", "false"},
 		{"admin.serverAddress=[::1]", "", "admin.serverAddress", "::1"},
 		{"4lw.commands.whitelist=ruok, ,mntr,", "", "4lw.commands.whitelist", "ruok,mntr"},
-		{digestAlgKey + "=SHA3-256", "", digestAlgKey, "SHA3-256"},
+		{"DigestAuthenticationProvider.digestAlg=SHA3-256", "", "DigestAuthenticationProvider.digestAlg", "SHA3-256"},
 	} {
 		z, _, err := loadZoo(t, "\ufeff"+standalone+c.line, c.flags)
 		if err != nil {
@@ -49,8 +49,8 @@ func TestValuesMeanWhatTheyDoInJava(t *testing.T) {
 func TestRefusalsNameTheCause(t *testing.T) {
 	const pair = standalone + "initLimit=1\nsyncLimit=1\nserver.2=b:1:2\n"
 	for text, want := range map[string]string{
-		"datadir=d":                                                 "zoo.cfg:1: dataDir is not set; is datadir a misspelling",
-		standalone + digestAlgKey + "=CRC":                          `"CRC" is not MD5`,
+		"datadir=d": "zoo.cfg:1: dataDir is not set; is datadir a misspelling",
+		standalone + "DigestAuthenticationProvider.digestAlg=CRC":   `"CRC" is not MD5`,
 		pair + "server.3=c:1:2":                                     "there is no server.1 line",
 		pair + "server.one=a:1:2":                                   `"one" is not a number`,
 		pair + "server.1=a:1:2;2182":                                "differs from 0.0.0.0:2182",

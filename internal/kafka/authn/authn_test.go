@@ -24,6 +24,12 @@ import (
 	"github.com/kalda/kalda/internal/security/oauth/oauthtest"
 )
 
+const (
+	jwksURLKey         = "sasl.oauthbearer.jwks.endpoint.url"
+	tokenURLKey        = "sasl.oauthbearer.token.endpoint.url"
+	brokerMechanismKey = "sasl.mechanism.inter.broker.protocol"
+)
+
 var (
 	plainServer = offer("PLAIN", plainModule+`user_alice="s3cret"`)
 	plainClient = login("PLAIN", plainModule+`username="alice" password="s3cret"`)

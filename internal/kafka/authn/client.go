@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -55,7 +56,7 @@ func NewClient(values, properties map[string]string) (*Client, error) {
 	}
 	scope, err := config.ClientScope(values)
 	s := settings{Scope: scope, properties: properties, log: c.log}
-	if err := cmp.Or(err, s.oneOf("security.providers")); err != nil {
+	if err := cmp.Or(err, s.oneOf(setting.SecurityProviders)); err != nil {
 		return nil, err
 	}
 	var provider *certs.Provider
@@ -74,7 +75,7 @@ func NewClient(values, properties map[string]string) (*Client, error) {
 }
 
 func (s settings) client(protocol int16, p *certs.Provider, mechanism string) (c *clientSecurity, err error) {
-	c = &clientSecurity{tls: p, onlyTLS12: strings.EqualFold(s.String("ssl.protocol"), "TLSv1.2")}
+	c = &clientSecurity{tls: p, onlyTLS12: strings.EqualFold(s.String(setting.SSLProtocol), "TLSv1.2")}
 	if err := s.checkClientTLS(); err != nil && p != nil {
 		return nil, err
 	}
@@ -93,7 +94,7 @@ func (s settings) login(mechanism string) (ksasl.Mechanism, error) {
 		return nil, err
 	}
 	module, err := s.loginModule(mechanism)
-	if err := errors.Join(s.oneOf("sasl.client.callback.handler.class", classes.clientHandlers...),
+	if err := errors.Join(s.oneOf(setting.SASLClientCallbackHandlerClass, classes.clientHandlers...),
 		s.checkLoginClasses(&classes), err); err != nil {
 		return nil, err
 	}
@@ -154,8 +155,8 @@ func (l failingLogin) Authenticate(context.Context, string) (ksasl.Session, []by
 }
 
 func (s settings) checkLoginClasses(classes *builtIn) error {
-	return errors.Join(s.oneOf("sasl.login.class", classes.logins...),
-		s.oneOf("sasl.login.callback.handler.class", classes.loginHandlers...))
+	return errors.Join(s.oneOf(setting.SASLLoginClass, classes.logins...),
+		s.oneOf(setting.SASLLoginCallbackHandlerClass, classes.loginHandlers...))
 }
 
 // Dial implements transport.Network.

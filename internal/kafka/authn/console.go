@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/security/certs"
@@ -39,7 +40,7 @@ func (n *Node) BrokerClient(ctx context.Context) (*Client, error) {
 	}
 	l := &listener{
 		name: c.InterBrokerListener, protocol: c.ProtocolOf(c.InterBrokerListener),
-		mechanismKey: brokerMechanismKey,
+		mechanismKey: setting.SASLMechanismInterBrokerProtocol,
 		client:       &Client{Network: n.cfg.Network, log: obs.RateLimited(n.cfg.Log)},
 	}
 	state, err := n.load(ctx, l, c.Scope)

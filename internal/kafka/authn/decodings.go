@@ -12,6 +12,7 @@ import (
 
 	ksasl "github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/peer"
 	"github.com/kalda/kalda/internal/security/sasl"
@@ -20,8 +21,9 @@ import (
 
 // asUTF8 returns a mechanism's settings with the UTF-8 reading of their secrets, and whether it differs.
 func (s settings) asUTF8() (_ settings, differs bool) {
-	s.Scope, differs = s.WithUTF8Reading(jaasKey, "sasl.oauthbearer.client.credentials.client.secret",
-		"sasl.oauthbearer.assertion.private.key.passphrase")
+	s.Scope, differs = s.WithUTF8Reading(setting.SASLJAASConfig,
+		setting.SASLOAuthBearerClientCredentialsClientSecret,
+		setting.SASLOAuthBearerAssertionPrivateKeyPassphrase)
 	return s, differs
 }
 
@@ -34,10 +36,10 @@ func (s settings) utf8Users(users sasl.Passwords) sasl.Passwords {
 	others := sasl.Passwords{}
 	for name, password := range users {
 		others[name] = textfile.UTF8Reading(password)
-		if written := textfile.UTF8Reading(name); written != name && s.IsReadAsLatin1(jaasKey) {
+		if written := textfile.UTF8Reading(name); written != name && s.IsReadAsLatin1(setting.SASLJAASConfig) {
 			s.log.Warn("a user's name outside ASCII is read only as Latin-1, as in Apache Kafka. Release 5baad62 "+
 				`read it as UTF-8; to keep that meaning, write each such character as \uXXXX`,
-				"key", s.Spelling(jaasKey), "written", written, "user", name)
+				"key", s.Spelling(setting.SASLJAASConfig), "written", written, "user", name)
 		}
 	}
 	return others

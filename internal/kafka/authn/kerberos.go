@@ -9,6 +9,7 @@ import (
 
 	ksasl "github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/kerberos"
 	"github.com/kalda/kalda/internal/security/sasl"
@@ -16,7 +17,7 @@ import (
 
 // kerberosServer returns the server's side of GSSAPI.
 func (s settings) kerberosServer(module jaas.Module) (func() sasl.Exchange, error) {
-	const rulesKey = "sasl.kerberos.principal.to.local.rules"
+	rulesKey := setting.SASLKerberosPrincipalToLocalRules
 	acceptor, err := kerberos.NewAcceptor(module, s.properties)
 	if err != nil {
 		return nil, err
@@ -43,12 +44,12 @@ func (s settings) kerberosServer(module jaas.Module) (func() sasl.Exchange, erro
 }
 
 func (s settings) kerberosLogin(module jaas.Module) (ksasl.Mechanism, error) {
-	const key = "sasl.kerberos.service.name"
+	key := setting.SASLKerberosServiceName
 	switch option, value := module.Options["serviceName"], s.String(key); {
 	case option == "" && value == "":
-		return nil, errors.New("set " + key + " or the JAAS option serviceName")
+		return nil, errors.New("set " + key.Name() + " or the JAAS option serviceName")
 	case option != "" && value != "" && option != value:
-		return nil, fmt.Errorf("%s=%s conflicts with the JAAS option serviceName=%s", key, value, option)
+		return nil, fmt.Errorf("%s=%s conflicts with the JAAS option serviceName=%s", key.Name(), value, option)
 	}
 	initiator, err := kerberos.NewInitiator(module, s.properties)
 	return kerberosLogin{initiator, cmp.Or(module.Options["serviceName"], s.String(key))}, err

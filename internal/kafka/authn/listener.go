@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/security/certs"
@@ -35,9 +36,9 @@ func (n *Node) server(
 		return nil, err
 	}
 	server := &serverSecurity{Security: wire.Security{
-		MaxFrame: int32(s.Int("sasl.server.max.receive.size")), Metrics: &l.metrics,
-		Timeout:      s.millis("kalda.authentication.timeout.ms"),
-		FailureDelay: s.millis("connection.failed.authentication.delay.ms"),
+		MaxFrame: int32(s.Int(setting.SASLServerMaxReceiveSize)), Metrics: &l.metrics,
+		Timeout:      s.Duration(setting.KaldaAuthenticationTimeoutMs),
+		FailureDelay: s.Duration(setting.ConnectionFailedAuthenticationDelayMs),
 	}}
 	if p != nil {
 		if err := server.addTLS(s, p); err != nil {
@@ -55,7 +56,7 @@ func (n *Node) server(
 	if !usesSASL(l.protocol) {
 		return server, nil
 	}
-	for _, name := range s.List("sasl.enabled.mechanisms") {
+	for _, name := range s.List(setting.SASLEnabledMechanisms) {
 		if name == sasl.OAuthBearer && l.keepTokenChecks(server, s.onMechanism(name)) {
 			continue
 		}
@@ -65,11 +66,11 @@ func (n *Node) server(
 		}
 		if err != nil {
 			err = s.onMechanism(name).hideProvided(err)
-			return nil, fmt.Errorf("%s in %s: %w", name, s.Spelling("sasl.enabled.mechanisms"), err)
+			return nil, fmt.Errorf("%s in %s: %w", name, s.Spelling(setting.SASLEnabledMechanisms), err)
 		}
 	}
 	if len(server.Mechanisms) == 0 {
-		return nil, errors.New(s.Spelling("sasl.enabled.mechanisms") + " is empty, or has none that can be offered")
+		return nil, errors.New(s.Spelling(setting.SASLEnabledMechanisms) + " is empty, or has none that can be offered")
 	}
 	l.keepSessionLimits(server)
 	return server, nil
@@ -80,13 +81,13 @@ func (server *serverSecurity) addTLS(s settings, p *certs.Provider) error {
 		return errors.New("TLS needs a certificate: set ssl.keystore.location or ssl.keystore.key")
 	}
 	// For HTTPS: the start only warns of an invalid value under listener.name.http., which is no listener's.
-	const clientAuth = "ssl.client.auth"
-	if err := s.Key(clientAuth).Check(s.String(clientAuth)); err != nil {
+	clientAuth := setting.SSLClientAuth
+	if err := s.Key(clientAuth.Name()).Check(s.String(clientAuth)); err != nil {
 		return fmt.Errorf("%s: %w", s.Spelling(clientAuth), err)
 	}
-	rules, err := ParseMappingRules(s.String("ssl.principal.mapping.rules"))
+	rules, err := ParseMappingRules(s.String(setting.SSLPrincipalMappingRules))
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.Spelling("ssl.principal.mapping.rules"), err)
+		return fmt.Errorf("%s: %w", s.Spelling(setting.SSLPrincipalMappingRules), err)
 	}
 	server.TLS = p.ServerConfig()
 	server.CertificateUser = func(c *x509.Certificate) (string, error) {
@@ -101,11 +102,11 @@ func (n *Node) addMechanism(ctx context.Context, server *serverSecurity, s setti
 		return err
 	}
 	module, err := s.loginModule(name)
-	if err := errors.Join(s.oneOf("sasl.server.callback.handler.class", classes.serverHandlers...),
+	if err := errors.Join(s.oneOf(setting.SASLServerCallbackHandlerClass, classes.serverHandlers...),
 		s.checkLoginClasses(&classes), err); err != nil {
 		return err
 	}
-	m := sasl.Mechanism{Name: name, MaxSession: s.millis("connections.max.reauth.ms")}
+	m := sasl.Mechanism{Name: name, MaxSession: s.Duration(setting.ConnectionsMaxReauthMs)}
 	switch name {
 	case sasl.Plain:
 		var modules []jaas.Module
@@ -161,7 +162,7 @@ func (n *Node) scram(mechanism string) sasl.Scram {
 }
 
 func (n *Node) delegationToken(id string) (passwords []string, owner sasl.Identity, err error) {
-	secret, token := n.cfg.Server.String("delegation.token.secret.key"), n.cfg.Image().Token(id)
+	secret, token := n.cfg.Server.String(setting.DelegationTokenSecretKey), n.cfg.Image().Token(id)
 	if secret == "" || token == nil {
 		return nil, owner, errors.New("unknown delegation token")
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/wire"
 	"github.com/kalda/kalda/internal/obs"
@@ -21,11 +22,6 @@ import (
 	"github.com/kalda/kalda/internal/security/oauth"
 	"github.com/kalda/kalda/internal/security/sasl"
 	"github.com/kalda/kalda/internal/transport"
-)
-
-const (
-	brokerMechanismKey     = "sasl.mechanism.inter.broker.protocol"
-	controllerMechanismKey = "sasl.mechanism.controller.protocol"
 )
 
 // NodeConfig is what a Node needs.
@@ -54,8 +50,8 @@ type listener struct {
 	name         string
 	protocol     int16
 	bound        bool
-	mechanismKey string  // chooses the login of outgoing connections
-	client       *Client // nil if there are none
+	mechanismKey setting.String // chooses the login of outgoing connections
+	client       *Client        // nil if there are none
 	metrics      wire.AuthMetrics
 	state        atomic.Pointer[listenerState]
 	initial      *listenerState // what it began to serve with; nil before that. Node.mu guards it.
@@ -80,13 +76,13 @@ func NewNode(ctx context.Context, cfg NodeConfig) (*Node, error) {
 	}
 	n.listeners.Store(&bound)
 	if c.Broker {
-		n.addLink(c.InterBrokerListener, brokerMechanismKey)
+		n.addLink(c.InterBrokerListener, setting.SASLMechanismInterBrokerProtocol)
 	}
 	if c.ZooKeeper != nil {
-		n.addLink(c.ZooKeeper.ControlListener, brokerMechanismKey)
+		n.addLink(c.ZooKeeper.ControlListener, setting.SASLMechanismInterBrokerProtocol)
 	}
 	if len(c.ControllerListenerNames) > 0 {
-		n.addLink(c.ControllerListenerNames[0], controllerMechanismKey)
+		n.addLink(c.ControllerListenerNames[0], setting.SASLMechanismControllerProtocol)
 	}
 	for _, l := range n.current() {
 		state, err := n.load(ctx, l, c.WithSecrets(cfg.Dynamic))
@@ -101,7 +97,7 @@ func NewNode(ctx context.Context, cfg NodeConfig) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) addLink(name, mechanismKey string) {
+func (n *Node) addLink(name string, mechanismKey setting.String) {
 	l := n.find(name)
 	if l == nil {
 		l = &listener{name: name, protocol: n.cfg.Server.ProtocolOf(name)}
@@ -136,12 +132,12 @@ func (n *Node) settings(l *listener, scope config.Scope) settings {
 func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*listenerState, error) {
 	s := n.settings(l, scope)
 	state := &listenerState{scope: s.Scope, client: new(clientSecurity)}
-	err := s.oneOf("principal.builder.class", kafkaSecurity+"authenticator.DefaultKafkaPrincipalBuilder",
+	err := s.oneOf(setting.PrincipalBuilderClass, kafkaSecurity+"authenticator.DefaultKafkaPrincipalBuilder",
 		kafkaSecurity+"auth.DefaultPrincipalBuilder")
 	if err != nil || l.protocol == config.Plaintext {
 		return state, err
 	}
-	if err = s.oneOf("security.providers"); err == nil && usesTLS(l.protocol) {
+	if err = s.oneOf(setting.SecurityProviders); err == nil && usesTLS(l.protocol) {
 		s = l.keepClientAuth(s)
 		state.needsCertificate = TLSOptions(s.Scope, l.protocol, nil).ClientAuth == certs.ClientAuthRequired
 		state.tls, err = s.loadTLS(l.protocol)
@@ -157,14 +153,14 @@ func (n *Node) load(ctx context.Context, l *listener, scope config.Scope) (*list
 
 // link returns the security of connections to other nodes' listeners of this name.
 func (n *Node) link(s settings, l *listener, p *certs.Provider) (*clientSecurity, error) {
-	mechanism, enabled := s.String(l.mechanismKey), s.List("sasl.enabled.mechanisms")
+	mechanism, enabled := s.String(l.mechanismKey), s.List(setting.SASLEnabledMechanisms)
 	if usesSASL(l.protocol) && l.bound {
 		if !slices.Contains(enabled, mechanism) {
 			return nil, fmt.Errorf("%s=%s must be included in sasl.enabled.mechanisms %v",
 				l.mechanismKey, mechanism, enabled)
 		}
-		if l.mechanismKey == controllerMechanismKey && strings.HasPrefix(mechanism, "SCRAM") {
-			s.log.Warn("several controllers cannot elect their first leader over SCRAM, whose credentials are in the metadata log; choose another " + controllerMechanismKey)
+		if l.mechanismKey == setting.SASLMechanismControllerProtocol && strings.HasPrefix(mechanism, "SCRAM") {
+			s.log.Warn("several controllers cannot elect their first leader over SCRAM, whose credentials are in the metadata log; choose another sasl.mechanism.controller.protocol")
 		}
 	}
 	if p != nil && l.bound {

@@ -18,66 +18,62 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/oauth"
 	"github.com/kalda/kalda/internal/security/sasl"
 )
 
-const (
-	jwksURLKey  = "sasl.oauthbearer.jwks.endpoint.url"
-	tokenURLKey = "sasl.oauthbearer.token.endpoint.url"
-
-	defaultHTTPTimeout = 10 * time.Second
-)
+const defaultHTTPTimeout = 10 * time.Second
 
 // isUnsecured reports whether tokens are unsigned. Apache's default handlers ignore the provider's URL, and
 // so accept anything from an operator who forgot to name a handler. Here the URL is enough.
-func (s settings) isUnsecured(handlerKey, urlKey string) bool {
+func (s settings) isUnsecured(handlerKey, urlKey setting.String) bool {
 	handler := s.String(handlerKey)
 	return strings.Contains(handler, ".unsecured.") || handler == "" && s.String(urlKey) == ""
 }
 
 func (s settings) takesUnsignedTokens() bool {
-	return s.isUnsecured("sasl.server.callback.handler.class", jwksURLKey)
+	return s.isUnsecured(setting.SASLServerCallbackHandlerClass, setting.SASLOAuthBearerJWKSEndpointURL)
 }
 
 // tokenValidator returns the server's side of OAUTHBEARER. options are the login module's.
 func (n *Node) tokenValidator(
 	ctx context.Context, s settings, options map[string]string,
 ) (sasl.TokenValidator, error) {
-	err := s.oneOf("sasl.oauthbearer.jwt.validator.class",
+	err := s.oneOf(setting.SASLOAuthBearerJWTValidatorClass,
 		oauthPackage+"DefaultJwtValidator", oauthPackage+"BrokerJwtValidator")
 	if err != nil {
 		return nil, err
 	}
 	if s.takesUnsignedTokens() {
-		s.log.Warn("OAUTHBEARER accepts unsigned tokens, so any client can claim any name; set " + jwksURLKey)
+		s.log.Warn("OAUTHBEARER accepts unsigned tokens, so any client can claim any name; set sasl.oauthbearer.jwks.endpoint.url")
 		return oauth.UnsecuredValidator(options)
 	}
 	v := &oauth.Validator{
-		Audiences:    s.List("sasl.oauthbearer.expected.audience"),
-		Issuer:       s.String("sasl.oauthbearer.expected.issuer"),
-		SubjectClaim: s.String("sasl.oauthbearer.sub.claim.name"),
-		ClockSkew:    s.seconds("sasl.oauthbearer.clock.skew.seconds"),
+		Audiences:    s.List(setting.SASLOAuthBearerExpectedAudience),
+		Issuer:       s.String(setting.SASLOAuthBearerExpectedIssuer),
+		SubjectClaim: s.String(setting.SASLOAuthBearerSubClaimName),
+		ClockSkew:    s.Duration(setting.SASLOAuthBearerClockSkewSeconds),
 	}
 	const unverified = "set sasl.oauthbearer.expected.%[1]s, or sasl.oauthbearer.allow.unverified.%[1]s=true"
-	endpoint, err := s.endpoint(jwksURLKey, options)
+	endpoint, err := s.endpoint(setting.SASLOAuthBearerJWKSEndpointURL, options)
 	switch {
 	case err != nil:
 		return nil, err
-	case len(v.Audiences) == 0 && !s.Bool("sasl.oauthbearer.allow.unverified.audience"):
+	case len(v.Audiences) == 0 && !s.Bool(setting.SASLOAuthBearerAllowUnverifiedAudience):
 		return nil, fmt.Errorf(unverified, "audience")
 	case n.cfg.Server.ZooKeeper != nil: // Kafka 3 checks the issuer only if one is expected.
-	case v.Issuer == "" && !s.Bool("sasl.oauthbearer.allow.unverified.issuer"):
+	case v.Issuer == "" && !s.Bool(setting.SASLOAuthBearerAllowUnverifiedIssuer):
 		return nil, fmt.Errorf(unverified, "issuer")
 	}
-	endpoint.Backoff = s.millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms")
-	endpoint.RetryFor = s.millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")
-	source := s.listener + " " + s.String(jwksURLKey)
+	endpoint.Backoff = s.Duration(setting.SASLOAuthBearerJWKSEndpointRetryBackoffMs)
+	endpoint.RetryFor = s.Duration(setting.SASLOAuthBearerJWKSEndpointRetryBackoffMaxMs)
+	source := s.listener + " " + s.String(setting.SASLOAuthBearerJWKSEndpointURL)
 	if v.Keys = n.keySets[source]; v.Keys == nil {
-		refresh := s.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
+		refresh := s.Duration(setting.SASLOAuthBearerJWKSEndpointRefreshMs)
 		if v.Keys, err = oauth.LoadKeySet(ctx, endpoint, refresh, s.log); err != nil {
-			return nil, fmt.Errorf("%s: %w", s.Spelling(jwksURLKey), err)
+			return nil, fmt.Errorf("%s: %w", s.Spelling(setting.SASLOAuthBearerJWKSEndpointURL), err)
 		}
 		n.keySets[source] = v.Keys
 	}
@@ -85,7 +81,7 @@ func (n *Node) tokenValidator(
 }
 
 // endpoint reads a provider's URL. As in Apache Kafka, HTTPS takes its ssl.* keys from the JAAS options.
-func (s settings) endpoint(key string, options map[string]string) (e oauth.Endpoint, err error) {
+func (s settings) endpoint(key setting.String, options map[string]string) (e oauth.Endpoint, err error) {
 	e.URL, err = url.Parse(s.String(key))
 	if err != nil || !slices.Contains([]string{"http", "https", "file"}, e.URL.Scheme) {
 		return e, fmt.Errorf("%s must be an http, https or file URL", s.Spelling(key))
@@ -96,8 +92,8 @@ func (s settings) endpoint(key string, options map[string]string) (e oauth.Endpo
 	}
 	e.Client = &http.Client{
 		Transport: transport,
-		Timeout: cmp.Or(s.millis("sasl.login.connect.timeout.ms"), defaultHTTPTimeout) +
-			cmp.Or(s.millis("sasl.login.read.timeout.ms"), defaultHTTPTimeout),
+		Timeout: cmp.Or(s.Duration(setting.SASLLoginConnectTimeoutMs), defaultHTTPTimeout) +
+			cmp.Or(s.Duration(setting.SASLLoginReadTimeoutMs), defaultHTTPTimeout),
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
 			if next.URL.Scheme != e.URL.Scheme || next.URL.Host != e.URL.Host || len(via) > 5 {
 				return http.ErrUseLastResponse
@@ -121,7 +117,7 @@ func (s settings) endpoint(key string, options map[string]string) (e oauth.Endpo
 }
 
 // checkAllowed enforces Apache's lists of allowed "urls" or "files", if the operator has set them.
-func (s settings) checkAllowed(key, list string) error {
+func (s settings) checkAllowed(key setting.String, list string) error {
 	property := "org.apache.kafka.sasl.oauthbearer.allowed." + list
 	allowed, restricted := s.properties[property]
 	if value := s.String(key); restricted && value != "" && !slices.Contains(schema.ParseList(allowed), value) {
@@ -132,8 +128,7 @@ func (s settings) checkAllowed(key, list string) error {
 
 // errNoToken marks the settings in which Apache's default login handler succeeds without a token: a JAAS
 // entry with no options. Other incomplete logins stop a node's start, there as here.
-var errNoToken = errors.New("the JAAS entry has no options, so the login has no token: set " + tokenURLKey +
-	" and the options clientId and clientSecret, or unsecuredLoginStringClaim_sub for an unsigned token")
+var errNoToken = errors.New("the JAAS entry has no options, so the login has no token: set sasl.oauthbearer.token.endpoint.url and the options clientId and clientSecret, or unsecuredLoginStringClaim_sub for an unsigned token")
 
 func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error) {
 	source, err := s.tokenSource(options)
@@ -144,9 +139,10 @@ func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error)
 		return nil, err
 	}
 	login := oauthLogin{source: oauth.Cache(source, oauth.Refresh{
-		Factor: s.Float("sasl.login.refresh.window.factor"), Jitter: s.Float("sasl.login.refresh.window.jitter"),
-		MinPeriod: s.seconds("sasl.login.refresh.min.period.seconds"),
-		Buffer:    s.seconds("sasl.login.refresh.buffer.seconds"),
+		Factor:    s.Float(setting.SASLLoginRefreshWindowFactor),
+		Jitter:    s.Float(setting.SASLLoginRefreshWindowJitter),
+		MinPeriod: s.Duration(setting.SASLLoginRefreshMinPeriodSeconds),
+		Buffer:    s.Duration(setting.SASLLoginRefreshBufferSeconds),
 	})}
 	for _, option := range slices.Sorted(maps.Keys(options)) {
 		if kind, name, _ := strings.Cut(option, "_"); kind == "extension" || kind == "unsecuredLoginExtension" {
@@ -157,8 +153,9 @@ func (s settings) oauthLogin(options map[string]string) (ksasl.Mechanism, error)
 }
 
 func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
-	const retriever, bearer = "sasl.oauthbearer.jwt.retriever.class", oauthPackage + "JwtBearerJwtRetriever"
-	const handler = "sasl.login.callback.handler.class"
+	retriever := setting.SASLOAuthBearerJWTRetrieverClass
+	const bearer = oauthPackage + "JwtBearerJwtRetriever"
+	handler := setting.SASLLoginCallbackHandlerClass
 	err := s.oneOf(retriever, oauthPackage+"DefaultJwtRetriever", oauthPackage+"ClientCredentialsJwtRetriever",
 		oauthPackage+"FileJwtRetriever", bearer)
 	switch {
@@ -166,24 +163,24 @@ func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
 		return nil, err
 	case options["token"] != "":
 		return func(context.Context) (string, error) { return options["token"], nil }, nil
-	case s.isUnsecured(handler, tokenURLKey) && len(options) == 0:
+	case s.isUnsecured(handler, setting.SASLOAuthBearerTokenEndpointURL) && len(options) == 0:
 		return nil, errNoToken
-	case s.isUnsecured(handler, tokenURLKey):
+	case s.isUnsecured(handler, setting.SASLOAuthBearerTokenEndpointURL):
 		return oauth.UnsecuredSource(options)
 	}
-	const id, secret = "sasl.oauthbearer.client.credentials.client.id",
-		"sasl.oauthbearer.client.credentials.client.secret"
+	id := setting.SASLOAuthBearerClientCredentialsClientID
+	secret := setting.SASLOAuthBearerClientCredentialsClientSecret
 	g := &oauth.Grant{
 		ClientID:     cmp.Or(s.String(id), options["clientId"]),
 		ClientSecret: cmp.Or(s.String(secret), options["clientSecret"]),
-		Scope:        cmp.Or(s.String("sasl.oauthbearer.scope"), options["scope"]),
+		Scope:        cmp.Or(s.String(setting.SASLOAuthBearerScope), options["scope"]),
 		JWTBearer:    s.String(retriever) == bearer,
 	}
-	if g.Endpoint, err = s.endpoint(tokenURLKey, options); err == nil {
+	if g.Endpoint, err = s.endpoint(setting.SASLOAuthBearerTokenEndpointURL, options); err == nil {
 		g.Assertion, err = s.assertionSource()
 	}
-	g.Endpoint.Backoff = s.millis("sasl.login.retry.backoff.ms")
-	g.Endpoint.RetryFor = s.millis("sasl.login.retry.backoff.max.ms")
+	g.Endpoint.Backoff = s.Duration(setting.SASLLoginRetryBackoffMs)
+	g.Endpoint.RetryFor = s.Duration(setting.SASLLoginRetryBackoffMaxMs)
 	switch {
 	case err != nil, g.Assertion != nil, g.Endpoint.IsFile():
 	case g.JWTBearer:
@@ -191,7 +188,7 @@ func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
 	case g.ClientID == "" && g.ClientSecret == "" && len(options) == 0 && s.String(handler) == "":
 		err = errNoToken // Apache's default handler ignores the URL, which may be meant for another listener.
 	case g.ClientID == "" || g.ClientSecret == "":
-		err = errors.New("set " + id + " and " + secret)
+		err = errors.New("set " + id.Name() + " and " + secret.Name())
 	case s.ClientFlag("sasl.oauthbearer.header.urlencode"):
 		g.ClientID, g.ClientSecret = url.QueryEscape(g.ClientID), url.QueryEscape(g.ClientSecret)
 	}
@@ -200,11 +197,9 @@ func (s settings) tokenSource(options map[string]string) (oauth.Source, error) {
 
 // assertionSource returns nil if the client has no assertion.
 func (s settings) assertionSource() (oauth.Source, error) {
-	const (
-		ready    = "sasl.oauthbearer.assertion.file"
-		key      = "sasl.oauthbearer.assertion.private.key.file"
-		template = "sasl.oauthbearer.assertion.template.file"
-	)
+	ready := setting.SASLOAuthBearerAssertionFile
+	key := setting.SASLOAuthBearerAssertionPrivateKeyFile
+	template := setting.SASLOAuthBearerAssertionTemplateFile
 	err := cmp.Or(s.checkAllowed(ready, "files"), s.checkAllowed(key, "files"),
 		s.checkAllowed(template, "files"))
 	if s.String(ready) != "" {
@@ -214,9 +209,9 @@ func (s settings) assertionSource() (oauth.Source, error) {
 		return nil, err
 	}
 	parts := struct{ Header, Payload map[string]any }{Payload: map[string]any{
-		"aud": s.String("sasl.oauthbearer.assertion.claim.aud"),
-		"iss": s.String("sasl.oauthbearer.assertion.claim.iss"),
-		"sub": s.String("sasl.oauthbearer.assertion.claim.sub"),
+		"aud": s.String(setting.SASLOAuthBearerAssertionClaimAud),
+		"iss": s.String(setting.SASLOAuthBearerAssertionClaimIss),
+		"sub": s.String(setting.SASLOAuthBearerAssertionClaimSub),
 	}}
 	maps.DeleteFunc(parts.Payload, func(_ string, value any) bool { return value == "" })
 	if path := s.String(template); path != "" {
@@ -226,13 +221,13 @@ func (s settings) assertionSource() (oauth.Source, error) {
 		}
 	}
 	a := &oauth.Assertion{
-		Algorithm: strings.ToUpper(s.String("sasl.oauthbearer.assertion.algorithm")),
+		Algorithm: strings.ToUpper(s.String(setting.SASLOAuthBearerAssertionAlgorithm)),
 		Header:    parts.Header, Claims: parts.Payload,
-		Lifetime: s.seconds("sasl.oauthbearer.assertion.claim.exp.seconds"),
-		Backdate: s.seconds("sasl.oauthbearer.assertion.claim.nbf.seconds"),
-		UniqueID: s.Bool("sasl.oauthbearer.assertion.claim.jti.include"),
+		Lifetime: s.Duration(setting.SASLOAuthBearerAssertionClaimExpSeconds),
+		Backdate: s.Duration(setting.SASLOAuthBearerAssertionClaimNbfSeconds),
+		UniqueID: s.Bool(setting.SASLOAuthBearerAssertionClaimJTIInclude),
 		Key: func() (crypto.PrivateKey, error) {
-			return certs.LoadPrivateKey(s.String(key), s.String("sasl.oauthbearer.assertion.private.key.passphrase"))
+			return certs.LoadPrivateKey(s.String(key), s.String(setting.SASLOAuthBearerAssertionPrivateKeyPassphrase))
 		},
 	}
 	if _, err := a.Sign(context.Background()); err != nil {

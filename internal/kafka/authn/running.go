@@ -54,7 +54,7 @@ func (l *listener) keepTokenChecks(next *serverSecurity, s settings) bool {
 		next.Mechanisms = append(next.Mechanisms, m)
 	}
 	if s.takesUnsignedTokens() {
-		s.log.Warn("OAUTHBEARER is now configured to accept unsigned tokens, which the running listener refuses; set "+jwksURLKey+" before the node restarts", "offered", offered)
+		s.log.Warn("OAUTHBEARER is now configured to accept unsigned tokens, which the running listener refuses; set sasl.oauthbearer.jwks.endpoint.url before the node restarts", "offered", offered)
 		return true
 	}
 	return offered

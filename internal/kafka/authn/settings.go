@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/security/jaas"
 	"github.com/kalda/kalda/internal/security/sasl"
 )
@@ -17,7 +17,6 @@ const (
 	kafkaSecurity = "org.apache.kafka.common.security."
 	oauthPackage  = kafkaSecurity + "oauthbearer."
 
-	jaasKey          = "sasl.jaas.config"
 	jaasFileProperty = "java.security.auth.login.config"
 )
 
@@ -34,12 +33,8 @@ func (s settings) onMechanism(name string) settings {
 	return s
 }
 
-func (s settings) millis(key string) time.Duration { return s.Duration(key, time.Millisecond) }
-
-func (s settings) seconds(key string) time.Duration { return time.Duration(s.Int(key)) * time.Second }
-
 // oneOf fails unless a key is empty or has one of the values that Kalda can honour.
-func (s settings) oneOf(key string, supported ...string) error {
+func (s settings) oneOf(key setting.String, supported ...string) error {
 	value := s.String(key)
 	matches := func(v string) bool { return strings.EqualFold(v, value) }
 	if value == "" || slices.ContainsFunc(supported, matches) {
@@ -49,7 +44,7 @@ func (s settings) oneOf(key string, supported ...string) error {
 	if len(supported) > 0 {
 		advice = "the supported values are " + strings.Join(supported, ", ")
 	}
-	if config.BrokerKey(key).Type == config.Class {
+	if config.BrokerKey(key.Name()).Type == config.Class {
 		advice = "Kalda cannot load Java classes; " + advice
 	}
 	return fmt.Errorf("%s=%s is not supported: %s", s.Spelling(key), value, advice)
@@ -101,13 +96,14 @@ func oauthHandlers(role string) []string {
 // inlineJAASKey returns the key of a mechanism's JAAS entry. A server ignores it without both prefixes.
 func (s settings) inlineJAASKey(mechanism string) string {
 	if s.listener == "" {
-		return jaasKey
+		return setting.SASLJAASConfig.Name()
 	}
-	return strings.ToLower("listener.name."+s.listener+"."+mechanism+".") + jaasKey
+	return strings.ToLower("listener.name."+s.listener+"."+mechanism+".") + setting.SASLJAASConfig.Name()
 }
 
 func (s settings) hasInlineJAAS(mechanism string) bool {
-	return s.String(jaasKey) != "" && s.Spelling(jaasKey) == s.inlineJAASKey(mechanism)
+	return s.String(setting.SASLJAASConfig) != "" &&
+		s.Spelling(setting.SASLJAASConfig) == s.inlineJAASKey(mechanism)
 }
 
 // loginModules returns the JAAS entry of a mechanism, in Apache's order: sasl.jaas.config, the listener's
@@ -118,8 +114,8 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 		sections = []string{listener + ".KafkaServer", "KafkaServer"}
 	}
 	if s.hasInlineJAAS(mechanism) {
-		modules, err := jaas.ParseInline(s.String(jaasKey))
-		if err := cmp.Or(s.Unresolved(jaasKey), err); err != nil {
+		modules, err := jaas.ParseInline(s.String(setting.SASLJAASConfig))
+		if err := cmp.Or(s.Unresolved(setting.SASLJAASConfig), err); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 		return modules, checkModules(key, modules)
@@ -138,10 +134,10 @@ func (s settings) loginModules(mechanism string) ([]jaas.Module, error) {
 
 // hideProvided replaces an error of a mechanism if it may quote what a config provider read for a client.
 func (s settings) hideProvided(err error) error {
-	if !s.IsProvidedDynamically(jaasKey) {
+	if !s.IsProvidedDynamically(setting.SASLJAASConfig) {
 		return err
 	}
-	return cmp.Or(s.Unresolved(jaasKey), fmt.Errorf("%s does not load; the reason may quote a config provider's secret, so put the setting in a file and run kalda doctor to see it", s.Spelling(jaasKey)))
+	return cmp.Or(s.Unresolved(setting.SASLJAASConfig), fmt.Errorf("%s does not load; the reason may quote a config provider's secret, so put the setting in a file and run kalda doctor to see it", s.Spelling(setting.SASLJAASConfig)))
 }
 
 func checkModules(where string, modules []jaas.Module) error {

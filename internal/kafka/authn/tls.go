@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 )
@@ -35,17 +36,17 @@ func (s settings) loadTLS(protocol int16) (*certs.Provider, error) {
 
 // blame names the keys behind options that failed to load.
 func (s settings) blame(o *certs.Options, cause error) string {
-	keys := [2]string{"ssl.keystore.location", "ssl.keystore.type"}
+	keys := [2]setting.Any{setting.SSLKeystoreLocation, setting.SSLKeystoreType}
 	if _, err := certs.New(certs.Options{Protocols: o.Protocols, CipherSuites: o.CipherSuites}); err != nil {
-		keys = [2]string{"ssl.enabled.protocols", "ssl.cipher.suites"}
+		keys = [2]setting.Any{setting.SSLEnabledProtocols, setting.SSLCipherSuites}
 	} else if _, err := certs.New(certs.Options{KeyStore: o.KeyStore}); err == nil {
-		keys = [2]string{"ssl.truststore.location", "ssl.truststore.type"}
+		keys = [2]setting.Any{setting.SSLTruststoreLocation, setting.SSLTruststoreType}
 	}
 	switch {
 	case errors.Is(cause, certs.ErrStorePassword):
-		keys[1] = strings.TrimSuffix(keys[1], "type") + "password"
+		keys[1] = setting.Key(strings.TrimSuffix(keys[1].Name(), "type") + "password")
 	case errors.Is(cause, certs.ErrKeyPassword):
-		keys[1] = "ssl.key.password"
+		keys[1] = setting.SSLKeyPassword
 	}
 	return s.Spelling(keys[0]) + ", " + s.Spelling(keys[1])
 }
@@ -53,37 +54,38 @@ func (s settings) blame(o *certs.Options, cause error) string {
 func (s settings) checkTLS() error {
 	return errors.Join(
 		certs.CheckSystemProperties(s.properties),
-		s.oneOf("ssl.engine.factory.class", kafkaSecurity+"ssl.DefaultSslEngineFactory",
+		s.oneOf(setting.SSLEngineFactoryClass, kafkaSecurity+"ssl.DefaultSslEngineFactory",
 			kafkaSecurity+"ssl.CommonNameLoggingSslEngineFactory"),
-		s.oneOf("ssl.provider", "SunJSSE"),
-		s.oneOf("ssl.keymanager.algorithm", "SunX509", "NewSunX509", "PKIX"),
-		s.oneOf("ssl.trustmanager.algorithm", "PKIX", "SunPKIX", "SunX509", "X509", "X.509"),
-		s.oneOf("ssl.secure.random.implementation", "NativePRNG", "NativePRNGBlocking", "NativePRNGNonBlocking",
+		s.oneOf(setting.SSLProvider, "SunJSSE"),
+		s.oneOf(setting.SSLKeyManagerAlgorithm, "SunX509", "NewSunX509", "PKIX"),
+		s.oneOf(setting.SSLTrustManagerAlgorithm, "PKIX", "SunPKIX", "SunX509", "X509", "X.509"),
+		s.oneOf(setting.SSLSecureRandomImplementation, "NativePRNG", "NativePRNGBlocking", "NativePRNGNonBlocking",
 			"DRBG", "SHA1PRNG", "Windows-PRNG"),
 		// This key selects Java's implementation. ssl.enabled.protocols decides the versions.
-		s.oneOf("ssl.protocol", "TLSv1.3", "TLSv1.2", "TLSv1.1", "TLSv1", "TLS", "SSLv3", "SSL"),
+		s.oneOf(setting.SSLProtocol, "TLSv1.3", "TLSv1.2", "TLSv1.1", "TLSv1", "TLS", "SSLv3", "SSL"),
 	)
 }
 
 // checkClientTLS checks the key that only connections to a server use.
 func (s settings) checkClientTLS() error {
-	return s.oneOf("ssl.endpoint.identification.algorithm", "https", "ldaps")
+	return s.oneOf(setting.SSLEndpointIdentificationAlgorithm, "https", "ldaps")
 }
 
 // TLSOptions reads the ssl.* keys of a listener or a tool. properties are Java's system properties.
 func TLSOptions(s config.Scope, protocol int16, properties map[string]string) certs.Options {
 	o := certs.Options{
 		KeyStore: certs.Store{
-			Type: s.String("ssl.keystore.type"), Path: s.String("ssl.keystore.location"),
-			Password: s.String("ssl.keystore.password"), KeyPassword: s.String("ssl.key.password"),
-			Key: s.String("ssl.keystore.key"), Certificates: s.String("ssl.keystore.certificate.chain"),
+			Type: s.String(setting.SSLKeystoreType), Path: s.String(setting.SSLKeystoreLocation),
+			Password: s.String(setting.SSLKeystorePassword), KeyPassword: s.String(setting.SSLKeyPassword),
+			Key: s.String(setting.SSLKeystoreKey), Certificates: s.String(setting.SSLKeystoreCertificateChain),
 		},
 		TrustStore: certs.Store{
-			Type: s.String("ssl.truststore.type"), Path: s.String("ssl.truststore.location"),
-			Password: s.String("ssl.truststore.password"), Certificates: s.String("ssl.truststore.certificates"),
+			Type: s.String(setting.SSLTruststoreType), Path: s.String(setting.SSLTruststoreLocation),
+			Password:     s.String(setting.SSLTruststorePassword),
+			Certificates: s.String(setting.SSLTruststoreCertificates),
 		},
-		Protocols: s.List("ssl.enabled.protocols"), CipherSuites: s.List("ssl.cipher.suites"),
-		SkipHostnameVerification: s.String("ssl.endpoint.identification.algorithm") == "",
+		Protocols: s.List(setting.SSLEnabledProtocols), CipherSuites: s.List(setting.SSLCipherSuites),
+		SkipHostnameVerification: s.String(setting.SSLEndpointIdentificationAlgorithm) == "",
 	}
 	const trust = "javax.net.ssl.trustStore"
 	if o.TrustStore.Path == "" && o.TrustStore.Certificates == "" && properties[trust] != "" {
@@ -93,7 +95,7 @@ func TLSOptions(s config.Scope, protocol int16, properties map[string]string) ce
 		}
 	}
 	if !ignoresClientAuth(s, protocol) {
-		switch s.String("ssl.client.auth") {
+		switch s.String(setting.SSLClientAuth) {
 		case "required":
 			o.ClientAuth = certs.ClientAuthRequired
 		case "requested":
@@ -105,8 +107,8 @@ func TLSOptions(s config.Scope, protocol int16, properties map[string]string) ce
 
 // ignoresClientAuth reports whether ssl.client.auth lacks the listener prefix that SASL_SSL needs (KIP-684).
 func ignoresClientAuth(s config.Scope, protocol int16) bool {
-	const key = "ssl.client.auth"
-	return protocol == config.SASLSSL && s.Spelling(key) == key && s.String(key) != "none"
+	key := setting.SSLClientAuth
+	return protocol == config.SASLSSL && s.Spelling(key) == key.Name() && s.String(key) != "none"
 }
 
 // checkReplacement applies Apache's rules for a certificate that replaces another (KIP-978): the subject is
@@ -119,11 +121,11 @@ func (s settings) checkReplacement(old, next *x509.Certificate) error {
 		return errors.New("the key store cannot be removed")
 	}
 	was, is := tlsinfo.SubjectName(old), tlsinfo.SubjectName(next)
-	if !strings.EqualFold(was, is) && !s.Bool("ssl.allow.dn.changes") {
+	if !strings.EqualFold(was, is) && !s.Bool(setting.SSLAllowDNChanges) {
 		return fmt.Errorf("the subject would change from %s to %s; see ssl.allow.dn.changes", was, is)
 	}
 	for _, name := range alternativeNames(old) {
-		if !slices.Contains(alternativeNames(next), name) && !s.Bool("ssl.allow.san.changes") {
+		if !slices.Contains(alternativeNames(next), name) && !s.Bool(setting.SSLAllowSANChanges) {
 			return fmt.Errorf("the new certificate lacks the name %s; see ssl.allow.san.changes", name)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/kafka/authorizer"
-	"github.com/kalda/kalda/internal/kafka/logdirs"
 )
 
 // change is what a request asks to alter on one resource, and what becomes of it.
@@ -146,7 +146,7 @@ func (b *Broker) judgeThisBroker(c *change) {
 		return
 	}
 	for _, k := range c.keys {
-		if k.name == logdirs.KeyCordoned && k.op != kmsg.IncrementalAlterConfigOpDelete {
+		if k.name == setting.CordonedLogDirs.Name() && k.op != kmsg.IncrementalAlterConfigOpDelete {
 			b.judgeCordoned(c, *k.value)
 		}
 	}

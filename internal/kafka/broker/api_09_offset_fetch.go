@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -151,7 +152,7 @@ func (b *Broker) readOffsets(in *group.Fetch, reply func(*group.Fetched)) {
 		return
 	}
 	reject := func(code kerr.Code) { reply(in.Reject(code).(*group.Fetched)) }
-	limit := time.Duration(b.cfg.Node.Int("offsets.commit.timeout.ms")) * time.Millisecond
+	limit := b.cfg.Node.Duration(setting.OffsetsCommitTimeoutMs)
 	timeout := time.AfterFunc(limit, func() { reject(kerr.CoordinatorNotAvailable) })
 	p.ConfirmLeadership(func(code kerr.Code) {
 		switch {

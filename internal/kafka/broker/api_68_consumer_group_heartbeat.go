@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -58,7 +59,7 @@ func (b *Broker) serveConsumerGroupHeartbeat(r *wire.Request) {
 // allow the protocol of KIP-848.
 func (b *Broker) consumerProtocolEnabled(img *meta.Image) bool {
 	return img.Feature(meta.FeatureGroup) >= 1 &&
-		slices.Contains(b.cfg.Node.List("group.coordinator.rebalance.protocols"), "consumer")
+		slices.Contains(b.cfg.Node.List(setting.GroupCoordinatorRebalanceProtocols), "consumer")
 }
 
 func planConsumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/core/meta"
@@ -46,7 +47,7 @@ func (b *Broker) serveStreamsGroupHeartbeat(r *wire.Request) {
 // allow the protocol of KIP-1071.
 func (b *Broker) streamsProtocolEnabled(img *meta.Image) bool {
 	return img.Feature(meta.FeatureStreams) >= 1 &&
-		slices.Contains(b.cfg.Node.List("group.coordinator.rebalance.protocols"), "streams")
+		slices.Contains(b.cfg.Node.List(setting.GroupCoordinatorRebalanceProtocols), "streams")
 }
 
 // checkStreamsHeartbeat checks the client's permissions, and the names of its topology's topics.

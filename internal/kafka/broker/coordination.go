@@ -1,9 +1,8 @@
 package broker
 
 import (
-	"time"
-
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/kafka/interbroker"
 	"github.com/kalda/kalda/internal/kafka/sharepartition"
@@ -20,7 +19,7 @@ func (b *Broker) initCoordination() {
 	}
 	if c.Node != nil {
 		peers.Listener = c.Node.InterBrokerListener
-		peers.Timeout = time.Duration(c.Node.Int("request.timeout.ms")) * time.Millisecond
+		peers.Timeout = c.Node.Duration(setting.RequestTimeoutMs)
 	}
 	b.txns = txnclient.New(txnclient.Config{
 		Config: peers, WriteLocal: b.writeMarker, AddLocal: b.addPartitions,

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/tiering"
 )
@@ -67,12 +68,12 @@ func (b *Broker) applySettings(img *meta.Image, d *meta.Delta) {
 		return
 	}
 	now := b.cfg.Node.With(b.dynamic(img))
-	b.env.ProducerExpiryMs.Store(int64(now.Int("producer.id.expiration.ms")))
+	b.env.ProducerExpiryMs.Store(now.Int64(setting.ProducerIDExpirationMs))
 	b.applyReplicationSettings(now)
 	if b.remote != nil {
 		b.remote.ApplySettings(now)
 	}
-	b.recoveryThreads = now.Int("num.recovery.threads.per.data.dir")
+	b.recoveryThreads = now.Int(setting.NumRecoveryThreadsPerDataDir)
 }
 
 // noteIdle warns of configs that were set and have no effect in this release, each key once: nothing is

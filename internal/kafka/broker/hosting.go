@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/kafka/hosting"
@@ -40,7 +41,7 @@ func (b *Broker) openHost() (err error) {
 	b.host, err = hosting.Open(hosting.Config{
 		Env: b.env, Dirs: dirs, Incarnation: c.Incarnation, OnLead: b.onLead, OnResign: b.onResign,
 		ZooKeeper: c.ControlPlane != nil,
-		Fetchers:  fetchers, ScrubRate: c.Node.Int64("kalda.log.scrub.bytes.per.second"),
+		Fetchers:  fetchers, ScrubRate: c.Node.Int64(setting.KaldaLogScrubBytesPerSecond),
 	})
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 const keyMinISR = "min.insync.replicas"
@@ -20,7 +22,7 @@ type internalTopic struct {
 }
 
 func (b *Broker) internalTopics() []internalTopic {
-	setting := func(key string, fallback int) int {
+	valueOr := func(key setting.Int, fallback int) int {
 		if b.cfg.Node == nil {
 			return fallback
 		}
@@ -28,22 +30,22 @@ func (b *Broker) internalTopics() []internalTopic {
 	}
 	topics := []internalTopic{{
 		name: offsetsTopic, partitions: b.cfg.OffsetsPartitions, factor: int(b.cfg.OffsetsReplication),
-		segmentBytes: setting("offsets.topic.segment.bytes", 0),
+		segmentBytes: valueOr(setting.OffsetsTopicSegmentBytes, 0),
 		configs:      map[string]string{"cleanup.policy": "compact", "compression.type": "producer"},
 	}, {
 		name: transactionsTopic, partitions: b.cfg.TransactionPartitions,
-		factor:       setting("transaction.state.log.replication.factor", 3),
-		minISR:       setting("transaction.state.log.min.isr", 0),
-		segmentBytes: setting("transaction.state.log.segment.bytes", 0),
+		factor:       valueOr(setting.TransactionStateLogReplicationFactor, 3),
+		minISR:       valueOr(setting.TransactionStateLogMinISR, 0),
+		segmentBytes: valueOr(setting.TransactionStateLogSegmentBytes, 0),
 		configs: map[string]string{
 			"cleanup.policy": "compact", "compression.type": "uncompressed",
 			"unclean.leader.election.enable": "false",
 		},
 	}, {
-		name: shareTopic, partitions: int32(setting("share.coordinator.state.topic.num.partitions", 50)),
-		factor:       setting("share.coordinator.state.topic.replication.factor", 3),
-		minISR:       setting("share.coordinator.state.topic.min.isr", 0),
-		segmentBytes: setting("share.coordinator.state.topic.segment.bytes", 0),
+		name: shareTopic, partitions: int32(valueOr(setting.ShareCoordinatorStateTopicNumPartitions, 50)),
+		factor:       valueOr(setting.ShareCoordinatorStateTopicReplicationFactor, 3),
+		minISR:       valueOr(setting.ShareCoordinatorStateTopicMinISR, 0),
+		segmentBytes: valueOr(setting.ShareCoordinatorStateTopicSegmentBytes, 0),
 		// Only pruneShares deletes its records.
 		configs: map[string]string{
 			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "compression.type": "producer",

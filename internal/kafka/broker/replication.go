@@ -1,9 +1,8 @@
 package broker
 
 import (
-	"time"
-
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/kafka/fetcher"
@@ -17,36 +16,35 @@ const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelec
 // configureReplication reads the static settings of leaders and returns those of followers.
 func (b *Broker) configureReplication() fetcher.Config {
 	s := b.cfg.Node
-	millis := func(key string) time.Duration { return s.Duration(key, time.Millisecond) }
-	b.env.MaxLag = millis("replica.lag.time.max.ms")
-	selector := s.String("replica.selector.class")
+	b.env.MaxLag = s.Duration(setting.ReplicaLagTimeMaxMs)
+	selector := s.String(setting.ReplicaSelectorClass)
 	if b.env.FollowerReads = selector == rackAwareSelector; !b.env.FollowerReads && selector != "" {
 		b.log.Warn("replica.selector.class is not supported: consumers read from leaders", "class", selector,
 			"supported", rackAwareSelector)
 	}
 	window := quota.Window{
-		Samples: s.Int("replication.quota.window.num"), Prompt: true,
-		Each: time.Duration(s.Int("replication.quota.window.size.seconds")) * time.Second,
+		Samples: s.Int(setting.ReplicationQuotaWindowNum), Prompt: true,
+		Each: s.Duration(setting.ReplicationQuotaWindowSizeSeconds),
 	}
 	b.leaderThrottle, b.followerThrottle = partition.NewThrottle(window), partition.NewThrottle(window)
 	return fetcher.Config{
 		NodeID: b.cfg.NodeID, Network: b.cfg.Network, Addr: b.brokerAddr, Throttle: b.followerThrottle,
 		Log: b.log, BytesIn: &b.m.ReplicationBytesIn, ClusterID: b.cfg.ClusterID,
 
-		MaxWait:           millis("replica.fetch.wait.max.ms"),
-		MaxBackoff:        millis("replica.fetch.backoff.ms"),
-		Timeout:           millis("replica.socket.timeout.ms"),
-		MinBytes:          int32(s.Int("replica.fetch.min.bytes")),
-		MaxBytes:          int32(s.Int("replica.fetch.response.max.bytes")),
-		PartitionMaxBytes: int32(s.Int("replica.fetch.max.bytes")),
+		MaxWait:           s.Duration(setting.ReplicaFetchWaitMaxMs),
+		MaxBackoff:        s.Duration(setting.ReplicaFetchBackoffMs),
+		Timeout:           s.Duration(setting.ReplicaSocketTimeoutMs),
+		MinBytes:          int32(s.Int(setting.ReplicaFetchMinBytes)),
+		MaxBytes:          int32(s.Int(setting.ReplicaFetchResponseMaxBytes)),
+		PartitionMaxBytes: int32(s.Int(setting.ReplicaFetchMaxBytes)),
 	}
 }
 
 // applyReplicationSettings takes over the settings that can change while the broker runs.
 func (b *Broker) applyReplicationSettings(s config.Scope) {
-	b.leaderThrottle.SetRate(s.Int64("leader.replication.throttled.rate"))
-	b.followerThrottle.SetRate(s.Int64("follower.replication.throttled.rate"))
-	b.host.Fetchers().Resize(s.Int("num.replica.fetchers"))
+	b.leaderThrottle.SetRate(s.Int64(setting.LeaderReplicationThrottledRate))
+	b.followerThrottle.SetRate(s.Int64(setting.FollowerReplicationThrottledRate))
+	b.host.Fetchers().Resize(s.Int(setting.NumReplicaFetchers))
 }
 
 // brokerAddr is the address of another broker's inter-broker listener.

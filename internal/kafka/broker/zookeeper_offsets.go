@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/acl"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -33,7 +34,7 @@ func (b *Broker) commitToZnodes(in *group.Commit, codes []*int16) {
 		switch {
 		case !isZnodeName(in.Group):
 			*codes[i] = int16(kerr.InvalidGroupID)
-		case len(o.Metadata) > b.cfg.Node.Int("offset.metadata.max.bytes"):
+		case len(o.Metadata) > b.cfg.Node.Int(setting.OffsetMetadataMaxBytes):
 			*codes[i] = int16(kerr.OffsetMetadataTooLarge)
 		default:
 			offsets, pending = append(offsets, o), append(pending, codes[i])

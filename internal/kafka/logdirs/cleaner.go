@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/compact"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/kafka/partition"
@@ -64,12 +65,12 @@ func (c *cleaner) settings() cleanerSettings {
 	if c.set.cfg.Settings != nil {
 		k := c.set.cfg.Settings()
 		s = cleanerSettings{
-			threads: k.Int("log.cleaner.threads"), memory: k.Int64("log.cleaner.dedupe.buffer.size"),
-			load: k.Float("log.cleaner.io.buffer.load.factor"), buffer: k.Int("log.cleaner.io.buffer.size"),
-			rate:    k.Float("log.cleaner.io.max.bytes.per.second"),
-			backoff: k.Duration("log.cleaner.backoff.ms", time.Millisecond),
+			threads: k.Int(setting.LogCleanerThreads), memory: k.Int64(setting.LogCleanerDedupeBufferSize),
+			load: k.Float(setting.LogCleanerIOBufferLoadFactor), buffer: k.Int(setting.LogCleanerIOBufferSize),
+			rate:    k.Float(setting.LogCleanerIOMaxBytesPerSecond),
+			backoff: k.Duration(setting.LogCleanerBackoffMs),
 		}
-		if !k.Bool("log.cleaner.enable") {
+		if !k.Bool(setting.LogCleanerEnable) {
 			s.threads = 0
 		}
 	}

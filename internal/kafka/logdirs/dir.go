@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/diskwatch"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -15,9 +16,6 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/kafka/partition"
 )
-
-// KeyCordoned names the directories that keep their logs and get no new ones (KIP-1066). "*" is all.
-const KeyCordoned = "cordoned.log.dirs"
 
 // transientLogIntervalMs limits how often a full disk is logged: producers keep retrying, and the node's own
 // log may be on the same disk.
@@ -93,7 +91,7 @@ func (d *Dir) Failed() bool { return d.failed.Load() }
 // Space returns the size of the directory's file system and its usable bytes, or -1 if they are unknown.
 func (d *Dir) Space() (total, usable int64) { return vfs.Space(d.path) }
 
-// CordonedPath returns the directory that an entry of KeyCordoned names. The entry may be spelled as in
+// CordonedPath returns the directory that an entry of cordoned.log.dirs names. It may be spelled as in
 // log.dirs: relative to the working directory, or with a trailing slash.
 func CordonedPath(entry string) string {
 	if abs, err := filepath.Abs(entry); err == nil && entry != "" {
@@ -105,7 +103,10 @@ func CordonedPath(entry string) string {
 // Cordoned reports whether the directory takes no new logs.
 func (d *Dir) Cordoned() bool {
 	settings := d.set.cfg.Settings
-	return settings != nil && slices.ContainsFunc(settings().List(KeyCordoned), func(path string) bool {
+	if settings == nil {
+		return false
+	}
+	return slices.ContainsFunc(settings().List(setting.CordonedLogDirs), func(path string) bool {
 		return path == "*" || samePath(d.path, CordonedPath(path))
 	})
 }

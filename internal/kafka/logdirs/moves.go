@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/format/batch"
@@ -54,15 +55,15 @@ func (v *moves) init(s *Set) {
 	w := quota.Window{Samples: 11, Each: time.Second, Prompt: true}
 	if s.cfg.Settings != nil {
 		n := s.cfg.Settings()
-		w.Samples = n.Int("alter.log.dirs.replication.quota.window.num")
-		w.Each = time.Duration(n.Int("alter.log.dirs.replication.quota.window.size.seconds")) * time.Second
+		w.Samples = n.Int(setting.AlterLogDirsReplicationQuotaWindowNum)
+		w.Each = n.Duration(setting.AlterLogDirsReplicationQuotaWindowSizeSeconds)
 	}
 	v.meter = quota.NewMeter(w, 0, 1)
 }
 
 // threads is how many moves are worked at, at once.
 func (v *moves) threads() int {
-	const key = "num.replica.alter.log.dirs.threads"
+	key := setting.NumReplicaAlterLogDirsThreads
 	if settings := v.set.cfg.Settings; settings != nil && settings().IsSet(key) {
 		return settings().Int(key)
 	}
@@ -73,7 +74,7 @@ func (v *moves) threads() int {
 func (v *moves) throttled(bytes int) time.Duration {
 	rate := int64(math.MaxInt64)
 	if v.set.cfg.Settings != nil {
-		rate = v.set.cfg.Settings().Int64("replica.alter.log.dirs.io.max.bytes.per.second")
+		rate = v.set.cfg.Settings().Int64(setting.ReplicaAlterLogDirsIOMaxBytesPerSecond)
 	}
 	if rate == math.MaxInt64 {
 		return 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/quota"
 	"github.com/kalda/kalda/internal/format/tiering"
@@ -90,57 +91,57 @@ func New(cfg *Config) *Tier {
 	node := cfg.Node
 	t := &Tier{
 		cfg: *cfg, self: meta.NodeID(node.NodeID), prefix: node.RemoteStore.Prefix,
-		interval:   node.Duration("remote.log.manager.task.interval.ms", time.Millisecond),
+		interval:   node.Duration(setting.RemoteLogManagerTaskIntervalMs),
 		limitedLog: obs.RateLimited(cfg.Log), roundDue: make(chan struct{}, 1),
 		replicas: map[*partition.Partition]*replica{}, topics: map[meta.UUID]*Counters{},
 		clients: map[meta.NodeID]*peer.Client{},
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.store = objectstore.Client{
-		Store: cfg.Store, Timeout: node.Duration("kalda.remote.storage.timeout.ms", time.Millisecond),
+		Store: cfg.Store, Timeout: node.Duration(setting.KaldaRemoteStorageTimeoutMs),
 	}
 	// A pause of half the interval skips the rounds that were brought forward, but not the regular one.
 	t.copiers.pause, t.copiers.failure = t.interval/2, "copying a segment to remote storage failed"
 	t.confirmers.pause, t.confirmers.failure = t.interval/2, "keeping local segments: no copy was found"
 	t.deleters.pause, t.deleters.failure = t.interval/2, "expiring remote segments failed"
 	t.restorers.pause, t.restorers.failure = time.Second, "restoring a replica from remote storage failed"
-	throttle := func(samples, seconds string) *partition.Throttle {
+	throttle := func(samples setting.Int, size setting.Seconds) *partition.Throttle {
 		return partition.NewThrottle(quota.Window{
-			Samples: node.Int(samples), Each: node.Duration(seconds, time.Second), Prompt: true,
+			Samples: node.Int(samples), Each: node.Duration(size), Prompt: true,
 		})
 	}
-	t.copyQuota = throttle("remote.log.manager.copy.quota.window.num",
-		"remote.log.manager.copy.quota.window.size.seconds")
-	t.fetchQuota = throttle("remote.log.manager.fetch.quota.window.num",
-		"remote.log.manager.fetch.quota.window.size.seconds")
-	pending := node.Int("remote.log.reader.max.pending.tasks")
+	t.copyQuota = throttle(setting.RemoteLogManagerCopyQuotaWindowNum,
+		setting.RemoteLogManagerCopyQuotaWindowSizeSeconds)
+	t.fetchQuota = throttle(setting.RemoteLogManagerFetchQuotaWindowNum,
+		setting.RemoteLogManagerFetchQuotaWindowSizeSeconds)
+	pending := node.Int(setting.RemoteLogReaderMaxPendingTasks)
 	t.layouts = newCache[[16]byte, *layout](pending, t.spawnRead)
 	t.inherited = newCache[spanKey, spanAborts](pending, t.spawnRead)
 	t.inherited.setLimit(maxInheritedCache)
 	t.blocks = newCache[blockKey, *block](pending, t.spawnRead)
-	t.blocks.setLimit(node.Int64("kalda.remote.cache.bytes"))
+	t.blocks.setLimit(node.Int64(setting.KaldaRemoteCacheBytes))
 	t.ApplySettings(node.Scope)
 	return t
 }
 
 // ApplySettings takes over the settings that can change while the broker runs.
 func (t *Tier) ApplySettings(s config.Scope) {
-	copyRate := s.Int64("remote.log.manager.copy.max.bytes.per.second")
+	copyRate := s.Int64(setting.RemoteLogManagerCopyMaxBytesPerSecond)
 	if limit := t.cfg.Node.RemoteStore.UploadRate; limit > 0 {
 		copyRate = min(copyRate, limit)
 	}
 	t.copyQuota.SetRate(copyRate)
-	t.fetchQuota.SetRate(s.Int64("remote.log.manager.fetch.max.bytes.per.second"))
-	t.copiers.resize(s.Int("remote.log.manager.copier.thread.pool.size"))
-	t.confirmers.resize(s.Int("remote.log.manager.follower.thread.pool.size"))
-	t.deleters.resize(s.Int("remote.log.manager.expiration.thread.pool.size"))
-	t.readers.resize(s.Int("remote.log.reader.threads"))
-	t.restorers.resize(s.Int("remote.log.reader.threads"))
-	t.layouts.setLimit(min(s.Int64("remote.log.index.file.cache.total.size.bytes"), maxLayoutCache))
+	t.fetchQuota.SetRate(s.Int64(setting.RemoteLogManagerFetchMaxBytesPerSecond))
+	t.copiers.resize(s.Int(setting.RemoteLogManagerCopierThreadPoolSize))
+	t.confirmers.resize(s.Int(setting.RemoteLogManagerFollowerThreadPoolSize))
+	t.deleters.resize(s.Int(setting.RemoteLogManagerExpirationThreadPoolSize))
+	t.readers.resize(s.Int(setting.RemoteLogReaderThreads))
+	t.restorers.resize(s.Int(setting.RemoteLogReaderThreads))
+	t.layouts.setLimit(min(s.Int64(setting.RemoteLogIndexFileCacheTotalSizeBytes), maxLayoutCache))
 	t.settings.Store(&settings{
-		fetchWait:          s.Duration("remote.fetch.max.wait.ms", time.Millisecond),
-		listOffsetsTimeout: s.Duration("remote.list.offsets.request.timeout.ms", time.Millisecond),
-		startAtLastTiered:  s.Bool("follower.fetch.last.tiered.offset.enable"),
+		fetchWait:          s.Duration(setting.RemoteFetchMaxWaitMs),
+		listOffsetsTimeout: s.Duration(setting.RemoteListOffsetsRequestTimeoutMs),
+		startAtLastTiered:  s.Bool(setting.FollowerFetchLastTieredOffsetEnable),
 	})
 }
 

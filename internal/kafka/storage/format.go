@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -43,7 +44,7 @@ func NodeOf(c *config.Server) *Node {
 		ID: c.NodeID, Controller: c.Controller, ControllerOnly: !c.Broker, ZooKeeper: c.ZooKeeper != nil,
 		LogDirs: c.LogDirs, MetadataDir: c.MetadataLogDir, StaticVoters: len(c.Voters) > 0,
 		SoleVoter:     c.Controller && len(c.Voters) == 1 || c.AsksItself(),
-		CleanupPolicy: strings.Join(c.List("log.cleanup.policy"), ","), Tiers: c.Tiers(),
+		CleanupPolicy: strings.Join(c.List(setting.LogCleanupPolicy), ","), Tiers: c.Tiers(),
 	}
 	if len(c.AdvertisedControllers) > 0 {
 		l := c.AdvertisedControllers[0]

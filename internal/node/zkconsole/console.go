@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
@@ -42,7 +43,7 @@ type Console struct {
 // Start serves the console, metrics and health at kalda.http.listener. If that is not set it tries
 // fallback, unless that is empty, and carries on without a listener if the port is taken.
 func Start(server *ensemble.Server, fallback string, log *slog.Logger) (*Console, error) {
-	const key = "kalda.http.listener"
+	key := zksetting.KaldaHTTPListener
 	c := &Console{
 		server: server, config: server.Config(), log: log, security: server.Security(), stop: make(chan struct{}),
 	}
@@ -75,9 +76,9 @@ func (c *Console) listen(addr string) (err error) {
 	if c.security.Console != nil {
 		cfg.TLS = c.security.Console.ServerConfig()
 	}
-	if c.config.Bool("kalda.console.enable") {
-		contents := access.Contents(c.config.Text("kalda.console.contents"))
-		if c.config.Path == "" && !c.config.IsSet("kalda.console.contents") {
+	if c.config.Bool(zksetting.KaldaConsoleEnable) {
+		contents := access.Contents(c.config.Text(zksetting.KaldaConsoleContents))
+		if c.config.Path == "" && !c.config.IsSet(zksetting.KaldaConsoleContents) {
 			contents = access.ContentsLoopback
 		}
 		cfg.Pages = pages.New(pages.Config{

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/sasl"
 	"github.com/kalda/kalda/internal/web/access"
@@ -13,7 +14,7 @@ import (
 // gate admits to the console whoever could authenticate on a client port.
 func (c *Console) gate() *access.Gate {
 	clients, https := &c.security.Clients, c.security.Console != nil
-	gate := &access.Gate{PlaintextLogin: c.config.Bool("kalda.http.plaintext.login.enable")}
+	gate := &access.Gate{PlaintextLogin: c.config.Bool(zksetting.KaldaHTTPPlaintextLoginEnable)}
 	if !clients.Authenticates() {
 		gate.Anonymous = func(netip.Addr) *access.User { return new(access.User) }
 	}

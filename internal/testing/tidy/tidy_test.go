@@ -17,6 +17,7 @@ var rules = []struct {
 	{"CoresArePure", checkCores},
 	{"NoWorkAtStart", checkStart},
 	{"NoRawSyscalls", checkRawSyscalls},
+	{"SettingsAreDeclared", checkSettings},
 	{"PackageComments", checkPackageComments},
 	{"MarkdownTitles", checkTitles},
 	{"MarkdownLinks", checkLinks},

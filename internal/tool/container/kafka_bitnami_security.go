@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/security/sasl"
 	"github.com/kalda/kalda/internal/security/zkauth"
 	"github.com/kalda/kalda/internal/tool/admin"
@@ -334,10 +335,10 @@ func createScramUsers(env *cli.Env, cfg *config.Server, plan *kafkaPlan) int {
 	quiet.Name, quiet.Out = "kafka-configs", io.Discard
 	for _, u := range plan.scramUsers {
 		args := []string{
-			"--zookeeper", cfg.String("zookeeper.connect"), "--alter", "--entity-type=users",
+			"--zookeeper", cfg.String(setting.ZooKeeperConnect), "--alter", "--entity-type=users",
 			"--entity-name=" + u.name, "--add-config", u.mechanism + "=[password=" + u.password + "]",
 		}
-		if cfg.Bool("zookeeper.ssl.client.enable") {
+		if cfg.Bool(setting.ZooKeeperSSLClientEnable) {
 			args = append(args, "--zk-tls-config-file", cfg.Path)
 		}
 		if admin.Configs(&quiet, args) != 0 {

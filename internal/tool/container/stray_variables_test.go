@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 )
 
@@ -53,7 +54,7 @@ func TestZooEnableAuthHoldsWithAMountedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	z, _, err := zoocfg.Load(file, zoocfg.JVMFlags(os.Getenv))
-	if err != nil || !z.Bool("sessionRequireClientSASLAuth") {
+	if err != nil || !z.Bool(zksetting.SessionRequireClientSASLAuth) {
 		t.Errorf("clients need not log in: %v", err)
 	}
 }

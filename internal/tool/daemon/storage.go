@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/storage"
 	"github.com/kalda/kalda/internal/tool/admin"
@@ -130,7 +131,7 @@ func storageFormat(env *cli.Env, o *opt.Options) int {
 			Node: n, ClusterID: o.Or("cluster-id", ""), Ignore: o.Has("ignore-formatted"),
 			Release: o.Or("release-version", ""), Features: o.All("feature"), Scram: o.All("add-scram"),
 			Standalone: o.Has("standalone"), NoInitial: o.Has("no-initial-controllers"),
-			Initial: o.Or("initial-controllers", ""), Unstable: c.Bool("unstable.feature.versions.enable"),
+			Initial: o.Or("initial-controllers", ""), Unstable: c.Bool(setting.UnstableFeatureVersionsEnable),
 		}, env.Out)
 	}
 	if err != nil {

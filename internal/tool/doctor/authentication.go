@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/kafka/authn"
@@ -25,7 +26,7 @@ func (x *examination) authentication(ctx context.Context) {
 		Server: x.cfg, Properties: jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv)), Image: meta.Empty,
 		Network: x.host.network(), Log: slog.New(slog.DiscardHandler),
 	})
-	if err == nil && x.cfg.HTTPListener != "" && x.cfg.Bool("kalda.http.ssl.enable") {
+	if err == nil && x.cfg.HTTPListener != "" && x.cfg.Bool(setting.KaldaHTTPSSLEnable) {
 		if _, _, err = x.security.HTTPS(); err != nil {
 			err = fmt.Errorf("kalda.http.ssl.enable: %w", err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/kafka/authn"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -33,7 +34,7 @@ func (x *examination) checkKafkaCertificates(settings config.Scope) {
 			x.inspectCertificates("connections to listener "+name, options, certs.Use{})
 		}
 	}
-	if c.Bool("kalda.http.ssl.enable") {
+	if c.Bool(setting.KaldaHTTPSSLEnable) {
 		options := authn.TLSOptions(c.OnListener("HTTP"), config.SASLSSL, properties)
 		host, _, _ := net.SplitHostPort(c.HTTPListener)
 		use := httpsUse(host, x.listenerHosts(c.InterBrokerListener))

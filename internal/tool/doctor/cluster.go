@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 const onlineTimeout = 20 * time.Second
@@ -217,12 +218,12 @@ func (x *examination) clusterFactors(brokers int) {
 		return
 	}
 	for _, c := range []struct {
-		key string
+		key setting.Int
 		s   Severity
 	}{
-		{"default.replication.factor", Error},
-		{"offsets.topic.replication.factor", Warning},
-		{"transaction.state.log.replication.factor", Warning},
+		{setting.DefaultReplicationFactor, Error},
+		{setting.OffsetsTopicReplicationFactor, Warning},
+		{setting.TransactionStateLogReplicationFactor, Warning},
 	} {
 		n := x.cfg.Int(c.key)
 		if n <= brokers || c.s == Warning && x.alone() && !x.cfg.IsSet(c.key) {
@@ -232,7 +233,7 @@ func (x *examination) clusterFactors(brokers int) {
 		if c.s == Warning {
 			what = "only a lone node creates the internal topic with fewer replicas; a cluster waits for brokers"
 		}
-		x.add(c.s, "replication", x.file(c.key), fmt.Sprintf("%s=%d, and %d brokers are alive: %s", c.key, n, brokers, what),
+		x.add(c.s, "replication", x.file(c.key.Name()), fmt.Sprintf("%s=%d, and %d brokers are alive: %s", c.key, n, brokers, what),
 			"Start more brokers, or lower it.")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
@@ -143,18 +144,18 @@ func (x *examination) overridden(key string) bool {
 
 // factors holds replication factors against what else is configured.
 func (x *examination) factors() {
-	type pair struct{ factor, least string }
+	type pair struct{ factor, least setting.Int }
 	for _, p := range []pair{
-		{"default.replication.factor", "min.insync.replicas"},
-		{"transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
+		{setting.DefaultReplicationFactor, setting.MinInSyncReplicas},
+		{setting.TransactionStateLogReplicationFactor, setting.TransactionStateLogMinISR},
 	} {
 		if n, least := x.cfg.Int(p.factor), x.cfg.Int(p.least); least > n && n > 0 {
-			x.add(Error, "replication", x.file(p.least),
+			x.add(Error, "replication", x.file(p.least.Name()),
 				fmt.Sprintf("%s=%d is more than %s=%d: acks=all is acknowledged with fewer copies than that", p.least, least, p.factor, n),
-				"Lower "+p.least+", or raise "+p.factor+".")
+				"Lower "+p.least.Name()+", or raise "+p.factor.Name()+".")
 		}
 	}
-	if n := x.cfg.Int("default.replication.factor"); n > 1 && x.alone() {
+	if n := x.cfg.Int(setting.DefaultReplicationFactor); n > 1 && x.alone() {
 		x.add(Warning, "replication", x.file("default.replication.factor"),
 			fmt.Sprintf("default.replication.factor=%d, and this node is its own only controller: alone it can't make a topic", n),
 			"Set it to 1, or start enough brokers before topics are made.")

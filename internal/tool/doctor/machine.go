@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // baseFiles are for listeners, locks, checkpoints and the metadata log.
@@ -26,7 +28,7 @@ func (x *examination) limits() {
 		return
 	}
 	conns := uint64(spareFiles)
-	if max := x.cfg.Int("max.connections"); max > 0 && max < 1<<31-1 {
+	if max := x.cfg.Int(setting.MaxConnections); max > 0 && max < 1<<31-1 {
 		conns = uint64(max)
 	}
 	// A busy partition keeps a segment open. Logs take at most half of the limit, and reopen files beyond it.
@@ -46,16 +48,16 @@ func (x *examination) limits() {
 
 // memory holds what requests may take against the memory limit.
 func (x *examination) memory() {
-	limit := x.cfg.Int64("kalda.memory.limit")
+	limit := x.cfg.Int64(setting.KaldaMemoryLimit)
 	if limit <= 0 {
 		return
 	}
-	if n := x.cfg.Int64("queued.max.request.bytes"); n > limit/2 {
+	if n := x.cfg.Int64(setting.QueuedMaxRequestBytes); n > limit/2 {
 		x.add(Warning, "limits", x.file("queued.max.request.bytes"),
 			fmt.Sprintf("requests may take %s, and all memory is %s: there isn't room for both and the rest", size(uint64(n)), size(uint64(limit))),
 			"Remove it, for a quarter of kalda.memory.limit, or set it to at most half of that.")
 	}
-	if n := int64(x.cfg.Int("socket.request.max.bytes")); n > limit/2 {
+	if n := int64(x.cfg.Int(setting.SocketRequestMaxBytes)); n > limit/2 {
 		x.add(Warning, "limits", x.file("socket.request.max.bytes"),
 			fmt.Sprintf("it is %s, and requests of more than half of kalda.memory.limit (%s) are refused", size(uint64(n)), size(uint64(limit))),
 			"Raise kalda.memory.limit to twice the largest request, or lower socket.request.max.bytes.")

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/disk/zklog"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -67,8 +68,8 @@ func (x *examination) inspectZooKeeperData(z *zoocfg.Config, running bool) {
 		}
 	}
 	found, err := zklog.Inspect(zklog.Options{
-		FS: x.host.FS, DataDir: z.DataDir, LogDir: z.DataLogDir, TrustEmpty: z.Bool("snapshot.trust.empty"),
-		NoAutoCreate: !z.Bool("datadir.autocreate"), Live: running, Member: !z.Standalone,
+		FS: x.host.FS, DataDir: z.DataDir, LogDir: z.DataLogDir, TrustEmpty: z.Bool(zksetting.SnapshotTrustEmpty),
+		NoAutoCreate: !z.Bool(zksetting.DatadirAutocreate), Live: running, Member: !z.Standalone,
 	})
 	switch {
 	case err != nil:
@@ -130,7 +131,7 @@ func (x *examination) checkZooKeeperPorts(z *zoocfg.Config) {
 		case errors.Is(err, platform.ErrAddrInUse):
 			x.add(inUse, "ensemble", myid, fmt.Sprintf("myid is %d, but %s is already in use", z.MyID, addr),
 				"Check that no other server has this id.")
-		case err != nil && !z.Bool("quorumListenOnAllIPs"):
+		case err != nil && !z.Bool(zksetting.QuorumListenOnAllIPs):
 			x.add(Error, "ensemble", myid,
 				fmt.Sprintf("myid is %d, but this machine cannot listen on %s: %v", z.MyID, addr, reason(err)),
 				"Write the N of this machine's server.N line to myid. Behind NAT, set quorumListenOnAllIPs=true.")
@@ -202,7 +203,7 @@ func (x *examination) compareServerLists(z *zoocfg.Config, peer int64, text stri
 		return
 	}
 	severity, advice := Error, "Give all servers the same lines: different lists can elect two leaders."
-	if z.Bool("reconfigEnabled") && theirs.Version != z.Version {
+	if z.Bool(zksetting.ReconfigEnabled) && theirs.Version != z.Version {
 		severity, advice = Warning, "The server with the older configuration adopts the newer one when it joins."
 	}
 	report := func(s Severity, difference string) {

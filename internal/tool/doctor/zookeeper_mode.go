@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/kafka/storage"
@@ -24,7 +25,7 @@ func (x *examination) zooKeeperMode(ctx context.Context) {
 		return
 	}
 	stored := x.storedIdentity()
-	connect := x.cfg.String("zookeeper.connect")
+	connect := x.cfg.String(setting.ZooKeeperConnect)
 	properties := jaas.SystemProperties(schema.KafkaFlags(x.host.Getenv))
 	session, err := zkbroker.SessionConfig(x.cfg, properties, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -57,7 +58,7 @@ func (x *examination) storedIdentity() (stored storage.Stored) {
 }
 
 func (x *examination) readZooKeeper(ctx context.Context, store zkbroker.Store, stored storage.Stored) error {
-	connect := x.cfg.String("zookeeper.connect")
+	connect := x.cfg.String(setting.ZooKeeperConnect)
 	id, err := store.ClusterID(ctx)
 	if err := cmp.Or(err, stored.CheckCluster(connect, id)); err != nil {
 		return err

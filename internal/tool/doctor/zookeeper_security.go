@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/zookeeper/security"
@@ -33,10 +34,10 @@ func (x *examination) checkZooKeeperSecurity(ctx context.Context, z *zoocfg.Conf
 		}
 	}
 	inspect(s.Clients.TLS, certs.Use{Hosts: forClients})
-	consoleHost, _, _ := net.SplitHostPort(z.Text("kalda.http.listener"))
+	consoleHost, _, _ := net.SplitHostPort(z.Text(zksetting.KaldaHTTPListener))
 	inspect(s.Console, httpsUse(consoleHost, forClients))
-	inspect(s.Metrics, httpsUse(z.Text("metricsProvider.httpHost"), forClients))
-	inspect(s.Admin, httpsUse(z.Text("admin.serverAddress"), forClients))
+	inspect(s.Metrics, httpsUse(z.Text(zksetting.MetricsProviderHTTPHost), forClients))
+	inspect(s.Admin, httpsUse(z.Text(zksetting.AdminServerAddress), forClients))
 	if t := s.Quorum.TLS; t != nil {
 		inspect(t, certs.Use{Hosts: x.certifiedAddresses(ctx, t, own), BetweenNodes: true})
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/textfile"
 	"github.com/kalda/kalda/internal/kafka/storage"
@@ -110,12 +111,13 @@ func (m *migration) setControllerListener(p *properties, n *node) {
 	}
 	protocols = append(protocols, name+":"+config.ProtocolName(model.Protocol))
 	p.set("listener.security.protocol.map", strings.Join(protocols, ","))
-	if model.Protocol >= config.SASLPlaintext && !old.IsSet("sasl.mechanism.controller.protocol") {
-		p.set("sasl.mechanism.controller.protocol", old.String("sasl.mechanism.inter.broker.protocol"))
+	if model.Protocol >= config.SASLPlaintext && !old.IsSet(setting.SASLMechanismControllerProtocol) {
+		p.set("sasl.mechanism.controller.protocol", old.String(setting.SASLMechanismInterBrokerProtocol))
 	}
 	prefix := func(listener string) string { return "listener.name." + strings.ToLower(listener) + "." }
 	for _, entry := range p.entries {
-		if key, ok := strings.CutPrefix(entry.Key, prefix(model.Name)); ok && !old.IsSet(prefix(name)+key) {
+		key, ok := strings.CutPrefix(entry.Key, prefix(model.Name))
+		if ok && !old.IsSet(setting.Key(prefix(name)+key)) {
 			p.copy(entry, prefix(name)+key)
 		}
 	}
@@ -147,15 +149,15 @@ func (m *migration) replaceRemovedKeys(p *properties, old *config.Server) {
 		}
 	}
 	for _, key := range []string{"log." + timestampBefore, "log." + timestampAfter} {
-		if limit := strconv.FormatInt(old.Int64("log."+timestampDifference), 10); !old.IsSet(key) &&
-			limit != config.BrokerKey(key).Default {
+		limit := strconv.FormatInt(old.Int64(setting.LogMessageTimestampDifferenceMaxMs), 10)
+		if !old.IsSet(setting.Key(key)) && limit != config.BrokerKey(key).Default {
 			p.set(key, limit)
 		}
 	}
-	if old.String("authorizer.class.name") != "" {
+	if old.String(setting.AuthorizerClassName) != "" {
 		p.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	}
-	for _, key := range []string{"quota.producer.default", "quota.consumer.default"} {
+	for _, key := range []setting.Long{setting.QuotaProducerDefault, setting.QuotaConsumerDefault} {
 		if old.Int64(key) != math.MaxInt64 {
 			m.refuse("%s: KRaft has no %s. Remove it, and set a quota for the default client with kafka-configs",
 				old.Path, key)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
 )
@@ -74,8 +75,8 @@ func (m *migration) restoreConfig(e znode.Entity, values znode.Config) {
 		}
 	}
 	isDefault := e == znode.Entity{Type: znode.Brokers, Name: znode.DefaultName}
-	if isDefault && values[minISRKey] == strconv.Itoa(m.state.MinISR) {
-		delete(values, minISRKey) // It came from the files.
+	if isDefault && values[setting.MinInSyncReplicas.Name()] == strconv.Itoa(m.state.MinISR) {
+		delete(values, setting.MinInSyncReplicas.Name()) // It came from the files.
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if e.Type == znode.Brokers && (config.Scope{}).IsStoredEncrypted(key) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/record"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -13,19 +14,18 @@ import (
 
 // With eligible leader replicas (ELR, KIP-966), the controller must know the min.insync.replicas that leaders
 // apply. So the cluster has one value, in its default broker config, and none for a single broker.
-const minISRKey = "min.insync.replicas"
 
 // chooseELR decides on the first host whether the cluster gets ELR. It does unless that would change a
 // broker's min.insync.replicas, which the way back could not undo.
 func (m *migration) chooseELR() {
 	const off = "eligible leader replicas stay off, because %s. `kalda features upgrade` turns them on"
 	for _, name := range m.tree.Children(znode.Brokers.Path()) {
-		if name != znode.DefaultName && m.storedBrokerConfig(name)[minISRKey] != "" {
-			m.note(off, "broker "+name+" has its own dynamic "+minISRKey)
+		if name != znode.DefaultName && m.storedBrokerConfig(name)[setting.MinInSyncReplicas.Name()] != "" {
+			m.note(off, "broker "+name+" has its own dynamic min.insync.replicas")
 			return
 		}
 	}
-	if m.storedBrokerConfig(znode.DefaultName)[minISRKey] != "" {
+	if m.storedBrokerConfig(znode.DefaultName)[setting.MinInSyncReplicas.Name()] != "" {
 		m.state.ELR = true
 		return
 	}
@@ -34,11 +34,11 @@ func (m *migration) chooseELR() {
 		values = append(values, m.minISRAfterOverrides(n))
 	}
 	if slices.Min(values) != slices.Max(values) {
-		m.note(off, "the files differ in "+minISRKey)
+		m.note(off, "the files differ in min.insync.replicas")
 		return
 	}
 	m.state.ELR, m.state.MinISR = true, values[0]
-	m.note("%s=%d becomes the cluster's default, which overrides the files of all hosts", minISRKey, values[0])
+	m.note("%s=%d becomes the cluster's default, which overrides the files of all hosts", setting.MinInSyncReplicas, values[0])
 }
 
 func (m *migration) storedBrokerConfig(name string) znode.Config {
@@ -48,9 +48,9 @@ func (m *migration) storedBrokerConfig(name string) znode.Config {
 }
 
 func (m *migration) minISRAfterOverrides(n *node) int {
-	value := n.config.Int(minISRKey)
+	value := n.config.Int(setting.MinInSyncReplicas)
 	for _, override := range m.overrides {
-		if key, text, _ := strings.Cut(override, "="); strings.TrimSpace(key) == minISRKey {
+		if key, text, _ := strings.Cut(override, "="); strings.TrimSpace(key) == setting.MinInSyncReplicas.Name() {
 			value, _ = strconv.Atoi(strings.TrimSpace(text)) // kraftConfig reports a malformed one.
 		}
 	}
@@ -59,11 +59,11 @@ func (m *migration) minISRAfterOverrides(n *node) int {
 
 // checkMinISR keeps the first host's value from silently replacing another host's.
 func (m *migration) checkMinISR(n *node, target *config.Server) {
-	own := target.Int(minISRKey)
+	own := target.Int(setting.MinInSyncReplicas)
 	if m.state.MinISR > 0 && own != m.state.MinISR && m.state.isBroker(n.id) && !n.hasDirIn(kraftMode) {
 		m.refuse("broker %d has %s=%d, but the first host has made %d the cluster's value. "+
 			"Accept it with --override %[2]s=%[4]d; kafka-configs can change it after the start",
-			n.id, minISRKey, own, m.state.MinISR)
+			n.id, setting.MinInSyncReplicas, own, m.state.MinISR)
 	}
 }
 
@@ -74,7 +74,8 @@ func (s *state) elrRecords() (recs []record.Metadata) {
 	}
 	if s.MinISR > 0 {
 		recs = append(recs, &record.Config{
-			ResourceType: int8(meta.ConfigBroker), Name: minISRKey, Value: new(strconv.Itoa(s.MinISR)),
+			ResourceType: int8(meta.ConfigBroker), Name: setting.MinInSyncReplicas.Name(),
+			Value: new(strconv.Itoa(s.MinISR)),
 		})
 	}
 	return recs

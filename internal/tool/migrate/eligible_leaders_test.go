@@ -24,7 +24,7 @@ func TestELR_IsOnAndTheWayBackStaysOpen(t *testing.T) {
 		f.configure(f.Nodes[2], "min.insync.replicas=2")
 		f.start(newFile)
 		image := f.Nodes[0].Server().Image()
-		if image.Feature(meta.FeatureELR) != 1 || image.Config(meta.ConfigBroker, "")[minISRKey] != "2" ||
+		if image.Feature(meta.FeatureELR) != 1 || image.Config(meta.ConfigBroker, "")["min.insync.replicas"] != "2" ||
 			!image.AllowsZooKeeper() {
 			f.t.Fatalf("features %v, defaults %v", image.Features(), image.Config(meta.ConfigBroker, ""))
 		}
@@ -81,7 +81,7 @@ func TestLastKnownLeader(t *testing.T) {
 
 func TestELR_StaysOffIfABrokerHasItsOwnMinimum(t *testing.T) {
 	withStoppedCluster(t, 1, func(f fixture) {
-		f.put("/config/brokers/1", znode.Config{minISRKey: "1"}.Encode())
+		f.put("/config/brokers/1", znode.Config{"min.insync.replicas": "1"}.Encode())
 		f.convert(options{}, f.Nodes...)
 		f.start(newFile)
 		if features := f.Nodes[0].Server().Image().Features(); fmt.Sprint(features) != "map[metadata.version:21]" {

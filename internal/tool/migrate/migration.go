@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/znode"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -157,12 +158,12 @@ func (m *migration) plan(ctx context.Context) error {
 
 func (m *migration) readZooKeeper(ctx context.Context) error {
 	cfg := m.nodes[0].config
-	connect := cfg.String("zookeeper.connect")
+	connect := cfg.String(setting.ZooKeeperConnect)
 	security, err := zkclient.LoadSecurity(jaas.SystemProperties(m.jvmFlags), cfg.ZooKeeperSettings(), nil)
 	if err != nil {
 		return err
 	}
-	if cfg.Bool("zookeeper.set.acl") && !security.Authenticates() {
+	if cfg.Bool(setting.ZooKeeperSetACL) && !security.Authenticates() {
 		return errors.New("zookeeper.set.acl is true, so this command needs the brokers' ZooKeeper identity; set KAFKA_OPTS as for a broker")
 	}
 	m.zk, err = kafkazk.Connect(ctx, connect, zkclient.Config{
@@ -171,7 +172,7 @@ func (m *migration) readZooKeeper(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.zk.Secure = cfg.Bool("zookeeper.set.acl")
+	m.zk.Secure = cfg.Bool(setting.ZooKeeperSetACL)
 	// The roots are read before their descendants, so the versions of the state and of the controller epoch
 	// show whether another run or a controller was active during the rest.
 	if m.tree, err = m.zk.ReadTree(ctx, append(znode.SecureRoots(), znode.ConsumersPath)...); err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/disk/seglog"
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/kafka/storage"
@@ -102,7 +103,7 @@ func (m *migration) loadNode(file string) (*node, error) {
 		return nil, err
 	}
 	n := &node{id: cfg.NodeID, text: text}
-	metadataDir, err := filepath.Abs(cmp.Or(cfg.String("metadata.log.dir"), cfg.LogDirs[0]))
+	metadataDir, err := filepath.Abs(cmp.Or(cfg.String(setting.MetadataLogDir), cfg.LogDirs[0]))
 	if err != nil {
 		return nil, err
 	}

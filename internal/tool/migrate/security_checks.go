@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/principal"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -18,14 +19,14 @@ import (
 // checkQuorumSecurity refuses settings under which no controller can be elected. ACLs and SCRAM credentials
 // are in the metadata log, so they take effect only after an election.
 func (m *migration) checkQuorumSecurity(n *node, target *config.Server) {
-	if target.String("authorizer.class.name") != "" && target.String("super.users") == "" {
+	if target.String(setting.AuthorizerClassName) != "" && target.String(setting.SuperUsers) == "" {
 		m.refuse("%s: with an authorizer, KRaft needs the nodes' own principals in super.users. Add them there, or with --override", n.config.Path)
 	}
 	usesSASL := slices.ContainsFunc(target.Protocols, func(p config.Protocol) bool {
 		return p.Listener == target.ControllerListenerNames[0] && p.Protocol >= config.SASLPlaintext
 	})
 	if usesSASL && len(m.state.Controllers) > 1 &&
-		strings.HasPrefix(target.String("sasl.mechanism.controller.protocol"), "SCRAM") {
+		strings.HasPrefix(target.String(setting.SASLMechanismControllerProtocol), "SCRAM") {
 		m.refuse("%s: controllers cannot use SCRAM with each other. "+
 			"Configure another sasl.mechanism.controller.protocol there, or with --override; "+
 			"docs/migration.md has an example",
@@ -121,7 +122,7 @@ func revivedKeys(n *node, target *config.Server, stored config.Dynamic) (names [
 	chosen, protocol := n.config.OnListener(listener), target.ProtocolOf(listener)
 	var mechanisms []string
 	if protocol >= config.SASLPlaintext {
-		mechanisms = target.OnListener(listener).List("sasl.enabled.mechanisms")
+		mechanisms = target.OnListener(listener).List(setting.SASLEnabledMechanisms)
 	}
 	for _, name := range storedSecurityKeys(stored) {
 		k, users := config.BrokerKey(name), mechanisms
@@ -133,8 +134,8 @@ func revivedKeys(n *node, target *config.Server, stored config.Dynamic) (names [
 		}
 		for _, mechanism := range users {
 			value := func(s config.Scope) string { return effectiveValue(s.OnMechanism(mechanism), k) }
-			isChosen := chosen.OnMechanism(mechanism).Spelling(k.Name) != k.Name
-			if !isChosen && inEffect.OnMechanism(mechanism).Spelling(k.Name) == name &&
+			isChosen := chosen.OnMechanism(mechanism).Spelling(setting.Key(k.Name)) != k.Name
+			if !isChosen && inEffect.OnMechanism(mechanism).Spelling(setting.Key(k.Name)) == name &&
 				value(inEffect) != value(inFile) && value(target.OnListener(listener)) == value(inFile) {
 				names = append(names, name)
 			}
@@ -146,9 +147,9 @@ func revivedKeys(n *node, target *config.Server, stored config.Dynamic) (names [
 // effectiveValue returns the text of a key's value in a listener's scope.
 func effectiveValue(s config.Scope, k *config.Key) string {
 	if k.Type == config.Password {
-		return s.String(k.Name)
+		return s.StringOf(k)
 	}
-	if value, set := s.Plain(s.Spelling(k.Name)); set {
+	if value, set := s.Plain(s.Spelling(setting.Key(k.Name))); set {
 		return value
 	}
 	return k.Default
@@ -164,8 +165,9 @@ func (m *migration) checkJAASSection(n *node, target *config.Server) {
 	if err != nil || target.ProtocolOf(listener) < config.SASLPlaintext || file[from] == nil || file[to] != nil {
 		return // checkLogin reports a file that cannot be read.
 	}
-	for _, mechanism := range target.OnListener(listener).List("sasl.enabled.mechanisms") {
-		if !target.IsSet(strings.ToLower("listener.name." + listener + "." + mechanism + ".sasl.jaas.config")) {
+	for _, mechanism := range target.OnListener(listener).List(setting.SASLEnabledMechanisms) {
+		name := strings.ToLower("listener.name." + listener + "." + mechanism + ".sasl.jaas.config")
+		if !target.IsSet(setting.Key(name)) {
 			m.refuse("the JAAS file has a section %s; add a copy named %s for the new listener", from, to)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/format/record"
@@ -109,7 +110,7 @@ func (m *migration) settleAdminRequests(tree znode.Tree) {
 		m.note("%d groups of consumers older than Kafka 0.9 stay in %s", len(groups), znode.ConsumersPath)
 	}
 	for _, topic := range tree.Children(znode.DeleteTopicsPath) {
-		if m.nodes[0].config.Bool("delete.topic.enable") {
+		if m.nodes[0].config.Bool(setting.DeleteTopicEnable) {
 			m.note("topic %s is marked for deletion and is left out", topic)
 			delete(tree, znode.TopicPath(topic))
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/core/ztree"
@@ -230,7 +231,7 @@ func isEntry(at string) bool {
 // generated id is reserved.broker.max.id plus the next version of the znode.
 func (m *migration) brokerSequenceOps(image *meta.Image) []zkclient.Op {
 	sequence, exists := m.tree[znode.BrokerSequencePath]
-	generated, writes := m.nodes[0].config.Int("reserved.broker.max.id")+int(sequence.Version), 0
+	generated, writes := m.nodes[0].config.Int(setting.ReservedBrokerMaxID)+int(sequence.Version), 0
 	for b := range image.Brokers() {
 		if ahead := int(b.ID) - generated; exists && ahead <= maxSequenceWrites {
 			writes = max(writes, ahead)

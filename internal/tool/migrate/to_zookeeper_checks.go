@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -28,7 +29,7 @@ const (
 // every release takes its own version.
 func (m *migration) mayRunOldRelease() bool {
 	return slices.ContainsFunc(m.nodes, func(n *node) bool {
-		return !n.config.IsSet("inter.broker.protocol.version") || n.config.ZooKeeper.Protocol < 37
+		return !n.config.IsSet(setting.InterBrokerProtocolVersion) || n.config.ZooKeeper.Protocol < 37
 	})
 }
 

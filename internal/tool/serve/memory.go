@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 )
 
 // memory is how much the process may use, and who says so; zero is no limit.
@@ -22,7 +23,7 @@ type memory struct {
 
 // limitMemory finds the process's memory limit, has the collector work harder near it, and returns it.
 func limitMemory(cfg *config.Server, log *slog.Logger) int64 {
-	m := memoryLimit(cfg.Int64("kalda.memory.limit"), debug.SetMemoryLimit(-1), os.DirFS("/"))
+	m := memoryLimit(cfg.Int64(setting.KaldaMemoryLimit), debug.SetMemoryLimit(-1), os.DirFS("/"))
 	if m.limit == 0 {
 		return 0
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
 	"github.com/kalda/kalda/internal/version"
@@ -262,7 +263,7 @@ func watchesByPathCommand(q *request) {
 // snapshotCommand writes a snapshot and sends it, or with streaming=false keeps it where snapshots are.
 func snapshotCommand(q *request) {
 	z, o := q.config, &q.snapshots
-	if !z.Bool("admin.snapshot.enabled") {
+	if !z.Bool(zksetting.AdminSnapshotEnabled) {
 		q.fail(http.StatusServiceUnavailable, "Snapshot command is disabled")
 		return
 	}
@@ -297,7 +298,7 @@ func snapshotCommand(q *request) {
 
 // rateLimit is the minimum interval between two snapshots, or two restores.
 func (q *request) rateLimit() time.Duration {
-	return time.Duration(q.config.Int("admin.rateLimiterIntervalInMS")) * time.Millisecond
+	return q.config.Duration(zksetting.AdminRateLimiterIntervalInMS)
 }
 
 var restoreNames = []string{"restore", "rest"}
@@ -306,7 +307,7 @@ var restoreNames = []string{"restore", "rest"}
 func restoreCommand(q *request) {
 	o := &q.restores
 	switch {
-	case !q.config.Bool("admin.restore.enabled"):
+	case !q.config.Bool(zksetting.AdminRestoreEnabled):
 		q.fail(http.StatusServiceUnavailable, "Restore command is disabled")
 		return
 	case q.http.ContentLength == 0:

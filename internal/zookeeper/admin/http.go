@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/obs"
@@ -58,14 +59,15 @@ type Endpoints struct {
 // does not stop the server.
 func (a *Admin) Listen(ctx context.Context, protection *security.Settings) *Endpoints {
 	z, o := a.config, &Endpoints{}
-	if z.Bool("admin.enableServer") {
-		idle := time.Duration(z.Int("admin.idleTimeout")) * time.Millisecond
-		addr := net.JoinHostPort(z.Text("admin.serverAddress"), strconv.Itoa(z.Int("admin.serverPort")))
+	if z.Bool(zksetting.AdminEnableServer) {
+		idle := z.Duration(zksetting.AdminIdleTimeout)
+		host, port := z.Text(zksetting.AdminServerAddress), z.Int(zksetting.AdminServerPort)
+		addr := net.JoinHostPort(host, strconv.Itoa(port))
 		h := a.newHandler()
 		h.needsCredentials = protection.Clients.NeedsCredentials()
 		o.Admin = o.serve(ctx, a.log, listener{
 			what: "AdminServer", addr: addr, handler: h, idle: idle,
-			tls: protection.Admin, allowPlain: !z.Bool("admin.forceHttps"),
+			tls: protection.Admin, allowPlain: !z.Bool(zksetting.AdminForceHTTPS),
 		})
 	}
 	if a.registry != nil {
@@ -73,16 +75,16 @@ func (a *Admin) Listen(ctx context.Context, protection *security.Settings) *Endp
 		mux := http.NewServeMux()
 		mux.Handle("GET /metrics", a.registry.Handler())
 		port := defaultMetricsPort
-		if z.IsSet("metricsProvider.httpPort") {
-			port = strconv.Itoa(z.Int("metricsProvider.httpPort"))
+		if z.IsSet(zksetting.MetricsProviderHTTPPort) {
+			port = strconv.Itoa(z.Int(zksetting.MetricsProviderHTTPPort))
 		}
-		host := z.Text("metricsProvider.httpHost")
+		host := z.Text(zksetting.MetricsProviderHTTPHost)
 		l := listener{what: "metrics", addr: net.JoinHostPort(host, port), handler: mux, idle: time.Minute}
-		if protection.Metrics == nil || z.IsSet("metricsProvider.httpPort") {
+		if protection.Metrics == nil || z.IsSet(zksetting.MetricsProviderHTTPPort) {
 			o.Metrics = o.serve(ctx, a.log, l)
 		}
 		if l.tls = protection.Metrics; l.tls != nil {
-			l.addr = net.JoinHostPort(host, strconv.Itoa(z.Int("metricsProvider.httpsPort")))
+			l.addr = net.JoinHostPort(host, strconv.Itoa(z.Int(zksetting.MetricsProviderHTTPSPort)))
 			o.SecureMetrics = o.serve(ctx, a.log, l)
 		}
 	}
@@ -143,7 +145,8 @@ type handler struct {
 }
 
 func (a *Admin) newHandler() *handler {
-	h := &handler{Admin: a, url: strings.TrimRight(path.Join("/", a.config.Text("admin.commandURL")), "/")}
+	commandURL := path.Join("/", a.config.Text(zksetting.AdminCommandURL))
+	h := &handler{Admin: a, url: strings.TrimRight(commandURL, "/")}
 	if text, err := os.ReadFile(a.config.Path); err == nil {
 		h.initialConfig = zoocfg.Redact(text)
 	}
@@ -262,7 +265,7 @@ func (q *request) identities(header string) ([]jute.ID, bool) {
 	remote, err := netip.ParseAddrPort(q.http.RemoteAddr)
 	addr := remote.Addr()
 	if forwarded := q.http.Header.Get("X-Forwarded-For"); forwarded != "" &&
-		q.config.Bool("IPAuthenticationProvider.usexforwardedfor") {
+		q.config.Bool(zksetting.IPAuthenticationProviderUsexforwardedfor) {
 		client, _, _ := strings.Cut(forwarded, ",")
 		addr, err = netip.ParseAddr(strings.TrimSpace(client))
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 )
@@ -130,7 +131,8 @@ func (a *Admin) writeMembership(w io.Writer, r *Role) {
 	if self.Observer {
 		peerType = 1
 	}
-	fmt.Fprintf(w, "initLimit=%d\nsyncLimit=%d\n", a.config.Int("initLimit"), a.config.Int("syncLimit"))
+	fmt.Fprintf(w, "initLimit=%d\nsyncLimit=%d\n",
+		a.config.Int(zksetting.InitLimit), a.config.Int(zksetting.SyncLimit))
 	fmt.Fprintf(w, "electionAlg=3\nelectionPort=%s\nquorumPort=%s\npeerType=%d\nmembership: \n%s",
 		strings.Join(election, "|"), strings.Join(quorum, "|"), peerType, r.Members.String())
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/version"
 )
@@ -26,9 +27,9 @@ func IsWord(w string) bool {
 
 // allows applies the whitelist. zkServer.sh needs srvr, and read-only clients need isro, whatever it says.
 func (a *Admin) allows(word string) bool {
-	listed := a.config.List("4lw.commands.whitelist")
+	listed := a.config.List(zksetting.FourLetterWordCommandsWhitelist)
 	return slices.Contains(listed, word) || slices.Contains(listed, "*") || word == "srvr" ||
-		word == "isro" && a.config.Bool("readonlymode.enabled")
+		word == "isro" && a.config.Bool(zksetting.ReadOnlyModeEnabled)
 }
 
 // AnswerWord writes the answer to a four-letter word. rest is what the client sends after the word.
@@ -287,10 +288,10 @@ func (a *Admin) configuration(role *Role) []confEntry {
 		{"dataLogDir", "data_log_dir", z.DataLogDir + "/version-2"},
 		{"dataLogSize", "", logs},
 		{"tickTime", "tick_time", z.TickTime},
-		{"maxClientCnxns", "max_client_cnxns", z.Int("maxClientCnxns")},
+		{"maxClientCnxns", "max_client_cnxns", z.Int(zksetting.MaxClientCnxns)},
 		{"minSessionTimeout", "min_session_timeout", z.MinSessionTimeout},
 		{"maxSessionTimeout", "max_session_timeout", z.MaxSessionTimeout},
-		{"clientPortListenBacklog", "client_port_listen_backlog", z.Int("clientPortListenBacklog")},
+		{"clientPortListenBacklog", "client_port_listen_backlog", z.Int(zksetting.ClientPortListenBacklog)},
 		{"serverId", "server_id", role.ID},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/zkauth"
@@ -131,7 +132,7 @@ func digestOf(secret, alg string) string {
 
 // isEnsembleName checks the name with which a client guards against reaching the wrong ensemble.
 func (s *Server) isEnsembleName(name string) bool {
-	switch names := s.zoo.List("ensembleAuthName"); {
+	switch names := s.zoo.List(zksetting.EnsembleAuthName); {
 	case name == "" || len(names) == 0:
 		s.metrics.EnsembleAuth.Inc()
 	case slices.Contains(names, name):
@@ -152,7 +153,7 @@ func (c *conn) onSASL(h jute.RequestHeader, body []byte) bool {
 		switch {
 		case slices.Contains(c.s.security.Clients.Required, "sasl"):
 			code = jute.SessionClosedRequireSASLAuth
-		case c.s.zoo.Bool("allowSaslFailedClients"):
+		case c.s.zoo.Bool(zksetting.AllowSASLFailedClients):
 			c.s.limitedLog.Warn("keeping a client whose SASL authentication failed", "remote", c.remote, "error", err)
 		default:
 			code = jute.AuthFailed

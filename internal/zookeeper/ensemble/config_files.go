@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/disk/vfs"
@@ -32,7 +33,7 @@ type configFiles struct {
 // load returns the stored memberships. An edit of the server lines overrides what the data directory has.
 func (f *configFiles) load() (active, proposed *zab.Membership, err error) {
 	f.active = f.configured
-	if !f.zoo.Bool("reconfigEnabled") {
+	if !f.zoo.Bool(zksetting.ReconfigEnabled) {
 		return f.active, nil, nil
 	}
 	saved, err := f.data.LoadMembers()

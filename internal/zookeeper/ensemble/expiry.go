@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -141,7 +142,7 @@ func (p *proposer) expireSessions() {
 	if len(x.due) == 0 {
 		x.due = p.sessions.Due(p.sessionNow)
 	}
-	stalled, maxTicks := p.stalledLearners(), p.s.zoo.Int("syncLimit")
+	stalled, maxTicks := p.stalledLearners(), p.s.zoo.Int(zksetting.SyncLimit)
 	maxWork, maxBytes := p.work+maxTurnWork, p.bytes+expiryBatchBytes
 	for ; len(x.due) > 0 && p.work < maxWork && p.bytes < maxBytes && p.node.CanPropose(); p.work++ {
 		switch id := popFront(&x.due); {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
@@ -145,7 +146,7 @@ func (e *engine) publishMembership() {
 // session and the ACL.
 func (p *proposer) planReconfig(r *jute.ReconfigRequest, zxid jute.Zxid) (jute.Record, *zab.Membership) {
 	current := p.node.Membership()
-	if p.s.zoo.Standalone || !p.s.zoo.Bool("reconfigEnabled") {
+	if p.s.zoo.Standalone || !p.s.zoo.Bool(zksetting.ReconfigEnabled) {
 		return r, nil
 	}
 	if r.CurConfigID != -1 && r.CurConfigID != int64(current.Version) {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
@@ -45,15 +46,15 @@ func newNetwork(e *engine) *network {
 	for range maxPeerEvents {
 		n.slots <- nil
 	}
-	replyTimeout := milliseconds(z, "quorumCnxnTimeoutMs")
+	replyTimeout := z.Duration(zksetting.QuorumCnxnTimeoutMs)
 	if replyTimeout <= 0 {
 		replyTimeout = zabConfig(z).SyncTimeout
 	}
 	n.sockets = zabnet.New(zabnet.Config{
 		ID: z.MyID, Network: s.clients.Network, Log: s.limitedLog, Handler: n, Security: s.security.Quorum,
-		ListenOnAllIPs: z.Bool("quorumListenOnAllIPs"), DialTimeout: milliseconds(z, "cnxTimeout"),
+		ListenOnAllIPs: z.Bool(zksetting.QuorumListenOnAllIPs), DialTimeout: z.Duration(zksetting.CnxTimeout),
 		ReplyTimeout: replyTimeout, MaxRequest: max(minPeerPacket, 2*s.opts.maxFrame), MaxQueued: s.opts.maxQueued,
-		BindTimeout:      time.Duration(z.Int("electionPortBindRetry")) * time.Second,
+		BindTimeout:      time.Duration(z.Int(zksetting.ElectionPortBindRetry)) * time.Second,
 		ProgressInterval: zabConfig(z).Tick / 4,
 		InitTimeout:      zabConfig(z).InitTimeout,
 	})
@@ -183,10 +184,10 @@ func (n *network) SendCatchUp(link zab.LinkID, c zab.CatchUp) {
 
 func (n *network) writeCatchUp(w io.Writer, c zab.CatchUp, view *ztree.View, voter bool) error {
 	began, packets := time.Now(), c.Packets(n.readLog)
-	running, limitKey, total := &n.diffSyncs, "leader.maxConcurrentDiffSyncs", &n.s.metrics.DiffSyncs
+	running, limitKey, total := &n.diffSyncs, zksetting.LeaderMaxConcurrentDiffSyncs, &n.s.metrics.DiffSyncs
 	if packets == nil {
 		packets = []jute.Packet{{Type: jute.PacketSnap, Zxid: view.Zxid()}}
-		running, limitKey, total = &n.snapSyncs, "leader.maxConcurrentSnapSyncs", &n.s.metrics.SnapSyncs
+		running, limitKey, total = &n.snapSyncs, zksetting.LeaderMaxConcurrentSnapSyncs, &n.s.metrics.SnapSyncs
 	}
 	defer running.Add(-1)
 	if running.Add(1) > int64(n.s.zoo.Int(limitKey)) && !voter {
@@ -210,7 +211,7 @@ func (n *network) writeCatchUp(w io.Writer, c zab.CatchUp, view *ztree.View, vot
 
 // readLog is a zab.LogReader. The log is used up to snapshotSizeFactor times the size of a snapshot.
 func (n *network) readLog(after, through jute.Zxid) (base jute.Zxid, proposals []zab.Proposal, ok bool) {
-	factor := n.s.zoo.Float("snapshotSizeFactor")
+	factor := n.s.zoo.Float(zksetting.SnapshotSizeFactor)
 	files, err := n.s.store.Snapshots()
 	if err != nil || len(files) == 0 || factor < 0 {
 		return 0, nil, false

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -41,7 +42,7 @@ func (e *engine) StatusChanged(status zab.Status) {
 	switch {
 	case status.Phase == zab.Broadcast:
 		e.startServing()
-	case status.Phase == zab.Election && e.s.zoo.Bool("readonlymode.enabled"):
+	case status.Phase == zab.Election && e.s.zoo.Bool(zksetting.ReadOnlyModeEnabled):
 		e.readOnlyAt = e.now + max(2*time.Second, time.Duration(e.s.opts.tick)*time.Millisecond)
 	}
 }
@@ -81,7 +82,7 @@ func (e *engine) startServing() {
 	next := &service{epoch: e.status.Epoch, leading: e.status.State == jute.Leading}
 	if !next.leading {
 		e.learner = newForwarder(e)
-	} else if e.leader = newProposer(e); !e.s.zoo.Standalone && e.s.zoo.Text("leaderServes") == "no" {
+	} else if e.leader = newProposer(e); !e.s.zoo.Standalone && e.s.zoo.Text(zksetting.LeaderServes) == "no" {
 		next.refusal = "this server leads, and leaderServes is no"
 	}
 	e.s.setService(next)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/ztree"
 	"github.com/kalda/kalda/internal/disk/zklog"
@@ -107,7 +108,7 @@ func (s *Server) open(opened func()) error {
 		if err != nil {
 			return err
 		}
-		if db.blank = db.recovery.Empty && !intended && !s.zoo.Bool("db.autocreate"); db.blank {
+		if db.blank = db.recovery.Empty && !intended && !s.zoo.Bool(zksetting.DbAutocreate); db.blank {
 			s.log.Warn("no data and no initialize file: this server votes only after a leader has sent it data")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/core/zab"
 	"github.com/kalda/kalda/internal/core/ztree"
@@ -76,86 +77,82 @@ func minQueued(maxFrame int) int {
 
 func newSettings(o Options) settings {
 	z := o.Config
-	super, _ := z.String("DigestAuthenticationProvider.superDigest")
+	super, _ := z.String(zksetting.DigestAuthenticationProviderSuperDigest)
 	prefix := uint8(z.MyID)
 	if z.Standalone {
 		prefix = 1
 	}
 	return settings{
-		sessionPrefix: prefix, localSessions: z.Bool("localSessionsEnabled") && !z.Standalone,
-		upgradeSessions: z.Bool("localSessionsUpgradingEnabled"),
-		maxInFlight:     cmp.Or(z.Int("request_throttle_max_requests"), 2*z.Int("maxBatchSize")),
-		maxQueued:       max(z.Int("kalda.maxQuorumQueueBytes"), minQueued(z.Int("jute.maxbuffer"))),
-		maxFrame:        z.Int("jute.maxbuffer"), maxPerIP: z.Int("maxClientCnxns"),
-		maxConns: z.Int("maxCnxns"), maxWatches: z.Int("kalda.maxWatchesPerConnection"),
-		maxIDs: z.Int("kalda.maxIdentitiesPerConnection"),
-		maxOut: z.Int("kalda.maxOutgoingBytes"), outstanding: int64(z.Int("globalOutstandingLimit")),
-		batch: z.Int("maxBatchSize"), large: z.Int("largeRequestThreshold"),
-		largeSum: int64(z.Int("largeRequestMaxBytes")), throttle: newRequestThrottle(z),
-		sessionless: time.Duration(z.Int("nio.sessionlessCnxnTimeout")) * time.Millisecond,
-		slowSync:    schema.Duration(z.Long("fsync.warningthresholdms"), time.Millisecond),
+		sessionPrefix: prefix, localSessions: z.Bool(zksetting.LocalSessionsEnabled) && !z.Standalone,
+		upgradeSessions: z.Bool(zksetting.LocalSessionsUpgradingEnabled),
+		maxInFlight:     cmp.Or(z.Int(zksetting.RequestThrottleMaxRequests), 2*z.Int(zksetting.MaxBatchSize)),
+		maxQueued:       max(z.Int(zksetting.KaldaMaxQuorumQueueBytes), minQueued(z.Int(zksetting.JuteMaxBuffer))),
+		maxFrame:        z.Int(zksetting.JuteMaxBuffer), maxPerIP: z.Int(zksetting.MaxClientCnxns),
+		maxConns: z.Int(zksetting.MaxCnxns), maxWatches: z.Int(zksetting.KaldaMaxWatchesPerConnection),
+		maxIDs: z.Int(zksetting.KaldaMaxIdentitiesPerConnection),
+		maxOut: z.Int(zksetting.KaldaMaxOutgoingBytes), outstanding: int64(z.Int(zksetting.GlobalOutstandingLimit)),
+		batch: z.Int(zksetting.MaxBatchSize), large: z.Int(zksetting.LargeRequestThreshold),
+		largeSum: int64(z.Int(zksetting.LargeRequestMaxBytes)), throttle: newRequestThrottle(z),
+		sessionless: z.Duration(zksetting.NIOSessionlessCnxnTimeout),
+		slowSync:    z.Duration(zksetting.FsyncWarningThresholdMs),
 		minTimeout:  int32(z.MinSessionTimeout), maxTimeout: int32(z.MaxSessionTimeout), tick: int64(z.TickTime),
-		keepAlive: z.Bool("clientTcpKeepAlive"), audit: z.Bool("audit.enable"),
-		snapCount: z.Int("snapCount"), snapBytes: z.Long("snapSizeLimitInKb") * 1024,
-		logSize: z.Long("txnLogSizeLimitInKb") * 1024, digest: z.Bool("digest.enabled"),
-		lastInSnap:  z.Bool("serializeLastProcessedZxidEnabled"),
-		retain:      max(zklog.MinRetain, z.Int("autopurge.snapRetainCount")),
-		purgeEvery:  schema.Duration(int64(z.Int("autopurge.purgeInterval")), time.Hour),
-		reapEvery:   time.Duration(z.Long("znode.container.checkIntervalMs")) * time.Millisecond,
-		reapMinute:  z.Int("znode.container.maxPerMinute"),
-		superDigest: super, digestAlg: hashName(z.Text("DigestAuthenticationProvider.digestAlg")),
-		digestScheme: z.Bool("DigestAuthenticationProvider.enabled"),
+		keepAlive: z.Bool(zksetting.ClientTCPKeepAlive), audit: z.Bool(zksetting.AuditEnable),
+		snapCount: z.Int(zksetting.SnapCount), snapBytes: z.Long(zksetting.SnapSizeLimitInKb) * 1024,
+		logSize: z.Long(zksetting.TxnLogSizeLimitInKb) * 1024, digest: z.Bool(zksetting.DigestEnabled),
+		lastInSnap:  z.Bool(zksetting.SerializeLastProcessedZxidEnabled),
+		retain:      max(zklog.MinRetain, z.Int(zksetting.AutopurgeSnapRetainCount)),
+		purgeEvery:  z.Duration(zksetting.AutopurgePurgeInterval),
+		reapEvery:   time.Duration(z.Long(zksetting.ZnodeContainerCheckIntervalMs)) * time.Millisecond,
+		reapMinute:  z.Int(zksetting.ZnodeContainerMaxPerMinute),
+		superDigest: super, digestAlg: hashName(z.Text(zksetting.DigestAuthenticationProviderDigestAlg)),
+		digestScheme: z.Bool(zksetting.DigestAuthenticationProviderEnabled),
 	}
-}
-
-func milliseconds(z *zoocfg.Config, key string) time.Duration {
-	return time.Duration(z.Int(key)) * time.Millisecond
 }
 
 func zabConfig(z *zoocfg.Config) zab.Config {
 	if z.Standalone {
 		return zab.Config{Standalone: true}
 	}
-	tick, minResend := milliseconds(z, "tickTime"), milliseconds(z, "fastleader.minNotificationInterval")
+	tick, minResend := z.Duration(zksetting.TickTime), z.Duration(zksetting.FastLeaderMinNotificationInterval)
 	return zab.Config{
 		ID: z.MyID, Tick: tick,
-		InitTimeout:   schema.Duration(int64(z.Int("initLimit")), tick),
-		SyncTimeout:   schema.Duration(int64(z.Int("syncLimit")), tick),
+		InitTimeout:   schema.Duration(int64(z.Int(zksetting.InitLimit)), tick),
+		SyncTimeout:   schema.Duration(int64(z.Int(zksetting.SyncLimit)), tick),
 		MinResend:     minResend,
-		MaxResend:     max(minResend, min(tick, milliseconds(z, "fastleader.maxNotificationInterval"))),
-		HistoryLength: z.Int("commitLogCount"), ForceSnapshot: z.Bool("forceSnapshotSync"),
-		Reconfig: z.Bool("reconfigEnabled"), ParseMembership: parseMembership,
+		MaxResend:     max(minResend, min(tick, z.Duration(zksetting.FastLeaderMaxNotificationInterval))),
+		HistoryLength: z.Int(zksetting.CommitLogCount), ForceSnapshot: z.Bool(zksetting.ForceSnapshotSync),
+		Reconfig: z.Bool(zksetting.ReconfigEnabled), ParseMembership: parseMembership,
 	}
 }
 
 func treeConfig(z *zoocfg.Config) ztree.Config {
 	return ztree.Config{
-		ExtendedTypes:     z.Bool("extendedTypesEnabled"),
-		Emulate353TTL:     z.Bool("emulate353TTLNodes"),
-		SkipACL:           z.Text("skipACL") == "yes",
-		EnforceQuota:      z.Bool("enforceQuota"),
-		Digest:            z.Bool("digest.enabled"),
-		OmitClosePaths:    !z.Bool("closeSessionTxn.enabled"),
-		NeverUsedInterval: z.Long("znode.container.maxNeverUsedIntervalMs"),
-		ReconfigEnabled:   z.Bool("reconfigEnabled"),
+		ExtendedTypes:     z.Bool(zksetting.ExtendedTypesEnabled),
+		Emulate353TTL:     z.Bool(zksetting.Emulate353TTLNodes),
+		SkipACL:           z.Text(zksetting.SkipACL) == "yes",
+		EnforceQuota:      z.Bool(zksetting.EnforceQuota),
+		Digest:            z.Bool(zksetting.DigestEnabled),
+		OmitClosePaths:    !z.Bool(zksetting.CloseSessionTxnEnabled),
+		NeverUsedInterval: z.Long(zksetting.ZnodeContainerMaxNeverUsedIntervalMs),
+		ReconfigEnabled:   z.Bool(zksetting.ReconfigEnabled),
 		Schemes: ztree.Builtin{
 			NoDigest: !z.HasScheme("digest"), X509: z.HasScheme("x509"), SASL: z.HasScheme("sasl"),
-			AnySASLUser: z.Text("letAnySaslUserDoX"),
+			AnySASLUser: z.Text(zksetting.LetAnySASLUserDoX),
 		},
 	}
 }
 
 func storeOptions(z *zoocfg.Config, fs vfs.FS) zklog.Options {
-	prealloc := z.Long("preAllocSize") * 1024
+	prealloc := z.Long(zksetting.PreAllocSize) * 1024
 	if prealloc <= 0 {
 		prealloc = -1
 	}
 	return zklog.Options{
 		FS: fs, DataDir: z.DataDir, LogDir: z.DataLogDir, PreAlloc: prealloc,
-		NoSync:       z.Text("forceSync") == "no",
-		NoAutoCreate: !z.Bool("datadir.autocreate"),
-		TrustEmpty:   z.Bool("snapshot.trust.empty"),
-		Compression:  z.Text("snapshot.compression.method"),
+		NoSync:       z.Text(zksetting.ForceSync) == "no",
+		NoAutoCreate: !z.Bool(zksetting.DatadirAutocreate),
+		TrustEmpty:   z.Bool(zksetting.SnapshotTrustEmpty),
+		Compression:  z.Text(zksetting.SnapshotCompressionMethod),
 		Member:       !z.Standalone,
 	}
 }

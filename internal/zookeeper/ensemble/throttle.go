@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 )
@@ -30,15 +31,16 @@ type connectionThrottle struct {
 }
 
 func (d *connectionThrottle) init(z *zoocfg.Config) {
-	d.tokens, d.fill = z.Int("connection_throttle_tokens"), z.Int("connection_throttle_fill_count")
-	d.fillMs = int64(z.Int("connection_throttle_fill_time"))
-	d.freezeMs = int64(z.Int("connection_throttle_freeze_time"))
-	d.more, d.less = z.Float("connection_throttle_drop_increase"), z.Float("connection_throttle_drop_decrease")
-	d.ratio = z.Float("connection_throttle_decrease_ratio")
+	d.tokens, d.fill = z.Int(zksetting.ConnectionThrottleTokens), z.Int(zksetting.ConnectionThrottleFillCount)
+	d.fillMs = z.Long(zksetting.ConnectionThrottleFillTime)
+	d.freezeMs = z.Long(zksetting.ConnectionThrottleFreezeTime)
+	d.more = z.Float(zksetting.ConnectionThrottleDropIncrease)
+	d.less = z.Float(zksetting.ConnectionThrottleDropDecrease)
+	d.ratio = z.Float(zksetting.ConnectionThrottleDecreaseRatio)
 	d.renewed, d.fresh, d.left, d.roll = 1, 1, d.tokens, rand.Float64
-	if z.Bool("connection_throttle_weight_enabled") {
-		d.renewed = z.Int("connection_throttle_renew_session_weight")
-		d.fresh = z.Int("connection_throttle_global_session_weight")
+	if z.Bool(zksetting.ConnectionThrottleWeightEnabled) {
+		d.renewed = z.Int(zksetting.ConnectionThrottleRenewSessionWeight)
+		d.fresh = z.Int(zksetting.ConnectionThrottleGlobalSessionWeight)
 	}
 }
 
@@ -99,9 +101,9 @@ type requestThrottle struct {
 
 func newRequestThrottle(z *zoocfg.Config) requestThrottle {
 	return requestThrottle{
-		inProcess: z.Int("request_throttle_max_requests"), refuseMs: int64(z.Int("throttled_op_wait_time")),
-		drop: z.Bool("request_throttle_drop_stale"), ended: z.Bool("request_stale_connection_check"),
-		late: z.Bool("request_stale_latency_check"),
+		inProcess: z.Int(zksetting.RequestThrottleMaxRequests), refuseMs: z.Long(zksetting.ThrottledOpWaitTime),
+		drop: z.Bool(zksetting.RequestThrottleDropStale), ended: z.Bool(zksetting.RequestStaleConnectionCheck),
+		late: z.Bool(zksetting.RequestStaleLatencyCheck),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
 	"github.com/kalda/kalda/internal/zookeeper/security"
 )
@@ -20,7 +21,7 @@ func (c *conn) negotiateTLS() bool {
 	case !secure:
 		c.closeReason = "the client does not use TLS, but this is secureClientPort"
 		_, _ = io.WriteString(c.nc, tlsinfo.MismatchAlert)
-	case !c.securePort && !c.s.zoo.Bool("client.portUnification"):
+	case !c.securePort && !c.s.zoo.Bool(zksetting.ClientPortUnification):
 		c.closeReason = "the client uses TLS, but clientPort is plaintext"
 		_, _ = io.WriteString(c.nc, tlsinfo.MismatchAlert)
 	default:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/kerberos"
@@ -27,19 +28,20 @@ func (l *loader) loadClients(c *Clients) (err error) {
 	z := l.z
 	c.z, c.Required = z, z.RequiredSchemes()
 	if z.ServesClientTLS() {
-		if c.TLS, err = l.loadTLS("ssl."); err != nil {
+		c.TLS, err = l.loadTLS("ssl.", zksetting.SSLAllowReverseDNSLookup, zksetting.SSLClientHostnameVerification)
+		if err != nil {
 			return err
 		}
 	}
-	section := z.Text("sasl.serverconfig")
-	if l.logins[section] == nil && !z.IsSet("sasl.serverconfig") && !slices.Contains(c.Required, "sasl") {
+	section := z.Text(zksetting.SASLServerconfig)
+	if l.logins[section] == nil && !z.IsSet(zksetting.SASLServerconfig) && !slices.Contains(c.Required, "sasl") {
 		return nil
 	}
 	if c.SASL, err = zkauth.NewServer(l.logins[section], z.Properties); err != nil {
 		return fmt.Errorf("JAAS section %s: %w", section, err)
 	}
 	// Apache ZooKeeper uses this password only for a user that the JAAS section lists.
-	password, set := z.String("SASLAuthenticationProvider.superPassword")
+	password, set := z.String(zksetting.SASLAuthenticationProviderSuperPassword)
 	if _, listed := c.SASL.Passwords["super"]; set && listed {
 		c.SASL.Passwords["super"] = password
 	}
@@ -47,7 +49,7 @@ func (l *loader) loadClients(c *Clients) (err error) {
 	if c.SASL.Kerberos != nil {
 		realm = c.SASL.Kerberos.DefaultRealm()
 	}
-	if c.rules, err = kerberos.ParseRules([]string{z.Text("security.auth_to_local")}, realm); err != nil {
+	if c.rules, err = kerberos.ParseRules([]string{z.Text(zksetting.SecurityAuthToLocal)}, realm); err != nil {
 		return fmt.Errorf("security.auth_to_local: %w", err)
 	}
 	return nil
@@ -65,7 +67,7 @@ func (c *Clients) CertificateIdentities(cert *x509.Certificate) (ids []jute.ID) 
 		return nil
 	}
 	name := tlsinfo.SubjectName(cert)
-	if name != "" && name == c.z.Text("X509AuthenticationProvider.superUser") {
+	if name != "" && name == c.z.Text(zksetting.X509AuthenticationProviderSuperUser) {
 		ids = append(ids, jute.ID{Scheme: "super", ID: name})
 	}
 	return append(ids, jute.ID{Scheme: "x509", ID: name})
@@ -90,10 +92,10 @@ func (c *Clients) localName(principal string) string {
 	}
 	name := kerberos.ParseName(principal)
 	name.Primary = short
-	if c.z.Bool("kerberos.removeHostFromPrincipal") {
+	if c.z.Bool(zksetting.KerberosRemoveHostFromPrincipal) {
 		name.Host = ""
 	}
-	if c.z.Bool("kerberos.removeRealmFromPrincipal") {
+	if c.z.Bool(zksetting.KerberosRemoveRealmFromPrincipal) {
 		name.Realm = ""
 	}
 	return name.String()

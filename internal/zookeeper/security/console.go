@@ -3,6 +3,7 @@ package security
 import (
 	"errors"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/certs"
 )
@@ -30,7 +31,7 @@ func (c *Clients) NeedsCredentials() bool {
 
 // loadConsole returns the TLS configuration of kalda.http.listener, which is as strict as the client ports.
 func (l *loader) loadConsole(c *Clients) (*TLS, error) {
-	if !l.z.Bool("kalda.http.ssl.enable") {
+	if !l.z.Bool(zksetting.KaldaHTTPSSLEnable) {
 		return nil, nil
 	}
 	if c.AsksForCertificates() && c.TLS.verifyClients {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/security/kerberos"
 	"github.com/kalda/kalda/internal/security/tlsinfo"
@@ -45,25 +46,29 @@ func (l *loader) loadQuorum(q *Quorum) (err error) {
 		return nil
 	}
 	*q = Quorum{
-		dialTLS: z.Bool("sslQuorum"), requireTLS: z.Bool("sslQuorum") && !z.Bool("portUnification"),
-		requireSASL:      z.Bool("quorum.auth.serverRequireSasl"),
-		canonicalize:     z.Bool("kerberos.canonicalizeHostNames"),
-		servicePrincipal: kerberos.ParseName(z.Text("quorum.auth.kerberos.servicePrincipal")),
+		dialTLS:          z.Bool(zksetting.SSLQuorum),
+		requireTLS:       z.Bool(zksetting.SSLQuorum) && !z.Bool(zksetting.PortUnification),
+		requireSASL:      z.Bool(zksetting.QuorumAuthServerRequireSASL),
+		canonicalize:     z.Bool(zksetting.KerberosCanonicalizeHostNames),
+		servicePrincipal: kerberos.ParseName(z.Text(zksetting.QuorumAuthKerberosServicePrincipal)),
 	}
-	if q.dialTLS || z.Bool("portUnification") {
-		if q.TLS, err = l.loadTLS("ssl.quorum."); err != nil {
+	if q.dialTLS || z.Bool(zksetting.PortUnification) {
+		q.TLS, err = l.loadTLS("ssl.quorum.",
+			zksetting.SSLQuorumAllowReverseDNSLookup, zksetting.SSLQuorumClientHostnameVerification)
+		if err != nil {
 			return err
 		}
 		if err := q.TLS.provider.CheckBetweenNodes(); err != nil && q.dialTLS && len(z.Servers) > 1 {
 			return fmt.Errorf("ssl.quorum.*: %w", err)
 		}
 	}
-	if section := z.Text("quorum.auth.server.saslLoginContext"); z.Bool("quorum.auth.enableSasl") {
+	if section := z.Text(zksetting.QuorumAuthServerSASLLoginContext); z.Bool(zksetting.QuorumAuthEnableSASL) {
 		if q.server, err = zkauth.NewServer(l.logins[section], z.Properties); err != nil {
 			return fmt.Errorf("JAAS section %s: %w", section, err)
 		}
 	}
-	if section := z.Text("quorum.auth.learner.saslLoginContext"); z.Bool("quorum.auth.learnerRequireSasl") {
+	if z.Bool(zksetting.QuorumAuthLearnerRequireSASL) {
+		section := z.Text(zksetting.QuorumAuthLearnerSASLLoginContext)
 		if q.learner, err = zkauth.NewClient(l.logins[section], z.Properties); err != nil {
 			return fmt.Errorf("JAAS section %s: %w", section, err)
 		}

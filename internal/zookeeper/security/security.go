@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 	"github.com/kalda/kalda/internal/security/certs"
 	"github.com/kalda/kalda/internal/security/jaas"
@@ -53,16 +54,18 @@ type loader struct {
 
 func (l *loader) loadHTTP(s *Settings) (err error) {
 	z := l.z
-	if z.Bool("admin.enableServer") && (z.Bool("admin.forceHttps") || z.Bool("admin.portUnification")) {
+	if z.Bool(zksetting.AdminEnableServer) &&
+		(z.Bool(zksetting.AdminForceHTTPS) || z.Bool(zksetting.AdminPortUnification)) {
 		// As in Apache ZooKeeper, the AdminServer uses the quorum's stores.
-		if s.Admin, err = l.loadHTTPS("ssl.quorum.", z.Bool("admin.needClientAuth"), false); err != nil {
+		if s.Admin, err = l.loadHTTPS("ssl.quorum.", z.Bool(zksetting.AdminNeedClientAuth), false); err != nil {
 			return err
 		}
 	}
-	if z.ServesPrometheus() && z.IsSet("metricsProvider.httpsPort") {
-		const prefix = "metricsProvider.ssl."
-		want := z.Bool(prefix+"want.client.auth") && z.IsSet(prefix+"trustStore.location")
-		s.Metrics, err = l.loadHTTPS(prefix, z.Bool(prefix+"need.client.auth"), want)
+	if z.ServesPrometheus() && z.IsSet(zksetting.MetricsProviderHTTPSPort) {
+		want := z.Bool(zksetting.MetricsProviderSSLWantClientAuth) &&
+			z.IsSet(zksetting.MetricsProviderSSLTrustStoreLocation)
+		need := z.Bool(zksetting.MetricsProviderSSLNeedClientAuth)
+		s.Metrics, err = l.loadHTTPS("metricsProvider.ssl.", need, want)
 	}
 	return err
 }
@@ -84,14 +87,14 @@ func (l *loader) loadHTTPS(prefix string, needCertificate, wantCertificate bool)
 }
 
 // loadTLS loads the settings of the client ports or the quorum's ports.
-func (l *loader) loadTLS(prefix string) (*TLS, error) {
+func (l *loader) loadTLS(prefix string, reverseDNS, verifyClients zksetting.Bool) (*TLS, error) {
 	options, err := zkauth.TLSOptions(prefix, l.z.Raw)
 	if err != nil {
 		return nil, err
 	}
 	t := &TLS{
-		Prefix: prefix, Options: options, reverseDNS: l.z.Bool(prefix + "allowReverseDnsLookup"),
-		verifyClients: !options.SkipHostnameVerification && l.z.Bool(prefix+"clientHostnameVerification"),
+		Prefix: prefix, Options: options, reverseDNS: l.z.Bool(reverseDNS),
+		verifyClients: !options.SkipHostnameVerification && l.z.Bool(verifyClients),
 	}
 	return t, l.loadStores(t)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/core/zkview"
@@ -94,7 +95,7 @@ func (m *Member) start(handle handler, req kmsg.Request, from controller.Origin,
 	}
 	go func() {
 		defer m.requests.leave()
-		ctx, cancel := context.WithTimeout(m.requests.ctx, millis(m.cfg.Node, "request.timeout.ms"))
+		ctx, cancel := context.WithTimeout(m.requests.ctx, m.cfg.Node.Duration(setting.RequestTimeoutMs))
 		defer cancel()
 		switch resp, err := handle(ctx, req, from); {
 		case err == nil:

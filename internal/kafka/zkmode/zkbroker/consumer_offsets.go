@@ -5,6 +5,7 @@ import (
 	"path"
 	"strconv"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/group"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -14,7 +15,7 @@ import (
 
 // StoreOffsets implements broker.ConsumerZnodes.
 func (m *Member) StoreOffsets(groupID string, offsets []group.CommitOffset) []kerr.Code {
-	ctx, cancel := context.WithTimeout(m.requests.ctx, millis(m.cfg.Node, "request.timeout.ms"))
+	ctx, cancel := context.WithTimeout(m.requests.ctx, m.cfg.Node.Duration(setting.RequestTimeoutMs))
 	defer cancel()
 	codes := make([]kerr.Code, len(offsets))
 	for i, o := range offsets {
@@ -42,7 +43,7 @@ func (m *Member) put(ctx context.Context, at string, data []byte) error {
 
 // LoadOffsets implements broker.ConsumerZnodes.
 func (m *Member) LoadOffsets(groupID string, partitions []group.TopicPartition) []group.FetchedOffset {
-	ctx, cancel := context.WithTimeout(m.requests.ctx, millis(m.cfg.Node, "request.timeout.ms"))
+	ctx, cancel := context.WithTimeout(m.requests.ctx, m.cfg.Node.Duration(setting.RequestTimeoutMs))
 	defer cancel()
 	synced := m.store().sync(ctx) // The offset may have been committed through another broker.
 	offsets := make([]group.FetchedOffset, len(partitions))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
 	"github.com/kalda/kalda/internal/disk/seglog"
@@ -25,7 +26,7 @@ func (m *Member) Control(req kmsg.Request) (resp kmsg.Response, err error) {
 		return nil, context.Canceled
 	}
 	defer m.requests.leave()
-	ctx, cancel := context.WithTimeout(m.requests.ctx, millis(m.cfg.Node, "controller.socket.timeout.ms"))
+	ctx, cancel := context.WithTimeout(m.requests.ctx, m.cfg.Node.Duration(setting.ControllerSocketTimeoutMs))
 	defer cancel()
 	err = m.controlLock.with(ctx, func() (err error) {
 		switch q := req.(type) {

@@ -3,12 +3,14 @@ package zkbroker
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/clock"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
 	"github.com/kalda/kalda/internal/format/kerr"
@@ -69,9 +71,10 @@ func (m *Member) callController(ctx context.Context, req kmsg.Request) (kmsg.Res
 // Shutdown asks the controller to move this broker's leaderships away, and waits until it has.
 func (m *Member) Shutdown(ctx context.Context) error {
 	c := m.cfg.Node
-	attempts := min(max(c.Int("controlled.shutdown.max.retries"), 1), 1000)
+	attempts := min(max(c.Int(setting.ControlledShutdownMaxRetries), 1), 1000)
+	backoffMs := min(c.Int64(setting.ControlledShutdownRetryBackoffMs), math.MaxInt32)
 	ctx, cancel := context.WithTimeout(ctx,
-		time.Duration(attempts)*max(millis(c, "controlled.shutdown.retry.backoff.ms"), time.Second))
+		time.Duration(attempts)*max(time.Duration(backoffMs)*time.Millisecond, time.Second))
 	defer cancel()
 	for {
 		if !m.Connected() || m.brokerEpoch.Load() == zkview.NoEpoch {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/format/jute"
 	"github.com/kalda/kalda/internal/format/znode"
@@ -69,12 +70,12 @@ func (m *Member) connect(ctx context.Context) error {
 	if s := m.session.Load(); s == nil || !s.State().Alive() {
 		m.session.Store(zkclient.Open(m.cfg.Session))
 	}
-	timeout := cmp.Or(millis(m.cfg.Node, "zookeeper.connection.timeout.ms"), m.cfg.Session.SessionTimeout)
+	timeout := cmp.Or(m.cfg.Node.Duration(setting.ZooKeeperConnectionTimeoutMs), m.cfg.Session.SessionTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := m.store().WaitConnected(ctx); err != nil {
 		return fmt.Errorf("no connection to zookeeper.connect=%s (zookeeper.connection.timeout.ms=%d): %w",
-			m.cfg.Node.String("zookeeper.connect"), timeout.Milliseconds(), err)
+			m.cfg.Node.String(setting.ZooKeeperConnect), timeout.Milliseconds(), err)
 	}
 	return nil
 }
@@ -83,7 +84,7 @@ func (m *Member) readCluster(ctx context.Context, stored storage.Stored) (err er
 	if m.clusterID, err = m.store().ClusterID(ctx); err != nil {
 		return err
 	}
-	if err := stored.CheckCluster(m.cfg.Node.String("zookeeper.connect"), m.clusterID); err != nil {
+	if err := stored.CheckCluster(m.cfg.Node.String(setting.ZooKeeperConnect), m.clusterID); err != nil {
 		return err
 	}
 	for _, step := range []func(context.Context) error{
@@ -99,7 +100,7 @@ func (m *Member) readCluster(ctx context.Context, stored storage.Stored) (err er
 		return err
 	}
 	m.reportMalformed(malformed...)
-	if m.cfg.Node.String("authorizer.class.name") == "" && len(slices.Collect(m.view.Image().ACLs())) > 0 {
+	if m.cfg.Node.String(setting.AuthorizerClassName) == "" && len(slices.Collect(m.view.Image().ACLs())) > 0 {
 		m.log.Warn("the cluster has ACLs, but this broker enforces none: authorizer.class.name is not set")
 	}
 	return nil
@@ -107,7 +108,7 @@ func (m *Member) readCluster(ctx context.Context, stored storage.Stored) (err er
 
 // ACL returns the ACL for a new znode.
 func (m *Member) ACL(path string) []jute.ACL {
-	return znode.DefaultACL(path, m.cfg.Node.Bool("zookeeper.set.acl"))
+	return znode.DefaultACL(path, m.cfg.Node.Bool(setting.ZooKeeperSetACL))
 }
 
 func (m *Member) newNode(path string, data []byte) zkclient.Node {
@@ -116,10 +117,10 @@ func (m *Member) newNode(path string, data []byte) zkclient.Node {
 
 func (m *Member) createParents(ctx context.Context) error {
 	paths := append([]string{"/"}, znode.Parents()...)
-	if m.cfg.Node.String("authorizer.class.name") != "" {
+	if m.cfg.Node.String(setting.AuthorizerClassName) != "" {
 		paths = append(paths, znode.ACLParents()...)
 	}
-	if m.cfg.Node.String("delegation.token.secret.key") != "" {
+	if m.cfg.Node.String(setting.DelegationTokenSecretKey) != "" {
 		paths = append(paths, znode.TokenParents()...)
 	}
 	for _, path := range paths {
@@ -165,7 +166,7 @@ func (m *Member) generateID(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	id := m.cfg.Node.Int64("reserved.broker.max.id") + int64(stat.Version)
+	id := m.cfg.Node.Int64(setting.ReservedBrokerMaxID) + int64(stat.Version)
 	if id > math.MaxInt32 {
 		return errors.New("reserved.broker.max.id leaves no id to generate; set broker.id")
 	}

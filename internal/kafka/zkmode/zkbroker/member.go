@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/core/zkview"
@@ -141,7 +142,7 @@ func New(cfg Config) *Member {
 // Attach connects the Member to the rest of the node.
 func (m *Member) Attach(p Parts) {
 	m.parts = p
-	rack := m.cfg.Node.String("broker.rack")
+	rack := m.cfg.Node.String(setting.BrokerRack)
 	m.registration.Store(&znode.Broker{Rack: rack, Timestamp: time.Now().UnixMilli()})
 	m.SetEndpoints(p.Endpoints)
 	m.active.client = peer.New(peer.Config{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/clock"
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkview"
 	"github.com/kalda/kalda/internal/format/jute"
@@ -95,7 +96,7 @@ func (m *Member) register(ctx context.Context, first bool) error {
 		return err
 	}
 	stored := storage.Stored{ClusterID: m.clusterID}
-	if err := stored.CheckCluster(m.cfg.Node.String("zookeeper.connect"), id); err != nil {
+	if err := stored.CheckCluster(m.cfg.Node.String(setting.ZooKeeperConnect), id); err != nil {
 		return err
 	}
 	checks := []func(context.Context) error{m.checkProgress}

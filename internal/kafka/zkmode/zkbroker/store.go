@@ -5,11 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"math"
 	"path"
-	"time"
 
 	"github.com/kalda/kalda/internal/config"
+	"github.com/kalda/kalda/internal/config/setting"
 	"github.com/kalda/kalda/internal/core/meta"
 	"github.com/kalda/kalda/internal/core/zkmeta"
 	"github.com/kalda/kalda/internal/core/zkview"
@@ -26,18 +25,14 @@ func SessionConfig(
 	c *config.Server, properties map[string]string, log *slog.Logger,
 ) (zkclient.Config, error) {
 	security, err := zkclient.LoadSecurity(properties, c.ZooKeeperSettings(), log)
-	if err == nil && c.Bool("zookeeper.set.acl") && !security.Authenticates() {
+	if err == nil && c.Bool(setting.ZooKeeperSetACL) && !security.Authenticates() {
 		err = errors.New("zookeeper.set.acl is true, but the broker has no ZooKeeper identity: add a Client section to the JAAS file, or set zookeeper.ssl.keystore.location")
 	}
-	servers, chroot := zkclient.ParseConnectString(c.String("zookeeper.connect"))
+	servers, chroot := zkclient.ParseConnectString(c.String(setting.ZooKeeperConnect))
 	return zkclient.Config{
-		Servers: servers, Chroot: chroot, MaxInFlight: c.Int("zookeeper.max.in.flight.requests"),
-		SessionTimeout: millis(c, "zookeeper.session.timeout.ms"), Security: security,
+		Servers: servers, Chroot: chroot, MaxInFlight: c.Int(setting.ZooKeeperMaxInFlightRequests),
+		SessionTimeout: c.Duration(setting.ZooKeeperSessionTimeoutMs), Security: security,
 	}, err
-}
-
-func millis(c *config.Server, key string) time.Duration {
-	return time.Duration(min(c.Int64(key), math.MaxInt32)) * time.Millisecond
 }
 
 // read returns those of the znodes that exist.
@@ -167,7 +162,7 @@ func (s Store) settingPaths(ctx context.Context) ([]string, error) {
 func (s Store) ReadView(
 	ctx context.Context, c *config.Server, incarnation meta.UUID,
 ) (v *zkview.View, malformed []error, err error) {
-	tree, err := s.readCluster(ctx, !c.Bool("delete.topic.enable"))
+	tree, err := s.readCluster(ctx, !c.Bool(setting.DeleteTopicEnable))
 	if err != nil {
 		return nil, nil, err
 	}
