@@ -24,7 +24,7 @@ type served map[int16]kmsg.ApiVersionsResponseApiKey
 func TestCompatPage_SaysWhatIsServed(t *testing.T) {
 	n, _ := started(t, embedded(t, t.TempDir()))
 	defer stop(t, n)
-	page := filepath.Join("..", "..", "..", "docs", "compat.md")
+	page := filepath.Join("..", "..", "docs", "compat.md")
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/kalda/kalda/internal/config"
 	"github.com/kalda/kalda/internal/config/schema"
+	"github.com/kalda/kalda/internal/config/setting"
+	"github.com/kalda/kalda/internal/config/zksetting"
 	"github.com/kalda/kalda/internal/config/zoocfg"
 )
 
@@ -109,11 +111,11 @@ func kafkaValue(s *config.Server, k *schema.Key) string {
 		}
 		return strings.Join(slices.Sorted(slices.Values(users)), ";")
 	case k.Type == schema.Boolean:
-		return strconv.FormatBool(s.Bool(k.Name))
+		return strconv.FormatBool(s.Bool(setting.Bool{Key: setting.Key(k.Name)}))
 	case k.Type == schema.List:
-		return strings.Join(s.List(k.Name), ",")
+		return strings.Join(s.List(setting.List{Key: setting.Key(k.Name)}), ",")
 	}
-	return s.String(k.Name)
+	return s.StringOf(k)
 }
 
 func (g *generator) zooKeeperKeys() (questions []question) {
@@ -148,15 +150,16 @@ func (g *generator) zooKeeperKeys() (questions []question) {
 }
 
 func zooKeeperValue(z *zoocfg.Config, k *schema.Key) string {
+	key := zksetting.Key(k.Name)
 	switch {
 	case k.Type == schema.Boolean:
-		return strconv.FormatBool(z.Bool(k.Name))
+		return strconv.FormatBool(z.Bool(zksetting.Bool{Key: key}))
 	case k.Type == schema.List:
-		return strings.Join(z.List(k.Name), ",")
-	case k.Name == "skipACL" && z.Text(k.Name) != "yes":
+		return strings.Join(z.List(zksetting.List{Key: key}), ",")
+	case k.Name == "skipACL" && z.Text(zksetting.String{Key: key}) != "yes":
 		return "no"
-	case k.Name == "forceSync" && z.Text(k.Name) != "no":
+	case k.Name == "forceSync" && z.Text(zksetting.String{Key: key}) != "no":
 		return "yes"
 	}
-	return z.Text(k.Name)
+	return z.Text(zksetting.String{Key: key})
 }
