@@ -8,36 +8,36 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// txnBlock is how many entries of a transaction index share an element of txnIndex.earliest.
-const txnBlock = 128
+// txnBlockSize is how many entries of a transaction index share an element of txnIndex.blockMinFirst.
+const txnBlockSize = 128
 
-// Aborted lists the aborted transactions that a reader of [from, to) must know, sorted by their first offset.
+// Aborted returns the aborted transactions that overlap the offsets [from, to), sorted by their first offset.
 func (l *Log) Aborted(from, to batch.Offset) ([]AbortedTxn, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	var out []AbortedTxn
 	segs, complete := l.segments(), false
 	for i := max(floorSegment(segs, from), 0); i < len(segs) && !complete; i++ {
-		all, earliest, err := segs[i].txn.loadWithSummary(segs[i])
+		all, blockMinFirst, err := segs[i].txn.loadWithSummary(segs[i])
 		if err != nil {
 			return nil, err
 		}
-		out, complete = appendOverlapping(out, all, earliest, from, to)
+		out, complete = appendOverlapping(out, all, blockMinFirst, from, to)
 	}
 	SortAborted(out)
 	return out, nil
 }
 
-// appendOverlapping appends the entries of one index that overlap [from, to). complete says that whatever
-// ended later also began later. One long transaction keeps that from being known until it ends, so blocks
-// that began too late are skipped.
-func appendOverlapping(out, all []AbortedTxn, earliest []batch.Offset, from, to batch.Offset) (
+// appendOverlapping appends the entries of one index that overlap [from, to). complete is set if an entry's
+// last stable offset has reached to, so that no later entry can overlap. One long transaction holds the last
+// stable offset back until it ends, so the search also skips blocks whose entries all begin too late.
+func appendOverlapping(out, all []AbortedTxn, blockMinFirst []batch.Offset, from, to batch.Offset) (
 	_ []AbortedTxn, complete bool,
 ) {
 	for i := sort.Search(len(all), func(i int) bool { return all[i].Last >= from }); i < len(all); i++ {
-		if block := i / txnBlock; block < len(earliest) && earliest[block] >= to {
-			i = (block+1)*txnBlock - 1
+		if block := i / txnBlockSize; block < len(blockMinFirst) && blockMinFirst[block] >= to {
+			i = (block+1)*txnBlockSize - 1
 		}
 		if all[i].First < to {
 			out = append(out, all[i])
@@ -49,18 +49,18 @@ func appendOverlapping(out, all []AbortedTxn, earliest []batch.Offset, from, to 
 	return out, false
 }
 
-// loadWithSummary is load, and also returns earliest.
+// loadWithSummary is like load, and also brings blockMinFirst up to date and returns it.
 func (x *txnIndex) loadWithSummary(s *segment) ([]AbortedTxn, []batch.Offset, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	all, err := x.loadWithPending(s)
-	for at := len(x.earliest) * txnBlock; at+txnBlock <= len(x.all); at += txnBlock {
-		first := slices.MinFunc(x.all[at:at+txnBlock], func(a, b AbortedTxn) int {
+	for at := len(x.blockMinFirst) * txnBlockSize; at+txnBlockSize <= len(x.all); at += txnBlockSize {
+		first := slices.MinFunc(x.all[at:at+txnBlockSize], func(a, b AbortedTxn) int {
 			return cmp.Compare(a.First, b.First)
 		})
-		x.earliest = append(x.earliest, first.First)
+		x.blockMinFirst = append(x.blockMinFirst, first.First)
 	}
-	return all, x.earliest, err
+	return all, x.blockMinFirst, err
 }
 
 // AbortedIn is Aborted for the batches of s, which Read returned for the offsets from and bound. It returns
@@ -85,7 +85,7 @@ func (l *Log) abortedIn(s *Slice, from, bound batch.Offset) ([]AbortedTxn, error
 	}
 	end, err := s.EndOffset()
 	if err != nil {
-		return nil, l.fault("read", err)
+		return nil, l.wrapErr("read", err)
 	}
 	if end > from {
 		bound = min(bound, end)
@@ -97,8 +97,8 @@ func (l *Log) abortedIn(s *Slice, from, bound batch.Offset) ([]AbortedTxn, error
 func (s *Slice) EndOffset() (batch.Offset, error) {
 	pos, limit := s.pos, s.pos+int64(s.n)
 	// The index only shortens the walk, so one that is unreadable or wrong is ignored.
-	if e, ok, _ := s.seg.offsets.floorBy(byValue, limit-1); ok && e.val > pos && e.val < limit {
-		if ok, _ := s.seg.indexed(s.h, e); ok {
+	if e, ok, _ := s.seg.offsetIndex.floorBy(byValue, limit-1); ok && e.val > pos && e.val < limit {
+		if ok, _ := s.seg.offsetEntryIsValid(s.h, e); ok {
 			pos = e.val
 		}
 	}

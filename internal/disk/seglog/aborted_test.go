@@ -24,7 +24,7 @@ func TestAbortedInListsOnlyWhatOverlapsTheSlice(t *testing.T) {
 		} else if txn.First >= longFirst && txn.Last < longLast {
 			txn.LastStable = longFirst + 1
 		}
-		fill(t, l, 1)
+		appendBatches(t, l, 1)
 		if all = append(all, txn); l.AppendAborted(txn) != nil {
 			t.Fatal("cannot append", txn)
 		}
@@ -50,10 +50,10 @@ func TestAbortedInListsOnlyWhatOverlapsTheSlice(t *testing.T) {
 	}
 }
 
-// A slice stays readable when retention deletes its segment, but its aborts go with the segment.
-func TestAbortedInRefusesASliceThatRetentionOvertook(t *testing.T) {
+// A slice stays readable when retention deletes its segment, but the segment's aborts are gone.
+func TestAbortedInFailsAfterRetentionDeletesTheSegment(t *testing.T) {
 	l := openLog(t, openDir(t, vfs.NewMem()))
-	fill(t, l, 60)
+	appendBatches(t, l, 60)
 	if err := l.AppendAborted(AbortedTxn{ProducerID: 1, First: 0, Last: 5, LastStable: 6}); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestASliceKnowsThatItsSegmentWasRemoved(t *testing.T) {
 		"deletion":  (*Log).Delete,
 	} {
 		l := openLog(t, openDir(t, vfs.NewMem()))
-		fill(t, l, 60)
+		appendBatches(t, l, 60)
 		s, err := l.Read(0, l.EndOffset(), 1<<20, true)
 		if before := s.Removed(); errors.Join(err, remove(l)) != nil || before || !s.Removed() {
 			t.Errorf("%s: removed before: %v, after: %v (%v)", name, before, s.Removed(), err)
@@ -82,10 +82,10 @@ func TestASliceKnowsThatItsSegmentWasRemoved(t *testing.T) {
 	}
 }
 
-// A replay over a damaged range has missed that producer 2's transaction was open at the first abort.
+// An earlier replay crossed a hole, and missed that producer 2's transaction was open at the first abort.
 func TestAReplayLowersTheLastStableOffsetOfAnAbort(t *testing.T) {
 	l := openLog(t, openDir(t, vfs.NewMem()))
-	fill(t, l, 4)
+	appendBatches(t, l, 4)
 	first, second := AbortedTxn{1, 3, 6, 0}, AbortedTxn{2, 0, 9, 10}
 	for _, txn := range []AbortedTxn{{1, 3, 6, 7}, second, first} {
 		if err := l.AppendAborted(txn); err != nil {

@@ -6,9 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Allocation budgets: none for a reader, wherever it reads. What the pools lose to a collection is averaged away.
+// A read allocates nothing, wherever it starts. The average hides the buffers that a garbage collection takes
+// from the pools.
 func TestRead_AllocatesNothing(t *testing.T) {
-	_, l := osLog(t, DefaultConfig())
+	_, l := openLogOnDisk(t, DefaultConfig())
 	raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, 100)}})
 	for range 2000 {
 		batch.Stamp(batch.View(raw), l.EndOffset(), 0)

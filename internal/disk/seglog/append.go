@@ -10,16 +10,16 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// span is what an append needs to know of its batches.
-type span struct {
+// appendInfo summarizes the batches of one append.
+type appendInfo struct {
 	first, last batch.Offset
 	maxTime     int64
 	firstEpoch  batch.Epoch
 }
 
-// spanOf walks the batches, which must be whole and in order.
-func spanOf(batches []byte, end batch.Offset) (s span, err error) {
-	s = span{first: -1, last: end - 1, maxTime: -1}
+// analyzeBatches summarizes batches. It fails unless they are complete, in order, and start at or after end.
+func analyzeBatches(batches []byte, end batch.Offset) (s appendInfo, err error) {
+	s = appendInfo{first: -1, last: end - 1, maxTime: -1}
 	for rest := batches; len(rest) > 0; {
 		var entry []byte
 		if entry, rest, err = batch.NextEntry(rest); err != nil {
@@ -27,7 +27,7 @@ func spanOf(batches []byte, end batch.Offset) (s span, err error) {
 		}
 		h, ok := parseHeader(entry, 0, int64(len(entry)))
 		if !ok || h.base <= s.last {
-			return s, fmt.Errorf("%w: batch at %d after %d", ErrOutOfOrder, h.base, s.last)
+			return s, fmt.Errorf("%w: a batch at offset %d follows offset %d", ErrOutOfOrder, h.base, s.last)
 		}
 		if s.first < 0 {
 			s.first, s.firstEpoch = h.segmentBase(end), h.epoch
@@ -38,9 +38,12 @@ func spanOf(batches []byte, end batch.Offset) (s span, err error) {
 	return s, nil
 }
 
-// Append writes whole batches with their final offsets and epochs at the end of the log: stamped by a
-// leader, or as fetched from one. Their content was checked before. Offsets may leave gaps, never go back
-// (ErrOutOfOrder).
+// Append writes complete batches at the end of the log. They already have their final offsets and leader
+// epochs, and the caller has validated their content. Offsets may leave gaps, but a batch that starts before
+// the end of the log fails with ErrOutOfOrder.
+//
+// Append syncs only if flush.messages or flush.ms requires it. If that sync fails, the batches stay in the
+// log and the error is ErrSync.
 func (l *Log) Append(now int64, batches []byte) error {
 	l.mu.Lock()
 	err := l.append(now, batches)
@@ -52,149 +55,162 @@ func (l *Log) Append(now int64, batches []byte) error {
 	return err
 }
 
+// append is Append without the flush. The caller holds mu. The steps are:
+//
+//  1. Choose the segment. That may create the folder or roll the log.
+//  2. Durably correct the files that still describe an earlier history of these offsets. Otherwise a crash
+//     would leave the new batches with the old epochs, recovery point or high watermark.
+//  3. Write the buffered index entries of earlier appends, so that nothing can fail after step 4.
+//  4. Write the batches. A crash in the middle leaves an incomplete batch, which recovery truncates.
+//  5. Index the batches in memory, and publish the segment's size and then the log's end. A reader that sees
+//     the new end therefore finds the bytes.
 func (l *Log) append(now int64, batches []byte) error {
-	if err := l.usable(); err != nil {
+	if err := l.prepareForChange(); err != nil {
 		return err
 	}
-	sp, err := spanOf(batches, l.EndOffset())
+	info, err := analyzeBatches(batches, l.EndOffset())
 	if err != nil || len(batches) == 0 {
-		return l.fault("append", err)
+		return l.wrapErr("append", err)
 	}
-	if err := l.dir.o.Reserve.Admit(); err != nil {
-		return l.fault("append", err)
+	if err := l.dir.opts.Reserve.Admit(); err != nil {
+		return l.wrapErr("append", err)
 	}
-	s, err := l.room(now, int64(len(batches)), sp)
+	s, err := l.segmentFor(now, int64(len(batches)), info)
 	if err != nil {
 		return err
 	}
-	if err := l.invalidateBeyondEnd(sp.firstEpoch); err != nil {
-		return l.fault("correct checkpoints", err)
+	if err := l.invalidateBeyondEnd(info.firstEpoch); err != nil {
+		return l.wrapErr("correct checkpoints", err)
 	}
 	size := s.size.Load()
-	if err := s.writeIndexes(indexTail); err != nil {
-		return l.fault("write index", err)
+	if err := s.writeIndexes(indexBufferBytes); err != nil {
+		return l.wrapErr("write index", err)
 	}
-	if err := l.write(s, batches, size); err != nil {
-		l.dir.doubted.Store(true)
-		return l.fault("append", err)
+	if err := l.writeBatches(s, batches, size); err != nil {
+		l.dir.appendFailed.Store(true)
+		return l.wrapErr("append", err)
 	}
 	// From here on nothing fails.
-	l.noteAll(s, batches, size)
-	if l.lastFlush == 0 {
-		l.lastFlush = now
+	l.indexBatches(s, batches, size)
+	if l.lastFlushMs == 0 {
+		l.lastFlushMs = now
 	}
-	end := sp.last + 1
+	end := info.last + 1
 	s.size.Store(size + int64(len(batches)))
-	s.tail.Load().push(end, size+int64(len(batches)))
+	s.recentAppends.Load().push(end, size+int64(len(batches)))
 	l.end.Store(int64(end))
 	l.dir.dirty.Store(true)
 	return nil
 }
 
-// write puts b at the end of the segment. What a failed write left there is cut off, now or before the next
-// one.
-func (l *Log) write(s *segment, b []byte, size int64) error {
+// writeBatches writes b at position size, the end of the segment. If the write fails, it truncates whatever
+// was written. If that fails too, the next call truncates before it writes.
+func (l *Log) writeBatches(s *segment, b []byte, size int64) error {
 	h, err := s.open()
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	if l.uncut {
+	if l.hasPartialWrite {
 		if err := h.Truncate(size); err != nil {
 			return err
 		}
-		l.uncut = false
+		l.hasPartialWrite = false
 	}
-	// The count is no guide: os.File reports 0 for a write that filled the disk with a part of b.
+	// The byte count cannot be used: os.File reports 0 for a write that filled the disk with a part of b.
 	_, err = h.WriteAt(b, size)
-	l.uncut = err != nil && h.Truncate(size) != nil
+	l.hasPartialWrite = err != nil && h.Truncate(size) != nil
 	return err
 }
 
-// noteAll enters batches, written at pos, in the indexes and the epoch cache.
-func (l *Log) noteAll(s *segment, batches []byte, pos int64) {
+// indexBatches adds the batches that were written at pos to the indexes and the epoch cache.
+func (l *Log) indexBatches(s *segment, batches []byte, pos int64) {
 	interval := l.cfg.Load().IndexIntervalBytes
 	for len(batches) > 0 {
-		h, _ := parseHeader(batches, pos, pos+int64(len(batches))) // spanOf went the same way
-		s.note(&h, interval)
+		h, _ := parseHeader(batches, pos, pos+int64(len(batches))) // analyzeBatches has checked them.
+		s.indexBatch(&h, interval)
 		l.epochs.assign(h.epoch, h.base)
 		pos += h.size
 		batches = batches[h.size:]
 	}
 }
 
-// room is the active segment, a new one if n bytes don't go into the one there is.
-func (l *Log) room(now, n int64, sp span) (*segment, error) {
+// segmentFor returns the segment for an append of n bytes. It creates the first segment or rolls the log if
+// that is needed.
+func (l *Log) segmentFor(now, n int64, info appendInfo) (*segment, error) {
 	cfg := l.cfg.Load()
 	if n > cfg.SegmentBytes {
-		return nil, fmt.Errorf("%s: append of %d bytes: %w of %d", l, n, ErrTooLarge, cfg.SegmentBytes)
+		return nil, fmt.Errorf("%s: an append of %d bytes is %w of %d", l, n, ErrTooLarge, cfg.SegmentBytes)
 	}
 	s := l.active()
 	if s == nil {
-		if err := l.materialize(now); err != nil {
-			return nil, l.fault("create", err)
+		if err := l.createOnDisk(now); err != nil {
+			return nil, l.wrapErr("create", err)
 		}
 		s = l.active()
 	}
-	if s.full(now, n, sp.last, sp.maxTime, cfg) {
-		// A gap that the leader's compaction left goes inside the new segment if its index can span it. Between
-		// two segments it would look like a missing file, or like the work of a power cut.
+	if s.shouldRoll(now, n, info.last, info.maxTime, cfg) {
+		// A gap that the leader's compaction left goes inside the new segment if its index can span it. Between two
+		// segments it would look like a missing file, or like the result of a power loss.
 		base := l.EndOffset()
-		if sp.last-base > math.MaxInt32 {
-			base = max(sp.first, base)
+		if info.last-base > math.MaxInt32 {
+			base = max(info.first, base)
 		}
 		if err := l.roll(now, base); err != nil {
-			return nil, l.fault("roll", err)
+			return nil, l.wrapErr("roll", err)
 		}
 		s = l.active()
 	}
 	return s, nil
 }
 
-// Materialize makes the log's directory and its first segment now.
+// Materialize creates the log's folder and first segment without waiting for an append.
 func (l *Log) Materialize() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil || l.active() != nil {
+	if err := l.prepareForChange(); err != nil || l.active() != nil {
 		return err
 	}
-	return l.fault("create", l.materialize(l.dir.now()))
+	return l.wrapErr("create", l.createOnDisk(l.dir.now()))
 }
 
-func (l *Log) materialize(now int64) error {
+// createOnDisk creates the folder, partition.metadata and the first segment, in that order. Before that, it
+// durably removes the checkpoint entries of any deleted log of the same name. The caller holds mu.
+func (l *Log) createOnDisk(now int64) error {
 	fsys := l.dir.fs
-	if !l.made {
-		if err := l.dir.anew(l); err != nil {
+	if !l.folderExists {
+		if err := l.dir.eraseStaleCheckpointEntries(l); err != nil {
 			return err
 		}
 		if err := fsys.MkdirAll(l.Path(), 0o755); err != nil {
 			return err
 		}
-		l.made, l.newDir = true, true
+		l.folderExists, l.folderNameDirty = true, true
 	}
-	if err := l.writePartition(); err != nil {
+	if err := l.writePartitionMetadata(); err != nil {
 		return err
 	}
 	return l.addSegment(now, l.EndOffset())
 }
 
-// writePartition puts partition.metadata there if it isn't. It is durable before the first append: a log
-// without it could be taken for that of an older topic of the same name.
-func (l *Log) writePartition() error {
+// writePartitionMetadata durably writes partition.metadata, unless it exists or the topic id is unknown. This
+// precedes the first append, because a log without the file could be taken for that of an older topic of the
+// same name.
+func (l *Log) writePartitionMetadata() error {
 	if l.spec.ID == [16]byte{} {
 		return nil
 	}
-	name := l.file(filePartition)
-	if absent, err := missing(l.dir.fs, name); err != nil || !absent {
+	name := l.filePath(filePartition)
+	if absent, err := isMissing(l.dir.fs, name); err != nil || !absent {
 		return err
 	}
-	return vfs.WriteFile(l.dir.fs, name, encodePartition(l.spec.ID))
+	return vfs.WriteFile(l.dir.fs, name, encodePartitionMetadata(l.spec.ID))
 }
 
-// addSegment creates a segment and makes it the active one.
+// addSegment creates an empty segment and makes it the active one. The caller holds mu.
 func (l *Log) addSegment(now int64, base batch.Offset) error {
 	s := newSegment(l, base)
-	f, err := vfs.Create(l.dir.fs, s.name(suffixLog))
+	f, err := vfs.Create(l.dir.fs, s.filePath(suffixLog))
 	if err != nil {
 		return err
 	}
@@ -204,16 +220,16 @@ func (l *Log) addSegment(now int64, base batch.Offset) error {
 			return l.failOnSyncError(errors.Join(err, f.Close()))
 		}
 	}
-	s.data.adopt(l.dir.o.Files, f).release()
+	s.logFile.adopt(l.dir.opts.Files, f).release()
 	s.size.Store(0)
-	s.topLoaded, s.offsets.loaded, s.times.loaded = true, true, true
-	l.namesDirty = true
-	s.begin(now, l.cfg.Load(), base)
+	s.maxTimeLoaded, s.offsetIndex.loaded, s.timeIndex.loaded = true, true, true
+	l.fileNamesDirty = true
+	s.activate(now, l.cfg.Load(), base)
 	segs := l.segments()
 	next := append(slices.Clip(segs), s)
 	l.segs.Store(&next)
 	l.createToolFiles(s)
-	if l.resetting {
+	if l.hasResetMarker {
 		l.endReset()
 	}
 	return nil
@@ -224,13 +240,21 @@ func (l *Log) syncNames() error {
 	return errors.Join(l.dir.fs.SyncDir(l.Path()), l.dir.fs.SyncDir(l.dir.path))
 }
 
-// roll ends the active segment and starts one at base.
+// roll seals the active segment and starts a new one at offset base. The caller holds mu. The steps are:
+//
+//  1. Write the rest of the old segment's indexes.
+//  2. Write a producer snapshot at base.
+//  3. Create the new segment.
+//
+// Normally the next flush syncs both segments. A power loss before it can keep the new segment and lose the
+// end of the old one. Recovery sees the gap, and ends the log there.
 func (l *Log) roll(now int64, base batch.Offset) error {
 	s := l.active()
 	if s.size.Load() == 0 {
-		return l.replaceEmpty(now, base)
+		return l.replaceEmptySegment(now, base)
 	}
-	// Until the directory's files show otherwise, a start would take a lost end of this segment for compaction.
+	// If recovery would blame such a gap on compaction, the old segment must be durable before the new one
+	// exists.
 	if !l.dir.standalone && l.compactionExplainsGap(l.EndOffset()) {
 		if err := s.syncBatches(); err != nil {
 			return l.failOnSyncError(err)
@@ -239,54 +263,56 @@ func (l *Log) roll(now int64, base batch.Offset) error {
 	if err := s.seal(); err != nil {
 		return err
 	}
-	if err := l.writeProducers(base); err != nil {
+	if err := l.snapshotProducers(base); err != nil {
 		return err
 	}
 	return l.addSegment(now, base)
 }
 
-// replaceEmpty gives an active segment without batches another base, which offset gaps can ask for.
-func (l *Log) replaceEmpty(now int64, base batch.Offset) error {
+// replaceEmptySegment replaces an empty active segment with one at another base offset. A gap that is too
+// large for the indexes requires that. If it is the only segment, fileResetting is made durable first, so
+// that a crash between the removal and the creation does not look like lost data.
+func (l *Log) replaceEmptySegment(now int64, base batch.Offset) error {
 	segs := l.segments()
 	next := segs[: len(segs)-1 : len(segs)-1]
 	if len(next) == 0 {
-		if err := createMarker(l.dir.fs, l.file(fileResetting)); err != nil {
+		if err := createMarker(l.dir.fs, l.filePath(fileResetting)); err != nil {
 			return err
 		}
-		l.resetting = true
+		l.hasResetMarker = true
 		if err := l.dir.fs.SyncDir(l.Path()); err != nil {
 			return err
 		}
 	}
 	l.segs.Store(&next)
-	return l.finish(func() error {
-		if err := l.removeAll(segs[len(segs)-1:]); err != nil {
+	return l.completeOnDisk(func() error {
+		if err := l.deleteSegmentsNow(segs[len(segs)-1:]); err != nil {
 			return err
 		}
 		return l.addSegment(now, base)
 	})
 }
 
-// Roll starts a new segment now, if the active one holds anything.
+// Roll starts a new segment, unless the active one is empty.
 func (l *Log) Roll(now int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.prepareForChange(); err != nil {
 		return err
 	}
 	if s := l.active(); s == nil || s.size.Load() == 0 {
 		return nil
 	}
-	return l.fault("roll", l.roll(now, l.EndOffset()))
+	return l.wrapErr("roll", l.roll(now, l.EndOffset()))
 }
 
-// RollExpired is Roll for a disk on which that has failed for lack of space, when all segments are about to
-// be deleted. It writes neither indexes nor a producer snapshot, so it takes one inode and no block.
+// RollExpired replaces Roll when that has failed for lack of space and all segments are about to be deleted.
+// It writes neither index entries nor a producer snapshot, so it needs one inode and no block.
 func (l *Log) RollExpired(now int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil || l.active() == nil || l.active().size.Load() == 0 {
+	if err := l.prepareForChange(); err != nil || l.active() == nil || l.active().size.Load() == 0 {
 		return err
 	}
-	return l.fault("roll", l.addSegment(now, l.EndOffset()))
+	return l.wrapErr("roll", l.addSegment(now, l.EndOffset()))
 }

@@ -29,15 +29,16 @@ func OrderedPrefix(b []byte) []byte {
 	return b
 }
 
-// checkGap verifies that a slice which begins after offset from does so because of a real gap: its first
-// batch must be in order with its neighbours and lie before end, where the segment's offsets end.
+// checkGap verifies that a slice which begins after offset from does so because of a real gap. Its first
+// batch must be in order with its neighbours, and lie before end, the segment's end offset. Otherwise the
+// segment is flagged for repair.
 func (s *segment) checkGap(slice *Slice, from, end batch.Offset) error {
 	size := s.size.Load()
 	first, ok, err := headerAt(slice.h, slice.pos, size)
 	if !ok || first.base <= from {
 		return err
 	}
-	pos, err := s.position(from - 1)
+	pos, err := s.positionOf(from - 1)
 	if err != nil {
 		return err
 	}
@@ -49,23 +50,23 @@ func (s *segment) checkGap(slice *Slice, from, end batch.Offset) error {
 	if ordered {
 		return err
 	}
-	s.torn.Store(true)
-	return s.outOfOrder(first.pos)
+	s.needsRepair.Store(true)
+	return s.outOfOrderError(first.pos)
 }
 
-func (s *segment) outOfOrder(pos int64) error {
-	return fmt.Errorf("%s: %w: offsets out of order at position %d", s.name(suffixLog), ErrCorrupt, pos)
+func (s *segment) outOfOrderError(pos int64) error {
+	return fmt.Errorf("%s: %w: offsets out of order at position %d", s.filePath(suffixLog), ErrCorrupt, pos)
 }
 
 // startsTooEarly reports whether a batch claims an offset that belongs before its position.
 func (s *segment) startsTooEarly(hd *header) bool {
-	pos, err := s.position(hd.base)
+	pos, err := s.positionOf(hd.base)
 	return hd.base < s.base || err != nil || pos != hd.pos
 }
 
 // confirmsBaseOffset reports whether the batches from offset index entry e lead to its offset without a gap.
 // Only then may a scan start there. Apache's brokers can index several batches with one entry.
-func (s *segment) confirmsBaseOffset(h *handle, e entry) (confirmed bool, err error) {
+func (s *segment) confirmsBaseOffset(h *handle, e indexEntry) (confirmed bool, err error) {
 	last, next := s.base+batch.Offset(e.key), NoOffset
 	_, err = walk(h, e.val, s.size.Load(), func(b *header) bool {
 		if b.base < s.base || b.magic == 2 && next != NoOffset && b.base != next {
@@ -79,13 +80,14 @@ func (s *segment) confirmsBaseOffset(h *handle, e entry) (confirmed bool, err er
 
 // lastBaseIsRaised reports whether a finished scan has found the log's last batch after a gap, although it
 // exactly fills the offsets up to the end that a clean stop recorded. No later batch could show that damage.
-func (c *scan) lastBaseIsRaised() bool {
-	return c.next == math.MaxInt64 && c.l.verifyFrom == math.MaxInt64 && c.prev.size > 0 &&
-		c.gapPos == c.prev.pos && c.gapEnd+c.end-c.prev.base == c.l.EndOffset()
+func (c *segmentScan) lastBaseIsRaised() bool {
+	return c.limit == math.MaxInt64 && c.l.verifyFrom == math.MaxInt64 && c.prev.size > 0 &&
+		c.gapPos == c.prev.pos && c.endBeforeGap+c.end-c.prev.base == c.l.EndOffset()
 }
 
-// originalBase chooses a base offset from lowest to highest, which differ only beside a gap. It returns the
-// highest that is one bit away from the damaged value, so that no consumer skips the batch, or else lowest.
+// originalBase guesses the value of a damaged base offset, which must be between lowest and highest. Those
+// differ only next to a gap. It returns the highest candidate that is one bit away from the damaged value, so
+// that no consumer skips the batch. If there is none, it returns lowest.
 func originalBase(damaged, lowest, highest batch.Offset) (base batch.Offset, oneBit bool) {
 	base = lowest
 	for bit := range 64 {
@@ -99,20 +101,21 @@ func originalBase(damaged, lowest, highest batch.Offset) (base batch.Offset, one
 // EndBefore returns the offset after the last batch that TruncateTo(o) would keep. That is less than o if o
 // lies in a gap or inside a batch.
 func (l *Log) EndBefore(o batch.Offset) (batch.Offset, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
 	end, segs := NoOffset, l.segments()
 	for i := floorSegment(segs, o); i >= 0 && end == NoOffset; i-- {
 		var err error
 		if end, err = segs[i].endBefore(o); err != nil {
-			return 0, l.fault("read", err)
+			return 0, l.wrapErr("read", err)
 		}
 	}
 	return min(o, max(end, l.StartOffset())), nil
 }
 
-// endBefore returns NoOffset if no batch of the segment ends before o, and o if damage hides the answer.
+// endBefore is Log.EndBefore for one segment. It returns NoOffset if no batch ends before o, and o if damage
+// hides the answer.
 func (s *segment) endBefore(o batch.Offset) (batch.Offset, error) {
 	h, err := s.open()
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// logWithBatchesAt returns a log with a batch of so many records at each base. Every fourth batch begins
-// an epoch, and every sixth a segment.
+// logWithBatchesAt returns a log with a batch of the given number of records at each base offset. Every
+// fourth batch begins an epoch, and every sixth a segment.
 func logWithBatchesAt(t *testing.T, records int, bases ...batch.Offset) *Log {
 	t.Helper()
 	l := openLog(t, openDir(t, vfs.NewMem()))
@@ -28,7 +28,7 @@ func logWithBatchesAt(t *testing.T, records int, bases ...batch.Offset) *Log {
 func flipBaseOffset(t *testing.T, l *Log, base batch.Offset, bit int) {
 	t.Helper()
 	s := l.segments()[floorSegment(l.segments(), base)]
-	pos, err := s.position(base)
+	pos, err := s.positionOf(base)
 	noErrors(t, err)
 	editFile(t, l.dir.fs, segmentFile(s.base), func(b []byte) []byte {
 		binary.BigEndian.PutUint64(b[pos:], uint64(base)^1<<bit)
@@ -38,11 +38,11 @@ func flipBaseOffset(t *testing.T, l *Log, base batch.Offset, bit int) {
 
 func movedCopy(t *testing.T, l *Log, limit int) *Log {
 	t.Helper()
-	to, err := OpenDir(l.dir.fs, "/two", quiet)
+	to, err := OpenDir(l.dir.fs, "/two", quietOptions)
 	noErrors(t, err)
 	move, err := to.Move(l, noProducers)
 	noErrors(t, err)
-	noErrors(t, (&removal{m: move}).copy(limit))
+	noErrors(t, (&moveFixture{mover: move}).copyAll(limit))
 	return move.Target()
 }
 
@@ -61,14 +61,14 @@ func TestBaseOffsets_AreCorrectedInAnOpenLog(t *testing.T) {
 				for _, bit := range []int{0, 1, 3, 24, 40, 63} {
 					t.Run(fmt.Sprintf("%s/%d records at %d/bit %d", name, records, base, bit), func(t *testing.T) {
 						l := logWithBatchesAt(t, records, bases...)
-						want, epochs := contents(t, l), l.epochs.entries()
+						want, epochs := readAll(t, l), l.epochs.entries()
 						if bit%2 == 1 { // After a restart, batches are located through the index.
 							noErrors(t, l.dir.Close(1))
 							l = openLog(t, openDir(t, l.dir.fs))
-							noErrors(t, l.wake())
+							noErrors(t, l.ensureLoaded())
 						}
 						flipBaseOffset(t, l, base, bit)
-						if !bytes.Equal(contents(t, find(t, l)), want) {
+						if !bytes.Equal(readAll(t, find(t, l)), want) {
 							t.Error("the records differ")
 						}
 						if got := l.epochs.entries(); !slices.Equal(got, epochs) {
@@ -81,20 +81,20 @@ func TestBaseOffsets_AreCorrectedInAnOpenLog(t *testing.T) {
 	}
 }
 
-func TestBaseOffsets_BesideAGap(t *testing.T) {
+func TestBaseOffsets_AreCorrectedNextToAGap(t *testing.T) {
 	for _, c := range []struct {
 		base batch.Offset
 		bit  int
 	}{{30, 0}, {30, 6}, {30, 24}, {33, 5}, {50, 5}, {50, 24}} {
 		l := logWithBatchesAt(t, 3, 21, 24, 30, 33, 36, 50, 60)
-		want := contents(t, l)
+		want := readAll(t, l)
 		flipBaseOffset(t, l, c.base, c.bit)
 		cleaning, err := l.StartCleaning(0)
 		noErrors(t, err)
 		if cleaning.Walk(0, 0, func([]byte) error { return nil }) == nil {
 			t.Errorf("%+v: the cleaner accepts the segment", c)
 		}
-		if !bytes.Equal(contents(t, movedCopy(t, l, 1<<20)), want) {
+		if !bytes.Equal(readAll(t, movedCopy(t, l, 1<<20)), want) {
 			t.Errorf("%+v: the records differ", c)
 		}
 	}
@@ -120,7 +120,7 @@ func TestBaseOffsets_EndBefore(t *testing.T) {
 	}
 }
 
-// A start scans from the last index entry, so the batch there is not compared with its predecessor.
+// Loading scans from the last index entry, so the batch there is not compared with its predecessor.
 func TestBaseOffsets_AreCorrectedAtTheLastIndexEntry(t *testing.T) {
 	for _, interval := range []int64{1, 150, 250} {
 		for base := range batch.Offset(8) {
@@ -133,14 +133,14 @@ func TestBaseOffsets_AreCorrectedAtTheLastIndexEntry(t *testing.T) {
 				for o := range batch.Offset(8) {
 					mustAppend(t, l, oneBatch(t, o, 1, 1000, 0))
 				}
-				want := contents(t, l)
+				want := readAll(t, l)
 				noErrors(t, l.Flush())
 				flipBaseOffset(t, l, base, bit)
 				noErrors(t, l.dir.Close(1))
 				l, err = openDir(t, m).Open(spec)
 				noErrors(t, err)
 				scrubAll(t, l)
-				if l.EndOffset() != 8 || !bytes.Equal(contents(t, l), want) {
+				if l.EndOffset() != 8 || !bytes.Equal(readAll(t, l), want) {
 					t.Errorf("interval %d, offset %d, bit %d: the log differs and ends at %d", interval, base, bit,
 						l.EndOffset())
 				}
@@ -156,11 +156,11 @@ func TestBaseOffsets_RaisedOneIsNotTakenForAnUnsyncedTail(t *testing.T) {
 		for o := range batch.Offset(8) {
 			mustAppend(t, l, oneBatch(t, o, 1, 1000, 0))
 		}
-		want := contents(t, l)
+		want := readAll(t, l)
 		noErrors(t, l.Flush(), l.dir.Checkpoint(1), l.dir.saveCheckpoints())
 		flipBaseOffset(t, l, base, 20)
 		l = openLog(t, openDir(t, m.Crash(1)))
-		if scrubAll(t, l); !bytes.Equal(contents(t, l), want) {
+		if scrubAll(t, l); !bytes.Equal(readAll(t, l), want) {
 			t.Errorf("offset %d: the log differs and ends at %d", base, l.EndOffset())
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-func osLog(b testing.TB, cfg Config) (*Dir, *Log) {
-	d, err := OpenDir(vfs.OS(), b.TempDir(), quiet)
+func openLogOnDisk(b testing.TB, cfg Config) (*Dir, *Log) {
+	d, err := OpenDir(vfs.OS(), b.TempDir(), quietOptions)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func BenchmarkAppend(b *testing.B) {
 			cfg := DefaultConfig()
 			cfg.SegmentBytes = 256 << 20
 			cfg.RetentionBytes = 256 << 20
-			_, l := osLog(b, cfg)
+			_, l := openLogOnDisk(b, cfg)
 			raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, size)}})
 			v := batch.View(raw)
 			b.SetBytes(int64(len(raw)))
@@ -38,7 +38,7 @@ func BenchmarkAppend(b *testing.B) {
 				}
 				if l.Segments() > 2 {
 					_, _ = l.Retain(1000, l.EndOffset())
-					_ = l.dir.Sweep(1 << 60)
+					_ = l.dir.PurgeDeleted(1 << 60)
 				}
 			}
 		})
@@ -46,7 +46,7 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 func BenchmarkReadTail(b *testing.B) {
-	_, l := osLog(b, DefaultConfig())
+	_, l := openLogOnDisk(b, DefaultConfig())
 	raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, 1000)}})
 	v := batch.View(raw)
 	b.ReportAllocs()
@@ -64,8 +64,8 @@ func BenchmarkReadTail(b *testing.B) {
 	}
 }
 
-func BenchmarkReadOld(b *testing.B) {
-	_, l := osLog(b, DefaultConfig())
+func BenchmarkReadRandom(b *testing.B) {
+	_, l := openLogOnDisk(b, DefaultConfig())
 	raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, 1000)}})
 	for range 100_000 {
 		batch.Stamp(raw, l.EndOffset(), 0)
@@ -85,11 +85,11 @@ func BenchmarkReadOld(b *testing.B) {
 	}
 }
 
-// Opening many partitions after a clean stop, and after a crash.
+// BenchmarkOpen opens many partitions, after a clean shutdown and after a kill.
 func BenchmarkOpen(b *testing.B) {
 	const n = 2_000
 	path := b.TempDir()
-	d, err := OpenDir(vfs.OS(), path, quiet)
+	d, err := OpenDir(vfs.OS(), path, quietOptions)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -101,9 +101,9 @@ func BenchmarkOpen(b *testing.B) {
 			b.Fatal(err)
 		}
 		l.mu.Lock()
-		l.made = true
+		l.folderExists = true
 		_ = d.fs.MkdirAll(l.Path(), 0o755)
-		_ = vfs.WriteNew(d.fs, l.file(filePartition), encodePartition(testID), false)
+		_ = vfs.WriteNew(d.fs, l.filePath(filePartition), encodePartitionMetadata(testID), false)
 		_ = l.addSegment(1, 0)
 		l.mu.Unlock()
 		raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, 1000)}})
@@ -111,8 +111,8 @@ func BenchmarkOpen(b *testing.B) {
 			b.Fatal(err)
 		}
 		_ = l.active().seal()
-		l.active().close()
-		l.recovery.Store(1)
+		l.active().closeFiles()
+		l.recoveryPoint.Store(1)
 	}
 	_ = d.saveCheckpoints()
 	for _, clean := range []bool{true, false} {
@@ -120,9 +120,9 @@ func BenchmarkOpen(b *testing.B) {
 			_ = d.lock.Close()
 			for b.Loop() {
 				if clean {
-					_ = vfs.WriteNew(d.fs, path+"/"+fileClean, encodeClean(1), false)
+					_ = vfs.WriteNew(d.fs, path+"/"+fileCleanShutdown, encodeCleanShutdown(1), false)
 				}
-				if d, err = OpenDir(vfs.OS(), path, quiet); err != nil {
+				if d, err = OpenDir(vfs.OS(), path, quietOptions); err != nil {
 					b.Fatal(err)
 				}
 				for _, l := range d.OpenAll(specs, 2, nil) {
@@ -136,9 +136,9 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
-// BenchmarkReadOn is a consumer that goes through the log in pieces, small batches each.
-func BenchmarkReadOn(b *testing.B) {
-	_, l := osLog(b, DefaultConfig())
+// BenchmarkReadSequential models a consumer that reads a log of small batches in order, 64 KiB at a time.
+func BenchmarkReadSequential(b *testing.B) {
+	_, l := openLogOnDisk(b, DefaultConfig())
 	raw, _ := batch.Build(nil, batch.NoProducer(0, 0, 1000), []batch.Record{{Value: make([]byte, 100)}})
 	const count = 100_000
 	for range count {

@@ -11,21 +11,22 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// A process that is killed leaves everything that it wrote; only a machine that stops loses any of it. A
-// directory remembers in a file of its own, which Apache's broker ignores, on which boot of the machine all
-// of it was known to be good. A start after an unclean stop on the same boot believes the logs and looks at
-// their tails only, however much was appended since the last checkpoint.
+// A killed process loses none of its writes, but a power loss may. To tell them apart, a log directory
+// records the machine's boot id in fileBoot, which Apache's broker ignores. It does so only when no log still
+// needs recovery. If a startup after an unclean shutdown finds the current boot id there, it trusts the logs
+// and verifies only their tails, however much was appended since the last checkpoint.
 
-// believed is the offset up to which an adopted log's indexes are: all, save what makes no sense.
-const believed batch.Offset = math.MaxInt64 - 1
+// trustAllOffsets makes trimIndexes keep every plausible entry. MaxInt64 would skip the plausibility check.
+const trustAllOffsets batch.Offset = math.MaxInt64 - 1
 
-// believedTail is how many bytes at the end of such an index are looked at: more than one write.
-const believedTail = 4 * indexTail
+// indexCheckBytes is how much of the end of each index is checked after a kill. It covers more than one
+// write.
+const indexCheckBytes = 4 * indexBufferBytes
 
-// adoptVerify is how much at the end of an adopted log is checked all the same.
-const adoptVerify = 4 << 20
+// tailVerifyBytes is how much of the end of each scanned segment is verified after a kill.
+const tailVerifyBytes = 4 << 20
 
-// loadBoot says whether this is the boot that the last run knew the directory to be good on.
+// loadBoot sets sameBoot from fileBoot, and records the current boot if no log needs recovery.
 func (d *Dir) loadBoot() error {
 	b, err := vfs.ReadFile(d.fs, filepath.Join(d.path, fileBoot))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -33,7 +34,7 @@ func (d *Dir) loadBoot() error {
 	}
 	d.sameBoot = isThisBoot(d.fs, b)
 	d.bootSaved = d.sameBoot
-	if err := d.saveBoot(); !vfs.IsTransient(err) { // a full disk must still open; checkpoints try again
+	if err := d.saveBoot(); !vfs.IsTransient(err) { // A full disk must still open. Checkpoints try again.
 		return err
 	}
 	return nil
@@ -44,8 +45,8 @@ func isThisBoot(fsys vfs.FS, content []byte) bool {
 	return boot != "" && string(content) == boot+"\n"
 }
 
-// MarkFailed records an I/O error in the directory: the next start verifies everything after the recovery
-// points, even on this boot. It may be called again, in case the disk did not take the mark.
+// MarkFailed records an I/O error in the directory, so that the next startup verifies everything after the
+// recovery points, even on this boot. It may be called again, in case the disk failed to record it.
 //
 // The boot file is emptied, because compactionExplainsGap takes a directory without one for Apache's.
 func (d *Dir) MarkFailed() {
@@ -60,13 +61,15 @@ func (d *Dir) MarkFailed() {
 		return
 	}
 	if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.warn("delete this file before the next start, so that the logs are verified", "file", name, "error", err)
+		d.warn("cannot record the disk failure: delete this file before the node next starts, so that the logs are verified",
+			"file", name, "error", err)
 	}
 }
 
-// saveBoot notes the boot once nothing is left whose last stop wasn't clean and that nobody looked at yet.
+// saveBoot durably records the current boot id, unless a log still needs recovery or the directory has
+// failed.
 func (d *Dir) saveBoot() error {
-	if d.unknown() {
+	if d.hasUnrecoveredLogs() {
 		return nil
 	}
 	d.bootMu.Lock()
@@ -81,16 +84,17 @@ func (d *Dir) saveBoot() error {
 	return nil
 }
 
-// unknown says that there are logs whose last stop wasn't clean and that nobody looked at yet.
-func (d *Dir) unknown() bool {
+// hasUnrecoveredLogs reports whether the last shutdown was unclean, and some log has not been recovered
+// since.
+func (d *Dir) hasUnrecoveredLogs() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !d.clean && len(d.unverified()) > 0
+	return !d.cleanShutdown && len(d.unrecoveredLogs()) > 0
 }
 
-// adoptSegment is scanSegment for what a killed process left: indexes and batches are believed, but for the
-// batches at the end, of which the last may be cut short.
-func (l *Log) adoptSegment(s *segment, next batch.Offset) (batch.Offset, bool, error) {
+// scanSegmentTail replaces scanSegment after a kill. It trusts the indexes and the batches, and verifies only
+// the batches at the end, of which the last may be incomplete.
+func (l *Log) scanSegmentTail(s *segment, nextBase batch.Offset) (batch.Offset, bool, error) {
 	h, err := s.open()
 	if err != nil {
 		return 0, false, err
@@ -102,28 +106,29 @@ func (l *Log) adoptSegment(s *segment, next batch.Offset) (batch.Offset, bool, e
 	}
 	size := info.Size()
 	s.size.Store(size)
-	pos, err := s.trustIndexes(h, believed)
+	pos, err := s.trimIndexes(h, trustAllOffsets)
 	if err != nil {
 		return 0, false, err
 	}
 	if pos > 0 {
-		if err := l.adoptEpochs(s, h); err != nil {
+		if err := l.findUnsavedEpochs(s, h); err != nil {
 			return 0, false, err
 		}
 	}
-	end, whole, err := l.scanFrom(h, s, next, pos, scanRules{
-		believe: func(b *header) bool { return b.pos < size-adoptVerify }, verify: true,
+	end, untruncated, err := l.scanFrom(h, s, nextBase, pos, scanRules{
+		trust: func(b *header) bool { return b.pos < size-tailVerifyBytes }, verify: true,
 	})
-	if err == nil && whole && end <= l.verifyFrom && end > 0 { // nothing since the last checkpoint
-		s.synced = size
+	// Nothing was appended since the last checkpoint.
+	if err == nil && untruncated && end <= l.verifyFrom && end > 0 {
+		s.syncedBytes = size
 	}
-	return end, whole, err
+	return end, untruncated, err
 }
 
-// adoptEpochs finds the epochs that began in a segment since they were last written down. The batches that
-// the index knows tell where to look.
-func (l *Log) adoptEpochs(s *segment, h *handle) error {
-	e, ok, err := s.offsets.last()
+// findUnsavedEpochs finds the epochs that began in a segment after the epoch file was last written. A scan of
+// the tail would miss them, so it searches among the indexed batches.
+func (l *Log) findUnsavedEpochs(s *segment, h *handle) error {
+	e, ok, err := s.offsetIndex.last()
 	if err != nil || !ok {
 		return err
 	}
@@ -131,34 +136,35 @@ func (l *Log) adoptEpochs(s *segment, h *handle) error {
 	if err != nil || !ok || hd.epoch <= l.epochs.latest() {
 		return err
 	}
-	b, err := vfs.ReadFile(s.fs(), s.name(suffixIndex))
+	b, err := vfs.ReadFile(s.fs(), s.filePath(suffixIndex))
 	if err != nil {
 		return err
 	}
-	at := []int64{0}
-	for n := 0; n < min(s.offsets.disk, len(b)/offsetWidth); n++ {
-		at = append(at, s.offsets.decode(b[n*offsetWidth:]).val)
+	positions := []int64{0}
+	for n := 0; n < min(s.offsetIndex.entriesOnDisk, len(b)/offsetEntrySize); n++ {
+		positions = append(positions, s.offsetIndex.decode(b[n*offsetEntrySize:]).val)
 	}
-	return l.searchEpochs(h, at, s.size.Load())
+	return l.bisectEpochs(h, positions, s.size.Load())
 }
 
-// searchEpochs halves the batches at at until it has every one that begins an epoch: epochs never decrease.
-func (l *Log) searchEpochs(h *handle, at []int64, size int64) error {
-	last := at[len(at)-1]
+// bisectEpochs records every epoch that begins between the first and the last of the batch positions. Epochs
+// never decrease, so it skips any range whose last batch has no new epoch.
+func (l *Log) bisectEpochs(h *handle, positions []int64, size int64) error {
+	last := positions[len(positions)-1]
 	hd, ok, err := headerAt(h, last, size)
 	if err != nil || !ok || hd.epoch <= l.epochs.latest() {
 		return err
 	}
-	if len(at) <= 2 {
-		_, err = walk(h, at[0], size, func(b *header) bool {
+	if len(positions) <= 2 {
+		_, err = walk(h, positions[0], size, func(b *header) bool {
 			l.recoverEpoch(b)
 			return b.pos < last
 		})
 		return err
 	}
-	mid := len(at) / 2
-	if err := l.searchEpochs(h, at[:mid+1], size); err != nil {
+	mid := len(positions) / 2
+	if err := l.bisectEpochs(h, positions[:mid+1], size); err != nil {
 		return err
 	}
-	return l.searchEpochs(h, at[mid:], size)
+	return l.bisectEpochs(h, positions[mid:], size)
 }

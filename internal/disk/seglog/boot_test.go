@@ -12,37 +12,37 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// countedFS counts the bytes that are read.
-type countedFS struct {
+// readCountingFS counts the bytes that are read.
+type readCountingFS struct {
 	vfs.FS
-	read int
+	bytesRead int
 }
 
-type countedFile struct {
+type readCountingFile struct {
 	vfs.File
-	c *countedFS
+	c *readCountingFS
 }
 
-func (c *countedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+func (c *readCountingFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	f, err := c.FS.OpenFile(name, flag, perm)
-	return countedFile{f, c}, err
+	return readCountingFile{f, c}, err
 }
 
-func (f countedFile) ReadAt(b []byte, at int64) (int, error) {
+func (f readCountingFile) ReadAt(b []byte, at int64) (int, error) {
 	n, err := f.File.ReadAt(b, at)
-	f.c.read += n
+	f.c.bytesRead += n
 	return n, err
 }
 
-// large writes n batches of 20 kB with epochs that change now and then and times that mostly increase, and a
-// checkpoint near the beginning.
-func large(t *testing.T, m *vfs.Mem, n int) {
+// writeLargeLog writes n batches of 20 kB, with a new epoch every 90 batches and timestamps that mostly
+// increase. It runs a checkpoint near the beginning.
+func writeLargeLog(t *testing.T, m *vfs.Mem, n int) {
 	t.Helper()
-	largeNoted(t, m, n, func(d *Dir) error { return d.Checkpoint(1) })
+	writeLargeLogWith(t, m, n, func(d *Dir) error { return d.Checkpoint(1) })
 }
 
-// largeNoted is large with something else than a checkpoint.
-func largeNoted(t *testing.T, m *vfs.Mem, n int, note func(*Dir) error) {
+// writeLargeLogWith is writeLargeLog with another function in place of the checkpoint.
+func writeLargeLogWith(t *testing.T, m *vfs.Mem, n int, checkpoint func(*Dir) error) {
 	t.Helper()
 	d := openDir(t, m)
 	c := testConfig()
@@ -63,43 +63,42 @@ func largeNoted(t *testing.T, m *vfs.Mem, n int, note func(*Dir) error) {
 			t.Fatal(err)
 		}
 		if i == 40 {
-			if err := note(d); err != nil {
+			if err := checkpoint(d); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 }
 
-// A log that was made after the last checkpoint is believed, too, once it was noted; after a power cut it is
-// not.
+// CheckpointNewLogs is enough for a log to be trusted after a kill, but not after a power loss.
 func TestKillBeforeTheFirstCheckpoint(t *testing.T) {
 	m := vfs.NewMem()
-	largeNoted(t, m, 400, (*Dir).Note)
-	want := answers(t, m.Crash(1))
-	if got := answers(t, m.Kill()); got != want {
-		t.Error("differs from what a whole scan finds")
+	writeLargeLogWith(t, m, 400, (*Dir).Note)
+	want := describeLog(t, m.Crash(1))
+	if got := describeLog(t, m.Kill()); got != want {
+		t.Error("the log after a kill differs from the log after a full scan")
 	}
 	for _, c := range []struct {
 		m        *vfs.Mem
 		min, max int
-	}{{m.Kill(), 0, adoptVerify + 1<<20}, {m.Crash(1), 7 << 20, 40 << 20}} {
-		fsys := &countedFS{FS: c.m}
+	}{{m.Kill(), 0, tailVerifyBytes + 1<<20}, {m.Crash(1), 7 << 20, 40 << 20}} {
+		fsys := &readCountingFS{FS: c.m}
 		openLog(t, openDir(t, fsys))
-		if fsys.read < c.min || fsys.read > c.max {
-			t.Errorf("%d bytes read", fsys.read)
+		if fsys.bytesRead < c.min || fsys.bytesRead > c.max {
+			t.Errorf("%d bytes read", fsys.bytesRead)
 		}
 	}
 }
 
-// Index files that weren't trimmed, as Apache's broker leaves them when it is killed, end in zeros; and an
-// entry may be damaged. Both are seen though only the ends of the files are looked at.
-func TestKillWithIndexesThatLie(t *testing.T) {
+// Apache's broker leaves zeros at the end of its index files when it is killed, and an entry may be damaged.
+// Recovery notices both, although it checks only the ends of the files.
+func TestKillWithCorruptIndexes(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	c := testConfig()
 	c.SegmentBytes, c.IndexBytes, c.IndexIntervalBytes = 8<<20, 1<<20, 1
 	l, err := d.Open(Spec{Topic: "t", ID: testID, Config: c})
-	for i := range 2 * believedTail / offsetWidth { // the files hold more than what is looked at
+	for i := range 2 * indexCheckBytes / offsetEntrySize { // The files are larger than the part that is checked.
 		var b []byte
 		meta := batch.NoProducer(batch.Offset(i), 0, 1000+int64(i/4))
 		if err == nil {
@@ -115,41 +114,41 @@ func TestKillWithIndexesThatLie(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := answers(t, m.Kill())
+	want := describeLog(t, m.Kill())
 	name := "/data/t-0/" + segmentName(0)
-	for _, suffix := range []string{suffixIndex, suffixTime} {
+	for _, suffix := range []string{suffixIndex, suffixTimeIndex} {
 		b, err := vfs.ReadFile(m, name+suffix)
 		if err != nil {
 			t.Fatal(err)
 		}
-		width := offsetWidth
-		if suffix == suffixTime {
-			width = timeWidth
+		width := offsetEntrySize
+		if suffix == suffixTimeIndex {
+			width = timeEntrySize
 		}
 		damaged := slices.Clone(b)
 		clear(damaged[len(b)-3*width : len(b)-2*width])
 		for what, content := range map[string][]byte{
-			"zeros behind": append(slices.Clone(b), make([]byte, 10000*width)...), "a damaged entry": damaged,
+			"trailing zeros": append(slices.Clone(b), make([]byte, 10000*width)...), "a damaged entry": damaged,
 			"part of an entry": b[:len(b)-5], "nothing": nil,
 		} {
 			k := m.Kill()
 			if err := vfs.WriteNew(k, name+suffix, content, false); err != nil {
 				t.Fatal(err)
 			}
-			if answers(t, k) != want {
-				t.Errorf("%s: %s: not what the batches say", suffix, what)
+			if describeLog(t, k) != want {
+				t.Errorf("%s with %s: the log differs from the one with intact indexes", suffix, what)
 			}
 		}
 	}
 }
 
-// What lies behind the entries of such a file isn't read: a thousand logs have 20 GB of it.
-func TestIndexesMadeLongAreNotReadWhole(t *testing.T) {
+// The zeros in preallocated indexes are not read. A thousand logs have 20 GB of them.
+func TestPreallocatedIndexesAreNotReadInFull(t *testing.T) {
 	m := vfs.NewMem()
-	large(t, m, 50)
-	for what, fsys := range map[string]*vfs.Mem{"kill": m.Kill(), "power cut": m.Crash(1)} {
-		want := answers(t, fsys.Kill())
-		for _, suffix := range []string{suffixIndex, suffixTime} {
+	writeLargeLog(t, m, 50)
+	for what, fsys := range map[string]*vfs.Mem{"kill": m.Kill(), "power loss": m.Crash(1)} {
+		want := describeLog(t, fsys.Kill())
+		for _, suffix := range []string{suffixIndex, suffixTimeIndex} {
 			name := "/data/t-0/" + segmentName(0) + suffix
 			b, err := vfs.ReadFile(fsys, name)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -159,19 +158,19 @@ func TestIndexesMadeLongAreNotReadWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := answers(t, fsys.Kill()); got != want {
-			t.Errorf("after a %s: differs from what an index of the right length gives", what)
+		if got := describeLog(t, fsys.Kill()); got != want {
+			t.Errorf("after a %s: the log differs from the one with trimmed indexes", what)
 		}
-		counted := &countedFS{FS: fsys}
+		counted := &readCountingFS{FS: fsys}
 		openLog(t, openDir(t, counted))
-		if counted.read > 3<<20 {
-			t.Errorf("after a %s: %d bytes read", what, counted.read)
+		if counted.bytesRead > 3<<20 {
+			t.Errorf("after a %s: %d bytes read", what, counted.bytesRead)
 		}
 	}
 }
 
-// answers are all that a log says about what it holds.
-func answers(t *testing.T, fsys vfs.FS) string {
+// describeLog opens the log and returns its offsets, epochs, timestamp lookups and batches as one string.
+func describeLog(t *testing.T, fsys vfs.FS) string {
 	l := openLog(t, openDir(t, fsys))
 	es, err := l.Epochs()
 	if err != nil {
@@ -185,27 +184,27 @@ func answers(t *testing.T, fsys vfs.FS) string {
 	}
 	at, ok, err := l.MaxTimestamp(nil)
 	fmt.Fprintln(&b, at, ok, err)
-	b.Write(contents(t, l))
+	b.Write(readAll(t, l))
 	return b.String()
 }
 
-// A killed process's log is taken over without being read, and says the same as after a power cut that lost
-// nothing, when all of it is read.
+// After a kill only the tail of the log is read. The result is the same as after a power loss that lost
+// nothing, when all of the log is read.
 func TestKillReadsTheTailOnly(t *testing.T) {
 	m := vfs.NewMem()
-	large(t, m, 1500) // 30 MB in 4 segments
-	want := answers(t, m.Crash(1))
-	if got := answers(t, m.Kill()); got != want {
-		t.Fatal("differs from what a whole scan finds")
+	writeLargeLog(t, m, 1500) // 30 MB in 4 segments
+	want := describeLog(t, m.Crash(1))
+	if got := describeLog(t, m.Kill()); got != want {
+		t.Fatal("the log after a kill differs from the log after a full scan")
 	}
-	after := &countedFS{FS: m.Kill()}
-	openLog(t, openDir(t, after))
-	whole := &countedFS{FS: m.Crash(1)}
-	openLog(t, openDir(t, whole))
-	if after.read > adoptVerify+1<<20 || whole.read < 20<<20 {
-		t.Fatalf("%d bytes read after a kill, %d after a power cut", after.read, whole.read)
+	afterKill := &readCountingFS{FS: m.Kill()}
+	openLog(t, openDir(t, afterKill))
+	afterPowerLoss := &readCountingFS{FS: m.Crash(1)}
+	openLog(t, openDir(t, afterPowerLoss))
+	if afterKill.bytesRead > tailVerifyBytes+1<<20 || afterPowerLoss.bytesRead < 20<<20 {
+		t.Fatalf("%d bytes read after a kill, %d after a power loss", afterKill.bytesRead, afterPowerLoss.bytesRead)
 	}
-	// A batch that was being written is cut.
+	// A batch that was being written is truncated.
 	torn := m.Kill()
 	b, err := vfs.ReadFile(torn, "/data/t-0/"+segmentName(lastBase(t, torn))+suffixLog)
 	if err != nil {
@@ -220,50 +219,29 @@ func TestKillReadsTheTailOnly(t *testing.T) {
 }
 
 func lastBase(t *testing.T, m *vfs.Mem) batch.Offset {
-	all := bases(t, m)
+	all := segmentBases(t, m)
 	return all[len(all)-1]
 }
 
-// What a power cut left stays under suspicion until it was verified, however often the process is killed.
+// After a power loss, a log is not trusted until it has been verified, however often the process is killed.
 func TestPowerCutThenKill(t *testing.T) {
 	m := vfs.NewMem()
-	large(t, m, 300)
-	cut := m.Crash(1)
-	openDir(t, cut) // and dies before it opens a log
-	again := &countedFS{FS: cut.Kill()}
-	d := openDir(t, again)
+	writeLargeLog(t, m, 300)
+	afterPowerLoss := m.Crash(1)
+	openDir(t, afterPowerLoss) // The process is killed before it opens a log.
+	afterKill := &readCountingFS{FS: afterPowerLoss.Kill()}
+	d := openDir(t, afterKill)
 	if d.sameBoot {
-		t.Fatal("believed")
+		t.Fatal("the directory is trusted before its log was verified")
 	}
 	openLog(t, d)
-	if again.read < 4<<20 {
-		t.Fatal(again.read)
+	if afterKill.bytesRead < 4<<20 {
+		t.Fatal(afterKill.bytesRead)
 	}
 	if err := d.Checkpoint(1); err != nil {
 		t.Fatal(err)
 	}
-	if d = openDir(t, again.FS.(*vfs.Mem).Kill()); !d.sameBoot {
-		t.Fatal("not believed")
-	}
-}
-
-// Batches' headers are enough for who wants no records.
-func TestVisitHeaders(t *testing.T) {
-	l := openLog(t, openDir(t, vfs.NewMem()))
-	fill(t, l, 60)
-	for _, from := range []batch.Offset{0, 50, 179, 180} {
-		var whole, headers []batch.Offset
-		collect := func(to *[]batch.Offset) func(batch.View) error {
-			return func(v batch.View) error {
-				*to = append(*to, v.BaseOffset(), v.LastOffset(), batch.Offset(v.MaxTimestamp()))
-				return nil
-			}
-		}
-		if err := l.Visit(from, collect(&whole)); err != nil {
-			t.Fatal(err)
-		}
-		if err := l.VisitHeaders(from, collect(&headers)); err != nil || !slices.Equal(whole, headers) {
-			t.Fatal(err, from)
-		}
+	if d = openDir(t, afterKill.FS.(*vfs.Mem).Kill()); !d.sameBoot {
+		t.Fatal("the directory is not trusted after its log was verified")
 	}
 }

@@ -14,31 +14,34 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// flushers is how many logs are flushed at once: syncs of different files share the file system's journal
+// parallelFlushes is how many logs are flushed at once. Concurrent syncs share the file system's journal
 // commits.
-const flushers = 8
+const parallelFlushes = 8
 
-// Checkpoint makes the open logs durable, writes the recovery points and start offsets if they changed,
-// closes files that weren't used since the last call, and sweeps. The owner calls it every few seconds: what
-// was appended since is what a start after a crash reads again. A log's failure doesn't keep the others from
-// being flushed.
+// Checkpoint does the directory's periodic work. The owner calls it every few seconds. The steps are:
+//
+//  1. Flush the open logs. A failure of one does not keep the others from being flushed.
+//  2. Close the files that were not used since the previous call, and update the damage hints.
+//  3. Write the checkpoint files that have changed. Recovery points only name batches that are already
+//     synced.
+//  4. Record the boot id, and remove the deleted files whose delay has passed.
 func (d *Dir) Checkpoint(now int64) error {
 	d.mu.Lock()
 	logs := slices.AppendSeq(make([]*Log, 0, len(d.logs)), maps.Values(d.logs))
 	d.mu.Unlock()
 	var errs []error
 	if d.dirty.Swap(false) {
-		errs = append(errs, forEach(logs, func(l *Log) error { return l.flushInTurn(now) }))
+		errs = append(errs, forEachInParallel(logs, func(l *Log) error { return l.flushForCheckpoint(now) }))
 	}
 	for _, l := range logs {
 		for _, s := range l.segments() {
-			s.idle()
+			s.closeIdleFiles()
 		}
 		if l.holes.Load() != nil {
 			l.saveDamageHints()
 		}
 	}
-	errs = append(errs, d.save(d.early(now)), d.saveBoot(), d.Sweep(now))
+	errs = append(errs, d.writeCheckpoints(d.canPostponeRecoveryPoints(now)), d.saveBoot(), d.PurgeDeleted(now))
 	if err := errors.Join(errs...); err != nil {
 		d.dirty.Store(true)
 		return err
@@ -46,47 +49,47 @@ func (d *Dir) Checkpoint(now int64) error {
 	return nil
 }
 
-// pointsEveryMs is how often recovery points are written that only moved on. Each time costs two commits of
-// the file system's journal, which hold up appends, and saves no more than reading this much again after the
-// machine stopped.
-const pointsEveryMs = 30_000
+// recoveryPointIntervalMs is how often recovery points are written if they have only advanced. Each write
+// costs two commits of the file system's journal, which delay appends. All that it saves is verifying this
+// interval's batches after a power loss.
+const recoveryPointIntervalMs = 30_000
 
-// early says that the recovery points of those logs that have one on disk needn't be written yet.
-func (d *Dir) early(now int64) bool {
+// canPostponeRecoveryPoints reports whether the recovery points were written less than
+// recoveryPointIntervalMs ago. If not, it starts a new interval.
+func (d *Dir) canPostponeRecoveryPoints(now int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if since := now - d.pointsAt; d.pointsAt > 0 && since >= 0 && since < pointsEveryMs {
+	if since := now - d.pointsSavedMs; d.pointsSavedMs > 0 && since >= 0 && since < recoveryPointIntervalMs {
 		return true
 	}
-	d.pointsAt = now
+	d.pointsSavedMs = now
 	return false
 }
 
-// Note writes down that the logs that are on disk now are known, without making anything durable that they
-// hold: the next start, if it comes before the first checkpoint and on the same boot of the machine, believes
-// them (see boot.go).
+// Note writes the checkpoints if a log on disk has no entry yet. It syncs no batches. A log
+// without an entry would be verified in full after a kill, whereas one with an entry is trusted. See boot.go.
 func (d *Dir) Note() error {
 	d.mu.Lock()
-	known := true
+	allListed := true
 	for tp, l := range d.logs {
-		if _, ok := d.recovery[tp]; !ok && len(l.segments()) > 0 {
-			known = false
+		if _, ok := d.recoveryPoints[tp]; !ok && len(l.segments()) > 0 {
+			allListed = false
 			break
 		}
 	}
 	d.mu.Unlock()
-	if known {
+	if allListed {
 		return nil
 	}
 	return errors.Join(d.saveCheckpoints(), d.saveBoot())
 }
 
-// forEach runs fn for all logs, a few at a time.
-func forEach(logs []*Log, fn func(*Log) error) error {
+// forEachInParallel calls fn for all logs, parallelFlushes at a time.
+func forEachInParallel(logs []*Log, fn func(*Log) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(logs))
 	var next atomic.Int64
-	for range min(flushers, len(logs)) {
+	for range min(parallelFlushes, len(logs)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(logs)); i = next.Add(1) - 1 {
 				errs[i] = fn(logs[i])
@@ -97,28 +100,29 @@ func forEach(logs []*Log, fn func(*Log) error) error {
 	return errors.Join(errs...)
 }
 
-// Sweep removes deleted files and directories whose time has come.
-func (d *Dir) Sweep(now int64) error {
+// PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
+// logs that failed for lack of space or descriptors.
+func (d *Dir) PurgeDeleted(now int64) error {
 	d.mu.Lock()
-	var due []trash
-	d.trash = slices.DeleteFunc(d.trash, func(t trash) bool {
-		if t.due > now {
+	var due []pendingRemoval
+	d.removals = slices.DeleteFunc(d.removals, func(t pendingRemoval) bool {
+		if t.dueMs > now {
 			return false
 		}
 		due = append(due, t)
 		return true
 	})
-	undeleted := d.undeleted
-	d.undeleted = nil
+	failedDeletes := d.failedDeletes
+	d.failedDeletes = nil
 	d.mu.Unlock()
 	var errs []error
 	for _, t := range due {
 		if err := d.fs.RemoveAll(t.path); err != nil {
 			errs = append(errs, err)
-			d.discard(t.path, 0)
+			d.scheduleRemoval(t.path, 0)
 		}
 	}
-	for _, l := range undeleted {
+	for _, l := range failedDeletes {
 		if err := l.Delete(); !errors.Is(err, ErrClosed) {
 			errs = append(errs, err)
 		}
@@ -126,61 +130,63 @@ func (d *Dir) Sweep(now int64) error {
 	return errors.Join(errs...)
 }
 
-// SweepAll is Sweep without the delay, for a full disk. It reports whether it removed anything.
+// SweepAll is PurgeDeleted without the delay, for a full disk. It reports whether it removed anything.
 func (d *Dir) SweepAll() bool {
 	d.mu.Lock()
-	waiting := len(d.trash) > 0
+	waiting := len(d.removals) > 0
 	d.mu.Unlock()
-	return waiting && d.Sweep(math.MaxInt64) == nil // The next checkpoint reports an error.
+	return waiting && d.PurgeDeleted(math.MaxInt64) == nil // The next checkpoint reports an error.
 }
 
-// saveCheckpoints writes the recovery points, the start offsets and how far logs are compacted. Logs that
-// nobody opened keep what they had.
-func (d *Dir) saveCheckpoints() error { return d.save(false) }
+// saveCheckpoints durably writes the recovery points, the start offsets and the cleaned offsets. Logs that
+// are not open keep their entries.
+func (d *Dir) saveCheckpoints() error { return d.writeCheckpoints(false) }
 
-// save is saveCheckpoints. If it is early, recovery points that only moved on stay as they are on disk.
-func (d *Dir) save(early bool) error {
+// writeCheckpoints implements saveCheckpoints. If postponeRecoveryPoints is set, it skips the file of
+// recovery points, provided that no entry must be added, lowered or removed.
+func (d *Dir) writeCheckpoints(postponeRecoveryPoints bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.doubted.Swap(false) {
-		d.saved, early = [3]string{}, false // to see whether it can be written
+	if d.appendFailed.Swap(false) {
+		d.lastWritten, postponeRecoveryPoints = [3]string{}, false // Rewrite the files to test the directory.
 	}
-	early = early && len(d.gone) == 0 // an entry without a folder would look like lost data
+	// An entry without a folder would look like lost data.
+	postponeRecoveryPoints = postponeRecoveryPoints && len(d.staleEntries) == 0
 	var starts, cleaned []PartitionOffset
 	moved := map[*Log]batch.Offset{}
 	points := make([]PartitionOffset, 0, len(d.logs))
-	unopened := func(tp TopicPartition) {
-		if o, ok := d.recovery[tp]; ok {
+	keepEntries := func(tp TopicPartition) {
+		if o, ok := d.recoveryPoints[tp]; ok {
 			points = append(points, PartitionOffset{tp, o})
 		}
-		if o, ok := d.starts[tp]; ok {
+		if o, ok := d.startOffsets[tp]; ok {
 			starts = append(starts, PartitionOffset{tp, o})
 		}
-		if o, ok := d.cleaned[tp]; ok {
+		if o, ok := d.cleanedOffsets[tp]; ok {
 			cleaned = append(cleaned, PartitionOffset{tp, o})
 		}
 	}
-	for tp := range d.found {
-		unopened(tp)
+	for tp := range d.unopened {
+		keepEntries(tp)
 	}
-	for tp := range d.futures {
-		unopened(tp)
+	for tp := range d.unopenedFutures {
+		keepEntries(tp)
 	}
 	for tp, l := range d.logs {
 		segs := l.segments()
 		if len(segs) == 0 { // It is new, or its segments are being replaced.
-			unopened(tp)
+			keepEntries(tp)
 			continue
 		}
 		points = append(points, PartitionOffset{tp, l.RecoveryPoint()})
-		if on, ok := d.recovery[tp]; !ok || on > l.RecoveryPoint() {
-			early = false
+		if onDisk, ok := d.recoveryPoints[tp]; !ok || onDisk > l.RecoveryPoint() {
+			postponeRecoveryPoints = false
 		}
 		start := l.LeaderStart()
 		if start > segs[0].base || l.leaderStart.Load() != nil || l.Tiered() {
 			starts = append(starts, PartitionOffset{tp, start})
 		}
-		if int64(start) != l.savedStart.Load() {
+		if int64(start) != l.durableStart.Load() {
 			moved[l] = start
 		}
 		if o := l.Cleaned(); o >= 0 {
@@ -188,71 +194,77 @@ func (d *Dir) save(early bool) error {
 		}
 	}
 	var err error
-	if !early {
-		err = d.saveNoted(0, fileRecovery, points, d.recovery)
+	if !postponeRecoveryPoints {
+		err = d.saveAndRemember(0, fileRecoveryPoints, points, d.recoveryPoints)
 	}
-	err = errors.Join(err, d.saveStarts(starts, moved), d.saveCleaned(cleaned))
-	if err == nil && !early {
-		clear(d.gone)
+	err = errors.Join(err, d.saveStartOffsets(starts, moved), d.saveCleanedOffsets(cleaned))
+	if err == nil && !postponeRecoveryPoints {
+		clear(d.staleEntries)
 	}
 	return err
 }
 
-// saveStarts writes the start offsets, and tells the logs whose start has moved that it is durable. Under mu.
-func (d *Dir) saveStarts(starts []PartitionOffset, moved map[*Log]batch.Offset) error {
-	if err := d.saveCheckpoint(1, fileStart, starts); err != nil {
+// saveStartOffsets writes the start offsets, and then records them as durable in the logs whose start has
+// moved. The caller holds mu.
+func (d *Dir) saveStartOffsets(starts []PartitionOffset, moved map[*Log]batch.Offset) error {
+	if err := d.saveCheckpoint(1, fileStartOffsets, starts); err != nil {
 		return err
 	}
-	clear(d.starts)
+	clear(d.startOffsets)
 	for _, p := range starts {
-		d.starts[p.TopicPartition] = p.Offset
+		d.startOffsets[p.TopicPartition] = p.Offset
 	}
 	for l, start := range moved {
-		l.savedStart.Store(int64(start))
+		l.durableStart.Store(int64(start))
 	}
 	return nil
 }
 
-// saveCleaned writes how far logs are compacted, unless none ever was. Under mu.
-func (d *Dir) saveCleaned(cleaned []PartitionOffset) error {
-	if len(cleaned) == 0 && d.saved[2] == "" && len(d.cleaned) == 0 && len(d.gone) == 0 {
+// saveCleanedOffsets writes the cleaned offsets, unless no log was ever compacted. The caller holds mu.
+func (d *Dir) saveCleanedOffsets(cleaned []PartitionOffset) error {
+	if len(cleaned) == 0 && d.lastWritten[2] == "" && len(d.cleanedOffsets) == 0 && len(d.staleEntries) == 0 {
 		return nil
 	}
-	return d.saveNoted(2, fileCleaned, cleaned, d.cleaned)
+	return d.saveAndRemember(2, fileCleanedOffsets, cleaned, d.cleanedOffsets)
 }
 
-// saveNoted is saveCheckpoint, and notes in on what is on disk then.
-func (d *Dir) saveNoted(i int, file string, all []PartitionOffset, on map[TopicPartition]batch.Offset) error {
+// saveAndRemember calls saveCheckpoint, and copies the entries to onDisk if that succeeds.
+func (d *Dir) saveAndRemember(
+	i int, file string, all []PartitionOffset, onDisk map[TopicPartition]batch.Offset,
+) error {
 	err := d.saveCheckpoint(i, file, all)
 	if err == nil {
 		for _, p := range all {
-			on[p.TopicPartition] = p.Offset
+			onDisk[p.TopicPartition] = p.Offset
 		}
 	}
 	return err
 }
 
+// saveCheckpoint atomically and durably replaces one checkpoint file, unless it already has this content. i
+// is the file's index in lastWritten. The caller holds mu.
 func (d *Dir) saveCheckpoint(i int, name string, entries []PartitionOffset) error {
 	sortOffsets(entries)
 	b := encodeOffsets(entries)
-	if string(b) == d.saved[i] {
+	if string(b) == d.lastWritten[i] {
 		return nil
 	}
 	write := func() error { return vfs.WriteFile(d.fs, filepath.Join(d.path, name), b) }
-	if err := d.o.Reserve.Use(write); err != nil { // DeleteRecords and retention wait for these files.
-		d.saved[i] = "?" // The file may have either content.
+	if err := d.opts.Reserve.Use(write); err != nil { // DeleteRecords and retention wait for these files.
+		d.lastWritten[i] = "?" // The file may have either content.
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	d.saved[i] = string(b)
+	d.lastWritten[i] = string(b)
 	return nil
 }
 
-// lowerCheckpoints writes the checkpoints if one of them is ahead of l.
+// lowerCheckpoints writes the checkpoints if l's recovery point, start offset or cleaned offset is higher on
+// disk than in memory.
 func (d *Dir) lowerCheckpoints(l *Log) error {
-	tp := l.name()
+	tp := l.topicPartition()
 	d.mu.Lock()
-	cleaned, compacted := d.cleaned[tp]
-	ahead := d.recovery[tp] > l.RecoveryPoint() || d.starts[tp] > l.LeaderStart() ||
+	cleaned, compacted := d.cleanedOffsets[tp]
+	ahead := d.recoveryPoints[tp] > l.RecoveryPoint() || d.startOffsets[tp] > l.LeaderStart() ||
 		compacted && cleaned > l.Cleaned()
 	d.mu.Unlock()
 	if d.standalone || !ahead {
@@ -264,7 +276,7 @@ func (d *Dir) lowerCheckpoints(l *Log) error {
 // raiseRecoveryPoint writes the checkpoints if l's recovery point on disk is before offset o.
 func (d *Dir) raiseRecoveryPoint(l *Log, o batch.Offset) error {
 	d.mu.Lock()
-	behind := d.recovery[l.name()] < o
+	behind := d.recoveryPoints[l.topicPartition()] < o
 	d.mu.Unlock()
 	if !behind {
 		return nil
@@ -272,34 +284,35 @@ func (d *Dir) raiseRecoveryPoint(l *Log, o batch.Offset) error {
 	return d.saveCheckpoints()
 }
 
-// Close closes all logs, a few at a time, and, if all went well, leaves the marker that lets the next start
-// trust them. It leaves none if there are logs that the last run left uncleanly and that nobody opened since,
-// as when a start fails: where those end isn't known.
+// Close closes all logs, writes the checkpoints, and only then writes the clean shutdown marker, which lets
+// the next startup trust the logs. It writes no marker after any error or disk failure. Nor does it if a log
+// still needs recovery from the previous run, as after a failed startup, because the end of that log is
+// unknown.
 func (d *Dir) Close(brokerEpoch int64) error {
-	err := forEach(d.Logs(), (*Log).Close)
+	err := forEachInParallel(d.Logs(), (*Log).Close)
 	err = errors.Join(err, d.saveCheckpoints())
-	if err == nil && !d.unknown() && !d.failed.Load() {
-		err = vfs.WriteFile(d.fs, filepath.Join(d.path, fileClean), encodeClean(brokerEpoch))
+	if err == nil && !d.hasUnrecoveredLogs() && !d.failed.Load() {
+		err = vfs.WriteFile(d.fs, filepath.Join(d.path, fileCleanShutdown), encodeCleanShutdown(brokerEpoch))
 	}
 	return errors.Join(err, d.lock.Close())
 }
 
-// Abandon lets go of the directory without writing anything, as a crash would.
+// Abandon closes the logs and unlocks the directory without writing anything, as a kill would.
 func (d *Dir) Abandon() error {
 	for _, l := range d.Logs() {
 		l.mu.Lock()
-		l.shut()
+		l.markClosed()
 		l.mu.Unlock()
 	}
 	return d.lock.Close()
 }
 
-// Progress hears how far OpenAll is.
+// Progress is called by OpenAll after each log, with the result of opening it.
 type Progress func(done, total int, l *Log, err error)
 
-// OpenAll opens many logs with a number of threads (num.recovery.threads.per.data.dir): after an unclean
-// stop that is where the recovery happens. The result has nil where opening failed; progress, called one at
-// a time, hears why.
+// OpenAll opens logs on the given number of goroutines (num.recovery.threads.per.data.dir). After an unclean
+// shutdown, this is where they are recovered. The result has nil for a log that failed to open, and progress
+// gets the error. Calls of progress do not overlap.
 func (d *Dir) OpenAll(specs []Spec, threads int, progress Progress) []*Log {
 	logs := make([]*Log, len(specs))
 	var mu sync.Mutex

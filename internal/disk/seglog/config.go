@@ -2,7 +2,7 @@ package seglog
 
 import "math"
 
-// Config is the part of a topic's configuration that its logs act on. Fields are named after the topic keys.
+// Config is the part of a topic's configuration that its logs use. Fields are named after the topic keys.
 type Config struct {
 	SegmentBytes       int64 // segment.bytes
 	SegmentMs          int64 // segment.ms
@@ -16,10 +16,10 @@ type Config struct {
 	FileDeleteDelayMs  int64 // file.delete.delay.ms
 	Delete, Compact    bool  // cleanup.policy
 	MaxCompactionLagMs int64 // max.compaction.lag.ms
-	Tiered             bool  // remote.storage.enable; the retention is then local.retention.*
+	Tiered             bool  // remote.storage.enable; if set, the retention fields hold local.retention.*
 }
 
-// DefaultConfig is Kafka's defaults.
+// DefaultConfig returns Kafka's defaults.
 func DefaultConfig() Config {
 	return Config{
 		SegmentBytes: 1 << 30, SegmentMs: 7 * 24 * 3600_000, IndexBytes: 10 << 20, IndexIntervalBytes: 4096,
@@ -28,8 +28,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// segmentMs is after how long a segment is full.
-func (c *Config) segmentMs() int64 {
+// maxSegmentAgeMs returns the age at which the active segment is rolled.
+func (c *Config) maxSegmentAgeMs() int64 {
 	if c.Compact {
 		return min(c.SegmentMs, c.MaxCompactionLagMs)
 	}

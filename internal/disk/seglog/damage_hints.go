@@ -17,28 +17,28 @@ import (
 // maxDamageHints bounds the file. The last hint covers all further holes.
 const maxDamageHints = 1024
 
-// damageHint is a range of offsets, without Next, in which damage was found.
+// damageHint says that damage was found in the offsets from First to Next-1.
 type damageHint struct {
 	First batch.Offset `json:"first"`
 	Next  batch.Offset `json:"next"`
 }
 
-// damageHints is the state of the file. It is guarded by the log's mu.
+// damageHints is the state of fileDamage. It is guarded by the log's mu.
 type damageHints struct {
 	saved      []damageHint // what the file holds
 	unverified []damageHint // from an earlier run; they stay in the file until they have been verified
 	failing    bool         // The last write failed, and that was logged.
 }
 
-// loadDamageHints reads the file, which the folder's listing has shown. The caller holds mu.
+// loadDamageHints reads fileDamage, which is known to exist. The caller holds mu.
 func (l *Log) loadDamageHints() {
 	var hints []damageHint
-	b, err := vfs.ReadFile(l.dir.fs, l.file(fileDamage))
+	b, err := vfs.ReadFile(l.dir.fs, l.filePath(fileDamage))
 	if err == nil {
 		err = json.Unmarshal(b, &hints)
 	}
 	if err != nil {
-		l.dir.warn("ignoring unreadable damage hints; the file can be deleted", "file", l.file(fileDamage),
+		l.dir.warn("ignoring an unreadable list of damaged offsets; the file can be deleted", "file", l.filePath(fileDamage),
 			"error", err)
 		return
 	}
@@ -65,7 +65,7 @@ func (l *Log) verifyDamageHints() {
 	var failed []damageHint
 	for _, h := range l.hints.unverified {
 		if err := l.scrubRange(h.First, h.Next); err != nil {
-			l.dir.warn("cannot verify offsets that were damaged", "firstOffset", h.First, "error", err)
+			l.dir.warn("cannot verify offsets that were damaged before the restart", "firstOffset", h.First, "error", err)
 			failed = append(failed, h)
 		}
 	}
@@ -81,7 +81,7 @@ func (l *Log) scrubRange(first, next batch.Offset) (err error) {
 	return err
 }
 
-// saveDamageHints brings the file up to date, durably. Scans call it when they end. Checkpoints call it to
+// saveDamageHints durably brings fileDamage up to date. Scans call it when they end. Checkpoints call it to
 // retry a failed write, and to drop the hints of holes that were repaired, truncated or deleted.
 func (l *Log) saveDamageHints() {
 	l.mu.Lock()
@@ -106,11 +106,11 @@ func (l *Log) saveDamageHintsLocked() {
 	if hints = limitHints(hints); slices.Equal(hints, l.hints.saved) {
 		return
 	}
-	err := writeDamageHints(l.dir.fs, l.file(fileDamage), hints)
+	err := writeDamageHints(l.dir.fs, l.filePath(fileDamage), hints)
 	if err == nil {
 		l.hints.saved = hints
 	} else if !l.hints.failing {
-		l.dir.warn("cannot record which offsets are damaged; retrying", "file", l.file(fileDamage), "error", err)
+		l.dir.warn("cannot record which offsets are damaged; retrying", "file", l.filePath(fileDamage), "error", err)
 	}
 	l.hints.failing = err != nil
 }

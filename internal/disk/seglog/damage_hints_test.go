@@ -19,7 +19,7 @@ var firstHole, secondHole = damageHint{6, 9}, damageHint{60, 63}
 func logWithTwoHoles(t *testing.T, fsys vfs.FS) *Log {
 	t.Helper()
 	l := openLog(t, openDir(t, fsys))
-	fill(t, l, 60)
+	appendBatches(t, l, 60)
 	noErrors(t, l.Flush(), l.dir.Checkpoint(1))
 	for offset, text := range map[batch.Offset]string{7: "value 7", 61: "value 61"} {
 		s := l.segments()[floorSegment(l.segments(), offset)]
@@ -46,7 +46,7 @@ func TestDamageHints_SurviveRestarts(t *testing.T) {
 	disks := []*vfs.Mem{m.Kill(), m.Crash(0), m}
 	noErrors(t, l.dir.Close(1))
 	for _, disk := range disks {
-		var interrupted []*vfs.Mem // The next start loses power too, at each of its operations.
+		var interrupted []*vfs.Mem // The next startup loses power too, at each of its operations.
 		faults := vfs.NewFaults(disk)
 		faults.Watch(func(int, vfs.Op, string) { interrupted = append(interrupted, disk.Crash(0)) })
 		wantHoles(t, openLog(t, openDir(t, faults)), firstHole, secondHole)
@@ -56,17 +56,17 @@ func TestDamageHints_SurviveRestarts(t *testing.T) {
 	}
 }
 
-func TestDamageHints_WrongOnesHideNothing(t *testing.T) {
+func TestDamageHints_WrongHintsHideNoRecords(t *testing.T) {
 	for _, text := range []string{
 		"", "\x00\x00", "null", `[{"first":6,"ne`, `[{"first":7,"next":9}]`, `[{"first":9,"next":6}]`,
 		`[{"first":-5,"next":9223372036854775807},{"first":900,"next":901}]`,
 	} {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))
-		fill(t, l, 30)
-		want := contents(t, l)
+		appendBatches(t, l, 30)
+		want := readAll(t, l)
 		noErrors(t, l.dir.Close(1), vfs.WriteFile(m, hintFile, []byte(text)))
-		if l = openLog(t, openDir(t, m)); !bytes.Equal(contents(t, l), want) {
+		if l = openLog(t, openDir(t, m)); !bytes.Equal(readAll(t, l), want) {
 			t.Errorf("%q changed the records", text)
 		}
 	}
@@ -127,17 +127,17 @@ func TestDamageHints_FollowAMove(t *testing.T) {
 		if knownBefore {
 			scrubAll(t, l)
 		}
-		to, err := OpenDir(m, "/two", quiet)
+		to, err := OpenDir(m, "/two", quietOptions)
 		noErrors(t, err)
 		move, err := to.Move(l, noProducers)
 		noErrors(t, err)
-		r := removal{m: move}
-		noErrors(t, r.copy(300))
+		r := moveFixture{mover: move}
+		noErrors(t, r.copyAll(300))
 		wantHoles(t, l, firstHole, secondHole)
 		_, err = l.Splice(1, l.Holes()[0], oneBatch(t, 6, 3, 1020, 0), false)
-		noErrors(t, err, r.copy(300), move.Settle(batch.AppendProducers(nil, nil)), move.Finish())
+		noErrors(t, err, r.copyAll(300), move.Settle(batch.AppendProducers(nil, nil)), move.Finish())
 
-		to, err = OpenDir(m.Crash(0), "/two", quiet)
+		to, err = OpenDir(m.Crash(0), "/two", quietOptions)
 		noErrors(t, err)
 		l = openLog(t, to)
 		wantHoles(t, l, secondHole)
@@ -151,22 +151,22 @@ func TestDamageHints_FollowAMove(t *testing.T) {
 func TestDamageHints_MoveKeepsWhatFollowsTheDamage(t *testing.T) {
 	for _, damaged := range []int{2, 8} {
 		for pos := 8; pos < batch.HeaderSize; pos++ {
-			if pos >= 12 && pos < 16 { // Nothing can tell a wrong leader epoch.
+			if pos >= 12 && pos < 16 { // A wrong leader epoch cannot be detected.
 				continue
 			}
 			m := vfs.NewMem()
 			l := openLog(t, openDir(t, m))
-			fill(t, l, 10)
-			editFile(t, m, segmentFile(0), func(b []byte) []byte { b[batchesAt(t, b)[damaged]+pos] ^= 0x10; return b })
-			to, err := OpenDir(m, "/two", quiet)
+			appendBatches(t, l, 10)
+			editFile(t, m, segmentFile(0), func(b []byte) []byte { b[batchPositions(t, b)[damaged]+pos] ^= 0x10; return b })
+			to, err := OpenDir(m, "/two", quietOptions)
 			noErrors(t, err)
 			move, err := to.Move(l, noProducers)
 			noErrors(t, err)
-			if err := (&removal{m: move}).copy(300); err != nil {
+			if err := (&moveFixture{mover: move}).copyAll(300); err != nil {
 				t.Errorf("byte %d of batch %d: %v", pos, damaged, err)
 				continue
 			}
-			b, err := vfs.ReadFile(m, move.Target().active().name(suffixLog))
+			b, err := vfs.ReadFile(m, move.Target().active().filePath(suffixLog))
 			if !bytes.HasSuffix(b, oneBatch(t, 27, 3, 1090, 0)) {
 				t.Errorf("byte %d of batch %d: the last batch is missing (%v)", pos, damaged, err)
 			}

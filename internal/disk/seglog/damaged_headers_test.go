@@ -16,7 +16,7 @@ func TestSpliceCorrectsTheEpochs(t *testing.T) {
 	for name, c := range map[string]struct {
 		epochs        []batch.Epoch
 		rollAt        int
-		early, late   []int       // the batches that are damaged before and after the start
+		early, late   []int       // the batches that are damaged before and after the restart
 		damagedInCopy batch.Epoch // what the copy of batch 1 has in place of its epoch
 	}{
 		"begins in the hole": {epochs: []batch.Epoch{1, 2, 2, 2}, early: []int{1}},
@@ -88,9 +88,9 @@ func TestVisitHeadersContinuesAfterUnknownDamage(t *testing.T) {
 	} {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))
-		fill(t, l, 5)
+		appendBatches(t, l, 5)
 		noErrors(t, l.Roll(1))
-		fill(t, l, 1)
+		appendBatches(t, l, 1)
 		noErrors(t, l.dir.Close(1))
 		editFile(t, m, segmentFile(0), edit)
 		l = openLog(t, openDir(t, m))
@@ -114,11 +114,11 @@ func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
 			m := vfs.NewMem()
 			l := openLog(t, openDir(t, m))
 			for range 3 {
-				fill(t, l, 1)
+				appendBatches(t, l, 1)
 			}
 			if closed {
 				noErrors(t, l.Roll(1))
-				fill(t, l, 1)
+				appendBatches(t, l, 1)
 			}
 			noErrors(t, l.dir.Close(1))
 			editFile(t, m, segmentFile(0), func(b []byte) []byte {
@@ -132,7 +132,7 @@ func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
 				return nil
 			}))
 			for _, base := range []batch.Offset{3, 6} {
-				if hole := l.hole(base); !visited[base] && (hole == nil || hole.First > base) {
+				if hole := l.nextHole(base); !visited[base] && (hole == nil || hole.First > base) {
 					t.Errorf("closed %v, length +%d: the batch at offset %d was skipped", closed, raise, base)
 				}
 			}
@@ -144,9 +144,9 @@ func TestVisitHeadersNoticesARaisedLength(t *testing.T) {
 func TestVisitHeadersPassesASmallDamagedMessageBeforeAGap(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
-	fill(t, l, 2)
+	appendBatches(t, l, 2)
 	noErrors(t, l.Roll(1))
-	fill(t, l, 1)
+	appendBatches(t, l, 1)
 	noErrors(t, l.dir.Close(1))
 	editFile(t, m, segmentFile(0), func([]byte) (b []byte) {
 		for _, offset := range []batch.Offset{0, 2} {
@@ -224,7 +224,7 @@ func TestVisitHeadersContinuesAfterAnOldMessageWithARaisedOffset(t *testing.T) {
 		size = len(message)
 		mustAppend(t, l, message)
 	}
-	fill(t, l, 2)
+	appendBatches(t, l, 2)
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[size+7] ^= 0x40; return b })
 	var bases []batch.Offset
 	noErrors(t, l.VisitHeaders(0, func(v batch.View) error {
@@ -233,5 +233,26 @@ func TestVisitHeadersContinuesAfterAnOldMessageWithARaisedOffset(t *testing.T) {
 	}))
 	if !slices.Contains(bases, 3) || !slices.Contains(bases, 6) {
 		t.Errorf("visited the batches at %v", bases)
+	}
+}
+
+// VisitHeaders sees the same batches as Visit.
+func TestVisitHeaders(t *testing.T) {
+	l := openLog(t, openDir(t, vfs.NewMem()))
+	appendBatches(t, l, 60)
+	for _, from := range []batch.Offset{0, 50, 179, 180} {
+		var whole, headers []batch.Offset
+		collect := func(to *[]batch.Offset) func(batch.View) error {
+			return func(v batch.View) error {
+				*to = append(*to, v.BaseOffset(), v.LastOffset(), batch.Offset(v.MaxTimestamp()))
+				return nil
+			}
+		}
+		if err := l.Visit(from, collect(&whole)); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.VisitHeaders(from, collect(&headers)); err != nil || !slices.Equal(whole, headers) {
+			t.Fatal(err, from)
+		}
 	}
 }

@@ -19,7 +19,7 @@ func TestLoadingDiscardsWhatTheBatchesContradict(t *testing.T) {
 			[]batch.Record{{Key: []byte{0, 0, 0, kind}}})
 		noErrors(t, err, l.Append(1, oneBatch(t, 0, 2, 1, 1)), l.Append(1, marker), l.Flush(),
 			l.AppendAborted(AbortedTxn{ProducerID: 7, Last: 2}), l.PutProducers(3, batch.AppendProducers(nil, nil)),
-			l.dir.Close(1), vfs.WriteFile(m, l.file(fileEpochs), encodeEpochs([]EpochEntry{{1, 0}, {2, 1}})))
+			l.dir.Close(1), vfs.WriteFile(m, l.filePath(fileEpochs), encodeEpochs([]EpochEntry{{1, 0}, {2, 1}})))
 
 		l, err = openDir(t, m).Open(spec)
 		noErrors(t, err)
@@ -37,17 +37,17 @@ func TestCheckpointsAreCorrectedBeforeTheLogGrowsAgain(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
-	fill(t, l, 3)
-	marks := map[TopicPartition]batch.Offset{l.name(): 9}
+	appendBatches(t, l, 3)
+	marks := map[TopicPartition]batch.Offset{l.topicPartition(): 9}
 	noErrors(t, l.Append(1, oneBatch(t, 9, 1, 1, 5)), l.SetStart(2), l.SaveStart(), d.Checkpoint(1),
 		d.SaveHighWatermarks(func() map[TopicPartition]batch.Offset { return marks }),
 		l.TruncateTo(6), l.Append(1, oneBatch(t, 6, 4, 1, 1)))
 	m = m.Crash(0)
 	d = openDir(t, m)
 	marks, err := d.LoadHighWatermarks()
-	epochs, _ := vfs.ReadFile(m, l.file(fileEpochs))
-	if tp := l.name(); marks[tp] != 6 || d.recovery[tp] != 6 || d.starts[tp] != 2 || string(epochs) != "0\n1\n0 2\n" {
-		t.Errorf("high watermarks %v, recovery points %v, starts %v, epochs %q, %v", marks, d.recovery, d.starts,
+	epochs, _ := vfs.ReadFile(m, l.filePath(fileEpochs))
+	if tp := l.topicPartition(); marks[tp] != 6 || d.recoveryPoints[tp] != 6 || d.startOffsets[tp] != 2 || string(epochs) != "0\n1\n0 2\n" {
+		t.Errorf("high watermarks %v, recovery points %v, starts %v, epochs %q, %v", marks, d.recoveryPoints, d.startOffsets,
 			epochs, err)
 	}
 }

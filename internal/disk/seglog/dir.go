@@ -20,14 +20,14 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// DirOptions are what a Dir needs besides its path.
+// DirOptions configure a Dir.
 type DirOptions struct {
-	Logger *slog.Logger // nil: slog's default
-	Now    func() int64 // ms; nil: the clock
+	Logger *slog.Logger // nil selects slog's default logger
+	Now    func() int64 // returns Unix milliseconds; nil selects the system clock
 	Files  *FileBudget
-	// Reserve is that of the directory, or nil.
+	// Reserve is the directory's reserved space, or nil.
 	Reserve *Reserve
-	// RequireTopicID refuses to open a folder without a topic id. Otherwise it gets the one asked for.
+	// RequireTopicID refuses to open a folder without a topic id. Otherwise the folder gets the id in the Spec.
 	RequireTopicID bool
 }
 
@@ -35,47 +35,53 @@ type DirOptions struct {
 type Dir struct {
 	fs   vfs.FS
 	path string
-	o    DirOptions
+	opts DirOptions
 	lock io.Closer
 
-	ignoresCase bool // see letter_case.go
+	ignoresCase bool // See letter_case.go.
 
-	clean      bool  // the last shutdown was
-	sameBoot   bool  // all that the last run wrote is there: the machine didn't stop since (see boot.go)
-	bootSaved  bool  // the next start may think so, too
-	cleanEpoch int64 // and the broker's epoch then
-	dirty      atomic.Bool
-	doubted    atomic.Bool // an append failed: is it the directory?
-	failed     atomic.Bool // see MarkFailed
-	bootMu     sync.Mutex  // held while the boot file changes
-	standalone bool        // one log outside any log directory: no checkpoints, no delays
+	cleanShutdown bool        // The last shutdown was clean.
+	sameBoot      bool        // The machine has not restarted since the last run; see boot.go.
+	bootSaved     bool        // fileBoot names the current boot. bootMu guards this field.
+	shutdownEpoch int64       // the broker epoch of the last clean shutdown, or -1
+	dirty         atomic.Bool // A log may have something to flush.
+	appendFailed  atomic.Bool // The next checkpoint must test whether the directory is writable.
+	failed        atomic.Bool // See MarkFailed.
+	bootMu        sync.Mutex  // held while fileBoot changes
+	standalone    bool        // The Dir holds one standalone log: no lock, checkpoints or delayed deletion.
 
 	highWatermarks highWatermarkFile
 
-	mu       sync.Mutex
-	logs     map[TopicPartition]*Log
-	found    map[TopicPartition]bool         // directories that nobody opened yet
-	futures  map[TopicPartition]string       // directories of copies that moves left and nobody opened yet
-	verified map[TopicPartition]bool         // those of both kinds that RecoverUnopened has recovered
-	recovery map[TopicPartition]batch.Offset // as on disk
-	starts   map[TopicPartition]batch.Offset
-	cleaned  map[TopicPartition]batch.Offset
-	gone     map[TopicPartition]bool // the files of checkpoints may still tell of them
-	saved    [3]string               // the checkpoints' content as last written
-	pointsAt int64                   // when Checkpoint last wrote recovery points
-	trash    []trash
-	aside    []string // directories of logs put aside as strays
+	// mu guards all fields below, and is held while the checkpoints are written.
+	mu              sync.Mutex
+	logs            map[TopicPartition]*Log   // the open logs, including future logs
+	unopened        map[TopicPartition]bool   // the logs on disk that are not open
+	unopenedFutures map[TopicPartition]string // the folder names of the future logs on disk that are not open
+	recovered       map[TopicPartition]bool   // the logs of either kind that RecoverUnopened has recovered
 
-	undeleted []*Log // whose Delete is to be repeated; under mu
+	// These three hold the entries of the checkpoint files, as they are on disk.
+	recoveryPoints map[TopicPartition]batch.Offset
+	startOffsets   map[TopicPartition]batch.Offset
+	cleanedOffsets map[TopicPartition]batch.Offset
+
+	staleEntries  map[TopicPartition]bool // removed logs that the checkpoint files may still list
+	lastWritten   [3]string               // the content of those three files as last written, in that order
+	pointsSavedMs int64                   // when Checkpoint last wrote the recovery points
+	removals      []pendingRemoval
+	strays        []string // the names of the stray folders that OpenDir found
+
+	failedDeletes []*Log // the logs whose Delete must be retried
 }
 
-type trash struct {
-	path string
-	due  int64
+// pendingRemoval is a deleted file or folder that is removed from the disk at time dueMs.
+type pendingRemoval struct {
+	path  string
+	dueMs int64
 }
 
-// OpenDir locks a log directory, making it if need be, and reads what the last run left. The marker of a
-// clean shutdown is deleted at once: a crash while loading must not look like one.
+// OpenDir creates a log directory if it is missing, locks it, and reads its checkpoints and its list of logs.
+// It durably removes the clean shutdown marker before any log is opened, so that a crash from then on does
+// not look like a clean shutdown.
 func OpenDir(fsys vfs.FS, path string, o DirOptions) (*Dir, error) {
 	if err := makeDir(fsys, path); err != nil {
 		return nil, fmt.Errorf("log directory %s: %w", path, err)
@@ -92,9 +98,9 @@ func OpenDir(fsys vfs.FS, path string, o DirOptions) (*Dir, error) {
 	return d, nil
 }
 
-// makeDir makes path with a durable name, if it isn't there.
+// makeDir creates the directory path, if it is missing, and syncs its parent.
 func makeDir(fsys vfs.FS, path string) error {
-	absent, err := missing(fsys, path)
+	absent, err := isMissing(fsys, path)
 	if err != nil || !absent {
 		return err
 	}
@@ -112,73 +118,77 @@ func newDir(fsys vfs.FS, path string, o DirOptions) *Dir {
 		o.Now = func() int64 { return time.Now().UnixMilli() }
 	}
 	return &Dir{
-		fs: fsys, path: path, o: o, cleanEpoch: -1, logs: map[TopicPartition]*Log{},
-		found: map[TopicPartition]bool{}, futures: map[TopicPartition]string{}, gone: map[TopicPartition]bool{},
-		verified: map[TopicPartition]bool{},
+		fs: fsys, path: path, opts: o, shutdownEpoch: -1, logs: map[TopicPartition]*Log{},
+		unopened: map[TopicPartition]bool{}, unopenedFutures: map[TopicPartition]string{},
+		staleEntries: map[TopicPartition]bool{}, recovered: map[TopicPartition]bool{},
 	}
 }
 
-func (d *Dir) now() int64 { return d.o.Now() }
+func (d *Dir) now() int64 { return d.opts.Now() }
 
-func (d *Dir) warn(msg string, args ...any) { d.o.Logger.Warn(msg, args...) }
+func (d *Dir) warn(msg string, args ...any) { d.opts.Logger.Warn(msg, args...) }
 
-// Path is the directory.
+// Path returns the path of the log directory.
 func (d *Dir) Path() string { return d.path }
 
-// Clean says whether the last run ended cleanly, and the broker epoch it had, -1 if unknown.
-func (d *Dir) Clean() (bool, int64) { return d.clean, d.cleanEpoch }
+// Clean reports whether the last run shut down cleanly. It also returns that run's broker epoch, or
+// -1 if it is unknown.
+func (d *Dir) Clean() (bool, int64) { return d.cleanShutdown, d.shutdownEpoch }
 
 func (d *Dir) load() error {
 	if err := d.detectIgnoredCase(); err != nil {
 		return err
 	}
-	marker := filepath.Join(d.path, fileClean)
+	marker := filepath.Join(d.path, fileCleanShutdown)
 	b, err := vfs.ReadFile(d.fs, marker)
 	switch {
 	case err == nil:
-		d.clean, d.cleanEpoch = true, decodeClean(b)
+		d.cleanShutdown, d.shutdownEpoch = true, decodeCleanShutdown(b)
 		if err := d.fs.Remove(marker); err != nil {
 			return err
 		}
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	// This also makes durable what a killed process had renamed: the checkpoints are taken to be on disk.
+	// This also syncs the renames of a killed process, because the checkpoints that are read next must be
+	// durable.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
-	if d.recovery, err = d.loadCheckpoint(fileRecovery); err != nil {
+	if d.recoveryPoints, err = d.loadCheckpoint(fileRecoveryPoints); err != nil {
 		return err
 	}
-	if d.starts, err = d.loadCheckpoint(fileStart); err != nil {
+	if d.startOffsets, err = d.loadCheckpoint(fileStartOffsets); err != nil {
 		return err
 	}
-	if d.cleaned, err = d.loadCheckpoint(fileCleaned); err != nil {
+	if d.cleanedOffsets, err = d.loadCheckpoint(fileCleanedOffsets); err != nil {
 		return err
 	}
-	if err := d.list(); err != nil {
+	if err := d.listFolders(); err != nil {
 		return err
 	}
-	for tp := range d.recovery {
-		if !d.found[tp] && d.futures[tp] == "" { // a new log of this name must not inherit the entries
-			d.unlist(tp)
+	for tp := range d.recoveryPoints {
+		if !d.unopened[tp] && d.unopenedFutures[tp] == "" { // A new log of this name must not inherit the entries.
+			d.dropCheckpointEntries(tp)
 		}
 	}
 	return d.loadBoot()
 }
 
-// loadCheckpoint reads an offset checkpoint. An unreadable one counts as empty, so logs are verified whole.
+// loadCheckpoint reads an offset checkpoint. A corrupt one counts as empty. Without a recovery point, a log
+// is verified in full.
 func (d *Dir) loadCheckpoint(name string) (map[TopicPartition]batch.Offset, error) {
 	m, err := loadOffsetMap(d.fs, filepath.Join(d.path, name))
 	if errors.Is(err, ErrCorrupt) {
-		d.warn("unreadable checkpoint: going without", "error", err)
+		d.warn("ignoring a corrupt checkpoint file", "error", err)
 		return map[TopicPartition]batch.Offset{}, nil
 	}
 	return m, err
 }
 
-// list looks for logs. What isn't one is left alone.
-func (d *Dir) list() error {
+// listFolders sorts the directory's folders into logs, future logs, strays and deleted logs. It ignores all
+// others.
+func (d *Dir) listFolders() error {
 	ents, err := d.fs.ReadDir(d.path)
 	if err != nil {
 		return err
@@ -186,52 +196,52 @@ func (d *Dir) list() error {
 	for _, e := range ents {
 		name := e.Name()
 		topic, partition, isLog := parseLogName(name)
-		copyOf, isFuture := parseFuture(name)
+		copyOf, isFuture := parseFutureName(name)
 		switch {
 		case !e.IsDir() || name == remoteCacheName || name == metadataLogName:
-		case isAside(name, suffixDirDelete):
-			d.trash = append(d.trash, trash{filepath.Join(d.path, name), math.MinInt64})
+		case isUniqueFolderName(name, suffixDirDelete):
+			d.removals = append(d.removals, pendingRemoval{filepath.Join(d.path, name), math.MinInt64})
 		case isFuture:
-			d.foundFuture(copyOf, name)
-		case isAside(name, suffixDirStray):
-			d.aside = append(d.aside, name)
+			d.addUnopenedFuture(copyOf, name)
+		case isUniqueFolderName(name, suffixDirStray):
+			d.strays = append(d.strays, name)
 		case isLog:
-			d.found[TopicPartition{topic, partition}] = true
+			d.unopened[TopicPartition{topic, partition}] = true
 		default:
-			d.o.Logger.Info("leaving a foreign directory alone", "path", filepath.Join(d.path, name))
+			d.opts.Logger.Info("ignoring a folder that is not named like a partition", "path", filepath.Join(d.path, name))
 		}
 	}
-	for tp := range d.found {
-		if name, ok := d.futures[tp]; ok { // a log isn't moved to where it is
-			d.leaveFuture(name)
-			delete(d.futures, tp)
+	for tp := range d.unopened {
+		if name, ok := d.unopenedFutures[tp]; ok { // A log is never moved to the directory that already holds it.
+			d.warnUnusedFuture(name)
+			delete(d.unopenedFutures, tp)
 		}
 	}
 	return nil
 }
 
 // MayHaveLostWrites reports whether the machine may have stopped while the last run had unsynced writes.
-func (d *Dir) MayHaveLostWrites() bool { return !d.clean && !d.sameBoot }
+func (d *Dir) MayHaveLostWrites() bool { return !d.cleanShutdown && !d.sameBoot }
 
-// Found lists the logs that are on disk and weren't opened yet, in order.
+// Found returns the logs that are on disk and not open, sorted by name.
 func (d *Dir) Found() []TopicPartition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(d.found), compareTP)
+	return slices.SortedFunc(maps.Keys(d.unopened), compareTopicPartitions)
 }
 
-// Aside lists the directories of logs that were put aside as strays.
-func (d *Dir) Aside() []string { return d.aside }
+// Aside returns the names of the stray folders that existed when the directory was opened.
+func (d *Dir) Aside() []string { return d.strays }
 
-// Has says whether the directory holds, or has open, that log.
+// Has reports whether the log is on disk or open in this directory. A future log does not count.
 func (d *Dir) Has(topic string, partition int32) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	tp := TopicPartition{topic, partition}
-	return d.found[tp] || d.logs[tp] != nil && !d.logs[tp].future.Load()
+	return d.unopened[tp] || d.logs[tp] != nil && !d.logs[tp].isFuture.Load()
 }
 
-// FoundID is the topic id of a log on disk; zero if it has none.
+// FoundID returns the topic id in a log's folder, or zero if it has none.
 func (d *Dir) FoundID(topic string, partition int32) ([16]byte, error) {
 	return readTopicID(d.fs, filepath.Join(d.path, logName(topic, partition)))
 }
@@ -245,16 +255,16 @@ func readTopicID(fsys vfs.FS, path string) ([16]byte, error) {
 	if err != nil {
 		return [16]byte{}, err
 	}
-	id, err := decodePartition(b)
+	id, err := decodePartitionMetadata(b)
 	if err != nil {
 		return id, fmt.Errorf("%s: %w", name, err)
 	}
 	return id, nil
 }
 
-// Open opens a log, or starts a new one: that touches no disk before its first append. ErrTopicID: what is
-// on disk belongs to another topic of that name. After an unclean stop Open verifies what lies past the
-// recovery point (see OpenAll).
+// Open opens a log that is on disk, or starts a new one, which has no files until its first append. It
+// returns ErrTopicIDMismatch if the folder belongs to another topic of that name. After an unclean shutdown
+// it also recovers the log, which can take long. See OpenAll.
 func (d *Dir) Open(s Spec) (l *Log, err error) {
 	err = d.WithSpace(func() error { // Retention needs an open log.
 		l, err = d.open(s, false)
@@ -263,40 +273,40 @@ func (d *Dir) Open(s Spec) (l *Log, err error) {
 	return l, err
 }
 
-// open is Open, also for the copy of a log that is being moved here.
+// open implements Open. If future is set, it opens the future log of that name instead.
 func (d *Dir) open(s Spec, future bool) (*Log, error) {
 	tp := TopicPartition{s.Topic, s.Partition}
 	d.mu.Lock()
 	if d.logs[tp] != nil {
 		d.mu.Unlock()
-		return nil, fmt.Errorf("%s is open already in %s", tp, d.path)
+		return nil, fmt.Errorf("%s is already open in %s", tp, d.path)
 	}
-	name, found := tp.String(), d.found[tp]
+	name, found := tp.String(), d.unopened[tp]
 	if future {
 		if found {
 			d.mu.Unlock()
-			return nil, fmt.Errorf("another log of the name %s lies in %s", tp, d.path)
+			return nil, fmt.Errorf("another log named %s already exists in %s", tp, d.path)
 		}
-		if name, found = d.futures[tp]; !found {
-			name = asideName(s.Topic, s.Partition, suffixDirFuture)
+		if name, found = d.unopenedFutures[tp]; !found {
+			name = uniqueFolderName(s.Topic, s.Partition, suffixDirFuture)
 		}
 	}
-	rp, known := d.recovery[tp]
-	start, hasStart := d.starts[tp]
-	cleaned, compacted := d.cleaned[tp]
+	recoveryPoint, hasRecoveryPoint := d.recoveryPoints[tp]
+	start, hasStart := d.startOffsets[tp]
+	cleaned, compacted := d.cleanedOffsets[tp]
 	d.mu.Unlock()
 	l := newLog(d, s, name)
-	l.future.Store(future)
+	l.isFuture.Store(future)
 	if found && compacted {
-		l.cleaned.Store(int64(cleaned))
+		l.cleanedOffset.Store(int64(cleaned))
 	}
 	if found {
-		if err := l.openFoundAt(start, hasStart, rp, known); err != nil {
-			return nil, l.fault("open", err)
+		if err := l.openExistingWithStart(start, hasStart, recoveryPoint, hasRecoveryPoint); err != nil {
+			return nil, l.wrapErr("open", err)
 		}
 		l.verifyDamageHints()
 	} else {
-		l.awake.Store(true)
+		l.loaded.Store(true)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -305,34 +315,43 @@ func (d *Dir) open(s Spec, future bool) (*Log, error) {
 			return nil, err
 		}
 	}
-	delete(d.found, tp)
-	delete(d.futures, tp)
+	delete(d.unopened, tp)
+	delete(d.unopenedFutures, tp)
 	d.logs[tp] = l
 	return l, nil
 }
 
-// openFoundAt is openFound for a log whose entry in the checkpoint of start offsets is start, if it is
-// listed.
-func (l *Log) openFoundAt(start batch.Offset, listed bool, rp batch.Offset, known bool) error {
+// openExistingWithStart calls openExisting, and sets the start offset and LeaderStart. start is the log's
+// entry in the checkpoint of start offsets, if hasStart is set.
+func (l *Log) openExistingWithStart(
+	start batch.Offset, hasStart bool, recoveryPoint batch.Offset, hasRecoveryPoint bool,
+) error {
 	l.start.Store(int64(start))
-	if !listed && (l.Tiered() || l.spec.policyUnknown) {
+	if !hasStart && (l.Tiered() || l.spec.policyUnknown) {
 		start = l.assumedLogStart()
 	}
 	l.leaderStart.Store(&start) // Loading keeps a tiered log's epochs from here on.
-	if err := l.openFound(rp, known); err != nil {
+	if err := l.openExisting(recoveryPoint, hasRecoveryPoint); err != nil {
 		return err
 	}
-	if start < l.StartOffset() && (listed || l.Tiered()) {
+	if start < l.StartOffset() && (hasStart || l.Tiered()) {
 		l.leaderStart.Store(&start)
-		l.savedStart.Store(int64(start))
+		l.durableStart.Store(int64(start))
 	} else {
 		l.leaderStart.Store(nil)
 	}
 	return nil
 }
 
-// openFound opens a log that is on disk. rp is its recovery point, if known.
-func (l *Log) openFound(rp batch.Offset, known bool) error {
+// openExisting opens a log that is on disk. recoveryPoint is its entry in the checkpoint, if hasRecoveryPoint
+// is set. How much is read depends on how the last run ended:
+//
+//   - After a clean shutdown, the recovery point is the end of the log, and loading waits for the first use.
+//     If the recovery point is before the active segment or the start offset, the log is loaded now.
+//   - After a kill, the indexes are trusted and only the last batches are verified. See boot.go.
+//   - After a power loss, all batches from the recovery point on are verified.
+//   - Without a recovery point, the whole log is verified.
+func (l *Log) openExisting(recoveryPoint batch.Offset, hasRecoveryPoint bool) error {
 	d := l.dir
 	err := l.matchTopicID()
 	if err != nil {
@@ -340,45 +359,47 @@ func (l *Log) openFound(rp batch.Offset, known bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.list(); err != nil {
+	if err := l.listFolder(); err != nil {
 		return err
 	}
 	s := l.active()
 	switch {
 	case s == nil:
 		l.end.Store(l.start.Load())
-		l.recovery.Store(l.start.Load())
-		l.awake.Store(true)
+		l.recoveryPoint.Store(l.start.Load())
+		l.loaded.Store(true)
 		return l.dropSnapshots(func(o batch.Offset) bool { return o > l.EndOffset() })
-	case d.clean && known && rp >= s.base && rp >= l.StartOffset():
-		l.end.Store(int64(rp))
-		l.recovery.Store(int64(rp))
+	case d.cleanShutdown && hasRecoveryPoint && recoveryPoint >= s.base && recoveryPoint >= l.StartOffset():
+		l.end.Store(int64(recoveryPoint))
+		l.recoveryPoint.Store(int64(recoveryPoint))
 		return nil
-	case d.clean && known:
-		l.recovery.Store(math.MaxInt64) // all of it is durable
-		err = l.wakeLocked()
-		l.recovery.Store(l.end.Load())
-		l.closeIdle()
+	case d.cleanShutdown && hasRecoveryPoint:
+		l.recoveryPoint.Store(math.MaxInt64) // A clean shutdown has synced everything.
+		err = l.ensureLoadedLocked()
+		l.recoveryPoint.Store(l.end.Load())
+		l.closeSegmentFiles()
 		return err
 	}
-	defer l.closeIdle()
-	if !d.clean && l.FirstSegmentBase() > rp { // The last run may have been killed before addSegment synced.
+	defer l.closeSegmentFiles()
+	// The last run may have been killed before addSegment synced.
+	if !d.cleanShutdown && l.FirstSegmentBase() > recoveryPoint {
 		if err := l.syncNames(); err != nil {
 			return err
 		}
 	}
-	l.verifyFrom = max(rp, l.FirstSegmentBase()) // Producers are replayed from before the log start, too.
-	if !known {
+	// Producers are replayed from before the log start, too.
+	l.verifyFrom = max(recoveryPoint, l.FirstSegmentBase())
+	if !hasRecoveryPoint {
 		l.verifyFrom = 0
 	}
-	l.recovery.Store(int64(l.verifyFrom))
-	l.adopt = d.sameBoot && known
-	if !d.clean && !d.sameBoot {
+	l.recoveryPoint.Store(int64(l.verifyFrom))
+	l.verifyTailOnly = d.sameBoot && hasRecoveryPoint
+	if !d.cleanShutdown && !d.sameBoot {
 		l.unsyncedFrom = l.verifyFrom
 	}
 	d.dirty.Store(true)
-	if err = l.wakeLocked(); err == nil && d.clean {
-		l.recovery.Store(l.end.Load())
+	if err = l.ensureLoadedLocked(); err == nil && d.cleanShutdown {
+		l.recoveryPoint.Store(l.end.Load())
 	}
 	return err
 }
@@ -393,50 +414,53 @@ func (l *Log) matchTopicID() error {
 		l.spec.ID = id
 		return nil
 	case id != none:
-		return fmt.Errorf("%s: %w: %x, not %x", l.file(filePartition), ErrTopicID, id, l.spec.ID)
-	case l.dir.o.RequireTopicID:
-		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; the next start decides",
-			l.file(filePartition))
+		return fmt.Errorf("%s: %w: found %x, expected %x", l.filePath(filePartition), ErrTopicID, id, l.spec.ID)
+	case l.dir.opts.RequireTopicID:
+		return fmt.Errorf("%s is missing, so the folder may be a deleted topic's; it is checked when the node next starts",
+			l.filePath(filePartition))
 	}
-	// Emptying a full disk needs an open log, so a later start writes the file then.
-	if err := l.writePartition(); !LacksSpace(err) {
+	// A full disk can only be emptied through an open log, so a lack of space leaves the file to a later
+	// startup.
+	if err := l.writePartitionMetadata(); !LacksSpace(err) {
 		return err
 	}
 	return nil
 }
 
-// closeIdle closes all files: of thousands of logs that were recovered, few may be used.
-func (l *Log) closeIdle() {
+// closeSegmentFiles closes the files of all segments. A startup may recover thousands of logs, of which few
+// are used.
+func (l *Log) closeSegmentFiles() {
 	for _, s := range l.segments() {
-		s.close()
+		s.closeFiles()
 	}
 }
 
-// OpenLog opens one log outside any Dir: no lock, no checkpoints; everything in it is verified.
+// OpenLog opens a standalone log in the directory parent. It takes no lock and uses no checkpoints, so
+// the whole log is verified.
 func OpenLog(fsys vfs.FS, parent string, s Spec, o DirOptions) (*Log, error) {
 	d := newDir(fsys, parent, o)
 	d.standalone = true
 	if err := makeDir(fsys, parent); err != nil {
 		return nil, err
 	}
-	absent, err := missing(fsys, filepath.Join(parent, logName(s.Topic, s.Partition)))
+	absent, err := isMissing(fsys, filepath.Join(parent, logName(s.Topic, s.Partition)))
 	if err != nil {
 		return nil, err
 	}
 	if !absent {
-		d.found[TopicPartition{s.Topic, s.Partition}] = true
+		d.unopened[TopicPartition{s.Topic, s.Partition}] = true
 	}
 	return d.Open(s)
 }
 
-// Log is an open log, nil if there is none of that name.
+// Log returns the open log of that name, or nil.
 func (d *Dir) Log(topic string, partition int32) *Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.logs[TopicPartition{topic, partition}]
 }
 
-// Logs lists the open logs in order.
+// Logs returns the open logs, sorted by name.
 func (d *Dir) Logs() []*Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -445,80 +469,84 @@ func (d *Dir) Logs() []*Log {
 	})
 }
 
-func (d *Dir) forget(l *Log) {
+func (d *Dir) unregister(l *Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	tp := TopicPartition{l.spec.Topic, l.spec.Partition}
 	delete(d.logs, tp)
-	d.unlist(tp)
+	d.dropCheckpointEntries(tp)
 }
 
-// unlist takes a log that is gone out of the checkpoints. Under mu.
-func (d *Dir) unlist(tp TopicPartition) {
-	delete(d.recovery, tp)
-	delete(d.starts, tp)
-	delete(d.cleaned, tp)
-	d.gone[tp] = true
+// dropCheckpointEntries drops a removed log's checkpoint entries in memory. The caller holds mu.
+func (d *Dir) dropCheckpointEntries(tp TopicPartition) {
+	delete(d.recoveryPoints, tp)
+	delete(d.startOffsets, tp)
+	delete(d.cleanedOffsets, tp)
+	d.staleEntries[tp] = true
 }
 
-// anew makes sure, before a log is created, that no checkpoint tells of an older one of its name: after a
-// crash the new one would be taken to have been durable up to there, or to start there.
-func (d *Dir) anew(l *Log) error {
+// eraseStaleCheckpointEntries runs before l's folder is created. It rewrites the checkpoints if they may
+// still list a removed log of the same name. After a crash, l would otherwise inherit that log's recovery
+// point and start offset.
+func (d *Dir) eraseStaleCheckpointEntries(l *Log) error {
 	d.mu.Lock()
-	told := d.gone[TopicPartition{l.spec.Topic, l.spec.Partition}]
+	stale := d.staleEntries[TopicPartition{l.spec.Topic, l.spec.Partition}]
 	d.mu.Unlock()
-	if !told || d.standalone {
+	if !stale || d.standalone {
 		return nil
 	}
 	return d.saveCheckpoints()
 }
 
-// Discard deletes a log that is on disk and that nobody opened, as Log.Delete does.
+// Discard deletes a log that is on disk and not open, as Log.Delete does.
 func (d *Dir) Discard(topic string, partition int32) error {
-	_, err := d.putAside(TopicPartition{topic, partition}, suffixDirDelete)
+	_, err := d.retireLog(TopicPartition{topic, partition}, suffixDirDelete)
 	return err
 }
 
-// SetAside renames a log that is on disk and that nobody opened, as Log.Stray does, and tells its new path.
+// SetAside renames the folder of a log that is on disk and not open to end in -stray, and returns its
+// new path.
 func (d *Dir) SetAside(topic string, partition int32) (path string, err error) {
-	return d.putAside(TopicPartition{topic, partition}, suffixDirStray)
+	return d.retireLog(TopicPartition{topic, partition}, suffixDirStray)
 }
 
-func (d *Dir) putAside(tp TopicPartition, suffix string) (path string, err error) {
-	// A log stays open while a full disk refuses its deletion. Sweep would fail if its folder were gone.
+func (d *Dir) retireLog(tp TopicPartition, suffix string) (path string, err error) {
+	// A log stays open while a full disk refuses its deletion. The retry would fail if its folder were gone.
 	if l := d.Log(tp.Topic, tp.Partition); l != nil {
-		err = l.putAside(suffix)
+		err = l.renameAndClose(suffix)
 		return l.Path(), err
 	}
-	if path, err = d.moveAside(filepath.Join(d.path, tp.String()), tp.Topic, tp.Partition, suffix); err != nil {
+	path, err = d.renameToUniqueName(filepath.Join(d.path, tp.String()), tp.Topic, tp.Partition, suffix)
+	if err != nil {
 		return "", err
 	}
 	if suffix == suffixDirDelete {
-		d.discard(path, 0)
+		d.scheduleRemoval(path, 0)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.found, tp)
-	d.unlist(tp)
+	delete(d.unopened, tp)
+	d.dropCheckpointEntries(tp)
 	return path, nil
 }
 
-func (d *Dir) moveAside(path, topic string, partition int32, suffix string) (string, error) {
-	to := filepath.Join(d.path, asideName(topic, partition, suffix))
+func (d *Dir) renameToUniqueName(path, topic string, partition int32, suffix string) (string, error) {
+	to := filepath.Join(d.path, uniqueFolderName(topic, partition, suffix))
 	if err := d.WithSpace(func() error { return d.fs.Rename(path, to) }); err != nil {
 		return "", err
 	}
 	return to, d.fs.SyncDir(d.path)
 }
 
-// discard leaves a file or directory for Sweep to remove after delay ms.
-func (d *Dir) discard(path string, delay int64) {
+// scheduleRemoval has PurgeDeleted remove a file or folder after delay milliseconds. For a standalone log it
+// removes it at once.
+func (d *Dir) scheduleRemoval(path string, delay int64) {
 	if d.standalone {
-		_ = d.fs.RemoveAll(path) // if it fails the next start removes it
+		_ = d.fs.RemoveAll(path) // If this fails, the next startup removes it.
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := d.now()
-	d.trash = append(d.trash, trash{path, now + min(delay, math.MaxInt64-now)})
+	d.removals = append(d.removals, pendingRemoval{path, now + min(delay, math.MaxInt64-now)})
 }

@@ -17,18 +17,18 @@ import (
 func TestSecondProcessIsRefused(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{"os": vfs.OS(), "mem": vfs.NewMem()} {
 		path := filepath.Join(t.TempDir(), "data")
-		d, err := OpenDir(fsys, path, quiet)
+		d, err := OpenDir(fsys, path, quietOptions)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = OpenDir(fsys, path, quiet)
+		_, err = OpenDir(fsys, path, quietOptions)
 		if !errors.Is(err, vfs.ErrLocked) || !strings.Contains(err.Error(), filepath.Join(path, ".lock")) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
 		}
-		if d, err = OpenDir(fsys, path, quiet); err != nil {
+		if d, err = OpenDir(fsys, path, quietOptions); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.Abandon(); err != nil {
@@ -37,7 +37,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	}
 }
 
-func TestDirectoriesThatAreNoLogs(t *testing.T) {
+func TestOpenDirClassifiesFolders(t *testing.T) {
 	m := vfs.NewMem()
 	hex := strings.Repeat("0a", 16)
 	for _, name := range []string{
@@ -56,18 +56,18 @@ func TestDirectoriesThatAreNoLogs(t *testing.T) {
 		t.Fatal(err)
 	}
 	ents, _ := m.ReadDir("/data")
-	if len(ents) != 11+3 { // the one to delete went; .lock and two checkpoints came
+	if len(ents) != 11+3 { // The -delete folder is removed; .lock and two checkpoints are added.
 		t.Fatal(ents)
 	}
 	if !d.Has("a-b", 7) || d.Has("a", 1) {
-		t.Fatal("Has")
+		t.Fatal("Has must report a-b-7, and not the stray a-1")
 	}
 	if _, err := d.SetAside("a-b", 7); err != nil || d.Has("a-b", 7) {
 		t.Fatal(err)
 	}
 }
 
-func TestNamesOfAnyLength(t *testing.T) {
+func TestDeleteShortensALongFolderName(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	topic := strings.Repeat("x", 249)
@@ -80,17 +80,17 @@ func TestNamesOfAnyLength(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := filepath.Base(l.Path())
-	if len(name) != 255 || !isAside(name, suffixDirDelete) {
+	if len(name) != 255 || !isUniqueFolderName(name, suffixDirDelete) {
 		t.Fatal(len(name), name)
 	}
 	if err := l.Append(0, oneBatch(t, 1, 1, 1, 0)); !errors.Is(err, ErrClosed) {
 		t.Fatal(err)
 	}
 	if _, err := l.Read(0, 1, 1, true); err == nil {
-		// A log that is gone may answer from what it still has, or not at all.
+		// A deleted log may still serve a read, or fail it.
 		t.Log("read after delete")
 	}
-	if err := d.Sweep(1 << 60); err != nil {
+	if err := d.PurgeDeleted(1 << 60); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.Stat(l.Path()); !os.IsNotExist(err) {
@@ -101,7 +101,7 @@ func TestNamesOfAnyLength(t *testing.T) {
 func TestWrongTopicID(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
-	fill(t, openLog(t, d), 3)
+	appendBatches(t, openLog(t, d), 3)
 	if _, err := d.Open(Spec{Topic: "t", Config: testConfig()}); err == nil {
 		t.Fatal("opened twice")
 	}
@@ -126,18 +126,18 @@ func TestUnreadableCheckpoints(t *testing.T) {
 		m := vfs.NewMem()
 		d := openDir(t, m)
 		l := openLog(t, d)
-		fill(t, l, 20)
-		want := contents(t, l)
+		appendBatches(t, l, 20)
+		want := readAll(t, l)
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{fileRecovery, fileStart, "t-0/" + fileEpochs} {
+		for _, name := range []string{fileRecoveryPoints, fileStartOffsets, "t-0/" + fileEpochs} {
 			if err := vfs.WriteNew(m, "/data/"+name, []byte(bad), true); err != nil {
 				t.Fatal(err)
 			}
 		}
 		l = openLog(t, openDir(t, m))
-		if got := contents(t, l); !bytes.Equal(got, want) || l.RecoveryPoint() != 60 {
+		if got := readAll(t, l); !bytes.Equal(got, want) || l.RecoveryPoint() != 60 {
 			t.Fatalf("%q: %d bytes of %d", bad, len(got), len(want))
 		}
 		if e, _ := l.EpochAt(45); e != 1 {
@@ -146,27 +146,27 @@ func TestUnreadableCheckpoints(t *testing.T) {
 	}
 }
 
-// countingFS counts what is opened, by suffix.
-type countingFS struct {
+// openRecordingFS records the names of the files that are opened.
+type openRecordingFS struct {
 	vfs.FS
 	opened []string
 }
 
-func (c *countingFS) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
+func (c *openRecordingFS) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
 	c.opened = append(c.opened, filepath.Base(name))
 	return c.FS.OpenFile(name, flag, perm)
 }
 
-// After a clean stop no log's content is read before it is used.
+// After a clean shutdown, a log is not loaded until it is used.
 func TestCleanOpenReadsLittle(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
-	fill(t, l, 50)
+	appendBatches(t, l, 50)
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
-	c := &countingFS{FS: m}
+	c := &openRecordingFS{FS: m}
 	d = openDir(t, c)
 	c.opened = nil
 	l = openLog(t, d)
@@ -174,8 +174,8 @@ func TestCleanOpenReadsLittle(t *testing.T) {
 	if n, err := l.Retain(0, l.EndOffset()); n != 0 || err != nil {
 		t.Fatal(n, err)
 	}
-	if l.EndOffset() != 150 || l.awake.Load() {
-		t.Fatal("awake")
+	if l.EndOffset() != 150 || l.loaded.Load() {
+		t.Fatal("the log was loaded, or ends at the wrong offset")
 	}
 	for _, name := range c.opened {
 		if strings.HasSuffix(name, suffixLog) && name != segmentName(0)+suffixLog {
@@ -203,7 +203,7 @@ func TestProducerSnapshots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fill(t, l, 40)
+	appendBatches(t, l, 40)
 	if calls != l.Segments()-1 {
 		t.Fatalf("%d calls, %d segments", calls, l.Segments())
 	}
@@ -219,7 +219,7 @@ func TestProducerSnapshots(t *testing.T) {
 		return o, es[0].ID
 	}
 	for range 3 {
-		fill(t, l, 1)
+		appendBatches(t, l, 1)
 		if err := l.PutProducers(l.EndOffset(), batch.AppendProducers(nil, []batch.ProducerEntry{{ID: 7}})); err != nil {
 			t.Fatal(err)
 		}
@@ -231,11 +231,11 @@ func TestProducerSnapshots(t *testing.T) {
 	if o, id := latest(l.EndOffset() - 1); o != base || id != int64(base) {
 		t.Fatal(o, id)
 	}
-	if len(l.snapshots) != l.Segments() {
-		t.Fatal(l.snapshots)
+	if len(l.snapshotOffsets) != l.Segments() {
+		t.Fatal(l.snapshotOffsets)
 	}
-	// An unreadable one is passed over.
-	if err := vfs.WriteNew(m, l.file(segmentName(l.EndOffset())+suffixSnapshot), []byte("junk"), true); err != nil {
+	// A corrupt snapshot is skipped.
+	if err := vfs.WriteNew(m, l.filePath(segmentName(l.EndOffset())+suffixSnapshot), []byte("junk"), true); err != nil {
 		t.Fatal(err)
 	}
 	if o, _ := latest(l.EndOffset()); o != base {
@@ -251,18 +251,18 @@ func TestStandaloneLog(t *testing.T) {
 	m := vfs.NewMem()
 	spec := Spec{Topic: "__cluster_metadata", ID: testID, Config: testConfig()}
 	for round := range 3 {
-		l, err := OpenLog(m, "/meta", spec, quiet)
+		l, err := OpenLog(m, "/meta", spec, quietOptions)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if want := batch.Offset(round * 60); l.EndOffset() != want {
 			t.Fatal(l.EndOffset())
 		}
-		fill(t, l, 20)
+		appendBatches(t, l, 20)
 		if err := l.Flush(); err != nil || l.RecoveryPoint() != l.EndOffset() {
 			t.Fatal(err)
 		}
-		contents(t, l)
+		readAll(t, l)
 		if round == 1 {
 			m = m.Crash(0)
 			continue
@@ -273,7 +273,7 @@ func TestStandaloneLog(t *testing.T) {
 	}
 }
 
-// Many logs are opened at once. One that can't be is told, and keeps nobody else.
+// OpenAll reports a log that cannot be opened, and opens all others.
 func TestOpenAll(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
@@ -285,8 +285,8 @@ func TestOpenAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fill(t, l, int(i)+1)
-		marks[l.name()] = l.EndOffset()
+		appendBatches(t, l, int(i)+1)
+		marks[l.topicPartition()] = l.EndOffset()
 	}
 	if err := errors.Join(d.SaveHighWatermarks(func() map[TopicPartition]batch.Offset { return marks }), d.saveCheckpoints(), d.Abandon()); err != nil {
 		t.Fatal(err)
@@ -316,16 +316,16 @@ func TestOpenAll(t *testing.T) {
 	}
 }
 
-// A log that is deleted while a checkpoint is on its way to it is no failure of the checkpoint.
-func TestCheckpointBesideADeletion(t *testing.T) {
+// A checkpoint does not fail if a log is deleted before the checkpoint gets to flush it.
+func TestCheckpointIgnoresADeletedLog(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
-	fill(t, l, 3)
+	appendBatches(t, l, 3)
 	if err := l.Delete(); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.flushInTurn(1); err != nil {
+	if err := l.flushForCheckpoint(1); err != nil {
 		t.Error(err)
 	}
 }

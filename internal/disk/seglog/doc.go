@@ -1,28 +1,69 @@
-// Package seglog keeps partitions' logs in Kafka's directories and files, byte for byte as Apache Kafka 4
-// does.
+// Package seglog stores the logs of partitions in the same directories and file formats as Apache Kafka 4.
 //
-// A Dir is one entry of log.dirs; a Log is one partition in it: segments of record batches, each with an
-// offset, a time and a transaction index, producer snapshots, and a leader epoch checkpoint. The package
-// knows formats and durability, not policy: what may be appended, read or deleted is decided by its owner,
-// who passes the time and the high watermark in.
+// A Dir is one entry of log.dirs, called a log directory. A Log is one partition in it, and has a folder of
+// its own. The folder holds segments of record batches, each with an offset index, a time index and a
+// transaction index, as well as producer snapshots and a leader epoch checkpoint.
 //
-// # Laziness
+// The package implements formats and durability, not policy. The log's owner, which is the code that opened
+// it, decides what may be appended, read or deleted, and passes in the time and the high watermark.
 //
-// A new log touches no disk until its first Append. A log that was closed cleanly is opened from its
-// directory's listing; its files are read ("waking" it) when it is first used. Files are opened when needed
-// and closed when idle.
+// # Terms
 //
-// # Concurrency
+//   - A kill stops only the process, so everything that it wrote is still in the page cache. A power loss
+//     stops the machine, so any part of what was not synced may be missing. A crash is either.
+//   - The recovery point is the offset before which all batches are synced.
+//   - The active segment is the last one, and takes the appends. All others are sealed.
+//   - A batch is complete if all its bytes are present, and intact if it also passes its checksum. The
+//     checksum does not cover the base offset, the length, the leader epoch or the magic byte.
+//   - An entry of a segment is a batch, or a legacy message of format 0 or 1.
+//   - A gap is a range of offsets without a batch, such as compaction leaves. A hole is a range of damaged
+//     bytes that stays in a segment, because the log is known to continue after it.
+//   - A standalone log belongs to no Dir and has no checkpoints. The metadata log is one.
+//   - A future log is the copy that a Move builds in another log directory.
 //
-// All methods are safe for concurrent use. What changes a log takes its mutex; nothing waits for a sync
-// under it. Readers don't take it: they find the segments in an immutable list behind an atomic pointer, and
-// the end of the log in a ring of the last appends' positions. A Slice keeps its file open until it is
-// released, whatever happens to the segment meanwhile.
+// # Lazy loading
+//
+// A new log creates no files until its first Append. A log that was closed cleanly is opened from the listing
+// of its folder, and its files are read when it is first used. Files are opened on demand and closed when
+// idle.
 //
 // # Durability
 //
-// Append writes to the page cache: it survives the process, not the machine. Flush, and Dir.Checkpoint for
-// all logs, sync. Index entries collect in memory and are written in pieces: after a crash what is missing
-// is made again from the batches. After an unclean stop, only what lies past the recovery point, the offset
-// up to which all was synced, is verified again.
+// Append writes to the page cache, so its batches survive a kill but not a power loss. Flush syncs one log,
+// and Dir.Checkpoint syncs all. Index entries collect in memory and are written in chunks, and recovery
+// rebuilds the missing ones from the batches. After a power loss, recovery verifies the batches after the
+// recovery point. After a kill, it verifies only the last of them.
+//
+// These functions depend on the order of their writes and syncs. Each one documents that order, and what a
+// crash in between leaves:
+//
+//	append      Log.append, Log.roll and Log.flush
+//	truncation  Log.truncateFiles and Log.resetWithPrefix
+//	recovery    Log.openExisting, Log.load and Log.recoverCorruptRange
+//	compaction  Rewriting.Finish and Rewriting.swapSegments
+//	deletion    Log.DeleteBefore and Log.renameAndClose
+//	move        Move.Finish
+//
+// The rules that keep all other files consistent with the batches are in derived.go.
+//
+// # Concurrency
+//
+// The methods of Dir and Log are safe for concurrent use. Every change to a log holds Log.mu. A flush syncs
+// without that lock, so appends continue meanwhile. Rarer operations, such as a truncation, sync while they
+// hold it.
+//
+// Readers take Log.mu only to load the log or to repair damage. They find the segments in an immutable list
+// behind an atomic pointer, and the positions of the latest appends in a lock-free ring. A Slice keeps its
+// file open until it is released, whatever happens to the segment meanwhile.
+//
+// A goroutine that holds several of these locks takes them in this order:
+//
+//  1. Log.flushMu keeps truncations, segment swaps, folder renames and Close from overlapping a flush.
+//  2. Log.mu guards the writer's state of the log and of its segments.
+//  3. segment.maxTimeMu guards the segment's largest timestamp.
+//  4. fileSlot.mu and txnIndex.mu each guard one file of a segment. A segment swap holds them all.
+//  5. Log.renameMu keeps files from being opened while the folder is renamed.
+//  6. highWatermarkFile.mu guards the checkpoint of high watermarks.
+//  7. Dir.mu guards the set of logs and the other checkpoints. Its holder takes no lock of a log.
+//  8. Reserve.mu guards the files of the reserve.
 package seglog

@@ -10,15 +10,16 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// fileDoubt lists the logs that may lack records. It has the format of an offset checkpoint, with a level in
-// place of each offset, and is absent while no log is in doubt. Apache's broker ignores it.
+// fileDoubt lists the logs that are in doubt, which means that they may lack records. It has the format of an
+// offset checkpoint, with a level in place of each offset. It is absent while no log is in doubt. Apache's
+// broker ignores it.
 const fileDoubt = ".kalda_doubt"
 
 // Doubts holds a level of doubt for each log that may lack records. The caller defines the levels.
 type Doubts map[TopicPartition]uint8
 
-// LoadDoubts reads the doubts recorded in a log directory. all is set if the file is there but does not say
-// which logs it means.
+// LoadDoubts reads the doubts recorded in a log directory. all is set if the file is empty or malformed,
+// which puts every log in doubt.
 func LoadDoubts(fsys vfs.FS, dir string) (doubts Doubts, all bool, err error) {
 	doubts = Doubts{}
 	content, err := vfs.ReadFile(fsys, filepath.Join(dir, fileDoubt))
@@ -34,7 +35,8 @@ func LoadDoubts(fsys vfs.FS, dir string) (doubts Doubts, all bool, err error) {
 	return doubts, malformed != nil || len(entries) == 0, nil //nolint:nilerr // It puts all logs in doubt.
 }
 
-// SaveDoubts replaces the doubts recorded in a log directory, durably.
+// SaveDoubts durably replaces the doubts recorded in a log directory. If there are none, it removes the file
+// without a sync, since a stale doubt is safe.
 func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 	name := filepath.Join(dir, fileDoubt)
 	if len(doubts) == 0 {
@@ -50,7 +52,8 @@ func SaveDoubts(fsys vfs.FS, dir string, doubts Doubts) error {
 	return SaveOffsets(fsys, name, entries)
 }
 
-// DoubtAll records that every log in a directory is in doubt. It needs no space, so it works on a full disk.
+// DoubtAll records that every log in a directory is in doubt. It writes an empty file, so it works on a full
+// disk.
 func DoubtAll(fsys vfs.FS, dir string) error {
 	if err := vfs.WriteNew(fsys, filepath.Join(dir, fileDoubt), nil, true); err != nil {
 		return err

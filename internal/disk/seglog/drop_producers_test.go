@@ -10,7 +10,7 @@ import (
 func TestDropProducersSurvivesAPowerCut(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
-	fill(t, l, 4)
+	appendBatches(t, l, 4)
 	end := l.EndOffset()
 	noErrors(t, l.PutProducers(end, batch.AppendProducers(nil, nil)), l.Secure(end), l.DropProducers())
 	if at, _, err := openLog(t, openDir(t, m.Crash(1))).LatestProducers(end); at != NoOffset || err != nil {

@@ -9,23 +9,24 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// NoEpoch and NoOffset are the answers for what isn't known.
+// NoEpoch and NoOffset stand for an unknown epoch and an unknown offset.
 const (
 	NoEpoch  batch.Epoch  = -1
 	NoOffset batch.Offset = -1
 )
 
-// epochCache is a log's leader epochs with their first offsets, both increasing. Readers take the slice as
-// it is, the one writer replaces it.
+// epochCache holds a log's leader epochs with their start offsets, both increasing. The slice is immutable,
+// so readers need no lock. The writer replaces it while it holds the log's mu, which also guards dirty,
+// latestOnDisk and lastEncoded.
 type epochCache struct {
-	p     atomic.Pointer[[]EpochEntry]
-	dirty bool // the file is older; the writer's
+	list  atomic.Pointer[[]EpochEntry]
+	dirty bool // The entries have changed since they were last encoded for a flush.
 
-	latestOnDisk batch.Epoch // no entry of the file is later; the writer's
-	encoded      int         // the number of the latest epochFile; the writer's
+	latestOnDisk batch.Epoch // No entry in the file has a later epoch.
+	lastEncoded  int         // the number of the latest epochFile
 
-	fileMu  sync.Mutex // held while the file is written, which a flush does without the log's mu
-	written int        // the number of the latest epochFile that was written
+	fileMu      sync.Mutex // held while the file is written, which a flush does without the log's mu
+	lastWritten int        // the number of the latest epochFile that was written; guarded by fileMu
 }
 
 // epochFile is the content of leader-epoch-checkpoint at one moment. Later ones have higher numbers.
@@ -36,39 +37,39 @@ type epochFile struct {
 
 // encode returns the entries for writeEpochs.
 func (c *epochCache) encode() *epochFile {
-	c.encoded++
+	c.lastEncoded++
 	c.latestOnDisk = max(c.latestOnDisk, c.latest())
-	return &epochFile{c.encoded, encodeEpochs(c.entries())}
+	return &epochFile{c.lastEncoded, encodeEpochs(c.entries())}
 }
 
-// writeEpochs replaces the file durably, unless later content has overtaken f.
+// writeEpochs durably replaces the epoch file with f, unless newer content has already been written.
 func (l *Log) writeEpochs(f *epochFile) error {
 	c := &l.epochs
 	c.fileMu.Lock()
 	defer c.fileMu.Unlock()
-	if f.number < c.written {
+	if f.number < c.lastWritten {
 		return nil
 	}
-	err := vfs.WriteFile(l.dir.fs, l.file(fileEpochs), f.content)
+	err := vfs.WriteFile(l.dir.fs, l.filePath(fileEpochs), f.content)
 	if err == nil {
-		c.written = f.number
+		c.lastWritten = f.number
 	}
 	return err
 }
 
 func (c *epochCache) entries() []EpochEntry {
-	if p := c.p.Load(); p != nil {
+	if p := c.list.Load(); p != nil {
 		return *p
 	}
 	return nil
 }
 
 func (c *epochCache) set(es []EpochEntry) {
-	c.p.Store(&es)
+	c.list.Store(&es)
 	c.dirty = true
 }
 
-// latest is the newest epoch, NoEpoch without any.
+// latest returns the newest epoch, or NoEpoch if there is none.
 func (c *epochCache) latest() batch.Epoch {
 	es := c.entries()
 	if len(es) == 0 {
@@ -77,8 +78,8 @@ func (c *epochCache) latest() batch.Epoch {
 	return es[len(es)-1].Epoch
 }
 
-// assign says that epoch e starts at offset o. Entries that contradict go: an epoch of a leader that wrote
-// nothing, or what was truncated.
+// assign records that epoch e starts at offset o. It removes the entries that contradict this, which belong
+// to leaders that wrote nothing or to truncated batches.
 func (c *epochCache) assign(e batch.Epoch, o batch.Offset) {
 	es := c.entries()
 	n := len(es)
@@ -88,7 +89,7 @@ func (c *epochCache) assign(e batch.Epoch, o batch.Offset) {
 	for n > 0 && (es[n-1].Epoch > e || es[n-1].Start >= o) {
 		n--
 	}
-	if n > 0 && es[n-1].Epoch == e { // The epoch goes on after a leader that wrote nothing.
+	if n > 0 && es[n-1].Epoch == e { // The epoch continues after a leader that wrote nothing.
 		n--
 		o = es[n].Start
 	}
@@ -107,7 +108,7 @@ func (c *epochCache) truncateEnd(o batch.Offset) {
 	}
 }
 
-// truncateStart drops the epochs that end before o; the one that covers o starts there now.
+// truncateStart drops the epochs that end before o, and makes the epoch that contains o start there.
 func (c *epochCache) truncateStart(o batch.Offset) {
 	es := c.entries()
 	n := 0
@@ -122,8 +123,8 @@ func (c *epochCache) truncateStart(o batch.Offset) {
 	c.set(es)
 }
 
-// endOffset answers OffsetForLeaderEpoch: the largest known epoch up to e, and where the next one starts, or
-// end.
+// endOffset answers OffsetForLeaderEpoch. It returns the largest known epoch that is at most e, and the start
+// of the next epoch. The latest epoch ends at end.
 func (c *epochCache) endOffset(e batch.Epoch, end batch.Offset) (batch.Epoch, batch.Offset) {
 	es := c.entries()
 	if len(es) == 0 || e > es[len(es)-1].Epoch || e < 0 {
@@ -144,7 +145,7 @@ func (c *epochCache) endOffset(e batch.Epoch, end batch.Offset) (batch.Epoch, ba
 	return es[i-1].Epoch, es[i].Start
 }
 
-// at is the epoch of the record at offset o.
+// at returns the epoch of the record at offset o, or NoEpoch if o is before the first entry.
 func (c *epochCache) at(o batch.Offset) batch.Epoch {
 	es := c.entries()
 	for _, e := range slices.Backward(es) {

@@ -7,8 +7,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// exportIndexInterval is the distance between the entries of an exported index. A remote reader fetches the
-// whole index before its first record, and much more than this at a time afterwards.
+// exportIndexInterval is the number of bytes between the entries of an exported index. A remote reader
+// fetches the whole index before its first record, so it should be small. Later it reads much more than this
+// at a time, so a denser index would not help.
 const exportIndexInterval = 32 << 10
 
 // SealedSegment is a segment that is no longer appended to.
@@ -21,7 +22,7 @@ type SealedSegment struct {
 
 // SealedFrom lists the sealed segments from the one that holds offset o.
 func (l *Log) SealedFrom(o batch.Offset) ([]SealedSegment, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	var sealed []SealedSegment
@@ -38,7 +39,7 @@ func (s *SealedSegment) Timestamp(now int64) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t, err := s.seg.retentionTime(now, now)
-	return t, l.fault("look up time", err)
+	return t, l.wrapErr("look up time", err)
 }
 
 // Current reports whether the segment is still part of its log, unchanged by a truncation or a repair.
@@ -47,7 +48,7 @@ func (s *SealedSegment) Current() bool { return s.seg.isCurrent() && !s.seg.remo
 // IndexedAborts returns the entries of the segment's transaction index.
 func (s *SealedSegment) IndexedAborts() ([]AbortedTxn, error) {
 	aborted, err := s.seg.txn.load(s.seg)
-	return aborted, s.seg.log.fault("read transaction index", err)
+	return aborted, s.seg.log.wrapErr("read transaction index", err)
 }
 
 // Export is a sealed segment with the files that accompany it to remote storage. The caller releases Data.
@@ -59,18 +60,18 @@ type Export struct {
 	Epochs                 []EpochEntry // those of the segment's own offsets
 }
 
-// Export opens a segment. The offset and time indexes are made from its batches: the
-// files are only caches, and nothing would correct a remote copy of them.
+// Export opens the segment for copying to remote storage. It builds the offset index and the time index from
+// the batches, because the local files may be wrong and nothing would correct a remote copy.
 func (s *SealedSegment) Export() (*Export, error) {
 	seg, l := s.seg, s.seg.log
 	h, err := seg.open()
 	if err != nil {
-		return nil, l.fault("read", err)
+		return nil, l.wrapErr("read", err)
 	}
 	e := &Export{Data: Slice{seg: seg, h: h, n: int(s.Size)}}
 	if err := e.indexBatches(s); err != nil {
 		e.Data.Release()
-		return nil, l.fault("read", err)
+		return nil, l.wrapErr("read", err)
 	}
 	var epochs epochCache
 	epochs.set(l.epochs.entries())
@@ -81,18 +82,19 @@ func (s *SealedSegment) Export() (*Export, error) {
 	return e, nil
 }
 
-// indexBatches fills in the indexes through a segment that exists only in memory.
+// indexBatches builds the indexes in a scratch segment that exists only in memory.
 func (e *Export) indexBatches(s *SealedSegment) error {
 	scratch := newSegment(s.seg.log, s.Base)
 	end, err := walk(e.Data.h, 0, s.Size, func(h *header) bool {
-		scratch.note(h, exportIndexInterval)
+		scratch.indexBatch(h, exportIndexInterval)
 		return true
 	})
 	if err == nil && end < s.Size { // The damage may lie before the log start, where Scrub does not look.
 		err = cmp.Or(s.seg.log.rescan(s.seg, end),
-			fmt.Errorf("%s: %w: no batch at position %d", s.seg.name(suffixLog), ErrCorrupt, end))
+			fmt.Errorf("%s: %w: no valid batch at position %d", s.seg.filePath(suffixLog), ErrCorrupt, end))
 	}
-	scratch.noteTime(scratch.maxTime, scratch.maxOffset)
-	e.MaxTimestamp, e.OffsetIndex, e.TimeIndex = scratch.maxTime, scratch.offsets.tail, scratch.times.tail
+	scratch.indexTimestamp(scratch.maxTime, scratch.maxTimeOffset)
+	e.MaxTimestamp, e.OffsetIndex, e.TimeIndex = scratch.maxTime,
+		scratch.offsetIndex.buffer, scratch.timeIndex.buffer
 	return err
 }

@@ -19,7 +19,7 @@ func TestAFailedSyncFailsTheLog(t *testing.T) {
 			cfg.Compact = true
 			l, err := openDir(t, faults).Open(Spec{Topic: "t", ID: testID, Config: cfg})
 			noErrors(t, err)
-			fill(t, l, 3)
+			appendBatches(t, l, 3)
 			faults.Fail(vfs.OpSync, suffixLog, 1, vfs.Fault{Err: cause})
 			if err := change(l); !errors.Is(err, ErrSync) {
 				t.Errorf("%s with %v: %v", name, cause, err)
@@ -37,7 +37,7 @@ func TestAFailedSyncOfACorrectedHeaderFailsTheLog(t *testing.T) {
 		faults := vfs.NewFaults(vfs.NewMem())
 		l, err := openDir(t, faults).Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 		noErrors(t, err)
-		fill(t, l, 3)
+		appendBatches(t, l, 3)
 		h, err := l.active().open()
 		noErrors(t, err)
 		_, err = h.WriteAt([]byte{0x12}, pos)

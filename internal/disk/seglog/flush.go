@@ -11,35 +11,43 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// flushJob is what a flush found to be done.
+// flushJob lists what one flush must sync. It is planned under the log's mu, and can run without it.
 type flushJob struct {
-	segs      []flushSegment
-	end       batch.Offset
-	truncated int
-	epochs    *epochFile // nil: the file is right
-	names     bool
-	newDir    bool
+	segs            []flushSegment
+	end             batch.Offset // the new recovery point
+	truncationCount int          // the log's truncationCount when the job was planned
+	epochs          *epochFile   // nil if the epoch file is up to date
+	syncFolder      bool         // Sync the log's folder.
+	syncLogDir      bool         // Sync the log directory, which holds the folder's name.
 
-	batchesDurable bool // set by runFlush, which may fail for a derived file all the same
+	batchesDurable bool // runFlush has synced the batches, even if it then failed for a derived file.
 }
 
 type flushSegment struct {
 	*segment
 	size   int64
-	sealed bool // its indexes too
+	sealed bool // Sync the offset index and the time index too.
 }
 
-// Flush makes everything appended so far durable and moves the recovery point there. Appends go on meanwhile.
+// Flush makes everything that was appended so far durable, and moves the recovery point there. Appends
+// continue meanwhile.
 func (l *Log) Flush() error { return l.flush(l.dir.now(), false) }
 
-// flush is Flush. required is set if flush.messages or flush.ms asks for it. The log then fails if its
-// batches cannot be synced for any reason, because they would be replicated and acknowledged as if they were.
-// Once they are synced, a lack of space or descriptors for a derived file is left to the next checkpoint: the
-// caller would take the error to mean that its batches are not in the log.
+// flush implements Flush. It holds flushMu throughout, and has three steps:
+//
+//  1. planFlush lists what is not durable yet, under mu.
+//  2. runFlush syncs it, without mu.
+//  3. finishFlush moves the recovery point in memory, under mu. A later checkpoint writes it to disk, so the
+//     recovery point on disk is never ahead of the synced batches.
+//
+// required is set if flush.messages or flush.ms asks for the flush. The log then fails if its batches cannot
+// be synced for any reason, because they would be replicated and acknowledged as if they were durable. Once
+// they are synced, a lack of space or descriptors for a derived file is left to the next checkpoint: the
+// caller would take an error to mean that its batches are not in the log.
 func (l *Log) flush(now int64, required bool) error {
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
-	if !l.awake.Load() {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if !l.loaded.Load() {
 		return nil
 	}
 	l.mu.Lock()
@@ -62,214 +70,229 @@ func (l *Log) flush(now int64, required bool) error {
 	return err
 }
 
-// A log that takes much is flushed less often: by then the kernel, which writes what is 30 s old, has written
-// most of it, in larger pieces and without holding anybody up.
+// A log with more than busyLogBytes of unsynced batches is flushed only every busyLogFlushMs. The kernel
+// writes back pages that are 30 s old, so by then it has written most of them, in larger pieces and without
+// blocking appends.
 const (
-	muchUnflushed = 64 << 20
-	muchEveryMs   = 45_000
+	busyLogBytes   = 64 << 20
+	busyLogFlushMs = 45_000
 )
 
-// flushInTurn is the flush that Checkpoint asks for every few seconds. What is soon done is done at once: a
-// start after a crash reads again what wasn't flushed.
-func (l *Log) flushInTurn(now int64) error {
+// flushForCheckpoint is the flush that Checkpoint runs every few seconds. It postpones only a busy log,
+// because recovery has to read everything that was not flushed.
+func (l *Log) flushForCheckpoint(now int64) error {
 	l.mu.Lock()
-	since := now - l.lastFlush
-	wait := since >= 0 && since < muchEveryMs && l.unflushed() > muchUnflushed
+	since := now - l.lastFlushMs
+	postpone := since >= 0 && since < busyLogFlushMs && l.unflushedBytes() > busyLogBytes
 	l.mu.Unlock()
-	if wait {
-		l.dir.dirty.Store(true) // so that the next checkpoint comes by
+	if postpone {
+		l.dir.dirty.Store(true) // The next checkpoint must visit the log again.
 		return nil
 	}
 	err := l.flush(now, false)
-	if errors.Is(err, ErrClosed) { // deleted since the checkpoint began
+	if errors.Is(err, ErrClosed) { // The log was deleted after the checkpoint began.
 		return nil
 	}
 	return err
 }
 
-// unflushed is how many bytes of batches aren't known to be durable. Under mu.
-func (l *Log) unflushed() (n int64) {
+// unflushedBytes returns how many bytes of batches are not known to be durable. The caller holds mu.
+func (l *Log) unflushedBytes() (n int64) {
 	segs := l.segments()
 	for _, seg := range slices.Backward(segs) {
-		n += max(seg.size.Load()-seg.synced, 0)
+		n += max(seg.size.Load()-seg.syncedBytes, 0)
 	}
 	return n
 }
 
-// flushDue says whether flush.messages or flush.ms asks for a flush. Under mu.
+// flushDue reports whether flush.messages or flush.ms requires a flush. The caller holds mu.
 func (l *Log) flushDue(now int64) bool {
 	cfg := l.cfg.Load()
-	if cfg.FlushMessages < math.MaxInt64 && l.end.Load()-l.recovery.Load() >= cfg.FlushMessages {
+	if cfg.FlushMessages < math.MaxInt64 && l.end.Load()-l.recoveryPoint.Load() >= cfg.FlushMessages {
 		return true
 	}
-	since := max(now-l.lastFlush, l.lastFlush-now) // The clock may have been set back.
+	since := max(now-l.lastFlushMs, l.lastFlushMs-now) // The clock may have been set back.
 	return cfg.FlushMs < math.MaxInt64 && since >= cfg.FlushMs
 }
 
-// planFlush lists what isn't durable yet. Under mu.
-func (l *Log) planFlush(all bool) (flushJob, error) {
-	if err := l.usable(); err != nil {
+// planFlush lists what is not durable yet, and clears the log's dirty flags. If closing is set, it includes
+// the active segment's indexes. The caller holds mu.
+func (l *Log) planFlush(closing bool) (flushJob, error) {
+	if err := l.prepareForChange(); err != nil {
 		return flushJob{}, err
 	}
-	j := flushJob{end: l.EndOffset(), truncated: l.truncated}
-	l.flushingTo = j.end
-	if !l.made {
+	j := flushJob{end: l.EndOffset(), truncationCount: l.truncationCount}
+	l.flushTarget = j.end
+	if !l.folderExists {
 		return j, nil
 	}
 	segs := l.segments()
 	if s := l.active(); s != nil {
-		_ = s.writeIndexes(0) // for tools that read the files; the entries stay in memory if it fails
+		_ = s.writeIndexes(0) // This serves tools that read the files. After an error the entries stay in memory.
 	}
 	for i, s := range segs {
 		size := s.size.Load()
-		sealed := i+1 < len(segs) || all
-		if size > s.synced || sealed && s.indexesDirty() || s.txn.isDirty() {
+		sealed := i+1 < len(segs) || closing
+		if size > s.syncedBytes || sealed && s.indexesDirty() || s.txn.isDirty() {
 			j.segs = append(j.segs, flushSegment{s, size, sealed})
 		}
 	}
-	if l.namesUnknown && j.end > l.RecoveryPoint() {
-		l.namesDirty, l.newDir, l.namesUnknown = true, true, false
+	if l.namesMayBeUnsynced && j.end > l.RecoveryPoint() {
+		l.fileNamesDirty, l.folderNameDirty, l.namesMayBeUnsynced = true, true, false
 	}
-	j.names, j.newDir = l.namesDirty || all && l.namesUnknown, l.newDir
-	l.namesDirty, l.newDir = false, false
-	if l.epochs.dirty && (all || !l.dir.standalone) {
+	j.syncFolder, j.syncLogDir = l.fileNamesDirty || closing && l.namesMayBeUnsynced, l.folderNameDirty
+	l.fileNamesDirty, l.folderNameDirty = false, false
+	if l.epochs.dirty && (closing || !l.dir.standalone) {
 		j.epochs = l.epochs.encode()
 		l.epochs.dirty = false
 	}
 	return j, nil
 }
 
-// runFlush syncs the batches and their names, also if an index or the epoch file cannot be written: the
-// batches are in the log already, and may be acknowledged.
+// runFlush syncs each segment's batches and indexes, writes the epoch file, and then syncs the folder and the
+// log directory. A failure of an index or of the epoch file does not keep it from syncing the batches and
+// their names, because those batches are already in the log and may be acknowledged.
 func (l *Log) runFlush(j *flushJob) error {
-	var derived error
+	var derivedErr error
 	for _, s := range j.segs {
 		if err := s.syncBatches(); err != nil {
-			return errors.Join(l.fault("flush "+s.name(suffixLog), err), derived)
+			return errors.Join(l.wrapErr("flush "+s.filePath(suffixLog), err), derivedErr)
 		}
-		if derived == nil {
-			derived = l.fault("flush "+s.name(suffixLog), s.syncIndexes(s.sealed))
+		if derivedErr == nil {
+			derivedErr = l.wrapErr("flush "+s.filePath(suffixLog), s.syncIndexes(s.sealed))
 		}
 	}
-	if j.epochs != nil && derived == nil {
-		derived = l.fault("write leader epochs", l.writeEpochs(j.epochs))
+	if j.epochs != nil && derivedErr == nil {
+		derivedErr = l.wrapErr("write leader epochs", l.writeEpochs(j.epochs))
 	}
-	if j.names {
+	if j.syncFolder {
 		if err := l.dir.fs.SyncDir(l.Path()); err != nil {
-			return errors.Join(l.fault("sync directory", err), derived)
+			return errors.Join(l.wrapErr("sync directory", err), derivedErr)
 		}
 	}
-	if j.newDir {
+	if j.syncLogDir {
 		if err := l.dir.fs.SyncDir(l.dir.path); err != nil {
-			return errors.Join(l.fault("sync directory", err), derived)
+			return errors.Join(l.wrapErr("sync directory", err), derivedErr)
 		}
 	}
 	j.batchesDurable = true
-	return derived
+	return derivedErr
 }
 
-// finishFlush notes what is durable now, or what still isn't. Under mu.
+// finishFlush records what the job has made durable. After an error it restores the dirty flags instead. The
+// caller holds mu.
 func (l *Log) finishFlush(now int64, j *flushJob, err error) {
 	if err != nil {
-		l.namesDirty = l.namesDirty || j.names
-		l.newDir = l.newDir || j.newDir
+		l.fileNamesDirty = l.fileNamesDirty || j.syncFolder
+		l.folderNameDirty = l.folderNameDirty || j.syncLogDir
 		l.epochs.dirty = l.epochs.dirty || j.epochs != nil
 		_ = l.failOnSyncError(err)
 		return
 	}
-	l.lastFlush = now
+	l.lastFlushMs = now
 	for _, s := range j.segs {
-		s.synced = max(s.synced, s.size)
+		s.syncedBytes = max(s.syncedBytes, s.size)
 	}
-	if l.truncated == j.truncated {
-		l.recovery.Store(max(l.recovery.Load(), int64(j.end)))
+	if l.truncationCount == j.truncationCount {
+		l.recoveryPoint.Store(max(l.recoveryPoint.Load(), int64(j.end)))
 	}
 }
 
-// Close flushes and closes the log so that the next start can trust it: the time index ends with the largest
-// timestamp, all entries are in the files, and the producers' state is in a snapshot at the end.
+// Close flushes and closes the log, and leaves it in a state that the next startup can trust. The time index
+// ends with the largest timestamp, all index entries are in the files, and there is a producer snapshot at
+// the end offset.
 func (l *Log) Close() error {
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return nil
 	}
-	err := l.closeFiles()
-	l.shut()
+	err := l.sealAndFlush()
+	l.markClosed()
 	return err
 }
 
-func (l *Log) closeFiles() error {
-	if !l.awake.Load() || !l.made || l.active() == nil {
+func (l *Log) sealAndFlush() error {
+	if !l.loaded.Load() || !l.folderExists || l.active() == nil {
 		return nil
 	}
-	if err := l.usable(); err != nil {
+	if err := l.prepareForChange(); err != nil {
 		return err
 	}
 	if err := l.active().seal(); err != nil {
-		return l.fault("close", err)
+		return l.wrapErr("close", err)
 	}
-	if err := l.writeProducers(l.EndOffset()); err != nil {
-		return l.fault("close", err)
+	if err := l.snapshotProducers(l.EndOffset()); err != nil {
+		return l.wrapErr("close", err)
 	}
 	j, err := l.planFlush(true)
 	if err == nil {
 		err = l.runFlush(&j)
 	}
-	l.finishFlush(l.lastFlush, &j, err)
+	l.finishFlush(l.lastFlushMs, &j, err)
 	return err
 }
 
-// shut makes the log unusable and lets its files go.
-func (l *Log) shut() {
+// markClosed makes the log refuse all changes, and closes its files. The caller holds mu.
+func (l *Log) markClosed() {
 	l.closed = true
 	for _, s := range l.segments() {
-		s.close()
+		s.closeFiles()
 	}
 }
 
-// Delete renames the log's directory, so that another of its name can be made at once, and closes it.
-// Dir.Sweep removes it after file.delete.delay.ms, and repeats a rename that a full disk has refused.
+// Delete closes the log and renames its folder, so that a log of the same name can be created at once.
+// Dir.PurgeDeleted removes the folder after file.delete.delay.ms. If the rename fails for lack of space or
+// descriptors, Dir.PurgeDeleted also retries the deletion.
 func (l *Log) Delete() error {
-	err := l.putAside(suffixDirDelete)
+	err := l.renameAndClose(suffixDirDelete)
 	if vfs.IsTransient(err) {
 		l.dir.mu.Lock()
 		defer l.dir.mu.Unlock()
-		l.dir.undeleted = append(l.dir.undeleted, l)
+		l.dir.failedDeletes = append(l.dir.failedDeletes, l)
 	}
 	return err
 }
 
-// Stray puts a log aside that metadata says doesn't belong here: kept, not served.
-func (l *Log) Stray() error { return l.putAside(suffixDirStray) }
+// RenameToStray closes a log that the metadata does not assign to this broker, and renames its folder to end
+// in -stray. Its records are kept but not served.
+func (l *Log) RenameToStray() error { return l.renameAndClose(suffixDirStray) }
 
-func (l *Log) putAside(suffix string) error {
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+// renameAndClose takes the log out of its directory. The steps are:
+//
+//  1. Rename the folder to a unique name that ends in suffix. If that fails, the log stays open.
+//  2. Sync the log directory. A power loss before this may bring the whole log back under its old name.
+//  3. Schedule the removal of a -delete folder. After a crash, the next startup does that.
+//  4. Close the log, and drop its checkpoint entries in memory. They leave the disk with the next checkpoint,
+//     or before a log of the same name is created.
+func (l *Log) renameAndClose(suffix string) error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
-	if l.made {
-		to := filepath.Join(l.dir.path, asideName(l.spec.Topic, l.spec.Partition, suffix))
-		err := l.WithSpace(func() error { return l.rename(to) }) // The longer name may need another block.
+	if l.folderExists {
+		to := filepath.Join(l.dir.path, uniqueFolderName(l.spec.Topic, l.spec.Partition, suffix))
+		// The longer name may need another block.
+		err := l.WithSpace(func() error { return l.renameFolder(to) })
 		if err == nil {
-			err = l.fault("sync directory", l.dir.fs.SyncDir(l.dir.path))
+			err = l.wrapErr("sync directory", l.dir.fs.SyncDir(l.dir.path))
 		}
 		if err != nil {
 			return err
 		}
 		if suffix == suffixDirDelete {
-			l.dir.discard(l.Path(), l.cfg.Load().FileDeleteDelayMs)
+			l.dir.scheduleRemoval(l.Path(), l.cfg.Load().FileDeleteDelayMs)
 		}
 	}
 	for _, s := range l.segments() {
 		s.removed.Store(true)
 	}
-	l.shut()
-	l.dir.forget(l)
+	l.markClosed()
+	l.dir.unregister(l)
 	return nil
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// Recovery tells a power cut from compaction by the directory's files, which are not always written yet.
+// Recovery tells a power loss from compaction by the checkpoint and the boot file, which may not be written
+// yet.
 func TestPowerCutLeavesNoGapBeforeACheckpoint(t *testing.T) {
 	spec := Spec{Topic: "t", Config: DefaultConfig()}
 	spec.Config.Compact, spec.Config.SegmentBytes = true, 400
@@ -20,30 +21,30 @@ func TestPowerCutLeavesNoGapBeforeACheckpoint(t *testing.T) {
 	}
 	checkpointed := func(disk *vfs.Mem) *Log {
 		l := open(disk)
-		if fill(t, l, 1); l.dir.Checkpoint(1) != nil {
-			t.Fatal("no checkpoint")
+		if appendBatches(t, l, 1); l.dir.Checkpoint(1) != nil {
+			t.Fatal("the checkpoint failed")
 		}
 		return l
 	}
 	for name, write := range map[string]func(*vfs.Mem) *vfs.Mem{
 		"new log": func(disk *vfs.Mem) *vfs.Mem {
-			fill(t, open(disk), 12)
+			appendBatches(t, open(disk), 12)
 			return disk
 		},
 		"after an I/O error": func(disk *vfs.Mem) *vfs.Mem {
 			checkpointed(disk).dir.MarkFailed()
 			disk = disk.Kill()
-			fill(t, open(disk), 12)
+			appendBatches(t, open(disk), 12)
 			return disk
 		},
 		"lost by an I/O error": func(disk *vfs.Mem) *vfs.Mem {
 			l := checkpointed(disk)
 			synced := l.active().size.Load()
-			fill(t, l, 12)
+			appendBatches(t, l, 12)
 			l.dir.MarkFailed()
-			f, err := disk.OpenFile(l.segments()[0].name(suffixLog), os.O_RDWR, 0)
+			f, err := disk.OpenFile(l.segments()[0].filePath(suffixLog), os.O_RDWR, 0)
 			if err != nil || f.Truncate(synced) != nil || disk.SyncDir(l.dir.path) != nil {
-				t.Fatal("cannot cut the segment", err)
+				t.Fatal("cannot truncate the segment", err)
 			}
 			return disk
 		},

@@ -12,7 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// goldenFS is a memory file system with a golden directory at /data.
+// goldenFS returns a memory file system with a log directory written by Apache's broker at /data. kind is
+// clean or unclean.
 func goldenFS(t testing.TB, kind string) *vfs.Mem {
 	t.Helper()
 	m := vfs.NewMem()
@@ -70,8 +71,8 @@ func openGolden(t testing.TB, m vfs.FS) (*Dir, []*Log) {
 	return d, logs
 }
 
-// files is the content of all files of a log directory whose suffix is one of those given.
-func files(t testing.TB, m vfs.FS, suffixes ...string) map[string]string {
+// readFiles returns the content of the files in all partition folders whose names end in one of the suffixes.
+func readFiles(t testing.TB, m vfs.FS, suffixes ...string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	dirs, err := m.ReadDir("/data")
@@ -99,7 +100,7 @@ func files(t testing.TB, m vfs.FS, suffixes ...string) map[string]string {
 	return out
 }
 
-func sameFiles(t *testing.T, what string, got, want map[string]string) {
+func checkSameFiles(t *testing.T, what string, got, want map[string]string) {
 	t.Helper()
 	for name, w := range want {
 		if g, ok := got[name]; g != w || !ok {
@@ -108,7 +109,7 @@ func sameFiles(t *testing.T, what string, got, want map[string]string) {
 	}
 	for name := range got {
 		if _, ok := want[name]; !ok {
-			t.Errorf("%s: %s should not be", what, name)
+			t.Errorf("%s: unexpected file %s", what, name)
 		}
 	}
 }
@@ -149,41 +150,41 @@ func TestGoldenReadsEveryRecord(t *testing.T) {
 			if n := want[l.Topic()]; records != n || strings.HasPrefix(l.Topic(), "plain") && values != 48 {
 				t.Errorf("%s: %s has %d records, %d values", kind, l, records, values)
 			}
-			contents(t, l)
+			readAll(t, l)
 		}
 	}
 }
 
-var golden = []string{suffixLog, suffixIndex, suffixTime, suffixTxn, fileEpochs, filePartition}
+var goldenSuffixes = []string{suffixLog, suffixIndex, suffixTimeIndex, suffixTxnIndex, fileEpochs, filePartition}
 
-// What we make of a directory that Apache left in the middle of its work is what Apache makes of it in the
-// end.
+// Recovering the directory of a running Apache broker gives the same files that the broker's own clean
+// shutdown left.
 func TestGoldenRecovery(t *testing.T) {
-	want := files(t, goldenFS(t, "clean"), golden...)
+	want := readFiles(t, goldenFS(t, "clean"), goldenSuffixes...)
 	m := goldenFS(t, "unclean")
 	d, _ := openGolden(t, m)
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
-	got := files(t, m, golden...)
+	got := readFiles(t, m, goldenSuffixes...)
 	for name := range want {
-		if strings.HasSuffix(name, suffixTxn) { // made again by the owner's replay
+		if strings.HasSuffix(name, suffixTxnIndex) { // The owner's replay rebuilds these.
 			delete(want, name)
 			delete(got, name)
 		}
 	}
-	sameFiles(t, "recovered", got, want)
+	checkSameFiles(t, "recovered", got, want)
 
 	m = goldenFS(t, "clean")
 	d, _ = openGolden(t, m)
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
-	sameFiles(t, "opened and closed", files(t, m, golden...), files(t, goldenFS(t, "clean"), golden...))
+	checkSameFiles(t, "opened and closed", readFiles(t, m, goldenSuffixes...), readFiles(t, goldenFS(t, "clean"), goldenSuffixes...))
 }
 
-func TestGoldenIndexesMadeAgain(t *testing.T) {
-	want := files(t, goldenFS(t, "clean"), suffixLog, suffixIndex, suffixTime)
+func TestGoldenIndexesAreRebuilt(t *testing.T) {
+	want := readFiles(t, goldenFS(t, "clean"), suffixLog, suffixIndex, suffixTimeIndex)
 	m := goldenFS(t, "clean")
 	for name := range want {
 		if !strings.HasSuffix(name, suffixLog) {
@@ -194,15 +195,15 @@ func TestGoldenIndexesMadeAgain(t *testing.T) {
 	}
 	d, logs := openGolden(t, m)
 	for _, l := range logs {
-		contents(t, l)
+		readAll(t, l)
 	}
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
-	sameFiles(t, "indexes", files(t, m, suffixLog, suffixIndex, suffixTime), want)
+	checkSameFiles(t, "indexes", readFiles(t, m, suffixLog, suffixIndex, suffixTimeIndex), want)
 }
 
-// Appending Apache's batches one by one makes Apache's files: same segments, same indexes.
+// Appending Apache's batches one by one gives the same segments and indexes as Apache's broker wrote.
 func TestGoldenAppend(t *testing.T) {
 	_, logs := openGolden(t, goldenFS(t, "clean"))
 	m := vfs.NewMem()
@@ -227,13 +228,13 @@ func TestGoldenAppend(t *testing.T) {
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
-	all := []string{suffixLog, suffixIndex, suffixTime, fileEpochs, filePartition}
-	sameFiles(t, "appended", files(t, m, all...), files(t, goldenFS(t, "clean"), all...))
+	all := []string{suffixLog, suffixIndex, suffixTimeIndex, fileEpochs, filePartition}
+	checkSameFiles(t, "appended", readFiles(t, m, all...), readFiles(t, goldenFS(t, "clean"), all...))
 }
 
 func TestGoldenFormats(t *testing.T) {
 	m := goldenFS(t, "clean")
-	for name, content := range files(t, m, suffixSnapshot, suffixTxn, fileEpochs, filePartition) {
+	for name, content := range readFiles(t, m, suffixSnapshot, suffixTxnIndex, fileEpochs, filePartition) {
 		b := []byte(content)
 		var again []byte
 		var err error
@@ -242,7 +243,7 @@ func TestGoldenFormats(t *testing.T) {
 			var es []batch.ProducerEntry
 			es, err = batch.DecodeProducers(b)
 			again = batch.AppendProducers(nil, es)
-		case strings.HasSuffix(name, suffixTxn):
+		case strings.HasSuffix(name, suffixTxnIndex):
 			var ts []AbortedTxn
 			ts, err = decodeTxns(b)
 			for _, x := range ts {
@@ -254,18 +255,18 @@ func TestGoldenFormats(t *testing.T) {
 			again = encodeEpochs(es)
 		default:
 			var id [16]byte
-			id, err = decodePartition(b)
-			again = encodePartition(id)
+			id, err = decodePartitionMetadata(b)
+			again = encodePartitionMetadata(id)
 		}
 		if err != nil || !bytes.Equal(again, b) {
 			t.Errorf("%s: %v, %x, want %x", name, err, again, b)
 		}
 	}
-	b, err := vfs.ReadFile(m, "/data/"+fileClean)
-	if err != nil || string(encodeClean(decodeClean(b))) != string(b) {
+	b, err := vfs.ReadFile(m, "/data/"+fileCleanShutdown)
+	if err != nil || string(encodeCleanShutdown(decodeCleanShutdown(b))) != string(b) {
 		t.Errorf("%s: %v", b, err)
 	}
-	for _, name := range []string{fileRecovery, fileStart, fileHW} {
+	for _, name := range []string{fileRecoveryPoints, fileStartOffsets, fileHighWatermarks} {
 		b, err := vfs.ReadFile(m, "/data/"+name)
 		if err != nil {
 			t.Fatal(err)

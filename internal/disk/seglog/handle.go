@@ -7,8 +7,9 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// FileBudget bounds the files that logs keep open between uses. Past it, a file is opened for each use until
-// a checkpoint has closed idle ones. Several directories may share one. A nil budget has no bound.
+// FileBudget limits how many files the logs keep open between uses. Beyond the limit, a file is opened for
+// each use, until a checkpoint has closed idle files. Several directories may share a budget. A nil budget
+// has no limit.
 type FileBudget struct {
 	held  atomic.Int64
 	limit func() int64
@@ -34,14 +35,14 @@ func (b *FileBudget) release() {
 	}
 }
 
-// handle is an open file that closes when its last holder lets go.
+// handle is a reference-counted open file. The last release closes it.
 type handle struct {
 	vfs.File
 	refs   atomic.Int32
-	budget *FileBudget // that counts it, if any
+	budget *FileBudget // the budget that the file counts against, or nil
 }
 
-// tryHold adds a holder, unless the last one has closed the file.
+// tryHold adds a reference, unless the last release has already closed the file.
 func (h *handle) tryHold() bool {
 	for refs := h.refs.Load(); refs > 0; refs = h.refs.Load() {
 		if h.refs.CompareAndSwap(refs, refs+1) {
@@ -53,30 +54,30 @@ func (h *handle) tryHold() bool {
 
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
-		// Everything that matters was synced or reported before: there is nobody left to tell.
+		// Writes and syncs have reported their own errors, and no caller is left to take this one.
 		_ = h.Close()
 		h.budget.release()
 	}
 }
 
-// slot holds a file that is opened when it is first needed and closed when it wasn't for a while.
-type slot struct {
+// fileSlot holds a file that is opened on first use and closed when it is idle.
+type fileSlot struct {
 	mu sync.Mutex
-	h  *handle
-	// unkept is the latest handle that the budget had no room for. Its users share it while it is open, so
-	// that slow readers of one file hold one descriptor.
-	unkept *handle
-	used   bool // since the last idle call
+	h  *handle // the open file, on which the slot holds one reference, or nil
+	// overBudget is the latest handle that the budget had no room for. The slot holds no reference on it. Its
+	// users share it while it is open, so that slow readers of one file need one descriptor.
+	overBudget *handle
+	used       bool // The file was acquired since the last closeIfIdle.
 }
 
-// acquire returns the file, opened if need be, for the caller to release.
-func (s *slot) acquire(budget *FileBudget, open func() (vfs.File, error)) (*handle, error) {
+// acquire returns the file, and calls open if it is not open. The caller releases it.
+func (s *fileSlot) acquire(budget *FileBudget, open func() (vfs.File, error)) (*handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.used = true
 	if s.h == nil {
-		if s.unkept != nil && s.unkept.tryHold() {
-			return s.unkept, nil
+		if s.overBudget != nil && s.overBudget.tryHold() {
+			return s.overBudget, nil
 		}
 		f, err := open()
 		if err != nil {
@@ -86,40 +87,43 @@ func (s *slot) acquire(budget *FileBudget, open func() (vfs.File, error)) (*hand
 	}
 	h := s.h
 	if b := h.budget; b != nil && b.held.Load() > b.limit() {
-		// The budget has shrunk. The caller takes over the slot's hold, so the file closes after this use.
-		s.h, s.unkept = nil, h
+		// The budget has shrunk. The caller takes over the slot's reference, so its release closes the file.
+		s.h, s.overBudget = nil, h
 	} else {
 		h.refs.Add(1)
 	}
 	return h, nil
 }
 
-// adopt returns a handle of f for the caller to release, and keeps it in the empty slot if the budget allows.
-func (s *slot) adopt(budget *FileBudget, f vfs.File) *handle {
+// adopt wraps f in a handle, which the caller releases. The slot must be empty, and keeps the handle if the
+// budget allows.
+func (s *fileSlot) adopt(budget *FileBudget, f vfs.File) *handle {
 	h := &handle{File: f}
 	h.refs.Store(1)
 	if budget.reserve() {
 		h.refs.Add(1)
-		h.budget, s.h, s.unkept = budget, h, nil
+		h.budget, s.h, s.overBudget = budget, h, nil
 	} else {
-		s.unkept = h
+		s.overBudget = h
 	}
 	return h
 }
 
-// drop closes the file once nobody uses it. The slot stays usable.
-func (s *slot) drop() {
+// close gives up the slot's reference, so the file closes when its last user releases it. A later acquire
+// opens it again.
+func (s *fileSlot) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unkept = nil
+	s.overBudget = nil
 	if s.h != nil {
 		s.h.release()
 		s.h = nil
 	}
 }
 
-// idle drops a file that wasn't used since the last call, and says whether it was unused.
-func (s *slot) idle() bool {
+// closeIfIdle gives up the file if it was not acquired since the previous call, and reports whether that is
+// so.
+func (s *fileSlot) closeIfIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	used := s.used

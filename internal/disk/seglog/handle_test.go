@@ -29,7 +29,7 @@ func TestLogsWorkBeyondTheFileBudget(t *testing.T) {
 		if got, _ := s.AppendTo(nil); err != nil || !bytes.Equal(got, records) {
 			t.Fatalf("partition %d: %x, %v", n, got, err)
 		}
-		if s.Release(); l.active().data.h != nil {
+		if s.Release(); l.active().logFile.h != nil {
 			kept++
 		}
 	}
@@ -44,7 +44,7 @@ func TestReadersShareAFileBeyondTheBudget(t *testing.T) {
 		opened++
 		return vfs.Create(disk, fmt.Sprint("/file", opened))
 	}
-	var s slot
+	var s fileSlot
 	acquire := func(wantOpened int) *handle {
 		t.Helper()
 		h, err := s.acquire(budget, open)
@@ -57,7 +57,7 @@ func TestReadersShareAFileBeyondTheBudget(t *testing.T) {
 	first.release()
 	second.release()
 	old := acquire(2)
-	s.drop() // The file may have been replaced.
+	s.close() // The file may have been replaced.
 	acquire(3).release()
 	old.release()
 }
@@ -65,7 +65,7 @@ func TestReadersShareAFileBeyondTheBudget(t *testing.T) {
 func TestAShrunkBudgetClosesAFileAfterItsNextUse(t *testing.T) {
 	disk, limit := vfs.NewMem(), int64(1)
 	budget := NewFileBudget(func() int64 { return limit })
-	var s slot
+	var s fileSlot
 	for _, limit = range []int64{1, 0, 0, 1} {
 		h, err := s.acquire(budget, func() (vfs.File, error) { return vfs.Create(disk, "/file") })
 		if err != nil {

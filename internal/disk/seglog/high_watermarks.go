@@ -11,9 +11,9 @@ import (
 // highWatermarkFile is the state of replication-offset-checkpoint. Its lock comes after a log's and before
 // the directory's.
 type highWatermarkFile struct {
-	mu     sync.Mutex
-	onDisk map[TopicPartition]batch.Offset // nil until the file has been read
-	unsure bool                            // A write failed, so the file may hold other entries.
+	mu          sync.Mutex
+	onDisk      map[TopicPartition]batch.Offset // nil until the file has been read
+	writeFailed bool                            // A write failed, so the file may hold other entries.
 }
 
 // LoadHighWatermarks reads replication-offset-checkpoint.
@@ -22,25 +22,26 @@ func (d *Dir) LoadHighWatermarks() (map[TopicPartition]batch.Offset, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var err error
-	f.onDisk, err = d.loadCheckpoint(fileHW)
+	f.onDisk, err = d.loadCheckpoint(fileHighWatermarks)
 	return maps.Clone(f.onDisk), err
 }
 
-// SaveHighWatermarks replaces replication-offset-checkpoint, unless it is up to date. No log grows again
-// after a truncation between the call of current and the write, so current must not wait for any lock.
+// SaveHighWatermarks replaces replication-offset-checkpoint, unless it is up to date. It holds the file's
+// lock from the call of current until the write is done, so that no truncated log can grow again in between.
+// An append may wait for that lock, so current must not wait for any lock.
 func (d *Dir) SaveHighWatermarks(current func() map[TopicPartition]batch.Offset) error {
 	d.highWatermarks.mu.Lock()
 	defer d.highWatermarks.mu.Unlock()
 	return d.writeHighWatermarks(current())
 }
 
-// lowerHighWatermarks rewrites the file if it puts l's high watermark after its end: a start would take the
-// records that are appended there next for committed. The write corrects the entries of other logs too.
+// lowerHighWatermarks rewrites the file if it puts l's high watermark after its end. A startup would
+// otherwise take the next appended records for committed. The write corrects the entries of other logs too.
 func (d *Dir) lowerHighWatermarks(l *Log) error {
 	f := &d.highWatermarks
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.unsure && f.onDisk[l.name()] <= l.EndOffset() {
+	if !f.writeFailed && f.onDisk[l.topicPartition()] <= l.EndOffset() {
 		return nil
 	}
 	lowered := maps.Clone(f.onDisk)
@@ -57,15 +58,15 @@ func (d *Dir) lowerHighWatermarks(l *Log) error {
 // writeHighWatermarks replaces the file if next differs from it. The caller holds the file's lock.
 func (d *Dir) writeHighWatermarks(next map[TopicPartition]batch.Offset) error {
 	f := &d.highWatermarks
-	if !f.unsure && maps.Equal(next, f.onDisk) {
+	if !f.writeFailed && maps.Equal(next, f.onDisk) {
 		return nil
 	}
 	entries := make([]PartitionOffset, 0, len(next))
 	for tp, o := range next {
 		entries = append(entries, PartitionOffset{tp, o})
 	}
-	err := SaveOffsets(d.fs, filepath.Join(d.path, fileHW), entries)
-	if f.unsure = err != nil; err == nil {
+	err := SaveOffsets(d.fs, filepath.Join(d.path, fileHighWatermarks), entries)
+	if f.writeFailed = err != nil; err == nil {
 		f.onDisk = next
 	}
 	return err

@@ -9,58 +9,60 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// Widths of index entries.
+// Sizes in bytes.
 const (
-	offsetWidth = 8  // i32 last offset of a batch relative to the segment's base, i32 its position
-	timeWidth   = 12 // i64 largest timestamp so far, i32 its relative offset
+	offsetEntrySize = 8  // a batch's last offset relative to the base (int32), and its position (int32)
+	timeEntrySize   = 12 // the largest timestamp so far (int64), and its relative offset (int32)
 
-	indexTail = 4096 // bytes of entries that collect in memory before they are written
+	indexBufferBytes = 4096 // Entries collect in memory until they fill this much.
 )
 
-// index is a segment's sorted file of fixed-size entries. The newest entries may be in memory only.
-// One writer at a time (under the log's mutex); readers take mu for what is in memory.
+// index is a segment's offset index or time index: a sorted file of fixed-size entries, followed by the
+// newest entries in a buffer. It has one writer, which holds the log's mu. Readers and the writer share the
+// fields below mu under that lock.
 type index struct {
-	slot   slot
+	file   fileSlot
 	seg    *segment
 	suffix string
 	width  int
 
-	mu     sync.Mutex
-	loaded bool
-	disk   int    // entries in the file
-	tail   []byte // entries after them
-	dirty  bool   // the file changed since the last sync
-	exact  bool   // the file has nothing behind its entries; the writer's
+	mu            sync.Mutex
+	loaded        bool // entriesOnDisk is known.
+	entriesOnDisk int
+	buffer        []byte // the encoded entries that follow those on disk
+	dirty         bool   // The file has changed since the last sync.
+	trimmed       bool   // The file is known to have no bytes after its entries. Only the writer uses this.
 
-	near   []byte // entries read last, for readers that go on from there; from entry nearAt on
-	nearAt int
-	cuts   int // how often the file was made shorter
+	cache       []byte // the entries that were last read from the file, for sequential readers
+	cacheStart  int    // the number of the first entry in cache
+	truncations int    // how often the index was truncated; a read from before that must not be cached
 }
 
-// entry is one entry of either index: (relative offset, position) or (timestamp, relative offset).
-type entry struct{ key, val int64 }
+// indexEntry is (relative offset, position) in an offset index, and (timestamp, relative offset) in a time
+// index.
+type indexEntry struct{ key, val int64 }
 
-// column is one half of an entry. Both increase from entry to entry.
+// column selects the half of an indexEntry that a search compares. Both increase from entry to entry.
 type column bool
 
 const byKey, byValue column = false, true
 
-func (c column) of(e entry) int64 {
+func (c column) of(e indexEntry) int64 {
 	if c == byValue {
 		return e.val
 	}
 	return e.key
 }
 
-func (x *index) decode(b []byte) entry {
-	if x.width == offsetWidth {
-		return entry{int64(int32(binary.BigEndian.Uint32(b))), int64(int32(binary.BigEndian.Uint32(b[4:])))}
+func (x *index) decode(b []byte) indexEntry {
+	if x.width == offsetEntrySize {
+		return indexEntry{int64(int32(binary.BigEndian.Uint32(b))), int64(int32(binary.BigEndian.Uint32(b[4:])))}
 	}
-	return entry{int64(binary.BigEndian.Uint64(b)), int64(int32(binary.BigEndian.Uint32(b[8:])))}
+	return indexEntry{int64(binary.BigEndian.Uint64(b)), int64(int32(binary.BigEndian.Uint32(b[8:])))}
 }
 
-func (x *index) encode(b []byte, e entry) []byte {
-	if x.width == offsetWidth {
+func (x *index) encode(b []byte, e indexEntry) []byte {
+	if x.width == offsetEntrySize {
 		b = binary.BigEndian.AppendUint32(b, uint32(e.key))
 	} else {
 		b = binary.BigEndian.AppendUint64(b, uint64(e.key))
@@ -68,47 +70,47 @@ func (x *index) encode(b []byte, e entry) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(e.val))
 }
 
-// load learns the file's length. A missing file is an empty index.
+// load derives the number of entries from the file's size. A missing file is an empty index.
 func (x *index) load() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.loaded {
 		return nil
 	}
-	info, err := x.seg.fs().Stat(x.seg.name(x.suffix))
+	info, err := x.seg.fs().Stat(x.seg.filePath(x.suffix))
 	if err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	x.disk, x.loaded = 0, true
+	x.entriesOnDisk, x.loaded = 0, true
 	if err == nil {
-		x.disk = int(info.Size()) / x.width
+		x.entriesOnDisk = int(info.Size()) / x.width
 	}
 	return nil
 }
 
 func (x *index) open() (*handle, error) {
-	return x.slot.acquire(x.seg.log.dir.o.Files, func() (vfs.File, error) {
+	return x.file.acquire(x.seg.log.dir.opts.Files, func() (vfs.File, error) {
 		return x.seg.openFile(x.suffix, os.O_RDWR|os.O_CREATE)
 	})
 }
 
-// count is the number of entries.
+// count returns the number of entries, including the buffered ones.
 func (x *index) count() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.disk + len(x.tail)/x.width
+	return x.entriesOnDisk + len(x.buffer)/x.width
 }
 
 // append adds an entry in memory.
-func (x *index) append(e entry) {
+func (x *index) append(e indexEntry) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.tail = x.encode(x.tail, e)
+	x.buffer = x.encode(x.buffer, e)
 }
 
-// write moves the entries in memory to the file. Only the writer calls it.
-func (x *index) write() error {
-	if len(x.tail) == 0 {
+// writeBuffer moves the buffered entries to the file. Only the writer calls it.
+func (x *index) writeBuffer() error {
+	if len(x.buffer) == 0 {
 		return nil
 	}
 	h, err := x.open()
@@ -116,38 +118,38 @@ func (x *index) write() error {
 		return err
 	}
 	defer h.release()
-	exact := x.exact
-	x.exact = false // part of it may be written
-	if _, err := h.WriteAt(x.tail, int64(x.disk)*int64(x.width)); err != nil {
+	wasTrimmed := x.trimmed
+	x.trimmed = false // A failed write may leave a part of the entries.
+	if _, err := h.WriteAt(x.buffer, int64(x.entriesOnDisk)*int64(x.width)); err != nil {
 		return err
 	}
-	x.exact = exact
+	x.trimmed = wasTrimmed
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.disk += len(x.tail) / x.width
-	x.tail = x.tail[:0]
-	if cap(x.tail) > 2*indexTail {
-		x.tail = nil
+	x.entriesOnDisk += len(x.buffer) / x.width
+	x.buffer = x.buffer[:0]
+	if cap(x.buffer) > 2*indexBufferBytes {
+		x.buffer = nil
 	}
 	x.dirty = true
 	return nil
 }
 
-// floor is the last entry with a key of at most key; zero and not ok if all are above.
-func (x *index) floor(key int64) (e entry, ok bool, err error) { return x.floorBy(byKey, key) }
+// floor returns the last entry whose key is at most key. ok is false if there is none.
+func (x *index) floor(key int64) (e indexEntry, ok bool, err error) { return x.floorBy(byKey, key) }
 
 // floorBy is floor for either column.
-func (x *index) floorBy(c column, key int64) (e entry, ok bool, err error) {
+func (x *index) floorBy(c column, key int64) (e indexEntry, ok bool, err error) {
 	x.mu.Lock()
-	n, cuts := x.disk, x.cuts
-	if i := x.search(x.tail, c, key); i > 0 {
-		e = x.decode(x.tail[(i-1)*x.width:])
+	n, truncations := x.entriesOnDisk, x.truncations
+	if i := x.search(x.buffer, c, key); i > 0 {
+		e = x.decode(x.buffer[(i-1)*x.width:])
 		x.mu.Unlock()
 		return e, true, nil
 	}
-	// Between two entries that are at hand, or after the last of the file.
-	if i := x.search(x.near, c, key); i > 0 && (i < len(x.near)/x.width || x.nearAt+i == n) {
-		e = x.decode(x.near[(i-1)*x.width:])
+	// The cache answers if it also holds the following entry, or if it ends where the file does.
+	if i := x.search(x.cache, c, key); i > 0 && (i < len(x.cache)/x.width || x.cacheStart+i == n) {
+		e = x.decode(x.cache[(i-1)*x.width:])
 		x.mu.Unlock()
 		return e, true, nil
 	}
@@ -160,29 +162,28 @@ func (x *index) floorBy(c column, key int64) (e entry, ok bool, err error) {
 		return e, false, err
 	}
 	defer h.release()
-	return x.floorInFile(h, n, cuts, c, key)
+	return x.floorInFile(h, n, truncations, c, key)
 }
 
-// keepNear remembers what was read of the file from entry at on, unless the file was cut since. Whoever reads
-// on finds it there.
-func (x *index) keepNear(at, cuts int, b []byte) {
+// fillCache caches b, the entries from number first on, unless the index was truncated after they were read.
+func (x *index) fillCache(first, truncations int, b []byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if cuts == x.cuts {
-		x.near, x.nearAt = append(x.near[:0], b...), at
+	if truncations == x.truncations {
+		x.cache, x.cacheStart = append(x.cache[:0], b...), first
 	}
 }
 
-// idle lets go of what nobody used for a while.
-func (x *index) idle() {
-	if x.slot.idle() {
+// closeIfIdle closes the file and frees the cache if the file was not used since the previous call.
+func (x *index) closeIfIdle() {
+	if x.file.closeIfIdle() {
 		x.mu.Lock()
-		x.near = nil
+		x.cache = nil
 		x.mu.Unlock()
 	}
 }
 
-// search is the number of entries in b with a key of at most key.
+// search returns how many entries in b are at most key in column c.
 func (x *index) search(b []byte, c column, key int64) int {
 	lo, hi := 0, len(b)/x.width
 	for lo < hi {
@@ -196,13 +197,16 @@ func (x *index) search(b []byte, c column, key int64) int {
 	return lo
 }
 
-// floorInFile narrows the search with single entries until what is left fits one read, which goes on behind
-// it as far as it can: most readers go forward.
-func (x *index) floorInFile(h *handle, n, cuts int, c column, key int64) (e entry, ok bool, err error) {
-	buf := chunks.Get().(*[]byte)
-	defer chunks.Put(buf)
-	lo, hi := 0, n // the answer is at lo-1 .. hi-1
-	for per := len(*buf) / x.width; hi-lo > per-1; {
+// floorInFile is floorBy for the first n entries of the file. It bisects with reads of single entries until
+// the remaining range fits into one buffer. It then reads and caches a full buffer from there, because most
+// readers move forward.
+func (x *index) floorInFile(h *handle, n, truncations int, c column, key int64) (
+	e indexEntry, ok bool, err error,
+) {
+	buf := pageBuffers.Get().(*[]byte)
+	defer pageBuffers.Put(buf)
+	lo, hi := 0, n // The result is one of the entries lo-1 to hi-1.
+	for perBuffer := len(*buf) / x.width; hi-lo > perBuffer-1; {
 		mid := (lo + hi) / 2
 		if err := readFull(h, (*buf)[:x.width], int64(mid*x.width)); err != nil {
 			return e, false, err
@@ -218,7 +222,7 @@ func (x *index) floorInFile(h *handle, n, cuts int, c column, key int64) (e entr
 	if err := readFull(h, b, int64(from*x.width)); err != nil {
 		return e, false, err
 	}
-	x.keepNear(from, cuts, b)
+	x.fillCache(from, truncations, b)
 	i := x.search(b, c, key)
 	if i == 0 {
 		return e, false, nil
@@ -226,12 +230,12 @@ func (x *index) floorInFile(h *handle, n, cuts int, c column, key int64) (e entr
 	return x.decode(b[(i-1)*x.width:]), true, nil
 }
 
-// last is the newest entry.
-func (x *index) last() (e entry, ok bool, err error) {
+// last returns the newest entry. ok is false if the index is empty.
+func (x *index) last() (e indexEntry, ok bool, err error) {
 	x.mu.Lock()
-	n := x.disk
-	if len(x.tail) > 0 {
-		e = x.decode(x.tail[len(x.tail)-x.width:])
+	n := x.entriesOnDisk
+	if len(x.buffer) > 0 {
+		e = x.decode(x.buffer[len(x.buffer)-x.width:])
 		x.mu.Unlock()
 		return e, true, nil
 	}
@@ -244,49 +248,49 @@ func (x *index) last() (e entry, ok bool, err error) {
 		return e, false, err
 	}
 	defer h.release()
-	var b [timeWidth]byte
+	var b [timeEntrySize]byte
 	if err := readFull(h, b[:x.width], int64((n-1)*x.width)); err != nil {
 		return e, false, err
 	}
 	return x.decode(b[:]), true, nil
 }
 
-// keep cuts the index to the entries before the first that good refuses, and the file with it. It looks at
-// the last entries of the file only, as many as fit in last bytes, and those after them; the others are good.
-// Only the writer calls it.
-func (x *index) keep(last int, good func(prev, e entry) bool) error {
-	if x.exact && x.count() == 0 {
+// keepWhile truncates the index, and its file, before the first entry that valid rejects. It checks only the
+// last checkBytes of the file and the buffered entries, and assumes that earlier entries are valid. Only the
+// writer calls it.
+func (x *index) keepWhile(checkBytes int, valid func(prev, e indexEntry) bool) error {
+	if x.trimmed && x.count() == 0 {
 		return nil
 	}
-	b, from, disk, size, err := x.readLast(last)
+	b, from, onDisk, size, err := x.readLast(checkBytes)
 	if err != nil {
 		return err
 	}
 	x.mu.Lock()
 	if x.loaded {
-		disk = min(x.disk, disk)
+		onDisk = min(x.entriesOnDisk, onDisk)
 	}
-	from = min(from, disk)
-	all := append(b[:(disk-from)*x.width:(disk-from)*x.width], x.tail...)
+	from = min(from, onDisk)
+	entries := append(b[:(onDisk-from)*x.width:(onDisk-from)*x.width], x.buffer...)
 	x.mu.Unlock()
-	prev, n := entry{-1, -1}, 0
-	for ; n < len(all)/x.width; n++ {
-		e := x.decode(all[n*x.width:])
-		if !good(prev, e) {
+	prev, n := indexEntry{-1, -1}, 0
+	for ; n < len(entries)/x.width; n++ {
+		e := x.decode(entries[n*x.width:])
+		if !valid(prev, e) {
 			break
 		}
 		prev = e
 	}
-	if n == 0 && from > 0 { // the good ones end further up
-		return x.keep(math.MaxInt, good)
+	if n == 0 && from > 0 { // The first invalid entry may be before the part that was checked.
+		return x.keepWhile(math.MaxInt, valid)
 	}
-	return x.truncate(from, all[:n*x.width], disk, size)
+	return x.truncate(from, entries[:n*x.width], onDisk, size)
 }
 
-// readLast reads the entries at the end of the file that fit in last bytes: entries from to end. A missing
-// file is an empty one.
-func (x *index) readLast(last int) (b []byte, from, end, size int, err error) {
-	f, err := x.seg.fs().OpenFile(x.seg.name(x.suffix), os.O_RDONLY, 0)
+// readLast reads the last entries of the file, up to maxBytes. They have the numbers from to end-1, and size
+// is the file's size. A missing file counts as empty.
+func (x *index) readLast(maxBytes int) (b []byte, from, end, size int, err error) {
+	f, err := x.seg.fs().OpenFile(x.seg.filePath(x.suffix), os.O_RDONLY, 0)
 	if os.IsNotExist(err) {
 		return nil, 0, 0, 0, nil
 	}
@@ -299,24 +303,25 @@ func (x *index) readLast(last int) (b []byte, from, end, size int, err error) {
 		return nil, 0, 0, 0, err
 	}
 	size = int(info.Size())
-	if end, err = x.written(f, size/x.width); err != nil {
+	if end, err = x.countWritten(f, size/x.width); err != nil {
 		return nil, 0, 0, 0, err
 	}
-	from = max(end-last/x.width, 0)
+	from = max(end-maxBytes/x.width, 0)
 	b = make([]byte, (end-from)*x.width)
 	return b, from, end, size, readFull(f, b, int64(from*x.width))
 }
 
-// written is how many of a file's n entries were ever written. Apache's broker makes the indexes of a segment
-// that it writes to 10 MB long and leaves them so when it is killed: reading the zeros behind the entries, of
-// which none is zero, would take a start with a thousand such logs most of a minute. Most have few entries.
-func (x *index) written(f vfs.File, n int) (int, error) {
-	buf := chunks.Get().(*[]byte)
-	defer chunks.Put(buf)
+// countWritten returns how many of the n entry slots in a file were written. Apache's broker preallocates 10
+// MB for each index of an active segment, and leaves the zeros if it is killed. No real entry is all zeros,
+// so a binary search finds the end. Reading all the zeros would delay a startup with a thousand such logs by
+// most of a minute. Most indexes have few entries, so the first chunk is tried first.
+func (x *index) countWritten(f vfs.File, n int) (int, error) {
+	buf := pageBuffers.Get().(*[]byte)
+	defer pageBuffers.Put(buf)
 	endIn := func(from, to int) (int, error) {
 		b := (*buf)[:(to-from)*x.width]
 		err := readFull(f, b, int64(from*x.width))
-		for to > from && x.decode(b[(to-from-1)*x.width:]) == (entry{}) {
+		for to > from && x.decode(b[(to-from-1)*x.width:]) == (indexEntry{}) {
 			to--
 		}
 		return to, err
@@ -344,19 +349,20 @@ func (x *index) written(f vfs.File, n int) (int, error) {
 	return lo, nil
 }
 
-// truncate makes the file's entries up to from and all, whose beginning the file holds up to entry disk, the
-// index. size is the file's length now.
-func (x *index) truncate(from int, all []byte, disk, size int) error {
+// truncate reduces the index to its first from entries, followed by the encoded entries in kept. The file
+// holds entriesOnDisk entries in size bytes, and is shortened to match. Kept entries beyond those stay
+// buffered.
+func (x *index) truncate(from int, kept []byte, entriesOnDisk, size int) error {
 	x.mu.Lock()
 	x.loaded = true
-	x.near = nil
-	x.cuts++
-	x.disk = min(from+len(all)/x.width, disk)
-	x.tail = append(x.tail[:0], all[(x.disk-from)*x.width:]...)
-	end := x.disk * x.width
+	x.cache = nil
+	x.truncations++
+	x.entriesOnDisk = min(from+len(kept)/x.width, entriesOnDisk)
+	x.buffer = append(x.buffer[:0], kept[(x.entriesOnDisk-from)*x.width:]...)
+	end := x.entriesOnDisk * x.width
 	x.mu.Unlock()
-	x.exact = size == end
-	if x.exact {
+	x.trimmed = size == end
+	if x.trimmed {
 		return nil
 	}
 	h, err := x.open()
@@ -366,7 +372,7 @@ func (x *index) truncate(from int, all []byte, disk, size int) error {
 	defer h.release()
 	x.dirty = true
 	err = h.Truncate(int64(end))
-	x.exact = err == nil
+	x.trimmed = err == nil
 	return err
 }
 
@@ -386,8 +392,8 @@ func (x *index) sync() error {
 	return syncFailure(h.Datasync())
 }
 
-// missing says that a file isn't there.
-func missing(fsys vfs.FS, name string) (bool, error) {
+// isMissing reports whether a file does not exist.
+func isMissing(fsys vfs.FS, name string) (bool, error) {
 	_, err := fsys.Stat(name)
 	if err == nil {
 		return false, nil
@@ -398,7 +404,7 @@ func missing(fsys vfs.FS, name string) (bool, error) {
 	return false, err
 }
 
-// createIfMissing makes an empty file unless there is one of that name.
+// createIfMissing creates an empty file unless one of that name exists.
 func createIfMissing(fsys vfs.FS, name string) error {
 	f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {

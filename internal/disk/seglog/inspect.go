@@ -15,59 +15,67 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// DamageKind says which promise a damaged file broke.
+// DamageKind classifies the damage that Inspect finds.
 type DamageKind int8
 
 // The kinds of damage.
 const (
-	DamageTail       DamageKind = iota // of a log, past the recovery point: the next start cuts it off
-	DamageBody                         // of a log, before the recovery point: records that were durable
-	DamageInside                       // of a log, past the recovery point, with good batches behind it
-	DamageEnd                          // a log doesn't end where the clean shutdown said
-	DamageCheckpoint                   // an offset checkpoint or leader epochs: made again at the next start
-	DamageTopicID                      // partition.metadata: the log can't be told to be its topic's
-	DamageIndex                        // an index of a size that no index has: made again
-	DamageSnapshot                     // a snapshot of the metadata log
+	// DamageTail is an invalid end of a log, after the recovery point. The next startup truncates it.
+	DamageTail DamageKind = iota
+	// DamageBody is damage before the recovery point, in records that were durable.
+	DamageBody
+	// DamageInside is damage after the recovery point that intact batches or later segments follow.
+	DamageInside
+	// DamageEnd means that a log does not end at the offset that the clean shutdown recorded.
+	DamageEnd
+	// DamageCheckpoint is a corrupt offset checkpoint or leader epoch file. The next run rebuilds it.
+	DamageCheckpoint
+	// DamageTopicID is an unreadable partition.metadata, so the log cannot be matched to its topic.
+	DamageTopicID
+	// DamageIndex is an index whose size is not a multiple of its entry size. Indexes can be rebuilt.
+	DamageIndex
+	// DamageSnapshot is a damaged snapshot of the metadata log.
+	DamageSnapshot
 )
 
-// Damage is a file that isn't what it should be.
+// Damage describes one damaged file.
 type Damage struct {
 	Kind  DamageKind
 	File  string
-	At    int64 // where in the file it stops making sense
-	Bytes int64 // from there to its end
+	At    int64 // the position where the damage begins
+	Bytes int64 // from there to the end of the file
 	Err   error
 }
 
 // Inspection is what Inspect found in a log directory.
 type Inspection struct {
-	Clean      bool // the last shutdown was
+	Clean      bool // The last shutdown was clean.
 	Logs       []TopicPartition
 	Segments   int
-	Bytes      int64 // of segments
-	Newest     time.Time
-	NewestFile string // the file that changed last
-	Aside      []string
-	Deleted    []string // directories whose deletion was begun
+	Bytes      int64     // the total size of the segments
+	Newest     time.Time // the modification time of NewestFile
+	NewestFile string    // the file that changed last
+	Aside      []string  // stray folders, future logs and .damaged files, none of which are served
+	Deleted    []string  // the folders of deleted logs that are not removed yet
 	Damage     []Damage
 }
 
-// InspectOptions say how far Inspect looks.
+// InspectOptions select what Inspect checks.
 type InspectOptions struct {
-	Deep bool // verify every batch, not only those past the recovery point
-	Live bool // a node is at work in the directory: what isn't settled isn't judged
+	Deep bool // Verify every batch, and not only those after the recovery point.
+	Live bool // A node is running, so active segments and index sizes are not checked.
 }
 
-// Inspect reads a log directory as the next start would and changes nothing: neither files nor locks.
+// Inspect checks a log directory as the next startup would. It changes no file and takes no lock.
 func Inspect(fsys vfs.FS, path string, o InspectOptions) (*Inspection, error) {
-	in := &inspector{fs: fsys, path: path, o: o, points: map[TopicPartition]batch.Offset{}}
-	if _, err := fsys.Stat(filepath.Join(path, fileClean)); err == nil {
+	in := &inspector{fs: fsys, path: path, opts: o, recoveryPoints: map[TopicPartition]batch.Offset{}}
+	if _, err := fsys.Stat(filepath.Join(path, fileCleanShutdown)); err == nil {
 		in.Clean = true
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	for _, name := range []string{fileRecovery, fileStart, fileHW} {
-		if err := in.checkpoint(name); err != nil {
+	for _, name := range []string{fileRecoveryPoints, fileStartOffsets, fileHighWatermarks} {
+		if err := in.inspectCheckpoint(name); err != nil {
 			return nil, err
 		}
 	}
@@ -76,7 +84,7 @@ func Inspect(fsys vfs.FS, path string, o InspectOptions) (*Inspection, error) {
 		return nil, err
 	}
 	for _, e := range ents {
-		if err := in.entry(e); err != nil {
+		if err := in.inspectEntry(e); err != nil {
 			return nil, err
 		}
 	}
@@ -85,59 +93,59 @@ func Inspect(fsys vfs.FS, path string, o InspectOptions) (*Inspection, error) {
 
 type inspector struct {
 	Inspection
-	fs     vfs.FS
-	path   string
-	o      InspectOptions
-	points map[TopicPartition]batch.Offset
+	fs             vfs.FS
+	path           string
+	opts           InspectOptions
+	recoveryPoints map[TopicPartition]batch.Offset
 }
 
-func (in *inspector) damaged(kind DamageKind, file string, at, size int64, err error) {
+func (in *inspector) addDamage(kind DamageKind, file string, at, size int64, err error) {
 	in.Damage = append(in.Damage, Damage{kind, file, at, size - at, err})
 }
 
-func (in *inspector) checkpoint(name string) error {
+func (in *inspector) inspectCheckpoint(name string) error {
 	file := filepath.Join(in.path, name)
 	entries, err := LoadOffsets(in.fs, file)
 	if errors.Is(err, ErrCorrupt) {
-		in.damaged(DamageCheckpoint, file, 0, 0, err)
+		in.addDamage(DamageCheckpoint, file, 0, 0, err)
 		return nil
 	}
-	if name == fileRecovery {
+	if name == fileRecoveryPoints {
 		for _, e := range entries {
-			in.points[e.TopicPartition] = e.Offset
+			in.recoveryPoints[e.TopicPartition] = e.Offset
 		}
 	}
 	return err
 }
 
-func (in *inspector) entry(e fs.DirEntry) error {
+func (in *inspector) inspectEntry(e fs.DirEntry) error {
 	name := e.Name()
 	topic, partition, isLog := parseLogName(name)
 	switch {
 	case !e.IsDir():
-		in.noteTime(filepath.Join(in.path, name), e)
-	case isAside(name, suffixDirDelete):
+		in.trackNewestFile(filepath.Join(in.path, name), e)
+	case isUniqueFolderName(name, suffixDirDelete):
 		in.Deleted = append(in.Deleted, name)
-	case isAside(name, suffixDirFuture), isAside(name, suffixDirStray):
+	case isUniqueFolderName(name, suffixDirFuture), isUniqueFolderName(name, suffixDirStray):
 		in.Aside = append(in.Aside, name)
 	case isLog:
-		return in.log(TopicPartition{topic, partition})
+		return in.inspectLog(TopicPartition{topic, partition})
 	}
 	return nil
 }
 
-func (in *inspector) noteTime(file string, e fs.DirEntry) {
+func (in *inspector) trackNewestFile(file string, e fs.DirEntry) {
 	if info, err := e.Info(); err == nil && info.ModTime().After(in.Newest) {
 		in.Newest, in.NewestFile = info.ModTime(), file
 	}
 }
 
-// log inspects the directory of one log.
-func (in *inspector) log(tp TopicPartition) error {
+// inspectLog inspects the folder of one log.
+func (in *inspector) inspectLog(tp TopicPartition) error {
 	dir := filepath.Join(in.path, tp.String())
 	ents, err := in.fs.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // deleted meanwhile
+		return nil // The log was deleted meanwhile.
 	}
 	if err != nil {
 		return err
@@ -146,7 +154,7 @@ func (in *inspector) log(tp TopicPartition) error {
 	var segs []batch.Offset
 	for _, e := range ents {
 		file := filepath.Join(dir, e.Name())
-		in.noteTime(file, e)
+		in.trackNewestFile(file, e)
 		base, suffix, ok := parseSegmentName(e.Name())
 		switch {
 		case ok && suffix == suffixLog:
@@ -154,27 +162,28 @@ func (in *inspector) log(tp TopicPartition) error {
 		case ok && strings.HasPrefix(suffix, suffixLog+suffixDamaged):
 			in.Aside = append(in.Aside, filepath.Join(tp.String(), e.Name()))
 		case ok && suffix == suffixIndex:
-			in.index(file, e, offsetWidth)
-		case ok && suffix == suffixTime:
-			in.index(file, e, timeWidth)
+			in.inspectIndex(file, e, offsetEntrySize)
+		case ok && suffix == suffixTimeIndex:
+			in.inspectIndex(file, e, timeEntrySize)
 		default:
-			in.small(file, e.Name())
+			in.inspectOtherFile(file, e.Name())
 		}
 	}
 	slices.Sort(segs)
 	in.Segments += len(segs)
-	return in.segments(dir, tp, segs)
+	return in.inspectSegments(dir, tp, segs)
 }
 
-func (in *inspector) index(file string, e fs.DirEntry, width int64) {
-	if info, err := e.Info(); err == nil && info.Size()%width != 0 && !in.o.Live {
-		in.damaged(DamageIndex, file, info.Size()/width*width, info.Size(),
-			fmt.Errorf("%w: %d bytes, not a multiple of %d", ErrCorrupt, info.Size(), width))
+func (in *inspector) inspectIndex(file string, e fs.DirEntry, width int64) {
+	if info, err := e.Info(); err == nil && info.Size()%width != 0 && !in.opts.Live {
+		in.addDamage(DamageIndex, file, info.Size()/width*width, info.Size(),
+			fmt.Errorf("%w: the index has %d bytes, which is not a multiple of %d", ErrCorrupt, info.Size(), width))
 	}
 }
 
-// small looks at the files beside the segments.
-func (in *inspector) small(file, name string) {
+// inspectOtherFile checks a leader epoch file, partition.metadata or a metadata snapshot, and ignores all
+// other files.
+func (in *inspector) inspectOtherFile(file, name string) {
 	var decode func([]byte) error
 	kind := DamageCheckpoint
 	switch {
@@ -182,9 +191,9 @@ func (in *inspector) small(file, name string) {
 		decode = func(b []byte) error { _, err := decodeEpochs(b); return err }
 	case name == filePartition:
 		kind = DamageTopicID
-		decode = func(b []byte) error { _, err := decodePartition(b); return err }
+		decode = func(b []byte) error { _, err := decodePartitionMetadata(b); return err }
 	case strings.HasSuffix(name, ".checkpoint"):
-		in.snapshot(file)
+		in.inspectSnapshot(file)
 		return
 	default:
 		return
@@ -197,21 +206,21 @@ func (in *inspector) small(file, name string) {
 		err = decode(b)
 	}
 	if err != nil {
-		in.damaged(kind, file, 0, int64(len(b)), err)
+		in.addDamage(kind, file, 0, int64(len(b)), err)
 	}
 }
 
-// snapshot verifies a snapshot of the metadata log, which is a file of batches too.
-func (in *inspector) snapshot(file string) {
+// inspectSnapshot verifies a snapshot of the metadata log, which is also a file of batches.
+func (in *inspector) inspectSnapshot(file string) {
 	size, pos, err := in.walkFile(file, func(h *header, b []byte) bool { return batch.VerifyEntry(b) == nil })
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	if err == nil && pos < size {
-		err = fmt.Errorf("%w: no whole batch at %d", ErrCorrupt, pos)
+		err = fmt.Errorf("%w: no valid batch at position %d", ErrCorrupt, pos)
 	}
 	if err != nil {
-		in.damaged(DamageSnapshot, file, pos, size, err)
+		in.addDamage(DamageSnapshot, file, pos, size, err)
 	}
 }
 
@@ -229,9 +238,10 @@ func (in *inspector) walkFile(file string, fn func(*header, []byte) bool) (size,
 	return info.Size(), pos, err
 }
 
-// segments verifies what the next start would verify: from the segment of the recovery point on.
-func (in *inspector) segments(dir string, tp TopicPartition, segs []batch.Offset) error {
-	from, known := in.points[tp]
+// inspectSegments verifies the segments from the one that holds the recovery point on, as the next startup
+// would. A deep inspection verifies all.
+func (in *inspector) inspectSegments(dir string, tp TopicPartition, segs []batch.Offset) error {
+	recoveryPoint, hasRecoveryPoint := in.recoveryPoints[tp]
 	for i, base := range segs {
 		next, sealed := batch.Offset(1<<63-1), i+1 < len(segs)
 		if sealed {
@@ -246,43 +256,45 @@ func (in *inspector) segments(dir string, tp TopicPartition, segs []batch.Offset
 			return err
 		}
 		in.Bytes += info.Size()
-		if in.o.Live && !sealed || !in.o.Deep && sealed && next <= from {
+		if in.opts.Live && !sealed || !in.opts.Deep && sealed && next <= recoveryPoint {
 			continue
 		}
-		s := inspected{file: file, end: base, next: next, from: from, deep: in.o.Deep}
+		s := segmentCheck{file: file, end: base, nextBase: next, recoveryPoint: recoveryPoint, deep: in.opts.Deep}
 		if err := s.walk(in.fs); err != nil {
 			return err
 		}
 		switch {
 		case s.pos < s.size:
-			kind, err := s.kind(in.fs)
+			kind, err := s.damageKind(in.fs)
 			if err != nil {
 				return err
 			}
 			if kind == DamageTail && sealed {
 				kind = DamageInside
 			}
-			in.damaged(kind, file, s.pos, s.size, s.why)
-		case !sealed && known && in.Clean && s.end != from:
-			in.damaged(DamageEnd, file, s.size, s.size,
-				fmt.Errorf("%w: it ends at offset %d, the clean shutdown said %d", ErrCorrupt, s.end, from))
+			in.addDamage(kind, file, s.pos, s.size, s.problem)
+		case !sealed && hasRecoveryPoint && in.Clean && s.end != recoveryPoint:
+			in.addDamage(DamageEnd, file, s.size, s.size,
+				fmt.Errorf("%w: the log ends at offset %d, but the clean shutdown recorded %d", ErrCorrupt, s.end, recoveryPoint))
 		}
 	}
 	return nil
 }
 
-// inspected is one segment under inspection.
-type inspected struct {
-	file            string
-	end, next, from batch.Offset
-	deep            bool
-	dense           bool // offsets leave no gaps
-	size, pos       int64
-	why             error // what is wrong at pos
+// segmentCheck is a read-only verification of one segment.
+type segmentCheck struct {
+	file string
+	// end follows the last valid batch so far, nextBase is the next segment's base offset or MaxInt64, and
+	// checksums are verified from recoveryPoint on.
+	end, nextBase, recoveryPoint batch.Offset
+	deep                         bool  // Verify the checksums before recoveryPoint too.
+	dense                        bool  // A gap in the offsets counts as damage.
+	size, pos                    int64 // the file's size, and the position after the last valid batch
+	problem                      error // what is wrong at pos
 }
 
-func (s *inspected) kind(fsys vfs.FS) (DamageKind, error) {
-	if s.end < s.from {
+func (s *segmentCheck) damageKind(fsys vfs.FS) (DamageKind, error) {
+	if s.end < s.recoveryPoint {
 		return DamageBody, nil
 	}
 	f, err := fsys.OpenFile(s.file, os.O_RDONLY, 0)
@@ -290,23 +302,24 @@ func (s *inspected) kind(fsys vfs.FS) (DamageKind, error) {
 		return DamageTail, err
 	}
 	defer f.Close()
-	if at, err := nextWhole(f, s.pos+1, s.size); at >= 0 || err != nil {
+	if at, err := findIntactEntry(f, s.pos+1, s.size); at >= 0 || err != nil {
 		return DamageInside, err
 	}
 	return DamageTail, nil
 }
 
-// follows says whether a batch can be the next one.
-func (s *inspected) follows(h *header) bool {
-	if h.last < s.next && h.last >= s.end && (h.magic != 2 || h.base >= s.end) && !(s.dense && h.base > s.end) {
+// accept reports whether a batch can follow the batches so far, and advances end if so.
+func (s *segmentCheck) accept(h *header) bool {
+	if h.last < s.nextBase && h.last >= s.end && (h.magic != 2 || h.base >= s.end) &&
+		!(s.dense && h.base > s.end) {
 		s.end = h.last + 1
 		return true
 	}
-	s.why = fmt.Errorf("%w: offsets %d to %d after %d", ErrCorrupt, h.base, h.last, s.end)
+	s.problem = fmt.Errorf("%w: a batch has offsets %d to %d, but offset %d should be next", ErrCorrupt, h.base, h.last, s.end)
 	return false
 }
 
-func (s *inspected) walk(fsys vfs.FS) error {
+func (s *segmentCheck) walk(fsys vfs.FS) error {
 	f, err := fsys.OpenFile(s.file, os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -318,30 +331,30 @@ func (s *inspected) walk(fsys vfs.FS) error {
 	}
 	s.size = info.Size()
 	if !s.deep {
-		s.pos, err = walk(f, 0, s.size, func(h *header) bool { return h.last < s.from && s.follows(h) })
+		s.pos, err = walk(f, 0, s.size, func(h *header) bool { return h.last < s.recoveryPoint && s.accept(h) })
 	}
 	if err != nil || s.pos == s.size {
 		return err
 	}
-	s.why = nil
+	s.problem = nil
 	s.pos, err = walkBatches(f, s.pos, s.size, func(h *header, b []byte) bool {
-		s.why = batch.VerifyEntry(b)
-		return s.why == nil && s.follows(h)
+		s.problem = batch.VerifyEntry(b)
+		return s.problem == nil && s.accept(h)
 	})
-	if err == nil && s.pos < s.size && s.why == nil {
-		s.why = s.noBatch(f)
+	if err == nil && s.pos < s.size && s.problem == nil {
+		s.problem = s.describeInvalidBytes(f)
 	}
 	return err
 }
 
-// noBatch says what is there instead of a batch.
-func (s *inspected) noBatch(f vfs.File) error {
+// describeInvalidBytes returns an error that says what is at pos in place of a batch.
+func (s *segmentCheck) describeInvalidBytes(f vfs.File) error {
 	b := make([]byte, min(s.size-s.pos, 4096))
 	if err := readFull(f, b, s.pos); err != nil {
 		return err
 	}
 	if len(bytes.TrimLeft(b, "\x00")) == 0 {
-		return fmt.Errorf("%w: zeros (room made in advance, or data that a power cut kept from the disk)", ErrCorrupt)
+		return fmt.Errorf("%w: zeros in place of a batch (preallocated space, or data that a power loss kept from reaching the disk)", ErrCorrupt)
 	}
-	return fmt.Errorf("%w: no whole batch at %d", ErrCorrupt, s.pos)
+	return fmt.Errorf("%w: no valid batch at position %d", ErrCorrupt, s.pos)
 }

@@ -14,26 +14,26 @@ func (l *Log) LeaderStart() batch.Offset {
 	return l.StartOffset()
 }
 
-// KeepLeaderStart fixes LeaderStart at its value, so that DeleteBefore does not move it. SetStart does. That
-// is durable after SaveStart.
+// KeepLeaderStart pins LeaderStart at its current value, so that DeleteBefore does not move it. SetStart
+// still does. The pinned value is durable after SaveStart.
 func (l *Log) KeepLeaderStart() {
 	l.dir.mu.Lock() // A checkpoint that is under way must not count as having saved it.
 	defer l.dir.mu.Unlock()
 	if l.leaderStart.CompareAndSwap(nil, new(l.StartOffset())) {
-		l.savedStart.Store(int64(NoOffset))
+		l.durableStart.Store(int64(NoOffset))
 	}
 }
 
-// forgetSavedStart makes the next SaveStart check the disk. A start that only the first segment's name
-// recorded goes with that segment.
-func (l *Log) forgetSavedStart() {
+// forgetDurableStart makes the next SaveStart write the checkpoints. If only the first segment's name
+// recorded the start, it is lost when that segment is removed.
+func (l *Log) forgetDurableStart() {
 	l.dir.mu.Lock() // A checkpoint that is under way must not count as having saved it.
 	defer l.dir.mu.Unlock()
-	l.savedStart.Store(int64(NoOffset))
+	l.durableStart.Store(int64(NoOffset))
 }
 
-// noteLeaderStart records that a leader's log starts at offset o. The caller holds mu.
-func (l *Log) noteLeaderStart(o batch.Offset) {
+// advanceLeaderStart records that a leader's log starts at offset o. The caller holds mu.
+func (l *Log) advanceLeaderStart(o batch.Offset) {
 	if o >= l.StartOffset() {
 		l.leaderStart.Store(nil)
 	} else if o > l.LeaderStart() {

@@ -14,7 +14,7 @@ var ErrCaseCollision = errors.New("this file system ignores the case of names")
 
 // detectIgnoredCase looks for the lock file under another spelling. The directory is locked.
 func (d *Dir) detectIgnoredCase() error {
-	absent, err := missing(d.fs, filepath.Join(d.path, strings.ToUpper(fileLock)))
+	absent, err := isMissing(d.fs, filepath.Join(d.path, strings.ToUpper(fileLock)))
 	d.ignoresCase = !absent
 	return err
 }
@@ -28,7 +28,7 @@ func (d *Dir) checkCaseCollision(tp TopicPartition) error {
 	if !d.ignoresCase {
 		return nil
 	}
-	other := cmp.Or(caseVariant(d.logs, tp), caseVariant(d.found, tp), caseVariant(d.futures, tp))
+	other := cmp.Or(caseVariant(d.logs, tp), caseVariant(d.unopened, tp), caseVariant(d.unopenedFutures, tp))
 	if strings.EqualFold(tp.String(), metadataLogName) {
 		other = metadataLogName
 	}

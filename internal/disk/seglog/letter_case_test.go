@@ -30,7 +30,7 @@ func TestOpen_RefusesNamesThatDifferOnlyInCase(t *testing.T) {
 	want("T", 0, ErrCaseCollision) // t-0 has no folder yet
 	want("T", 1, nil)
 	want("__CLUSTER_METADATA", 0, ErrCaseCollision)
-	fill(t, l, 1)
+	appendBatches(t, l, 1)
 	if err := d.Close(1); err != nil {
 		t.Fatal(err)
 	}
@@ -44,23 +44,4 @@ func TestOpen_RefusesNamesThatDifferOnlyInCase(t *testing.T) {
 	d = openDir(t, vfs.NewMem())
 	want("t", 0, nil)
 	want("T", 0, nil)
-}
-
-func TestConfirmedEpoch_NeedsTheBatchAndTheCheckpoint(t *testing.T) {
-	fsys := vfs.NewMem()
-	d := openDir(t, fsys)
-	mustAppend(t, openLog(t, d), oneBatch(t, 0, 1, 1000, 4))
-	if err := d.Close(1); err != nil {
-		t.Fatal(err)
-	}
-	f := SurveyFolder(fsys, "/data/t-0")
-	if got := f.ConfirmedEpoch(fsys); got != 4 {
-		t.Errorf("the epoch is %d, want 4", got)
-	}
-	if f.LastEpoch |= 1 << 20; f.ConfirmedEpoch(fsys) != 4 {
-		t.Error("a flipped bit in the batch's header counts")
-	}
-	if err := fsys.Remove("/data/t-0/" + fileEpochs); err != nil || f.ConfirmedEpoch(fsys) != NoEpoch {
-		t.Errorf("the header counts without a checkpoint: %v", err)
-	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// list reads the log's directory: which segments there are, after what a crash left of replacements and
-// deletions is cleared.
-func (l *Log) list() error {
+// listFolder builds the lists of segments and snapshots from the names in the log's folder. It first cleans
+// up after deletions, truncations and segment swaps that a crash has interrupted. The caller holds mu.
+func (l *Log) listFolder() error {
 	ents, err := l.dir.fs.ReadDir(l.Path())
 	if err != nil {
 		return err
@@ -26,38 +26,39 @@ func (l *Log) list() error {
 			names = append(names, e.Name())
 		}
 	}
-	l.made, l.namesUnknown = true, !l.dir.clean
-	l.switching.Store(slices.Contains(names, fileSwitching))
+	l.folderExists, l.namesMayBeUnsynced = true, !l.dir.cleanShutdown
+	l.switchMarked.Store(slices.Contains(names, fileSwitching))
 	if slices.Contains(names, fileDamage) {
 		l.loadDamageHints()
 	}
-	if slices.ContainsFunc(names, unfinished) {
-		if names, err = l.clearUnfinished(names); err != nil {
+	if slices.ContainsFunc(names, isTemporaryFile) {
+		if names, err = l.cleanUpTemporaryFiles(names); err != nil {
 			return err
 		}
 	}
-	segs, err := l.found(names)
+	segs, err := l.segmentsFromNames(names)
 	if err != nil {
 		return err
 	}
 	l.segs.Store(&segs)
-	l.resetting = slices.Contains(names, fileResetting)
+	l.hasResetMarker = slices.Contains(names, fileResetting)
 	if len(segs) == 0 && slices.Contains(names, fileEpochs) {
 		l.epochs.latestOnDisk = math.MaxInt32 // Nothing reads the file, so the first append replaces it.
 	}
 	checkpointed, first := l.StartOffset(), l.FirstSegmentBase()
 	l.start.Store(int64(max(checkpointed, first)))
-	l.savedStart.Store(l.start.Load())
-	if checkpointed > 0 && checkpointed <= first && !l.dir.clean {
+	l.durableStart.Store(l.start.Load())
+	if checkpointed > 0 && checkpointed <= first && !l.dir.cleanShutdown {
 		// The next checkpoint omits this start, so the deletion of the segments before it must be durable.
 		return l.dir.fs.SyncDir(l.Path())
 	}
 	return nil
 }
 
-func unfinished(name string) bool {
+// isTemporaryFile reports whether name belongs to a deletion, a truncation or a segment swap in progress.
+func isTemporaryFile(name string) bool {
 	if _, _, ok := parseSegmentName(name); !ok {
-		return false // somebody else's file
+		return false // The file is not a broker's.
 	}
 	return strings.HasSuffix(name, suffixDeleted) || strings.HasSuffix(name, suffixCleaned) ||
 		strings.HasSuffix(name, suffixSwap)
@@ -68,11 +69,11 @@ func isSegment(name string) bool {
 	return ok && suffix == suffixLog
 }
 
-// found makes the segments and the list of snapshots of a directory's names. Indexes without a log are
-// removed.
-func (l *Log) found(names []string) ([]*segment, error) {
+// segmentsFromNames returns the segments that the sorted file names describe, and fills snapshotOffsets. It
+// removes index files that have no log file.
+func (l *Log) segmentsFromNames(names []string) ([]*segment, error) {
 	segs := make([]*segment, 0, 1)
-	for _, name := range names { // sorted: logs come before the indexes of larger bases, in order
+	for _, name := range names {
 		if base, suffix, ok := parseSegmentName(name); ok && suffix == suffixLog {
 			segs = append(segs, newSegment(l, base))
 		}
@@ -86,27 +87,27 @@ func (l *Log) found(names []string) ([]*segment, error) {
 		orphan := i < 0 || segs[i].base != base
 		switch {
 		case suffix == suffixSnapshot:
-			l.snapshots = append(l.snapshots, base)
-		case suffix != suffixIndex && suffix != suffixTime && suffix != suffixTxn:
+			l.snapshotOffsets = append(l.snapshotOffsets, base)
+		case suffix != suffixIndex && suffix != suffixTimeIndex && suffix != suffixTxnIndex:
 		case orphan:
-			if err := l.dir.fs.Remove(l.file(name)); err != nil {
+			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
 				return nil, err
 			}
-		case suffix == suffixTxn:
+		case suffix == suffixTxnIndex:
 			segs[i].txn.exists = true
 		case suffix == suffixIndex:
-			segs[i].hasIndex |= 1
+			segs[i].indexFiles |= 1
 		default:
-			segs[i].hasIndex |= 2
+			segs[i].indexFiles |= 2
 		}
 	}
 	return segs, nil
 }
 
-// clearUnfinished removes what a crash left of deletions and of replacements that weren't complete, and
-// completes those that were: their files have .swap names, and take the place of all segments that they
-// span.
-func (l *Log) clearUnfinished(names []string) ([]string, error) {
+// cleanUpTemporaryFiles removes .deleted and .cleaned files, completes committed segment swaps, and returns
+// the remaining names. A .swap file is committed unless a .cleaned file with the same or a lower base offset
+// exists. See Rewriting.swapSegments.
+func (l *Log) cleanUpTemporaryFiles(names []string) ([]string, error) {
 	firstCleaned := batch.Offset(math.MaxInt64)
 	for _, name := range names {
 		if base, _, ok := parseSegmentName(name); ok && strings.HasSuffix(name, suffixCleaned) {
@@ -118,15 +119,15 @@ func (l *Log) clearUnfinished(names []string) ([]string, error) {
 		base, _, ok := parseSegmentName(name)
 		isSwap := ok && strings.HasSuffix(name, suffixSwap)
 		switch {
-		case !unfinished(name), name == fileResetting && !slices.ContainsFunc(names, isSegment):
+		case !isTemporaryFile(name), name == fileResetting && !slices.ContainsFunc(names, isSegment):
 			keep = append(keep, name)
 		case isSwap && base < firstCleaned:
 			swaps = append(swaps, name)
-		default: // .deleted, .cleaned, or a .swap of a split whose other part is still .cleaned
-			if err := l.syncInterruptedCut(name); err != nil {
+		default: // a .deleted file, a .cleaned file, or a .swap file that is not committed
+			if err := l.syncInterruptedTruncation(name); err != nil {
 				return nil, err
 			}
-			if err := l.dir.fs.Remove(l.file(name)); err != nil {
+			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
 				return nil, err
 			}
 		}
@@ -137,6 +138,8 @@ func (l *Log) clearUnfinished(names []string) ([]string, error) {
 	return l.finishSwaps(keep, swaps)
 }
 
+// finishSwaps completes a committed segment swap. It removes the segments whose base offsets the .swap files
+// span, renames those files to their final names, and syncs the folder. It returns the resulting names.
 func (l *Log) finishSwaps(keep, swaps []string) ([]string, error) {
 	lo, hi := batch.Offset(math.MaxInt64), batch.Offset(-1)
 	for _, name := range swaps {
@@ -156,7 +159,7 @@ func (l *Log) finishSwaps(keep, swaps []string) ([]string, error) {
 	}
 	for _, name := range keep {
 		if replaced(name) {
-			if err := l.dir.fs.Remove(l.file(name)); err != nil {
+			if err := l.dir.fs.Remove(l.filePath(name)); err != nil {
 				return nil, err
 			}
 		}
@@ -164,19 +167,20 @@ func (l *Log) finishSwaps(keep, swaps []string) ([]string, error) {
 	keep = slices.DeleteFunc(keep, replaced)
 	for _, name := range swaps {
 		to := strings.TrimSuffix(name, suffixSwap)
-		if err := l.dir.fs.Rename(l.file(name), l.file(to)); err != nil {
+		if err := l.dir.fs.Rename(l.filePath(name), l.filePath(to)); err != nil {
 			return nil, err
 		}
 		keep = append(keep, to)
 	}
 	slices.Sort(keep)
-	keep = slices.Compact(keep) // a replacement without batches spans nothing, but has the name of one
+	// An empty replacement spans no offsets, so the name that it overwrote is listed twice.
+	keep = slices.Compact(keep)
 	return keep, l.dir.fs.SyncDir(l.Path())
 }
 
-// endOfFile is the offset after the last batch of a log file.
+// endOfFile returns the offset after the last batch of a log file, or base if the file is empty.
 func (l *Log) endOfFile(name string, base batch.Offset) (batch.Offset, error) {
-	f, err := l.dir.fs.OpenFile(l.file(name), 0, 0)
+	f, err := l.dir.fs.OpenFile(l.filePath(name), 0, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -190,9 +194,9 @@ func (l *Log) endOfFile(name string, base batch.Offset) (batch.Offset, error) {
 	return end, err
 }
 
-// wake reads what a log that was opened lazily needs to be used.
-func (l *Log) wake() error {
-	if l.awake.Load() {
+// ensureLoaded loads the log if that has not happened yet. The caller must not hold mu.
+func (l *Log) ensureLoaded() error {
+	if l.loaded.Load() {
 		return nil
 	}
 	l.mu.Lock()
@@ -200,27 +204,38 @@ func (l *Log) wake() error {
 	if l.closed {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
-	return l.wakeLocked()
+	return l.ensureLoadedLocked()
 }
 
-func (l *Log) wakeLocked() error {
-	if l.awake.Load() {
+func (l *Log) ensureLoadedLocked() error {
+	if l.loaded.Load() {
 		return nil
 	}
 	if err := l.load(); err != nil {
-		return l.fault("load", err)
+		return l.wrapErr("load", err)
 	}
-	for _, e := range l.early {
+	for _, e := range l.pendingEpochs {
 		l.epochs.assign(e.Epoch, e.Start)
 	}
-	l.early = nil
+	l.pendingEpochs = nil
 	l.verifyFrom, l.unsyncedFrom = math.MaxInt64, math.MaxInt64
-	l.awake.Store(true)
+	l.loaded.Store(true)
 	l.saveDamageHintsLocked()
 	return nil
 }
 
-// load reads the epochs, and the segments from the first that is to be verified on.
+// load reads the log's files, and recovers the log after an unclean shutdown. The caller holds mu. The steps
+// are:
+//
+//  1. Read the leader epoch file, and discard transaction indexes that are unreadable.
+//  2. Scan the segments from verifyFrom on. This finds the end of the log, rebuilds the indexes, and
+//     truncates or repairs damage.
+//  3. If the log ends before its start offset, keep the segments as .damaged files and restart it empty.
+//  4. Lower the recovery point and the cleaned offset if they are past the end.
+//  5. Make the epochs, the producer snapshots and the transaction indexes agree with the batches.
+//
+// Verified batches do not count as durable until a flush, so a startup after another crash verifies them
+// again.
 func (l *Log) load() error {
 	if len(l.segments()) == 0 {
 		return nil
@@ -236,50 +251,51 @@ func (l *Log) load() error {
 		return err
 	}
 	if end < l.StartOffset() {
-		l.dir.warn("log ends before its start offset: starting anew there", "log", l.String(),
+		l.dir.warn("the log ends before its start offset: restarting it empty at the start offset", "log", l.String(),
 			"end", end, "start", l.StartOffset())
 		if err := l.prepareReset(); err != nil {
 			return err
 		}
-		if err := l.setAside(l.segments()); err != nil {
+		if err := l.renameToDamaged(l.segments()); err != nil {
 			return err
 		}
 		return l.reset(l.StartOffset())
 	}
 	if claimed := l.EndOffset(); l.verifyFrom == math.MaxInt64 && claimed != end {
-		l.dir.warn("log doesn't end where the clean shutdown said", "log", l.String(), "end", end, "said", claimed)
+		l.dir.warn("the log does not end at the offset that the clean shutdown recorded", "log", l.String(),
+			"end", end, "said", claimed)
 	}
 	l.end.Store(int64(end))
 	if l.RecoveryPoint() > end {
-		l.recovery.Store(int64(end))
+		l.recoveryPoint.Store(int64(end))
 	}
 	if l.Cleaned() > end { // The checkpoint describes other files, so nothing is known to be compacted.
-		l.cleaned.Store(int64(l.StartOffset()))
+		l.cleanedOffset.Store(int64(l.StartOffset()))
 	}
-	if err := l.alignDerived(); err != nil {
+	if err := l.reconcileDerivedFiles(); err != nil {
 		return err
 	}
-	l.active().begin(l.dir.now(), l.cfg.Load(), end)
-	if l.active().hasIndex != 3 {
+	l.active().activate(l.dir.now(), l.cfg.Load(), end)
+	if l.active().indexFiles != 3 {
 		l.createToolFiles(l.active())
 	}
 	return nil
 }
 
-// alignDerived makes the epochs, the producer snapshots and the transaction indexes agree with the batches
-// that were loaded.
-func (l *Log) alignDerived() error {
+// reconcileDerivedFiles makes the epochs, the producer snapshots and the transaction indexes agree with the
+// batches that were loaded.
+func (l *Log) reconcileDerivedFiles() error {
 	end := l.EndOffset()
 	if end > 0 && end == l.StartOffset() {
-		l.epochs.truncateEnd(end + 1) // With all records deleted, only this entry shows which history they had.
+		l.epochs.truncateEnd(end + 1) // All records are deleted, so only the entry at the end shows their history.
 	} else {
 		l.epochs.truncateEnd(end)
 	}
 	l.dropDeletedEpochs()
-	// Transaction indexes are believed up to where verification began: the replay makes the rest of them again,
-	// and must not begin later. A log without producers has nothing to replay.
+	// The transaction indexes are trusted only up to the offset where verification began. The owner's replay
+	// rebuilds the rest, so no snapshot may let it start later. A log without producers has nothing to replay.
 	trusted := min(end, max(l.verifyFrom, l.FirstSegmentBase()))
-	if l.adopt || l.spec.Producers == nil {
+	if l.verifyTailOnly || l.spec.Producers == nil {
 		trusted = end
 	}
 	if err := l.dropSnapshots(func(o batch.Offset) bool { return o > trusted }); err != nil {
@@ -294,13 +310,14 @@ func (l *Log) alignDerived() error {
 	return l.verifyTxnIndexes()
 }
 
-// checkTxnIndexes has the owner replay from the first segment whose transaction index is unreadable, or may
-// have been deleted with its other indexes. It does so by removing the producer snapshots after that segment.
+// checkTxnIndexes makes the owner replay from the first segment whose transaction index is unreadable, or may
+// have been deleted with its other indexes. It does so by removing the producer snapshots after that
+// segment's base offset.
 func (l *Log) checkTxnIndexes() error {
 	for _, s := range l.segments() {
-		lost := !s.txn.exists && s.hasIndex&1 == 0
+		lost := !s.txn.exists && s.indexFiles&1 == 0
 		_, err := s.txn.load(s)
-		s.txn.replace(nil, false)
+		s.txn.setEntries(nil, false)
 		if err != nil && !errors.Is(err, ErrCorrupt) {
 			return err
 		}
@@ -314,10 +331,11 @@ func (l *Log) checkTxnIndexes() error {
 	return nil
 }
 
-// loadEpochs reads the file of epochs. A log of its own, which is read whole anyway, makes them from its
-// batches: so that no sync of it has to wait for that file, which is written when the log is closed.
+// loadEpochs reads the leader epoch file, and rebuilds the epochs from the batches if it is missing or
+// corrupt. A standalone log is always scanned in full, so it takes its epochs from that scan. It therefore
+// writes the file only when it closes, and its flushes need not wait for it.
 func (l *Log) loadEpochs() error {
-	b, err := vfs.ReadFile(l.dir.fs, l.file(fileEpochs))
+	b, err := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -329,50 +347,52 @@ func (l *Log) loadEpochs() error {
 		return nil
 	}
 	if err != nil {
-		l.dir.warn("unreadable leader epochs: making them again", "file", l.file(fileEpochs), "error", err)
+		l.dir.warn("the leader epoch file is corrupt: rebuilding it from the batches", "file", l.filePath(fileEpochs),
+			"error", err)
 	}
-	l.epochs.p.Store(&es)
+	l.epochs.list.Store(&es)
 	if len(es) == 0 && l.RecoveryPoint() > l.StartOffset() {
-		return l.rebuildEpochs()
+		return l.rebuildSyncedEpochs()
 	}
 	return nil
 }
 
-// loadSegments learns every segment's size and, where the last shutdown wasn't clean, verifies what lies
-// past the recovery point: at the first batch that isn't whole the log is cut, and later segments go.
+// loadSegments returns the end of the log. It scans the active segment, any segment that lacks an index file,
+// and the segments that reach verifyFrom. Of the others it reads only the sizes. If a power loss has left a
+// sealed segment short, the log ends there, and the later segments become .damaged files.
 func (l *Log) loadSegments() (end batch.Offset, err error) {
 	segs := l.segments()
 	for i, s := range segs {
 		sealed := i+1 < len(segs)
 		// A segment that ends at the recovery point may have been sealed after the flush, with unsynced indexes.
-		if sealed && segs[i+1].base < l.verifyFrom && s.hasIndex == 3 {
-			if err := s.stat(); err != nil {
+		if sealed && segs[i+1].base < l.verifyFrom && s.indexFiles == 3 {
+			if err := s.loadSizes(); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		var whole bool
+		var untruncated bool
 		next := batch.Offset(math.MaxInt64)
 		if sealed {
 			next = segs[i+1].base
 		}
-		if l.adopt {
-			end, whole, err = l.adoptSegment(s, next)
+		if l.verifyTailOnly {
+			end, untruncated, err = l.scanSegmentTail(s, next)
 		} else {
-			end, whole, err = l.scanSegment(s, l.verifyFrom, l.verifyFrom, next)
+			end, untruncated, err = l.scanSegment(s, l.verifyFrom, l.verifyFrom, next)
 		}
 		if err != nil {
 			return 0, err
 		}
-		// A power cut can also end a segment early at a batch boundary.
-		if sealed && end < next && l.unsynced(end) && (!whole || !l.compactionExplainsGap(end)) {
-			l.dir.o.Logger.Error("the machine stopped before a segment was synced: the log ends there",
+		// A power loss can also end a segment early at a batch boundary, which leaves a gap and no invalid bytes.
+		if sealed && end < next && l.mayBeUnsynced(end) && (!untruncated || !l.compactionExplainsGap(end)) {
+			l.dir.opts.Logger.Error("a power loss left a segment incomplete: the log now ends there, and later segments are kept as *.damaged files",
 				"log", l.String(), "laterSegments", len(segs)-i-1, "end", end)
 			kept := segs[: i+1 : i+1]
 			l.segs.Store(&kept)
-			return end, l.setAside(segs[i+1:])
+			return end, l.renameToDamaged(segs[i+1:])
 		}
-		if sealed && end < next && l.unsynced(end) && l.spec.policyUnknown && l.Cleaned() < 0 {
+		if sealed && end < next && l.mayBeUnsynced(end) && l.spec.policyUnknown && l.Cleaned() < 0 {
 			return 0, errAmbiguousGap
 		}
 		if sealed {
@@ -384,9 +404,10 @@ func (l *Log) loadSegments() (end batch.Offset, err error) {
 	return end, nil
 }
 
-// compactionExplainsGap reports whether a segment may have ended at offset end, after the recovery point and
-// before the next segment's base, without a power cut. Kalda compacts only before the recovery point on disk
-// (see Secure), so that takes a lost checkpoint, or a directory that Apache's broker wrote.
+// compactionExplainsGap reports whether something other than a power loss may have left a gap between two
+// segments at offset end, which is after the recovery point. Kalda compacts only before the recovery point on
+// disk (see SyncBeforeRemoval). So that requires a lost checkpoint, or a directory that Apache's broker
+// wrote, which has no boot file.
 func (l *Log) compactionExplainsGap(end batch.Offset) bool {
 	if l.dir.standalone || end < l.Cleaned() {
 		return true
@@ -395,7 +416,7 @@ func (l *Log) compactionExplainsGap(end batch.Offset) bool {
 		return false
 	}
 	l.dir.mu.Lock()
-	_, checkpointed := l.dir.recovery[l.name()]
+	_, checkpointed := l.dir.recoveryPoints[l.topicPartition()]
 	l.dir.mu.Unlock()
 	_, err := l.dir.fs.Stat(filepath.Join(l.dir.path, fileBoot))
 	return !checkpointed || err != nil

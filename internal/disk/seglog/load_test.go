@@ -13,14 +13,15 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// filled is a closed directory with a log of 40 batches, and its content.
-func filled(t testing.TB, clean bool) (*vfs.Mem, []byte) {
+// diskWithLog returns a disk with a log of 40 batches, and those batches. The directory is closed cleanly if
+// clean is set, and abandoned otherwise.
+func diskWithLog(t testing.TB, clean bool) (*vfs.Mem, []byte) {
 	t.Helper()
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
-	fill(t, l, 40)
-	want := contents(t, l)
+	appendBatches(t, l, 40)
+	want := readAll(t, l)
 	if clean {
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
@@ -31,7 +32,7 @@ func filled(t testing.TB, clean bool) (*vfs.Mem, []byte) {
 	return m, want
 }
 
-func bases(t testing.TB, m vfs.FS) (out []batch.Offset) {
+func segmentBases(t testing.TB, m vfs.FS) (out []batch.Offset) {
 	t.Helper()
 	ents, err := m.ReadDir("/data/t-0")
 	if err != nil {
@@ -45,13 +46,14 @@ func bases(t testing.TB, m vfs.FS) (out []batch.Offset) {
 	return out
 }
 
-// A complete replacement takes the place of the segments it spans; an incomplete one and deleted files go.
-func TestReplacementsAfterACrash(t *testing.T) {
-	m, want := filled(t, true)
-	bs := bases(t, m)
-	// The first two segments, compacted into one (here: all of their batches).
+// A committed swap replaces the segments that it spans. The files of an uncommitted swap, deleted files and
+// orphaned indexes are removed.
+func TestInterruptedSwapsAreCompletedOrDiscarded(t *testing.T) {
+	m, want := diskWithLog(t, true)
+	bases := segmentBases(t, m)
+	// The replacement for the first two segments keeps all their batches.
 	var both []byte
-	for _, b := range bs[:2] {
+	for _, b := range bases[:2] {
 		raw, err := vfs.ReadFile(m, "/data/t-0/"+segmentName(b)+suffixLog)
 		if err != nil {
 			t.Fatal(err)
@@ -63,31 +65,31 @@ func TestReplacementsAfterACrash(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	put(segmentName(bs[0])+suffixLog+suffixSwap, both)
-	put(segmentName(bs[2])+suffixLog+suffixCleaned, []byte("half"))
-	put(segmentName(bs[2]+1)+suffixLog+suffixSwap, []byte("of a split that is not complete"))
+	put(segmentName(bases[0])+suffixLog+suffixSwap, both)
+	put(segmentName(bases[2])+suffixLog+suffixCleaned, []byte("half"))
+	put(segmentName(bases[2]+1)+suffixLog+suffixSwap, []byte("of a split that is not complete"))
 	put(segmentName(7)+suffixLog+suffixDeleted, []byte("gone"))
 	put(segmentName(8)+suffixIndex, []byte("orphan"))
 	l := openLog(t, openDir(t, m))
-	if got := contents(t, l); !bytes.Equal(got, want) {
+	if got := readAll(t, l); !bytes.Equal(got, want) {
 		t.Fatalf("%d bytes, want %d", len(got), len(want))
 	}
-	if got := bases(t, m); len(got) != len(bs)-1 || got[1] != bs[2] {
-		t.Fatal(got, bs)
+	if got := segmentBases(t, m); len(got) != len(bases)-1 || got[1] != bases[2] {
+		t.Fatal(got, bases)
 	}
 	ents, _ := m.ReadDir("/data/t-0")
 	for _, e := range ents {
-		if unfinished(e.Name()) || e.Name() == segmentName(8)+suffixIndex {
+		if isTemporaryFile(e.Name()) || e.Name() == segmentName(8)+suffixIndex {
 			t.Fatal(e.Name())
 		}
 	}
 }
 
-// Damage past the recovery point: the log is cut there, later segments go.
-func TestDamagedMiddle(t *testing.T) {
-	m, want := filled(t, false)
-	bs := bases(t, m)
-	name := "/data/t-0/" + segmentName(bs[1]) + suffixLog
+// After a power loss, damage after the recovery point ends the log there, and later segments leave the log.
+func TestUnsyncedDamageEndsTheLog(t *testing.T) {
+	m, want := diskWithLog(t, false)
+	bases := segmentBases(t, m)
+	name := "/data/t-0/" + segmentName(bases[1]) + suffixLog
 	for i := range 400 {
 		broken := m.Crash(1)
 		raw, err := vfs.ReadFile(m, name)
@@ -104,28 +106,28 @@ func TestDamagedMiddle(t *testing.T) {
 		}
 		d := openDir(t, broken)
 		l := openLog(t, d)
-		got := contents(t, l)
+		got := readAll(t, l)
 		if pos := i - bytes.Index(raw[:i+1], v[:8]); pos >= 12 && pos < 16 {
-			continue // the leader epoch, which nothing covers
+			continue // No checksum covers the leader epoch.
 		}
-		if !bytes.HasPrefix(want, got) || l.EndOffset() < bs[1] || l.EndOffset() >= bs[2] {
-			t.Fatal(i, l.EndOffset(), bs, bases(t, broken))
+		if !bytes.HasPrefix(want, got) || l.EndOffset() < bases[1] || l.EndOffset() >= bases[2] {
+			t.Fatal(i, l.EndOffset(), bases, segmentBases(t, broken))
 		}
-		fill(t, l, 5)
-		again := contents(t, l)
+		appendBatches(t, l, 5)
+		again := readAll(t, l)
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
 		}
-		if got := contents(t, openLog(t, openDir(t, broken))); !bytes.Equal(got, again) {
-			t.Fatal("differs after the repair")
+		if got := readAll(t, openLog(t, openDir(t, broken))); !bytes.Equal(got, again) {
+			t.Fatal("the recovered log differs after a clean restart")
 		}
 	}
 }
 
-// A start that fails between a kill and the opening of the logs must not vouch for what it never looked at.
-func TestClosedUnopenedAfterAKill(t *testing.T) {
+// A startup that fails after a kill, before it opens the logs, must not record a clean shutdown.
+func TestCloseWithUnrecoveredLogsIsNotClean(t *testing.T) {
 	for _, clean := range []bool{false, true} {
-		m, want := filled(t, clean)
+		m, want := diskWithLog(t, clean)
 		m = m.Kill()
 		for range 2 {
 			if err := openDir(t, m).Close(1); err != nil {
@@ -133,19 +135,18 @@ func TestClosedUnopenedAfterAKill(t *testing.T) {
 			}
 		}
 		d := openDir(t, m)
-		if is, _ := d.Clean(); is != clean {
-			t.Fatalf("clean: %v, want %v", is, clean)
+		if got, _ := d.Clean(); got != clean {
+			t.Fatalf("clean: %v, want %v", got, clean)
 		}
-		if got := contents(t, openLog(t, d)); !bytes.Equal(got, want) {
+		if got := readAll(t, openLog(t, d)); !bytes.Equal(got, want) {
 			t.Fatalf("clean %v: %d bytes, want %d", clean, len(got), len(want))
 		}
 	}
 }
 
-// Any byte of an index flipped after a clean stop is found or harmless: reads and lookups give what they
-// gave before.
+// A flipped bit in any byte of an index after a clean shutdown changes the result of no read and no lookup.
 func TestFlippedIndexBytes(t *testing.T) {
-	m, want := filled(t, true)
+	m, want := diskWithLog(t, true)
 	times := func(l *Log) (out []TimedOffset) {
 		for ts := int64(990); ts < 1420; ts += 7 {
 			o, _, err := l.OffsetForTime(ts, nil)
@@ -162,7 +163,7 @@ func TestFlippedIndexBytes(t *testing.T) {
 	}
 	l := openLog(t, openDir(t, m.Crash(1)))
 	wantTimes := times(l)
-	for name, content := range files(t, m, suffixIndex, suffixTime) {
+	for name, content := range readFiles(t, m, suffixIndex, suffixTimeIndex) {
 		for i := range content {
 			bad := []byte(content)
 			bad[i] ^= 1 << (i % 8)
@@ -182,7 +183,7 @@ func TestFlippedIndexBytes(t *testing.T) {
 					t.Fatalf("%s byte %d: read at %d gives %d", name, i, from, o)
 				}
 			}
-			if got := contents(t, l); !bytes.Equal(got, want) {
+			if got := readAll(t, l); !bytes.Equal(got, want) {
 				t.Fatalf("%s byte %d: %d bytes, want %d", name, i, len(got), len(want))
 			}
 			for j, o := range times(l) {
@@ -220,9 +221,9 @@ func TestLookupsAgainstBruteForce(t *testing.T) {
 	}
 }
 
-// One writer that rolls, truncates and retains; readers that must never see anything but batches in order.
-func TestReadersBesideAWriter(t *testing.T) {
-	d, err := OpenDir(vfs.OS(), t.TempDir(), quiet)
+// While a writer appends, rolls, flushes and applies retention, readers see only intact batches in order.
+func TestConcurrentReadersAndWriter(t *testing.T) {
+	d, err := OpenDir(vfs.OS(), t.TempDir(), quietOptions)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +236,7 @@ func TestReadersBesideAWriter(t *testing.T) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range 3 {
-		wg.Go(func() { readAlong(t, l, done, i) })
+		wg.Go(func() { readUntilDone(t, l, done, i) })
 	}
 	for i := range 500 {
 		o := l.EndOffset()
@@ -261,7 +262,7 @@ func TestReadersBesideAWriter(t *testing.T) {
 	}
 }
 
-func readAlong(t *testing.T, l *Log, done chan struct{}, seed int) {
+func readUntilDone(t *testing.T, l *Log, done chan struct{}, seed int) {
 	g := rand.New(rand.NewPCG(uint64(seed), 1))
 	at := batch.Offset(0)
 	for {
@@ -272,7 +273,7 @@ func readAlong(t *testing.T, l *Log, done chan struct{}, seed int) {
 		}
 		end := l.EndOffset()
 		s, err := l.Read(at, end, 100+g.IntN(3000), true)
-		if err != nil { // retention went past
+		if err != nil { // Retention has deleted this offset.
 			at = l.StartOffset()
 			continue
 		}
@@ -303,12 +304,12 @@ func readAlong(t *testing.T, l *Log, done chan struct{}, seed int) {
 
 // A slice can be read to the end after its segment was deleted.
 func TestSliceOutlivesItsSegment(t *testing.T) {
-	d, err := OpenDir(vfs.OS(), t.TempDir(), quiet)
+	d, err := OpenDir(vfs.OS(), t.TempDir(), quietOptions)
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := openLog(t, d)
-	fill(t, l, 40)
+	appendBatches(t, l, 40)
 	s, err := l.Read(0, l.EndOffset(), 1<<20, true)
 	if err != nil {
 		t.Fatal(err)
@@ -317,7 +318,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, size := range []int{1, 100, s.Len()} { // in pieces, as where there is no sendfile
+	for _, size := range []int{1, 100, s.Len()} { // Read in pieces, as on systems without sendfile.
 		piece := make([]byte, size)
 		for at := 0; at < s.Len(); at += size {
 			n, err := s.ReadAt(piece, int64(at))
@@ -335,7 +336,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	if n, err := l.Retain(1, l.EndOffset()); n == 0 || err != nil {
 		t.Fatal(n, err)
 	}
-	if err := d.Sweep(1 << 60); err != nil {
+	if err := d.PurgeDeleted(1 << 60); err != nil {
 		t.Fatal(err)
 	}
 	b, err := s.AppendTo(nil)
@@ -349,7 +350,7 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 }
 
 func FuzzFiles(f *testing.F) {
-	for _, content := range files(f, goldenFS(f, "clean"), suffixSnapshot, suffixTxn, fileEpochs, filePartition) {
+	for _, content := range readFiles(f, goldenFS(f, "clean"), suffixSnapshot, suffixTxnIndex, fileEpochs, filePartition) {
 		f.Add([]byte(content))
 	}
 	f.Add([]byte("0\n1\nt 0 5\n"))
@@ -368,24 +369,24 @@ func FuzzFiles(f *testing.F) {
 				t.Fatal("offsets")
 			}
 		}
-		if id, err := decodePartition(b); err == nil {
-			if again, err := decodePartition(encodePartition(id)); err != nil || again != id {
+		if id, err := decodePartitionMetadata(b); err == nil {
+			if again, err := decodePartitionMetadata(encodePartitionMetadata(id)); err != nil || again != id {
 				t.Fatal("partition")
 			}
 		}
 		_, _ = decodeTxns(b)
 		_, _ = decodeProperties(b)
-		_ = decodeClean(b)
+		_ = decodeCleanShutdown(b)
 	})
 }
 
-// FuzzSegment opens a log of which each file may be anything: it opens and can be appended to, clean stop or
-// not, or names what is damaged.
+// FuzzSegment opens a log whose log file and indexes hold arbitrary bytes, after a clean or an unclean
+// shutdown. The log must open and take appends, or the error must name the damaged file.
 func FuzzSegment(f *testing.F) {
-	for name, content := range files(f, goldenFS(f, "clean"), suffixLog) {
+	for name, content := range readFiles(f, goldenFS(f, "clean"), suffixLog) {
 		index := strings.TrimSuffix(name, suffixLog)
-		all := files(f, goldenFS(f, "clean"), suffixIndex, suffixTime)
-		f.Add([]byte(content), []byte(all[index+suffixIndex]), []byte(all[index+suffixTime]), true)
+		all := readFiles(f, goldenFS(f, "clean"), suffixIndex, suffixTimeIndex)
+		f.Add([]byte(content), []byte(all[index+suffixIndex]), []byte(all[index+suffixTimeIndex]), true)
 	}
 	f.Fuzz(func(t *testing.T, log, index, times []byte, clean bool) {
 		m := vfs.NewMem()
@@ -397,21 +398,21 @@ func FuzzSegment(f *testing.F) {
 		if err := d.Close(1); err != nil {
 			t.Fatal(err)
 		}
-		for suffix, b := range map[string][]byte{suffixLog: log, suffixIndex: index, suffixTime: times} {
+		for suffix, b := range map[string][]byte{suffixLog: log, suffixIndex: index, suffixTimeIndex: times} {
 			if err := vfs.WriteNew(m, "/data/t-0/"+segmentName(0)+suffix, b, true); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if !clean {
-			_ = m.Remove("/data/" + fileClean)
+			_ = m.Remove("/data/" + fileCleanShutdown)
 		}
 		d = openDir(t, m)
 		l, err := d.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 		if err == nil {
-			err = l.wake()
+			err = l.ensureLoaded()
 		}
 		if errors.Is(err, ErrCorrupt) && strings.Contains(err.Error(), segmentName(0)+suffixLog) {
-			return // more than one flipped bit explains: the log is offline, and says why
+			return // The damage cannot be repaired, and the error names the file.
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -419,7 +420,7 @@ func FuzzSegment(f *testing.F) {
 		for at := l.StartOffset(); at < l.EndOffset(); {
 			s, err := l.Read(at, l.EndOffset(), 1<<16, true)
 			var hole *HoleError
-			if errors.As(err, &hole) && hole.Next > at { // damage that good batches follow stays, and is named
+			if errors.As(err, &hole) && hole.Next > at { // Skip a hole.
 				at = hole.Next
 				continue
 			}
@@ -443,4 +444,30 @@ func FuzzSegment(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestPowerCutKeepsRemovedBatchesInDamagedFiles(t *testing.T) {
+	size := len(oneBatch(t, 0, 3, 1000, 0))
+	for name, edit := range map[string]func([]byte) []byte{
+		"lost page":         func(b []byte) []byte { clear(b[size : 2*size]); return b },
+		"lost last batches": func(b []byte) []byte { return b[:size] },
+	} {
+		m := vfs.NewMem()
+		appendBatches(t, openLog(t, openDir(t, m)), 60)
+		m = m.Crash(1)
+		editFile(t, m, segmentFile(0), edit)
+		stored := func() (total int64) {
+			entries, _ := m.ReadDir("/data/t-0")
+			for _, e := range entries {
+				if info, _ := e.Info(); strings.Contains(e.Name(), suffixLog) {
+					total += info.Size()
+				}
+			}
+			return total
+		}
+		before := stored()
+		if l := openLog(t, openDir(t, m)); l.EndOffset() != 3 || stored() != before {
+			t.Errorf("%s: end %d, %d of %d bytes left", name, l.EndOffset(), stored(), before)
+		}
+	}
 }

@@ -12,83 +12,104 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Errors that callers tell apart.
+// Errors that callers test for with errors.Is.
 var (
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	ErrOutOfOrder       = errors.New("batch out of order")  // an append that starts before the end of the log
-	ErrTooLarge         = errors.New("larger than segment") // an append of more than segment.bytes
-	ErrClosed           = errors.New("log closed")
-	ErrSync             = errors.New("sync failed") // the log takes no more appends: what is durable is unknown
-	ErrTopicID          = errors.New("directory belongs to another topic id")
+	// ErrOutOfOrder means that an appended batch starts before the end of the log.
+	ErrOutOfOrder = errors.New("batch out of order")
+	// ErrTooLarge means that a single append is larger than segment.bytes.
+	ErrTooLarge = errors.New("larger than the segment size")
+	ErrClosed   = errors.New("log closed")
+	// ErrSync means that a sync failed. It is then unknown what is durable, so the log refuses all changes until
+	// it is reopened.
+	ErrSync = errors.New("sync failed")
+	// ErrTopicID means that the folder on disk belongs to another topic of the same name.
+	ErrTopicID = errors.New("folder belongs to another topic id")
 )
 
-// Spec says which log to open.
+// Spec identifies a log to open, and configures it.
 type Spec struct {
 	Topic     string
-	ID        [16]byte // zero: unknown, any will do
+	ID        [16]byte // the topic id; zero accepts whichever id is on disk
 	Partition int32
 	Config    Config
 
-	// Producers encodes (batch.AppendProducers) the state of the producers up to the log's end. It is called
-	// inside Append when the log rolls and inside Close, on the caller's goroutine, with whatever locks the
-	// caller holds. It returns nil if it has not loaded that state; the newest snapshot stays. No function at
-	// all: a log without producers.
+	// Producers returns the producer state at the end of the log, encoded by batch.AppendProducers. It is called
+	// when the log rolls and when it closes, on the caller's goroutine, with Log.mu and all of the caller's
+	// locks held. It returns nil if the owner has not loaded that state, and then no snapshot is written. The
+	// field is nil for a log that has no producers.
 	Producers func(upTo batch.Offset) []byte
 
-	policyUnknown bool // Config is not the topic's, so the log may be a compacted one.
+	// policyUnknown is set if Config is a default and not the topic's, so the log may be compacted or tiered.
+	policyUnknown bool
 }
 
-// Log is one partition's log.
+// Log is one partition's log. It can be open without being loaded, until ensureLoaded has read its files. A
+// loaded log takes changes until it is closed or a sync fails. See prepareForChange.
 type Log struct {
 	dir  *Dir
 	spec Spec
 	path atomic.Pointer[string]
 	cfg  atomic.Pointer[Config]
 
-	segs       atomic.Pointer[[]*segment] // by base; the last one is active; empty before the first append
-	start, end atomic.Int64
-	savedStart atomic.Int64 // the LeaderStart that the log would have after a crash
-	recovery   atomic.Int64 // all before it is durable
-	cleaned    atomic.Int64 // up to where it is compacted; -1: it never was
+	// Readers use the fields of this group without a lock.
+	segs          atomic.Pointer[[]*segment] // sorted by base offset; empty before the first append
+	start, end    atomic.Int64               // StartOffset and EndOffset
+	durableStart  atomic.Int64               // the LeaderStart that the log would have after a crash
+	recoveryPoint atomic.Int64               // Every batch before this offset is durable.
+	cleanedOffset atomic.Int64               // The log is compacted up to this offset; -1 if it never was.
 
-	leaderStart atomic.Pointer[batch.Offset] // nil unless it may differ from start; see LeaderStart
-	future      atomic.Bool                  // a copy that is to take a log's place: see Move
-	switching   atomic.Bool                  // the folder may hold fileSwitching
-	epochs      epochCache
-	awake       atomic.Bool
-	rewriting   atomic.Pointer[Rewriting]    // at most one at a time, since they share file names
-	holes       atomic.Pointer[[]*HoleError] // damage that was kept, by offset
-	lastDamage  atomic.Int64                 // the highest Next of any hole since the log was opened
+	leaderStart   atomic.Pointer[batch.Offset] // nil unless it may differ from start; see LeaderStart
+	isFuture      atomic.Bool                  // The log is the target of an unfinished Move.
+	switchMarked  atomic.Bool                  // The folder may contain fileSwitching.
+	epochs        epochCache
+	loaded        atomic.Bool                  // The files have been read; see ensureLoaded.
+	activeRewrite atomic.Pointer[Rewriting]    // at most one, because rewrites share file names
+	holes         atomic.Pointer[[]*HoleError] // the known holes, sorted by offset
+	lastHoleEnd   atomic.Int64                 // the highest Next of any hole since the log was opened
 
-	flushing sync.Mutex   // held around syncs; before mu
-	naming   sync.RWMutex // held while the directory is renamed: those who open files wait; after mu
+	// flushMu is held for a whole flush, and by operations that must not overlap one. It is taken before mu.
+	flushMu sync.Mutex
+	// renameMu is locked while the folder is renamed, and read-locked while a reader opens a file in it. It is
+	// taken after mu.
+	renameMu sync.RWMutex
 
-	mu           sync.Mutex
-	made         bool         // the directory is there
-	newDir       bool         // and its own name isn't durable yet
-	namesDirty   bool         // names in it aren't
-	resetting    bool         // the next new segment removes fileResetting
-	namesUnknown bool         // a killed process may have left either; the first flush with work syncs both
-	verifyFrom   batch.Offset // what waking has to verify; MaxInt64 after a clean stop
-	unsyncedFrom batch.Offset // from where a power cut may have lost writes; MaxInt64 if there was none
-	adopt        bool         // only its tail: what is there is what was written
-	early        []EpochEntry // assigned while asleep
-	hints        *damageHints // nil until the log has had damage
-	snapshots    []batch.Offset
-	flushingTo   batch.Offset // where the latest flush moves the recovery point
-	// checkpointsWithin says that no checkpoint on disk names an offset after the end; see invalidateBeyondEnd.
-	checkpointsWithin bool
+	// mu guards all fields below.
+	mu              sync.Mutex
+	folderExists    bool
+	folderNameDirty bool // The folder's own name is not durable yet.
+	fileNamesDirty  bool // Files were created, renamed or removed since the folder was last synced.
+	hasResetMarker  bool // The folder contains fileResetting, which the next new segment removes.
+	// namesMayBeUnsynced is set after an unclean shutdown, because a killed process may have left either kind of
+	// name unsynced. The first flush that moves the recovery point syncs both.
+	namesMayBeUnsynced bool
+	// verifyFrom is the offset from which load verifies batches. It is MaxInt64 if the shutdown was clean, and
+	// once the log is loaded.
+	verifyFrom batch.Offset
+	// unsyncedFrom is the offset from which a power loss may have lost writes. It is MaxInt64 if there was no
+	// power loss, and once the log is loaded.
+	unsyncedFrom    batch.Offset
+	verifyTailOnly  bool           // Only the process died, so load verifies just the last batches; see boot.go.
+	pendingEpochs   []EpochEntry   // assigned before the log was loaded
+	hints           *damageHints   // nil until the log has had a hole
+	snapshotOffsets []batch.Offset // the producer snapshots on disk, in ascending order
+	flushTarget     batch.Offset   // where the latest flush moves the recovery point
+	// checkpointsWithinEnd is set if no checkpoint on disk names an offset after the end of the log. See
+	// invalidateBeyondEnd.
+	checkpointsWithinEnd bool
 
-	uncut bool // A failed write may have left bytes after the end.
-	// how often the end went back: a flush that was overtaken must not move the recovery point
-	truncated   int
-	holeChanges int // how often a hole was found or a repair has begun; either ends a cleaning
-	// lowestEnd is the lowest that the end has been since a Move last asked.
-	lowestEnd batch.Offset
-	lastFlush int64
-	closed    bool
-	failed    error        // a sync failed: what is on the disk is unknown from here on
-	rest      func() error // of a change that the disk refused halfway; see finish
+	hasPartialWrite bool // A failed write may have left bytes after the end of the active segment.
+	// truncationCount counts the truncations. A flush that was planned before one must not move the recovery
+	// point.
+	truncationCount int
+	// holeChanges counts how often a hole was found or a repair began. Either fails a running compaction.
+	holeChanges int
+	// lowestEnd is the lowest end offset that the log has had since takeLowestEnd was last called.
+	lowestEnd     batch.Offset
+	lastFlushMs   int64
+	closed        bool
+	syncErr       error        // the failed sync that has stopped the log, or nil
+	pendingChange func() error // the file operations of a change that failed halfway; see completeOnDisk
 }
 
 func newLog(d *Dir, s Spec, name string) *Log {
@@ -96,50 +117,50 @@ func newLog(d *Dir, s Spec, name string) *Log {
 	path := filepath.Join(d.path, name)
 	l.path.Store(&path)
 	l.cfg.Store(&s.Config)
-	l.cleaned.Store(-1)
+	l.cleanedOffset.Store(-1)
 	l.segs.Store(new([]*segment))
 	return l
 }
 
 func (l *Log) String() string { return logName(l.spec.Topic, l.spec.Partition) }
 
-func (l *Log) name() TopicPartition { return TopicPartition{l.spec.Topic, l.spec.Partition} }
+func (l *Log) topicPartition() TopicPartition { return TopicPartition{l.spec.Topic, l.spec.Partition} }
 
-// Topic is the topic's name; Partition and TopicID tell the rest of whose log it is.
+// Topic returns the name of the log's topic.
 func (l *Log) Topic() string { return l.spec.Topic }
 
-// Partition is the log's partition number.
+// Partition returns the log's partition number.
 func (l *Log) Partition() int32 { return l.spec.Partition }
 
-// TopicID is the topic's id.
+// TopicID returns the id of the log's topic, or zero if it is unknown.
 func (l *Log) TopicID() [16]byte { return l.spec.ID }
 
-// Path is the log's directory.
+// Path returns the path of the log's folder.
 func (l *Log) Path() string { return *l.path.Load() }
 
-// rename renames the log's directory, which may be read meanwhile.
-func (l *Log) rename(to string) error {
-	l.naming.Lock()
-	defer l.naming.Unlock()
+// renameFolder renames the log's folder. Readers that need to open a file wait until the new path is set.
+func (l *Log) renameFolder(to string) error {
+	l.renameMu.Lock()
+	defer l.renameMu.Unlock()
 	if err := l.dir.fs.Rename(l.Path(), to); err != nil {
-		return l.fault("rename directory", err)
+		return l.wrapErr("rename directory", err)
 	}
 	l.path.Store(&to)
 	return nil
 }
 
-func (l *Log) file(name string) string { return filepath.Join(*l.path.Load(), name) }
+func (l *Log) filePath(name string) string { return filepath.Join(*l.path.Load(), name) }
 
 // SetConfig changes the configuration from the next append on.
 func (l *Log) SetConfig(c Config) { l.cfg.Store(&c) }
 
-// Config is the configuration in force.
+// Config returns the current configuration.
 func (l *Log) Config() Config { return *l.cfg.Load() }
 
-// StartOffset is the first offset that can be read.
+// StartOffset returns the first offset that can be read.
 func (l *Log) StartOffset() batch.Offset { return batch.Offset(l.start.Load()) }
 
-// FirstSegmentBase is the offset from which batches are on disk. It is at most StartOffset.
+// FirstSegmentBase returns the offset from which batches are on disk. It is at most StartOffset.
 func (l *Log) FirstSegmentBase() batch.Offset {
 	if segs := l.segments(); len(segs) > 0 {
 		return segs[0].base
@@ -147,14 +168,15 @@ func (l *Log) FirstSegmentBase() batch.Offset {
 	return l.StartOffset()
 }
 
-// EndOffset is the offset that the next record gets.
+// EndOffset returns the offset that the next record gets.
 func (l *Log) EndOffset() batch.Offset { return batch.Offset(l.end.Load()) }
 
-// RecoveryPoint is the offset up to which everything is durable.
-func (l *Log) RecoveryPoint() batch.Offset { return batch.Offset(l.recovery.Load()) }
+// RecoveryPoint returns the offset before which all batches are durable.
+func (l *Log) RecoveryPoint() batch.Offset { return batch.Offset(l.recoveryPoint.Load()) }
 
 func (l *Log) segments() []*segment { return *l.segs.Load() }
 
+// active returns the segment that takes appends, or nil if the log has no segment yet.
 func (l *Log) active() *segment {
 	segs := l.segments()
 	if len(segs) == 0 {
@@ -163,46 +185,47 @@ func (l *Log) active() *segment {
 	return segs[len(segs)-1]
 }
 
-// floorSegment is the index of the segment that offset o belongs to; -1 if all start after it.
+// floorSegment returns the index of the segment that offset o belongs to, or -1 if all start after it.
 func floorSegment(segs []*segment, o batch.Offset) int {
 	return sort.Search(len(segs), func(i int) bool { return segs[i].base > o }) - 1
 }
 
-// usable wakes the log and says whether it takes changes. Under mu.
-func (l *Log) usable() error {
+// prepareForChange must succeed before any change to the log. It refuses a log that is closed or has had a
+// failed sync, loads the log, and completes an earlier change that failed halfway. The caller holds mu.
+func (l *Log) prepareForChange() error {
 	if l.closed {
 		return fmt.Errorf("%s: %w", l, ErrClosed)
 	}
-	if l.failed != nil {
-		return l.failed
+	if l.syncErr != nil {
+		return l.syncErr
 	}
-	if err := l.wakeLocked(); err != nil || l.rest == nil {
+	if err := l.ensureLoadedLocked(); err != nil || l.pendingChange == nil {
 		return err
 	}
-	return l.fault("finish what failed", l.finish(l.rest))
+	return l.wrapErr("complete an earlier change that failed", l.completeOnDisk(l.pendingChange))
 }
 
 // failOnSyncError returns err. If it is from a sync call, the log refuses all later changes and flushes.
 // The caller holds mu.
 func (l *Log) failOnSyncError(err error) error {
 	if errors.Is(err, ErrSync) {
-		l.failed = err
+		l.syncErr = err
 		l.dir.MarkFailed()
 	}
 	return err
 }
 
-// fault wraps an error with the log and what was done.
-func (l *Log) fault(what string, err error) error {
+// wrapErr prefixes an error with the log's name and the operation that failed. It returns nil for nil.
+func (l *Log) wrapErr(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %s: %w", l, what, err)
+	return fmt.Errorf("%s: %s: %w", l, operation, err)
 }
 
-// Size is the bytes of all batches.
+// Size returns the total size of all segments' batches in bytes.
 func (l *Log) Size() (int64, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
 	var n int64
@@ -212,80 +235,80 @@ func (l *Log) Size() (int64, error) {
 	return n, nil
 }
 
-// Segments is the number of segments.
+// Segments returns the number of segments.
 func (l *Log) Segments() int { return len(l.segments()) }
 
-// AssignEpoch says that this epoch's leader begins at offset o.
+// AssignEpoch records that leader epoch e starts at offset o. It does not load the log.
 func (l *Log) AssignEpoch(e batch.Epoch, o batch.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.awake.Load() {
-		l.early = append(l.early, EpochEntry{e, o})
+	if !l.loaded.Load() {
+		l.pendingEpochs = append(l.pendingEpochs, EpochEntry{e, o})
 		return
 	}
 	l.epochs.assign(e, o)
 }
 
-// LatestEpoch is the newest epoch known, NoEpoch without any.
+// LatestEpoch returns the newest leader epoch, or NoEpoch if there is none.
 func (l *Log) LatestEpoch() (batch.Epoch, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return NoEpoch, err
 	}
 	return l.epochs.latest(), nil
 }
 
-// Epochs is the whole epoch cache, for the caller to read only.
+// Epochs returns all entries of the leader epoch cache. The caller must not modify them.
 func (l *Log) Epochs() ([]EpochEntry, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	return l.epochs.entries(), nil
 }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch: the largest epoch up to e and the offset where it ends;
-// NoEpoch and NoOffset if e is newer than any.
+// EndOffsetForEpoch answers OffsetForLeaderEpoch. It returns the largest epoch that is at most e, and the
+// offset where that epoch ends. It returns NoEpoch and NoOffset if e is newer than all known epochs.
 func (l *Log) EndOffsetForEpoch(e batch.Epoch) (batch.Epoch, batch.Offset, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return NoEpoch, NoOffset, err
 	}
 	epoch, end := l.epochs.endOffset(e, l.EndOffset())
 	return epoch, end, nil
 }
 
-// EpochAt is the leader epoch of the record at offset o, NoEpoch if it isn't known.
+// EpochAt returns the leader epoch of the record at offset o, or NoEpoch if it is unknown.
 func (l *Log) EpochAt(o batch.Offset) (batch.Epoch, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return NoEpoch, err
 	}
 	return l.epochs.at(o), nil
 }
 
-// SetStart moves the first offset that can be read, never back. The files before it go at the next Retain.
-// The new start survives a crash after SaveStart or the next checkpoint.
+// SetStart raises the first offset that can be read, and never lowers it. The next round of retention deletes
+// the segments before it. The new start survives a crash after SaveStart or the next checkpoint.
 func (l *Log) SetStart(o batch.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.prepareForChange(); err != nil {
 		return err
 	}
 	if o > l.EndOffset() {
-		return fmt.Errorf("%s: start %d after end %d: %w", l, o, l.EndOffset(), ErrOffsetOutOfRange)
+		return fmt.Errorf("%s: start offset %d is after the end offset %d: %w", l, o, l.EndOffset(), ErrOffsetOutOfRange)
 	}
 	if o > l.StartOffset() {
 		l.start.Store(int64(o))
 	}
-	l.noteLeaderStart(o)
+	l.advanceLeaderStart(o)
 	l.dropDeletedEpochs()
 	return nil
 }
 
 // SaveStart makes the start offset durable. It saves those of all logs in the directory with one write.
 func (l *Log) SaveStart() error {
-	if l.savedStart.Load() == int64(l.LeaderStart()) {
+	if l.durableStart.Load() == int64(l.LeaderStart()) {
 		return nil
 	}
 	if err := l.Materialize(); err != nil {
 		return err
 	}
-	return l.dir.save(true)
+	return l.dir.writeCheckpoints(true)
 }

@@ -3,108 +3,12 @@ package seglog
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"log/slog"
+	"io/fs"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
-
-var quiet = DirOptions{Logger: slog.New(slog.DiscardHandler), Now: func() int64 { return 1_000_000 }}
-
-func openDir(t testing.TB, fsys vfs.FS) *Dir {
-	t.Helper()
-	d, err := OpenDir(fsys, "/data", quiet)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return d
-}
-
-var testID = [16]byte{1, 2, 3}
-
-func testConfig() Config {
-	c := DefaultConfig()
-	c.SegmentBytes, c.IndexIntervalBytes, c.IndexBytes = 2000, 200, 400
-	return c
-}
-
-func openLog(t testing.TB, d *Dir) *Log {
-	t.Helper()
-	l, err := d.Open(Spec{Topic: "t", ID: testID, Partition: 0, Config: testConfig()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-// oneBatch is a batch of n records from offset base at time ts, whose values tell their offsets.
-func oneBatch(t testing.TB, base batch.Offset, n int, ts int64, e batch.Epoch) []byte {
-	t.Helper()
-	recs := make([]batch.Record, n)
-	for i := range recs {
-		recs[i] = batch.Record{
-			OffsetDelta: int32(i), TimestampDelta: int64(i),
-			Value: fmt.Appendf(nil, "value %d", int(base)+i),
-		}
-	}
-	b, err := batch.Build(nil, batch.NoProducer(base, e, ts), recs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-func mustAppend(t testing.TB, l *Log, b []byte) {
-	t.Helper()
-	if err := l.Append(1_000_000, b); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// fill appends n batches of 3 records; batch i has time 1000 + 10 i and epoch i / 10.
-func fill(t testing.TB, l *Log, n int) {
-	t.Helper()
-	for range n {
-		o := l.EndOffset()
-		mustAppend(t, l, oneBatch(t, o, 3, 1000+int64(o/3)*10, batch.Epoch(o/30)))
-	}
-}
-
-// contents reads the whole log through Read and returns all batches' bytes.
-func contents(t testing.TB, l *Log) []byte {
-	t.Helper()
-	var out []byte
-	for at := l.StartOffset(); at < l.EndOffset(); {
-		s, err := l.Read(at, l.EndOffset(), 1<<20, true)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if s.Len() == 0 {
-			t.Fatalf("nothing at %d of %d", at, l.EndOffset())
-		}
-		b, err := s.AppendTo(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Release()
-		for rest := b; len(rest) > 0; {
-			var v batch.View
-			if v, rest, err = batch.Next(rest); errors.Is(err, batch.ErrShort) && len(rest) < len(b) {
-				break // what comes next was cut
-			} else if err != nil {
-				t.Fatal(err)
-			}
-			out = append(out, v...)
-			if err := batch.Verify(v); err != nil {
-				t.Fatal(err)
-			}
-			at = v.LastOffset() + 1
-		}
-	}
-	return out
-}
 
 func TestAppendReadReopen(t *testing.T) {
 	fsys := vfs.NewMem()
@@ -113,8 +17,8 @@ func TestAppendReadReopen(t *testing.T) {
 	if ents, _ := fsys.ReadDir("/data"); len(ents) != 2 { // .lock and .kalda_boot
 		t.Fatalf("a new log made files: %v", ents)
 	}
-	fill(t, l, 60)
-	want := contents(t, l)
+	appendBatches(t, l, 60)
+	want := readAll(t, l)
 	if l.Segments() < 3 {
 		t.Fatalf("%d segments", l.Segments())
 	}
@@ -131,7 +35,7 @@ func TestAppendReadReopen(t *testing.T) {
 		if l.EndOffset() != 180 || l.StartOffset() != 0 {
 			t.Fatalf("round %d: %d to %d", round, l.StartOffset(), l.EndOffset())
 		}
-		if got := contents(t, l); !bytes.Equal(got, want) {
+		if got := readAll(t, l); !bytes.Equal(got, want) {
 			t.Fatalf("round %d: %d bytes, want %d", round, len(got), len(want))
 		}
 		if e, o, err := l.EndOffsetForEpoch(2); e != 2 || o != 90 || err != nil {
@@ -146,7 +50,7 @@ func TestAppendReadReopen(t *testing.T) {
 
 func TestReadEveryOffsetAndBound(t *testing.T) {
 	l := openLog(t, openDir(t, vfs.NewMem()))
-	fill(t, l, 30)
+	appendBatches(t, l, 30)
 	for from := batch.Offset(0); from <= 90; from++ {
 		for bound := batch.Offset(0); bound <= 90; bound++ {
 			s, err := l.Read(from, bound, 1<<20, true)
@@ -171,5 +75,15 @@ func TestReadEveryOffsetAndBound(t *testing.T) {
 	}
 	if _, err := l.Read(91, 91, 1, true); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Fatal(err)
+	}
+}
+
+func TestNewLogLeavesAnExistingSegmentAlone(t *testing.T) {
+	m := vfs.NewMem()
+	l := openLog(t, openDir(t, m))
+	noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteNew(m, segmentFile(0), []byte("copied in"), true))
+	err := l.Materialize()
+	if b, _ := vfs.ReadFile(m, segmentFile(0)); !errors.Is(err, fs.ErrExist) || string(b) != "copied in" {
+		t.Errorf("%v; the segment holds %q", err, b)
 	}
 }

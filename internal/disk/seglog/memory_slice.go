@@ -30,7 +30,7 @@ func MemorySlice(batches []byte) Slice {
 	return Slice{h: h, n: len(batches)}
 }
 
-// InMemory reports whether MemorySlice made the slice.
+// InMemory reports whether the slice comes from MemorySlice.
 func (s *Slice) InMemory() bool { return s.h != nil && s.seg == nil }
 
 // FindTime returns the first record of a batch with a timestamp of at least ts and an offset of at least
@@ -43,15 +43,16 @@ func FindTime(entry []byte, ts int64, start batch.Offset, d *batch.Decompressor)
 	return firstRecord(MemorySlice(entry).h, &hd, ts, start, d)
 }
 
-// EntryInfo is what the header of a batch, or of a message in an older format, tells.
+// EntryInfo holds the header fields of a batch or of a legacy message.
 type EntryInfo struct {
-	Base, Last   batch.Offset // An old compressed message only tells Last, and Base equals that.
+	Base, Last   batch.Offset // A compressed legacy message records only Last, and Base equals that.
 	Epoch        batch.Epoch
 	MaxTimestamp int64
 	Size         int64
 }
 
-// ParseEntry reads the header at the start of b, for an entry of at most limit bytes.
+// ParseEntry parses the header at the start of b. It returns false if the header is invalid, or if the entry
+// is larger than limit bytes.
 func ParseEntry(b []byte, limit int64) (EntryInfo, bool) {
 	hd, ok := parseHeader(b, 0, limit)
 	return EntryInfo{hd.base, hd.last, hd.epoch, hd.maxTimestamp, hd.size}, ok

@@ -10,27 +10,31 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ErrTarget marks a failure of the directory that a log is moved to: the log itself is as good as it was.
-var ErrTarget = errors.New("copy in the other directory")
+// ErrTarget marks an error in the directory that a log is being moved to. The source log is unaffected.
+var ErrTarget = errors.New("cannot write to the target directory of the move")
 
-// Move makes a copy of a log in another directory while the log is read and written, and then puts it in its
-// place (KIP-113). Until then the copy's directory is named TOPIC-N.UNIQUE-future, as Apache's is, and a move
-// that was broken off goes on from where it was. The log must not be compacted meanwhile: of a key whose
-// tombstone went the copy could keep an old value. To be used by one goroutine at a time.
+// Move copies a log to another log directory while it is being read and written, and then replaces it with
+// the copy (KIP-113). Until then the copy is a future log, in a folder named TOPIC-N.UNIQUE-future as in
+// Apache Kafka. An interrupted move resumes where it stopped.
+//
+// The owner calls Copy until Lag is 0, and then SyncTarget and Finish. It can call Cancel instead. The source
+// must not be compacted meanwhile, because the copy could keep an old value of a key whose tombstone was
+// removed. A Move is not safe for concurrent use.
 type Move struct {
-	from, to *Log
-	known    batch.Offset // aborted transactions that end before it are in the copy's indexes
-	stale    batch.Offset // from where the copy has records that the log has lost; MaxInt64 if it has none
-	noted    bool         // the next start needn't read what was copied
-	// restart is set if the copy of a tiered log may lack aborts that local retention has taken from the log.
-	// Unlike other copies it would still serve their records.
-	restart bool
-	buf     []byte
+	source, target *Log
+	abortsCopiedTo batch.Offset // The aborted transactions that end before this offset are copied.
+	staleFrom      batch.Offset // From this offset on, the copy has records that the source lost; or MaxInt64.
+	checkpointed   bool         // The copy has a checkpoint entry, so it is trusted after a kill.
+	// mustRestart is set if the copy of a tiered log may lack aborts that local retention has removed from the
+	// source. Unlike other copies, it would still serve their records.
+	mustRestart bool
+	buf         []byte
 }
 
-// MoveFits says whether a log's name leaves room for what it is called while it is moved.
+// MoveFits reports whether the folder name of a future log can hold the topic's name without shortening
+// it.
 func MoveFits(topic string, partition int32) bool {
-	return len(topic)+len(asideTail(partition, strings.Repeat("0", 32), suffixDirFuture)) <= maxDirName
+	return len(topic)+len(uniqueNameTail(partition, strings.Repeat("0", 32), suffixDirFuture)) <= maxDirName
 }
 
 // SyncFolder creates the log's folder if it has none, and makes its name durable.
@@ -38,17 +42,17 @@ func (l *Log) SyncFolder() error {
 	if err := l.Materialize(); err != nil {
 		return err
 	}
-	return l.fault("sync directory", l.dir.fs.SyncDir(l.dir.path))
+	return l.wrapErr("sync directory", l.dir.fs.SyncDir(l.dir.path))
 }
 
-// Move begins, or goes on with, moving a log of another directory here. producers is the copy's
-// Spec.Producers, to give nothing as long as the copy isn't the log.
+// Move starts or resumes moving a log from another directory to this one. producers becomes the copy's
+// Spec.Producers, and must return nil until the move has finished.
 func (d *Dir) Move(from *Log, producers func(batch.Offset) []byte) (*Move, error) {
 	s := from.spec
 	s.Producers, s.Config = producers, from.Config()
 	to, err := d.openFuture(s)
 	if err == nil {
-		if err = to.beginCopy(from.Holes()); err != nil {
+		if err = to.prepareAsTarget(from.Holes()); err != nil {
 			err = errors.Join(err, to.Delete())
 		}
 	}
@@ -56,23 +60,23 @@ func (d *Dir) Move(from *Log, producers func(batch.Offset) []byte) (*Move, error
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
 	from.takeLowestEnd()
-	// A power cut may have taken records from the log that the copy had synced.
-	m := &Move{from: from, to: to, stale: from.EndOffset()}
+	// A power loss may have taken records from the source that the copy had synced.
+	m := &Move{source: from, target: to, staleFrom: from.EndOffset()}
 	if m.lastBatchDiffers() {
-		m.stale = 0
+		m.staleFrom = 0
 	}
-	m.restart = from.Tiered() && to.StartOffset() < from.StartOffset()
+	m.mustRestart = from.Tiered() && to.StartOffset() < from.StartOffset()
 	return m, nil
 }
 
-// lastBatchDiffers reports whether the log was rewritten while no move watched it, which leader epochs do not
-// always show (see align). It compares the batches at the last offset that both have, up to their checksums.
-// One that cannot be read proves nothing.
+// lastBatchDiffers reports whether the source was truncated and refilled while no Move was open, which leader
+// epochs do not always show (see alignTarget). It compares the batches at the last offset that both logs
+// have, up to and including their checksums. A batch that cannot be read proves nothing.
 func (m *Move) lastBatchDiffers() bool {
 	const throughChecksum = 21
-	last := min(m.from.EndOffset(), m.to.EndOffset()) - 1
+	last := min(m.source.EndOffset(), m.target.EndOffset()) - 1
 	var headers [2][throughChecksum]byte
-	for i, l := range [...]*Log{m.from, m.to} {
+	for i, l := range [...]*Log{m.source, m.target} {
 		s, err := l.Read(last, l.EndOffset(), 1, true)
 		if err == nil {
 			_, err = s.ReadAt(headers[i][:], 0)
@@ -84,16 +88,16 @@ func (m *Move) lastBatchDiffers() bool {
 	return headers[0] != headers[1]
 }
 
-// beginCopy makes sure that the next start knows of the copy, and that nothing is missing in what it has.
-// After a power cut any part may be of what wasn't synced, and where a segment lacks its last batches those
-// that follow don't tell. The log still has them.
-func (l *Log) beginCopy(sourceHoles []*HoleError) error {
-	if sure := l.RecoveryPoint(); !l.adopt && sure < l.EndOffset() {
-		if err := l.TruncateTo(sure); err != nil {
+// prepareAsTarget creates the future log on disk, and makes sure that it lacks nothing before its end. After
+// a power loss it truncates to the recovery point: a segment may have lost its last batches, and the later
+// segments would not show that. The source still has them.
+func (l *Log) prepareAsTarget(sourceHoles []*HoleError) error {
+	if durable := l.RecoveryPoint(); !l.verifyTailOnly && durable < l.EndOffset() {
+		if err := l.TruncateTo(durable); err != nil {
 			return err
 		}
 	}
-	for _, hole := range sourceHoles { // A crash may have come between copying a hole and noting it.
+	for _, hole := range sourceHoles { // A crash may have come between copying a hole and recording it.
 		if err := l.scrubRange(hole.First, hole.Next); err != nil {
 			return err
 		}
@@ -101,66 +105,67 @@ func (l *Log) beginCopy(sourceHoles []*HoleError) error {
 	return l.Materialize()
 }
 
-// Target is the copy: the log itself after Finish.
-func (m *Move) Target() *Log { return m.to }
+// Target returns the copy, which is the partition's log after Finish.
+func (m *Move) Target() *Log { return m.target }
 
-// Lag is how many offsets the copy is behind.
-func (m *Move) Lag() batch.Offset { return max(m.from.EndOffset()-m.to.EndOffset(), 0) }
+// Lag returns how many offsets the copy is behind the source.
+func (m *Move) Lag() batch.Offset { return max(m.source.EndOffset()-m.target.EndOffset(), 0) }
 
-// Copy copies the next batches, about limit bytes, and returns how many bytes it were: none if the copy
-// has all.
+// Copy copies about limit bytes of batches, and returns how many bytes it copied. That is 0 if the copy has
+// caught up.
 func (m *Move) Copy(now int64, limit int) (int, error) {
-	if !m.noted {
-		if err := m.to.dir.Note(); err != nil {
+	if !m.checkpointed {
+		if err := m.target.dir.Note(); err != nil {
 			return 0, fmt.Errorf("%w: %w", ErrTarget, err)
 		}
-		m.noted = true
+		m.checkpointed = true
 	}
-	cfg := m.from.Config()
-	truncations := m.from.truncations()
-	end := m.from.EndOffset()
-	if err := m.align(); err != nil {
+	cfg := m.source.Config()
+	truncations := m.source.truncations()
+	end := m.source.EndOffset()
+	if err := m.alignTarget(); err != nil {
 		return 0, err
 	}
-	at := max(m.to.EndOffset(), m.from.StartOffset())
+	at := max(m.target.EndOffset(), m.source.StartOffset())
 	limit = min(limit, int(min(cfg.SegmentBytes, math.MaxInt32)))
 	b, damaged, err := m.nextBatches(at, end, limit)
-	// After a truncation, what was read may not follow on the copy, and what is missing is no gap.
-	if m.from.truncations() != truncations ||
-		errors.Is(err, ErrOffsetOutOfRange) && m.from.StartOffset() > at { // retention was faster
+	// If the source was truncated meanwhile, these batches may not continue the copy, and missing offsets are
+	// not a gap.
+	if m.source.truncations() != truncations ||
+		errors.Is(err, ErrOffsetOutOfRange) && m.source.StartOffset() > at { // Retention has deleted them.
 		return m.Copy(now, limit)
 	}
 	if err != nil {
 		return 0, err
 	}
 	if len(b) > 0 {
-		cfg.SegmentBytes = max(cfg.SegmentBytes, int64(len(b))) // it may have been larger when the batch came
-		m.to.SetConfig(cfg)
-		err = m.to.Append(now, b)
+		cfg.SegmentBytes = max(cfg.SegmentBytes, int64(len(b))) // segment.bytes may have been larger at the time.
+		m.target.SetConfig(cfg)
+		err = m.target.Append(now, b)
 	} else {
-		err = m.to.skipTo(now, end) // compaction took what was there
+		err = m.target.skipTo(now, end) // Compaction has removed the remaining batches.
 	}
 	if err == nil && damaged {
-		err = m.to.scrubRange(at, m.to.EndOffset())
+		err = m.target.scrubRange(at, m.target.EndOffset())
 	}
-	if err == nil && m.from.LogStart() > m.to.LogStart() {
-		err = m.to.SetStart(min(m.from.LogStart(), m.to.EndOffset()))
+	if err == nil && m.source.LogStart() > m.target.LogStart() {
+		err = m.target.SetStart(min(m.source.LogStart(), m.target.EndOffset()))
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
 	err = m.copyAborted()
-	if m.restart = cfg.Tiered && m.from.StartOffset() > at; m.restart && err == nil {
-		err = m.align()
+	if m.mustRestart = cfg.Tiered && m.source.StartOffset() > at; m.mustRestart && err == nil {
+		err = m.alignTarget()
 	}
 	return len(b), err
 }
 
-// truncations counts how often the log was truncated. It waits for a truncation that is under way.
+// truncations returns how often the log was truncated. It waits for a truncation that is under way.
 func (l *Log) truncations() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.truncated
+	return l.truncationCount
 }
 
 // takeLowestEnd returns the lowest offset to which the log was truncated since the last call, or MaxInt64.
@@ -175,7 +180,7 @@ func (l *Log) takeLowestEnd() batch.Offset {
 // nextBatches returns about limit bytes of intact batches from offset at on, or else one damaged batch.
 // Damage does not end a move, because leaving a failing disk is one of its uses.
 func (m *Move) nextBatches(at, end batch.Offset, limit int) (b []byte, damaged bool, err error) {
-	if err := m.read(at, end, limit); err != nil || at >= end {
+	if err := m.readSource(at, end, limit); err != nil || at >= end {
 		return nil, false, err
 	}
 	if b = OrderedPrefix(intactBatches(m.buf)); len(b) > 0 && batch.View(b).BaseOffset() == at {
@@ -183,34 +188,34 @@ func (m *Move) nextBatches(at, end batch.Offset, limit int) (b []byte, damaged b
 	}
 	// The scrub tells a gap from a damaged base offset, which it corrects. It records a hole and repairs its
 	// framing, so that it can be copied as one batch.
-	for next, read := at, int64(0); err == nil && read == 0 && next < min(end, m.from.EndOffset()); {
-		next, read, err = m.from.Scrub(next, 1)
+	for next, read := at, int64(0); err == nil && read == 0 && next < min(end, m.source.EndOffset()); {
+		next, read, err = m.source.Scrub(next, 1)
 	}
 	if err == nil {
-		err = m.read(at, end, limit)
+		err = m.readSource(at, end, limit)
 	}
 	if b = OrderedPrefix(intactBatches(m.buf)); err != nil || len(b) > 0 || len(m.buf) == 0 {
 		return b, false, err
 	}
-	err = m.read(at, end, 1)
-	if b = wholeBatches(m.buf); err == nil && len(b) == 0 {
-		err = fmt.Errorf("%s: %w: no batch at offset %d", m.from, ErrCorrupt, at)
+	err = m.readSource(at, end, 1)
+	if b = completeBatches(m.buf); err == nil && len(b) == 0 {
+		err = fmt.Errorf("%s: %w: no batch at offset %d", m.source, ErrCorrupt, at)
 	}
 	return b, true, err
 }
 
-// read fills buf from the log with at least one batch, if there is one.
-func (m *Move) read(at, end batch.Offset, limit int) error {
-	s, err := m.from.readWithRetries(at, end, limit, true, includeHoles)
+// readSource fills buf from the source with at least one batch, if there is one. It does not stop at holes.
+func (m *Move) readSource(at, end batch.Offset, limit int) error {
+	s, err := m.source.readWithRetries(at, end, limit, true, includeHoles)
 	if err != nil {
 		return err
 	}
 	defer s.Release()
 	m.buf, err = s.AppendTo(m.buf[:0])
-	return m.from.fault("read", err)
+	return m.source.wrapErr("read", err)
 }
 
-// intactBatches returns the leading batches of b that are whole and pass their checksums.
+// intactBatches returns the leading batches of b that are complete and pass their checksums.
 func intactBatches(b []byte) []byte {
 	for n := 0; ; {
 		entry, _, err := batch.NextEntry(b[n:])
@@ -221,18 +226,19 @@ func intactBatches(b []byte) []byte {
 	}
 }
 
-// firstRepaired returns the first offset that is damaged in the copy but not in the log, or the copy's end.
-func (m *Move) firstRepaired() batch.Offset {
-	for _, copied := range m.to.Holes() {
-		if hole := m.from.hole(copied.First); hole == nil || hole.First >= copied.Next {
+// firstRepairedOffset returns the first offset that is damaged in the copy but not in the source, or the
+// copy's end.
+func (m *Move) firstRepairedOffset() batch.Offset {
+	for _, copied := range m.target.Holes() {
+		if hole := m.source.nextHole(copied.First); hole == nil || hole.First >= copied.Next {
 			return copied.First
 		}
 	}
-	return m.to.EndOffset()
+	return m.target.EndOffset()
 }
 
-// wholeBatches is b without the batch at its end that was cut off.
-func wholeBatches(b []byte) []byte {
+// completeBatches returns b without an incomplete batch at its end.
+func completeBatches(b []byte) []byte {
 	n := 0
 	for {
 		v, _, err := batch.NextEntry(b[n:])
@@ -243,66 +249,66 @@ func wholeBatches(b []byte) []byte {
 	}
 }
 
-// align makes the copy one that the log's next batches follow on: the log may have been cut at its end or
-// repaired, or have lost its beginning, since the last call.
+// alignTarget truncates or empties the copy so that the source's next batches continue it. Since the previous
+// call, the source may have been truncated or repaired, or have lost its oldest segments.
 //
-// Leader epochs alone do not show every cut: an empty copy and old message formats have none, and a leader
-// keeps its epoch over a power cut that Apache's ZooKeeper controller did not see.
-func (m *Move) align() error {
-	m.stale = min(m.stale, m.from.takeLowestEnd())
-	m.to.SetConfig(m.from.Config())
-	start, end := m.from.StartOffset(), m.to.EndOffset()
-	restart := m.restart || m.from.Tiered() && m.to.LogStart() > m.from.LogStart()
-	if restart || end <= start || m.to.StartOffset() > start {
-		base, err := m.from.firstBase()
+// Leader epochs alone do not show every truncation: an empty copy and legacy messages have none, and a leader
+// keeps its epoch over a power loss that Apache's ZooKeeper controller did not see.
+func (m *Move) alignTarget() error {
+	m.staleFrom = min(m.staleFrom, m.source.takeLowestEnd())
+	m.target.SetConfig(m.source.Config())
+	start, end := m.source.StartOffset(), m.target.EndOffset()
+	restart := m.mustRestart || m.source.Tiered() && m.target.LogStart() > m.source.LogStart()
+	if restart || end <= start || m.target.StartOffset() > start {
+		base, err := m.source.firstBatchBase()
 		if err != nil {
 			return err
 		}
 		if restart || end != start || base != start { // A copy that ends at the start may be inside a batch.
-			return m.startOver(base)
+			return m.resetTarget(base)
 		}
 	}
-	cut, err := m.diverges()
+	truncateAt, err := m.divergingOffset()
 	if err != nil {
 		return err
 	}
-	if cut = min(cut, m.stale, m.firstRepaired()); cut >= m.to.EndOffset() {
-		m.stale = math.MaxInt64
+	if truncateAt = min(truncateAt, m.staleFrom, m.firstRepairedOffset()); truncateAt >= m.target.EndOffset() {
+		m.staleFrom = math.MaxInt64
 		return nil
 	}
-	m.known = min(m.known, cut)
-	if m.restart = m.from.Tiered() && cut < m.to.StartOffset(); m.restart {
-		return m.align()
+	m.abortsCopiedTo = min(m.abortsCopiedTo, truncateAt)
+	if m.mustRestart = m.source.Tiered() && truncateAt < m.target.StartOffset(); m.mustRestart {
+		return m.alignTarget()
 	}
-	if err := m.to.TruncateTo(cut); err != nil {
+	if err := m.target.TruncateTo(truncateAt); err != nil {
 		return fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	return m.align()
+	return m.alignTarget()
 }
 
-// startOver empties the copy, which then begins at offset base.
-func (m *Move) startOver(base batch.Offset) error {
-	m.known = 0
-	prefix, err := m.from.remotePrefix(base)
+// resetTarget empties the copy, which then starts at offset base.
+func (m *Move) resetTarget(base batch.Offset) error {
+	m.abortsCopiedTo = 0
+	prefix, err := m.source.remotePrefix(base)
 	switch {
 	case errors.Is(err, ErrChanged): // Local retention has moved on.
-		return m.align()
+		return m.alignTarget()
 	case err != nil:
 		return err
 	case prefix != nil:
-		err = m.to.RestartAfter(prefix, base)
+		err = m.target.RestartAfter(prefix, base)
 	default:
-		err = m.to.TruncateFully(base)
+		err = m.target.TruncateFully(base)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	m.stale, m.restart = math.MaxInt64, false
+	m.staleFrom, m.mustRestart = math.MaxInt64, false
 	return nil
 }
 
-// firstBase is where the batch begins that holds the log's first offset.
-func (l *Log) firstBase() (batch.Offset, error) {
+// firstBatchBase returns the base offset of the batch that holds the log's start offset.
+func (l *Log) firstBatchBase() (batch.Offset, error) {
 	base := l.StartOffset()
 	stop := errors.New("found")
 	err := l.VisitHeaders(base, func(v batch.View) error {
@@ -315,81 +321,85 @@ func (l *Log) firstBase() (batch.Offset, error) {
 	return base, err
 }
 
-// diverges is up to where the copy agrees with the log, as leader epochs tell (KIP-101, KIP-279).
-func (m *Move) diverges() (batch.Offset, error) {
-	cut := min(m.to.EndOffset(), m.from.EndOffset())
-	latest, err := m.to.LatestEpoch()
+// divergingOffset returns the offset up to which the copy agrees with the source, according to their leader
+// epochs (KIP-101, KIP-279).
+func (m *Move) divergingOffset() (batch.Offset, error) {
+	common := min(m.target.EndOffset(), m.source.EndOffset())
+	latest, err := m.target.LatestEpoch()
 	if err != nil || latest == NoEpoch {
-		return cut, err
+		return common, err
 	}
-	epoch, end, err := m.from.EndOffsetForEpoch(latest)
+	epoch, end, err := m.source.EndOffsetForEpoch(latest)
 	if err != nil {
-		return cut, err
+		return common, err
 	}
-	if epoch == NoEpoch { // the copy has records of a leader that the log has forgotten
-		es, err := m.to.Epochs()
+	if epoch == NoEpoch { // The copy has records of an epoch that the source no longer has.
+		es, err := m.target.Epochs()
 		if err != nil {
-			return cut, err
+			return common, err
 		}
-		return min(cut, es[len(es)-1].Start), nil
+		return min(common, es[len(es)-1].Start), nil
 	}
-	_, mine, err := m.to.EndOffsetForEpoch(epoch)
-	return min(cut, end, mine), err
+	_, targetEnd, err := m.target.EndOffsetForEpoch(epoch)
+	return min(common, end, targetEnd), err
 }
 
-// copyAborted enters aborted transactions in the indexes of the copy. It looks again at what it has copied:
-// a marker is in the log a moment before its entry is in the index.
+// copyAborted adds the source's aborted transactions to the copy's indexes. It searches from the last abort
+// that it copied, and not only the new batches, because a marker is in the log shortly before its index entry
+// is.
 func (m *Move) copyAborted() error {
-	m.known = max(m.known, m.to.StartOffset()) // the copy has no segment for what ended before
-	list, err := m.from.Aborted(m.known, m.to.EndOffset())
+	// The copy has no segment for earlier markers.
+	m.abortsCopiedTo = max(m.abortsCopiedTo, m.target.StartOffset())
+	list, err := m.source.Aborted(m.abortsCopiedTo, m.target.EndOffset())
 	if err != nil {
 		return err
 	}
 	slices.SortFunc(list, func(a, b AbortedTxn) int { return int(min(max(a.Last-b.Last, -1), 1)) })
 	for _, t := range list {
-		if t.Last >= m.to.EndOffset() {
+		if t.Last >= m.target.EndOffset() {
 			break
 		}
-		if err := m.to.AppendAborted(t); err != nil {
+		if err := m.target.AppendAborted(t); err != nil {
 			return fmt.Errorf("%w: %w", ErrTarget, err)
 		}
-		m.known = t.Last + 1
+		m.abortsCopiedTo = t.Last + 1
 	}
 	return nil
 }
 
-// skipTo lets the log go on at offset o, which is where the log that it copies does.
+// skipTo advances the end of a future log to offset o, over a gap at the end of its source.
 func (l *Log) skipTo(now int64, o batch.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil || o <= l.EndOffset() {
+	if err := l.prepareForChange(); err != nil || o <= l.EndOffset() {
 		return err
 	}
 	if l.active() == nil {
 		l.end.Store(int64(o))
-		return l.fault("create", l.materialize(now))
+		return l.wrapErr("create", l.createOnDisk(now))
 	}
 	if err := l.roll(now, o); err != nil {
-		return l.fault("roll", err)
+		return l.wrapErr("roll", err)
 	}
 	l.end.Store(int64(o))
 	return nil
 }
 
-// Settle makes the copy durable as far as it goes, with producers, the state of the producers at its end.
+// Settle makes the copy durable up to its current end. producers is the encoded producer state at that
+// offset.
 func (m *Move) Settle(producers []byte) error {
-	m.known = 0 // The replay that gave the producers may have added aborted transactions anywhere.
+	m.abortsCopiedTo = 0 // The replay that gave the producers may have added aborted transactions anywhere.
 	if err := m.copyAborted(); err != nil {
 		return err
 	}
-	m.flushSource() // so that Finish has little left to sync
-	err := m.to.PutProducers(m.to.EndOffset(), producers)
+	m.flushSource() // This leaves little for Finish to sync.
+	err := m.target.PutProducers(m.target.EndOffset(), producers)
 	if err == nil {
-		err = m.to.Flush()
+		err = m.target.Flush()
 	}
 	if err == nil {
-		m.to.cleaned.Store(min(m.from.cleaned.Load(), m.to.end.Load()))
-		err = m.to.dir.saveCheckpoints()
+		m.target.cleanedOffset.Store(min(m.source.cleanedOffset.Load(), m.target.end.Load()))
+		err = m.target.dir.saveCheckpoints()
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrTarget, err)
@@ -397,61 +407,68 @@ func (m *Move) Settle(producers []byte) error {
 	return nil
 }
 
-// flushSource syncs the log if it can. A full disk must not keep a log from leaving it, and after a failed
-// sync the log refuses its mark.
+// flushSource syncs the source, and only logs a failure. A full disk must not keep a log from leaving it.
+// After a failed sync the source refuses markSwitching, which stops the move.
 func (m *Move) flushSource() {
-	if err := m.from.Flush(); err != nil {
-		m.from.dir.warn("cannot sync a log before its move ends", "log", m.from.Path(), "error", err)
+	if err := m.source.Flush(); err != nil {
+		m.source.dir.warn("cannot sync the source log before completing its move", "log", m.source.Path(), "error", err)
 	}
 }
 
-// Finish puts the copy in the log's place and deletes the log, as Delete does. Nobody may append to the log
-// meanwhile, and the copy must have all of it. After an error the log is what it was.
+// Finish makes the copy the partition's log, and deletes the source. The copy must have caught up, and the
+// caller must prevent appends meanwhile. After an error the source is still the partition's log. The steps
+// are:
+//
+//  1. Flush both logs, and save the copy's checkpoint entries.
+//  2. Durably put fileSwitching into both folders.
+//  3. Durably rename the copy to the partition's name. A crash from here on leaves two folders of that name.
+//  4. Remove the marker from the copy, which shows that it is the current one. See switch_marker.go.
+//  5. Delete the source.
 func (m *Move) Finish() error {
 	if m.Lag() > 0 {
-		return fmt.Errorf("%s: moved with %d offsets missing", m.from, m.Lag())
+		return fmt.Errorf("%s: cannot complete the move: the copy is %d offsets behind", m.source, m.Lag())
 	}
-	es, err := m.from.Epochs()
+	es, err := m.source.Epochs()
 	if err != nil {
 		return err
 	}
-	latest, err := m.to.LatestEpoch()
+	latest, err := m.target.LatestEpoch()
 	if err != nil {
 		return err
 	}
-	for _, e := range es { // of leaders that wrote nothing
+	for _, e := range es { // The epochs of leaders that wrote nothing are in no batch.
 		if e.Epoch > latest {
-			m.to.AssignEpoch(e.Epoch, e.Start)
+			m.target.AssignEpoch(e.Epoch, e.Start)
 		}
 	}
-	m.to.SetConfig(m.from.Config())
-	// A crash from here on may leave both, and either may be used then. So neither may lose what the other
-	// has, and what was deleted in the log may not come back.
+	m.target.SetConfig(m.source.Config())
+	// After a crash from here on, a startup may choose either folder. So both must have all records, and records
+	// that were deleted from the source must not reappear in the copy.
 	m.flushSource()
-	if err = m.to.Flush(); err == nil {
-		err = m.to.dir.save(true)
+	if err = m.target.Flush(); err == nil {
+		err = m.target.dir.writeCheckpoints(true)
 	}
 	if err == nil {
-		err = m.to.markSwitching()
+		err = m.target.markSwitching()
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	if err = m.from.markSwitching(); err == nil {
-		if err = m.to.promote(); err != nil {
+	if err = m.source.markSwitching(); err == nil {
+		if err = m.target.promote(); err != nil {
 			err = fmt.Errorf("%w: %w", ErrTarget, err)
 		}
 	}
 	if err != nil {
-		m.from.MarkCurrent()
+		m.source.MarkCurrent()
 		return err
 	}
-	m.to.MarkCurrent()
-	if err := m.from.Delete(); err != nil {
-		m.from.dir.warn("a log that was moved can't be removed where it was", "log", m.from.Path(), "error", err)
+	m.target.MarkCurrent()
+	if err := m.source.Delete(); err != nil {
+		m.source.dir.warn("cannot delete the old folder of a log that was moved", "log", m.source.Path(), "error", err)
 	}
 	return nil
 }
 
 // Cancel deletes the copy.
-func (m *Move) Cancel() error { return m.to.Delete() }
+func (m *Move) Cancel() error { return m.target.Delete() }

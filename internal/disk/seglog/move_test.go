@@ -13,28 +13,28 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// removal is a log that is moved from one directory to another while it is written.
-type removal struct {
+// moveFixture moves a log from one directory to another while it is being written.
+type moveFixture struct {
 	t        testing.TB
 	from, to *Dir
-	log      *Log // wherever it is
-	m        *Move
-	all      []byte // what was appended
-	durable  batch.Offset
-	started  bool
+	log      *Log // the source until the move finishes, and then the copy
+	mover    *Move
+	all      []byte       // the batches that were appended
+	durable  batch.Offset // the recovery point after the last flush
+	started  bool         // The move has begun.
 }
 
 func noProducers(batch.Offset) []byte { return nil }
 
-func (r *removal) open(fsys vfs.FS) (err error) {
-	if r.from, err = OpenDir(fsys, "/one", quiet); err != nil {
+func (r *moveFixture) open(fsys vfs.FS) (err error) {
+	if r.from, err = OpenDir(fsys, "/one", quietOptions); err != nil {
 		return err
 	}
-	r.to, err = OpenDir(fsys, "/two", quiet)
+	r.to, err = OpenDir(fsys, "/two", quietOptions)
 	return err
 }
 
-func (r *removal) append(n int) error {
+func (r *moveFixture) append(n int) error {
 	for range n {
 		o := r.log.EndOffset()
 		b := oneBatch(r.t, o, 3, 1000+int64(o), batch.Epoch(o/30))
@@ -46,46 +46,46 @@ func (r *removal) append(n int) error {
 	return nil
 }
 
-func (r *removal) flush() error {
+func (r *moveFixture) flush() error {
 	err := r.log.Flush()
 	r.durable = r.log.RecoveryPoint()
 	return err
 }
 
-// copy copies until there is no more.
-func (r *removal) copy(limit int) error {
+// copyAll calls Copy until the copy has caught up.
+func (r *moveFixture) copyAll(limit int) error {
 	for {
-		n, err := r.m.Copy(1_000_000, limit)
+		n, err := r.mover.Copy(1_000_000, limit)
 		if n == 0 || err != nil {
 			return err
 		}
 	}
 }
 
-func (r *removal) move() (err error) {
-	if r.m, err = r.to.Move(r.log, noProducers); err != nil {
+func (r *moveFixture) move() (err error) {
+	if r.mover, err = r.to.Move(r.log, noProducers); err != nil {
 		return err
 	}
 	r.started = true
 	for _, step := range []func() error{
-		func() error { _, err := r.m.Copy(1_000_000, 500); return err },
+		func() error { _, err := r.mover.Copy(1_000_000, 500); return err },
 		func() error { return r.append(3) },
-		func() error { return r.copy(300) },
-		func() error { return r.m.Settle(batch.AppendProducers(nil, nil)) },
+		func() error { return r.copyAll(300) },
+		func() error { return r.mover.Settle(batch.AppendProducers(nil, nil)) },
 		func() error { return r.append(2) },
 		r.flush,
-		func() error { return r.copy(1 << 20) },
-		r.m.Finish,
+		func() error { return r.copyAll(1 << 20) },
+		r.mover.Finish,
 	} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	r.log = r.m.Target()
+	r.log = r.mover.Target()
 	return nil
 }
 
-func (r *removal) play(fsys vfs.FS) (err error) {
+func (r *moveFixture) run(fsys vfs.FS) (err error) {
 	if err = r.open(fsys); err != nil {
 		return err
 	}
@@ -103,10 +103,10 @@ func (r *removal) play(fsys vfs.FS) (err error) {
 	return nil
 }
 
-// check opens what a crash left: the log is in one of the directories with all that was durable, or, cut off
-// in the middle of the exchange, in both. It moves on from there, and ends where it should.
-func (r *removal) check(fsys vfs.FS) error {
-	after := removal{t: r.t}
+// check opens the directories that a crash has left. The log must be in one of them, or in both if Finish was
+// interrupted, with everything that was durable. Another move must then succeed.
+func (r *moveFixture) check(fsys vfs.FS) error {
+	after := moveFixture{t: r.t}
 	if err := after.open(fsys); err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (r *removal) check(fsys vfs.FS) error {
 		if err != nil {
 			return err
 		}
-		got := contents(r.t, l)
+		got := readAll(r.t, l)
 		if l.EndOffset() < r.durable || !bytes.HasPrefix(r.all, got) {
 			return fmt.Errorf("%s ends at %d, durable up to %d", l.Path(), l.EndOffset(), r.durable)
 		}
@@ -131,7 +131,7 @@ func (r *removal) check(fsys vfs.FS) error {
 		}
 		return nil
 	}
-	after.log, after.all = logs[0], contents(r.t, logs[0])
+	after.log, after.all = logs[0], readAll(r.t, logs[0])
 	if len(logs) > 1 {
 		if err := logs[1].Delete(); err != nil {
 			return err
@@ -141,22 +141,22 @@ func (r *removal) check(fsys vfs.FS) error {
 		after.from, after.to = after.to, after.from
 	}
 	if err := after.move(); err != nil {
-		return fmt.Errorf("moving on: %w", err)
+		return fmt.Errorf("move after the crash: %w", err)
 	}
-	if got := contents(r.t, after.log); !bytes.Equal(got, after.all) {
+	if got := readAll(r.t, after.log); !bytes.Equal(got, after.all) {
 		return fmt.Errorf("%d bytes after the move, want %d", len(got), len(after.all))
 	}
 	return errors.Join(after.from.Close(1), after.to.Close(1))
 }
 
-// A crash after every file operation of a move, and a kill, leave the log in one place, whole.
-func TestMoveIsBrokenOffAnywhere(t *testing.T) {
+// A power loss or a kill after any file operation of a move loses nothing that was durable.
+func TestMoveSurvivesACrashAtEveryStep(t *testing.T) {
 	for n := 0; ; n++ {
 		m := vfs.NewMem()
 		f := vfs.NewFaults(m)
 		f.HaltAfter(n)
-		r := &removal{t: t}
-		err := r.play(f)
+		r := &moveFixture{t: t}
+		err := r.run(f)
 		if err != nil && !errors.Is(err, vfs.ErrHalted) {
 			t.Fatalf("operation %d: %v", n, err)
 		}
@@ -165,7 +165,7 @@ func TestMoveIsBrokenOffAnywhere(t *testing.T) {
 				t.Fatalf("crash after operation %d, seed %d: %v", n, seed, err)
 			}
 		}
-		if r.started { // what a dead process wrote is there, flushed or not
+		if r.started { // A kill loses no writes, flushed or not.
 			r.durable = 90
 		}
 		if err := r.check(m.Kill()); err != nil {
@@ -178,14 +178,14 @@ func TestMoveIsBrokenOffAnywhere(t *testing.T) {
 	}
 }
 
-// A target without space fails the move and not the log, which is moved when there is some.
+// A full target directory fails the move but not the log. A later move succeeds once there is space.
 func TestMoveToAFullDirectory(t *testing.T) {
 	for nth := 1; nth < 60; nth++ {
 		f := vfs.NewFaults(vfs.NewMem())
 		f.Fail(vfs.OpWrite, "/two/t-0.", nth, vfs.Fault{Err: syscall.ENOSPC, Short: nth % 3 * 40, Forever: true})
-		r := &removal{t: t}
-		err := r.play(f)
-		if r.m != nil && r.log == r.m.Target() {
+		r := &moveFixture{t: t}
+		err := r.run(f)
+		if r.mover != nil && r.log == r.mover.Target() {
 			if nth < 10 {
 				t.Fatalf("only %d writes", nth)
 			}
@@ -196,24 +196,24 @@ func TestMoveToAFullDirectory(t *testing.T) {
 		}
 		f.Clear()
 		if err := r.append(5); err != nil {
-			t.Fatalf("write %d: the log: %v", nth, err)
+			t.Fatalf("write %d: append to the source: %v", nth, err)
 		}
-		if r.m != nil {
-			if err := r.m.Cancel(); err != nil {
+		if r.mover != nil {
+			if err := r.mover.Cancel(); err != nil {
 				t.Fatalf("write %d: %v", nth, err)
 			}
 		}
-		if err := r.move(); err != nil || !bytes.Equal(contents(t, r.log), r.all) {
-			t.Fatalf("write %d: again: %v", nth, err)
+		if err := r.move(); err != nil || !bytes.Equal(readAll(t, r.log), r.all) {
+			t.Fatalf("write %d: second move: %v", nth, err)
 		}
 	}
-	t.Error("writes never ended")
+	t.Error("the move needs more writes than the test fails")
 }
 
-// What the log loses at either end, and its aborted transactions, leaders and cleaned part, go along.
+// The copy follows the source's truncations, start offset, aborted transactions, epochs and cleaned offset.
 func TestMoveFollowsTheLog(t *testing.T) {
 	m := vfs.NewMem()
-	r := &removal{t: t}
+	r := &moveFixture{t: t}
 	if err := r.open(m); err != nil {
 		t.Fatal(err)
 	}
@@ -231,10 +231,10 @@ func TestMoveFollowsTheLog(t *testing.T) {
 	must(r.log.AppendAborted(AbortedTxn{ProducerID: 1, First: 3, Last: 8, LastStable: 9}))
 	must(r.log.AppendAborted(AbortedTxn{ProducerID: 2, First: 100, Last: 150, LastStable: 151}))
 	must(setCleaned(r.log, 30))
-	r.m, err = r.to.Move(r.log, noProducers)
+	r.mover, err = r.to.Move(r.log, noProducers)
 	must(err)
-	must(r.copy(700))
-	must(r.log.TruncateTo(120)) // a follower that had more than its new leader
+	must(r.copyAll(700))
+	must(r.log.TruncateTo(120)) // as on a follower that was ahead of its new leader
 	r.log.AssignEpoch(9, 120)
 	for o := batch.Offset(120); o < 180; o += 3 {
 		must(r.log.Append(1_000_000, oneBatch(t, o, 3, 5000, 9)))
@@ -242,37 +242,37 @@ func TestMoveFollowsTheLog(t *testing.T) {
 	must(r.log.AppendAborted(AbortedTxn{ProducerID: 3, First: 123, Last: 161, LastStable: 162}))
 	must(r.log.SetStart(25))
 	r.log.AssignEpoch(11, 180)
-	must(r.copy(700))
-	want, aborted := contents(t, r.log), fmt.Sprint(r.log.Aborted(25, 180))
+	must(r.copyAll(700))
+	want, aborted := readAll(t, r.log), fmt.Sprint(r.log.Aborted(25, 180))
 	epochs, _ := r.log.Epochs()
-	if lag := r.m.Lag(); lag != 0 {
-		t.Fatalf("%d behind", lag)
+	if lag := r.mover.Lag(); lag != 0 {
+		t.Fatalf("the copy is %d offsets behind", lag)
 	}
-	must(r.m.Settle(batch.AppendProducers(nil, nil)))
-	must(r.m.Finish())
-	for range 2 { // the second time after a restart
-		l := r.m.Target()
+	must(r.mover.Settle(batch.AppendProducers(nil, nil)))
+	must(r.mover.Finish())
+	for range 2 { // The second round follows a restart.
+		l := r.mover.Target()
 		got, _ := l.Epochs()
-		if !bytes.Equal(contents(t, l), want) || l.StartOffset() != 25 || l.Cleaned() != 30 ||
+		if !bytes.Equal(readAll(t, l), want) || l.StartOffset() != 25 || l.Cleaned() != 30 ||
 			fmt.Sprint(l.Aborted(25, 180)) != aborted || !slices.Equal(got, epochs) {
 			t.Fatalf("from %d to %d, cleaned up to %d, aborted %v %v, epochs %v; want %s, %v", l.StartOffset(),
 				l.EndOffset(), l.Cleaned(), fmt.Sprint(l.Aborted(25, 180)), err, got, aborted, epochs)
 		}
-		epochs = epochs[:len(epochs)-1] // a leader that wrote nothing is forgotten by a stop
+		epochs = epochs[:len(epochs)-1] // A restart forgets the epoch of a leader that wrote nothing.
 		must(errors.Join(r.from.Close(1), r.to.Close(1)))
 		must(r.open(m))
-		r.m.to, err = r.to.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
+		r.mover.target, err = r.to.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 		must(err)
 	}
 	if r.from.Has("t", 0) || len(r.from.Futures())+len(r.to.Futures()) != 0 {
-		t.Error("something was left")
+		t.Error("the source or a future log is left")
 	}
 }
 
-// Records that were deleted in the last moment of a move stay so after a kill.
-func TestMoveKeepsWhatIsDeletedSo(t *testing.T) {
+// Records that were deleted just before the end of a move stay deleted after a kill.
+func TestMoveKeepsDeletedRecordsDeleted(t *testing.T) {
 	m := vfs.NewMem()
-	r := &removal{t: t}
+	r := &moveFixture{t: t}
 	err := r.open(m)
 	if err == nil {
 		r.log, err = r.from.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
@@ -280,11 +280,11 @@ func TestMoveKeepsWhatIsDeletedSo(t *testing.T) {
 	if err := errors.Join(err, r.append(20)); err != nil {
 		t.Fatal(err)
 	}
-	if r.m, err = r.to.Move(r.log, noProducers); err != nil {
+	if r.mover, err = r.to.Move(r.log, noProducers); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.copy(1<<20), r.m.Settle(nil), r.log.SetStart(25), r.from.saveCheckpoints(), r.copy(1<<20),
-		r.m.Finish()); err != nil {
+	if err := errors.Join(r.copyAll(1<<20), r.mover.Settle(nil), r.log.SetStart(25), r.from.saveCheckpoints(), r.copyAll(1<<20),
+		r.mover.Finish()); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.open(m.Kill()); err != nil {
@@ -296,9 +296,9 @@ func TestMoveKeepsWhatIsDeletedSo(t *testing.T) {
 	}
 }
 
-// A log without records has a start all the same, and one whose last records compaction took, an end.
-func TestMoveOfWhatIsNotThere(t *testing.T) {
-	r := &removal{t: t}
+// A move keeps the start offset of an empty log, and the end offset of a log that ends in a gap.
+func TestMoveKeepsOffsetsWithoutRecords(t *testing.T) {
+	r := &moveFixture{t: t}
 	if err := r.open(vfs.NewMem()); err != nil {
 		t.Fatal(err)
 	}
@@ -309,34 +309,34 @@ func TestMoveOfWhatIsNotThere(t *testing.T) {
 	if err = r.log.TruncateFully(77); err != nil {
 		t.Fatal(err)
 	}
-	if r.m, err = r.to.Move(r.log, noProducers); err != nil {
+	if r.mover, err = r.to.Move(r.log, noProducers); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.copy(100), r.m.Finish()); err != nil {
+	if err := errors.Join(r.copyAll(100), r.mover.Finish()); err != nil {
 		t.Fatal(err)
 	}
-	l := r.m.Target()
+	l := r.mover.Target()
 	if l.StartOffset() != 77 || l.EndOffset() != 77 {
 		t.Fatalf("from %d to %d", l.StartOffset(), l.EndOffset())
 	}
 	if err := errors.Join(l.Append(1, oneBatch(t, 77, 3, 1, 0)), l.skipTo(1, 90)); err != nil {
 		t.Fatal(err)
 	}
-	if r.m, err = r.from.Move(l, noProducers); err != nil {
+	if r.mover, err = r.from.Move(l, noProducers); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.copy(100), r.m.Finish(), r.from.Close(1), r.to.Close(1)); err != nil {
+	if err := errors.Join(r.copyAll(100), r.mover.Finish(), r.from.Close(1), r.to.Close(1)); err != nil {
 		t.Fatal(err)
 	}
-	if end := r.m.Target().EndOffset(); end != 90 {
+	if end := r.mover.Target().EndOffset(); end != 90 {
 		t.Errorf("ends at %d", end)
 	}
 }
 
 // Transactions that ended before the log's start may be in its first segment's index, but the copy has no
 // segment for them.
-func TestMoveWithoutWhatWasAborted(t *testing.T) {
-	r := &removal{t: t}
+func TestMoveSkipsAbortsBeforeTheLogStart(t *testing.T) {
+	r := &moveFixture{t: t}
 	err := r.open(vfs.NewMem())
 	if err == nil {
 		r.log, err = r.from.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
@@ -353,16 +353,15 @@ func TestMoveWithoutWhatWasAborted(t *testing.T) {
 	}
 }
 
-// A start after a kill looks at no more than the tail of a copy, even if there was no checkpoint since the move
-// began.
+// After a kill, only the tail of a copy is verified, even if there was no checkpoint since the move began.
 func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 	m := vfs.NewMem()
-	large(t, m, 800) // 16 MB
+	writeLargeLog(t, m, 800) // 16 MB
 	m = m.Kill()
 	var fsys vfs.FS = m
-	for _, most := range []int{math.MaxInt, adoptVerify + 3<<20} {
-		counted := &countedFS{FS: fsys}
-		to, err := OpenDir(counted, "/two", quiet)
+	for _, maxRead := range []int{math.MaxInt, tailVerifyBytes + 3<<20} {
+		counted := &readCountingFS{FS: fsys}
+		to, err := OpenDir(counted, "/two", quietOptions)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -374,8 +373,8 @@ func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if counted.read > most {
-			t.Errorf("%d bytes read", counted.read)
+		if counted.bytesRead > maxRead {
+			t.Errorf("%d bytes read", counted.bytesRead)
 		}
 		for mv.Lag() > 0 {
 			if _, err := mv.Copy(1_000_000, 1<<20); err != nil {
@@ -386,39 +385,39 @@ func TestKillWhileCopyingReadsTheTailOnly(t *testing.T) {
 	}
 }
 
-// A follower truncates while Copy runs. The offsets that went are no gap of compaction: if the copy skipped
-// them, it would never get the records that take their place.
+// A follower truncates while Copy runs. The removed offsets are not a gap that compaction left: if the copy
+// skipped them, it would never get the records that replace them.
 func TestMoveOfALogThatIsTruncatedDuringCopy(t *testing.T) {
-	r, target := &removal{t: t}, vfs.NewFaults(vfs.NewMem())
+	r, target := &moveFixture{t: t}, vfs.NewFaults(vfs.NewMem())
 	err := r.open(target)
 	if err == nil {
-		r.from, err = OpenDir(vfs.NewMem(), "/one", quiet) // Its operations are not watched.
+		r.from, err = OpenDir(vfs.NewMem(), "/one", quietOptions) // Its operations are not watched.
 	}
 	if err == nil {
 		r.log, err = r.from.Open(Spec{Topic: "t", ID: testID, Config: testConfig()})
 	}
 	if err == nil {
-		r.m, err = r.to.Move(r.log, noProducers)
+		r.mover, err = r.to.Move(r.log, noProducers)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.append(9), r.copy(1<<20), r.log.TruncateTo(21)); err != nil {
+	if err := errors.Join(r.append(9), r.copyAll(1<<20), r.log.TruncateTo(21)); err != nil {
 		t.Fatal(err)
 	}
-	target.Watch(func(int, vfs.Op, string) { // The copy is being cut to 21.
+	target.Watch(func(int, vfs.Op, string) { // This runs while the copy is being truncated to 21.
 		if err := r.log.TruncateTo(12); err != nil {
 			t.Error(err)
 		}
 	})
-	if _, err := r.m.Copy(1_000_000, 1<<20); err != nil {
+	if _, err := r.mover.Copy(1_000_000, 1<<20); err != nil {
 		t.Fatal(err)
 	}
 	target.Watch(nil)
-	if err := errors.Join(r.append(5), r.copy(1<<20)); err != nil {
+	if err := errors.Join(r.append(5), r.copyAll(1<<20)); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := contents(t, r.m.Target()), contents(t, r.log); !bytes.Equal(got, want) {
-		t.Errorf("the copy has %d of %d bytes, and a lag of %d", len(got), len(want), r.m.Lag())
+	if got, want := readAll(t, r.mover.Target()), readAll(t, r.log); !bytes.Equal(got, want) {
+		t.Errorf("the copy has %d of %d bytes, and a lag of %d", len(got), len(want), r.mover.Lag())
 	}
 }

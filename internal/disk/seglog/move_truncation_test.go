@@ -9,9 +9,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// The source of a move gets other records between two steps, and its leader epochs do not show it.
+// The source of a move is truncated and refilled between two steps, and its leader epochs do not show it.
 func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
-	var r *removal
+	var r *moveFixture
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -25,7 +25,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 	}
 	begin := func() {
 		var err error
-		r.m, err = r.to.Move(r.log, noProducers)
+		r.mover, err = r.to.Move(r.log, noProducers)
 		must(err)
 	}
 	restart := func(disk *vfs.Mem) {
@@ -36,10 +36,10 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 	}
 	copyAll := func() {
 		begin()
-		must(r.copy(1 << 20))
+		must(r.copyAll(1 << 20))
 	}
 	for name, play := range map[string]func(*vfs.Mem){
-		"a power cut takes what the copy had synced, and the leader keeps its epoch": func(disk *vfs.Mem) {
+		"a power loss takes from the source what the copy had synced, and the leader keeps its epoch": func(disk *vfs.Mem) {
 			fill(15, 1, 0)
 			must(errors.Join(r.log.SyncFolder(), r.from.Checkpoint(1)))
 			fill(30, 1, 0)
@@ -60,7 +60,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 		"the log is rewritten in its epoch while the move is interrupted": func(disk *vfs.Mem) {
 			fill(30, 1, 0)
 			copyAll()
-			must(r.m.Settle(nil))
+			must(r.mover.Settle(nil))
 			must(r.log.TruncateTo(15))
 			fill(45, 2, 0)
 			restart(disk.Kill())
@@ -72,7 +72,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 			must(r.log.TruncateFully(15))
 			fill(45, 2, 1)
 		},
-		"the same while the move is interrupted": func(disk *vfs.Mem) {
+		"an empty log goes back to an earlier start while the move is interrupted": func(disk *vfs.Mem) {
 			must(r.log.TruncateFully(30))
 			copyAll()
 			must(r.log.TruncateFully(15))
@@ -87,7 +87,7 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 			fill(45, 2, 1)
 			must(r.log.SetStart(31))
 		},
-		"the epochs part at a log start inside a batch": func(disk *vfs.Mem) {
+		"the epochs diverge at a log start inside a batch": func(disk *vfs.Mem) {
 			fill(30, 1, 0)
 			copyAll()
 			must(r.log.TruncateTo(15))
@@ -98,12 +98,12 @@ func TestMoveFollowsRewritesThatEpochsDoNotShow(t *testing.T) {
 		},
 	} {
 		disk := vfs.NewMem()
-		r = &removal{t: t}
+		r = &moveFixture{t: t}
 		restart(disk)
 		play(disk)
-		if err := r.copy(1 << 20); err != nil {
+		if err := r.copyAll(1 << 20); err != nil {
 			t.Errorf("%s: %v", name, err)
-		} else if got, want := contents(t, r.m.Target()), contents(t, r.log); !bytes.Equal(got, want) {
+		} else if got, want := readAll(t, r.mover.Target()), readAll(t, r.log); !bytes.Equal(got, want) {
 			t.Errorf("%s: the copy's %d bytes differ from the log's %d", name, len(got), len(want))
 		}
 	}

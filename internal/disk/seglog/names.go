@@ -10,16 +10,16 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Suffixes of files and directories.
+// Suffixes of segment files and of partition folders.
 const (
-	suffixLog      = ".log"
-	suffixIndex    = ".index"
-	suffixTime     = ".timeindex"
-	suffixTxn      = ".txnindex"
-	suffixSnapshot = ".snapshot"
-	suffixDeleted  = ".deleted"
-	suffixCleaned  = ".cleaned"
-	suffixSwap     = ".swap"
+	suffixLog       = ".log"
+	suffixIndex     = ".index"
+	suffixTimeIndex = ".timeindex"
+	suffixTxnIndex  = ".txnindex"
+	suffixSnapshot  = ".snapshot"
+	suffixDeleted   = ".deleted"
+	suffixCleaned   = ".cleaned"
+	suffixSwap      = ".swap"
 
 	suffixDirDelete = "-delete"
 	suffixDirFuture = "-future"
@@ -28,27 +28,31 @@ const (
 	maxDirName = 255
 )
 
-// Files of a log directory.
+// segmentSuffixes lists the files of a segment, with the log file first.
+var segmentSuffixes = [...]string{suffixLog, suffixIndex, suffixTimeIndex, suffixTxnIndex}
+
+// Names of files and folders in a log directory or in a partition folder.
 const (
-	fileLock        = ".lock"
-	fileBoot        = ".kalda_boot"
-	fileSwitching   = ".kalda_switching"
-	fileDamage      = ".kalda_damage"
-	fileClean       = ".kafka_cleanshutdown"
-	fileMeta        = "meta.properties"
-	fileRecovery    = "recovery-point-offset-checkpoint"
-	fileStart       = "log-start-offset-checkpoint"
-	fileHW          = "replication-offset-checkpoint"
-	fileCleaned     = "cleaner-offset-checkpoint"
-	fileEpochs      = "leader-epoch-checkpoint"
-	filePartition   = "partition.metadata"
-	metadataLogName = "__cluster_metadata-0"
-	remoteCacheName = "remote-log-index-cache"
+	fileLock           = ".lock"
+	fileBoot           = ".kalda_boot"
+	fileSwitching      = ".kalda_switching"
+	fileDamage         = ".kalda_damage"
+	fileCleanShutdown  = ".kafka_cleanshutdown"
+	fileMeta           = "meta.properties"
+	fileRecoveryPoints = "recovery-point-offset-checkpoint"
+	fileStartOffsets   = "log-start-offset-checkpoint"
+	fileHighWatermarks = "replication-offset-checkpoint"
+	fileCleanedOffsets = "cleaner-offset-checkpoint"
+	fileEpochs         = "leader-epoch-checkpoint"
+	filePartition      = "partition.metadata"
+	metadataLogName    = "__cluster_metadata-0"
+	remoteCacheName    = "remote-log-index-cache"
 )
 
 func segmentName(base batch.Offset) string { return fmt.Sprintf("%020d", int64(base)) }
 
-// parseSegmentName splits a file's name into the offset it starts with and the rest. Not ok: not such a file.
+// parseSegmentName splits the name of a segment's file into its base offset and its suffix. ok is false for
+// any other name.
 func parseSegmentName(name string) (base batch.Offset, suffix string, ok bool) {
 	i := strings.IndexByte(name, '.')
 	if i != 20 {
@@ -63,8 +67,8 @@ func parseSegmentName(name string) (base batch.Offset, suffix string, ok bool) {
 
 func logName(topic string, partition int32) string { return topic + "-" + strconv.Itoa(int(partition)) }
 
-// parseLogName is the inverse of logName: the last dash separates. Not ok: a foreign directory, or one put
-// aside.
+// parseLogName is the inverse of logName. The partition number follows the last dash. ok is false for an
+// unrelated folder, and for one that uniqueFolderName named.
 func parseLogName(name string) (topic string, partition int32, ok bool) {
 	i := strings.LastIndexByte(name, '-')
 	if i <= 0 || i == len(name)-1 {
@@ -77,20 +81,21 @@ func parseLogName(name string) (topic string, partition int32, ok bool) {
 	return name[:i], int32(n), true
 }
 
-// asideName is the unique name that a log's directory is renamed to; the topic is cut so that it fits.
-func asideName(topic string, partition int32, suffix string) string {
+// uniqueFolderName returns a name of the form TOPIC-PARTITION.RANDOM-SUFFIX for a deleted, stray or future
+// log. It shortens the topic if the name would be too long.
+func uniqueFolderName(topic string, partition int32, suffix string) string {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
-	tail := asideTail(partition, hex.EncodeToString(id[:]), suffix)
+	tail := uniqueNameTail(partition, hex.EncodeToString(id[:]), suffix)
 	return topic[:min(len(topic), maxDirName-len(tail))] + tail
 }
 
-func asideTail(partition int32, id, suffix string) string {
+func uniqueNameTail(partition int32, id, suffix string) string {
 	return "-" + strconv.Itoa(int(partition)) + "." + id + suffix
 }
 
-// isAside tells a directory that asideName named.
-func isAside(name, suffix string) bool {
+// isUniqueFolderName reports whether uniqueFolderName could have returned name for this suffix.
+func isUniqueFolderName(name, suffix string) bool {
 	rest, ok := strings.CutSuffix(name, suffix)
 	i := strings.LastIndexByte(rest, '.')
 	if !ok || i < 0 || len(rest)-i-1 != 32 {

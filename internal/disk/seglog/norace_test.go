@@ -2,8 +2,8 @@
 
 package seglog
 
-// allocBudget is what a read may allocate, on average of many.
+// allocBudget is how many allocations a read may make on average.
 const allocBudget = 0.1
 
-// everyNth operation fails in its turn.
-const everyNth = 1
+// faultStride is the distance between the file operations that the fault tests make fail.
+const faultStride = 1

@@ -12,15 +12,15 @@ import (
 	"github.com/kalda/kalda/internal/format/textfile"
 )
 
-// Properties is meta.properties: whose a log directory is.
+// Properties is the content of meta.properties, which ties a log directory to a cluster and a node.
 type Properties struct {
-	Version     int // 1, or 0 if it was formatted in ZooKeeper mode; a migration leaves that
+	Version     int // 1, or 0 if it was formatted in ZooKeeper mode; a migration does not change it
 	ClusterID   string
-	NodeID      int32  // -1 for none
-	DirectoryID string // base64 UUID, empty for none
+	NodeID      int32  // -1 if there is none
+	DirectoryID string // a base64 UUID, or empty
 }
 
-// LoadProperties reads dir's meta.properties; fs.ErrNotExist if there is none.
+// LoadProperties reads dir's meta.properties. It returns fs.ErrNotExist if there is none.
 func LoadProperties(fsys vfs.FS, dir string) (*Properties, error) {
 	name := filepath.Join(dir, fileMeta)
 	b, err := vfs.ReadFile(fsys, name)
@@ -39,7 +39,7 @@ func SaveProperties(fsys vfs.FS, dir string, p *Properties) error {
 	return vfs.WriteFile(fsys, filepath.Join(dir, fileMeta), p.encode())
 }
 
-// HasProperties says whether dir was formatted.
+// HasProperties reports whether dir has a meta.properties, which means that it was formatted.
 func HasProperties(fsys vfs.FS, dir string) (bool, error) {
 	_, err := fsys.Stat(filepath.Join(dir, fileMeta))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -83,7 +83,7 @@ func decodeProperties(b []byte) (*Properties, error) {
 		switch {
 		case !ok:
 		case err != nil, key == "version" && n != 0 && n != 1:
-			return nil, fmt.Errorf("%w: %s=%q", ErrCorrupt, key, text)
+			return nil, fmt.Errorf("%w: invalid value %s=%q", ErrCorrupt, key, text)
 		case key == "version":
 			p.Version = int(n)
 		default:

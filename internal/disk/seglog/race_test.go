@@ -2,8 +2,8 @@
 
 package seglog
 
-// allocBudget: the race detector makes pools forget on purpose.
+// allocBudget is high, because the race detector makes pools drop their items on purpose.
 const allocBudget = 10
 
-// everyNth operation fails in its turn: the race detector is slow, and sees the same in some.
-const everyNth = 13
+// faultStride skips most operations, because the race detector is slow and a sample shows it the same races.
+const faultStride = 13

@@ -11,28 +11,28 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Slice is a range of whole bytes of one segment's file: batches, the last one possibly cut. Its file stays
-// open, and its bytes readable, until Release. The zero Slice is empty.
+// Slice is a range of bytes in one segment's log file. It holds batches, of which the last may be incomplete.
+// The file stays open, and the bytes readable, until Release. The zero Slice is empty.
 type Slice struct {
 	seg *segment
 	h   *handle
 	pos int64
 	n   int
 
-	first     int64 // size of the first batch, 0 if it isn't known
-	endsEarly bool  // ReadForConsumer has cut it, and waiting adds nothing
+	firstBatchSize int64 // 0 if it is unknown
+	endsEarly      bool  // ReadForConsumer has shortened the slice, so waiting for appends would add nothing.
 }
 
-// Len is the number of bytes.
+// Len returns the number of bytes.
 func (s *Slice) Len() int { return s.n }
 
-// Pos is the position of the first byte in the file.
+// Pos returns the position of the first byte in the file.
 func (s *Slice) Pos() int64 { return s.pos }
 
 // Removed reports whether the slice's segment has been removed. Its disk space stays in use until Release.
 func (s *Slice) Removed() bool { return s.seg != nil && s.seg.removed.Load() }
 
-// File is the file to send from; nil if it isn't one of the operating system.
+// File returns the file for use with sendfile, or nil if the slice is not backed by an operating system file.
 func (s *Slice) File() *os.File {
 	if s.h == nil {
 		return nil
@@ -40,7 +40,7 @@ func (s *Slice) File() *os.File {
 	return s.h.OS()
 }
 
-// ReadAt reads inside the slice.
+// ReadAt implements io.ReaderAt. off is relative to the start of the slice.
 func (s *Slice) ReadAt(b []byte, off int64) (int, error) {
 	if off >= int64(s.n) {
 		return 0, io.EOF
@@ -59,7 +59,7 @@ func (s *Slice) ReadAt(b []byte, off int64) (int, error) {
 // AppendTo appends the slice's bytes to dst.
 func (s *Slice) AppendTo(dst []byte) ([]byte, error) { return s.AppendRange(dst, 0, s.n) }
 
-// AppendRange appends n bytes from off on to dst.
+// AppendRange appends n bytes of the slice, starting at off, to dst.
 func (s *Slice) AppendRange(dst []byte, off, n int) ([]byte, error) {
 	if n == 0 {
 		return dst, nil
@@ -72,26 +72,26 @@ func (s *Slice) AppendRange(dst []byte, off, n int) ([]byte, error) {
 	return dst[:at+n], nil
 }
 
-// Cut leaves n bytes from off on.
+// Cut narrows the slice to the n bytes that start at off.
 func (s *Slice) Cut(off, n int) {
 	s.pos += int64(off)
 	s.n = n
 }
 
-// Headers calls fn with the header of each whole batch in the slice, valid during the call, and where the
-// batch ends in it, until fn returns false.
+// Headers calls fn for each complete batch in the slice, until fn returns false. fn gets the batch's header,
+// which is valid during the call, and the position in the slice where the batch ends.
 func (s *Slice) Headers(fn func(v batch.View, end int) bool) error {
 	if s.n == 0 {
 		return nil
 	}
-	var failed error
+	var readErr error
 	_, err := walkHeaders(s.h, s.pos, s.pos+int64(s.n), func(hd *header, b []byte) bool {
 		if hd.magic < 2 {
-			b, failed = readUpconverted(s.h, hd)
+			b, readErr = readUpconverted(s.h, hd)
 		}
-		return failed == nil && fn(b, int(hd.pos+hd.size-s.pos))
+		return readErr == nil && fn(b, int(hd.pos+hd.size-s.pos))
 	})
-	return errors.Join(failed, err)
+	return errors.Join(readErr, err)
 }
 
 // readUpconverted reads an entry of format 0 or 1 as a batch of format 2.
@@ -103,8 +103,9 @@ func readUpconverted(h *handle, hd *header) (batch.View, error) {
 	return batch.Upconvert(entry, nil)
 }
 
-// AppendBatches appends the slice's whole batches to dst, all in format 2, for a caller that reads records.
-// It ends before a legacy entry that cannot be decoded, or returns a HoleError if that is the first.
+// AppendBatches appends the slice's complete batches to dst, all in format 2, for a caller that reads
+// records. It stops before a legacy entry that cannot be decoded, or returns a HoleError if that entry is the
+// first.
 func (s *Slice) AppendBatches(dst []byte) ([]byte, error) {
 	start := len(dst)
 	dst, err := s.AppendTo(dst)
@@ -117,8 +118,8 @@ func (s *Slice) AppendBatches(dst []byte) ([]byte, error) {
 			break
 		}
 	}
-	dst, rest = dst[:len(dst)-len(rest)], slices.Clone(wholeBatches(rest))
-	for len(rest) > 0 && len(dst)-start < s.n { // decompression must not multiply the caller's bound
+	dst, rest = dst[:len(dst)-len(rest)], slices.Clone(completeBatches(rest))
+	for len(rest) > 0 && len(dst)-start < s.n { // Decompression must not multiply the caller's limit.
 		var entry []byte
 		entry, rest, _ = batch.NextEntry(rest)
 		v, err := batch.Upconvert(entry, nil)
@@ -136,7 +137,7 @@ func (s *Slice) AppendBatches(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// Release gives the file back.
+// Release gives up the slice's reference on its file, and empties the slice.
 func (s *Slice) Release() {
 	if s.h != nil {
 		s.h.release()
@@ -152,9 +153,12 @@ func (l *Log) LeavesBacklog(s *Slice, bound batch.Offset) bool {
 	return s.n == 0 || s.endsEarly || i >= 0 && segs[i].base > s.seg.base
 }
 
-// Read finds the bytes from the batch that holds offset from, or the next one, up to the batch that holds
-// bound, or the end of the segment: at most maxBytes unless minOne asks for one whole batch however big.
-// Nothing there yet: an empty slice. Before the start or after the end of the log: ErrOffsetOutOfRange.
+// Read returns the bytes from the batch that holds offset from, or from the next batch if from is in a gap.
+// They end before the batch that holds bound, at a known hole, or at the end of the segment. They are limited
+// to maxBytes, but minOne asks for the whole first batch however large it is.
+//
+// The slice is empty if there is nothing to read yet. The error is ErrOffsetOutOfRange if from is before the
+// start or after the end of the log, and a HoleError if from is in a hole.
 func (l *Log) Read(from, bound batch.Offset, maxBytes int, minOne bool) (Slice, error) {
 	return l.readWithRetries(from, bound, maxBytes, minOne, stopAtHoles)
 }
@@ -170,13 +174,13 @@ const (
 func (l *Log) readWithRetries(
 	from, bound batch.Offset, maxBytes int, minOne bool, holes holePolicy,
 ) (Slice, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return Slice{}, err
 	}
 	for try := 0; ; try++ {
 		s, err := l.read(from, bound, maxBytes, minOne, holes)
-		// A segment can be deleted between finding and opening it: its successors are in the next list.
-		if err == nil || try > 2 || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errMended) {
+		// A segment can be deleted after read has found it and before it is opened. A retry sees the new list.
+		if err == nil || try > 2 || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errRetryAfterRepair) {
 			return s, err
 		}
 	}
@@ -188,66 +192,67 @@ func (l *Log) read(from, bound batch.Offset, maxBytes int, minOne bool, holes ho
 		return Slice{}, ErrOffsetOutOfRange
 	}
 	bound = min(bound, end)
-	if hole := l.hole(from); hole != nil && holes == stopAtHoles {
+	if hole := l.nextHole(from); hole != nil && holes == stopAtHoles {
 		if hole.First <= from {
-			return Slice{}, l.fault("read", hole)
+			return Slice{}, l.wrapErr("read", hole)
 		}
 		bound = min(bound, hole.First)
 	}
 	segs := l.segments()
 	for i := max(floorSegment(segs, from), 0); i < len(segs) && from < bound && segs[i].base < bound; i++ {
-		whole := i+1 < len(segs) && segs[i+1].base <= bound
-		s, err := segs[i].slice(from, bound, whole)
+		toEnd := i+1 < len(segs) && segs[i+1].base <= bound
+		s, err := segs[i].slice(from, bound, toEnd)
 		switch {
 		case s.n == 0:
 		case i+1 < len(segs):
 			err = segs[i].checkGap(&s, from, segs[i+1].base)
-		case s.first > 0: // Reads of the latest appends are located in memory, and stay free of I/O.
+		case s.firstBatchSize > 0: // Reads of the latest appends are located in memory, and stay free of I/O.
 			err = segs[i].checkGap(&s, from, end)
 		}
 		if err != nil {
 			s.Release()
-			return Slice{}, l.fault("read", l.stepOver(segs[i], err))
+			return Slice{}, l.wrapErr("read", l.repairAfterReadError(segs[i], err))
 		}
-		if segs[i].bad.CompareAndSwap(true, false) {
-			if err := l.repair(segs[i]); err != nil {
+		if segs[i].indexCorrupt.CompareAndSwap(true, false) {
+			if err := l.repairSegment(segs[i]); err != nil {
 				s.Release()
-				return s, l.fault("make indexes again", err)
+				return s, l.wrapErr("rebuild indexes", err)
 			}
 		}
 		if s.n > 0 {
-			return s, l.fault("read", s.limit(maxBytes, minOne))
+			return s, l.wrapErr("read", s.limit(maxBytes, minOne))
 		}
 	}
 	return Slice{}, nil
 }
 
-// errMended says that a read is to be tried again.
-var errMended = errors.New("damage was stepped over")
+// errRetryAfterRepair means that a read has repaired its segment and must be repeated.
+var errRetryAfterRepair = errors.New("the segment was repaired during the read")
 
-// stepOver mends a segment in which a reader met something else than a batch: err says what. If that works it
-// returns errMended. It is tried once: it may take long.
-func (l *Log) stepOver(s *segment, err error) error {
-	if !s.torn.Load() || s.hopeless.Load() || l.dir.standalone {
+// repairAfterReadError repairs a segment if the failed read has flagged it as damaged, and then returns
+// errRetryAfterRepair. Otherwise it returns err. A repair reads the whole segment, so one that has failed is
+// not repeated. Standalone logs are never repaired.
+func (l *Log) repairAfterReadError(s *segment, err error) error {
+	if !s.needsRepair.Load() || s.repairFailed.Load() || l.dir.standalone {
 		return err
 	}
-	if again := l.repair(s); again != nil {
-		if !s.hopeless.Swap(true) {
-			l.dir.o.Logger.Error("damage in the log can't be stepped over", "error", again)
+	if repairErr := l.repairSegment(s); repairErr != nil {
+		if !s.repairFailed.Swap(true) {
+			l.dir.opts.Logger.Error("cannot repair a damaged segment: reads that reach the damage will fail", "error", repairErr)
 		}
-		return errors.Join(err, again)
+		return errors.Join(err, repairErr)
 	}
-	s.torn.Store(false)
-	s.stepped.Store(true)
-	return errMended
+	s.needsRepair.Store(false)
+	s.repaired.Store(true)
+	return errRetryAfterRepair
 }
 
-// slice is all bytes of the segment from offset from to bound, or to its end if whole.
-func (s *segment) slice(from, bound batch.Offset, whole bool) (Slice, error) {
+// slice returns the segment's bytes from offset from to offset bound, or to its end if toEnd is set.
+func (s *segment) slice(from, bound batch.Offset, toEnd bool) (Slice, error) {
 	limit := s.size.Load()
 	var err error
-	if !whole {
-		if limit, err = s.position(bound); err != nil {
+	if !toEnd {
+		if limit, err = s.positionOf(bound); err != nil {
 			return Slice{}, err
 		}
 	}
@@ -259,18 +264,19 @@ func (s *segment) slice(from, bound batch.Offset, whole bool) (Slice, error) {
 	if err != nil {
 		return Slice{}, err
 	}
-	return Slice{seg: s, h: h, pos: pos, n: int(limit - pos), first: first}, nil
+	return Slice{seg: s, h: h, pos: pos, n: int(limit - pos), firstBatchSize: first}, nil
 }
 
-// limit cuts the slice to maxBytes, or to its first batch, or to nothing if not even that fits and needn't.
+// limit shortens the slice to maxBytes. If the first batch is larger than that, it keeps just that batch if
+// minOne is set, and nothing otherwise.
 func (s *Slice) limit(maxBytes int, minOne bool) error {
 	if s.n <= maxBytes {
 		return nil
 	}
-	first := int(s.first)
+	first := int(s.firstBatchSize)
 	if first == 0 {
-		buf := chunks.Get().(*[]byte)
-		defer chunks.Put(buf)
+		buf := pageBuffers.Get().(*[]byte)
+		defer pageBuffers.Put(buf)
 		b := (*buf)[:batch.LogOverhead]
 		if err := readFull(s.h.File, b, s.pos); err != nil {
 			s.Release()
@@ -289,22 +295,22 @@ func (s *Slice) limit(maxBytes int, minOne bool) error {
 	return nil
 }
 
-// Visit calls fn with every batch from the one that holds offset from to the end of the log, whole and in
-// order, until fn returns an error. The bytes are valid during the call. It is how an owner makes its state
-// again from the newest snapshot.
+// Visit calls fn with every batch, in order, from the one that holds offset from to the end of the log. It
+// stops when fn returns an error. The bytes are valid during the call. The owner uses it to replay the log
+// from its newest snapshot.
 func (l *Log) Visit(from batch.Offset, fn func(v batch.View) error) error {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	segs := l.segments()
 	for i := max(floorSegment(segs, from), 0); i < len(segs); i++ {
 		s := segs[i]
-		pos, err := s.position(from)
+		pos, err := s.positionOf(from)
 		if err != nil {
-			return l.fault("read", err)
+			return l.wrapErr("read", err)
 		}
 		if err := s.visit(pos, fn); err != nil {
-			return l.fault("read", err)
+			return l.wrapErr("read", err)
 		}
 	}
 	return nil
@@ -320,12 +326,12 @@ func (s *segment) visit(pos int64, fn func(v batch.View) error) error {
 		return err
 	}
 	defer h.release()
-	var stop error
+	var visitErr error
 	_, err = walkBatches(h, pos, size, func(_ *header, b []byte) bool {
-		if b, stop = batch.Upconvert(b, nil); stop == nil {
-			stop = fn(b)
+		if b, visitErr = batch.Upconvert(b, nil); visitErr == nil {
+			visitErr = fn(b)
 		}
-		return stop == nil
+		return visitErr == nil
 	})
-	return errors.Join(stop, err)
+	return errors.Join(visitErr, err)
 }

@@ -15,7 +15,7 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 	for err == nil && s.n > 0 {
 		epochs := l.epochsStartingIn(from, bound)
 		// The size of the first batch is unknown only among the latest appends, whose reads stay free of I/O.
-		if s.first != batch.HeaderSize && len(epochs) == 0 {
+		if s.firstBatchSize != batch.HeaderSize && len(epochs) == 0 {
 			break
 		}
 		last, found, readErr := s.lastEmptyBatch(s.pos, bound)
@@ -24,7 +24,7 @@ func (l *Log) ReadForConsumer(from, bound batch.Offset, maxBytes int, minOne boo
 		}
 		if readErr != nil {
 			s.Release()
-			return Slice{}, l.fault("read", readErr)
+			return Slice{}, l.wrapErr("read", readErr)
 		}
 		if !found {
 			break
@@ -71,7 +71,7 @@ func (s *Slice) lastEmptyBatch(pos int64, bound batch.Offset) (last header, foun
 // endBeforeEmptyEpochStart shortens a slice that does not begin with an emptied batch.
 func (s *Slice) endBeforeEmptyEpochStart(epochs []EpochEntry, bound batch.Offset) error {
 	for _, e := range epochs {
-		pos, err := s.seg.position(e.Start)
+		pos, err := s.seg.positionOf(e.Start)
 		switch {
 		case errors.Is(err, ErrCorrupt): // The batches before the damage must stay readable.
 			return nil

@@ -7,8 +7,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// rebuildEpochs reads the epochs from the batch headers below the recovery point. Recovery adds the others.
-func (l *Log) rebuildEpochs() error {
+// rebuildSyncedEpochs reads the epochs from the batch headers before the recovery point. The recovery scan
+// adds the others.
+func (l *Log) rebuildSyncedEpochs() error {
 	return l.visitEpochs(func(hd *header) {
 		if hd.last < l.RecoveryPoint() && hd.epoch > l.epochs.latest() {
 			l.epochs.assign(hd.epoch, hd.base)
@@ -16,16 +17,17 @@ func (l *Log) rebuildEpochs() error {
 	})
 }
 
-// replaceEpochs reads the epochs from all batch headers. No checksum covers a batch's epoch, so a batch is
-// ignored if its epoch is later than epochLimit, or is out of order with its neighbours and the file.
-func (l *Log) replaceEpochs() error {
+// rebuildAllEpochs replaces the epochs with those in all batch headers. No checksum covers a batch's epoch,
+// so a batch is ignored if its epoch is later than epochLimit, or is out of order with its neighbours and the
+// file.
+func (l *Log) rebuildAllEpochs() error {
 	var rebuilt epochCache
 	previous := EpochEntry{Epoch: NoEpoch}
 	limit, err := l.epochLimit()
 	if err != nil {
 		return err
 	}
-	take := func(next EpochEntry) {
+	acceptPrevious := func(next EpochEntry) {
 		outlier := previous.Epoch > next.Epoch && next.Epoch >= rebuilt.latest() &&
 			previous.Epoch != l.epochs.at(previous.Start)
 		if previous.Epoch > rebuilt.latest() && !outlier {
@@ -35,13 +37,13 @@ func (l *Log) replaceEpochs() error {
 	}
 	err = l.visitEpochs(func(hd *header) {
 		if hd.epoch <= limit {
-			take(EpochEntry{hd.epoch, hd.base})
+			acceptPrevious(EpochEntry{hd.epoch, hd.base})
 		}
 	})
 	if err != nil {
 		return err
 	}
-	take(EpochEntry{Epoch: limit})
+	acceptPrevious(EpochEntry{Epoch: limit})
 	rebuilt.truncateStart(l.StartOffset())
 	l.epochs.set(rebuilt.entries())
 	l.dir.dirty.Store(true)
@@ -71,12 +73,12 @@ func (l *Log) epochLimit() (batch.Epoch, error) {
 func (l *Log) visitEpochs(fn func(*header)) error {
 	segs := l.segments()
 	for i, s := range segs {
-		order := offsetOrder{fn: fn, end: s.base}
+		corrector := baseOffsetCorrector{fn: fn, end: s.base}
 		h, err := s.open()
 		if err != nil {
 			return err
 		}
-		err = walkPastDamage(h.File, order.add)
+		err = walkPastDamage(h.File, corrector.add)
 		h.release()
 		if err != nil {
 			return err
@@ -85,13 +87,13 @@ func (l *Log) visitEpochs(fn func(*header)) error {
 		if i+1 < len(segs) {
 			next = segs[i+1].base
 		}
-		order.flush(next)
+		corrector.flush(next)
 	}
 	return nil
 }
 
-// walkPastDamage is walk over a whole file. Where there is no header, it continues at the next intact batch.
-// The search begins within the last batch that it saw, whose length may be the damaged field.
+// walkPastDamage is like walk for a whole file, but continues at the next intact batch after an invalid
+// header. The search begins within the last batch that it saw, whose length may be the damaged field.
 func walkPastDamage(f vfs.File, fn func(*header)) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -117,27 +119,28 @@ func walkPastDamage(f vfs.File, fn func(*header)) error {
 				from = stop + 1
 			}
 		}
-		if pos, err = nextWhole(f, from, size); err != nil {
+		if pos, err = findIntactEntry(f, from, size); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// offsetOrder passes the headers of a segment to fn, with a base offset corrected if it overlaps a neighbour.
-type offsetOrder struct {
+// baseOffsetCorrector passes the headers of a segment to fn. If a batch overlaps a neighbour, fn gets a
+// header with a corrected base offset. The file is not changed.
+type baseOffsetCorrector struct {
 	fn      func(*header)
-	end     batch.Offset // of the batches before pending
+	end     batch.Offset // the offset after the batches before pending
 	pending header       // waits for its successor; size is 0 if there is none
 }
 
-func (o *offsetOrder) add(hd *header) {
+func (o *baseOffsetCorrector) add(hd *header) {
 	o.flush(hd.base)
 	o.pending = *hd
 }
 
-// flush passes the pending header on. next is the base offset of what follows it.
-func (o *offsetOrder) flush(next batch.Offset) {
+// flush passes the pending header to fn. next is the base offset of the batch or segment that follows it.
+func (o *baseOffsetCorrector) flush(next batch.Offset) {
 	hd := &o.pending
 	if hd.size == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// slowRename lets others run between a rename and what follows on it.
+// slowRename lets other goroutines run between a rename and the caller's next step.
 type slowRename struct{ vfs.FS }
 
 func (s slowRename) Rename(from, to string) error {
@@ -20,11 +20,11 @@ func (s slowRename) Rename(from, to string) error {
 	return err
 }
 
-// Who reads a log while its directory gets another name finds its files.
+// A reader finds a log's files while its folder is being renamed.
 func TestReadWhileRenamed(t *testing.T) {
 	d := openDir(t, slowRename{vfs.NewMem()})
 	l := openLog(t, d)
-	fill(t, l, 40)
+	appendBatches(t, l, 40)
 	if err := l.AppendAborted(AbortedTxn{ProducerID: 1, First: 3, Last: 8, LastStable: 9}); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestReadWhileRenamed(t *testing.T) {
 	done := make(chan error, 1)
 	go func() {
 		for !over.Load() {
-			l.closeIdle()
+			l.closeSegmentFiles()
 			s, err := l.Read(0, 6, 1<<20, true)
 			s.Release()
 			if err != nil {
@@ -51,17 +51,17 @@ func TestReadWhileRenamed(t *testing.T) {
 	}
 }
 
-func TestSweepRepeatsADeletionThatAFullDiskRefused(t *testing.T) {
+func TestPurgeRetriesADeletionThatAFullDiskRefused(t *testing.T) {
 	f := vfs.NewFaults(vfs.NewMem())
 	d := openDir(t, f)
 	l := openLog(t, d)
 	mustAppend(t, l, oneBatch(t, 0, 3, 1, 0))
 	f.Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
-	if l.Delete() == nil || d.Sweep(0) == nil {
+	if l.Delete() == nil || d.PurgeDeleted(0) == nil {
 		t.Fatal("the rename did not fail")
 	}
 	f.Clear()
-	if err := d.Sweep(0); err != nil || d.Has("t", 0) {
+	if err := d.PurgeDeleted(0); err != nil || d.Has("t", 0) {
 		t.Error("the log is still there", err)
 	}
 }
@@ -78,7 +78,7 @@ func TestDiscardCompletesADeletionThatAFullDiskRefused(t *testing.T) {
 	if err := d.Discard("t", 0); err != nil || d.Has("t", 0) {
 		t.Error("the log is still there", err)
 	}
-	if err := d.Sweep(0); err != nil {
+	if err := d.PurgeDeleted(0); err != nil {
 		t.Error(err)
 	}
 }

@@ -22,12 +22,12 @@ const (
 	MinReserve = 64 << 10
 	maxReserve = 16 << 20
 
-	reserveInodes = 8        // empty files; a roll makes four, and a checkpoint or an election one
-	firstRelease  = 16 << 10 // bytes; each further release for the same operation is twice as large
+	reserveInodes     = 8        // empty files; a roll creates four, and a checkpoint or an election one
+	firstReleaseBytes = 16 << 10 // bytes; each further release for the same operation is twice as large
 )
 
-// ReserveSize is the size of a Reserve on a file system of that many bytes, or of an unknown size if
-// that is negative.
+// ReserveSize returns the size of a Reserve for a file system of total bytes. total is negative if it is
+// unknown.
 func ReserveSize(total int64) int64 {
 	if total < 0 {
 		return maxReserve
@@ -50,29 +50,30 @@ type Reserve struct {
 	log  *slog.Logger
 
 	depleted   atomic.Bool // Bytes or inodes are missing, and the disk has none.
-	lacksBytes atomic.Bool
+	lacksBytes atomic.Bool // Bytes are missing, so Admit refuses appends.
 
-	mu      sync.Mutex // held while the files change, never during the work
+	mu      sync.Mutex // held while the reserve's files change, but not while Use runs its work
 	retries int        // calls of Use that are repeating their work with released space
 }
 
-// NewReserve returns the reserve of a directory. It touches no disk; the first Refill creates the files.
+// NewReserve returns the reserve of a directory. The first Refill creates its files.
 func NewReserve(fsys vfs.FS, dir string, size int64, log *slog.Logger) *Reserve {
 	return &Reserve{fs: fsys, path: filepath.Join(dir, fileReserve), size: size, log: log}
 }
 
-// LacksSpace reports whether an operation may succeed once space or inodes are free. A failed sync may not,
-// whatever its cause.
+// LacksSpace reports whether an operation that failed with err may succeed once space or inodes are free.
+// That is never so after a failed sync, whatever its cause.
 func LacksSpace(err error) bool { return vfs.IsFull(err) && !errors.Is(err, ErrSync) }
 
-// Use calls work, and repeats it with more and more of the reserve released for as long as it lacks space.
+// Use calls work. As long as work fails for lack of space, Use releases a larger part of the reserve and
+// calls it again. Afterwards it refills the reserve.
 func (r *Reserve) Use(work func() error) error {
 	err := work()
 	if r == nil || !LacksSpace(err) {
 		return err
 	}
 	r.addRetries(1)
-	for bytes := int64(firstRelease); LacksSpace(err) && r.release(bytes); bytes = min(2*bytes, r.size) {
+	for bytes := int64(firstReleaseBytes); LacksSpace(err) && r.release(bytes); bytes = min(2*bytes, r.size) {
 		err = work()
 	}
 	r.addRetries(-1)
@@ -110,7 +111,8 @@ func (r *Reserve) release(bytes int64) (freed bool) {
 
 func (r *Reserve) inodePath(i int) string { return fmt.Sprint(r.path, ".", i) }
 
-// Refill takes back what is missing, as far as there is space. Other errors are left for the logs to meet.
+// Refill grows the reserve back to its size, as far as there is space. It does nothing while Use is retrying.
+// It ignores errors other than a full disk, because the logs will report those.
 func (r *Reserve) Refill() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,7 +131,7 @@ func (r *Reserve) refillBytes() error {
 	if err != nil || info.Size() >= r.size || vfs.Allocate(f, r.size) == nil {
 		return err
 	}
-	// Writing also takes the last blocks, where Allocate gives all or nothing.
+	// Allocate gives all or nothing, whereas writes also take the last free blocks.
 	chunk := make([]byte, MinReserve)
 	for at := info.Size(); at < r.size && err == nil; at += MinReserve {
 		_, _ = rand.Read(chunk) // Zeros take no space on a file system that compresses.
@@ -147,7 +149,7 @@ func (r *Reserve) refillInodes() error {
 	return nil
 }
 
-// setDepleted logs changes of the state. The caller holds mu.
+// setDepleted records what the reserve lacks, and logs a change of state. The caller holds mu.
 func (r *Reserve) setDepleted(bytes, inodes bool) {
 	r.lacksBytes.Store(bytes)
 	depleted := bytes || inodes
@@ -155,10 +157,10 @@ func (r *Reserve) setDepleted(bytes, inodes bool) {
 		return
 	}
 	if depleted {
-		r.log.Warn("the disk is out of space or inodes: only metadata and deletions are written, from the reserve; "+
+		r.log.Warn("the disk is out of space or inodes: reserved space is used for metadata and deletions only; "+
 			"delete a topic or lower its retention", "reserve", r.path)
 	} else {
-		r.log.Info("the disk's reserve is complete again", "reserve", r.path)
+		r.log.Info("the disk has free space again: the reserved space is restored", "reserve", r.path)
 	}
 }
 
@@ -177,10 +179,10 @@ func (r *Reserve) Admit() error {
 	return nil
 }
 
-// WithSpace calls work that leads to free space, and that can be repeated. If the disk is full, the files
-// that wait for file.delete.delay.ms go first, and then the reserve is used.
+// WithSpace runs work that will free space but needs some first. work must be safe to repeat. If the
+// disk is full, it first removes the files that wait for file.delete.delay.ms, and then uses the reserve.
 func (d *Dir) WithSpace(work func() error) error {
-	return d.o.Reserve.Use(func() error {
+	return d.opts.Reserve.Use(func() error {
 		err := work()
 		if LacksSpace(err) && d.SweepAll() {
 			err = work()
@@ -189,5 +191,5 @@ func (d *Dir) WithSpace(work func() error) error {
 	})
 }
 
-// WithSpace is that of the log's directory.
+// WithSpace calls the method of that name on the log's directory.
 func (l *Log) WithSpace(work func() error) error { return l.dir.WithSpace(work) }

@@ -11,15 +11,15 @@ import (
 
 // openWithReserve returns a log of several segments in a directory with a complete reserve.
 func openWithReserve(t *testing.T, fsys vfs.FS) (*Log, *Reserve) {
-	o := quiet
-	o.Reserve = NewReserve(fsys, "/data", MinReserve, quiet.Logger)
+	o := quietOptions
+	o.Reserve = NewReserve(fsys, "/data", MinReserve, quietOptions.Logger)
 	d, err := OpenDir(fsys, "/data", o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	o.Reserve.Refill()
 	l := openLog(t, d)
-	fill(t, l, 60)
+	appendBatches(t, l, 60)
 	return l, o.Reserve
 }
 
@@ -48,7 +48,7 @@ func TestReserveReleasesWhatIsNeededAndComesBeforeAppends(t *testing.T) {
 	}
 }
 
-func TestReserveGivesUp(t *testing.T) {
+func TestReserveStopsRetryingWhenSpaceCannotHelp(t *testing.T) {
 	m := vfs.NewMem()
 	_, r := openWithReserve(t, m)
 	before, calls := m.Usage(), 0
@@ -64,7 +64,7 @@ func TestReserveGivesUp(t *testing.T) {
 	}
 }
 
-func TestDeletedFilesGoBeforeTheReserveIsUsed(t *testing.T) {
+func TestDeletedFilesAreRemovedBeforeTheReserveIsUsed(t *testing.T) {
 	m := vfs.NewMem()
 	l, r := openWithReserve(t, m)
 	if n, err := l.DeleteBefore(l.EndOffset()); n == 0 || err != nil {
@@ -76,11 +76,11 @@ func TestDeletedFilesGoBeforeTheReserveIsUsed(t *testing.T) {
 	}
 }
 
-func TestSegmentsGoWithoutAnySpace(t *testing.T) {
+func TestSegmentsAreDeletedOnAFullDisk(t *testing.T) {
 	m := vfs.NewMem()
 	faults := vfs.NewFaults(m)
 	l := openLog(t, openDir(t, faults))
-	fill(t, l, 60)
+	appendBatches(t, l, 60)
 	faults.Fail(vfs.OpWrite, "", 1, vfs.Fault{Err: syscall.EDQUOT, Forever: true})
 	faults.Fail(vfs.OpRename, "", 1, vfs.Fault{Err: syscall.EDQUOT, Forever: true})
 	if err := l.Roll(0); !LacksSpace(err) {
@@ -99,10 +99,10 @@ func TestAppendThatFillsTheDiskLeavesNothing(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
 	l.SetConfig(DefaultConfig())
-	fill(t, l, 1)
+	appendBatches(t, l, 1)
 	m.SetLimit(m.Usage())
 	err := l.Append(0, oneBatch(t, 3, 1000, 1000, 0))
-	if b, _ := vfs.ReadFile(m, l.active().name(suffixLog)); !LacksSpace(err) || len(b) != len(contents(t, l)) {
+	if b, _ := vfs.ReadFile(m, l.active().filePath(suffixLog)); !LacksSpace(err) || len(b) != len(readAll(t, l)) {
 		t.Errorf("%v; the segment has %d bytes", err, len(b))
 	}
 }

@@ -29,7 +29,7 @@ func TestStartOfANewLogSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
-func TestStartSyncsAFirstSegmentBeforeItsRecoveryPointIsSaved(t *testing.T) {
+func TestStartupSyncsAFirstSegmentBeforeItsRecoveryPointIsSaved(t *testing.T) {
 	spec := Spec{Topic: "t", ID: testID, Config: testConfig()}
 	m := vfs.NewMem()
 	l, err := openDir(t, m).Open(spec)

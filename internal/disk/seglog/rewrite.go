@@ -11,80 +11,82 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ErrChanged says that the segments to be replaced aren't in the log any more: it was cut or its start
-// moved.
-var ErrChanged = errors.New("the log changed meanwhile")
+// ErrChanged means that the log changed during an operation that depends on its segments, for example by a
+// truncation, retention or a repair. The operation can be started again.
+var ErrChanged = errors.New("the log changed during the operation")
 
-// Rewriting makes what takes the place of neighbouring segments: one segment, or more if what was kept
-// doesn't fit one. To be ended with Finish or Discard.
+// Rewriting builds the replacement for adjacent sealed segments, in files that end in .cleaned. The
+// replacement is one segment, or several if the kept batches do not fit into one. The caller ends it with
+// Finish or Discard.
 type Rewriting struct {
-	c    *Cleaning
-	old  []*segment
-	made []*segment
-	next batch.Offset // after the last batch appended
-	buf  []byte       // batches not yet written
-	pos  int64        // where they go in the last one made
+	c          *Cleaning
+	oldSegs    []*segment
+	newSegs    []*segment
+	nextOffset batch.Offset // the offset after the last appended batch
+	buf        []byte       // batches that are not written yet
+	pos        int64        // the position of buf in the last new segment
 }
 
-// Rewrite begins to replace n segments from the ith on; none of them is being written to.
+// Rewrite starts to replace the n sealed segments from index i on. It returns ErrChanged if another rewrite
+// of the log is under way.
 func (c *Cleaning) Rewrite(i, n int) (*Rewriting, error) {
-	w := &Rewriting{c: c, old: c.segs[i : i+n]}
-	if !c.l.rewriting.CompareAndSwap(nil, w) {
-		return nil, c.l.fault("rewrite", ErrChanged)
+	w := &Rewriting{c: c, oldSegs: c.segs[i : i+n]}
+	if !c.l.activeRewrite.CompareAndSwap(nil, w) {
+		return nil, c.l.wrapErr("rewrite", ErrChanged)
 	}
-	if err := w.add(w.old[0].base); err != nil {
+	if err := w.startSegment(w.oldSegs[0].base); err != nil {
 		w.Discard()
-		return nil, c.l.fault("clean", err)
+		return nil, c.l.wrapErr("clean", err)
 	}
 	return w, nil
 }
 
-// add starts the next segment.
-func (w *Rewriting) add(base batch.Offset) error {
+// startSegment creates the next new segment.
+func (w *Rewriting) startSegment(base batch.Offset) error {
 	s := newSegment(w.c.l, base)
-	s.rename(suffixCleaned)
-	f, err := s.fs().OpenFile(s.name(suffixLog), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	s.setExtraSuffix(suffixCleaned)
+	f, err := s.fs().OpenFile(s.filePath(suffixLog), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
-	s.data.adopt(nil, f).release()
+	s.logFile.adopt(nil, f).release()
 	s.size.Store(0)
-	s.topLoaded, s.offsets.loaded, s.times.loaded = true, true, true
-	w.made = append(w.made, s)
+	s.maxTimeLoaded, s.offsetIndex.loaded, s.timeIndex.loaded = true, true, true
+	w.newSegs = append(w.newSegs, s)
 	w.pos = 0
-	for _, suffix := range segmentSuffixes[1:] { // what an earlier attempt left
-		if err := s.fs().Remove(s.name(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, suffix := range segmentSuffixes[1:] { // An earlier attempt may have left index files.
+		if err := s.fs().Remove(s.filePath(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return nil
 }
 
-func (w *Rewriting) last() *segment { return w.made[len(w.made)-1] }
+func (w *Rewriting) last() *segment { return w.newSegs[len(w.newSegs)-1] }
 
-// Append writes whole batches, which come in the order of the log.
+// Append adds complete batches, which must be in offset order.
 func (w *Rewriting) Append(b []byte) error {
 	cfg := w.c.l.cfg.Load()
 	for len(b) > 0 {
 		h, ok := parseHeader(b, 0, int64(len(b)))
 		if !ok {
-			return fmt.Errorf("%s: %w: what was to be written is no batch", w.c.l, ErrCorrupt)
+			return fmt.Errorf("%s: %w: the data for a rewritten segment is not a valid batch", w.c.l, ErrCorrupt)
 		}
-		if w.full(&h, cfg) {
-			if err := w.end(); err != nil {
+		if w.shouldRoll(&h, cfg) {
+			if err := w.finishSegment(); err != nil {
 				return err
 			}
-			if err := w.add(h.segmentBase(w.next)); err != nil {
-				return w.c.l.fault("clean", err)
+			if err := w.startSegment(h.segmentBase(w.nextOffset)); err != nil {
+				return w.c.l.wrapErr("clean", err)
 			}
 		}
-		w.next = h.last + 1
+		w.nextOffset = h.last + 1
 		h.pos = w.pos + int64(len(w.buf))
-		w.last().note(&h, cfg.IndexIntervalBytes)
+		w.last().indexBatch(&h, cfg.IndexIntervalBytes)
 		w.buf = append(w.buf, b[:h.size]...)
 		b = b[h.size:]
 		if int64(len(w.buf)) >= w.c.chunk {
-			if err := w.write(); err != nil {
+			if err := w.writeBuffer(); err != nil {
 				return err
 			}
 		}
@@ -92,19 +94,19 @@ func (w *Rewriting) Append(b []byte) error {
 	return nil
 }
 
-// full says whether a batch must go to another segment. That is rare: batches written again can be a little
-// larger, and logs of old versions may have offsets that lie too far apart (KAFKA-6264).
-func (w *Rewriting) full(h *header, cfg *Config) bool {
+// shouldRoll reports whether a batch needs another new segment. That is rare: rewritten batches can be a
+// little larger, and segments from old versions may hold offsets that are too far apart (KAFKA-6264).
+func (w *Rewriting) shouldRoll(h *header, cfg *Config) bool {
 	s, size := w.last(), w.pos+int64(len(w.buf))
 	if int64(h.last-s.base) > math.MaxInt32 {
 		return true
 	}
 	return size > 0 && (size+h.size > cfg.SegmentBytes ||
-		int64(s.offsets.count()) >= cfg.IndexBytes/offsetWidth ||
-		int64(s.times.count()) >= cfg.IndexBytes/timeWidth-1)
+		int64(s.offsetIndex.count()) >= cfg.IndexBytes/offsetEntrySize ||
+		int64(s.timeIndex.count()) >= cfg.IndexBytes/timeEntrySize-1)
 }
 
-func (w *Rewriting) write() error {
+func (w *Rewriting) writeBuffer() error {
 	if admit := w.c.AdmitWrite; admit != nil && len(w.buf) > 0 {
 		if err := admit(int64(len(w.buf))); err != nil {
 			return err
@@ -113,29 +115,30 @@ func (w *Rewriting) write() error {
 	s := w.last()
 	h, err := s.open()
 	if err != nil {
-		return w.c.l.fault("clean", err)
+		return w.c.l.wrapErr("clean", err)
 	}
 	defer h.release()
 	if _, err := h.WriteAt(w.buf, w.pos); err != nil {
-		return w.c.l.fault("clean", err)
+		return w.c.l.wrapErr("clean", err)
 	}
 	w.pos += int64(len(w.buf))
 	s.size.Store(w.pos)
 	w.buf = w.buf[:0]
-	return w.c.l.fault("clean", s.writeIndexes(indexTail))
+	return w.c.l.wrapErr("clean", s.writeIndexes(indexBufferBytes))
 }
 
-// Aborted notes an aborted transaction whose marker was just written, or is about to be.
+// Aborted adds an aborted transaction to the new segment's index. Its marker was just appended, or is about
+// to be.
 func (w *Rewriting) Aborted(t AbortedTxn) error {
 	s := w.last()
-	return w.c.l.fault("clean", s.txn.add(s, t))
+	return w.c.l.wrapErr("clean", s.txn.add(s, t))
 }
 
-// end completes the segment being made and makes it durable, with the age of what it replaces: that is what
-// legacy tombstones and records without a time go by.
-func (w *Rewriting) end() error {
+// finishSegment seals and syncs the last new segment. It gives the file the modification time of the newest
+// old segment, because legacy tombstones and records without timestamps expire by that time.
+func (w *Rewriting) finishSegment() error {
 	s := w.last()
-	if err := w.write(); err != nil {
+	if err := w.writeBuffer(); err != nil {
 		return err
 	}
 	err := s.seal()
@@ -143,156 +146,174 @@ func (w *Rewriting) end() error {
 		err = s.sync(true)
 	}
 	if err != nil {
-		return w.c.l.fault("clean", err)
+		return w.c.l.wrapErr("clean", err)
 	}
-	s.synced = w.pos
-	oldest := w.old[len(w.old)-1]
-	info, err := oldest.fs().Stat(oldest.name(suffixLog))
+	s.syncedBytes = w.pos
+	newestOld := w.oldSegs[len(w.oldSegs)-1]
+	info, err := newestOld.fs().Stat(newestOld.filePath(suffixLog))
 	if err == nil {
-		err = s.fs().Chtime(s.name(suffixLog), info.ModTime())
+		err = s.fs().Chtime(s.filePath(suffixLog), info.ModTime())
 	}
-	return w.c.l.fault("clean", err)
+	return w.c.l.wrapErr("clean", err)
 }
 
-// Discard removes what was made.
+// Discard removes the new segments' files.
 func (w *Rewriting) Discard() {
-	for _, s := range w.made {
-		s.close()
+	for _, s := range w.newSegs {
+		s.closeFiles()
 		for _, suffix := range segmentSuffixes {
-			_ = s.fs().Remove(s.name(suffix)) // the next start does it, else
+			_ = s.fs().Remove(s.filePath(suffix)) // If this fails, the next startup removes it.
 		}
 	}
-	w.made = nil
-	w.c.l.rewriting.CompareAndSwap(w, nil)
+	w.newSegs = nil
+	w.c.l.activeRewrite.CompareAndSwap(w, nil)
 }
 
-// Finish puts what was made in the place of the old segments. ErrChanged: they aren't there any more, and
-// nothing happened.
+// Finish replaces the old segments with the new ones. If the old ones have left the log, it discards the new
+// ones and returns ErrChanged. The steps are:
+//
+//  1. Seal and sync the last new segment. Earlier ones are already synced.
+//  2. Move the recovery point on disk past the old segments (SyncBeforeRemoval), so that recovery does not
+//     take the new gaps for the result of a power loss.
+//  3. Take flushMu and mu, and check that the old segments are still in the log.
+//  4. Swap the files (swapSegments).
+//  5. Remove the producer snapshots of base offsets that no longer exist, and sync the folder.
 func (w *Rewriting) Finish() error {
 	l := w.c.l
-	defer l.rewriting.CompareAndSwap(w, nil)
-	made := w.end() // the file that it looks at may be gone with its segment, so whether it is comes first
-	if i := slices.Index(w.c.segs, w.old[0]) + len(w.old); made == nil && i < len(w.c.segs) {
-		made = l.Secure(w.c.segs[i].base)
+	defer l.activeRewrite.CompareAndSwap(w, nil)
+	// This fails if an old segment was deleted meanwhile. That must be reported as ErrChanged, so the error is
+	// returned only after the checks below.
+	prepareErr := w.finishSegment()
+	if i := slices.Index(w.c.segs, w.oldSegs[0]) + len(w.oldSegs); prepareErr == nil && i < len(w.c.segs) {
+		prepareErr = l.Secure(w.c.segs[i].base)
 	}
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	segs := l.segments()
-	at := slices.Index(segs, w.old[0])
-	if err := w.c.usable(); err != nil {
+	at := slices.Index(segs, w.oldSegs[0])
+	if err := w.c.prepareForChange(); err != nil {
 		w.Discard()
 		return err
 	}
-	if at < 0 || at+len(w.old) >= len(segs) || !slices.Equal(segs[at:at+len(w.old)], w.old) {
+	if at < 0 || at+len(w.oldSegs) >= len(segs) || !slices.Equal(segs[at:at+len(w.oldSegs)], w.oldSegs) {
 		w.Discard()
 		return fmt.Errorf("%s: %w", l, ErrChanged)
 	}
-	if made != nil {
+	if prepareErr != nil {
 		w.Discard()
-		return made
+		return prepareErr
 	}
-	next := slices.Concat(segs[:at], w.made, segs[at+len(w.old):])
-	if err := l.finish(func() error { return w.exchange(next) }); err != nil {
-		return l.fault("replace segments", err)
+	next := slices.Concat(segs[:at], w.newSegs, segs[at+len(w.oldSegs):])
+	if err := l.completeOnDisk(func() error { return w.swapSegments(next) }); err != nil {
+		return l.wrapErr("replace segments", err)
 	}
-	return l.fault("clean", errors.Join(w.dropSnapshots(next), l.dir.fs.SyncDir(l.Path())))
+	return l.wrapErr("clean", errors.Join(w.dropSnapshots(next), l.dir.fs.SyncDir(l.Path())))
 }
 
-// exchange renames the files and shows readers the new list. Whoever opens one of the files meanwhile waits,
-// and then finds it under its new name. What it was stopped at, it goes on with when it is called again; so
-// does the next start.
-func (w *Rewriting) exchange(next []*segment) error {
+// swapSegments renames the files, and publishes next as the log's segments. The protocol is Apache Kafka's,
+// so either broker can recover what the other left:
+//
+//  1. Rename the new segments from .cleaned to .swap. The swap is committed once no .cleaned file is left. A
+//     startup discards the new files before that point, and completes the swap after it.
+//  2. Rename the old segments to .deleted.
+//  3. Rename the new segments to their final names.
+//
+// The folder is not synced between the steps, so they rely on its renames reaching the disk in order. A
+// reader that needs to open one of the files waits, and then finds it under its new name. After an error,
+// another call continues where this one stopped.
+func (w *Rewriting) swapSegments(next []*segment) error {
 	l := w.c.l
-	all := slices.Concat(w.old, w.made)
+	all := slices.Concat(w.oldSegs, w.newSegs)
 	for _, s := range all {
-		s.freeze()
+		s.lockFiles()
 	}
 	defer func() {
 		for _, s := range all {
-			s.thaw()
+			s.unlockFiles()
 		}
-		for _, s := range all { // The new ones were opened outside the budget of files.
-			s.close()
+		for _, s := range all { // The new segments were opened outside the file budget.
+			s.closeFiles()
 		}
 	}()
-	l.namesDirty = true
-	// The other way round, so that as long as one is still .cleaned all that are .swap already count for
-	// nothing.
-	for _, s := range slices.Backward(w.made) {
-		if err := s.move(suffixCleaned, suffixSwap); err != nil {
+	l.fileNamesDirty = true
+	// The first segment is renamed last, because a startup ignores only the .swap files from the first .cleaned
+	// file on.
+	for _, s := range slices.Backward(w.newSegs) {
+		if err := s.renameFiles(suffixCleaned, suffixSwap); err != nil {
 			return err
 		}
 	}
-	for _, s := range w.old {
-		if err := s.move("", suffixDeleted); err != nil {
+	for _, s := range w.oldSegs {
+		if err := s.renameFiles("", suffixDeleted); err != nil {
 			return err
 		}
 	}
-	for _, s := range w.made {
-		if err := s.move(suffixSwap, ""); err != nil {
+	for _, s := range w.newSegs {
+		if err := s.renameFiles(suffixSwap, ""); err != nil {
 			return err
 		}
 	}
 	l.segs.Store(&next)
 	delay := l.cfg.Load().FileDeleteDelayMs
-	for _, s := range w.old {
+	for _, s := range w.oldSegs {
 		s.removed.Store(true)
 		for _, suffix := range segmentSuffixes {
-			l.dir.discard(s.name(suffix), delay)
+			l.dir.scheduleRemoval(s.filePath(suffix), delay)
 		}
 	}
 	return nil
 }
 
-// dropSnapshots removes the producer snapshots at the starts of segments that are no more.
+// dropSnapshots removes the producer snapshots at the old segments' base offsets, unless a segment in next
+// starts there.
 func (w *Rewriting) dropSnapshots(next []*segment) error {
 	return w.c.l.dropSnapshots(func(o batch.Offset) bool {
 		has := func(s *segment) bool { return s.base == o }
-		return slices.ContainsFunc(w.old, has) && !slices.ContainsFunc(next, has)
+		return slices.ContainsFunc(w.oldSegs, has) && !slices.ContainsFunc(next, has)
 	})
 }
 
-// move renames the segment's files; those of its indexes that there are. If one can't be, the others get
-// their names back, as far as they can: readers go on with the old segment. A segment that has another suffix
-// is further on already.
-func (s *segment) move(from, to string) error {
-	if now := s.suffix.Load(); now == nil && from != "" || now != nil && *now != from {
+// renameFiles changes the extra suffix of the segment's files. It does nothing unless the current suffix is
+// from, so a repeated swap skips the steps that are done. If a rename fails, it tries to undo the earlier
+// ones, so that readers can still use the segment.
+func (s *segment) renameFiles(from, to string) error {
+	if current := s.extraSuffix.Load(); current == nil && from != "" || current != nil && *current != from {
 		return nil
 	}
 	for i, suffix := range segmentSuffixes {
-		name := s.log.file(segmentName(s.base) + suffix)
+		name := s.log.filePath(segmentName(s.base) + suffix)
 		err := s.fs().Rename(name+from, name+to)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
-			if suffix == suffixLog { // it may have its new name since the last time
+			if suffix == suffixLog { // An earlier attempt may have renamed it.
 				_, err = s.fs().Stat(name + to)
 			}
 		}
 		if err != nil {
 			for _, done := range segmentSuffixes[:i] {
-				name := s.log.file(segmentName(s.base) + done)
+				name := s.log.filePath(segmentName(s.base) + done)
 				_ = s.fs().Rename(name+to, name+from)
 			}
 			return err
 		}
 	}
-	s.rename(to)
+	s.setExtraSuffix(to)
 	return nil
 }
 
-// freeze keeps everybody from opening the segment's files until thaw.
-func (s *segment) freeze() {
-	s.data.mu.Lock()
-	s.offsets.slot.mu.Lock()
-	s.times.slot.mu.Lock()
+// lockFiles keeps all other goroutines from opening the segment's files until unlockFiles.
+func (s *segment) lockFiles() {
+	s.logFile.mu.Lock()
+	s.offsetIndex.file.mu.Lock()
+	s.timeIndex.file.mu.Lock()
 	s.txn.mu.Lock()
 }
 
-func (s *segment) thaw() {
+func (s *segment) unlockFiles() {
 	s.txn.mu.Unlock()
-	s.times.slot.mu.Unlock()
-	s.offsets.slot.mu.Unlock()
-	s.data.mu.Unlock()
+	s.timeIndex.file.mu.Unlock()
+	s.offsetIndex.file.mu.Unlock()
+	s.logFile.mu.Unlock()
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// scene is one log in a memory file system, driven by a text file.
-type scene struct {
+// scenario is one log in a memory file system, driven by the commands in a file of testdata/scenarios.
+type scenario struct {
 	t    *testing.T
 	fsys *vfs.Mem
 	d    *Dir
@@ -24,7 +24,7 @@ type scene struct {
 
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		s := &scene{t: t, fsys: vfs.NewMem(), cfg: DefaultConfig(), now: 1000}
+		s := &scenario{t: t, fsys: vfs.NewMem(), cfg: DefaultConfig(), now: 1000}
 		s.cfg.IndexIntervalBytes = 150
 		s.open()
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
@@ -37,8 +37,8 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-func (s *scene) open() {
-	d, err := OpenDir(s.fsys, "/data", DirOptions{Logger: quiet.Logger, Now: func() int64 { return s.now }})
+func (s *scenario) open() {
+	d, err := OpenDir(s.fsys, "/data", DirOptions{Logger: quietOptions.Logger, Now: func() int64 { return s.now }})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func (s *scene) open() {
 	}
 }
 
-func arg(c *datadriven.TestData, name string, value int64) int64 {
+func intArg(c *datadriven.TestData, name string, value int64) int64 {
 	for _, a := range c.CmdArgs {
 		if a.Key == name {
 			n, err := strconv.ParseInt(a.Vals[0], 10, 64)
@@ -61,45 +61,45 @@ func arg(c *datadriven.TestData, name string, value int64) int64 {
 	return value
 }
 
-func (s *scene) run(c *datadriven.TestData) (string, error) {
-	s.now = arg(c, "now", s.now)
+func (s *scenario) run(c *datadriven.TestData) (string, error) {
+	s.now = intArg(c, "now", s.now)
 	switch c.Cmd {
 	case "config":
-		s.cfg.SegmentBytes = arg(c, "segment.bytes", s.cfg.SegmentBytes)
-		s.cfg.SegmentMs = arg(c, "segment.ms", s.cfg.SegmentMs)
-		s.cfg.IndexBytes = arg(c, "segment.index.bytes", s.cfg.IndexBytes)
-		s.cfg.RetentionBytes = arg(c, "retention.bytes", s.cfg.RetentionBytes)
-		s.cfg.RetentionMs = arg(c, "retention.ms", s.cfg.RetentionMs)
-		s.cfg.FileDeleteDelayMs = arg(c, "file.delete.delay.ms", s.cfg.FileDeleteDelayMs)
+		s.cfg.SegmentBytes = intArg(c, "segment.bytes", s.cfg.SegmentBytes)
+		s.cfg.SegmentMs = intArg(c, "segment.ms", s.cfg.SegmentMs)
+		s.cfg.IndexBytes = intArg(c, "segment.index.bytes", s.cfg.IndexBytes)
+		s.cfg.RetentionBytes = intArg(c, "retention.bytes", s.cfg.RetentionBytes)
+		s.cfg.RetentionMs = intArg(c, "retention.ms", s.cfg.RetentionMs)
+		s.cfg.FileDeleteDelayMs = intArg(c, "file.delete.delay.ms", s.cfg.FileDeleteDelayMs)
 		s.l.SetConfig(s.cfg)
 		return "", nil
 	case "append":
 		return s.append(c)
 	case "log":
-		return s.show(), nil
+		return s.describe(), nil
 	case "ls":
-		return s.ls(), nil
+		return s.listFiles(), nil
 	case "read":
 		return s.read(c)
 	case "time":
-		o, ok, err := s.l.OffsetForTime(arg(c, "ts", 0), nil)
+		o, ok, err := s.l.OffsetForTime(intArg(c, "ts", 0), nil)
 		return fmt.Sprintf("%v offset=%d timestamp=%d epoch=%d\n", ok, o.Offset, o.Timestamp, o.Epoch), err
 	case "max-timestamp":
 		o, ok, err := s.l.MaxTimestamp(nil)
 		return fmt.Sprintf("%v offset=%d timestamp=%d epoch=%d\n", ok, o.Offset, o.Timestamp, o.Epoch), err
 	case "epoch-end":
-		e, o, err := s.l.EndOffsetForEpoch(batch.Epoch(arg(c, "epoch", 0)))
+		e, o, err := s.l.EndOffsetForEpoch(batch.Epoch(intArg(c, "epoch", 0)))
 		return fmt.Sprintf("epoch=%d end=%d\n", e, o), err
 	case "assign":
-		s.l.AssignEpoch(batch.Epoch(arg(c, "epoch", 0)), batch.Offset(arg(c, "start", 0)))
+		s.l.AssignEpoch(batch.Epoch(intArg(c, "epoch", 0)), batch.Offset(intArg(c, "start", 0)))
 		return "", nil
 	}
-	return s.change(c)
+	return s.runChange(c)
 }
 
-// change runs the commands that change the log without an answer.
-func (s *scene) change(c *datadriven.TestData) (string, error) {
-	o := batch.Offset(arg(c, "offset", int64(s.l.EndOffset())))
+// runChange runs the commands that change the log.
+func (s *scenario) runChange(c *datadriven.TestData) (string, error) {
+	o := batch.Offset(intArg(c, "offset", int64(s.l.EndOffset())))
 	var err error
 	switch c.Cmd {
 	case "truncate":
@@ -116,7 +116,7 @@ func (s *scene) change(c *datadriven.TestData) (string, error) {
 		err = s.l.Roll(s.now)
 	case "retain":
 		var n int
-		n, err = s.l.Retain(s.now, batch.Offset(arg(c, "hw", int64(s.l.EndOffset()))))
+		n, err = s.l.Retain(s.now, batch.Offset(intArg(c, "hw", int64(s.l.EndOffset()))))
 		return fmt.Sprintf("deleted %d\n", n), err
 	case "close":
 		err = s.d.Close(1)
@@ -134,10 +134,10 @@ func (s *scene) change(c *datadriven.TestData) (string, error) {
 	return "", err
 }
 
-func (s *scene) append(c *datadriven.TestData) (string, error) {
-	base := batch.Offset(arg(c, "base", int64(s.l.EndOffset())))
-	for range arg(c, "batches", 1) {
-		b := oneBatch(s.t, base, int(arg(c, "records", 1)), arg(c, "ts", s.now), batch.Epoch(arg(c, "epoch", 0)))
+func (s *scenario) append(c *datadriven.TestData) (string, error) {
+	base := batch.Offset(intArg(c, "base", int64(s.l.EndOffset())))
+	for range intArg(c, "batches", 1) {
+		b := oneBatch(s.t, base, int(intArg(c, "records", 1)), intArg(c, "ts", s.now), batch.Epoch(intArg(c, "epoch", 0)))
 		if err := s.l.Append(s.now, b); err != nil {
 			return "", err
 		}
@@ -146,10 +146,10 @@ func (s *scene) append(c *datadriven.TestData) (string, error) {
 	return fmt.Sprintf("end=%d\n", s.l.EndOffset()), nil
 }
 
-func (s *scene) read(c *datadriven.TestData) (string, error) {
-	from := batch.Offset(arg(c, "from", 0))
-	bound := batch.Offset(arg(c, "bound", int64(s.l.EndOffset())))
-	sl, err := s.l.Read(from, bound, int(arg(c, "max", 1<<20)), !c.HasArg("strict"))
+func (s *scenario) read(c *datadriven.TestData) (string, error) {
+	from := batch.Offset(intArg(c, "from", 0))
+	bound := batch.Offset(intArg(c, "bound", int64(s.l.EndOffset())))
+	sl, err := s.l.Read(from, bound, int(intArg(c, "max", 1<<20)), !c.HasArg("strict"))
 	if err != nil {
 		return "", err
 	}
@@ -168,22 +168,22 @@ func (s *scene) read(c *datadriven.TestData) (string, error) {
 	return out.String(), err
 }
 
-// show is the state of the log in memory.
-func (s *scene) show() string {
+// describe returns the state of the log in memory.
+func (s *scenario) describe() string {
 	var out strings.Builder
 	epochs, _ := s.l.Epochs()
 	fmt.Fprintf(&out, "start=%d end=%d recovery=%d epochs=%v\n",
 		s.l.StartOffset(), s.l.EndOffset(), s.l.RecoveryPoint(), epochs)
 	for _, g := range s.l.segments() {
-		top, at, _ := g.largest()
+		largest, at, _ := g.largestTimestamp()
 		fmt.Fprintf(&out, "segment %d: %d bytes, %d+%d index entries, newest %d at %d\n",
-			g.base, g.size.Load(), g.offsets.count(), g.times.count(), top, at)
+			g.base, g.size.Load(), g.offsetIndex.count(), g.timeIndex.count(), largest, at)
 	}
 	return out.String()
 }
 
-// ls lists the files.
-func (s *scene) ls() string {
+// listFiles lists the partition folders and their files with sizes.
+func (s *scenario) listFiles() string {
 	var out strings.Builder
 	ents, _ := s.fsys.ReadDir("/data")
 	for _, e := range ents {

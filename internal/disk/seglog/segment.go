@@ -14,70 +14,74 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// segment is a file of batches with its indexes. Its content only grows; a truncated one is replaced by a
-// new value.
+// segment is a file of batches with its indexes. A segment only grows: a truncation replaces it with a new
+// segment value for the same files.
 type segment struct {
 	log  *Log
 	base batch.Offset
 
-	size atomic.Int64 // of what readers may see; -1: not looked up yet
-	data slot
-	tail atomic.Pointer[ring]
+	size          atomic.Int64 // how many bytes readers may see; -1 until it is loaded
+	logFile       fileSlot
+	recentAppends atomic.Pointer[appendRing] // nil unless the segment has been the active one in this run
 
-	offsets, times index
-	txn            txnIndex
-	bad            atomic.Bool            // an index was caught lying: Read makes it again
-	torn           atomic.Bool            // something else than a batch was met: Read steps over it
-	stepped        atomic.Bool            // which worked
-	hopeless       atomic.Bool            // which didn't work
-	removed        atomic.Bool            // it has left the log, or the log was deleted or set aside
-	suffix         atomic.Pointer[string] // what its files' names end in, too: .deleted, .cleaned; nil: nothing
-	hasIndex       uint8                  // which index files the listing had: 1 offsets, 2 times
+	offsetIndex, timeIndex index
+	txn                    txnIndex
 
-	// The largest timestamp, and the last offset of the batch that has it; under top.
-	top       sync.Mutex
-	topLoaded bool
-	maxTime   int64
-	maxOffset batch.Offset
-	// unverifiedFrom is the offset of the time index entry that maxTime was loaded from, until the batches
-	// after it have been checked for newer timestamps. Otherwise it is NoOffset.
+	indexCorrupt atomic.Bool // An offset index entry was wrong, so the next Read rebuilds the indexes.
+	needsRepair  atomic.Bool // A reader found invalid bytes or offsets, so the next Read repairs them.
+	repaired     atomic.Bool // Such a repair has succeeded.
+	repairFailed atomic.Bool // Such a repair has failed, and is not tried again.
+	removed      atomic.Bool // The segment has left the log, or the log was deleted or made a stray.
+
+	extraSuffix atomic.Pointer[string] // .deleted, .cleaned or .swap after the usual file names, or nil
+	indexFiles  uint8                  // what the folder's listing showed: 1 for .index plus 2 for .timeindex
+
+	// maxTimeMu guards this group. See max_timestamp.go.
+	maxTimeMu     sync.Mutex
+	maxTimeLoaded bool
+	maxTime       int64        // the largest timestamp, or -1
+	maxTimeOffset batch.Offset // the last offset of the batch that has it
+	// unverifiedFrom is the offset of the time index entry that maxTime was loaded from, until the batches after
+	// it have been checked for newer timestamps. Otherwise it is NoOffset.
 	unverifiedFrom batch.Offset
-	// indexedMax is the largest timestamp that was known before the indexes were last emptied. It replaces
-	// the timestamp in a damaged batch's header.
-	indexedMax entry
+	// formerMaxEntry holds the largest timestamp that was known before the indexes were last emptied. It
+	// replaces the timestamp in a damaged batch's header.
+	formerMaxEntry indexEntry
 
-	// The writer's own, under the log's mutex; of the active segment only.
-	sinceIndex int64 // bytes since the last index entry
-	firstTime  int64 // the first batch's max timestamp, -1 unknown
-	lastTime   int64 // of the last time index entry
-	created    int64
-	jitter     int64
-	synced     int64 // bytes of data known to be durable
+	// Only the writer uses these fields, under the log's mu.
+	bytesSinceIndexEntry int64
+	firstBatchTime       int64 // the largest timestamp of the first batch, or -1 if it is unknown
+	lastIndexedTime      int64 // the timestamp of the last time index entry, or -1
+	activatedMs          int64 // when the segment became the active one in this run
+	jitterMs             int64 // subtracted from segment.ms, so that partitions do not all roll at once
+	syncedBytes          int64 // how much of the log file is known to be durable
 }
 
 func newSegment(l *Log, base batch.Offset) *segment {
-	s := &segment{log: l, base: base, maxTime: -1, maxOffset: NoOffset, firstTime: -1, lastTime: -1}
-	s.offsets.seg, s.offsets.suffix, s.offsets.width = s, suffixIndex, offsetWidth
-	s.times.seg, s.times.suffix, s.times.width = s, suffixTime, timeWidth
-	s.unverifiedFrom, s.indexedMax = NoOffset, entry{-1, -1}
+	s := &segment{
+		log: l, base: base, maxTime: -1, maxTimeOffset: NoOffset, firstBatchTime: -1, lastIndexedTime: -1,
+	}
+	s.offsetIndex.seg, s.offsetIndex.suffix, s.offsetIndex.width = s, suffixIndex, offsetEntrySize
+	s.timeIndex.seg, s.timeIndex.suffix, s.timeIndex.width = s, suffixTimeIndex, timeEntrySize
+	s.unverifiedFrom, s.formerMaxEntry = NoOffset, indexEntry{-1, -1}
 	s.size.Store(-1)
 	return s
 }
 
-// name is the path of one of the segment's files.
-func (s *segment) name(suffix string) string {
-	if more := s.suffix.Load(); more != nil {
-		suffix += *more
+// filePath returns the current path of the segment's file with the given suffix.
+func (s *segment) filePath(suffix string) string {
+	if extra := s.extraSuffix.Load(); extra != nil {
+		suffix += *extra
 	}
-	return s.log.file(segmentName(s.base) + suffix)
+	return s.log.filePath(segmentName(s.base) + suffix)
 }
 
-// rename notes that the segment's files have other names now.
-func (s *segment) rename(suffix string) {
+// setExtraSuffix records that the segment's files now end in suffix. It renames nothing.
+func (s *segment) setExtraSuffix(suffix string) {
 	if suffix == "" {
-		s.suffix.Store(nil)
+		s.extraSuffix.Store(nil)
 	} else {
-		s.suffix.Store(&suffix)
+		s.extraSuffix.Store(&suffix)
 	}
 }
 
@@ -90,121 +94,125 @@ func (s *segment) isCurrent() bool {
 	return i >= 0 && segs[i] == s
 }
 
-// open returns the batches' file, for the caller to release.
+// open returns the segment's log file. The caller releases it.
 func (s *segment) open() (*handle, error) {
-	return s.data.acquire(s.log.dir.o.Files, func() (vfs.File, error) {
+	return s.logFile.acquire(s.log.dir.opts.Files, func() (vfs.File, error) {
 		return s.openFile(suffixLog, os.O_RDWR)
 	})
 }
 
-// openFile opens one of the segment's files, wherever the log's directory is just being renamed to.
+// openFile opens one of the segment's files. It waits if the log's folder is being renamed.
 func (s *segment) openFile(suffix string, flag int) (vfs.File, error) {
-	s.log.naming.RLock()
-	defer s.log.naming.RUnlock()
-	return s.fs().OpenFile(s.name(suffix), flag, 0o644)
+	s.log.renameMu.RLock()
+	defer s.log.renameMu.RUnlock()
+	return s.fs().OpenFile(s.filePath(suffix), flag, 0o644)
 }
 
-// stat learns the sizes of a segment that isn't the active one.
-func (s *segment) stat() error {
+// loadSizes reads the file sizes of a sealed segment that needs no recovery.
+func (s *segment) loadSizes() error {
 	if s.size.Load() < 0 {
-		info, err := s.fs().Stat(s.name(suffixLog))
+		info, err := s.fs().Stat(s.filePath(suffixLog))
 		if err != nil {
 			return err
 		}
 		s.size.Store(info.Size())
-		s.synced = info.Size()
+		s.syncedBytes = info.Size()
 	}
-	if err := s.offsets.load(); err != nil {
+	if err := s.offsetIndex.load(); err != nil {
 		return err
 	}
-	return s.times.load()
+	return s.timeIndex.load()
 }
 
-// begin makes s the active segment.
-func (s *segment) begin(now int64, cfg *Config, end batch.Offset) {
-	s.created = now
-	if j := min(cfg.SegmentJitterMs, cfg.segmentMs()); j > 0 {
-		s.jitter = rand.Int64N(j)
+// activate prepares s to take appends. end is the log's end offset.
+func (s *segment) activate(now int64, cfg *Config, end batch.Offset) {
+	s.activatedMs = now
+	if j := min(cfg.SegmentJitterMs, cfg.maxSegmentAgeMs()); j > 0 {
+		s.jitterMs = rand.Int64N(j)
 	}
-	r := new(ring)
+	r := new(appendRing)
 	r.push(end, s.size.Load())
-	s.tail.Store(r)
+	s.recentAppends.Store(r)
 }
 
-// full says whether n bytes up to offset last, the newest of time maxTime, must go to another segment
-// because of this one's size, age, indexes or range of offsets.
-func (s *segment) full(now, n int64, last batch.Offset, maxTime int64, cfg *Config) bool {
+// shouldRoll reports whether an append needs a new segment, because this one is too large or too old, its
+// indexes are full, or they cannot express the offset. The append has n bytes, ends with offset last, and has
+// maxTime as its largest timestamp.
+func (s *segment) shouldRoll(now, n int64, last batch.Offset, maxTime int64, cfg *Config) bool {
 	size := s.size.Load()
 	if size > cfg.SegmentBytes-n || int64(last-s.base) > math.MaxInt32 {
 		return true
 	}
-	waited := now - s.created
-	if s.firstTime >= 0 {
-		waited = maxTime - s.firstTime
+	age := now - s.activatedMs
+	if s.firstBatchTime >= 0 {
+		age = maxTime - s.firstBatchTime
 	}
-	if size > 0 && waited > cfg.segmentMs()-s.jitter {
+	if size > 0 && age > cfg.maxSegmentAgeMs()-s.jitterMs {
 		return true
 	}
-	// One entry of the time index is kept for the end.
-	return int64(s.offsets.count()) >= cfg.IndexBytes/offsetWidth ||
-		int64(s.times.count()) >= cfg.IndexBytes/timeWidth-1
+	// The last entry of the time index is reserved for seal.
+	return int64(s.offsetIndex.count()) >= cfg.IndexBytes/offsetEntrySize ||
+		int64(s.timeIndex.count()) >= cfg.IndexBytes/timeEntrySize-1
 }
 
-// note adds a batch that was written at h.pos to the indexes, in memory.
-func (s *segment) note(h *header, interval int64) {
-	s.top.Lock()
+// indexBatch updates the largest timestamp for a batch that was written at h.pos. It adds index entries, in
+// memory, if more than interval bytes were written since the last ones.
+func (s *segment) indexBatch(h *header, interval int64) {
+	s.maxTimeMu.Lock()
 	if h.maxTimestamp > s.maxTime {
-		s.maxTime, s.maxOffset = h.maxTimestamp, h.last
+		s.maxTime, s.maxTimeOffset = h.maxTimestamp, h.last
 	}
-	maxTime, maxOffset := s.maxTime, s.maxOffset
-	s.top.Unlock()
-	if s.firstTime < 0 && h.pos == 0 {
-		s.firstTime = h.maxTimestamp
+	maxTime, maxOffset := s.maxTime, s.maxTimeOffset
+	s.maxTimeMu.Unlock()
+	if s.firstBatchTime < 0 && h.pos == 0 {
+		s.firstBatchTime = h.maxTimestamp
 	}
-	if s.sinceIndex > interval {
-		s.offsets.append(entry{int64(h.last - s.base), h.pos})
-		s.noteTime(maxTime, maxOffset)
-		s.sinceIndex = 0
+	if s.bytesSinceIndexEntry > interval {
+		s.offsetIndex.append(indexEntry{int64(h.last - s.base), h.pos})
+		s.indexTimestamp(maxTime, maxOffset)
+		s.bytesSinceIndexEntry = 0
 	}
-	s.sinceIndex += h.size
+	s.bytesSinceIndexEntry += h.size
 }
 
-// noteTime appends to the time index, which holds increasing times only.
-func (s *segment) noteTime(maxTime int64, maxOffset batch.Offset) {
-	if maxTime > s.lastTime {
-		s.times.append(entry{maxTime, int64(maxOffset - s.base)})
-		s.lastTime = maxTime
+// indexTimestamp appends an entry to the time index, unless the timestamp is not larger than the last one.
+func (s *segment) indexTimestamp(maxTime int64, maxOffset batch.Offset) {
+	if maxTime > s.lastIndexedTime {
+		s.timeIndex.append(indexEntry{maxTime, int64(maxOffset - s.base)})
+		s.lastIndexedTime = maxTime
 	}
 }
 
-// writeIndexes writes index entries out once there are enough of them in either index: of both, the times
-// first, so that wherever a killed process stops, no time is missing before the last offset.
+// writeIndexes writes the buffered entries of both indexes, if either has buffered atLeast bytes. The time
+// index goes first: after a kill, recovery resumes at the last offset index entry, and assumes that the time
+// index is complete up to there.
 func (s *segment) writeIndexes(atLeast int) error {
-	if max(len(s.offsets.tail), len(s.times.tail)) < max(atLeast, 1) {
+	if max(len(s.offsetIndex.buffer), len(s.timeIndex.buffer)) < max(atLeast, 1) {
 		return nil
 	}
-	if err := s.times.write(); err != nil {
+	if err := s.timeIndex.writeBuffer(); err != nil {
 		return err
 	}
-	return s.offsets.write()
+	return s.offsetIndex.writeBuffer()
 }
 
-// seal ends the writing: the last time entry is the segment's largest, and all entries are in the files.
+// seal ends the time index with the segment's largest timestamp, and writes all buffered index entries. It
+// does not sync.
 func (s *segment) seal() error {
-	s.top.Lock()
-	maxTime, maxOffset := s.maxTime, s.maxOffset
-	s.top.Unlock()
-	s.noteTime(maxTime, maxOffset)
+	s.maxTimeMu.Lock()
+	maxTime, maxOffset := s.maxTime, s.maxTimeOffset
+	s.maxTimeMu.Unlock()
+	s.indexTimestamp(maxTime, maxOffset)
 	if err := s.createIndexes(); err != nil {
 		return err
 	}
 	return s.writeIndexes(0)
 }
 
-// createIndexes makes sure that both files exist, as Apache wants them, even if they are empty.
+// createIndexes creates both index files even if they are empty, because Apache's broker expects them.
 func (s *segment) createIndexes() error {
-	for _, x := range []*index{&s.offsets, &s.times} {
-		if x.disk > 0 || len(x.tail) > 0 {
+	for _, x := range []*index{&s.offsetIndex, &s.timeIndex} {
+		if x.entriesOnDisk > 0 || len(x.buffer) > 0 {
 			continue
 		}
 		h, err := x.open()
@@ -216,7 +224,7 @@ func (s *segment) createIndexes() error {
 	return nil
 }
 
-// sync makes the batches durable, and of a sealed segment the indexes too.
+// sync makes the batches and the transaction index durable. If sealed is set, it syncs the other indexes too.
 func (s *segment) sync(sealed bool) error {
 	if err := s.syncBatches(); err != nil {
 		return err
@@ -224,6 +232,8 @@ func (s *segment) sync(sealed bool) error {
 	return s.syncIndexes(sealed)
 }
 
+// syncBatches syncs the log file. After a failure it drops the file's cached pages, so that recovery reads
+// what is really on the disk.
 func (s *segment) syncBatches() error {
 	h, err := s.open()
 	if err != nil {
@@ -241,10 +251,10 @@ func (s *segment) syncIndexes(sealed bool) error {
 	if err := s.txn.sync(s); err != nil || !sealed {
 		return err
 	}
-	if err := s.offsets.sync(); err != nil {
+	if err := s.offsetIndex.sync(); err != nil {
 		return err
 	}
-	return s.times.sync()
+	return s.timeIndex.sync()
 }
 
 // syncFailure marks the error of a sync call, as opposed to one from opening the file for it. Whatever the
@@ -256,19 +266,20 @@ func syncFailure(err error) error {
 	return fmt.Errorf("%w: %w", ErrSync, err)
 }
 
-// position is where the first batch starts whose last offset is o or later; the segment's size if there is
-// none.
-func (s *segment) position(o batch.Offset) (int64, error) {
+// positionOf returns the position of the first batch whose last offset is o or later, or the segment's size
+// if there is none.
+func (s *segment) positionOf(o batch.Offset) (int64, error) {
 	pos, _, err := s.locate(o)
 	return pos, err
 }
 
-// locate is position, and tells the size of the batch there if it met its header; else 0.
-func (s *segment) locate(o batch.Offset) (pos, first int64, err error) {
+// locate is positionOf, and also returns the size of that batch, or 0 if it did not read the batch's header.
+// It tries the ring of recent appends, then the offset index, and then a walk from the start of the segment.
+func (s *segment) locate(o batch.Offset) (pos, batchSize int64, err error) {
 	size := s.size.Load()
 	var from int64
 	found := false
-	if r := s.tail.Load(); r != nil {
+	if r := s.recentAppends.Load(); r != nil {
 		at, pos, ok := r.floor(o)
 		if ok && at == o {
 			return pos, 0, nil
@@ -291,116 +302,118 @@ func (s *segment) locate(o batch.Offset) (pos, first int64, err error) {
 		if !ok {
 			hd.size = 0
 		}
-		return s.met(0, hd.size, size)
+		return s.locateResult(0, hd.size, size)
 	}
-	seen := order{even: !s.stepped.Load() && !s.log.cfg.Load().Compact}
-	stop := func(b *header) bool {
-		seen.modern = seen.modern && !isIntactLegacy(h, b)
-		if b.odd && seen.even { // The topic may have been compacted under an earlier cleanup.policy.
-			intact, _ := whole(h, b)
-			seen.even = !intact
+	order := orderCheck{requireDense: !s.repaired.Load() && !s.log.cfg.Load().Compact}
+	beforeTarget := func(b *header) bool {
+		order.sawFormat2 = order.sawFormat2 && !isIntactLegacy(h, b)
+		if b.sparse && order.requireDense { // The topic may have been compacted under an earlier cleanup.policy.
+			intact, _ := checksumMatches(h, b)
+			order.requireDense = !intact
 		}
-		if !seen.next(b) {
+		if !order.accept(b) {
 			return false
 		}
 		if b.last < o {
 			return true
 		}
-		first = b.size
+		batchSize = b.size
 		return false
 	}
 	if !found {
 		var ok bool
-		if pos, ok, err = s.walkFromIndex(h, o, size, stop); err != nil {
+		if pos, ok, err = s.walkFromIndex(h, o, size, beforeTarget); err != nil {
 			return 0, 0, err
 		} else if ok {
-			return s.met(pos, first, size)
+			return s.locateResult(pos, batchSize, size)
 		}
 	}
-	if pos, err = walk(h, from, size, stop); err != nil {
+	if pos, err = walk(h, from, size, beforeTarget); err != nil {
 		return 0, 0, err
 	}
-	return s.met(pos, first, size)
+	return s.locateResult(pos, batchSize, size)
 }
 
-// order tells batches from what only looks like them, where a damaged length leads a walk astray.
-type order struct {
-	last   batch.Offset
-	modern bool
-	even   bool // each batch has as many records as offsets
+// orderCheck tells real batches from bytes that only look like one. A walk reaches such bytes after a damaged
+// length.
+type orderCheck struct {
+	last         batch.Offset
+	sawFormat2   bool // The previous entry had format 2, so a legacy message is not expected.
+	requireDense bool // Each batch must have as many records as offsets.
 }
 
-// next says whether b can be the next batch.
-func (x *order) next(b *header) bool {
-	if b.odd && x.even || b.base < x.last || x.modern && b.magic < 2 {
+// accept reports whether b can follow the batches that were accepted so far.
+func (x *orderCheck) accept(b *header) bool {
+	if b.sparse && x.requireDense || b.base < x.last || x.sawFormat2 && b.magic < 2 {
 		return false
 	}
-	x.last, x.modern = b.last, b.magic == 2
+	x.last, x.sawFormat2 = b.last, b.magic == 2
 	return true
 }
 
-// met says what a walk found: a batch, the end, or something else.
-func (s *segment) met(pos, first, size int64) (int64, int64, error) {
-	if first == 0 && pos < size {
-		s.torn.Store(true)
-		return 0, 0, fmt.Errorf("%s: %w: no batch at position %d", s.name(suffixLog), ErrCorrupt, pos)
+// locateResult returns the results of locate for a walk that stopped at pos. If it stopped neither at a batch
+// nor at the end of the segment, it has found damage, and the segment is flagged for repair.
+func (s *segment) locateResult(pos, batchSize, size int64) (int64, int64, error) {
+	if batchSize == 0 && pos < size {
+		s.needsRepair.Store(true)
+		return 0, 0, fmt.Errorf("%s: %w: no valid batch at position %d", s.filePath(suffixLog), ErrCorrupt, pos)
 	}
-	return pos, first, nil
+	return pos, batchSize, nil
 }
 
-// walkFromIndex asks the offset index where to start looking for o, and walks from there until stop. It
-// believes the index only if a batch is there; that is seen in the read that the walk makes anyway. Not ok:
-// the index doesn't help.
-func (s *segment) walkFromIndex(h *handle, o batch.Offset, size int64, stop func(*header) bool) (
+// walkFromIndex looks up o in the offset index, and walks from there until visit returns false. It checks the
+// index entry against the first header, which the walk reads anyway, and flags the index for a rebuild if
+// they disagree. ok is false if the index has no usable entry.
+func (s *segment) walkFromIndex(h *handle, o batch.Offset, size int64, visit func(*header) bool) (
 	pos int64, ok bool, err error,
 ) {
-	e, found, err := s.offsets.floor(int64(o - s.base))
+	e, found, err := s.offsetIndex.floor(int64(o - s.base))
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) || err == nil && !found {
 		return 0, false, err
 	}
-	seen, lies := false, err != nil || e.val < 0 // an index shorter than it should be lies, too
-	if !lies {
+	checked, corrupt := false, err != nil || e.val < 0 // A file that is too short is corrupt too.
+	if !corrupt {
 		pos, err = walk(h, e.val, size, func(b *header) bool {
-			if !seen {
-				seen, lies = true, !s.agrees(b, e)
+			if !checked {
+				checked, corrupt = true, !s.matchesOffsetEntry(b, e)
 			}
-			return !lies && stop(b)
+			return !corrupt && visit(b)
 		})
-		if err != nil || seen && !lies {
+		if err != nil || checked && !corrupt {
 			return pos, err == nil, err
 		}
 	}
-	if !s.bad.Swap(true) {
-		s.log.dir.warn("offset index points to no batch of its offset: making it again",
-			"file", s.name(suffixIndex), "offset", s.base+batch.Offset(e.key), "position", e.val)
+	if !s.indexCorrupt.Swap(true) {
+		s.log.dir.warn("offset index entry does not match the batch at its position: rebuilding the index",
+			"file", s.filePath(suffixIndex), "offset", s.base+batch.Offset(e.key), "position", e.val)
 	}
 	return 0, false, nil
 }
 
-// indexed says whether what e points to may be: a batch that ends at its offset or, in logs of older
-// versions, whose indexes know whole appends, before it.
-func (s *segment) indexed(h *handle, e entry) (bool, error) {
+// offsetEntryIsValid reports whether e points to a batch that ends at or before e's offset. It may end before
+// it because Apache's brokers can index a whole append of several batches with one entry.
+func (s *segment) offsetEntryIsValid(h *handle, e indexEntry) (bool, error) {
 	hd, ok, err := headerAt(h, e.val, s.size.Load())
-	return ok && s.agrees(&hd, e), err
+	return ok && s.matchesOffsetEntry(&hd, e), err
 }
 
-func (s *segment) agrees(hd *header, e entry) bool {
+func (s *segment) matchesOffsetEntry(hd *header, e indexEntry) bool {
 	return hd.base >= s.base && hd.last <= s.base+batch.Offset(e.key)
 }
 
-// close drops the files.
-func (s *segment) close() {
-	s.data.drop()
-	s.offsets.slot.drop()
-	s.times.slot.drop()
+// closeFiles closes the segment's files as soon as no reader holds them. They are reopened on demand.
+func (s *segment) closeFiles() {
+	s.logFile.close()
+	s.offsetIndex.file.close()
+	s.timeIndex.file.close()
 }
 
-// idle closes files that nobody used for a while.
-func (s *segment) idle() {
-	s.data.idle()
-	s.offsets.idle()
-	s.times.idle()
+// closeIdleFiles closes the files that were not used since the previous call.
+func (s *segment) closeIdleFiles() {
+	s.logFile.closeIfIdle()
+	s.offsetIndex.closeIfIdle()
+	s.timeIndex.closeIfIdle()
 }
 
-// indexesDirty says whether an index file has entries that weren't synced.
-func (s *segment) indexesDirty() bool { return s.offsets.isDirty() || s.times.isDirty() }
+// indexesDirty reports whether the offset index or the time index has unsynced changes.
+func (s *segment) indexesDirty() bool { return s.offsetIndex.isDirty() || s.timeIndex.isDirty() }

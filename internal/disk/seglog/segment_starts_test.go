@@ -23,21 +23,3 @@ func TestSegmentStarts(t *testing.T) {
 		}
 	}
 }
-
-func TestEndPastDamage(t *testing.T) {
-	first, second := oneBatch(t, 0, 3, 1, 1), oneBatch(t, 3, 3, 1, 1)
-	intact := slices.Concat(first, second)
-	for flipped, want := range map[int]batch.Offset{len(first) - 1: 6, len(intact) - 1: 0} {
-		content, m := slices.Clone(intact), vfs.NewMem()
-		content[flipped] ^= 1
-		noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteFile(m, segmentFile(0), content))
-		file, err := m.OpenFile(segmentFile(0), 0, 0)
-		noErrors(t, err)
-		damageAt := int64(flipped / len(first) * len(first))
-		got, err := endPastDamage(file, damageAt, &SegmentExtent{Size: int64(len(content))})
-		if err != nil || got != want {
-			t.Errorf("byte %d flipped: got %d, %v; want %d", flipped, got, err, want)
-		}
-		noErrors(t, file.Close())
-	}
-}

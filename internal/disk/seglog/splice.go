@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Holes returns the known damaged ranges after the start of the log, in order. They are read-only.
+// Holes returns the known holes after the start of the log, in order. The caller must not modify them.
 func (l *Log) Holes() []*HoleError {
 	p := l.holes.Load()
 	if p == nil {
@@ -19,27 +19,27 @@ func (l *Log) Holes() []*HoleError {
 	return slices.DeleteFunc(slices.Clone(*p), func(h *HoleError) bool { return h.Next <= l.StartOffset() })
 }
 
-// InHole reports whether offset o lies in a known damaged range.
+// InHole reports whether offset o is in a known hole.
 func (l *Log) InHole(o batch.Offset) bool {
-	hole := l.hole(o)
+	hole := l.nextHole(o)
 	return hole != nil && hole.First <= o
 }
 
-// WasDamagedAfter reports whether a hole has ended after offset o since the log was opened, even one that is
-// repaired by now.
-func (l *Log) WasDamagedAfter(o batch.Offset) bool { return batch.Offset(l.lastDamage.Load()) > o }
+// WasDamagedAfter reports whether any hole that was found since the log was opened ends after offset o, even
+// if it has been repaired.
+func (l *Log) WasDamagedAfter(o batch.Offset) bool { return batch.Offset(l.lastHoleEnd.Load()) > o }
 
-// Scrub verifies about maxBytes of batches from an offset on, and adds any damage to Holes. It returns where
-// to continue, also after an error, and how many bytes it read.
+// Scrub verifies about maxBytes of batches, starting at offset from, and adds any damage to Holes. It returns
+// the offset at which to continue, even after an error, and how many bytes it read.
 func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read int64, err error) {
-	err = l.wake()
+	err = l.ensureLoaded()
 	end, segs := l.EndOffset(), l.segments()
 	from = max(from, l.StartOffset())
 	i := floorSegment(segs, from)
 	if err != nil || from >= end || i < 0 {
 		return max(from, end), 0, err
 	}
-	if hole := l.hole(from); hole != nil && hole.First <= from {
+	if hole := l.nextHole(from); hole != nil && hole.First <= from {
 		return hole.Next, 0, nil
 	}
 	s := segs[i]
@@ -48,14 +48,14 @@ func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read 
 	}
 	h, err := s.open()
 	if err != nil {
-		return end, 0, l.fault("scrub", err)
+		return end, 0, l.wrapErr("scrub", err)
 	}
 	defer h.release()
 	size := s.size.Load()
-	pos, err := s.position(from)
+	pos, err := s.positionOf(from)
 	overlap := false
 	if next = from; err == nil {
-		chunk := min(max(maxBytes, peek), scrubChunk) // Less than a header would look like damage.
+		chunk := min(max(maxBytes, maxHeaderSize), scrubChunk) // Less than a header would look like damage.
 		pos, err = walkChunks(h, pos, size, chunk, func(hd *header, b []byte) bool {
 			overlap = hd.base < next && (read > 0 || s.startsTooEarly(hd))
 			if overlap || read >= maxBytes || hd.last < next || hd.last >= end || batch.VerifyEntry(b) != nil {
@@ -67,17 +67,17 @@ func (l *Log) Scrub(from batch.Offset, maxBytes int64) (next batch.Offset, read 
 	}
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt):
-		return end, read, l.fault("scrub", err)
+		return end, read, l.wrapErr("scrub", err)
 	case overlap: // The next call would not see both batches.
 	case err == nil && (pos >= size || next == end):
 		return end, read, nil
-	case read > 0: // if damage stopped the walk, the next call begins with it
+	case read > 0: // If damage stopped the walk, the next call begins with it.
 		return next, read, nil
 	}
-	return end, size - pos, l.fault("scrub", l.rescan(s, pos))
+	return end, size - pos, l.wrapErr("scrub", l.rescan(s, pos))
 }
 
-// ScrubRange verifies the batches from one offset to another, and some after that.
+// ScrubRange verifies the batches in the offsets [from, to), and possibly some after them.
 func (l *Log) ScrubRange(from, to batch.Offset) (err error) {
 	for from < to && err == nil {
 		var next batch.Offset
@@ -92,28 +92,34 @@ func (l *Log) ScrubRange(from, to batch.Offset) (err error) {
 // scrubChunk is how much Scrub reads at once.
 const scrubChunk = 128 << 10
 
-// Splice replaces a hole with the entries that another replica holds for its offsets. If replay is set, the
-// owner must build its producer state again, even after an error, because it may stem from the damaged
-// bytes. inTxn says that a transaction is open at the hole, and always causes that: a replay corrects no
-// abort that spans a hole. Splice may roll the log, so the caller holds the same locks as for Append.
+// Splice replaces a hole with the entries that another replica holds for its offsets. It may roll the log, so
+// the caller holds the same locks as for Append.
+//
+// If replay is set, the owner must rebuild its producer state, even after an error, because that state may
+// come from the damaged bytes. inTxn says that a transaction is open at the hole. That always requires a
+// replay, because earlier replays could not correct an abort that spans the hole.
+//
+// Before any batch changes, the cleaned offset is durably lowered to the hole and, if replay is set, the
+// producer snapshots after the hole are durably removed. So a crash cannot leave the new batches with state
+// that was derived from the old ones.
 func (l *Log) Splice(now int64, hole *HoleError, entries []byte, inTxn bool) (replay bool, err error) {
-	if l.hole(hole.First) != hole {
-		return false, l.fault("splice", ErrChanged)
+	if l.nextHole(hole.First) != hole {
+		return false, l.wrapErr("splice", ErrChanged)
 	}
 	if replay, err = l.checkSplice(hole, entries); err != nil {
-		return false, l.fault("splice", err)
+		return false, l.wrapErr("splice", err)
 	}
 	if replay = replay || inTxn; !replay && len(entries) > 0 {
-		if replay, err = l.misleadsReplay(hole, entries); err != nil {
+		if replay, err = l.changesProducerState(hole, entries); err != nil {
 			return false, err
 		}
 	}
 	stale, err := l.staleAborts(hole, entries)
 	if err != nil {
-		return false, l.fault("splice", err)
+		return false, l.wrapErr("splice", err)
 	}
 	if err := l.markUncleaned(hole.First); err != nil {
-		return false, l.fault("splice", err)
+		return false, l.wrapErr("splice", err)
 	}
 	done := false
 	if len(stale) == 0 { // Only a rewrite changes the batches and the transaction index together.
@@ -123,12 +129,12 @@ func (l *Log) Splice(now int64, hole *HoleError, entries []byte, inTxn bool) (re
 		err = l.spliceByRewrite(now, hole, entries, stale, replay)
 	}
 	if err != nil {
-		return replay, l.fault("splice", err)
+		return replay, l.wrapErr("splice", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.holes.Store(new(slices.DeleteFunc(l.Holes(), func(h *HoleError) bool { return h == hole })))
-	return replay, l.fault("splice", l.correctEpochs())
+	return replay, l.wrapErr("splice", l.correctEpochs())
 }
 
 // checkSplice verifies that the entries fit the hole, and reports whether any is part of a transaction.
@@ -137,17 +143,17 @@ func (l *Log) checkSplice(hole *HoleError, entries []byte) (transactional bool, 
 	for len(entries) > 0 {
 		h, ok := parseHeader(entries, 0, int64(len(entries)))
 		if !ok || h.base < next || h.last >= hole.Next || batch.VerifyEntry(entries[:h.size]) != nil {
-			return false, fmt.Errorf("%w: the copy has no valid batch within offsets %d to %d", ErrCorrupt,
+			return false, fmt.Errorf("%w: the other replica's copy has an invalid batch, or one outside offsets %d to %d", ErrCorrupt,
 				next, hole.Next-1)
 		}
-		transactional = transactional || h.producer && batch.View(entries).Transactional()
+		transactional = transactional || h.hasProducerID && batch.View(entries).Transactional()
 		next, entries = h.last+1, entries[h.size:]
 	}
 	return transactional, nil
 }
 
-// correctEpochs follows a splice. A recovery that met the hole before the epoch file had the epochs that
-// begin in it has missed them, or let them begin too late. The caller holds mu.
+// correctEpochs verifies the epochs after a splice. If recovery found the hole before the epoch file listed
+// the epochs that begin in it, it has missed them or recorded too late a start. The caller holds mu.
 func (l *Log) correctEpochs() error {
 	before := l.epochs.entries()
 	err := l.verifyEpochs()
@@ -157,15 +163,16 @@ func (l *Log) correctEpochs() error {
 	return err
 }
 
-// misleadsReplay reports whether the hole's damaged header gives another producer state than the entries do.
-func (l *Log) misleadsReplay(hole *HoleError, entries []byte) (misleads bool, err error) {
+// changesProducerState reports whether replaying the entries gives another producer state than replaying the
+// hole's damaged header did.
+func (l *Log) changesProducerState(hole *HoleError, entries []byte) (changes bool, err error) {
 	var producers []batch.View
 	for b, rest, err := batch.NextEntry(entries); err == nil; b, rest, err = batch.NextEntry(rest) {
 		if v := batch.View(b); !batch.IsLegacy(b) && v.ProducerID() >= 0 {
 			producers = append(producers, v)
 		}
 	}
-	misleads = len(producers) > 0
+	changes = len(producers) > 0
 	err = l.VisitHeaders(hole.First, func(v batch.View) error {
 		switch {
 		case v.BaseOffset() < hole.First:
@@ -173,26 +180,26 @@ func (l *Log) misleadsReplay(hole *HoleError, entries []byte) (misleads bool, er
 		case v.BaseOffset() >= hole.Next:
 		case len(producers) == 1:
 			const attributes = 21 // the position of the first field that the checksum covers
-			misleads = !bytes.Equal(v[attributes:batch.HeaderSize], producers[0][attributes:batch.HeaderSize])
+			changes = !bytes.Equal(v[attributes:batch.HeaderSize], producers[0][attributes:batch.HeaderSize])
 		default:
-			misleads = misleads || v.ProducerID() >= 0 || v.Transactional()
+			changes = changes || v.ProducerID() >= 0 || v.Transactional()
 		}
 		return io.EOF
 	})
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return misleads, err
+	return changes, err
 }
 
-// spliceInPlace overwrites the damaged bytes if the copy has their size, as it has unless the replicas were
-// compacted differently. A crash in the middle leaves a smaller hole.
+// spliceInPlace overwrites and syncs the damaged bytes if the entries have the same size. They do unless the
+// replicas were compacted differently. A crash in the middle leaves a hole that is no larger.
 func (l *Log) spliceInPlace(hole *HoleError, entries []byte, replay bool) (done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	segs := l.segments()
 	i := floorSegment(segs, hole.First)
-	if err := l.usable(); err != nil || i < 0 {
+	if err := l.prepareForChange(); err != nil || i < 0 {
 		return false, errors.Join(ErrChanged, err)
 	}
 	s := segs[i]
@@ -229,7 +236,7 @@ func (l *Log) spliceByRewrite(
 			return err
 		}
 	}
-	if replay { // after the roll, which writes a snapshot
+	if replay { // This must follow the roll, which writes a snapshot.
 		l.mu.Lock()
 		err := l.dropSnapshotsAfter(hole.First)
 		l.mu.Unlock()
@@ -245,17 +252,17 @@ func (l *Log) spliceByRewrite(
 	if err != nil {
 		return err
 	}
-	if err := w.copyAround(hole, entries, stale); err != nil {
+	if err := w.copyReplacingHole(hole, entries, stale); err != nil {
 		w.Discard()
 		return err
 	}
 	return w.Finish()
 }
 
-// copyAround copies the one old segment and its aborted transactions, with entries in place of the hole. It
-// leaves out the stale ones.
-func (w *Rewriting) copyAround(hole *HoleError, entries []byte, stale []AbortedTxn) error {
-	s := w.old[0]
+// copyReplacingHole copies the one old segment, with entries in place of the hole. It also copies the
+// segment's aborted transactions, except for the stale ones.
+func (w *Rewriting) copyReplacingHole(hole *HoleError, entries []byte, stale []AbortedTxn) error {
+	s := w.oldSegs[0]
 	aborted, err := s.txn.load(s)
 	if err != nil {
 		return err
@@ -268,18 +275,18 @@ func (w *Rewriting) copyAround(hole *HoleError, entries []byte, stale []AbortedT
 		return err
 	}
 	defer h.release()
-	var failed error
+	var writeErr error
 	pos, err := walkBatches(h, 0, s.size.Load(), func(hd *header, b []byte) bool {
 		if hd.last >= hole.First && hd.last < hole.Next {
 			b, entries = entries, nil
 		}
-		for failed = w.Append(b); failed == nil && len(aborted) > 0 && aborted[0].Last <= hd.last; {
-			failed, aborted = w.Aborted(aborted[0]), aborted[1:]
+		for writeErr = w.Append(b); writeErr == nil && len(aborted) > 0 && aborted[0].Last <= hd.last; {
+			writeErr, aborted = w.Aborted(aborted[0]), aborted[1:]
 		}
-		return failed == nil
+		return writeErr == nil
 	})
-	if err = errors.Join(err, failed); err == nil && (pos < s.size.Load() || len(entries) > 0) {
-		err = fmt.Errorf("%s: %w: new damage at position %d", s.name(suffixLog), ErrCorrupt, pos)
+	if err = errors.Join(err, writeErr); err == nil && (pos < s.size.Load() || len(entries) > 0) {
+		err = fmt.Errorf("%s: %w: found more damage at position %d during the repair", s.filePath(suffixLog), ErrCorrupt, pos)
 	}
 	return err
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// staleAborts returns the indexed aborts whose marker lies in the hole and is not in the copy. The other
-// replica has compacted that marker away, or a replay took damaged bytes for it. Readers and the cleaner end
-// an aborted transaction only at its marker, so such an entry would make them drop the producer's later
-// commits.
+// staleAborts returns the indexed aborts whose marker is in the hole but not among the entries that replace
+// it. Either the other replica has compacted that marker away, or a replay mistook damaged bytes for it.
+// Readers and the cleaner end an aborted transaction only at its marker, so such an index entry would make
+// them drop the producer's later commits.
 func (l *Log) staleAborts(hole *HoleError, entries []byte) (stale []AbortedTxn, err error) {
 	all, err := l.Aborted(hole.First, hole.Next)
 	if err != nil {
@@ -42,7 +42,7 @@ func (l *Log) checkNoRecordsLeft(t AbortedTxn, hole *HoleError, entries []byte) 
 			v.BaseOffset() < t.First || v.BaseOffset() > t.Last {
 			return nil
 		}
-		return fmt.Errorf("%w: the copy lacks the marker at offset %d, which aborts the batch at offset %d",
+		return fmt.Errorf("%w: the other replica's copy lacks the marker at offset %d, which aborts the batch at offset %d",
 			ErrCorrupt, t.Last, v.BaseOffset())
 	}
 	for v, rest, err := batch.NextEntry(entries); err == nil; v, rest, err = batch.NextEntry(rest) {

@@ -29,9 +29,9 @@ func TestScrubAndSplice(t *testing.T) {
 		m := vfs.NewMem()
 		d := openDir(t, m)
 		l := openLog(t, d)
-		fill(t, l, 10)
+		appendBatches(t, l, 10)
 		noErrors(t, l.AppendAborted(AbortedTxn{First: 20, Last: 29, LastStable: 30}))
-		want := bytes.Replace(contents(t, l), original, replacement, 1)
+		want := bytes.Replace(readAll(t, l), original, replacement, 1)
 		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, []byte("value 7"))]++; return b })
 		holes := scrubAll(t, l)
 		if len(holes) != 1 || holes[0].First != 6 || holes[0].Next != 9 {
@@ -45,13 +45,13 @@ func TestScrubAndSplice(t *testing.T) {
 			t.Fatalf("copy %d: replay %t, holes %v, %v", i, replay, l.Holes(), err)
 		}
 		aborted := []AbortedTxn{{First: 20, Last: 29, LastStable: 30}}
-		if replay { // it finds an abort that the damage had hidden
+		if replay { // The replay finds an abort that the damage had hidden.
 			aborted = slices.Insert(aborted, 0, AbortedTxn{First: 6, Last: 11})
 			noErrors(t, l.AppendAborted(aborted[0]), l.AppendAborted(aborted[1]))
 		}
 		noErrors(t, d.Close(1))
 		l = openLog(t, openDir(t, m))
-		if got, err := l.Aborted(0, 30); !slices.Equal(got, aborted) || !bytes.Equal(contents(t, l), want) {
+		if got, err := l.Aborted(0, 30); !slices.Equal(got, aborted) || !bytes.Equal(readAll(t, l), want) {
 			t.Errorf("copy %d: wrong records, or aborted %v, %v", i, got, err)
 		}
 	}
@@ -61,7 +61,7 @@ func TestSpliceMakesTheLogDirtyAgain(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	l := openLog(t, d)
-	fill(t, l, 10)
+	appendBatches(t, l, 10)
 	noErrors(t, setCleaned(l, 30))
 	round, err := l.StartCleaning(0)
 	noErrors(t, err)
@@ -90,21 +90,21 @@ func TestSpliceKeepsAnAbortOnlyWithItsMarker(t *testing.T) {
 	plain, data := oneBatch(t, 0, 1, 1000, 0), build(0, false)
 	abort, commit := build(1, true, 0, 0, 0, 0), build(1, true, 0, 0, 0, 1)
 	for name, c := range map[string]struct {
-		first, replacement []byte
-		refused, indexed   bool
+		first, replacement          []byte
+		checkRefusesToOpen, indexed bool
 	}{
 		"same marker":             {first: data, replacement: abort, indexed: true},
 		"it was a commit":         {first: data, replacement: commit},
 		"compacted":               {first: plain},
 		"emptied":                 {first: plain, replacement: batch.View(abort).AppendEmpty(nil)},
-		"compacted, records left": {first: data, refused: true, indexed: true},
+		"compacted, records left": {first: data, checkRefusesToOpen: true, indexed: true},
 	} {
 		m := vfs.NewMem()
 		l := openLog(t, openDir(t, m))
 		noErrors(t, l.Append(1, c.first), l.Append(1, abort), l.Append(1, oneBatch(t, 2, 1, 1000, 0)))
 		noErrors(t, l.AppendAborted(AbortedTxn{ProducerID: 7, Last: 1, LastStable: 2}))
 		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[len(c.first)+len(abort)-1]++; return b })
-		if _, err := l.Splice(1, scrubAll(t, l)[0], c.replacement, false); (err != nil) != c.refused {
+		if _, err := l.Splice(1, scrubAll(t, l)[0], c.replacement, false); (err != nil) != c.checkRefusesToOpen {
 			t.Errorf("%s: %v", name, err)
 		}
 		if got, err := l.Aborted(0, 3); err != nil || (len(got) > 0) != c.indexed {
@@ -116,7 +116,7 @@ func TestSpliceKeepsAnAbortOnlyWithItsMarker(t *testing.T) {
 func TestSpliceAsksForAReplayIfDamageLookedTransactional(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
-	fill(t, l, 10)
+	appendBatches(t, l, 10)
 	original := oneBatch(t, 6, 3, 1020, 0)
 	editFile(t, m, segmentFile(0), func(b []byte) []byte { b[bytes.Index(b, original)+22] ^= 0x10; return b })
 	if replay, err := l.Splice(1, scrubAll(t, l)[0], original, false); !replay || err != nil {
@@ -126,7 +126,7 @@ func TestSpliceAsksForAReplayIfDamageLookedTransactional(t *testing.T) {
 
 func TestScrubOfOneBatchReadsOnlyThatBatch(t *testing.T) {
 	l := openLog(t, openDir(t, vfs.NewMem()))
-	fill(t, l, 10)
+	appendBatches(t, l, 10)
 	next, read, err := l.Scrub(3, 1)
 	if want := len(oneBatch(t, 3, 3, 1010, 0)); err != nil || next != 6 || read != int64(want) {
 		t.Errorf("read %d bytes up to offset %d, want %d up to 6: %v", read, next, want, err)

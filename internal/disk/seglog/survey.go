@@ -12,18 +12,18 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Survey is a read-only picture of a log directory, cheap enough to take before every start: it reads the
-// listings, the checkpoints and the last few batch headers of each segment.
+// Survey is a read-only summary of a log directory that is cheap enough to take before every startup. It
+// reads the listings, the checkpoints and the last few batch headers of each segment.
 type Survey struct {
 	Path        string
-	Clean       bool  // the last shutdown was clean
-	BrokerEpoch int64 // of that shutdown; -1 if unknown
-	SameBoot    bool  // the machine has not restarted since, so unsynced writes survived
+	Clean       bool  // The last shutdown was clean.
+	BrokerEpoch int64 // the broker epoch of that shutdown, or -1 if it is unknown
+	SameBoot    bool  // The machine has not restarted since, so unsynced writes survived.
 
 	// The checkpoints. A map is nil if its file is absent or unreadable.
 	RecoveryPoints, StartOffsets, CleanedOffsets map[TopicPartition]batch.Offset
 
-	Folders     []*Folder // of partitions, in any state
+	Folders     []*Folder // the partition folders, in any state
 	MetadataLog *Folder   // nil if there is none
 }
 
@@ -32,14 +32,14 @@ type FolderState int8
 
 // The states of a folder.
 const (
-	FolderLive    FolderState = iota
-	FolderFuture              // a copy that is being moved in
-	FolderStray               // set aside
-	FolderDeleted             // waiting to be removed
+	FolderLive    FolderState = iota // a partition's current log
+	FolderFuture                     // the copy that an unfinished move was building
+	FolderStray                      // kept but not served
+	FolderDeleted                    // waiting to be removed
 )
 
-// surveyors is how many folders are read at once. On a cold cache they mostly wait for the disk.
-const surveyors = 8
+// parallelFolderReads is how many folders are read at once. On a cold cache they mostly wait for the disk.
+const parallelFolderReads = 8
 
 // SurveyDir surveys a log directory. One that does not exist is empty.
 func SurveyDir(fsys vfs.FS, path string) (*Survey, error) {
@@ -55,7 +55,7 @@ func SurveyDir(fsys vfs.FS, path string) (*Survey, error) {
 	}
 	var wg sync.WaitGroup
 	var next atomic.Int64
-	for range min(surveyors, len(s.Folders)) {
+	for range min(parallelFolderReads, len(s.Folders)) {
 		wg.Go(func() {
 			for i := next.Add(1); i <= int64(len(s.Folders)); i = next.Add(1) {
 				s.Folders[i-1].read(fsys)
@@ -70,17 +70,17 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 	path := filepath.Join(s.Path, e.Name())
 	var content []byte
 	switch e.Name() {
-	case fileClean:
+	case fileCleanShutdown:
 		content, err = vfs.ReadFile(fsys, path)
-		s.Clean, s.BrokerEpoch = true, decodeClean(content)
+		s.Clean, s.BrokerEpoch = true, decodeCleanShutdown(content)
 	case fileBoot:
 		content, err = vfs.ReadFile(fsys, path)
 		s.SameBoot = isThisBoot(fsys, content)
-	case fileRecovery:
+	case fileRecoveryPoints:
 		s.RecoveryPoints, err = loadOffsetMap(fsys, path)
-	case fileStart:
+	case fileStartOffsets:
 		s.StartOffsets, err = loadOffsetMap(fsys, path)
-	case fileCleaned:
+	case fileCleanedOffsets:
 		s.CleanedOffsets, err = loadOffsetMap(fsys, path)
 	case metadataLogName:
 		if e.IsDir() || vfs.IsBrokenLink(e) { // A node that went back to ZooKeeper mode has a file of this name.
@@ -92,7 +92,7 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 			s.Folders = append(s.Folders, f)
 		}
 	}
-	if errors.Is(err, ErrCorrupt) { // OpenDir reports it, and verifies the logs instead
+	if errors.Is(err, ErrCorrupt) { // OpenDir reports it, and verifies the logs in full.
 		return nil
 	}
 	return err
@@ -102,11 +102,11 @@ func (s *Survey) addEntry(fsys vfs.FS, e fs.DirEntry) (err error) {
 func newFolder(path string, e fs.DirEntry) *Folder {
 	name, state := e.Name(), FolderLive
 	switch {
-	case isAside(name, suffixDirFuture):
+	case isUniqueFolderName(name, suffixDirFuture):
 		state = FolderFuture
-	case isAside(name, suffixDirStray):
+	case isUniqueFolderName(name, suffixDirStray):
 		state = FolderStray
-	case isAside(name, suffixDirDelete):
+	case isUniqueFolderName(name, suffixDirDelete):
 		state = FolderDeleted
 	}
 	if state != FolderLive {
@@ -138,8 +138,9 @@ func loadOffsetMap(fsys vfs.FS, path string) (map[TopicPartition]batch.Offset, e
 // Save writes back BrokerEpoch, RecoveryPoints and StartOffsets, after the caller has corrected them and
 // before the directory is opened. A log without a recovery point is verified from its start.
 func (s *Survey) Save(fsys vfs.FS) error {
-	if s.Clean { // first, because the checkpoints may be the only evidence of a loss
-		if err := vfs.WriteFile(fsys, filepath.Join(s.Path, fileClean), encodeClean(s.BrokerEpoch)); err != nil {
+	if s.Clean { // The marker goes first, because the checkpoints may be the only evidence of a loss.
+		if err := vfs.WriteFile(fsys, filepath.Join(s.Path, fileCleanShutdown),
+			encodeCleanShutdown(s.BrokerEpoch)); err != nil {
 			return err
 		}
 	}
@@ -150,5 +151,5 @@ func (s *Survey) Save(fsys vfs.FS) error {
 		}
 		return SaveOffsets(fsys, filepath.Join(s.Path, name), entries)
 	}
-	return errors.Join(save(fileStart, s.StartOffsets), save(fileRecovery, s.RecoveryPoints))
+	return errors.Join(save(fileStartOffsets, s.StartOffsets), save(fileRecoveryPoints, s.RecoveryPoints))
 }

@@ -18,33 +18,33 @@ type Folder struct {
 	TopicPartition
 	Path       string
 	State      FolderState
-	Link       bool     // the folder is a symbolic link
-	BrokenLink string   // the folder or a segment in it, if that is a link to nowhere
+	Link       bool     // The folder is a symbolic link.
+	BrokenLink string   // the path of the folder or of a segment in it, if that is a dangling link
 	TopicID    [16]byte // zero if partition.metadata is absent or unreadable
-	TopicIDErr error    // why it is unreadable
-	Err        error    // why the folder could not be read to the end
+	TopicIDErr error    // why partition.metadata is unreadable
+	Err        error    // why the folder could not be read completely
 
-	Segments      []SegmentExtent // in order
-	OrphanIndexes []batch.Offset  // bases of segments of which only an index is left
-	SnapshotEnd   batch.Offset    // offset of the newest producer snapshot
+	Segments      []SegmentExtent // sorted by base offset
+	OrphanIndexes []batch.Offset  // the base offsets of segments that have a time index but no log file
+	SnapshotEnd   batch.Offset    // the offset of the newest producer snapshot
 	EndPastDamage batch.Offset    // where a damaged last segment ends; 0 if the damage includes its end
-	EpochStart    batch.Offset    // where the leader epochs say that the log starts, at most its first base
+	EpochStart    batch.Offset    // where the leader epochs say that the log starts; at most its first base
 	LastEpoch     batch.Epoch     // the leader epoch in the header of the last batch; 0 without one
-	Swapping      bool            // a compaction was interrupted, so segments may be absent or overlap
-	Resetting     bool            // the removal of all segments was interrupted
-	Switching     bool            // a move may have continued the log in another folder
-	Sparse        bool            // batches next to a gap show that the log was compacted at some time
-	WasCut        bool            // it holds files that recovery or CutOff set aside
+	Swapping      bool            // A compaction was interrupted, so segments may be absent or overlap.
+	Resetting     bool            // The removal of all segments was interrupted.
+	Switching     bool            // A move may have continued the log in another folder.
+	Sparse        bool            // Batches next to a gap show that the log was compacted at some time.
+	WasCut        bool            // The folder holds .damaged files.
 }
 
 // SegmentExtent is the range of offsets in a segment file.
 type SegmentExtent struct {
-	Base, End  batch.Offset // End follows the last whole batch
-	IndexedEnd batch.Offset // how far the time index says that it reached; read only before a gap
+	Base, End  batch.Offset // End is the offset after the last valid batch.
+	IndexedEnd batch.Offset // the end according to the time index; read only if a gap follows
 	Size       int64
-	Torn       bool // it ends inside a batch
-	Damaged    bool // it holds something else than batches, so End says nothing
-	Misplaced  bool // it is intact, but its offsets overlap a neighbour or contradict its name
+	Torn       bool // The file ends inside a batch.
+	Damaged    bool // The file holds invalid bytes, so End is unreliable.
+	Misplaced  bool // The file is intact, but its offsets overlap a neighbour or contradict its name.
 	// LastGap is the number of offsets that are skipped right before the last batch.
 	LastGap batch.Offset
 }
@@ -54,7 +54,7 @@ func (f *Folder) SegmentPath(base batch.Offset) string {
 	return filepath.Join(f.Path, segmentName(base)+suffixLog)
 }
 
-// End returns the offset after the last whole batch.
+// End returns the offset after the last valid batch.
 func (f *Folder) End() batch.Offset {
 	if len(f.Segments) == 0 {
 		return 0
@@ -67,17 +67,18 @@ func (f *Folder) HasData() bool {
 	return slices.ContainsFunc(f.Segments, func(s SegmentExtent) bool { return s.Size > 0 })
 }
 
-// Names reports whether the folder is named after tp, allowing for a topic name shortened to fit a suffix.
+// Names reports whether the folder is named after tp, allowing for a topic name shortened to fit a
+// suffix.
 func (f *Folder) Names(tp TopicPartition) bool {
 	shortened := f.State != FolderLive && len(filepath.Base(f.Path)) == maxDirName
 	return f.Partition == tp.Partition &&
 		(f.Topic == tp.Topic || shortened && strings.HasPrefix(tp.Topic, f.Topic))
 }
 
-// SetAside renames a folder that nobody has opened to a stray.
+// SetAside durably renames the folder to end in -stray. Its log must not be open.
 func (f *Folder) SetAside(fsys vfs.FS) error {
 	dir := filepath.Dir(f.Path)
-	if err := fsys.Rename(f.Path, filepath.Join(dir, asideName(f.Topic, f.Partition,
+	if err := fsys.Rename(f.Path, filepath.Join(dir, uniqueFolderName(f.Topic, f.Partition,
 		suffixDirStray))); err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func SurveyFolder(fsys vfs.FS, path string) *Folder {
 
 // SaveTopicID writes the folder's partition.metadata durably.
 func (f *Folder) SaveTopicID(fsys vfs.FS, id [16]byte) error {
-	return vfs.WriteFile(fsys, filepath.Join(f.Path, filePartition), encodePartition(id))
+	return vfs.WriteFile(fsys, filepath.Join(f.Path, filePartition), encodePartitionMetadata(id))
 }
 
 func (f *Folder) read(fsys vfs.FS) {
@@ -110,11 +111,11 @@ func (f *Folder) read(fsys vfs.FS) {
 		return
 	}
 	for i := 0; i < len(f.Segments) && f.Err == nil; i++ {
-		f.Err = f.measure(fsys, i)
+		f.Err = f.measureSegment(fsys, i)
 	}
 	if len(f.Segments) > 0 && f.Segments[0].Base > 0 {
 		f.EpochStart = f.Segments[0].Base
-		b, _ := vfs.ReadFile(fsys, filepath.Join(f.Path, fileEpochs)) // an unreadable file proves nothing
+		b, _ := vfs.ReadFile(fsys, filepath.Join(f.Path, fileEpochs)) // An unreadable file proves nothing.
 		if epochs, _ := decodeEpochs(b); len(epochs) > 0 {
 			f.EpochStart = min(f.EpochStart, epochs[0].Start)
 		}
@@ -123,7 +124,7 @@ func (f *Folder) read(fsys vfs.FS) {
 
 func (f *Folder) list(fsys vfs.FS) error {
 	entries, err := fsys.ReadDir(f.Path)
-	lastLog := NoOffset // in the listing a segment's file comes before its time index
+	lastLog := NoOffset // In the listing, a segment's log file comes before its time index.
 	for _, e := range entries {
 		base, suffix, ok := parseSegmentName(e.Name())
 		switch {
@@ -144,7 +145,7 @@ func (f *Folder) list(fsys vfs.FS) error {
 			lastLog = base
 		case suffix == suffixSnapshot:
 			f.SnapshotEnd = base
-		case suffix == suffixTime && base != lastLog:
+		case suffix == suffixTimeIndex && base != lastLog:
 			if info, err := e.Info(); err == nil && info.Size() > 0 {
 				f.OrphanIndexes = append(f.OrphanIndexes, base)
 			}
@@ -153,9 +154,9 @@ func (f *Folder) list(fsys vfs.FS) error {
 	return err
 }
 
-// measure finds the end of segment i from the headers after its last index entry. If those do not lead
-// plainly to the end of the file, it verifies the batches to tell damage from a file that was cut short.
-func (f *Folder) measure(fsys vfs.FS, i int) error {
+// measureSegment finds the end of segment i. If a gap follows the segment, it also collects the evidence that
+// tells compaction from lost data.
+func (f *Folder) measureSegment(fsys vfs.FS, i int) error {
 	s := &f.Segments[i]
 	next, sealed := batch.Offset(math.MaxInt64), i+1 < len(f.Segments)
 	if sealed {
@@ -171,18 +172,21 @@ func (f *Folder) measure(fsys vfs.FS, i int) error {
 		}
 	}
 	if sealed && s.End < next {
-		e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixTime, width: timeWidth})
+		e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixTimeIndex, width: timeEntrySize})
 		if end := s.Base + batch.Offset(e.val) + 1; ok && end <= next {
 			s.IndexedEnd = end
 		}
 		if err != nil || f.Sparse {
 			return err
 		}
-		return errors.Join(f.findSparse(fsys, s.Base), f.findSparse(fsys, next))
+		return errors.Join(f.detectCompaction(fsys, s.Base), f.detectCompaction(fsys, next))
 	}
 	return nil
 }
 
+// readTail finds the end of a segment from the headers after its last index entry. If those look unusual or
+// do not lead to the end of the file, it verifies the checksums, to tell damage from a file that was cut
+// short. next is the next segment's base offset, or MaxInt64.
 func (f *Folder) readTail(fsys vfs.FS, s *SegmentExtent, next batch.Offset) error {
 	file, err := fsys.OpenFile(f.SegmentPath(s.Base), os.O_RDONLY, 0)
 	if err != nil {
@@ -193,7 +197,7 @@ func (f *Folder) readTail(fsys vfs.FS, s *SegmentExtent, next batch.Offset) erro
 	if err != nil {
 		return err
 	}
-	plain, jumped, end := true, false, NoOffset
+	dense, afterGap, end := true, false, NoOffset
 	follow := func(h *header) bool {
 		if h.base < end {
 			return false
@@ -201,12 +205,12 @@ func (f *Folder) readTail(fsys vfs.FS, s *SegmentExtent, next batch.Offset) erro
 		if s.LastGap = 0; h.magic == 2 && (end >= 0 || h.pos == 0) {
 			s.LastGap = h.base - max(end, s.Base)
 		}
-		plain, jumped, end = plain && !h.odd, end >= 0 && h.magic == 2 && h.base > end, h.last+1
+		dense, afterGap, end = dense && !h.sparse, end >= 0 && h.magic == 2 && h.base > end, h.last+1
 		f.LastEpoch = h.epoch
 		return true
 	}
 	pos, err := walk(file, from, s.Size, follow)
-	if err == nil && (pos < s.Size || !plain || end <= s.Base || end > next) {
+	if err == nil && (pos < s.Size || !dense || end <= s.Base || end > next) {
 		end = NoOffset
 		pos, err = walkBatches(file, from, s.Size, func(h *header, b []byte) bool {
 			return batch.VerifyEntry(b) == nil && follow(h)
@@ -220,8 +224,8 @@ func (f *Folder) readTail(fsys vfs.FS, s *SegmentExtent, next batch.Offset) erro
 		if s.Damaged = !s.Torn; s.Damaged && err == nil && next == math.MaxInt64 {
 			f.EndPastDamage, err = endPastDamage(file, pos, s)
 		}
-	case end <= s.Base || end > next: // a jump in the last batch alone is a flipped base offset
-		s.Damaged, s.Misplaced = jumped, !jumped
+	case end <= s.Base || end > next: // A gap before the last batch alone is a damaged base offset.
+		s.Damaged, s.Misplaced = afterGap, !afterGap
 	}
 	return err
 }
@@ -230,7 +234,7 @@ func (f *Folder) readTail(fsys vfs.FS, s *SegmentExtent, next batch.Offset) erro
 // if the segment ends in damage, which may hold any number of offsets.
 func endPastDamage(file vfs.File, pos int64, s *SegmentExtent) (batch.Offset, error) {
 	for end, ordered := s.End, false; ; {
-		at, err := nextWhole(file, pos+1, s.Size)
+		at, err := findIntactEntry(file, pos+1, s.Size)
 		if at < 0 || err != nil {
 			return 0, err
 		}
@@ -255,7 +259,7 @@ func (f *Folder) lastIndexedPosition(fsys vfs.FS, file vfs.File, s *SegmentExten
 	if s.Size <= 2*vfs.Block {
 		return 0, nil
 	}
-	e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixIndex, width: offsetWidth})
+	e, ok, err := f.lastIndexEntry(fsys, s.Base, &index{suffix: suffixIndex, width: offsetEntrySize})
 	if !ok || err != nil {
 		return 0, err
 	}
@@ -266,7 +270,7 @@ func (f *Folder) lastIndexedPosition(fsys vfs.FS, file vfs.File, s *SegmentExten
 	return e.val, nil
 }
 
-func (f *Folder) lastIndexEntry(fsys vfs.FS, base batch.Offset, x *index) (e entry, ok bool, err error) {
+func (f *Folder) lastIndexEntry(fsys vfs.FS, base batch.Offset, x *index) (e indexEntry, ok bool, err error) {
 	file, err := fsys.OpenFile(filepath.Join(f.Path, segmentName(base)+x.suffix), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return e, false, nil
@@ -278,7 +282,7 @@ func (f *Folder) lastIndexEntry(fsys vfs.FS, base batch.Offset, x *index) (e ent
 	if err != nil {
 		return e, false, err
 	}
-	n, err := x.written(file, int(info.Size())/x.width)
+	n, err := x.countWritten(file, int(info.Size())/x.width)
 	if err != nil || n == 0 {
 		return e, false, err
 	}
@@ -287,10 +291,10 @@ func (f *Folder) lastIndexEntry(fsys vfs.FS, base batch.Offset, x *index) (e ent
 	return x.decode(b), err == nil, err
 }
 
-// sparseSample is how many bytes of a segment are searched for signs of compaction.
-const sparseSample = 1 << 20
+// compactionSampleBytes is how much of a segment is searched for signs of compaction.
+const compactionSampleBytes = 1 << 20
 
-func (f *Folder) findSparse(fsys vfs.FS, base batch.Offset) error {
+func (f *Folder) detectCompaction(fsys vfs.FS, base batch.Offset) error {
 	file, err := fsys.OpenFile(f.SegmentPath(base), os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -298,15 +302,15 @@ func (f *Folder) findSparse(fsys vfs.FS, base batch.Offset) error {
 	defer file.Close()
 	end := base
 	_, err = walk(file, 0, math.MaxInt32, func(h *header) bool {
-		f.Sparse, end = f.Sparse || h.odd || h.base > end, h.last+1
-		return !f.Sparse && h.pos < sparseSample
+		f.Sparse, end = f.Sparse || h.sparse || h.base > end, h.last+1
+		return !f.Sparse && h.pos < compactionSampleBytes
 	})
 	return err
 }
 
 // isCutShort reports whether the bytes from pos on are the beginning of one batch and nothing else.
 func isCutShort(file vfs.File, pos, size int64) (bool, error) {
-	if at, err := nextWhole(file, pos, size); at >= 0 || err != nil {
+	if at, err := findIntactEntry(file, pos, size); at >= 0 || err != nil {
 		return false, err
 	}
 	if size-pos < batch.HeaderSize {
@@ -316,6 +320,7 @@ func isCutShort(file vfs.File, pos, size int64) (bool, error) {
 	if !ok || err != nil || pos+h.size <= size {
 		return false, err
 	}
-	offsets, err := lastWhole(&handle{File: file}, pos, size) // only its length may be damaged
+	// It may be complete, with a damaged length.
+	offsets, err := offsetsInLastBatch(&handle{File: file}, pos, size)
 	return offsets == 0, err
 }

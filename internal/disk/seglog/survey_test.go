@@ -2,13 +2,15 @@ package seglog
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// threeSegments is a cleanly closed log with segments at 0, 300 and 600, large enough to be read by index.
+// threeSegments returns a disk with a cleanly closed log. Its segments start at 0, 300 and 600, and are large
+// enough for the survey to use their indexes.
 func threeSegments(t *testing.T) *vfs.Mem {
 	m := vfs.NewMem()
 	d := openDir(t, m)
@@ -16,7 +18,7 @@ func threeSegments(t *testing.T) *vfs.Mem {
 	l.SetConfig(DefaultConfig())
 	for range 3 {
 		noErrors(t, l.Roll(1))
-		fill(t, l, 100)
+		appendBatches(t, l, 100)
 	}
 	noErrors(t, d.Close(7))
 	return m
@@ -65,7 +67,7 @@ func TestSurveyOfAMissingSegment(t *testing.T) {
 	noErrors(t, s.Save(m), f.SetAside(m))
 	d := openDir(t, m)
 	if clean, epoch := d.Clean(); !clean || epoch != -1 || len(d.Aside()) != 1 {
-		t.Errorf("clean %t, epoch %d, aside %v", clean, epoch, d.Aside())
+		t.Errorf("clean %t, epoch %d, strays %v", clean, epoch, d.Aside())
 	}
 }
 
@@ -86,12 +88,49 @@ func TestSaveTopicID(t *testing.T) {
 	disk, id := vfs.NewMem(), [16]byte{7}
 	d := openDir(t, disk)
 	l := openLog(t, d)
-	fill(t, l, 1)
+	appendBatches(t, l, 1)
 	noErrors(t, d.Close(7), SurveyFolder(disk, l.Path()).SaveTopicID(disk, id))
 	if f := SurveyFolder(disk, l.Path()); f.Err != nil || f.TopicID != id || !f.HasData() {
 		t.Errorf("the folder is %+v", f)
 	}
 	if openDir(t, disk).MayHaveLostWrites() {
 		t.Error("the directory no longer counts as cleanly closed")
+	}
+}
+
+func TestConfirmedEpoch_NeedsTheBatchAndTheCheckpoint(t *testing.T) {
+	fsys := vfs.NewMem()
+	d := openDir(t, fsys)
+	mustAppend(t, openLog(t, d), oneBatch(t, 0, 1, 1000, 4))
+	if err := d.Close(1); err != nil {
+		t.Fatal(err)
+	}
+	f := SurveyFolder(fsys, "/data/t-0")
+	if got := f.ConfirmedEpoch(fsys); got != 4 {
+		t.Errorf("the epoch is %d, want 4", got)
+	}
+	if f.LastEpoch |= 1 << 20; f.ConfirmedEpoch(fsys) != 4 {
+		t.Error("an epoch with a flipped bit in the batch's header was confirmed")
+	}
+	if err := fsys.Remove("/data/t-0/" + fileEpochs); err != nil || f.ConfirmedEpoch(fsys) != NoEpoch {
+		t.Errorf("an epoch was confirmed without an epoch file: %v", err)
+	}
+}
+
+func TestEndPastDamage(t *testing.T) {
+	first, second := oneBatch(t, 0, 3, 1, 1), oneBatch(t, 3, 3, 1, 1)
+	intact := slices.Concat(first, second)
+	for flipped, want := range map[int]batch.Offset{len(first) - 1: 6, len(intact) - 1: 0} {
+		content, m := slices.Clone(intact), vfs.NewMem()
+		content[flipped] ^= 1
+		noErrors(t, m.MkdirAll("/data/t-0", 0o755), vfs.WriteFile(m, segmentFile(0), content))
+		file, err := m.OpenFile(segmentFile(0), 0, 0)
+		noErrors(t, err)
+		damageAt := int64(flipped / len(first) * len(first))
+		got, err := endPastDamage(file, damageAt, &SegmentExtent{Size: int64(len(content))})
+		if err != nil || got != want {
+			t.Errorf("byte %d flipped: got %d, %v; want %d", flipped, got, err, want)
+		}
+		noErrors(t, file.Close())
 	}
 }

@@ -16,7 +16,7 @@ import (
 // Tiered reports whether the log's topic uses tiered storage.
 func (l *Log) Tiered() bool { return l.cfg.Load().Tiered }
 
-// LogStart is the first offset in either tier. It equals StartOffset unless the log is tiered.
+// LogStart returns the first offset in either tier. It equals StartOffset unless the log is tiered.
 func (l *Log) LogStart() batch.Offset {
 	if l.Tiered() {
 		return l.LeaderStart()
@@ -33,21 +33,22 @@ func (l *Log) dropDeletedEpochs() {
 	}
 }
 
-// assumedLogStart is for a tiered log that the checkpoint does not list. It errs on the low side, since a
-// higher log start would delete remote segments.
+// assumedLogStart returns the log start for a tiered log that the checkpoint does not list. It errs on the
+// low side, since a higher log start would delete remote segments.
 func (l *Log) assumedLogStart() batch.Offset {
-	b, _ := vfs.ReadFile(l.dir.fs, l.file(fileEpochs)) // An unreadable file proves no start.
+	b, _ := vfs.ReadFile(l.dir.fs, l.filePath(fileEpochs)) // An unreadable file proves no start.
 	if epochs, _ := decodeEpochs(b); len(epochs) > 0 {
 		return epochs[0].Start
 	}
 	return 0
 }
 
-// PrependEpochs adds leader epochs before the log's first one, if that is still first.
+// PrependEpochs adds earlier leader epochs before the log's first one. It returns ErrChanged unless that
+// entry still equals first.
 func (l *Log) PrependEpochs(earlier []EpochEntry, first EpochEntry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.prepareForChange(); err != nil {
 		return err
 	}
 	known := l.epochs.entries()
@@ -69,21 +70,21 @@ type RemotePrefix struct {
 	Producers []byte // the snapshot at the first segment's base
 }
 
-// RestartAfter empties the log, which then continues a remote prefix at offset o. After a crash, a log that
-// has a segment at o also has the prefix.
+// RestartAfter empties the log, which then continues a remote prefix at offset o. The prefix is durable
+// before the new segment is created, so after a crash a log that has a segment at o also has the prefix.
 func (l *Log) RestartAfter(prefix *RemotePrefix, o batch.Offset) error {
 	if err := l.Materialize(); err != nil {
 		return err
 	}
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.usable()
+	err := l.prepareForChange()
 	if err == nil {
-		err = l.resetWith(o, prefix)
+		err = l.resetWithPrefix(o, prefix)
 	}
-	return l.fault("restart after the remote segments", err)
+	return l.wrapErr("restart after the remote segments", err)
 }
 
 // writePrefix replaces the epochs and the producer snapshots, durably. The caller holds mu.
@@ -91,10 +92,10 @@ func (l *Log) writePrefix(prefix *RemotePrefix, o batch.Offset) error {
 	if err := l.dropSnapshots(func(x batch.Offset) bool { return x != o }); err != nil {
 		return err
 	}
-	if err := vfs.WriteFile(l.dir.fs, l.file(segmentName(o)+suffixSnapshot), prefix.Producers); err != nil {
+	if err := vfs.WriteFile(l.dir.fs, l.filePath(segmentName(o)+suffixSnapshot), prefix.Producers); err != nil {
 		return err
 	}
-	l.snapshots = []batch.Offset{o}
+	l.snapshotOffsets = []batch.Offset{o}
 	l.epochs.set(prefix.Epochs)
 	l.epochs.truncateEnd(o)
 	l.dropDeletedEpochs()
@@ -118,9 +119,9 @@ func (l *Log) remotePrefix(base batch.Offset) (*RemotePrefix, error) {
 	return prefix, err
 }
 
-// BytesFrom is the size of the batches from offset o on.
+// BytesFrom returns the total size of the batches from offset o on.
 func (l *Log) BytesFrom(o batch.Offset) (int64, error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
 	segs := l.segments()
@@ -128,12 +129,12 @@ func (l *Log) BytesFrom(o batch.Offset) (int64, error) {
 	for _, s := range segs[max(floorSegment(segs, o), 0):] {
 		n += max(s.size.Load(), 0)
 		if s.base < o {
-			pos, err := s.position(o)
+			pos, err := s.positionOf(o)
 			if errors.Is(err, ErrCorrupt) { // Too low a size only delays retention.
 				pos, err = s.size.Load(), nil
 			}
 			if n -= pos; err != nil {
-				return 0, l.fault("read", err)
+				return 0, l.wrapErr("read", err)
 			}
 		}
 	}

@@ -14,19 +14,19 @@ func TestFilesThatToolsExpectExistWhileTheLogIsOpen(t *testing.T) {
 	if err := l.Materialize(); err != nil {
 		t.Fatal(err)
 	}
-	index := l.active().name(suffixIndex)
-	names := []string{index, l.active().name(suffixTime), l.file(fileEpochs), "/data/" + fileHW, "/data/" + fileCleaned}
+	index := l.active().filePath(suffixIndex)
+	names := []string{index, l.active().filePath(suffixTimeIndex), l.filePath(fileEpochs), "/data/" + fileHighWatermarks, "/data/" + fileCleanedOffsets}
 	for _, name := range names {
 		if _, err := m.Stat(name); err != nil {
 			t.Error(err)
 		}
 	}
-	fill(t, l, 10)
+	appendBatches(t, l, 10)
 	err := l.dir.Checkpoint(1)
-	if b, _ := vfs.ReadFile(m, index); err != nil || len(b) == 0 || len(b) != l.active().offsets.count()*offsetWidth {
+	if b, _ := vfs.ReadFile(m, index); err != nil || len(b) == 0 || len(b) != l.active().offsetIndex.count()*offsetEntrySize {
 		t.Errorf("after a checkpoint, the index has %d bytes: %v", len(b), err)
 	}
-	// An earlier release that was killed leaves none.
+	// A killed process of an earlier release leaves no index files.
 	m = m.Kill()
 	err = errors.Join(m.Remove(names[0]), m.Remove(names[1]))
 	openLog(t, openDir(t, m))

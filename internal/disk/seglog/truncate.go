@@ -8,18 +8,18 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// TruncateTo removes all batches that end at offset o or later; the next append is expected at o. A log that
-// starts after o becomes empty there.
+// TruncateTo durably removes all batches that end at offset o or later, and sets the end of the log to o. If
+// the log starts after o, it becomes empty and starts at o.
 func (l *Log) TruncateTo(o batch.Offset) error {
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.fault("truncate", l.truncateTo(o))
+	return l.wrapErr("truncate", l.truncateTo(o))
 }
 
 func (l *Log) truncateTo(o batch.Offset) error {
-	if err := l.usable(); err != nil || o >= l.EndOffset() {
+	if err := l.prepareForChange(); err != nil || o >= l.EndOffset() {
 		return err
 	}
 	segs := l.segments()
@@ -27,27 +27,41 @@ func (l *Log) truncateTo(o batch.Offset) error {
 	if i < 0 || o < l.StartOffset() {
 		return l.reset(o)
 	}
-	pos, err := segs[i].position(o)
+	pos, err := segs[i].positionOf(o)
 	if err != nil {
 		return err
 	}
-	l.lower(o) // first: readers are never shown a place that is about to vanish
-	return l.finish(func() error { return l.cutAt(segs, i, pos, o) })
+	l.lowerEnd(o) // This comes first, so that new reads do not find bytes that are about to be removed.
+	return l.completeOnDisk(func() error { return l.truncateFiles(segs, i, pos, o) })
 }
 
-// finish does on the disk what the log's offsets tell already. What fails is done again before the next
-// change: files that hold more than the log would hand it on.
-func (l *Log) finish(rest func() error) error {
-	l.rest = rest
-	err := rest()
+// completeOnDisk runs the file operations for a change that is already decided in memory. If they fail,
+// prepareForChange repeats them before any other change, so they must be safe to repeat. Otherwise the files
+// would keep batches that the log no longer has, and a restart would bring those back. The caller holds mu.
+func (l *Log) completeOnDisk(change func() error) error {
+	l.pendingChange = change
+	err := change()
 	if err == nil {
-		l.rest = nil
+		l.pendingChange = nil
 	}
 	return l.failOnSyncError(err)
 }
 
-// cutAt cuts the log at pos of the ith of segs, where offset o would be.
-func (l *Log) cutAt(segs []*segment, i int, pos int64, o batch.Offset) error {
+// truncateFiles truncates the log's files to offset o, which is at position pos of segs[i]. The caller holds
+// flushMu and mu, and has lowered the end offset. The steps are:
+//
+//  1. Durably lower the checkpoints to o, and remove the producer snapshots after o. From here on, recovery
+//     verifies and replays whatever it finds after o.
+//  2. Remove the later segments, newest first, and sync the folder. Otherwise a power loss could bring them
+//     back after a segment that was already shortened.
+//  3. Truncate and sync the transaction index, so that no abort outlives its marker.
+//  4. Truncate and sync the log file. A crash before this leaves a consistent log that ends after o.
+//  5. Trim and sync the offset index and the time index.
+//  6. Publish the new segment, and drop the later epochs in memory.
+//
+// The epoch file and the high watermark checkpoint may still name later offsets. invalidateBeyondEnd corrects
+// them before the next append.
+func (l *Log) truncateFiles(segs []*segment, i int, pos int64, o batch.Offset) error {
 	if err := l.writeTxnIndexes(); err != nil {
 		return err
 	}
@@ -62,7 +76,7 @@ func (l *Log) cutAt(segs []*segment, i int, pos int64, o batch.Offset) error {
 		return err
 	}
 	defer h.release()
-	if err := l.removeAll(segs[i+1:]); err != nil {
+	if err := l.deleteSegmentsNow(segs[i+1:]); err != nil {
 		return err
 	}
 	if len(segs) > i+1 {
@@ -73,40 +87,40 @@ func (l *Log) cutAt(segs []*segment, i int, pos int64, o batch.Offset) error {
 	if err := old.writeIndexes(0); err != nil {
 		return err
 	}
-	if err := s.txn.keep(s, o); err != nil {
+	if err := s.txn.truncateTo(s, o); err != nil {
 		return err
 	}
 	if err := s.txn.sync(s); err != nil {
 		return err
 	}
-	if err := s.truncateSync(h, pos); err != nil {
+	if err := s.truncateAndSync(h, pos); err != nil {
 		return err
 	}
 	if _, _, err := l.scanSegment(s, o, math.MaxInt64, math.MaxInt64); err != nil {
 		return err
 	}
-	// Flushes leave the indexes of an active segment alone, so a power cut would bring the old entries back.
-	if err := errors.Join(s.offsets.sync(), s.times.sync()); err != nil {
+	// Flushes do not sync the indexes of an active segment, so a power loss would bring the old entries back.
+	if err := errors.Join(s.offsetIndex.sync(), s.timeIndex.sync()); err != nil {
 		return err
 	}
-	s.synced = min(s.synced, old.synced)
-	s.begin(l.dir.now(), l.cfg.Load(), o)
+	s.syncedBytes = min(s.syncedBytes, old.syncedBytes)
+	s.activate(l.dir.now(), l.cfg.Load(), o)
 	next := append(segs[:i:i], s)
 	l.segs.Store(&next)
-	old.close()
+	old.closeFiles()
 	l.epochs.truncateEnd(o)
 	return nil
 }
 
-// suffixTruncating names an empty file that exists while a segment is being cut. It ends like the files that
-// any start removes, also Apache's.
+// suffixTruncating names an empty file that exists while a segment is being truncated. It ends in .deleted,
+// so that any startup removes it, including that of Apache's broker.
 const suffixTruncating = ".truncating" + suffixDeleted
 
-// truncateSync cuts the segment's file for good: if a crash brought the rest back behind what is written
-// there next, whole batches of two histories could follow each other. If the process is killed before the
-// sync, the next start makes up for it.
-func (s *segment) truncateSync(h *handle, size int64) error {
-	marker := s.name(suffixTruncating)
+// truncateAndSync durably truncates the segment's log file. Without the sync, a power loss could bring the
+// old tail back after the next appends, and intact batches of two histories would follow each other. If the
+// process is killed before the sync, the marker file makes the next startup do it.
+func (s *segment) truncateAndSync(h *handle, size int64) error {
+	marker := s.filePath(suffixTruncating)
 	if err := createMarker(s.fs(), marker); err != nil {
 		return err
 	}
@@ -117,12 +131,12 @@ func (s *segment) truncateSync(h *handle, size int64) error {
 		vfs.DropCache(h.File)
 		return syncFailure(err)
 	}
-	_ = s.fs().Remove(marker) // Otherwise the next start does it.
+	_ = s.fs().Remove(marker) // If this fails, the next startup removes it.
 	return nil
 }
 
-// syncInterruptedCut completes truncateSync, if name is its marker.
-func (l *Log) syncInterruptedCut(name string) error {
+// syncInterruptedTruncation completes truncateAndSync, if name is its marker file.
+func (l *Log) syncInterruptedTruncation(name string) error {
 	base, suffix, _ := parseSegmentName(name)
 	if suffix != suffixTruncating {
 		return nil
@@ -130,36 +144,47 @@ func (l *Log) syncInterruptedCut(name string) error {
 	return l.syncFile(segmentName(base) + suffixLog)
 }
 
-// lower takes the end and the recovery point back to o.
-func (l *Log) lower(o batch.Offset) {
-	l.truncated++
+// lowerEnd sets the end offset to o in memory, and lowers all state that must not be ahead of it. The caller
+// holds mu.
+func (l *Log) lowerEnd(o batch.Offset) {
+	l.truncationCount++
 	l.lowestEnd = min(l.lowestEnd, o)
-	l.checkpointsWithin, l.flushingTo = false, min(l.flushingTo, o)
+	l.checkpointsWithinEnd, l.flushTarget = false, min(l.flushTarget, o)
 	l.end.Store(int64(o))
-	l.recovery.Store(min(l.recovery.Load(), int64(o)))
-	l.cleaned.Store(min(l.cleaned.Load(), int64(o)))
-	l.uncut = false
+	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), int64(o)))
+	l.cleanedOffset.Store(min(l.cleanedOffset.Load(), int64(o)))
+	l.hasPartialWrite = false
 	l.dropHoles(o)
 }
 
-// TruncateFully removes everything: the log is empty and starts at offset o.
+// TruncateFully removes all batches, and leaves an empty log that starts at offset o.
 func (l *Log) TruncateFully(o batch.Offset) error {
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.usable()
+	err := l.prepareForChange()
 	if err == nil {
 		err = l.reset(o)
 	}
-	return l.fault("truncate", err)
+	return l.wrapErr("truncate", err)
 }
 
-// reset is TruncateFully under the mutex.
-func (l *Log) reset(o batch.Offset) error { return l.resetWith(o, nil) }
+// reset implements TruncateFully. The caller holds mu.
+func (l *Log) reset(o batch.Offset) error { return l.resetWithPrefix(o, nil) }
 
-// resetWith is reset for a log that continues a remote prefix, unless that is nil.
-func (l *Log) resetWith(o batch.Offset, prefix *RemotePrefix) error {
+// resetWithPrefix replaces all segments with an empty one at offset o. prefix describes the earlier offsets
+// in remote storage, and is nil if there are none. The caller holds mu. The steps are:
+//
+//  1. Create fileResetting, lower the checkpoints to the first segment, remove the later producer snapshots,
+//     and sync the folder.
+//  2. Empty the log in memory.
+//  3. Remove the segments, newest first. A crash leaves a prefix of the old log, or no segment and the
+//     marker.
+//  4. Remove the remaining snapshots and the epochs, or durably replace them with those of the prefix.
+//  5. Create the new segment, and sync the folder.
+//  6. Lower the checkpoints that are ahead of o, and remove the marker.
+func (l *Log) resetWithPrefix(o batch.Offset, prefix *RemotePrefix) error {
 	segs := l.segments()
 	if o < l.LeaderStart() {
 		// prepareReset saves this. Otherwise a crash could leave the start of the discarded history without
@@ -169,10 +194,10 @@ func (l *Log) resetWith(o batch.Offset, prefix *RemotePrefix) error {
 	if err := l.prepareReset(); err != nil {
 		return err
 	}
-	l.segs.Store(new([]*segment)) // first: checkpoints now keep the entries that describe the old segments
-	l.forgetSavedStart()
-	l.lower(o)
-	l.recovery.Store(int64(o))
+	l.segs.Store(new([]*segment)) // From here on, checkpoints keep the entries that describe the old segments.
+	l.forgetDurableStart()
+	l.lowerEnd(o)
+	l.recoveryPoint.Store(int64(o))
 	if prefix != nil {
 		l.leaderStart.Store(&prefix.LogStart)
 	}
@@ -180,26 +205,27 @@ func (l *Log) resetWith(o batch.Offset, prefix *RemotePrefix) error {
 	if l.LeaderStart() >= o { // Otherwise the offsets before o are still missing only by local retention.
 		l.leaderStart.Store(nil)
 	}
-	return l.finish(func() error { return l.clear(segs, o, prefix) })
+	return l.completeOnDisk(func() error { return l.resetFiles(segs, o, prefix) })
 }
 
 // fileResetting names an empty file that exists while all segments are being replaced by an empty one. It
-// tells the next start that a folder without segments has not lost them.
+// tells the next startup that a folder without segments has not lost them.
 var fileResetting = segmentName(0) + ".resetting" + suffixDeleted
 
-// prepareReset must succeed before the last segment is removed. The caller holds mu.
+// prepareReset is step 1 of resetWithPrefix. It must succeed before the last segment is removed. The caller
+// holds mu.
 func (l *Log) prepareReset() error {
 	if len(l.segments()) == 0 {
 		return nil
 	}
-	if err := createMarker(l.dir.fs, l.file(fileResetting)); err != nil {
+	if err := createMarker(l.dir.fs, l.filePath(fileResetting)); err != nil {
 		return err
 	}
 	return l.invalidateFrom(l.FirstSegmentBase()) // This also syncs the folder.
 }
 
-// createMarker creates an empty file. On a full disk it does without, because the truncation that the file
-// announces is what frees space.
+// createMarker creates an empty file. It ignores a lack of space or descriptors, because the truncation that
+// the marker announces may be what frees space.
 func createMarker(fsys vfs.FS, path string) error {
 	if err := vfs.WriteNew(fsys, path, nil, false); !vfs.IsTransient(err) {
 		return err
@@ -207,21 +233,21 @@ func createMarker(fsys vfs.FS, path string) error {
 	return nil
 }
 
-// clear removes everything that the log had on the disk, and starts a segment at offset o.
-func (l *Log) clear(segs []*segment, o batch.Offset, prefix *RemotePrefix) error {
+// resetFiles performs steps 3 to 6 of resetWithPrefix. segs are the old segments.
+func (l *Log) resetFiles(segs []*segment, o batch.Offset, prefix *RemotePrefix) error {
 	if l.active() == nil { // Otherwise this repeats an attempt that failed near its end.
-		if err := l.removeAll(segs); err != nil {
+		if err := l.deleteSegmentsNow(segs); err != nil {
 			return err
 		}
 	}
-	if err := l.resetDerived(o, prefix); err != nil {
+	if err := l.resetDerivedFiles(o, prefix); err != nil {
 		return err
 	}
-	if !l.made && o == 0 {
+	if !l.folderExists && o == 0 {
 		return nil
 	}
 	if l.active() == nil {
-		if err := l.materialize(l.dir.now()); err != nil {
+		if err := l.createOnDisk(l.dir.now()); err != nil {
 			return err
 		}
 	}
@@ -235,8 +261,9 @@ func (l *Log) clear(segs []*segment, o batch.Offset, prefix *RemotePrefix) error
 	return nil
 }
 
-// resetDerived leaves the producer snapshots and the epochs of an empty log at offset o. The caller holds mu.
-func (l *Log) resetDerived(o batch.Offset, prefix *RemotePrefix) error {
+// resetDerivedFiles sets the producer snapshots and the epochs to those of an empty log at offset o. The
+// caller holds mu.
+func (l *Log) resetDerivedFiles(o batch.Offset, prefix *RemotePrefix) error {
 	if prefix != nil {
 		return l.writePrefix(prefix, o)
 	}
@@ -249,6 +276,6 @@ func (l *Log) resetDerived(o batch.Offset, prefix *RemotePrefix) error {
 
 // endReset removes fileResetting from a folder that has a segment again. The caller holds mu.
 func (l *Log) endReset() {
-	l.resetting = false
-	_ = l.dir.fs.Remove(l.file(fileResetting)) // Otherwise the next start does it.
+	l.hasResetMarker = false
+	_ = l.dir.fs.Remove(l.filePath(fileResetting)) // If this fails, the next startup removes it.
 }

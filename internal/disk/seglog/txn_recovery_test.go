@@ -1,19 +1,40 @@
 package seglog
 
 import (
+	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// After a power cut, ext4 can show an unsynced file with its size but without its content.
+// After a power loss, ext4 can show an unsynced file with its size but without its content.
 func TestZeroedTxnIndexAbortsNothing(t *testing.T) {
 	m := vfs.NewMem()
 	l := openLog(t, openDir(t, m))
-	fill(t, l, 2)
-	name := l.active().name(suffixTxn)
-	noErrors(t, l.Flush(), l.dir.saveCheckpoints(), vfs.WriteFile(m, name, make([]byte, txnWidth)))
+	appendBatches(t, l, 2)
+	name := l.active().filePath(suffixTxnIndex)
+	noErrors(t, l.Flush(), l.dir.saveCheckpoints(), vfs.WriteFile(m, name, make([]byte, txnEntrySize)))
 	if got, err := openLog(t, openDir(t, m.Crash(1))).Aborted(0, 6); len(got) > 0 || err != nil {
 		t.Error(got, err)
+	}
+}
+
+func TestAbortSurvivesALackOfDescriptors(t *testing.T) {
+	m := vfs.NewMem()
+	faults := vfs.NewFaults(m)
+	d := openDir(t, faults)
+	l := openLog(t, d)
+	appendBatches(t, l, 2)
+	faults.Fail(vfs.OpOpen, "", 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
+	if l.AppendAborted(AbortedTxn{First: 1, Last: 5}) == nil || l.Flush() == nil {
+		t.Fatal("no error without descriptors")
+	}
+	during, _ := l.Aborted(0, 6)
+	faults.Clear()
+	appendBatches(t, l, 1)
+	noErrors(t, d.Close(1))
+	if after, err := openLog(t, openDir(t, m)).Aborted(0, 6); len(during) != 1 || !slices.Equal(during, after) {
+		t.Errorf("aborted %v, then %v, %v", during, after, err)
 	}
 }

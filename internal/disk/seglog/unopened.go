@@ -8,26 +8,27 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// errAmbiguousGap leaves a log as it is until it is opened with its topic's configuration.
-var errAmbiguousGap = errors.New("only the topic's cleanup.policy shows whether compaction or a power cut left a gap between segments")
+// errAmbiguousGap stops the recovery of a log until it is opened with its topic's configuration.
+var errAmbiguousGap = errors.New("there is a gap between segments, and without the topic's cleanup.policy it is unknown whether compaction or a power loss left it")
 
-// unverified lists the logs and copies that nobody has opened or recovered in this run. The caller holds mu.
-func (d *Dir) unverified() []TopicPartition {
-	names := slices.AppendSeq(slices.Collect(maps.Keys(d.found)), maps.Keys(d.futures))
-	return slices.DeleteFunc(names, func(tp TopicPartition) bool { return d.verified[tp] })
+// unrecoveredLogs returns the logs and future logs that were neither opened nor recovered in this run. The
+// caller holds mu.
+func (d *Dir) unrecoveredLogs() []TopicPartition {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(d.unopened)), maps.Keys(d.unopenedFutures))
+	return slices.DeleteFunc(names, func(tp TopicPartition) bool { return d.recovered[tp] })
 }
 
-// RecoverUnopened recovers, after an unclean stop, the logs and copies that nobody has opened, except those
-// that skip names. They stay unopened. While one is not recovered, the directory can record neither a clean
-// shutdown nor this boot, so that every later stop looks like a power loss.
+// RecoverUnopened recovers, after an unclean shutdown, the logs and future logs that are not open, except
+// those for which skip returns true. It closes them again. As long as one is not recovered, the directory can
+// record neither a clean shutdown nor this boot, so every later shutdown looks like a power loss.
 //
 // No log may be opened, renamed or deleted meanwhile.
 func (d *Dir) RecoverUnopened(skip func(TopicPartition) bool) (err error) {
-	if d.clean {
+	if d.cleanShutdown {
 		return nil
 	}
 	d.mu.Lock()
-	names := d.unverified()
+	names := d.unrecoveredLogs()
 	d.mu.Unlock()
 	for _, tp := range slices.DeleteFunc(names, skip) {
 		err = errors.Join(err, d.recoverUnopened(tp))
@@ -37,7 +38,7 @@ func (d *Dir) RecoverUnopened(skip func(TopicPartition) bool) (err error) {
 
 func (d *Dir) recoverUnopened(tp TopicPartition) error {
 	d.mu.Lock()
-	folder, future := d.futures[tp]
+	folder, future := d.unopenedFutures[tp]
 	d.mu.Unlock()
 	l, err := d.open(Spec{
 		Topic: tp.Topic, Partition: tp.Partition, Config: DefaultConfig(), policyUnknown: true,
@@ -51,10 +52,10 @@ func (d *Dir) recoverUnopened(tp TopicPartition) error {
 	defer d.mu.Unlock()
 	delete(d.logs, tp)
 	if future {
-		d.futures[tp] = folder
+		d.unopenedFutures[tp] = folder
 	} else {
-		d.found[tp] = true
+		d.unopened[tp] = true
 	}
-	d.verified[tp] = err == nil
+	d.recovered[tp] = err == nil
 	return err
 }

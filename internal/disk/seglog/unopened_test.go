@@ -9,14 +9,14 @@ import (
 )
 
 // Apache's follower of a compacted topic starts a segment at the next batch that it gets, which can leave a
-// gap after the recovery point. Only the topic's configuration tells that from a power cut.
+// gap after the recovery point. Only the topic's configuration tells that from a power loss.
 func TestRecoverUnopenedDoesNotGuessTheCleanupPolicy(t *testing.T) {
 	for _, compacted := range []bool{true, false} {
 		m := vfs.NewMem()
 		noErrors(t, m.MkdirAll("/data/t-0", 0o755),
 			vfs.WriteFile(m, segmentFile(0), oneBatch(t, 0, 3, 1, 1)),
 			vfs.WriteFile(m, segmentFile(9), oneBatch(t, 9, 3, 1, 1)),
-			vfs.WriteFile(m, filepath.Join("/data", fileRecovery), []byte("0\n1\nt 0 0\n")))
+			vfs.WriteFile(m, filepath.Join("/data", fileRecoveryPoints), []byte("0\n1\nt 0 0\n")))
 		d := openDir(t, m)
 		if d.RecoverUnopened(func(TopicPartition) bool { return false }) == nil {
 			t.Error("the log counts as recovered")

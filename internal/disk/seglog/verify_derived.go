@@ -18,22 +18,22 @@ import (
 func (l *Log) batchAt(o batch.Offset) (hd header, s *segment, ok bool, err error) {
 	segs := l.segments()
 	s = segs[max(floorSegment(segs, o), 0)]
-	pos, err := s.position(o)
+	pos, err := s.positionOf(o)
 	if err != nil {
-		return hd, s, false, unlessDamage(err)
+		return hd, s, false, ignoreDamage(err)
 	}
 	h, err := s.open()
 	if err != nil {
-		return hd, s, false, unlessDamage(err)
+		return hd, s, false, ignoreDamage(err)
 	}
 	defer h.release()
 	hd, ok, err = headerAt(h, pos, s.size.Load())
-	return hd, s, ok, unlessDamage(err)
+	return hd, s, ok, ignoreDamage(err)
 }
 
-// unlessDamage returns nil for damaged bytes and unreadable sectors. They prove nothing about a derived file,
-// and must not keep the rest of the log from being served.
-func unlessDamage(err error) error {
+// ignoreDamage returns nil for damaged bytes and unreadable sectors, and otherwise err. Damage proves nothing
+// about a derived file, and must not keep the rest of the log from being served.
+func ignoreDamage(err error) error {
 	if errors.Is(err, ErrCorrupt) || errors.Is(err, syscall.EIO) {
 		return nil
 	}
@@ -61,9 +61,9 @@ func (l *Log) verifyEpochs() error {
 		if damaged, err := l.hasDamagedEpoch(s, &hd); err != nil {
 			return err
 		} else if !damaged {
-			l.dir.warn("the leader epoch file disagrees with the batches: rebuilding it", "file", l.file(fileEpochs),
+			l.dir.warn("the leader epoch file disagrees with the batches: rebuilding it", "file", l.filePath(fileEpochs),
 				"offset", hd.base, "epochInFile", last, "epochInBatch", hd.epoch)
-			return l.replaceEpochs()
+			return l.rebuildAllEpochs()
 		}
 	}
 	return nil
@@ -96,7 +96,7 @@ func (l *Log) overlapsSuccessor(s *segment, hd *header) (bool, error) {
 	}
 	defer h.release()
 	next, ok, err := headerAt(h, hd.pos+hd.size, s.size.Load())
-	return ok && next.base <= hd.last, unlessDamage(err)
+	return ok && next.base <= hd.last, ignoreDamage(err)
 }
 
 // readIntact returns a batch of the current format, or nil if it is unreadable or fails its checksum.
@@ -108,13 +108,13 @@ func readIntact(s *segment, hd *header) (batch.View, error) {
 	defer h.release()
 	v := make(batch.View, hd.size)
 	if err := readFull(h.File, v, hd.pos); err != nil || batch.Verify(v) != nil {
-		return nil, unlessDamage(err)
+		return nil, ignoreDamage(err)
 	}
 	return v, nil
 }
 
-// verifyTxnIndexes empties each transaction index that names an abort marker which the log does not have,
-// and has the owner replay its segment.
+// verifyTxnIndexes empties each transaction index that names an abort marker which the log does not have, and
+// makes the owner replay its segment.
 func (l *Log) verifyTxnIndexes() error {
 	segs := l.segments()
 	for i, s := range segs {
@@ -130,7 +130,7 @@ func (l *Log) verifyTxnIndexes() error {
 			return err
 		}
 		if stale {
-			l.dir.warn("the transaction index disagrees with the batches: rebuilding it", "file", s.name(suffixTxn))
+			l.dir.warn("the transaction index disagrees with the batches: rebuilding it", "file", s.filePath(suffixTxnIndex))
 			if err := l.discardTxnIndex(s); err != nil {
 				return err
 			}
@@ -144,14 +144,14 @@ func (l *Log) discardTxnIndex(s *segment) error {
 	if err := l.dropSnapshotsAfter(s.base); err != nil {
 		return err
 	}
-	return s.txn.keep(s, s.base)
+	return s.txn.truncateTo(s, s.base)
 }
 
 // hasStaleAborts checks the last entry of a segment that ends at next, and the entries on both sides of each
 // change of epoch.
 func (l *Log) hasStaleAborts(s *segment, next batch.Offset) (bool, error) {
 	all, err := s.txn.load(s)
-	s.txn.replace(nil, false)
+	s.txn.setEntries(nil, false)
 	if err != nil || len(all) == 0 {
 		return false, err
 	}
@@ -173,7 +173,8 @@ func (l *Log) hasStaleAborts(s *segment, next batch.Offset) (bool, error) {
 	return false, nil
 }
 
-// contradictsAbort reports whether an intact batch holds the offset of t's marker and is something else.
+// contradictsAbort reports whether an intact batch holds the offset of t's marker, but is not an abort marker
+// of t's producer.
 func (l *Log) contradictsAbort(t AbortedTxn) (bool, error) {
 	hd, s, ok, err := l.batchAt(t.Last)
 	if !ok || hd.magic < 2 || hd.base > t.Last {
@@ -183,7 +184,7 @@ func (l *Log) contradictsAbort(t AbortedTxn) (bool, error) {
 	return v != nil && (!v.Control() || v.ProducerID() != t.ProducerID || isCommitMarker(v)), err
 }
 
-// isCommitMarker reads the type in the key of a control batch's record.
+// isCommitMarker reports whether a control batch commits a transaction. The type is in its record's key.
 func isCommitMarker(v batch.View) bool {
 	records, err := v.Records(nil)
 	if err != nil {

@@ -9,14 +9,14 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// VisitHeaders is Visit, but what fn gets of a batch is its header alone, unless it is a control batch.
-// It skips entries of formats 0 and 1, which have no producer.
+// VisitHeaders is like Visit, but passes only the header of each batch, except for control batches. It skips
+// legacy messages, which have no producer.
 func (l *Log) VisitHeaders(from batch.Offset, fn func(v batch.View) error) error {
 	return l.visitHeaders(from, headerVisitor{visit: fn})
 }
 
-// VisitHeadersFor is VisitHeaders for a caller that uses only one producer's batches. It spares the reading
-// of other batches before the log start.
+// VisitHeadersFor is VisitHeaders for a caller that uses only one producer's batches. fn still gets all
+// headers, but other producers' batches before the log start are not read to verify them.
 func (l *Log) VisitHeadersFor(producer int64, from batch.Offset, fn func(v batch.View) error) error {
 	return l.visitHeaders(from, headerVisitor{visit: fn, producer: &producer})
 }
@@ -31,7 +31,7 @@ func (v headerVisitor) uses(b batch.View) bool {
 }
 
 func (l *Log) visitHeaders(from batch.Offset, visitor headerVisitor) error {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	segs := l.segments()
@@ -41,14 +41,15 @@ func (l *Log) visitHeaders(from batch.Offset, visitor headerVisitor) error {
 			limit = segs[i+1].base
 		}
 		if err := l.visitSegmentHeaders(segs[i], from, limit, visitor); err != nil {
-			return l.fault("read", err)
+			return l.wrapErr("read", err)
 		}
 	}
 	return nil
 }
 
-// visitSegmentHeaders has a rescan correct the damage that ends a walk, or make a hole of it, and continues.
-// Skipping the rest of the segment would lose producers and markers. limit is the next segment's base.
+// visitSegmentHeaders visits one segment. If damage stops the walk, it rescans the segment, which corrects
+// the damage or records a hole, and then continues. Skipping the rest of the segment would lose producers and
+// markers. limit is the next segment's base offset.
 func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, visitor headerVisitor) error {
 	for rescannedFrom := int64(-1); ; {
 		w := headerWalk{log: l, limit: limit, headerVisitor: visitor, next: from, damagedAt: math.MaxInt64}
@@ -60,7 +61,7 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, visitor 
 			return err
 		}
 		if w.next == from && rescannedFrom >= 0 && w.damagedAt >= rescannedFrom {
-			return fmt.Errorf("%s: %w: no batch at offset %d", s.name(suffixLog), ErrCorrupt, from)
+			return fmt.Errorf("%s: %w: no valid batch at offset %d", s.filePath(suffixLog), ErrCorrupt, from)
 		}
 		if err := l.rescan(s, w.damagedAt); err != nil {
 			return err
@@ -72,7 +73,7 @@ func (l *Log) visitSegmentHeaders(s *segment, from, limit batch.Offset, visitor 
 // walkStart returns the position of the batch that holds an offset. If none does, it returns 0: a damaged
 // header may have misled the look-up, and only a walk over the earlier batches tells that from a gap.
 func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
-	pos, err := s.position(from)
+	pos, err := s.positionOf(from)
 	if err != nil || pos == 0 || from >= end {
 		return pos, err
 	}
@@ -88,7 +89,8 @@ func (s *segment) walkStart(from, end batch.Offset) (int64, error) {
 	return pos, err
 }
 
-// maxMarkerSize is the size of a marker of 78 bytes, whose timestamp delta a delete horizon has lengthened.
+// maxMarkerSize is the largest size of a transaction marker. A marker has 78 bytes, but a delete horizon can
+// lengthen its timestamp delta.
 const maxMarkerSize = 78 + binary.MaxVarintLen64 - 1
 
 // headerWalk is one pass over a segment's headers.
@@ -108,7 +110,7 @@ type headerWalk struct {
 
 	file      *handle
 	pending   header       // the batch that waits for the following header; its size is 0 before the first
-	bytes     []byte       // what visit gets of the pending batch
+	bytes     []byte       // the part of the pending batch that is passed to visit
 	next      batch.Offset // the first offset that is still to be visited
 	damagedAt int64        // the position of a batch that failed its checksum, or math.MaxInt64
 }
@@ -124,17 +126,17 @@ func (w *headerWalk) run(s *segment, pos int64) (complete bool, err error) {
 	}
 	defer w.file.release()
 	ok := true
-	var stop error
+	var visitErr error
 	pos, err = walkHeaders(w.file, pos, size, func(hd *header, b []byte) bool {
 		if hd.base < s.base || hd.last >= w.limit {
 			return false
 		}
-		if ok, stop = w.visitPending(hd.base); ok {
-			ok, stop = w.setPending(hd, b)
+		if ok, visitErr = w.visitPending(hd.base); ok {
+			ok, visitErr = w.setPending(hd, b)
 		}
 		return ok
 	})
-	switch err = errors.Join(stop, err); {
+	switch err = errors.Join(visitErr, err); {
 	case err != nil || !ok:
 		return false, err
 	case w.pending.size > 0 && w.pending.last+1 == w.limit: // Whatever follows belongs to no offset.
@@ -189,10 +191,10 @@ func (w *headerWalk) setPending(hd *header, b []byte) (ok bool, err error) {
 // it derives from a hole, and replays the log after the repair.
 func (w *headerWalk) verify(hd *header) (ok bool, err error) {
 	// A hole's position is not compared, because the repair of an earlier one may have moved it.
-	if hole := w.log.hole(hd.last); hole != nil && hole.Next == hd.last+1 && hole.End-hole.Pos == hd.size {
+	if hole := w.log.nextHole(hd.last); hole != nil && hole.Next == hd.last+1 && hole.End-hole.Pos == hd.size {
 		return true, nil
 	}
-	if ok, err = whole(w.file, hd); !ok {
+	if ok, err = checksumMatches(w.file, hd); !ok {
 		w.damagedAt = hd.pos
 	}
 	return ok, err

@@ -9,38 +9,38 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// TimedOffset is the answer of a lookup by time.
+// TimedOffset is the result of a lookup by timestamp.
 type TimedOffset struct {
 	Offset    batch.Offset
 	Timestamp int64
-	Epoch     batch.Epoch // of the record's leader
+	Epoch     batch.Epoch // the leader epoch of the record's batch
 }
 
-// OffsetForTime finds the first record, at or after the start of the log, with a timestamp of at least ts.
-// Not ok: none.
+// OffsetForTime finds the first record, at or after the start of the log, with a timestamp of at least ts. ok
+// is false if there is none.
 func (l *Log) OffsetForTime(ts int64, d *batch.Decompressor) (t TimedOffset, ok bool, err error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return t, false, err
 	}
 	start := l.StartOffset()
 	for _, s := range l.segments() {
-		top, _, err := s.largest()
+		largest, _, err := s.largestTimestamp()
 		if err != nil {
-			return t, false, l.fault("look up time", err)
+			return t, false, l.wrapErr("look up time", err)
 		}
-		if top < ts {
+		if largest < ts {
 			continue
 		}
-		t, ok, err = s.forTime(ts, start, d)
+		t, ok, err = s.offsetForTime(ts, start, d)
 		if ok || err != nil {
-			return t, ok, l.fault("look up time", err)
+			return t, ok, l.wrapErr("look up time", err)
 		}
 	}
 	return t, false, nil
 }
 
-// forTime looks for a record with a timestamp of at least ts in one segment.
-func (s *segment) forTime(
+// offsetForTime is Log.OffsetForTime for one segment. start is the log's start offset.
+func (s *segment) offsetForTime(
 	ts int64, start batch.Offset, d *batch.Decompressor,
 ) (t TimedOffset, ok bool, err error) {
 	h, err := s.open()
@@ -48,17 +48,17 @@ func (s *segment) forTime(
 		return t, false, err
 	}
 	defer h.release()
-	pos, err := s.position(start)
+	pos, err := s.positionOf(start)
 	if err != nil {
 		return t, false, err
 	}
-	// Everything before the entry's batch is older than the entry, so than ts.
-	e, found, err := s.times.floor(ts - 1)
+	// All batches before the one that this entry names are older than the entry, and so older than ts.
+	e, found, err := s.timeIndex.floor(ts - 1)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return t, false, err
 	}
 	if found {
-		at, ok, err := s.timed(h, e)
+		at, ok, err := s.checkTimeEntry(h, e)
 		if err != nil {
 			return t, false, err
 		}
@@ -66,16 +66,16 @@ func (s *segment) forTime(
 			pos = max(pos, at)
 		}
 	}
-	var fault error
+	var recordErr error
 	_, err = walk(h, pos, s.size.Load(), func(b *header) bool {
 		if b.maxTimestamp < ts || b.last < start {
 			return true
 		}
-		t, ok, fault = firstRecord(h, b, ts, start, d)
-		return !ok && fault == nil
+		t, ok, recordErr = firstRecord(h, b, ts, start, d)
+		return !ok && recordErr == nil
 	})
-	if fault != nil {
-		err = fault
+	if recordErr != nil {
+		err = recordErr
 	}
 	return t, ok, err
 }
@@ -122,18 +122,18 @@ func visitRecordTimes(h *handle, b *header, d *batch.Decompressor, fn func(Timed
 	return r.Err()
 }
 
-// MaxTimestamp finds the first record with the largest timestamp, at or after the start of the log. Not ok:
-// no such record has a timestamp.
+// MaxTimestamp finds the first record with the largest timestamp, at or after the start of the log. ok is
+// false if no such record has a timestamp.
 func (l *Log) MaxTimestamp(d *batch.Decompressor) (t TimedOffset, ok bool, err error) {
-	if err := l.wake(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return t, false, err
 	}
 	start, segs := l.StartOffset(), l.segments()
 	bounds := make([]int64, len(segs))
 	order := make([]int, len(segs))
 	for i, s := range segs {
-		if bounds[i], _, err = s.largest(); err != nil {
-			return t, false, l.fault("look up time", err)
+		if bounds[i], _, err = s.largestTimestamp(); err != nil {
+			return t, false, l.wrapErr("look up time", err)
 		}
 		order[i] = i
 	}
@@ -144,12 +144,12 @@ func (l *Log) MaxTimestamp(d *batch.Decompressor) (t TimedOffset, ok bool, err e
 		if !(TimedOffset{Offset: segs[i].base, Timestamp: bounds[i]}).outranks(best) {
 			break
 		}
-		newest, found, err := segs[i].forTime(bounds[i], start, d)
+		newest, found, err := segs[i].offsetForTime(bounds[i], start, d)
 		if !found && err == nil {
 			newest, err = segs[i].scanForNewest(start, d)
 		}
 		if err != nil {
-			return t, false, l.fault("look up time", err)
+			return t, false, l.wrapErr("look up time", err)
 		}
 		if newest.outranks(best) {
 			best = newest
@@ -175,21 +175,21 @@ func (s *segment) scanForNewest(start batch.Offset, d *batch.Decompressor) (Time
 		return best, err
 	}
 	defer h.release()
-	pos, err := s.position(start)
+	pos, err := s.positionOf(start)
 	if err != nil {
 		return best, err
 	}
-	var fault error
+	var recordErr error
 	_, err = walk(h, pos, s.size.Load(), func(b *header) bool {
 		if b.maxTimestamp > best.Timestamp && b.last >= start {
-			fault = visitRecordTimes(h, b, d, func(record TimedOffset) bool {
+			recordErr = visitRecordTimes(h, b, d, func(record TimedOffset) bool {
 				if record.Offset >= start && record.outranks(best) {
 					best = record
 				}
 				return true
 			})
 		}
-		return fault == nil
+		return recordErr == nil
 	})
-	return best, errors.Join(fault, err)
+	return best, errors.Join(recordErr, err)
 }

@@ -14,22 +14,25 @@ import (
 //   - An intact batch overrules the index.
 //   - The index overrules a damaged batch, so that damage does not make a segment look older.
 //   - A segment with a known hole is kept until its file is old too, because the hole's age is uncertain.
-//   - A damaged batch dates a segment at most a day after its file, or it could stop retention for good.
+//   - A damaged batch can date a segment at most a day after the file's modification time. Otherwise it could
+//     stop retention forever.
 
 // maxClockSkewMs allows for intact batches whose producers' clocks were ahead.
 const maxClockSkewMs = 24 * 60 * 60 * 1000
 
-// largest returns the segment's largest timestamp and the last offset of the batch that has it, or -1.
-func (s *segment) largest() (int64, batch.Offset, error) {
-	s.top.Lock()
-	defer s.top.Unlock()
-	if s.topLoaded {
-		return s.maxTime, s.maxOffset, nil
+// largestTimestamp returns the segment's largest timestamp and the last offset of the batch that has it, or
+// -1 for both. The first call takes them from the time index if the batch confirms that entry or is damaged,
+// and otherwise from all batch headers.
+func (s *segment) largestTimestamp() (int64, batch.Offset, error) {
+	s.maxTimeMu.Lock()
+	defer s.maxTimeMu.Unlock()
+	if s.maxTimeLoaded {
+		return s.maxTime, s.maxTimeOffset, nil
 	}
-	if err := s.stat(); err != nil {
+	if err := s.loadSizes(); err != nil {
 		return 0, 0, err
 	}
-	e, indexed, err := s.times.last()
+	e, indexed, err := s.timeIndex.last()
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return 0, 0, err
 	}
@@ -40,30 +43,31 @@ func (s *segment) largest() (int64, batch.Offset, error) {
 	defer h.release()
 	at, confirmed := s.base+batch.Offset(e.val), false
 	if indexed {
-		if _, confirmed, err = s.timed(h, e); err != nil {
+		if _, confirmed, err = s.checkTimeEntry(h, e); err != nil {
 			return 0, 0, err
 		}
 	}
 	if confirmed || indexed && s.hasDamagedBatchAt(at) {
-		s.maxTime, s.maxOffset, s.unverifiedFrom, s.topLoaded = e.key, at, at, true
-		return s.maxTime, s.maxOffset, nil
+		s.maxTime, s.maxTimeOffset, s.unverifiedFrom, s.maxTimeLoaded = e.key, at, at, true
+		return s.maxTime, s.maxTimeOffset, nil
 	}
 	if _, err := walk(h, 0, s.size.Load(), func(b *header) bool {
 		if b.maxTimestamp > s.maxTime {
-			s.maxTime, s.maxOffset = b.maxTimestamp, b.last
+			s.maxTime, s.maxTimeOffset = b.maxTimestamp, b.last
 		}
 		return true
 	}); err != nil {
 		return 0, 0, err
 	}
-	s.topLoaded = true
-	return s.maxTime, s.maxOffset, nil
+	s.maxTimeLoaded = true
+	return s.maxTime, s.maxTimeOffset, nil
 }
 
-// timed reports whether the batch that time index entry e names has e's timestamp, and where that batch is.
-func (s *segment) timed(h *handle, e entry) (pos int64, ok bool, err error) {
+// checkTimeEntry reports whether the batch that time index entry e names has e's timestamp, and returns that
+// batch's position.
+func (s *segment) checkTimeEntry(h *handle, e indexEntry) (pos int64, ok bool, err error) {
 	o := s.base + batch.Offset(e.val)
-	if pos, err = s.position(o); errors.Is(err, ErrCorrupt) {
+	if pos, err = s.positionOf(o); errors.Is(err, ErrCorrupt) {
 		return 0, false, nil
 	} else if err != nil {
 		return 0, false, err
@@ -75,7 +79,7 @@ func (s *segment) timed(h *handle, e entry) (pos int64, ok bool, err error) {
 // hasDamagedBatchAt reports whether damage hides the batch with offset o, or that batch fails its checksum. A
 // read error proves neither.
 func (s *segment) hasDamagedBatchAt(o batch.Offset) bool {
-	pos, err := s.position(o)
+	pos, err := s.positionOf(o)
 	if err != nil {
 		return errors.Is(err, ErrCorrupt)
 	}
@@ -88,16 +92,16 @@ func (s *segment) hasDamagedBatchAt(o batch.Offset) bool {
 	if !ok || err != nil {
 		return false
 	}
-	intact, err := whole(h, &hd)
+	intact, err := checksumMatches(h, &hd)
 	return !intact && err == nil
 }
 
-// retentionTime returns the time from which retention counts the segment's age. The caller holds the log's
-// mutex.
+// retentionTime returns the time from which retention counts the segment's age. A segment that seems older
+// than oldestKept is about to be deleted, so its timestamp is verified first. The caller holds the log's mu.
 func (s *segment) retentionTime(now, oldestKept int64) (int64, error) {
-	newest, at, err := s.largest()
+	newest, at, err := s.largestTimestamp()
 	if err == nil && newest < oldestKept {
-		newest, err = s.verifyLargest()
+		newest, err = s.verifyMaxTime()
 	}
 	switch {
 	case err != nil:
@@ -113,7 +117,7 @@ func (s *segment) retentionTime(now, oldestKept int64) (int64, error) {
 }
 
 func (s *segment) modifiedAt() (int64, error) {
-	info, err := s.fs().Stat(s.name(suffixLog))
+	info, err := s.fs().Stat(s.filePath(suffixLog))
 	if err != nil {
 		return 0, err
 	}
@@ -121,20 +125,20 @@ func (s *segment) modifiedAt() (int64, error) {
 }
 
 func (s *segment) hasHole() bool {
-	hole, segs := s.log.hole(max(s.base, s.log.StartOffset())), s.log.segments()
+	hole, segs := s.log.nextHole(max(s.base, s.log.StartOffset())), s.log.segments()
 	return hole != nil && segs[max(floorSegment(segs, hole.First), 0)] == s
 }
 
-// verifyLargest looks for intact batches that are newer than the time index says, since the index may have
+// verifyMaxTime looks for intact batches that are newer than the time index says, since the index may have
 // lost its last entries. It returns only transient errors: retention must be able to delete a segment that
 // cannot be read.
-func (s *segment) verifyLargest() (int64, error) {
-	s.top.Lock()
-	defer s.top.Unlock()
+func (s *segment) verifyMaxTime() (int64, error) {
+	s.maxTimeMu.Lock()
+	defer s.maxTimeMu.Unlock()
 	if s.unverifiedFrom == NoOffset {
 		return s.maxTime, nil
 	}
-	err := s.raiseLargest(s.unverifiedFrom)
+	err := s.raiseMaxTime(s.unverifiedFrom)
 	if vfs.IsTransient(err) {
 		return 0, err
 	}
@@ -142,9 +146,10 @@ func (s *segment) verifyLargest() (int64, error) {
 	return s.maxTime, nil
 }
 
-// raiseLargest applies the timestamps of the intact batches from an offset on. The caller holds top.
-func (s *segment) raiseLargest(from batch.Offset) error {
-	pos, err := s.position(from)
+// raiseMaxTime raises maxTime to the timestamps of the intact batches from offset from on. The caller holds
+// maxTimeMu.
+func (s *segment) raiseMaxTime(from batch.Offset) error {
+	pos, err := s.positionOf(from)
 	if err != nil {
 		return err
 	}
@@ -157,35 +162,35 @@ func (s *segment) raiseLargest(from batch.Offset) error {
 	_, err = walk(h, pos, s.size.Load(), func(b *header) bool {
 		intact := false
 		if b.maxTimestamp > s.maxTime {
-			intact, readErr = whole(h, b)
+			intact, readErr = checksumMatches(h, b)
 		}
 		if intact {
-			s.maxTime, s.maxOffset = b.maxTimestamp, b.last
+			s.maxTime, s.maxTimeOffset = b.maxTimestamp, b.last
 		}
 		return readErr == nil
 	})
 	return errors.Join(err, readErr)
 }
 
-// rememberLargest sets indexedMax before the indexes are emptied.
-func (s *segment) rememberLargest() {
-	if s.maxTime > s.indexedMax.key {
-		s.indexedMax = entry{s.maxTime, int64(s.maxOffset - s.base)}
+// rememberMaxTime sets formerMaxEntry before the indexes are emptied.
+func (s *segment) rememberMaxTime() {
+	if s.maxTime > s.formerMaxEntry.key {
+		s.formerMaxEntry = indexEntry{s.maxTime, int64(s.maxTimeOffset - s.base)}
 	}
 	// An unreadable index is about to be replaced, and has nothing to remember.
-	if s.times.load() != nil {
+	if s.timeIndex.load() != nil {
 		return
 	}
-	if e, ok, err := s.times.last(); ok && err == nil && e.key > s.indexedMax.key {
-		s.indexedMax = e
+	if e, ok, err := s.timeIndex.last(); ok && err == nil && e.key > s.formerMaxEntry.key {
+		s.formerMaxEntry = e
 	}
 }
 
 // overruleDamagedTimestamp gives a damaged batch the timestamp that the former index had for it.
 func (s *segment) overruleDamagedTimestamp(h *handle, b *header) {
-	indexed, at := s.indexedMax.key, s.base+batch.Offset(s.indexedMax.val)
+	indexed, at := s.formerMaxEntry.key, s.base+batch.Offset(s.formerMaxEntry.val)
 	if indexed >= 0 && at >= b.base && at <= b.last && indexed != b.maxTimestamp {
-		if intact, err := whole(h, b); !intact && err == nil {
+		if intact, err := checksumMatches(h, b); !intact && err == nil {
 			b.maxTimestamp = indexed
 		}
 	}

@@ -8,32 +8,32 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// Whichever step of the switch fails, a folder that does not take the next records has the mark.
-func TestOnlyTheCurrentFolderLosesItsMark(t *testing.T) {
+// Whichever step of Move.Finish fails, a folder that will not take the next records has the marker.
+func TestOnlyTheCurrentFolderLosesItsSwitchMarker(t *testing.T) {
 	for name, c := range map[string]struct {
-		op             vfs.Op
-		path           string
-		moved, unclear bool // unclear: the current folder keeps its mark too
+		op                vfs.Op
+		path              string
+		moved, bothMarked bool // bothMarked: the current folder keeps its marker too.
 	}{
 		"mark of the copy":     {op: vfs.OpOpen, path: "-future/" + fileSwitching},
 		"mark of the source":   {op: vfs.OpOpen, path: "/one/t-0/" + fileSwitching},
 		"rename of the copy":   {op: vfs.OpRename, path: "/two/t-0"},
-		"removal of the mark":  {op: vfs.OpRemove, path: fileSwitching, moved: true, unclear: true},
+		"removal of the mark":  {op: vfs.OpRemove, path: fileSwitching, moved: true, bothMarked: true},
 		"rename of the source": {op: vfs.OpRename, path: "/one/t-0", moved: true},
 	} {
-		disk, r := vfs.NewMem(), &removal{t: t}
+		disk, r := vfs.NewMem(), &moveFixture{t: t}
 		f := vfs.NewFaults(disk)
 		err := r.open(f)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.log = openLog(t, r.from)
-		fill(t, r.log, 5)
-		if r.m, err = r.to.Move(r.log, noProducers); err != nil || errors.Join(r.copy(1<<20), r.m.Settle(nil)) != nil {
+		appendBatches(t, r.log, 5)
+		if r.mover, err = r.to.Move(r.log, noProducers); err != nil || errors.Join(r.copyAll(1<<20), r.mover.Settle(nil)) != nil {
 			t.Fatal("cannot copy", err)
 		}
 		f.Fail(c.op, c.path, 1, vfs.Fault{Err: syscall.EIO, Forever: true})
-		if err := r.m.Finish(); (err == nil) != c.moved {
+		if err := r.mover.Finish(); (err == nil) != c.moved {
 			t.Fatalf("%s: %v", name, err)
 		}
 		current, other := r.from, r.to
@@ -41,13 +41,13 @@ func TestOnlyTheCurrentFolderLosesItsMark(t *testing.T) {
 			current, other = other, current
 		}
 		marked := SurveyFolder(disk, current.path+"/t-0").Switching
-		if marked != c.unclear || other.Has("t", 0) && !other.MayBeStale("t", 0) {
+		if marked != c.bothMarked || other.Has("t", 0) && !other.MayBeStale("t", 0) {
 			t.Errorf("%s: the current folder is marked: %v; the other: %v", name, marked, other.MayBeStale("t", 0))
 		}
 	}
 }
 
-func TestMarkOfAClosedFolderSurvivesAPowerCut(t *testing.T) {
+func TestSwitchMarkerOfAClosedFolderSurvivesAPowerCut(t *testing.T) {
 	disk, f := vfs.NewMem(), &Folder{Path: "/t-0"}
 	if err := f.MarkSwitching(disk); err == nil {
 		t.Error("marked a folder that does not exist")

@@ -12,8 +12,9 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// keyed appends n batches of one record with the key "k<i mod keys>", and a value that tells its offset.
-func keyed(t testing.TB, l *Log, n, keys int) error {
+// appendKeyed appends n batches of one record each. The keys cycle through the given number of values, and
+// each value names its offset.
+func appendKeyed(t testing.TB, l *Log, n, keys int) error {
 	t.Helper()
 	for range n {
 		o := l.EndOffset()
@@ -30,8 +31,8 @@ func keyed(t testing.TB, l *Log, n, keys int) error {
 	return nil
 }
 
-// newest folds the log: of each key the newest offset and value.
-func newest(l *Log) (map[string]string, error) {
+// latestByKey returns the offset and value of the newest record of each key.
+func latestByKey(l *Log) (map[string]string, error) {
 	out := map[string]string{}
 	err := l.Visit(l.StartOffset(), func(v batch.View) error {
 		r, err := v.Records(nil)
@@ -47,8 +48,9 @@ func newest(l *Log) (map[string]string, error) {
 	return out, err
 }
 
-// clean keeps of each key the newest record of all segments but the last, groups of so many segments in one.
-func clean(l *Log, group int) error {
+// compact keeps only the newest record of each key in the sealed segments. It merges groupSize segments at a
+// time.
+func compact(l *Log, groupSize int) error {
 	c, err := l.StartCleaning(1 << 10)
 	if err != nil {
 		return err
@@ -72,8 +74,8 @@ func clean(l *Log, group int) error {
 			return err
 		}
 	}
-	for i := 0; i < last; i += group {
-		n := min(group, last-i)
+	for i := 0; i < last; i += groupSize {
+		n := min(groupSize, last-i)
 		w, err := c.Rewrite(i, n)
 		if err != nil {
 			return err
@@ -96,61 +98,61 @@ func clean(l *Log, group int) error {
 	return c.Finish(c.Segments()[last].Base)
 }
 
-func TestCleanKeepsWhatIsRead(t *testing.T) {
+func TestCompactionKeepsLatestRecordsAndOpenSlices(t *testing.T) {
 	fsys := vfs.NewMem()
 	d := openDir(t, fsys)
 	l := openLog(t, d)
-	if err := keyed(t, l, 300, 7); err != nil {
+	if err := appendKeyed(t, l, 300, 7); err != nil {
 		t.Fatal(err)
 	}
 	segments := l.Segments()
-	early, err := l.Read(0, l.EndOffset(), 1<<20, true)
+	oldSlice, err := l.Read(0, l.EndOffset(), 1<<20, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, err := early.AppendTo(nil)
+	before, err := oldSlice.AppendTo(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := newest(l)
+	want, err := latestByKey(l)
 	if err != nil {
 		t.Fatal(err)
 	}
 	stamp := time.UnixMilli(123_000)
-	old := l.segments()[2].name(suffixLog)
+	old := l.segments()[2].filePath(suffixLog)
 	if err := fsys.Chtime(old, stamp); err != nil {
 		t.Fatal(err)
 	}
-	seen, err := l.StartCleaning(1 << 10)
+	round, err := l.StartCleaning(1 << 10)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ms, err := seen.Modified(2); err != nil || ms != 123_000 {
+	if ms, err := round.Modified(2); err != nil || ms != 123_000 {
 		t.Errorf("modified %d, %v", ms, err)
 	}
-	if first, largest, err := seen.Times(2); err != nil || first < 1000 || largest < first {
+	if first, largest, err := round.Times(2); err != nil || first < 1000 || largest < first {
 		t.Errorf("times %d to %d, %v", first, largest, err)
 	}
-	if err := clean(l, 3); err != nil {
+	if err := compact(l, 3); err != nil {
 		t.Fatal(err)
 	}
 	if l.Segments() >= segments || l.Cleaned() == 0 {
 		t.Errorf("%d segments became %d, clean up to %d", segments, l.Segments(), l.Cleaned())
 	}
-	if info, err := fsys.Stat(l.segments()[0].name(suffixLog)); err != nil || !info.ModTime().Equal(stamp) {
+	if info, err := fsys.Stat(l.segments()[0].filePath(suffixLog)); err != nil || !info.ModTime().Equal(stamp) {
 		t.Errorf("modified %v, %v; want %v", info.ModTime(), err, stamp)
 	}
-	// A reader that began earlier reads on in the old files.
-	if after, err := early.AppendTo(nil); err != nil || !bytes.Equal(before, after) {
-		t.Errorf("a slice from before changed: %v", err)
+	// A reader that began before the compaction continues in the old files.
+	if after, err := oldSlice.AppendTo(nil); err != nil || !bytes.Equal(before, after) {
+		t.Errorf("a slice from before the compaction changed: %v", err)
 	}
-	early.Release()
+	oldSlice.Release()
 	check := func(l *Log) {
 		t.Helper()
-		if got, err := newest(l); err != nil || !maps.Equal(got, want) {
+		if got, err := latestByKey(l); err != nil || !maps.Equal(got, want) {
 			t.Errorf("got %v, %v; want %v", got, err, want)
 		}
-		for o := range l.EndOffset() { // what comes next, wherever one starts
+		for o := range l.EndOffset() { // A read from any offset returns the next batch that is left.
 			s, err := l.Read(o, l.EndOffset(), 1, true)
 			if err != nil || s.Len() == 0 {
 				t.Fatalf("read at %d: %d bytes, %v", o, s.Len(), err)
@@ -173,23 +175,23 @@ func TestCleanKeepsWhatIsRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l.Cleaned() != cleaned-10 {
-		t.Errorf("clean up to %d after the log was cut to %d", l.Cleaned(), cleaned-10)
+		t.Errorf("clean up to %d after the log was truncated to %d", l.Cleaned(), cleaned-10)
 	}
 }
 
-// What is kept of a group that doesn't fit one segment goes into several.
+// If the kept batches of a group do not fit into one segment, they go into several.
 func TestRewriteIntoMoreSegments(t *testing.T) {
 	d := openDir(t, vfs.NewMem())
 	l := openLog(t, d)
-	if err := keyed(t, l, 300, 1000); err != nil {
+	if err := appendKeyed(t, l, 300, 1000); err != nil {
 		t.Fatal(err)
 	}
-	want := contents(t, l)
+	want := readAll(t, l)
 	segments := l.Segments()
-	if err := clean(l, segments); err != nil {
+	if err := compact(l, segments); err != nil {
 		t.Fatal(err)
 	}
-	if got := contents(t, l); !bytes.Equal(got, want) {
+	if got := readAll(t, l); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes became %d", len(want), len(got))
 	}
 	for _, s := range l.segments() {
@@ -201,14 +203,14 @@ func TestRewriteIntoMoreSegments(t *testing.T) {
 
 func TestCleaningOfAChangedLog(t *testing.T) {
 	for name, change := range map[string]func(l *Log) error{
-		"cut":      func(l *Log) error { return l.TruncateTo(20) },
-		"retained": func(l *Log) error { _, err := l.Retain(1, l.EndOffset()); return err },
-		"gone":     func(l *Log) error { return l.Delete() },
+		"truncation": func(l *Log) error { return l.TruncateTo(20) },
+		"retention":  func(l *Log) error { _, err := l.Retain(1, l.EndOffset()); return err },
+		"deletion":   func(l *Log) error { return l.Delete() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := openDir(t, vfs.NewMem())
 			l := openLog(t, d)
-			if err := keyed(t, l, 300, 7); err != nil {
+			if err := appendKeyed(t, l, 300, 7); err != nil {
 				t.Fatal(err)
 			}
 			if err := l.SetStart(l.segments()[3].base); err != nil {
@@ -223,29 +225,29 @@ func TestCleaningOfAChangedLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			if c.Changed(1) {
-				t.Error("changed before it was")
+				t.Error("Changed reports a change before the log has changed")
 			}
 			if err := change(l); err != nil {
 				t.Fatal(err)
 			}
 			if !c.Changed(1) {
-				t.Error("not changed")
+				t.Error("Changed does not report the change")
 			}
 			if err := w.Finish(); !errors.Is(err, ErrChanged) && !errors.Is(err, ErrClosed) {
 				t.Errorf("finished with %v", err)
 			}
 			ents, _ := d.fs.ReadDir(l.Path())
 			for _, e := range ents {
-				if unfinished(e.Name()) && name != "retained" {
-					t.Errorf("left %s", e.Name())
+				if isTemporaryFile(e.Name()) && name != "retention" {
+					t.Errorf("the temporary file %s is left", e.Name())
 				}
 			}
 		})
 	}
 }
 
-// A crash anywhere, of the process or of the machine, leaves each key's newest record, and a log that can be
-// cleaned again.
+// A power loss after any file operation of a compaction leaves each key's newest record, in a log that can be
+// compacted again.
 func TestCleanerKilledAtEveryStep(t *testing.T) {
 	steps := 0
 	for seed := range uint64(3) {
@@ -254,10 +256,10 @@ func TestCleanerKilledAtEveryStep(t *testing.T) {
 			fsys := vfs.NewFaults(mem)
 			d := openDir(t, fsys)
 			l := openLog(t, d)
-			if err := keyed(t, l, 90, 7); err != nil {
+			if err := appendKeyed(t, l, 90, 7); err != nil {
 				t.Fatal(err)
 			}
-			want, err := newest(l)
+			want, err := latestByKey(l)
 			if err == nil {
 				err = d.Checkpoint(1)
 			}
@@ -267,9 +269,9 @@ func TestCleanerKilledAtEveryStep(t *testing.T) {
 			end := l.EndOffset()
 			before := fsys.Ops()
 			fsys.HaltAfter(nth)
-			done := clean(l, 2) == nil
+			done := compact(l, 2) == nil
 			steps = max(steps, fsys.Ops()-before)
-			check(t, mem.Crash(seed), want, end, fmt.Sprintf("seed %d, step %d", seed, nth))
+			checkCompactedLog(t, mem.Crash(seed), want, end, fmt.Sprintf("seed %d, step %d", seed, nth))
 			if done {
 				break
 			}
@@ -280,16 +282,16 @@ func TestCleanerKilledAtEveryStep(t *testing.T) {
 	}
 }
 
-func check(t *testing.T, fsys vfs.FS, want map[string]string, end batch.Offset, what string) {
+func checkCompactedLog(t *testing.T, fsys vfs.FS, want map[string]string, end batch.Offset, what string) {
 	t.Helper()
 	d := openDir(t, fsys)
 	l := openLog(t, d)
 	for range 2 {
-		got, err := newest(l)
+		got, err := latestByKey(l)
 		if err != nil || !maps.Equal(got, want) || l.EndOffset() != end {
 			t.Fatalf("%s: got %v up to %d, %v; want %v up to %d", what, got, l.EndOffset(), err, want, end)
 		}
-		if err := clean(l, 3); err != nil {
+		if err := compact(l, 3); err != nil {
 			t.Fatalf("%s: cleaning again: %v", what, err)
 		}
 	}
@@ -298,7 +300,7 @@ func check(t *testing.T, fsys vfs.FS, want map[string]string, end batch.Offset, 
 	}
 }
 
-// setCleaned notes a compaction up to an offset that changed nothing.
+// setCleaned records a compaction up to offset o without rewriting anything.
 func setCleaned(l *Log, o batch.Offset) error {
 	c, err := l.StartCleaning(1 << 10)
 	if err != nil {
@@ -313,11 +315,11 @@ func TestCleanedSegmentsKeepNoFileOutsideTheBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := openLog(t, d)
-	if err := errors.Join(keyed(t, l, 300, 7), clean(l, 2)); err != nil {
+	if err := errors.Join(appendKeyed(t, l, 300, 7), compact(l, 2)); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range l.segments() {
-		if s.data.h != nil {
+		if s.logFile.h != nil {
 			t.Errorf("segment %d is open", s.base)
 		}
 	}

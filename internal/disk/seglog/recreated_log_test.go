@@ -8,13 +8,13 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// A log takes nothing over from an older one of its name in that directory: neither what was durable of it, nor
-// where it started, nor how far it was compacted; not even if it dies before the next checkpoint.
-func TestLogOfAnOldName(t *testing.T) {
+// A new log inherits neither the recovery point, the start offset nor the cleaned offset of a deleted log of
+// the same name, even if the process is killed before the next checkpoint.
+func TestRecreatedLogInheritsNoCheckpoints(t *testing.T) {
 	m := vfs.NewMem()
 	d := openDir(t, m)
 	old := openLog(t, d)
-	fill(t, old, 40)
+	appendBatches(t, old, 40)
 	if err := errors.Join(old.SetStart(100), setCleaned(old, 110), d.Checkpoint(1), old.Delete()); err != nil {
 		t.Fatal(err)
 	}
@@ -23,9 +23,9 @@ func TestLogOfAnOldName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fill(t, l, 4)
-	want := contents(t, l)
-	for torn := range 2 { // the second time in the middle of an append
+	appendBatches(t, l, 4)
+	want := readAll(t, l)
+	for torn := range 2 { // The second kill interrupts an append.
 		m := m.Kill()
 		name := "/data/t-0/" + segmentName(0) + suffixLog
 		raw := bytes.Clone(want)
@@ -39,8 +39,8 @@ func TestLogOfAnOldName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.StartOffset() != 0 || l.EndOffset() != 12 || l.Cleaned() > 0 || !bytes.Equal(contents(t, l), want) {
-			t.Errorf("from %d to %d, compacted up to %d", l.StartOffset(), l.EndOffset(), l.Cleaned())
+		if l.StartOffset() != 0 || l.EndOffset() != 12 || l.Cleaned() > 0 || !bytes.Equal(readAll(t, l), want) {
+			t.Errorf("the log has offsets %d to %d and is compacted up to %d, want a fresh log with its own records", l.StartOffset(), l.EndOffset(), l.Cleaned())
 		}
 	}
 }

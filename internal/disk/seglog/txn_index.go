@@ -16,12 +16,12 @@ import (
 // AbortedTxn is an entry of a transaction index: an aborted transaction that ended in the segment.
 type AbortedTxn struct {
 	ProducerID int64
-	First      batch.Offset // of the transaction's records
-	Last       batch.Offset // its marker
+	First      batch.Offset // the offset of the transaction's first record
+	Last       batch.Offset // the offset of its abort marker
 	LastStable batch.Offset // the last stable offset when it ended
 }
 
-const txnWidth = 34
+const txnEntrySize = 34
 
 func appendTxn(b []byte, t AbortedTxn) []byte {
 	be := binary.BigEndian
@@ -35,39 +35,40 @@ func appendTxn(b []byte, t AbortedTxn) []byte {
 // decodeTxns reads a transaction index. A half-written entry at the end is left out.
 func decodeTxns(b []byte) ([]AbortedTxn, error) {
 	be := binary.BigEndian
-	out := make([]AbortedTxn, 0, len(b)/txnWidth)
-	// A marker follows a record, so none is at offset 0. The zeros that a power cut leaves must not pass for
-	// an abort of producer 0.
+	out := make([]AbortedTxn, 0, len(b)/txnEntrySize)
+	// A marker follows a record, so none is at offset 0. The zeros that a power loss leaves must not pass for an
+	// abort of producer 0.
 	var previous batch.Offset
-	for ; len(b) >= txnWidth; b = b[txnWidth:] {
+	for ; len(b) >= txnEntrySize; b = b[txnEntrySize:] {
 		t := AbortedTxn{
 			ProducerID: int64(be.Uint64(b[2:])), First: batch.Offset(be.Uint64(b[10:])),
 			Last: batch.Offset(be.Uint64(b[18:])), LastStable: batch.Offset(be.Uint64(b[26:])),
 		}
 		if be.Uint16(b) != 0 || t.First < 0 || t.Last < t.First || t.Last <= previous {
-			return out, fmt.Errorf("%w: transaction index entry %d", ErrCorrupt, len(out))
+			return out, fmt.Errorf("%w: transaction index entry %d is invalid", ErrCorrupt, len(out))
 		}
 		out, previous = append(out, t), t.Last
 	}
 	return out, nil
 }
 
-// txnIndex is a segment's aborted transactions. Most segments have none, and no file.
+// txnIndex lists the aborted transactions whose markers are in one segment, in the order of the markers. Most
+// segments have none, and then there is no file.
 type txnIndex struct {
-	mu      sync.Mutex
-	exists  bool // the file does
-	loaded  bool
-	dirty   bool
-	all     []AbortedTxn
-	late    bool         // see syncLateAborts; guarded by the log's mu
-	pending []AbortedTxn // not in the file yet
+	mu            sync.Mutex
+	exists        bool         // The file exists.
+	loaded        bool         // all has been read from the file.
+	dirty         bool         // There are entries or changes that are not synced.
+	all           []AbortedTxn // the entries in the file
+	hasLateAborts bool         // See syncLateAborts. The log's mu guards this field.
+	pending       []AbortedTxn // the entries that are not in the file yet
 
-	earliest []batch.Offset // the lowest First of each txnBlock entries of all; filled by readers
+	blockMinFirst []batch.Offset // the lowest First in each block of txnBlockSize entries; readers fill it
 }
 
-// replace sets the entries that are in memory.
-func (x *txnIndex) replace(all []AbortedTxn, loaded bool) {
-	x.all, x.loaded, x.earliest = all, loaded, nil
+// setEntries replaces the copy of the file's entries in memory.
+func (x *txnIndex) setEntries(all []AbortedTxn, loaded bool) {
+	x.all, x.loaded, x.blockMinFirst = all, loaded, nil
 }
 
 func (x *txnIndex) load(s *segment) ([]AbortedTxn, error) {
@@ -90,22 +91,23 @@ func (x *txnIndex) loadLocked(s *segment) ([]AbortedTxn, error) {
 	if x.loaded || !x.exists {
 		return x.all, nil
 	}
-	s.log.naming.RLock()
-	b, err := vfs.ReadFile(s.fs(), s.name(suffixTxn))
-	s.log.naming.RUnlock()
+	s.log.renameMu.RLock()
+	b, err := vfs.ReadFile(s.fs(), s.filePath(suffixTxnIndex))
+	s.log.renameMu.RUnlock()
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
 	all, err := decodeTxns(b)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.name(suffixTxn), err)
+		return nil, fmt.Errorf("%s: %w", s.filePath(suffixTxnIndex), err)
 	}
-	x.replace(all, true)
+	x.setEntries(all, true)
 	return all, nil
 }
 
-// add appends a transaction unless it is known, as on a replay. Its marker is already in the log, so the
-// entry is kept in memory if it cannot be written: without it, readers would take the records for committed.
+// add appends a transaction. A replay may repeat or correct an entry that exists. The marker is already in
+// the log, so the entry is kept in memory if it cannot be written: without it, readers would take the records
+// for committed.
 func (x *txnIndex) add(s *segment, t AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -113,7 +115,7 @@ func (x *txnIndex) add(s *segment, t AbortedTxn) error {
 	return x.writePending(s)
 }
 
-// writePending moves the pending entries to the file. Under mu.
+// writePending moves the pending entries to the file. The caller holds mu.
 func (x *txnIndex) writePending(s *segment) error {
 	for ; len(x.pending) > 0; x.pending = x.pending[1:] {
 		if _, err := x.loadLocked(s); err != nil {
@@ -121,17 +123,17 @@ func (x *txnIndex) writePending(s *segment) error {
 		}
 		t := x.pending[0]
 		if n := len(x.all); n > 0 && x.all[n-1].Last >= t.Last {
-			if err := x.correct(s, t); err != nil {
+			if err := x.insertOrReplace(s, t); err != nil {
 				return err
 			}
 			continue
 		}
-		f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR|os.O_CREATE, 0o644)
+		f, err := s.fs().OpenFile(s.filePath(suffixTxnIndex), os.O_RDWR|os.O_CREATE, 0o644)
 		if err != nil {
 			return err
 		}
 		x.exists, x.loaded = true, true
-		_, err = f.WriteAt(appendTxn(nil, t), int64(len(x.all)*txnWidth))
+		_, err = f.WriteAt(appendTxn(nil, t), int64(len(x.all)*txnEntrySize))
 		if err := errors.Join(err, f.Close()); err != nil {
 			return err
 		}
@@ -140,11 +142,12 @@ func (x *txnIndex) writePending(s *segment) error {
 	return nil
 }
 
-// correct inserts or replaces an entry in the middle of the index, as a replay after a repair may. Under mu.
-func (x *txnIndex) correct(s *segment, t AbortedTxn) error {
+// insertOrReplace changes an entry in the middle of the index, as a replay after a repair may. The caller
+// holds mu.
+func (x *txnIndex) insertOrReplace(s *segment, t AbortedTxn) error {
 	i := sort.Search(len(x.all), func(i int) bool { return x.all[i].Last >= t.Last })
 	if old := x.all[i]; old.Last == t.Last {
-		hole := s.log.hole(min(old.First, t.First))
+		hole := s.log.nextHole(min(old.First, t.First))
 		overDamage := hole != nil && hole.First <= t.Last // The replay may have missed a batch or a marker.
 		if overDamage || old.First == t.First && old.ProducerID == t.ProducerID && old.LastStable <= t.LastStable {
 			return nil
@@ -157,7 +160,7 @@ func (x *txnIndex) correct(s *segment, t AbortedTxn) error {
 	return x.rewrite(s, slices.Concat(x.all[:i], []AbortedTxn{t}, rest))
 }
 
-// narrow raises the first offset of the entry for a marker, if there is one.
+// narrow raises the first offset of the transaction that ends at marker, if the index has it.
 func (x *txnIndex) narrow(s *segment, marker, first batch.Offset) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -174,36 +177,37 @@ func (x *txnIndex) narrow(s *segment, marker, first batch.Offset) error {
 	return x.rewrite(s, all)
 }
 
-// rewrite replaces the file and the entries in memory. Under mu.
+// rewrite atomically and durably replaces the file, and then the entries in memory. The caller holds mu.
 func (x *txnIndex) rewrite(s *segment, all []AbortedTxn) error {
-	if err := vfs.WriteFile(s.fs(), s.name(suffixTxn), EncodeAborted(all)); err != nil {
+	if err := vfs.WriteFile(s.fs(), s.filePath(suffixTxnIndex), EncodeAborted(all)); err != nil {
 		return err
 	}
-	x.replace(all, true)
+	x.setEntries(all, true)
 	return nil
 }
 
-// keep cuts the index to transactions that ended before o, and to what can be read of it.
-func (x *txnIndex) keep(s *segment, o batch.Offset) error {
+// truncateTo removes the transactions whose markers are at offset o or later, and everything from the first
+// invalid entry on. It does not sync.
+func (x *txnIndex) truncateTo(s *segment, o batch.Offset) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.exists {
 		return nil
 	}
-	f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR, 0)
+	f, err := s.fs().OpenFile(s.filePath(suffixTxnIndex), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	b, err := vfs.ReadFile(s.fs(), s.name(suffixTxn))
+	b, err := vfs.ReadFile(s.fs(), s.filePath(suffixTxnIndex))
 	if err != nil {
 		return err
 	}
-	all, _ := decodeTxns(b) // what follows a bad entry is made again by the replay
+	all, _ := decodeTxns(b) // The owner's replay restores what follows an invalid entry.
 	all = slices.DeleteFunc(all, func(t AbortedTxn) bool { return t.Last >= o })
-	x.replace(all, true)
+	x.setEntries(all, true)
 	x.dirty = true
-	return f.Truncate(int64(len(all) * txnWidth))
+	return f.Truncate(int64(len(all) * txnEntrySize))
 }
 
 // sync writes the entries that add could not, and makes the file durable.
@@ -211,7 +215,7 @@ func (x *txnIndex) sync(s *segment) error {
 	if !x.isDirty() {
 		return nil
 	}
-	f, err := s.fs().OpenFile(s.name(suffixTxn), os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := s.fs().OpenFile(s.filePath(suffixTxnIndex), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
@@ -226,8 +230,8 @@ func (x *txnIndex) sync(s *segment) error {
 	return syncFailure(f.Sync())
 }
 
-// writeTxnIndexes writes the entries that AppendAborted could not. It must succeed before a producer
-// snapshot is written, because a restart only finds the aborts after the newest snapshot again.
+// writeTxnIndexes writes the entries that AppendAborted could not. It must succeed before a producer snapshot
+// is written, because the replay after a restart finds only the aborts after the newest snapshot.
 func (l *Log) writeTxnIndexes() error {
 	for _, s := range l.segments() {
 		s.txn.mu.Lock()
@@ -240,12 +244,12 @@ func (l *Log) writeTxnIndexes() error {
 	return nil
 }
 
-// syncLateAborts makes the entries durable that were added after a flush had passed their markers, as by a
-// replay. It must succeed before a producer snapshot is written: recovery believes a snapshot at the recovery
-// point, and would never find those aborts again. The caller holds mu.
+// syncLateAborts syncs the entries that were added after a flush had already passed their markers, as a
+// replay can do. It must succeed before a producer snapshot is written: recovery trusts a snapshot at the
+// recovery point, and would never find those aborts again. The caller holds mu.
 func (l *Log) syncLateAborts() error {
 	for _, s := range l.segments() {
-		if !s.txn.late {
+		if !s.txn.hasLateAborts {
 			continue
 		}
 		s.txn.mu.Lock()
@@ -254,7 +258,7 @@ func (l *Log) syncLateAborts() error {
 		if err := errors.Join(s.txn.sync(s), l.dir.fs.SyncDir(l.Path())); err != nil {
 			return err
 		}
-		s.txn.late = false
+		s.txn.hasLateAborts = false
 	}
 	return nil
 }
@@ -264,19 +268,19 @@ func (l *Log) syncLateAborts() error {
 func (l *Log) AppendAborted(t AbortedTxn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
+	if err := l.prepareForChange(); err != nil {
 		return err
 	}
 	segs := l.segments()
 	i := floorSegment(segs, t.Last)
 	if i < 0 {
-		return fmt.Errorf("%s: aborted transaction at %d, the log starts later", l, t.Last)
+		return fmt.Errorf("%s: the abort marker at offset %d is before the first segment", l, t.Last)
 	}
-	l.namesDirty = true
-	if t.Last < max(l.flushingTo, l.RecoveryPoint()) {
-		segs[i].txn.late = true
+	l.fileNamesDirty = true
+	if t.Last < max(l.flushTarget, l.RecoveryPoint()) {
+		segs[i].txn.hasLateAborts = true
 	}
-	return l.fault("write transaction index", segs[i].txn.add(segs[i], t))
+	return l.wrapErr("write transaction index", segs[i].txn.add(segs[i], t))
 }
 
 // NarrowAborted makes the transaction that a marker aborts begin no earlier than offset first. It does
@@ -286,10 +290,10 @@ func (l *Log) NarrowAborted(marker, first batch.Offset) error {
 	defer l.mu.Unlock()
 	segs := l.segments()
 	i := floorSegment(segs, marker)
-	if err := l.usable(); err != nil || i < 0 {
+	if err := l.prepareForChange(); err != nil || i < 0 {
 		return err
 	}
-	return l.fault("write transaction index", segs[i].txn.narrow(segs[i], marker, first))
+	return l.wrapErr("write transaction index", segs[i].txn.narrow(segs[i], marker, first))
 }
 
 // isEmpty reports whether the segment is known to have no aborted transaction.

@@ -12,12 +12,12 @@ import (
 )
 
 func TestFlushWithoutSpaceSyncsTheBatches(t *testing.T) {
-	for _, file := range []string{fileEpochs, suffixTxn} {
+	for _, file := range []string{fileEpochs, suffixTxnIndex} {
 		for seed := range uint64(8) {
 			m := vfs.NewMem()
 			faults := vfs.NewFaults(m)
 			l := openLog(t, openDir(t, faults))
-			fill(t, l, 4)
+			appendBatches(t, l, 4)
 			faults.Fail(vfs.OpOpen, file, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
 			_ = l.AppendAborted(AbortedTxn{ProducerID: 1, Last: 11, LastStable: 12}) // The flush repeats it.
 			if err := l.Flush(); !LacksSpace(err) {
@@ -38,7 +38,7 @@ func TestARequiredFlushThatCannotSyncFailsTheLog(t *testing.T) {
 	}{{vfs.OpOpen, fileEpochs, false}, {vfs.OpSyncDir, "", true}} {
 		faults := vfs.NewFaults(vfs.NewMem())
 		l := openLog(t, openDir(t, faults))
-		fill(t, l, 1)
+		appendBatches(t, l, 1)
 		faults.Fail(test.op, test.file, 1, vfs.Fault{Err: syscall.EMFILE, Forever: true})
 		if err := l.Flush(); err == nil || errors.Is(err, ErrSync) {
 			t.Errorf("a flush in the background returned %v", err)
@@ -52,14 +52,14 @@ func TestARequiredFlushThatCannotSyncFailsTheLog(t *testing.T) {
 
 // A compaction can run out of space halfway through its renames, between an append and the flush of that
 // append. The batch is in the log then, and its retry would be acknowledged as a duplicate.
-func TestARequiredFlushBehindAnUnfinishedCompactionFailsTheLog(t *testing.T) {
+func TestARequiredFlushAfterAnUnfinishedCompactionFailsTheLog(t *testing.T) {
 	m := vfs.NewMem()
 	faults := vfs.NewFaults(m)
 	l := openLog(t, openDir(t, faults))
 	cfg := testConfig()
 	cfg.FlushMessages = 1
 	l.SetConfig(cfg)
-	fill(t, l, 40)
+	appendBatches(t, l, 40)
 	c, err := l.StartCleaning(1 << 10)
 	if err != nil {
 		t.Fatal(err)
@@ -73,19 +73,19 @@ func TestARequiredFlushBehindAnUnfinishedCompactionFailsTheLog(t *testing.T) {
 	faults.Fail(vfs.OpRename, suffixCleaned, 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
 	onSecured := sync.OnceFunc(func() { close(secured) })
 	faults.Watch(func(_ int, _ vfs.Op, name string) {
-		if strings.Contains(name, fileRecovery) {
+		if strings.Contains(name, fileRecoveryPoints) {
 			onSecured()
 		}
 	})
 	var wg sync.WaitGroup
 	rolling := oneBatch(t, next, 3, 1<<40, 3)
 	wg.Go(func() { err = l.Append(1_000_000, rolling) })
-	for len(faults.Hits()) == 0 { // until the append holds mu
+	for len(faults.Hits()) == 0 { // Wait until the append holds mu.
 		runtime.Gosched()
 	}
 	wg.Go(func() { _ = w.Finish() })
-	for <-secured; l.flushing.TryLock(); runtime.Gosched() { // until the compaction waits for mu
-		l.flushing.Unlock()
+	for <-secured; l.flushMu.TryLock(); runtime.Gosched() { // Wait until the compaction waits for mu.
+		l.flushMu.Unlock()
 	}
 	close(resume)
 	wg.Wait()
@@ -95,7 +95,7 @@ func TestARequiredFlushBehindAnUnfinishedCompactionFailsTheLog(t *testing.T) {
 	for seed := range uint64(8) {
 		got := openLog(t, openDir(t, m.Crash(seed))).EndOffset()
 		if got != l.EndOffset() && !errors.Is(err, ErrSync) {
-			t.Fatalf("a power cut leaves %d of %d, but the log did not fail: %v", got, l.EndOffset(), err)
+			t.Fatalf("a power loss leaves %d of %d offsets, but the log did not fail: %v", got, l.EndOffset(), err)
 		}
 	}
 }

@@ -10,13 +10,14 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// spoiled is a log of its own that refuses to open: one byte of the given segment's second batch is wrong.
-func spoiled(t *testing.T, segment int) (m *vfs.Mem, spec Spec, good []byte) {
+// damagedStandaloneLog returns a standalone log that refuses to open, because one byte in the second batch of
+// the given segment is wrong. good holds the batches before that one.
+func damagedStandaloneLog(t *testing.T, segment int) (m *vfs.Mem, spec Spec, good []byte) {
 	t.Helper()
-	m, spec, all := lone(t)
-	base := bases(t, m)[segment]
-	name, raw := logFile(t, m, base)
-	at := batchesAt(t, raw)[1]
+	m, spec, all := standaloneLog(t)
+	base := segmentBases(t, m)[segment]
+	name, raw := readLogFile(t, m, base)
+	at := batchPositions(t, raw)[1]
 	good = all[:bytes.Index(all, raw[at:at+8])]
 	raw[at+70] ^= 1
 	if err := vfs.WriteNew(m, name, raw, true); err != nil {
@@ -25,14 +26,14 @@ func spoiled(t *testing.T, segment int) (m *vfs.Mem, spec Spec, good []byte) {
 	return m, spec, good
 }
 
-// What no start cuts off, CutOff does: what was before the damage is the log, and not a byte is lost of the
-// rest. It may fail or be killed anywhere; the next one finishes.
-func TestCutOff(t *testing.T) {
+// TruncateAtDamage leaves the batches before the damage in the log, and keeps all other bytes in .damaged
+// files. If it fails or is killed at any step, a second call completes it.
+func TestTruncateAtDamage(t *testing.T) {
 	tp := TopicPartition{"t", 0}
 	for segment := range 3 {
 		for n := 1; ; n++ {
-			m, spec, good := spoiled(t, segment)
-			before := files(t, m, suffixLog)
+			m, spec, good := damagedStandaloneLog(t, segment)
+			before := readFiles(t, m, suffixLog)
 			f := vfs.NewFaults(m)
 			f.Fail(vfs.OpAny, "", n, vfs.Fault{Err: syscall.EIO, Short: 10, Forever: true})
 			_, _, err := CutOff(f, "/data", tp)
@@ -42,16 +43,16 @@ func TestCutOff(t *testing.T) {
 			m = m.Kill()
 			done := err == nil
 			if _, ok, err := CutOff(m, "/data", tp); err != nil || ok && done {
-				t.Fatalf("again, after operation %d failed: %t, %v", n, ok, err)
+				t.Fatalf("second call, after operation %d failed: %t, %v", n, ok, err)
 			}
-			l, err := OpenLog(m, "/data", spec, quiet)
+			l, err := OpenLog(m, "/data", spec, quietOptions)
 			if err != nil {
 				t.Fatalf("operation %d: %v", n, err)
 			}
-			if got := contents(t, l); !bytes.Equal(got, good) {
+			if got := readAll(t, l); !bytes.Equal(got, good) {
 				t.Fatalf("operation %d: %d bytes, want %d", n, len(got), len(good))
 			}
-			kept := files(t, m, "")
+			kept := readFiles(t, m, "")
 			for name, content := range before {
 				there := false
 				for other, b := range kept {
@@ -67,8 +68,8 @@ func TestCutOff(t *testing.T) {
 			}
 		}
 	}
-	m, _, _ := lone(t)
+	m, _, _ := standaloneLog(t)
 	if _, ok, err := CutOff(m, "/data", tp); ok || err != nil {
-		t.Fatal("cut a good log", err)
+		t.Fatal("an intact log was truncated", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 func TestRetentionVerifiesTheAgeOfASegment(t *testing.T) {
 	shortenIndex := func(m *vfs.Mem) {
-		editFile(t, m, "/data/t-0/"+segmentName(0)+suffixTime, func(b []byte) []byte { return b[:12] })
+		editFile(t, m, "/data/t-0/"+segmentName(0)+suffixTimeIndex, func(b []byte) []byte { return b[:12] })
 	}
 	damageLastTimestamp := func(m *vfs.Mem) {
 		editFile(t, m, segmentFile(0), func(b []byte) []byte { b[len(b)/6*5+36] ^= 1; return b })
@@ -41,7 +41,7 @@ func TestRetentionVerifiesTheAgeOfASegment(t *testing.T) {
 		noErrors(t, d.Close(1))
 		test.edit(m)
 		l, err = openDir(t, m).Open(spec)
-		noErrors(t, err, l.wake())
+		noErrors(t, err, l.ensureLoaded())
 		for now, want := range map[int64]batch.Offset{19_000: NoOffset, 21_000: 6} {
 			if got, err := l.Expired(now, 6); got != want || err != nil {
 				t.Errorf("%s: at %d, expired up to %d, want %d: %v", name, now, got, want, err)
@@ -74,7 +74,7 @@ func checkRetentionWithOneFlippedBit(t *testing.T) {
 			noErrors(t, l.Roll(1))
 		}
 		noErrors(t, d.Close(1))
-		file := "/data/t-0/" + segmentName(0) + []string{suffixLog, suffixLog, suffixTime}[r.IntN(3)]
+		file := "/data/t-0/" + segmentName(0) + []string{suffixLog, suffixLog, suffixTimeIndex}[r.IntN(3)]
 		editFile(t, m, file, func(b []byte) []byte { b[r.IntN(len(b))] ^= 1 << r.IntN(8); return b })
 		for range 1 + r.IntN(2) {
 			d = openDir(t, m)
@@ -109,10 +109,10 @@ func TestRetentionWaitsAfterATransientErrorInItsCheck(t *testing.T) {
 			mustAppend(t, l, oneBatch(t, batch.Offset(i), 1, timestamp, 0))
 		}
 		noErrors(t, l.Roll(1), l.dir.Close(1))
-		editFile(t, m, "/data/t-0/"+segmentName(0)+suffixTime, func(b []byte) []byte { return b[:12] })
+		editFile(t, m, "/data/t-0/"+segmentName(0)+suffixTimeIndex, func(b []byte) []byte { return b[:12] })
 		faults := vfs.NewFaults(m)
 		l, err = openDir(t, faults).Open(spec)
-		noErrors(t, err, l.wake())
+		noErrors(t, err, l.ensureLoaded())
 		faults.Fail(vfs.OpRead, segmentFile(0), n, vfs.Fault{Err: syscall.ENOMEM})
 		if got, err := l.Expired(15_000, 4); got != NoOffset {
 			t.Errorf("read %d fails: expired up to %d: %v", n, got, err)

@@ -15,7 +15,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ErrCorrupt marks a file whose content can't be what it should.
+// ErrCorrupt marks an error about invalid content in a file.
 var ErrCorrupt = errors.New("corrupt file")
 
 // TopicPartition names a partition.
@@ -26,7 +26,7 @@ type TopicPartition struct {
 
 func (tp TopicPartition) String() string { return logName(tp.Topic, tp.Partition) }
 
-func compareTP(a, b TopicPartition) int {
+func compareTopicPartitions(a, b TopicPartition) int {
 	if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 		return c
 	}
@@ -45,7 +45,7 @@ type EpochEntry struct {
 	Start batch.Offset
 }
 
-// encodeOffsets writes an offset checkpoint: version, count, lines of "topic partition offset".
+// encodeOffsets encodes an offset checkpoint: the version, the count, and lines of "topic partition offset".
 func encodeOffsets(entries []PartitionOffset) []byte {
 	b := fmt.Appendf(nil, "0\n%d\n", len(entries))
 	for _, e := range entries {
@@ -65,20 +65,20 @@ func decodeOffsets(b []byte) ([]PartitionOffset, error) {
 	for _, line := range lines {
 		f := bytes.Fields(line)
 		if len(f) != 3 {
-			return nil, fmt.Errorf("%w: line %q", ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: invalid line %q", ErrCorrupt, line)
 		}
 		p, err1 := strconv.ParseInt(string(f[1]), 10, 32)
 		o, err2 := strconv.ParseInt(string(f[2]), 10, 64)
 		if err1 != nil || err2 != nil || p < 0 || o < 0 {
-			return nil, fmt.Errorf("%w: line %q", ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: invalid line %q", ErrCorrupt, line)
 		}
 		out = append(out, PartitionOffset{TopicPartition{string(f[0]), int32(p)}, batch.Offset(o)})
 	}
 	return out, nil
 }
 
-// checkpointLines checks the two lines that every checkpoint starts with and returns the others. An empty
-// file has none.
+// checkpointLines checks the version and the count that every checkpoint starts with, and returns the
+// remaining lines. An empty file is valid and has none.
 func checkpointLines(b []byte) ([][]byte, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -86,16 +86,16 @@ func checkpointLines(b []byte) ([][]byte, error) {
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")) // as written on Windows
 	lines := bytes.Split(bytes.TrimSuffix(b, []byte("\n")), []byte("\n"))
 	if len(lines) < 2 || string(lines[0]) != "0" {
-		return nil, fmt.Errorf("%w: checkpoint version %.20q", ErrCorrupt, lines[0])
+		return nil, fmt.Errorf("%w: the checkpoint must start with version 0 and a count, but starts with %.20q", ErrCorrupt, lines[0])
 	}
 	n, err := strconv.Atoi(string(lines[1]))
 	if err != nil || n != len(lines)-2 {
-		return nil, fmt.Errorf("%w: checkpoint of %.20q lines has %d", ErrCorrupt, lines[1], len(lines)-2)
+		return nil, fmt.Errorf("%w: the checkpoint declares %.20q entries but has %d", ErrCorrupt, lines[1], len(lines)-2)
 	}
 	return lines[2:], nil
 }
 
-// LoadOffsets reads an offset checkpoint. A missing file is an empty one.
+// LoadOffsets reads an offset checkpoint. A missing file counts as empty.
 func LoadOffsets(fsys vfs.FS, name string) ([]PartitionOffset, error) {
 	b, err := vfs.ReadFile(fsys, name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,11 +119,11 @@ func SaveOffsets(fsys vfs.FS, name string, entries []PartitionOffset) error {
 
 func sortOffsets(entries []PartitionOffset) {
 	slices.SortFunc(entries, func(a, b PartitionOffset) int {
-		return compareTP(a.TopicPartition, b.TopicPartition)
+		return compareTopicPartitions(a.TopicPartition, b.TopicPartition)
 	})
 }
 
-// encodeEpochs writes a leader epoch checkpoint: version, count, lines of "epoch start".
+// encodeEpochs encodes a leader epoch checkpoint: the version, the count, and lines of "epoch start".
 func encodeEpochs(entries []EpochEntry) []byte {
 	b := fmt.Appendf(nil, "0\n%d\n", len(entries))
 	for _, e := range entries {
@@ -143,37 +143,37 @@ func decodeEpochs(b []byte) ([]EpochEntry, error) {
 		epoch, err1 := strconv.ParseInt(e, 10, 32)
 		start, err2 := strconv.ParseInt(s, 10, 64)
 		if err1 != nil || err2 != nil || epoch < 0 || start < 0 {
-			return nil, fmt.Errorf("%w: line %q", ErrCorrupt, line)
+			return nil, fmt.Errorf("%w: invalid line %q", ErrCorrupt, line)
 		}
 		out = append(out, EpochEntry{batch.Epoch(epoch), batch.Offset(start)})
 	}
 	for i := 1; i < len(out); i++ {
 		if out[i].Epoch <= out[i-1].Epoch || out[i].Start < out[i-1].Start {
-			return nil, fmt.Errorf("%w: epoch %d from %d after %d from %d", ErrCorrupt,
+			return nil, fmt.Errorf("%w: epochs out of order: epoch %d at offset %d follows epoch %d at offset %d", ErrCorrupt,
 				out[i].Epoch, out[i].Start, out[i-1].Epoch, out[i-1].Start)
 		}
 	}
 	return out, nil
 }
 
-// encodePartition writes partition.metadata.
-func encodePartition(id [16]byte) []byte {
+// encodePartitionMetadata returns the content of partition.metadata.
+func encodePartitionMetadata(id [16]byte) []byte {
 	return fmt.Appendf(nil, "version: 0\ntopic_id: %s", base64.RawURLEncoding.EncodeToString(id[:]))
 }
 
-func decodePartition(b []byte) (id [16]byte, err error) {
+func decodePartitionMetadata(b []byte) (id [16]byte, err error) {
 	for line := range strings.Lines(string(b)) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		value = strings.TrimSpace(value)
 		switch key {
 		case "version":
 			if value != "0" {
-				return id, fmt.Errorf("%w: version %q", ErrCorrupt, value)
+				return id, fmt.Errorf("%w: unsupported version %q", ErrCorrupt, value)
 			}
 		case "topic_id":
 			raw, err := base64.RawURLEncoding.DecodeString(value)
 			if err != nil || len(raw) != 16 {
-				return id, fmt.Errorf("%w: topic id %q", ErrCorrupt, value)
+				return id, fmt.Errorf("%w: invalid topic id %q", ErrCorrupt, value)
 			}
 			return [16]byte(raw), nil
 		}
@@ -181,20 +181,20 @@ func decodePartition(b []byte) (id [16]byte, err error) {
 	return id, fmt.Errorf("%w: no topic id", ErrCorrupt)
 }
 
-// cleanShutdown is .kafka_cleanshutdown's content.
+// cleanShutdown is the content of .kafka_cleanshutdown.
 type cleanShutdown struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
 }
 
-func encodeClean(epoch int64) []byte {
-	b, _ := json.Marshal(cleanShutdown{BrokerEpoch: epoch}) // numbers only
+func encodeCleanShutdown(epoch int64) []byte {
+	b, _ := json.Marshal(cleanShutdown{BrokerEpoch: epoch}) // Numbers cannot fail.
 	return b
 }
 
-// decodeClean returns the broker epoch of the clean shutdown, -1 if the file doesn't say one (before 3.7 it
-// was empty).
-func decodeClean(b []byte) int64 {
+// decodeCleanShutdown returns the broker epoch of the clean shutdown, or -1 if the file has none. Before
+// Apache Kafka 3.7 the file was empty.
+func decodeCleanShutdown(b []byte) int64 {
 	c := cleanShutdown{BrokerEpoch: -1}
 	if json.Unmarshal(b, &c) != nil || c.Version != 0 {
 		return -1

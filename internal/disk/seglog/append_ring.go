@@ -1,0 +1,43 @@
+package seglog
+
+import (
+	"sync/atomic"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// appendRing remembers the offset and file position at which each of a segment's latest appends began, so
+// that reads near the end of the log need no index lookup. The newest mark is the end of the segment. It has
+// one writer, any number of readers, and no lock. A reader whose mark may have been overwritten falls back to
+// the index.
+type appendRing struct {
+	n     atomic.Uint64 // how many marks were ever pushed; the newest is number n-1
+	marks [ringSize]struct {
+		offset, pos atomic.Int64
+	}
+}
+
+const ringSize = 16
+
+// push adds a mark. The caller holds the log's mu.
+func (r *appendRing) push(o batch.Offset, pos int64) {
+	n := r.n.Load()
+	m := &r.marks[n%ringSize]
+	m.offset.Store(int64(o))
+	m.pos.Store(pos)
+	r.n.Store(n + 1)
+}
+
+// floor returns the newest mark at or before offset o. ok is false if the ring does not reach back that far.
+func (r *appendRing) floor(o batch.Offset) (offset batch.Offset, pos int64, ok bool) {
+	n := r.n.Load()
+	for i := n; i > 0 && i+ringSize > n+1; i-- {
+		m := &r.marks[(i-1)%ringSize]
+		if offset = batch.Offset(m.offset.Load()); offset <= o {
+			pos = m.pos.Load()
+			// The writer may now be overwriting mark number r.n - ringSize, but no later one.
+			return offset, pos, i-1+ringSize > r.n.Load()
+		}
+	}
+	return 0, 0, false
+}

@@ -1,0 +1,182 @@
+package seglog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Compaction replaces segments with smaller ones while the log is in use. The log's owner decides which
+// records stay. This file lets it read the segments, and rewrite.go lets it replace them.
+
+// Cleaned returns the offset up to which the log is compacted, or -1 if it never was.
+func (l *Log) Cleaned() batch.Offset { return batch.Offset(l.cleanedOffset.Load()) }
+
+// Finish durably records that the log is compacted up to offset o. It returns ErrChanged if a hole was found
+// or repaired since StartCleaning.
+func (c *Cleaning) Finish(o batch.Offset) error {
+	l := c.l
+	l.mu.Lock()
+	err := c.prepareForChange()
+	if err == nil {
+		l.cleanedOffset.Store(int64(min(o, l.EndOffset())))
+	}
+	l.mu.Unlock()
+	if err != nil || l.dir.standalone {
+		return err
+	}
+	return l.dir.saveCheckpoints()
+}
+
+// markUncleaned durably lowers the cleaned offset to o, and fails a compaction that is under way. Another
+// replica's copy may hold values that compaction has removed here, so the tombstones must be applied to them
+// again.
+func (l *Log) markUncleaned(o batch.Offset) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.holeChanges++
+	l.cleanedOffset.Store(min(l.cleanedOffset.Load(), int64(o)))
+	return l.dir.lowerCheckpoints(l)
+}
+
+// prepareForChange is Log.prepareForChange, and also fails if a hole was found or repaired since
+// StartCleaning. The caller holds mu.
+func (c *Cleaning) prepareForChange() error {
+	if c.holeChanges != c.l.holeChanges {
+		return fmt.Errorf("%s: %w", c.l, ErrChanged)
+	}
+	return c.l.prepareForChange()
+}
+
+// SegmentInfo describes a segment to the owner that compacts the log.
+type SegmentInfo struct {
+	Base             batch.Offset
+	Size             int64
+	Index, TimeIndex int64 // sizes in bytes
+}
+
+// Cleaning is one round of compaction. It works on the segments that the log had when the round started.
+type Cleaning struct {
+	// AdmitWrite, if set, is called before a Rewriting writes n bytes of batches. Its error ends the rewrite.
+	AdmitWrite func(n int64) error
+
+	l           *Log
+	segs        []*segment
+	chunk       int64
+	holeChanges int
+}
+
+// StartCleaning starts a round of compaction, which reads and writes chunk bytes at a time.
+func (l *Log) StartCleaning(chunk int) (*Cleaning, error) {
+	if err := l.ensureLoaded(); err != nil {
+		return nil, err
+	}
+	l.mu.Lock()
+	c := &Cleaning{l: l, segs: l.segments(), chunk: int64(max(chunk, 1<<10)), holeChanges: l.holeChanges}
+	l.mu.Unlock()
+	for _, s := range c.segs {
+		if s.size.Load() < 0 {
+			if err := s.loadSizes(); err != nil {
+				return nil, l.wrapErr("clean", err)
+			}
+		}
+	}
+	return c, nil
+}
+
+// Segments describes the round's segments. The last one is the active segment.
+func (c *Cleaning) Segments() []SegmentInfo {
+	out := make([]SegmentInfo, len(c.segs))
+	for i, s := range c.segs {
+		out[i] = SegmentInfo{
+			Base: s.base, Size: s.size.Load(),
+			Index:     int64(s.offsetIndex.count()) * offsetEntrySize,
+			TimeIndex: int64(s.timeIndex.count()) * timeEntrySize,
+		}
+	}
+	return out
+}
+
+// Times returns the largest timestamp of segment i's first batch and of the whole segment. Either is -1 if
+// there is none.
+func (c *Cleaning) Times(i int) (first, largest int64, err error) {
+	s := c.segs[i]
+	if largest, _, err = s.largestTimestamp(); err != nil {
+		return 0, 0, c.l.wrapErr("clean", err)
+	}
+	h, err := s.open()
+	if err != nil {
+		return 0, 0, c.l.wrapErr("clean", err)
+	}
+	defer h.release()
+	hd, ok, err := headerAt(h, 0, s.size.Load())
+	if !ok {
+		return -1, largest, c.l.wrapErr("clean", err)
+	}
+	return hd.maxTimestamp, largest, nil
+}
+
+// Modified returns the modification time of segment i's log file, in Unix milliseconds.
+func (c *Cleaning) Modified(i int) (int64, error) {
+	info, err := c.segs[i].fs().Stat(c.segs[i].filePath(suffixLog))
+	if err != nil {
+		return 0, c.l.wrapErr("clean", err)
+	}
+	return info.ModTime().UnixMilli(), nil
+}
+
+// Changed reports whether segment i or a later one has left the log, or a hole was found or repaired. If so,
+// an error during the round may result from that change, and need not be a fault of the disk.
+func (c *Cleaning) Changed(i int) bool {
+	c.l.mu.Lock()
+	defer c.l.mu.Unlock()
+	segs := c.l.segments()
+	at := slices.Index(segs, c.segs[i])
+	remaining := c.segs[i:]
+	return c.l.closed || c.holeChanges != c.l.holeChanges ||
+		at < 0 || at+len(remaining) > len(segs) || !slices.Equal(segs[at:at+len(remaining)], remaining)
+}
+
+// Walk calls fn with every entry of segment i, in any format, starting with the one that holds offset from.
+// It stops when fn returns an error, and treats io.EOF as success. It also fails at an entry that is damaged,
+// because a rewritten copy would get a valid checksum.
+func (c *Cleaning) Walk(i int, from batch.Offset, fn func(b []byte) error) error {
+	s := c.segs[i]
+	h, err := s.open()
+	if err != nil {
+		return c.l.wrapErr("clean", err)
+	}
+	defer h.release()
+	size := s.size.Load()
+	pos, err := s.positionOf(from)
+	if err != nil {
+		return c.l.wrapErr("clean", err)
+	}
+	var visitErr error
+	next := s.base
+	at, err := walkChunks(h, pos, size, c.chunk, func(hd *header, b []byte) bool {
+		switch visitErr = batch.VerifyEntry(b); {
+		case visitErr != nil:
+		case hd.base < next || i+1 < len(c.segs) && hd.last >= c.segs[i+1].base:
+			// With a damaged base offset, an old value could supersede a newer one.
+			visitErr = s.outOfOrderError(hd.pos)
+		default:
+			next, visitErr = hd.last+1, fn(b)
+		}
+		return visitErr == nil
+	})
+	switch {
+	case err != nil:
+		return c.l.wrapErr("clean", err)
+	case errors.Is(visitErr, io.EOF):
+		return nil
+	case visitErr != nil:
+		return visitErr
+	case at < size:
+		return fmt.Errorf("%s: %w: no valid batch at position %d of %d", s.filePath(suffixLog), ErrCorrupt, at, size)
+	}
+	return nil
+}

@@ -1,0 +1,499 @@
+package seglog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Damage in the middle of a partition's log stays in the file, because a truncation would also remove the
+// intact batches after it. Only the framing is repaired: the base offset, the length and the magic byte are
+// rewritten, so that a walk steps over the damaged bytes as one batch. That batch still fails its checksum,
+// and is called a hole. If only those fields were damaged, the batch is intact again, because the checksum
+// does not cover them. See docs/adr/0009-damage.md.
+
+// HoleError describes a hole: damaged bytes that stay in a segment, and whose records cannot be read.
+type HoleError struct {
+	File        string
+	Pos, End    int64        // The damaged bytes are at the positions Pos to End-1.
+	First, Next batch.Offset // They held the offsets First to Next-1.
+}
+
+func (e *HoleError) Error() string {
+	return fmt.Sprintf("%s: %v: damaged from position %d to %d: offsets %d to %d cannot be read", e.File,
+		ErrCorrupt, e.Pos, e.End, e.First, e.Next-1)
+}
+
+// Behind returns the first offset after the hole, where reading can resume.
+func (e *HoleError) Behind() batch.Offset { return e.Next }
+
+// Unwrap returns ErrCorrupt.
+func (e *HoleError) Unwrap() error { return ErrCorrupt }
+
+// nextHole returns the first known hole that contains offset o or follows it, or nil.
+func (l *Log) nextHole(o batch.Offset) *HoleError {
+	if p := l.holes.Load(); p != nil {
+		for _, h := range *p {
+			if h.Next > o {
+				return h
+			}
+		}
+	}
+	return nil
+}
+
+// addHole records and logs a hole, unless it is already known. It replaces the holes that it overlaps, since
+// those were found with less information. The caller holds mu.
+func (l *Log) addHole(h *HoleError) {
+	var all []*HoleError
+	if p := l.holes.Load(); p != nil {
+		all = slices.Clone(*p)
+	}
+	if slices.ContainsFunc(all, func(x *HoleError) bool { return x.First == h.First && x.Next == h.Next }) {
+		return
+	}
+	all = slices.DeleteFunc(all, func(x *HoleError) bool { return x.First < h.Next && x.Next > h.First })
+	at, _ := slices.BinarySearchFunc(all, h.First, func(x *HoleError, o batch.Offset) int {
+		return int(x.First - o)
+	})
+	all = slices.Insert(all, at, h)
+	l.lastHoleEnd.Store(max(l.lastHoleEnd.Load(), int64(h.Next)))
+	l.holes.Store(&all)
+	l.holeChanges++
+	l.dir.opts.Logger.Error("found damaged records in the log: they cannot be read, but the records before and after them can; run kalda doctor for details",
+		"file", h.File, "position", h.Pos, "bytes", h.End-h.Pos, "firstOffset", h.First, "lastOffset", h.Next-1)
+}
+
+// dropHoles forgets the holes from offset o on.
+func (l *Log) dropHoles(o batch.Offset) {
+	if p := l.holes.Load(); p != nil {
+		left := slices.DeleteFunc(slices.Clone(*p), func(h *HoleError) bool { return h.First >= o })
+		l.holes.Store(&left)
+	}
+}
+
+// Special results of recoverCorruptRange, in place of a file position.
+const (
+	truncateTail = -1 // The damage is the tail of the log, and must be truncated.
+	restartScan  = -2 // An earlier batch was corrected, so the scan must start again.
+)
+
+// maxCorrections limits how many base offsets are corrected in one segment. Flipped bits do not explain more.
+const maxCorrections = 16
+
+// recoverCorruptRange handles the bytes at pos, which the scan has rejected. It returns the position where
+// the scan continues, truncateTail or restartScan. The first case that applies decides:
+//
+//  1. Nothing shows that the log continued after the damage. It is an interrupted write, and is truncated.
+//  2. The damage is in the range that a power loss may have hit. It is truncated, with all batches after it.
+//  3. The batch is intact but out of order. Its base offset, or the previous batch's, is corrected.
+//  4. Otherwise the bytes up to the next valid batch are reframed as one batch.
+//
+// Corrections are written in place and synced at once. The caller holds mu.
+func (l *Log) recoverCorruptRange(h *handle, c *segmentScan, pos int64) (int64, error) {
+	pos, err := c.findCorruptBatch(h, pos)
+	if err != nil {
+		return 0, err
+	}
+	validPos, nextOffset, err := l.nextValidBatch(h, c, pos)
+	if err != nil || validPos < 0 && nextOffset < 0 {
+		return truncateTail, err
+	}
+	// A raised base offset makes the end look later than it is.
+	raised := c.outOfOrder && c.gapPos >= 0 && !l.mayBeUnsynced(c.endBeforeGap)
+	if l.mayBeUnsynced(c.end) && !raised {
+		return truncateTail, l.logLostBatches(h, c, pos)
+	}
+	if c.outOfOrder {
+		return l.correctBaseOffset(h, c, pos)
+	}
+	if validPos < 0 {
+		if validPos = c.s.size.Load(); validPos-pos < batch.HeaderSize {
+			return truncateTail, nil // These bytes are too few to be reframed as a batch.
+		}
+	}
+	return l.reframeAsBatch(h, c,
+		HoleError{File: c.s.filePath(suffixLog), Pos: pos, End: validPos, First: c.end, Next: nextOffset})
+}
+
+// findCorruptBatch returns the position of the damaged batch for a scan that stopped at pos. That is the
+// previous batch if it fails its checksum: it may have been accepted on its header alone, with a wrong
+// length. The scan is then rewound by that batch. outOfOrder stays set only if the batch at pos is intact.
+func (c *segmentScan) findCorruptBatch(h *handle, pos int64) (int64, error) {
+	if c.prev.size > 0 && c.prev.pos+c.prev.size == pos {
+		intact, err := checksumMatches(h, &c.prev)
+		if err != nil {
+			return pos, err
+		}
+		if !intact {
+			pos, c.end, c.outOfOrder = c.prev.pos, c.endBeforePrev, false // Its base offset may be damaged too.
+			if c.gapPos == pos {
+				c.gapPos = -1
+			}
+		}
+	}
+	if c.outOfOrder {
+		hd, ok, err := headerAt(h, pos, c.s.size.Load())
+		if err == nil && ok {
+			c.outOfOrder, err = checksumMatches(h, &hd)
+		}
+		return pos, err
+	}
+	return pos, nil
+}
+
+// checksumMatches reads an entry and reports whether it passes its checksum.
+func checksumMatches(h *handle, hd *header) (bool, error) {
+	raw := make([]byte, hd.size)
+	if err := readFull(h.File, raw, hd.pos); err != nil {
+		return false, err
+	}
+	return batch.VerifyEntry(raw) == nil, nil
+}
+
+// isIntactLegacy tells a message of format 0 or 1 from a batch with a damaged magic byte. Old formats can
+// follow the current one after a format downgrade, or where a cleaner converted only some entries.
+func isIntactLegacy(h *handle, hd *header) bool {
+	if hd.magic == 2 || !hasLegacyLengths(h, hd) {
+		return false
+	}
+	ok, err := checksumMatches(h, hd)
+	return ok && err == nil
+}
+
+// mayBeUnsynced reports whether the machine may have stopped before offset o was synced. Damage there is the
+// expected result of a power loss.
+func (l *Log) mayBeUnsynced(o batch.Offset) bool {
+	return o >= l.unsyncedFrom
+}
+
+// nextValidBatch looks for evidence that the damage at pos is more than an interrupted last write. It
+// returns:
+//
+//   - the position and the base offset of the next intact batch, if the segment has one;
+//   - -1 and the offset that the segment is known or estimated to have reached, if it has none;
+//   - -1 and -1 if there is no such evidence.
+func (l *Log) nextValidBatch(h *handle, c *segmentScan, pos int64) (at int64, next batch.Offset, err error) {
+	size := c.s.size.Load()
+	first, ok, err := headerAt(h, pos, size)
+	if err != nil {
+		return -1, -1, err
+	}
+	if c.outOfOrder && ok {
+		return pos, first.base, nil
+	}
+	from := pos + 1
+	// A record may itself contain a batch, so try the position after this batch before a search within it.
+	if ok && pos+first.size < size {
+		if b, ok, err := l.validBatchAt(h, c, pos+first.size); ok || err != nil {
+			return b.pos, b.base, err
+		}
+	}
+	for from < size {
+		if at, err = findIntactEntry(h, from, size); at < 0 || err != nil {
+			break
+		}
+		if b, ok, err := l.validBatchAt(h, c, at); ok || err != nil {
+			return at, b.base, err
+		}
+		from = at + 1
+	}
+	switch {
+	case err != nil:
+		return -1, -1, err
+	case c.limit < math.MaxInt64:
+		return -1, c.limit, nil
+	case l.knownEnd() > c.end:
+		return -1, l.knownEnd(), nil
+	case l.mayBeUnsynced(c.end):
+		return -1, -1, nil
+	case ok || lengthReachesEnd(h, pos, size): // An interrupted write is shorter than its header says.
+		return -1, c.end + guessOffsetCount(h, pos, size-pos), nil
+	}
+	if n, err := offsetsInLastBatch(h, pos, size); n > 0 || err != nil {
+		return -1, c.end + n, err
+	}
+	return -1, -1, nil
+}
+
+// lengthReachesEnd reports whether the length field of the batch at pos reaches exactly to the end of the
+// file.
+func lengthReachesEnd(h *handle, pos, size int64) bool {
+	b := make([]byte, batch.LogOverhead)
+	return readFull(h.File, b, pos) == nil && int64(batch.View(b).Size()) == size-pos
+}
+
+// offsetsInLastBatch returns how many offsets the bytes from pos to size span, if they are one batch that is
+// intact except for its length and magic byte. Otherwise it returns 0.
+func offsetsInLastBatch(h *handle, pos, size int64) (batch.Offset, error) {
+	if size-pos < batch.HeaderSize || size-pos > math.MaxInt32 {
+		return 0, nil
+	}
+	raw := make([]byte, size-pos)
+	if err := readFull(h.File, raw, pos); err != nil {
+		return 0, err
+	}
+	binary.BigEndian.PutUint32(raw[8:], uint32(size-pos-batch.LogOverhead))
+	raw[16] = 2
+	if err := batch.Verify(raw); err == nil {
+		return batch.Offset(batch.View(raw).LastOffsetDelta()) + 1, nil
+	}
+	return 0, nil
+}
+
+// knownEnd returns an offset up to which the log is known to have been written.
+func (l *Log) knownEnd() batch.Offset {
+	if l.verifyFrom == math.MaxInt64 {
+		return l.EndOffset() // After a clean shutdown, this comes from the checkpoint.
+	}
+	return l.verifyFrom
+}
+
+// validBatchAt returns the header at pos. ok is set if that batch is intact, fits the segment, and leaves at
+// least one offset for the damage before it.
+func (l *Log) validBatchAt(h *handle, c *segmentScan, pos int64) (hd header, ok bool, err error) {
+	hd, ok, err = headerAt(h, pos, c.s.size.Load())
+	if !ok || err != nil || hd.base <= c.end || hd.last >= c.limit || hd.last-c.s.base > math.MaxInt32 {
+		return hd, false, err
+	}
+	ok, err = checksumMatches(h, &hd)
+	return hd, ok, err
+}
+
+// guessOffsetCount estimates how many offsets the damaged last batch of a log had. Its header gives the
+// number twice, as the last offset delta and as the record count. If only one of those is damaged, the
+// checksum shows which. Otherwise the result is the larger one that the batch's size allows.
+func guessOffsetCount(h *handle, pos, size int64) batch.Offset {
+	b := make([]byte, max(min(size, maxGuessedBatchBytes), batch.HeaderSize))
+	if readFull(h.File, b, pos) != nil {
+		return 1
+	}
+	n := int32(1)
+	for _, count := range []int32{batch.View(b).LastOffsetDelta() + 1, batch.View(b).Count()} {
+		binary.BigEndian.PutUint32(b[23:], uint32(count-1))
+		binary.BigEndian.PutUint32(b[57:], uint32(count))
+		if count > 0 && batch.Verify(b) == nil {
+			return batch.Offset(count)
+		}
+		if count > n && int64(count) <= size {
+			n = count
+		}
+	}
+	return batch.Offset(n)
+}
+
+// maxGuessedBatchBytes limits what guessOffsetCount reads.
+const maxGuessedBatchBytes = 128 << 20
+
+// reframeAsBatch rewrites the header of the damaged bytes so that they form one batch, and returns the
+// position after it. If only fields outside the checksum were wrong, the batch is intact again. Otherwise it
+// is recorded as a hole.
+func (l *Log) reframeAsBatch(h *handle, c *segmentScan, hole HoleError) (int64, error) {
+	size, n := hole.End-hole.Pos, int64(hole.Next-hole.First)
+	if size < batch.HeaderSize && size >= batch.LogOverhead+minLegacyLength && n > 0 {
+		return l.reframeAsLegacyMessage(h, c, &hole)
+	}
+	if size < batch.HeaderSize || size > math.MaxInt32 || n < 1 || n > math.MaxInt32 {
+		return 0, fmt.Errorf("%s: %w: cannot repair %d invalid bytes at position %d, which should hold offsets %d to %d",
+			hole.File, ErrCorrupt, size, hole.Pos, hole.First, hole.Next-1)
+	}
+	raw := make([]byte, size)
+	if err := readFull(h.File, raw, hole.Pos); err != nil {
+		return 0, err
+	}
+	oldHeader := slices.Clone(raw[:batch.HeaderSize])
+	v := batch.View(raw)
+	binary.BigEndian.PutUint32(raw[8:], uint32(size-batch.LogOverhead))
+	raw[16] = 2
+	if first := v.BaseOffset(); first < hole.First || first+batch.Offset(v.LastOffsetDelta()) >= hole.Next {
+		first, _ = originalBase(first, hole.First, hole.Next-1-batch.Offset(v.LastOffsetDelta()))
+		binary.BigEndian.PutUint64(raw, uint64(first))
+	}
+	intact := batch.Verify(v) == nil && v.LastOffsetDelta() >= 0 && v.LastOffset() < hole.Next
+	if !intact {
+		writeHoleHeader(v, &hole, max(l.epochs.at(hole.First), 0), c.s.maxTime, l.cfg.Load().Compact)
+	}
+	if err := l.overwriteHeader(h, hole.Pos, oldHeader, raw[:batch.HeaderSize]); err != nil {
+		return 0, err
+	}
+	hd, _ := parseHeader(raw, hole.Pos, hole.End)
+	if intact && string(oldHeader) != string(raw[:batch.HeaderSize]) {
+		l.dir.warn("repaired a damaged batch header; no records were lost", "file", hole.File, "position", hole.Pos,
+			"was", fmt.Sprintf("%x", oldHeader))
+	} else if !intact {
+		l.addHole(&hole)
+	}
+	c.outOfOrder, c.reframedPos = false, hole.Pos
+	if !c.accept(&hd) {
+		return 0, fmt.Errorf("%s: %w: the batch at position %d is still invalid after its header was repaired",
+			hole.File, ErrCorrupt, hole.Pos)
+	}
+	return hole.End, nil
+}
+
+// reframeAsLegacyMessage is reframeAsBatch for damage that is shorter than a batch header.
+func (l *Log) reframeAsLegacyMessage(h *handle, c *segmentScan, hole *HoleError) (int64, error) {
+	raw := make([]byte, hole.End-hole.Pos)
+	if err := readFull(h.File, raw, hole.Pos); err != nil {
+		return 0, err
+	}
+	oldHeader := slices.Clone(raw)
+	binary.BigEndian.PutUint64(raw, uint64(hole.Next-1))
+	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-batch.LogOverhead))
+	raw[16] &= 1
+	if batch.VerifyEntry(raw) != nil {
+		l.addHole(hole)
+	}
+	c.outOfOrder, c.end, c.prev = false, hole.Next, header{}
+	return hole.End, l.overwriteHeader(h, hole.Pos, oldHeader, raw)
+}
+
+// writeHoleHeader makes v span exactly the hole's offsets and fail its checksum. If its offsets are already
+// right, the other fields stay: the damage is probably elsewhere, and the producer's sequence numbers still
+// matter. In a log that is not compacted, it also sets the record count to the number of offsets, because
+// later walks require that.
+func writeHoleHeader(v batch.View, hole *HoleError, epoch batch.Epoch, timestamp int64, compacted bool) {
+	be := binary.BigEndian
+	// A zeroed header seems to have the right offsets if the hole has only one, so the count is checked too.
+	headerLost := v.BaseOffset() != hole.First || v.LastOffset() != hole.Next-1 || v.Count() == 0
+	if headerLost {
+		be.PutUint64(v, uint64(hole.First))
+		be.PutUint32(v[12:], uint32(epoch))
+		be.PutUint16(v[21:], 0)
+		be.PutUint32(v[23:], uint32(hole.Next-1-hole.First))
+		be.PutUint64(v[27:], uint64(timestamp))
+		be.PutUint64(v[35:], uint64(timestamp))
+		for i := 43; i < 57; i++ { // Set the producer id, the producer epoch and the base sequence to -1.
+			v[i] = 0xff
+		}
+	}
+	if headerLost || !compacted {
+		be.PutUint32(v[57:], uint32(hole.Next-hole.First))
+	}
+	for batch.Verify(v) == nil {
+		v[17] ^= 0xff
+	}
+}
+
+// overwriteHeader durably writes header at pos, unless it equals oldHeader.
+func (l *Log) overwriteHeader(h *handle, pos int64, oldHeader, header []byte) error {
+	if string(oldHeader) == string(header) {
+		return nil
+	}
+	if _, err := h.WriteAt(header, pos); err != nil {
+		return err
+	}
+	return syncHeader(h)
+}
+
+// syncHeader makes a corrected header durable. A failure also concerns the file's other unsynced writes.
+func syncHeader(h *handle) error {
+	err := h.Sync()
+	if err != nil {
+		vfs.DropCache(h.File)
+	}
+	return syncFailure(err)
+}
+
+// correctBaseOffset handles an intact batch at pos whose offsets are out of order. No checksum covers a base
+// offset, so it infers the right one from the neighbouring batches. If the previous batch turns out to be the
+// damaged one, it corrects that and returns restartScan. Otherwise it returns pos. It fails if no single
+// correction restores the order.
+func (l *Log) correctBaseOffset(h *handle, c *segmentScan, pos int64) (int64, error) {
+	size, file := c.s.size.Load(), c.s.filePath(suffixLog)
+	b, _, err := headerAt(h, pos, size)
+	if err != nil {
+		return 0, err
+	}
+	next, ok, err := headerAt(h, pos+b.size, size)
+	if err != nil {
+		return 0, err
+	}
+	if c.overflowsIndex(&b, &next, ok) {
+		return 0, fmt.Errorf("%s: %w: offset %d is more than 2^31 after the start of its segment. "+
+			"Several base offsets are damaged, or a cleaner before Apache Kafka 0.11 wrote it. "+
+			"If another replica is intact, move this partition's folder away", file, ErrCorrupt, b.last)
+	}
+	limit, lastDelta := c.limit, b.last-b.base
+	if ok {
+		limit = min(limit, next.base)
+	} else if limit == math.MaxInt64 { // The end of the log is unknown, so assume no gap.
+		limit = c.end + lastDelta + 1
+	}
+	base, oneBit := originalBase(b.base, c.end, limit-1-lastDelta)
+	if gap, ok, err := headerAt(h, c.gapPos, size); err != nil {
+		return 0, err
+	} else if ok && c.gapPos+gap.size == pos { // The previous batch may have jumped ahead instead.
+		highest := b.base - 1 - (gap.last - gap.base)
+		gapBase, gapOneBit := originalBase(gap.base, c.endBeforeGap, highest)
+		if highest == c.endBeforeGap ||
+			highest > c.endBeforeGap && (base+lastDelta >= limit || gapOneBit && !oneBit) {
+			if err := l.writeBaseOffset(h, file, c.gapPos, gapBase); err != nil {
+				return 0, err
+			}
+			if slices.Contains(l.epochs.entries(), EpochEntry{gap.epoch, gap.base}) { // This scan added it.
+				l.epochs.truncateEnd(gap.base)
+			}
+			return restartScan, nil
+		}
+	}
+	if base+lastDelta >= limit {
+		return 0, fmt.Errorf("%s: %w: the batch at position %d starts at offset %d, but the previous batch ends at offset %d",
+			file, ErrCorrupt, pos, b.base, c.end-1)
+	}
+	c.outOfOrder = false
+	return pos, l.writeBaseOffset(h, file, pos, base)
+}
+
+// overflowsIndex reports whether a batch really lies beyond the offsets that its segment's indexes can hold,
+// as opposed to having a damaged base offset. That is so if the following batch lies there too. The last
+// batch of a segment must instead end before the next segment, and differ from the expected offset in more
+// than one bit.
+func (c *segmentScan) overflowsIndex(b, following *header, isFollowed bool) bool {
+	switch {
+	case b.last-c.s.base <= math.MaxInt32 || b.last >= c.limit:
+		return false
+	case isFollowed:
+		return following.base > b.last
+	}
+	return c.limit < math.MaxInt64 && bits.OnesCount64(uint64(b.base^c.end)) != 1
+}
+
+// writeBaseOffset durably overwrites the base offset of the batch at pos.
+func (l *Log) writeBaseOffset(h *handle, file string, pos int64, base batch.Offset) error {
+	l.dir.warn("correcting a damaged base offset to fit the neighbouring batches", "file", file, "position", pos,
+		"offset", base)
+	if _, err := h.WriteAt(binary.BigEndian.AppendUint64(nil, uint64(base)), pos); err != nil {
+		return err
+	}
+	return syncHeader(h)
+}
+
+// logLostBatches logs the intact batches that follow damage from a power loss, before they are truncated with
+// it.
+func (l *Log) logLostBatches(h *handle, c *segmentScan, pos int64) error {
+	n, last := 0, c.end-1
+	size := c.s.size.Load()
+	for n < 1_000_000 {
+		at, err := findIntactEntry(h, pos, size)
+		if err != nil || at < 0 {
+			break
+		}
+		hd, _, err := headerAt(h, at, size)
+		if err != nil {
+			return err
+		}
+		n, last, pos = n+1, max(last, hd.last), at+hd.size
+	}
+	if n > 0 || c.limit < math.MaxInt64 {
+		l.dir.opts.Logger.Error("a power loss damaged unsynced data: the records after the damage, which may have been acknowledged, are moved from the log to *.damaged files",
+			"file", c.s.filePath(suffixLog), "firstOffset", c.end, "lastOffset", last, "batches", n,
+			"laterSegments", c.limit < math.MaxInt64)
+	}
+	return nil
+}

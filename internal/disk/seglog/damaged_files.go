@@ -1,0 +1,147 @@
+package seglog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// suffixDamaged ends the names of files that hold what recovery or TruncateAtDamage removed from a log. No
+// broker reads them.
+const suffixDamaged = ".damaged"
+
+// Cut describes what TruncateAtDamage did.
+type Cut struct {
+	File string       // the segment that was truncated
+	At   int64        // its new size
+	End  batch.Offset // the new end of the log
+	Kept []string     // the .damaged files that hold the removed data
+}
+
+// CutOff truncates a standalone log at the first batch that is damaged or out of sequence, even if
+// intact batches follow. Recovery refuses to do that. Everything that it removes is first saved in .damaged
+// files. The log must not be open. ok is false if the log has no damage.
+func CutOff(fsys vfs.FS, parent string, tp TopicPartition) (c Cut, ok bool, err error) {
+	dir := filepath.Join(parent, tp.String())
+	ents, err := fsys.ReadDir(dir)
+	if err != nil {
+		return c, false, err
+	}
+	var later []string
+	for _, e := range ents {
+		base, suffix, isSegment := parseSegmentName(e.Name())
+		switch {
+		case !isSegment || suffix != suffixLog:
+		case c.File != "":
+			later = append(later, filepath.Join(dir, e.Name()))
+		default:
+			s := segmentCheck{file: filepath.Join(dir, e.Name()), nextBase: 1<<63 - 1, deep: true, dense: true}
+			s.end = max(base, c.End)
+			if err := s.walk(fsys); err != nil {
+				return c, false, err
+			}
+			if c.End = s.end; s.pos < s.size {
+				c.File, c.At = s.file, s.pos
+			}
+		}
+	}
+	if c.File == "" {
+		return c, false, nil
+	}
+	return c, true, c.saveAndTruncate(fsys, dir, later)
+}
+
+// saveAndTruncate renames the later segments to .damaged, newest first, copies the damaged segment, and syncs
+// the folder. Only then does it truncate. A crash in between leaves the damage in the log, so the operation
+// can be repeated.
+func (c *Cut) saveAndTruncate(fsys vfs.FS, dir string, later []string) error {
+	for _, l := range slices.Backward(later) {
+		to, err := unusedDamagedName(fsys, l)
+		if err != nil {
+			return err
+		}
+		if err := fsys.Rename(l, to); err != nil {
+			return err
+		}
+		c.Kept = append(c.Kept, to)
+	}
+	to, err := unusedDamagedName(fsys, c.File)
+	if err == nil {
+		err = vfs.CopyFile(fsys, c.File, to, 0)
+	}
+	if err != nil {
+		return fmt.Errorf("save a copy of %s: %w", c.File, err)
+	}
+	c.Kept = append(c.Kept, to)
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
+	f, err := fsys.OpenFile(c.File, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if err = f.Truncate(c.At); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// unusedDamagedName returns a .damaged name for file that does not exist yet, so that nothing from an earlier
+// truncation, finished or not, is overwritten.
+func unusedDamagedName(fsys vfs.FS, file string) (string, error) {
+	name := file + suffixDamaged
+	for n := 2; ; n++ {
+		switch _, err := fsys.Stat(name); {
+		case errors.Is(err, fs.ErrNotExist):
+			return name, nil
+		case err != nil:
+			return "", err
+		}
+		name = fmt.Sprintf("%s%s.%d", file, suffixDamaged, n)
+	}
+}
+
+// saveTail durably copies a segment's bytes from pos on to a .damaged file, if an intact batch is among them.
+func (l *Log) saveTail(h *handle, s *segment, pos int64) error {
+	if at, err := findIntactEntry(h, pos, s.size.Load()); at < 0 || err != nil {
+		return err
+	}
+	to, err := unusedDamagedName(s.fs(), s.filePath(suffixLog))
+	if err != nil {
+		return err
+	}
+	if err := vfs.CopyFile(s.fs(), s.filePath(suffixLog), to, pos); err != nil {
+		_ = s.fs().Remove(to) // The segment still has these bytes.
+		return err
+	}
+	return s.fs().SyncDir(l.Path())
+}
+
+// renameToDamaged removes segments from a log that is being recovered. It keeps each log file that is not
+// empty under a .damaged name, deletes the other files, and syncs the folder.
+func (l *Log) renameToDamaged(segs []*segment) error {
+	for _, s := range slices.Backward(segs) {
+		info, err := s.fs().Stat(s.filePath(suffixLog))
+		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+			continue
+		}
+		to, err := unusedDamagedName(s.fs(), s.filePath(suffixLog))
+		if err == nil {
+			err = s.fs().Rename(s.filePath(suffixLog), to)
+		}
+		if err != nil {
+			return err
+		}
+		l.dir.warn("recovery removed a segment from the log and kept it in this file; delete it if its records are not needed", "file", to)
+	}
+	if err := l.deleteSegmentsNow(segs); err != nil {
+		return err
+	}
+	return l.dir.fs.SyncDir(l.Path())
+}

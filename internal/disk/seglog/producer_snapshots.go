@@ -1,0 +1,129 @@
+package seglog
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// snapshotProducers asks the owner for the producer state at offset o, the end of the log, and writes it as a
+// snapshot. The caller holds mu.
+func (l *Log) snapshotProducers(o batch.Offset) error {
+	if l.spec.Producers == nil {
+		return l.writeSnapshot(o, batch.AppendProducers(nil, nil))
+	}
+	b := l.spec.Producers(o)
+	if b == nil {
+		return nil
+	}
+	return l.writeSnapshot(o, b)
+}
+
+// writeSnapshot writes a producer snapshot at offset o, unless there is one. A replay starts at the newest
+// snapshot and finds no aborts before it, so the transaction indexes are completed first. The snapshot itself
+// is not synced: one that a power loss has damaged fails its checksum, and an older one is used. The caller
+// holds mu.
+func (l *Log) writeSnapshot(o batch.Offset, b []byte) error {
+	if slices.Contains(l.snapshotOffsets, o) {
+		return nil
+	}
+	if err := l.writeTxnIndexes(); err != nil {
+		return err
+	}
+	if err := l.syncLateAborts(); err != nil {
+		return l.failOnSyncError(err)
+	}
+	l.fileNamesDirty = true
+	name := l.filePath(segmentName(o) + suffixSnapshot)
+	if err := vfs.WriteNew(l.dir.fs, name, b, false); err != nil {
+		_ = l.dir.fs.Remove(name) // It is not in snapshotOffsets, so nothing else would remove it.
+		return err
+	}
+	l.snapshotOffsets = append(l.snapshotOffsets, o)
+	slices.Sort(l.snapshotOffsets)
+	return nil
+}
+
+// PutProducers writes the producer state at offset o as a snapshot, so that a restart replays only
+// later batches. It removes the older snapshots that are not at the base offset of a segment.
+func (l *Log) PutProducers(o batch.Offset, b []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.prepareForChange(); err != nil {
+		return err
+	}
+	if l.active() == nil || o > l.EndOffset() {
+		return nil
+	}
+	if err := l.writeSnapshot(o, b); err != nil {
+		return l.wrapErr("write producer snapshot", err)
+	}
+	segs := l.segments()
+	return l.wrapErr("remove producer snapshot", l.dropSnapshots(func(x batch.Offset) bool {
+		i := floorSegment(segs, x)
+		return x < o && (i < 0 || segs[i].base != x)
+	}))
+}
+
+// LatestProducers returns the offset and the content of the newest readable producer snapshot at or
+// before offset upTo. batch.DecodeProducers decodes the content. It returns NoOffset if there is none, and
+// the owner must then replay the whole log from an empty state. A snapshot from before the first segment is
+// ignored, because the batches that may have ended its transactions are gone.
+func (l *Log) LatestProducers(upTo batch.Offset) (batch.Offset, []byte, error) {
+	if err := l.ensureLoaded(); err != nil {
+		return NoOffset, nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, o := range slices.Backward(slices.Clone(l.snapshotOffsets)) {
+		if o > upTo || o < l.FirstSegmentBase() {
+			continue
+		}
+		name := l.filePath(segmentName(o) + suffixSnapshot)
+		b, err := vfs.ReadFile(l.dir.fs, name)
+		if err == nil {
+			_, err = batch.DecodeProducers(b)
+		}
+		if err == nil {
+			return o, b, nil
+		}
+		if !errors.Is(err, batch.ErrCorrupt) && !errors.Is(err, fs.ErrNotExist) {
+			return NoOffset, nil, l.wrapErr("read producer snapshot", err)
+		}
+		l.dir.warn("producer snapshot is corrupt or missing: falling back to an older one", "file", name, "error", err)
+		if err := l.dropSnapshots(func(x batch.Offset) bool { return x == o }); err != nil {
+			return NoOffset, nil, l.wrapErr("remove producer snapshot", err)
+		}
+	}
+	return NoOffset, nil, nil
+}
+
+// HasProducers reports whether there is a producer snapshot at offset o.
+func (l *Log) HasProducers(o batch.Offset) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Contains(l.snapshotOffsets, o)
+}
+
+// dropSnapshots removes the producer snapshots whose offsets drop selects. It stops at the first error, and
+// does not sync the folder. The caller holds mu.
+func (l *Log) dropSnapshots(drop func(batch.Offset) bool) error {
+	kept := l.snapshotOffsets[:0]
+	var firstErr error
+	for _, o := range l.snapshotOffsets {
+		if firstErr == nil && drop(o) {
+			err := l.dir.fs.Remove(l.filePath(segmentName(o) + suffixSnapshot))
+			if err == nil || errors.Is(err, fs.ErrNotExist) {
+				l.fileNamesDirty = true
+				continue
+			}
+			firstErr = err
+		}
+		kept = append(kept, o)
+	}
+	l.snapshotOffsets = kept
+	return firstErr
+}

@@ -1,0 +1,227 @@
+package seglog
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/kalda/kalda/internal/disk/vfs"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// Retain deletes the segments that retention no longer covers, and returns how many. It combines
+// ExpiredUpTo, Roll, SyncBeforeRemoval and DeleteBefore, for an owner that has no producer state to update in
+// between.
+func (l *Log) Retain(now int64, hw batch.Offset) (int, error) {
+	o, err := l.Expired(now, hw)
+	if o == NoOffset {
+		return 0, err
+	}
+	if o == l.EndOffset() {
+		if err := l.Roll(now); err != nil {
+			return 0, err
+		}
+	}
+	if err := l.Secure(o); err != nil {
+		return 0, err
+	}
+	return l.DeleteBefore(o)
+}
+
+// Expired returns the offset before which all segments may be deleted, or NoOffset if none may. The
+// offset is at most hw, the high watermark. If it is the end of the log, the log must roll before
+// DeleteBefore.
+func (l *Log) Expired(now int64, hw batch.Offset) (batch.Offset, error) {
+	if skip, err := l.canSkipRetention(now); skip || err != nil {
+		return NoOffset, l.wrapErr("retain", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.prepareForChange(); err != nil {
+		return NoOffset, err
+	}
+	n, err := l.countExpiredSegments(now, hw)
+	switch segs := l.segments(); {
+	case err != nil || n == 0:
+		return NoOffset, l.wrapErr("retain", err)
+	case n < len(segs):
+		return segs[n].base, nil
+	}
+	return l.EndOffset(), nil
+}
+
+// DeleteBefore deletes the sealed segments that end at or before offset o, and returns how many. Callers
+// normally run SyncBeforeRemoval first. The steps are:
+//
+//  1. Raise the start offset in memory, so that new reads do not look for these segments.
+//  2. Rename their files to .deleted, oldest first. A crash leaves a suffix of the log and no gap, and the
+//     next startup removes the renamed files.
+//  3. Sync the folder, and only then drop the segments from the list.
+//  4. Remove the producer snapshots before the first remaining segment.
+func (l *Log) DeleteBefore(o batch.Offset) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.prepareForChange(); err != nil {
+		return 0, err
+	}
+	segs := l.segments()
+	n := floorSegment(segs, o)
+	if n <= 0 {
+		return 0, nil
+	}
+	l.start.Store(max(l.start.Load(), int64(segs[n].base)))
+	l.dropDeletedEpochs()
+	return n, l.wrapErr("retain", l.completeOnDisk(func() error { return l.deleteOldestSegments(segs, n) }))
+}
+
+// DropProducers removes all producer snapshots, and makes the folder's names durable.
+func (l *Log) DropProducers() error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.prepareForChange()
+	if err == nil {
+		err = l.dropSnapshotsAfter(NoOffset)
+	}
+	return l.wrapErr("drop producers", err)
+}
+
+// deleteOldestSegments deletes the first n of segs. They stay in the list until that is durable, because
+// checkpoints omit the start offset of a log that starts at its first listed segment.
+func (l *Log) deleteOldestSegments(segs []*segment, n int) error {
+	for _, s := range segs[:n] {
+		if err := l.deleteSegmentFiles(s, false); err != nil {
+			return err
+		}
+	}
+	if err := l.dir.fs.SyncDir(l.Path()); err != nil {
+		return err
+	}
+	next := slices.Clone(segs[n:])
+	l.segs.Store(&next)
+	return l.dropSnapshots(func(o batch.Offset) bool { return o < next[0].base })
+}
+
+// countExpiredSegments returns how many of the oldest segments may be deleted. The caller holds mu.
+func (l *Log) countExpiredSegments(now int64, hw batch.Offset) (int, error) {
+	cfg := l.cfg.Load()
+	segs := l.segments()
+	var total int64
+	for _, s := range segs {
+		total += s.size.Load()
+	}
+	for i, s := range segs {
+		upper := l.EndOffset()
+		last := i+1 == len(segs)
+		if !last {
+			upper = segs[i+1].base
+		}
+		size := s.size.Load()
+		if upper > hw || last && size == 0 {
+			return i, nil
+		}
+		expired := !last && upper <= l.StartOffset()
+		if !expired && cfg.Delete {
+			expired = cfg.RetentionBytes >= 0 && total-size >= cfg.RetentionBytes
+			if !expired {
+				var err error
+				if expired, err = s.exceedsRetentionMs(now, cfg); err != nil {
+					return 0, err
+				}
+			}
+		}
+		if !expired {
+			return i, nil
+		}
+		total -= size
+	}
+	return len(segs), nil
+}
+
+// exceedsRetentionMs reports whether the segment's newest batch is older than retention.ms. If no batch has a
+// timestamp, the file's modification time counts.
+func (s *segment) exceedsRetentionMs(now int64, cfg *Config) (bool, error) {
+	if cfg.RetentionMs < 0 {
+		return false, nil
+	}
+	t, err := s.retentionTime(now, now-cfg.RetentionMs)
+	return err == nil && now-t > cfg.RetentionMs, err
+}
+
+// canSkipRetention reports whether an unloaded log is known to have nothing to delete. It spares idle logs
+// from being loaded for each round of retention.
+func (l *Log) canSkipRetention(now int64) (bool, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.loaded.Load() || l.closed {
+		return false, nil
+	}
+	segs := l.segments()
+	cfg := l.cfg.Load()
+	if len(segs) == 0 || len(segs) == 1 && segs[0].base == l.EndOffset() {
+		return true, nil
+	}
+	if len(segs) > 1 && segs[1].base <= l.StartOffset() {
+		return false, nil
+	}
+	if !cfg.Delete || cfg.RetentionBytes < 0 && cfg.RetentionMs < 0 {
+		return true, nil
+	}
+	if cfg.RetentionBytes >= 0 {
+		return false, nil
+	}
+	defer segs[0].closeFiles()
+	old, err := segs[0].exceedsRetentionMs(now, cfg)
+	return !old, err
+}
+
+// deleteSegmentFiles removes a segment's files at once if immediately is set. Otherwise it renames them to
+// .deleted, and they are removed after file.delete.delay.ms, because a reader that has just found the segment
+// may still open them. It does not sync the folder. The caller holds mu.
+func (l *Log) deleteSegmentFiles(s *segment, immediately bool) error {
+	l.fileNamesDirty = true
+	fsys := l.dir.fs
+	suffixes := segmentSuffixes
+	// The time index goes first, because a startup takes one without its log file as a sign of lost data.
+	if immediately {
+		suffixes = [...]string{suffixTimeIndex, suffixLog, suffixIndex, suffixTxnIndex}
+	}
+	for _, suffix := range suffixes {
+		name := l.filePath(segmentName(s.base) + suffix)
+		if immediately {
+			if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			continue
+		}
+		err := fsys.Rename(name, name+suffixDeleted)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if vfs.IsFull(err) { // The longer name needs another block of the directory.
+			return l.deleteSegmentFiles(s, true)
+		}
+		if err != nil {
+			return err
+		}
+		l.dir.scheduleRemoval(name+suffixDeleted, l.cfg.Load().FileDeleteDelayMs)
+	}
+	if !immediately {
+		s.setExtraSuffix(suffixDeleted)
+	}
+	s.removed.Store(true)
+	s.closeFiles()
+	return nil
+}
+
+// deleteSegmentsNow removes segments without a delay. It removes the newest first, so that a crash leaves a
+// prefix of the log and no gap.
+func (l *Log) deleteSegmentsNow(segs []*segment) error {
+	for _, s := range slices.Backward(segs) {
+		if err := l.deleteSegmentFiles(s, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
