@@ -475,7 +475,7 @@ var logIllnesses = map[string]illness{
 	}, Error, "data", "records that were on disk", "00000000000000000000.log"},
 	"a log cut after the stop": {func(p *patient) {
 		p.must(os.Truncate(p.path("t-0", "00000000000000000003.log"), 0))
-	}, Error, "data", "clean shutdown said 4", "00000000000000000003.log"},
+	}, Error, "data", "clean shutdown recorded 4", "00000000000000000003.log"},
 	"a bad checkpoint": {
 		func(p *patient) { p.write(p.path("replication-offset-checkpoint"), "7\n") },
 		Warning, "data",
