@@ -103,6 +103,21 @@ func forEachInParallel(logs []*Log, fn func(*Log) error) error {
 // PurgeDeleted removes the deleted files and folders whose delay has passed, and retries the deletions of
 // logs that failed for lack of space or descriptors.
 func (d *Dir) PurgeDeleted(now int64) error {
+	_, err := d.removeDue(now)
+	d.mu.Lock()
+	failedDeletes := d.failedDeletes
+	d.failedDeletes = nil
+	d.mu.Unlock()
+	for _, l := range failedDeletes {
+		if retryErr := l.Delete(); !errors.Is(retryErr, ErrClosed) {
+			err = errors.Join(err, retryErr)
+		}
+	}
+	return err
+}
+
+// removeDue removes the deleted files and folders whose delay has passed, and reports whether there were any.
+func (d *Dir) removeDue(now int64) (found bool, err error) {
 	d.mu.Lock()
 	var due []pendingRemoval
 	d.removals = slices.DeleteFunc(d.removals, func(t pendingRemoval) bool {
@@ -112,30 +127,21 @@ func (d *Dir) PurgeDeleted(now int64) error {
 		due = append(due, t)
 		return true
 	})
-	failedDeletes := d.failedDeletes
-	d.failedDeletes = nil
 	d.mu.Unlock()
-	var errs []error
 	for _, t := range due {
-		if err := d.fs.RemoveAll(t.path); err != nil {
-			errs = append(errs, err)
+		if removeErr := d.fs.RemoveAll(t.path); removeErr != nil {
+			err = errors.Join(err, removeErr)
 			d.scheduleRemoval(t.path, 0)
 		}
 	}
-	for _, l := range failedDeletes {
-		if err := l.Delete(); !errors.Is(err, ErrClosed) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
+	return len(due) > 0, err
 }
 
-// SweepAll is PurgeDeleted without the delay, for a full disk. It reports whether it removed anything.
+// SweepAll removes deleted files and folders without their delay, for a full disk, and reports whether that
+// freed anything. It takes no lock of a log, because its caller may hold one.
 func (d *Dir) SweepAll() bool {
-	d.mu.Lock()
-	waiting := len(d.removals) > 0
-	d.mu.Unlock()
-	return waiting && d.PurgeDeleted(math.MaxInt64) == nil // The next checkpoint reports an error.
+	found, err := d.removeDue(math.MaxInt64)
+	return found && err == nil // The next checkpoint reports an error.
 }
 
 // saveCheckpoints durably writes the recovery points, the start offsets and the cleaned offsets. Logs that

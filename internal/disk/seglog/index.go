@@ -370,8 +370,10 @@ func (x *index) truncate(from int, kept []byte, entriesOnDisk, size int) error {
 		return err
 	}
 	defer h.release()
-	x.dirty = true
 	err = h.Truncate(int64(end))
+	x.mu.Lock() // A flush may be running.
+	x.dirty = true
+	x.mu.Unlock()
 	x.trimmed = err == nil
 	return err
 }

@@ -299,6 +299,8 @@ func (s *segment) dropInvalidIndexEntries(limit, size int64) error {
 
 // clearIndexes empties both indexes and resets the largest timestamp, so that a scan can rebuild them.
 func (s *segment) clearIndexes() error {
+	s.maxTimeMu.Lock()
+	defer s.maxTimeMu.Unlock()
 	s.rememberMaxTime()
 	s.bytesSinceIndexEntry, s.lastIndexedTime = 0, -1
 	s.maxTime, s.maxTimeOffset, s.unverifiedFrom = -1, NoOffset, NoOffset
@@ -330,10 +332,7 @@ func (l *Log) rescanLocked(s *segment, verifyFromPos int64) error {
 	}
 	defer h.release()
 	defer l.saveDamageHintsLocked()
-	s.maxTimeMu.Lock()
-	err = s.clearIndexes()
-	s.maxTimeMu.Unlock()
-	if err != nil {
+	if err := s.clearIndexes(); err != nil {
 		return err
 	}
 	if err := l.reindexBatches(h, s, verifyFromPos); err != nil {

@@ -82,3 +82,27 @@ func TestDiscardCompletesADeletionThatAFullDiskRefused(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The sweep that makes room for the rename runs under the log's locks, so it must not retry the deletion.
+func TestDiscardOnADiskThatStaysFullReturns(t *testing.T) {
+	f := vfs.NewFaults(vfs.NewMem())
+	d := openDir(t, f)
+	l := openLog(t, d)
+	appendBatches(t, l, 1)
+	other, err := d.Open(Spec{Topic: "u", ID: testID, Config: testConfig()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	appendBatches(t, other, 1)
+	f.Fail(vfs.OpRename, "t-0", 1, vfs.Fault{Err: syscall.ENOSPC, Forever: true})
+	if l.Delete() == nil || other.Delete() != nil {
+		t.Fatal("only the first deletion should fail")
+	}
+	if err := d.Discard("t", 0); !LacksSpace(err) {
+		t.Errorf("got %v, want a full disk", err)
+	}
+	f.Clear()
+	if err := d.PurgeDeleted(0); err != nil || d.Has("t", 0) {
+		t.Error("the log is still there", err)
+	}
+}
