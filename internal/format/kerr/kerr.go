@@ -1,7 +1,8 @@
-// Package kerr is Kafka's wire error codes: their numbers, names, and which of them clients retry.
+// Package kerr defines Kafka's error codes: their numbers, their names, and which of them clients retry.
 package kerr
 
-// Code is an error code as it stands in responses. It is an outcome of the protocol, not a fault of ours.
+// Code is an error code in a Kafka response. It is an outcome that the protocol defines, not an internal
+// failure.
 type Code int16
 
 // Every code of Kafka 4.4. Numbers never change.
@@ -148,7 +149,7 @@ const (
 
 const first, last = UnknownServerError, ControllerIDNotRegistered
 
-// names holds Apache's names, at code - first.
+// names holds Apache Kafka's name for each code, at the index code - first.
 var names = [...]string{
 	UnknownServerError - first:                     "UNKNOWN_SERVER_ERROR",
 	None - first:                                   "NONE",
@@ -290,7 +291,7 @@ var names = [...]string{
 	ControllerIDNotRegistered - first:              "CONTROLLER_ID_NOT_REGISTERED",
 }
 
-// String is Apache's name of the code, as its tools print it.
+// String returns the name that Apache Kafka's tools print for the code.
 func (c Code) String() string {
 	if c < first || c > last {
 		return "UNKNOWN_SERVER_ERROR"
@@ -298,10 +299,10 @@ func (c Code) String() string {
 	return names[c-first]
 }
 
-// Error makes a Code usable where an error value is due.
+// Error returns the code's name, so that a Code can be used as an error.
 func (c Code) Error() string { return c.String() }
 
-// Retriable tells whether clients treat the code as transient.
+// Retriable reports whether clients treat the code as transient.
 func (c Code) Retriable() bool {
 	switch c {
 	case CorruptMessage,

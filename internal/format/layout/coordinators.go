@@ -5,7 +5,8 @@ import (
 	"strconv"
 )
 
-// OffsetTypes are the record types of __consumer_offsets by their keys' versions.
+// OffsetTypes returns the names of the record types of __consumer_offsets, indexed by key version. An unused
+// version has an empty name.
 func OffsetTypes() []string {
 	return []string{
 		"LegacyOffsetCommit", "OffsetCommit", "GroupMetadata", "ConsumerGroupMetadata",
@@ -19,21 +20,22 @@ func OffsetTypes() []string {
 	}
 }
 
-// TransactionTypes are the record types of __transaction_state.
+// TransactionTypes returns the names of the record types of __transaction_state, indexed by key version.
 func TransactionTypes() []string { return []string{"TransactionLog"} }
 
-// ShareTypes are the record types of __share_group_state.
+// ShareTypes returns the names of the record types of __share_group_state, indexed by key version.
 func ShareTypes() []string { return []string{"ShareSnapshot", "ShareUpdate"} }
 
-// OffsetValues shows what members of a consumer group subscribe to and are assigned.
-func OffsetValues(key, value []byte) Values {
+// OffsetFormatters returns formatters that decode the subscriptions and assignments embedded in a record of
+// __consumer_offsets. It returns nil unless the record is a classic group of the protocol type "consumer".
+func OffsetFormatters(key, value []byte) Formatters {
 	if len(key) < 2 || binary.BigEndian.Uint16(key) != 2 {
 		return nil
 	}
 	l := Find("GroupMetadataValue")
 	isConsumer := false
 	if len(value) > 2 {
-		_, _, _ = l.JSON(nil, value[2:], int16(binary.BigEndian.Uint16(value)), Values{
+		_, _, _ = l.JSON(nil, value[2:], int16(binary.BigEndian.Uint16(value)), Formatters{
 			"/protocolType": func(raw []byte) ([]byte, bool) {
 				isConsumer = string(raw) == "consumer"
 				return nil, false
@@ -54,19 +56,19 @@ func OffsetValues(key, value []byte) Values {
 			return json, err == nil
 		}
 	}
-	return Values{
+	return Formatters{
 		"/members/subscription": protocol("ConsumerProtocolSubscription"),
 		"/members/assignment":   protocol("ConsumerProtocolAssignment"),
 	}
 }
 
-// TransactionValues shows a transaction's status by its name.
-func TransactionValues() Values {
+// TransactionFormatters returns a formatter that prints a transaction's status by name.
+func TransactionFormatters() Formatters {
 	states := []string{
 		"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort",
 		"Dead", "PrepareEpochFence",
 	}
-	return Values{
+	return Formatters{
 		"/transactionStatus": func(raw []byte) ([]byte, bool) {
 			if int(raw[0]) >= len(states) {
 				return nil, false

@@ -9,18 +9,19 @@ import (
 	"strconv"
 )
 
-// ErrShort says that the bytes end before the layout does.
+// ErrShort means that the bytes end before the record's last field does.
 var ErrShort = errors.New("the record ends too early")
 
-// Values replaces the text of single values: a path of field names, without arrays' indexes, and a function
-// from
-// the raw value to JSON. Integers come as 8 bytes.
-type Values map[string]func(raw []byte) (json []byte, ok bool)
+// Formatters override how single fields are printed. A key is a path of field names without array indexes,
+// such as "/members/assignment". Its function turns the field's bytes, without a length prefix, into JSON, or
+// returns false to keep the usual form.
+type Formatters map[string]func(raw []byte) (json []byte, ok bool)
 
-// JSON decodes b as a record of that version and appends its JSON to dst. It returns what it didn't need.
-func (l *Layout) JSON(dst, b []byte, version int16, special Values) (json, rest []byte, err error) {
-	d := &decoder{b: b, version: version, flexible: l.flexible >= 0 && version >= l.flexible, special: special}
-	dst = d.object(dst, l, "")
+// JSON decodes b as a record of the given version and appends its JSON to dst. It also returns the bytes that
+// follow the record.
+func (l *Layout) JSON(dst, b []byte, version int16, formatters Formatters) (json, rest []byte, err error) {
+	d := &decoder{b: b, version: version, flexible: l.flexibleFrom >= 0 && version >= l.flexibleFrom, formatters: formatters}
+	dst = d.appendStruct(dst, l, "")
 	if d.err != nil {
 		return nil, nil, d.err
 	}
@@ -28,11 +29,11 @@ func (l *Layout) JSON(dst, b []byte, version int16, special Values) (json, rest 
 }
 
 type decoder struct {
-	b        []byte
-	version  int16
-	flexible bool
-	special  Values
-	err      error
+	b          []byte
+	version    int16
+	flexible   bool
+	formatters Formatters
+	err        error
 }
 
 func (d *decoder) take(n int) []byte {
@@ -60,7 +61,8 @@ func (d *decoder) uvarint() uint64 {
 	return v
 }
 
-// length reads the length of a string, of bytes or of an array; -1 is null.
+// length reads the length of a string, of bytes or of an array. It returns -1 for null. In a version that is
+// not flexible, the length takes two bytes if short is set, and otherwise four.
 func (d *decoder) length(short bool) int {
 	if d.flexible {
 		return int(d.uvarint()) - 1
@@ -77,19 +79,19 @@ func (d *decoder) length(short bool) int {
 	return 0
 }
 
-// object appends a structure's fields. Those with tags stand last in the bytes and anywhere in the schema, so
-// all values are made first.
-func (d *decoder) object(dst []byte, l *Layout, path string) []byte {
+// appendStruct appends a struct as a JSON object. Tagged fields come last in the encoding but may stand
+// anywhere in the schema, so all values are decoded before any is printed.
+func (d *decoder) appendStruct(dst []byte, l *Layout, path string) []byte {
 	values := make([][]byte, len(l.fields))
 	for i := range l.fields {
 		f := &l.fields[i]
 		if d.version < f.from || d.version > f.to || f.tag >= 0 && d.flexible {
 			continue
 		}
-		values[i] = d.value(nil, f, path)
+		values[i] = d.appendField(nil, f, path)
 	}
 	if d.flexible {
-		d.tags(l, values, path)
+		d.readTaggedFields(l, values, path)
 	}
 	dst = append(dst, '{')
 	first := true
@@ -107,7 +109,7 @@ func (d *decoder) object(dst []byte, l *Layout, path string) []byte {
 	return append(dst, '}')
 }
 
-func (d *decoder) tags(l *Layout, values [][]byte, path string) {
+func (d *decoder) readTaggedFields(l *Layout, values [][]byte, path string) {
 	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
 		tag, size := d.uvarint(), int(d.uvarint())
 		data := d.take(size)
@@ -116,20 +118,20 @@ func (d *decoder) tags(l *Layout, values [][]byte, path string) {
 			if f.tag < 0 || uint64(f.tag) != tag || d.version < f.from || d.version > f.to || d.err != nil {
 				continue
 			}
-			inner := &decoder{b: data, version: d.version, flexible: d.flexible, special: d.special}
-			values[i] = inner.value(nil, f, path)
+			inner := &decoder{b: data, version: d.version, flexible: d.flexible, formatters: d.formatters}
+			values[i] = inner.appendField(nil, f, path)
 			d.err = inner.err
-			if string(values[i]) == f.omitted || f.kind == kindUUID && string(values[i]) == `"`+f.omitted+`"` {
+			if string(values[i]) == f.defaultText || f.kind == kindUUID && string(values[i]) == `"`+f.defaultText+`"` {
 				values[i] = nil
 			}
 		}
 	}
 }
 
-func (d *decoder) value(dst []byte, f *field, path string) []byte {
+func (d *decoder) appendField(dst []byte, f *field, path string) []byte {
 	path += "/" + f.name
 	if !f.array {
-		return d.one(dst, f, path)
+		return d.appendElement(dst, f, path)
 	}
 	n := d.length(false)
 	if n < 0 {
@@ -143,21 +145,21 @@ func (d *decoder) value(dst []byte, f *field, path string) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = d.one(dst, f, path)
+		dst = d.appendElement(dst, f, path)
 	}
 	return append(dst, ']')
 }
 
-func (d *decoder) one(dst []byte, f *field, path string) []byte {
+func (d *decoder) appendElement(dst []byte, f *field, path string) []byte {
 	var raw []byte
 	switch f.kind {
 	case kindStruct:
-		return d.object(dst, f.inner, path)
-	case kindMaybeStruct:
-		if b := d.take(1); b == nil || int8(b[0]) <= 0 { // 0 in a tag, else -1
+		return d.appendStruct(dst, f.inner, path)
+	case kindNullableStruct:
+		if b := d.take(1); b == nil || int8(b[0]) <= 0 { // Null is 0 inside a tagged field and -1 elsewhere.
 			return append(dst, "null"...)
 		}
-		return d.object(dst, f.inner, path)
+		return d.appendStruct(dst, f.inner, path)
 	case kindString, kindBytes:
 		n := d.length(f.kind == kindString)
 		if n < 0 {
@@ -165,20 +167,20 @@ func (d *decoder) one(dst []byte, f *field, path string) []byte {
 		}
 		raw = d.take(n)
 	default:
-		raw = d.take(width(f.kind))
+		raw = d.take(fixedSize(f.kind))
 	}
 	if d.err != nil {
 		return dst
 	}
-	if show := d.special[path]; show != nil {
+	if show := d.formatters[path]; show != nil {
 		if json, ok := show(raw); ok {
 			return append(dst, json...)
 		}
 	}
-	return appendValue(dst, f.kind, raw)
+	return appendScalar(dst, f.kind, raw)
 }
 
-func width(k kind) int {
+func fixedSize(k kind) int {
 	switch k {
 	case kindBool, kindInt8:
 		return 1
@@ -192,8 +194,8 @@ func width(k kind) int {
 	return 8
 }
 
-// appendValue appends a value of the full width of its kind.
-func appendValue(dst []byte, k kind, raw []byte) []byte {
+// appendScalar appends the JSON of a scalar. For a kind of fixed size, raw must have that size.
+func appendScalar(dst []byte, k kind, raw []byte) []byte {
 	be := binary.BigEndian
 	switch k {
 	case kindBool:
@@ -209,7 +211,7 @@ func appendValue(dst []byte, k kind, raw []byte) []byte {
 	case kindInt64:
 		return strconv.AppendInt(dst, int64(be.Uint64(raw)), 10)
 	case kindFloat64:
-		return append(dst, Double(math.Float64frombits(be.Uint64(raw)))...)
+		return append(dst, Float(math.Float64frombits(be.Uint64(raw)), 64)...)
 	case kindString:
 		return appendString(dst, string(raw))
 	case kindUUID:
@@ -218,8 +220,8 @@ func appendValue(dst []byte, k kind, raw []byte) []byte {
 	return appendString(dst, base64.StdEncoding.EncodeToString(raw))
 }
 
-// appendString quotes as Apache's JSON writer does: only quotes, backslashes and control characters are
-// escaped.
+// appendString quotes s as Apache Kafka's JSON writer does: it escapes only quotes, backslashes and control
+// characters.
 func appendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	for i := 0; i < len(s); i++ {
@@ -244,5 +246,5 @@ func indexByte(s string, c byte) int {
 	return -1
 }
 
-// Quote is a JSON string as Apache's JSON writer makes it.
+// Quote returns s as a JSON string, escaped as Apache Kafka's JSON writer does.
 func Quote(s string) string { return string(appendString(nil, s)) }

@@ -6,10 +6,8 @@ import (
 	"strings"
 )
 
-// Double prints a number as Java does: always with a point, with an exponent outside 10^-3 to 10^7.
-func Double(v float64) string { return Float(v, 64) }
-
-// Float is Double for a number of 32 or 64 bits.
+// Float formats a number of 32 or 64 bits as Java does: always with a decimal point, and with an exponent
+// outside the range from 10^-3 to 10^7.
 func Float(v float64, bits int) string {
 	switch {
 	case math.IsNaN(v):

@@ -17,7 +17,7 @@ import (
 )
 
 //go:embed layouts.txt
-var text string
+var tableText string
 
 // kind is the type of a field's value, or of an array's elements.
 type kind uint8
@@ -34,35 +34,35 @@ const (
 	kindBytes
 	kindUUID
 	kindStruct
-	kindMaybeStruct // a byte in front says whether there is one
+	kindNullableStruct // preceded by a byte that says whether the struct is present
 )
 
-// Layout is the fields of a record type, or of a structure in it.
+// Layout describes the fields of a record type, or of a struct nested in one.
 type Layout struct {
-	Low, High int16 // versions
-	flexible  int16 // from this version on: compact lengths and tags; -1 never
-	fields    []field
+	Low, High    int16 // the range of valid versions
+	flexibleFrom int16 // the first version with compact lengths and tagged fields; -1 if none
+	fields       []field
 }
 
 type field struct {
-	name     string
-	kind     kind
-	array    bool
-	from, to int16
-	tag      int // -1: none
-	omitted  string
-	inner    *Layout
+	name        string
+	kind        kind
+	array       bool
+	from, to    int16   // the range of versions that have the field
+	tag         int     // -1 if the field is not tagged
+	defaultText string  // the default of a tagged field, at which it is not printed
+	inner       *Layout // the fields of a struct
 }
 
 var table = sync.OnceValue(func() map[string]*Layout {
-	all, err := parse(text)
+	all, err := parseTable(tableText)
 	if err != nil {
 		panic("layout: " + err.Error())
 	}
 	return all
 })
 
-// Find returns the layout of a record type by its schema's name; nil when there is none.
+// Find returns the layout of the record type with the given schema name, or nil if the table has none.
 func Find(name string) *Layout { return table()[name] }
 
 // Names returns the names of all record types.
@@ -74,11 +74,12 @@ func Names() []string {
 	return names
 }
 
-// parse reads the table: a line "Name low-high [flexible N+]" for each record type, then its fields, one a
-// line, each level of structure one column further in.
-func parse(text string) (map[string]*Layout, error) {
+// parseTable parses the table. Each record type has a line "Name low-high [flexible N+]", followed by a line
+// "name type [versions] [tag N default VALUE]" for each field. Each level of nesting is indented by one
+// space.
+func parseTable(text string) (map[string]*Layout, error) {
 	all := make(map[string]*Layout)
-	var open []*Layout // by level
+	var open []*Layout // the struct being read at each level of nesting
 	for n, line := range strings.Split(strings.TrimRight(text, "\n"), "\n") {
 		words := strings.Fields(line)
 		level := len(line) - len(strings.TrimLeft(line, " "))
@@ -99,8 +100,8 @@ func parse(text string) (map[string]*Layout, error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", n+1, err)
 		}
-		if f.kind == kindStruct || f.kind == kindMaybeStruct {
-			f.inner = &Layout{Low: open[0].Low, High: open[0].High, flexible: open[0].flexible}
+		if f.kind == kindStruct || f.kind == kindNullableStruct {
+			f.inner = &Layout{Low: open[0].Low, High: open[0].High, flexibleFrom: open[0].flexibleFrom}
 			open = append(open, f.inner)
 		}
 		open[level-1].fields = append(open[level-1].fields, f)
@@ -109,28 +110,28 @@ func parse(text string) (map[string]*Layout, error) {
 }
 
 func parseType(words []string) (*Layout, error) {
-	l := &Layout{flexible: -1}
+	l := &Layout{flexibleFrom: -1}
 	low, high, _ := strings.Cut(words[1], "-")
 	var err error
-	if l.Low, err = version(low); err != nil {
+	if l.Low, err = parseVersion(low); err != nil {
 		return nil, err
 	}
-	if l.High, err = version(high); err != nil {
+	if l.High, err = parseVersion(high); err != nil {
 		return nil, err
 	}
 	if len(words) == 4 {
-		l.flexible, err = version(strings.TrimSuffix(words[3], "+"))
+		l.flexibleFrom, err = parseVersion(strings.TrimSuffix(words[3], "+"))
 	}
 	return l, err
 }
 
-func version(s string) (int16, error) {
+func parseVersion(s string) (int16, error) {
 	n, err := strconv.ParseInt(s, 10, 16)
 	return int16(n), err
 }
 
-func parseField(words []string, of *Layout) (f field, err error) {
-	f = field{name: words[0], from: of.Low, to: of.High, tag: -1}
+func parseField(words []string, recordType *Layout) (f field, err error) {
+	f = field{name: words[0], from: recordType.Low, to: recordType.High, tag: -1}
 	name := words[1]
 	if rest, ok := strings.CutPrefix(name, "[]"); ok {
 		f.array, name = true, rest
@@ -141,17 +142,17 @@ func parseField(words []string, of *Layout) (f field, err error) {
 	words = words[2:]
 	if len(words) > 0 && words[0] != "tag" {
 		from, to, both := strings.Cut(strings.TrimSuffix(words[0], "+"), "-")
-		if f.from, err = version(from); err != nil {
+		if f.from, err = parseVersion(from); err != nil {
 			return f, err
 		}
 		if both {
-			f.to, err = version(to)
+			f.to, err = parseVersion(to)
 		}
 		words = words[1:]
 	}
 	if len(words) == 4 && err == nil {
 		f.tag, err = strconv.Atoi(words[1])
-		f.omitted = words[3]
+		f.defaultText = words[3]
 	}
 	return f, err
 }
@@ -166,5 +167,5 @@ func parseKind(name string) (kind, error) {
 			return kind(i), nil
 		}
 	}
-	return 0, fmt.Errorf("no type is called %s", name)
+	return 0, fmt.Errorf("unknown field type %s", name)
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Every record type can be read in every version from zeros: all strings and arrays are then null or empty.
+// Every version of every record type can be decoded from zeros, which make strings and arrays null or empty.
 func TestEveryLayout(t *testing.T) {
 	if n := len(Names()); n < 80 {
 		t.Fatalf("%d record types", n)
@@ -19,7 +19,7 @@ func TestEveryLayout(t *testing.T) {
 				t.Errorf("%s version %d: %v %s", name, v, err, text)
 			}
 			if text, _, err := l.JSON(nil, nil, v, nil); err == nil && string(text) != "{}" {
-				t.Errorf("%s version %d is read from nothing: %s", name, v, text)
+				t.Errorf("%s version %d was decoded from empty input: %s", name, v, text)
 			}
 		}
 	}
@@ -28,30 +28,30 @@ func TestEveryLayout(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseTable_RejectsInvalidLines(t *testing.T) {
 	for _, text := range []string{
 		"A", "A x-1", "A 0-y", "A 0-1\n b what", "A 0-1\n   b int8",
 		"A 0-1\n b int8 x+",
 	} {
-		if _, err := parse(text); err == nil {
-			t.Errorf("%q was taken", text)
+		if _, err := parseTable(text); err == nil {
+			t.Errorf("the invalid table %q was accepted", text)
 		}
 	}
 }
 
-func TestStrings(t *testing.T) {
+func TestAppendString_EscapesAsApache(t *testing.T) {
 	got := string(appendString(nil, "a\"\\\n\t\x01é/<"))
 	if want := `"a\"\\\n\t\u0001é/<"`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
 
-func TestDouble(t *testing.T) {
+func TestFloat_FormatsAsJava(t *testing.T) {
 	for v, want := range map[float64]string{
 		1: "1.0", 0.001: "0.001", 1e7: "1.0E7", 1.5e-5: "1.5E-5",
 		math.Inf(-1): "-Infinity", 123456.75: "123456.75", 0: "0.0",
 	} {
-		if got := Double(v); got != want {
+		if got := Float(v, 64); got != want {
 			t.Errorf("%v: %s, want %s", v, got, want)
 		}
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// ErrCorrupt marks bytes that can't be the record they should be.
+// ErrCorrupt is wrapped by every error for bytes that are not a valid record of the expected type.
 var ErrCorrupt = errors.New("corrupt record")
 
-// ControlType is the kind of a control record, the second int16 of its key.
+// ControlType is the type of a control record. It is the second int16 of the record's key.
 type ControlType int16
 
-// The control records that the metadata log and its snapshots hold. 0 and 1 end transactions of user topics.
+// The types of the control records in the metadata log and its snapshots.
 const (
 	ControlLeaderChange   ControlType = 2
 	ControlSnapshotHeader ControlType = 3
@@ -26,7 +26,8 @@ const (
 // ControlKey encodes a control record's key.
 func ControlKey(t ControlType) []byte { return binary.BigEndian.AppendUint16([]byte{0, 0}, uint16(t)) }
 
-// DecodeControlKey reads a control record's key. Types that it doesn't know are for the caller to skip.
+// DecodeControlKey decodes a control record's key. An unknown type is not an error: the caller skips the
+// record.
 func DecodeControlKey(key []byte) (ControlType, error) {
 	if len(key) < 4 {
 		return 0, fmt.Errorf("%w: control key of %d bytes", ErrCorrupt, len(key))
@@ -34,13 +35,14 @@ func DecodeControlKey(key []byte) (ControlType, error) {
 	return ControlType(binary.BigEndian.Uint16(key[2:])), nil
 }
 
-// ReplicaKey names a replica of the metadata log. A zero Dir is an absent directory id.
+// ReplicaKey identifies a replica of the metadata log. Dir is zero if the replica has no directory id.
 type ReplicaKey struct {
 	ID  int32
 	Dir [16]byte
 }
 
-// LeaderChange is the first record of a leader's epoch. Version 0 has no directory ids.
+// LeaderChange is the first record of a leader's epoch. Grants are the voters that voted for the leader.
+// Version 0 has no directory ids.
 type LeaderChange struct {
 	Version        int16
 	Leader         int32
@@ -64,40 +66,40 @@ func (m *LeaderChange) Encode() []byte {
 	return append(b, 0)
 }
 
-// DecodeLeaderChange decodes a value that Encode, or Apache, made.
+// DecodeLeaderChange decodes the value of a LeaderChange record.
 func DecodeLeaderChange(b []byte) (*LeaderChange, error) {
 	r := controlReader{b: b}
 	m := &LeaderChange{Version: r.int16(), Leader: r.int32()}
 	for _, keys := range []*[]ReplicaKey{&m.Voters, &m.Grants} {
-		for range r.count(5) {
+		for range r.arrayLength(5) {
 			k := ReplicaKey{ID: r.int32()}
 			if m.Version >= 1 {
 				k.Dir = r.uuid()
 			}
-			r.tags()
+			r.skipTags()
 			*keys = append(*keys, k)
 		}
 	}
-	r.tags()
-	return m, r.done("LeaderChange")
+	r.skipTags()
+	return m, r.finish("LeaderChange")
 }
 
-// EncodeSnapshotHeader encodes the first record's value of a snapshot; ms is the last contained batch's
-// append time.
+// EncodeSnapshotHeader encodes the value of a snapshot's first record. ms is the append time of the last
+// batch that the snapshot covers.
 func EncodeSnapshotHeader(ms int64) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte{0, 0}, uint64(ms)), 0)
 }
 
-// DecodeSnapshotHeader reads a snapshot header's time.
+// DecodeSnapshotHeader returns the timestamp in a snapshot header.
 func DecodeSnapshotHeader(b []byte) (ms int64, err error) {
 	r := controlReader{b: b}
 	r.int16()
 	ms = int64(r.uint64())
-	r.tags()
-	return ms, r.done("SnapshotHeader")
+	r.skipTags()
+	return ms, r.finish("SnapshotHeader")
 }
 
-// EncodeSnapshotFooter encodes the last record's value of a snapshot.
+// EncodeSnapshotFooter encodes the value of a snapshot's last record.
 func EncodeSnapshotFooter() []byte { return []byte{0, 0, 0} }
 
 // EncodeKRaftVersion encodes the finalized kraft.version.
@@ -105,22 +107,22 @@ func EncodeKRaftVersion(v int16) []byte {
 	return append(binary.BigEndian.AppendUint16([]byte{0, 0}, uint16(v)), 0)
 }
 
-// DecodeKRaftVersion reads the finalized kraft.version.
+// DecodeKRaftVersion decodes the finalized kraft.version.
 func DecodeKRaftVersion(b []byte) (int16, error) {
 	r := controlReader{b: b}
 	r.int16()
 	v := r.int16()
-	r.tags()
-	return v, r.done("KRaftVersion")
+	r.skipTags()
+	return v, r.finish("KRaftVersion")
 }
 
-// The markers that end transactions, in user topics.
+// The types of the markers that end transactions.
 const (
 	ControlAbort  ControlType = 0
 	ControlCommit ControlType = 1
 )
 
-// TxnMarker is the one record of a marker's batch.
+// TxnMarker returns the only record of a batch that commits or aborts a transaction.
 func TxnMarker(commit bool, coordinatorEpoch int32) batch.Record {
 	t := ControlAbort
 	if commit {

@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// controlReader takes fields off the front of b. After the first failure everything reads as zero, and done
-// tells.
+// controlReader consumes the fields of a control record from the front of b. After the first failure every
+// field reads as zero, and finish returns the error.
 type controlReader struct {
-	b   []byte
-	bad bool
+	b      []byte
+	failed bool
 }
 
 func (r *controlReader) take(n int) []byte {
-	if r.bad || n < 0 || n > len(r.b) {
-		r.bad = true
+	if r.failed || n < 0 || n > len(r.b) {
+		r.failed = true
 		return nil
 	}
 	v := r.b[:n:n]
@@ -50,22 +50,23 @@ func (r *controlReader) uuid() (id [16]byte) {
 
 func (r *controlReader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
-	if n <= 0 || r.bad {
-		r.bad = true
+	if n <= 0 || r.failed {
+		r.failed = true
 		return 0
 	}
 	r.b = r.b[n:]
 	return v
 }
 
-// count is an array's length; no more elements, of at least size bytes each, than the rest can hold.
-func (r *controlReader) count(size int) int {
+// arrayLength reads the length of an array whose elements take at least size bytes each. It fails if the
+// remaining bytes cannot hold that many elements.
+func (r *controlReader) arrayLength(size int) int {
 	n := r.uvarint()
 	if n == 0 {
 		return 0
 	}
 	if n--; n > uint64(len(r.b)/size) {
-		r.bad = true
+		r.failed = true
 		return 0
 	}
 	return int(n)
@@ -74,28 +75,29 @@ func (r *controlReader) count(size int) int {
 func (r *controlReader) string() string {
 	n := r.uvarint()
 	if n == 0 || n-1 > uint64(len(r.b)) {
-		r.bad = true
+		r.failed = true
 		return ""
 	}
 	return string(r.take(int(n - 1)))
 }
 
-// tags skips tagged fields: none is known yet, and unknown ones must not be refused.
-func (r *controlReader) tags() {
+// skipTags skips the tagged fields. Control records define none yet, and unknown ones must be accepted.
+func (r *controlReader) skipTags() {
 	n := r.uvarint()
-	for ; n > 0 && !r.bad; n-- {
+	for ; n > 0 && !r.failed; n-- {
 		r.uvarint()
 		size := r.uvarint()
 		if size > uint64(len(r.b)) {
-			r.bad = true
+			r.failed = true
 			return
 		}
 		r.take(int(size))
 	}
 }
 
-func (r *controlReader) done(what string) error {
-	if r.bad {
+// finish returns an error if a read has failed or bytes remain.
+func (r *controlReader) finish(what string) error {
+	if r.failed {
 		return fmt.Errorf("%w: %s", ErrCorrupt, what)
 	}
 	if len(r.b) != 0 {

@@ -16,7 +16,7 @@ func FuzzControl(f *testing.F) {
 	f.Add(EncodeSnapshotHeader(1))
 	f.Add(EncodeSnapshotFooter())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// What decodes and has no unknown tags is what encoding makes; nothing panics.
+		// No input causes a panic, and whatever decodes can be encoded and decoded again.
 		if m, err := DecodeLeaderChange(b); err == nil && m.Version >= 0 {
 			if _, err := DecodeLeaderChange(m.Encode()); err != nil {
 				t.Error(err)

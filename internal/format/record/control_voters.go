@@ -2,7 +2,7 @@ package record
 
 import "encoding/binary"
 
-// VoterEndpoint is where a voter listens under one controller listener name (upper case).
+// VoterEndpoint is the address of one of a voter's controller listeners. Name is in upper case.
 type VoterEndpoint struct {
 	Name, Host string
 	Port       uint16
@@ -43,19 +43,19 @@ func DecodeKRaftVoters(b []byte) ([]Voter, error) {
 	r := controlReader{b: b}
 	r.int16()
 	var voters []Voter
-	for range r.count(27) {
+	for range r.arrayLength(27) {
 		v := Voter{ReplicaKey: ReplicaKey{ID: r.int32(), Dir: r.uuid()}}
-		for range r.count(5) {
+		for range r.arrayLength(5) {
 			v.Endpoints = append(v.Endpoints, VoterEndpoint{r.string(), r.string(), uint16(r.int16())})
-			r.tags()
+			r.skipTags()
 		}
 		v.MinVersion, v.MaxVersion = r.int16(), r.int16()
-		r.tags()
-		r.tags()
+		r.skipTags()
+		r.skipTags()
 		voters = append(voters, v)
 	}
-	r.tags()
-	return voters, r.done("KRaftVoters")
+	r.skipTags()
+	return voters, r.finish("KRaftVoters")
 }
 
 func appendControlString(b []byte, s string) []byte {

@@ -6,17 +6,17 @@ import (
 	"unicode/utf16"
 )
 
-// GroupKind is the kind of a record of __consumer_offsets: its key's version.
+// GroupKind is the type of a record of __consumer_offsets. It is stored as the version of the record's key.
 type GroupKind int16
 
-// The kinds that exist in Kafka 4.4. Kinds past the last must be skipped on load: a newer node wrote them.
+// The kinds that exist in Kafka 4.4. A higher kind was written by a newer node and must be skipped on load.
 const (
-	KindLegacyOffsetCommit GroupKind = 0 // as KindOffsetCommit; only very old nodes wrote it
+	KindLegacyOffsetCommit GroupKind = 0 // like KindOffsetCommit; only very old nodes wrote it
 	KindOffsetCommit       GroupKind = 1
 	KindClassicGroup       GroupKind = 2
 	KindConsumerFirst      GroupKind = 3 // 3..8 and 16 belong to groups of the consumer protocol (KIP-848)
 	KindConsumerGroup      GroupKind = 3
-	KindConsumerPartitions GroupKind = 4 // what a group knew of its topics; since 4.1 only ever buried
+	KindConsumerPartitions GroupKind = 4 // metadata of subscribed topics; only tombstones since Kafka 4.1
 	KindConsumerMember     GroupKind = 5
 	KindConsumerTarget     GroupKind = 6
 	KindConsumerTargetOf   GroupKind = 7
@@ -25,8 +25,8 @@ const (
 	KindShareFirst         GroupKind = 9 // 9..15 belong to share groups (KIP-932)
 	KindShareMember        GroupKind = 10
 	KindShareGroup         GroupKind = 11
-	KindShareTarget        GroupKind = 12 // as KindConsumerTarget
-	KindShareTargetOf      GroupKind = 13 // as KindConsumerTargetOf
+	KindShareTarget        GroupKind = 12 // has a ConsumerTarget value
+	KindShareTargetOf      GroupKind = 13 // has a ConsumerTargetOf value
 	KindShareCurrent       GroupKind = 14
 	KindShareTopics        GroupKind = 15
 	KindShareLast          GroupKind = 15
@@ -35,7 +35,7 @@ const (
 	KindStreamsGroup       GroupKind = 17
 	kindStreamsUnused      GroupKind = 18
 	KindStreamsMember      GroupKind = 19
-	KindStreamsTarget      GroupKind = 20 // as KindConsumerTarget
+	KindStreamsTarget      GroupKind = 20 // has a ConsumerTarget value
 	KindStreamsTargetOf    GroupKind = 21
 	KindStreamsCurrent     GroupKind = 22
 	KindStreamsTopology    GroupKind = 23
@@ -48,12 +48,12 @@ type GroupKey struct {
 	Group     string
 	Topic     string
 	Partition int32
-	Name      string // the member, of kinds that are about one; the expression of 16
+	Name      string // the member id if the kind describes a member; the expression for KindConsumerRegex
 }
 
-// DecodeGroupKey reads a key. A kind that doesn't exist (yet) is no error: Known tells.
+// DecodeGroupKey decodes a key of __consumer_offsets. An unknown kind is not an error: check Known.
 func DecodeGroupKey(b []byte) (k GroupKey, err error) {
-	c := groupCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
 	var kind int16
 	c.int16(&kind)
 	k.Kind = GroupKind(kind)
@@ -62,7 +62,7 @@ func DecodeGroupKey(b []byte) (k GroupKey, err error) {
 	}
 	k.code(&c)
 	if c.err == nil && k.Kind != kindStreamsUnused && k.Kind != KindShareFirst && len(c.b) > 0 {
-		c.fail("bytes after the key")
+		c.fail("unexpected bytes after the key")
 	}
 	if c.err != nil {
 		return k, fmt.Errorf("group key of kind %d: %w", kind, c.err)
@@ -70,14 +70,14 @@ func DecodeGroupKey(b []byte) (k GroupKey, err error) {
 	return k, nil
 }
 
-// Known says whether the kind is one of Kafka 4.4's.
+// Known reports whether the kind exists in Kafka 4.4.
 func (k *GroupKey) Known() bool { return k.Kind >= 0 && k.Kind <= KindStreamsLast }
 
-func (k *GroupKey) isOffset() bool {
+func (k *GroupKey) isOffsetCommit() bool {
 	return k.Kind == KindOffsetCommit || k.Kind == KindLegacyOffsetCommit
 }
 
-func (k *GroupKey) named() bool {
+func (k *GroupKey) hasName() bool {
 	switch k.Kind {
 	case KindConsumerMember, KindConsumerTargetOf, KindConsumerCurrent, KindConsumerRegex,
 		KindShareMember, KindShareTargetOf, KindShareCurrent,
@@ -87,63 +87,63 @@ func (k *GroupKey) named() bool {
 	return false
 }
 
-// Encode writes k.
+// Encode returns the encoding of k.
 func (k *GroupKey) Encode() []byte {
-	c := groupCoder{coder: coder{b: make([]byte, 0, 12+len(k.Group)+len(k.Topic)+len(k.Name))}}
+	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 12+len(k.Group)+len(k.Topic)+len(k.Name))}}
 	kind := int16(k.Kind)
 	c.int16(&kind)
 	k.code(&c)
 	return c.b
 }
 
-func (k *GroupKey) code(c *groupCoder) {
+func (k *GroupKey) code(c *coordinatorCoder) {
 	c.string(&k.Group)
 	switch {
-	case k.isOffset():
+	case k.isOffsetCommit():
 		c.string(&k.Topic)
 		c.int32(&k.Partition)
-	case k.named():
+	case k.hasName():
 		c.string(&k.Name)
 	}
 }
 
-// OffsetValue is a committed offset. Version 4 is what Kafka 4.4 writes, version 1 where the client asked for
-// a retention.
+// OffsetValue is a committed offset. Kafka 4.4 writes version 4, or version 1 if the client asked for a
+// retention time.
 type OffsetValue struct {
 	Version         int16
 	Offset          int64
-	LeaderEpoch     int32 // of the record before Offset; -1 unknown. v3+
+	LeaderEpoch     int32 // of the record before Offset; -1 if unknown; since version 3
 	Metadata        string
 	CommitTimestamp int64
-	ExpireTimestamp int64 // -1: by the group's state. v1 only
-	TopicID         UUID  // zero: unknown. v4+
+	ExpireTimestamp int64 // NoExpiry if the group's state decides; only in version 1
+	TopicID         UUID  // zero if unknown; since version 4
 	Tags            []Tag
 }
 
-// NoExpiry is OffsetValue's ExpireTimestamp of commits without a retention of their own.
+// NoExpiry is the ExpireTimestamp of a commit that has no retention time of its own.
 const NoExpiry = -1
 
-// DecodeOffsetValue reads a value of KindOffsetCommit.
+// DecodeOffsetValue decodes a value of KindOffsetCommit.
 func DecodeOffsetValue(b []byte) (v OffsetValue, err error) {
 	v.LeaderEpoch, v.ExpireTimestamp = -1, NoExpiry
-	c := groupCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
 	c.int16(&v.Version)
-	if err := c.version(v.Version, 4, "offset commit"); err != nil {
+	if err := c.checkVersion(v.Version, 4, "offset commit"); err != nil {
 		return v, err
 	}
 	v.code(&c)
-	return v, c.done("offset commit")
+	return v, c.finish("offset commit")
 }
 
-// Encode writes v in its Version.
+// Encode returns the encoding of v in v.Version.
 func (v *OffsetValue) Encode() []byte {
-	c := groupCoder{coder: coder{b: make([]byte, 0, 48+len(v.Metadata))}, flexible: v.Version >= 4}
+	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 48+len(v.Metadata))}, flexible: v.Version >= 4}
 	c.int16(&v.Version)
 	v.code(&c)
 	return c.b
 }
 
-func (v *OffsetValue) code(c *groupCoder) {
+func (v *OffsetValue) code(c *coordinatorCoder) {
 	c.int64(&v.Offset)
 	if v.Version >= 3 {
 		c.int32(&v.LeaderEpoch)
@@ -154,18 +154,18 @@ func (v *OffsetValue) code(c *groupCoder) {
 		c.int64(&v.ExpireTimestamp)
 	}
 	if v.Version >= 4 {
-		c.tags(&v.Tags, tag{0, v.TopicID != UUID{}, func() { c.uuid(&v.TopicID) }})
+		c.tags(&v.Tags, knownTag{0, v.TopicID != UUID{}, func() { c.uuid(&v.TopicID) }})
 	}
 }
 
-// GroupValue is a classic group's generation. Version 3 is what Kafka 4.4 writes.
+// GroupValue is the state of a classic group in one generation. Kafka 4.4 writes version 3.
 type GroupValue struct {
 	Version        int16
-	ProtocolType   string // empty: none yet
+	ProtocolType   string // empty if the group has none yet
 	Generation     int32
 	Protocol       *string
 	Leader         *string
-	StateTimestamp int64 // ms when the group got into its state; -1 unknown. v2+
+	StateTimestamp int64 // ms when the group entered its state; -1 if unknown; since version 2
 	Members        []GroupMember
 	Tags           []Tag
 }
@@ -173,37 +173,37 @@ type GroupValue struct {
 // GroupMember is a member of a GroupValue.
 type GroupMember struct {
 	ID               string
-	InstanceID       *string // v3+
+	InstanceID       *string // since version 3
 	ClientID         string
 	ClientHost       string
-	RebalanceTimeout int32 // ms; -1: as the session timeout. v1+
+	RebalanceTimeout int32 // ms; -1 means the session timeout; since version 1
 	SessionTimeout   int32 // ms
 	Subscription     []byte
 	Assignment       []byte
 	Tags             []Tag
 }
 
-// DecodeGroupValue reads a value of KindClassicGroup. Byte slices alias b.
+// DecodeGroupValue decodes a value of KindClassicGroup. Byte slices alias b.
 func DecodeGroupValue(b []byte) (v GroupValue, err error) {
 	v.StateTimestamp = -1
-	c := groupCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
 	c.int16(&v.Version)
-	if err := c.version(v.Version, 4, "classic group"); err != nil {
+	if err := c.checkVersion(v.Version, 4, "classic group"); err != nil {
 		return v, err
 	}
 	v.code(&c)
-	return v, c.done("classic group")
+	return v, c.finish("classic group")
 }
 
-// Encode writes v in its Version.
+// Encode returns the encoding of v in v.Version.
 func (v *GroupValue) Encode() []byte {
-	c := groupCoder{flexible: v.Version >= 4}
+	c := coordinatorCoder{flexible: v.Version >= 4}
 	c.int16(&v.Version)
 	v.code(&c)
 	return c.b
 }
 
-func (v *GroupValue) code(c *groupCoder) {
+func (v *GroupValue) code(c *coordinatorCoder) {
 	c.string(&v.ProtocolType)
 	c.int32(&v.Generation)
 	c.nullableString(&v.Protocol)
@@ -212,7 +212,7 @@ func (v *GroupValue) code(c *groupCoder) {
 		c.int64(&v.StateTimestamp)
 	}
 	n := int32(len(v.Members))
-	c.count(&n, 10)
+	c.arrayLength(&n, 10)
 	if c.decoding && n > 0 {
 		v.Members = make([]GroupMember, n)
 	}
@@ -224,7 +224,7 @@ func (v *GroupValue) code(c *groupCoder) {
 	}
 }
 
-func (m *GroupMember) code(c *groupCoder, version int16) {
+func (m *GroupMember) code(c *coordinatorCoder, version int16) {
 	c.string(&m.ID)
 	if version >= 3 {
 		c.nullableString(&m.InstanceID)
@@ -244,15 +244,18 @@ func (m *GroupMember) code(c *groupCoder, version int16) {
 	}
 }
 
-// groupCoder adds to coder the layouts from before flexible versions.
-type groupCoder struct {
+// coordinatorCoder codes the coordinators' records. It extends coder with the fixed-width lengths of versions
+// that are not flexible.
+type coordinatorCoder struct {
 	coder
 	flexible bool
 }
 
-func (c *groupCoder) version(v, last int16, what string) error {
+// checkVersion returns an error unless v is between 0 and last. It selects the flexible encoding from version
+// 4 on, which is where offset commits and classic groups adopt it.
+func (c *coordinatorCoder) checkVersion(v, last int16, what string) error {
 	if c.err == nil && (v < 0 || v > last) {
-		c.fail(fmt.Sprintf("version %d", v))
+		c.fail(fmt.Sprintf("unsupported version %d", v))
 	}
 	c.flexible = v >= 4
 	if c.err != nil {
@@ -261,9 +264,10 @@ func (c *groupCoder) version(v, last int16, what string) error {
 	return nil
 }
 
-func (c *groupCoder) done(what string) error {
+// finish returns an error if decoding has failed or bytes remain.
+func (c *coordinatorCoder) finish(what string) error {
 	if c.err == nil && len(c.b) > 0 {
-		c.fail("bytes after the value")
+		c.fail("unexpected bytes after the value")
 	}
 	if c.err != nil {
 		return fmt.Errorf("%s: %w", what, c.err)
@@ -271,17 +275,17 @@ func (c *groupCoder) done(what string) error {
 	return nil
 }
 
-func (c *groupCoder) string(v *string) {
+func (c *coordinatorCoder) string(v *string) {
 	if c.flexible {
 		c.coder.string(v)
 		return
 	}
 	if !c.decoding {
-		c.putShort(len(*v))
+		c.putStringLength(len(*v))
 		c.b = append(c.b, *v...)
 		return
 	}
-	n := c.short()
+	n := c.readInt16()
 	if n < 0 {
 		c.fail("null string")
 		return
@@ -289,14 +293,14 @@ func (c *groupCoder) string(v *string) {
 	*v = string(c.take(uint64(n)))
 }
 
-func (c *groupCoder) nullableString(v **string) {
+func (c *coordinatorCoder) nullableString(v **string) {
 	switch {
 	case c.flexible:
 		c.coder.nullableString(v)
 	case c.decoding:
-		n := c.short()
+		n := c.readInt16()
 		if n < -1 {
-			c.fail("string length")
+			c.fail("negative string length")
 		}
 		if n < 0 {
 			*v = nil
@@ -305,13 +309,13 @@ func (c *groupCoder) nullableString(v **string) {
 		s := string(c.take(uint64(n)))
 		*v = &s
 	case *v == nil:
-		c.putShort(-1)
+		c.putStringLength(-1)
 	default:
 		c.string(*v)
 	}
 }
 
-func (c *groupCoder) bytes(v *[]byte) {
+func (c *coordinatorCoder) bytes(v *[]byte) {
 	if c.flexible {
 		c.coder.bytes(v)
 		return
@@ -329,8 +333,9 @@ func (c *groupCoder) bytes(v *[]byte) {
 	*v = c.take(uint64(n))
 }
 
-// count codes an array's length; when decoding, elements of min bytes must fit into what is left.
-func (c *groupCoder) count(n *int32, min int) {
+// arrayLength codes the length of an array. Decoding fails unless the remaining bytes can hold that many
+// elements of min bytes.
+func (c *coordinatorCoder) arrayLength(n *int32, min int) {
 	switch {
 	case c.flexible && c.decoding:
 		*n = int32(c.uvarint()) - 1
@@ -345,22 +350,23 @@ func (c *groupCoder) count(n *int32, min int) {
 	}
 }
 
-func (c *groupCoder) short() int16 {
+func (c *coordinatorCoder) readInt16() int16 {
 	var n int16
 	c.int16(&n)
 	return n
 }
 
-func (c *groupCoder) putShort(n int) {
+func (c *coordinatorCoder) putStringLength(n int) {
 	if n > math.MaxInt16 {
-		panic("record: string over 32 KiB") // requests can't carry one to us
+		panic("record: string over 32 KiB") // No request can carry such a string.
 	}
 	i := int16(n)
 	c.int16(&i)
 }
 
-// Coordinator is the partition of an internal topic with n partitions that is responsible for a group or
-// transactional id: the string's hash as in Java, over UTF-16 code units, without its sign.
+// Coordinator returns the partition that is responsible for a group id or transactional id, in an internal
+// topic with n partitions. It uses the absolute value of Java's string hash, which runs over UTF-16 code
+// units.
 func Coordinator(id string, n int32) int32 {
 	h := int32(0)
 	for _, r := range id {

@@ -1,6 +1,6 @@
 package record
 
-// The values of groups of the consumer protocol (KIP-848). All of them are flexible; there is one version.
+// This file holds the values of consumer-protocol groups (KIP-848). Each has one version, which is flexible.
 
 // ConsumerGroup is the value of KindConsumerGroup.
 type ConsumerGroup struct {
@@ -9,21 +9,21 @@ type ConsumerGroup struct {
 	Tags         []Tag
 }
 
-// DecodeConsumerGroup reads a value of KindConsumerGroup.
+// DecodeConsumerGroup decodes a value of KindConsumerGroup.
 func DecodeConsumerGroup(b []byte) (v ConsumerGroup, err error) {
 	err = decodeFlexible(b, "consumer group", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ConsumerGroup) Encode() []byte { return encodeFlexible(16, v.code) }
 
-func (v *ConsumerGroup) code(c *groupCoder) {
+func (v *ConsumerGroup) code(c *coordinatorCoder) {
 	c.int32(&v.Epoch)
-	c.tags(&v.Tags, tag{0, v.MetadataHash != 0, func() { c.int64(&v.MetadataHash) }})
+	c.tags(&v.Tags, knownTag{0, v.MetadataHash != 0, func() { c.int64(&v.MetadataHash) }})
 }
 
-// ConsumerMember is the value of KindConsumerMember: what a member said about itself.
+// ConsumerMember is the value of KindConsumerMember: a member's identity and subscription.
 type ConsumerMember struct {
 	InstanceID       *string
 	RackID           *string
@@ -33,11 +33,11 @@ type ConsumerMember struct {
 	Regex            *string
 	RebalanceTimeout int32 // ms
 	Assignor         *string
-	Classic          *ClassicMember // of members that speak the classic protocol
+	Classic          *ClassicMember // nil unless the member uses the classic protocol
 	Tags             []Tag
 }
 
-// ClassicMember is what a ConsumerMember has to remember of the classic protocol.
+// ClassicMember is the additional state of a ConsumerMember that uses the classic protocol.
 type ClassicMember struct {
 	SessionTimeout int32 // ms
 	Protocols      []ClassicProtocol
@@ -51,32 +51,32 @@ type ClassicProtocol struct {
 	Tags     []Tag
 }
 
-// DecodeConsumerMember reads a value of KindConsumerMember. Byte slices alias b.
+// DecodeConsumerMember decodes a value of KindConsumerMember. Byte slices alias b.
 func DecodeConsumerMember(b []byte) (v ConsumerMember, err error) {
 	err = decodeFlexible(b, "consumer group member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ConsumerMember) Encode() []byte { return encodeFlexible(128, v.code) }
 
-func (v *ConsumerMember) code(c *groupCoder) {
+func (v *ConsumerMember) code(c *coordinatorCoder) {
 	c.nullableString(&v.InstanceID)
 	c.nullableString(&v.RackID)
 	c.string(&v.ClientID)
 	c.string(&v.ClientHost)
-	list(&c.coder, &v.Topics, false, 1, c.coder.string)
+	codeArray(&c.coder, &v.Topics, false, 1, c.coder.string)
 	c.nullableString(&v.Regex)
 	c.int32(&v.RebalanceTimeout)
 	c.nullableString(&v.Assignor)
-	// Apache writes this tag always, null too.
-	c.tags(&v.Tags, tag{0, true, func() { codeClassic(c, &v.Classic) }})
+	// Apache Kafka always writes this tag, even if its value is null.
+	c.tags(&v.Tags, knownTag{0, true, func() { codeClassicMember(c, &v.Classic) }})
 }
 
-// codeClassic codes a nullable struct: a 1 before it, or a 0 instead of it.
-func codeClassic(c *groupCoder, v **ClassicMember) {
-	is := *v != nil
-	if c.bool(&is); !is {
+// codeClassicMember codes a nullable struct: the byte 1 followed by the struct, or only the byte 0.
+func codeClassicMember(c *coordinatorCoder, v **ClassicMember) {
+	present := *v != nil
+	if c.bool(&present); !present {
 		return
 	}
 	if c.decoding {
@@ -84,7 +84,7 @@ func codeClassic(c *groupCoder, v **ClassicMember) {
 	}
 	m := *v
 	c.int32(&m.SessionTimeout)
-	list(&c.coder, &m.Protocols, false, 3, func(p *ClassicProtocol) {
+	codeArray(&c.coder, &m.Protocols, false, 3, func(p *ClassicProtocol) {
 		c.string(&p.Name)
 		c.bytes(&p.Metadata)
 		c.tags(&p.Tags)
@@ -92,60 +92,60 @@ func codeClassic(c *groupCoder, v **ClassicMember) {
 	c.tags(&m.Tags)
 }
 
-// ConsumerTarget is the value of KindConsumerTarget.
+// ConsumerTarget is the value of KindConsumerTarget: the epoch of a group's target assignment.
 type ConsumerTarget struct {
 	Epoch     int32
-	Timestamp int64 // ms when it was computed, 0 unknown
+	Timestamp int64 // ms when the assignment was computed; 0 if unknown
 	Tags      []Tag
 }
 
-// DecodeConsumerTarget reads a value of KindConsumerTarget.
+// DecodeConsumerTarget decodes a value of KindConsumerTarget.
 func DecodeConsumerTarget(b []byte) (v ConsumerTarget, err error) {
 	err = decodeFlexible(b, "target assignment", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ConsumerTarget) Encode() []byte { return encodeFlexible(20, v.code) }
 
-func (v *ConsumerTarget) code(c *groupCoder) {
+func (v *ConsumerTarget) code(c *coordinatorCoder) {
 	c.int32(&v.Epoch)
-	c.tags(&v.Tags, tag{0, v.Timestamp != 0, func() { c.int64(&v.Timestamp) }})
+	c.tags(&v.Tags, knownTag{0, v.Timestamp != 0, func() { c.int64(&v.Timestamp) }})
 }
 
 // TopicPartitions are partitions of one topic.
 type TopicPartitions struct {
 	TopicID    UUID
 	Partitions []int32
-	Epochs     []int32 // the epochs in which they were assigned, or nil. KindConsumerCurrent only
+	Epochs     []int32 // the epochs in which they were assigned, or nil; only in KindConsumerCurrent
 	Tags       []Tag
 }
 
-// ConsumerTargetOf is the value of KindConsumerTargetOf: what one member shall have.
+// ConsumerTargetOf is the value of KindConsumerTargetOf: one member's part of the target assignment.
 type ConsumerTargetOf struct {
 	Topics []TopicPartitions
 	Tags   []Tag
 }
 
-// DecodeConsumerTargetOf reads a value of KindConsumerTargetOf.
+// DecodeConsumerTargetOf decodes a value of KindConsumerTargetOf.
 func DecodeConsumerTargetOf(b []byte) (v ConsumerTargetOf, err error) {
 	err = decodeFlexible(b, "target assignment of a member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ConsumerTargetOf) Encode() []byte { return encodeFlexible(64, v.code) }
 
-func (v *ConsumerTargetOf) code(c *groupCoder) {
-	list(&c.coder, &v.Topics, false, 18, func(t *TopicPartitions) {
+func (v *ConsumerTargetOf) code(c *coordinatorCoder) {
+	codeArray(&c.coder, &v.Topics, false, 18, func(t *TopicPartitions) {
 		c.uuid(&t.TopicID)
-		list(&c.coder, &t.Partitions, false, 4, c.int32)
+		codeArray(&c.coder, &t.Partitions, false, 4, c.int32)
 		c.tags(&t.Tags)
 	})
 	c.tags(&v.Tags)
 }
 
-// ConsumerCurrent is the value of KindConsumerCurrent: where a member is.
+// ConsumerCurrent is the value of KindConsumerCurrent: a member's epoch and its current assignment.
 type ConsumerCurrent struct {
 	Epoch         int32
 	PreviousEpoch int32
@@ -155,30 +155,30 @@ type ConsumerCurrent struct {
 	Tags          []Tag
 }
 
-// DecodeConsumerCurrent reads a value of KindConsumerCurrent.
+// DecodeConsumerCurrent decodes a value of KindConsumerCurrent.
 func DecodeConsumerCurrent(b []byte) (v ConsumerCurrent, err error) {
 	err = decodeFlexible(b, "current assignment of a member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ConsumerCurrent) Encode() []byte { return encodeFlexible(96, v.code) }
 
-func (v *ConsumerCurrent) code(c *groupCoder) {
+func (v *ConsumerCurrent) code(c *coordinatorCoder) {
 	c.int32(&v.Epoch)
 	c.int32(&v.PreviousEpoch)
 	c.int8(&v.State)
-	each := func(t *TopicPartitions) {
+	codeTopic := func(t *TopicPartitions) {
 		c.uuid(&t.TopicID)
-		list(&c.coder, &t.Partitions, false, 4, c.int32)
-		c.tags(&t.Tags, tag{0, t.Epochs != nil, func() { list(&c.coder, &t.Epochs, true, 4, c.int32) }})
+		codeArray(&c.coder, &t.Partitions, false, 4, c.int32)
+		c.tags(&t.Tags, knownTag{0, t.Epochs != nil, func() { codeArray(&c.coder, &t.Epochs, true, 4, c.int32) }})
 	}
-	list(&c.coder, &v.Assigned, false, 18, each)
-	list(&c.coder, &v.Revoking, false, 18, each)
+	codeArray(&c.coder, &v.Assigned, false, 18, codeTopic)
+	codeArray(&c.coder, &v.Revoking, false, 18, codeTopic)
 	c.tags(&v.Tags)
 }
 
-// ConsumerRegex is the value of KindConsumerRegex: what an expression stood for.
+// ConsumerRegex is the value of KindConsumerRegex: the topics that a regular expression matched.
 type ConsumerRegex struct {
 	Topics    []string
 	Version   int64 // offset of the metadata that it was resolved with
@@ -186,37 +186,37 @@ type ConsumerRegex struct {
 	Tags      []Tag
 }
 
-// DecodeConsumerRegex reads a value of KindConsumerRegex.
+// DecodeConsumerRegex decodes a value of KindConsumerRegex.
 func DecodeConsumerRegex(b []byte) (v ConsumerRegex, err error) {
 	err = decodeFlexible(b, "regular expression", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ConsumerRegex) Encode() []byte { return encodeFlexible(64, v.code) }
 
-func (v *ConsumerRegex) code(c *groupCoder) {
-	list(&c.coder, &v.Topics, false, 1, c.coder.string)
+func (v *ConsumerRegex) code(c *coordinatorCoder) {
+	codeArray(&c.coder, &v.Topics, false, 1, c.coder.string)
 	c.int64(&v.Version)
 	c.int64(&v.Timestamp)
 	c.tags(&v.Tags)
 }
 
-// decodeFlexible reads a value whose only version is 0, and flexible.
-func decodeFlexible(b []byte, what string, code func(*groupCoder)) error {
-	c := groupCoder{coder: coder{b: b, decoding: true}}
+// decodeFlexible decodes a value whose only version is 0, which is flexible.
+func decodeFlexible(b []byte, what string, code func(*coordinatorCoder)) error {
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
 	var version int16
 	c.int16(&version)
-	if err := c.version(version, 0, what); err != nil {
+	if err := c.checkVersion(version, 0, what); err != nil {
 		return err
 	}
 	c.flexible = true
 	code(&c)
-	return c.done(what)
+	return c.finish(what)
 }
 
-func encodeFlexible(size int, code func(*groupCoder)) []byte {
-	c := groupCoder{coder: coder{b: make([]byte, 2, size)}, flexible: true}
+func encodeFlexible(size int, code func(*coordinatorCoder)) []byte {
+	c := coordinatorCoder{coder: coder{b: make([]byte, 2, size)}, flexible: true}
 	code(&c)
 	return c.b
 }

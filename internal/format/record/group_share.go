@@ -1,8 +1,8 @@
 package record
 
-// The values of share groups (KIP-932) in __consumer_offsets. All of them are flexible; there is one version.
+// This file holds the values of share groups (KIP-932). Each has one version, which is flexible.
 
-// ShareMember is the value of KindShareMember: what a member said about itself.
+// ShareMember is the value of KindShareMember: a member's identity and subscription.
 type ShareMember struct {
 	RackID     *string
 	ClientID   string
@@ -11,20 +11,20 @@ type ShareMember struct {
 	Tags       []Tag
 }
 
-// DecodeShareMember reads a value of KindShareMember.
+// DecodeShareMember decodes a value of KindShareMember.
 func DecodeShareMember(b []byte) (v ShareMember, err error) {
 	err = decodeFlexible(b, "share group member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ShareMember) Encode() []byte { return encodeFlexible(96, v.code) }
 
-func (v *ShareMember) code(c *groupCoder) {
+func (v *ShareMember) code(c *coordinatorCoder) {
 	c.nullableString(&v.RackID)
 	c.string(&v.ClientID)
 	c.string(&v.ClientHost)
-	list(&c.coder, &v.Topics, false, 1, c.coder.string)
+	codeArray(&c.coder, &v.Topics, false, 1, c.coder.string)
 	c.tags(&v.Tags)
 }
 
@@ -35,23 +35,23 @@ type ShareGroup struct {
 	Tags         []Tag
 }
 
-// DecodeShareGroup reads a value of KindShareGroup.
+// DecodeShareGroup decodes a value of KindShareGroup.
 func DecodeShareGroup(b []byte) (v ShareGroup, err error) {
 	err = decodeFlexible(b, "share group", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ShareGroup) Encode() []byte { return encodeFlexible(16, v.code) }
 
-func (v *ShareGroup) code(c *groupCoder) {
+func (v *ShareGroup) code(c *coordinatorCoder) {
 	c.int32(&v.Epoch)
 	c.int64(&v.MetadataHash)
 	c.tags(&v.Tags)
 }
 
-// ShareCurrent is the value of KindShareCurrent: where a member is. It has nothing to revoke: partitions are
-// shared.
+// ShareCurrent is the value of KindShareCurrent: a member's epoch and its current assignment. Members share
+// partitions, so they never have any to revoke.
 type ShareCurrent struct {
 	Epoch         int32
 	PreviousEpoch int32
@@ -60,33 +60,33 @@ type ShareCurrent struct {
 	Tags          []Tag
 }
 
-// DecodeShareCurrent reads a value of KindShareCurrent.
+// DecodeShareCurrent decodes a value of KindShareCurrent.
 func DecodeShareCurrent(b []byte) (v ShareCurrent, err error) {
 	err = decodeFlexible(b, "current assignment of a share member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ShareCurrent) Encode() []byte { return encodeFlexible(64, v.code) }
 
-func (v *ShareCurrent) code(c *groupCoder) {
+func (v *ShareCurrent) code(c *coordinatorCoder) {
 	c.int32(&v.Epoch)
 	c.int32(&v.PreviousEpoch)
 	c.int8(&v.State)
-	list(&c.coder, &v.Assigned, false, 18, func(t *TopicPartitions) {
+	codeArray(&c.coder, &v.Assigned, false, 18, func(t *TopicPartitions) {
 		c.uuid(&t.TopicID)
-		list(&c.coder, &t.Partitions, false, 4, c.int32)
+		codeArray(&c.coder, &t.Partitions, false, 4, c.int32)
 		c.tags(&t.Tags)
 	})
 	c.tags(&v.Tags)
 }
 
-// ShareTopics is the value of KindShareTopics: of which partitions the share coordinator has state, will
-// have, or has to forget.
+// ShareTopics is the value of KindShareTopics. It lists the partitions whose state in the share coordinator
+// is being initialized, is initialized, or is being deleted.
 type ShareTopics struct {
 	Initializing []ShareTopic
 	Initialized  []ShareTopic
-	Deleting     []ShareTopic // without partitions: all of them
+	Deleting     []ShareTopic // whole topics, so Partitions is not stored
 	Tags         []Tag
 }
 
@@ -98,25 +98,25 @@ type ShareTopic struct {
 	Tags       []Tag
 }
 
-// DecodeShareTopics reads a value of KindShareTopics.
+// DecodeShareTopics decodes a value of KindShareTopics.
 func DecodeShareTopics(b []byte) (v ShareTopics, err error) {
 	err = decodeFlexible(b, "partitions of a share group", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *ShareTopics) Encode() []byte { return encodeFlexible(64, v.code) }
 
-func (v *ShareTopics) code(c *groupCoder) {
-	each := func(t *ShareTopic) {
+func (v *ShareTopics) code(c *coordinatorCoder) {
+	codeTopic := func(t *ShareTopic) {
 		c.uuid(&t.TopicID)
 		c.string(&t.Name)
-		list(&c.coder, &t.Partitions, false, 4, c.int32)
+		codeArray(&c.coder, &t.Partitions, false, 4, c.int32)
 		c.tags(&t.Tags)
 	}
-	list(&c.coder, &v.Initializing, false, 19, each)
-	list(&c.coder, &v.Initialized, false, 19, each)
-	list(&c.coder, &v.Deleting, false, 18, func(t *ShareTopic) {
+	codeArray(&c.coder, &v.Initializing, false, 19, codeTopic)
+	codeArray(&c.coder, &v.Initialized, false, 19, codeTopic)
+	codeArray(&c.coder, &v.Deleting, false, 18, func(t *ShareTopic) {
 		c.uuid(&t.TopicID)
 		c.string(&t.Name)
 		c.tags(&t.Tags)

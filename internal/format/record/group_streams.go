@@ -1,7 +1,7 @@
 package record
 
-// The values of streams groups (KIP-1071). All of them are flexible and have one version. KindStreamsTarget
-// has the value of KindConsumerTarget.
+// This file holds the values of streams groups (KIP-1071). Each has one version, which is flexible. The value
+// of KindStreamsTarget is a ConsumerTarget.
 
 // KeyValue is a setting or a client tag.
 type KeyValue struct {
@@ -9,8 +9,8 @@ type KeyValue struct {
 	Tags       []Tag
 }
 
-func codeKeyValues(c *groupCoder, v *[]KeyValue, nullable bool) {
-	list(&c.coder, v, nullable, 3, func(p *KeyValue) {
+func codeKeyValues(c *coordinatorCoder, v *[]KeyValue, nullable bool) {
+	codeArray(&c.coder, v, nullable, 3, func(p *KeyValue) {
 		c.string(&p.Key)
 		c.string(&p.Value)
 		c.tags(&p.Tags)
@@ -39,29 +39,29 @@ func NewStreamsGroup() StreamsGroup {
 	}
 }
 
-// DecodeStreamsGroup reads a value of KindStreamsGroup.
+// DecodeStreamsGroup decodes a value of KindStreamsGroup.
 func DecodeStreamsGroup(b []byte) (StreamsGroup, error) {
 	v := NewStreamsGroup()
 	err := decodeFlexible(b, "streams group", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *StreamsGroup) Encode() []byte { return encodeFlexible(64, v.code) }
 
-func (v *StreamsGroup) code(c *groupCoder) {
-	epoch := func(number uint32, e *int32) tag {
-		return tag{number, *e != NoTopologyEpoch, func() { c.int32(e) }}
+func (v *StreamsGroup) code(c *coordinatorCoder) {
+	epoch := func(number uint32, e *int32) knownTag {
+		return knownTag{number, *e != NoTopologyEpoch, func() { c.int32(e) }}
 	}
 	configs := &v.AssignmentConfigs
 	c.int32(&v.Epoch)
 	c.int64(&v.MetadataHash)
 	c.tags(&v.Tags, epoch(0, &v.ValidatedTopologyEpoch),
-		tag{1, *configs == nil || len(*configs) > 0, func() { codeKeyValues(c, configs, true) }},
+		knownTag{1, *configs == nil || len(*configs) > 0, func() { codeKeyValues(c, configs, true) }},
 		epoch(2, &v.StoredDescriptionEpoch), epoch(3, &v.FailedDescriptionEpoch))
 }
 
-// StreamsMember is the value of KindStreamsMember: what a member said about itself.
+// StreamsMember is the value of KindStreamsMember: a member's identity and settings.
 type StreamsMember struct {
 	InstanceID, RackID   *string
 	ClientID, ClientHost string
@@ -80,16 +80,16 @@ type StreamsEndpoint struct {
 	Tags []Tag
 }
 
-// DecodeStreamsMember reads a value of KindStreamsMember.
+// DecodeStreamsMember decodes a value of KindStreamsMember.
 func DecodeStreamsMember(b []byte) (v StreamsMember, err error) {
 	err = decodeFlexible(b, "streams group member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *StreamsMember) Encode() []byte { return encodeFlexible(160, v.code) }
 
-func (v *StreamsMember) code(c *groupCoder) {
+func (v *StreamsMember) code(c *coordinatorCoder) {
 	c.nullableString(&v.InstanceID)
 	c.nullableString(&v.RackID)
 	c.string(&v.ClientID)
@@ -124,13 +124,13 @@ type TaskIDs struct {
 // TasksByRole holds the active, the standby and the warm-up tasks, in that order.
 type TasksByRole [3][]TaskIDs
 
-func (v *TasksByRole) code(c *groupCoder, withEpochs bool) {
+func (v *TasksByRole) code(c *coordinatorCoder, withEpochs bool) {
 	for role := range v {
-		list(&c.coder, &v[role], false, 3, func(t *TaskIDs) {
+		codeArray(&c.coder, &v[role], false, 3, func(t *TaskIDs) {
 			c.string(&t.Subtopology)
-			list(&c.coder, &t.Partitions, false, 4, c.int32)
+			codeArray(&c.coder, &t.Partitions, false, 4, c.int32)
 			if withEpochs {
-				c.tags(&t.Tags, tag{0, t.Epochs != nil, func() { list(&c.coder, &t.Epochs, true, 4, c.int32) }})
+				c.tags(&t.Tags, knownTag{0, t.Epochs != nil, func() { codeArray(&c.coder, &t.Epochs, true, 4, c.int32) }})
 			} else {
 				c.tags(&t.Tags)
 			}
@@ -144,16 +144,16 @@ type StreamsTargetOf struct {
 	Tags  []Tag
 }
 
-// DecodeStreamsTargetOf reads a value of KindStreamsTargetOf.
+// DecodeStreamsTargetOf decodes a value of KindStreamsTargetOf.
 func DecodeStreamsTargetOf(b []byte) (v StreamsTargetOf, err error) {
 	err = decodeFlexible(b, "target tasks of a member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *StreamsTargetOf) Encode() []byte { return encodeFlexible(64, v.code) }
 
-func (v *StreamsTargetOf) code(c *groupCoder) {
+func (v *StreamsTargetOf) code(c *coordinatorCoder) {
 	v.Tasks.code(c, false)
 	c.tags(&v.Tags)
 }
@@ -166,16 +166,16 @@ type StreamsCurrent struct {
 	Tags                 []Tag
 }
 
-// DecodeStreamsCurrent reads a value of KindStreamsCurrent.
+// DecodeStreamsCurrent decodes a value of KindStreamsCurrent.
 func DecodeStreamsCurrent(b []byte) (v StreamsCurrent, err error) {
 	err = decodeFlexible(b, "current tasks of a member", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *StreamsCurrent) Encode() []byte { return encodeFlexible(96, v.code) }
 
-func (v *StreamsCurrent) code(c *groupCoder) {
+func (v *StreamsCurrent) code(c *coordinatorCoder) {
 	c.int32(&v.Epoch)
 	c.int32(&v.PreviousEpoch)
 	c.int8(&v.State)
@@ -203,7 +203,8 @@ type Subtopology struct {
 	Tags               []Tag
 }
 
-// StreamsTopic is an internal topic of an application. Zero leaves a number to the broker.
+// StreamsTopic is an internal topic of an application. If Partitions or ReplicationFactor is zero, the broker
+// chooses it.
 type StreamsTopic struct {
 	Name              string
 	Partitions        int32
@@ -218,17 +219,17 @@ type CopartitionGroup struct {
 	Tags                                       []Tag
 }
 
-// DecodeStreamsTopology reads a value of KindStreamsTopology.
+// DecodeStreamsTopology decodes a value of KindStreamsTopology.
 func DecodeStreamsTopology(b []byte) (v StreamsTopology, err error) {
 	err = decodeFlexible(b, "topology", v.code)
 	return v, err
 }
 
-// Encode writes v.
+// Encode returns the encoding of v.
 func (v *StreamsTopology) Encode() []byte { return encodeFlexible(512, v.code) }
 
-func (v *StreamsTopology) code(c *groupCoder) {
-	names := func(v *[]string) { list(&c.coder, v, false, 1, c.coder.string) }
+func (v *StreamsTopology) code(c *coordinatorCoder) {
+	names := func(v *[]string) { codeArray(&c.coder, v, false, 1, c.coder.string) }
 	topic := func(t *StreamsTopic) {
 		c.string(&t.Name)
 		c.int32(&t.Partitions)
@@ -237,16 +238,16 @@ func (v *StreamsTopology) code(c *groupCoder) {
 		c.tags(&t.Tags)
 	}
 	c.int32(&v.Epoch)
-	list(&c.coder, &v.Subtopologies, false, 8, func(s *Subtopology) {
+	codeArray(&c.coder, &v.Subtopologies, false, 8, func(s *Subtopology) {
 		c.string(&s.ID)
 		names(&s.Sources)
 		names(&s.SourceRegexes)
-		list(&c.coder, &s.Changelogs, false, 9, topic)
+		codeArray(&c.coder, &s.Changelogs, false, 9, topic)
 		names(&s.RepartitionSinks)
-		list(&c.coder, &s.RepartitionSources, false, 9, topic)
-		list(&c.coder, &s.CopartitionGroups, false, 4, func(g *CopartitionGroup) {
+		codeArray(&c.coder, &s.RepartitionSources, false, 9, topic)
+		codeArray(&c.coder, &s.CopartitionGroups, false, 4, func(g *CopartitionGroup) {
 			for _, indexes := range []*[]int16{&g.Sources, &g.SourceRegexes, &g.RepartitionSources} {
-				list(&c.coder, indexes, false, 2, c.int16)
+				codeArray(&c.coder, indexes, false, 2, c.int16)
 			}
 			c.tags(&g.Tags)
 		})

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/batch"
 )
 
-// Every key and value of Apache's segments that we know decodes and encodes to the same bytes.
+// Every key and value in the segments that Apache Kafka wrote decodes, and encodes to the same bytes.
 func TestGroupGolden(t *testing.T) {
 	files, _ := filepath.Glob("testdata/golden/group/*.log")
 	if len(files) != 11 {
@@ -144,7 +144,7 @@ func decodeValue(k GroupKind, b []byte) (encoder, error) {
 	return nil, fmt.Errorf("kind %d has no codec", k)
 }
 
-// Versions that old nodes wrote keep their bytes too.
+// Every version of an offset commit and of a classic group survives decoding and encoding.
 func TestGroupVersions(t *testing.T) {
 	s := func(s string) *string { return &s }
 	for version := int16(0); version <= 4; version++ {
@@ -209,7 +209,7 @@ func FuzzGroupRecords(f *testing.F) {
 	})
 }
 
-// The golden segments' names say where Apache put the groups.
+// The names of the golden segments show the partitions in which Apache Kafka stored these groups.
 func TestCoordinator(t *testing.T) {
 	for id, want := range map[string]int32{
 		"gold-classic": 37, "gold-static": 45, "gold-kip848": 25,
@@ -217,7 +217,7 @@ func TestCoordinator(t *testing.T) {
 		"gold-txn-0": 28, "": 0, "polygenelubricants": 0 /* hash MIN_VALUE */, "😀": 49,
 	} {
 		if got := Coordinator(id, 50); got != want {
-			t.Errorf("%q is at %d, want %d", id, got, want)
+			t.Errorf("%q maps to partition %d, want %d", id, got, want)
 		}
 	}
 }

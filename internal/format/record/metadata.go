@@ -9,16 +9,16 @@ import (
 // FeatureKRaft names the feature whose level the quorum records itself, in a KRaftVersion control record.
 const FeatureKRaft = "kraft.version"
 
-// NodeID is a broker's or controller's node.id; -1 is none.
+// NodeID is the node.id of a broker or controller. -1 means no node.
 type NodeID int32
 
-// UUID is a topic, directory or incarnation id: 16 raw bytes, text is unpadded URL-safe base64.
+// UUID is a topic, directory or incarnation id. Its text form is unpadded URL-safe base64.
 type UUID [16]byte
 
-// String is the 22 characters that Kafka prints and parses.
+// String returns the 22 characters that Kafka prints and parses.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
 
-// ParseUUID reads the text form; padding is tolerated, as Apache's parser does.
+// ParseUUID parses the text form. Like Apache Kafka, it tolerates padding.
 func ParseUUID(s string) (u UUID, err error) {
 	t := s
 	for len(t) > 22 && len(t) <= 24 && t[len(t)-1] == '=' {
@@ -35,7 +35,7 @@ func ParseUUID(s string) (u UUID, err error) {
 // Key is a metadata record's type.
 type Key uint16
 
-// The metadata record types. 6, 13 and 16 are gaps of the preview in 2.8.
+// The metadata record types. 6, 13 and 16 were only used by the preview of KRaft in Kafka 2.8.
 const (
 	KeyRegisterBroker           Key = 0
 	KeyUnregisterBroker         Key = 1
@@ -66,33 +66,34 @@ const (
 	KeyUnregisterController     Key = 29
 )
 
-// frameVersion starts every metadata record; 0 was the preview's and is refused.
+// frameVersion starts every metadata record. Version 0, which the preview of KRaft wrote, is refused.
 const frameVersion = 1
 
 // Metadata is one metadata record: a pointer to one of this package's structs, or *Unknown.
 type Metadata interface {
-	// Key is the record's type.
+	// Key returns the record's type.
 	Key() Key
-	// Latest is the newest version that this code writes.
+	// Latest returns the newest version that Kalda reads and writes.
 	Latest() int16
 	code(c *coder, version int16)
 }
 
-// Unknown is a record of a type or version that this code doesn't know, kept as it came.
+// Unknown is a record whose type or version Kalda does not know. Its bytes are kept unchanged.
 type Unknown struct {
 	Type Key
 	Raw  []byte // the whole record, frame included
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (u *Unknown) Key() Key { return u.Type }
 
-// Latest is nothing for an unknown type.
+// Latest returns 0, because the versions of an unknown type are not known.
 func (u *Unknown) Latest() int16 { return 0 }
 
 func (u *Unknown) code(*coder, int16) {}
 
-// AppendMetadata appends m's bytes at that version, frame included.
+// AppendMetadata appends the encoding of m in the given version, including the frame: the frame version, the
+// type and the version.
 func AppendMetadata(dst []byte, m Metadata, version int16) []byte {
 	if u, ok := m.(*Unknown); ok {
 		return append(dst, u.Raw...)
@@ -105,16 +106,16 @@ func AppendMetadata(dst []byte, m Metadata, version int16) []byte {
 	return c.b
 }
 
-// DecodeMetadata reads one metadata record. A type or version that this code doesn't know gives *Unknown.
-// Byte fields alias b.
+// DecodeMetadata decodes one metadata record. It returns an *Unknown for an unknown type or version. Byte
+// slices in the result alias b.
 func DecodeMetadata(b []byte) (m Metadata, version int16, err error) {
 	c := coder{b: b, decoding: true}
 	if v := c.uvarint(); c.err == nil && v != frameVersion {
-		return nil, 0, fmt.Errorf("%w: metadata frame version %d", ErrCorrupt, v)
+		return nil, 0, fmt.Errorf("%w: unsupported metadata frame version %d", ErrCorrupt, v)
 	}
 	key, v := c.uvarint(), c.uvarint()
 	if c.err != nil || key > 0x7fff || v > 0x7fff {
-		return nil, 0, fmt.Errorf("%w: metadata frame", ErrCorrupt)
+		return nil, 0, fmt.Errorf("%w: truncated or invalid metadata frame", ErrCorrupt)
 	}
 	m = newMetadata(Key(key))
 	if m == nil || int16(v) > m.Latest() {
@@ -198,8 +199,8 @@ func newRareMetadata(k Key) Metadata {
 	}
 }
 
-// Reserved says that the id is one that never names a directory: the high half is zero and the low one,
-// signed, below 100.
+// Reserved reports whether the id is one that never identifies a directory: its high half is zero and its low
+// half, read as a signed number, is below 100.
 func (u UUID) Reserved() bool {
 	return binary.BigEndian.Uint64(u[:8]) == 0 && int64(binary.BigEndian.Uint64(u[8:])) < 100
 }

@@ -6,18 +6,18 @@ import (
 	"math"
 )
 
-// Tag is a tagged field that this code doesn't know, kept so that a record survives decoding and encoding.
+// Tag is a tagged field that Kalda does not know. It is kept so that a record survives decoding and encoding.
 type Tag struct {
 	Number uint32
 	Value  []byte
 }
 
-// coder walks a record's fields in wire order, either filling them from b or appending them to b. One walk
-// for both directions means that they can't disagree.
+// coder visits a record's fields in wire order, and either fills them from b or appends them to b. The same
+// sequence of calls serves both directions, so the encoder and the decoder cannot disagree.
 type coder struct {
 	b        []byte
 	decoding bool
-	err      error // decoding only; the first one stays and everything after reads as zero
+	err      error // the first decoding error; after it, no more bytes are read
 }
 
 func (c *coder) fail(what string) {
@@ -29,7 +29,7 @@ func (c *coder) fail(what string) {
 
 func (c *coder) take(n uint64) []byte {
 	if n > uint64(len(c.b)) {
-		c.fail("short")
+		c.fail("the record ends inside a field")
 		return nil
 	}
 	v := c.b[:n:n]
@@ -40,7 +40,7 @@ func (c *coder) take(n uint64) []byte {
 func (c *coder) uvarint() uint64 {
 	v, n := binary.Uvarint(c.b)
 	if n <= 0 || v > math.MaxUint32 {
-		c.fail("varint")
+		c.fail("truncated or oversized varint")
 		return 0
 	}
 	c.b = c.b[n:]
@@ -79,7 +79,7 @@ func (c *coder) uint16(v *uint16) {
 
 func (c *coder) int16(v *int16) {
 	u := uint16(*v)
-	if c.uint16(&u); c.decoding { // who encodes only reads: others may read the same value meanwhile
+	if c.uint16(&u); c.decoding { // Encoding must not write to *v: other goroutines may be reading it.
 		*v = int16(u)
 	}
 }
@@ -163,9 +163,9 @@ func (c *coder) bytes(v *[]byte) {
 	*v = c.take(n - 1)
 }
 
-// list codes a compact array; nil is written as empty, or as null where that is allowed. An array can't
-// have more elements than the bytes left hold at min bytes each, so a lying count can't make us allocate.
-func list[T any](c *coder, v *[]T, nullable bool, min int, each func(*T)) {
+// codeArray codes a compact array. It writes nil as null if nullable is set, and otherwise as an empty array.
+// An element takes at least min bytes, which keeps a corrupt length from causing a large allocation.
+func codeArray[T any](c *coder, v *[]T, nullable bool, min int, codeElement func(*T)) {
 	if !c.decoding {
 		if *v == nil && nullable {
 			c.putUvarint(0)
@@ -173,7 +173,7 @@ func list[T any](c *coder, v *[]T, nullable bool, min int, each func(*T)) {
 		}
 		c.putUvarint(uint64(len(*v)) + 1)
 		for i := range *v {
-			each(&(*v)[i])
+			codeElement(&(*v)[i])
 		}
 		return
 	}
@@ -196,28 +196,28 @@ func list[T any](c *coder, v *[]T, nullable bool, min int, each func(*T)) {
 	}
 	*v = make([]T, n)
 	for i := range *v {
-		each(&(*v)[i])
+		codeElement(&(*v)[i])
 		if c.err != nil {
 			return
 		}
 	}
 }
 
-func (c *coder) nodes(v *[]NodeID)         { list(c, v, false, 4, c.node) }
-func (c *coder) nullableNodes(v *[]NodeID) { list(c, v, true, 4, c.node) }
-func (c *coder) uuids(v *[]UUID)           { list(c, v, false, 16, c.uuid) }
-func (c *coder) nullableUUIDs(v *[]UUID)   { list(c, v, true, 16, c.uuid) }
+func (c *coder) nodes(v *[]NodeID)         { codeArray(c, v, false, 4, c.node) }
+func (c *coder) nullableNodes(v *[]NodeID) { codeArray(c, v, true, 4, c.node) }
+func (c *coder) uuids(v *[]UUID)           { codeArray(c, v, false, 16, c.uuid) }
+func (c *coder) nullableUUIDs(v *[]UUID)   { codeArray(c, v, true, 16, c.uuid) }
 
-// tag is a tagged field that this code knows.
-type tag struct {
+// knownTag describes a tagged field that Kalda knows.
+type knownTag struct {
 	number uint32
-	set    bool // encoding: differs from its default
+	set    bool // whether the value differs from its default and so must be written
 	code   func()
 }
 
-// tags codes the section that ends every struct. known is ascending by number; unknown fields are kept in
-// extra.
-func (c *coder) tags(extra *[]Tag, known ...tag) {
+// tags codes the tagged fields that end every struct. known must be sorted by number. Unknown fields are kept
+// in extra.
+func (c *coder) tags(extra *[]Tag, known ...knownTag) {
 	if c.decoding {
 		c.readTags(extra, known)
 		return
@@ -255,13 +255,13 @@ func (c *coder) putTag(number uint32, value []byte) {
 	c.b = append(c.b, value...)
 }
 
-func (c *coder) readTags(extra *[]Tag, known []tag) {
+func (c *coder) readTags(extra *[]Tag, known []knownTag) {
 	last := int64(-1)
 	for n := c.uvarint(); n > 0 && c.err == nil; n-- {
 		number := uint32(c.uvarint())
 		value := c.take(c.uvarint())
 		if int64(number) <= last {
-			c.fail("tags out of order")
+			c.fail("tagged fields out of order")
 		}
 		if c.err != nil {
 			return

@@ -3,7 +3,7 @@ package record
 // RegisterBroker replaces a broker's registration entirely.
 type RegisterBroker struct {
 	BrokerID             NodeID
-	Migrating            bool // a ZooKeeper-mode broker that migrates
+	Migrating            bool // a broker in ZooKeeper mode that is migrating to KRaft
 	IncarnationID        UUID
 	BrokerEpoch          int64
 	EndPoints            []EndPoint
@@ -12,11 +12,11 @@ type RegisterBroker struct {
 	Fenced               bool
 	InControlledShutdown bool
 	LogDirs              []UUID
-	CordonedLogDirs      []UUID // nil: not known
+	CordonedLogDirs      []UUID // nil if unknown
 	Tags                 []Tag
 }
 
-// EndPoint is where a node listens under one listener name.
+// EndPoint is the address of one of a node's listeners.
 type EndPoint struct {
 	Name, Host string
 	Port       uint16
@@ -31,10 +31,10 @@ type Feature struct {
 	Tags     []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*RegisterBroker) Key() Key { return KeyRegisterBroker }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*RegisterBroker) Latest() int16 { return 4 }
 
 func (r *RegisterBroker) code(c *coder, v int16) {
@@ -51,18 +51,18 @@ func (r *RegisterBroker) code(c *coder, v int16) {
 	if v >= 1 {
 		c.bool(&r.InControlledShutdown)
 	}
-	var known []tag
+	var known []knownTag
 	if v >= 3 {
-		known = append(known, tag{0, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
+		known = append(known, knownTag{0, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
 	}
 	if v >= 4 {
-		known = append(known, tag{1, r.CordonedLogDirs != nil, func() { c.nullableUUIDs(&r.CordonedLogDirs) }})
+		known = append(known, knownTag{1, r.CordonedLogDirs != nil, func() { c.nullableUUIDs(&r.CordonedLogDirs) }})
 	}
 	c.tags(&r.Tags, known...)
 }
 
 func (c *coder) endPoints(v *[]EndPoint) {
-	list(c, v, false, 7, func(e *EndPoint) {
+	codeArray(c, v, false, 7, func(e *EndPoint) {
 		c.string(&e.Name)
 		c.string(&e.Host)
 		c.uint16(&e.Port)
@@ -72,7 +72,7 @@ func (c *coder) endPoints(v *[]EndPoint) {
 }
 
 func (c *coder) features(v *[]Feature) {
-	list(c, v, false, 6, func(f *Feature) {
+	codeArray(c, v, false, 6, func(f *Feature) {
 		c.string(&f.Name)
 		c.int16(&f.Min)
 		c.int16(&f.Max)
@@ -80,17 +80,17 @@ func (c *coder) features(v *[]Feature) {
 	})
 }
 
-// UnregisterBroker removes a registration; id and epoch must match it.
+// UnregisterBroker removes the registration that has this broker id and epoch.
 type UnregisterBroker struct {
 	BrokerID    NodeID
 	BrokerEpoch int64
 	Tags        []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*UnregisterBroker) Key() Key { return KeyUnregisterBroker }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*UnregisterBroker) Latest() int16 { return 0 }
 
 func (r *UnregisterBroker) code(c *coder, _ int16) {
@@ -99,17 +99,17 @@ func (r *UnregisterBroker) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// Topic makes a topic without partitions.
+// Topic creates a topic. Its partitions follow as Partition records.
 type Topic struct {
 	Name    string
 	TopicID UUID
 	Tags    []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*Topic) Key() Key { return KeyTopic }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*Topic) Latest() int16 { return 0 }
 
 func (r *Topic) code(c *coder, _ int16) {
@@ -131,15 +131,15 @@ type Partition struct {
 	PartitionEpoch int32
 	Directories    []UUID
 	RecoveryState  int8
-	ELR            []NodeID // nil: none ever
-	LastKnownELR   []NodeID // nil: none ever
+	ELR            []NodeID // eligible leader replicas; nil if there never were any
+	LastKnownELR   []NodeID // nil if there never were any
 	Tags           []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*Partition) Key() Key { return KeyPartition }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*Partition) Latest() int16 { return 2 }
 
 func (r *Partition) code(c *coder, v int16) {
@@ -155,11 +155,11 @@ func (r *Partition) code(c *coder, v int16) {
 	if v >= 1 {
 		c.uuids(&r.Directories)
 	}
-	known := []tag{{0, r.RecoveryState != 0, func() { c.int8(&r.RecoveryState) }}}
+	known := []knownTag{{0, r.RecoveryState != 0, func() { c.int8(&r.RecoveryState) }}}
 	if v >= 2 {
 		known = append(known,
-			tag{1, r.ELR != nil, func() { c.nullableNodes(&r.ELR) }},
-			tag{2, r.LastKnownELR != nil, func() { c.nullableNodes(&r.LastKnownELR) }})
+			knownTag{1, r.ELR != nil, func() { c.nullableNodes(&r.ELR) }},
+			knownTag{2, r.LastKnownELR != nil, func() { c.nullableNodes(&r.LastKnownELR) }})
 	}
 	c.tags(&r.Tags, known...)
 }
@@ -173,10 +173,10 @@ type Config struct {
 	Tags         []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*Config) Key() Key { return KeyConfig }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*Config) Latest() int16 { return 0 }
 
 func (r *Config) code(c *coder, _ int16) {
@@ -187,14 +187,14 @@ func (r *Config) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// Values of PartitionChange that say nothing.
+// The values of a PartitionChange that leave a field unchanged.
 const (
 	NoLeaderChange   NodeID = -2
 	NoRecoveryChange int8   = -1
 )
 
-// PartitionChange changes some fields of a partition: nil lists, NoLeaderChange and NoRecoveryChange leave
-// theirs alone.
+// PartitionChange changes some fields of a partition. A nil list, NoLeaderChange and NoRecoveryChange leave
+// the corresponding field unchanged.
 type PartitionChange struct {
 	PartitionID   int32
 	TopicID       UUID
@@ -210,21 +210,21 @@ type PartitionChange struct {
 	Tags          []Tag
 }
 
-// NewPartitionChange changes nothing.
+// NewPartitionChange returns a PartitionChange that changes nothing.
 func NewPartitionChange() *PartitionChange {
 	return &PartitionChange{Leader: NoLeaderChange, RecoveryState: NoRecoveryChange}
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*PartitionChange) Key() Key { return KeyPartitionChange }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*PartitionChange) Latest() int16 { return 2 }
 
 func (r *PartitionChange) code(c *coder, v int16) {
 	c.int32(&r.PartitionID)
 	c.uuid(&r.TopicID)
-	known := []tag{
+	known := []knownTag{
 		{0, r.ISR != nil, func() { c.nullableNodes(&r.ISR) }},
 		{1, r.Leader != NoLeaderChange, func() { c.node(&r.Leader) }},
 		{2, r.Replicas != nil, func() { c.nullableNodes(&r.Replicas) }},
@@ -240,22 +240,22 @@ func (r *PartitionChange) code(c *coder, v int16) {
 	case 0:
 		known = known[:6]
 	case 1:
-		known = []tag{known[0], known[1], known[2], known[3], known[4], known[5], known[8]}
+		known = []knownTag{known[0], known[1], known[2], known[3], known[4], known[5], known[8]}
 	}
 	c.tags(&r.Tags, known...)
 }
 
-// FenceBroker fences a broker, below metadata.version 3.3-IV2.
+// FenceBroker fences a broker. It is only written below metadata.version 3.3-IV2.
 type FenceBroker struct {
 	BrokerID NodeID
 	Epoch    int64
 	Tags     []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*FenceBroker) Key() Key { return KeyFenceBroker }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*FenceBroker) Latest() int16 { return 0 }
 
 func (r *FenceBroker) code(c *coder, _ int16) {
@@ -264,17 +264,17 @@ func (r *FenceBroker) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// UnfenceBroker unfences a broker, below metadata.version 3.3-IV2.
+// UnfenceBroker unfences a broker. It is only written below metadata.version 3.3-IV2.
 type UnfenceBroker struct {
 	BrokerID NodeID
 	Epoch    int64
 	Tags     []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*UnfenceBroker) Key() Key { return KeyUnfenceBroker }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*UnfenceBroker) Latest() int16 { return 0 }
 
 func (r *UnfenceBroker) code(c *coder, _ int16) {
@@ -289,10 +289,10 @@ type RemoveTopic struct {
 	Tags    []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*RemoveTopic) Key() Key { return KeyRemoveTopic }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*RemoveTopic) Latest() int16 { return 0 }
 
 func (r *RemoveTopic) code(c *coder, _ int16) {
@@ -307,10 +307,10 @@ type FeatureLevel struct {
 	Tags  []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*FeatureLevel) Key() Key { return KeyFeatureLevel }
 
-// Latest is the newest version, frozen at 0: it must be readable before metadata.version is known.
+// Latest returns 0 and always will, because this record must be readable before metadata.version is known.
 func (*FeatureLevel) Latest() int16 { return 0 }
 
 func (r *FeatureLevel) code(c *coder, _ int16) {
@@ -319,7 +319,7 @@ func (r *FeatureLevel) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// ProducerIDs says where the next block of producer ids starts.
+// ProducerIDs records that a broker was given a block of producer ids, and where the next block starts.
 type ProducerIDs struct {
 	BrokerID       NodeID
 	BrokerEpoch    int64
@@ -327,10 +327,10 @@ type ProducerIDs struct {
 	Tags           []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*ProducerIDs) Key() Key { return KeyProducerIDs }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*ProducerIDs) Latest() int16 { return 0 }
 
 func (r *ProducerIDs) code(c *coder, _ int16) {
@@ -340,24 +340,24 @@ func (r *ProducerIDs) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// BrokerRegistrationChange updates parts of a registration; id and epoch must match it.
+// BrokerRegistrationChange updates parts of the registration that has this broker id and epoch.
 type BrokerRegistrationChange struct {
 	BrokerID             NodeID
 	BrokerEpoch          int64
-	Fenced               int8   // 1 fence, -1 unfence, 0 as it was
-	InControlledShutdown int8   // 1 entered
-	LogDirs              []UUID // empty: as they were
-	CordonedLogDirs      []UUID // nil: as they were
+	Fenced               int8   // 1 fences, -1 unfences, 0 changes nothing
+	InControlledShutdown int8   // 1 starts a controlled shutdown, 0 changes nothing
+	LogDirs              []UUID // empty if unchanged
+	CordonedLogDirs      []UUID // nil if unchanged
 	Tags                 []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*BrokerRegistrationChange) Key() Key { return KeyBrokerRegistrationChange }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*BrokerRegistrationChange) Latest() int16 { return 3 }
 
-// Version is the lowest one that carries what is set.
+// Version returns the lowest version that can hold the fields that are set.
 func (r *BrokerRegistrationChange) Version() int16 {
 	switch {
 	case r.CordonedLogDirs != nil:
@@ -373,26 +373,26 @@ func (r *BrokerRegistrationChange) Version() int16 {
 func (r *BrokerRegistrationChange) code(c *coder, v int16) {
 	c.node(&r.BrokerID)
 	c.int64(&r.BrokerEpoch)
-	known := []tag{{0, r.Fenced != 0, func() { c.int8(&r.Fenced) }}}
+	known := []knownTag{{0, r.Fenced != 0, func() { c.int8(&r.Fenced) }}}
 	if v >= 1 {
-		known = append(known, tag{1, r.InControlledShutdown != 0, func() { c.int8(&r.InControlledShutdown) }})
+		known = append(known, knownTag{1, r.InControlledShutdown != 0, func() { c.int8(&r.InControlledShutdown) }})
 	}
 	if v >= 2 {
-		known = append(known, tag{2, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
+		known = append(known, knownTag{2, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
 	}
 	if v >= 3 {
-		known = append(known, tag{3, r.CordonedLogDirs != nil, func() { c.nullableUUIDs(&r.CordonedLogDirs) }})
+		known = append(known, knownTag{3, r.CordonedLogDirs != nil, func() { c.nullableUUIDs(&r.CordonedLogDirs) }})
 	}
 	c.tags(&r.Tags, known...)
 }
 
-// NoOp keeps offsets moving.
+// NoOp changes nothing. It advances the log's offset while the cluster is idle.
 type NoOp struct{ Tags []Tag }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*NoOp) Key() Key { return KeyNoOp }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*NoOp) Latest() int16 { return 0 }
 
 func (r *NoOp) code(c *coder, _ int16) { c.tags(&r.Tags) }

@@ -1,6 +1,6 @@
 package record
 
-// DelegationToken puts a delegation token. Principals are Type:name.
+// DelegationToken creates or replaces a delegation token. Principals have the form Type:name.
 type DelegationToken struct {
 	Owner, Requester string
 	Renewers         []string
@@ -11,16 +11,16 @@ type DelegationToken struct {
 	Tags             []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*DelegationToken) Key() Key { return KeyDelegationToken }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*DelegationToken) Latest() int16 { return 0 }
 
 func (r *DelegationToken) code(c *coder, _ int16) {
 	c.string(&r.Owner)
 	c.string(&r.Requester)
-	list(c, &r.Renewers, false, 1, c.string)
+	codeArray(c, &r.Renewers, false, 1, c.string)
 	c.int64(&r.IssueTime)
 	c.int64(&r.MaxTime)
 	c.int64(&r.ExpirationTime)
@@ -28,7 +28,7 @@ func (r *DelegationToken) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// UserScramCredential puts a SCRAM credential: mechanism 1 is SHA-256, 2 SHA-512.
+// UserScramCredential creates or replaces a SCRAM credential. Mechanism 1 is SHA-256 and 2 is SHA-512.
 type UserScramCredential struct {
 	Name                       string
 	Mechanism                  int8
@@ -37,10 +37,10 @@ type UserScramCredential struct {
 	Tags                       []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*UserScramCredential) Key() Key { return KeyUserScramCredential }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*UserScramCredential) Latest() int16 { return 0 }
 
 func (r *UserScramCredential) code(c *coder, _ int16) {
@@ -60,10 +60,10 @@ type RemoveUserScram struct {
 	Tags      []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*RemoveUserScram) Key() Key { return KeyRemoveUserScram }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*RemoveUserScram) Latest() int16 { return 0 }
 
 func (r *RemoveUserScram) code(c *coder, _ int16) {
@@ -72,7 +72,7 @@ func (r *RemoveUserScram) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// QuotaEntity is one part of whom a quota is for; a nil name is the default entity.
+// QuotaEntity is one component of the entity that a quota applies to. A nil Name means the default entity.
 type QuotaEntity struct {
 	Type string
 	Name *string
@@ -88,14 +88,14 @@ type ClientQuota struct {
 	Tags   []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*ClientQuota) Key() Key { return KeyClientQuota }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*ClientQuota) Latest() int16 { return 0 }
 
 func (r *ClientQuota) code(c *coder, _ int16) {
-	list(c, &r.Entity, false, 3, func(e *QuotaEntity) {
+	codeArray(c, &r.Entity, false, 3, func(e *QuotaEntity) {
 		c.string(&e.Type)
 		c.nullableString(&e.Name)
 		c.tags(&e.Tags)
@@ -106,7 +106,7 @@ func (r *ClientQuota) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// AccessControlEntry puts an ACL by its id.
+// AccessControlEntry adds an ACL with the given id.
 type AccessControlEntry struct {
 	ID             UUID
 	ResourceType   int8
@@ -119,10 +119,10 @@ type AccessControlEntry struct {
 	Tags           []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*AccessControlEntry) Key() Key { return KeyAccessControlEntry }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*AccessControlEntry) Latest() int16 { return 0 }
 
 func (r *AccessControlEntry) code(c *coder, _ int16) {
@@ -143,10 +143,10 @@ type RemoveAccessControlEntry struct {
 	Tags []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*RemoveAccessControlEntry) Key() Key { return KeyRemoveAccessControlEntry }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*RemoveAccessControlEntry) Latest() int16 { return 0 }
 
 func (r *RemoveAccessControlEntry) code(c *coder, _ int16) {
@@ -154,16 +154,16 @@ func (r *RemoveAccessControlEntry) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// ZkMigrationState is how far a migration from ZooKeeper is.
+// ZkMigrationState records the stage that a migration from ZooKeeper has reached.
 type ZkMigrationState struct {
 	State int8
 	Tags  []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*ZkMigrationState) Key() Key { return KeyZkMigrationState }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*ZkMigrationState) Latest() int16 { return 0 }
 
 func (r *ZkMigrationState) code(c *coder, _ int16) {
@@ -177,23 +177,23 @@ type BeginTransaction struct {
 	Tags []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*BeginTransaction) Key() Key { return KeyBeginTransaction }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*BeginTransaction) Latest() int16 { return 0 }
 
 func (r *BeginTransaction) code(c *coder, _ int16) {
-	c.tags(&r.Tags, tag{0, r.Name != nil, func() { c.nullableString(&r.Name) }})
+	c.tags(&r.Tags, knownTag{0, r.Name != nil, func() { c.nullableString(&r.Name) }})
 }
 
 // EndTransaction makes a metadata transaction's records visible.
 type EndTransaction struct{ Tags []Tag }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*EndTransaction) Key() Key { return KeyEndTransaction }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*EndTransaction) Latest() int16 { return 0 }
 
 func (r *EndTransaction) code(c *coder, _ int16) { c.tags(&r.Tags) }
@@ -204,14 +204,14 @@ type AbortTransaction struct {
 	Tags   []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*AbortTransaction) Key() Key { return KeyAbortTransaction }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*AbortTransaction) Latest() int16 { return 0 }
 
 func (r *AbortTransaction) code(c *coder, _ int16) {
-	c.tags(&r.Tags, tag{0, r.Reason != nil, func() { c.nullableString(&r.Reason) }})
+	c.tags(&r.Tags, knownTag{0, r.Reason != nil, func() { c.nullableString(&r.Reason) }})
 }
 
 // RemoveDelegationToken removes a token.
@@ -220,10 +220,10 @@ type RemoveDelegationToken struct {
 	Tags    []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*RemoveDelegationToken) Key() Key { return KeyRemoveDelegationToken }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*RemoveDelegationToken) Latest() int16 { return 0 }
 
 func (r *RemoveDelegationToken) code(c *coder, _ int16) {
@@ -241,10 +241,10 @@ type RegisterController struct {
 	Tags             []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*RegisterController) Key() Key { return KeyRegisterController }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*RegisterController) Latest() int16 { return 0 }
 
 func (r *RegisterController) code(c *coder, _ int16) {
@@ -256,16 +256,16 @@ func (r *RegisterController) code(c *coder, _ int16) {
 	c.tags(&r.Tags)
 }
 
-// ClearELR empties the eligible leader replicas of a topic, of all topics if the name is empty.
+// ClearELR empties the eligible leader replicas of a topic, or of all topics if the name is empty.
 type ClearELR struct {
 	TopicName string
 	Tags      []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*ClearELR) Key() Key { return KeyClearELR }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*ClearELR) Latest() int16 { return 0 }
 
 func (r *ClearELR) code(c *coder, _ int16) {
@@ -279,10 +279,10 @@ type UnregisterController struct {
 	Tags         []Tag
 }
 
-// Key is the record's type.
+// Key returns the record's type.
 func (*UnregisterController) Key() Key { return KeyUnregisterController }
 
-// Latest is the newest version.
+// Latest returns the newest supported version.
 func (*UnregisterController) Latest() int16 { return 0 }
 
 func (r *UnregisterController) code(c *coder, _ int16) {

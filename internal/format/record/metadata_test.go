@@ -37,7 +37,7 @@ func TestMetadataGolden(t *testing.T) {
 	}
 }
 
-// goldenRecords are the values of the data records in a log segment or snapshot.
+// goldenRecords returns the values of the data records in a log segment or snapshot.
 func goldenRecords(t *testing.T, file string) (out [][]byte) {
 	t.Helper()
 	b, err := os.ReadFile(file)
@@ -53,12 +53,12 @@ func goldenRecords(t *testing.T, file string) (out [][]byte) {
 		if v.Control() {
 			continue
 		}
-		out = append(out, plainValues(t, v)...)
+		out = append(out, recordValues(t, v)...)
 	}
 	return out
 }
 
-func plainValues(t *testing.T, v batch.View) (out [][]byte) {
+func recordValues(t *testing.T, v batch.View) (out [][]byte) {
 	t.Helper()
 	r, err := v.Records(&batch.Decompressor{})
 	if err != nil {
@@ -74,7 +74,7 @@ func plainValues(t *testing.T, v batch.View) (out [][]byte) {
 	return out
 }
 
-// FuzzDecodeMetadata: no input panics, and what decodes is stable under encoding.
+// FuzzDecodeMetadata checks that no input causes a panic, and that a decoded record encodes consistently.
 func FuzzDecodeMetadata(f *testing.F) {
 	f.Add([]byte{1, 20, 0, 0})
 	f.Add([]byte{1, 12, 0, 2, 'a', 0, 1, 0})

@@ -2,12 +2,12 @@ package record
 
 import "fmt"
 
-// ShareKind is the kind of a record of __share_group_state: its key's version.
+// ShareKind is the type of a record of __share_group_state. It is stored as the version of the record's key.
 type ShareKind int16
 
 // The kinds of records of __share_group_state.
 const (
-	KindShareSnapshot ShareKind = 0 // all that is known of a share partition; null buries it
+	KindShareSnapshot ShareKind = 0 // the full state of a share partition; a tombstone deletes it
 	KindShareUpdate   ShareKind = 1 // what changed since the snapshot
 )
 
@@ -19,63 +19,64 @@ type ShareKey struct {
 	Partition int32
 }
 
-// DecodeShareKey reads a key. A kind that doesn't exist (yet) is no error: Known tells.
+// DecodeShareKey decodes a key of __share_group_state. An unknown kind is not an error: check Known.
 func DecodeShareKey(b []byte) (k ShareKey, err error) {
-	c := groupCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
 	c.int16((*int16)(&k.Kind))
 	if c.err != nil || !k.Known() {
 		return k, c.err
 	}
 	k.code(&c)
-	return k, c.done("share state key")
+	return k, c.finish("share state key")
 }
 
-// Known says whether the kind is one of Kafka 4.4's.
+// Known reports whether the kind exists in Kafka 4.4.
 func (k *ShareKey) Known() bool { return k.Kind == KindShareSnapshot || k.Kind == KindShareUpdate }
 
-// Encode writes k.
+// Encode returns the encoding of k.
 func (k *ShareKey) Encode() []byte {
-	c := groupCoder{coder: coder{b: make([]byte, 0, 24+len(k.Group))}}
+	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 24+len(k.Group))}}
 	c.int16((*int16)(&k.Kind))
 	k.code(&c)
 	return c.b
 }
 
-func (k *ShareKey) code(c *groupCoder) {
+func (k *ShareKey) code(c *coordinatorCoder) {
 	c.string(&k.Group)
 	c.uuid(&k.TopicID)
 	c.int32(&k.Partition)
 }
 
-// Coordinator is the partition of __share_group_state, which has n, that a share partition's state is in.
+// Coordinator returns the partition of __share_group_state that holds this share partition's state. n is the
+// topic's number of partitions.
 func (k *ShareKey) Coordinator(n int32) int32 {
 	return Coordinator(fmt.Sprintf("%s:%s:%d", k.Group, k.TopicID, k.Partition), n)
 }
 
-// Delivery states of records of a share group, as they stand in its records.
+// The delivery states of a share group's records, numbered as they are stored.
 const (
 	ShareAvailable    int8 = 0
-	ShareAcquired     int8 = 1 // never stored: a lock doesn't outlive its partition's leader
+	ShareAcquired     int8 = 1 // never stored, because an acquisition lock ends with the leadership
 	ShareAcknowledged int8 = 2
 	ShareArchiving    int8 = 3 // given up, but not yet written to the group's dead-letter topic
 	ShareArchived     int8 = 4
 )
 
-// ShareState is the value of a KindShareSnapshot, and of a KindShareUpdate, which has no StateEpoch and no
-// times.
+// ShareState is the value of KindShareSnapshot and of KindShareUpdate. An update has no StateEpoch and no
+// timestamps.
 type ShareState struct {
 	SnapshotEpoch    int32
 	StateEpoch       int32
 	LeaderEpoch      int32
-	StartOffset      int64 // -1: none yet
+	StartOffset      int64 // -1 if not set yet
 	CreateTimestamp  int64
 	WriteTimestamp   int64
 	Batches          []ShareBatch
-	DeliveryComplete int32 // records past StartOffset that are done with; -1 unknown
+	DeliveryComplete int32 // the number of finished records from StartOffset on; -1 if unknown
 	Tags             []Tag
 }
 
-// ShareBatch is what became of neighbouring records.
+// ShareBatch is the delivery state of a range of consecutive offsets.
 type ShareBatch struct {
 	First, Last   int64
 	State         int8
@@ -83,19 +84,19 @@ type ShareBatch struct {
 	Tags          []Tag
 }
 
-// DecodeShareState reads a value.
+// DecodeShareState decodes a value of the given kind.
 func DecodeShareState(kind ShareKind, b []byte) (v ShareState, err error) {
 	v.DeliveryComplete = -1
-	err = decodeFlexible(b, "share state", func(c *groupCoder) { v.code(c, kind) })
+	err = decodeFlexible(b, "share state", func(c *coordinatorCoder) { v.code(c, kind) })
 	return v, err
 }
 
-// Encode writes v as a value of that kind.
+// Encode encodes v as a value of the given kind.
 func (v *ShareState) Encode(kind ShareKind) []byte {
-	return encodeFlexible(64+len(v.Batches)*20, func(c *groupCoder) { v.code(c, kind) })
+	return encodeFlexible(64+len(v.Batches)*20, func(c *coordinatorCoder) { v.code(c, kind) })
 }
 
-func (v *ShareState) code(c *groupCoder, kind ShareKind) {
+func (v *ShareState) code(c *coordinatorCoder, kind ShareKind) {
 	c.int32(&v.SnapshotEpoch)
 	if kind == KindShareSnapshot {
 		c.int32(&v.StateEpoch)
@@ -106,12 +107,12 @@ func (v *ShareState) code(c *groupCoder, kind ShareKind) {
 		c.int64(&v.CreateTimestamp)
 		c.int64(&v.WriteTimestamp)
 	}
-	list(&c.coder, &v.Batches, false, 20, func(b *ShareBatch) {
+	codeArray(&c.coder, &v.Batches, false, 20, func(b *ShareBatch) {
 		c.int64(&b.First)
 		c.int64(&b.Last)
 		c.int8(&b.State)
 		c.int16(&b.DeliveryCount)
 		c.tags(&b.Tags)
 	})
-	c.tags(&v.Tags, tag{0, v.DeliveryComplete != -1, func() { c.int32(&v.DeliveryComplete) }})
+	c.tags(&v.Tags, knownTag{0, v.DeliveryComplete != -1, func() { c.int32(&v.DeliveryComplete) }})
 }

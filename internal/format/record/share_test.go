@@ -22,10 +22,11 @@ func shareSegments(t testing.TB) map[string][]byte {
 	return segments
 }
 
-// Every key and value of Apache's segments decodes and encodes to the same bytes, and is where it belongs.
+// Every key and value in the segments that Apache Kafka wrote decodes and encodes to the same bytes, and
+// every key maps to the partition that Apache Kafka chose.
 func TestShareGolden(t *testing.T) {
 	kinds := map[ShareKind]int{}
-	place := map[string]int32{"share_group_state-11.log": 11, "share_group_state-12.log": 12}
+	partitionOf := map[string]int32{"share_group_state-11.log": 11, "share_group_state-12.log": 12}
 	for name, b := range shareSegments(t) {
 		eachRecord(t, b, func(key, value []byte) {
 			k, err := DecodeShareKey(key)
@@ -36,8 +37,8 @@ func TestShareGolden(t *testing.T) {
 			if !bytes.Equal(k.Encode(), key) {
 				t.Errorf("key %q encodes as %q", key, k.Encode())
 			}
-			if k.Coordinator(50) != place[name] {
-				t.Errorf("%+v is at %d, not in %s", k, k.Coordinator(50), name)
+			if k.Coordinator(50) != partitionOf[name] {
+				t.Errorf("%+v maps to partition %d, but is in %s", k, k.Coordinator(50), name)
 			}
 			if value == nil {
 				return

@@ -17,22 +17,22 @@ const (
 	TxnPrepareEpochFence
 )
 
-var txnNames = [...]string{
+var txnStatusNames = [...]string{
 	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead",
 	"PrepareEpochFence",
 }
 
-// String is the state's name in requests and tools.
+// String returns the name that requests and tools use for the state.
 func (s TxnStatus) String() string {
-	if s < 0 || int(s) >= len(txnNames) {
+	if s < 0 || int(s) >= len(txnStatusNames) {
 		return fmt.Sprintf("Unknown(%d)", int8(s))
 	}
-	return txnNames[s]
+	return txnStatusNames[s]
 }
 
-// ParseTxnStatus is the state of a name.
+// ParseTxnStatus returns the state with the given name, and whether there is one.
 func ParseTxnStatus(name string) (TxnStatus, bool) {
-	for i, n := range txnNames {
+	for i, n := range txnStatusNames {
 		if n == name {
 			return TxnStatus(i), true
 		}
@@ -40,7 +40,7 @@ func ParseTxnStatus(name string) (TxnStatus, bool) {
 	return 0, false
 }
 
-// TxnTopic is the partitions of one topic that a transaction has.
+// TxnTopic lists the partitions of one topic that belong to a transaction.
 type TxnTopic struct {
 	Topic      string
 	Partitions []int32
@@ -54,58 +54,58 @@ type TxnValue struct {
 	ProducerEpoch int16
 	Timeout       int32 // ms
 	Status        TxnStatus
-	Topics        []TxnTopic // nil is null, as it is exactly in Empty
+	Topics        []TxnTopic // nil is stored as null, and occurs exactly in TxnEmpty
 	LastUpdate    int64      // ms
-	Start         int64      // ms; -1: none yet
-	PreviousID    int64      // the producer id before this one, -1 for none. v1+, as are those that follow
-	NextID        int64      // the one that the end of the transaction will bring, -1 for none
-	ClientVersion int16      // transaction.version as the client speaks it
-	NextEpoch     int16      // for transactions in two phases (KIP-939)
+	Start         int64      // ms; -1 if no transaction has started yet
+	PreviousID    int64      // the previous producer id, or -1; the fields from here on need version 1
+	NextID        int64      // the producer id to use once the transaction ends, or -1
+	ClientVersion int16      // the transaction.version that the client uses
+	NextEpoch     int16      // the producer epoch to use next, for two-phase commit (KIP-939)
 	Tags          []Tag
 }
 
-// TxnKey is the key of a transactional id.
+// TxnKey encodes the key of a transactional id.
 func TxnKey(id string) []byte {
-	c := groupCoder{coder: coder{b: make([]byte, 0, 4+len(id))}}
+	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 4+len(id))}}
 	kind := int16(0)
 	c.int16(&kind)
 	c.string(&id)
 	return c.b
 }
 
-// DecodeTxnKey reads a key of __transaction_state. A kind that doesn't exist (yet) is no error: known tells.
+// DecodeTxnKey decodes a key of __transaction_state. An unknown kind is not an error: known is then false.
 func DecodeTxnKey(b []byte) (id string, known bool, err error) {
-	c := groupCoder{coder: coder{b: b, decoding: true}}
-	kind := c.short()
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
+	kind := c.readInt16()
 	if c.err != nil || kind != 0 {
 		return "", false, c.err
 	}
 	c.string(&id)
-	return id, true, c.done("transaction key")
+	return id, true, c.finish("transaction key")
 }
 
-// DecodeTxnValue reads a value of __transaction_state.
+// DecodeTxnValue decodes a value of __transaction_state.
 func DecodeTxnValue(b []byte) (v TxnValue, err error) {
 	v.PreviousID, v.NextID, v.NextEpoch = -1, -1, -1
-	c := groupCoder{coder: coder{b: b, decoding: true}}
+	c := coordinatorCoder{coder: coder{b: b, decoding: true}}
 	c.int16(&v.Version)
 	if c.err == nil && (v.Version < 0 || v.Version > 1) {
-		c.fail(fmt.Sprintf("version %d", v.Version))
+		c.fail(fmt.Sprintf("unsupported version %d", v.Version))
 	}
 	c.flexible = v.Version >= 1
 	v.code(&c)
-	return v, c.done("transaction")
+	return v, c.finish("transaction")
 }
 
-// Encode writes v in its Version.
+// Encode returns the encoding of v in v.Version.
 func (v *TxnValue) Encode() []byte {
-	c := groupCoder{coder: coder{b: make([]byte, 0, 64)}, flexible: v.Version >= 1}
+	c := coordinatorCoder{coder: coder{b: make([]byte, 0, 64)}, flexible: v.Version >= 1}
 	c.int16(&v.Version)
 	v.code(&c)
 	return c.b
 }
 
-func (v *TxnValue) code(c *groupCoder) {
+func (v *TxnValue) code(c *coordinatorCoder) {
 	c.int64(&v.ProducerID)
 	c.int16(&v.ProducerEpoch)
 	c.int32(&v.Timeout)
@@ -115,19 +115,19 @@ func (v *TxnValue) code(c *groupCoder) {
 	c.int64(&v.Start)
 	if v.Version >= 1 {
 		c.tags(&v.Tags,
-			tag{0, v.PreviousID != -1, func() { c.int64(&v.PreviousID) }},
-			tag{1, v.NextID != -1, func() { c.int64(&v.NextID) }},
-			tag{2, v.ClientVersion != 0, func() { c.int16(&v.ClientVersion) }},
-			tag{3, v.NextEpoch != -1, func() { c.int16(&v.NextEpoch) }})
+			knownTag{0, v.PreviousID != -1, func() { c.int64(&v.PreviousID) }},
+			knownTag{1, v.NextID != -1, func() { c.int64(&v.NextID) }},
+			knownTag{2, v.ClientVersion != 0, func() { c.int16(&v.ClientVersion) }},
+			knownTag{3, v.NextEpoch != -1, func() { c.int16(&v.NextEpoch) }})
 	}
 }
 
-func (v *TxnValue) codeTopics(c *groupCoder) {
+func (v *TxnValue) codeTopics(c *coordinatorCoder) {
 	n := int32(len(v.Topics))
 	if v.Topics == nil {
 		n = -1
 	}
-	c.nullableCount(&n, 3)
+	c.nullableArrayLength(&n, 3)
 	if c.decoding && n >= 0 {
 		v.Topics = make([]TxnTopic, n)
 	}
@@ -135,7 +135,7 @@ func (v *TxnValue) codeTopics(c *groupCoder) {
 		t := &v.Topics[i]
 		c.string(&t.Topic)
 		n := int32(len(t.Partitions))
-		c.count(&n, 4)
+		c.arrayLength(&n, 4)
 		if c.decoding {
 			t.Partitions = make([]int32, n)
 		}
@@ -148,8 +148,8 @@ func (v *TxnValue) codeTopics(c *groupCoder) {
 	}
 }
 
-// nullableCount is count for an array that may be null: -1.
-func (c *groupCoder) nullableCount(n *int32, min int) {
+// nullableArrayLength is arrayLength for an array that may be null, which has the length -1.
+func (c *coordinatorCoder) nullableArrayLength(n *int32, min int) {
 	switch {
 	case c.flexible && c.decoding:
 		*n = int32(c.uvarint()) - 1

@@ -11,16 +11,16 @@ import (
 	"github.com/kalda/kalda/internal/format/layout"
 )
 
-// recordDecoder turns a record's key and value into text; nil: nothing is printed.
+// recordDecoder turns a record's key and value into text. A nil key or payload is not printed.
 type recordDecoder func(rec *batch.Record, offset int64) (key, payload []byte, err error)
 
-// plainDecoder decodes by classes of Apache's, the package left out.
-func plainDecoder(keyClass, valueClass string) (recordDecoder, error) {
-	key, err := decoderClass(keyClass)
+// newClassDecoder returns the decoder for --key-decoder-class and --value-decoder-class.
+func newClassDecoder(keyClass, valueClass string) (recordDecoder, error) {
+	key, err := decoderForClass(keyClass)
 	if err != nil {
 		return nil, err
 	}
-	value, err := decoderClass(valueClass)
+	value, err := decoderForClass(valueClass)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,9 @@ func plainDecoder(keyClass, valueClass string) (recordDecoder, error) {
 	}, nil
 }
 
-func decoderClass(class string) (func([]byte) ([]byte, error), error) {
+// decoderForClass returns the equivalent of one of Apache Kafka's decoder classes. It ignores the Java
+// package in the name.
+func decoderForClass(class string) (func([]byte) ([]byte, error), error) {
 	number := func(width int) func([]byte) ([]byte, error) {
 		return func(b []byte) ([]byte, error) {
 			if len(b) < width {
@@ -68,19 +70,20 @@ func decoderClass(class string) (func([]byte) ([]byte, error), error) {
 }
 
 func decodeOffsets(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	return decodeTyped(rec, offset, layout.OffsetTypes(), layout.OffsetValues(rec.Key, rec.Value))
+	return decodeCoordinatorRecord(rec, offset, layout.OffsetTypes(), layout.OffsetFormatters(rec.Key, rec.Value))
 }
 
 func decodeTransaction(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	return decodeTyped(rec, offset, layout.TransactionTypes(), layout.TransactionValues())
+	return decodeCoordinatorRecord(rec, offset, layout.TransactionTypes(), layout.TransactionFormatters())
 }
 
 func decodeShare(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	return decodeTyped(rec, offset, layout.ShareTypes(), nil)
+	return decodeCoordinatorRecord(rec, offset, layout.ShareTypes(), nil)
 }
 
-// decodeTyped decodes records whose keys begin with their type and whose values begin with their version.
-func decodeTyped(rec *batch.Record, offset int64, types []string, special layout.Values) (key, payload []byte,
+// decodeCoordinatorRecord decodes a record whose key begins with its type and whose value begins with its
+// version. types holds the names of the topic's record types.
+func decodeCoordinatorRecord(rec *batch.Record, offset int64, types []string, formatters layout.Formatters) (key, payload []byte,
 	err error,
 ) {
 	if len(rec.Key) < 2 {
@@ -108,7 +111,7 @@ func decodeTyped(rec *batch.Record, offset int64, types []string, special layout
 			version,
 			types[typ]), nil
 	}
-	payload, _, err = l.JSON(nil, rec.Value[2:], version, special)
+	payload, _, err = l.JSON(nil, rec.Value[2:], version, formatters)
 	if err != nil {
 		return key, fmt.Appendf(nil, "Error at offset %d, skipping. %v", offset, err), nil
 	}
@@ -127,8 +130,9 @@ func metadataTypes() []string {
 	}
 }
 
-// framed reads the head of a record of the metadata log: frame version, type, version.
-func framed(b []byte) (typ, version int, rest []byte, err error) {
+// readFrame reads the frame version, type and version that begin a record of the metadata log or of
+// __remote_log_metadata.
+func readFrame(b []byte) (typ, version int, rest []byte, err error) {
 	var head [3]uint64
 	for i := range head {
 		v, n := binary.Uvarint(b)
@@ -152,7 +156,7 @@ func decodeMetadata(rec *batch.Record, offset int64) (key, payload []byte, err e
 }
 
 func metadataJSON(value []byte) ([]byte, error) {
-	typ, version, rest, err := framed(value)
+	typ, version, rest, err := readFrame(value)
 	if err != nil {
 		return nil, err
 	}
@@ -166,17 +170,17 @@ func metadataJSON(value []byte) ([]byte, error) {
 	}
 	json, left, err := l.JSON(nil, rest, int16(version), nil)
 	if err == nil && len(left) > 0 {
-		err = fmt.Errorf("Found %d byte(s) of garbage after %s", len(left), constant(types[typ]+"Record"))
+		err = fmt.Errorf("Found %d byte(s) of garbage after %s", len(left), javaConstantName(types[typ]+"Record"))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return fmt.Appendf(nil, `{"type":"%s","version":%d,"data":%s}`, constant(types[typ]+"Record"), version,
+	return fmt.Appendf(nil, `{"type":"%s","version":%d,"data":%s}`, javaConstantName(types[typ]+"Record"), version,
 		json), nil
 }
 
-// constant spells a name as Java's constants are: REGISTER_BROKER_RECORD.
-func constant(name string) string {
+// javaConstantName spells a name like a Java constant: RegisterBrokerRecord becomes REGISTER_BROKER_RECORD.
+func javaConstantName(name string) string {
 	var b strings.Builder
 	for i, c := range name {
 		if i > 0 && unicode.IsUpper(c) {

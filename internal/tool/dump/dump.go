@@ -17,25 +17,25 @@ import (
 
 func dumpSpec() *opt.Spec {
 	return &opt.Spec{About: "This tool helps to parse a log file and dump its contents to the console, useful for debugging a seemingly corrupt log segment.", Flags: []opt.Flag{
-		{Name: "files", Arity: opt.Required, Arg: "file,...", Help: "REQUIRED: segments, indexes, snapshots to dump."},
-		{Name: "print-data-log", Help: "Print keys and values; any decoder implies it."},
-		{Name: "deep-iteration", Help: "Go through the records of each batch; --print-data-log implies it."},
+		{Name: "files", Arity: opt.Required, Arg: "file,...", Help: "REQUIRED: comma-separated list of the segments, indexes and snapshots to dump."},
+		{Name: "print-data-log", Help: "Print keys and values. Every decoder option implies this."},
+		{Name: "deep-iteration", Help: "Print each record, not only each batch. --print-data-log implies this."},
 		{Name: "verify-index-only", Help: "Check indexes against their segments without printing them."},
-		{Name: "index-sanity-check", Help: "Check indexes as a broker does when it starts."},
-		{Name: "max-message-size", Arity: opt.Required, Arg: "bytes", Help: "The largest batch (default 5242880)."},
-		{Name: "max-bytes", Arity: opt.Required, Arg: "bytes", Help: "Stop after so many bytes of batches."},
-		{Name: "value-decoder-class", Arity: opt.Optional, Arg: "class", Help: "String, Integer or LongDecoder."},
-		{Name: "key-decoder-class", Arity: opt.Optional, Arg: "class", Help: "String, Integer or LongDecoder."},
+		{Name: "index-sanity-check", Help: "Run only the checks on indexes that a broker runs when it starts."},
+		{Name: "max-message-size", Arity: opt.Required, Arg: "bytes", Help: "Accepted for compatibility. Batches of any size are read."},
+		{Name: "max-bytes", Arity: opt.Required, Arg: "bytes", Help: "Read at most this many bytes of each segment."},
+		{Name: "value-decoder-class", Arity: opt.Optional, Arg: "class", Help: "How to print values: StringDecoder (the default), IntegerDecoder or LongDecoder."},
+		{Name: "key-decoder-class", Arity: opt.Optional, Arg: "class", Help: "How to print keys: StringDecoder (the default), IntegerDecoder or LongDecoder."},
 		{Name: "offsets-decoder", Help: "Decode records of __consumer_offsets."},
 		{Name: "transaction-log-decoder", Help: "Decode records of __transaction_state."},
 		{Name: "cluster-metadata-decoder", Help: "Decode records of __cluster_metadata."},
 		{Name: "remote-log-metadata-decoder", Help: "Decode records of __remote_log_metadata."},
 		{Name: "share-group-state-decoder", Help: "Decode records of __share_group_state."},
-		{Name: "skip-record-metadata", Help: "Leave the records' metadata out, and control records."},
+		{Name: "skip-record-metadata", Help: "Omit each record's metadata and the contents of control records."},
 	}}
 }
 
-// Log is kafka-dump-log.
+// Log runs kafka-dump-log and returns its exit code.
 func Log(env *cli.Env, args []string) int {
 	spec := dumpSpec()
 	o, err := spec.Parse(args)
@@ -48,10 +48,10 @@ func Log(env *cli.Env, args []string) int {
 	if err := o.Need("files"); err != nil {
 		return env.Usage(spec, err.Error())
 	}
-	d := &dump{Env: env, out: bufio.NewWriterSize(env.Out, 64<<10)}
-	err = d.settings(o)
+	d := &logDumper{Env: env, out: bufio.NewWriterSize(env.Out, 64<<10)}
+	err = d.readOptions(o)
 	if err == nil {
-		err = d.files(o.Or("files", ""))
+		err = d.dumpFiles(o.Or("files", ""))
 	}
 	if flushed := d.out.Flush(); err == nil {
 		err = flushed
@@ -59,7 +59,7 @@ func Log(env *cli.Env, args []string) int {
 	var bad *opt.Error
 	switch {
 	case err == nil:
-		d.complain()
+		d.printProblems()
 		return 0
 	case errors.As(err, &bad):
 		return env.Usage(spec, err.Error())
@@ -68,29 +68,28 @@ func Log(env *cli.Env, args []string) int {
 	return 1
 }
 
-// dump is one run of kafka-dump-log.
-type dump struct {
+// logDumper holds the options and the findings of one run of kafka-dump-log.
+type logDumper struct {
 	*cli.Env
-	out        *bufio.Writer
-	deep       bool
-	print      bool // keys and values
-	skip       bool // records' metadata
-	verify     bool // indexes, without printing them
-	sanity     bool // of indexes
-	maxBytes   int64
-	maxMessage int64
-	decode     recordDecoder
-	// What is wrong, told at the end, by file in the order of files.
-	mismatches, unordered, missing, gaps complaints
+	out                *bufio.Writer
+	deepIteration      bool // print each record, not only each batch
+	printData          bool // print keys and values
+	skipRecordMetadata bool
+	verifyIndexOnly    bool // check indexes without printing them
+	indexSanityCheck   bool // run only a broker's start-up checks on indexes
+	maxBytes           int64
+	decode             recordDecoder
+	// The problems that were found. They are printed after all files have been dumped.
+	mismatches, outOfOrderTimestamps, missingOffsets, offsetGaps problemList
 }
 
-// complaints are lines by file.
-type complaints struct {
+// problemList holds the descriptions of one kind of problem, grouped by file in the order of discovery.
+type problemList struct {
 	files []string
 	lines map[string][]string
 }
 
-func (c *complaints) add(file, format string, args ...any) {
+func (c *problemList) add(file, format string, args ...any) {
 	if c.lines == nil {
 		c.lines = make(map[string][]string)
 	}
@@ -100,7 +99,7 @@ func (c *complaints) add(file, format string, args ...any) {
 	c.lines[file] = append(c.lines[file], fmt.Sprintf(format, args...))
 }
 
-func (c *complaints) tell(w io.Writer, title string) {
+func (c *problemList) print(w io.Writer, title string) {
 	for _, f := range c.files {
 		fmt.Fprintln(w, title+f)
 		for _, l := range c.lines[f] {
@@ -109,16 +108,16 @@ func (c *complaints) tell(w io.Writer, title string) {
 	}
 }
 
-func (d *dump) settings(o *opt.Options) (err error) {
-	d.skip, d.verify, d.sanity = o.Has("skip-record-metadata"), o.Has("verify-index-only"),
+func (d *logDumper) readOptions(o *opt.Options) (err error) {
+	d.skipRecordMetadata, d.verifyIndexOnly, d.indexSanityCheck = o.Has("skip-record-metadata"), o.Has("verify-index-only"),
 		o.Has("index-sanity-check")
 	if d.maxBytes, err = o.Int64("max-bytes", noLimit); err != nil {
 		return err
 	}
-	if d.maxMessage, err = o.Int64("max-message-size", 5<<20); err != nil {
+	if _, err = o.Int64("max-message-size", 5<<20); err != nil {
 		return err
 	}
-	d.print = o.Has("print-data-log", "value-decoder-class", "key-decoder-class")
+	d.printData = o.Has("print-data-log", "value-decoder-class", "key-decoder-class")
 	for _, kind := range []struct {
 		flag   string
 		decode recordDecoder
@@ -126,39 +125,39 @@ func (d *dump) settings(o *opt.Options) (err error) {
 		{"offsets-decoder", decodeOffsets},
 		{"transaction-log-decoder", decodeTransaction},
 		{"cluster-metadata-decoder", decodeMetadata},
-		{"remote-log-metadata-decoder", decodeRemote},
+		{"remote-log-metadata-decoder", decodeRemoteMetadata},
 		{"share-group-state-decoder", decodeShare},
 	} {
 		if o.Has(kind.flag) {
-			d.print, d.decode = true, kind.decode
+			d.printData, d.decode = true, kind.decode
 			break
 		}
 	}
-	d.deep = d.print || o.Has("deep-iteration")
+	d.deepIteration = d.printData || o.Has("deep-iteration")
 	if d.decode == nil {
-		d.decode, err = plainDecoder(o.Or("key-decoder-class", ""), o.Or("value-decoder-class", ""))
+		d.decode, err = newClassDecoder(o.Or("key-decoder-class", ""), o.Or("value-decoder-class", ""))
 	}
 	return err
 }
 
-// noLimit is what Apache's tool takes for no limit of bytes.
+// noLimit is the default of --max-bytes, which Apache Kafka's tool treats as no limit.
 const noLimit = 1<<31 - 1
 
-func (d *dump) files(list string) error {
+func (d *logDumper) dumpFiles(list string) error {
 	for file := range strings.SplitSeq(list, ",") {
 		fmt.Fprintf(d.out, "Dumping %s\n", file)
 		var err error
 		switch suffix := filepath.Ext(file); suffix {
 		case ".log", ".checkpoint":
-			err = d.segment(file, suffix)
+			err = d.dumpSegment(file, suffix)
 		case ".index":
-			err = d.offsetIndex(file)
+			err = d.dumpOffsetIndex(file)
 		case ".timeindex":
-			err = d.timeIndex(file)
+			err = d.dumpTimeIndex(file)
 		case ".txnindex":
-			err = d.txnIndex(file)
+			err = d.dumpTxnIndex(file)
 		case ".snapshot":
-			err = d.producers(file)
+			err = d.dumpProducerSnapshot(file)
 		default:
 			fmt.Fprintf(d.Err, "Ignoring unknown file %s\n", file)
 		}
@@ -169,15 +168,15 @@ func (d *dump) files(list string) error {
 	return nil
 }
 
-// complain tells what was wrong.
-func (d *dump) complain() {
-	d.mismatches.tell(d.Err, "Mismatches in :")
-	d.unordered.tell(d.Err, "Found out of order timestamp in :")
-	d.missing.tell(d.Err, "The following indexed offsets are not found in :")
-	d.gaps.tell(d.Err, "Non-consecutive offsets in ")
+// printProblems prints the problems that were found to standard error.
+func (d *logDumper) printProblems() {
+	d.mismatches.print(d.Err, "Mismatches in :")
+	d.outOfOrderTimestamps.print(d.Err, "Found out of order timestamp in :")
+	d.missingOffsets.print(d.Err, "The following indexed offsets are not found in :")
+	d.offsetGaps.print(d.Err, "Non-consecutive offsets in ")
 }
 
-// baseOffset is the number that a segment's files are named by.
+// baseOffset returns the offset in the name of a segment's file.
 func baseOffset(file string) (int64, error) {
 	name, _, _ := strings.Cut(filepath.Base(file), ".")
 	n, err := strconv.ParseInt(name, 10, 64)
@@ -187,8 +186,8 @@ func baseOffset(file string) (int64, error) {
 	return n, nil
 }
 
-// head prints where a segment or a snapshot starts.
-func (d *dump) head(file, suffix string) error {
+// printStartOffset prints the base offset of a segment, or the end offset and epoch of a snapshot.
+func (d *logDumper) printStartOffset(file, suffix string) error {
 	name := strings.TrimSuffix(filepath.Base(file), suffix)
 	if suffix == ".log" {
 		n, err := baseOffset(file)
@@ -211,8 +210,8 @@ func (d *dump) head(file, suffix string) error {
 	return nil
 }
 
-// missingFile is the message for a file that can't be read.
-func missingFile(err error) error {
+// javaFileError words an error for a missing file as Java does. It returns other errors unchanged.
+func javaFileError(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return errors.New(java.Throwable(err, ""))
 	}

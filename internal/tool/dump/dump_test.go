@@ -11,8 +11,8 @@ import (
 	"github.com/kalda/kalda/internal/format/layout"
 )
 
-// Records that no decoder understands are said to be so, in their place.
-func TestDecodersRefuse(t *testing.T) {
+// A metadata record that cannot be decoded yields the error that is printed in its place.
+func TestMetadataJSON_ReportsUndecodableRecords(t *testing.T) {
 	for value, want := range map[string]string{
 		"":                        "Error while reading the frame",
 		"\x02":                    "unknown frame version 2(only frame version 1 is supported)",
@@ -27,11 +27,11 @@ func TestDecodersRefuse(t *testing.T) {
 	}
 }
 
-func TestLegacyEntry(t *testing.T) {
+func TestPrintEntry_MessageFormat1(t *testing.T) {
 	var out strings.Builder
-	d := &dump{out: bufio.NewWriter(&out), deep: true}
+	d := &logDumper{out: bufio.NewWriter(&out), deepIteration: true}
 	entry := batch.AppendMessage(nil, &batch.Message{Magic: 1, Timestamp: 5, Value: []byte("v")})
-	_, err := d.entry(entry, "f", 0, -1)
+	_, err := d.printEntry(entry, "f", 0, -1)
 	want := fmt.Sprintf("offset: 0 position: 0 CreateTime: 5 size: 35 magic: 1 compresscodec: none crc: %[1]d "+
 		"isvalid: true\n| offset: 0 CreateTime: 5 keySize: -1 valueSize: 1 isValid: true crc: %[1]d\n",
 		crc32.ChecksumIEEE(entry[16:]))

@@ -15,36 +15,37 @@ import (
 
 // indexFile is an index with the segment it belongs to.
 type indexFile struct {
-	path string // as Apache's tool names it in complaints
+	path string // absolute, as Apache Kafka's tool prints it in its list of problems
 	base int64
 	data []byte
-	seg  *segmentFile
+	seg  *segmentFile // nil with --index-sanity-check
 }
 
-func (d *dump) openIndex(file string) (*indexFile, error) {
+func (d *logDumper) openIndex(file string) (*indexFile, error) {
 	base, err := baseOffset(file)
 	if err != nil {
 		return nil, err
 	}
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return nil, missingFile(err)
+		return nil, javaFileError(err)
 	}
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return nil, err
 	}
 	x := &indexFile{path: path, base: base, data: data}
-	if d.sanity {
+	if d.indexSanityCheck {
 		return x, nil
 	}
-	x.seg, err = openSegment(strings.TrimSuffix(file, filepath.Ext(file))+".log", d.maxMessage)
+	x.seg, err = openSegment(strings.TrimSuffix(file, filepath.Ext(file)) + ".log")
 	return x, err
 }
 
-// sane prints that an index is what a broker takes without making it again.
-func (d *dump) sane(file string, data []byte, width int, base int64) error {
-	whole := len(data)/width*width == len(data)
+// checkIndexSanity checks that a broker would accept an index without rebuilding it, and prints that it
+// passed. width is the size of an entry.
+func (d *logDumper) checkIndexSanity(file string, data []byte, width int, base int64) error {
+	wholeEntries := len(data)/width*width == len(data)
 	last := base
 	if n := len(data) / width; n > 0 {
 		entry := data[(n-1)*width:]
@@ -53,15 +54,16 @@ func (d *dump) sane(file string, data []byte, width int, base int64) error {
 			last = base + int64(int32(binary.BigEndian.Uint32(entry[8:])))
 		}
 	}
-	if !whole || last < base {
+	if !wholeEntries || last < base {
 		return fmt.Errorf("org.apache.kafka.storage.internals.log.CorruptIndexException: Index file %s is corrupt, found %d bytes which is neither positive nor a multiple of %d.", file, len(data), width)
 	}
 	fmt.Fprintf(d.out, "%s passed sanity check.\n", file)
 	return nil
 }
 
-// offsetIndex dumps offsets and positions, and checks that each leads to the batch that ends with the offset.
-func (d *dump) offsetIndex(file string) error {
+// dumpOffsetIndex prints an offset index, and checks that each entry points to the batch that ends with its
+// offset.
+func (d *logDumper) dumpOffsetIndex(file string) error {
 	x, err := d.openIndex(file)
 	if err != nil {
 		return err
@@ -70,21 +72,21 @@ func (d *dump) offsetIndex(file string) error {
 		fmt.Fprintf(d.out, "%s is empty.\n", file)
 		return nil
 	}
-	if d.sanity {
-		return d.sane(file, x.data, 8, x.base)
+	if d.indexSanityCheck {
+		return d.checkIndexSanity(file, x.data, 8, x.base)
 	}
 	defer x.seg.Close()
 	for i := 0; i+8 <= len(x.data); i += 8 {
 		offset := x.base + int64(binary.BigEndian.Uint32(x.data[i:]))
 		pos := int64(binary.BigEndian.Uint32(x.data[i+4:]))
 		if offset == x.base && i > 0 {
-			return nil // not written yet: files are made at their full length
+			return nil // The rest is unused: index files are preallocated.
 		}
 		if pos > x.seg.size {
 			return fmt.Errorf("java.lang.IllegalArgumentException: Slice from position %d exceeds end position of FileRecords(size=%d, file=%s, start=0, end=2147483647)", pos, x.seg.size,
 				strings.TrimSuffix(x.path, ".index")+".log")
 		}
-		v, err := x.seg.at(pos)
+		v, err := x.seg.readBatchAt(pos)
 		switch {
 		case errors.Is(err, io.EOF):
 			return errors.New("java.util.NoSuchElementException")
@@ -93,47 +95,47 @@ func (d *dump) offsetIndex(file string) error {
 		case lastOffsetOf(v) != offset:
 			d.mismatches.add(x.path, "  Index offset: %d, log offset: %d", offset, lastOffsetOf(v))
 		}
-		if !d.verify {
+		if !d.verifyIndexOnly {
 			fmt.Fprintf(d.out, "offset: %d position: %d\n", offset, pos)
 		}
 	}
 	return nil
 }
 
-// timeIndex dumps timestamps and offsets, and checks that the batch of the offset holds the timestamp.
-func (d *dump) timeIndex(file string) error {
+// dumpTimeIndex prints a time index, and checks each entry against the segment.
+func (d *logDumper) dumpTimeIndex(file string) error {
 	x, err := d.openIndex(file)
 	if err != nil {
 		return err
 	}
-	if d.sanity {
-		return d.sane(file, x.data, 12, x.base)
+	if d.indexSanityCheck {
+		return d.checkIndexSanity(file, x.data, 12, x.base)
 	}
 	defer x.seg.Close()
 	positions, err := os.ReadFile(strings.TrimSuffix(file, ".timeindex") + ".index")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	before := int64(-1)
+	previous := int64(-1)
 	for i := 0; i+12 <= len(x.data); i += 12 {
-		stamp := int64(binary.BigEndian.Uint64(x.data[i:]))
+		timestamp := int64(binary.BigEndian.Uint64(x.data[i:]))
 		offset := x.base + int64(binary.BigEndian.Uint32(x.data[i+8:]))
-		if stamp == 0 && i > 0 {
+		if timestamp == 0 && i > 0 {
 			return nil
 		}
-		if err := d.checkTime(x, lookup(positions, x.base, offset), stamp, offset, before); err != nil {
+		if err := d.checkTimeEntry(x, lookupPosition(positions, x.base, offset), timestamp, offset, previous); err != nil {
 			return err
 		}
-		if !d.verify {
-			fmt.Fprintf(d.out, "timestamp: %d offset: %d\n", stamp, offset)
+		if !d.verifyIndexOnly {
+			fmt.Fprintf(d.out, "timestamp: %d offset: %d\n", timestamp, offset)
 		}
-		before = stamp
+		previous = timestamp
 	}
 	return nil
 }
 
-// lookup is the position that an offset index gives for an offset.
-func lookup(index []byte, base, offset int64) int64 {
+// lookupPosition returns the position of the last entry of an offset index that is at or below offset, or 0.
+func lookupPosition(index []byte, base, offset int64) int64 {
 	pos := int64(0)
 	for i := 0; i+8 <= len(index); i += 8 {
 		at := base + int64(binary.BigEndian.Uint32(index[i:]))
@@ -145,11 +147,13 @@ func lookup(index []byte, base, offset int64) int64 {
 	return pos
 }
 
-func (d *dump) checkTime(x *indexFile, pos int64, stamp, offset, before int64) error {
+// checkTimeEntry scans the segment from pos and records a problem unless a batch ends at offset, its largest
+// timestamp is timestamp, and that is later than the previous entry's.
+func (d *logDumper) checkTimeEntry(x *indexFile, pos int64, timestamp, offset, previous int64) error {
 	for {
-		v, err := x.seg.at(pos)
+		v, err := x.seg.readBatchAt(pos)
 		if errors.Is(err, io.EOF) {
-			d.missing.add(x.path, "Indexed offset: %d, found log offset: -1", offset)
+			d.missingOffsets.add(x.path, "Indexed offset: %d, found log offset: -1", offset)
 			return nil
 		}
 		if err != nil {
@@ -161,25 +165,25 @@ func (d *dump) checkTime(x *indexFile, pos int64, stamp, offset, before int64) e
 			continue
 		}
 		if last > offset {
-			d.missing.add(x.path, "Indexed offset: %d, found log offset: %d", offset, last)
+			d.missingOffsets.add(x.path, "Indexed offset: %d, found log offset: %d", offset, last)
 			return nil
 		}
-		longest, err := latestOf(v)
+		largest, err := largestTimestamp(v)
 		if err != nil {
 			return err
 		}
-		if longest != stamp {
-			d.mismatches.add(x.path, "  Index timestamp: %d, log timestamp: %d", stamp, longest)
+		if largest != timestamp {
+			d.mismatches.add(x.path, "  Index timestamp: %d, log timestamp: %d", timestamp, largest)
 		}
-		if before >= stamp {
-			d.unordered.add(x.path, "  Index timestamp: %d, Previously indexed timestamp: %d", stamp, before)
+		if previous >= timestamp {
+			d.outOfOrderTimestamps.add(x.path, "  Index timestamp: %d, Previously indexed timestamp: %d", timestamp, previous)
 		}
 		return nil
 	}
 }
 
-// latestOf is the largest timestamp among a batch's records.
-func latestOf(v batch.View) (int64, error) {
+// largestTimestamp returns the largest timestamp among a batch's records.
+func largestTimestamp(v batch.View) (int64, error) {
 	v, err := batch.Upconvert(v, nil)
 	if err != nil {
 		return 0, err
@@ -200,11 +204,11 @@ func latestOf(v batch.View) (int64, error) {
 	return latest, r.Err()
 }
 
-// txnIndex dumps the aborted transactions of a segment.
-func (d *dump) txnIndex(file string) error {
+// dumpTxnIndex prints the aborted transactions of a segment.
+func (d *logDumper) dumpTxnIndex(file string) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return missingFile(err)
+		return javaFileError(err)
 	}
 	if _, err := baseOffset(file); err != nil {
 		return err
@@ -219,25 +223,25 @@ func (d *dump) txnIndex(file string) error {
 	return nil
 }
 
-// producers dumps a snapshot of the producers of a partition.
-func (d *dump) producers(file string) error {
+// dumpProducerSnapshot prints a snapshot of a partition's producer state.
+func (d *logDumper) dumpProducerSnapshot(file string) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return missingFile(err)
+		return javaFileError(err)
 	}
 	be := binary.BigEndian
-	complaint := ""
+	problem := ""
 	switch {
 	case len(data) < batch.ProducersHeader:
-		complaint = fmt.Sprintf("Snapshot failed to read: %d bytes", len(data))
+		problem = fmt.Sprintf("Snapshot failed to read: %d bytes", len(data))
 	case be.Uint16(data) != 1:
-		complaint = fmt.Sprintf("Snapshot contained an unknown file version %d", be.Uint16(data))
+		problem = fmt.Sprintf("Snapshot contained an unknown file version %d", be.Uint16(data))
 	case be.Uint32(data[2:]) != crc32.Checksum(data[6:], crc32.MakeTable(crc32.Castagnoli)):
-		complaint = fmt.Sprintf("Snapshot is corrupt (CRC is no longer valid). Stored crc: %d. Computed crc: %d",
+		problem = fmt.Sprintf("Snapshot is corrupt (CRC is no longer valid). Stored crc: %d. Computed crc: %d",
 			be.Uint32(data[2:]), crc32.Checksum(data[6:], crc32.MakeTable(crc32.Castagnoli)))
 	}
-	if complaint != "" {
-		fmt.Fprintln(d.Err, complaint)
+	if problem != "" {
+		fmt.Fprintln(d.Err, problem)
 		return nil
 	}
 	for data = data[batch.ProducersHeader:]; len(data) >= batch.ProducerSize; data = data[batch.ProducerSize:] {
@@ -249,7 +253,7 @@ func (d *dump) producers(file string) error {
 		fmt.Fprintf(d.out, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %s lastTimestamp: %d", p.ID, p.Epoch, p.CoordinatorEpoch, first, p.Timestamp)
 		if last := p.LastSequence; last >= 0 {
 			fmt.Fprintf(d.out, " firstSequence: %d lastSequence: %d lastOffset: %d offsetDelta: %d timestamp: %d",
-				sequence(last, -p.OffsetDelta), last, p.LastOffset, p.OffsetDelta, p.Timestamp)
+				addToSequence(last, -p.OffsetDelta), last, p.LastOffset, p.OffsetDelta, p.Timestamp)
 		}
 		fmt.Fprintln(d.out)
 	}

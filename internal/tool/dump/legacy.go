@@ -14,7 +14,7 @@ func lastOffsetOf(v batch.View) int64 {
 	return int64(v.LastOffset())
 }
 
-func legacyTimestampName(m *batch.Message) string {
+func legacyTimestampType(m *batch.Message) string {
 	switch {
 	case m.Magic == 0:
 		return "NoTimestampType"
@@ -24,34 +24,34 @@ func legacyTimestampName(m *batch.Message) string {
 	return "CreateTime"
 }
 
-// legacyEntry prints an entry of format 0 or 1 and returns the last offset seen.
-func (d *dump) legacyEntry(entry []byte, file string, pos, last int64) (int64, error) {
+// printLegacyEntry prints an entry of format 0 or 1 and returns the offset of the last record printed.
+func (d *logDumper) printLegacyEntry(entry []byte, file string, pos, last int64) (int64, error) {
 	outer, err := batch.ParseMessage(entry)
 	if err != nil {
 		return last, err
 	}
 	fmt.Fprintf(d.out,
 		"offset: %d position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
-		outer.Offset, pos, legacyTimestampName(&outer), outer.Timestamp, len(entry), outer.Magic,
+		outer.Offset, pos, legacyTimestampType(&outer), outer.Timestamp, len(entry), outer.Magic,
 		codecName(outer.Codec), outer.CRC, batch.VerifyEntry(entry) == nil)
-	if !d.deep {
+	if !d.deepIteration {
 		return last, nil
 	}
 	messages, err := batch.Messages(entry, nil)
 	for i := range messages {
 		m := &messages[i]
-		if err := d.noteGap(file, last, int64(m.Offset)); err != nil {
+		if err := d.checkConsecutive(file, last, int64(m.Offset)); err != nil {
 			return last, err
 		}
 		last = int64(m.Offset)
 		prefix := "| "
-		if !d.skip {
+		if !d.skipRecordMetadata {
 			fmt.Fprintf(d.out, "| offset: %d %s: %d keySize: %d valueSize: %d isValid: %t crc: %d", m.Offset,
-				legacyTimestampName(m), m.Timestamp, length(m.Key), length(m.Value), batch.VerifyEntry(m.Raw) == nil,
+				legacyTimestampType(m), m.Timestamp, nullableLength(m.Key), nullableLength(m.Value), batch.VerifyEntry(m.Raw) == nil,
 				m.CRC)
 			prefix = " "
 		}
-		if err := d.payload(&batch.Record{Key: m.Key, Value: m.Value}, last, prefix); err != nil {
+		if err := d.printPayload(&batch.Record{Key: m.Key, Value: m.Value}, last, prefix); err != nil {
 			return last, err
 		}
 	}

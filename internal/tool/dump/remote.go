@@ -36,7 +36,7 @@ type remotePartition struct {
 	Partition int32  `json:"partition"`
 }
 
-// String is the partition as Apache's tools show it with its topic's id.
+// String formats the partition with its topic id, as Apache Kafka's tools do.
 func (p remotePartition) String() string { return fmt.Sprintf("%s:%s-%d", p.ID, p.Name, p.Partition) }
 
 type remoteEpoch struct {
@@ -44,14 +44,15 @@ type remoteEpoch struct {
 	Offset      int64 `json:"offset"`
 }
 
-// decodeRemote shows records of __remote_log_metadata as Apache's objects show themselves: not as JSON.
-func decodeRemote(rec *batch.Record, offset int64) (key, payload []byte, err error) {
+// decodeRemoteMetadata prints a record of __remote_log_metadata like the toString methods of Apache Kafka's
+// classes, not as JSON.
+func decodeRemoteMetadata(rec *batch.Record, offset int64) (key, payload []byte, err error) {
 	types := []string{
 		"RemoteLogSegmentMetadata", "RemoteLogSegmentMetadataUpdate",
 		"RemotePartitionDeleteMetadata",
 		"RemoteLogSegmentMetadataSnapshot",
 	}
-	typ, version, rest, err := framed(rec.Value)
+	typ, version, rest, err := readFrame(rec.Value)
 	if err == nil && typ >= len(types) {
 		err = fmt.Errorf("ApiKey: %d does not have a respective type", typ)
 	}
@@ -66,10 +67,10 @@ func decodeRemote(rec *batch.Record, offset int64) (key, payload []byte, err err
 	if err != nil {
 		return nil, fmt.Appendf(nil, "Error at offset %d, skipping. %v", offset, err), nil
 	}
-	return nil, []byte(types[typ] + r.show(typ)), nil
+	return nil, []byte(types[typ] + r.format(typ)), nil
 }
 
-func (r *remoteRecord) show(typ int) string {
+func (r *remoteRecord) format(typ int) string {
 	custom := "Optional.empty"
 	if r.CustomMetadata != nil {
 		custom = fmt.Sprintf("Optional[CustomMetadata{%d bytes}]", len(*r.CustomMetadata))

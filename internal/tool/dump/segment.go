@@ -15,44 +15,44 @@ import (
 
 // segmentFile reads batches out of a segment, one at a time, at any position.
 type segmentFile struct {
-	f    *os.File
-	size int64
-	most int64 // the largest batch
-	head [batch.HeaderSize]byte
-	buf  []byte
+	f      *os.File
+	size   int64
+	header [batch.HeaderSize]byte
+	buf    []byte
 }
 
-func openSegment(path string, most int64) (*segmentFile, error) {
+func openSegment(path string) (*segmentFile, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, missingFile(err)
+		return nil, javaFileError(err)
 	}
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	return &segmentFile{f: f, size: info.Size(), most: most}, nil
+	return &segmentFile{f: f, size: info.Size()}, nil
 }
 
 func (s *segmentFile) Close() { _ = s.f.Close() }
 
-// at returns the batch at a position, valid until the next call; io.EOF where the file ends before it does.
-func (s *segmentFile) at(pos int64) (batch.View, error) {
+// readBatchAt returns the batch at a position. The result is valid until the next call. The error is io.EOF
+// if the file ends before the batch does.
+func (s *segmentFile) readBatchAt(pos int64) (batch.View, error) {
 	if s.size-pos < batch.LogOverhead+5 {
 		return nil, io.EOF
 	}
-	n := min(s.size-pos, int64(len(s.head)))
-	if _, err := s.f.ReadAt(s.head[:n], pos); err != nil {
+	n := min(s.size-pos, int64(len(s.header)))
+	if _, err := s.f.ReadAt(s.header[:n], pos); err != nil {
 		return nil, err
 	}
-	size := int64(int32(binary.BigEndian.Uint32(s.head[8:]))) + batch.LogOverhead
+	size := int64(int32(binary.BigEndian.Uint32(s.header[8:]))) + batch.LogOverhead
 	if size < 14+batch.LogOverhead {
 		return nil, fmt.Errorf("org.apache.kafka.common.errors.CorruptRecordException: Found record size %d smaller than minimum record overhead (14) in file %s.", size-batch.LogOverhead, s.f.Name())
 	}
 	if size > s.size-pos {
 		return nil, io.EOF
 	}
-	if magic := s.head[16]; magic > 2 || magic == 2 && size < batch.HeaderSize {
+	if magic := s.header[16]; magic > 2 || magic == 2 && size < batch.HeaderSize {
 		return nil, fmt.Errorf("no batch at position %d of %s: magic %d, %d bytes", pos, s.f.Name(), int8(magic),
 			size)
 	}
@@ -66,12 +66,12 @@ func (s *segmentFile) at(pos int64) (batch.View, error) {
 	return batch.View(s.buf), nil
 }
 
-// segment dumps a segment of a log, or a snapshot.
-func (d *dump) segment(file, suffix string) error {
-	if err := d.head(file, suffix); err != nil {
+// dumpSegment prints a log segment or a metadata snapshot.
+func (d *logDumper) dumpSegment(file, suffix string) error {
+	if err := d.printStartOffset(file, suffix); err != nil {
 		return err
 	}
-	s, err := openSegment(file, d.maxMessage)
+	s, err := openSegment(file)
 	if err != nil {
 		return err
 	}
@@ -79,14 +79,14 @@ func (d *dump) segment(file, suffix string) error {
 	limit := min(s.size, d.maxBytes)
 	pos, last := int64(0), int64(-1)
 	for pos < limit {
-		v, err := s.at(pos)
+		v, err := s.readBatchAt(pos)
 		if errors.Is(err, io.EOF) || err == nil && pos+int64(v.Size()) > limit {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		if last, err = d.entry(v, file, pos, last); err != nil {
+		if last, err = d.printEntry(v, file, pos, last); err != nil {
 			return err
 		}
 		pos += int64(v.Size())
@@ -97,23 +97,23 @@ func (d *dump) segment(file, suffix string) error {
 	return nil
 }
 
-func timestampName(v batch.View) string {
+func timestampType(v batch.View) string {
 	if v.LogAppendTime() {
 		return "LogAppendTime"
 	}
 	return "CreateTime"
 }
 
-// entry prints an entry of any format and returns the last offset seen.
-func (d *dump) entry(v batch.View, file string, pos, last int64) (int64, error) {
+// printEntry prints an entry of any format and returns the offset of the last record printed.
+func (d *logDumper) printEntry(v batch.View, file string, pos, last int64) (int64, error) {
 	if batch.IsLegacy(v) {
-		return d.legacyEntry(v, file, pos, last)
+		return d.printLegacyEntry(v, file, pos, last)
 	}
-	d.batch(v, pos)
-	if !d.deep {
+	d.printBatchHeader(v, pos)
+	if !d.deepIteration {
 		return last, nil
 	}
-	return d.records(v, file, last)
+	return d.printRecords(v, file, last)
 }
 
 func codecName(c batch.Codec) string {
@@ -123,41 +123,41 @@ func codecName(c batch.Codec) string {
 	return fmt.Sprint(c)
 }
 
-// noteGap remembers for the summary that an offset does not follow the last one.
-func (d *dump) noteGap(file string, last, offset int64) error {
+// checkConsecutive records a problem if offset does not directly follow last.
+func (d *logDumper) checkConsecutive(file string, last, offset int64) error {
 	if offset == last+1 {
 		return nil
 	}
 	path, err := filepath.Abs(file)
 	if err == nil {
-		d.gaps.add(path, "  %d is followed by %d", last, offset)
+		d.offsetGaps.add(path, "  %d is followed by %d", last, offset)
 	}
 	return err
 }
 
-// batch prints the line of one batch.
-func (d *dump) batch(v batch.View, pos int64) {
+// printBatchHeader prints the line that describes a batch.
+func (d *logDumper) printBatchHeader(v batch.View, pos int64) {
 	horizon := "OptionalLong.empty"
 	if v.HasDeleteHorizon() {
 		horizon = fmt.Sprintf("OptionalLong[%d]", v.BaseTimestamp())
 	}
 	last := int32(-1)
 	if v.BaseSequence() >= 0 {
-		last = sequence(v.BaseSequence(), v.LastOffsetDelta())
+		last = addToSequence(v.BaseSequence(), v.LastOffsetDelta())
 	}
 	fmt.Fprintf(d.out, "baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d partitionLeaderEpoch: %d isTransactional: %t isControl: %t deleteHorizonMs: %s position: %d %s: %d size: %d magic: %d compresscodec: %s crc: %d isvalid: %t\n",
 		v.BaseOffset(), v.LastOffset(), v.Count(), v.BaseSequence(), last, v.ProducerID(), v.ProducerEpoch(),
-		v.LeaderEpoch(), v.Transactional(), v.Control(), horizon, pos, timestampName(v), v.MaxTimestamp(), v.Size(),
+		v.LeaderEpoch(), v.Transactional(), v.Control(), horizon, pos, timestampType(v), v.MaxTimestamp(), v.Size(),
 		v.Magic(), codecName(v.Codec()), v.CRC(), v.CRC() == v.Checksum())
 }
 
-// sequence adds to a sequence number, which wraps.
-func sequence(base, delta int32) int32 {
+// addToSequence adds delta to a producer's sequence number, which wraps around at 2^31.
+func addToSequence(base, delta int32) int32 {
 	return int32((int64(base) + int64(delta)) & (1<<31 - 1))
 }
 
-// records prints the records of a batch and returns the last offset seen.
-func (d *dump) records(v batch.View, file string, last int64) (int64, error) {
+// printRecords prints the records of a batch and returns the offset of the last record printed.
+func (d *logDumper) printRecords(v batch.View, file string, last int64) (int64, error) {
 	r, err := v.Records(nil)
 	if err != nil {
 		return last, err
@@ -166,33 +166,33 @@ func (d *dump) records(v batch.View, file string, last int64) (int64, error) {
 	var rec batch.Record
 	for r.Next(&rec) {
 		offset := int64(v.BaseOffset()) + int64(rec.OffsetDelta)
-		if err := d.noteGap(file, last, offset); err != nil {
+		if err := d.checkConsecutive(file, last, offset); err != nil {
 			return last, err
 		}
 		last = offset
-		if err := d.record(v, &rec, offset); err != nil {
+		if err := d.printRecord(v, &rec, offset); err != nil {
 			return last, err
 		}
 	}
 	return last, r.Err()
 }
 
-func length(b []byte) int {
+func nullableLength(b []byte) int {
 	if b == nil {
 		return -1
 	}
 	return len(b)
 }
 
-func (d *dump) record(v batch.View, rec *batch.Record, offset int64) error {
+func (d *logDumper) printRecord(v batch.View, rec *batch.Record, offset int64) error {
 	prefix := "| "
-	if !d.skip {
+	if !d.skipRecordMetadata {
 		when, seq := v.BaseTimestamp()+rec.TimestampDelta, v.BaseSequence()
 		if v.LogAppendTime() {
 			when = v.MaxTimestamp()
 		}
 		if seq >= 0 {
-			seq = sequence(seq, rec.OffsetDelta)
+			seq = addToSequence(seq, rec.OffsetDelta)
 		}
 		var names []string
 		for _, h := range rec.Headers {
@@ -200,10 +200,10 @@ func (d *dump) record(v batch.View, rec *batch.Record, offset int64) error {
 		}
 		fmt.Fprintf(d.out, "%soffset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]", prefix,
 			offset,
-			timestampName(v), when, length(rec.Key), length(rec.Value), seq, strings.Join(names, ","))
+			timestampType(v), when, nullableLength(rec.Key), nullableLength(rec.Value), seq, strings.Join(names, ","))
 		prefix = " "
 		if v.Control() {
-			if err := d.control(rec); err != nil {
+			if err := d.printControlRecord(rec); err != nil {
 				return err
 			}
 		}
@@ -211,12 +211,12 @@ func (d *dump) record(v batch.View, rec *batch.Record, offset int64) error {
 	if v.Control() {
 		return d.out.WriteByte('\n')
 	}
-	return d.payload(rec, offset, prefix)
+	return d.printPayload(rec, offset, prefix)
 }
 
-// payload ends a record's line, with its key and value if they were asked for.
-func (d *dump) payload(rec *batch.Record, offset int64, prefix string) error {
-	if d.print {
+// printPayload prints a record's key and value, if they were asked for, and ends the record's line.
+func (d *logDumper) printPayload(rec *batch.Record, offset int64, prefix string) error {
+	if d.printData {
 		key, payload, err := d.decode(rec, offset)
 		if err != nil {
 			return err
@@ -232,8 +232,8 @@ func (d *dump) payload(rec *batch.Record, offset int64, prefix string) error {
 	return d.out.WriteByte('\n')
 }
 
-// control prints what a control record says.
-func (d *dump) control(rec *batch.Record) error {
+// printControlRecord prints the contents of a control record.
+func (d *logDumper) printControlRecord(rec *batch.Record) error {
 	if len(rec.Key) < 4 {
 		return fmt.Errorf("org.apache.kafka.common.InvalidRecordException: Invalid value size found for control record key. "+
 			"Must have at least 4 bytes, but found only %d", len(rec.Key))

@@ -20,13 +20,13 @@ const zkSnapshotUsage = `USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -json dump znode info in json format
 `
 
-// ZKSnapshot is zkSnapShotToolkit: it shows what is in a snapshot.
+// ZKSnapshot runs zkSnapShotToolkit, which prints a ZooKeeper snapshot, and returns its exit code.
 func ZKSnapshot(env *cli.Env, args []string) int {
-	data, asJSON, file := false, false, ""
+	withData, asJSON, file := false, false, ""
 	for _, a := range args {
 		switch a {
 		case "-d":
-			data = true
+			withData = true
 		case "-json":
 			asJSON = true
 		case "-h", "-help", "--help":
@@ -40,7 +40,7 @@ func ZKSnapshot(env *cli.Env, args []string) int {
 		fmt.Fprint(env.Err, zkSnapshotUsage)
 		return 2
 	}
-	d := &snapDump{}
+	d := &snapshotContents{}
 	info, err := zklog.ReadSnapshotFile(file, d)
 	if errors.Is(err, fs.ErrNotExist) {
 		fmt.Fprintf(env.Err, "File '%s' does not exist.\n", file)
@@ -51,37 +51,37 @@ func ZKSnapshot(env *cli.Env, args []string) int {
 		return 2
 	}
 	if asJSON {
-		d.json(env, time.Now())
+		d.printJSON(env, time.Now())
 		return 0
 	}
-	d.text(env, info, data)
+	d.printText(env, info, withData)
 	return 0
 }
 
-// snapDump keeps a snapshot for printing.
-type snapDump struct {
-	nodes      []snapNode
-	sessions   []snapSession
-	ephemerals map[int64]int
+// snapshotContents collects the znodes and sessions that zklog reads from a snapshot.
+type snapshotContents struct {
+	nodes      []snapshotNode
+	sessions   []snapshotSession
+	ephemerals map[int64]int // the number of znodes by owning session
 }
 
-type snapNode struct {
+type snapshotNode struct {
 	path string
 	node jute.DataNode
 }
 
-type snapSession struct {
+type snapshotSession struct {
 	id      jute.SessionID
 	timeout int32
 }
 
-func (d *snapDump) Session(id jute.SessionID, timeout int32) {
-	d.sessions = append(d.sessions, snapSession{id, timeout})
+func (d *snapshotContents) Session(id jute.SessionID, timeout int32) {
+	d.sessions = append(d.sessions, snapshotSession{id, timeout})
 }
 
-func (d *snapDump) ACL(int64, []jute.ACL) {}
+func (d *snapshotContents) ACL(int64, []jute.ACL) {}
 
-func (d *snapDump) Node(path string, n *jute.DataNode) error {
+func (d *snapshotContents) Node(path string, n *jute.DataNode) error {
 	c := *n
 	c.Data = append([]byte(nil), n.Data...)
 	if n.Data != nil && c.Data == nil {
@@ -91,13 +91,13 @@ func (d *snapDump) Node(path string, n *jute.DataNode) error {
 		d.ephemerals = map[int64]int{}
 	}
 	d.ephemerals[n.Stat.EphemeralOwner]++
-	d.nodes = append(d.nodes, snapNode{path, c})
+	d.nodes = append(d.nodes, snapshotNode{path, c})
 	return nil
 }
 
-// text prints every node, then the sessions, as Apache's formatter does.
-func (d *snapDump) text(env *cli.Env, info *zklog.SnapshotInfo, data bool) {
-	// Apache counts the root twice: it has a second name, "/".
+// printText prints every znode and then the sessions, as Apache ZooKeeper's formatter does.
+func (d *snapshotContents) printText(env *cli.Env, info *zklog.SnapshotInfo, withData bool) {
+	// Apache ZooKeeper counts the root twice, as "" and as "/".
 	fmt.Fprintf(env.Out, "ZNode Details (count=%d):\n----\n", len(d.nodes)+1)
 	const date = "Mon Jan 02 15:04:05 MST 2006"
 	for _, n := range d.nodes {
@@ -113,7 +113,7 @@ func (d *snapDump) text(env *cli.Env, info *zklog.SnapshotInfo, data bool) {
 			uint64(s.Mzxid), time.UnixMilli(s.Mtime).Format(date), uint64(s.Pzxid))
 		fmt.Fprintf(env.Out, "  cversion = %d\n  dataVersion = %d\n  aclVersion = %d\n  ephemeralOwner = 0x%014x\n",
 			s.Cversion, s.Version, s.Aversion, uint64(s.EphemeralOwner))
-		if data {
+		if withData {
 			fmt.Fprintf(env.Out, "  data = %s\n----\n", base64.StdEncoding.EncodeToString(n.node.Data))
 		} else {
 			fmt.Fprintf(env.Out, "  dataLength = %d\n----\n", len(n.node.Data))
@@ -126,8 +126,8 @@ func (d *snapDump) text(env *cli.Env, info *zklog.SnapshotInfo, data bool) {
 	fmt.Fprintf(env.Out, "----\nLast zxid: %v\n", info.Zxid)
 }
 
-// json prints the tree as ncdu's export format: a list is a node and its children.
-func (d *snapDump) json(env *cli.Env, now time.Time) {
+// printJSON prints the tree in the export format of ncdu, where a list holds a node followed by its children.
+func (d *snapshotContents) printJSON(env *cli.Env, now time.Time) {
 	children := map[string][]int{}
 	for i, n := range d.nodes {
 		if n.path != "" {
@@ -138,16 +138,16 @@ func (d *snapDump) json(env *cli.Env, now time.Time) {
 	}
 	fmt.Fprintf(env.Out, `[1,0,{"progname":"SnapshotFormatter.java","progver":"0.01","timestamp":%d},`,
 		now.UnixMilli())
-	ino := 1000
+	inode := 1000
 	if len(d.nodes) > 0 {
-		d.jsonNode(env, 0, &ino, children)
+		d.printJSONNode(env, 0, &inode, children)
 	}
 	fmt.Fprint(env.Out, "]")
 }
 
-func (d *snapDump) jsonNode(env *cli.Env, i int, ino *int, children map[string][]int) {
+func (d *snapshotContents) printJSONNode(env *cli.Env, i int, inode *int, children map[string][]int) {
 	n := d.nodes[i]
-	*ino++
+	*inode++
 	name := n.path[strings.LastIndexByte(n.path, '/')+1:]
 	if n.path == "" {
 		name = "/"
@@ -161,10 +161,10 @@ func (d *snapDump) jsonNode(env *cli.Env, i int, ino *int, children map[string][
 		fmt.Fprint(env.Out, "[")
 	}
 	fmt.Fprintf(env.Out, `{"name":%s,"asize":%d,"dsize":%d,"dev":0,"ino":%d}`, quoted, len(n.node.Data),
-		len(n.node.Data), *ino)
+		len(n.node.Data), *inode)
 	for _, k := range kids {
 		fmt.Fprint(env.Out, ",")
-		d.jsonNode(env, k, ino, children)
+		d.printJSONNode(env, k, inode, children)
 	}
 	if len(kids) > 0 {
 		fmt.Fprint(env.Out, "]")

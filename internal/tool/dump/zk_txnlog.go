@@ -28,16 +28,17 @@ const zkTxnLogUsage = `usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zx
 
 const txnLogHeading = "ZooKeeper Transactional Log File with dbid 0 txnlog format version 2"
 
-// txnLogTool is a command line of zkTxnLogToolkit.
+// txnLogTool holds the options and counters of one run of zkTxnLogToolkit.
 type txnLogTool struct {
 	env                         *cli.Env
 	recover, verbose, yes, chop bool
 	file, zxid                  string
 	answers                     *bufio.Reader
-	broken, read                int
+	checksumErrors, recordsRead int
 }
 
-// ZKTxnLog is zkTxnLogToolkit: it shows a transaction log, mends checksums, or cuts it after a transaction.
+// ZKTxnLog runs zkTxnLogToolkit and returns its exit code. The tool prints a transaction log, or writes a
+// copy that has repaired checksums or ends after a given transaction.
 func ZKTxnLog(env *cli.Env, args []string) int {
 	t := &txnLogTool{env: env, answers: bufio.NewReader(env.In)}
 	for i := 0; i < len(args); i++ {
@@ -83,35 +84,35 @@ func (t *txnLogTool) run() error {
 	fixed := t.file + ".fixed"
 	switch {
 	case t.chop && t.zxid != "":
-		return t.cut()
+		return t.writeChoppedCopy()
 	case t.recover:
 		if _, err := os.Stat(fixed); err == nil {
 			return fmt.Errorf("Recovery file %s already exists or not writable", fixed)
 		}
 	}
 	fmt.Fprintln(t.env.Out, txnLogHeading)
-	if err := zklog.Scan(t.file, t.show); err != nil {
+	if err := zklog.Scan(t.file, t.printRecord); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.env.Out, "EOF reached after %d txns.\n", t.read)
+	fmt.Fprintf(t.env.Out, "EOF reached after %d txns.\n", t.recordsRead)
 	if !t.recover {
 		return nil
 	}
 	if err := zklog.Rewrite(t.file, fixed); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.env.Out, "Recovery file %s has been written with %d fixed CRC error(s)\n", fixed, t.broken)
+	fmt.Fprintf(t.env.Out, "Recovery file %s has been written with %d fixed CRC error(s)\n", fixed, t.checksumErrors)
 	return nil
 }
 
-// show prints a record.
-func (t *txnLogTool) show(r zklog.Record) error {
-	t.read++
-	line := txnLine(r.Data)
+// printRecord prints a record. In recovery mode it first asks whether to repair a wrong checksum.
+func (t *txnLogTool) printRecord(r zklog.Record) error {
+	t.recordsRead++
+	line := formatTxn(r.Data)
 	if !r.Valid {
 		if !t.recover {
 			fmt.Fprintf(t.env.Out, "CRC ERROR - %s\n", line)
-		} else if err := t.fix(line); err != nil {
+		} else if err := t.confirmRepair(line); err != nil {
 			return err
 		}
 	}
@@ -121,9 +122,10 @@ func (t *txnLogTool) show(r zklog.Record) error {
 	return nil
 }
 
-// fix asks whether a record's checksum shall be mended.
-func (t *txnLogTool) fix(line string) error {
-	t.broken++
+// confirmRepair asks whether to repair a record's checksum, unless --yes was given. Declining aborts the
+// recovery, because a copy that still holds a corrupt record would be of no use.
+func (t *txnLogTool) confirmRepair(line string) error {
+	t.checksumErrors++
 	for !t.yes {
 		fmt.Fprintf(t.env.Out, "CRC ERROR - %s\nWould you like to fix it (Yes/No/Abort) ? ", line)
 		text, err := t.answers.ReadString('\n')
@@ -133,18 +135,18 @@ func (t *txnLogTool) fix(line string) error {
 			fmt.Fprintf(t.env.Out, "CRC FIXED - %s\n", line)
 			return nil
 		case answer == "n" || answer == "no" || answer == "a" || answer == "abort" || err != nil:
-			return errors.New("recovery aborted: nothing is written") // a file with a bad record is no use
+			return errors.New("recovery aborted: no file was written")
 		}
 	}
 	fmt.Fprintf(t.env.Out, "CRC FIXED - %s\n", line)
 	return nil
 }
 
-// cut writes a copy of the log that ends with a transaction.
-func (t *txnLogTool) cut() error {
+// writeChoppedCopy writes a copy of the log that ends with the transaction given by --zxid.
+func (t *txnLogTool) writeChoppedCopy() error {
 	zxid, err := strconv.ParseUint(t.zxid, 0, 64)
 	if err != nil {
-		return fmt.Errorf("%q is no zxid", t.zxid)
+		return fmt.Errorf("%q is not a valid zxid", t.zxid)
 	}
 	records, err := zklog.Chop(t.file, fmt.Sprintf("%s.chopped%d", t.file, zxid), jute.Zxid(zxid))
 	if err == nil {
@@ -153,8 +155,8 @@ func (t *txnLogTool) cut() error {
 	return err
 }
 
-// txnLine is one transaction as Apache's tool prints it.
-func txnLine(data []byte) string {
+// formatTxn formats one transaction as Apache ZooKeeper's tool does.
+func formatTxn(data []byte) string {
 	txn, err := jute.DecodeTxn(data)
 	if err != nil {
 		return fmt.Sprintf("zxid %v: %v", zklog.EntryZxid(data), err)
@@ -162,7 +164,7 @@ func txnLine(data []byte) string {
 	h := &txn.Header
 	when := time.UnixMilli(h.Time).Format("1/2/06, 3:04:05 PM MST")
 	return fmt.Sprintf("%s session %v cxid 0x%x zxid %v %s %s", when, h.ClientID,
-		uint32(h.Cxid), h.Zxid, txnName(h.Type), txnBody(txn.Body))
+		uint32(h.Cxid), h.Zxid, txnName(h.Type), formatTxnBody(txn.Body))
 }
 
 func txnName(op jute.OpCode) string {
@@ -172,24 +174,24 @@ func txnName(op jute.OpCode) string {
 	return op.String()
 }
 
-func txnBody(body jute.Record) string {
+func formatTxnBody(body jute.Record) string {
 	switch b := body.(type) {
 	case *jute.CreateSessionTxn:
 		return strconv.Itoa(int(b.Timeout))
 	case *jute.CloseSessionTxn:
 		return "v{'" + strings.Join(b.Paths, ",'") + "}"
 	case *jute.CreateTxn:
-		return fmt.Sprintf("%s,%s,%s,%v,%d", b.Path, text(b.Data), aclLines(b.ACL), b.Ephemeral, b.ParentCVersion)
+		return fmt.Sprintf("%s,%s,%s,%v,%d", b.Path, decodeUTF8(b.Data), formatACL(b.ACL), b.Ephemeral, b.ParentCVersion)
 	case *jute.CreateTTLTxn:
-		return fmt.Sprintf("%s,%s,%s,%d,%d", b.Path, text(b.Data), aclLines(b.ACL), b.ParentCVersion, b.TTL)
+		return fmt.Sprintf("%s,%s,%s,%d,%d", b.Path, decodeUTF8(b.Data), formatACL(b.ACL), b.ParentCVersion, b.TTL)
 	case *jute.CreateContainerTxn:
-		return fmt.Sprintf("%s,%s,%s,%d", b.Path, text(b.Data), aclLines(b.ACL), b.ParentCVersion)
+		return fmt.Sprintf("%s,%s,%s,%d", b.Path, decodeUTF8(b.Data), formatACL(b.ACL), b.ParentCVersion)
 	case *jute.SetDataTxn:
-		return fmt.Sprintf("%s,%s,%d", b.Path, text(b.Data), b.Version)
+		return fmt.Sprintf("%s,%s,%d", b.Path, decodeUTF8(b.Data), b.Version)
 	case *jute.SetACLTxn:
 		var acl []string
 		for _, a := range b.ACL {
-			acl = append(acl, fmt.Sprintf("s{%d,%s}", a.Perms, identity(a.ID)))
+			acl = append(acl, fmt.Sprintf("s{%d,%s}", a.Perms, formatIdentity(a.ID)))
 		}
 		return fmt.Sprintf("'%s,v{%s},%d", b.Path, strings.Join(acl, ","), b.Version)
 	case *jute.DeleteTxn:
@@ -199,22 +201,22 @@ func txnBody(body jute.Record) string {
 	case *jute.MultiTxn:
 		var ops []string
 		for _, s := range b.Txns {
-			ops = append(ops, txnName(s.Type)+":"+text(s.Body.Append(nil)))
+			ops = append(ops, txnName(s.Type)+":"+decodeUTF8(s.Body.Append(nil)))
 		}
 		return strings.Join(ops, ";")
 	}
 	return ""
 }
 
-// text is bytes as a string, with U+FFFD for each that fits nowhere.
-func text(b []byte) string { return string([]rune(string(b))) }
+// decodeUTF8 converts b to a string, replacing each byte that is not valid UTF-8 with U+FFFD.
+func decodeUTF8(b []byte) string { return string([]rune(string(b))) }
 
-func identity(id jute.ID) string { return "s{'" + id.Scheme + ",'" + id.ID + "}" }
+func formatIdentity(id jute.ID) string { return "s{'" + id.Scheme + ",'" + id.ID + "}" }
 
-func aclLines(acl []jute.ACL) string {
+func formatACL(acl []jute.ACL) string {
 	var out []string
 	for _, a := range acl {
-		out = append(out, fmt.Sprintf("%d,%s\n", a.Perms, identity(a.ID)))
+		out = append(out, fmt.Sprintf("%d,%s\n", a.Perms, formatIdentity(a.ID)))
 	}
 	return "[" + strings.Join(out, ", ") + "]"
 }

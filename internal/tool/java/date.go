@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// DateFormat is a pattern of Java's SimpleDateFormat, cut into runs of one letter and literal text.
+// DateFormat is a parsed pattern of Java's SimpleDateFormat.
 type DateFormat []datePart
 
+// datePart is either a run of one pattern letter or literal text.
 type datePart struct {
-	letter byte // 0: literal
-	n      int
+	letter byte // 0 for literal text
+	count  int  // how often the letter is repeated
 	text   string
 }
 
@@ -42,7 +43,7 @@ func DateFormatOf(pattern string) (DateFormat, error) {
 			if !strings.ContainsRune("yMdHhmsSaEDkKzZXu", rune(c)) {
 				return nil, fmt.Errorf("Illegal pattern character '%c'", c)
 			}
-			f = append(f, datePart{letter: c, n: n})
+			f = append(f, datePart{letter: c, count: n})
 			i += n
 		default:
 			literal(string(c))
@@ -52,7 +53,7 @@ func DateFormatOf(pattern string) (DateFormat, error) {
 	return f, nil
 }
 
-// Format prints a time.
+// Format formats t according to the pattern.
 func (f DateFormat) Format(t time.Time) string {
 	var b strings.Builder
 	for _, p := range f {
@@ -62,12 +63,12 @@ func (f DateFormat) Format(t time.Time) string {
 }
 
 func (p datePart) format(t time.Time) string {
-	number := func(v int) string { return fmt.Sprintf("%0*d", p.n, v) }
+	number := func(v int) string { return fmt.Sprintf("%0*d", p.count, v) }
 	switch p.letter {
 	case 0:
 		return p.text
 	case 'y':
-		if p.n == 2 {
+		if p.count == 2 {
 			return t.Format("06")
 		}
 		return number(t.Year())
@@ -106,14 +107,14 @@ func (p datePart) format(t time.Time) string {
 }
 
 func (p datePart) month(t time.Time) string {
-	if p.n >= 3 {
+	if p.count >= 3 {
 		return p.longOrShort(t, "January", "Jan")
 	}
-	return fmt.Sprintf("%0*d", p.n, int(t.Month()))
+	return fmt.Sprintf("%0*d", p.count, int(t.Month()))
 }
 
 func (p datePart) longOrShort(t time.Time, long, short string) string {
-	if p.n >= 4 {
+	if p.count >= 4 {
 		return t.Format(long)
 	}
 	return t.Format(short)

@@ -4,5 +4,5 @@ import (
 	"github.com/kalda/kalda/internal/format/layout"
 )
 
-// FormatDouble prints a number as Java does.
+// FormatDouble formats a number of 32 or 64 bits as Java does.
 func FormatDouble(v float64, bits int) string { return layout.Float(v, bits) }

@@ -14,13 +14,14 @@ import (
 // ErrNotServed means that a request for brokers was sent to a controller.
 var ErrNotServed = errors.New("the controller doesn't serve this request")
 
-// APIError is a server's answer: its code and, when it gave one, its message.
+// APIError is an error in a server's response. Message is empty if the server sent only the code.
 type APIError struct {
 	Code    int16
 	Message string
 }
 
-// Error is the message that Apache's tools print: the server's own, else the code's usual text.
+// Error returns what Apache Kafka's tools print: the server's message, or else the code's standard
+// description.
 func (f *APIError) Error() string {
 	if f.Message != "" {
 		return f.Message
@@ -31,7 +32,7 @@ func (f *APIError) Error() string {
 	return fmt.Sprintf("error code %d", f.Code)
 }
 
-// NodeError says that a node which a request had to reach did not answer.
+// NodeError means that the node to which a request had to be sent did not answer.
 type NodeError struct {
 	Node  int32
 	Cause error
@@ -39,7 +40,7 @@ type NodeError struct {
 
 func (e *NodeError) Error() string { return fmt.Sprintf("Node %d did not answer: %v", e.Node, e.Cause) }
 
-// ErrorFor is nil for code 0.
+// ErrorFor returns the APIError for a response's code and optional message, or nil for code 0.
 func ErrorFor(code int16, message *string) error {
 	if code == 0 {
 		return nil
@@ -51,7 +52,8 @@ func ErrorFor(code int16, message *string) error {
 	return f
 }
 
-// NameDenied puts the name of the topic or the group into an authorization error, as Java's clients do.
+// NameDenied adds the name of the topic or the group to an authorization error, as Java's clients do. It
+// returns other errors unchanged.
 func NameDenied(err error, topic, group string) error {
 	cause := err
 	if answer, ok := errors.AsType[*APIError](err); ok {
@@ -66,7 +68,8 @@ func NameDenied(err error, topic, group string) error {
 	return err
 }
 
-// Message is an error's message without its class.
+// Message returns the message of the Java exception that corresponds to err. call is the name of the admin
+// operation, which the message for a timeout includes.
 func Message(err error, call string) string {
 	var k *kerr.Error
 	var path *fs.PathError
@@ -87,13 +90,13 @@ func Message(err error, call string) string {
 	return err.Error()
 }
 
-// IsTimeout says that no server was found in time: see reach.
+// IsTimeout reports whether err means that no server answered in time.
 func IsTimeout(err error) bool {
-	_, silent := errors.AsType[*NodeError](err)
-	return silent || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kgo.ErrClientClosed)
+	_, nodeSilent := errors.AsType[*NodeError](err)
+	return nodeSilent || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kgo.ErrClientClosed)
 }
 
-// Throwable is an error's message after the name of Apache's exception, as Java prints a throwable.
+// Throwable formats err as Java prints a throwable: the exception's class, followed by Message.
 func Throwable(err error, call string) string {
 	var f *APIError
 	var k *kerr.Error
@@ -114,7 +117,8 @@ func Throwable(err error, call string) string {
 	return text
 }
 
-// ExceptionClass names Apache's exception for an error code.
+// ExceptionClass returns the class of Apache Kafka's exception for an error code. Most classes are named
+// after the code, and the switch lists those that are not.
 func ExceptionClass(code int16) string {
 	const prefix = "org.apache.kafka.common.errors."
 	switch code {
@@ -178,7 +182,7 @@ func ExceptionClass(code int16) string {
 	return prefix + b.String() + "Exception"
 }
 
-// IsUnsupported says whether the broker does not know the request at all.
+// IsUnsupported reports whether err means that the server does not support the request.
 func IsUnsupported(err error) bool {
 	return err != nil && (errors.Is(err, ErrNotServed) || strings.Contains(err.Error(), "unknown request key") ||
 		strings.Contains(err.Error(), "broker is too old"))

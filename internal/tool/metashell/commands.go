@@ -11,9 +11,9 @@ import (
 )
 
 type command struct {
-	name, args, about string
-	least, most       int // arguments
-	run               func(*shell, []string)
+	name, args, description string
+	minArgs, maxArgs        int
+	run                     func(*shell, []string)
 }
 
 func commands() []command {
@@ -34,8 +34,8 @@ func commands() []command {
 
 func (s *shell) println(line string) { fmt.Fprintln(s.out, line) }
 
-// lookup returns a command, or prints that there is none and returns nil.
-func (s *shell) lookup(name string) *command {
+// findCommand returns a command, or prints that there is none and returns nil.
+func (s *shell) findCommand(name string) *command {
 	for _, c := range commands() {
 		if c.name == name {
 			return &c
@@ -45,13 +45,13 @@ func (s *shell) lookup(name string) *command {
 	return nil
 }
 
-// execute runs a command line, and reports whether it was well-formed.
+// execute runs a command line, and reports whether the command exists and has a valid number of arguments.
 func (s *shell) execute(words []string) bool {
-	c, args := s.lookup(words[0]), words[1:]
+	c, args := s.findCommand(words[0]), words[1:]
 	if c == nil {
 		return false
 	}
-	if len(args) < c.least || len(args) > c.most {
+	if len(args) < c.minArgs || len(args) > c.maxArgs {
 		s.println("usage: " + c.name + " " + c.args)
 		return false
 	}
@@ -59,16 +59,16 @@ func (s *shell) execute(words []string) bool {
 	return true
 }
 
-// each visits the matches of the patterns, or the working directory if there are none. missing is the
-// format of the complaint about a pattern without a match.
-func (s *shell) each(patterns []string, missing string, visit func(pattern string, m match)) {
+// forEachMatch visits the matches of the patterns, or the working directory if there are no patterns.
+// notFoundFormat is the format of the message for a pattern without a match.
+func (s *shell) forEachMatch(patterns []string, notFoundFormat string, visit func(pattern string, m match)) {
 	if len(patterns) == 0 {
 		patterns = []string{"."}
 	}
 	for _, pattern := range patterns {
 		matches := s.resolve(pattern)
 		if len(matches) == 0 {
-			s.println(fmt.Sprintf(missing, pattern))
+			s.println(fmt.Sprintf(notFoundFormat, pattern))
 		}
 		for _, m := range matches {
 			visit(pattern, m)
@@ -77,7 +77,7 @@ func (s *shell) each(patterns []string, missing string, visit func(pattern strin
 }
 
 func (s *shell) cat(args []string) {
-	s.each(args, "cat: %s: No such file or directory.", func(pattern string, m match) {
+	s.forEachMatch(args, "cat: %s: No such file or directory.", func(pattern string, m match) {
 		if m.list != nil {
 			s.println("cat: " + pattern + ": Is a directory")
 		} else {
@@ -90,7 +90,7 @@ func (s *shell) cd(args []string) {
 	if len(args) == 0 {
 		s.dir = "/"
 	}
-	s.each(args, "cd: %s: no such directory.", func(pattern string, m match) {
+	s.forEachMatch(args, "cd: %s: no such directory.", func(pattern string, m match) {
 		if m.list == nil {
 			s.println("cd: " + pattern + ": not a directory.")
 		} else {
@@ -100,7 +100,7 @@ func (s *shell) cd(args []string) {
 }
 
 func (s *shell) find(args []string) {
-	s.each(args, "find: %s: no such file or directory.", func(pattern string, m match) {
+	s.forEachMatch(args, "find: %s: no such file or directory.", func(pattern string, m match) {
 		if strings.ContainsAny(pattern, "*?{") {
 			pattern = m.path
 		}
@@ -116,7 +116,7 @@ func (s *shell) printPaths(prefix string, e entry) {
 }
 
 func (s *shell) tree(args []string) {
-	s.each(args, "tree: %s: No such file or directory.", func(_ string, m match) { s.printTree("", m.entry) })
+	s.forEachMatch(args, "tree: %s: No such file or directory.", func(_ string, m match) { s.printTree("", m.entry) })
 }
 
 func (s *shell) printTree(indent string, e entry) {
@@ -132,7 +132,7 @@ func (s *shell) printTree(indent string, e entry) {
 func (s *shell) ls(args []string) {
 	var files []string
 	var dirs []match
-	s.each(args, "ls: %s: no such file or directory.", func(_ string, m match) {
+	s.forEachMatch(args, "ls: %s: no such file or directory.", func(_ string, m match) {
 		if m.list == nil {
 			files = append(files, path.Base(m.path))
 		} else {
@@ -152,7 +152,7 @@ func (s *shell) ls(args []string) {
 	}
 }
 
-// printColumns fills the terminal's width with names, downwards first.
+// printColumns prints names in as many columns as fit the terminal, filling each column from the top.
 func (s *shell) printColumns(names []string) {
 	cell := 1
 	for _, name := range names {
@@ -172,11 +172,11 @@ func (s *shell) printColumns(names []string) {
 func (s *shell) help(args []string) {
 	if len(args) == 0 {
 		for _, c := range commands() {
-			fmt.Fprintf(s.out, "  %-18s %s\n", c.name+" "+c.args, c.about)
+			fmt.Fprintf(s.out, "  %-18s %s\n", c.name+" "+c.args, c.description)
 		}
 		s.println("A path may contain *, ? and {a,b}.")
-	} else if c := s.lookup(args[0]); c != nil {
-		fmt.Fprintf(s.out, "%s: %s\n\nusage: %[1]s %[3]s\n", c.name, c.about, c.args)
+	} else if c := s.findCommand(args[0]); c != nil {
+		fmt.Fprintf(s.out, "%s: %s\n\nusage: %[1]s %[3]s\n", c.name, c.description, c.args)
 	}
 }
 
@@ -185,7 +185,7 @@ func (s *shell) printHistory(args []string) {
 	if len(args) == 1 {
 		count, err := strconv.ParseUint(args[0], 10, 31)
 		if err != nil {
-			s.println("history: " + args[0] + ": not a count.")
+			s.println("history: " + args[0] + ": not a valid number of commands.")
 			return
 		}
 		first = max(len(s.history)-int(count), 0)

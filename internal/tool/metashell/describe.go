@@ -17,20 +17,20 @@ func describePartition(p *meta.Partition) entry {
 	if p.Recovering {
 		state = "RECOVERING"
 	}
-	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)", list(p.Replicas), list(p.Dirs), list(p.ISR), list(p.Removing), list(p.Adding),
-		list(p.ELR), list(p.LastELR), p.Leader, state, p.LeaderEpoch, p.PartitionEpoch))
+	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)", formatList(p.Replicas), formatList(p.Dirs), formatList(p.ISR), formatList(p.Removing), formatList(p.Adding),
+		formatList(p.ELR), formatList(p.LastELR), p.Leader, state, p.LeaderEpoch, p.PartitionEpoch))
 }
 
 func describeBroker(b *meta.Broker) (string, entry) {
 	return fmt.Sprint(b.ID), file(fmt.Sprintf("BrokerRegistration(id=%d, epoch=%d, incarnationId=%s, listeners=%s, supportedFeatures=%s, rack=%s, fenced=%t, inControlledShutdown=%t, isMigratingZkBroker=false, directories=%s, cordonedDirectories=%s)",
-		b.ID, b.Epoch, b.Incarnation, endpoints(b.Endpoints), ranges(b.Features), optional(b.Rack), b.Fenced,
-		b.InControlledShutdown, list(b.LogDirs), list(b.CordonedLogDirs)))
+		b.ID, b.Epoch, b.Incarnation, formatEndpoints(b.Endpoints), formatFeatureRanges(b.Features), formatOptional(b.Rack), b.Fenced,
+		b.InControlledShutdown, formatList(b.LogDirs), formatList(b.CordonedLogDirs)))
 }
 
 func describeController(c *meta.Controller) (string, entry) {
 	return fmt.Sprint(c.ID), file(fmt.Sprintf(
 		"ControllerRegistration(id=%d, incarnationId=%s, zkMigrationReady=%t, listeners=%s, supportedFeatures=%s)",
-		c.ID, c.Incarnation, c.ZkReady, endpoints(c.Endpoints), ranges(c.Features)))
+		c.ID, c.Incarnation, c.ZkReady, formatEndpoints(c.Endpoints), formatFeatureRanges(c.Features)))
 }
 
 func describeACL(a *record.AccessControlEntry) (string, entry) {
@@ -45,20 +45,20 @@ func describeACL(a *record.AccessControlEntry) (string, entry) {
 
 func describeToken(t *record.DelegationToken) (string, entry) {
 	return t.TokenID, file(fmt.Sprintf("DelegationTokenData(tokenId=%s, owner=%s, tokenRequester=%s, renewers=%s, issueTimestamp=%d, maxTimestamp=%d, expiryTimestamp=%d)",
-		t.TokenID, t.Owner, t.Requester, list(t.Renewers), t.IssueTime, t.MaxTime, t.ExpirationTime))
+		t.TokenID, t.Owner, t.Requester, formatList(t.Renewers), t.IssueTime, t.MaxTime, t.ExpirationTime))
 }
 
-func endpoints(all []meta.Endpoint) string {
+func formatEndpoints(all []meta.Endpoint) string {
 	var texts []string
 	for _, e := range all {
 		texts = append(texts, fmt.Sprintf("Endpoint(listenerName='%s', securityProtocol=%s, host='%s', port=%d)",
 			e.Name, nameOf(e.Protocol, "PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL"), e.Host, e.Port))
 	}
 	slices.Sort(texts)
-	return list(texts)
+	return formatList(texts)
 }
 
-func ranges(supported map[string]meta.FeatureRange) string {
+func formatFeatureRanges(supported map[string]meta.FeatureRange) string {
 	var texts []string
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		text := fmt.Sprintf("%s: %d", name, supported[name].Min)
@@ -78,7 +78,7 @@ func nameOf[T int8 | int16](code T, names string) string {
 	return "UNKNOWN"
 }
 
-func list[T any](items []T) string {
+func formatList[T any](items []T) string {
 	texts := make([]string, len(items))
 	for i, item := range items {
 		texts[i] = fmt.Sprint(item)
@@ -86,7 +86,7 @@ func list[T any](items []T) string {
 	return "[" + strings.Join(texts, ", ") + "]"
 }
 
-func optional(s string) string {
+func formatOptional(s string) string {
 	if s == "" {
 		return "Optional.empty"
 	}

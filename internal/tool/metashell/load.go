@@ -19,14 +19,14 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// maxBatchSize bounds what a damaged length can make us allocate. Controllers write at most 8 MiB.
+// maxBatchSize limits the allocation that a corrupt length can cause. Controllers write at most 8 MiB.
 const maxBatchSize = 64 << 20
 
 // loader replays metadata files. It takes no lock, so it can read those of a running node.
 type loader struct {
 	warnings io.Writer
-	image    *meta.Image // the newest, perhaps inside a metadata transaction
-	visible  *meta.Image // the newest outside one
+	image    *meta.Image // the newest image, which may be inside a metadata transaction
+	visible  *meta.Image // the newest image outside a transaction
 }
 
 // load returns the metadata as of a snapshot, or of the end of a log segment.
@@ -36,7 +36,7 @@ func load(warnings io.Writer, file string) (*meta.Image, error) {
 	} else if info.IsDir() {
 		return nil, fmt.Errorf("%s is a directory; name a .log or .checkpoint file of __cluster_metadata-0", file)
 	}
-	files, err := historyOf(file)
+	files, err := filesToReplay(file)
 	if err != nil {
 		return nil, err
 	}
@@ -59,9 +59,9 @@ func offsetInName(file string) int64 {
 	return n
 }
 
-// historyOf lists the files to replay, ending with the given one. A later segment only holds changes, so it
-// needs the segments before it, back to offset 0 or to a snapshot.
-func historyOf(file string) ([]string, error) {
+// filesToReplay lists the files to replay, ending with the given one. A later segment only holds changes, so
+// it needs the segments before it, back to offset 0 or to a snapshot.
+func filesToReplay(file string) ([]string, error) {
 	base := offsetInName(file)
 	if base <= 0 || filepath.Ext(file) != ".log" {
 		return []string{file}, nil
@@ -71,7 +71,7 @@ func historyOf(file string) ([]string, error) {
 		return nil, err
 	}
 	var snapshot, segments []string
-	for _, e := range entries { // by offset; at the same offset a snapshot sorts first
+	for _, e := range entries { // They are sorted by offset, and a snapshot precedes a segment of its offset.
 		path, offset := filepath.Join(filepath.Dir(file), e.Name()), offsetInName(e.Name())
 		switch ext := filepath.Ext(path); {
 		case ext == ".log" && offset > base:
@@ -112,7 +112,7 @@ func (l *loader) replay(file string) error {
 	if isSnapshot && !complete {
 		return errors.New("the snapshot is incomplete: it has no footer")
 	}
-	if isSnapshot { // its batches are numbered from 0
+	if isSnapshot { // A snapshot's batches are numbered from 0, so its name gives the log offset.
 		l.image.Offset = max(offsetInName(file)-1, -1)
 	}
 	return nil
@@ -140,7 +140,7 @@ func readBatch(in io.Reader) (batch.View, error) {
 func (l *loader) apply(b batch.View) (footer bool, err error) {
 	base, next := int64(b.BaseOffset()), l.image.Offset+1
 	if base > next {
-		return false, fmt.Errorf("offsets %d to %d are in no segment or snapshot beside it", next, base-1)
+		return false, fmt.Errorf("offsets %d to %d are in no segment or snapshot of this directory", next, base-1)
 	}
 	if int64(b.LastOffset()) < next {
 		return false, nil // the snapshot covers it

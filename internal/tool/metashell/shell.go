@@ -33,7 +33,8 @@ type shell struct {
 	done    bool
 }
 
-// Run runs the command on the command line or, without one, those on standard input.
+// Run runs the command given in args or, if there is none, the commands on standard input. It returns the
+// exit code.
 func Run(env *cli.Env, args []string) int {
 	spec := &opt.Spec{Argparse: true, Flags: []opt.Flag{{
 		Name: "snapshot", Short: "s", Arity: opt.Required, Arg: "file",
@@ -76,7 +77,7 @@ func (s *shell) run(env *cli.Env, source string, words []string) error {
 	if err != nil {
 		return err
 	}
-	s.root = rootOf(image)
+	s.root = buildTree(image)
 	if len(words) > 0 {
 		if !s.execute(words) {
 			return cli.ErrHandled
@@ -133,7 +134,8 @@ func (s *shell) executeLine(line string) {
 	}
 }
 
-// complete extends the word before the cursor as far as the candidates agree, or else shows them.
+// complete handles the tab key. It extends the word before the cursor to the longest prefix that all
+// candidates share, or prints the candidates if that adds nothing.
 func (s *shell) complete(line string, pos int, key rune) (string, int, bool) {
 	if key != '\t' {
 		return "", 0, false

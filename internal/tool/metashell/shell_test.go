@@ -20,13 +20,13 @@ const (
 	snapshot = "00000000000000000026-0000000001.checkpoint"
 )
 
-func run(input, source string, words ...string) (string, int) {
+func runShell(input, source string, words ...string) (string, int) {
 	var out strings.Builder
 	code := Run(&cli.Env{In: strings.NewReader(input), Out: &out, Err: &out}, append([]string{"--snapshot", source}, words...))
 	return out.String(), code
 }
 
-func read(t *testing.T, name string) []byte {
+func readGolden(t *testing.T, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(golden + name)
 	if err != nil {
@@ -35,18 +35,18 @@ func read(t *testing.T, name string) []byte {
 	return data
 }
 
-func TestAnswersAsApache(t *testing.T) {
-	for _, step := range strings.Split(string(read(t, "answers.txt")), "$ ")[1:] {
+func TestOutputMatchesApache(t *testing.T) {
+	for _, step := range strings.Split(string(readGolden(t, "answers.txt")), "$ ")[1:] {
 		line, want, _ := strings.Cut(step, "\n")
 		words := strings.Fields(line)
-		if got, code := run("", golden+words[0], words[1:]...); got != want || code != 0 {
+		if got, code := runShell("", golden+words[0], words[1:]...); got != want || code != 0 {
 			t.Errorf("%s: exit code %d\n%s\nwant:\n%s", line, code, got, want)
 		}
 	}
 }
 
 func TestSession(t *testing.T) {
-	got, code := run("cd image/topics/byId\ncd '../byName/late'\n\npwd\ncd id\nfind\nhistory 1\ncat\nexit\npwd\n", golden+segment)
+	got, code := runShell("cd image/topics/byId\ncd '../byName/late'\n\npwd\ncd id\nfind\nhistory 1\ncat\nexit\npwd\n", golden+segment)
 	want := "Loading...\nStarting...\n[ Kafka Metadata Shell ]\n/image/topics/byName/late\ncd: id: not a directory.\n" +
 		".\n./0\n./id\n./name\n    5  history 1\nusage: cat PATH...\n"
 	if strings.ReplaceAll(got, prompt, "") != want || code != 0 {
@@ -55,7 +55,7 @@ func TestSession(t *testing.T) {
 }
 
 func TestCompletion(t *testing.T) {
-	s := &shell{out: io.Discard, root: rootOf(meta.Empty()), dir: "/image"}
+	s := &shell{out: io.Discard, root: buildTree(meta.Empty()), dir: "/image"}
 	for line, want := range map[string]string{
 		"tr": "tree ", "h": "h", "ls /i": "ls /image/", "ls topics/": "ls topics/by", "ls x/y": "ls x/y",
 	} {
@@ -65,29 +65,29 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// However the log is cut into two segments, the second shows the same metadata as the whole.
+// Wherever the log is split into two segments, loading the second gives the same metadata as the whole log.
 func TestLaterSegment(t *testing.T) {
-	whole := read(t, segment)
-	want, _ := run("", golden+segment, "tree", "/image")
+	whole := readGolden(t, segment)
+	want, _ := runShell("", golden+segment, "tree", "/image")
 	for at := batch.View(whole).Size(); at < len(whole); at += batch.View(whole[at:]).Size() {
 		base, dir := batch.View(whole[at:]).BaseOffset(), t.TempDir()
-		later := write(t, dir, fmt.Sprintf("%020d.log", base), whole[at:])
-		if got, code := run("", later, "ls"); code != 1 || !strings.Contains(got, "are in no segment or snapshot") {
+		later := writeFile(t, dir, fmt.Sprintf("%020d.log", base), whole[at:])
+		if got, code := runShell("", later, "ls"); code != 1 || !strings.Contains(got, "are in no segment or snapshot") {
 			t.Errorf("from %d, alone: %s", base, got)
 		}
-		first := write(t, dir, segment, whole[:at])
-		fromLog, _ := run("", later, "tree", "/image")
-		write(t, dir, snapshot, read(t, snapshot))
+		first := writeFile(t, dir, segment, whole[:at])
+		fromLog, _ := runShell("", later, "tree", "/image")
+		writeFile(t, dir, snapshot, readGolden(t, snapshot))
 		if base <= 26 {
 			_ = os.Remove(first)
 		}
-		if fromSnapshot, _ := run("", later, "tree", "/image"); fromLog != want || fromSnapshot != want {
+		if fromSnapshot, _ := runShell("", later, "tree", "/image"); fromLog != want || fromSnapshot != want {
 			t.Fatalf("from %d:\n%s\n%s", base, fromLog, fromSnapshot)
 		}
 	}
 }
 
-func write(t *testing.T, dir, name string, data []byte) string {
+func writeFile(t *testing.T, dir, name string, data []byte) string {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func write(t *testing.T, dir, name string, data []byte) string {
 }
 
 func TestDamagedFiles(t *testing.T) {
-	whole := read(t, segment)
+	whole := readGolden(t, segment)
 	for _, c := range []struct {
 		name string
 		data []byte
@@ -106,9 +106,9 @@ func TestDamagedFiles(t *testing.T) {
 		{segment, whole[:len(whole)-1], 0, "ignoring an incomplete batch"},
 		{segment, bytes.ReplaceAll(whole, []byte("late"), []byte("lame")), 1, "corrupt"},
 		{segment, []byte("this is a server's log"), 1, "not a metadata log"},
-		{snapshot, read(t, snapshot)[:1000], 1, "no footer"},
+		{snapshot, readGolden(t, snapshot)[:1000], 1, "no footer"},
 	} {
-		if got, code := run("", write(t, t.TempDir(), c.name, c.data), "ls"); code != c.code || !strings.Contains(got, c.want) {
+		if got, code := runShell("", writeFile(t, t.TempDir(), c.name, c.data), "ls"); code != c.code || !strings.Contains(got, c.want) {
 			t.Errorf("exit code %d, %q; want %q", code, got, c.want)
 		}
 	}

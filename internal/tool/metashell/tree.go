@@ -16,9 +16,9 @@ import (
 	"github.com/kalda/kalda/internal/version"
 )
 
-// entry is a file or a directory of the tree. A directory's contents are made when it is read.
+// entry is a file or a directory of the tree. A directory's contents are computed when it is listed.
 type entry struct {
-	text string
+	text string         // the contents of a file
 	list func() entries // nil for a file
 }
 
@@ -41,16 +41,16 @@ func (e entry) children(yield func(string, entry) bool) {
 	}
 }
 
-// put adds a file to a subdirectory, which it creates if necessary.
-func (e entries) put(dir, name string, value any) {
+// addFile adds a file to a subdirectory, which it creates if necessary.
+func (e entries) addFile(dir, name string, value any) {
 	if e[dir].list == nil {
 		e[dir] = directory(entries{})
 	}
 	e[dir].list()[name] = file(value)
 }
 
-// index is a directory with an entry for each item.
-func index[T any](items iter.Seq[T], describe func(T) (string, entry)) entry {
+// directoryOf returns a directory with an entry for each item.
+func directoryOf[T any](items iter.Seq[T], describe func(T) (string, entry)) entry {
 	return entry{list: func() entries {
 		contents := entries{}
 		for item := range items {
@@ -61,8 +61,8 @@ func index[T any](items iter.Seq[T], describe func(T) (string, entry)) entry {
 	}}
 }
 
-// rootOf lays an image out as Apache Kafka's shell does.
-func rootOf(image *meta.Image) entry {
+// buildTree returns the root directory for an image, arranged as in Apache Kafka's shell.
+func buildTree(image *meta.Image) entry {
 	commit, _ := version.Build()
 	nextProducerID := image.NextProducerID()
 	if nextProducerID == 0 { // no block has been handed out
@@ -71,28 +71,28 @@ func rootOf(image *meta.Image) entry {
 	return directory(entries{
 		"local": directory(entries{"version": file(cli.KafkaVersion), "commitId": file(commit)}),
 		"image": directory(entries{
-			"acls":         directory(entries{"byId": index(image.ACLs(), describeACL)}),
-			"clientQuotas": quotas(image),
+			"acls":         directory(entries{"byId": directoryOf(image.ACLs(), describeACL)}),
+			"clientQuotas": quotasDirectory(image),
 			"cluster": directory(entries{
-				"brokers":     index(image.Brokers(), describeBroker),
-				"controllers": index(image.Controllers(), describeController),
+				"brokers":     directoryOf(image.Brokers(), describeBroker),
+				"controllers": directoryOf(image.Controllers(), describeController),
 			}),
-			"configs":         configs(image),
-			"delegationToken": index(image.Tokens(), describeToken),
-			"features":        features(image),
+			"configs":         configsDirectory(image),
+			"delegationToken": directoryOf(image.Tokens(), describeToken),
+			"features":        featuresDirectory(image),
 			"producerIds":     directory(entries{"nextProducerId": file(nextProducerID)}),
 			"provenance": file(fmt.Sprintf("offset %d, epoch %d, time %s[UTC]",
 				image.Offset, image.Epoch, time.UnixMilli(image.Timestamp).UTC().Format(time.RFC3339Nano))),
-			"scram": scram(image),
+			"scram": scramDirectory(image),
 			"topics": directory(entries{
-				"byId":   index(image.Topics(), func(t *meta.Topic) (string, entry) { return t.ID.String(), topic(t) }),
-				"byName": index(image.Topics(), func(t *meta.Topic) (string, entry) { return t.Name, topic(t) }),
+				"byId":   directoryOf(image.Topics(), func(t *meta.Topic) (string, entry) { return t.ID.String(), topicDirectory(t) }),
+				"byName": directoryOf(image.Topics(), func(t *meta.Topic) (string, entry) { return t.Name, topicDirectory(t) }),
 			}),
 		}),
 	})
 }
 
-func topic(t *meta.Topic) entry {
+func topicDirectory(t *meta.Topic) entry {
 	return entry{list: func() entries {
 		contents := entries{"id": file(t.ID), "name": file(t.Name)}
 		for i, p := range t.Partitions {
@@ -104,11 +104,11 @@ func topic(t *meta.Topic) entry {
 	}}
 }
 
-func features(image *meta.Image) entry {
-	contents := entries{"metadataVersion": file(optional(""))}
+func featuresDirectory(image *meta.Image) entry {
+	contents := entries{"metadataVersion": file(formatOptional(""))}
 	for name, level := range image.Features() {
 		if name == "metadata.version" {
-			contents["metadataVersion"] = file(optional(meta.MetadataVersionName(level)))
+			contents["metadataVersion"] = file(formatOptional(meta.MetadataVersionName(level)))
 		} else {
 			contents["finalized_"+name] = file(level)
 		}
@@ -116,7 +116,7 @@ func features(image *meta.Image) entry {
 	return directory(contents)
 }
 
-func configs(image *meta.Image) entry {
+func configsDirectory(image *meta.Image) entry {
 	kinds := map[meta.ConfigKind]string{
 		meta.ConfigTopic: "TOPIC", meta.ConfigBroker: "BROKER", meta.ConfigGroup: "GROUP",
 		meta.ConfigClientMetrics: "CLIENT_METRICS",
@@ -128,14 +128,15 @@ func configs(image *meta.Image) entry {
 			dir += ":" + resource.Name
 		}
 		for name, value := range values {
-			contents.put(dir, name, value)
+			contents.addFile(dir, name, value)
 		}
 	}
 	return directory(contents)
 }
 
-// quotas names an entity as in clientId(app)_user(alice). A default has empty parentheses.
-func quotas(image *meta.Image) entry {
+// quotasDirectory returns a directory for each entity, with a name such as clientId(app)_user(alice). A
+// default entity has empty parentheses.
+func quotasDirectory(image *meta.Image) entry {
 	contents, escaper := entries{}, strings.NewReplacer(`\`, `\\`, "(", `\(`, ")", `\)`)
 	for q := range image.Quotas() {
 		var parts []string
@@ -144,15 +145,15 @@ func quotas(image *meta.Image) entry {
 			parts = append(parts, strings.Replace(e.Type, "client-id", "clientId", 1)+"("+name+")")
 		}
 		slices.Sort(parts)
-		contents.put(strings.Join(parts, "_"), q.Name, java.FormatDouble(q.Value, 64))
+		contents.addFile(strings.Join(parts, "_"), q.Name, java.FormatDouble(q.Value, 64))
 	}
 	return directory(contents)
 }
 
-func scram(image *meta.Image) entry {
+func scramDirectory(image *meta.Image) entry {
 	contents := entries{"SCRAM-SHA-256": directory(entries{}), "SCRAM-SHA-512": directory(entries{})}
 	for c := range image.Scrams() {
-		contents.put(nameOf(c.Mechanism, "UNKNOWN SCRAM-SHA-256 SCRAM-SHA-512"), c.Name,
+		contents.addFile(nameOf(c.Mechanism, "UNKNOWN SCRAM-SHA-256 SCRAM-SHA-512"), c.Name,
 			fmt.Sprintf("ScramCredentialData(salt=%x, storedKey=%x, serverKey=%x, iterations=%d)",
 				c.Salt, c.StoredKey, c.ServerKey, c.Iterations))
 	}

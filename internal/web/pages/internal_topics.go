@@ -8,22 +8,22 @@ import (
 	"github.com/kalda/kalda/internal/web/kafkaquery"
 )
 
-// maxDecoded bounds the records that are decoded, because their JSON is several times as large.
+// maxDecoded is the size of the largest record that is decoded. A record's JSON is several times as large.
 const maxDecoded = 1 << 20
 
-// decodeInternal returns a copy of a coordinator's record with its key and value as JSON. It returns any
-// other record as it is, and so one of an unknown type or version.
+// decodeInternal returns a copy of a coordinator's record with its key and value as JSON. Any other record is
+// returned unchanged, and so is a key or value of an unknown type or version.
 func decodeInternal(topic string, rec *kafkaquery.Record) *kafkaquery.Record {
 	if rec.Control || len(rec.Key) < 2 || len(rec.Key)+len(rec.Value) > maxDecoded {
 		return rec
 	}
 	var types []string
-	var special layout.Values
+	var formatters layout.Formatters
 	switch topic {
 	case "__consumer_offsets":
-		types, special = layout.OffsetTypes(), layout.OffsetValues(rec.Key, rec.Value)
+		types, formatters = layout.OffsetTypes(), layout.OffsetFormatters(rec.Key, rec.Value)
 	case "__transaction_state":
-		types, special = layout.TransactionTypes(), layout.TransactionValues()
+		types, formatters = layout.TransactionTypes(), layout.TransactionFormatters()
 	case "__share_group_state":
 		types = layout.ShareTypes()
 	}
@@ -44,7 +44,7 @@ func decodeInternal(topic string, rec *kafkaquery.Record) *kafkaquery.Record {
 	if version < l.Low || version > l.High {
 		return &decoded
 	}
-	if value, _, err := l.JSON(nil, rec.Value[2:], version, special); err == nil {
+	if value, _, err := l.JSON(nil, rec.Value[2:], version, formatters); err == nil {
 		decoded.Value = fmt.Appendf(nil, `{"version":%d,"data":%s}`, version, value)
 	}
 	return &decoded
