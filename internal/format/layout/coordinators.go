@@ -2,7 +2,8 @@ package layout
 
 import (
 	"encoding/binary"
-	"strconv"
+
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // OffsetTypes returns the names of the record types of __consumer_offsets, indexed by key version. An unused
@@ -29,7 +30,7 @@ func ShareTypes() []string { return []string{"ShareSnapshot", "ShareUpdate"} }
 // OffsetFormatters returns formatters that decode the subscriptions and assignments embedded in a record of
 // __consumer_offsets. It returns nil unless the record is a classic group of the protocol type "consumer".
 func OffsetFormatters(key, value []byte) Formatters {
-	if len(key) < 2 || binary.BigEndian.Uint16(key) != 2 {
+	if len(key) < 2 || record.GroupKind(binary.BigEndian.Uint16(key)) != record.KindClassicGroup {
 		return nil
 	}
 	l := Find("GroupMetadataValue")
@@ -64,16 +65,10 @@ func OffsetFormatters(key, value []byte) Formatters {
 
 // TransactionFormatters returns a formatter that prints a transaction's status by name.
 func TransactionFormatters() Formatters {
-	states := []string{
-		"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort",
-		"Dead", "PrepareEpochFence",
-	}
 	return Formatters{
 		"/transactionStatus": func(raw []byte) ([]byte, bool) {
-			if int(raw[0]) >= len(states) {
-				return nil, false
-			}
-			return strconv.AppendQuote(nil, states[raw[0]]), true
+			status := record.TxnStatus(raw[0])
+			return appendString(nil, status.String()), status >= 0 && status <= record.TxnPrepareEpochFence
 		},
 	}
 }

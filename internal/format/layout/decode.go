@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 )
 
 // ErrShort means that the bytes end before the record's last field does.
@@ -210,8 +211,6 @@ func appendScalar(dst []byte, k kind, raw []byte) []byte {
 		return strconv.AppendInt(dst, int64(int32(be.Uint32(raw))), 10)
 	case kindInt64:
 		return strconv.AppendInt(dst, int64(be.Uint64(raw)), 10)
-	case kindFloat64:
-		return append(dst, Float(math.Float64frombits(be.Uint64(raw)), 64)...)
 	case kindString:
 		return appendString(dst, string(raw))
 	case kindUUID:
@@ -226,7 +225,7 @@ func appendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if at := indexByte("\"\\\b\f\n\r\t", c); at >= 0 {
+		if at := strings.IndexByte("\"\\\b\f\n\r\t", c); at >= 0 {
 			dst = append(dst, '\\', `"\bfnrt`[at])
 		} else if c < 0x20 {
 			dst = fmt.Appendf(dst, `\u%04X`, c)
@@ -235,15 +234,6 @@ func appendString(dst []byte, s string) []byte {
 		}
 	}
 	return append(dst, '"')
-}
-
-func indexByte(s string, c byte) int {
-	for i := range len(s) {
-		if s[i] == c {
-			return i
-		}
-	}
-	return -1
 }
 
 // Quote returns s as a JSON string, escaped as Apache Kafka's JSON writer does.

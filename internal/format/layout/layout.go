@@ -1,11 +1,12 @@
-// Package layout decodes records of Apache Kafka's internal topics and of its metadata log into JSON, as
-// Apache's
-// tools print them: by a table of layouts (layouts.txt), not by a Go type each. A dump shows every field of
-// every
-// version, in the order and the spelling of the schema, which is what such a table is; it also shows what the
-// server's own decoders make of the same bytes from a second side.
+// Package layout prints the records of Kafka's metadata log and internal topics as JSON, exactly as Apache
+// Kafka's tools do.
 //
-// The table is parsed when it is first used: it costs nothing where nothing is dumped.
+// Metadata records are decoded by package record, the server's codec, and printed from its structs.
+//
+// All other records are decoded by a table of their fields (layouts.txt), which is parsed on first use. The
+// server's codecs do not keep what a dump must show of them: they drop the versions of control records, have
+// no struct for obsolete group records or for the subscriptions inside a classic group, and use one struct for
+// several schemas with different fields. Printing from them would mean changing what the server decodes.
 package layout
 
 import (
@@ -29,7 +30,6 @@ const (
 	kindUint16
 	kindInt32
 	kindInt64
-	kindFloat64
 	kindString
 	kindBytes
 	kindUUID
@@ -64,15 +64,6 @@ var table = sync.OnceValue(func() map[string]*Layout {
 
 // Find returns the layout of the record type with the given schema name, or nil if the table has none.
 func Find(name string) *Layout { return table()[name] }
-
-// Names returns the names of all record types.
-func Names() []string {
-	var names []string
-	for name := range table() {
-		names = append(names, name)
-	}
-	return names
-}
 
 // parseTable parses the table. Each record type has a line "Name low-high [flexible N+]", followed by a line
 // "name type [versions] [tag N default VALUE]" for each field. Each level of nesting is indented by one
@@ -159,7 +150,7 @@ func parseField(words []string, recordType *Layout) (f field, err error) {
 
 func parseKind(name string) (kind, error) {
 	kinds := []string{
-		"bool", "int8", "int16", "uint16", "int32", "int64", "float64", "string", "bytes", "uuid",
+		"bool", "int8", "int16", "uint16", "int32", "int64", "string", "bytes", "uuid",
 		"struct", "struct?",
 	}
 	for i, k := range kinds {

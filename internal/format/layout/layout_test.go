@@ -8,11 +8,10 @@ import (
 
 // Every version of every record type can be decoded from zeros, which make strings and arrays null or empty.
 func TestEveryLayout(t *testing.T) {
-	if n := len(Names()); n < 80 {
+	if n := len(table()); n < 55 {
 		t.Fatalf("%d record types", n)
 	}
-	for _, name := range Names() {
-		l := Find(name)
+	for name, l := range table() {
 		for v := l.Low; v <= l.High; v++ {
 			text, _, err := l.JSON(nil, make([]byte, 4096), v, nil)
 			if err != nil || !json.Valid(text) {
@@ -58,7 +57,7 @@ func TestFloat_FormatsAsJava(t *testing.T) {
 }
 
 func FuzzJSON(f *testing.F) {
-	f.Add("RegisterBrokerRecord", []byte{1, 2, 3}, int16(4))
+	f.Add("TransactionLogValue", []byte{1, 2, 3}, int16(1))
 	f.Add("GroupMetadataValue", make([]byte, 64), int16(3))
 	f.Fuzz(func(t *testing.T, name string, b []byte, version int16) {
 		l := Find(name)

@@ -117,7 +117,7 @@ func DecodeMetadata(b []byte) (m Metadata, version int16, err error) {
 	if c.err != nil || key > 0x7fff || v > 0x7fff {
 		return nil, 0, fmt.Errorf("%w: truncated or invalid metadata frame", ErrCorrupt)
 	}
-	m = newMetadata(Key(key))
+	m = NewMetadata(Key(key))
 	if m == nil || int16(v) > m.Latest() {
 		return &Unknown{Type: Key(key), Raw: b}, int16(v), nil
 	}
@@ -131,72 +131,57 @@ func DecodeMetadata(b []byte) (m Metadata, version int16, err error) {
 	return m, int16(v), nil
 }
 
-func newMetadata(k Key) Metadata {
-	switch k {
-	case KeyRegisterBroker:
-		return &RegisterBroker{}
-	case KeyUnregisterBroker:
-		return &UnregisterBroker{}
-	case KeyTopic:
-		return &Topic{}
-	case KeyPartition:
-		return &Partition{}
-	case KeyConfig:
-		return &Config{}
-	case KeyPartitionChange:
-		return NewPartitionChange()
-	case KeyFenceBroker:
-		return &FenceBroker{}
-	case KeyUnfenceBroker:
-		return &UnfenceBroker{}
-	case KeyRemoveTopic:
-		return &RemoveTopic{}
-	case KeyFeatureLevel:
-		return &FeatureLevel{}
-	case KeyProducerIDs:
-		return &ProducerIDs{}
-	case KeyBrokerRegistrationChange:
-		return &BrokerRegistrationChange{}
-	case KeyNoOp:
-		return &NoOp{}
-	default:
-		return newRareMetadata(k)
-	}
+// NullString is what DecodeLeniently stores for null in a field of type string. It is not valid UTF-8, so no
+// string that Kafka writes equals it.
+const NullString = "\xff\x00null string\x00\xff"
+
+// DecodeLeniently decodes body, the bytes after a record's frame, into m and returns the bytes that follow
+// the record. It is for tools that show damaged logs, and a server must never apply its result. Unlike
+// DecodeMetadata it accepts null in every string, byte slice and array, and tagged fields that are out of order
+// or longer than their value. It only fails if a field cannot be read. A slice is nil for null, never for empty.
+func DecodeLeniently(m Metadata, version int16, body []byte) (rest []byte, err error) {
+	c := coder{b: body, decoding: true, lenient: true}
+	m.code(&c, version)
+	return c.b, c.err
 }
 
-func newRareMetadata(k Key) Metadata {
-	switch k {
-	case KeyDelegationToken:
-		return &DelegationToken{}
-	case KeyUserScramCredential:
-		return &UserScramCredential{}
-	case KeyClientQuota:
-		return &ClientQuota{}
-	case KeyAccessControlEntry:
-		return &AccessControlEntry{}
-	case KeyRemoveAccessControlEntry:
-		return &RemoveAccessControlEntry{}
-	case KeyZkMigrationState:
-		return &ZkMigrationState{}
-	case KeyRemoveUserScram:
-		return &RemoveUserScram{}
-	case KeyBeginTransaction:
-		return &BeginTransaction{}
-	case KeyEndTransaction:
-		return &EndTransaction{}
-	case KeyAbortTransaction:
-		return &AbortTransaction{}
-	case KeyRemoveDelegationToken:
-		return &RemoveDelegationToken{}
-	case KeyRegisterController:
-		return &RegisterController{}
-	case KeyClearELR:
-		return &ClearELR{}
-	case KeyUnregisterController:
-		return &UnregisterController{}
-	default:
+// NewMetadata returns a record of the given type whose tagged fields have their defaults, or nil if the type
+// is unknown.
+func NewMetadata(k Key) Metadata {
+	if int(k) >= len(constructors) || constructors[k] == nil {
 		return nil
 	}
+	return constructors[k]()
+}
+
+var constructors = [...]func() Metadata{
+	KeyRegisterBroker:           func() Metadata { return &RegisterBroker{} },
+	KeyUnregisterBroker:         func() Metadata { return &UnregisterBroker{} },
+	KeyTopic:                    func() Metadata { return &Topic{} },
+	KeyPartition:                func() Metadata { return &Partition{} },
+	KeyConfig:                   func() Metadata { return &Config{} },
+	KeyPartitionChange:          func() Metadata { return NewPartitionChange() },
+	KeyFenceBroker:              func() Metadata { return &FenceBroker{} },
+	KeyUnfenceBroker:            func() Metadata { return &UnfenceBroker{} },
+	KeyRemoveTopic:              func() Metadata { return &RemoveTopic{} },
+	KeyDelegationToken:          func() Metadata { return &DelegationToken{} },
+	KeyUserScramCredential:      func() Metadata { return &UserScramCredential{} },
+	KeyFeatureLevel:             func() Metadata { return &FeatureLevel{} },
+	KeyClientQuota:              func() Metadata { return &ClientQuota{} },
+	KeyProducerIDs:              func() Metadata { return &ProducerIDs{} },
+	KeyBrokerRegistrationChange: func() Metadata { return &BrokerRegistrationChange{} },
+	KeyAccessControlEntry:       func() Metadata { return &AccessControlEntry{} },
+	KeyRemoveAccessControlEntry: func() Metadata { return &RemoveAccessControlEntry{} },
+	KeyNoOp:                     func() Metadata { return &NoOp{} },
+	KeyZkMigrationState:         func() Metadata { return &ZkMigrationState{} },
+	KeyRemoveUserScram:          func() Metadata { return &RemoveUserScram{} },
+	KeyBeginTransaction:         func() Metadata { return &BeginTransaction{} },
+	KeyEndTransaction:           func() Metadata { return &EndTransaction{} },
+	KeyAbortTransaction:         func() Metadata { return &AbortTransaction{} },
+	KeyRemoveDelegationToken:    func() Metadata { return &RemoveDelegationToken{} },
+	KeyRegisterController:       func() Metadata { return &RegisterController{} },
+	KeyClearELR:                 func() Metadata { return &ClearELR{} },
+	KeyUnregisterController:     func() Metadata { return &UnregisterController{} },
 }
 
 // Reserved reports whether the id is one that never identifies a directory: its high half is zero and its low

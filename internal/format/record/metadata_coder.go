@@ -17,6 +17,7 @@ type Tag struct {
 type coder struct {
 	b        []byte
 	decoding bool
+	lenient  bool  // see DecodeLeniently
 	err      error // the first decoding error; after it, no more bytes are read
 }
 
@@ -25,6 +26,13 @@ func (c *coder) fail(what string) {
 		c.err = fmt.Errorf("%w: %s", ErrCorrupt, what)
 	}
 	c.b = nil
+}
+
+// failIfStrict is fail for an invalid encoding after which the next field can still be found.
+func (c *coder) failIfStrict(what string) {
+	if !c.lenient {
+		c.fail(what)
+	}
 }
 
 func (c *coder) take(n uint64) []byte {
@@ -124,6 +132,10 @@ func (c *coder) string(v *string) {
 		return
 	}
 	n := c.uvarint()
+	if n == 0 && c.lenient {
+		*v = NullString
+		return
+	}
 	if n == 0 {
 		c.fail("null string")
 		return
@@ -157,7 +169,7 @@ func (c *coder) bytes(v *[]byte) {
 	}
 	n := c.uvarint()
 	if n == 0 {
-		c.fail("null bytes")
+		c.failIfStrict("null bytes")
 		return
 	}
 	*v = c.take(n - 1)
@@ -180,7 +192,7 @@ func codeArray[T any](c *coder, v *[]T, nullable bool, min int, codeElement func
 	n := c.uvarint()
 	if n == 0 {
 		if !nullable {
-			c.fail("null array")
+			c.failIfStrict("null array")
 		}
 		*v = nil
 		return
@@ -190,7 +202,7 @@ func codeArray[T any](c *coder, v *[]T, nullable bool, min int, codeElement func
 		c.fail("array longer than its record")
 		return
 	}
-	if n == 0 && !nullable {
+	if n == 0 && !nullable && !c.lenient {
 		*v = nil
 		return
 	}
@@ -261,7 +273,7 @@ func (c *coder) readTags(extra *[]Tag, known []knownTag) {
 		number := uint32(c.uvarint())
 		value := c.take(c.uvarint())
 		if int64(number) <= last {
-			c.fail("tagged fields out of order")
+			c.failIfStrict("tagged fields out of order")
 		}
 		if c.err != nil {
 			return
@@ -279,7 +291,7 @@ func (c *coder) readTags(extra *[]Tag, known []knownTag) {
 		c.b = value
 		known[i].code()
 		if c.err == nil && len(c.b) > 0 {
-			c.fail("tagged field longer than its value")
+			c.failIfStrict("tagged field longer than its value")
 		}
 		if c.err == nil {
 			c.b = outer

@@ -3,16 +3,16 @@ package record
 // RegisterBroker replaces a broker's registration entirely.
 type RegisterBroker struct {
 	BrokerID             NodeID
-	Migrating            bool // a broker in ZooKeeper mode that is migrating to KRaft
+	Migrating            bool `dump:"isMigratingZkBroker,2+"` // from ZooKeeper mode to KRaft
 	IncarnationID        UUID
 	BrokerEpoch          int64
 	EndPoints            []EndPoint
 	Features             []Feature
 	Rack                 *string
 	Fenced               bool
-	InControlledShutdown bool
-	LogDirs              []UUID
-	CordonedLogDirs      []UUID // nil if unknown
+	InControlledShutdown bool   `dump:",1+"`
+	LogDirs              []UUID `dump:",taggedEmpty"`
+	CordonedLogDirs      []UUID `dump:",tagged"` // nil if unknown
 	Tags                 []Tag
 }
 
@@ -20,15 +20,16 @@ type RegisterBroker struct {
 type EndPoint struct {
 	Name, Host string
 	Port       uint16
-	Protocol   int16
+	Protocol   int16 `dump:"securityProtocol"`
 	Tags       []Tag
 }
 
 // Feature is the range of one feature's levels that a node supports.
 type Feature struct {
-	Name     string
-	Min, Max int16
-	Tags     []Tag
+	Name string
+	Min  int16 `dump:"minSupportedVersion"`
+	Max  int16 `dump:"maxSupportedVersion"`
+	Tags []Tag
 }
 
 // Key returns the record's type.
@@ -123,16 +124,16 @@ type Partition struct {
 	PartitionID    int32
 	TopicID        UUID
 	Replicas       []NodeID
-	ISR            []NodeID
-	Removing       []NodeID
-	Adding         []NodeID
+	ISR            []NodeID `dump:"isr"`
+	Removing       []NodeID `dump:"removingReplicas"`
+	Adding         []NodeID `dump:"addingReplicas"`
 	Leader         NodeID
+	RecoveryState  int8 `dump:"leaderRecoveryState,tagged"`
 	LeaderEpoch    int32
 	PartitionEpoch int32
-	Directories    []UUID
-	RecoveryState  int8
-	ELR            []NodeID // eligible leader replicas; nil if there never were any
-	LastKnownELR   []NodeID // nil if there never were any
+	Directories    []UUID   `dump:",1+"`
+	ELR            []NodeID `dump:"eligibleLeaderReplicas,tagged"` // nil if there never were any
+	LastKnownELR   []NodeID `dump:",tagged"`                       // nil if there never were any
 	Tags           []Tag
 }
 
@@ -198,15 +199,15 @@ const (
 type PartitionChange struct {
 	PartitionID   int32
 	TopicID       UUID
-	ISR           []NodeID
-	Leader        NodeID
-	Replicas      []NodeID
-	Removing      []NodeID
-	Adding        []NodeID
-	RecoveryState int8
-	ELR           []NodeID
-	LastKnownELR  []NodeID
-	Directories   []UUID
+	ISR           []NodeID `dump:"isr,tagged"`
+	Leader        NodeID   `dump:",tagged"`
+	Replicas      []NodeID `dump:",tagged"`
+	Removing      []NodeID `dump:"removingReplicas,tagged"`
+	Adding        []NodeID `dump:"addingReplicas,tagged"`
+	RecoveryState int8     `dump:"leaderRecoveryState,tagged"`
+	Directories   []UUID   `dump:",tagged"`
+	ELR           []NodeID `dump:"eligibleLeaderReplicas,tagged"`
+	LastKnownELR  []NodeID `dump:",tagged"`
 	Tags          []Tag
 }
 
@@ -247,7 +248,7 @@ func (r *PartitionChange) code(c *coder, v int16) {
 
 // FenceBroker fences a broker. It is only written below metadata.version 3.3-IV2.
 type FenceBroker struct {
-	BrokerID NodeID
+	BrokerID NodeID `dump:"id"`
 	Epoch    int64
 	Tags     []Tag
 }
@@ -266,7 +267,7 @@ func (r *FenceBroker) code(c *coder, _ int16) {
 
 // UnfenceBroker unfences a broker. It is only written below metadata.version 3.3-IV2.
 type UnfenceBroker struct {
-	BrokerID NodeID
+	BrokerID NodeID `dump:"id"`
 	Epoch    int64
 	Tags     []Tag
 }
@@ -303,7 +304,7 @@ func (r *RemoveTopic) code(c *coder, _ int16) {
 // FeatureLevel finalizes a feature; level 0 removes it.
 type FeatureLevel struct {
 	Name  string
-	Level int16
+	Level int16 `dump:"featureLevel"`
 	Tags  []Tag
 }
 
@@ -344,10 +345,10 @@ func (r *ProducerIDs) code(c *coder, _ int16) {
 type BrokerRegistrationChange struct {
 	BrokerID             NodeID
 	BrokerEpoch          int64
-	Fenced               int8   // 1 fences, -1 unfences, 0 changes nothing
-	InControlledShutdown int8   // 1 starts a controlled shutdown, 0 changes nothing
-	LogDirs              []UUID // empty if unchanged
-	CordonedLogDirs      []UUID // nil if unchanged
+	Fenced               int8   `dump:",tagged"`      // 1 fences, -1 unfences, 0 changes nothing
+	InControlledShutdown int8   `dump:",tagged"`      // 1 starts a controlled shutdown, 0 changes nothing
+	LogDirs              []UUID `dump:",taggedEmpty"` // empty if unchanged
+	CordonedLogDirs      []UUID `dump:",tagged"`      // nil if unchanged
 	Tags                 []Tag
 }
 

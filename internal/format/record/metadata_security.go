@@ -4,9 +4,9 @@ package record
 type DelegationToken struct {
 	Owner, Requester string
 	Renewers         []string
-	IssueTime        int64
-	MaxTime          int64
-	ExpirationTime   int64
+	IssueTime        int64 `dump:"issueTimestamp"`
+	MaxTime          int64 `dump:"maxTimestamp"`
+	ExpirationTime   int64 `dump:"expirationTimestamp"`
 	TokenID          string
 	Tags             []Tag
 }
@@ -74,15 +74,15 @@ func (r *RemoveUserScram) code(c *coder, _ int16) {
 
 // QuotaEntity is one component of the entity that a quota applies to. A nil Name means the default entity.
 type QuotaEntity struct {
-	Type string
-	Name *string
+	Type string  `dump:"entityType"`
+	Name *string `dump:"entityName"`
 	Tags []Tag
 }
 
 // ClientQuota sets or removes one quota of one entity.
 type ClientQuota struct {
 	Entity []QuotaEntity
-	Name   string
+	Name   string `dump:"key"`
 	Value  float64
 	Remove bool
 	Tags   []Tag
@@ -108,7 +108,7 @@ func (r *ClientQuota) code(c *coder, _ int16) {
 
 // AccessControlEntry adds an ACL with the given id.
 type AccessControlEntry struct {
-	ID             UUID
+	ID             UUID `dump:"id"`
 	ResourceType   int8
 	ResourceName   string
 	PatternType    int8
@@ -139,7 +139,7 @@ func (r *AccessControlEntry) code(c *coder, _ int16) {
 
 // RemoveAccessControlEntry removes an ACL.
 type RemoveAccessControlEntry struct {
-	ID   UUID
+	ID   UUID `dump:"id"`
 	Tags []Tag
 }
 
@@ -156,7 +156,7 @@ func (r *RemoveAccessControlEntry) code(c *coder, _ int16) {
 
 // ZkMigrationState records the stage that a migration from ZooKeeper has reached.
 type ZkMigrationState struct {
-	State int8
+	State int8 `dump:"zkMigrationState"`
 	Tags  []Tag
 }
 
@@ -173,7 +173,7 @@ func (r *ZkMigrationState) code(c *coder, _ int16) {
 
 // BeginTransaction opens a metadata transaction.
 type BeginTransaction struct {
-	Name *string
+	Name *string `dump:",tagged"`
 	Tags []Tag
 }
 
@@ -200,7 +200,7 @@ func (r *EndTransaction) code(c *coder, _ int16) { c.tags(&r.Tags) }
 
 // AbortTransaction drops a metadata transaction's records.
 type AbortTransaction struct {
-	Reason *string
+	Reason *string `dump:",tagged"`
 	Tags   []Tag
 }
 

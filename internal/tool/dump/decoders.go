@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/layout"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // recordDecoder turns a record's key and value into text. A nil key or payload is not printed.
@@ -118,18 +119,6 @@ func decodeCoordinatorRecord(rec *batch.Record, offset int64, types []string, fo
 	return key, fmt.Appendf(nil, `{"version":"%d","data":%s}`, version, payload), nil
 }
 
-// metadataTypes are the record types of the metadata log by their keys.
-func metadataTypes() []string {
-	return []string{
-		"RegisterBroker", "UnregisterBroker", "Topic", "Partition", "Config", "PartitionChange", "",
-		"FenceBroker", "UnfenceBroker", "RemoveTopic", "DelegationToken", "UserScramCredential", "FeatureLevel", "",
-		"ClientQuota", "ProducerIds", "", "BrokerRegistrationChange", "AccessControlEntry",
-		"RemoveAccessControlEntry", "NoOp", "ZkMigrationState", "RemoveUserScramCredential", "BeginTransaction",
-		"EndTransaction", "AbortTransaction", "RemoveDelegationToken", "RegisterController", "ClearElr",
-		"UnregisterController",
-	}
-}
-
 // readFrame reads the frame version, type and version that begin a record of the metadata log or of
 // __remote_log_metadata.
 func readFrame(b []byte) (typ, version int, rest []byte, err error) {
@@ -160,23 +149,22 @@ func metadataJSON(value []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	types := metadataTypes()
-	if typ >= len(types) || types[typ] == "" {
+	m := record.NewMetadata(record.Key(typ))
+	if m == nil {
 		return nil, fmt.Errorf("Unknown metadata id %d", typ)
 	}
-	l := layout.Find(types[typ] + "Record")
-	if version > int(l.High) {
-		return nil, fmt.Errorf("Can't read version %d of %sRecord", version, types[typ])
+	name := layout.MetadataName(m)
+	if version > int(m.Latest()) {
+		return nil, fmt.Errorf("Can't read version %d of %s", version, name)
 	}
-	json, left, err := l.JSON(nil, rest, int16(version), nil)
-	if err == nil && len(left) > 0 {
-		err = fmt.Errorf("Found %d byte(s) of garbage after %s", len(left), javaConstantName(types[typ]+"Record"))
-	}
+	json, trailing, err := layout.MetadataJSON(m, int16(version), rest)
 	if err != nil {
 		return nil, err
 	}
-	return fmt.Appendf(nil, `{"type":"%s","version":%d,"data":%s}`, javaConstantName(types[typ]+"Record"), version,
-		json), nil
+	if len(trailing) > 0 {
+		return nil, fmt.Errorf("Found %d byte(s) of garbage after %s", len(trailing), javaConstantName(name))
+	}
+	return fmt.Appendf(nil, `{"type":"%s","version":%d,"data":%s}`, javaConstantName(name), version, json), nil
 }
 
 // javaConstantName spells a name like a Java constant: RegisterBrokerRecord becomes REGISTER_BROKER_RECORD.

@@ -80,14 +80,14 @@ func (r *remoteRecord) format(typ int) string {
 	id := fmt.Sprintf("remoteLogSegmentId=RemoteLogSegmentId{topicIdPartition=%s, id=%s}",
 		r.RemoteLogSegmentID.TopicIDPartition, r.RemoteLogSegmentID.ID)
 	switch typ {
-	case 1:
+	case 1: // RemoteLogSegmentMetadataUpdate
 		return fmt.Sprintf("{%s, customMetadata=%s, state=%s, eventTimestampMs=%d, brokerId=%d}", id, custom, state,
 			r.EventTimestampMs, r.BrokerID)
-	case 2:
+	case 2: // RemotePartitionDeleteMetadata
 		return fmt.Sprintf("{topicPartition=%s, state=%s, eventTimestampMs=%d, brokerId=%d}", r.TopicIDPartition,
 			stateName(r.PartitionDeleteState, "DELETE_PARTITION_MARKED", "DELETE_PARTITION_STARTED",
 				"DELETE_PARTITION_FINISHED"), r.EventTimestampMs, r.BrokerID)
-	case 3:
+	case 3: // RemoteLogSegmentMetadataSnapshot
 		id = "segmentId=" + r.SegmentID
 	}
 	var epochs []string

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalda/kalda/internal/format/batch"
 	"github.com/kalda/kalda/internal/format/layout"
+	"github.com/kalda/kalda/internal/format/record"
 )
 
 // segmentFile reads batches out of a segment, one at a time, at any position.
@@ -238,16 +239,16 @@ func (d *logDumper) printControlRecord(rec *batch.Record) error {
 		return fmt.Errorf("org.apache.kafka.common.InvalidRecordException: Invalid value size found for control record key. "+
 			"Must have at least 4 bytes, but found only %d", len(rec.Key))
 	}
-	typ := int16(binary.BigEndian.Uint16(rec.Key[2:]))
-	switch typ {
-	case 0, 1:
+	typ := record.ControlType(binary.BigEndian.Uint16(rec.Key[2:]))
+	switch {
+	case typ == record.ControlAbort || typ == record.ControlCommit:
 		if len(rec.Value) < 6 {
 			return fmt.Errorf("org.apache.kafka.common.InvalidRecordException: the end marker has %d bytes",
 				len(rec.Value))
 		}
 		fmt.Fprintf(d.out, " endTxnMarker: %s coordinatorEpoch: %d", []string{"ABORT", "COMMIT"}[typ],
 			int32(binary.BigEndian.Uint32(rec.Value[2:])))
-	case 2, 3, 4, 5, 6:
+	case typ >= record.ControlLeaderChange && typ <= record.ControlKRaftVoters:
 		kinds := []struct{ label, name string }{
 			{"LeaderChange:", "LeaderChangeMessage"},
 			{"SnapshotHeader", "SnapshotHeaderRecord"},
@@ -255,7 +256,7 @@ func (d *logDumper) printControlRecord(rec *batch.Record) error {
 			{"KRaftVersion", "KRaftVersionRecord"},
 			{"KRaftVoters", "VotersRecord"},
 		}
-		k := kinds[typ-2]
+		k := kinds[typ-record.ControlLeaderChange]
 		if len(rec.Value) < 2 {
 			return layout.ErrShort
 		}
