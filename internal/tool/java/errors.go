@@ -117,57 +117,40 @@ func Throwable(err error, call string) string {
 	return text
 }
 
-// ExceptionClass returns the class of Apache Kafka's exception for an error code. Most classes are named
-// after the code, and the switch lists those that are not.
+// irregularClasses are the exceptions whose names cannot be derived from the name of their error code.
+var irregularClasses = map[int16]string{
+	kerr.UnknownServerError.Code:                 "UnknownServerException",
+	kerr.CorruptMessage.Code:                     "CorruptRecordException",
+	kerr.RequestTimedOut.Code:                    "TimeoutException",
+	kerr.MessageTooLarge.Code:                    "RecordTooLargeException",
+	kerr.OffsetMetadataTooLarge.Code:             "OffsetMetadataTooLarge",
+	kerr.NetworkException.Code:                   "NetworkException",
+	kerr.CoordinatorLoadInProgress.Code:          "CoordinatorLoadInProgressException",
+	kerr.InvalidTopicException.Code:              "InvalidTopicException",
+	kerr.TopicAuthorizationFailed.Code:           "TopicAuthorizationException",
+	kerr.GroupAuthorizationFailed.Code:           "GroupAuthorizationException",
+	kerr.ClusterAuthorizationFailed.Code:         "ClusterAuthorizationException",
+	kerr.TopicAlreadyExists.Code:                 "TopicExistsException",
+	kerr.InvalidPartitions.Code:                  "InvalidPartitionsException",
+	kerr.InvalidConfig.Code:                      "InvalidConfigurationException",
+	kerr.UnsupportedForMessageFormat.Code:        "UnsupportedForMessageFormatException",
+	kerr.PolicyViolation.Code:                    "PolicyViolationException",
+	kerr.TransactionalIDAuthorizationFailed.Code: "TransactionalIdAuthorizationException",
+	kerr.KafkaStorageError.Code:                  "KafkaStorageException",
+	kerr.DelegationTokenAuthDisabled.Code:        "DelegationTokenDisabledException",
+	kerr.DelegationTokenRequestNotAllowed.Code:   "UnsupportedByAuthenticationException",
+	kerr.DelegationTokenAuthorizationFailed.Code: "DelegationTokenAuthorizationException",
+	kerr.NonEmptyGroup.Code:                      "GroupNotEmptyException",
+}
+
+// ExceptionClass returns the class of Apache Kafka's exception for an error code.
 func ExceptionClass(code int16) string {
 	const prefix = "org.apache.kafka.common.errors."
-	switch code {
-	case -1:
-		return prefix + "UnknownServerException"
-	case 2:
-		return prefix + "CorruptRecordException"
-	case 7:
-		return prefix + "TimeoutException"
-	case 10:
-		return prefix + "RecordTooLargeException"
-	case 12:
-		return prefix + "OffsetMetadataTooLarge"
-	case 13:
-		return prefix + "NetworkException"
-	case 14:
-		return prefix + "CoordinatorLoadInProgressException"
-	case 17:
-		return prefix + "InvalidTopicException"
-	case 29:
-		return prefix + "TopicAuthorizationException"
-	case 30:
-		return prefix + "GroupAuthorizationException"
-	case 31:
-		return prefix + "ClusterAuthorizationException"
-	case 36:
-		return prefix + "TopicExistsException"
-	case 37:
-		return prefix + "InvalidPartitionsException"
-	case 40:
-		return prefix + "InvalidConfigurationException"
-	case 43:
-		return prefix + "UnsupportedForMessageFormatException"
-	case 44:
-		return prefix + "PolicyViolationException"
-	case 53:
-		return prefix + "TransactionalIdAuthorizationException"
-	case 56:
-		return prefix + "KafkaStorageException"
-	case 61:
-		return prefix + "DelegationTokenDisabledException"
-	case 64:
-		return prefix + "UnsupportedByAuthenticationException"
-	case 65:
-		return prefix + "DelegationTokenAuthorizationException"
-	case 87:
+	if class, ok := irregularClasses[code]; ok {
+		return prefix + class
+	}
+	if code == kerr.InvalidRecord.Code {
 		return "org.apache.kafka.common.InvalidRecordException"
-	case 68:
-		return prefix + "GroupNotEmptyException"
 	}
 	e := kerr.TypedErrorForCode(code)
 	if e == nil {

@@ -43,12 +43,9 @@ func TestExceptionNames(t *testing.T) {
 	const prefix = "org.apache.kafka.common.errors."
 	for code, want := range map[int16]string{
 		3: "UnknownTopicOrPartitionException", 68: "GroupNotEmptyException",
-		69: "GroupIdNotFoundException", 36: "TopicExistsException", 40: "InvalidConfigException",
+		69: "GroupIdNotFoundException", 36: "TopicExistsException", 40: "InvalidConfigurationException",
 		86: "GroupSubscribedToTopicException", 42: "InvalidRequestException", 17: "InvalidTopicException",
 	} {
-		if code == 40 {
-			want = "InvalidConfigurationException"
-		}
 		if got := ExceptionClass(code); got != prefix+want {
 			t.Errorf("%d: %s, want %s", code, got, want)
 		}
