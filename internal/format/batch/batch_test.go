@@ -93,12 +93,12 @@ func TestBuildAndReadEachCodec(t *testing.T) {
 			}
 			equalRecords(t, got, rs)
 			r := rules()
-			ck, rej := Check(v, 1000, &r, nil)
+			checked, rej := Check(v, 1000, &r, nil)
 			if rej != nil {
 				t.Fatalf("codec %d: %s", c, rej.Message)
 			}
-			if want := int64(1000 + min(n-1, 6)); ck.MaxTimestamp != want || v.MaxTimestamp() != want || ck.Rebuilt {
-				t.Fatalf("max timestamp %d, header %d, want %d", ck.MaxTimestamp, v.MaxTimestamp(), want)
+			if want := int64(1000 + min(n-1, 6)); checked.MaxTimestamp != want || v.MaxTimestamp() != want || checked.Rebuilt {
+				t.Fatalf("max timestamp %d, header %d, want %d", checked.MaxTimestamp, v.MaxTimestamp(), want)
 			}
 		}
 	}
@@ -113,18 +113,18 @@ func TestCheckRebuildsForTheTopicsCodec(t *testing.T) {
 				rs := someRecords(500)
 				r := rules()
 				r.Target, r.Level = &to, level
-				ck, rej := Check(build(t, m, rs), 1000, &r, nil)
+				checked, rej := Check(build(t, m, rs), 1000, &r, nil)
 				if rej != nil {
 					t.Fatal(rej)
 				}
-				if ck.Rebuilt != (from != to) || Verify(ck.Batch) != nil {
-					t.Fatalf("%d to %d: rebuilt %v, %v", from, to, ck.Rebuilt, Verify(ck.Batch))
+				if checked.Rebuilt != (from != to) || Verify(checked.Batch) != nil {
+					t.Fatalf("%d to %d: rebuilt %v, %v", from, to, checked.Rebuilt, Verify(checked.Batch))
 				}
 				m.Codec = to
-				if got := ck.Batch.Meta(); got != m {
+				if got := checked.Batch.Meta(); got != m {
 					t.Fatalf("meta %+v, want %+v", got, m)
 				}
-				got, err := readAll(ck.Batch, nil)
+				got, err := readAll(checked.Batch, nil)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -139,21 +139,21 @@ func TestCheckRenumbersOffsets(t *testing.T) {
 		rs := someRecords(4)
 		rs[1].OffsetDelta, rs[2].OffsetDelta = 2, 1
 		r := rules()
-		ck, rej := Check(build(t, meta(c), rs), 1000, &r, nil)
+		checked, rej := Check(build(t, meta(c), rs), 1000, &r, nil)
 		if rej != nil {
 			t.Fatal(rej)
 		}
 		rs[1].OffsetDelta, rs[2].OffsetDelta = 1, 2
-		got, err := readAll(ck.Batch, nil)
-		if err != nil || !ck.Rebuilt {
-			t.Fatal(err, ck.Rebuilt)
+		got, err := readAll(checked.Batch, nil)
+		if err != nil || !checked.Rebuilt {
+			t.Fatal(err, checked.Rebuilt)
 		}
 		equalRecords(t, got, rs)
 	}
 }
 
-// An offset delta of more than 32 bits can't be renumbered as others are: the batch would lose its records from
-// there on.
+// An offset delta of more than 32 bits must be refused. Renumbering would stop there and lose the remaining
+// records.
 func TestCheckRefusesWideOffsets(t *testing.T) {
 	for _, c := range codecs {
 		if _, rej := Check(wideOffset(t, c), 1000, new(rules()), nil); rej == nil || rej.Code != kerr.InvalidRecord {
@@ -162,7 +162,7 @@ func TestCheckRefusesWideOffsets(t *testing.T) {
 	}
 }
 
-// wideOffset is a batch whose third record of five says 2^33-1 for its offset delta.
+// wideOffset returns a batch whose third record of five has the offset delta 2^33-1.
 func wideOffset(t testing.TB, c Codec) View {
 	rs := someRecords(5)
 	rs[2].OffsetDelta = math.MaxInt32
@@ -206,12 +206,12 @@ func TestCheckLogAppendTime(t *testing.T) {
 	v := build(t, meta(None), someRecords(3))
 	r := rules()
 	r.LogAppendTime = true
-	ck, rej := Check(v, 777, &r, nil)
+	checked, rej := Check(v, 777, &r, nil)
 	if rej != nil {
 		t.Fatal(rej)
 	}
-	if ck.MaxTimestamp != 777 || !v.LogAppendTime() || v.MaxTimestamp() != 777 || Verify(v) != nil {
-		t.Fatalf("%+v %v", ck, Verify(v))
+	if checked.MaxTimestamp != 777 || !v.LogAppendTime() || v.MaxTimestamp() != 777 || Verify(v) != nil {
+		t.Fatalf("%+v %v", checked, Verify(v))
 	}
 }
 
@@ -280,7 +280,7 @@ func TestCheckRejects(t *testing.T) {
 	}
 }
 
-func TestTimestampMinusOneIsExempt(t *testing.T) {
+func TestCheckAcceptsRecordWithoutTimestamp(t *testing.T) {
 	m := meta(None)
 	m.BaseTimestamp = -1
 	r := rules()
@@ -290,7 +290,7 @@ func TestTimestampMinusOneIsExempt(t *testing.T) {
 	}
 }
 
-func TestBombs(t *testing.T) {
+func TestDecompressionBombsAreRefused(t *testing.T) {
 	for _, c := range codecs[1:] {
 		v := build(t, meta(c), []Record{{Value: make([]byte, 32<<20)}})
 		d := &Decompressor{MaxBytes: 1 << 20}
@@ -305,7 +305,7 @@ func TestBombs(t *testing.T) {
 	}
 }
 
-func TestForeignCompression(t *testing.T) {
+func TestCompressionOfOtherImplementations(t *testing.T) {
 	raw := bytes.Repeat([]byte("some words that repeat, "), 20000)
 	var linked bytes.Buffer
 	w := lz4.NewWriter(&linked)
@@ -315,20 +315,20 @@ func TestForeignCompression(t *testing.T) {
 	}
 	_, _ = w.Write(raw)
 	_ = w.Close()
-	got, err := unlz4(nil, linked.Bytes(), 1<<30, strict)
+	got, err := decompressLZ4(nil, linked.Bytes(), 1<<30, strict)
 	if err != nil || !bytes.Equal(got, raw) {
 		t.Fatalf("lz4 with checksums and size: %v", err)
 	}
-	enc, err := lz4To(nil, 9, raw)
+	enc, err := compressLZ4(nil, 9, raw)
 	if err != nil {
 		t.Fatal(err)
 	}
 	back := make([]byte, len(raw)+1)
 	if n, err := lz4.NewReader(bytes.NewReader(enc)).Read(back); !bytes.Equal(back[:n], raw) {
-		t.Fatalf("the library reads our frame: %v", err)
+		t.Fatalf("the lz4 library cannot read our frame: %v", err)
 	}
-	bare := snappyTo(nil, raw[:1000])[len(xerialHeader)+4:]
-	if got, err := unsnappy(nil, bare, 1<<20, strict); err != nil || !bytes.Equal(got, raw[:1000]) {
+	bare := compressSnappy(nil, raw[:1000])[len(xerialHeader)+4:]
+	if got, err := decompressSnappy(nil, bare, 1<<20, strict); err != nil || !bytes.Equal(got, raw[:1000]) {
 		t.Fatalf("bare snappy: %v", err)
 	}
 }
@@ -375,7 +375,7 @@ func TestVarints(t *testing.T) {
 		}
 	}
 	if _, p := varint(bytes.Repeat([]byte{0xff}, 10), 0); p != -1 {
-		t.Fatal("eleven bytes")
+		t.Fatal("a varint of more than ten bytes was accepted")
 	}
 }
 
@@ -399,7 +399,7 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// FuzzCheck also compares Check with the plain reader: what one accepts the other reads.
+// FuzzCheck also checks that Reader can read every batch that Check accepts.
 func FuzzCheck(f *testing.F) {
 	for _, c := range codecs {
 		b, _ := Build(nil, meta(c), someRecords(5))
@@ -417,13 +417,13 @@ func FuzzCheck(f *testing.F) {
 		v.SetCRC()
 		r := rules()
 		r.Compacted = compacted
-		ck, rej := Check(v, 1000, &r, d)
+		checked, rej := Check(v, 1000, &r, d)
 		if rej != nil {
 			return
 		}
-		rs, err := readAll(ck.Batch, d)
-		if err != nil || Verify(ck.Batch) != nil || len(rs) != int(ck.Batch.Count()) {
-			t.Fatalf("accepted, then %v, %v, %d records", err, Verify(ck.Batch), len(rs))
+		rs, err := readAll(checked.Batch, d)
+		if err != nil || Verify(checked.Batch) != nil || len(rs) != int(checked.Batch.Count()) {
+			t.Fatalf("accepted, then %v, %v, %d records", err, Verify(checked.Batch), len(rs))
 		}
 		for i, rec := range rs {
 			if rec.OffsetDelta != int32(i) || compacted && rec.Key == nil {
@@ -462,7 +462,7 @@ func BenchmarkCheck(b *testing.B) {
 }
 
 // One large batch is decompressed at a time, and small ones don't wait for it.
-func TestLargeBatchesTakeTurns(t *testing.T) {
+func TestLargeBatchesAreDecompressedOneAtATime(t *testing.T) {
 	packed := func(size int) View {
 		m := NoProducer(0, 0, 1)
 		m.Codec = Zstd
@@ -472,7 +472,7 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 		}
 		return b
 	}
-	large, small := packed(2*quickBytes), packed(quickBytes/2)
+	large, small := packed(2*smallBatchBytes), packed(smallBatchBytes/2)
 	first, err := large.Records(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -490,18 +490,18 @@ func TestLargeBatchesTakeTurns(t *testing.T) {
 	r.Close()
 	select {
 	case <-second:
-		t.Fatal("two large results at a time")
+		t.Fatal("two large batches were decompressed at the same time")
 	default:
 	}
 	first.Close()
-	first.Close() // gives nothing back twice
+	first.Close() // A second Close must not release the lock again.
 	if err := <-second; err != nil {
 		t.Fatal(err)
 	}
-	if _, err := large.Records(&Decompressor{MaxBytes: quickBytes + 1}); !errors.Is(err, ErrTooBig) {
-		t.Errorf("more than the bound: %v", err)
+	if _, err := large.Records(&Decompressor{MaxBytes: smallBatchBytes + 1}); !errors.Is(err, ErrTooBig) {
+		t.Errorf("a batch above the limit: got %v, want ErrTooBig", err)
 	}
-	r, err = large.Records(nil) // the refused one gave its turn back
+	r, err = large.Records(nil) // The refused batch must have released the lock.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ type Header struct {
 	Value []byte // nil is null
 }
 
-// Record is one record of a batch. Key and Value nil are null.
+// Record is one record of a batch. A nil Key or Value is null.
 type Record struct {
 	OffsetDelta    int32
 	TimestampDelta int64
@@ -19,13 +19,13 @@ type Record struct {
 	Headers        []Header
 }
 
-// Meta is what Build writes into a batch's header beside what the records tell.
+// Meta holds the fields of a batch's header that Build cannot derive from the records.
 type Meta struct {
 	BaseOffset    Offset
 	LeaderEpoch   Epoch
 	BaseTimestamp int64 // ms
 	Codec         Codec
-	ProducerID    int64 // -1 for none; so are ProducerEpoch and BaseSequence
+	ProducerID    int64 // -1 without a producer, as are ProducerEpoch and BaseSequence
 	ProducerEpoch int16
 	BaseSequence  int32
 	Transactional bool
@@ -33,7 +33,7 @@ type Meta struct {
 	LogAppendTime bool
 }
 
-// NoProducer is the Meta of a batch without idempotence.
+// NoProducer returns the Meta of a batch without idempotence.
 func NoProducer(base Offset, epoch Epoch, ms int64) Meta {
 	return Meta{
 		BaseOffset: base, LeaderEpoch: epoch, BaseTimestamp: ms,
@@ -41,10 +41,10 @@ func NoProducer(base Offset, epoch Epoch, ms int64) Meta {
 	}
 }
 
-// MaxRecordOverhead bounds the bytes that a record without headers takes beside its key and value.
+// MaxRecordOverhead is the most that a record without headers takes in addition to its key and value.
 const MaxRecordOverhead = 24
 
-// MaxRecordsSize bounds the bytes that records without headers take in an uncompressed batch.
+// MaxRecordsSize returns the most bytes that records without headers can take in an uncompressed batch.
 func MaxRecordsSize(records []Record) (size int) {
 	for i := range records {
 		size += MaxRecordOverhead + len(records[i].Key) + len(records[i].Value)
@@ -91,11 +91,11 @@ func bytesLen(v []byte) int {
 	return varintLen(int64(len(v))) + len(v)
 }
 
-// Build appends one whole batch to dst: the records as given (their deltas too), compressed by m.Codec at
-// the codec's default level, with sizes, times and checksum filled in.
+// Build appends a complete batch to dst. It keeps the records' deltas as given, compresses with m.Codec at
+// the default level, and fills in the sizes, the maximum timestamp and the checksum.
 func Build(dst []byte, m Meta, recs []Record) ([]byte, error) {
 	if len(recs) == 0 {
-		return dst, fmt.Errorf("batch at offset %d without records", m.BaseOffset)
+		return dst, fmt.Errorf("cannot build a batch without records at offset %d", m.BaseOffset)
 	}
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -128,7 +128,7 @@ func Build(dst []byte, m Meta, recs []Record) ([]byte, error) {
 	return dst, nil
 }
 
-// putHeader writes everything that m tells into v's header.
+// putHeader writes the fields of m, the length and the magic byte into v's header.
 func (v View) putHeader(m *Meta) {
 	a := uint16(m.Codec)
 	if m.LogAppendTime {
@@ -156,7 +156,7 @@ func (v View) putCounts(lastDelta, count int32) {
 	binary.BigEndian.PutUint32(v[posCount:], uint32(count))
 }
 
-// Meta reads back what Build wrote.
+// Meta returns the header fields from which Build would create this batch.
 func (v View) Meta() Meta {
 	return Meta{
 		BaseOffset: v.BaseOffset(), LeaderEpoch: v.LeaderEpoch(),

@@ -9,52 +9,53 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Rules are what a topic asks of a client's batch.
+// Rules are the topic settings that a client's batch is validated against.
 type Rules struct {
 	MaxBytes      int    // max.message.bytes, of the batch as stored
-	Compacted     bool   // cleanup.policy has compact: keys are mandatory
+	Compacted     bool   // cleanup.policy includes compact, so every record needs a key
 	LogAppendTime bool   // message.timestamp.type
 	BeforeMaxMs   int64  // message.timestamp.before.max.ms
 	AfterMaxMs    int64  // message.timestamp.after.max.ms
-	Target        *Codec // compression.type; nil keeps the producer's
-	Level         int    // of Target; DefaultLevel
+	Target        *Codec // compression.type; nil keeps the producer's codec
+	Level         int    // the compression level for Target, or DefaultLevel
 
 	// MaxRecordBytes is max.decompressed.message.bytes, which limits each record of a compressed batch, without
 	// its length field. 0 is no limit. The Decompressor limits the batch as a whole.
 	MaxRecordBytes int
 }
 
-// Checked is a batch fit to be stamped and appended.
+// Checked is a validated batch that is ready for Stamp and for appending to the log.
 type Checked struct {
-	Batch        View // what was given, its times and checksum set; or a new one if it had to be rebuilt
+	Batch        View // the given batch with its timestamp and checksum updated, or a new one if Rebuilt
 	MaxTimestamp int64
 	Rebuilt      bool
 }
 
-// Reject is why a client's batch is refused.
+// Reject describes why a client's batch is refused.
 type Reject struct {
 	Code    kerr.Code
 	Message string
-	Records []RecordError // the records at fault, if single ones are
+	Records []RecordError // the invalid records, if the error lies in individual records
 }
 
-// RecordError is the fault of one record.
+// RecordError describes why one record is invalid.
 type RecordError struct {
 	Index   int32
 	Message string
 }
 
-// Error makes a Reject an error.
+// Error returns the message for the client.
 func (r *Reject) Error() string { return r.Message }
 
 func rejectf(code kerr.Code, format string, args ...any) *Reject {
 	return &Reject{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Check is everything that a leader asks of one batch of a client before it goes into the log:
-// structure, size, checksum, every record, timestamps, and the topic's codec. It may write the
-// batch's maximum timestamp, timestamp type and checksum in place. A good uncompressed batch costs one pass
-// for the checksum, one over the records, and no allocation.
+// Check validates a client's batch before the leader appends it: its structure, size and checksum, every
+// record, and the timestamps. It rebuilds the batch if the topic requires another codec or the offsets are
+// not consecutive. Otherwise it may update the maximum timestamp, the timestamp type and the checksum in
+// place. A valid uncompressed batch costs one pass for the checksum, one pass over the records, and no
+// allocation.
 func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {
 	if rej := checkHeader(v, r); rej != nil {
 		return Checked{}, rej
@@ -64,7 +65,7 @@ func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {
 	if codec != None {
 		u, err := d.decompress(codec, raw, strict)
 		if err != nil {
-			return Checked{}, rejectDecoding(err)
+			return Checked{}, rejectDecompression(err)
 		}
 		defer u.free()
 		raw = *u.buf
@@ -72,13 +73,13 @@ func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {
 			return Checked{}, rej
 		}
 	}
-	lim := limitsOf(v, now, r)
+	lim := newRecordLimits(v, now, r)
 	t, ok := lim.scan(raw, v.Count())
 	if !ok {
-		return Checked{}, explainStructure(raw, v.Count())
+		return Checked{}, rejectStructure(raw, v.Count())
 	}
-	if t.faults || v.LogAppendTime() {
-		return Checked{}, lim.explainRecords(v, raw, r, now)
+	if t.invalidRecords || v.LogAppendTime() {
+		return Checked{}, lim.rejectInvalidRecords(v, raw, r, now)
 	}
 	c := Checked{Batch: v, MaxTimestamp: t.maxTimestamp}
 	if r.LogAppendTime {
@@ -91,10 +92,10 @@ func Check(v View, now int64, r *Rules, d *Decompressor) (Checked, *Reject) {
 	return c, nil
 }
 
-// checkHeader is what can be told without the records; the checksum comes after the cheap tests.
+// checkHeader runs the checks that do not decode records. The checksum is computed after the cheap ones.
 func checkHeader(v View, r *Rules) *Reject {
 	if len(v) < HeaderSize || v.Size() != len(v) {
-		return rejectf(kerr.CorruptMessage, "Record batch of %d bytes is smaller than its header or than it says",
+		return rejectf(kerr.CorruptMessage, "Record batch of %d bytes is shorter than a header or disagrees with its length field",
 			len(v))
 	}
 	if v.Magic() < 0 || v.Magic() > 2 {
@@ -133,7 +134,7 @@ func checkHeader(v View, r *Rules) *Reject {
 	return nil
 }
 
-// checkRecordSizes refuses a record of more than limit bytes. It leaves broken lengths to limits.scan.
+// checkRecordSizes refuses a record of more than limit bytes. It leaves invalid lengths to recordLimits.scan.
 func checkRecordSizes(raw []byte, limit int) *Reject {
 	for p := 0; limit > 0 && len(raw)-p > limit; {
 		size, body := varint32(raw, p)
@@ -155,22 +156,22 @@ func rejectTooLarge(n int, r *Rules) *Reject {
 		n, r.MaxBytes)
 }
 
-func rejectDecoding(err error) *Reject {
+func rejectDecompression(err error) *Reject {
 	if errors.Is(err, ErrTooBig) {
 		return rejectf(kerr.MessageTooLarge, "The record batch decompresses to more than the broker allows")
 	}
 	return rejectf(kerr.CorruptMessage, "Failed to decompress record batch: %v", err)
 }
 
-// limits are Rules turned into comparisons on a batch's timestamp deltas.
-type limits struct {
-	base      int64
-	low, high int64
-	keys      bool
+// recordLimits are the Rules for single records, prepared for one batch.
+type recordLimits struct {
+	base        int64 // the batch's base timestamp
+	low, high   int64 // the range of valid timestamps
+	requireKeys bool
 }
 
-func limitsOf(v View, now int64, r *Rules) limits {
-	l := limits{base: v.BaseTimestamp(), low: math.MinInt64, high: math.MaxInt64, keys: r.Compacted}
+func newRecordLimits(v View, now int64, r *Rules) recordLimits {
+	l := recordLimits{base: v.BaseTimestamp(), low: math.MinInt64, high: math.MaxInt64, requireKeys: r.Compacted}
 	if r.LogAppendTime {
 		return l
 	}
@@ -181,16 +182,16 @@ func limitsOf(v View, now int64, r *Rules) limits {
 	return l
 }
 
-// tally is what one pass over the records finds.
-type tally struct {
-	maxTimestamp int64
-	consecutive  bool // offset deltas are 0, 1, 2, ...
-	faults       bool // a record breaks a rule: explainRecords tells which
+// scanResult is what one pass over the records finds.
+type scanResult struct {
+	maxTimestamp   int64
+	consecutive    bool // offset deltas are 0, 1, 2, ...
+	invalidRecords bool // a record breaks a rule; rejectInvalidRecords finds out which
 }
 
-// scan walks count records that must fill b exactly. Not ok: their structure is broken.
-func (l *limits) scan(b []byte, count int32) (t tally, ok bool) {
-	t = tally{maxTimestamp: math.MinInt64, consecutive: true}
+// scan checks count records, which must fill b exactly. ok is false if their structure is invalid.
+func (l *recordLimits) scan(b []byte, count int32) (t scanResult, ok bool) {
+	t = scanResult{maxTimestamp: math.MinInt64, consecutive: true}
 	p := 0
 	for i := range int64(count) {
 		n, q := varint32(b, p)
@@ -229,15 +230,15 @@ func (l *limits) scan(b []byte, count int32) (t tally, ok bool) {
 			}
 			t.consecutive = false
 		}
-		if (ts < l.low || ts > l.high) && ts != -1 || key < 0 && l.keys {
-			t.faults = true
+		if (ts < l.low || ts > l.high) && ts != -1 || key < 0 && l.requireKeys {
+			t.invalidRecords = true
 		}
 		p = end
 	}
 	return t, p == len(b)
 }
 
-// skipHeaders is the position after n record headers, -1 if there aren't as many.
+// skipHeaders returns the position after n record headers, or -1 if b does not hold that many valid ones.
 func skipHeaders(b []byte, p int, n int64) int {
 	if p < 0 || n < 0 || n > int64(len(b)) {
 		return -1
@@ -256,9 +257,10 @@ func skipHeaders(b []byte, p int, n int64) int {
 	return p
 }
 
-// explainStructure says what scan met, in a second pass that good batches don't pay for.
-func explainStructure(raw []byte, count int32) *Reject {
-	r := Reader{b: raw, left: count}
+// rejectStructure describes the structural error that scan found. It reads the records a second time, so that
+// valid batches do not pay for the description.
+func rejectStructure(raw []byte, count int32) *Reject {
+	r := Reader{b: raw, remaining: count}
 	var rec Record
 	for r.Next(&rec) {
 	}
@@ -268,22 +270,22 @@ func explainStructure(raw []byte, count int32) *Reject {
 	return rejectf(kerr.InvalidRecord, "Found invalid record structure in record batch")
 }
 
-// explainRecords lists the records that break a rule.
-func (l *limits) explainRecords(v View, raw []byte, r *Rules, now int64) *Reject {
+// rejectInvalidRecords returns a Reject that lists the records that break a rule.
+func (l *recordLimits) rejectInvalidRecords(v View, raw []byte, r *Rules, now int64) *Reject {
 	rej := &Reject{Code: kerr.InvalidRecord}
-	rd := Reader{b: raw, left: v.Count()}
+	rd := Reader{b: raw, remaining: v.Count()}
 	var rec Record
 	for i := int32(0); rd.Next(&rec); i++ {
 		ts := l.base + rec.TimestampDelta
 		switch {
-		case l.keys && rec.Key == nil:
-			rej.add(i, "Compacted topic cannot accept message without key")
+		case l.requireKeys && rec.Key == nil:
+			rej.addRecordError(i, "Compacted topic cannot accept message without key")
 		case v.LogAppendTime():
 			rej.Code = kerr.InvalidTimestamp
-			rej.add(i, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")
+			rej.addRecordError(i, "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.")
 		case ts != -1 && (ts < l.low || ts > l.high):
 			rej.Code = kerr.InvalidTimestamp
-			rej.add(i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", ts, rec.OffsetDelta, l.low, l.high))
+			rej.addRecordError(i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", ts, rec.OffsetDelta, l.low, l.high))
 		}
 	}
 	if rej.Code == kerr.InvalidTimestamp {
@@ -295,11 +297,11 @@ func (l *limits) explainRecords(v View, raw []byte, r *Rules, now int64) *Reject
 	return rej
 }
 
-func (r *Reject) add(i int32, message string) {
+func (r *Reject) addRecordError(i int32, message string) {
 	r.Records = append(r.Records, RecordError{Index: i, Message: message})
 }
 
-// rebuild makes a new batch of v's records in the topic's codec, with consecutive offsets.
+// rebuild creates a new batch of v's records in the topic's codec, with consecutive offsets.
 func rebuild(v View, raw []byte, maxTimestamp int64, consecutive bool, r *Rules) (Checked, *Reject) {
 	if !consecutive {
 		raw = renumber(raw, v.Count())
@@ -326,10 +328,10 @@ func rebuild(v View, raw []byte, maxTimestamp int64, consecutive bool, r *Rules)
 	return Checked{Batch: n, MaxTimestamp: maxTimestamp, Rebuilt: true}, nil
 }
 
-// renumber encodes the records again with offset deltas 0, 1, 2, ... Their structure is known to be good.
+// renumber encodes the records again with offset deltas 0, 1, 2, ... Their structure must have been checked.
 func renumber(raw []byte, count int32) []byte {
 	out := make([]byte, 0, len(raw)+8)
-	rd := Reader{b: raw, left: count}
+	rd := Reader{b: raw, remaining: count}
 	var rec Record
 	for i := int32(0); rd.Next(&rec); i++ {
 		rec.OffsetDelta = i
@@ -338,16 +340,17 @@ func renumber(raw []byte, count int32) []byte {
 	return out
 }
 
-// Stamp gives a checked batch its place in the log. The checksum covers neither field.
+// Stamp sets a checked batch's base offset and leader epoch. The checksum covers neither field.
 func Stamp(v View, base Offset, e Epoch) {
 	v.SetBaseOffset(base)
 	v.SetLeaderEpoch(e)
 }
 
-// Verify is what a follower and a recovering log ask of a batch: the format's magic and the checksum.
+// Verify checks a batch's size, magic byte, checksum and counts without decoding its records. Followers and
+// log recovery use it.
 func Verify(v View) error {
 	if len(v) < HeaderSize || v.Size() != len(v) {
-		return fmt.Errorf("%w: %d bytes", ErrCorrupt, len(v))
+		return fmt.Errorf("%w: its %d bytes are fewer than a header or disagree with its length field", ErrCorrupt, len(v))
 	}
 	if v.Magic() != 2 {
 		return fmt.Errorf("%w: magic %d at offset %d", ErrCorrupt, v.Magic(), v.BaseOffset())
@@ -356,7 +359,7 @@ func Verify(v View) error {
 		return fmt.Errorf("%w: checksum %08x at offset %d, computed %08x", ErrCorrupt, v.CRC(), v.BaseOffset(), sum)
 	}
 	if v.LastOffsetDelta() < 0 || v.Count() < 0 {
-		return fmt.Errorf("%w: %d records up to +%d at offset %d", ErrCorrupt,
+		return fmt.Errorf("%w: record count %d and last offset delta %d at offset %d", ErrCorrupt,
 			v.Count(), v.LastOffsetDelta(), v.BaseOffset())
 	}
 	return nil

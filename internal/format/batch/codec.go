@@ -11,28 +11,28 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// DefaultLevel asks for a codec's default level. Levels count as Kafka's keys do (gzip 1-9, lz4 1-17, zstd
-// -131072-22).
+// DefaultLevel selects a codec's default level. Other levels are those of Kafka's settings: 1 to 9 for gzip,
+// 1 to 17 for lz4, and -131072 to 22 for zstd.
 const DefaultLevel = -1 << 31
 
-// DefaultMaxBytes bounds what one batch may decompress to unless told otherwise.
+// DefaultMaxBytes is the default limit on the decompressed size of one batch.
 const DefaultMaxBytes = 128 << 20
 
-// ErrTooBig says that a batch decompresses to more than the Decompressor's bound.
+// ErrTooBig means that a batch decompresses to more than the Decompressor's limit.
 var ErrTooBig = fmt.Errorf("%w: decompresses to more than allowed", ErrCorrupt)
 
-// Decompressor decodes batches within a bound. The zero value is ready, nil means a shared one; safe for
-// concurrent use.
+// Decompressor decompresses batches up to a size limit. It is safe for concurrent use. The zero value is
+// ready, and a nil pointer stands for a shared Decompressor with the default limit.
 type Decompressor struct {
-	MaxBytes int // of one decompressed batch; 0: DefaultMaxBytes. Set before use
+	MaxBytes int // the limit for one batch; 0 means DefaultMaxBytes; set it before the first use
 
 	once             sync.Once
 	zstd             *zstd.Decoder
-	window           uint64 // the largest that the zstd decoder accepts
-	windowDescriptor byte   // how a frame declares it
+	window           uint64 // the largest window that the zstd decoder accepts
+	windowDescriptor byte   // that window size as a frame header encodes it
 }
 
-// strictness says which encodings to accept.
+// strictness selects which encodings are accepted.
 type strictness bool
 
 const (
@@ -40,74 +40,75 @@ const (
 	strict  strictness = true  // for new data: only what Java's consumer can decode
 )
 
-var shared Decompressor
+var defaultDecompressor Decompressor
 
-// A small batch may be a large one packed tightly: a megabyte of zstd can hold gigabytes. Who decodes to more
-// than quickBytes waits for its turn, so that there is one large result at a time, however many clients send
-// such batches.
-const quickBytes = 16 << 20
+// smallBatchBytes is the largest result that is decompressed without holding largeBatchMu. A megabyte of zstd
+// can expand to gigabytes, so only one larger result may exist at a time, however many clients send such
+// batches.
+const smallBatchBytes = 16 << 20
 
 var (
-	quick = Decompressor{MaxBytes: quickBytes}
-	turn  sync.Mutex
+	smallDecompressor = Decompressor{MaxBytes: smallBatchBytes}
+	largeBatchMu      sync.Mutex
 )
 
-// unpacked are decoded records, to be freed once.
-type unpacked struct {
+// decompressed holds decompressed records. free must be called exactly once.
+type decompressed struct {
 	buf   *[]byte
-	large bool // it has the turn
+	large bool // whether it holds largeBatchMu
 }
 
-func (u unpacked) free() {
+func (u decompressed) free() {
 	putBuffer(u.buf)
 	if u.large {
-		turn.Unlock()
+		largeBatchMu.Unlock()
 	}
 }
 
-// buffers holds *[]byte of decompressed records. Big ones are left to the garbage collector.
+// buffers is a pool of *[]byte for uncompressed records. Large buffers are left to the garbage collector.
 var buffers sync.Pool
 
 const (
-	minBuffer  = 64 << 10
-	keepBuffer = 4 << 20
+	initialBufferSize   = 64 << 10
+	maxPooledBufferSize = 4 << 20
 )
 
 func getBuffer() *[]byte {
 	if b, ok := buffers.Get().(*[]byte); ok {
 		return b
 	}
-	b := make([]byte, 0, minBuffer)
+	b := make([]byte, 0, initialBufferSize)
 	return &b
 }
 
 func putBuffer(b *[]byte) {
-	if cap(*b) > keepBuffer {
+	if cap(*b) > maxPooledBufferSize {
 		return
 	}
 	*b = (*b)[:0]
 	buffers.Put(b)
 }
 
-// decompress decodes src into a pooled buffer, which the caller frees.
-func (d *Decompressor) decompress(c Codec, src []byte, mode strictness) (unpacked, error) {
+// decompress decodes src into a pooled buffer, which the caller must free. If the result exceeds
+// smallBatchBytes, it takes largeBatchMu and starts again; the lock is then held until the result is freed.
+func (d *Decompressor) decompress(c Codec, src []byte, mode strictness) (decompressed, error) {
 	if d == nil {
-		d = &shared
+		d = &defaultDecompressor
 	}
-	u := unpacked{buf: getBuffer()}
+	u := decompressed{buf: getBuffer()}
 	first := d
-	if d.limit() > quickBytes {
-		first = &quick
+	if d.limit() > smallBatchBytes {
+		first = &smallDecompressor
 	}
 	out, err := first.decode((*u.buf)[:0], c, src, mode)
 	if errors.Is(err, ErrTooBig) && first != d {
-		turn.Lock()
+		largeBatchMu.Lock()
 		u.large = true
 		out, err = d.decode((*u.buf)[:0], c, src, mode)
 	}
 	if err != nil {
 		u.free()
-		return unpacked{}, err
+		return decompressed{}, err
 	}
 	*u.buf = out
 	return u, nil
@@ -120,10 +121,10 @@ func (d *Decompressor) limit() int {
 	return d.MaxBytes
 }
 
-// Decompress appends src decoded to dst. ErrTooBig if that would add more than the bound.
+// Decompress appends the decompressed src to dst. It returns ErrTooBig if that would add more than the limit.
 func (d *Decompressor) Decompress(dst []byte, c Codec, src []byte) ([]byte, error) {
 	if d == nil {
-		d = &shared
+		d = &defaultDecompressor
 	}
 	return d.decode(dst, c, src, lenient)
 }
@@ -134,31 +135,31 @@ func (d *Decompressor) decode(dst []byte, c Codec, src []byte, mode strictness) 
 	case None:
 		return append(dst, src...), nil
 	case Gzip:
-		return gunzip(dst, src, limit)
+		return decompressGzip(dst, src, limit)
 	case Snappy:
-		return unsnappy(dst, src, limit, mode)
+		return decompressSnappy(dst, src, limit, mode)
 	case LZ4:
-		return unlz4(dst, src, limit, mode)
+		return decompressLZ4(dst, src, limit, mode)
 	case Zstd:
-		return d.unzstd(dst, src, limit, mode)
+		return d.decompressZstd(dst, src, limit, mode)
 	}
-	return dst, fmt.Errorf("%w: codec %d", ErrCorrupt, c)
+	return dst, fmt.Errorf("%w: unknown compression codec %d", ErrCorrupt, c)
 }
 
-// gzipIn is a pooled gzip decoder with the reader it is fed by.
-type gzipIn struct {
+// gzipDecoder is a pooled gzip reader together with its input.
+type gzipDecoder struct {
 	src bytes.Reader
 	z   gzip.Reader
 }
 
-var gzipIns sync.Pool
+var gzipDecoders sync.Pool
 
-func gunzip(dst, src []byte, limit int) ([]byte, error) {
-	g, ok := gzipIns.Get().(*gzipIn)
+func decompressGzip(dst, src []byte, limit int) ([]byte, error) {
+	g, ok := gzipDecoders.Get().(*gzipDecoder)
 	if !ok {
-		g = new(gzipIn)
+		g = new(gzipDecoder)
 	}
-	defer gzipIns.Put(g)
+	defer gzipDecoders.Put(g)
 	g.src.Reset(src)
 	defer g.src.Reset(nil)
 	if err := g.z.Reset(&g.src); err != nil {
@@ -176,7 +177,7 @@ func gunzip(dst, src []byte, limit int) ([]byte, error) {
 			return dst[:start], ErrTooBig
 		}
 		if errors.Is(err, io.EOF) {
-			// Like Java, read on if another member follows, and ignore anything else.
+			// Like Java, continue if another gzip member follows, and ignore any other trailing bytes.
 			if another := g.src.Len() > 0 && g.z.Reset(&g.src) == nil; another {
 				continue
 			}
@@ -188,25 +189,25 @@ func gunzip(dst, src []byte, limit int) ([]byte, error) {
 	}
 }
 
-// Compress appends src, encoded, to dst, with the framing that Kafka's clients read.
+// Compress appends the compressed src to dst, with the framing that Kafka's clients read.
 func Compress(dst []byte, c Codec, level int, src []byte) ([]byte, error) {
 	switch c {
 	case None:
 		return append(dst, src...), nil
 	case Gzip:
-		return gzipTo(dst, level, src)
+		return compressGzip(dst, level, src)
 	case Snappy:
-		return snappyTo(dst, src), nil
+		return compressSnappy(dst, src), nil
 	case LZ4:
-		return lz4To(dst, level, src)
+		return compressLZ4(dst, level, src)
 	case Zstd:
-		return zstdTo(dst, level, src), nil
+		return compressZstd(dst, level, src), nil
 	}
-	return dst, fmt.Errorf("codec %d", c)
+	return dst, fmt.Errorf("unknown compression codec %d", c)
 }
 
-// gzipOut is a pooled gzip encoder with the slice it appends to.
-type gzipOut struct {
+// gzipEncoder is a pooled gzip writer together with the slice that it appends to.
+type gzipEncoder struct {
 	out appender
 	z   *gzip.Writer
 }
@@ -218,15 +219,15 @@ func (a *appender) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-var gzipOuts [10]sync.Pool // by level, 0 is the default
+var gzipEncoders [10]sync.Pool // by level, 0 is the default
 
-func gzipTo(dst []byte, level int, src []byte) ([]byte, error) {
+func compressGzip(dst []byte, level int, src []byte) ([]byte, error) {
 	if level < 1 || level > 9 {
 		level = 0
 	}
-	g, ok := gzipOuts[level].Get().(*gzipOut)
+	g, ok := gzipEncoders[level].Get().(*gzipEncoder)
 	if !ok {
-		g = new(gzipOut)
+		g = new(gzipEncoder)
 		l := level
 		if l == 0 {
 			l = gzip.DefaultCompression
@@ -240,22 +241,22 @@ func gzipTo(dst []byte, level int, src []byte) ([]byte, error) {
 		err = g.z.Close()
 	}
 	dst, g.out.b = g.out.b, nil
-	gzipOuts[level].Put(g)
+	gzipEncoders[level].Put(g)
 	return dst, err
 }
 
-// zstdOuts are encoders by the library's level; each serves any number of callers.
-var zstdOuts [zstd.SpeedBestCompression + 1]struct {
+// zstdEncoders holds one encoder for each of the library's levels. Each is safe for concurrent use.
+var zstdEncoders [zstd.SpeedBestCompression + 1]struct {
 	once sync.Once
 	z    *zstd.Encoder
 }
 
-func zstdTo(dst []byte, level int, src []byte) []byte {
+func compressZstd(dst []byte, level int, src []byte) []byte {
 	l := zstd.SpeedDefault
 	if level != DefaultLevel {
 		l = zstd.EncoderLevelFromZstd(level)
 	}
-	e := &zstdOuts[l]
+	e := &zstdEncoders[l]
 	e.once.Do(func() {
 		e.z, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(l), zstd.WithLowerEncoderMem(true),
 			zstd.WithEncoderCRC(false), zstd.WithEncoderConcurrency(2))

@@ -2,7 +2,7 @@ package batch
 
 import "errors"
 
-// ErrNeedsFormat2 says that a batch is compressed with zstd, which older formats do not have.
+// ErrNeedsFormat2 means that a batch is compressed with zstd, which older formats do not have.
 var ErrNeedsFormat2 = errors.New("zstd needs message format 2")
 
 // DownConverter turns the entries of a log into a message set for a client of Fetch v0 to v3. Headers,
@@ -20,10 +20,10 @@ type DownConverter struct {
 	Set  []byte // the result
 	Full bool   // a record did not fit
 
-	used int // of Limit
+	used int // the bytes counted against Limit
 }
 
-// Add converts the next entry of the log, as far as it fits. After an error, Set is as it was.
+// Add converts as much of the log's next entry as fits. After an error, Set is unchanged.
 func (c *DownConverter) Add(entry []byte) error {
 	if err := VerifyEntry(entry); err != nil { // New checksums would hide the damage.
 		return err
@@ -50,7 +50,8 @@ func (c *DownConverter) Add(entry []byte) error {
 	return err
 }
 
-// admit counts a message of n bytes if it fits with that much to spare.
+// admit reports whether a message of n bytes fits within Limit with spare bytes left over, and if so counts
+// it. The first message always fits.
 func (c *DownConverter) admit(n, spare int) bool {
 	if c.Full = c.used > 0 && c.used+n+spare > c.Limit; !c.Full {
 		c.used += n

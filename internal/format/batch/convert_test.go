@@ -12,7 +12,7 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-var anyBatch = Rules{MaxBytes: 1 << 20, BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}
+var permissiveRules = Rules{MaxBytes: 1 << 20, BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}
 
 func wrap(magic int8, codec Codec, set []byte) []byte {
 	value, _ := Compress(nil, codec, DefaultLevel, set)
@@ -27,9 +27,9 @@ func TestConvertMessageSet_KeepsRecordsTimesAndCodec(t *testing.T) {
 				wrapper, _ := ParseMessage(set)
 				set = wrapper.Value
 			}
-			v, reject := ConvertMessageSet(slices.Concat(set, set[:20]), &anyBatch, nil)
+			v, reject := ConvertMessageSet(slices.Concat(set, set[:20]), &permissiveRules, nil)
 			if reject == nil {
-				_, reject = Check(v, 200, &anyBatch, nil)
+				_, reject = Check(v, 200, &permissiveRules, nil)
 			}
 			if reject != nil {
 				t.Fatalf("format %d, codec %d: %v", magic, codec, reject)
@@ -63,7 +63,7 @@ func TestConvertMessageSet_Refusals(t *testing.T) {
 		"too many":        {slices.Repeat(plain, 1100), kerr.MessageTooLarge},
 		"too much inside": {wrap(1, Gzip, slices.Repeat(plain, 2100)), kerr.MessageTooLarge},
 	} {
-		_, reject := ConvertMessageSet(c.set, &anyBatch, &Decompressor{MaxBytes: 2 << 20})
+		_, reject := ConvertMessageSet(c.set, &permissiveRules, &Decompressor{MaxBytes: 2 << 20})
 		if reject == nil || reject.Code != c.code {
 			t.Errorf("%s: got %v, want code %d", name, reject, c.code)
 		}
@@ -176,11 +176,11 @@ func FuzzConvertMessageSet(f *testing.F) {
 		if codec&3 != 0 {
 			set = wrap(codec>>2&1^1, Codec(codec&3), set)
 		}
-		v, reject := ConvertMessageSet(set, &anyBatch, d)
+		v, reject := ConvertMessageSet(set, &permissiveRules, d)
 		if reject != nil {
 			return
 		}
-		if _, reject := Check(v, 0, &anyBatch, d); reject != nil && reject.Code == kerr.CorruptMessage {
+		if _, reject := Check(v, 0, &permissiveRules, d); reject != nil && reject.Code == kerr.CorruptMessage {
 			t.Fatal(reject)
 		}
 		back := DownConverter{Magic: 1, Limit: math.MaxInt32, Decompressor: d}

@@ -6,9 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// ConvertMessageSet returns what a client of Produce v0 to v2 sent for a partition as one batch of format 2,
-// in the same codec, for Check. The set is either one compressed wrapper or plain messages of one format.
-// Their offsets mean nothing, and a cut message at the end is ignored, as in Apache Kafka.
+// ConvertMessageSet converts the message set of a Produce request of version 0 to 2 into one batch of format
+// 2 in the same codec, which the caller then passes to Check. The set is either one compressed wrapper or
+// uncompressed messages of one format. As in Apache Kafka, their offsets and a truncated message at the end
+// are ignored.
 //
 // A record of format 2 is shorter than its message, so the conversion at most doubles the memory that
 // decompression takes.
@@ -32,7 +33,7 @@ func ConvertMessageSet(set []byte, r *Rules, d *Decompressor) (View, *Reject) {
 	// The set is compressed again, so consumers need not be able to decode this encoding.
 	inner, err := d.decompress(first.Codec, first.Value, lenient)
 	if err != nil {
-		return nil, rejectDecoding(err)
+		return nil, rejectDecompression(err)
 	}
 	defer inner.free()
 	return convertMessages(*inner.buf, &first, r)

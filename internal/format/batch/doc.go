@@ -1,3 +1,3 @@
-// Package batch is the record batch of Kafka's log, format version 2: views, records, building, compression,
-// validation. It also reads the message formats 0 and 1 of old logs, and converts them for old clients.
+// Package batch reads, builds, compresses and validates the record batches of Kafka's log (message format 2).
+// It also reads the message formats 0 and 1 of old logs, and converts from and to them for old clients.
 package batch

@@ -32,7 +32,7 @@ func NextEntry(b []byte) (entry, rest []byte, err error) {
 	n := View(b).Size()
 	switch {
 	case n < minLegacySize:
-		return nil, b, fmt.Errorf("%w: length %d", ErrCorrupt, n-LogOverhead)
+		return nil, b, fmt.Errorf("%w: length %d is below the minimum for a message", ErrCorrupt, n-LogOverhead)
 	case n > len(b):
 		return nil, b, ErrShort
 	}
@@ -45,7 +45,7 @@ func VerifyEntry(entry []byte) error {
 		return Verify(entry)
 	}
 	if crc32.ChecksumIEEE(entry[posMagic:]) != binary.BigEndian.Uint32(entry[posLegacyCRC:]) {
-		return fmt.Errorf("%w: checksum of the message at offset %d", ErrCorrupt, View(entry).BaseOffset())
+		return fmt.Errorf("%w: wrong checksum of the message at offset %d", ErrCorrupt, View(entry).BaseOffset())
 	}
 	return nil
 }
@@ -78,15 +78,15 @@ func ParseMessage(entry []byte) (Message, error) {
 		m.LogAppendTime = attributes&attrLogAppendTime != 0
 		pos += 8
 	}
-	m.Key, pos = legacyField(entry, pos)
-	if m.Value, pos = legacyField(entry, pos); pos != len(entry) {
-		return m, fmt.Errorf("%w: key or value length of the message at offset %d", ErrCorrupt, m.Offset)
+	m.Key, pos = readLegacyBytes(entry, pos)
+	if m.Value, pos = readLegacyBytes(entry, pos); pos != len(entry) {
+		return m, fmt.Errorf("%w: invalid key or value length in the message at offset %d", ErrCorrupt, m.Offset)
 	}
 	return m, nil
 }
 
-// legacyField reads a nullable byte string. Like varint, it returns and passes on position -1 for an error.
-func legacyField(b []byte, pos int) (v []byte, next int) {
+// readLegacyBytes reads a nullable byte string. Like varint, it returns position -1 on error or if pos is -1.
+func readLegacyBytes(b []byte, pos int) (v []byte, next int) {
 	if pos < 0 || len(b)-pos < 4 {
 		return nil, -1
 	}
@@ -145,7 +145,7 @@ func Messages(entry []byte, d *Decompressor) ([]Message, error) {
 	for len(set) > 0 || len(list) == 0 {
 		var inner []byte
 		if inner, set, err = NextEntry(set); err != nil {
-			return nil, fmt.Errorf("%w: message set at offset %d", ErrCorrupt, wrapper.Offset)
+			return nil, fmt.Errorf("%w: invalid compressed message set at offset %d", ErrCorrupt, wrapper.Offset)
 		}
 		m, err := ParseMessage(inner)
 		if err != nil {
@@ -184,8 +184,8 @@ func AppendRetainedMessages(dst, entry []byte, kept []Message) ([]byte, error) {
 }
 
 // Upconvert returns an entry of any format as a batch of format 2, for code that reads records. A legacy
-// entry is verified and copied into an uncompressed batch without a leader epoch; any other is returned as
-// is.
+// entry is verified and copied into an uncompressed batch without a leader epoch. A batch is returned
+// unchanged.
 func Upconvert(entry []byte, d *Decompressor) (View, error) {
 	if !IsLegacy(entry) {
 		return entry, nil

@@ -11,12 +11,12 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// The lz4 frame format, spoken here rather than through the library's streams: a batch is one frame in
-// memory, so that blocks decode straight into the result and encode straight out of the source.
+// The lz4 frame format is implemented here, without the library's streams. A batch is one frame in memory, so
+// blocks can be decoded directly into the result and encoded directly from the source.
 const (
 	lz4Magic      = 0x184D2204
 	lz4Block      = 64 << 10
-	lz4Raw        = 1 << 31 // in a block's size: stored, not compressed
+	lz4Raw        = 1 << 31 // set in a block's size if the block is stored uncompressed
 	lz4Dictionary = 64 << 10
 
 	lz4FlagDictID       = 0x01
@@ -32,9 +32,9 @@ const (
 	lz4LastLiterals     = 5
 )
 
-var lz4Fast, lz4High sync.Pool
+var lz4FastCompressors, lz4HighCompressors sync.Pool
 
-func lz4To(dst []byte, level int, src []byte) ([]byte, error) {
+func compressLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 	start := len(dst)
 	dst = binary.LittleEndian.AppendUint32(dst, lz4Magic)
 	dst = append(dst, lz4FlagVersion|lz4FlagIndependent, 4<<4) // blocks of 64 KiB
@@ -61,29 +61,29 @@ func lz4To(dst []byte, level int, src []byte) ([]byte, error) {
 	return append(dst, 0, 0, 0, 0), nil
 }
 
-// lz4Compressor is a pooled compressor: Kafka's default level 9 is the fast one, others search longer the
-// higher they are.
+// lz4Compressor returns a pooled compressor and a function that releases it. Kafka's default level 9 selects
+// the fast compressor. Other levels select the high-compression one, which searches longer at higher levels.
 func lz4Compressor(level int) (compress func(src, dst []byte) (int, error), done func()) {
 	if level == DefaultLevel || level == 9 {
-		c, ok := lz4Fast.Get().(*lz4.Compressor)
+		c, ok := lz4FastCompressors.Get().(*lz4.Compressor)
 		if !ok {
 			c = new(lz4.Compressor)
 		}
-		return c.CompressBlock, func() { lz4Fast.Put(c) }
+		return c.CompressBlock, func() { lz4FastCompressors.Put(c) }
 	}
-	c, ok := lz4High.Get().(*lz4.CompressorHC)
+	c, ok := lz4HighCompressors.Get().(*lz4.CompressorHC)
 	if !ok {
 		c = new(lz4.CompressorHC)
 	}
 	c.Level = lz4.CompressionLevel(1 << (8 + min(max(level, 1), 9)))
-	return c.CompressBlock, func() { lz4High.Put(c) }
+	return c.CompressBlock, func() { lz4HighCompressors.Put(c) }
 }
 
-// lz4Frame is what a frame's header says.
+// lz4Frame holds the settings from a frame's header.
 type lz4Frame struct {
-	mode  strictness
-	flags byte
-	block int // largest decoded block
+	mode         strictness
+	flags        byte
+	maxBlockSize int // largest decoded block
 }
 
 func readLZ4Header(src []byte, mode strictness) (f lz4Frame, rest []byte, err error) {
@@ -98,7 +98,7 @@ func readLZ4Header(src []byte, mode strictness) (f lz4Frame, rest []byte, err er
 	size := src[5] >> 4 & 7
 	known := f.flags&lz4FlagVersionMask == lz4FlagVersion && f.flags&lz4FlagDictID == 0 && size >= 4
 	if !known || len(src) < 4+n+1 {
-		return f, src, fmt.Errorf("%w: lz4 frame descriptor", ErrCorrupt)
+		return f, src, fmt.Errorf("%w: invalid lz4 frame descriptor", ErrCorrupt)
 	}
 	switch {
 	case mode == lenient: // message format 0 has a wrong header checksum (KIP-57)
@@ -107,15 +107,15 @@ func readLZ4Header(src []byte, mode strictness) (f lz4Frame, rest []byte, err er
 	case f.flags&lz4FlagReserved != 0 || src[5]&lz4SizeReserved != 0:
 		return f, src, fmt.Errorf("%w: lz4 frame descriptor has reserved bits set", ErrCorrupt)
 	case byte(xxh32(src[4:4+n])>>8) != src[4+n]:
-		return f, src, fmt.Errorf("%w: lz4 header checksum", ErrCorrupt)
+		return f, src, fmt.Errorf("%w: wrong lz4 header checksum", ErrCorrupt)
 	}
-	f.block = 1 << (8 + 2*size)
+	f.maxBlockSize = 1 << (8 + 2*size)
 	return f, src[4+n+1:], nil
 }
 
-// unlz4 appends the first frame's content. Its content checksum is not compared: the batch's own covers the
-// same bytes.
-func unlz4(dst, src []byte, limit int, mode strictness) ([]byte, error) {
+// decompressLZ4 appends the content of the first frame. It does not verify the content checksum, because the
+// batch's checksum covers the same bytes.
+func decompressLZ4(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	f, src, err := readLZ4Header(src, mode)
 	if err != nil {
 		return dst, err
@@ -133,39 +133,39 @@ func unlz4(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 			return dst, nil
 		}
 		n := int(word &^ lz4Raw)
-		tail := 0
+		checksumSize := 0
 		if f.flags&lz4FlagBlockSum != 0 {
-			tail = 4
+			checksumSize = 4
 		}
-		if n > f.block || n+tail > len(src) {
-			return dst[:start], fmt.Errorf("%w: lz4 block of %d bytes", ErrCorrupt, n)
+		if n > f.maxBlockSize || n+checksumSize > len(src) {
+			return dst[:start], fmt.Errorf("%w: invalid lz4 block size %d", ErrCorrupt, n)
 		}
-		if tail > 0 && binary.LittleEndian.Uint32(src[n:]) != xxh32(src[:n]) {
-			return dst[:start], fmt.Errorf("%w: lz4 block checksum", ErrCorrupt)
+		if checksumSize > 0 && binary.LittleEndian.Uint32(src[n:]) != xxh32(src[:n]) {
+			return dst[:start], fmt.Errorf("%w: wrong lz4 block checksum", ErrCorrupt)
 		}
-		if dst, err = f.decode(dst, start, src[:n], word&lz4Raw != 0); err != nil {
+		if dst, err = f.decodeBlock(dst, start, src[:n], word&lz4Raw != 0); err != nil {
 			return dst[:start], err
 		}
 		if len(dst)-start > limit {
 			return dst[:start], ErrTooBig
 		}
-		src = src[n+tail:]
+		src = src[n+checksumSize:]
 	}
 }
 
-// decode appends one block; a linked one may refer to the 64 KiB before it.
-func (f *lz4Frame) decode(dst []byte, start int, block []byte, raw bool) ([]byte, error) {
+// decodeBlock appends one block. A linked block may refer to the 64 KiB before it.
+func (f *lz4Frame) decodeBlock(dst []byte, start int, block []byte, raw bool) ([]byte, error) {
 	if raw {
 		return append(dst, block...), nil
 	}
-	room := min(f.block, 255*len(block)) // what a block of that size can grow to
+	maxSize := min(f.maxBlockSize, 255*len(block)) // what a block of that size can grow to
 	at := len(dst)
-	dst = slices.Grow(dst, room)
+	dst = slices.Grow(dst, maxSize)
 	var dict []byte
 	if f.flags&lz4FlagIndependent == 0 {
 		dict = dst[max(start, at-lz4Dictionary):at]
 	}
-	n, err := lz4.UncompressBlockWithDict(block, dst[at:at+room], dict)
+	n, err := lz4.UncompressBlockWithDict(block, dst[at:at+maxSize], dict)
 	if err != nil {
 		return dst[:at], fmt.Errorf("%w: lz4: %w", ErrCorrupt, err)
 	}

@@ -12,7 +12,7 @@ func TestNextPackedAgreesWithNext(t *testing.T) {
 		for value := range 256 {
 			raw := append([]byte{}, whole...)
 			raw[position] = byte(value)
-			plain, packed := Reader{b: raw, left: 1}, Reader{b: raw, left: 1}
+			plain, packed := Reader{b: raw, remaining: 1}, Reader{b: raw, remaining: 1}
 			var want, got Record
 			var headers PackedHeaders
 			ok := plain.Next(&want)

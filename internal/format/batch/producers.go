@@ -20,7 +20,7 @@ type ProducerEntry struct {
 
 // The layout of a producer snapshot file, %020d.snapshot.
 const (
-	// ProducersHeader is the size of version, checksum and count.
+	// ProducersHeader is the size of the header: version, checksum and number of entries.
 	ProducersHeader = 10
 	// ProducerSize is the size of one entry.
 	ProducerSize = 46
@@ -52,7 +52,7 @@ func AppendProducers(dst []byte, entries []ProducerEntry) []byte {
 func DecodeProducers(b []byte) ([]ProducerEntry, error) {
 	be := binary.BigEndian
 	if len(b) < ProducersHeader || be.Uint16(b) != 1 {
-		return nil, fmt.Errorf("%w: producer snapshot version", ErrCorrupt)
+		return nil, fmt.Errorf("%w: producer snapshot is too short or has an unknown version", ErrCorrupt)
 	}
 	if sum := crc32.Checksum(b[6:], castagnoli); sum != be.Uint32(b[2:]) {
 		return nil, fmt.Errorf("%w: producer snapshot checksum %08x, computed %08x", ErrCorrupt,
@@ -69,7 +69,7 @@ func DecodeProducers(b []byte) ([]ProducerEntry, error) {
 	return out, nil
 }
 
-// DecodeProducer reads one entry; len(b) >= ProducerSize.
+// DecodeProducer decodes one entry. b must hold at least ProducerSize bytes.
 func DecodeProducer(b []byte) ProducerEntry {
 	be := binary.BigEndian
 	return ProducerEntry{

@@ -5,52 +5,52 @@ import (
 	"fmt"
 )
 
-// Span is one record as compaction sees it: enough to decide on it, and where its bytes lie among those of
-// Reader.Bytes.
+// Span holds the fields of a record that compaction decides by, and the record's position in Reader.Bytes.
 type Span struct {
 	OffsetDelta    int32
 	TimestampDelta int64
 	Key            []byte // nil is null; aliases the records
 	HasValue       bool
 
-	start, rest, end int // rest is what follows the timestamp delta
+	start, afterTimestamp, end int // afterTimestamp is the position after the timestamp delta
 }
 
-// NextSpan is Next for who wants to know of a record no more than that. It doesn't look at headers.
+// NextSpan is like Next, but only fills a Span. It does not check the record's headers.
 func (r *Reader) NextSpan(s *Span) bool {
-	if r.left <= 0 || r.err != nil {
-		if r.left == 0 && r.err == nil && r.p != len(r.b) {
+	if r.remaining <= 0 || r.err != nil {
+		if r.remaining == 0 && r.err == nil && r.p != len(r.b) {
 			r.err = fmt.Errorf("%w: %d bytes after the last record", ErrCorrupt, len(r.b)-r.p)
 		}
 		return false
 	}
 	n, p := varint(r.b, r.p)
 	if p < 0 || n < 1 || n > int64(len(r.b)-p) {
-		return r.fail("record length")
+		return r.fail("invalid record length")
 	}
 	s.start, s.end = r.p, p+int(n)
 	b := r.b[:s.end]
-	s.TimestampDelta, s.rest = varint(b, p+1)
-	od, p := varint(b, s.rest)
-	if od != int64(int32(od)) {
-		return r.fail("offset delta")
+	s.TimestampDelta, s.afterTimestamp = varint(b, p+1)
+	offsetDelta, p := varint(b, s.afterTimestamp)
+	if offsetDelta != int64(int32(offsetDelta)) {
+		return r.fail("invalid offset delta")
 	}
-	s.OffsetDelta = int32(od)
-	s.Key, p = field(b, p)
+	s.OffsetDelta = int32(offsetDelta)
+	s.Key, p = readBytes(b, p)
 	size, p := varint(b, p)
 	if p < 0 || size < -1 || size > int64(len(b)-p) {
-		return r.fail("record structure")
+		return r.fail("invalid record structure")
 	}
 	s.HasValue = size >= 0
 	r.p = s.end
-	r.left--
+	r.remaining--
 	return true
 }
 
-// NoHorizon is the horizon of a batch that has none.
+// NoHorizon means that a batch has no delete horizon.
 const NoHorizon int64 = -1
 
-// Horizon is when the batch's tombstones or its marker may go (KIP-534).
+// Horizon returns the delete horizon, the time after which compaction may remove the batch's tombstones or
+// its transaction marker (KIP-534), or NoHorizon.
 func (v View) Horizon() int64 {
 	if v.HasDeleteHorizon() {
 		return v.BaseTimestamp()
@@ -58,10 +58,10 @@ func (v View) Horizon() int64 {
 	return NoHorizon
 }
 
-// AppendRetained appends to dst the batch with only those of its records that kept lists, at least one, and
-// with that delete horizon. raw is its records, decompressed. What tells of the batch as a whole stays:
-// offsets, leader epoch, producer, sequence, codec. Byte for byte it is what Apache's cleaner writes: times
-// count from the horizon or else from the first record kept.
+// AppendRetained appends to dst a copy of the batch that holds only the kept records, at least one, and has
+// the given delete horizon. raw is the batch's Reader.Bytes. The offset range, leader epoch, producer,
+// sequence and codec are unchanged. The result equals what Apache Kafka's cleaner writes, byte for byte:
+// timestamp deltas are relative to the horizon or, without one, to the first record kept.
 func (v View) AppendRetained(dst, raw []byte, kept []Span, horizon int64) ([]byte, error) {
 	m := v.Meta()
 	base := v.BaseTimestamp() + kept[0].TimestampDelta
@@ -91,11 +91,11 @@ func (v View) AppendRetained(dst, raw []byte, kept []Span, horizon int64) ([]byt
 	}
 	switch {
 	case m.LogAppendTime:
-		out = appendShifted(out, raw, kept, func(*Span) int64 { return newest - base })
+		out = appendWithTimestamps(out, raw, kept, func(*Span) int64 { return newest - base })
 	case shift != 0:
-		out = appendShifted(out, raw, kept, func(s *Span) int64 { return s.TimestampDelta + shift })
+		out = appendWithTimestamps(out, raw, kept, func(s *Span) int64 { return s.TimestampDelta + shift })
 	default:
-		out = appendRuns(out, raw, kept)
+		out = appendUnchanged(out, raw, kept)
 	}
 	if m.Codec == None {
 		dst = out
@@ -117,8 +117,8 @@ func (v View) AppendRetained(dst, raw []byte, kept []Span, horizon int64) ([]byt
 	return dst, nil
 }
 
-// appendRuns copies records as they are, neighbours at once.
-func appendRuns(out, raw []byte, kept []Span) []byte {
+// appendUnchanged copies records as they are, with one copy for each run of adjacent records.
+func appendUnchanged(out, raw []byte, kept []Span) []byte {
 	for i := 0; i < len(kept); {
 		start, end := kept[i].start, kept[i].end
 		for i++; i < len(kept) && kept[i].start == end; i++ {
@@ -129,21 +129,21 @@ func appendRuns(out, raw []byte, kept []Span) []byte {
 	return out
 }
 
-// appendShifted copies records with other timestamp deltas.
-func appendShifted(out, raw []byte, kept []Span, delta func(*Span) int64) []byte {
+// appendWithTimestamps copies records and replaces their timestamp deltas.
+func appendWithTimestamps(out, raw []byte, kept []Span, delta func(*Span) int64) []byte {
 	for i := range kept {
 		s := &kept[i]
 		d := delta(s)
-		out = binary.AppendVarint(out, int64(1+varintLen(d)+s.end-s.rest))
+		out = binary.AppendVarint(out, int64(1+varintLen(d)+s.end-s.afterTimestamp))
 		out = append(out, 0)
 		out = binary.AppendVarint(out, d)
-		out = append(out, raw[s.rest:s.end]...)
+		out = append(out, raw[s.afterTimestamp:s.end]...)
 	}
 	return out
 }
 
-// AppendEmpty appends to dst the batch without any record: it keeps offsets and the producer's sequence known
-// after everything in it was compacted away.
+// AppendEmpty appends to dst a copy of the batch without records. After compaction has removed them all, it
+// preserves the offset range and the producer's last sequence number.
 func (v View) AppendEmpty(dst []byte) []byte {
 	m := v.Meta()
 	m.Codec, m.BaseTimestamp = None, -1

@@ -9,16 +9,16 @@ import (
 	"github.com/klauspost/compress/snappy"
 )
 
-// Java's snappy clients frame blocks with a header of their own (xerial's): magic, version, lowest
-// compatible version, then blocks of i32 length + snappy block. Others send one bare block; both are read,
-// the framed one is written.
+// Java's clients use the framing of the xerial library: a magic, a version and a lowest compatible version,
+// then snappy blocks that are each preceded by an int32 length. Other clients send one block without framing.
+// Kalda reads both forms and writes the framed one.
 const (
 	xerialMagic  = "\x82SNAPPY\x00"
 	xerialHeader = "\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01"
 	xerialBlock  = 32 << 10
 )
 
-func snappyTo(dst, src []byte) []byte {
+func compressSnappy(dst, src []byte) []byte {
 	dst = append(dst, xerialHeader...)
 	for len(src) > 0 {
 		n := min(len(src), xerialBlock)
@@ -32,16 +32,16 @@ func snappyTo(dst, src []byte) []byte {
 	return dst
 }
 
-func unsnappy(dst, src []byte, limit int, mode strictness) ([]byte, error) {
+func decompressSnappy(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	end := len(dst) + limit
 	if !bytes.HasPrefix(src, []byte(xerialMagic)) {
-		return unsnappyBlock(dst, src, end, mode)
+		return decompressSnappyBlock(dst, src, end, mode)
 	}
 	start := len(dst)
 	for len(src) > 0 {
 		if bytes.HasPrefix(src, []byte(xerialMagic)) { // streams may be concatenated
 			if len(src) < len(xerialHeader) {
-				return dst[:start], fmt.Errorf("%w: snappy header", ErrCorrupt)
+				return dst[:start], fmt.Errorf("%w: truncated snappy header", ErrCorrupt)
 			}
 			src = src[len(xerialHeader):]
 			continue
@@ -51,10 +51,10 @@ func unsnappy(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 		}
 		n := binary.BigEndian.Uint32(src)
 		if src = src[4:]; uint64(n) > uint64(len(src)) {
-			return dst[:start], fmt.Errorf("%w: snappy block of %d bytes", ErrCorrupt, n)
+			return dst[:start], fmt.Errorf("%w: snappy block of %d bytes is truncated", ErrCorrupt, n)
 		}
 		var err error
-		if dst, err = unsnappyBlock(dst, src[:n], end, mode); err != nil {
+		if dst, err = decompressSnappyBlock(dst, src[:n], end, mode); err != nil {
 			return dst[:start], err
 		}
 		src = src[n:]
@@ -62,8 +62,8 @@ func unsnappy(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	return dst, nil
 }
 
-// unsnappyBlock appends one decoded block, up to a length of end.
-func unsnappyBlock(dst, src []byte, end int, mode strictness) ([]byte, error) {
+// decompressSnappyBlock appends one decoded block. It returns ErrTooBig if dst would grow beyond end bytes.
+func decompressSnappyBlock(dst, src []byte, end int, mode strictness) ([]byte, error) {
 	n, err := snappy.DecodedLen(src)
 	if err != nil {
 		return dst, fmt.Errorf("%w: snappy: %w", ErrCorrupt, err)
@@ -71,9 +71,9 @@ func unsnappyBlock(dst, src []byte, end int, mode strictness) ([]byte, error) {
 	if n > end-len(dst) {
 		return dst, ErrTooBig
 	}
-	// A copy of up to 64 bytes takes three: what announces more is a lie, and buys no memory.
+	// Three bytes of input yield at most 64 of output. A larger declared size is corrupt, so do not allocate it.
 	if n > 32*len(src)+64 {
-		return dst, fmt.Errorf("%w: snappy block of %d bytes says %d", ErrCorrupt, len(src), n)
+		return dst, fmt.Errorf("%w: snappy block of %d bytes declares an impossible size of %d", ErrCorrupt, len(src), n)
 	}
 	at := len(dst)
 	dst = slices.Grow(dst, n)

@@ -2,8 +2,8 @@ package batch
 
 import "math/bits"
 
-// varint reads one zig-zag number at b[p]. Next is -1 if there is none, and then so it stays: callers check
-// once a record.
+// varint reads a zig-zag varint at b[p]. next is -1 if there is no valid one, which includes p being -1. So
+// an error carries through a chain of calls, and callers check only once for each record.
 func varint(b []byte, p int) (v int64, next int) {
 	if uint(p) < uint(len(b)) && b[p] < 0x80 {
 		return int64(b[p]>>1) ^ -int64(b[p]&1), p + 1

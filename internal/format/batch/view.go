@@ -27,7 +27,7 @@ const (
 
 // Sizes and positions inside a v2 batch (docs/disk.md).
 const (
-	// LogOverhead is the size of baseOffset and batchLength, which batchLength doesn't count.
+	// LogOverhead is the size of the fields baseOffset and batchLength, which batchLength does not include.
 	LogOverhead = 12
 	// HeaderSize is everything before the records.
 	HeaderSize = 61
@@ -54,25 +54,26 @@ const (
 	attrDeleteHorizon = 0x40
 )
 
-// ErrCorrupt marks bytes that can't be a batch.
+// ErrCorrupt is wrapped by every error for bytes that are not a valid batch.
 var ErrCorrupt = errors.New("corrupt batch")
 
-// ErrShort says that the bytes end before the batch does.
+// ErrShort means that the bytes end before the batch does.
 var ErrShort = errors.New("short batch")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// View reads one raw batch in place. Its accessors need len(v) >= HeaderSize; Next makes such views.
+// View accesses an encoded batch in place. Its methods need len(v) >= HeaderSize, which Next guarantees.
 type View []byte
 
-// Next cuts the first batch off b. ErrShort: b ends inside it (io keeps reading, a log ends there).
+// Next splits the first batch off b. It returns ErrShort if b ends inside the batch: a reader of a stream
+// then needs more bytes, and a reader of a log has reached its end.
 func Next(b []byte) (v View, rest []byte, err error) {
 	if len(b) < LogOverhead {
 		return nil, b, ErrShort
 	}
 	n := int64(int32(binary.BigEndian.Uint32(b[posLength:]))) + LogOverhead
 	if n < HeaderSize {
-		return nil, b, fmt.Errorf("%w: length %d", ErrCorrupt, n-LogOverhead)
+		return nil, b, fmt.Errorf("%w: length %d is below the minimum for a batch", ErrCorrupt, n-LogOverhead)
 	}
 	if int64(len(b)) < n {
 		return nil, b, ErrShort
@@ -83,7 +84,7 @@ func Next(b []byte) (v View, rest []byte, err error) {
 // BaseOffset is the offset of the first record.
 func (v View) BaseOffset() Offset { return Offset(binary.BigEndian.Uint64(v)) }
 
-// Size is the whole batch in bytes, as its length field says.
+// Size is the size of the whole batch in bytes, according to its length field.
 func (v View) Size() int { return int(int32(binary.BigEndian.Uint32(v[posLength:]))) + LogOverhead }
 
 // LeaderEpoch is the epoch of the leader that appended the batch.
@@ -104,16 +105,16 @@ func (v View) Attributes() int16 { return int16(binary.BigEndian.Uint16(v[posAtt
 // Codec is the compression of the records.
 func (v View) Codec() Codec { return Codec(v.Attributes() & attrCodecMask) }
 
-// LogAppendTime says that every record's time is MaxTimestamp.
+// LogAppendTime reports whether every record's timestamp is MaxTimestamp, the time of the append.
 func (v View) LogAppendTime() bool { return v.Attributes()&attrLogAppendTime != 0 }
 
-// Transactional says that the batch belongs to a transaction.
+// Transactional reports whether the batch belongs to a transaction.
 func (v View) Transactional() bool { return v.Attributes()&attrTransactional != 0 }
 
-// Control says that the batch holds control records.
+// Control reports whether the batch holds control records.
 func (v View) Control() bool { return v.Attributes()&attrControl != 0 }
 
-// HasDeleteHorizon says that BaseTimestamp is the delete horizon (KIP-534).
+// HasDeleteHorizon reports whether BaseTimestamp is the delete horizon (KIP-534).
 func (v View) HasDeleteHorizon() bool { return v.Attributes()&attrDeleteHorizon != 0 }
 
 // LastOffsetDelta is LastOffset minus BaseOffset.
@@ -142,16 +143,17 @@ func (v View) BaseSequence() int32 { return int32(binary.BigEndian.Uint32(v[posB
 // Count is the number of records.
 func (v View) Count() int32 { return int32(binary.BigEndian.Uint32(v[posCount:])) }
 
-// RecordBytes are the bytes after the header, compressed if Codec says so.
+// RecordBytes returns the bytes after the header, which are compressed unless Codec is None.
 func (v View) RecordBytes() []byte { return v[HeaderSize:] }
 
-// SetBaseOffset stamps the offset; it is outside the checksum.
+// SetBaseOffset sets the base offset, which the checksum does not cover.
 func (v View) SetBaseOffset(o Offset) { binary.BigEndian.PutUint64(v, uint64(o)) }
 
-// SetLeaderEpoch stamps the epoch; it is outside the checksum.
+// SetLeaderEpoch sets the leader epoch, which the checksum does not cover.
 func (v View) SetLeaderEpoch(e Epoch) { binary.BigEndian.PutUint32(v[posLeaderEpoch:], uint32(e)) }
 
-// SetMaxTimestamp stamps the largest time and its kind, and the checksum if that changed anything.
+// SetMaxTimestamp sets the maximum timestamp and the timestamp type, and updates the checksum if either
+// changed.
 func (v View) SetMaxTimestamp(ms int64, logAppend bool) {
 	a := v.Attributes() &^ attrLogAppendTime
 	if logAppend {
@@ -165,5 +167,5 @@ func (v View) SetMaxTimestamp(ms int64, logAppend bool) {
 	v.SetCRC()
 }
 
-// SetCRC stamps the checksum of what the batch holds now.
+// SetCRC stores the checksum of the batch's current contents.
 func (v View) SetCRC() { binary.BigEndian.PutUint32(v[posCRC:], v.Checksum()) }

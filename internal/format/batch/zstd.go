@@ -27,7 +27,7 @@ func zstdWindow(n int) (descriptor byte, size uint64) {
 	}
 }
 
-func (d *Decompressor) unzstd(dst, src []byte, limit int, mode strictness) ([]byte, error) {
+func (d *Decompressor) decompressZstd(dst, src []byte, limit int, mode strictness) ([]byte, error) {
 	d.once.Do(func() {
 		d.windowDescriptor, d.window = zstdWindow(max(limit, zstdMaxBlock))
 		// The options are in range, so there is no error.

@@ -21,7 +21,8 @@ type Formatters map[string]func(raw []byte) (json []byte, ok bool)
 // JSON decodes b as a record of the given version and appends its JSON to dst. It also returns the bytes that
 // follow the record.
 func (l *Layout) JSON(dst, b []byte, version int16, formatters Formatters) (json, rest []byte, err error) {
-	d := &decoder{b: b, version: version, flexible: l.flexibleFrom >= 0 && version >= l.flexibleFrom, formatters: formatters}
+	flexible := l.flexibleFrom >= 0 && version >= l.flexibleFrom
+	d := &decoder{b: b, version: version, flexible: flexible, formatters: formatters}
 	dst = d.appendStruct(dst, l, "")
 	if d.err != nil {
 		return nil, nil, d.err

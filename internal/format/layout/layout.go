@@ -5,8 +5,8 @@
 //
 // All other records are decoded by a table of their fields (layouts.txt), which is parsed on first use. The
 // server's codecs do not keep what a dump must show of them: they drop the versions of control records, have
-// no struct for obsolete group records or for the subscriptions inside a classic group, and use one struct for
-// several schemas with different fields. Printing from them would mean changing what the server decodes.
+// no struct for obsolete group records or for the subscriptions inside a classic group, and use one struct
+// for several schemas with different fields. Printing from them would mean changing what the server decodes.
 package layout
 
 import (

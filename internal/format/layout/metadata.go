@@ -16,7 +16,9 @@ func MetadataName(m record.Metadata) string {
 	return schemaSpelling.Replace(reflect.TypeOf(m).Elem().Name()) + "Record"
 }
 
-var schemaSpelling = strings.NewReplacer("ID", "Id", "ELR", "Elr", "RemoveUserScram", "RemoveUserScramCredential")
+// schemaSpelling turns the Go name of a type or field into the name in Apache Kafka's schemas.
+var schemaSpelling = strings.NewReplacer("ID", "Id", "ELR", "Elr",
+	"RemoveUserScram", "RemoveUserScramCredential")
 
 // MetadataJSON decodes body, the bytes after a metadata record's frame, into m, which must come straight from
 // record.NewMetadata. It returns the record's JSON and the bytes that follow the record.

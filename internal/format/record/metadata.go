@@ -137,8 +137,8 @@ const NullString = "\xff\x00null string\x00\xff"
 
 // DecodeLeniently decodes body, the bytes after a record's frame, into m and returns the bytes that follow
 // the record. It is for tools that show damaged logs, and a server must never apply its result. Unlike
-// DecodeMetadata it accepts null in every string, byte slice and array, and tagged fields that are out of order
-// or longer than their value. It only fails if a field cannot be read. A slice is nil for null, never for empty.
+// DecodeMetadata it accepts null in every string, byte slice and array, and tagged fields that are out of
+// order or longer than their value. It only fails if a field cannot be read. A slice is nil only for null.
 func DecodeLeniently(m Metadata, version int16, body []byte) (rest []byte, err error) {
 	c := coder{b: body, decoding: true, lenient: true}
 	m.code(&c, version)

@@ -71,7 +71,8 @@ func decoderForClass(class string) (func([]byte) ([]byte, error), error) {
 }
 
 func decodeOffsets(rec *batch.Record, offset int64) (key, payload []byte, err error) {
-	return decodeCoordinatorRecord(rec, offset, layout.OffsetTypes(), layout.OffsetFormatters(rec.Key, rec.Value))
+	formatters := layout.OffsetFormatters(rec.Key, rec.Value)
+	return decodeCoordinatorRecord(rec, offset, layout.OffsetTypes(), formatters)
 }
 
 func decodeTransaction(rec *batch.Record, offset int64) (key, payload []byte, err error) {
@@ -84,9 +85,8 @@ func decodeShare(rec *batch.Record, offset int64) (key, payload []byte, err erro
 
 // decodeCoordinatorRecord decodes a record whose key begins with its type and whose value begins with its
 // version. types holds the names of the topic's record types.
-func decodeCoordinatorRecord(rec *batch.Record, offset int64, types []string, formatters layout.Formatters) (key, payload []byte,
-	err error,
-) {
+func decodeCoordinatorRecord(rec *batch.Record, offset int64, types []string, formatters layout.Formatters,
+) (key, payload []byte, err error) {
 	if len(rec.Key) < 2 {
 		return nil, nil, fmt.Errorf("java.lang.RuntimeException: Failed to decode message at offset %d using offset topic decoder (message had a missing key)", offset)
 	}
@@ -109,8 +109,7 @@ func decodeCoordinatorRecord(rec *batch.Record, offset int64, types []string, fo
 	version := int16(binary.BigEndian.Uint16(rec.Value))
 	if version < l.Low || version > l.High {
 		return key, fmt.Appendf(nil, "Error at offset %d, skipping. Can't read version %d of %sValue", offset,
-			version,
-			types[typ]), nil
+			version, types[typ]), nil
 	}
 	payload, _, err = l.JSON(nil, rec.Value[2:], version, formatters)
 	if err != nil {

@@ -109,8 +109,8 @@ func (c *problemList) print(w io.Writer, title string) {
 }
 
 func (d *logDumper) readOptions(o *opt.Options) (err error) {
-	d.skipRecordMetadata, d.verifyIndexOnly, d.indexSanityCheck = o.Has("skip-record-metadata"), o.Has("verify-index-only"),
-		o.Has("index-sanity-check")
+	d.skipRecordMetadata = o.Has("skip-record-metadata")
+	d.verifyIndexOnly, d.indexSanityCheck = o.Has("verify-index-only"), o.Has("index-sanity-check")
 	if d.maxBytes, err = o.Int64("max-bytes", noLimit); err != nil {
 		return err
 	}

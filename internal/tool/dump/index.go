@@ -123,7 +123,8 @@ func (d *logDumper) dumpTimeIndex(file string) error {
 		if timestamp == 0 && i > 0 {
 			return nil
 		}
-		if err := d.checkTimeEntry(x, lookupPosition(positions, x.base, offset), timestamp, offset, previous); err != nil {
+		pos := lookupPosition(positions, x.base, offset)
+		if err := d.checkTimeEntry(x, pos, timestamp, offset, previous); err != nil {
 			return err
 		}
 		if !d.verifyIndexOnly {
@@ -217,8 +218,7 @@ func (d *logDumper) dumpTxnIndex(file string) error {
 	for ; len(data) >= 34; data = data[34:] {
 		fmt.Fprintf(d.out, "version: %d producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d\n",
 			int16(be.Uint16(data)), int64(be.Uint64(data[2:])), int64(be.Uint64(data[10:])),
-			int64(be.Uint64(data[18:])),
-			int64(be.Uint64(data[26:])))
+			int64(be.Uint64(data[18:])), int64(be.Uint64(data[26:])))
 	}
 	return nil
 }

@@ -47,8 +47,8 @@ func (d *logDumper) printLegacyEntry(entry []byte, file string, pos, last int64)
 		prefix := "| "
 		if !d.skipRecordMetadata {
 			fmt.Fprintf(d.out, "| offset: %d %s: %d keySize: %d valueSize: %d isValid: %t crc: %d", m.Offset,
-				legacyTimestampType(m), m.Timestamp, nullableLength(m.Key), nullableLength(m.Value), batch.VerifyEntry(m.Raw) == nil,
-				m.CRC)
+				legacyTimestampType(m), m.Timestamp, nullableLength(m.Key), nullableLength(m.Value),
+				batch.VerifyEntry(m.Raw) == nil, m.CRC)
 			prefix = " "
 		}
 		if err := d.printPayload(&batch.Record{Key: m.Key, Value: m.Value}, last, prefix); err != nil {

@@ -48,8 +48,7 @@ type remoteEpoch struct {
 // classes, not as JSON.
 func decodeRemoteMetadata(rec *batch.Record, offset int64) (key, payload []byte, err error) {
 	types := []string{
-		"RemoteLogSegmentMetadata", "RemoteLogSegmentMetadataUpdate",
-		"RemotePartitionDeleteMetadata",
+		"RemoteLogSegmentMetadata", "RemoteLogSegmentMetadataUpdate", "RemotePartitionDeleteMetadata",
 		"RemoteLogSegmentMetadataSnapshot",
 	}
 	typ, version, rest, err := readFrame(rec.Value)

@@ -200,8 +200,8 @@ func (d *logDumper) printRecord(v batch.View, rec *batch.Record, offset int64) e
 			names = append(names, h.Key)
 		}
 		fmt.Fprintf(d.out, "%soffset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]", prefix,
-			offset,
-			timestampType(v), when, nullableLength(rec.Key), nullableLength(rec.Value), seq, strings.Join(names, ","))
+			offset, timestampType(v), when, nullableLength(rec.Key), nullableLength(rec.Value), seq,
+			strings.Join(names, ","))
 		prefix = " "
 		if v.Control() {
 			if err := d.printControlRecord(rec); err != nil {

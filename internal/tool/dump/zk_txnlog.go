@@ -181,7 +181,8 @@ func formatTxnBody(body jute.Record) string {
 	case *jute.CloseSessionTxn:
 		return "v{'" + strings.Join(b.Paths, ",'") + "}"
 	case *jute.CreateTxn:
-		return fmt.Sprintf("%s,%s,%s,%v,%d", b.Path, decodeUTF8(b.Data), formatACL(b.ACL), b.Ephemeral, b.ParentCVersion)
+		return fmt.Sprintf("%s,%s,%s,%v,%d", b.Path, decodeUTF8(b.Data), formatACL(b.ACL),
+			b.Ephemeral, b.ParentCVersion)
 	case *jute.CreateTTLTxn:
 		return fmt.Sprintf("%s,%s,%s,%d,%d", b.Path, decodeUTF8(b.Data), formatACL(b.ACL), b.ParentCVersion, b.TTL)
 	case *jute.CreateContainerTxn:

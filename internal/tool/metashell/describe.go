@@ -17,14 +17,17 @@ func describePartition(p *meta.Partition) entry {
 	if p.Recovering {
 		state = "RECOVERING"
 	}
-	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)", formatList(p.Replicas), formatList(p.Dirs), formatList(p.ISR), formatList(p.Removing), formatList(p.Adding),
-		formatList(p.ELR), formatList(p.LastELR), p.Leader, state, p.LeaderEpoch, p.PartitionEpoch))
+	return file(fmt.Sprintf("PartitionRegistration(replicas=%s, directories=%s, isr=%s, removingReplicas=%s, addingReplicas=%s, elr=%s, lastKnownElr=%s, leader=%d, leaderRecoveryState=%s, leaderEpoch=%d, partitionEpoch=%d)",
+		formatList(p.Replicas), formatList(p.Dirs), formatList(p.ISR), formatList(p.Removing),
+		formatList(p.Adding), formatList(p.ELR), formatList(p.LastELR), p.Leader, state,
+		p.LeaderEpoch, p.PartitionEpoch))
 }
 
 func describeBroker(b *meta.Broker) (string, entry) {
 	return fmt.Sprint(b.ID), file(fmt.Sprintf("BrokerRegistration(id=%d, epoch=%d, incarnationId=%s, listeners=%s, supportedFeatures=%s, rack=%s, fenced=%t, inControlledShutdown=%t, isMigratingZkBroker=false, directories=%s, cordonedDirectories=%s)",
-		b.ID, b.Epoch, b.Incarnation, formatEndpoints(b.Endpoints), formatFeatureRanges(b.Features), formatOptional(b.Rack), b.Fenced,
-		b.InControlledShutdown, formatList(b.LogDirs), formatList(b.CordonedLogDirs)))
+		b.ID, b.Epoch, b.Incarnation, formatEndpoints(b.Endpoints), formatFeatureRanges(b.Features),
+		formatOptional(b.Rack), b.Fenced, b.InControlledShutdown, formatList(b.LogDirs),
+		formatList(b.CordonedLogDirs)))
 }
 
 func describeController(c *meta.Controller) (string, entry) {

@@ -85,12 +85,15 @@ func buildTree(image *meta.Image) entry {
 				image.Offset, image.Epoch, time.UnixMilli(image.Timestamp).UTC().Format(time.RFC3339Nano))),
 			"scram": scramDirectory(image),
 			"topics": directory(entries{
-				"byId":   directoryOf(image.Topics(), func(t *meta.Topic) (string, entry) { return t.ID.String(), topicDirectory(t) }),
-				"byName": directoryOf(image.Topics(), func(t *meta.Topic) (string, entry) { return t.Name, topicDirectory(t) }),
+				"byId":   directoryOf(image.Topics(), topicByID),
+				"byName": directoryOf(image.Topics(), topicByName),
 			}),
 		}),
 	})
 }
+
+func topicByID(t *meta.Topic) (string, entry)   { return t.ID.String(), topicDirectory(t) }
+func topicByName(t *meta.Topic) (string, entry) { return t.Name, topicDirectory(t) }
 
 func topicDirectory(t *meta.Topic) entry {
 	return entry{list: func() entries {
