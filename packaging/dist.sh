@@ -1,6 +1,6 @@
 #!/bin/sh
-# dist.sh [binary [folder]]: lays the binary out as Apache Kafka's download is, bin/*.sh, config/*.properties, and
-# beside them Apache ZooKeeper's, bin/zk*.sh, conf/zoo_sample.cfg.
+# dist.sh [binary [folder]]: makes a folder, by default dist/kalda-VERSION, with the layout of Apache Kafka's download
+# (bin/*.sh, config/*.properties) and of Apache ZooKeeper's (bin/zk*.sh, conf/zoo_sample.cfg).
 # The scripts are generated from the binary's own list of tools, so that they never name one that is missing.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)

@@ -1,9 +1,13 @@
 #!/bin/sh
 # release.sh [OS/ARCH]...: builds an archive for each platform, by default all six, and SHA256SUMS, in
-# dist/release-VERSION. VERSION defaults to the one in the source. Needs bin/kalda, GNU tar and zip.
+# dist/release-VERSION. VERSION is the one in internal/version. Needs bin/kalda, GNU tar and zip.
 set -eu
 cd "$(dirname "$0")/.."
-version=${VERSION:-$(bin/kalda version --short)}
+version=$(bin/kalda version --short)
+if [ "${VERSION:-$version}" != "$version" ]; then
+  echo "release.sh: VERSION is $VERSION, but the source is version $version; change it in internal/version" >&2
+  exit 1
+fi
 out=$PWD/dist/release-$version
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -40,8 +44,7 @@ for platform; do
   export CGO_ENABLED=0 GOOS="${platform%/*}" GOARCH="${platform#*/}"
   name=kalda-$version-$GOOS-$GOARCH
   folder=$(packaging/dist.sh bin/kalda "$work/$name")
-  go build -trimpath -ldflags "-s -w -X github.com/kalda/kalda/internal/tool/cli.Version=$version" \
-    -o "$folder/bin/" ./cmd/kalda
+  go build -trimpath -ldflags '-s -w' -o "$folder/bin/" ./cmd/kalda
   copy_licenses "$folder/licenses"
   [ "$GOOS" != linux ] || cp -R packaging/systemd "$folder/"
   if [ "$GOOS" = windows ]; then

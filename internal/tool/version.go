@@ -6,6 +6,7 @@ import (
 	"github.com/kalda/kalda/internal/tool/cli"
 )
 
+// printVersion is `kalda version`. The packaging scripts name their folders after the output of --short.
 func printVersion(env *cli.Env, args []string) int {
 	if len(args) > 0 && args[0] == "--short" {
 		fmt.Fprintln(env.Out, cli.Version)

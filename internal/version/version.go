@@ -6,10 +6,15 @@ import (
 	"time"
 )
 
-// ZooKeeperRelease is the release of Apache ZooKeeper that this build stands in for.
+// Number is Kalda's version. It is a constant, so that every way of building reports it. A test requires
+// that it is the first version in CHANGELOG.md.
+const Number = "0.3.0"
+
+// ZooKeeperRelease is the release of Apache ZooKeeper that this build is compatible with.
 const ZooKeeperRelease = "3.9.5"
 
-// Build is the commit that the binary was built from and its time, as Apache ZooKeeper's tools print one.
+// Build returns the commit that the binary was built from, and the commit's time in the format of Apache
+// ZooKeeper's tools. A binary without version control data has the commit "unknown".
 func Build() (commit, date string) {
 	commit, date = "unknown", "1970-01-01 00:00 UTC"
 	info, ok := debug.ReadBuildInfo()
@@ -29,7 +34,8 @@ func Build() (commit, date string) {
 	return commit, date
 }
 
-// ZooKeeper is release, revision and date in one line: clients take the release from its start.
+// ZooKeeper returns the version line of a ZooKeeper server. It begins with Apache's release, because clients
+// parse that.
 func ZooKeeper() string {
 	commit, date := Build()
 	return ZooKeeperRelease + "-" + commit + ", built on " + date

@@ -6,13 +6,14 @@ import (
 	"github.com/kalda/kalda/internal/version"
 )
 
-// Version is Kalda's version; the linker sets it for releases.
-var Version = "0.1.0-dev"
+// Version is Kalda's own version.
+const Version = version.Number
 
-// KafkaVersion is the version of Apache Kafka that this build stands in for.
+// KafkaVersion is the version of Apache Kafka that this build is compatible with.
 const KafkaVersion = "4.4.0"
 
-// VersionLine begins with Kafka's version, as Apache's tools print it, because scripts compare that.
+// VersionLine returns what `kalda version` prints. It begins with Kafka's version, as the output of Apache's
+// tools does, because scripts compare that.
 func VersionLine() string {
 	commit, _ := version.Build()
 	return fmt.Sprintf("%s (Kalda %s, commit %s)", KafkaVersion, Version, commit)
