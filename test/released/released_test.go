@@ -1,0 +1,198 @@
+package released
+
+import (
+	"archive/zip"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalda/kalda/internal/transport"
+)
+
+var recording = flag.Bool("record", false, "write the files in testdata; only for the source tree of the release")
+
+const (
+	recordedDir = "testdata/0.2.0"
+	moduleRoot  = "../.."
+
+	// waitLimit bounds every wait. Only a failing test reaches it.
+	waitLimit = time.Minute
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recordedList returns the lines of a recorded file.
+func recordedList(t *testing.T, name string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(recordedDir, name))
+	check(t, err)
+	if len(text) == 0 {
+		t.Fatalf("%s is empty", name)
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
+}
+
+func recordList(t *testing.T, name string, items []string) {
+	t.Helper()
+	check(t, os.MkdirAll(recordedDir, 0o755))
+	text := strings.Join(slices.Compact(slices.Sorted(slices.Values(items))), "\n") + "\n"
+	check(t, os.WriteFile(filepath.Join(recordedDir, name), []byte(text), 0o644))
+}
+
+// without returns the items that are not among the others.
+func without(items, others []string) []string {
+	others = slices.Sorted(slices.Values(others))
+	return slices.DeleteFunc(slices.Clone(items), func(item string) bool {
+		_, found := slices.BinarySearch(others, item)
+		return found
+	})
+}
+
+// requireAll fails for each item of a recorded list that is not present. With -record it writes the list.
+func requireAll(t *testing.T, name string, present []string) {
+	t.Helper()
+	if *recording {
+		recordList(t, name, present)
+	}
+	for _, item := range without(recordedList(t, name), present) {
+		t.Errorf("%s: the release had this, and it is missing: %s", name, item)
+	}
+}
+
+// requireEach is requireAll for things that the product cannot list, but that can be tried one by one. With
+// -record it tries the candidates, and keeps those that work.
+func requireEach(t *testing.T, name string, candidates func() []string, works func(item string) bool) {
+	t.Helper()
+	var items []string
+	if *recording {
+		items = candidates()
+	} else {
+		items = recordedList(t, name)
+	}
+	requireAll(t, name, slices.DeleteFunc(items, func(item string) bool { return !works(item) }))
+}
+
+// findInSource returns what the first group of a pattern matches in a file of the source tree. It supplies
+// candidates for -record, so the path is one of the release.
+func findInSource(t *testing.T, path, pattern string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(moduleRoot, path))
+	check(t, err)
+	return findAll(pattern, string(text))
+}
+
+// findAll returns what the first group of a pattern matches in a text.
+func findAll(pattern, text string) (found []string) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		found = append(found, match[1])
+	}
+	return found
+}
+
+func withPrefix(prefix string, items []string) (prefixed []string) {
+	for _, item := range items {
+		prefixed = append(prefixed, prefix+" "+item)
+	}
+	return prefixed
+}
+
+// eventually repeats an attempt until it succeeds.
+func eventually(t *testing.T, attempt func() error) {
+	t.Helper()
+	deadline := time.Now().Add(waitLimit)
+	for err := attempt(); err != nil; err = attempt() {
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// reservePort returns a loopback port that no other program is given while the test runs.
+func reservePort(t *testing.T) int {
+	t.Helper()
+	reserved, err := transport.ReservePort(t.Context())
+	check(t, err)
+	t.Cleanup(func() { reserved.Close() })
+	return reserved.Port
+}
+
+// unpack copies a recorded archive into a new folder.
+func unpack(t *testing.T, name string) string {
+	t.Helper()
+	archive, err := zip.OpenReader(filepath.Join(recordedDir, name))
+	check(t, err)
+	defer archive.Close()
+	dir := t.TempDir()
+	check(t, os.CopyFS(dir, archive))
+	return dir
+}
+
+// recordFolder archives a folder, without the files that describe the recording machine: its boot id, and
+// the configurations that package embed writes at each start.
+func recordFolder(t *testing.T, name, dir string) {
+	t.Helper()
+	ofMachine := regexp.MustCompile(`^(\.kalda_boot|kafka-\d\.properties|zookeeper-\d\.cfg)$`)
+	check(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && ofMachine.MatchString(entry.Name()) {
+			return os.Remove(path)
+		}
+		return err
+	}))
+	check(t, os.MkdirAll(recordedDir, 0o755))
+	file, err := os.Create(filepath.Join(recordedDir, name))
+	check(t, err)
+	archive := zip.NewWriter(file)
+	check(t, archive.AddFS(os.DirFS(dir)))
+	check(t, archive.Close())
+	check(t, file.Close())
+}
+
+// requireFiles fails unless each pattern matches a file in dir.
+func requireFiles(t *testing.T, dir string, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		if found, _ := fs.Glob(os.DirFS(dir), pattern); len(found) == 0 {
+			t.Fatalf("no file matches %s", pattern)
+		}
+	}
+}
+
+// awaitContents waits until describe returns all the recorded facts and, for each of the added texts, as
+// many other facts that contain it as the map says. No further fact may appear.
+func awaitContents(t *testing.T, recorded []string, added map[string]int, describe func() ([]string, error)) {
+	t.Helper()
+	eventually(t, func() error {
+		facts, err := describe()
+		if err != nil {
+			return err
+		}
+		if missing := without(recorded, facts); len(missing) > 0 {
+			return fmt.Errorf("the release wrote this, and it is missing:\n%s", strings.Join(missing, "\n"))
+		}
+		others := without(facts, recorded)
+		for text, want := range added {
+			before := len(others)
+			others = slices.DeleteFunc(others, func(fact string) bool { return strings.Contains(fact, text) })
+			if got := before - len(others); got != want {
+				return fmt.Errorf("%q appears %d times, want %d", text, got, want)
+			}
+		}
+		if len(others) > 0 {
+			return fmt.Errorf("nobody wrote this:\n%s", strings.Join(others, "\n"))
+		}
+		return nil
+	})
+}
