@@ -16,29 +16,29 @@ type Voter struct {
 	Port uint16
 }
 
-// Endpoint is where one of this node's controller listeners is reached.
+// Endpoint is the advertised address of one of this node's controller listeners.
 type Endpoint struct {
-	Listener string // upper case
+	Listener string // The listener's name, in upper case.
 	Host     string
 	Port     uint16
 }
 
-// Config is what a quorum needs to know. Zero durations and sizes take Apache's defaults.
+// Config holds the settings of a Quorum. Durations and sizes that are zero take Apache Kafka's defaults.
 type Config struct {
 	NodeID      NodeID
 	ClusterID   string
-	DirectoryID [16]byte // directory.id of Dir's meta.properties
-	Dir         string   // metadata.log.dir; __cluster_metadata-0 is made in it
-	Controller  bool     // process.roles has "controller": may vote and must sync before it fetches on
+	DirectoryID [16]byte // The directory.id in the meta.properties of Dir.
+	Dir         string   // metadata.log.dir, in which __cluster_metadata-0 is created
+	Controller  bool     // The node has the controller role: it may vote, and it syncs what it fetches.
 
 	Voters           []Voter    // controller.quorum.voters, may be empty
 	BootstrapServers []string   // controller.quorum.bootstrap.servers, "host:port"
-	Endpoints        []Endpoint // own, advertised; that of the first of controller.listener.names first
+	Endpoints        []Endpoint // This node's advertised endpoints, that of the first controller listener first.
 	// ControllerListener is the first of controller.listener.names, for nodes that have no Endpoints.
 	ControllerListener string
 
-	// Committed is a batch that an earlier run saw committed, or zero. The node stops instead of truncating it,
-	// and appends no leader's records before MarkVerified.
+	// Committed is a batch that an earlier run saw committed, or zero. The node stops rather than truncate that
+	// batch, and it appends no records from a leader until MarkVerified is called.
 	Committed Position
 	// KeepReplacedLog keeps a copy of the last log that a leader's snapshot has replaced.
 	KeepReplacedLog bool
@@ -58,20 +58,20 @@ type Config struct {
 	SegmentBytes     int64         // metadata.log.segment.bytes
 	SegmentTime      time.Duration // metadata.log.segment.ms
 	SnapshotBytes    int64         // metadata.log.max.record.bytes.between.snapshots
-	SnapshotInterval time.Duration // metadata.log.max.snapshot.interval.ms; negative: no snapshots by time
-	RetentionBytes   int64         // metadata.max.retention.bytes; negative: no bound
-	Retention        time.Duration // metadata.max.retention.ms; negative: no bound
+	SnapshotInterval time.Duration // metadata.log.max.snapshot.interval.ms; negative for no limit
+	RetentionBytes   int64         // metadata.max.retention.bytes; negative for no limit
+	Retention        time.Duration // metadata.max.retention.ms; negative for no limit
 
 	KeepSnapshots     int           // see EngineConfig
 	CommitNoticeDelay time.Duration // see kraft.Config
 
-	QueueSize int // submitted functions and requests that may wait, default 4096
+	QueueSize int // The most submitted functions and requests that may wait. The default is 4096.
 
-	Reserve *seglog.Reserve   // space for the log on a full disk; may be nil
-	FS      vfs.FS            // nil: the operating system's
-	Network transport.Network // nil: the operating system's
+	Reserve *seglog.Reserve   // Space that is released for the log when the disk is full. It may be nil.
+	FS      vfs.FS            // The default is the operating system's file system.
+	Network transport.Network // The default is the operating system's network.
 	Logger  *slog.Logger
-	Metrics *Metrics // nil: nothing is counted
+	Metrics *Metrics // If it is nil, nothing is counted.
 }
 
 func (c *Config) setDefaults() {

@@ -16,34 +16,35 @@ const (
 	codeInconsistentClusterID kraft.Code = 104
 )
 
-// decoder turns requests from the wire into the core's, and refuses those for another cluster or partition.
-type decoder struct {
+// requestDecoder converts a request from the wire to the core's type, and rejects one that is meant for
+// another cluster or partition. A decoder handles one request, and err holds the reason for a rejection.
+type requestDecoder struct {
 	clusterID string
 	err       kraft.Code
 }
 
-func (d *decoder) cluster(id *string) {
+func (d *requestDecoder) checkClusterID(id *string) {
 	if id != nil && *id != d.clusterID && d.err == kraft.None {
 		d.err = codeInconsistentClusterID
 	}
 }
 
-// partition checks that exactly partition 0 of the metadata topic is meant.
-func (d *decoder) partition(topics, partitions int, name string, partition int32) {
+// checkPartition checks that the request names only partition 0 of the metadata topic.
+func (d *requestDecoder) checkPartition(topics, partitions int, name string, partition int32) {
 	if (topics != 1 || partitions != 1 || name != topicName || partition != 0) && d.err == kraft.None {
 		d.err = codeInvalidRequest
 	}
 }
 
-// request converts, or sets d.err. Nothing of req is kept.
-func (d *decoder) request(req kmsg.Request) kraft.Request {
+// decode converts req, or sets d.err. The result shares no mutable memory with req.
+func (d *requestDecoder) decode(req kmsg.Request) kraft.Request {
 	switch r := req.(type) {
 	case *kmsg.VoteRequest:
 		return d.vote(r)
 	case *kmsg.BeginQuorumEpochRequest:
-		return d.begin(r)
+		return d.beginQuorumEpoch(r)
 	case *kmsg.EndQuorumEpochRequest:
-		return d.end(r)
+		return d.endQuorumEpoch(r)
 	case *kmsg.FetchRequest:
 		return d.fetch(r)
 	case *kmsg.FetchSnapshotRequest:
@@ -55,19 +56,19 @@ func (d *decoder) request(req kmsg.Request) kraft.Request {
 		}
 		d.err = codeUnknownTopic
 	default:
-		return d.voterRequest(req)
+		return d.voterChange(req)
 	}
 	return nil
 }
 
-func (d *decoder) vote(r *kmsg.VoteRequest) kraft.Request {
-	d.cluster(r.ClusterID)
+func (d *requestDecoder) vote(r *kmsg.VoteRequest) kraft.Request {
+	d.checkClusterID(r.ClusterID)
 	if len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {
-		d.partition(0, 0, "", 0)
+		d.checkPartition(0, 0, "", 0)
 		return nil
 	}
 	p := &r.Topics[0].Partitions[0]
-	d.partition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
+	d.checkPartition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
 	out := &kraft.VoteRequest{
 		Candidate: kraft.Key{ID: p.CandidateID}, Voter: kraft.Key{ID: kraft.NoID},
 		Epoch: kraft.Epoch(p.CandidateEpoch), LastEpoch: kraft.Epoch(p.LastOffsetEpoch),
@@ -80,14 +81,14 @@ func (d *decoder) vote(r *kmsg.VoteRequest) kraft.Request {
 	return out
 }
 
-func (d *decoder) begin(r *kmsg.BeginQuorumEpochRequest) kraft.Request {
-	d.cluster(r.ClusterID)
+func (d *requestDecoder) beginQuorumEpoch(r *kmsg.BeginQuorumEpochRequest) kraft.Request {
+	d.checkClusterID(r.ClusterID)
 	if len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {
-		d.partition(0, 0, "", 0)
+		d.checkPartition(0, 0, "", 0)
 		return nil
 	}
 	p := &r.Topics[0].Partitions[0]
-	d.partition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
+	d.checkPartition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
 	out := &kraft.BeginRequest{
 		Voter: kraft.Key{ID: kraft.NoID}, Leader: p.LeaderID, Epoch: kraft.Epoch(p.LeaderEpoch),
 	}
@@ -100,14 +101,14 @@ func (d *decoder) begin(r *kmsg.BeginQuorumEpochRequest) kraft.Request {
 	return out
 }
 
-func (d *decoder) end(r *kmsg.EndQuorumEpochRequest) kraft.Request {
-	d.cluster(r.ClusterID)
+func (d *requestDecoder) endQuorumEpoch(r *kmsg.EndQuorumEpochRequest) kraft.Request {
+	d.checkClusterID(r.ClusterID)
 	if len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {
-		d.partition(0, 0, "", 0)
+		d.checkPartition(0, 0, "", 0)
 		return nil
 	}
 	p := &r.Topics[0].Partitions[0]
-	d.partition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
+	d.checkPartition(len(r.Topics), len(r.Topics[0].Partitions), r.Topics[0].Topic, p.Partition)
 	out := &kraft.EndRequest{Leader: p.LeaderID, Epoch: kraft.Epoch(p.LeaderEpoch)}
 	if r.Version == 0 {
 		for _, id := range p.PreferredSuccessors {
@@ -124,10 +125,10 @@ func (d *decoder) end(r *kmsg.EndQuorumEpochRequest) kraft.Request {
 	return out
 }
 
-func (d *decoder) fetch(r *kmsg.FetchRequest) kraft.Request {
-	d.cluster(r.ClusterID)
+func (d *requestDecoder) fetch(r *kmsg.FetchRequest) kraft.Request {
+	d.checkClusterID(r.ClusterID)
 	if len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {
-		d.partition(0, 0, "", 0)
+		d.checkPartition(0, 0, "", 0)
 		return nil
 	}
 	p := &r.Topics[0].Partitions[0]
@@ -135,7 +136,7 @@ func (d *decoder) fetch(r *kmsg.FetchRequest) kraft.Request {
 	if r.Version >= 13 && r.Topics[0].TopicID == topicID {
 		name = topicName
 	}
-	d.partition(len(r.Topics), len(r.Topics[0].Partitions), name, p.Partition)
+	d.checkPartition(len(r.Topics), len(r.Topics[0].Partitions), name, p.Partition)
 	out := &kraft.FetchRequest{
 		From: kraft.Key{ID: r.ReplicaID, Dir: p.ReplicaDirectoryID}, Epoch: kraft.Epoch(p.CurrentLeaderEpoch),
 		Offset: kraft.Offset(p.FetchOffset), LastEpoch: kraft.Epoch(p.LastFetchedEpoch),
@@ -151,8 +152,8 @@ func (d *decoder) fetch(r *kmsg.FetchRequest) kraft.Request {
 	return out
 }
 
-func (d *decoder) fetchSnapshot(r *kmsg.FetchSnapshotRequest) kraft.Request {
-	d.cluster(r.ClusterID)
+func (d *requestDecoder) fetchSnapshot(r *kmsg.FetchSnapshotRequest) kraft.Request {
+	d.checkClusterID(r.ClusterID)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 || r.Topics[0].Topic != topicName ||
 		r.Topics[0].Partitions[0].Partition != 0 {
 		if d.err == kraft.None {
@@ -168,26 +169,26 @@ func (d *decoder) fetchSnapshot(r *kmsg.FetchSnapshotRequest) kraft.Request {
 	}
 }
 
-// encoder turns the core's requests into the wire's.
-type encoder struct{ clusterID *string }
+// requestEncoder converts the core's requests to those of the wire.
+type requestEncoder struct{ clusterID *string }
 
-func (e encoder) request(body kraft.Request) kmsg.Request {
+func (e requestEncoder) encode(body kraft.Request) kmsg.Request {
 	switch r := body.(type) {
 	case *kraft.VoteRequest:
 		return e.vote(r)
 	case *kraft.BeginRequest:
-		return e.begin(r)
+		return e.beginQuorumEpoch(r)
 	case *kraft.EndRequest:
-		return e.end(r)
+		return e.endQuorumEpoch(r)
 	case *kraft.FetchRequest:
 		return e.fetch(r)
 	case *kraft.SnapshotRequest:
 		return e.fetchSnapshot(r)
 	}
-	return e.voterRequest(body)
+	return e.membershipRequest(body)
 }
 
-func (e encoder) vote(r *kraft.VoteRequest) kmsg.Request {
+func (e requestEncoder) vote(r *kraft.VoteRequest) kmsg.Request {
 	req, t, p := kmsg.NewPtrVoteRequest(), kmsg.NewVoteRequestTopic(), kmsg.NewVoteRequestTopicPartition()
 	req.Version, req.ClusterID, req.VoterID = 2, e.clusterID, r.Voter.ID
 	p.CandidateEpoch, p.CandidateID, p.CandidateDirectoryID = int32(r.Epoch), r.Candidate.ID, r.Candidate.Dir
@@ -198,7 +199,7 @@ func (e encoder) vote(r *kraft.VoteRequest) kmsg.Request {
 	return req
 }
 
-func (e encoder) begin(r *kraft.BeginRequest) kmsg.Request {
+func (e requestEncoder) beginQuorumEpoch(r *kraft.BeginRequest) kmsg.Request {
 	req := kmsg.NewPtrBeginQuorumEpochRequest()
 	t, p := kmsg.NewBeginQuorumEpochRequestTopic(), kmsg.NewBeginQuorumEpochRequestTopicPartition()
 	req.Version, req.ClusterID, req.VoterID = 1, e.clusterID, r.Voter.ID
@@ -213,7 +214,7 @@ func (e encoder) begin(r *kraft.BeginRequest) kmsg.Request {
 	return req
 }
 
-func (e encoder) end(r *kraft.EndRequest) kmsg.Request {
+func (e requestEncoder) endQuorumEpoch(r *kraft.EndRequest) kmsg.Request {
 	req := kmsg.NewPtrEndQuorumEpochRequest()
 	t, p := kmsg.NewEndQuorumEpochRequestTopic(), kmsg.NewEndQuorumEpochRequestTopicPartition()
 	req.Version, req.ClusterID = 1, e.clusterID
@@ -234,7 +235,7 @@ func (e encoder) end(r *kraft.EndRequest) kmsg.Request {
 	return req
 }
 
-func (e encoder) fetch(r *kraft.FetchRequest) kmsg.Request {
+func (e requestEncoder) fetch(r *kraft.FetchRequest) kmsg.Request {
 	req, t, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.ClusterID = 18, e.clusterID
 	req.ReplicaState.ID, req.ReplicaState.Epoch = r.From.ID, -1
@@ -247,7 +248,7 @@ func (e encoder) fetch(r *kraft.FetchRequest) kmsg.Request {
 	return req
 }
 
-func (e encoder) fetchSnapshot(r *kraft.SnapshotRequest) kmsg.Request {
+func (e requestEncoder) fetchSnapshot(r *kraft.SnapshotRequest) kmsg.Request {
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	t, p := kmsg.NewFetchSnapshotRequestTopic(), kmsg.NewFetchSnapshotRequestTopicPartition()
 	req.Version, req.ClusterID, req.ReplicaID, req.MaxBytes = 1, e.clusterID, r.From.ID, r.MaxBytes

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// wireListener is the shape that AddRaftVoter and UpdateRaftVoter share.
+// wireListener is a listener of an AddRaftVoter or UpdateRaftVoter request. Both have the same fields.
 type wireListener interface {
 	kmsg.AddRaftVoterRequestListener | kmsg.UpdateRaftVoterRequestListener
 }
@@ -21,7 +21,7 @@ type wireListener interface {
 // maxListeners bounds the endpoints of one voter, which every later voter set repeats.
 const maxListeners = 32
 
-func decodeVoter[L wireListener](d *decoder, key kraft.Key, listeners []L) kraft.Voter {
+func decodeVoter[L wireListener](d *requestDecoder, key kraft.Key, listeners []L) kraft.Voter {
 	v := kraft.Voter{ReplicaKey: key}
 	if len(listeners) > maxListeners {
 		d.err = codeInvalidRequest
@@ -43,21 +43,21 @@ func encodeListeners[L wireListener](v *kraft.Voter) (listeners []L) {
 	return listeners
 }
 
-// voterRequest decodes the requests that change the voter set.
-func (d *decoder) voterRequest(req kmsg.Request) kraft.Request {
+// voterChange decodes the requests that change the voter set.
+func (d *requestDecoder) voterChange(req kmsg.Request) kraft.Request {
 	switch r := req.(type) {
 	case *kmsg.AddRaftVoterRequest:
-		d.cluster(r.ClusterID)
+		d.checkClusterID(r.ClusterID)
 		return &kraft.AddVoterRequest{
 			Voter:            decodeVoter(d, kraft.Key{ID: r.VoterID, Dir: r.VoterDirectoryID}, r.Listeners),
 			Timeout:          time.Duration(r.TimeoutMillis) * time.Millisecond,
 			AckWhenCommitted: r.Version == 0 || r.AckWhenCommitted,
 		}
 	case *kmsg.RemoveRaftVoterRequest:
-		d.cluster(r.ClusterID)
+		d.checkClusterID(r.ClusterID)
 		return &kraft.RemoveVoterRequest{Voter: kraft.Key{ID: r.VoterID, Dir: r.VoterDirectoryID}}
 	case *kmsg.UpdateRaftVoterRequest:
-		d.cluster(r.ClusterID)
+		d.checkClusterID(r.ClusterID)
 		v := decodeVoter(d, kraft.Key{ID: r.VoterID, Dir: r.VoterDirectoryID}, r.Listeners)
 		v.MinVersion = r.KRaftVersionFeature.MinSupportedVersion
 		v.MaxVersion = r.KRaftVersionFeature.MaxSupportedVersion
@@ -67,7 +67,7 @@ func (d *decoder) voterRequest(req kmsg.Request) kraft.Request {
 	return nil
 }
 
-func (e encoder) voterRequest(body kraft.Request) kmsg.Request {
+func (e requestEncoder) membershipRequest(body kraft.Request) kmsg.Request {
 	switch r := body.(type) {
 	case *kraft.AddVoterRequest:
 		return &kmsg.AddRaftVoterRequest{

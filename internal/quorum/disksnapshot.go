@@ -13,68 +13,69 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-func (s *diskStore) path(id kraft.SnapshotID) string {
-	return filepath.Join(s.dir, fmt.Sprintf("%020d-%010d%s", id.Offset, id.Epoch, checkpoint))
+func (s *diskStore) snapshotPath(id kraft.SnapshotID) string {
+	return filepath.Join(s.dir, fmt.Sprintf("%020d-%010d%s", id.Offset, id.Epoch, snapshotSuffix))
 }
 
-func (s *diskStore) createPart(id kraft.SnapshotID) (vfs.File, string, error) {
-	name := filepath.Join(s.dir, fmt.Sprintf("%020d-%010d-%d%s", id.Offset, id.Epoch, rand.Uint64(), partSuffix))
+func (s *diskStore) createPartial(id kraft.SnapshotID) (vfs.File, string, error) {
+	name := filepath.Join(s.dir,
+		fmt.Sprintf("%020d-%010d-%d%s", id.Offset, id.Epoch, rand.Uint64(), partialSnapshotSuffix))
 	f, err := s.fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 	return f, name, err
 }
 
-// finish makes an unfinished snapshot durable, read-only, and gives it its name.
-func (s *diskStore) finish(f vfs.File, name string, id kraft.SnapshotID) error {
+// commitPartial syncs and closes a partial snapshot, makes it read-only, and durably gives it its final name.
+func (s *diskStore) commitPartial(f vfs.File, name string, id kraft.SnapshotID) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := s.fs.Chmod(name, 0o400); err != nil {
 		return err
 	}
-	if err := s.fs.Rename(name, s.path(id)); err != nil {
+	if err := s.fs.Rename(name, s.snapshotPath(id)); err != nil {
 		return err
 	}
 	return s.fs.SyncDir(s.dir)
 }
 
-// WritePart implements Store.
-func (s *diskStore) WritePart(id kraft.SnapshotID, position int64, data []byte) error {
-	return s.patiently(func() error { return s.writePart(id, position, data) })
+// WriteSnapshotChunk implements Store.
+func (s *diskStore) WriteSnapshotChunk(id kraft.SnapshotID, position int64, data []byte) error {
+	return s.retryWhileFull(func() error { return s.writeChunk(id, position, data) })
 }
 
-func (s *diskStore) writePart(id kraft.SnapshotID, position int64, data []byte) error {
-	if position == 0 && len(data) == 0 || s.part.file == nil || s.part.id != id {
-		s.closePart()
-		f, name, err := s.createPart(id)
+func (s *diskStore) writeChunk(id kraft.SnapshotID, position int64, data []byte) error {
+	if position == 0 && len(data) == 0 || s.download.file == nil || s.download.id != id {
+		s.removeDownload()
+		f, name, err := s.createPartial(id)
 		if err != nil {
 			return err
 		}
-		s.part = part{id, f, name}
+		s.download = snapshotDownload{id, f, name}
 	}
-	_, err := s.part.file.WriteAt(data, position)
+	_, err := s.download.file.WriteAt(data, position)
 	return err
 }
 
-// Discard implements Store.
-func (s *diskStore) Discard(kraft.SnapshotID) error {
-	s.closePart()
+// DiscardSnapshot implements Store.
+func (s *diskStore) DiscardSnapshot(kraft.SnapshotID) error {
+	s.removeDownload()
 	return nil
 }
 
-// closePart forgets the unfinished snapshot. What remains of it, if removing fails, goes at the next start.
-func (s *diskStore) closePart() {
-	if s.part.file == nil {
+// removeDownload deletes the snapshot that is being fetched. If that fails, the next start deletes the file.
+func (s *diskStore) removeDownload() {
+	if s.download.file == nil {
 		return
 	}
-	if err := errors.Join(s.part.file.Close(), s.fs.Remove(s.part.name)); err != nil {
-		s.logger.Warn("removing an unfinished snapshot", "file", s.part.name, "error", err)
+	if err := errors.Join(s.download.file.Close(), s.fs.Remove(s.download.name)); err != nil {
+		s.logger.Warn("cannot remove a partial snapshot", "file", s.download.name, "error", err)
 	}
-	s.part = part{}
+	s.download = snapshotDownload{}
 }
 
 // Install implements Store.
 func (s *diskStore) Install(id kraft.SnapshotID) error {
-	p := s.part
+	p := s.download
 	if p.file == nil || p.id != id {
 		return errNoSnapshot
 	}
@@ -82,28 +83,29 @@ func (s *diskStore) Install(id kraft.SnapshotID) error {
 	if err != nil {
 		return err
 	}
-	if _, err := readSnapshot(&diskFile{p.file, st.Size()}, id, anything); err != nil {
-		s.closePart()
+	if _, err := readSnapshot(&diskSnapshotFile{p.file, st.Size()}, id, ignoreRecord); err != nil {
+		s.removeDownload()
 		return err
 	}
-	s.part = part{}
+	s.download = snapshotDownload{}
 	s.keepReplacedLog()
-	if err := s.finish(p.file, p.name, id); err != nil {
+	if err := s.commitPartial(p.file, p.name, id); err != nil {
 		return err
 	}
-	if err := s.patiently(func() error { return s.log.TruncateFully(id.Offset) }); err != nil {
+	if err := s.retryWhileFull(func() error { return s.log.TruncateFully(id.Offset) }); err != nil {
 		return err
 	}
-	ids, err := s.list()
+	ids, err := s.listSnapshots()
 	if err != nil {
 		return err
 	}
-	return s.dropBelow(slices.DeleteFunc(ids, func(o kraft.SnapshotID) bool { return o.Offset >= id.Offset }))
+	return s.removeSnapshots(
+		slices.DeleteFunc(ids, func(o kraft.SnapshotID) bool { return o.Offset >= id.Offset }))
 }
 
-// Open implements Store.
-func (s *diskStore) Open(id kraft.SnapshotID) (SnapshotFile, error) {
-	return openSnapshot(s.fs, s.path(id))
+// OpenSnapshot implements Store.
+func (s *diskStore) OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error) {
+	return openSnapshot(s.fs, s.snapshotPath(id))
 }
 
 func openSnapshot(fsys vfs.FS, name string) (SnapshotFile, error) {
@@ -118,27 +120,27 @@ func openSnapshot(fsys vfs.FS, name string) (SnapshotFile, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &diskFile{f, st.Size()}, nil
+	return &diskSnapshotFile{f, st.Size()}, nil
 }
 
-type diskFile struct {
+type diskSnapshotFile struct {
 	vfs.File
 	size int64
 }
 
-func (f *diskFile) Size() int64 { return f.size }
+func (f *diskSnapshotFile) Size() int64 { return f.size }
 
-// Create implements Store.
-func (s *diskStore) Create(id kraft.SnapshotID) (SnapshotWriter, error) {
-	f, name, err := s.createPart(id)
+// CreateSnapshot implements Store.
+func (s *diskStore) CreateSnapshot(id kraft.SnapshotID) (SnapshotWriter, error) {
+	f, name, err := s.createPartial(id)
 	if err != nil {
 		return nil, err
 	}
-	return &diskWriter{s: s, f: f, name: name, id: id}, nil
+	return &diskSnapshotWriter{s: s, f: f, name: name, id: id}, nil
 }
 
-// diskWriter is used off the quorum's goroutine: of the store it touches the file system only.
-type diskWriter struct {
+// diskSnapshotWriter is used outside the quorum's goroutine, so it must not touch the store's mutable fields.
+type diskSnapshotWriter struct {
 	s    *diskStore
 	f    vfs.File
 	name string
@@ -150,7 +152,7 @@ type diskWriter struct {
 // large sync at the end would hold up the log's syncs.
 const snapshotSyncBytes = 8 << 20
 
-func (w *diskWriter) Write(b []byte) (int, error) {
+func (w *diskSnapshotWriter) Write(b []byte) (int, error) {
 	n, err := w.f.WriteAt(b, w.pos)
 	if err == nil && w.pos%snapshotSyncBytes+int64(n) >= snapshotSyncBytes {
 		err = w.f.Datasync()
@@ -159,19 +161,19 @@ func (w *diskWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (w *diskWriter) Commit() error { return w.s.finish(w.f, w.name, w.id) }
+func (w *diskSnapshotWriter) Commit() error { return w.s.commitPartial(w.f, w.name, w.id) }
 
-func (w *diskWriter) Abort() {
+func (w *diskSnapshotWriter) Abort() {
 	if err := errors.Join(w.f.Close(), w.s.fs.Remove(w.name)); err != nil {
-		w.s.logger.Warn("removing an unfinished snapshot", "file", w.name, "error", err)
+		w.s.logger.Warn("cannot remove a partial snapshot", "file", w.name, "error", err)
 	}
 }
 
-// bootstrapRecords are the data records of the 0-0 snapshot or, as releases before 4.3 wrote them, of
-// bootstrap.checkpoint.
+// bootstrapRecords returns the data records of the bootstrap snapshot, which has offset 0 and epoch 0. If
+// there are none, it returns those of bootstrap.checkpoint, where Kafka releases before 4.3 wrote them.
 func (s *diskStore) bootstrapRecords() ([][]byte, error) {
-	older := filepath.Join(s.parent, "bootstrap.checkpoint")
-	for _, name := range [...]string{s.path(kraft.SnapshotID{}), older} {
+	legacyPath := filepath.Join(s.logDir, "bootstrap.checkpoint")
+	for _, name := range [...]string{s.snapshotPath(kraft.SnapshotID{}), legacyPath} {
 		f, err := openSnapshot(s.fs, name)
 		if errors.Is(err, errNoSnapshot) {
 			continue

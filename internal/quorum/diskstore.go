@@ -20,41 +20,41 @@ import (
 )
 
 const (
-	topicName       = "__cluster_metadata"
-	partitionDir    = topicName + "-0"
-	quorumStateFile = "quorum-state"
-	checkpoint      = ".checkpoint"
-	partSuffix      = ".checkpoint.part"
-	maxAppendBytes  = 4 << 20 // of one write; keeps it below the smallest segment
+	topicName             = "__cluster_metadata"
+	partitionDir          = topicName + "-0"
+	quorumStateFile       = "quorum-state"
+	snapshotSuffix        = ".checkpoint"
+	partialSnapshotSuffix = ".checkpoint.part"
+	maxAppendBytes        = 4 << 20 // This limit for one write is below the smallest segment size.
 )
 
-// topicID is that of __cluster_metadata.
+// topicID is the id of __cluster_metadata.
 var topicID = [16]byte{15: 1}
 
-// diskStore is the Store in Apache's files: <parent>/__cluster_metadata-0.
+// diskStore is the Store that uses Apache Kafka's files, in the folder __cluster_metadata-0 of logDir.
 type diskStore struct {
-	fs     vfs.FS
-	parent string
-	dir    string
-	log    *seglog.Log
-	logger *slog.Logger
-	now    func() time.Time
-	quit   <-chan struct{}
-	part   part
-	buf    []byte
+	fs       vfs.FS
+	logDir   string
+	dir      string
+	log      *seglog.Log
+	logger   *slog.Logger
+	now      func() time.Time
+	quit     <-chan struct{} // When it is closed, retryWhileFull stops waiting.
+	download snapshotDownload
+	buf      []byte
 
-	// The log refuses a write that is larger than a segment. So segments smaller than the largest batch are
-	// rolled here, after the write that fills them.
-	smallSegment int64 // their size; 0: the log rolls by itself
-	sinceRoll    int64
+	// The log refuses a write that is larger than a segment. So if the configured segment size is below the
+	// largest batch, the store rolls the segments itself, after the write that fills them.
+	smallSegmentBytes int64 // The configured segment size in that case, and otherwise zero.
+	bytesSinceRoll    int64
 
 	reserve      *seglog.Reserve
 	keepReplaced bool
-	renamed      bool // the quorum-state file, since the directory was synced
+	needsDirSync bool // The quorum-state file was replaced since the folder was last synced.
 }
 
-// part is the snapshot being fetched.
-type part struct {
+// snapshotDownload is a snapshot that is being fetched from the leader.
+type snapshotDownload struct {
 	id   kraft.SnapshotID
 	file vfs.File
 	name string
@@ -62,19 +62,19 @@ type part struct {
 
 func openDiskStore(cfg *Config) (*diskStore, error) {
 	s := &diskStore{
-		fs: cfg.FS, parent: cfg.Dir, dir: filepath.Join(cfg.Dir, partitionDir), logger: cfg.Logger, now: time.Now,
+		fs: cfg.FS, logDir: cfg.Dir, dir: filepath.Join(cfg.Dir, partitionDir), logger: cfg.Logger, now: time.Now,
 		reserve: cfg.Reserve, keepReplaced: cfg.KeepReplacedLog,
 	}
-	if err := s.mkdir(); err != nil {
+	if err := s.createFolder(); err != nil {
 		return nil, err
 	}
-	if err := s.sweep(); err != nil {
+	if err := s.removeLeftoverSnapshots(); err != nil {
 		return nil, err
 	}
 	c := seglog.DefaultConfig()
 	c.SegmentBytes, c.SegmentMs = cfg.SegmentBytes, cfg.SegmentTime.Milliseconds()
 	if c.SegmentBytes < maxBatchBytes {
-		s.smallSegment, c.SegmentBytes = c.SegmentBytes, 2*maxBatchBytes
+		s.smallSegmentBytes, c.SegmentBytes = c.SegmentBytes, 2*maxBatchBytes
 	}
 	c.RetentionBytes, c.RetentionMs, c.Delete = -1, -1, false
 	err := s.reserve.Use(func() (err error) {
@@ -88,32 +88,33 @@ func openDiskStore(cfg *Config) (*diskStore, error) {
 	return s, s.reserve.Use(s.log.Materialize)
 }
 
-// mkdir makes the partition's directory, durably: a vote in it must not vanish with it.
-func (s *diskStore) mkdir() error {
-	if entries, _ := s.fs.ReadDir(s.dir); len(entries) > 0 { // An empty one may not have been synced.
+// createFolder durably creates the partition's folder. If a crash lost the folder, it would lose the vote
+// too.
+func (s *diskStore) createFolder() error {
+	if entries, _ := s.fs.ReadDir(s.dir); len(entries) > 0 { // An empty folder may not have been synced.
 		return nil
 	}
 	if err := s.reserve.Use(func() error { return s.fs.MkdirAll(s.dir, 0o755) }); err != nil {
 		return err
 	}
-	err := s.fs.SyncDir(filepath.Dir(s.parent))
-	if errors.Is(err, fs.ErrPermission) { // The node has not created the log directory there, then.
+	err := s.fs.SyncDir(filepath.Dir(s.logDir))
+	if errors.Is(err, fs.ErrPermission) { // Then this node did not create the log directory either.
 		err = nil
 	}
-	return errors.Join(s.fs.SyncDir(s.parent), err)
+	return errors.Join(s.fs.SyncDir(s.logDir), err)
 }
 
-// sweep removes what was never finished.
-func (s *diskStore) sweep() error {
-	return s.each(func(name string) error {
-		if strings.HasSuffix(name, partSuffix) || strings.HasSuffix(name, checkpoint+".deleted") {
+// removeLeftoverSnapshots deletes partial snapshots and those that were marked for deletion.
+func (s *diskStore) removeLeftoverSnapshots() error {
+	return s.forEachFile(func(name string) error {
+		if strings.HasSuffix(name, partialSnapshotSuffix) || strings.HasSuffix(name, snapshotSuffix+".deleted") {
 			return s.fs.Remove(filepath.Join(s.dir, name))
 		}
 		return nil
 	})
 }
 
-func (s *diskStore) each(fn func(name string) error) error {
+func (s *diskStore) forEachFile(fn func(name string) error) error {
 	entries, err := s.fs.ReadDir(s.dir)
 	if err != nil {
 		return err
@@ -126,7 +127,7 @@ func (s *diskStore) each(fn func(name string) error) error {
 	return nil
 }
 
-// Load implements Store: every batch of the log is read and checked.
+// Load implements Store. It reads and checks every batch of the log.
 func (s *diskStore) Load() (kraft.Loaded, error) {
 	out := kraft.Loaded{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
 	name := filepath.Join(s.dir, quorumStateFile)
@@ -138,37 +139,37 @@ func (s *diskStore) Load() (kraft.Loaded, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return out, err
 	}
-	if out.Log.Snapshots, err = s.list(); err != nil {
+	if out.Log.Snapshots, err = s.listSnapshots(); err != nil {
 		return out, err
 	}
-	// The snapshot is verified first, because align drops what it replaces.
-	if err := loadHead(s, &out); err != nil {
-		return out, fmt.Errorf("%s: %w", s.path(newest(out.Log.Snapshots)), err)
+	// The snapshot is verified first, because reconcileWithSnapshots deletes what the snapshot replaces.
+	if err := loadSnapshotControls(s, &out); err != nil {
+		return out, fmt.Errorf("%s: %w", s.snapshotPath(newestSnapshot(out.Log.Snapshots)), err)
 	}
-	if err := s.align(&out.Log); err != nil {
+	if err := s.reconcileWithSnapshots(&out.Log); err != nil {
 		return out, err
 	}
-	if err := s.visit(&out); err != nil {
+	if err := s.scanLog(&out); err != nil {
 		return out, fmt.Errorf("%s: %w", s.dir, err)
 	}
 	return out, nil
 }
 
-// list finds the finished snapshots, but not the one at 0-0.
-func (s *diskStore) list() (ids []kraft.SnapshotID, err error) {
-	err = s.each(func(name string) error {
+// listSnapshots returns the complete snapshots in ascending order, without the bootstrap snapshot.
+func (s *diskStore) listSnapshots() (ids []kraft.SnapshotID, err error) {
+	err = s.forEachFile(func(name string) error {
 		if id, ok := parseSnapshotName(name); ok && id != (kraft.SnapshotID{}) {
 			ids = append(ids, id)
 		}
 		return nil
 	})
-	slices.SortFunc(ids, compareIDs)
+	slices.SortFunc(ids, compareSnapshotIDs)
 	return ids, err
 }
 
-// parseSnapshotName reads <offset, 20 digits>-<epoch, 10 digits>.checkpoint.
+// parseSnapshotName parses a name of the form <offset, 20 digits>-<epoch, 10 digits>.checkpoint.
 func parseSnapshotName(name string) (id kraft.SnapshotID, ok bool) {
-	digits, found := strings.CutSuffix(name, checkpoint)
+	digits, found := strings.CutSuffix(name, snapshotSuffix)
 	if !found || len(digits) != 20+1+10 || digits[20] != '-' {
 		return id, false
 	}
@@ -180,15 +181,16 @@ func parseSnapshotName(name string) (id kraft.SnapshotID, ok bool) {
 	return kraft.SnapshotID{Offset: kraft.Offset(offset), Epoch: kraft.Epoch(epoch)}, err == nil
 }
 
-// align makes log and snapshots fit.
-func (s *diskStore) align(l *kraft.Log) error {
-	latest := newest(l.Snapshots)
+// reconcileWithSnapshots makes the log start at a snapshot, or at offset 0, and sets the bounds in l. It
+// empties a log that the latest snapshot supersedes, and deletes the snapshots below the log's start.
+func (s *diskStore) reconcileWithSnapshots(l *kraft.Log) error {
+	latest := newestSnapshot(l.Snapshots)
 	superseded, err := s.supersededBy(latest)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.dir, err)
 	}
 	if superseded {
-		// The node stopped between a snapshot's arrival and the truncation that goes with it.
+		// The node stopped after it had stored a fetched snapshot and before it had emptied the log.
 		if err := s.log.TruncateFully(latest.Offset); err != nil {
 			return err
 		}
@@ -200,12 +202,13 @@ func (s *diskStore) align(l *kraft.Log) error {
 			return fmt.Errorf("%s: the log starts at offset %d, but no snapshot reaches that far: records are missing",
 				s.dir, start)
 		}
-		// Where exactly the log starts isn't recorded. Everything below its first snapshot is in that.
+		// The log start offset is not stored. The oldest snapshot within the log covers everything before it, so
+		// the log can start there.
 		start = l.Snapshots[i].Offset
 		if err := s.log.SetStart(start); err != nil {
 			return err
 		}
-		if err := s.dropBelow(l.Snapshots[:i]); err != nil {
+		if err := s.removeSnapshots(l.Snapshots[:i]); err != nil {
 			return err
 		}
 		l.Snapshots = l.Snapshots[i:]
@@ -229,16 +232,18 @@ func (s *diskStore) supersededBy(id kraft.SnapshotID) (superseded bool, err erro
 	return superseded, err
 }
 
-func (s *diskStore) dropBelow(ids []kraft.SnapshotID) error {
+func (s *diskStore) removeSnapshots(ids []kraft.SnapshotID) error {
 	for _, id := range ids {
-		if err := s.fs.Remove(s.path(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := s.fs.Remove(s.snapshotPath(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *diskStore) visit(out *kraft.Loaded) error {
+// scanLog checks that the log's offsets are contiguous and that its epochs never decrease. It adds the epochs
+// and the control records to out.
+func (s *diskStore) scanLog(out *kraft.Loaded) error {
 	l := &out.Log
 	next := l.Start
 	if next == l.End {
@@ -249,7 +254,7 @@ func (s *diskStore) visit(out *kraft.Loaded) error {
 			return nil
 		}
 		if v.BaseOffset() != next && next != l.Start || v.BaseOffset() > next {
-			return fmt.Errorf("%w: offset %d where %d belongs", batch.ErrCorrupt, v.BaseOffset(), next)
+			return fmt.Errorf("%w: found offset %d, expected %d", batch.ErrCorrupt, v.BaseOffset(), next)
 		}
 		batches, err := kraft.Split(v)
 		if err != nil {
@@ -271,8 +276,8 @@ func (s *diskStore) visit(out *kraft.Loaded) error {
 // SaveElection implements Store.
 func (s *diskStore) SaveElection(e kraft.Election) error {
 	name := filepath.Join(s.dir, quorumStateFile)
-	s.renamed = true
-	return s.patiently(func() error {
+	s.needsDirSync = true
+	return s.retryWhileFull(func() error {
 		if err := vfs.WriteNew(s.fs, name+".tmp", encodeElection(&e), true); err != nil {
 			return err
 		}
@@ -283,70 +288,71 @@ func (s *diskStore) SaveElection(e kraft.Election) error {
 // Append implements Store.
 func (s *diskStore) Append(batches []kraft.Batch) error {
 	now := s.now().UnixMilli()
-	if s.smallSegment > 0 && s.sinceRoll >= s.smallSegment {
-		if err := s.patiently(func() error { return s.log.Roll(now) }); err != nil {
+	if s.smallSegmentBytes > 0 && s.bytesSinceRoll >= s.smallSegmentBytes {
+		if err := s.retryWhileFull(func() error { return s.log.Roll(now) }); err != nil {
 			return err
 		}
-		s.sinceRoll = 0
+		s.bytesSinceRoll = 0
 	}
 	s.buf = s.buf[:0]
 	for i := range batches {
-		s.sinceRoll += int64(len(batches[i].Data))
+		s.bytesSinceRoll += int64(len(batches[i].Data))
 		if len(s.buf) > 0 && len(s.buf)+len(batches[i].Data) > maxAppendBytes {
-			if err := s.patiently(func() error { return s.log.Append(now, s.buf) }); err != nil {
+			if err := s.retryWhileFull(func() error { return s.log.Append(now, s.buf) }); err != nil {
 				return err
 			}
 			s.buf = s.buf[:0]
 		}
 		s.buf = append(s.buf, batches[i].Data...)
 	}
-	err := s.patiently(func() error { return s.log.Append(now, s.buf) })
+	err := s.retryWhileFull(func() error { return s.log.Append(now, s.buf) })
 	if cap(s.buf) > maxAppendBytes {
 		s.buf = nil
 	}
 	return err
 }
 
-// Sync implements Store. The log comes first: where a sync commits the file system's whole journal, that of
-// the directory has nothing left to do.
+// Sync implements Store. The log is synced first. On a file system where that commits the whole journal, the
+// sync of the folder then costs nothing.
 func (s *diskStore) Sync() error {
-	if err := s.patiently(s.log.Flush); err != nil || !s.renamed {
+	if err := s.retryWhileFull(s.log.Flush); err != nil || !s.needsDirSync {
 		return err
 	}
-	err := s.patiently(func() error { return s.fs.SyncDir(s.dir) })
-	s.renamed = s.renamed && err != nil
+	err := s.retryWhileFull(func() error { return s.fs.SyncDir(s.dir) })
+	s.needsDirSync = s.needsDirSync && err != nil
 	return err
 }
 
-// Truncate implements Store. Replicas of one log have the same batches, so an offset inside a batch comes
-// from a leader of another log. The next append would leave a gap.
+// Truncate implements Store. It refuses an offset inside a batch, because the next append would leave a gap.
+// Replicas of one log have the same batches, so such an offset can only come from the leader of another log.
 func (s *diskStore) Truncate(to kraft.Offset) error {
 	end, err := s.log.EndBefore(to)
 	if err != nil {
 		return err
 	}
 	if end != to {
-		return fmt.Errorf("%s: the leader's log has a batch that ends before offset %d, and this one has not; they were written by different quorums", s.dir, to)
+		return fmt.Errorf("%s: cannot truncate to the leader's offset %d, which is inside a local batch; the two logs were written by different quorums", s.dir, to)
 	}
-	return s.patiently(func() error { return s.log.TruncateTo(to) })
+	return s.retryWhileFull(func() error { return s.log.TruncateTo(to) })
 }
 
-// patiently does again what failed for want of space or of file descriptors until there is some: until then
-// nothing can be decided, but what was decided stays in force, and what needs no decision goes on. A failed
-// sync is no such case: after it nobody knows what is on the disk. The reserve is used before any wait, since
-// it takes a metadata record to free space.
-func (s *diskStore) patiently(fn func() error) error {
+// retryWhileFull repeats fn for as long as it fails for lack of disk space or file descriptors, or until quit
+// is closed. Meanwhile no metadata can change, but the node goes on serving with the metadata that it has.
+// The reserve is used before any wait, because it takes a metadata record to free space.
+//
+// A failed sync is never repeated, because the state of the disk is unknown after it.
+func (s *diskStore) retryWhileFull(fn func() error) error {
 	pause := 50 * time.Millisecond
 	for n := 0; ; n++ {
 		err := s.reserve.Use(fn)
 		if err == nil && n > 0 {
-			s.logger.Info("the metadata log goes on")
+			s.logger.Info("the metadata log can be written again")
 		}
 		if err == nil || errors.Is(err, seglog.ErrSync) || !vfs.IsTransient(err) {
 			return err
 		}
 		if n == 0 {
-			s.logger.Error("the metadata log waits: nothing can be changed until there is space", "error", err)
+			s.logger.Error("cannot write the metadata log; metadata changes wait until disk space or file descriptors are available", "error", err)
 		}
 		if !clock.Sleep(s.quit, pause) {
 			return err
@@ -366,13 +372,13 @@ func (s *diskStore) Read(from, bound kraft.Offset, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	whole := b
+	remaining := b
 	for {
-		_, rest, err := batch.Next(whole)
+		_, rest, err := batch.Next(remaining)
 		if err != nil {
-			return b[:len(b)-len(whole)], nil
+			return b[:len(b)-len(remaining)], nil
 		}
-		whole = rest
+		remaining = rest
 	}
 }
 
@@ -384,24 +390,25 @@ func (s *diskStore) Trim(start kraft.Offset) error {
 	if _, err := s.log.Retain(s.now().UnixMilli(), math.MaxInt64); err != nil {
 		return err
 	}
-	ids, err := s.list()
+	ids, err := s.listSnapshots()
 	if err != nil {
 		return err
 	}
-	return s.dropBelow(slices.DeleteFunc(ids, func(id kraft.SnapshotID) bool { return id.Offset >= start }))
+	return s.removeSnapshots(
+		slices.DeleteFunc(ids, func(id kraft.SnapshotID) bool { return id.Offset >= start }))
 }
 
-// Usage implements Store.
-func (s *diskStore) Usage() int64 {
+// LogSize implements Store.
+func (s *diskStore) LogSize() int64 {
 	n, err := s.log.Size()
 	if err != nil {
-		s.logger.Error("measuring the metadata log", "error", err)
+		s.logger.Error("cannot determine the size of the metadata log", "error", err)
 	}
 	return n
 }
 
 // Close implements Store.
 func (s *diskStore) Close() error {
-	s.closePart()
+	s.removeDownload()
 	return s.log.Close()
 }

@@ -26,11 +26,11 @@ func storeWithSnapshot(t *testing.T, id kraft.SnapshotID, truncated bool) *diskS
 		err = errors.Join(err, errBuild, s.Append([]kraft.Batch{{Data: data}}))
 	}
 	var file bytes.Buffer
-	err = errors.Join(err, writeSnapshot(&file, snapshotHead{id: id}, 0, slices.Values([][]byte{{1}})))
+	err = errors.Join(err, writeSnapshot(&file, snapshotHeader{id: id}, 0, slices.Values([][]byte{{1}})))
 	if truncated {
 		file.Truncate(file.Len() - 1)
 	}
-	if err := errors.Join(err, vfs.WriteNew(cfg.FS, s.path(id), file.Bytes(), true)); err != nil {
+	if err := errors.Join(err, vfs.WriteNew(cfg.FS, s.snapshotPath(id), file.Bytes(), true)); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -54,7 +54,7 @@ func TestASnapshotOfALaterEpochReplacesTheLog(t *testing.T) {
 func TestAStalledDiskIsReportedAndDoesNotBlockClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewFaults(vfs.NewMem())
-		q, err := Open(Config{NodeID: 1, Controller: true, Voters: []Voter{{ID: 1}}, Dir: "/d", FS: disk}, newList())
+		q, err := Open(Config{NodeID: 1, Controller: true, Voters: []Voter{{ID: 1}}, Dir: "/d", FS: disk}, newListMachine())
 		if err != nil || q.Start() != nil {
 			t.Fatal("the quorum did not start", err)
 		}
@@ -62,7 +62,7 @@ func TestAStalledDiskIsReportedAndDoesNotBlockClose(t *testing.T) {
 		disk.Watch(func(int, vfs.Op, string) { <-resume })
 		_ = q.Submit(func(w Writer) { _, _ = w.Append([][]byte{{1}}) })
 		synctest.Wait()
-		if err := q.Close(t.Context()); err == nil || q.Stalled() < maxStall {
+		if err := q.Close(t.Context()); err == nil || q.Stalled() < closeTimeout {
 			t.Errorf("closed after a stall of %v: %v", q.Stalled(), err)
 		}
 		close(resume)

@@ -1,7 +1,11 @@
-// Package quorum drives core/kraft: it owns the metadata log on disk, its snapshots, the quorum-state file,
-// the connections to the other voters, and the one goroutine that everything of these runs on. Above it sits
-// a Machine, the replicated state.
+// Package quorum drives core/kraft. It owns the metadata log on disk, its snapshots, the quorum-state file,
+// the connections to the other voters, and the goroutine that runs them all. It delivers the log to a
+// Machine, which holds the replicated state.
 //
-// The promise to the Machine: its methods are called from that one goroutine, in log order, and only with
-// committed batches. Snapshot's iterator alone runs elsewhere, and must therefore walk something immutable.
+// That goroutine works in rounds. A round takes all queued inputs, passes them to the core, carries out the
+// core's effects, and applies what has been committed. Engine implements a round, and Quorum adds the
+// goroutine, the clock and the sockets.
+//
+// The Machine's methods are called from that one goroutine, in log order, and only with committed batches.
+// Only the iterator that Machine.Snapshot returns runs on another goroutine, so it must read immutable state.
 package quorum

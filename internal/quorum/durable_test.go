@@ -13,26 +13,26 @@ import (
 	"github.com/kalda/kalda/internal/disk/vfs"
 )
 
-// diary is a disk and a network that write down in which order they were used.
-type diary struct {
+// ioRecorder is a Store and an Outbox that records the order of the calls to both.
+type ioRecorder struct {
 	*MemStore
 	lines []string
 }
 
-func (d *diary) add(s string) { d.lines = append(d.lines, s) }
+func (d *ioRecorder) add(s string) { d.lines = append(d.lines, s) }
 
-func (d *diary) SaveElection(e kraft.Election) error {
+func (d *ioRecorder) SaveElection(e kraft.Election) error {
 	d.add(fmt.Sprintf("save epoch %d voted %d", e.Epoch, e.Voted.ID))
 	return d.MemStore.SaveElection(e)
 }
 
-func (d *diary) Append(b []kraft.Batch) error { d.add("append"); return d.MemStore.Append(b) }
-func (d *diary) Sync() error                  { d.add("sync"); return d.MemStore.Sync() }
-func (d *diary) Reply(r kraft.Reply)          { d.add(fmt.Sprintf("reply %T", r.Body)) }
-func (d *diary) Send(s kraft.Send)            { d.add(fmt.Sprintf("send %T", s.Body)) }
+func (d *ioRecorder) Append(b []kraft.Batch) error { d.add("append"); return d.MemStore.Append(b) }
+func (d *ioRecorder) Sync() error                  { d.add("sync"); return d.MemStore.Sync() }
+func (d *ioRecorder) Reply(r kraft.Reply)          { d.add(fmt.Sprintf("reply %T", r.Body)) }
+func (d *ioRecorder) Send(s kraft.Send)            { d.add(fmt.Sprintf("send %T", s.Body)) }
 
-// voter is an engine of node 1 of the voters.
-func voter(t *testing.T, d *diary, voters ...kraft.ID) *Engine {
+// newVoterEngine returns the engine of node 1 in a static quorum of the given voters.
+func newVoterEngine(t *testing.T, d *ioRecorder, voters ...kraft.ID) *Engine {
 	t.Helper()
 	cfg := kraft.Config{
 		Self: kraft.Key{ID: 1}, CanVote: true, Listener: "C", ElectionTimeout: time.Second,
@@ -47,18 +47,18 @@ func voter(t *testing.T, d *diary, voters ...kraft.ID) *Engine {
 	}
 	e, err := NewEngine(EngineConfig{
 		Core: cfg, RetentionBytes: -1, Retention: -1, Logger: slog.New(slog.DiscardHandler),
-	}, d, newList(), d, time.Unix(0, 0))
+	}, d, newListMachine(), d, time.Unix(0, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return e
 }
 
-// TestVoteIsDurableBeforeItIsSent: a vote that a crash could take back might be given again, to another
-// (Ongaro, Raft, section 3.8).
+// If a crash could undo a vote that was sent, the node might vote again for another candidate (Ongaro, Raft,
+// section 3.8).
 func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
-	d := &diary{MemStore: NewMemStore()}
-	e := voter(t, d, 1, 2, 3)
+	d := &ioRecorder{MemStore: NewMemStore()}
+	e := newVoterEngine(t, d, 1, 2, 3)
 	now := time.Unix(0, 0)
 	flush := func() {
 		t.Helper()
@@ -74,18 +74,18 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 	flush()
 	want := []string{"save epoch 5 voted 2", "sync", "reply *kraft.VoteResponse"}
 	if len(d.lines) < 3 || !slices.Equal(d.lines[:3], want) {
-		t.Errorf("a vote for another: %q", d.lines)
+		t.Errorf("operations for a granted vote: %q", d.lines)
 	}
 	if c := d.MemStore.Crash(0).Election(); c == nil || c.Voted.ID != 2 {
 		t.Errorf("after a crash the vote is %+v", c)
 	}
 }
 
-// TestFoundLogIsDurableBeforeItCounts: what a killed process left may be in the page cache alone. A voter
-// doesn't tell a leader how far its log goes before that is durable.
-func TestFoundLogIsDurableBeforeItCounts(t *testing.T) {
-	d := &diary{MemStore: NewMemStore()}
-	e := voter(t, d, 1, 2, 3)
+// What a killed process wrote may be only in the page cache. A voter must sync its log before it reports the
+// log's end to a leader.
+func TestLoadedLogIsSyncedBeforeAnythingIsSent(t *testing.T) {
+	d := &ioRecorder{MemStore: NewMemStore()}
+	e := newVoterEngine(t, d, 1, 2, 3)
 	if err := e.Flush(time.Unix(0, 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -97,11 +97,11 @@ func TestFoundLogIsDurableBeforeItCounts(t *testing.T) {
 	}
 }
 
-// TestStartSyncsOnce: a sole voter's election and the record of its leadership need the disk once, and a
-// second time for what ends in a name: each sync waits for all that a load has left in the page cache.
+// A sole voter makes its election and its LeaderChange record durable with one Store.Sync. Syncs are costly
+// at startup, because each waits for everything that the previous run left in the page cache.
 func TestStartSyncsOnce(t *testing.T) {
 	mem := vfs.NewMem()
-	n := single(t, mem)
+	n := newSingleVoter(t, mem)
 	n.start()
 	write(t, n.q, "a", "b")
 	n.kill()
@@ -112,12 +112,12 @@ func TestStartSyncsOnce(t *testing.T) {
 			ops = append(ops, string(op)+" "+path.Base(name))
 		}
 	})
-	n = single(t, faults)
+	n = newSingleVoter(t, faults)
 	n.start()
 	faults.Watch(nil)
 	defer n.stop()
 	if !n.m.leads() {
-		t.Fatal("doesn't lead")
+		t.Fatal("the sole voter does not lead")
 	}
 	want := []string{
 		"sync quorum-state.tmp", "sync 00000000000000000000.log",

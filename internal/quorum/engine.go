@@ -9,13 +9,13 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// Outbox is where an Engine's messages go. It must not call back.
+// Outbox takes an Engine's outgoing messages. Its methods must not call the Engine.
 type Outbox interface {
 	Send(s kraft.Send)
 	Reply(r kraft.Reply)
 }
 
-// EngineConfig is what an Engine needs beside the core's own settings.
+// EngineConfig holds the core's settings and those that the Engine adds. See Config for the limits.
 type EngineConfig struct {
 	Core             kraft.Config
 	SnapshotBytes    int64
@@ -26,53 +26,55 @@ type EngineConfig struct {
 	// KeepSnapshots, if positive, replaces retention by size and age: the log is trimmed to that many snapshots
 	// after each new one. Twice as many are kept while a follower is catching up from one.
 	KeepSnapshots int
-	// Spawn runs work elsewhere and then, on the engine's goroutine, what it returned.
+	// Spawn runs work on another goroutine, and then runs the returned function on the engine's goroutine.
 	Spawn func(work func() (done func()))
 	// OnAppend, if set, sees each batch just before it is written, on the engine's goroutine.
 	OnAppend func(b kraft.Batch)
 }
 
-// Engine is the driver without goroutine, clock and sockets: Quorum gives it those, and the simulation its
-// own. Step any number of inputs, then Flush: that is one round, with one write and one sync.
+// Engine drives the core, but has no goroutine, clock or sockets. Quorum supplies real ones, and the
+// simulation supplies its own. A round is any number of calls to Step and Do, followed by Flush. All appends
+// of those calls share one write and one sync.
 type Engine struct {
-	cfg   EngineConfig
-	core  *kraft.Core
-	store Store
-	m     Machine
-	async AsyncMachine // m, if it is one
-	out   Outbox
-	now   time.Time
+	cfg     EngineConfig
+	core    *kraft.Core
+	store   Store
+	machine Machine
+	async   AsyncMachine // It is the same value as machine, if that is an AsyncMachine.
+	outbox  Outbox
+	now     time.Time
 
-	applied   kraft.Offset // the machine has everything below
-	lastEpoch kraft.Epoch  // of the record before applied
-	lastTime  int64        // its batch's append time
-	recent    recent
-	loose     bool // what was loaded or decided isn't durable yet, and nobody may hear of it before it is
+	applied        kraft.Offset // The machine has every record below this offset.
+	lastEpoch      kraft.Epoch  // The epoch of the last applied record.
+	lastAppendTime int64        // The append time of its batch, in Unix ms.
+	cache          batchCache
+	needsSync      bool // The loaded log or the election state is not durable yet. See syncIfNeeded.
 
-	told     roleTold
-	touched  bool // the machine was called since its last Tick
-	caughtUp bool // and the machine knows
-	tickAt   time.Time
+	reported   reportedRole
+	tickNeeded bool      // The machine was called since its last Tick.
+	caughtUp   bool      // Machine.CaughtUp was called.
+	tickAt     time.Time // When the machine wants its next Tick, or zero.
 
-	sinceBytes  int64 // applied since the last snapshot
-	sinceTime   time.Time
-	snapshoting bool
-	cleanAt     time.Time
-	servedAt    time.Time // when a follower last fetched part of a snapshot
+	bytesSinceSnapshot int64
+	lastSnapshotAt     time.Time
+	snapshotting       bool
+	nextTrimAt         time.Time
+	snapshotServedAt   time.Time // When a follower last fetched a chunk of a snapshot.
 }
 
-// roleTold is what the machine was last told.
-type roleTold struct {
+// reportedRole is what the latest call of Machine.Lead or Machine.Follow reported.
+type reportedRole struct {
 	leading bool
 	leader  kraft.ID
 	epoch   kraft.Epoch
-	any     bool
+	valid   bool // It is false before the first such call.
 }
 
-// cleanPeriod is how often old snapshots are looked at.
-const cleanPeriod = time.Minute
+// retentionCheckInterval is how often the engine looks for snapshots to delete.
+const retentionCheckInterval = time.Minute
 
-// NewEngine loads the store. The machine isn't called before Begin, nothing is sent before the first Flush.
+// NewEngine loads the store. The machine is not called before Begin, and nothing is sent before the first
+// Flush.
 func NewEngine(cfg EngineConfig, store Store, m Machine, out Outbox, now time.Time) (*Engine, error) {
 	disk, err := store.Load()
 	if err != nil {
@@ -84,8 +86,9 @@ func NewEngine(cfg EngineConfig, store Store, m Machine, out Outbox, now time.Ti
 	}
 	async, _ := m.(AsyncMachine)
 	return &Engine{
-		cfg: cfg, core: core, store: store, m: m, out: out, now: now, sinceTime: now, cleanAt: now.Add(cleanPeriod),
-		applied: disk.Log.Start, loose: cfg.Core.CanVote, async: async,
+		cfg: cfg, core: core, store: store, machine: m, outbox: out, now: now,
+		lastSnapshotAt: now, nextTrimAt: now.Add(retentionCheckInterval),
+		applied: disk.Log.Start, needsSync: cfg.Core.CanVote, async: async,
 	}, nil
 }
 
@@ -96,13 +99,13 @@ func (e *Engine) Begin(now time.Time) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return e.restore(ids[len(ids)-1])
+	return e.restoreSnapshot(ids[len(ids)-1])
 }
 
-// Core is the engine's core, for looking at.
+// Core returns the engine's core. The caller may only read from it.
 func (e *Engine) Core() *kraft.Core { return e.core }
 
-// Applied is the offset up to which the machine has seen the log.
+// Applied returns the offset below which the machine has every record.
 func (e *Engine) Applied() kraft.Offset { return e.applied }
 
 // Step hands the core one input.
@@ -111,17 +114,17 @@ func (e *Engine) Step(now time.Time, in kraft.Input) {
 	e.core.Step(now, in)
 }
 
-// Do runs fn as the machine would be run.
+// Do calls fn with a Writer. The next Flush then calls the machine's Tick.
 func (e *Engine) Do(now time.Time, fn func(w Writer)) {
 	e.now = now
-	e.touched = true
-	fn((*writer)(e))
+	e.tickNeeded = true
+	fn((*engineWriter)(e))
 }
 
-// Deadline is when Flush must be called at the latest; zero: no need.
+// Deadline returns the latest time at which Flush must be called, or the zero time if there is none.
 func (e *Engine) Deadline() time.Time {
 	next := e.core.Deadline()
-	for _, t := range [...]time.Time{e.tickAt, e.cleanAt, e.snapshotDeadline()} {
+	for _, t := range [...]time.Time{e.tickAt, e.nextTrimAt, e.snapshotDeadline()} {
 		if !t.IsZero() && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
@@ -129,44 +132,46 @@ func (e *Engine) Deadline() time.Time {
 	return next
 }
 
-// Flush carries out everything that the core wants and tells the machine what has become of it. An error ends
-// the engine: a failed disk, or a quorum that can't be trusted any more.
+// Flush ends a round. It carries out the core's effects and updates the machine until neither has anything
+// left to do, and calls the machine's Tick at most once. An error means that the disk has failed or that
+// continuing would be unsafe, and the engine must not be used again.
 func (e *Engine) Flush(now time.Time) error {
 	e.now = now
 	e.core.Step(now, nil)
 	ticked := false
 	for {
-		if err := e.perform(); err != nil {
+		if err := e.performEffects(); err != nil {
 			return err
 		}
-		again, err := e.deliver()
+		progressed, err := e.updateMachine()
 		if err != nil {
 			return err
 		}
-		if !ticked && (e.touched || !e.tickAt.IsZero() && !now.Before(e.tickAt)) {
-			ticked, e.touched, again = true, false, true
-			e.tickAt = e.m.Tick(now, (*writer)(e))
+		if !ticked && (e.tickNeeded || !e.tickAt.IsZero() && !now.Before(e.tickAt)) {
+			ticked, e.tickNeeded, progressed = true, false, true
+			e.tickAt = e.machine.Tick(now, (*engineWriter)(e))
 		}
-		if !again {
+		if !progressed {
 			break
 		}
 	}
-	if e.touched {
-		e.tickAt = now // the machine moved after its Tick: ask it again in a round of its own
+	if e.tickNeeded {
+		e.tickAt = now // The machine changed after its Tick, so it gets another in the next round.
 	}
 	e.maybeSnapshot()
-	return e.maybeClean()
+	return e.maybeTrim()
 }
 
-// perform empties the core's effects.
-func (e *Engine) perform() error {
+// performEffects carries out the core's effects, in the order that package kraft requires, until none are
+// left.
+func (e *Engine) performEffects() error {
 	for {
 		eff := e.core.Drain()
 		if eff.Fatal != nil {
 			return eff.Fatal
 		}
 		if eff.Empty() {
-			return e.settle()
+			return e.syncIfNeeded()
 		}
 		for _, n := range eff.Notes {
 			e.cfg.Logger.Info(n)
@@ -178,73 +183,75 @@ func (e *Engine) perform() error {
 			if err := e.store.SaveElection(*eff.Election); err != nil {
 				return fmt.Errorf("saving the quorum state: %w", err)
 			}
-			e.loose = true
+			e.needsSync = true
 		}
-		appended, err := e.disk(eff.Disk)
+		appended, err := e.performDiskOps(eff.Disk)
 		if err != nil {
 			return err
 		}
 		if len(eff.Replies)+len(eff.Sends) > 0 {
-			if err := e.settle(); err != nil {
+			if err := e.syncIfNeeded(); err != nil {
 				return err
 			}
 		}
-		e.send(&eff)
+		e.sendMessages(&eff)
 		if appended {
-			if err := e.sync(); err != nil {
+			if err := e.syncLog(); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// settle makes votes, and the log that this node found at its start, durable before anything is said that
-// rests on them: a vote isn't given twice, and a log that others count on isn't lost. A sole voter has nobody
-// to tell: one sync makes its election and the record of its leadership durable.
-func (e *Engine) settle() error {
-	if !e.loose {
+// syncIfNeeded makes the election state, and the log that the node found at startup, durable. It must run
+// before any message is sent, so that the node never votes twice in an epoch and never loses a log that
+// others count on. A sole voter sends nothing, so one sync covers both its election and its LeaderChange
+// record.
+func (e *Engine) syncIfNeeded() error {
+	if !e.needsSync {
 		return nil
 	}
 	if err := e.store.Sync(); err != nil {
 		return fmt.Errorf("syncing the quorum state: %w", err)
 	}
-	e.loose = false
+	e.needsSync = false
 	return nil
 }
 
-// send comes before the sync: followers write while this node's disk does.
-func (e *Engine) send(eff *kraft.Effects) {
+// sendMessages sends the replies and the requests. It runs before the log is synced, so that the followers
+// write at the same time as this node.
+func (e *Engine) sendMessages(eff *kraft.Effects) {
 	for _, r := range eff.Replies {
-		e.fill(&r)
-		e.out.Reply(r)
+		e.readReplyData(&r)
+		e.outbox.Reply(r)
 	}
 	for _, s := range eff.Sends {
-		e.out.Send(s)
+		e.outbox.Send(s)
 	}
 }
 
-func (e *Engine) sync() error {
+func (e *Engine) syncLog() error {
 	end := e.core.State().Log.End
 	if e.cfg.Core.CanVote || e.core.Counted() {
-		// A broker's copy backs nobody's promise, and is fetched again if lost.
+		// An observer skips the sync. No commit depends on its copy, which is fetched again if it is lost.
 		if err := e.store.Sync(); err != nil {
 			return fmt.Errorf("syncing the metadata log: %w", err)
 		}
-		e.loose = false
+		e.needsSync = false
 	}
 	e.core.Step(e.now, kraft.Synced{End: end})
 	return nil
 }
 
-// disk does the operations in order, runs of appends in one go.
-func (e *Engine) disk(ops []kraft.DiskOp) (appended bool, err error) {
-	var run []kraft.Batch
+// performDiskOps performs the operations in order, and writes consecutive appends together.
+func (e *Engine) performDiskOps(ops []kraft.DiskOp) (appended bool, err error) {
+	var appends []kraft.Batch
 	flush := func() error {
-		if len(run) == 0 {
+		if len(appends) == 0 {
 			return nil
 		}
-		err := e.store.Append(run)
-		run = run[:0]
+		err := e.store.Append(appends)
+		appends = appends[:0]
 		if err != nil {
 			return fmt.Errorf("appending to the metadata log: %w", err)
 		}
@@ -252,8 +259,8 @@ func (e *Engine) disk(ops []kraft.DiskOp) (appended bool, err error) {
 	}
 	for _, op := range ops {
 		if a, ok := op.(kraft.Append); ok {
-			run = append(run, a.Batch)
-			e.recent.add(a.Batch)
+			appends = append(appends, a.Batch)
+			e.cache.add(a.Batch)
 			if e.cfg.OnAppend != nil {
 				e.cfg.OnAppend(a.Batch)
 			}
@@ -263,70 +270,70 @@ func (e *Engine) disk(ops []kraft.DiskOp) (appended bool, err error) {
 		if err := flush(); err != nil {
 			return appended, err
 		}
-		if err := e.other(op); err != nil {
-			return appended, fmt.Errorf("%T: %w", op, err)
+		if err := e.performNonAppend(op); err != nil {
+			return appended, fmt.Errorf("disk operation %T: %w", op, err)
 		}
 	}
 	return appended, flush()
 }
 
-func (e *Engine) other(op kraft.DiskOp) error {
+func (e *Engine) performNonAppend(op kraft.DiskOp) error {
 	switch op := op.(type) {
 	case kraft.Truncate:
-		e.recent.truncate(op.To)
+		e.cache.truncate(op.To)
 		return e.store.Truncate(op.To)
 	case kraft.WritePart:
-		return e.store.WritePart(op.ID, op.Position, op.Data)
+		return e.store.WriteSnapshotChunk(op.ID, op.Position, op.Data)
 	case kraft.Discard:
-		return e.store.Discard(op.ID)
+		return e.store.DiscardSnapshot(op.ID)
 	case kraft.Install:
-		return e.install(op.ID)
+		return e.installSnapshot(op.ID)
 	}
 	return nil
 }
 
-func (e *Engine) install(id kraft.SnapshotID) error {
+func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
 	if err := e.store.Install(id); err != nil {
 		if !errors.Is(err, errBadSnapshot) && !errors.Is(err, errNoSnapshot) {
 			return err
 		}
-		e.cfg.Logger.Error("a fetched snapshot is no good", "snapshot", id.String(), "error", err)
+		e.cfg.Logger.Error("cannot install the snapshot that was fetched from the leader", "snapshot", id.String(), "error", err)
 		e.core.Step(e.now, kraft.Installed{ID: id, Broken: true})
 		return nil
 	}
-	e.recent = recent{}
-	h, err := e.head(id)
+	e.cache = batchCache{}
+	h, err := e.verifySnapshot(id)
 	if err != nil {
 		return err
 	}
 	e.core.Step(e.now, kraft.Installed{ID: id, Control: h.controls()})
-	return e.restore(id)
+	return e.restoreSnapshot(id)
 }
 
-// fill reads what a reply promises.
-func (e *Engine) fill(r *kraft.Reply) {
+// readReplyData reads the part of the log or of a snapshot that a reply must carry.
+func (e *Engine) readReplyData(r *kraft.Reply) {
 	switch b := r.Body.(type) {
 	case *kraft.FetchResponse:
 		if !b.Read {
 			return
 		}
-		if b.Records = e.recent.newest(b.ReadFrom); b.Records != nil {
+		if b.Records = e.cache.lastBatchAt(b.ReadFrom); b.Records != nil {
 			return
 		}
 		var err error
 		if b.Records, err = e.store.Read(b.ReadFrom, e.core.State().Log.End, int(b.MaxBytes)); err != nil {
-			e.cfg.Logger.Error("reading the metadata log for a follower", "offset", b.ReadFrom, "error", err)
+			e.cfg.Logger.Error("cannot read the metadata log for a follower", "offset", b.ReadFrom, "error", err)
 			b.Error = kraft.Unknown
 		}
 	case *kraft.SnapshotResponse:
 		if b.Error == kraft.None && b.Top == kraft.None {
-			b.Error = e.fillSnapshot(b)
+			b.Error = e.readSnapshotChunk(b)
 		}
 	}
 }
 
-func (e *Engine) fillSnapshot(b *kraft.SnapshotResponse) kraft.Code {
-	f, err := e.store.Open(b.ID)
+func (e *Engine) readSnapshotChunk(b *kraft.SnapshotResponse) kraft.Code {
+	f, err := e.store.OpenSnapshot(b.ID)
 	if err != nil {
 		return kraft.SnapshotNotFound
 	}
@@ -334,10 +341,10 @@ func (e *Engine) fillSnapshot(b *kraft.SnapshotResponse) kraft.Code {
 	if b.Size = f.Size(); b.Position >= b.Size {
 		return kraft.PositionOutOfRange
 	}
-	e.servedAt = e.now
+	e.snapshotServedAt = e.now
 	b.Data = make([]byte, min(int64(b.MaxBytes), b.Size-b.Position))
 	if _, err := f.ReadAt(b.Data, b.Position); err != nil {
-		e.cfg.Logger.Error("reading a snapshot for a follower", "snapshot", b.ID.String(), "error", err)
+		e.cfg.Logger.Error("cannot read a snapshot for a follower", "snapshot", b.ID.String(), "error", err)
 		return kraft.Unknown
 	}
 	return kraft.None

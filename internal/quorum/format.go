@@ -19,11 +19,11 @@ func Format(cfg Config, voters []kraft.Voter) error {
 		if disk.Log.End > 0 || disk.Election.Epoch > 0 {
 			return fmt.Errorf("%s already holds a log", s.dir)
 		}
-		w, err := s.Create(kraft.SnapshotID{})
+		w, err := s.CreateSnapshot(kraft.SnapshotID{})
 		if err != nil {
 			return err
 		}
-		head := snapshotHead{version: 1, voters: voters}
+		head := snapshotHeader{version: 1, voters: voters}
 		if err := writeSnapshot(w, head, 0, slices.Values([][]byte{})); err != nil {
 			w.Abort()
 			return err
@@ -38,7 +38,7 @@ func HasLog(fsys vfs.FS, dir string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// CheckFormatted returns an error if dir has lost the vote or the log that Format created.
+// CheckFormatted returns an error if dir has lost the quorum-state file or the log that Format created.
 func CheckFormatted(fsys vfs.FS, dir string) error {
 	dir = filepath.Join(dir, partitionDir)
 	if _, err := fsys.Stat(filepath.Join(dir, quorumStateFile)); err != nil {
@@ -48,7 +48,7 @@ func CheckFormatted(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	// A crash while a fetched snapshot replaces the log can leave that snapshot alone.
+	// After a crash during the installation of a fetched snapshot, there may be a snapshot and no segment.
 	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		id, _ := parseSnapshotName(e.Name())
 		return id.Offset > 0 || strings.HasSuffix(e.Name(), ".log")

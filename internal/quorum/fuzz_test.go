@@ -17,7 +17,7 @@ func FuzzSnapshot(f *testing.F) {
 	}
 	f.Add(b)
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_, _ = readSnapshot(memFile{bytes.NewReader(b)}, kraft.SnapshotID{Offset: 48, Epoch: 1}, anything)
+		_, _ = readSnapshot(memSnapshotFile{bytes.NewReader(b)}, kraft.SnapshotID{Offset: 48, Epoch: 1}, ignoreRecord)
 		_, _ = kraft.Split(b)
 	})
 }
@@ -30,19 +30,19 @@ func FuzzQuorumState(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := decodeElection(encodeElection(&e))
+		decoded, err := decodeElection(encodeElection(&e))
 		if e.Version == 0 {
-			e.Voted.Dir = [16]byte{} // that form has no room for it
+			e.Voted.Dir = [16]byte{} // Version 0 of the file has no directory id.
 		}
-		if err != nil || again.Voted != e.Voted || again.Epoch != e.Epoch || again.Leader != e.Leader {
-			t.Errorf("%+v, then %+v: %v", e, again, err)
+		if err != nil || decoded.Voted != e.Voted || decoded.Epoch != e.Epoch || decoded.Leader != e.Leader {
+			t.Errorf("%+v, then %+v: %v", e, decoded, err)
 		}
 	})
 }
 
-// FuzzAnswers reads what another node may answer.
-func FuzzAnswers(f *testing.F) {
-	asked := []struct {
+// FuzzResponses decodes arbitrary responses from another node.
+func FuzzResponses(f *testing.F) {
+	exchanges := []struct {
 		body kraft.Request
 		resp kraft.Response
 	}{
@@ -55,21 +55,21 @@ func FuzzAnswers(f *testing.F) {
 		{&kraft.RemoveVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
 		{&kraft.UpdateVoterRequest{}, &kraft.VoterResponse{Message: "m"}},
 	}
-	for i, a := range asked {
-		req := encoder{}.request(a.body)
-		resp := response(req, a.resp)
+	for i, a := range exchanges {
+		req := requestEncoder{}.encode(a.body)
+		resp := encodeResponse(req, a.resp)
 		resp.SetVersion(req.GetVersion())
-		f.Add(uint8(i), resp.AppendTo([]byte{0})) // no tags in the header
+		f.Add(uint8(i), resp.AppendTo([]byte{0})) // The zero says that the header has no tagged fields.
 	}
 	f.Fuzz(func(t *testing.T, i uint8, b []byte) {
-		req := encoder{}.request(asked[int(i)%len(asked)].body)
+		req := requestEncoder{}.encode(exchanges[int(i)%len(exchanges)].body)
 		resp := req.ResponseKind()
 		if peer.DecodeResponse(resp, b) != nil {
 			return
 		}
-		body, err := encoder{}.answer(resp, "C")
+		body, err := requestEncoder{}.decodeResponse(resp, "C")
 		if err == nil && body == nil {
-			t.Fatal("neither an answer nor an error")
+			t.Fatal("decodeResponse returned neither a response nor an error")
 		}
 	})
 }

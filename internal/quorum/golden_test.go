@@ -14,35 +14,35 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// golden is one of Apache's metadata logs: see testdata/golden/MANIFEST.md.
-type golden struct {
-	name          string
-	records       int // data records in the log
-	end           int64
-	lastSnapshot  int64
-	bootstrap     int // data records of the 0-0 snapshot
-	version       int16
-	voters        []Voter
-	serversToFind []string
+// goldenLog describes a metadata log that Apache Kafka wrote. See testdata/golden/MANIFEST.md.
+type goldenLog struct {
+	name             string
+	records          int // The number of data records in the log.
+	end              int64
+	lastSnapshot     int64
+	bootstrap        int // The number of data records in the bootstrap snapshot.
+	version          int16
+	voters           []Voter
+	bootstrapServers []string
 }
 
-func goldens() []golden {
-	return []golden{
+func goldenLogs() []goldenLog {
+	return []goldenLog{
 		{
 			name: "static", records: 144, end: 145, lastSnapshot: 130, bootstrap: 6,
 			voters: []Voter{{1, "127.0.0.1", 32011}},
 		},
 		{
 			name: "standalone", records: 157, end: 160, lastSnapshot: 132, bootstrap: 6, version: 1,
-			serversToFind: []string{"127.0.0.1:32021"},
+			bootstrapServers: []string{"127.0.0.1:32021"},
 		},
 	}
 }
 
-func (g *golden) config(t *testing.T, fsys vfs.FS) Config {
+func (g *goldenLog) config(t *testing.T, fsys vfs.FS) Config {
 	c := Config{
 		NodeID: 1, ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", Dir: "/data", Controller: true, FS: fsys, Voters: g.voters,
-		BootstrapServers: g.serversToFind,
+		BootstrapServers: g.bootstrapServers,
 	}
 	dir, err := base64.RawURLEncoding.DecodeString("mzcxpGanRUi9E9ZPzSbyPw")
 	if err != nil {
@@ -52,8 +52,8 @@ func (g *golden) config(t *testing.T, fsys vfs.FS) Config {
 	return c
 }
 
-// disk copies the files that keep allows into memory.
-func (g *golden) disk(t *testing.T, keep func(name string) bool) *vfs.Mem {
+// loadFiles copies the log's files for which keep returns true into a file system in memory.
+func (g *goldenLog) loadFiles(t *testing.T, keep func(name string) bool) *vfs.Mem {
 	t.Helper()
 	fsys := vfs.NewMem()
 	if err := fsys.MkdirAll("/data/"+partitionDir, 0o755); err != nil {
@@ -77,13 +77,13 @@ func (g *golden) disk(t *testing.T, keep func(name string) bool) *vfs.Mem {
 	return fsys
 }
 
-func TestGoldenLogIsAppliedWhole(t *testing.T) {
-	for _, g := range goldens() {
+func TestGoldenLogIsAppliedCompletely(t *testing.T) {
+	for _, g := range goldenLogs() {
 		t.Run(g.name, func(t *testing.T) {
-			fsys := g.disk(t, func(name string) bool {
+			fsys := g.loadFiles(t, func(name string) bool {
 				return !strings.HasSuffix(name, ".checkpoint") || strings.HasPrefix(name, "00000000000000000000-")
 			})
-			m := newList()
+			m := newListMachine()
 			q, err := Open(g.config(t, fsys), m)
 			if err != nil {
 				t.Fatal(err)
@@ -105,10 +105,10 @@ func TestGoldenLogIsAppliedWhole(t *testing.T) {
 }
 
 func TestGoldenSnapshotIsLoaded(t *testing.T) {
-	for _, g := range goldens() {
+	for _, g := range goldenLogs() {
 		t.Run(g.name, func(t *testing.T) {
-			fsys := g.disk(t, func(string) bool { return true })
-			m := newList()
+			fsys := g.loadFiles(t, func(string) bool { return true })
+			m := newListMachine()
 			q, err := Open(g.config(t, fsys), m)
 			if err != nil {
 				t.Fatal(err)
@@ -125,10 +125,10 @@ func TestGoldenSnapshotIsLoaded(t *testing.T) {
 }
 
 func TestGoldenBootstrap(t *testing.T) {
-	for _, g := range goldens() {
-		for _, older := range []bool{false, true} {
-			fsys := g.disk(t, func(name string) bool { return name == "00000000000000000000-0000000000.checkpoint" })
-			if older { // releases before 4.3 put the same records elsewhere
+	for _, g := range goldenLogs() {
+		for _, legacy := range []bool{false, true} {
+			fsys := g.loadFiles(t, func(name string) bool { return name == "00000000000000000000-0000000000.checkpoint" })
+			if legacy { // Releases before 4.3 put the same records into bootstrap.checkpoint.
 				from := "/data/" + partitionDir + "/00000000000000000000-0000000000.checkpoint"
 				if g.version > 0 {
 					continue
@@ -137,7 +137,7 @@ func TestGoldenBootstrap(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			m := newList()
+			m := newListMachine()
 			q, err := Open(g.config(t, fsys), m)
 			if err != nil {
 				t.Fatal(err)
@@ -160,7 +160,7 @@ func TestGoldenBootstrap(t *testing.T) {
 }
 
 func TestGoldenQuorumState(t *testing.T) {
-	for _, g := range goldens() {
+	for _, g := range goldenLogs() {
 		want, err := os.ReadFile(filepath.Join("testdata/golden", g.name, partitionDir, quorumStateFile))
 		if err != nil {
 			t.Fatal(err)
@@ -182,9 +182,9 @@ func TestGoldenQuorumState(t *testing.T) {
 	}
 }
 
-// TestGoldenSnapshotsAgain writes Apache's snapshots again from what was read of them.
-func TestGoldenSnapshotsAgain(t *testing.T) {
-	for _, g := range goldens() {
+// Reading one of Apache's snapshots and writing it again yields the same bytes, apart from the timestamps.
+func TestGoldenSnapshotsRoundTrip(t *testing.T) {
+	for _, g := range goldenLogs() {
 		files, err := filepath.Glob(filepath.Join("testdata/golden", g.name, partitionDir, "*.checkpoint"))
 		if err != nil || len(files) != 4 {
 			t.Fatal(err, files)
@@ -199,7 +199,7 @@ func TestGoldenSnapshotsAgain(t *testing.T) {
 				t.Fatal(name)
 			}
 			var recs [][]byte
-			h, err := readSnapshot(memFile{bytes.NewReader(want)}, id, func(r []byte) bool {
+			h, err := readSnapshot(memSnapshotFile{bytes.NewReader(want)}, id, func(r []byte) bool {
 				recs = append(recs, r)
 				return true
 			})
@@ -217,15 +217,15 @@ func TestGoldenSnapshotsAgain(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !bytes.Equal(withoutTimes(t, got.Bytes()), withoutTimes(t, want)) {
+			if !bytes.Equal(withoutTimestamps(t, got.Bytes()), withoutTimestamps(t, want)) {
 				t.Errorf("%s differs\n%x\n%x", name, got.Bytes(), want)
 			}
 		}
 	}
 }
 
-// withoutTimes zeroes each batch's times, which tell when it was written, and its checksum.
-func withoutTimes(t *testing.T, b []byte) []byte {
+// withoutTimestamps returns a copy of the batches with zero timestamps and recomputed checksums.
+func withoutTimestamps(t *testing.T, b []byte) []byte {
 	b = bytes.Clone(b)
 	for rest := b; len(rest) > 0; {
 		v, r, err := batch.Next(rest)
@@ -242,7 +242,7 @@ func withoutTimes(t *testing.T, b []byte) []byte {
 // TestGoldenControlRecords decodes and encodes every control record of the logs.
 func TestGoldenControlRecords(t *testing.T) {
 	seen := map[record.ControlType]int{}
-	for _, g := range goldens() {
+	for _, g := range goldenLogs() {
 		data, err := os.ReadFile(filepath.Join("testdata/golden", g.name, partitionDir, "00000000000000000000.log"))
 		if err != nil {
 			t.Fatal(err)
@@ -262,7 +262,7 @@ func TestGoldenControlRecords(t *testing.T) {
 			}
 			var rec batch.Record
 			for r.Next(&rec) {
-				seen[again(t, &rec)]++
+				seen[checkControlRoundTrip(t, &rec)]++
 			}
 		}
 	}
@@ -276,7 +276,9 @@ func TestGoldenControlRecords(t *testing.T) {
 	}
 }
 
-func again(t *testing.T, rec *batch.Record) record.ControlType {
+// checkControlRoundTrip checks that rec is encoded to the bytes that it was decoded from, and returns its
+// type.
+func checkControlRoundTrip(t *testing.T, rec *batch.Record) record.ControlType {
 	t.Helper()
 	c, err := record.DecodeControlKey(rec.Key)
 	if err != nil {
@@ -309,11 +311,11 @@ func again(t *testing.T, rec *batch.Record) record.ControlType {
 	return c
 }
 
-// TestDeliveredFromDisk: a batch that is no longer in memory is read.
-func TestDeliveredFromDisk(t *testing.T) {
-	var r recent
+// A cache that has overflowed returns nothing, so that the engine reads the batches from the disk.
+func TestBatchCacheIsEmptiedWhenItOverflows(t *testing.T) {
+	var r batchCache
 	for i := range 3 {
-		r.add(kraft.Batch{Base: kraft.Offset(i), Last: kraft.Offset(i), Data: make([]byte, maxRecentBytes/2)})
+		r.add(kraft.Batch{Base: kraft.Offset(i), Last: kraft.Offset(i), Data: make([]byte, maxBatchCacheBytes/2)})
 	}
 	if got := r.take(0, 3); got != nil {
 		t.Errorf("%d batches", len(got))

@@ -10,32 +10,33 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// NodeID is a node.id; -1 is none.
+// NodeID is a node.id. The value -1 stands for no node.
 type NodeID = record.NodeID
 
 // Machine is the state that the quorum replicates. Every method is called from the quorum's one goroutine, in
 // log order.
 type Machine interface {
-	// Apply takes one committed data batch: on followers and on the leader alike, the leader's own included. The
-	// batch's bytes may be kept.
+	// Apply takes one committed data batch. It is called on the leader too, also for the batches that the leader
+	// appended itself. The machine may keep the batch's bytes.
 	Apply(b Batch)
-	// Restore replaces everything with a snapshot. Never called on a leader.
+	// Restore replaces the whole state with a snapshot. It is never called on a leader.
 	Restore(s *Snapshot)
-	// CaughtUp is called once: everything that was known to be committed when this node started is applied. What
-	// came before is history, which may have been taken back since: a topic that was made isn't there any more.
+	// CaughtUp is called once, when everything below the first high watermark that the node learned has been
+	// applied. The states before that call are outdated: a topic in them may have been deleted since.
 	CaughtUp()
-	// Lead says that this node leads epoch w.Epoch() and that everything before that epoch is applied. It may
-	// append.
+	// Lead reports that this node leads epoch w.Epoch() and that everything before that epoch is applied. From
+	// now on the machine may append.
 	Lead(w Writer)
-	// Follow says that this node doesn't lead: what it appended and didn't see in Apply may never come. leader
-	// is -1 while unknown.
+	// Follow reports that this node does not lead. Batches that it appended and has not seen in Apply may never
+	// be committed. leader is -1 while the leader is unknown.
 	Follow(leader NodeID, epoch int32)
-	// Tick is for periodic work: called when the time it last returned has come, and after each round in which
-	// any other method or a submitted function ran. The zero time asks for no call. w refuses appends unless
-	// this node leads.
+	// Tick is for periodic work. It is called when the time that it last returned has come, and in each round in
+	// which another method or a submitted function ran. Returning the zero time requests no call. w refuses
+	// appends unless this node leads.
 	Tick(now time.Time, w Writer) time.Time
-	// Snapshot cuts the state as it is now: an iterator over its encoded records, run later on another
-	// goroutine. nil: not now (inside a metadata transaction), ask again after the next batch.
+	// Snapshot captures the current state and returns an iterator over its encoded records, which runs later on
+	// another goroutine. It returns nil if no snapshot can be taken now, such as inside a metadata transaction,
+	// and is then called again later.
 	Snapshot() func(yield func(record []byte) bool)
 }
 
@@ -53,36 +54,36 @@ type AsyncMachine interface {
 type Batch struct {
 	Base, Last int64
 	Epoch      int32
-	AppendTime int64 // ms
+	AppendTime int64 // Unix ms
 	Records    [][]byte
 }
 
 // Snapshot is the state after every record below Offset.
 type Snapshot struct {
-	Offset  int64 // end offset: the first one that is not contained
-	Epoch   int32 // of record Offset-1
-	Time    int64 // append time of the last contained batch, ms
+	Offset  int64 // The first offset that the snapshot does not contain.
+	Epoch   int32 // The epoch of the last record that it contains.
+	Time    int64 // The append time of the last batch that it contains, in Unix ms.
 	Records iter.Seq[[]byte]
-	Err     error // why Records ended early; the quorum then stops
+	Err     error // It is set if Records ended early. The quorum then stops.
 }
 
-// Writer is the log as the Machine may write to it, valid during the call it was passed to only.
+// Writer is the Machine's access to the log. It is valid only during the call to which it was passed.
 type Writer interface {
-	// Now is the time of this round.
+	// Now returns the time of the current round.
 	Now() time.Time
-	// Epoch is the current epoch.
+	// Epoch returns the current epoch.
 	Epoch() int32
-	// Leading says that Append would work.
+	// Leading reports whether this node may append.
 	Leading() bool
-	// Append adds one batch, atomically, and returns the offset of its last record. It commits when
-	// HighWatermark exceeds that, at which point Apply sees it. ErrNotLeader unless this node leads. Several
-	// appends of one round share one sync.
+	// Append adds the records as one batch and returns the offset of the last one. The batch is committed, and
+	// passed to Apply, once HighWatermark exceeds that offset. Append returns ErrNotLeader unless this node
+	// leads. All appends of one round share one sync.
 	Append(records [][]byte) (last int64, err error)
-	// EndOffset is the offset that the next record gets.
+	// EndOffset returns the offset that the next record will get.
 	EndOffset() int64
-	// HighWatermark is the first offset that isn't known to be committed; -1 before it is known.
+	// HighWatermark returns the first offset that is not known to be committed, or -1 if that is unknown.
 	HighWatermark() int64
-	// Resign gives up leadership of the current epoch; Follow is called before anything else of a later epoch.
+	// Resign gives up the leadership of the current epoch. Follow is called before anything of a later epoch.
 	Resign()
 	// Voters returns the ids of the current voters.
 	Voters() []NodeID
@@ -92,7 +93,7 @@ type Writer interface {
 	UpgradeKRaftVersion(validateOnly bool) error
 }
 
-// Errors of Submit and Append.
+// These are the errors of Submit and Append.
 var (
 	ErrNotLeader = errors.New("quorum: not the leader")
 	ErrTooLarge  = errors.New("quorum: batch too large")
@@ -100,10 +101,10 @@ var (
 	ErrBusy      = errors.New("quorum: queue full")
 )
 
-// RaftRequest is a request of another node or of a client: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch,
-// FetchSnapshot, DescribeQuorum. Reply is called exactly once, from any goroutine, and must not block.
+// RaftRequest is a KRaft request, such as Vote or Fetch, from another node or from a client. Reply is called
+// exactly once, from any goroutine, and must not block.
 type RaftRequest struct {
 	Request  kmsg.Request
-	Listener string // name of the listener it came in on: answers name the leader's endpoint of that listener
+	Listener string // The listener on which it arrived. The response names the leader's endpoint for it.
 	Reply    func(kmsg.Response)
 }

@@ -10,52 +10,52 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// MemStore is a Store in memory that can lose what a crash would lose, for the simulation and for tests.
+// MemStore is a Store in memory, for the simulation and for tests. It can simulate the losses of a crash.
 type MemStore struct {
-	election  *kraft.Election
-	voted     *kraft.Election // the durable one
-	start     kraft.Offset
-	batches   []kraft.Batch
-	synced    int // batches in front that are durable
-	snapshots map[kraft.SnapshotID][]byte
-	parts     map[kraft.SnapshotID][]byte
+	election        *kraft.Election
+	durableElection *kraft.Election
+	start           kraft.Offset
+	batches         []kraft.Batch
+	synced          int // The number of batches, from the first on, that are durable.
+	snapshots       map[kraft.SnapshotID][]byte
+	downloads       map[kraft.SnapshotID][]byte
 }
 
-// NewMemStore is an empty disk.
+// NewMemStore returns an empty store.
 func NewMemStore() *MemStore {
-	return &MemStore{snapshots: map[kraft.SnapshotID][]byte{}, parts: map[kraft.SnapshotID][]byte{}}
+	return &MemStore{snapshots: map[kraft.SnapshotID][]byte{}, downloads: map[kraft.SnapshotID][]byte{}}
 }
 
-// Crash returns the disk as it is after a power failure: of the batches that were never synced, the first
-// keep survive; of two elections the newer one if keep is odd.
+// Crash returns the store as it is after a power failure. Of the unsynced batches, the first keep survive. An
+// unsynced election state survives if keep is odd.
 func (s *MemStore) Crash(keep int) *MemStore {
 	n := min(len(s.batches), s.synced+keep)
 	c := NewMemStore()
-	c.voted, c.start, c.batches, c.synced = s.voted, s.start, slices.Clone(s.batches[:n]), n
+	c.durableElection, c.start, c.batches, c.synced = s.durableElection, s.start, slices.Clone(s.batches[:n]), n
 	if keep%2 == 1 {
-		c.voted = s.election
+		c.durableElection = s.election
 	}
-	c.election = c.voted
+	c.election = c.durableElection
 	c.snapshots = maps.Clone(s.snapshots)
 	return c
 }
 
-// Unsynced is how much a crash may lose: batches, and an election.
+// Unsynced returns the number of writes that a crash may lose: batches, and the election state.
 func (s *MemStore) Unsynced() int {
 	n := len(s.batches) - s.synced
-	if s.election != s.voted {
+	if s.election != s.durableElection {
 		n++
 	}
 	return n
 }
 
-// Batches is the log. Shared: not to be changed.
+// Batches returns the log. The caller must not change it.
 func (s *MemStore) Batches() []kraft.Batch { return s.batches }
 
-// Election is the durable election, nil if none was ever saved.
-func (s *MemStore) Election() *kraft.Election { return s.voted }
+// Election returns the durable election state, or nil if there is none.
+func (s *MemStore) Election() *kraft.Election { return s.durableElection }
 
-// Put places a snapshot file, such as the 0-0 one that formatting makes.
+// PutSnapshot stores a snapshot file, such as the bootstrap snapshot that formatting creates.
 func (s *MemStore) Put(id kraft.SnapshotID, data []byte) { s.snapshots[id] = data }
 
 func (s *MemStore) end() kraft.Offset {
@@ -67,18 +67,18 @@ func (s *MemStore) end() kraft.Offset {
 
 // Load implements Store.
 func (s *MemStore) Load() (kraft.Loaded, error) {
-	if ids := sortedIDs(s.snapshots); len(ids) > 0 && ids[len(ids)-1].Offset > s.end() {
-		// Power failed between a snapshot and the log's sync, or while one was being installed.
+	if ids := sortedSnapshotIDs(s.snapshots); len(ids) > 0 && ids[len(ids)-1].Offset > s.end() {
+		// The power failed after a snapshot was stored and before the log was synced or emptied.
 		s.start, s.batches = ids[len(ids)-1].Offset, nil
-		s.dropBelow(s.start)
+		s.removeSnapshotsBelow(s.start)
 	}
 	s.synced = min(s.synced, len(s.batches))
 	out := kraft.Loaded{Election: kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}}
 	if s.election != nil {
 		out.Election = *s.election
 	}
-	out.Log = kraft.Log{Start: s.start, End: s.end(), Snapshots: sortedIDs(s.snapshots)}
-	if err := loadHead(s, &out); err != nil {
+	out.Log = kraft.Log{Start: s.start, End: s.end(), Snapshots: sortedSnapshotIDs(s.snapshots)}
+	if err := loadSnapshotControls(s, &out); err != nil {
 		return out, err
 	}
 	for _, b := range s.batches {
@@ -90,10 +90,11 @@ func (s *MemStore) Load() (kraft.Loaded, error) {
 	return out, nil
 }
 
-// loadHead adds what the newest snapshot, else the one at 0-0, says of voters and kraft.version.
-func loadHead(s Store, out *kraft.Loaded) error {
-	id := newest(out.Log.Snapshots)
-	f, err := s.Open(id)
+// loadSnapshotControls verifies the newest snapshot, or the bootstrap snapshot if there is no other, and puts
+// its voter set and kraft.version at the front of out.Control.
+func loadSnapshotControls(s Store, out *kraft.Loaded) error {
+	id := newestSnapshot(out.Log.Snapshots)
+	f, err := s.OpenSnapshot(id)
 	if errors.Is(err, errNoSnapshot) && id == (kraft.SnapshotID{}) {
 		return nil
 	}
@@ -101,31 +102,31 @@ func loadHead(s Store, out *kraft.Loaded) error {
 		return err
 	}
 	defer f.Close()
-	h, err := readSnapshot(f, id, anything)
+	h, err := readSnapshot(f, id, ignoreRecord)
 	out.Control = append(h.controls(), out.Control...)
 	return err
 }
 
-// newest is the last of the snapshots; without any, the one at 0-0.
-func newest(ids []kraft.SnapshotID) (id kraft.SnapshotID) {
+// newestSnapshot returns the last of ids, or the id of the bootstrap snapshot if ids is empty.
+func newestSnapshot(ids []kraft.SnapshotID) (id kraft.SnapshotID) {
 	if n := len(ids); n > 0 {
 		id = ids[n-1]
 	}
 	return id
 }
 
-func sortedIDs[V any](m map[kraft.SnapshotID]V) []kraft.SnapshotID {
+func sortedSnapshotIDs[V any](m map[kraft.SnapshotID]V) []kraft.SnapshotID {
 	var ids []kraft.SnapshotID
 	for id := range m {
 		if id != (kraft.SnapshotID{}) {
 			ids = append(ids, id)
 		}
 	}
-	slices.SortFunc(ids, compareIDs)
+	slices.SortFunc(ids, compareSnapshotIDs)
 	return ids
 }
 
-func compareIDs(a, b kraft.SnapshotID) int {
+func compareSnapshotIDs(a, b kraft.SnapshotID) int {
 	if a.Epoch != b.Epoch {
 		return int(a.Epoch) - int(b.Epoch)
 	}
@@ -148,7 +149,7 @@ func (s *MemStore) Append(batches []kraft.Batch) error {
 
 // Sync implements Store.
 func (s *MemStore) Sync() error {
-	s.synced, s.voted = len(s.batches), s.election
+	s.synced, s.durableElection = len(s.batches), s.election
 	return nil
 }
 
@@ -187,75 +188,75 @@ func (s *MemStore) Trim(start kraft.Offset) error {
 		n++
 	}
 	s.batches, s.synced, s.start = s.batches[n:], max(0, s.synced-n), max(s.start, start)
-	s.dropBelow(start)
+	s.removeSnapshotsBelow(start)
 	return nil
 }
 
-func (s *MemStore) dropBelow(start kraft.Offset) {
+func (s *MemStore) removeSnapshotsBelow(start kraft.Offset) {
 	maps.DeleteFunc(s.snapshots, func(id kraft.SnapshotID, _ []byte) bool { return id.Offset < start })
 }
 
-// Usage implements Store.
-func (s *MemStore) Usage() (n int64) {
+// LogSize implements Store.
+func (s *MemStore) LogSize() (n int64) {
 	for _, b := range s.batches {
 		n += int64(len(b.Data))
 	}
 	return n
 }
 
-// WritePart implements Store.
-func (s *MemStore) WritePart(id kraft.SnapshotID, position int64, data []byte) error {
-	s.parts[id] = append(slices.Clip(s.parts[id][:min(position, int64(len(s.parts[id])))]), data...)
+// WriteSnapshotChunk implements Store.
+func (s *MemStore) WriteSnapshotChunk(id kraft.SnapshotID, position int64, data []byte) error {
+	s.downloads[id] = append(slices.Clip(s.downloads[id][:min(position, int64(len(s.downloads[id])))]), data...)
 	return nil
 }
 
-// Discard implements Store.
-func (s *MemStore) Discard(id kraft.SnapshotID) error { delete(s.parts, id); return nil }
+// DiscardSnapshot implements Store.
+func (s *MemStore) DiscardSnapshot(id kraft.SnapshotID) error { delete(s.downloads, id); return nil }
 
 // Install implements Store.
 func (s *MemStore) Install(id kraft.SnapshotID) error {
-	data := s.parts[id]
-	delete(s.parts, id)
-	if _, err := readSnapshot(memFile{bytes.NewReader(data)}, id, anything); err != nil {
+	data := s.downloads[id]
+	delete(s.downloads, id)
+	if _, err := readSnapshot(memSnapshotFile{bytes.NewReader(data)}, id, ignoreRecord); err != nil {
 		return err
 	}
 	s.snapshots[id] = data
 	s.batches, s.synced, s.start = nil, 0, id.Offset
-	s.dropBelow(id.Offset)
+	s.removeSnapshotsBelow(id.Offset)
 	return nil
 }
 
-// Open implements Store.
-func (s *MemStore) Open(id kraft.SnapshotID) (SnapshotFile, error) {
+// OpenSnapshot implements Store.
+func (s *MemStore) OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error) {
 	data, ok := s.snapshots[id]
 	if !ok {
 		return nil, errNoSnapshot
 	}
-	return memFile{bytes.NewReader(data)}, nil
+	return memSnapshotFile{bytes.NewReader(data)}, nil
 }
 
-// Create implements Store.
-func (s *MemStore) Create(id kraft.SnapshotID) (SnapshotWriter, error) {
-	return &memSnapshot{store: s, id: id}, nil
+// CreateSnapshot implements Store.
+func (s *MemStore) CreateSnapshot(id kraft.SnapshotID) (SnapshotWriter, error) {
+	return &memSnapshotWriter{store: s, id: id}, nil
 }
 
 // Close implements Store.
 func (s *MemStore) Close() error { return nil }
 
-type memFile struct{ *bytes.Reader }
+type memSnapshotFile struct{ *bytes.Reader }
 
-func (memFile) Close() error { return nil }
+func (memSnapshotFile) Close() error { return nil }
 
-type memSnapshot struct {
+type memSnapshotWriter struct {
 	bytes.Buffer
 	store *MemStore
 	id    kraft.SnapshotID
 }
 
-func (w *memSnapshot) Commit() error { w.store.snapshots[w.id] = w.Bytes(); return nil }
-func (w *memSnapshot) Abort()        {}
+func (w *memSnapshotWriter) Commit() error { w.store.snapshots[w.id] = w.Bytes(); return nil }
+func (w *memSnapshotWriter) Abort()        {}
 
-// DurableEnd is where the log would end after a power failure.
+// DurableEnd returns the offset at which the log would end if all unsynced batches were lost.
 func (s *MemStore) DurableEnd() kraft.Offset {
 	if s.synced > 0 {
 		return s.batches[s.synced-1].Last + 1

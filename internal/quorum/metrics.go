@@ -8,14 +8,14 @@ import (
 	"github.com/kalda/kalda/internal/peer"
 )
 
-// Metrics is what a Quorum counts. The zero value is ready. It uses no types of package obs, which would make
-// package raft depend on the metrics library.
+// Metrics holds the counters of a Quorum. The zero value is ready for use. It uses no types of package obs,
+// because those would make package raft depend on the metrics library.
 type Metrics struct {
-	AppendedRecords atomic.Int64 // as the leader
-	FetchedRecords  atomic.Int64 // from a leader's log; snapshots do not count
-	Commits         atomic.Int64 // of batches, as the leader
-	CommitMicros    atomic.Int64 // summed over those: from the write to the round that commits it
-	Channel         peer.Traffic // this node's requests to other members
+	AppendedRecords atomic.Int64 // Records that this node appended as the leader.
+	FetchedRecords  atomic.Int64 // Records fetched from a leader's log. Snapshots do not count.
+	Commits         atomic.Int64 // Batches that this node committed as the leader.
+	CommitMicros    atomic.Int64 // Their total time from the write to the end of the committing round.
+	Channel         peer.Traffic // This node's requests to other members.
 }
 
 // appendedBatch is a batch that this node wrote as the leader.

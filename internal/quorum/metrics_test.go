@@ -12,7 +12,7 @@ func TestMetrics_CommitTimeIncludesTheSync(t *testing.T) {
 	const syncTime = 20 * time.Millisecond
 	var m Metrics
 	faults := vfs.NewFaults(vfs.NewMem())
-	n := single(t, faults)
+	n := newSingleVoter(t, faults)
 	n.cfg.Metrics = &m
 	n.start()
 	defer n.stop()
@@ -35,7 +35,7 @@ func TestMetrics_CommitTimeIncludesTheSync(t *testing.T) {
 	}
 }
 
-func TestMetrics_ALostLeadershipCommitsNothing(t *testing.T) {
+func TestMetrics_BatchesOfALostEpochAreNotCounted(t *testing.T) {
 	var m Metrics
 	q := &Quorum{cfg: Config{Metrics: &m}, uncommitted: []appendedBatch{{epoch: 1, last: 4}, {epoch: 1, last: 5}}}
 	q.countCommits(&kraft.State{Epoch: 1, HighWatermark: 5})

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxResponse bounds a response: the largest fetch plus one batch, with room to spare.
-	maxResponse = 20 << 20
+	// maxResponseBytes allows for the largest fetch plus one batch, with room to spare.
+	maxResponseBytes = 20 << 20
 	// maxReconnectBackoff is short because an election waits for it.
 	maxReconnectBackoff = 100 * time.Millisecond
 )
@@ -26,26 +26,26 @@ const (
 // peers sends the core's requests, one at a time to each destination. A new request abandons the previous
 // one and its connection, so that a parked Fetch never delays a Vote.
 type peers struct {
-	cfg     *Config
-	ctx     context.Context
-	stop    context.CancelFunc
-	encoder encoder
-	deliver func(kraft.Input)
-	calls   sync.WaitGroup
-	idle    chan func()        // received from by workers that have no request
-	links   map[kraft.ID]*link // owned by the quorum's goroutine
+	cfg         *Config
+	ctx         context.Context
+	stop        context.CancelFunc
+	encoder     requestEncoder
+	deliver     func(kraft.Input)
+	workers     sync.WaitGroup
+	idleWorkers chan func()        // Workers without a request receive from this channel.
+	links       map[kraft.ID]*link // Only the quorum's goroutine uses this map.
 }
 
 // link is the connection to one destination.
 type link struct {
 	client  *peer.Client
 	addr    atomic.Pointer[string]
-	abandon context.CancelFunc // cancels the latest request
-	failing atomic.Bool        // the latest request failed, and that was logged
+	abandon context.CancelFunc // It cancels the latest request.
+	failing atomic.Bool        // The latest request failed, and the failure was logged.
 }
 
 func newPeers(cfg *Config, deliver func(kraft.Input)) *peers {
-	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}, idle: make(chan func())}
+	p := &peers{cfg: cfg, deliver: deliver, links: map[kraft.ID]*link{}, idleWorkers: make(chan func())}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	if cfg.ClusterID != "" {
 		p.encoder.clusterID = &cfg.ClusterID
@@ -62,12 +62,13 @@ func (p *peers) newLink() *link {
 	l.client = peer.New(peer.Config{
 		Addr: func() (string, error) { return *l.addr.Load(), nil }, Network: p.cfg.Network,
 		ClientID: "raft-client-" + strconv.Itoa(int(p.cfg.NodeID)), Adapt: requirePreVoteSupport,
-		Idempotent: true, MaxResponseBytes: maxResponse, MaxBackoff: maxReconnectBackoff, Traffic: traffic,
+		Idempotent: true, MaxResponseBytes: maxResponseBytes, MaxBackoff: maxReconnectBackoff, Traffic: traffic,
 	})
 	return l
 }
 
-// requirePreVoteSupport keeps a pre-vote from a peer older than Kafka 4.0, which would take it for a vote.
+// requirePreVoteSupport refuses to send a pre-vote to a peer older than Kafka 4.0, which would treat it as a
+// vote.
 func requirePreVoteSupport(req kmsg.Request) error {
 	if r, ok := req.(*kmsg.VoteRequest); ok && r.Version < 2 && r.Topics[0].Partitions[0].PreVote {
 		return fmt.Errorf("%w: a pre-vote needs Vote v2", peer.ErrUnsupportedVersion)
@@ -75,7 +76,7 @@ func requirePreVoteSupport(req kmsg.Request) error {
 	return nil
 }
 
-// send never blocks. The outcome goes to deliver.
+// send starts a request and never blocks. The response or the failure is passed to p.deliver.
 func (p *peers) send(s kraft.Send) {
 	l := p.links[s.To]
 	if l == nil {
@@ -91,19 +92,20 @@ func (p *peers) send(s kraft.Send) {
 		p.deliver(p.call(ctx, l, &s))
 	}
 	select {
-	case p.idle <- request:
+	case p.idleWorkers <- request:
 	default:
-		p.calls.Go(func() { p.work(request) })
+		p.workers.Go(func() { p.runWorker(request) })
 	}
 }
 
-// work runs requests until close. A new goroutine for each would grow its stack on the way of every commit.
-// There are as many workers as requests were ever in flight at once.
-func (p *peers) work(request func()) {
+// runWorker runs requests until close is called. Workers are reused because a new goroutine would have to
+// grow its stack, which would delay every commit. There are as many workers as requests were ever in flight
+// at once.
+func (p *peers) runWorker(request func()) {
 	for {
 		request()
 		select {
-		case request = <-p.idle:
+		case request = <-p.idleWorkers:
 		case <-p.ctx.Done():
 			return
 		}
@@ -112,9 +114,9 @@ func (p *peers) work(request func()) {
 
 func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 	var body kraft.Response
-	resp, err := l.client.Call(ctx, p.encoder.request(s.Body))
+	resp, err := l.client.Call(ctx, p.encoder.encode(s.Body))
 	if err == nil {
-		body, err = p.encoder.answer(resp, p.cfg.listener())
+		body, err = p.encoder.decodeResponse(resp, p.cfg.listenerName())
 	}
 	if err == nil {
 		l.failing.Store(false)
@@ -130,7 +132,7 @@ func (p *peers) call(ctx context.Context, l *link, s *kraft.Send) kraft.Input {
 // close abandons all requests and waits for their goroutines.
 func (p *peers) close() {
 	p.stop()
-	p.calls.Wait()
+	p.workers.Wait()
 	for _, l := range p.links {
 		l.client.Close()
 	}

@@ -21,42 +21,43 @@ import (
 type Quorum struct {
 	cfg       Config
 	store     Store
-	engine    *Engine // the loop's, once started
+	engine    *Engine // After Start, only the loop's goroutine uses it.
 	peers     *peers
 	bootstrap [][]byte
 
-	tags    uint64                   // the loop's
-	pending map[uint64]pendingAnswer // the loop's: requests that the core holds
-	seen    atomic.Pointer[view]
+	// Only the loop's goroutine uses these fields.
+	lastTag     uint64
+	pending     map[uint64]pendingRequest // The requests that the core has not answered yet, by tag.
+	uncommitted []appendedBatch           // See countCommits.
 
-	uncommitted []appendedBatch // the loop's: see countCommits
-
-	roundBegan atomic.Pointer[time.Time] // nil between rounds
-	currentAt  atomic.Pointer[time.Time] // see IsCurrentSince; nil before the first round
+	published  atomic.Pointer[publishedStatus]
+	roundBegan atomic.Pointer[time.Time] // It is nil between rounds.
+	caughtUpAt atomic.Pointer[time.Time] // See IsCurrentSince. It is nil before the first round.
 	resigned   atomic.Bool
 	tickWanted atomic.Bool
 
-	wake    chan struct{} // holds one: there is something in the inbox
-	done    chan struct{} // closed when the loop has ended
-	quit    chan struct{} // closed when the loop shall wait for nothing any more
+	wake    chan struct{} // It holds a token when the loop has something to do.
+	done    chan struct{} // It is closed when the loop has ended.
+	quit    chan struct{} // It is closed to make the loop stop waiting for disk space.
 	started atomic.Bool
 
+	// mu guards the fields from inbox to err.
 	mu     sync.Mutex
 	inbox  []func(now time.Time)
-	closed bool
-	stop   bool  // the loop should end
-	err    error // why it ended by itself
+	closed bool  // New requests and submitted functions are refused.
+	stop   bool  // The loop must end.
+	err    error // The failure that ended the loop.
 
 	spawned sync.WaitGroup
 }
 
-type pendingAnswer struct {
+type pendingRequest struct {
 	req   kmsg.Request
 	reply func(kmsg.Response)
-	local chan<- kraft.Response // set instead of the others by Call
+	local chan<- kraft.Response // Call sets this field instead of the other two.
 }
 
-// Open reads and validates what is on disk. Nothing runs yet, and the Machine hasn't been called.
+// Open reads and validates what is on disk. It starts nothing and does not call the Machine.
 func Open(cfg Config, m Machine) (*Quorum, error) {
 	cfg.setDefaults()
 	store, err := openDiskStore(&cfg)
@@ -79,19 +80,21 @@ func Open(cfg Config, m Machine) (*Quorum, error) {
 }
 
 func open(cfg Config, m Machine, store Store) (*Quorum, error) {
-	core, err := cfg.core()
+	core, err := cfg.coreConfig()
 	if err != nil {
 		return nil, err
 	}
 	q := &Quorum{
-		cfg: cfg, store: store, pending: map[uint64]pendingAnswer{},
+		cfg: cfg, store: store, pending: map[uint64]pendingRequest{},
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
 		quit: make(chan struct{}),
 	}
 	if s, ok := store.(*diskStore); ok {
 		s.quit = q.quit
 	}
-	q.peers = newPeers(&q.cfg, func(in kraft.Input) { q.post(func(now time.Time) { q.engine.Step(now, in) }) })
+	q.peers = newPeers(&q.cfg, func(in kraft.Input) {
+		q.enqueue(func(now time.Time) { q.engine.Step(now, in) })
+	})
 	q.engine, err = NewEngine(EngineConfig{
 		Core: core, SnapshotBytes: cfg.SnapshotBytes, SnapshotInterval: cfg.SnapshotInterval,
 		RetentionBytes: cfg.RetentionBytes, Retention: cfg.Retention, Logger: cfg.Logger, Spawn: q.spawn,
@@ -100,11 +103,11 @@ func open(cfg Config, m Machine, store Store) (*Quorum, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.publish()
+	q.publishStatus()
 	return q, nil
 }
 
-func (c *Config) listener() string {
+func (c *Config) listenerName() string {
 	if len(c.Endpoints) > 0 && c.Endpoints[0].Listener != "" {
 		return c.Endpoints[0].Listener
 	}
@@ -114,11 +117,11 @@ func (c *Config) listener() string {
 	return "CONTROLLER"
 }
 
-func (c *Config) core() (kraft.Config, error) {
+func (c *Config) coreConfig() (kraft.Config, error) {
 	k := kraft.Config{
-		Self: kraft.Key{ID: kraft.ID(c.NodeID), Dir: c.DirectoryID}, CanVote: c.Controller, Listener: c.listener(),
-		ElectionTimeout: c.ElectionTimeout, BackoffMax: c.ElectionBackoffMax, FetchTimeout: c.FetchTimeout,
-		FetchWait:      min(500*time.Millisecond, c.FetchTimeout/4, c.RequestTimeout/2),
+		Self: kraft.Key{ID: kraft.ID(c.NodeID), Dir: c.DirectoryID}, CanVote: c.Controller,
+		Listener: c.listenerName(), ElectionTimeout: c.ElectionTimeout, BackoffMax: c.ElectionBackoffMax,
+		FetchTimeout: c.FetchTimeout, FetchWait: min(500*time.Millisecond, c.FetchTimeout/4, c.RequestTimeout/2),
 		RequestTimeout: c.RequestTimeout, RetryBackoff: c.RetryBackoff,
 		FetchMaxBytes: c.FetchMaxBytes, SnapshotMaxBytes: c.FetchSnapshotMaxBytes, Seed: rand.Uint64(),
 		AutoJoin: c.AutoJoin, FastFailover: c.FastFailover, CommitNoticeDelay: c.CommitNoticeDelay,
@@ -152,7 +155,7 @@ func (c *Config) core() (kraft.Config, error) {
 // Start runs the quorum. A sole voter leads when Start returns, and its Machine's Lead has been called.
 func (q *Quorum) Start() error {
 	if q.started.Swap(true) {
-		return fmt.Errorf("quorum: started twice")
+		return fmt.Errorf("quorum: Start was called twice")
 	}
 	now := time.Now()
 	err := q.engine.Begin(now)
@@ -164,18 +167,19 @@ func (q *Quorum) Start() error {
 		close(q.done)
 		return err
 	}
-	q.publish()
+	q.publishStatus()
 	go q.loop()
 	return nil
 }
 
-// loop is the one goroutine: take what is there, step, one write, one sync, send.
+// loop is the quorum's goroutine. Each round runs everything in the inbox, flushes the engine and publishes
+// the new status.
 func (q *Quorum) loop() {
 	defer close(q.done)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		work, stop := q.take()
+		work, stop := q.takeInbox()
 		if stop {
 			return
 		}
@@ -185,30 +189,30 @@ func (q *Quorum) loop() {
 			fn(now)
 		}
 		if q.tickWanted.Swap(false) {
-			q.engine.touched = true
+			q.engine.tickNeeded = true
 		}
 		if err := q.engine.Flush(now); err != nil {
-			q.cfg.Logger.Error("the metadata quorum stops", "error", err)
+			q.cfg.Logger.Error("stopping the metadata quorum after a fatal error", "error", err)
 			q.fail(err)
 			return
 		}
-		q.publish()
+		q.publishStatus()
 		q.roundBegan.Store(nil)
-		q.wait(timer)
+		q.waitForWork(timer)
 	}
 }
 
-func (q *Quorum) take() (work []func(time.Time), stop bool) {
+func (q *Quorum) takeInbox() (work []func(time.Time), stop bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.stop {
-		return nil, true // Close answers what is left
+		return nil, true // Close handles what remains in the inbox.
 	}
 	work, q.inbox = q.inbox, nil
 	return work, false
 }
 
-func (q *Quorum) wait(timer *time.Timer) {
+func (q *Quorum) waitForWork(timer *time.Timer) {
 	at := q.engine.Deadline()
 	if at.IsZero() {
 		<-q.wake
@@ -221,24 +225,24 @@ func (q *Quorum) wait(timer *time.Timer) {
 	}
 }
 
-// post queues fn whatever the queue's length: answers and the like, whose number is bounded by what was
-// asked.
-func (q *Quorum) post(fn func(now time.Time)) {
+// enqueue queues fn even if the inbox is full. It is for responses and internal events, whose number is
+// already bounded.
+func (q *Quorum) enqueue(fn func(now time.Time)) {
 	q.mu.Lock()
 	q.inbox = append(q.inbox, fn)
 	q.mu.Unlock()
-	q.signal()
+	q.wakeLoop()
 }
 
-func (q *Quorum) signal() {
+func (q *Quorum) wakeLoop() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-// offer queues fn unless too many wait.
-func (q *Quorum) offer(fn func(now time.Time)) error {
+// tryEnqueue queues fn unless the inbox is full or the quorum is closed.
+func (q *Quorum) tryEnqueue(fn func(now time.Time)) error {
 	q.mu.Lock()
 	if q.closed {
 		q.mu.Unlock()
@@ -250,19 +254,20 @@ func (q *Quorum) offer(fn func(now time.Time)) error {
 	}
 	q.inbox = append(q.inbox, fn)
 	q.mu.Unlock()
-	q.signal()
+	q.wakeLoop()
 	return nil
 }
 
-// Submit runs fn on the quorum's goroutine, soon. ErrBusy when too many wait, ErrClosed after Close.
+// Submit queues fn to run on the quorum's goroutine. It returns ErrBusy if the queue is full, and ErrClosed
+// after Close.
 func (q *Quorum) Submit(fn func(w Writer)) error {
-	return q.offer(func(now time.Time) { q.engine.Do(now, fn) })
+	return q.tryEnqueue(func(now time.Time) { q.engine.Do(now, fn) })
 }
 
 // Sync makes the log durable up to what has been applied. An observer does not sync its log otherwise.
 func (q *Quorum) Sync(ctx context.Context) error {
 	result := make(chan error, 1)
-	q.post(func(time.Time) { result <- q.engine.store.Sync() })
+	q.enqueue(func(time.Time) { result <- q.engine.store.Sync() })
 	select {
 	case err := <-result:
 		return err
@@ -273,18 +278,18 @@ func (q *Quorum) Sync(ctx context.Context) error {
 	}
 }
 
-// Handle takes a request of a peer or a client; see RaftRequest.
+// Handle queues a request from a peer or a client. The response is passed to r.Reply.
 func (q *Quorum) Handle(r RaftRequest) {
-	d := decoder{clusterID: q.cfg.ClusterID}
-	body := d.request(r.Request)
+	d := requestDecoder{clusterID: q.cfg.ClusterID}
+	body := d.decode(r.Request)
 	if d.err != kraft.None {
 		r.Reply(errorResponse(r.Request, d.err))
 		return
 	}
-	err := q.offer(func(now time.Time) {
-		q.tags++
-		q.pending[q.tags] = pendingAnswer{req: r.Request, reply: r.Reply}
-		q.engine.Step(now, kraft.Received{Tag: q.tags, Listener: r.Listener, Body: body})
+	err := q.tryEnqueue(func(now time.Time) {
+		q.lastTag++
+		q.pending[q.lastTag] = pendingRequest{req: r.Request, reply: r.Reply}
+		q.engine.Step(now, kraft.Received{Tag: q.lastTag, Listener: r.Listener, Body: body})
 	})
 	if err != nil {
 		r.Reply(errorResponse(r.Request, codeBrokerNotAvailable))
@@ -295,10 +300,10 @@ func (q *Quorum) Handle(r RaftRequest) {
 // the request may still take effect.
 func (q *Quorum) Call(ctx context.Context, req kraft.Request) (kraft.Response, error) {
 	answer := make(chan kraft.Response, 1)
-	err := q.offer(func(now time.Time) {
-		q.tags++
-		q.pending[q.tags] = pendingAnswer{local: answer}
-		q.engine.Step(now, kraft.Received{Tag: q.tags, Body: req})
+	err := q.tryEnqueue(func(now time.Time) {
+		q.lastTag++
+		q.pending[q.lastTag] = pendingRequest{local: answer}
+		q.engine.Step(now, kraft.Received{Tag: q.lastTag, Body: req})
 	})
 	if err != nil {
 		return nil, err
@@ -316,10 +321,10 @@ func (q *Quorum) Call(ctx context.Context, req kraft.Request) (kraft.Response, e
 // Wake starts a round in which the Machine's Tick is called. It takes no room in the queue.
 func (q *Quorum) Wake() {
 	q.tickWanted.Store(true)
-	q.signal()
+	q.wakeLoop()
 }
 
-// outbox is where the engine's messages go.
+// outbox is a Quorum in its role as the engine's Outbox.
 type outbox Quorum
 
 func (o *outbox) Send(s kraft.Send) { o.peers.send(s) }
@@ -331,27 +336,28 @@ func (o *outbox) Reply(r kraft.Reply) {
 			p.local <- r.Body
 			return
 		}
-		p.reply(response(p.req, r.Body))
+		p.reply(encodeResponse(p.req, r.Body))
 	}
 }
 
-// spawn writes snapshots.
+// spawn implements EngineConfig.Spawn, which the engine uses to write snapshots.
 func (q *Quorum) spawn(work func() func()) {
 	q.spawned.Go(func() {
 		done := work()
-		q.post(func(time.Time) { done() })
+		q.enqueue(func(time.Time) { done() })
 	})
 }
 
-// Bootstrap is the data records of the 0-0 snapshot or, without one, of bootstrap.checkpoint: what the first
-// leader of an empty log must write. Empty when there is neither, or the log has a snapshot.
+// Bootstrap returns the records that the first leader of an empty log must write. They come from the
+// bootstrap snapshot, or else from bootstrap.checkpoint. The result is empty if neither exists, or if the log
+// has a snapshot.
 func (q *Quorum) Bootstrap() [][]byte { return q.bootstrap }
 
-// Done is closed when the quorum has ended, by Close or because of a fault; Err tells which.
+// Done returns a channel that is closed when the quorum has ended, by Close or by a failure. Err tells which.
 func (q *Quorum) Done() <-chan struct{} { return q.done }
 
-// Err is the fault that ended the quorum: a failed disk, or a quorum that can't be trusted. nil before, and
-// after Close.
+// Err returns the failure that ended the quorum: a disk error, or a state in which continuing would be
+// unsafe. It returns nil while the quorum runs and after a normal Close.
 func (q *Quorum) Err() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -364,14 +370,14 @@ func (q *Quorum) fail(err error) {
 	q.err, q.closed = err, true
 }
 
-// resignTimeout bounds how long Resign waits for the others to hear of a resignation, whatever its context
-// says.
+// resignTimeout bounds how long Resign waits for the other voters to learn of the resignation, even if its
+// context has a later deadline.
 const resignTimeout = 5 * time.Second
 
-// maxStall bounds how long Close waits for a disk operation.
-const maxStall = 30 * time.Second
+// closeTimeout bounds how long Close waits for a disk operation.
+const closeTimeout = 30 * time.Second
 
-// Close resigns if leading, stops, and closes the files. ctx bounds how long it waits for another leader.
+// Close resigns if this node leads, stops the loop and closes the files. ctx bounds only the wait in Resign.
 func (q *Quorum) Close(ctx context.Context) error {
 	q.mu.Lock()
 	q.closed = true
@@ -381,11 +387,11 @@ func (q *Quorum) Close(ctx context.Context) error {
 		q.mu.Lock()
 		q.stop = true
 		q.mu.Unlock()
-		q.signal()
+		q.wakeLoop()
 		close(q.quit)
 		select {
 		case <-q.done:
-		case <-time.After(maxStall):
+		case <-time.After(closeTimeout):
 			return fmt.Errorf("the metadata log in %s was not closed: its disk is stalled", q.cfg.Dir)
 		}
 	}
@@ -396,7 +402,8 @@ func (q *Quorum) Close(ctx context.Context) error {
 	q.inbox = nil
 	q.mu.Unlock()
 	for _, fn := range inbox {
-		// The loop is gone, and this node leads no more: appends are refused, requests end up in pending.
+		// The loop has ended and this node no longer leads. Appends are refused, and requests are added to pending,
+		// where they are failed below.
 		fn(time.Now())
 	}
 	for tag, p := range q.pending {
@@ -408,29 +415,29 @@ func (q *Quorum) Close(ctx context.Context) error {
 	return q.store.Close()
 }
 
-// Resign gives up leadership for good and waits until the other voters know, or ctx ends. The node keeps
-// voting and replicating until Close.
+// Resign gives up the leadership permanently, and waits until the other voters know or ctx ends. The node
+// keeps voting and replicating until Close.
 func (q *Quorum) Resign(ctx context.Context) {
 	if q.resigned.Swap(true) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
-	quiet := make(chan struct{})
+	complete := make(chan struct{})
 	var check func(now time.Time)
 	check = func(now time.Time) {
 		if q.engine.Core().Quiet() || ctx.Err() != nil {
-			close(quiet)
+			close(complete)
 			return
 		}
-		time.AfterFunc(10*time.Millisecond, func() { q.post(check) })
+		time.AfterFunc(10*time.Millisecond, func() { q.enqueue(check) })
 	}
-	q.post(func(now time.Time) {
+	q.enqueue(func(now time.Time) {
 		q.engine.Step(now, kraft.Shutdown{})
 		check(now)
 	})
 	select {
-	case <-quiet:
+	case <-complete:
 	case <-q.done:
 	case <-ctx.Done():
 	}

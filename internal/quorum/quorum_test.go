@@ -18,8 +18,8 @@ import (
 	"github.com/kalda/kalda/internal/transport/porttest"
 )
 
-// list is a Machine whose state is all records, and that lets tests wait for it.
-type list struct {
+// listMachine is a Machine whose state is the list of all applied records.
+type listMachine struct {
 	mu       sync.Mutex
 	recs     []string
 	leading  bool
@@ -27,9 +27,9 @@ type list struct {
 	changed  chan struct{}
 }
 
-func newList() *list { return &list{changed: make(chan struct{}, 1)} }
+func newListMachine() *listMachine { return &listMachine{changed: make(chan struct{}, 1)} }
 
-func (l *list) update(fn func()) {
+func (l *listMachine) update(fn func()) {
 	l.mu.Lock()
 	fn()
 	l.mu.Unlock()
@@ -39,7 +39,7 @@ func (l *list) update(fn func()) {
 	}
 }
 
-func (l *list) Apply(b Batch) {
+func (l *listMachine) Apply(b Batch) {
 	l.update(func() {
 		for _, r := range b.Records {
 			l.recs = append(l.recs, string(r))
@@ -47,7 +47,7 @@ func (l *list) Apply(b Batch) {
 	})
 }
 
-func (l *list) Restore(s *Snapshot) {
+func (l *listMachine) Restore(s *Snapshot) {
 	l.update(func() {
 		l.recs = nil
 		for r := range s.Records {
@@ -57,12 +57,12 @@ func (l *list) Restore(s *Snapshot) {
 	})
 }
 
-func (l *list) CaughtUp()                             {}
-func (l *list) Lead(Writer)                           { l.update(func() { l.leading = true }) }
-func (l *list) Follow(NodeID, int32)                  { l.update(func() { l.leading = false }) }
-func (l *list) Tick(time.Time, Writer) (at time.Time) { return at }
+func (l *listMachine) CaughtUp()                             {}
+func (l *listMachine) Lead(Writer)                           { l.update(func() { l.leading = true }) }
+func (l *listMachine) Follow(NodeID, int32)                  { l.update(func() { l.leading = false }) }
+func (l *listMachine) Tick(time.Time, Writer) (at time.Time) { return at }
 
-func (l *list) Snapshot() func(func([]byte) bool) {
+func (l *listMachine) Snapshot() func(func([]byte) bool) {
 	l.mu.Lock()
 	recs := slices.Clone(l.recs)
 	l.mu.Unlock()
@@ -75,50 +75,51 @@ func (l *list) Snapshot() func(func([]byte) bool) {
 	}
 }
 
-func (l *list) is(want []string) bool {
+func (l *listMachine) equals(want []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Equal(l.recs, want)
 }
 
-// saw is is, but for records that were written twice because of a leader that was deposed meanwhile.
-func (l *list) saw(want []string) bool {
+// equalsIgnoringDuplicates is like equals, but ignores records that were written again after a change of
+// leader.
+func (l *listMachine) equalsIgnoringDuplicates(want []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var once []string
+	var unique []string
 	for _, r := range l.recs {
-		if !slices.Contains(once, r) {
-			once = append(once, r)
+		if !slices.Contains(unique, r) {
+			unique = append(unique, r)
 		}
 	}
-	return slices.Equal(once, want)
+	return slices.Equal(unique, want)
 }
 
-func (l *list) has(rec string) bool {
+func (l *listMachine) has(rec string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Contains(l.recs, rec)
 }
 
-func (l *list) leads() bool {
+func (l *listMachine) leads() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.leading
 }
 
-// node is a quorum behind a listener.
-type node struct {
+// testNode is a Quorum with a TCP listener that serves it.
+type testNode struct {
 	t   *testing.T
 	cfg Config
 	q   *Quorum
-	m   *list
+	m   *listMachine
 	ln  net.Listener
 	wg  sync.WaitGroup
 }
 
-func (n *node) start() {
+func (n *testNode) start() {
 	n.t.Helper()
-	n.m = newList()
+	n.m = newListMachine()
 	var err error
 	if n.q, err = Open(n.cfg, n.m); err != nil {
 		n.t.Fatal(err)
@@ -135,7 +136,7 @@ func (n *node) start() {
 	}
 }
 
-func (n *node) stop() {
+func (n *testNode) stop() {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -148,7 +149,7 @@ func (n *node) stop() {
 	}
 }
 
-func (n *node) serve(ln net.Listener, q *Quorum) {
+func (n *testNode) serve(ln net.Listener, q *Quorum) {
 	defer n.wg.Done()
 	var conns []net.Conn
 	for {
@@ -213,7 +214,7 @@ func await(t *testing.T, what string, ok func() bool) {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	t.Fatalf("waited in vain for %s", what)
+	t.Fatalf("timed out waiting for %s", what)
 }
 
 // write appends records through a leader and waits for the commit.
@@ -239,8 +240,8 @@ func write(t *testing.T, q *Quorum, recs ...string) {
 	await(t, "commit", func() bool { return q.HighWatermark() > last })
 }
 
-func single(t *testing.T, fsys vfs.FS) *node {
-	return &node{t: t, cfg: Config{
+func newSingleVoter(t *testing.T, fsys vfs.FS) *testNode {
+	return &testNode{t: t, cfg: Config{
 		NodeID: 1, ClusterID: "c", Dir: "/data", Controller: true, FS: fsys,
 		Voters: []Voter{{1, "127.0.0.1", 1}},
 	}}
@@ -250,10 +251,10 @@ func TestSingleVoter(t *testing.T) {
 	fsys := vfs.NewMem()
 	var want []string
 	for run := range 3 {
-		n := single(t, fsys)
+		n := newSingleVoter(t, fsys)
 		n.start()
 		if !n.m.leads() {
-			t.Fatal("a sole voter doesn't lead at once")
+			t.Fatal("a sole voter does not lead as soon as it has started")
 		}
 		if _, epoch := n.q.Leader(); epoch != int32(run+1) {
 			t.Errorf("epoch %d in run %d", epoch, run)
@@ -262,23 +263,22 @@ func TestSingleVoter(t *testing.T) {
 			want = append(want, fmt.Sprint(run, i))
 			write(t, n.q, want[len(want)-1])
 		}
-		if !n.m.is(want) {
+		if !n.m.equals(want) {
 			t.Errorf("run %d: %v", run, n.m.recs)
 		}
 		if run == 1 {
 			fsys = fsys.Crash(0)
-			continue // no stop: the power failed
+			continue // The power failed, so the node is not stopped.
 		}
 		n.stop()
 	}
 }
 
-// TestCommitIsOneSync: what bounds a metadata change's latency is one write and one sync, for a whole group
-// of them.
+// A group of metadata changes costs one write and one sync, and nothing else adds to their latency.
 func TestCommitIsOneSync(t *testing.T) {
 	mem := vfs.NewMem()
 	faults := vfs.NewFaults(mem)
-	n := single(t, faults)
+	n := newSingleVoter(t, faults)
 	n.start()
 	defer n.stop()
 	write(t, n.q, "warm", "up")
@@ -299,16 +299,15 @@ func TestCommitIsOneSync(t *testing.T) {
 	}
 }
 
-// TestPowerFailures cuts the power at arbitrary moments, and leaves the disk in arbitrary states that a power
-// cut may: what was committed is always there, in order, and what wasn't is there up to some point or not at
-// all.
+// The power fails at arbitrary moments and leaves the disk in any state that a power failure can. All
+// committed records must survive, in order. A prefix of the uncommitted records may survive too.
 func TestPowerFailures(t *testing.T) {
 	for seed := range uint64(40) {
 		mem := vfs.NewMem()
 		var want []string
 		for run := range 4 {
 			faults := vfs.NewFaults(mem)
-			n := single(t, faults)
+			n := newSingleVoter(t, faults)
 			n.cfg.SnapshotBytes = 600
 			n.start()
 			if len(n.m.recs) < len(want) || !slices.Equal(n.m.recs[:len(want)], want) {
@@ -329,7 +328,7 @@ func TestPowerFailures(t *testing.T) {
 	}
 }
 
-// tryWrite is false when the quorum dies before the record commits.
+// tryWrite appends a record and waits for its commit. It returns false if the quorum stops first.
 func tryWrite(q *Quorum, rec string) bool {
 	last := int64(-1)
 	if q.Submit(func(w Writer) { last, _ = w.Append([][]byte{[]byte(rec)}) }) != nil {
@@ -351,20 +350,20 @@ func tryWrite(q *Quorum, rec string) bool {
 	}
 }
 
-// kill ends a node whose disk doesn't work any more.
-func (n *node) kill() {
+// kill closes a node without waiting for a resignation, and ignores the errors of its disk.
+func (n *testNode) kill() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = n.q.Close(ctx) // the disk refuses, that is the point
+	_ = n.q.Close(ctx) // The disk may have been made to fail.
 	if n.ln != nil {
 		n.ln.Close()
 		n.wg.Wait()
 	}
 }
 
-func TestSingleSnapshots(t *testing.T) {
+func TestSingleVoterRestoresFromASnapshot(t *testing.T) {
 	fsys := vfs.NewMem()
-	n := single(t, fsys)
+	n := newSingleVoter(t, fsys)
 	n.cfg.SnapshotBytes = 500
 	n.start()
 	var want []string
@@ -373,23 +372,23 @@ func TestSingleSnapshots(t *testing.T) {
 		write(t, n.q, want[i])
 	}
 	n.stop()
-	n = single(t, fsys)
+	n = newSingleVoter(t, fsys)
 	n.start()
 	defer n.stop()
-	if n.m.restored != 1 || !n.m.is(want) {
+	if n.m.restored != 1 || !n.m.equals(want) {
 		t.Errorf("restored %d, %d records", n.m.restored, len(n.m.recs))
 	}
 }
 
-func three(t *testing.T) []*node {
+func newThreeVoters(t *testing.T) []*testNode {
 	ports := []uint16{uint16(porttest.Port(t)), uint16(porttest.Port(t)), uint16(porttest.Port(t))}
 	var voters []Voter
 	for i, p := range ports {
 		voters = append(voters, Voter{NodeID(i + 1), "127.0.0.1", p})
 	}
-	var nodes []*node
+	var nodes []*testNode
 	for i, p := range ports {
-		nodes = append(nodes, &node{t: t, cfg: Config{
+		nodes = append(nodes, &testNode{t: t, cfg: Config{
 			NodeID: NodeID(i + 1), ClusterID: "c", Dir: "/data", Controller: true, FS: vfs.NewMem(), Voters: voters,
 			Endpoints:       []Endpoint{{"CONTROLLER", "127.0.0.1", p}},
 			ElectionTimeout: 100 * time.Millisecond, FetchTimeout: 200 * time.Millisecond,
@@ -400,7 +399,7 @@ func three(t *testing.T) []*node {
 	return nodes
 }
 
-func leader(t *testing.T, nodes []*node) (l *node) {
+func awaitLeader(t *testing.T, nodes []*testNode) (l *testNode) {
 	t.Helper()
 	await(t, "a leader", func() bool {
 		for _, n := range nodes {
@@ -414,59 +413,60 @@ func leader(t *testing.T, nodes []*node) (l *node) {
 	return l
 }
 
-func TestThreeOverLoopback(t *testing.T) {
-	nodes := three(t)
+func TestThreeVotersOverLoopback(t *testing.T) {
+	nodes := newThreeVoters(t)
 	for _, n := range nodes {
 		n.start()
 	}
-	broker := &node{t: t, cfg: nodes[0].cfg}
+	broker := &testNode{t: t, cfg: nodes[0].cfg}
 	broker.cfg.NodeID, broker.cfg.Controller, broker.cfg.FS, broker.cfg.Endpoints = 9, false, vfs.NewMem(), nil
 	broker.start()
 	var want []string
-	put := func(alive []*node, count int) {
+	writeRecords := func(alive []*testNode, count int) {
 		for range count {
 			rec := fmt.Sprintf("record number %d", len(want))
-			// On a slow machine the leader may change meanwhile; what it wrote may be there or not.
-			for l := leader(t, alive); !l.m.has(rec); l = leader(t, alive) {
+			// On a slow machine the leader may change during the write, which may then be lost.
+			for l := awaitLeader(t, alive); !l.m.has(rec); l = awaitLeader(t, alive) {
 				tryWrite(l.q, rec)
 			}
 			want = append(want, rec)
 		}
 	}
-	agree := func(ns ...*node) {
+	awaitAllRecords := func(ns ...*testNode) {
 		t.Helper()
 		for _, n := range ns {
-			await(t, fmt.Sprintf("node %d to have all", n.cfg.NodeID), func() bool { return n.m.saw(want) })
+			await(t, fmt.Sprintf("node %d to have all records", n.cfg.NodeID), func() bool { return n.m.equalsIgnoringDuplicates(want) })
 		}
 	}
-	put(nodes, 10)
-	l := leader(t, nodes)
-	agree(append(nodes, broker)...)
+	writeRecords(nodes, 10)
+	l := awaitLeader(t, nodes)
+	awaitAllRecords(append(nodes, broker)...)
 
-	l.stop() // gracefully: another takes over
-	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == l })
-	put(rest, 60) // enough for snapshots
-	agree(append(rest, broker)...)
+	l.stop() // The leader resigns, and another node takes over.
+	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool { return n == l })
+	writeRecords(rest, 60) // These are enough records to cause snapshots.
+	awaitAllRecords(append(rest, broker)...)
 
-	l.cfg.FS = vfs.NewMem() // its disk is lost, the others have cut their logs: it comes back by snapshot
+	l.cfg.FS = vfs.NewMem() // The old leader loses its disk, and must catch up from a snapshot.
 	for _, n := range rest {
 		await(t, "snapshots", func() bool { return n.q.Status().LogEnd > 60 })
 	}
 	l.start()
-	agree(l)
-	put(nodes, 5)
-	agree(append(nodes, broker)...)
+	awaitAllRecords(l)
+	writeRecords(nodes, 5)
+	awaitAllRecords(append(nodes, broker)...)
 	if l.m.restored == 0 {
 		t.Error("no snapshot was fetched")
 	}
-	// A leader whose power fails: the others notice by themselves, and it comes back with what its disk has.
-	l = leader(t, nodes)
+	// The leader's power fails. The others elect a new leader, and the old one restarts with what its disk has
+	// kept.
+	l = awaitLeader(t, nodes)
 	l.cfg.FS = l.cfg.FS.(*vfs.Mem).Crash(7)
 	l.kill()
-	rest = slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == l })
-	put(rest, 5)
+	rest = slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool { return n == l })
+	writeRecords(rest, 5)
 	l.start()
-	agree(append(nodes, broker)...)
+	awaitAllRecords(append(nodes, broker)...)
 	broker.stop()
 	for _, n := range nodes {
 		n.stop()

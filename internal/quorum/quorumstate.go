@@ -9,7 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// encodeElection is the quorum-state file. Its form follows the finalized kraft.version.
+// encodeElection returns the content of the quorum-state file, whose format depends on the finalized
+// kraft.version.
 func encodeElection(e *kraft.Election) []byte {
 	var b []byte
 	number := func(key string, v int64) {
@@ -38,7 +39,8 @@ func encodeElection(e *kraft.Election) []byte {
 	return append(b, `],"data_version":0}`...)
 }
 
-// quorumStateJSON has a pointer for what must be there.
+// quorumStateJSON is the quorum-state file. The required fields are pointers, so that their absence can be
+// detected.
 type quorumStateJSON struct {
 	LeaderID    *kraft.ID    `json:"leaderId"`
 	LeaderEpoch *kraft.Epoch `json:"leaderEpoch"`
@@ -50,8 +52,8 @@ type quorumStateJSON struct {
 	} `json:"currentVoters"`
 }
 
-// decodeElection reads both forms. A file that can't be read is an error, never an empty one: it may hold a
-// vote.
+// decodeElection parses both formats of the quorum-state file. A damaged file is an error and is never
+// treated as empty, because it may have held a vote.
 func decodeElection(b []byte) (kraft.Election, error) {
 	var s quorumStateJSON
 	e := kraft.Election{Leader: kraft.NoID, Voted: kraft.Key{ID: kraft.NoID}}
@@ -59,13 +61,13 @@ func decodeElection(b []byte) (kraft.Election, error) {
 		return e, err
 	}
 	if s.LeaderID == nil || s.LeaderEpoch == nil || s.VotedID == nil || s.DataVersion == nil {
-		return e, fmt.Errorf("a field is missing")
+		return e, fmt.Errorf("one of leaderId, leaderEpoch, votedId and data_version is missing")
 	}
 	if *s.DataVersion < 0 || *s.DataVersion > 1 {
-		return e, fmt.Errorf("data_version %d isn't known", *s.DataVersion)
+		return e, fmt.Errorf("data_version %d is not supported", *s.DataVersion)
 	}
 	if *s.LeaderEpoch < 0 || *s.LeaderID < -1 || *s.VotedID < -1 {
-		return e, fmt.Errorf("a negative epoch or id")
+		return e, fmt.Errorf("leaderEpoch is negative, or leaderId or votedId is below -1")
 	}
 	e.Leader, e.Epoch, e.Voted.ID, e.Version = *s.LeaderID, *s.LeaderEpoch, *s.VotedID, *s.DataVersion
 	for _, v := range s.Voters {
@@ -74,7 +76,7 @@ func decodeElection(b []byte) (kraft.Election, error) {
 	if s.VotedDir != "" {
 		dir, err := base64.RawURLEncoding.DecodeString(s.VotedDir)
 		if err != nil || len(dir) != len(e.Voted.Dir) {
-			return e, fmt.Errorf("votedDirectoryId %q isn't a UUID", s.VotedDir)
+			return e, fmt.Errorf("votedDirectoryId %q is not a UUID", s.VotedDir)
 		}
 		copy(e.Voted.Dir[:], dir)
 	}

@@ -18,24 +18,24 @@ var (
 )
 
 const (
-	maxBatchBytes      = 8 << 20 // what one batch may hold, in the log and in snapshots
-	snapshotBatchBytes = 256 << 10
-	maxSnapshotBatch   = 64 << 20 // what is believed of a length field
+	maxBatchBytes         = 8 << 20   // The largest batch that a leader may append.
+	snapshotBatchBytes    = 256 << 10 // The size at which a snapshot starts a new batch.
+	maxSnapshotBatchBytes = 64 << 20  // A larger length field in a snapshot counts as corruption.
 )
 
-// header is the first batch of a snapshot.
-type snapshotHead struct {
-	id       kraft.SnapshotID
-	appended int64 // append time of the last batch contained, ms
-	version  int16 // kraft.version
-	voters   []kraft.Voter
+// snapshotHeader is a snapshot's id and the content of its first batch.
+type snapshotHeader struct {
+	id             kraft.SnapshotID
+	lastAppendTime int64 // The append time of the last batch that the snapshot contains, in Unix ms.
+	version        int16 // kraft.version
+	voters         []kraft.Voter
 }
 
-// writeSnapshot writes a whole snapshot: header, data, footer. Offsets count from 0 within it.
-func writeSnapshot(w io.Writer, h snapshotHead, now int64, records iter.Seq[[]byte]) error {
-	b := snapshotBatches{w: bufio.NewWriterSize(w, 64<<10), epoch: h.id.Epoch, now: now}
+// writeSnapshot writes a whole snapshot: the header, the data and the footer. Its offsets start at 0.
+func writeSnapshot(w io.Writer, h snapshotHeader, now int64, records iter.Seq[[]byte]) error {
+	b := snapshotBatchWriter{w: bufio.NewWriterSize(w, 64<<10), epoch: h.id.Epoch, now: now}
 	b.add(batch.Record{
-		Key: record.ControlKey(record.ControlSnapshotHeader), Value: record.EncodeSnapshotHeader(h.appended),
+		Key: record.ControlKey(record.ControlSnapshotHeader), Value: record.EncodeSnapshotHeader(h.lastAppendTime),
 	})
 	if h.version >= 1 {
 		b.add(batch.Record{
@@ -68,7 +68,8 @@ func writeSnapshot(w io.Writer, h snapshotHead, now int64, records iter.Seq[[]by
 	return b.w.Flush()
 }
 
-type snapshotBatches struct {
+// snapshotBatchWriter groups records into batches and writes them. After an error it writes nothing more.
+type snapshotBatchWriter struct {
 	w     *bufio.Writer
 	epoch kraft.Epoch
 	now   int64
@@ -79,13 +80,13 @@ type snapshotBatches struct {
 	err   error
 }
 
-func (b *snapshotBatches) add(r batch.Record) {
+func (b *snapshotBatchWriter) add(r batch.Record) {
 	r.OffsetDelta = int32(len(b.recs))
 	b.recs = append(b.recs, r)
 	b.size += len(r.Value) + 16
 }
 
-func (b *snapshotBatches) flush(control bool) {
+func (b *snapshotBatchWriter) flush(control bool) {
 	if len(b.recs) == 0 || b.err != nil {
 		return
 	}
@@ -98,11 +99,11 @@ func (b *snapshotBatches) flush(control bool) {
 	b.recs, b.size = b.recs[:0], 0
 }
 
-// readSnapshot walks a snapshot's batches and checks their order, offsets and checksums. data gets the
-// records of the data batches; their bytes may be kept. It is an error when data is never asked for because
-// the footer is missing.
-func readSnapshot(f SnapshotFile, id kraft.SnapshotID, data func(rec []byte) bool) (snapshotHead, error) {
-	r := snapshotReader{head: snapshotHead{id: id}, data: data}
+// readSnapshot reads a snapshot's batches and checks their order, offsets and checksums. It passes each data
+// record to onRecord, which may keep the bytes. A missing footer is an error, unless onRecord has stopped the
+// reading by returning false.
+func readSnapshot(f SnapshotFile, id kraft.SnapshotID, onRecord func([]byte) bool) (snapshotHeader, error) {
+	r := snapshotReader{header: snapshotHeader{id: id}, onRecord: onRecord}
 	in := bufio.NewReaderSize(io.NewSectionReader(f, 0, f.Size()), 64<<10)
 	for {
 		v, err := nextBatch(in)
@@ -110,27 +111,27 @@ func readSnapshot(f SnapshotFile, id kraft.SnapshotID, data func(rec []byte) boo
 			break
 		}
 		if err == nil {
-			err = r.batch(v)
+			err = r.readBatch(v)
 		}
 		if errors.Is(err, errStopped) {
-			return r.head, nil
+			return r.header, nil
 		}
 		if err != nil {
-			return r.head, fmt.Errorf("%w %v: %w", errBadSnapshot, id, err)
+			return r.header, fmt.Errorf("%w %v: %w", errBadSnapshot, id, err)
 		}
 	}
-	if !r.footer {
-		return r.head, fmt.Errorf("%w %v: %w: no footer", errBadSnapshot, id, batch.ErrCorrupt)
+	if !r.sawFooter {
+		return r.header, fmt.Errorf("%w %v: %w: the footer is missing", errBadSnapshot, id, batch.ErrCorrupt)
 	}
-	return r.head, nil
+	return r.header, nil
 }
 
-// anything is for a walk that only checks.
-func anything([]byte) bool { return true }
+// ignoreRecord is the callback for a readSnapshot that only verifies.
+func ignoreRecord([]byte) bool { return true }
 
 var errStopped = errors.New("stopped")
 
-// nextBatch reads one batch into memory of its own.
+// nextBatch reads one batch into a new buffer and verifies its checksum.
 func nextBatch(in *bufio.Reader) (batch.View, error) {
 	head, err := in.Peek(batch.LogOverhead)
 	if err == io.EOF && len(head) == 0 {
@@ -140,8 +141,8 @@ func nextBatch(in *bufio.Reader) (batch.View, error) {
 		return nil, fmt.Errorf("%w: %w", batch.ErrCorrupt, io.ErrUnexpectedEOF)
 	}
 	size := batch.View(head).Size()
-	if size < batch.HeaderSize || size > maxSnapshotBatch {
-		return nil, fmt.Errorf("%w: a batch of %d bytes", batch.ErrCorrupt, size)
+	if size < batch.HeaderSize || size > maxSnapshotBatchBytes {
+		return nil, fmt.Errorf("%w: invalid batch length of %d bytes", batch.ErrCorrupt, size)
 	}
 	b := make([]byte, size)
 	if _, err := io.ReadFull(in, b); err != nil {
@@ -149,24 +150,24 @@ func nextBatch(in *bufio.Reader) (batch.View, error) {
 	}
 	v := batch.View(b)
 	if v.CRC() != v.Checksum() {
-		return nil, fmt.Errorf("%w: checksum at offset %d", batch.ErrCorrupt, v.BaseOffset())
+		return nil, fmt.Errorf("%w: checksum mismatch in the batch at offset %d", batch.ErrCorrupt, v.BaseOffset())
 	}
 	return v, nil
 }
 
 type snapshotReader struct {
-	head   snapshotHead
-	next   kraft.Offset
-	footer bool
-	data   func([]byte) bool
+	header    snapshotHeader
+	next      kraft.Offset
+	sawFooter bool
+	onRecord  func([]byte) bool
 }
 
-func (s *snapshotReader) batch(v batch.View) error {
-	if v.BaseOffset() != s.next || v.LastOffsetDelta() < 0 || s.footer {
-		return fmt.Errorf("%w: offset %d where %d belongs", batch.ErrCorrupt, v.BaseOffset(), s.next)
+func (s *snapshotReader) readBatch(v batch.View) error {
+	if v.BaseOffset() != s.next || v.LastOffsetDelta() < 0 || s.sawFooter {
+		return fmt.Errorf("%w: unexpected batch at offset %d (the previous one ends before %d)", batch.ErrCorrupt, v.BaseOffset(), s.next)
 	}
 	if s.next == 0 && !v.Control() {
-		return fmt.Errorf("%w: no header", batch.ErrCorrupt)
+		return fmt.Errorf("%w: the header is missing", batch.ErrCorrupt)
 	}
 	s.next = v.LastOffset() + 1
 	r, err := v.Records(nil)
@@ -178,8 +179,8 @@ func (s *snapshotReader) batch(v batch.View) error {
 	for r.Next(&rec) {
 		switch {
 		case v.Control():
-			err = s.control(&rec, v.BaseOffset() == 0 && rec.OffsetDelta == 0)
-		case !s.data(rec.Value):
+			err = s.readControl(&rec, v.BaseOffset() == 0 && rec.OffsetDelta == 0)
+		case !s.onRecord(rec.Value):
 			err = errStopped
 		}
 		if err != nil {
@@ -189,29 +190,30 @@ func (s *snapshotReader) batch(v batch.View) error {
 	return r.Err()
 }
 
-func (s *snapshotReader) control(rec *batch.Record, first bool) error {
+func (s *snapshotReader) readControl(rec *batch.Record, first bool) error {
 	t, err := record.DecodeControlKey(rec.Key)
 	if err != nil {
 		return err
 	}
 	if first != (t == record.ControlSnapshotHeader) {
-		return fmt.Errorf("%w: control record %d out of place", batch.ErrCorrupt, t)
+		return fmt.Errorf("%w: a control record of type %d is out of place", batch.ErrCorrupt, t)
 	}
 	switch t {
 	case record.ControlSnapshotHeader:
-		s.head.appended, err = record.DecodeSnapshotHeader(rec.Value)
+		s.header.lastAppendTime, err = record.DecodeSnapshotHeader(rec.Value)
 	case record.ControlSnapshotFooter:
-		s.footer = true
+		s.sawFooter = true
 	case record.ControlKRaftVersion:
-		s.head.version, err = record.DecodeKRaftVersion(rec.Value)
+		s.header.version, err = record.DecodeKRaftVersion(rec.Value)
 	case record.ControlKRaftVoters:
-		s.head.voters, err = record.DecodeKRaftVoters(rec.Value)
+		s.header.voters, err = record.DecodeKRaftVoters(rec.Value)
 	}
 	return err
 }
 
-// controls is the header as the core takes it: as if it were the log's last record before the snapshot's end.
-func (h *snapshotHead) controls() []kraft.Control {
+// controls returns the header's voter set and kraft.version in the form that the core takes: as a control
+// record at the last offset that the snapshot contains.
+func (h *snapshotHeader) controls() []kraft.Control {
 	c := kraft.Control{Offset: h.id.Offset - 1, Voters: h.voters, Version: -1}
 	if h.version > 0 {
 		c.Version = h.version

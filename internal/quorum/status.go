@@ -10,44 +10,45 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// Status is the quorum's state at the end of a round. Everything in this file is safe from any goroutine.
+// Status is the quorum's state at the end of a round. The exported methods in this file may be called from
+// any goroutine.
 type Status struct {
 	Role          string // unattached, prospective, candidate, leader, follower, resigned
-	Observer      bool   // not in the current voter set
-	Displaced     bool   // an observer whose node id is in the voter set: it has a new disk, or is only a broker
-	Leader        NodeID // -1: not known
-	LeaderAddr    string // "host:port" of the leader's controller listener; empty if not known
-	Active        bool   // this node leads, and its Machine has been told so
+	Observer      bool   // This node is not in the current voter set.
+	Displaced     bool   // It is an observer whose node id is a voter's: it has a new disk, or is only a broker.
+	Leader        NodeID // -1 if unknown
+	LeaderAddr    string // "host:port" of the leader's controller listener; empty if unknown
+	Active        bool   // This node leads, and Machine.Lead has been called.
 	InSync        bool   // see kraft.State
 	Epoch         int32
 	Voted         NodeID
 	Voters        int
 	LogStart      int64
 	LogEnd        int64
-	HighWatermark int64 // -1: not known
-	Applied       int64 // the Machine has everything below
-	Snapshot      int64 // end offset of the newest snapshot; 0: none
+	HighWatermark int64 // -1 if unknown
+	Applied       int64 // The Machine has every record below this offset.
+	Snapshot      int64 // The end offset of the newest snapshot, or 0 if there is none.
 	KRaftVersion  int16
 
 	AddressPending bool // see kraft.Core.AddressPending
 }
 
-// view is a Status and a channel that is closed when it has been replaced.
-type view struct {
+// publishedStatus is the state after one round. Its channel is closed when a newer state replaces it.
+type publishedStatus struct {
 	status   Status
 	voters   []kraft.Voter
 	replaced chan struct{}
 }
 
-func (q *Quorum) publish() {
+func (q *Quorum) publishStatus() {
 	s := q.engine.Core().State()
 	q.countCommits(&s)
 	status := Status{
 		Role: s.Role.String(), Observer: s.Observer, Leader: NodeID(s.Leader), Epoch: int32(s.Epoch),
-		Active: (*writer)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), Voters: len(q.engine.Core().Voters()),
+		Active: (*engineWriter)(q.engine).Leading(), Voted: NodeID(s.Voted.ID), InSync: s.InSync,
 		LogStart: int64(s.Log.Start), LogEnd: int64(s.Log.End), HighWatermark: int64(s.HighWatermark),
-		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, InSync: s.InSync,
-		Snapshot: int64(newest(s.Log.Snapshots).Offset), AddressPending: q.engine.Core().AddressPending(),
+		Applied: int64(q.engine.Applied()), KRaftVersion: s.Version, Voters: len(q.engine.Core().Voters()),
+		Snapshot: int64(newestSnapshot(s.Log.Snapshots).Offset), AddressPending: q.engine.Core().AddressPending(),
 	}
 	status.Displaced = s.Observer && slices.ContainsFunc(q.engine.Core().Voters(),
 		func(v kraft.Voter) bool { return NodeID(v.ID) == q.cfg.NodeID })
@@ -55,33 +56,35 @@ func (q *Quorum) publish() {
 		status.Leader = -1
 	}
 	for i, at := range s.LeaderAt {
-		if status.Leader >= 0 && (i == 0 || at.Name == q.cfg.listener()) {
+		if status.Leader >= 0 && (i == 0 || at.Name == q.cfg.listenerName()) {
 			status.LeaderAddr = net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))
 		}
 	}
 	if status.Applied >= status.HighWatermark {
-		q.currentAt.Store(new(q.engine.Core().CurrentAt()))
+		q.caughtUpAt.Store(new(q.engine.Core().CurrentAt()))
 	}
-	old := q.seen.Load()
+	old := q.published.Load()
 	if old != nil && old.status == status {
 		return
 	}
-	q.seen.Store(&view{status: status, voters: q.engine.Core().Voters(), replaced: make(chan struct{})})
+	q.published.Store(&publishedStatus{
+		status: status, voters: q.engine.Core().Voters(), replaced: make(chan struct{}),
+	})
 	if old != nil {
 		close(old.replaced)
 	}
 }
 
 // Status returns the state after the latest round.
-func (q *Quorum) Status() Status { return q.seen.Load().status }
+func (q *Quorum) Status() Status { return q.published.Load().status }
 
 // Voters returns the voter set after the latest round. The caller must not change it.
-func (q *Quorum) Voters() []kraft.Voter { return q.seen.Load().voters }
+func (q *Quorum) Voters() []kraft.Voter { return q.published.Load().voters }
 
 // Await waits until the status satisfies ok, and returns that status.
 func (q *Quorum) Await(ctx context.Context, ok func(Status) bool) (Status, error) {
 	for {
-		v := q.seen.Load()
+		v := q.published.Load()
 		if ok(v.status) {
 			return v.status, nil
 		}
@@ -101,7 +104,7 @@ func (q *Quorum) Leader() (id NodeID, epoch int32) {
 	return s.Leader, s.Epoch
 }
 
-// HighWatermark is the first offset not known to be committed, -1 when unknown.
+// HighWatermark returns the first offset that is not known to be committed, or -1 if that is unknown.
 func (q *Quorum) HighWatermark() int64 { return q.Status().HighWatermark }
 
 // Stalled returns how long the current round has lasted, zero between rounds. A round takes long only when
@@ -117,11 +120,11 @@ func (q *Quorum) Stalled() time.Duration {
 // which is in the past. A leader may have been replaced during a stall, so it counts only once a majority
 // has its whole log.
 func (q *Quorum) IsCurrentSince(t time.Time) bool {
-	if q.Stalled() == 0 { // before the status, which is out of date during a round
+	if q.Stalled() == 0 { // This is checked first, because the status is out of date during a round.
 		if s := q.Status(); s.Active && s.Applied >= s.LogEnd {
 			return true
 		}
 	}
-	at := q.currentAt.Load()
+	at := q.caughtUpAt.Load()
 	return at != nil && at.After(t)
 }

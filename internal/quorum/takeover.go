@@ -8,8 +8,9 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// AppendTakeover durably continues the log in cfg.Dir with t. No node may use that log, and it must end at
-// the offset for which t was planned. After an error or a crash the log must be discarded.
+// AppendTakeover durably appends the takeover t to the log in cfg.Dir, which makes one node the only voter.
+// No node may be using that log, and it must end at the offset end. After an error or a crash the log must be
+// discarded.
 func AppendTakeover(cfg Config, end kraft.Offset, t *kraft.Takeover) error {
 	return withOfflineStore(cfg, func(s *diskStore, disk kraft.Loaded) error {
 		if disk.Log.End != end {

@@ -6,21 +6,21 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// writer is an Engine as its machine sees it.
-type writer Engine
+// engineWriter is an Engine in its role as the machine's Writer.
+type engineWriter Engine
 
-func (w *writer) Now() time.Time { return w.now }
+func (w *engineWriter) Now() time.Time { return w.now }
 
-func (w *writer) Epoch() int32 { return int32(w.core.State().Epoch) }
+func (w *engineWriter) Epoch() int32 { return int32(w.core.State().Epoch) }
 
-// Leading is true only once everything before this epoch is applied: earlier, the machine could only plan on
-// old state.
-func (w *writer) Leading() bool {
+// Leading is true only once everything before this epoch is applied. Until then, the machine would base its
+// records on outdated state.
+func (w *engineWriter) Leading() bool {
 	s := w.core.State()
-	return s.Role == kraft.Leader && w.told.leading && w.told.epoch == s.Epoch
+	return s.Role == kraft.Leader && w.reported.leading && w.reported.epoch == s.Epoch
 }
 
-func (w *writer) Append(records [][]byte) (int64, error) {
+func (w *engineWriter) Append(records [][]byte) (int64, error) {
 	if !w.Leading() {
 		return -1, ErrNotLeader
 	}
@@ -38,23 +38,23 @@ func (w *writer) Append(records [][]byte) (int64, error) {
 	return int64(last), nil
 }
 
-func (w *writer) EndOffset() int64 { return int64(w.core.State().Log.End) }
+func (w *engineWriter) EndOffset() int64 { return int64(w.core.State().Log.End) }
 
-func (w *writer) HighWatermark() int64 { return int64(w.core.State().HighWatermark) }
+func (w *engineWriter) HighWatermark() int64 { return int64(w.core.State().HighWatermark) }
 
-func (w *writer) Resign() {
+func (w *engineWriter) Resign() {
 	w.core.Step(w.now, kraft.Resign{Epoch: w.core.State().Epoch})
 }
 
-func (w *writer) Voters() (ids []NodeID) {
+func (w *engineWriter) Voters() (ids []NodeID) {
 	for _, v := range w.core.Voters() {
 		ids = append(ids, NodeID(v.ID))
 	}
 	return ids
 }
 
-func (w *writer) KRaftVersion() int16 { return w.core.State().Version }
+func (w *engineWriter) KRaftVersion() int16 { return w.core.State().Version }
 
-func (w *writer) UpgradeKRaftVersion(validateOnly bool) error {
+func (w *engineWriter) UpgradeKRaftVersion(validateOnly bool) error {
 	return w.core.UpgradeVersion(w.now, validateOnly)
 }

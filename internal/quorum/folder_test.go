@@ -11,8 +11,8 @@ import (
 func TestFolderIsCreatedBelowAnUnreadableDirectory(t *testing.T) {
 	disk := vfs.NewFaults(vfs.NewMem())
 	disk.Fail(vfs.OpSyncDir, "", 1, vfs.Fault{Err: fs.ErrPermission}) // The outer directory is synced first.
-	s := &diskStore{fs: disk, parent: "/srv/data", dir: "/srv/data/" + partitionDir}
-	if err := s.mkdir(); err != nil {
+	s := &diskStore{fs: disk, logDir: "/srv/data", dir: "/srv/data/" + partitionDir}
+	if err := s.createFolder(); err != nil {
 		t.Error(err)
 	}
 }

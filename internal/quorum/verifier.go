@@ -21,7 +21,7 @@ import (
 // Position identifies a committed batch. A quorum that was restored from a backup uses its offsets and
 // epochs again, so it takes the timestamp to tell the two histories apart.
 type Position struct {
-	Offset    int64 // of the last record
+	Offset    int64 // The offset of the batch's last record.
 	Epoch     int32
 	Timestamp int64
 }
@@ -29,26 +29,26 @@ type Position struct {
 // ErrHistoryLost means that the quorum's leader lacks a batch that was committed.
 var ErrHistoryLost = errors.New("the controllers' log lacks a committed batch")
 
-// ErrHistoryTrimmed means that the leader has replaced a batch's part of its log by a snapshot, and so can
-// neither show nor rule out that it had the batch.
+// ErrHistoryTrimmed means that the leader has replaced the part of its log that held the batch by a snapshot,
+// so it is unknown whether the leader had the batch.
 var ErrHistoryTrimmed = errors.New("the controllers' log no longer reaches back to a committed batch")
 
 const (
-	verifyPause = 25 * time.Millisecond
-	// commitsOfLiveLeader is how often a leader's high watermark must rise before it counts as not deposed. A
-	// voter that has moved on can raise it once more, by a fetch that was already on its way.
+	verifyRetryBackoff = 25 * time.Millisecond
+	// commitsOfLiveLeader is how often a leader's high watermark must rise before it counts as not deposed. Once
+	// is not enough, because a fetch that a voter sent before it left the epoch can still raise it.
 	commitsOfLiveLeader = 10
 )
 
-// Verifier asks the quorum's leader whether it still has a committed batch. It fetches as a client does,
-// because a follower cannot notice that an offset and epoch were used twice, and because it ignores a
-// leader whose epoch is below its own. One goroutine at a time uses it.
+// Verifier asks the quorum's leader whether it still has a committed batch. It fetches as a client does. A
+// follower could not do this check: it cannot notice that an offset and epoch were used twice, and it ignores
+// a leader whose epoch is below its own. A Verifier is not safe for concurrent use.
 type Verifier struct {
 	q    *Quorum
 	link *link
 	log  *slog.Logger
 
-	// What was seen of a leader whose epoch is below the batch's.
+	// These fields track a leader whose epoch is below the batch's. See observeOldLeader.
 	oldEpoch         kraft.Epoch
 	oldHighWatermark kraft.Offset
 	oldCommits       int
@@ -62,7 +62,7 @@ func (q *Quorum) NewVerifier(log *slog.Logger) *Verifier {
 
 // MarkVerified lets the node append a leader's records, once a Verifier has found Config.Committed.
 func (q *Quorum) MarkVerified() {
-	q.post(func(now time.Time) { q.engine.Step(now, kraft.Verified{}) })
+	q.enqueue(func(now time.Time) { q.engine.Step(now, kraft.Verified{}) })
 }
 
 // Close closes the connection.
@@ -73,7 +73,7 @@ func (v *Verifier) Close() { v.link.client.Close() }
 // the batch, and no leader of an earlier epoch can go on committing.
 func (v *Verifier) Verify(ctx context.Context, at Position) error {
 	v.oldCommits = 0
-	for turn := 0; ; turn++ {
+	for round := 0; ; round++ {
 		status := v.q.Status()
 		attempt, cancel := context.WithCancel(ctx)
 		go func() {
@@ -83,10 +83,10 @@ func (v *Verifier) Verify(ctx context.Context, at Position) error {
 			})
 		}()
 		addrs := v.addresses(&status)
-		decided, err := v.ask(attempt, addrs[turn%len(addrs)], kraft.Epoch(max(status.Epoch, at.Epoch)), at)
+		decided, err := v.checkAt(attempt, addrs[round%len(addrs)], kraft.Epoch(max(status.Epoch, at.Epoch)), at)
 		if !decided {
-			if !clock.Sleep(attempt.Done(), verifyPause) {
-				turn = -1 // The new leader comes first.
+			if !clock.Sleep(attempt.Done(), verifyRetryBackoff) {
+				round = -1 // The leader has changed, so start again with its address.
 			}
 		}
 		cancel()
@@ -106,7 +106,7 @@ func (v *Verifier) addresses(s *Status) []string {
 	addrs := []string{s.LeaderAddr}
 	for _, voter := range v.q.Voters() {
 		for _, e := range voter.Endpoints {
-			if e.Name == v.q.cfg.listener() {
+			if e.Name == v.q.cfg.listenerName() {
 				addrs = append(addrs, address(e))
 			}
 		}
@@ -124,8 +124,9 @@ func (v *Verifier) addresses(s *Status) []string {
 
 func address(e kraft.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
 
-// ask fetches from addr, and once more if that names another leader or epoch.
-func (v *Verifier) ask(ctx context.Context, addr string, epoch kraft.Epoch, at Position) (bool, error) {
+// checkAt fetches the batch from addr. If the response names another leader or epoch, it tries once more with
+// those. It returns whether it reached a verdict, and the verdict.
+func (v *Verifier) checkAt(ctx context.Context, addr string, epoch kraft.Epoch, at Position) (bool, error) {
 	for range 2 {
 		req := &kraft.FetchRequest{
 			From: kraft.Key{ID: kraft.NoID}, Epoch: epoch, HighWatermark: kraft.NoHighWatermark, MaxBytes: 1,
@@ -136,13 +137,13 @@ func (v *Verifier) ask(ctx context.Context, addr string, epoch kraft.Epoch, at P
 		resp := v.fetch(ctx, addr, req)
 		switch {
 		case resp != nil && (resp.Top == kraft.WrongClusterID || resp.Top == kraft.ClusterAuthFailed):
-			return true, nil // Replication meets the same refusal, and stops the node with its own advice.
+			return true, nil // Replication gets the same error, and stops the node with its own advice.
 		case resp == nil || resp.Top != kraft.None || resp.Error != kraft.None && resp.Leader == kraft.NoID:
 			return false, nil
 		case resp.Error == kraft.None && int32(epoch) >= at.Epoch:
-			return compare(resp, at)
+			return checkFetchedBatch(resp, at)
 		case resp.Error == kraft.None:
-			return v.watchOldLeader(epoch, resp.HighWatermark, at)
+			return v.observeOldLeader(epoch, resp.HighWatermark, at)
 		}
 		if epoch = resp.Epoch; len(resp.At) > 0 {
 			addr = address(resp.At[0])
@@ -163,26 +164,26 @@ func (v *Verifier) fetch(ctx context.Context, addr string, req *kraft.FetchReque
 	v.link.addr.Store(&addr)
 	ctx, cancel := context.WithTimeout(ctx, v.q.cfg.RequestTimeout)
 	defer cancel()
-	resp, err := v.link.client.Call(ctx, v.q.peers.encoder.request(req))
+	resp, err := v.link.client.Call(ctx, v.q.peers.encoder.encode(req))
 	var body kraft.Response
 	if err == nil {
-		body, err = v.q.peers.encoder.answer(resp, v.q.cfg.listener())
+		body, err = v.q.peers.encoder.decodeResponse(resp, v.q.cfg.listenerName())
 	}
 	fetched, _ := body.(*kraft.FetchResponse)
 	if fetched != nil && fetched.Top != kraft.None {
 		err = kerr.Code(fetched.Top)
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
-		v.log.Warn("cannot ask a controller for its log; retrying", "address", addr, "error", err)
+		v.log.Warn("cannot fetch from a controller to verify its metadata log; retrying", "address", addr, "error", err)
 	}
 	return fetched
 }
 
-// compare judges the response of a leader whose epoch is at least the batch's.
-func compare(resp *kraft.FetchResponse, at Position) (decided bool, err error) {
+// checkFetchedBatch looks for the batch in the response of a leader whose epoch is at least the batch's.
+func checkFetchedBatch(resp *kraft.FetchResponse, at Position) (decided bool, err error) {
 	switch {
-	case resp.Snapshot != nil && int64(resp.Snapshot.Offset) < at.Offset: // It is offered for its later epoch.
-		return true, fmt.Errorf("%w: it has left epoch %d before offset %d", ErrHistoryLost, at.Epoch, at.Offset)
+	case resp.Snapshot != nil && int64(resp.Snapshot.Offset) < at.Offset: // The snapshot is of a later epoch.
+		return true, fmt.Errorf("%w: its epoch %d ends before offset %d", ErrHistoryLost, at.Epoch, at.Offset)
 	case resp.Snapshot != nil:
 		return true, ErrHistoryTrimmed
 	case resp.Diverging != nil:
@@ -192,13 +193,15 @@ func compare(resp *kraft.FetchResponse, at Position) (decided bool, err error) {
 	}
 	b := resp.Batches[0]
 	if (Position{int64(b.Last), int32(b.Epoch), batch.View(b.Data).MaxTimestamp()}) != at {
-		return true, fmt.Errorf("%w: it has another one at offset %d", ErrHistoryLost, at.Offset)
+		return true, fmt.Errorf("%w: it has a different batch at offset %d", ErrHistoryLost, at.Offset)
 	}
 	return true, nil
 }
 
-// watchOldLeader tells a deposed leader from that of a quorum that has gone back to an earlier epoch.
-func (v *Verifier) watchOldLeader(epoch kraft.Epoch, hw kraft.Offset, at Position) (decided bool, err error) {
+// observeOldLeader counts the commits of a leader whose epoch is below the batch's. A deposed leader cannot
+// keep committing, so one that does leads a quorum that has gone back to an earlier epoch.
+// The results are those of checkAt.
+func (v *Verifier) observeOldLeader(epoch kraft.Epoch, hw kraft.Offset, at Position) (bool, error) {
 	if epoch != v.oldEpoch {
 		v.oldEpoch, v.oldHighWatermark, v.oldCommits = epoch, hw, 0
 	} else if hw > v.oldHighWatermark {

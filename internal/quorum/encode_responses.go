@@ -7,7 +7,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Refuse answers the whole of a quorum request with one error. Not every API has room for the message.
+// Refuse returns a response that fails a quorum request with a top-level error. The message is dropped if the
+// API has no field for it.
 func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	resp := errorResponse(req, kraft.Code(code))
 	if message == "" {
@@ -24,7 +25,7 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	return resp
 }
 
-// errorResponse refuses a whole request.
+// errorResponse returns a response to req with a top-level error.
 func errorResponse(req kmsg.Request, code kraft.Code) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
@@ -50,19 +51,19 @@ func errorResponse(req kmsg.Request, code kraft.Code) kmsg.Response {
 	return resp
 }
 
-// response answers req with what the core says.
-func response(req kmsg.Request, body kraft.Response) kmsg.Response {
+// encodeResponse converts the core's answer to the wire response for req.
+func encodeResponse(req kmsg.Request, body kraft.Response) kmsg.Response {
 	switch b := body.(type) {
 	case *kraft.VoteResponse:
 		return voteResponse(req, b)
 	case *kraft.BeginResponse:
-		return beginResponse(req, &b.Status)
+		return beginQuorumEpochResponse(req, &b.Status)
 	case *kraft.EndResponse:
-		return endResponse(req, &b.Status)
+		return endQuorumEpochResponse(req, &b.Status)
 	case *kraft.FetchResponse:
 		return fetchResponse(req.(*kmsg.FetchRequest), b)
 	case *kraft.SnapshotResponse:
-		return snapshotResponse(req, b)
+		return fetchSnapshotResponse(req, b)
 	case *kraft.DescribeResponse:
 		return describeResponse(req, b)
 	case *kraft.VoterResponse:
@@ -71,12 +72,13 @@ func response(req kmsg.Request, body kraft.Response) kmsg.Response {
 	return errorResponse(req, kraft.Unknown)
 }
 
-// leaderEndpoints returns at if the version of req has that tagged field. kmsg would encode it in any.
-func leaderEndpoints(req kmsg.Request, since int16, at []kraft.Endpoint) []kraft.Endpoint {
+// leaderEndpoints returns the endpoints if req is of version since or later, and otherwise nil. They are a
+// tagged field, which kmsg would encode in any version.
+func leaderEndpoints(req kmsg.Request, since int16, endpoints []kraft.Endpoint) []kraft.Endpoint {
 	if req.GetVersion() < since {
 		return nil
 	}
-	return at
+	return endpoints
 }
 
 func voteResponse(req kmsg.Request, b *kraft.VoteResponse) kmsg.Response {
@@ -93,7 +95,7 @@ func voteResponse(req kmsg.Request, b *kraft.VoteResponse) kmsg.Response {
 	return resp
 }
 
-func beginResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
+func beginQuorumEpochResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.BeginQuorumEpochResponse)
 	t, p := kmsg.NewBeginQuorumEpochResponseTopic(), kmsg.NewBeginQuorumEpochResponseTopicPartition()
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
@@ -107,7 +109,7 @@ func beginResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	return resp
 }
 
-func endResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
+func endQuorumEpochResponse(req kmsg.Request, b *kraft.Status) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.EndQuorumEpochResponse)
 	t, p := kmsg.NewEndQuorumEpochResponseTopic(), kmsg.NewEndQuorumEpochResponseTopicPartition()
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
@@ -135,7 +137,7 @@ func fetchResponse(req *kmsg.FetchRequest, b *kraft.FetchResponse) kmsg.Response
 	}
 	p.RecordBatches = b.Records
 	if p.RecordBatches == nil {
-		p.RecordBatches = []byte{} // empty, not null
+		p.RecordBatches = []byte{} // Send an empty record set rather than a null one.
 	}
 	t.Topic, t.TopicID, t.Partitions = topicName, topicID, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
@@ -147,7 +149,7 @@ func fetchResponse(req *kmsg.FetchRequest, b *kraft.FetchResponse) kmsg.Response
 	return resp
 }
 
-func snapshotResponse(req kmsg.Request, b *kraft.SnapshotResponse) kmsg.Response {
+func fetchSnapshotResponse(req kmsg.Request, b *kraft.SnapshotResponse) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FetchSnapshotResponse)
 	t, p := kmsg.NewFetchSnapshotResponseTopic(), kmsg.NewFetchSnapshotResponseTopicPartition()
 	p.ErrorCode, p.Size, p.Position, p.Bytes = int16(b.Error), b.Size, b.Position, b.Data

@@ -8,33 +8,40 @@ import (
 	"github.com/kalda/kalda/internal/core/kraft"
 )
 
-// answer turns a peer's response into the core's. An error: the response isn't one to what was asked.
-func (e encoder) answer(resp kmsg.Response, listener string) (kraft.Response, error) {
-	a := answerer{listener: listener}
-	out := a.answer(resp)
+// decodeResponse converts a peer's response to the core's type. It fails if the response does not answer a
+// request for the metadata partition.
+func (e requestEncoder) decodeResponse(resp kmsg.Response, listener string) (kraft.Response, error) {
+	d := responseDecoder{listener: listener}
+	out := d.decode(resp)
 	if out == nil {
-		return nil, fmt.Errorf("a response without the metadata partition: %T", resp)
+		return nil, fmt.Errorf("the %T does not contain exactly the metadata partition", resp)
 	}
 	return out, nil
 }
 
-type answerer struct{ listener string }
+// responseDecoder converts responses that arrived through the named listener. Its methods return nil for a
+// response that they cannot use.
+type responseDecoder struct{ listener string }
 
-// status is nil when the partition is missing though nothing is wrong with the request.
-func (a answerer) status(top int16, partitions int, code int16, leader, epoch int32) (kraft.Status, bool) {
+// status builds the part that all responses share. It returns false if the response has neither a top-level
+// error nor exactly one partition.
+func (d responseDecoder) status(
+	topLevelError int16, partitions int, code int16, leader, epoch int32,
+) (kraft.Status, bool) {
 	s := kraft.Status{
-		Top: kraft.Code(top), Error: kraft.Code(code), Leader: leader, Epoch: kraft.Epoch(epoch),
+		Top: kraft.Code(topLevelError), Error: kraft.Code(code), Leader: leader, Epoch: kraft.Epoch(epoch),
 	}
-	return s, top != 0 || partitions == 1
+	return s, topLevelError != 0 || partitions == 1
 }
 
-func (a answerer) at(s *kraft.Status, id int32, host string, port int32) {
+// setLeaderEndpoint records a node's address in s, if that node is the leader and s has no address yet.
+func (d responseDecoder) setLeaderEndpoint(s *kraft.Status, id int32, host string, port int32) {
 	if id == s.Leader && id >= 0 && port > 0 && port <= 0xffff && len(s.At) == 0 {
-		s.At = []kraft.Endpoint{{Name: a.listener, Host: host, Port: uint16(port)}}
+		s.At = []kraft.Endpoint{{Name: d.listener, Host: host, Port: uint16(port)}}
 	}
 }
 
-func (a answerer) answer(resp kmsg.Response) kraft.Response {
+func (d responseDecoder) decode(resp kmsg.Response) kraft.Response {
 	switch r := resp.(type) {
 	case *kmsg.VoteResponse:
 		p, n := kmsg.NewVoteResponseTopicPartition(), 0
@@ -43,9 +50,9 @@ func (a answerer) answer(resp kmsg.Response) kraft.Response {
 				n++
 			}
 		}
-		s, ok := a.status(r.ErrorCode, n, p.ErrorCode, p.LeaderID, p.LeaderEpoch)
+		s, ok := d.status(r.ErrorCode, n, p.ErrorCode, p.LeaderID, p.LeaderEpoch)
 		for _, e := range r.NodeEndpoints {
-			a.at(&s, e.NodeID, e.Host, int32(e.Port))
+			d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 		}
 		if ok {
 			return &kraft.VoteResponse{Status: s, Granted: p.VoteGranted}
@@ -57,9 +64,9 @@ func (a answerer) answer(resp kmsg.Response) kraft.Response {
 				n++
 			}
 		}
-		s, ok := a.status(r.ErrorCode, n, p.ErrorCode, p.LeaderID, p.LeaderEpoch)
+		s, ok := d.status(r.ErrorCode, n, p.ErrorCode, p.LeaderID, p.LeaderEpoch)
 		for _, e := range r.NodeEndpoints {
-			a.at(&s, e.NodeID, e.Host, int32(e.Port))
+			d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 		}
 		if ok {
 			return &kraft.BeginResponse{Status: s}
@@ -71,34 +78,34 @@ func (a answerer) answer(resp kmsg.Response) kraft.Response {
 				n++
 			}
 		}
-		s, ok := a.status(r.ErrorCode, n, p.ErrorCode, p.LeaderID, p.LeaderEpoch)
+		s, ok := d.status(r.ErrorCode, n, p.ErrorCode, p.LeaderID, p.LeaderEpoch)
 		for _, e := range r.NodeEndpoints {
-			a.at(&s, e.NodeID, e.Host, int32(e.Port))
+			d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 		}
 		if ok {
 			return &kraft.EndResponse{Status: s}
 		}
 	case *kmsg.FetchResponse:
-		return a.fetch(r)
+		return d.fetch(r)
 	case *kmsg.FetchSnapshotResponse:
-		return a.snapshot(r)
+		return d.fetchSnapshot(r)
 	}
 	return decodeVoterResponse(resp)
 }
 
-func (a answerer) fetch(r *kmsg.FetchResponse) kraft.Response {
+func (d responseDecoder) fetch(r *kmsg.FetchResponse) kraft.Response {
 	p, n := kmsg.NewFetchResponseTopicPartition(), 0
 	for _, t := range r.Topics {
 		for _, p = range t.Partitions {
 			n++
 		}
 	}
-	s, ok := a.status(r.ErrorCode, n, p.ErrorCode, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
+	s, ok := d.status(r.ErrorCode, n, p.ErrorCode, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
 	if !ok {
 		return nil
 	}
 	for _, e := range r.Brokers {
-		a.at(&s, e.NodeID, e.Host, e.Port)
+		d.setLeaderEndpoint(&s, e.NodeID, e.Host, e.Port)
 	}
 	out := &kraft.FetchResponse{
 		Status: s, HighWatermark: kraft.Offset(p.HighWatermark), LogStart: kraft.Offset(p.LogStartOffset),
@@ -119,19 +126,19 @@ func (a answerer) fetch(r *kmsg.FetchResponse) kraft.Response {
 	return out
 }
 
-func (a answerer) snapshot(r *kmsg.FetchSnapshotResponse) kraft.Response {
+func (d responseDecoder) fetchSnapshot(r *kmsg.FetchSnapshotResponse) kraft.Response {
 	p, n := kmsg.NewFetchSnapshotResponseTopicPartition(), 0
 	for _, t := range r.Topics {
 		for _, p = range t.Partitions {
 			n++
 		}
 	}
-	s, ok := a.status(r.ErrorCode, n, p.ErrorCode, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
+	s, ok := d.status(r.ErrorCode, n, p.ErrorCode, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
 	if !ok {
 		return nil
 	}
 	for _, e := range r.NodeEndpoints {
-		a.at(&s, e.NodeID, e.Host, int32(e.Port))
+		d.setLeaderEndpoint(&s, e.NodeID, e.Host, int32(e.Port))
 	}
 	id := kraft.SnapshotID{Offset: kraft.Offset(p.SnapshotID.EndOffset), Epoch: kraft.Epoch(p.SnapshotID.Epoch)}
 	return &kraft.SnapshotResponse{

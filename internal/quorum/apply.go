@@ -1,0 +1,305 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/batch"
+)
+
+// batchCache holds the newest batches of the log, so that they can be applied without a read. When it exceeds
+// maxBatchCacheBytes it is emptied, and the batches are read from the disk instead.
+type batchCache struct {
+	batches []kraft.Batch
+	bytes   int
+}
+
+const maxBatchCacheBytes = 16 << 20
+
+func (r *batchCache) add(b kraft.Batch) {
+	if r.bytes += len(b.Data); r.bytes > maxBatchCacheBytes {
+		*r = batchCache{}
+		return
+	}
+	r.batches = append(r.batches, b)
+}
+
+func (r *batchCache) truncate(to kraft.Offset) {
+	for n := len(r.batches); n > 0 && r.batches[n-1].Last >= to; n-- {
+		r.bytes -= len(r.batches[n-1].Data)
+		r.batches = r.batches[:n-1]
+	}
+	r.batches = slices.Clip(r.batches)
+}
+
+// lastBatchAt returns the log's last batch if it starts at base, and otherwise nil. A follower that keeps up
+// fetches exactly that batch.
+func (r *batchCache) lastBatchAt(base kraft.Offset) []byte {
+	if n := len(r.batches); n > 0 && r.batches[n-1].Base == base {
+		return r.batches[n-1].Data
+	}
+	return nil
+}
+
+// take removes all batches that end below bound, and returns those that start at or after from. The result is
+// empty if the cache does not hold the batch that starts at from.
+func (r *batchCache) take(from, bound kraft.Offset) []kraft.Batch {
+	i := 0
+	for i < len(r.batches) && r.batches[i].Base < from {
+		r.bytes -= len(r.batches[i].Data)
+		i++
+	}
+	j := i
+	for j < len(r.batches) && r.batches[j].Last < bound {
+		r.bytes -= len(r.batches[j].Data)
+		j++
+	}
+	out := r.batches[i:j]
+	r.batches = r.batches[j:]
+	if len(r.batches) == 0 {
+		r.batches = nil
+	}
+	if len(out) > 0 && out[0].Base != from {
+		return nil
+	}
+	return out
+}
+
+// updateMachine applies the committed batches to the machine and reports changes of leadership to it. It
+// returns whether it made progress, in which case the core may have new effects.
+func (e *Engine) updateMachine() (progressed bool, err error) {
+	s := e.core.State()
+	progressed = e.reportFollow(&s)
+	for e.applied < s.HighWatermark && (e.async == nil || !e.async.Backlogged()) {
+		batches := e.cache.take(e.applied, s.HighWatermark)
+		if len(batches) == 0 {
+			if batches, err = e.readUnapplied(s.HighWatermark); err != nil {
+				return progressed, err
+			}
+		}
+		for i := range batches {
+			if err := e.apply(&batches[i]); err != nil {
+				return progressed, err
+			}
+		}
+		progressed = true
+	}
+	if !e.caughtUp && s.Learned != kraft.NoOffset && e.applied >= s.Learned {
+		e.caughtUp, e.tickNeeded, progressed = true, true, true
+		e.machine.CaughtUp()
+	}
+	if s.Role == kraft.Leader && e.applied > s.EpochStart && !e.reported.leading {
+		e.reported = reportedRole{leading: true, leader: s.Leader, epoch: s.Epoch, valid: true}
+		e.tickNeeded, progressed = true, true
+		e.machine.Lead((*engineWriter)(e))
+	}
+	return progressed, nil
+}
+
+// reportFollow calls Machine.Follow if the leader or the epoch has changed, and returns whether it did. A
+// node that leads again in a later epoch first reports that it lost the earlier one.
+func (e *Engine) reportFollow(s *kraft.State) bool {
+	if s.Role == kraft.Leader && (!e.reported.leading || e.reported.epoch == s.Epoch) {
+		return false
+	}
+	t := reportedRole{leader: s.Leader, epoch: s.Epoch, valid: true}
+	if s.Role == kraft.Resigned || s.Role == kraft.Leader {
+		t.leader = kraft.NoID
+	}
+	if t == e.reported {
+		return false
+	}
+	e.reported, e.tickNeeded = t, true
+	e.machine.Follow(NodeID(t.leader), int32(t.epoch))
+	return true
+}
+
+func (e *Engine) readUnapplied(bound kraft.Offset) ([]kraft.Batch, error) {
+	raw, err := e.store.Read(e.applied, bound, 1<<20)
+	if err != nil {
+		return nil, fmt.Errorf("reading the metadata log at offset %d: %w", e.applied, err)
+	}
+	batches, err := kraft.Split(raw)
+	if err == nil && (len(batches) == 0 || batches[0].Base != e.applied) {
+		err = errors.New("no batch begins at that offset")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the metadata log at offset %d: %w: %w", e.applied, batch.ErrCorrupt, err)
+	}
+	return batches, nil
+}
+
+func (e *Engine) apply(b *kraft.Batch) error {
+	v := batch.View(b.Data)
+	if !v.Control() {
+		recs, err := recordValues(v)
+		if err != nil {
+			return fmt.Errorf("decoding the metadata batch at offset %d: %w", b.Base, err)
+		}
+		e.machine.Apply(Batch{
+			Base: int64(b.Base), Last: int64(b.Last), Epoch: int32(b.Epoch),
+			AppendTime: v.MaxTimestamp(), Records: recs,
+		})
+		e.tickNeeded = true
+	}
+	e.applied, e.lastEpoch, e.lastAppendTime = b.Last+1, b.Epoch, v.MaxTimestamp()
+	e.bytesSinceSnapshot += int64(len(b.Data))
+	return nil
+}
+
+// recordValues returns the values of a batch's records. The caller may keep them.
+func recordValues(v batch.View) ([][]byte, error) {
+	r, err := v.Records(nil)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	out := make([][]byte, 0, min(int(v.Count()), len(v)/7))
+	var rec batch.Record
+	for r.Next(&rec) {
+		value := rec.Value
+		if v.Codec() != batch.None {
+			value = slices.Clone(value) // The value points into a buffer that Close recycles.
+		}
+		out = append(out, value)
+	}
+	return out, r.Err()
+}
+
+// verifySnapshot reads and checks a whole snapshot, and returns its header.
+func (e *Engine) verifySnapshot(id kraft.SnapshotID) (snapshotHeader, error) {
+	f, err := e.store.OpenSnapshot(id)
+	if err != nil {
+		return snapshotHeader{}, err
+	}
+	defer f.Close()
+	return readSnapshot(f, id, ignoreRecord)
+}
+
+// restoreSnapshot loads a snapshot into the machine.
+func (e *Engine) restoreSnapshot(id kraft.SnapshotID) error {
+	h, err := e.verifySnapshot(id) // The machine must see nothing of a corrupt snapshot.
+	if err != nil {
+		return err
+	}
+	f, err := e.store.OpenSnapshot(id)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	s := &Snapshot{Offset: int64(id.Offset), Epoch: int32(id.Epoch), Time: h.lastAppendTime}
+	s.Records = func(yield func([]byte) bool) { _, s.Err = readSnapshot(f, id, yield) }
+	e.machine.Restore(s)
+	e.applied, e.lastEpoch, e.lastAppendTime = id.Offset, id.Epoch, h.lastAppendTime
+	e.bytesSinceSnapshot, e.lastSnapshotAt, e.tickNeeded = 0, e.now, true
+	return s.Err
+}
+
+// snapshotDeadline returns when SnapshotInterval makes the next snapshot due. It returns the zero time if
+// nothing was applied since the last snapshot, or if that time has passed.
+func (e *Engine) snapshotDeadline() time.Time {
+	if at := e.lastSnapshotAt.Add(e.cfg.SnapshotInterval); e.bytesSinceSnapshot > 0 && at.After(e.now) {
+		return at
+	}
+	return time.Time{}
+}
+
+// maybeSnapshot starts a snapshot if enough bytes were applied, or enough time has passed, since the last
+// one.
+func (e *Engine) maybeSnapshot() {
+	if e.snapshotting || e.bytesSinceSnapshot == 0 || e.applied == 0 {
+		return
+	}
+	due := e.cfg.SnapshotBytes > 0 && e.bytesSinceSnapshot >= e.cfg.SnapshotBytes ||
+		e.cfg.SnapshotInterval > 0 && e.now.Sub(e.lastSnapshotAt) >= e.cfg.SnapshotInterval
+	if due {
+		e.startSnapshot()
+	}
+}
+
+func (e *Engine) startSnapshot() {
+	records := e.machine.Snapshot()
+	if records == nil {
+		return
+	}
+	id := kraft.SnapshotID{Offset: e.applied, Epoch: e.lastEpoch}
+	h := snapshotHeader{id: id, lastAppendTime: e.lastAppendTime}
+	h.voters, h.version = e.core.ControlAt(id.Offset)
+	now := e.now.UnixMilli()
+	e.snapshotting, e.bytesSinceSnapshot, e.lastSnapshotAt = true, 0, e.now
+	e.cfg.Spawn(func() func() {
+		err := e.writeSnapshot(h, now, records)
+		return func() {
+			e.snapshotting = false
+			if err != nil {
+				e.cfg.Logger.Error("cannot write a metadata snapshot", "snapshot", id.String(), "error", err)
+				return
+			}
+			e.core.Step(e.now, kraft.Taken{ID: id})
+			if e.cfg.KeepSnapshots > 0 {
+				e.nextTrimAt = e.now
+			}
+		}
+	})
+}
+
+func (e *Engine) writeSnapshot(h snapshotHeader, now int64, records func(func([]byte) bool)) error {
+	w, err := e.store.CreateSnapshot(h.id)
+	if err != nil {
+		records(func([]byte) bool { return false }) // This lets the machine release the state that it captured.
+		return err
+	}
+	if err = writeSnapshot(w, h, now, records); err == nil && e.async != nil {
+		err = e.async.SnapshotErr()
+	}
+	if err != nil {
+		w.Abort()
+		return err
+	}
+	return w.Commit()
+}
+
+// maybeTrim enforces retention. It removes old snapshots, and the log below the oldest remaining snapshot.
+func (e *Engine) maybeTrim() error {
+	if e.now.Before(e.nextTrimAt) {
+		return nil
+	}
+	e.nextTrimAt = e.now.Add(retentionCheckInterval)
+	for {
+		ids := e.core.State().Log.Snapshots
+		if len(ids) < 2 || !e.oldestSnapshotExpired(ids) {
+			return nil
+		}
+		if err := e.store.Trim(ids[1].Offset); err != nil {
+			return fmt.Errorf("deleting old metadata snapshots and segments: %w", err)
+		}
+		e.core.Step(e.now, kraft.Trimmed{Start: ids[1].Offset})
+	}
+}
+
+// oldestSnapshotExpired reports whether retention allows the first of the snapshots to be deleted.
+func (e *Engine) oldestSnapshotExpired(ids []kraft.SnapshotID) bool {
+	if keep := e.cfg.KeepSnapshots; keep > 0 {
+		return len(ids) > 2*keep || len(ids) > keep && e.now.Sub(e.snapshotServedAt) >= retentionCheckInterval
+	}
+	if e.cfg.RetentionBytes >= 0 {
+		total := e.store.LogSize()
+		for _, id := range ids {
+			if f, err := e.store.OpenSnapshot(id); err == nil {
+				total += f.Size()
+				f.Close()
+			}
+		}
+		if total > e.cfg.RetentionBytes {
+			return true
+		}
+	}
+	if e.cfg.Retention < 0 {
+		return false
+	}
+	h, err := e.verifySnapshot(ids[0])
+	return err == nil && e.now.Sub(time.UnixMilli(h.lastAppendTime)) > e.cfg.Retention
+}
