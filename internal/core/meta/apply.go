@@ -11,43 +11,46 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ErrReplay says that a record doesn't fit the image that it is applied to: the log and the code disagree.
-var ErrReplay = errors.New("metadata record can't be applied")
+// ErrReplay means that a record contradicts the image to which it is applied.
+var ErrReplay = errors.New("cannot apply a metadata record")
 
-// builder is an image under construction. own* say which parts it has already copied and may write to.
-type builder struct {
+// imageBuilder is an image under construction. It starts out sharing everything with the previous image, and
+// copies each part before it first writes to it.
+type imageBuilder struct {
 	img    Image
 	delta  *Delta
-	offset int64 // of the record being applied
+	offset int64 // The offset of the record that is being applied.
 
-	owned       map[any]struct{}
-	ownTopics   map[UUID]struct{}
-	ownConfigs  map[ConfigResource]struct{}
-	ownFeatures bool
+	// These fields record the parts that have been copied, and may therefore be changed in place.
+	copied         map[any]struct{}
+	copiedTopics   map[UUID]struct{}
+	copiedConfigs  map[ConfigResource]struct{}
+	copiedFeatures bool
 }
 
-func (i *Image) builder() *builder {
-	b := &builder{img: *i, delta: newDelta()}
-	b.reset()
+func (i *Image) newBuilder() *imageBuilder {
+	b := &imageBuilder{img: *i, delta: newDelta()}
+	b.freeze()
 	if i.tx != nil {
-		b.delta = i.tx.pending.clone()
+		b.delta = i.tx.pendingDelta.clone()
 	}
 	return b
 }
 
-// reset forgets what may be written in place: everything built so far is frozen in an image.
-func (b *builder) reset() {
-	b.owned = map[any]struct{}{}
-	b.ownTopics = map[UUID]struct{}{}
-	b.ownConfigs = map[ConfigResource]struct{}{}
-	b.ownFeatures = false
+// freeze makes the next write to any part copy it again. It is needed whenever the state so far is shared
+// with another image.
+func (b *imageBuilder) freeze() {
+	b.copied = map[any]struct{}{}
+	b.copiedTopics = map[UUID]struct{}{}
+	b.copiedConfigs = map[ConfigResource]struct{}{}
+	b.copiedFeatures = false
 }
 
-// Apply gives the image after one batch of records, the first of which is at offset base, and what it
-// changed. Inside a metadata transaction the delta collects everything since the last image that was out of
-// one.
+// Apply returns the image after one batch of records, and what the batch changed. base is the offset of the
+// first record, and ms the batch's append time. Within a metadata transaction, the delta accumulates
+// everything since the last image that was outside a transaction.
 func (i *Image) Apply(base int64, epoch int32, ms int64, recs [][]byte) (*Image, *Delta, error) {
-	b := i.builder()
+	b := i.newBuilder()
 	for n, rec := range recs {
 		b.offset = base + int64(n)
 		if err := b.apply(rec); err != nil {
@@ -57,12 +60,12 @@ func (i *Image) Apply(base int64, epoch int32, ms int64, recs [][]byte) (*Image,
 	return b.finish(base+int64(len(recs))-1, epoch, ms)
 }
 
-// FromSnapshot gives the image that a snapshot's records describe, as it is after offset last, and what
-// changed from i.
+// FromSnapshot returns the image that a snapshot's records describe, and a delta from i to that image. last
+// is the offset of the last record that the snapshot covers.
 func (i *Image) FromSnapshot(
 	last int64, epoch int32, ms int64, recs iter.Seq[[]byte],
 ) (*Image, *Delta, error) {
-	b := Empty().builder()
+	b := Empty().newBuilder()
 	b.offset = last
 	for rec := range recs {
 		if err := b.apply(rec); err != nil {
@@ -80,16 +83,16 @@ func (i *Image) FromSnapshot(
 	for r := range i.Configs() {
 		b.delta.Configs[r] = struct{}{}
 	}
-	b.delta.everything()
+	b.delta.markAllChanged()
 	return b.finish(last, epoch, ms)
 }
 
-func (b *builder) finish(last int64, epoch int32, ms int64) (*Image, *Delta, error) {
+func (b *imageBuilder) finish(last int64, epoch int32, ms int64) (*Image, *Delta, error) {
 	img := b.img
 	img.Offset, img.Epoch, img.Timestamp = last, epoch, ms
 	if img.tx != nil {
 		tx := *img.tx
-		tx.pending = b.delta
+		tx.pendingDelta = b.delta
 		img.tx = &tx
 	} else if err := b.checkPartitionGaps(); err != nil {
 		return nil, nil, fmt.Errorf("offset %d: %w", last, err)
@@ -97,16 +100,16 @@ func (b *builder) finish(last int64, epoch int32, ms int64) (*Image, *Delta, err
 	return &img, b.delta, nil
 }
 
-func (b *builder) apply(raw []byte) error {
+func (b *imageBuilder) apply(raw []byte) error {
 	m, version, err := record.DecodeMetadata(raw)
 	if err != nil {
 		return err
 	}
 	if _, ok := m.(*record.NoOp); ok {
-		b.img.noOps++
+		b.img.trailingNoOps++
 		return nil
 	}
-	b.img.noOps = 0
+	b.img.trailingNoOps = 0
 	switch r := m.(type) {
 	case *record.PartitionChange:
 		return b.applyPartitionChange(r)
@@ -124,10 +127,10 @@ func (b *builder) apply(raw []byte) error {
 		return fmt.Errorf("%w: %w: type %d version %d is newer than this software",
 			ErrUnsupported, ErrReplay, r.Type, version)
 	}
-	return b.applyNode(m)
+	return b.applyClusterRecord(m)
 }
 
-func (b *builder) applyNode(m record.Metadata) error {
+func (b *imageBuilder) applyClusterRecord(m record.Metadata) error {
 	switch r := m.(type) {
 	case *record.RegisterBroker:
 		return b.applyRegisterBroker(r)
@@ -150,65 +153,66 @@ func (b *builder) applyNode(m record.Metadata) error {
 		b.img.nextProducerID = r.NextProducerID
 		return nil
 	case *record.ZkMigrationState:
-		b.img.zkState = r.State
+		b.img.zkMigrationState = r.State
 		return nil
 	case *record.BeginTransaction:
-		return b.applyBegin()
+		return b.applyBeginTransaction()
 	case *record.EndTransaction:
-		return b.applyEnd()
+		return b.applyEndTransaction()
 	case *record.AbortTransaction:
-		return b.applyAbort()
+		return b.applyAbortTransaction()
 	}
-	return b.applySecurity(m)
+	return b.applySecurityRecord(m)
 }
 
-// own makes the map that p points to writable: copied once per builder, so that images made before stay as
-// they are.
-func own[K interface{ ~int32 | ~string }, V any](b *builder, p **btree.Map[K, V]) *btree.Map[K, V] {
-	if _, ok := b.owned[p]; !ok {
+// writableMap copies the map that p points to, once per builder, so that writes do not change earlier images.
+func writableMap[K interface{ ~int32 | ~string }, V any](
+	b *imageBuilder, p **btree.Map[K, V],
+) *btree.Map[K, V] {
+	if _, ok := b.copied[p]; !ok {
 		*p = (*p).Copy()
-		b.owned[p] = struct{}{}
+		b.copied[p] = struct{}{}
 	}
 	return *p
 }
 
-func (b *builder) applyBegin() error {
+func (b *imageBuilder) applyBeginTransaction() error {
 	if b.img.tx != nil {
-		return fmt.Errorf("%w: transaction inside a transaction", ErrReplay)
+		return fmt.Errorf("%w: a transaction begins inside another transaction", ErrReplay)
 	}
 	if err := b.checkPartitionGaps(); err != nil {
 		return err
 	}
 	base := b.img
 	base.Offset = b.offset - 1
-	b.img.tx = &transaction{base: &base, delta: b.delta.clone()}
-	b.reset()
+	b.img.tx = &transaction{base: &base, baseDelta: b.delta.clone()}
+	b.freeze()
 	return nil
 }
 
-func (b *builder) applyEnd() error {
+func (b *imageBuilder) applyEndTransaction() error {
 	if b.img.tx == nil {
-		return fmt.Errorf("%w: end of no transaction", ErrReplay)
+		return fmt.Errorf("%w: there is no open transaction to end", ErrReplay)
 	}
 	b.img.tx = nil
 	return nil
 }
 
-func (b *builder) applyAbort() error {
+func (b *imageBuilder) applyAbortTransaction() error {
 	if b.img.tx == nil {
-		return fmt.Errorf("%w: abort of no transaction", ErrReplay)
+		return fmt.Errorf("%w: there is no open transaction to abort", ErrReplay)
 	}
 	tx := b.img.tx
 	b.img = *tx.base
-	b.delta = tx.delta.clone()
-	b.reset()
+	b.delta = tx.baseDelta.clone()
+	b.freeze()
 	return nil
 }
 
-func (b *builder) applyFeature(r *record.FeatureLevel) error {
-	if !b.ownFeatures {
+func (b *imageBuilder) applyFeature(r *record.FeatureLevel) error {
+	if !b.copiedFeatures {
 		b.img.features = maps.Clone(b.img.features)
-		b.ownFeatures = true
+		b.copiedFeatures = true
 	}
 	b.delta.Features = true
 	if r.Level == 0 {
@@ -219,19 +223,19 @@ func (b *builder) applyFeature(r *record.FeatureLevel) error {
 	return nil
 }
 
-func (b *builder) applyConfig(r *record.Config) error {
+func (b *imageBuilder) applyConfig(r *record.Config) error {
 	res := ConfigResource{ConfigKind(r.ResourceType), r.ResourceName}
 	b.delta.Configs[res] = struct{}{}
-	all := own(b, &b.img.configs)
+	all := writableMap(b, &b.img.configs)
 	c, found := all.Get(res.key())
-	if _, ok := b.ownConfigs[res]; !ok {
-		next := &configs{resource: res, values: map[string]string{}}
+	if _, ok := b.copiedConfigs[res]; !ok {
+		next := &resourceConfig{resource: res, values: map[string]string{}}
 		if found {
 			maps.Copy(next.values, c.values)
 		}
 		c = next
 		all.Set(res.key(), c)
-		b.ownConfigs[res] = struct{}{}
+		b.copiedConfigs[res] = struct{}{}
 	}
 	if r.Value != nil {
 		c.values[r.Name] = *r.Value
@@ -244,9 +248,9 @@ func (b *builder) applyConfig(r *record.Config) error {
 	return nil
 }
 
-func (b *builder) removeConfigs(res ConfigResource) {
-	if _, ok := own(b, &b.img.configs).Delete(res.key()); ok {
+func (b *imageBuilder) removeConfigs(res ConfigResource) {
+	if _, ok := writableMap(b, &b.img.configs).Delete(res.key()); ok {
 		b.delta.Configs[res] = struct{}{}
 	}
-	delete(b.ownConfigs, res)
+	delete(b.copiedConfigs, res)
 }

@@ -14,24 +14,24 @@ func (i *Image) Token(id string) *record.DelegationToken {
 	return t
 }
 
-func (b *builder) addACL(r *record.AccessControlEntry) {
+func (b *imageBuilder) addACL(r *record.AccessControlEntry) {
 	b.removeACL(r.ID)
-	own(b, &b.img.acls).Set(string(r.ID[:]), r)
-	b.ownACLIndex().Add(r.ID, acl.FromRecord(r))
+	writableMap(b, &b.img.acls).Set(string(r.ID[:]), r)
+	b.writableACLIndex().Add(r.ID, acl.FromRecord(r))
 }
 
-func (b *builder) removeACL(id UUID) {
+func (b *imageBuilder) removeACL(id UUID) {
 	b.delta.ACLs = true
-	if old, ok := own(b, &b.img.acls).Delete(string(id[:])); ok {
-		b.ownACLIndex().Remove(id, acl.FromRecord(old))
+	if old, ok := writableMap(b, &b.img.acls).Delete(string(id[:])); ok {
+		b.writableACLIndex().Remove(id, acl.FromRecord(old))
 	}
 }
 
-// ownACLIndex is own for the index.
-func (b *builder) ownACLIndex() *acl.Index {
-	if _, ok := b.owned[&b.img.aclIndex]; !ok {
+// writableACLIndex does for the ACL index what writableMap does for a map.
+func (b *imageBuilder) writableACLIndex() *acl.Index {
+	if _, ok := b.copied[&b.img.aclIndex]; !ok {
 		b.img.aclIndex = b.img.aclIndex.Clone()
-		b.owned[&b.img.aclIndex] = struct{}{}
+		b.copied[&b.img.aclIndex] = struct{}{}
 	}
 	return b.img.aclIndex
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-func (b *builder) applyRegisterBroker(r *record.RegisterBroker) error {
+func (b *imageBuilder) applyRegisterBroker(r *record.RegisterBroker) error {
 	broker := &Broker{
 		ID: r.BrokerID, Epoch: r.BrokerEpoch, RegisterOffset: b.offset, Incarnation: r.IncarnationID,
-		Endpoints: endpoints(r.EndPoints), Features: features(r.Features),
+		Endpoints: endpointsFromRecord(r.EndPoints), Features: featuresFromRecord(r.Features),
 		Fenced: r.Fenced, InControlledShutdown: r.InControlledShutdown, Migrating: r.Migrating,
 		LogDirs: r.LogDirs, CordonedLogDirs: r.CordonedLogDirs,
 	}
@@ -20,30 +20,30 @@ func (b *builder) applyRegisterBroker(r *record.RegisterBroker) error {
 	return nil
 }
 
-func (b *builder) putBroker(broker *Broker) {
-	own(b, &b.img.brokers).Set(broker.ID, broker)
+func (b *imageBuilder) putBroker(broker *Broker) {
+	writableMap(b, &b.img.brokers).Set(broker.ID, broker)
 	b.delta.Brokers[broker.ID] = struct{}{}
 }
 
-func (b *builder) registered(id NodeID, epoch int64) (*Broker, error) {
+func (b *imageBuilder) registeredBroker(id NodeID, epoch int64) (*Broker, error) {
 	broker := b.img.Broker(id)
 	if broker == nil || broker.Epoch != epoch {
-		return nil, fmt.Errorf("%w: no broker %d with epoch %d", ErrReplay, id, epoch)
+		return nil, fmt.Errorf("%w: broker %d is not registered with epoch %d", ErrReplay, id, epoch)
 	}
 	return broker, nil
 }
 
-func (b *builder) applyUnregisterBroker(r *record.UnregisterBroker) error {
-	if _, err := b.registered(r.BrokerID, r.BrokerEpoch); err != nil {
+func (b *imageBuilder) applyUnregisterBroker(r *record.UnregisterBroker) error {
+	if _, err := b.registeredBroker(r.BrokerID, r.BrokerEpoch); err != nil {
 		return err
 	}
-	own(b, &b.img.brokers).Delete(r.BrokerID)
+	writableMap(b, &b.img.brokers).Delete(r.BrokerID)
 	b.delta.Brokers[r.BrokerID] = struct{}{}
 	return nil
 }
 
-func (b *builder) applyBrokerChange(r *record.BrokerRegistrationChange) error {
-	old, err := b.registered(r.BrokerID, r.BrokerEpoch)
+func (b *imageBuilder) applyBrokerChange(r *record.BrokerRegistrationChange) error {
+	old, err := b.registeredBroker(r.BrokerID, r.BrokerEpoch)
 	if err != nil {
 		return err
 	}
@@ -64,30 +64,31 @@ func (b *builder) applyBrokerChange(r *record.BrokerRegistrationChange) error {
 	return nil
 }
 
-// applyFence is for the records that BrokerRegistrationChange replaced.
-func (b *builder) applyFence(id NodeID, epoch int64, fenced int8) error {
+// applyFence applies a FenceBroker or UnfenceBroker record. Newer releases write BrokerRegistrationChange
+// instead.
+func (b *imageBuilder) applyFence(id NodeID, epoch int64, fenced int8) error {
 	r := &record.BrokerRegistrationChange{BrokerID: id, BrokerEpoch: epoch, Fenced: fenced}
 	return b.applyBrokerChange(r)
 }
 
-func (b *builder) applyRegisterController(r *record.RegisterController) error {
+func (b *imageBuilder) applyRegisterController(r *record.RegisterController) error {
 	b.delta.Controllers = true
-	own(b, &b.img.controllers).Set(r.ControllerID, &Controller{
+	writableMap(b, &b.img.controllers).Set(r.ControllerID, &Controller{
 		ID: r.ControllerID, Incarnation: r.IncarnationID, ZkReady: r.ZkMigrationReady,
-		Endpoints: endpoints(r.EndPoints), Features: features(r.Features),
+		Endpoints: endpointsFromRecord(r.EndPoints), Features: featuresFromRecord(r.Features),
 	})
 	return nil
 }
 
-func (b *builder) applyUnregisterController(r *record.UnregisterController) error {
-	if _, ok := own(b, &b.img.controllers).Delete(r.ControllerID); !ok {
-		return fmt.Errorf("%w: no controller %d", ErrReplay, r.ControllerID)
+func (b *imageBuilder) applyUnregisterController(r *record.UnregisterController) error {
+	if _, ok := writableMap(b, &b.img.controllers).Delete(r.ControllerID); !ok {
+		return fmt.Errorf("%w: controller %d is not registered", ErrReplay, r.ControllerID)
 	}
 	b.delta.Controllers = true
 	return nil
 }
 
-func endpoints(in []record.EndPoint) []Endpoint {
+func endpointsFromRecord(in []record.EndPoint) []Endpoint {
 	out := make([]Endpoint, len(in))
 	for i, e := range in {
 		out[i] = Endpoint{Name: e.Name, Host: e.Host, Port: e.Port, Protocol: e.Protocol}
@@ -95,7 +96,7 @@ func endpoints(in []record.EndPoint) []Endpoint {
 	return out
 }
 
-func features(in []record.Feature) map[string]FeatureRange {
+func featuresFromRecord(in []record.Feature) map[string]FeatureRange {
 	out := make(map[string]FeatureRange, len(in))
 	for _, f := range in {
 		out[f.Name] = FeatureRange{f.Min, f.Max}
@@ -103,15 +104,16 @@ func features(in []record.Feature) map[string]FeatureRange {
 	return out
 }
 
-// applySecurity is for the records that this image keeps as they came.
-func (b *builder) applySecurity(m record.Metadata) error {
+// applySecurityRecord applies the records of quotas, ACLs, SCRAM credentials and delegation tokens, which the
+// image stores as they are.
+func (b *imageBuilder) applySecurityRecord(m record.Metadata) error {
 	switch r := m.(type) {
 	case *record.ClientQuota:
 		b.delta.Quotas = true
 		if r.Remove {
-			own(b, &b.img.quotas).Delete(quotaKey(r))
+			writableMap(b, &b.img.quotas).Delete(quotaKey(r))
 		} else {
-			own(b, &b.img.quotas).Set(quotaKey(r), r)
+			writableMap(b, &b.img.quotas).Set(quotaKey(r), r)
 		}
 	case *record.AccessControlEntry:
 		b.addACL(r)
@@ -119,18 +121,18 @@ func (b *builder) applySecurity(m record.Metadata) error {
 		b.removeACL(r.ID)
 	case *record.UserScramCredential:
 		b.delta.Scram = true
-		own(b, &b.img.scram).Set(scramKey(r.Name, r.Mechanism), r)
+		writableMap(b, &b.img.scram).Set(scramKey(r.Name, r.Mechanism), r)
 	case *record.RemoveUserScram:
 		b.delta.Scram = true
-		own(b, &b.img.scram).Delete(scramKey(r.Name, r.Mechanism))
+		writableMap(b, &b.img.scram).Delete(scramKey(r.Name, r.Mechanism))
 	case *record.DelegationToken:
 		b.delta.Tokens = true
-		own(b, &b.img.tokens).Set(r.TokenID, r)
+		writableMap(b, &b.img.tokens).Set(r.TokenID, r)
 	case *record.RemoveDelegationToken:
 		b.delta.Tokens = true
-		own(b, &b.img.tokens).Delete(r.TokenID)
+		writableMap(b, &b.img.tokens).Delete(r.TokenID)
 	default:
-		return fmt.Errorf("%w: type %d", ErrReplay, m.Key())
+		return fmt.Errorf("%w: unexpected record type %d", ErrReplay, m.Key())
 	}
 	return nil
 }

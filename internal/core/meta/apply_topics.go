@@ -8,58 +8,60 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-func (b *builder) applyTopic(r *record.Topic) error {
+func (b *imageBuilder) applyTopic(r *record.Topic) error {
 	if b.img.Topic(r.Name) != nil || b.img.TopicByID(r.TopicID) != nil {
-		return fmt.Errorf("%w: topic %s %s exists", ErrReplay, r.Name, r.TopicID)
+		return fmt.Errorf("%w: a topic with the name %s or the id %s already exists", ErrReplay, r.Name, r.TopicID)
 	}
 	b.putTopic(&Topic{Name: r.Name, ID: r.TopicID})
-	if hasFlatName(r.Name) {
-		own(b, &b.img.flatNames).Set(flatName(r.Name), r.Name)
+	if hasCollisionChars(r.Name) {
+		writableMap(b, &b.img.collisionKeys).Set(collisionKey(r.Name), r.Name)
 	}
-	b.ownTopics[r.TopicID] = struct{}{}
+	b.copiedTopics[r.TopicID] = struct{}{}
 	return nil
 }
 
-func (b *builder) putTopic(t *Topic) {
-	own(b, &b.img.topics).Set(t.Name, t)
-	own(b, &b.img.topicIDs).Set(string(t.ID[:]), t)
+func (b *imageBuilder) putTopic(t *Topic) {
+	writableMap(b, &b.img.topics).Set(t.Name, t)
+	writableMap(b, &b.img.topicIDs).Set(string(t.ID[:]), t)
 	b.delta.Topics[t.ID] = struct{}{}
 }
 
-// topic gives a topic whose Partitions may be written to.
-func (b *builder) topic(id UUID) (*Topic, error) {
+// writableTopic returns the builder's own copy of a topic, whose Partitions slice may be changed.
+func (b *imageBuilder) writableTopic(id UUID) (*Topic, error) {
 	t := b.img.TopicByID(id)
 	if t == nil {
-		return nil, fmt.Errorf("%w: no topic %s", ErrReplay, id)
+		return nil, fmt.Errorf("%w: no topic has the id %s", ErrReplay, id)
 	}
-	if _, ok := b.ownTopics[id]; !ok {
-		t = &Topic{Name: t.Name, ID: t.ID, Partitions: slices.Clone(t.Partitions), early: maps.Clone(t.early)}
+	if _, ok := b.copiedTopics[id]; !ok {
+		t = &Topic{
+			Name: t.Name, ID: t.ID, Partitions: slices.Clone(t.Partitions), outOfOrder: maps.Clone(t.outOfOrder),
+		}
 		b.putTopic(t)
-		b.ownTopics[id] = struct{}{}
+		b.copiedTopics[id] = struct{}{}
 	}
 	return t, nil
 }
 
-func (b *builder) applyRemoveTopic(r *record.RemoveTopic) error {
+func (b *imageBuilder) applyRemoveTopic(r *record.RemoveTopic) error {
 	t := b.img.TopicByID(r.TopicID)
 	if t == nil {
-		return fmt.Errorf("%w: no topic %s", ErrReplay, r.TopicID)
+		return fmt.Errorf("%w: no topic has the id %s", ErrReplay, r.TopicID)
 	}
-	own(b, &b.img.topics).Delete(t.Name)
-	own(b, &b.img.topicIDs).Delete(string(t.ID[:]))
-	if hasFlatName(t.Name) {
-		own(b, &b.img.flatNames).Delete(flatName(t.Name))
+	writableMap(b, &b.img.topics).Delete(t.Name)
+	writableMap(b, &b.img.topicIDs).Delete(string(t.ID[:]))
+	if hasCollisionChars(t.Name) {
+		writableMap(b, &b.img.collisionKeys).Delete(collisionKey(t.Name))
 	}
-	b.img.noteRemoved(t)
+	b.img.rememberIfTiered(t)
 	b.removeConfigs(ConfigResource{ConfigTopic, t.Name})
 	delete(b.delta.Topics, t.ID)
-	delete(b.ownTopics, t.ID)
+	delete(b.copiedTopics, t.ID)
 	b.delta.Deleted = append(b.delta.Deleted, t)
 	return nil
 }
 
-func (b *builder) applyPartition(r *record.Partition) error {
-	t, err := b.topic(r.TopicID)
+func (b *imageBuilder) applyPartition(r *record.Partition) error {
+	t, err := b.writableTopic(r.TopicID)
 	if err != nil {
 		return err
 	}
@@ -80,32 +82,32 @@ func (b *builder) applyPartition(r *record.Partition) error {
 }
 
 // putPartition stores a partition. A migration from ZooKeeper writes a topic's partitions in hash order, so
-// one that comes before its predecessors waits in t.early until they arrive.
+// one that comes before its predecessors waits in t.outOfOrder until they arrive.
 func (t *Topic) putPartition(index int32, p *Partition) {
 	switch {
 	case int(index) < len(t.Partitions):
 		t.Partitions[index] = p
 	case int(index) > len(t.Partitions):
-		if t.early == nil {
-			t.early = map[int32]*Partition{}
+		if t.outOfOrder == nil {
+			t.outOfOrder = map[int32]*Partition{}
 		}
-		t.early[index] = p
+		t.outOfOrder[index] = p
 	default:
-		for ; p != nil; p = t.early[index] {
+		for ; p != nil; p = t.outOfOrder[index] {
 			t.Partitions = append(t.Partitions, p)
-			delete(t.early, index)
+			delete(t.outOfOrder, index)
 			index++
 		}
-		if len(t.early) == 0 {
-			t.early = nil
+		if len(t.outOfOrder) == 0 {
+			t.outOfOrder = nil
 		}
 	}
 }
 
 // checkPartitionGaps fails if a changed topic still lacks a partition below its highest one.
-func (b *builder) checkPartitionGaps() error {
+func (b *imageBuilder) checkPartitionGaps() error {
 	for id := range b.delta.Topics {
-		if t := b.img.TopicByID(id); t != nil && len(t.early) > 0 {
+		if t := b.img.TopicByID(id); t != nil && len(t.outOfOrder) > 0 {
 			return fmt.Errorf("%w: topic %s lacks partition %d but has higher ones",
 				ErrReplay, t.Name, len(t.Partitions))
 		}
@@ -113,7 +115,7 @@ func (b *builder) checkPartitionGaps() error {
 	return nil
 }
 
-// LeaderRecoveryState on the wire.
+// These are the values of LeaderRecoveryState in records and requests.
 const (
 	recovered  int8 = 0
 	recovering int8 = 1
@@ -121,7 +123,7 @@ const (
 
 func (p *Partition) fillDirs() error {
 	if len(p.Dirs) == 0 && len(p.Replicas) > 0 {
-		p.Dirs = make([]UUID, len(p.Replicas)) // DirMigrating: written before directories had ids
+		p.Dirs = make([]UUID, len(p.Replicas)) // The record predates directory ids: all are DirMigrating.
 	}
 	if len(p.Dirs) != len(p.Replicas) {
 		return fmt.Errorf("%w: %d directories for %d replicas", ErrReplay, len(p.Dirs), len(p.Replicas))
@@ -129,14 +131,14 @@ func (p *Partition) fillDirs() error {
 	return nil
 }
 
-func (b *builder) applyPartitionChange(r *record.PartitionChange) error {
-	t, err := b.topic(r.TopicID)
+func (b *imageBuilder) applyPartitionChange(r *record.PartitionChange) error {
+	t, err := b.writableTopic(r.TopicID)
 	if err != nil {
 		return err
 	}
 	old := t.Partition(r.PartitionID)
 	if old == nil {
-		return fmt.Errorf("%w: no partition %s-%d", ErrReplay, t.Name, r.PartitionID)
+		return fmt.Errorf("%w: partition %s-%d does not exist", ErrReplay, t.Name, r.PartitionID)
 	}
 	p, err := old.merge(r)
 	if err != nil {
@@ -146,15 +148,15 @@ func (b *builder) applyPartitionChange(r *record.PartitionChange) error {
 	return nil
 }
 
-// merge gives the partition after a change. The partition epoch always rises, the leader
-// epoch whenever the record names a leader, even the present one.
+// merge returns the partition after a change. The partition epoch always rises. The leader epoch rises
+// whenever the record names a leader, even the current one.
 func (p *Partition) merge(r *record.PartitionChange) (*Partition, error) {
 	q := *p
-	setNodes(&q.ISR, r.ISR)
-	setNodes(&q.Removing, r.Removing)
-	setNodes(&q.Adding, r.Adding)
-	setNodes(&q.ELR, r.ELR)
-	setNodes(&q.LastELR, r.LastKnownELR)
+	setIfPresent(&q.ISR, r.ISR)
+	setIfPresent(&q.Removing, r.Removing)
+	setIfPresent(&q.Adding, r.Adding)
+	setIfPresent(&q.ELR, r.ELR)
+	setIfPresent(&q.LastELR, r.LastKnownELR)
 	if r.Replicas != nil {
 		q.Replicas = r.Replicas
 		if r.Directories == nil {
@@ -178,17 +180,17 @@ func (p *Partition) merge(r *record.PartitionChange) (*Partition, error) {
 	return &q, nil
 }
 
-func setNodes(dst *[]NodeID, v []NodeID) {
+func setIfPresent(dst *[]NodeID, v []NodeID) {
 	if v != nil {
 		*dst = v
 	}
 }
 
-func (b *builder) applyClearELR(r *record.ClearELR) error {
+func (b *imageBuilder) applyClearELR(r *record.ClearELR) error {
 	if r.TopicName != "" {
 		t := b.img.Topic(r.TopicName)
 		if t == nil {
-			return fmt.Errorf("%w: no topic %s", ErrReplay, r.TopicName)
+			return fmt.Errorf("%w: topic %s does not exist", ErrReplay, r.TopicName)
 		}
 		return b.clearELR(t)
 	}
@@ -204,19 +206,19 @@ func (b *builder) applyClearELR(r *record.ClearELR) error {
 	return nil
 }
 
-func (b *builder) clearELR(t *Topic) error {
+func (b *imageBuilder) clearELR(t *Topic) error {
 	for n, p := range t.Partitions {
 		if len(p.ELR) == 0 && len(p.LastELR) == 0 {
 			continue
 		}
-		w, err := b.topic(t.ID)
+		writable, err := b.writableTopic(t.ID)
 		if err != nil {
 			return err
 		}
 		q := *p
 		q.ELR, q.LastELR = nil, nil
-		q.PartitionEpoch++ // Apache's nodes count this as a partition change
-		w.Partitions[n] = &q
+		q.PartitionEpoch++ // Apache's nodes count this as a partition change.
+		writable.Partitions[n] = &q
 	}
 	return nil
 }

@@ -4,14 +4,14 @@ import "maps"
 
 // Delta is what changed from one image to a later one.
 type Delta struct {
-	Topics  map[UUID]struct{} // made or changed, and there in the later image
-	Deleted []*Topic          // as the earlier image had them; a name may come again with another id
+	Topics  map[UUID]struct{} // Topics that were created or changed, and exist in the later image.
+	Deleted []*Topic          // Deleted topics, as they last were. A name may recur with another id.
 	Brokers map[NodeID]struct{}
 	Configs map[ConfigResource]struct{}
 
 	Features, Controllers, ProducerIDs, Quotas, ACLs, Scram, Tokens bool
 
-	Snapshot bool // the later image came from a snapshot: everything may have changed
+	Snapshot bool // The later image came from a snapshot, so anything may have changed.
 }
 
 func newDelta() *Delta {
@@ -20,7 +20,7 @@ func newDelta() *Delta {
 	}
 }
 
-// Whole leads from nothing to i.
+// Whole returns the delta from an empty image to i.
 func (i *Image) Whole() *Delta {
 	d := newDelta()
 	for t := range i.Topics() {
@@ -32,12 +32,12 @@ func (i *Image) Whole() *Delta {
 	for r := range i.Configs() {
 		d.Configs[r] = struct{}{}
 	}
-	d.everything()
+	d.markAllChanged()
 	return d
 }
 
-// everything says that all may have changed.
-func (d *Delta) everything() {
+// markAllChanged sets every flag of the delta.
+func (d *Delta) markAllChanged() {
 	d.Features, d.Controllers, d.ProducerIDs, d.Quotas, d.ACLs = true, true, true, true, true
 	d.Scram, d.Tokens, d.Snapshot = true, true, true
 }
@@ -49,14 +49,14 @@ func (d *Delta) clone() *Delta {
 	return &c
 }
 
-// Empty says that nothing changed but the offset.
+// Empty reports whether nothing but the offset has changed.
 func (d *Delta) Empty() bool {
 	return len(d.Topics) == 0 && len(d.Deleted) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 &&
 		!d.Snapshot && !d.Features && !d.Controllers && !d.ProducerIDs && !d.Quotas &&
 		!d.ACLs && !d.Scram && !d.Tokens
 }
 
-// Then adds what changed after d, so that d leads from its earlier image to next's later one.
+// Then adds the following delta to d, so that d leads from its own earlier image to the later image of next.
 func (d *Delta) Then(next *Delta) {
 	for _, t := range next.Deleted {
 		delete(d.Topics, t.ID)

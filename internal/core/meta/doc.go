@@ -1,14 +1,21 @@
-// Package meta is the cluster's metadata: the image that records build, and the plans that make records.
+// Package meta holds the cluster's metadata: the Image that records build, and the Planner that decides which
+// records to write.
 //
-// An Image is an immutable value: the whole state at one offset of the metadata log. Image.Apply gives the
-// next one and a Delta, what changed between them; the two share everything that didn't. Plans read an
-// image and an input and answer with records and a result; they change nothing, and the same arguments
-// always give the same records. Time, chance and the table of configuration keys are arguments.
+// An Image is the immutable state at one offset of the metadata log. Image.Apply returns the next image and a
+// Delta that lists what changed. The two images share everything that did not change. The files apply*.go
+// implement this.
 //
-// Invariants of an image: every topic is found by name and by id; partition indexes are 0..n-1; an ISR is a
-// subset of its replicas and disjoint from the ELR; a leader is a member of the ISR; a fenced broker leads
-// nothing and is in no ISR unless it is the last member there. Records that would break the structure are
-// an error of Apply, and the image stays.
+// Each method of Planner, in the files plan*.go, reads an image and an input and returns records and a
+// result. It does not change the image, and the same arguments always produce the same records. The time, the
+// source of randomness and the table of configuration keys are arguments.
 //
-// Names: Plan… decides, apply… mutates a builder, code that decides nothing has plain verbs.
+// # Invariants of an image
+//
+//   - Every topic can be found by name and by id, and its partitions are numbered from 0 without gaps.
+//   - An ISR is a subset of the replicas, and is disjoint from the eligible leader replicas (ELR).
+//   - A leader is a member of the ISR.
+//   - A fenced broker leads nothing, and is in no ISR unless it is the last member.
+//
+// Apply returns an error for a record that would break the structure of the image, and the image is
+// unchanged.
 package meta

@@ -22,6 +22,6 @@ func TestMetadataVersionNames(t *testing.T) {
 		}
 	}
 	if meta.FeatureNeeds(meta.FeatureELR, 1) != 23 || meta.FeatureNeeds(meta.FeatureGroup, 1) != 0 {
-		t.Error("what eligible leader replicas need")
+		t.Error("only eligible leader replicas must require a metadata.version, and that is 23")
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/core/meta"
 )
 
-// FuzzImage applies any records, each as long as the byte pair before it says. What doesn't fit is refused
-// and changes nothing; what does is in the snapshot, which restores the same image.
+// FuzzImage applies arbitrary records, each preceded by its length in two bytes. A refused record must change
+// nothing, and a snapshot of the final image must restore the same image.
 func FuzzImage(f *testing.F) {
 	var all, topics []byte
 	for i, b := range readGolden(f, "00000000000000000000.log.bin") {
@@ -38,11 +38,11 @@ func FuzzImage(f *testing.F) {
 			b = b[2+n:]
 		}
 		want := slices.Collect(img.Snapshot())
-		again, _, err := meta.Empty().FromSnapshot(img.Offset, 1, 0, slices.Values(want))
+		restored, _, err := meta.Empty().FromSnapshot(img.Offset, 1, 0, slices.Values(want))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := slices.Collect(again.Snapshot()); !slices.EqualFunc(got, want, bytes.Equal) {
+		if got := slices.Collect(restored.Snapshot()); !slices.EqualFunc(got, want, bytes.Equal) {
 			t.Fatalf("restored:\n%q\nwas\n%q", got, want)
 		}
 	})

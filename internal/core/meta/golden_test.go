@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-const golden = "../../format/record/testdata/golden/metadata/"
+const goldenDir = "../../format/record/testdata/golden/metadata/"
 
 type goldenBatch struct {
 	base int64
@@ -22,7 +22,7 @@ type goldenBatch struct {
 
 func readGolden(t testing.TB, name string) (out []goldenBatch) {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(golden, name))
+	b, err := os.ReadFile(filepath.Join(goldenDir, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,8 +49,9 @@ func readGolden(t testing.TB, name string) (out []goldenBatch) {
 	return out
 }
 
-// describe decodes records and sorts what Apache leaves to its hash maps' order.
-func describe(t *testing.T, recs [][]byte) (out []string) {
+// canonicalRecords returns the encoded records in sorted order. It also sorts the lists within them that
+// Apache writes in the order of its hash maps.
+func canonicalRecords(t *testing.T, recs [][]byte) (out []string) {
 	t.Helper()
 	for _, raw := range recs {
 		m, version, err := record.DecodeMetadata(raw)
@@ -75,9 +76,9 @@ func sortFeatures(f []record.Feature) {
 	slices.SortFunc(f, func(a, b record.Feature) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TestImageAgainstApache applies Apache's log up to where Apache took a snapshot: ours must hold the same
-// records.
-func TestImageAgainstApache(t *testing.T) {
+// After Apache's log is applied up to where Apache took a snapshot, the image's snapshot holds the same
+// records as Apache's.
+func TestSnapshotMatchesApaches(t *testing.T) {
 	const end, snapshot = 123, "00000000000000000123-0000000001.checkpoint.bin"
 	img := meta.Empty()
 	for _, b := range readGolden(t, "00000000000000000000.log.bin") {
@@ -95,14 +96,14 @@ func TestImageAgainstApache(t *testing.T) {
 		want = append(want, b.recs...)
 	}
 	got := slices.Collect(img.Snapshot())
-	if g, w := describe(t, got), describe(t, want); !slices.Equal(g, w) {
+	if g, w := canonicalRecords(t, got), canonicalRecords(t, want); !slices.Equal(g, w) {
 		t.Errorf("got %d records\n%q\nwant %d\n%q", len(g), g, len(w), w)
 	}
-	again, d, err := meta.Empty().FromSnapshot(end-1, 1, 0, slices.Values(got))
-	if err != nil || !d.Snapshot || again.Offset != end-1 {
-		t.Fatal(err, d, again.Offset)
+	restored, d, err := meta.Empty().FromSnapshot(end-1, 1, 0, slices.Values(got))
+	if err != nil || !d.Snapshot || restored.Offset != end-1 {
+		t.Fatal(err, d, restored.Offset)
 	}
-	if !slices.EqualFunc(slices.Collect(again.Snapshot()), got, bytes.Equal) {
+	if !slices.EqualFunc(slices.Collect(restored.Snapshot()), got, bytes.Equal) {
 		t.Error("a snapshot of a restored image differs")
 	}
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// cluster is an image with brokers in racks, some of them fenced.
-func cluster(t *rapid.T, racks, fenced []bool) *meta.Image {
+// imageWithTwoRacks returns an image in which broker i is in the rack racks[i], and is fenced if fenced[i] is
+// set.
+func imageWithTwoRacks(t *rapid.T, racks, fenced []bool) *meta.Image {
 	var recs [][]byte
 	put := func(m record.Metadata, v int16) { recs = append(recs, record.AppendMetadata(nil, m, v)) }
 	put(&record.FeatureLevel{Name: meta.FeatureMetadata, Level: 33}, 0)
@@ -29,8 +30,8 @@ func cluster(t *rapid.T, racks, fenced []bool) *meta.Image {
 	return img
 }
 
-// TestPlacement: replicas are distinct, led by an unfenced broker, spread over both racks if there are
-// enough, and leaders differ by little between brokers of equally large racks.
+// A partition's replicas are distinct, are spread evenly over both racks, and are led by an unfenced broker.
+// If no broker is fenced, all lead equally many partitions.
 func TestPlacement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(t, "per rack")
@@ -38,14 +39,14 @@ func TestPlacement(t *testing.T) {
 		for i := range racks {
 			racks[i] = i%2 == 1
 		}
-		some := rapid.Bool().Draw(t, "fence some")
+		someFenced := rapid.Bool().Draw(t, "fence some")
 		for i := range fenced {
-			fenced[i] = some && i > 0 && rapid.Bool().Draw(t, "fenced")
+			fenced[i] = someFenced && i > 0 && rapid.Bool().Draw(t, "fenced")
 		}
 		rf := rapid.IntRange(1, 2*n).Draw(t, "rf")
 		seed := rapid.Uint64().Draw(t, "seed")
 		p := &meta.Planner{
-			Image: cluster(t, racks, fenced), Rules: &meta.Rules{}, Rand: rand.New(rand.NewPCG(seed, 1)),
+			Image: imageWithTwoRacks(t, racks, fenced), Rules: &meta.Rules{}, Rand: rand.New(rand.NewPCG(seed, 1)),
 		}
 		partitions := 2 * n * 10
 		recs, res := p.CreateTopics([]meta.NewTopic{{
@@ -63,8 +64,8 @@ func TestPlacement(t *testing.T) {
 			checkReplicas(t, part, racks, fenced)
 			leaders[part.Leader]++
 		}
-		if !some && (slices.Max(leaders) > 10 || slices.Min(leaders) < 10) {
-			t.Fatal("leaders", leaders)
+		if !someFenced && (slices.Max(leaders) > 10 || slices.Min(leaders) < 10) {
+			t.Fatal("leaderships per broker are uneven:", leaders)
 		}
 	})
 }
@@ -73,24 +74,23 @@ func checkReplicas(t *rapid.T, p *meta.Partition, racks, fenced []bool) {
 	seen, inRack := map[meta.NodeID]bool{}, map[bool]int{}
 	for _, r := range p.Replicas {
 		if seen[r] {
-			t.Fatal("twice", p.Replicas)
+			t.Fatal("a replica appears twice:", p.Replicas)
 		}
 		seen[r] = true
 		inRack[racks[r]]++
 		if slices.Contains(p.ISR, r) == fenced[r] {
-			t.Fatal("isr", p)
+			t.Fatal("the ISR is not the unfenced replicas:", p)
 		}
 	}
 	if fenced[p.Leader] || p.Leader != p.Replicas[0] {
-		t.Fatal("leader", p)
+		t.Fatal("the leader is fenced or is not the first replica:", p)
 	}
 	if d := inRack[true] - inRack[false]; len(p.Replicas) > 1 && (d < -1 || d > 1) {
-		t.Fatal("racks", p.Replicas)
+		t.Fatal("the racks are used unevenly:", p.Replicas)
 	}
 }
 
-// TestTransactionAborts: what an open metadata transaction did is gone after its abort, in the image and in
-// the delta.
+// An abort undoes the changes of an open metadata transaction, both in the image and in the delta.
 func TestTransactionAborts(t *testing.T) {
 	enc := func(ms ...record.Metadata) (out [][]byte) {
 		for _, m := range ms {
@@ -112,13 +112,13 @@ func TestTransactionAborts(t *testing.T) {
 		t.Error(err, d)
 	}
 	if aborted.Topic("a") == nil || aborted.Topic("b") != nil {
-		t.Error("not as before the transaction")
+		t.Error("the abort did not restore the topics from before the transaction")
 	}
 	ended, d, err := img.Apply(3, 1, 0, enc(&record.EndTransaction{}))
 	if err != nil || ended.InTransaction() || ended.Topic("b") == nil || len(d.Topics) != 2 {
 		t.Error(err, d)
 	}
 	if img.Topic("a") == nil || !img.InTransaction() {
-		t.Error("an image changed")
+		t.Error("applying records changed the earlier image")
 	}
 }

@@ -12,18 +12,17 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ValidateConfig checks what a resource's configuration would be: the keys set on it, after the change. It
-// returns an error whose text goes to the client, as Apache's would; see refused for the code.
+// ValidateConfig checks all values that a resource would have after a change. The text of its error is sent
+// to the client, and should be Apache's. See validationFailure for the error code.
 type ValidateConfig func(res ConfigResource, values map[string]string) error
 
-// ListKey says of a configuration key of a kind of resource whether it is a list, and its value when it
-// isn't set.
+// ListKey returns the default value of a configuration key, and whether the key's type is a list.
 type ListKey func(kind ConfigKind, name string) (def string, isList bool)
 
-// Rules is the configuration that plans obey.
+// Rules is the static configuration that a Planner follows.
 type Rules struct {
 	ClusterID         string
-	Self              NodeID // the controller that plans
+	Self              NodeID // The id of the controller that plans.
 	Partitions        int32  // num.partitions
 	ReplicationFactor int16  // default.replication.factor
 	MinISR            int    // min.insync.replicas
@@ -33,28 +32,29 @@ type Rules struct {
 	Tokens            TokenRules
 	ListKeys          ListKey
 
-	ZooKeeper        bool // ZooKeeper holds the metadata, and brokers obey control requests
-	NoLeaderRecovery bool // brokers predate the leader recovery state (KIP-704)
+	ZooKeeper        bool // ZooKeeper holds the metadata, and brokers follow control requests.
+	NoLeaderRecovery bool // The brokers predate the leader recovery state (KIP-704).
 	// Reserved returns why the name of a topic that is not in the image is taken, or "". It may be nil.
 	Reserved func(topic string) string
 }
 
-// Planner decides: each method reads the image and an input and gives records that carry it out, and what
-// to answer. It changes nothing; whoever appends the records makes the next image from them.
+// Planner decides how the metadata changes. Each method reads the image and an input, and returns the records
+// that carry out the change and the result for the response. It does not change the image: the caller appends
+// the records and builds the next image from them.
 type Planner struct {
 	Image *Image
 	Rules *Rules
-	Next  int64      // the offset that the next record will get
-	Rand  *rand.Rand // ids and placement
-	// Mutations is asked before partitions are created or deleted, how many; false: the client has to wait
-	// (KIP-599). nil allows everything.
-	Mutations func(partitions int) bool
-	// Client has the permissions of the request's sender; nil allows everything.
+	Next  int64      // The offset that the next record will get.
+	Rand  *rand.Rand // The source of ids and of replica placement.
+	// AllowMutations is called with the number of partitions that are about to be created or deleted. It returns
+	// false if the client has exceeded its quota (KIP-599). If it is nil, there is no quota.
+	AllowMutations func(partitions int) bool
+	// Client holds the permissions of the request's sender. If it is nil, everything is allowed.
 	Client Permissions
 	// TokenIndex is needed to create, renew or expire a delegation token.
 	TokenIndex *TokenIndex
 
-	lastConfigs topicConfigs // A failover asks for them once for every partition.
+	lastConfigs topicConfigs // This is a cache, because a failover needs them for every partition.
 }
 
 // topicConfigs holds the dynamic values that apply to a topic in an image, by descending precedence.
@@ -64,30 +64,31 @@ type topicConfigs struct {
 	levels [3]map[string]string
 }
 
-// mutate asks for the right to create or delete n partitions.
-func (p *Planner) mutate(n int) Failure {
-	if p.Mutations == nil || p.Mutations(n) {
+// chargeMutationQuota charges the client for creating or deleting n partitions, or fails if its quota is
+// exceeded.
+func (p *Planner) chargeMutationQuota(n int) Failure {
+	if p.AllowMutations == nil || p.AllowMutations(n) {
 		return Failure{}
 	}
 	return failf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
 }
 
-// Failure is why one thing of a request can't be done. The zero value is success.
+// Failure is the error of a request, or of one item in it. The zero value means success.
 type Failure struct {
 	Code    kerr.Code
 	Message string
 }
 
-// OK says that nothing failed.
+// OK reports whether f means success.
 func (f Failure) OK() bool { return f.Code == kerr.None }
 
 func failf(code kerr.Code, format string, args ...any) Failure {
 	return Failure{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// refused is a configuration that Rules.Validate doesn't accept: InvalidConfig, unless the error tells
-// another code.
-func refused(err error) Failure {
+// validationFailure converts an error of Rules.Validate. The code is InvalidConfig unless the error has an
+// ErrorCode method.
+func validationFailure(err error) Failure {
 	var coded interface{ ErrorCode() int16 }
 	if errors.As(err, &coded) {
 		return Failure{kerr.Code(coded.ErrorCode()), err.Error()}
@@ -95,32 +96,36 @@ func refused(err error) Failure {
 	return Failure{kerr.InvalidConfig, err.Error()}
 }
 
-// output collects encoded records, each at the version that the finalized metadata.version writes.
-type output struct {
-	mv   int16
-	recs [][]byte
+// planOutput collects encoded records, each in the version that the finalized metadata.version requires.
+type planOutput struct {
+	metadataVersion int16
+	recs            [][]byte
 }
 
-func (p *Planner) output() *output { return &output{mv: p.Image.MetadataVersion()} }
+func (p *Planner) newOutput() *planOutput {
+	return &planOutput{metadataVersion: p.Image.MetadataVersion()}
+}
 
-func (o *output) put(m record.Metadata) {
-	const usualSize = 48 // of a partition change
-	o.recs = append(o.recs, record.AppendMetadata(make([]byte, 0, usualSize), m, recordVersion(m, o.mv)))
+func (o *planOutput) add(m record.Metadata) {
+	const usualSize = 48 // This is the size of a typical partition change.
+	o.recs = append(o.recs,
+		record.AppendMetadata(make([]byte, 0, usualSize), m, recordVersion(m, o.metadataVersion)))
 }
 
 func recordVersion(m record.Metadata, mv int16) int16 {
 	switch r := m.(type) {
 	case *record.RegisterBroker:
-		return registerBrokerVersion(mv)
+		return brokerRecordVersion(mv)
 	case *record.Partition, *record.PartitionChange:
-		return partitionVersion(mv)
+		return partitionRecordVersion(mv)
 	case *record.BrokerRegistrationChange:
 		return r.Version()
 	}
 	return 0
 }
 
-// NewUUID draws a random id of RFC 4122 version 4 that is neither reserved nor looks like a flag.
+// NewUUID returns a random id of RFC 4122 version 4. Such an id is never a reserved one, and its text never
+// starts with a dash, which would look like a flag.
 func NewUUID(r *rand.Rand) UUID {
 	for {
 		var u UUID
@@ -163,12 +168,12 @@ func (p *Planner) minISR(t *Topic) int {
 	return n
 }
 
-func (p *Planner) unclean(topic string) bool {
+func (p *Planner) allowsUncleanElection(topic string) bool {
 	return strings.EqualFold(p.topicConfig(topic, keyUnclean, strconv.FormatBool(p.Rules.Unclean)), "true")
 }
 
-// after returns a planner that sees the effect of recs, which p planned.
-func (p *Planner) after(recs [][]byte) *Planner {
+// afterApplying returns a planner whose image includes recs, which p must have planned.
+func (p *Planner) afterApplying(recs [][]byte) *Planner {
 	if len(recs) == 0 {
 		return p
 	}
@@ -181,13 +186,13 @@ func (p *Planner) after(recs [][]byte) *Planner {
 	return &next
 }
 
-func (p *Planner) elr() bool { return p.Image.Feature(FeatureELR) > 0 }
+func (p *Planner) elrEnabled() bool { return p.Image.Feature(FeatureELR) > 0 }
 
-// active says that a broker may lead and join ISRs.
-func (p *Planner) active(id NodeID) bool { return p.Image.Broker(id).Active() }
+// isActive reports whether a broker may lead partitions and join ISRs.
+func (p *Planner) isActive(id NodeID) bool { return p.Image.Broker(id).Active() }
 
-// defaultDir is the directory that a new replica on a broker is recorded with: its only one, or for the
-// broker to choose.
+// defaultDir returns the directory to record for a new replica on a broker. If the broker has several, it is
+// DirUnassigned, and the broker chooses.
 func (p *Planner) defaultDir(id NodeID) UUID {
 	b := p.Image.Broker(id)
 	switch {
@@ -204,7 +209,7 @@ func (p *Planner) defaultDir(id NodeID) UUID {
 	}
 }
 
-// dirOnline says that a replica in that directory of a broker can be used.
+// dirOnline reports whether a replica in that directory of the broker can be used.
 func (b *Broker) dirOnline(dir UUID) bool {
 	switch {
 	case b == nil || dir == DirLost:
@@ -219,7 +224,7 @@ func (b *Broker) dirOnline(dir UUID) bool {
 // DirOnline reports whether the directory recorded for a broker's replica is one that the broker has.
 func (p *Partition) DirOnline(b *Broker) bool { return b != nil && b.dirOnline(p.dirOf(b.ID)) }
 
-// dirOf is the directory of a replica.
+// dirOf returns the directory of a replica, or DirUnassigned if the broker has no replica.
 func (p *Partition) dirOf(id NodeID) UUID {
 	if i := slices.Index(p.Replicas, id); i >= 0 && i < len(p.Dirs) {
 		return p.Dirs[i]

@@ -11,15 +11,15 @@ import (
 // maxACLDeletions bounds the ACLs that the filters of one request may match.
 const maxACLDeletions = 10000
 
-// CreateACLs plans new ACLs; results are in the order of the request. One that exists succeeds without a
-// record.
+// CreateACLs plans new ACLs. The results are in the order of the request. An ACL that already exists succeeds
+// without a record.
 func (p *Planner) CreateACLs(bindings []acl.Binding) (recs [][]byte, results []Failure) {
-	o, planned := p.output(), map[acl.Binding]bool{}
+	o, planned := p.newOutput(), map[acl.Binding]bool{}
 	for _, b := range bindings {
 		f := p.checkACL(b)
 		if f.OK() && !planned[b] && !p.Image.aclIndex.Contains(b) {
 			planned[b] = true
-			o.put(b.Record(p.newACLID()))
+			o.add(b.Record(p.newACLID()))
 		}
 		results = append(results, f)
 	}
@@ -82,10 +82,10 @@ type ACLDeletion struct {
 	Deleted []acl.Stored
 }
 
-// DeleteACLs plans the removal of what the filters select; results are in the order of the request. An ACL
-// that several filters select is in the result of each, and is removed once.
+// DeleteACLs plans the removal of the ACLs that the filters match. The results are in the order of the
+// request. An ACL that several filters match is in the result of each, and is removed once.
 func (p *Planner) DeleteACLs(filters []acl.Filter) (recs [][]byte, results []ACLDeletion) {
-	o, removed, total := p.output(), map[UUID]bool{}, 0
+	o, removed, total := p.newOutput(), map[UUID]bool{}, 0
 	results = make([]ACLDeletion, len(filters))
 	for i, f := range filters {
 		r := &results[i]
@@ -103,7 +103,7 @@ func (p *Planner) DeleteACLs(filters []acl.Filter) (recs [][]byte, results []ACL
 		for _, found := range r.Deleted {
 			if !removed[found.ID] {
 				removed[found.ID] = true
-				o.put(&record.RemoveAccessControlEntry{ID: found.ID})
+				o.add(&record.RemoveAccessControlEntry{ID: found.ID})
 			}
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Permissions is what a client may do. Plans ask it between their other checks, in Apache's order, so that no
-// error reveals a topic to a client that may not see it.
+// Permissions tells what a client may do. The planner consults it between its other checks, in Apache's
+// order, so that no error reveals a topic to a client that may not see it.
 type Permissions interface {
 	// Check returns the error, if any, for doing the request's operation on a resource.
 	Check(resource acl.ResourceType, name string) kerr.Code
@@ -42,8 +42,9 @@ func (p *Planner) mayCreate(topic string) bool {
 	return p.allowedOnCluster(acl.Create) || p.authorize(acl.Topic, topic).OK()
 }
 
-// authorizeDeletion reports whether planning may go on, and otherwise fails r. t is nil if the topic does not
-// exist. Only a client that may describe a topic learns that it is missing, or the name that has its id.
+// authorizeDeletion reports whether planning may continue, and otherwise sets the error in r. t is nil if the
+// topic does not exist. Only a client that may describe a topic learns that it is missing, or which name
+// belongs to its id.
 func (p *Planner) authorizeDeletion(t *Topic, r *TopicResult) bool {
 	byID, name := r.Name == "", r.Name
 	if p.allowedOnCluster(acl.Delete) || byID && t == nil {

@@ -8,36 +8,36 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// Registration is what a broker says of itself when it starts.
+// Registration is a broker's request to register.
 type Registration struct {
-	Broker        Broker // without epoch and state
+	Broker        Broker // Its epoch and its state are ignored.
 	ClusterID     string
 	Migrating     bool
-	PreviousEpoch int64 // of the clean shutdown before, -1 if there was none
-	Fresh         bool  // the session of the incarnation before is over: its id may be taken
+	PreviousEpoch int64 // The epoch of its last clean shutdown, or -1 if the shutdown was unclean.
+	Fresh         bool  // This registration may replace that of another incarnation.
 }
 
-// RegisterBroker plans a registration; the broker's epoch is the offset of the first record.
+// RegisterBroker plans a registration. A new incarnation's epoch is the offset of the first record.
 func (p *Planner) RegisterBroker(in *Registration) (recs [][]byte, epoch int64, f Failure) {
 	if f = p.CheckRegistration(in); !f.OK() {
 		return nil, -1, f
 	}
 	old := p.Image.Broker(in.Broker.ID)
-	o := p.output()
+	o := p.newOutput()
 	b := in.Broker
 	b.Fenced, b.InControlledShutdown, b.Epoch = true, false, p.Next
 	switch {
 	case old != nil && old.Incarnation == b.Incarnation:
 		b.Fenced, b.InControlledShutdown, b.Epoch = old.Fenced, old.InControlledShutdown, old.Epoch
 		b.CordonedLogDirs = old.CordonedLogDirs
-	case old != nil && p.elr() && in.PreviousEpoch != old.Epoch:
+	case old != nil && p.elrEnabled() && in.PreviousEpoch != old.Epoch:
 		p.removeAfterUncleanShutdown(o, &b)
-	case old != nil && in.PreviousEpoch != old.Epoch && b.catchesUp():
+	case old != nil && in.PreviousEpoch != old.Epoch && b.catchesUpBeforeLeading():
 		p.markLastReplicaRecovering(o, b.ID)
 	case old != nil:
 		p.removeFromISRs(o, b.ID)
 	}
-	o.put(b.record())
+	o.add(b.record())
 	return o.recs, b.Epoch, Failure{}
 }
 
@@ -60,7 +60,7 @@ func (p *Planner) CheckRegistration(in *Registration) Failure {
 			return f
 		}
 	}
-	return p.checkFeatures(in.Broker.Features)
+	return p.checkBrokerFeatures(in.Broker.Features)
 }
 
 func (p *Planner) checkDirectories(in *Registration) Failure {
@@ -86,7 +86,7 @@ func (p *Planner) checkDirectories(in *Registration) Failure {
 	return Failure{}
 }
 
-func (p *Planner) checkFeatures(supported map[string]FeatureRange) Failure {
+func (p *Planner) checkBrokerFeatures(supported map[string]FeatureRange) Failure {
 	if _, ok := supported[FeatureMetadata]; !ok {
 		return failf(kerr.InvalidRegistration, "Request features do not contain 'metadata.version'")
 	}
@@ -102,30 +102,30 @@ func (p *Planner) checkFeatures(supported map[string]FeatureRange) Failure {
 }
 
 // removeFromISRs takes a broker out of every ISR and leadership. It may stay an eligible leader.
-func (p *Planner) removeFromISRs(o *output, id NodeID) {
+func (p *Planner) removeFromISRs(o *planOutput, id NodeID) {
 	for c := range p.isrExclusions(id) {
-		c.put(o)
+		c.addTo(o)
 	}
 }
 
 // markLastReplicaRecovering is removeFromISRs after an unclean shutdown without ELR. There the last member
 // stays in its ISR and will be elected, so the partition records that it has to catch up first.
-func (p *Planner) markLastReplicaRecovering(o *output, id NodeID) {
+func (p *Planner) markLastReplicaRecovering(o *planOutput, id NodeID) {
 	for c := range p.isrExclusions(id) {
 		c.recovering = c.recovering || len(c.old.ISR) == 1 && len(c.old.Replicas) > 1
-		c.put(o)
+		c.addTo(o)
 	}
 }
 
 // isrExclusions yields, for each ISR that a broker is in, a change that excludes the broker.
-func (p *Planner) isrExclusions(id NodeID) iter.Seq[*change] {
-	return func(yield func(*change) bool) {
+func (p *Planner) isrExclusions(id NodeID) iter.Seq[*changeBuilder] {
+	return func(yield func(*changeBuilder) bool) {
 		for t := range p.Image.Topics() {
 			for n, part := range t.Partitions {
 				if !slices.Contains(part.ISR, id) {
 					continue
 				}
-				c := p.change(t, int32(n))
+				c := p.newChange(t, int32(n))
 				c.exclude(id)
 				if !yield(c) {
 					return
@@ -139,8 +139,8 @@ func (p *Planner) isrExclusions(id NodeID) iter.Seq[*change] {
 //
 // If it has none of its old directories, its disks were replaced. Unless it catches up before it leads, it
 // also stops being the last known leader: its empty log would make the other replicas truncate theirs.
-func (p *Planner) removeAfterUncleanShutdown(o *output, b *Broker) {
-	wiped := !b.catchesUp() && len(b.LogDirs) > 0 &&
+func (p *Planner) removeAfterUncleanShutdown(o *planOutput, b *Broker) {
+	wiped := !b.catchesUpBeforeLeading() && len(b.LogDirs) > 0 &&
 		!slices.ContainsFunc(b.LogDirs, p.Image.Broker(b.ID).dirOnline)
 	for t := range p.Image.Topics() {
 		for n, part := range t.Partitions {
@@ -148,61 +148,62 @@ func (p *Planner) removeAfterUncleanShutdown(o *output, b *Broker) {
 				!slices.Contains(part.LastELR, b.ID) {
 				continue
 			}
-			c := p.change(t, int32(n))
+			c := p.newChange(t, int32(n))
 			c.exclude(b.ID)
 			c.uncleanShutdown = b.ID
 			if wiped && len(part.Replicas) > 1 && !slices.Contains(b.LogDirs, part.dirOf(b.ID)) {
 				c.wiped = b.ID
 			}
-			c.put(o)
+			c.addTo(o)
 		}
 	}
 }
 
-// electUnfenced elects a broker that becomes usable where nobody leads.
-func (p *Planner) electUnfenced(o *output, id NodeID) {
+// electUnfenced holds an election for each partition without a leader, in which the broker that is being
+// unfenced is a candidate.
+func (p *Planner) electUnfenced(o *planOutput, id NodeID) {
 	b := p.Image.Broker(id)
 	for t := range p.Image.Topics() {
 		for n, part := range t.Partitions {
 			if part.Leader != NoNode {
 				continue
 			}
-			c := p.change(t, int32(n))
+			c := p.newChange(t, int32(n))
 			acceptable := c.acceptable
 			c.acceptable = func(r NodeID) bool { return r == id && b.dirOnline(part.dirOf(id)) || acceptable(r) }
-			c.put(o)
+			c.addTo(o)
 		}
 	}
 }
 
-// Fence plans that a broker's session is over.
+// Fence plans the fencing of a broker, which first removes it from its ISRs and leaderships.
 func (p *Planner) Fence(id NodeID) [][]byte {
-	o := p.output()
+	o := p.newOutput()
 	if b := p.Image.Broker(id); b != nil && !b.Fenced {
 		p.fence(o, b)
 	}
 	return o.recs
 }
 
-func (p *Planner) fence(o *output, b *Broker) {
+func (p *Planner) fence(o *planOutput, b *Broker) {
 	p.removeFromISRs(o, b.ID)
-	o.put(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
+	o.add(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
 }
 
-// UnregisterBroker plans that a broker is forgotten.
+// UnregisterBroker plans the removal of a broker's registration.
 func (p *Planner) UnregisterBroker(id NodeID) (recs [][]byte, f Failure) {
 	b := p.Image.Broker(id)
 	if b == nil {
 		return nil, failf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 	}
-	o := p.output()
+	o := p.newOutput()
 	p.removeAfterUncleanShutdown(o, b)
-	o.put(&record.UnregisterBroker{BrokerID: id, BrokerEpoch: b.Epoch})
+	o.add(&record.UnregisterBroker{BrokerID: id, BrokerEpoch: b.Epoch})
 	return o.recs, Failure{}
 }
 
-// Leads says that a broker leads at least one partition.
-func (i *Image) Leads(id NodeID) bool {
+// LeadsAnyPartition reports whether a broker leads at least one partition.
+func (i *Image) LeadsAnyPartition(id NodeID) bool {
 	for t := range i.Topics() {
 		for _, p := range t.Partitions {
 			if p.Leader == id {

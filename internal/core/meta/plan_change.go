@@ -6,48 +6,50 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-type election int8
+type electionType int8
 
 const (
-	electOnline    election = iota // keep the leader if it may stay, else any in-sync replica
-	electPreferred                 // the first replica if it may lead
-	electUnclean                   // if nobody may, any live replica: acknowledged records can be lost
+	electOnline    electionType = iota // Keep the leader if possible, or else elect an in-sync replica.
+	electPreferred                     // Elect the first replica if it may lead.
+	electUnclean                       // Elect any live replica as a last resort, which can lose records.
 )
 
-// change plans what happens to one partition. Set the targets, then build. The order of
-// build's steps decides results: the ISR settles before the leader, the leader before what is recorded
-// about leaders.
-type change struct {
+// changeBuilder plans the change of one partition. The caller sets the targets and then calls build. The
+// order of the steps in build affects the result: the ISR is decided before the leader, and the leader before
+// the last known leader.
+type changeBuilder struct {
 	p     *Planner
 	topic *Topic
 	index int32
 	old   *Partition
 
-	isr, replicas, adding, removing []NodeID // targets
-	dirs                            map[NodeID]UUID
+	// These are the targets. They start as the partition's current values.
+	isr, replicas, adding, removing []NodeID
+	dirs                            map[NodeID]UUID // Only the directories that change.
 	recovering                      bool
-	election                        election
-	acceptable                      func(NodeID) bool // may lead, as far as its node is concerned
-	uncleanShutdown                 NodeID            // lost its page cache: can't be an eligible leader
-	wiped                           NodeID            // lost its log: can't be the last known leader either
-	newLeaderEpoch                  bool              // raise the leader epoch even if nothing else changes
-	byOperator                      bool              // ElectLeaders asked for an unclean election
+
+	election        electionType
+	acceptable      func(NodeID) bool // It reports whether a broker and its directory are fit to lead.
+	uncleanShutdown NodeID            // This broker lost its page cache, so it cannot be in the ELR.
+	wiped           NodeID            // This broker lost its log, so it cannot be the last known leader either.
+	newLeaderEpoch  bool              // Raise the leader epoch even if nothing else changes.
+	byOperator      bool              // ElectLeaders asked for an unclean election.
 
 	elr, lastELR []NodeID
 }
 
-func (p *Planner) change(t *Topic, index int32) *change {
-	return p.changeFrom(t, index, t.Partitions[index])
+func (p *Planner) newChange(t *Topic, index int32) *changeBuilder {
+	return p.newChangeFrom(t, index, t.Partitions[index])
 }
 
-func (p *Planner) changeFrom(t *Topic, index int32, old *Partition) *change {
-	c := &change{
+func (p *Planner) newChangeFrom(t *Topic, index int32, old *Partition) *changeBuilder {
+	c := &changeBuilder{
 		p: p, topic: t, index: index, old: old,
 		isr: old.ISR, replicas: old.Replicas, adding: old.Adding, removing: old.Removing,
 		dirs: map[NodeID]UUID{}, recovering: old.Recovering,
 		elr: old.ELR, lastELR: old.LastELR, uncleanShutdown: NoNode, wiped: NoNode,
 	}
-	if p.unclean(t.Name) {
+	if p.allowsUncleanElection(t.Name) {
 		c.election = electUnclean
 	}
 	c.acceptable = func(id NodeID) bool {
@@ -55,13 +57,13 @@ func (p *Planner) changeFrom(t *Topic, index int32, old *Partition) *change {
 		if !moved {
 			dir = old.dirOf(id)
 		}
-		return p.active(id) && p.Image.Broker(id).dirOnline(dir)
+		return p.isActive(id) && p.Image.Broker(id).dirOnline(dir)
 	}
 	return c
 }
 
-// build gives the record, nil if nothing changes.
-func (c *change) build() *record.PartitionChange {
+// build returns the record, or nil if nothing changes.
+func (c *changeBuilder) build() *record.PartitionChange {
 	if c.old.PartitionEpoch == UnreadableState {
 		return nil
 	}
@@ -77,14 +79,14 @@ func (c *change) build() *record.PartitionChange {
 	if r.Leader == record.NoLeaderChange && slices.ContainsFunc(c.old.Replicas, func(n NodeID) bool {
 		return !slices.Contains(c.replicas, n)
 	}) {
-		r.Leader = c.old.Leader // a replica was dropped: it must not go on fetching in this epoch
+		r.Leader = c.old.Leader // A new epoch stops the removed replica from fetching.
 	}
 	if !slices.Equal(c.elr, c.old.ELR) {
-		r.ELR = list(c.elr)
+		r.ELR = nonNil(c.elr)
 	}
-	c.putISR(r)
-	c.putLastKnown(r)
-	c.putReplicas(r)
+	c.setISR(r)
+	c.setLastKnownELR(r)
+	c.setReplicas(r)
 	if c.recovering != c.old.Recovering {
 		r.RecoveryState = recovered
 		if c.recovering && !c.p.Rules.NoLeaderRecovery {
@@ -105,7 +107,7 @@ func (c *change) build() *record.PartitionChange {
 // completeReassignment ends a reassignment as soon as its new replicas are in sync. If it removes more than
 // it adds, and in ZooKeeper mode, the replicas that stay must be in sync too, so that the partition does not
 // end with fewer copies than the operator expects.
-func (c *change) completeReassignment() {
+func (c *changeBuilder) completeReassignment() {
 	if len(c.adding) == 0 && len(c.removing) == 0 {
 		return
 	}
@@ -130,20 +132,20 @@ func (c *change) completeReassignment() {
 //
 // In ZooKeeper mode only the winner of an unclean election is recovering, and it asks only running replicas.
 // In KRaft mode it may also be a leader that has lost records, and that waits for replicas which are down.
-func (c *change) leaderMayCopyFromRemovedReplicas() bool {
+func (c *changeBuilder) leaderMayCopyFromRemovedReplicas() bool {
 	if !c.recovering || c.p.Rules.NoLeaderRecovery {
 		return false
 	}
 	if c.p.Rules.ZooKeeper {
 		return slices.ContainsFunc(c.removing, c.acceptable)
 	}
-	return len(c.removing) > 0 && c.p.Image.Broker(c.isr[0]).catchesUp()
+	return len(c.removing) > 0 && c.p.Image.Broker(c.isr[0]).catchesUpBeforeLeading()
 }
 
-// planELR: who leaves an ISR that is too small stays eligible, for it has everything that was acknowledged
-// (KIP-966).
-func (c *change) planELR() {
-	if !c.p.elr() || c.hasMinISR() {
+// planELR computes the target ELR. A replica that leaves an ISR which is below the minimum stays eligible,
+// because it has every acknowledged record (KIP-966).
+func (c *changeBuilder) planELR() {
+	if !c.p.elrEnabled() || c.hasMinISR() {
 		c.elr = nil
 		return
 	}
@@ -160,27 +162,30 @@ func (c *change) planELR() {
 
 // hasMinISR reports whether the leader may advance the high watermark with the target ISR, which leaves
 // every other replica behind. Like the leader, it caps the minimum at this partition's replica count.
-func (c *change) hasMinISR() bool { return len(c.isr) >= min(c.p.minISR(c.topic), len(c.replicas)) }
+func (c *changeBuilder) hasMinISR() bool {
+	return len(c.isr) >= min(c.p.minISR(c.topic), len(c.replicas))
+}
 
 // exclude takes a replica out of the ISR and out of this change's election.
-func (c *change) exclude(id NodeID) {
+func (c *changeBuilder) exclude(id NodeID) {
 	c.isr = without(c.isr, id)
 	acceptable := c.acceptable
 	c.acceptable = func(n NodeID) bool { return n != id && acceptable(n) }
 }
 
-// put adds the change's record to o, unless nothing changes.
-func (c *change) put(o *output) {
+// addTo adds the change's record to o, unless nothing changes.
+func (c *changeBuilder) addTo(o *planOutput) {
 	if r := c.build(); r != nil {
-		o.put(r)
+		o.add(r)
 	}
 }
 
-func (c *change) valid(n NodeID) bool {
+// isCleanCandidate reports whether a replica can be elected without losing acknowledged records.
+func (c *changeBuilder) isCleanCandidate(n NodeID) bool {
 	return c.acceptable(n) && (slices.Contains(c.isr, n) || len(c.isr) == 0 && slices.Contains(c.elr, n))
 }
 
-func (c *change) planLeader(r *record.PartitionChange) {
+func (c *changeBuilder) planLeader(r *record.PartitionChange) {
 	leader, unclean := c.elect()
 	if leader == c.old.Leader {
 		return
@@ -202,14 +207,14 @@ func (c *change) planLeader(r *record.PartitionChange) {
 	}
 }
 
-func (c *change) elect() (leader NodeID, unclean bool) {
-	if c.election == electPreferred && len(c.replicas) > 0 && c.valid(c.replicas[0]) {
+func (c *changeBuilder) elect() (leader NodeID, unclean bool) {
+	if c.election == electPreferred && len(c.replicas) > 0 && c.isCleanCandidate(c.replicas[0]) {
 		return c.replicas[0], false
 	}
-	if c.old.Leader != NoNode && c.valid(c.old.Leader) {
+	if c.old.Leader != NoNode && c.isCleanCandidate(c.old.Leader) {
 		return c.old.Leader, false
 	}
-	if i := slices.IndexFunc(c.replicas, c.valid); i >= 0 {
+	if i := slices.IndexFunc(c.replicas, c.isCleanCandidate); i >= 0 {
 		return c.replicas[i], false
 	}
 	if c.leaderIsShuttingDown() && slices.Contains(c.isr, c.old.Leader) {
@@ -230,20 +235,20 @@ func (c *change) elect() (leader NodeID, unclean bool) {
 // canRebuildLostISR reports whether a partition that lost its ISR with its state znode may elect any replica.
 // It may if all are running, because the winner first copies from the others. An Apache broker does not, so
 // a replica that is being added, and may be empty, leaves the decision to the operator.
-func (c *change) canRebuildLostISR() bool {
+func (c *changeBuilder) canRebuildLostISR() bool {
 	return c.p.Rules.ZooKeeper && !c.p.Rules.NoLeaderRecovery && len(c.old.ISR) == 0 &&
 		len(c.old.Adding)+len(c.adding) == 0 &&
 		!slices.ContainsFunc(c.old.Replicas, func(id NodeID) bool { return !c.acceptable(id) })
 }
 
-// putISR: without ELR an ISR never becomes empty. Its last member stays: who else would know what was
-// acknowledged?
-func (c *change) putISR(r *record.PartitionChange) {
-	if len(c.isr) == 0 && !c.p.elr() {
+// setISR sets the record's ISR. Without ELR an ISR never becomes empty: its last member stays, because no
+// other replica is known to have every acknowledged record.
+func (c *changeBuilder) setISR(r *record.PartitionChange) {
+	if len(c.isr) == 0 && !c.p.elrEnabled() {
 		c.isr = c.old.ISR
 	}
 	if !slices.Equal(c.isr, c.old.ISR) {
-		r.ISR = list(c.isr)
+		r.ISR = nonNil(c.isr)
 	}
 	shrank := len(without(c.old.ISR, c.isr...)) > 0
 	if shrank && c.p.Image.MetadataVersion() < mvNoEpochBump && r.Leader == record.NoLeaderChange {
@@ -251,34 +256,37 @@ func (c *change) putISR(r *record.PartitionChange) {
 	}
 }
 
-// putLastKnown remembers who led last when nobody leads, and forgets it when somebody does.
+// setLastKnownELR records the last leader when the partition goes offline, and clears it when there is a
+// leader again.
 //
-// A last leader that an operator elects uncleanly stays listed until it has recovered. That tells it from one
-// that was elected automatically, and would wait for the replicas that the operator has given up.
-func (c *change) putLastKnown(r *record.PartitionChange) {
-	records := c.p.elr() && len(c.old.LastELR) == 0 // Without the feature, an entry is still cleared.
+// If an operator elects the last leader uncleanly, it stays listed until it has recovered. That distinguishes
+// it from one that was elected automatically, which would wait for the replicas that the operator has given
+// up.
+func (c *changeBuilder) setLastKnownELR(r *record.PartitionChange) {
+	mayRecord := c.p.elrEnabled() && len(c.old.LastELR) == 0 // Without the feature, an entry is still cleared.
 	switch {
-	case records && r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped:
+	case mayRecord && r.Leader == NoNode && c.old.Leader != NoNode && c.old.Leader != c.wiped:
 		r.LastKnownELR = []NodeID{c.old.Leader}
-	case records && c.old.Leader == NoNode && len(c.old.ISR) == 1 && len(c.isr) == 0 && c.old.ISR[0] != c.wiped:
+	case mayRecord && c.old.Leader == NoNode && len(c.old.ISR) == 1 && len(c.isr) == 0 &&
+		c.old.ISR[0] != c.wiped:
 		r.LastKnownELR = c.old.ISR // It went offline before the feature was enabled.
 	case c.byOperator && c.recovering && slices.Contains(c.old.LastELR, r.Leader) &&
-		c.p.Image.Broker(r.Leader).catchesUp():
+		c.p.Image.Broker(r.Leader).catchesUpBeforeLeading():
 	case len(c.old.LastELR) > 0 && (r.Leader >= 0 || c.old.Recovering && !c.recovering),
 		slices.Contains(c.old.LastELR, c.wiped):
 		r.LastKnownELR = []NodeID{}
 	}
 }
 
-func (c *change) putReplicas(r *record.PartitionChange) {
+func (c *changeBuilder) setReplicas(r *record.PartitionChange) {
 	if !slices.Equal(c.replicas, c.old.Replicas) {
-		r.Replicas = list(c.replicas)
+		r.Replicas = nonNil(c.replicas)
 	}
 	if !slices.Equal(c.removing, c.old.Removing) {
-		r.Removing = list(c.removing)
+		r.Removing = nonNil(c.removing)
 	}
 	if !slices.Equal(c.adding, c.old.Adding) {
-		r.Adding = list(c.adding)
+		r.Adding = nonNil(c.adding)
 	}
 	if c.p.Image.MetadataVersion() < mvDirectories {
 		return
@@ -309,8 +317,8 @@ func without(in []NodeID, drop ...NodeID) []NodeID {
 	return out
 }
 
-// list makes an empty list a present one.
-func list(in []NodeID) []NodeID {
+// nonNil returns an empty list for nil, which in a record would mean "unchanged".
+func nonNil(in []NodeID) []NodeID {
 	if in == nil {
 		return []NodeID{}
 	}

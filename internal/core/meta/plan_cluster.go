@@ -21,12 +21,12 @@ func (p *Planner) AllocateProducerIDs(broker NodeID, epoch int64) (recs [][]byte
 		return nil, -1, failf(kerr.UnknownServerError,
 			"Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit")
 	}
-	o := p.output()
-	o.put(&record.ProducerIDs{BrokerID: broker, BrokerEpoch: epoch, NextProducerID: start + ProducerBlock})
+	o := p.newOutput()
+	o.add(&record.ProducerIDs{BrokerID: broker, BrokerEpoch: epoch, NextProducerID: start + ProducerBlock})
 	return o.recs, start, Failure{}
 }
 
-// CheckEpoch says whether a broker is the one that registered.
+// CheckEpoch fails unless the broker is registered with that epoch.
 func (p *Planner) CheckEpoch(broker NodeID, epoch int64) Failure {
 	b := p.Image.Broker(broker)
 	switch {
@@ -40,48 +40,49 @@ func (p *Planner) CheckEpoch(broker NodeID, epoch int64) Failure {
 
 // RegisterController plans a controller's registration.
 func (p *Planner) RegisterController(c *Controller) (recs [][]byte, f Failure) {
-	if p.Image.MetadataVersion() < mvControllers {
+	if p.Image.MetadataVersion() < mvControllerRegistration {
 		return nil, failf(kerr.UnsupportedVersion,
 			"The current MetadataVersion is too old to support controller registrations.")
 	}
-	o := p.output()
-	o.put(&record.RegisterController{
+	o := p.newOutput()
+	o.add(&record.RegisterController{
 		ControllerID: c.ID, IncarnationID: c.Incarnation, ZkMigrationReady: c.ZkReady,
 		EndPoints: endpointRecords(c.Endpoints), Features: featureRecords(c.Features),
 	})
 	return o.recs, Failure{}
 }
 
-// UnregisterController plans that a controller is forgotten. Whether it votes is for the caller to know.
+// UnregisterController plans the removal of a controller's registration. It does not check whether the
+// controller is a voter.
 func (p *Planner) UnregisterController(id NodeID) (recs [][]byte, f Failure) {
 	switch {
-	case p.Image.MetadataVersion() < mvUnregister:
+	case p.Image.MetadataVersion() < mvUnregisterController:
 		return nil, failf(kerr.UnsupportedVersion,
 			"The current MetadataVersion is too old to support controller unregistration.")
 	case p.Image.Controller(id) == nil:
 		return nil, failf(kerr.ControllerIDNotRegistered, "Controller ID %d is not currently registered.", id)
 	}
-	o := p.output()
-	o.put(&record.UnregisterController{ControllerID: id})
+	o := p.newOutput()
+	o.add(&record.UnregisterController{ControllerID: id})
 	return o.recs, Failure{}
 }
 
-// NoOp plans nothing but a record that keeps offsets moving.
+// NoOp plans a record that changes nothing but advances the log's offset.
 func (p *Planner) NoOp() [][]byte {
-	o := p.output()
-	o.put(&record.NoOp{})
+	o := p.newOutput()
+	o.add(&record.NoOp{})
 	return o.recs
 }
 
-// Abort plans the end of a metadata transaction that another leader left open.
-func (p *Planner) Abort() [][]byte {
-	o := p.output()
-	o.put(&record.AbortTransaction{Reason: new("Controller failover")})
+// AbortTransaction plans the abort of a metadata transaction that another leader left open.
+func (p *Planner) AbortTransaction() [][]byte {
+	o := p.newOutput()
+	o.add(&record.AbortTransaction{Reason: new("Controller failover")})
 	return o.recs
 }
 
-// Bootstrap plans the first records of an empty log: what formatting wrote down, or the defaults of the
-// newest metadata.version, made to appear at once.
+// Bootstrap plans the first records of an empty log: those that formatting wrote, or else the defaults of the
+// newest metadata.version. If that version has transactions, the records are written in one.
 func (p *Planner) Bootstrap(formatted [][]byte) ([][]byte, error) {
 	recs := formatted
 	if len(recs) == 0 {
@@ -94,22 +95,22 @@ func (p *Planner) Bootstrap(formatted [][]byte) ([][]byte, error) {
 	if err := img.CheckFeatures(0); err != nil {
 		return nil, err
 	}
-	o := &output{mv: img.MetadataVersion()}
-	if o.mv >= mvTransactions {
-		o.put(&record.BeginTransaction{Name: new("Bootstrap records")})
+	o := &planOutput{metadataVersion: img.MetadataVersion()}
+	if o.metadataVersion >= mvTransactions {
+		o.add(&record.BeginTransaction{Name: new("Bootstrap records")})
 	}
 	o.recs = append(o.recs, recs...)
 	if img.Feature(FeatureELR) > 0 && img.Config(ConfigBroker, "")[keyMinISR] == "" {
 		min := strconv.Itoa(max(p.Rules.MinISR, 1))
-		o.put(configRecord(ConfigResource{ConfigBroker, ""}, keyMinISR, &min))
+		o.add(configRecord(ConfigResource{ConfigBroker, ""}, keyMinISR, &min))
 	}
-	if o.mv >= mvTransactions {
-		o.put(&record.EndTransaction{})
+	if o.metadataVersion >= mvTransactions {
+		o.add(&record.EndTransaction{})
 	}
 	return o.recs, nil
 }
 
-// DefaultFeatures are the levels of every feature that a new cluster of that metadata.version has.
+// DefaultFeatures returns the feature levels of a new cluster with that metadata.version.
 func DefaultFeatures(mv int16) map[string]int16 {
 	out := map[string]int16{FeatureMetadata: mv}
 	for _, d := range []struct {
@@ -132,13 +133,14 @@ func DefaultFeatures(mv int16) map[string]int16 {
 	return out
 }
 
-// BootstrapRecords are the records that finalize features: metadata.version first, kraft.version never.
+// BootstrapRecords returns the records that finalize the features, with metadata.version first. It leaves out
+// kraft.version, which is a control record.
 func BootstrapRecords(levels map[string]int16) [][]byte {
-	o := &output{mv: levels[FeatureMetadata]}
-	o.put(&record.FeatureLevel{Name: FeatureMetadata, Level: levels[FeatureMetadata]})
+	o := &planOutput{metadataVersion: levels[FeatureMetadata]}
+	o.add(&record.FeatureLevel{Name: FeatureMetadata, Level: levels[FeatureMetadata]})
 	for _, name := range sortedKeys(levels) {
 		if name != FeatureMetadata && name != FeatureKRaft && levels[name] > 0 {
-			o.put(&record.FeatureLevel{Name: name, Level: levels[name]})
+			o.add(&record.FeatureLevel{Name: name, Level: levels[name]})
 		}
 	}
 	return o.recs

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// ConfigOp is what to do with one key, with the wire's numbers.
+// ConfigOp is an operation on one configuration key. The values are those of the protocol.
 type ConfigOp int8
 
 // The operations of IncrementalAlterConfigs.
@@ -28,32 +28,33 @@ type ConfigChange struct {
 	Value *string
 }
 
-// ResourceChange is what to do with one resource's configuration. Replace: keys that aren't named are
-// deleted.
+// ResourceChange is a change of one resource's configuration. If Replace is set, the keys that Changes does
+// not name are deleted.
 type ResourceChange struct {
 	Resource ConfigResource
 	Changes  []ConfigChange
 	Replace  bool
-	// Direct says that the client asked a controller, so no broker has checked the values against its disks.
+	// Direct is set if the client asked a controller, so that no broker has checked the values against its
+	// disks.
 	Direct bool
 }
 
 const (
-	keyMinISR      = "min.insync.replicas"
-	keyUnclean     = "unclean.leader.election.enable"
-	keyCordoned    = "cordoned.log.dirs"
-	maxConfigValue = 32767
+	keyMinISR           = "min.insync.replicas"
+	keyUnclean          = "unclean.leader.election.enable"
+	keyCordoned         = "cordoned.log.dirs"
+	maxConfigValueBytes = 32767
 )
 
-// AlterConfigs plans changes of configurations; results are in the order of the request, and each resource
-// stands alone.
+// AlterConfigs plans changes of configurations. The results are in the order of the request, and each
+// resource succeeds or fails independently.
 func (p *Planner) AlterConfigs(in []ResourceChange) (recs [][]byte, results []Failure) {
-	o := p.output()
+	o := p.newOutput()
 	count := map[ConfigResource]int{}
 	for i := range in {
 		count[in[i].Resource]++
 	}
-	var minISR []ConfigResource
+	var changedMinISR []ConfigResource
 	for i := range in {
 		if f := p.authorize(in[i].Resource.ACLResource()); !f.OK() {
 			results = append(results, f)
@@ -68,26 +69,26 @@ func (p *Planner) AlterConfigs(in []ResourceChange) (recs [][]byte, results []Fa
 		if !f.OK() {
 			o.recs = o.recs[:n]
 		} else if touched {
-			minISR = append(minISR, in[i].Resource)
+			changedMinISR = append(changedMinISR, in[i].Resource)
 		}
 		results = append(results, f)
 	}
-	p.clearELR(o, minISR)
+	p.clearELR(o, changedMinISR)
 	return o.recs, results
 }
 
 // clearELR drops the eligible leaders that were chosen under another min.insync.replicas.
-func (p *Planner) clearELR(o *output, changed []ConfigResource) {
-	if !p.elr() {
+func (p *Planner) clearELR(o *planOutput, changed []ConfigResource) {
+	if !p.elrEnabled() {
 		return
 	}
 	for _, r := range changed {
 		switch {
 		case r.Kind == ConfigTopic:
-			o.put(&record.ClearELR{TopicName: r.Name})
+			o.add(&record.ClearELR{TopicName: r.Name})
 			keepOfflineCandidates(o, p.Image.Topic(r.Name))
 		case r.Kind == ConfigBroker && r.Name == "":
-			o.put(&record.ClearELR{})
+			o.add(&record.ClearELR{})
 			for t := range p.Image.Topics() {
 				keepOfflineCandidates(o, t)
 			}
@@ -98,7 +99,7 @@ func (p *Planner) clearELR(o *output, changed []ConfigResource) {
 // keepOfflineCandidates restores one eligible leader for each offline partition after a ClearELR record.
 // Without it, lowering min.insync.replicas during an outage would leave only an unclean election. A single
 // candidate is safe under any minimum, because the high watermark cannot move before it is elected.
-func keepOfflineCandidates(o *output, t *Topic) {
+func keepOfflineCandidates(o *planOutput, t *Topic) {
 	for n, part := range t.Partitions {
 		if len(part.ISR) > 0 || len(part.ELR)+len(part.LastELR) == 0 {
 			continue
@@ -106,11 +107,11 @@ func keepOfflineCandidates(o *output, t *Topic) {
 		r := record.NewPartitionChange()
 		r.TopicID, r.PartitionID = t.ID, int32(n)
 		r.ELR, r.LastKnownELR = part.ELR[max(len(part.ELR)-1, 0):], part.LastELR
-		o.put(r)
+		o.add(r)
 	}
 }
 
-func (p *Planner) alterConfig(o *output, in *ResourceChange) (f Failure, minISR bool) {
+func (p *Planner) alterConfig(o *planOutput, in *ResourceChange) (f Failure, touchedMinISR bool) {
 	if f = p.checkResource(in.Resource); !f.OK() {
 		return f, false
 	}
@@ -119,7 +120,7 @@ func (p *Planner) alterConfig(o *output, in *ResourceChange) (f Failure, minISR 
 	if values == nil {
 		values = map[string]string{}
 	}
-	var names []string // in the order of the records
+	var names []string // The keys to write, in the order of the records.
 	for _, c := range in.Changes {
 		if f = p.alterKey(in.Resource, c, values); !f.OK() {
 			return f, false
@@ -140,7 +141,7 @@ func (p *Planner) alterConfig(o *output, in *ResourceChange) (f Failure, minISR 
 	if f = p.validateConfig(in.Resource, values); !f.OK() {
 		return f, false
 	}
-	return p.putConfigs(o, in.Resource, names, values)
+	return p.addConfigRecords(o, in.Resource, names, values)
 }
 
 // cordonsMore reports whether a broker's new configuration cordons a directory that the old one does not.
@@ -163,7 +164,7 @@ func (p *Planner) validateConfig(r ConfigResource, values map[string]string) Fai
 	}
 	if p.Rules.Validate != nil {
 		if err := p.Rules.Validate(r, values); err != nil {
-			return refused(err)
+			return validationFailure(err)
 		}
 	}
 	if r.Kind == ConfigTopic && p.Image.Topic(r.Name) == nil {
@@ -172,8 +173,9 @@ func (p *Planner) validateConfig(r ConfigResource, values map[string]string) Fai
 	return Failure{}
 }
 
-func (p *Planner) putConfigs(
-	o *output, res ConfigResource, names []string, values map[string]string,
+// addConfigRecords adds a record for each of the named keys whose value differs from the image's.
+func (p *Planner) addConfigRecords(
+	o *planOutput, res ConfigResource, names []string, values map[string]string,
 ) (f Failure, touchedMinISR bool) {
 	old := p.Image.Config(res.Kind, res.Name)
 	for _, name := range names {
@@ -184,24 +186,26 @@ func (p *Planner) putConfigs(
 		if had == has && was == is && (res.Kind != ConfigBroker || !has) {
 			continue
 		}
-		if f := p.checkMinISR(res, name, has); !f.OK() {
+		if f := p.checkKeyAllowed(res, name, has); !f.OK() {
 			return f, false
 		}
 		r := configRecord(res, name, nil)
 		if has {
 			r.Value = &is
 		}
-		o.put(r)
+		o.add(r)
 		touchedMinISR = touchedMinISR || name == keyMinISR
 	}
 	return Failure{}, touchedMinISR
 }
 
-func (p *Planner) checkMinISR(res ConfigResource, name string, has bool) Failure {
+// checkKeyAllowed refuses the changes of cordoned.log.dirs and min.insync.replicas that the finalized
+// features forbid. has is false if the key is being removed.
+func (p *Planner) checkKeyAllowed(res ConfigResource, name string, has bool) Failure {
 	if name == keyCordoned && !p.Image.Cordons() {
 		return failf(kerr.InvalidConfig, "The cordoned.log.dirs configuration value cannot be set because it requires metadata.version >= %d", mvCordoned)
 	}
-	if name != keyMinISR || res.Kind != ConfigBroker || !p.elr() {
+	if name != keyMinISR || res.Kind != ConfigBroker || !p.elrEnabled() {
 		return Failure{}
 	}
 	if res.Name != "" {
@@ -221,7 +225,7 @@ func (p *Planner) alterKey(res ConfigResource, c ConfigChange, values map[string
 		return Failure{}
 	case c.Op < OpSet || c.Op > OpSubtract:
 		return failf(kerr.InvalidRequest, "Unknown alter config op code %d", c.Op)
-	case c.Value != nil && len(*c.Value) > maxConfigValue:
+	case c.Value != nil && len(*c.Value) > maxConfigValueBytes:
 		return valueTooLong()
 	case c.Op == OpSet:
 		values[c.Name] = *c.Value
@@ -236,10 +240,10 @@ func valueTooLong() Failure {
 }
 
 func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[string]string) Failure {
-	var def string
+	var defaultValue string
 	var isList bool
 	if p.Rules.ListKeys != nil {
-		def, isList = p.Rules.ListKeys(res.Kind, c.Name)
+		defaultValue, isList = p.Rules.ListKeys(res.Kind, c.Name)
 	}
 	if !isList {
 		op := "APPEND"
@@ -248,14 +252,14 @@ func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[strin
 		}
 		return failf(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.", op, c.Name)
 	}
-	now, set := values[c.Name]
+	current, set := values[c.Name]
 	if !set {
-		now = def
+		current = defaultValue
 	}
-	items := splitList(now)
+	items := splitList(current)
 	changed := splitList(deref(c.Value))
 	if len(changed) == 0 {
-		changed = []string{""} // which Validate refuses
+		changed = []string{""} // Rules.Validate refuses the empty item.
 	}
 	for _, v := range changed {
 		i := slices.Index(items, v)
@@ -267,7 +271,7 @@ func (p *Planner) alterList(res ConfigResource, c ConfigChange, values map[strin
 		}
 	}
 	joined := strings.Join(items, ",")
-	if c.Op == OpAppend && len(joined) > maxConfigValue {
+	if c.Op == OpAppend && len(joined) > maxConfigValueBytes {
 		return valueTooLong()
 	}
 	values[c.Name] = joined

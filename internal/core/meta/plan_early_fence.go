@@ -7,7 +7,7 @@ import "slices"
 func (p *Planner) MayFenceEarly(id NodeID) bool {
 	for t := range p.Image.Topics() {
 		for _, part := range t.Partitions {
-			if len(part.ISR) == 1 && part.ISR[0] == id && len(part.Replicas) > 1 && p.unclean(t.Name) {
+			if len(part.ISR) == 1 && part.ISR[0] == id && len(part.Replicas) > 1 && p.allowsUncleanElection(t.Name) {
 				return false
 			}
 		}
@@ -15,8 +15,8 @@ func (p *Planner) MayFenceEarly(id NodeID) bool {
 	return true
 }
 
-// LeavesISRTo reports whether removing broker id from its ISRs would leave one with only brokers of others.
-func (i *Image) LeavesISRTo(id NodeID, others []NodeID) bool {
+// LeavesISROnlyTo reports whether removing broker id would leave an ISR whose members are all among others.
+func (i *Image) LeavesISROnlyTo(id NodeID, others []NodeID) bool {
 	remains := func(member NodeID) bool { return member != id && !slices.Contains(others, member) }
 	for t := range i.Topics() {
 		for _, part := range t.Partitions {
@@ -29,19 +29,21 @@ func (i *Image) LeavesISRTo(id NodeID, others []NodeID) bool {
 }
 
 // MayRegisterEarly reports whether a restarted broker should leave its ISRs before its old session has
-// expired. It should not if a silent member would then remain a candidate for leader, in the ISR or the ELR:
-// if that one stays down, nobody can lead. A member that is neither running nor silent waits to register too.
+// expired. It should not if a silent member would then remain a candidate for leader, in the ISR or the ELR,
+// because the partition would have no leader for as long as that member stays down. A member that is neither
+// running nor silent is also waiting to register.
 //
-// A broker that does not catch up is not kept as a candidate, because it may have lost records. Nor is one
-// that returns without a log directory, because it could not lead the partitions that were there.
+// A broker without FeatureCatchUp is not kept as a candidate, because it may have lost records. Nor is one
+// that returns without one of its log directories, because it could not lead the partitions that were there.
 func (p *Planner) MayRegisterEarly(b *Broker, running, silent func(NodeID) bool) bool {
 	missing := func(dir UUID) bool { return !b.dirOnline(dir) }
-	if old := p.Image.Broker(b.ID); !b.catchesUp() || old != nil && slices.ContainsFunc(old.LogDirs, missing) {
+	if old := p.Image.Broker(b.ID); !b.catchesUpBeforeLeading() ||
+		old != nil && slices.ContainsFunc(old.LogDirs, missing) {
 		return true
 	}
 	for t := range p.Image.Topics() {
-		candidates := 1 // how many of the last members to leave an ISR remain candidates
-		if p.elr() {
+		candidates := 1 // This many of the last members to leave an ISR remain candidates.
+		if p.elrEnabled() {
 			candidates = p.minISR(t)
 		}
 		for _, part := range t.Partitions {

@@ -13,7 +13,7 @@ func TestMayFenceEarlyUnlessAnUncleanElectionCouldFollow(t *testing.T) {
 		replicas, isr ids
 		unclean, want bool
 	}{
-		"the last in sync":          {ids{1, 2}, ids{1}, true, false},
+		"the last in-sync replica":  {ids{1, 2}, ids{1}, true, false},
 		"clean elections only":      {ids{1, 2}, ids{1}, false, true},
 		"another is in sync":        {ids{1, 2}, ids{1, 2}, true, true},
 		"only another is in sync":   {ids{1, 2}, ids{2}, true, true},
@@ -26,7 +26,7 @@ func TestMayFenceEarlyUnlessAnUncleanElectionCouldFollow(t *testing.T) {
 	}
 }
 
-func TestLeavesISRTo(t *testing.T) {
+func TestLeavesISROnlyTo(t *testing.T) {
 	type ids = []meta.NodeID
 	for name, tc := range map[string]struct {
 		isr  ids
@@ -37,7 +37,7 @@ func TestLeavesISRTo(t *testing.T) {
 		"the last member":        {ids{1}, false},
 		"not a member":           {ids{2, 3}, false},
 	} {
-		if imageWithISR(t, ids{1, 2, 3, 4}, tc.isr).LeavesISRTo(1, ids{2, 3}) != tc.want {
+		if imageWithISR(t, ids{1, 2, 3, 4}, tc.isr).LeavesISROnlyTo(1, ids{2, 3}) != tc.want {
 			t.Errorf("%s: got %t", name, !tc.want)
 		}
 	}
@@ -53,11 +53,11 @@ func TestMayRegisterEarlyUnlessOnlySilentBrokersWouldRemain(t *testing.T) {
 		features map[string]meta.FeatureRange
 		want     bool
 	}{
-		"the other is silent":   {ids{1, 2}, catchesUp, false},
-		"one other is alive":    {ids{1, 2, 3}, catchesUp, true},
-		"the last in sync":      {ids{1}, catchesUp, true},
-		"not in sync":           {ids{2, 4}, catchesUp, true},
-		"it would not catch up": {ids{1, 2}, nil, true},
+		"the other is silent":      {ids{1, 2}, catchesUp, false},
+		"one other is alive":       {ids{1, 2, 3}, catchesUp, true},
+		"the last in-sync replica": {ids{1}, catchesUp, true},
+		"not in sync":              {ids{2, 4}, catchesUp, true},
+		"it would not catch up":    {ids{1, 2}, nil, true},
 	} {
 		p := &meta.Planner{Image: imageWithISR(t, ids{1, 2, 3, 4}, tc.isr)}
 		if p.MayRegisterEarly(&meta.Broker{ID: 1, Features: tc.features}, running, silent) != tc.want {
@@ -75,10 +75,10 @@ func TestMayRegisterEarlyUnlessASilentBrokerWouldJoinTheELR(t *testing.T) {
 		isr  ids
 		want bool
 	}{
-		"one other is waiting":   {ids{1, 2, 3}, false},
-		"two others are waiting": {ids{1, 2, 3, 5}, true},
-		"one other is running":   {ids{1, 2, 4}, true},
-		"it joins in every case": {ids{1, 2}, true},
+		"one other is waiting":        {ids{1, 2, 3}, false},
+		"two others are waiting":      {ids{1, 2, 3, 5}, true},
+		"one other is running":        {ids{1, 2, 4}, true},
+		"the silent one joins anyway": {ids{1, 2}, true},
 	} {
 		img, _, err := imageWithISR(t, ids{1, 2, 3, 4, 5}, tc.isr).Apply(2, 1, 0,
 			encode(&record.FeatureLevel{Name: meta.FeatureELR, Level: 1}))

@@ -8,14 +8,14 @@ import (
 // Growth is one broker's record of whether it may add replicas to an internal topic. A positive value is the
 // number of replicas, over all partitions, that the topic had when the broker last looked.
 //
-// Growth only makes up for brokers that did not exist yet. It never removes a replica, so a topic that loses
-// one has been reassigned by an operator, and its growth ends.
+// Replicas are added only to make up for brokers that did not exist when the topic was created, and are never
+// removed. So a topic that loses a replica has been reassigned by an operator, and its growth ends.
 type Growth int
 
 // The values of Growth other than a number of replicas.
 const (
-	GrowthUnknown Growth = 0  // the broker has not seen the topic before
-	GrowthEnded   Growth = -1 // the topic is the operator's
+	GrowthUnknown Growth = 0  // The broker has not seen the topic before.
+	GrowthEnded   Growth = -1 // Only an operator changes the topic's replicas from now on.
 )
 
 // GrowthInput is what a broker knows about an internal topic besides the metadata.
@@ -23,7 +23,7 @@ type GrowthInput struct {
 	Self     NodeID
 	Previous Growth
 	Factor   int // the configured replication factor
-	// MayPredateCluster says that the topic existed when Self started, or that Self created it as a lone node.
+	// MayPredateCluster is set if the topic existed when Self started, or if Self created it as the only node.
 	MayPredateCluster bool
 }
 
@@ -45,7 +45,7 @@ func (i *Image) ReviewGrowth(t *Topic, in GrowthInput) Growth {
 		growing = true
 	case in.Previous == GrowthUnknown && adding && !removing: // A release that kept no record was growing it.
 		growing = in.MayPredateCluster && replicas <= in.Factor*partitions
-	case in.Previous == GrowthUnknown: // It has a replica on every broker there is, or there was.
+	case in.Previous == GrowthUnknown: // It grows if it has one replica, or one on every broker.
 		growing = in.MayPredateCluster && replicas < in.Factor*partitions &&
 			(replicas == partitions || replicas == brokers*partitions)
 	default:

@@ -14,12 +14,12 @@ type MorePartitions struct {
 	Name        string
 	Count       int32
 	Assignments [][]NodeID
-	Assigned    bool // Assignments was in the request, perhaps empty
+	Assigned    bool // The request has a list of assignments, which may be empty.
 }
 
-// CreatePartitions plans more partitions; results are in the order of the request.
+// CreatePartitions plans additional partitions. The results are in the order of the request.
 func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results []TopicResult) {
-	o := p.output()
+	o := p.newOutput()
 	count, total, denied := map[string]int{}, 0, make([]bool, len(in))
 	for i := range in {
 		count[in[i].Name]++
@@ -28,7 +28,7 @@ func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results 
 			total += max(int(in[i].Count)-len(t.Partitions), 0)
 		}
 	}
-	place := p.placer()
+	pl := p.newPlacer()
 	for i := range in {
 		r := TopicResult{Name: in[i].Name}
 		switch {
@@ -36,10 +36,10 @@ func (p *Planner) CreatePartitions(in []MorePartitions) (recs [][]byte, results 
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
 		case denied[i]:
 			r.Code = kerr.TopicAuthorizationFailed
-		case total > maxPartitions:
+		case total > maxPartitionsPerRequest:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 		default:
-			r.Failure = p.addPartitions(o, &in[i], place)
+			r.Failure = p.addPartitions(o, &in[i], pl)
 		}
 		results = append(results, r)
 	}
@@ -51,42 +51,42 @@ func IsInternalTopic(name string) bool {
 	return name == "__consumer_offsets" || name == "__transaction_state" || name == ShareStateTopic
 }
 
-func (p *Planner) addPartitions(o *output, in *MorePartitions, place *placer) Failure {
+func (p *Planner) addPartitions(o *planOutput, in *MorePartitions, pl *placer) Failure {
 	t := p.Image.Topic(in.Name)
 	if t == nil || len(t.Partitions) == 0 {
 		return Failure{Code: kerr.UnknownTopicOrPartition}
 	}
-	have := len(t.Partitions)
+	current := len(t.Partitions)
 	switch {
-	case int(in.Count) == have:
-		return failf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
-	case int(in.Count) < have:
+	case int(in.Count) == current:
+		return failf(kerr.InvalidPartitions, "Topic already has %d partition(s).", current)
+	case int(in.Count) < current:
 		return failf(kerr.InvalidPartitions,
-			"The topic %s currently has %d partition(s); %d would not be an increase.", in.Name, have, in.Count)
+			"The topic %s currently has %d partition(s); %d would not be an increase.", in.Name, current, in.Count)
 	case IsInternalTopic(in.Name):
 		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where each coordinator's state is, so offsets and transactions would be lost.", in.Name)
 	case in.Name == "__remote_log_metadata":
 		return failf(kerr.InvalidPartitions, "The partitions of %s cannot be changed: their number decides where each remote segment is recorded, so tiered records would become unreadable.", in.Name)
-	case in.Assigned && len(in.Assignments) != int(in.Count)-have:
+	case in.Assigned && len(in.Assignments) != int(in.Count)-current:
 		return badAssignment(
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
-			int(in.Count)-have, len(in.Assignments))
+			int(in.Count)-current, len(in.Assignments))
 	}
 	rf := len(t.Partitions[0].Replicas)
 	placement, f := in.Assignments, Failure{}
 	if in.Assigned {
-		f = p.checkAssignments(in.Assignments, rf, have)
+		f = p.checkAssignments(in.Assignments, rf, current)
 	} else {
-		placement, f = place.place(int(in.Count)-have, rf)
+		placement, f = pl.place(int(in.Count)-current, rf)
 	}
 	if f.OK() {
-		f = p.mutate(len(placement))
+		f = p.chargeMutationQuota(len(placement))
 	}
 	if !f.OK() {
 		return f
 	}
 	for n, replicas := range placement {
-		o.put(p.newPartition(replicas).record(t.ID, int32(have+n)))
+		o.add(p.newPartition(replicas).record(t.ID, int32(current+n)))
 	}
 	return Failure{}
 }
@@ -100,7 +100,7 @@ func (p *Planner) checkAssignments(in [][]NodeID, rf, first int) Failure {
 			return badAssignment("The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
 				len(replicas), rf)
 		}
-		if !slices.ContainsFunc(replicas, p.active) {
+		if !slices.ContainsFunc(replicas, p.isActive) {
 			return badAssignment("All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", first+i)
 		}
 	}
@@ -114,7 +114,7 @@ type ISRChange struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	ISR            []NodeID
-	Epochs         []int64 // broker epochs of ISR, -1 where not told
+	Epochs         []int64 // The broker epoch of each member of ISR, or -1 if it is unknown.
 	Recovering     bool
 }
 
@@ -143,7 +143,7 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 		}
 		return recs, ISRResult{Code: code}
 	}
-	c := p.change(t, in.Partition)
+	c := p.newChange(t, in.Partition)
 	c.isr, c.recovering = in.ISR, in.Recovering
 	r := c.build()
 	if r == nil {
@@ -153,8 +153,8 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 	if err != nil {
 		return nil, ISRResult{Code: kerr.UnknownServerError}
 	}
-	o := p.output()
-	o.put(r)
+	o := p.newOutput()
+	o.add(r)
 	if after.Leader != part.Leader {
 		return o.recs, ISRResult{Code: kerr.NewLeaderElected}
 	}
@@ -165,9 +165,9 @@ func (p *Planner) AlterPartition(broker NodeID, in *ISRChange) (recs [][]byte, r
 // replica, so a delayed copy of the same request must not succeed once that replica is unfenced again: it
 // would enter the ISR without the records committed in between.
 func (p *Planner) bumpPartitionEpoch(t *Topic, index int32) [][]byte {
-	r, o := record.NewPartitionChange(), p.output()
+	r, o := record.NewPartitionChange(), p.newOutput()
 	r.TopicID, r.PartitionID, r.ISR = t.ID, index, t.Partitions[index].ISR
-	o.put(r)
+	o.add(r)
 	return o.recs
 }
 
@@ -176,7 +176,7 @@ func (p *Planner) checkISR(broker NodeID, part *Partition, in *ISRChange) kerr.C
 	case p.Rules.ZooKeeper && in.LeaderEpoch < part.LeaderEpoch:
 		return kerr.FencedLeaderEpoch // The partition epoch of a restored state begins again at 0.
 	case in.LeaderEpoch > part.LeaderEpoch, in.PartitionEpoch > part.PartitionEpoch:
-		return kerr.NotController // the sender has seen more than we have
+		return kerr.NotController // The sender has newer metadata than this controller.
 	case in.LeaderEpoch < part.LeaderEpoch:
 		return kerr.FencedLeaderEpoch
 	case broker != part.Leader:
@@ -215,13 +215,13 @@ func (p *Planner) ElectLeader(name string, index int32, unclean bool) (recs [][]
 	if part == nil {
 		return nil, failf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", name, index)
 	}
-	if unclean && part.Recovering && p.Image.Broker(part.Leader).catchesUp() {
+	if unclean && part.Recovering && p.Image.Broker(part.Leader).catchesUpBeforeLeading() {
 		return p.stopWaitingForReplicas(t, index), Failure{}
 	}
 	if unclean && part.Leader != NoNode || !unclean && part.Leader == part.PreferredLeader() {
 		return nil, failf(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
-	c := p.change(t, index)
+	c := p.newChange(t, index)
 	c.election = electPreferred
 	if unclean {
 		c.election, c.byOperator = electUnclean, true
@@ -233,21 +233,22 @@ func (p *Planner) ElectLeader(name string, index int32, unclean bool) (recs [][]
 	if r == nil {
 		return nil, failf(kerr.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	}
-	o := p.output()
-	o.put(r)
+	o := p.newOutput()
+	o.add(r)
 	return o.recs, Failure{}
 }
 
-// stopWaitingForReplicas tells a leader that is catching up to make do with the live replicas. Otherwise
-// only the leader itself clears the recovery state, so it takes that change for the operator's order.
+// stopWaitingForReplicas tells a leader that is catching up to use only the live replicas. It does so by
+// clearing the recovery state. Normally only the leader clears that state, so it recognizes the operator's
+// request.
 func (p *Planner) stopWaitingForReplicas(t *Topic, index int32) [][]byte {
-	o, c := p.output(), p.change(t, index)
+	o, c := p.newOutput(), p.newChange(t, index)
 	c.recovering = false
-	c.put(o)
+	c.addTo(o)
 	return o.recs
 }
 
-// AssignDirectory plans that a replica is in a directory, as its broker found.
+// AssignDirectory plans the record of the directory in which a broker has found its replica.
 func (p *Planner) AssignDirectory(
 	broker NodeID, topic UUID, index int32, dir UUID,
 ) (recs [][]byte, code kerr.Code) {
@@ -262,7 +263,7 @@ func (p *Planner) AssignDirectory(
 	if !slices.Contains(part.Replicas, broker) {
 		return nil, kerr.NotLeaderOrFollower
 	}
-	c := p.change(t, index)
+	c := p.newChange(t, index)
 	c.dirs[broker] = dir
 	switch b, old := p.Image.Broker(broker), part.dirOf(broker); {
 	case !b.dirOnline(dir):
@@ -272,12 +273,12 @@ func (p *Planner) AssignDirectory(
 		// The old directory is gone. After a clean shutdown the log was probably moved by hand, but any
 		// other eligible replica is a safer choice.
 		c.uncleanShutdown = broker
-	case !slices.Contains(part.ISR, broker) && !b.catchesUp():
+	case !slices.Contains(part.ISR, broker) && !b.catchesUpBeforeLeading():
 		c.exclude(broker)
 		c.wiped = broker
 	}
-	o := p.output()
-	c.put(o)
+	o := p.newOutput()
+	c.addTo(o)
 	return o.recs, kerr.None
 }
 

@@ -8,39 +8,40 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// placer spreads replicas over racks and brokers as Apache's striped placement does:
-// partition n starts one rack and one broker further than partition n-1, from a random start, so that
-// leaders and replicas are balanced and no rack holds two replicas while another has none.
+// placer spreads replicas over racks and brokers, as Apache's striped placement does. From a random start,
+// each partition begins one rack and one broker further than the previous one. So leaders and replicas are
+// balanced, and no rack holds two replicas of a partition while another has none.
 type placer struct {
-	r        *rand.Rand
-	racks    []*rack
-	offset   int // rack of the next partition's first replica
-	brokers  int
-	unfenced int
-	placed   int // partitions so far
-	shuffled int // placed at the last shuffle
+	rand       *rand.Rand
+	racks      []*rack
+	nextRack   int // The rack of the next partition's first replica.
+	brokers    int
+	unfenced   int
+	placed     int // The number of partitions placed so far.
+	shuffledAt int // The value of placed at the last shuffle.
 }
 
 type rack struct {
-	unfenced, fenced ring
-	leads            int // place in unfenced of the next first replica
+	unfenced, fenced brokerRing
+	nextLeader       int // The position in unfenced of this rack's next leader.
 }
 
-// ring is brokers in an order that starts one further for each partition that takes any of them.
-type ring struct {
+// brokerRing is a circular list of brokers. Each partition that takes any of them starts one position
+// further.
+type brokerRing struct {
 	ids       []NodeID
-	partition int // the newest that took one, from 1
-	offset    int // of its first
-	next      int // how many it took
+	partition int // The number of the latest partition that took a broker, counted from 1.
+	offset    int // The position at which that partition started.
+	used      int // How many positions that partition has used.
 }
 
-func (l *ring) take(partition int, taken []NodeID) (NodeID, bool) {
+func (l *brokerRing) take(partition int, taken []NodeID) (NodeID, bool) {
 	if l.partition != partition && len(l.ids) > 0 {
-		l.partition, l.next, l.offset = partition, 0, (l.offset+1)%len(l.ids)
+		l.partition, l.used, l.offset = partition, 0, (l.offset+1)%len(l.ids)
 	}
-	for l.next < len(l.ids) {
-		n := l.ids[(l.offset+l.next)%len(l.ids)]
-		l.next++
+	for l.used < len(l.ids) {
+		n := l.ids[(l.offset+l.used)%len(l.ids)]
+		l.used++
 		if !slices.Contains(taken, n) {
 			return n, true
 		}
@@ -48,7 +49,7 @@ func (l *ring) take(partition int, taken []NodeID) (NodeID, bool) {
 	return NoNode, false
 }
 
-func (l *ring) shuffle(r *rand.Rand) {
+func (l *brokerRing) shuffle(r *rand.Rand) {
 	r.Shuffle(len(l.ids), func(i, j int) { l.ids[i], l.ids[j] = l.ids[j], l.ids[i] })
 	l.offset = 0
 	if len(l.ids) > 0 {
@@ -56,9 +57,9 @@ func (l *ring) shuffle(r *rand.Rand) {
 	}
 }
 
-// placer makes a placer over the brokers that may get replicas now. A broker that has completed its
+// newPlacer returns a placer over the brokers that may get replicas now. A broker that has completed its
 // controlled shutdown is fenced, and counts like any other that is down.
-func (p *Planner) placer() *placer {
+func (p *Planner) newPlacer() *placer {
 	return newPlacer(p.Rand, func(yield func(*Broker) bool) {
 		for b := range p.Image.Brokers() {
 			shuttingDown := b.InControlledShutdown && !b.Fenced
@@ -70,7 +71,7 @@ func (p *Planner) placer() *placer {
 }
 
 func newPlacer(r *rand.Rand, brokers iter.Seq[*Broker]) *placer {
-	pl := &placer{r: r}
+	pl := &placer{rand: r}
 	byName := map[string]*rack{}
 	for b := range brokers {
 		k := byName[b.Rack]
@@ -101,18 +102,18 @@ func (b *Broker) allCordoned() bool {
 }
 
 func (pl *placer) shuffle() {
-	pl.shuffled = pl.placed
+	pl.shuffledAt = pl.placed
 	for _, k := range pl.racks {
-		k.unfenced.shuffle(pl.r)
-		k.fenced.shuffle(pl.r)
+		k.unfenced.shuffle(pl.rand)
+		k.fenced.shuffle(pl.rand)
 	}
 	if len(pl.racks) > 0 {
-		pl.offset = pl.r.IntN(len(pl.racks))
+		pl.nextRack = pl.rand.IntN(len(pl.racks))
 	}
 }
 
-// Spread proposes replicas for the partitions of a topic on some brokers, as a new topic gets them. Of the
-// brokers it looks at id, rack and whether they are fenced.
+// Spread proposes replicas on the given brokers, in the way that a new topic gets them. It reads only each
+// broker's ID, Rack and Fenced.
 func Spread(r *rand.Rand, brokers []*Broker, partitions, replicas int) ([][]NodeID, Failure) {
 	return newPlacer(r, slices.Values(brokers)).spread(partitions, replicas)
 }
@@ -139,28 +140,29 @@ func (pl *placer) spread(partitions, replicas int) ([][]NodeID, Failure) {
 	}
 	out := make([][]NodeID, partitions)
 	for i := range out {
-		out[i] = pl.one(replicas)
+		out[i] = pl.placePartition(replicas)
 	}
 	return out, Failure{}
 }
 
-func (pl *placer) one(replicas int) []NodeID {
-	if pl.placed-pl.shuffled == pl.unfenced && pl.unfenced > 1 {
+func (pl *placer) placePartition(replicas int) []NodeID {
+	if pl.placed-pl.shuffledAt == pl.unfenced && pl.unfenced > 1 {
 		pl.shuffle()
 	}
 	pl.placed++
 	out := make([]NodeID, 0, replicas)
-	first := pl.offset
+	first := pl.nextRack
 	for {
-		// First replicas lead: they go round by themselves, so that each broker of a rack leads equally often.
+		// The first replica is the leader. It has a rotation of its own, so that the brokers of a rack lead equally
+		// often.
 		if k := pl.racks[first]; len(k.unfenced.ids) > 0 {
-			out = append(out, k.unfenced.ids[k.leads%len(k.unfenced.ids)])
-			k.leads++
+			out = append(out, k.unfenced.ids[k.nextLeader%len(k.unfenced.ids)])
+			k.nextLeader++
 			break
 		}
 		first = (first + 1) % len(pl.racks)
 	}
-	for at, skipped := pl.offset, false; len(out) < replicas; at = (at + 1) % len(pl.racks) {
+	for at, skipped := pl.nextRack, false; len(out) < replicas; at = (at + 1) % len(pl.racks) {
 		if at == first && !skipped {
 			skipped = true
 			continue
@@ -172,6 +174,6 @@ func (pl *placer) one(replicas int) []NodeID {
 			out = append(out, n)
 		}
 	}
-	pl.offset = (pl.offset + 1) % len(pl.racks)
+	pl.nextRack = (pl.nextRack + 1) % len(pl.racks)
 	return out
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// The parts of whom a client quota is for.
+// These are the types of the components of a quota entity.
 const (
 	QuotaUser   = "user"
 	QuotaClient = "client-id"
@@ -24,48 +24,49 @@ type QuotaOp struct {
 	Remove bool
 }
 
-// QuotaChange is what to do with the quotas of one entity.
+// QuotaChange is a change of the quotas of one entity.
 type QuotaChange struct {
 	Entity []record.QuotaEntity
 	Ops    []QuotaOp
-	// Unresolved is an address among the entity's names that is neither an IP nor resolves to one, "" for none:
-	// who plans can't look names up.
+	// Unresolved is the entity's host name if it does not resolve, and otherwise empty. The caller sets it,
+	// because the planner cannot look up names.
 	Unresolved string
 }
 
-// QuotaResult is what became of the changes of one entity.
+// QuotaResult is the outcome of the changes of one entity.
 type QuotaResult struct {
 	Entity []record.QuotaEntity
 	Failure
 }
 
-// quotaKeys are the keys of clients' quotas: the largest value where it has to be whole, 0 where it may be
-// any. Quotas of addresses have one key.
-var quotaKeys = map[string]float64{
+// clientQuotaLimits maps each quota key of users and clients to its largest value, if the value must be a
+// whole number, and otherwise to 0. IP addresses have only ipQuotaKey.
+var clientQuotaLimits = map[string]float64{
 	"producer_byte_rate": math.MaxInt64, "consumer_byte_rate": math.MaxInt64,
 	"request_percentage": 0, "controller_mutation_rate": 0,
 }
 
 const (
 	ipQuotaKey = "connection_creation_rate"
-	// quotaFraction is by how much a value may miss a whole number.
-	quotaFraction = 1e-6
+	// wholeNumberTolerance is how far a value may be from a whole number and still count as one.
+	wholeNumberTolerance = 1e-6
 )
 
-// AlterQuotas plans changes of client quotas; there is one result for each entity, in the order of their
-// first change, and each entity stands alone. Of an entity that is named twice the first change holds.
+// AlterQuotas plans changes of client quotas. There is one result for each entity, in the order of first
+// mention, and each entity succeeds or fails independently. If an entity is named twice, its first change is
+// made although its result is an error.
 func (p *Planner) AlterQuotas(in []QuotaChange) (recs [][]byte, results []QuotaResult) {
-	o := p.output()
-	at := map[string]int{}
+	o := p.newOutput()
+	resultIndex := map[string]int{}
 	for i := range in {
 		c := &in[i]
-		entity := lastOfType(c.Entity)
-		name := entityName(entity)
-		if n, twice := at[name]; twice {
+		entity := normalizeEntity(c.Entity)
+		name := entityKey(entity)
+		if n, twice := resultIndex[name]; twice {
 			results[n].Failure = duplicateEntity(entity)
 			continue
 		}
-		at[name] = len(results)
+		resultIndex[name] = len(results)
 		r := QuotaResult{Entity: entity, Failure: checkQuotaEntity(entity)}
 		if r.OK() && c.Unresolved != "" {
 			r.Failure = failf(kerr.InvalidRequest, "%s is not a valid IP or resolvable host.", c.Unresolved)
@@ -78,8 +79,8 @@ func (p *Planner) AlterQuotas(in []QuotaChange) (recs [][]byte, results []QuotaR
 	return o.recs, results
 }
 
-// lastOfType is the entity as a map would have it: of two parts of a type the last counts.
-func lastOfType(in []record.QuotaEntity) []record.QuotaEntity {
+// normalizeEntity sorts an entity's components by type, and keeps only the last one of each type.
+func normalizeEntity(in []record.QuotaEntity) []record.QuotaEntity {
 	parts := map[string]*string{}
 	for _, e := range in {
 		parts[e.Type] = e.Name
@@ -91,7 +92,7 @@ func lastOfType(in []record.QuotaEntity) []record.QuotaEntity {
 	return out
 }
 
-func entityName(entity []record.QuotaEntity) string {
+func entityKey(entity []record.QuotaEntity) string {
 	return quotaKey(&record.ClientQuota{Entity: entity})
 }
 
@@ -131,7 +132,7 @@ func checkQuotaEntity(entity []record.QuotaEntity) Failure {
 	return Failure{}
 }
 
-func (p *Planner) alterQuota(o *output, entity []record.QuotaEntity, ops []QuotaOp) Failure {
+func (p *Planner) alterQuota(o *planOutput, entity []record.QuotaEntity, ops []QuotaOp) Failure {
 	seen := map[string]bool{}
 	for _, op := range ops {
 		if seen[op.Key] {
@@ -146,7 +147,7 @@ func (p *Planner) alterQuota(o *output, entity []record.QuotaEntity, ops []Quota
 		if op.Remove {
 			r.Value = 0
 			if had {
-				o.put(r)
+				o.add(r)
 			}
 			continue
 		}
@@ -155,17 +156,17 @@ func (p *Planner) alterQuota(o *output, entity []record.QuotaEntity, ops []Quota
 			return f
 		}
 		if !had || was.Value != op.Value {
-			o.put(r)
+			o.add(r)
 		}
 	}
 	return Failure{}
 }
 
 func checkQuota(ip bool, op QuotaOp) Failure {
-	most, known := quotaKeys[op.Key]
+	limit, known := clientQuotaLimits[op.Key]
 	kind := "a LONG"
 	if ip {
-		most, known, kind = math.MaxInt32, op.Key == ipQuotaKey, "an INT"
+		limit, known, kind = math.MaxInt32, op.Key == ipQuotaKey, "an INT"
 	}
 	switch {
 	case !known:
@@ -174,11 +175,11 @@ func checkQuota(ip bool, op QuotaOp) Failure {
 		return failf(kerr.InvalidRequest, "Quota %s must be a finite number", op.Key)
 	case op.Value <= 0:
 		return failf(kerr.InvalidRequest, "Quota %s must be greater than 0", op.Key)
-	case most == 0:
+	case limit == 0:
 		return Failure{}
-	case op.Value > most:
+	case op.Value > limit:
 		return failf(kerr.InvalidRequest, "Proposed value for %s is too large for %s.", op.Key, kind)
-	case math.Abs(op.Value-math.Round(op.Value)) > quotaFraction:
+	case math.Abs(op.Value-math.Round(op.Value)) > wholeNumberTolerance:
 		return failf(kerr.InvalidRequest, "%s cannot be a fractional value.", op.Key)
 	}
 	return Failure{}

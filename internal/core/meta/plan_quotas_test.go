@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// part is one part of an entity; "" is the default.
-func part(kind, name string) record.QuotaEntity {
+// entityPart returns one component of a quota entity. An empty name stands for the default.
+func entityPart(kind, name string) record.QuotaEntity {
 	if name == "" {
 		return record.QuotaEntity{Type: kind}
 	}
@@ -18,19 +18,19 @@ func part(kind, name string) record.QuotaEntity {
 }
 
 // The messages are what Apache 4.4 answers to the same requests.
-func TestAlterQuotasRefuses(t *testing.T) {
+func TestAlterQuotasRefusesInvalidChanges(t *testing.T) {
 	p := &meta.Planner{Image: meta.Empty(), Rules: &meta.Rules{}}
-	user, ip := part("user", "u"), part("ip", "127.0.0.1")
+	user, ip := entityPart("user", "u"), entityPart("ip", "127.0.0.1")
 	empty := ""
 	const rate, cpu, connect = "producer_byte_rate", "request_percentage", "connection_creation_rate"
 	for _, c := range []struct {
 		entity  []record.QuotaEntity
 		key     string
 		value   float64
-		message string // "": accepted
+		message string // It is empty if the change is accepted.
 	}{
 		{nil, rate, 1, "Invalid empty client quota entity"},
-		{[]record.QuotaEntity{part("group", "g")}, rate, 1, "Unhandled client quota entity type: group"},
+		{[]record.QuotaEntity{entityPart("group", "g")}, rate, 1, "Unhandled client quota entity type: group"},
 		{[]record.QuotaEntity{{Type: "user", Name: &empty}}, rate, 1, "Empty user not supported"},
 		{
 			[]record.QuotaEntity{ip, user},
@@ -50,7 +50,7 @@ func TestAlterQuotasRefuses(t *testing.T) {
 		{[]record.QuotaEntity{user}, rate, 1.0000001, ""},
 		{[]record.QuotaEntity{user}, cpu, 1e30, ""},
 		{[]record.QuotaEntity{ip}, connect, 10, ""},
-		{[]record.QuotaEntity{part("client-id", ""), part("user", "")}, "controller_mutation_rate", 0.5, ""},
+		{[]record.QuotaEntity{entityPart("client-id", ""), entityPart("user", "")}, "controller_mutation_rate", 0.5, ""},
 	} {
 		recs, results := p.AlterQuotas([]meta.QuotaChange{
 			{Entity: c.entity, Ops: []meta.QuotaOp{{Key: c.key, Value: c.value}}},
@@ -88,8 +88,8 @@ func TestAlterQuotasOfOneEntity(t *testing.T) {
 		}
 		return out
 	}
-	u := []record.QuotaEntity{part("user", "u")}
-	v := []record.QuotaEntity{part("user", "u"), part("user", "v")} // the last part of a type counts
+	u := []record.QuotaEntity{entityPart("user", "u")}
+	v := []record.QuotaEntity{entityPart("user", "u"), entityPart("user", "v")} // The last component of a type counts.
 	set := func(key string, value float64) meta.QuotaOp { return meta.QuotaOp{Key: key, Value: value} }
 	rate := "producer_byte_rate"
 
@@ -98,19 +98,19 @@ func TestAlterQuotasOfOneEntity(t *testing.T) {
 		meta.QuotaChange{Entity: u, Ops: []meta.QuotaOp{set(rate, 30)}})
 	const twice = "Ignoring duplicate entity ClientQuotaEntity(entries={user=u})"
 	if len(r) != 2 || r[0].Message != twice || !r[1].OK() {
-		t.Errorf("an entity twice: %+v", r)
+		t.Errorf("an entity that is named twice: %+v", r)
 	}
 	if got := quotas(); len(got) != 2 || got["u "+rate] != 10 || got["v "+rate] != 20 {
 		t.Errorf("quotas %v", got)
 	}
 	r = plan(meta.QuotaChange{Entity: u, Ops: []meta.QuotaOp{set("consumer_byte_rate", 1), set("foo", 2)}})
 	if r[0].Message != "Invalid configuration key foo" || len(quotas()) != 2 {
-		t.Errorf("half bad: %+v %v", r, quotas())
+		t.Errorf("one valid and one invalid key: %+v %v", r, quotas())
 	}
 	before := img.Offset
 	plan(meta.QuotaChange{Entity: u, Ops: []meta.QuotaOp{set(rate, 10), {Key: "consumer_byte_rate", Remove: true}}})
 	if img.Offset != before {
-		t.Error("records for what was so already")
+		t.Error("records were written although nothing changed")
 	}
 	plan(meta.QuotaChange{Entity: u, Ops: []meta.QuotaOp{{Key: rate, Remove: true}}})
 	if got := quotas(); len(got) != 1 {

@@ -6,18 +6,18 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// Reassignment asks for a partition to have other replicas, or for such a change to be given up.
+// Reassignment requests new replicas for a partition, or the cancellation of such a request.
 type Reassignment struct {
 	Topic     string
 	Partition int32
 	Replicas  []NodeID
-	Cancel    bool // Replicas don't count
-	KeepSize  bool // refuse another number of replicas
-	AllowDown bool // in ZooKeeper mode, accept new replicas on brokers that are down, and wait for them
+	Cancel    bool // If it is set, Replicas is ignored.
+	KeepSize  bool // Refuse a change of the number of replicas.
+	AllowDown bool // In ZooKeeper mode, accept new replicas on brokers that are down, and wait for them.
 }
 
 // Reassign plans one reassignment (KIP-455). It ends when all the new replicas are in sync, which may be at
-// once; until then the partition has the old ones, too.
+// once. Until then the partition also keeps its old replicas.
 func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 	t := p.Image.Topic(in.Topic)
 	if t == nil {
@@ -27,7 +27,7 @@ func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 	if part == nil || part.PartitionEpoch == UnreadableState {
 		return nil, failf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", in.Topic, in.Partition)
 	}
-	c := p.change(t, in.Partition)
+	c := p.newChange(t, in.Partition)
 	if in.Cancel {
 		f = c.cancelReassignment(in)
 	} else {
@@ -36,15 +36,15 @@ func (p *Planner) Reassign(in *Reassignment) (recs [][]byte, f Failure) {
 	if !f.OK() {
 		return nil, f
 	}
-	o := p.output()
-	c.put(o)
+	o := p.newOutput()
+	c.addTo(o)
 	return o.recs, Failure{}
 }
 
-// Reassigning says that the partition is on its way to other replicas.
+// Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
-func (c *change) reassign(in *Reassignment) Failure {
+func (c *changeBuilder) reassign(in *Reassignment) Failure {
 	var known []NodeID
 	if c.p.Rules.ZooKeeper {
 		known = c.old.Replicas // A broker that is down has no registration.
@@ -60,17 +60,17 @@ func (c *change) reassign(in *Reassignment) Failure {
 		return failf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			size, len(in.Replicas))
 	}
-	// One that goes on already is replaced: its replicas are the current ones.
+	// A reassignment in progress is replaced. All its replicas, old and new, count as the current ones.
 	c.removing = without(c.old.Replicas, in.Replicas...)
 	c.adding = without(in.Replicas, c.old.Replicas...)
-	if len(c.adding) == 0 { // A repeated request must not take the new replicas for original ones.
+	if len(c.adding) == 0 { // A repeated request must not turn the new replicas into original ones.
 		c.adding = without(c.old.Adding, c.removing...)
 	}
 	if c.p.Rules.ZooKeeper {
 		// The target is compared with the original replicas, so that a cancellation returns to those. An
 		// abandoned new replica leaves at once, unless it is in sync: it may then be the only complete one.
 		c.adding = without(in.Replicas, without(c.old.Replicas, c.old.Adding...)...)
-		// Any replica may be that one if the state znode was lost, or the leader is still copying.
+		// Any replica may be the only complete one if the state znode was lost or the leader is still copying.
 		if len(c.old.ISR) > 0 && !c.leaderMayCopyFromNewReplicas() {
 			c.removing = without(c.removing, without(c.old.Adding, c.old.ISR...)...)
 		}
@@ -83,23 +83,23 @@ func (c *change) reassign(in *Reassignment) Failure {
 
 // leaderMayCopyFromNewReplicas reports whether the leader has yet to catch up, and may need a replica that
 // is being added. In ZooKeeper mode it asks only those that are running.
-func (c *change) leaderMayCopyFromNewReplicas() bool {
+func (c *changeBuilder) leaderMayCopyFromNewReplicas() bool {
 	if !c.old.Recovering {
 		return false
 	}
 	if c.p.Rules.ZooKeeper {
 		return slices.ContainsFunc(without(c.old.Adding, c.old.ISR...), c.acceptable)
 	}
-	return len(c.old.ISR) == 1 && c.p.Image.Broker(c.old.ISR[0]).catchesUp()
+	return len(c.old.ISR) == 1 && c.p.Image.Broker(c.old.ISR[0]).catchesUpBeforeLeading()
 }
 
-func (c *change) cancelReassignment(in *Reassignment) Failure {
+func (c *changeBuilder) cancelReassignment(in *Reassignment) Failure {
 	if !c.old.Reassigning() {
 		return failf(kerr.NoReassignmentInProgress, "No partition reassignment is in progress.")
 	}
 	if len(c.old.Adding) > 0 && c.leaderMayCopyFromNewReplicas() {
 		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d while its leader is recovering, because it may need records that only the new replicas have. "+
-			"Try again when the partition serves.", in.Topic, in.Partition)
+			"Try again when the leader has recovered.", in.Topic, in.Partition)
 	}
 	c.replicas, c.isr = without(c.old.Replicas, c.old.Adding...), without(c.old.ISR, c.old.Adding...)
 	c.adding, c.removing = nil, nil
@@ -107,7 +107,7 @@ func (c *change) cancelReassignment(in *Reassignment) Failure {
 	if len(c.isr) > 0 || len(c.old.Adding) == 0 {
 		return Failure{}
 	}
-	if !c.p.unclean(c.topic.Name) || len(c.replicas) == 0 {
+	if !c.p.allowsUncleanElection(c.topic.Name) || len(c.replicas) == 0 {
 		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", in.Topic, in.Partition)
 	}
 	c.isr, c.recovering = c.replicas[:1], true

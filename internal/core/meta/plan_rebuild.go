@@ -17,7 +17,7 @@ const (
 )
 
 // RebuildMargin returns how many epochs a lost history may have used after a log of that age was written. It
-// grows by one each second, so that a second rebuild from the same backup also passes the first one.
+// grows by one each second, so that a second rebuild from the same backup gets higher epochs than the first.
 func RebuildMargin(age time.Duration) int32 {
 	return minRebuildMargin + int32(min(max(age, 0), maxRebuildAge)/time.Second)
 }
@@ -35,10 +35,10 @@ func (p *Partition) RebuiltSince(leaderEpoch int32) bool {
 //   - All brokers are fenced and no partition has a leader, so a broker leads only after it has reported.
 //   - An ISR may be out of date, so the next leader must first copy what the other replicas have.
 func (p *Planner) Rebuild(margin int32, copies []*Image) ([][]byte, error) {
-	o := p.output()
+	o := p.newOutput()
 	for b := range p.Image.Brokers() {
 		if !b.Fenced {
-			o.put(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
+			o.add(&record.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1})
 		}
 	}
 	for t := range p.Image.Topics() {
@@ -55,14 +55,14 @@ func (p *Planner) Rebuild(margin int32, copies []*Image) ([][]byte, error) {
 			}
 			next.LeaderEpoch += margin
 			next.PartitionEpoch += margin
-			o.put(next.record(t.ID, int32(n)))
+			o.add(next.record(t.ID, int32(n)))
 		}
 	}
 	nextID := p.Image.NextProducerID()
 	for _, other := range copies {
 		nextID = max(nextID, other.NextProducerID())
 	}
-	o.put(&record.ProducerIDs{
+	o.add(&record.ProducerIDs{
 		BrokerID: NoNode, BrokerEpoch: -1, NextProducerID: nextID + int64(margin)*producerIDsPerEpoch,
 	})
 	return o.recs, nil
@@ -82,7 +82,7 @@ func (p *Planner) withoutLeader(old *Partition) Partition {
 			last = id
 		}
 	}
-	if p.elr() {
+	if p.elrEnabled() {
 		next.ISR, next.ELR, next.LastELR = []NodeID{}, slices.Concat(old.ISR, old.ELR), []NodeID{last}
 	} else {
 		next.ISR = []NodeID{last}

@@ -67,6 +67,6 @@ func TestRebuildMargin(t *testing.T) {
 func TestRebuiltSince(t *testing.T) {
 	p := &meta.Partition{LeaderEpoch: 3 + meta.RebuildMargin(0)}
 	if !p.RebuiltSince(3) || p.RebuiltSince(p.LeaderEpoch-1000) {
-		t.Error("a rebuild is not told from ordinary elections")
+		t.Error("RebuiltSince does not distinguish a rebuild from ordinary elections")
 	}
 }

@@ -16,7 +16,7 @@ const rollbackEpochMargin = 1000
 const RaiseEpochsTag = 0x4b01
 
 // EpochAfterRollback returns the leader epoch for a partition whose log has reached logEpoch in a history
-// that the metadata has lost. ok is false if there is none left.
+// that the metadata has lost. ok is false if the epoch would be too close to its limit.
 func EpochAfterRollback(logEpoch int32) (epoch int32, ok bool) {
 	return logEpoch + rollbackEpochMargin, logEpoch < math.MaxInt32-2*rollbackEpochMargin
 }
@@ -35,7 +35,7 @@ func (p *Planner) RaiseLeaderEpoch(replica NodeID, topic UUID, index, logEpoch i
 	}
 	next := *old
 	next.LeaderEpoch, next.PartitionEpoch = epoch, old.PartitionEpoch+1
-	o := p.output()
-	o.put(next.record(topic, index)) // A PartitionChange record can only add one to the epoch.
+	o := p.newOutput()
+	o.add(next.record(topic, index)) // A PartitionChange record can only add one to the epoch.
 	return o.recs, kerr.None
 }

@@ -36,50 +36,52 @@ type ScramDeletion struct {
 	Mechanism int8
 }
 
-// ScramResult is what became of a user's credential.
+// ScramResult is the outcome of the change of one user's credential.
 type ScramResult struct {
 	User string
 	Failure
 }
 
-// scrams plans one request. A user's credential is altered once in it; who failed stays as failed.
-type scrams struct {
-	p       *Planner
-	o       *output
-	at      map[string]int
-	results []ScramResult
+// scramPlan collects the results of one request, which may alter each user's credentials only once. A user's
+// first error stands.
+type scramPlan struct {
+	p           *Planner
+	o           *planOutput
+	resultIndex map[string]int
+	results     []ScramResult
 }
 
-// AlterScram plans changes of SCRAM credentials, deletions first; there is one result for each user.
+// AlterScram plans changes of SCRAM credentials, with the deletions first. There is one result for each user.
 func (p *Planner) AlterScram(
 	set []ScramUpsertion, remove []ScramDeletion,
 ) (recs [][]byte, results []ScramResult) {
-	s := &scrams{p: p, o: p.output(), at: map[string]int{}}
+	s := &scramPlan{p: p, o: p.newOutput(), resultIndex: map[string]int{}}
 	planned := map[string]record.Metadata{}
 	for _, d := range remove {
-		if s.first(d.User, s.checkDeletion(d)) {
+		if s.addResult(d.User, s.checkDeletion(d)) {
 			planned[d.User] = &record.RemoveUserScram{Name: d.User, Mechanism: d.Mechanism}
 		}
 	}
 	for i := range set {
 		u := &set[i]
-		if s.first(u.User, checkUpsertion(u)) {
+		if s.addResult(u.User, checkUpsertion(u)) {
 			planned[u.User] = u.record()
 		}
 	}
 	for _, r := range s.results {
 		if r.OK() {
-			s.o.put(planned[r.User])
+			s.o.add(planned[r.User])
 		}
 	}
 	return s.o.recs, s.results
 }
 
-// first notes what becomes of a user, and says whether its change is to be made as far as is known.
-func (s *scrams) first(user string, f Failure) bool {
-	n, twice := s.at[user]
+// addResult records the outcome f for a user, and reports whether it is the user's first change and is valid.
+// A second change makes the first one fail.
+func (s *scramPlan) addResult(user string, f Failure) bool {
+	n, twice := s.resultIndex[user]
 	if !twice {
-		s.at[user] = len(s.results)
+		s.resultIndex[user] = len(s.results)
 		s.results = append(s.results, ScramResult{user, f})
 		return f.OK()
 	}
@@ -99,7 +101,7 @@ func checkScram(user string, mechanism int8) Failure {
 	return Failure{}
 }
 
-func (s *scrams) checkDeletion(d ScramDeletion) Failure {
+func (s *scramPlan) checkDeletion(d ScramDeletion) Failure {
 	f := checkScram(d.User, d.Mechanism)
 	if f.OK() && s.p.Image.Scram(d.User, d.Mechanism) == nil {
 		return failf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")

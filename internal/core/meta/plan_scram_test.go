@@ -38,29 +38,29 @@ func TestScram(t *testing.T) {
 			User: user, Mechanism: mechanism, Iterations: iterations, Salt: salt, Salted: salted,
 		}
 	}
-	const sha, large = meta.ScramSHA256, meta.ScramSHA512
+	const mechSHA256, mechSHA512 = meta.ScramSHA256, meta.ScramSHA512
 	got := alter([]meta.ScramUpsertion{
-		set("user", sha, 4096, salted), set("", sha, 4096, salted), set("few", sha, 4095, salted),
-		set("many", large, 16385, salted), set("other", 3, 4096, salted), set("bare", sha, 4096, nil),
-		set("two", large, 16384, salted), set("two", sha, 4096, salted),
-	}, []meta.ScramDeletion{{"gone", sha}})
+		set("user", mechSHA256, 4096, salted), set("", mechSHA256, 4096, salted), set("few", mechSHA256, 4095, salted),
+		set("many", mechSHA512, 16385, salted), set("other", 3, 4096, salted), set("bare", mechSHA256, 4096, nil),
+		set("two", mechSHA512, 16384, salted), set("two", mechSHA256, 4096, salted),
+	}, []meta.ScramDeletion{{"gone", mechSHA256}})
 	if want := "gone RESOURCE_NOT_FOUND, user NONE,  UNACCEPTABLE_CREDENTIAL, few UNACCEPTABLE_CREDENTIAL, " +
 		"many UNACCEPTABLE_CREDENTIAL, other UNSUPPORTED_SASL_MECHANISM, bare UNACCEPTABLE_CREDENTIAL, " +
 		"two DUPLICATE_RESOURCE"; got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
-	c, text := img.Scram("user", sha), base64.StdEncoding.EncodeToString
+	c, text := img.Scram("user", mechSHA256), base64.StdEncoding.EncodeToString
 	if c == nil || text(c.StoredKey) != "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=" ||
 		text(c.ServerKey) != "wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=" {
 		t.Fatalf("%+v", c)
 	}
-	if got := alter([]meta.ScramUpsertion{set("user", large, 4096, salted)}, nil); got != "user NONE" {
+	if got := alter([]meta.ScramUpsertion{set("user", mechSHA512, 4096, salted)}, nil); got != "user NONE" {
 		t.Error(got)
 	}
-	if got := alter(nil, []meta.ScramDeletion{{"user", sha}}); got != "user NONE" {
+	if got := alter(nil, []meta.ScramDeletion{{"user", mechSHA256}}); got != "user NONE" {
 		t.Error(got)
 	}
-	if img.Scram("user", sha) != nil || len(img.Scram("user", large).StoredKey) != 64 {
-		t.Error("of two credentials the wrong one is gone")
+	if img.Scram("user", mechSHA256) != nil || len(img.Scram("user", mechSHA512).StoredKey) != 64 {
+		t.Error("the wrong one of two credentials was deleted")
 	}
 }

@@ -74,7 +74,7 @@ func TestACLsAreStoredAndRemovedOnce(t *testing.T) {
 
 func TestInvalidACLs(t *testing.T) {
 	var p *meta.Planner
-	for want, spoil := range map[string]func(*acl.Binding){
+	for want, invalidate := range map[string]func(*acl.Binding){
 		"resourceType ANY":  func(b *acl.Binding) { b.Resource = acl.AnyResource },
 		"patternType MATCH": func(b *acl.Binding) { b.Type = acl.Match },
 		"operation UNKNOWN": func(b *acl.Binding) { b.Operation = 99 },
@@ -89,7 +89,7 @@ func TestInvalidACLs(t *testing.T) {
 	} {
 		b := sampleACL
 		p = securityPlanner(t)
-		spoil(&b)
+		invalidate(&b)
 		if recs, results := p.CreateACLs([]acl.Binding{b}); len(recs) > 0 || !strings.Contains(results[0].Message, want) {
 			t.Errorf("%s: %v", want, results)
 		}
@@ -108,7 +108,7 @@ func TestTokenLifecycle(t *testing.T) {
 	if commitPlan(t, p, recs); code != kerr.None || p.Image.Token(token.TokenID).MaxTime != 1000 {
 		t.Fatal(token, code)
 	}
-	if len(p.ExpiredTokens(100)) != 0 || len(p.ExpiredTokens(101)) != 1 {
+	if len(p.RemoveExpiredTokens(100)) != 0 || len(p.RemoveExpiredTokens(101)) != 1 {
 		t.Error("the token does not expire after 100")
 	}
 	for i, step := range []struct {
@@ -147,7 +147,7 @@ func (describeOnly) Allows(op acl.Operation, _ acl.ResourceType, name string) bo
 
 func TestRefusedTokens(t *testing.T) {
 	var p *meta.Planner
-	for want, spoil := range map[kerr.Code]func(*meta.NewToken){
+	for want, invalidate := range map[kerr.Code]func(*meta.NewToken){
 		kerr.DelegationTokenRequestNotAllowed:   func(in *meta.NewToken) { in.Requester.TokenAuthenticated = true },
 		kerr.DelegationTokenAuthorizationFailed: func(in *meta.NewToken) { in.Owner.Name = "b" },
 		kerr.DelegationTokenAuthDisabled:        func(*meta.NewToken) { p.Rules.Tokens.Secret = nil },
@@ -159,7 +159,7 @@ func TestRefusedTokens(t *testing.T) {
 		in := meta.NewToken{Owner: a, Requester: a, Renewers: []principal.Principal{a}}
 		p = securityPlanner(t)
 		p.Client = describeOnly{}
-		spoil(&in)
+		invalidate(&in)
 		if recs, _, code := p.CreateToken(0, in); code != want || len(recs) > 0 {
 			t.Errorf("got %v, want %v", code, want)
 		}

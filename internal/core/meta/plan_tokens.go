@@ -69,7 +69,7 @@ func (p *Planner) checkTokenClient(who principal.Principal) kerr.Code {
 type NewToken struct {
 	Owner, Requester principal.Principal
 	Renewers         []principal.Principal
-	MaxLifetime      int64 // not positive: the configured one
+	MaxLifetime      int64 // If it is not positive, the configured maximum applies.
 }
 
 // CreateToken plans a token that is issued at now.
@@ -98,8 +98,8 @@ func (p *Planner) CreateToken(now int64, in NewToken) ([][]byte, *record.Delegat
 	}
 	p.TokenIndex.prune(p.Image)
 	p.TokenIndex.add(&p.Rules.Tokens, t.TokenID)
-	o := p.output()
-	o.put(t)
+	o := p.newOutput()
+	o.add(t)
 	return o.recs, t, kerr.None
 }
 
@@ -134,8 +134,8 @@ func (p *Planner) ExpireToken(now int64, in TokenChange) (recs [][]byte, expiry 
 	case !mayRenew(t, in.Requester):
 		return nil, 0, kerr.DelegationTokenOwnerMismatch
 	case in.Period < 0:
-		o := p.output()
-		o.put(&record.RemoveDelegationToken{TokenID: t.TokenID})
+		o := p.newOutput()
+		o.add(&record.RemoveDelegationToken{TokenID: t.TokenID})
 		return o.recs, now, kerr.None
 	case isExpired(t, now):
 		return nil, 0, kerr.DelegationTokenExpired
@@ -144,12 +144,12 @@ func (p *Planner) ExpireToken(now int64, in TokenChange) (recs [][]byte, expiry 
 	return recs, expiry, kerr.None
 }
 
-// ExpiredTokens plans the removal of the tokens that have expired by now.
-func (p *Planner) ExpiredTokens(now int64) [][]byte {
-	o := p.output()
+// RemoveExpiredTokens plans the removal of the tokens that have expired by now.
+func (p *Planner) RemoveExpiredTokens(now int64) [][]byte {
+	o := p.newOutput()
 	for t := range p.Image.Tokens() {
 		if isExpired(t, now) {
-			o.put(&record.RemoveDelegationToken{TokenID: t.TokenID})
+			o.add(&record.RemoveDelegationToken{TokenID: t.TokenID})
 		}
 	}
 	return o.recs
@@ -167,8 +167,8 @@ func (p *Planner) findToken(in TokenChange) (*record.DelegationToken, kerr.Code)
 
 func (p *Planner) setExpiry(t record.DelegationToken, wanted int64) (recs [][]byte, expiry int64) {
 	t.ExpirationTime = min(wanted, t.MaxTime)
-	o := p.output()
-	o.put(&t)
+	o := p.newOutput()
+	o.add(&t)
 	return o.recs, t.ExpirationTime
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// NewTopic is one topic to make. -1 partitions or replication factor is the default's.
+// NewTopic is one topic to create. A partition count or replication factor of -1 selects the default.
 type NewTopic struct {
 	Name              string
 	Partitions        int32
@@ -17,19 +17,19 @@ type NewTopic struct {
 	Configs           []ConfigEntry
 }
 
-// Assignment places one partition by hand.
+// Assignment is a manual choice of one partition's replicas.
 type Assignment struct {
 	Partition int32
 	Replicas  []NodeID
 }
 
-// ConfigEntry is a key and its value, nil if absent.
+// ConfigEntry is a key and its value, which is nil if the request has none.
 type ConfigEntry struct {
 	Name  string
 	Value *string
 }
 
-// TopicResult is what became of one topic.
+// TopicResult is the outcome for one topic of a request.
 type TopicResult struct {
 	Failure
 	Name              string
@@ -39,20 +39,20 @@ type TopicResult struct {
 	Configs           map[string]string
 }
 
-// maxPartitions is how many partitions one request may make.
-const maxPartitions = 10000
+// maxPartitionsPerRequest is how many partitions one request may create.
+const maxPartitionsPerRequest = 10000
 
-// CreateTopics plans new topics; results are in the order of the request. Nothing but the results is of use
-// when the request only validates.
+// CreateTopics plans new topics. The results are in the order of the request. If the request only validates,
+// the caller discards the records.
 func (p *Planner) CreateTopics(topics []NewTopic) (recs [][]byte, results []TopicResult) {
-	o := p.output()
+	o := p.newOutput()
 	results = make([]TopicResult, len(topics))
-	count, made, total := map[string]int{}, map[string]string{}, 0
+	count, created, total := map[string]int{}, map[string]string{}, 0
 	for i := range topics {
 		count[topics[i].Name]++
-		total += p.partitionsOf(&topics[i])
+		total += p.partitionCount(&topics[i])
 	}
-	placer := p.placer()
+	placer := p.newPlacer()
 	for i := range topics {
 		t := &topics[i]
 		r := &results[i]
@@ -64,21 +64,21 @@ func (p *Planner) CreateTopics(topics []NewTopic) (recs [][]byte, results []Topi
 			r.Failure = failf(kerr.InvalidRequest, "Creation of internal topic __cluster_metadata is prohibited.")
 		case !p.mayCreate(t.Name):
 			r.Failure = failf(kerr.TopicAuthorizationFailed, "Authorization failed.")
-		case total > maxPartitions:
+		case total > maxPartitionsPerRequest:
 			r.Failure = failf(kerr.PolicyViolation, "Excessively large number of partitions per request.")
 		default:
-			if r.Failure = p.checkName(t.Name, made); r.OK() {
+			if r.Failure = p.checkNewTopicName(t.Name, created); r.OK() {
 				p.createTopic(o, t, placer, r)
 			}
 		}
 		if r.OK() {
-			made[flatName(t.Name)] = t.Name
+			created[collisionKey(t.Name)] = t.Name
 		}
 	}
 	return o.recs, results
 }
 
-func (p *Planner) partitionsOf(t *NewTopic) int {
+func (p *Planner) partitionCount(t *NewTopic) int {
 	switch {
 	case len(t.Assignments) > 0:
 		return len(t.Assignments)
@@ -89,7 +89,7 @@ func (p *Planner) partitionsOf(t *NewTopic) int {
 	}
 }
 
-func (p *Planner) createTopic(o *output, t *NewTopic, place *placer, r *TopicResult) {
+func (p *Planner) createTopic(o *planOutput, t *NewTopic, pl *placer, r *TopicResult) {
 	values := map[string]string{}
 	for _, c := range t.Configs {
 		if c.Value == nil {
@@ -100,27 +100,27 @@ func (p *Planner) createTopic(o *output, t *NewTopic, place *placer, r *TopicRes
 	}
 	if p.Rules.Validate != nil {
 		if err := p.Rules.Validate(ConfigResource{ConfigTopic, t.Name}, values); err != nil {
-			r.Failure = refused(err)
+			r.Failure = validationFailure(err)
 			return
 		}
 	}
-	placement, f := p.placement(t, place)
+	placement, f := p.placeTopic(t, pl)
 	if !f.OK() {
 		r.Failure = f
 		return
 	}
-	if r.Failure = p.mutate(len(placement)); !r.OK() {
+	if r.Failure = p.chargeMutationQuota(len(placement)); !r.OK() {
 		return
 	}
 	r.ID, r.Configs = p.newTopicID(), values
 	r.Partitions, r.ReplicationFactor = int32(len(placement)), int16(len(placement[0]))
-	o.put(&record.Topic{Name: t.Name, TopicID: r.ID})
+	o.add(&record.Topic{Name: t.Name, TopicID: r.ID})
 	for _, name := range sortedKeys(values) {
 		v := values[name]
-		o.put(configRecord(ConfigResource{ConfigTopic, t.Name}, name, &v))
+		o.add(configRecord(ConfigResource{ConfigTopic, t.Name}, name, &v))
 	}
 	for n, replicas := range placement {
-		o.put(p.newPartition(replicas).record(r.ID, int32(n)))
+		o.add(p.newPartition(replicas).record(r.ID, int32(n)))
 	}
 }
 
@@ -132,12 +132,12 @@ func (p *Planner) newTopicID() UUID {
 	}
 }
 
-// newPartition starts with the replicas that can serve in sync, led by the first of them.
+// newPartition returns a partition whose ISR is its active replicas, and whose leader is the first of those.
 func (p *Planner) newPartition(replicas []NodeID) *Partition {
 	part := &Partition{Replicas: replicas, Leader: NoNode}
 	for _, n := range replicas {
 		part.Dirs = append(part.Dirs, p.defaultDir(n))
-		if p.active(n) {
+		if p.isActive(n) {
 			part.ISR = append(part.ISR, n)
 		}
 	}
@@ -147,8 +147,9 @@ func (p *Planner) newPartition(replicas []NodeID) *Partition {
 	return part
 }
 
-// placement gives each partition's replicas, at least one partition with at least one active replica.
-func (p *Planner) placement(t *NewTopic, place *placer) ([][]NodeID, Failure) {
+// placeTopic returns the replicas of each partition of a new topic. On success there is at least one
+// partition, and each has an active replica.
+func (p *Planner) placeTopic(t *NewTopic, pl *placer) ([][]NodeID, Failure) {
 	if len(t.Assignments) > 0 {
 		switch {
 		case t.ReplicationFactor != -1:
@@ -158,7 +159,7 @@ func (p *Planner) placement(t *NewTopic, place *placer) ([][]NodeID, Failure) {
 			return nil, failf(kerr.InvalidRequest,
 				"A manual partition assignment was specified, but numPartitions was not set to -1.")
 		}
-		return p.manual(t.Assignments)
+		return p.manualPlacement(t.Assignments)
 	}
 	switch {
 	case t.ReplicationFactor < -1 || t.ReplicationFactor == 0:
@@ -171,14 +172,14 @@ func (p *Planner) placement(t *NewTopic, place *placer) ([][]NodeID, Failure) {
 	if rf == -1 {
 		rf = p.Rules.ReplicationFactor
 	}
-	return place.place(p.partitionsOf(t), int(rf))
+	return pl.place(p.partitionCount(t), int(rf))
 }
 
 func badAssignment(format string, args ...any) Failure {
 	return failf(kerr.InvalidReplicaAssignment, format, args...)
 }
 
-func (p *Planner) manual(in []Assignment) ([][]NodeID, Failure) {
+func (p *Planner) manualPlacement(in []Assignment) ([][]NodeID, Failure) {
 	out := make([][]NodeID, len(in))
 	for _, a := range in {
 		var down []NodeID
@@ -192,7 +193,7 @@ func (p *Planner) manual(in []Assignment) ([][]NodeID, Failure) {
 			return nil, badAssignment("The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
 				len(a.Replicas), len(in[0].Replicas))
 		}
-		if !slices.ContainsFunc(a.Replicas, p.active) {
+		if !slices.ContainsFunc(a.Replicas, p.isActive) {
 			return nil, badAssignment("All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", a.Partition)
 		}
 		if a.Partition < 0 || int(a.Partition) >= len(in) {
@@ -225,13 +226,15 @@ func (p *Planner) checkAssignment(replicas []NodeID, known ...NodeID) Failure {
 	return Failure{}
 }
 
-// flatName is a topic's name as metrics show it: they can't tell dots and underscores apart.
-func flatName(name string) string { return strings.ReplaceAll(name, ".", "_") }
+// collisionKey returns a topic's name with underscores for dots. Metric names do not distinguish the two, so
+// two topics must not have the same key.
+func collisionKey(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
-func hasFlatName(name string) bool { return strings.ContainsAny(name, "._") }
+func hasCollisionChars(name string) bool { return strings.ContainsAny(name, "._") }
 
-// checkName looks at the topics that exist and at those made before it in the same request.
-func (p *Planner) checkName(name string, made map[string]string) Failure {
+// checkNewTopicName checks that a name is valid and not taken. created maps the collisionKey of each topic
+// that the same request has already created to its name.
+func (p *Planner) checkNewTopicName(name string, created map[string]string) Failure {
 	if why := TopicNameError(name); why != "" {
 		return failf(kerr.InvalidTopicException, "Topic name is invalid: %s", why)
 	}
@@ -243,12 +246,12 @@ func (p *Planner) checkName(name string, made map[string]string) Failure {
 			return failf(kerr.TopicAlreadyExists, "Topic '%s' %s.", name, why)
 		}
 	}
-	if !hasFlatName(name) {
+	if !hasCollisionChars(name) {
 		return Failure{}
 	}
-	other, ok := p.Image.flatNames.Get(flatName(name))
+	other, ok := p.Image.collisionKeys.Get(collisionKey(name))
 	if !ok {
-		other, ok = made[flatName(name)]
+		other, ok = created[collisionKey(name)]
 	}
 	if ok {
 		return failf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
@@ -256,7 +259,7 @@ func (p *Planner) checkName(name string, made map[string]string) Failure {
 	return Failure{}
 }
 
-// TopicNameError says what is wrong with a topic's name, "" if nothing is.
+// TopicNameError returns why a topic name is invalid, or "" if it is valid.
 func TopicNameError(name string) string {
 	switch {
 	case name == "":
@@ -276,62 +279,62 @@ func TopicNameError(name string) string {
 	return ""
 }
 
-// TopicRef names a topic to delete by name or by id, the other being empty.
+// TopicRef identifies a topic to delete, either by name or by id.
 type TopicRef struct {
 	Name      string
 	ID        UUID
-	EmptyName bool // the request gives the empty name, rather than none
+	EmptyName bool // The request has an empty name, rather than a null one.
 }
 
-func (r TopicRef) named() bool { return r.Name != "" || r.EmptyName }
+func (r TopicRef) hasName() bool { return r.Name != "" || r.EmptyName }
 
-// DeleteTopics plans the deletion of topics; results are in the order of the request.
+// DeleteTopics plans the deletion of topics. The results are in the order of the request.
 func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicResult) {
-	o := p.output()
+	o := p.newOutput()
 	names, ids := map[string]int{}, map[UUID]int{}
 	for _, r := range refs {
 		switch {
-		case !r.named():
+		case !r.hasName():
 			ids[r.ID]++
 		case r.ID == UUID{}:
 			names[r.Name]++
 		}
 	}
-	ways := map[UUID]int{} // a topic is asked for by name (1), by id (2), or by both
+	requestedBy := map[UUID]int{} // Bit 1 is set if the request has a topic's name, and bit 2 if it has its id.
 	for _, r := range refs {
 		if t := p.Image.Topic(r.Name); t != nil && r.ID == (UUID{}) && names[r.Name] == 1 {
-			ways[t.ID] |= 1
+			requestedBy[t.ID] |= 1
 		}
-		if !r.named() && ids[r.ID] == 1 {
-			ways[r.ID] |= 2
+		if !r.hasName() && ids[r.ID] == 1 {
+			requestedBy[r.ID] |= 2
 		}
 	}
 	for _, ref := range refs {
 		r := TopicResult{Name: ref.Name, ID: ref.ID}
 		t, missing := p.findTopic(ref)
 		switch {
-		case ref.named() && ref.ID != UUID{}:
+		case ref.hasName() && ref.ID != UUID{}:
 			r.Failure = failf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-		case !ref.named() && ref.ID == UUID{}:
+		case !ref.hasName() && ref.ID == UUID{}:
 			r.Failure = failf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 		case p.Rules.KeepTopics:
 			r.Failure = failf(kerr.TopicDeletionDisabled, "%s", "")
-		case ref.named() && names[ref.Name] > 1:
+		case ref.hasName() && names[ref.Name] > 1:
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic name.")
-		case !ref.named() && ids[ref.ID] > 1:
+		case !ref.hasName() && ids[ref.ID] > 1:
 			r.Failure = failf(kerr.InvalidRequest, "Duplicate topic id.")
 		case !p.authorizeDeletion(t, &r):
 		case t == nil:
 			r.Failure = missing
-		case ways[t.ID] == 3:
+		case requestedBy[t.ID] == 3:
 			r.Name, r.ID = t.Name, t.ID
 			r.Failure = failf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 		default:
-			r.Failure = p.mutate(len(t.Partitions))
+			r.Failure = p.chargeMutationQuota(len(t.Partitions))
 		}
 		if r.OK() {
 			r.Name, r.ID = t.Name, t.ID
-			o.put(&record.RemoveTopic{TopicID: t.ID})
+			o.add(&record.RemoveTopic{TopicID: t.ID})
 		}
 		results = append(results, r)
 	}
@@ -339,7 +342,7 @@ func (p *Planner) DeleteTopics(refs []TopicRef) (recs [][]byte, results []TopicR
 }
 
 func (p *Planner) findTopic(ref TopicRef) (*Topic, Failure) {
-	if ref.named() {
+	if ref.hasName() {
 		if t := p.Image.Topic(ref.Name); t != nil {
 			return t, Failure{}
 		}

@@ -25,28 +25,28 @@ type Restarted func(index int32, replica NodeID) bool
 // Reconcile plans the changes that make a topic's leaders and ISRs agree with the registered brokers.
 // restarted may be nil.
 func (p *Planner) Reconcile(t *Topic, restarted Restarted) [][]byte {
-	o := p.output()
+	o := p.newOutput()
 	for n, part := range t.Partitions {
-		var suspects []NodeID
-		settled := slices.Contains(part.ISR, part.Leader) && !part.Reassigning()
+		var restartedReplicas []NodeID
+		consistent := slices.Contains(part.ISR, part.Leader) && !part.Reassigning()
 		for _, id := range part.Replicas {
 			if restarted != nil && restarted(int32(n), id) {
-				suspects = append(suspects, id)
+				restartedReplicas = append(restartedReplicas, id)
 			}
 		}
 		for _, id := range part.ISR {
-			settled = settled && p.active(id) && slices.Contains(part.Replicas, id)
+			consistent = consistent && p.isActive(id) && slices.Contains(part.Replicas, id)
 		}
-		if !settled || len(suspects) > 0 {
-			c := p.change(t, int32(n))
-			c.reconcile(suspects)
-			c.put(o)
+		if !consistent || len(restartedReplicas) > 0 {
+			c := p.newChange(t, int32(n))
+			c.reconcile(restartedReplicas)
+			c.addTo(o)
 		}
 	}
 	return o.recs
 }
 
-func (c *change) reconcile(restarted []NodeID) {
+func (c *changeBuilder) reconcile(restarted []NodeID) {
 	for _, id := range restarted {
 		c.dirs[id] = DirMigrating // A failed directory may have been repaired.
 	}
@@ -66,7 +66,7 @@ func (c *change) reconcile(restarted []NodeID) {
 
 // leaderIsShuttingDown reports whether the leader is in a controlled shutdown and can still serve. In
 // ZooKeeper mode it keeps the partitions that no other replica can take.
-func (c *change) leaderIsShuttingDown() bool {
+func (c *changeBuilder) leaderIsShuttingDown() bool {
 	b := c.p.Image.Broker(c.old.Leader)
 	return c.p.Rules.ZooKeeper && b != nil && b.InControlledShutdown
 }
@@ -74,17 +74,18 @@ func (c *change) leaderIsShuttingDown() bool {
 // ResumeReassignments plans a new leader epoch for each partition that is being reassigned. Apache's
 // controller writes the assignment before the epoch, and may have died in between.
 func (p *Planner) ResumeReassignments() [][]byte {
-	return p.planElections(-1, func(t *Topic, index int32) *change {
+	return p.planElections(-1, func(t *Topic, index int32) *changeBuilder {
 		if !t.Partitions[index].Reassigning() {
 			return nil
 		}
-		c := p.change(t, index)
+		c := p.newChange(t, index)
 		c.newLeaderEpoch = true
 		return c
 	})
 }
 
-// ControlledShutdown plans that a broker leaves its ISRs and hands over the partitions that it can.
+// ControlledShutdown plans that a broker leaves its ISRs and gives up each leadership that another replica
+// can take.
 func (p *Planner) ControlledShutdown(id NodeID, epoch int64) ([][]byte, Failure) {
 	b := p.Image.Broker(id)
 	switch {
@@ -93,9 +94,9 @@ func (p *Planner) ControlledShutdown(id NodeID, epoch int64) ([][]byte, Failure)
 	case epoch != -1 && epoch < b.Epoch:
 		return nil, p.CheckEpoch(id, epoch)
 	}
-	o := p.output()
-	o.put(&record.BrokerRegistrationChange{BrokerID: id, BrokerEpoch: b.Epoch, InControlledShutdown: 1})
-	p = p.after(o.recs)
+	o := p.newOutput()
+	o.add(&record.BrokerRegistrationChange{BrokerID: id, BrokerEpoch: b.Epoch, InControlledShutdown: 1})
+	p = p.afterApplying(o.recs)
 	for t := range p.Image.Topics() {
 		o.recs = append(o.recs, p.Reconcile(t, nil)...)
 	}
@@ -105,7 +106,7 @@ func (p *Planner) ControlledShutdown(id NodeID, epoch int64) ([][]byte, Failure)
 // alterPartitionInZooKeeper differs from KRaft because the leader learns its partition epoch in only two
 // ways: from this reply, which must keep the leader epoch, or from LeaderAndIsr, which must raise it.
 func (p *Planner) alterPartitionInZooKeeper(broker NodeID, t *Topic, in *ISRChange) ([][]byte, ISRResult) {
-	o, c := p.output(), p.change(t, in.Partition)
+	o, c := p.newOutput(), p.newChange(t, in.Partition)
 	same := len(in.ISR) == len(c.isr) && len(without(c.isr, in.ISR...)) == 0 && in.Recovering == c.recovering
 	switch code := p.checkISR(broker, c.old, in); {
 	case same && (code == kerr.None || code == kerr.InvalidUpdateVersion):
@@ -113,7 +114,7 @@ func (p *Planner) alterPartitionInZooKeeper(broker NodeID, t *Topic, in *ISRChan
 	case code == kerr.InvalidUpdateVersion, code == kerr.IneligibleReplica:
 		// The new epoch updates the leader, and makes the rejection final: see bumpPartitionEpoch.
 		c.newLeaderEpoch = true
-		c.put(o)
+		c.addTo(o)
 		return o.recs, ISRResult{Code: code}
 	case code != kerr.None:
 		return nil, ISRResult{Code: code}
@@ -127,10 +128,10 @@ func (p *Planner) alterPartitionInZooKeeper(broker NodeID, t *Topic, in *ISRChan
 	if err != nil {
 		return nil, ISRResult{Code: kerr.UnknownServerError}
 	}
-	o.put(r)
+	o.add(r)
 	// The new ISR may complete a reassignment or a controlled shutdown, in a change of its own.
-	c = p.changeFrom(t, in.Partition, after)
+	c = p.newChangeFrom(t, in.Partition, after)
 	c.reconcile(nil)
-	c.put(o)
+	c.addTo(o)
 	return o.recs, ISRResult{Partition: after}
 }

@@ -9,17 +9,18 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// zooKeeperPlanner has the brokers 1 to 3, at epoch 10, and the topic t with one partition.
+// zooKeeperPlanner returns a planner whose image has the brokers 1 to 3, at epoch 10, and the topic t with
+// the given partition.
 func zooKeeperPlanner(part Partition) *Planner {
 	p := &Planner{Image: Empty(), Rules: &Rules{ZooKeeper: true, NoLeaderRecovery: true}}
-	o := &output{mv: mvDirectories}
-	o.put(&record.FeatureLevel{Name: FeatureMetadata, Level: mvDirectories})
+	o := &planOutput{metadataVersion: mvDirectories}
+	o.add(&record.FeatureLevel{Name: FeatureMetadata, Level: mvDirectories})
 	for id := range NodeID(3) {
-		o.put(&record.RegisterBroker{BrokerID: id + 1, BrokerEpoch: 10})
+		o.add(&record.RegisterBroker{BrokerID: id + 1, BrokerEpoch: 10})
 	}
-	o.put(&record.Topic{Name: "t", TopicID: UUID{1}})
-	o.put(part.record(UUID{1}, 0))
-	return p.after(o.recs)
+	o.add(&record.Topic{Name: "t", TopicID: UUID{1}})
+	o.add(part.record(UUID{1}, 0))
+	return p.afterApplying(o.recs)
 }
 
 // zooKeeperState prints the leader, the ISR, the leader epoch and the partition epoch.
@@ -56,7 +57,7 @@ func TestReconcile(t *testing.T) {
 		p := zooKeeperPlanner(tc.part)
 		p.Rules.Unclean = tc.unclean
 		restarted := func(_ int32, id NodeID) bool { return slices.Contains(tc.restarted, id) }
-		p = p.after(p.Reconcile(p.Image.Topic("t"), restarted))
+		p = p.afterApplying(p.Reconcile(p.Image.Topic("t"), restarted))
 		if got := zooKeeperState(p); got != tc.want || p.Reconcile(p.Image.Topic("t"), nil) != nil {
 			t.Errorf("%s: got %s, want %s and no further change", name, got, tc.want)
 		}
@@ -67,7 +68,7 @@ func TestLeaderEpochsInZooKeeperMode(t *testing.T) {
 	p := zooKeeperPlanner(Partition{Replicas: []NodeID{1, 2, 9}, ISR: []NodeID{1, 2}, Leader: 1})
 	apply := func(recs [][]byte, want string) {
 		t.Helper()
-		if p = p.after(recs); zooKeeperState(p) != want {
+		if p = p.afterApplying(recs); zooKeeperState(p) != want {
 			t.Fatalf("got %s, want %s", zooKeeperState(p), want)
 		}
 	}
@@ -129,7 +130,7 @@ func TestLostISRNeedsAllReplicas(t *testing.T) {
 	} {
 		p := zooKeeperPlanner(Partition{Replicas: tc.replicas, Adding: tc.adding, Leader: NoNode})
 		p.Rules.NoLeaderRecovery = tc.oldProtocol
-		if got := zooKeeperState(p.after(p.Reconcile(p.Image.Topic("t"), nil))); got != tc.want {
+		if got := zooKeeperState(p.afterApplying(p.Reconcile(p.Image.Topic("t"), nil))); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)
 		}
 	}
@@ -150,7 +151,7 @@ func TestReassignmentInKRaftModeWaitsForALeaderThatCatchesUp(t *testing.T) {
 		p.Rules = &Rules{}
 		p.Image.Broker(1).Features = map[string]FeatureRange{FeatureCatchUp: {Max: tc.catchUp}}
 		recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: ids{1}})
-		if got := p.after(recs).Image.Topic("t").Partitions[0].Replicas; !slices.Equal(got, tc.want) {
+		if got := p.afterApplying(recs).Image.Topic("t").Partitions[0].Replicas; !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got %v (%v), want %v", name, got, f, tc.want)
 		}
 	}
@@ -159,12 +160,12 @@ func TestReassignmentInKRaftModeWaitsForALeaderThatCatchesUp(t *testing.T) {
 func TestReassignmentKeepsReplicasThatAreAllDown(t *testing.T) {
 	p := zooKeeperPlanner(Partition{Replicas: []NodeID{8, 9}, Leader: NoNode})
 	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: []NodeID{9}})
-	if got := p.after(recs).Image.Topic("t").Partitions[0].Replicas; !slices.Equal(got, []NodeID{9, 8}) {
+	if got := p.afterApplying(recs).Image.Topic("t").Partitions[0].Replicas; !slices.Equal(got, []NodeID{9, 8}) {
 		t.Errorf("got %v (%v), want [9 8]", got, f)
 	}
 }
 
-// The partition was on [1], and is on its way to [2 9]. Only replica 2 has caught up.
+// The partition is being reassigned from [1] to [2 9]. Only replica 2 has caught up.
 func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
 	type ids = []NodeID
 	for want, target := range map[string]ids{
@@ -178,7 +179,7 @@ func TestReplacedReassignmentInZooKeeperMode(t *testing.T) {
 			Replicas: ids{2, 9, 1}, Adding: ids{2, 9}, Removing: ids{1}, ISR: ids{1, 2}, Leader: 1,
 		})
 		recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: target})
-		part := p.after(recs).Image.Topic("t").Partitions[0]
+		part := p.afterApplying(recs).Image.Topic("t").Partitions[0]
 		if got := fmt.Sprint(part.Replicas, " adding ", part.Adding, " removing ", part.Removing); got != want {
 			t.Errorf("to %v: got %s (%v), want %s", target, got, f, want)
 		}
@@ -189,7 +190,7 @@ func TestReplacedReassignmentKeepsAllReplicasIfTheISRIsUnknown(t *testing.T) {
 	type ids = []NodeID
 	p := zooKeeperPlanner(Partition{Replicas: ids{2, 1}, Adding: ids{2}, Removing: ids{1}, Leader: NoNode})
 	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: ids{1}})
-	if part := p.after(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Replicas, ids{1, 2}) {
+	if part := p.afterApplying(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Replicas, ids{1, 2}) {
 		t.Errorf("got %+v (%v), want the replicas [1 2]", part, f)
 	}
 }
@@ -200,7 +201,7 @@ func TestReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
 		Replicas: ids{2, 1}, Adding: ids{2}, Removing: ids{1}, ISR: ids{2}, Leader: 2, Recovering: true,
 	})
 	p.Rules.NoLeaderRecovery = false
-	part := p.after(p.Reconcile(p.Image.Topic("t"), nil)).Image.Topic("t").Partitions[0]
+	part := p.afterApplying(p.Reconcile(p.Image.Topic("t"), nil)).Image.Topic("t").Partitions[0]
 	if !part.Reassigning() {
 		t.Errorf("the reassignment has ended: %+v", part)
 	}
@@ -216,7 +217,7 @@ func TestAbandonedReassignmentKeepsTheSourcesOfARecoveringLeader(t *testing.T) {
 		t.Errorf("the cancellation: %d records (%v), want a refusal", len(recs), f)
 	}
 	recs, f := p.Reassign(&Reassignment{Topic: "t", Replicas: ids{1}})
-	if part := p.after(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Removing, ids{2}) {
+	if part := p.afterApplying(recs).Image.Topic("t").Partitions[0]; !slices.Equal(part.Removing, ids{2}) {
 		t.Errorf("got %+v (%v), want replica 2 to be kept as a removing one", part, f)
 	}
 }

@@ -3,7 +3,7 @@ package meta
 // maxRemovedTopics is how many deleted topics an image remembers at least. It holds at most twice as many.
 const maxRemovedTopics = 10_000
 
-// removedTopic is an element of an immutable list, the latest first.
+// removedTopic is an element of an immutable list of deleted topics, in which the latest comes first.
 type removedTopic struct {
 	id     UUID
 	next   *removedTopic
@@ -13,7 +13,7 @@ type removedTopic struct {
 // WasRemoved reports whether this process has replayed the deletion of a topic that may have remote segments.
 // Snapshots do not hold that, so false proves nothing.
 func (i *Image) WasRemoved(id UUID) bool {
-	for t := i.removed; t != nil; t = t.next {
+	for t := i.removedTopics; t != nil; t = t.next {
 		if t.id == id {
 			return true
 		}
@@ -21,19 +21,20 @@ func (i *Image) WasRemoved(id UUID) bool {
 	return false
 }
 
-// noteRemoved must be called while the topic still has its configs.
-func (i *Image) noteRemoved(t *Topic) {
+// rememberIfTiered adds a deleted topic to the list if it may have remote segments. It must be called while
+// the topic still has its configuration.
+func (i *Image) rememberIfTiered(t *Topic) {
 	settings := i.Config(ConfigTopic, t.Name)
 	if settings["remote.storage.enable"]+settings["remote.log.delete.on.disable"] == "" {
 		return
 	}
-	if i.removed != nil && i.removed.length == 2*maxRemovedTopics {
-		i.removed = i.removed.latest(maxRemovedTopics)
+	if i.removedTopics != nil && i.removedTopics.length == 2*maxRemovedTopics {
+		i.removedTopics = i.removedTopics.latest(maxRemovedTopics)
 	}
-	i.removed = i.removed.with(t.ID)
+	i.removedTopics = i.removedTopics.prepend(t.ID)
 }
 
-func (list *removedTopic) with(id UUID) *removedTopic {
+func (list *removedTopic) prepend(id UUID) *removedTopic {
 	if list == nil {
 		return &removedTopic{id: id, length: 1}
 	}
@@ -45,5 +46,5 @@ func (list *removedTopic) latest(n int) *removedTopic {
 	if n == 0 {
 		return nil
 	}
-	return list.next.latest(n - 1).with(list.id)
+	return list.next.latest(n - 1).prepend(list.id)
 }

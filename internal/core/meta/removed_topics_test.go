@@ -4,14 +4,14 @@ import "testing"
 
 func TestImageRemembersOnlyTheLatestRemovedTopics(t *testing.T) {
 	image := Empty()
-	image.configs.Set(ConfigResource{ConfigTopic, "t"}.key(), &configs{
+	image.configs.Set(ConfigResource{ConfigTopic, "t"}.key(), &resourceConfig{
 		values: map[string]string{"remote.storage.enable": "true"},
 	})
 	id := func(n int) UUID { return UUID{byte(n), byte(n >> 8), 1} }
 	for n := range 2*maxRemovedTopics + 1 {
-		image.noteRemoved(&Topic{Name: "t", ID: id(n)})
+		image.rememberIfTiered(&Topic{Name: "t", ID: id(n)})
 	}
-	image.noteRemoved(&Topic{Name: "untiered", ID: UUID{}})
+	image.rememberIfTiered(&Topic{Name: "untiered", ID: UUID{}})
 	if image.WasRemoved(id(maxRemovedTopics-1)) || !image.WasRemoved(id(maxRemovedTopics)) ||
 		!image.WasRemoved(id(2*maxRemovedTopics)) || image.WasRemoved(UUID{}) {
 		t.Error("the image remembers other topics than the latest tiered ones")

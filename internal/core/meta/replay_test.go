@@ -19,8 +19,9 @@ func encode(ms ...record.Metadata) (out [][]byte) {
 	return out
 }
 
-// A record that doesn't fit the image stops the replay: going on would be another cluster than the log's.
-func TestReplayRefuses(t *testing.T) {
+// A record that contradicts the image stops the replay. Skipping it would produce a state that the log does
+// not describe.
+func TestReplayRefusesInconsistentRecords(t *testing.T) {
 	id, other := meta.UUID{1}, meta.UUID{2}
 	part := func(n int32, dirs int) *record.Partition {
 		return &record.Partition{
@@ -37,19 +38,19 @@ func TestReplayRefuses(t *testing.T) {
 	change := func(topic meta.UUID, n int32) *record.PartitionChange {
 		return &record.PartitionChange{TopicID: topic, PartitionID: n, Leader: record.NoLeaderChange}
 	}
-	wide := change(id, 0)
-	wide.Directories = make([]meta.UUID, 3)
+	tooManyDirs := change(id, 0)
+	tooManyDirs.Directories = make([]meta.UUID, 3)
 	for what, m := range map[string]record.Metadata{
-		"a topic's name again":             &record.Topic{Name: "t", TopicID: other},
-		"a topic's id again":               &record.Topic{Name: "u", TopicID: id},
+		"a duplicate topic name":           &record.Topic{Name: "t", TopicID: other},
+		"a duplicate topic id":             &record.Topic{Name: "u", TopicID: id},
 		"no such topic to remove":          &record.RemoveTopic{TopicID: other},
-		"a partition of no topic":          &record.Partition{TopicID: other},
-		"a partition too far":              part(3, 2),
+		"a partition of an unknown topic":  &record.Partition{TopicID: other},
+		"a partition after a gap":          part(3, 2),
 		"too few directories":              part(1, 1),
-		"a change of no topic":             change(other, 0),
-		"a change of no partition":         change(id, 1),
-		"a change to too many directories": wide,
-		"ELR of no topic":                  &record.ClearELR{TopicName: "u"},
+		"a change of an unknown topic":     change(other, 0),
+		"a change of an unknown partition": change(id, 1),
+		"a change to too many directories": tooManyDirs,
+		"the ELR of an unknown topic":      &record.ClearELR{TopicName: "u"},
 		"no such broker":                   &record.UnregisterBroker{BrokerID: 2, BrokerEpoch: 5},
 		"a broker of another epoch":        &record.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: 4, Fenced: 1},
 		"no such controller":               &record.UnregisterController{ControllerID: 1},
@@ -60,19 +61,19 @@ func TestReplayRefuses(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 		if _, _, err := img.FromSnapshot(3, 1, 0, slices.Values(append(slices.Clone(before), encode(m)...))); err == nil {
-			t.Errorf("%s: taken from a snapshot", what)
+			t.Errorf("%s: accepted in a snapshot", what)
 		}
 	}
 	if _, _, err := img.Apply(3, 1, 0, encode(&record.BeginTransaction{}, &record.BeginTransaction{})); err == nil {
-		t.Error("a transaction inside a transaction")
+		t.Error("a transaction inside a transaction was accepted")
 	}
 	if !slices.EqualFunc(slices.Collect(img.Snapshot()), before, bytes.Equal) {
 		t.Error("the image changed")
 	}
 }
 
-// The deltas of Apache's log, batch by batch and put together, say what one of everything says. A snapshot
-// that nobody reads to the end is a prefix of the whole.
+// The merged deltas of the batches of Apache's log equal the delta of the whole log. A snapshot that is read
+// only in part yields a prefix of its records.
 func TestDeltasAddUp(t *testing.T) {
 	var all [][]byte
 	img, sum := meta.Empty(), (*meta.Delta)(nil)
@@ -83,7 +84,7 @@ func TestDeltasAddUp(t *testing.T) {
 		}
 		all = append(all, b.recs...)
 		if img = next; img.InTransaction() {
-			continue // its delta is in the one that ends the transaction
+			continue // Its changes are in the delta of the batch that ends the transaction.
 		}
 		if sum == nil {
 			sum = d

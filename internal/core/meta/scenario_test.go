@@ -15,8 +15,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// TestScenarios runs testdata/scenarios: each command plans on the image so far, prints the records and the
-// result, and applies the records. Topic ids are drawn from a fixed seed and printed as the topic's name.
+// TestScenarios runs testdata/scenarios. Each command plans on the current image, prints the records and the
+// result, and applies the records. Topic ids come from a fixed seed, and are printed as the topic's name.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		s := &scenario{img: meta.Empty(), next: 1, rand: rand.New(rand.NewPCG(7, 7)), names: map[meta.UUID]string{}}
@@ -59,10 +59,10 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 		return s.apply(t, p.Fence(a.node("id")), "")
 	case "unregister":
 		recs, f := p.UnregisterBroker(a.node("id"))
-		return s.apply(t, recs, say(f))
+		return s.apply(t, recs, formatFailure(f))
 	case "create":
 		recs, res := p.CreateTopics([]meta.NewTopic{newTopic(a)})
-		return s.apply(t, recs, say(res[0].Failure))
+		return s.apply(t, recs, formatFailure(res[0].Failure))
 	case "create-many":
 		return s.createMany(t, d)
 	case "delete":
@@ -73,31 +73,31 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 			in.Assignments = append(in.Assignments, parseNodes(part))
 		}
 		recs, res := p.CreatePartitions([]meta.MorePartitions{in})
-		return s.apply(t, recs, say(res[0].Failure))
+		return s.apply(t, recs, formatFailure(res[0].Failure))
 	case "alter":
-		return s.alter(t, a)
+		return s.alterPartition(t, a)
 	case "elect":
 		recs, f := p.ElectLeader(a.text("name", ""), int32(a.int("partition", 0)), a.has("unclean"))
-		return s.apply(t, recs, say(f))
+		return s.apply(t, recs, formatFailure(f))
 	case "reassign", "cancel":
 		recs, f := p.Reassign(&meta.Reassignment{
 			Topic: a.text("name", ""), Partition: int32(a.int("partition", 0)), Replicas: a.nodes("replicas"),
 			Cancel: d.Cmd == "cancel", KeepSize: a.has("keep-size"),
 		})
-		return s.apply(t, recs, say(f))
+		return s.apply(t, recs, formatFailure(f))
 	case "features":
-		return s.features(t, a)
+		return s.updateFeatures(t, a)
 	case "config":
-		return s.config(t, a)
+		return s.alterConfig(t, a)
 	case "topic":
-		return s.topic(a.text("name", ""))
+		return s.formatTopic(a.text("name", ""))
 	}
-	return s.brokersAndControllers(t, d, a, p)
+	return s.runClusterCommand(t, d, a, p)
 }
 
-func (s *scenario) brokersAndControllers(t *testing.T, d *datadriven.TestData, a args, p *meta.Planner) string {
+func (s *scenario) runClusterCommand(t *testing.T, d *datadriven.TestData, a args, p *meta.Planner) string {
 	switch d.Cmd {
-	case "cluster": // a new one, with three active brokers
+	case "cluster": // Start a new cluster with three active brokers.
 		s.img, s.next = meta.Empty(), 1
 		s.run(t, &datadriven.TestData{Cmd: "bootstrap"})
 		for _, id := range []string{"1", "2", "3"} {
@@ -129,22 +129,23 @@ func (s *scenario) brokersAndControllers(t *testing.T, d *datadriven.TestData, a
 			epoch = b.Epoch
 		}
 		recs, start, f := p.AllocateProducerIDs(a.node("broker"), epoch)
-		return s.apply(t, recs, fmt.Sprintf("from %d: %s", start, say(f)))
+		return s.apply(t, recs, fmt.Sprintf("from %d: %s", start, formatFailure(f)))
 	case "controller":
 		recs, f := p.RegisterController(&meta.Controller{ID: a.node("id"), Features: meta.Supported()})
-		return s.apply(t, recs, say(f))
+		return s.apply(t, recs, formatFailure(f))
 	case "unregister-controller":
 		recs, f := p.UnregisterController(a.node("id"))
-		return s.apply(t, recs, say(f))
+		return s.apply(t, recs, formatFailure(f))
 	}
 	t.Fatalf("unknown command %s", d.Cmd)
 	return ""
 }
 
-// dirOf is the nth log directory of a broker.
+// dirOf returns the id of a broker's n-th log directory.
 func dirOf(broker meta.NodeID, n int) meta.UUID { return meta.UUID{1, 14: byte(n), 15: byte(broker)} }
 
-// deleteTopics deletes what the lines name in one request, by name or as id:NAME, or else name=.
+// deleteTopics deletes topics in one request. Each input line has a name, or id:NAME for that topic's id, or
+// both. Without input it deletes the topic of the argument name.
 func (s *scenario) deleteTopics(t *testing.T, d *datadriven.TestData) string {
 	var refs []meta.TopicRef
 	for line := range strings.Lines(d.Input) {
@@ -168,12 +169,12 @@ func (s *scenario) deleteTopics(t *testing.T, d *datadriven.TestData) string {
 	recs, res := s.planner().DeleteTopics(refs)
 	var out []string
 	for _, r := range res {
-		out = append(out, say(r.Failure))
+		out = append(out, formatFailure(r.Failure))
 	}
 	return s.apply(t, recs, strings.Join(out, "\n"))
 }
 
-func (s *scenario) features(t *testing.T, a args) string {
+func (s *scenario) updateFeatures(t *testing.T, a args) string {
 	var in []meta.FeatureUpdate
 	for word := range strings.SplitSeq(a.text("set", ""), ",") {
 		name, level, _ := strings.Cut(word, ":")
@@ -182,9 +183,9 @@ func (s *scenario) features(t *testing.T, a args) string {
 	}
 	recs, fault, f := s.planner().UpdateFeatures(in)
 	if fault != "" {
-		return s.apply(t, recs, fault+": "+say(f))
+		return s.apply(t, recs, fault+": "+formatFailure(f))
 	}
-	return s.apply(t, recs, say(f))
+	return s.apply(t, recs, formatFailure(f))
 }
 
 func (s *scenario) register(t *testing.T, a args) string {
@@ -206,14 +207,14 @@ func (s *scenario) register(t *testing.T, a args) string {
 	if f.OK() {
 		return s.apply(t, recs, fmt.Sprintf("epoch %d", epoch))
 	}
-	return s.apply(t, recs, say(f))
+	return s.apply(t, recs, formatFailure(f))
 }
 
 func (s *scenario) heartbeat(t *testing.T, a args) string {
 	in := &meta.Heartbeat{
 		Broker: a.node("id"), Offset: int64(a.int("offset", int(s.next)-1)), WantFence: a.has("fence"),
 		WantShutDown: a.has("shutdown"), ShutdownOffset: int64(a.int("moved", -1)),
-		LowestActive: int64(a.int("lowest", math.MaxInt32)),
+		LowestActiveOffset: int64(a.int("lowest", math.MaxInt32)),
 	}
 	if b := s.img.Broker(in.Broker); b != nil {
 		in.Epoch = b.Epoch
@@ -230,13 +231,13 @@ func (s *scenario) heartbeat(t *testing.T, a args) string {
 	}
 	recs, res := s.planner().Heartbeat(in)
 	if !res.OK() {
-		return s.apply(t, recs, say(res.Failure))
+		return s.apply(t, recs, formatFailure(res.Failure))
 	}
 	return s.apply(t, recs, fmt.Sprintf("caught up %v, fenced %v, should shut down %v",
 		res.CaughtUp, res.Fenced, res.ShouldShutDown))
 }
 
-func (s *scenario) alter(t *testing.T, a args) string {
+func (s *scenario) alterPartition(t *testing.T, a args) string {
 	topic := s.img.Topic(a.text("name", ""))
 	in := &meta.ISRChange{
 		Partition: int32(a.int("partition", 0)), ISR: a.nodes("isr"), Recovering: a.has("recovering"),
@@ -255,12 +256,12 @@ func (s *scenario) alter(t *testing.T, a args) string {
 	recs, res := s.planner().AlterPartition(a.node("from"), in)
 	out := res.Code.String()
 	if res.Partition != nil {
-		out += ": " + partition(res.Partition)
+		out += ": " + formatPartition(res.Partition)
 	}
 	return s.apply(t, recs, out)
 }
 
-func (s *scenario) config(t *testing.T, a args) string {
+func (s *scenario) alterConfig(t *testing.T, a args) string {
 	kind := meta.ConfigTopic
 	if a.has("broker") {
 		kind = meta.ConfigBroker
@@ -280,10 +281,10 @@ func (s *scenario) config(t *testing.T, a args) string {
 		Resource: meta.ConfigResource{Kind: kind, Name: a.text("name", "")}, Changes: []meta.ConfigChange{c},
 		Direct: a.has("direct"),
 	}})
-	return s.apply(t, recs, say(res[0]))
+	return s.apply(t, recs, formatFailure(res[0]))
 }
 
-// createMany makes one topic per input line in one request.
+// createMany creates one topic per input line, in one request.
 func (s *scenario) createMany(t *testing.T, d *datadriven.TestData) string {
 	var in []meta.NewTopic
 	for line := range strings.Lines(d.Input) {
@@ -292,7 +293,7 @@ func (s *scenario) createMany(t *testing.T, d *datadriven.TestData) string {
 	recs, res := s.planner().CreateTopics(in)
 	var out []string
 	for _, r := range res {
-		out = append(out, fmt.Sprintf("%s: %s", r.Name, say(r.Failure)))
+		out = append(out, fmt.Sprintf("%s: %s", r.Name, formatFailure(r.Failure)))
 	}
 	return s.apply(t, recs, strings.Join(out, "\n"))
 }
@@ -309,14 +310,14 @@ func newTopic(a args) meta.NewTopic {
 	return n
 }
 
-func say(f meta.Failure) string {
+func formatFailure(f meta.Failure) string {
 	if f.Message == "" {
 		return f.Code.String()
 	}
 	return f.Code.String() + ": " + f.Message
 }
 
-// apply prints and applies records, then what came out.
+// apply applies the records, and returns them as text, followed by the result.
 func (s *scenario) apply(t *testing.T, recs [][]byte, result any) string {
 	t.Helper()
 	var out strings.Builder
@@ -325,7 +326,7 @@ func (s *scenario) apply(t *testing.T, recs [][]byte, result any) string {
 		if topic, ok := m.(*record.Topic); ok {
 			s.names[topic.TopicID] = topic.Name
 		}
-		fmt.Fprintf(&out, "%s v%d%s\n", strings.TrimPrefix(fmt.Sprintf("%T", m), "*record."), version, s.brief(m))
+		fmt.Fprintf(&out, "%s v%d%s\n", strings.TrimPrefix(fmt.Sprintf("%T", m), "*record."), version, s.formatFields(m))
 	}
 	if len(recs) > 0 {
 		next, _, err := s.img.Apply(s.next, 1, 0, recs)
@@ -341,13 +342,13 @@ func (s *scenario) apply(t *testing.T, recs [][]byte, result any) string {
 	return out.String()
 }
 
-// brief prints the fields of a record that aren't zero.
-func (s *scenario) brief(m record.Metadata) (out string) {
+// formatFields returns the fields of a record that are not zero.
+func (s *scenario) formatFields(m record.Metadata) (out string) {
 	v := reflect.ValueOf(m).Elem()
 	for i := range v.NumField() {
 		f := v.Field(i)
 		name := v.Type().Field(i).Name
-		if f.IsZero() || hidden(m, name, f) {
+		if f.IsZero() || isHiddenField(m, name, f) {
 			continue
 		}
 		switch x := f.Interface().(type) {
@@ -364,27 +365,27 @@ func (s *scenario) brief(m record.Metadata) (out string) {
 	return out
 }
 
-// hidden are fields that say nothing here.
-func hidden(m record.Metadata, name string, f reflect.Value) bool {
+// isHiddenField reports whether a field is left out because it does not matter to the scenarios.
+func isHiddenField(m record.Metadata, name string, f reflect.Value) bool {
 	_, isChange := m.(*record.PartitionChange)
 	return name == "Features" || name == "IncarnationID" || name == "EndPoints" ||
 		isChange && name == "Leader" && f.Int() == int64(record.NoLeaderChange) ||
 		isChange && name == "RecoveryState" && f.Int() == int64(record.NoRecoveryChange)
 }
 
-func (s *scenario) topic(name string) string {
+func (s *scenario) formatTopic(name string) string {
 	t := s.img.Topic(name)
 	if t == nil {
 		return "none\n"
 	}
 	var out strings.Builder
 	for n, p := range t.Partitions {
-		fmt.Fprintf(&out, "%d: %s\n", n, partition(p))
+		fmt.Fprintf(&out, "%d: %s\n", n, formatPartition(p))
 	}
 	return out.String()
 }
 
-func partition(p *meta.Partition) string {
+func formatPartition(p *meta.Partition) string {
 	out := fmt.Sprintf("replicas %v leader %d isr %v epochs %d/%d",
 		p.Replicas, p.Leader, p.ISR, p.LeaderEpoch, p.PartitionEpoch)
 	if len(p.ELR) > 0 {

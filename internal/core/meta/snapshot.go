@@ -9,7 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/format/record"
 )
 
-// quotaKey names one quota of one entity, whatever the order of the entity's parts.
+// quotaKey returns a key that identifies one quota of one entity, whatever the order of the entity's
+// components.
 func quotaKey(r *record.ClientQuota) string {
 	parts := make([]string, len(r.Entity))
 	for i, e := range r.Entity {
@@ -22,9 +23,9 @@ func quotaKey(r *record.ClientQuota) string {
 	return strings.Join(parts, "\x00\x00") + "\x00\x00" + r.Name
 }
 
-// Snapshot is the records that build this image, in the order of Apache's snapshots: metadata.version is
-// the first, for a reader decides from it whether it can read the rest. Inside a metadata
-// transaction it is the image before it.
+// Snapshot returns the records that build this image, in the order of Apache's snapshots. metadata.version
+// comes first, because it tells a reader whether it can read the rest. Within a metadata transaction, the
+// records are those of the image before the transaction.
 func (i *Image) Snapshot() iter.Seq[[]byte] {
 	if i.tx != nil {
 		i = i.tx.base
@@ -33,7 +34,7 @@ func (i *Image) Snapshot() iter.Seq[[]byte] {
 		mv := i.MetadataVersion()
 		put := func(m record.Metadata, version int16) bool { return yield(record.AppendMetadata(nil, m, version)) }
 		_ = i.snapshotFeatures(put) && i.snapshotNodes(mv, put) && i.snapshotTopics(mv, put) &&
-			i.snapshotConfigs(put) && i.snapshotRest(put)
+			i.snapshotConfigs(put) && i.snapshotSecurityAndProducerIDs(put)
 	}
 }
 
@@ -49,15 +50,15 @@ func (i *Image) snapshotFeatures(put putRecord) bool {
 			return false
 		}
 	}
-	if i.zkState != 0 {
-		return put(&record.ZkMigrationState{State: i.zkState}, 0)
+	if i.zkMigrationState != 0 {
+		return put(&record.ZkMigrationState{State: i.zkMigrationState}, 0)
 	}
 	return true
 }
 
 func (i *Image) snapshotNodes(mv int16, put putRecord) bool {
 	for b := range i.Brokers() {
-		if !put(b.record(), registerBrokerVersion(mv)) {
+		if !put(b.record(), brokerRecordVersion(mv)) {
 			return false
 		}
 	}
@@ -87,7 +88,7 @@ func (b *Broker) record() *record.RegisterBroker {
 }
 
 func (i *Image) snapshotTopics(mv int16, put putRecord) bool {
-	version := partitionVersion(mv)
+	version := partitionRecordVersion(mv)
 	for t := range i.Topics() {
 		if !put(&record.Topic{Name: t.Name, TopicID: t.ID}, 0) {
 			return false
@@ -130,7 +131,7 @@ func (i *Image) snapshotConfigs(put putRecord) bool {
 	return true
 }
 
-func (i *Image) snapshotRest(put putRecord) bool {
+func (i *Image) snapshotSecurityAndProducerIDs(put putRecord) bool {
 	for q := range i.Quotas() {
 		if !put(q, 0) {
 			return false

@@ -9,7 +9,7 @@ import (
 // TokenIndex finds delegation tokens by HMAC, and computes each token's HMAC only once. It is a cache: the
 // image decides which tokens exist. It belongs to one secret and one goroutine. The zero value is empty.
 type TokenIndex struct {
-	ids     map[[sha256.Size]byte]string // by a digest, so that a lookup's duration says nothing of an HMAC
+	ids     map[[sha256.Size]byte]string // The key is a digest, so that timing reveals nothing of an HMAC.
 	indexed map[string]bool
 }
 
@@ -27,7 +27,7 @@ func (x *TokenIndex) add(rules *TokenRules, id string) {
 // find returns nil if no token has the HMAC.
 func (x *TokenIndex) find(img *Image, rules *TokenRules, mac []byte) *record.DelegationToken {
 	digest := sha256.Sum256(mac)
-	if _, known := x.ids[digest]; !known { // It may be from before this controller's election.
+	if _, known := x.ids[digest]; !known { // The token may predate this controller's election.
 		x.prune(img)
 		for t := range img.Tokens() {
 			x.add(rules, t.TokenID)

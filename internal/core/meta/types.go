@@ -2,54 +2,54 @@ package meta
 
 import "github.com/kalda/kalda/internal/format/record"
 
-// NodeID is a broker's or controller's node.id; -1 is none.
+// NodeID is the node.id of a broker or a controller, or NoNode.
 type NodeID = record.NodeID
 
-// NoNode is the absent node.
+// NoNode stands for no node, such as the leader of an offline partition.
 const NoNode NodeID = -1
 
 // UUID is a topic, directory or incarnation id.
 type UUID = record.UUID
 
-// Directory ids that name no directory.
+// These ids are reserved. The first three stand in place of a replica's directory.
 var (
-	DirMigrating  = UUID{}      // not yet known
-	DirUnassigned = UUID{15: 1} // the broker has yet to choose
-	DirLost       = UUID{15: 2} // some directory that is offline
-	MetadataTopic = UUID{15: 1} // the topic id of __cluster_metadata
+	DirMigrating  = UUID{}      // The directory is not known yet.
+	DirUnassigned = UUID{15: 1} // The broker has not chosen a directory yet.
+	DirLost       = UUID{15: 2} // The replica is in some directory that is offline.
+	MetadataTopic = UUID{15: 1} // This is the topic id of __cluster_metadata.
 )
 
-// Endpoint is where a broker listens under one listener name.
+// Endpoint is a node's advertised address for one listener.
 type Endpoint struct {
-	Name     string // listener name, upper case
+	Name     string // The listener's name, in upper case.
 	Host     string
 	Port     uint16
 	Protocol int16 // 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
 }
 
-// FeatureRange is the versions of one feature that a node supports.
+// FeatureRange is the range of levels of one feature that a node supports.
 type FeatureRange struct{ Min, Max int16 }
 
-// Broker is a registered broker. Immutable once in an Image.
+// Broker is a registered broker. It is immutable once it is in an Image.
 type Broker struct {
 	ID                   NodeID
-	Epoch                int64 // broker epoch: offset of its registration record
-	RegisterOffset       int64 // of its newest registration record: caught up once read that far
+	Epoch                int64 // The broker epoch: the offset at which this incarnation registered.
+	RegisterOffset       int64 // The offset of its newest registration. It is caught up from there on.
 	Incarnation          UUID
 	Endpoints            []Endpoint
 	Features             map[string]FeatureRange
-	Rack                 string // empty: none
+	Rack                 string // It is empty if the broker has no rack.
 	Fenced               bool
 	InControlledShutdown bool
-	Migrating            bool // it runs in ZooKeeper mode, during Apache's migration (KIP-866)
+	Migrating            bool // It runs in ZooKeeper mode, during Apache's migration (KIP-866).
 	LogDirs              []UUID
-	CordonedLogDirs      []UUID // nil: the broker never told
+	CordonedLogDirs      []UUID // It is nil if the broker has never reported them.
 }
 
-// Active says that the broker may lead partitions and be in ISRs.
+// Active reports whether the broker may lead partitions and be in ISRs. b may be nil.
 func (b *Broker) Active() bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
 
-// Controller is a registered controller. Immutable once in an Image.
+// Controller is a registered controller. It is immutable once it is in an Image.
 type Controller struct {
 	ID          NodeID
 	Incarnation UUID
@@ -58,28 +58,28 @@ type Controller struct {
 	Features    map[string]FeatureRange
 }
 
-// Partition is one partition's placement and leadership. Immutable once in an Image.
+// Partition is one partition's placement and leadership. It is immutable once it is in an Image.
 type Partition struct {
 	Replicas, ISR    []NodeID
 	Adding, Removing []NodeID
-	ELR, LastELR     []NodeID // eligible leader replicas (KIP-966)
-	Dirs             []UUID   // of each replica, by position in Replicas
-	Leader           NodeID   // NoNode: offline
+	ELR, LastELR     []NodeID // The eligible leader replicas, and the last known leader (KIP-966).
+	Dirs             []UUID   // The directory of each replica, in the order of Replicas.
+	Leader           NodeID   // It is NoNode if the partition is offline.
 	LeaderEpoch      int32
 	PartitionEpoch   int32
-	Recovering       bool // after an unclean election
+	Recovering       bool // The leader may lack records, as after an unclean election.
 }
 
-// Topic is a topic with its partitions, by index. Immutable once in an Image.
+// Topic is a topic with its partitions in order of index. It is immutable once it is in an Image.
 type Topic struct {
 	Name       string
 	ID         UUID
 	Partitions []*Partition
 
-	early map[int32]*Partition // replayed before their predecessors; empty in a published image
+	outOfOrder map[int32]*Partition // See putPartition. It is empty in a published image.
 }
 
-// Partition is the partition with that index, nil if there is none.
+// Partition returns the partition with that index, or nil if there is none. t may be nil.
 func (t *Topic) Partition(index int32) *Partition {
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
 		return nil
@@ -87,19 +87,19 @@ func (t *Topic) Partition(index int32) *Partition {
 	return t.Partitions[index]
 }
 
-// ConfigKind is a config resource's type, with the wire's numbers.
+// ConfigKind is the type of a configuration resource. The values are those of the protocol.
 type ConfigKind int8
 
 // The kinds of resources that hold configs.
 const (
 	ConfigTopic         ConfigKind = 2
-	ConfigBroker        ConfigKind = 4 // name "" is the cluster-wide default
-	ConfigBrokerLogger  ConfigKind = 8 // never in an image
+	ConfigBroker        ConfigKind = 4 // The empty name stands for the cluster-wide default.
+	ConfigBrokerLogger  ConfigKind = 8 // It never appears in an image.
 	ConfigClientMetrics ConfigKind = 16
 	ConfigGroup         ConfigKind = 32
 )
 
-// ConfigResource names what holds configs.
+// ConfigResource identifies something that has a configuration.
 type ConfigResource struct {
 	Kind ConfigKind
 	Name string
