@@ -27,7 +27,7 @@ func (c *Controller) createACLs(r *request, q *kmsg.CreateACLsRequest) {
 		}
 	}
 	recs, results := c.planner(r.w).CreateACLs(bindings)
-	c.write(r, recs, createACLsResponse(q, results))
+	c.commitAndReply(r, recs, createACLsResponse(q, results))
 }
 
 func createACLsResponse(q *kmsg.CreateACLsRequest, results []meta.Failure) kmsg.Response {
@@ -53,13 +53,13 @@ func (c *Controller) deleteACLs(r *request, q *kmsg.DeleteACLsRequest) {
 		}
 	}
 	recs, results := c.planner(r.w).DeleteACLs(filters)
-	c.write(r, recs, deleteACLsResponse(q, results))
+	c.commitAndReply(r, recs, deleteACLsResponse(q, results))
 }
 
 func deleteACLsResponse(q *kmsg.DeleteACLsRequest, results []meta.ACLDeletion) kmsg.Response {
 	resp := &kmsg.DeleteACLsResponse{Version: q.Version}
 	for _, r := range results {
-		out := kmsg.DeleteACLsResponseResult{ErrorCode: int16(r.Code), ErrorMessage: text(r.Message)}
+		out := kmsg.DeleteACLsResponseResult{ErrorCode: int16(r.Code), ErrorMessage: nullIfEmpty(r.Message)}
 		for _, b := range r.Deleted {
 			out.MatchingACLs = append(out.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
 				ResourceType: kmsg.ACLResourceType(b.Resource), ResourceName: b.Name,

@@ -8,24 +8,24 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// Lead makes this node the active controller. A log without records gets its first ones; a metadata
-// transaction that another leader left open is ended; every unfenced broker gets a whole session to be
-// heard in.
+// Lead makes this node the active controller. Every unfenced broker gets a full session in which to send its
+// first heartbeat. A metadata transaction that another leader left open is aborted, and an empty log gets its
+// bootstrap records.
 func (c *Controller) Lead(w quorum.Writer) {
 	now := w.Now()
 	l := &leadership{
-		epoch: w.Epoch(), start: w.EndOffset(), pending: c.committed, lastOut: now, lastTick: now,
+		epoch: w.Epoch(), startOffset: w.EndOffset(), pending: c.committed, lastAppendAt: now, lastTick: now,
 		sessions: map[meta.NodeID]*session{}, nextRebalance: now.Add(c.cfg.RebalanceInterval),
 	}
-	c.lead = l
+	c.active = l
 	for b := range c.committed.Brokers() {
 		if !b.Fenced {
-			l.touch(b.ID, b.Epoch, now)
+			l.touchSession(b.ID, b.Epoch, now)
 		}
 	}
-	c.reviewLosses(now)
+	c.reviewConnectionLosses(now)
 	if err := c.activate(w); err != nil {
-		c.cfg.Logger.Error("can't become the active controller", "error", err)
+		c.cfg.Logger.Error("cannot become the active controller", "error", err)
 		if errors.Is(err, meta.ErrUnsupported) {
 			c.cfg.Fault(err)
 		}
@@ -33,7 +33,7 @@ func (c *Controller) Lead(w quorum.Writer) {
 		return
 	}
 	c.Metrics.Activations.Inc()
-	c.cfg.Logger.Info("active controller", "epoch", l.epoch, "offset", l.start)
+	c.cfg.Logger.Info("active controller", "epoch", l.epoch, "offset", l.startOffset)
 }
 
 func (c *Controller) activate(w quorum.Writer) error {
@@ -43,13 +43,13 @@ func (c *Controller) activate(w quorum.Writer) error {
 	p := c.planner(w)
 	switch {
 	case c.committed.InTransaction():
-		if err := c.append(w, p.Abort()); err != nil {
+		if err := c.append(w, p.AbortTransaction()); err != nil {
 			return err
 		}
-		if c.lead.pending.Offset >= 0 && len(c.lead.pending.Features()) > 0 {
+		if c.active.pending.Offset >= 0 && len(c.active.pending.Features()) > 0 {
 			return nil
 		}
-		p = c.planner(w) // the open transaction was the bootstrap itself
+		p = c.planner(w) // The aborted transaction was the bootstrap itself.
 	case c.committed.Offset >= 0 && len(c.committed.Features()) > 0:
 		return nil
 	}
@@ -60,7 +60,8 @@ func (c *Controller) activate(w quorum.Writer) error {
 	return c.append(w, recs)
 }
 
-// tick does the periodic work: fences brokers that weren't heard of, keeps offsets moving.
+// tick does the periodic work and returns when it is next due. It fences brokers, holds elections, removes
+// expired tokens, and appends a NoOp record to an idle log.
 func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Time {
 	next := c.expireSessions(now, w)
 	if at := c.runElections(now, w); at.Before(next) {
@@ -72,13 +73,13 @@ func (l *leadership) tick(now time.Time, w quorum.Writer, c *Controller) time.Ti
 	if c.cfg.MaxIdle < 0 {
 		return next
 	}
-	if now.Sub(l.lastOut) >= c.cfg.MaxIdle {
+	if now.Sub(l.lastAppendAt) >= c.cfg.MaxIdle {
 		if err := c.append(w, c.planner(w).NoOp()); err != nil {
-			c.cfg.Logger.Error("can't write a NoOp record", "error", err)
-			l.lastOut = now
+			c.cfg.Logger.Error("cannot write a NoOp record", "error", err)
+			l.lastAppendAt = now
 		}
 	}
-	if at := l.lastOut.Add(c.cfg.MaxIdle); at.Before(next) {
+	if at := l.lastAppendAt.Add(c.cfg.MaxIdle); at.Before(next) {
 		next = at
 	}
 	return next

@@ -9,13 +9,13 @@ import (
 	"github.com/kalda/kalda/internal/kafka/controller"
 )
 
-// two brokers with a topic of one partition on both.
-func newPair(t *testing.T) *fixture {
+// newTwoBrokersWithTopic returns a cluster of two brokers, with a topic whose one partition is on both.
+func newTwoBrokersWithTopic(t *testing.T) *fixture {
 	f := newFixture(t)
 	for id := range int32(2) {
-		f.beat(id+1, f.register(id+1, byte(id+1)), false)
+		f.heartbeat(id+1, f.register(id+1, byte(id+1)), false)
 	}
-	if r := f.create("t", 1, 2); r.ErrorCode != 0 {
+	if r := f.createTopic("t", 1, 2); r.ErrorCode != 0 {
 		t.Fatal(kerr.Code(r.ErrorCode))
 	}
 	return f
@@ -32,8 +32,8 @@ func reassignTo(replicas []int32) *kmsg.AlterPartitionAssignmentsRequest {
 }
 
 func TestReassignments(t *testing.T) {
-	f := newPair(t)
-	f.beat(3, f.register(3, 3), false)
+	f := newTwoBrokersWithTopic(t)
+	f.heartbeat(3, f.register(3, 3), false)
 	ask := func(replicas []int32) kerr.Code {
 		resp := do[*kmsg.AlterPartitionAssignmentsResponse](f, reassignTo(replicas))
 		return kerr.Code(resp.Topics[0].Partitions[0].ErrorCode)
@@ -42,7 +42,7 @@ func TestReassignments(t *testing.T) {
 		t.Errorf("cancel without one: %v", code)
 	}
 	if code := ask([]int32{9}); code != kerr.InvalidReplicaAssignment {
-		t.Errorf("to a broker that isn't there: %v", code)
+		t.Errorf("to an unregistered broker: %v", code)
 	}
 	keep := reassignTo([]int32{1, 2, 3})
 	keep.AllowReplicationFactorChange = false
@@ -80,18 +80,18 @@ func TestReassignments(t *testing.T) {
 }
 
 func TestUpdateFeatures(t *testing.T) {
-	f := newPair(t)
-	update := func(version int16, name string, level int16, kind int8, dry bool) *kmsg.UpdateFeaturesResponse {
+	f := newTwoBrokersWithTopic(t)
+	update := func(version int16, name string, level int16, kind int8, validateOnly bool) *kmsg.UpdateFeaturesResponse {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType, u.AllowDowngrade = name, level, kind, kind > 1
-		req.FeatureUpdates, req.ValidateOnly = append(req.FeatureUpdates, u), dry
+		req.FeatureUpdates, req.ValidateOnly = append(req.FeatureUpdates, u), validateOnly
 		req.SetVersion(version)
 		var got *kmsg.UpdateFeaturesResponse
 		f.c.Handle(req, controller.Origin{}, func(r kmsg.Response) { got, _ = r.(*kmsg.UpdateFeaturesResponse) })
 		f.commit()
 		if got == nil {
-			t.Fatal("no answer")
+			t.Fatal("no response")
 		}
 		return got
 	}
@@ -106,20 +106,21 @@ func TestUpdateFeatures(t *testing.T) {
 	}
 	if got := update(0, "group.version", 0, 2, false); got.ErrorCode != 0 || got.Results[0].ErrorCode != 0 ||
 		f.c.Image().Feature("group.version") != 0 {
-		t.Errorf("down: %+v, level %d", got, f.c.Image().Feature("group.version"))
+		t.Errorf("downgrade: %+v, level %d", got, f.c.Image().Feature("group.version"))
 	}
 	if got := update(1, "group.version", 1, 1, false); got.ErrorCode != 0 || f.c.Image().Feature("group.version") != 1 {
-		t.Errorf("up: %+v, level %d", got, f.c.Image().Feature("group.version"))
+		t.Errorf("upgrade: %+v, level %d", got, f.c.Image().Feature("group.version"))
 	}
 	f.leading = false
 	if got := update(1, "group.version", 1, 1, false); kerr.Code(got.ErrorCode) != kerr.NotController {
-		t.Errorf("elsewhere: %+v", got)
+		t.Errorf("on a standby controller: %+v", got)
 	}
 }
 
-// What Apache's controller answers to requests that name something twice, or leave it no time.
-func TestOddTopicRequests(t *testing.T) {
-	f := newPair(t)
+// The responses are those of Apache's controller to requests that name something twice, or have a timeout of
+// zero.
+func TestUnusualTopicRequests(t *testing.T) {
+	f := newTwoBrokersWithTopic(t)
 	create := kmsg.NewPtrCreateTopicsRequest()
 	for range 2 {
 		topic := kmsg.NewCreateTopicsRequestTopic()
@@ -128,12 +129,12 @@ func TestOddTopicRequests(t *testing.T) {
 	}
 	twice := do[*kmsg.CreateTopicsResponse](f, create)
 	if len(twice.Topics) != 1 || kerr.Code(twice.Topics[0].ErrorCode) != kerr.InvalidRequest {
-		t.Errorf("a topic made twice: %+v", twice.Topics)
+		t.Errorf("a topic that is named twice: %+v", twice.Topics)
 	}
 	create.Topics, create.TimeoutMillis = create.Topics[:1], 0
 	late := do[*kmsg.CreateTopicsResponse](f, create)
 	if kerr.Code(late.Topics[0].ErrorCode) != kerr.RequestTimedOut || f.c.Image().Topic("new") != nil {
-		t.Errorf("without any time: %+v", late.Topics)
+		t.Errorf("creation with a timeout of zero: %+v", late.Topics)
 	}
 	create.TimeoutMillis, create.ValidateOnly = 1000, true
 	if dry := do[*kmsg.CreateTopicsResponse](f, create); dry.Topics[0].TopicID == [16]byte{} {
@@ -149,12 +150,12 @@ func TestOddTopicRequests(t *testing.T) {
 	move.TimeoutMillis, move.AllowReplicationFactorChange = 0, false
 	if got := do[*kmsg.AlterPartitionAssignmentsResponse](f, move); len(got.Topics) != 1 || got.AllowReplicationFactorChange ||
 		kerr.Code(got.Topics[0].Partitions[0].ErrorCode) != kerr.RequestTimedOut {
-		t.Errorf("moved without any time: %+v", got)
+		t.Errorf("reassignment with a timeout of zero: %+v", got)
 	}
 	elect := kmsg.NewPtrElectLeadersRequest()
 	elect.ElectionType, elect.Topics = 9, []kmsg.ElectLeadersRequestTopic{{Topic: name, Partitions: []int32{0}}}
 	odd := do[*kmsg.ElectLeadersResponse](f, elect)
 	if len(odd.Topics) != 1 || *odd.Topics[0].Partitions[0].ErrorMessage != "Unknown election type 9" {
-		t.Errorf("an election of no kind: %+v", odd)
+		t.Errorf("an unknown election type: %+v", odd)
 	}
 }

@@ -24,13 +24,13 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 	seen := partitionSet[meta.UUID]{}
 	for i := range q.Topics {
 		t := kmsg.NewAlterPartitionResponseTopic()
-		t.TopidID = q.Topics[i].TopicID // sic: the library's spelling
+		t.TopidID = q.Topics[i].TopicID // The library misspells this field.
 		t.Topic = q.Topics[i].Topic
 		if named := p.Image.Topic(t.Topic); q.Version < 2 && named != nil {
 			t.TopidID = named.ID
 		}
 		for j := range q.Topics[i].Partitions {
-			in := isrChange(q, t.TopidID, &q.Topics[i].Partitions[j])
+			in := decodeISRChange(q, t.TopidID, &q.Topics[i].Partitions[j])
 			more, res := p.AlterPartition(broker, in)
 			if res.Code != kerr.UnknownTopicID && !seen.add(in.Topic, in.Partition) {
 				more, res = nil, meta.ISRResult{Code: kerr.InvalidRequest}
@@ -39,15 +39,15 @@ func (c *Controller) alterPartition(r *request, q *kmsg.AlterPartitionRequest) {
 				r.reply(Refuse(q, kerr.NotController, ""))
 				return
 			}
-			recs, res.Code = append(recs, more...), codeInVersion(q.Version, p.Rules.ZooKeeper, res.Code)
-			t.Partitions = append(t.Partitions, alteredPartition(in.Partition, &res))
+			recs, res.Code = append(recs, more...), errorForVersion(q.Version, p.Rules.ZooKeeper, res.Code)
+			t.Partitions = append(t.Partitions, alterPartitionResult(in.Partition, &res))
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	c.writeInternal(r, recs, resp)
+	c.commitAndReplyUnlimited(r, recs, resp)
 }
 
-func isrChange(
+func decodeISRChange(
 	q *kmsg.AlterPartitionRequest, topic meta.UUID, p *kmsg.AlterPartitionRequestTopicPartition,
 ) *meta.ISRChange {
 	in := &meta.ISRChange{
@@ -55,7 +55,7 @@ func isrChange(
 		Recovering: p.LeaderRecoveryState == 1,
 	}
 	if q.Version < 3 {
-		in.ISR, in.Epochs = nodes(p.NewISR), make([]int64, len(p.NewISR))
+		in.ISR, in.Epochs = nodeIDs(p.NewISR), make([]int64, len(p.NewISR))
 		for i := range in.Epochs {
 			in.Epochs[i] = -1
 		}
@@ -74,12 +74,12 @@ func isDeposed(img *meta.Image, in *meta.ISRChange, code kerr.Code) bool {
 		img.TopicByID(in.Topic).Partition(in.Partition).PartitionEpoch != meta.UnreadableState
 }
 
-// codeInVersion returns a partition's error as the sender of that request version can handle it.
+// errorForVersion returns a partition's error as the sender of that request version can handle it.
 //
 // Kafka 2.8 handles only UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH and INVALID_UPDATE_VERSION. After
 // any other error its retry throws an exception, and the ISR changes that it has queued for other partitions
 // are never sent. Their high watermarks then wait for replicas that may be gone.
-func codeInVersion(version int16, zooKeeper bool, code kerr.Code) kerr.Code {
+func errorForVersion(version int16, zooKeeper bool, code kerr.Code) kerr.Code {
 	if version >= 2 {
 		return code
 	}
@@ -96,7 +96,7 @@ func codeInVersion(version int16, zooKeeper bool, code kerr.Code) kerr.Code {
 	return kerr.InvalidUpdateVersion
 }
 
-func alteredPartition(index int32, res *meta.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
+func alterPartitionResult(index int32, res *meta.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition, out.ErrorCode = index, int16(res.Code)
 	if res.Partition == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 )
 
-// clusterNeeds lists the requests that need one operation on the cluster as a whole.
-var clusterNeeds = map[kmsg.Key]acl.Operation{
+// clusterOperations lists the requests that need one operation on the cluster as a whole.
+var clusterOperations = map[kmsg.Key]acl.Operation{
 	kmsg.AllocateProducerIDs:        acl.ClusterAction,
 	kmsg.AlterPartition:             acl.ClusterAction,
 	kmsg.AssignReplicasToDirs:       acl.ClusterAction,
@@ -30,8 +30,8 @@ var clusterNeeds = map[kmsg.Key]acl.Operation{
 	kmsg.ListPartitionReassignments: acl.Describe,
 }
 
-// resourceNeeds lists the requests whose plans check each resource that they name.
-var resourceNeeds = map[kmsg.Key]authorizer.Needs{
+// resourceOperations lists the requests whose plans check each resource that they name.
+var resourceOperations = map[kmsg.Key]authorizer.Needs{
 	kmsg.CreateTopics:            {Topic: acl.Create},
 	kmsg.DeleteTopics:            {Topic: acl.Delete},
 	kmsg.CreatePartitions:        {Topic: acl.Alter},
@@ -46,9 +46,9 @@ var resourceNeeds = map[kmsg.Key]authorizer.Needs{
 // every client.
 func (c *Controller) authorize(r *request) bool {
 	key := kmsg.Key(r.req.Key())
-	needs, perResource := resourceNeeds[key]
+	needs, perResource := resourceOperations[key]
 	if !perResource {
-		needs.Cluster = clusterNeeds[key]
+		needs.Cluster = clusterOperations[key]
 	}
 	r.client = c.cfg.Authorizer.ForOrigin(r.from, r.req, needs)
 	switch {

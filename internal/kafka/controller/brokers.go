@@ -10,31 +10,32 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-// session is what is known of a broker beside the log: when it was last heard of, and how far it has read.
+// session is what the active controller knows about a broker besides the metadata. It is not replicated.
 type session struct {
-	epoch     int64
-	heard     time.Time
-	offset    int64 // newest offset it has published to itself, -1 unknown
-	shutdown  int64 // offset of the records that moved its leaders away, -1 if none did
-	confirmed bool  // by a heartbeat; a new controller assumes a session for every unfenced broker
-	hungUp    bool  // a connection that it had opened to this controller has ended
+	epoch          int64
+	lastHeard      time.Time
+	offset         int64 // The newest offset that the broker has applied, or -1 if unknown.
+	shutdownOffset int64 // The offset of the records that moved its leaderships away, or -1.
+	confirmed      bool  // A heartbeat has arrived. Until then the session is only assumed.
+	hungUp         bool  // A connection that the broker had opened to this controller has ended.
 
-	deferred  time.Time     // when its next incarnation was last told to wait with its registration
-	extension time.Duration // of this session, after a pause of the controller
+	deferredAt time.Time     // When its next incarnation was last told to wait with its registration.
+	extension  time.Duration // The time added to this session after a pause of the controller.
 }
 
-// restarted reports whether the next incarnation is still waiting. It asks every 100 ms.
-func (s *session) restarted(now time.Time) bool { return now.Sub(s.deferred) < time.Second }
+// successorWaiting reports whether the broker's next incarnation is still waiting to register. Such a broker
+// retries every 100 ms.
+func (s *session) successorWaiting(now time.Time) bool { return now.Sub(s.deferredAt) < time.Second }
 
-// touch notes a sign of life.
-func (l *leadership) touch(id meta.NodeID, epoch int64, at time.Time) *session {
+// touchSession records that a broker was alive at the given time, and returns its session, which may be new.
+func (l *leadership) touchSession(id meta.NodeID, epoch int64, at time.Time) *session {
 	s := l.sessions[id]
 	if s == nil || s.epoch != epoch {
-		s = &session{epoch: epoch, offset: -1, shutdown: -1}
+		s = &session{epoch: epoch, offset: -1, shutdownOffset: -1}
 		l.sessions[id] = s
 	}
-	if at.After(s.heard) {
-		s.heard, s.extension = at, 0
+	if at.After(s.lastHeard) {
+		s.lastHeard, s.extension = at, 0
 	}
 	return s
 }
@@ -65,7 +66,7 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	}
 	p := c.planner(r.w)
 	old := p.Image.Broker(b.ID)
-	in.Fresh = old == nil || c.mayReplace(old, b, r.arrival(), r.w.Now())
+	in.Fresh = old == nil || c.mayReplace(old, b, r.arrivalTime(), r.w.Now())
 	if p.CheckRegistration(in).OK() && c.deferRegistration(p, old, b, r.w.Now()) {
 		r.reply(Refuse(q, kerr.BrokerNotAvailable, "The other in-sync replicas have not been heard from."))
 		return
@@ -78,13 +79,13 @@ func (c *Controller) registerBroker(r *request, q *kmsg.BrokerRegistrationReques
 	}
 	resp := kmsg.NewPtrBrokerRegistrationResponse()
 	resp.Version, resp.BrokerEpoch = q.Version, epoch
-	c.lead.registered(b.ID, epoch)
-	c.writeInternal(r, recs, resp) // all its partitions may change
+	c.active.dropOutdatedSession(b.ID, epoch)
+	c.commitAndReplyUnlimited(r, recs, resp) // A registration may change all of the broker's partitions.
 }
 
-func (l *leadership) registered(id meta.NodeID, epoch int64) {
+func (l *leadership) dropOutdatedSession(id meta.NodeID, epoch int64) {
 	if s := l.sessions[id]; s != nil && s.epoch != epoch {
-		delete(l.sessions, id) // tracked again from its first heartbeat
+		delete(l.sessions, id) // The first heartbeat starts a new session.
 	}
 }
 
@@ -97,12 +98,12 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	p := c.planner(r.w)
 	var s *session
 	if b := p.Image.Broker(in.Broker); b != nil && b.Epoch == in.Epoch {
-		s = c.lead.touch(in.Broker, in.Epoch, r.arrival()) // The broker may have died since.
+		s = c.active.touchSession(in.Broker, in.Epoch, r.arrivalTime()) // The broker may have died since.
 		s.offset, s.confirmed = in.Offset, true
-		delete(c.lost, in.Broker)
-		in.ShutdownOffset, in.LowestActive = s.shutdown, c.lowestActive(p.Image)
-		if in.WantShutDown && b.Active() && c.fenceIsOverdue(r.w.Now(), b.ID) {
-			in.WantShutDown = false // It asks again with its next heartbeat.
+		delete(c.connLosses, in.Broker)
+		in.ShutdownOffset, in.LowestActiveOffset = s.shutdownOffset, c.lowestActiveOffset(p.Image)
+		if in.WantShutDown && b.Active() && c.anyFenceOverdue(r.w.Now(), b.ID) {
+			in.WantShutDown = false // The broker asks again with its next heartbeat.
 		}
 	}
 	recs, res := p.Heartbeat(in)
@@ -114,11 +115,11 @@ func (c *Controller) heartbeat(r *request, q *kmsg.BrokerHeartbeatRequest) {
 	resp.Version = q.Version
 	resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = res.CaughtUp, res.Fenced, res.ShouldShutDown
 	if res.ShouldShutDown {
-		delete(c.lead.sessions, in.Broker) // its next incarnation may register at once
+		delete(c.active.sessions, in.Broker) // Its next incarnation may register at once.
 	}
-	c.writeInternal(r, recs, resp)
-	if res.Moved && c.lead != nil && len(c.lead.steps) > 0 {
-		s.shutdown = c.lead.pending.Offset
+	c.commitAndReplyUnlimited(r, recs, resp)
+	if res.MovedLeaders && c.active != nil && len(c.active.uncommitted) > 0 {
+		s.shutdownOffset = c.active.pending.Offset
 	}
 }
 
@@ -133,11 +134,11 @@ func uuids(in [][16]byte) []meta.UUID {
 	return out
 }
 
-// lowestActive is the smallest offset that the active brokers have read up to.
-func (c *Controller) lowestActive(img *meta.Image) int64 {
+// lowestActiveOffset returns the smallest metadata offset that any active broker has applied.
+func (c *Controller) lowestActiveOffset(img *meta.Image) int64 {
 	low := int64(math.MaxInt64)
 	for b := range img.Brokers() {
-		if s := c.lead.sessions[b.ID]; b.Active() && s != nil {
+		if s := c.active.sessions[b.ID]; b.Active() && s != nil {
 			low = min(low, s.offset)
 		}
 	}
@@ -152,7 +153,7 @@ func (c *Controller) unregisterBroker(r *request, q *kmsg.UnregisterBrokerReques
 	}
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.Version = q.Version
-	c.writeInternal(r, recs, resp)
+	c.commitAndReplyUnlimited(r, recs, resp)
 }
 
 func (c *Controller) allocateProducerIDs(r *request, q *kmsg.AllocateProducerIDsRequest) {
@@ -163,7 +164,7 @@ func (c *Controller) allocateProducerIDs(r *request, q *kmsg.AllocateProducerIDs
 	}
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
 	resp.Version, resp.ProducerIDStart, resp.ProducerIDLen = q.Version, start, meta.ProducerBlock
-	c.write(r, recs, resp)
+	c.commitAndReply(r, recs, resp)
 }
 
 func (c *Controller) registerController(r *request, q *kmsg.ControllerRegistrationRequest) {
@@ -185,7 +186,7 @@ func (c *Controller) registerController(r *request, q *kmsg.ControllerRegistrati
 	}
 	resp := kmsg.NewPtrControllerRegistrationResponse()
 	resp.Version = q.Version
-	c.write(r, recs, resp)
+	c.commitAndReply(r, recs, resp)
 }
 
 func (c *Controller) unregisterController(r *request, q *kmsg.UnregisterControllerRequest) {
@@ -201,5 +202,5 @@ func (c *Controller) unregisterController(r *request, q *kmsg.UnregisterControll
 	}
 	resp := kmsg.NewPtrUnregisterControllerResponse()
 	resp.Version = q.Version
-	c.write(r, recs, resp)
+	c.commitAndReply(r, recs, resp)
 }

@@ -14,7 +14,7 @@ import (
 // change tens of thousands; the rest are counted.
 const maxPartitionLines = 20
 
-// changeLog tells the operator what changed between two published images.
+// changeLog logs what changed between two published images.
 type changeLog struct {
 	log            *slog.Logger
 	before, after  *meta.Image
@@ -23,7 +23,7 @@ type changeLog struct {
 	uncleanElections int64
 }
 
-// logChanges returns the number of unclean elections among the changes.
+// logChanges logs the changes from before to after, and returns the number of unclean elections among them.
 func logChanges(log *slog.Logger, before, after *meta.Image, d *meta.Delta) (uncleanElections int64) {
 	if d == nil || d.Empty() {
 		return 0
@@ -33,13 +33,13 @@ func logChanges(log *slog.Logger, before, after *meta.Image, d *meta.Delta) (unc
 		log.Info("finalized features", "levels", after.Features())
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.Brokers)) {
-		c.broker(id)
+		c.logBroker(id)
 	}
 	for _, t := range d.Deleted {
 		log.Info("deleted topic", "topic", t.Name, "id", t.ID.String())
 	}
 	for id := range d.Topics {
-		c.topic(before.TopicByID(id), after.TopicByID(id))
+		c.logTopic(before.TopicByID(id), after.TopicByID(id))
 	}
 	for level, n := range c.partitionLines {
 		if n > maxPartitionLines {
@@ -48,12 +48,12 @@ func logChanges(log *slog.Logger, before, after *meta.Image, d *meta.Delta) (unc
 		}
 	}
 	for r := range d.Configs {
-		c.config(r)
+		c.logConfig(r)
 	}
 	return c.uncleanElections
 }
 
-func (c *changeLog) broker(id meta.NodeID) {
+func (c *changeLog) logBroker(id meta.NodeID) {
 	switch old, b := c.before.Broker(id), c.after.Broker(id); {
 	case b == nil:
 		c.log.Info("broker unregistered", "broker", id)
@@ -70,7 +70,7 @@ func (c *changeLog) broker(id meta.NodeID) {
 	}
 }
 
-func (c *changeLog) topic(old, t *meta.Topic) {
+func (c *changeLog) logTopic(old, t *meta.Topic) {
 	if t == nil || len(t.Partitions) == 0 {
 		return
 	}
@@ -145,8 +145,8 @@ func partitionEvent(old, p *meta.Partition, leaderRestarted bool) (slog.Level, s
 	return slog.LevelInfo, ""
 }
 
-// config leaves out the values of broker keys, which include passwords.
-func (c *changeLog) config(r meta.ConfigResource) {
+// logConfig logs a resource's changed keys. It leaves out the values of broker keys, which include passwords.
+func (c *changeLog) logConfig(r meta.ConfigResource) {
 	if r.Kind == meta.ConfigTopic && c.after.Topic(r.Name) == nil {
 		return
 	}

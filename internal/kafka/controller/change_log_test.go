@@ -35,7 +35,7 @@ func TestLosingALeaderWarnsUnlessItHasRestartedCleanly(t *testing.T) {
 			partitionLines: map[slog.Level]int{},
 		}
 		leaderless := &meta.Partition{Leader: meta.NoNode, Replicas: replicas, ELR: c.eligible}
-		changes.topic(&meta.Topic{Partitions: []*meta.Partition{led}}, &meta.Topic{Partitions: []*meta.Partition{leaderless}})
+		changes.logTopic(&meta.Topic{Partitions: []*meta.Partition{led}}, &meta.Topic{Partitions: []*meta.Partition{leaderless}})
 		if !strings.Contains(out.String(), c.want+` msg="partition has no leader`) {
 			t.Errorf("%s: %s", name, &out)
 		}

@@ -11,19 +11,19 @@ import (
 	"github.com/kalda/kalda/internal/kafka/authorizer"
 )
 
-// Config is what a Controller needs to know. Zero values take Apache's defaults.
+// Config holds the settings of a Controller. Zero values take Apache's defaults, which the comments give.
 type Config struct {
-	Authorizer         *authorizer.Authorizer // nil: everything is allowed
+	Authorizer         *authorizer.Authorizer // If it is nil, everything is allowed.
 	Tokens             meta.TokenRules
 	TokenCheckInterval time.Duration // delegation.token.expiry.check.interval.ms, 1 h
 
 	NodeID       meta.NodeID
 	ClusterID    string
-	Broker       bool // this process has the broker role too
+	Broker       bool // This process also has the broker role.
 	FastFailover bool // kalda.fast.failover.enable
 
 	SessionTimeout    time.Duration // broker.session.timeout.ms, 9 s
-	MaxIdle           time.Duration // metadata.max.idle.interval.ms, 500 ms; negative: no NoOp records
+	MaxIdle           time.Duration // metadata.max.idle.interval.ms, 500 ms; negative for no NoOp records
 	Partitions        int32         // num.partitions, 1
 	ReplicationFactor int16         // default.replication.factor, 1
 	RebalanceInterval time.Duration // leader.imbalance.check.interval.seconds, 300 s
@@ -32,31 +32,31 @@ type Config struct {
 	MinISR            int           // min.insync.replicas, 1
 	Unclean           bool          // unclean.leader.election.enable
 	KeepTopics        bool          // delete.topic.enable=false
-	MaxRequestRecords int           // records that one request may write, 10000
+	MaxRequestRecords int           // the most records that one request may write, 10000
 	QuotaSamples      int           // controller.quota.window.num, 11
 	QuotaWindow       time.Duration // controller.quota.window.size.seconds, 1 s
 	QuotaClients      int           // kalda.max.quota.clients, 10000
 
-	// These three are for ZooKeeper mode; see meta.Rules.
+	// These three fields are for ZooKeeper mode. See meta.Rules.
 	ZooKeeper, NoLeaderRecovery bool
 	Reserved                    func(topic string) string
 
-	// Validate checks the whole resulting configuration of a resource; see meta.ValidateConfig. nil accepts
-	// everything.
+	// Validate checks a resource's whole configuration after a change. If it is nil, every value is accepted.
 	Validate meta.ValidateConfig
-	// ListKeys says of a key whether it is a list and what it is by default, for APPEND and SUBTRACT; nil:
-	// none is.
+	// ListKeys identifies the list keys and their defaults, for APPEND and SUBTRACT. If it is nil, no key is a
+	// list.
 	ListKeys meta.ListKey
 
-	// DescribeTopic gives a new topic's whole configuration for the answer to CreateTopics; nil leaves it empty.
+	// DescribeTopic returns a new topic's whole configuration for the CreateTopics response. It may be nil.
 	DescribeTopic func(overrides map[string]string) []kmsg.CreateTopicsResponseTopicConfig
 
-	// Bootstrap gives the records that an empty log must begin with (quorum.Quorum.Bootstrap); empty: the
-	// defaults of the latest metadata.version.
+	// Bootstrap returns the records with which an empty log must begin; see quorum.Quorum.Bootstrap. If there
+	// are none, the log begins with the defaults of the latest metadata.version.
 	Bootstrap func() [][]byte
-	// Rand is the source of topic ids and placement; nil: seeded by the operating system.
+	// Rand is the source of topic ids and of replica placement. The default has a random seed.
 	Rand *rand.Rand
-	// Fault is told of a record that can't be applied: the node can't go on. nil panics.
+	// Fault is called if the metadata cannot be applied or is not supported, after which the node must stop. The
+	// default panics.
 	Fault  func(error)
 	Logger *slog.Logger
 }

@@ -11,7 +11,7 @@ func (c *Controller) alterConfigs(r *request, q *kmsg.AlterConfigsRequest) {
 	for i := range q.Resources {
 		s := &q.Resources[i]
 		in[i] = meta.ResourceChange{
-			Resource: resource(s.ResourceType, s.ResourceName), Replace: true, Direct: r.from.Direct,
+			Resource: configResource(s.ResourceType, s.ResourceName), Replace: true, Direct: r.from.Direct,
 		}
 		for _, e := range s.Configs {
 			in[i].Changes = append(in[i].Changes, meta.ConfigChange{Name: e.Name, Value: e.Value})
@@ -21,11 +21,11 @@ func (c *Controller) alterConfigs(r *request, q *kmsg.AlterConfigsRequest) {
 	if q.ValidateOnly {
 		recs = nil
 	}
-	c.lead.configChanged(recs)
-	c.write(r, recs, alterConfigsResponse(q, func(i int) meta.Failure { return results[i] }))
+	c.active.configChanged(recs)
+	c.commitAndReply(r, recs, alterConfigsResponse(q, func(i int) meta.Failure { return results[i] }))
 }
 
-func resource(kind kmsg.ConfigResourceType, name string) meta.ConfigResource {
+func configResource(kind kmsg.ConfigResourceType, name string) meta.ConfigResource {
 	return meta.ConfigResource{Kind: meta.ConfigKind(kind), Name: name}
 }
 
@@ -36,7 +36,7 @@ func alterConfigsResponse(q *kmsg.AlterConfigsRequest, result func(int) meta.Fai
 		f := result(i)
 		s := kmsg.NewAlterConfigsResponseResource()
 		s.ResourceType, s.ResourceName = q.Resources[i].ResourceType, q.Resources[i].ResourceName
-		s.ErrorCode, s.ErrorMessage = int16(f.Code), text(f.Message)
+		s.ErrorCode, s.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
 		resp.Resources = append(resp.Resources, s)
 	}
 	return resp
@@ -46,7 +46,7 @@ func (c *Controller) incrementalAlterConfigs(r *request, q *kmsg.IncrementalAlte
 	in := make([]meta.ResourceChange, len(q.Resources))
 	for i := range q.Resources {
 		s := &q.Resources[i]
-		in[i] = meta.ResourceChange{Resource: resource(s.ResourceType, s.ResourceName), Direct: r.from.Direct}
+		in[i] = meta.ResourceChange{Resource: configResource(s.ResourceType, s.ResourceName), Direct: r.from.Direct}
 		for _, e := range s.Configs {
 			in[i].Changes = append(in[i].Changes,
 				meta.ConfigChange{Name: e.Name, Op: meta.ConfigOp(e.Op), Value: e.Value})
@@ -56,8 +56,8 @@ func (c *Controller) incrementalAlterConfigs(r *request, q *kmsg.IncrementalAlte
 	if q.ValidateOnly {
 		recs = nil
 	}
-	c.lead.configChanged(recs)
-	c.write(r, recs, incrementalAlterConfigsResponse(q, func(i int) meta.Failure { return results[i] }))
+	c.active.configChanged(recs)
+	c.commitAndReply(r, recs, incrementalAlterConfigsResponse(q, func(i int) meta.Failure { return results[i] }))
 }
 
 func incrementalAlterConfigsResponse(
@@ -69,7 +69,7 @@ func incrementalAlterConfigsResponse(
 		f := result(i)
 		s := kmsg.NewIncrementalAlterConfigsResponseResource()
 		s.ResourceType, s.ResourceName = q.Resources[i].ResourceType, q.Resources[i].ResourceName
-		s.ErrorCode, s.ErrorMessage = int16(f.Code), text(f.Message)
+		s.ErrorCode, s.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
 		resp.Resources = append(resp.Resources, s)
 	}
 	return resp

@@ -13,7 +13,7 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// Origin is who sent a request, as the node that took it from the socket knows.
+// Origin describes the sender of a request, as seen by the node that read it from the socket.
 type Origin = authorizer.Origin
 
 // Quorum is the part of the metadata quorum that a Controller uses.
@@ -22,34 +22,35 @@ type Quorum interface {
 	Leader() (id quorum.NodeID, epoch int32)
 }
 
-// Controller is the quorum.Machine of a node with the controller role. Make it with New, give it to
-// quorum.Open, Attach that quorum, then start it.
+// Controller is the quorum.Machine of a node with the controller role. Create it with New, pass it to
+// quorum.Open, call Attach with that quorum, and then start the quorum.
 type Controller struct {
 	Metrics Metrics
-	Inbound *liveness.Inbound // The listeners show it their requests.
+	Inbound *liveness.Inbound // The listeners report their requests to it.
 
-	cfg     Config
-	rules   meta.Rules
-	quorum  Quorum
-	visible visible
+	cfg       Config
+	rules     meta.Rules
+	quorum    Quorum
+	publisher publisher
 
-	// The rest belongs to the quorum's goroutine.
-	committed *meta.Image // everything applied, perhaps inside a metadata transaction
-	lead      *leadership // nil unless leading
-	lost      map[meta.NodeID]connectionLoss
-	followed  meta.NodeID // the newest active controller, unless that was this one
-	limits    *quota.Limits
-	tokens    *quota.Tokens
+	// Only the quorum's goroutine uses the remaining fields.
+	committed       *meta.Image // Everything applied so far. It may be inside a metadata transaction.
+	active          *leadership // It is nil unless this is the active controller.
+	connLosses      map[meta.NodeID]connectionLoss
+	previousActive  meta.NodeID // The latest active controller, unless that was this one.
+	quotaLimits     *quota.Limits
+	mutationBuckets *quota.Tokens
 
 	delegationTokens meta.TokenIndex
 }
 
-// New makes a Controller that isn't part of a quorum yet.
+// New returns a Controller that is not part of a quorum yet.
 func New(cfg Config, publish Publish) *Controller {
 	cfg.setDefaults()
-	c := &Controller{cfg: cfg, committed: meta.Empty(), lost: map[meta.NodeID]connectionLoss{}}
-	c.Inbound, c.followed = liveness.NewInbound(c.onHangUp), meta.NoNode
-	c.tokens = quota.NewTokens(quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients)
+	c := &Controller{cfg: cfg, committed: meta.Empty(), connLosses: map[meta.NodeID]connectionLoss{}}
+	c.Inbound, c.previousActive = liveness.NewInbound(c.onHangUp), meta.NoNode
+	c.mutationBuckets = quota.NewTokens(
+		quota.Window{Samples: cfg.QuotaSamples, Each: cfg.QuotaWindow}, cfg.QuotaClients)
 	c.rules = meta.Rules{
 		ClusterID: cfg.ClusterID, Self: cfg.NodeID, Tokens: cfg.Tokens,
 		Partitions: cfg.Partitions, ReplicationFactor: cfg.ReplicationFactor,
@@ -57,29 +58,30 @@ func New(cfg Config, publish Publish) *Controller {
 		Validate: cfg.Validate, ListKeys: cfg.ListKeys,
 		ZooKeeper: cfg.ZooKeeper, NoLeaderRecovery: cfg.NoLeaderRecovery, Reserved: cfg.Reserved,
 	}
-	c.visible.init(publish, cfg.Logger)
+	c.publisher.init(publish, cfg.Logger)
 	return c
 }
 
-// Attach tells which quorum this machine is of. Before the quorum starts.
+// Attach sets the controller's quorum. It must be called before that quorum starts.
 func (c *Controller) Attach(q Quorum) { c.quorum = q }
 
-// Image is the newest published image, an empty one before the first.
-func (c *Controller) Image() *meta.Image { return c.visible.img.Load() }
+// Image returns the newest published image, or an empty one before the first.
+func (c *Controller) Image() *meta.Image { return c.publisher.img.Load() }
 
-// UncleanElections counts those that were committed while this controller was running and current. In KRaft
-// mode a standby counts too, so that an election is not missed when the active controller fails.
-func (c *Controller) UncleanElections() *obs.Counter { return &c.visible.uncleanElections }
+// UncleanElections counts the unclean elections that were committed while this controller was running and
+// caught up. In KRaft mode a standby counts too, so that an election is not missed when the active controller
+// fails.
+func (c *Controller) UncleanElections() *obs.Counter { return &c.publisher.uncleanElections }
 
-// Handle answers one request of a client, forwarded or not, or of a broker. reply is called exactly once,
-// perhaps before Handle returns, on any goroutine; it must not block. A controller that doesn't lead
-// answers NOT_CONTROLLER.
+// Handle answers one request from a broker or a client. reply is called exactly once, on any goroutine and
+// perhaps before Handle returns, and must not block. A controller that is not the active one answers
+// NOT_CONTROLLER.
 func (c *Controller) Handle(req kmsg.Request, from Origin, reply func(kmsg.Response)) {
 	r := &request{req: req, from: from, reply: reply, arrived: time.Now()}
 	if q, ok := req.(*kmsg.AlterClientQuotasRequest); ok {
-		if names := hostNames(q); len(names) > 0 { // a look-up takes time
+		if names := hostNames(q); len(names) > 0 { // A DNS lookup may block.
 			go func() {
-				r.unresolved = unresolved(names)
+				r.unresolved = findUnresolved(names)
 				c.submit(r)
 			}()
 			return
@@ -98,10 +100,10 @@ func (c *Controller) submit(r *request) {
 	}
 }
 
-// Apply takes one committed batch: on the leader, the image that it made when it appended that batch
-// becomes the visible one.
+// Apply implements quorum.Machine. The active controller reuses the image that it built when it appended the
+// batch. The image is published before the replies that waited for it are sent.
 func (c *Controller) Apply(b quorum.Batch) {
-	img, d := c.lead.take(b)
+	img, d := c.active.takePending(b)
 	if img == nil {
 		var err error
 		if img, d, err = c.committed.Apply(b.Base, b.Epoch, b.AppendTime, b.Records); err != nil {
@@ -110,45 +112,47 @@ func (c *Controller) Apply(b quorum.Batch) {
 		}
 		img.Offset = b.Last
 	}
-	c.show(img, d)
-	c.lead.fire(b.Last)
+	c.setCommitted(img, d)
+	c.active.sendParkedReplies(b.Last)
 }
 
-func (c *Controller) show(img *meta.Image, d *meta.Delta) {
+func (c *Controller) setCommitted(img *meta.Image, d *meta.Delta) {
 	c.committed = img
 	if !img.InTransaction() && (d.Snapshot || d.Quotas) {
-		c.limits = quota.FromRecords(img.Quotas())
+		c.quotaLimits = quota.FromRecords(img.Quotas())
 	}
-	c.visible.show(img, d)
+	c.publisher.maybePublish(img, d)
 }
 
-// CaughtUp makes the image visible: until now it was history.
-func (c *Controller) CaughtUp() { c.visible.caughtUp(c.committed) }
+// CaughtUp implements quorum.Machine. It publishes the first image.
+func (c *Controller) CaughtUp() { c.publisher.endReplay(c.committed) }
 
-// Restore replaces everything with a snapshot.
+// Restore implements quorum.Machine.
 func (c *Controller) Restore(s *quorum.Snapshot) {
 	img, d, err := c.Image().FromSnapshot(s.Offset-1, s.Epoch, s.Time, s.Records)
 	if err != nil {
 		c.cfg.Fault(err)
 		return
 	}
-	c.show(img, d)
+	c.setCommitted(img, d)
 }
 
-// Follow drops what was planned and not committed.
+// Follow implements quorum.Machine. It drops the pending image, and fails the parked replies with
+// NOT_CONTROLLER.
 func (c *Controller) Follow(leader quorum.NodeID, epoch int32) {
 	if leader != meta.NoNode {
-		c.followed = leader
+		c.previousActive = leader
 	}
-	l := c.lead
-	c.lead = nil
+	l := c.active
+	c.active = nil
 	if l != nil {
 		c.cfg.Logger.Info("no longer the active controller", "leader", leader, "epoch", epoch)
-		l.abandon(c)
+		l.failParkedReplies(c)
 	}
 }
 
-// Snapshot cuts the committed state as it is now.
+// Snapshot implements quorum.Machine. It takes no snapshot inside a metadata transaction, or of metadata with
+// an unsupported feature level.
 func (c *Controller) Snapshot() func(yield func(record []byte) bool) {
 	if c.committed.InTransaction() || c.committed.CheckFeatures(0) != nil {
 		return nil
@@ -158,11 +162,11 @@ func (c *Controller) Snapshot() func(yield func(record []byte) bool) {
 
 // Tick does the periodic work of the active controller.
 func (c *Controller) Tick(now time.Time, w quorum.Writer) time.Time {
-	if c.lead == nil || !w.Leading() {
+	if c.active == nil || !w.Leading() {
 		return time.Time{}
 	}
-	if c.cfg.ZooKeeper { // ZooKeeper keeps the sessions, and there is no log to keep moving.
+	if c.cfg.ZooKeeper { // ZooKeeper keeps the sessions, and there is no log that needs NoOp records.
 		return c.runElections(now, w)
 	}
-	return c.lead.tick(now, w, c)
+	return c.active.tick(now, w, c)
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// log is a quorum of one in memory. Appended batches commit when commit is called.
-type log struct {
+// memQuorum is a quorum of one voter in memory, and its Writer. Appended batches are applied when commit is
+// called.
+type memQuorum struct {
 	c       *controller.Controller
 	now     time.Time
 	epoch   int32
@@ -30,19 +31,19 @@ type log struct {
 	otherVoters []quorum.NodeID
 }
 
-func (l *log) Submit(fn func(w quorum.Writer)) error { fn(l); return nil }
-func (l *log) Leader() (quorum.NodeID, int32)        { return 1, l.epoch }
-func (l *log) Now() time.Time                        { return l.now }
-func (l *log) Epoch() int32                          { return l.epoch }
-func (l *log) Leading() bool                         { return l.leading }
-func (l *log) EndOffset() int64                      { return l.next }
-func (l *log) Voters() []quorum.NodeID               { return append([]quorum.NodeID{1}, l.otherVoters...) }
-func (l *log) KRaftVersion() int16                   { return 0 }
-func (l *log) UpgradeKRaftVersion(bool) error        { return errors.ErrUnsupported }
-func (l *log) HighWatermark() int64                  { return l.next }
-func (l *log) Resign()                               { l.leading = false }
+func (l *memQuorum) Submit(fn func(w quorum.Writer)) error { fn(l); return nil }
+func (l *memQuorum) Leader() (quorum.NodeID, int32)        { return 1, l.epoch }
+func (l *memQuorum) Now() time.Time                        { return l.now }
+func (l *memQuorum) Epoch() int32                          { return l.epoch }
+func (l *memQuorum) Leading() bool                         { return l.leading }
+func (l *memQuorum) EndOffset() int64                      { return l.next }
+func (l *memQuorum) Voters() []quorum.NodeID               { return append([]quorum.NodeID{1}, l.otherVoters...) }
+func (l *memQuorum) KRaftVersion() int16                   { return 0 }
+func (l *memQuorum) UpgradeKRaftVersion(bool) error        { return errors.ErrUnsupported }
+func (l *memQuorum) HighWatermark() int64                  { return l.next }
+func (l *memQuorum) Resign()                               { l.leading = false }
 
-func (l *log) Append(records [][]byte) (int64, error) {
+func (l *memQuorum) Append(records [][]byte) (int64, error) {
 	if !l.leading {
 		return 0, quorum.ErrNotLeader
 	}
@@ -55,21 +56,21 @@ func (l *log) Append(records [][]byte) (int64, error) {
 	return b.Last, nil
 }
 
-func (l *log) commit() {
+func (l *memQuorum) commit() {
 	for ; l.applied < len(l.batches); l.applied++ {
 		l.c.Apply(l.batches[l.applied])
 	}
 }
 
-func (l *log) lead() {
+func (l *memQuorum) lead() {
 	l.epoch++
-	l.next++ // the leader change record
+	l.next++ // The LeaderChange record takes one offset.
 	l.leading = true
 	l.c.Lead(l)
 }
 
 type fixture struct {
-	*log
+	*memQuorum
 	t         *testing.T
 	published []*meta.Image
 	logged    bytes.Buffer
@@ -78,24 +79,24 @@ type fixture struct {
 const clusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{log: &log{now: time.UnixMilli(1000)}, t: t}
-	f.c = f.controller()
+	f := &fixture{memQuorum: &memQuorum{now: time.UnixMilli(1000)}, t: t}
+	f.c = f.newController()
 	f.lead()
 	f.commit()
 	return f
 }
 
-func (f *fixture) controller() *controller.Controller {
+func (f *fixture) newController() *controller.Controller {
 	c := controller.New(controller.Config{
 		NodeID: 1, ClusterID: clusterID, Broker: true, FastFailover: true, Rand: rand.New(rand.NewPCG(1, 2)),
 		Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	}, func(img *meta.Image, _ *meta.Delta) { f.published = append(f.published, img) })
-	c.Attach(f.log)
+	c.Attach(f.memQuorum)
 	c.CaughtUp()
 	return c
 }
 
-// do sends a request, commits, and gives the answer.
+// do sends a request, commits the appended batches, and returns the response.
 func do[R kmsg.Response](f *fixture, req kmsg.Request) R {
 	f.t.Helper()
 	req.SetVersion(req.MaxVersion())
@@ -103,7 +104,7 @@ func do[R kmsg.Response](f *fixture, req kmsg.Request) R {
 	f.c.Handle(req, controller.Origin{}, func(r kmsg.Response) { got = r })
 	f.commit()
 	if got == nil {
-		f.t.Fatalf("%T: no answer", req)
+		f.t.Fatalf("%T: no response", req)
 	}
 	return got.(R)
 }
@@ -129,7 +130,7 @@ func registration(id int32, incarnation byte) *kmsg.BrokerRegistrationRequest {
 	return req
 }
 
-func (f *fixture) beat(id int32, epoch int64, shutDown bool) *kmsg.BrokerHeartbeatResponse {
+func (f *fixture) heartbeat(id int32, epoch int64, shutDown bool) *kmsg.BrokerHeartbeatResponse {
 	f.t.Helper()
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.WantShutdown = id, epoch, shutDown
@@ -141,7 +142,7 @@ func (f *fixture) beat(id int32, epoch int64, shutDown bool) *kmsg.BrokerHeartbe
 	return r
 }
 
-func (f *fixture) create(name string, partitions int32, rf int16) kmsg.CreateTopicsResponseTopic {
+func (f *fixture) createTopic(name string, partitions int32, rf int16) kmsg.CreateTopicsResponseTopic {
 	f.t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	t := kmsg.NewCreateTopicsRequestTopic()
@@ -150,7 +151,7 @@ func (f *fixture) create(name string, partitions int32, rf int16) kmsg.CreateTop
 	return do[*kmsg.CreateTopicsResponse](f, req).Topics[0]
 }
 
-func TestFirstRecordsAreApaches(t *testing.T) {
+func TestBootstrapRecordsMatchApaches(t *testing.T) {
 	f := newFixture(t)
 	want := meta.BootstrapRecords(meta.DefaultFeatures(meta.LatestMetadataVersion))
 	got := f.batches[0].Records
@@ -168,7 +169,7 @@ func TestFirstRecordsAreApaches(t *testing.T) {
 
 func TestReplyWaitsForPublish(t *testing.T) {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
+	f.heartbeat(1, f.register(1, 1), false)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 2, 1
@@ -183,8 +184,8 @@ func TestReplyWaitsForPublish(t *testing.T) {
 	if answered {
 		t.Fatal("answered before the commit")
 	}
-	if got := f.create("t", 1, 1); got.ErrorCode != int16(kerr.TopicAlreadyExists) {
-		t.Error("plans must see what is appended", got)
+	if got := f.createTopic("t", 1, 1); got.ErrorCode != int16(kerr.TopicAlreadyExists) {
+		t.Error("the planner did not see the uncommitted topic", got)
 	}
 	if !answered {
 		t.Error("not answered after the commit")
@@ -193,7 +194,7 @@ func TestReplyWaitsForPublish(t *testing.T) {
 
 func TestLostLeadershipDropsWhatIsPending(t *testing.T) {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
+	f.heartbeat(1, f.register(1, 1), false)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 2, 1
@@ -208,24 +209,24 @@ func TestLostLeadershipDropsWhatIsPending(t *testing.T) {
 	f.batches = f.batches[:f.applied]
 	f.next = f.batches[f.applied-1].Last + 1
 	f.lead()
-	if got := f.create("t", 1, 1); got.ErrorCode != 0 {
+	if got := f.createTopic("t", 1, 1); got.ErrorCode != 0 {
 		t.Error("the dropped topic is still there", *got.ErrorMessage)
 	}
 }
 
-// TestRestartServesAtOnce: after SIGKILL, the only node's broker gets its id back without waiting for the
-// session to run out, and leads again what it led, at once.
+// After SIGKILL, the broker of a single node registers again without waiting for its old session to expire,
+// and leads its partitions again at once.
 func TestRestartServesAtOnce(t *testing.T) {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
-	f.create("t", 3, 1)
+	f.heartbeat(1, f.register(1, 1), false)
+	f.createTopic("t", 3, 1)
 	f.published = nil
-	f.c = f.controller()
+	f.c = f.newController()
 	f.applied, f.leading = 0, false
 	f.commit()
 	f.lead()
 	epoch := f.register(1, 2)
-	if r := f.beat(1, epoch, false); r.IsFenced || !r.IsCaughtUp {
+	if r := f.heartbeat(1, epoch, false); r.IsFenced || !r.IsCaughtUp {
 		t.Fatal("still fenced", r)
 	}
 	for n, p := range f.c.Image().Topic("t").Partitions {
@@ -235,16 +236,16 @@ func TestRestartServesAtOnce(t *testing.T) {
 	}
 	r := do[*kmsg.BrokerRegistrationResponse](f, registration(1, 3))
 	if r.ErrorCode != int16(kerr.DuplicateBrokerRegistration) {
-		t.Error("a third incarnation while the second lives", r)
+		t.Error("a third incarnation was not refused while the second is alive", r)
 	}
 }
 
 func TestFencing(t *testing.T) {
 	f := newFixture(t)
 	one, two := f.register(1, 1), f.register(2, 2)
-	f.beat(1, one, false)
-	f.beat(2, two, false)
-	if got := f.create("t", 2, 2); got.ErrorCode != 0 {
+	f.heartbeat(1, one, false)
+	f.heartbeat(2, two, false)
+	if got := f.createTopic("t", 2, 2); got.ErrorCode != 0 {
 		t.Fatal(*got.ErrorMessage)
 	}
 	f.advance(10*time.Second, 1)
@@ -266,15 +267,15 @@ func TestFencing(t *testing.T) {
 func TestControlledShutdown(t *testing.T) {
 	f := newFixture(t)
 	epoch := f.register(1, 1)
-	f.beat(1, epoch, false)
-	f.create("t", 1, 1)
-	if r := f.beat(1, epoch, true); r.ShouldShutdown {
-		t.Fatal("it still led a partition")
+	f.heartbeat(1, epoch, false)
+	f.createTopic("t", 1, 1)
+	if r := f.heartbeat(1, epoch, true); r.ShouldShutdown {
+		t.Fatal("told to shut down while it still led a partition")
 	}
-	if r := f.beat(1, epoch, true); !r.ShouldShutdown || !f.c.Image().Broker(1).Fenced {
-		t.Fatal("it may go now", r)
+	if r := f.heartbeat(1, epoch, true); !r.ShouldShutdown || !f.c.Image().Broker(1).Fenced {
+		t.Fatal("not fenced and told to shut down after its leaderships had ended", r)
 	}
-	f.register(1, 2) // without waiting for the old session to expire
+	f.register(1, 2) // It need not wait for the old session to expire.
 }
 
 func TestAllocateProducerIDs(t *testing.T) {
@@ -293,10 +294,10 @@ func TestAllocateProducerIDs(t *testing.T) {
 	}
 }
 
-func TestLoaderFollows(t *testing.T) {
+func TestLoaderBuildsTheControllersImage(t *testing.T) {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
-	f.create("t", 3, 1)
+	f.heartbeat(1, f.register(1, 1), false)
+	f.createTopic("t", 3, 1)
 	published := 0
 	l := controller.NewLoader(func(img *meta.Image, d *meta.Delta) {
 		if published++; img.Topic("t") == nil || !d.Snapshot || len(d.Topics) != 1 || len(d.Brokers) != 1 {
@@ -307,7 +308,7 @@ func TestLoaderFollows(t *testing.T) {
 		l.Apply(b)
 	}
 	if published > 0 || l.Image().Offset >= 0 {
-		t.Error("history was published")
+		t.Error("an image was published before CaughtUp")
 	}
 	if l.CaughtUp(); published != 1 {
 		t.Errorf("%d images published", published)

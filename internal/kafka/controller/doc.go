@@ -1,9 +1,14 @@
-// Package controller drives core/meta over the metadata quorum: it plans what requests ask for, appends the
-// records, and answers when they are committed and published. Its two machines: Controller, on nodes with
-// the controller role, and Loader, on the others.
+// Package controller runs core/meta on top of the metadata quorum. It plans the records for each request,
+// appends them, and replies when they are committed and published. It has two implementations of
+// quorum.Machine: Controller for nodes with the controller role, and Loader for the others.
 //
-// Everything but Handle and Image runs on the quorum's goroutine. A leading Controller keeps two images:
-// the committed one, which others see, and the pending one, which has everything appended so far and which
-// plans read. Losing leadership drops the pending one. A reply is parked with the offset of its last record
-// and goes out after that offset's image is published, so that whoever is answered finds what it asked for.
+// All planning and applying happens on the quorum's goroutine. Handle, Image and OnConnection may be called
+// from any goroutine.
+//
+// The active Controller keeps two images. The committed image is the one that is published. The pending image
+// also has everything that was appended and is not committed yet, and the planner reads it. Losing the
+// leadership drops the pending image.
+//
+// A reply is parked with the offset of its last record, and is sent after the image of that offset is
+// published. So a client that gets a reply can also see the effect of its request.
 package controller

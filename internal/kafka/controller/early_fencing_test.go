@@ -31,14 +31,14 @@ func (f *fixture) fenced(id meta.NodeID) bool {
 	return f.c.Image().Broker(id).Fenced
 }
 
-func TestARefusedBrokerIsFencedOnlyWhenItsOwnConnectionsHaveEnded(t *testing.T) {
+func TestABrokerWhosePortRefusesIsFencedOnlyAfterItsConnectionsEnd(t *testing.T) {
 	f := newFixture(t)
 	epoch := f.register(2, 2)
-	f.beat(2, epoch, false)
+	f.heartbeat(2, epoch, false)
 	if f.c.OnConnection(2, epoch, liveness.Refused); f.fenced(2) {
 		t.Fatal("fenced before it had opened a connection")
 	}
-	f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}) // left half open by a power loss
+	f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}) // A power loss left this one half open.
 	heartbeats := f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2})
 	fetches := f.connect(&kmsg.FetchRequest{ReplicaID: 2})
 	if heartbeats.hangUp(); f.fenced(2) {
@@ -61,7 +61,7 @@ func TestANewControllerFencesOnlyAPredecessorThatJustBeganToRefuse(t *testing.T)
 	} {
 		f := newFixture(t)
 		epoch := f.register(2, 2)
-		f.beat(2, epoch, false)
+		f.heartbeat(2, epoch, false)
 		f.c.Follow(tc.predecessor, f.epoch)
 		f.c.OnConnection(2, epoch, liveness.Refused)
 		f.now = f.now.Add(tc.refusingFor)
@@ -71,7 +71,7 @@ func TestANewControllerFencesOnlyAPredecessorThatJustBeganToRefuse(t *testing.T)
 	}
 }
 
-func TestACloneDoesNotReplaceARefusedBrokerThatSendsHeartbeats(t *testing.T) {
+func TestACloneDoesNotReplaceAnUnreachableBrokerThatSendsHeartbeats(t *testing.T) {
 	f := newFixture(t)
 	register := func(incarnation byte) *kmsg.BrokerRegistrationResponse {
 		req := registration(2, incarnation)
@@ -79,7 +79,7 @@ func TestACloneDoesNotReplaceARefusedBrokerThatSendsHeartbeats(t *testing.T) {
 		return do[*kmsg.BrokerRegistrationResponse](f, req)
 	}
 	epoch := register(1).BrokerEpoch
-	f.beat(2, epoch, false)
+	f.heartbeat(2, epoch, false)
 	heartbeats := f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2})
 	f.c.OnConnection(2, epoch, liveness.Refused)
 	if code := kerr.Code(register(2).ErrorCode); code != kerr.DuplicateBrokerRegistration {
@@ -110,9 +110,9 @@ func TestAnInvalidRegistrationIsRefusedWithoutWaiting(t *testing.T) {
 	} {
 		f := newFixture(t)
 		for _, id := range []int32{2, 3} {
-			f.beat(id, do[*kmsg.BrokerRegistrationResponse](f, restarted(id, 1)).BrokerEpoch, false)
+			f.heartbeat(id, do[*kmsg.BrokerRegistrationResponse](f, restarted(id, 1)).BrokerEpoch, false)
 		}
-		f.create("t", 1, 2)
+		f.createTopic("t", 1, 2)
 		f.lead()
 		invalid := restarted(2, 2)
 		invalidate(invalid)
@@ -131,9 +131,9 @@ func TestAPausedControllerKeepsTheOrderInWhichBrokersFellSilent(t *testing.T) {
 	for name, crashes := range map[string]bool{"power loss": false, "crash": true} {
 		f := newFixture(t)
 		epoch := f.register(2, 2)
-		f.beat(2, epoch, false)
-		f.beat(3, f.register(3, 3), false)
-		f.create("t", 1, 2)
+		f.heartbeat(2, epoch, false)
+		f.heartbeat(3, f.register(3, 3), false)
+		f.createTopic("t", 1, 2)
 		f.advance(4*time.Second, 2)
 		f.now = f.now.Add(4600 * time.Millisecond)
 		if crashes {
@@ -155,7 +155,7 @@ func TestAPausedControllerKeepsTheOrderInWhichBrokersFellSilent(t *testing.T) {
 func TestAPausedControllerLetsNoRegistrationOvertakeAnEarlierExpiry(t *testing.T) {
 	f := atTheEndOfAPause(t)
 	restarted := registration(2, 4)
-	for range 100 { // each request is handled just before the timer
+	for range 100 { // Each request is handled just before the timer fires.
 		if do[*kmsg.BrokerRegistrationResponse](f, restarted).ErrorCode == 0 {
 			if !f.c.Image().Broker(3).Fenced {
 				t.Fatalf("the ISR was left to %v", f.c.Image().Topic("t").Partitions[0].ISR)
@@ -169,26 +169,26 @@ func TestAPausedControllerLetsNoRegistrationOvertakeAnEarlierExpiry(t *testing.T
 }
 
 func TestAPausedControllerFencesADeadBrokerThoughItPausesAgain(t *testing.T) {
-	for _, runs := range []time.Duration{0, 4 * time.Second} {
+	for _, runTime := range []time.Duration{0, 4 * time.Second} {
 		f := newFixture(t)
-		f.beat(2, f.register(2, 2), false)
-		f.beat(3, f.register(3, 3), false)
+		f.heartbeat(2, f.register(2, 2), false)
+		f.heartbeat(3, f.register(3, 3), false)
 		for range 10 {
 			f.now = f.now.Add(5 * time.Second)
 			if f.fenced(2) {
-				t.Fatalf("running for %v between pauses: fenced a broker whose heartbeat was waiting", runs)
+				t.Fatalf("running for %v between pauses: fenced a broker whose heartbeat was waiting", runTime)
 			}
-			f.advance(runs, 2)
+			f.advance(runTime, 2)
 		}
 		if !f.fenced(3) {
-			t.Errorf("running for %v between pauses: the dead broker is not fenced", runs)
+			t.Errorf("running for %v between pauses: the dead broker is not fenced", runTime)
 		}
 	}
 }
 
-// pausedBesideADeadBroker returns at 12 s. Broker 3 lost power at 0 s, broker 2 was last heard at 4 s, and
+// afterAPauseWithADeadBroker returns at 12 s. Broker 3 lost power at 0 s, broker 2 was last heard at 4 s, and
 // the controller did not run from then until 8.6 s. Apache has fenced 3 by then.
-func pausedBesideADeadBroker(t *testing.T) *fixture {
+func afterAPauseWithADeadBroker(t *testing.T) *fixture {
 	f := atTheEndOfAPause(t)
 	f.advance(0)
 	for range 34 {
@@ -200,7 +200,7 @@ func pausedBesideADeadBroker(t *testing.T) *fixture {
 
 func TestAPausedControllerLetsNoRegistrationOvertakeAFenceAfterASecondPause(t *testing.T) {
 	for _, pause := range []time.Duration{4490 * time.Millisecond, 6 * time.Second} {
-		f := pausedBesideADeadBroker(t)
+		f := afterAPauseWithADeadBroker(t)
 		f.now = f.now.Add(pause)
 		for i := 0; do[*kmsg.BrokerRegistrationResponse](f, registration(2, 4)).ErrorCode != 0; i++ {
 			if i == 100 {
@@ -216,8 +216,8 @@ func TestAPausedControllerLetsNoRegistrationOvertakeAFenceAfterASecondPause(t *t
 }
 
 func TestAPausedControllerLetsNoShutdownLeaveAnISRToADeadBroker(t *testing.T) {
-	f := pausedBesideADeadBroker(t)
-	for i := 0; !f.beat(2, f.c.Image().Broker(2).Epoch, true).ShouldShutdown; i++ {
+	f := afterAPauseWithADeadBroker(t)
+	for i := 0; !f.heartbeat(2, f.c.Image().Broker(2).Epoch, true).ShouldShutdown; i++ {
 		if i == 10 {
 			t.Fatal("broker 2 could not shut down")
 		}
@@ -230,13 +230,13 @@ func TestAPausedControllerLetsNoShutdownLeaveAnISRToADeadBroker(t *testing.T) {
 	}
 }
 
-// stalledLog queues what is submitted, as a quorum does while it waits for its disk.
-type stalledLog struct {
-	*log
+// stalledQuorum queues what is submitted, as a quorum does while it waits for its disk.
+type stalledQuorum struct {
+	*memQuorum
 	queue []func(quorum.Writer)
 }
 
-func (l *stalledLog) Submit(fn func(quorum.Writer)) error {
+func (l *stalledQuorum) Submit(fn func(quorum.Writer)) error {
 	l.queue = append(l.queue, fn)
 	return nil
 }
@@ -248,10 +248,10 @@ func TestAPausedControllerCountsAQueuedHeartbeatFromItsArrival(t *testing.T) {
 			f := newFixture(t)
 			f.now = time.Now()
 			epochs := map[int32]int64{2: f.register(2, 2), 3: f.register(3, 3)}
-			f.beat(2, epochs[2], false)
-			f.beat(3, epochs[3], false)
-			f.create("t", 1, 2)
-			stalled := &stalledLog{log: f.log}
+			f.heartbeat(2, epochs[2], false)
+			f.heartbeat(3, epochs[3], false)
+			f.createTopic("t", 1, 2)
+			stalled := &stalledQuorum{memQuorum: f.memQuorum}
 			f.c.Attach(stalled)
 			for _, id := range []int32{3, 2} {
 				time.Sleep(time.Second)
@@ -266,7 +266,7 @@ func TestAPausedControllerCountsAQueuedHeartbeatFromItsArrival(t *testing.T) {
 			}
 			f.now = time.Now()
 			for _, fn := range stalled.queue {
-				fn(f.log)
+				fn(f.memQuorum)
 			}
 			f.advance(0)
 			f.advance(10 * time.Second)
@@ -284,8 +284,8 @@ func TestAPausedControllerLetsNoQueuedRegistrationReplaceALiveBroker(t *testing.
 		f := newFixture(t)
 		f.now = time.Now()
 		epoch := f.register(2, 2)
-		f.beat(2, epoch, false)
-		stalled := &stalledLog{log: f.log}
+		f.heartbeat(2, epoch, false)
+		stalled := &stalledQuorum{memQuorum: f.memQuorum}
 		f.c.Attach(stalled)
 		duplicate := registration(2, 4)
 		duplicate.LogDirs = [][16]byte{{9, 9}}
@@ -302,7 +302,7 @@ func TestAPausedControllerLetsNoQueuedRegistrationReplaceALiveBroker(t *testing.
 		}
 		f.now = time.Now()
 		for _, fn := range stalled.queue {
-			fn(f.log)
+			fn(f.memQuorum)
 		}
 		f.advance(0)
 		if b := f.c.Image().Broker(2); code != kerr.DuplicateBrokerRegistration || b.Epoch != epoch || b.Fenced {
@@ -317,11 +317,11 @@ func TestAPausedControllerLetsNoQueuedRegistrationReplaceALiveBroker(t *testing.
 func TestAPausedControllerLetsNoShutdownOvertakeAnEarlierExpiry(t *testing.T) {
 	f := newFixture(t)
 	epoch := f.register(2, 2)
-	f.beat(2, epoch, false)
-	f.beat(3, f.register(3, 3), false)
-	f.create("t", 1, 2)
+	f.heartbeat(2, epoch, false)
+	f.heartbeat(3, f.register(3, 3), false)
+	f.createTopic("t", 1, 2)
 	f.now = f.now.Add(12 * time.Second)
-	for i := 0; !f.beat(2, epoch, true).ShouldShutdown; i++ {
+	for i := 0; !f.heartbeat(2, epoch, true).ShouldShutdown; i++ {
 		if i == 10 {
 			t.Fatal("broker 2 could not shut down")
 		}
@@ -341,7 +341,7 @@ func threeReplicasWithMinISRTwo(t *testing.T) (*fixture, map[int32]int64) {
 	epochs := map[int32]int64{}
 	for _, id := range []int32{2, 3, 4} {
 		epochs[id] = f.register(id, byte(id))
-		f.beat(id, epochs[id], false)
+		f.heartbeat(id, epochs[id], false)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{
@@ -352,8 +352,9 @@ func threeReplicasWithMinISRTwo(t *testing.T) (*fixture, map[int32]int64) {
 	return f, epochs
 }
 
-// As above, but broker 4 stays in the ISR until it fails too. With min.insync.replicas=2, the second broker
-// to leave remains a candidate. On Apache that is 2, so the partition has a leader when 2 returns.
+// As in the previous test, but broker 4 stays in the ISR until it fails too. With min.insync.replicas=2, the
+// second broker to leave remains a candidate. On Apache that is 2, so the partition has a leader when 2
+// returns.
 func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
 	f, epochs := threeReplicasWithMinISRTwo(t)
 	// The session of a broker that dies while it is fenced never ends, and must not delay the shutdown.
@@ -361,8 +362,8 @@ func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
 		&kmsg.BrokerHeartbeatRequest{BrokerID: 5, BrokerEpoch: f.register(5, 5), WantFence: true})
 
 	f.now = f.now.Add(12 * time.Second)
-	f.beat(4, epochs[4], false)
-	for i := 0; !f.beat(2, epochs[2], true).ShouldShutdown; i++ {
+	f.heartbeat(4, epochs[4], false)
+	for i := 0; !f.heartbeat(2, epochs[2], true).ShouldShutdown; i++ {
 		if i == 10 {
 			t.Fatal("broker 2 could not shut down")
 		}
@@ -373,7 +374,7 @@ func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
 	elr := f.c.Image().Topic("t").Partitions[0].ELR
 	restart := registration(2, 6)
 	restart.PreviousBrokerEpoch = epochs[2]
-	f.beat(2, do[*kmsg.BrokerRegistrationResponse](f, restart).BrokerEpoch, false)
+	f.heartbeat(2, do[*kmsg.BrokerRegistrationResponse](f, restart).BrokerEpoch, false)
 	if leader := f.c.Image().Topic("t").Partitions[0].Leader; leader != 2 {
 		t.Errorf("the leader is %d, want 2; the candidates were %v", leader, elr)
 	}
@@ -384,8 +385,8 @@ func TestAPausedControllerLetsNoShutdownPutADeadBrokerInTheELR(t *testing.T) {
 func TestAPausedControllerLetsNoEarlyFencePutADeadBrokerInTheELR(t *testing.T) {
 	f, epochs := threeReplicasWithMinISRTwo(t)
 	f.now = f.now.Add(16 * time.Second)
-	f.beat(4, epochs[4], false)
-	f.beat(2, epochs[2], true)
+	f.heartbeat(4, epochs[4], false)
+	f.heartbeat(2, epochs[2], true)
 	f.connect(&kmsg.BrokerHeartbeatRequest{BrokerID: 2}).hangUp()
 	f.c.OnConnection(2, epochs[2], liveness.Refused)
 	f.advance(0)
@@ -402,9 +403,9 @@ func TestAPausedControllerLetsNoEarlyFencePutADeadBrokerInTheELR(t *testing.T) {
 // paused.
 func atTheEndOfAPause(t *testing.T) *fixture {
 	f := newFixture(t)
-	f.beat(2, f.register(2, 2), false)
-	f.beat(3, f.register(3, 3), false)
-	f.create("t", 1, 2)
+	f.heartbeat(2, f.register(2, 2), false)
+	f.heartbeat(3, f.register(3, 3), false)
+	f.createTopic("t", 1, 2)
 	f.advance(4*time.Second, 2)
 	f.now = f.now.Add(4600 * time.Millisecond)
 	return f

@@ -14,7 +14,7 @@ const (
 
 // runElections holds the periodic elections that are due and returns when to call it again.
 func (c *Controller) runElections(now time.Time, w quorum.Writer) time.Time {
-	l := c.lead
+	l := c.active
 	if !now.Before(l.nextOfflineCheck) {
 		recs := c.planner(w).ElectOfflineLeaders(maxElectionsPerRound)
 		l.nextOfflineCheck = now.Add(c.appendElections(w, recs, c.cfg.UncleanInterval))
@@ -42,7 +42,7 @@ func (c *Controller) appendElections(w quorum.Writer, recs [][]byte, interval ti
 	return interval
 }
 
-// configChanged retries offline partitions at the next tick: recs may have enabled unclean elections.
+// configChanged makes the next tick retry the offline partitions, because recs may enable unclean elections.
 func (l *leadership) configChanged(recs [][]byte) {
 	if len(recs) > 0 {
 		l.nextOfflineCheck = time.Time{}

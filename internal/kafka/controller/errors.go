@@ -20,8 +20,8 @@ func (c *Controller) notController(req kmsg.Request) kmsg.Response {
 	return Refuse(req, kerr.NotController, message)
 }
 
-// NotController says that a response tells that this node isn't the active controller: whoever forwarded
-// the request should ask another one.
+// NotController reports whether a response has the error NOT_CONTROLLER. The node that forwarded the request
+// should then try another controller.
 func NotController(resp kmsg.Response) bool {
 	const code = int16(kerr.NotController)
 	switch r := resp.(type) {
@@ -44,12 +44,12 @@ func NotController(resp kmsg.Response) bool {
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
 		return len(r.Results) > 0 && r.Results[0].ErrorCode == code
 	}
-	p := errorCode(resp)
+	p := topLevelErrorCode(resp)
 	return p != nil && *p == code
 }
 
-// errorCode is a response's top-level error code, nil if it has none.
-func errorCode(resp kmsg.Response) *int16 {
+// topLevelErrorCode returns a pointer to a response's top-level error code, or nil if it has none.
+func topLevelErrorCode(resp kmsg.Response) *int16 {
 	switch r := resp.(type) {
 	case *kmsg.BrokerRegistrationResponse:
 		return &r.ErrorCode
@@ -87,16 +87,16 @@ func errorCode(resp kmsg.Response) *int16 {
 	return nil
 }
 
-// Refuse answers a whole request with one error, on each of its items if the API has no other place for it.
-// Also for a node that could not bring a request to the active controller.
+// Refuse returns a response that fails a whole request with one error. If the API has no top-level error,
+// each item gets the error. A node that cannot reach the active controller uses it too.
 func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	f := meta.Failure{Code: code, Message: message}
 	switch q := req.(type) {
 	case *kmsg.CreateTopicsRequest:
-		return failedTopics(q, f)
+		return failedCreateTopics(q, f)
 	case *kmsg.DeleteTopicsRequest:
 		failed := meta.TopicResult{Failure: f}
-		return deleteTopicsResponse(q, deletions(q), func(int) meta.TopicResult { return failed })
+		return deleteTopicsResponse(q, topicsToDelete(q), func(int) meta.TopicResult { return failed })
 	case *kmsg.CreatePartitionsRequest:
 		return createPartitionsResponse(q, func(int) meta.Failure { return f })
 	case *kmsg.AlterConfigsRequest:
@@ -120,18 +120,18 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
-	if p := errorCode(resp); p != nil {
+	if p := topLevelErrorCode(resp); p != nil {
 		*p = int16(code)
 	}
 	switch r := resp.(type) {
 	case *kmsg.ControllerRegistrationResponse:
-		r.ErrorMessage = text(message)
+		r.ErrorMessage = nullIfEmpty(message)
 	case *kmsg.UnregisterBrokerResponse:
-		r.ErrorMessage = text(message)
+		r.ErrorMessage = nullIfEmpty(message)
 	case *kmsg.UnregisterControllerResponse:
-		r.ErrorMessage = text(message)
+		r.ErrorMessage = nullIfEmpty(message)
 	case *kmsg.ListPartitionReassignmentsResponse:
-		r.ErrorMessage = text(message)
+		r.ErrorMessage = nullIfEmpty(message)
 	case *kmsg.BrokerRegistrationResponse:
 		r.BrokerEpoch = -1
 	case *kmsg.BrokerHeartbeatResponse:
@@ -142,8 +142,8 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	return resp
 }
 
-// text is a nullable message.
-func text(s string) *string {
+// nullIfEmpty converts s for a nullable field.
+func nullIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}

@@ -39,20 +39,20 @@ func (c *Controller) updateFeatures(r *request, q *kmsg.UpdateFeaturesRequest) {
 	if q.ValidateOnly {
 		recs = nil
 	}
-	c.write(r, recs, updateFeaturesResponse(q, meta.Failure{}))
+	c.commitAndReply(r, recs, updateFeaturesResponse(q, meta.Failure{}))
 }
 
-// updateFeaturesResponse tells the outcome for all; before version 2 for each, too.
+// updateFeaturesResponse sets the top-level result and, before version 2, the same result for each feature.
 func updateFeaturesResponse(q *kmsg.UpdateFeaturesRequest, f meta.Failure) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	resp.Version = q.Version
-	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Message)
+	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
 	if q.Version >= 2 || f.Code == kerr.NotController {
 		return resp
 	}
 	for _, u := range q.FeatureUpdates {
 		res := kmsg.NewUpdateFeaturesResponseResult()
-		res.Feature, res.ErrorCode, res.ErrorMessage = u.Feature, int16(f.Code), text(f.Message)
+		res.Feature, res.ErrorCode, res.ErrorMessage = u.Feature, int16(f.Code), nullIfEmpty(f.Message)
 		resp.Results = append(resp.Results, res)
 	}
 	return resp

@@ -19,14 +19,14 @@ type request struct {
 	from   Origin
 	client authorizer.Session
 	reply  func(kmsg.Response)
-	// unresolved are the hosts of an AlterClientQuotas that don't resolve.
+	// unresolved holds the host names in an AlterClientQuotas request that do not resolve.
 	unresolved map[string]bool
 	// arrived is when the request was queued. A stalled disk can hold it there for longer than a session.
 	arrived time.Time
 }
 
-// arrival is when the request was queued, but no later than the quorum's time.
-func (r *request) arrival() time.Time {
+// arrivalTime returns when the request was queued, but no later than the time of the quorum's round.
+func (r *request) arrivalTime() time.Time {
 	if now := r.w.Now(); now.Before(r.arrived) {
 		return now
 	}
@@ -37,11 +37,11 @@ func (c *Controller) handle(r *request) {
 	if !c.authorize(r) {
 		return
 	}
-	if c.lead == nil || !r.w.Leading() {
+	if c.active == nil || !r.w.Leading() {
 		r.reply(c.notController(r.req))
 		return
 	}
-	if late(r.req) && !c.cfg.ZooKeeper { // In ZooKeeper mode, no timeout means not to wait for the result.
+	if hasZeroTimeout(r.req) && !c.cfg.ZooKeeper { // In ZooKeeper mode that means not to wait for the result.
 		r.reply(Refuse(r.req, kerr.RequestTimedOut, ""))
 		return
 	}
@@ -91,8 +91,9 @@ func (c *Controller) handle(r *request) {
 	}
 }
 
-// late tells that there is no time for a change of topics: nothing is done then.
-func late(req kmsg.Request) bool {
+// hasZeroTimeout reports whether req changes topics or partitions and has a timeout of zero or less. Such a
+// request fails without any effect.
+func hasZeroTimeout(req kmsg.Request) bool {
 	switch req.(type) {
 	case *kmsg.CreateTopicsRequest, *kmsg.DeleteTopicsRequest, *kmsg.CreatePartitionsRequest,
 		*kmsg.ElectLeadersRequest, *kmsg.AlterPartitionAssignmentsRequest:
@@ -101,46 +102,48 @@ func late(req kmsg.Request) bool {
 	return false
 }
 
-// planner plans on the pending image.
+// planner returns a planner on the pending image.
 func (c *Controller) planner(w quorum.Writer) *meta.Planner {
 	return &meta.Planner{
-		Image: c.lead.pending, Rules: &c.rules, Next: w.EndOffset(), Rand: c.cfg.Rand,
+		Image: c.active.pending, Rules: &c.rules, Next: w.EndOffset(), Rand: c.cfg.Rand,
 		TokenIndex: &c.delegationTokens,
 	}
 }
 
-// write appends records and answers once they're committed and published. Without records the answer waits
-// for whatever it was planned on.
-func (c *Controller) write(r *request, recs [][]byte, resp kmsg.Response) {
+// commitAndReply appends the records and sends resp once they are committed and published. Even without
+// records, the reply waits for the pending image on which it was planned. It refuses a request that would
+// write more than MaxRequestRecords.
+func (c *Controller) commitAndReply(r *request, recs [][]byte, resp kmsg.Response) {
 	if len(recs) > c.cfg.MaxRequestRecords {
 		r.reply(Refuse(r.req, kerr.PolicyViolation, "Unable to perform excessively large batch operation."))
 		return
 	}
-	c.writeInternal(r, recs, resp)
+	c.commitAndReplyUnlimited(r, recs, resp)
 }
 
-// writeInternal is write for what the cluster itself needs: as large as it must be, in several batches then.
-func (c *Controller) writeInternal(r *request, recs [][]byte, resp kmsg.Response) {
+// commitAndReplyUnlimited is commitAndReply without the limit, for changes that the cluster itself needs. The
+// records may take several batches.
+func (c *Controller) commitAndReplyUnlimited(r *request, recs [][]byte, resp kmsg.Response) {
 	if c.appendOrRefuse(r, recs) {
-		c.lead.park(parked{req: r.req, reply: r.reply, resp: resp})
+		c.active.park(parkedReply{req: r.req, reply: r.reply, resp: resp})
 	}
 }
 
 func (c *Controller) appendOrRefuse(r *request, recs [][]byte) bool {
 	err := c.append(r.w, recs)
 	if err != nil {
-		c.cfg.Logger.Error("can't write metadata", "error", err)
+		c.cfg.Logger.Error("cannot write the metadata records of a request", "error", err)
 		r.reply(Refuse(r.req, kerr.UnknownServerError, ""))
 	}
 	return err == nil
 }
 
-// append writes records in batches of bounded size and makes the pending image that they lead to. On an
-// error nothing of the failing batch is left: neither in the log nor in the image.
+// append writes the records in batches of bounded size, and advances the pending image. After an error, the
+// failed batch is in neither the log nor the image.
 func (c *Controller) append(w quorum.Writer, recs [][]byte) error {
 	for len(recs) > 0 {
 		n := min(len(recs), maxBatchRecords)
-		if err := c.lead.append(w, recs[:n:n]); err != nil {
+		if err := c.active.append(w, recs[:n:n]); err != nil {
 			return err
 		}
 		recs = recs[n:]
@@ -155,7 +158,7 @@ func (l *leadership) append(w quorum.Writer, recs [][]byte) error {
 	base := w.EndOffset()
 	img, d, err := l.pending.Apply(base, w.Epoch(), w.Now().UnixMilli(), recs)
 	if err != nil {
-		return fmt.Errorf("planned records don't fit: %w", err)
+		return fmt.Errorf("the planned records do not apply to the pending image: %w", err)
 	}
 	last, err := w.Append(recs)
 	if err != nil {
@@ -165,17 +168,17 @@ func (l *leadership) append(w quorum.Writer, recs [][]byte) error {
 		return fmt.Errorf("appended up to offset %d, expected %d", last, img.Offset)
 	}
 	l.pending = img
-	l.steps = append(l.steps, step{last: last, img: img, delta: d})
-	l.lastOut = w.Now()
+	l.uncommitted = append(l.uncommitted, pendingBatch{last: last, img: img, delta: d})
+	l.lastAppendAt = w.Now()
 	return nil
 }
 
-// park holds a reply until everything appended so far is visible.
-func (l *leadership) park(p parked) {
-	if len(l.steps) == 0 {
+// park holds a reply until everything that has been appended so far is published.
+func (l *leadership) park(p parkedReply) {
+	if len(l.uncommitted) == 0 {
 		p.reply(p.resp)
 		return
 	}
-	p.offset = l.steps[len(l.steps)-1].last
+	p.offset = l.uncommitted[len(l.uncommitted)-1].last
 	l.parked = append(l.parked, p)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // updateKRaftVersion carries out the part of a valid feature update that concerns kraft.version, which is a
-// control record of the quorum and not a metadata record. raised says that such a record was appended.
+// control record of the quorum and not a metadata record. raised reports whether such a record was appended.
 func updateKRaftVersion(w quorum.Writer, in []meta.FeatureUpdate, dryRun bool) (raised bool, f meta.Failure) {
 	i := slices.IndexFunc(in, func(u meta.FeatureUpdate) bool { return u.Name == meta.FeatureKRaft })
 	if i < 0 || in[i].Level == w.KRaftVersion() {
@@ -29,7 +29,7 @@ func updateKRaftVersion(w quorum.Writer, in []meta.FeatureUpdate, dryRun bool) (
 
 // checkVotersRegistered refuses a feature update while it is unknown whether some voter supports it.
 func (c *Controller) checkVotersRegistered(w quorum.Writer, in []meta.FeatureUpdate) meta.Failure {
-	img := c.lead.pending
+	img := c.active.pending
 	for _, id := range w.Voters() {
 		if len(in) > 0 && img.RegistersControllers() && id != c.cfg.NodeID && img.Controller(id) == nil {
 			return invalidUpdate(in[0], fmt.Sprintf("Controller %d has not registered its features yet.", id))

@@ -9,65 +9,66 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// leadership is what a Controller has while it is the active one.
+// leadership is the state that a Controller has only while it is the active one.
 type leadership struct {
-	epoch   int32
-	start   int64       // end of the log when it began
-	pending *meta.Image // with everything appended
-	steps   []step      // appended, not committed, in order
-	parked  []parked    // replies that wait, by offset
-	lastOut time.Time   // of the newest append
+	epoch        int32
+	startOffset  int64          // The log end offset when the leadership began.
+	pending      *meta.Image    // The image with every appended record.
+	uncommitted  []pendingBatch // The batches that are appended and not committed, in order.
+	parked       []parkedReply  // The replies that wait for a commit, in order of offset.
+	lastAppendAt time.Time
 
 	sessions map[meta.NodeID]*session
 	lastTick time.Time
 
-	nextTokenCheck   time.Time // when expired delegation tokens are removed next
-	nextRebalance    time.Time // when preferred leaders are elected next
-	nextOfflineCheck time.Time // when partitions without a leader are retried next; zero: at once
+	nextTokenCheck   time.Time // When expired delegation tokens are next removed.
+	nextRebalance    time.Time // When preferred leaders are next elected.
+	nextOfflineCheck time.Time // When offline partitions are next retried. Zero means at once.
 }
 
-// step is one appended batch and the image that it makes.
-type step struct {
+// pendingBatch is the last offset of an appended batch, and the result of applying that batch.
+type pendingBatch struct {
 	last  int64
 	img   *meta.Image
 	delta *meta.Delta
 }
 
-// parked is a reply that waits for an offset.
-type parked struct {
+// parkedReply is a response that is sent once the given offset is committed and published.
+type parkedReply struct {
 	offset int64
 	req    kmsg.Request
 	reply  func(kmsg.Response)
 	resp   kmsg.Response
 }
 
-// take gives the image made when b was appended; nil if this leader didn't append it.
-func (l *leadership) take(b quorum.Batch) (*meta.Image, *meta.Delta) {
-	if l == nil || len(l.steps) == 0 || l.steps[0].last != b.Last || l.epoch != b.Epoch {
+// takePending returns the image and the delta that were built when b was appended. It returns nil if this
+// leader did not append b, or if l is nil.
+func (l *leadership) takePending(b quorum.Batch) (*meta.Image, *meta.Delta) {
+	if l == nil || len(l.uncommitted) == 0 || l.uncommitted[0].last != b.Last || l.epoch != b.Epoch {
 		return nil, nil
 	}
-	s := l.steps[0]
-	l.steps[0] = step{}
-	l.steps = l.steps[1:]
+	s := l.uncommitted[0]
+	l.uncommitted[0] = pendingBatch{}
+	l.uncommitted = l.uncommitted[1:]
 	img := *s.img
 	img.Timestamp = b.AppendTime
 	return &img, s.delta
 }
 
-// fire sends the replies that waited for an offset up to last.
-func (l *leadership) fire(last int64) {
+// sendParkedReplies sends the replies that waited for an offset up to last. l may be nil.
+func (l *leadership) sendParkedReplies(last int64) {
 	if l == nil {
 		return
 	}
 	for len(l.parked) > 0 && l.parked[0].offset <= last {
 		p := l.parked[0]
-		l.parked[0] = parked{}
+		l.parked[0] = parkedReply{}
 		l.parked = l.parked[1:]
 		p.reply(p.resp)
 	}
 }
 
-func (l *leadership) abandon(c *Controller) {
+func (l *leadership) failParkedReplies(c *Controller) {
 	for _, p := range l.parked {
 		p.reply(c.notController(p.req))
 	}

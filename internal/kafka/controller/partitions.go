@@ -44,7 +44,7 @@ func (c *Controller) assignDirectories(r *request, q *kmsg.AssignReplicasToDirsR
 		}
 		resp.Directories = append(resp.Directories, dir)
 	}
-	c.writeInternal(r, recs, resp)
+	c.commitAndReplyUnlimited(r, recs, resp)
 }
 
 func (c *Controller) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
@@ -59,20 +59,21 @@ func (c *Controller) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 	}
 	var recs [][]byte
 	seen := partitionSet[string]{}
-	resp := elected(q.Version, topics, func(topic string, index int32) (f meta.Failure, told bool) {
+	resp := electLeadersResponse(q.Version, topics, func(topic string, index int32) (meta.Failure, bool) {
 		more, f := p.ElectLeader(topic, index, q.ElectionType == 1)
 		if seen.add(topic, index) {
 			recs = append(recs, more...)
 		}
 		return f, !all || f.Code != kerr.ElectionNotNeeded
 	})
-	c.writeInternal(r, recs, resp)
+	c.commitAndReplyUnlimited(r, recs, resp)
 }
 
-// elected is the answer that tells of each partition what one says, if that is to be told.
-func elected(
+// electLeadersResponse builds a response by calling result for each partition. A partition for which it
+// returns false is left out.
+func electLeadersResponse(
 	version int16, topics []kmsg.ElectLeadersRequestTopic,
-	one func(topic string, index int32) (f meta.Failure, told bool),
+	result func(topic string, index int32) (f meta.Failure, include bool),
 ) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	resp.Version = version
@@ -80,12 +81,12 @@ func elected(
 		out := kmsg.NewElectLeadersResponseTopic()
 		out.Topic = t.Topic
 		for _, index := range t.Partitions {
-			f, told := one(t.Topic, index)
-			if !told {
+			f, include := result(t.Topic, index)
+			if !include {
 				continue
 			}
 			p := kmsg.NewElectLeadersResponseTopicPartition()
-			p.Partition, p.ErrorCode, p.ErrorMessage = index, int16(f.Code), text(f.Message)
+			p.Partition, p.ErrorCode, p.ErrorMessage = index, int16(f.Code), nullIfEmpty(f.Message)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -94,7 +95,8 @@ func elected(
 }
 
 func failedElections(q *kmsg.ElectLeadersRequest, f meta.Failure) kmsg.Response {
-	resp := elected(q.Version, q.Topics, func(string, int32) (meta.Failure, bool) { return f, true })
+	resp := electLeadersResponse(q.Version, q.Topics,
+		func(string, int32) (meta.Failure, bool) { return f, true })
 	resp.ErrorCode = int16(f.Code)
 	return resp
 }

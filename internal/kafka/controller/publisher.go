@@ -8,40 +8,41 @@ import (
 	"github.com/kalda/kalda/internal/obs"
 )
 
-// visible is the newest image that a node acts on. While the log is replayed at a start there is none: a
-// topic that was deleted and made again would get its first id back for a moment, and the records that lie in
-// its directory under the second one would be taken for somebody else's.
-type visible struct {
-	publish Publish
-	log     *slog.Logger // may be nil
-	current bool         // what comes from now on isn't history
-	img     atomic.Pointer[meta.Image]
+// publisher publishes the images that a node acts on. It publishes none while the log is replayed at startup.
+// Otherwise a topic that was deleted and created again would briefly have its first id, and the data that its
+// folder holds under the second id would be mistaken for that of another topic.
+type publisher struct {
+	publish  Publish
+	log      *slog.Logger // It may be nil.
+	replayed bool         // The replay at startup has ended.
+	img      atomic.Pointer[meta.Image]
 
-	uncleanElections obs.Counter // counted with the log's warnings, so never from history
+	uncleanElections obs.Counter // Elections are counted as they are logged, so not during the replay.
 }
 
-func (v *visible) init(publish Publish, log *slog.Logger) {
-	v.publish, v.log = publish, log
-	v.img.Store(meta.Empty())
+func (p *publisher) init(publish Publish, log *slog.Logger) {
+	p.publish, p.log = publish, log
+	p.img.Store(meta.Empty())
 }
 
-// show publishes img, which d leads to, unless it is history or inside a metadata transaction.
-func (v *visible) show(img *meta.Image, d *meta.Delta) {
-	if !v.current || img.InTransaction() {
+// maybePublish publishes img with its delta d, unless the replay has not ended or img is inside a metadata
+// transaction.
+func (p *publisher) maybePublish(img *meta.Image, d *meta.Delta) {
+	if !p.replayed || img.InTransaction() {
 		return
 	}
-	if v.img.Load().Offset < 0 {
-		d = img.Whole() // nobody saw the one that d begins with
-	} else if v.log != nil {
-		v.uncleanElections.Add(logChanges(v.log, v.img.Load(), img, d))
+	if p.img.Load().Offset < 0 {
+		d = img.Whole() // No earlier image was published, so everything is new.
+	} else if p.log != nil {
+		p.uncleanElections.Add(logChanges(p.log, p.img.Load(), img, d))
 	}
-	v.publish(img, d)
-	v.img.Store(img)
+	p.publish(img, d)
+	p.img.Store(img)
 }
 
-func (v *visible) caughtUp(img *meta.Image) {
-	v.current = true
+func (p *publisher) endReplay(img *meta.Image) {
+	p.replayed = true
 	if img.Offset >= 0 {
-		v.show(img, nil)
+		p.maybePublish(img, nil)
 	}
 }

@@ -26,7 +26,7 @@ func (c *Controller) alterQuotas(r *request, q *kmsg.AlterClientQuotasRequest) {
 	if q.ValidateOnly {
 		recs = nil
 	}
-	c.write(r, recs, quotasResponse(q, results))
+	c.commitAndReply(r, recs, quotasResponse(q, results))
 }
 
 func quotaChanges(q *kmsg.AlterClientQuotasRequest) []meta.QuotaChange {
@@ -47,7 +47,7 @@ func quotasResponse(q *kmsg.AlterClientQuotasRequest, results []meta.QuotaResult
 	resp.Version = q.Version
 	for i := range results {
 		e := kmsg.NewAlterClientQuotasResponseEntry()
-		e.ErrorCode, e.ErrorMessage = int16(results[i].Code), text(results[i].Message)
+		e.ErrorCode, e.ErrorMessage = int16(results[i].Code), nullIfEmpty(results[i].Message)
 		for _, p := range results[i].Entity {
 			e.Entity = append(e.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}
@@ -66,12 +66,12 @@ func failedQuotas(q *kmsg.AlterClientQuotasRequest, f meta.Failure) kmsg.Respons
 }
 
 const (
-	// maxHosts is how many host names one request may have looked up; the others count as unknown.
-	maxHosts    = 100
-	resolveTime = 5 * time.Second
+	// maxHostLookups is how many host names of one request are looked up. The others count as unresolved.
+	maxHostLookups    = 100
+	hostLookupTimeout = 5 * time.Second
 )
 
-// hostNames are the names of addresses that aren't IPs.
+// hostNames returns the names of the request's IP entities that are not IP addresses.
 func hostNames(q *kmsg.AlterClientQuotasRequest) (names []string) {
 	for i := range q.Entries {
 		for _, e := range q.Entries[i].Entity {
@@ -86,12 +86,12 @@ func hostNames(q *kmsg.AlterClientQuotasRequest) (names []string) {
 	return names
 }
 
-func unresolved(names []string) map[string]bool {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTime)
+func findUnresolved(names []string) map[string]bool {
+	ctx, cancel := context.WithTimeout(context.Background(), hostLookupTimeout)
 	defer cancel()
 	unknown := map[string]bool{}
 	for i, name := range names {
-		if i < maxHosts {
+		if i < maxHostLookups {
 			if found, err := net.DefaultResolver.LookupHost(ctx, name); err == nil && len(found) > 0 {
 				continue
 			}
@@ -101,18 +101,18 @@ func unresolved(names []string) map[string]bool {
 	return unknown
 }
 
-// limited is a planner that obeys the quota on changes of the request's client; wait tells afterwards for how
-// many ms the client is to be quiet. Requests of versions that can't be told so are only slowed down
-// (KIP-599).
-func (c *Controller) limited(r *request, strict bool) (p *meta.Planner, wait func() int32) {
+// throttledPlanner returns a planner that enforces the client's controller mutation quota (KIP-599). After
+// the planning, throttleMs returns the throttle time for the response. strict is false for request versions
+// that lack THROTTLING_QUOTA_EXCEEDED, which are throttled but never refused.
+func (c *Controller) throttledPlanner(r *request, strict bool) (p *meta.Planner, throttleMs func() int32) {
 	p = c.clientPlanner(r)
-	limit, who, ok := c.limits.Find(quota.Mutation, r.from.Principal.Name, r.from.ClientID)
+	limit, who, ok := c.quotaLimits.Find(quota.Mutation, r.from.Principal.Name, r.from.ClientID)
 	if !ok {
 		return p, func() int32 { return 0 }
 	}
 	var longest time.Duration
-	p.Mutations = func(n int) bool {
-		d, ok := c.tokens.Take(who, float64(n), limit, strict, r.w.Now())
+	p.AllowMutations = func(n int) bool {
+		d, ok := c.mutationBuckets.Take(who, float64(n), limit, strict, r.w.Now())
 		longest = max(longest, d)
 		return ok
 	}

@@ -32,12 +32,12 @@ func (f *fixture) setQuota(kind, name, key string, value float64) kmsg.AlterClie
 	return answer.(*kmsg.AlterClientQuotasResponse).Entries[0]
 }
 
-// A client whose bucket is overdrawn creates nothing until it has filled up again, and is told so; old versions
-// are only slowed down.
+// A client whose token bucket is overdrawn gets an error until the bucket has refilled. Requests of old
+// versions are only throttled.
 func TestMutationQuota(t *testing.T) {
 	f := newFixture(t)
 	epoch := f.register(1, 1)
-	f.beat(1, epoch, false)
+	f.heartbeat(1, epoch, false)
 	if e := f.setQuota("user", "u", "controller_mutation_rate", 2); e.ErrorCode != 0 {
 		t.Fatal(e)
 	}
@@ -60,7 +60,7 @@ func TestMutationQuota(t *testing.T) {
 		code     kerr.Code
 		throttle int32
 	}{
-		{7, "u", 0, kerr.None, 4000}, // 22 in the bucket, 30 taken
+		{7, "u", 0, kerr.None, 4000}, // The bucket holds 22 tokens, and 30 are taken.
 		{7, "u", time.Second, kerr.ThrottlingQuotaExceeded, 3000},
 		{7, "other", 0, kerr.None, 0},
 		{5, "u", 0, kerr.None, 18000},
@@ -83,7 +83,7 @@ func TestMutationQuota(t *testing.T) {
 		}
 	})
 	if f.c.Image().Topic("a") == nil {
-		t.Error("deleted all the same")
+		t.Error("the topic was deleted although the quota is exceeded")
 	}
 }
 

@@ -9,29 +9,29 @@ import (
 	"github.com/kalda/kalda/internal/format/kerr"
 )
 
-type wantedReplicas = kmsg.AlterPartitionAssignmentsRequestTopicPartition
+type requestedReplicas = kmsg.AlterPartitionAssignmentsRequestTopicPartition
 
 func (c *Controller) reassign(r *request, q *kmsg.AlterPartitionAssignmentsRequest) {
 	p := c.planner(r.w)
 	var recs [][]byte
 	seen := partitionSet[string]{}
-	resp := reassigned(q, func(topic string, want *wantedReplicas) meta.Failure {
+	resp := reassignmentsResponse(q, func(topic string, want *requestedReplicas) meta.Failure {
 		if !seen.add(topic, want.Partition) {
 			return meta.Failure{Code: kerr.InvalidRequest, Message: "The request names this partition twice."}
 		}
 		more, f := p.Reassign(&meta.Reassignment{
-			Topic: topic, Partition: want.Partition, Replicas: nodes(want.Replicas), Cancel: want.Replicas == nil,
+			Topic: topic, Partition: want.Partition, Replicas: nodeIDs(want.Replicas), Cancel: want.Replicas == nil,
 			KeepSize: q.Version >= 1 && !q.AllowReplicationFactorChange,
 		})
 		recs = append(recs, more...)
 		return f
 	})
-	c.write(r, recs, resp)
+	c.commitAndReply(r, recs, resp)
 }
 
-// reassigned is the answer that tells of each partition what one says.
-func reassigned(
-	q *kmsg.AlterPartitionAssignmentsRequest, one func(topic string, want *wantedReplicas) meta.Failure,
+// reassignmentsResponse builds a response by calling result for each partition of the request.
+func reassignmentsResponse(
+	q *kmsg.AlterPartitionAssignmentsRequest, result func(topic string, want *requestedReplicas) meta.Failure,
 ) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.Version, resp.AllowReplicationFactorChange = q.Version, q.AllowReplicationFactorChange
@@ -40,9 +40,9 @@ func reassigned(
 		t.Topic = q.Topics[i].Topic
 		for k := range q.Topics[i].Partitions {
 			want := &q.Topics[i].Partitions[k]
-			f := one(t.Topic, want)
+			f := result(t.Topic, want)
 			out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			out.Partition, out.ErrorCode, out.ErrorMessage = want.Partition, int16(f.Code), text(f.Message)
+			out.Partition, out.ErrorCode, out.ErrorMessage = want.Partition, int16(f.Code), nullIfEmpty(f.Message)
 			t.Partitions = append(t.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -51,15 +51,15 @@ func reassigned(
 }
 
 func failedReassignments(q *kmsg.AlterPartitionAssignmentsRequest, f meta.Failure) kmsg.Response {
-	resp := reassigned(q, func(string, *wantedReplicas) meta.Failure { return f })
-	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Message)
+	resp := reassignmentsResponse(q, func(string, *requestedReplicas) meta.Failure { return f })
+	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), nullIfEmpty(f.Message)
 	return resp
 }
 
 func (c *Controller) listReassignments(r *request, q *kmsg.ListPartitionReassignmentsRequest) {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	resp.Version = q.Version
-	img := c.lead.pending
+	img := c.active.pending
 	add := func(t *meta.Topic, wanted func(int32) bool) {
 		out := kmsg.NewListPartitionReassignmentsResponseTopic()
 		for i, part := range t.Partitions {
@@ -67,8 +67,8 @@ func (c *Controller) listReassignments(r *request, q *kmsg.ListPartitionReassign
 				continue
 			}
 			p := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-			p.Partition, p.Replicas = int32(i), numbers(part.Replicas)
-			p.AddingReplicas, p.RemovingReplicas = numbers(part.Adding), numbers(part.Removing)
+			p.Partition, p.Replicas = int32(i), wireNodeIDs(part.Replicas)
+			p.AddingReplicas, p.RemovingReplicas = wireNodeIDs(part.Adding), wireNodeIDs(part.Removing)
 			out.Partitions = append(out.Partitions, p)
 		}
 		if out.Topic = t.Name; len(out.Partitions) > 0 {
@@ -89,10 +89,10 @@ func (c *Controller) listReassignments(r *request, q *kmsg.ListPartitionReassign
 			})
 		}
 	}
-	c.lead.park(parked{req: r.req, reply: r.reply, resp: resp}) // as far as it was seen here it must hold
+	c.active.park(parkedReply{req: r.req, reply: r.reply, resp: resp}) // What it lists must commit first.
 }
 
-func numbers(in []meta.NodeID) []int32 {
+func wireNodeIDs(in []meta.NodeID) []int32 {
 	out := make([]int32, len(in))
 	for i, n := range in {
 		out[i] = int32(n)

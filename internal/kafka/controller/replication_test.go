@@ -13,21 +13,21 @@ import (
 
 func newTwoBrokers(t *testing.T) *fixture {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
-	f.beat(2, f.register(2, 2), false)
+	f.heartbeat(1, f.register(1, 1), false)
+	f.heartbeat(2, f.register(2, 2), false)
 	return f
 }
 
 // advance lets time pass, with regular heartbeats of the live brokers.
 func (f *fixture) advance(d time.Duration, live ...int32) {
-	const step = 4 * time.Second         // The controller takes a longer gap for a pause of its own.
-	for i := 0; i < 3 && d > step; i++ { // long enough for a session to expire
+	const step = 4 * time.Second         // The controller would treat a longer gap as a pause of its own.
+	for i := 0; i < 3 && d > step; i++ { // Three steps are enough for a session to expire.
 		d -= step
 		f.advance(step, live...)
 	}
 	f.now = f.now.Add(d)
 	for _, id := range live {
-		f.beat(id, f.c.Image().Broker(meta.NodeID(id)).Epoch, false)
+		f.heartbeat(id, f.c.Image().Broker(meta.NodeID(id)).Epoch, false)
 	}
 	f.c.Tick(f.now, f)
 	f.commit()
@@ -85,7 +85,7 @@ func (f *fixture) setConfig(kind kmsg.ConfigResourceType, name, key, value strin
 func TestFenceAndRebalance30000Partitions(t *testing.T) {
 	f := newTwoBrokers(t)
 	for _, name := range []string{"a", "b", "c", "d"} {
-		f.create(name, 7500, 2)
+		f.createTopic(name, 7500, 2)
 	}
 	f.advance(8*time.Second, 1)
 	first := len(f.batches)
@@ -115,7 +115,7 @@ func TestFenceAndRebalance30000Partitions(t *testing.T) {
 
 func TestEnablingUncleanElectionElectsAtOnce(t *testing.T) {
 	f := newTwoBrokers(t)
-	f.create("t", 2, 2)
+	f.createTopic("t", 2, 2)
 	do[kmsg.Response](f, f.isrRequest(2, 2))
 	f.advance(10*time.Second, 1)
 	f.wantLeaderships(meta.NoNode, 1)
@@ -129,7 +129,7 @@ func TestEnablingUncleanElectionElectsAtOnce(t *testing.T) {
 
 func TestAlterPartitionNamesAPartitionTwice(t *testing.T) {
 	f := newTwoBrokers(t)
-	f.create("t", 2, 2)
+	f.createTopic("t", 2, 2)
 	req := f.isrRequest(1, 1)
 	req.Topics = append(req.Topics, req.Topics[0])
 	resp := do[*kmsg.AlterPartitionResponse](f, req)
@@ -142,7 +142,7 @@ func TestAlterPartitionNamesAPartitionTwice(t *testing.T) {
 
 func TestChangesAreLogged(t *testing.T) {
 	f := newTwoBrokers(t)
-	f.create("t", 2, 2)
+	f.createTopic("t", 2, 2)
 	f.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "1")
 	f.setConfig(kmsg.ConfigResourceTypeBroker, "1", "ssl.key.password", "hunter2")
 	f.advance(10*time.Second, 1)

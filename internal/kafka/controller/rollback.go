@@ -13,7 +13,7 @@ func asksToRaiseEpochs(q *kmsg.AlterPartitionRequest) (tagged bool) {
 }
 
 // raiseLeaderEpochs serves an AlterPartition request with meta.RaiseEpochsTag. The response names no
-// partitions, which tells it from that of a controller that does not know the tag.
+// partitions, which distinguishes it from that of a controller that does not know the tag.
 func (c *Controller) raiseLeaderEpochs(r *request, q *kmsg.AlterPartitionRequest) {
 	p := c.planner(r.w)
 	var recs [][]byte
@@ -30,5 +30,5 @@ func (c *Controller) raiseLeaderEpochs(r *request, q *kmsg.AlterPartitionRequest
 	}
 	c.cfg.Logger.Warn("raising leader epochs above those in a broker's logs, which are newer than the metadata",
 		"broker", q.BrokerID, "partitions", len(recs))
-	c.writeInternal(r, recs, &kmsg.AlterPartitionResponse{Version: q.Version})
+	c.commitAndReplyUnlimited(r, recs, &kmsg.AlterPartitionResponse{Version: q.Version})
 }

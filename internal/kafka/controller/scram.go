@@ -9,7 +9,7 @@ import (
 func (c *Controller) alterScram(r *request, q *kmsg.AlterUserSCRAMCredentialsRequest) {
 	set, remove := scramChanges(q)
 	recs, results := c.planner(r.w).AlterScram(set, remove)
-	c.write(r, recs, scramResponse(q, results))
+	c.commitAndReply(r, recs, scramResponse(q, results))
 }
 
 func scramChanges(
@@ -32,13 +32,13 @@ func scramResponse(q *kmsg.AlterUserSCRAMCredentialsRequest, results []meta.Scra
 	resp.SetVersion(q.GetVersion())
 	for _, r := range results {
 		e := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-		e.User, e.ErrorCode, e.ErrorMessage = r.User, int16(r.Code), text(r.Message)
+		e.User, e.ErrorCode, e.ErrorMessage = r.User, int16(r.Code), nullIfEmpty(r.Message)
 		resp.Results = append(resp.Results, e)
 	}
 	return resp
 }
 
-// failedScram tells each user the same.
+// failedScram returns a response with the same failure for each user.
 func failedScram(q *kmsg.AlterUserSCRAMCredentialsRequest, f meta.Failure) kmsg.Response {
 	seen := map[string]bool{}
 	var results []meta.ScramResult

@@ -23,39 +23,41 @@ import (
 type connectionLoss struct {
 	epoch   int64
 	since   time.Time
-	refused bool // the port refuses connections now
+	refused bool // The broker's port currently refuses connections.
 }
 
-// OnConnection takes a liveness.Watcher's report, on standby controllers too. A report that finds the queue
-// full is dropped, and the session timeout applies.
+// OnConnection records a liveness.Watcher's report, also on a standby controller. If the quorum's queue is
+// full, the report is dropped and the session timeout applies.
 func (c *Controller) OnConnection(id meta.NodeID, epoch int64, e liveness.Event) {
 	_ = c.quorum.Submit(func(w quorum.Writer) {
-		if _, lost := c.lost[id]; lost || e != liveness.Connected {
-			c.lost[id] = connectionLoss{epoch: epoch, since: w.Now(), refused: e == liveness.Refused}
+		if _, lost := c.connLosses[id]; lost || e != liveness.Connected {
+			c.connLosses[id] = connectionLoss{epoch: epoch, since: w.Now(), refused: e == liveness.Refused}
 		}
 	})
 }
 
-// onHangUp takes the end of a connection that a node had opened. It is dropped like OnConnection's report.
+// onHangUp records the end of a connection that a node had opened to this controller. The report is dropped
+// if the quorum's queue is full.
 func (c *Controller) onHangUp(id meta.NodeID) {
 	_ = c.quorum.Submit(func(quorum.Writer) {
-		if c.lead != nil && c.lead.sessions[id] != nil {
-			c.lead.sessions[id].hungUp = true
+		if c.active != nil && c.active.sessions[id] != nil {
+			c.active.sessions[id].hungUp = true
 		}
 	})
 }
 
-// reviewLosses runs when this controller takes over. It forgets the refusals that brokers have outlived under
-// the previous one. The end of that leadership counts as a hang-up of the broker in the same process, which
-// may never have opened a connection to this controller.
-func (c *Controller) reviewLosses(now time.Time) {
-	maps.DeleteFunc(c.lost, func(_ meta.NodeID, loss connectionLoss) bool {
+// reviewConnectionLosses runs when this controller becomes active. It forgets the losses that are older than
+// half a session, because those brokers stayed registered under the previous controller. The end of that
+// controller's leadership counts as a hang-up of the broker in the same process, which may never have opened
+// a connection to this controller.
+func (c *Controller) reviewConnectionLosses(now time.Time) {
+	maps.DeleteFunc(c.connLosses, func(_ meta.NodeID, loss connectionLoss) bool {
 		return now.Sub(loss.since) > c.cfg.SessionTimeout/2
 	})
-	if s := c.lead.sessions[c.followed]; s != nil {
+	if s := c.active.sessions[c.previousActive]; s != nil {
 		s.hungUp = true
 	}
-	c.followed = meta.NoNode
+	c.previousActive = meta.NoNode
 }
 
 // mayFenceEarly reports whether b's process has died, as far as connections can tell, and a mistake would be
@@ -65,40 +67,42 @@ func (c *Controller) mayFenceEarly(b *meta.Broker, s *session, w quorum.Writer) 
 	return lost && loss.refused && s.hungUp && !c.Inbound.Connected(b.ID) && c.planner(w).MayFenceEarly(b.ID)
 }
 
-// leavesISRToOverdue reports whether ending id's session now would leave an ISR to brokers that fell silent
-// before it and have missed a heartbeat, or overtake the overdue fence of one, which could then take id's
-// place in an ELR. Their sessions must expire first, so that id remains the candidate.
-func (c *Controller) leavesISRToOverdue(id meta.NodeID, now time.Time) bool {
+// mustFenceOthersFirst reports whether id's session must not end yet, because brokers that fell silent before
+// it have missed a heartbeat. That is so if ending it would leave an ISR to only such brokers, or if the
+// fencing of one is overdue, since that one could then take id's place in an ELR. Their sessions must expire
+// first, so that id remains the candidate for leader.
+func (c *Controller) mustFenceOthersFirst(id meta.NodeID, now time.Time) bool {
 	var overdue []meta.NodeID
-	for other, s := range c.lead.sessions {
-		if s.heard.Before(c.lead.sessions[id].heard) && now.Sub(s.heard) > c.cfg.SessionTimeout/3 {
-			if c.awaitsFence(other, now) {
+	for other, s := range c.active.sessions {
+		if s.lastHeard.Before(c.active.sessions[id].lastHeard) && now.Sub(s.lastHeard) > c.cfg.SessionTimeout/3 {
+			if c.isFenceOverdue(other, now) {
 				return true
 			}
 			overdue = append(overdue, other)
 		}
 	}
-	return len(overdue) > 0 && c.lead.pending.LeavesISRTo(id, overdue)
+	return len(overdue) > 0 && c.active.pending.LeavesISROnlyTo(id, overdue)
 }
 
-// fenceIsOverdue reports whether another active broker has been silent for a whole session, so that only
-// this controller's pause keeps it unfenced. Its heartbeat or the next check of sessions ends that.
-func (c *Controller) fenceIsOverdue(now time.Time, except meta.NodeID) bool {
-	for id := range c.lead.sessions {
-		if id != except && c.awaitsFence(id, now) {
+// anyFenceOverdue reports whether another active broker has been silent for a whole session, and is unfenced
+// only because this controller has paused. Its heartbeat or the next session check ends that state.
+func (c *Controller) anyFenceOverdue(now time.Time, except meta.NodeID) bool {
+	for id := range c.active.sessions {
+		if id != except && c.isFenceOverdue(id, now) {
 			return true
 		}
 	}
 	return false
 }
 
-// awaitsFence reports whether id, which has a session, is still active after a whole session of silence.
-func (c *Controller) awaitsFence(id meta.NodeID, now time.Time) bool {
-	return now.Sub(c.lead.sessions[id].heard) > c.cfg.SessionTimeout && c.lead.pending.Broker(id).Active()
+// isFenceOverdue reports whether id, which has a session, is still active after a whole session of silence.
+func (c *Controller) isFenceOverdue(id meta.NodeID, now time.Time) bool {
+	return now.Sub(c.active.sessions[id].lastHeard) > c.cfg.SessionTimeout &&
+		c.active.pending.Broker(id).Active()
 }
 
 func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
-	loss, ok = c.lost[b.ID]
+	loss, ok = c.connLosses[b.ID]
 	return loss, ok && loss.epoch == b.Epoch
 }
 
@@ -106,18 +110,18 @@ func (c *Controller) lossOf(b *meta.Broker) (loss connectionLoss, ok bool) {
 // again.
 func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 	next := now.Add(c.sessionCheckInterval())
-	c.forgiveOwnPause(now)
+	c.extendSessionsAfterPause(now)
 	for _, b := range c.fencingOrder(now) {
-		s := c.lead.sessions[b.ID]
+		s := c.active.sessions[b.ID]
 		if s == nil || b.Epoch != s.epoch || b.Fenced {
 			continue
 		}
 		switch expiry := c.expiryOf(s); {
-		case c.mayFenceEarly(b, s, w) && !c.leavesISRToOverdue(b.ID, now):
+		case c.mayFenceEarly(b, s, w) && !c.mustFenceOthersFirst(b.ID, now):
 			c.fence(w, b.ID, "its connections were closed and its port refuses new ones")
 			c.Metrics.FastFailovers.Inc()
-		case c.isLocal(b) && len(c.lead.sessions) == 1:
-			// It is alive if this code runs, and nobody could take over from it.
+		case c.isLocal(b) && len(c.active.sessions) == 1:
+			// The broker is in this process, so it is alive, and no other broker could take over from it.
 		case !now.Before(expiry):
 			c.fence(w, b.ID, "its session timed out")
 			c.Metrics.SessionTimeouts.Inc()
@@ -128,43 +132,44 @@ func (c *Controller) expireSessions(now time.Time, w quorum.Writer) time.Time {
 	return next
 }
 
-// fencingOrder lists the brokers that have a session, the longest silent first and the restarted ones last:
-// the last member of an ISR remains its candidate. Ties are in order of id, so that a simulation repeats.
+// fencingOrder lists the brokers that have a session, with the longest silent first and those whose successor
+// is waiting last. The order matters because the last member of an ISR remains its candidate for leader. Ties
+// are in order of id, so that a simulation is repeatable.
 func (c *Controller) fencingOrder(now time.Time) []*meta.Broker {
 	var first, last []*meta.Broker
-	for b := range c.lead.pending.Brokers() {
-		switch s := c.lead.sessions[b.ID]; {
+	for b := range c.active.pending.Brokers() {
+		switch s := c.active.sessions[b.ID]; {
 		case s == nil:
-		case s.restarted(now):
+		case s.successorWaiting(now):
 			last = append(last, b)
 		default:
 			first = append(first, b)
 		}
 	}
 	slices.SortStableFunc(first, func(a, b *meta.Broker) int {
-		return c.lead.sessions[a.ID].heard.Compare(c.lead.sessions[b.ID].heard)
+		return c.active.sessions[a.ID].lastHeard.Compare(c.active.sessions[b.ID].lastHeard)
 	})
 	return append(first, last...)
 }
 
-// forgiveOwnPause lets no session expire before the next check if this controller did not run for half of
-// one, because its process was stopped or its disk stalled. The brokers' heartbeats are then still in the
-// sockets. A session is spared only once, so it expires even if the pauses repeat.
-func (c *Controller) forgiveOwnPause(now time.Time) {
-	if now.Sub(c.lead.lastTick) > c.cfg.SessionTimeout/2 {
-		for _, s := range c.lead.sessions {
+// extendSessionsAfterPause keeps all sessions alive until the next check, if this controller has not run for
+// half a session because its process was stopped or its disk stalled. The brokers' heartbeats are then still
+// in the sockets. A session is extended only once, so it expires even if the pauses repeat.
+func (c *Controller) extendSessionsAfterPause(now time.Time) {
+	if now.Sub(c.active.lastTick) > c.cfg.SessionTimeout/2 {
+		for _, s := range c.active.sessions {
 			if s.extension == 0 {
 				s.extension = max(0, now.Add(c.sessionCheckInterval()).Sub(c.expiryOf(s)))
 			}
 		}
 	}
-	c.lead.lastTick = now
+	c.active.lastTick = now
 }
 
 func (c *Controller) sessionCheckInterval() time.Duration { return c.cfg.SessionTimeout / 8 }
 
 func (c *Controller) expiryOf(s *session) time.Time {
-	return s.heard.Add(c.cfg.SessionTimeout + s.extension)
+	return s.lastHeard.Add(c.cfg.SessionTimeout + s.extension)
 }
 
 func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {
@@ -173,7 +178,7 @@ func (c *Controller) fence(w quorum.Writer, id meta.NodeID, reason string) {
 		c.cfg.Logger.Error("cannot fence a broker", "broker", id, "error", err)
 		return
 	}
-	delete(c.lead.sessions, id)
+	delete(c.active.sessions, id)
 }
 
 func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID == c.cfg.NodeID }
@@ -182,12 +187,12 @@ func (c *Controller) isLocal(b *meta.Broker) bool { return c.cfg.Broker && b.ID 
 // the old session to expire, which keeps a restarted broker out for that long. The session must have
 // expired when the registration arrived, because later heartbeats of old are still queued behind it.
 func (c *Controller) mayReplace(old, next *meta.Broker, arrived, now time.Time) bool {
-	s := c.lead.sessions[old.ID]
+	s := c.active.sessions[old.ID]
 	if s == nil || s.epoch != old.Epoch {
 		return true
 	}
 	if !arrived.Before(c.expiryOf(s)) {
-		return !c.leavesISRToOverdue(old.ID, now) // After a pause, requests are handled before the timer.
+		return !c.mustFenceOthersFirst(old.ID, now) // After a pause, requests are handled before the timer.
 	}
 	if c.isLocal(old) && !s.confirmed {
 		return true // This process leads the quorum under that node id, so old was its predecessor.
@@ -197,31 +202,33 @@ func (c *Controller) mayReplace(old, next *meta.Broker, arrived, now time.Time) 
 	_, lost := c.lossOf(old)
 	lost = lost && !c.Inbound.Heartbeating(old.ID)
 	return c.cfg.FastFailover && (lost || old.Fenced || !s.confirmed) && sameInstallation(old, next) &&
-		!c.leavesISRToOverdue(old.ID, now)
+		!c.mustFenceOthersFirst(old.ID, now)
 }
 
-// deferRegistration reports whether next has to wait, because it would leave an ISR to brokers that may be
-// down, as after a stop of the whole cluster. It waits until one of those is heard or the sessions expire.
+// deferRegistration reports whether the incarnation next has to wait, because registering would leave an ISR
+// to brokers that may be down, as after a stop of the whole cluster. It waits until one of those sends a
+// heartbeat or the sessions expire.
 func (c *Controller) deferRegistration(p *meta.Planner, old, next *meta.Broker, now time.Time) bool {
-	s := c.lead.sessions[next.ID]
+	s := c.active.sessions[next.ID]
 	if old == nil || old.Incarnation == next.Incarnation || s == nil || s.confirmed {
 		return false
 	}
 	running := func(id meta.NodeID) bool {
-		other := c.lead.sessions[id]
+		other := c.active.sessions[id]
 		return other != nil && other.confirmed
 	}
 	silent := func(id meta.NodeID) bool {
-		other := c.lead.sessions[id]
-		return other != nil && !other.confirmed && !other.restarted(now)
+		other := c.active.sessions[id]
+		return other != nil && !other.confirmed && !other.successorWaiting(now)
 	}
 	if p.MayRegisterEarly(next, running, silent) {
 		return false
 	}
-	s.deferred = now
+	s.deferredAt = now
 	return true
 }
 
+// sameInstallation reports whether two registrations share a log directory and an endpoint.
 func sameInstallation(a, b *meta.Broker) bool {
 	return slices.ContainsFunc(a.LogDirs, func(d meta.UUID) bool { return slices.Contains(b.LogDirs, d) }) &&
 		slices.ContainsFunc(a.Endpoints, func(e meta.Endpoint) bool { return slices.Contains(b.Endpoints, e) })

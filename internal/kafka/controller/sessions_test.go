@@ -13,7 +13,7 @@ import (
 func TestARefusedPortFencesUntilTheNextHeartbeat(t *testing.T) {
 	f := newFixture(t)
 	epoch := f.register(2, 2)
-	f.beat(2, epoch, false)
+	f.heartbeat(2, epoch, false)
 	fenced := func() bool {
 		f.advance(time.Millisecond)
 		return f.c.Image().Broker(2).Fenced
@@ -28,14 +28,14 @@ func TestARefusedPortFencesUntilTheNextHeartbeat(t *testing.T) {
 	if f.c.OnConnection(2, epoch, liveness.Refused); !fenced() {
 		t.Fatal("not fenced")
 	}
-	if f.beat(2, epoch, false); fenced() {
-		t.Fatal("a wrong guess outlasted a heartbeat")
+	if f.heartbeat(2, epoch, false); fenced() {
+		t.Fatal("a mistaken fence outlasted a heartbeat")
 	}
 }
 
 func TestAPausedControllerWaitsForHeartbeats(t *testing.T) {
 	f := newFixture(t)
-	f.beat(2, f.register(2, 2), false)
+	f.heartbeat(2, f.register(2, 2), false)
 	f.now = f.now.Add(time.Hour)
 	if f.advance(0); f.c.Image().Broker(2).Fenced {
 		t.Fatal("fenced for the controller's own pause")
@@ -47,8 +47,8 @@ func TestAPausedControllerWaitsForHeartbeats(t *testing.T) {
 
 func TestAControllerFencesItsOwnBrokerIfAnotherCanTakeOver(t *testing.T) {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
-	f.beat(2, f.register(2, 2), false)
+	f.heartbeat(1, f.register(1, 1), false)
+	f.heartbeat(2, f.register(2, 2), false)
 	f.advance(10*time.Second, 2)
 	if own, other := f.c.Image().Broker(1).Fenced, f.c.Image().Broker(2).Fenced; !own || other {
 		t.Errorf("the controller's silent broker is fenced: %t; the live one: %t", own, other)
@@ -59,10 +59,10 @@ func TestAControllerFencesItsOwnBrokerIfAnotherCanTakeOver(t *testing.T) {
 func TestANewLeaderKeepsTheRegistrationOfItsOwnLiveBroker(t *testing.T) {
 	f := newFixture(t)
 	epoch := f.register(1, 1)
-	f.beat(1, epoch, false)
+	f.heartbeat(1, epoch, false)
 	f.lead()
 	f.commit()
-	f.beat(1, epoch, false)
+	f.heartbeat(1, epoch, false)
 	r := do[*kmsg.BrokerRegistrationResponse](f, registration(1, 2))
 	if code := kerr.Code(r.ErrorCode); code != kerr.DuplicateBrokerRegistration {
 		t.Errorf("a second broker with the leader's id got %v, want DUPLICATE_BROKER_REGISTRATION", code)

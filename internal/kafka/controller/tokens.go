@@ -32,30 +32,30 @@ func (c *Controller) createToken(r *request, q *kmsg.CreateDelegationTokenReques
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.IssueTime, t.ExpirationTime, t.MaxTime
 		resp.TokenID, resp.HMAC = t.TokenID, c.rules.Tokens.HMAC(t.TokenID)
 	}
-	c.write(r, recs, resp)
+	c.commitAndReply(r, recs, resp)
 }
 
 func (c *Controller) renewToken(r *request, q *kmsg.RenewDelegationTokenRequest) {
 	recs, expiry, code := c.planner(r.w).RenewToken(r.w.Now().UnixMilli(),
 		meta.TokenChange{Requester: r.from.Principal, HMAC: q.HMAC, Period: q.RenewTimeMillis})
-	c.write(r, recs,
+	c.commitAndReply(r, recs,
 		&kmsg.RenewDelegationTokenResponse{Version: q.Version, ErrorCode: int16(code), ExpiryTimestamp: expiry})
 }
 
 func (c *Controller) expireToken(r *request, q *kmsg.ExpireDelegationTokenRequest) {
 	recs, expiry, code := c.planner(r.w).ExpireToken(r.w.Now().UnixMilli(),
 		meta.TokenChange{Requester: r.from.Principal, HMAC: q.HMAC, Period: q.ExpiryPeriodMillis})
-	c.write(r, recs,
+	c.commitAndReply(r, recs,
 		&kmsg.ExpireDelegationTokenResponse{Version: q.Version, ErrorCode: int16(code), ExpiryTimestamp: expiry})
 }
 
 // removeExpiredTokens runs the periodic sweep if it is due, and returns when the next one is.
 func (c *Controller) removeExpiredTokens(now time.Time, w quorum.Writer) time.Time {
-	if !now.Before(c.lead.nextTokenCheck) {
-		c.lead.nextTokenCheck = now.Add(c.cfg.TokenCheckInterval)
-		if err := c.append(w, c.planner(w).ExpiredTokens(now.UnixMilli())); err != nil {
+	if !now.Before(c.active.nextTokenCheck) {
+		c.active.nextTokenCheck = now.Add(c.cfg.TokenCheckInterval)
+		if err := c.append(w, c.planner(w).RemoveExpiredTokens(now.UnixMilli())); err != nil {
 			c.cfg.Logger.Error("cannot remove expired delegation tokens", "error", err)
 		}
 	}
-	return c.lead.nextTokenCheck
+	return c.active.nextTokenCheck
 }

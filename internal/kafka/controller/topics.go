@@ -15,22 +15,22 @@ func (c *Controller) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 	for i := range q.Topics {
 		in[i] = newTopic(&q.Topics[i])
 	}
-	p, wait := c.limited(r, q.Version >= 6)
+	p, throttleMs := c.throttledPlanner(r, q.Version >= 6)
 	recs, results := p.CreateTopics(in)
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	resp.Version, resp.ThrottleMillis = q.Version, wait()
+	resp.Version, resp.ThrottleMillis = q.Version, throttleMs()
 	for i := range results {
-		resp.Topics = append(resp.Topics, c.createdTopic(r, &results[i]))
+		resp.Topics = append(resp.Topics, c.createTopicResult(r, &results[i]))
 	}
-	resp.Topics = firsts(resp.Topics, func(t *kmsg.CreateTopicsResponseTopic) string { return t.Topic })
+	resp.Topics = dropDuplicates(resp.Topics, func(t *kmsg.CreateTopicsResponseTopic) string { return t.Topic })
 	if q.ValidateOnly {
 		recs = nil
 	}
-	c.write(r, recs, resp)
+	c.commitAndReply(r, recs, resp)
 }
 
-// firsts leaves one answer for what was asked twice.
-func firsts[T any, K comparable](all []T, key func(*T) K) []T {
+// dropDuplicates keeps the first element for each key, so that a topic that was named twice is answered once.
+func dropDuplicates[T any, K comparable](all []T, key func(*T) K) []T {
 	seen := map[K]bool{}
 	return slices.DeleteFunc(all, func(t T) bool {
 		k := key(&t)
@@ -43,7 +43,8 @@ func firsts[T any, K comparable](all []T, key func(*T) K) []T {
 func newTopic(t *kmsg.CreateTopicsRequestTopic) meta.NewTopic {
 	n := meta.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
 	for _, a := range t.ReplicaAssignment {
-		n.Assignments = append(n.Assignments, meta.Assignment{Partition: a.Partition, Replicas: nodes(a.Replicas)})
+		n.Assignments = append(n.Assignments,
+			meta.Assignment{Partition: a.Partition, Replicas: nodeIDs(a.Replicas)})
 	}
 	for _, e := range t.Configs {
 		n.Configs = append(n.Configs, meta.ConfigEntry{Name: e.Name, Value: e.Value})
@@ -51,7 +52,7 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) meta.NewTopic {
 	return n
 }
 
-func nodes(in []int32) []meta.NodeID {
+func nodeIDs(in []int32) []meta.NodeID {
 	out := make([]meta.NodeID, len(in))
 	for i, n := range in {
 		out[i] = meta.NodeID(n)
@@ -59,9 +60,9 @@ func nodes(in []int32) []meta.NodeID {
 	return out
 }
 
-func (c *Controller) createdTopic(r *request, res *meta.TopicResult) kmsg.CreateTopicsResponseTopic {
+func (c *Controller) createTopicResult(r *request, res *meta.TopicResult) kmsg.CreateTopicsResponseTopic {
 	t := kmsg.NewCreateTopicsResponseTopic()
-	t.Topic, t.ErrorCode, t.ErrorMessage = res.Name, int16(res.Code), text(res.Message)
+	t.Topic, t.ErrorCode, t.ErrorMessage = res.Name, int16(res.Code), nullIfEmpty(res.Message)
 	t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 	if !res.OK() {
 		return t
@@ -77,19 +78,19 @@ func (c *Controller) createdTopic(r *request, res *meta.TopicResult) kmsg.Create
 	return t
 }
 
-func failedTopics(q *kmsg.CreateTopicsRequest, f meta.Failure) kmsg.Response {
+func failedCreateTopics(q *kmsg.CreateTopicsRequest, f meta.Failure) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	resp.Version = q.Version
 	for i := range q.Topics {
 		t := kmsg.NewCreateTopicsResponseTopic()
-		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), text(f.Message)
+		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), nullIfEmpty(f.Message)
 		t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		resp.Topics = append(resp.Topics, t)
 	}
 	return resp
 }
 
-func deletions(q *kmsg.DeleteTopicsRequest) (out []meta.TopicRef) {
+func topicsToDelete(q *kmsg.DeleteTopicsRequest) (out []meta.TopicRef) {
 	for _, name := range q.TopicNames {
 		out = append(out, meta.TopicRef{Name: name, EmptyName: name == ""})
 	}
@@ -108,12 +109,12 @@ func (c *Controller) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
 		r.reply(Refuse(q, kerr.InvalidRequest, "This version does not support topic deletion."))
 		return
 	}
-	refs := deletions(q)
-	p, wait := c.limited(r, q.Version >= 5)
+	refs := topicsToDelete(q)
+	p, throttleMs := c.throttledPlanner(r, q.Version >= 5)
 	recs, results := p.DeleteTopics(refs)
 	resp := deleteTopicsResponse(q, refs, func(i int) meta.TopicResult { return results[i] })
-	resp.ThrottleMillis = wait()
-	c.write(r, recs, resp)
+	resp.ThrottleMillis = throttleMs()
+	c.commitAndReply(r, recs, resp)
 }
 
 func deleteTopicsResponse(
@@ -136,8 +137,8 @@ func deleteTopicsResponse(
 			answered[ref] = true
 		}
 		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.TopicID, t.ErrorCode, t.ErrorMessage = ref.ID, int16(res.Code), text(res.Message)
-		t.Topic = text(ref.Name)
+		t.TopicID, t.ErrorCode, t.ErrorMessage = ref.ID, int16(res.Code), nullIfEmpty(res.Message)
+		t.Topic = nullIfEmpty(ref.Name)
 		if ref.EmptyName {
 			t.Topic = new("")
 		}
@@ -152,17 +153,17 @@ func (c *Controller) createPartitions(r *request, q *kmsg.CreatePartitionsReques
 		t := &q.Topics[i]
 		in[i] = meta.MorePartitions{Name: t.Topic, Count: t.Count, Assigned: t.Assignment != nil}
 		for _, a := range t.Assignment {
-			in[i].Assignments = append(in[i].Assignments, nodes(a.Replicas))
+			in[i].Assignments = append(in[i].Assignments, nodeIDs(a.Replicas))
 		}
 	}
-	p, wait := c.limited(r, q.Version >= 3)
+	p, throttleMs := c.throttledPlanner(r, q.Version >= 3)
 	recs, results := p.CreatePartitions(in)
 	if q.ValidateOnly {
 		recs = nil
 	}
 	resp := createPartitionsResponse(q, func(i int) meta.Failure { return results[i].Failure })
-	resp.ThrottleMillis = wait()
-	c.write(r, recs, resp)
+	resp.ThrottleMillis = throttleMs()
+	c.commitAndReply(r, recs, resp)
 }
 
 func createPartitionsResponse(
@@ -173,9 +174,10 @@ func createPartitionsResponse(
 	for i := range q.Topics {
 		f := result(i)
 		t := kmsg.NewCreatePartitionsResponseTopic()
-		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), text(f.Message)
+		t.Topic, t.ErrorCode, t.ErrorMessage = q.Topics[i].Topic, int16(f.Code), nullIfEmpty(f.Message)
 		resp.Topics = append(resp.Topics, t)
 	}
-	resp.Topics = firsts(resp.Topics, func(t *kmsg.CreatePartitionsResponseTopic) string { return t.Topic })
+	resp.Topics = dropDuplicates(resp.Topics,
+		func(t *kmsg.CreatePartitionsResponseTopic) string { return t.Topic })
 	return resp
 }

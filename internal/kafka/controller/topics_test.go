@@ -12,8 +12,8 @@ import (
 // As in Apache Kafka 4.4, each malformed entry is answered, and is no duplicate of a valid one.
 func TestDeleteTopicsAnswersMalformedEntriesOnTheirOwn(t *testing.T) {
 	f := newFixture(t)
-	f.beat(1, f.register(1, 1), false)
-	id := f.create("t", 1, 1).TopicID
+	f.heartbeat(1, f.register(1, 1), false)
+	id := f.createTopic("t", 1, 1).TopicID
 	both, neither := kmsg.DeleteTopicsRequestTopic{Topic: new("t"), TopicID: id}, kmsg.DeleteTopicsRequestTopic{}
 	resp := do[*kmsg.DeleteTopicsResponse](f, &kmsg.DeleteTopicsRequest{
 		TimeoutMillis: 1000,

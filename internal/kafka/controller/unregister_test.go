@@ -9,7 +9,7 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-func TestUnregisterController_TakesAVoterButNotTheActiveOne(t *testing.T) {
+func TestUnregisterController_AcceptsAVoterButNotTheActiveOne(t *testing.T) {
 	f := newFixture(t)
 	f.otherVoters = []quorum.NodeID{2}
 	do[*kmsg.ControllerRegistrationResponse](f, &kmsg.ControllerRegistrationRequest{

@@ -10,13 +10,14 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// This file has what ZooKeeper mode needs beyond quorum.Machine: there, others write to the store too.
+// This file has what ZooKeeper mode needs beyond quorum.Machine. In that mode the metadata is stored in
+// ZooKeeper, and other processes write to it too.
 
 // Reset replaces the state of a controller that does not lead with an image read from the store.
 func (c *Controller) Reset(img *meta.Image) {
-	c.committed, c.limits = img, quota.FromRecords(img.Quotas())
-	c.visible.current = true
-	c.visible.img.Store(img)
+	c.committed, c.quotaLimits = img, quota.FromRecords(img.Quotas())
+	c.publisher.replayed = true
+	c.publisher.img.Store(img)
 }
 
 // Planner returns a planner on the pending image. The controller must be leading.
@@ -36,7 +37,7 @@ func (c *Controller) controlledShutdown(r *request, q *kmsg.ControlledShutdownRe
 		return
 	}
 	resp := &kmsg.ControlledShutdownResponse{Version: q.Version}
-	for t := range c.lead.pending.Topics() {
+	for t := range c.active.pending.Topics() {
 		for n, p := range t.Partitions {
 			if p.Leader == id && len(p.Replicas) > 1 {
 				resp.PartitionsRemaining = append(resp.PartitionsRemaining,
@@ -44,7 +45,7 @@ func (c *Controller) controlledShutdown(r *request, q *kmsg.ControlledShutdownRe
 			}
 		}
 	}
-	c.lead.park(parked{req: q, reply: r.reply, resp: resp})
+	c.active.park(parkedReply{req: q, reply: r.reply, resp: resp})
 }
 
 // Prepared is a request that can be planned without blocking.
@@ -54,21 +55,21 @@ type Prepared struct{ request }
 func Prepare(req kmsg.Request, from Origin) Prepared {
 	r := request{req: req, from: from}
 	if q, ok := req.(*kmsg.AlterClientQuotasRequest); ok {
-		r.unresolved = unresolved(hostNames(q))
+		r.unresolved = findUnresolved(hostNames(q))
 	}
 	return Prepared{r}
 }
 
-// Plan answers the request from img, without a quorum. The response holds once the caller has stored the
+// Plan answers the request from img, without a quorum. The response is valid once the caller has stored the
 // records.
 func (p Prepared) Plan(cfg Config, img *meta.Image) (recs [][]byte, resp kmsg.Response) {
 	c := New(cfg, nil)
 	c.Reset(img)
-	c.lead = &leadership{pending: img}
+	c.active = &leadership{pending: img}
 	w := &Buffer{End: img.Offset + 1}
 	p.w, p.reply = w, func(r kmsg.Response) { resp = r }
 	c.handle(&p.request)
-	c.lead.fire(w.End)
+	c.active.sendParkedReplies(w.End)
 	for _, b := range w.Batches {
 		recs = append(recs, b.Records...)
 	}
@@ -78,7 +79,7 @@ func (p Prepared) Plan(cfg Config, img *meta.Image) (recs [][]byte, resp kmsg.Re
 // Buffer is a quorum.Writer that collects batches for a store other than the metadata log.
 type Buffer struct {
 	ControllerEpoch int32
-	End             int64 // the next record's offset
+	End             int64 // The offset of the next record.
 	Batches         []quorum.Batch
 }
 

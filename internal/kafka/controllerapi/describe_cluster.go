@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	endpointBrokers     int8  = 1
-	endpointControllers int8  = 2
-	notRequested        int32 = -1 << 31
+	endpointBrokers        int8  = 1
+	endpointControllers    int8  = 2
+	operationsNotRequested int32 = -1 << 31
 )
 
-// serveDescribeCluster answers DescribeCluster on a controller's listener (KIP-919): with the controllers,
-// and which of them is active.
+// serveDescribeCluster answers DescribeCluster on a controller listener (KIP-919). The response lists the
+// controllers and names the active one.
 func (s *Server) serveDescribeCluster(r *wire.Request) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if !r.Decode(req) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeClusterResponse()
-	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, notRequested
+	resp.ControllerID, resp.ClusterAuthorizedOperations = -1, operationsNotRequested
 	resp.EndpointType = endpointControllers
 	img := s.Controller.Image()
 	fail := func(code kerr.Code, text string) {
@@ -50,7 +50,7 @@ func (s *Server) serveDescribeCluster(r *wire.Request) {
 		return
 	}
 	for c := range img.Controllers() {
-		if e := controllerAt(c, r.Conn.Listener); e != nil {
+		if e := controllerEndpoint(c, r.Conn.Listener); e != nil {
 			row := kmsg.NewDescribeClusterResponseBroker()
 			row.NodeID, row.Host, row.Port = int32(c.ID), e.Host, int32(e.Port)
 			resp.Brokers = append(resp.Brokers, row)
@@ -64,8 +64,8 @@ func (s *Server) serveDescribeCluster(r *wire.Request) {
 	r.Reply(resp)
 }
 
-// controllerAt is where a controller listens under a listener's name, nil if it doesn't.
-func controllerAt(c *meta.Controller, listener string) *meta.Endpoint {
+// controllerEndpoint returns a controller's endpoint for a listener name, or nil if it has none.
+func controllerEndpoint(c *meta.Controller, listener string) *meta.Endpoint {
 	i := slices.IndexFunc(c.Endpoints, func(e meta.Endpoint) bool { return e.Name == listener })
 	if i < 0 {
 		return nil

@@ -25,7 +25,7 @@ func Wrap(req kmsg.Request, from controller.Origin) *kmsg.EnvelopeRequest {
 		env.ClientHostAddress = from.Host.To4()
 	case len(from.Host) == net.IPv6len:
 		env.ClientHostAddress = from.Host
-	default: // the broker's own request
+	default: // The request is the broker's own.
 		env.ClientHostAddress = []byte{127, 0, 0, 1}
 	}
 	return env
@@ -52,8 +52,8 @@ func (s *Server) serveEnvelope(r *wire.Request) {
 	if !r.Decode(env) {
 		return
 	}
-	var in forwarded
-	code := kerr.NotController // until the ACLs are loaded, so that the broker retries
+	var in forwardedRequest
+	code := kerr.NotController // This applies until the ACLs are loaded, so that the broker retries.
 	if sender := s.Authorizer.For(r); sender.Ready() {
 		code = sender.CheckCluster()
 	}
@@ -68,14 +68,14 @@ func (s *Server) serveEnvelope(r *wire.Request) {
 	s.Handle(in.req, in.from, func(resp kmsg.Response) { r.Reply(in.wrapResponse(resp)) })
 }
 
-// forwarded is a request taken out of its Envelope.
-type forwarded struct {
+// forwardedRequest is a request that was taken out of its Envelope.
+type forwardedRequest struct {
 	req           kmsg.Request
 	correlationID int32
 	from          controller.Origin
 }
 
-func openEnvelope(env *kmsg.EnvelopeRequest) (in forwarded, code kerr.Code) {
+func openEnvelope(env *kmsg.EnvelopeRequest) (in forwardedRequest, code kerr.Code) {
 	if n := len(env.ClientHostAddress); n != net.IPv4len && n != net.IPv6len {
 		return in, kerr.InvalidRequest
 	}
@@ -107,7 +107,7 @@ func openEnvelope(env *kmsg.EnvelopeRequest) (in forwarded, code kerr.Code) {
 }
 
 // wrapResponse reports a leader change as the Envelope's error, so that the broker retries, not its client.
-func (in *forwarded) wrapResponse(resp kmsg.Response) *kmsg.EnvelopeResponse {
+func (in *forwardedRequest) wrapResponse(resp kmsg.Response) *kmsg.EnvelopeResponse {
 	if Misdirected(resp) {
 		return &kmsg.EnvelopeResponse{ErrorCode: int16(kerr.NotController)}
 	}

@@ -15,9 +15,9 @@ func isLogger(resource kmsg.IncrementalAlterConfigsRequestResource) bool {
 	return resource.ResourceType == kmsg.ConfigResourceTypeBrokerLogger
 }
 
-// alterConfigsWithLoggers changes this node's log levels, which are no metadata, so that a standby
-// controller can do it too. The other resources go to the controller. As in Apache Kafka, the levels of a
-// controller need CLUSTER_ACTION, where those of a broker need ALTER_CONFIGS.
+// alterConfigsWithLoggers changes this node's log levels and passes the other resources to the controller.
+// Log levels are not metadata, so a standby controller can change them too. As in Apache Kafka, changing
+// those of a controller needs CLUSTER_ACTION, whereas changing those of a broker needs ALTER_CONFIGS.
 func (s *Server) alterConfigsWithLoggers(
 	req *kmsg.IncrementalAlterConfigsRequest, from controller.Origin, reply func(kmsg.Response),
 ) {

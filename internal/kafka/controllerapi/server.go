@@ -1,6 +1,6 @@
-// Package controllerapi is what a controller listener serves. It routes each request to the metadata quorum
-// or the controller, opens the Envelopes in which brokers forward their clients' requests (KIP-590), and
-// answers what any controller can tell from its own copy of the metadata.
+// Package controllerapi serves the APIs of a controller listener. It routes each request to the metadata
+// quorum or to the controller, opens the Envelopes in which brokers forward their clients' requests
+// (KIP-590), and answers the requests that any controller can answer from its own copy of the metadata.
 package controllerapi
 
 import (
@@ -16,13 +16,13 @@ import (
 	"github.com/kalda/kalda/internal/quorum"
 )
 
-// route says who handles an API and who may send it.
+// route is a set of flags that tell which component handles an API, and whether it can be forwarded.
 type route uint8
 
 const (
 	toController route = 0
 	toQuorum     route = 1
-	forwardable  route = 2 // clients may send it, so it may arrive in an Envelope
+	forwardable  route = 2 // Clients may send it, so it may arrive in an Envelope.
 )
 
 type api struct {
@@ -68,9 +68,9 @@ var apis = map[kmsg.Key]api{
 	kmsg.AssignReplicasToDirs:   {0, 0, toController},
 }
 
-// quorumNeeds lists the operation on the cluster that each request to the quorum needs. One that is missing
-// here is denied to every client. The controller has a table of its own.
-var quorumNeeds = map[kmsg.Key]acl.Operation{
+// quorumOperations lists the operation on the cluster that each request to the quorum needs. One that is
+// missing here is denied to every client. The controller has a table of its own.
+var quorumOperations = map[kmsg.Key]acl.Operation{
 	kmsg.Fetch:            acl.ClusterAction,
 	kmsg.Vote:             acl.ClusterAction,
 	kmsg.BeginQuorumEpoch: acl.ClusterAction,
@@ -91,7 +91,7 @@ func Forwardable(req kmsg.Request) bool { return hasRoute(req, forwardable) }
 type Server struct {
 	ClusterID  string
 	NodeID     int32
-	Authorizer *authorizer.Authorizer // nil: everything is allowed
+	Authorizer *authorizer.Authorizer // If it is nil, everything is allowed.
 	Quorum     *quorum.Quorum
 	Controller *controller.Controller
 
@@ -99,7 +99,7 @@ type Server struct {
 	AlterLoggers func(resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) (int16, *string)
 }
 
-// Table returns a controller listener's APIs, and the extra ones that it shares with brokers.
+// Table returns the APIs of a controller listener. extra are those that it shares with a broker's listeners.
 func (s *Server) Table(extra ...wire.API) *wire.Table {
 	rows := []wire.API{
 		{Key: int16(kmsg.ApiVersions), Max: 5, Access: wire.Public, Serve: s.serveAPIVersions},
@@ -145,7 +145,7 @@ func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kms
 		s.Controller.Handle(req, from, reply)
 		return
 	}
-	client := s.Authorizer.ForOrigin(from, req, authorizer.Needs{Cluster: quorumNeeds[kmsg.Key(req.Key())]})
+	client := s.Authorizer.ForOrigin(from, req, authorizer.Needs{Cluster: quorumOperations[kmsg.Key(req.Key())]})
 	ready := client.Ready()
 	switch code := client.CheckCluster(); {
 	case code == kerr.None:
@@ -157,7 +157,7 @@ func (s *Server) Handle(req kmsg.Request, from controller.Origin, reply func(kms
 	}
 }
 
-// Refuse answers the whole of req with one error.
+// Refuse returns a response that fails the whole of req with one error.
 func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 	if hasRoute(req, toQuorum) {
 		return quorum.Refuse(req, code, message)

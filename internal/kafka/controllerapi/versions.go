@@ -29,7 +29,7 @@ func (s *Server) serveAPIVersions(r *wire.Request) {
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		levels := supported[name]
 		if levels.Min == 0 && r.Version < 4 {
-			continue // KAFKA-17011: such clients refuse a minimum of zero
+			continue // These clients refuse a minimum of zero (KAFKA-17011).
 		}
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
 		f.Name, f.MinVersion, f.MaxVersion = name, levels.Min, levels.Max

@@ -1,6 +1,6 @@
-// Package controllerclient takes a node's requests to the active controller: directly while the controller
-// in this process leads, over the network otherwise. It follows leader changes and retries until a request's
-// time is up.
+// Package controllerclient sends a node's requests to the active controller: directly if that is the
+// controller in this process, and otherwise over the network. It follows leader changes and retries until a
+// request times out.
 //
 // A server answers the requests of one connection in order. Heartbeats, the broker's other requests and its
 // clients' requests therefore use separate connections, so that a slow one cannot cost the broker its
@@ -28,7 +28,7 @@ import (
 const (
 	// maxWaiting bounds the forwarded requests in progress, for the broker and for its clients separately.
 	maxWaiting = 4096
-	// clientConnections is how many requests of clients are at a remote controller at once.
+	// clientConnections is how many client requests can be in flight to a remote controller at once.
 	clientConnections = 4
 	retryBackoff      = 20 * time.Millisecond
 	// reelectionGrace is how long a controller that was elected again may take to answer an earlier attempt.
@@ -37,62 +37,62 @@ const (
 
 var errNoController = errors.New("no active controller is known")
 
-// Quorum tells who the active controller is; see quorum.Quorum.
+// Quorum tells which controller is active. See quorum.Quorum.
 type Quorum interface {
 	Status() quorum.Status
 	Await(ctx context.Context, ok func(quorum.Status) bool) (quorum.Status, error)
 }
 
-// Config is what a Client needs.
+// Config holds the settings of a Client.
 type Config struct {
 	ClusterID string
 	NodeID    quorum.NodeID
 	Network   transport.Network
 	Quorum    Quorum
-	Local     *controllerapi.Server // nil without the controller role
+	Local     *controllerapi.Server // It is nil on a node without the controller role.
 	Timeout   time.Duration         // request.timeout.ms: how long Forward keeps trying
 	// AwaitApplied waits until the broker has applied every image that the quorum has delivered so far.
 	AwaitApplied func(ctx context.Context)
 }
 
-// Client is safe for concurrent use.
+// Client sends requests to the active controller. It is safe for concurrent use.
 type Client struct {
 	cfg                        Config
-	lifecycle, broker, clients lane
+	lifecycle, broker, clients connPool
 	conns                      []*peer.Client
 
-	mu       sync.Mutex // orders Forward against Close
+	mu       sync.Mutex // It keeps Forward from starting a request after Close.
 	ctx      context.Context
 	cancel   context.CancelFunc
 	forwards sync.WaitGroup
 }
 
-// lane is the connections for one kind of traffic.
-type lane struct {
+// connPool holds the connections for one kind of traffic.
+type connPool struct {
 	idle    chan *peer.Client
-	waiting chan struct{} // a token for each forwarded request in progress
+	waiting chan struct{} // It holds a token for each forwarded request in progress.
 }
 
 // New returns a Client that connects on demand.
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.lifecycle = c.newLane(1, false) // Heartbeats have a short timeout, which a check would use up.
-	c.broker, c.clients = c.newLane(1, true), c.newLane(clientConnections, true)
+	c.lifecycle = c.newPool(1, false) // An idle check would use up a heartbeat's short timeout.
+	c.broker, c.clients = c.newPool(1, true), c.newPool(clientConnections, true)
 	return c
 }
 
-func (c *Client) newLane(connections int, checkIdle bool) lane {
-	l := lane{idle: make(chan *peer.Client, connections), waiting: make(chan struct{}, maxWaiting)}
+func (c *Client) newPool(connections int, checkIdle bool) connPool {
+	pool := connPool{idle: make(chan *peer.Client, connections), waiting: make(chan struct{}, maxWaiting)}
 	for range connections {
 		conn := peer.New(peer.Config{
 			Addr: c.leaderAddr, Network: c.cfg.Network, ClientID: "kalda-" + strconv.Itoa(int(c.cfg.NodeID)),
 			Identity: c.leaderIdentity, Adapt: adaptRegistration, CheckIdle: checkIdle,
 		})
 		c.conns = append(c.conns, conn)
-		l.idle <- conn
+		pool.idle <- conn
 	}
-	return l
+	return pool
 }
 
 func (c *Client) leaderAddr() (string, error) {
@@ -123,10 +123,10 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 }
 
 func (c *Client) call(
-	ctx context.Context, l lane, req kmsg.Request, from controller.Origin,
+	ctx context.Context, pool connPool, req kmsg.Request, from controller.Origin,
 ) (kmsg.Response, error) {
 	for {
-		resp, err := c.attempt(ctx, l, req, from)
+		resp, err := c.attempt(ctx, pool, req, from)
 		if err == nil && controllerapi.Misdirected(resp) {
 			resp, err = nil, kerr.NotController
 		}
@@ -140,7 +140,7 @@ func (c *Client) call(
 }
 
 func (c *Client) attempt(
-	ctx context.Context, l lane, req kmsg.Request, from controller.Origin,
+	ctx context.Context, pool connPool, req kmsg.Request, from controller.Origin,
 ) (kmsg.Response, error) {
 	status, err := c.cfg.Quorum.Await(ctx, func(s quorum.Status) bool {
 		return s.Active || s.LeaderAddr != "" && s.Leader != c.cfg.NodeID
@@ -159,8 +159,8 @@ func (c *Client) attempt(
 		c.awaitReplacement(ctx, status)
 	}()
 	select {
-	case conn := <-l.idle:
-		defer func() { l.idle <- conn }()
+	case conn := <-pool.idle:
+		defer func() { pool.idle <- conn }()
 		// In a later epoch this attempt is about to be canceled, perhaps after the request has taken effect.
 		for c.cfg.Quorum.Status().Epoch == status.Epoch {
 			if resp, err := send(ctx, conn, req, from); !errors.Is(err, peer.ErrDropped) {
@@ -182,9 +182,10 @@ func send(
 	return conn.Call(ctx, req)
 }
 
-// awaitReplacement returns when the leadership in old has ended, or ctx has. If the same node leads again,
-// an attempt may have reached it in the new epoch, and a repetition would fail on its own effect, as with
-// TOPIC_ALREADY_EXISTS. That wait is bounded, because the connection may date from before a reboot.
+// awaitReplacement returns when the leadership in old has ended, or ctx has. If the same node leads again, it
+// waits a little longer: the attempt may have reached that node in the new epoch, and a retry would then fail
+// because of the first attempt's effect, as with TOPIC_ALREADY_EXISTS. That wait is bounded, because the
+// connection may date from before a reboot.
 func (c *Client) awaitReplacement(ctx context.Context, old quorum.Status) {
 	s, err := c.cfg.Quorum.Await(ctx, func(s quorum.Status) bool { return s.Epoch != old.Epoch })
 	if err != nil || s.Leader != old.Leader {

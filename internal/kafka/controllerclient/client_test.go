@@ -16,7 +16,7 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// fixedQuorum has one status for ever.
+// fixedQuorum is a Quorum whose status never changes.
 type fixedQuorum quorum.Status
 
 func (q fixedQuorum) Status() quorum.Status { return quorum.Status(q) }
@@ -51,12 +51,12 @@ func TestAReelectedControllerHasTimeToAnswer(t *testing.T) {
 	}
 }
 
-// reelectedQuorum learns that its leader is in the next epoch when learnt is closed.
-type reelectedQuorum struct{ learnt chan struct{} }
+// reelectedQuorum reports the same leader in the next epoch once its channel is closed.
+type reelectedQuorum struct{ reelected chan struct{} }
 
 func (q reelectedQuorum) Status() quorum.Status {
 	select {
-	case <-q.learnt:
+	case <-q.reelected:
 		return quorum.Status{Leader: 4, LeaderAddr: "controller:1", Epoch: 2}
 	default:
 		return quorum.Status{Leader: 4, LeaderAddr: "controller:1", Epoch: 1}
@@ -68,7 +68,7 @@ func (q reelectedQuorum) Await(ctx context.Context, ok func(quorum.Status) bool)
 		return s, nil
 	}
 	select {
-	case <-q.learnt:
+	case <-q.reelected:
 	case <-ctx.Done():
 	}
 	return fixedQuorum(q.Status()).Await(ctx, ok)
@@ -101,7 +101,8 @@ func serveCreateTopics(t *testing.T, host *memnet.Host) {
 	}
 }
 
-// Requests have piled up while the controller restarted, and it needs more than the grace to answer them all.
+// Requests have piled up while the controller restarted, and it needs longer than reelectionGrace to answer
+// them all.
 func TestABacklogReachesAReelectedControllerOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, q := memnet.New(), reelectedQuorum{make(chan struct{})}
@@ -118,7 +119,7 @@ func TestABacklogReachesAReelectedControllerOnce(t *testing.T) {
 			})
 		}
 		time.Sleep(50 * time.Millisecond)
-		close(q.learnt)
+		close(q.reelected)
 		calls.Wait()
 	})
 }

@@ -24,30 +24,30 @@ const maxCatchUp = time.Second
 // The reply waits until this broker has applied the change, so a client that creates a topic finds it in its
 // next Metadata response. AlterPartition does not wait: its response carries the new state.
 func (c *Client) Forward(req kmsg.Request, from controller.Origin, reply func(kmsg.Response)) {
-	l := c.broker
+	pool := c.broker
 	if controllerapi.Forwardable(req) {
-		l = c.clients
+		pool = c.clients
 	}
-	if refusal := c.admit(l); refusal != "" {
+	if refusal := c.admit(pool); refusal != "" {
 		reply(controllerapi.Refuse(req, kerr.RequestTimedOut, refusal))
 		return
 	}
 	go func() {
 		defer c.forwards.Done()
-		resp := c.forward(l, req, from)
-		<-l.waiting
+		resp := c.forward(pool, req, from)
+		<-pool.waiting
 		reply(resp)
 	}()
 }
 
-func (c *Client) admit(l lane) (refusal string) {
+func (c *Client) admit(pool connPool) (refusal string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
 		return "The broker is shutting down."
 	}
 	select {
-	case l.waiting <- struct{}{}:
+	case pool.waiting <- struct{}{}:
 		c.forwards.Add(1)
 		return ""
 	default:
@@ -55,10 +55,10 @@ func (c *Client) admit(l lane) (refusal string) {
 	}
 }
 
-func (c *Client) forward(l lane, req kmsg.Request, from controller.Origin) kmsg.Response {
+func (c *Client) forward(pool connPool, req kmsg.Request, from controller.Origin) kmsg.Response {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Timeout)
 	defer cancel()
-	resp, err := c.call(ctx, l, req, from)
+	resp, err := c.call(ctx, pool, req, from)
 	switch {
 	case errors.Is(err, peer.ErrUnsupportedVersion):
 		return controllerapi.Refuse(req, kerr.UnsupportedVersion, "The active controller is too old: "+err.Error())
@@ -74,7 +74,7 @@ func (c *Client) forward(l lane, req kmsg.Request, from controller.Origin) kmsg.
 	return resp
 }
 
-// catchUp waits briefly until this node has what the leader has committed by now.
+// catchUp waits briefly until this node has applied everything that the leader has committed by now.
 func (c *Client) catchUp(ctx context.Context) {
 	if c.cfg.Quorum.Status().Active {
 		return

@@ -15,27 +15,28 @@ import (
 	"github.com/kalda/kalda/internal/transport/memnet"
 )
 
-// forgetfulNetwork silently loses what is written to the connections that were dialed before a drop.
-type forgetfulNetwork struct {
+// droppingNetwork acts like a firewall that forgets its connections. It silently discards what is written to
+// a connection that was dialed before the latest drop.
+type droppingNetwork struct {
 	transport.Network
 	drops atomic.Int32
 }
 
-type forgettableConn struct {
+type droppableConn struct {
 	net.Conn
-	network  *forgetfulNetwork
+	network  *droppingNetwork
 	dialedAt int32
 }
 
-func (n *forgetfulNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (n *droppingNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := n.Network.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	return forgettableConn{conn, n, n.drops.Load()}, nil
+	return droppableConn{conn, n, n.drops.Load()}, nil
 }
 
-func (c forgettableConn) Write(b []byte) (int, error) {
+func (c droppableConn) Write(b []byte) (int, error) {
 	if c.network.drops.Load() != c.dialedAt {
 		return len(b), nil
 	}
@@ -54,7 +55,7 @@ func TestARequestReachesAControllerOnceIfItIsReelectedDuringTheIdleCheck(t *test
 func reelectDuringIdleCheck(t *testing.T, after time.Duration) {
 	network, q := memnet.New(), reelectedQuorum{make(chan struct{})}
 	serveCreateTopics(t, network.Host("controller"))
-	firewall := &forgetfulNetwork{Network: network.Host("broker")}
+	firewall := &droppingNetwork{Network: network.Host("broker")}
 	c := New(Config{NodeID: 1, Network: firewall, Quorum: q})
 	defer c.Close()
 	create := func(topic string) {
@@ -66,7 +67,7 @@ func reelectDuringIdleCheck(t *testing.T, after time.Duration) {
 	create("first")
 	time.Sleep(time.Minute)
 	firewall.drops.Add(1)
-	time.AfterFunc(after, func() { close(q.learnt) })
+	time.AfterFunc(after, func() { close(q.reelected) })
 	create("second")
 	time.Sleep(2 * time.Second)
 }

@@ -17,25 +17,25 @@ import (
 func callInEnvelope(
 	ctx context.Context, conn *peer.Client, req kmsg.Request, from controller.Origin,
 ) (kmsg.Response, error) {
-	asked := req.GetVersion()
-	version, err := conn.Version(ctx, kmsg.Key(req.Key()), asked)
+	clientVersion := req.GetVersion()
+	version, err := conn.Version(ctx, kmsg.Key(req.Key()), clientVersion)
 	if err != nil {
 		return nil, err
 	}
-	if r, ok := req.(*kmsg.AlterPartitionAssignmentsRequest); ok && version < asked {
+	if r, ok := req.(*kmsg.AlterPartitionAssignmentsRequest); ok && version < clientVersion {
 		if !r.AllowReplicationFactorChange {
 			return nil, fmt.Errorf("%w: it cannot forbid a change of the replication factor",
 				peer.ErrUnsupportedVersion)
 		}
 	}
 	req.SetVersion(version)
-	defer req.SetVersion(asked)
+	defer req.SetVersion(clientVersion)
 	env, err := conn.Call(ctx, controllerapi.Wrap(req, from))
 	if err != nil {
 		return nil, err
 	}
 	resp, err := controllerapi.Unwrap(req, env.(*kmsg.EnvelopeResponse))
-	if r, ok := resp.(*kmsg.UpdateFeaturesResponse); ok && asked >= 2 {
+	if r, ok := resp.(*kmsg.UpdateFeaturesResponse); ok && clientVersion >= 2 {
 		// Version 2 has no results per feature: a failure among them must not read as success.
 		for _, result := range r.Results {
 			if r.ErrorCode == 0 {

@@ -24,7 +24,7 @@ import (
 // State is a broker's state, numbered as in Apache's BrokerState metric.
 type State int32
 
-// The states in the order in which a broker passes through them.
+// These are the states, in the order in which a broker passes through them.
 const (
 	Starting                  State = 1
 	Recovery                  State = 2
@@ -52,23 +52,23 @@ var errStalled = errors.New("the metadata disk is stalled or full")
 // Caller sends a request to the active controller, retrying until ctx ends.
 type Caller func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
 
-// Replicas is what the controller must know of the broker's storage and metadata.
+// Replicas reports the state of the broker's storage and metadata, which the controller must know.
 type Replicas interface {
-	Image() *meta.Image // the newest image that the broker has applied
+	Image() *meta.Image // Image returns the newest image that the broker has applied.
 	PreviousEpoch() int64
 	OnlineDirs() []meta.UUID
 	OfflineDirs() []meta.UUID
 	CordonedDirs() []meta.UUID
 }
 
-// BrokerConfig is what a Broker needs.
+// BrokerConfig holds the settings of a Broker, and its links to the rest of the node.
 type BrokerConfig struct {
 	Identity
 	ClusterID string
 	Rack      string
 	Call      Caller
 	Replicas  Replicas
-	// Stalled tells for how long this node has been unable to take in metadata.
+	// Stalled returns for how long this node has been unable to write and apply metadata.
 	Stalled func() time.Duration
 	// IsCurrentSince reports whether the broker has applied all metadata that was committed at the given time.
 	IsCurrentSince func(context.Context, time.Time) bool
@@ -94,7 +94,7 @@ type Broker struct {
 	state        atomic.Int32
 	wantUnfence  atomic.Bool
 	wantShutdown atomic.Bool
-	lastContact  atomic.Pointer[time.Time] // of the latest accepted heartbeat
+	lastContact  atomic.Pointer[time.Time] // The time of the latest accepted heartbeat.
 
 	wake     chan struct{}
 	unfenced chan struct{}
@@ -102,14 +102,14 @@ type Broker struct {
 
 	endpoints atomic.Pointer[[]meta.Endpoint]
 
-	// Owned by Run.
-	registered  []meta.Endpoint
-	lastWarning string
-	lingered    bool
-	suspended   bool
-	stalledAt   time.Time // when the metadata disk was last seen stalled
-	probes      int
-	probedAt    time.Time
+	// Only Run uses the remaining fields.
+	registeredEndpoints []meta.Endpoint
+	lastWarning         string
+	lingered            bool
+	suspended           bool
+	stalledAt           time.Time // When the metadata disk was last seen stalled.
+	probes              int
+	probedAt            time.Time
 }
 
 // NewBroker returns an unregistered Broker.
@@ -124,7 +124,7 @@ func NewBroker(cfg BrokerConfig) *Broker {
 	return b
 }
 
-// Epoch returns this run's broker epoch, -1 before the registration.
+// Epoch returns this run's broker epoch, or -1 before the registration.
 func (b *Broker) Epoch() int64 { return b.epoch.Load() }
 
 // State returns the current state.
@@ -141,14 +141,15 @@ func (b *Broker) HeartbeatNow() {
 	}
 }
 
-// SetEndpoints changes what the broker advertises. The registration follows, and keeps its epoch.
+// SetEndpoints changes what the broker advertises. Run then amends the registration, which keeps its epoch.
 func (b *Broker) SetEndpoints(endpoints []meta.Endpoint) {
 	if !slices.Equal(*b.endpoints.Swap(&endpoints), endpoints) {
 		b.HeartbeatNow()
 	}
 }
 
-// Unfence says that the broker is ready to lead. The channel is closed when the controller has agreed.
+// Unfence declares that the broker is ready to lead. The channel is closed when the controller has unfenced
+// it.
 func (b *Broker) Unfence() <-chan struct{} {
 	b.wantUnfence.Store(true)
 	b.HeartbeatNow()
@@ -160,8 +161,8 @@ func (b *Broker) Unfence() <-chan struct{} {
 func (b *Broker) Shutdown(ctx context.Context) error {
 	b.wantShutdown.Store(true)
 	b.HeartbeatNow()
-	patience := b.cfg.SessionTimeout / 2
-	for wait := patience; wait > 0; wait = patience - b.SinceContact() {
+	maxSilence := b.cfg.SessionTimeout / 2
+	for wait := maxSilence; wait > 0; wait = maxSilence - b.SinceContact() {
 		select {
 		case <-b.done:
 			return nil
@@ -170,7 +171,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 		case <-time.After(wait):
 		}
 	}
-	return fmt.Errorf("no controller answered for %v", patience)
+	return fmt.Errorf("no controller answered for %v", maxSilence)
 }
 
 // Run registers the broker and sends heartbeats until ctx ends or a controlled shutdown is complete. After an
@@ -201,7 +202,7 @@ func (b *Broker) Run(ctx context.Context) error {
 		case errors.Is(err, kerr.StaleBrokerEpoch) && b.wantShutdown.Load():
 			b.transition(ShuttingDown) // It was unregistered, so it leads nothing.
 		case ctx.Err() == nil:
-			b.warn("heartbeat failed; retrying", err)
+			b.warnOnce("heartbeat failed; retrying", err)
 			pause = min(retryBackoff, b.cfg.HeartbeatInterval)
 			if errors.Is(err, errStalled) {
 				b.suspendIfFenced(ctx)
@@ -211,7 +212,7 @@ func (b *Broker) Run(ctx context.Context) error {
 	return nil
 }
 
-// linger delays the heartbeat with which the controller would fence a stopping broker, once.
+// linger delays the heartbeat on which the controller would fence a stopping broker. It does so only once.
 func (b *Broker) linger(ctx context.Context) {
 	if b.State() != PendingControlledShutdown || b.lingered {
 		return
@@ -227,8 +228,8 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 		return nil, errStalled
 	}
 	if b.suspended && !b.cfg.IsCurrentSince(ctx, b.stalledAt) {
-		// A disk with a little new space stalls again within the backlog. The broker would then serve with
-		// leaderships, credentials and ACLs that have ended.
+		// A disk with only a little free space stalls again before the backlog is applied. The broker would then
+		// serve with leaderships, credentials and ACLs that are no longer valid.
 		return nil, errors.New("this broker has not caught up with the metadata since its disk stalled")
 	}
 	if b.wantShutdown.Load() {
@@ -240,7 +241,8 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 	req.WantFence, req.WantShutdown = b.State() == Starting, b.State() == PendingControlledShutdown
 	if b.State() != Starting { // Until then the broker may be busy opening its logs.
 		req.OfflineLogDirs = wireIDs(b.cfg.Replicas.OfflineDirs())
-		// A registration without directories counts as having any, so only fencing keeps leaderships away.
+		// A registration without directories counts as having all of them online, so only fencing keeps leaderships
+		// away from a broker that has lost every directory.
 		req.WantFence = len(req.OfflineLogDirs) > 0 && len(b.cfg.Replicas.OnlineDirs()) == 0
 		req.CordonedLogDirs = wireIDs(b.cfg.Replicas.CordonedDirs())
 	}
@@ -252,7 +254,7 @@ func (b *Broker) heartbeat(ctx context.Context) (*kmsg.BrokerHeartbeatResponse, 
 	return r, codeError(r.ErrorCode)
 }
 
-// call gives up well before the session would expire (KAFKA-14392).
+// call sends a request to the controller, and gives up well before the session would expire (KAFKA-14392).
 func (b *Broker) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.SessionTimeout/2)
 	defer cancel()
@@ -277,7 +279,7 @@ func (b *Broker) onHeartbeat(r *kmsg.BrokerHeartbeatResponse) time.Duration {
 	return transitionInterval
 }
 
-// transition logs in Apache's words, because Testcontainers waits for them.
+// transition sets the state. It logs the change in Apache's words, because Testcontainers waits for them.
 func (b *Broker) transition(to State) {
 	if from := State(b.state.Swap(int32(to))); from != to {
 		b.cfg.Log.Info(fmt.Sprintf("[BrokerLifecycleManager id=%d] Transitioning from %v to %v",
@@ -285,8 +287,8 @@ func (b *Broker) transition(to State) {
 	}
 }
 
-// warn logs a failure unless it repeats the previous one.
-func (b *Broker) warn(message string, err error) {
+// warnOnce logs a failure unless it repeats the previous one.
+func (b *Broker) warnOnce(message string, err error) {
 	if err.Error() != b.lastWarning {
 		b.lastWarning = err.Error()
 		b.cfg.Log.Warn(message, "error", err)
@@ -300,7 +302,7 @@ func codeError(code int16) error {
 	return kerr.Code(code)
 }
 
-// wireIDs never returns nil, which on the wire would mean "not reported".
+// wireIDs converts directory ids for a request. It never returns nil, which would mean "not reported".
 func wireIDs(ids []meta.UUID) [][16]byte {
 	out := make([][16]byte, len(ids))
 	for i, id := range ids {

@@ -41,7 +41,7 @@ func (b *Broker) register(ctx context.Context) error {
 		case time.Now().After(deadline):
 			return fmt.Errorf("not registered within initial.broker.registration.timeout.ms: %w", err)
 		default:
-			b.warn("registration failed; retrying", err)
+			b.warnOnce("registration failed; retrying", err)
 		}
 		if !clock.Sleep(ctx.Done(), backoff) {
 			return ctx.Err()
@@ -76,7 +76,7 @@ func (b *Broker) registerOnce(ctx context.Context) error {
 	r := resp.(*kmsg.BrokerRegistrationResponse)
 	if r.ErrorCode == 0 {
 		b.epoch.Store(r.BrokerEpoch)
-		b.registered = endpoints
+		b.registeredEndpoints = endpoints
 		b.cfg.Log.Info("registered with the controller", "brokerEpoch", r.BrokerEpoch)
 	}
 	return codeError(r.ErrorCode)
@@ -90,21 +90,21 @@ func (b *Broker) amendRegistration(ctx context.Context) {
 	if own == nil || own.Epoch != b.Epoch() {
 		return
 	}
-	if slices.Equal(b.registered, *b.endpoints.Load()) && (!img.Directories() || len(own.LogDirs) > 0) {
+	if slices.Equal(b.registeredEndpoints, *b.endpoints.Load()) && (!img.Directories() || len(own.LogDirs) > 0) {
 		return
 	}
 	if err := b.registerOnce(ctx); err != nil {
-		b.warn("amending the registration failed; retrying", err)
+		b.warnOnce("amending the registration failed; retrying", err)
 	}
 }
 
 // controllerCheckInterval is how often a registered controller checks that it still is.
 const controllerCheckInterval = 10 * time.Second
 
-// ControllerMetadata is what a controller's registration depends on.
+// ControllerMetadata gives access to the metadata on which a controller's registration depends.
 type ControllerMetadata struct {
 	Image     func() *meta.Image
-	Supported <-chan struct{} // closed once metadata.version lets controllers register, from 3.7-IV0 on
+	Supported <-chan struct{} // It is closed once metadata.version lets controllers register (3.7-IV0).
 }
 
 // RunController keeps a controller registered until ctx ends. Admin clients find controllers by their

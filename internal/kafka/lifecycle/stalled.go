@@ -13,8 +13,8 @@ import (
 
 // A broker whose metadata disk is stalled or full sends no heartbeats, and cannot read the record that fences
 // it. It would keep its clients on partitions that have other leaders. So it asks the other brokers, and
-// suspends its listeners once one of them no longer lists it. It keeps serving if none reports that, as on
-// a single node, because its clients can then still read records and delete them to free space.
+// suspends its listeners once one of them no longer lists it. Otherwise it keeps serving, as on a single
+// node, because its clients can then still read records and delete them to free space.
 
 const (
 	probeInterval = 250 * time.Millisecond
@@ -54,7 +54,7 @@ func (b *Broker) suspendIfFenced(ctx context.Context) {
 	b.cfg.Suspend()
 }
 
-// resume ends a suspension. It is called for each accepted heartbeat, which also ends the fence.
+// resume ends a suspension. It is called for each accepted heartbeat, since that also unfences the broker.
 func (b *Broker) resume() error {
 	if !b.suspended {
 		return nil
