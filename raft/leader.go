@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/quorum"
 )
 
@@ -48,7 +49,7 @@ func (n *Node) callEngine(ctx context.Context, req kraft.Request) response {
 	resp, err := n.quorum.Load().Call(ctx, req)
 	switch r := resp.(type) {
 	case *kraft.ReadResponse:
-		if r.Error == kraft.None {
+		if r.Error == kerr.None {
 			return response{Outcome: succeeded, ReadOffset: int64(r.HighWatermark)}
 		}
 	case *kraft.VoterResponse:
@@ -62,13 +63,13 @@ func (n *Node) callEngine(ctx context.Context, req kraft.Request) response {
 
 func voterOutcome(r *kraft.VoterResponse) outcome {
 	switch {
-	case r.Error == kraft.None:
+	case r.Error == kerr.None:
 		return succeeded
 	case r.Appended:
 		return unknown
-	case r.Error == kraft.NotLeader || r.Error == kraft.RequestTimedOut:
+	case r.Error == kerr.NotLeaderOrFollower || r.Error == kerr.RequestTimedOut:
 		return retriable
-	case r.Error == kraft.DuplicateVoter || r.Error == kraft.VoterNotFound:
+	case r.Error == kerr.DuplicateVoter || r.Error == kerr.VoterNotFound:
 		return retriable // A concurrent call changed the voters after they were checked.
 	}
 	return rejected

@@ -147,7 +147,7 @@ func (s *server) handle(req kmsg.Request, reply func(kmsg.Response)) error {
 		if q := s.node.quorum.Load(); q != nil {
 			q.Handle(quorum.RaftRequest{Request: req, Reply: reply})
 		} else {
-			reply(quorum.Refuse(req, kerr.Code(kraft.BrokerNotAvailable), ""))
+			reply(quorum.Refuse(req, kerr.BrokerNotAvailable, ""))
 		}
 	}
 	return nil

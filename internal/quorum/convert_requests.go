@@ -6,33 +6,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
-)
-
-// Error codes of whole requests that never reach the core.
-const (
-	codeBrokerNotAvailable    kraft.Code = 8
-	codeUnknownTopic          kraft.Code = 3
-	codeInvalidRequest        kraft.Code = 42
-	codeInconsistentClusterID kraft.Code = 104
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // requestDecoder converts a request from the wire to the core's type, and rejects one that is meant for
 // another cluster or partition. A decoder handles one request, and err holds the reason for a rejection.
 type requestDecoder struct {
 	clusterID string
-	err       kraft.Code
+	err       kerr.Code
 }
 
 func (d *requestDecoder) checkClusterID(id *string) {
-	if id != nil && *id != d.clusterID && d.err == kraft.None {
-		d.err = codeInconsistentClusterID
+	if id != nil && *id != d.clusterID && d.err == kerr.None {
+		d.err = kerr.InconsistentClusterID
 	}
 }
 
 // checkPartition checks that the request names only partition 0 of the metadata topic.
 func (d *requestDecoder) checkPartition(topics, partitions int, name string, partition int32) {
-	if (topics != 1 || partitions != 1 || name != topicName || partition != 0) && d.err == kraft.None {
-		d.err = codeInvalidRequest
+	if (topics != 1 || partitions != 1 || name != topicName || partition != 0) && d.err == kerr.None {
+		d.err = kerr.InvalidRequest
 	}
 }
 
@@ -54,7 +47,7 @@ func (d *requestDecoder) decode(req kmsg.Request) kraft.Request {
 			r.Topics[0].Partitions[0].Partition == 0 {
 			return kraft.DescribeRequest{}
 		}
-		d.err = codeUnknownTopic
+		d.err = kerr.UnknownTopicOrPartition
 	default:
 		return d.voterChange(req)
 	}
@@ -156,8 +149,8 @@ func (d *requestDecoder) fetchSnapshot(r *kmsg.FetchSnapshotRequest) kraft.Reque
 	d.checkClusterID(r.ClusterID)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 || r.Topics[0].Topic != topicName ||
 		r.Topics[0].Partitions[0].Partition != 0 {
-		if d.err == kraft.None {
-			d.err = codeUnknownTopic
+		if d.err == kerr.None {
+			d.err = kerr.UnknownTopicOrPartition
 		}
 		return nil
 	}

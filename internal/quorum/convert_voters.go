@@ -24,12 +24,12 @@ const maxListeners = 32
 func decodeVoter[L wireListener](d *requestDecoder, key kraft.Key, listeners []L) kraft.Voter {
 	v := kraft.Voter{ReplicaKey: key}
 	if len(listeners) > maxListeners {
-		d.err = codeInvalidRequest
+		d.err = kerr.InvalidRequest
 	}
 	for _, listener := range listeners {
 		l := kmsg.AddRaftVoterRequestListener(listener)
 		if max(len(l.Name), len(l.Host)) > math.MaxUint8 {
-			d.err = codeInvalidRequest
+			d.err = kerr.InvalidRequest
 		}
 		v.Endpoints = append(v.Endpoints, kraft.Endpoint{Name: strings.ToUpper(l.Name), Host: l.Host, Port: l.Port})
 	}
@@ -63,7 +63,7 @@ func (d *requestDecoder) voterChange(req kmsg.Request) kraft.Request {
 		v.MaxVersion = r.KRaftVersionFeature.MaxSupportedVersion
 		return &kraft.UpdateVoterRequest{Voter: v, Epoch: kraft.Epoch(r.CurrentLeaderEpoch)}
 	}
-	d.err = codeInvalidRequest
+	d.err = kerr.InvalidRequest
 	return nil
 }
 
@@ -100,7 +100,7 @@ func (e requestEncoder) membershipRequest(body kraft.Request) kmsg.Request {
 }
 
 func voterResponse(req kmsg.Request, b *kraft.VoterResponse) kmsg.Response {
-	resp := Refuse(req, kerr.Code(b.Error), b.Message)
+	resp := Refuse(req, b.Error, b.Message)
 	if r, ok := resp.(*kmsg.UpdateRaftVoterResponse); ok {
 		r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = b.Leader, int32(b.Epoch)
 		for _, at := range b.At {
@@ -113,7 +113,7 @@ func voterResponse(req kmsg.Request, b *kraft.VoterResponse) kmsg.Response {
 // decodeVoterResponse returns nil for a response of any other API.
 func decodeVoterResponse(resp kmsg.Response) kraft.Response {
 	outcome := func(code int16, message *string) kraft.Response {
-		status := kraft.Status{Error: kraft.Code(code)}
+		status := kraft.Status{Error: kerr.Code(code)}
 		return &kraft.VoterResponse{Status: status, Message: *cmp.Or(message, new(""))}
 	}
 	switch r := resp.(type) {
@@ -124,7 +124,7 @@ func decodeVoterResponse(resp kmsg.Response) kraft.Response {
 	case *kmsg.UpdateRaftVoterResponse:
 		return outcome(r.ErrorCode, nil)
 	case *kmsg.ApiVersionsResponse:
-		out := &kraft.VersionsResponse{Status: kraft.Status{Top: kraft.Code(r.ErrorCode)}}
+		out := &kraft.VersionsResponse{Status: kraft.Status{Top: kerr.Code(r.ErrorCode)}}
 		for _, f := range r.SupportedFeatures {
 			if f.Name == record.FeatureKRaft {
 				out.Min, out.Max = f.MinVersion, f.MaxVersion

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // decodeResponse converts a peer's response to the core's type. It fails if the response does not answer a
@@ -29,7 +30,7 @@ func (d responseDecoder) status(
 	topLevelError int16, partitions int, code int16, leader, epoch int32,
 ) (kraft.Status, bool) {
 	s := kraft.Status{
-		Top: kraft.Code(topLevelError), Error: kraft.Code(code), Leader: leader, Epoch: kraft.Epoch(epoch),
+		Top: kerr.Code(topLevelError), Error: kerr.Code(code), Leader: leader, Epoch: kraft.Epoch(epoch),
 	}
 	return s, topLevelError != 0 || partitions == 1
 }

@@ -10,7 +10,7 @@ import (
 // Refuse returns a response that fails a quorum request with a top-level error. The message is dropped if the
 // API has no field for it.
 func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
-	resp := errorResponse(req, kraft.Code(code))
+	resp := errorResponse(req, code)
 	if message == "" {
 		return resp
 	}
@@ -26,7 +26,7 @@ func Refuse(req kmsg.Request, code kerr.Code, message string) kmsg.Response {
 }
 
 // errorResponse returns a response to req with a top-level error.
-func errorResponse(req kmsg.Request, code kraft.Code) kmsg.Response {
+func errorResponse(req kmsg.Request, code kerr.Code) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.VoteResponse:
@@ -69,7 +69,7 @@ func encodeResponse(req kmsg.Request, body kraft.Response) kmsg.Response {
 	case *kraft.VoterResponse:
 		return voterResponse(req, b)
 	}
-	return errorResponse(req, kraft.Unknown)
+	return errorResponse(req, kerr.UnknownServerError)
 }
 
 // leaderEndpoints returns the endpoints if req is of version since or later, and otherwise nil. They are a
@@ -174,7 +174,7 @@ func describeResponse(req kmsg.Request, b *kraft.DescribeResponse) kmsg.Response
 	p.ErrorCode, p.LeaderID, p.LeaderEpoch = int16(b.Error), b.Leader, int32(b.Epoch)
 	p.HighWatermark = int64(b.HighWatermark)
 	resp.ErrorMessage, p.ErrorMessage = new(""), new("") // Apache's default is empty, not null.
-	if b.Error != kraft.None {
+	if b.Error != kerr.None {
 		p.ErrorMessage = nil // Clients then use the code's own text.
 	}
 	p.CurrentVoters, p.Observers = replicaStates(b.Voters), replicaStates(b.Observers)

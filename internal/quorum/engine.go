@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Outbox takes an Engine's outgoing messages. Its methods must not call the Engine.
@@ -323,29 +324,29 @@ func (e *Engine) readReplyData(r *kraft.Reply) {
 		var err error
 		if b.Records, err = e.store.Read(b.ReadFrom, e.core.State().Log.End, int(b.MaxBytes)); err != nil {
 			e.cfg.Logger.Error("cannot read the metadata log for a follower", "offset", b.ReadFrom, "error", err)
-			b.Error = kraft.Unknown
+			b.Error = kerr.UnknownServerError
 		}
 	case *kraft.SnapshotResponse:
-		if b.Error == kraft.None && b.Top == kraft.None {
+		if b.Error == kerr.None && b.Top == kerr.None {
 			b.Error = e.readSnapshotChunk(b)
 		}
 	}
 }
 
-func (e *Engine) readSnapshotChunk(b *kraft.SnapshotResponse) kraft.Code {
+func (e *Engine) readSnapshotChunk(b *kraft.SnapshotResponse) kerr.Code {
 	f, err := e.store.OpenSnapshot(b.ID)
 	if err != nil {
-		return kraft.SnapshotNotFound
+		return kerr.SnapshotNotFound
 	}
 	defer f.Close()
 	if b.Size = f.Size(); b.Position >= b.Size {
-		return kraft.PositionOutOfRange
+		return kerr.PositionOutOfRange
 	}
 	e.snapshotServedAt = e.now
 	b.Data = make([]byte, min(int64(b.MaxBytes), b.Size-b.Position))
 	if _, err := f.ReadAt(b.Data, b.Position); err != nil {
 		e.cfg.Logger.Error("cannot read a snapshot for a follower", "snapshot", b.ID.String(), "error", err)
-		return kraft.Unknown
+		return kerr.UnknownServerError
 	}
-	return kraft.None
+	return kerr.None
 }

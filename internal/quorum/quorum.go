@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Quorum is this node's part of the metadata quorum: a voter or an observer.
@@ -282,7 +283,7 @@ func (q *Quorum) Sync(ctx context.Context) error {
 func (q *Quorum) Handle(r RaftRequest) {
 	d := requestDecoder{clusterID: q.cfg.ClusterID}
 	body := d.decode(r.Request)
-	if d.err != kraft.None {
+	if d.err != kerr.None {
 		r.Reply(errorResponse(r.Request, d.err))
 		return
 	}
@@ -292,7 +293,7 @@ func (q *Quorum) Handle(r RaftRequest) {
 		q.engine.Step(now, kraft.Received{Tag: q.lastTag, Listener: r.Listener, Body: body})
 	})
 	if err != nil {
-		r.Reply(errorResponse(r.Request, codeBrokerNotAvailable))
+		r.Reply(errorResponse(r.Request, kerr.BrokerNotAvailable))
 	}
 }
 
@@ -409,7 +410,7 @@ func (q *Quorum) Close(ctx context.Context) error {
 	for tag, p := range q.pending {
 		delete(q.pending, tag)
 		if p.local == nil {
-			p.reply(errorResponse(p.req, codeBrokerNotAvailable))
+			p.reply(errorResponse(p.req, kerr.BrokerNotAvailable))
 		}
 	}
 	return q.store.Close()

@@ -57,8 +57,9 @@ func (l *listMachine) Restore(s *Snapshot) {
 	})
 }
 
-func (l *listMachine) CaughtUp()                             {}
-func (l *listMachine) Lead(Writer)                           { l.update(func() { l.leading = true }) }
+func (l *listMachine) CaughtUp()   {}
+func (l *listMachine) Lead(Writer) { l.update(func() { l.leading = true }) }
+
 func (l *listMachine) Follow(NodeID, int32)                  { l.update(func() { l.leading = false }) }
 func (l *listMachine) Tick(time.Time, Writer) (at time.Time) { return at }
 

@@ -136,13 +136,13 @@ func (v *Verifier) checkAt(ctx context.Context, addr string, epoch kraft.Epoch, 
 		}
 		resp := v.fetch(ctx, addr, req)
 		switch {
-		case resp != nil && (resp.Top == kraft.WrongClusterID || resp.Top == kraft.ClusterAuthFailed):
+		case resp != nil && (resp.Top == kerr.InconsistentClusterID || resp.Top == kerr.ClusterAuthorizationFailed):
 			return true, nil // Replication gets the same error, and stops the node with its own advice.
-		case resp == nil || resp.Top != kraft.None || resp.Error != kraft.None && resp.Leader == kraft.NoID:
+		case resp == nil || resp.Top != kerr.None || resp.Error != kerr.None && resp.Leader == kraft.NoID:
 			return false, nil
-		case resp.Error == kraft.None && int32(epoch) >= at.Epoch:
+		case resp.Error == kerr.None && int32(epoch) >= at.Epoch:
 			return checkFetchedBatch(resp, at)
-		case resp.Error == kraft.None:
+		case resp.Error == kerr.None:
 			return v.observeOldLeader(epoch, resp.HighWatermark, at)
 		}
 		if epoch = resp.Epoch; len(resp.At) > 0 {
@@ -170,8 +170,8 @@ func (v *Verifier) fetch(ctx context.Context, addr string, req *kraft.FetchReque
 		body, err = v.q.peers.encoder.decodeResponse(resp, v.q.cfg.listenerName())
 	}
 	fetched, _ := body.(*kraft.FetchResponse)
-	if fetched != nil && fetched.Top != kraft.None {
-		err = kerr.Code(fetched.Top)
+	if fetched != nil && fetched.Top != kerr.None {
+		err = fetched.Top
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
 		v.log.Warn("cannot fetch from a controller to verify its metadata log; retrying", "address", addr, "error", err)

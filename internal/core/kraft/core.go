@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // Core is one replica of the quorum. It is not safe for concurrent use.
@@ -213,7 +215,7 @@ func (c *Core) onResponse(in Answered) {
 	case *VersionsResponse:
 		if c.role == Leader {
 			c.onVersionsResponse(r)
-		} else if r.Top == None {
+		} else if r.Top == kerr.None {
 			c.onOldVoterAlive(p)
 		}
 	}
@@ -235,7 +237,7 @@ func (c *Core) onFailure(in Failed) {
 		c.onConnectionRefused(p)
 	}
 	if in.Unsupported && p.id == sideChannel {
-		c.onVoterResponse(p, &VoterResponse{Status: Status{Error: UnsupportedVersion}})
+		c.onVoterResponse(p, &VoterResponse{Status: Status{Error: kerr.UnsupportedVersion}})
 	}
 }
 
@@ -430,7 +432,7 @@ func (c *Core) reply(in Received, body Response) {
 
 // responseStatus returns the Status for a response: the code, and this node's view of the epoch and the
 // leader.
-func (c *Core) responseStatus(in Received, code Code) Status {
+func (c *Core) responseStatus(in Received, code kerr.Code) Status {
 	s := Status{Error: code, Leader: c.leader, Epoch: c.epoch}
 	listener := in.Listener
 	if listener == "" {

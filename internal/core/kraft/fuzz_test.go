@@ -3,6 +3,8 @@ package kraft
 import (
 	"testing"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // FuzzStep sends arbitrary messages to a voter. It may stop, for example at two leaders in one epoch, but it
@@ -74,7 +76,7 @@ func (r *fuzzReader) intN(limit int) int {
 }
 
 func (r *fuzzReader) status() Status {
-	codes := [...]Code{None, None, None, None, NotLeader, FencedEpoch, UnknownEpoch, InvalidRequest}
+	codes := [...]kerr.Code{kerr.None, kerr.None, kerr.None, kerr.None, kerr.NotLeaderOrFollower, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.InvalidRequest}
 	s := Status{Error: codes[r.intN(len(codes))]}
 	s.Leader, s.Epoch = ID(r.intN(4))-1, Epoch(r.intN(6))
 	if s.Leader > 0 {

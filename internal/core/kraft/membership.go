@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // This file is a follower's side of KIP-853: it keeps its own entry in the voter set up to date and, with
@@ -85,7 +87,7 @@ func (c *Core) onOldVoterAlive(p *peer) {
 // onVoterResponse only paces the requests. Their effect, like a change of leader, shows in the next Fetch.
 func (c *Core) onVoterResponse(p *peer, r *VoterResponse) {
 	m := &c.membership
-	if r.Error == None || r.Error == UnsupportedVersion {
+	if r.Error == kerr.None || r.Error == kerr.UnsupportedVersion {
 		m.reported = c.isVoter()
 	} else if r.Message != "" {
 		c.info("the leader refused to change the voters: %s", r.Message)

@@ -1,6 +1,10 @@
 package kraft
 
-import "time"
+import (
+	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+)
 
 // Input is an event for Core.Step: a request, a response, or a report or command from the driver.
 type Input interface{ input() }
@@ -61,9 +65,9 @@ type Response interface{ status() *Status }
 
 // Status is the part that all responses have in common.
 type Status struct {
-	Top    Code // The error of the whole request. If it is set, the other fields mean nothing.
-	Error  Code // The error of the metadata partition.
-	Leader ID   // The leader as the responder knows it, or NoID.
+	Top    kerr.Code // The error of the whole request. If it is set, the other fields mean nothing.
+	Error  kerr.Code // The error of the metadata partition.
+	Leader ID        // The leader as the responder knows it, or NoID.
 	Epoch  Epoch
 	At     []Endpoint // The leader's endpoint for the listener of the request.
 }

@@ -1,6 +1,10 @@
 package kraft
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kalda/kalda/internal/format/kerr"
+)
 
 // A dynamic quorum keeps its voters' addresses in the log, and only a leader can change them. If most voters
 // move at once, no leader can be elected at the recorded addresses. So a voter that does not answer there is
@@ -59,7 +63,7 @@ func (c *Core) possibleAddresses(id ID, recorded Endpoint) []Endpoint {
 // confirmRoute keeps a voter's route unless the response shows that another node has received the request.
 func (c *Core) confirmRoute(p *peer, s *Status) {
 	if r, ok := c.routes[p.id]; ok && r.current == p.endpoint {
-		r.answered = s.Top == None && s.Error != InvalidVoterKey && s.Error != InvalidRequest
+		r.answered = s.Top == kerr.None && s.Error != kerr.InvalidVoterKey && s.Error != kerr.InvalidRequest
 		c.routes[p.id] = r
 	}
 }

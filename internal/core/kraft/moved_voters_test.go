@@ -3,6 +3,8 @@ package kraft
 import (
 	"strings"
 	"testing"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 func TestRouteTo(t *testing.T) {
@@ -31,7 +33,7 @@ func TestRouteTo(t *testing.T) {
 		for range 4 {
 			p.endpoint = c.routeTo(2, at("b"))
 			tried = append(tried, p.endpoint.Host)
-			c.confirmRoute(p, &Status{Error: InvalidVoterKey})
+			c.confirmRoute(p, &Status{Error: kerr.InvalidVoterKey})
 		}
 		if got := strings.Join(tried, " "); got != tc.want {
 			t.Errorf("%+v: tried %s", tc, got)

@@ -4,15 +4,21 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // onDescribe answers DescribeQuorum, which only the leader serves.
 func (c *Core) onDescribe(in Received) {
 	if c.role != Leader {
-		c.reply(in, &DescribeResponse{Status: c.responseStatus(in, NotLeader), HighWatermark: NoOffset})
+		c.reply(in, &DescribeResponse{
+			Status: c.responseStatus(in, kerr.NotLeaderOrFollower), HighWatermark: NoOffset,
+		})
 		return
 	}
-	r := &DescribeResponse{Status: c.responseStatus(in, None), HighWatermark: c.reportedHW(), Nodes: c.voters()}
+	r := &DescribeResponse{
+		Status: c.responseStatus(in, kerr.None), HighWatermark: c.reportedHW(), Nodes: c.voters(),
+	}
 	r.VotersCommitted = c.leading.established && c.votersCommitted()
 	for i := range c.voters() {
 		v := &c.voters()[i]

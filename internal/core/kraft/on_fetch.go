@@ -3,6 +3,8 @@ package kraft
 import (
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // maxFetchBytes limits the data in one Fetch or FetchSnapshot response.
@@ -20,7 +22,7 @@ type parkedFetch struct {
 
 // onFetch serves the log to a replica.
 func (c *Core) onFetch(in Received, r *FetchRequest) {
-	if code := c.checkFetch(r); code != None {
+	if code := c.checkFetch(r); code != kerr.None {
 		c.reply(in, &FetchResponse{Status: c.responseStatus(in, code), HighWatermark: NoOffset, LogStart: NoOffset})
 		return
 	}
@@ -37,30 +39,30 @@ func (c *Core) onFetch(in Received, r *FetchRequest) {
 	c.answerFetch(in, r)
 }
 
-func (c *Core) checkFetch(r *FetchRequest) Code {
+func (c *Core) checkFetch(r *FetchRequest) kerr.Code {
 	switch {
 	case r.MaxWait < 0 || r.Offset < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch && r.From.ID != NoID:
-		return InvalidRequest
+		return kerr.InvalidRequest
 	case r.From.ID == c.cfg.Self.ID:
 		if r.From.Dir != c.cfg.Self.Dir {
 			c.warn("another node fetches under this node's id; node.id must be unique")
 		}
-		return InvalidRequest
+		return kerr.InvalidRequest
 	}
 	return c.checkLeader(r.Epoch)
 }
 
-// checkLeader returns None if this node is the leader of epoch e, and otherwise the error for a request.
-func (c *Core) checkLeader(e Epoch) Code {
+// checkLeader returns kerr.None if this node is the leader of epoch e, and otherwise the error for a request.
+func (c *Core) checkLeader(e Epoch) kerr.Code {
 	switch {
 	case e < c.epoch:
-		return FencedEpoch
+		return kerr.FencedLeaderEpoch
 	case e > c.epoch:
-		return UnknownEpoch
+		return kerr.UnknownLeaderEpoch
 	case c.role != Leader:
-		return NotLeader
+		return kerr.NotLeaderOrFollower
 	}
-	return None
+	return kerr.None
 }
 
 // hasUpdateFor reports whether a fetch should be answered now, because there are new records or an urgent new
@@ -77,7 +79,7 @@ func (c *Core) hasOldHighWatermark(r *FetchRequest) bool {
 func (c *Core) answerFetch(in Received, r *FetchRequest) {
 	diverging, snapshot := c.log.validateFetchPosition(r.Offset, r.LastEpoch)
 	resp := &FetchResponse{
-		Status: c.responseStatus(in, None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,
+		Status: c.responseStatus(in, kerr.None), HighWatermark: c.reportedHW(), LogStart: c.log.Start,
 		Diverging: diverging, Snapshot: snapshot,
 	}
 	if diverging == nil && snapshot == nil && c.log.End > r.Offset {
@@ -107,11 +109,12 @@ func (c *Core) completeParkedFetches() {
 	})
 }
 
-// failParkedFetches answers all parked fetches with NotLeader. c.epoch may already be the next epoch.
+// failParkedFetches answers all parked fetches with NotLeaderOrFollower. c.epoch may already be the next
+// epoch.
 func (c *Core) failParkedFetches() {
 	for _, p := range c.leading.parkedFetches {
 		c.reply(p.in, &FetchResponse{
-			Status: c.responseStatus(p.in, NotLeader), HighWatermark: NoOffset, LogStart: NoOffset,
+			Status: c.responseStatus(p.in, kerr.NotLeaderOrFollower), HighWatermark: NoOffset, LogStart: NoOffset,
 		})
 	}
 	c.leading.parkedFetches = nil

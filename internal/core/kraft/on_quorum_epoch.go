@@ -3,43 +3,45 @@ package kraft
 import (
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // onBeginQuorumEpoch handles a leader's announcement of its epoch.
 func (c *Core) onBeginQuorumEpoch(in Received, r *BeginRequest) {
 	if c.isFromRivalQuorum(r.Voter) {
-		c.reply(in, &BeginResponse{Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.reply(in, &BeginResponse{Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		c.onRivalQuorum()
 		return
 	}
 	code := c.acceptLeader(r.Leader, r.Epoch, r.At)
-	if code == None && !c.isAddressee(r.Voter) {
-		code = InvalidVoterKey
+	if code == kerr.None && !c.isAddressee(r.Voter) {
+		code = kerr.InvalidVoterKey
 	}
 	c.reply(in, &BeginResponse{c.responseStatus(in, code)})
 }
 
 // acceptLeader checks and applies the epoch and the id that a leader states in its own request.
-func (c *Core) acceptLeader(leader ID, e Epoch, endpoints []Endpoint) Code {
+func (c *Core) acceptLeader(leader ID, e Epoch, endpoints []Endpoint) kerr.Code {
 	switch {
 	case e < c.epoch:
-		return FencedEpoch
+		return kerr.FencedLeaderEpoch
 	case leader < 0 || leader == c.cfg.Self.ID:
-		return InvalidRequest
+		return kerr.InvalidRequest
 	}
 	c.observeLeader(leader, e, endpoints)
-	return None
+	return kerr.None
 }
 
 // onEndQuorumEpoch handles a leader's resignation. A follower then starts an election after a delay that
 // depends on its rank among the successors.
 func (c *Core) onEndQuorumEpoch(in Received, r *EndRequest) {
 	if slices.ContainsFunc(r.Successors, c.isFromRivalQuorum) {
-		c.reply(in, &EndResponse{Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.reply(in, &EndResponse{Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		return
 	}
 	code := c.acceptLeader(r.Leader, r.Epoch, r.At)
-	if code == None && c.role == Follower && c.leader == r.Leader {
+	if code == kerr.None && c.role == Follower && c.leader == r.Leader {
 		c.suspectLeader(c.successorDelay(r.Successors))
 	}
 	c.reply(in, &EndResponse{c.responseStatus(in, code)})

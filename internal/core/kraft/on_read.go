@@ -1,5 +1,7 @@
 package kraft
 
+import "github.com/kalda/kalda/internal/format/kerr"
+
 // Linearizable reads follow ReadIndex (section 6.4 of Ongaro's dissertation). The leader's high watermark
 // covers every write that completed before a read began, provided that no later leader existed by then.
 //
@@ -19,15 +21,15 @@ type pendingRead struct {
 func (c *Core) onRead(in Received) {
 	switch {
 	case c.role != Leader:
-		c.replyRead(in, NotLeader)
+		c.replyRead(in, kerr.NotLeaderOrFollower)
 	case len(c.leading.reads) == maxPendingReads:
-		c.replyRead(in, BrokerNotAvailable)
+		c.replyRead(in, kerr.BrokerNotAvailable)
 	default:
 		c.leading.reads = append(c.leading.reads, pendingRead{in, c.lastTag})
 	}
 }
 
-func (c *Core) replyRead(in Received, code Code) {
+func (c *Core) replyRead(in Received, code kerr.Code) {
 	c.reply(in, &ReadResponse{Status: c.responseStatus(in, code), HighWatermark: c.hw})
 }
 
@@ -42,7 +44,7 @@ func (c *Core) onBeginQuorumEpochResponse(p *peer, tag uint64, r *BeginResponse)
 func (c *Core) advanceReads() {
 	l := c.leading
 	for l.established && len(l.reads) > 0 && c.majorityConfirmed(l.reads[0].afterTag) {
-		c.replyRead(l.reads[0].in, None)
+		c.replyRead(l.reads[0].in, kerr.None)
 		l.reads, l.readOffset = l.reads[1:], c.hw
 	}
 	if n := len(l.reads); n > 0 {
@@ -72,6 +74,6 @@ func (c *Core) requestConfirmation(afterTag uint64) {
 
 func (c *Core) failReads() {
 	for _, r := range c.leading.reads {
-		c.replyRead(r.in, NotLeader)
+		c.replyRead(r.in, kerr.NotLeaderOrFollower)
 	}
 }

@@ -1,5 +1,7 @@
 package kraft
 
+import "github.com/kalda/kalda/internal/format/kerr"
+
 // snapshotDownload is a snapshot that is being fetched. position is the number of bytes that have arrived.
 type snapshotDownload struct {
 	id       SnapshotID
@@ -12,14 +14,14 @@ func (c *Core) installing() bool { return c.download != nil && c.download.comple
 // onFetchSnapshot serves a chunk of a snapshot. The driver checks that the snapshot and the position exist.
 func (c *Core) onFetchSnapshot(in Received, r *SnapshotRequest) {
 	code := c.checkLeader(r.Epoch)
-	if code == None && r.ID.Offset == 0 && r.ID.Epoch == 0 {
-		code = SnapshotNotFound
+	if code == kerr.None && r.ID.Offset == 0 && r.ID.Epoch == 0 {
+		code = kerr.SnapshotNotFound
 	}
-	if code == None && r.Position < 0 {
-		code = PositionOutOfRange
+	if code == kerr.None && r.Position < 0 {
+		code = kerr.PositionOutOfRange
 	}
 	resp := &SnapshotResponse{Status: c.responseStatus(in, code), ID: r.ID, Position: r.Position}
-	if code == None {
+	if code == kerr.None {
 		c.markVoterActive(r.From)
 		resp.MaxBytes = maxFetchBytes
 		if r.MaxBytes > 0 {
@@ -54,8 +56,8 @@ func (c *Core) fetchSnapshot() {
 }
 
 func (c *Core) onSnapshotResponse(p *peer, r *SnapshotResponse) {
-	gone := r.Error == SnapshotNotFound || r.Error == PositionOutOfRange
-	if gone && r.Epoch == c.epoch && r.Top == None {
+	gone := r.Error == kerr.SnapshotNotFound || r.Error == kerr.PositionOutOfRange
+	if gone && r.Epoch == c.epoch && r.Top == kerr.None {
 		// The leader has deleted the snapshot, and the next Fetch will name a newer one. The response shows that
 		// the leader is alive, so the fetch timer restarts.
 		c.abortDownload()

@@ -3,6 +3,8 @@ package kraft
 import (
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // transfer is a leadership transfer in progress (section 3.10 of Ongaro's dissertation). The leader refuses
@@ -17,12 +19,12 @@ type transfer struct {
 
 func (c *Core) onTransfer(in Received, r TransferRequest) {
 	switch refused := c.checkChangeAllowed(c.cfg.Self, 0); {
-	case refused.code != None:
+	case refused.code != kerr.None:
 		c.replyVoterResponse(in, refused)
 	case r.To == c.cfg.Self.ID:
 		c.replyVoterResponse(in, refusal{})
 	case r.To != NoID && voterByID(c.voters(), r.To) == nil:
-		c.replyVoterResponse(in, refuse(VoterNotFound, "Node %d is not a voter.", r.To))
+		c.replyVoterResponse(in, refuse(kerr.VoterNotFound, "Node %d is not a voter.", r.To))
 	default:
 		c.leading.transfer = &transfer{in, r.To, c.lastTag, c.now.Add(c.cfg.ElectionTimeout)}
 	}
@@ -45,7 +47,7 @@ func (c *Core) advanceTransfer() {
 		c.successors = slices.Concat(ranked[i:i+1], ranked[:i], ranked[i+1:])
 		c.poll()
 	case !c.now.Before(t.deadline):
-		c.finishTransfer(refuse(BrokerNotAvailable, "The successor is unreachable or has not caught up."))
+		c.finishTransfer(refuse(kerr.BrokerNotAvailable, "The successor is unreachable or has not caught up."))
 	default:
 		c.requestConfirmation(t.afterTag)
 	}

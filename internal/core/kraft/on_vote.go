@@ -1,5 +1,7 @@
 package kraft
 
+import "github.com/kalda/kalda/internal/format/kerr"
+
 // onVote answers a request for a vote or a pre-vote.
 func (c *Core) onVote(in Received, r *VoteRequest) {
 	// A new node that lists a sole static voter is told who the leader is, so that it does not start a rival
@@ -7,11 +9,11 @@ func (c *Core) onVote(in Received, r *VoteRequest) {
 	isNew := c.isSoleStaticVoter() && r.End == 0 && r.Epoch < c.epoch
 	if c.isFromRivalQuorum(r.Voter) && !isNew {
 		// This is not fatal: the candidate may have been removed long ago.
-		c.reply(in, &VoteResponse{Status: Status{Error: InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
+		c.reply(in, &VoteResponse{Status: Status{Error: kerr.InvalidVoterKey, Leader: NoID, Epoch: r.Epoch}})
 		return
 	}
 	code := c.checkVote(r)
-	if code != None {
+	if code != kerr.None {
 		c.reply(in, &VoteResponse{Status: c.responseStatus(in, code)})
 		return
 	}
@@ -19,7 +21,7 @@ func (c *Core) onVote(in Received, r *VoteRequest) {
 		c.becomeUnattached(r.Epoch, NoID, "received a vote request for a later epoch")
 	}
 	if !c.isAddressee(r.Voter) {
-		c.reply(in, &VoteResponse{Status: c.responseStatus(in, InvalidVoterKey)})
+		c.reply(in, &VoteResponse{Status: c.responseStatus(in, kerr.InvalidVoterKey)})
 		return
 	}
 	granted := c.canGrantVote(r)
@@ -27,7 +29,7 @@ func (c *Core) onVote(in Received, r *VoteRequest) {
 		c.votedFor = r.Candidate
 		c.electionDeadline = c.randomElectionDeadline()
 	}
-	c.reply(in, &VoteResponse{Status: c.responseStatus(in, None), Granted: granted})
+	c.reply(in, &VoteResponse{Status: c.responseStatus(in, kerr.None), Granted: granted})
 }
 
 // isAddressee reports whether a request for the voter k is meant for this node. Older versions of the
@@ -36,16 +38,16 @@ func (c *Core) isAddressee(k Key) bool {
 	return (k.ID == NoID || k.ID == c.cfg.Self.ID) && (k.Dir == [16]byte{} || k.Dir == c.cfg.Self.Dir)
 }
 
-func (c *Core) checkVote(r *VoteRequest) Code {
+func (c *Core) checkVote(r *VoteRequest) kerr.Code {
 	switch {
 	case r.End < 0 || r.LastEpoch < 0 || r.LastEpoch > r.Epoch || r.LastEpoch == r.Epoch && !r.Pre:
-		return InvalidRequest
+		return kerr.InvalidRequest
 	case r.Epoch < c.epoch:
-		return FencedEpoch
+		return kerr.FencedLeaderEpoch
 	case r.Candidate.ID < 0:
-		return InvalidRequest
+		return kerr.InvalidRequest
 	}
-	return None
+	return kerr.None
 }
 
 func (c *Core) canGrantVote(r *VoteRequest) bool {

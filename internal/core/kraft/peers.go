@@ -3,6 +3,8 @@ package kraft
 import (
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // peer tracks the requests to one node. At most one is in flight, and a failure is followed by a backoff. All
@@ -78,13 +80,13 @@ func (c *Core) processStatus(p *peer, r Response) bool {
 	p.busyUntil = time.Time{}
 	role, epoch := c.role, c.epoch
 	if c.confirmRoute(p, s); p.id == c.leader {
-		c.leaderUnreachable = s.Top != None || s.Error != None
+		c.leaderUnreachable = s.Top != kerr.None || s.Error != kerr.None
 	}
-	if s.Top != None {
-		if s.Top == ClusterAuthFailed {
+	if s.Top != kerr.None {
+		if s.Top == kerr.ClusterAuthorizationFailed {
 			c.fatal("this node is not authorized to take part in the cluster: add its principal, which the controller logs with the denial, to the controllers' super.users")
 		}
-		if s.Top == WrongClusterID {
+		if s.Top == kerr.InconsistentClusterID {
 			c.onForeignCluster(p.endpoint)
 		}
 		c.backOff(p)
@@ -93,18 +95,18 @@ func (c *Core) processStatus(p *peer, r Response) bool {
 	c.foreignContacts = slices.DeleteFunc(c.foreignContacts,
 		func(e Endpoint) bool { return sameAddress(e, p.endpoint) })
 	switch {
-	case s.Epoch < c.epoch || s.Error == UnknownEpoch:
-	case s.Epoch > c.epoch || s.Error == FencedEpoch || s.Error == NotLeader:
+	case s.Epoch < c.epoch || s.Error == kerr.UnknownLeaderEpoch:
+	case s.Epoch > c.epoch || s.Error == kerr.FencedLeaderEpoch || s.Error == kerr.NotLeaderOrFollower:
 		c.observeLeader(s.Leader, s.Epoch, s.At)
 	default:
 		if s.Leader != NoID {
 			c.observeLeader(s.Leader, s.Epoch, s.At)
 		}
-		if s.Error == None {
+		if s.Error == kerr.None {
 			return c.out.Fatal == nil
 		}
 	}
-	if s.Error != None && role == c.role && epoch == c.epoch {
+	if s.Error != kerr.None && role == c.role && epoch == c.epoch {
 		// The response changed nothing, so an immediate retry would be a busy loop.
 		c.backOff(p)
 	}

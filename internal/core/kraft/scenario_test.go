@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // TestScenarios runs testdata/*.txt on a few cores, whose messages wait until the scenario delivers them.
@@ -198,7 +200,7 @@ func (s *scenario) runFaultCommand(d *datadriven.TestData, ids []ID) {
 
 func failure(d *datadriven.TestData, tag uint64) Input {
 	if d.HasArg("foreign") {
-		return Answered{Tag: tag, Body: &FetchResponse{Status: Status{Top: WrongClusterID}}}
+		return Answered{Tag: tag, Body: &FetchResponse{Status: Status{Top: kerr.InconsistentClusterID}}}
 	}
 	return Failed{Tag: tag, Unsupported: d.HasArg("unsupported"), Refused: d.HasArg("refused")}
 }
@@ -437,11 +439,11 @@ func (s *scenario) reply(n *scenarioNode, r Reply) {
 			}
 		}
 	case *SnapshotResponse:
-		if data, ok := n.snapshots[b.ID]; ok && b.Error == None {
+		if data, ok := n.snapshots[b.ID]; ok && b.Error == kerr.None {
 			b.Size = int64(len(data))
 			b.Data = data[b.Position:min(b.Size, b.Position+int64(b.MaxBytes))]
-		} else if b.Error == None {
-			b.Error = SnapshotNotFound
+		} else if b.Error == kerr.None {
+			b.Error = kerr.SnapshotNotFound
 		}
 	}
 	s.printf(n, "  => %d %s", w.from, formatMessage(r.Body))
@@ -539,7 +541,7 @@ func formatFetchResponse(m *FetchResponse) string {
 
 func (s *Status) format() string {
 	out := fmt.Sprintf(" (epoch %d, leader %d)", s.Epoch, s.Leader)
-	if s.Error != None {
+	if s.Error != kerr.None {
 		out = fmt.Sprintf(" error %d%s", s.Error, out)
 	}
 	return out

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // allowedTransitions has, for each state, one bit for each state that may follow it. A transition from
@@ -28,8 +30,8 @@ func (c *Core) transitionTo(to Role, reason string) {
 	if c.leading != nil {
 		c.failParkedFetches()
 		c.failReads()
-		c.finishTransfer(refuse(NotLeader, "The leader changed before the transfer."))
-		c.finishVoterChange(refuse(NotLeader, "The leader changed before the new voter set was committed."))
+		c.finishTransfer(refuse(kerr.NotLeaderOrFollower, "The leader changed before the transfer."))
+		c.finishVoterChange(refuse(kerr.NotLeaderOrFollower, "The leader changed before the new voter set was committed."))
 	}
 	c.info("changing from %v to %v in epoch %d: %s", c.role, to, c.epoch, reason)
 	c.role, c.leading, c.votes, c.resignationAcks, c.successors = to, nil, nil, nil, nil

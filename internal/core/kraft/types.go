@@ -32,29 +32,6 @@ type Endpoint = record.VoterEndpoint
 // NoOffset stands for an unknown offset.
 const NoOffset Offset = -1
 
-// Code is a Kafka error code.
-type Code int16
-
-// These are the error codes that the quorum's requests use.
-const (
-	Unknown            Code = -1
-	None               Code = 0
-	NotLeader          Code = 6
-	RequestTimedOut    Code = 7
-	BrokerNotAvailable Code = 8
-	ClusterAuthFailed  Code = 31
-	UnsupportedVersion Code = 35
-	InvalidRequest     Code = 42
-	FencedEpoch        Code = 74
-	UnknownEpoch       Code = 75
-	SnapshotNotFound   Code = 98
-	PositionOutOfRange Code = 99
-	WrongClusterID     Code = 104
-	InvalidVoterKey    Code = 125
-	DuplicateVoter     Code = 126
-	VoterNotFound      Code = 127
-)
-
 // Role is the state that a replica is in.
 type Role uint8
 

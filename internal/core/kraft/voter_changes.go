@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/format/batch"
+	"github.com/kalda/kalda/internal/format/kerr"
 	"github.com/kalda/kalda/internal/format/record"
 )
 
@@ -43,11 +44,11 @@ type voterChange struct {
 
 // refusal is the reason why a change cannot be made. The zero value means that it is accepted.
 type refusal struct {
-	code    Code
+	code    kerr.Code
 	message string
 }
 
-func refuse(code Code, format string, args ...any) refusal {
+func refuse(code kerr.Code, format string, args ...any) refusal {
 	return refusal{code, fmt.Sprintf(format, args...)}
 }
 
@@ -59,18 +60,18 @@ func (c *Core) replyVoterResponse(in Received, r refusal) {
 func (c *Core) checkChangeAllowed(k Key, minVersion int16) refusal {
 	switch {
 	case c.role != Leader:
-		return refuse(NotLeader, "Node %d is not the leader of the quorum.", c.cfg.Self.ID)
+		return refuse(kerr.NotLeaderOrFollower, "Node %d is not the leader of the quorum.", c.cfg.Self.ID)
 	case k.ID < 0 || k.Dir == [16]byte{}:
-		return refuse(InvalidRequest, "A voter needs a node id and a directory id.")
+		return refuse(kerr.InvalidRequest, "A voter needs a node id and a directory id.")
 	case c.history.version() < minVersion:
-		return refuse(UnsupportedVersion, "The voters are static. Upgrade the feature kraft.version to 1 first.")
+		return refuse(kerr.UnsupportedVersion, "The voters are static. Upgrade the feature kraft.version to 1 first.")
 	case c.cfg.Canary == CanaryConcurrentChanges:
 	case !c.leading.established:
-		return refuse(RequestTimedOut, "The leader has not committed a record of its epoch yet.")
+		return refuse(kerr.RequestTimedOut, "The leader has not committed a record of its epoch yet.")
 	case c.leading.transfer != nil:
-		return refuse(RequestTimedOut, "A leadership transfer is in progress.")
+		return refuse(kerr.RequestTimedOut, "A leadership transfer is in progress.")
 	case c.leading.change != nil || !c.votersCommitted():
-		return refuse(RequestTimedOut, "Another change of the voters is in progress.")
+		return refuse(kerr.RequestTimedOut, "Another change of the voters is in progress.")
 	}
 	return refusal{}
 }
@@ -82,14 +83,14 @@ func (c *Core) votersCommitted() bool {
 
 func (c *Core) checkListener(v *Voter) refusal {
 	if _, ok := endpointOf(v.Endpoints, c.cfg.Listener); !ok {
-		return refuse(InvalidRequest, "Node %d has no endpoint for the listener %s.", v.ID, c.cfg.Listener)
+		return refuse(kerr.InvalidRequest, "Node %d has no endpoint for the listener %s.", v.ID, c.cfg.Listener)
 	}
 	return refusal{}
 }
 
 func checkVersion(v *Voter, version int16) refusal {
 	if v.MinVersion < 0 || version < v.MinVersion || version > v.MaxVersion {
-		return refuse(InvalidRequest, "Node %d supports kraft.version %d to %d, not %d.",
+		return refuse(kerr.InvalidRequest, "Node %d supports kraft.version %d to %d, not %d.",
 			v.ID, v.MinVersion, v.MaxVersion, version)
 	}
 	return refusal{}
@@ -97,10 +98,10 @@ func checkVersion(v *Voter, version int16) refusal {
 
 func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
 	refused := cmp.Or(c.checkChangeAllowed(r.Voter.ReplicaKey, 1), c.checkListener(&r.Voter))
-	if refused.code == None && voterByID(c.voters(), r.Voter.ID) != nil {
-		refused = refuse(DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter with the old directory id first.", r.Voter.ID)
+	if refused.code == kerr.None && voterByID(c.voters(), r.Voter.ID) != nil {
+		refused = refuse(kerr.DuplicateVoter, "Node %d is already a voter. If its disk was replaced, remove the voter with the old directory id first.", r.Voter.ID)
 	}
-	if refused.code != None {
+	if refused.code != kerr.None {
 		c.replyVoterResponse(in, refused)
 		return
 	}
@@ -109,12 +110,12 @@ func (c *Core) onAddVoter(in Received, r *AddVoterRequest) {
 
 func (c *Core) onRemoveVoter(in Received, r *RemoveVoterRequest) {
 	switch refused := c.checkChangeAllowed(r.Voter, 1); {
-	case refused.code != None:
+	case refused.code != kerr.None:
 		c.replyVoterResponse(in, refused)
 	case findVoter(c.voters(), r.Voter) == nil:
-		c.replyVoterResponse(in, refuse(VoterNotFound, "No voter has node id %d and that directory id.", r.Voter.ID))
+		c.replyVoterResponse(in, refuse(kerr.VoterNotFound, "No voter has node id %d and that directory id.", r.Voter.ID))
 	case len(c.voters()) == 1:
-		c.replyVoterResponse(in, refuse(VoterNotFound, "The last voter cannot be removed."))
+		c.replyVoterResponse(in, refuse(kerr.VoterNotFound, "The last voter cannot be removed."))
 	default:
 		c.leading.change = &voterChange{
 			in: in, voter: Voter{ReplicaKey: r.Voter}, phase: confirming, afterTag: c.lastTag,
@@ -140,7 +141,7 @@ func (c *Core) advanceRemoval(change *voterChange, expired bool) {
 		c.appendVoters(remaining)
 		change.phase, change.deadline = committing, c.now.Add(c.cfg.RequestTimeout)
 	case expired:
-		c.finishVoterChange(refuse(InvalidRequest, "Removing node %d would end the quorum, because the voters %v do not answer. Start them, or remove them first.", change.voter.ID, unconfirmed))
+		c.finishVoterChange(refuse(kerr.InvalidRequest, "Removing node %d would end the quorum, because the voters %v do not answer. Start them, or remove them first.", change.voter.ID, unconfirmed))
 	default:
 		c.requestConfirmation(change.afterTag)
 	}
@@ -152,10 +153,10 @@ func (c *Core) onUpdateVoter(in Received, r *UpdateVoterRequest) {
 		c.checkListener(&r.Voter), checkVersion(&r.Voter, c.history.version()))
 	at, _ := endpointOf(r.Voter.Endpoints, c.cfg.Listener)
 	switch {
-	case refused.code != None:
+	case refused.code != kerr.None:
 		c.replyVoterResponse(in, refused)
 	case old == nil || old.ID == c.cfg.Self.ID:
-		c.replyVoterResponse(in, refusal{code: VoterNotFound})
+		c.replyVoterResponse(in, refusal{code: kerr.VoterNotFound})
 	case slices.Contains(old.Endpoints, at):
 		c.updateVoter(r.Voter)
 		c.replyVoterResponse(in, refusal{})
@@ -187,11 +188,11 @@ func (c *Core) probeVoter(in Received, v Voter) {
 
 func (c *Core) onVersionsResponse(r *VersionsResponse) {
 	change := c.leading.change
-	if change == nil || change.phase != probing || r.Top != None {
+	if change == nil || change.phase != probing || r.Top != kerr.None {
 		return
 	}
 	change.voter.MinVersion, change.voter.MaxVersion = r.Min, r.Max
-	if refused := checkVersion(&change.voter, c.history.version()); refused.code != None {
+	if refused := checkVersion(&change.voter, c.history.version()); refused.code != kerr.None {
 		c.finishVoterChange(refused)
 	} else if _, adding := change.in.Body.(*AddVoterRequest); adding {
 		change.phase, change.deadline = catchingUp, c.now.Add(c.cfg.FetchTimeout)
@@ -211,7 +212,7 @@ func (c *Core) advanceVoterChange() {
 	switch {
 	case change.phase == probing && c.peers[sideChannel].tag == 0:
 		at, _ := endpointOf(v.Endpoints, c.cfg.Listener)
-		c.finishVoterChange(refuse(RequestTimedOut, "The leader cannot reach node %d at %s:%d.", v.ID, at.Host, at.Port))
+		c.finishVoterChange(refuse(kerr.RequestTimedOut, "The leader cannot reach node %d at %s:%d.", v.ID, at.Host, at.Port))
 	case change.phase == confirming:
 		c.advanceRemoval(change, expired)
 	case change.phase == catchingUp && c.observerCaughtUp(v.ReplicaKey):
@@ -223,11 +224,11 @@ func (c *Core) advanceVoterChange() {
 			c.finishVoterChange(refusal{})
 		}
 	case change.phase == catchingUp && expired:
-		c.finishVoterChange(refuse(RequestTimedOut, "Node %d with that directory id has not caught up.", v.ID))
+		c.finishVoterChange(refuse(kerr.RequestTimedOut, "Node %d with that directory id has not caught up.", v.ID))
 	case change.phase == committing && c.votersCommitted():
 		c.finishVoterChange(refusal{})
 	case change.phase == committing && expired:
-		c.finishVoterChange(refuse(RequestTimedOut, "The new voter set is not committed yet, but may still be."))
+		c.finishVoterChange(refuse(kerr.RequestTimedOut, "The new voter set is not committed yet, but may still be."))
 	}
 }
 
@@ -280,7 +281,7 @@ func (c *Core) UpgradeVersion(now time.Time, validateOnly bool) error {
 	if c.history.version() >= 1 {
 		return nil
 	}
-	if refused := c.checkChangeAllowed(c.cfg.Self, 0); refused.code != None {
+	if refused := c.checkChangeAllowed(c.cfg.Self, 0); refused.code != kerr.None {
 		return errors.New(refused.message)
 	}
 	c.leading.reportedVoters[c.cfg.Self.ID] = c.selfAsVoter()
@@ -289,9 +290,9 @@ func (c *Core) UpgradeVersion(now time.Time, validateOnly bool) error {
 		v, ok := c.leading.reportedVoters[id]
 		refused := checkVersion(&v, 1)
 		if !ok {
-			refused = refuse(InvalidRequest, "Voter %d has not reported to the leader. It must be running, reachable at its advertised listener, and of Kafka 4.1 or later.", id)
+			refused = refuse(kerr.InvalidRequest, "Voter %d has not reported to the leader. It must be running, reachable at its advertised listener, and of Kafka 4.1 or later.", id)
 		}
-		if refused.code != None {
+		if refused.code != kerr.None {
 			return errors.New(refused.message)
 		}
 		voters = append(voters, v)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kalda/kalda/internal/core/kraft"
+	"github.com/kalda/kalda/internal/format/kerr"
 )
 
 // read starts a linearizable read. Its answer must cover all that any leader had committed when it began.
@@ -11,7 +12,7 @@ func (n *kraftNode) read() {
 	committed := n.k.check.committedEnd()
 	n.tags++
 	n.pending[n.tags] = func(r kraft.Response) {
-		if r := r.(*kraft.ReadResponse); r.Error == kraft.None {
+		if r := r.(*kraft.ReadResponse); r.Error == kerr.None {
 			n.k.readOffset = r.HighWatermark
 			if r.HighWatermark < committed {
 				n.k.fail("stale read: node %d answered %d after %d was committed", n.id, r.HighWatermark, committed)
