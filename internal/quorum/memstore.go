@@ -55,7 +55,7 @@ func (s *MemStore) Batches() []kraft.Batch { return s.batches }
 // Election returns the durable election state, or nil if there is none.
 func (s *MemStore) Election() *kraft.Election { return s.durableElection }
 
-// PutSnapshot stores a snapshot file, such as the bootstrap snapshot that formatting creates.
+// Put stores a snapshot file, such as the bootstrap snapshot that formatting creates.
 func (s *MemStore) Put(id kraft.SnapshotID, data []byte) { s.snapshots[id] = data }
 
 func (s *MemStore) end() kraft.Offset {

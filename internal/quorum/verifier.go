@@ -139,7 +139,7 @@ func (v *Verifier) checkAt(ctx context.Context, addr string, epoch kraft.Epoch, 
 		case resp != nil && (resp.Top == kerr.InconsistentClusterID || resp.Top == kerr.ClusterAuthorizationFailed):
 			return true, nil // Replication gets the same error, and stops the node with its own advice.
 		case resp == nil || resp.Top != kerr.None || resp.Error != kerr.None && resp.Leader == kraft.NoID:
-			return false, nil
+			return false, nil //nolint:nilerr // An error response is no verdict, and Verify retries.
 		case resp.Error == kerr.None && int32(epoch) >= at.Epoch:
 			return checkFetchedBatch(resp, at)
 		case resp.Error == kerr.None:

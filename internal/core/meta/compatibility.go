@@ -12,8 +12,8 @@ var ErrUnsupported = errors.New("this release of Kalda cannot use the cluster's 
 
 // Values of ZkMigrationState (KIP-866).
 const (
-	preMigration  = 2 // from the first start of a migrating quorum until ZooKeeper's metadata has been copied
-	postMigration = 3 // the migration is over, although a retired broker's registration may remain
+	preMigration  = 2 // A migrating quorum has started, and has not copied ZooKeeper's metadata yet.
+	postMigration = 3 // The migration is over, although a retired broker's registration may remain.
 )
 
 // CheckFeatures returns ErrUnsupported if a finalized feature has a level that this software does not know.

@@ -16,7 +16,7 @@ import (
 // Any authenticated client can create tokens, so their number and size are bounded.
 const (
 	maxTokens     = 50000
-	maxTokenBytes = 8 << 10 // of the owner's and the renewers' names together
+	maxTokenBytes = 8 << 10 // This bounds the names of the owner and the renewers together.
 )
 
 // TokenRules configures delegation tokens (KIP-48). Times are in milliseconds.

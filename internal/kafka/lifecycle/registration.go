@@ -18,7 +18,7 @@ import (
 // Identity is what brokers and controllers alike register.
 type Identity struct {
 	NodeID      meta.NodeID
-	Incarnation meta.UUID // random for each run of the process
+	Incarnation meta.UUID // It is random for each run of the process.
 	Endpoints   []meta.Endpoint
 }
 
