@@ -73,8 +73,8 @@ func (s *diskStore) removeDownload() {
 	s.download = snapshotDownload{}
 }
 
-// Install implements Store.
-func (s *diskStore) Install(id kraft.SnapshotID) error {
+// InstallSnapshot implements Store.
+func (s *diskStore) InstallSnapshot(id kraft.SnapshotID) error {
 	p := s.download
 	if p.file == nil || p.id != id {
 		return errNoSnapshot

@@ -294,7 +294,7 @@ func (e *Engine) performNonAppend(op kraft.DiskOp) error {
 }
 
 func (e *Engine) installSnapshot(id kraft.SnapshotID) error {
-	if err := e.store.Install(id); err != nil {
+	if err := e.store.InstallSnapshot(id); err != nil {
 		if !errors.Is(err, errBadSnapshot) && !errors.Is(err, errNoSnapshot) {
 			return err
 		}

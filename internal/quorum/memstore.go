@@ -55,8 +55,8 @@ func (s *MemStore) Batches() []kraft.Batch { return s.batches }
 // Election returns the durable election state, or nil if there is none.
 func (s *MemStore) Election() *kraft.Election { return s.durableElection }
 
-// Put stores a snapshot file, such as the bootstrap snapshot that formatting creates.
-func (s *MemStore) Put(id kraft.SnapshotID, data []byte) { s.snapshots[id] = data }
+// PutSnapshot stores a snapshot file, such as the bootstrap snapshot that formatting creates.
+func (s *MemStore) PutSnapshot(id kraft.SnapshotID, data []byte) { s.snapshots[id] = data }
 
 func (s *MemStore) end() kraft.Offset {
 	if n := len(s.batches); n > 0 {
@@ -213,8 +213,8 @@ func (s *MemStore) WriteSnapshotChunk(id kraft.SnapshotID, position int64, data 
 // DiscardSnapshot implements Store.
 func (s *MemStore) DiscardSnapshot(id kraft.SnapshotID) error { delete(s.downloads, id); return nil }
 
-// Install implements Store.
-func (s *MemStore) Install(id kraft.SnapshotID) error {
+// InstallSnapshot implements Store.
+func (s *MemStore) InstallSnapshot(id kraft.SnapshotID) error {
 	data := s.downloads[id]
 	delete(s.downloads, id)
 	if _, err := readSnapshot(memSnapshotFile{bytes.NewReader(data)}, id, ignoreRecord); err != nil {

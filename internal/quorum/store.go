@@ -32,7 +32,7 @@ type Store interface {
 	// snapshot first, and leaves an empty log that starts at the snapshot's end.
 	WriteSnapshotChunk(id kraft.SnapshotID, position int64, data []byte) error
 	DiscardSnapshot(id kraft.SnapshotID) error
-	Install(id kraft.SnapshotID) error
+	InstallSnapshot(id kraft.SnapshotID) error
 	// OpenSnapshot opens a complete snapshot for reading. It returns errNoSnapshot if there is none with that
 	// id.
 	OpenSnapshot(id kraft.SnapshotID) (SnapshotFile, error)

@@ -132,7 +132,7 @@ func (k *KRaft) build() {
 		n := &kraftNode{k: k, id: kraft.ID(i + 1), store: quorum.NewMemStore()}
 		n.cfg = k.coreConfig(n.id, voters)
 		if k.Dynamic && i < k.Voters {
-			n.store.Put(kraft.SnapshotID{}, bootstrapSnapshot(voters))
+			n.store.PutSnapshot(kraft.SnapshotID{}, bootstrapSnapshot(voters))
 		}
 		k.nodes = append(k.nodes, n)
 	}

@@ -230,9 +230,9 @@ func (s *riskyStore) Truncate(to kraft.Offset) error {
 	return s.MemStore.Truncate(to)
 }
 
-func (s *riskyStore) Install(id kraft.SnapshotID) error {
+func (s *riskyStore) InstallSnapshot(id kraft.SnapshotID) error {
 	if s.fails() {
 		return errPower
 	}
-	return s.MemStore.Install(id)
+	return s.MemStore.InstallSnapshot(id)
 }
