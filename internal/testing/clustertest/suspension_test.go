@@ -52,7 +52,7 @@ func TestSuspension_EndsOnTheOnlyRunningBroker(t *testing.T) {
 		n.Stop()
 		filling = other
 		n.Start()
-		awaitLogged(c, other, "the metadata log waits")
+		awaitLogged(c, other, "metadata changes wait until")
 		n.fillMetadataDisk()
 		time.Sleep(7 * time.Second)
 		n.Faults().Clear()
